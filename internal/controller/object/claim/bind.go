@@ -27,81 +27,87 @@ import (
 )
 
 // Plan implements kit.Controller.
-func (*controller) Plan(obc *bucketClaim, s state) kit.Plan {
-	p := kit.Plan{Err: s.err}
-	if s.err == nil {
-		p = kit.Join(s.bind(), kit.Plan{Next: resync, Conditions: []kit.Condition{s.config.condition()}})
-		if !s.userIsGenerated() {
-			p = kit.Join(p, kit.Plan{Next: ownerPoll})
+func (*controller) Plan(obc *bucketClaim, observed state) kit.Plan {
+	plan := kit.Plan{Err: observed.err}
+	if observed.err == nil {
+		plan = kit.Join(observed.bind(), kit.Plan{Next: resync, Conditions: []kit.Condition{observed.config.condition()}})
+		if !observed.userIsGenerated() {
+			plan = kit.Join(plan, kit.Plan{Next: ownerPoll})
 		}
 	}
-	if obc.Status.Phase == "" && p.Err != nil {
-		p.Phase = string(bucketv1alpha1.ObjectBucketClaimPending)
+
+	if obc.Status.Phase == "" && plan.Err != nil {
+		plan.Phase = string(bucketv1alpha1.ObjectBucketClaimPending)
 	}
-	return s.pinToStore(p)
+	return observed.pinToStore(plan)
 }
 
 // pinToStore ties a plan to the store and to the version of the ObjectBucket that it was made for.
-func (s state) pinToStore(p kit.Plan) kit.Plan {
+func (s state) pinToStore(plan kit.Plan) kit.Plan {
 	if s.stored != nil {
-		p.IfUnchanged = []kit.Object{s.stored}
+		plan.IfUnchanged = []kit.Object{s.stored}
 	}
-	for i, action := range p.Do {
+	for i, action := range plan.Do {
 		switch action.(type) {
 		case objectstore.Change, exclusive:
-			p.Do[i] = inStore{action, s.Store, s.Endpoint}
+			plan.Do[i] = inStore{action, s.Store, s.Endpoint}
 		}
 	}
-	return p
+	return plan
 }
 
 // bind plans the next step: record, create, configure, hand over to a bucketOwner, publish.
-func (s state) bind() (p kit.Plan) {
+func (s state) bind() (plan kit.Plan) {
 	err := s.checkBinding()
 	refusal := s.gatewayRefusal()
 	if err == nil && !s.wasBound() {
 		err = refusal // only a bound claim goes on with its previous settings
 	}
 	if err != nil {
-		p.Err = err
+		plan.Err = err
 		if s.stored != nil && s.neverUsed() {
-			p.Do = s.rollBack()
+			plan.Do = s.rollBack()
 		}
-		return p
+		return plan
 	}
 
-	p.Do = s.updateClaim()
+	// The ObjectBucket is written before anything is created in the gateway, so that a deletion finds all of it.
+	plan.Do = s.updateClaim()
 	switch {
 	case s.stored == nil:
 		created := s.configuredObjectBucket()
 		setManaged(created, s.managedItems().Union(s.config.items())) // a bucket that is taken over may have others
-		p.Do = append(p.Do, kit.Create{Object: created})
+		plan.Do = append(plan.Do, kit.Create{Object: created})
 	case !reflect.DeepEqual(s.stored, s.ob):
-		p.Do = append(p.Do, patch(s.stored, s.ob))
-		return p
+		plan.Do = append(plan.Do, patch(s.stored, s.ob))
+		return plan
 	}
+
 	if create := s.createUserAndBucket(); len(create) > 0 {
-		p.Do = append(p.Do, create...)
-		return p
+		plan.Do = append(plan.Do, create...)
+		return plan
 	}
 	if s.stored == nil {
-		p.Wait = &kit.Wait{Reason: kit.ReasonInProgress, Message: "recreating " + kit.Name(s.ob), For: time.Second}
-		return p
+		plan.Wait = &kit.Wait{Reason: kit.ReasonInProgress, Message: "recreating " + kit.Name(s.ob), For: time.Second}
+		return plan
 	}
+
 	var configure []kit.Action
-	p.Err = refusal
+	plan.Err = refusal
 	if refusal == nil && s.configurable() {
 		configure = s.configure()
 	}
-	p.Do = append(p.Do, configure...)
+	plan.Do = append(plan.Do, configure...)
+
 	if s.changesOwner() {
 		if len(configure) > 0 {
-			return p
+			return plan
 		}
-		return kit.Join(p, s.handOver())
+		return kit.Join(plan, s.handOver())
 	}
-	p.Do = append(p.Do, s.setPhase(bucketv1alpha1.ObjectBucketBound)...)
-	return kit.Join(p, s.publish())
+
+	plan.Do = append(plan.Do, s.setPhase(bucketv1alpha1.ObjectBucketBound)...)
+	return kit.Join(plan, s.publish())
 }
 
 // configurable reports whether the claim's settings can be applied now. They cannot for a grant that is about to get
@@ -123,6 +129,7 @@ func (s state) checkBinding() error {
 				"metadata.name: %s exists and does not belong to this claim", kit.Name(existing))
 		}
 	}
+
 	handedOver := s.changesOwner() && s.bucketOwnedBy(s.successor) && s.markerMatches()
 	switch {
 	case spec.StorageClassName != s.ob.Spec.StorageClassName:
@@ -181,13 +188,14 @@ func (s state) gatewayRefusal() error {
 
 // asRefusal turns an error that blames the request into a refusal of field.
 func asRefusal(field string, err error) error {
-	e, ok := errors.AsType[*objectstore.Error](err)
+	gatewayErr, ok := errors.AsType[*objectstore.Error](err)
 	if !ok {
 		return err
 	}
-	invalid := objectstore.HasCode(e, "InvalidArgument", "InvalidRequest", "InvalidBucketName", "MalformedPolicy", "MalformedXML")
-	if invalid || e.Status == http.StatusMethodNotAllowed {
-		return blocked(ReasonRefused, "%s: %v", field, e)
+
+	invalid := objectstore.HasCode(gatewayErr, "InvalidArgument", "InvalidRequest", "InvalidBucketName", "MalformedPolicy", "MalformedXML")
+	if invalid || gatewayErr.Status == http.StatusMethodNotAllowed {
+		return blocked(ReasonRefused, "%s: %v", field, gatewayErr)
 	}
 	return err
 }
@@ -222,6 +230,7 @@ func (s state) createUserAndBucket() (do []kit.Action) {
 	if s.bucket != nil {
 		return do
 	}
+
 	return append(do, objectstore.Change{What: "creating bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
 		api, err := asOwner(ctx, store, &admin.Bucket{Bucket: s.Bucket, Owner: s.User})
 		if err != nil {
@@ -239,33 +248,36 @@ func asOwner(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket
 
 // handOver makes the successor the claim's user. Linking a bucket does not change who owns its
 // objects, so the operator links only empty ones.
-func (s state) handOver() (p kit.Plan) {
+func (s state) handOver() (plan kit.Plan) {
 	next := s.successorID()
 	if !s.Granted && !s.bucketOwnedBy(s.successor) {
-		p.Do = edit(s.ob, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
+		plan.Do = edit(s.ob, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
 		if s.objectCount() > 0 {
-			p.Err = blocked(kit.ReasonInvalidSpec,
+			plan.Err = blocked(kit.ReasonInvalidSpec,
 				"%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
 				configField+bucketconfig.BucketOwner, s.Bucket, next)
-			return p
+			return plan
 		}
+
 		link := func(ctx context.Context, store *objectstore.Store) error {
 			if err := s.confirmBucket(ctx, store); err != nil {
 				return err
 			}
 			return store.Admin.LinkBucket(ctx, admin.BucketLinkInput{Bucket: s.Bucket, BucketID: s.bucket.ID, UID: next})
 		}
-		p.Do = append(p.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: link})
-		return p
+		plan.Do = append(plan.Do, objectstore.Change{What: "linking bucket " + s.Bucket + " to user " + next, Run: link})
+		return plan
 	}
+
+	// The bucket needs no link, or has been linked, so the previous user can go.
 	if s.user != nil && s.userIsGenerated() {
-		p.Do = append(p.Do, rgwuser.Remove(s.User))
+		plan.Do = append(plan.Do, rgwuser.Remove(s.User))
 	}
-	p.Do = append(p.Do, edit(s.ob, func(ob *objectBucket) {
+	plan.Do = append(plan.Do, edit(s.ob, func(ob *objectBucket) {
 		ob.Spec.AdditionalState[bucketnames.StateUser] = next
 		ob.Spec.AdditionalState[stateOwner] = next
 	})...)
-	return p
+	return plan
 }
 
 func setState(ob *objectBucket, key, value string) {
@@ -300,19 +312,28 @@ func (s state) publishedObjects() (objs []kit.Object) {
 // that object's finalizer, so that the next reconcile can create it again.
 func (s state) publish() kit.Plan {
 	for _, obj := range s.publishedObjects() {
-		if do := removeFinalizer(obj); obj.GetDeletionTimestamp() != nil && len(do) > 0 {
+		do := removeFinalizer(obj)
+		if obj.GetDeletionTimestamp() != nil && len(do) > 0 {
 			return kit.Plan{Do: do}
 		}
 	}
+
 	metadata := metav1.ObjectMeta{
-		Namespace: s.claim.Namespace, Name: s.claim.Name, Labels: s.labels(), Finalizers: []string{bucketv1alpha1.Finalizer},
+		Namespace:       s.claim.Namespace,
+		Name:            s.claim.Name,
+		Labels:          s.labels(),
+		Finalizers:      []string{bucketv1alpha1.Finalizer},
 		OwnerReferences: []metav1.OwnerReference{names.Owner(s.claim, claimKind())},
 	}
 	address := &corev1.ConfigMap{ObjectMeta: metadata, Data: map[string]string{
-		"BUCKET_NAME": s.Bucket, "BUCKET_HOST": s.endpoint.Host, "BUCKET_PORT": strconv.Itoa(int(s.endpoint.Port)),
-		"BUCKET_REGION": s.ob.Spec.Endpoint.Region, "BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
+		"BUCKET_NAME":      s.Bucket,
+		"BUCKET_HOST":      s.endpoint.Host,
+		"BUCKET_PORT":      strconv.Itoa(int(s.endpoint.Port)),
+		"BUCKET_REGION":    s.ob.Spec.Endpoint.Region,
+		"BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
 	}}
-	c := rgwuser.Credentials{
+
+	credentials := rgwuser.Credentials{
 		User:        s.user,
 		Published:   s.secret,
 		Preferred:   s.rotatedKey,
@@ -320,11 +341,13 @@ func (s state) publish() kit.Plan {
 		SecretField: "AWS_SECRET_ACCESS_KEY",
 		Now:         s.now,
 	}
+	// A claim rotates only the key of its own user. That of a bucketOwner is not the claim's to change.
 	if s.userIsGenerated() {
-		c.Generated = true
-		c.Annotations = s.claim.Annotations
-		c.Overlap = s.claim.Spec.KeyOverlap
+		credentials.Generated = true
+		credentials.Annotations = s.claim.Annotations
+		credentials.Overlap = s.claim.Spec.KeyOverlap
 	}
-	keys, _ := c.Plan(&corev1.Secret{ObjectMeta: metadata, Data: map[string][]byte{}})
+
+	keys, _ := credentials.Plan(&corev1.Secret{ObjectMeta: metadata, Data: map[string][]byte{}})
 	return kit.Join(kit.Plan{Do: []kit.Action{kit.ApplyOver(address, s.configMap)}}, keys)
 }

@@ -15,8 +15,11 @@ import (
 // about ObjectBuckets is up to the controller of their claims.
 func DefineBuckets() kit.Definition {
 	return kit.Define(buckets{}, kit.Options{
-		Name: "objectbucket", Concurrency: 1, Report: kit.Report{Ready: names.ConditionReadable}, Phases: &kit.Phases{OnlyWhenComplete: true},
-		When: predicate.NewPredicateFuncs(func(obj kit.Object) bool { return kube.Unreadable(obj) || reported(obj.(*objectBucket)) }),
+		Name:        "objectbucket",
+		Concurrency: 1,
+		Report:      kit.Report{Ready: names.ConditionReadable},
+		Phases:      &kit.Phases{OnlyWhenComplete: true},
+		When:        predicate.NewPredicateFuncs(func(obj kit.Object) bool { return kube.Unreadable(obj) || reported(obj.(*objectBucket)) }),
 	})
 }
 

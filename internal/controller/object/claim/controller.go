@@ -78,14 +78,19 @@ type controller struct {
 //
 // Other provisioners use the same kinds and the same finalizer. The controller therefore selects
 // claims in Fetch, and adds the finalizer itself once it provisions one.
-func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
+func Define(reader access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
 	toOwner := kube.ToOwner(claimKind().GroupKind())
 	edited := predicate.And(kube.Changed(), kube.NotCreated())
 	report := kit.DefaultReport()
 	report.Teardown = true
-	return kit.Define(&controller{reader: r, stores: stores, namespaces: namespaces}, kit.Options{
-		Name: "objectbucketclaim", Report: report, AdoptFrom: pods.FormerOperators(),
-		PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers, PollGap: rgwuser.PollGap,
+
+	return kit.Define(&controller{reader: reader, stores: stores, namespaces: namespaces}, kit.Options{
+		Name:         "objectbucketclaim",
+		Report:       report,
+		AdoptFrom:    pods.FormerOperators(),
+		PerNamespace: rgwuser.Workers,
+		Concurrency:  2 * rgwuser.Workers,
+		PollGap:      rgwuser.PollGap,
 		// A bound claim stays Bound whatever goes wrong. Its conditions say what did.
 		Phases: &kit.Phases{Ready: string(bucketv1alpha1.ObjectBucketClaimBound)},
 		Keys: func(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
@@ -161,6 +166,7 @@ func (c *controller) Fetch(ctx context.Context, key kit.Key) (*bucketClaim, erro
 	if err := c.reader.Cache.Get(ctx, key, obc); err != nil {
 		return nil, err
 	}
+
 	src, err := c.resolve(ctx, c.reader.Cache, obc)
 	if err == nil && !src.ours {
 		err = apierrors.NewNotFound(schema.GroupResource{Resource: "objectbucketclaims"}, key.Name)
@@ -184,81 +190,86 @@ type source struct {
 }
 
 // resolve finds a claim's ObjectBucket, StorageClass and store, and decides whether this operator serves the claim.
-func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucketClaim) (s source, err error) {
-	set, err := c.reader.Settings(ctx)
-	s.settings = set.Claims
+func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucketClaim) (src source, err error) {
+	operatorSettings, err := c.reader.Settings(ctx)
+	src.settings = operatorSettings.Claims
 	if err != nil {
-		return s, err
+		return src, err
 	}
-	if s.settings.Disabled {
-		return s, nil
+	if src.settings.Disabled {
+		return src, nil
 	}
+
 	key := client.ObjectKeyFromObject(obc)
 	class := obc.Spec.StorageClassName
 	for _, name := range bucketnames.ObjectBuckets(key) {
 		ob, err := kube.Lookup[objectBucket](ctx, from, kit.Key{Name: name})
 		if err != nil {
-			return s, err
+			return src, err
 		}
 		if ob == nil {
-			s.freeName = cmp.Or(s.freeName, name)
+			src.freeName = cmp.Or(src.freeName, name)
 		} else if claimOf(ob) == key {
-			s.stored = ob
+			src.stored = ob
 			class = ob.Spec.StorageClassName
 			break
 		}
 	}
+
 	if len(validation.IsDNS1123Subdomain(class)) == 0 {
-		if s.class, err = kube.Lookup[storagev1.StorageClass](ctx, from, kit.Key{Name: class}); err != nil {
-			return s, err
+		if src.class, err = kube.Lookup[storagev1.StorageClass](ctx, from, kit.Key{Name: class}); err != nil {
+			return src, err
 		}
 	}
-	if s.class != nil {
-		s.storeKey, s.ours = classStore(s.class, s.settings, c.reader.Operator.Namespace)
-		s.address = s.class.Parameters["endpoint"]
+	if src.class != nil {
+		src.storeKey, src.ours = classStore(src.class, src.settings, c.reader.Operator.Namespace)
+		src.address = src.class.Parameters["endpoint"]
 	} else {
 		hasOurLabel := strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))
 		unprovisioned := !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
-		s.ours = hasOurLabel || unprovisioned
+		src.ours = hasOurLabel || unprovisioned
 	}
-	if s.stored != nil {
-		s.preferRecordedStore()
+
+	if src.stored != nil {
+		src.preferRecordedStore()
 	}
-	inScope := s.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, s.storeKey.Namespace)
-	s.ours = s.ours && inScope
-	return s, nil
+	inScope := src.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, src.storeKey.Namespace)
+	src.ours = src.ours && inScope
+	return src, nil
 }
 
 // preferRecordedStore overrides what the StorageClass says with what the stored ObjectBucket records. The class may have
 // been recreated for another gateway, where the same names mean other buckets.
 func (s *source) preferRecordedStore() {
-	b := objectstore.BindingOf(s.stored)
-	s.ours = b.User != ""
-	recordsStore := b.Store.Name != "" || b.Endpoint != "" // early versions of Rook recorded no store
-	if recordsStore && b.Store.Namespace != "" {
-		s.storeKey = b.Store
+	binding := objectstore.BindingOf(s.stored)
+	s.ours = binding.User != ""
+	recordsStore := binding.Store.Name != "" || binding.Endpoint != "" // early versions of Rook recorded no store
+	if recordsStore && binding.Store.Namespace != "" {
+		s.storeKey = binding.Store
 	}
+
 	writtenByRook := s.stored.Spec.AdditionalState[bucketnames.StateAccess] == ""
-	e := s.stored.Spec.Endpoint
+	endpoint := s.stored.Spec.Endpoint
 	if !writtenByRook {
-		s.address = b.Endpoint
-	} else if s.address != "" && e != nil && e.BucketHost != "" {
-		s.address = net.JoinHostPort(e.BucketHost, strconv.Itoa(int(e.BucketPort)))
+		s.address = binding.Endpoint
+	} else if s.address != "" && endpoint != nil && endpoint.BucketHost != "" {
+		s.address = net.JoinHostPort(endpoint.BucketHost, strconv.Itoa(int(endpoint.BucketPort)))
 	}
 }
 
 // classStore returns the store of a StorageClass, if the class has this operator's provisioner name.
 // As with Rook, a namespace in that name overrides the parameter.
-func classStore(class *storagev1.StorageClass, set settings.Claims, operatorNamespace string) (store kit.Key, ours bool) {
+func classStore(class *storagev1.StorageClass, claims settings.Claims, operatorNamespace string) (store kit.Key, ours bool) {
 	store = kit.Key{Namespace: cmp.Or(class.Parameters["objectStoreNamespace"], operatorNamespace), Name: class.Parameters["objectStoreName"]}
 	switch {
-	case set.Prefix != "":
-		ours = class.Provisioner == set.Prefix+"."+names.BucketProvisioner
-	case set.Namespaced && !former.IsEarlyBucketClass(class):
+	case claims.Prefix != "":
+		ours = class.Provisioner == claims.Prefix+"."+names.BucketProvisioner
+	case claims.Namespaced && !former.IsEarlyBucketClass(class):
 		store.Namespace, ours = strings.CutSuffix(class.Provisioner, "."+names.BucketProvisioner)
 	default:
 		ours = class.Provisioner == names.BucketProvisioner
 	}
+
 	if !ours {
 		return kit.Key{}, false
 	}
@@ -302,20 +313,23 @@ type inStore struct {
 
 // Do implements kit.Doer.
 func (c *controller) Do(ctx context.Context, _ *bucketClaim, action kit.Action) error {
-	a := action.(inStore)
+	pinned := action.(inStore)
 	run := func(change objectstore.Change) error {
-		store, _, err := c.stores.OpenAt(ctx, a.store, a.endpoint)
+		store, _, err := c.stores.OpenAt(ctx, pinned.store, pinned.endpoint)
 		if err != nil {
 			return err
 		}
 		return change.Run(ctx, store)
 	}
-	change, ok := a.Action.(exclusive)
+
+	change, ok := pinned.Action.(exclusive)
 	if !ok {
-		return run(a.Action.(objectstore.Change))
+		return run(pinned.Action.(objectstore.Change))
 	}
-	name := a.store.String() + " " + change.name
-	if _, busy := c.busy.LoadOrStore(name, nil); busy {
+
+	name := pinned.store.String() + " " + change.name
+	_, busy := c.busy.LoadOrStore(name, nil)
+	if busy {
 		return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "waiting for another claim before " + change.What, For: time.Second})
 	}
 	defer c.busy.Delete(name)

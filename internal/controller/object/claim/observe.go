@@ -124,12 +124,12 @@ func (s state) objectCount() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.Nu
 
 // Observe implements kit.Controller.
 func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, error) {
-	s := state{claim: obc, now: kit.Now(ctx)}
-	s.err = c.observeObjects(ctx, &s)
-	if s.err == nil && s.ob != nil {
-		s.err = c.observeGateway(ctx, &s)
+	observed := state{claim: obc, now: kit.Now(ctx)}
+	observed.err = c.observeObjects(ctx, &observed)
+	if observed.err == nil && observed.ob != nil {
+		observed.err = c.observeGateway(ctx, &observed)
 	}
-	return s, nil
+	return observed, nil
 }
 
 func blocked(reason, format string, args ...any) error {
@@ -141,67 +141,71 @@ func blockedUntil(reason, hint, format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true})
 }
 
-// observeObjects reads the claim's Kubernetes objects, and derives s.ob and s.Binding from them.
-func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
-	obc := s.claim
-	key := client.ObjectKeyFromObject(s.claim)
-	s.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc)
+// observeObjects reads the claim's Kubernetes objects, and derives observed.ob and observed.Binding from them.
+func (c *controller) observeObjects(ctx context.Context, observed *state) (err error) {
+	obc := observed.claim
+	key := client.ObjectKeyFromObject(observed.claim)
+	observed.source, err = c.resolve(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), obc)
 	if err != nil {
 		return err
 	}
-	if !s.ours {
+	if !observed.ours {
 		return apierrors.NewConflict(schema.GroupResource{}, obc.Name, errors.New("the claim belongs to another provisioner"))
 	}
+
 	// The operator may neither list nor watch Secrets and ConfigMaps in a tenant's namespace.
-	if s.secret, err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, key); err != nil {
+	if observed.secret, err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, key); err != nil {
 		return err
 	}
-	if s.configMap, err = kube.Lookup[corev1.ConfigMap](ctx, c.reader.Live, key); err != nil {
+	if observed.configMap, err = kube.Lookup[corev1.ConfigMap](ctx, c.reader.Live, key); err != nil {
 		return err
 	}
-	_, invalid := objectstore.ParseEndpoint(s.address)
-	ob := s.stored
+
+	_, invalid := objectstore.ParseEndpoint(observed.address)
+	ob := observed.stored
 	ofThisClaim := ob != nil && ob.Spec.ClaimRef.UID == obc.UID
 	ofEarlierClaim := ob != nil && ob.Spec.ClaimRef.UID != "" && !ofThisClaim
-	storeUnknown := s.storeKey.Name == "" && s.address == ""
+	storeUnknown := observed.storeKey.Name == "" && observed.address == ""
+
+	// The cases from "ob != nil" on rely on their order: an existing ObjectBucket is used even if its class is gone.
 	switch {
-	case s.deleting() && !ofThisClaim:
+	case observed.deleting() && !ofThisClaim:
 		return nil
 	case ofEarlierClaim:
 		return blocked(child.ReasonConflict,
 			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one: "+
 				`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, kit.Name(ob), ob.Name)
-	case s.address != "" && invalid != nil:
+	case observed.address != "" && invalid != nil:
 		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", invalid)
 	case ob != nil && storeUnknown:
 		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName",
 			kit.Name(ob), ob.Spec.StorageClassName)
 	case ob != nil:
-		s.ob = ob.DeepCopy()
-	case s.class == nil:
+		observed.ob = ob.DeepCopy()
+	case observed.class == nil:
 		return blockedUntil(ReasonNoClass, "create it, or correct the field",
 			"spec.storageClassName: StorageClass %q does not exist", obc.Spec.StorageClassName)
 	case storeUnknown:
-		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(s.class))
+		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(observed.class))
 	default:
-		if s.ob, err = s.newObjectBucket(); err != nil {
+		if observed.ob, err = observed.newObjectBucket(); err != nil {
 			return err
 		}
 	}
-	s.ob.Spec.ClaimRef.UID = obc.UID
+	observed.ob.Spec.ClaimRef.UID = obc.UID
 
 	// If the class and the ObjectBucket disagree, the bucket is kept. The ObjectBucket records that, because a prune
 	// may delete the class together with the claim.
-	if retains(s.class) {
-		s.ob.Spec.ReclaimPolicy = s.class.ReclaimPolicy
+	if retains(observed.class) {
+		observed.ob.Spec.ReclaimPolicy = observed.class.ReclaimPolicy
 	}
 
-	s.ob.Spec.AdditionalState[bucketnames.StateStoreNamespace] = s.storeKey.Namespace
-	s.ob.Spec.AdditionalState[bucketnames.StateStoreName] = s.storeKey.Name
-	if s.address != "" {
-		s.ob.Spec.AdditionalState[bucketnames.StateEndpoint] = s.address
+	observed.ob.Spec.AdditionalState[bucketnames.StateStoreNamespace] = observed.storeKey.Namespace
+	observed.ob.Spec.AdditionalState[bucketnames.StateStoreName] = observed.storeKey.Name
+	if observed.address != "" {
+		observed.ob.Spec.AdditionalState[bucketnames.StateEndpoint] = observed.address
 	}
-	s.Binding = objectstore.BindingOf(s.ob)
+	observed.Binding = objectstore.BindingOf(observed.ob)
 	return nil
 }
 
@@ -209,17 +213,19 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 // which depends on rgw_relaxed_s3_bucket_names.
 var bucketName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{2,254}$`)
 
+// newObjectBucket returns the ObjectBucket of a claim that has none. An error is terminal.
 func (s state) newObjectBucket() (*objectBucket, error) {
 	obc := s.claim
-	how := bucketnames.AccessOwner
+	accessMode := bucketnames.AccessOwner
 	name := obc.Spec.BucketName
 	field := "spec.bucketName"
 	existing := s.class.Parameters["bucketName"]
+
 	switch {
 	case existing != "":
 		name = existing
 		field = "spec.storageClassName"
-		how = bucketnames.AccessGrant
+		accessMode = bucketnames.AccessGrant
 	case name == "" && obc.Spec.GenerateBucketName == "":
 		return nil, kit.Terminal(field, "set it or spec.generateBucketName")
 	case name == "":
@@ -231,103 +237,122 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	if !bucketName.MatchString(name) {
 		return nil, kit.Terminal(field, "%q is not a bucket name: use 3 to 63 lowercase letters, digits, '.' and '-'", name)
 	}
+
 	return &objectBucket{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: s.freeName, Finalizers: []string{bucketv1alpha1.Finalizer}, Labels: map[string]string{provisionerLabel: names.LabelValue(s.class.Provisioner)},
+			Name:       s.freeName,
+			Finalizers: []string{bucketv1alpha1.Finalizer},
+			Labels:     map[string]string{provisionerLabel: names.LabelValue(s.class.Provisioner)},
 		},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
-			StorageClassName: s.class.Name, ReclaimPolicy: new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),
-			ClaimRef:        &corev1.ObjectReference{APIVersion: claimKind().GroupVersion().String(), Kind: claimKind().Kind, Namespace: obc.Namespace, Name: obc.Name},
+			StorageClassName: s.class.Name,
+			ReclaimPolicy:    new(ptr.Deref(s.class.ReclaimPolicy, corev1.PersistentVolumeReclaimDelete)),
+			ClaimRef: &corev1.ObjectReference{
+				APIVersion: claimKind().GroupVersion().String(),
+				Kind:       claimKind().Kind,
+				Namespace:  obc.Namespace,
+				Name:       obc.Name,
+			},
 			Endpoint:        &bucketv1alpha1.Endpoint{BucketName: name},
-			AdditionalState: map[string]string{bucketnames.StateUser: generatedUser(obc), bucketnames.StateAccess: how},
+			AdditionalState: map[string]string{bucketnames.StateUser: generatedUser(obc), bucketnames.StateAccess: accessMode},
 		},
 	}, nil
 }
 
 // awaitRestore returns a wait while a restore keeps the cluster in a namespace from creating buckets.
 func (c *controller) awaitRestore(ctx context.Context, namespace string) error {
-	cl, err := access.Active(ctx, c.reader.Cache, namespace)
-	if err != nil || cl == nil || cl.Spec.IsExternal() {
+	active, err := access.Active(ctx, c.reader.Cache, namespace)
+	if err != nil || active == nil || active.Spec.IsExternal() {
 		return err
 	}
 
-	cluster, err := c.reader.IgnoringPause().Open(ctx, cl)
+	cluster, err := c.reader.IgnoringPause().Open(ctx, active)
 	if err != nil {
 		return err
 	}
-	if w := cluster.RestoringVolumes(); w != nil {
-		return kit.Waiting(*w)
+	if wait := cluster.RestoringVolumes(); wait != nil {
+		return kit.Waiting(*wait)
 	}
 	return nil
 }
 
-// observeGateway reads the claim's user, bucket and settings from RGW. It needs s.ob.
-func (c *controller) observeGateway(ctx context.Context, s *state) error {
-	if s.stored == nil {
-		if err := c.awaitRestore(ctx, s.Store.Namespace); err != nil {
+// observeGateway reads the claim's user, bucket and settings from RGW. It needs observed.ob.
+func (c *controller) observeGateway(ctx context.Context, observed *state) error {
+	if observed.stored == nil {
+		if err := c.awaitRestore(ctx, observed.Store.Namespace); err != nil {
 			return err
 		}
 	}
 
-	store, endpoint, err := c.stores.OpenAt(ctx, s.Store, s.Endpoint)
-	if s.deleting() && objectstore.NotFound(err) {
+	store, endpoint, err := c.stores.OpenAt(ctx, observed.Store, observed.Endpoint)
+	if observed.deleting() && objectstore.NotFound(err) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	s.endpoint = endpoint
-	if s.user, err = store.User(ctx, s.User); err != nil {
+	observed.endpoint = endpoint
+
+	if observed.user, err = store.User(ctx, observed.User); err != nil {
 		return err
 	}
-	if s.bucket, err = store.Bucket(ctx, s.Bucket); err != nil {
+	if observed.bucket, err = store.Bucket(ctx, observed.Bucket); err != nil {
 		return err
 	}
-	writtenByRook := s.ob.Spec.AdditionalState[bucketnames.StateAccess] == ""
+
+	writtenByRook := observed.ob.Spec.AdditionalState[bucketnames.StateAccess] == ""
 	if writtenByRook {
-		if err := s.adoptFromRook(ctx, store); err != nil {
+		if err := observed.adoptFromRook(ctx, store); err != nil {
 			return err
 		}
 	}
-	if s.deleting() {
-		return c.observeDeletion(ctx, s, store)
+	if observed.deleting() {
+		return c.observeDeletion(ctx, observed, store)
 	}
-	if record := s.ob.Spec.AdditionalState; s.Granted && s.bucket != nil {
-		record[stateMarker] = cmp.Or(record[stateMarker], s.bucket.Marker)
+
+	// A grant is for the bucket that had the name when it was first seen, not for a later bucket of that name.
+	if observed.Granted && observed.bucket != nil {
+		record := observed.ob.Spec.AdditionalState
+		record[stateMarker] = cmp.Or(record[stateMarker], observed.bucket.Marker)
 	}
-	if err := c.observeRotation(ctx, s); err != nil {
+
+	if err := c.observeRotation(ctx, observed); err != nil {
 		return err
 	}
-	if s.config, err = parseConfig(s.claim.Spec.AdditionalConfig, s.allowedKeys(), s.Granted, s.inheritedKeys()...); err != nil {
+	observed.config, err = parseConfig(observed.claim.Spec.AdditionalConfig, observed.allowedKeys(), observed.Granted, observed.inheritedKeys()...)
+	if err != nil {
 		return err
 	}
-	if err := c.observeRetained(ctx, s, store); err != nil {
+	if err := c.observeRetained(ctx, observed, store); err != nil {
 		return err
 	}
-	s.successor = s.user
-	if s.changesOwner() {
-		if s.successor, err = store.User(ctx, s.successorID()); err != nil {
+
+	observed.successor = observed.user
+	if observed.changesOwner() {
+		if observed.successor, err = store.User(ctx, observed.successorID()); err != nil {
 			return err
 		}
-		u := ptr.Deref(s.successor, admin.User{})
-		otherSpelling := u.ID != s.successorID() // RGW accepts several spellings of an ID, such as "$name"
-		s.successorReserved = rgwuser.Internal(store, u.ID, &u) || refusal.UserName(u.ID) != nil || otherSpelling
+		successor := ptr.Deref(observed.successor, admin.User{})
+		otherSpelling := successor.ID != observed.successorID() // RGW accepts several spellings of an ID, such as "$name"
+		observed.successorReserved = rgwuser.Internal(store, successor.ID, &successor) || refusal.UserName(successor.ID) != nil || otherSpelling
 	}
-	return s.observeSettings(ctx, store)
+
+	return observed.observeSettings(ctx, store)
 }
 
 // observeRotation finds the key to which a bucketOwner's CephObjectStoreUser has rotated.
-func (c *controller) observeRotation(ctx context.Context, s *state) error {
-	if s.userIsGenerated() || len(objectstore.Keys(s.user)) < 2 {
+func (c *controller) observeRotation(ctx context.Context, observed *state) error {
+	if observed.userIsGenerated() || len(objectstore.Keys(observed.user)) < 2 {
 		return nil
 	}
+
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephObjectStoreUserList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
-		if u := &list.Items[i]; u.Name == s.User {
-			s.rotatedKey = cmp.Or(s.rotatedKey, rgwuser.RotatedKey(s.user, u.Annotations))
+		if user := &list.Items[i]; user.Name == observed.User {
+			observed.rotatedKey = cmp.Or(observed.rotatedKey, rgwuser.RotatedKey(observed.user, user.Annotations))
 		}
 	}
 	return nil
@@ -342,12 +367,13 @@ func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) err
 	case s.bucket == nil || s.bucketOwnedBy(s.user):
 		s.Granted = s.bucket != nil && !s.userIsGenerated()
 	default:
-		p, err := readPolicy(ctx, store, s.bucket)
-		s.Granted = p.has(s.User)
+		current, err := readPolicy(ctx, store, s.bucket)
+		s.Granted = current.has(s.User)
 		if err != nil {
 			return err
 		}
 	}
+
 	record := s.ob.Spec.AdditionalState
 	record[bucketnames.StateAccess] = bucketnames.AccessOwner
 	if s.Granted {
@@ -355,6 +381,7 @@ func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) err
 	} else if !s.userIsGenerated() && s.bucketOwnedBy(s.user) {
 		record[stateMarker] = s.bucket.Marker
 	}
+
 	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, s.allowedKeys(), s.Granted) // what is invalid or not allowed stays unmanaged
 	setManaged(s.ob, applied.items())
 	return nil

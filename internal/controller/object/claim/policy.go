@@ -41,27 +41,29 @@ func newStatement(text []byte) (statement, error) {
 
 func (st statement) item() string { return item("statement", cmp.Or(st.sid, st.canonical)) }
 
-func parsePolicy(text string) (p policy, err error) {
+func parsePolicy(text string) (parsed policy, err error) {
 	if text == "" {
-		return p, nil
+		return parsed, nil
 	}
-	if err := json.Unmarshal([]byte(text), &p.header); err != nil {
-		return p, err
+	if err := json.Unmarshal([]byte(text), &parsed.header); err != nil {
+		return parsed, err
 	}
-	p.text = text
+	parsed.text = text
+
 	var list []json.RawMessage
-	if raw := p.header["Statement"]; json.Unmarshal(raw, &list) != nil {
+	if raw := parsed.header["Statement"]; json.Unmarshal(raw, &list) != nil {
 		list = []json.RawMessage{raw} // a single statement needs no list
 	}
-	delete(p.header, "Statement")
+	delete(parsed.header, "Statement")
+
 	for _, raw := range list {
-		st, err := newStatement(raw)
+		entry, err := newStatement(raw)
 		if err != nil {
-			return p, fmt.Errorf("reading Statement: %w", err)
+			return parsed, fmt.Errorf("reading Statement: %w", err)
 		}
-		p.statements = append(p.statements, st)
+		parsed.statements = append(parsed.statements, entry)
 	}
-	return p, nil
+	return parsed, nil
 }
 
 func (p policy) has(sid string) bool {
@@ -72,11 +74,13 @@ func (p policy) has(sid string) bool {
 // changed is true if the statements differ.
 func (p policy) merge(managed sets.Set[string], want policy) (text string, changed bool) {
 	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
+
 	before := sets.New[string]()
-	after := sets.New[string]()
 	for _, st := range p.statements {
 		before.Insert(st.canonical)
 	}
+
+	after := sets.New[string]()
 	var list []string
 	for _, st := range append(foreign, want.statements...) {
 		if !after.Has(st.canonical) {
@@ -108,8 +112,10 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 // bucket. As with Rook, the Sid is the user.
 func grant(user, bucket string) policy {
 	text, _ := json.Marshal(map[string]any{ // strings always encode
-		"Sid": user, "Effect": "Allow", "Principal": map[string][]string{"AWS": {"arn:aws:iam:::user/" + user}},
-		"Resource": []string{"arn:aws:s3:::" + bucket, "arn:aws:s3:::" + bucket + "/*"},
+		"Sid":       user,
+		"Effect":    "Allow",
+		"Principal": map[string][]string{"AWS": {"arn:aws:iam:::user/" + user}},
+		"Resource":  []string{"arn:aws:s3:::" + bucket, "arn:aws:s3:::" + bucket + "/*"},
 		"Action": []string{
 			"s3:GetBucketLocation", "s3:GetBucketVersioning", "s3:ListBucket", "s3:ListBucketVersions",
 			"s3:GetObject", "s3:GetObjectVersion", "s3:GetObjectAcl", "s3:PutObject", "s3:DeleteObject", "s3:DeleteObjectVersion", "s3:RestoreObject",
@@ -120,19 +126,20 @@ func grant(user, bucket string) policy {
 	return policy{statements: []statement{{user, string(text), string(text)}}}
 }
 
-func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (p policy, err error) {
+func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (current policy, err error) {
 	api, err := asOwner(ctx, store, bucket)
 	if err != nil {
-		return p, err
+		return current, err
 	}
+
 	out, err := api.GetBucketPolicy(ctx, &s3.GetBucketPolicyInput{Bucket: &bucket.Bucket})
 	if err == nil {
-		p, err = parsePolicy(aws.ToString(out.Policy))
+		current, err = parsePolicy(aws.ToString(out.Policy))
 	}
 	if objectstore.Ignore(err, "NoSuchBucketPolicy") != nil {
-		return p, fmt.Errorf("reading the policy of bucket %s: %w", bucket.Bucket, err)
+		return current, fmt.Errorf("reading the policy of bucket %s: %w", bucket.Bucket, err)
 	}
-	return p, nil
+	return current, nil
 }
 
 // policyEdited reports whether the claim's bucketPolicy differs from the one that was last applied.
@@ -144,10 +151,12 @@ func (s state) policyEdited() bool {
 // has no conditional write for policies, so the claims of a bucket take turns and read it again.
 func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
 	merged, changed := s.policy.merge(managed, want)
+
 	// Other text for the same statements is written only after an edit of the claim. Two claims of one bucket
 	// would otherwise overwrite each other forever.
 	reworded := want.text != "" && merged == want.text && merged != s.policy.text
-	if !changed && (!reworded || !s.policyEdited()) {
+	rewordedByEdit := reworded && s.policyEdited()
+	if !changed && !rewordedByEdit {
 		return nil
 	}
 
@@ -160,7 +169,9 @@ func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
 		if err != nil {
 			return err
 		}
-		if text, _ := current.merge(managed, want); text == "" {
+
+		text, _ := current.merge(managed, want)
+		if text == "" {
 			_, err = api.DeleteBucketPolicy(ctx, &s3.DeleteBucketPolicyInput{Bucket: &s.Bucket})
 		} else {
 			_, err = api.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &s.Bucket, Policy: &text})

@@ -17,8 +17,8 @@ import (
 
 // observeRetained gives a claim without an ObjectBucket the existing bucket that it names, if that is safe. There are two
 // ways: the bucket's claim is in the same namespace and is being deleted, or an administrator has consented.
-func (c *controller) observeRetained(ctx context.Context, s *state, store *objectstore.Store) error {
-	if s.stored != nil || s.Granted || s.bucket == nil || s.bucketOwnedBy(s.user) {
+func (c *controller) observeRetained(ctx context.Context, observed *state, store *objectstore.Store) error {
+	if observed.stored != nil || observed.Granted || observed.bucket == nil || observed.bucketOwnedBy(observed.user) {
 		return nil
 	}
 
@@ -26,19 +26,19 @@ func (c *controller) observeRetained(ctx context.Context, s *state, store *objec
 	var holder *objectBucket
 	for _, from := range []client.Reader{c.reader.Cache, c.reader.Live} {
 		var err error
-		if holder, err = s.findHolder(ctx, from); err != nil {
+		if holder, err = observed.findHolder(ctx, from); err != nil {
 			return err
 		}
 
-		allowed, err := s.mayTakeOver(ctx, from, holder)
+		allowed, err := observed.mayTakeOver(ctx, from, holder)
 		if err != nil || !allowed {
 			return err
 		}
 	}
 
-	s.takeOver(holder)
+	observed.takeOver(holder)
 	var err error
-	s.user, err = store.User(ctx, s.User)
+	observed.user, err = store.User(ctx, observed.User)
 	return err
 }
 

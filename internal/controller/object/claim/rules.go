@@ -28,13 +28,16 @@ func parseRules(text string) ([]s3types.LifecycleRule, error) {
 	if text == "" {
 		return nil, nil
 	}
+
 	var parsed s3types.BucketLifecycleConfiguration
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.DisallowUnknownFields()
 	if err := decoder.Decode(&parsed); err != nil {
 		return nil, err
 	}
-	if items := ruleItems(parsed.Rules...); items.Len() < len(parsed.Rules) || items.Has(item("rule", "")) {
+
+	items := ruleItems(parsed.Rules...)
+	if items.Len() < len(parsed.Rules) || items.Has(item("rule", "")) {
 		return nil, errors.New("each rule needs an ID of its own, which tells it from the rules of others")
 	}
 	return parsed.Rules, nil
@@ -65,11 +68,13 @@ func (s state) writeRules(managed sets.Set[string]) kit.Action {
 	const field = configField + bucketconfig.BucketLifecycle
 	foreign := slices.DeleteFunc(slices.Clone(s.rules), func(r s3types.LifecycleRule) bool { return managed.IsSuperset(ruleItems(r)) })
 	rules := slices.Concat(foreign, s.config.rules)
+
 	return objectstore.Change{What: "updating the lifecycle of bucket " + s.Bucket, Run: func(ctx context.Context, store *objectstore.Store) error {
 		key, err := store.OwnerKey(ctx, s.bucket)
 		if err != nil {
 			return err
 		}
+
 		if len(foreign) > 0 {
 			// The SDK drops Ceph's ArchiveZone filter, after which the rule would apply in every zone.
 			raw, err := store.Request(ctx, key, http.MethodGet, "/"+s.Bucket+"?lifecycle", nil)
@@ -80,6 +85,7 @@ func (s state) writeRules(managed sets.Set[string]) kit.Action {
 				return blocked(ReasonRefused, "%s: cannot be merged with the bucket's ArchiveZone rule", field)
 			}
 		}
+
 		if len(rules) == 0 {
 			_, err = store.S3(key).DeleteBucketLifecycle(ctx, &s3.DeleteBucketLifecycleInput{Bucket: &s.Bucket})
 			return err

@@ -34,18 +34,19 @@ type config struct {
 }
 
 // parseConfig returns the valid settings, and a terminal error if there are others. It ignores the inherited keys.
-func parseConfig(values map[string]string, allowed []string, granted bool, inherited ...string) (c config, err error) {
+func parseConfig(values map[string]string, allowed []string, granted bool, inherited ...string) (parsed config, err error) {
 	values = maps.Clone(values)
 	ignore := func(why string, keys ...string) {
 		for _, key := range keys {
 			if values[key] != "" {
-				c.ignored = append(c.ignored, configField+key+": "+why)
+				parsed.ignored = append(parsed.ignored, configField+key+": "+why)
 				delete(values, key)
 			}
 		}
 	}
+
 	if granted {
-		c.customGrant = values[bucketconfig.BucketPolicy] != ""
+		parsed.customGrant = values[bucketconfig.BucketPolicy] != ""
 		ignore("the claim did not create the bucket",
 			bucketconfig.BucketMaxObjects, bucketconfig.BucketMaxSize, bucketconfig.BucketPolicy, bucketconfig.BucketLifecycle)
 	}
@@ -53,25 +54,27 @@ func parseConfig(values map[string]string, allowed []string, granted bool, inher
 		ignore("the quota of the bucket's owner applies", bucketconfig.MaxObjects, bucketconfig.MaxSize)
 	}
 	ignore("the bucket stays as Rook left it until the administrator adds the key to "+bucketconfig.AllowSetting, inherited...)
+
 	var problems []validate.Problem
-	c.Config, problems = bucketconfig.Parse(values, allowed)
-	for _, p := range problems {
-		if p.Unknown {
-			c.ignored = append(c.ignored, configField+p.String())
+	parsed.Config, problems = bucketconfig.Parse(values, allowed)
+	for _, problem := range problems {
+		if problem.Unknown {
+			parsed.ignored = append(parsed.ignored, configField+problem.String())
 		} else if err == nil {
-			err = kit.Terminal(configField+p.Key, "%s; %s", p.Problem, p.Hint)
+			err = kit.Terminal(configField+problem.Key, "%s; %s", problem.Problem, problem.Hint)
 		}
 	}
+
 	var invalid error
-	c.policy, invalid = parsePolicy(c.BucketPolicy)
+	parsed.policy, invalid = parsePolicy(parsed.BucketPolicy)
 	if invalid != nil {
 		err = kit.Terminal(configField+bucketconfig.BucketPolicy, "%w", invalid)
 	}
-	c.rules, invalid = parseRules(c.BucketLifecycle)
+	parsed.rules, invalid = parseRules(parsed.BucketLifecycle)
 	if invalid != nil {
 		err = kit.Terminal(configField+bucketconfig.BucketLifecycle, "%w", invalid)
 	}
-	return c, err
+	return parsed, err
 }
 
 func (s state) allowedKeys() []string { return bucketconfig.ParseAllowed(s.settings.AllowedConfig) }
@@ -102,15 +105,19 @@ func item(kind, identity string) string { return kind + ":" + names.Hash(identit
 func (c config) items() sets.Set[string] {
 	items := sets.New[string]()
 	for key, set := range map[string]bool{
-		bucketconfig.MaxSize: c.MaxSize != nil, bucketconfig.MaxObjects: c.MaxObjects != nil,
-		bucketconfig.BucketMaxSize: c.BucketMaxSize != nil, bucketconfig.BucketMaxObjects: c.BucketMaxObjects != nil,
-		bucketconfig.BucketPolicy: c.BucketPolicy != "", bucketconfig.BucketLifecycle: c.BucketLifecycle != "",
+		bucketconfig.MaxSize:             c.MaxSize != nil,
+		bucketconfig.MaxObjects:          c.MaxObjects != nil,
+		bucketconfig.BucketMaxSize:       c.BucketMaxSize != nil,
+		bucketconfig.BucketMaxObjects:    c.BucketMaxObjects != nil,
+		bucketconfig.BucketPolicy:        c.BucketPolicy != "",
+		bucketconfig.BucketLifecycle:     c.BucketLifecycle != "",
 		item("rules", c.BucketLifecycle): c.BucketLifecycle != "",
 	} {
 		if set {
 			items.Insert(key)
 		}
 	}
+
 	for _, st := range c.policy.statements {
 		items.Insert(st.item())
 	}
@@ -129,10 +136,12 @@ func (s state) needsGrant() bool {
 	return s.Granted && !s.bucketOwnedBy(s.user) && !s.config.customGrant
 }
 
+// observeSettings reads the bucket's policy and lifecycle rules, if the claim manages some of their entries.
 func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (err error) {
 	if !s.configurable() {
 		return nil
 	}
+
 	all := s.managedItems().Union(s.config.items())
 	if all.Has(bucketconfig.BucketPolicy) || s.needsGrant() {
 		if s.policy, err = readPolicy(ctx, store, s.bucket); err != nil {
@@ -149,11 +158,12 @@ func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (
 func (s state) configuredObjectBucket() *objectBucket {
 	ob := s.ob.DeepCopy()
 	setManaged(ob, s.config.items())
-	e := ob.Spec.Endpoint
-	e.BucketHost = s.endpoint.Host
-	e.BucketPort = s.endpoint.Port
-	if !maps.Equal(e.AdditionalConfig, s.claim.Spec.AdditionalConfig) {
-		e.AdditionalConfig = s.claim.Spec.AdditionalConfig
+
+	endpoint := ob.Spec.Endpoint
+	endpoint.BucketHost = s.endpoint.Host
+	endpoint.BucketPort = s.endpoint.Port
+	if !maps.Equal(endpoint.AdditionalConfig, s.claim.Spec.AdditionalConfig) {
+		endpoint.AdditionalConfig = s.claim.Spec.AdditionalConfig
 	}
 	return ob
 }
@@ -161,10 +171,11 @@ func (s state) configuredObjectBucket() *objectBucket {
 // configure applies the settings. New items are recorded before they are set and old ones until
 // they are removed, so that an interruption leaves none behind.
 func (s state) configure() (do []kit.Action) {
-	c := s.config
+	desired := s.config
 	ob := s.ob
-	changed := !s.managedItems().Equal(c.items())
-	all := s.managedItems().Union(c.items())
+	changed := !s.managedItems().Equal(desired.items())
+	all := s.managedItems().Union(desired.items())
+
 	save := func(to *objectBucket) {
 		if !reflect.DeepEqual(ob, to) {
 			do = append(do, patch(ob, to))
@@ -177,32 +188,39 @@ func (s state) configure() (do []kit.Action) {
 		save(pending)
 	}
 
+	// A limit that the claim has never set stays as it is.
 	limit := func(key string, want *int64, have int64) int64 {
 		if all.Has(key) {
 			return ptr.Deref(want, rgwuser.Unlimited)
 		}
 		return have
 	}
-	if have := rgwuser.QuotaOf(s.user.UserQuota); s.userIsGenerated() {
-		want := rgwuser.Quota{Bytes: limit(bucketconfig.MaxSize, c.MaxSize, have.Bytes), Objects: limit(bucketconfig.MaxObjects, c.MaxObjects, have.Objects)}
+	if s.userIsGenerated() {
+		have := rgwuser.QuotaOf(s.user.UserQuota)
+		want := rgwuser.Quota{
+			Bytes:   limit(bucketconfig.MaxSize, desired.MaxSize, have.Bytes),
+			Objects: limit(bucketconfig.MaxObjects, desired.MaxObjects, have.Objects),
+		}
 		do = append(do, want.Set(s.user.UserQuota, s.User, "")...)
 	}
 	have := rgwuser.QuotaOf(s.bucket.BucketQuota)
 	want := rgwuser.Quota{
-		Bytes:   limit(bucketconfig.BucketMaxSize, c.BucketMaxSize, have.Bytes),
-		Objects: limit(bucketconfig.BucketMaxObjects, c.BucketMaxObjects, have.Objects),
+		Bytes:   limit(bucketconfig.BucketMaxSize, desired.BucketMaxSize, have.Bytes),
+		Objects: limit(bucketconfig.BucketMaxObjects, desired.BucketMaxObjects, have.Objects),
 	}
 	do = append(do, want.Set(s.bucket.BucketQuota, s.User, s.Bucket)...)
 
 	// The gateway rewrites rules, so only their IDs can be compared.
-	rulesMissing := !ruleItems(s.rules...).IsSuperset(ruleItems(c.rules...))
+	rulesMissing := !ruleItems(s.rules...).IsSuperset(ruleItems(desired.rules...))
 	if all.Has(bucketconfig.BucketLifecycle) && (changed || rulesMissing) {
 		do = append(do, s.writeRules(all))
 	}
+
 	if s.needsGrant() && !s.policy.has(s.User) { // an existing grant stays: the bucket's owner may have narrowed it
-		c.policy = grant(s.User, s.Bucket)
+		desired.policy = grant(s.User, s.Bucket)
 	}
-	do = append(do, s.writePolicy(all, c.policy)...)
+	do = append(do, s.writePolicy(all, desired.policy)...)
+
 	save(s.configuredObjectBucket())
 	return do
 }

@@ -28,52 +28,57 @@ import (
 const purgeBatch = 100
 
 // observeDeletion reads what limits a deletion: other claims of the bucket, other buckets of the user, and the grant to revoke.
-func (c *controller) observeDeletion(ctx context.Context, s *state, store *objectstore.Store) (err error) {
-	if err := c.observeOthers(ctx, s); err != nil {
+func (c *controller) observeDeletion(ctx context.Context, observed *state, store *objectstore.Store) (err error) {
+	if err := c.observeOthers(ctx, observed); err != nil {
 		return err
 	}
 
-	if s.user != nil && s.userIsGenerated() {
-		if s.userBuckets, err = store.Admin.ListUsersBuckets(ctx, s.User); err != nil {
+	if observed.user != nil && observed.userIsGenerated() {
+		if observed.userBuckets, err = store.Admin.ListUsersBuckets(ctx, observed.User); err != nil {
 			return err
 		}
 	}
-	if !s.Granted || s.bucket == nil || s.bucketOwnedBy(s.user) {
+
+	if !observed.Granted || observed.bucket == nil || observed.bucketOwnedBy(observed.user) {
 		return nil
 	}
-	s.policy, err = readPolicy(ctx, store, s.bucket)
-	w, waits := errors.AsType[*kit.WaitError](err)
-	noOwnerKey := waits && w.Wait.Reason == objectstore.ReasonNoOwnerKey
+	observed.policy, err = readPolicy(ctx, store, observed.bucket)
+	waiting, waits := errors.AsType[*kit.WaitError](err)
+	noOwnerKey := waits && waiting.Wait.Reason == objectstore.ReasonNoOwnerKey
 	policyInaccessible := objectstore.HasCode(err, "AccessDenied") || noOwnerKey
-	if s.userIsGenerated() && policyInaccessible {
+	if observed.userIsGenerated() && policyInaccessible {
 		return nil // deleting the user revokes the grant
 	}
 	return err
 }
 
 // Teardown implements kit.Controller.
-func (*controller) Teardown(_ *bucketClaim, s state) kit.Plan {
-	if s.err != nil {
-		return kit.Plan{Err: s.err}
+func (*controller) Teardown(_ *bucketClaim, observed state) kit.Plan {
+	if observed.err != nil {
+		return kit.Plan{Err: observed.err}
 	}
-	var p kit.Plan
-	if s.ob != nil {
-		p = s.reclaim()
-		if len(p.Do) > 0 || p.Wait != nil {
-			return s.pinToStore(p)
+
+	var plan kit.Plan
+	if observed.ob != nil {
+		plan = observed.reclaim()
+		if len(plan.Do) > 0 || plan.Wait != nil {
+			return observed.pinToStore(plan)
 		}
-		p.Do = s.deleteObjectBucket()
-		if s.createdBucket() && s.keptFor != "" && !s.takenOver {
-			p.Events = []kit.Event{{Reason: ReasonKept, Message: "bucket " + s.Bucket + " is kept, because " + s.keptFor + " names it"}}
-		}
-	}
-	for _, obj := range s.publishedObjects() {
-		if rgwuser.MayOverwrite(obj, s.claim, provisionerLabel) {
-			p.Do = append(p.Do, removeFinalizer(obj)...) // garbage collection deletes it
+
+		plan.Do = observed.deleteObjectBucket()
+		if observed.createdBucket() && observed.keptFor != "" && !observed.takenOver {
+			plan.Events = []kit.Event{{Reason: ReasonKept, Message: "bucket " + observed.Bucket + " is kept, because " + observed.keptFor + " names it"}}
 		}
 	}
-	p.Do = append(p.Do, removeFinalizer(s.claim)...)
-	return s.pinToStore(p)
+
+	// The claim's own finalizer goes last, so that an interrupted deletion is resumed.
+	for _, obj := range observed.publishedObjects() {
+		if rgwuser.MayOverwrite(obj, observed.claim, provisionerLabel) {
+			plan.Do = append(plan.Do, removeFinalizer(obj)...) // garbage collection deletes it
+		}
+	}
+	plan.Do = append(plan.Do, removeFinalizer(observed.claim)...)
+	return observed.pinToStore(plan)
 }
 
 func removeFinalizer(obj kit.Object) []kit.Action {
@@ -86,38 +91,40 @@ func (s state) deleteObjectBucket() []kit.Action {
 
 // reclaim plans the next step in the gateway, or nothing if none is left.
 func (s state) reclaim() kit.Plan {
-	var p kit.Plan
+	var plan kit.Plan
 	deletesBucket := s.deletesBucket()
 	wait := s.awaitOthers()
 	request := s.recordRequest()
+
+	// The order matters: each case is reached only when the steps above it are done or do not apply.
 	switch {
 	case s.stored.Status.Phase == bucketv1alpha1.ObjectBucketBound:
-		p.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
+		plan.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
 	case s.takenOver:
 		return kit.Plan{} // the bucket, its user and the key are now the other claim's
 	case len(request) > 0:
-		p.Do = request
+		plan.Do = request
 	case s.createdBucket() && s.neverUsed():
-		p.Do = append(p.Do, s.deleteBucket(keepObjects))
+		plan.Do = append(plan.Do, s.deleteBucket(keepObjects))
 	case wait != nil:
-		p.Wait = wait
+		plan.Wait = wait
 	case deletesBucket && s.objectCount() > purgeBatch:
 		// One large bucket at a time leaves the store's other request slots free.
-		p.Do = append(p.Do, exclusive{s.purge(), "purge"})
-		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objectCount()), For: time.Millisecond}
+		plan.Do = append(plan.Do, exclusive{s.purge(), "purge"})
+		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: fmt.Sprintf("bucket %s has %d objects left", s.Bucket, s.objectCount()), For: time.Millisecond}
 	case deletesBucket:
-		p.Do = append(p.Do, s.purge())
-		p.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
+		plan.Do = append(plan.Do, s.purge())
+		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
 	case s.policy.has(s.User) && len(s.sharers) == 0:
-		p.Do = s.revokeGrant()
+		plan.Do = s.revokeGrant()
 	case s.user == nil || !s.userIsGenerated():
 		return kit.Plan{} // the user is gone, or was not created for the claim
 	case len(s.userBuckets) > 0:
-		p.Do = rgwuser.Revoke(s.user) // the user stays as the owner of its buckets, but the tenant's key stops working
+		plan.Do = rgwuser.Revoke(s.user) // the user stays as the owner of its buckets, but the tenant's key stops working
 	default:
-		p.Do = append(p.Do, rgwuser.Remove(s.User))
+		plan.Do = append(plan.Do, rgwuser.Remove(s.User))
 	}
-	return p
+	return plan
 }
 
 func (s state) revokeGrant() []kit.Action {
@@ -176,6 +183,7 @@ func (s state) deleteBucket(withObjects bool) objectstore.Change {
 		if err := s.confirmBucket(ctx, store); err != nil {
 			return err
 		}
+
 		// A secondary zone forwards only S3 requests to the master. After Admin Ops, the master would keep the bucket.
 		_, err = api.DeleteBucket(ctx, &s3.DeleteBucketInput{Bucket: &s.Bucket})
 		deniedByPolicy := objectstore.HasCode(err, "AccessDenied")
@@ -194,18 +202,22 @@ func (s state) purge() objectstore.Change {
 		if err != nil {
 			return err
 		}
+
 		page, err := api.ListObjectVersions(ctx, &s3.ListObjectVersionsInput{
 			Bucket: &s.Bucket, MaxKeys: aws.Int32(purgeBatch), EncodingType: s3types.EncodingTypeUrl,
 		})
 		if err != nil {
 			return err
 		}
+
+		// The check follows the listing, so that the listed objects are those of the claim's bucket.
 		if err := s.confirmBucket(ctx, store); err != nil {
 			return err
 		}
 		if err := deleteVersions(ctx, api, s.Bucket, page); err != nil {
 			return err
 		}
+
 		if aws.ToBool(page.IsTruncated) {
 			return nil // the next reconcile deletes the next batch
 		}
@@ -216,28 +228,31 @@ func (s state) purge() objectstore.Change {
 
 func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3.ListObjectVersionsOutput) error {
 	versions := page.Versions
-	for _, m := range page.DeleteMarkers {
-		versions = append(versions, s3types.ObjectVersion{Key: m.Key, VersionId: m.VersionId})
+	for _, marker := range page.DeleteMarkers {
+		versions = append(versions, s3types.ObjectVersion{Key: marker.Key, VersionId: marker.VersionId})
 	}
+
 	var batch []s3types.ObjectIdentifier
-	for _, v := range versions {
-		key, err := url.PathUnescape(aws.ToString(v.Key))
+	for _, version := range versions {
+		key, err := url.PathUnescape(aws.ToString(version.Key))
 		if err != nil {
 			return err
 		}
 		printable := !strings.ContainsFunc(key, func(r rune) bool { return !unicode.IsPrint(r) })
 		if printable {
-			batch = append(batch, s3types.ObjectIdentifier{Key: &key, VersionId: v.VersionId})
+			batch = append(batch, s3types.ObjectIdentifier{Key: &key, VersionId: version.VersionId})
 			continue
 		}
+
 		// The batch request is XML, which cannot hold every character.
-		if _, err := api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: v.VersionId}); err != nil {
+		if _, err := api.DeleteObject(ctx, &s3.DeleteObjectInput{Bucket: &bucket, Key: &key, VersionId: version.VersionId}); err != nil {
 			return err
 		}
 	}
 	if len(batch) == 0 {
 		return nil
 	}
+
 	out, err := api.DeleteObjects(ctx, &s3.DeleteObjectsInput{Bucket: &bucket, Delete: &s3types.Delete{Objects: batch}}, withContentMD5)
 	if err != nil {
 		return err

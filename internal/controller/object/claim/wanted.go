@@ -44,23 +44,23 @@ func retains(class *storagev1.StorageClass) bool {
 	return class != nil && ptr.Deref(class.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimRetain
 }
 
-// observeOthers sets s.others. It reads the cache, and reads everything again live if the result would destroy objects.
-func (c *controller) observeOthers(ctx context.Context, s *state) (err error) {
-	if s.bucket == nil {
+// observeOthers sets observed.others. It reads the cache, and reads everything again live if the result would destroy objects.
+func (c *controller) observeOthers(ctx context.Context, observed *state) (err error) {
+	if observed.bucket == nil {
 		return nil
 	}
 
-	s.others, err = s.readOthers(ctx, c.reader.Cache)
+	observed.others, err = observed.readOthers(ctx, c.reader.Cache)
 	if err != nil {
 		return err
 	}
-	if s.destroysObjects() && s.awaitOthers() == nil {
-		if s.others, err = s.readOthers(ctx, c.reader.Live); err != nil {
+	if observed.destroysObjects() && observed.awaitOthers() == nil {
+		if observed.others, err = observed.readOthers(ctx, c.reader.Live); err != nil {
 			return err
 		}
 	}
 
-	s.accident, err = s.findAccident(ctx, c.reader.Live)
+	observed.accident, err = observed.findAccident(ctx, c.reader.Live)
 	return err
 }
 
@@ -72,7 +72,8 @@ func (s state) readOthers(ctx context.Context, from client.Reader) (found others
 	}
 
 	// A claim is served once it has a bucket of its own, or shares this one.
-	recorded, served := map[kit.Key]bool{}, map[kit.Key]bool{}
+	served := map[kit.Key]bool{}
+	recorded := map[kit.Key]bool{}
 	for i := range records.Items {
 		ob := &records.Items[i]
 		binding := objectstore.BindingOf(ob)
@@ -185,7 +186,8 @@ func (s state) wasAskedFor() bool {
 
 // recordRequest returns the action that makes wasAskedFor true, if it should be and is not.
 func (s state) recordRequest() []kit.Action {
-	if s.wasAskedFor() || s.takenOver || !s.createdBucket() || (s.heir == "" && s.keptFor == "") {
+	requested := s.heir != "" || s.keptFor != ""
+	if s.wasAskedFor() || s.takenOver || !s.createdBucket() || !requested {
 		return nil
 	}
 	return edit(s.stored, func(ob *objectBucket) { setState(ob, stateAskedFor, string(s.claim.UID)) })

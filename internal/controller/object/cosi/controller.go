@@ -35,18 +35,27 @@ const (
 	ReasonNotReady               = "DriverNotReady"
 )
 
-// poll applies while waiting, and resync otherwise. CRDs, ServiceAccounts and the pod are not watched.
-const poll, resync = 5 * time.Second, time.Minute
+// CRDs, ServiceAccounts and the pod are not watched, so the controller polls them.
+const (
+	// poll is the interval while the driver is not ready.
+	poll = 5 * time.Second
+	// resync is the interval otherwise.
+	resync = time.Minute
+)
 
 // Define returns the CephCOSIDriver controller. served is kit.Env.Served.
-func Define(r access.Reader, served func(schema.GroupVersionKind) (bool, error)) kit.Definition {
+func Define(reader access.Reader, served func(schema.GroupVersionKind) (bool, error)) kit.Definition {
 	drivers := func(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
-		return kube.KeysIn(ctx, cache, &cephv1.CephCOSIDriverList{}, r.Operator.Namespace)
+		return kube.KeysIn(ctx, cache, &cephv1.CephCOSIDriverList{}, reader.Operator.Namespace)
 	}
-	return kit.Define(controller{r, served}, kit.Options{
-		Name: "cephcosidriver", Concurrency: 1, Phases: kit.RookPhases(&cephv1.CephCOSIDriver{}), AdoptFrom: pods.FormerOperators(),
-		Owns:    []kit.Object{&appsv1.Deployment{}},
-		Watches: []kit.Watch{{Object: &cephv1.CephObjectStore{}, Map: drivers, When: kube.SpecChanged()}},
+
+	return kit.Define(controller{reader, served}, kit.Options{
+		Name:        "cephcosidriver",
+		Concurrency: 1,
+		Phases:      kit.RookPhases(&cephv1.CephCOSIDriver{}),
+		AdoptFrom:   pods.FormerOperators(),
+		Owns:        []kit.Object{&appsv1.Deployment{}},
+		Watches:     []kit.Watch{{Object: &cephv1.CephObjectStore{}, Map: drivers, When: kube.SpecChanged()}},
 	})
 }
 
@@ -69,93 +78,113 @@ type state struct {
 
 func (controller) New() *cephv1.CephCOSIDriver { return &cephv1.CephCOSIDriver{} }
 
-func (c controller) Observe(ctx context.Context, d *cephv1.CephCOSIDriver) (s state, err error) {
-	r := c.reader
-	if s.rival, err = child.Rival(ctx, r.Cache, d); err != nil {
-		return s, err
+func (c controller) Observe(ctx context.Context, driver *cephv1.CephCOSIDriver) (observed state, err error) {
+	reader := c.reader
+	if observed.rival, err = child.Rival(ctx, reader.Cache, driver); err != nil {
+		return observed, err
 	}
-	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(r.Cache, r.Live), client.ObjectKeyFromObject(d)); err != nil {
-		return s, err
+	if observed.deployment, err = kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(reader.Cache, reader.Live), client.ObjectKeyFromObject(driver)); err != nil {
+		return observed, err
 	}
-	stores, err := kube.List(ctx, r.Cache, &cephv1.CephObjectStoreList{}, client.UnsafeDisableDeepCopy)
-	strategy := d.Spec.EffectiveDeploymentStrategy()
+
 	// A store that is being deleted counts, since the driver has to delete its buckets first.
-	s.run = strategy == cephv1.COSIDeploymentStrategyAlways || (strategy == cephv1.COSIDeploymentStrategyAuto && len(stores.Items) > 0)
-	if err != nil || !s.run {
-		return s, err
+	stores, err := kube.List(ctx, reader.Cache, &cephv1.CephObjectStoreList{}, client.UnsafeDisableDeepCopy)
+	strategy := driver.Spec.EffectiveDeploymentStrategy()
+	neededByStore := strategy == cephv1.COSIDeploymentStrategyAuto && len(stores.Items) > 0
+	observed.run = strategy == cephv1.COSIDeploymentStrategyAlways || neededByStore
+	if err != nil || !observed.run {
+		return observed, err
 	}
-	if s.unmet, err = c.prerequisites(ctx, d.Namespace); err != nil {
-		return s, err
+
+	if observed.unmet, err = c.prerequisites(ctx, driver.Namespace); err != nil {
+		return observed, err
 	}
-	s.settings, err = r.Settings(ctx)
-	if err != nil || s.deployment == nil || kube.RolledOut(s.deployment) {
-		return s, err
+	observed.settings, err = reader.Settings(ctx)
+	if err != nil {
+		return observed, err
 	}
-	list, err := kube.List(ctx, r.Live, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(s.deployment.Spec.Selector.MatchLabels))
-	s.diagnosis = diagnose.Deployment(s.deployment, list.Items)
-	return s, err
+	if observed.deployment == nil || kube.RolledOut(observed.deployment) {
+		return observed, nil
+	}
+
+	selector := client.MatchingLabels(observed.deployment.Spec.Selector.MatchLabels)
+	list, err := kube.List(ctx, reader.Live, &corev1.PodList{}, client.InNamespace(driver.Namespace), selector)
+	observed.diagnosis = diagnose.Deployment(observed.deployment, list.Items)
+	return observed, err
 }
 
+// prerequisites returns a wait for the first thing that the pod needs and lacks, or nil.
 func (c controller) prerequisites(ctx context.Context, namespace string) (*kit.Wait, error) {
 	api := schema.GroupVersion{Group: "objectstorage.k8s.io", Version: "v1alpha1"}
 	for _, kind := range []string{"Bucket", "BucketAccess", "BucketAccessClass", "BucketClaim", "BucketClass"} {
 		if c.served == nil {
 			break
 		}
-		if served, err := c.served(api.WithKind(kind)); err != nil || !served {
+		served, err := c.served(api.WithKind(kind))
+		if err != nil || !served {
 			return &kit.Wait{Reason: ReasonCRDsMissing, Message: "kind " + kind + " of " + api.String() + " is not installed",
 				Hint: "install the COSI CRDs and controller, version v0.2", Blocked: true, For: poll}, err
 		}
 	}
-	if found, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: account}, &corev1.ServiceAccount{}); err != nil || !found {
+
+	found, err := kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: account}, &corev1.ServiceAccount{})
+	if err != nil || !found {
 		return &kit.Wait{Reason: ReasonServiceAccountNotFound, Message: "ServiceAccount " + account + " does not exist",
 			Hint: "set enableCOSI in the chart rook-ceph or apply cosi.yaml from the release's manifests", Blocked: true, For: poll}, err
 	}
 	return nil, nil
 }
 
-func (c controller) Plan(d *cephv1.CephCOSIDriver, s state) kit.Plan {
-	switch operator := c.reader.Operator; {
-	case d.Namespace != operator.Namespace:
+func (c controller) Plan(driver *cephv1.CephCOSIDriver, observed state) kit.Plan {
+	operator := c.reader.Operator
+	isDriver := func(container corev1.Container) bool { return container.Name == app }
+	switch {
+	case driver.Namespace != operator.Namespace:
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "the driver runs in the operator's namespace, %s", operator.Namespace)}
-	case s.rival != "":
-		return child.Conflict("metadata.name", "there can be only one CephCOSIDriver, and %s is older", s.rival)
-	case s.deployment != nil && !slices.ContainsFunc(s.deployment.Spec.Template.Spec.Containers, func(c corev1.Container) bool { return c.Name == app }):
-		return child.Conflict("metadata.name", "Deployment %s is not a COSI driver: use the name %s", d.Name, app)
-	case !s.run:
-		return stop(d, s)
+	case observed.rival != "":
+		return child.Conflict("metadata.name", "there can be only one CephCOSIDriver, and %s is older", observed.rival)
+	case observed.deployment != nil && !slices.ContainsFunc(observed.deployment.Spec.Template.Spec.Containers, isDriver):
+		return child.Conflict("metadata.name", "Deployment %s is not a COSI driver: use the name %s", driver.Name, app)
+	case !observed.run:
+		return stop(driver, observed)
 	}
-	if err := child.CheckPods(s.settings.Children, &d.Spec); err != nil {
+	if err := child.CheckPods(observed.settings.Children, &driver.Spec); err != nil {
 		return kit.Plan{Err: err}
 	}
-	p := kit.Plan{Wait: s.unmet, Next: resync}
-	if s.unmet == nil {
-		want := deployment(d, c.reader.Operator, s)
-		p.Apply = []kit.Object{want}
-		if s.deployment == nil || !pods.UpToDate(s.deployment, want) || !kube.RolledOut(s.deployment) {
-			p.Wait = &kit.Wait{
-				Reason: ReasonNotReady, Message: cmp.Or(s.diagnosis, "Deployment "+d.Name+" is not ready"),
-				Hint: cephv1.HintOf(s.diagnosis), Blocked: s.diagnosis != "", For: poll,
+
+	plan := kit.Plan{Wait: observed.unmet, Next: resync}
+	if observed.unmet == nil {
+		want := deployment(driver, c.reader.Operator, observed)
+		plan.Apply = []kit.Object{want}
+		if observed.deployment == nil || !pods.UpToDate(observed.deployment, want) || !kube.RolledOut(observed.deployment) {
+			plan.Wait = &kit.Wait{
+				Reason:  ReasonNotReady,
+				Message: cmp.Or(observed.diagnosis, "Deployment "+driver.Name+" is not ready"),
+				Hint:    cephv1.HintOf(observed.diagnosis),
+				Blocked: observed.diagnosis != "",
+				For:     poll,
 			}
 		}
 	}
-	p.Conditions = available(metav1.ConditionTrue, ReasonRunning, "driver "+driverPrefix+".ceph.objectstorage.k8s.io is running")
-	if p.Wait != nil {
-		p.Conditions = available(metav1.ConditionFalse, p.Wait.Reason, p.Wait.Message)
+
+	plan.Conditions = available(metav1.ConditionTrue, ReasonRunning, "driver "+driverPrefix+".ceph.objectstorage.k8s.io is running")
+	if plan.Wait != nil {
+		plan.Conditions = available(metav1.ConditionFalse, plan.Wait.Reason, plan.Wait.Message)
 	}
-	return p
+	return plan
 }
 
-func stop(d *cephv1.CephCOSIDriver, s state) kit.Plan {
-	p := kit.Plan{Conditions: available(metav1.ConditionFalse, ReasonNoObjectStore, "the driver starts when there is a CephObjectStore")}
-	if d.Spec.DeploymentStrategy == cephv1.COSIDeploymentStrategyNever {
-		p.Conditions = available(metav1.ConditionFalse, ReasonDisabled, "spec.deploymentStrategy is Never")
+func stop(driver *cephv1.CephCOSIDriver, observed state) kit.Plan {
+	plan := kit.Plan{Conditions: available(metav1.ConditionFalse, ReasonNoObjectStore, "the driver starts when there is a CephObjectStore")}
+	if driver.Spec.DeploymentStrategy == cephv1.COSIDeploymentStrategyNever {
+		plan.Conditions = available(metav1.ConditionFalse, ReasonDisabled, "spec.deploymentStrategy is Never")
 	}
-	if s.deployment != nil {
-		p.Delete = []kit.Object{s.deployment}
-		p.IfUnchanged = []kit.Object{d}
+
+	if observed.deployment != nil {
+		plan.Delete = []kit.Object{observed.deployment}
+		plan.IfUnchanged = []kit.Object{driver}
 	}
-	return p
+	return plan
 }
 
 func available(status metav1.ConditionStatus, reason, message string) []kit.Condition {

@@ -29,13 +29,17 @@ const (
 	socket     = socketDir + "/cosi.sock"
 )
 
-func pod(spec *cephv1.CephCOSIDriverSpec, c podspec.Cluster) corev1.PodSpec {
+func pod(spec *cephv1.CephCOSIDriverSpec, cluster podspec.Cluster) corev1.PodSpec {
 	container := func(name, image string) corev1.Container {
 		return corev1.Container{
-			Name: name, Image: image, Env: []corev1.EnvVar{podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace")},
-			VolumeMounts: []corev1.VolumeMount{{Name: "socket", MountPath: socketDir}}, SecurityContext: podspec.RestrictedSecurityContext(c),
+			Name:            name,
+			Image:           image,
+			Env:             []corev1.EnvVar{podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace")},
+			VolumeMounts:    []corev1.VolumeMount{{Name: "socket", MountPath: socketDir}},
+			SecurityContext: podspec.RestrictedSecurityContext(cluster),
 		}
 	}
+
 	driver := container(app, cmp.Or(spec.Image, driverImage))
 	// The driver cannot bind the socket that a killed predecessor has left.
 	driver.Command = []string{podspec.Bin, "socket", "serve", socket, "--", entrypoint}
@@ -46,40 +50,51 @@ func pod(spec *cephv1.CephCOSIDriverSpec, c podspec.Cluster) corev1.PodSpec {
 		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "socket", "probe", socket}}},
 		PeriodSeconds: 2, TimeoutSeconds: 5, FailureThreshold: 30,
 	}
+
 	empty := corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}
 	pod := corev1.PodSpec{
-		ServiceAccountName: account, AutomountServiceAccountToken: new(true), HostNetwork: c.HostNetwork,
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
-		Containers:     []corev1.Container{driver, container("objectstorage-provisioner-sidecar", cmp.Or(spec.ObjectProvisionerImage, sidecarImage))},
-		Volumes:        []corev1.Volume{{Name: "socket", VolumeSource: empty}, {Name: podspec.VolumeBin, VolumeSource: empty}},
+		ServiceAccountName:           account,
+		AutomountServiceAccountToken: new(true),
+		HostNetwork:                  cluster.HostNetwork,
+		InitContainers:               []corev1.Container{podspec.CopyBin(cluster)},
+		Containers:                   []corev1.Container{driver, container("objectstorage-provisioner-sidecar", cmp.Or(spec.ObjectProvisionerImage, sidecarImage))},
+		Volumes:                      []corev1.Volume{{Name: "socket", VolumeSource: empty}, {Name: podspec.VolumeBin, VolumeSource: empty}},
 	}
 	podspec.Place(&pod, spec.Placement)
-	podspec.AddUnreachableToleration(&pod, c)
+	podspec.AddUnreachableToleration(&pod, cluster)
 	return pod
 }
 
-func deployment(d *cephv1.CephCOSIDriver, operator pods.Operator, s state) *appsv1.Deployment {
-	c := podspec.Cluster{
-		NodeImage: operator.Image, OwnPullPolicy: operator.PullPolicy,
-		HostNetwork: s.settings.EnforceHostNetwork, UnreachableSeconds: s.settings.UnreachableSeconds,
+func deployment(driver *cephv1.CephCOSIDriver, operator pods.Operator, observed state) *appsv1.Deployment {
+	cluster := podspec.Cluster{
+		NodeImage:          operator.Image,
+		OwnPullPolicy:      operator.PullPolicy,
+		HostNetwork:        observed.settings.EnforceHostNetwork,
+		UnreachableSeconds: observed.settings.UnreachableSeconds,
 	}
+
 	own := labels.Set{"app": app}
 	selector := &metav1.LabelSelector{MatchLabels: own}
-	if s.deployment != nil {
-		selector = s.deployment.Spec.Selector // immutable
+	if observed.deployment != nil {
+		selector = observed.deployment.Spec.Selector // immutable
 	}
+
 	want := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name, Labels: own, OwnerReferences: podspec.ChildOwners("CephCOSIDriver", d)},
+		ObjectMeta: metav1.ObjectMeta{Namespace: driver.Namespace, Name: driver.Name, Labels: own, OwnerReferences: podspec.ChildOwners("CephCOSIDriver", driver)},
 		Spec: appsv1.DeploymentSpec{
-			Replicas: new(int32(1)), RevisionHistoryLimit: s.settings.RevisionHistoryLimit, Selector: selector,
-			Strategy: appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
-			Template: podspec.Template(labels.Merge(own, selector.MatchLabels), pod(&d.Spec, c), podspec.User{Resources: d.Spec.Resources}),
+			Replicas:             new(int32(1)),
+			RevisionHistoryLimit: observed.settings.RevisionHistoryLimit,
+			Selector:             selector,
+			Strategy:             appsv1.DeploymentStrategy{Type: appsv1.RecreateDeploymentStrategyType},
+			Template:             podspec.Template(labels.Merge(own, selector.MatchLabels), pod(&driver.Spec, cluster), podspec.User{Resources: driver.Spec.Resources}),
 		},
 	}
-	rollout.KeepPods(want, s.deployment, operator.Image, func(want, live corev1.PodTemplateSpec) bool {
-		sidecar := d.Spec.ObjectProvisionerImage // the default is published in two registries
-		return rollout.AdoptionRestart(want.Spec.Containers[0], s.deployment) == "" &&
-			(sidecar == "" || slices.ContainsFunc(live.Spec.Containers, func(c corev1.Container) bool { return c.Image == sidecar }))
+
+	rollout.KeepPods(want, observed.deployment, operator.Image, func(want, live corev1.PodTemplateSpec) bool {
+		sidecar := driver.Spec.ObjectProvisionerImage // the default is published in two registries
+		hasSidecarImage := func(container corev1.Container) bool { return container.Image == sidecar }
+		sidecarUpToDate := sidecar == "" || slices.ContainsFunc(live.Spec.Containers, hasSidecarImage)
+		return rollout.AdoptionRestart(want.Spec.Containers[0], observed.deployment) == "" && sidecarUpToDate
 	})
 	return want
 }

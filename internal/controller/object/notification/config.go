@@ -41,45 +41,51 @@ type rule struct{ Name, Value string }
 
 func (e entry) equal(other entry) bool {
 	same := func(a, b []rule) bool { return sets.New(a...).Equal(sets.New(b...)) }
-	return e.Topic == other.Topic && e.events().Equal(other.events()) && same(e.Key, other.Key) && same(e.Metadata, other.Metadata) && same(e.Tags, other.Tags)
+	sameFilters := same(e.Key, other.Key) && same(e.Metadata, other.Metadata) && same(e.Tags, other.Tags)
+	return e.Topic == other.Topic && e.events().Equal(other.events()) && sameFilters
 }
 
 func (e entry) events() sets.Set[string] {
 	events := sets.New(e.Events...)
-	if unnamed := "s3:UnknownEvent"; events.Has(unnamed) { // Ceph 20.2.4 accepts this event, but cannot print it
+
+	// Ceph 20.2.4 accepts the event AbortMultipartUpload, but cannot print its name.
+	const unnamed = "s3:UnknownEvent"
+	if events.Has(unnamed) {
 		events.Delete(unnamed).Insert("s3:ObjectLifecycle:Expiration:AbortMultipartUpload")
 	}
 	return events
 }
 
-// desiredEntry returns a terminal error for invalid filters.
-func desiredEntry(n *cephv1.CephBucketNotification, arn string) (e entry, err error) {
-	e = entry{ID: n.Name, Topic: arn}
-	for _, event := range n.Spec.Events {
-		e.Events = append(e.Events, string(event))
+// desiredEntry returns the entry that a notification asks for. The error is terminal, and is about invalid filters.
+func desiredEntry(notification *cephv1.CephBucketNotification, arn string) (want entry, err error) {
+	want = entry{ID: notification.Name, Topic: arn}
+	for _, event := range notification.Spec.Events {
+		want.Events = append(want.Events, string(event))
 	}
-	if len(e.Events) == 0 {
-		e.Events = []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}
+	if len(want.Events) == 0 {
+		want.Events = []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}
 	}
+
 	add := func(rules *[]rule, field string, i int, r rule) {
 		if slices.ContainsFunc(*rules, func(other rule) bool { return other.Name == r.Name }) {
 			err = kit.Terminal(fmt.Sprintf("spec.filter.%s[%d].name", field, i), "%q is listed twice", r.Name)
 		}
 		*rules = append(*rules, r)
 	}
-	filter := ptr.Deref(n.Spec.Filter, cephv1.NotificationFilterSpec{})
+	filter := ptr.Deref(notification.Spec.Filter, cephv1.NotificationFilterSpec{})
 	for i, r := range filter.KeyFilters {
 		if r.Value != "" { // RGW drops it
-			add(&e.Key, "keyFilters", i, rule(r))
+			add(&want.Key, "keyFilters", i, rule(r))
 		}
 	}
 	for i, r := range filter.MetadataFilters {
-		add(&e.Metadata, "metadataFilters", i, rule(r))
+		add(&want.Metadata, "metadataFilters", i, rule(r))
 	}
 	for i, r := range filter.TagFilters {
-		add(&e.Tags, "tagFilters", i, rule(r))
+		add(&want.Tags, "tagFilters", i, rule(r))
 	}
-	return e, cmp.Or(child.Refuse(refusal.Notification(n)), err)
+
+	return want, cmp.Or(child.Refuse(refusal.Notification(notification)), err)
 }
 
 // bucket is a bucket and its notifications of one ID.
@@ -99,17 +105,20 @@ func readBucket(ctx context.Context, store *objectstore.Store, name, id string) 
 	if info == nil {
 		return nil, err
 	}
-	b := &bucket{name: name, user: info.Owner}
-	if b.owner, err = store.OwnerKey(ctx, info); err != nil {
+
+	found := &bucket{name: name, user: info.Owner}
+	if found.owner, err = store.OwnerKey(ctx, info); err != nil {
 		return nil, err
 	}
+
 	var have configuration
-	body, err := store.Request(ctx, b.owner, http.MethodGet, b.path(), nil)
+	body, err := store.Request(ctx, found.owner, http.MethodGet, found.path(), nil)
 	if err = cmp.Or(err, xml.Unmarshal(body, &have)); err != nil {
 		return nil, fmt.Errorf("reading the notifications of bucket %s: %w", name, err)
 	}
-	b.entries = slices.DeleteFunc(have.Entries, func(e entry) bool { return e.ID != id })
-	return b, nil
+
+	found.entries = slices.DeleteFunc(have.Entries, func(e entry) bool { return e.ID != id })
+	return found, nil
 }
 
 func (b bucket) put(e entry) objectstore.Change {

@@ -53,14 +53,19 @@ type notifications struct {
 
 // Define returns the controller of CephBucketNotifications. It ignores those whose store is outside
 // namespaces, unless that is empty.
-func Define(r access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
+func Define(reader access.Reader, stores *objectstore.Opener, namespaces []string) kit.Definition {
 	list := &cephv1.CephBucketNotificationList{}
 	report := kit.DefaultReport()
 	report.Teardown = true
-	return kit.Define(&notifications{r, stores, namespaces}, kit.Options{
-		Name: "cephbucketnotification", Finalizer: "cephbucketnotification.ceph.rook.io", Report: report,
+
+	return kit.Define(&notifications{reader, stores, namespaces}, kit.Options{
+		Name:         "cephbucketnotification",
+		Finalizer:    "cephbucketnotification.ceph.rook.io",
+		Report:       report,
 		Phases:       kit.RookPhases(&cephv1.CephBucketNotification{}),
-		PerNamespace: workers, Concurrency: 2 * workers, PollGap: rgwuser.PollGap,
+		PerNamespace: workers,
+		Concurrency:  2 * workers,
+		PollGap:      rgwuser.PollGap,
 		Keys: func(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
 			return kube.KeysIn(ctx, cache, list, ""), nil
 		},
@@ -87,23 +92,24 @@ func (*notifications) New() *cephv1.CephBucketNotification { return &cephv1.Ceph
 // Fetch implements kit.Keyed. A notification is not found if its store is left to another operator, or if bucket claims
 // are disabled and it is not being deleted.
 func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBucketNotification, error) {
-	n := c.New()
-	if err := c.reader.Cache.Get(ctx, key, n); err != nil {
+	notification := c.New()
+	if err := c.reader.Cache.Get(ctx, key, notification); err != nil {
 		return nil, err
 	}
-	set, err := c.reader.Settings(ctx)
+	settings, err := c.reader.Settings(ctx)
 	if err != nil {
 		return nil, err
 	}
-	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
-	disabled := set.Claims.Disabled && n.DeletionTimestamp.IsZero()
+
+	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(notification.Namespace))
+	disabled := settings.Claims.Disabled && notification.DeletionTimestamp.IsZero()
 	outOfScope := slices.ContainsFunc(topics.Items, func(t cephv1.CephBucketTopic) bool {
-		return t.Name == n.Spec.Topic && len(c.namespaces) > 0 && !slices.Contains(c.namespaces, storeOf(&t).Namespace)
+		return t.Name == notification.Spec.Topic && len(c.namespaces) > 0 && !slices.Contains(c.namespaces, storeOf(&t).Namespace)
 	})
 	if disabled || outOfScope {
 		return nil, apierrors.NewNotFound(cephv1.SchemeGroupVersion.WithResource("cephbucketnotifications").GroupResource(), key.Name)
 	}
-	return n, err
+	return notification, err
 }
 
 // target is a bucket that has, or should have, the notification.
@@ -133,128 +139,146 @@ type state struct {
 }
 
 // Observe implements kit.Controller.
-func (c *notifications) Observe(ctx context.Context, n *cephv1.CephBucketNotification) (s state, err error) {
-	s.arns = map[kit.Key][]string{}
-	s.targets = map[string]target{}
-	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(n.Namespace))
+func (c *notifications) Observe(ctx context.Context, notification *cephv1.CephBucketNotification) (observed state, err error) {
+	observed.arns = map[kit.Key][]string{}
+	observed.targets = map[string]target{}
+
+	topics, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.InNamespace(notification.Namespace))
 	if err != nil {
-		return s, err
+		return observed, err
 	}
 	for i := range topics.Items {
-		t := &topics.Items[i]
-		if arn := arnOf(t); arn != "" {
-			s.arns[storeOf(t)] = append(s.arns[storeOf(t)], arn)
+		topic := &topics.Items[i]
+		if arn := arnOf(topic); arn != "" {
+			observed.arns[storeOf(topic)] = append(observed.arns[storeOf(topic)], arn)
 		}
-		if t.Name == n.Spec.Topic {
-			s.topic = t
-		}
-	}
-	for id := range strings.FieldsSeq(n.Annotations[names.BucketsAnnotation]) {
-		if parts := strings.Split(id, "/"); len(parts) == 3 && parts[2] != "" {
-			if store := (kit.Key{Namespace: parts[0], Name: parts[1]}); s.arns[store] != nil {
-				s.targets[id] = target{store: store}
-			}
+		if topic.Name == notification.Spec.Topic {
+			observed.topic = topic
 		}
 	}
-	if err := c.observeClaims(ctx, n, &s); err != nil {
-		return s, err
+
+	// Buckets that had the notification stay targets, so that it can be removed from them. A tenant can write the
+	// annotation, so it counts only for stores in which the namespace has a topic.
+	for id := range strings.FieldsSeq(notification.Annotations[names.BucketsAnnotation]) {
+		parts := strings.Split(id, "/")
+		if len(parts) != 3 || parts[2] == "" {
+			continue
+		}
+		store := kit.Key{Namespace: parts[0], Name: parts[1]}
+		if observed.arns[store] != nil {
+			observed.targets[id] = target{store: store}
+		}
 	}
-	c.observeBuckets(ctx, n, &s)
-	slices.Sort(s.unusable)
-	return s, nil
+
+	if err := c.observeClaims(ctx, notification, &observed); err != nil {
+		return observed, err
+	}
+	c.observeBuckets(ctx, notification, &observed)
+	slices.Sort(observed.unusable)
+	return observed, nil
 }
 
 // observeBuckets reads the bucket of each target. An error is kept in the target, so that it does not hold up the others.
-func (c *notifications) observeBuckets(ctx context.Context, n *cephv1.CephBucketNotification, s *state) {
+func (c *notifications) observeBuckets(ctx context.Context, notification *cephv1.CephBucketNotification, observed *state) {
 	// A store that does not answer is asked once, and not for each bucket.
 	down := map[kit.Key]error{}
-	for id, t := range s.targets {
+	for id, target := range observed.targets {
 		var store *objectstore.Store
-		t.err = down[t.store]
-		if t.err == nil {
-			removal := !t.claimed() || !n.DeletionTimestamp.IsZero()
-			store, t.err = openStore(ctx, c.reader, c.stores, t.store, removal)
+		target.err = down[target.store]
+		if target.err == nil {
+			removal := !target.claimed() || !notification.DeletionTimestamp.IsZero()
+			store, target.err = openStore(ctx, c.reader, c.stores, target.store, removal)
 		}
 		if store != nil {
-			t.bucket, t.err = readBucket(ctx, store, path.Base(id), n.Name)
+			target.bucket, target.err = readBucket(ctx, store, path.Base(id), notification.Name)
 		}
-		if w, ok := errors.AsType[*kit.WaitError](t.err); ok && w.Wait.Reason == objectstore.ReasonUnreachable {
-			down[t.store] = t.err
+
+		if waiting, ok := errors.AsType[*kit.WaitError](target.err); ok && waiting.Wait.Reason == objectstore.ReasonUnreachable {
+			down[target.store] = target.err
 		}
-		if len(t.users) > 0 && !t.claimed() {
-			s.unusable = append(s.unusable, "bucket "+path.Base(id)+" no longer belongs to its claim")
+		if len(target.users) > 0 && !target.claimed() {
+			observed.unusable = append(observed.unusable, "bucket "+path.Base(id)+" no longer belongs to its claim")
 		}
-		s.targets[id] = t
+		observed.targets[id] = target
 	}
 }
 
-func (c *notifications) observeClaims(ctx context.Context, n *cephv1.CephBucketNotification, s *state) error {
-	claims, err := kube.List(ctx, c.reader.Cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace(n.Namespace), client.UnsafeDisableDeepCopy)
+// observeClaims adds the buckets of the labelled claims to the targets, and records why any other labelled claim cannot
+// have the notification.
+func (c *notifications) observeClaims(ctx context.Context, notification *cephv1.CephBucketNotification, observed *state) error {
+	claims, err := kube.List(ctx, c.reader.Cache, &bucketv1alpha1.ObjectBucketClaimList{},
+		client.InNamespace(notification.Namespace), client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return err
 	}
+
 	for i := range claims.Items {
 		claim := &claims.Items[i]
-		problem := ""
 		if len(claim.Labels) == 0 && claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound {
 			if err := kube.CheckReadable(ctx, claim); err != nil {
 				return err // its labels were too large to keep
 			}
 		}
-		value, ok := claim.Labels[LabelPrefix+n.Name]
+		value, ok := claim.Labels[LabelPrefix+notification.Name]
 		if !ok || !claim.DeletionTimestamp.IsZero() {
 			continue
 		}
+
 		ob, err := objectstore.FindBucket(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), claim)
 		if err != nil {
 			return err
 		}
-		b := objectstore.BindingOf(cmp.Or(ob, &bucketv1alpha1.ObjectBucket{}))
+		binding := objectstore.BindingOf(cmp.Or(ob, &bucketv1alpha1.ObjectBucket{}))
+
+		problem := ""
 		switch {
-		case value != n.Name:
-			problem = fmt.Sprintf("needs the label %s%s=%[2]s", LabelPrefix, n.Name)
+		case value != notification.Name:
+			problem = fmt.Sprintf("needs the label %s%s=%[2]s", LabelPrefix, notification.Name)
 		case ob == nil:
 			problem = "is not bound"
-		case b.Granted:
+		case binding.Granted:
 			problem = "does not own its bucket"
-		case s.topic != nil && b.Store != storeOf(s.topic):
+		case observed.topic != nil && binding.Store != storeOf(observed.topic):
 			problem = "is in another CephObjectStore than spec.topic"
 		default:
-			id := b.Store.String() + "/" + b.Bucket
-			s.targets[id] = target{store: b.Store, users: append(s.targets[id].users, b.User)}
+			id := binding.Store.String() + "/" + binding.Bucket
+			observed.targets[id] = target{store: binding.Store, users: append(observed.targets[id].users, binding.User)}
 			continue
 		}
-		s.unusable = append(s.unusable, "ObjectBucketClaim "+claim.Name+" "+problem)
+		observed.unusable = append(observed.unusable, "ObjectBucketClaim "+claim.Name+" "+problem)
 	}
 	return nil
 }
 
 // Plan implements kit.Controller.
-func (*notifications) Plan(n *cephv1.CephBucketNotification, s state) kit.Plan {
-	p := kit.Plan{Next: resync}
-	topic := cmp.Or(s.topic, &cephv1.CephBucketTopic{})
-	want, err := desiredEntry(n, arnOf(topic))
+func (*notifications) Plan(notification *cephv1.CephBucketNotification, observed state) kit.Plan {
+	plan := kit.Plan{Next: resync}
+	topic := cmp.Or(observed.topic, &cephv1.CephBucketTopic{})
+	want, err := desiredEntry(notification, arnOf(topic))
+
 	switch {
-	case len(validation.IsQualifiedName(LabelPrefix+n.Name)) > 0:
-		p.Err = kit.Terminal("metadata.name", "is too long for the label %s<name>, which has at most 63 characters", LabelPrefix)
+	case len(validation.IsQualifiedName(LabelPrefix+notification.Name)) > 0:
+		plan.Err = kit.Terminal("metadata.name", "is too long for the label %s<name>, which has at most 63 characters", LabelPrefix)
 	case err != nil:
-		p.Err = err
-	case s.topic == nil:
-		p.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", n.Spec.Topic), "create it, or correct the field")
+		plan.Err = err
+	case observed.topic == nil:
+		plan.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", notification.Spec.Topic),
+			"create it, or correct the field")
 	case want.Topic == "" || !isBound(topic):
-		p.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready",
-			Hint: "run kubectl castellan -n " + n.Namespace + " why cephbuckettopic/" + topic.Name}
+		plan.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready",
+			Hint: "run kubectl castellan -n " + notification.Namespace + " why cephbuckettopic/" + topic.Name}
 	}
-	usable := p.Err == nil && p.Wait == nil
-	if len(s.unusable) > 0 {
-		p.Await(child.Blocked(ReasonNoClaim, kit.FewOf(s.unusable, "; "), ""))
+	usable := plan.Err == nil && plan.Wait == nil
+	if len(observed.unusable) > 0 {
+		plan.Await(child.Blocked(ReasonNoClaim, kit.FewOf(observed.unusable, "; "), ""))
 	}
+
 	// An entry for the previous topic is removed even if the new topic is not usable, because another namespace can now
 	// take the previous topic's name.
 	stale := func(e entry) bool {
-		return !strings.HasSuffix(e.Topic, ":"+n.Spec.Topic) || (usable && e.Topic != want.Topic)
+		return !strings.HasSuffix(e.Topic, ":"+notification.Spec.Topic) || (usable && e.Topic != want.Topic)
 	}
-	return kit.Join(p, s.plan(n, func(b *bucket) []objectstore.Change {
+	return kit.Join(plan, observed.plan(notification, func(b *bucket) []objectstore.Change {
 		switch {
 		case slices.ContainsFunc(b.entries, stale):
 			return []objectstore.Change{b.removeFirst()}
@@ -272,36 +296,39 @@ func (*notifications) Teardown(n *cephv1.CephBucketNotification, s state) kit.Pl
 
 // plan passes the claimed buckets to attach, unless that is nil, and detaches all others. A bucket
 // that fails does not hold up the rest.
-func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []objectstore.Change) (p kit.Plan) {
+func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bucket) []objectstore.Change) (plan kit.Plan) {
 	var (
 		recorded []string
 		changes  kit.Each
 		failures []kit.Plan
 		omitted  []string
 	)
-	before := n.Annotations[names.BucketsAnnotation]
+
+	before := notification.Annotations[names.BucketsAnnotation]
 	known := sets.New(strings.Fields(before)...)
 	room := maxRecordBytes - len(before)
+
 	for _, id := range slices.Sorted(maps.Keys(s.targets)) {
 		if !known.Has(id) {
 			room -= len(id) + 1
 		}
 		fits := known.Has(id) || room >= 0
-		t := s.targets[id]
+
+		target := s.targets[id]
 		switch {
 		case !fits && attach != nil:
 			omitted = append(omitted, path.Base(id))
-		case t.err != nil:
-			failures = append(failures, kit.Plan{Err: t.err})
-		case t.claimed() && attach != nil && t.bucket == nil:
-			p.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist",
-				"for the cause, run kubectl castellan -n "+n.Namespace+" why obc/NAME with the name of its bucket claim"))
-		case t.claimed() && attach != nil:
-			for _, change := range attach(t.bucket) {
-				changes = append(changes, inStore{change, t.store})
+		case target.err != nil:
+			failures = append(failures, kit.Plan{Err: target.err})
+		case target.claimed() && attach != nil && target.bucket == nil:
+			plan.Await(child.Blocked(ReasonNoClaim, "bucket "+path.Base(id)+" does not exist",
+				"for the cause, run kubectl castellan -n "+notification.Namespace+" why obc/NAME with the name of its bucket claim"))
+		case target.claimed() && attach != nil:
+			for _, change := range attach(target.bucket) {
+				changes = append(changes, inStore{change, target.store})
 			}
-		case s.hasOwnEntry(t):
-			changes = append(changes, inStore{t.bucket.removeFirst(), t.store})
+		case s.hasOwnEntry(target):
+			changes = append(changes, inStore{target.bucket.removeFirst(), target.store})
 		default:
 			continue
 		}
@@ -309,19 +336,22 @@ func (s state) plan(n *cephv1.CephBucketNotification, attach func(*bucket) []obj
 			recorded = append(recorded, id)
 		}
 	}
+
 	if len(omitted) > 0 {
-		p.Await(child.Blocked(ReasonNoClaim, "the notification is not attached to "+kit.Few(omitted)+", because its annotation "+
+		plan.Await(child.Blocked(ReasonNoClaim, "the notification is not attached to "+kit.Few(omitted)+", because its annotation "+
 			names.BucketsAnnotation+" is full", "label their claims for a second CephBucketNotification"))
 	}
+
+	// The buckets are recorded before they are changed, so that an interruption leaves no entry that nothing would remove.
 	if list := strings.Join(recorded, " "); list != before {
-		p.Do = append(p.Do, kit.Edit("recording the notification's buckets", n, func(n *cephv1.CephBucketNotification) {
-			metav1.SetMetaDataAnnotation(&n.ObjectMeta, names.BucketsAnnotation, list)
+		plan.Do = append(plan.Do, kit.Edit("recording the notification's buckets", notification, func(notification *cephv1.CephBucketNotification) {
+			metav1.SetMetaDataAnnotation(&notification.ObjectMeta, names.BucketsAnnotation, list)
 		}))
 	}
 	if len(changes) > 0 {
-		p.Do = append(p.Do, changes)
+		plan.Do = append(plan.Do, changes)
 	}
-	return kit.Join(append(failures, p)...)
+	return kit.Join(append(failures, plan)...)
 }
 
 // hasOwnEntry reports whether a bucket has an entry that this namespace may remove: the bucket belongs to a labelled

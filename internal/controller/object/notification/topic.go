@@ -49,9 +49,11 @@ type topics struct {
 }
 
 // DefineTopics returns the controller of CephBucketTopics.
-func DefineTopics(r access.Reader, stores *objectstore.Opener) kit.Definition {
-	return child.Define(r, &topics{reader: r, stores: stores}, kit.Options{
-		PerNamespace: workers, Concurrency: 2 * workers, PollGap: rgwuser.PollGap,
+func DefineTopics(reader access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(reader, &topics{reader: reader, stores: stores}, kit.Options{
+		PerNamespace: workers,
+		Concurrency:  2 * workers,
+		PollGap:      rgwuser.PollGap,
 		Dependents: []kit.Dependent{{Object: &cephv1.CephBucketNotification{}, Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBucketNotification).Spec.Topic}}
 		}}},
@@ -103,23 +105,30 @@ func readTopic(ctx context.Context, store *objectstore.Store, name string) (*top
 	if err != nil {
 		return nil, objectstore.Ignore(fmt.Errorf("reading topic %s: %w", name, err), "NotFound", "NoSuchKey")
 	}
-	var e struct {
+
+	var endpoint struct {
 		EndpointAddress, EndpointArgs, TimeToLive, MaxRetries, RetrySleepDuration string
 		Persistent                                                                any
 	}
-	if err := json.Unmarshal([]byte(out.Attributes["EndPoint"]), &e); err != nil {
+	if err := json.Unmarshal([]byte(out.Attributes["EndPoint"]), &endpoint); err != nil {
 		return nil, fmt.Errorf("reading topic %s: %w", name, err)
 	}
-	t := &topic{arn: out.Attributes["TopicArn"], attributes: map[string]string{}}
-	for arg := range strings.SplitSeq(e.EndpointArgs, "&") {
+
+	found := &topic{arn: out.Attributes["TopicArn"], attributes: map[string]string{}}
+	for arg := range strings.SplitSeq(endpoint.EndpointArgs, "&") {
 		key, value, _ := strings.Cut(arg, "=")
-		t.attributes[key] = value
+		found.attributes[key] = value
 	}
-	maps.Copy(t.attributes, map[string]string{
-		"push-endpoint": e.EndpointAddress, "persistent": fmt.Sprint(e.Persistent), "OpaqueData": out.Attributes["OpaqueData"], "Policy": out.Attributes["Policy"],
-		"time_to_live": e.TimeToLive, "max_retries": e.MaxRetries, "retry_sleep_duration": e.RetrySleepDuration,
+	maps.Copy(found.attributes, map[string]string{
+		"push-endpoint":        endpoint.EndpointAddress,
+		"persistent":           fmt.Sprint(endpoint.Persistent),
+		"OpaqueData":           out.Attributes["OpaqueData"],
+		"Policy":               out.Attributes["Policy"],
+		"time_to_live":         endpoint.TimeToLive,
+		"max_retries":          endpoint.MaxRetries,
+		"retry_sleep_duration": endpoint.RetrySleepDuration,
 	})
-	return t, nil
+	return found, nil
 }
 
 type topicState struct {
@@ -139,47 +148,54 @@ func (*topics) New() *cephv1.CephBucketTopic { return &cephv1.CephBucketTopic{} 
 func (*topics) Standalone(*cephv1.CephBucketTopic) bool { return true }
 
 // Observe implements child.Controller.
-func (c *topics) Observe(ctx context.Context, t *cephv1.CephBucketTopic, _ access.Cluster) (s topicState, err error) {
-	deleting := !t.DeletionTimestamp.IsZero()
-	_, established := child.StoreOfTopic(t)
+func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, _ access.Cluster) (observed topicState, err error) {
+	deleting := !resource.DeletionTimestamp.IsZero()
+	_, established := child.StoreOfTopic(resource)
 	if deleting && !established {
-		return s, nil
+		return observed, nil
 	}
+
 	if !deleting {
-		s.want, s.secrets, err = c.attributes(ctx, t)
+		observed.want, observed.secrets, err = c.attributes(ctx, resource)
 		if _, invalid := kit.AsTerminal(err); invalid {
 			return topicState{invalid: err}, nil
-		} else if err != nil {
-			return s, err
+		}
+		if err != nil {
+			return observed, err
 		}
 	}
-	store, err := openStore(ctx, c.reader, c.stores, storeOf(t), deleting)
+
+	store, err := openStore(ctx, c.reader, c.stores, storeOf(resource), deleting)
 	switch {
 	case objectstore.NotFound(err):
-		return s, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound, fmt.Sprintf("spec.objectStoreName: CephObjectStore %s does not exist", storeOf(t)),
+		return observed, kit.Waiting(*child.Blocked(objectstore.ReasonNotFound,
+			fmt.Sprintf("spec.objectStoreName: CephObjectStore %s does not exist", storeOf(resource)),
 			"create it, or correct the field"))
 	case store == nil:
-		return s, err
+		return observed, err
 	case !objectstore.Serves(store.Object, "notifications") || !objectstore.Serves(store.Object, "s3"):
-		return s, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
+		return observed, kit.Waiting(*child.Blocked(kit.ReasonInvalidSpec, "spec.objectStoreName: the store's spec.protocols must enable s3 and notifications", ""))
 	}
-	notAllowed := child.AwaitAllowed(store.Object, t.Namespace, "spec.objectStoreNamespace")
+
+	notAllowed := child.AwaitAllowed(store.Object, resource.Namespace, "spec.objectStoreNamespace")
 	if notAllowed != nil && !established {
-		return s, notAllowed
+		return observed, notAllowed
 	}
-	s.have, err = readTopic(ctx, store, t.Name)
-	if s.have != nil {
-		s.conflict, err = c.findConflict(ctx, t, s.have)
+
+	observed.have, err = readTopic(ctx, store, resource.Name)
+	if observed.have != nil {
+		observed.conflict, err = c.findConflict(ctx, resource, observed.have)
 	}
+
 	// Rook allows topics in any namespace, so those that exist keep working. Their status does not say in which store.
-	if err == nil && s.have == nil && !isBound(t) && !deleting {
+	if err == nil && observed.have == nil && !isBound(resource) && !deleting {
 		err = notAllowed
 	}
-	return s, err
+	return observed, err
 }
 
 // openStore opens a store. For a removal, it returns nil if the store is gone or is being destroyed.
-func openStore(ctx context.Context, r access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
+func openStore(ctx context.Context, reader access.Reader, stores *objectstore.Opener, key kit.Key, removal bool) (*objectstore.Store, error) {
 	store, err := stores.Open(ctx, key)
 	if removal && objectstore.NotFound(err) {
 		return nil, nil
@@ -187,7 +203,8 @@ func openStore(ctx context.Context, r access.Reader, stores *objectstore.Opener,
 	if !removal || err != nil {
 		return store, err
 	}
-	cluster, err := access.Active(ctx, r.Live, key.Namespace)
+
+	cluster, err := access.Active(ctx, reader.Live, key.Namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -199,54 +216,56 @@ func openStore(ctx context.Context, r access.Reader, stores *objectstore.Opener,
 
 // findConflict decides whether an existing topic is the resource's. One without ownerAttribute is from
 // Rook, which gave it to every resource of that name.
-func (c *topics) findConflict(ctx context.Context, t *cephv1.CephBucketTopic, have *topic) (string, error) {
+func (c *topics) findConflict(ctx context.Context, resource *cephv1.CephBucketTopic, have *topic) (string, error) {
 	owner := have.attributes[ownerAttribute]
 	switch {
-	case owner == t.Namespace:
+	case owner == resource.Namespace:
 		return "", nil
-	case owner != "" || have.foreign || arnOf(t) == "":
-		return "the store already has a topic " + t.Name + " that was not created for this resource", nil
+	case owner != "" || have.foreign || arnOf(resource) == "":
+		return "the store already has a topic " + resource.Name + " that was not created for this resource", nil
 	}
+
 	all, err := kube.List(ctx, c.reader.Cache, &cephv1.CephBucketTopicList{}, client.UnsafeDisableDeepCopy)
 	for i := range all.Items {
 		other := &all.Items[i]
-		sameTopic := other.Name == t.Name && storeOf(other) == storeOf(t)
-		if sameTopic && arnOf(other) != "" && child.Precedes(other, t, true, true) {
-			return "topic " + t.Name + " belongs to " + kit.Name(other), nil
+		sameTopic := other.Name == resource.Name && storeOf(other) == storeOf(resource)
+		if sameTopic && arnOf(other) != "" && child.Precedes(other, resource, true, true) {
+			return "topic " + resource.Name + " belongs to " + kit.Name(other), nil
 		}
 	}
 	return "", err
 }
 
 // Plan implements child.Controller.
-func (c *topics) Plan(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState) kit.Plan {
-	updated := t.DeepCopy()
+func (c *topics) Plan(resource *cephv1.CephBucketTopic, _ access.Cluster, observed topicState) kit.Plan {
+	updated := resource.DeepCopy()
 	updated.Status = cmp.Or(updated.Status, &cephv1.BucketTopicStatus{})
-	p := kit.Plan{Status: updated}
-	if len(s.secrets) > 0 {
-		p.Next = poll
+	plan := kit.Plan{Status: updated}
+	if len(observed.secrets) > 0 {
+		plan.Next = poll
 	}
+
 	switch {
-	case s.invalid != nil:
-		return child.Invalid(s.invalid)
-	case s.conflict != "":
+	case observed.invalid != nil:
+		return child.Invalid(observed.invalid)
+	case observed.conflict != "":
 		updated.Status.ARN = nil
-		return kit.Join(p, child.Conflict("metadata.name", "%s", s.conflict))
-	case !isBound(t):
-		store := storeOf(t)
+		return kit.Join(plan, child.Conflict("metadata.name", "%s", observed.conflict))
+	case !isBound(resource):
+		store := storeOf(resource)
 		updated.Status.ObjectStoreNamespace = store.Namespace
 		updated.Status.ObjectStoreName = store.Name
-		p = child.Record(updated, "recording the topic's store")
-	case !s.upToDate():
-		p.Do = append(p.Do, c.writeIfUnchanged(t, s.have, "configuring", func(ctx context.Context, api *sns.Client) error {
-			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &t.Name, Attributes: s.mergedAttributes(t.Namespace)})
+		plan = child.Record(updated, "recording the topic's store")
+	case !observed.upToDate():
+		plan.Do = append(plan.Do, c.writeIfUnchanged(resource, observed.have, "configuring", func(ctx context.Context, api *sns.Client) error {
+			_, err := api.CreateTopic(ctx, &sns.CreateTopicInput{Name: &resource.Name, Attributes: observed.mergedAttributes(resource.Namespace)})
 			return rejected("spec.endpoint", err)
 		}))
 	default:
-		updated.Status.ARN = &s.have.arn
-		updated.Status.Secrets = s.secrets
+		updated.Status.ARN = &observed.have.arn
+		updated.Status.Secrets = observed.secrets
 	}
-	return p
+	return plan
 }
 
 func (s topicState) upToDate() bool {
@@ -281,14 +300,18 @@ func rejected(field string, err error) error {
 
 // writeIfUnchanged changes a topic if it is still as observed. CreateTopic overwrites, so two namespaces must not
 // both find a name free.
-func (c *topics) writeIfUnchanged(t *cephv1.CephBucketTopic, observed *topic, verb string, change func(context.Context, *sns.Client) error) kit.Action {
-	return objectstore.Change{What: verb + " topic " + t.Name, Run: func(ctx context.Context, store *objectstore.Store) error {
-		key := kit.Key{Namespace: store.Object.Namespace, Name: t.Name} // a cluster's stores may share a realm
-		if _, busy := c.writing.LoadOrStore(key, nil); busy {
+func (c *topics) writeIfUnchanged(
+	resource *cephv1.CephBucketTopic, observed *topic, verb string, change func(context.Context, *sns.Client) error,
+) kit.Action {
+	return objectstore.Change{What: verb + " topic " + resource.Name, Run: func(ctx context.Context, store *objectstore.Store) error {
+		key := kit.Key{Namespace: store.Object.Namespace, Name: resource.Name} // a cluster's stores may share a realm
+		_, busy := c.writing.LoadOrStore(key, nil)
+		if busy {
 			return kit.Waiting(kit.Wait{Reason: kit.ReasonInProgress, Message: "another topic of this name is being written", For: time.Second})
 		}
 		defer c.writing.Delete(key)
-		current, err := readTopic(ctx, store, t.Name)
+
+		current, err := readTopic(ctx, store, resource.Name)
 		if err != nil {
 			return err
 		}
@@ -300,14 +323,14 @@ func (c *topics) writeIfUnchanged(t *cephv1.CephBucketTopic, observed *topic, ve
 }
 
 // Teardown implements child.Controller.
-func (c *topics) Teardown(t *cephv1.CephBucketTopic, _ access.Cluster, s topicState) (p kit.Plan) {
-	if s.have != nil && s.conflict == "" {
-		p.Do = append(p.Do, c.writeIfUnchanged(t, s.have, "deleting", func(ctx context.Context, api *sns.Client) error {
-			_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &s.have.arn})
+func (c *topics) Teardown(resource *cephv1.CephBucketTopic, _ access.Cluster, observed topicState) (plan kit.Plan) {
+	if observed.have != nil && observed.conflict == "" {
+		plan.Do = append(plan.Do, c.writeIfUnchanged(resource, observed.have, "deleting", func(ctx context.Context, api *sns.Client) error {
+			_, err := api.DeleteTopic(ctx, &sns.DeleteTopicInput{TopicArn: &observed.have.arn})
 			return err
 		}))
 	}
-	return p
+	return plan
 }
 
 // Do implements child.Doer.

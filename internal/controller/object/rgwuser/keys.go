@@ -41,11 +41,12 @@ type Credentials struct {
 
 // Plan creates the desired keys that the user lacks. Once none is missing, it writes the first one into secret, applies
 // secret, and then removes the surplus keys that are due. settled means that no key changes.
-func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
+func (c Credentials) Plan(secret *corev1.Secret) (plan kit.Plan, settled bool) {
 	overlap, err := time.ParseDuration(cmp.Or(c.Overlap, "1h"))
 	if err != nil || overlap < 0 {
 		return kit.Plan{Err: kit.Terminal("spec.keyOverlap", "must be a duration such as 10m or 24h")}, false
 	}
+
 	have := objectstore.Keys(c.User)
 	old := ptr.Deref(c.Published, corev1.Secret{})
 	if len(c.Supplied) == 0 {
@@ -60,15 +61,16 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 	}
 
 	want := c.desiredKeys(have, published)
-	p.Do = addKeys(c.User, want)
-	if len(p.Do) > 0 {
-		return p, false
+	plan.Do = addKeys(c.User, want)
+	if len(plan.Do) > 0 {
+		return plan, false
 	}
+
 	key := find(have, want[0].Access.Reveal())
 	surplus := removeKeys(c.User, want)
 	secret.Data[c.AccessField] = []byte(key.Access.Reveal())
 	secret.Data[c.SecretField] = []byte(key.Secret.Reveal())
-	p.Do = []kit.Action{kit.ApplyOver(secret, c.Published)}
+	plan.Do = []kit.Action{kit.ApplyOver(secret, c.Published)}
 
 	revoke := len(c.Supplied) > 0 || c.Exclusive
 	since, err := time.Parse(time.RFC3339, old.Annotations[names.KeyRotatedAtAnnotation])
@@ -76,7 +78,8 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 
 	// Once the Secret records the overlap, the rotation is finished even if a sync has removed the request for it.
 	overlapUnderWay := err == nil && !overlapBegins && len(c.Supplied) == 0
-	if len(surplus) > 0 && (overlapUnderWay || (c.rotating() && overlapBegins)) {
+	rotationBegins := c.rotating() && overlapBegins
+	if len(surplus) > 0 && (overlapUnderWay || rotationBegins) {
 		if overlapBegins {
 			since = c.Now
 		}
@@ -84,12 +87,13 @@ func (c Credentials) Plan(secret *corev1.Secret) (p kit.Plan, settled bool) {
 		left := overlap - c.Now.Sub(since)
 		overlapOver := !overlapBegins && left <= 0
 		revoke = revoke || overlapOver
-		p.Next = min(max(left, time.Second), time.Minute)
+		plan.Next = min(max(left, time.Second), time.Minute)
 	}
+
 	if revoke {
-		p.Do = append(p.Do, surplus...)
+		plan.Do = append(plan.Do, surplus...)
 	}
-	return p, len(p.Do) == 1 // only the Secret is applied
+	return plan, len(plan.Do) == 1 // only the Secret is applied
 }
 
 // rotating reports whether the annotations request a rotation. Supplied keys are never rotated.
@@ -145,15 +149,19 @@ func find(keys []rgw.Key, accessKey string) *rgw.Key {
 	return nil
 }
 
-func addKeys(u *admin.User, want []rgw.Key) (do []kit.Action) {
+// addKeys returns the actions that create the keys which the user lacks, or has with another secret. A key without a
+// secret gets a generated one.
+func addKeys(user *admin.User, want []rgw.Key) (do []kit.Action) {
 	for _, key := range want {
-		if have := find(objectstore.Keys(u), key.Access.Reveal()); have != nil && (key.Secret.IsZero() || key.Secret.Equal(have.Secret)) {
+		have := find(objectstore.Keys(user), key.Access.Reveal())
+		if have != nil && (key.Secret.IsZero() || key.Secret.Equal(have.Secret)) {
 			continue
 		}
-		do = append(do, objectstore.Change{What: "setting a key of user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
+
+		do = append(do, objectstore.Change{What: "setting a key of user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
 			return verbatim(key.Secret.Reveal(), func(secret string) (bool, error) {
-				keys, err := s.Admin.CreateKey(ctx, admin.UserKeySpec{
-					UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: secret, GenerateKey: new(secret == ""),
+				keys, err := store.Admin.CreateKey(ctx, admin.UserKeySpec{
+					UID: user.ID, KeyType: "s3", AccessKey: key.Access.Reveal(), SecretKey: secret, GenerateKey: new(secret == ""),
 				})
 				stored := find(objectstore.Keys(&admin.User{Keys: ptr.Deref(keys, nil)}), key.Access.Reveal())
 				return stored != nil && stored.Secret.Equal(key.Secret), err
@@ -163,11 +171,11 @@ func addKeys(u *admin.User, want []rgw.Key) (do []kit.Action) {
 	return do
 }
 
-func removeKeys(u *admin.User, keep []rgw.Key) (do []kit.Action) {
-	for _, key := range objectstore.Keys(u) {
+func removeKeys(user *admin.User, keep []rgw.Key) (do []kit.Action) {
+	for _, key := range objectstore.Keys(user) {
 		if find(keep, key.Access.Reveal()) == nil {
-			do = append(do, objectstore.Change{What: "removing a key of user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-				return s.Admin.RemoveKey(ctx, admin.UserKeySpec{UID: u.ID, KeyType: "s3", AccessKey: key.Access.Reveal()})
+			do = append(do, objectstore.Change{What: "removing a key of user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+				return store.Admin.RemoveKey(ctx, admin.UserKeySpec{UID: user.ID, KeyType: "s3", AccessKey: key.Access.Reveal()})
 			}})
 		}
 	}

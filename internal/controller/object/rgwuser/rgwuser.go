@@ -30,26 +30,26 @@ func Internal(store *objectstore.Store, id string, u *admin.User) bool {
 	return refusal.IsInternalUser(id) || find(objectstore.Keys(u), store.Admin.AccessKey) != nil
 }
 
-// Create creates a user. It gets a generated key unless u has one.
-func Create(u admin.User) kit.Action {
-	return objectstore.Change{What: "creating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-		return verbatim(u.DisplayName, func(name string) (bool, error) {
-			request := u
+// Create creates a user. It gets a generated key unless user has one.
+func Create(user admin.User) kit.Action {
+	return objectstore.Change{What: "creating user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+		return verbatim(user.DisplayName, func(name string) (bool, error) {
+			request := user
 			request.DisplayName = name
-			_, err := s.Admin.CreateUser(ctx, request)
+			_, err := store.Admin.CreateUser(ctx, request)
 			return err == nil, err // the next reconcile corrects the name and the key
 		})
 	}}
 }
 
-// Modify sets the fields of a user that are set in u.
-func Modify(u admin.User) kit.Action {
-	return objectstore.Change{What: "updating user " + u.ID, Run: func(ctx context.Context, s *objectstore.Store) error {
-		return verbatim(u.DisplayName, func(name string) (bool, error) {
-			request := u
+// Modify sets the fields of a user that are set in user.
+func Modify(user admin.User) kit.Action {
+	return objectstore.Change{What: "updating user " + user.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
+		return verbatim(user.DisplayName, func(name string) (bool, error) {
+			request := user
 			request.DisplayName = name
-			stored, err := s.Admin.ModifyUser(ctx, request)
-			return stored.DisplayName == u.DisplayName, err
+			stored, err := store.Admin.ModifyUser(ctx, request)
+			return stored.DisplayName == user.DisplayName, err
 		})
 	}}
 }
@@ -57,11 +57,14 @@ func Modify(u admin.User) kit.Action {
 // verbatim stores a value that may contain '+' or '%'. Ceph 20.2.4 decodes the parameters of Admin
 // Ops requests twice, so send first gets the value escaped, and then as it is if that did not work.
 func verbatim(value string, send func(string) (stored bool, err error)) error {
-	if escaped := strings.NewReplacer("%", "%25", "+", "%2B").Replace(value); escaped != value {
-		if stored, err := send(escaped); stored || objectstore.Ignore(err, "InvalidArgument") != nil {
+	escaped := strings.NewReplacer("%", "%25", "+", "%2B").Replace(value)
+	if escaped != value {
+		stored, err := send(escaped)
+		if stored || objectstore.Ignore(err, "InvalidArgument") != nil {
 			return err
 		}
 	}
+
 	_, err := send(value)
 	return err
 }
@@ -93,13 +96,15 @@ func (q Quota) Set(have admin.QuotaSpec, user, bucket string) []kit.Action {
 	if q == QuotaOf(have) {
 		return nil
 	}
+
 	want := admin.QuotaSpec{UID: user, Bucket: bucket, Enabled: new(q != Quota{Unlimited, Unlimited}), MaxSize: &q.Bytes, MaxObjects: &q.Objects}
-	return []kit.Action{objectstore.Change{What: "setting the quota of " + cmp.Or(bucket, user), Run: func(ctx context.Context, s *objectstore.Store) error {
+	run := func(ctx context.Context, store *objectstore.Store) error {
 		if bucket != "" {
-			return s.Admin.SetIndividualBucketQuota(ctx, want)
+			return store.Admin.SetIndividualBucketQuota(ctx, want)
 		}
-		return s.Admin.SetUserQuota(ctx, want)
-	}}}
+		return store.Admin.SetUserQuota(ctx, want)
+	}
+	return []kit.Action{objectstore.Change{What: "setting the quota of " + cmp.Or(bucket, user), Run: run}}
 }
 
 // MayOverwrite reports whether an existing Secret or ConfigMap was written for owner. The label

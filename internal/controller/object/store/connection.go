@@ -15,32 +15,35 @@ import (
 )
 
 // observeGateways probes the store as other controllers will reach it.
-func (c *controller) observeGateways(ctx context.Context, s *state) {
-	connection := s.connection
+func (c *controller) observeGateways(ctx context.Context, observed *state) {
+	connection := observed.connection
 	switch {
-	case len(s.Config.Problems) > 0:
+	case len(observed.Config.Problems) > 0:
 		return
-	case s.Store.Spec.IsExternal():
-		connection = s.Config.Connection
-	case s.deployment == nil || s.deployment.Status.ReadyReplicas == 0 || connection.URL == "":
-		s.probeWait = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
+	case observed.Store.Spec.IsExternal():
+		connection = observed.Config.Connection
+	case observed.deployment == nil || observed.deployment.Status.ReadyReplicas == 0 || connection.URL == "":
+		observed.probeWait = &kit.Wait{Reason: ReasonNoGateway, Message: "no gateway has answered yet", For: time.Second}
 		return
 	}
-	err := c.ping(ctx, s.Store, connection)
-	if err != nil && s.bypassesService() {
-		connection.URL = s.serviceEndpoint().URL()
-		if c.ping(ctx, s.Store, connection) == nil {
-			s.connection = connection
+
+	err := c.ping(ctx, observed.Store, connection)
+	// If the advertised address fails and the Service answers, the store moves to the Service.
+	if err != nil && observed.bypassesService() {
+		connection.URL = observed.serviceEndpoint().URL()
+		if c.ping(ctx, observed.Store, connection) == nil {
+			observed.connection = connection
 			err = nil
 		}
 	}
-	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.probeWait = &w.Wait
-		s.probeWait.For = 2 * time.Second
+
+	if waiting, ok := errors.AsType[*kit.WaitError](err); ok {
+		observed.probeWait = &waiting.Wait
+		observed.probeWait.For = 2 * time.Second
 	} else if err != nil {
-		s.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
+		observed.probeWait = &kit.Wait{Reason: ReasonGatewayError, Message: err.Error(), Blocked: true, For: poll / 2}
 	}
-	s.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
+	observed.keysRejected = errors.Is(err, objectstore.ErrKeysRejected)
 }
 
 func (c *controller) ping(ctx context.Context, store *cephv1.CephObjectStore, connection objectstore.Connection) error {
@@ -69,6 +72,7 @@ func (s state) bypassesService() bool {
 	if s.Store.Spec.IsExternal() || s.service == nil {
 		return false
 	}
+
 	advertised := objectstore.Advertised(s.Store)
 	if advertised == s.serviceEndpoint() {
 		return false
@@ -81,18 +85,19 @@ func (s state) bypassesService() bool {
 
 // connectionSecret returns the Secret with the connection, once its address and keys are known.
 func (s state) connectionSecret(trust string, service *corev1.Service, settled bool) []kit.Object {
-	c := s.connection
-	if u := s.users[objectstore.AdminUser]; u != nil && len(u.Keys) > 0 {
-		c.AccessKey = u.Keys[0].Access
-		c.SecretKey = u.Keys[0].Secret
+	connection := s.connection
+	if admin := s.users[objectstore.AdminUser]; admin != nil && len(admin.Keys) > 0 {
+		connection.AccessKey = admin.Keys[0].Access
+		connection.SecretKey = admin.Keys[0].Secret
 	}
-	if c.AccessKey.IsZero() || s.service == nil {
+	if connection.AccessKey.IsZero() || s.service == nil {
 		return nil
 	}
-	c.URL = s.connectionEndpoint(service, settled).URL()
-	c.Trust = trust
-	c.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
-	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), c.Data())}
+
+	connection.URL = s.connectionEndpoint(service, settled).URL()
+	connection.Trust = trust
+	connection.InsecureSkipVerify = s.Config.Connection.InsecureSkipVerify
+	return []kit.Object{s.Secret(objectstore.SecretName(s.Store.Name), connection.Data())}
 }
 
 // connectionEndpoint returns the address at which the operator is to reach the gateways. service is the desired Service.
@@ -100,10 +105,12 @@ func (s state) connectionEndpoint(service *corev1.Service, settled bool) objects
 	if s.bypassesService() {
 		return objectstore.Advertised(s.Store)
 	}
+
 	endpoint := s.serviceEndpoint()
 	if settled {
 		return endpoint
 	}
+
 	// During a rollout the connection keeps its protocol, because old pods may lack the other one.
 	for _, port := range service.Spec.Ports {
 		if strings.HasPrefix(s.connection.URL, port.Name+"://") {

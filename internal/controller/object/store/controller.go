@@ -71,16 +71,19 @@ type controller struct {
 }
 
 // Define returns the controller of CephObjectStores.
-func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
-	opt := kit.Options{Dependents: dependents(), PlanWhileBlocked: true, Timeout: 5 * time.Minute}
+func Define(reader access.Reader, stores *objectstore.Opener) kit.Definition {
+	options := kit.Options{Dependents: dependents(), PlanWhileBlocked: true, Timeout: 5 * time.Minute}
+
+	toStore := kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel))
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
-		opt.Watches = append(opt.Watches, kit.Watch{Object: kind, Map: kube.OnlyApp(spec.App, kube.ToLabel(spec.IDLabel)), When: kube.Changed()})
+		options.Watches = append(options.Watches, kit.Watch{Object: kind, Map: toStore, When: kube.Changed()})
 	}
-	opt.Watches = append(opt.Watches, kit.Watch{
+	options.Watches = append(options.Watches, kit.Watch{
 		Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectStoreList{}), When: kube.Changed(), Optional: true,
 	})
-	opt.Watches = append(opt.Watches, access.WatchKeys(&cephv1.CephObjectStoreList{}))
-	return child.Define(r, &controller{r, stores}, opt)
+	options.Watches = append(options.Watches, access.WatchKeys(&cephv1.CephObjectStoreList{}))
+
+	return child.Define(reader, &controller{reader, stores}, options)
 }
 
 // state is the observed state of a store.
@@ -154,63 +157,68 @@ func (s state) refusal() error {
 }
 
 // Observe implements child.Controller.
-func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster) (s state, err error) {
-	s.Builder = spec.Builder{Store: store, Cluster: cluster.Pods}
-	if err := c.observeObjects(ctx, &s); err != nil {
-		return s, err
+func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore, cluster access.Cluster) (observed state, err error) {
+	observed.Builder = spec.Builder{Store: store, Cluster: cluster.Pods}
+	if err := c.observeObjects(ctx, &observed); err != nil {
+		return observed, err
 	}
-	if s.refusal() != nil {
-		return s, nil
+	if observed.refusal() != nil {
+		return observed, nil
 	}
-	if err := c.observeSite(ctx, &s); err != nil {
-		return s, err
+
+	if err := c.observeSite(ctx, &observed); err != nil {
+		return observed, err
 	}
-	if err := c.observeConfig(ctx, &s); err != nil {
-		return s, err
+	if err := c.observeConfig(ctx, &observed); err != nil {
+		return observed, err
 	}
-	c.observeGateways(ctx, &s)
-	s.vaultProblem = c.observeVaults(ctx, &s)
-	if s.deleting() {
-		if s.contents.blockers, err = c.otherDependents(ctx, store); err != nil {
-			return s, err
+	c.observeGateways(ctx, &observed)
+	observed.vaultProblem = c.observeVaults(ctx, &observed)
+	if observed.deleting() {
+		if observed.contents.blockers, err = c.otherDependents(ctx, store); err != nil {
+			return observed, err
 		}
 	}
+
+	// An external store has no pools, realm or gateways in this cluster.
 	if store.Spec.IsExternal() {
-		return s, nil
+		return observed, nil
 	}
-	if err := s.observePools(ctx, c.reader.Cache, store, cluster); err != nil {
-		return s, err
+	if err := observed.observePools(ctx, c.reader.Cache, store, cluster); err != nil {
+		return observed, err
 	}
-	if s.deleting() {
-		if err := s.observeSharers(ctx, child.Consumers(c.reader, cluster), store); err != nil {
-			return s, err
+	if observed.deleting() {
+		if err := observed.observeSharers(ctx, child.Consumers(c.reader, cluster), store); err != nil {
+			return observed, err
 		}
 	}
+
 	// The order matters: the users need the realm, and the rollout needs the realm and the cephx key.
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		observeMembership, c.observeKey, observeContents, observeRealm, observeUsers, c.observeMasterAdmin, c.observeRollout,
 	} {
-		if err := observe(ctx, &s, cluster); err != nil {
-			return s, err
+		if err := observe(ctx, &observed, cluster); err != nil {
+			return observed, err
 		}
 	}
-	return s, nil
+	return observed, nil
 }
 
 func (s state) key(name string) kit.Key { return kit.Key{Namespace: s.Store.Namespace, Name: name} }
 
-func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
+func (c *controller) observeObjects(ctx context.Context, observed *state) (err error) {
 	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
-	if s.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, s.key(spec.DeploymentName(s.Store))); err != nil {
+	if observed.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, observed.key(spec.DeploymentName(observed.Store))); err != nil {
 		return err
 	}
-	if s.service, err = kube.Lookup[corev1.Service](ctx, from, s.key(s.Store.ServiceName())); err != nil {
+	if observed.service, err = kube.Lookup[corev1.Service](ctx, from, observed.key(observed.Store.ServiceName())); err != nil {
 		return err
 	}
-	if s.budget, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, from, s.key(s.Store.ServiceName())); err != nil {
+	if observed.budget, err = kube.Lookup[policyv1.PodDisruptionBudget](ctx, from, observed.key(observed.Store.ServiceName())); err != nil {
 		return err
 	}
-	own := []client.ListOption{client.InNamespace(s.Store.Namespace), client.MatchingLabels(spec.Selector(s.Store))}
+
+	own := []client.ListOption{client.InNamespace(observed.Store.Namespace), client.MatchingLabels(spec.Selector(observed.Store))}
 	pods, err := kube.List(ctx, from, &corev1.PodList{}, own...)
 	if err != nil {
 		return err
@@ -219,29 +227,34 @@ func (c *controller) observeObjects(ctx context.Context, s *state) (err error) {
 	if err != nil {
 		return err
 	}
-	s.pods = pods.Items
-	s.lostPods, err = daemons.ObserveLostPods(ctx, c.reader, s.pods, daemons.ForceDeleteAfter)
+
+	observed.pods = pods.Items
+	observed.lostPods, err = daemons.ObserveLostPods(ctx, c.reader, observed.pods, daemons.ForceDeleteAfter)
 	if err != nil {
 		return err
 	}
-	s.secrets = slices.SortedFunc(slices.Values(secrets.Items), func(a, b corev1.Secret) int { return cmp.Compare(a.Name, b.Name) })
+
+	observed.secrets = slices.SortedFunc(slices.Values(secrets.Items), func(a, b corev1.Secret) int { return cmp.Compare(a.Name, b.Name) })
+
 	var connection corev1.Secret
-	if _, err := kube.Get(ctx, from, s.key(objectstore.SecretName(s.Store.Name)), &connection); err != nil {
+	if _, err := kube.Get(ctx, from, observed.key(objectstore.SecretName(observed.Store.Name)), &connection); err != nil {
 		return err
 	}
-	s.connection = objectstore.ParseConnection(connection.Data)
-	s.record, _, err = storeRecord.Of(s.Store.Name).Read(ctx, c.reader.Live, s.Store.Namespace)
+	observed.connection = objectstore.ParseConnection(connection.Data)
+
+	observed.record, _, err = storeRecord.Of(observed.Store.Name).Read(ctx, c.reader.Live, observed.Store.Namespace)
 	return err
 }
 
-func (c *controller) observeConfig(ctx context.Context, s *state) (err error) {
-	s.now = kit.Now(ctx)
+func (c *controller) observeConfig(ctx context.Context, observed *state) (err error) {
+	observed.now = kit.Now(ctx)
 
 	// Each Secret is read once, so that a certificate and its key are of the same version.
 	read := map[string]*corev1.Secret{}
-	s.Config = spec.Resolve(s.Store, s.Zone, s.Version(), func(name string) (map[string][]byte, bool) {
-		if _, done := read[name]; !done && err == nil && len(validation.IsDNS1123Subdomain(name)) == 0 {
-			read[name], err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, s.key(name))
+	observed.Config = spec.Resolve(observed.Store, observed.Zone, observed.Version(), func(name string) (map[string][]byte, bool) {
+		_, done := read[name]
+		if !done && err == nil && len(validation.IsDNS1123Subdomain(name)) == 0 {
+			read[name], err = kube.Lookup[corev1.Secret](ctx, c.reader.Live, observed.key(name))
 		}
 		if read[name] == nil {
 			return nil, false
@@ -252,25 +265,26 @@ func (c *controller) observeConfig(ctx context.Context, s *state) (err error) {
 }
 
 // Plan implements child.Controller. It also runs while a deletion is blocked.
-func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, s state) kit.Plan {
-	if err := s.refusal(); err != nil {
+func (*controller) Plan(_ *cephv1.CephObjectStore, cluster access.Cluster, observed state) kit.Plan {
+	if err := observed.refusal(); err != nil {
 		return kit.Plan{Err: err}
 	}
-	p := s.plan(cluster)
-	p.Status = s.status()
-	p.Next = poll
-	p.Conditions = append(p.Conditions, s.advisories()...)
-	return kit.Join(keepPolling(p), certificate.Plan(s.now, s.Config.Certificates...))
+
+	plan := observed.plan(cluster)
+	plan.Status = observed.status()
+	plan.Next = poll
+	plan.Conditions = append(plan.Conditions, observed.advisories()...)
+	return kit.Join(keepPolling(plan), certificate.Plan(observed.now, observed.Config.Certificates...))
 }
 
 // keepPolling turns a terminal error into a wait, so that an invalid pool setting does not stop the
 // renewal of certificates or the reports of sync lag.
-func keepPolling(p kit.Plan) kit.Plan {
-	if invalid, ok := kit.AsTerminal(p.Err); ok {
-		p.Err = nil
-		p = kit.Join(invalidSpec(invalid.Error()), p)
+func keepPolling(plan kit.Plan) kit.Plan {
+	if invalid, ok := kit.AsTerminal(plan.Err); ok {
+		plan.Err = nil
+		plan = kit.Join(invalidSpec(invalid.Error()), plan)
 	}
-	return p
+	return plan
 }
 
 // hasRun reports whether the status shows that the store has had gateways or has been reconciled successfully.
@@ -296,6 +310,7 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 	if err := child.CheckPods(cluster.Settings.Children, &s.Store.Spec); err != nil {
 		return kit.Plan{Err: err}
 	}
+
 	switch {
 	case len(s.Config.Problems) > 0:
 		return s.planInvalidConfig()
@@ -321,15 +336,16 @@ func (s state) plan(cluster access.Cluster) kit.Plan {
 
 // planInvalidConfig reports the problems of the spec and of the Secrets that it names.
 func (s state) planInvalidConfig() kit.Plan {
-	p := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
+	plan := invalidSpec(kit.FewOf(s.Config.Problems, "; "))
 	if s.Config.Missing.HasAll(s.Config.Problems...) {
-		p.Wait.Reason = child.ReasonNotFound
-		p.Wait.Hint = "create it, or correct the field"
+		plan.Wait.Reason = child.ReasonNotFound
+		plan.Wait.Hint = "create it, or correct the field"
 	}
-	if g := &s.Store.Spec.Gateway; g.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
-		p.Apply = append(p.Apply, s.Service()) // OpenShift issues the certificate once the Service exists
+
+	if s.Store.Spec.Gateway.ServingCertificateSecret() != "" && !s.Store.Spec.IsExternal() {
+		plan.Apply = append(plan.Apply, s.Service()) // OpenShift issues the certificate once the Service exists
 	}
-	return p
+	return plan
 }
 
 // planLocalStore plans the pools, realm, users and gateways of a valid store that is not external.
@@ -342,36 +358,42 @@ func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 	if refused(realm) {
 		storage.Do = nil
 	}
+
 	noGateways := s.deployment == nil && s.rollout == nil
 	if noGateways && (refused(storage) || refused(realm)) {
 		return kit.Join(storage, kit.Plan{Err: realm.Err, Wait: realm.Wait})
 	}
+
 	users := s.planUsers(cluster)
-	r := s.record
-	r.Zone = s.Store.Spec.Zone.Name
+
+	// The record counts the spec as applied only once neither the realm nor its users need a change.
+	next := s.record
+	next.Zone = s.Store.Spec.Zone.Name
 	var makeDefault kit.Plan
 	ownRealmChanges := !s.isZoneMember() && (len(realm.Do) > 0 || !s.poolsExist())
 	switch {
-	case ownRealmChanges && r.Realm != "":
+	case ownRealmChanges && next.Realm != "":
 		// Reverting the spec must not hide a change that is half done.
-		r.Realm = realmChanging
-	case r.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
+		next.Realm = realmChanging
+	case next.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
 		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
 			makeDefault.Do = append(makeDefault.Do, s.site.Command("realm default"))
 		}
-		r.Realm = s.realmVersion()
-		r.DomainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
+		next.Realm = s.realmVersion()
+		next.DomainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
 	}
+
 	// Options precede pools: if Ceph rejects one, no pool is created.
-	p := kit.Join(makeDefault, s.planOptions(r), s.planKey(cluster), storage, realm, users,
+	plan := kit.Join(makeDefault, s.planOptions(next), s.planKey(cluster), storage, realm, users,
 		s.planGateways(cluster), s.planMasterAdmin(), s.lostPods.PlanInBackground())
-	if noGateways && p.Wait == nil {
-		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
+	if noGateways && plan.Wait == nil {
+		plan.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools, the realm and the gateways' key", For: time.Second})
 	}
-	return p
+	return plan
 }
 
-func refused(p kit.Plan) bool { return p.Err != nil || p.Wait != nil }
+// refused reports whether a plan has an error or a wait.
+func refused(plan kit.Plan) bool { return plan.Err != nil || plan.Wait != nil }
 
 // invalidSpec is a wait and not a terminal error, because the remedy may be in a Secret or in Ceph.
 func invalidSpec(message string) kit.Plan {

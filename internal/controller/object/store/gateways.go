@@ -21,32 +21,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-func (c *controller) observeKey(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	s.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
-	entities := s.keys.Entities
-	name := spec.User(s.Store).Entity
+func (c *controller) observeKey(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	observed.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+	entities := observed.keys.Entities
+	name := spec.User(observed.Store).Entity
 	i := slices.IndexFunc(entities, func(e auth.Entity) bool { return e.Name == name })
 	if i < 0 {
 		return err
 	}
 
-	hasKeyring := slices.ContainsFunc(s.secrets, func(secret corev1.Secret) bool { return secret.Name == spec.User(s.Store).Secret })
-	s.providersUser = cluster.External() && !hasKeyring && s.deployment == nil
-	if !s.providersUser {
-		s.entities = entities[i : i+1]
-		s.Key = entities[i].Key
+	hasKeyring := slices.ContainsFunc(observed.secrets, func(secret corev1.Secret) bool { return secret.Name == spec.User(observed.Store).Secret })
+	observed.providersUser = cluster.External() && !hasKeyring && observed.deployment == nil
+	if !observed.providersUser {
+		observed.entities = entities[i : i+1]
+		observed.Key = entities[i].Key
 	}
 	return err
 }
 
-func (s state) planKey(cluster access.Cluster) (p kit.Plan) {
-	_, p.Do = cephx.Plan(s.Cluster, s.entities, []cephx.User{spec.User(s.Store)})
+func (s state) planKey(cluster access.Cluster) (plan kit.Plan) {
+	_, plan.Do = cephx.Plan(s.Cluster, s.entities, []cephx.User{spec.User(s.Store)})
 
 	// In an external cluster, the Secret is written before the user is created, because it shows that the user is not the provider's.
 	if !s.Key.IsZero() || cluster.External() {
-		p.Apply = append(p.Apply, s.Keyring())
+		plan.Apply = append(plan.Apply, s.Keyring())
 	}
-	return p
+	return plan
 }
 
 // hasFormerPods reports whether the pod template or a serving pod is still that of a former operator.
@@ -54,71 +54,85 @@ func (s state) hasFormerPods() bool {
 	if s.deployment != nil && s.deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] == "" {
 		return true
 	}
-	return slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
-		serving := p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil
-		return serving && p.Annotations[names.ConfigVersionAnnotation] == ""
+	return slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
+		serving := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
+		return serving && pod.Annotations[names.ConfigVersionAnnotation] == ""
 	})
 }
 
-func (c *controller) observeRollout(ctx context.Context, s *state, cluster access.Cluster) error {
-	change := s.compareOptions()
+func (c *controller) observeRollout(ctx context.Context, observed *state, cluster access.Cluster) error {
+	change := observed.compareOptions()
 	optionsPending := len(change.Set)+len(change.Remove) > 0
-	if !s.canServe() || s.Key.IsZero() || optionsPending {
+	if !observed.canServe() || observed.Key.IsZero() || optionsPending {
 		return nil
 	}
+
 	var mimeTypes corev1.ConfigMap
-	if _, err := kube.Get(ctx, c.reader.Live, s.key(spec.MIMETypesName(s.Store)), &mimeTypes); err != nil {
+	if _, err := kube.Get(ctx, c.reader.Live, observed.key(spec.MIMETypesName(observed.Store)), &mimeTypes); err != nil {
 		return err
 	}
-	desired := s.Deployment(s.startupOptions(), mimeTypes.Data[spec.MIMETypesKey], s.pods)
-	if s.hasFormerPods() && *desired.Spec.Replicas == 0 {
+
+	desired := observed.Deployment(observed.startupOptions(), mimeTypes.Data[spec.MIMETypesKey], observed.pods)
+	if observed.hasFormerPods() && *desired.Spec.Replicas == 0 {
 		desired.Spec.Replicas = new(int32(1)) // what 0 means to Rook
 	}
-	if s.stepDownWait != nil {
+	if observed.stepDownWait != nil {
 		// The zone is handing over the master's role. Running gateways would not notice the new period, and would
 		// go on acting as the master's.
 		desired.Spec.Replicas = new(int32(0))
 	}
-	name := "rgw." + s.Store.Name
-	observed, err := rollout.Observe(ctx, rollout.Group{
-		Type: names.RGW, Cluster: cluster.Object, NodeImage: s.Cluster.NodeImage, Cache: c.reader.Cache, Live: c.reader.Live, Ceph: cluster.Ceph,
-		Daemons: []rollout.Daemon{{Name: name, Live: s.deployment, Desired: desired}},
+
+	name := "rgw." + observed.Store.Name
+	group, err := rollout.Observe(ctx, rollout.Group{
+		Type:      names.RGW,
+		Cluster:   cluster.Object,
+		NodeImage: observed.Cluster.NodeImage,
+		Cache:     c.reader.Cache,
+		Live:      c.reader.Live,
+		Ceph:      cluster.Ceph,
+		Daemons:   []rollout.Daemon{{Name: name, Live: observed.deployment, Desired: desired}},
 		// The Deployment's own strategy keeps gateways in service, so it can always take a new template.
 		Up: func(context.Context) (map[string]bool, error) { return map[string]bool{name: true}, nil },
 	})
-	s.rollout = &observed
+	observed.rollout = &group
 	return err
 }
 
-func (s state) planGateways(cluster access.Cluster) (p kit.Plan) {
+func (s state) planGateways(cluster access.Cluster) (plan kit.Plan) {
 	if s.rollout == nil {
-		return p
+		return plan
 	}
+
 	step := s.rollout.Plan()
 	files := s.Files()
 	if len(files.Data) > 0 {
-		p.Apply = append(p.Apply, files)
+		plan.Apply = append(plan.Apply, files)
 	}
+
 	settled := step.Wait == nil && len(step.Apply) == 0 && s.deployment != nil && !kube.Skipped(s.deployment)
 	trust := s.Config.Connection.Trust
 	for i := range s.secrets {
-		if old := &s.secrets[i]; strings.HasPrefix(old.Name, spec.FilesPrefix(s.Store)) && old.Name != files.Name {
+		old := &s.secrets[i]
+		if strings.HasPrefix(old.Name, spec.FilesPrefix(s.Store)) && old.Name != files.Name {
 			// Until the rollout ends, some gateways present an earlier certificate.
 			trust += spec.Certificates(old.Data[spec.CertificateFile])
 			if settled {
-				p.Delete = append(p.Delete, old)
+				plan.Delete = append(plan.Delete, old)
 			}
 		}
 	}
+
 	service := s.planService(settled)
-	p.Apply = slices.Concat(p.Apply, s.connectionSecret(trust, service, settled), []kit.Object{service}, step.Apply)
+	plan.Apply = slices.Concat(plan.Apply, s.connectionSecret(trust, service, settled), []kit.Object{service}, step.Apply)
+
 	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && s.Store.Spec.Gateway.EffectiveInstances() > 1 {
-		p.Apply = append(p.Apply, s.Budget())
+		plan.Apply = append(plan.Apply, s.Budget())
 	} else if s.ownsBudget() {
-		p.Delete = append(p.Delete, s.budget)
+		plan.Delete = append(plan.Delete, s.budget)
 	}
-	p.Await(cmp.Or(s.stepDownWait, step.Wait, s.unavailable(), s.adminWait, s.probeWait))
-	return p
+
+	plan.Await(cmp.Or(s.stepDownWait, step.Wait, s.unavailable(), s.adminWait, s.probeWait))
+	return plan
 }
 
 // planService returns a Service that reaches both old and new pods until the rollout has settled.
@@ -127,6 +141,7 @@ func (s state) planService(settled bool) *corev1.Service {
 	if !settled && s.service != nil {
 		oldPorts = s.service.Spec.Ports
 	}
+
 	service := s.Service()
 	if s.hasFormerPods() {
 		// Rook's pods do not name their ports, so the Service goes on targeting the ports that it targets now.
@@ -134,6 +149,7 @@ func (s state) planService(settled bool) *corev1.Service {
 		keepTargetPorts(service, oldPorts)
 		return service
 	}
+
 	targetPortsByName(service)
 	keepDroppedPorts(service, oldPorts)
 	return service
@@ -177,9 +193,12 @@ func (s state) unavailable() *kit.Wait {
 	if s.deployment == nil || s.deployment.Status.ReadyReplicas > 0 {
 		return nil
 	}
+
 	cause := diagnose.Deployment(s.deployment, s.pods)
 	return &kit.Wait{
-		Reason: ReasonNoGateway, Message: cmp.Or(cause, "no pod of Deployment "+s.deployment.Name+" is ready"),
-		Hint: cephv1.HintOf(cause), Blocked: cause != "",
+		Reason:  ReasonNoGateway,
+		Message: cmp.Or(cause, "no pod of Deployment "+s.deployment.Name+" is ready"),
+		Hint:    cephv1.HintOf(cause),
+		Blocked: cause != "",
 	}
 }

@@ -14,19 +14,21 @@ import (
 
 // readRealm reads the site's configuration. The subprocesses run only if the root pool has changed
 // since the last reconcile, for example by a commit in another cluster.
-func (s *storage) readRealm(ctx context.Context, c ceph.Commander) error {
+func (s *storage) readRealm(ctx context.Context, commander ceph.Commander) error {
 	if s.realm != nil {
 		return nil
 	}
+
 	s.realm = &rgw.State{}
 	if !s.poolExists(rgw.RootPool) {
 		return nil
 	}
-	version, err := rgw.Version(ctx, c)
+
+	version, err := rgw.Version(ctx, commander)
 	if err != nil {
 		return err
 	}
-	*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, rgw.Tool(c)) })
+	*s.realm, err = kit.Memo(ctx, "realm", []any{s.site, version}, func() (rgw.State, error) { return s.site.Read(ctx, rgw.Tool(commander)) })
 	return err
 }
 
@@ -41,8 +43,8 @@ func (s storage) layout() spec.Layout {
 
 // scan lists up to limit objects of a location. To list an empty namespace, the OSDs read the whole pool, and they keep
 // reading after the client has timed out. A scan of a namespace that times out is therefore retried rarely.
-func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
-	objects, err := at.List(ctx, c, limit)
+func scan(ctx context.Context, commander ceph.Commander, at rgw.Location, limit int) ([]ceph.Object, error) {
+	objects, err := at.List(ctx, commander, limit)
 	if ceph.Unreachable(err) && at.Namespace() != "" {
 		err = kit.Waiting(kit.Wait{Reason: ReasonScanTimeout, Blocked: true, For: 30 * time.Minute,
 			Message: fmt.Sprintf("cannot list %s: the pool is very large or has inactive PGs", at),
@@ -52,28 +54,29 @@ func scan(ctx context.Context, c ceph.Commander, at rgw.Location, limit int) ([]
 }
 
 // nonEmptyLocations returns the locations that hold objects.
-func (s storage) nonEmptyLocations(ctx context.Context, c ceph.Commander, locations []rgw.Location) (names []string, err error) {
-	for _, at := range locations {
-		if !s.poolExists(at.Pool()) {
+func (s storage) nonEmptyLocations(ctx context.Context, commander ceph.Commander, locations []rgw.Location) (names []string, err error) {
+	for _, location := range locations {
+		if !s.poolExists(location.Pool()) {
 			continue
 		}
-		objects, err := scan(ctx, c, at, 1)
+
+		objects, err := scan(ctx, commander, location, 1)
 		if err != nil {
 			return nil, err
 		}
 		if len(objects) > 0 {
-			names = append(names, string(at))
+			names = append(names, string(location))
 		}
 	}
 	return names, nil
 }
 
 // observeDroppedPlacements looks for objects in the placements and storage classes that the spec has dropped.
-func (s *storage) observeDroppedPlacements(ctx context.Context, c ceph.Commander, inUse bool) (err error) {
+func (s *storage) observeDroppedPlacements(ctx context.Context, commander ceph.Commander, inUse bool) (err error) {
 	_, dropped, _ := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists) // editZone reports the error
-	s.occupied, err = s.nonEmptyLocations(ctx, c, dropped)
-	if w, ok := errors.AsType[*kit.WaitError](err); ok {
-		s.scanWait = &w.Wait
+	s.occupied, err = s.nonEmptyLocations(ctx, commander, dropped)
+	if waiting, ok := errors.AsType[*kit.WaitError](err); ok {
+		s.scanWait = &waiting.Wait
 		err = nil
 	}
 	return err

@@ -47,15 +47,15 @@ func (l link) secretName() string {
 }
 
 // readLink reads a realm's Secret.
-func readLink(ctx context.Context, r access.Reader, realm kit.Key) (l link, err error) {
-	l.realm = realm.Name
-	l.secret, err = kube.Lookup[corev1.Secret](ctx, r.Live, kit.Key{Namespace: realm.Namespace, Name: l.secretName()})
-	if l.secret != nil {
-		keys := rgw.ParseRealmKeys(l.secret.Data)
-		l.key = keys.Key
-		l.previous = keys.Previous
+func readLink(ctx context.Context, reader access.Reader, realm kit.Key) (found link, err error) {
+	found.realm = realm.Name
+	found.secret, err = kube.Lookup[corev1.Secret](ctx, reader.Live, kit.Key{Namespace: realm.Namespace, Name: found.secretName()})
+	if found.secret != nil {
+		keys := rgw.ParseRealmKeys(found.secret.Data)
+		found.key = keys.Key
+		found.previous = keys.Previous
 	}
-	return l, err
+	return found, err
 }
 
 // problem says why the Secret is unusable, or returns "".
@@ -82,22 +82,25 @@ func (l link) forRealm(have rgw.State) link {
 
 // reach returns the first of the endpoints that serves the realm, and its period.
 func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints []string) (rgw.Gateway, rgw.Document, error) {
-	c := objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data) // for the trusted CAs
-	c.AccessKey = l.key.Access
-	c.SecretKey = l.key.Secret
+	connection := objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data) // for the trusted CAs
+	connection.AccessKey = l.key.Access
+	connection.SecretKey = l.key.Secret
+
 	var problems []string
-	for _, c.URL = range endpoints {
+	for _, endpoint := range endpoints {
+		connection.URL = endpoint
 		attempt, cancel := context.WithTimeout(ctx, reachTimeout)
-		gateway := stores.Peer(c)
+		gateway := stores.Peer(connection)
 		period, err := gateway.Period(attempt, l.realm)
 		cancel()
+
 		switch {
 		case objectstore.HasCode(err, "NoSuchKey"):
-			problems = append(problems, c.URL+" has no realm "+l.realm)
+			problems = append(problems, connection.URL+" has no realm "+l.realm)
 		case err != nil:
-			problems = append(problems, c.URL+": "+err.Error())
+			problems = append(problems, connection.URL+": "+err.Error())
 		case l.realmID != "" && period.Text("realm_id") != l.realmID:
-			problems = append(problems, c.URL+" has a realm "+l.realm+" that is not the one in this cluster")
+			problems = append(problems, connection.URL+" has a realm "+l.realm+" that is not the one in this cluster")
 		default:
 			return gateway, period, nil
 		}
@@ -133,11 +136,11 @@ func missing(reason, field, kind, name string) *kit.Wait {
 func lookup[T any, P interface {
 	*T
 	kit.Object
-}](ctx context.Context, r access.Reader, from kit.Object, name string) (P, error) {
+}](ctx context.Context, reader access.Reader, from kit.Object, name string) (P, error) {
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
 		return nil, nil
 	}
-	return kube.Lookup[T, P](ctx, kube.CacheFirst(r.Cache, r.Live), kit.Key{Namespace: from.GetNamespace(), Name: name})
+	return kube.Lookup[T, P](ctx, kube.CacheFirst(reader.Cache, reader.Live), kit.Key{Namespace: from.GetNamespace(), Name: name})
 }
 
 // awaitRealm returns a wait unless a realm, which may be nil, can take new zone groups and zones.
@@ -145,6 +148,7 @@ func awaitRealm(field, name string, realm *cephv1.CephObjectRealm, have rgw.Stat
 	if realm == nil {
 		return missing(ReasonNoRealm, field, "CephObjectRealm", name)
 	}
+
 	status := ptr.Deref(realm.Status, cephv1.Status{})
 	ready := status.Phase == cephv1.ConditionReady && status.ObservedGeneration == realm.Generation
 	if !ready || have.Period == nil {

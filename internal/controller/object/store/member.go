@@ -45,25 +45,30 @@ func zoneNotReady(name string) *kit.Wait {
 }
 
 // observeSite determines the realm, zone group and zone of a store.
-func (c *controller) observeSite(ctx context.Context, s *state) error {
-	if name := s.Store.Name; !s.isZoneMember() {
-		s.storage = storage{site: rgw.Site{Realm: name, Group: name, Zone: name}, want: impliedZone(s.Store), domainRoot: s.record.DomainRoot}
-		s.Zone.Site = s.site
+func (c *controller) observeSite(ctx context.Context, observed *state) error {
+	if !observed.isZoneMember() {
+		// A store that is in no zone has a realm, a zone group and a zone of its own name.
+		name := observed.Store.Name
+		observed.storage = storage{site: rgw.Site{Realm: name, Group: name, Zone: name}, want: impliedZone(observed.Store), domainRoot: observed.record.DomainRoot}
+		observed.Zone.Site = observed.site
 		return nil
 	}
-	name := s.Store.Spec.Zone.Name
-	zone, err := lookup[cephv1.CephObjectZone](ctx, c.reader, s.Store, name)
+
+	name := observed.Store.Spec.Zone.Name
+	zone, err := lookup[cephv1.CephObjectZone](ctx, c.reader, observed.Store, name)
 	if zone == nil {
-		s.zoneWait = missing(ReasonNoZone, "spec.zone.name", "CephObjectZone", name)
+		observed.zoneWait = missing(ReasonNoZone, "spec.zone.name", "CephObjectZone", name)
 		return err
 	}
-	r, _, err := readZoneRecord(ctx, c.reader, zone)
-	if r.Site.Realm == "" || r.State == zoneJoining || r.State == zoneLeaving {
-		s.zoneWait = zoneNotReady(name)
+
+	progress, _, err := readZoneRecord(ctx, c.reader, zone)
+	if progress.Site.Realm == "" || progress.State == zoneJoining || progress.State == zoneLeaving {
+		observed.zoneWait = zoneNotReady(name)
 	}
-	s.zone = zone
-	s.site = r.Site
-	s.Zone = spec.Zone{Site: r.Site, CustomEndpoints: zone.Spec.CustomEndpoints, RestartedAt: s.syncRestart(r.Stall)}
+
+	observed.zone = zone
+	observed.site = progress.Site
+	observed.Zone = spec.Zone{Site: progress.Site, CustomEndpoints: zone.Spec.CustomEndpoints, RestartedAt: observed.syncRestart(progress.Stall)}
 	return err
 }
 
@@ -81,23 +86,24 @@ func (s state) syncRestart(stall syncStall) string {
 
 // observeMembership checks the zone in Ceph. Its resource need not be Ready, so that the gateways are
 // still managed while the master zone is down.
-func observeMembership(ctx context.Context, s *state, cluster access.Cluster) error {
-	if !s.isZoneMember() || s.zoneWait != nil {
+func observeMembership(ctx context.Context, observed *state, cluster access.Cluster) error {
+	if !observed.isZoneMember() || observed.zoneWait != nil {
 		return nil
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
+	if err := observed.readRealm(ctx, cluster.Ceph); err != nil {
 		return err
 	}
-	root := rgw.Location(s.realm.Zone.Text("domain_root"))
+
+	root := rgw.Location(observed.realm.Zone.Text("domain_root"))
 	switch {
-	case s.realm.Foreign() || s.realm.Committed().Text("name") != s.site.Group || !s.poolExists(root.Pool()):
-		s.zoneWait = zoneNotReady(s.site.Zone)
-	case s.record.DomainRoot != "" && s.record.DomainRoot != root:
-		s.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; "+
-			"restore the setting and create another store", s.record.DomainRoot, s.site.Zone)).Wait
-	case steppingDown(s.zone, *s.realm):
-		s.stepDownWait = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
-			Message: "the gateways are stopped until zone " + s.site.Zone + " has the period of its successor as the master",
+	case observed.realm.Foreign() || observed.realm.Committed().Text("name") != observed.site.Group || !observed.poolExists(root.Pool()):
+		observed.zoneWait = zoneNotReady(observed.site.Zone)
+	case observed.record.DomainRoot != "" && observed.record.DomainRoot != root:
+		observed.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; "+
+			"restore the setting and create another store", observed.record.DomainRoot, observed.site.Zone)).Wait
+	case steppingDown(observed.zone, *observed.realm):
+		observed.stepDownWait = &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
+			Message: "the gateways are stopped until zone " + observed.site.Zone + " has the period of its successor as the master",
 			Hint: "if kubectl castellan multisite failover was interrupted, run it again; only if no other zone has been promoted, you can cancel it " +
 				"by removing the annotation " + names.StepDownAnnotation + " from the CephObjectZone"}
 	}
@@ -106,7 +112,7 @@ func observeMembership(ctx context.Context, s *state, cluster access.Cluster) er
 
 // observeLastGateways finds what needs the last store of a zone: the zones that follow it, and
 // buckets that no other zone serves. Deleting the store deletes no data in any case.
-func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error {
+func (s *state) observeLastGateways(ctx context.Context, commander ceph.Commander) error {
 	neverServed := s.deployment == nil && !hasRun(s.Store)
 	keepsServing := func(other *cephv1.CephObjectStore) bool {
 		return other.Name != s.Store.Name && other.DeletionTimestamp.IsZero() && hasRun(other)
@@ -121,7 +127,7 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 	if len(s.realm.Committed().List("zones")) > 1 || child.Forced(s.Store) {
 		return nil
 	}
-	return s.addBucketBlockers(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+	return s.addBucketBlockers(ctx, commander, rgw.Location(s.realm.Zone.Text("domain_root")))
 }
 
 // observeServedZones sets spec.zone.name in s.stores to the zone that each store serves. While an edit
@@ -129,14 +135,15 @@ func (s *state) observeLastGateways(ctx context.Context, c ceph.Commander) error
 func (s *storage) observeServedZones(ctx context.Context, from client.Reader) error {
 	for i := range s.stores {
 		store := &s.stores[i]
-		r, _, err := storeRecord.Of(store.Name).Read(ctx, from, store.Namespace)
+		recorded, _, err := storeRecord.Of(store.Name).Read(ctx, from, store.Namespace)
 		if err != nil {
 			return err
 		}
+
 		converting := store.Spec.Zone.Name == store.Name
-		staysInOwnZone := r.DomainRoot != "" && !converting
-		if r.Zone != "" || staysInOwnZone {
-			store.Spec.Zone.Name = r.Zone
+		staysInOwnZone := recorded.DomainRoot != "" && !converting
+		if recorded.Zone != "" || staysInOwnZone {
+			store.Spec.Zone.Name = recorded.Zone
 		}
 	}
 	return nil
@@ -156,36 +163,38 @@ const adminPath = "/admin/user?uid=" + objectstore.AdminUser
 
 // observeMasterAdmin asks the master zone for the operator's user while a secondary zone lacks it.
 // Nobody else creates it if the master is not run by an operator.
-func (c *controller) observeMasterAdmin(ctx context.Context, s *state, _ access.Cluster) error {
-	u, read := s.users[objectstore.AdminUser]
-	userMissing := read && u == nil
-	if !s.secondary() || !userMissing {
+func (c *controller) observeMasterAdmin(ctx context.Context, observed *state, _ access.Cluster) error {
+	admin, read := observed.users[objectstore.AdminUser]
+	userMissing := read && admin == nil
+	if !observed.secondary() || !userMissing {
 		return nil
 	}
-	link, err := readLink(ctx, c.reader, s.key(s.site.Realm))
+
+	link, err := readLink(ctx, c.reader, observed.key(observed.site.Realm))
 	if err != nil {
 		return err
 	}
-	master, _, err := link.forRealm(*s.realm).reach(ctx, c.stores, s.realm.Master().Strings("endpoints"))
+	master, _, err := link.forRealm(*observed.realm).reach(ctx, c.stores, observed.realm.Master().Strings("endpoints"))
 	if err == nil {
 		_, err = master(ctx, http.MethodGet, adminPath, nil)
 	}
-	s.adminWait = &kit.Wait{Reason: ReasonAwaitingSync, For: 2 * time.Second,
-		Message: fmt.Sprintf("waiting for user %s to arrive from master zone %s", objectstore.AdminUser, s.realm.Master().Text("name")),
-		Hint:    s.stalledMetadataHint(s.Store.Namespace)}
+
+	observed.adminWait = &kit.Wait{Reason: ReasonAwaitingSync, For: 2 * time.Second,
+		Message: fmt.Sprintf("waiting for user %s to arrive from master zone %s", objectstore.AdminUser, observed.realm.Master().Text("name")),
+		Hint:    observed.stalledMetadataHint(observed.Store.Namespace)}
 	if objectstore.HasCode(err, "NoSuchUser") {
-		s.createAdminAt = master
+		observed.createAdminAt = master
 	} else if err != nil {
-		s.adminWait = noMaster(*s.realm, err)
+		observed.adminWait = noMaster(*observed.realm, err)
 	}
 	return nil
 }
 
-func (s state) planMasterAdmin() (p kit.Plan) {
+func (s state) planMasterAdmin() (plan kit.Plan) {
 	if s.createAdminAt != nil {
-		p.Do = append(p.Do, createAdmin{s.createAdminAt})
+		plan.Do = append(plan.Do, createAdmin{s.createAdminAt})
 	}
-	return p
+	return plan
 }
 
 type createAdmin struct{ master rgw.Gateway }

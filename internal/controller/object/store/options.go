@@ -20,42 +20,46 @@ func (s state) compareOptions() options.Change {
 	return options.Compare(want, s.pools.Config, s.record.Options)
 }
 
-// planOptions saves the record r, with its Options brought up to date, and applies the options.
+// planOptions saves the record next, with its Options brought up to date, and applies the options.
 //
 // The record is saved before Ceph is changed. If the operator crashes in between, no option is in Ceph that the record
 // lacks, and that would therefore never be removed. A second save notes that the options have been set, so that a value
 // that Ceph has normalized is not taken for one that is yet to be set.
-func (s state) planOptions(r applied) (p kit.Plan) {
+func (s state) planOptions(next applied) (plan kit.Plan) {
 	change := s.compareOptions()
-	p.Events = change.Events
-	beforeApply := r
+	plan.Events = change.Events
+
+	beforeApply := next
 	beforeApply.Options = change.Record
-	p.Do = append(p.Do, s.save(beforeApply))
+	plan.Do = append(plan.Do, s.save(beforeApply))
+
 	if len(change.Set)+len(change.Remove) > 0 {
-		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
+		plan.Do = append(plan.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
+
 	if change.After != nil {
-		afterApply := r
+		afterApply := next
 		afterApply.Options = change.After
-		p.Do = append(p.Do, s.save(afterApply))
+		plan.Do = append(plan.Do, s.save(afterApply))
 	}
-	return p
+	return plan
 }
 
 // startupOptions returns the options whose change restarts the gateways: all except those of rgwConfig that Ceph
 // applies at run time.
 func (s state) startupOptions() map[string]string {
-	out := map[string]string{}
+	startup := map[string]string{}
 	for _, have := range s.pools.Config {
 		want, ok := s.Config.Options[options.Option{Who: have.Who(), Name: have.Name}]
 		if !ok {
 			continue
 		}
+
 		fromRGWConfig := strings.HasPrefix(want.From, spec.UserOptionField)
 		appliesWithoutRestart := fromRGWConfig && have.Runtime
 		if !appliesWithoutRestart {
-			out[have.Name] = want.Text.Reveal()
+			startup[have.Name] = want.Text.Reveal()
 		}
 	}
-	return out
+	return startup
 }

@@ -28,8 +28,12 @@ func (s state) realmVersion() string {
 		return names.Hash(fmt.Sprint(s.site, adminCaps, s.Cluster.FSID))
 	}
 	return names.Hash(rgw.Document{
-		"endpoints": s.syncEndpoints(), "pools": s.Store.Spec.SharedPools, "default": s.Store.Spec.DefaultRealm,
-		"caps": adminCaps, "fsid": s.Cluster.FSID, "release": s.Version().Codename(),
+		"endpoints": s.syncEndpoints(),
+		"pools":     s.Store.Spec.SharedPools,
+		"default":   s.Store.Spec.DefaultRealm,
+		"caps":      adminCaps,
+		"fsid":      s.Cluster.FSID,
+		"release":   s.Version().Codename(),
 	}.JSON())
 }
 
@@ -39,12 +43,14 @@ func (s state) nameTaken() bool {
 	if s.isZoneMember() || hasRun(s.Store) || s.deployment != nil || s.record.Realm != "" {
 		return false
 	}
+
 	name := s.Store.Name
 	byRealm := slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.Name == name })
 	byZone := slices.ContainsFunc(s.zones, func(z cephv1.CephObjectZone) bool { return z.Name == name || z.Spec.ZoneGroup == name })
 	if byRealm || byZone {
 		return true
 	}
+
 	if s.realm == nil || s.realm.Committed() != nil {
 		return false
 	}
@@ -56,29 +62,31 @@ func (s state) operable() bool {
 	if s.isZoneMember() {
 		return len(s.Config.Problems) == 0 && s.zoneWait == nil
 	}
+
 	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
 	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
 }
 
 // observeRealm reads the store's own realm, unless the spec has been applied to it or cannot be.
-func observeRealm(ctx context.Context, s *state, cluster access.Cluster) error {
-	applied := s.record.Realm == s.realmVersion() && s.poolsExist()
-	if s.isZoneMember() || applied {
+func observeRealm(ctx context.Context, observed *state, cluster access.Cluster) error {
+	applied := observed.record.Realm == observed.realmVersion() && observed.poolsExist()
+	if observed.isZoneMember() || applied {
 		return nil
 	}
-	if len(s.Config.Problems) > 0 || refused(s.unusablePools()) {
+	if len(observed.Config.Problems) > 0 || refused(observed.unusablePools()) {
 		return nil
 	}
-	if s.deployment == nil && refused(s.planPools()) {
+	if observed.deployment == nil && refused(observed.planPools()) {
 		return nil
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
+
+	if err := observed.readRealm(ctx, cluster.Ceph); err != nil {
 		return err
 	}
-	if s.realm.Zone == nil {
+	if observed.realm.Zone == nil {
 		return nil
 	}
-	return s.observeDroppedPlacements(ctx, cluster.Ceph, s.inUse())
+	return observed.observeDroppedPlacements(ctx, cluster.Ceph, observed.inUse())
 }
 
 // inUse reports whether the store's own zone may hold data.
@@ -102,6 +110,7 @@ func (s state) canServe() bool {
 	if s.realmReady() {
 		return true
 	}
+
 	metadataExists := s.poolExists(rgw.RootPool) && s.poolExists(s.record.DomainRoot.Pool())
 	missingFromPeriod := s.realm != nil && s.realm.Committed() == nil
 	if !metadataExists || missingFromPeriod || len(s.Config.Problems) > 0 {
@@ -114,60 +123,69 @@ func (s state) planRealm() kit.Plan {
 	if s.realm == nil || s.isZoneMember() {
 		return kit.Plan{}
 	}
-	p := s.createRealm()
-	if len(p.Do) == 0 {
-		p = s.updateRealm()
+
+	plan := s.createRealm()
+	if len(plan.Do) == 0 {
+		plan = s.updateRealm()
 	} else if s.deployment != nil && s.realm.Zone == nil {
 		// Buckets refer to their zone group by ID, so a new one would not serve them.
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoZone, Blocked: true, For: time.Minute,
 			Message: fmt.Sprintf("the store has gateways, but zone %s is missing from pool %s", s.Store.Name, rgw.RootPool),
 			Hint:    "restore it, or delete Deployment " + s.deployment.Name + " to create a new zone"}}
 	}
+
 	if !s.operable() {
-		p.Do = nil
+		plan.Do = nil
 	}
-	return p
+	return plan
 }
 
-func (s state) createRealm() (p kit.Plan) {
+// createRealm plans the creation of those of the realm, zone group and zone that do not exist.
+func (s state) createRealm() (plan kit.Plan) {
 	site := s.site
 	have := s.realm
 	flags := []string{"--master"}
 	for _, url := range s.syncEndpoints() {
 		flags = append(flags, "--endpoints="+url)
 	}
+
 	if have.Realm == nil {
-		p.Do = append(p.Do, site.Command("realm create"))
+		plan.Do = append(plan.Do, site.Command("realm create"))
 	}
 	if have.Group == nil {
-		p.Do = append(p.Do, s.createGroup(flags...))
+		plan.Do = append(plan.Do, s.createGroup(flags...))
 	}
 	if have.Zone == nil {
-		p.Do = append(p.Do, site.Command("zone create", flags...))
+		plan.Do = append(plan.Do, site.Command("zone create", flags...))
 	} else if len(have.Group.List("zones")) == 0 { // zone create was interrupted
-		p.Do = append(p.Do, site.Command("zone modify", flags...))
+		plan.Do = append(plan.Do, site.Command("zone modify", flags...))
 	}
-	return p
+	return plan
 }
 
-func (s state) updateRealm() (p kit.Plan) {
+// updateRealm plans the edits of the zone and its group, and the commit that publishes them.
+func (s state) updateRealm() (plan kit.Plan) {
 	site := s.site
 	have := s.realm
-	zone, p := s.editZone(s.inUse())
-	if refused(p) {
-		return p
+	zone, plan := s.editZone(s.inUse())
+	if refused(plan) {
+		return plan
 	}
+
 	if zone.JSON() != have.Zone.JSON() {
-		p.Do = append(p.Do, site.Set("zone", zone))
+		plan.Do = append(plan.Do, site.Set("zone", zone))
 	}
-	if group := s.editGroup(have.Group, zone); group.JSON() != have.Group.JSON() {
-		p.Do = append(p.Do, site.Set("zonegroup", group))
+	group := s.editGroup(have.Group, zone)
+	if group.JSON() != have.Group.JSON() {
+		plan.Do = append(plan.Do, site.Set("zonegroup", group))
 	}
+
 	// A commit pauses every gateway of the realm, so only a difference in our own fields causes one.
-	if committed := have.Committed(); committed == nil || s.editGroup(committed, zone).JSON() != committed.JSON() {
-		p.Do = append(p.Do, s.withCommitEvent(site.Command("period update", "--commit")))
+	committed := have.Committed()
+	if committed == nil || s.editGroup(committed, zone).JSON() != committed.JSON() {
+		plan.Do = append(plan.Do, s.withCommitEvent(site.Command("period update", "--commit")))
 	}
-	return p
+	return plan
 }
 
 // editGroup returns a copy of group with the desired placement targets and endpoints. The endpoints stay
@@ -177,10 +195,13 @@ func (s state) editGroup(group, zone rgw.Document) rgw.Document {
 	adopting := s.record.Realm == "" && s.realm.Committed() != nil
 	hasPeers := len(s.realm.Peers(s.Store.Name)) > 0
 	keep := adopting || hasPeers
+
 	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
 		s.layout().EditTargets(group, zone)
 	}
-	if member := group.Find("zones", "id", zone.Text("id")); !keep && member != nil {
+
+	member := group.Find("zones", "id", zone.Text("id"))
+	if !keep && member != nil {
 		group["endpoints"] = s.syncEndpoints()
 		member["endpoints"] = s.syncEndpoints()
 	}

@@ -23,8 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// neighbours is what other resources of the cluster ask of pools.
-type neighbours struct {
+// neighbors is what other resources of the cluster ask of pools.
+type neighbors struct {
 	// used are the pools that other resources define or, during a deletion, use.
 	used sets.Set[string]
 	// manageRoot is true if another resource determines the settings of the root pool.
@@ -43,8 +43,8 @@ type storage struct {
 	// rootPoolUnused means that no gateway uses the root pool yet. A CephObjectRealm gave it Ceph's default rule.
 	rootPoolUnused bool
 
-	pools      pools.State
-	neighbours neighbours
+	pools     pools.State
+	neighbors neighbors
 	// stores, zones and realms are all those of the cluster, without external stores.
 	stores []cephv1.CephObjectStore
 	zones  []cephv1.CephObjectZone
@@ -60,8 +60,12 @@ type storage struct {
 
 // impliedZone returns the zone of a store that is in no CephObjectZone.
 func impliedZone(store *cephv1.CephObjectStore) cephv1.ObjectZoneSpec {
-	s := &store.Spec
-	return cephv1.ObjectZoneSpec{MetadataPool: s.MetadataPool, DataPool: s.DataPool, SharedPools: s.SharedPools, PreservePoolsOnDelete: &s.PreservePoolsOnDelete}
+	return cephv1.ObjectZoneSpec{
+		MetadataPool:          store.Spec.MetadataPool,
+		DataPool:              store.Spec.DataPool,
+		SharedPools:           store.Spec.SharedPools,
+		PreservePoolsOnDelete: &store.Spec.PreservePoolsOnDelete,
+	}
 }
 
 // observePools reads the pools, and what resources other than owner ask of them.
@@ -73,40 +77,46 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 		realms     cephv1.CephObjectRealmList
 	)
 	for _, list := range []client.ObjectList{&blockPools, &stores, &zones, &realms} {
-		if _, err := kube.List(ctx, from, list, client.InNamespace(owner.GetNamespace())); err != nil && !meta.IsNoMatchError(err) {
+		_, err := kube.List(ctx, from, list, client.InNamespace(owner.GetNamespace()))
+		if err != nil && !meta.IsNoMatchError(err) {
 			return err
 		}
 	}
+
 	s.zones = zones.Items
 	s.stores = slices.DeleteFunc(stores.Items, func(other cephv1.CephObjectStore) bool { return other.Spec.IsExternal() })
 	slices.SortFunc(s.stores, func(a, b cephv1.CephObjectStore) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.zones, func(a, b cephv1.CephObjectZone) int { return strings.Compare(a.Name, b.Name) })
 	s.realms = realms.Items
-	s.neighbours = s.findNeighbours(owner, blockPools.Items)
+
+	s.neighbors = s.findNeighbors(owner, blockPools.Items)
 	s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, s.ownPools()...)
 	return err
 }
 
-// findNeighbours returns what the block pools, the realms, and the zones and stores other than owner ask of pools.
-func (s storage) findNeighbours(owner kit.Object, blockPools []cephv1.CephBlockPool) neighbours {
-	n := neighbours{used: sets.New[string]()}
+// findNeighbors returns what the block pools, the realms, and the zones and stores other than owner ask of pools.
+func (s storage) findNeighbors(owner kit.Object, blockPools []cephv1.CephBlockPool) neighbors {
+	found := neighbors{used: sets.New[string]()}
 	for i := range blockPools {
-		n.used.Insert(blockPools[i].PoolName())
+		found.used.Insert(blockPools[i].PoolName())
 	}
-	n.defineRoot = n.used.Has(rgw.RootPool)
-	n.manageRoot = n.defineRoot
+	found.defineRoot = found.used.Has(rgw.RootPool)
+	found.manageRoot = found.defineRoot
+
 	add := func(other kit.Object, zone cephv1.ObjectZoneSpec) {
 		if other.GetUID() == owner.GetUID() {
 			return
 		}
 		if other.GetDeletionTimestamp().IsZero() {
-			n.used.Insert(rgw.RootPool)
+			found.used.Insert(rgw.RootPool)
 		}
+
 		// The zone with the most metadata replicas determines the settings of the root pool.
 		theirs := zone.MetadataPool.Replicated.Size
 		ours := s.want.MetadataPool.Replicated.Size
-		n.manageRoot = n.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
+		found.manageRoot = found.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
 	}
+
 	for i := range s.zones {
 		add(&s.zones[i], s.zones[i].Spec)
 	}
@@ -115,10 +125,11 @@ func (s storage) findNeighbours(owner kit.Object, blockPools []cephv1.CephBlockP
 			add(other, impliedZone(other))
 		}
 	}
+
 	if slices.ContainsFunc(s.realms, func(r cephv1.CephObjectRealm) bool { return r.DeletionTimestamp.IsZero() }) {
-		n.used.Insert(rgw.RootPool)
+		found.used.Insert(rgw.RootPool)
 	}
-	return n
+	return found
 }
 
 // observeSharers finds the pools that owner's deletion must keep, because something else uses them. The
@@ -129,7 +140,7 @@ func (s *storage) observeSharers(ctx context.Context, resolver consumers.Resolve
 	others := found.Without(owner)
 	for _, name := range toDelete {
 		if others.Use(consumers.Pool(name)) {
-			s.neighbours.used.Insert(name)
+			s.neighbors.used.Insert(name)
 		}
 	}
 	return err
@@ -142,14 +153,15 @@ func (s storage) poolExists(name string) bool {
 
 // metadataPool returns a pool that is small unless the spec says otherwise, as with Rook.
 func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
-	d := pools.Desired{Name: name, Field: field, Application: "rgw", FixedApplication: true, Spec: *from.DeepCopy()}
-	p := from.Parameters
-	setsPGs := p["pg_num"] != "" || p["pg_num_min"] != "" || p["pg_num_max"] != ""
+	desired := pools.Desired{Name: name, Field: field, Application: "rgw", FixedApplication: true, Spec: *from.DeepCopy()}
+
+	parameters := from.Parameters
+	setsPGs := parameters["pg_num"] != "" || parameters["pg_num_min"] != "" || parameters["pg_num_max"] != ""
 	if !s.poolExists(name) && !setsPGs {
-		d.Spec.Parameters = map[string]string{"pg_num": "8", "pg_num_min": "8"}
-		maps.Copy(d.Spec.Parameters, p)
+		desired.Spec.Parameters = map[string]string{"pg_num": "8", "pg_num_min": "8"}
+		maps.Copy(desired.Spec.Parameters, parameters)
 	}
-	return d
+	return desired
 }
 
 // ownPools returns the pools that the spec defines.
@@ -175,6 +187,7 @@ func (s storage) neededPools() (uses []pools.Use) {
 		}
 		uses = append(uses, pools.Use{Field: "spec.dataPool", Pool: data})
 	}
+
 	return append(uses, pools.Shared(&s.want.SharedPools)...)
 }
 
@@ -186,15 +199,16 @@ func (s storage) poolsExist() bool {
 
 // unusablePools returns a wait for the pools that the zone needs, does not define, and cannot use.
 func (s storage) unusablePools() kit.Plan {
-	w := &s.want
-	metadataPoolTwice := !w.MetadataPool.IsEmpty() && w.SharedPools.MetadataPoolName != ""
-	dataPoolTwice := !w.DataPool.IsEmpty() && w.SharedPools.DataPoolName != ""
+	want := &s.want
+	metadataPoolTwice := !want.MetadataPool.IsEmpty() && want.SharedPools.MetadataPoolName != ""
+	dataPoolTwice := !want.DataPool.IsEmpty() && want.SharedPools.DataPoolName != ""
 	switch {
-	case w.MetadataPool.IsErasureCoded():
+	case want.MetadataPool.IsErasureCoded():
 		return invalidSpec("spec.metadataPool: an erasure coded pool cannot hold metadata; use replicated.size")
 	case metadataPoolTwice || dataPoolTwice:
 		return invalidSpec("spec.sharedPools: it names pools that spec.metadataPool or spec.dataPool also define; remove one or the other")
 	}
+
 	var missing []string
 	own := s.ownPools()
 	for _, use := range s.neededPools() {
@@ -205,6 +219,7 @@ func (s storage) unusablePools() kit.Plan {
 			return invalidSpec(fmt.Sprintf("%s: pool %s is erasure coded and cannot hold metadata", use.Field, use.Pool))
 		}
 	}
+
 	missingInSpec := len(missing)
 	for _, name := range []string{rgw.RootPool, s.domainRoot.Pool()} {
 		// An empty replacement would make the store look as if it had no buckets.
@@ -215,12 +230,15 @@ func (s storage) unusablePools() kit.Plan {
 	if len(missing) == 0 {
 		return kit.Plan{}
 	}
+
 	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}
+
 	// A new, empty pool is no remedy for one that held the zone's metadata.
 	wait.Hint = "create a CephBlockPool of that name, or correct the field"
 	if len(missing) > missingInSpec {
 		wait.Hint = "restore the pool, or its name if it was renamed"
 	}
+
 	_, hasDefault := s.want.SharedPools.DefaultPlacement()
 	onlyPlacements := len(own) == 0 && len(s.want.SharedPools.PoolPlacements) > 0
 	if onlyPlacements && !hasDefault {
@@ -230,18 +248,21 @@ func (s storage) unusablePools() kit.Plan {
 }
 
 func (s storage) planPools() kit.Plan {
-	if p := s.unusablePools(); refused(p) {
-		return p
+	if unusable := s.unusablePools(); refused(unusable) {
+		return unusable
 	}
+
 	desired := s.ownPools()
 	from := s.want.MetadataPool
 	field := "spec.metadataPool"
 	root, exists := s.pools.Pool(rgw.RootPool)
+	// Without a metadataPool in the spec, the root pool takes after the pool that holds the zone's metadata.
 	use := s.neededPools()[0]
 	model, _ := s.pools.Pool(use.Pool)
+
 	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
-	mayApplySpec := !s.neighbours.manageRoot && int(from.Replicated.Size) >= root.Size
-	needsReplicas := root.Size < model.Size && !s.neighbours.defineRoot
+	mayApplySpec := !s.neighbors.manageRoot && int(from.Replicated.Size) >= root.Size
+	needsReplicas := root.Size < model.Size && !s.neighbors.defineRoot
 	switch {
 	case !from.IsEmpty() && (!exists || mayApplySpec):
 		from.Quotas = cephv1.QuotaSpec{}
@@ -252,22 +273,23 @@ func (s storage) planPools() kit.Plan {
 	case !exists || needsReplicas:
 		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.poolSpecLike(model)))
 	}
-	p := s.pools.PlanTogether(desired...)
-	if exists && !root.HasApplication("rgw") && !refused(p) {
-		p.Do = append(p.Do, tagRootPool())
+
+	plan := s.pools.PlanTogether(desired...)
+	if exists && !root.HasApplication("rgw") && !refused(plan) {
+		plan.Do = append(plan.Do, tagRootPool())
 	}
-	return p
+	return plan
 }
 
 func tagRootPool() kit.Action { return pool.EnableApplication(rgw.RootPool, "rgw", true) }
 
 // poolSpecLike returns the spec of a pool with the size and CRUSH rule of model.
 func (s storage) poolSpecLike(model pool.Detail) cephv1.PoolSpec {
-	out := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: new(false)}}
+	like := cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: uint(model.Size), RequireSafeReplicaSize: new(false)}}
 	for _, rule := range s.pools.Crush.Rules {
 		if rule.ID == model.CrushRule {
-			out.Parameters = map[string]string{"crush_rule": rule.Name}
+			like.Parameters = map[string]string{"crush_rule": rule.Name}
 		}
 	}
-	return out
+	return like
 }

@@ -31,11 +31,11 @@ type realmController struct {
 }
 
 // DefineRealm returns the controller of CephObjectRealms.
-func DefineRealm(r access.Reader, stores *objectstore.Opener) kit.Definition {
-	return child.Define(r, &realmController{r, stores}, kit.Options{
+func DefineRealm(reader access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(reader, &realmController{reader, stores}, kit.Options{
 		// A former operator's realm has no finalizer yet when the cluster's objects are anchored.
-		Anchors: kit.Anchors{Existing: []kit.Object{&corev1.Secret{}}, Except: func(s kit.Object) bool {
-			return !slices.ContainsFunc(s.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.Kind == "CephObjectRealm" })
+		Anchors: kit.Anchors{Existing: []kit.Object{&corev1.Secret{}}, Except: func(secret kit.Object) bool {
+			return !slices.ContainsFunc(secret.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return ref.Kind == "CephObjectRealm" })
 		}},
 		Dependents: []kit.Dependent{dependent(&cephv1.CephObjectZoneGroup{}, func(g *cephv1.CephObjectZoneGroup) string { return g.Spec.Realm })},
 		Watches:    []kit.Watch{{Object: &cephv1.CephObjectZone{}, Map: kube.ToAll(&cephv1.CephObjectRealmList{}), When: kube.Gone()}},
@@ -66,67 +66,71 @@ type realmState struct {
 func (*realmController) New() *cephv1.CephObjectRealm { return &cephv1.CephObjectRealm{} }
 
 // Observe implements child.Controller.
-func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectRealm, cluster access.Cluster) (s realmState, err error) {
-	s.site = rgw.Site{Realm: realm.Name, Group: realm.Name, Zone: realm.Name}
-	if s.link, err = readLink(ctx, c.reader, client.ObjectKeyFromObject(realm)); err != nil {
-		return s, err
+func (c *realmController) Observe(ctx context.Context, realm *cephv1.CephObjectRealm, cluster access.Cluster) (observed realmState, err error) {
+	observed.site = rgw.Site{Realm: realm.Name, Group: realm.Name, Zone: realm.Name}
+	if observed.link, err = readLink(ctx, c.reader, client.ObjectKeyFromObject(realm)); err != nil {
+		return observed, err
 	}
-	if err := s.observePools(ctx, c.reader.Cache, realm, cluster); err != nil {
-		return s, err
+	if err := observed.observePools(ctx, c.reader.Cache, realm, cluster); err != nil {
+		return observed, err
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
-		return s, err
+	if err := observed.readRealm(ctx, cluster.Ceph); err != nil {
+		return observed, err
 	}
-	for i := range s.zones {
-		r, stored, err := readZoneRecord(ctx, c.reader, &s.zones[i])
+
+	for i := range observed.zones {
+		progress, stored, err := readZoneRecord(ctx, c.reader, &observed.zones[i])
 		if err != nil {
-			return s, err
+			return observed, err
 		}
-		if stored && r.Site.Realm == realm.Name {
-			s.joinedZones = append(s.joinedZones, realm.Namespace+"/"+s.zones[i].Name)
+		if stored && progress.Site.Realm == realm.Name {
+			observed.joinedZones = append(observed.joinedZones, realm.Namespace+"/"+observed.zones[i].Name)
 		}
 	}
+
 	if !realm.DeletionTimestamp.IsZero() {
-		err = s.observeDeletion(ctx, cluster.Ceph)
-		return s, err
+		err = observed.observeDeletion(ctx, cluster.Ceph)
+		return observed, err
 	}
+
 	// The realm is made the default, and its source contacted, once per change of the spec: two default realms must not
 	// fight, and a pulled realm outlives its source.
 	changed := realm.Status == nil || realm.Status.ObservedGeneration != realm.Generation
-	if realm.Spec.DefaultRealm && s.realm.Realm != nil {
-		exists, ours, err := rgw.DefaultRealm(ctx, cluster.Ceph, s.realm.Realm.Text("id"))
-		s.makeDefault = !exists || (changed && !ours)
+	if realm.Spec.DefaultRealm && observed.realm.Realm != nil {
+		exists, ours, err := rgw.DefaultRealm(ctx, cluster.Ceph, observed.realm.Realm.Text("id"))
+		observed.makeDefault = !exists || (changed && !ours)
 		if err != nil {
-			return s, err
+			return observed, err
 		}
 	}
+
 	endpoint := realm.Spec.Pull.Endpoint
-	needsSource := changed || s.realm.Period == nil
+	needsSource := changed || observed.realm.Period == nil
 	switch {
-	case endpoint == "" && s.link.secret == nil:
-		s.newKey, err = s.findKey(ctx, cluster.Ceph)
-	case spec.EndpointHost(endpoint) != "" && s.link.problem() == "" && needsSource:
+	case endpoint == "" && observed.link.secret == nil:
+		observed.newKey, err = observed.findKey(ctx, cluster.Ceph)
+	case spec.EndpointHost(endpoint) != "" && observed.link.problem() == "" && needsSource:
 		var period rgw.Document
-		s.link.realmID = s.realm.Realm.Text("id")
-		s.source, period, s.pullError = s.link.reach(ctx, c.stores, []string{endpoint})
-		_, s.clashingGroup, err = s.localGroups(ctx, cluster.Ceph, period)
+		observed.link.realmID = observed.realm.Realm.Text("id")
+		observed.source, period, observed.pullError = observed.link.reach(ctx, c.stores, []string{endpoint})
+		_, observed.clashingGroup, err = observed.localGroups(ctx, cluster.Ceph, period)
 	}
-	return s, err
+	return observed, err
 }
 
 // observeDeletion finds out whether a zone of the realm lives in this cluster and, if none does, what is left to remove.
-func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err error) {
+func (s *realmState) observeDeletion(ctx context.Context, commander ceph.Commander) (err error) {
 	// A zone that is older than its realm may lack the realm's ID.
 	for _, zone := range rgw.Zones(s.realm.Period) {
-		s.hasLocalZone, err = rgw.Location(rgw.RootPool).Has(ctx, c, "zone_info."+zone.Text("id"))
+		s.hasLocalZone, err = rgw.Location(rgw.RootPool).Has(ctx, commander, "zone_info."+zone.Text("id"))
 		if err != nil || s.hasLocalZone {
 			return err
 		}
 	}
 
-	s.groups, _, err = s.localGroups(ctx, c, s.realm.Period)
+	s.groups, _, err = s.localGroups(ctx, commander, s.realm.Period)
 	if err == nil {
-		err = s.observeRemains(ctx, c)
+		err = s.observeRemains(ctx, commander)
 	}
 
 	// A zone that has not been committed is in no period, but has the realm's ID.
@@ -136,17 +140,19 @@ func (s *realmState) observeDeletion(ctx context.Context, c ceph.Commander) (err
 
 // localGroups returns the zone groups of a period that this cluster has, and one whose name belongs
 // to another group here. Pulling the period would take that name away.
-func (s storage) localGroups(ctx context.Context, c ceph.Commander, period rgw.Document) (present []string, clash string, err error) {
+func (s storage) localGroups(ctx context.Context, commander ceph.Commander, period rgw.Document) (present []string, clash string, err error) {
 	if !s.poolExists(rgw.RootPool) {
 		return nil, "", nil
 	}
+
 	for _, group := range rgw.Groups(period) {
 		site := s.site
 		site.Group = group.Text("name")
-		local, err := site.Get(ctx, rgw.Tool(c), "zonegroup")
+		local, err := site.Get(ctx, rgw.Tool(commander), "zonegroup")
 		if err != nil {
 			return nil, "", err
 		}
+
 		switch {
 		case local.Text("id") == group.Text("id"):
 			present = append(present, site.Group)
@@ -158,91 +164,98 @@ func (s storage) localGroups(ctx context.Context, c ceph.Commander, period rgw.D
 }
 
 // findKey returns the key that the realm's zones in this cluster use, or a new one.
-func (s realmState) findKey(ctx context.Context, c ceph.Commander) (rgw.Key, error) {
+func (s realmState) findKey(ctx context.Context, commander ceph.Commander) (rgw.Key, error) {
 	for _, member := range rgw.Zones(s.realm.Period) {
 		site := s.site
 		site.Zone = member.Text("name")
-		zone, err := site.Get(ctx, rgw.Tool(c), "zone")
-		if key := rgw.SystemKey(zone); err != nil || (!key.IsZero() && zone.Text("id") == member.Text("id")) {
+		zone, err := site.Get(ctx, rgw.Tool(commander), "zone")
+		key := rgw.SystemKey(zone)
+		if err != nil {
 			return key, err
+		}
+		if !key.IsZero() && zone.Text("id") == member.Text("id") {
+			return key, nil
 		}
 	}
 	return rgw.NewKey(), nil
 }
 
 // Plan implements child.Controller.
-func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Cluster, s realmState) (p kit.Plan) {
+func (*realmController) Plan(realm *cephv1.CephObjectRealm, cluster access.Cluster, observed realmState) (plan kit.Plan) {
 	const field = "spec.pull.endpoint"
 	pull := realm.Spec.IsPullRealm()
+
 	switch {
 	case pull && spec.EndpointHost(realm.Spec.Pull.Endpoint) == "":
 		return kit.Plan{Err: kit.Terminal(field, spec.EndpointFormat)}
-	case s.realm.Period == nil && len(s.joinedZones) > 0:
+	case observed.realm.Period == nil && len(observed.joinedZones) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoRealm, Blocked: true,
 			Hint:    "restore the pool to keep the zones; deleting them gives up the objects that no other site has copied",
-			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(s.joinedZones))}}
-	case !s.newKey.IsZero():
-		secret := cephx.Opaque(cluster.Pods, s.link.secretName(), rgw.RealmKeys{Key: s.newKey}.Data())
+			Message: fmt.Sprintf("the realm is missing from pool %s, but still has CephObjectZone %s", rgw.RootPool, kit.Few(observed.joinedZones))}}
+	case !observed.newKey.IsZero():
+		secret := cephx.Opaque(cluster.Pods, observed.link.secretName(), rgw.RealmKeys{Key: observed.newKey}.Data())
 		secret.OwnerReferences = podspec.ChildOwners("CephObjectRealm", realm)
-		p.Create = append(p.Create, secret)
-	case s.link.secret == nil && pull:
-		return kit.Plan{Wait: child.Blocked(child.ReasonNotFound, "spec.pull: "+s.link.problem(), "copy it from the cluster of the master zone")}
-	case s.link.problem() != "" && pull:
-		return invalidSpec("spec.pull: " + s.link.problem() + "; copy it from the cluster of the master zone")
-	case s.link.problem() != "":
-		return invalidSpec(s.link.problem())
-	case s.pullError != nil:
-		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + s.pullError.Error(), Blocked: true, For: retry,
-			Hint: "check spec.pull.endpoint and Secret " + s.link.secretName()}}
-	case s.clashingGroup != "":
-		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", s.clashingGroup)
+		plan.Create = append(plan.Create, secret)
+	case observed.link.secret == nil && pull:
+		return kit.Plan{Wait: child.Blocked(child.ReasonNotFound, "spec.pull: "+observed.link.problem(), "copy it from the cluster of the master zone")}
+	case observed.link.problem() != "" && pull:
+		return invalidSpec("spec.pull: " + observed.link.problem() + "; copy it from the cluster of the master zone")
+	case observed.link.problem() != "":
+		return invalidSpec(observed.link.problem())
+	case observed.pullError != nil:
+		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoMaster, Message: field + ": " + observed.pullError.Error(), Blocked: true, For: retry,
+			Hint: "check spec.pull.endpoint and Secret " + observed.link.secretName()}}
+	case observed.clashingGroup != "":
+		return child.Conflict(field, "the realm has a zone group %s, and so has another realm of this cluster", observed.clashingGroup)
 	}
-	root, exists := s.pools.Pool(rgw.RootPool)
+
+	root, exists := observed.pools.Pool(rgw.RootPool)
 	if !exists { // with Ceph's default size and rule, until a zone has others
-		p.Do = append(p.Do, pools.Create{Change: pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8})})
+		plan.Do = append(plan.Do, pools.Create{Change: pool.Create(pool.Spec{Name: rgw.RootPool, PGNum: 8})})
 	}
 	if !root.HasApplication("rgw") {
-		p.Do = append(p.Do, tagRootPool())
+		plan.Do = append(plan.Do, tagRootPool())
 	}
+
 	switch {
-	case s.realm.Period == nil && s.source != nil:
-		p.Do = append(p.Do, s.site.Pull(s.source))
-	case s.realm.Period == nil:
-		p.Do = append(p.Do, s.site.Command("realm create"))
-	case s.makeDefault:
-		p.Do = append(p.Do, s.site.Command("realm default"))
+	case observed.realm.Period == nil && observed.source != nil:
+		plan.Do = append(plan.Do, observed.site.Pull(observed.source))
+	case observed.realm.Period == nil:
+		plan.Do = append(plan.Do, observed.site.Command("realm create"))
+	case observed.makeDefault:
+		plan.Do = append(plan.Do, observed.site.Command("realm default"))
 	}
-	return p
+	return plan
 }
 
 // Teardown implements child.Controller. It removes this cluster's copy of the realm, unless a zone
 // without a CephObjectZone lives here.
-func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, s realmState) (p kit.Plan) {
-	if len(s.joinedZones) > 0 {
+func (*realmController) Teardown(realm *cephv1.CephObjectRealm, _ access.Cluster, observed realmState) (plan kit.Plan) {
+	if len(observed.joinedZones) > 0 {
 		var zones kit.Blockers
-		zones.Add("CephObjectZone", s.joinedZones...)
+		zones.Add("CephObjectZone", observed.joinedZones...)
 		return kit.Plan{Wait: zones.Wait("delete them, which gives up the objects that no other site has copied: docs/guides/object-multisite.md#remove-a-zone")}
 	}
 
-	if !s.hasLocalZone {
+	if !observed.hasLocalZone {
 		var step []kit.Action
-		for _, group := range s.groups {
-			s.site.Group = group
-			step = append(step, s.site.Command("zonegroup delete"))
+		for _, group := range observed.groups {
+			observed.site.Group = group
+			step = append(step, observed.site.Command("zonegroup delete"))
 		}
 
 		// If Ceph forbids deleting pools, the empty root pool stays instead of blocking the deletion.
-		preservePool := s.pools.Option("mon_allow_pool_delete") == "false"
-		step = append(step, s.removeRealm(preservePool)...)
+		preservePool := observed.pools.Option("mon_allow_pool_delete") == "false"
+		step = append(step, observed.removeRealm(preservePool)...)
 		if len(step) > 0 {
 			return kit.Plan{Do: []kit.Action{deleteIfStillPlanned(step)}}
 		}
-		p.Do = s.setDashboardKey(rgw.Key{})
+		plan.Do = observed.setDashboardKey(rgw.Key{})
 	}
 
 	// A Secret that the user has provided, such as the keys of a pulled realm, is not the operator's to delete.
-	if secret := s.link.secret; secret != nil && names.OwnedBy(secret, "CephObjectRealm", realm) {
-		p.Delete = append(p.Delete, secret)
+	if secret := observed.link.secret; secret != nil && names.OwnedBy(secret, "CephObjectRealm", realm) {
+		plan.Delete = append(plan.Delete, secret)
 	}
-	return p
+	return plan
 }

@@ -21,10 +21,11 @@ func (s state) status() *cephv1.CephObjectStore {
 	store := s.Store.DeepCopy()
 	store.Status = cmp.Or(store.Status, &cephv1.ObjectStoreStatus{})
 	status := store.Status
-	g := &store.Spec.Gateway
+	gateway := &store.Spec.Gateway
+
 	var hosts []string
-	for _, e := range g.ExternalRgwEndpoints {
-		hosts = append(hosts, e.Host())
+	for _, external := range gateway.ExternalRgwEndpoints {
+		hosts = append(hosts, external.Host())
 	}
 	if s.deployment != nil {
 		hosts = []string{store.ServiceDomainName()}
@@ -35,6 +36,7 @@ func (s state) status() *cephv1.CephObjectStore {
 	if len(hosts) == 0 || len(s.Config.Problems) > 0 {
 		return store
 	}
+
 	urls := func(port int32, secure bool) (list []string) {
 		for _, host := range hosts {
 			if port != 0 {
@@ -43,9 +45,10 @@ func (s state) status() *cephv1.CephObjectStore {
 		}
 		return list
 	}
-	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(g.EffectivePort(), false), Secure: urls(g.SecurePort, true)}
+
+	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(gateway.EffectivePort(), false), Secure: urls(gateway.SecurePort, true)}
 	status.Info = map[string]string{"endpoint": objectstore.Advertised(store).URL()}
-	hasBothPorts := g.Port != 0 && g.SecurePort != 0
+	hasBothPorts := gateway.Port != 0 && gateway.SecurePort != 0
 	if hasBothPorts && advertisesDirectEndpoint(store) {
 		status.Info = map[string]string{"endpoint": status.Endpoints.Insecure[0], "secureEndpoint": status.Endpoints.Secure[0]}
 	}
@@ -69,11 +72,12 @@ func (s state) advisories() []kit.Condition {
 	for _, field := range unhandled.OfChild(s.Store) {
 		ignored = append(ignored, field.String())
 	}
-	d := s.deployment
+
+	deployment := s.deployment
 	want := s.Store.Spec.Gateway.EffectiveInstances()
-	if d != nil && d.Status.ReadyReplicas > 0 && d.Status.ReadyReplicas < want {
-		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", d.Status.ReadyReplicas, want)}
-		if cause := diagnose.Deployment(d, s.pods); cause != "" {
+	if deployment != nil && deployment.Status.ReadyReplicas > 0 && deployment.Status.ReadyReplicas < want {
+		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", deployment.Status.ReadyReplicas, want)}
+		if cause := diagnose.Deployment(deployment, s.pods); cause != "" {
 			degraded = append(degraded, cause)
 		}
 	}

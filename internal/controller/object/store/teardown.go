@@ -107,17 +107,18 @@ type contents struct {
 }
 
 func (s state) gatewaysStopped() bool {
-	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(p corev1.Pod) bool {
-		return p.Status.Phase != corev1.PodFailed && p.Status.Phase != corev1.PodSucceeded
+	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
+		return pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded
 	})
 }
 
 // addBucketBlockers adds the buckets that are listed at root to the blockers.
-func (s *storage) addBucketBlockers(ctx context.Context, c ceph.Commander, root rgw.Location) error {
+func (s *storage) addBucketBlockers(ctx context.Context, commander ceph.Commander, root rgw.Location) error {
 	if !s.poolExists(root.Pool()) {
 		return nil
 	}
-	names, err := rgw.Buckets(ctx, c, root, bucketSample)
+
+	names, err := rgw.Buckets(ctx, commander, root, bucketSample)
 	if err != nil {
 		return fmt.Errorf("listing the buckets: %w", err)
 	}
@@ -125,19 +126,19 @@ func (s *storage) addBucketBlockers(ctx context.Context, c ceph.Commander, root 
 	return nil
 }
 
-// observeContents fills s.contents for a store that is being deleted. It looks for objects to delete only once nothing
+// observeContents fills observed.contents for a store that is being deleted. It looks for objects to delete only once nothing
 // blocks the deletion and the gateways have stopped.
-func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	if !s.deleting() {
+func observeContents(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	if !observed.deleting() {
 		return nil
 	}
 
-	c := cluster.Ceph
-	found := &s.contents
+	commander := cluster.Ceph
+	found := &observed.contents
 
 	// The pools and the realm of a zone member belong to its CephObjectZone, so only the loss of the gateways matters.
-	if s.isZoneMember() {
-		return s.observeLastGateways(ctx, c)
+	if observed.isZoneMember() {
+		return observed.observeLastGateways(ctx, commander)
 	}
 
 	// The pools and the realm stay in an external cluster, so their contents block nothing.
@@ -146,62 +147,62 @@ func observeContents(ctx context.Context, s *state, cluster access.Cluster) (err
 	}
 
 	// The recorded location finds the buckets even if the zone has been lost from the root pool.
-	if err := s.addBucketBlockers(ctx, c, s.record.DomainRoot); err != nil {
+	if err := observed.addBucketBlockers(ctx, commander, observed.record.DomainRoot); err != nil {
 		return err
 	}
 
-	if err := s.readRealm(ctx, c); err != nil {
+	if err := observed.readRealm(ctx, commander); err != nil {
 		return err
 	}
-	if s.realm.Foreign() || s.nameTaken() {
+	if observed.realm.Foreign() || observed.nameTaken() {
 		return nil // the realm is not the store's, so nothing in it is deleted
 	}
 
 	// The record may be lost or outdated, so only the zone itself can prove that there are no buckets.
-	if root := rgw.Location(s.realm.Zone.Text("domain_root")); root != s.record.DomainRoot {
-		if err := s.addBucketBlockers(ctx, c, root); err != nil {
+	if root := rgw.Location(observed.realm.Zone.Text("domain_root")); root != observed.record.DomainRoot {
+		if err := observed.addBucketBlockers(ctx, commander, root); err != nil {
 			return err
 		}
 	}
 
 	// The store's realm is deleted with it, so other zones in that realm block the deletion.
-	found.blockers.Add("zone", s.realm.Peers(s.Store.Name)...)
+	found.blockers.Add("zone", observed.realm.Peers(observed.Store.Name)...)
 	if len(found.blockers) > 0 {
 		return nil
 	}
 
 	// An empty list of buckets is not proof enough, because the metadata that lists them may have been lost.
-	if err := s.observeUnlisted(ctx, c); err != nil {
+	if err := observed.observeUnlisted(ctx, commander); err != nil {
 		return err
 	}
-	if len(found.unknownData) > 0 || !s.gatewaysStopped() {
+	if len(found.unknownData) > 0 || !observed.gatewaysStopped() {
 		return nil // nothing is deleted yet
 	}
 
-	return s.observeRemains(ctx, c)
+	return observed.observeRemains(ctx, commander)
 }
 
 // observeUnlisted looks in the pools to delete for data that is not in a bucket of this zone. It spares the pools that
 // other zones use, and reports other data in s.contents.unknownData.
-func (s *storage) observeUnlisted(ctx context.Context, c ceph.Commander) (err error) {
+func (s *storage) observeUnlisted(ctx context.Context, commander ceph.Commander) (err error) {
 	if s.poolExists(rgw.RootPool) {
-		used, err := rgw.UsedByOtherZones(ctx, c, s.realm.Zone.Text("id"), s.poolsToDelete())
+		used, err := rgw.UsedByOtherZones(ctx, commander, s.realm.Zone.Text("id"), s.poolsToDelete())
 		if err != nil {
 			return err
 		}
-		s.neighbours.used.Insert(used...)
+		s.neighbors.used.Insert(used...)
 	}
 
 	// The pools of other zones are excluded first, so that their objects do not block this deletion.
-	s.contents.unknownData, err = s.nonEmptyLocations(ctx, c, s.locationsThatMustBeEmpty())
+	s.contents.unknownData, err = s.nonEmptyLocations(ctx, commander, s.locationsThatMustBeEmpty())
 	return err
 }
 
 // observeRemains lists the objects to delete next.
-func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err error) {
+func (s *storage) observeRemains(ctx context.Context, commander ceph.Commander) (err error) {
 	found := &s.contents
 	for _, at := range s.namespacesToDelete() {
-		objects, err := scan(ctx, c, at, purgeBatch-len(found.purge))
+		objects, err := scan(ctx, commander, at, purgeBatch-len(found.purge))
 		if err != nil {
 			return err
 		}
@@ -209,7 +210,7 @@ func (s *storage) observeRemains(ctx context.Context, c ceph.Commander) (err err
 	}
 
 	if s.poolExists(rgw.RootPool) {
-		found.root, err = rgw.ReadRoot(ctx, c, s.realm.Realm.Text("id"))
+		found.root, err = rgw.ReadRoot(ctx, commander, s.realm.Realm.Text("id"))
 	}
 	return err
 }
@@ -232,7 +233,7 @@ func (s storage) poolsToDelete() (names []string) {
 		names = append(names, s.site.Zone+".rgw.dedup", metaPool)
 	}
 
-	return slices.DeleteFunc(names, s.neighbours.used.Has)
+	return slices.DeleteFunc(names, s.neighbors.used.Has)
 }
 
 // namespacesToDelete returns the zone's RADOS namespaces in shared pools, unless the spec preserves them.
@@ -270,57 +271,57 @@ func (*controller) TeardownSparesProvider() {}
 
 // Teardown implements child.Controller. The gateways stop first, so that no bucket can appear between
 // the last check and the deletion of data.
-func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluster, s state) kit.Plan {
+func (*controller) Teardown(store *cephv1.CephObjectStore, cluster access.Cluster, observed state) kit.Plan {
 	// Ceph is not observed for a refused store, so nothing can be deleted safely. The store is released only if it has no
 	// gateways and no Secrets.
-	if err := s.refusal(); err != nil {
-		if s.deployment == nil && len(s.secrets) == 0 {
+	if err := observed.refusal(); err != nil {
+		if observed.deployment == nil && len(observed.secrets) == 0 {
 			return kit.Plan{}
 		}
 		return kit.Plan{Err: fmt.Errorf("%w; remove metadata.finalizers to delete the store and keep its data", err)}
 	}
 
 	// A store whose name is taken deletes nothing in Ceph, and what was found under that name belongs to someone else.
-	if wait := s.deletionBlocker(); wait != nil && !s.nameTaken() {
+	if wait := observed.deletionBlocker(); wait != nil && !observed.nameTaken() {
 		return kit.Plan{Wait: wait}
 	}
 
-	if !s.gatewaysStopped() {
+	if !observed.gatewaysStopped() {
 		plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: "waiting for the pods of Deployment " + spec.DeploymentName(store) + " to stop"}}
-		plan.Wait.Hint = s.lostPods.Hint()
-		if s.deployment != nil {
-			plan.Delete = []kit.Object{s.deployment}
+		plan.Wait.Hint = observed.lostPods.Hint()
+		if observed.deployment != nil {
+			plan.Delete = []kit.Object{observed.deployment}
 		}
 		return plan
 	}
 
 	var plan kit.Plan
-	ownsRealm := !store.Spec.IsExternal() && !cluster.External() && !s.isZoneMember() && !s.nameTaken()
+	ownsRealm := !store.Spec.IsExternal() && !cluster.External() && !observed.isZoneMember() && !observed.nameTaken()
 	if ownsRealm {
 		// The record is changed first. If the deletion is undone or becomes blocked, the realm then does not count as applied,
 		// and is read again.
-		if step := s.nextDeletion(); len(step) > 0 {
+		if step := observed.nextDeletion(); len(step) > 0 {
 			return kit.Plan{
-				Do:   []kit.Action{s.save(applied{Realm: realmChanging, Options: s.record.Options}), deleteIfStillPlanned(step)},
+				Do:   []kit.Action{observed.save(applied{Realm: realmChanging, Options: observed.record.Options}), deleteIfStillPlanned(step)},
 				Wait: &kit.Wait{Reason: ReasonDeleting, Message: "deleting the store's pools and realm", For: time.Second},
 			}
 		}
-		plan.Do = s.setDashboardKey(rgw.Key{})
+		plan.Do = observed.setDashboardKey(rgw.Key{})
 	}
 
 	// The Secrets, among them the record, go only now that the realm and the pools need no further step.
-	if !store.Spec.IsExternal() && !s.providersUser {
-		plan.Do = append(plan.Do, s.removeCephxUser()...)
+	if !store.Spec.IsExternal() && !observed.providersUser {
+		plan.Do = append(plan.Do, observed.removeCephxUser()...)
 		if len(plan.Do) > 0 && cluster.External() {
 			return plan // the Secret must outlive the user, because it shows that the user is not the provider's
 		}
-		plan.Delete = []kit.Object{s.Service(), s.Keyring()}
+		plan.Delete = []kit.Object{observed.Service(), observed.Keyring()}
 	}
-	if s.ownsBudget() {
-		plan.Delete = append(plan.Delete, s.budget)
+	if observed.ownsBudget() {
+		plan.Delete = append(plan.Delete, observed.budget)
 	}
-	for i := range s.secrets {
-		plan.Delete = append(plan.Delete, &s.secrets[i])
+	for i := range observed.secrets {
+		plan.Delete = append(plan.Delete, &observed.secrets[i])
 	}
 	return plan
 }
@@ -386,7 +387,7 @@ func (s storage) removeRealm(preservePool bool) []kit.Action {
 	}
 
 	// The root pool holds every realm of the cluster, so it stays while anything else is in it or needs it.
-	if root.InUse || preservePool || s.neighbours.used.Has(rgw.RootPool) {
+	if root.InUse || preservePool || s.neighbors.used.Has(rgw.RootPool) {
 		return nil
 	}
 	return s.pools.Delete(rgw.RootPool)
@@ -395,9 +396,9 @@ func (s storage) removeRealm(preservePool bool) []kit.Action {
 // removeCephxUser removes the gateways' user with all its options.
 func (s state) removeCephxUser() (do []kit.Action) {
 	entity := spec.User(s.Store).Entity
-	for _, o := range s.pools.Config {
-		if o.Section == entity {
-			do = append(do, config.Remove(o.Who(), o.Name))
+	for _, option := range s.pools.Config {
+		if option.Section == entity {
+			do = append(do, config.Remove(option.Who(), option.Name))
 		}
 	}
 

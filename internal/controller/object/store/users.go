@@ -22,63 +22,75 @@ const adminCaps = "accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=re
 const adminName = "RGW Admin Ops User"
 
 // The dashboard's settings. Each is a dictionary by realm.
-const dashboardAccess, dashboardSecret = "mgr/dashboard/RGW_API_ACCESS_KEY", "mgr/dashboard/RGW_API_SECRET_KEY"
+const (
+	dashboardAccess = "mgr/dashboard/RGW_API_ACCESS_KEY"
+	dashboardSecret = "mgr/dashboard/RGW_API_SECRET_KEY"
+)
 
-func observeUsers(ctx context.Context, s *state, cluster access.Cluster) (err error) {
+// observeUsers reads the operator's and the dashboard's RGW users. Each read takes a subprocess, so a user is read only
+// if its keys are missing or may have changed.
+func observeUsers(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	// With the gateways stopped for deletion, a user command would refill the namespaces being purged.
-	if !s.realmReady() || (s.deleting() && s.deployment == nil) {
+	stoppedForDeletion := observed.deleting() && observed.deployment == nil
+	if !observed.realmReady() || stoppedForDeletion {
 		return nil
 	}
-	s.users = map[string]*rgw.User{}
-	changed := s.record.Realm != s.realmVersion()
-	if changed || s.keysRejected || s.connection.AccessKey.IsZero() || s.connection.SecretKey.IsZero() {
-		if s.users[objectstore.AdminUser], err = s.readUser(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
+
+	observed.users = map[string]*rgw.User{}
+	changed := observed.record.Realm != observed.realmVersion()
+	keysMissing := observed.connection.AccessKey.IsZero() || observed.connection.SecretKey.IsZero()
+	if changed || observed.keysRejected || keysMissing {
+		if observed.users[objectstore.AdminUser], err = observed.readUser(ctx, cluster.Ceph, objectstore.AdminUser); err != nil {
 			return err
 		}
 	}
-	registered := s.dashboardKeys(dashboardAccess)[s.site.Realm] != "" && s.dashboardKeys(dashboardSecret)[s.site.Realm] != ""
-	if s.wantsDashboard(cluster) && (changed || !registered) {
-		s.users[objectstore.DashboardUser], err = s.readUser(ctx, cluster.Ceph, objectstore.DashboardUser)
+
+	registered := observed.dashboardKeys(dashboardAccess)[observed.site.Realm] != "" && observed.dashboardKeys(dashboardSecret)[observed.site.Realm] != ""
+	if observed.wantsDashboard(cluster) && (changed || !registered) {
+		observed.users[objectstore.DashboardUser], err = observed.readUser(ctx, cluster.Ceph, objectstore.DashboardUser)
 	}
 	return err
 }
 
 // readUser reads an RGW user, or returns nil. A secondary zone may wait long for a user to be synced, so it first checks in
 // RADOS, which takes no subprocess.
-func (s state) readUser(ctx context.Context, c ceph.Commander, id string) (*rgw.User, error) {
+func (s state) readUser(ctx context.Context, commander ceph.Commander, id string) (*rgw.User, error) {
 	if s.secondary() {
-		if exists, err := rgw.Location(s.realm.Zone.Text("user_uid_pool")).Has(ctx, c, id); !exists {
+		if exists, err := rgw.Location(s.realm.Zone.Text("user_uid_pool")).Has(ctx, commander, id); !exists {
 			return nil, err
 		}
 	}
-	return s.site.User(ctx, rgw.Tool(c), id)
+	return s.site.User(ctx, rgw.Tool(commander), id)
 }
 
 func (s state) wantsDashboard(cluster access.Cluster) bool {
 	return cluster.Object.Spec.Dashboard.Enabled && s.Store.Spec.Gateway.IsDashboardEnabled()
 }
 
-func (s state) planUsers(cluster access.Cluster) (p kit.Plan) {
-	p.Do = slices.Concat(
+func (s state) planUsers(cluster access.Cluster) (plan kit.Plan) {
+	plan.Do = slices.Concat(
 		s.ensureUser(objectstore.AdminUser, "--display-name="+adminName, "--caps="+adminCaps),
 		s.ensureUser(objectstore.DashboardUser, "--display-name="+objectstore.DashboardUser, "--system"))
 
 	// In an external cluster, the realm and its users may be the provider's. A user that is created here has all its caps already.
 	mayChangeUsers := !cluster.External()
-	if u := s.users[objectstore.AdminUser]; u != nil && !hasAdminCaps(u) && mayChangeUsers {
+	admin := s.users[objectstore.AdminUser]
+	if admin != nil && !hasAdminCaps(admin) && mayChangeUsers {
 		// The flag lets a secondary zone change its own copy.
-		p.Do = append(p.Do, s.site.Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
+		plan.Do = append(plan.Do, s.site.Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
 	}
 
 	dropsDashboard := !s.wantsDashboard(cluster) && s.realmReady() && !s.isZoneMember() && mayChangeUsers
-	if u := s.users[objectstore.DashboardUser]; u != nil && len(u.Keys) > 0 {
-		p.Do = append(p.Do, s.setDashboardKey(u.Keys[0])...)
+	dashboard := s.users[objectstore.DashboardUser]
+	if dashboard != nil && len(dashboard.Keys) > 0 {
+		plan.Do = append(plan.Do, s.setDashboardKey(dashboard.Keys[0])...)
 	} else if unset := s.setDashboardKey(rgw.Key{}); len(unset) > 0 && dropsDashboard {
 		remove := s.site.Command("user rm", "--uid="+objectstore.DashboardUser)
 		remove.Ignore = []syscall.Errno{syscall.ENOENT, syscall.EEXIST} // EEXIST: it owns buckets
-		p.Do = append(append(p.Do, remove), unset...)
+		plan.Do = append(plan.Do, remove)
+		plan.Do = append(plan.Do, unset...)
 	}
-	return p
+	return plan
 }
 
 // ensureUser lets RGW generate the keys, which keeps them off the command line.
@@ -86,20 +98,21 @@ func (s state) ensureUser(id string, flags ...string) []kit.Action {
 	if s.secondary() {
 		return nil // users come from the master zone
 	}
-	u, read := s.users[id]
+
+	user, read := s.users[id]
 	switch {
-	case read && u == nil:
+	case read && user == nil:
 		return []kit.Action{s.site.Command("user create", append(flags, "--uid="+id)...)}
-	case read && len(u.Keys) == 0:
+	case read && len(user.Keys) == 0:
 		return []kit.Action{s.site.Command("key create", "--uid="+id, "--key-type=s3", "--gen-access-key", "--gen-secret")}
 	}
 	return nil
 }
 
-func hasAdminCaps(u *rgw.User) bool {
+func hasAdminCaps(user *rgw.User) bool {
 	for want := range strings.SplitSeq(adminCaps, ";") {
 		kind, perm, _ := strings.Cut(want, "=")
-		if !slices.ContainsFunc(u.Caps, func(c rgw.Cap) bool { return c.Type == kind && (c.Perm == perm || c.Perm == "*") }) {
+		if !slices.ContainsFunc(user.Caps, func(c rgw.Cap) bool { return c.Type == kind && (c.Perm == perm || c.Perm == "*") }) {
 			return false
 		}
 	}
@@ -126,6 +139,7 @@ func (s storage) setDashboardKey(key rgw.Key) (do []kit.Action) {
 		if keys[s.site.Realm] == value {
 			return
 		}
+
 		keys[s.site.Realm] = value
 		if value == "" {
 			delete(keys, s.site.Realm)
@@ -134,12 +148,14 @@ func (s storage) setDashboardKey(key rgw.Key) (do []kit.Action) {
 			do = append(do, config.Remove("mgr", name))
 			return
 		}
+
 		text, _ := json.Marshal(keys) // strings always encode
 		do = append(do, options.Apply{Set: []options.Set{{
 			Option: options.Option{Who: "mgr", Name: name},
 			Value:  options.Value{Text: ceph.NewSecret(string(text)), FromSecret: true, From: "spec.gateway.dashboardEnabled"},
 		}}})
 	}
+
 	set(dashboardAccess, key.Access.Reveal())
 	set(dashboardSecret, key.Secret.Reveal())
 	return do

@@ -18,22 +18,22 @@ const (
 
 // observeVaults tries the gateways' Vault settings, because a gateway stays ready while every request for an encrypted object
 // fails. It returns the first problem, or nil.
-func (c *controller) observeVaults(ctx context.Context, s *state) *kit.Wait {
-	if c.stores.KMS == nil || len(s.Config.Problems) > 0 || s.deleting() {
+func (c *controller) observeVaults(ctx context.Context, observed *state) *kit.Wait {
+	if c.stores.KMS == nil || len(observed.Config.Problems) > 0 || observed.deleting() {
 		return nil
 	}
 
 	var tried []kms.Config
-	for _, field := range slices.Sorted(maps.Keys(s.Config.Vaults)) {
-		vault := s.Config.Vaults[field]
+	for _, field := range slices.Sorted(maps.Keys(observed.Config.Vaults)) {
+		vault := observed.Config.Vaults[field]
 		if slices.ContainsFunc(tried, vault.Equal) {
 			continue
 		}
 		tried = append(tried, vault)
 
 		// A failure is remembered like a success, so that a Vault that hangs delays only one reconcile in each period.
-		problem, _ := kit.Memo(ctx, "vault of "+field, []any{vault, s.now.Truncate(poll).Unix()}, func() (*kit.Wait, error) {
-			return tryVault(ctx, c.stores.KMS, field, vault, s.now), nil
+		problem, _ := kit.Memo(ctx, "vault of "+field, []any{vault, observed.now.Truncate(poll).Unix()}, func() (*kit.Wait, error) {
+			return tryVault(ctx, c.stores.KMS, field, vault, observed.now), nil
 		})
 		if problem != nil {
 			return problem

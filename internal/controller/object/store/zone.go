@@ -35,10 +35,11 @@ type zoneController struct {
 }
 
 // DefineZone returns the controller of CephObjectZones.
-func DefineZone(r access.Reader, stores *objectstore.Opener) kit.Definition {
-	return child.Define(r, &zoneController{reader: r, stores: stores}, kit.Options{
+func DefineZone(reader access.Reader, stores *objectstore.Opener) kit.Definition {
+	return child.Define(reader, &zoneController{reader: reader, stores: stores}, kit.Options{
 		Watches:          watchAll(&cephv1.CephObjectZoneList{}, &cephv1.CephObjectRealm{}, &cephv1.CephObjectZoneGroup{}, &cephv1.CephObjectStore{}),
-		PlanWhileBlocked: true, Timeout: 5 * time.Minute,
+		PlanWhileBlocked: true,
+		Timeout:          5 * time.Minute,
 	})
 }
 
@@ -72,21 +73,23 @@ const (
 
 // readZoneRecord returns the stored record, or one with the site that the spec names. In that case the
 // realm is empty if the CephObjectZoneGroup does not exist.
-func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (r zoneProgress, stored bool, err error) {
-	r, m, err := zoneRecord.Of(zone.Name).Read(ctx, from.Live, zone.Namespace)
+func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (progress zoneProgress, stored bool, err error) {
+	progress, configMap, err := zoneRecord.Of(zone.Name).Read(ctx, from.Live, zone.Namespace)
 	if err != nil {
-		return r, false, err
+		return progress, false, err
 	}
+
 	// The record of an earlier resource of this name remains if its finalizer was removed by hand.
-	if m != nil && r.UID == zone.UID {
-		return r, true, nil
+	if configMap != nil && progress.UID == zone.UID {
+		return progress, true, nil
 	}
-	r = zoneProgress{Site: rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}}
+
+	progress = zoneProgress{Site: rgw.Site{Group: zone.Spec.ZoneGroup, Zone: zone.Name}}
 	group, err := lookup[cephv1.CephObjectZoneGroup](ctx, from, zone, zone.Spec.ZoneGroup)
 	if group != nil {
-		r.Site.Realm = group.Spec.Realm
+		progress.Site.Realm = group.Spec.Realm
 	}
-	return r, false, err
+	return progress, false, err
 }
 
 // zoneState is the observed state of a zone.
@@ -129,30 +132,30 @@ type contact struct {
 }
 
 // contact reaches another zone with this zone's key, at most once in a reconcile.
-func (c *zoneController) contact(ctx context.Context, s *zoneState, zone rgw.Document) (rgw.Gateway, rgw.Document, error) {
-	peer, tried := s.contacts[zone.Text("name")]
+func (c *zoneController) contact(ctx context.Context, observed *zoneState, zone rgw.Document) (rgw.Gateway, rgw.Document, error) {
+	peer, tried := observed.contacts[zone.Text("name")]
 	if !tried {
-		peer.gateway, peer.period, peer.err = s.link.forRealm(*s.realm).reach(ctx, c.stores, zone.Strings("endpoints"))
-		s.contacts[zone.Text("name")] = peer
+		peer.gateway, peer.period, peer.err = observed.link.forRealm(*observed.realm).reach(ctx, c.stores, zone.Strings("endpoints"))
+		observed.contacts[zone.Text("name")] = peer
 	}
 	return peer.gateway, peer.period, peer.err
 }
 
-func (s zoneState) recordObject(r zoneProgress) *corev1.ConfigMap {
-	r.UID = s.zone.UID
+func (s zoneState) recordObject(progress zoneProgress) *corev1.ConfigMap {
+	progress.UID = s.zone.UID
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Namespace: s.zone.Namespace, Name: zoneRecord.Of(s.zone.Name).Name(), OwnerReferences: s.owners},
-		Data:       zoneRecord.Data(r),
+		Data:       zoneRecord.Data(progress),
 	}
 }
 
 // save returns the action that stores the record with the given state.
 func (s zoneState) save(state string) kit.Action {
-	r := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state, Stall: s.nextStall()}
+	progress := zoneProgress{Site: s.site, ID: cmp.Or(s.realm.Zone.Text("id"), s.record.ID), State: state, Stall: s.nextStall()}
 	if s.unchangedSinceAdoption() {
-		r.Adopted = s.specVersion()
+		progress.Adopted = s.specVersion()
 	}
-	return kit.Apply{Object: s.recordObject(r)}
+	return kit.Apply{Object: s.recordObject(progress)}
 }
 
 func (s zoneState) deleting() bool { return !s.zone.DeletionTimestamp.IsZero() }
@@ -164,64 +167,71 @@ func (s zoneState) inUse() bool { return s.realm.Committed() != nil && s.record.
 func (*zoneController) New() *cephv1.CephObjectZone { return &cephv1.CephObjectZone{} }
 
 // Observe implements child.Controller.
-func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (s zoneState, err error) {
-	s.zone = zone
-	s.owners = podspec.ChildOwners("CephObjectZone", zone)
-	s.now = kit.Now(ctx)
-	s.record, s.recorded, err = readZoneRecord(ctx, c.reader, zone)
+func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster) (observed zoneState, err error) {
+	observed.zone = zone
+	observed.owners = podspec.ChildOwners("CephObjectZone", zone)
+	observed.now = kit.Now(ctx)
+
+	observed.record, observed.recorded, err = readZoneRecord(ctx, c.reader, zone)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if s.record.Site.Realm == "" {
-		return s, nil // the CephObjectZoneGroup does not exist
+	if observed.record.Site.Realm == "" {
+		return observed, nil // the CephObjectZoneGroup does not exist
 	}
-	s.site = s.record.Site
-	s.want = zone.Spec
-	s.contacts = map[string]contact{}
+	observed.site = observed.record.Site
+	observed.want = zone.Spec
+	observed.contacts = map[string]contact{}
+
+	// A deletion destroys data, so it must not rely on a stale cache.
 	from := c.reader.Cache
-	if s.deleting() {
+	if observed.deleting() {
 		from = c.reader.Live
 	}
-	if err := s.observePools(ctx, from, zone, cluster); err != nil {
-		return s, err
+	if err := observed.observePools(ctx, from, zone, cluster); err != nil {
+		return observed, err
 	}
-	if s.deleting() {
-		if err := s.observeSharers(ctx, child.Consumers(c.reader, cluster), zone); err != nil {
-			return s, err
+	if observed.deleting() {
+		if err := observed.observeSharers(ctx, child.Consumers(c.reader, cluster), zone); err != nil {
+			return observed, err
 		}
 	}
-	if err := s.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
-		return s, err
+	if err := observed.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
+		return observed, err
 	}
-	if err := s.readRealm(ctx, cluster.Ceph); err != nil {
-		return s, err
+
+	if err := observed.readRealm(ctx, cluster.Ceph); err != nil {
+		return observed, err
 	}
-	if refused(s.refuseForeignZone()) {
-		return s, nil
+	if refused(observed.refuseForeignZone()) {
+		return observed, nil
 	}
-	if s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, zone, s.site.Realm); err != nil {
-		return s, err
+
+	if observed.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, zone, observed.site.Realm); err != nil {
+		return observed, err
 	}
-	if s.link, err = readLink(ctx, c.reader, kit.Key{Namespace: zone.Namespace, Name: s.site.Realm}); err != nil {
-		return s, err
+	if observed.link, err = readLink(ctx, c.reader, kit.Key{Namespace: zone.Namespace, Name: observed.site.Realm}); err != nil {
+		return observed, err
 	}
-	if s.inUse() {
-		s.domainRoot = rgw.Location(s.realm.Zone.Text("domain_root"))
+
+	if observed.inUse() {
+		observed.domainRoot = rgw.Location(observed.realm.Zone.Text("domain_root"))
 	}
-	s.rootPoolUnused = !s.inUse() && !slices.ContainsFunc(s.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
+	observed.rootPoolUnused = !observed.inUse() && !slices.ContainsFunc(observed.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
+
 	type step func(context.Context, *zoneState, ceph.Commander) error
 	steps := []step{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync}
-	if s.leaving() {
+	if observed.leaving() {
 		steps = []step{observeZoneBuckets, observeZoneContents, c.observeMaster}
-	} else if s.deleting() {
+	} else if observed.deleting() {
 		steps = append(steps, observeZoneBuckets)
 	}
 	for _, observe := range steps {
-		if err := observe(ctx, &s, cluster.Ceph); err != nil {
-			return s, err
+		if err := observe(ctx, &observed, cluster.Ceph); err != nil {
+			return observed, err
 		}
 	}
-	return s, nil
+	return observed, nil
 }
 
 // refuseForeignZone refuses a zone that is not this resource's to change or delete.
@@ -229,6 +239,7 @@ func (s zoneState) refuseForeignZone() kit.Plan {
 	if s.realm == nil {
 		return kit.Plan{Wait: missing(ReasonNoGroup, "spec.zoneGroup", "CephObjectZoneGroup", s.zone.Spec.ZoneGroup)}
 	}
+
 	member, group := rgw.FindZone(s.realm.Period, "name", s.site.Zone)
 	ownsZone := func(store cephv1.CephObjectStore) bool {
 		return store.Name == s.site.Zone && !store.Spec.IsMultisite() && hasRun(&store)
@@ -247,41 +258,46 @@ func (s zoneState) refuseForeignZone() kit.Plan {
 }
 
 // observeJoin checks the preconditions for adding the zone to its realm.
-func (c *zoneController) observeJoin(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
-	if s.realm.Committed() != nil {
+func (c *zoneController) observeJoin(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
+	if observed.realm.Committed() != nil {
 		return nil
 	}
-	s.joinWait = awaitRealm("spec.zoneGroup", s.site.Realm, s.parent, *s.realm)
-	if s.joinWait != nil {
+
+	observed.joinWait = awaitRealm("spec.zoneGroup", observed.site.Realm, observed.parent, *observed.realm)
+	if observed.joinWait != nil {
 		return nil
 	}
-	if s.realm.Master() == nil && !s.recorded {
-		s.joinWait, err = c.awaitFirstZone(ctx, s)
+
+	if observed.realm.Master() == nil && !observed.recorded {
+		observed.joinWait, err = c.awaitFirstZone(ctx, observed)
 		if err != nil {
 			return err
 		}
-		if s.joinWait != nil {
+		if observed.joinWait != nil {
 			return nil
 		}
 	}
-	return s.observeStaleData(ctx, commander)
+
+	return observed.observeStaleData(ctx, commander)
 }
 
 // observeStaleData sets s.joinWait if the zone's pools hold earlier buckets or, in a secondary zone, users. Such buckets
 // name their zone group by ID. A former secondary would resume from logs that have been trimmed since, and silently miss changes.
 func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Commander) error {
-	at := func(field, kind string) rgw.Location {
+	locate := func(field, kind string) rgw.Location {
 		if s.realm.Zone != nil && s.record.State != zoneJoining {
 			return rgw.Location(s.realm.Zone.Text(field))
 		}
 		return s.layout().Metadata(kind)
 	}
-	root := at("domain_root", "root")
+
+	root := locate("domain_root", "root")
 	var users []string
 	err := s.addBucketBlockers(ctx, commander, root)
 	if err == nil && s.realm.Secondary() {
-		users, err = s.nonEmptyLocations(ctx, commander, []rgw.Location{at("user_uid_pool", "users.uid")})
+		users, err = s.nonEmptyLocations(ctx, commander, []rgw.Location{locate("user_uid_pool", "users.uid")})
 	}
+
 	if len(s.contents.blockers)+len(users) > 0 {
 		s.joinWait = &kit.Wait{Reason: ReasonStalePools, Blocked: true, For: time.Minute,
 			Message: fmt.Sprintf("zone %s is not in the realm's period, and pool %s holds its earlier users or buckets", s.site.Zone, root.Pool()),
@@ -291,14 +307,15 @@ func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Command
 }
 
 // awaitFirstZone lets the oldest zone of a new realm become its master.
-func (c *zoneController) awaitFirstZone(ctx context.Context, s *zoneState) (*kit.Wait, error) {
-	for i := range s.zones {
-		other := &s.zones[i]
-		r, stored, err := readZoneRecord(ctx, c.reader, other)
+func (c *zoneController) awaitFirstZone(ctx context.Context, observed *zoneState) (*kit.Wait, error) {
+	for i := range observed.zones {
+		other := &observed.zones[i]
+		progress, stored, err := readZoneRecord(ctx, c.reader, other)
 		if err != nil {
 			return nil, err
 		}
-		if r.Site.Realm == s.site.Realm && other.Name != s.zone.Name && child.Precedes(other, s.zone, stored, false) {
+
+		if progress.Site.Realm == observed.site.Realm && other.Name != observed.zone.Name && child.Precedes(other, observed.zone, stored, false) {
 			return &kit.Wait{Reason: ReasonZoneNotReady, Message: "waiting for CephObjectZone " + other.Name + " to become the master zone", For: retry}, nil
 		}
 	}
@@ -306,60 +323,66 @@ func (c *zoneController) awaitFirstZone(ctx context.Context, s *zoneState) (*kit
 }
 
 // observeZone looks for objects in dropped placements and, in a master zone, for the user with the system key.
-func observeZone(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	if s.realm.Zone == nil || refused(s.refusal()) || !s.poolsExist() {
+func observeZone(ctx context.Context, observed *zoneState, commander ceph.Commander) error {
+	if observed.realm.Zone == nil || refused(observed.refusal()) || !observed.poolsExist() {
 		return nil
 	}
-	key := rgw.SystemKey(s.realm.Zone)
-	if err := s.observeDroppedPlacements(ctx, c, s.inUse()); err != nil {
+
+	key := rgw.SystemKey(observed.realm.Zone)
+	if err := observed.observeDroppedPlacements(ctx, commander, observed.inUse()); err != nil {
 		return err
 	}
-	activeMaster := s.inUse() && !s.realm.Secondary()
-	if !activeMaster || key.IsZero() || refused(s.unusablePools()) {
+
+	activeMaster := observed.inUse() && !observed.realm.Secondary()
+	if !activeMaster || key.IsZero() || refused(observed.unusablePools()) {
 		return nil
 	}
-	known, err := s.hasKey(ctx, c, key.Access)
+
+	known, err := observed.hasKey(ctx, commander, key.Access)
 	if err != nil {
 		return err
 	}
-	s.systemKeyUnknown = !known
-	if s.systemKeyUnknown {
-		s.systemUser, err = s.site.User(ctx, rgw.Tool(c), s.site.SystemUser())
+	observed.systemKeyUnknown = !known
+	if observed.systemKeyUnknown {
+		observed.systemUser, err = observed.site.User(ctx, rgw.Tool(commander), observed.site.SystemUser())
 	}
 	return err
 }
 
 // observeMaster looks for the master zone if a secondary zone has something to commit, or this one has been replaced.
-func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
+func (c *zoneController) observeMaster(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
 	var (
 		master rgw.Gateway
 		period rgw.Document
 	)
-	if !s.realm.Secondary() {
-		master, period, s.unverifiedSuccessor = c.findSuccessor(ctx, s)
+	if !observed.realm.Secondary() {
+		master, period, observed.unverifiedSuccessor = c.findSuccessor(ctx, observed)
 		if master != nil {
-			if s.serving, err = c.servingDeployments(ctx, s); err != nil {
+			if observed.serving, err = c.servingDeployments(ctx, observed); err != nil {
 				return err
 			}
 		}
-	} else if s.needsCommit() {
-		master, period, err = c.contact(ctx, s, s.realm.Master())
-		if err != nil && s.parent != nil && s.parent.Spec.IsPullRealm() {
+	} else if observed.needsCommit() {
+		master, period, err = c.contact(ctx, observed, observed.realm.Master())
+		if err != nil && observed.parent != nil && observed.parent.Spec.IsPullRealm() {
 			// The master may have moved while this cluster had no gateway to receive the period.
-			master, period, _ = s.link.forRealm(*s.realm).reach(ctx, c.stores, []string{s.parent.Spec.Pull.Endpoint})
+			master, period, _ = observed.link.forRealm(*observed.realm).reach(ctx, c.stores, []string{observed.parent.Spec.Pull.Endpoint})
 		}
 	}
-	s.master = master
-	s.periodOutdated = rgw.ComparePeriods(s.realm.Period, period) < 0
-	if !s.periodOutdated {
+
+	observed.master = master
+	observed.periodOutdated = rgw.ComparePeriods(observed.realm.Period, period) < 0
+	if !observed.periodOutdated {
 		if err != nil {
-			s.masterWait = noMaster(*s.realm, err)
+			observed.masterWait = noMaster(*observed.realm, err)
 		}
 		return nil
 	}
-	_, clash, err := s.localGroups(ctx, commander, period)
+
+	_, clash, err := observed.localGroups(ctx, commander, period)
 	if clash != "" {
-		s.masterWait = child.Conflict("spec.zoneGroup", "realm %s has a zone group %s, and so has another realm of this cluster", s.site.Realm, clash).Wait
+		observed.masterWait = child.Conflict("spec.zoneGroup",
+			"realm %s has a zone group %s, and so has another realm of this cluster", observed.site.Realm, clash).Wait
 	}
 	return err
 }
@@ -368,11 +391,17 @@ func (c *zoneController) observeMaster(ctx context.Context, s *zoneState, comman
 func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, action kit.Action) error {
 	commit := action.(rgw.Commit)
 	realm := kit.Key{Namespace: zone.Namespace, Name: commit.Site.Realm}
-	if _, busy := c.committing.LoadOrStore(realm, nil); !busy {
-		defer c.committing.Delete(realm)
-		if err := commit.Run(ctx, rgw.Tool(cluster.Ceph)); !errors.Is(err, rgw.ErrStalePeriod) {
-			return err
-		}
+	anotherCommit := kit.Waiting(kit.Wait{Reason: ReasonProvisioning, Message: "another zone is changing realm " + realm.Name, For: time.Second})
+
+	_, busy := c.committing.LoadOrStore(realm, nil)
+	if busy {
+		return anotherCommit
 	}
-	return kit.Waiting(kit.Wait{Reason: ReasonProvisioning, Message: "another zone is changing realm " + realm.Name, For: time.Second})
+	defer c.committing.Delete(realm)
+
+	err := commit.Run(ctx, rgw.Tool(cluster.Ceph))
+	if errors.Is(err, rgw.ErrStalePeriod) {
+		return anotherCommit
+	}
+	return err
 }

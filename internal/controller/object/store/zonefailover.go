@@ -34,18 +34,22 @@ func steppingDown(zone *cephv1.CephObjectZone, have rgw.State) bool {
 //
 // An unauthenticated reply counts only once an administrator has stopped this zone's gateways. Until then, only the name of
 // the replying zone is returned, as unverified.
-func (c *zoneController) findSuccessor(ctx context.Context, s *zoneState) (_ rgw.Gateway, _ rgw.Document, unverified string) {
-	later := func(period rgw.Document) bool { return period.Int("realm_epoch") > s.realm.Period.Int("realm_epoch") }
-	for _, zone := range s.realm.Committed().List("zones") {
-		if zone.Text("name") == s.site.Zone {
+func (c *zoneController) findSuccessor(ctx context.Context, observed *zoneState) (_ rgw.Gateway, _ rgw.Document, unverified string) {
+	later := func(period rgw.Document) bool {
+		return period.Int("realm_epoch") > observed.realm.Period.Int("realm_epoch")
+	}
+	for _, zone := range observed.realm.Committed().List("zones") {
+		if zone.Text("name") == observed.site.Zone {
 			continue
 		}
-		gateway, period, _ := c.contact(ctx, s, zone) // the condition Synced has the error
+
+		gateway, period, _ := c.contact(ctx, observed, zone) // the condition Synced has the error
 		if !later(period) {
 			continue
 		}
-		if !steppingDown(s.zone, *s.realm) {
-			gateway, period, _ = s.link.forRealm(*s.realm).reach(ctx, c.stores, s.link.authenticatedEndpoints(zone.Strings("endpoints")))
+
+		if !steppingDown(observed.zone, *observed.realm) {
+			gateway, period, _ = observed.link.forRealm(*observed.realm).reach(ctx, c.stores, observed.link.authenticatedEndpoints(zone.Strings("endpoints")))
 		}
 		if later(period) {
 			return gateway, period, ""
@@ -79,35 +83,45 @@ func (s zoneState) endPlannedFailover() kit.Action {
 	if err != nil {
 		return nil
 	}
-	end := kit.Edit("ending the planned failover", s.zone, func(z *cephv1.CephObjectZone) {
-		delete(z.Annotations, names.StepDownAnnotation)
-		clearPlannedFailover(z)
+
+	end := kit.Edit("ending the planned failover", s.zone, func(zone *cephv1.CephObjectZone) {
+		delete(zone.Annotations, names.StepDownAnnotation)
+		clearPlannedFailover(zone)
 	})
 	if !steppingDown(s.zone, *s.realm) {
 		return end
 	}
+
+	// While the successor does not answer, it may have been promoted, so the gateways stay stopped even after the deadline.
 	successor := s.zone.Annotations[names.SuccessorAnnotation]
 	mayBePromoted := successor != "" && s.contacts[successor].period == nil
 	if s.now.Before(until) || mayBePromoted {
 		return nil
 	}
-	event := kit.Event{Warning: true, Reason: "FailoverAbandoned", Message: "no zone was promoted in time, so this one stays the master and starts its gateways"}
+
+	event := kit.Event{
+		Warning: true,
+		Reason:  "FailoverAbandoned",
+		Message: "no zone was promoted in time, so this one stays the master and starts its gateways",
+	}
 	return kit.WithEvent{Event: event, Then: end}
 }
 
-func (c *zoneController) servingDeployments(ctx context.Context, s *zoneState) (serving []string, _ error) {
-	for _, store := range s.memberStores() {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: store.Namespace, Name: spec.DeploymentName(store)})
+// servingDeployments returns the Deployments of the zone's stores that may still have gateways.
+func (c *zoneController) servingDeployments(ctx context.Context, observed *zoneState) (serving []string, _ error) {
+	for _, store := range observed.memberStores() {
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: store.Namespace, Name: spec.DeploymentName(store)})
 		if err != nil {
 			return nil, err
 		}
-		if d == nil {
+		if deployment == nil {
 			continue
 		}
-		scaledToZero := ptr.Deref(d.Spec.Replicas, 1) <= 0
-		statusCurrent := d.Status.ObservedGeneration >= d.Generation
-		if !scaledToZero || !statusCurrent || d.Status.Replicas > 0 {
-			serving = append(serving, d.Name)
+
+		scaledToZero := ptr.Deref(deployment.Spec.Replicas, 1) <= 0
+		statusCurrent := deployment.Status.ObservedGeneration >= deployment.Generation
+		if !scaledToZero || !statusCurrent || deployment.Status.Replicas > 0 {
+			serving = append(serving, deployment.Name)
 		}
 	}
 	return serving, nil
@@ -118,15 +132,16 @@ func (c *zoneController) servingDeployments(ctx context.Context, s *zoneState) (
 func (s zoneState) planStepDown() kit.Plan {
 	switch {
 	case !steppingDown(s.zone, *s.realm):
-		return kit.Plan{Do: []kit.Action{kit.Edit("stopping the gateways of the former master zone", s.zone, func(z *cephv1.CephObjectZone) {
-			metav1.SetMetaDataAnnotation(&z.ObjectMeta, names.StepDownAnnotation, s.realm.Period.Text("id"))
-			clearPlannedFailover(z)
+		return kit.Plan{Do: []kit.Action{kit.Edit("stopping the gateways of the former master zone", s.zone, func(zone *cephv1.CephObjectZone) {
+			metav1.SetMetaDataAnnotation(&zone.ObjectMeta, names.StepDownAnnotation, s.realm.Period.Text("id"))
+			clearPlannedFailover(zone)
 		})}}
 	case len(s.serving) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
 			Hint:    "if this lasts, run kubectl castellan -n " + s.zone.Namespace + " why deployment/" + s.serving[0],
 			Message: "another zone has become the master; waiting for Deployment " + kit.Few(s.serving) + " to stop"}}
 	}
-	p, _ := s.prepareCommit()
-	return p
+
+	plan, _ := s.prepareCommit()
+	return plan
 }

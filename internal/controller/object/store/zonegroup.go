@@ -32,18 +32,19 @@ type groupState struct {
 func (*groupController) New() *cephv1.CephObjectZoneGroup { return &cephv1.CephObjectZoneGroup{} }
 
 // Observe implements child.Controller.
-func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZoneGroup, cluster access.Cluster) (s groupState, err error) {
-	s.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: group.Name}
-	s.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm)
-	if s.parent == nil {
-		s.realm = &rgw.State{}
-		return s, err
+func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZoneGroup, cluster access.Cluster) (observed groupState, err error) {
+	observed.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: group.Name}
+	observed.parent, err = lookup[cephv1.CephObjectRealm](ctx, c.reader, group, group.Spec.Realm)
+	if observed.parent == nil {
+		observed.realm = &rgw.State{}
+		return observed, err
 	}
-	if err := s.observePools(ctx, c.reader.Cache, group, cluster); err != nil {
-		return s, err
+
+	if err := observed.observePools(ctx, c.reader.Cache, group, cluster); err != nil {
+		return observed, err
 	}
-	err = s.readRealm(ctx, cluster.Ceph)
-	return s, err
+	err = observed.readRealm(ctx, cluster.Ceph)
+	return observed, err
 }
 
 func (s groupState) foreign() bool {
@@ -51,24 +52,24 @@ func (s groupState) foreign() bool {
 }
 
 // Plan implements child.Controller.
-func (*groupController) Plan(group *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) kit.Plan {
-	if s.foreign() {
+func (*groupController) Plan(group *cephv1.CephObjectZoneGroup, _ access.Cluster, observed groupState) kit.Plan {
+	if observed.foreign() {
 		return child.Conflict("spec.realm", "zone group %s belongs to another realm and cannot move", group.Name)
 	}
-	return kit.Plan{Wait: awaitRealm("spec.realm", group.Spec.Realm, s.parent, *s.realm)}
+	return kit.Plan{Wait: awaitRealm("spec.realm", group.Spec.Realm, observed.parent, *observed.realm)}
 }
 
 // Teardown implements child.Controller. A group with zones stays, wherever they live: the next commit
 // from this cluster would otherwise drop them.
-func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, s groupState) kit.Plan {
-	if s.realm.Group == nil || s.foreign() {
+func (*groupController) Teardown(_ *cephv1.CephObjectZoneGroup, _ access.Cluster, observed groupState) kit.Plan {
+	if observed.realm.Group == nil || observed.foreign() {
 		return kit.Plan{}
 	}
-	if len(s.realm.Group.List("zones")) > 0 || s.periodGroup() != nil {
+	if len(observed.realm.Group.List("zones")) > 0 || observed.periodGroup() != nil {
 		return kit.Plan{}
 	}
 
-	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(s.site.Command("zonegroup delete"))}}
+	return kit.Plan{Do: []kit.Action{kit.IfStillPlanned(observed.site.Command("zonegroup delete"))}}
 }
 
 // periodGroup returns the site's zone group in the current period, or nil.

@@ -29,8 +29,8 @@ type rotation struct {
 }
 
 // hasKey reports whether any user of the zone has an access key.
-func (s zoneState) hasKey(ctx context.Context, c ceph.Commander, access ceph.Secret) (bool, error) {
-	known, err := rgw.Location(s.realm.Zone.Text("user_keys_pool")).Has(ctx, c, access.Reveal())
+func (s zoneState) hasKey(ctx context.Context, commander ceph.Commander, access ceph.Secret) (bool, error) {
+	known, err := rgw.Location(s.realm.Zone.Text("user_keys_pool")).Has(ctx, commander, access.Reveal())
 	if err != nil {
 		return false, errors.New(strings.ReplaceAll(err.Error(), access.Reveal(), ceph.Redacted))
 	}
@@ -40,37 +40,47 @@ func (s zoneState) hasKey(ctx context.Context, c ceph.Commander, access ceph.Sec
 // usesNewKey reports whether the zone's system key is the one in the realm's Secret.
 func (s zoneState) usesNewKey() bool { return s.link.key.Equal(rgw.SystemKey(s.realm.Zone)) }
 
-func (c *zoneController) observeRotation(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
-	r := &s.rotation
-	if s.link.previous.IsZero() || s.link.problem() != "" || !s.inUse() || !s.poolsExist() {
+// observeRotation finds out whether the realm's keys are being rotated, and which other zones hold up the next step.
+func (c *zoneController) observeRotation(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
+	progress := &observed.rotation
+	if observed.link.previous.IsZero() || observed.link.problem() != "" || !observed.inUse() || !observed.poolsExist() {
 		return nil
 	}
-	r.active, err = s.hasKey(ctx, commander, s.link.previous)
+
+	progress.active, err = observed.hasKey(ctx, commander, observed.link.previous)
 	if err != nil {
 		return err
 	}
-	if !r.active {
+	if !progress.active {
 		return nil
 	}
-	if r.user, err = s.site.ReadSystemUser(ctx, rgw.Tool(commander)); err != nil {
+	if progress.user, err = observed.site.ReadSystemUser(ctx, rgw.Tool(commander)); err != nil {
 		return err
 	}
-	link := s.link.forRealm(*s.realm)
-	link.key = s.link.key
-	for _, zone := range rgw.Zones(s.realm.Period) {
-		if zone.Text("name") == s.site.Zone {
+
+	link := observed.link.forRealm(*observed.realm)
+	link.key = observed.link.key
+	for _, zone := range rgw.Zones(observed.realm.Period) {
+		if zone.Text("name") == observed.site.Zone {
 			continue
 		}
+
 		gateway, _, err := link.reach(ctx, c.stores, zone.Strings("endpoints"))
 		if err != nil {
-			r.unready = append(r.unready, fmt.Sprintf("zone %s to accept the new key: %v", zone.Text("name"), err))
-		} else if s.usesNewKey() {
-			// An endpoint may lead to the gateways of another zone.
-			if loaded, err := gateway.Zone(ctx); err != nil || loaded.Text("id") != zone.Text("id") {
-				r.unready = append(r.unready, fmt.Sprintf("a gateway of zone %s to report its key: %v", zone.Text("name"), cmp.Or(err, errOtherZone)))
-			} else if !rgw.SystemKey(loaded).Equal(link.key) {
-				r.unready = append(r.unready, fmt.Sprintf("zone %s to use the new key (its cluster needs a copy of Secret %s)", zone.Text("name"), link.secretName()))
-			}
+			progress.unready = append(progress.unready, fmt.Sprintf("zone %s to accept the new key: %v", zone.Text("name"), err))
+			continue
+		}
+		if !observed.usesNewKey() {
+			continue // this zone can switch as soon as the others accept the key
+		}
+
+		// An endpoint may lead to the gateways of another zone.
+		loaded, err := gateway.Zone(ctx)
+		if err != nil || loaded.Text("id") != zone.Text("id") {
+			progress.unready = append(progress.unready, fmt.Sprintf("a gateway of zone %s to report its key: %v", zone.Text("name"), cmp.Or(err, errOtherZone)))
+		} else if !rgw.SystemKey(loaded).Equal(link.key) {
+			progress.unready = append(progress.unready,
+				fmt.Sprintf("zone %s to use the new key (its cluster needs a copy of Secret %s)", zone.Text("name"), link.secretName()))
 		}
 	}
 	return nil
@@ -80,23 +90,25 @@ var errOtherZone = errors.New("its endpoint leads to another zone")
 
 // planRotation returns the next step of the rotation, if it can be taken now, and describes what the rotation waits for.
 func (s zoneState) planRotation() (step []kit.Action, awaited string) {
-	r := s.rotation
+	progress := s.rotation
 	key := s.link.key
 	master := s.realm.Master().Text("name")
-	have := rgw.UserKey(r.user, key.Access)
+	have := rgw.UserKey(progress.user, key.Access)
+
+	// The cases are in the order of the rotation's steps.
 	switch {
-	case !r.active:
+	case !progress.active:
 		return nil, ""
-	case rgw.UserKey(r.user, s.link.previous).IsZero():
+	case rgw.UserKey(progress.user, s.link.previous).IsZero():
 		return nil, fmt.Sprintf("a correction of Secret %s: its %s is not one of user %s", s.link.secretName(), rgw.PreviousKeyName, s.site.SystemUser())
 	case have.IsZero() && s.realm.Secondary():
 		return nil, fmt.Sprintf("the new key to arrive from master zone %s (its Secret %s must have the same keys)", master, s.link.secretName())
 	case have.IsZero():
-		return []kit.Action{s.site.AddSystemKey(r.user, key)}, "the new key to be added"
+		return []kit.Action{s.site.AddSystemKey(progress.user, key)}, "the new key to be added"
 	case !have.Equal(key):
 		return nil, fmt.Sprintf("a correction of Secret %s: its %s exists with another %s", s.link.secretName(), rgw.AccessKeyName, rgw.SecretKeyName)
-	case len(r.unready) > 0:
-		return nil, kit.FewOf(r.unready, ", and ")
+	case len(progress.unready) > 0:
+		return nil, kit.FewOf(progress.unready, ", and ")
 	case !s.usesNewKey():
 		zone := s.realm.Zone.Clone()
 		zone["system_key"] = key.Document()
@@ -104,7 +116,7 @@ func (s zoneState) planRotation() (step []kit.Action, awaited string) {
 	case s.record.State == zoneReloading:
 		return nil, "the gateways to load the new key"
 	case !s.realm.Secondary():
-		step = []kit.Action{s.site.RemoveSystemKey(r.user, s.link.previous)}
+		step = []kit.Action{s.site.RemoveSystemKey(progress.user, s.link.previous)}
 	}
 	return step, "master zone " + master + " to remove the previous key"
 }

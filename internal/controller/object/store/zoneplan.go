@@ -18,30 +18,36 @@ import (
 )
 
 // Plan implements child.Controller. It also runs while stores block a deletion.
-func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
-	if s.leaving() {
+func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, observed zoneState) kit.Plan {
+	if observed.leaving() {
 		return kit.Plan{} // no gateway needs it, and it must not rejoin the period
 	}
-	p := s.refuseForeignZone()
-	ignored := []string(nil)
-	if !refused(p) {
-		p = s.plan()
-		ignored = s.ignoredSettings()
+
+	plan := observed.refuseForeignZone()
+	var ignored []string
+	if !refused(plan) {
+		plan = observed.plan()
+		ignored = observed.ignoredSettings()
 	}
-	p.Await(s.awaitConsent())
-	p.Next = syncInterval
+	plan.Await(observed.awaitConsent())
+
+	plan.Next = syncInterval
 	var rotating []string
-	if s.rotation.active {
-		_, awaited := s.planRotation()
+	if observed.rotation.active {
+		_, awaited := observed.planRotation()
 		rotating = []string{"waiting for " + awaited}
-		p.Next = rotationInterval
+		plan.Next = rotationInterval
 	}
-	if s.realm != nil && steppingDown(s.zone, *s.realm) {
-		p.Next = stepDownInterval
+	if observed.realm != nil && steppingDown(observed.zone, *observed.realm) {
+		plan.Next = stepDownInterval
 	}
-	p.Conditions = append(p.Conditions, s.syncedCondition(),
-		advisory(names.ConditionSettingsIgnored, ReasonKept, ignored), advisory(names.ConditionRotatingKeys, ReasonRotating, rotating))
-	return keepPolling(p)
+
+	plan.Conditions = append(plan.Conditions,
+		observed.syncedCondition(),
+		advisory(names.ConditionSettingsIgnored, ReasonKept, ignored),
+		advisory(names.ConditionRotatingKeys, ReasonRotating, rotating),
+	)
+	return keepPolling(plan)
 }
 
 // refusal returns a plan without effects if the zone cannot be created or changed at all.
@@ -65,18 +71,22 @@ func (s zoneState) plan() kit.Plan {
 	if s.leaving() || (s.deleting() && !needsUpkeep) {
 		return kit.Plan{}
 	}
+
+	// A failover comes before the refusals, so that an invalid spec does not keep a replaced master serving.
 	if s.periodOutdated && !s.realm.Secondary() {
 		return s.planStepDown()
 	}
 	if end := s.endPlannedFailover(); end != nil {
 		return kit.Plan{Do: []kit.Action{end}}
 	}
-	if p := s.refusal(); refused(p) {
-		return p
+
+	if refusal := s.refusal(); refused(refusal) {
+		return refusal
 	}
 	if step, _ := s.planRotation(); len(step) > 0 {
 		return kit.Plan{Do: step}
 	}
+
 	storage := s.planPools()
 	state := s.record.State
 	if !s.inUse() {
@@ -84,11 +94,12 @@ func (s zoneState) plan() kit.Plan {
 		if refused(storage) && !s.recorded && len(storage.Do) == 0 {
 			return storage
 		}
-		if p, ready := s.prepareCommit(); !ready {
-			return p
+		if first, ready := s.prepareCommit(); !ready {
+			return first
 		}
 		state = zoneJoining
 	}
+
 	var config kit.Plan
 	if s.realm.Zone != nil {
 		_, config = s.editZone(s.inUse())
@@ -99,20 +110,21 @@ func (s zoneState) plan() kit.Plan {
 	if !refused(config) && s.poolsExist() && !refused(s.unusablePools()) {
 		config = kit.Join(s.planSystemUser(), s.planConfig(state))
 	}
-	p := kit.Join(kit.Plan{Do: []kit.Action{s.withRestartEvent(s.save(state))}}, storage, config)
-	if !s.inUse() && p.Wait == nil {
-		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools and adding the zone to realm " + s.site.Realm, For: time.Second})
+
+	plan := kit.Join(kit.Plan{Do: []kit.Action{s.withRestartEvent(s.save(state))}}, storage, config)
+	if !s.inUse() && plan.Wait == nil {
+		plan.Await(&kit.Wait{Reason: ReasonProvisioning, Message: "creating the pools and adding the zone to realm " + s.site.Realm, For: time.Second})
 	}
-	return p
+	return plan
 }
 
 // prepareCommit returns what must happen before a commit, unless it can go ahead.
-func (s zoneState) prepareCommit() (p kit.Plan, ready bool) {
-	p.Wait = s.masterWait
-	if p.Wait == nil && s.periodOutdated {
-		p.Do = append(p.Do, s.site.Pull(s.master))
+func (s zoneState) prepareCommit() (plan kit.Plan, ready bool) {
+	plan.Wait = s.masterWait
+	if plan.Wait == nil && s.periodOutdated {
+		plan.Do = append(plan.Do, s.site.Pull(s.master))
 	}
-	return p, p.Wait == nil && !s.periodOutdated
+	return plan, plan.Wait == nil && !s.periodOutdated
 }
 
 func (s zoneState) commit(group rgw.Document) kit.Action {
@@ -120,28 +132,32 @@ func (s zoneState) commit(group rgw.Document) kit.Action {
 }
 
 // planConfig creates the zone, edits it and commits it.
-func (s zoneState) planConfig(state string) (p kit.Plan) {
+func (s zoneState) planConfig(state string) (plan kit.Plan) {
 	if s.entryInGroup() == nil {
-		if group := s.periodGroup(); group != nil && s.realm.Group.Text("id") != group.Text("id") {
-			p.Do = append(p.Do, s.site.Set("zonegroup", group))
+		group := s.periodGroup()
+		if group != nil && s.realm.Group.Text("id") != group.Text("id") {
+			plan.Do = append(plan.Do, s.site.Set("zonegroup", group))
 		} else if s.realm.Group == nil {
-			p.Do = append(p.Do, s.createGroup())
+			plan.Do = append(plan.Do, s.createGroup())
 		}
+
 		verb := "zone create"
 		if s.realm.Zone != nil { // a later period has replaced the group
 			verb = "zonegroup add"
 		}
-		p.Do = append(p.Do, s.site.Command(verb))
-		return p
+		plan.Do = append(plan.Do, s.site.Command(verb))
+		return plan
 	}
+
 	zone := s.desiredZone()
 	if zone.JSON() != s.realm.Zone.JSON() {
 		if !s.unchangedSinceAdoption() {
-			p.Do = append(p.Do, s.save(cmp.Or(state, zoneReloading)))
+			plan.Do = append(plan.Do, s.save(cmp.Or(state, zoneReloading)))
 		}
-		p.Do = append(p.Do, s.site.Set("zone", zone))
-		return p
+		plan.Do = append(plan.Do, s.site.Set("zone", zone))
+		return plan
 	}
+
 	if s.needsCommit() {
 		if first, ready := s.prepareCommit(); !ready {
 			return first
@@ -150,10 +166,10 @@ func (s zoneState) planConfig(state string) (p kit.Plan) {
 		if group == nil || !s.unchangedSinceAdoption() { // a new key alone must not change the endpoints
 			group = s.desiredGroup(zone)
 		}
-		p.Do = append(p.Do, s.commit(group))
+		plan.Do = append(plan.Do, s.commit(group))
 	}
-	p.Do = append(p.Do, s.save(""))
-	return p
+	plan.Do = append(plan.Do, s.save(""))
+	return plan
 }
 
 // needsCommit reports whether the period must change. A commit pauses every gateway of the realm.
@@ -174,10 +190,11 @@ func (s zoneState) needsCommit() bool {
 
 // desiredZone returns nil if the layout is refused.
 func (s zoneState) desiredZone() rgw.Document {
-	zone, p := s.editZone(s.inUse())
-	if refused(p) {
+	zone, plan := s.editZone(s.inUse())
+	if refused(plan) {
 		return nil
 	}
+
 	if key := s.link.forRealm(*s.realm).key; !key.Equal(rgw.SystemKey(zone)) {
 		zone["system_key"] = key.Document()
 	}
@@ -203,13 +220,15 @@ func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
 		group["master_zone"] = id
 		group["is_master"] = s.realm.Master() == nil
 	}
+
 	if group.Find("zones", "id", id) == nil {
 		setZones(group, append(group.List("zones"), s.entryInGroup().Clone()))
 	}
 	s.layout().EditTargets(group, zone)
-	setEndpoints := func(d rgw.Document) {
-		if !s.hasEndpoints(d) {
-			d["endpoints"] = s.endpoints()
+
+	setEndpoints := func(entry rgw.Document) {
+		if !s.hasEndpoints(entry) {
+			entry["endpoints"] = s.endpoints()
 		}
 	}
 	setEndpoints(group.Find("zones", "id", id))
@@ -233,12 +252,14 @@ func (s zoneState) endpoints() []string {
 	if len(s.want.CustomEndpoints) > 0 {
 		return s.want.CustomEndpoints
 	}
+
 	all := sets.New[string]()
 	proven := sets.New[string]()
 	for _, store := range s.memberStores() {
 		if store.Spec.Gateway.DisableMultisiteSyncTraffic || !objectstore.Serves(store, "admin") {
 			continue
 		}
+
 		address := objectstore.Advertised(store).URL()
 		all.Insert(address)
 		hasBeenReady := store.Status != nil && store.Status.ObservedGeneration > 0
@@ -246,14 +267,15 @@ func (s zoneState) endpoints() []string {
 			proven.Insert(address)
 		}
 	}
+
 	if len(proven) == 0 {
 		return sets.List(all)
 	}
 	return sets.List(proven)
 }
 
-func (s zoneState) hasEndpoints(d rgw.Document) bool {
-	return sets.New(d.Strings("endpoints")...).Equal(sets.New(s.endpoints()...))
+func (s zoneState) hasEndpoints(entry rgw.Document) bool {
+	return sets.New(entry.Strings("endpoints")...).Equal(sets.New(s.endpoints()...))
 }
 
 // specVersion hashes the settings that the zone's part of the period is derived from.
@@ -271,7 +293,10 @@ func (s zoneState) unchangedSinceAdoption() bool {
 	if s.recorded {
 		return s.record.Adopted == s.specVersion()
 	}
-	return s.inUse() && (len(s.want.CustomEndpoints) == 0 || s.hasEndpoints(s.entryInGroup()))
+	if !s.inUse() {
+		return false
+	}
+	return len(s.want.CustomEndpoints) == 0 || s.hasEndpoints(s.entryInGroup())
 }
 
 // ignoredSettings describes where Ceph is left different from the spec.
@@ -280,11 +305,13 @@ func (s zoneState) ignoredSettings() (messages []string) {
 		messages = append(messages, fmt.Sprintf("the zone was adopted with the endpoints %v instead of %v; set spec.customEndpoints to commit others",
 			s.entryInGroup().Strings("endpoints"), s.endpoints()))
 	}
+
 	_, data := cephv1.PoolNames(s.site.Zone)
 	inDataPool := func(at rgw.Location) bool { return at.Pool() == data }
 	if s.inUse() && !s.want.DataPool.IsEmpty() && !slices.ContainsFunc(rgw.Locations(s.realm.Zone), inDataPool) {
 		messages = append(messages, "spec.dataPool applies to pool "+data+", which the zone does not use; its pools are in "+s.site.Advice("zone get"))
 	}
+
 	if !s.rotation.active && !s.link.key.IsZero() && !s.link.key.Equal(s.link.forRealm(*s.realm).key) {
 		messages = append(messages, "the zone keeps its system key, which is not the one in Secret "+s.link.secretName())
 	}

@@ -86,44 +86,44 @@ func (s zoneState) withRestartEvent(save kit.Action) kit.Action {
 
 // syncedCondition returns the measured condition, with the remedy for a possible stall.
 func (s zoneState) syncedCondition() kit.Condition {
-	c := kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionFalse, Reason: s.sync.reason, Message: kit.FewOf(s.sync.messages, "; ")}
-	c.Hint = s.syncHint()
+	synced := kit.Condition{Type: names.ConditionSynced, Status: metav1.ConditionFalse, Reason: s.sync.reason, Message: kit.FewOf(s.sync.messages, "; ")}
+	synced.Hint = s.syncHint()
 
 	switch {
 	case s.sync.reason == "":
 		return kit.Condition{Type: names.ConditionSynced} // the zone has no peers
 	case s.sync.reason == ReasonCaughtUp:
-		c.Status = metav1.ConditionTrue
+		synced.Status = metav1.ConditionTrue
 	case s.sync.metadata.mayBeStalled() && s.record.Stall.Unresolved:
-		c.Reason = ReasonSyncStalled
-		c.Message += fmt.Sprintf("; the operator asked for one restart of the gateways at %s", s.record.Stall.RestartedAt)
-		c.Hint = s.stalledMetadataHint(s.zone.Namespace)
+		synced.Reason = ReasonSyncStalled
+		synced.Message += fmt.Sprintf("; the operator asked for one restart of the gateways at %s", s.record.Stall.RestartedAt)
+		synced.Hint = s.stalledMetadataHint(s.zone.Namespace)
 	case s.sync.metadata.mayBeStalled():
-		c.Message += "; if the metadata sync does not catch up, the operator restarts the gateways once"
+		synced.Message += "; if the metadata sync does not catch up, the operator restarts the gateways once"
 	}
-	return c
+	return synced
 }
 
 // measureWithoutGateway tells a new zone that gets no metadata from one whose gateways are down. openErr is the
 // error of localGateway.
-func (c *zoneController) measureWithoutGateway(ctx context.Context, s *zoneState, openErr error) (metadataState, error) {
-	if !s.realm.Secondary() || !errors.Is(openErr, errNotConnected) {
+func (c *zoneController) measureWithoutGateway(ctx context.Context, observed *zoneState, openErr error) (metadataState, error) {
+	if !observed.realm.Secondary() || !errors.Is(openErr, errNotConnected) {
 		return metadataUnknown, nil
 	}
 
 	running := false
-	for _, name := range s.syncingDeployments() {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Cache, kit.Key{Namespace: s.zone.Namespace, Name: name})
+	for _, name := range observed.syncingDeployments() {
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Cache, kit.Key{Namespace: observed.zone.Namespace, Name: name})
 		if err != nil {
 			return metadataUnknown, err
 		}
-		running = running || (d != nil && d.Status.ReadyReplicas > 0)
+		running = running || (deployment != nil && deployment.Status.ReadyReplicas > 0)
 	}
 	if !running {
 		return metadataUnknown, nil
 	}
 
-	if _, _, err := c.contact(ctx, s, s.realm.Master()); err != nil {
+	if _, _, err := c.contact(ctx, observed, observed.realm.Master()); err != nil {
 		return metadataUnknown, nil
 	}
 	return metadataEmpty, nil

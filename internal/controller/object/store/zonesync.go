@@ -108,37 +108,37 @@ func (m *syncMeasurement) add(reason, message string) {
 	}
 }
 
-func (c *zoneController) observeSync(ctx context.Context, s *zoneState, commander ceph.Commander) (err error) {
-	if !s.inUse() || len(s.flows()) == 0 {
+func (c *zoneController) observeSync(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
+	if !observed.inUse() || len(observed.flows()) == 0 {
 		return nil
 	}
 
-	local, localErr := c.localGateway(ctx, s)
-	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), s.realm.Period, localErr == nil}
-	s.sync, err = kit.Memo(ctx, "sync", inputs, func() (m syncMeasurement, err error) {
+	local, localErr := c.localGateway(ctx, observed)
+	inputs := []any{kit.Now(ctx).Truncate(syncInterval / 2).Unix(), observed.realm.Period, localErr == nil}
+	observed.sync, err = kit.Memo(ctx, "sync", inputs, func() (measured syncMeasurement, err error) {
 		if localErr != nil {
-			m.add(ReasonSyncUnknown, localErr.Error())
-			m.metadata, err = c.measureWithoutGateway(ctx, s, localErr)
-			return m, err
+			measured.add(ReasonSyncUnknown, localErr.Error())
+			measured.metadata, err = c.measureWithoutGateway(ctx, observed, localErr)
+			return measured, err
 		}
 
-		for _, f := range s.flows() {
-			if reason, message := c.checkPeer(ctx, s, f.peer); reason != "" {
-				m.add(reason, message)
+		for _, syncFlow := range observed.flows() {
+			if reason, message := c.checkPeer(ctx, observed, syncFlow.peer); reason != "" {
+				measured.add(reason, message)
 				continue
 			}
 
-			progress, err := c.measure(ctx, s, commander, local, f)
+			progress, err := c.measure(ctx, observed, commander, local, syncFlow)
 			reason, text := describeProgress(progress, err, kit.Now(ctx))
-			if f.log == "metadata" && !f.outgoing {
-				m.metadata = metadataStateOf(reason, err)
+			if syncFlow.log == "metadata" && !syncFlow.outgoing {
+				measured.metadata = metadataStateOf(reason, err)
 			}
-			if f.outgoing && (reason == ReasonBehind || reason == copies.ReasonNeverCopied) {
+			if syncFlow.outgoing && (reason == ReasonBehind || reason == copies.ReasonNeverCopied) {
 				reason = copies.ReasonPeerBehind
 			}
-			m.add(reason, f.String()+": "+text)
+			measured.add(reason, syncFlow.String()+": "+text)
 		}
-		return m, nil
+		return measured, nil
 	})
 	return err
 }
@@ -161,14 +161,14 @@ var (
 )
 
 // localGateway prefers a store that is Ready. Only gateways that sync can tell their progress.
-func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gateway rgw.Gateway, _ error) {
+func (c *zoneController) localGateway(ctx context.Context, observed *zoneState) (gateway rgw.Gateway, _ error) {
 	problem := errNoGateway
-	for _, member := range s.memberStores() {
+	for _, member := range observed.memberStores() {
 		if member.Spec.Gateway.DisableMultisiteSyncTraffic {
 			continue
 		}
 		store, err := c.stores.Open(ctx, client.ObjectKeyFromObject(member))
-		if w, ok := errors.AsType[*kit.WaitError](err); ok && w.Wait.Reason == objectstore.ReasonNotReady {
+		if waiting, ok := errors.AsType[*kit.WaitError](err); ok && waiting.Wait.Reason == objectstore.ReasonNotReady {
 			problem = errNotConnected
 		}
 		if err != nil {
@@ -177,7 +177,7 @@ func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gatewa
 
 		ready := member.Status != nil && member.Status.Phase == cephv1.ConditionReady
 		if gateway == nil || ready {
-			gateway = store.As(rgw.SystemKey(s.realm.Zone))
+			gateway = store.As(rgw.SystemKey(observed.realm.Zone))
 		}
 	}
 
@@ -188,68 +188,70 @@ func (c *zoneController) localGateway(ctx context.Context, s *zoneState) (gatewa
 }
 
 // checkPeer returns why nothing can be measured with another zone, or no reason.
-func (c *zoneController) checkPeer(ctx context.Context, s *zoneState, peer rgw.Document) (reason, message string) {
+func (c *zoneController) checkPeer(ctx context.Context, observed *zoneState, peer rgw.Document) (reason, message string) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
 	name := peer.Text("name")
-	_, period, err := c.contact(ctx, s, peer)
+	_, period, err := c.contact(ctx, observed, peer)
+	own, _ := rgw.FindZone(period, "name", observed.site.Zone)
 
-	switch own, _ := rgw.FindZone(period, "name", s.site.Zone); {
-	case err != nil && name == s.realm.Master().Text("name"):
+	switch {
+	case err != nil && name == observed.realm.Master().Text("name"):
 		return copies.ReasonMasterUnreachable, "users and buckets cannot be changed, because master zone " + name + " does not answer: " + err.Error()
 	case err != nil:
 		return copies.ReasonPeerUnreachable, "zone " + name + " does not answer: " + err.Error()
-	case own == nil || period.Text("id") != s.realm.Period.Text("id"):
+	case own == nil || period.Text("id") != observed.realm.Period.Text("id"):
 		return ReasonSyncUnknown, "the period of zone " + name + " has another master or lacks this zone"
 	}
 	return "", ""
 }
 
 // measure reads the progress of a flow whose peer has passed checkPeer.
-func (c *zoneController) measure(ctx context.Context, s *zoneState, commander ceph.Commander, local rgw.Gateway, f flow) (rgw.Progress, error) {
+func (c *zoneController) measure(ctx context.Context, observed *zoneState, commander ceph.Commander, local rgw.Gateway, syncFlow flow) (rgw.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
 	defer cancel()
-	peer := s.contacts[f.peer.Text("name")].gateway
+	peer := observed.contacts[syncFlow.peer.Text("name")].gateway
 
 	switch {
-	case f.log == "metadata" && f.outgoing:
-		return s.realm.MetadataProgress(ctx, peer, local)
-	case f.log == "metadata":
-		return s.realm.MetadataProgress(ctx, local, peer)
-	case f.outgoing:
-		return s.realm.PeerDataProgress(ctx, peer, local)
+	case syncFlow.log == "metadata" && syncFlow.outgoing:
+		return observed.realm.MetadataProgress(ctx, peer, local)
+	case syncFlow.log == "metadata":
+		return observed.realm.MetadataProgress(ctx, local, peer)
+	case syncFlow.outgoing:
+		return observed.realm.PeerDataProgress(ctx, peer, local)
 	}
-	return s.realm.DataProgress(ctx, commander, local, peer, f.peer.Text("id"))
+	return observed.realm.DataProgress(ctx, commander, local, peer, syncFlow.peer.Text("id"))
 }
 
 // describeProgress judges a flow. It returns the same text for any normal lag, so that a healthy zone causes no writes.
-func describeProgress(p rgw.Progress, err error, now time.Time) (reason, text string) {
+func describeProgress(progress rgw.Progress, err error, now time.Time) (reason, text string) {
 	// A gateway has no status of a log that it does not sync.
-	notStarted := p.NotStarted || objectstore.HasCode(err, "NoSuchKey")
+	notStarted := progress.NotStarted || objectstore.HasCode(err, "NoSuchKey")
 	if err != nil && !notStarted {
 		return ReasonSyncUnknown, err.Error()
 	}
 
 	// The copy is complete up to the oldest change that it lacks.
-	c := copies.Copy{Continuous: true, Advancing: !notStarted}
-	if !notStarted && !p.Initial {
-		c.AsOf = cmp.Or(p.Oldest, now)
+	replica := copies.Copy{Continuous: true, Advancing: !notStarted}
+	if !notStarted && !progress.Initial {
+		replica.AsOf = cmp.Or(progress.Oldest, now)
 	}
 
-	switch reason = c.Judge(now); reason {
+	reason = replica.Judge(now)
+	switch reason {
 	case copies.ReasonNeverCopied:
 		text = "not started"
 	case ReasonInitialSync:
 		text = "making the first full copy"
 	case ReasonBehind:
-		text = fmt.Sprintf("lag %s on %d log shards", strings.TrimSuffix(now.Sub(p.Oldest).Truncate(time.Minute).String(), "0s"), p.Behind)
+		text = fmt.Sprintf("lag %s on %d log shards", strings.TrimSuffix(now.Sub(progress.Oldest).Truncate(time.Minute).String(), "0s"), progress.Behind)
 	default:
 		reason = ReasonCaughtUp
 		text = "lag under 1m"
 	}
 
-	if p.Retrying > 0 {
-		return ReasonSyncErrors, fmt.Sprintf("%s, but %d bucket shards failed and are being retried", text, p.Retrying)
+	if progress.Retrying > 0 {
+		return ReasonSyncErrors, fmt.Sprintf("%s, but %d bucket shards failed and are being retried", text, progress.Retrying)
 	}
 	return reason, text
 }

@@ -23,67 +23,67 @@ func (s zoneState) hasNothingInCeph() bool { return !s.recorded && s.realm.Zone 
 // observeZoneBuckets lists the buckets that block the deletion. They block if their pools or namespaces would be deleted,
 // even in a replica, because nothing proves that the peers have every object. They also block in the last zone of a
 // group, because preserved buckets are of no use without their zone group.
-func observeZoneBuckets(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	s.contents.blockers = nil // drop the buckets that observeJoin has listed
+func observeZoneBuckets(ctx context.Context, observed *zoneState, commander ceph.Commander) error {
+	observed.contents.blockers = nil // drop the buckets that observeJoin has listed
 
-	destroysData := len(s.poolsToDelete())+len(s.namespacesToDelete()) > 0
-	lastZone := len(s.realm.Committed().List("zones")) == 1
+	destroysData := len(observed.poolsToDelete())+len(observed.namespacesToDelete()) > 0
+	lastZone := len(observed.realm.Committed().List("zones")) == 1
 	losesBuckets := destroysData || lastZone
-	if s.hasNothingInCeph() || !losesBuckets || child.Forced(s.zone) {
+	if observed.hasNothingInCeph() || !losesBuckets || child.Forced(observed.zone) {
 		return nil
 	}
 
-	return s.addBucketBlockers(ctx, c, rgw.Location(s.realm.Zone.Text("domain_root")))
+	return observed.addBucketBlockers(ctx, commander, rgw.Location(observed.realm.Zone.Text("domain_root")))
 }
 
 // observeZoneContents looks for unlisted data and for the objects to delete next, once nothing else blocks the deletion.
-func observeZoneContents(ctx context.Context, s *zoneState, c ceph.Commander) error {
-	if s.hasNothingInCeph() || s.deletionBlocker() != nil {
+func observeZoneContents(ctx context.Context, observed *zoneState, commander ceph.Commander) error {
+	if observed.hasNothingInCeph() || observed.deletionBlocker() != nil {
 		return nil
 	}
 
-	if err := s.observeUnlisted(ctx, c); err != nil {
+	if err := observed.observeUnlisted(ctx, commander); err != nil {
 		return err
 	}
-	return s.observeRemains(ctx, c)
+	return observed.observeRemains(ctx, commander)
 }
 
 // Teardown implements child.Controller. The zone leaves the period before its data is deleted.
-func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, s zoneState) kit.Plan {
-	released := kit.Plan{Delete: []kit.Object{s.recordObject(zoneProgress{})}}
+func (*zoneController) Teardown(zone *cephv1.CephObjectZone, _ access.Cluster, observed zoneState) kit.Plan {
+	released := kit.Plan{Delete: []kit.Object{observed.recordObject(zoneProgress{})}}
 
 	// A zone that is not this resource's, or was never created, is left alone in Ceph. The resource still waits for its
 	// stores.
-	if refused(s.refuseForeignZone()) || s.hasNothingInCeph() {
-		if wait := s.awaitStores(); wait != nil {
+	if refused(observed.refuseForeignZone()) || observed.hasNothingInCeph() {
+		if wait := observed.awaitStores(); wait != nil {
 			return kit.Plan{Wait: wait}
 		}
 		return released
 	}
 
-	if wait := s.deletionBlocker(); wait != nil {
+	if wait := observed.deletionBlocker(); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
 
 	// The record says that the zone is leaving before Ceph changes, so that no store starts to serve it from then on.
 	plan := kit.Plan{
-		Do:   []kit.Action{s.save(zoneLeaving)},
-		Wait: &kit.Wait{Reason: ReasonDeleting, Message: "removing the zone from realm " + s.site.Realm, For: time.Second},
+		Do:   []kit.Action{observed.save(zoneLeaving)},
+		Wait: &kit.Wait{Reason: ReasonDeleting, Message: "removing the zone from realm " + observed.site.Realm, For: time.Second},
 	}
 
 	// A secondary zone must leave the period through the master, or the other zones would go on syncing with it.
-	if s.needsCommit() {
-		if first, ready := s.prepareCommit(); !ready {
+	if observed.needsCommit() {
+		if first, ready := observed.prepareCommit(); !ready {
 			return first
 		}
 
-		group := s.realm.Committed().Clone()
+		group := observed.realm.Committed().Clone()
 		setZones(group, slices.DeleteFunc(group.List("zones"), func(z rgw.Document) bool { return z.Text("name") == zone.Name }))
-		plan.Do = append(plan.Do, s.commit(group))
+		plan.Do = append(plan.Do, observed.commit(group))
 		return plan
 	}
 
-	step := s.nextDeletion()
+	step := observed.nextDeletion()
 	if len(step) == 0 {
 		return released
 	}

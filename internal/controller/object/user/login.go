@@ -53,6 +53,7 @@ func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.
 	if err := b.reader.Cache.List(ctx, list, append(opts, client.UnsafeDisableDeepCopy)...); err != nil {
 		return nil, err
 	}
+
 	items, err := meta.ExtractList(list)
 	for _, item := range items {
 		if obj, ok := item.(T); ok && b.storeOf(obj) == store {
@@ -64,8 +65,11 @@ func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.
 
 func (b base[T]) options(list client.ObjectList) kit.Options {
 	return kit.Options{
-		Owns: []kit.Object{&corev1.Secret{}}, OwnsIf: kube.NotCreated(),
-		PerNamespace: rgwuser.Workers, Concurrency: 2 * rgwuser.Workers, PollGap: rgwuser.PollGap,
+		Owns:         []kit.Object{&corev1.Secret{}},
+		OwnsIf:       kube.NotCreated(),
+		PerNamespace: rgwuser.Workers,
+		Concurrency:  2 * rgwuser.Workers,
+		PollGap:      rgwuser.PollGap,
 		// There are no anchors outside the store's namespace, because any other namespace may be a tenant's.
 		Anchors: kit.Anchors{Off: func(obj kit.Object) bool { return b.storeOf(obj.(T)).Namespace != obj.GetNamespace() }},
 		Watches: objectstore.Watches(func(ctx context.Context, _ client.Reader, store kit.Key) (keys []kit.Key) {
@@ -86,6 +90,7 @@ func (b base[T]) open(ctx context.Context, obj T, cluster access.Cluster) (*obje
 	if obj.GetDeletionTimestamp().IsZero() {
 		return store, err
 	}
+
 	if objectstore.NotFound(err) {
 		return nil, nil
 	}
@@ -107,15 +112,20 @@ type login struct {
 	buckets []string
 }
 
-func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (l login, err error) {
-	l = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
-		AccessField: "AccessKey", SecretField: "SecretKey", Annotations: obj.GetAnnotations(), Overlap: keyOverlap, Now: kit.Now(ctx),
+func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (observed login, err error) {
+	observed = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
+		AccessField: "AccessKey",
+		SecretField: "SecretKey",
+		Annotations: obj.GetAnnotations(),
+		Overlap:     keyOverlap,
+		Now:         kit.Now(ctx),
 	}}
-	if l.User, err = store.User(ctx, id); err != nil {
-		return l, err
+
+	if observed.User, err = store.User(ctx, id); err != nil {
+		return observed, err
 	}
-	l.Published, err = kube.Lookup[corev1.Secret](ctx, b.reader.Live, kit.Key{Namespace: obj.GetNamespace(), Name: secret})
-	return l, err
+	observed.Published, err = kube.Lookup[corev1.Secret](ctx, b.reader.Live, kit.Key{Namespace: obj.GetNamespace(), Name: secret})
+	return observed, err
 }
 
 // checkSecret returns a plan if the Secret cannot be written.
@@ -133,15 +143,20 @@ func (l login) checkSecret(owner kit.Object) *kit.Plan {
 func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: owner.GetNamespace(), Name: l.secretName,
+			Namespace:       owner.GetNamespace(),
+			Name:            l.secretName,
 			OwnerReferences: []metav1.OwnerReference{names.Owner(owner, cephv1.SchemeGroupVersion.WithKind(kit.KindOf(owner)))},
 			Labels: map[string]string{
-				"app": "rook-ceph-rgw", names.ClusterLabel: owner.GetNamespace(),
-				names.ObjectStoreLabel: names.LabelValue(l.store.Name), label: names.LabelValue(owner.GetName()),
+				"app":                  "rook-ceph-rgw",
+				names.ClusterLabel:     owner.GetNamespace(),
+				names.ObjectStoreLabel: names.LabelValue(l.store.Name),
+				label:                  names.LabelValue(owner.GetName()),
 			},
 		},
-		Type: "kubernetes.io/rook", Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},
+		Type: "kubernetes.io/rook",
+		Data: map[string][]byte{"Endpoint": []byte(objectstore.Advertised(l.store).URL())},
 	}
+
 	if l.Published != nil {
 		secret.Type = l.Published.Type // immutable
 	}

@@ -74,11 +74,11 @@ func readZone(ctx context.Context, store *objectstore.Store) (z zone, err error)
 
 // check returns a terminal error if the zone lacks a placement or its class.
 func (z zone) check(want placement) error {
-	for _, p := range z.Placements {
-		if p.Name != want.name {
+	for _, offered := range z.Placements {
+		if offered.Name != want.name {
 			continue
 		}
-		if _, exists := p.Pools.Classes[cmp.Or(want.class, standardClass)]; !exists {
+		if _, exists := offered.Pools.Classes[cmp.Or(want.class, standardClass)]; !exists {
 			return child.NotFound("spec.defaultStorageClass", "placement %s has no storage class %s", want.name, want.class)
 		}
 		return nil
@@ -96,10 +96,10 @@ func setPlacement(id string, have, want placement) []kit.Action {
 		return nil
 	}
 
-	run := func(ctx context.Context, s *objectstore.Store) error {
-		_, err := s.Admin.ModifyUser(ctx, admin.User{ID: id, DefaultPlacement: want.rule()})
+	run := func(ctx context.Context, store *objectstore.Store) error {
+		_, err := store.Admin.ModifyUser(ctx, admin.User{ID: id, DefaultPlacement: want.rule()})
 		if want.class != "" && objectstore.HasCode(err, "InvalidArgument") {
-			_, err = s.Admin.ModifyUser(ctx, admin.User{ID: id, DefaultPlacement: want.name, DefaultStorageClass: want.class})
+			_, err = store.Admin.ModifyUser(ctx, admin.User{ID: id, DefaultPlacement: want.name, DefaultStorageClass: want.class})
 		}
 		return err
 	}

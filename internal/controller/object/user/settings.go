@@ -28,55 +28,67 @@ const defaultMaxBuckets = 1000
 var iamName = regexp.MustCompile(`^[\w+=,.@-]{1,64}$`)
 
 // planSettings creates the user, or updates everything but its keys.
-func (s userState) planSettings(u *cephv1.CephObjectStoreUser) (p kit.Plan) {
+func (s userState) planSettings(user *cephv1.CephObjectStoreUser) (plan kit.Plan) {
 	have := ptr.Deref(s.User, admin.User{})
-	limits := ptr.Deref(u.Spec.Quotas, cephv1.ObjectUserQuotaSpec{})
+	limits := ptr.Deref(user.Spec.Quotas, cephv1.ObjectUserQuotaSpec{})
 	want := admin.User{
-		ID: u.Name, DisplayName: u.EffectiveDisplayName(), OpMask: opMask(u.Spec.OpMask),
-		MaxBuckets: new(min(max(-1, ptr.Deref(limits.MaxBuckets, defaultMaxBuckets)), math.MaxInt32)),
+		ID:          user.Name,
+		DisplayName: user.EffectiveDisplayName(),
+		OpMask:      opMask(user.Spec.OpMask),
+		MaxBuckets:  new(min(max(-1, ptr.Deref(limits.MaxBuckets, defaultMaxBuckets)), math.MaxInt32)),
 	}
+
 	quota, err := parseQuota(limits)
 	if err != nil {
 		return kit.Plan{Err: err}
 	}
-	if !placementOf(have).satisfies(desiredPlacement(u)) {
-		if err := s.zone.check(desiredPlacement(u)); err != nil {
+	if !placementOf(have).satisfies(desiredPlacement(user)) {
+		if err := s.zone.check(desiredPlacement(user)); err != nil {
 			return kit.Plan{Err: err}
 		}
 	}
+
 	haveCaps := capSet(have.Caps)
-	wantCaps := capSet(capabilities(u.Spec.Capabilities))
+	wantCaps := capSet(capabilities(user.Spec.Capabilities))
 	add := strings.Join(sets.List(wantCaps.Difference(haveCaps)), ";")
 	remove := strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
-	untrusted := refusal.Capabilities(s.store, u.Namespace)
+	untrusted := refusal.Capabilities(s.store, user.Namespace)
+
 	switch {
 	case add != "" && untrusted != nil:
-		p.Err = child.Refuse(untrusted)
+		plan.Err = child.Refuse(untrusted)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
-		p.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
+		plan.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:
-		want.Email = markerEmail(u)
+		want.Email = markerEmail(user)
 		want.AccountID = s.account
 		want.UserCaps = add
 		add = ""
 		if len(s.Supplied) > 0 {
 			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
 		}
+
 		// The class follows in a request of its own, whose form depends on the gateway's version.
-		want.DefaultPlacement = u.Spec.DefaultPlacement
-		have.DefaultPlacement = u.Spec.DefaultPlacement
-		p.Do = append(p.Do, rgwuser.Create(want))
+		want.DefaultPlacement = user.Spec.DefaultPlacement
+		have.DefaultPlacement = user.Spec.DefaultPlacement
+		plan.Do = append(plan.Do, rgwuser.Create(want))
 	case s.account != "" && have.AccountID != s.account:
-		p.Err = kit.Terminal("spec.accountRef", "the user exists outside this account; create another user")
+		plan.Err = kit.Terminal("spec.accountRef", "the user exists outside this account; create another user")
 	case have.DisplayName != want.DisplayName || have.OpMask != want.OpMask || !ptr.Equal(have.MaxBuckets, want.MaxBuckets):
-		p.Do = append(p.Do, rgwuser.Modify(want))
+		plan.Do = append(plan.Do, rgwuser.Modify(want))
 	}
-	if p.Err == nil {
-		p.Do = slices.Concat(p.Do, quota.Set(have.UserQuota, u.Name, ""),
-			changeCaps("revoking", (*admin.API).RemoveUserCap, u.Name, remove), changeCaps("granting", (*admin.API).AddUserCap, u.Name, add),
-			setPlacement(u.Name, placementOf(have), desiredPlacement(u)))
+	if plan.Err != nil {
+		return plan
 	}
-	return p
+
+	plan.Do = slices.Concat(
+		plan.Do,
+		quota.Set(have.UserQuota, user.Name, ""),
+		changeCaps("revoking", (*admin.API).RemoveUserCap, user.Name, remove),
+		changeCaps("granting", (*admin.API).AddUserCap, user.Name, add),
+		setPlacement(user.Name, placementOf(have), desiredPlacement(user)),
+	)
+	return plan
 }
 
 // parseQuota returns the limits on size and objects. An error is terminal.
@@ -97,10 +109,12 @@ func changeCaps(verb string, call func(*admin.API, context.Context, string, stri
 	if caps == "" {
 		return nil
 	}
-	return []kit.Action{objectstore.Change{What: verb + " " + caps + " for spec.capabilities", Run: func(ctx context.Context, s *objectstore.Store) error {
-		_, err := call(s.Admin, ctx, id, caps)
+
+	run := func(ctx context.Context, store *objectstore.Store) error {
+		_, err := call(store.Admin, ctx, id, caps)
 		return err
-	}}}
+	}
+	return []kit.Action{objectstore.Change{What: verb + " " + caps + " for spec.capabilities", Run: run}}
 }
 
 // opMask returns the mask as RGW prints it. An absent list allows everything, an empty one nothing.
@@ -111,13 +125,26 @@ func opMask(ops []cephv1.ObjectUserOpMask) string {
 	return cmp.Or(strings.Join(names, ", "), "<none>")
 }
 
+// capabilities returns the capabilities of a spec under RGW's names. Those that are not set have no permission.
 func capabilities(spec *cephv1.ObjectUserCapSpec) (caps []admin.UserCapSpec) {
-	c := ptr.Deref(spec, cephv1.ObjectUserCapSpec{})
+	perms := ptr.Deref(spec, cephv1.ObjectUserCapSpec{})
 	for kind, perm := range map[string]string{
-		"users": c.User + "," + c.Users, "buckets": c.Bucket + "," + c.Buckets, "user-info-without-keys": c.UserInfoWithoutKeys,
-		"accounts": c.Accounts, "metadata": c.MetaData, "usage": c.Usage, "zone": c.Zone, "roles": c.Roles, "info": c.Info,
-		"amz-cache": c.AMZCache, "bilog": c.BiLog, "mdlog": c.MdLog, "datalog": c.DataLog,
-		"user-policy": c.UserPolicy, "oidc-provider": c.OidcProvider, "ratelimit": c.RateLimit,
+		"users":                  perms.User + "," + perms.Users,
+		"buckets":                perms.Bucket + "," + perms.Buckets,
+		"user-info-without-keys": perms.UserInfoWithoutKeys,
+		"accounts":               perms.Accounts,
+		"metadata":               perms.MetaData,
+		"usage":                  perms.Usage,
+		"zone":                   perms.Zone,
+		"roles":                  perms.Roles,
+		"info":                   perms.Info,
+		"amz-cache":              perms.AMZCache,
+		"bilog":                  perms.BiLog,
+		"mdlog":                  perms.MdLog,
+		"datalog":                perms.DataLog,
+		"user-policy":            perms.UserPolicy,
+		"oidc-provider":          perms.OidcProvider,
+		"ratelimit":              perms.RateLimit,
 	} {
 		caps = append(caps, admin.UserCapSpec{Type: kind, Perm: perm})
 	}

@@ -60,12 +60,12 @@ type users struct {
 }
 
 // Define returns the controller of CephObjectStoreUsers.
-func Define(r access.Reader, stores *objectstore.Opener) kit.Definition {
-	c := users{base[*cephv1.CephObjectStoreUser]{r, stores, storeOf}}
-	opt := c.options(&cephv1.CephObjectStoreUserList{})
-	opt.PlanWhileBlocked = true
-	opt.IndexByName = true
-	return child.Define(r, c, opt)
+func Define(reader access.Reader, stores *objectstore.Opener) kit.Definition {
+	c := users{base[*cephv1.CephObjectStoreUser]{reader, stores, storeOf}}
+	options := c.options(&cephv1.CephObjectStoreUserList{})
+	options.PlanWhileBlocked = true
+	options.IndexByName = true
+	return child.Define(reader, c, options)
 }
 
 type userState struct {
@@ -92,84 +92,94 @@ type userState struct {
 func (users) New() *cephv1.CephObjectStoreUser { return &cephv1.CephObjectStoreUser{} }
 
 // Observe implements child.Controller.
-func (c users) Observe(ctx context.Context, u *cephv1.CephObjectStoreUser, cluster access.Cluster) (s userState, err error) {
-	if storeOf(u).Name == "" {
-		return s, nil
+func (c users) Observe(ctx context.Context, user *cephv1.CephObjectStoreUser, cluster access.Cluster) (observed userState, err error) {
+	if storeOf(user).Name == "" {
+		return observed, nil
 	}
-	deleting := !u.DeletionTimestamp.IsZero()
-	store, err := c.open(ctx, u, cluster)
-	if _, unusable := errors.AsType[*kit.WaitError](err); unusable && deleting && !established(u) {
-		return s, nil // a store that never worked and its user would block each other's deletion
+
+	deleting := !user.DeletionTimestamp.IsZero()
+	store, err := c.open(ctx, user, cluster)
+	_, unusable := errors.AsType[*kit.WaitError](err)
+	if unusable && deleting && !established(user) {
+		return observed, nil // a store that never worked and its user would block each other's deletion
 	}
 	if objectstore.NotFound(err) {
-		return s, kit.Waiting(kit.Wait{
+		return observed, kit.Waiting(kit.Wait{
 			Reason:  objectstore.ReasonNotFound,
 			Blocked: true,
-			Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(u)),
+			Message: fmt.Sprintf("spec.store: CephObjectStore %s does not exist", storeOf(user)),
 			Hint:    "create it, or correct spec.store and spec.clusterNamespace",
 		})
 	}
 	if err != nil {
-		return s, err
+		return observed, err
 	}
 	if store == nil {
-		return s, nil
+		return observed, nil
 	}
-	if err := child.AwaitAllowed(store.Object, u.Namespace, "spec.clusterNamespace"); err != nil && !deleting {
-		return s, err
+
+	// A namespace that the store no longer allows can still delete its users.
+	if err := child.AwaitAllowed(store.Object, user.Namespace, "spec.clusterNamespace"); err != nil && !deleting {
+		return observed, err
 	}
-	if s.login, err = c.observeLogin(ctx, u, store, u.Name, u.SecretName(), u.Spec.KeyOverlap); err != nil {
-		return s, err
+
+	if observed.login, err = c.observeLogin(ctx, user, store, user.Name, user.SecretName(), user.Spec.KeyOverlap); err != nil {
+		return observed, err
 	}
-	if err := c.observeOwner(ctx, u, cluster, store, &s); err != nil {
-		return s, err
+	if err := c.observeOwner(ctx, user, cluster, store, &observed); err != nil {
+		return observed, err
 	}
-	if s.conflict != "" {
-		return s, nil
+	if observed.conflict != "" {
+		return observed, nil
 	}
+
 	if deleting {
-		err = c.observeDeletion(ctx, u, store, &s)
-		return s, err
+		err = c.observeDeletion(ctx, user, store, &observed)
+		return observed, err
 	}
-	if s.account, err = c.observeAccount(ctx, u); err != nil {
-		return s, err
+
+	if observed.account, err = c.observeAccount(ctx, user); err != nil {
+		return observed, err
 	}
-	if !placementOf(ptr.Deref(s.User, admin.User{})).satisfies(desiredPlacement(u)) {
-		if s.zone, err = readZone(ctx, store); err != nil {
-			return s, err
+	if !placementOf(ptr.Deref(observed.User, admin.User{})).satisfies(desiredPlacement(user)) {
+		if observed.zone, err = readZone(ctx, store); err != nil {
+			return observed, err
 		}
 	}
-	err = c.observeKeys(ctx, u, store, &s)
+
+	err = c.observeKeys(ctx, user, store, &observed)
 	if _, invalid := kit.AsTerminal(err); invalid {
-		s.keyError = err
+		observed.keyError = err
 		err = nil
 	}
-	return s, err
+	return observed, err
 }
 
 // observeDeletion finds what still needs the RGW user or asks for it.
-func (c users) observeDeletion(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) (err error) {
-	if s.User == nil {
+func (c users) observeDeletion(ctx context.Context, user *cephv1.CephObjectStoreUser, store *objectstore.Store, observed *userState) (err error) {
+	if observed.User == nil {
 		return nil
 	}
-	if s.User.AccountID == "" { // otherwise the account owns the buckets
-		if s.buckets, err = store.Admin.ListUsersBuckets(ctx, u.Name); err != nil {
+
+	if observed.User.AccountID == "" { // otherwise the account owns the buckets
+		if observed.buckets, err = store.Admin.ListUsersBuckets(ctx, user.Name); err != nil {
 			return err
 		}
 	}
 
-	namesakes, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(u), client.MatchingFields{metav1.ObjectNameField: u.Name})
+	namesakes, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(user), client.MatchingFields{metav1.ObjectNameField: user.Name})
 	if err != nil {
 		return err
 	}
 	for _, other := range namesakes {
 		// A namespace that the store does not allow could never get the user.
 		allowed := refusal.Namespace(store.Object, other.Namespace, "") == nil
-		if allowed && other.Namespace != u.Namespace && other.DeletionTimestamp == nil {
-			s.wanted = true
+		if allowed && other.Namespace != user.Namespace && other.DeletionTimestamp == nil {
+			observed.wanted = true
 		}
 	}
 
+	// Bucket claims that name the user as their bucketOwner have its key.
 	records, err := kube.List(ctx, c.reader.Live, &bucketv1alpha1.ObjectBucketList{})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return err
@@ -177,8 +187,9 @@ func (c users) observeDeletion(ctx context.Context, u *cephv1.CephObjectStoreUse
 	for i := range records.Items {
 		ob := &records.Items[i]
 		binding := objectstore.BindingOf(ob)
-		if ref := ob.Spec.ClaimRef; ref != nil && binding.User == u.Name && binding.Store == storeOf(u) {
-			s.claims = append(s.claims, ref.Namespace+"/"+ref.Name)
+		ref := ob.Spec.ClaimRef
+		if ref != nil && binding.User == user.Name && binding.Store == storeOf(user) {
+			observed.claims = append(observed.claims, ref.Namespace+"/"+ref.Name)
 		}
 	}
 	return nil
@@ -186,93 +197,105 @@ func (c users) observeDeletion(ctx context.Context, u *cephv1.CephObjectStoreUse
 
 // conflictHint says what to do about s.conflict. The other namespace may be another tenant's, so only an administrator
 // can tell a move from a theft.
-func (s userState) conflictHint(u *cephv1.CephObjectStoreUser) string {
+func (s userState) conflictHint(user *cephv1.CephObjectStoreUser) string {
 	const hint = "choose another name"
 	if s.site == nil {
 		return hint
 	}
 
 	handOver := advice.Format("run kubectl castellan -n %s radosgw-admin user modify --rgw-realm=%s --rgw-zonegroup=%s --rgw-zone=%s --uid=%s --email=",
-		s.store.Namespace, s.site.Realm, s.site.Group, s.site.Zone, u.Name)
+		s.store.Namespace, s.site.Realm, s.site.Group, s.site.Zone, user.Name)
 	if s.store.Spec.IsExternal() {
 		handOver = "set its email address at the provider to "
 	}
-	return hint + ", or have an administrator check that the user and its buckets are this namespace's, and then " + string(handOver) + markerEmail(u)
+	return hint + ", or have an administrator check that the user and its buckets are this namespace's, and then " + string(handOver) + markerEmail(user)
 }
 
 // observeOwner decides whether the RGW user is the object's. As with Rook, an object in the store's
 // own namespace adopts a user that was created by hand, unless the store or its cluster belongs to someone else.
-func (c users) observeOwner(ctx context.Context, u *cephv1.CephObjectStoreUser, cluster access.Cluster, store *objectstore.Store, s *userState) (err error) {
-	if rgwuser.Internal(store, u.Name, s.User) || (refusal.UserName(u.Name) != nil && !established(u)) {
-		s.conflict = "the name is reserved for users that the operator or Ceph creates"
+func (c users) observeOwner(
+	ctx context.Context, user *cephv1.CephObjectStoreUser, cluster access.Cluster, store *objectstore.Store, observed *userState,
+) (err error) {
+	newWithReservedName := refusal.UserName(user.Name) != nil && !established(user)
+	if rgwuser.Internal(store, user.Name, observed.User) || newWithReservedName {
+		observed.conflict = "the name is reserved for users that the operator or Ceph creates"
 		return nil
 	}
-	if s.User == nil || s.User.Email == markerEmail(u) {
+	if observed.User == nil || observed.User.Email == markerEmail(user) {
 		return nil
 	}
-	createdForAnother := strings.HasSuffix(s.User.Email, markerDomain)
+
+	createdForAnother := strings.HasSuffix(observed.User.Email, markerDomain)
 	external := store.Object.Spec.IsExternal() || cluster.External()
-	mayAdopt := established(u) || (u.Namespace == store.Object.Namespace && !external)
+	mayAdopt := established(user) || (user.Namespace == store.Object.Namespace && !external)
 	if createdForAnother || !mayAdopt {
-		s.conflict = "the store already has a user " + u.Name + " that was not created for this object"
+		observed.conflict = "the store already has a user " + user.Name + " that was not created for this object"
 		if createdForAnother {
-			s.site, err = bucketnames.SiteOf(ctx, c.reader.Cache, store.Object)
+			observed.site, err = bucketnames.SiteOf(ctx, c.reader.Cache, store.Object)
 		}
 		return err
 	}
-	all, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(u), client.MatchingFields{metav1.ObjectNameField: u.Name})
+
+	// Rook gave one RGW user to all objects of its name, in any namespace. Only one of them manages it.
+	all, err := c.inStore(ctx, &cephv1.CephObjectStoreUserList{}, storeOf(user), client.MatchingFields{metav1.ObjectNameField: user.Name})
 	for _, other := range all {
-		if other.Namespace == u.Namespace || !established(other) {
+		if other.Namespace == user.Namespace || !established(other) {
 			continue
 		}
-		s.shared = true
-		if child.Precedes(other, u, true, established(u)) {
-			s.conflict = "user " + u.Name + " belongs to " + kit.Name(other)
+		observed.shared = true
+		if child.Precedes(other, user, true, established(user)) {
+			observed.conflict = "user " + user.Name + " belongs to " + kit.Name(other)
 		}
 	}
 	return err
 }
 
-func (c users) observeAccount(ctx context.Context, u *cephv1.CephObjectStoreUser) (id string, err error) {
-	if u.Spec.AccountRef == nil {
+// observeAccount returns the ID of the account that spec.accountRef names, or "" if it names none. The error is a wait
+// until that account has been ready.
+func (c users) observeAccount(ctx context.Context, user *cephv1.CephObjectStoreUser) (id string, err error) {
+	if user.Spec.AccountRef == nil {
 		return "", nil
 	}
-	if u.Namespace != storeOf(u).Namespace {
+	if user.Namespace != storeOf(user).Namespace {
 		return "", kit.Terminal("spec.accountRef", "only users in the store's namespace can join an account")
 	}
-	a, err := kube.Lookup[cephv1.CephObjectStoreAccount](ctx, c.reader.Cache, kit.Key{Namespace: u.Namespace, Name: u.Spec.AccountRef.Name})
+
+	account, err := kube.Lookup[cephv1.CephObjectStoreAccount](ctx, c.reader.Cache, kit.Key{Namespace: user.Namespace, Name: user.Spec.AccountRef.Name})
 	if err != nil {
 		return "", err
 	}
+
 	problem := "is not ready"
 	hint := ""
 	switch {
-	case a == nil:
+	case account == nil:
 		problem = "does not exist"
 		hint = "create it, or correct the field"
-	case accountStore(a) != storeOf(u):
+	case accountStore(account) != storeOf(user):
 		problem = "belongs to another store"
 		hint = "correct the field, or spec.store"
-	case recordedID(a) != "" && a.Status.ObservedGeneration > 0: // it has been ready
-		return recordedID(a), nil
+	case recordedID(account) != "" && account.Status.ObservedGeneration > 0: // it has been ready
+		return recordedID(account), nil
 	}
 	return "", kit.Waiting(kit.Wait{
 		Reason:  ReasonNoAccount,
 		For:     5 * time.Second,
-		Message: "spec.accountRef: CephObjectStoreAccount " + u.Spec.AccountRef.Name + " " + problem,
+		Message: "spec.accountRef: CephObjectStoreAccount " + user.Spec.AccountRef.Name + " " + problem,
 		Hint:    hint,
 	})
 }
 
-func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, store *objectstore.Store, s *userState) error {
+// observeKeys reads the keys that spec.keys supplies, and checks that no other user has them.
+func (c users) observeKeys(ctx context.Context, user *cephv1.CephObjectStoreUser, store *objectstore.Store, observed *userState) error {
 	// Each Secret is read once, so that both halves of a key are of the same version.
 	secrets := map[string]*corev1.Secret{}
 	read := func(field string, ref *corev1.SecretKeySelector, forbidden string) (ceph.Secret, error) {
 		if ref == nil || len(validation.IsDNS1123Subdomain(ref.Name)) > 0 {
 			return ceph.Secret{}, kit.Terminal(field, "must name a Secret")
 		}
+
 		if secrets[ref.Name] == nil {
-			secret, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, kit.Key{Namespace: u.Namespace, Name: ref.Name})
+			secret, err := kube.Lookup[corev1.Secret](ctx, c.reader.Live, kit.Key{Namespace: user.Namespace, Name: ref.Name})
 			if err != nil {
 				return ceph.Secret{}, err
 			}
@@ -280,10 +303,13 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 				return ceph.Secret{}, child.NotFound(field, "Secret %s does not exist", ref.Name)
 			}
 			secrets[ref.Name] = secret
-			s.sources = append(s.sources, cephv1.SecretReference{
-				SecretReference: corev1.SecretReference{Namespace: u.Namespace, Name: ref.Name}, UID: string(secret.UID), ResourceVersion: secret.ResourceVersion,
+			observed.sources = append(observed.sources, cephv1.SecretReference{
+				SecretReference: corev1.SecretReference{Namespace: user.Namespace, Name: ref.Name},
+				UID:             string(secret.UID),
+				ResourceVersion: secret.ResourceVersion,
 			})
 		}
+
 		value := string(secrets[ref.Name].Data[ref.Key])
 		printableASCII := !strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r > '~' })
 		if value == "" || strings.ContainsAny(value, forbidden) || !printableASCII {
@@ -292,87 +318,94 @@ func (c users) observeKeys(ctx context.Context, u *cephv1.CephObjectStoreUser, s
 		}
 		return ceph.NewSecret(value), nil
 	}
-	for i, pair := range u.Spec.Keys {
+
+	for i, pair := range user.Spec.Keys {
 		field := fmt.Sprintf("spec.keys[%d]", i)
 		id, idErr := read(field+".accessKeyRef", pair.AccessKeyRef, "/, +%") // these do not survive the Authorization header or the query
 		secret, secretErr := read(field+".secretKeyRef", pair.SecretKeyRef, "")
 		if err := cmp.Or(idErr, secretErr); err != nil {
 			return err
 		}
+
 		key := rgw.Key{Access: id, Secret: secret}
-		taken, err := rgwuser.Taken(ctx, store, s.User, key)
+		taken, err := rgwuser.Taken(ctx, store, observed.User, key)
 		if err != nil {
 			return err
 		}
-		listedTwice := slices.ContainsFunc(s.Supplied, func(k rgw.Key) bool { return k.Access.Equal(id) })
+		listedTwice := slices.ContainsFunc(observed.Supplied, func(k rgw.Key) bool { return k.Access.Equal(id) })
 		if taken || listedTwice {
 			return kit.Terminal(field+".accessKeyRef", "this access key is already in use")
 		}
-		s.Supplied = append(s.Supplied, key)
+		observed.Supplied = append(observed.Supplied, key)
 	}
-	s.Exclusive = len(statusOf(u).Keys) > 0
+
+	// The status lists supplied keys until they have been revoked, even after spec.keys was removed.
+	observed.Exclusive = len(statusOf(user).Keys) > 0
 	return nil
 }
 
 // Plan implements child.Controller.
-func (users) Plan(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
-	at := storeOf(u)
+func (users) Plan(user *cephv1.CephObjectStoreUser, _ access.Cluster, observed userState) kit.Plan {
+	store := storeOf(user)
 	switch {
-	case u.DeletionTimestamp != nil && s.Published != nil:
+	case user.DeletionTimestamp != nil && observed.Published != nil:
 		return kit.Plan{}
-	case u.DeletionTimestamp != nil: // without an anchor, a foreground deletion has collected the Secret
-		keys, _ := s.Plan(s.secret(u, "user"))
+	case user.DeletionTimestamp != nil: // without an anchor, a foreground deletion has collected the Secret
+		keys, _ := observed.Plan(observed.secret(user, "user"))
 		return kit.Plan{Do: keys.Do}
-	case u.Spec.Store == "":
+	case user.Spec.Store == "":
 		return kit.Plan{Err: kit.Terminal("spec.store", "must name a CephObjectStore")}
-	case at != kit.Key{Namespace: u.StoreNamespace(), Name: u.Spec.Store}:
-		return kit.Plan{Err: kit.Terminal("spec.store", "the user exists in CephObjectStore %s and cannot move; create another user", at)}
-	case s.conflict != "":
-		conflict := child.Conflict("metadata.name", "%s", s.conflict)
-		conflict.Wait.Hint = s.conflictHint(u)
+	case store != kit.Key{Namespace: user.StoreNamespace(), Name: user.Spec.Store}:
+		return kit.Plan{Err: kit.Terminal("spec.store", "the user exists in CephObjectStore %s and cannot move; create another user", store)}
+	case observed.conflict != "":
+		conflict := child.Conflict("metadata.name", "%s", observed.conflict)
+		conflict.Wait.Hint = observed.conflictHint(user)
 		return conflict
 	}
-	if refusal := s.checkSecret(u); refusal != nil {
+	if refusal := observed.checkSecret(user); refusal != nil {
 		return *refusal
 	}
-	p := s.planSettings(u)
-	if err := cmp.Or(p.Err, s.keyError); err != nil {
+
+	plan := observed.planSettings(user)
+	if err := cmp.Or(plan.Err, observed.keyError); err != nil {
 		return child.Invalid(err)
 	}
-	if s.User == nil {
-		return p
+	if observed.User == nil {
+		return plan
 	}
-	keys, settled := s.Plan(s.secret(u, "user"))
-	status := statusOf(u)
-	status.Info = map[string]string{child.InfoSecret: u.SecretName(), child.InfoStore: u.Spec.Store, child.InfoStoreNamespace: u.StoreNamespace()}
-	placementOf(*s.User).addTo(status.Info)
-	if len(s.sources) > 0 {
-		status.Keys = s.sources
-		p.Next = poll
+
+	keys, settled := observed.Plan(observed.secret(user, "user"))
+	status := statusOf(user)
+	status.Info = map[string]string{child.InfoSecret: user.SecretName(), child.InfoStore: user.Spec.Store, child.InfoStoreNamespace: user.StoreNamespace()}
+	placementOf(*observed.User).addTo(status.Info)
+	if len(observed.sources) > 0 {
+		status.Keys = observed.sources
+		plan.Next = poll
 	} else if settled {
 		status.Keys = nil
 	}
-	p.Status = &cephv1.CephObjectStoreUser{Status: &status}
-	return kit.Join(p, keys)
+
+	plan.Status = &cephv1.CephObjectStoreUser{Status: &status}
+	return kit.Join(plan, keys)
 }
 
 // Teardown implements child.Controller.
-func (users) Teardown(u *cephv1.CephObjectStoreUser, _ access.Cluster, s userState) kit.Plan {
+func (users) Teardown(user *cephv1.CephObjectStoreUser, _ access.Cluster, observed userState) kit.Plan {
 	switch {
-	case s.User == nil || s.conflict != "" || s.shared:
+	case observed.User == nil || observed.conflict != "" || observed.shared:
 		return kit.Plan{}
-	case !established(u) && s.User.Email != markerEmail(u):
+	case !established(user) && observed.User.Email != markerEmail(user):
 		return kit.Plan{} // it was never adopted
-	case len(s.buckets) > 0:
-		return s.awaitBuckets("link them to another user, or delete them")
-	case len(s.claims) > 0:
+	case len(observed.buckets) > 0:
+		return observed.awaitBuckets("link them to another user, or delete them")
+	case len(observed.claims) > 0:
 		var claims kit.Blockers
-		claims.Add("ObjectBucketClaim", s.claims...)
+		claims.Add("ObjectBucketClaim", observed.claims...)
 		return kit.Plan{Wait: claims.Wait("delete them, because they have this user's key")}
-	case s.wanted:
+	case observed.wanted:
 		// Policies may name the user, so it stays until an administrator hands it over. Its keys must not, or any tenant
 		// could prevent their revocation.
-		return kit.Plan{Do: rgwuser.Revoke(s.User)}
+		return kit.Plan{Do: rgwuser.Revoke(observed.User)}
 	}
-	return kit.Plan{Do: []kit.Action{rgwuser.Remove(u.Name)}}
+	return kit.Plan{Do: []kit.Action{rgwuser.Remove(user.Name)}}
 }

@@ -70,41 +70,48 @@ type resolver struct {
 
 // Resolve validates a store and builds its configuration.
 func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, secrets Secrets) Config {
-	r := &resolver{
+	builder := &resolver{
 		store:   store,
 		zone:    zone,
 		secrets: secrets,
 		version: version,
 		Config: Config{
-			Missing: sets.New[string](), Files: map[string][]byte{}, Options: map[options.Option]options.Value{}, Vaults: map[string]kms.Config{},
+			Missing: sets.New[string](),
+			Files:   map[string][]byte{},
+			Options: map[options.Option]options.Value{},
+			Vaults:  map[string]kms.Config{},
 		},
 	}
 	if store.Spec.IsExternal() {
-		r.external()
-		return r.Config
+		builder.external()
+		return builder.Config
 	}
+
 	if port := store.Spec.Gateway.Port; port < 0 || port > math.MaxUint16 {
-		r.problem("spec.gateway.port", "%d is not a port; use 1 to 65535, for example 80", port)
+		builder.problem("spec.gateway.port", "%d is not a port; use 1 to 65535, for example 80", port)
 	}
-	r.certificate()
-	r.caBundle()
-	r.protocols()
-	r.keystone()
-	if s := store.Spec.Security; s != nil {
-		r.tlsSettings(s)
-		r.vault("spec.security.kms", "rgw-crypt-s3-kms-backend", "rgw-crypt-vault-", s.KeyManagementService, "kv", "transit")
-		r.vault("spec.security.s3", "rgw-crypt-sse-s3-backend", "rgw-crypt-sse-s3-vault-", s.ServerSideEncryptionS3, "transit")
+	builder.certificate()
+	builder.caBundle()
+	builder.protocols()
+	builder.keystone()
+	if security := store.Spec.Security; security != nil {
+		builder.tlsSettings(security)
+		builder.vault("spec.security.kms", "rgw-crypt-s3-kms-backend", "rgw-crypt-vault-", security.KeyManagementService, "kv", "transit")
+		builder.vault("spec.security.s3", "rgw-crypt-sse-s3-backend", "rgw-crypt-sse-s3-vault-", security.ServerSideEncryptionS3, "transit")
 	}
-	r.hosting()
-	r.readAffinity()
-	r.mounts()
+	builder.hosting()
+	builder.readAffinity()
+	builder.mounts()
 	if !store.Spec.IsMultisite() {
-		r.placements(&store.Spec.SharedPools)
+		builder.placements(&store.Spec.SharedPools)
 	}
-	r.settings()
-	slices.Sort(r.Problems)
-	r.Problems = slices.Compact(r.Problems)
-	return r.Config
+
+	// The user's own options come last, because they override the others.
+	builder.settings()
+
+	slices.Sort(builder.Problems)
+	builder.Problems = slices.Compact(builder.Problems)
+	return builder.Config
 }
 
 func (r *resolver) problem(field, format string, args ...any) {
@@ -129,12 +136,12 @@ func Option(store *cephv1.CephObjectStore, name string) options.Option {
 }
 
 func (r *resolver) set(field, name string, value any) {
-	v := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
+	option := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
 	if data, ok := value.([]byte); ok {
-		v.Text = ceph.NewSecret(string(data))
-		v.FromSecret = true
+		option.Text = ceph.NewSecret(string(data))
+		option.FromSecret = true
 	}
-	r.Options[Option(r.store, name)] = v
+	r.Options[Option(r.store, name)] = option
 }
 
 func setIfPresent[T any](r *resolver, field, name string, value *T) {
@@ -151,6 +158,7 @@ func (r *resolver) secret(field, name string, keys ...string) []byte {
 			return data[key]
 		}
 	}
+
 	if found {
 		r.problem(field, "Secret %q has no key %s", name, strings.Join(keys, " or "))
 	} else {
@@ -161,15 +169,17 @@ func (r *resolver) secret(field, name string, keys ...string) []byte {
 
 func (r *resolver) external() {
 	const field = "spec.gateway.externalRgwEndpoints"
-	for i, e := range r.store.Spec.Gateway.ExternalRgwEndpoints {
-		if net.ParseIP(e.Host()) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(e.Host()))) > 0 {
-			r.problem(fmt.Sprintf("%s[%d]", field, i), "%q is neither an IP address nor a host name", e.Host())
+	for i, endpoint := range r.store.Spec.Gateway.ExternalRgwEndpoints {
+		if net.ParseIP(endpoint.Host()) == nil && len(validation.IsDNS1123Subdomain(strings.ToLower(endpoint.Host()))) > 0 {
+			r.problem(fmt.Sprintf("%s[%d]", field, i), "%q is neither an IP address nor a host name", endpoint.Host())
 		}
 	}
+
 	key := func(name string) ceph.Secret {
 		return ceph.NewSecret(string(bytes.TrimSpace(r.secret(field, objectstore.AdminUser, name))))
 	}
 	r.Connection = objectstore.Connection{URL: objectstore.Advertised(r.store).URL(), AccessKey: key("accessKey"), SecretKey: key("secretKey")}
+
 	if name := r.store.Spec.Gateway.SSLCertificateRef; name != "" {
 		r.trust(name, r.secret(certificateField, name, corev1.TLSCertKey, "cert", "ca.crt"))
 	}
@@ -189,6 +199,7 @@ func (r *resolver) protocols() {
 	if len(apis) < len(all) {
 		r.flag("rgw-enable-apis", strings.Join(apis, ","))
 	}
+
 	if s3 := r.store.Spec.Protocols.S3; s3 != nil {
 		setIfPresent(r, "spec.protocols.s3.authUseKeystone", "rgw_s3_auth_use_keystone", s3.AuthUseKeystone)
 	}
@@ -201,27 +212,30 @@ func (r *resolver) protocols() {
 
 // hosting lists every name of the Service, because RGW takes an unlisted host for a bucket.
 func (r *resolver) hosting() {
-	h := r.store.Spec.Hosting
-	if h == nil || (h.AdvertiseEndpoint == nil && len(h.DNSNames) == 0) {
+	hosting := r.store.Spec.Hosting
+	if hosting == nil || (hosting.AdvertiseEndpoint == nil && len(hosting.DNSNames) == 0) {
 		return
 	}
-	for i, name := range h.DNSNames {
+
+	for i, name := range hosting.DNSNames {
 		if len(validation.IsDNS1123Subdomain(name)) > 0 {
 			r.problem(fmt.Sprintf("spec.hosting.dnsNames[%d]", i), "%q must be a lowercase host name without wildcard", name)
 		}
 	}
-	if e := h.AdvertiseEndpoint; e != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(e.DnsName))) > 0 {
-		r.problem("spec.hosting.advertiseEndpoint.dnsName", "%q must be a host name without scheme, port or wildcard", e.DnsName)
+	if endpoint := hosting.AdvertiseEndpoint; endpoint != nil && len(validation.IsDNS1123Subdomain(strings.ToLower(endpoint.DnsName))) > 0 {
+		r.problem("spec.hosting.advertiseEndpoint.dnsName", "%q must be a host name without scheme, port or wildcard", endpoint.DnsName)
 	}
+
 	short := r.store.ServiceName()
 	long := r.store.ServiceDomainName()
 	advertised := objectstore.Advertised(r.store).Host
-	others := sets.New(h.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local")
+	others := sets.New(hosting.DNSNames...).Insert(short, short+"."+r.store.Namespace, long, long+".cluster.local")
 	for _, endpoint := range r.zone.CustomEndpoints {
 		if host := EndpointHost(endpoint); host != "" && net.ParseIP(host) == nil {
 			others.Insert(host)
 		}
 	}
+
 	others.Delete(advertised)
 	r.flag("rgw-dns-name", advertised+","+strings.Join(sets.List(others), ","))
 }
@@ -246,20 +260,21 @@ func (r *resolver) readAffinity() {
 
 func (r *resolver) mounts() {
 	used := sets.New(".")
-	for i, m := range r.store.Spec.Gateway.AdditionalVolumeMounts {
+	for i, mount := range r.store.Spec.Gateway.AdditionalVolumeMounts {
 		field := fmt.Sprintf("spec.gateway.additionalVolumeMounts[%d]", i)
-		dir := path.Join(".", m.SubPath)
+		dir := path.Join(".", mount.SubPath)
 		if used.Has(dir) || !fs.ValidPath(dir) {
-			r.problem(field+".subPath", "%q must be a directory of its own below %s", m.SubPath, additionalDir)
+			r.problem(field+".subPath", "%q must be a directory of its own below %s", mount.SubPath, additionalDir)
 		}
 		used.Insert(dir)
-		if m.VolumeSource == nil || m.VolumeSource.IsEmpty() {
+
+		if mount.VolumeSource == nil || mount.VolumeSource.IsEmpty() {
 			r.problem(field+".volumeSource", "set one source")
-		} else if s := m.VolumeSource.Secret; s != nil {
-			data, found := r.secrets(s.SecretName)
+		} else if secret := mount.VolumeSource.Secret; secret != nil {
+			data, found := r.secrets(secret.SecretName)
 			r.Mounted = append(r.Mounted, data)
-			if !found && !ptr.Deref(s.Optional, false) {
-				r.missing(field, s.SecretName)
+			if !found && !ptr.Deref(secret.Optional, false) {
+				r.missing(field, secret.SecretName)
 			}
 		}
 	}
@@ -267,25 +282,27 @@ func (r *resolver) mounts() {
 
 // settings adds Rook's defaults and then the user's settings, which override everything else.
 func (r *resolver) settings() {
-	g := &r.store.Spec.Gateway
+	gateway := &r.store.Spec.Gateway
 	for _, name := range []string{"rgw_log_nonexistent_bucket", "rgw_log_object_name_utc", "rgw_enable_usage_log"} {
 		r.Options[Option(r.store, name)] = options.Default("true")
 	}
-	r.set("spec.gateway.disableMultisiteSyncTraffic", "rgw_run_sync_thread", !g.DisableMultisiteSyncTraffic)
+	r.set("spec.gateway.disableMultisiteSyncTraffic", "rgw_run_sync_thread", !gateway.DisableMultisiteSyncTraffic)
 	r.set("", "rgw_zone", r.zone.Site.Zone)
 	r.set("", "rgw_zonegroup", r.zone.Site.Group)
-	for _, name := range slices.Sorted(maps.Keys(g.RgwConfig)) {
-		r.set(UserOptionField+name+"]", name, g.RgwConfig[name])
+
+	for _, name := range slices.Sorted(maps.Keys(gateway.RgwConfig)) {
+		r.set(UserOptionField+name+"]", name, gateway.RgwConfig[name])
 	}
-	for _, name := range slices.Sorted(maps.Keys(g.RgwConfigFromSecret)) {
+	for _, name := range slices.Sorted(maps.Keys(gateway.RgwConfigFromSecret)) {
 		field := "spec.gateway.rgwConfigFromSecret[" + name + "]"
-		ref := g.RgwConfigFromSecret[name]
-		if data, _ := r.secrets(ref.Name); len(data[ref.Key]) > 0 || !ptr.Deref(ref.Optional, false) {
+		ref := gateway.RgwConfigFromSecret[name]
+		data, _ := r.secrets(ref.Name)
+		if len(data[ref.Key]) > 0 || !ptr.Deref(ref.Optional, false) {
 			r.set(field, name, r.secret(field, ref.Name, ref.Key))
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(g.RgwCommandFlags)) {
-		r.flag(strings.ReplaceAll(options.Normalize(strings.TrimLeft(name, "-")), "_", "-"), g.RgwCommandFlags[name])
+	for _, name := range slices.Sorted(maps.Keys(gateway.RgwCommandFlags)) {
+		r.flag(strings.ReplaceAll(options.Normalize(strings.TrimLeft(name, "-")), "_", "-"), gateway.RgwCommandFlags[name])
 	}
 }
 

@@ -19,47 +19,51 @@ import (
 // read only once, replaces the pods. mimeTypes is the content of the MIME types ConfigMap, or "".
 // pods are the store's current pods.
 func (b Builder) Deployment(startupOptions map[string]string, mimeTypes string, pods []corev1.Pod) *appsv1.Deployment {
-	c := b.Cluster
-	d := b.daemon()
-	g := &b.Store.Spec.Gateway
-	c.HostNetwork = b.hostNetwork()
-	u := podspec.UserOfChild(b.Store)
+	cluster := b.Cluster
+	daemon := b.daemon()
+	gateway := &b.Store.Spec.Gateway
+	cluster.HostNetwork = b.hostNetwork()
+	user := podspec.UserOfChild(b.Store)
+
 	pod := corev1.PodSpec{
 		ServiceAccountName:            App,
-		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
-		Containers:                    []corev1.Container{b.container(d, u, mimeTypes != "")},
-		Volumes:                       podspec.Volumes(c, d),
+		InitContainers:                []corev1.Container{podspec.CopyBin(cluster)},
+		Containers:                    []corev1.Container{b.container(daemon, user, mimeTypes != "")},
+		Volumes:                       podspec.Volumes(cluster, daemon),
 		TerminationGracePeriodSeconds: new(int64(drainSeconds + idleSeconds + exitSeconds)),
 	}
+
 	b.addFiles(&pod)
 	if mimeTypes != "" {
 		source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: MIMETypesName(b.Store)}, Optional: new(true)}
 		mount(&pod, "mime-types", mimeTypesDir, corev1.VolumeSource{ConfigMap: source})
 	}
-	for i, m := range g.AdditionalVolumeMounts {
-		mount(&pod, fmt.Sprintf("additional-%d", i), path.Join(additionalDir, m.SubPath), m.VolumeSource.ToVolumeSource())
+	for i, additional := range gateway.AdditionalVolumeMounts {
+		mount(&pod, fmt.Sprintf("additional-%d", i), path.Join(additionalDir, additional.SubPath), additional.VolumeSource.ToVolumeSource())
 	}
-	if g.OpsLogSidecar != nil {
+
+	if gateway.OpsLogSidecar != nil {
 		// A native sidecar stops after the gateway, so the last requests are printed too.
-		sidecar := b.helper("ops-log", []string{"ops-log", opsLog(d)}, corev1.VolumeMount{Name: podspec.VolumeData, MountPath: d.DataDir()})
+		sidecar := b.helper("ops-log", []string{"ops-log", opsLog(daemon)}, corev1.VolumeMount{Name: podspec.VolumeData, MountPath: daemon.DataDir()})
 		sidecar.RestartPolicy = new(corev1.ContainerRestartPolicyAlways)
-		sidecar.Resources = g.OpsLogSidecar.Resources
+		sidecar.Resources = gateway.OpsLogSidecar.Resources
 		pod.InitContainers = append(pod.InitContainers, sidecar)
 	}
-	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, Selector(b.Store), corev1.LabelHostname, c.HostNetwork)
-	podspec.AddUnreachableToleration(&pod, c)
 
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.OwnerReferences = b.meta(d.Name).OwnerReferences
-	dep.Spec.Selector.MatchLabels = Selector(b.Store)
-	dep.Spec.Replicas = new(g.EffectiveInstances())
-	dep.Spec.Strategy = strategy(g.EffectiveInstances(), pods)
-	dep.Spec.Template.Annotations[names.ConfigVersionAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
+	podspec.Place(&pod, user.Placement)
+	podspec.AddAntiAffinity(&pod, Selector(b.Store), corev1.LabelHostname, cluster.HostNetwork)
+	podspec.AddUnreachableToleration(&pod, cluster)
+
+	deployment := podspec.Deployment(cluster, daemon, pod, user)
+	deployment.OwnerReferences = b.meta(daemon.Name).OwnerReferences
+	deployment.Spec.Selector.MatchLabels = Selector(b.Store)
+	deployment.Spec.Replicas = new(gateway.EffectiveInstances())
+	deployment.Spec.Strategy = strategy(gateway.EffectiveInstances(), pods)
+	deployment.Spec.Template.Annotations[names.ConfigVersionAnnotation] = b.fingerprint(startupOptions, mimeTypes, b.Config.Mounted)
 	if b.Zone.RestartedAt != "" {
-		dep.Spec.Template.Annotations[names.SyncRestartAnnotation] = b.Zone.RestartedAt
+		deployment.Spec.Template.Annotations[names.SyncRestartAnnotation] = b.Zone.RestartedAt
 	}
-	return dep
+	return deployment
 }
 
 const mimeTypesDir = "/var/lib/ceph/mime"
@@ -70,38 +74,43 @@ func opsLog(d podspec.Daemon) string { return d.DataDir() + "/ops.log" }
 // unless anti-affinity leaves no node for that.
 func strategy(instances int32, pods []corev1.Pod) appsv1.DeploymentStrategy {
 	var pending, exclusive bool
-	for _, p := range pods {
-		pending = pending || slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Reason == corev1.PodReasonUnschedulable })
-		if a := p.Spec.Affinity; a != nil && a.PodAntiAffinity != nil {
-			exclusive = exclusive || len(a.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0
+	for _, pod := range pods {
+		unschedulable := func(condition corev1.PodCondition) bool { return condition.Reason == corev1.PodReasonUnschedulable }
+		pending = pending || slices.ContainsFunc(pod.Status.Conditions, unschedulable)
+		if affinity := pod.Spec.Affinity; affinity != nil && affinity.PodAntiAffinity != nil {
+			exclusive = exclusive || len(affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0
 		}
 	}
+
 	update := &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(1)), MaxUnavailable: new(intstr.FromInt32(0))}
-	if instances > 1 || (pending && exclusive) {
+	noNodeForSuccessor := pending && exclusive
+	if instances > 1 || noNodeForSuccessor {
 		update.MaxUnavailable = new(intstr.FromInt32(1))
 	}
 	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: update}
 }
 
-func (b Builder) container(d podspec.Daemon, u podspec.User, mimeTypes bool) corev1.Container {
-	c := b.Cluster
-	g := &b.Store.Spec.Gateway
+func (b Builder) container(daemon podspec.Daemon, user podspec.User, mimeTypes bool) corev1.Container {
+	cluster := b.Cluster
+	gateway := &b.Store.Spec.Gateway
+
 	// Without tcp_nodelay, a small response on a reused connection waits 40 ms for a delayed ACK.
 	frontend := "beast tcp_nodelay=1"
 	var ports []corev1.ContainerPort
-	for _, p := range b.ports() {
-		ports = append(ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.TargetPort.IntVal, Protocol: p.Protocol})
-		if p.Name == "http" {
-			frontend += " port=" + p.TargetPort.String()
+	for _, port := range b.ports() {
+		ports = append(ports, corev1.ContainerPort{Name: port.Name, ContainerPort: port.TargetPort.IntVal, Protocol: port.Protocol})
+		if port.Name == "http" {
+			frontend += " port=" + port.TargetPort.String()
 		} else {
-			frontend += " ssl_port=" + p.TargetPort.String() + tlsFrontend(b.Store.Spec.Security)
+			frontend += " ssl_port=" + port.TargetPort.String() + tlsFrontend(b.Store.Spec.Security)
 		}
 	}
+
 	var argv []string
-	if g.ReadAffinity != nil && g.ReadAffinity.Type == "localize" {
+	if gateway.ReadAffinity != nil && gateway.ReadAffinity.Type == "localize" {
 		argv = []string{podspec.Bin, "gateway", "localize", "$(NODE_NAME)", "--"}
 	}
-	argv = slices.Concat(argv, []string{"radosgw"}, podspec.Flags(c, podspec.Daemon{ID: clientID(b.Store)}), []string{
+	argv = slices.Concat(argv, []string{"radosgw"}, podspec.Flags(cluster, podspec.Daemon{ID: clientID(b.Store)}), []string{
 		"--foreground", "--host=$(POD_NAME)", "--rgw-frontends=" + frontend,
 		"--rgw-realm=" + b.Zone.Site.Realm, "--rgw-zonegroup=" + b.Zone.Site.Group, "--rgw-zone=" + b.Zone.Site.Zone,
 	})
@@ -111,21 +120,33 @@ func (b Builder) container(d podspec.Daemon, u podspec.User, mimeTypes bool) cor
 	if mimeTypes {
 		argv = append(argv, "--rgw-mime-types-file="+mimeTypesDir+"/"+MIMETypesKey)
 	}
-	if g.OpsLogSidecar != nil {
-		argv = append(argv, "--rgw-enable-ops-log=true", "--rgw-ops-log-file-path="+opsLog(d))
+	if gateway.OpsLogSidecar != nil {
+		argv = append(argv, "--rgw-enable-ops-log=true", "--rgw-ops-log-file-path="+opsLog(daemon))
 	}
-	command, args := podspec.ChownCommand(d, append(argv, b.Config.Flags...)...)
-	security := podspec.ChownSecurityContext(c)
+	command, args := podspec.ChownCommand(daemon, append(argv, b.Config.Flags...)...)
+
+	security := podspec.ChownSecurityContext(cluster)
 	if security.Capabilities != nil { // radosgw binds its ports before it drops root
 		security.Capabilities.Add = append(security.Capabilities.Add, "NET_BIND_SERVICE")
 	}
+
 	startup, readiness := b.probes(ports[0])
 	preStop := []string{podspec.Bin, "gateway", "await-idle", fmt.Sprintf("--after=%ds", drainSeconds), fmt.Sprintf("--timeout=%ds", idleSeconds)}
 	return corev1.Container{
-		Name: "rgw", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c), Ports: ports,
-		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: security,
-		StartupProbe: podspec.Override(startup, u.Startup), ReadinessProbe: podspec.Override(readiness, u.Readiness),
-		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: preStop}}},
+		Name:            "rgw",
+		Image:           cluster.CephImage,
+		ImagePullPolicy: cluster.PullPolicy,
+		Command:         command,
+		Args:            args,
+		Env:             podspec.Env(cluster),
+		Ports:           ports,
+		VolumeMounts:    podspec.Mounts(daemon),
+		WorkingDir:      "/var/log/ceph",
+		Resources:       user.Resources,
+		SecurityContext: security,
+		StartupProbe:    podspec.Override(startup, user.Startup),
+		ReadinessProbe:  podspec.Override(readiness, user.Readiness),
+		Lifecycle:       &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Exec: &corev1.ExecAction{Command: preStop}}},
 	}
 }
 
@@ -139,10 +160,11 @@ func (b Builder) Version() release.Version {
 func (b Builder) probes(port corev1.ContainerPort) (startup, readiness *corev1.Probe) {
 	listens := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port.ContainerPort)}}
 	answers := listens
-	if at := objectstore.HealthPath(b.Store); at != "" {
-		url := fmt.Sprintf("%s://127.0.0.1:%d%s", port.Name, port.ContainerPort, at)
+	if healthPath := objectstore.HealthPath(b.Store); healthPath != "" {
+		url := fmt.Sprintf("%s://127.0.0.1:%d%s", port.Name, port.ContainerPort, healthPath)
 		answers = corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "gateway", "probe", url}}}
 	}
+
 	// radosgw listens once it is initialized, and gives up after rgw_init_timeout, 300 s.
 	startup = &corev1.Probe{ProbeHandler: listens, PeriodSeconds: 1, TimeoutSeconds: 5, FailureThreshold: 330}
 	readiness = &corev1.Probe{ProbeHandler: answers, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}
@@ -152,7 +174,11 @@ func (b Builder) probes(port corev1.ContainerPort) (startup, readiness *corev1.P
 // helper returns a container that runs a gateway command of castellan-node.
 func (b Builder) helper(name string, args []string, mounts ...corev1.VolumeMount) corev1.Container {
 	return corev1.Container{
-		Name: name, Image: b.Cluster.CephImage, ImagePullPolicy: b.Cluster.PullPolicy, Command: []string{podspec.Bin, "gateway"}, Args: args,
+		Name:            name,
+		Image:           b.Cluster.CephImage,
+		ImagePullPolicy: b.Cluster.PullPolicy,
+		Command:         []string{podspec.Bin, "gateway"},
+		Args:            args,
 		VolumeMounts:    append(mounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: path.Dir(podspec.Bin), ReadOnly: true}),
 		SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 	}
@@ -166,17 +192,21 @@ func mount(pod *corev1.PodSpec, name, dir string, source corev1.VolumeSource) co
 	return m
 }
 
+// addFiles gives the gateway Config.Files. An init container installs them from their Secret into a volume in memory.
 func (b Builder) addFiles(pod *corev1.PodSpec) {
 	if len(b.Config.Files) == 0 {
 		return
 	}
+
 	from := corev1.VolumeMount{Name: "files-secret", MountPath: "/files", ReadOnly: true}
 	pod.Volumes = append(pod.Volumes, corev1.Volume{Name: from.Name, VolumeSource: corev1.VolumeSource{
 		Secret: &corev1.SecretVolumeSource{SecretName: b.Files().Name, DefaultMode: new(int32(0o400))},
 	}})
 	to := mount(pod, "files", filesDir, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}})
 	pod.InitContainers = append(pod.InitContainers, b.helper("install-files", []string{"install", from.MountPath, to.MountPath}, from, to))
-	switch main := &pod.Containers[0]; {
+
+	main := &pod.Containers[0]
+	switch {
 	case b.Config.Files[caBundleFile] == nil:
 		return
 	case b.Version().Has(release.CABundleByEnvironment):

@@ -40,6 +40,7 @@ func (r *resolver) trust(secret string, chain []byte) {
 		r.problem(certificateField, "Secret %q holds no valid PEM certificate", secret)
 	}
 	r.watchExpiry(certificateField, secret, chain)
+
 	data, _ := r.secrets(secret)
 	r.Connection.Trust = Certificates(chain) + Certificates(data["ca.crt"])
 	r.Connection.InsecureSkipVerify = string(data["insecureSkipVerify"]) == "true"
@@ -52,17 +53,18 @@ func (r *resolver) watchExpiry(field, secret string, content []byte) {
 }
 
 func (r *resolver) certificate() {
-	g := &r.store.Spec.Gateway
+	gateway := &r.store.Spec.Gateway
 	switch {
-	case g.SecurePort == 0:
+	case gateway.SecurePort == 0:
 		return
-	case !g.HasTLS():
+	case !gateway.HasTLS():
 		r.problem("spec.gateway.securePort", "HTTPS needs a certificate; set %s", certificateField)
 		return
-	case g.SecurePort == g.Port:
+	case gateway.SecurePort == gateway.Port:
 		r.problem("spec.gateway.securePort", "must differ from spec.gateway.port")
 	}
-	name := cmp.Or(g.SSLCertificateRef, g.ServingCertificateSecret())
+
+	name := cmp.Or(gateway.SSLCertificateRef, gateway.ServingCertificateSecret())
 	chain := r.secret(certificateField, name, corev1.TLSCertKey, "cert")
 	key := r.secret(certificateField, name, corev1.TLSPrivateKeyKey, "cert")
 	if _, err := tls.X509KeyPair(chain, key); err == nil {
@@ -88,66 +90,79 @@ func (r *resolver) caBundle() {
 	}
 }
 
-func (r *resolver) tlsSettings(s *cephv1.ObjectStoreSecuritySpec) {
-	for field, names := range map[string][]string{"ciphers": s.Ciphers, "cipherSuites": s.CipherSuites, "tlsGroups": s.TLSGroups} {
+func (r *resolver) tlsSettings(security *cephv1.ObjectStoreSecuritySpec) {
+	for field, names := range map[string][]string{"ciphers": security.Ciphers, "cipherSuites": security.CipherSuites, "tlsGroups": security.TLSGroups} {
 		// These characters would start another frontend or setting.
 		if strings.ContainsAny(strings.Join(names, ""), ", \t\n$") {
 			r.problem("spec.security."+field, "names cannot contain commas, spaces or dollar signs")
 		}
 	}
-	if o := s.SSLOptions; o != nil && len(s.Ciphers) > 0 && !ptr.Deref(o.TLSv1_2, true) && !ptr.Deref(o.TLSv1_1, false) && !ptr.Deref(o.TLSv1_0, false) {
+
+	ssl := security.SSLOptions
+	onlyTLS13 := ssl != nil && !ptr.Deref(ssl.TLSv1_2, true) && !ptr.Deref(ssl.TLSv1_1, false) && !ptr.Deref(ssl.TLSv1_0, false)
+	if onlyTLS13 && len(security.Ciphers) > 0 {
 		r.problem("spec.security.ciphers", "they apply up to TLS 1.2, which sslOptions disables; use cipherSuites")
 	}
 }
 
 // tlsFrontend returns the HTTPS settings of the beast frontend.
-func tlsFrontend(s *cephv1.ObjectStoreSecuritySpec) string {
-	out := " ssl_certificate=" + filesDir + "/" + CertificateFile + " ssl_private_key=" + filesDir + "/" + keyFile
-	if s == nil {
-		return out
+func tlsFrontend(security *cephv1.ObjectStoreSecuritySpec) string {
+	frontend := " ssl_certificate=" + filesDir + "/" + CertificateFile + " ssl_private_key=" + filesDir + "/" + keyFile
+	if security == nil {
+		return frontend
 	}
+
 	add := func(name string, values []string) {
 		if len(values) > 0 {
-			out += " " + name + "=" + strings.Join(values, ":")
+			frontend += " " + name + "=" + strings.Join(values, ":")
 		}
 	}
-	if o := s.SSLOptions; o != nil {
+
+	if ssl := security.SSLOptions; ssl != nil {
 		on := map[string]bool{
-			"default_workarounds": ptr.Deref(o.DefaultWorkarounds, false), "no_compression": ptr.Deref(o.NoCompression, false),
-			"single_dh_use": ptr.Deref(o.SingleDiffieHellmanUse, false),
-			"no_sslv2":      !ptr.Deref(o.SSLv2, false), "no_sslv3": !ptr.Deref(o.SSLv3, false),
-			"no_tlsv1": !ptr.Deref(o.TLSv1_0, false), "no_tlsv1_1": !ptr.Deref(o.TLSv1_1, false), "no_tlsv1_2": !ptr.Deref(o.TLSv1_2, true),
+			"default_workarounds": ptr.Deref(ssl.DefaultWorkarounds, false),
+			"no_compression":      ptr.Deref(ssl.NoCompression, false),
+			"single_dh_use":       ptr.Deref(ssl.SingleDiffieHellmanUse, false),
+			"no_sslv2":            !ptr.Deref(ssl.SSLv2, false),
+			"no_sslv3":            !ptr.Deref(ssl.SSLv3, false),
+			"no_tlsv1":            !ptr.Deref(ssl.TLSv1_0, false),
+			"no_tlsv1_1":          !ptr.Deref(ssl.TLSv1_1, false),
+			"no_tlsv1_2":          !ptr.Deref(ssl.TLSv1_2, true),
 		}
 		maps.DeleteFunc(on, func(_ string, set bool) bool { return !set })
 		add("ssl_options", slices.Sorted(maps.Keys(on)))
 	}
-	add("ssl_ciphers", s.Ciphers)
-	add("ssl_ciphersuites", s.CipherSuites)
-	add("tls_groups", s.TLSGroups)
-	return out
+
+	add("ssl_ciphers", security.Ciphers)
+	add("ssl_ciphersuites", security.CipherSuites)
+	add("tls_groups", security.TLSGroups)
+	return frontend
 }
 
 func (r *resolver) keystone() {
-	k := r.store.Spec.Auth.Keystone
-	if k == nil {
+	keystone := r.store.Spec.Auth.Keystone
+	if keystone == nil {
 		return
 	}
-	const at = "spec.auth.keystone."
-	address := k.Url
+
+	const prefix = "spec.auth.keystone."
+	address := keystone.Url
 	if base, ok := strings.CutSuffix(strings.TrimRight(address, "/"), "/v3"); ok { // as in OS_AUTH_URL; RGW appends it
 		address = base
 	}
-	r.set(at+"url", "rgw_keystone_url", address)
-	r.set(at+"acceptedRoles", "rgw_keystone_accepted_roles", strings.Join(k.AcceptedRoles, ","))
-	setIfPresent(r, at+"tokenCacheSize", "rgw_keystone_token_cache_size", k.TokenCacheSize)
-	tenants := strings.ToLower(string(k.ImplicitTenants))
+	r.set(prefix+"url", "rgw_keystone_url", address)
+	r.set(prefix+"acceptedRoles", "rgw_keystone_accepted_roles", strings.Join(keystone.AcceptedRoles, ","))
+	setIfPresent(r, prefix+"tokenCacheSize", "rgw_keystone_token_cache_size", keystone.TokenCacheSize)
+
+	tenants := strings.ToLower(string(keystone.ImplicitTenants))
 	if slices.Contains([]string{"true", "false", "swift", "s3"}, tenants) {
-		r.set(at+"implicitTenants", "rgw_keystone_implicit_tenants", tenants)
+		r.set(prefix+"implicitTenants", "rgw_keystone_implicit_tenants", tenants)
 	} else if tenants != "" {
-		r.problem(at+"implicitTenants", "must be true, false, swift or s3")
+		r.problem(prefix+"implicitTenants", "must be true, false, swift or s3")
 	}
-	field := at + "serviceUserSecretName"
-	name := k.ServiceUserSecretName
+
+	field := prefix + "serviceUserSecretName"
+	name := keystone.ServiceUserSecretName
 	domain := r.secret(field, name, "OS_USER_DOMAIN_NAME")
 	r.set(field, "rgw_keystone_admin_domain", domain)
 	r.set(field, "rgw_keystone_admin_project", r.secret(field, name, "OS_PROJECT_NAME"))
@@ -156,10 +171,12 @@ func (r *resolver) keystone() {
 	if !r.version.AtLeast(release.V(20, 0, 0)) { // Tentacle dropped version 2 and the option
 		r.flag("rgw-keystone-api-version", "3")
 	}
+
 	data, _ := r.secrets(name)
 	for key, want := range map[string]string{"OS_AUTH_TYPE": "password", "OS_IDENTITY_API_VERSION": "3", "OS_PROJECT_DOMAIN_NAME": string(domain)} {
 		if have := string(data[key]); have != "" && have != want {
-			r.problem(field, "%s of Secret %q is not supported: RGW needs password authentication, API version 3, and the user and project in one domain", key, name)
+			r.problem(field, "%s of Secret %q is not supported: RGW needs password authentication, API version 3, and the user and project in one domain",
+				key, name)
 		}
 	}
 }
@@ -169,20 +186,23 @@ func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyM
 	if !settings.IsEnabled() {
 		return
 	}
+
 	details := settings.ConnectionDetails
-	at := field + ".connectionDetails."
+	detailsField := field + ".connectionDetails."
 	oneOf := func(key, fallback string, allowed ...string) string {
 		value := cmp.Or(details[key], fallback)
 		if !slices.Contains(allowed, value) {
-			r.problem(at+key, "must be %s", strings.Join(allowed, " or "))
+			r.problem(detailsField+key, "must be %s", strings.Join(allowed, " or "))
 		}
 		return value
 	}
+
 	r.flag(backendFlag, oneOf("KMS_PROVIDER", "", "vault"))
 	r.flag(prefix+"addr", details["VAULT_ADDR"])
 	if details["VAULT_ADDR"] == "" {
-		r.problem(at+"VAULT_ADDR", "is required")
+		r.problem(detailsField+"VAULT_ADDR", "is required")
 	}
+
 	engine := oneOf("VAULT_SECRET_ENGINE", "", engines...)
 	r.flag(prefix+"secret-engine", engine)
 	if engine == "kv" {
@@ -191,19 +211,23 @@ func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyM
 	} else {
 		r.flag(prefix+"prefix", "/v1/transit")
 	}
+
 	method := oneOf("VAULT_AUTH_METHOD", "token", "token", "agent")
 	r.flag(prefix+"auth", method)
 	if method == "token" {
 		r.file(prefix+"token-file", prefix+"token", r.secret(field+".tokenSecretName", settings.TokenSecretName, "token"))
 	}
+
 	if skip, _ := strconv.ParseBool(details["VAULT_SKIP_VERIFY"]); skip {
 		r.flag(prefix+"verify-ssl", "false")
 	}
-	for _, f := range []struct{ detail, key, flag string }{
-		{"VAULT_CACERT", "cert", "ssl-cacert"}, {"VAULT_CLIENT_CERT", "cert", "ssl-clientcert"}, {"VAULT_CLIENT_KEY", "key", "ssl-clientkey"},
+	for _, file := range []struct{ detail, key, flag string }{
+		{"VAULT_CACERT", "cert", "ssl-cacert"},
+		{"VAULT_CLIENT_CERT", "cert", "ssl-clientcert"},
+		{"VAULT_CLIENT_KEY", "key", "ssl-clientkey"},
 	} {
-		if name := details[f.detail]; name != "" {
-			r.file(prefix+f.flag, prefix+f.flag, r.secret(at+f.detail, name, f.key))
+		if name := details[file.detail]; name != "" {
+			r.file(prefix+file.flag, prefix+file.flag, r.secret(detailsField+file.detail, name, file.key))
 		}
 	}
 
@@ -215,8 +239,12 @@ func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyM
 
 // overrides reports whether the store sets a gateway option by hand whose name begins with prefix.
 func (r *resolver) overrides(prefix string) bool {
-	g := &r.store.Spec.Gateway
-	set := slices.Concat(slices.Collect(maps.Keys(g.RgwConfig)), slices.Collect(maps.Keys(g.RgwConfigFromSecret)), slices.Collect(maps.Keys(g.RgwCommandFlags)))
+	gateway := &r.store.Spec.Gateway
+	set := slices.Concat(
+		slices.Collect(maps.Keys(gateway.RgwConfig)),
+		slices.Collect(maps.Keys(gateway.RgwConfigFromSecret)),
+		slices.Collect(maps.Keys(gateway.RgwCommandFlags)),
+	)
 	return slices.ContainsFunc(set, func(name string) bool {
 		return strings.HasPrefix(options.Normalize(strings.TrimLeft(name, "-")), options.Normalize(prefix))
 	})

@@ -41,7 +41,9 @@ const (
 	// drainSeconds is how long a terminating gateway keeps accepting connections, until every
 	// kube-proxy and ingress has dropped it. It then waits up to idleSeconds for a moment without
 	// requests. From Ceph 20 on, those that are in flight after that have exitSeconds to finish.
-	drainSeconds, idleSeconds, exitSeconds = 10, 90, 30
+	drainSeconds = 10
+	idleSeconds  = 90
+	exitSeconds  = 30
 )
 
 // CheckName returns a terminal error if the store's name cannot name its pools, user and Service.
@@ -120,29 +122,30 @@ func (b Builder) hostNetwork() bool {
 
 // ports returns the Service's ports, HTTP first.
 func (b Builder) ports() (ports []corev1.ServicePort) {
-	g := &b.Store.Spec.Gateway
-	if port := g.EffectivePort(); port != 0 {
+	gateway := &b.Store.Spec.Gateway
+	if port := gateway.EffectivePort(); port != 0 {
 		target := port
-		if !b.hostNetwork() && g.SecurePort != podPort {
+		if !b.hostNetwork() && gateway.SecurePort != podPort {
 			target = podPort
 		}
 		ports = append(ports, corev1.ServicePort{Name: "http", Port: port, TargetPort: intstr.FromInt32(target), Protocol: corev1.ProtocolTCP})
 	}
-	if g.HasTLS() {
-		ports = append(ports, corev1.ServicePort{Name: "https", Port: g.SecurePort, TargetPort: intstr.FromInt32(g.SecurePort), Protocol: corev1.ProtocolTCP})
+	if gateway.HasTLS() {
+		port := gateway.SecurePort
+		ports = append(ports, corev1.ServicePort{Name: "https", Port: port, TargetPort: intstr.FromInt32(port), Protocol: corev1.ProtocolTCP})
 	}
 	return ports
 }
 
 // Service builds the Service in front of the gateways.
 func (b Builder) Service() *corev1.Service {
-	s := &corev1.Service{ObjectMeta: b.meta(b.Store.ServiceName()), Spec: corev1.ServiceSpec{Selector: Selector(b.Store), Ports: b.ports()}}
+	service := &corev1.Service{ObjectMeta: b.meta(b.Store.ServiceName()), Spec: corev1.ServiceSpec{Selector: Selector(b.Store), Ports: b.ports()}}
 	if own := b.Store.Spec.Gateway.Service; own != nil {
-		s.Annotations = maps.Clone(own.Annotations)
-		maps.Copy(s.Labels, own.Labels)
+		service.Annotations = maps.Clone(own.Annotations)
+		maps.Copy(service.Labels, own.Labels)
 	}
-	maps.Copy(s.Labels, podspec.Labels(b.Cluster, b.daemon()))
-	return s
+	maps.Copy(service.Labels, podspec.Labels(b.Cluster, b.daemon()))
+	return service
 }
 
 // Budget builds the PodDisruptionBudget that lets a drain evict one gateway at a time.
@@ -156,8 +159,13 @@ func (b Builder) Budget() *policyv1.PodDisruptionBudget {
 
 func (b Builder) daemon() podspec.Daemon {
 	return podspec.Daemon{
-		Type: names.RGW, ID: b.Store.Name, Name: DeploymentName(b.Store), Labels: Selector(b.Store),
-		Keyring: User(b.Store).Secret, KeyringVersion: cephx.Version(b.Keyring()),
-		PartOf: b.Store.Name, LogName: "ceph-" + User(b.Store).Entity + ".log",
+		Type:           names.RGW,
+		ID:             b.Store.Name,
+		Name:           DeploymentName(b.Store),
+		Labels:         Selector(b.Store),
+		Keyring:        User(b.Store).Secret,
+		KeyringVersion: cephx.Version(b.Keyring()),
+		PartOf:         b.Store.Name,
+		LogName:        "ceph-" + User(b.Store).Entity + ".log",
 	}
 }

@@ -48,11 +48,16 @@ const EndpointFormat = "must have the form http[s]://host[:port]"
 
 // EndpointHost returns the host of a gateway's URL, or "" if the URL is invalid.
 func EndpointHost(endpoint string) string {
-	u, err := url.Parse(endpoint)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.User != nil || strings.ContainsAny(endpoint, ",?#$ ") {
+	parsed, err := url.Parse(endpoint)
+	if err != nil {
 		return ""
 	}
-	return u.Hostname()
+
+	isHTTP := parsed.Scheme == "http" || parsed.Scheme == "https"
+	if !isHTTP || parsed.User != nil || strings.ContainsAny(endpoint, ",?#$ ") {
+		return ""
+	}
+	return parsed.Hostname()
 }
 
 // ZoneProblems names each invalid field of a zone, apart from its own pools.
@@ -73,26 +78,29 @@ func (r *resolver) placements(shared *cephv1.ObjectSharedPoolsSpec) {
 	if onlyOneName && !hasDefault {
 		r.problem("spec.sharedPools", "set both metadataPoolName and dataPoolName, or neither")
 	}
+
 	names := sets.New[string]()
-	for i, p := range shared.PoolPlacements {
+	for i, placement := range shared.PoolPlacements {
 		field := fmt.Sprintf("spec.sharedPools.poolPlacements[%d]", i)
 		switch {
-		case names.Has(p.Name):
-			r.problem(field+".name", "%s is listed twice", p.Name)
-		case p.Default && p.Name != chosen.Name:
+		case names.Has(placement.Name):
+			r.problem(field+".name", "%s is listed twice", placement.Name)
+		case placement.Default && placement.Name != chosen.Name:
 			r.problem(field+".default", "%s is already the default", chosen.Name)
-		case p.Name == defaultPlacement && !p.Default:
+		case placement.Name == defaultPlacement && !placement.Default:
 			r.problem(field+".default", "must be true for the name %s", defaultPlacement)
 		}
-		names.Insert(p.Name)
+		names.Insert(placement.Name)
+
 		classes := sets.New(standardClass)
-		for _, class := range p.StorageClasses {
+		for _, class := range placement.StorageClasses {
 			if classes.Has(class.Name) {
 				r.problem(field+".storageClasses", "%s is reserved or listed twice", class.Name)
 			}
 			classes.Insert(class.Name)
 		}
 	}
+
 	for _, use := range pools.Shared(shared) {
 		if strings.Contains(use.Pool, ":") {
 			r.problem(use.Field, "RGW takes the colon in %q for the start of a namespace", use.Pool)
@@ -131,19 +139,28 @@ func placement(index, extra, data string) rgw.Document {
 // placements returns the desired placements and the name of the default one.
 func (l Layout) placements() (all map[string]rgw.Document, chosen string) {
 	all = map[string]rgw.Document{}
-	for _, p := range l.Shared.PoolPlacements {
-		all[p.Name] = placement(l.at(p.MetadataPoolName, p.Name+".index"),
-			l.at(cmp.Or(p.DataNonECPoolName, p.MetadataPoolName), p.Name+".data.non-ec"), l.at(p.DataPoolName, p.Name+".data"))
-		for _, class := range p.StorageClasses {
-			all[p.Name].Child("storage_classes")[class.Name] = rgw.Document{"data_pool": l.at(class.DataPoolName, class.Name)}
+	for _, listed := range l.Shared.PoolPlacements {
+		name := listed.Name
+		all[name] = placement(
+			l.at(listed.MetadataPoolName, name+".index"),
+			l.at(cmp.Or(listed.DataNonECPoolName, listed.MetadataPoolName), name+".data.non-ec"),
+			l.at(listed.DataPoolName, name+".data"),
+		)
+		for _, class := range listed.StorageClasses {
+			all[name].Child("storage_classes")[class.Name] = rgw.Document{"data_pool": l.at(class.DataPoolName, class.Name)}
 		}
 	}
-	p, ok := l.Shared.DefaultPlacement()
-	if all[p.Name] != nil {
-		return all, p.Name
+
+	main, shared := l.Shared.DefaultPlacement()
+	if all[main.Name] != nil {
+		return all, main.Name
 	}
-	if ok {
-		all[defaultPlacement] = placement(l.at(p.MetadataPoolName, "buckets.index"), l.at(p.MetadataPoolName, "buckets.non-ec"), l.at(p.DataPoolName, "buckets.data"))
+	if shared {
+		all[defaultPlacement] = placement(
+			l.at(main.MetadataPoolName, "buckets.index"),
+			l.at(main.MetadataPoolName, "buckets.non-ec"),
+			l.at(main.DataPoolName, "buckets.data"),
+		)
 	}
 	return all, defaultPlacement
 }
@@ -154,21 +171,25 @@ func (l Layout) placements() (all map[string]rgw.Document, chosen string) {
 func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) bool) (edited rgw.Document, dropped []rgw.Location, err error) {
 	edited = zone.Clone()
 	main, shared := l.Shared.DefaultPlacement()
-	if root := rgw.Location(zone.Text("domain_root")); !shared && l.Owns(root) {
+	root := rgw.Location(zone.Text("domain_root"))
+	if !shared && l.Owns(root) {
 		return nil, nil, kit.Terminal("spec.sharedPools", "the zone is in shared pool %s and cannot move; "+
 			"name it in metadataPoolName, or set default: true on its placement (the name default is not enough)", root.Pool())
 	}
+
 	for field, namespace := range systemNamespaces() {
-		at := rgw.Location(zone.Text(field))
-		if !shared || at == "" {
+		location := rgw.Location(zone.Text(field))
+		if !shared || location == "" {
 			continue
 		}
+
 		// In a zone that is in use, only the fields that a newer release has added may move. They default to dedicated
 		// pools that do not exist.
-		if !inUse || (!l.Owns(at) && !poolExists(at.Pool())) {
+		if !inUse || (!l.Owns(location) && !poolExists(location.Pool())) {
 			edited[field] = l.at(main.MetadataPoolName, namespace)
 		}
 	}
+
 	all, chosen := l.placements()
 	if !inUse && shared {
 		all[defaultPlacement] = all[chosen]
@@ -191,6 +212,7 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 			dropped = append(dropped, classes...)
 		}
 	}
+
 	var entries []rgw.Document
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		entries = append(entries, rgw.Document{"key": name, "val": all[name]})
@@ -212,6 +234,7 @@ func (l Layout) editPlacement(name string, have, want rgw.Document) (dropped []r
 	}
 	requireSamePool(have, want, "index_pool")
 	requireSamePool(have, want, "data_extra_pool")
+
 	classes := have.Child("storage_classes")
 	wanted := want.Child("storage_classes").Clone()
 	for _, class := range slices.Sorted(maps.Keys(classes)) {
@@ -237,11 +260,13 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 			targets = append(targets, target)
 		}
 	}
+
 	for _, entry := range zone.List("placement_pools") {
 		target := group.Find("placement_targets", "name", entry.Text("key"))
 		if target == nil {
 			target = rgw.Document{"name": entry.Text("key"), "tags": []string{}}
 		}
+
 		classes := sets.KeySet(entry.Child("val").Child("storage_classes"))
 		for _, tier := range target.List("tier_targets") {
 			classes.Insert(tier.Text("key"))
@@ -254,6 +279,7 @@ func (l Layout) EditTargets(group, zone rgw.Document) {
 	}
 	slices.SortFunc(targets, func(a, b rgw.Document) int { return cmp.Compare(a.Text("name"), b.Text("name")) })
 	group["placement_targets"] = targets
+
 	if hasPeers && group.Text("master_zone") != zone.Text("id") {
 		return
 	}
