@@ -27,9 +27,11 @@ type Binding struct {
 func BindingOf(ob *bucketv1alpha1.ObjectBucket) Binding {
 	state := ob.Spec.AdditionalState
 	return Binding{
-		Store:  kit.Key{Namespace: state[bucketnames.StateStoreNamespace], Name: state[bucketnames.StateStoreName]},
-		Bucket: ptr.Deref(ob.Spec.Endpoint, bucketv1alpha1.Endpoint{}).BucketName,
-		User:   state[bucketnames.StateUser], Granted: state[bucketnames.StateAccess] != bucketnames.AccessOwner, Endpoint: state[bucketnames.StateEndpoint],
+		Store:    kit.Key{Namespace: state[bucketnames.StateStoreNamespace], Name: state[bucketnames.StateStoreName]},
+		Bucket:   ptr.Deref(ob.Spec.Endpoint, bucketv1alpha1.Endpoint{}).BucketName,
+		User:     state[bucketnames.StateUser],
+		Granted:  state[bucketnames.StateAccess] != bucketnames.AccessOwner,
+		Endpoint: state[bucketnames.StateEndpoint],
 	}
 }
 
@@ -40,6 +42,7 @@ func FindBucket(ctx context.Context, from client.Reader, claim *bucketv1alpha1.O
 		if err != nil {
 			return nil, err
 		}
+
 		ofClaim := ob != nil && ob.Spec.ClaimRef != nil && ob.Spec.ClaimRef.UID == claim.UID
 		if ofClaim && ob.Status.Phase == bucketv1alpha1.ObjectBucketBound {
 			return ob, nil

@@ -75,6 +75,7 @@ func (c checked) Do(req *http.Request) (*http.Response, error) {
 		return resp, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	body, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<16)) // if the body cannot be read, the Error has only the status
 	var reply struct {
 		Code, Message string
@@ -97,9 +98,11 @@ func credentials(key rgw.Key) aws.Credentials {
 
 func (s *Store) config(key rgw.Key) aws.Config {
 	return aws.Config{
-		Region: region, BaseEndpoint: &s.URL, HTTPClient: checked{s.HTTP},
-		Credentials: aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return credentials(key), nil }),
-		Retryer:     func() aws.Retryer { return aws.NopRetryer{} },
+		Region:       region,
+		BaseEndpoint: &s.URL,
+		HTTPClient:   checked{s.HTTP},
+		Credentials:  aws.CredentialsProviderFunc(func(context.Context) (aws.Credentials, error) { return credentials(key), nil }),
+		Retryer:      func() aws.Retryer { return aws.NopRetryer{} },
 		APIOptions: []func(*middleware.Stack) error{func(stack *middleware.Stack) error {
 			return stack.Initialize.Add(middleware.InitializeMiddlewareFunc("bareError", bareError), middleware.Before)
 		}},
@@ -154,6 +157,7 @@ func (s *Store) Request(ctx context.Context, key rgw.Key, method, target string,
 	if err != nil {
 		return nil, err
 	}
+
 	hash := fmt.Sprintf("%x", sha256.Sum256(body))
 	req.Header.Set("X-Amz-Content-Sha256", hash)
 	// S3 signs the path as it is sent. The default, for other services, would escape it a second time.
@@ -161,6 +165,7 @@ func (s *Store) Request(ctx context.Context, key rgw.Key, method, target string,
 	if err := signer.SignHTTP(ctx, credentials(key), req, hash, "s3", region, time.Now()); err != nil {
 		return nil, err
 	}
+
 	resp, err := checked{s.HTTP}.Do(req)
 	if err != nil {
 		return nil, err
@@ -206,13 +211,14 @@ const ReasonNoOwnerKey = "BucketOwnerHasNoKey"
 
 // OwnerKey returns a key of a bucket's owner, or a kit.WaitError if there is none.
 func (s *Store) OwnerKey(ctx context.Context, bucket *admin.Bucket) (rgw.Key, error) {
-	u, err := s.User(ctx, bucket.Owner)
+	owner, err := s.User(ctx, bucket.Owner)
 	if err != nil {
 		return rgw.Key{}, err
 	}
-	if keys := Keys(u); len(keys) > 0 {
+	if keys := Keys(owner); len(keys) > 0 {
 		return keys[0], nil
 	}
+
 	return rgw.Key{}, kit.Waiting(kit.Wait{Reason: ReasonNoOwnerKey, Blocked: true,
 		Message: "cannot configure bucket " + bucket.Bucket + ": its owner is an account, or a user without an S3 key",
 		Hint:    "give the bucket to a user that has an S3 key"})
@@ -234,11 +240,12 @@ func (o *Opener) Do(ctx context.Context, store kit.Key, action kit.Action) error
 	if !ok {
 		return fmt.Errorf("unknown action %T", action)
 	}
-	s, err := o.Open(ctx, store)
+
+	opened, err := o.Open(ctx, store)
 	if err != nil {
 		return err
 	}
-	return change.Run(ctx, s)
+	return change.Run(ctx, opened)
 }
 
 // Watches returns the watches that pass a store's key to dependents when its spec or its
@@ -249,7 +256,8 @@ func Watches(dependents func(ctx context.Context, cache client.Reader, store kit
 			return dependents(ctx, cache, client.ObjectKeyFromObject(obj))
 		}},
 		{Object: &corev1.Secret{}, When: kube.Changed(), Map: func(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
-			if store := obj.GetLabels()[names.ObjectStoreLabel]; obj.GetName() == SecretName(store) {
+			store := obj.GetLabels()[names.ObjectStoreLabel]
+			if obj.GetName() == SecretName(store) {
 				return dependents(ctx, cache, kit.Key{Namespace: obj.GetNamespace(), Name: store})
 			}
 			return nil

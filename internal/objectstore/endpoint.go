@@ -47,6 +47,7 @@ func (o *Opener) OpenAt(ctx context.Context, storeName kit.Key, endpoint string)
 		}
 		return store, Advertised(store.Object), nil
 	}
+
 	address, err := ParseEndpoint(endpoint)
 	if err != nil {
 		return nil, address, err
@@ -54,6 +55,7 @@ func (o *Opener) OpenAt(ctx context.Context, storeName kit.Key, endpoint string)
 	if storeName.Name == "" {
 		return o.openWithoutStore(ctx, storeName, endpoint, address)
 	}
+
 	store, err := o.Open(ctx, storeName)
 	if NotFound(err) {
 		return o.openWithoutStore(ctx, storeName, endpoint, address)
@@ -64,6 +66,7 @@ func (o *Opener) OpenAt(ctx context.Context, storeName kit.Key, endpoint string)
 	if !store.Object.Spec.IsExternal() {
 		return store, address, nil
 	}
+
 	address.TLS = address.TLS || address.Port == store.Object.Spec.Gateway.SecurePort
 	return o.connectAt(storeName, endpoint, address, store.connection)
 }
@@ -76,30 +79,32 @@ func (o *Opener) openWithoutStore(ctx context.Context, storeName kit.Key, endpoi
 	return o.connectAt(storeName, endpoint, address, credentials)
 }
 
-// connectAt connects to address, which is endpoint parsed, with the credentials of c.
-func (o *Opener) connectAt(storeName kit.Key, endpoint string, address Endpoint, c Connection) (*Store, Endpoint, error) {
+// connectAt connects to address, which is endpoint parsed, with the credentials of credentials.
+func (o *Opener) connectAt(storeName kit.Key, endpoint string, address Endpoint, credentials Connection) (*Store, Endpoint, error) {
 	// No object can have this name, so the endpoint gets an HTTP client of its own.
 	synthetic := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: storeName.Namespace, Name: storeName.Name + "@" + endpoint}}
 	synthetic.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: address.Host}}
-	c.URL = address.URL()
-	store, err := o.Connect(synthetic, c)
+
+	credentials.URL = address.URL()
+	store, err := o.Connect(synthetic, credentials)
 	return store, address, err
 }
 
 // readAdminCredentials reads the S3 keys that an administrator has provided for external gateways.
-func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint string) (c Connection, err error) {
+func (o *Opener) readAdminCredentials(ctx context.Context, namespace, endpoint string) (credentials Connection, err error) {
 	var secret corev1.Secret
 	if _, err := kube.Get(ctx, o.Live, kit.Key{Namespace: namespace, Name: AdminUser}, &secret); err != nil {
-		return c, err
+		return credentials, err
 	}
+
 	field := func(name string) ceph.Secret { return ceph.NewSecret(string(bytes.TrimSpace(secret.Data[name]))) }
-	c.AccessKey = field("accessKey")
-	c.SecretKey = field("secretKey")
-	if c.AccessKey.IsZero() || c.SecretKey.IsZero() {
-		return c, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter,
+	credentials.AccessKey = field("accessKey")
+	credentials.SecretKey = field("secretKey")
+	if credentials.AccessKey.IsZero() || credentials.SecretKey.IsZero() {
+		return credentials, kit.Waiting(kit.Wait{Reason: ReasonNotReady, Blocked: true, For: retryAfter,
 			Message: "there is no key for the gateway at " + endpoint,
 			Hint:    "create Secret " + namespace + "/" + AdminUser + " with accessKey and secretKey, or the CephObjectStore that the StorageClass names",
 		})
 	}
-	return c, nil
+	return credentials, nil
 }

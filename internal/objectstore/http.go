@@ -63,15 +63,16 @@ func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient
 	return o.clientFor(key, p)
 }
 
-// Peer returns a gateway of another zone at c.URL. It needs no CephObjectStore. Errors are those of
+// Peer returns a gateway of another zone at peer.URL. It needs no CephObjectStore. Errors are those of
 // Store.Request, except that a missing response is not a wait.
-func (o *Opener) Peer(c Connection) rgw.Gateway {
-	p := policy{trust: c.Trust, insecure: c.InsecureSkipVerify, external: true, peer: true}
-	if u, err := url.Parse(c.URL); err == nil { // otherwise every request fails
-		p.serverName = u.Hostname()
+func (o *Opener) Peer(peer Connection) rgw.Gateway {
+	trust := policy{trust: peer.Trust, insecure: peer.InsecureSkipVerify, external: true, peer: true}
+	if u, err := url.Parse(peer.URL); err == nil { // otherwise every request fails
+		trust.serverName = u.Hostname()
 	}
-	s := &Store{URL: strings.TrimRight(c.URL, "/"), HTTP: o.clientFor(kit.Key{Name: c.URL}, p)}
-	return s.As(rgw.Key{Access: c.AccessKey, Secret: c.SecretKey})
+
+	store := &Store{URL: strings.TrimRight(peer.URL, "/"), HTTP: o.clientFor(kit.Key{Name: peer.URL}, trust)}
+	return store.As(rgw.Key{Access: peer.AccessKey, Secret: peer.SecretKey})
 }
 
 // As binds Request to a key.
@@ -81,63 +82,77 @@ func (s *Store) As(key rgw.Key) rgw.Gateway {
 	}
 }
 
-func (o *Opener) clientFor(key kit.Key, p policy) *httpClient {
+// clientFor returns the HTTP client of a store. It creates a new one if there is none, or if the policy has changed.
+func (o *Opener) clientFor(key kit.Key, transportPolicy policy) *httpClient {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if h := o.clients[key]; h != nil && h.policy == p {
-		return h
+
+	if shared := o.clients[key]; shared != nil && shared.policy == transportPolicy {
+		return shared
 	}
-	h := &httpClient{store: key, policy: p, slots: make(chan struct{}, MaxRequests), client: &http.Client{
-		Transport: o.Transport, Timeout: RequestTimeout,
+
+	shared := &httpClient{store: key, policy: transportPolicy, slots: make(chan struct{}, MaxRequests), client: &http.Client{
+		Transport:     o.Transport,
+		Timeout:       RequestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	h.started.Store(new(time.Now()))
+	shared.started.Store(new(time.Now()))
 	if o.Transport == nil {
-		h.client.Transport = p.transport()
+		shared.client.Transport = transportPolicy.transport()
 	}
 	if o.Wrap != nil {
-		h.client.Transport = o.Wrap(h.client.Transport)
+		shared.client.Transport = o.Wrap(shared.client.Transport)
 	}
+
 	if o.clients == nil {
 		o.clients = map[kit.Key]*httpClient{}
 	}
-	o.clients[key] = h
-	return h
+	o.clients[key] = shared
+	return shared
 }
 
 func (p policy) transport() *http.Transport {
-	t := &http.Transport{
-		DialContext: (&net.Dialer{Timeout: RequestTimeout}).DialContext, TLSHandshakeTimeout: RequestTimeout,
-		MaxIdleConnsPerHost: MaxRequests, IdleConnTimeout: idleTimeout,
-		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true, VerifyConnection: p.verify}, //nolint:gosec // VerifyConnection verifies
+	transport := &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: RequestTimeout}).DialContext,
+		TLSHandshakeTimeout: RequestTimeout,
+		MaxIdleConnsPerHost: MaxRequests,
+		IdleConnTimeout:     idleTimeout,
+		TLSClientConfig: &tls.Config{
+			MinVersion:         tls.VersionTLS12,
+			InsecureSkipVerify: true, //nolint:gosec // VerifyConnection verifies
+			VerifyConnection:   p.verify,
+		},
 	}
 	if p.external {
-		t.Proxy = http.ProxyFromEnvironment
+		transport.Proxy = http.ProxyFromEnvironment
 	}
-	return t
+	return transport
 }
 
 // verify implements Connection.Trust. Pinning is needed because a certificate from a public CA
 // cannot name the Service.
-func (p policy) verify(s tls.ConnectionState) error {
+func (p policy) verify(state tls.ConnectionState) error {
 	if p.insecure {
 		return nil
 	}
-	leaf := s.PeerCertificates[0]
+
+	leaf := state.PeerCertificates[0]
 	for block, rest := pem.Decode([]byte(p.trust)); block != nil; block, rest = pem.Decode(rest) {
 		if bytes.Equal(block.Bytes, leaf.Raw) {
 			return nil
 		}
 	}
+
 	roots, err := x509.SystemCertPool()
 	if err != nil {
 		return fmt.Errorf("loading the system CAs: %w", err)
 	}
 	roots.AppendCertsFromPEM([]byte(p.trust))
 	intermediates := x509.NewCertPool()
-	for _, c := range s.PeerCertificates[1:] {
-		intermediates.AddCert(c)
+	for _, certificate := range state.PeerCertificates[1:] {
+		intermediates.AddCert(certificate)
 	}
+
 	_, err = leaf.Verify(x509.VerifyOptions{DNSName: p.serverName, Roots: roots, Intermediates: intermediates})
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return errors.New("its certificate has expired or is not yet valid") // x509's message has the current time
@@ -154,6 +169,7 @@ func (h *httpClient) Do(req *http.Request) (*http.Response, error) {
 		h.started.Store(new(time.Now()))
 	}
 	defer func() { <-h.slots }()
+
 	resp, err := h.client.Do(req)
 	if err == nil {
 		err = buffer(resp)
@@ -184,6 +200,7 @@ func (h *httpClient) acquire(ctx context.Context) error {
 			return nil
 		default:
 		}
+
 		left := stallAfter - time.Since(*h.started.Load())
 		if left <= 0 {
 			return context.DeadlineExceeded
@@ -207,10 +224,12 @@ func (h *httpClient) unreachable(req *http.Request, err error) error {
 	if e, ok := errors.AsType[*net.OpError](err); ok {
 		err = e.Err
 	}
+
 	cause := err.Error()
 	if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() {
 		cause = "timeout"
 	}
+
 	if h.policy.peer {
 		return errors.New(cause)
 	}

@@ -62,16 +62,16 @@ func (e Endpoint) URL() string {
 
 // Direct returns the store's Service or its first external gateway, with HTTPS if it is offered.
 func Direct(store *cephv1.CephObjectStore) Endpoint {
-	g := &store.Spec.Gateway
-	e := Endpoint{Host: store.ServiceDomainName(), Port: g.EffectivePort()}
+	gateway := &store.Spec.Gateway
+	endpoint := Endpoint{Host: store.ServiceDomainName(), Port: gateway.EffectivePort()}
 	if store.Spec.IsExternal() {
-		e.Host = g.ExternalRgwEndpoints[0].Host()
+		endpoint.Host = gateway.ExternalRgwEndpoints[0].Host()
 	}
-	if g.HasTLS() || e.Port == 0 {
-		e.Port = g.SecurePort
-		e.TLS = true
+	if gateway.HasTLS() || endpoint.Port == 0 {
+		endpoint.Port = gateway.SecurePort
+		endpoint.TLS = true
 	}
-	return e
+	return endpoint
 }
 
 // Advertised returns the address to give to applications.
@@ -112,8 +112,11 @@ func (c Connection) Data() map[string][]byte {
 // ParseConnection is the inverse of Data.
 func ParseConnection(data map[string][]byte) Connection {
 	return Connection{
-		URL: string(data["endpoint"]), AccessKey: ceph.NewSecret(string(data["accessKey"])), SecretKey: ceph.NewSecret(string(data["secretKey"])),
-		Trust: string(data["ca.crt"]), InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
+		URL:                string(data["endpoint"]),
+		AccessKey:          ceph.NewSecret(string(data["accessKey"])),
+		SecretKey:          ceph.NewSecret(string(data["secretKey"])),
+		Trust:              string(data["ca.crt"]),
+		InsecureSkipVerify: string(data["insecureSkipVerify"]) == "true",
 	}
 }
 
@@ -132,8 +135,14 @@ type Store struct {
 
 // Destroyed reports whether nothing needs to be removed from the store, because its cluster is nil
 // or is being deleted with all data.
-func (s *Store) Destroyed(cl *cephv1.CephCluster) bool {
-	return !s.Object.Spec.IsExternal() && (cl == nil || (!cl.DeletionTimestamp.IsZero() && cl.Spec.CleanupPolicy.HasDataDirCleanPolicy()))
+func (s *Store) Destroyed(cluster *cephv1.CephCluster) bool {
+	if s.Object.Spec.IsExternal() {
+		return false
+	}
+	if cluster == nil {
+		return true
+	}
+	return !cluster.DeletionTimestamp.IsZero() && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy()
 }
 
 // Opener opens stores and keeps their HTTP connections. Controllers share one.
@@ -154,6 +163,7 @@ type Opener struct {
 // Open opens a store, or returns a kit.WaitError that says why it cannot. It also opens a store that
 // is being deleted, because that deletion waits for its users and buckets.
 func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
+	// A store that the cache lacks is read live, because callers release their finalizers if it does not exist.
 	store, err := kube.Lookup[cephv1.CephObjectStore](ctx, o.Cache, key)
 	if err == nil && store == nil {
 		store, err = kube.Lookup[cephv1.CephObjectStore](ctx, o.Live, key)
@@ -161,17 +171,20 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if store == nil {
 		return nil, waiting(key, ReasonNotFound, "does not exist", "create it, or correct the name that refers to it", true)
 	}
 	if !Serves(store, "admin") {
 		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", "", true)
 	}
+
 	// A failed read leaves it to the request to find out.
-	cl, _ := access.Active(ctx, o.Cache, key.Namespace)
-	if w := downtime.Paused(cl); w != nil && !store.Spec.IsExternal() {
-		return nil, kit.Waiting(*w)
+	cluster, _ := access.Active(ctx, o.Cache, key.Namespace)
+	if paused := downtime.Paused(cluster); paused != nil && !store.Spec.IsExternal() {
+		return nil, kit.Waiting(*paused)
 	}
+
 	var secret corev1.Secret
 	if _, err := kube.Get(ctx, o.Cache, kit.Key{Namespace: key.Namespace, Name: SecretName(key.Name)}, &secret); err != nil {
 		return nil, err
@@ -180,14 +193,15 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 }
 
 // Connect opens a store with the given connection.
-func (o *Opener) Connect(store *cephv1.CephObjectStore, c Connection) (*Store, error) {
-	if c.URL == "" || c.AccessKey.IsZero() || c.SecretKey.IsZero() {
+func (o *Opener) Connect(store *cephv1.CephObjectStore, connection Connection) (*Store, error) {
+	if connection.URL == "" || connection.AccessKey.IsZero() || connection.SecretKey.IsZero() {
 		hint := "run kubectl castellan -n " + store.Namespace + " why cephobjectstore/" + store.Name
 		return nil, waiting(client.ObjectKeyFromObject(store), ReasonNotReady, "is not ready", hint, false)
 	}
-	h := o.client(store, c)
-	api, err := admin.New(c.URL, c.AccessKey.Reveal(), c.SecretKey.Reveal(), checked{h})
-	return &Store{Object: store, Admin: api, URL: c.URL, HTTP: h, connection: c}, err
+
+	httpClient := o.client(store, connection)
+	api, err := admin.New(connection.URL, connection.AccessKey.Reveal(), connection.SecretKey.Reveal(), checked{httpClient})
+	return &Store{Object: store, Admin: api, URL: connection.URL, HTTP: httpClient, connection: connection}, err
 }
 
 // NotFound reports whether Open failed because the API server says that the store does not exist.
@@ -203,10 +217,10 @@ func waiting(key kit.Key, reason, problem, hint string, blocked bool) error {
 
 // Serves reports whether the store's gateways offer an API.
 func Serves(store *cephv1.CephObjectStore, api cephv1.ObjectStoreAPI) bool {
-	p := &store.Spec.Protocols
+	protocols := &store.Spec.Protocols
 	if api == "s3" {
-		swiftAtRoot := p.Swift != nil && p.Swift.UrlPrefix != nil && *p.Swift.UrlPrefix == "/"
-		return p.IsS3Enabled() && !swiftAtRoot
+		swiftAtRoot := protocols.Swift != nil && protocols.Swift.UrlPrefix != nil && *protocols.Swift.UrlPrefix == "/"
+		return protocols.IsS3Enabled() && !swiftAtRoot
 	}
-	return len(p.EnableAPIs) == 0 || slices.Contains(p.EnableAPIs, api)
+	return len(protocols.EnableAPIs) == 0 || slices.Contains(protocols.EnableAPIs, api)
 }

@@ -41,6 +41,7 @@ func HealthPath(store *cephv1.CephObjectStore) string {
 func (s *Store) Ping(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
 	defer cancel()
+
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+HealthPath(s.Object), nil)
 	if err != nil {
 		return err
@@ -54,16 +55,19 @@ func (s *Store) Ping(ctx context.Context) error {
 			return err
 		}
 	}
+
 	resp, err := s.HTTP.Do(req)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	var reply struct {
 		XMLName xml.Name
 		Code    string
 	}
 	_ = xml.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&reply) // what is not XML fails below
+
 	anyResponseWillDo := HealthPath(s.Object) == ""
 	expectedBody := !s3 || reply.XMLName.Local == "ListAllMyBucketsResult"
 	healthy := resp.StatusCode == http.StatusOK && expectedBody
