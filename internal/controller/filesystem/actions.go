@@ -31,7 +31,9 @@ func confirmUnchanged(ctx context.Context, live client.Reader, obj, into kit.Obj
 	if err := live.Get(ctx, client.ObjectKeyFromObject(obj), into); err != nil {
 		return nil, err
 	}
-	if into.GetUID() != obj.GetUID() || into.GetGeneration() != obj.GetGeneration() || !maps.Equal(into.GetAnnotations(), obj.GetAnnotations()) {
+
+	sameSpec := into.GetUID() == obj.GetUID() && into.GetGeneration() == obj.GetGeneration()
+	if !sameSpec || !maps.Equal(into.GetAnnotations(), obj.GetAnnotations()) {
 		return waiting(ReasonCheckFailed, "%s has just changed", kit.Name(obj)), nil
 	}
 	return nil, nil
@@ -42,12 +44,12 @@ type sameMap int
 
 func (sameMap) String() string { return "the FS map is unchanged" }
 
-func (epoch sameMap) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error) {
-	m, err := fs.New(c).Dump(ctx)
+func (epoch sameMap) Confirm(ctx context.Context, commander ceph.Commander) (*kit.Wait, error) {
+	fsmap, err := fs.New(commander).Dump(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if m.Epoch == int(epoch) {
+	if fsmap.Epoch == int(epoch) {
 		return nil, nil
 	}
 	return waiting(ReasonMDSNotReady, "the FS map has just changed"), nil

@@ -54,12 +54,15 @@ const (
 const defaultGroup = consumers.DefaultGroup
 
 // Define returns the CephFilesystem controller.
-func Define(r access.Reader) kit.Definition {
-	watches := []kit.Watch{{Object: &cephv1.CephFilesystemSubVolumeGroup{}, Map: toFilesystem, When: kube.Gone()}, access.WatchKeys(&cephv1.CephFilesystemList{})}
+func Define(reader access.Reader) kit.Definition {
+	watches := []kit.Watch{
+		{Object: &cephv1.CephFilesystemSubVolumeGroup{}, Map: toFilesystem, When: kube.Gone()},
+		access.WatchKeys(&cephv1.CephFilesystemList{}),
+	}
 	for _, kind := range []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}} {
 		watches = append(watches, kit.Watch{Object: kind, Map: kube.ToLabel(names.FilesystemLabel), When: kube.Changed()})
 	}
-	return child.Define(r, &controller{r}, kit.Options{Watches: watches, PlanWhileBlocked: true})
+	return child.Define(reader, &controller{reader}, kit.Options{Watches: watches, PlanWhileBlocked: true})
 }
 
 func toFilesystem(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
@@ -97,87 +100,95 @@ type state struct {
 
 func (*controller) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
 
-func (c *controller) Observe(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (s state, err error) {
-	if !validName(f.Name) {
-		return s, nil
+func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) (observed state, err error) {
+	if !validName(filesystem.Name) {
+		return observed, nil
 	}
-	s.now = kit.Now(ctx)
-	if err := s.readMap(ctx, f, cluster); err != nil {
-		return s, err
+
+	observed.now = kit.Now(ctx)
+	if err := observed.readMap(ctx, filesystem, cluster); err != nil {
+		return observed, err
 	}
-	if s.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(f)...); err != nil {
-		return s, err
+	if observed.pools, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desiredPools(filesystem)...); err != nil {
+		return observed, err
 	}
-	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
-		return s, err
+
+	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if s.record, err = filesystemRecord.Of(f.Name).Read(s.records); err != nil {
-		return s, err
+	if observed.record, err = filesystemRecord.Of(filesystem.Name).Read(observed.records); err != nil {
+		return observed, err
 	}
-	if s.fs != nil && s.fs.ID != s.record.ID {
-		s.record = filesystemChanges{} // the record is that of an earlier filesystem of this name
+	if observed.fs != nil && observed.fs.ID != observed.record.ID {
+		observed.record = filesystemChanges{} // the record is that of an earlier filesystem of this name
 	}
-	f = s.withImpliedStandbys(f)
-	if err := c.observeDaemons(ctx, f, cluster, &s); err != nil {
-		return s, err
+
+	filesystem = observed.withImpliedStandbys(filesystem)
+	if err := c.observeDaemons(ctx, filesystem, cluster, &observed); err != nil {
+		return observed, err
 	}
-	if deleting(f) {
-		c.observeDeletion(ctx, f, cluster, &s)
-		if s.blocker == nil {
-			return s, nil
+	if deleting(filesystem) {
+		c.observeDeletion(ctx, filesystem, cluster, &observed)
+		if observed.blocker == nil {
+			return observed, nil
 		}
 	}
-	if s.fs == nil {
-		return s, nil
+
+	if observed.fs == nil {
+		return observed, nil
 	}
-	if !s.fs.MDSMap.Serving() {
-		if s.health, err = healthChecks(ctx, f, cluster); err != nil {
-			return s, err
+	if !observed.fs.MDSMap.Serving() {
+		if observed.health, err = healthChecks(ctx, filesystem, cluster); err != nil {
+			return observed, err
 		}
 	}
-	if err := c.observeRollout(ctx, f, cluster, &s); err != nil {
-		return s, err
+	if err := c.observeRollout(ctx, filesystem, cluster, &observed); err != nil {
+		return observed, err
 	}
+
 	// A slow mgr must not come between the approval of a restart and the restart.
-	if s.fs.MDSMap.Serving() && !deleting(f) && len(s.dueForRestart) == 0 {
-		info, err := fs.Group{FS: f.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
-		s.noDefaultGroup = info == nil && err == nil
-		s.groupErr = err
+	if observed.fs.MDSMap.Serving() && !deleting(filesystem) && len(observed.dueForRestart) == 0 {
+		info, err := fs.Group{FS: filesystem.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
+		observed.noDefaultGroup = info == nil && err == nil
+		observed.groupErr = err
 	}
-	return s, nil
+	return observed, nil
 }
 
-// withImpliedStandbys returns f with Rook's default for standbyCount, one per rank, if the filesystem was adopted with that default.
-func (s *state) withImpliedStandbys(f *cephv1.CephFilesystem) *cephv1.CephFilesystem {
-	if f.Spec.MetadataServer.StandbyCount != nil || !standbysRecord.Of(f.Name).In(s.records) {
-		return f
+// withImpliedStandbys returns filesystem with Rook's default for standbyCount, one per rank, if the filesystem was adopted with that default.
+func (s *state) withImpliedStandbys(filesystem *cephv1.CephFilesystem) *cephv1.CephFilesystem {
+	if filesystem.Spec.MetadataServer.StandbyCount != nil || !standbysRecord.Of(filesystem.Name).In(s.records) {
+		return filesystem
 	}
-	f = f.DeepCopy()
-	f.Spec.MetadataServer.StandbyCount = new(f.Spec.MetadataServer.ActiveCount)
-	return f
+	filesystem = filesystem.DeepCopy()
+	filesystem.Spec.MetadataServer.StandbyCount = new(filesystem.Spec.MetadataServer.ActiveCount)
+	return filesystem
 }
 
-func (s *state) readMap(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
+func (s *state) readMap(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
 	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
-	s.fs = s.fsmap.Find(f.Name)
+	s.fs = s.fsmap.Find(filesystem.Name)
 	s.mds = s.fsmap.Daemons()
 	return nil
 }
 
 // healthChecks returns the sorted codes of the health checks that may explain an inactive rank.
-func healthChecks(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) ([]string, error) {
+func healthChecks(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) ([]string, error) {
 	health, err := status.New(cluster.Ceph).HealthDetail(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	var codes []string
 	for code, check := range health.Checks {
 		relevant := code == "PG_AVAILABILITY" || code == "OSD_FULL" || code == "POOL_FULL"
-		for _, d := range check.Detail {
-			relevant = relevant || strings.HasPrefix(d.Message, "fs "+f.Name+" ") || strings.HasPrefix(d.Message, "mds."+f.Name+"-")
+		for _, detail := range check.Detail {
+			namesFilesystem := strings.HasPrefix(detail.Message, "fs "+filesystem.Name+" ")
+			namesDaemon := strings.HasPrefix(detail.Message, "mds."+filesystem.Name+"-")
+			relevant = relevant || namesFilesystem || namesDaemon
 		}
 		if relevant {
 			codes = append(codes, code)
@@ -187,56 +198,62 @@ func healthChecks(ctx context.Context, f *cephv1.CephFilesystem, cluster access.
 	return codes, nil
 }
 
-func (*controller) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
-	f = s.withImpliedStandbys(f)
+func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed state) kit.Plan {
+	filesystem = observed.withImpliedStandbys(filesystem)
 	switch {
-	case !validName(f.Name):
-		return kit.Plan{Err: kit.Terminal("metadata.name", "must begin with a letter and have at most %d characters, because it is part of the MDS names", maxName)}
-	case former.HasImpliedStandbys(&f.Spec.MetadataServer, s.Deployments): // adoption removes the evidence
-		return kit.Plan{Do: []kit.Action{standbysRecord.Of(f.Name).Save(true)}, Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", f.Name)}
-	case deleting(f):
-		return s.planWhileBlocked(f, cluster)
-	case s.ProvidersUser() != nil:
-		return kit.Plan{Wait: s.ProvidersUser()}
-	case s.fs == nil:
-		return s.planCreation(f)
-	case s.mustRejoin(cluster):
-		return rejoin(f)
+	case !validName(filesystem.Name):
+		return kit.Plan{Err: kit.Terminal("metadata.name",
+			"must begin with a letter and have at most %d characters, because it is part of the MDS names", maxName)}
+	case former.HasImpliedStandbys(&filesystem.Spec.MetadataServer, observed.Deployments): // adoption removes the evidence
+		return kit.Plan{
+			Do:   []kit.Action{standbysRecord.Of(filesystem.Name).Save(true)},
+			Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", filesystem.Name),
+		}
+	case deleting(filesystem):
+		return observed.planWhileBlocked(filesystem, cluster)
+	case observed.ProvidersUser() != nil:
+		return kit.Plan{Wait: observed.ProvidersUser()}
+	case observed.fs == nil:
+		return observed.planCreation(filesystem)
+	case observed.mustRejoin(cluster):
+		return rejoin(filesystem)
 	}
-	p := s.planDaemons(f, cluster)
-	daemonsSettled := p.Wait == nil
-	storage := s.planPools(f, daemonsSettled)
-	if s.noDefaultGroup {
-		p.Do = append(p.Do, fs.Group{FS: f.Name, Name: defaultGroup}.Create())
+
+	plan := observed.planDaemons(filesystem, cluster)
+	daemonsSettled := plan.Wait == nil
+	storage := observed.planPools(filesystem, daemonsSettled)
+	if observed.noDefaultGroup {
+		plan.Do = append(plan.Do, fs.Group{FS: filesystem.Name, Name: defaultGroup}.Create())
 	}
-	if s.groupErr != nil {
-		p.Await(checkFailed("subvolume group "+defaultGroup, s.groupErr))
+	if observed.groupErr != nil {
+		plan.Await(checkFailed("subvolume group "+defaultGroup, observed.groupErr))
 	}
+
 	// A refused change to the daemons must not keep the pools from advancing, and vice versa.
-	if len(p.Do) > 0 {
-		n := min(1, len(storage.Do))
-		p.Do = []kit.Action{kit.Each(append(p.Do, storage.Do[:n]...))}
-		storage.Do = storage.Do[n:]
+	if len(plan.Do) > 0 {
+		taken := min(1, len(storage.Do))
+		plan.Do = []kit.Action{kit.Each(append(plan.Do, storage.Do[:taken]...))}
+		storage.Do = storage.Do[taken:]
 	}
-	return kit.Join(p, storage, s.planStatus(f))
+	return kit.Join(plan, storage, observed.planStatus(filesystem))
 }
 
-func (s *state) planStatus(f *cephv1.CephFilesystem) kit.Plan {
-	p := kit.Plan{Next: pollReady}
-	updated := f.DeepCopy()
-	updated.Status.Cephx.Daemon = s.KeyStatus(f.Status.Cephx.Daemon)
-	p.Status = updated
-	return p
+func (s *state) planStatus(filesystem *cephv1.CephFilesystem) kit.Plan {
+	plan := kit.Plan{Next: pollReady}
+	updated := filesystem.DeepCopy()
+	updated.Status.Cephx.Daemon = s.KeyStatus(filesystem.Status.Cephx.Daemon)
+	plan.Status = updated
+	return plan
 }
 
 // mustRejoin reports whether the filesystem was stopped by a deletion, ours or a former operator's.
 // One that an administrator stopped may be under repair and stays offline. In an external cluster, a filesystem
 // without a record or daemons here is simply the provider's.
 func (s *state) mustRejoin(cluster access.Cluster) bool {
-	m := s.fs.MDSMap
+	mdsMap := s.fs.MDSMap
 	stoppedByFormerOperator := s.record.ID == 0 && len(s.Deployments) == 0 && !cluster.External()
 	stoppedByDeletion := s.record.Stopped || stoppedByFormerOperator
-	return m.Offline() && m.MaxMDS > 0 && stoppedByDeletion
+	return mdsMap.Offline() && mdsMap.MaxMDS > 0 && stoppedByDeletion
 }
 
 func rejoin(f *cephv1.CephFilesystem) kit.Plan {
@@ -253,15 +270,16 @@ const maxName = 60
 // digit.
 func validName(name string) bool { return len(name) <= maxName && name[0] >= 'a' }
 
-func (c *controller) Confirm(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
-	if w, err := confirmUnchanged(ctx, c.reader.Live, f, c.New()); w != nil || err != nil {
-		return w, err
+func (c *controller) Confirm(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+	if wait, err := confirmUnchanged(ctx, c.reader.Live, filesystem, c.New()); wait != nil || err != nil {
+		return wait, err
 	}
-	switch k := check.(type) {
+
+	switch check := check.(type) {
 	case dataPoolUnused:
-		return c.confirmDetach(ctx, f, cluster, string(k))
+		return c.confirmDetach(ctx, filesystem, cluster, string(check))
 	case poolDisposable:
-		return k.confirm(ctx, child.Consumers(c.reader, cluster), cluster)
+		return check.confirm(ctx, child.Consumers(c.reader, cluster), cluster)
 	}
 	return nil, fmt.Errorf("unknown check %T", check)
 }

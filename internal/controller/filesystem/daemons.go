@@ -39,35 +39,42 @@ type mdsState struct {
 	hasOtherVersion, runsAcceptedVersion bool
 }
 
-func (c *controller) observeDaemons(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
+func (c *controller) observeDaemons(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) error {
 	keys, err := c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
 	if err != nil {
 		return err
 	}
-	s.State = daemons.New(cluster, s.describeDaemons(f, cluster), keys)
-	if err := s.readObjects(ctx, c.reader.Cache, f); err != nil {
+
+	observed.State = daemons.New(cluster, observed.describeDaemons(filesystem, cluster), keys)
+	if err := observed.readObjects(ctx, c.reader.Cache, filesystem); err != nil {
 		return err
 	}
+
 	// The cache lags, and lacks the objects of a former operator.
-	complete := len(s.Deployments) == f.Spec.MetadataServer.DaemonCount() && len(s.Excess()) == 0
-	for id := range s.mds {
-		ofThisFilesystem := mdsIndex(f.Name, id) >= 0
-		if ofThisFilesystem && s.Deployments[id] == nil {
+	complete := len(observed.Deployments) == filesystem.Spec.MetadataServer.DaemonCount() && len(observed.Excess()) == 0
+	for id := range observed.mds {
+		ofThisFilesystem := mdsIndex(filesystem.Name, id) >= 0
+		if ofThisFilesystem && observed.Deployments[id] == nil {
 			complete = false
 		}
 	}
-	if !complete || deleting(f) {
-		return s.readObjects(ctx, c.reader.Live, f)
+	if !complete || deleting(filesystem) {
+		return observed.readObjects(ctx, c.reader.Live, filesystem)
 	}
 	return nil
 }
 
 // describeDaemons describes the daemons, except for their IDs, which depend on the Deployments.
-func (s *state) describeDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
+func (s *state) describeDaemons(filesystem *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
 	return daemons.Set{
-		Type: names.MDS, Owner: f, Labels: mdsLabels(f), IDLabel: mdsIDLabel, Prefix: "mds.", User: mdsUser,
+		Type:    names.MDS,
+		Owner:   filesystem,
+		Labels:  mdsLabels(filesystem),
+		IDLabel: mdsIDLabel,
+		Prefix:  "mds.",
+		User:    mdsUser,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
-			return MDSDeployment(cluster.Pods, f, id, keyVersion)
+			return MDSDeployment(cluster.Pods, filesystem, id, keyVersion)
 		},
 		DeleteLostPods: true, // the mons blocklist an MDS before another takes its rank
 		// A pod may linger on a lost node.
@@ -86,32 +93,34 @@ func (s *state) describeDaemons(f *cephv1.CephFilesystem, cluster access.Cluster
 			return up, s.readVersions(ctx, cluster)
 		},
 		// Only daemons without a rank stop, so they need no share of the budget.
-		MayStop: func(ctx context.Context, r budget.Request) (a budget.Answer, err error) {
-			id := strings.TrimPrefix(r.Daemons[0], "mds.")
+		MayStop: func(ctx context.Context, request budget.Request) (answer budget.Answer, err error) {
+			id := strings.TrimPrefix(request.Daemons[0], "mds.")
 			s.dueForRestart = append(s.dueForRestart, id)
-			a.Refusal = s.mayStop(id)
-			if a.Refusal == nil {
-				a.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
+			answer.Refusal = s.mayStop(id)
+			if answer.Refusal == nil {
+				answer.Refusal, err = sameMap(s.fsmap.Epoch).Confirm(ctx, cluster.Ceph)
 			}
-			return a, err
+			return answer, err
 		},
 	}
 }
 
-func (d *mdsState) readObjects(ctx context.Context, from client.Reader, f *cephv1.CephFilesystem) (err error) {
+func (d *mdsState) readObjects(ctx context.Context, from client.Reader, filesystem *cephv1.CephFilesystem) (err error) {
 	if err := d.ReadFrom(ctx, from); err != nil {
 		return err
 	}
-	d.IDs = slices.SortedFunc(maps.Keys(d.Deployments), func(a, b string) int { return mdsIndex(f.Name, a) - mdsIndex(f.Name, b) })
-	d.growTo(f, f.Spec.MetadataServer.DaemonCount())
-	d.hasBudget, err = kube.Get(ctx, from, kit.Key{Namespace: f.Namespace, Name: mdsName(f.Name)}, &policyv1.PodDisruptionBudget{})
+
+	d.IDs = slices.SortedFunc(maps.Keys(d.Deployments), func(a, b string) int { return mdsIndex(filesystem.Name, a) - mdsIndex(filesystem.Name, b) })
+	d.growTo(filesystem, filesystem.Spec.MetadataServer.DaemonCount())
+
+	d.hasBudget, err = kube.Get(ctx, from, kit.Key{Namespace: filesystem.Namespace, Name: mdsName(filesystem.Name)}, &policyv1.PodDisruptionBudget{})
 	return err
 }
 
 // growTo adds the lowest free IDs until there are count.
-func (d *mdsState) growTo(f *cephv1.CephFilesystem, count int) {
+func (d *mdsState) growTo(filesystem *cephv1.CephFilesystem, count int) {
 	for i := 0; len(d.IDs) < count; i++ {
-		if id := mdsID(f.Name, i); !slices.Contains(d.IDs, id) {
+		if id := mdsID(filesystem.Name, i); !slices.Contains(d.IDs, id) {
 			d.IDs = append(d.IDs, id)
 		}
 	}
@@ -129,39 +138,43 @@ func (d *mdsState) byRole() (spares, holders []string) {
 	return spares, holders
 }
 
-func validateServer(f *cephv1.CephFilesystem) error {
-	m := &f.Spec.MetadataServer
-	for _, name := range slices.Sorted(maps.Keys(m.Resources.Limits)) {
-		if limit := m.Resources.Limits[name]; limit.Cmp(m.Resources.Requests[name]) < 0 {
+func validateServer(filesystem *cephv1.CephFilesystem) error {
+	server := &filesystem.Spec.MetadataServer
+	for _, name := range slices.Sorted(maps.Keys(server.Resources.Limits)) {
+		limit := server.Resources.Limits[name]
+		if limit.Cmp(server.Resources.Requests[name]) < 0 {
 			return kit.Terminal("spec.metadataServer.resources", "the %s limit is below the request", name)
 		}
 	}
-	if m.ActiveStandby && m.Standbys() < int(m.ActiveCount) {
+
+	if server.ActiveStandby && server.Standbys() < int(server.ActiveCount) {
 		return kit.Terminal("spec.metadataServer.standbyCount",
-			"must be at least activeCount (%d) with activeStandby, because a standby-replay daemon covers only one rank", m.ActiveCount)
+			"must be at least activeCount (%d) with activeStandby, because a standby-replay daemon covers only one rank", server.ActiveCount)
 	}
 	return nil
 }
 
 // planDaemons plans the daemons of an existing filesystem. Its actions are independent of each other.
-func (s *state) planDaemons(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	if err := cmp.Or(validateServer(f), child.CheckPods(cluster.Settings.Children, &f.Spec)); err != nil {
+func (s *state) planDaemons(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	if err := cmp.Or(validateServer(filesystem), child.CheckPods(cluster.Settings.Children, &filesystem.Spec)); err != nil {
 		return child.Invalid(err)
 	}
-	p := kit.Join(s.planLeftovers(), s.PlanKeys())
-	pdb := mdsBudget(cluster.Pods, f)
-	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && f.Spec.MetadataServer.DaemonCount() > 1 {
-		p.Apply = append(p.Apply, pdb)
+
+	plan := kit.Join(s.planLeftovers(), s.PlanKeys())
+	pdb := mdsBudget(cluster.Pods, filesystem)
+	if cluster.Object.Spec.DisruptionManagement.ManagePodBudgets && filesystem.Spec.MetadataServer.DaemonCount() > 1 {
+		plan.Apply = append(plan.Apply, pdb)
 	} else if s.hasBudget {
-		p.Delete = append(p.Delete, pdb)
+		plan.Delete = append(plan.Delete, pdb)
 	}
-	return kit.Join(p, s.planUpdate(f, cluster), s.planHung(), s.Lost.PlanInBackground())
+
+	return kit.Join(plan, s.planUpdate(filesystem, cluster), s.planHung(), s.Lost.PlanInBackground())
 }
 
 // nextSurplusDaemon returns the next daemon to remove, or "". It is never one that holds a rank.
-func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
-	mds := &f.Spec.MetadataServer
-	m := s.fs.MDSMap
+func (s *state) nextSurplusDaemon(filesystem *cephv1.CephFilesystem) string {
+	mds := &filesystem.Spec.MetadataServer
+	mdsMap := s.fs.MDSMap
 	spares, holders := s.byRole()
 	if len(s.IDs) <= mds.DaemonCount() {
 		return ""
@@ -169,7 +182,8 @@ func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
 	if len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated) {
 		return "" // the only standby has yet to take over a rank
 	}
-	settled := m.Serving() && len(m.In) <= int(mds.ActiveCount)
+
+	settled := mdsMap.Serving() && len(mdsMap.In) <= int(mds.ActiveCount)
 	// The least useful daemon goes first. An up-to-date standby-replay daemon goes last.
 	removalOrder := []func(id string) bool{
 		func(id string) bool { return !s.mds[id].Up() && (settled || s.Problem(id) != "") },
@@ -179,7 +193,8 @@ func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
 	}
 	for _, expendable := range removalOrder {
 		for _, id := range slices.Backward(spares) {
-			if dep := s.Deployments[id]; dep != nil && !kube.Skipped(dep) && expendable(id) {
+			deployment := s.Deployments[id]
+			if deployment != nil && !kube.Skipped(deployment) && expendable(id) {
 				return id
 			}
 		}
@@ -189,12 +204,12 @@ func (s *state) nextSurplusDaemon(f *cephv1.CephFilesystem) string {
 
 // planLeftovers plans the next step of cleaning up after each daemon whose Deployment has been deleted.
 func (s *state) planLeftovers() kit.Plan {
-	p := s.PlanRemoval(slices.DeleteFunc(s.Excess(), func(id string) bool { return s.Deployments[id] != nil }))
-	if p.Wait != nil {
-		p.Wait.Reason = ReasonMDSNotReady
-		p.Wait.For = pollWaiting
+	plan := s.PlanRemoval(slices.DeleteFunc(s.Excess(), func(id string) bool { return s.Deployments[id] != nil }))
+	if plan.Wait != nil {
+		plan.Wait.Reason = ReasonMDSNotReady
+		plan.Wait.For = pollWaiting
 	}
-	return p
+	return plan
 }
 
 func (s *state) mdsOption(id, name string) string {
@@ -208,12 +223,18 @@ func (s *state) mdsOption(id, name string) string {
 
 // dropAdoptedCacheLimit removes the cache limit that Rook derived from a pod's memory and stored in
 // Ceph, where it would override that of the next pod. Any other value is the user's.
-func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit.Action {
+func (s *state) dropAdoptedCacheLimit(filesystem *cephv1.CephFilesystem, id string) []kit.Action {
 	const name = "mds_cache_memory_limit"
 	container := s.Deployments[id].Spec.Template.Spec.Containers[0]
-	for _, factors := range []cephv1.MetadataServerSpec{f.Spec.MetadataServer, {}} {
-		factors.Resources = container.Resources
-		if !slices.Contains(container.Args, joinFlag(f)) && s.mdsOption(id, name) == fmt.Sprint(factors.CacheMemoryLimit()) {
+	if slices.Contains(container.Args, joinFlag(filesystem)) {
+		return nil // only our own pods have this flag
+	}
+
+	// Rook derived the limit with the spec's factors or with the default ones.
+	var defaults cephv1.MetadataServerSpec
+	for _, server := range []cephv1.MetadataServerSpec{filesystem.Spec.MetadataServer, defaults} {
+		server.Resources = container.Resources
+		if s.mdsOption(id, name) == fmt.Sprint(server.CacheMemoryLimit()) {
 			return []kit.Action{config.Remove("mds."+id, name)}
 		}
 	}
@@ -221,34 +242,39 @@ func (s *state) dropAdoptedCacheLimit(f *cephv1.CephFilesystem, id string) []kit
 }
 
 // notReady returns nil if exactly the given number of ranks is active and all other daemons stand by.
-func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
-	m := s.fs.MDSMap
-	if m.Offline() {
-		return child.Blocked(ReasonOffline, "filesystem "+f.Name+" was taken offline in Ceph",
+func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait {
+	mdsMap := s.fs.MDSMap
+	if mdsMap.Offline() {
+		return child.Blocked(ReasonOffline, "filesystem "+filesystem.Name+" was taken offline in Ceph",
 			fmt.Sprintf("if it is safe now, run `%[1]s joinable true` or, if it was set down, `%[1]s down false`",
-				"kubectl castellan -n "+f.Namespace+" ceph fs set "+f.Name))
+				"kubectl castellan -n "+filesystem.Namespace+" ceph fs set "+filesystem.Name))
 	}
-	w := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(m.Damaged) > 0}
+
+	wait := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(mdsMap.Damaged) > 0}
 	var missing []string
 	for _, id := range s.IDs {
-		dep := s.Deployments[id]
-		d := s.mds[id]
-		if dep != nil && s.now.Sub(dep.CreationTimestamp.Time) < pollBlocked {
-			w.For = pollStarting
+		deployment := s.Deployments[id]
+		daemon := s.mds[id]
+		if deployment != nil && s.now.Sub(deployment.CreationTimestamp.Time) < pollBlocked {
+			wait.For = pollStarting
 		}
-		switch problem := s.Problem(id); {
+
+		// A daemon with a known cause is listed first, because the message shows only a few.
+		problem := s.Problem(id)
+		switch {
 		case problem != "":
 			missing = slices.Insert(missing, 0, "mds."+id+": "+problem)
-			w.Hint = cephv1.HintOf(problem)
-			w.Blocked = true
-		case !d.Up():
+			wait.Hint = cephv1.HintOf(problem)
+			wait.Blocked = true
+		case !daemon.Up():
 			missing = append(missing, "mds."+id+" is not up")
-		case d.FS != "" && d.FS != f.Name:
-			missing = append(missing, "mds."+id+" stands in for filesystem "+d.FS)
+		case daemon.FS != "" && daemon.FS != filesystem.Name:
+			missing = append(missing, "mds."+id+" stands in for filesystem "+daemon.FS)
 		}
 	}
+
 	var parts []string
-	for _, list := range [][]string{rankProblems(m, ranks), missing} {
+	for _, list := range [][]string{rankProblems(mdsMap, ranks), missing} {
 		if len(list) > 0 {
 			parts = append(parts, kit.Few(list))
 		}
@@ -256,29 +282,30 @@ func (s *state) notReady(f *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	if len(parts) == 0 {
 		return nil
 	}
+
 	if len(s.health) > 0 {
 		parts = append(parts, "Ceph reports "+strings.Join(s.health, ", "))
 	}
-	w.Message = strings.Join(parts, "; ")
-	if w.Blocked {
-		w.For = pollBlocked
+	wait.Message = strings.Join(parts, "; ")
+	if wait.Blocked {
+		wait.For = pollBlocked
 	}
-	return w
+	return wait
 }
 
-func rankProblems(m fs.MDSMap, ranks int) (problems []string) {
-	for rank := range max(ranks, len(m.In)) {
+func rankProblems(mdsMap fs.MDSMap, ranks int) (problems []string) {
+	for rank := range max(ranks, len(mdsMap.In)) {
 		var problem string
-		d, held := m.Rank(rank)
+		holder, held := mdsMap.Rank(rank)
 		switch {
-		case slices.Contains(m.Damaged, rank):
+		case slices.Contains(mdsMap.Damaged, rank):
 			problem = "is damaged"
 		case !held:
 			problem = "has no daemon"
-		case !d.Up():
-			problem = "is laggy on mds." + d.Name
-		case d.State != fs.Active:
-			problem = "is " + d.State + " on mds." + d.Name
+		case !holder.Up():
+			problem = "is laggy on mds." + holder.Name
+		case holder.State != fs.Active:
+			problem = "is " + holder.State + " on mds." + holder.Name
 		case rank >= ranks:
 			problem = "has not stopped yet"
 		default:

@@ -16,17 +16,17 @@ func (*controller) TeardownSparesProvider() {}
 
 // externalBlocker returns what blocks the deletion in an external cluster, or nil. The filesystem stays there, so its users
 // matter only if it would go offline without the daemons that run here.
-func (c *controller) externalBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) *kit.Wait {
-	if s.fs == nil || len(s.Deployments) == 0 || s.providerCanTakeOver(f) {
+func (c *controller) externalBlocker(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) *kit.Wait {
+	if observed.fs == nil || len(observed.Deployments) == 0 || observed.providerCanTakeOver(filesystem) {
 		return nil
 	}
 
-	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Filesystem(f.Name))
+	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Filesystem(filesystem.Name))
 	found := users.Blockers()
 
 	// Only active ranks can list their clients.
-	if s.fs.MDSMap.Serving() {
-		err = errors.Join(err, findClients(ctx, f, cluster, s.fs.MDSMap, &found))
+	if observed.fs.MDSMap.Serving() {
+		err = errors.Join(err, findClients(ctx, filesystem, cluster, observed.fs.MDSMap, &found))
 	}
 
 	report := kit.Plan{Wait: found.Wait("ask the provider's administrator to start an MDS for this filesystem, which needs the daemons that run here")}
@@ -40,7 +40,7 @@ func (c *controller) externalBlocker(ctx context.Context, f *cephv1.CephFilesyst
 
 // providerCanTakeOver reports whether the provider has a daemon for each rank. A rank that is vacant counts too, because a
 // daemon here may only be restarting.
-func (s *state) providerCanTakeOver(f *cephv1.CephFilesystem) bool {
+func (s *state) providerCanTakeOver(filesystem *cephv1.CephFilesystem) bool {
 	available := 0
 	for id, daemon := range s.mds {
 		if s.Deployments[id] != nil || !daemon.Up() {
@@ -49,7 +49,7 @@ func (s *state) providerCanTakeOver(f *cephv1.CephFilesystem) bool {
 
 		// A standby that prefers another filesystem, as those of cephadm do, is kept out by refuse_standby_for_another_fs.
 		mayJoin := daemon.FS == "" && (daemon.JoinFSCID < 0 || daemon.JoinFSCID == s.fs.ID)
-		if daemon.FS == f.Name || mayJoin {
+		if daemon.FS == filesystem.Name || mayJoin {
 			available++
 		}
 	}

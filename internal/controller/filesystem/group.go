@@ -41,9 +41,9 @@ const (
 const pollUsage = time.Minute
 
 // DefineGroups returns the CephFilesystemSubVolumeGroup controller.
-func DefineGroups(r access.Reader) kit.Definition {
+func DefineGroups(reader access.Reader) kit.Definition {
 	all := kube.ToAll(&cephv1.CephFilesystemSubVolumeGroupList{})
-	return child.Define(r, &groupController{r}, kit.Options{
+	return child.Define(reader, &groupController{reader}, kit.Options{
 		// The mgr runs these commands one at a time.
 		PerNamespace: 2,
 		Watches: []kit.Watch{
@@ -107,79 +107,89 @@ func (*groupController) New() *group { return &group{} }
 // ProfileOnlyIfExternal implements child.ProfileOnly.
 func (*groupController) ProfileOnlyIfExternal() {}
 
-func (c *groupController) Observe(ctx context.Context, g *group, cluster access.Cluster) (s groupState, err error) {
-	if err := c.readObjects(ctx, g, &s); err != nil {
-		return s, err
+func (c *groupController) Observe(ctx context.Context, obj *group, cluster access.Cluster) (observed groupState, err error) {
+	if err := c.readObjects(ctx, obj, &observed); err != nil {
+		return observed, err
 	}
+
+	// In an external cluster the operator manages only the ClientProfile.
 	if cluster.External() {
-		s.imported, err = c.reader.SecretNames(ctx, cluster)
+		observed.imported, err = c.reader.SecretNames(ctx, cluster)
 		if err != nil {
-			return s, err
+			return observed, err
 		}
-		if deleting(g) {
-			err = c.readContents(ctx, g, cluster, &s)
+		if deleting(obj) {
+			err = c.readContents(ctx, obj, cluster, &observed)
 		}
-		return s, err
+		return observed, err
 	}
-	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
-		return s, err
+
+	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if s.record, err = recordOf(g).Read(s.records); err != nil {
-		return s, err
+	if observed.record, err = recordOf(obj).Read(observed.records); err != nil {
+		return observed, err
 	}
+
 	list, err := fs.New(cluster.Ceph).List(ctx)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if i := slices.IndexFunc(list, func(f fs.FS) bool { return f.Name == g.Spec.FilesystemName }); i >= 0 {
+	i := slices.IndexFunc(list, func(listed fs.FS) bool { return listed.Name == obj.Spec.FilesystemName })
+	if i >= 0 {
 		current, err := fs.New(cluster.Ceph).Get(ctx, list[i].Name)
 		if err != nil {
-			return s, err
+			return observed, err
 		}
-		s.poolNames = list[i]
-		s.fs = &current
+		observed.poolNames = list[i]
+		observed.fs = &current
 	}
-	if s.fs != nil && s.fs.MDSMap.Serving() && !hasReservedName(g) {
-		if s.info, err = groupOf(g).Info(ctx, cluster.Ceph); err != nil {
-			return s, err
+
+	if observed.fs != nil && observed.fs.MDSMap.Serving() && !hasReservedName(obj) {
+		if observed.info, err = groupOf(obj).Info(ctx, cluster.Ceph); err != nil {
+			return observed, err
 		}
 	}
-	if deleting(g) {
-		err = c.readContents(ctx, g, cluster, &s)
+	if deleting(obj) {
+		err = c.readContents(ctx, obj, cluster, &observed)
 	}
-	return s, err
+	return observed, err
 }
 
-func (c *groupController) readObjects(ctx context.Context, g *group, s *groupState) (err error) {
+// readObjects reads the group's CephFilesystem and ClientProfile, and the other objects that share its group or its
+// clusterID.
+func (c *groupController) readObjects(ctx context.Context, obj *group, observed *groupState) (err error) {
 	from := c.reader.Cache
-	if deleting(g) {
+	if deleting(obj) {
 		from = c.reader.Live
 	}
-	if s.parent, err = kube.Lookup[cephv1.CephFilesystem](ctx, from, kit.Key{Namespace: g.Namespace, Name: g.Spec.FilesystemName}); err != nil {
+
+	if observed.parent, err = kube.Lookup[cephv1.CephFilesystem](ctx, from, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.FilesystemName}); err != nil {
 		return err
 	}
-	s.profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(from, c.reader.Live),
-		kit.Key{Namespace: c.reader.Operator.Namespace, Name: g.ClusterID()})
+	observed.profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(from, c.reader.Live),
+		kit.Key{Namespace: c.reader.Operator.Namespace, Name: obj.ClusterID()})
 	if err != nil && !meta.IsNoMatchError(err) {
 		return err
 	}
-	groups, err := kube.List(ctx, from, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(g.Namespace), client.UnsafeDisableDeepCopy)
+
+	groups, err := kube.List(ctx, from, &cephv1.CephFilesystemSubVolumeGroupList{}, client.InNamespace(obj.Namespace), client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return err
 	}
 	for i := range groups.Items {
 		other := &groups.Items[i]
-		if other.Name == g.Name || deleting(other) {
+		if other.Name == obj.Name || deleting(other) {
 			continue
 		}
-		if other.ClusterID() == g.ClusterID() {
-			s.sharesClusterID = true
+		if other.ClusterID() == obj.ClusterID() {
+			observed.sharesClusterID = true
 		}
-		if groupOf(other) != groupOf(g) {
+		if groupOf(other) != groupOf(obj) {
 			continue
 		}
-		if s.twin == nil || older(other, s.twin) {
-			s.twin = other
+		if observed.twin == nil || older(other, observed.twin) {
+			observed.twin = other
 		}
 	}
 	return nil
@@ -191,16 +201,16 @@ func hasReservedName(g *group) bool {
 }
 
 // pins returns the pins in the spec, as "type=value".
-func pins(g *group) (all []string) {
-	p := g.Spec.Pinning
-	if p.Export != nil {
-		all = append(all, fmt.Sprint("export=", *p.Export))
+func pins(obj *group) (all []string) {
+	pinning := obj.Spec.Pinning
+	if pinning.Export != nil {
+		all = append(all, fmt.Sprint("export=", *pinning.Export))
 	}
-	if p.Random != nil {
-		all = append(all, fmt.Sprint("random=", *p.Random))
+	if pinning.Random != nil {
+		all = append(all, fmt.Sprint("random=", *pinning.Random))
 	}
-	if p.Distributed != nil || all == nil {
-		all = append(all, fmt.Sprint("distributed=", ptr.Deref(p.Distributed, 1)))
+	if pinning.Distributed != nil || all == nil {
+		all = append(all, fmt.Sprint("distributed=", ptr.Deref(pinning.Distributed, 1)))
 	}
 	return all
 }
@@ -213,26 +223,26 @@ func quota(g *group) fs.Quota {
 }
 
 // validateIdentity catches the edits that CEL transition rules miss: setting or unsetting a field.
-func validateIdentity(g *group) error {
-	if was := g.Status.Info[infoName]; was != "" && was != g.GroupName() {
+func validateIdentity(obj *group) error {
+	if was := obj.Status.Info[infoName]; was != "" && was != obj.GroupName() {
 		return kit.Terminal("spec.name", "the group is named %s and cannot be renamed; undo the edit", was)
 	}
-	if was := g.Status.Info[infoClusterID]; was != "" && was != g.ClusterID() {
+	if was := obj.Status.Info[infoClusterID]; was != "" && was != obj.ClusterID() {
 		return kit.Terminal("spec.clusterID", "volumes refer to %s, which cannot change; undo the edit", was)
 	}
 	return nil
 }
 
 // clusterIDTaken reports whether the clusterID is taken by something other than this group.
-func (s *groupState) clusterIDTaken(g *group) bool {
-	if g.ClusterID() == g.Namespace {
+func (s *groupState) clusterIDTaken(obj *group) bool {
+	if obj.ClusterID() == obj.Namespace {
 		return true // that is the name of the cluster's default profile
 	}
 	if s.profile == nil {
 		return false
 	}
 	spec := s.profile.Spec
-	leadsToGroup := spec.CephConnectionRef.Name == g.Namespace && spec.CephFs != nil && spec.CephFs.SubVolumeGroup == g.GroupName()
+	leadsToGroup := spec.CephConnectionRef.Name == obj.Namespace && spec.CephFs != nil && spec.CephFs.SubVolumeGroup == obj.GroupName()
 	return !leadsToGroup
 }
 
@@ -240,85 +250,99 @@ func journalNamespace(g *group) string {
 	return cmp.Or(g.Spec.CSIMetadataRadosNamespace, journal.DefaultCephFSNamespace)
 }
 
-func (s *groupState) validate(g *group) error {
+func (s *groupState) validate(obj *group) error {
 	switch {
-	case hasReservedName(g):
-		return kit.Terminal("spec.name", "%s is reserved by Ceph", g.GroupName())
-	case quota(g) < 0:
+	case hasReservedName(obj):
+		return kit.Terminal("spec.name", "%s is reserved by Ceph", obj.GroupName())
+	case quota(obj) < 0:
 		return kit.Terminal("spec.quota", "it is negative; use a size such as 100Gi, or remove it for no limit")
-	case len(pins(g)) > 1:
+	case len(pins(obj)) > 1:
 		return kit.Terminal("spec.pinning", "set at most one of export, distributed and random")
-	case len(validation.IsDNS1123Subdomain(g.ClusterID())) > 0:
+	case len(validation.IsDNS1123Subdomain(obj.ClusterID())) > 0:
 		return kit.Terminal("spec.clusterID", "must consist of lowercase letters, digits and inner dashes, because it names a ClientProfile")
-	case s.clusterIDTaken(g):
-		return kit.Terminal("spec.clusterID", "ClientProfile %s is used for something else", g.ClusterID())
-	case s.profile != nil && cmp.Or(ptr.Deref(s.profile.Spec.CephFs.RadosNamespace, ""), "csi") != journalNamespace(g):
-		return kit.Terminal("spec.csiMetadataRadosNamespace", "cannot differ from that of ClientProfile %s: the driver would lose its volumes", g.ClusterID())
-	case s.twin != nil && older(s.twin, g) && !refusal.SameGroupSettings(s.twin, g):
-		return kit.Terminal("spec.name", "group %s is already defined, with other settings, by %s", g.GroupName(), kit.Name(s.twin))
+	case s.clusterIDTaken(obj):
+		return kit.Terminal("spec.clusterID", "ClientProfile %s is used for something else", obj.ClusterID())
+	case s.profile != nil && cmp.Or(ptr.Deref(s.profile.Spec.CephFs.RadosNamespace, ""), "csi") != journalNamespace(obj):
+		return kit.Terminal("spec.csiMetadataRadosNamespace",
+			"cannot differ from that of ClientProfile %s: the driver would lose its volumes", obj.ClusterID())
+	case s.twin != nil && older(s.twin, obj) && !refusal.SameGroupSettings(s.twin, obj):
+		return kit.Terminal("spec.name", "group %s is already defined, with other settings, by %s", obj.GroupName(), kit.Name(s.twin))
 	}
 	return nil
 }
 
 func notServing(g *group) *kit.Wait {
-	w := waiting(ReasonMDSNotReady, "not all ranks of filesystem %s are active", g.Spec.FilesystemName)
-	w.Hint = "if this lasts, run kubectl castellan -n " + g.Namespace + " why cephfilesystem/" + g.Spec.FilesystemName
-	return w
+	wait := waiting(ReasonMDSNotReady, "not all ranks of filesystem %s are active", g.Spec.FilesystemName)
+	wait.Hint = "if this lasts, run kubectl castellan -n " + g.Namespace + " why cephfilesystem/" + g.Spec.FilesystemName
+	return wait
 }
 
-func (c *groupController) Plan(g *group, cluster access.Cluster, s groupState) kit.Plan {
-	ref := clientprofile.Of(clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions), cluster.List, c.reader.Operator.Namespace)
-	if err := validateIdentity(g); err != nil {
+func (c *groupController) Plan(obj *group, cluster access.Cluster, observed groupState) kit.Plan {
+	withDefaults := clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions)
+	ref := clientprofile.Of(withDefaults, cluster.List, c.reader.Operator.Namespace)
+	if err := validateIdentity(obj); err != nil {
 		return child.Invalid(err)
 	}
-	if err := s.validate(g); err != nil {
+	if err := observed.validate(obj); err != nil {
 		return child.Invalid(err)
 	}
+
 	switch {
 	case cluster.External():
-		updated := g.DeepCopy()
-		updated.Status.Info = map[string]string{infoClusterID: g.ClusterID(), infoName: g.GroupName()}
-		return kit.Plan{Apply: s.desiredProfile(g, cluster, ref.Imported(cluster.List, s.imported)), Status: updated}
-	case s.parent == nil:
-		return kit.Plan{Wait: child.Blocked(ReasonNotFound, fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s",
-			g.Spec.FilesystemName, g.Namespace),
-			"create it, or correct the field")}
-	case s.fs == nil || !s.fs.MDSMap.Serving():
-		return kit.Plan{Wait: notServing(g)}
-	case g.Spec.DataPoolName != "" && !slices.Contains(s.poolNames.DataPools, g.Spec.DataPoolName):
+		updated := obj.DeepCopy()
+		updated.Status.Info = map[string]string{infoClusterID: obj.ClusterID(), infoName: obj.GroupName()}
+		return kit.Plan{Apply: observed.desiredProfile(obj, cluster, ref.Imported(cluster.List, observed.imported)), Status: updated}
+	case observed.parent == nil:
+		message := fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", obj.Spec.FilesystemName, obj.Namespace)
+		return kit.Plan{Wait: child.Blocked(ReasonNotFound, message, "create it, or correct the field")}
+	case observed.fs == nil || !observed.fs.MDSMap.Serving():
+		return kit.Plan{Wait: notServing(obj)}
+	case obj.Spec.DataPoolName != "" && !slices.Contains(observed.poolNames.DataPools, obj.Spec.DataPoolName):
 		return child.Invalid(child.NotFound("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s",
-			g.Spec.DataPoolName, kit.Few(s.poolNames.DataPools)))
-	case s.info == nil:
-		return kit.Plan{Do: append(recordOf(g).RemoveAll(s.records), groupOf(g).Create()), Wait: waiting(ReasonCreating, "creating group %s", g.GroupName())}
+			obj.Spec.DataPoolName, kit.Few(observed.poolNames.DataPools)))
+	case observed.info == nil:
+		return kit.Plan{
+			Do:   append(recordOf(obj).RemoveAll(observed.records), groupOf(obj).Create()),
+			Wait: waiting(ReasonCreating, "creating group %s", obj.GroupName()),
+		}
 	}
-	if s.record.Created != s.info.Created {
-		s.record = groupSettings{}
+
+	if observed.record.Created != observed.info.Created {
+		observed.record = groupSettings{} // the record is that of an earlier group of this name
 	}
-	var p kit.Plan
-	if s.twin == nil || older(g, s.twin) {
-		p = s.planSettings(g)
+
+	// Of several objects for one group, only the oldest applies settings. The profile follows once they are applied.
+	var plan kit.Plan
+	if observed.twin == nil || older(obj, observed.twin) {
+		plan = observed.planSettings(obj)
 	}
-	if len(p.Do) == 0 {
-		p.Apply = append(p.Apply, s.desiredProfile(g, cluster, ref)...)
+	if len(plan.Do) == 0 {
+		plan.Apply = append(plan.Apply, observed.desiredProfile(obj, cluster, ref)...)
 	}
-	updated := g.DeepCopy()
+
+	updated := obj.DeepCopy()
 	updated.Status.Info = map[string]string{
-		infoClusterID: g.ClusterID(), infoName: g.GroupName(), infoPinning: cmp.Or(s.record.Pin, g.Status.Info[infoPinning]),
-		"bytesUsed": fmt.Sprint(s.info.Used), "quota": fmt.Sprint(s.info.Quota), "dataPoolName": s.info.DataPool,
+		infoClusterID:  obj.ClusterID(),
+		infoName:       obj.GroupName(),
+		infoPinning:    cmp.Or(observed.record.Pin, obj.Status.Info[infoPinning]),
+		"bytesUsed":    fmt.Sprint(observed.info.Used),
+		"quota":        fmt.Sprint(observed.info.Quota),
+		"dataPoolName": observed.info.DataPool,
 	}
-	p.Status = updated
-	p.Next = pollUsage
-	return p
+	plan.Status = updated
+	plan.Next = pollUsage
+	return plan
 }
 
 // desiredProfile returns the group's profile, unless the operator writes none, or it also serves RBD and so has another author.
-func (s *groupState) desiredProfile(g *group, cluster access.Cluster, ref clientprofile.Cluster) []kit.Object {
+func (s *groupState) desiredProfile(obj *group, cluster access.Cluster, ref clientprofile.Cluster) []kit.Object {
 	servesRBD := s.profile != nil && s.profile.Spec.Rbd != nil
 	if cluster.Settings.SkipCSIResources || servesRBD {
 		return nil
 	}
-	secret := s.imported.Annotated(clientprofile.CephFSProvisionerAnnotation, g.Spec.FilesystemName)
-	profile := ref.SubVolumeGroup(g.ClusterID(), g.GroupName(), g.Spec.CSIMetadataRadosNamespace, secret)
+
+	secret := s.imported.Annotated(clientprofile.CephFSProvisionerAnnotation, obj.Spec.FilesystemName)
+	profile := ref.SubVolumeGroup(obj.ClusterID(), obj.GroupName(), obj.Spec.CSIMetadataRadosNamespace, secret)
 	if s.profile != nil {
 		have := s.profile.Spec.CephFs
 		profile.Spec.CephFs.RadosNamespace = have.RadosNamespace // immutable, and "" if Rook wrote it
@@ -329,37 +353,44 @@ func (s *groupState) desiredProfile(g *group, cluster access.Cluster, ref client
 	return []kit.Object{profile}
 }
 
-func (s *groupState) planSettings(g *group) (p kit.Plan) {
-	at := groupOf(g)
+// planSettings plans the quota, the data pool and the pin of an existing group, and the record of them.
+func (s *groupState) planSettings(obj *group) (plan kit.Plan) {
+	cephGroup := groupOf(obj)
 	have := *s.info
-	next := groupSettings{Created: have.Created, Pin: pins(g)[0], Quota: g.Spec.Quota != nil, DataPool: g.Spec.DataPoolName != ""}
+	next := groupSettings{Created: have.Created, Pin: pins(obj)[0], Quota: obj.Spec.Quota != nil, DataPool: obj.Spec.DataPoolName != ""}
+
 	managesQuota := next.Quota || s.record.Quota
-	if want := quota(g); managesQuota && want != have.Quota {
+	if want := quota(obj); managesQuota && want != have.Quota {
 		if want > 0 && int64(want) < have.Used {
-			p = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
+			plan = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
 			next.Quota = s.record.Quota
 		} else {
-			p.Do = append(p.Do, child.Refusable{Change: at.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
+			plan.Do = append(plan.Do, child.Refusable{Change: cephGroup.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
 		}
 	}
+
 	managesDataPool := next.DataPool || s.record.DataPool
-	if want := cmp.Or(g.Spec.DataPoolName, s.poolNames.DataPools[0]); managesDataPool && want != have.DataPool {
-		p.Do = append(p.Do, at.SetDataPool(want, have))
+	if want := cmp.Or(obj.Spec.DataPoolName, s.poolNames.DataPools[0]); managesDataPool && want != have.DataPool {
+		plan.Do = append(plan.Do, cephGroup.SetDataPool(want, have))
 	}
+
 	if s.record.Pin != next.Pin {
 		pinType, value, _ := strings.Cut(next.Pin, "=")
-		p.Do = append(p.Do, child.Refusable{
-			Change: at.Pin(pinType, value),
+		plan.Do = append(plan.Do, child.Refusable{
+			Change: cephGroup.Pin(pinType, value),
 			Errno:  syscall.EINVAL,
 			Hint:   "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins",
 		})
+
+		// Setting a pin leaves those of other types, so the previous one is reset.
 		unpinned := map[string]string{"export": "-1", "distributed": "0", "random": "0"}
-		oldPin := cmp.Or(s.record.Pin, g.Status.Info[infoPinning])
+		oldPin := cmp.Or(s.record.Pin, obj.Status.Info[infoPinning])
 		oldType, _, _ := strings.Cut(oldPin, "=")
 		if oldType != pinType && unpinned[oldType] != "" {
-			p.Do = append(p.Do, at.Pin(oldType, unpinned[oldType]))
+			plan.Do = append(plan.Do, cephGroup.Pin(oldType, unpinned[oldType]))
 		}
 	}
-	p.Do = append(p.Do, recordOf(g).Update(s.records, next)...)
-	return p
+
+	plan.Do = append(plan.Do, recordOf(obj).Update(s.records, next)...)
+	return plan
 }

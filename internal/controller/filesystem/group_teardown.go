@@ -27,31 +27,31 @@ type groupContents struct {
 	incomplete map[string]bool
 }
 
-// readContents fills s.groupContents for a group that is being deleted.
-func (c *groupController) readContents(ctx context.Context, g *group, cluster access.Cluster, s *groupState) (err error) {
-	s.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, s.exclusivePlaces(g)...)
+// readContents fills observed.groupContents for a group that is being deleted.
+func (c *groupController) readContents(ctx context.Context, obj *group, cluster access.Cluster, observed *groupState) (err error) {
+	observed.consumers, err = child.Consumers(c.reader, cluster).Find(ctx, observed.exclusivePlaces(obj)...)
 	if err != nil {
 		return err
 	}
 
-	if s.info == nil {
+	if observed.info == nil {
 		return nil // Ceph has no such group
 	}
-	s.subvolumes, err = groupOf(g).Subvolumes(ctx, cluster.Ceph)
+	observed.subvolumes, err = groupOf(obj).Subvolumes(ctx, cluster.Ceph)
 	if err != nil {
 		return err
 	}
 
-	if !child.Forced(g) || len(s.consumers) > 0 {
+	if !child.Forced(obj) || len(observed.consumers) > 0 {
 		return nil // no subvolume is deleted
 	}
 
-	s.snapshots = map[string][]string{}
-	s.incomplete = map[string]bool{}
-	for _, name := range s.subvolumes[:min(len(s.subvolumes), purgeBatch)] {
+	observed.snapshots = map[string][]string{}
+	observed.incomplete = map[string]bool{}
+	for _, name := range observed.subvolumes[:min(len(observed.subvolumes), purgeBatch)] {
 		// Ceph answers EAGAIN for a clone that is incomplete. That is no failure: purge cancels the clone.
-		s.snapshots[name], err = groupOf(g).Snapshots(ctx, cluster.Ceph, name)
-		s.incomplete[name] = ceph.Again(err)
+		observed.snapshots[name], err = groupOf(obj).Snapshots(ctx, cluster.Ceph, name)
+		observed.incomplete[name] = ceph.Again(err)
 		if err != nil && !ceph.Again(err) {
 			return err
 		}
@@ -65,73 +65,75 @@ func (s *groupState) removesProfile() bool {
 }
 
 // exclusivePlaces returns the group and the profile, unless another object provides them too.
-func (s *groupState) exclusivePlaces(g *group) (places []consumers.Place) {
+func (s *groupState) exclusivePlaces(obj *group) (places []consumers.Place) {
 	if s.twin == nil {
-		places = append(places, consumers.Group(g.Spec.FilesystemName, g.GroupName()))
+		places = append(places, consumers.Group(obj.Spec.FilesystemName, obj.GroupName()))
 	}
 	if s.removesProfile() {
-		places = append(places, consumers.Profile(g.ClusterID()))
+		places = append(places, consumers.Profile(obj.ClusterID()))
 	}
 	return places
 }
 
 // Teardown implements child.Controller. It removes the group from Ceph and then its ClientProfile. Subvolumes block the
 // deletion unless it is forced, and consumers block it in any case.
-func (*groupController) Teardown(g *group, _ access.Cluster, s groupState) kit.Plan {
+func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupState) kit.Plan {
 	// After an edit of the name or the clusterID, the spec would lead to another group or profile than the one that was
 	// created.
-	if err := validateIdentity(g); err != nil {
+	if err := validateIdentity(obj); err != nil {
 		return kit.Plan{Err: err}
 	}
 
 	// An object whose clusterID belongs to something else is refused, so neither the profile nor the group is its to delete.
-	if s.clusterIDTaken(g) {
+	if observed.clusterIDTaken(obj) {
 		return kit.Plan{}
 	}
 
 	// The group stays in Ceph if its filesystem is preserved or has no CephFilesystem, or if another object defines it too. A
 	// filesystem that is missing or has never served has no group to remove.
-	parentPreserved := s.parent != nil && deleting(s.parent) && s.parent.PreservedOnDelete()
-	preserved := s.parent == nil || parentPreserved
-	leavesCephAlone := preserved || s.twin != nil || s.fs == nil || s.fs.MDSMap.NeverServed()
+	parentPreserved := observed.parent != nil && deleting(observed.parent) && observed.parent.PreservedOnDelete()
+	preserved := observed.parent == nil || parentPreserved
+	leavesCephAlone := preserved || observed.twin != nil || observed.fs == nil || observed.fs.MDSMap.NeverServed()
 
-	blockers := s.consumers.Blockers()
-	if !leavesCephAlone && !child.Forced(g) {
-		blockers = append(blockers, subvolumeBlockers(s.subvolumes, s.consumers)...)
+	blockers := observed.consumers.Blockers()
+	if !leavesCephAlone && !child.Forced(obj) {
+		blockers = append(blockers, subvolumeBlockers(observed.subvolumes, observed.consumers)...)
 	}
 	plan := kit.Plan{Wait: blockers.Wait("delete them, and the snapshots of the volumes")}
 
 	// The subvolumes are listed only while the filesystem serves. Until then, an empty list does not mean an empty group.
-	if !leavesCephAlone && !s.fs.MDSMap.Serving() {
-		plan.Await(notServing(g))
+	if !leavesCephAlone && !observed.fs.MDSMap.Serving() {
+		plan.Await(notServing(obj))
 	}
 	if plan.Wait != nil {
 		return plan
 	}
 
 	// Each destructive action checks for consumers again, because a volume may have been created since they were observed.
-	ifUnused := func(a kit.Action) kit.Action { return kit.Confirmed{Check: groupUnused(s.exclusivePlaces(g)), Then: a} }
+	ifUnused := func(a kit.Action) kit.Action {
+		return kit.Confirmed{Check: groupUnused(observed.exclusivePlaces(obj)), Then: a}
+	}
 
 	if !leavesCephAlone {
 		// Only a forced deletion gets here with subvolumes.
-		if len(s.subvolumes) > 0 {
-			plan.Do = []kit.Action{ifUnused(s.purge(g))}
-			plan.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(s.subvolumes))
+		if len(observed.subvolumes) > 0 {
+			plan.Do = []kit.Action{ifUnused(observed.purge(obj))}
+			plan.Wait = waiting(kit.ReasonHasDependents, "deleting %d subvolumes", len(observed.subvolumes))
 			return plan
 		}
 
 		// Ceph refuses to remove a group that holds other files or snapshots. The profile stays until the removal has succeeded.
-		if s.removesGroup(g) {
-			hint := "delete the files and snapshots in /volumes/" + g.GroupName()
-			remove := child.Refusable{Change: groupOf(g).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
-			return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(g).RemoveAll(s.records)...)}
+		if observed.removesGroup(obj) {
+			hint := "delete the files and snapshots in /volumes/" + obj.GroupName()
+			remove := child.Refusable{Change: groupOf(obj).Remove(), Errno: syscall.ENOTEMPTY, Hint: hint}
+			return kit.Plan{Do: append([]kit.Action{ifUnused(remove)}, recordOf(obj).RemoveAll(observed.records)...)}
 		}
 
-		plan.Do = recordOf(g).RemoveAll(s.records)
+		plan.Do = recordOf(obj).RemoveAll(observed.records)
 	}
 
-	if s.removesProfile() {
-		plan.Do = append(plan.Do, ifUnused(kit.Delete{Object: s.profile}))
+	if observed.removesProfile() {
+		plan.Do = append(plan.Do, ifUnused(kit.Delete{Object: observed.profile}))
 	}
 	return plan
 }
@@ -146,10 +148,10 @@ func (s *groupState) removesGroup(g *group) bool {
 }
 
 // purge deletes snapshots first and their subvolumes in a later reconcile.
-func (s *groupState) purge(g *group) kit.Each {
+func (s *groupState) purge(obj *group) kit.Each {
 	var each kit.Each
 	add := func(a kit.Action) { each = append(each, a) }
-	cephGroup := groupOf(g)
+	cephGroup := groupOf(obj)
 
 	for _, name := range slices.Sorted(maps.Keys(s.snapshots)) {
 		if s.incomplete[name] {
@@ -165,7 +167,7 @@ func (s *groupState) purge(g *group) kit.Each {
 		}
 
 		// The CSI journal entry goes first, because only the subvolume's name leads to it.
-		if entry, ok := journal.VolumeEntry(journal.Location{Pool: s.poolNames.MetadataPool, Namespace: journalNamespace(g)}, name); ok {
+		if entry, ok := journal.VolumeEntry(journal.Location{Pool: s.poolNames.MetadataPool, Namespace: journalNamespace(obj)}, name); ok {
 			add(removeObject(entry))
 		}
 		add(cephGroup.RemoveSubvolume(name))
@@ -191,14 +193,14 @@ type groupUnused []consumers.Place
 
 func (groupUnused) String() string { return "nothing uses the group" }
 
-func (c *groupController) Confirm(ctx context.Context, g *group, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
+func (c *groupController) Confirm(ctx context.Context, obj *group, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
 	places, ok := check.(groupUnused)
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
 
-	if w, err := confirmUnchanged(ctx, c.reader.Live, g, c.New()); w != nil || err != nil {
-		return w, err
+	if wait, err := confirmUnchanged(ctx, c.reader.Live, obj, c.New()); wait != nil || err != nil {
+		return wait, err
 	}
 
 	found, err := child.Consumers(c.reader, cluster).Find(ctx, places...)

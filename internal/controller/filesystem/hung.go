@@ -17,42 +17,46 @@ const hungAfter = 5 * time.Minute
 
 // planHung restarts the daemons that the mons have dropped and that do not register again. They hold no rank, and
 // their liveness probe passes because it avoids the MDS lock.
-func (s *state) planHung() (p kit.Plan) {
+func (s *state) planHung() (plan kit.Plan) {
 	for _, id := range s.IDs {
-		d := s.Deployments[id]
-		if d == nil || kube.Skipped(d) {
+		deployment := s.Deployments[id]
+		if deployment == nil || kube.Skipped(deployment) {
 			continue
 		}
+
 		for i := range s.Pods[id] {
 			pod := &s.Pods[id][i]
 			_, registered := s.mds[id]
-			runs := kube.RolledOut(d) && pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
+			runs := kube.RolledOut(deployment) && pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
 			if runs && !registered && s.now.Sub(pod.CreationTimestamp.Time) >= hungAfter {
-				p = kit.Join(p, s.planRestart(id, pod))
+				plan = kit.Join(plan, s.planRestart(id, pod))
 			} else if pod.Annotations[names.MDSMissingSinceAnnotation] != "" {
 				clearTime := kit.Edit("", pod, func(pod *corev1.Pod) { delete(pod.Annotations, names.MDSMissingSinceAnnotation) })
 				clearTime.IfExists = true
-				p.Do = append(p.Do, clearTime)
+				plan.Do = append(plan.Do, clearTime)
 			}
 		}
 	}
-	return p
+	return plan
 }
 
+// planRestart records when a daemon was first missing from the FS map, and deletes its pod once that is hungAfter ago.
 func (s *state) planRestart(id string, pod *corev1.Pod) kit.Plan {
 	problem := "mds." + id + " runs but is missing from Ceph's FS map"
-	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonMDSNotReady, Message: fmt.Sprintf("%s, and is restarted after %v", problem, hungAfter), For: pollBlocked}}
+	message := fmt.Sprintf("%s, and is restarted after %v", problem, hungAfter)
+	plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonMDSNotReady, Message: message, For: pollBlocked}}
+
 	since, err := time.Parse(time.RFC3339, pod.Annotations[names.MDSMissingSinceAnnotation])
 	switch {
 	case err != nil:
-		p.Do = []kit.Action{kit.Edit("recording that "+problem, pod, func(pod *corev1.Pod) {
+		plan.Do = []kit.Action{kit.Edit("recording that "+problem, pod, func(pod *corev1.Pod) {
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.MDSMissingSinceAnnotation, s.now.UTC().Format(time.RFC3339))
 		})}
 	case s.now.Sub(since).Abs() >= hungAfter:
-		p.Do = []kit.Action{kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
+		plan.Do = []kit.Action{kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
 			Then:  kit.Delete{Object: pod},
 			Event: kit.Event{Warning: true, Reason: "MDSRestarted", Message: problem + "; deleting pod " + pod.Name},
 		}}}
 	}
-	return p
+	return plan
 }

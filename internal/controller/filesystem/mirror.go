@@ -45,9 +45,10 @@ const ReasonNoPeer = "NoPeer"
 
 // DefineMirroring returns the controller of a CephFilesystem's spec.mirroring. It is separate, so that a
 // slow mgr or peer never delays the MDS daemons.
-func DefineMirroring(r access.Reader) kit.Definition {
-	return child.Define(r, &mirroring{r}, kit.Options{
-		Name: "cephfilesystem-mirroring", Report: kit.Report{Ready: names.ConditionMirroringReady, Shared: true},
+func DefineMirroring(reader access.Reader) kit.Definition {
+	return child.Define(reader, &mirroring{reader}, kit.Options{
+		Name:    "cephfilesystem-mirroring",
+		Report:  kit.Report{Ready: names.ConditionMirroringReady, Shared: true},
 		Watches: []kit.Watch{{Object: &corev1.Secret{}, Map: kube.OnlyApp(tokenApp, kube.ToLabel(names.FilesystemLabel)), When: kube.Changed()}},
 		Gate:    gateMirroring,
 	})
@@ -96,56 +97,64 @@ type mirrorState struct {
 
 func (*mirroring) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
 
-func (c *mirroring) Observe(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (s mirrorState, err error) {
-	s.now = kit.Now(ctx)
-	s.mirror = fs.Mirror(f.Name)
-	s.desired, s.invalid = parseMirroring(f)
+func (c *mirroring) Observe(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) (observed mirrorState, err error) {
+	observed.now = kit.Now(ctx)
+	observed.mirror = fs.Mirror(filesystem.Name)
+	observed.desired, observed.invalid = parseMirroring(filesystem)
+
 	fsmap, err := fs.New(cluster.Ceph).Dump(ctx)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	s.fs = fsmap.Find(f.Name)
-	if s.fs == nil || s.invalid != nil {
-		return s, nil
+	observed.fs = fsmap.Find(filesystem.Name)
+	if observed.fs == nil || observed.invalid != nil {
+		return observed, nil
 	}
-	if s.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
-		return s, err
+
+	if observed.records, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if s.record, err = mirrorRecord.Of(f.Name).Read(s.records); err != nil {
-		return s, err
+	if observed.record, err = mirrorRecord.Of(filesystem.Name).Read(observed.records); err != nil {
+		return observed, err
 	}
-	s.desired.ID = s.fs.ID
-	if s.record.ID != s.fs.ID {
-		s.record = mirrorSettings{}
+	observed.desired.ID = observed.fs.ID
+	if observed.record.ID != observed.fs.ID {
+		observed.record = mirrorSettings{} // there is none, or it is that of an earlier filesystem of this name
 	}
-	if s.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil {
-		return s, err
+
+	if observed.modules, err = mgr.RecentModules(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if s.options, err = config.Recent(ctx, cluster.Recent()); err != nil {
-		return s, err
+	if observed.options, err = config.Recent(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if s.entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
-		return s, err
+	if observed.entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
-	if err := c.observePeers(ctx, f, cluster, &s); err != nil {
-		return s, err
+
+	if err := c.observePeers(ctx, filesystem, cluster, &observed); err != nil {
+		return observed, err
 	}
-	s.moduleErr = s.readModules(ctx, f, cluster)
-	return s, nil
+	observed.moduleErr = observed.readModules(ctx, filesystem, cluster)
+	return observed, nil
 }
 
-func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
-	timeout, _ := time.ParseDuration(f.Spec.StatusCheck.Mirror.Timeout)
+// readModules reads the mirrored directories, their progress and their schedules, as far as the mgr's modules for them
+// are on.
+func (s *mirrorState) readModules(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) (err error) {
+	timeout, _ := time.ParseDuration(filesystem.Spec.StatusCheck.Mirror.Timeout)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(timeout, time.Minute))
 	defer cancel()
+
 	if s.fs.Mirror != nil && s.modules.On(fs.MirrorModule) {
 		if s.directories, err = s.readDirectories(ctx, cluster); err != nil {
 			return err
 		}
-		if err := s.readProgress(ctx, f, cluster); err != nil {
+		if err := s.readProgress(ctx, filesystem, cluster); err != nil {
 			return err
 		}
 	}
+
 	if !s.modules.On(fs.ScheduleModule) {
 		return nil
 	}
@@ -154,7 +163,7 @@ func (s *mirrorState) readModules(ctx context.Context, f *cephv1.CephFilesystem,
 		dirs.Insert(schedule.Path)
 	}
 	for _, dir := range sets.List(dirs) {
-		list, err := fs.Schedules(ctx, cluster.Ceph, f.Name, dir)
+		list, err := fs.Schedules(ctx, cluster.Ceph, filesystem.Name, dir)
 		if err != nil {
 			return err
 		}
@@ -171,6 +180,7 @@ func (s *mirrorState) readDirectories(ctx context.Context, cluster access.Cluste
 	if accepted.Has(release.MirrorDirectoryList) && oldest.Has(release.MirrorDirectoryList) {
 		return s.mirror.Directories(ctx, cluster.Ceph)
 	}
+
 	metadataPool, err := s.metadataPool(ctx, cluster)
 	if err != nil {
 		return nil, err
@@ -192,143 +202,156 @@ func (s *mirrorState) metadataPool(ctx context.Context, cluster access.Cluster) 
 	return "", fmt.Errorf("the metadata pool %d is not in the OSD map yet", s.fs.MDSMap.MetadataPool)
 }
 
-func (*mirroring) Plan(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
+func (*mirroring) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed mirrorState) kit.Plan {
 	version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
-	hasSchedulesOrRetention := mirrored(f) && len(f.Spec.Mirroring.SnapshotSchedules)+len(f.Spec.Mirroring.SnapshotRetention) > 0
+	hasSchedulesOrRetention := mirrored(filesystem) && len(filesystem.Spec.Mirroring.SnapshotSchedules)+len(filesystem.Spec.Mirroring.SnapshotRetention) > 0
 	switch {
-	case s.invalid != nil:
-		return kit.Plan{Err: s.invalid}
+	case observed.invalid != nil:
+		return kit.Plan{Err: observed.invalid}
 	case hasSchedulesOrRetention && !version.Has(release.ScheduleUnits):
 		return kit.Plan{Wait: kit.NeedsCeph("spec.mirroring: a snapshot schedule or retention", "18.2.5")}
-	case !mirrored(f) && s.record.ID == 0:
-		return clearMirrorStatus(f)
-	case s.fs == nil || s.fs.MDSMap.NeverServed():
-		return kit.Plan{Wait: waiting(ReasonNotFound, "filesystem %s is not running yet", f.Name)}
+	case !mirrored(filesystem) && observed.record.ID == 0:
+		return clearMirrorStatus(filesystem)
+	case observed.fs == nil || observed.fs.MDSMap.NeverServed():
+		return kit.Plan{Wait: waiting(ReasonNotFound, "filesystem %s is not running yet", filesystem.Name)}
 	}
+
 	needed := []string{fs.MirrorModule}
-	if len(s.desired.with(s.record).Schedules) > 0 {
+	if len(observed.desired.with(observed.record).Schedules) > 0 {
 		needed = append(needed, fs.ScheduleModule)
 	}
-	if p := child.RequireModules(cluster.Object, s.modules, needed...); p.Wait != nil {
-		return p
+	if modules := child.RequireModules(cluster.Object, observed.modules, needed...); modules.Wait != nil {
+		return modules
 	}
+
 	switch {
-	case s.moduleErr != nil:
-		return kit.Plan{Wait: child.ModuleFailed(s.moduleErr)}
-	case mirrored(f) && s.fs.Mirror == nil:
-		s.record.ID = s.fs.ID
-		save := mirrorRecord.Of(f.Name).Update(s.records, s.record)
-		return kit.Plan{Do: append(save, s.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
-	case mirrored(f):
-		return kit.Join(s.planToken(f, cluster), s.planChanges(f), s.planMirrorStatus(f))
+	case observed.moduleErr != nil:
+		return kit.Plan{Wait: child.ModuleFailed(observed.moduleErr)}
+	case mirrored(filesystem) && observed.fs.Mirror == nil:
+		observed.record.ID = observed.fs.ID
+		save := mirrorRecord.Of(filesystem.Name).Update(observed.records, observed.record)
+		return kit.Plan{Do: append(save, observed.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
+	case mirrored(filesystem):
+		return kit.Join(observed.planToken(filesystem, cluster), observed.planChanges(filesystem), observed.planMirrorStatus(filesystem))
 	}
 
 	// The copies are no longer updated, however long the rest takes.
-	return kit.Join(s.planDisable(f), kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}})
+	return kit.Join(observed.planDisable(filesystem), kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}})
 }
 
 // Teardown keeps mirroring while the deletion is blocked. The filesystem's controller removes the rest.
-func (c *mirroring) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s mirrorState) kit.Plan {
-	notRunning := s.fs == nil || s.fs.MDSMap.Offline()
-	notYetEnabled := mirrored(f) && s.record.ID == 0
+func (c *mirroring) Teardown(filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed mirrorState) kit.Plan {
+	notRunning := observed.fs == nil || observed.fs.MDSMap.Offline()
+	notYetEnabled := mirrored(filesystem) && observed.record.ID == 0
 	nothingToKeep := notRunning || notYetEnabled
-	if s.invalid == nil && nothingToKeep {
-		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", f.Name)}
+	if observed.invalid == nil && nothingToKeep {
+		return kit.Plan{Wait: waiting(ReasonOffline, "filesystem %s is being deleted", filesystem.Name)}
 	}
 
-	return c.Plan(f, cluster, s)
+	return c.Plan(filesystem, cluster, observed)
 }
 
 // planChanges applies the difference between the spec and Ceph. A setting is recorded before it is added
 // and until it is removed.
-func (s *mirrorState) planChanges(f *cephv1.CephFilesystem) kit.Plan {
+func (s *mirrorState) planChanges(filesystem *cephv1.CephFilesystem) kit.Plan {
 	next := s.desired
 	retention := s.planRetention(&next)
-	peers := s.planPeers(f, &next)
-	p := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
-	if len(p.Do) == 0 {
-		p.Do = mirrorRecord.Of(f.Name).Update(s.records, next)
+	peers := s.planPeers(filesystem, &next)
+	plan := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
+
+	if len(plan.Do) == 0 {
+		plan.Do = mirrorRecord.Of(filesystem.Name).Update(s.records, next)
 	} else {
-		p.Do = append(mirrorRecord.Of(f.Name).Update(s.records, next.with(s.record)), kit.Each(p.Do))
-		p.Do = append(p.Do, mirrorRecord.Of(f.Name).Save(next))
+		plan.Do = append(mirrorRecord.Of(filesystem.Name).Update(s.records, next.with(s.record)), kit.Each(plan.Do))
+		plan.Do = append(plan.Do, mirrorRecord.Of(filesystem.Name).Save(next))
 	}
-	if len(p.Do) > 0 {
-		p.IfUnchanged = []kit.Object{f}
+
+	if len(plan.Do) > 0 {
+		plan.IfUnchanged = []kit.Object{filesystem}
 	}
-	return p
+	return plan
 }
 
-func (s *mirrorState) planDisable(f *cephv1.CephFilesystem) kit.Plan {
-	p := s.planChanges(f)
-	if len(p.Do) > 0 || p.Wait != nil {
-		return p
+// planDisable removes what came from the spec, and then disables mirroring unless a peer was added by hand.
+func (s *mirrorState) planDisable(filesystem *cephv1.CephFilesystem) kit.Plan {
+	plan := s.planChanges(filesystem)
+	if len(plan.Do) > 0 || plan.Wait != nil {
+		return plan
 	}
+
 	if remaining := peerNames(s.fs); len(remaining) > 0 {
-		return kit.Plan{Wait: child.Blocked(ReasonManualPeers, "spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
+		return kit.Plan{Wait: child.Blocked(ReasonManualPeers,
+			"spec.mirroring.enabled: disabling would drop peers that were added by hand: "+kit.Few(remaining),
 			"turn it on again to keep them, or remove them with `ceph fs snapshot mirror peer_remove`; they keep their copies, but get no newer ones")}
 	}
+
 	if s.fs.Mirror != nil {
-		p.Do = append(p.Do, s.mirror.Disable())
+		plan.Do = append(plan.Do, s.mirror.Disable())
 	}
-	p.Delete = []kit.Object{tokenSecret(f)}
-	p.IfUnchanged = []kit.Object{f}
-	p.Do = append(p.Do, auth.Remove(tokenUser(f).Entity))
-	p.Do = append(p.Do, mirrorRecord.Of(f.Name).RemoveAll(s.records)...)
-	return p
+	plan.Delete = []kit.Object{tokenSecret(filesystem)}
+	plan.IfUnchanged = []kit.Object{filesystem}
+	plan.Do = append(plan.Do, auth.Remove(tokenUser(filesystem).Entity))
+	plan.Do = append(plan.Do, mirrorRecord.Of(filesystem.Name).RemoveAll(s.records)...)
+	return plan
 }
 
-func (s *mirrorState) planDirectories() (p kit.Plan) {
+func (s *mirrorState) planDirectories() (plan kit.Plan) {
 	for _, dir := range s.record.Directories {
 		if slices.Contains(s.directories, dir) && !slices.Contains(s.desired.Directories, dir) {
-			p.Do = append(p.Do, child.Refusable{Change: s.mirror.RemoveDirectory(dir), Errno: syscall.EINVAL})
+			plan.Do = append(plan.Do, child.Refusable{Change: s.mirror.RemoveDirectory(dir), Errno: syscall.EINVAL})
 		}
 	}
+
 	for i, dir := range s.desired.Directories {
-		if j := slices.IndexFunc(s.directories, func(have string) bool { return fs.Nested(have, dir) }); j < 0 {
-			p.Do = append(p.Do, s.mirror.AddDirectory(dir))
+		j := slices.IndexFunc(s.directories, func(have string) bool { return fs.Nested(have, dir) })
+		if j < 0 {
+			plan.Do = append(plan.Do, s.mirror.AddDirectory(dir))
 		} else if !slices.Contains(s.directories, dir) {
-			p.Await(child.Conflict(fmt.Sprintf("spec.mirroring.directories[%d]", i), "%s overlaps the mirrored directory %s", dir, s.directories[j]).Wait)
+			plan.Await(child.Conflict(fmt.Sprintf("spec.mirroring.directories[%d]", i), "%s overlaps the mirrored directory %s", dir, s.directories[j]).Wait)
 		}
 	}
-	return p
+	return plan
 }
 
-func (s *mirrorState) planSchedules() (p kit.Plan) {
+func (s *mirrorState) planSchedules() (plan kit.Plan) {
 	for _, have := range s.schedules {
 		matches := func(schedule fs.Schedule) bool { return schedule.Matches(have.Schedule) }
 		if slices.ContainsFunc(s.record.Schedules, matches) && !slices.ContainsFunc(s.desired.Schedules, matches) {
-			p.Do = append(p.Do, have.Remove())
+			plan.Do = append(plan.Do, have.Remove())
 		}
 	}
+
 	minutesAllowed := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
 	for i, want := range s.desired.Schedules {
 		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
 		j := slices.IndexFunc(s.schedules, func(have fs.ScheduleStatus) bool { return want.Matches(have.Schedule) })
 		switch {
 		case strings.HasSuffix(want.Interval, "m") && !minutesAllowed:
-			p.Do = append(p.Do, config.Set("mgr", fs.MinutesOption, "true", false))
+			plan.Do = append(plan.Do, config.Set("mgr", fs.MinutesOption, "true", false))
 		case j < 0:
-			p.Do = append(p.Do, child.Refusable{Change: want.Add(), Hint: "check " + field})
+			plan.Do = append(plan.Do, child.Refusable{Change: want.Add(), Hint: "check " + field})
 		case !s.schedules[j].Active:
-			p.Await(child.Blocked(ReasonSyncFailed, field+": the schedule is inactive",
+			plan.Await(child.Blocked(ReasonSyncFailed, field+": the schedule is inactive",
 				fmt.Sprintf("check that the directory exists, then run `ceph fs snap-schedule activate %s --fs %s`", want.Path, want.FS)))
 		}
 	}
-	return p
+	return plan
 }
 
 // planRetention replaces a directory's retention as a whole: between the two commands Ceph then keeps
 // every snapshot, whereas with a part of the retention it would prune too many. It leaves in next only
 // the directories whose retention the operator manages.
-func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
+func (s *mirrorState) planRetention(next *mirrorSettings) (plan kit.Plan) {
 	if s.desired.invalidRetention != nil { // reported in SettingsIgnored
 		next.Retention = s.record.Retention
-		return p
+		return plan
 	}
+
 	current := map[string]fs.Retention{}
 	for _, schedule := range s.schedules {
 		current[schedule.Path] = schedule.Retention
 	}
+
 	next.Retention = maps.Clone(next.Retention)
 	for _, dir := range slices.Sorted(maps.Keys(s.desired.with(s.record).Retention)) {
 		have, scheduled := current[dir]
@@ -340,14 +363,15 @@ func (s *mirrorState) planRetention(next *mirrorSettings) (p kit.Plan) {
 		case !scheduled || maps.Equal(have, want):
 			continue
 		case len(have) == 0:
-			p.Do = append(p.Do, want.Add(string(s.mirror), dir))
+			plan.Do = append(plan.Do, want.Add(string(s.mirror), dir))
 		case ours:
-			p.Do = append(p.Do, have.Remove(string(s.mirror), dir))
+			plan.Do = append(plan.Do, have.Remove(string(s.mirror), dir))
 		default:
 			delete(next.Retention, dir)
-			p.Await(child.Conflict("spec.mirroring.snapshotRetention", "%s has the retention %s, which was set by hand; put that in the spec before changing it",
+			plan.Await(child.Conflict("spec.mirroring.snapshotRetention",
+				"%s has the retention %s, which was set by hand; put that in the spec before changing it",
 				dir, have).Wait)
 		}
 	}
-	return p
+	return plan
 }

@@ -40,32 +40,43 @@ type mirrorDaemonState struct {
 
 func (*mirrorDaemon) New() *cephv1.CephFilesystemMirror { return &cephv1.CephFilesystemMirror{} }
 
-func (c *mirrorDaemon) Observe(ctx context.Context, m *cephv1.CephFilesystemMirror, cluster access.Cluster) (s mirrorDaemonState, err error) {
-	s.rival, err = child.Rival(ctx, c.reader.Live, m)
-	if err != nil || s.rival != "" {
-		return s, err
+func (c *mirrorDaemon) Observe(ctx context.Context, mirror *cephv1.CephFilesystemMirror, cluster access.Cluster) (observed mirrorDaemonState, err error) {
+	observed.rival, err = child.Rival(ctx, c.reader.Live, mirror)
+	if err != nil || observed.rival != "" {
+		return observed, err
 	}
-	s.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.CephFSMirror, Owner: m, IDs: []string{mirrorID}, Remove: deleting(m), DeleteLostPods: true,
-		User:       mirrorUser,
-		Deployment: func(id, keyVersion string) *appsv1.Deployment { return mirrorDeployment(m, cluster, id, keyVersion) },
+
+	observed.daemon, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type:           names.CephFSMirror,
+		Owner:          mirror,
+		IDs:            []string{mirrorID},
+		Remove:         deleting(mirror),
+		DeleteLostPods: true,
+		User:           mirrorUser,
+		Deployment: func(id, keyVersion string) *appsv1.Deployment {
+			return mirrorDeployment(mirror, cluster, id, keyVersion)
+		},
 	})
-	return s, err
+	return observed, err
 }
 
 func mirrorUser(id string) cephx.User {
 	return cephx.User{Entity: "client." + id, Secret: "rook-ceph-" + id + "-keyring", Caps: auth.Caps{
-		"mon": "allow profile cephfs-mirror", "mgr": "allow r", "mds": "allow r", "osd": "allow rw tag cephfs metadata=*, allow r tag cephfs data=*",
+		"mon": "allow profile cephfs-mirror",
+		"mgr": "allow r",
+		"mds": "allow r",
+		"osd": "allow rw tag cephfs metadata=*, allow r tag cephfs data=*",
 	}}
 }
 
-func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
-	d := daemons.Mirror(cluster,
-		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: names.LabelValue(m.Name)},
+func mirrorDeployment(mirror *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
+	deployment := daemons.Mirror(cluster,
+		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: names.LabelValue(mirror.Name)},
 		mirrorUser(id),
-		podspec.UserOfChild(m),
+		podspec.UserOfChild(mirror),
 		"cephfs-mirror")
-	pod := &d.Spec.Template.Spec
+
+	pod := &deployment.Spec.Template.Spec
 	sidecar := pod.Containers[0].DeepCopy()
 	sidecar.Name = "progress"
 	sidecar.Env = podspec.MonEnv()
@@ -73,18 +84,19 @@ func mirrorDeployment(m *cephv1.CephFilesystemMirror, cluster access.Cluster, id
 	// It keeps the daemon's limits, which a ResourceQuota may require, and reserves little.
 	sidecar.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("5m"), corev1.ResourceMemory: resource.MustParse("32Mi")}
 	pod.Containers = append(pod.Containers, *sidecar)
-	return d
+	return deployment
 }
 
-func (*mirrorDaemon) Plan(m *cephv1.CephFilesystemMirror, _ access.Cluster, s mirrorDaemonState) kit.Plan {
-	if s.rival != "" {
-		return child.Conflict("metadata.name", "CephFilesystemMirror %s already runs the daemon, which serves all filesystems", s.rival)
+func (*mirrorDaemon) Plan(mirror *cephv1.CephFilesystemMirror, _ access.Cluster, observed mirrorDaemonState) kit.Plan {
+	if observed.rival != "" {
+		return child.Conflict("metadata.name", "CephFilesystemMirror %s already runs the daemon, which serves all filesystems", observed.rival)
 	}
-	p := s.daemon.Plan()
-	updated := m.DeepCopy()
-	updated.Status.Cephx.Daemon = s.daemon.KeyStatus(m.Status.Cephx.Daemon)
-	p.Status = updated
-	return p
+
+	plan := observed.daemon.Plan()
+	updated := mirror.DeepCopy()
+	updated.Status.Cephx.Daemon = observed.daemon.KeyStatus(mirror.Status.Cephx.Daemon)
+	plan.Status = updated
+	return plan
 }
 
 func (*mirrorDaemon) Teardown(_ *cephv1.CephFilesystemMirror, _ access.Cluster, s mirrorDaemonState) kit.Plan {

@@ -45,8 +45,8 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 			})
 		}
 		for _, uuid := range slices.Sorted(maps.Keys(peers)) {
-			if p := s.directoryProblem(dir, peers[uuid], s.progress[uuid][dir], schedules[dir]); p != nil {
-				problems = append(problems, *p)
+			if problem := s.directoryProblem(dir, peers[uuid], s.progress[uuid][dir], schedules[dir]); problem != nil {
+				problems = append(problems, *problem)
 			}
 		}
 	}
@@ -55,11 +55,11 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 
 // directoryProblem returns why a peer does not protect a directory, or nil. schedules are the directory's active ones.
 func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.DirectoryProgress, schedules []fs.ScheduleStatus) *copies.Problem {
-	c := copies.Copy{AsOf: progress.LastSynced.Time(), Advancing: progress.State == "syncing"}
+	replica := copies.Copy{AsOf: progress.LastSynced.Time(), Advancing: progress.State == "syncing"}
 	var newest time.Time
 	for _, schedule := range schedules {
-		if c.Interval == 0 || schedule.Period() < c.Interval {
-			c.Interval = schedule.Period()
+		if replica.Interval == 0 || schedule.Period() < replica.Interval {
+			replica.Interval = schedule.Period()
 		}
 		if taken, err := time.Parse(fs.ScheduleTime, schedule.Last); err == nil && taken.After(newest) {
 			newest = taken
@@ -67,34 +67,34 @@ func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.Dir
 	}
 
 	// If a copy of the newest snapshot would be too old as well, the fault is the schedule's and not the daemon's.
-	scheduleWorks := copies.Copy{Interval: c.Interval, AsOf: newest}.Judge(s.now) == copies.ReasonCurrent
+	scheduleWorks := copies.Copy{Interval: replica.Interval, AsOf: newest}.Judge(s.now) == copies.ReasonCurrent
 
-	p := &copies.Problem{Name: dir, Reason: c.Judge(s.now), Hint: checkDaemonHint}
+	problem := &copies.Problem{Name: dir, Reason: replica.Judge(s.now), Hint: checkDaemonHint}
 	switch {
-	case p.Reason == copies.ReasonCurrent:
+	case problem.Reason == copies.ReasonCurrent:
 		return nil
 
-	case p.Reason == copies.ReasonNoSchedule:
-		p.Message = "later writes are never copied, because there is no snapshot schedule for"
-		p.Hint = "add each path to spec.mirroring.snapshotSchedules; the snapshots of a parent directory are not mirrored"
+	case problem.Reason == copies.ReasonNoSchedule:
+		problem.Message = "later writes are never copied, because there is no snapshot schedule for"
+		problem.Hint = "add each path to spec.mirroring.snapshotSchedules; the snapshots of a parent directory are not mirrored"
 
-	case p.Reason == copies.ReasonInitialSync:
-		p.Message = "not protected until the first copy at peer " + peer.String() + " is complete"
-		p.Hint = ""
+	case problem.Reason == copies.ReasonInitialSync:
+		problem.Message = "not protected until the first copy at peer " + peer.String() + " is complete"
+		problem.Hint = ""
 
-	case p.Reason == copies.ReasonNeverCopied && newest.IsZero():
-		p.Message = "nothing is copied before the first snapshot of"
-		p.Hint = "wait for the schedule, or take a snapshot now with mkdir DIRECTORY/.snap/first in a mount of the filesystem"
+	case problem.Reason == copies.ReasonNeverCopied && newest.IsZero():
+		problem.Message = "nothing is copied before the first snapshot of"
+		problem.Hint = "wait for the schedule, or take a snapshot now with mkdir DIRECTORY/.snap/first in a mount of the filesystem"
 
-	case p.Reason == copies.ReasonNeverCopied:
-		p.Message = "the mirror daemon reports no complete copy at peer " + peer.String() + " of"
+	case problem.Reason == copies.ReasonNeverCopied:
+		problem.Message = "the mirror daemon reports no complete copy at peer " + peer.String() + " of"
 
 	default:
-		p.Message = "the copy at peer " + peer.String() + " is older than its schedule promises"
-		p.Name += " (of " + c.AsOf.UTC().Format(time.RFC3339) + ")"
+		problem.Message = "the copy at peer " + peer.String() + " is older than its schedule promises"
+		problem.Name += " (of " + replica.AsOf.UTC().Format(time.RFC3339) + ")"
 		if !scheduleWorks {
-			p.Hint = "the schedule takes no snapshots; restart it with kubectl castellan ceph mgr fail"
+			problem.Hint = "the schedule takes no snapshots; restart it with kubectl castellan ceph mgr fail"
 		}
 	}
-	return p
+	return problem
 }

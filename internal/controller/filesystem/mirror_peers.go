@@ -62,13 +62,13 @@ type declaredPeer struct {
 }
 
 // peersOf returns the peers in the FS map by UUID.
-func peersOf(f *fs.Filesystem) map[string]fs.Peer {
+func peersOf(filesystem *fs.Filesystem) map[string]fs.Peer {
 	all := map[string]fs.Peer{}
-	if f.Mirror == nil {
+	if filesystem.Mirror == nil {
 		return all
 	}
-	for uuid, p := range f.Mirror.Peers {
-		all[uuid] = p.Remote
+	for uuid, peer := range filesystem.Mirror.Peers {
+		all[uuid] = peer.Remote
 	}
 	return all
 }
@@ -82,53 +82,59 @@ func peerNames(f *fs.Filesystem) (names []string) {
 }
 
 func readToken(ctx context.Context, from client.Reader, namespace, name string) (declaredPeer, error) {
-	var p declaredPeer
-	p.secret = name
+	var peer declaredPeer
+	peer.secret = name
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
-		p.problem = "is not the name of a Secret" // it may be the token itself
-		return p, nil
+		peer.problem = "is not the name of a Secret" // it may be the token itself
+		return peer, nil
 	}
+
 	secret, err := kube.Lookup[corev1.Secret](ctx, from, kit.Key{Namespace: namespace, Name: name})
 	if err != nil {
-		return p, err
+		return peer, err
 	}
 	if secret == nil {
-		p.problem = "Secret " + name + " does not exist"
-		p.missing = true
-		return p, nil
+		peer.problem = "Secret " + name + " does not exist"
+		peer.missing = true
+		return peer, nil
 	}
-	p.token, err = fs.ParseToken(secret.Data["token"])
+
+	peer.token, err = fs.ParseToken(secret.Data["token"])
 	if err != nil {
-		p.problem = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err)
+		peer.problem = fmt.Sprintf(`the key "token" of Secret %s is %v`, name, err)
 	}
-	return p, nil
+	return peer, nil
 }
 
-func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *mirrorState) error {
-	own, err := readToken(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), f.Namespace, tokenSecret(f).Name)
+func (c *mirroring) observePeers(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *mirrorState) error {
+	own, err := readToken(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), filesystem.Namespace, tokenSecret(filesystem).Name)
 	if err != nil {
 		return err
 	}
-	s.fsid = cluster.Identity.FSID
-	s.published = own.token
-	s.unreachable = map[string]bool{}
-	if s.connections, err = s.mirror.Connections(ctx, cluster.Ceph); err != nil {
+	observed.fsid = cluster.Identity.FSID
+	observed.published = own.token
+	observed.unreachable = map[string]bool{}
+	if observed.connections, err = observed.mirror.Connections(ctx, cluster.Ceph); err != nil {
 		return err
 	}
-	tokens := slices.Collect(maps.Values(s.connections))
-	if mirrored(f) && f.Spec.Mirroring.Peers != nil {
-		for _, name := range f.Spec.Mirroring.Peers.SecretNames {
-			p, err := readToken(ctx, c.reader.Live, f.Namespace, name)
+
+	tokens := slices.Collect(maps.Values(observed.connections))
+	if mirrored(filesystem) && filesystem.Spec.Mirroring.Peers != nil {
+		for _, name := range filesystem.Spec.Mirroring.Peers.SecretNames {
+			peer, err := readToken(ctx, c.reader.Live, filesystem.Namespace, name)
 			if err != nil {
 				return err
 			}
-			s.declared = append(s.declared, p)
-			tokens = append(tokens, p.token)
+			observed.declared = append(observed.declared, peer)
+			tokens = append(tokens, peer.token)
 		}
 	}
-	for _, t := range tokens {
-		if _, done := s.unreachable[t.MonHost]; !done && t.FSID != s.fsid {
-			s.unreachable[t.MonHost] = conn.Probe(ctx, t.MonHost) != nil
+
+	// Each address is probed once, however many tokens have it.
+	for _, token := range tokens {
+		_, probed := observed.unreachable[token.MonHost]
+		if !probed && token.FSID != observed.fsid {
+			observed.unreachable[token.MonHost] = conn.Probe(ctx, token.MonHost) != nil
 		}
 	}
 	return nil
@@ -136,60 +142,75 @@ func (c *mirroring) observePeers(ctx context.Context, f *cephv1.CephFilesystem, 
 
 // planToken publishes the filesystem's token. The mgr's own would list the mons of the time at which the
 // mgr started. A token of Rook keeps its user, which all filesystems share.
-func (s *mirrorState) planToken(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	user := tokenUser(f)
-	i := slices.IndexFunc(s.entities, func(e auth.Entity) bool {
-		return e.Name == user.Entity || (e.Name == "client.mirror" && s.published.Key.Equal(e.Key))
+func (s *mirrorState) planToken(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	user := tokenUser(filesystem)
+	i := slices.IndexFunc(s.entities, func(entity auth.Entity) bool {
+		isPublishedRookUser := entity.Name == "client.mirror" && s.published.Key.Equal(entity.Key)
+		return entity.Name == user.Entity || isPublishedRookUser
 	})
 	if i < 0 {
 		return kit.Plan{Do: []kit.Action{auth.Create(user.Entity, user.Caps, "")}}
 	}
 	if s.published.FSID != "" && s.published.FSID != s.fsid {
-		return child.Conflict("spec.mirroring.peers.secretNames", "Secret %s holds the token of another cluster; give it another name", tokenSecret(f).Name)
+		return child.Conflict("spec.mirroring.peers.secretNames",
+			"Secret %s holds the token of another cluster; give it another name", tokenSecret(filesystem).Name)
 	}
-	token := fs.Token{FSID: s.fsid, Site: s.fsid, Filesystem: f.Name, User: s.entities[i].Name, Key: s.entities[i].Key, MonHost: cluster.List.MonHost()}
-	secret := cephx.Opaque(cluster.Pods, tokenSecret(f).Name, map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(f.Name)})
-	secret.Labels = map[string]string{"app": tokenApp, names.FilesystemLabel: f.Name}
-	secret.OwnerReferences = podspec.ChildOwners("CephFilesystem", f)
+
+	token := fs.Token{
+		FSID:       s.fsid,
+		Site:       s.fsid,
+		Filesystem: filesystem.Name,
+		User:       s.entities[i].Name,
+		Key:        s.entities[i].Key,
+		MonHost:    cluster.List.MonHost(),
+	}
+	data := map[string][]byte{"token": []byte(token.Encode().Reveal()), "fs": []byte(filesystem.Name)}
+	secret := cephx.Opaque(cluster.Pods, tokenSecret(filesystem).Name, data)
+	secret.Labels = map[string]string{"app": tokenApp, names.FilesystemLabel: filesystem.Name}
+	secret.OwnerReferences = podspec.ChildOwners("CephFilesystem", filesystem)
 	return kit.Plan{Apply: []kit.Object{secret}}
 }
 
 // planPeers plans the peers, and sets those of next. No peer is removed while a declared one is unusable,
 // so that a mistake never ends the mirroring.
-func (s *mirrorState) planPeers(f *cephv1.CephFilesystem, next *mirrorSettings) (p kit.Plan) {
+func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorSettings) (plan kit.Plan) {
 	uuids := map[fs.Peer]string{}
 	for uuid, peer := range peersOf(s.fs) {
 		uuids[peer] = uuid
 	}
-	for i, d := range s.declared {
+
+	for i, declared := range s.declared {
 		field := fmt.Sprintf("spec.mirroring.peers.secretNames[%d]", i)
-		uuid := uuids[d.token.Peer()]
+		uuid := uuids[declared.token.Peer()]
 		switch {
-		case d.token.FSID == s.fsid && uuid == "":
-			d.problem = "Secret " + d.secret + " holds a token of this cluster"
-		case slices.Contains(next.Peers, d.token.Peer()):
+		case declared.token.FSID == s.fsid && uuid == "":
+			declared.problem = "Secret " + declared.secret + " holds a token of this cluster"
+		case slices.Contains(next.Peers, declared.token.Peer()):
 			continue
 		}
-		if d.problem != "" {
-			err := kit.Terminal(field, "%s", d.problem)
-			if d.missing {
-				err = child.NotFound(field, "%s", d.problem)
+
+		if declared.problem != "" {
+			err := kit.Terminal(field, "%s", declared.problem)
+			if declared.missing {
+				err = child.NotFound(field, "%s", declared.problem)
 			}
-			p.Await(child.Invalid(err).Wait)
+			plan.Await(child.Invalid(err).Wait)
 			continue
 		}
-		next.Peers = append(next.Peers, d.token.Peer())
-		p = kit.Join(p, s.planPeer(field, uuid, d.token))
+
+		next.Peers = append(next.Peers, declared.token.Peer())
+		plan = kit.Join(plan, s.planPeer(field, uuid, declared.token))
 	}
-	if p.Wait != nil {
+
+	if plan.Wait != nil {
 		next.Peers = mergeLists(next.Peers, s.record.Peers)
 	}
-	p.Do = append(s.planPeerRemovals(f, next.Peers), p.Do...)
-	return p
+	plan.Do = append(s.planPeerRemovals(filesystem, next.Peers), plan.Do...)
+	return plan
 }
 
 // planPeerRemovals removes the peers that came from the spec and are not in keep.
-func (s *mirrorState) planPeerRemovals(f *cephv1.CephFilesystem, keep []fs.Peer) (removals []kit.Action) {
+func (s *mirrorState) planPeerRemovals(filesystem *cephv1.CephFilesystem, keep []fs.Peer) (removals []kit.Action) {
 	have := peersOf(s.fs)
 	for _, uuid := range slices.Sorted(maps.Keys(have)) {
 		peer := have[uuid]
@@ -197,6 +218,7 @@ func (s *mirrorState) planPeerRemovals(f *cephv1.CephFilesystem, keep []fs.Peer)
 		if addedByHand || slices.Contains(keep, peer) {
 			continue
 		}
+
 		connection := s.connections[uuid]
 		if s.unreachable[connection.MonHost] || connection.Key.IsZero() {
 			removals = append(removals, s.mirror.RemoveConnection(uuid),
@@ -205,7 +227,7 @@ func (s *mirrorState) planPeerRemovals(f *cephv1.CephFilesystem, keep []fs.Peer)
 		} else {
 			removals = append(removals, child.Refusable{
 				Change: s.mirror.RemovePeer(uuid),
-				Hint:   "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + f.Name + " " + uuid + "`",
+				Hint:   "if the peer no longer accepts the token, run `ceph fs mirror peer_remove " + filesystem.Name + " " + uuid + "`",
 			})
 		}
 	}
@@ -213,18 +235,18 @@ func (s *mirrorState) planPeerRemovals(f *cephv1.CephFilesystem, keep []fs.Peer)
 }
 
 // planPeer adds or updates one peer. uuid is empty if it does not exist.
-func (s *mirrorState) planPeer(field, uuid string, t fs.Token) (p kit.Plan) {
+func (s *mirrorState) planPeer(field, uuid string, token fs.Token) (plan kit.Plan) {
 	stored := s.connections[uuid]
 	switch {
-	case s.unreachable[t.MonHost]:
-		p.Wait = child.Blocked(ReasonPeerUnreachable, fmt.Sprintf("%s: no mon of %s accepts connections at %.200s", field, t.Peer(), t.MonHost),
+	case s.unreachable[token.MonHost]:
+		plan.Wait = child.Blocked(ReasonPeerUnreachable, fmt.Sprintf("%s: no mon of %s accepts connections at %.200s", field, token.Peer(), token.MonHost),
 			"check the peer's mons, and the route from the operator's pod")
 	case uuid == "" && !s.fs.MDSMap.Serving():
-		p.Wait = waiting(ReasonMDSNotReady, "%s: the peer is added once all ranks are active", field)
+		plan.Wait = waiting(ReasonMDSNotReady, "%s: the peer is added once all ranks are active", field)
 	case uuid == "":
-		p.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(t), Hint: "check " + field + "; " + repairingHint}}
-	case stored.MonHost != t.MonHost || !stored.Key.Equal(t.Key):
-		p.Do = []kit.Action{s.mirror.SetConnection(uuid, t)}
+		plan.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(token), Hint: "check " + field + "; " + repairingHint}}
+	case stored.MonHost != token.MonHost || !stored.Key.Equal(token.Key):
+		plan.Do = []kit.Action{s.mirror.SetConnection(uuid, token)}
 	}
-	return p
+	return plan
 }

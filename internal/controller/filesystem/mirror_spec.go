@@ -37,10 +37,11 @@ func mirrored(f *cephv1.CephFilesystem) bool {
 var scheduleInterval = regexp.MustCompile(`^[1-9][0-9]{0,5}[mhdwMy]$`)
 
 // parseMirroring converts all of spec.mirroring but the peers. The error names the first invalid field.
-func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
-	if !mirrored(f) {
-		return out, nil
+func parseMirroring(filesystem *cephv1.CephFilesystem) (settings mirrorSettings, err error) {
+	if !mirrored(filesystem) {
+		return settings, nil
 	}
+
 	check := func(ok bool, field string, i int, format string, args ...any) {
 		if !ok && err == nil {
 			err = kit.Terminal("spec.mirroring."+strings.Replace(field, "[]", fmt.Sprintf("[%d]", i), 1), format, args...)
@@ -50,24 +51,29 @@ func parseMirroring(f *cephv1.CephFilesystem) (out mirrorSettings, err error) {
 		check(path.IsAbs(dir) && !strings.ContainsFunc(dir, unicode.IsControl), field, i, "%q is not an absolute path", dir)
 		return path.Clean(dir)
 	}
-	for i, dir := range f.Spec.Mirroring.Directories {
+
+	for i, dir := range filesystem.Spec.Mirroring.Directories {
 		dir = directory("directories[]", i, dir)
-		for _, other := range out.Directories {
+		for _, other := range settings.Directories {
 			check(!fs.Nested(dir, other), "directories[]", i, "%s overlaps %s", dir, other)
 		}
-		out.Directories = append(out.Directories, dir)
+		settings.Directories = append(settings.Directories, dir)
 	}
-	for i, in := range f.Spec.Mirroring.SnapshotSchedules {
-		start, ok := parseStart(in.StartTime)
-		s := fs.Schedule{FS: f.Name, Path: directory("snapshotSchedules[].path", i, cmp.Or(in.Path, "/")), Interval: in.Interval, Start: start}
-		check(scheduleInterval.MatchString(s.Interval), "snapshotSchedules[].interval", i, "%q is not a number followed by m, h, d, w, M or y", s.Interval)
-		check(ok, "snapshotSchedules[].startTime", i, "%q is not a time such as %s", in.StartTime, fs.ScheduleTime)
-		if !slices.Contains(out.Schedules, s) {
-			out.Schedules = append(out.Schedules, s)
+
+	for i, entry := range filesystem.Spec.Mirroring.SnapshotSchedules {
+		start, ok := parseStart(entry.StartTime)
+		dir := directory("snapshotSchedules[].path", i, cmp.Or(entry.Path, "/"))
+		schedule := fs.Schedule{FS: filesystem.Name, Path: dir, Interval: entry.Interval, Start: start}
+		check(scheduleInterval.MatchString(schedule.Interval), "snapshotSchedules[].interval", i,
+			"%q is not a number followed by m, h, d, w, M or y", schedule.Interval)
+		check(ok, "snapshotSchedules[].startTime", i, "%q is not a time such as %s", entry.StartTime, fs.ScheduleTime)
+		if !slices.Contains(settings.Schedules, schedule) {
+			settings.Schedules = append(settings.Schedules, schedule)
 		}
 	}
-	out.Retention, out.invalidRetention = unhandled.Retention(f)
-	return out, err
+
+	settings.Retention, settings.invalidRetention = unhandled.Retention(filesystem)
+	return settings, err
 }
 
 func parseStart(text string) (utc string, ok bool) {
@@ -82,8 +88,11 @@ func parseStart(text string) (utc string, ok bool) {
 // with returns the settings that are in m or other.
 func (m mirrorSettings) with(other mirrorSettings) mirrorSettings {
 	return mirrorSettings{
-		ID: m.ID, Peers: mergeLists(m.Peers, other.Peers), Retention: mergeMaps(m.Retention, other.Retention),
-		Directories: mergeLists(m.Directories, other.Directories), Schedules: mergeLists(m.Schedules, other.Schedules),
+		ID:          m.ID,
+		Peers:       mergeLists(m.Peers, other.Peers),
+		Retention:   mergeMaps(m.Retention, other.Retention),
+		Directories: mergeLists(m.Directories, other.Directories),
+		Schedules:   mergeLists(m.Schedules, other.Schedules),
 	}
 }
 

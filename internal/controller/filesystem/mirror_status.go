@@ -32,20 +32,22 @@ func (s *mirrorState) shownDirectories() []string {
 	return sorted[:min(len(sorted), maxShown)]
 }
 
-func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) error {
-	if f.Spec.StatusCheck.Mirror.Disabled {
+func (s *mirrorState) readProgress(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) error {
+	if filesystem.Spec.StatusCheck.Mirror.Disabled {
 		return nil
 	}
+
 	all, err := ceph.MgrJSON[[]cephv1.FilesystemMirroringInfo](ctx, cluster.Ceph, fs.MirrorDaemons())
-	for _, d := range all {
-		d.Filesystems = slices.DeleteFunc(d.Filesystems, func(other cephv1.FilesystemsSpec) bool { return other.Name != f.Name })
-		if len(d.Filesystems) > 0 {
-			s.daemons = append(s.daemons, d)
+	for _, daemon := range all {
+		daemon.Filesystems = slices.DeleteFunc(daemon.Filesystems, func(other cephv1.FilesystemsSpec) bool { return other.Name != filesystem.Name })
+		if len(daemon.Filesystems) > 0 {
+			s.daemons = append(s.daemons, daemon)
 		}
 	}
 	if err != nil {
 		return err
 	}
+
 	metadataPool, err := s.metadataPool(ctx, cluster)
 	if err != nil {
 		return err
@@ -55,8 +57,8 @@ func (s *mirrorState) readProgress(ctx context.Context, f *cephv1.CephFilesystem
 }
 
 // clearMirrorStatus removes everything about mirroring from the status, including its conditions.
-func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
-	updated := f.DeepCopy()
+func clearMirrorStatus(filesystem *cephv1.CephFilesystem) kit.Plan {
+	updated := filesystem.DeepCopy()
 	updated.Status.MirroringStatus = nil
 	updated.Status.SnapshotScheduleStatus = nil
 	delete(updated.Status.Info, tokenInfo)
@@ -65,23 +67,25 @@ func clearMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
 
 // planMirrorStatus reports the progress. The timestamps change only together with the rest of their part
 // of the status, so an idle filesystem causes no writes.
-func (s *mirrorState) planMirrorStatus(f *cephv1.CephFilesystem) kit.Plan {
-	updated := f.DeepCopy()
-	check := f.Spec.StatusCheck.Mirror
+func (s *mirrorState) planMirrorStatus(filesystem *cephv1.CephFilesystem) kit.Plan {
+	updated := filesystem.DeepCopy()
+	check := filesystem.Spec.StatusCheck.Mirror
 	status := &updated.Status
-	status.Info = mergeMaps(map[string]string{tokenInfo: tokenSecret(f).Name}, status.Info)
-	p := kit.Plan{Status: updated, Next: max(check.EffectiveInterval(time.Minute), time.Second)}
-	p.Conditions = []kit.Condition{s.healthCondition(check.Disabled)}
+	status.Info = mergeMaps(map[string]string{tokenInfo: tokenSecret(filesystem).Name}, status.Info)
+
+	plan := kit.Plan{Status: updated, Next: max(check.EffectiveInterval(time.Minute), time.Second)}
+	plan.Conditions = []kit.Condition{s.healthCondition(check.Disabled)}
 	if check.Disabled {
 		status.MirroringStatus = nil
 		status.SnapshotScheduleStatus = nil
-		return p
+		return plan
 	}
+
 	now := s.now.UTC().Format(time.RFC3339)
 	status.MirroringStatus = s.mirroringStatus(status.MirroringStatus, now)
 	status.SnapshotScheduleStatus = s.snapshotScheduleStatus(status.SnapshotScheduleStatus, now)
-	p.Wait = s.syncBlocker()
-	return p
+	plan.Wait = s.syncBlocker()
+	return plan
 }
 
 // mirroringStatus returns status.mirroringStatus, which is old if nothing has changed.

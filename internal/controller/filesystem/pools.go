@@ -24,13 +24,20 @@ import (
 )
 
 // desiredPools returns the metadata pool followed by the data pools, or nil if the spec has none.
-func desiredPools(f *cephv1.CephFilesystem) []pools.Desired {
-	if !f.HasPools() {
+func desiredPools(filesystem *cephv1.CephFilesystem) []pools.Desired {
+	if !filesystem.HasPools() {
 		return nil
 	}
-	all := []pools.Desired{{Name: f.MetadataPoolName(), Field: "spec.metadataPool", Application: fs.Application, Spec: f.Spec.MetadataPool.PoolSpec}}
-	for i, name := range f.DataPoolNames() {
-		all = append(all, pools.Desired{Name: name, Field: fmt.Sprintf("spec.dataPools[%d]", i), Application: fs.Application, Spec: f.Spec.DataPools[i].PoolSpec})
+
+	all := []pools.Desired{{
+		Name:        filesystem.MetadataPoolName(),
+		Field:       "spec.metadataPool",
+		Application: fs.Application,
+		Spec:        filesystem.Spec.MetadataPool.PoolSpec,
+	}}
+	for i, name := range filesystem.DataPoolNames() {
+		field := fmt.Sprintf("spec.dataPools[%d]", i)
+		all = append(all, pools.Desired{Name: name, Field: field, Application: fs.Application, Spec: filesystem.Spec.DataPools[i].PoolSpec})
 	}
 	for i := range all {
 		all[i].FixedApplication = true
@@ -52,12 +59,12 @@ func (s *state) attached(p pool.Detail) bool {
 }
 
 // otherUser returns another application or filesystem that a pool is tagged for, or "".
-func otherUser(f *cephv1.CephFilesystem, p pool.Detail) string {
-	for _, app := range slices.Sorted(maps.Keys(p.Applications)) {
+func otherUser(filesystem *cephv1.CephFilesystem, detail pool.Detail) string {
+	for _, app := range slices.Sorted(maps.Keys(detail.Applications)) {
 		if app != fs.Application {
 			return "application " + app
 		}
-		if name := cmp.Or(p.Applications[app]["data"], p.Applications[app]["metadata"], f.Name); name != f.Name {
+		if name := cmp.Or(detail.Applications[app]["data"], detail.Applications[app]["metadata"], filesystem.Name); name != filesystem.Name {
 			return "filesystem " + name
 		}
 	}
@@ -65,28 +72,31 @@ func otherUser(f *cephv1.CephFilesystem, p pool.Detail) string {
 }
 
 // validatePools checks what CephFS requires beyond a valid pool.
-func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired) error {
+func (s *state) validatePools(filesystem *cephv1.CephFilesystem, desired []pools.Desired) error {
 	fields := map[string]string{}
-	for i, d := range desired {
-		have, exists := s.pools.Pool(d.Name)
+	for i, want := range desired {
+		have, exists := s.pools.Pool(want.Name)
 		objects, _ := s.pools.Stored(have.ID)
 		mustBeReplicated := i < 2 && s.fs == nil // the metadata pool and the first data pool of a new filesystem
 		taggedForCephFS := len(have.Applications[fs.Application]) > 0
 		mayBeReattached := s.fs != nil && taggedForCephFS
-		if fields[d.Name] != "" {
-			return kit.Terminal(d.Field+".name", "pool %s is already defined by %s", d.Name, fields[d.Name])
+
+		if fields[want.Name] != "" {
+			return kit.Terminal(want.Field+".name", "pool %s is already defined by %s", want.Name, fields[want.Name])
 		}
-		fields[d.Name] = d.Field
+		fields[want.Name] = want.Field
+
 		switch {
 		case exists && s.attached(have):
 			continue // Ceph has accepted it
-		case mustBeReplicated && d.Spec.IsErasureCoded():
-			return kit.Terminal(d.Field+".erasureCoded",
+		case mustBeReplicated && want.Spec.IsErasureCoded():
+			return kit.Terminal(want.Field+".erasureCoded",
 				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
-		case exists && otherUser(f, have) != "":
-			return kit.Terminal(d.Field+".name", "pool %s belongs to %s", d.Name, otherUser(f, have))
+		case exists && otherUser(filesystem, have) != "":
+			return kit.Terminal(want.Field+".name", "pool %s belongs to %s", want.Name, otherUser(filesystem, have))
 		case exists && objects > 0 && !mayBeReattached:
-			return kit.Terminal(d.Field+".name", "pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", d.Name)
+			return kit.Terminal(want.Field+".name",
+				"pool %s already holds data; choose another name, or recover its filesystem with `ceph fs new --recover`", want.Name)
 		}
 	}
 	return nil
@@ -94,32 +104,36 @@ func (s *state) validatePools(f *cephv1.CephFilesystem, desired []pools.Desired)
 
 // validateEdit refuses edits that would replace a permanent pool or apply one pool's settings to
 // another.
-func (s *state) validateEdit(f *cephv1.CephFilesystem, desired []pools.Desired) error {
+func (s *state) validateEdit(filesystem *cephv1.CephFilesystem, desired []pools.Desired) error {
 	if name := s.poolName(s.fs.MDSMap.MetadataPool); name != desired[0].Name {
 		return kit.Terminal("spec.metadataPool.name", "the metadata pool is %s and cannot become %s; check the name and spec.preservePoolNames",
 			name, desired[0].Name)
 	}
+
 	hashes := map[string]string{}
-	for _, d := range desired[1:] {
-		hashes[d.Name] = settingsHash(d)
+	for _, want := range desired[1:] {
+		hashes[want.Name] = settingsHash(want)
 	}
 	if name := s.poolName(s.fs.MDSMap.DataPools[0]); hashes[name] == "" {
 		return kit.Terminal("spec.dataPools", "the default data pool %s cannot be removed or renamed; check the names and spec.preservePoolNames", name)
 	}
+
 	// An entry without a name is named after its position, so moving it would apply its settings to another pool.
-	for i, d := range desired[1:] {
-		hasName := f.Spec.DataPools[i].Name != ""
-		settingsUnchanged := s.record.DataPools[s.pools.Pools[d.Name].ID] == hashes[d.Name]
+	for i, want := range desired[1:] {
+		hasName := filesystem.Spec.DataPools[i].Name != ""
+		settingsUnchanged := s.record.DataPools[s.pools.Pools[want.Name].ID] == hashes[want.Name]
 		if hasName || settingsUnchanged {
 			continue
 		}
+
 		for _, id := range s.fs.MDSMap.DataPools {
 			was := s.poolName(id)
-			hadTheseSettings := s.record.DataPools[id] == hashes[d.Name]
-			keepsTheseSettings := hashes[was] == hashes[d.Name]
+			hadTheseSettings := s.record.DataPools[id] == hashes[want.Name]
+			keepsTheseSettings := hashes[was] == hashes[want.Name]
 			if hadTheseSettings && !keepsTheseSettings {
-				return kit.Terminal(d.Field+".name", "this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them",
-					was, d.Name)
+				return kit.Terminal(want.Field+".name",
+					"this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them",
+					was, want.Name)
 			}
 		}
 	}
@@ -133,75 +147,82 @@ func settingsHash(d pools.Desired) string {
 
 // planCreation creates the pools and then the filesystem. Daemons come later: until their
 // filesystem exists, Ceph would give them to any other.
-func (s *state) planCreation(f *cephv1.CephFilesystem) kit.Plan {
-	desired := desiredPools(f)
+func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
+	desired := desiredPools(filesystem)
 	if desired == nil {
-		return child.Invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", f.Name))
+		return child.Invalid(kit.Terminal("spec.dataPools", "is empty, which requires that filesystem %s exists in Ceph", filesystem.Name))
 	}
-	if err := s.validatePools(f, desired); err != nil {
+	if err := s.validatePools(filesystem, desired); err != nil {
 		return child.Invalid(err)
 	}
-	if err := validateServer(f); err != nil {
+	if err := validateServer(filesystem); err != nil {
 		return child.Invalid(err)
 	}
-	p := s.pools.Plan(desired...)
-	if p.Err != nil || p.Wait != nil {
-		return p
+
+	plan := s.pools.Plan(desired...)
+	if plan.Err != nil || plan.Wait != nil {
+		return plan
 	}
-	if len(p.Do) == 0 {
-		p.Do = append(p.Do, child.Refusable{
-			Change: fs.Create(f.Name, desired[0].Name, desired[1].Name),
+	if len(plan.Do) == 0 {
+		plan.Do = append(plan.Do, child.Refusable{
+			Change: fs.Create(filesystem.Name, desired[0].Name, desired[1].Name),
 			Errno:  syscall.EINVAL,
 			Hint:   "check spec.metadataPool and spec.dataPools[0]",
 		})
 	}
-	p.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", f.Name)
-	return p
+	plan.Wait = waiting(ReasonCreating, "creating filesystem %s and its pools", filesystem.Name)
+	return plan
 }
 
 // planPools updates the pools of an existing filesystem. Pools that were attached by hand are left
 // alone. settled is true if the daemons need no attention.
-func (s *state) planPools(f *cephv1.CephFilesystem, settled bool) kit.Plan {
-	desired := desiredPools(f)
+func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.Plan {
+	desired := desiredPools(filesystem)
 	if desired == nil {
-		return kit.Plan{Do: s.saveRunning(f, nil)}
+		return kit.Plan{Do: s.saveRunning(filesystem, nil)}
 	}
-	p := s.pools.Plan(desired...)
-	if err := cmp.Or(s.validatePools(f, desired), s.validateEdit(f, desired), p.Err); err != nil {
-		p = child.Invalid(err)
+
+	plan := s.pools.Plan(desired...)
+	if err := cmp.Or(s.validatePools(filesystem, desired), s.validateEdit(filesystem, desired), plan.Err); err != nil {
+		plan = child.Invalid(err)
 	}
-	if len(p.Do) > 0 || p.Wait != nil {
-		p.Do = append(s.saveRunning(f, s.record.DataPools), p.Do...)
-		return p
+	if len(plan.Do) > 0 || plan.Wait != nil {
+		plan.Do = append(s.saveRunning(filesystem, s.record.DataPools), plan.Do...)
+		return plan
 	}
+
 	managed := map[int]string{}
-	for _, d := range desired[1:] {
-		have := s.pools.Pools[d.Name]
-		managed[have.ID] = settingsHash(d)
+	for _, want := range desired[1:] {
+		have := s.pools.Pools[want.Name]
+		managed[have.ID] = settingsHash(want)
 		if s.attached(have) {
 			continue
 		}
+
 		if have.Applications[fs.Application]["data"] != "" {
-			p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(d.Name)})
+			plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(want.Name)})
 		}
-		p.Do = append(p.Do, child.Refusable{Change: fs.AddDataPool(f.Name, d.Name), Errno: syscall.EINVAL, Hint: "check " + d.Field})
+		plan.Do = append(plan.Do, child.Refusable{Change: fs.AddDataPool(filesystem.Name, want.Name), Errno: syscall.EINVAL, Hint: "check " + want.Field})
 	}
+
 	for _, id := range s.fs.MDSMap.DataPools {
 		removedFromSpec := s.record.DataPools[id] != "" && managed[id] == ""
 		if !removedFromSpec {
 			continue
 		}
+
 		managed[id] = s.record.DataPools[id] // it stays in the record until it is detached
 		if settled {
 			name := s.poolName(id)
-			p.Do = append(p.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
-				Then:  fs.RemoveDataPool(f.Name, name),
+			plan.Do = append(plan.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
+				Then:  fs.RemoveDataPool(filesystem.Name, name),
 				Event: kit.Event{Reason: ReasonDetached, Message: "pool " + name + " is no longer part of the filesystem; it was not deleted"},
 			}})
 		}
 	}
-	p.Do = append(s.saveRunning(f, managed), p.Do...)
-	return p
+
+	plan.Do = append(s.saveRunning(filesystem, managed), plan.Do...)
+	return plan
 }
 
 // saveRunning records the managed data pools and clears the traces of a deletion.
@@ -214,7 +235,7 @@ type dataPoolUnused string
 
 func (p dataPoolUnused) String() string { return "no file uses pool " + string(p) }
 
-func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
+func (c *controller) confirmDetach(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
 	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(name))
 	if err != nil {
 		return nil, err
@@ -223,6 +244,7 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 		wait.Reason = ReasonPoolInUse
 		return wait, nil
 	}
+
 	why := "it holds file data"
 	hint := "put the pool back in the list, or move or delete the files"
 	empty, err := poolIsEmpty(ctx, cluster, name)
@@ -231,11 +253,11 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 	}
 	if empty {
 		// Empty files and directories have no objects, but their layouts still point to the pool.
-		path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name, name)
+		path, err := fs.FindLayout(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name, name)
 		switch {
 		case errors.Is(err, fs.ErrTooLarge):
 			why = "there are too many files to check their layouts"
-			hint = fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", f.Name, name)
+			hint = fmt.Sprintf("if no layout names the pool, run `ceph fs rm_data_pool %s %s`", filesystem.Name, name)
 		case err != nil:
 			return nil, err
 		case path == "":
@@ -244,9 +266,10 @@ func (c *controller) confirmDetach(ctx context.Context, f *cephv1.CephFilesystem
 			why = "the layout of " + path + " uses it"
 		}
 	}
-	w := child.Blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
-	w.For = time.Minute // the search puts load on the MDS
-	return w, nil
+
+	inUse := child.Blocked(ReasonPoolInUse, fmt.Sprintf("spec.dataPools: cannot remove pool %s: %s", name, why), hint)
+	inUse.For = time.Minute // the search puts load on the MDS
+	return inUse, nil
 }
 
 func poolIsEmpty(ctx context.Context, cluster access.Cluster, name string) (bool, error) {

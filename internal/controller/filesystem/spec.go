@@ -60,60 +60,81 @@ func mdsUser(id string) cephx.User {
 func joinFlag(f *cephv1.CephFilesystem) string { return "--mds-join-fs=" + f.Name }
 
 // MDSDeployment builds a daemon's Deployment. keyVersion restarts it when its key changes.
-func MDSDeployment(c podspec.Cluster, f *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
-	u := podspec.UserOfChild(f)
-	d := podspec.Daemon{
-		Type: names.MDS, ID: id, Name: mdsName(id), Keyring: mdsUser(id).Secret, KeyringVersion: keyVersion,
-		PartOf: f.Name, Labels: mdsLabels(f),
+func MDSDeployment(cluster podspec.Cluster, filesystem *cephv1.CephFilesystem, id, keyVersion string) *appsv1.Deployment {
+	user := podspec.UserOfChild(filesystem)
+	daemon := podspec.Daemon{
+		Type:           names.MDS,
+		ID:             id,
+		Name:           mdsName(id),
+		Keyring:        mdsUser(id).Secret,
+		KeyringVersion: keyVersion,
+		PartOf:         filesystem.Name,
+		Labels:         mdsLabels(filesystem),
 	}
+
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
-		Containers:     []corev1.Container{container(c, d, f, u)},
-		Volumes:        podspec.Volumes(c, d),
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
+		Containers:     []corev1.Container{container(cluster, daemon, filesystem, user)},
+		Volumes:        podspec.Volumes(cluster, daemon),
 	}
-	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, mdsLabels(f), corev1.LabelHostname, false)
-	podspec.AddUnreachableToleration(&pod, c)
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector.MatchLabels[names.FilesystemLabel] = f.Name
-	return dep
+	podspec.Place(&pod, user.Placement)
+	podspec.AddAntiAffinity(&pod, mdsLabels(filesystem), corev1.LabelHostname, false)
+	podspec.AddUnreachableToleration(&pod, cluster)
+
+	deployment := podspec.Deployment(cluster, daemon, pod, user)
+	deployment.Spec.Selector.MatchLabels[names.FilesystemLabel] = filesystem.Name
+	return deployment
 }
 
-func container(c podspec.Cluster, d podspec.Daemon, f *cephv1.CephFilesystem, u podspec.User) corev1.Container {
-	mds := &f.Spec.MetadataServer
-	argv := append([]string{podspec.Bin, "mds", "start", d.ID, "--", "ceph-mds"}, podspec.Flags(c, d)...)
+func container(cluster podspec.Cluster, daemon podspec.Daemon, filesystem *cephv1.CephFilesystem, user podspec.User) corev1.Container {
+	mds := &filesystem.Spec.MetadataServer
+	argv := append([]string{podspec.Bin, "mds", "start", daemon.ID, "--", "ceph-mds"}, podspec.Flags(cluster, daemon)...)
 	// An fsync that a failover interrupted returns only at the successor's next tick, by default after up to 5 s.
-	argv = append(argv, "--foreground", joinFlag(f), "--default-mds-tick-interval=0.5")
-	argv = append(argv, podspec.AddressFlags(c, d)...)
+	argv = append(argv, "--foreground", joinFlag(filesystem), "--default-mds-tick-interval=0.5")
+	argv = append(argv, podspec.AddressFlags(cluster, daemon)...)
 	if limit := mds.CacheMemoryLimit(); limit > 0 {
 		// A default yields to any value set in Ceph, and changes together with the pod's limit.
 		argv = append(argv, fmt.Sprintf("--default-mds-cache-memory-limit=%d", limit))
 	}
-	command, args := podspec.ChownCommand(d, argv...)
-	startup, liveness := podspec.Probes(d, 60)
+	command, args := podspec.ChownCommand(daemon, argv...)
+
+	startup, liveness := podspec.Probes(daemon, 60)
 	// The mons replace an unresponsive MDS within 15 s, so there is no hurry to kill it.
 	liveness.PeriodSeconds = 30
 	liveness.FailureThreshold = 10
+
 	return corev1.Container{
-		Name: "mds", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
-		Env:          append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
-		VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources,
-		StartupProbe: podspec.Override(startup, u.Startup), LivenessProbe: podspec.Override(liveness, u.Liveness),
-		SecurityContext: podspec.ChownSecurityContext(c),
+		Name:            "mds",
+		Image:           cluster.CephImage,
+		ImagePullPolicy: cluster.PullPolicy,
+		Command:         command,
+		Args:            args,
+		Env:             append(podspec.Env(cluster), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
+		VolumeMounts:    podspec.Mounts(daemon),
+		WorkingDir:      "/var/log/ceph",
+		Resources:       user.Resources,
+		StartupProbe:    podspec.Override(startup, user.Startup),
+		LivenessProbe:   podspec.Override(liveness, user.Liveness),
+		SecurityContext: podspec.ChownSecurityContext(cluster),
 		Lifecycle: &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{
-			Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "mds", "await-handover", d.ID}},
+			Exec: &corev1.ExecAction{Command: []string{podspec.Bin, "mds", "await-handover", daemon.ID}},
 		}},
 	}
 }
 
 // mdsBudget builds the PodDisruptionBudget that lets a drain evict one daemon at a time.
-func mdsBudget(c podspec.Cluster, f *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
+func mdsBudget(c podspec.Cluster, filesystem *cephv1.CephFilesystem) *policyv1.PodDisruptionBudget {
 	return &policyv1.PodDisruptionBudget{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: mdsName(f.Name), Namespace: f.Namespace, Labels: mdsLabels(f), OwnerReferences: podspec.ChildOwners("CephFilesystem", f)},
+		TypeMeta: metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
+		ObjectMeta: metav1.ObjectMeta{
+			Name:            mdsName(filesystem.Name),
+			Namespace:       filesystem.Namespace,
+			Labels:          mdsLabels(filesystem),
+			OwnerReferences: podspec.ChildOwners("CephFilesystem", filesystem),
+		},
 		Spec: policyv1.PodDisruptionBudgetSpec{
-			MinAvailable:               ptr.To(intstr.FromInt32(int32(f.Spec.MetadataServer.DaemonCount() - 1))),
-			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: f.Name}},
+			MinAvailable:               ptr.To(intstr.FromInt32(int32(filesystem.Spec.MetadataServer.DaemonCount() - 1))),
+			Selector:                   &metav1.LabelSelector{MatchLabels: map[string]string{names.FilesystemLabel: filesystem.Name}},
 			UnhealthyPodEvictionPolicy: ptr.To(policyv1.AlwaysAllow),
 		},
 	}

@@ -26,49 +26,49 @@ const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ce
 // fileObject matches the names of the RADOS objects of files: "<inode>.<block>".
 var fileObject = regexp.MustCompile(`^[0-9a-f]+\.[0-9a-f]{8,}$`)
 
-// observeDeletion sets s.blocker and, once the filesystem is gone from Ceph, s.disposablePools.
-func (c *controller) observeDeletion(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) {
+// observeDeletion sets observed.blocker and, once the filesystem is gone from Ceph, observed.disposablePools.
+func (c *controller) observeDeletion(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) {
 	if cluster.External() {
-		s.blocker = c.externalBlocker(ctx, f, cluster, s)
+		observed.blocker = c.externalBlocker(ctx, filesystem, cluster, observed)
 		return
 	}
-	if s.fs != nil {
-		s.blocker = c.deletionBlocker(ctx, f, cluster)
+	if observed.fs != nil {
+		observed.blocker = c.deletionBlocker(ctx, filesystem, cluster)
 		return
 	}
-	if f.PreservedOnDelete() {
+	if filesystem.PreservedOnDelete() {
 		return
 	}
 
 	// The record adds the pools that were found empty with the filesystem, in case the spec has dropped them since.
-	poolNames := sets.KeySet(s.record.Emptied).Insert(f.MetadataPoolName()).Insert(f.DataPoolNames()...)
+	poolNames := sets.KeySet(observed.record.Emptied).Insert(filesystem.MetadataPoolName()).Insert(filesystem.DataPoolNames()...)
 	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pools(sets.List(poolNames)...)...)
 	if err != nil {
-		s.blocker = checkFailed("whether the pools are in use", err)
+		observed.blocker = checkFailed("whether the pools are in use", err)
 		return
 	}
 
 	for _, name := range sets.List(poolNames) {
 		// A pool that something else uses is kept. It does not block the deletion, because the filesystem is gone already.
-		have, exists := s.pools.Pool(name)
+		have, exists := observed.pools.Pool(name)
 		hasConsumers := exists && users.Use(consumers.Pool(name))
-		if otherUser(f, have) != "" || hasConsumers {
+		if otherUser(filesystem, have) != "" || hasConsumers {
 			continue
 		}
 
 		// A pool that was not found empty with its filesystem is left from a failed creation, or belongs to a
 		// filesystem that awaits recovery. It is deleted only if it has no objects.
-		disposable := !exists || s.wasFoundEmpty(f, have)
+		disposable := !exists || observed.wasFoundEmpty(filesystem, have)
 		if !disposable {
 			disposable, err = poolIsEmpty(ctx, cluster, name)
 			if err != nil {
-				s.blocker = checkFailed("pool "+name, err)
-				s.blocker.Hint = hintPreserve
+				observed.blocker = checkFailed("pool "+name, err)
+				observed.blocker.Hint = hintPreserve
 				return
 			}
 		}
 		if disposable {
-			s.disposablePools = append(s.disposablePools, name)
+			observed.disposablePools = append(observed.disposablePools, name)
 		}
 	}
 }
@@ -82,31 +82,31 @@ func (s *state) wasFoundEmpty(f *cephv1.CephFilesystem, p pool.Detail) bool {
 
 // deletionBlocker queries live state and returns what blocks the deletion of an existing filesystem,
 // or nil. A failed query blocks.
-func (c *controller) deletionBlocker(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
+func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) *kit.Wait {
 	// The consumers of the filesystem block even if it is preserved, because its daemons stop. Those of its pools matter only
 	// if the pools are deleted.
-	places := []consumers.Place{consumers.Filesystem(f.Name)}
-	if !f.PreservedOnDelete() {
-		places = append(places, consumers.Pools(append(f.DataPoolNames(), f.MetadataPoolName())...)...)
+	places := []consumers.Place{consumers.Filesystem(filesystem.Name)}
+	if !filesystem.PreservedOnDelete() {
+		places = append(places, consumers.Pools(append(filesystem.DataPoolNames(), filesystem.MetadataPoolName())...)...)
 	}
 	users, findErr := child.Consumers(c.reader, cluster).Find(ctx, places...)
 	found := users.Blockers()
 
-	hint := deletionHint(f, users)
-	current, err := fs.New(cluster.Ceph).Get(ctx, f.Name)
-	if !f.PreservedOnDelete() && err == nil {
+	hint := deletionHint(filesystem, users)
+	current, err := fs.New(cluster.Ceph).Get(ctx, filesystem.Name)
+	if !filesystem.PreservedOnDelete() && err == nil {
 		peers := peerNames(&current)
 		found.Add("mirroring peer", peers...)
 		if len(peers) > 0 {
 			hint += "; to keep the peer's copy, remove the peer from spec.mirroring first, because snapshots that you delete here are deleted there too"
 		}
-		err = findData(ctx, f, cluster, current.MDSMap, users, &found)
+		err = findData(ctx, filesystem, cluster, current.MDSMap, users, &found)
 	}
 
 	// Mounts are listed apart from the other blockers, because their remedy differs.
 	var mounts kit.Blockers
 	if err == nil {
-		err = findClients(ctx, f, cluster, current.MDSMap, &mounts)
+		err = findClients(ctx, filesystem, cluster, current.MDSMap, &mounts)
 	}
 
 	// A failed query is reported together with the blockers that were found. BlocksDeletion makes kit keep the daemons running
@@ -139,16 +139,16 @@ func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
 }
 
 // findClients finds the mounts that would hang without the daemons.
-func findClients(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
+func findClients(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
 	stopped := mdsMap.Offline() && len(mdsMap.Up) == 0
 	switch {
 	case mdsMap.NeverServed() || stopped:
 		return nil
 	case !mdsMap.Serving():
-		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", f.Name)
+		return fmt.Errorf("not all ranks are active; to remove the daemons anyway, run `ceph fs fail %s`", filesystem.Name)
 	}
 
-	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
+	clients, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
 	for _, c := range clients {
 		found.Add("mounted", c.Name)
 	}
@@ -167,10 +167,10 @@ func subvolumeBlockers(subvolumes []string, users consumers.List) (blockers kit.
 }
 
 // findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
-func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, users consumers.List, found *kit.Blockers) error {
+func findData(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, users consumers.List, found *kit.Blockers) error {
 	// A filesystem that has never served has no files, so every object in its data pools was stored by something else.
 	if mdsMap.NeverServed() {
-		return findObjects(ctx, f, cluster, found, func(string) bool { return false })
+		return findObjects(ctx, filesystem, cluster, found, func(string) bool { return false })
 	}
 
 	// The files can be listed only through active ranks, and a filesystem that cannot be inspected must not count as empty.
@@ -178,7 +178,7 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 		return errors.New("not all ranks are active; repair the daemons, or " + hintPreserve)
 	}
 
-	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), f.Name)
+	contents, err := fs.Inspect(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.Name)
 	*found = append(*found, subvolumeBlockers(contents.Subvolumes, users)...)
 	found.Add("snapshot", contents.Snapshots...)
 	found.Add("file", contents.Files...)
@@ -190,12 +190,12 @@ func findData(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Clus
 	}
 
 	// The objects of deleted files may not be purged yet.
-	return findObjects(ctx, f, cluster, found, fileObject.MatchString)
+	return findObjects(ctx, filesystem, cluster, found, fileObject.MatchString)
 }
 
 // findObjects finds what was stored in the data pools directly.
-func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, found *kit.Blockers, skip func(string) bool) error {
-	for _, name := range f.DataPoolNames() {
+func findObjects(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, found *kit.Blockers, skip func(string) bool) error {
+	for _, name := range filesystem.DataPoolNames() {
 		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
 		if err != nil && !ceph.NotFound(err) {
 			return err
@@ -210,48 +210,48 @@ func findObjects(ctx context.Context, f *cephv1.CephFilesystem, cluster access.C
 // Teardown implements child.Controller. Once nothing blocks the deletion, it stops the filesystem and removes it from Ceph,
 // and then deletes the daemons and the pools. A preserved filesystem is only stopped, and loses only its daemons. That of an
 // external cluster is not even stopped, because the provider may have daemons for it.
-func (*controller) Teardown(f *cephv1.CephFilesystem, cluster access.Cluster, s state) kit.Plan {
+func (*controller) Teardown(filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed state) kit.Plan {
 	switch {
 	// Nothing was created for an invalid name.
-	case !validName(f.Name):
+	case !validName(filesystem.Name):
 		return kit.Plan{}
-	case s.blocker != nil:
-		return kit.Plan{Wait: s.blocker}
+	case observed.blocker != nil:
+		return kit.Plan{Wait: observed.blocker}
 	}
 
 	// The filesystem is stopped before its daemons are deleted, because the last check for data and clients needs them.
-	if s.fs != nil && !cluster.External() {
-		preservedAndOffline := f.PreservedOnDelete() && s.fs.MDSMap.Offline()
+	if observed.fs != nil && !cluster.External() {
+		preservedAndOffline := filesystem.PreservedOnDelete() && observed.fs.MDSMap.Offline()
 		if !preservedAndOffline {
-			return s.planStop(f)
+			return observed.planStop(filesystem)
 		}
 	}
 
-	s.IDs = nil // no daemon is desired any more
-	plan := s.planLeftovers()
-	for _, id := range slices.Sorted(maps.Keys(s.Deployments)) {
-		plan.Do = append(plan.Do, s.dropAdoptedCacheLimit(f, id)...)
-		plan.Do = append(plan.Do, kit.Delete{Object: s.Deployments[id]})
+	observed.IDs = nil // no daemon is desired any more
+	plan := observed.planLeftovers()
+	for _, id := range slices.Sorted(maps.Keys(observed.Deployments)) {
+		plan.Do = append(plan.Do, observed.dropAdoptedCacheLimit(filesystem, id)...)
+		plan.Do = append(plan.Do, kit.Delete{Object: observed.Deployments[id]})
 	}
-	plan.Delete = append(plan.Delete, mdsBudget(cluster.Pods, f), tokenSecret(f))
+	plan.Delete = append(plan.Delete, mdsBudget(cluster.Pods, filesystem), tokenSecret(filesystem))
 
 	// The pools of a preserved filesystem stay with it.
-	if s.fs == nil && !cluster.External() {
-		plan.Do = append(plan.Do, s.deletePools(f)...)
+	if observed.fs == nil && !cluster.External() {
+		plan.Do = append(plan.Do, observed.deletePools(filesystem)...)
 	}
 	return plan
 }
 
 // planWhileBlocked keeps the daemons running while the deletion is blocked.
-func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+func (s *state) planWhileBlocked(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	// An interrupted removal has left the filesystem offline. Consumers need it online, and so does the check for data.
 	if s.mustRejoin(cluster) {
-		if !f.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
-			return rejoin(f)
+		if !filesystem.PreservedOnDelete() || s.blocker.Reason == kit.ReasonHasDependents {
+			return rejoin(filesystem)
 		}
 	}
 
-	plan := s.planDaemons(f, cluster)
+	plan := s.planDaemons(filesystem, cluster)
 	if plan.Wait != nil {
 		plan.Wait = new(*plan.Wait)
 		plan.Wait.For = max(plan.Wait.For, pollWaiting) // every reconcile mounts the filesystem
@@ -259,44 +259,44 @@ func (s *state) planWhileBlocked(f *cephv1.CephFilesystem, cluster access.Cluste
 
 	// A filesystem that is online can get new files, so the record must no longer say that it is stopped or was found empty.
 	if !s.fs.MDSMap.Offline() {
-		plan.Do = append(s.saveRunning(f, s.record.DataPools), plan.Do...)
+		plan.Do = append(s.saveRunning(filesystem, s.record.DataPools), plan.Do...)
 	}
 	return plan
 }
 
 // planStop takes the filesystem offline and, unless it is preserved, removes it.
-func (s *state) planStop(f *cephv1.CephFilesystem) kit.Plan {
+func (s *state) planStop(filesystem *cephv1.CephFilesystem) kit.Plan {
 	next := filesystemChanges{ID: s.fs.ID, DataPools: s.record.DataPools, Stopped: true}
-	stop := kit.Sequence{What: "stopping filesystem " + f.Name, Steps: []kit.Action{fs.Fail(f.Name)}}
+	stop := kit.Sequence{What: "stopping filesystem " + filesystem.Name, Steps: []kit.Action{fs.Fail(filesystem.Name)}}
 
-	if !f.PreservedOnDelete() {
+	if !filesystem.PreservedOnDelete() {
 		// Once the filesystem is removed, nothing can tell whether its pools held files, so the record keeps that result. A pool
 		// of the spec that is not attached was not covered by the check.
 		next.Emptied = map[string]int{}
-		next.EmptiedFor = f.UID
-		for _, d := range desiredPools(f) {
+		next.EmptiedFor = filesystem.UID
+		for _, d := range desiredPools(filesystem) {
 			if have, exists := s.pools.Pool(d.Name); exists && s.attached(have) {
 				next.Emptied[d.Name] = have.ID
 			}
 		}
 
-		stop.What = "stopping and removing filesystem " + f.Name
-		stop.Steps = append(stop.Steps, fs.Remove(f.Name))
+		stop.What = "stopping and removing filesystem " + filesystem.Name
+		stop.Steps = append(stop.Steps, fs.Remove(filesystem.Name))
 	}
 
 	// The record is saved first, so that after a crash the next reconcile knows who stopped the filesystem. The blockers are
 	// checked once more from live state just before the stop, which is the last moment at which the ranks can answer.
-	return kit.Plan{Do: append(filesystemRecord.Of(f.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
+	return kit.Plan{Do: append(filesystemRecord.Of(filesystem.Name).Update(s.records, next), kit.IfStillPlanned(stop))}
 }
 
 // deletePools deletes the disposable pools. Once none is left, it removes the mirroring user and the records.
-func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
+func (s *state) deletePools(filesystem *cephv1.CephFilesystem) (do []kit.Action) {
 	for _, name := range s.disposablePools {
 		for _, action := range s.pools.Delete(name) {
 			// Only the deletion of the pool itself destroys data. Once it is gone, the actions remove its rules, profile and
 			// record.
 			if have, exists := s.pools.Pool(name); exists {
-				action = kit.Confirmed{Check: poolDisposable{Name: name, ID: have.ID, Emptied: s.wasFoundEmpty(f, have)}, Then: action}
+				action = kit.Confirmed{Check: poolDisposable{Name: name, ID: have.ID, Emptied: s.wasFoundEmpty(filesystem, have)}, Then: action}
 			}
 			do = append(do, action)
 		}
@@ -306,10 +306,10 @@ func (s *state) deletePools(f *cephv1.CephFilesystem) (do []kit.Action) {
 	}
 
 	// The records go last, because they are the only evidence that the remaining pools may be deleted.
-	if mirrorRecord.Of(f.Name).In(s.records) {
-		do = append(do, auth.Remove(tokenUser(f).Entity))
+	if mirrorRecord.Of(filesystem.Name).In(s.records) {
+		do = append(do, auth.Remove(tokenUser(filesystem).Entity))
 	}
-	return append(do, filesystemRecord.Of(f.Name).RemoveAll(s.records)...)
+	return append(do, filesystemRecord.Of(filesystem.Name).RemoveAll(s.records)...)
 }
 
 // poolDisposable is the check that a pool is still the same one, has no consumers and, unless its

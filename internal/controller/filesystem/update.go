@@ -28,43 +28,47 @@ import (
 // An update never restarts a daemon that holds a rank. The rollout restarts the standbys; each rank
 // then fails over once to an updated standby, which turns its old holder into a standby.
 
-func (c *controller) observeRollout(ctx context.Context, f *cephv1.CephFilesystem, cluster access.Cluster, s *state) error {
-	spares, holders := s.byRole()
-	s.IDs = slices.Concat(spares, holders)
-	s.Note = s.describeUpdate
-	if err := s.ObserveRollout(ctx, c.reader, cluster); err != nil {
+func (c *controller) observeRollout(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) error {
+	spares, holders := observed.byRole()
+	observed.IDs = slices.Concat(spares, holders)
+	observed.Note = observed.describeUpdate
+	if err := observed.ObserveRollout(ctx, c.reader, cluster); err != nil {
 		return err
 	}
-	if err := c.observeNFS(ctx, f, s); err != nil {
+	if err := c.observeNFS(ctx, filesystem, observed); err != nil {
 		return err
 	}
-	m := s.fs.MDSMap
-	needsSuccessor := len(spares) == 0 && len(s.dueForRestart) > 0 && s.mayReplaceDaemons() && len(m.In) == m.MaxMDS
-	if !needsSuccessor || len(s.IDs) != f.Spec.MetadataServer.DaemonCount() {
+
+	mdsMap := observed.fs.MDSMap
+	needsSuccessor := len(spares) == 0 && len(observed.dueForRestart) > 0 && observed.mayReplaceDaemons() && len(mdsMap.In) == mdsMap.MaxMDS
+	if !needsSuccessor || len(observed.IDs) != filesystem.Spec.MetadataServer.DaemonCount() {
 		return nil
 	}
+
 	// Without a standby, one more daemon runs until no rank needs a successor.
-	s.growTo(f, len(s.IDs)+1)
-	s.IDs = slices.Concat(s.byRole())
-	return s.ObserveRollout(ctx, c.reader, cluster)
+	observed.growTo(filesystem, len(observed.IDs)+1)
+	observed.IDs = slices.Concat(observed.byRole())
+	return observed.ObserveRollout(ctx, c.reader, cluster)
 }
 
 // observeNFS looks for an NFS server that a rollout is restarting. A rank that failed over now would wait for
 // that server's session: see awaitMDSs in package nfs.
-func (c *controller) observeNFS(ctx context.Context, f *cephv1.CephFilesystem, s *state) error {
-	if len(s.dueForRestart) == 0 {
+func (c *controller) observeNFS(ctx context.Context, filesystem *cephv1.CephFilesystem, observed *state) error {
+	if len(observed.dueForRestart) == 0 {
 		return nil
 	}
-	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{}, client.InNamespace(f.Namespace), client.MatchingLabels{"app": names.NFS.App()})
+
+	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{}, client.InNamespace(filesystem.Namespace), client.MatchingLabels{"app": names.NFS.App()})
 	if err != nil {
 		return err
 	}
+
 	for i := range list.Items {
-		d := &list.Items[i]
+		server := &list.Items[i]
 		// A server that stays down loses its session after five minutes.
-		stopped, _ := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation])
-		if !kube.RolledOut(d) && s.now.Sub(stopped).Abs() < rollout.StuckAfter {
-			s.restartingNFS = d.Name
+		stopped, _ := time.Parse(time.RFC3339, server.Annotations[names.RolloutStoppedAnnotation])
+		if !kube.RolledOut(server) && observed.now.Sub(stopped).Abs() < rollout.StuckAfter {
+			observed.restartingNFS = server.Name
 		}
 	}
 	return nil
@@ -77,10 +81,12 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 	if err != nil {
 		return err
 	}
+
 	lines, err := fs.New(cluster.Ceph).Versions(ctx)
-	for id, dep := range s.Deployments {
-		s.hasOtherVersion = s.hasOtherVersion || !rollout.VersionOf(dep).Same(accepted)
-		if running, err := release.Parse(lines[id]); err == nil && s.mds[id].Up() {
+	for id, deployment := range s.Deployments {
+		s.hasOtherVersion = s.hasOtherVersion || !rollout.VersionOf(deployment).Same(accepted)
+		running, parseErr := release.Parse(lines[id])
+		if parseErr == nil && s.mds[id].Up() {
 			s.hasOtherVersion = s.hasOtherVersion || !running.Same(accepted)
 			s.runsAcceptedVersion = s.runsAcceptedVersion || running.Same(accepted)
 		}
@@ -105,109 +111,124 @@ func (s *state) describeUpdate() string {
 }
 
 func (s *state) mayStop(id string) *kit.Wait {
-	m := s.fs.MDSMap
-	switch d := s.mds[id]; {
+	mdsMap := s.fs.MDSMap
+	daemon := s.mds[id]
+	switch {
 	case !s.mayReplaceDaemons():
 		return waiting(rollout.ReasonRestarting, "reducing the filesystem to one rank without standby-replay for the new Ceph version")
-	case d.HoldsRank():
-		return waiting(rollout.ReasonRestarting, "mds.%s holds rank %d of %s until an updated standby takes over", id, d.Rank, d.FS)
-	case len(m.Up) > 0 && !m.Serving():
+	case daemon.HoldsRank():
+		return waiting(rollout.ReasonRestarting, "mds.%s holds rank %d of %s until an updated standby takes over", id, daemon.Rank, daemon.FS)
+	case len(mdsMap.Up) > 0 && !mdsMap.Serving():
 		return waiting(rollout.ReasonRestarting, "mds.%s stands by until all ranks are active", id)
 	}
 	return nil
 }
 
 // planUpdate plans the ranks and the next removal, restart or failover.
-func (s *state) planUpdate(f *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	r := s.Rollout.Plan()
-	mds := &f.Spec.MetadataServer
+func (s *state) planUpdate(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
+	step := s.Rollout.Plan()
+	mds := &filesystem.Spec.MetadataServer
 	ranks := int(mds.ActiveCount)
 	replay := mds.ActiveStandby
-	rolloutActive := r.Upgrading || r.InFlight || len(s.dueForRestart) > 0
-	waitingHalfway := s.runsAcceptedVersion && r.Wait != nil
+
+	// While the Ceph version changes, the filesystem has one rank and no standby-replay: see mayReplaceDaemons.
+	rolloutActive := step.Upgrading || step.InFlight || len(s.dueForRestart) > 0
+	waitingHalfway := s.runsAcceptedVersion && step.Wait != nil
 	changingVersion := s.hasOtherVersion && (rolloutActive || waitingHalfway)
 	if changingVersion {
 		ranks = 1
 		replay = false
 	}
+
 	force := cluster.Object.Spec.SkipUpgradeChecks || cluster.Object.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
-	p := kit.Plan{Wait: r.Wait}
-	p.Await(s.notReady(f, ranks))
+	plan := kit.Plan{Wait: step.Wait}
+	plan.Await(s.notReady(filesystem, ranks))
+
 	var retiring string
-	if len(r.Restart) > 0 {
-		retiring = strings.TrimPrefix(r.Restart[0], "mds.")
+	if len(step.Restart) > 0 {
+		retiring = strings.TrimPrefix(step.Restart[0], "mds.")
 	}
+
 	// A standby may be about to receive a rank, so none stops while ranks are being added.
-	m := s.fs.MDSMap
-	standbyHasFreeRank := m.Serving() && len(m.In) < m.MaxMDS && s.mds[retiring].State == fs.Standby
-	ranksAreGrowing := ranks > m.MaxMDS || standbyHasFreeRank
-	if s.mds[retiring].Up() && !m.Offline() && ranksAreGrowing {
-		r.Apply = slices.DeleteFunc(r.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
+	mdsMap := s.fs.MDSMap
+	standbyHasFreeRank := mdsMap.Serving() && len(mdsMap.In) < mdsMap.MaxMDS && s.mds[retiring].State == fs.Standby
+	ranksAreGrowing := ranks > mdsMap.MaxMDS || standbyHasFreeRank
+	if s.mds[retiring].Up() && !mdsMap.Offline() && ranksAreGrowing {
+		step.Apply = slices.DeleteFunc(step.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
 	}
-	if len(s.Deployments)+len(r.Apply) > 0 { // each setting takes a second, in which the first pods can start
-		p.Do = s.planRanks(f, ranks, replay, force)
+
+	if len(s.Deployments)+len(step.Apply) > 0 { // each setting takes a second, in which the first pods can start
+		plan.Do = s.planRanks(filesystem, ranks, replay, force)
 	}
-	surplus := s.nextSurplusDaemon(f)
+
+	surplus := s.nextSurplusDaemon(filesystem)
 	retiring = cmp.Or(surplus, retiring)
 	if retiring != "" {
-		if drop := s.dropAdoptedCacheLimit(f, retiring); drop != nil {
-			p.Do = append(p.Do, drop...)
-			return p
+		if drop := s.dropAdoptedCacheLimit(filesystem, retiring); drop != nil {
+			plan.Do = append(plan.Do, drop...)
+			return plan
 		}
 	}
 	if surplus != "" {
-		p.Do = slices.Insert(p.Do, 0, kit.Action(kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.Delete{Object: s.Deployments[surplus]}}))
-		p.Await(waiting(ReasonMDSNotReady, "removing mds.%s", surplus))
-		return p
+		var remove kit.Action = kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.Delete{Object: s.Deployments[surplus]}}
+		plan.Do = slices.Insert(plan.Do, 0, remove)
+		plan.Await(waiting(ReasonMDSNotReady, "removing mds.%s", surplus))
+		return plan
 	}
-	p.Apply = r.Apply
-	d, canFailOver := s.nextFailover(f)
+	plan.Apply = step.Apply
+
+	holder, canFailOver := s.nextFailover(filesystem)
 	if !canFailOver {
-		return p
+		return plan
 	}
 	if s.restartingNFS != "" {
-		p.Wait = waiting(rollout.ReasonOrder, "rank %d fails over once the NFS server %s is back", d.Rank, s.restartingNFS)
-	} else if len(p.Do) == 0 && !r.InFlight {
-		p.Do = append(p.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
-			Then:  withHealthWarningHint(fs.FailMDS(d, force)),
-			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", d.Rank, d.Name)},
+		plan.Wait = waiting(rollout.ReasonOrder, "rank %d fails over once the NFS server %s is back", holder.Rank, s.restartingNFS)
+	} else if len(plan.Do) == 0 && !step.InFlight {
+		plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
+			Then:  withHealthWarningHint(fs.FailMDS(holder, force)),
+			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", holder.Rank, holder.Name)},
 		}})
 	}
-	return p
+	return plan
 }
 
-func (s *state) planRanks(f *cephv1.CephFilesystem, ranks int, replay, force bool) (do []kit.Action) {
-	m := s.fs.MDSMap
-	if m.Offline() {
+func (s *state) planRanks(filesystem *cephv1.CephFilesystem, ranks int, replay, force bool) (do []kit.Action) {
+	mdsMap := s.fs.MDSMap
+	if mdsMap.Offline() {
 		return nil // setting max_mds would bring it back
 	}
+
 	if len(s.Deployments) == 0 {
 		// Only with the first daemons, so that users can undo it. The standbys of others may run
 		// another version, and are missed there. Ceph before 18.2.4 lacks the setting.
-		do = append(do, child.Refusable{Change: fs.Set(f.Name, "refuse_standby_for_another_fs", true), Errno: syscall.EINVAL})
+		do = append(do, child.Refusable{Change: fs.Set(filesystem.Name, "refuse_standby_for_another_fs", true), Errno: syscall.EINVAL})
 	}
+
 	// announced adds an event that says that the spec has replaced a setting. There is none for a new
 	// filesystem, or for a temporary value during an upgrade.
 	announced := func(change kit.Action, fromSpec bool, setting, field string) kit.Action {
-		if m.NeverServed() || !fromSpec {
+		if mdsMap.NeverServed() || !fromSpec {
 			return change
 		}
-		return kit.WithEvent{Then: change, Event: options.Replaced(setting+" of filesystem "+f.Name, "spec.metadataServer."+field)}
+		return kit.WithEvent{Then: change, Event: options.Replaced(setting+" of filesystem "+filesystem.Name, "spec.metadataServer."+field)}
 	}
-	if m.MaxMDS != ranks {
+
+	if mdsMap.MaxMDS != ranks {
 		// Warnings do not stop a healthy set of ranks from growing: too few ranks can be their cause.
-		growsHealthy := ranks > m.MaxMDS && (m.Serving() || m.NeverServed())
-		change := withHealthWarningHint(fs.SetRanks(f.Name, ranks, force || growsHealthy))
-		do = append(do, announced(change, ranks == int(f.Spec.MetadataServer.ActiveCount), "max_mds", "activeCount"))
+		growsHealthy := ranks > mdsMap.MaxMDS && (mdsMap.Serving() || mdsMap.NeverServed())
+		change := withHealthWarningHint(fs.SetRanks(filesystem.Name, ranks, force || growsHealthy))
+		do = append(do, announced(change, ranks == int(filesystem.Spec.MetadataServer.ActiveCount), "max_mds", "activeCount"))
 	}
+
 	// Standby-replay daemons cannot take new ranks, so standby-replay is turned on only after the ranks have grown.
-	replayMustWait := replay && ranks != 1 && len(m.In) < ranks
-	if m.StandbyReplay() != replay && !replayMustWait {
-		change := fs.Set(f.Name, "allow_standby_replay", replay)
-		do = append(do, announced(change, replay == f.Spec.MetadataServer.ActiveStandby, "allow_standby_replay", "activeStandby"))
+	replayMustWait := replay && ranks != 1 && len(mdsMap.In) < ranks
+	if mdsMap.StandbyReplay() != replay && !replayMustWait {
+		change := fs.Set(filesystem.Name, "allow_standby_replay", replay)
+		do = append(do, announced(change, replay == filesystem.Spec.MetadataServer.ActiveStandby, "allow_standby_replay", "activeStandby"))
 	}
-	if standbys := f.Spec.MetadataServer.Standbys(); m.StandbyCountWanted != standbys {
-		change := fs.Set(f.Name, "standby_count_wanted", standbys)
+
+	if standbys := filesystem.Spec.MetadataServer.Standbys(); mdsMap.StandbyCountWanted != standbys {
+		change := fs.Set(filesystem.Name, "standby_count_wanted", standbys)
 		do = append(do, announced(change, true, "standby_count_wanted", "standbyCount"))
 	}
 	return do
@@ -222,25 +243,28 @@ func withHealthWarningHint(change ceph.Change) kit.Action {
 
 // nextFailover returns an outdated daemon whose rank can move now. Ceph chooses the successor, so
 // every standby that it could choose must be updated.
-func (s *state) nextFailover(f *cephv1.CephFilesystem) (fs.MDS, bool) {
-	m := s.fs.MDSMap
+func (s *state) nextFailover(filesystem *cephv1.CephFilesystem) (fs.MDS, bool) {
+	mdsMap := s.fs.MDSMap
 	spares, _ := s.byRole()
 	spares = slices.DeleteFunc(spares, func(id string) bool { return !s.mds[id].Up() })
 	unfit := func(id string) bool {
 		return s.Outdated(id) || s.Deployments[id] == nil || !kube.RolledOut(s.Deployments[id])
 	}
-	if !s.mayReplaceDaemons() || !m.Serving() || m.Offline() || len(m.In) > m.MaxMDS || slices.ContainsFunc(spares, unfit) {
+	ranksSettled := mdsMap.Serving() && !mdsMap.Offline() && len(mdsMap.In) <= mdsMap.MaxMDS
+	if !s.mayReplaceDaemons() || !ranksSettled || slices.ContainsFunc(spares, unfit) {
 		return fs.MDS{}, false
 	}
+
 	for _, id := range s.dueForRestart {
 		holder := s.mds[id]
-		if !holder.HoldsRank() || holder.FS != f.Name {
+		if !holder.HoldsRank() || holder.FS != filesystem.Name {
 			continue
 		}
+
 		canTakeOver := func(spare string) bool {
 			next := s.mds[spare]
-			if m.StandbyReplay() {
-				return next.FS == f.Name && next.Rank == holder.Rank
+			if mdsMap.StandbyReplay() {
+				return next.FS == filesystem.Name && next.Rank == holder.Rank
 			}
 			return next.State == fs.Standby
 		}
