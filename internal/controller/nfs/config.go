@@ -64,24 +64,32 @@ func (b Builder) files(id string) map[string]string {
 	if server.AllowNFSv40 {
 		minors = "0, " + minors
 	}
+
 	files := map[string]string{"config": strings.NewReplacer(
-		"{port}", fmt.Sprint(server.EffectivePort()), "{minors}", minors, "{host}", hostname(b.NFS), "{id}", id,
+		"{port}", fmt.Sprint(server.EffectivePort()),
+		"{minors}", minors,
+		"{host}", hostname(b.NFS),
+		"{id}", id,
 		"{metrics}", fmt.Sprint(!b.HostNetwork()), // the servers of a node would compete for the port
-		"{user}", strings.TrimPrefix(b.User(id).Entity, "client."), "{node}", b.NodeID(id),
-		"{pool}", ganesha.Pool, "{namespace}", string(b.Ganesha()), "{index}", b.Ganesha().URL(b.Ganesha().Index()),
+		"{user}", strings.TrimPrefix(b.User(id).Entity, "client."),
+		"{node}", b.NodeID(id),
+		"{pool}", ganesha.Pool,
+		"{namespace}", string(b.Ganesha()),
+		"{index}", b.Ganesha().URL(b.Ganesha().Index()),
 	).Replace(ganeshaConf)}
 	if b.OldSessionIDs[id] {
 		files["config"] = oldSessionIDs + files["config"]
 	}
-	s := security(b.NFS)
-	if s.SSSD != nil {
+
+	settings := security(b.NFS)
+	if settings.SSSD != nil {
 		files["nsswitch.conf"] = "passwd: files sss\ngroup: files sss\nnetgroup: sss\nhosts: files dns\n"
 	}
-	if k := s.Kerberos; k != nil && k.ConfigFiles.VolumeSource != nil {
+	if kerberos := settings.Kerberos; kerberos != nil && kerberos.ConfigFiles.VolumeSource != nil {
 		files["krb5.conf"] = "includedir " + kerberosDir + "/\n\n[logging]\ndefault = STDERR\n"
 	}
-	if k := s.Kerberos; k != nil && k.DomainName != "" {
-		files["idmapd.conf"] = "[General]\nDomain = " + k.DomainName + "\n"
+	if kerberos := settings.Kerberos; kerberos != nil && kerberos.DomainName != "" {
+		files["idmapd.conf"] = "[General]\nDomain = " + kerberos.DomainName + "\n"
 	}
 	return files
 }
@@ -100,11 +108,13 @@ func (b Builder) KerberosBlock() string {
 func (b Builder) ConfigMap(id string) *corev1.ConfigMap {
 	files := b.files(id)
 	files["ceph.conf"] = "[global]\nmon_host = " + b.MonHost + "\nkeyring = /etc/ceph/keyring-store/keyring\n"
+
 	if !b.KerberosInRADOS {
 		files["config"] += b.KerberosBlock()
 	}
 	if b.KerberosBlock() != "" && slices.Contains([]string{"NIV_WARN", "NIV_EVENT", "NIV_INFO"}, logLevel(&b.NFS.Spec.Server)) {
 		files["config"] += quietKerberos // not worth a restart
 	}
+
 	return &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: metav1.ObjectMeta{Name: b.Name(id)}, Data: files}
 }

@@ -30,8 +30,8 @@ const (
 type controller struct{ reader access.Reader }
 
 // Define returns the CephNFS controller.
-func Define(r access.Reader) kit.Definition {
-	return child.Define(r, &controller{r}, kit.Options{
+func Define(reader access.Reader) kit.Definition {
+	return child.Define(reader, &controller{reader}, kit.Options{
 		PlanWhileBlocked: true,
 		Watches:          daemons.Watches(names.NFS, &cephv1.CephNFSList{}, kube.ToLabel(names.NFSLabel), &corev1.Service{}, &corev1.ConfigMap{}),
 	})
@@ -61,42 +61,54 @@ type state struct {
 
 func (*controller) New() *cephv1.CephNFS { return &cephv1.CephNFS{} }
 
-func (c *controller) Observe(ctx context.Context, n *cephv1.CephNFS, cluster access.Cluster) (s state, err error) {
-	if CheckName(n) != nil {
-		return s, nil
+func (c *controller) Observe(ctx context.Context, nfs *cephv1.CephNFS, cluster access.Cluster) (observed state, err error) {
+	if CheckName(nfs) != nil {
+		return observed, nil
 	}
-	s.Builder = Builder{NFS: n, Cluster: cluster.Pods, MonHost: cluster.List.MonHost()}
-	s.invalid = checkServers(n, cluster.Settings.Children)
+
+	observed.Builder = Builder{NFS: nfs, Cluster: cluster.Pods, MonHost: cluster.List.MonHost()}
+	observed.invalid = checkServers(nfs, cluster.Settings.Children)
+
 	// The order matters: the exports need the pool, the deletion needs the exports and Services, and the servers come last.
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
-		c.observeSources, c.observePool, c.observeMountedServers, c.observeServices, c.observeSessionIDs, c.observeLostPods,
-		observeExports, c.observeMountedExports, c.observeDeletion, c.observeServers,
+		c.observeSources,
+		c.observePool,
+		c.observeMountedServers,
+		c.observeServices,
+		c.observeSessionIDs,
+		c.observeLostPods,
+		observeExports,
+		c.observeMountedExports,
+		c.observeDeletion,
+		c.observeServers,
 	} {
-		if err := observe(ctx, &s, cluster); err != nil {
-			return s, err
+		if err := observe(ctx, &observed, cluster); err != nil {
+			return observed, err
 		}
 	}
-	return s, nil
+	return observed, nil
 }
 
 func checkServers(n *cephv1.CephNFS, limits settings.Children) error {
 	return cmp.Or(CheckServers(n), child.CheckPods(limits, &n.Spec))
 }
 
-func (*controller) Plan(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
-	if err := CheckName(n); err != nil {
+func (*controller) Plan(nfs *cephv1.CephNFS, cluster access.Cluster, observed state) kit.Plan {
+	if err := CheckName(nfs); err != nil {
 		return kit.Plan{Err: err}
 	}
-	p := s.planPrerequisites()
-	if p.Wait == nil {
-		p = kit.Join(p, s.servers.Plan(), s.planExports(cluster))
+
+	plan := observed.planPrerequisites()
+	if plan.Wait == nil {
+		plan = kit.Join(plan, observed.servers.Plan(), observed.planExports(cluster))
 	}
-	p = kit.Join(s.lost.Plan(), p)
-	if n.DeletionTimestamp == nil { // a blocked deletion names the same volumes
-		p.Await(s.serverInUse)
+	plan = kit.Join(observed.lost.Plan(), plan)
+	if nfs.DeletionTimestamp == nil { // a blocked deletion names the same volumes
+		plan.Await(observed.serverInUse)
 	}
-	updated := n.DeepCopy()
-	updated.Status.Cephx.Daemon = s.servers.KeyStatus(n.Status.Cephx.Daemon)
-	p.Status = updated
-	return p
+
+	updated := nfs.DeepCopy()
+	updated.Status.Cephx.Daemon = observed.servers.KeyStatus(nfs.Status.Cephx.Daemon)
+	plan.Status = updated
+	return plan
 }

@@ -52,36 +52,39 @@ func (s *state) ownedExports() record.OmapEntry[map[string]int] {
 	return exportsRecord.At(ganesha.Pool, string(s.Ganesha()), "exports")
 }
 
-func observeExports(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	if s.pool == nil {
+func observeExports(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	if observed.pool == nil {
 		return nil
 	}
-	s.owned, err = s.ownedExports().Read(ctx, cluster.Objects)
+
+	observed.owned, err = observed.ownedExports().Read(ctx, cluster.Objects)
 	if err != nil {
 		return err
 	}
-	s.modules, err = mgr.RecentModules(ctx, cluster.Recent())
+	observed.modules, err = mgr.RecentModules(ctx, cluster.Recent())
 	if err != nil {
 		return err
 	}
-	if !s.hasExports() {
+
+	if !observed.hasExports() {
 		return nil
 	}
-	mgrCanList := s.index != nil && s.modules.On(ganesha.Module)
+	mgrCanList := observed.index != nil && observed.modules.On(ganesha.Module)
 	if !mgrCanList {
 		return nil
 	}
+
 	// A failure to list blocks only the exports: the servers do not depend on the mgr.
-	s.have, s.listErr = s.Ganesha().Exports(ctx, cluster.Ceph)
-	s.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
+	observed.have, observed.listErr = observed.Ganesha().Exports(ctx, cluster.Ceph)
+	observed.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
 	return err
 }
 
 // observeMountedExports reads the volumes that an edit of spec.exports might take an export from.
-func (c *controller) observeMountedExports(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	desired, invalid := Exports(s.NFS)
-	if invalid == nil && len(s.droppedExports(desired)) > 0 {
-		s.volumes, err = child.Consumers(c.reader, cluster).Find(ctx, s.places()...)
+func (c *controller) observeMountedExports(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	desired, invalid := Exports(observed.NFS)
+	if invalid == nil && len(observed.droppedExports(desired)) > 0 {
+		observed.volumes, err = child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
 	}
 	return err
 }
@@ -99,6 +102,7 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	if !s.hasExports() {
 		return kit.Plan{Do: modules.Do} // `ceph nfs export` and the CSI driver need the module too
 	}
+
 	desired, err := Exports(s.NFS)
 	if err != nil {
 		return child.Invalid(err)
@@ -109,43 +113,46 @@ func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	if s.listErr != nil {
 		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
 	}
+
 	removal := s.planExportRemoval(desired)
 	if len(removal.Do) > 0 {
 		return removal
 	}
-	p := removal // it has no action, but may wait because a removal is refused
+
+	plan := removal // it has no action, but may wait because a removal is refused
 	ids := s.assignIDs(desired)
 	if !maps.Equal(ids, s.owned) {
-		p.Do = append(p.Do, s.ownedExports().Save(ids))
+		plan.Do = append(plan.Do, s.ownedExports().Save(ids))
 	}
+
 	var changes kit.Plan
 	mgrChecksPath := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion).Major >= 20
-	for i, e := range desired {
-		e.ID = ids[e.Pseudo]
-		changes = kit.Join(changes, s.planExport(ExportField(i), e, mgrChecksPath))
+	for i, export := range desired {
+		export.ID = ids[export.Pseudo]
+		changes = kit.Join(changes, s.planExport(ExportField(i), export, mgrChecksPath))
 	}
 	if len(changes.Do) > 0 {
 		changes.Do = []kit.Action{kit.Each(changes.Do)}
 	}
-	return kit.Join(p, changes)
+	return kit.Join(plan, changes)
 }
 
 // planExportRemoval removes the dropped exports that no volume mounts.
 func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
-	var p kit.Plan
-	for _, e := range s.droppedExports(desired) {
-		if wait := s.volumes.MountingExport(e.Pseudo).WaitToEdit("spec.exports", "remove "+e.Pseudo); wait != nil {
-			p.Await(wait)
+	var plan kit.Plan
+	for _, export := range s.droppedExports(desired) {
+		if wait := s.volumes.MountingExport(export.Pseudo).WaitToEdit("spec.exports", "remove "+export.Pseudo); wait != nil {
+			plan.Await(wait)
 			continue
 		}
 		if len(s.index) > ganesha.MaxIndexForRemoval && !s.removing() {
-			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", e.Pseudo, len(s.have)-1)
-			p.Await(child.Blocked(child.ReasonRefused, message, "put the entry back and restrict its clients"))
+			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", export.Pseudo, len(s.have)-1)
+			plan.Await(child.Blocked(child.ReasonRefused, message, "put the entry back and restrict its clients"))
 			continue
 		}
-		p.Do = append(p.Do, kit.IfStillPlanned(e.Remove()))
+		plan.Do = append(plan.Do, kit.IfStillPlanned(export.Remove()))
 	}
-	return p
+	return plan
 }
 
 // assignIDs returns the IDs, by pseudo path, of the owned exports that exist and of the desired ones.
@@ -153,20 +160,21 @@ func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
 func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
 	ids := map[string]int{}
 	inUse := sets.New[int]()
-	for _, e := range s.have {
-		inUse.Insert(e.ID)
-		if s.owns(e) {
-			ids[e.Pseudo] = e.ID
+	for _, export := range s.have {
+		inUse.Insert(export.ID)
+		if s.owns(export) {
+			ids[export.Pseudo] = export.ID
 		}
 	}
+
 	// The servers may not have dropped an export that was just removed, so every ID in the record stays reserved.
 	reserved := sets.New(slices.Collect(maps.Values(s.owned))...)
-	for _, e := range desired {
-		if ids[e.Pseudo] != 0 {
+	for _, export := range desired {
+		if ids[export.Pseudo] != 0 {
 			continue
 		}
-		id := freeID(s.owned[e.Pseudo], inUse, reserved)
-		ids[e.Pseudo] = id
+		id := freeID(s.owned[export.Pseudo], inUse, reserved)
+		ids[export.Pseudo] = id
 		inUse.Insert(id)
 	}
 	return ids
@@ -200,10 +208,12 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 	if !exists && overlaps {
 		return child.Conflict(field+".pseudoPath", "export %s exists and is not declared in the spec", other.Pseudo)
 	}
+
 	filesystem := s.fsmap.Find(desired.FSAL.Filesystem)
 	if filesystem == nil {
 		return child.Invalid(child.NotFound(field+".filesystemName", "filesystem %q does not exist", desired.FSAL.Filesystem))
 	}
+
 	if exists {
 		desiredWithUser := desired
 		desiredWithUser.FSAL.User = current.FSAL.User // the mgr chooses it
@@ -218,10 +228,12 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 				"remove the entry, then add it again", desired.Pseudo))
 		}
 	}
+
 	if !filesystem.MDSMap.Serving() {
 		message := field + ".filesystemName: not all ranks of " + desired.FSAL.Filesystem + " are active"
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoFilesystem, Message: message, For: 2 * time.Second}}
 	}
+
 	hint := "set " + field + ".path to a directory that exists; that of a PVC is in the attribute subvolumePath of its PersistentVolume"
 	apply := child.Refusable{Change: desired.Apply(), Hint: hint}
 	firstAttempt := s.owned[desired.Pseudo] == 0

@@ -33,25 +33,30 @@ type Source struct {
 }
 
 // Sources returns the volumes of spec.security.
-func Sources(n *cephv1.CephNFS) (all []Source) {
+func Sources(nfs *cephv1.CephNFS) (all []Source) {
 	add := func(field string, volume *cephv1.ConfigFileVolumeSource, name, path, file string) {
 		if volume != nil {
 			all = append(all, Source{
-				Field: "spec.security." + field + ".volumeSource", Volume: volume, sssdOnly: strings.HasPrefix(field, "sssd"),
-				Mount: corev1.VolumeMount{Name: name, MountPath: path, SubPath: file, ReadOnly: true},
+				Field:    "spec.security." + field + ".volumeSource",
+				Volume:   volume,
+				sssdOnly: strings.HasPrefix(field, "sssd"),
+				Mount:    corev1.VolumeMount{Name: name, MountPath: path, SubPath: file, ReadOnly: true},
 			})
 		}
 	}
-	if k := security(n).Kerberos; k != nil {
-		add("kerberos.configFiles", k.ConfigFiles.VolumeSource, "krb5-config", kerberosDir, "")
-		add("kerberos.keytabFile", k.KeytabFile.VolumeSource, "krb5-keytab", keytabPath, "krb5.keytab")
+
+	if kerberos := security(nfs).Kerberos; kerberos != nil {
+		add("kerberos.configFiles", kerberos.ConfigFiles.VolumeSource, "krb5-config", kerberosDir, "")
+		add("kerberos.keytabFile", kerberos.KeytabFile.VolumeSource, "krb5-keytab", keytabPath, "krb5.keytab")
 	}
-	if s := security(n).SSSD; s != nil && s.Sidecar != nil {
-		if f := s.Sidecar.SSSDConfigFile; f != nil {
-			add("sssd.sidecar.sssdConfigFile", f.VolumeSource, "sssd-config", "/etc/sssd/sssd.conf", "sssd.conf")
+
+	if sssd := security(nfs).SSSD; sssd != nil && sssd.Sidecar != nil {
+		if file := sssd.Sidecar.SSSDConfigFile; file != nil {
+			add("sssd.sidecar.sssdConfigFile", file.VolumeSource, "sssd-config", "/etc/sssd/sssd.conf", "sssd.conf")
 		}
-		for i, f := range s.Sidecar.AdditionalFiles {
-			add(fmt.Sprintf("sssd.sidecar.additionalFiles[%d]", i), f.VolumeSource, fmt.Sprint("sssd-files-", i), path.Join("/etc/sssd/rook-additional", f.SubPath), "")
+		for i, file := range sssd.Sidecar.AdditionalFiles {
+			field := fmt.Sprintf("sssd.sidecar.additionalFiles[%d]", i)
+			add(field, file.VolumeSource, fmt.Sprint("sssd-files-", i), path.Join("/etc/sssd/rook-additional", file.SubPath), "")
 		}
 	}
 	return all
@@ -60,12 +65,12 @@ func Sources(n *cephv1.CephNFS) (all []Source) {
 // addSecurity adds the Kerberos files, which SSSD needs too, and the SSSD sidecar.
 func (b Builder) addSecurity(pod *corev1.PodSpec) {
 	var shared, sssdOnly []corev1.VolumeMount
-	for _, s := range Sources(b.NFS) {
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: s.Mount.Name, VolumeSource: s.Volume.ToVolumeSource()})
-		if s.sssdOnly {
-			sssdOnly = append(sssdOnly, s.Mount)
+	for _, source := range Sources(b.NFS) {
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: source.Mount.Name, VolumeSource: source.Volume.ToVolumeSource()})
+		if source.sssdOnly {
+			sssdOnly = append(sssdOnly, source.Mount)
 		} else {
-			shared = append(shared, s.Mount)
+			shared = append(shared, source.Mount)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(b.files(""))) {
@@ -73,24 +78,35 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 			shared = append(shared, configFile(name, "/etc/"+name))
 		}
 	}
-	if s := security(b.NFS).SSSD; s != nil && s.Sidecar != nil {
+
+	if sssd := security(b.NFS).SSSD; sssd != nil && sssd.Sidecar != nil {
 		const sockets = "/var/lib/sss/pipes"
 		pod.Volumes = append(pod.Volumes, emptyDir("sssd-sockets"), emptyDir("sssd-cache"))
-		shared = append(shared, corev1.VolumeMount{Name: "sssd-sockets", MountPath: sockets}, corev1.VolumeMount{Name: "sssd-cache", MountPath: "/var/lib/sss/mc"})
+		shared = append(shared,
+			corev1.VolumeMount{Name: "sssd-sockets", MountPath: sockets},
+			corev1.VolumeMount{Name: "sssd-cache", MountPath: "/var/lib/sss/mc"},
+		)
 		container := func(name string, mounts []corev1.VolumeMount, command ...string) corev1.Container {
 			return corev1.Container{
-				Name: name, Image: s.Sidecar.Image, Command: command, VolumeMounts: mounts,
-				Resources: s.Sidecar.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+				Name:            name,
+				Image:           sssd.Sidecar.Image,
+				Command:         command,
+				VolumeMounts:    mounts,
+				Resources:       sssd.Sidecar.Resources,
+				SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 			}
 		}
+
 		// The volume would hide the directories that SSSD expects there.
 		pod.InitContainers = append(pod.InitContainers,
 			container("copy-sssd-sockets", []corev1.VolumeMount{{Name: "sssd-sockets", MountPath: "/shared"}}, "cp", "-a", sockets+"/.", "/shared"))
+
 		sidecar := container("sssd", slices.Concat(shared, sssdOnly), "sssd", "--interactive", "--logger=stderr")
-		if s.Sidecar.DebugLevel > 0 {
-			sidecar.Args = []string{fmt.Sprint("--debug-level=", s.Sidecar.DebugLevel)}
+		if sssd.Sidecar.DebugLevel > 0 {
+			sidecar.Args = []string{fmt.Sprint("--debug-level=", sssd.Sidecar.DebugLevel)}
 		}
 		pod.Containers = append(pod.Containers, sidecar)
 	}
+
 	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, shared...)
 }

@@ -52,83 +52,91 @@ func (s *state) ids() []string {
 }
 
 // observeMountedServers finds the servers that a lower spec.server.active would take from their volumes.
-func (c *controller) observeMountedServers(ctx context.Context, s *state, cluster access.Cluster) error {
+func (c *controller) observeMountedServers(ctx context.Context, observed *state, cluster access.Cluster) error {
 	for _, id := range daemons.Letters(refusal.MaxNFSServers) {
-		if _, isMember := s.members[s.NodeID(id)]; !isMember || slices.Contains(s.ids(), id) {
+		_, isMember := observed.members[observed.NodeID(id)]
+		if !isMember || slices.Contains(observed.ids(), id) {
 			continue
 		}
 
-		service, err := kube.Lookup[corev1.Service](ctx, c.reader.Live, kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)})
+		service, err := kube.Lookup[corev1.Service](ctx, c.reader.Live, kit.Key{Namespace: observed.NFS.Namespace, Name: observed.Name(id)})
 		if err != nil {
 			return err
 		}
-		volumes, err := child.Consumers(c.reader, cluster).Find(ctx, s.addressesOf(id, service)...)
+		volumes, err := child.Consumers(c.reader, cluster).Find(ctx, observed.addressesOf(id, service)...)
 		if err != nil {
 			return err
 		}
 		if len(volumes) > 0 {
-			s.mounted = append(s.mounted, id)
-			s.serverInUse = volumes.WaitToEdit("spec.server.active", "remove server "+id)
+			observed.mounted = append(observed.mounted, id)
+			observed.serverInUse = volumes.WaitToEdit("spec.server.active", "remove server "+id)
 		}
 	}
 	return nil
 }
 
-func (c *controller) observePool(ctx context.Context, s *state, cluster access.Cluster) error {
+// observePool reads the servers' pool and their objects in it or, if it does not exist, which CephBlockPool will create
+// it.
+func (c *controller) observePool(ctx context.Context, observed *state, cluster access.Cluster) error {
 	all, err := pool.Recent(ctx, cluster.Recent())
 	if err != nil {
 		return err
 	}
+
 	have, exists := all.Pools[ganesha.Pool]
 	if !exists {
-		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(s.NFS.Namespace))
+		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(observed.NFS.Namespace))
 		for i := range list.Items {
 			if list.Items[i].PoolName() == ganesha.Pool {
-				s.poolOwner = list.Items[i].Name
+				observed.poolOwner = list.Items[i].Name
 			}
 		}
 		return err
 	}
-	s.pool = &have
-	g := s.Ganesha()
-	if s.index, err = g.Read(ctx, cluster.Objects, g.Index()); err != nil {
+
+	observed.pool = &have
+	nfsCluster := observed.Ganesha()
+	if observed.index, err = nfsCluster.Read(ctx, cluster.Objects, nfsCluster.Index()); err != nil {
 		return err
 	}
-	if s.members, err = g.Members(ctx, cluster.Objects); err != nil {
+	if observed.members, err = nfsCluster.Members(ctx, cluster.Objects); err != nil {
 		return err
 	}
-	s.KerberosInRADOS = bytes.Contains(s.index, []byte(g.URL(kerberosObject)))
-	if s.KerberosInRADOS {
-		s.kerberos, err = g.Read(ctx, cluster.Objects, kerberosObject)
+
+	observed.KerberosInRADOS = bytes.Contains(observed.index, []byte(nfsCluster.URL(kerberosObject)))
+	if observed.KerberosInRADOS {
+		observed.kerberos, err = nfsCluster.Read(ctx, cluster.Objects, kerberosObject)
 	}
 	return err
 }
 
 // planPrerequisites plans what must be in place before a server starts. The plan has a wait until everything is.
-func (s *state) planPrerequisites() (p kit.Plan) {
+func (s *state) planPrerequisites() (plan kit.Plan) {
 	step := func(action kit.Action) {
-		p.Do = append(p.Do, action)
-		p.Await(&kit.Wait{Reason: ReasonProvisioning, Message: action.String(), For: time.Second})
+		plan.Do = append(plan.Do, action)
+		plan.Await(&kit.Wait{Reason: ReasonProvisioning, Message: action.String(), For: time.Second})
 	}
-	g := s.Ganesha()
+	nfsCluster := s.Ganesha()
+
+	// Each case relies on those above it, so one step is taken in each reconcile.
 	switch {
 	case s.invalid != nil:
 		return child.Invalid(s.invalid)
 	case s.poolOwner != "":
-		p.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
+		plan.Wait = &kit.Wait{Reason: ReasonNoPool, Message: "CephBlockPool " + s.poolOwner + " has not created pool " + ganesha.Pool, For: time.Second}
 	case s.pool == nil:
 		// One PG is enough for a few small objects, and becomes active soonest.
 		step(pools.Create{Change: pool.Create(pool.Spec{Name: ganesha.Pool, Type: "replicated", PGNum: 1, PGNumMin: 1})})
 	case s.pool.Type != pool.TypeReplicated:
-		p.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
+		plan.Wait = child.Blocked(ReasonNoPool, "pool "+ganesha.Pool+" is erasure coded", "replace it with a replicated pool")
 	case len(s.pool.Applications) == 0:
 		step(pool.EnableApplication(ganesha.Pool, ganesha.Module, false))
 	case s.index == nil:
-		step(g.Write(g.Index(), nil))
+		step(nfsCluster.Write(nfsCluster.Index(), nil))
 	case s.members == nil:
-		step(g.CreateGrace())
+		step(nfsCluster.CreateGrace())
 	case s.KerberosInRADOS && principalOf(string(s.kerberos)) != principalOf(s.KerberosBlock()):
-		step(g.Write(kerberosObject, []byte(s.KerberosBlock())))
+		step(nfsCluster.Write(kerberosObject, []byte(s.KerberosBlock())))
 	default:
 		for _, id := range s.ids() {
 			if svc := s.services[id]; headless(svc) && !s.HostNetwork() { // clusterIP is immutable
@@ -136,47 +144,57 @@ func (s *state) planPrerequisites() (p kit.Plan) {
 			}
 		}
 	}
-	return p
+	return plan
 }
 
 func headless(svc *corev1.Service) bool {
 	return svc != nil && svc.Spec.ClusterIP == corev1.ClusterIPNone
 }
 
-func (c *controller) observeServices(ctx context.Context, s *state, _ access.Cluster) (err error) {
-	s.services = map[string]*corev1.Service{}
-	for _, id := range s.ids() {
-		key := kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)}
-		if s.services[id], err = kube.Lookup[corev1.Service](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), key); err != nil {
+func (c *controller) observeServices(ctx context.Context, observed *state, _ access.Cluster) (err error) {
+	observed.services = map[string]*corev1.Service{}
+	for _, id := range observed.ids() {
+		key := kit.Key{Namespace: observed.NFS.Namespace, Name: observed.Name(id)}
+		if observed.services[id], err = kube.Lookup[corev1.Service](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), key); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (c *controller) observeServers(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	if !s.removing() && s.planPrerequisites().Wait != nil {
+func (c *controller) observeServers(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	if !observed.removing() && observed.planPrerequisites().Wait != nil {
 		return nil
 	}
+
 	// A member without a server keeps all others from starting, and `ganesha-rados-grace remove` can leave one.
 	var registered []string
-	for node := range s.members {
-		if id, ok := strings.CutPrefix(node, s.NodeID("")); ok {
+	for node := range observed.members {
+		if id, ok := strings.CutPrefix(node, observed.NodeID("")); ok {
 			registered = append(registered, id)
 		}
 	}
-	s.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.NFS, Owner: s.NFS, Labels: s.Labels(), IDLabel: IDLabel, IDs: s.ids(), Remove: s.removing(),
-		User: s.User, Deployment: s.Deployment, Registered: registered,
-		Register: s.addGraceMember, Unregister: s.removeGraceMember,
-		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
-			w, err := c.mayStop(ctx, s, r.Daemons)
-			return budget.Answer{Refusal: w}, err
+
+	observed.servers, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type:       names.NFS,
+		Owner:      observed.NFS,
+		Labels:     observed.Labels(),
+		IDLabel:    IDLabel,
+		IDs:        observed.ids(),
+		Remove:     observed.removing(),
+		User:       observed.User,
+		Deployment: observed.Deployment,
+		Registered: registered,
+		Register:   observed.addGraceMember,
+		Unregister: observed.removeGraceMember,
+		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
+			refusal, err := c.mayStop(ctx, observed, request.Daemons)
+			return budget.Answer{Refusal: refusal}, err
 		},
 		Objects: func(id string) []kit.Object {
 			// A cluster IP survives a move to the host network, because clients have mounted it.
-			hasClusterIP := s.services[id] != nil && !headless(s.services[id])
-			return []kit.Object{s.ConfigMap(id), s.Service(id, s.HostNetwork() && !hasClusterIP)}
+			hasClusterIP := observed.services[id] != nil && !headless(observed.services[id])
+			return []kit.Object{observed.ConfigMap(id), observed.Service(id, observed.HostNetwork() && !hasClusterIP)}
 		},
 	})
 	return err
@@ -200,37 +218,43 @@ func (s *state) removeGraceMember(id string) []kit.Action {
 
 // mayStop refuses a restart while another server is down: a starting server waits until all members of
 // the grace database enforce the grace period, which a dead one never does.
-func (c *controller) mayStop(ctx context.Context, s *state, stopping []string) (*kit.Wait, error) {
-	for _, id := range s.ids() {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)})
+func (c *controller) mayStop(ctx context.Context, observed *state, stopping []string) (*kit.Wait, error) {
+	for _, id := range observed.ids() {
+		server, err := kube.Lookup[appsv1.Deployment](ctx, c.reader.Live, kit.Key{Namespace: observed.NFS.Namespace, Name: observed.Name(id)})
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(stopping, id) && (d == nil || !kube.RolledOut(d)) {
+
+		down := server == nil || !kube.RolledOut(server)
+		if down && !slices.Contains(stopping, id) {
 			return &kit.Wait{
-				Reason: ReasonServerDown, Message: fmt.Sprintf("server %s could not start again while server %s is down", kit.Few(stopping), id),
-				Hint: "repair Deployment " + s.Name(id), For: 5 * time.Second,
+				Reason:  ReasonServerDown,
+				Message: fmt.Sprintf("server %s could not start again while server %s is down", kit.Few(stopping), id),
+				Hint:    "repair Deployment " + observed.Name(id),
+				For:     5 * time.Second,
 			}, nil
 		}
 	}
-	return c.awaitMDSs(ctx, s)
+	return c.awaitMDSs(ctx, observed)
 }
 
 // awaitMDSs keeps the servers running until the MDSs are updated. If a rank fails over while a server is down,
 // the MDS waits for that server's session, which stalls all clients of the filesystem. The MDS of 20.2.4 may
 // then also deny the successor that session, and Ganesha starts without the export.
-func (c *controller) awaitMDSs(ctx context.Context, s *state) (*kit.Wait, error) {
-	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{}, client.InNamespace(s.NFS.Namespace), client.MatchingLabels{"app": names.MDS.App()})
+func (c *controller) awaitMDSs(ctx context.Context, observed *state) (*kit.Wait, error) {
+	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{},
+		client.InNamespace(observed.NFS.Namespace), client.MatchingLabels{"app": names.MDS.App()})
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range list.Items {
-		d := &list.Items[i]
-		if kube.Skipped(d) {
+		mds := &list.Items[i]
+		if kube.Skipped(mds) {
 			continue
 		}
-		if rollout.Stopped(d) || d.Labels[names.CephVersionLabel] != s.Cluster.CephVersion {
-			message := "the servers restart once the MDSs of filesystem " + d.Labels[names.FilesystemLabel] + " are updated"
+		if rollout.Stopped(mds) || mds.Labels[names.CephVersionLabel] != observed.Cluster.CephVersion {
+			message := "the servers restart once the MDSs of filesystem " + mds.Labels[names.FilesystemLabel] + " are updated"
 			return &kit.Wait{Reason: rollout.ReasonOrder, Message: message, For: 2 * time.Second}, nil
 		}
 	}
@@ -239,18 +263,19 @@ func (c *controller) awaitMDSs(ctx context.Context, s *state) (*kit.Wait, error)
 
 // observeSessionIDs finds the servers that need oldSessionIDs: those that are upgraded to Ceph 20, or once were.
 // The image's Ganesha is unknown. Debian pairs Ceph 20 with Ganesha 9; version 5.9 logs the option as unknown, and starts.
-func (c *controller) observeSessionIDs(ctx context.Context, s *state, _ access.Cluster) error {
-	s.OldSessionIDs = map[string]bool{}
-	accepted, _ := release.ParseLabel(s.Cluster.CephVersion)
-	for _, id := range s.ids() {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), kit.Key{Namespace: s.NFS.Namespace, Name: s.Name(id)})
+func (c *controller) observeSessionIDs(ctx context.Context, observed *state, _ access.Cluster) error {
+	observed.OldSessionIDs = map[string]bool{}
+	accepted, _ := release.ParseLabel(observed.Cluster.CephVersion)
+	for _, id := range observed.ids() {
+		key := kit.Key{Namespace: observed.NFS.Namespace, Name: observed.Name(id)}
+		server, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), key)
 		if err != nil {
 			return err
 		}
-		if d != nil {
-			v := rollout.VersionOf(d)
-			upgraded := !v.IsZero() && v.Major < 20 && accepted.Major >= 20 && s.NFS.Spec.Server.Image == ""
-			s.OldSessionIDs[id] = upgraded || d.Spec.Template.Annotations[oldSessionIDsAnnotation] != ""
+		if server != nil {
+			version := rollout.VersionOf(server)
+			upgraded := !version.IsZero() && version.Major < 20 && accepted.Major >= 20 && observed.NFS.Spec.Server.Image == ""
+			observed.OldSessionIDs[id] = upgraded || server.Spec.Template.Annotations[oldSessionIDsAnnotation] != ""
 		}
 	}
 	return nil
@@ -258,30 +283,31 @@ func (c *controller) observeSessionIDs(ctx context.Context, s *state, _ access.C
 
 // observeLostPods finds the pods to force-delete. It adds no delay to a pod's termination grace period, because clients
 // hang until the successor runs. Should a lost pod still run, the successor ends its CephFS sessions.
-func (c *controller) observeLostPods(ctx context.Context, s *state, _ access.Cluster) error {
-	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(s.NFS.Namespace), client.MatchingLabels(s.Labels()))
+func (c *controller) observeLostPods(ctx context.Context, observed *state, _ access.Cluster) error {
+	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(observed.NFS.Namespace), client.MatchingLabels(observed.Labels()))
 	if err != nil {
 		return err
 	}
-	s.lost, err = daemons.ObserveLostPods(ctx, c.reader, list.Items, 0)
+	observed.lost, err = daemons.ObserveLostPods(ctx, c.reader, list.Items, 0)
 	return err
 }
 
 // observeSources checks the user's Secrets and ConfigMaps, so that no server is stopped for a successor
 // that cannot start.
-func (c *controller) observeSources(ctx context.Context, s *state, _ access.Cluster) error {
-	for _, source := range Sources(s.NFS) {
-		problem, err := c.sourceProblem(ctx, s.NFS.Namespace, source)
+func (c *controller) observeSources(ctx context.Context, observed *state, _ access.Cluster) error {
+	for _, source := range Sources(observed.NFS) {
+		problem, err := c.sourceProblem(ctx, observed.NFS.Namespace, source)
 		if err != nil {
 			return err
 		}
 		if problem != "" {
-			s.invalid = cmp.Or(s.invalid, child.NotFound(source.Field, "%s", problem))
+			observed.invalid = cmp.Or(observed.invalid, child.NotFound(source.Field, "%s", problem))
 		}
 	}
 	return nil
 }
 
+// sourceProblem returns why a pod could not mount a Secret or ConfigMap that is not optional, or "".
 func (c *controller) sourceProblem(ctx context.Context, namespace string, source Source) (problem string, err error) {
 	var (
 		secret    corev1.Secret
@@ -291,24 +317,27 @@ func (c *controller) sourceProblem(ctx context.Context, namespace string, source
 		items     []corev1.KeyToPath
 		found     bool
 	)
-	switch v := source.Volume; {
-	case v.Secret != nil && !ptr.Deref(v.Secret.Optional, false):
+	volume := source.Volume
+	switch {
+	case volume.Secret != nil && !ptr.Deref(volume.Secret.Optional, false):
 		obj = &secret
-		name = v.Secret.SecretName
-		items = v.Secret.Items
-	case v.ConfigMap != nil && !ptr.Deref(v.ConfigMap.Optional, false):
+		name = volume.Secret.SecretName
+		items = volume.Secret.Items
+	case volume.ConfigMap != nil && !ptr.Deref(volume.ConfigMap.Optional, false):
 		obj = &configMap
-		name = v.ConfigMap.Name
-		items = v.ConfigMap.Items
+		name = volume.ConfigMap.Name
+		items = volume.ConfigMap.Items
 	default:
 		return "", nil
 	}
+
 	if len(validation.IsDNS1123Subdomain(name)) == 0 {
 		found, err = kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: name}, obj)
 	}
 	if !found {
 		return fmt.Sprintf("%s %q does not exist", kit.KindOf(obj), name), err
 	}
+
 	keys := sets.KeySet(secret.Data).Union(sets.KeySet(configMap.Data)).Union(sets.KeySet(configMap.BinaryData))
 	file := source.Mount.SubPath
 	hasFile := file == "" || (len(items) == 0 && keys.Has(file))

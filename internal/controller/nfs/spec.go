@@ -82,7 +82,8 @@ func (b Builder) Service(id string, headless bool) *corev1.Service {
 	port := func(name string, number int32) corev1.ServicePort {
 		return corev1.ServicePort{Name: name, Protocol: corev1.ProtocolTCP, Port: number, TargetPort: intstr.FromInt32(number)}
 	}
-	s := &corev1.Service{
+
+	service := &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: metav1.ObjectMeta{Name: b.Name(id), Labels: podspec.Labels(b.Cluster, b.daemon(id, ""))},
 		Spec: corev1.ServiceSpec{
@@ -93,24 +94,28 @@ func (b Builder) Service(id string, headless bool) *corev1.Service {
 		},
 	}
 	if headless {
-		s.Spec.ClusterIP = corev1.ClusterIPNone
+		service.Spec.ClusterIP = corev1.ClusterIPNone
 	}
-	return s
+	return service
 }
 
 func (b Builder) daemon(id, keyVersion string) podspec.Daemon {
 	return podspec.Daemon{
-		Type: names.NFS, ID: b.NFS.Name + "-" + id, Name: b.Name(id), KeyringVersion: keyVersion,
-		PartOf: b.NFS.Name, Labels: b.selector(id),
+		Type:           names.NFS,
+		ID:             b.NFS.Name + "-" + id,
+		Name:           b.Name(id),
+		KeyringVersion: keyVersion,
+		PartOf:         b.NFS.Name,
+		Labels:         b.selector(id),
 	}
 }
 
 // Deployment builds a server's Deployment.
 func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
-	c := b.Cluster
-	c.HostNetwork = b.HostNetwork()
-	c.LogCollector = nil // Ganesha writes no log file
-	u := podspec.UserOfChild(b.NFS)
+	cluster := b.Cluster
+	cluster.HostNetwork = b.HostNetwork()
+	cluster.LogCollector = nil // Ganesha writes no log file
+	user := podspec.UserOfChild(b.NFS)
 	config := func(name string, items ...corev1.KeyToPath) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 			LocalObjectReference: corev1.LocalObjectReference{Name: b.Name(id)}, Items: items,
@@ -124,25 +129,30 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 		files = append(files, corev1.KeyToPath{Key: name, Path: name})
 	}
 
-	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container(u)}, Volumes: []corev1.Volume{
-		config(configVolume, files...), config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
-		podspec.KeyringVolume(b.User(id).Secret), emptyDir("run"), emptyDir(podspec.VolumeBin),
+	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container(user)}, Volumes: []corev1.Volume{
+		config(configVolume, files...),
+		config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
+		podspec.KeyringVolume(b.User(id).Secret),
+		emptyDir("run"),
+		emptyDir(podspec.VolumeBin),
 	}}
-	pod.InitContainers = []corev1.Container{podspec.CopyBin(c)}
+	pod.InitContainers = []corev1.Container{podspec.CopyBin(cluster)}
 	b.addSecurity(&pod)
-	podspec.Place(&pod, u.Placement)
+
+	podspec.Place(&pod, user.Placement)
 	podspec.AddAntiAffinity(&pod, b.Labels(), corev1.LabelHostname, false)
 	// The strategy Recreate does not apply to a pod that is deleted or evicted. This keeps its successor
 	// off all nodes until it has stopped, because both have the same node ID.
 	podspec.AddAntiAffinity(&pod, b.selector(id), corev1.LabelOSStable, true)
-	podspec.AddUnreachableToleration(&pod, c)
-	d := podspec.Deployment(c, b.daemon(id, keyVersion), pod, u)
-	maps.Copy(d.Spec.Selector.MatchLabels, b.selector(id))
-	d.Spec.Template.Annotations["config-hash"] = names.Hash(fmt.Sprint(b.files(id), b.KerberosBlock()))
+	podspec.AddUnreachableToleration(&pod, cluster)
+
+	deployment := podspec.Deployment(cluster, b.daemon(id, keyVersion), pod, user)
+	maps.Copy(deployment.Spec.Selector.MatchLabels, b.selector(id))
+	deployment.Spec.Template.Annotations["config-hash"] = names.Hash(fmt.Sprint(b.files(id), b.KerberosBlock()))
 	if b.OldSessionIDs[id] {
-		d.Spec.Template.Annotations[oldSessionIDsAnnotation] = "true"
+		deployment.Spec.Template.Annotations[oldSessionIDsAnnotation] = "true"
 	}
-	return d
+	return deployment
 }
 
 func emptyDir(name string) corev1.Volume {
@@ -153,9 +163,10 @@ func configFile(key, path string) corev1.VolumeMount {
 	return corev1.VolumeMount{Name: configVolume, SubPath: key, MountPath: path, ReadOnly: true}
 }
 
-func (b Builder) container(u podspec.User) corev1.Container {
+func (b Builder) container(user podspec.User) corev1.Container {
 	server := &b.NFS.Spec.Server
 	port := server.EffectivePort()
+
 	// The NULL procedure of NFS, which is RPC program 100003, at a universal address (RFC 5665).
 	answers := []string{"rpcinfo", "-a", fmt.Sprintf("127.0.0.1.%d.%d", port>>8, port&0xff), "-T", "tcp", "100003", "4"}
 	hasAllExports := append([]string{podspec.Bin, "nfs", "ready"}, answers...)
@@ -163,11 +174,14 @@ func (b Builder) container(u podspec.User) corev1.Container {
 		handler := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}
 		return &corev1.Probe{PeriodSeconds: period, FailureThreshold: failures, TimeoutSeconds: 5, ProbeHandler: handler}
 	}
-	c := corev1.Container{
-		Name: "nfs-ganesha", Image: cmp.Or(server.Image, b.Cluster.CephImage), ImagePullPolicy: cmp.Or(server.ImagePullPolicy, b.Cluster.PullPolicy),
-		Command: []string{podspec.Bin, "nfs", "run", fmt.Sprint(port), "ganesha.nfsd"},
-		Args:    []string{"-F", "-L", "STDERR", "-p", "/run/ganesha/ganesha.pid", "-N", logLevel(server)},
-		Ports:   []corev1.ContainerPort{{Name: "nfs", Protocol: corev1.ProtocolTCP, ContainerPort: port}},
+
+	container := corev1.Container{
+		Name:            "nfs-ganesha",
+		Image:           cmp.Or(server.Image, b.Cluster.CephImage),
+		ImagePullPolicy: cmp.Or(server.ImagePullPolicy, b.Cluster.PullPolicy),
+		Command:         []string{podspec.Bin, "nfs", "run", fmt.Sprint(port), "ganesha.nfsd"},
+		Args:            []string{"-F", "-L", "STDERR", "-p", "/run/ganesha/ganesha.pid", "-N", logLevel(server)},
+		Ports:           []corev1.ContainerPort{{Name: "nfs", Protocol: corev1.ProtocolTCP, ContainerPort: port}},
 		VolumeMounts: []corev1.VolumeMount{
 			configFile("config", "/etc/ganesha/ganesha.conf"),
 			{Name: "ceph-config", MountPath: "/etc/ceph", ReadOnly: true},
@@ -176,13 +190,17 @@ func (b Builder) container(u podspec.User) corev1.Container {
 			{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 		},
 		// A server listens only once it has mounted all exports, which may wait for an MDS.
-		StartupProbe: probe(answers, 1, 600), ReadinessProbe: probe(hasAllExports, 10, 3), LivenessProbe: podspec.Override(probe(answers, 10, 10), u.Liveness),
-		Resources: u.Resources, SecurityContext: podspec.ChownSecurityContext(b.Cluster),
+		StartupProbe:    probe(answers, 1, 600),
+		ReadinessProbe:  probe(hasAllExports, 10, 3),
+		LivenessProbe:   podspec.Override(probe(answers, 10, 10), user.Liveness),
+		Resources:       user.Resources,
+		SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 	}
-	if caps := c.SecurityContext.Capabilities; caps != nil && port < 1024 {
+
+	if caps := container.SecurityContext.Capabilities; caps != nil && port < 1024 {
 		caps.Add = append(caps.Add, "NET_BIND_SERVICE")
 	}
-	return c
+	return container
 }
 
 func logLevel(server *cephv1.GaneshaServerSpec) string {

@@ -28,40 +28,43 @@ type deletion struct {
 // removing reports whether the CephNFS is being deleted and nothing blocks that.
 func (s *state) removing() bool { return s.NFS.DeletionTimestamp != nil && len(s.blockers) == 0 }
 
-func (c *controller) observeDeletion(ctx context.Context, s *state, cluster access.Cluster) (err error) {
-	if s.NFS.DeletionTimestamp == nil {
+func (c *controller) observeDeletion(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
+	if observed.NFS.DeletionTimestamp == nil {
 		return nil
 	}
 
 	// The provider of an external cluster may have an NFS cluster of the same name, so its objects, users and other exports stay.
 	if cluster.External() {
-		found, err := child.Consumers(c.reader, cluster).Find(ctx, s.places()...)
-		s.blockers = found.Blockers()
+		found, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
+		observed.blockers = found.Blockers()
 		return err
 	}
 
 	// The objects to delete are listed first, so that they include no export that the check below has not seen.
-	if s.objects, err = s.Ganesha().List(ctx, cluster.Objects); err != nil {
+	if observed.objects, err = observed.Ganesha().List(ctx, cluster.Objects); err != nil {
 		return err
 	}
+
 	entities, authErr := auth.New(cluster.Ceph).List(ctx)
 	for _, e := range entities {
-		named := strings.HasPrefix(e.Name, s.User("").Entity) || strings.HasPrefix(e.Name, "client.nfs."+s.NFS.Name+".")
-		hasServerCaps := strings.HasPrefix(e.Caps["osd"]+",", s.User("").Caps["osd"]+",")
+		named := strings.HasPrefix(e.Name, observed.User("").Entity) || strings.HasPrefix(e.Name, "client.nfs."+observed.NFS.Name+".")
+		hasServerCaps := strings.HasPrefix(e.Caps["osd"]+",", observed.User("").Caps["osd"]+",")
 		if named && hasServerCaps {
-			s.users = append(s.users, e.Name)
+			observed.users = append(observed.users, e.Name)
 		}
 	}
+
 	stored, storedErr := ganesha.StoredExports(ctx, cluster.Objects)
 	var foreign []string
 	for _, e := range stored {
-		if e.Cluster == s.Ganesha() && !s.owns(e) {
+		if e.Cluster == observed.Ganesha() && !observed.owns(e) {
 			foreign = append(foreign, e.Pseudo)
 		}
 	}
-	found, err := child.Consumers(c.reader, cluster).Find(ctx, s.places()...)
-	s.blockers = found.Blockers()
-	s.blockers.Add("export", foreign...)
+
+	found, err := child.Consumers(c.reader, cluster).Find(ctx, observed.places()...)
+	observed.blockers = found.Blockers()
+	observed.blockers.Add("export", foreign...)
 	return errors.Join(authErr, storedErr, err)
 }
 
@@ -90,39 +93,39 @@ func (*controller) TeardownSparesProvider() {}
 
 // Teardown removes the declared exports, then the servers, then all that is left in Ceph. The pool stays,
 // because all CephNFSes share it.
-func (*controller) Teardown(n *cephv1.CephNFS, cluster access.Cluster, s state) kit.Plan {
-	if CheckName(n) != nil {
+func (*controller) Teardown(nfs *cephv1.CephNFS, cluster access.Cluster, observed state) kit.Plan {
+	if CheckName(nfs) != nil {
 		return kit.Plan{}
 	}
-	if !s.removing() && cluster.External() {
-		return kit.Plan{Wait: s.blockers.Wait("delete the volumes")}
+	if !observed.removing() && cluster.External() {
+		return kit.Plan{Wait: observed.blockers.Wait("delete the volumes")}
 	}
-	if !s.removing() {
-		return kit.Plan{Wait: s.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + n.Name + " PATH`")}
+	if !observed.removing() {
+		return kit.Plan{Wait: observed.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + nfs.Name + " PATH`")}
 	}
 
 	// A server unmounts an export that is removed. One that is stopped keeps its CephFS sessions for a successor instead,
 	// and other clients would wait five minutes for the files that it had open.
-	if s.listErr != nil {
-		return kit.Plan{Wait: child.ModuleFailed(s.listErr)}
+	if observed.listErr != nil {
+		return kit.Plan{Wait: child.ModuleFailed(observed.listErr)}
 	}
-	if removal := s.planExportRemoval(nil); len(removal.Do) > 0 {
+	if removal := observed.planExportRemoval(nil); len(removal.Do) > 0 {
 		return removal
 	}
 
-	p := kit.Join(s.lost.Plan(), s.servers.Plan())
-	if p.Wait != nil || len(p.Do) > 0 {
-		return p
+	plan := kit.Join(observed.lost.Plan(), observed.servers.Plan())
+	if plan.Wait != nil || len(plan.Do) > 0 {
+		return plan
 	}
 
-	for _, user := range s.users {
-		p.Do = append(p.Do, kit.IfStillPlanned(auth.Remove(user)))
+	for _, user := range observed.users {
+		plan.Do = append(plan.Do, kit.IfStillPlanned(auth.Remove(user)))
 	}
-	for _, object := range s.objects {
-		if object.Name == string(exportsRecord) && len(s.objects) > 1 {
+	for _, object := range observed.objects {
+		if object.Name == string(exportsRecord) && len(observed.objects) > 1 {
 			continue // the record goes last: without it, declared exports would block
 		}
-		p.Do = append(p.Do, kit.IfStillPlanned(s.Ganesha().Remove(object.Name)))
+		plan.Do = append(plan.Do, kit.IfStillPlanned(observed.Ganesha().Remove(object.Name)))
 	}
-	return p
+	return plan
 }

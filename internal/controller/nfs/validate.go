@@ -33,38 +33,41 @@ func CheckName(n *cephv1.CephNFS) error {
 }
 
 // CheckServers returns a terminal error for the first invalid field outside spec.exports.
-func CheckServers(n *cephv1.CephNFS) error {
-	if err := refusal.NFS(n); err != nil {
+func CheckServers(nfs *cephv1.CephNFS) error {
+	if err := refusal.NFS(nfs); err != nil {
 		return child.Refuse(err)
 	}
-	switch server := &n.Spec.Server; {
+
+	server := &nfs.Spec.Server
+	switch {
 	case server.Active < 1:
 		return kit.Terminal("spec.server.active", "must be at least 1")
-	case len(Builder{NFS: n}.Name(endpoints.ID(server.Active-1))) > names.MaxLabel:
+	case len(Builder{NFS: nfs}.Name(endpoints.ID(server.Active-1))) > names.MaxLabel:
 		return kit.Terminal("spec.server.active", "the names of so many servers would be too long")
 	case !slices.Contains(logLevels, logLevel(server)):
 		return kit.Terminal("spec.server.logLevel", "%q is not one of %s", server.LogLevel, strings.Join(logLevels, ", "))
 	case server.Port == metricsPort:
 		return kit.Terminal("spec.server.port", "%d is the metrics port", metricsPort)
 	}
-	return checkSecurity(n)
+	return checkSecurity(nfs)
 }
 
-func checkSecurity(n *cephv1.CephNFS) error {
-	s := security(n)
+func checkSecurity(nfs *cephv1.CephNFS) error {
+	settings := security(nfs)
 	switch {
-	case s.SSSD != nil && s.SSSD.Sidecar == nil:
+	case settings.SSSD != nil && settings.SSSD.Sidecar == nil:
 		return kit.Terminal("spec.security.sssd.sidecar", "is required")
-	case s.SSSD != nil:
+	case settings.SSSD != nil:
 		seen := sets.New[string]()
-		for i, f := range s.SSSD.Sidecar.AdditionalFiles {
-			if strings.Contains(f.SubPath, "..") || seen.Has(path.Join("/", f.SubPath)) {
+		for i, file := range settings.SSSD.Sidecar.AdditionalFiles {
+			if strings.Contains(file.SubPath, "..") || seen.Has(path.Join("/", file.SubPath)) {
 				return kit.Terminal(fmt.Sprintf("spec.security.sssd.sidecar.additionalFiles[%d].subPath", i), `must be unique and must not contain ".."`)
 			}
-			seen.Insert(path.Join("/", f.SubPath))
+			seen.Insert(path.Join("/", file.SubPath))
 		}
 	}
-	for _, source := range Sources(n) {
+
+	for _, source := range Sources(nfs) {
 		if source.Volume.IsEmpty() {
 			return kit.Terminal(source.Field, "is empty")
 		}
@@ -77,45 +80,57 @@ func ExportField(i int) string { return fmt.Sprintf("spec.exports[%d]", i) }
 
 // Exports converts spec.exports, leaving the IDs unset. It returns a terminal error for the first
 // invalid field.
-func Exports(n *cephv1.CephNFS) ([]ganesha.Export, error) {
+func Exports(nfs *cephv1.CephNFS) ([]ganesha.Export, error) {
 	var all []ganesha.Export
-	for i, in := range n.Spec.Exports {
-		e := ganesha.Export{
-			Cluster: ganesha.Cluster(n.RADOSNamespace()), Pseudo: path.Clean(in.PseudoPath), Path: path.Clean(in.Path),
-			Access: cmp.Or(in.Access, "RW"), Squash: cmp.Or(in.Squash, "none"), SecType: in.SecType, Protocols: []int{4},
-			FSAL: ganesha.FSAL{Name: "CEPH", Filesystem: in.FilesystemName}, Clients: []ganesha.Clients{},
+	for i, entry := range nfs.Spec.Exports {
+		export := ganesha.Export{
+			Cluster:   ganesha.Cluster(nfs.RADOSNamespace()),
+			Pseudo:    path.Clean(entry.PseudoPath),
+			Path:      path.Clean(entry.Path),
+			Access:    cmp.Or(entry.Access, "RW"),
+			Squash:    cmp.Or(entry.Squash, "none"),
+			SecType:   entry.SecType,
+			Protocols: []int{4},
+			FSAL:      ganesha.FSAL{Name: "CEPH", Filesystem: entry.FilesystemName},
+			Clients:   []ganesha.Clients{},
 		}
-		for _, c := range in.Clients {
-			e.Clients = append(e.Clients, ganesha.Clients{Addresses: c.Addresses, Access: cmp.Or(c.Access, e.Access), Squash: cmp.Or(c.Squash, e.Squash)})
+		for _, clients := range entry.Clients {
+			export.Clients = append(export.Clients, ganesha.Clients{
+				Addresses: clients.Addresses,
+				Access:    cmp.Or(clients.Access, export.Access),
+				Squash:    cmp.Or(clients.Squash, export.Squash),
+			})
 		}
-		if len(e.Clients) > 0 {
-			e.Access = "none"
+		if len(export.Clients) > 0 {
+			export.Access = "none" // only the listed clients have access
 		}
-		if len(e.SecType) == 0 {
-			e.SecType = []string{"sys"}
+		if len(export.SecType) == 0 {
+			export.SecType = []string{"sys"}
 		}
-		if err := checkExport(n, ExportField(i), e); err != nil {
+
+		if err := checkExport(nfs, ExportField(i), export); err != nil {
 			return nil, err
 		}
-		if j := slices.IndexFunc(all, e.Overlaps); j >= 0 {
-			return nil, kit.Terminal(ExportField(i)+".pseudoPath", "%s overlaps %s of %s", e.Pseudo, all[j].Pseudo, ExportField(j))
+		if j := slices.IndexFunc(all, export.Overlaps); j >= 0 {
+			return nil, kit.Terminal(ExportField(i)+".pseudoPath", "%s overlaps %s of %s", export.Pseudo, all[j].Pseudo, ExportField(j))
 		}
-		all = append(all, e)
+		all = append(all, export)
 	}
 	return all, nil
 }
 
-func checkExport(n *cephv1.CephNFS, field string, e ganesha.Export) error {
+func checkExport(nfs *cephv1.CephNFS, field string, export ganesha.Export) error {
 	switch {
-	case !path.IsAbs(e.Pseudo) || e.Pseudo == "/" || !refusal.IsGaneshaText(e.Pseudo):
+	case !path.IsAbs(export.Pseudo) || export.Pseudo == "/" || !refusal.IsGaneshaText(export.Pseudo):
 		return kit.Terminal(field+".pseudoPath", "must be an absolute path other than /, and "+refusal.GaneshaRule)
-	case !path.IsAbs(e.Path) || !refusal.IsGaneshaText(e.Path):
+	case !path.IsAbs(export.Path) || !refusal.IsGaneshaText(export.Path):
 		return kit.Terminal(field+".path", "must be an absolute path, and "+refusal.GaneshaRule)
-	case security(n).Kerberos == nil && slices.ContainsFunc(e.SecType, func(s string) bool { return strings.HasPrefix(s, "krb5") }):
+	case security(nfs).Kerberos == nil && slices.ContainsFunc(export.SecType, func(s string) bool { return strings.HasPrefix(s, "krb5") }):
 		return kit.Terminal(field+".sectype", "needs spec.security.kerberos")
 	}
-	for i, c := range e.Clients {
-		for _, address := range c.Addresses {
+
+	for i, clients := range export.Clients {
+		for _, address := range clients.Addresses {
 			if _, _, err := net.ParseCIDR(address); err != nil && net.ParseIP(address) == nil {
 				return kit.Terminal(fmt.Sprintf("%s.clients[%d].addresses", field, i), "%q is not an IP address or a CIDR network", address)
 			}
