@@ -47,19 +47,27 @@ const peersField = "spec.mirroring.peers.secretNames"
 type radosNamespace = cephv1.CephBlockPoolRadosNamespace
 
 // DefinePools returns the controller of the mirroring of CephBlockPools.
-func DefinePools(r access.Reader, peers *Peers) kit.Definition {
-	return child.Define(r, controller[*cephv1.CephBlockPool]{r, peers, func() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }}, kit.Options{
-		Name: "pool-mirroring", Report: kit.SharedReport(names.ConditionMirroringReady), Gate: ifMirrored, Owns: []kit.Object{&corev1.Secret{}},
-		Watches: []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*radosNamespace).Spec.BlockPoolName}}
-		}}},
+func DefinePools(reader access.Reader, peers *Peers) kit.Definition {
+	empty := func() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }
+	toPool := func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+		return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*radosNamespace).Spec.BlockPoolName}}
+	}
+
+	return child.Define(reader, controller[*cephv1.CephBlockPool]{reader, peers, empty}, kit.Options{
+		Name:    "pool-mirroring",
+		Report:  kit.SharedReport(names.ConditionMirroringReady),
+		Gate:    ifMirrored,
+		Owns:    []kit.Object{&corev1.Secret{}},
+		Watches: []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: toPool}},
 	})
 }
 
 // DefineNamespaces returns the controller of the mirroring of CephBlockPoolRadosNamespaces.
-func DefineNamespaces(r access.Reader, peers *Peers) kit.Definition {
-	return child.Define(r, controller[*radosNamespace]{r, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
-		Name: "namespace-mirroring", Report: kit.SharedReport(names.ConditionMirroringReady), Gate: ifMirrored,
+func DefineNamespaces(reader access.Reader, peers *Peers) kit.Definition {
+	return child.Define(reader, controller[*radosNamespace]{reader, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
+		Name:    "namespace-mirroring",
+		Report:  kit.SharedReport(names.ConditionMirroringReady),
+		Gate:    ifMirrored,
 		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: poolToNamespaces}},
 	})
 }
@@ -155,68 +163,76 @@ func ownerOf(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool
 	if err != nil {
 		return nil, err
 	}
+
 	for i := range list {
-		n := &list[i]
-		if blocknames.Namespace(n) != name {
+		candidate := &list[i]
+		if blocknames.Namespace(candidate) != name {
 			continue
 		}
-		if owner == nil || child.Precedes(n, owner, false, false) {
-			owner = n
+		if owner == nil || child.Precedes(candidate, owner, false, false) {
+			owner = candidate
 		}
 	}
 	return owner, nil
 }
 
-func poolTarget(ctx context.Context, from client.Reader, p *cephv1.CephBlockPool) (target, error) {
-	t := target{
-		At:    images.Location{Pool: blocknames.Pool(p)},
+func poolTarget(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool) (target, error) {
+	desired := target{
+		At:    images.Location{Pool: blocknames.Pool(pool)},
 		Level: rbd.Level{WholePool: true},
-		Pool:  p,
-		Ready: p.Status.Phase == cephv1.ConditionReady,
+		Pool:  pool,
+		Ready: pool.Status.Phase == cephv1.ConditionReady,
 		Mode:  images.ModeDisabled,
 	}
-	if !p.Spec.Mirroring.Enabled {
-		return t, nil
+	if !pool.Spec.Mirroring.Enabled {
+		return desired, nil
 	}
-	t.Mode = p.Spec.Mirroring.Mode
-	t.DesiredRecord = managed{Profile: p.Namespace, Schedules: schedulesOf(p.Spec.Mirroring.SnapshotSchedules)}
-	implicit, err := ownerOf(ctx, from, p, "")
+
+	desired.Mode = pool.Spec.Mirroring.Mode
+	desired.DesiredRecord = managed{Profile: pool.Namespace, Schedules: schedulesOf(pool.Spec.Mirroring.SnapshotSchedules)}
+
+	// An object for the pool's default namespace overrides the pool's mode.
+	implicit, err := ownerOf(ctx, from, pool, "")
 	if err != nil {
-		return t, err
+		return desired, err
 	}
 	if implicit != nil {
-		t.setMode(implicit)
-		t.DesiredRecord.ImplicitProfile = blocknames.ClusterID(implicit)
+		desired.setMode(implicit)
+		desired.DesiredRecord.ImplicitProfile = blocknames.ClusterID(implicit)
 	}
-	return t, nil
+	return desired, nil
 }
 
-func namespaceTarget(ctx context.Context, from client.Reader, n *radosNamespace) (t target, err error) {
-	name := blocknames.Namespace(n)
-	t = target{
-		At: images.Location{Pool: n.Spec.BlockPoolName, Namespace: name}, Level: rbd.Level{Namespace: name},
-		Ready: n.Status.Phase == cephv1.ConditionReady, Mode: images.ModeDisabled,
+func namespaceTarget(ctx context.Context, from client.Reader, obj *radosNamespace) (desired target, err error) {
+	name := blocknames.Namespace(obj)
+	desired = target{
+		At:    images.Location{Pool: obj.Spec.BlockPoolName, Namespace: name},
+		Level: rbd.Level{Namespace: name},
+		Ready: obj.Status.Phase == cephv1.ConditionReady,
+		Mode:  images.ModeDisabled,
 	}
-	if n.Spec.Mirroring != nil {
-		t.setMode(n)
-		t.DesiredRecord = managed{Profile: blocknames.ClusterID(n), Schedules: schedulesOf(n.Spec.Mirroring.SnapshotSchedules)}
+	if obj.Spec.Mirroring != nil {
+		desired.setMode(obj)
+		desired.DesiredRecord = managed{Profile: blocknames.ClusterID(obj), Schedules: schedulesOf(obj.Spec.Mirroring.SnapshotSchedules)}
 	}
-	t.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: n.Namespace, Name: n.Spec.BlockPoolName})
+
+	desired.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, from, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName})
 	if err != nil {
-		return t, err
+		return desired, err
 	}
-	if t.Pool == nil {
-		return t, nil
+	if desired.Pool == nil {
+		return desired, nil
 	}
-	t.At.Pool = blocknames.Pool(t.Pool)
-	owner, err := ownerOf(ctx, from, t.Pool, name)
+	desired.At.Pool = blocknames.Pool(desired.Pool)
+
+	owner, err := ownerOf(ctx, from, desired.Pool, name)
 	if err != nil {
-		return t, err
+		return desired, err
 	}
-	if owner != nil && owner.Name != n.Name {
-		t.Rival = kit.Name(owner)
+	if owner != nil && owner.Name != obj.Name {
+		desired.Rival = kit.Name(owner)
 	}
-	return t, nil
+	return desired, nil
 }
 
 type controller[T kit.Object] struct {
@@ -237,10 +253,10 @@ func (controller[T]) Plan(obj T, cluster access.Cluster, s state) kit.Plan {
 
 // Teardown keeps the status current while the deletion is blocked. The configuration is stored in the
 // pool or namespace and goes with it.
-func (controller[T]) Teardown(obj T, cluster access.Cluster, s state) kit.Plan {
-	p := s.plan(obj, cluster)
-	p.Apply = nil
-	p.Delete = nil
-	p.Do = nil
-	return p
+func (controller[T]) Teardown(obj T, cluster access.Cluster, observed state) kit.Plan {
+	plan := observed.plan(obj, cluster)
+	plan.Apply = nil
+	plan.Delete = nil
+	plan.Do = nil
+	return plan
 }

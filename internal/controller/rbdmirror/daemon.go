@@ -36,16 +36,22 @@ type daemonState struct {
 
 func (daemonController) New() *cephv1.CephRBDMirror { return &cephv1.CephRBDMirror{} }
 
-func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror, cluster access.Cluster) (s daemonState, err error) {
-	s.Rival, err = child.Rival(ctx, c.reader.Cache, obj)
-	if err != nil || s.Rival != "" {
-		return s, err
+func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror, cluster access.Cluster) (observed daemonState, err error) {
+	observed.Rival, err = child.Rival(ctx, c.reader.Cache, obj)
+	if err != nil || observed.Rival != "" {
+		return observed, err
 	}
-	s.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.RBDMirror, Owner: obj, IDs: daemons.Letters(1), Remove: obj.DeletionTimestamp != nil, DeleteLostPods: true,
-		User: daemonUser, Deployment: func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
+
+	observed.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type:           names.RBDMirror,
+		Owner:          obj,
+		IDs:            daemons.Letters(1),
+		Remove:         obj.DeletionTimestamp != nil,
+		DeleteLostPods: true,
+		User:           daemonUser,
+		Deployment:     func(id, keyVersion string) *appsv1.Deployment { return deployment(obj, cluster, id, keyVersion) },
 	})
-	return s, err
+	return observed, err
 }
 
 func daemonUser(id string) cephx.User {
@@ -54,28 +60,31 @@ func daemonUser(id string) cephx.User {
 
 func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
 	spec := &obj.Spec
-	d := daemons.Mirror(cluster,
+	mirror := daemons.Mirror(cluster,
 		podspec.Daemon{Type: names.RBDMirror, ID: id, Name: app + "-" + id, KeyringVersion: keyVersion, PartOf: obj.Name},
 		daemonUser(id),
 		podspec.UserOfChild(obj),
 		"rbd-mirror")
-	d.Spec.Replicas = new(int32(spec.Count))
+	mirror.Spec.Replicas = new(int32(spec.Count))
+
 	// No surge: ceph-csi takes an image for in use if it has more watchers than spec.count.
-	d.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
+	mirror.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
 		MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1)),
 	}}
-	return d
+	return mirror
 }
 
-func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, s daemonState) kit.Plan {
-	if s.Rival != "" {
-		return child.Conflict("metadata.name", "CephRBDMirror %s already runs this cluster's daemons; delete this one and raise spec.count there", s.Rival)
+func (daemonController) Plan(obj *cephv1.CephRBDMirror, _ access.Cluster, observed daemonState) kit.Plan {
+	if observed.Rival != "" {
+		return child.Conflict("metadata.name",
+			"CephRBDMirror %s already runs this cluster's daemons; delete this one and raise spec.count there", observed.Rival)
 	}
-	p := s.Plan()
-	status := obj.DeepCopy()
-	status.Status.Cephx.Daemon = s.KeyStatus(obj.Status.Cephx.Daemon)
-	p.Status = status
-	return p
+
+	plan := observed.Plan()
+	updated := obj.DeepCopy()
+	updated.Status.Cephx.Daemon = observed.KeyStatus(obj.Status.Cephx.Daemon)
+	plan.Status = updated
+	return plan
 }
 
 // TeardownSparesProvider implements child.SparesProvider.

@@ -106,26 +106,26 @@ func (s state) replicas() []replica {
 
 	var all []replica
 	for _, image := range s.Local.Mirroring.Images {
-		r := s.readReports(image)
+		entry := s.readReports(image)
 		counterpart, exists := atPeer[image.GlobalID]
-		r.missing = r.primaryHere && s.mirroredBack() && !exists
-		if r.missing {
-			r.progress = progress{} // the report is left from a copy that is gone
+		entry.missing = entry.primaryHere && s.mirroredBack() && !exists
+		if entry.missing {
+			entry.progress = progress{} // the report is left from a copy that is gone
 		}
 
 		// Only the primary site takes snapshots, so its schedule counts. This site's stands in while the peer cannot be read.
-		r.interval = rbd.ShortestInterval(s.Schedules, s.At.Namespace, image.ID)
-		if !r.primaryHere && exists {
-			r.interval = rbd.ShortestInterval(s.Remote.Schedules, s.RemoteNamespace, counterpart.ID)
+		entry.interval = rbd.ShortestInterval(s.Schedules, s.At.Namespace, image.ID)
+		if !entry.primaryHere && exists {
+			entry.interval = rbd.ShortestInterval(s.Remote.Schedules, s.RemoteNamespace, counterpart.ID)
 		}
-		all = append(all, r)
+		all = append(all, entry)
 	}
 
 	// A daemon copies five images at a time. Those that wait for their turn report "syncing" too, but no speed.
 	busy := map[bool]bool{} // by primaryHere
-	for _, r := range all {
-		if r.State == "syncing" && r.Copied == 0 && r.BytesPerSecond > 0 && r.state == images.Replaying {
-			busy[r.primaryHere] = true
+	for _, entry := range all {
+		if entry.State == "syncing" && entry.Copied == 0 && entry.BytesPerSecond > 0 && entry.state == images.Replaying {
+			busy[entry.primaryHere] = true
 		}
 	}
 	for i := range all {
@@ -164,123 +164,124 @@ func (s state) onlyAtPeer() []images.MirroredImage {
 // readReports combines the reports of the sites that may receive an image.
 func (s state) readReports(image images.MirroredImage) replica {
 	var reports []images.Report
-	for _, p := range s.Local.PoolMirroring.Peers {
-		if p.Direction != images.SendOnly {
+	for _, peer := range s.Local.PoolMirroring.Peers {
+		if peer.Direction != images.SendOnly {
 			reports = append(reports, image.Reports[""])
 		}
-		if p.Direction != images.ReceiveOnly && p.MirrorUUID != "" {
-			reports = append(reports, image.Reports[p.MirrorUUID])
+		if peer.Direction != images.ReceiveOnly && peer.MirrorUUID != "" {
+			reports = append(reports, image.Reports[peer.MirrorUUID])
 		}
 	}
 
-	r := replica{name: s.imageName(image.ID), bySnapshots: image.BySnapshots, state: images.Stopped}
+	combined := replica{name: s.imageName(image.ID), bySnapshots: image.BySnapshots, state: images.Stopped}
 	for _, report := range reports {
-		r.state = min(r.state, report.State)
+		combined.state = min(combined.state, report.State)
 		if s.Now.Sub(report.Time) > reportLifetime {
-			r.state = images.Unknown
+			combined.state = images.Unknown
 		}
 
-		var p progress
+		var reported progress
 		_, details, _ := strings.Cut(report.Description, ", ")
-		hasProgress := json.Unmarshal(ceph.StandardJSON([]byte(details)), &p) == nil
-		if hasProgress && p.Copied >= r.Copied {
-			r.progress = p
+		hasProgress := json.Unmarshal(ceph.StandardJSON([]byte(details)), &reported) == nil
+		if hasProgress && reported.Copied >= combined.Copied {
+			combined.progress = reported
 		}
-		r.splitBrain = r.splitBrain || strings.Contains(report.Description, "split-brain")
+		combined.splitBrain = combined.splitBrain || strings.Contains(report.Description, "split-brain")
 	}
 
 	// Ceph reports no error for two primaries until one of them is demoted.
-	bothPrimary := len(reports) > 1 && r.state == images.Stopped &&
+	bothPrimary := len(reports) > 1 && combined.state == images.Stopped &&
 		!slices.ContainsFunc(reports, func(report images.Report) bool { return report.Description != primaryReport })
-	r.splitBrain = r.splitBrain || bothPrimary
+	combined.splitBrain = combined.splitBrain || bothPrimary
 
 	// A site that only sends has no daemon that could say so.
-	r.primaryHere = image.Reports[""].Description == primaryReport || s.Local.PoolMirroring.Source() == nil
-	return r
+	combined.primaryHere = image.Reports[""].Description == primaryReport || s.Local.PoolMirroring.Source() == nil
+	return combined
 }
 
 // copy describes the image's copy for the rule of package copies.
 func (r replica) copy(now time.Time) copies.Copy {
 	// Ceph has the state Syncing only while it creates a copy, which for a journal-mirrored image includes the data.
-	c := copies.Copy{Advancing: r.state == images.Syncing}
+	described := copies.Copy{Advancing: r.state == images.Syncing}
 
 	if r.bySnapshots {
-		c.Interval = r.interval
-		c.Advancing = c.Advancing || (r.State == "syncing" && r.receiverBusy)
+		described.Interval = r.interval
+		described.Advancing = described.Advancing || (r.State == "syncing" && r.receiverBusy)
 		if r.Copied > 0 {
-			c.AsOf = time.Unix(r.Copied, 0)
+			described.AsOf = time.Unix(r.Copied, 0)
 		}
-		return c
+		return described
 	}
 
 	// A journal has no times. Its age is estimated as the time that the remaining entries will take.
-	c.Continuous = true
+	described.Continuous = true
 	if r.state == images.Replaying && !r.missing {
-		const slowest, longest = 1e-3, 24 * time.Hour // entries per second, and a bound that prevents an overflow
+		const slowest = 1e-3           // entries per second
+		const longest = 24 * time.Hour // prevents an overflow
 		seconds := float64(r.EntriesBehind) / max(r.EntriesPerSecond, slowest)
-		c.AsOf = now.Add(-time.Duration(min(seconds, longest.Seconds())) * time.Second)
+		described.AsOf = now.Add(-time.Duration(min(seconds, longest.Seconds())) * time.Second)
 	}
-	return c
+	return described
 }
 
 // problem returns why an image is not protected, or nil.
-func (s state) problem(r replica) *copies.Problem {
-	primary, secondary := r.sites()
+func (s state) problem(image replica) *copies.Problem {
+	primary, secondary := image.sites()
 	checkDaemon := "check the link, and the log of Deployment " + app + "-a at " + secondary
 	takeSnapshot := "at " + primary + ", run kubectl castellan rbd mirror image snapshot " + string(advice.Name(s.locationAt(primary).String())) + "/IMAGE"
-	p := &copies.Problem{Name: r.name, Reason: r.copy(s.Now).Judge(s.Now)}
+	problem := &copies.Problem{Name: image.name, Reason: image.copy(s.Now).Judge(s.Now)}
 
 	// The first two cases come before the judgement, because they make the reported times meaningless.
 	switch {
-	case r.missing:
-		p.Reason = copies.ReasonNeverCopied
-		p.Message = secondary + " has no copy of"
-		p.Hint = "a new image or a resync gets one within a minute; otherwise " + checkDaemon
+	case image.missing:
+		problem.Reason = copies.ReasonNeverCopied
+		problem.Message = secondary + " has no copy of"
+		problem.Hint = "a new image or a resync gets one within a minute; otherwise " + checkDaemon
 
-	case r.state != images.Replaying && r.state != images.Syncing:
-		p.Reason = ReasonImages
-		p.Message = "not being copied"
-		p.Hint = "run kubectl castellan dr health at the peer, which needs a Ready CephRBDMirror; " +
+	case image.state != images.Replaying && image.state != images.Syncing:
+		problem.Reason = ReasonImages
+		problem.Message = "not being copied"
+		problem.Hint = "run kubectl castellan dr health at the peer, which needs a Ready CephRBDMirror; " +
 			"Ceph's own reason is in kubectl castellan rbd mirror pool status --verbose " + string(advice.Name(s.At.String()))
 
-	case p.Reason == copies.ReasonCurrent:
+	case problem.Reason == copies.ReasonCurrent:
 		return nil
 
-	case p.Reason == copies.ReasonNoSchedule && !r.primaryHere && !s.mirroredBack():
-		p.Reason = copies.ReasonNotChecked
-		p.Message = "cannot read the peer's snapshot schedule of"
-		p.Hint = "see the condition " + names.ConditionMirroringReady
+	case problem.Reason == copies.ReasonNoSchedule && !image.primaryHere && !s.mirroredBack():
+		problem.Reason = copies.ReasonNotChecked
+		problem.Message = "cannot read the peer's snapshot schedule of"
+		problem.Hint = "see the condition " + names.ConditionMirroringReady
 
-	case p.Reason == copies.ReasonNoSchedule:
-		p.Message = "later writes are never copied, because " + primary + " has no snapshot schedule for"
-		p.Hint = "set spec.mirroring.snapshotSchedules at both sites"
+	case problem.Reason == copies.ReasonNoSchedule:
+		problem.Message = "later writes are never copied, because " + primary + " has no snapshot schedule for"
+		problem.Hint = "set spec.mirroring.snapshotSchedules at both sites"
 
-	case p.Reason == copies.ReasonInitialSync:
-		p.Message = "not protected until the first copy at " + secondary + " is complete"
-		p.Name += fmt.Sprintf(" (%d%%)", r.Percent)
+	case problem.Reason == copies.ReasonInitialSync:
+		problem.Message = "not protected until the first copy at " + secondary + " is complete"
+		problem.Name += fmt.Sprintf(" (%d%%)", image.Percent)
 
-	case p.Reason == copies.ReasonNeverCopied && r.State == "syncing":
-		p.Message = "the first copy at " + secondary + " is not advancing"
-		p.Hint = checkDaemon
+	case problem.Reason == copies.ReasonNeverCopied && image.State == "syncing":
+		problem.Message = "the first copy at " + secondary + " is not advancing"
+		problem.Hint = checkDaemon
 
-	case p.Reason == copies.ReasonNeverCopied:
+	case problem.Reason == copies.ReasonNeverCopied:
 		// A peer copies only the snapshots that were taken after it was paired.
-		p.Message = secondary + " has never had a complete copy of"
-		p.Hint = takeSnapshot
+		problem.Message = secondary + " has never had a complete copy of"
+		problem.Hint = takeSnapshot
 
-	case !r.bySnapshots:
-		p.Message = "the copy at " + secondary + " does not keep up with the journal of"
-		p.Hint = checkDaemon
+	case !image.bySnapshots:
+		problem.Message = "the copy at " + secondary + " does not keep up with the journal of"
+		problem.Hint = checkDaemon
 
 	default:
-		p.Message = "the copy at " + secondary + " is older than its schedule promises"
-		p.Name += " (of " + time.Unix(r.Copied, 0).UTC().Format(time.RFC3339) + ")"
-		p.Hint = checkDaemon
-		if r.Newest == r.Copied {
-			p.Hint = takeSnapshot + "; if that arrives, restart the schedules there with kubectl castellan ceph mgr fail; if not, " + checkDaemon
+		problem.Message = "the copy at " + secondary + " is older than its schedule promises"
+		problem.Name += " (of " + time.Unix(image.Copied, 0).UTC().Format(time.RFC3339) + ")"
+		problem.Hint = checkDaemon
+		if image.Newest == image.Copied {
+			problem.Hint = takeSnapshot + "; if that arrives, restart the schedules there with kubectl castellan ceph mgr fail; if not, " + checkDaemon
 		}
 	}
-	return p
+	return problem
 }
 
 // locationAt returns the pool and RADOS namespace as one of the two sites names them.
@@ -295,36 +296,41 @@ func (s state) locationAt(site string) images.Location {
 func summarize(replicas []replica) (status cephv1.MirroringStatusSpec, worst health) {
 	counts := map[images.ReplayState]int{}
 	oldest := int64(0)
-	for _, r := range replicas {
-		counts[r.state]++
-		if r.state == images.Failed || r.splitBrain {
+	for _, image := range replicas {
+		counts[image.state]++
+		if image.state == images.Failed || image.splitBrain {
 			worst = healthError
-		} else if r.state != images.Replaying && r.state != images.Stopped {
+		} else if image.state != images.Replaying && image.state != images.Stopped {
 			worst = max(worst, healthWarning)
 		}
-		if r.splitBrain {
-			status.SplitBrain = append(status.SplitBrain, r.name)
+		if image.splitBrain {
+			status.SplitBrain = append(status.SplitBrain, image.name)
 		}
 
 		switch {
-		case !r.bySnapshots:
+		case !image.bySnapshots:
 			continue
-		case r.Copied == 0:
+		case image.Copied == 0:
 			status.UnsyncedImages++
 			continue
-		case oldest == 0 || r.Copied < oldest:
-			oldest = r.Copied
-			status.OldestImage = r.name
-			status.LastSyncedSnapshot = time.Unix(r.Copied, 0).UTC().Format(time.RFC3339)
+		case oldest == 0 || image.Copied < oldest:
+			oldest = image.Copied
+			status.OldestImage = image.name
+			status.LastSyncedSnapshot = time.Unix(image.Copied, 0).UTC().Format(time.RFC3339)
 		}
-		status.LagSeconds = max(status.LagSeconds, r.Newest-r.Copied)
+		status.LagSeconds = max(status.LagSeconds, image.Newest-image.Copied)
 	}
 
 	slices.Sort(status.SplitBrain)
 	status.SplitBrain = status.SplitBrain[:min(len(status.SplitBrain), maxListed)]
 	status.Summary = &cephv1.PoolMirroringStatusSummary{ImageHealth: worst.String(), States: &cephv1.MirroringStates{
-		StartingReplay: counts[images.StartingReplay], Replaying: counts[images.Replaying], Syncing: counts[images.Syncing],
-		StoppingReplay: counts[images.StoppingReplay], Stopped: counts[images.Stopped], Unknown: counts[images.Unknown], Error: counts[images.Failed],
+		StartingReplay: counts[images.StartingReplay],
+		Replaying:      counts[images.Replaying],
+		Syncing:        counts[images.Syncing],
+		StoppingReplay: counts[images.StoppingReplay],
+		Stopped:        counts[images.Stopped],
+		Unknown:        counts[images.Unknown],
+		Error:          counts[images.Failed],
 	}}
 	return status, worst
 }
@@ -345,10 +351,10 @@ func (s state) daemonHealth() (worst health, problem, hint string) {
 
 	const readLog = "read the log of Deployment " + app + "-a"
 	healthOfLevel := map[string]health{"warning": healthWarning, "error": healthError}
-	for _, c := range service.Callouts {
-		if h := healthOfLevel[c.Level]; h > worst {
-			worst = h
-			problem = "rbd-mirror reports: " + clip(c.Text)
+	for _, callout := range service.Callouts {
+		if reported := healthOfLevel[callout.Level]; reported > worst {
+			worst = reported
+			problem = "rbd-mirror reports: " + clip(callout.Text)
 			hint = "if the peer has a new key or new mons, " + pairHint + "; otherwise " + readLog
 		}
 	}
@@ -370,39 +376,39 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 	status.Summary.DaemonHealth = ofDaemons.String()
 	status.Summary.Health = max(ofImages, ofDaemons).String()
 
-	c := kit.Condition{Type: names.ConditionMirroringHealthy}
+	condition := kit.Condition{Type: names.ConditionMirroringHealthy}
 	if len(s.Local.PoolMirroring.Peers) == 0 {
-		return status, c
+		return status, condition
 	}
 
 	// A daemon that loses its peer may drop the time from its reports, just when it matters. The time is kept only then: a
 	// copy that is missing or is being made again no longer has it.
-	unreported := func(r replica) bool {
-		return r.bySnapshots && !r.missing && r.state != images.Replaying && r.state != images.Syncing
+	unreported := func(image replica) bool {
+		return image.bySnapshots && !image.missing && image.state != images.Replaying && image.state != images.Syncing
 	}
 	if status.LastSyncedSnapshot == "" && slices.ContainsFunc(replicas, unreported) {
 		status.LastSyncedSnapshot = last.LastSyncedSnapshot
 		status.OldestImage = last.OldestImage
 	}
 
-	c.Status = metav1.ConditionFalse
+	condition.Status = metav1.ConditionFalse
 	switch {
 	case len(status.SplitBrain) > 0:
-		c.Reason = ReasonSplitBrain
-		c.Message = "this site and the peer have different data in " + kit.Few(status.SplitBrain)
-		c.Hint = splitBrainHint
-		return status, c
+		condition.Reason = ReasonSplitBrain
+		condition.Message = "this site and the peer have different data in " + kit.Few(status.SplitBrain)
+		condition.Hint = splitBrainHint
+		return status, condition
 	case ofDaemons != healthOK:
-		c.Reason = ReasonDaemons
-		c.Message = daemonProblem
-		c.Hint = daemonHint
-		return status, c
+		condition.Reason = ReasonDaemons
+		condition.Message = daemonProblem
+		condition.Hint = daemonHint
+		return status, condition
 	}
 
 	var problems []copies.Problem
-	for _, r := range replicas {
-		if p := s.problem(r); p != nil {
-			problems = append(problems, *p)
+	for _, image := range replicas {
+		if problem := s.problem(image); problem != nil {
+			problems = append(problems, *problem)
 		}
 	}
 	return status, copies.Condition(problems, fmt.Sprintf("%d images are mirrored", len(replicas)))

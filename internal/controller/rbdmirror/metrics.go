@@ -38,11 +38,13 @@ func (Metrics) Describe(out chan<- *prometheus.Desc) {
 func (m Metrics) Collect(out chan<- prometheus.Metric) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
+
 	pools := &cephv1.CephBlockPoolList{}
 	namespaces := &cephv1.CephBlockPoolRadosNamespaceList{}
 	if m.Cache.List(ctx, pools, client.UnsafeDisableDeepCopy) != nil || m.Cache.List(ctx, namespaces, client.UnsafeDisableDeepCopy) != nil {
 		return
 	}
+
 	for i := range pools.Items {
 		collect(out, &pools.Items[i])
 	}
@@ -52,15 +54,17 @@ func (m Metrics) Collect(out chan<- prometheus.Metric) {
 }
 
 func collect(out chan<- prometheus.Metric, obj kit.Object) {
-	f := fieldsOf(obj)
-	status := *f.status
-	if status == nil || !f.managed() {
+	mirroring := fieldsOf(obj)
+	status := *mirroring.status
+	if status == nil || !mirroring.managed() {
 		return
 	}
+
 	gauge := func(d *prometheus.Desc, value int64, labels ...string) {
 		out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value),
 			append([]string{obj.GetNamespace(), kit.KindOf(obj), obj.GetName()}, labels...)...)
 	}
+
 	gauge(lagMetric, status.LagSeconds)
 	gauge(unsyncedMetric, int64(status.UnsyncedImages))
 	if at, err := time.Parse(time.RFC3339, status.LastSyncedSnapshot); err == nil {

@@ -74,90 +74,97 @@ type observer struct {
 	cluster access.Cluster
 }
 
-func (o observer) observe(ctx context.Context, obj kit.Object) (s state, err error) {
-	s.Now = kit.Now(ctx)
-	if p, ok := obj.(*cephv1.CephBlockPool); ok {
-		s.target, err = poolTarget(ctx, o.reader.Cache, p)
+func (o observer) observe(ctx context.Context, obj kit.Object) (observed state, err error) {
+	observed.Now = kit.Now(ctx)
+	if pool, ok := obj.(*cephv1.CephBlockPool); ok {
+		observed.target, err = poolTarget(ctx, o.reader.Cache, pool)
 	} else {
-		s.target, err = namespaceTarget(ctx, o.reader.Cache, obj.(*radosNamespace))
+		observed.target, err = namespaceTarget(ctx, o.reader.Cache, obj.(*radosNamespace))
 	}
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if s.Pool == nil || s.Pool.Spec.IsErasureCoded() || s.Rival != "" {
-		return s, nil // plan decides these cases without Ceph
+
+	if observed.Pool == nil || observed.Pool.Spec.IsErasureCoded() || observed.Rival != "" {
+		return observed, nil // plan decides these cases without Ceph
 	}
-	if !s.Ready && !fieldsOf(obj).managed() {
-		return s, nil // reads from a pool that has never been ready may hang
+	if !observed.Ready && !fieldsOf(obj).managed() {
+		return observed, nil // reads from a pool that has never been ready may hang
 	}
+
 	site, err := rbd.RecentSite(ctx, o.cluster.Recent())
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if s.Local, err = readSide(ctx, o.cluster.Objects, site, s.At, s.Level); err != nil {
-		return s, err
+	if observed.Local, err = readSide(ctx, o.cluster.Objects, site, observed.At, observed.Level); err != nil {
+		return observed, err
 	}
-	if s.Local.PoolID == 0 {
-		return s, nil
+	if observed.Local.PoolID == 0 {
+		return observed, nil
 	}
-	if err := o.observeLocal(ctx, &s); err != nil {
-		return s, err
+
+	if err := o.observeLocal(ctx, &observed); err != nil {
+		return observed, err
 	}
 	// The Secret comes first, because its token is used to read the peer.
-	if err := o.observePeerSecret(ctx, &s); err != nil {
-		return s, err
+	if err := o.observePeerSecret(ctx, &observed); err != nil {
+		return observed, err
 	}
-	err = o.observePeer(ctx, &s)
-	return s, err
+	err = o.observePeer(ctx, &observed)
+	return observed, err
 }
 
 // readSide reads a location in either cluster. The result has no PoolID if the pool does not exist.
-func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at images.Location, level rbd.Level) (s side, err error) {
-	s.Site = site
-	s.PoolID = site.Pools[at.Pool]
-	if s.PoolID == 0 {
-		return s, nil
+func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at images.Location, level rbd.Level) (found side, err error) {
+	found.Site = site
+	found.PoolID = site.Pools[at.Pool]
+	if found.PoolID == 0 {
+		return found, nil
 	}
-	if s.PoolMirroring, err = images.New(objects).Mirroring(ctx, images.Location{Pool: at.Pool}); err != nil {
-		return s, err
+
+	if found.PoolMirroring, err = images.New(objects).Mirroring(ctx, images.Location{Pool: at.Pool}); err != nil {
+		return found, err
 	}
-	s.Mirroring = s.PoolMirroring
+	found.Mirroring = found.PoolMirroring
 	if at.Namespace != "" {
-		if s.Mirroring, err = images.New(objects).Mirroring(ctx, at); err != nil {
-			return s, err
+		if found.Mirroring, err = images.New(objects).Mirroring(ctx, at); err != nil {
+			return found, err
 		}
 	}
+
 	// The record is written before the mode, so it is read after it.
-	s.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
-	return s, err
+	found.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
+	return found, err
 }
 
-// observeLocal adds the rest of this cluster's state to s, whose Local must be set.
-func (o observer) observeLocal(ctx context.Context, s *state) (err error) {
-	if s.HadMirroredImages, err = readHadMirroredImages(ctx, o.cluster.Recent(), s.At); err != nil {
+// observeLocal adds the rest of this cluster's state to observed, whose Local must be set.
+func (o observer) observeLocal(ctx context.Context, observed *state) (err error) {
+	if observed.HadMirroredImages, err = readHadMirroredImages(ctx, o.cluster.Recent(), observed.At); err != nil {
 		return err
 	}
-	if s.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, s.At.Pool); err != nil {
+	if observed.Schedules, err = rbd.Schedules(ctx, o.cluster.Objects, observed.At.Pool); err != nil {
 		return err
 	}
-	if len(s.Local.Mirroring.Images) > 0 {
-		if s.ImageNames, err = images.New(o.cluster.Objects).Names(ctx, s.At); err != nil {
+
+	if len(observed.Local.Mirroring.Images) > 0 {
+		if observed.ImageNames, err = images.New(o.cluster.Objects).Names(ctx, observed.At); err != nil {
 			return err
 		}
 	}
-	if !s.Pool.Spec.StatusCheck.Mirror.Disabled {
-		if s.Services, err = o.readServices(ctx); err != nil {
+	if !observed.Pool.Spec.StatusCheck.Mirror.Disabled {
+		if observed.Services, err = o.readServices(ctx); err != nil {
 			return err
 		}
 	}
-	if !s.Level.WholePool {
+
+	if !observed.Level.WholePool {
 		return nil
 	}
-	if s.Entities, err = auth.Recent(ctx, o.cluster.Recent()); err != nil {
+	if observed.Entities, err = auth.Recent(ctx, o.cluster.Recent()); err != nil {
 		return err
 	}
-	if s.Mode == images.ModeDisabled {
-		s.MirroredNamespaces, err = o.readMirroredNamespaces(ctx, s.target)
+	if observed.Mode == images.ModeDisabled {
+		observed.MirroredNamespaces, err = o.readMirroredNamespaces(ctx, observed.target)
 	}
 	return err
 }
@@ -171,11 +178,12 @@ func (o observer) readServices(ctx context.Context) (map[int]rbd.PoolService, er
 }
 
 // locations returns what the target covers in a cluster: for a pool all namespaces, and otherwise the given one.
-func (t target) locations(ctx context.Context, r images.Reader, namespace string) ([]images.Location, error) {
+func (t target) locations(ctx context.Context, reader images.Reader, namespace string) ([]images.Location, error) {
 	if !t.Level.WholePool {
 		return []images.Location{{Pool: t.At.Pool, Namespace: namespace}}, nil
 	}
-	namespaces, err := r.Namespaces(ctx, t.At.Pool)
+
+	namespaces, err := reader.Namespaces(ctx, t.At.Pool)
 	if err != nil {
 		return nil, err
 	}
@@ -188,19 +196,20 @@ func (t target) locations(ctx context.Context, r images.Reader, namespace string
 
 // readMirroredNamespaces returns the pool's mirrored RADOS namespaces, without the default one.
 func (o observer) readMirroredNamespaces(ctx context.Context, pool target) ([]string, error) {
-	r := images.New(o.cluster.Objects)
-	all, err := pool.locations(ctx, r, "")
+	reader := images.New(o.cluster.Objects)
+	all, err := pool.locations(ctx, reader, "")
 	if err != nil {
 		return nil, err
 	}
+
 	var mirrored []string
-	for _, at := range all {
-		m, err := r.Mirroring(ctx, at)
+	for _, location := range all {
+		mirroring, err := reader.Mirroring(ctx, location)
 		if err != nil {
 			return nil, err
 		}
-		if at.Namespace != "" && m.MirrorsImages() {
-			mirrored = append(mirrored, at.Namespace)
+		if location.Namespace != "" && mirroring.MirrorsImages() {
+			mirrored = append(mirrored, location.Namespace)
 		}
 	}
 	return mirrored, nil
@@ -214,36 +223,38 @@ func peerWait(reason, hint, format string, args ...any) *kit.Wait {
 const pairHint = "run `kubectl castellan dr peer POOL --peer-context OTHER`"
 
 // observePeerSecret sets SecretToken and Direction from a mirrored pool's peer Secret, or PeerProblem if that is unusable.
-func (o observer) observePeerSecret(ctx context.Context, s *state) error {
-	names := s.secretNames()
-	if !s.Level.WholePool || s.Mode == images.ModeDisabled || len(names) == 0 {
+func (o observer) observePeerSecret(ctx context.Context, observed *state) error {
+	names := observed.secretNames()
+	if !observed.Level.WholePool || observed.Mode == images.ModeDisabled || len(names) == 0 {
 		return nil
 	}
 	if err := refusal.MirrorPeers(names); err != nil {
-		s.PeerProblem = child.Invalid(err).Wait
+		observed.PeerProblem = child.Invalid(err).Wait
 		return nil
 	}
+
 	secret, err := ceph.Shared(ctx, o.cluster.Recent(), "peer Secret "+names[0], func(ctx context.Context, _ ceph.Commander) (*corev1.Secret, error) {
-		return kube.Lookup[corev1.Secret](ctx, o.reader.Live, kit.Key{Namespace: s.Pool.Namespace, Name: names[0]})
+		return kube.Lookup[corev1.Secret](ctx, o.reader.Live, kit.Key{Namespace: observed.Pool.Namespace, Name: names[0]})
 	})
 	if err != nil {
 		return err
 	}
 	if secret == nil {
-		s.PeerProblem = peerWait(ReasonSecretNotFound, pairHint, "Secret %s does not exist", names[0])
+		observed.PeerProblem = peerWait(ReasonSecretNotFound, pairHint, "Secret %s does not exist", names[0])
 		return nil
 	}
-	s.Direction = cmp.Or(strings.TrimSpace(string(secret.Data["direction"])), images.BothWays)
+
+	observed.Direction = cmp.Or(strings.TrimSpace(string(secret.Data["direction"])), images.BothWays)
 	token, err := rbd.ParseToken(secret.Data["token"])
 	switch {
 	case err != nil:
-		s.PeerProblem = peerWait(ReasonToken, pairHint, "key token of Secret %s: %v", secret.Name, err)
-	case token.FSID == s.Local.Site.FSID:
-		s.PeerProblem = peerWait(ReasonToken, "use the token of the other cluster", "Secret %s holds this cluster's own token", secret.Name)
-	case s.Direction != images.BothWays && s.Direction != images.ReceiveOnly:
-		s.PeerProblem = peerWait(ReasonToken, "", "key direction of Secret %s must be rx-tx or rx-only", secret.Name)
+		observed.PeerProblem = peerWait(ReasonToken, pairHint, "key token of Secret %s: %v", secret.Name, err)
+	case token.FSID == observed.Local.Site.FSID:
+		observed.PeerProblem = peerWait(ReasonToken, "use the token of the other cluster", "Secret %s holds this cluster's own token", secret.Name)
+	case observed.Direction != images.BothWays && observed.Direction != images.ReceiveOnly:
+		observed.PeerProblem = peerWait(ReasonToken, "", "key direction of Secret %s must be rx-tx or rx-only", secret.Name)
 	default:
-		s.SecretToken = token
+		observed.SecretToken = token
 	}
 	return nil
 }
@@ -252,79 +263,85 @@ func (o observer) observePeerSecret(ctx context.Context, s *state) error {
 //
 // It connects with the Secret's token. Without one it uses the daemons' credentials, which Ceph has if the
 // peer has imported this cluster's token.
-func (o observer) observePeer(ctx context.Context, s *state) (err error) {
-	if source := s.Local.PoolMirroring.Source(); source != nil {
-		if s.DaemonToken, err = rbd.PeerCredentials(ctx, o.cluster.Recent(), s.Local.PoolID, *source); err != nil {
+func (o observer) observePeer(ctx context.Context, observed *state) (err error) {
+	if source := observed.Local.PoolMirroring.Source(); source != nil {
+		if observed.DaemonToken, err = rbd.PeerCredentials(ctx, o.cluster.Recent(), observed.Local.PoolID, *source); err != nil {
 			return err
 		}
 	}
-	token := s.SecretToken
+
+	token := observed.SecretToken
 	if token.Key.IsZero() {
-		token = s.DaemonToken
+		token = observed.DaemonToken
 	}
 	canConnect := !token.Key.IsZero() && token.MonHost != ""
-	if s.PeerProblem != nil || s.Mode == images.ModeDisabled || !canConnect {
+	if observed.PeerProblem != nil || observed.Mode == images.ModeDisabled || !canConnect {
 		return nil
 	}
-	remote, peerImages, problem := o.readRemote(ctx, s.target, token)
+
+	remote, peerImages, problem := o.readRemote(ctx, observed.target, token)
 	if problem != nil {
-		s.PeerProblem = problem
+		observed.PeerProblem = problem
 		return nil
 	}
-	s.Remote = &remote
+	observed.Remote = &remote
 
 	// The names serve only a message, which has the images' IDs without them.
-	if len(s.onlyAtPeer()) > 0 {
+	if len(observed.onlyAtPeer()) > 0 {
 		withinTimeout, cancel := context.WithTimeout(ctx, loginTimeout)
 		defer cancel()
-		remote.ImageNames, _ = peerImages.Names(withinTimeout, s.locationAt(thePeer))
+		remote.ImageNames, _ = peerImages.Names(withinTimeout, observed.locationAt(thePeer))
 	}
 
-	pairingPending := s.startsMirroring() || len(s.peerChanges()) > 0
+	pairingPending := observed.startsMirroring() || len(observed.peerChanges()) > 0
 	if !pairingPending {
 		return nil
 	}
+
 	localImages := images.New(o.cluster.Objects)
-	localOrphans, err := s.findOrphans(ctx, localImages, peerImages, s.At.Namespace, "at "+thisSite)
+	localOrphans, err := observed.findOrphans(ctx, localImages, peerImages, observed.At.Namespace, "at "+thisSite)
 	if err != nil {
 		return err
 	}
-	peerOrphans, err := s.findOrphans(ctx, peerImages, localImages, s.RemoteNamespace, "at "+thePeer)
+	peerOrphans, err := observed.findOrphans(ctx, peerImages, localImages, observed.RemoteNamespace, "at "+thePeer)
 	if err != nil {
 		return err
 	}
-	s.Orphans = slices.Concat(localOrphans, peerOrphans)
+	observed.Orphans = slices.Concat(localOrphans, peerOrphans)
 	return nil
 }
 
 // readRemote returns the target's counterpart at the peer and a reader of the peer's images, or else the problem.
-func (o observer) readRemote(ctx context.Context, t target, token rbd.Token) (remote side, r images.Reader, problem *kit.Wait) {
+func (o observer) readRemote(ctx context.Context, local target, token rbd.Token) (remote side, reader images.Reader, problem *kit.Wait) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	c, site, err := o.peers.open(ctx, linkUser{cluster: t.Pool.Namespace, at: t.At}, token)
+
+	commander, site, err := o.peers.open(ctx, linkUser{cluster: local.Pool.Namespace, at: local.At}, token)
 	if err != nil {
-		return remote, r, peerFailure(err, connectToMons, token.MonHost, t.At.Pool)
+		return remote, reader, peerFailure(err, connectToMons, token.MonHost, local.At.Pool)
 	}
-	at := images.Location{Pool: t.At.Pool, Namespace: t.RemoteNamespace}
-	level := rbd.Level{WholePool: t.RemoteNamespace == "", Namespace: t.RemoteNamespace}
-	err = o.peers.readPool(site.FSID, t.At.Pool, func() (err error) {
-		remote, err = readSide(ctx, ceph.ObjectsOf(c), site, at, level)
+
+	at := images.Location{Pool: local.At.Pool, Namespace: local.RemoteNamespace}
+	level := rbd.Level{WholePool: local.RemoteNamespace == "", Namespace: local.RemoteNamespace}
+	err = o.peers.readPool(site.FSID, local.At.Pool, func() (err error) {
+		remote, err = readSide(ctx, ceph.ObjectsOf(commander), site, at, level)
 		if err != nil || len(remote.Mirroring.Images) == 0 {
 			return err
 		}
-		remote.Schedules, err = rbd.Schedules(ctx, ceph.ObjectsOf(c), at.Pool)
+		remote.Schedules, err = rbd.Schedules(ctx, ceph.ObjectsOf(commander), at.Pool)
 		return err
 	})
 	if err != nil {
-		return remote, r, peerFailure(err, readFromOSDs, token.MonHost, t.At.Pool)
+		return remote, reader, peerFailure(err, readFromOSDs, token.MonHost, local.At.Pool)
 	}
+
 	if token.FSID != "" && token.FSID != site.FSID {
-		return remote, r, peerWait(ReasonToken, pairHint, "the token's mons belong to another cluster, %s", site.FSID)
+		return remote, reader, peerWait(ReasonToken, pairHint, "the token's mons belong to another cluster, %s", site.FSID)
 	}
 	if remote.PoolID == 0 {
-		return remote, r, peerWait(ReasonPeerPool, "both pools must have the same name", "peer %s has no pool %s", site.Name, t.At.Pool)
+		return remote, reader, peerWait(ReasonPeerPool, "both pools must have the same name", "peer %s has no pool %s", site.Name, local.At.Pool)
 	}
-	return remote, images.New(ceph.ObjectsOf(c)), nil
+	return remote, images.New(ceph.ObjectsOf(commander)), nil
 }
 
 // peerStep is a step of reading a peer.
@@ -343,6 +360,7 @@ func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
 		w.For = peerRetry
 		return w
 	}
+
 	mons := fmt.Sprintf("the peer's mons at %.200s", monHost)
 	unreachable, isUnreachable := errors.AsType[*ceph.UnreachableError](err)
 	switch {
@@ -360,16 +378,17 @@ func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
 	}
 }
 
-// findOrphans returns the target's non-primary images in the cluster of r that the cluster of other lacks.
+// findOrphans returns the target's non-primary images in the cluster of reader that the cluster of other lacks.
 // Each name is followed by where.
-func (t target) findOrphans(ctx context.Context, r, other images.Reader, namespace, where string) ([]string, error) {
-	all, err := t.locations(ctx, r, namespace)
+func (t target) findOrphans(ctx context.Context, reader, other images.Reader, namespace, where string) ([]string, error) {
+	all, err := t.locations(ctx, reader, namespace)
 	if err != nil {
 		return nil, err
 	}
+
 	var found []string
-	for _, at := range all {
-		orphans, err := r.Orphans(ctx, at, other)
+	for _, location := range all {
+		orphans, err := reader.Orphans(ctx, location, other)
 		if err != nil {
 			return nil, err
 		}

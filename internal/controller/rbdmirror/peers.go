@@ -78,27 +78,29 @@ func (l *link) close() {
 }
 
 // open returns a connection to the cluster of a token after checking that its mons answer.
-func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Commander, rbd.Site, error) {
-	l, c := p.acquire(user, t, kit.Now(ctx))
-	if c == nil {
+func (p *Peers) open(ctx context.Context, user linkUser, token rbd.Token) (ceph.Commander, rbd.Site, error) {
+	peer, commander := p.acquire(user, token, kit.Now(ctx))
+	if commander == nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		return nil, rbd.Site{}, l.err
+		return nil, rbd.Site{}, peer.err
 	}
-	site, err := rbd.RecentSite(ctx, ceph.Recently(c))
+
+	site, err := rbd.RecentSite(ctx, ceph.Recently(commander))
 	if err == nil && max(len(site.Name), len(site.FSID)) > maxText {
 		site = rbd.Site{}
 		err = fmt.Errorf("the peer's site name or fsid has more than %d bytes", maxText)
 	}
+
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	l.failed = time.Time{}
+	peer.failed = time.Time{}
 	if err != nil {
-		l.failed = kit.Now(ctx)
-		l.err = err
-		l.close()
+		peer.failed = kit.Now(ctx)
+		peer.err = err
+		peer.close()
 	}
-	return c, site, err
+	return commander, site, err
 }
 
 // readPool runs read. Reads hang while a peer's mons answer and its OSDs do not, so a peer's pools that have
@@ -106,11 +108,13 @@ func (p *Peers) open(ctx context.Context, user linkUser, t rbd.Token) (ceph.Comm
 func (p *Peers) readPool(fsid, pool string, read func() error) error {
 	key := [2]string{fsid, pool}
 	if last, stalled := p.stalled.Load(key); stalled {
-		if _, busy := p.retrying.LoadOrStore(fsid, true); busy {
+		_, busy := p.retrying.LoadOrStore(fsid, true)
+		if busy {
 			return last.(error)
 		}
 		defer p.retrying.Delete(fsid)
 	}
+
 	if err := read(); err != nil {
 		p.stalled.Store(key, err)
 		return err
@@ -120,52 +124,61 @@ func (p *Peers) readPool(fsid, pool string, read func() error) error {
 }
 
 // acquire returns the token's link and its connection. After a failure, the connection is nil until the next attempt is due.
-func (p *Peers) acquire(user linkUser, t rbd.Token, now time.Time) (*link, ceph.Commander) {
+func (p *Peers) acquire(user linkUser, token rbd.Token, now time.Time) (*link, ceph.Commander) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.links == nil {
 		p.links = map[string]*link{}
 	}
-	id := names.Hash(t.MonHost + " " + t.ClientID + " " + t.Key.Reveal())
-	l := p.links[id]
-	if l == nil {
-		l = &link{users: map[linkUser]bool{}}
-		l.idle = time.AfterFunc(peerIdle, func() {
+
+	id := names.Hash(token.MonHost + " " + token.ClientID + " " + token.Key.Reveal())
+	peer := p.links[id]
+	if peer == nil {
+		peer = &link{users: map[linkUser]bool{}}
+		peer.idle = time.AfterFunc(peerIdle, func() {
 			p.mu.Lock()
 			defer p.mu.Unlock()
-			if p.links[id] == l {
+			if p.links[id] == peer {
 				p.remove(id)
 			}
 		})
-		p.links[id] = l
+		p.links[id] = peer
 	}
-	if !l.users[user] {
+
+	if !peer.users[user] {
 		p.release(user)
-		l.users[user] = true
+		peer.users[user] = true
 	}
-	l.idle.Reset(peerIdle)
-	if !l.failed.IsZero() {
-		if now.Sub(l.failed) < peerRetry {
-			return l, nil
+	peer.idle.Reset(peerIdle)
+
+	if !peer.failed.IsZero() {
+		if now.Sub(peer.failed) < peerRetry {
+			return peer, nil
 		}
-		l.failed = now
+		peer.failed = now // the other reconciles do not wait for this attempt
 	}
-	if l.ceph == nil {
-		l.ceph, l.done = p.Dial(conn.Config{
-			MonHost: t.MonHost, User: t.User(), Key: t.Key, ConnectTimeout: loginTimeout, ReloginAfter: peerRelogin, Isolated: true,
+
+	if peer.ceph == nil {
+		peer.ceph, peer.done = p.Dial(conn.Config{
+			MonHost:        token.MonHost,
+			User:           token.User(),
+			Key:            token.Key,
+			ConnectTimeout: loginTimeout,
+			ReloginAfter:   peerRelogin,
+			Isolated:       true,
 		})
 	}
-	return l, l.ceph
+	return peer, peer.ceph
 }
 
 // release closes the link that user had before its token changed, unless it has other users. The caller holds mu.
 func (p *Peers) release(user linkUser) {
-	for id, l := range p.links {
-		if !l.users[user] {
+	for id, peer := range p.links {
+		if !peer.users[user] {
 			continue
 		}
-		delete(l.users, user)
-		if len(l.users) == 0 {
+		delete(peer.users, user)
+		if len(peer.users) == 0 {
 			p.remove(id)
 		}
 	}

@@ -31,9 +31,9 @@ const (
 )
 
 func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
-	f := fieldsOf(obj)
+	mirroring := fieldsOf(obj)
 	switch {
-	case !f.enabled && s.Local.PoolID == 0:
+	case !mirroring.enabled && s.Local.PoolID == 0:
 		return clearStatus(obj)
 	case s.Rival != "":
 		return child.Conflict("spec.mirroring", "%s already mirrors %s", s.Rival, s.At)
@@ -46,43 +46,50 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	case s.Local.PoolID == 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNotReady, Message: s.At.String() + " is not Ready", For: 2 * time.Second}}
 	}
+
 	report := s.report(obj, cluster)
-	if !f.enabled {
+	if !mirroring.enabled {
 		return s.planDisabling(obj, report)
 	}
 	if err := s.validate(cluster); err != nil {
 		return kit.Join(report, child.Invalid(err))
 	}
-	if !f.managed() {
+
+	// The status says that mirroring is managed before Ceph changes, so that removing spec.mirroring undoes it.
+	if !mirroring.managed() {
 		return child.Record(report.Status, "enabling mirroring")
 	}
-	wasPaired := s.HadMirroredImages || f.lastInfo().Remote != nil
+
+	wasPaired := s.HadMirroredImages || mirroring.lastInfo().Remote != nil
 	mode := s.planMode(wasPaired)
 	peer := kit.Plan{}
 	site := s.Local.Record.Peer
 	if s.Local.PoolMirroring.Mode != images.ModeDisabled {
 		peer, site = s.planPeer()
 	}
+
 	save, schedules := s.planSchedules(site)
 	if s.Local.Mirroring.MirrorsImages() {
 		save = append(save, s.planImagesRecord()...)
 	}
-	p := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
+
+	plan := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
 	// The peer comes before the schedules, so that it does not wait for the mgr.
-	p.Do = append(p.Do, peer.Do...)
+	plan.Do = append(plan.Do, peer.Do...)
 	if s.Level.WholePool {
-		p.Do = slices.Concat(p.Do, mode.Do, schedules)
+		plan.Do = slices.Concat(plan.Do, mode.Do, schedules)
 	} else {
 		// A namespace must lose its schedules before it leaves mode image.
-		p.Do = slices.Concat(p.Do, schedules, mode.Do)
+		plan.Do = slices.Concat(plan.Do, schedules, mode.Do)
 	}
-	return p
+	return plan
 }
 
 func (s state) validate(cluster access.Cluster) error {
 	if err := refusal.RemoteNamespace(s.RemoteNamespace); err != nil {
 		return err
 	}
+
 	version, _ := release.ParseLabel(cluster.Pods.CephVersion)
 	beforeCeph20 := !version.AtLeast(release.V(20, 0, 0))
 	switch {
@@ -97,6 +104,7 @@ func (s state) validate(cluster access.Cluster) error {
 	case !s.Level.WholePool && s.Mode != images.ModeImage && len(s.DesiredRecord.Schedules) > 0:
 		return kit.Terminal("spec.mirroring.snapshotSchedules", "they need mode image")
 	}
+
 	for i, schedule := range s.DesiredRecord.Schedules {
 		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
 		if schedule.Minutes() == 0 {
@@ -134,50 +142,53 @@ func (s state) mirroredImagesBlocker(field string) *kit.Wait {
 	if len(names) == 0 {
 		return nil
 	}
+
 	return child.Blocked(ReasonInUse, fmt.Sprintf("%s: cannot stop mirroring %s, which has mirrored images: %s", field, s.At, kit.Few(names)),
 		"restore the value to keep the images at both sites; to keep them at one, make them primary there and disable their mirroring there, "+
 			"which deletes the other site's copies: docs/guides/disaster-recovery.md#retire-a-site")
 }
 
 // planMode plans the next step to the desired mode. wasPaired means that a peer may hold copies.
-func (s state) planMode(wasPaired bool) (p kit.Plan) {
+func (s state) planMode(wasPaired bool) (plan kit.Plan) {
 	have := s.Local.Mirroring
 	set := rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
 	remoteNamespaceChanges := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
 	poolNotMirrored := !s.Level.WholePool && s.Local.PoolMirroring.Mode == images.ModeDisabled
+
 	switch {
 	case have.Mode == s.Mode && !remoteNamespaceChanges:
-		return p
+		return plan
 	case !s.ownsMode() || poolNotMirrored: // the CephBlockPool has to act first
-		p.Wait = &kit.Wait{
+		plan.Wait = &kit.Wait{
 			Reason:  ReasonNotReady,
 			Message: "CephBlockPool " + s.Pool.Name + " has not set up mirroring yet",
 			Hint:    "if this lasts, run kubectl castellan -n " + s.Pool.Namespace + " why cephblockpool/" + s.Pool.Name,
 			For:     5 * time.Second,
 		}
 	case s.startsMirroring() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
-		p.Wait = s.PeerProblem
+		plan.Wait = s.PeerProblem
 	case s.startsMirroring() && wasPaired && s.Remote == nil:
-		p.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
+		plan.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
 			"may delete the last copies of its images if that resumes",
 			"keep them with `rbd mirror image promote --force` at the peer, then "+pairHint+
 				"; turning spec.mirroring off and on skips this check, and the peer then deletes the copies that are not promoted")
 	case s.startsMirroring():
-		p.Wait = s.orphansBlocker()
+		plan.Wait = s.orphansBlocker()
 	case s.Mode == images.ModeInitOnly:
-		p.Wait = s.mirroredImagesBlocker("spec.mirroring.mode")
+		plan.Wait = s.mirroredImagesBlocker("spec.mirroring.mode")
 	case remoteNamespaceChanges: // Ceph changes the remote namespace only while no image can be mirrored
 		off := images.ModeDisabled
 		if s.Level.WholePool {
 			off = images.ModeInitOnly
 		}
-		p.Wait = s.mirroredImagesBlocker("spec.mirroring.remoteNamespace")
+		plan.Wait = s.mirroredImagesBlocker("spec.mirroring.remoteNamespace")
 		set = rbd.SetMirroring(s.At, off, "")
 	}
-	if p.Wait == nil {
-		p.Do = []kit.Action{kit.IfStillPlanned(set)}
+
+	if plan.Wait == nil {
+		plan.Do = []kit.Action{kit.IfStillPlanned(set)}
 	}
-	return p
+	return plan
 }
 
 // peerEntry returns the pool's entry for the peer that was read, or nil.
@@ -186,13 +197,15 @@ func (s state) peerEntry() *images.Peer {
 	if s.Remote == nil {
 		return nil
 	}
+
 	readWithDaemonKey := s.SecretToken.Key.IsZero() || s.SecretToken.Key.Equal(s.DaemonToken.Key)
 	if source != nil && readWithDaemonKey {
 		return source
 	}
-	for _, p := range s.Local.PoolMirroring.Peers {
-		if p.SiteName == s.Remote.Site.Name || p.SiteName == s.Remote.Site.FSID {
-			return &p
+
+	for _, peer := range s.Local.PoolMirroring.Peers {
+		if peer.SiteName == s.Remote.Site.Name || peer.SiteName == s.Remote.Site.FSID {
+			return &peer
 		}
 	}
 	return nil
@@ -207,12 +220,14 @@ func (s state) peerChanges() (do []kit.Action) {
 	case peer == nil:
 		return []kit.Action{rbd.ImportPeer(s.At.Pool, s.SecretToken, s.Direction)}
 	}
+
 	if !s.DaemonToken.Key.Equal(s.SecretToken.Key) || s.DaemonToken.MonHost != s.SecretToken.MonHost {
 		do = append(do, rbd.SetPeerCredentials(s.Local.PoolID, *peer, s.SecretToken))
 	}
 	if peer.ClientName != s.SecretToken.User() {
 		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "client", s.SecretToken.User()))
 	}
+
 	direction := s.Direction
 	if s.Remote.PoolMirroring.Source() != nil {
 		direction = images.BothWays // the peer's daemon sets this whenever it connects
@@ -225,7 +240,7 @@ func (s state) peerChanges() (do []kit.Action) {
 
 // planPeer plans the pool's peer and returns the site name to record.
 // A peer is added, changed or replaced only after the Secret's token has proved to work.
-func (s state) planPeer() (p kit.Plan, site string) {
+func (s state) planPeer() (plan kit.Plan, site string) {
 	site = s.Local.Record.Peer
 	source := s.Local.PoolMirroring.Source() // the peer that the local daemons copy from
 	entry := s.peerEntry()
@@ -235,26 +250,28 @@ func (s state) planPeer() (p kit.Plan, site string) {
 	if !specHasPeer && !sourceCameFromSpec {
 		site = ""
 	}
+
 	switch {
 	case !specHasPeer && sourceCameFromSpec:
-		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+		plan.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case s.PeerProblem != nil:
-		p.Wait = s.PeerProblem
+		plan.Wait = s.PeerProblem
 	case s.Remote == nil && len(s.Local.PoolMirroring.Peers) == 0:
-		p.Wait = peerWait(ReasonNoPeer, pairHint, "pool %s has no peer", s.At.Pool)
+		plan.Wait = peerWait(ReasonNoPeer, pairHint, "pool %s has no peer", s.At.Pool)
 	case s.Remote == nil:
-		return p, site // one-way mirroring, for which only the peer has credentials
+		return plan, site // one-way mirroring, for which only the peer has credentials
 	case s.Remote.PoolMirroring.Mode == images.ModeDisabled:
-		p.Wait = peerWait(ReasonPeerDisabled, "set spec.mirroring.enabled there", "mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
+		plan.Wait = peerWait(ReasonPeerDisabled, "set spec.mirroring.enabled there",
+			"mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
 	case len(s.Orphans) > 0:
-		p.Wait = s.orphansBlocker()
+		plan.Wait = s.orphansBlocker()
 	case sourceIsAnotherPeer && sourceCameFromSpec:
-		p.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
+		plan.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case sourceIsAnotherPeer:
-		p.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
+		plan.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
 			s.At.Pool, source.SiteName)
 	default:
-		p.Do = s.peerChanges()
+		plan.Do = s.peerChanges()
 		if !s.SecretToken.Key.IsZero() {
 			site = s.Remote.Site.Name
 			if entry != nil {
@@ -262,12 +279,12 @@ func (s state) planPeer() (p kit.Plan, site string) {
 			}
 		}
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
-			p.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
-			p.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s",
+			plan.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
+			plan.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s",
 				s.Remote.Site.Name, images.Location{Pool: s.At.Pool, Namespace: s.RemoteNamespace}, s.At)
 		}
 	}
-	return p, site
+	return plan, site
 }
 
 func (s state) removalHint(peer *images.Peer) string {
@@ -287,6 +304,7 @@ func (s state) planSchedules(peerSite string) (save, do []kit.Action) {
 	next := s.DesiredRecord
 	next.Peer = peerSite
 	next.Schedules = slices.Clone(s.DesiredRecord.Schedules)
+
 	for _, schedule := range s.DesiredRecord.Schedules {
 		if !schedule.In(have) {
 			do = append(do, rbd.AddSchedule(s.At.Pool, s.Level, schedule))
@@ -298,6 +316,7 @@ func (s state) planSchedules(peerSite string) (save, do []kit.Action) {
 			next.Schedules = append(next.Schedules, schedule) // it stays in the record until Ceph no longer has it
 		}
 	}
+
 	if !reflect.DeepEqual(next, s.Local.Record) {
 		save = []kit.Action{recordOf(s.At.Pool, s.Level).Save(next)}
 	}
@@ -318,26 +337,34 @@ func (s state) peerKey() ceph.Secret {
 }
 
 // planToken publishes the token, which is the same for all pools, under the pool's and the cluster's name.
-func (s state) planToken(cluster access.Cluster) (p kit.Plan) {
+func (s state) planToken(cluster access.Cluster) (plan kit.Plan) {
 	if !s.Level.WholePool {
-		return p
+		return plan
 	}
+
 	user := cephx.User{Entity: "client." + peerClient, Caps: auth.Caps{"mon": "profile rbd-mirror-peer", "osd": "profile rbd"}}
 	if cephx.Selectable(cluster.Object) {
 		user.KeyType = string(cluster.Object.Spec.Security.CephX.RBDMirrorPeer.KeyType)
 	}
-	_, p.Do = cephx.Plan(cluster.Pods, s.Entities, []cephx.User{user})
+	_, plan.Do = cephx.Plan(cluster.Pods, s.Entities, []cephx.User{user})
 	if s.peerKey().IsZero() {
-		return p
+		return plan
 	}
-	token := rbd.Token{FSID: s.Local.Site.FSID, ClientID: peerClient, Key: s.peerKey(), MonHost: cluster.List.MonHost(), Namespace: s.Pool.Namespace}
+
+	token := rbd.Token{
+		FSID:      s.Local.Site.FSID,
+		ClientID:  peerClient,
+		Key:       s.peerKey(),
+		MonHost:   cluster.List.MonHost(),
+		Namespace: s.Pool.Namespace,
+	}
 	secret := func(name, key, value string) *corev1.Secret {
 		return cephx.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
 	}
 	own := secret(s.tokenSecret(), "pool", s.Pool.Name)
 	own.OwnerReferences = podspec.ChildOwners("CephBlockPool", s.Pool)
-	p.Apply = []kit.Object{own, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
-	return p
+	plan.Apply = []kit.Object{own, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
+	return plan
 }
 
 // planDisabling changes nothing while images, or a peer that was added by hand, depend on the mirroring.
@@ -346,6 +373,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	if s.Level.WholePool {
 		field += ".enabled"
 	}
+
 	if s.ownsMode() {
 		report.Await(s.mirroredImagesBlocker(field))
 	}
@@ -356,6 +384,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	if report.Wait != nil {
 		return report
 	}
+
 	// Peers that only receive do not count, because their daemons register them.
 	source := s.Local.Mirroring.Source()
 	hasManualPeer := source != nil && source.SiteName != s.Local.Record.Peer
@@ -364,6 +393,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 			field, source.SiteName, peersField), s.removalHint(source))
 		return report
 	}
+
 	save, do := s.planSchedules("")
 	if s.ownsMode() && s.Local.Mirroring.Mode != images.ModeDisabled {
 		for _, peer := range s.Local.Mirroring.Peers { // Ceph requires that all of them go
@@ -375,9 +405,10 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	if len(report.Do) > 0 {
 		return report
 	}
-	p := clearStatus(obj)
+
+	cleared := clearStatus(obj)
 	if s.Level.WholePool {
-		p.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}
+		cleared.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}
 	}
-	return p
+	return cleared
 }

@@ -31,10 +31,10 @@ const (
 // clearStatus removes mirroring from the status.
 func clearStatus(obj kit.Object) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
-	f := fieldsOf(next)
-	*f.info = nil
-	*f.status = nil
-	*f.schedules = nil
+	mirroring := fieldsOf(next)
+	*mirroring.info = nil
+	*mirroring.status = nil
+	*mirroring.schedules = nil
 	if pool, ok := next.(*cephv1.CephBlockPool); ok {
 		delete(pool.Status.Info, blocknames.InfoToken)
 		pool.Status.Cephx = cephv1.PeerTokenCephxStatus{}
@@ -45,34 +45,39 @@ func clearStatus(obj kit.Object) kit.Plan {
 // report returns the status. Its timestamps move only with the results, so polling writes nothing.
 func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
-	f := fieldsOf(next)
+	mirroring := fieldsOf(next)
 	check := s.Pool.Spec.StatusCheck.Mirror
-	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && f.managed() {
+
+	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && mirroring.managed() {
 		pool.Status.Info = labels.Merge(pool.Status.Info, labels.Set{blocknames.InfoToken: s.tokenSecret()})
-		if shared := access.PeerKeyStatus(cluster.Object); shared.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
+		shared := access.PeerKeyStatus(cluster.Object)
+		if shared.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
 			shared.KeyType = cephx.TypeOf(s.peerKey())
 			pool.Status.Cephx.PeerToken = shared
 		}
 		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
 	}
-	updateIfChanged(f.info, s.info(f.lastInfo().Remote), s.Now, func(v *cephv1.MirroringInfoSpec, t string) {
-		v.LastChecked = t
-		v.LastChanged = t
+
+	updateIfChanged(mirroring.info, s.info(mirroring.lastInfo().Remote), s.Now, func(part *cephv1.MirroringInfoSpec, timestamp string) {
+		part.LastChecked = timestamp
+		part.LastChanged = timestamp
 	})
 	if check.Disabled {
-		*f.status = nil
-		*f.schedules = nil
+		*mirroring.status = nil
+		*mirroring.schedules = nil
 		return kit.Plan{Status: next, Conditions: []kit.Condition{copies.CheckDisabled()}, Next: slowPoll}
 	}
-	status, condition := s.health(ptr.Deref(*f.status, cephv1.MirroringStatusSpec{}))
-	updateIfChanged(f.status, status, s.Now, func(v *cephv1.MirroringStatusSpec, t string) {
-		v.LastChecked = t
-		v.LastChanged = t
+
+	status, condition := s.health(ptr.Deref(*mirroring.status, cephv1.MirroringStatusSpec{}))
+	updateIfChanged(mirroring.status, status, s.Now, func(part *cephv1.MirroringStatusSpec, timestamp string) {
+		part.LastChecked = timestamp
+		part.LastChanged = timestamp
 	})
-	updateIfChanged(f.schedules, s.scheduleStatus(), s.Now, func(v *cephv1.SnapshotScheduleStatusSpec, t string) {
-		v.LastChecked = t
-		v.LastChanged = t
+	updateIfChanged(mirroring.schedules, s.scheduleStatus(), s.Now, func(part *cephv1.SnapshotScheduleStatusSpec, timestamp string) {
+		part.LastChecked = timestamp
+		part.LastChanged = timestamp
 	})
+
 	interval := check.EffectiveInterval(time.Minute)
 	return kit.Plan{Status: next, Conditions: []kit.Condition{condition}, Next: min(max(interval, time.Second), slowPoll)}
 }
@@ -98,11 +103,19 @@ func (s state) imageName(imageID string) string { return clip(cmp.Or(s.ImageName
 func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec) {
 	info.Mode = s.Local.Mirroring.Mode
 	info.SiteName = s.Local.Site.Name
-	for _, p := range s.Local.PoolMirroring.Peers[:min(len(s.Local.PoolMirroring.Peers), maxListed)] { // a peer's daemon writes its own entry
+
+	// A peer's daemon writes its own entry, so the number and the texts of the entries are limited.
+	peers := s.Local.PoolMirroring.Peers
+	for _, peer := range peers[:min(len(peers), maxListed)] {
 		info.Peers = append(info.Peers, cephv1.PeersSpec{
-			UUID: clip(p.UUID), Direction: p.Direction, SiteName: clip(p.SiteName), MirrorUUID: clip(p.MirrorUUID), ClientName: clip(p.ClientName),
+			UUID:       clip(peer.UUID),
+			Direction:  peer.Direction,
+			SiteName:   clip(peer.SiteName),
+			MirrorUUID: clip(peer.MirrorUUID),
+			ClientName: clip(peer.ClientName),
 		})
 	}
+
 	info.Remote = s.remoteStatus(last)
 	return info
 }
@@ -116,6 +129,7 @@ func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemot
 	if len(s.Local.PoolMirroring.Peers) == 0 || !local.MirrorsImages() {
 		return nil
 	}
+
 	paired := s.peerEntry() != nil && s.mirroredBack() && local.RemoteNamespace == s.RemoteNamespace
 	if paired && len(s.Orphans) == 0 {
 		remote := &cephv1.MirroringRemote{PoolID: s.Remote.PoolID, RadosNamespace: s.RemoteNamespace}
@@ -124,6 +138,7 @@ func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemot
 		}
 		return remote
 	}
+
 	if last != nil && last.RadosNamespace == local.RemoteNamespace {
 		return last
 	}
@@ -133,13 +148,14 @@ func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemot
 // remoteProfile returns the profile that the peer's operator has recorded. Other operators give only
 // that of the default namespace, in their token. Any other name would be a guess.
 func (s state) remoteProfile() string {
-	switch r := s.Remote.Record; {
+	recorded := s.Remote.Record
+	switch {
 	case s.RemoteNamespace != "":
-		return r.Profile
+		return recorded.Profile
 	case s.Level.WholePool:
-		return cmp.Or(r.Profile, s.SecretToken.Namespace)
+		return cmp.Or(recorded.Profile, s.SecretToken.Namespace)
 	default:
-		return cmp.Or(r.ImplicitProfile, r.Profile)
+		return cmp.Or(recorded.ImplicitProfile, recorded.Profile)
 	}
 }
 
@@ -157,6 +173,7 @@ func (s state) scheduleStatus() (status cephv1.SnapshotScheduleStatusSpec) {
 		}
 		list = append(list, entry)
 	}
+
 	slices.SortFunc(list, func(a, b cephv1.SnapshotSchedulesSpec) int {
 		return cmp.Or(cmp.Compare(a.Image, b.Image), cmp.Compare(a.Namespace, b.Namespace))
 	})
