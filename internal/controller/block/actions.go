@@ -19,8 +19,8 @@ type initPool struct{ Pool string }
 
 func (a initPool) String() string { return "initializing pool " + a.Pool + " for RBD" }
 
-func (a initPool) Do(ctx context.Context, c ceph.Commander) error {
-	err := rbd.New(c).InitPool(ctx, a.Pool)
+func (a initPool) Do(ctx context.Context, commander ceph.Commander) error {
+	err := rbd.New(commander).InitPool(ctx, a.Pool)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return kit.Waiting(kit.Wait{Reason: ReasonInactive, Message: "pool " + a.Pool + " does not accept writes",
 			Hint: "if this lasts, run kubectl castellan why cluster, and check spec.quotas", For: blockedFor})
@@ -47,8 +47,9 @@ func (a purge) String() string {
 	return "destroying " + strings.Join(append(countAndList(a.Groups, "group"), countAndList(a.Images, "image")...), " and ")
 }
 
-func (a purge) Do(ctx context.Context, c ceph.Commander) error {
-	client := rbd.New(c)
+func (a purge) Do(ctx context.Context, commander ceph.Commander) error {
+	client := rbd.New(commander)
+
 	var closed []images.Image
 	var open []string
 	for _, image := range a.Images {
@@ -58,19 +59,21 @@ func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 			if err != nil {
 				return err
 			}
-			for _, w := range found {
-				watchers = append(watchers, w.Address)
+			for _, watcher := range found {
+				watchers = append(watchers, watcher.Address)
 			}
 		}
+
 		if len(watchers) > 0 {
 			open = append(open, fmt.Sprintf("image %s is open on %s", image, kit.Few(watchers)))
 		} else {
 			closed = append(closed, image)
 		}
 	}
-	for _, g := range a.Groups {
-		remove := func(ctx context.Context) error { return client.RemoveGroup(ctx, g.Location, g.Name) }
-		if err := kit.Step(ctx, "rbd", "removing group "+g.String(), remove); err != nil {
+
+	for _, imageGroup := range a.Groups {
+		remove := func(ctx context.Context) error { return client.RemoveGroup(ctx, imageGroup.Location, imageGroup.Name) }
+		if err := kit.Step(ctx, "rbd", "removing group "+imageGroup.String(), remove); err != nil {
 			return err
 		}
 	}
@@ -80,6 +83,7 @@ func (a purge) Do(ctx context.Context, c ceph.Commander) error {
 			return err
 		}
 	}
+
 	if len(open) > 0 {
 		return kit.Waiting(kit.Wait{Reason: ReasonInUse, Message: kit.FewOf(open, "; "),
 			Hint: "stop the clients, or unmap the images", Blocked: true, For: blockedFor})

@@ -35,9 +35,12 @@ const (
 
 // DefineHousekeeping returns the controller of what the pools of a cluster share: the mgr's list of
 // pools with RBD statistics, and unused CRUSH rules.
-func DefineHousekeeping(r access.Reader) kit.Definition {
-	return kit.Define(&housekeeping{Reader: r}, kit.Options{
-		Name: "pool-housekeeping", Report: kit.Report{None: true}, When: access.When(), Gate: access.IfBootstrapped,
+func DefineHousekeeping(reader access.Reader) kit.Definition {
+	return kit.Define(&housekeeping{Reader: reader}, kit.Options{
+		Name:    "pool-housekeeping",
+		Report:  kit.Report{None: true},
+		When:    access.When(),
+		Gate:    access.IfBootstrapped,
 		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.SpecChanged()}},
 	})
 }
@@ -66,32 +69,38 @@ type housekeepingState struct {
 
 func (*housekeeping) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (s housekeepingState, err error) {
+func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (observed housekeepingState, err error) {
 	cluster, err := h.Open(ctx, cl)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
+
 	options, err := config.Recent(ctx, cluster.Recent())
 	if ceph.Unreachable(err) {
 		return housekeepingState{Unreachable: true}, nil // reported by the status controller
-	} else if err != nil {
-		return s, err
 	}
-	if i := slices.IndexFunc(options, func(o config.Option) bool { return o.Who() == "mgr" && o.Name == statsOption }); i >= 0 {
-		s.StatsPools = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
-		if s.Pools, err = pool.Recent(ctx, cluster.Recent()); err != nil {
-			return s, err
+	if err != nil {
+		return observed, err
+	}
+
+	i := slices.IndexFunc(options, func(o config.Option) bool { return o.Who() == "mgr" && o.Name == statsOption })
+	if i >= 0 {
+		observed.StatsPools = sets.New(strings.Fields(strings.ReplaceAll(options[i].Value, ",", " "))...)
+		if observed.Pools, err = pool.Recent(ctx, cluster.Recent()); err != nil {
+			return observed, err
 		}
 	}
+
 	list, err := kube.List(ctx, h.Cache, &cephv1.CephBlockPoolList{}, client.InNamespace(cl.Namespace), client.UnsafeDisableDeepCopy)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	s.BlockPools = list.Items
+	observed.BlockPools = list.Items
+
 	if cluster.Settings.DeleteUnusedCrushRules {
-		s.UnusedRules, s.AdoptedRules, err = h.sweep(ctx, cluster)
+		observed.UnusedRules, observed.AdoptedRules, err = h.sweep(ctx, cluster)
 	}
-	return s, err
+	return observed, err
 }
 
 // sweep returns the rules that are unused now and were so at the previous sweep. The first sweep of an
@@ -103,59 +112,66 @@ func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unuse
 	if next.at.Sub(last.at) < sweepInterval {
 		return nil, nil, nil
 	}
-	s, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
+
+	state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(s.Pools) == 0 {
+	if len(state.Pools) == 0 {
 		return nil, nil, nil
 	}
+
 	records, err := record.ReadKeys(ctx, cluster.Recent())
 	if err != nil {
 		return nil, nil, err
 	}
 	clusterWasAdopted := cluster.BootstrappedFor == ""
 	if clusterWasAdopted && !adoptedRules.In(records) {
-		for _, r := range s.Crush.Rules {
-			adopted = append(adopted, r.Name)
+		for _, rule := range state.Crush.Rules {
+			adopted = append(adopted, rule.Name)
 		}
 		return nil, adopted, nil
 	}
+
 	kept, err := adoptedRules.Read(records)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, r := range s.UnusedRules() {
-		if slices.Contains(kept, r.Name) {
+	for _, rule := range state.UnusedRules() {
+		if slices.Contains(kept, rule.Name) {
 			continue
 		}
-		next.unused.Insert(r.Name)
-		if last.unused.Has(r.Name) {
-			unused = append(unused, r)
+		next.unused.Insert(rule.Name)
+		if last.unused.Has(rule.Name) {
+			unused = append(unused, rule)
 		}
 	}
+
 	h.sweeps.Store(cluster.Object.Namespace, next)
 	return unused, nil, nil
 }
 
-func (*housekeeping) Plan(cl *cephv1.CephCluster, s housekeepingState) kit.Plan {
-	if s.Unreachable {
+func (*housekeeping) Plan(cl *cephv1.CephCluster, observed housekeepingState) kit.Plan {
+	if observed.Unreachable {
 		return kit.Plan{Next: 30 * time.Second}
 	}
-	p := kit.Plan{Next: sweepInterval, Do: s.planStatsOption(cl)}
-	if len(s.AdoptedRules) > 0 {
-		p.Do = append(p.Do, adoptedRules.Save(s.AdoptedRules))
+
+	plan := kit.Plan{Next: sweepInterval, Do: observed.planStatsOption(cl)}
+	if len(observed.AdoptedRules) > 0 {
+		plan.Do = append(plan.Do, adoptedRules.Save(observed.AdoptedRules))
 	}
+
+	// A rule that a spec names stays, even if no pool uses it yet.
 	rulesInSpecs := sets.New[string]()
-	for i := range s.BlockPools {
-		rulesInSpecs.Insert(s.BlockPools[i].Spec.Parameters["crush_rule"])
+	for i := range observed.BlockPools {
+		rulesInSpecs.Insert(observed.BlockPools[i].Spec.Parameters["crush_rule"])
 	}
-	for _, r := range s.UnusedRules {
-		if !rulesInSpecs.Has(r.Name) {
-			p.Do = append(p.Do, pools.RemoveRule(r)...)
+	for _, rule := range observed.UnusedRules {
+		if !rulesInSpecs.Has(rule.Name) {
+			plan.Do = append(plan.Do, pools.RemoveRule(rule)...)
 		}
 	}
-	return p
+	return plan
 }
 
 // planStatsOption updates statsOption, unless the CephCluster's spec sets it.
@@ -168,6 +184,7 @@ func (s housekeepingState) planStatsOption(cl *cephv1.CephCluster) []kit.Action 
 			want.Insert(entry)
 		}
 	}
+
 	for i := range s.BlockPools {
 		obj := &s.BlockPools[i]
 		if kube.Skipped(obj) {
@@ -179,6 +196,7 @@ func (s housekeepingState) planStatsOption(cl *cephv1.CephCluster) []kit.Action 
 			want.Delete(obj.Name)
 		}
 	}
+
 	_, inSpec := cl.Spec.CephConfig["mgr"][statsOption]
 	_, inSecret := cl.Spec.CephConfigFromSecret["mgr"][statsOption]
 	if inSpec || inSecret || want.Equal(s.StatsPools) {

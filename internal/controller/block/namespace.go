@@ -38,19 +38,23 @@ const (
 type radosNamespace = cephv1.CephBlockPoolRadosNamespace
 
 // DefineNamespace returns the CephBlockPoolRadosNamespace controller.
-func DefineNamespace(r access.Reader) kit.Definition {
-	return child.Define(r, namespaceController{r}, kit.Options{Watches: []kit.Watch{
-		{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, p kit.Object) bool {
-			return n.Namespace == p.GetNamespace() && n.Spec.BlockPoolName == p.GetName()
-		})},
-		{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Optional: true, Map: toNamespaces(func(n *radosNamespace, p kit.Object) bool {
-			return n.ClusterID() == p.GetName()
-		})},
-		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(func(n *radosNamespace, s kit.Object) bool {
-			annotations := s.GetAnnotations()
-			forRBD := annotations[clientprofile.RBDProvisionerAnnotation] != "" || annotations[clientprofile.RBDNodeAnnotation] != ""
-			return n.Namespace == s.GetNamespace() && forRBD
-		})},
+func DefineNamespace(reader access.Reader) kit.Definition {
+	inPool := func(namespace *radosNamespace, pool kit.Object) bool {
+		return namespace.Namespace == pool.GetNamespace() && namespace.Spec.BlockPoolName == pool.GetName()
+	}
+	hasProfile := func(namespace *radosNamespace, profile kit.Object) bool {
+		return namespace.ClusterID() == profile.GetName()
+	}
+	mayUseSecret := func(namespace *radosNamespace, secret kit.Object) bool {
+		annotations := secret.GetAnnotations()
+		forRBD := annotations[clientprofile.RBDProvisionerAnnotation] != "" || annotations[clientprofile.RBDNodeAnnotation] != ""
+		return namespace.Namespace == secret.GetNamespace() && forRBD
+	}
+
+	return child.Define(reader, namespaceController{reader}, kit.Options{Watches: []kit.Watch{
+		{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: toNamespaces(inPool)},
+		{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Optional: true, Map: toNamespaces(hasProfile)},
+		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(mayUseSecret)},
 	}})
 }
 
@@ -84,9 +88,14 @@ type namespaceState struct {
 }
 
 // profileServes reports whether a profile leads to the object's RADOS namespace.
-func profileServes(p *csiv1.ClientProfile, obj *radosNamespace) bool {
-	return p != nil && p.Spec.CephConnectionRef.Name == obj.Namespace && p.Name != obj.Namespace &&
-		p.Spec.Rbd != nil && ptr.Deref(p.Spec.Rbd.RadosNamespace, "") == blocknames.Namespace(obj)
+func profileServes(profile *csiv1.ClientProfile, obj *radosNamespace) bool {
+	if profile == nil || profile.Spec.Rbd == nil {
+		return false
+	}
+
+	ofThisCluster := profile.Spec.CephConnectionRef.Name == obj.Namespace
+	isClusterDefault := profile.Name == obj.Namespace
+	return ofThisCluster && !isClusterDefault && ptr.Deref(profile.Spec.Rbd.RadosNamespace, "") == blocknames.Namespace(obj)
 }
 
 func (namespaceController) New() *radosNamespace { return &radosNamespace{} }
@@ -94,121 +103,136 @@ func (namespaceController) New() *radosNamespace { return &radosNamespace{} }
 // ProfileOnlyIfExternal implements child.ProfileOnly.
 func (namespaceController) ProfileOnlyIfExternal() {}
 
-func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, cluster access.Cluster) (s namespaceState, err error) {
-	if s.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName}); err != nil {
-		return s, err
+func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, cluster access.Cluster) (observed namespaceState, err error) {
+	poolKey := kit.Key{Namespace: obj.Namespace, Name: obj.Spec.BlockPoolName}
+	if observed.Pool, err = kube.Lookup[cephv1.CephBlockPool](ctx, c.reader.Cache, poolKey); err != nil {
+		return observed, err
 	}
-	s.At = images.Location{Pool: obj.Spec.BlockPoolName, Namespace: blocknames.Namespace(obj)}
-	if s.Pool != nil {
-		s.At.Pool = blocknames.Pool(s.Pool)
+	observed.At = images.Location{Pool: obj.Spec.BlockPoolName, Namespace: blocknames.Namespace(obj)}
+	if observed.Pool != nil {
+		observed.At.Pool = blocknames.Pool(observed.Pool)
 	}
+
 	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
-	s.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile)
+	observed.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile)
 	if err != nil && !meta.IsNoMatchError(err) {
-		return s, err
+		return observed, err
 	}
+
 	var all pool.Map
 	if !cluster.External() {
 		if all, err = pool.Recent(ctx, cluster.Recent()); err != nil {
-			return s, err
+			return observed, err
 		}
 	}
+
 	// Until the status has the clusterID, the pool may be inactive and a read would hang.
-	s.Detail = all.Pools[s.At.Pool]
-	if s.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
-		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+s.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
-			return images.New(cluster.Objects).Namespaces(ctx, s.At.Pool)
+	observed.Detail = all.Pools[observed.At.Pool]
+	if observed.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
+		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+observed.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
+			return images.New(cluster.Objects).Namespaces(ctx, observed.At.Pool)
 		})
 		if err != nil {
-			return s, err
+			return observed, err
 		}
-		s.Exists = s.At.Namespace == "" || slices.Contains(names, s.At.Namespace)
+		observed.Exists = observed.At.Namespace == "" || slices.Contains(names, observed.At.Namespace)
 	}
+
 	if obj.DeletionTimestamp != nil {
-		err = c.observeDeletion(ctx, obj, cluster, &s)
-		return s, err
+		err = c.observeDeletion(ctx, obj, cluster, &observed)
+		return observed, err
 	}
-	s.Secrets, err = c.reader.SecretNames(ctx, cluster)
-	return s, err
+	observed.Secrets, err = c.reader.SecretNames(ctx, cluster)
+	return observed, err
 }
 
-func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, s *namespaceState) error {
-	s.RemoveNamespace = s.Exists && s.At.Namespace != ""
-	s.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && profileServes(s.Profile, obj)
+// observeDeletion decides whether the RADOS namespace and the ClientProfile go with the object, and reads what uses
+// them.
+func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, observed *namespaceState) error {
+	observed.RemoveNamespace = observed.Exists && observed.At.Namespace != ""
+	observed.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && profileServes(observed.Profile, obj)
+
 	list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(obj.Namespace))
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
 		other := &list.Items[i]
-		if other.DeletionTimestamp != nil || blocknames.Namespace(other) != s.At.Namespace {
+		if other.DeletionTimestamp != nil || blocknames.Namespace(other) != observed.At.Namespace {
 			continue
 		}
 		if other.Spec.BlockPoolName == obj.Spec.BlockPoolName {
-			s.RemoveNamespace = false
+			observed.RemoveNamespace = false
 		}
 		if blocknames.ClusterID(other) == blocknames.ClusterID(obj) {
-			s.RemoveProfile = false
+			observed.RemoveProfile = false
 		}
 	}
+
 	var places []consumers.Place
-	if s.RemoveProfile {
+	if observed.RemoveProfile {
 		places = append(places, consumers.Profile(blocknames.ClusterID(obj)))
 	}
-	if s.RemoveNamespace {
-		places = append(places, consumers.RadosNamespace(s.At.Pool, s.At.Namespace))
+	if observed.RemoveNamespace {
+		places = append(places, consumers.RadosNamespace(observed.At.Pool, observed.At.Namespace))
 		state, err := pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec)
 		if err != nil {
 			return err
 		}
-		if s.Usage, err = readUsage(ctx, cluster, state, s.At, child.Forced(obj)); err != nil {
+		if observed.Usage, err = readUsage(ctx, cluster, state, observed.At, child.Forced(obj)); err != nil {
 			return err
 		}
 	}
-	s.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, places...)
+	observed.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, places...)
 	return err
 }
 
-func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, s namespaceState) kit.Plan {
+func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, observed namespaceState) kit.Plan {
 	id := blocknames.ClusterID(obj)
 	poolField := "spec.blockPoolName: CephBlockPool " + obj.Spec.BlockPoolName
-	clusterIDTaken := id == obj.Namespace || (s.Profile != nil && !profileServes(s.Profile, obj))
+	clusterIDTaken := id == obj.Namespace || (observed.Profile != nil && !profileServes(observed.Profile, obj))
 	switch {
-	case s.At.Namespace != obj.RadosNamespace():
-		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", s.At)}
+	case observed.At.Namespace != obj.RadosNamespace():
+		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", observed.At)}
 	case id != obj.ClusterID():
 		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
 	case clusterIDTaken:
 		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
 	}
+
 	if !cluster.External() { // otherwise the pool and the namespace are the provider's
 		switch {
-		case s.Detail.Type == pool.TypeErasure:
-			return kit.Plan{Err: kit.Terminal("spec.blockPoolName", "pool %s is erasure coded; use the replicated pool that holds the images' metadata", s.At.Pool)}
-		case s.Pool == nil:
+		case observed.Detail.Type == pool.TypeErasure:
+			return kit.Plan{Err: kit.Terminal("spec.blockPoolName",
+				"pool %s is erasure coded; use the replicated pool that holds the images' metadata", observed.At.Pool)}
+		case observed.Pool == nil:
 			return kit.Plan{Wait: &kit.Wait{Reason: ReasonNoPool, Message: poolField + " does not exist",
 				Hint: "create it, or correct the field", Blocked: true, Refused: true}}
-		case !s.Exists && !s.poolReady():
+		case !observed.Exists && !observed.poolReady():
 			return kit.Plan{Wait: &kit.Wait{Reason: ReasonPoolNotReady, Message: poolField + " is not Ready", For: 10 * time.Second}}
 		}
 	}
-	status := obj.DeepCopy()
-	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})
+
+	// The status has the clusterID before anything is created, so that a deletion finds what to remove.
+	updated := obj.DeepCopy()
+	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})
 	if obj.Status.Info[blocknames.InfoClusterID] == "" {
-		return child.Record(status, rbd.NewNamespace{At: s.At}.String())
+		return child.Record(updated, rbd.NewNamespace{At: observed.At}.String())
 	}
-	p := kit.Plan{Status: status}
-	if !s.Exists && !cluster.External() {
-		p.Do = append(p.Do, rbd.NewNamespace{At: s.At})
+
+	plan := kit.Plan{Status: updated}
+	if !observed.Exists && !cluster.External() {
+		plan.Do = append(plan.Do, rbd.NewNamespace{At: observed.At})
 	}
 	if cluster.Settings.SkipCSIResources {
-		return p
+		return plan
 	}
-	provisionerSecret := s.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, s.At.Namespace)
-	nodeSecret := s.Secrets.Annotated(clientprofile.RBDNodeAnnotation, s.At.Namespace)
+
+	provisionerSecret := observed.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, observed.At.Namespace)
+	nodeSecret := observed.Secrets.Annotated(clientprofile.RBDNodeAnnotation, observed.At.Namespace)
 	profiles := clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace)
-	p.Do = append(p.Do, kit.Apply{Object: profiles.RadosNamespace(id, s.At.Namespace, provisionerSecret, nodeSecret)})
-	return p
+	plan.Do = append(plan.Do, kit.Apply{Object: profiles.RadosNamespace(id, observed.At.Namespace, provisionerSecret, nodeSecret)})
+	return plan
 }
 
 // poolReady reports whether a namespace can be created in the pool. Pool must be set.
@@ -216,15 +240,17 @@ func (s namespaceState) poolReady() bool {
 	return s.Detail.ID != 0 && s.Pool.Status.Phase == cephv1.ConditionReady && s.Pool.DeletionTimestamp == nil
 }
 
-func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, s namespaceState) kit.Plan {
+func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, observed namespaceState) kit.Plan {
+	// The ClientProfile goes only in a later reconcile, once the namespace is gone.
 	var remove []kit.Action
-	if s.RemoveNamespace {
-		remove = append(remove, removeNamespace{s.At})
-	} else if s.RemoveProfile {
+	if observed.RemoveNamespace {
+		remove = append(remove, removeNamespace{observed.At})
+	} else if observed.RemoveProfile {
 		remove = append(remove, kit.Delete{Object: &csiv1.ClientProfile{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.Profile.Namespace, Name: s.Profile.Name, UID: s.Profile.UID},
+			ObjectMeta: metav1.ObjectMeta{Namespace: observed.Profile.Namespace, Name: observed.Profile.Name, UID: observed.Profile.UID},
 		}})
 	}
-	return s.Usage.teardown("RADOS namespace "+s.At.String(), child.Forced(obj), remove,
+
+	return observed.Usage.teardown("RADOS namespace "+observed.At.String(), child.Forced(obj), remove,
 		names.ConditionRadosNamespaceDeletionIsBlocked, cephv1.RadosNamespaceNotEmptyReason, cephv1.RadosNamespaceEmptyReason)
 }

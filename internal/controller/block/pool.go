@@ -29,8 +29,8 @@ import (
 const ReasonRecreated = "PoolRecreated"
 
 // DefinePool returns the CephBlockPool controller.
-func DefinePool(r access.Reader) kit.Definition {
-	return child.Define(r, poolController{r}, kit.Options{Dependents: []kit.Dependent{{
+func DefinePool(reader access.Reader) kit.Definition {
+	return child.Define(reader, poolController{reader}, kit.Options{Dependents: []kit.Dependent{{
 		Object: &cephv1.CephBlockPoolRadosNamespace{},
 		Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
@@ -54,62 +54,66 @@ type poolState struct {
 var builtInApplications = map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}
 
 func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
-	d := pools.Desired{Name: blocknames.Pool(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
-	if app, builtIn := builtInApplications[d.Name]; builtIn {
-		d.Spec.Application = app
+	desired := pools.Desired{Name: blocknames.Pool(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
+	if app, builtIn := builtInApplications[desired.Name]; builtIn {
+		desired.Spec.Application = app
 	}
-	return d
+	return desired
 }
 
 func (poolController) New() *cephv1.CephBlockPool { return &cephv1.CephBlockPool{} }
 
-func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (s poolState, err error) {
-	d := desiredPool(obj)
+func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, cluster access.Cluster) (observed poolState, err error) {
+	desired := desiredPool(obj)
 	deleting := obj.DeletionTimestamp != nil
-	if s.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, d); err != nil {
-		return s, err
+	if observed.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desired); err != nil {
+		return observed, err
 	}
-	have, exists := s.Pool(d.Name)
-	if s.OtherOwner, err = c.otherUser(ctx, obj, have); err != nil {
-		return s, err
+	have, exists := observed.Pool(desired.Name)
+	if observed.OtherOwner, err = c.otherUser(ctx, obj, have); err != nil {
+		return observed, err
 	}
+
 	// Only spec.name lets two objects name one pool.
-	if d.Name != obj.Name {
+	if desired.Name != obj.Name {
 		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(obj.Namespace))
 		if err != nil {
-			return s, err
+			return observed, err
 		}
 		for i := range list.Items {
 			other := &list.Items[i]
-			if other.UID == obj.UID || blocknames.Pool(other) != d.Name {
+			if other.UID == obj.UID || blocknames.Pool(other) != desired.Name {
 				continue
 			}
+
 			otherHasPool := other.Status.PoolID != 0
 			objHasPool := obj.Status.PoolID != 0
 			if child.Precedes(other, obj, otherHasPool, objHasPool) {
-				s.OtherOwner = kit.Name(other)
+				observed.OtherOwner = kit.Name(other)
 			}
 			if other.DeletionTimestamp == nil {
-				s.KeepPool = true
+				observed.KeepPool = true
 			}
 		}
 	}
+
 	// The mgr needs .mgr for as long as the cluster exists.
-	s.KeepPool = s.KeepPool || s.OtherOwner != "" || d.Name == ".mgr"
-	if !deleting || s.KeepPool || !exists {
-		return s, nil
+	observed.KeepPool = observed.KeepPool || observed.OtherOwner != "" || desired.Name == ".mgr"
+	if !deleting || observed.KeepPool || !exists {
+		return observed, nil
 	}
-	if s.Usage, err = readUsage(ctx, cluster, s.State, images.Location{Pool: d.Name}, child.Forced(obj)); err != nil {
-		return s, err
+
+	if observed.Usage, err = readUsage(ctx, cluster, observed.State, images.Location{Pool: desired.Name}, child.Forced(obj)); err != nil {
+		return observed, err
 	}
-	s.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(d.Name))
+	observed.Usage.Consumers, err = child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(desired.Name))
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if len(s.Usage.Consumers) == 0 && have.HasApplication("rgw") {
-		err = s.Usage.readZones(ctx, cluster.Ceph, s.State, d.Name)
+	if len(observed.Usage.Consumers) == 0 && have.HasApplication("rgw") {
+		err = observed.Usage.readZones(ctx, cluster.Ceph, observed.State, desired.Name)
 	}
-	return s, err
+	return observed, err
 }
 
 // otherUser describes the filesystem or application that manages the object's pool, or returns "".
@@ -122,71 +126,80 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 	if !have.HasApplication("cephfs") {
 		return "", nil
 	}
+
 	// An unreadable filesystem fails the read, but the others are still listed. One of them may settle the question.
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephFilesystemList{}, client.InNamespace(obj.Namespace))
 	for i := range list.Items {
-		f := &list.Items[i]
-		if !f.HasPools() {
+		filesystem := &list.Items[i]
+		if !filesystem.HasPools() {
 			continue
 		}
-		if f.MetadataPoolName() == have.Name || slices.Contains(f.DataPoolNames(), have.Name) {
-			return kit.Name(f), nil
+		if filesystem.MetadataPoolName() == have.Name || slices.Contains(filesystem.DataPoolNames(), have.Name) {
+			return kit.Name(filesystem), nil
 		}
 	}
 	return "", err
 }
 
-func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
-	d := desiredPool(obj)
+func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, observed poolState) kit.Plan {
+	desired := desiredPool(obj)
 	switch {
-	case d.Name != obj.PoolName():
-		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages pool %s and cannot be renamed; restore the value", d.Name)}
-	case obj.Spec.Name != "" && d.Spec.IsErasureCoded():
-		return kit.Plan{Err: kit.Terminal("spec.erasureCoded", "pool %s must be replicated", d.Name)}
-	case s.OtherOwner != "" && obj.Spec.Name != "":
-		return child.Conflict("spec.name", "pool %s already belongs to %s", d.Name, s.OtherOwner)
-	case s.OtherOwner != "":
-		return child.Conflict("metadata.name", "pool %s already belongs to %s", d.Name, s.OtherOwner)
+	case desired.Name != obj.PoolName():
+		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages pool %s and cannot be renamed; restore the value", desired.Name)}
+	case obj.Spec.Name != "" && desired.Spec.IsErasureCoded():
+		return kit.Plan{Err: kit.Terminal("spec.erasureCoded", "pool %s must be replicated", desired.Name)}
+	case observed.OtherOwner != "" && obj.Spec.Name != "":
+		return child.Conflict("spec.name", "pool %s already belongs to %s", desired.Name, observed.OtherOwner)
+	case observed.OtherOwner != "":
+		return child.Conflict("metadata.name", "pool %s already belongs to %s", desired.Name, observed.OtherOwner)
 	}
-	p := s.Plan(d)
-	have, exists := s.Pool(d.Name)
-	if p.Err != nil || p.Wait != nil {
-		return p
+
+	plan := observed.Plan(desired)
+	have, exists := observed.Pool(desired.Name)
+	if plan.Err != nil || plan.Wait != nil {
+		return plan
 	}
 	if !exists {
-		p.Phase = string(cephv1.ConditionProgressing)
-		return p
+		plan.Phase = string(cephv1.ConditionProgressing)
+		return plan
 	}
+
 	// Ceph does not allow RBD's self-managed snapshots in a pool that has had pool snapshots.
-	needsInit := d.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps")
-	if needsInit && len(p.Do) == 0 {
-		p.Do = append(p.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{d.Name}})
+	needsInit := desired.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps")
+	if needsInit && len(plan.Do) == 0 {
+		plan.Do = append(plan.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{desired.Name}})
 	}
 	if was := obj.Status.PoolID; was != 0 && was != have.ID {
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: ReasonRecreated,
-			Message: fmt.Sprintf("pool %s (ID %d) was deleted or renamed in Ceph; the new pool (ID %d) does not hold its volumes", d.Name, was, have.ID)})
+		plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: ReasonRecreated,
+			Message: fmt.Sprintf("pool %s (ID %d) was deleted or renamed in Ceph; the new pool (ID %d) does not hold its volumes",
+				desired.Name, was, have.ID)})
 	}
-	rule, domain := s.Placement(have)
-	status := obj.DeepCopy()
-	status.Status.PoolID = have.ID
-	status.Status.Info = labels.Merge(obj.Status.Info, labels.Set{
-		blocknames.InfoPool: d.Name, "type": "Replicated", "failureDomain": domain, "crushRule": rule, "size": strconv.Itoa(have.Size),
+
+	rule, domain := observed.Placement(have)
+	updated := obj.DeepCopy()
+	updated.Status.PoolID = have.ID
+	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{
+		blocknames.InfoPool: desired.Name,
+		"type":              "Replicated",
+		"failureDomain":     domain,
+		"crushRule":         rule,
+		"size":              strconv.Itoa(have.Size),
 	})
 	if have.Type == pool.TypeErasure {
-		status.Status.Info["type"] = "Erasure Coded"
+		updated.Status.Info["type"] = "Erasure Coded"
 	}
-	p.Status = status
-	return p
+	plan.Status = updated
+	return plan
 }
 
-func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, s poolState) kit.Plan {
+func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, observed poolState) kit.Plan {
 	name := blocknames.Pool(obj)
-	if s.KeepPool {
+	if observed.KeepPool {
 		return kit.Plan{}
 	}
-	if _, exists := s.Pool(name); !exists {
-		return kit.Plan{Do: s.Delete(name)}
+	if _, exists := observed.Pool(name); !exists {
+		return kit.Plan{Do: observed.Delete(name)}
 	}
-	return s.Usage.teardown("pool "+name, child.Forced(obj), s.Delete(name),
+	return observed.Usage.teardown("pool "+name, child.Forced(obj), observed.Delete(name),
 		names.ConditionPoolDeletionIsBlocked, cephv1.PoolNotEmptyReason, cephv1.PoolEmptyReason)
 }

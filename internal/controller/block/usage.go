@@ -76,59 +76,64 @@ func (g group) String() string { return g.Location.String() + "/" + g.Name }
 
 // imageLocations returns the namespaces of a pool that can hold images. An erasure coded pool has none,
 // because image metadata needs omap.
-func imageLocations(ctx context.Context, r images.Reader, p pool.Detail) ([]images.Location, error) {
-	if p.Type == pool.TypeErasure {
+func imageLocations(ctx context.Context, reader images.Reader, detail pool.Detail) ([]images.Location, error) {
+	if detail.Type == pool.TypeErasure {
 		return nil, nil
 	}
-	names, err := r.Namespaces(ctx, p.Name)
+
+	names, err := reader.Namespaces(ctx, detail.Name)
 	if err != nil {
 		return nil, err
 	}
-	all := []images.Location{{Pool: p.Name}}
+	all := []images.Location{{Pool: detail.Name}}
 	for _, name := range names {
-		all = append(all, images.Location{Pool: p.Name, Namespace: name})
+		all = append(all, images.Location{Pool: detail.Name, Namespace: name})
 	}
 	return all, nil
 }
 
 // readUsage asks the OSDs what target holds. A target without a namespace is the whole pool.
-func readUsage(ctx context.Context, cluster access.Cluster, s pools.State, target images.Location, force bool) (u usage, err error) {
-	r := images.New(cluster.Objects)
-	p := s.Pools[target.Pool]
+func readUsage(ctx context.Context, cluster access.Cluster, state pools.State, target images.Location, force bool) (found usage, err error) {
+	reader := images.New(cluster.Objects)
+	detail := state.Pools[target.Pool]
 	wholePool := target.Namespace == ""
+
 	all := []images.Location{target}
+
 	if wholePool {
-		if all, err = imageLocations(ctx, r, p); err != nil {
-			return u, err
+		if all, err = imageLocations(ctx, reader, detail); err != nil {
+			return found, err
 		}
 	}
 	for _, at := range all {
-		if err := u.readImages(ctx, r, at); err != nil {
-			return u, err
+		if err := found.readImages(ctx, reader, at); err != nil {
+			return found, err
 		}
 	}
 	if wholePool {
-		if err := u.readPool(ctx, cluster.Objects, s, p); err != nil {
-			return u, err
+		if err := found.readPool(ctx, cluster.Objects, state, detail); err != nil {
+			return found, err
 		}
 	}
+
 	// The search for links is expensive. It is skipped while the data blocks the deletion anyway.
-	mayBeLinked := len(u.Images) > 0 || (wholePool && p.HasFlag(flagInitialized))
-	blockedByData := !force && len(u.contents()) > 0
+	mayBeLinked := len(found.Images) > 0 || (wholePool && detail.HasFlag(flagInitialized))
+	blockedByData := !force && len(found.contents()) > 0
 	if mayBeLinked && !blockedByData {
-		err = u.readLinks(ctx, r, s, target)
+		err = found.readLinks(ctx, reader, state, target)
 	}
-	return u, err
+	return found, err
 }
 
 // readImages adds the images and groups of one namespace to u.
-func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Location) error {
-	list, err := r.List(ctx, at)
+func (u *usage) readImages(ctx context.Context, reader images.Reader, location images.Location) error {
+	list, err := reader.List(ctx, location)
 	if err != nil {
 		return err
 	}
 	u.Images = append(u.Images, list...)
-	mirrored, err := r.Mirrored(ctx, at)
+
+	mirrored, err := reader.Mirrored(ctx, location)
 	if err != nil {
 		return err
 	}
@@ -136,7 +141,7 @@ func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Locat
 		if _, ok := mirrored[image.ID]; !ok {
 			continue
 		}
-		isCopy, err := r.NonPrimary(ctx, at, image.ID)
+		isCopy, err := reader.NonPrimary(ctx, location, image.ID)
 		if err != nil {
 			return err
 		}
@@ -146,48 +151,50 @@ func (u *usage) readImages(ctx context.Context, r images.Reader, at images.Locat
 			u.Primaries = append(u.Primaries, image.String())
 		}
 	}
-	groups, err := r.Groups(ctx, at)
+
+	groups, err := reader.Groups(ctx, location)
 	if err != nil && !ceph.NotFound(err) {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Values(groups)) {
-		u.Groups = append(u.Groups, group{at, name})
+		u.Groups = append(u.Groups, group{location, name})
 	}
 	return nil
 }
 
 // readPool sets what only a whole pool has. It runs after readImages, because objects are sampled only if there is no image.
-func (u *usage) readPool(ctx context.Context, objects ceph.Objects, s pools.State, p pool.Detail) error {
+func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.State, detail pool.Detail) error {
 	switch {
-	case p.HasFlag("nodelete"):
-		u.Protection = cephv1.WithHint("it has the nodelete flag", "run kubectl castellan ceph osd pool set "+p.Name+" nodelete false")
-	case s.Option("mon_allow_pool_delete") == "false":
+	case detail.HasFlag("nodelete"):
+		u.Protection = cephv1.WithHint("it has the nodelete flag", "run kubectl castellan ceph osd pool set "+detail.Name+" nodelete false")
+	case state.Option("mon_allow_pool_delete") == "false":
 		u.Protection = cephv1.WithHint("mon_allow_pool_delete is false", "set it to true in spec.cephConfig.global of the CephCluster")
 	}
-	for _, snapshot := range p.Snapshots {
+	for _, snapshot := range detail.Snapshots {
 		u.PoolSnapshots = append(u.PoolSnapshots, snapshot.Name)
 	}
 	if len(u.Images) > 0 {
 		return nil
 	}
-	sample, err := objects.ListObjects(ctx, p.Name, sampleObjects, images.IsBookkeeping)
+
+	sample, err := objects.ListObjects(ctx, detail.Name, sampleObjects, images.IsBookkeeping)
 	if err != nil {
 		return err
 	}
-	for _, o := range sample {
-		u.Objects = append(u.Objects, path.Join(o.Namespace, o.Name))
+	for _, object := range sample {
+		u.Objects = append(u.Objects, path.Join(object.Namespace, object.Name))
 	}
-	n, bytes := s.Stored(p.ID)
-	u.ObjectEstimate = fmt.Sprintf("about %d RADOS objects (%s)", max(n, int64(len(sample))), pools.Size(bytes))
+	count, bytes := state.Stored(detail.ID)
+	u.ObjectEstimate = fmt.Sprintf("about %d RADOS objects (%s)", max(count, int64(len(sample))), pools.Size(bytes))
 	return nil
 }
 
 // readZones asks Ceph whether a zone uses the pool. A zone keeps using it while an edit of its
 // store's spec.sharedPools is refused.
-func (u *usage) readZones(ctx context.Context, c ceph.Commander, s pools.State, name string) (err error) {
+func (u *usage) readZones(ctx context.Context, commander ceph.Commander, state pools.State, name string) (err error) {
 	var used []string
-	if _, exists := s.Pool(rgw.RootPool); exists {
-		if used, err = rgw.UsedByOtherZones(ctx, c, "", []string{name}); err != nil {
+	if _, exists := state.Pool(rgw.RootPool); exists {
+		if used, err = rgw.UsedByOtherZones(ctx, commander, "", []string{name}); err != nil {
 			return err
 		}
 	}
@@ -199,48 +206,52 @@ func (u *usage) readZones(ctx context.Context, c ceph.Commander, s pools.State, 
 // readLinks sets OutsideDependents and ImagesWithoutClones. It reads the header of every image in the cluster,
 // because nothing in a pool shows that it is the data pool of an image that is unwritten, or whose data
 // survives only in snapshots.
-func (u *usage) readLinks(ctx context.Context, r images.Reader, s pools.State, target images.Location) error {
+func (u *usage) readLinks(ctx context.Context, reader images.Reader, state pools.State, target images.Location) error {
 	inside := func(pool int, namespace string) bool {
-		return pool == s.Pools[target.Pool].ID && (target.Namespace == "" || namespace == target.Namespace)
+		return pool == state.Pools[target.Pool].ID && (target.Namespace == "" || namespace == target.Namespace)
 	}
-	all, err := allImages(ctx, r, s, target.Pool)
+
+	all, err := allImages(ctx, reader, state, target.Pool)
 	if err != nil {
 		return err
 	}
+
 	parents := map[string]bool{}
 	for _, image := range all {
-		links, err := r.Links(ctx, image)
+		links, err := reader.Links(ctx, image)
 		if err != nil {
 			return err
 		}
 		parents[links.ParentID] = true
-		isElsewhere := !inside(s.Pools[image.Pool].ID, image.Namespace)
+		isElsewhere := !inside(state.Pools[image.Pool].ID, image.Namespace)
 		dependsOnTarget := inside(links.ParentPool, links.ParentNamespace) || inside(links.DataPool, "")
 		if isElsewhere && dependsOnTarget {
 			u.OutsideDependents = append(u.OutsideDependents, image.String())
 		}
 	}
+
 	u.ImagesWithoutClones = slices.DeleteFunc(slices.Clone(u.Images), func(i images.Image) bool { return parents[i.ID] })
 	return nil
 }
 
 // allImages lists the images of targetPool and of all RBD pools. It skips pools that were never
 // written to, so that one whose PGs never became active does not block the others.
-func allImages(ctx context.Context, r images.Reader, s pools.State, targetPool string) (all []images.Image, err error) {
-	for _, name := range slices.Sorted(maps.Keys(s.Pools)) {
-		p := s.Pools[name]
-		objects, _ := s.Stored(p.ID)
-		mayBeForRBD := p.HasApplication("rbd") || len(p.Applications) == 0
-		mayHoldImages := p.HasFlag(flagInitialized) || (mayBeForRBD && objects > 0)
+func allImages(ctx context.Context, reader images.Reader, state pools.State, targetPool string) (all []images.Image, err error) {
+	for _, name := range slices.Sorted(maps.Keys(state.Pools)) {
+		detail := state.Pools[name]
+		objects, _ := state.Stored(detail.ID)
+		mayBeForRBD := detail.HasApplication("rbd") || len(detail.Applications) == 0
+		mayHoldImages := detail.HasFlag(flagInitialized) || (mayBeForRBD && objects > 0)
 		if !mayHoldImages && name != targetPool {
 			continue
 		}
-		namespaces, err := imageLocations(ctx, r, p)
+
+		namespaces, err := imageLocations(ctx, reader, detail)
 		if err != nil {
 			return nil, err
 		}
 		for _, at := range namespaces {
-			list, err := r.List(ctx, at)
+			list, err := reader.List(ctx, at)
 			if err != nil {
 				return nil, err
 			}
@@ -288,28 +299,31 @@ func (u usage) contents() []string {
 // teardown plans the deletion of subject. It runs remove once nothing blocks it and no image is
 // left. Images are destroyed one by one even if their pool follows, so that their data and clone
 // references in other pools are released.
-func (u usage) teardown(subject string, force bool, remove []kit.Action, condition string, notEmpty, empty cephv1.ConditionReason) (p kit.Plan) {
+func (u usage) teardown(subject string, force bool, remove []kit.Action, condition string, notEmpty, empty cephv1.ConditionReason) (plan kit.Plan) {
 	contents := strings.Join(u.contents(), " and ")
-	p.Conditions = []kit.Condition{{Type: condition, Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
+	plan.Conditions = []kit.Condition{{Type: condition, Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
 	if contents != "" {
-		p.Conditions[0] = kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
+		plan.Conditions[0] = kit.Condition{Type: condition, Status: metav1.ConditionTrue, Reason: string(notEmpty), Message: subject + " holds " + contents}
 	}
-	p.Wait = u.teardownBlocker(subject, contents, force, notEmpty)
-	if p.Wait != nil {
-		return p
+
+	plan.Wait = u.teardownBlocker(subject, contents, force, notEmpty)
+	if plan.Wait != nil {
+		return plan
 	}
+
 	if contents != "" {
-		p.Events = []kit.Event{{Warning: true, Reason: ReasonForced, Message: "destroying " + contents + " of " + subject}}
+		plan.Events = []kit.Event{{Warning: true, Reason: ReasonForced, Message: "destroying " + contents + " of " + subject}}
 	}
 	if len(u.Images)+len(u.Groups) > 0 {
 		batch := u.ImagesWithoutClones[:min(len(u.ImagesWithoutClones), purgeBatch)]
 		remove = []kit.Action{purge{Groups: u.Groups, Images: batch}}
-		p.Await(&kit.Wait{Reason: ReasonForced, Message: "destroying " + contents, For: time.Second})
+		plan.Await(&kit.Wait{Reason: ReasonForced, Message: "destroying " + contents, For: time.Second})
 	}
+
 	for _, action := range remove {
-		p.Do = append(p.Do, kit.IfStillPlanned(action))
+		plan.Do = append(plan.Do, kit.IfStillPlanned(action))
 	}
-	return p
+	return plan
 }
 
 // teardownBlocker returns all that blocks the deletion of subject, or nil. contents describes its data, and is "" if it has none.
@@ -319,11 +333,12 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 		return wait
 	}
 
-	var p kit.Plan
+	var report kit.Plan
 	block := func(reason, problem, hint string) {
-		p.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
+		report.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
 	}
-	p.Await(u.Consumers.Wait())
+
+	report.Await(u.Consumers.Wait())
 	if u.InZone {
 		block(ReasonInUse, "belongs to an object storage zone in Ceph",
 			"restore spec.sharedPools of its store to keep the zone's objects; `radosgw-admin zone delete --rgw-zone=NAME` gives up those that no other zone has")
@@ -331,6 +346,7 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 	for _, outside := range countAndList(u.OutsideDependents, "other image") {
 		block(ReasonInUse, "holds the data or parent of "+outside, "flatten or migrate them, or delete them")
 	}
+
 	const forceHint = "remove the data, or set the annotation " + names.ForceDeletionAnnotation + "=true to destroy it"
 	if contents != "" && !force {
 		switch {
@@ -342,18 +358,19 @@ func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty ce
 			block(string(notEmpty), "holds "+contents, forceHint)
 		}
 	}
+
 	if u.Protection != "" {
 		block(ReasonProtected, "cannot be deleted: "+u.Protection, cephv1.HintOf(u.Protection))
 	}
-	return p.Wait
+	return report.Wait
 }
 
 // mirroringBlocker returns the wait for the mirrored images of subject, or nil if it has none.
 func (u usage) mirroringBlocker(subject string) *kit.Wait {
 	const guide = ": docs/guides/disaster-recovery.md#retire-a-site"
-	var p kit.Plan
+	var report kit.Plan
 	block := func(problem, hint string) {
-		p.Await(&kit.Wait{Reason: ReasonInUse, Message: subject + " holds " + problem, Hint: hint + guide, Blocked: true, For: blockedFor})
+		report.Await(&kit.Wait{Reason: ReasonInUse, Message: subject + " holds " + problem, Hint: hint + guide, Blocked: true, For: blockedFor})
 	}
 
 	for _, primaries := range countAndList(u.Primaries, "mirrored image") {
@@ -367,5 +384,5 @@ func (u usage) mirroringBlocker(subject string) *kit.Wait {
 				// Ceph never deletes a copy that was demoted and has not been updated since.
 				"if a copy remains after that, run `rbd mirror image disable --force` here, which changes no data at either site")
 	}
-	return p.Wait
+	return report.Wait
 }
