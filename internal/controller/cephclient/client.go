@@ -50,8 +50,8 @@ const (
 const secretType = "kubernetes.io/rook"
 
 // Define returns the CephClient controller.
-func Define(r access.Reader) kit.Definition {
-	return child.Define(r, controller{r}, kit.Options{Owns: []kit.Object{&corev1.Secret{}}})
+func Define(reader access.Reader) kit.Definition {
+	return child.Define(reader, controller{reader}, kit.Options{Owns: []kit.Object{&corev1.Secret{}}})
 }
 
 type controller struct{ reader access.Reader }
@@ -114,42 +114,45 @@ func ownsSecret(obj *cephv1.CephClient, secret *corev1.Secret) bool {
 
 func (controller) New() *cephv1.CephClient { return &cephv1.CephClient{} }
 
-func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (s state, err error) {
-	if s.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
-		return s, err
+func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster access.Cluster) (observed state, err error) {
+	if observed.Entities, err = auth.Recent(ctx, cluster.Recent()); err != nil {
+		return observed, err
 	}
+
 	secrets := kube.CacheFirst(c.reader.Cache, c.reader.Live)
-	if s.Secret, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: obj.SecretName()}); err != nil {
-		return s, err
+	if observed.Secret, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: obj.SecretName()}); err != nil {
+		return observed, err
 	}
 	if name := obj.Status.Info[infoSecret]; name != "" && name != obj.SecretName() {
-		if s.Previous, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: name}); err != nil {
-			return s, err
+		if observed.Previous, err = kube.Lookup[corev1.Secret](ctx, secrets, kit.Key{Namespace: obj.Namespace, Name: name}); err != nil {
+			return observed, err
 		}
 	}
-	if s.SecretIsFree, err = c.isFree(ctx, obj, s.Secret); err != nil {
-		return s, err
+
+	if observed.SecretIsFree, err = c.isFree(ctx, obj, observed.Secret); err != nil {
+		return observed, err
 	}
-	if s.SecretInUse, err = c.findSecretUsers(ctx, obj, s); err != nil {
-		return s, err
+	if observed.SecretInUse, err = c.findSecretUsers(ctx, obj, observed); err != nil {
+		return observed, err
 	}
 
 	name := obj.ClientName()
-	user, _ := s.user(name)
+	user, _ := observed.user(name)
 	revokesKey := heldUser(obj) != name || obj.DeletionTimestamp != nil || rotationWanted(obj, cluster, user)
 	if revokesKey {
-		if s.Mounted, err = c.findMounts(ctx, obj, cluster); err != nil {
-			return s, err
+		if observed.Mounted, err = c.findMounts(ctx, obj, cluster); err != nil {
+			return observed, err
 		}
 	} else if maps.Equal(user.Caps, obj.Spec.Caps) {
-		return s, nil // Ceph will not be changed, so the other clients do not matter
+		return observed, nil // Ceph will not be changed, so the other clients do not matter
 	}
+
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephClientList{}, client.InNamespace(obj.Namespace), client.UnsafeDisableDeepCopy)
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	s.observeOthers(obj, list.Items)
-	return s, nil
+	observed.observeOthers(obj, list.Items)
+	return observed, nil
 }
 
 // observeOthers sets the fields that depend on the other CephClients of the namespace. all may include obj.
@@ -207,10 +210,10 @@ func (c controller) isFree(ctx context.Context, obj *cephv1.CephClient, secret *
 }
 
 // findSecretUsers returns the volumes that need a Secret which a deletion or an edit of obj would remove.
-func (c controller) findSecretUsers(ctx context.Context, obj *cephv1.CephClient, s state) (consumers.List, error) {
-	leaving := s.Previous
+func (c controller) findSecretUsers(ctx context.Context, obj *cephv1.CephClient, observed state) (consumers.List, error) {
+	leaving := observed.Previous
 	if leaving == nil && (obj.DeletionTimestamp != nil || obj.Spec.RemoveSecret) {
-		leaving = s.Secret
+		leaving = observed.Secret
 	}
 	if !ownsSecret(obj, leaving) {
 		return nil, nil
@@ -230,11 +233,13 @@ func (c controller) findMounts(ctx context.Context, obj *cephv1.CephClient, clus
 	if heldUser(obj) == "" {
 		return "", nil
 	}
+
 	key := volumes.Key{
 		Entity: "client." + heldUser(obj),
 		Secret: corev1.SecretReference{Namespace: obj.Namespace, Name: cmp.Or(obj.Status.Info[infoSecret], obj.SecretName())},
 	}
-	if pvs, err := volumes.MountedWith(ctx, c.reader.Live, key.Secret); len(pvs) == 0 {
+	mounted, err := volumes.MountedWith(ctx, c.reader.Live, key.Secret)
+	if len(mounted) == 0 {
 		return "", err
 	}
 	return volumes.KeysInUse(ctx, c.reader.Live, cluster.Ceph, key)[key.Entity], nil
@@ -255,6 +260,7 @@ func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) 
 	if obj.EntityName() == cluster.Identity.User {
 		return kit.Terminal(nameField, "the operator connects as %s; choose another name", obj.EntityName())
 	}
+
 	if len(obj.Spec.Caps) == 0 {
 		return kit.Terminal("spec.caps", "must not be empty; for example, set mon to \"profile rbd\"")
 	}
@@ -266,7 +272,7 @@ func validate(obj *cephv1.CephClient, cluster access.Cluster, nameField string) 
 	return nil
 }
 
-func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
+func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed state) kit.Plan {
 	name := obj.ClientName()
 	nameField := "metadata.name"
 	if obj.Spec.Name != "" {
@@ -275,28 +281,33 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) 
 	if err := validate(obj, cluster, nameField); err != nil {
 		return kit.Plan{Err: err}
 	}
+
 	switch {
-	case s.Rival != "":
-		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), s.Rival)
-	case s.Secret != nil && !ownsSecret(obj, s.Secret) && !s.SecretIsFree && !obj.Spec.RemoveSecret:
-		conflict := child.Conflict("spec.secretName", "Secret %s exists and does not belong to this CephClient", s.Secret.Name)
+	case observed.Rival != "":
+		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), observed.Rival)
+	case observed.Secret != nil && !ownsSecret(obj, observed.Secret) && !observed.SecretIsFree && !obj.Spec.RemoveSecret:
+		conflict := child.Conflict("spec.secretName", "Secret %s exists and does not belong to this CephClient", observed.Secret.Name)
 		conflict.Wait.Hint = "set the field to another name"
 		return conflict
-	case len(s.SecretInUse) > 0 && s.Previous != nil:
-		return kit.Plan{Wait: s.SecretInUse.WaitToEdit("spec.secretName", "remove Secret "+s.Previous.Name)}
-	case len(s.SecretInUse) > 0:
-		return kit.Plan{Wait: s.SecretInUse.WaitToEdit("spec.removeSecret", "remove Secret "+s.Secret.Name)}
+	case len(observed.SecretInUse) > 0 && observed.Previous != nil:
+		return kit.Plan{Wait: observed.SecretInUse.WaitToEdit("spec.secretName", "remove Secret "+observed.Previous.Name)}
+	case len(observed.SecretInUse) > 0:
+		return kit.Plan{Wait: observed.SecretInUse.WaitToEdit("spec.removeSecret", "remove Secret "+observed.Secret.Name)}
 	}
+
 	next := obj.DeepCopy()
 	next.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoUser: name})
-	user, exists := s.user(name)
+	user, exists := observed.user(name)
+	// The object is new, or names another user now. The previous user is released before the new one is recorded.
 	if heldUser(obj) != name {
-		if p := s.planRelease(obj, cluster); len(p.Do) > 0 || p.Wait != nil {
-			return p
+		released := observed.planRelease(obj, cluster)
+		if len(released.Do) > 0 || released.Wait != nil {
+			return released
 		}
+
 		delete(next.Status.Info, infoRotating)
 		delete(next.Status.Info, infoOwner)
-		if exists && cluster.External() && !s.CreatedHere {
+		if exists && cluster.External() && !observed.CreatedHere {
 			next.Status.Info[infoOwner] = "provider"
 		}
 		next.Status.Cephx = newKeyStatus(obj, cluster)
@@ -305,6 +316,7 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) 
 		}
 		return child.Record(next, "configuring "+obj.EntityName())
 	}
+
 	if holdsProvidersUser(obj) && !exists {
 		delete(next.Status.Info, infoOwner) // the provider has removed its user, so the next one is this object's
 		return child.Record(next, "configuring "+obj.EntityName())
@@ -315,20 +327,22 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, s state) 
 			return kit.Plan{Wait: child.ProvidersUser(nameField, user.Name)}
 		}
 	}
+
 	if !exists {
-		create := auth.Create(obj.EntityName(), obj.Spec.Caps, keyType(obj, cluster, s))
+		create := auth.Create(obj.EntityName(), obj.Spec.Caps, keyType(obj, cluster, observed))
 		create.What += " (spec.caps, spec.security.cephx.keyType)"
 		return kit.Plan{Do: []kit.Action{create}}
 	}
-	p := planKey(next, cluster, s, user)
-	p = kit.Join(p, planSecret(next, s, user))
+
+	plan := planKey(next, cluster, observed, user)
+	plan = kit.Join(plan, planSecret(next, observed, user))
 	if !maps.Equal(user.Caps, obj.Spec.Caps) {
 		update := auth.SetCaps(user.Name, obj.Spec.Caps)
 		update.What += " (spec.caps)"
-		p.Do = append(p.Do, update)
+		plan.Do = append(plan.Do, update)
 	}
-	p.Status = next
-	return p
+	plan.Status = next
+	return plan
 }
 
 // newKeyStatus returns the status of a key that is created now.
@@ -342,12 +356,13 @@ func newKeyStatus(obj *cephv1.CephClient, cluster access.Cluster) cephv1.CephxSt
 
 // keyType returns the cipher of a new key, or "" for Ceph's default. A rotation keeps the cipher,
 // since the application may support no other.
-func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
+func keyType(obj *cephv1.CephClient, cluster access.Cluster, observed state) string {
 	if !cephx.Selectable(cluster.Object) {
 		return ""
 	}
+
 	allowed := cluster.Object.Spec.Security.CephX
-	user, _ := s.user(obj.ClientName())
+	user, _ := observed.user(obj.ClientName())
 	fallback := cephx.TypeOf(user.Key)
 	if !cephx.Permitted(allowed, fallback) {
 		fallback = ""
@@ -359,15 +374,17 @@ func keyType(obj *cephv1.CephClient, cluster access.Cluster, s state) string {
 }
 
 // planKey plans the next step of a key rotation and updates the status of next.
-func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth.Entity) (p kit.Plan) {
+func planKey(next *cephv1.CephClient, cluster access.Cluster, observed state, user auth.Entity) (plan kit.Plan) {
 	status := &next.Status
 	hash := names.Hash(user.Key.Reveal())[:12]
-	rotate := auth.Rotate(user.Name, keyType(next, cluster, s))
+	rotate := auth.Rotate(user.Name, keyType(next, cluster, observed))
 	rotate.What += " (spec.security.cephx)"
+
 	version := pods.ServedVersion(cluster.Object, cluster.Pods.CephVersion)
 	if next.Spec.Security.CephX.KeyType == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K) {
-		p.Wait = kit.NeedsCeph("spec.security.cephx.keyType: aes256k", "19.2.6, 20.2.4")
+		plan.Wait = kit.NeedsCeph("spec.security.cephx.keyType: aes256k", "19.2.6, 20.2.4")
 	}
+
 	from := status.Info[infoRotating]
 	keyReplaced := from != "" && from != hash
 	switch {
@@ -379,70 +396,77 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, s state, user auth
 	case !rotationWanted(next, cluster, user):
 		delete(status.Info, infoRotating)
 	case !version.Has(release.AuthRotate):
-		p.Wait = kit.NeedsCeph("spec.security.cephx: key rotation", "19.2.3")
+		plan.Wait = kit.NeedsCeph("spec.security.cephx: key rotation", "19.2.3")
 	case from == "":
 		status.Info[infoRotating] = hash
-		p = child.Record(next, rotate.What)
+		plan = child.Record(next, rotate.What)
 	default:
-		p = s.revoke(rotate)
+		plan = observed.revoke(rotate)
 	}
+
 	status.Cephx.KeyType = cephx.TypeOf(user.Key)
-	return p
+	return plan
 }
 
 // planSecret publishes or withdraws the key and updates the status of next.
-func planSecret(next *cephv1.CephClient, s state, user auth.Entity) (p kit.Plan) {
-	if ownsSecret(next, s.Previous) {
-		p.Delete = []kit.Object{s.Previous}
-		p.Next = time.Second
+func planSecret(next *cephv1.CephClient, observed state, user auth.Entity) (plan kit.Plan) {
+	// The status names the previous Secret until that is gone, so that its deletion is not forgotten.
+	if ownsSecret(next, observed.Previous) {
+		plan.Delete = []kit.Object{observed.Previous}
+		plan.Next = time.Second
 	} else if next.Spec.RemoveSecret {
 		delete(next.Status.Info, infoSecret)
 	} else {
 		next.Status.Info[infoSecret] = next.SecretName()
 	}
+
 	if next.Spec.RemoveSecret {
-		if ownsSecret(next, s.Secret) {
-			p.Delete = append(p.Delete, s.Secret)
+		if ownsSecret(next, observed.Secret) {
+			plan.Delete = append(plan.Delete, observed.Secret)
 		}
-		return p
+		return plan
 	}
+
 	key := []byte(user.Key.Reveal())
 	data := map[string][]byte{next.ClientName(): key}
 	data["userID"] = []byte(next.ClientName())
 	data["userKey"] = key
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{
-			Namespace: next.Namespace, Name: next.SecretName(), Annotations: map[string]string{"cephx-keyring": ""},
+			Namespace:       next.Namespace,
+			Name:            next.SecretName(),
+			Annotations:     map[string]string{"cephx-keyring": ""},
 			OwnerReferences: []metav1.OwnerReference{names.Owner(next, cephv1.SchemeGroupVersion.WithKind("CephClient"))},
 		},
-		Type: secretType, Data: data,
+		Type: secretType,
+		Data: data,
 	}
-	former.KeepAdminKeys(secret, s.Secret)
-	p.Apply = []kit.Object{secret}
-	return p
+	former.KeepAdminKeys(secret, observed.Secret)
+	plan.Apply = []kit.Object{secret}
+	return plan
 }
 
 // TeardownSparesProvider implements child.SparesProvider.
 func (controller) TeardownSparesProvider() {}
 
 // Teardown revokes the user that the object holds, once no volume needs its Secret. The Secret is garbage collected.
-func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, s state) kit.Plan {
-	if len(s.SecretInUse) > 0 {
-		secret := cmp.Or(s.Previous, s.Secret).Name
+func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, observed state) kit.Plan {
+	if len(observed.SecretInUse) > 0 {
+		secret := cmp.Or(observed.Previous, observed.Secret).Name
 		remedy := "delete them, or let a CephClient for the same user take over Secret " + secret + " with spec.secretName"
-		return kit.Plan{Wait: s.SecretInUse.Blockers().Wait(remedy)}
+		return kit.Plan{Wait: observed.SecretInUse.Blockers().Wait(remedy)}
 	}
 
 	// In an external cluster, only this object shows that its user is not the provider's. The heir must record that first.
-	if s.Heir != "" && cluster.External() && !holdsProvidersUser(obj) {
+	if observed.Heir != "" && cluster.External() && !holdsProvidersUser(obj) {
 		return kit.Plan{Wait: &kit.Wait{
 			Reason:  kit.ReasonInProgress,
-			Message: "waiting for " + s.Heir + " to take over the user",
+			Message: "waiting for " + observed.Heir + " to take over the user",
 			Hint:    "if this lasts, correct what that resource reports, or delete it",
 			For:     2 * time.Second,
 		}}
 	}
-	return s.planRelease(obj, cluster)
+	return observed.planRelease(obj, cluster)
 }
 
 // planRelease revokes the user that obj holds, unless something else needs it.
