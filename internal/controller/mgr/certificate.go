@@ -55,43 +55,43 @@ func (s SuppliedCertificate) usable() bool { return !s.desired.chain.IsZero() }
 // in the cache, so the periodic reconcile is what finds a renewal.
 func (c *Controller) observeCertificate(
 	ctx context.Context, cl *cephv1.CephCluster, cephVersion string, keys config.Client,
-) (s SuppliedCertificate, err error) {
-	d := cl.Spec.Dashboard
-	if !d.Enabled || !d.SSL {
-		return s, nil
+) (supplied SuppliedCertificate, err error) {
+	settings := cl.Spec.Dashboard
+	if !settings.Enabled || !settings.SSL {
+		return supplied, nil
 	}
 
 	source, err := readKey(ctx, keys, certificateSourceKey)
 	if err != nil {
-		return s, err
+		return supplied, err
 	}
-	s.source = source.Reveal()
-	if d.SSLCertificateRef == "" {
-		return s, nil
+	supplied.source = source.Reveal()
+	if settings.SSLCertificateRef == "" {
+		return supplied, nil
 	}
 
-	key := kit.Key{Namespace: cl.Namespace, Name: d.SSLCertificateRef}
+	key := kit.Key{Namespace: cl.Namespace, Name: settings.SSLCertificateRef}
 	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, key)
 	if err != nil {
-		return s, fmt.Errorf("reading the dashboard's certificate: %w", err)
+		return supplied, fmt.Errorf("reading the dashboard's certificate: %w", err)
 	}
 	if why := whyUnusable(secret, pods.ServedVersion(cl, cephVersion)); why != "" {
-		s.problem = "spec.dashboard.sslCertificateRef: Secret " + d.SSLCertificateRef + " " + why
-		return s, nil
+		supplied.problem = "spec.dashboard.sslCertificateRef: Secret " + settings.SSLCertificateRef + " " + why
+		return supplied, nil
 	}
 
 	// An expired certificate does not replace the stored one. Its own condition reports it.
-	s.dates = certificate.Source{Field: "spec.dashboard.sslCertificateRef", Secret: key, PEM: secret.Data[corev1.TLSCertKey]}
-	if s.dates.Expired(kit.Now(ctx)) {
-		return s, nil
+	supplied.dates = certificate.Source{Field: "spec.dashboard.sslCertificateRef", Secret: key, PEM: secret.Data[corev1.TLSCertKey]}
+	if supplied.dates.Expired(kit.Now(ctx)) {
+		return supplied, nil
 	}
-	s.desired = keyPair{ceph.NewSecret(string(secret.Data[corev1.TLSCertKey])), ceph.NewSecret(string(secret.Data[corev1.TLSPrivateKeyKey]))}
+	supplied.desired = keyPair{ceph.NewSecret(string(secret.Data[corev1.TLSCertKey])), ceph.NewSecret(string(secret.Data[corev1.TLSPrivateKeyKey]))}
 
-	if s.stored.chain, err = readKey(ctx, keys, cephmgr.DashboardCertificateKey); err != nil {
-		return s, err
+	if supplied.stored.chain, err = readKey(ctx, keys, cephmgr.DashboardCertificateKey); err != nil {
+		return supplied, err
 	}
-	s.stored.key, err = readKey(ctx, keys, cephmgr.DashboardPrivateKeyKey)
-	return s, err
+	supplied.stored.key, err = readKey(ctx, keys, cephmgr.DashboardPrivateKeyKey)
+	return supplied, err
 }
 
 // readKey returns the value of a config key, which is empty if the key does not exist.
@@ -109,7 +109,8 @@ func whyUnusable(secret *corev1.Secret, version release.Version) string {
 		return cephv1.WithHint("does not exist", "create it, or correct the field")
 	}
 
-	chain, key := secret.Data[corev1.TLSCertKey], secret.Data[corev1.TLSPrivateKeyKey]
+	chain := secret.Data[corev1.TLSCertKey]
+	key := secret.Data[corev1.TLSPrivateKeyKey]
 	pair, err := tls.X509KeyPair(chain, key)
 	switch {
 	case err != nil:
@@ -127,27 +128,27 @@ func whyUnusable(secret *corev1.Secret, version release.Version) string {
 // The dashboard reads its certificate only when it starts, so restart says whether it must be off meanwhile.
 //
 // The source is written first and removed last, so that an interrupted change is resumed.
-func planCertificate(cl *cephv1.CephCluster, s SuppliedCertificate) (changes []kit.Action, restart bool) {
+func planCertificate(cl *cephv1.CephCluster, supplied SuppliedCertificate) (changes []kit.Action, restart bool) {
 	name := cl.Spec.Dashboard.SSLCertificateRef
-	if name == "" && s.source != "" {
+	if name == "" && supplied.source != "" {
 		// planDashboard creates a self-signed certificate once there is none.
 		for _, key := range []string{cephmgr.DashboardCertificateKey, cephmgr.DashboardPrivateKeyKey, certificateSourceKey} {
 			changes = append(changes, config.RemoveKey(key))
 		}
 		return changes, true
 	}
-	if !s.usable() {
+	if !supplied.usable() {
 		return nil, false
 	}
 
-	if s.source != name {
+	if supplied.source != name {
 		changes = append(changes, config.SetKey(certificateSourceKey, []byte(name)))
 	}
-	if s.stored.equal(s.desired) {
+	if supplied.stored.equal(supplied.desired) {
 		return changes, false
 	}
 	return append(changes,
-		config.SetKey(cephmgr.DashboardPrivateKeyKey, []byte(s.desired.key.Reveal())),
-		config.SetKey(cephmgr.DashboardCertificateKey, []byte(s.desired.chain.Reveal())),
+		config.SetKey(cephmgr.DashboardPrivateKeyKey, []byte(supplied.desired.key.Reveal())),
+		config.SetKey(cephmgr.DashboardCertificateKey, []byte(supplied.desired.chain.Reveal())),
 	), true
 }

@@ -43,8 +43,11 @@ type Controller struct {
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "mgr", Gate: access.AwaitBootstrap,
-		Report: kit.ComponentReport(names.ComponentMgr), When: access.When(), AdoptFrom: pods.FormerOperators(),
+		Name:      "mgr",
+		Gate:      access.AwaitBootstrap,
+		Report:    kit.ComponentReport(names.ComponentMgr),
+		When:      access.When(),
+		AdoptFrom: pods.FormerOperators(),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Service{}, &corev1.Secret{}, &policyv1.PodDisruptionBudget{}},
 		OwnsNamed: access.Named(spec.App, spec.App+"-", PasswordSecret),
 		// Only pod labels matter here; readiness comes from the Deployment and Ceph.
@@ -83,6 +86,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
+
 	if err := c.readOrGeneratePassword(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -98,16 +102,18 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 		observed.Unreachable = err.Error()
 		return nil
 	}
-	m := cephmgr.New(cluster.Ceph)
-	if observed.Stat, err = m.Stat(ctx); err != nil {
+
+	mgrClient := cephmgr.New(cluster.Ceph)
+	if observed.Stat, err = mgrClient.Stat(ctx); err != nil {
 		return fmt.Errorf("querying the active mgr: %w", err)
 	}
-	if observed.Modules, err = m.Modules(ctx); err != nil {
+	if observed.Modules, err = mgrClient.Modules(ctx); err != nil {
 		return fmt.Errorf("querying the mgr modules: %w", err)
 	}
 	if observed.Config, err = config.Recent(ctx, cluster.Recent()); err != nil {
 		return fmt.Errorf("reading Ceph's settings: %w", err)
 	}
+
 	if balancesReads(cl) {
 		osds, err := cephosd.Recent(ctx, cluster.Recent())
 		if err != nil {
@@ -119,13 +125,14 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 		return err
 	}
 	observed.Ready = true
+
 	if err := c.observeMgrs(ctx, cl, cluster, keys, observed); err != nil {
 		return err
 	}
 	if mustHandOver(*observed) {
 		observed.Stat.Available = false // a command to the stopped mgr would block until the timeout
 	}
-	if err := c.observeDashboard(ctx, cl, m, observed); err != nil {
+	if err := c.observeDashboard(ctx, cl, mgrClient, observed); err != nil {
 		return err
 	}
 	return observed.Mgrs.ObserveRollout(ctx, c.Reader, cluster)
@@ -136,44 +143,56 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "mgrs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed), certificate.Plan(observed.Now, observed.Supplied.dates))
+
+	plan := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed), certificate.Plan(observed.Now, observed.Supplied.dates))
+
 	dash := spec.DashboardOf(cl.Spec.Dashboard)
 	port := spec.MetricsPort(cl.Spec.Monitoring)
-	for _, s := range spec.Services(observed.Cluster, port, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
-		p.Apply = append(p.Apply, s)
+	for _, service := range spec.Services(observed.Cluster, port, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
+		plan.Apply = append(plan.Apply, service)
 	}
 	if port == 0 {
-		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: cl.Namespace}})
 	}
 	if dash == nil {
-		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
 	}
-	if b := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount()); b != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
-		p.Apply = append(p.Apply, b)
+
+	pdb := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount())
+	if pdb != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
+		plan.Apply = append(plan.Apply, pdb)
 	} else {
-		p.Delete = append(p.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
 	}
-	p.Conditions = append(p.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
-	planRoleLabels(observed, &p)
-	planModules(cl, observed, &p)
-	if p.Wait == nil && !observed.Stat.Available {
-		p.Await(&kit.Wait{Reason: "MgrNotAvailable", Message: "no mgr is active yet", Hint: "run kubectl castellan why cluster if this lasts", For: time.Second})
+
+	plan.Conditions = append(plan.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
+	planRoleLabels(observed, &plan)
+	planModules(cl, observed, &plan)
+
+	if plan.Wait == nil && !observed.Stat.Available {
+		plan.Await(&kit.Wait{
+			Reason:  "MgrNotAvailable",
+			Message: "no mgr is active yet",
+			Hint:    "run kubectl castellan why cluster if this lasts",
+			For:     time.Second,
+		})
 	}
-	return p
+	return plan
 }
 
 // planRoleLabels labels each mgr pod as active or standby.
-func planRoleLabels(observed Observed, p *kit.Plan) {
+func planRoleLabels(observed Observed, plan *kit.Plan) {
 	for _, pod := range observed.Mgrs.AllPods() {
 		if pod.DeletionTimestamp != nil {
 			continue
 		}
+
 		role := "standby"
 		if pod.Labels["mgr"] == observed.Stat.Active && observed.Stat.Active != "" {
 			role = "active"
 		}
 		if pod.Labels[names.MgrRoleLabel] != role {
-			p.Do = append(p.Do, setRoleLabel(&pod, role))
+			plan.Do = append(plan.Do, setRoleLabel(&pod, role))
 		}
 	}
 }

@@ -38,27 +38,33 @@ func restartOrder(count int, active string) []string {
 
 func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, keys cephx.Keys, observed *Observed) (err error) {
 	observed.Mgrs = daemons.New(cluster, daemons.Set{
-		Type: names.Mgr, Owner: cl, IDLabel: "mgr", Prefix: namePrefix, IDs: restartOrder(cl.Spec.Mgr.EffectiveCount(), observed.Stat.Active),
-		User: spec.User,
+		Type:    names.Mgr,
+		Owner:   cl,
+		IDLabel: "mgr",
+		Prefix:  namePrefix,
+		IDs:     restartOrder(cl.Spec.Mgr.EffectiveCount(), observed.Stat.Active),
+		User:    spec.User,
 		Deployment: func(id, keyVersion string) *appsv1.Deployment {
 			return desiredDeployment(cl, cluster.Pods, id, keyVersion)
 		},
 		Deferred: func(id string) bool { return id != spec.ID(0) && deferStandby(cl, *observed) },
-		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
-			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expectedMgrs(*observed), r)
+		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
+			return c.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, expectedMgrs(*observed), request)
 		},
 		Up: func(ctx context.Context) (map[string]bool, error) {
-			m, err := cephmgr.New(cluster.Ceph).Dump(ctx)
+			mgrMap, err := cephmgr.New(cluster.Ceph).Dump(ctx)
 			up := map[string]bool{}
 			for id := range observed.Mgrs.Deployments {
-				up[namePrefix+id] = m.Runs(id)
+				up[namePrefix+id] = mgrMap.Runs(id)
 			}
 			return up, err
 		},
 	}, keys)
+
 	if err := observed.Mgrs.Read(ctx, c.Reader); err != nil {
 		return err
 	}
+
 	// Mgrs keep no local state, and Ceph uses the newer of two with the same name.
 	observed.LostPods, err = daemons.ObserveLostPods(ctx, c.Reader, observed.Mgrs.AllPods(), daemons.ForceDeleteAfter)
 	return err
@@ -67,19 +73,20 @@ func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cl
 // planMgrs waits only for the rollout: the cluster is ready without a standby, and while one is removed.
 func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	mgrs := observed.Mgrs
-	p := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.LostPods.Plan())
-	if p.Wait != nil {
-		p.Next = p.Wait.For
-		p.Wait = nil
+	plan := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.LostPods.Plan())
+	if plan.Wait != nil {
+		plan.Next = plan.Wait.For
+		plan.Wait = nil
 	}
 	if len(mgrs.Deployments) < len(mgrs.IDs) && deferStandby(cl, observed) {
-		p.Next = time.Second
+		plan.Next = time.Second
 	}
-	p = kit.Join(mgrs.PlanUpdate(), p)
+
+	plan = kit.Join(mgrs.PlanUpdate(), plan)
 	if mustHandOver(observed) {
-		p.Do = slices.Insert(p.Do, 0, kit.Action(cephmgr.Fail(observed.Stat.Active)))
+		plan.Do = slices.Insert(plan.Do, 0, kit.Action(cephmgr.Fail(observed.Stat.Active)))
 	}
-	return p
+	return plan
 }
 
 // mustHandOver reports whether a standby can replace an active mgr whose pod is stopping or has yet to start, as in
@@ -105,17 +112,20 @@ func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 	return first == nil || observed.Now.Sub(first.CreationTimestamp.Time) < standbyAfter
 }
 
-func desiredDeployment(cl *cephv1.CephCluster, c podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
-	m := spec.Mgr{
-		ID: id, HostNetwork: ptr.Deref(cl.Spec.Mgr.HostNetwork, c.HostNetwork), AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
-		MetricsPort: spec.MetricsPort(cl.Spec.Monitoring), Dashboard: spec.DashboardOf(cl.Spec.Dashboard),
-		KeyVersion: keyVersion,
+func desiredDeployment(cl *cephv1.CephCluster, cluster podspec.Cluster, id, keyVersion string) *appsv1.Deployment {
+	mgr := spec.Mgr{
+		ID:                   id,
+		HostNetwork:          ptr.Deref(cl.Spec.Mgr.HostNetwork, cluster.HostNetwork),
+		AllowMultiplePerNode: cl.Spec.Mgr.AllowMultiplePerNode,
+		MetricsPort:          spec.MetricsPort(cl.Spec.Monitoring),
+		Dashboard:            spec.DashboardOf(cl.Spec.Dashboard),
+		KeyVersion:           keyVersion,
 	}
 	if len(cl.Spec.Mon.EffectiveZones()) > 0 {
-		m.ZoneLabel = cl.Spec.Mon.EffectiveFailureDomainLabel()
-		m.OnePerZone = cl.Spec.Mgr.EffectiveCount() > 1 && !m.AllowMultiplePerNode
+		mgr.ZoneLabel = cl.Spec.Mon.EffectiveFailureDomainLabel()
+		mgr.OnePerZone = cl.Spec.Mgr.EffectiveCount() > 1 && !mgr.AllowMultiplePerNode
 	}
-	return spec.Deployment(c, m, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
+	return spec.Deployment(cluster, mgr, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 
 // expectedMgrs returns the IDs of the mgrs, except those that may never start.
@@ -127,11 +137,11 @@ func expectedMgrs(observed Observed) []string {
 
 // unschedulableReason returns why a mgr's pod cannot be scheduled, or "".
 func unschedulableReason(observed Observed, id string) string {
-	for _, p := range observed.Mgrs.Pods[id] {
-		if p.DeletionTimestamp != nil {
+	for _, pod := range observed.Mgrs.Pods[id] {
+		if pod.DeletionTimestamp != nil {
 			continue
 		}
-		if why := kube.Unschedulable(&p); why != "" {
+		if why := kube.Unschedulable(&pod); why != "" {
 			return why
 		}
 	}
@@ -141,18 +151,19 @@ func unschedulableReason(observed Observed, id string) string {
 // unschedulableCondition returns an informational condition, present only while a mgr is
 // unschedulable.
 func unschedulableCondition(observed Observed, count int) kit.Condition {
-	c := kit.Condition{Type: names.ConditionMgrUnschedulable}
+	condition := kit.Condition{Type: names.ConditionMgrUnschedulable}
 	var parts []string
 	for i := range count {
 		if why := unschedulableReason(observed, spec.ID(i)); why != "" {
 			parts = append(parts, "cannot schedule mgr "+spec.ID(i)+": "+why)
 		}
 	}
+
 	if len(parts) > 0 {
-		c.Status = metav1.ConditionTrue
-		c.Reason = corev1.PodReasonUnschedulable
-		c.Message = strings.Join(parts, "; ")
-		c.Hint = "add a node that fits spec.placement and spec.resources.mgr, or lower spec.mgr.count"
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = corev1.PodReasonUnschedulable
+		condition.Message = strings.Join(parts, "; ")
+		condition.Hint = "add a node that fits spec.placement and spec.resources.mgr, or lower spec.mgr.count"
 	}
-	return c
+	return condition
 }

@@ -86,22 +86,25 @@ func (a AdminUser) String() string {
 // dashboardSettings returns the options derived from the spec. All are unset if the dashboard is
 // disabled.
 func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
-	d := cl.Spec.Dashboard
-	port := strconv.Itoa(spec.ListenPort(d))
+	settings := cl.Spec.Dashboard
+	port := strconv.Itoa(spec.ListenPort(settings))
 	sslPort := ""
-	if d.SSL {
+	if settings.SSL {
 		sslPort = port
 	}
+
 	// As with Rook, server_port has the port even while TLS makes the dashboard ignore it.
-	opts := []Setting{{optSSL, strconv.FormatBool(d.SSL)}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, d.URLPrefix}}
+	opts := []Setting{{optSSL, strconv.FormatBool(settings.SSL)}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, settings.URLPrefix}}
+
 	// Verification is set and removed with the spec's endpoint. It may otherwise serve one that the user has set.
-	if d.PrometheusEndpoint != "" {
-		opts = append(opts, Setting{optAPIVerify, strconv.FormatBool(d.PrometheusEndpointSSLVerify)})
+	if settings.PrometheusEndpoint != "" {
+		opts = append(opts, Setting{optAPIVerify, strconv.FormatBool(settings.PrometheusEndpointSSLVerify)})
 	} else if mgrValue(have, optAPIHost) != "" && !setByUser(&cl.Spec, optAPIHost) {
 		opts = append(opts, Setting{Name: optAPIVerify})
 	}
-	opts = append(opts, Setting{optAPIHost, d.PrometheusEndpoint})
-	if !d.Enabled {
+	opts = append(opts, Setting{optAPIHost, settings.PrometheusEndpoint})
+
+	if !settings.Enabled {
 		for i := range opts {
 			opts[i].Value = ""
 		}
@@ -111,52 +114,56 @@ func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
 
 // planDashboard sets up the dashboard's certificate and admin user. It returns any problem that
 // the user must fix.
-func planDashboard(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (problem string) {
+func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (problem string) {
 	if !cl.Spec.Dashboard.Enabled {
 		return ""
 	}
-	d := observed.Dashboard
+
+	state := observed.Dashboard
 	switch {
-	case d.SecretEmpty:
+	case state.SecretEmpty:
 		problem = cephv1.WithHint("Secret "+PasswordSecret+" has no password", "put one into its key password, or delete the Secret to generate a new one")
-	case d.Password.IsZero():
-		p.Create = append(p.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(d.NewPassword.Reveal())}))
+	case state.Password.IsZero():
+		plan.Create = append(plan.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(state.NewPassword.Reveal())}))
 	}
+
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem
 	}
 	// A self-signed certificate also serves until a Secret that the spec names is usable.
-	if cl.Spec.Dashboard.SSL && !d.Certificate && !observed.Supplied.usable() {
-		p.Do = append(p.Do, cephmgr.CreateDashboardCertificate())
+	if cl.Spec.Dashboard.SSL && !state.Certificate && !observed.Supplied.usable() {
+		plan.Do = append(plan.Do, cephmgr.CreateDashboardCertificate())
 	}
-	if !d.Password.IsZero() && !d.PasswordMatches {
-		p.Do = append(p.Do, AdminUser{Exists: d.User})
+	if !state.Password.IsZero() && !state.PasswordMatches {
+		plan.Do = append(plan.Do, AdminUser{Exists: state.User})
 	}
 	return problem
 }
 
 // observeDashboard reads the dashboard's user and certificate. Only the active mgr knows the user,
 // so the check is deferred while it restarts.
-func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluster, m cephmgr.Client, observed *Observed) error {
+func (c *Controller) observeDashboard(ctx context.Context, cl *cephv1.CephCluster, mgrClient cephmgr.Client, observed *Observed) error {
 	if !cl.Spec.Dashboard.Enabled || !observed.Stat.Available || !observed.Modules.On(dashboard) {
 		return nil
 	}
-	d := &observed.Dashboard
-	u, err := m.DashboardUser(ctx, dashboardUser)
+
+	state := &observed.Dashboard
+	user, err := mgrClient.DashboardUser(ctx, dashboardUser)
 	switch {
-	case err == nil && u.Name != "":
-		d.User = true
-		d.PasswordMatches = c.passwords.matches(cl.Namespace, u.Hash, d.Password)
+	case err == nil && user.Name != "":
+		state.User = true
+		state.PasswordMatches = c.passwords.matches(cl.Namespace, user.Hash, state.Password)
 	case err != nil && !ceph.NotFound(err):
-		d.PasswordMatches = true // unknown, so change nothing
+		state.PasswordMatches = true // unknown, so change nothing
 	}
+
 	if !cl.Spec.Dashboard.SSL {
 		return nil
 	}
-	d.Certificate = mgrValue(observed.Config, optCertificate) != ""
-	if !d.Certificate {
+	state.Certificate = mgrValue(observed.Config, optCertificate) != ""
+	if !state.Certificate {
 		var err error
-		if d.Certificate, err = m.HasDashboardCertificate(ctx); err != nil {
+		if state.Certificate, err = mgrClient.HasDashboardCertificate(ctx); err != nil {
 			return fmt.Errorf("querying the dashboard's certificate: %w", err)
 		}
 	}
@@ -168,43 +175,47 @@ func (c *Controller) readOrGeneratePassword(ctx context.Context, cl *cephv1.Ceph
 	if !cl.Spec.Dashboard.Enabled {
 		return nil
 	}
-	d := &observed.Dashboard
+
+	state := &observed.Dashboard
 	var found bool
 	var err error
-	if d.Password, found, err = readPassword(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
+	if state.Password, found, err = readPassword(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
 		return err
 	}
 	if found {
-		d.SecretEmpty = d.Password.IsZero()
+		state.SecretEmpty = state.Password.IsZero()
 		return nil
 	}
+
 	random := c.Random
 	if random == nil {
 		random = rand.Reader
 	}
-	b := make([]byte, 15)
-	if _, err := io.ReadFull(random, b); err != nil {
+	entropy := make([]byte, 15)
+	if _, err := io.ReadFull(random, entropy); err != nil {
 		return fmt.Errorf("generating the dashboard password: %w", err)
 	}
-	d.NewPassword = ceph.NewSecret(strings.ToLower(base32.StdEncoding.EncodeToString(b)) + "-A1")
+	state.NewPassword = ceph.NewSecret(strings.ToLower(base32.StdEncoding.EncodeToString(entropy)) + "-A1")
 	return nil
 }
 
 // readPassword returns the Secret's password with trailing newlines removed, as Ceph does.
 func readPassword(ctx context.Context, from client.Reader, namespace string) (password ceph.Secret, found bool, err error) {
-	var s corev1.Secret
-	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &s)
+	var secret corev1.Secret
+	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: PasswordSecret}, &secret)
 	if err != nil {
 		return ceph.Secret{}, false, fmt.Errorf("reading the dashboard's password: %w", err)
 	}
-	if text := strings.TrimRight(string(s.Data["password"]), "\r\n"); strings.TrimSpace(text) != "" {
+
+	text := strings.TrimRight(string(secret.Data["password"]), "\r\n")
+	if strings.TrimSpace(text) != "" {
 		password = ceph.NewSecret(text)
 	}
 	return password, found, nil
 }
 
 // setPassword carries out AdminUser.
-func (c *Controller) setPassword(ctx context.Context, namespace string, commander ceph.Commander, a AdminUser) error {
+func (c *Controller) setPassword(ctx context.Context, namespace string, commander ceph.Commander, action AdminUser) error {
 	password, _, err := readPassword(ctx, c.Live, namespace)
 	if err != nil {
 		return err
@@ -212,7 +223,8 @@ func (c *Controller) setPassword(ctx context.Context, namespace string, commande
 	if password.IsZero() {
 		return errors.New("the dashboard password is empty")
 	}
-	if !a.Exists {
+
+	if !action.Exists {
 		return cephmgr.CreateDashboardUser(dashboardUser, "administrator", password).Do(ctx, commander)
 	}
 	return cephmgr.SetDashboardPassword(dashboardUser, password).Do(ctx, commander)
@@ -234,17 +246,19 @@ func (p *passwords) matches(namespace string, hash, password ceph.Secret) bool {
 	if hash.IsZero() || password.IsZero() {
 		return true
 	}
+
 	inputHash := sha256.Sum256([]byte(hash.Reveal() + "\x00" + password.Reveal()))
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if a, ok := p.known[namespace]; ok && a.inputHash == inputHash {
-		return a.same
+	if result, ok := p.known[namespace]; ok && result.inputHash == inputHash {
+		return result.same
 	}
+
 	err := bcrypt.CompareHashAndPassword([]byte(hash.Reveal()), []byte(password.Reveal()))
 	if p.known == nil {
 		p.known = map[string]comparison{}
 	}
-	a := comparison{inputHash: inputHash, same: !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword)}
-	p.known[namespace] = a
-	return a.same
+	result := comparison{inputHash: inputHash, same: !errors.Is(err, bcrypt.ErrMismatchedHashAndPassword)}
+	p.known[namespace] = result
+	return result.same
 }

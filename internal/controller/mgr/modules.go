@@ -27,10 +27,12 @@ import (
 
 // setRoleLabel sets the role label on a mgr pod.
 func setRoleLabel(pod *corev1.Pod, role string) kit.Patch {
-	p := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) { metav1.SetMetaDataLabel(&pod.ObjectMeta, names.MgrRoleLabel, role) })
-	p.Unconditional = true
-	p.IfExists = true
-	return p
+	patch := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) {
+		metav1.SetMetaDataLabel(&pod.ObjectMeta, names.MgrRoleLabel, role)
+	})
+	patch.Unconditional = true
+	patch.IfExists = true
+	return patch
 }
 
 // Setting sets an option of a module, or removes it when Value is empty.
@@ -92,9 +94,9 @@ func desiredModules(cl *cephv1.CephCluster) map[string]bool {
 		"dashboard":  cl.Spec.Dashboard.Enabled,
 		"rook":       false,
 	}
-	for _, m := range cl.Spec.Mgr.Modules {
-		if m.Name != "" && m.Name != balancer && !slices.Contains(reservedModules[:], m.Name) {
-			want[m.Name] = m.Enabled
+	for _, module := range cl.Spec.Mgr.Modules {
+		if module.Name != "" && module.Name != balancer && !slices.Contains(reservedModules[:], module.Name) {
+			want[module.Name] = module.Enabled
 		}
 	}
 	return want
@@ -103,11 +105,13 @@ func desiredModules(cl *cephv1.CephCluster) map[string]bool {
 // removedModules returns the modules that the mgrs have lost in an upgrade, once all daemons are upgraded. Disabling
 // one respawns the mgr. If it has just become active, that leaves CephFS sessions that delay an MDS failover by 45 seconds.
 func removedModules(cl *cephv1.CephCluster) []string {
-	s := cl.Status.CephStatus
-	if s == nil || s.Versions == nil {
+	status := cl.Status.CephStatus
+	if status == nil || status.Versions == nil {
 		return nil
 	}
-	if v := release.RunningOf(map[string]map[string]int{"all": s.Versions.Overall}).Oldest(); v.IsZero() || v.Has(release.RestfulAndZabbixModules) {
+
+	oldest := release.RunningOf(map[string]map[string]int{"all": status.Versions.Overall}).Oldest()
+	if oldest.IsZero() || oldest.Has(release.RestfulAndZabbixModules) {
 		return nil
 	}
 	return []string{"restful", "zabbix"}
@@ -115,79 +119,88 @@ func removedModules(cl *cephv1.CephCluster) []string {
 
 // planModules plans module and option changes. An unavailable module sets a condition but blocks
 // nothing.
-func planModules(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	var problems []string
 	want := desiredModules(cl)
-	firstModuleAction := len(p.Do)
+	firstModuleAction := len(plan.Do)
+
 	for _, name := range removedModules(cl) { // Ceph keeps listing them as enabled
 		if want[name] {
 			problems = append(problems, cephv1.WithHint("spec.mgr.modules: Ceph 20 has removed the module "+name, "delete its entry"))
 		}
 		want[name] = false
 	}
+
 	version := pods.ServedVersion(cl, observed.Cluster.CephVersion)
 	noReadBalancer := balancesReads(cl) && !version.Has(release.ReadBalancer)
 	if noReadBalancer {
 		problems = append(problems, cephv1.WithHint("spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later", "upgrade Ceph, or use upmap"))
 	}
-	planModuleOptions(cl, observed, want[dashboard], noReadBalancer, p)
+	planModuleOptions(cl, observed, want[dashboard], noReadBalancer, plan)
+
 	// The actions from here on run even if one of them fails.
-	firstIndependent := len(p.Do)
+	firstIndependent := len(plan.Do)
 	allowsOlderClients := observed.OldestClient != "" && observed.OldestClient < readBalancerClient // releases are named alphabetically
 	if balancesReads(cl) && !noReadBalancer && allowsOlderClients {
-		p.Do = append(p.Do, cephosd.RequireClient(readBalancerClient))
+		plan.Do = append(plan.Do, cephosd.RequireClient(readBalancerClient))
 	}
+
 	switches, unavailable := switchModules(observed, want)
-	p.Do = append(p.Do, switches...)
+	plan.Do = append(plan.Do, switches...)
 	problems = append(problems, unavailable...)
-	if problem := planDashboard(cl, observed, p); problem != "" {
+	if problem := planDashboard(cl, observed, plan); problem != "" {
 		problems = append(problems, problem)
 	}
 	if problem := observed.Supplied.problem; problem != "" {
 		problems = append(problems, problem)
 	}
-	if p.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
-		for i := firstModuleAction; i < len(p.Do); i++ {
-			p.Do[i] = Optional{p.Do[i]}
+
+	if plan.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
+		for i := firstModuleAction; i < len(plan.Do); i++ {
+			plan.Do[i] = Optional{plan.Do[i]}
 		}
 	}
-	if rest := slices.Clone(p.Do[firstIndependent:]); len(rest) > 1 {
-		p.Do = append(p.Do[:firstIndependent], kit.Each(rest))
+	if rest := slices.Clone(plan.Do[firstIndependent:]); len(rest) > 1 {
+		plan.Do = append(plan.Do[:firstIndependent], kit.Each(rest))
 	}
-	c := kit.Condition{Type: names.ConditionMgrModulesConfigured}
+
+	condition := kit.Condition{Type: names.ConditionMgrModulesConfigured}
 	if len(problems) > 0 {
-		c.Status = metav1.ConditionFalse
-		c.Reason = "ModuleNotAvailable"
-		c.Message = strings.Join(problems, "; ")
-		c.Hint = cephv1.HintOf(c.Message)
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = "ModuleNotAvailable"
+		condition.Message = strings.Join(problems, "; ")
+		condition.Hint = cephv1.HintOf(condition.Message)
 	}
-	p.Conditions = append(p.Conditions, c)
+	plan.Conditions = append(plan.Conditions, condition)
 }
 
 // planModuleOptions plans the changes to the modules' options and the dashboard's certificate, which run in order.
-func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, noReadBalancer bool, p *kit.Plan) {
-	changes := slices.DeleteFunc(changedSettings(cl, observed.Config), func(o Setting) bool {
+func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, noReadBalancer bool, plan *kit.Plan) {
+	changes := slices.DeleteFunc(changedSettings(cl, observed.Config), func(setting Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
-		wouldBeRejected := o.Value != "" && !moduleLoaded(observed.Modules, o.module())
-		unsupportedMode := noReadBalancer && o.Name == balancerMode
+		wouldBeRejected := setting.Value != "" && !moduleLoaded(observed.Modules, setting.module())
+		unsupportedMode := noReadBalancer && setting.Name == balancerMode
 		return wouldBeRejected || unsupportedMode
 	})
+
 	certificate, newCertificate := planCertificate(cl, observed.Supplied)
-	needsRestart := newCertificate || slices.ContainsFunc(changes, func(o Setting) bool { return readAtStart(observed.Config, o.Name) })
+	needsRestart := newCertificate || slices.ContainsFunc(changes, func(setting Setting) bool { return readAtStart(observed.Config, setting.Name) })
 	if observed.Modules.On(dashboard) && wantDashboard && needsRestart {
 		// Disable the dashboard first, so that it never runs with stale options even if this
 		// reconcile is interrupted. The next reconcile enables it again.
-		p.Do = append(p.Do, cephmgr.DisableModule(dashboard))
+		plan.Do = append(plan.Do, cephmgr.DisableModule(dashboard))
 	}
-	p.Do = append(p.Do, certificate...)
-	for _, o := range changes {
-		p.Do = append(p.Do, o.change())
-		if mgrValue(observed.Config, o.Name) != "" {
-			p.Events = append(p.Events, options.Replaced(o.Name, o.field()))
+
+	plan.Do = append(plan.Do, certificate...)
+	for _, setting := range changes {
+		plan.Do = append(plan.Do, setting.change())
+		if mgrValue(observed.Config, setting.Name) != "" {
+			plan.Events = append(plan.Events, options.Replaced(setting.Name, setting.field()))
 		}
 	}
+
 	if mgrValue(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
-		p.Do = append(p.Do, Setting{Name: orchestrator}.change())
+		plan.Do = append(plan.Do, Setting{Name: orchestrator}.change())
 	}
 }
 
@@ -230,13 +243,13 @@ func moduleLoaded(m cephmgr.Modules, name string) bool {
 }
 
 // cannotRun returns why a module cannot be enabled, or "" if it can.
-func cannotRun(m cephmgr.Modules, name string) string {
-	for _, d := range m.Disabled {
-		if d.Name == name {
-			if d.CanRun {
+func cannotRun(modules cephmgr.Modules, name string) string {
+	for _, disabled := range modules.Disabled {
+		if disabled.Name == name {
+			if disabled.CanRun {
 				return ""
 			}
-			return d.Error
+			return disabled.Error
 		}
 	}
 	return "this Ceph image does not have it"
@@ -250,7 +263,13 @@ const (
 // defaultOf returns Ceph's default of an option that the spec sets.
 func defaultOf(name string) string {
 	return map[string]string{
-		optSSL: "true", optPort: "8080", optSSLPort: "8443", optAPIVerify: "true", optMetricsPort: "9283", optScrapeInterval: "15", balancerActive: "true",
+		optSSL:            "true",
+		optPort:           "8080",
+		optSSLPort:        "8443",
+		optAPIVerify:      "true",
+		optMetricsPort:    "9283",
+		optScrapeInterval: "15",
+		balancerActive:    "true",
 	}[name]
 }
 
@@ -267,16 +286,16 @@ func effectiveValue(have []config.Option, name string) string {
 // changedSettings returns the changes that give the mgrs the values of the spec. How a value is stored
 // does not matter: Rook stores other options for the same spec, and a change can restart the mgr.
 func changedSettings(cl *cephv1.CephCluster, have []config.Option) (changes []Setting) {
-	for _, o := range settingsOf(cl, have) {
-		unset := inheritedValue(have, o.Name)
-		want := cmp.Or(o.Value, unset)
+	for _, setting := range settingsOf(cl, have) {
+		unset := inheritedValue(have, setting.Name)
+		want := cmp.Or(setting.Value, unset)
 		switch {
-		case options.Equal(want, effectiveValue(have, o.Name)):
+		case options.Equal(want, effectiveValue(have, setting.Name)):
 			continue
 		case options.Equal(want, unset):
-			changes = append(changes, Setting{Name: o.Name})
+			changes = append(changes, Setting{Name: setting.Name})
 		default:
-			changes = append(changes, o)
+			changes = append(changes, setting)
 		}
 	}
 	return changes
@@ -291,12 +310,14 @@ func settingsOf(cl *cephv1.CephCluster, have []config.Option) []Setting {
 	if interval := cl.Spec.Monitoring.Interval; interval != nil && interval.Duration > 0 {
 		opts = append(opts, Setting{Name: optScrapeInterval, Value: strconv.FormatFloat(interval.Seconds(), 'f', -1, 64)})
 	}
-	if m, listed := balancerOf(cl); listed {
-		opts = append(opts, Setting{Name: balancerActive, Value: strconv.FormatBool(m.Enabled)})
-		if m.Enabled && m.Settings.BalancerMode != "" {
-			opts = append(opts, Setting{Name: balancerMode, Value: m.Settings.BalancerMode})
+
+	if module, listed := balancerOf(cl); listed {
+		opts = append(opts, Setting{Name: balancerActive, Value: strconv.FormatBool(module.Enabled)})
+		if module.Enabled && module.Settings.BalancerMode != "" {
+			opts = append(opts, Setting{Name: balancerMode, Value: module.Settings.BalancerMode})
 		}
 	}
+
 	opts = append(opts, dashboardSettings(cl, have)...)
 	return slices.DeleteFunc(opts, func(o Setting) bool { return setByUser(&cl.Spec, o.Name) })
 }
@@ -322,19 +343,20 @@ func valueIn(have []config.Option, who, name string) string {
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	if o, ok := action.(Optional); ok {
-		err := c.Do(ctx, cl, o.Action)
+	if optional, ok := action.(Optional); ok {
+		err := c.Do(ctx, cl, optional.Action)
 		if ceph.Errno(err) != 0 {
-			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: o.String() + ": " + err.Error(), Blocked: true, For: 5 * time.Second})
+			return kit.Waiting(kit.Wait{Reason: spec.ReasonModuleFailed, Message: optional.String() + ": " + err.Error(), Blocked: true, For: 5 * time.Second})
 		}
 		return err
 	}
-	if a, ok := action.(AdminUser); ok {
+
+	if user, ok := action.(AdminUser); ok {
 		cluster, err := c.Read(ctx, cl.Namespace)
 		if err != nil {
 			return err
 		}
-		return c.setPassword(ctx, cl.Namespace, cluster.Ceph, a)
+		return c.setPassword(ctx, cl.Namespace, cluster.Ceph, user)
 	}
 	return c.Reader.Do(ctx, cl, action)
 }

@@ -72,16 +72,19 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	if err != nil || !before.Available {
 		return probe, nil
 	}
+
 	// The probe is "pg stat", which only the active mgr answers.
 	if _, err := pg.New(cluster.Ceph).Stat(ctx); !ceph.Unreachable(err) {
 		return probe, nil
 	}
+	// The missing answer counts only if the mons still answer, and the same mgr is still active.
 	mgrs, err := cephmgr.New(cluster.Ceph).Dump(ctx)
 	if err != nil || !mgrs.Available || mgrs.Active != before.Active {
 		return probe, nil
 	}
 	probe.Unresponsive = mgrs.Active
 	probe.HasStandby = len(mgrs.Standbys) > 0
+
 	since := cl.Status.MgrUnresponsiveSince
 	if !probe.HasStandby || since == nil || probe.Now.Sub(since.Time).Abs() < failOverAfter {
 		return probe, nil
@@ -93,6 +96,7 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	if pod == nil {
 		return probe, nil
 	}
+
 	request := budget.Request{Holder: "the mgr failover", Daemons: []string{namePrefix + mgrs.Active}}
 	answer, err := w.Budget(ctx, cl, cluster.Ceph).AskMgrs(ctx, []string{mgrs.Active, mgrs.Standbys[0].Name}, request)
 	if err != nil {
@@ -101,6 +105,7 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	if answer.Refusal != nil {
 		return probe, nil
 	}
+
 	probe.Pod = pod
 	probe.Claim = answer.Claim
 	return probe, nil
@@ -108,29 +113,30 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 
 // podToFailOver returns the pod of a mgr, or nil if it is to be left alone or any mgr was failed over recently.
 func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod *corev1.Pod, _ error) {
-	d, err := kube.Lookup[appsv1.Deployment](ctx, w.Live, kit.Key{Namespace: namespace, Name: spec.App + "-" + id})
+	deployment, err := kube.Lookup[appsv1.Deployment](ctx, w.Live, kit.Key{Namespace: namespace, Name: spec.App + "-" + id})
 	if err != nil {
 		return nil, err
 	}
-	if d == nil || kube.Skipped(d) {
+	if deployment == nil || kube.Skipped(deployment) {
 		return nil, nil
 	}
+
 	list, err := kube.List(ctx, w.Live, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return nil, err
 	}
 	for i := range list.Items {
-		p := &list.Items[i]
-		last, _ := time.Parse(time.RFC3339, p.Annotations[names.FailedOverAnnotation])
+		candidate := &list.Items[i]
+		last, _ := time.Parse(time.RFC3339, candidate.Annotations[names.FailedOverAnnotation])
 		interval := failOverInterval
-		if p.Labels["mgr"] == id {
+		if candidate.Labels["mgr"] == id {
 			interval = sameMgrInterval
 		}
 		if kit.Now(ctx).Sub(last).Abs() < interval {
 			return nil, nil
 		}
-		if p.Labels["mgr"] == id && p.Status.Phase == corev1.PodRunning {
-			pod = p
+		if candidate.Labels["mgr"] == id && candidate.Status.Phase == corev1.PodRunning {
+			pod = candidate
 		}
 	}
 	return pod, nil
@@ -138,21 +144,23 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 
 // Plan implements kit.Controller.
 func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
-	p := clearUnresponsive(cl)
-	p.Next = probePeriod
+	plan := clearUnresponsive(cl)
+	plan.Next = probePeriod
 	if probe.Unresponsive == "" {
-		return p
+		return plan
 	}
+
 	problem := namePrefix + probe.Unresponsive + " is active but does not answer the operator"
 	if probe.Pod != nil {
 		record := kit.Edit("recording the failover on pod "+probe.Pod.Name, probe.Pod, func(pod *corev1.Pod) {
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.FailedOverAnnotation, probe.Now.UTC().Format(time.RFC3339))
 		})
 		event := kit.Event{Warning: true, Reason: "MgrFailedOver", Message: problem + "; a standby takes over"}
-		p.Apply = probe.Claim
-		p.Do = []kit.Action{record, kit.WithEvent{Event: event, Then: cephmgr.Fail(probe.Unresponsive)}}
-		return p
+		plan.Apply = probe.Claim
+		plan.Do = []kit.Action{record, kit.WithEvent{Event: event, Then: cephmgr.Fail(probe.Unresponsive)}}
+		return plan
 	}
+
 	outlook := "there is no standby"
 	if probe.HasStandby {
 		outlook = fmt.Sprintf("a failover is due after %v, at most every %v, and once a day for each mgr", failOverAfter, failOverInterval)
@@ -161,23 +169,26 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 	if next.Status.MgrUnresponsiveSince == nil {
 		next.Status.MgrUnresponsiveSince = new(metav1.NewTime(probe.Now))
 	}
-	p.Status = next
-	p.Conditions[0] = kit.Condition{
-		Type: names.ConditionMgrUnresponsive, Status: metav1.ConditionTrue, Reason: "MgrUnresponsive",
-		Message: problem + "; " + outlook, Hint: "check the network to it, or run kubectl castellan -n " + cl.Namespace + " ceph mgr fail",
+	plan.Status = next
+	plan.Conditions[0] = kit.Condition{
+		Type:    names.ConditionMgrUnresponsive,
+		Status:  metav1.ConditionTrue,
+		Reason:  "MgrUnresponsive",
+		Message: problem + "; " + outlook,
+		Hint:    "check the network to it, or run kubectl castellan -n " + cl.Namespace + " ceph mgr fail",
 	}
-	return p
+	return plan
 }
 
 // clearUnresponsive returns the plan that withdraws the report of an unresponsive mgr.
 func clearUnresponsive(cl *cephv1.CephCluster) kit.Plan {
-	p := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
+	plan := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMgrUnresponsive}}}
 	if cl.Status.MgrUnresponsiveSince != nil {
 		next := cl.DeepCopy()
 		next.Status.MgrUnresponsiveSince = nil
-		p.Status = next
+		plan.Status = next
 	}
-	return p
+	return plan
 }
 
 // Teardown implements kit.Controller.

@@ -110,106 +110,119 @@ func (d Dashboard) portName() string {
 }
 
 // Deployment builds a mgr's Deployment.
-func Deployment(c podspec.Cluster, m Mgr, u podspec.User) *appsv1.Deployment {
-	d := Daemon(m.ID, m.KeyVersion)
-	c.HostNetwork = m.HostNetwork
+func Deployment(cluster podspec.Cluster, mgr Mgr, user podspec.User) *appsv1.Deployment {
+	daemon := Daemon(mgr.ID, mgr.KeyVersion)
+	cluster.HostNetwork = mgr.HostNetwork
 	pod := corev1.PodSpec{
 		ServiceAccountName: App,
 		// The mgr's own modules do not talk to Kubernetes.
 		AutomountServiceAccountToken: ptr.To(false),
-		InitContainers:               []corev1.Container{podspec.CopyBin(c)},
-		Containers:                   []corev1.Container{container(c, d, m, u)},
-		Volumes:                      podspec.Volumes(c, d),
+		InitContainers:               []corev1.Container{podspec.CopyBin(cluster)},
+		Containers:                   []corev1.Container{container(cluster, daemon, mgr, user)},
+		Volumes:                      podspec.Volumes(cluster, daemon),
 	}
-	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode)
-	if m.ZoneLabel != "" {
-		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, m.ZoneLabel, m.OnePerZone)
+
+	podspec.Place(&pod, user.Placement)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, corev1.LabelHostname, !mgr.AllowMultiplePerNode)
+	if mgr.ZoneLabel != "" {
+		podspec.AddAntiAffinity(&pod, map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, mgr.ZoneLabel, mgr.OnePerZone)
 	}
-	podspec.AddUnreachableToleration(&pod, c)
-	d.Labels = map[string]string{"instance": m.ID}
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector.MatchLabels["instance"] = m.ID // Rook can update only its own selector
-	if m.MetricsPort > 0 && len(u.Annotations) == 0 {
-		dep.Spec.Template.Annotations["prometheus.io/scrape"] = "true"
-		dep.Spec.Template.Annotations["prometheus.io/port"] = strconv.Itoa(int(m.MetricsPort))
+	podspec.AddUnreachableToleration(&pod, cluster)
+
+	daemon.Labels = map[string]string{"instance": mgr.ID}
+	deployment := podspec.Deployment(cluster, daemon, pod, user)
+	deployment.Spec.Selector.MatchLabels["instance"] = mgr.ID // Rook can update only its own selector
+	if mgr.MetricsPort > 0 && len(user.Annotations) == 0 {
+		deployment.Spec.Template.Annotations["prometheus.io/scrape"] = "true"
+		deployment.Spec.Template.Annotations["prometheus.io/port"] = strconv.Itoa(int(mgr.MetricsPort))
 	}
-	return dep
+	return deployment
 }
 
-func container(c podspec.Cluster, d podspec.Daemon, m Mgr, u podspec.User) corev1.Container {
-	mgr := append([]string{"ceph-mgr"}, podspec.Flags(c, d)...)
-	mgr = append(mgr, "--client-mount-uid=0", "--client-mount-gid=0", "--foreground")
-	mgr = append(mgr, podspec.AddressFlags(c, d)...)
+func container(cluster podspec.Cluster, daemon podspec.Daemon, mgr Mgr, user podspec.User) corev1.Container {
+	argv := append([]string{"ceph-mgr"}, podspec.Flags(cluster, daemon)...)
+	argv = append(argv, "--client-mount-uid=0", "--client-mount-gid=0", "--foreground")
+	argv = append(argv, podspec.AddressFlags(cluster, daemon)...)
 	// Chown in the main container: starting an init container would slow down failover.
-	command, args := podspec.ChownCommand(d, mgr...)
+	command, args := podspec.ChownCommand(daemon, argv...)
+
 	ports := []corev1.ContainerPort{{Name: "mgr", ContainerPort: 6800, Protocol: corev1.ProtocolTCP}}
-	if m.MetricsPort > 0 {
-		ports = append(ports, corev1.ContainerPort{Name: "http-metrics", ContainerPort: m.MetricsPort, Protocol: corev1.ProtocolTCP})
+	if mgr.MetricsPort > 0 {
+		ports = append(ports, corev1.ContainerPort{Name: "http-metrics", ContainerPort: mgr.MetricsPort, Protocol: corev1.ProtocolTCP})
 	}
-	if m.Dashboard != nil {
-		ports = append(ports, corev1.ContainerPort{Name: "dashboard", ContainerPort: m.Dashboard.Port, Protocol: corev1.ProtocolTCP})
+	if mgr.Dashboard != nil {
+		ports = append(ports, corev1.ContainerPort{Name: "dashboard", ContainerPort: mgr.Dashboard.Port, Protocol: corev1.ProtocolTCP})
 	}
-	startup, liveness := podspec.Probes(d, 60)
+
+	startup, liveness := podspec.Probes(daemon, 60)
 	return corev1.Container{
-		Name: "mgr", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
-		Env: append(podspec.Env(c),
-			corev1.EnvVar{Name: "ROOK_OPERATOR_NAMESPACE", Value: c.OperatorNamespace},
+		Name:            "mgr",
+		Image:           cluster.CephImage,
+		ImagePullPolicy: cluster.PullPolicy,
+		Command:         command,
+		Args:            args,
+		Env: append(podspec.Env(cluster),
+			corev1.EnvVar{Name: "ROOK_OPERATOR_NAMESPACE", Value: cluster.OperatorNamespace},
 			corev1.EnvVar{Name: "ROOK_CEPH_CLUSTER_CRD_VERSION", Value: "v1"},
-			corev1.EnvVar{Name: "ROOK_CEPH_CLUSTER_CRD_NAME", Value: c.Name},
+			corev1.EnvVar{Name: "ROOK_CEPH_CLUSTER_CRD_NAME", Value: cluster.Name},
 			podspec.FieldEnv("ROOK_POD_IP", "status.podIP"),
 		),
-		Ports: ports, VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources,
-		StartupProbe: podspec.Override(startup, u.Startup), LivenessProbe: podspec.Override(liveness, u.Liveness),
-		SecurityContext: podspec.ChownSecurityContext(c),
+		Ports:           ports,
+		VolumeMounts:    podspec.Mounts(daemon),
+		WorkingDir:      "/var/log/ceph",
+		Resources:       user.Resources,
+		StartupProbe:    podspec.Override(startup, user.Startup),
+		LivenessProbe:   podspec.Override(liveness, user.Liveness),
+		SecurityContext: podspec.ChownSecurityContext(cluster),
 	}
 }
 
 // Services builds the active mgr's metrics and dashboard Services, if enabled. The latter gets the labels and
-// annotations of u.
-func Services(c podspec.Cluster, metricsPort int32, dash *Dashboard, u podspec.User) []*corev1.Service {
-	selector := map[string]string{"app": App, names.ClusterLabel: c.Namespace, names.MgrRoleLabel: "active"}
-	service := func(name, port string, n int32) *corev1.Service {
+// annotations of user.
+func Services(cluster podspec.Cluster, metricsPort int32, dash *Dashboard, user podspec.User) []*corev1.Service {
+	selector := map[string]string{"app": App, names.ClusterLabel: cluster.Namespace, names.MgrRoleLabel: "active"}
+	service := func(name, port string, number int32) *corev1.Service {
 		return &corev1.Service{
 			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 			ObjectMeta: metav1.ObjectMeta{
 				Name:            name,
-				Namespace:       c.Namespace,
-				Labels:          map[string]string{"app": App, names.ClusterLabel: c.Namespace},
-				OwnerReferences: []metav1.OwnerReference{c.Owner},
+				Namespace:       cluster.Namespace,
+				Labels:          map[string]string{"app": App, names.ClusterLabel: cluster.Namespace},
+				OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 			},
 			Spec: corev1.ServiceSpec{
 				Selector: selector,
-				Ports:    []corev1.ServicePort{{Name: port, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}},
+				Ports:    []corev1.ServicePort{{Name: port, Port: number, TargetPort: intstr.FromInt32(number), Protocol: corev1.ProtocolTCP}},
 			},
 		}
 	}
+
 	var list []*corev1.Service
 	if metricsPort > 0 {
 		list = append(list, service(App, "http-metrics", metricsPort))
 	}
 	if dash != nil {
-		s := service(App+"-dashboard", dash.portName(), dash.Port)
-		s.Spec.Ports[0].Port = dash.ServicePort
-		s.Labels = labels.Merge(labels.Set(u.Labels), s.Labels)
-		s.Annotations = maps.Clone(u.Annotations)
-		list = append(list, s)
+		dashboard := service(App+"-dashboard", dash.portName(), dash.Port)
+		dashboard.Spec.Ports[0].Port = dash.ServicePort
+		dashboard.Labels = labels.Merge(labels.Set(user.Labels), dashboard.Labels)
+		dashboard.Annotations = maps.Clone(user.Annotations)
+		list = append(list, dashboard)
 	}
 	return list
 }
 
 // Budget builds a PDB that allows one mgr to be unavailable. It returns nil for a single mgr,
 // which may be drained.
-func Budget(c podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
+func Budget(cluster podspec.Cluster, count int) *policyv1.PodDisruptionBudget {
 	if count < 2 {
 		return nil
 	}
 	return &policyv1.PodDisruptionBudget{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "policy/v1", Kind: "PodDisruptionBudget"},
-		ObjectMeta: metav1.ObjectMeta{Name: App + "-pdb", Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		ObjectMeta: metav1.ObjectMeta{Name: App + "-pdb", Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
 		Spec: policyv1.PodDisruptionBudgetSpec{
 			MaxUnavailable: ptr.To(intstr.FromInt(1)),
-			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.ClusterLabel: c.Namespace}},
+			Selector:       &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}},
 		},
 	}
 }
