@@ -23,31 +23,40 @@ type options nvmeofconfig.Options
 
 // render returns the file of one gateway.
 func (o options) render(name, group string) string {
-	var b strings.Builder
+	var file strings.Builder
 	for _, section := range slices.Sorted(maps.Keys(o)) {
-		fmt.Fprintf(&b, "[%s]\n", section)
+		fmt.Fprintf(&file, "[%s]\n", section)
 		for _, key := range slices.Sorted(maps.Keys(o[section])) {
-			fmt.Fprintf(&b, "%s = %s\n", key, o[section][key])
+			fmt.Fprintf(&file, "%s = %s\n", key, o[section][key])
 		}
 	}
-	return strings.NewReplacer(nvmeofconfig.PlaceholderName, name, nvmeofconfig.PlaceholderGroup, group).Replace(b.String())
+	return strings.NewReplacer(nvmeofconfig.PlaceholderName, name, nvmeofconfig.PlaceholderGroup, group).Replace(file.String())
 }
 
 // defaults returns the options that users may override.
 func defaults() options {
 	return options{
 		"gateway": {
-			"addr": placeholderIP, "enable_auth": "False", "enable_monitor_client": "True",
-			"state_update_notify": "True", "state_update_interval_sec": "5", "rebalance_period_sec": "7", "max_gws_in_grp": fmt.Sprint(nvmegw.MaxGateways),
+			"addr":                      placeholderIP,
+			"enable_auth":               "False",
+			"enable_monitor_client":     "True",
+			"state_update_notify":       "True",
+			"state_update_interval_sec": "5",
+			"rebalance_period_sec":      "7",
+			"max_gws_in_grp":            fmt.Sprint(nvmegw.MaxGateways),
 			// A listener is stored with a host name and an address, which must survive a move to another node.
-			"override_hostname": nvmeofconfig.PlaceholderName, "verify_listener_ip": "False",
+			"override_hostname":  nvmeofconfig.PlaceholderName,
+			"verify_listener_ip": "False",
 			// The default needs the certificates of the section mtls.
 			"prometheus_exporter_ssl": "False",
 		},
 		"gateway-logs": {"log_files_enabled": "False"},
 		"discovery":    {"addr": placeholderIP},
 		"spdk": {
-			"tgt_path": "/usr/local/bin/nvmf_tgt", "mem_size": "4096", "bdevs_per_cluster": "32", "timeout": "60.0",
+			"tgt_path":              "/usr/local/bin/nvmf_tgt",
+			"mem_size":              "4096",
+			"bdevs_per_cluster":     "32",
+			"timeout":               "60.0",
 			"transport_tcp_options": `{"in_capsule_data_size": 8192, "max_io_qpairs_per_ctrlr": 7}`,
 		},
 	}
@@ -60,17 +69,19 @@ func configure(spec *cephv1.NVMeOFGatewaySpec, custom string) (options, error) {
 	if err != nil {
 		return nil, child.Refuse(err)
 	}
-	out := nvmeofconfig.Options{}
+
+	merged := nvmeofconfig.Options{}
 	if spec.ConfigMapRef == "" {
-		out = nvmeofconfig.Options(defaults())
+		merged = nvmeofconfig.Options(defaults())
 	}
 	for section := range given {
 		for key, value := range given[section] {
-			out.Set(section, key, value)
+			merged.Set(section, key, value)
 		}
 	}
-	out.Set("ceph", "id", userPrefix+nvmeofconfig.PlaceholderName) // files written for Rook name the administrator
-	return options(out), nil
+
+	merged.Set("ceph", "id", userPrefix+nvmeofconfig.PlaceholderName) // files written for Rook name the administrator
+	return options(merged), nil
 }
 
 // ports returns the ports in effect. The gateway always derives its monitor port from the gateway port.
@@ -93,8 +104,10 @@ func validateName(gw *cephv1.CephNVMeOFGateway, suffix string) error {
 // validate checks what the CRD cannot.
 func validate(gw *cephv1.CephNVMeOFGateway) error {
 	spec := &gw.Spec
-	p := ports(&gw.Spec)
-	switch conflict := (&cephv1.NVMeOFGatewaySpec{Ports: &p}).PortsConflict(); {
+	effective := ports(&gw.Spec)
+	conflict := (&cephv1.NVMeOFGatewaySpec{Ports: &effective}).PortsConflict()
+
+	switch {
 	case groupOf(gw).Name != spec.Group:
 		return kit.Terminal("spec.group",
 			"cannot change, because the subsystems belong to group %q: restore it, and create another CephNVMeOFGateway for a new group", gw.Status.Group)

@@ -41,12 +41,17 @@ const (
 	ReasonUnavailable    = "GatewayUnavailable"
 )
 
-// poll applies while blocked, and resync otherwise. Ceph and the user's ConfigMap are not watched.
-const poll, resync = 5 * time.Second, 30 * time.Second
+// Ceph and the user's ConfigMap are not watched, so the controller polls them.
+const (
+	// poll is the interval while the resource is blocked.
+	poll = 5 * time.Second
+	// resync is the interval otherwise.
+	resync = 30 * time.Second
+)
 
 // Define returns the CephNVMeOFGateway controller.
-func Define(r access.Reader) kit.Definition {
-	return child.Define(r, controller{r}, kit.Options{
+func Define(reader access.Reader) kit.Definition {
+	return child.Define(reader, controller{reader}, kit.Options{
 		PlanWhileBlocked: true,
 		Watches: daemons.Watches(names.NVMeOF, &cephv1.CephNVMeOFGatewayList{}, kube.ToLabel(ownerLabel),
 			&corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}),
@@ -92,45 +97,53 @@ func (s *state) key(name string) kit.Key { return kit.Key{Namespace: s.gw.Namesp
 
 func (controller) New() *cephv1.CephNVMeOFGateway { return &cephv1.CephNVMeOFGateway{} }
 
-func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, cluster access.Cluster) (s *state, err error) {
+func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, cluster access.Cluster) (observed *state, err error) {
 	spec := &gw.Spec
-	s = &state{gw: gw, ids: idsOf(gw, min(spec.Instances, nvmegw.MaxGateways)), pods: cluster.Pods, enforceHostNetwork: cluster.Settings.EnforceHostNetwork}
-	s.settings = podspec.UserOfChild(gw)
+	observed = &state{
+		gw:                 gw,
+		ids:                idsOf(gw, min(spec.Instances, nvmegw.MaxGateways)),
+		pods:               cluster.Pods,
+		enforceHostNetwork: cluster.Settings.EnforceHostNetwork,
+	}
+	observed.settings = podspec.UserOfChild(gw)
+
 	if version, _ := release.ParseLabel(cluster.Pods.CephVersion); version.Major < 20 {
-		s.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
+		observed.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
 	} else if invalid := validateName(gw, ""); invalid != nil {
-		s.refuse(kit.Plan{Err: invalid})
+		observed.refuse(kit.Plan{Err: invalid})
 	}
-	if s.refusal != nil {
-		return s, nil // no gateway can exist
+	if observed.refusal != nil {
+		return observed, nil // no gateway can exist
 	}
-	if s.group, err = groupOf(gw).Show(ctx, cluster.Ceph); err != nil {
-		return s, err
+
+	if observed.group, err = groupOf(gw).Show(ctx, cluster.Ceph); err != nil {
+		return observed, err
 	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
 		c.observeConfig, c.observeGroup, c.observeAdoptedImage, observeCeph, c.observeUse, c.observeDaemons,
 	} {
-		if err := observe(ctx, s, cluster); err != nil {
-			return s, err
+		if err := observe(ctx, observed, cluster); err != nil {
+			return observed, err
 		}
 	}
-	return s, nil
+	return observed, nil
 }
 
-func (c controller) observeConfig(ctx context.Context, s *state, cluster access.Cluster) error {
+func (c controller) observeConfig(ctx context.Context, observed *state, cluster access.Cluster) error {
 	var override, custom corev1.ConfigMap
 	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
-	ref := s.gw.Spec.ConfigMapRef
-	if _, err := kube.Get(ctx, from, s.key(podspec.ConfigOverride), &override); err != nil {
+	ref := observed.gw.Spec.ConfigMapRef
+	if _, err := kube.Get(ctx, from, observed.key(podspec.ConfigOverride), &override); err != nil {
 		return err
 	}
 	if ref != "" {
-		if _, err := kube.Get(ctx, from, s.key(ref), &custom); err != nil {
+		if _, err := kube.Get(ctx, from, observed.key(ref), &custom); err != nil {
 			return err
 		}
 	}
-	s.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
-	s.resolveOptions(cluster, custom.Data[nvmeofconfig.Key])
+
+	observed.cephConf = cephconf.Compose(override.Data[configKey], cluster.Identity.FSID, cluster.List.MonHost())
+	observed.resolveOptions(cluster, custom.Data[nvmeofconfig.Key])
 	return nil
 }
 
@@ -141,11 +154,13 @@ func (s *state) resolveOptions(cluster access.Cluster, custom string) {
 		s.refuse(kit.Plan{Err: invalid})
 		return
 	}
+
 	ref := s.gw.Spec.ConfigMapRef
 	if ref != "" && custom == "" {
 		s.block(ReasonConfigUnusable, "spec.configMapRef: there is no ConfigMap "+ref+" with the key "+configKey, "create it")
 		return
 	}
+
 	var invalid error
 	s.options, invalid = configure(&s.gw.Spec, custom)
 	if invalid != nil && ref != "" {
@@ -156,119 +171,132 @@ func (s *state) resolveOptions(cluster access.Cluster, custom string) {
 }
 
 // observeGroup refuses a second resource for a group, since the two would restart gateways independently.
-func (c controller) observeGroup(ctx context.Context, s *state, _ access.Cluster) error {
-	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(s.gw.Namespace))
+func (c controller) observeGroup(ctx context.Context, observed *state, _ access.Cluster) error {
+	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(observed.gw.Namespace))
 	for i := range list.Items {
 		other := &list.Items[i]
-		sharesGroup := other.UID != s.gw.UID && groupOf(other) == groupOf(s.gw)
-		if sharesGroup && child.Precedes(other, s.gw, other.Status.Group != "", s.gw.Status.Group != "") {
-			s.refuse(child.Conflict("spec.group", "%s runs this group: raise its spec.instances instead", kit.Name(other)))
+		sharesGroup := other.UID != observed.gw.UID && groupOf(other) == groupOf(observed.gw)
+		if sharesGroup && child.Precedes(other, observed.gw, other.Status.Group != "", observed.gw.Status.Group != "") {
+			observed.refuse(child.Conflict("spec.group", "%s runs this group: raise its spec.instances instead", kit.Name(other)))
 		}
 	}
 	return err
 }
 
 // observeAdoptedImage finds the image of gateways that were adopted without spec.image.
-func (c controller) observeAdoptedImage(ctx context.Context, s *state, _ access.Cluster) error {
-	if s.gw.Spec.Image != "" {
+func (c controller) observeAdoptedImage(ctx context.Context, observed *state, _ access.Cluster) error {
+	if observed.gw.Spec.Image != "" {
 		return nil
 	}
-	for _, id := range s.ids {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), s.key(nameOf(id)))
+	for _, id := range observed.ids {
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), observed.key(nameOf(id)))
 		if err != nil {
 			return err
 		}
-		if d != nil && s.adoptedImage == "" {
-			s.adoptedImage = inheritedImage(d)
+		if deployment != nil && observed.adoptedImage == "" {
+			observed.adoptedImage = inheritedImage(deployment)
 		}
 	}
 	return nil
 }
 
-func observeCeph(ctx context.Context, s *state, cluster access.Cluster) error {
+func observeCeph(ctx context.Context, observed *state, cluster access.Cluster) error {
 	pools, err := pool.Recent(ctx, cluster.Recent())
 	if err != nil {
 		return err
 	}
-	name := s.gw.PoolName()
+	name := observed.gw.PoolName()
 	if _, ok := pools.Pools[name]; !ok {
-		s.block(ReasonPoolNotFound, "pool "+name+" does not exist", "create a CephBlockPool for it, or set spec.pool")
+		observed.block(ReasonPoolNotFound, "pool "+name+" does not exist", "create a CephBlockPool for it, or set spec.pool")
 	}
+
 	entities, err := auth.Recent(ctx, cluster.Recent())
 	if cephx.Selectable(cluster.Object) {
 		// Like a CSI driver, the gateway brings its own Ceph client, which may predate aes256k.
-		s.keyType = string(cephx.CSIKeyType(cluster.Object.Spec.Security.CephX, entities))
+		observed.keyType = string(cephx.CSIKeyType(cluster.Object.Spec.Security.CephX, entities))
 	}
 	return err
 }
 
-func (c controller) observeDaemons(ctx context.Context, s *state, cluster access.Cluster) error {
-	if s.refusal != nil && !s.remove {
+func (c controller) observeDaemons(ctx context.Context, observed *state, cluster access.Cluster) error {
+	if observed.refusal != nil && !observed.remove {
 		return nil
 	}
-	if !s.remove {
-		if err := c.observeHeld(ctx, s, cluster); err != nil {
+	if !observed.remove {
+		if err := c.observeHeld(ctx, observed, cluster); err != nil {
 			return err
 		}
 	}
-	ids := slices.Concat(s.ids, s.held)
-	err := cmp.Or(c.observeServices(ctx, s), c.observeManagers(ctx, s))
+
+	ids := slices.Concat(observed.ids, observed.held)
+	err := cmp.Or(c.observeServices(ctx, observed), c.observeManagers(ctx, observed))
 	if err != nil {
 		return err
 	}
-	s.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type: names.NVMeOF, Owner: s.gw, Labels: s.labels(), IDs: ids, Remove: s.remove, DeleteLostPods: true,
-		User: s.user, Deployment: s.deployment, Objects: s.objects, Register: s.register, Unregister: s.deregister,
-		Up: func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, s, ids) },
-		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+
+	observed.daemons, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
+		Type:           names.NVMeOF,
+		Owner:          observed.gw,
+		Labels:         observed.labels(),
+		IDs:            ids,
+		Remove:         observed.remove,
+		DeleteLostPods: true,
+		User:           observed.user,
+		Deployment:     observed.deployment,
+		Objects:        observed.objects,
+		Register:       observed.register,
+		Unregister:     observed.deregister,
+		Up:             func(ctx context.Context) (map[string]bool, error) { return c.up(ctx, observed, ids) },
+		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
 			var deployments []string
 			for _, id := range ids {
 				deployments = append(deployments, nameOf(id))
 			}
-			r.Daemons = []string{budget.Gateway(nameOf(r.Daemons[0]))} // they restart one at a time
-			return c.reader.Budget(ctx, cluster.Object, cluster.Ceph).AskGateways(ctx, groupOf(s.gw), deployments, r)
+			request.Daemons = []string{budget.Gateway(nameOf(request.Daemons[0]))} // they restart one at a time
+			return c.reader.Budget(ctx, cluster.Object, cluster.Ceph).AskGateways(ctx, groupOf(observed.gw), deployments, request)
 		},
 	})
 	if err != nil {
 		return err
 	}
-	return c.observeNameConflicts(ctx, s, ids)
+	return c.observeNameConflicts(ctx, observed, ids)
 }
 
 // observeNameConflicts sets a refusal if a Deployment has a gateway's name, but not its labels.
-func (c controller) observeNameConflicts(ctx context.Context, s *state, ids []string) error {
+func (c controller) observeNameConflicts(ctx context.Context, observed *state, ids []string) error {
 	for _, id := range ids {
-		if s.daemons.Deployments[id] != nil {
+		if observed.daemons.Deployments[id] != nil {
 			continue
 		}
-		taken, err := kube.Get(ctx, c.reader.Live, s.key(nameOf(id)), &appsv1.Deployment{})
+		taken, err := kube.Get(ctx, c.reader.Live, observed.key(nameOf(id)), &appsv1.Deployment{})
 		if err != nil {
 			return err
 		}
 		if taken {
-			s.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced",
-				nameOf(id), ownerLabel, s.gw.Name, id))
+			observed.refuse(child.Conflict("metadata.name", "Deployment %s lacks the labels %s=%s and ceph_daemon_id=%s: delete it to have it replaced",
+				nameOf(id), ownerLabel, observed.gw.Name, id))
 		}
 	}
 	return nil
 }
 
-func (c controller) observeServices(ctx context.Context, s *state) error {
-	s.services = map[string]*corev1.Service{}
-	list, err := kube.List(ctx, c.reader.Cache, &corev1.ServiceList{}, client.InNamespace(s.gw.Namespace), client.MatchingLabels(s.labels()))
+func (c controller) observeServices(ctx context.Context, observed *state) error {
+	observed.services = map[string]*corev1.Service{}
+	list, err := kube.List(ctx, c.reader.Cache, &corev1.ServiceList{}, client.InNamespace(observed.gw.Namespace), client.MatchingLabels(observed.labels()))
 	if err != nil {
 		return err
 	}
 	for i := range list.Items {
-		s.services[list.Items[i].Name] = &list.Items[i]
+		observed.services[list.Items[i].Name] = &list.Items[i]
 	}
-	for _, id := range s.ids {
+
+	for _, id := range observed.ids {
 		name := nameOf(id)
-		if s.services[name] != nil {
+		if observed.services[name] != nil {
 			continue
 		}
 		// The cache lacks the Services that Rook created.
-		if s.services[name], err = kube.Lookup[corev1.Service](ctx, c.reader.Live, s.key(name)); err != nil {
+		if observed.services[name], err = kube.Lookup[corev1.Service](ctx, c.reader.Live, observed.key(name)); err != nil {
 			return err
 		}
 	}
@@ -292,54 +320,66 @@ func (s *state) deregister(id string) []kit.Action {
 	return []kit.Action{groupOf(s.gw).Deregister(nameOf(id))}
 }
 
-func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) kit.Plan {
-	if s.refusal != nil {
-		return *s.refusal
+func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, observed *state) kit.Plan {
+	if observed.refusal != nil {
+		return *observed.refusal
 	}
-	status := gw.DeepCopy()
+
+	// The pool and the group are recorded before any gateway is registered, so that an edit of them can be refused.
+	updated := gw.DeepCopy()
 	if gw.Status.Pool == "" {
-		status.Status.Pool = gw.PoolName()
-		status.Status.Group = gw.Spec.Group
-		return child.Record(status, "registering the gateways")
+		updated.Status.Pool = gw.PoolName()
+		updated.Status.Group = gw.Spec.Group
+		return child.Record(updated, "registering the gateways")
 	}
-	p := s.planGateways()
-	p = kit.Join(p, kit.Plan{Status: status, Next: resync})
-	status.Status.Gateways = nil
-	status.Status.Cephx.Daemon = s.daemons.KeyStatus(gw.Status.Cephx.Daemon)
+
+	plan := observed.planGateways()
+	plan = kit.Join(plan, kit.Plan{Status: updated, Next: resync})
+	updated.Status.Gateways = nil
+	updated.Status.Cephx.Daemon = observed.daemons.KeyStatus(gw.Status.Cephx.Daemon)
+
 	var down []string
-	for _, id := range slices.Concat(s.ids, s.held) {
+	for _, id := range slices.Concat(observed.ids, observed.held) {
 		name := nameOf(id)
-		status.Status.Gateways = append(status.Status.Gateways, cephv1.NVMeOFInstanceStatus{Name: name, State: s.group.State(name), Address: s.address(id)})
-		if s.group.State(name) == nvmegw.Unavailable {
+		updated.Status.Gateways = append(updated.Status.Gateways, cephv1.NVMeOFInstanceStatus{
+			Name:    name,
+			State:   observed.group.State(name),
+			Address: observed.address(id),
+		})
+		if observed.group.State(name) == nvmegw.Unavailable {
 			down = append(down, name)
 		}
 	}
-	p.Await(s.holding)
-	if p.Wait == nil && len(down) > 0 {
-		p.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "),
+
+	plan.Await(observed.holding)
+	if plan.Wait == nil && len(down) > 0 {
+		plan.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "),
 			Hint: "check the route from the gateway's pod to the mons in ConfigMap rook-ceph-mon-endpoints", For: poll}
 	}
-	return p
+	return plan
 }
 
 // planGateways returns the plan of the daemons. It also removes external Services that the spec no longer asks for, and
 // the registrations of surplus gateways.
 func (s *state) planGateways() kit.Plan {
-	p := s.daemons.Plan()
-	idle := len(p.Do) == 0 && p.Wait == nil
+	plan := s.daemons.Plan()
+	idle := len(plan.Do) == 0 && plan.Wait == nil
+
 	for i, id := range s.allIDs() {
-		if external := s.services[nameOf(id)+externalSuffix]; external != nil && s.gw.Spec.ExternalServiceType == "" {
-			p.Delete = append(p.Delete, external)
+		external := s.services[nameOf(id)+externalSuffix]
+		if external != nil && s.gw.Spec.ExternalServiceType == "" {
+			plan.Delete = append(plan.Delete, external)
 		}
+
 		// Rook leaves the gateways that it removes registered.
 		name := nameOf(id)
 		surplus := i >= len(s.ids) && !slices.Contains(s.held, id)
 		if idle && surplus && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
-			p.Do = append(p.Do, s.deregister(id)...)
-			p.IfUnchanged = []kit.Object{s.gw}
+			plan.Do = append(plan.Do, s.deregister(id)...)
+			plan.IfUnchanged = []kit.Object{s.gw}
 		}
 	}
-	return p
+	return plan
 }
 
 func (controller) Teardown(_ *cephv1.CephNVMeOFGateway, _ access.Cluster, s *state) kit.Plan {

@@ -43,14 +43,14 @@ func defaultImage(cephVersion string) string {
 	return "quay.io/ceph/nvmeof:1.5"
 }
 
-// inheritedImage returns the image that a former operator chose for d, or "".
-func inheritedImage(d *appsv1.Deployment) string {
-	for _, c := range d.Spec.Template.Spec.Containers {
-		if c.Name == container && rollout.Foreign(d) {
+// inheritedImage returns the image that a former operator chose for deployment, or "".
+func inheritedImage(deployment *appsv1.Deployment) string {
+	for _, c := range deployment.Spec.Template.Spec.Containers {
+		if c.Name == container && rollout.Foreign(deployment) {
 			return c.Image
 		}
 	}
-	return d.Annotations[names.InheritedImageAnnotation]
+	return deployment.Annotations[names.InheritedImageAnnotation]
 }
 
 // idsOf returns the IDs of the first n gateways: <name>-a, <name>-b, ...
@@ -103,24 +103,30 @@ func (s *state) gatewayContainer() corev1.Container {
 	tcp := func(port int32) corev1.ProbeHandler {
 		return corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port)}}
 	}
-	c := corev1.Container{
-		Name: container, Image: cmp.Or(spec.Image, s.adoptedImage, defaultImage(s.pods.CephVersion)), ImagePullPolicy: s.pods.PullPolicy,
-		Args: []string{"-c", configFile}, Resources: s.settings.Resources,
+
+	gateway := corev1.Container{
+		Name:            container,
+		Image:           cmp.Or(spec.Image, s.adoptedImage, defaultImage(s.pods.CephVersion)),
+		ImagePullPolicy: s.pods.PullPolicy,
+		Args:            []string{"-c", configFile},
+		Resources:       s.settings.Resources,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
 		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
 		// The management port opens once the mons know of the new process and the subsystems are loaded.
 		// The I/O port stays closed until there is a listener.
 		ReadinessProbe: &corev1.Probe{ProbeHandler: tcp(ports(spec).GatewayPort), PeriodSeconds: 2, TimeoutSeconds: 2, FailureThreshold: 15},
 	}
+
 	if own := s.settings.Liveness; own != nil {
 		// A gateway has no liveness probe by default, so the user may choose the check.
 		check := cmp.Or(ptr.Deref(own.Probe, corev1.Probe{}).ProbeHandler, tcp(ports(spec).IOPort))
-		c.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: check, InitialDelaySeconds: 60, FailureThreshold: 10}, own)
+		gateway.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: check, InitialDelaySeconds: 60, FailureThreshold: 10}, own)
 	}
-	for _, p := range s.servicePorts() {
-		c.Ports = append(c.Ports, corev1.ContainerPort{Name: p.Name, ContainerPort: p.Port, Protocol: p.Protocol})
+
+	for _, servicePort := range s.servicePorts() {
+		gateway.Ports = append(gateway.Ports, corev1.ContainerPort{Name: servicePort.Name, ContainerPort: servicePort.Port, Protocol: servicePort.Protocol})
 	}
-	return c
+	return gateway
 }
 
 func (s *state) daemon(id string) podspec.Daemon {
@@ -128,19 +134,25 @@ func (s *state) daemon(id string) podspec.Daemon {
 }
 
 func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
-	c := s.pods
-	d := s.daemon(id)
+	cluster := s.pods
+	daemon := s.daemon(id)
 	gateway := s.gatewayContainer()
-	c.HostNetwork = s.hostNetwork()
-	c.LogCollector = nil
-	d.KeyringVersion = keyVersion
+	cluster.HostNetwork = s.hostNetwork()
+	cluster.LogCollector = nil
+	daemon.KeyringVersion = keyVersion
+
 	pod := corev1.PodSpec{
-		ServiceAccountName: app, Hostname: d.Name, Containers: []corev1.Container{gateway},
+		ServiceAccountName: app,
+		Hostname:           daemon.Name,
+		Containers:         []corev1.Container{gateway},
 		InitContainers: []corev1.Container{{
-			Name: "write-config", Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy,
-			Command:      []string{"castellan-node", "substitute", cephDir + "/" + configKey, configFile, placeholderIP, "$(POD_IP)"},
-			Env:          []corev1.EnvVar{podspec.FieldEnv("POD_IP", "status.podIP")},
-			VolumeMounts: gateway.VolumeMounts, SecurityContext: podspec.RestrictedSecurityContext(c),
+			Name:            "write-config",
+			Image:           cluster.NodeImage,
+			ImagePullPolicy: cluster.OwnPullPolicy,
+			Command:         []string{"castellan-node", "substitute", cephDir + "/" + configKey, configFile, placeholderIP, "$(POD_IP)"},
+			Env:             []corev1.EnvVar{podspec.FieldEnv("POD_IP", "status.podIP")},
+			VolumeMounts:    gateway.VolumeMounts,
+			SecurityContext: podspec.RestrictedSecurityContext(cluster),
 		}},
 		Volumes: []corev1.Volume{
 			// The gateway keeps opening new connections, so its ceph.conf must follow the mons.
@@ -153,8 +165,9 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 	}
 	podspec.Place(&pod, s.settings.Placement)
 	podspec.AddAntiAffinity(&pod, s.labels(), corev1.LabelHostname, false)
-	podspec.AddUnreachableToleration(&pod, c)
-	deployment := podspec.Deployment(c, d, pod, s.settings)
+	podspec.AddUnreachableToleration(&pod, cluster)
+
+	deployment := podspec.Deployment(cluster, daemon, pod, s.settings)
 	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = names.Hash(s.config(id))
 	if s.adoptedImage != "" {
 		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.adoptedImage)
@@ -182,9 +195,13 @@ func (s *state) objects(id string) []kit.Object {
 	if s.gw.Spec.ExternalServiceType != "" {
 		list = append(list, s.externalService(id))
 	}
-	if d := s.daemons.Deployments[id]; d != nil && d.Spec.Template.Annotations[names.ConfigHashAnnotation] == "" && !s.daemons.Outdated(id) {
+
+	deployment := s.daemons.Deployments[id]
+	fromRook := deployment != nil && deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] == ""
+	if fromRook && !s.daemons.Outdated(id) {
 		return list // a pod of Rook has another key, and could not start with our configuration
 	}
+
 	service := s.service(id, "", s.servicePorts())
 	headless := s.hostNetwork()
 	if live := s.services[service.Name]; live != nil {
@@ -193,8 +210,10 @@ func (s *state) objects(id string) []kit.Object {
 	if headless {
 		service.Spec.ClusterIP = corev1.ClusterIPNone
 	}
+
 	return append(list, service, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Name: configName(id)}, Data: map[string]string{configKey: s.config(id), "ceph.conf": s.cephConf},
+		ObjectMeta: metav1.ObjectMeta{Name: configName(id)},
+		Data:       map[string]string{configKey: s.config(id), "ceph.conf": s.cephConf},
 	})
 }
 

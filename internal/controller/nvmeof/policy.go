@@ -24,54 +24,56 @@ const driverSuffix = "nvmeof.csi.ceph.com-ctrlplugin"
 
 // observeManagers finds who may manage the gateways: the namespaces of the cluster, the operator and the
 // CSI drivers, and the nodes if a driver uses their network.
-func (c controller) observeManagers(ctx context.Context, s *state) error {
+func (c controller) observeManagers(ctx context.Context, observed *state) error {
 	deployments, err := kube.List(ctx, c.reader.Cache, &appsv1.DeploymentList{})
 	if err != nil {
 		return err
 	}
-	namespaces := sets.New(s.gw.Namespace, c.reader.Operator.Namespace).Delete("")
+
+	namespaces := sets.New(observed.gw.Namespace, c.reader.Operator.Namespace).Delete("")
 	onHost := false
 	for i := range deployments.Items {
-		d := &deployments.Items[i]
-		isDriver, err := c.belongsToDriver(ctx, d)
+		deployment := &deployments.Items[i]
+		isDriver, err := c.belongsToDriver(ctx, deployment)
 		if err != nil {
 			return err
 		}
 		if isDriver {
-			namespaces.Insert(d.Namespace)
-			onHost = onHost || d.Spec.Template.Spec.HostNetwork
+			namespaces.Insert(deployment.Namespace)
+			onHost = onHost || deployment.Spec.Template.Spec.HostNetwork
 		}
 	}
-	s.managers = []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
+	observed.managers = []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 		{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: sets.List(namespaces)},
 	}}}}
 	if !onHost {
 		return nil
 	}
+
 	nodes, err := kube.List(ctx, c.reader.Cache, &corev1.NodeList{})
 	addresses := sets.New[string]()
 	for i := range nodes.Items {
-		for _, a := range nodes.Items[i].Status.Addresses {
-			if ip, err := netip.ParseAddr(a.Address); err == nil && a.Type == corev1.NodeInternalIP {
+		for _, address := range nodes.Items[i].Status.Addresses {
+			if ip, err := netip.ParseAddr(address.Address); err == nil && address.Type == corev1.NodeInternalIP {
 				addresses.Insert(netip.PrefixFrom(ip, ip.BitLen()).String())
 			}
 		}
 	}
 	for _, cidr := range sets.List(addresses) {
-		s.managers = append(s.managers, networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr}})
+		observed.managers = append(observed.managers, networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: cidr}})
 	}
 	return err
 }
 
-// belongsToDriver reports whether d is the controller plugin of an NVMe-oF Driver. The Driver must exist, because an
+// belongsToDriver reports whether deployment is the controller plugin of an NVMe-oF Driver. The Driver must exist, because an
 // operator that watches all namespaces also sees the Deployments of tenants, who choose their labels and owners.
-func (c controller) belongsToDriver(ctx context.Context, d *appsv1.Deployment) (bool, error) {
-	owner := metav1.GetControllerOf(d)
-	if !strings.HasSuffix(d.Name, driverSuffix) || owner == nil || owner.Kind != "Driver" {
+func (c controller) belongsToDriver(ctx context.Context, deployment *appsv1.Deployment) (bool, error) {
+	owner := metav1.GetControllerOf(deployment)
+	if !strings.HasSuffix(deployment.Name, driverSuffix) || owner == nil || owner.Kind != "Driver" {
 		return false, nil
 	}
 
-	driver, err := kube.Lookup[csiv1.Driver](ctx, c.reader.Live, client.ObjectKey{Namespace: d.Namespace, Name: owner.Name})
+	driver, err := kube.Lookup[csiv1.Driver](ctx, c.reader.Live, client.ObjectKey{Namespace: deployment.Namespace, Name: owner.Name})
 	if meta.IsNoMatchError(err) {
 		return false, nil
 	}
@@ -84,15 +86,18 @@ func (s *state) policy(id string) *networkingv1.NetworkPolicy {
 	tcp := func(port int32) networkingv1.NetworkPolicyPort {
 		return networkingv1.NetworkPolicyPort{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(port))}
 	}
-	p := ports(&s.gw.Spec)
-	open := []networkingv1.NetworkPolicyPort{tcp(p.IOPort), tcp(p.DiscoveryPort)} // for network plugins without port ranges
+
+	effective := ports(&s.gw.Spec)
+	open := []networkingv1.NetworkPolicyPort{tcp(effective.IOPort), tcp(effective.DiscoveryPort)} // for network plugins without port ranges
 	// The ranges below and above the management ports, which are GatewayPort-1 and GatewayPort.
-	for _, r := range [][2]int32{{1, p.GatewayPort - 2}, {p.GatewayPort + 1, math.MaxUint16}} {
-		if port := tcp(r[0]); r[0] <= r[1] {
-			port.EndPort = new(r[1])
+	for _, span := range []struct{ first, last int32 }{{1, effective.GatewayPort - 2}, {effective.GatewayPort + 1, math.MaxUint16}} {
+		if span.first <= span.last {
+			port := tcp(span.first)
+			port.EndPort = new(span.last)
 			open = append(open, port)
 		}
 	}
+
 	return &networkingv1.NetworkPolicy{ObjectMeta: metav1.ObjectMeta{Name: nameOf(id)}, Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{"app": app, "ceph_daemon_id": id}},
 		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},

@@ -24,37 +24,38 @@ func serving(group nvmegw.Map, ids []string) []string {
 
 // up returns the gateways that are in service. None becomes Available before the group has listeners,
 // so until then a ready pod has to do.
-func (c controller) up(ctx context.Context, s *state, ids []string) (map[string]bool, error) {
+func (c controller) up(ctx context.Context, observed *state, ids []string) (map[string]bool, error) {
 	up := map[string]bool{}
-	available := serving(s.group, ids)
+	available := serving(observed.group, ids)
 	for _, id := range ids {
 		up[id] = slices.Contains(available, id)
-		if len(available) == 0 && s.group.State(nameOf(id)) == nvmegw.Created {
-			d, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), s.key(nameOf(id)))
+		if len(available) == 0 && observed.group.State(nameOf(id)) == nvmegw.Created {
+			deployment, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), observed.key(nameOf(id)))
 			if err != nil {
 				return nil, err
 			}
-			up[id] = d != nil && kube.RolledOut(d)
+			up[id] = deployment != nil && kube.RolledOut(deployment)
 		}
 	}
 	return up, nil
 }
 
 // observeHeld finds the gateways that must stay although spec.instances was lowered.
-func (c controller) observeHeld(ctx context.Context, s *state, cluster access.Cluster) error {
+func (c controller) observeHeld(ctx context.Context, observed *state, cluster access.Cluster) error {
 	// The last path of the initiators stays until a gateway of the spec serves I/O.
-	if len(serving(s.group, s.ids)) == 0 {
-		if s.held = serving(s.group, s.allIDs()); len(s.held) > 0 {
-			s.holding = budget.LastPath("cannot remove gateway " + kit.Few(s.held) + ": ")
+	if len(serving(observed.group, observed.ids)) == 0 {
+		observed.held = serving(observed.group, observed.allIDs())
+		if len(observed.held) > 0 {
+			observed.holding = budget.LastPath("cannot remove gateway " + kit.Few(observed.held) + ": ")
 		}
 	}
 
 	// Rook leaves the gateways that it removes registered, so only a Deployment shows that one still runs.
-	for _, id := range s.allIDs()[len(s.ids):] {
-		if !s.group.Registered(nameOf(id)) || slices.Contains(s.held, id) {
+	for _, id := range observed.allIDs()[len(observed.ids):] {
+		if !observed.group.Registered(nameOf(id)) || slices.Contains(observed.held, id) {
 			continue
 		}
-		runs, err := kube.Get(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), s.key(nameOf(id)), &appsv1.Deployment{})
+		runs, err := kube.Get(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), observed.key(nameOf(id)), &appsv1.Deployment{})
 		if err != nil {
 			return err
 		}
@@ -67,8 +68,8 @@ func (c controller) observeHeld(ctx context.Context, s *state, cluster access.Cl
 			return err
 		}
 		if len(volumes) > 0 {
-			s.held = append(s.held, id)
-			s.holding = volumes.WaitToEdit("spec.instances", "remove gateway "+id)
+			observed.held = append(observed.held, id)
+			observed.holding = volumes.WaitToEdit("spec.instances", "remove gateway "+id)
 		}
 	}
 	return nil
@@ -76,37 +77,40 @@ func (c controller) observeHeld(ctx context.Context, s *state, cluster access.Cl
 
 // observeUse decides, from live state, whether a deletion may proceed. The mons count namespaces only
 // while a gateway serves them, and a restart must not let a blocked deletion through.
-func (c controller) observeUse(ctx context.Context, s *state, cluster access.Cluster) error {
-	if s.gw.DeletionTimestamp == nil {
+func (c controller) observeUse(ctx context.Context, observed *state, cluster access.Cluster) error {
+	if observed.gw.DeletionTimestamp == nil {
 		return nil
 	}
+
 	var gateways []consumers.Place
-	for _, id := range s.allIDs() {
+	for _, id := range observed.allIDs() {
 		gateways = append(gateways, consumers.Gateway(nameOf(id)))
 	}
 	volumes, err := child.Consumers(c.reader, cluster).Find(ctx, gateways...)
 	if err != nil {
 		return err
 	}
+
 	var namespaces int
-	registered := slices.ContainsFunc(s.allIDs(), func(id string) bool { return s.group.Registered(nameOf(id)) })
-	if registered && !child.Forced(s.gw) {
-		namespaces = s.group.Namespaces
+	registered := slices.ContainsFunc(observed.allIDs(), func(id string) bool { return observed.group.Registered(nameOf(id)) })
+	if registered && !child.Forced(observed.gw) {
+		namespaces = observed.group.Namespaces
 		if namespaces == 0 {
-			if namespaces, err = groupOf(s.gw).StoredNamespaces(ctx, cluster.Objects); err != nil {
+			if namespaces, err = groupOf(observed.gw).StoredNamespaces(ctx, cluster.Objects); err != nil {
 				return err
 			}
 		}
 	}
+
 	blockers := volumes.Blockers()
 	hint := "delete them"
 	if namespaces > 0 {
-		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(s.gw).Name))
+		blockers = append(blockers, fmt.Sprintf("%d NVMe namespaces of group %s", namespaces, groupOf(observed.gw).Name))
 	}
 	if len(volumes) == 0 {
 		hint += ", or set the annotation " + names.ForceDeletionAnnotation + "=true to cut off their initiators"
 	}
-	s.inUse = blockers.Wait(hint)
-	s.remove = s.inUse == nil
+	observed.inUse = blockers.Wait(hint)
+	observed.remove = observed.inUse == nil
 	return nil
 }
