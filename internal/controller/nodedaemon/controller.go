@@ -44,13 +44,16 @@ type Controller struct{ access.Reader }
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	return kit.Options{
-		Name: "nodedaemon", Gate: access.AwaitBootstrap, AdoptFrom: pods.FormerOperators(),
+		Name:      "nodedaemon",
+		Gate:      access.AwaitBootstrap,
+		AdoptFrom: pods.FormerOperators(),
 		Report:    kit.ComponentReport(names.ComponentNodeDaemons),
 		Owns:      []kit.Object{&appsv1.Deployment{}, &corev1.Secret{}, &corev1.ConfigMap{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Service{}},
 		OwnsNamed: access.Named(spec.CrashApp+"-", spec.ExporterApp, spec.ExporterApp+"-", spec.CrashSecret, spec.FactsApp),
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, When: podMoved(), Map: func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-				if app := obj.GetLabels()["app"]; !isDaemon(app) && app != spec.FactsApp {
+				app := obj.GetLabels()["app"]
+				if !isDaemon(app) && app != spec.FactsApp {
 					return nil
 				}
 				return toAll(ctx, cache, obj)
@@ -65,21 +68,26 @@ func Options() kit.Options {
 // podMoved matches a pod that is scheduled or has ended, and any change to a facts pod.
 func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*corev1.Pod)
-		b, okB := e.ObjectNew.(*corev1.Pod)
-		return !okA || !okB || a.Spec.NodeName != b.Spec.NodeName || kube.PodEnded(a) != kube.PodEnded(b) || a.Labels["app"] == spec.FactsApp
+		before, okBefore := e.ObjectOld.(*corev1.Pod)
+		after, okAfter := e.ObjectNew.(*corev1.Pod)
+		if !okBefore || !okAfter {
+			return true
+		}
+		moved := before.Spec.NodeName != after.Spec.NodeName || kube.PodEnded(before) != kube.PodEnded(after)
+		return moved || before.Labels["app"] == spec.FactsApp
 	}}
 }
 
 // firstReady matches a cluster first becoming ready and changes to the accepted image.
 func firstReady() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		if !okA || !okB {
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		if !okBefore || !okAfter {
 			return true
 		}
-		return (a.Status.ObservedGeneration == 0) != (b.Status.ObservedGeneration == 0) || acceptedImage(a) != acceptedImage(b)
+		readinessChanged := (before.Status.ObservedGeneration == 0) != (after.Status.ObservedGeneration == 0)
+		return readinessChanged || acceptedImage(before) != acceptedImage(after)
 	}}
 }
 
@@ -128,18 +136,24 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{
-		Now: kit.Now(ctx), Daemons: map[string][]*corev1.Pod{}, Nodes: map[string]*corev1.Node{},
-		Crash: map[string]*appsv1.Deployment{}, Exporters: map[string]*appsv1.Deployment{}, KeyVersions: map[string]string{},
+		Now:         kit.Now(ctx),
+		Daemons:     map[string][]*corev1.Pod{},
+		Nodes:       map[string]*corev1.Node{},
+		Crash:       map[string]*appsv1.Deployment{},
+		Exporters:   map[string]*appsv1.Deployment{},
+		KeyVersions: map[string]string{},
 		OurMonitors: map[string]bool{},
 	}
 	if acceptedImage(cl) == "" || !shouldRun(cl, observed.Now) {
 		return observed, nil
 	}
+
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
+
 	// readDeployments needs the image facts and the nodes, and observeRollouts needs all that precedes it.
 	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.readImageFacts, c.readPodsAndNodes, c.readDeployments, c.readKeySecrets, c.readServiceMonitors, c.observeRollouts,
@@ -160,7 +174,13 @@ func (c *Controller) observeRollouts(ctx context.Context, cl *cephv1.CephCluster
 	observed.Sets = desiredSets(cl, *observed)
 	for i, set := range observed.Sets {
 		observed.Sets[i].Rollout, err = rollout.Observe(ctx, rollout.Group{
-			Type: set.Type, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: set.Daemons, Cache: c.Cache, Live: c.Live, Limit: rolloutBatch,
+			Type:      set.Type,
+			Cluster:   cl,
+			NodeImage: observed.Cluster.NodeImage,
+			Daemons:   set.Daemons,
+			Cache:     c.Cache,
+			Live:      c.Live,
+			Limit:     rolloutBatch,
 			Domains: func(context.Context) (map[string]string, error) {
 				domains := map[string]string{}
 				for _, d := range set.Daemons {
@@ -192,11 +212,12 @@ func (c *Controller) readPodsAndNodes(ctx context.Context, cl *cephv1.CephCluste
 		return fmt.Errorf("listing the cluster's pods: %w", err)
 	}
 	for i := range list.Items {
-		p := &list.Items[i]
-		if isDaemon(p.Labels["app"]) && p.Labels[names.MonCanaryLabel] != "true" && p.Spec.NodeName != "" {
-			observed.Daemons[p.Spec.NodeName] = append(observed.Daemons[p.Spec.NodeName], p)
+		pod := &list.Items[i]
+		if isDaemon(pod.Labels["app"]) && pod.Labels[names.MonCanaryLabel] != "true" && pod.Spec.NodeName != "" {
+			observed.Daemons[pod.Spec.NodeName] = append(observed.Daemons[pod.Spec.NodeName], pod)
 		}
 	}
+
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
@@ -219,13 +240,15 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 		if err := c.listDeployments(ctx, cl.Namespace, kind.app, kind.to); err != nil {
 			return fmt.Errorf("listing the Deployments of %s: %w", kind.app, err)
 		}
+
 		missing := func(node string) bool {
-			n := observed.Nodes[node]
-			return n != nil && n.Labels[corev1.LabelHostname] != "" && kind.to[deploymentName(node, kind.name(node), kind.to)] == nil
+			object := observed.Nodes[node]
+			return object != nil && object.Labels[corev1.LabelHostname] != "" && kind.to[deploymentName(node, kind.name(node), kind.to)] == nil
 		}
 		if !kind.enabled || observed.Facts == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(observed.Daemons)), missing) {
 			continue
 		}
+
 		// The cache may not have seen a creation yet.
 		live, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": kind.app})
 		if err != nil {
@@ -250,6 +273,7 @@ func (c *Controller) listDeployments(ctx context.Context, namespace, app string,
 	if err != nil {
 		return err
 	}
+
 	own, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.MatchingLabels{"app": app})
 	for _, items := range [][]appsv1.Deployment{foreign.Items, own.Items} {
 		for i := range items {
@@ -262,12 +286,12 @@ func (c *Controller) listDeployments(ctx context.Context, namespace, app string,
 // readKeySecrets reads the users' Secrets.
 func (c *Controller) readKeySecrets(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.CrashSecret, spec.ExporterSecret} {
-		s, err := kube.Lookup[corev1.Secret](ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: name})
+		secret, err := kube.Lookup[corev1.Secret](ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: name})
 		if err != nil {
 			return fmt.Errorf("reading the key of a node daemon: %w", err)
 		}
-		if s != nil {
-			observed.KeyVersions[name] = cephx.Version(s)
+		if secret != nil {
+			observed.KeyVersions[name] = cephx.Version(secret)
 		}
 	}
 	return nil
@@ -277,23 +301,23 @@ func (c *Controller) readKeySecrets(ctx context.Context, cl *cephv1.CephCluster,
 // operator owns.
 func (c *Controller) readServiceMonitors(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, name := range []string{spec.MgrMonitor, spec.ExporterMonitor} {
-		m, err := c.LookupOptional(ctx, spec.MonitorRef(cl.Namespace, name), cl.Spec.Monitoring.Enabled)
+		monitor, err := c.LookupOptional(ctx, spec.MonitorRef(cl.Namespace, name), cl.Spec.Monitoring.Enabled)
 		if err != nil {
 			return fmt.Errorf("looking for ServiceMonitors: %w", err)
 		}
-		observed.HasMonitorCRD = m.Installed
-		observed.OurMonitors[name] = m.Ours
+		observed.HasMonitorCRD = monitor.Installed
+		observed.OurMonitors[name] = monitor.Ours
 	}
 	return nil
 }
 
 // readCephUsers asks Ceph for the users that are needed and have no Secret yet.
 func (c *Controller) readCephUsers(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
-	for _, u := range usersWithoutSecret(cl, *observed) {
-		e, err := auth.New(commander).Get(ctx, u.Entity)
+	for _, user := range usersWithoutSecret(cl, *observed) {
+		entity, err := auth.New(commander).Get(ctx, user.Entity)
 		switch {
 		case err == nil:
-			observed.Users = append(observed.Users, e)
+			observed.Users = append(observed.Users, entity)
 		case !ceph.NotFound(err):
 			observed.Unreachable = err.Error()
 			return nil
@@ -308,37 +332,39 @@ func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit
 // tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
 func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
-	for _, p := range list {
-		for _, t := range p.Spec.Tolerations {
-			if t.TolerationSeconds == nil && !strings.HasPrefix(t.Key, "node.kubernetes.io/") {
-				byText[t.String()] = t
+	for _, pod := range list {
+		for _, toleration := range pod.Spec.Tolerations {
+			if toleration.TolerationSeconds == nil && !strings.HasPrefix(toleration.Key, "node.kubernetes.io/") {
+				byText[toleration.String()] = toleration
 			}
 		}
 	}
-	out := make([]corev1.Toleration, 0, len(byText))
-	for _, k := range slices.Sorted(maps.Keys(byText)) {
-		out = append(out, byText[k])
+
+	union := make([]corev1.Toleration, 0, len(byText))
+	for _, text := range slices.Sorted(maps.Keys(byText)) {
+		union = append(union, byText[text])
 	}
-	return out
+	return union
 }
 
 // readImageFacts reads the stored image facts and the result of the facts Job.
 func (c *Controller) readImageFacts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	key := types.NamespacedName{Namespace: cl.Namespace, Name: spec.FactsApp}
-	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
+	stored, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, key)
 	if err != nil {
 		return fmt.Errorf("reading the image facts: %w", err)
 	}
-	if cm != nil {
+	if stored != nil {
 		// Invalid facts cause the image to be inspected again.
-		if f, err := wire.ParseImageFacts(cm.Data["facts"]); err == nil {
-			observed.Facts = &f
-			observed.FactsImage = cm.Data["image"]
+		if facts, err := wire.ParseImageFacts(stored.Data["facts"]); err == nil {
+			observed.Facts = &facts
+			observed.FactsImage = stored.Data["image"]
 		}
 		if rollout.Forecasting(ctx) { // a dry run cannot inspect a new image, and assumes the same facts
 			observed.FactsImage = acceptedImage(cl)
 		}
 	}
+
 	job, err := kube.Lookup[batchv1.Job](ctx, c.Cache, key)
 	if err != nil {
 		return fmt.Errorf("reading the image facts Job: %w", err)
@@ -347,6 +373,7 @@ func (c *Controller) readImageFacts(ctx context.Context, cl *cephv1.CephCluster,
 		return nil
 	}
 	observed.Job = job
+
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.FactsApp}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the image facts pods: %w", err)

@@ -43,28 +43,30 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			},
 		}
 	}
-	p := kit.Plan{}
+
+	plan := kit.Plan{}
 	crash, metrics, exporters := enabledDaemons(cl, observed)
 	if crash || metrics {
-		p = inspectImage(cl, observed)
+		plan = inspectImage(cl, observed)
 	}
+
 	observed.Cluster = observed.inspected()
-	p = kit.Join(p, planUsers(cl, observed), planPruner(cl, observed, crash), planServiceMonitors(cl, observed, metrics, exporters))
+	plan = kit.Join(plan, planUsers(cl, observed), planPruner(cl, observed, crash), planServiceMonitors(cl, observed, metrics, exporters))
 	for _, set := range observed.Sets {
-		roll := set.Rollout.Plan()
-		p = kit.Join(p, set.Plan, kit.Plan{Apply: roll.Apply, Wait: roll.Wait})
+		step := set.Rollout.Plan()
+		plan = kit.Join(plan, set.Plan, kit.Plan{Apply: step.Apply, Wait: step.Wait})
 	}
-	return p
+	return plan
 }
 
 // inspected returns the pod settings for the latest image whose facts are known.
 func (s *Observed) inspected() podspec.Cluster {
-	c := s.Cluster
+	cluster := s.Cluster
 	if s.Facts != nil {
-		c.CephImage = s.FactsImage
-		c.CephUID = s.Facts.UID
+		cluster.CephImage = s.FactsImage
+		cluster.CephUID = s.Facts.UID
 	}
-	return c
+	return cluster
 }
 
 // Set is the desired state of one type of node daemon. Plan holds everything but the writes to
@@ -84,14 +86,15 @@ func desiredSets(cl *cephv1.CephCluster, observed Observed) []Set {
 
 // inspectImage collects and stores the facts of the accepted image.
 func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	var p kit.Plan
+	var plan kit.Plan
 	want := acceptedImage(cl)
 	if observed.Facts != nil && observed.FactsImage == want {
 		if observed.Job != nil {
-			p.Delete = append(p.Delete, jobs.Ref(observed.Job))
+			plan.Delete = append(plan.Delete, jobs.Ref(observed.Job))
 		}
-		return p
+		return plan
 	}
+
 	job := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter))
 	live := observed.Job
 	policy := jobs.Policy{Access: jobs.ReadOnly, Retry: retryAfter, NoResult: true}
@@ -100,26 +103,28 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		policy.OtherSettings = podspec.SettingsChanged(live, job)
 	}
 	run := jobs.Evaluate(job.Name, live, observed.JobPods, observed.Now, policy)
+
 	if run.Output != "" && !policy.OtherRequest {
-		f, err := wire.ParseImageFacts(run.Output)
+		facts, err := wire.ParseImageFacts(run.Output)
 		if err == nil {
-			return kit.Plan{Apply: []kit.Object{spec.FactsMap(observed.Cluster, want, f)}}
+			return kit.Plan{Apply: []kit.Object{spec.FactsMap(observed.Cluster, want, facts)}}
 		}
 		run.Problem = cephv1.WithHint(err.Error(), "")
 	}
-	p = run.Plan(job, observed.Now)
-	p.Await(&kit.Wait{
+
+	plan = run.Plan(job, observed.Now)
+	plan.Await(&kit.Wait{
 		Reason:  "InspectingImage",
 		Message: "inspecting " + want + " for the ceph UID and binaries",
 		Object:  "Job " + spec.FactsApp,
 		For:     time.Minute,
 	})
 	if run.Problem != "" {
-		p.Wait.Message = want + " could not be inspected for the ceph UID and binaries: " + run.Problem
-		p.Wait.Hint = cephv1.HintOf(run.Problem)
-		p.Wait.Blocked = true
+		plan.Wait.Message = want + " could not be inspected for the ceph UID and binaries: " + run.Problem
+		plan.Wait.Hint = cephv1.HintOf(run.Problem)
+		plan.Wait.Blocked = true
 	}
-	return p
+	return plan
 }
 
 // retryAfter is how long a Job that ended without a result is kept.
@@ -137,12 +142,12 @@ func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, 
 func usersWithoutSecret(cl *cephv1.CephCluster, observed Observed) []cephx.User {
 	crash, _, exporters := enabledDaemons(cl, observed)
 	var need []cephx.User
-	for _, u := range []struct {
+	for _, daemon := range []struct {
 		on   bool
 		user cephx.User
 	}{{crash, spec.CrashUser()}, {exporters, spec.ExporterUser()}} {
-		if u.on && observed.KeyVersions[u.user.Secret] == "" {
-			need = append(need, u.user)
+		if daemon.on && observed.KeyVersions[daemon.user.Secret] == "" {
+			need = append(need, daemon.user)
 		}
 	}
 	return need
@@ -150,85 +155,93 @@ func usersWithoutSecret(cl *cephv1.CephCluster, observed Observed) []cephx.User 
 
 // planUsers creates the missing Ceph users and their Secrets.
 func planUsers(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	var p kit.Plan
+	var plan kit.Plan
 	need := usersWithoutSecret(cl, observed)
 	if len(need) == 0 {
-		return p
+		return plan
 	}
 	if observed.Unreachable != "" {
-		p.Await(&kit.Wait{Reason: "MonsNotReady", Message: "node daemons wait for the mons: " + observed.Unreachable, For: 5 * time.Second})
-		return p
+		plan.Await(&kit.Wait{Reason: "MonsNotReady", Message: "node daemons wait for the mons: " + observed.Unreachable, For: 5 * time.Second})
+		return plan
 	}
+
 	apply, do := cephx.Plan(observed.Cluster, observed.Users, need)
-	p.Apply = append(p.Apply, apply...)
-	p.Do = append(p.Do, do...)
-	return p
+	plan.Apply = append(plan.Apply, apply...)
+	plan.Do = append(plan.Do, do...)
+	return plan
 }
 
 // crashCollectors plans a crash collector for each node with Ceph daemons.
-func crashCollectors(cl *cephv1.CephCluster, observed Observed, on bool) Set {
-	p := Set{Type: names.CrashCollector}
+func crashCollectors(cl *cephv1.CephCluster, observed Observed, enabled bool) Set {
+	set := Set{Type: names.CrashCollector}
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
-	ready := on && observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != ""
-	syncDeployments(observed, on, ready, observed.Crash, &p, builder{
-		name: spec.CrashName, inputs: []any{observed.Cluster, observed.KeyVersions[spec.CrashSecret], user},
-		build: func(at spec.Place) *appsv1.Deployment {
-			return spec.CrashCollector(observed.Cluster, at, observed.KeyVersions[spec.CrashSecret], user)
+	ready := enabled && observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != ""
+	syncDeployments(observed, enabled, ready, observed.Crash, &set, builder{
+		name:   spec.CrashName,
+		inputs: []any{observed.Cluster, observed.KeyVersions[spec.CrashSecret], user},
+		build: func(place spec.Place) *appsv1.Deployment {
+			return spec.CrashCollector(observed.Cluster, place, observed.KeyVersions[spec.CrashSecret], user)
 		},
 	})
-	return p
+	return set
 }
 
 // exporterPods plans an exporter for each node with Ceph daemons, and their Service.
-func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, on bool) Set {
-	p := Set{Type: names.Exporter}
-	e := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
+func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, enabled bool) Set {
+	set := Set{Type: names.Exporter}
+	exporter := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
+
 	// Keep existing exporters until the image has been inspected.
-	wanted := on || (metrics && observed.Facts == nil)
-	syncDeployments(observed, wanted, on && observed.KeyVersions[spec.ExporterSecret] != "", observed.Exporters, &p, builder{
-		name: spec.ExporterName, inputs: []any{observed.Cluster, e, observed.KeyVersions[spec.ExporterSecret], user},
-		build: func(at spec.Place) *appsv1.Deployment {
-			return spec.CephExporter(observed.Cluster, e, at, observed.KeyVersions[spec.ExporterSecret], user)
+	wanted := enabled || (metrics && observed.Facts == nil)
+	syncDeployments(observed, wanted, enabled && observed.KeyVersions[spec.ExporterSecret] != "", observed.Exporters, &set, builder{
+		name:   spec.ExporterName,
+		inputs: []any{observed.Cluster, exporter, observed.KeyVersions[spec.ExporterSecret], user},
+		build: func(place spec.Place) *appsv1.Deployment {
+			return spec.CephExporter(observed.Cluster, exporter, place, observed.KeyVersions[spec.ExporterSecret], user)
 		},
 	})
+
 	switch {
-	case on:
-		p.Apply = append(p.Apply, spec.ExporterService(observed.Cluster, e))
+	case enabled:
+		set.Apply = append(set.Apply, spec.ExporterService(observed.Cluster, exporter))
 	case !wanted:
-		p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace}})
+		set.Delete = append(set.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace}})
 	}
-	return p
+	return set
 }
 
-// syncDeployments plans one Deployment per node with Ceph daemons. on means that this node daemon
+// syncDeployments plans one Deployment per node with Ceph daemons. enabled means that this node daemon
 // is enabled; ready, that its inputs are available.
-func syncDeployments(observed Observed, on, ready bool, live map[string]*appsv1.Deployment, p *Set, b builder) {
+func syncDeployments(observed Observed, enabled, ready bool, live map[string]*appsv1.Deployment, set *Set, kind builder) {
 	wanted := map[string]bool{}
 	if ready {
 		for _, node := range slices.Sorted(maps.Keys(observed.Daemons)) {
-			n := observed.Nodes[node]
-			if n == nil || n.Labels[corev1.LabelHostname] == "" {
+			object := observed.Nodes[node]
+			if object == nil || object.Labels[corev1.LabelHostname] == "" {
 				continue
 			}
-			name := deploymentName(node, b.name(node), live)
+			name := deploymentName(node, kind.name(node), live)
 			wanted[name] = true
-			b.addDesired(spec.Place{Node: node, Host: n.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}, live[name], p)
+			place := spec.Place{Node: node, Host: object.Labels[corev1.LabelHostname], Tolerations: tolerations(observed.Daemons[node])}
+			kind.addDesired(place, live[name], set)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(live)) {
-		d := live[name]
-		node := d.Annotations[names.NodeAnnotation]
-		waitsForInputs := on && !ready
-		if wanted[name] || kube.Skipped(d) || waitsForInputs {
+		deployment := live[name]
+		node := deployment.Annotations[names.NodeAnnotation]
+		waitsForInputs := enabled && !ready
+		if wanted[name] || kube.Skipped(deployment) || waitsForInputs {
 			continue
 		}
+
 		nodeDeleted := node != "" && observed.Nodes[node] == nil
 		switch {
-		case !on || nodeDeleted:
-			p.Delete = append(p.Delete, deploymentRef(d))
+		case !enabled || nodeDeleted:
+			set.Delete = append(set.Delete, deploymentRef(deployment))
 		case len(observed.Daemons[node]) == 0:
-			planIdle(observed, d, node, p, b)
+			planIdle(observed, deployment, node, set, kind)
 		}
 	}
 }
@@ -241,16 +254,19 @@ type builder struct {
 }
 
 // addDesired adds a desired Deployment.
-func (b builder) addDesired(at spec.Place, live *appsv1.Deployment, p *Set) {
-	name := b.name(at.Node)
+func (b builder) addDesired(place spec.Place, live *appsv1.Deployment, set *Set) {
+	name := b.name(place.Node)
 	if live != nil {
 		name = live.Name
 	}
-	p.Daemons = append(p.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: &rollout.Recipe{Inputs: []any{b.inputs, at}, Build: func() *appsv1.Deployment {
-		d := b.build(at)
-		d.Name = name
-		return d
-	}}})
+
+	build := func() *appsv1.Deployment {
+		deployment := b.build(place)
+		deployment.Name = name
+		return deployment
+	}
+	recipe := &rollout.Recipe{Inputs: []any{b.inputs, place}, Build: build}
+	set.Daemons = append(set.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: recipe})
 }
 
 // deploymentName returns the name of a node's Deployment: usual, unless the node only has one that Rook has
@@ -269,27 +285,32 @@ func deploymentName(node, usual string, live map[string]*appsv1.Deployment) stri
 }
 
 // planIdle records when a node lost its last daemon and deletes the Deployment after idleGrace.
-func planIdle(observed Observed, d *appsv1.Deployment, node string, p *Set, b builder) {
+func planIdle(observed Observed, deployment *appsv1.Deployment, node string, set *Set, kind builder) {
 	if node == "" {
-		p.Delete = append(p.Delete, deploymentRef(d)) // only a former operator's Deployment lacks the node annotation
+		set.Delete = append(set.Delete, deploymentRef(deployment)) // only a former operator's Deployment lacks the node annotation
 		return
 	}
-	since, err := time.Parse(time.RFC3339, d.Annotations[names.IdleSinceAnnotation])
+
+	since, err := time.Parse(time.RFC3339, deployment.Annotations[names.IdleSinceAnnotation])
 	if err != nil {
 		since = observed.Now
 	}
 	left := idleGrace - observed.Now.Sub(since)
 	if left <= 0 {
-		p.Delete = append(p.Delete, deploymentRef(d))
+		set.Delete = append(set.Delete, deploymentRef(deployment))
 		return
 	}
-	if p.Next == 0 || left < p.Next {
-		p.Next = left
+
+	if set.Next == 0 || left < set.Next {
+		set.Next = left
 	}
-	pod := d.Spec.Template.Spec
-	b.addDesired(spec.Place{
-		Node: node, Host: pod.NodeSelector[corev1.LabelHostname], Tolerations: pod.Tolerations, IdleSince: since.UTC().Format(time.RFC3339),
-	}, d, p)
+	pod := deployment.Spec.Template.Spec
+	kind.addDesired(spec.Place{
+		Node:        node,
+		Host:        pod.NodeSelector[corev1.LabelHostname],
+		Tolerations: pod.Tolerations,
+		IdleSince:   since.UTC().Format(time.RFC3339),
+	}, deployment, set)
 }
 
 func deploymentRef(d *appsv1.Deployment) *appsv1.Deployment {
@@ -297,42 +318,47 @@ func deploymentRef(d *appsv1.Deployment) *appsv1.Deployment {
 }
 
 // planPruner plans the CronJob that deletes old crash reports.
-func planPruner(cl *cephv1.CephCluster, observed Observed, on bool) kit.Plan {
-	var p kit.Plan
+func planPruner(cl *cephv1.CephCluster, observed Observed, enabled bool) kit.Plan {
+	var plan kit.Plan
 	days := cl.Spec.CrashCollector.DaysToRetain
 	switch {
-	case !on || days == 0 || days > unhandled.MaxCrashDays:
-		p.Delete = append(p.Delete, &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: spec.Pruner, Namespace: observed.Cluster.Namespace}})
+	case !enabled || days == 0 || days > unhandled.MaxCrashDays:
+		plan.Delete = append(plan.Delete, &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: spec.Pruner, Namespace: observed.Cluster.Namespace}})
 	case observed.Facts != nil && observed.KeyVersions[spec.CrashSecret] != "":
-		p.Apply = append(p.Apply, spec.CrashPruner(observed.Cluster, days, podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)))
+		user := podspec.UserOf(&cl.Spec, cephv1.KeyCrashCollector, cephv1.ResourcesKeyCrashCollector)
+		plan.Apply = append(plan.Apply, spec.CrashPruner(observed.Cluster, days, user))
 	}
-	return p
+	return plan
 }
 
 // planServiceMonitors plans the ServiceMonitors if their CRD is installed.
 func planServiceMonitors(cl *cephv1.CephCluster, observed Observed, metrics, exporters bool) kit.Plan {
-	var p kit.Plan
-	m := &cl.Spec.Monitoring
-	if m.Enabled && metrics && !observed.HasMonitorCRD {
-		p.Await(&kit.Wait{
-			Reason: "NoServiceMonitors", Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed", Blocked: true, For: 5 * time.Minute,
-			Hint: "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
+	var plan kit.Plan
+	monitoring := &cl.Spec.Monitoring
+	if monitoring.Enabled && metrics && !observed.HasMonitorCRD {
+		plan.Await(&kit.Wait{
+			Reason:  "NoServiceMonitors",
+			Message: "spec.monitoring.enabled is set, but the ServiceMonitor CRD is not installed",
+			Blocked: true,
+			For:     5 * time.Minute,
+			Hint:    "install the Prometheus operator, or set spec.monitoring.enabled to false; metrics are served without it",
 		})
 	}
 	if !observed.HasMonitorCRD {
-		return p
+		return plan
 	}
+
 	labels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)
-	for _, s := range []struct {
+	for _, monitor := range []struct {
 		on         bool
 		name, port string
 	}{{metrics, spec.MgrMonitor, "http-metrics"}, {exporters, spec.ExporterMonitor, spec.ExporterPort}} {
 		switch {
-		case m.Enabled && s.on:
-			p.Apply = append(p.Apply, spec.ServiceMonitor(observed.Cluster, s.name, s.port, m.Interval, labels))
-		case observed.OurMonitors[s.name]:
-			p.Delete = append(p.Delete, spec.MonitorRef(observed.Cluster.Namespace, s.name))
+		case monitoring.Enabled && monitor.on:
+			plan.Apply = append(plan.Apply, spec.ServiceMonitor(observed.Cluster, monitor.name, monitor.port, monitoring.Interval, labels))
+		case observed.OurMonitors[monitor.name]:
+			plan.Delete = append(plan.Delete, spec.MonitorRef(observed.Cluster.Namespace, monitor.name))
 		}
 	}
-	return p
+	return plan
 }

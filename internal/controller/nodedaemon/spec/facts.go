@@ -21,32 +21,39 @@ const FactsContainer = "facts"
 
 // FactsJob builds the Job that inspects image. The result is the pod's termination message, so the
 // pod needs no RBAC.
-func FactsJob(c podspec.Cluster, image string, u podspec.User) *batchv1.Job {
-	labels := map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace}
+func FactsJob(cluster podspec.Cluster, image string, user podspec.User) *batchv1.Job {
+	labels := map[string]string{"app": FactsApp, names.ClusterLabel: cluster.Namespace}
 	pod := corev1.PodSpec{
 		RestartPolicy:  corev1.RestartPolicyNever,
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: FactsContainer, Image: image, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "image-facts"},
+			Name:            FactsContainer,
+			Image:           image,
+			ImagePullPolicy: cluster.PullPolicy,
+			Command:         []string{podspec.Bin, "image-facts"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
+			SecurityContext: podspec.RestrictedSecurityContext(cluster),
+			Resources:       user.Resources,
 		}},
 		Volumes: []corev1.Volume{binVolume()},
 	}
-	podspec.Place(&pod, u.Placement)
-	job := podspec.Job(c, FactsApp, labels, pod, u, 3, 15*time.Minute)
+	podspec.Place(&pod, user.Placement)
+
+	job := podspec.Job(cluster, FactsApp, labels, pod, user, 3, 15*time.Minute)
 	job.Annotations[names.ImageAnnotation] = image
 	return job
 }
 
 // FactsMap builds the ConfigMap that stores an image's facts.
-func FactsMap(c podspec.Cluster, image string, f wire.ImageFacts) *corev1.ConfigMap {
+func FactsMap(cluster podspec.Cluster, image string, facts wire.ImageFacts) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: FactsApp, Namespace: c.Namespace, Labels: map[string]string{"app": FactsApp, names.ClusterLabel: c.Namespace},
-			OwnerReferences: []metav1.OwnerReference{c.Owner},
+			Name:            FactsApp,
+			Namespace:       cluster.Namespace,
+			Labels:          map[string]string{"app": FactsApp, names.ClusterLabel: cluster.Namespace},
+			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 		},
-		Data: map[string]string{"image": image, "facts": f.String()},
+		Data: map[string]string{"image": image, "facts": facts.String()},
 	}
 }

@@ -32,37 +32,41 @@ const managedByLabel = "rook.io/managedBy"
 const defaultScrapeInterval = "10s"
 
 // ServiceMonitor builds a ServiceMonitor for the named port of Service app.
-func ServiceMonitor(c podspec.Cluster, app, port string, interval *metav1.Duration, labels cephv1.Labels) *unstructured.Unstructured {
+func ServiceMonitor(cluster podspec.Cluster, app, port string, interval *metav1.Duration, labels cephv1.Labels) *unstructured.Unstructured {
 	setLabel := func(name, value string) any {
 		return map[string]any{"action": "replace", "targetLabel": name, "replacement": value}
 	}
+
 	// Ceph's labels are honored because they name a daemon's node in "instance". RBD metrics also
 	// replace "namespace" with the RADOS namespace, so only "cluster" identifies their cluster.
-	relabelings := []any{setLabel("cluster", c.Namespace)}
+	relabelings := []any{setLabel("cluster", cluster.Namespace)}
 	if by := labels[managedByLabel]; by != "" {
 		relabelings = append(relabelings, setLabel("managedBy", by))
 	}
+
 	endpoint := map[string]any{"port": port, "path": "/metrics", "interval": defaultScrapeInterval, "honorLabels": true, "relabelings": relabelings}
 	if interval != nil && interval.Duration > 0 {
 		endpoint["interval"] = promDuration(interval.Duration)
 	}
-	u := &unstructured.Unstructured{Object: map[string]any{
+
+	monitor := &unstructured.Unstructured{Object: map[string]any{
 		"spec": map[string]any{
-			"namespaceSelector": map[string]any{"matchNames": []any{c.Namespace}},
-			"selector":          map[string]any{"matchLabels": map[string]any{"app": app, names.ClusterLabel: c.Namespace}},
+			"namespaceSelector": map[string]any{"matchNames": []any{cluster.Namespace}},
+			"selector":          map[string]any{"matchLabels": map[string]any{"app": app, names.ClusterLabel: cluster.Namespace}},
 			"endpoints":         []any{endpoint},
 		},
 	}}
-	u.SetGroupVersionKind(MonitorKind())
-	u.SetName(app)
-	u.SetNamespace(c.Namespace)
+	monitor.SetGroupVersionKind(MonitorKind())
+	monitor.SetName(app)
+	monitor.SetNamespace(cluster.Namespace)
+
 	all := map[string]string{"team": "rook"}
-	for k, v := range labels {
-		all[k] = v
+	for key, text := range labels {
+		all[key] = text
 	}
-	u.SetLabels(all)
-	u.SetOwnerReferences([]metav1.OwnerReference{c.Owner})
-	return u
+	monitor.SetLabels(all)
+	monitor.SetOwnerReferences([]metav1.OwnerReference{cluster.Owner})
+	return monitor
 }
 
 // MonitorRef names a ServiceMonitor to delete.
@@ -76,16 +80,16 @@ func MonitorRef(namespace, name string) *unstructured.Unstructured {
 
 // promDuration formats a Prometheus duration: whole units, largest first, zeros omitted (older
 // versions reject Go's 1m0s).
-func promDuration(d time.Duration) string {
-	out := ""
-	for _, u := range []struct {
+func promDuration(duration time.Duration) string {
+	text := ""
+	for _, part := range []struct {
 		unit time.Duration
 		word string
 	}{{time.Hour, "h"}, {time.Minute, "m"}, {time.Second, "s"}, {time.Millisecond, "ms"}} {
-		if n := d / u.unit; n > 0 {
-			out += strconv.FormatInt(int64(n), 10) + u.word
-			d -= n * u.unit
+		if count := duration / part.unit; count > 0 {
+			text += strconv.FormatInt(int64(count), 10) + part.word
+			duration -= count * part.unit
 		}
 	}
-	return out
+	return text
 }

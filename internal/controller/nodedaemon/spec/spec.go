@@ -75,39 +75,51 @@ type Exporter struct {
 }
 
 // ExporterOf returns the exporter settings from the spec, with defaults.
-func ExporterOf(m *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
-	e := Exporter{Port: m.EffectiveExporterPort(), PrioLimit: 5, PeriodSeconds: 5, HostNetwork: hostNetwork}
-	if x := m.Exporter; x != nil {
-		e.PrioLimit = x.PerfCountersPrioLimit
-		if x.StatsPeriodSeconds > 0 {
-			e.PeriodSeconds = x.StatsPeriodSeconds
+func ExporterOf(monitoring *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
+	exporter := Exporter{Port: monitoring.EffectiveExporterPort(), PrioLimit: 5, PeriodSeconds: 5, HostNetwork: hostNetwork}
+	if custom := monitoring.Exporter; custom != nil {
+		exporter.PrioLimit = custom.PerfCountersPrioLimit
+		if custom.StatsPeriodSeconds > 0 {
+			exporter.PeriodSeconds = custom.StatsPeriodSeconds
 		}
-		if x.HostNetwork != nil {
-			e.HostNetwork = *x.HostNetwork
+		if custom.HostNetwork != nil {
+			exporter.HostNetwork = *custom.HostNetwork
 		}
 	}
-	return e
+	return exporter
 }
 
 const (
 	crashKeyDir    = "/etc/ceph/crash-collector-keyring-store"
 	exporterKeyDir = "/etc/ceph/exporter-keyring-store"
 	// ceph-exporter reads only one directory, so castellan-node links all sockets into linksDir.
-	gatewaysDir, linksDir = "/run/gateways", "/run/sockets"
+	gatewaysDir = "/run/gateways"
+	linksDir    = "/run/sockets"
 )
 
 // CrashCollector is the Deployment of a node's crash collector. castellan-node
 // watches the directory, and starts Ceph's own tool only when there is a dump.
-func CrashCollector(c podspec.Cluster, p Place, keyVersion string, u podspec.User) *appsv1.Deployment {
-	d := podspec.Daemon{
-		Type: names.CrashCollector, ID: "crash", Name: CrashName(p.Node), Key: cephv1.KeyCrashCollector, KeyringVersion: keyVersion, Stateless: true,
+func CrashCollector(cluster podspec.Cluster, place Place, keyVersion string, user podspec.User) *appsv1.Deployment {
+	daemon := podspec.Daemon{
+		Type:           names.CrashCollector,
+		ID:             "crash",
+		Name:           CrashName(place.Node),
+		Key:            cephv1.KeyCrashCollector,
+		KeyringVersion: keyVersion,
+		Stateless:      true,
 	}
+
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: "ceph-crash", Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
-			Command: []string{podspec.Bin}, Args: []string{"collect-crashes", "/var/lib/ceph/crash"},
-			Env: env(c, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"), Resources: u.Resources, SecurityContext: confined(c),
+			Name:            "ceph-crash",
+			Image:           cluster.CephImage,
+			ImagePullPolicy: cluster.PullPolicy,
+			Command:         []string{podspec.Bin},
+			Args:            []string{"collect-crashes", "/var/lib/ceph/crash"},
+			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
+			Resources:       user.Resources,
+			SecurityContext: confined(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -117,35 +129,48 @@ func CrashCollector(c podspec.Cluster, p Place, keyVersion string, u podspec.Use
 		}},
 		Volumes: []corev1.Volume{
 			podspec.ConfigVolume(), binVolume(),
-			hostVolume(podspec.VolumeCrash, c.DataDir+"/"+c.Namespace+"/crash"),
+			hostVolume(podspec.VolumeCrash, cluster.DataDir+"/"+cluster.Namespace+"/crash"),
 			podspec.KeyringVolume(CrashSecret),
 		},
 	}
-	return deployment(c, d, p, pod, u)
+	return deployment(cluster, daemon, place, pod, user)
 }
 
 // CephExporter is the Deployment of a node's exporter.
-func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u podspec.User) *appsv1.Deployment {
-	d := podspec.Daemon{
-		Type: names.Exporter, ID: "exporter", Name: ExporterName(p.Node), Key: cephv1.KeyCephExporter, KeyringVersion: keyVersion, Stateless: true,
+func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVersion string, user podspec.User) *appsv1.Deployment {
+	daemon := podspec.Daemon{
+		Type:           names.Exporter,
+		ID:             "exporter",
+		Name:           ExporterName(place.Node),
+		Key:            cephv1.KeyCephExporter,
+		KeyringVersion: keyVersion,
+		Stateless:      true,
 	}
-	c.HostNetwork = e.HostNetwork
+	cluster.HostNetwork = exporter.HostNetwork
+
 	args := []string{
-		"exporter", "/run/ceph", gatewaysDir, linksDir, "--", "ceph-exporter", "--sock-dir", linksDir, "--port", strconv.Itoa(int(e.Port)),
-		"--prio-limit", strconv.FormatInt(e.PrioLimit, 10), "--stats-period", strconv.FormatInt(e.PeriodSeconds, 10),
+		"exporter", "/run/ceph", gatewaysDir, linksDir, "--", "ceph-exporter", "--sock-dir", linksDir, "--port", strconv.Itoa(int(exporter.Port)),
+		"--prio-limit", strconv.FormatInt(exporter.PrioLimit, 10), "--stats-period", strconv.FormatInt(exporter.PeriodSeconds, 10),
 	}
-	if c.IPv6 || c.DualStack {
+	if cluster.IPv6 || cluster.DualStack {
 		args = append(args, "--addrs", "::")
 	}
+
 	pod := corev1.PodSpec{
 		TerminationGracePeriodSeconds: ptr.To[int64](2),
-		InitContainers:                []corev1.Container{podspec.CopyBin(c)},
+		InitContainers:                []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: "ceph-exporter", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin}, Args: args,
-			Env: env(c, "-m $(ROOK_CEPH_MON_HOST) -n "+ExporterUser().Entity+" -k "+exporterKeyDir+"/keyring"),
+			Name:            "ceph-exporter",
+			Image:           cluster.CephImage,
+			ImagePullPolicy: cluster.PullPolicy,
+			Command:         []string{podspec.Bin},
+			Args:            args,
+			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -n "+ExporterUser().Entity+" -k "+exporterKeyDir+"/keyring"),
 			Ports: []corev1.ContainerPort{
-				{Name: "http-metrics", ContainerPort: e.Port, Protocol: corev1.ProtocolTCP},
-			}, Resources: u.Resources, SecurityContext: confined(c),
+				{Name: "http-metrics", ContainerPort: exporter.Port, Protocol: corev1.ProtocolTCP},
+			},
+			Resources:       user.Resources,
+			SecurityContext: confined(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				// A read-only mount protects the directory but still allows connecting to sockets.
@@ -157,41 +182,46 @@ func CephExporter(c podspec.Cluster, e Exporter, p Place, keyVersion string, u p
 			},
 		}},
 		Volumes: []corev1.Volume{
-			podspec.ConfigVolume(), hostVolume(podspec.VolumeSockets, c.DataDir+"/exporter"), podspec.KeyringVolume(ExporterSecret),
-			hostVolume("gateway-sockets", c.GatewaySockets()), binVolume(),
+			podspec.ConfigVolume(),
+			hostVolume(podspec.VolumeSockets, cluster.DataDir+"/exporter"),
+			podspec.KeyringVolume(ExporterSecret),
+			hostVolume("gateway-sockets", cluster.GatewaySockets()),
+			binVolume(),
 			{Name: "socket-links", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		},
 	}
-	return deployment(c, d, p, pod, u)
+	return deployment(cluster, daemon, place, pod, user)
 }
 
 // deployment wraps a node daemon's pod in a Deployment.
-func deployment(c podspec.Cluster, d podspec.Daemon, p Place, pod corev1.PodSpec, u podspec.User) *appsv1.Deployment {
-	c.LogCollector = nil // they write no log files
-	pod.NodeSelector = map[string]string{corev1.LabelHostname: p.Host}
+func deployment(cluster podspec.Cluster, daemon podspec.Daemon, place Place, pod corev1.PodSpec, user podspec.User) *appsv1.Deployment {
+	cluster.LogCollector = nil // they write no log files
+	pod.NodeSelector = map[string]string{corev1.LabelHostname: place.Host}
 	// The node is fixed, so only the tolerations of the user's placement apply.
-	pod.Tolerations = join(p.Tolerations, u.Placement.Tolerations)
-	node := names.LabelValue(p.Node)
-	d.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: p.Host}
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": d.Type.App(), corev1.LabelHostname: p.Host, NodeLabel: node}}
-	if dep.Annotations == nil {
-		dep.Annotations = map[string]string{}
+	pod.Tolerations = join(place.Tolerations, user.Placement.Tolerations)
+
+	node := names.LabelValue(place.Node)
+	daemon.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: place.Host}
+	result := podspec.Deployment(cluster, daemon, pod, user)
+	result.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"app": daemon.Type.App(), corev1.LabelHostname: place.Host, NodeLabel: node}}
+
+	if result.Annotations == nil {
+		result.Annotations = map[string]string{}
 	}
-	dep.Annotations[names.NodeAnnotation] = p.Node
-	if p.IdleSince != "" {
-		dep.Annotations[names.IdleSinceAnnotation] = p.IdleSince
+	result.Annotations[names.NodeAnnotation] = place.Node
+	if place.IdleSince != "" {
+		result.Annotations[names.IdleSinceAnnotation] = place.IdleSince
 	}
-	return dep
+	return result
 }
 
 // confined returns a restricted security context for the ceph user, who owns the directories.
 func confined(c podspec.Cluster) *corev1.SecurityContext {
-	s := podspec.DaemonSecurityContext(c)
-	if s.Privileged == nil || !*s.Privileged {
-		s.ReadOnlyRootFilesystem = ptr.To(true)
+	security := podspec.DaemonSecurityContext(c)
+	if security.Privileged == nil || !*security.Privileged {
+		security.ReadOnlyRootFilesystem = ptr.To(true)
 	}
-	return s
+	return security
 }
 
 func env(c podspec.Cluster, args string) []corev1.EnvVar {
@@ -214,16 +244,16 @@ func hostVolume(name, path string) corev1.Volume {
 }
 
 // join merges tolerations without duplicates.
-func join(a, b []corev1.Toleration) []corev1.Toleration {
-	var out []corev1.Toleration
-	for _, list := range [][]corev1.Toleration{a, b} {
-		for _, t := range list {
-			if !has(out, t) {
-				out = append(out, t)
+func join(first, second []corev1.Toleration) []corev1.Toleration {
+	var merged []corev1.Toleration
+	for _, list := range [][]corev1.Toleration{first, second} {
+		for _, toleration := range list {
+			if !has(merged, toleration) {
+				merged = append(merged, toleration)
 			}
 		}
 	}
-	return out
+	return merged
 }
 
 func has(list []corev1.Toleration, t corev1.Toleration) bool {
@@ -236,15 +266,20 @@ func has(list []corev1.Toleration, t corev1.Toleration) bool {
 }
 
 // CrashPruner builds the CronJob that deletes crash reports older than days.
-func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob {
-	labels := map[string]string{"app": CrashApp, names.ClusterLabel: c.Namespace}
+func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1.CronJob {
+	labels := map[string]string{"app": CrashApp, names.ClusterLabel: cluster.Namespace}
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever,
-		HostNetwork:   c.HostNetwork,
+		HostNetwork:   cluster.HostNetwork,
 		Containers: []corev1.Container{{
-			Name: "ceph-crash-pruner", Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
-			Command: []string{"ceph"}, Args: []string{"-n", CrashUser().Entity, "crash", "prune", strconv.FormatUint(uint64(days), 10)},
-			Env: env(c, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"), Resources: u.Resources, SecurityContext: confined(c),
+			Name:            "ceph-crash-pruner",
+			Image:           cluster.CephImage,
+			ImagePullPolicy: cluster.PullPolicy,
+			Command:         []string{"ceph"},
+			Args:            []string{"-n", CrashUser().Entity, "crash", "prune", strconv.FormatUint(uint64(days), 10)},
+			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
+			Resources:       user.Resources,
+			SecurityContext: confined(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeKeyring, MountPath: crashKeyDir, ReadOnly: true},
@@ -252,30 +287,35 @@ func CrashPruner(c podspec.Cluster, days uint, u podspec.User) *batchv1.CronJob 
 		}},
 		Volumes: []corev1.Volume{podspec.ConfigVolume(), podspec.KeyringVolume(CrashSecret)},
 	}
-	podspec.Place(&pod, u.Placement)
+	podspec.Place(&pod, user.Placement)
+
 	return &batchv1.CronJob{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "batch/v1", Kind: "CronJob"},
-		ObjectMeta: metav1.ObjectMeta{Name: Pruner, Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		ObjectMeta: metav1.ObjectMeta{Name: Pruner, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
 		Spec: batchv1.CronJobSpec{
-			Schedule: "0 0 * * *", ConcurrencyPolicy: batchv1.ForbidConcurrent, StartingDeadlineSeconds: ptr.To[int64](60),
-			SuccessfulJobsHistoryLimit: ptr.To[int32](1), FailedJobsHistoryLimit: ptr.To[int32](1),
+			Schedule:                   "0 0 * * *",
+			ConcurrencyPolicy:          batchv1.ForbidConcurrent,
+			StartingDeadlineSeconds:    ptr.To[int64](60),
+			SuccessfulJobsHistoryLimit: ptr.To[int32](1),
+			FailedJobsHistoryLimit:     ptr.To[int32](1),
 			JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{
-				BackoffLimit: ptr.To[int32](2), ActiveDeadlineSeconds: ptr.To[int64](600),
-				Template: podspec.Template(labels, pod, u),
+				BackoffLimit:          ptr.To[int32](2),
+				ActiveDeadlineSeconds: ptr.To[int64](600),
+				Template:              podspec.Template(labels, pod, user),
 			}},
 		},
 	}
 }
 
 // ExporterService builds the Service through which Prometheus reaches the exporters.
-func ExporterService(c podspec.Cluster, e Exporter) *corev1.Service {
-	labels := map[string]string{"app": ExporterApp, names.ClusterLabel: c.Namespace}
+func ExporterService(cluster podspec.Cluster, exporter Exporter) *corev1.Service {
+	labels := map[string]string{"app": ExporterApp, names.ClusterLabel: cluster.Namespace}
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Name: ExporterApp, Namespace: c.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		ObjectMeta: metav1.ObjectMeta{Name: ExporterApp, Namespace: cluster.Namespace, Labels: labels, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
 		Spec: corev1.ServiceSpec{
 			Selector: labels,
-			Ports:    []corev1.ServicePort{{Name: ExporterPort, Port: e.Port, TargetPort: intstr.FromInt32(e.Port), Protocol: corev1.ProtocolTCP}},
+			Ports:    []corev1.ServicePort{{Name: ExporterPort, Port: exporter.Port, TargetPort: intstr.FromInt32(exporter.Port), Protocol: corev1.ProtocolTCP}},
 		},
 	}
 }
