@@ -46,9 +46,12 @@ func Options(namespace string) kit.Options {
 		}
 		return []kit.Key{Key(namespace)}
 	}
+
 	return kit.Options{
-		Name: "discover", Report: kit.Report{None: true}, AdoptFrom: pods.FormerOperators(),
-		Keys: func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(namespace)}, nil },
+		Name:      "discover",
+		Report:    kit.Report{None: true},
+		AdoptFrom: pods.FormerOperators(),
+		Keys:      func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{Key(namespace)}, nil },
 		// Reconcile once at startup, because the settings ConfigMap may not exist.
 		Sources: []source.Source{source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 			queue.Add(reconcile.Request{NamespacedName: Key(namespace)})
@@ -83,61 +86,70 @@ func (*Controller) New() *corev1.ConfigMap { return &corev1.ConfigMap{} }
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, _ *corev1.ConfigMap) (Observed, error) {
 	observed := Observed{Nodes: map[string]bool{}, Operator: Operator{
-		Image: c.Operator.Image, PullPolicy: c.Operator.PullPolicy, Namespace: c.Operator.Namespace, Version: c.Operator.Version,
+		Image:      c.Operator.Image,
+		PullPolicy: c.Operator.PullPolicy,
+		Namespace:  c.Operator.Namespace,
+		Version:    c.Operator.Version,
 	}}
 	var err error
 	if observed.Settings, err = c.Settings(ctx); err != nil {
 		return Observed{}, fmt.Errorf("reading the operator's settings: %w", err)
 	}
+
 	list, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": App})
 	if err != nil {
 		return Observed{}, fmt.Errorf("listing discovered devices: %w", err)
 	}
-	for _, cm := range list.Items {
-		observed.Maps = append(observed.Maps, cm.Name)
+	for _, configMap := range list.Items {
+		observed.Maps = append(observed.Maps, configMap.Name)
 	}
 	slices.Sort(observed.Maps)
 	if !observed.Settings.EnableDiscovery {
 		return observed, nil
 	}
+
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return Observed{}, fmt.Errorf("listing nodes: %w", err)
 	}
-	for _, n := range nodes.Items {
-		observed.Nodes[discover.MapName(n.Name)] = true
+	for _, node := range nodes.Items {
+		observed.Nodes[discover.MapName(node.Name)] = true
 	}
-	dep, err := kube.Lookup[appsv1.Deployment](ctx, c.Live, types.NamespacedName{Namespace: c.Operator.Namespace, Name: operatorDeployment})
+
+	deployment, err := kube.Lookup[appsv1.Deployment](ctx, c.Live, types.NamespacedName{Namespace: c.Operator.Namespace, Name: operatorDeployment})
 	if err != nil {
 		return Observed{}, fmt.Errorf("reading the operator's Deployment: %w", err)
 	}
-	if dep != nil {
-		observed.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: dep.Name, UID: dep.UID}
+	if deployment != nil {
+		observed.Operator.Owner = &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: deployment.Name, UID: deployment.UID}
 	}
 	return observed, nil
 }
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
-	ns := observed.Operator.Namespace
-	p := kit.Plan{}
+	namespace := observed.Operator.Namespace
+	plan := kit.Plan{}
 	if !observed.Settings.EnableDiscovery {
-		p.Delete = append(p.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: App, Namespace: ns}})
+		plan.Delete = append(plan.Delete, &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: App, Namespace: namespace}})
 	} else {
-		ds, err := DaemonSet(observed.Operator, observed.Settings)
-		if bad := (*KeyError)(nil); errors.As(err, &bad) {
-			return kit.Plan{Err: kit.Terminal("data."+bad.Key, "%w", bad.Err)}
-		} else if err != nil {
+		daemonSet, err := DaemonSet(observed.Operator, observed.Settings)
+		if invalid, ok := errors.AsType[*KeyError](err); ok {
+			return kit.Plan{Err: kit.Terminal("data."+invalid.Key, "%w", invalid.Err)}
+		}
+		if err != nil {
 			return kit.Plan{Err: err}
 		}
-		p.Apply = append(p.Apply, ds)
+		plan.Apply = append(plan.Apply, daemonSet)
 	}
+
+	// A report is deleted with its node. While discovery is off, Nodes is empty, so all reports are deleted.
 	for _, name := range observed.Maps {
 		if !observed.Nodes[name] {
-			p.Delete = append(p.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}})
+			plan.Delete = append(plan.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}})
 		}
 	}
-	return p
+	return plan
 }
 
 // Teardown implements kit.Controller: the settings are never torn down.

@@ -54,27 +54,33 @@ type Operator struct {
 
 // DaemonSet builds the discovery DaemonSet or returns a *KeyError. The daemon reads only /sys and
 // udev data, so it needs no privileges and opens no device.
-func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
-	if _, err := discover.NewFilter(s.Discover.UdevBlacklist, s.AllowLoopDevices); err != nil {
+func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, error) {
+	if _, err := discover.NewFilter(config.Discover.UdevBlacklist, config.AllowLoopDevices); err != nil {
 		return nil, &KeyError{"DISCOVER_DAEMON_UDEV_BLACKLIST", err}
 	}
-	if s.DiscoverInterval < time.Second {
-		return nil, &KeyError{"ROOK_DISCOVER_DEVICES_INTERVAL", fmt.Errorf("%v is less than a second", s.DiscoverInterval)}
+	if config.DiscoverInterval < time.Second {
+		return nil, &KeyError{"ROOK_DISCOVER_DEVICES_INTERVAL", fmt.Errorf("%v is less than a second", config.DiscoverInterval)}
 	}
-	args := []string{"discover", "--interval", s.DiscoverInterval.String(), "--skip", s.Discover.UdevBlacklist}
-	if s.AllowLoopDevices {
+
+	args := []string{"discover", "--interval", config.DiscoverInterval.String(), "--skip", config.Discover.UdevBlacklist}
+	if config.AllowLoopDevices {
 		args = append(args, "--loop")
 	}
-	c := podspec.Cluster{Privileged: s.HostPathRequiresPrivileged}
+
+	cluster := podspec.Cluster{Privileged: config.HostPathRequiresPrivileged}
 	pod := corev1.PodSpec{
-		ServiceAccountName: ServiceAccount, AutomountServiceAccountToken: ptr.To(true),
+		ServiceAccountName:           ServiceAccount,
+		AutomountServiceAccountToken: ptr.To(true),
 		Containers: []corev1.Container{{
-			Name: App, Image: op.Image, ImagePullPolicy: cmp.Or(op.PullPolicy, corev1.PullIfNotPresent),
-			Command: []string{"castellan-node"}, Args: args,
+			Name:            App,
+			Image:           operator.Image,
+			ImagePullPolicy: cmp.Or(operator.PullPolicy, corev1.PullIfNotPresent),
+			Command:         []string{"castellan-node"},
+			Args:            args,
 			Env: []corev1.EnvVar{
 				podspec.FieldEnv("POD_NAMESPACE", "metadata.namespace"), podspec.FieldEnv("NODE_NAME", "spec.nodeName"),
 			},
-			SecurityContext: podspec.RestrictedSecurityContext(c),
+			SecurityContext: podspec.RestrictedSecurityContext(cluster),
 			VolumeMounts:    []corev1.VolumeMount{{Name: "run-udev", MountPath: "/run/udev", ReadOnly: true}},
 		}},
 		Volumes: []corev1.Volume{
@@ -84,156 +90,172 @@ func DaemonSet(op Operator, s settings.Settings) (*appsv1.DaemonSet, error) {
 			},
 		},
 	}
-	if s.EnforceHostNetwork {
+	if config.EnforceHostNetwork {
 		pod.HostNetwork = true
 		pod.DNSPolicy = corev1.DNSClusterFirstWithHostNet
 	}
+
 	labels := map[string]string{"app": App}
-	if err := place(&pod, labels, s.Discover); err != nil {
+	if err := place(&pod, labels, config.Discover); err != nil {
 		return nil, err
 	}
-	ds := &appsv1.DaemonSet{
+
+	daemonSet := &appsv1.DaemonSet{
 		TypeMeta: metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name: App, Namespace: op.Namespace, Labels: map[string]string{"app": App},
+			Name:      App,
+			Namespace: operator.Namespace,
+			Labels:    map[string]string{"app": App},
 		},
 		Spec: appsv1.DaemonSetSpec{
 			Selector:             &metav1.LabelSelector{MatchLabels: map[string]string{"app": App}},
-			RevisionHistoryLimit: s.RevisionHistoryLimit,
+			RevisionHistoryLimit: config.RevisionHistoryLimit,
 			// The daemons are independent of each other.
 			UpdateStrategy: appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: ptr.To(intstr.FromString("100%"))},
 			},
-			Template: podspec.Template(labels, pod, podspec.User{PriorityClass: s.Discover.PriorityClass}),
+			Template: podspec.Template(labels, pod, podspec.User{PriorityClass: config.Discover.PriorityClass}),
 		},
 	}
-	if op.Version != "" {
-		ds.Labels["rook-version"] = op.Version
+	if operator.Version != "" {
+		daemonSet.Labels["rook-version"] = operator.Version
 	}
-	if op.Owner != nil {
-		ds.OwnerReferences = []metav1.OwnerReference{*op.Owner}
+	if operator.Owner != nil {
+		daemonSet.OwnerReferences = []metav1.OwnerReference{*operator.Owner}
 	}
-	return ds, nil
+	return daemonSet, nil
 }
 
 // place applies the placement, label and resource settings.
-func place(pod *corev1.PodSpec, labels map[string]string, d settings.Discover) error {
+func place(pod *corev1.PodSpec, labels map[string]string, config settings.Discover) error {
 	switch {
-	case d.Toleration != "":
-		effect := corev1.TaintEffect(d.Toleration)
+	case config.Toleration != "":
+		effect := corev1.TaintEffect(config.Toleration)
 		effects := []corev1.TaintEffect{corev1.TaintEffectNoSchedule, corev1.TaintEffectPreferNoSchedule, corev1.TaintEffectNoExecute}
 		if !slices.Contains(effects, effect) {
-			return &KeyError{"DISCOVER_TOLERATION", fmt.Errorf("%q is not one of NoSchedule, PreferNoSchedule, NoExecute", d.Toleration)}
+			return &KeyError{"DISCOVER_TOLERATION", fmt.Errorf("%q is not one of NoSchedule, PreferNoSchedule, NoExecute", config.Toleration)}
 		}
-		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Effect: effect, Key: d.TolerationKey, Operator: corev1.TolerationOpExists})
-	case d.TolerationKey != "":
+		pod.Tolerations = append(pod.Tolerations, corev1.Toleration{Effect: effect, Key: config.TolerationKey, Operator: corev1.TolerationOpExists})
+	case config.TolerationKey != "":
 		return &KeyError{"DISCOVER_TOLERATION_KEY", fmt.Errorf("it has no effect without DISCOVER_TOLERATION")}
 	}
-	if d.Tolerations != "" {
+	if config.Tolerations != "" {
 		var list []corev1.Toleration
-		if err := yaml.UnmarshalStrict([]byte(d.Tolerations), &list); err != nil {
+		if err := yaml.UnmarshalStrict([]byte(config.Tolerations), &list); err != nil {
 			return &KeyError{"DISCOVER_TOLERATIONS", fmt.Errorf("not a list of tolerations: %w", err)}
 		}
 		pod.Tolerations = append(pod.Tolerations, list...)
 	}
-	if d.NodeAffinity != "" {
-		a, err := affinity(d.NodeAffinity)
+
+	if config.NodeAffinity != "" {
+		nodeAffinity, err := affinity(config.NodeAffinity)
 		if err != nil {
 			return &KeyError{"DISCOVER_AGENT_NODE_AFFINITY", err}
 		}
-		pod.Affinity = &corev1.Affinity{NodeAffinity: a}
+		pod.Affinity = &corev1.Affinity{NodeAffinity: nodeAffinity}
 	}
-	more, err := podLabels(d.PodLabels)
+
+	extra, err := podLabels(config.PodLabels)
 	if err != nil {
 		return &KeyError{"DISCOVER_AGENT_POD_LABELS", err}
 	}
-	maps.DeleteFunc(more, func(k, _ string) bool { _, ours := labels[k]; return ours })
-	maps.Copy(labels, more)
-	if pod.Containers[0].Resources, err = resources(d.Resources); err != nil {
+	maps.DeleteFunc(extra, func(key, _ string) bool {
+		_, ours := labels[key]
+		return ours
+	})
+	maps.Copy(labels, extra)
+
+	if pod.Containers[0].Resources, err = resources(config.Resources); err != nil {
 		return &KeyError{"DISCOVER_DAEMON_RESOURCES", err}
 	}
 	return nil
 }
 
 // affinity parses a NodeAffinity in YAML, or "key=a,b; other", where all terms must match.
-func affinity(s string) (*corev1.NodeAffinity, error) {
-	if strings.Contains(s, ":") {
-		var a corev1.NodeAffinity
-		if err := yaml.UnmarshalStrict([]byte(s), &a); err != nil {
+func affinity(text string) (*corev1.NodeAffinity, error) {
+	if strings.Contains(text, ":") {
+		var parsed corev1.NodeAffinity
+		if err := yaml.UnmarshalStrict([]byte(text), &parsed); err != nil {
 			return nil, fmt.Errorf("not a node affinity: %w", err)
 		}
-		return &a, nil
+		return &parsed, nil
 	}
+
 	var term corev1.NodeSelectorTerm
-	for _, part := range strings.Split(s, ";") {
-		key, values, some := strings.Cut(strings.TrimSpace(part), "=")
+	for _, part := range strings.Split(text, ";") {
+		key, values, hasValues := strings.Cut(strings.TrimSpace(part), "=")
 		key = strings.TrimSpace(key)
 		if key == "" {
 			continue
 		}
-		if msgs := validation.IsQualifiedName(key); len(msgs) > 0 {
-			return nil, fmt.Errorf("%q is not a valid label: %s", key, msgs[0])
+		if problems := validation.IsQualifiedName(key); len(problems) > 0 {
+			return nil, fmt.Errorf("%q is not a valid label: %s", key, problems[0])
 		}
-		req := corev1.NodeSelectorRequirement{Key: key, Operator: corev1.NodeSelectorOpExists}
-		if some {
-			req.Operator = corev1.NodeSelectorOpIn
-			for _, v := range strings.Split(values, ",") {
-				req.Values = append(req.Values, strings.TrimSpace(v))
+
+		requirement := corev1.NodeSelectorRequirement{Key: key, Operator: corev1.NodeSelectorOpExists}
+		if hasValues {
+			requirement.Operator = corev1.NodeSelectorOpIn
+			for _, value := range strings.Split(values, ",") {
+				requirement.Values = append(requirement.Values, strings.TrimSpace(value))
 			}
 		}
-		term.MatchExpressions = append(term.MatchExpressions, req)
+		term.MatchExpressions = append(term.MatchExpressions, requirement)
 	}
+
 	if len(term.MatchExpressions) == 0 {
-		return nil, fmt.Errorf("%q names no label", s)
+		return nil, fmt.Errorf("%q names no label", text)
 	}
 	return &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}}, nil
 }
 
 // podLabels reads "key=value,key=value".
-func podLabels(s string) (map[string]string, error) {
-	out := map[string]string{}
-	for _, part := range strings.Split(s, ",") {
+func podLabels(text string) (map[string]string, error) {
+	labels := map[string]string{}
+	for _, part := range strings.Split(text, ",") {
 		part = strings.TrimSpace(part)
 		if part == "" {
 			continue
 		}
-		k, v, _ := strings.Cut(part, "=")
-		k = strings.TrimSpace(k)
-		v = strings.TrimSpace(v)
-		if msgs := append(validation.IsQualifiedName(k), validation.IsValidLabelValue(v)...); len(msgs) > 0 {
-			return nil, fmt.Errorf("%q is not a valid label: %s", part, msgs[0])
+
+		key, value, _ := strings.Cut(part, "=")
+		key = strings.TrimSpace(key)
+		value = strings.TrimSpace(value)
+		if problems := append(validation.IsQualifiedName(key), validation.IsValidLabelValue(value)...); len(problems) > 0 {
+			return nil, fmt.Errorf("%q is not a valid label: %s", part, problems[0])
 		}
-		out[k] = v
+		labels[key] = value
 	}
-	return out, nil
+	return labels, nil
 }
 
 // resources parses ResourceRequirements in YAML, or the per-container list used by Helm charts.
-func resources(s string) (corev1.ResourceRequirements, error) {
-	var r corev1.ResourceRequirements
-	if strings.TrimSpace(s) == "" {
-		return r, nil
+func resources(text string) (corev1.ResourceRequirements, error) {
+	var requirements corev1.ResourceRequirements
+	if strings.TrimSpace(text) == "" {
+		return requirements, nil
 	}
+
 	var list []struct {
 		Name     string                      `json:"name"`
 		Resource corev1.ResourceRequirements `json:"resource"`
 		// Resources is an alternative spelling.
 		Resources corev1.ResourceRequirements `json:"resources"`
 	}
-	if err := yaml.Unmarshal([]byte(s), &list); err == nil {
-		for _, e := range list {
-			if len(e.Resources.Limits)+len(e.Resources.Requests) > 0 {
-				return e.Resources, nil
+	if err := yaml.Unmarshal([]byte(text), &list); err == nil {
+		for _, entry := range list {
+			if len(entry.Resources.Limits)+len(entry.Resources.Requests) > 0 {
+				return entry.Resources, nil
 			}
-			if len(e.Resource.Limits)+len(e.Resource.Requests) > 0 {
-				return e.Resource, nil
+			if len(entry.Resource.Limits)+len(entry.Resource.Requests) > 0 {
+				return entry.Resource, nil
 			}
 		}
-		return r, nil
+		return requirements, nil
 	}
-	if err := yaml.UnmarshalStrict([]byte(s), &r); err != nil {
-		return r, fmt.Errorf("invalid resource requirements: %w", err)
+
+	if err := yaml.UnmarshalStrict([]byte(text), &requirements); err != nil {
+		return requirements, fmt.Errorf("invalid resource requirements: %w", err)
 	}
-	return r, nil
+	return requirements, nil
 }
