@@ -45,6 +45,7 @@ func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev
 	if err != nil {
 		return nil, err
 	}
+
 	limit, _ := limitOf(class)   // the reporter shows the error
 	kept := map[string]float64{} // tenants choose the sizes, and could make integers overflow
 	full := sets.New[string]()

@@ -38,17 +38,21 @@ func StripPVC(obj client.Object) {
 }
 
 // DefineProtection returns the controller of names.UndeleteFinalizer. It needs the permissions in deploy/undelete.yaml.
-func DefineProtection(r access.Reader, pvcs PVCs) kit.Definition {
+func DefineProtection(reader access.Reader, pvcs PVCs) kit.Definition {
 	options := kit.Options{
-		Name: "retention-protection", Concurrency: 4, PerNamespace: 2, PollGap: 50 * time.Millisecond, Report: kit.Report{None: true},
-		Watches: []kit.Watch{{Object: &volume{}, Map: pvcOfVolume}, {Object: &storagev1.StorageClass{}, Map: pvcsOfClass}},
+		Name:         "retention-protection",
+		Concurrency:  4,
+		PerNamespace: 2,
+		PollGap:      50 * time.Millisecond,
+		Report:       kit.Report{None: true},
+		Watches:      []kit.Watch{{Object: &volume{}, Map: pvcOfVolume}, {Object: &storagev1.StorageClass{}, Map: pvcsOfClass}},
 	}
 	if pvcs.Changes != nil {
 		options.Sources = []source.Source{pvcs.Changes}
 	} else {
 		options.Watches = append(options.Watches, kit.Watch{Object: &corev1.PersistentVolumeClaim{}, Map: kube.ToSelf()})
 	}
-	return kit.Define(protector{r, pvcs.Reader}, options)
+	return kit.Define(protector{reader, pvcs.Reader}, options)
 }
 
 func pvcOfVolume(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
@@ -102,66 +106,72 @@ func (c protector) Fetch(ctx context.Context, key kit.Key) (*corev1.PersistentVo
 func deletedWith(pv *volume, pvc *corev1.PersistentVolumeClaim) bool {
 	_, ours := volumes.Of(pv)
 	bound := pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID && !volumes.Deleted(pv)
-	return ours && bound && pv.DeletionTimestamp == nil && pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+	deletesData := pv.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimDelete
+	return ours && bound && pv.DeletionTimestamp == nil && deletesData
 }
 
 // Observe implements kit.Controller.
-func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (s protection, _ error) {
+func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (state protection, _ error) {
 	if pvc.Spec.VolumeName == "" {
-		return s, nil
+		return state, nil
 	}
+
+	// Before a protection ends, a volume that the cache lacks is read live.
 	from := c.Cache
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		from = kube.CacheFirst(c.Cache, c.Live)
 	}
 	pv, err := kube.Lookup[volume](ctx, from, kit.Key{Name: pvc.Spec.VolumeName})
 	if err != nil {
-		return s, err
+		return state, err
 	}
 	if pv == nil {
-		return s, nil
+		return state, nil
 	}
-	s.inputs = []kit.Object{pvc, pv}
+
+	state.inputs = []kit.Object{pvc, pv}
 	if !deletedWith(pv, pvc) {
-		return s, nil
+		return state, nil
 	}
-	s.volume = pv
+	state.volume = pv
 	if pv.Spec.StorageClassName == "" {
-		return s, nil
+		return state, nil
 	}
+
 	class, err := kube.Lookup[storagev1.StorageClass](ctx, c.Cache, kit.Key{Name: pv.Spec.StorageClassName})
 	if err != nil {
-		return s, err
+		return state, err
 	}
 	promised := pv.Labels[names.RetentionLabel]
 	if class == nil { // the class may be in the middle of being replaced, or have been deleted by the same mistake
-		s.retention = promised
-		return s, nil
+		state.retention = promised
+		return state, nil
 	}
-	s.inputs = append(s.inputs, class)
+	state.inputs = append(state.inputs, class)
 	if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
-		return s, nil
+		return state, nil
 	}
 
 	// A volume that has the label stays protected, which is also how a user overrules these exceptions.
 	if promised == "" {
 		if isEphemeral(pvc) {
-			return s, nil
+			return state, nil
 		}
-		if s.temporaryFor = temporaryFor(pvc, kit.Now(ctx)); s.temporaryFor > 0 {
-			return s, nil
+		state.temporaryFor = temporaryFor(pvc, kit.Now(ctx))
+		if state.temporaryFor > 0 {
+			return state, nil
 		}
 
 		full, err := namespacesAtLimit(ctx, c.Cache, class)
 		if err != nil {
-			return s, err
+			return state, err
 		}
-		s.overLimit = full.Has(pvc.Namespace)
+		state.overLimit = full.Has(pvc.Namespace)
 	}
-	if !s.overLimit {
-		s.retention = cmp.Or(validRetention(class), promised)
+	if !state.overLimit {
+		state.retention = cmp.Or(validRetention(class), promised)
 	}
-	return s, nil
+	return state, nil
 }
 
 // isEphemeral reports whether a PVC is a pod's generic ephemeral volume, which is meant to go with the pod. Keeping one
@@ -196,17 +206,18 @@ func validRetention(class *storagev1.StorageClass) string {
 }
 
 // Plan implements kit.Controller. The label is added last and removed first, because it tells users that the volume is protected.
-func (protector) Plan(pvc *corev1.PersistentVolumeClaim, s protection) (plan kit.Plan) {
-	if s.retention == "" {
-		return s.unprotect(pvc)
+func (protector) Plan(pvc *corev1.PersistentVolumeClaim, state protection) (plan kit.Plan) {
+	if state.retention == "" {
+		return state.unprotect(pvc)
 	}
+
 	if !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		plan.Do = append(plan.Do, kit.Edit("protecting "+kit.Name(pvc), pvc, func(pvc *corev1.PersistentVolumeClaim) {
 			controllerutil.AddFinalizer(pvc, names.UndeleteFinalizer)
 		}))
 	}
-	if s.volume.Labels[names.RetentionLabel] != s.retention || metav1.HasLabel(s.volume.ObjectMeta, names.DeletedPVCLabel) {
-		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(s.volume), s.volume, s.setRetentionLabel))
+	if state.volume.Labels[names.RetentionLabel] != state.retention || metav1.HasLabel(state.volume.ObjectMeta, names.DeletedPVCLabel) {
+		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(state.volume), state.volume, state.setRetentionLabel))
 	}
 	return plan
 }
@@ -224,9 +235,11 @@ func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		plan.Do = append(plan.Do, removeFinalizer(pvc))
 	}
+
 	if s.temporaryFor > 0 {
 		plan.Wait = &kit.Wait{
-			Reason: "TemporaryCopy", For: s.temporaryFor,
+			Reason:  "TemporaryCopy",
+			For:     s.temporaryFor,
 			Message: "this PVC cannot be undeleted during its first 24 hours, because it has a data source and a controller, like the copies of a backup tool",
 			Hint:    fmt.Sprintf("to protect it now: kubectl label pv %s %s=1d", s.volume.Name, names.RetentionLabel),
 		}
@@ -247,19 +260,20 @@ func removeFinalizer(pvc *corev1.PersistentVolumeClaim) kit.Action {
 }
 
 // Teardown implements kit.Controller.
-func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, s protection) kit.Plan {
-	if s.retention == "" || !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
-		return s.unprotect(pvc)
+func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, state protection) kit.Plan {
+	if state.retention == "" || !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
+		return state.unprotect(pvc)
 	}
 	if len(pvc.Finalizers) > 1 {
 		// Wait for the other finalizers, such as the one held while a pod uses the PVC. Until then, the owner can
 		// still rescue the volume by setting Retain.
 		return kit.Plan{}
 	}
-	retain := kit.Edit("retaining "+kit.Name(s.volume), s.volume, func(pv *volume) {
-		s.setRetentionLabel(pv)
+
+	retain := kit.Edit("retaining "+kit.Name(state.volume), state.volume, func(pv *volume) {
+		state.setRetentionLabel(pv)
 		pv.Labels[names.DeletedPVCLabel] = string(pvc.UID)
 		pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimRetain
 	})
-	return kit.Plan{IfUnchanged: s.inputs, Do: []kit.Action{retain, removeFinalizer(pvc)}}
+	return kit.Plan{IfUnchanged: state.inputs, Do: []kit.Action{retain, removeFinalizer(pvc)}}
 }

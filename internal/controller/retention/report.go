@@ -38,11 +38,11 @@ type Report struct {
 // Conditions returns names.ConditionVolumeRetentionFailing and names.ConditionVolumeRetentionLimited. Those that
 // do not apply have no status.
 func (r Report) Conditions(ctx context.Context) ([]kit.Condition, error) {
-	p, err := r.findProblems(ctx)
+	found, err := r.findProblems(ctx)
 	if err != nil {
 		return nil, err
 	}
-	return r.describe(p), nil
+	return r.describe(found), nil
 }
 
 type problems struct {
@@ -54,39 +54,42 @@ type problems struct {
 	stranded int
 }
 
-func (r Report) findProblems(ctx context.Context) (p problems, err error) {
+func (r Report) findProblems(ctx context.Context) (found problems, err error) {
 	var classes storagev1.StorageClassList
 	if err := r.Cache.List(ctx, &classes); err != nil {
-		return p, fmt.Errorf("listing StorageClasses: %w", err)
+		return found, fmt.Errorf("listing StorageClasses: %w", err)
 	}
+
 	for _, class := range classes.Items {
 		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
 			continue
 		}
-		p.asking = append(p.asking, class.Name)
-		p.invalid = append(p.invalid, checkClass(&class)...)
+		found.asking = append(found.asking, class.Name)
+		found.invalid = append(found.invalid, checkClass(&class)...)
 		if !r.Permitted {
 			continue
 		}
 		full, err := namespacesAtLimit(ctx, r.Cache, &class)
 		if err != nil {
-			return p, err
+			return found, err
 		}
 		for namespace := range full {
-			p.limited = append(p.limited, namespace+" for StorageClass "+class.Name)
+			found.limited = append(found.limited, namespace+" for StorageClass "+class.Name)
 		}
 	}
-	slices.Sort(p.limited)
-	slices.Sort(p.asking)
-	slices.Sort(p.invalid)
-	if r.Permitted || len(p.asking) > 0 {
-		return p, nil
+
+	slices.Sort(found.limited)
+	slices.Sort(found.asking)
+	slices.Sort(found.invalid)
+
+	if r.Permitted || len(found.asking) > 0 {
+		return found, nil
 	}
-	p.stranded, err = kit.Unwatched(ctx, "protected volumes", func() (count int, err error) {
+	found.stranded, err = kit.Unwatched(ctx, "protected volumes", func() (count int, err error) {
 		err = kube.Each(ctx, r.Live, &corev1.PersistentVolumeList{}, func(*volume) { count++ }, client.HasLabels{names.RetentionLabel})
 		return count, err
 	})
-	return p, err
+	return found, err
 }
 
 // checkClass describes what is wrong with the annotations of a class.
@@ -103,30 +106,31 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	return problems
 }
 
-func (r Report) describe(p problems) []kit.Condition {
-	c := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
+func (r Report) describe(found problems) []kit.Condition {
+	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
 	switch {
-	case !r.Permitted && len(p.asking) > 0:
-		c.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
-			"protected PVCs cannot be deleted and deleted ones do not expire", kit.Few(p.asking), names.KeepDeletedAnnotation)
-		c.Hint = grant
-	case p.stranded > 0:
-		c.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
-			"and their data is never removed", p.stranded, names.RetentionLabel)
-		c.Hint = grant + ", or run kubectl castellan volume purge --all"
-	case len(p.invalid) > 0:
-		c.Reason = reasonInvalid
-		c.Message = kit.FewOf(p.invalid, "; ")
-		c.Hint = "correct or remove the annotation"
+	case !r.Permitted && len(found.asking) > 0:
+		failing.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
+			"protected PVCs cannot be deleted and deleted ones do not expire", kit.Few(found.asking), names.KeepDeletedAnnotation)
+		failing.Hint = grant
+	case found.stranded > 0:
+		failing.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+
+			"and their data is never removed", found.stranded, names.RetentionLabel)
+		failing.Hint = grant + ", or run kubectl castellan volume purge --all"
+	case len(found.invalid) > 0:
+		failing.Reason = reasonInvalid
+		failing.Message = kit.FewOf(found.invalid, "; ")
+		failing.Hint = "correct or remove the annotation"
 	default:
-		c = kit.Condition{Type: c.Type}
+		failing = kit.Condition{Type: failing.Type}
 	}
+
 	limited := kit.Condition{Type: names.ConditionVolumeRetentionLimited}
-	if len(p.limited) > 0 {
+	if len(found.limited) > 0 {
 		limited.Status = metav1.ConditionTrue
 		limited.Reason = reasonLimit
-		limited.Message = "deleted volumes have reached their limit, so new ones are not protected, in namespace " + kit.Few(p.limited)
+		limited.Message = "deleted volumes have reached their limit, so new ones are not protected, in namespace " + kit.Few(found.limited)
 		limited.Hint = limitHint
 	}
-	return []kit.Condition{c, limited}
+	return []kit.Condition{failing, limited}
 }

@@ -31,8 +31,8 @@ type volume = corev1.PersistentVolume
 const maxOverdue = time.Hour
 
 // Define returns the controller that lets PersistentVolumes expire. It needs the permissions in deploy/undelete.yaml.
-func Define(r access.Reader) kit.Definition {
-	return kit.Define(controller{r}, kit.Options{Name: "retention", Concurrency: 4, Report: kit.Report{None: true}, When: predicate.Funcs{}})
+func Define(reader access.Reader) kit.Definition {
+	return kit.Define(controller{reader}, kit.Options{Name: "retention", Concurrency: 4, Report: kit.Report{None: true}, When: predicate.Funcs{}})
 }
 
 // Cached reduces a PersistentVolume to what the controllers read, and reports whether they need it at all. Labels
@@ -41,13 +41,16 @@ func Cached(pv *volume) bool {
 	if _, ours := volumes.Of(pv); !ours {
 		return false
 	}
+
 	csi := &corev1.CSIPersistentVolumeSource{Driver: pv.Spec.CSI.Driver, VolumeHandle: pv.Spec.CSI.VolumeHandle}
 	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" {
 		csi.VolumeAttributes = map[string]string{volumes.RootPath: root}
 	}
 	spec := corev1.PersistentVolumeSpec{
-		PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: csi},
-		ClaimRef:               pv.Spec.ClaimRef, StorageClassName: pv.Spec.StorageClassName, PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,
+		PersistentVolumeSource:        corev1.PersistentVolumeSource{CSI: csi},
+		ClaimRef:                      pv.Spec.ClaimRef,
+		StorageClassName:              pv.Spec.StorageClassName,
+		PersistentVolumeReclaimPolicy: pv.Spec.PersistentVolumeReclaimPolicy,
 	}
 	if volumes.Temporary(pv) {
 		spec.Capacity = pv.Spec.Capacity
@@ -69,16 +72,18 @@ func (controller) New() *volume { return &volume{} }
 
 // Observe implements kit.Controller.
 func (c controller) Observe(ctx context.Context, pv *volume) (observed, error) {
-	s := observed{now: kit.Now(ctx)}
-	if at, expires := volumes.Expiry(pv); !expires || s.now.Before(at) {
-		return s, nil
+	state := observed{now: kit.Now(ctx)}
+	expiry, expires := volumes.Expiry(pv)
+	if !expires || state.now.Before(expiry) {
+		return state, nil
 	}
+
 	all, err := kube.List(ctx, c.Cache, &corev1.PersistentVolumeList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.sharedWith = volumes.SharedWith(pv, all.Items)
-	return s, nil
+	state.sharedWith = volumes.SharedWith(pv, all.Items)
+	return state, nil
 }
 
 func edit(what string, pv *volume, change func(*volume)) kit.Plan {
@@ -86,37 +91,39 @@ func edit(what string, pv *volume, change func(*volume)) kit.Plan {
 }
 
 // Plan implements kit.Controller.
-func (controller) Plan(pv *volume, s observed) kit.Plan {
-	labelled := metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) || metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel)
+func (controller) Plan(pv *volume, state observed) kit.Plan {
+	labeled := metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) || metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel)
 	switch {
-	case !labelled, pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
+	case !labeled, pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		return kit.Plan{}
 	case pv.Annotations[names.UndeletingAnnotation] != "":
 		return kit.Plan{} // the plugin finishes the undelete
 	case !volumes.Temporary(pv):
 		return edit("accepting the reclaim policy of", pv, volumes.Disown)
-	case s.sharedWith != "":
-		return edit("retaining the data that "+s.sharedWith+" shares with", pv, volumes.Disown)
+	case state.sharedWith != "":
+		return edit("retaining the data that "+state.sharedWith+" shares with", pv, volumes.Disown)
 	case volumes.Deleted(pv):
-		return planDeleted(pv, s.now)
+		return planDeleted(pv, state.now)
 	}
 	return kit.Plan{}
 }
 
 // planDeleted plans a volume whose PVC is gone. It sets the expiry time, waits for that time, and then lets the volume expire.
 func planDeleted(pv *volume, now time.Time) kit.Plan {
-	at, expires := volumes.Expiry(pv)
+	expiry, expires := volumes.Expiry(pv)
 	retention, err := volumes.ParseRetention(pv.Labels[names.RetentionLabel])
 	invalidRetention := err != nil
 	invalidExpiry := !expires && metav1.HasAnnotation(pv.ObjectMeta, names.ExpiresAtAnnotation)
+
 	switch {
-	case expires && now.Before(at):
-		return kit.Plan{Next: at.Sub(now)}
-	case expires && now.Sub(at) <= maxOverdue:
+	case expires && now.Before(expiry):
+		return kit.Plan{Next: expiry.Sub(now)}
+	case expires && now.Sub(expiry) <= maxOverdue:
 		return edit("expiring", pv, volumes.EndRetention)
 	case invalidRetention || invalidExpiry:
 		return kit.Plan{} // it was edited by hand; volume ls shows it
 	}
+
 	return edit("setting the expiry time of", pv, func(pv *volume) {
 		// Rounded up, since the format has whole seconds.
 		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, names.ExpiresAtAnnotation, now.Add(retention+time.Second-1).UTC().Format(time.RFC3339))
