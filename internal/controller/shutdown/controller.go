@@ -41,7 +41,10 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	return kit.Options{
-		Name: "shutdown", Gate: whileRunning(names.ConditionStopped), Report: kit.SharedReport(names.ConditionStopped), When: access.When(),
+		Name:   "shutdown",
+		Gate:   whileRunning(names.ConditionStopped),
+		Report: kit.SharedReport(names.ConditionStopped),
+		When:   access.When(),
 		// A reconcile that began before the pause may still start a daemon.
 		Watches: []kit.Watch{{Object: &appsv1.Deployment{}, When: kube.SpecChanged(), Map: toPausedClusters}},
 	}
@@ -92,12 +95,15 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Forced: cl.Annotations[names.StopAnnotation] == downtime.Force}
 	phase := downtime.StateOf(cl).Phase
-	if w := access.UnderRepair(cl); w != nil && (phase != downtime.Running || downtime.Requested(cl)) {
-		return observed, kit.Waiting(*w)
+	repair := access.UnderRepair(cl)
+	if repair != nil && (phase != downtime.Running || downtime.Requested(cl)) {
+		return observed, kit.Waiting(*repair)
 	}
+
 	if err := c.readDaemons(ctx, cl, &observed); err != nil {
 		return observed, fmt.Errorf("reading the daemons: %w", err)
 	}
+
 	var err error
 	unforced := cl.Annotations[names.StopAnnotation] == downtime.Stop
 	switch {
@@ -112,6 +118,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return observed, err
 	}
+
 	paused := phase != downtime.Running
 	if paused {
 		observed.NoEvictions, err = c.Budget(ctx, cl, nil).NoEvictions(ctx)
@@ -119,6 +126,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return observed, err
 		}
 	}
+
 	if observed.needsCeph(phase) {
 		withClients := unforced && len(observed.Attached) == 0
 		observed.CephErr = c.readCeph(ctx, cl, paused, withClients, &observed)
@@ -138,30 +146,32 @@ func (c *Controller) readDaemons(ctx context.Context, cl *cephv1.CephCluster, ob
 		if err != nil {
 			return err
 		}
-		if !slices.ContainsFunc(cached.Items, func(d appsv1.Deployment) bool { return scaledDownByStop(&d) }) {
+		if !slices.ContainsFunc(cached.Items, func(deployment appsv1.Deployment) bool { return scaledDownByStop(&deployment) }) {
 			return nil
 		}
 	}
-	err := kube.Each(ctx, c.Live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
+
+	err := kube.Each(ctx, c.Live, &appsv1.DeploymentList{}, func(deployment *appsv1.Deployment) {
 		switch {
-		case typeOf(d) == "":
+		case typeOf(deployment) == "":
 			return // not a Ceph daemon
-		case strings.HasSuffix(d.Name, copySuffix) && typeOf(d).Row().Core:
-			observed.Copies = append(observed.Copies, d.Name)
+		case strings.HasSuffix(deployment.Name, copySuffix) && typeOf(deployment).Row().Core:
+			observed.Copies = append(observed.Copies, deployment.Name)
 		default:
 			observed.Daemons = append(observed.Daemons,
-				&appsv1.Deployment{ObjectMeta: d.ObjectMeta, Spec: appsv1.DeploymentSpec{Replicas: d.Spec.Replicas}, Status: d.Status})
+				&appsv1.Deployment{ObjectMeta: deployment.ObjectMeta, Spec: appsv1.DeploymentSpec{Replicas: deployment.Spec.Replicas}, Status: deployment.Status})
 		}
 	}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return err
 	}
+
 	if downtime.StateOf(cl).Phase != downtime.Stopping {
 		return nil
 	}
-	return kube.Each(ctx, c.Live, &corev1.PodList{}, func(p *corev1.Pod) {
-		if typeOf(p) != "" && p.DeletionTimestamp != nil {
-			observed.Terminating = append(observed.Terminating, p.ObjectMeta)
+	return kube.Each(ctx, c.Live, &corev1.PodList{}, func(pod *corev1.Pod) {
+		if typeOf(pod) != "" && pod.DeletionTimestamp != nil {
+			observed.Terminating = append(observed.Terminating, pod.ObjectMeta)
 		}
 	}, client.InNamespace(cl.Namespace))
 }
@@ -201,6 +211,7 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 	if err != nil {
 		return err
 	}
+
 	state, err := readCephState(ctx, cluster, stopRecord, paused)
 	if err != nil {
 		return err
@@ -212,6 +223,7 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 		}
 	}
 	observed.Ceph = &state
+
 	underWay := downtime.StateOf(cl).Phase == downtime.Stopping && observed.anyScaledDown()
 	clientsMatter := !underWay || observed.flushIsNext()
 	if withClients && clientsMatter {
@@ -225,19 +237,21 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 func readClients(ctx context.Context, cluster access.Cluster, filesystems fs.Map) (mounted []string, byNFS bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for _, f := range filesystems.Filesystems {
-		if !f.MDSMap.Serving() || f.MDSMap.Offline() {
+
+	for _, filesystem := range filesystems.Filesystems {
+		if !filesystem.MDSMap.Serving() || filesystem.MDSMap.Offline() {
 			continue
 		}
-		sessions, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), f.MDSMap.FSName)
+
+		sessions, err := fs.Clients(ctx, ceph.FilesystemsOf(cluster.Ceph), filesystem.MDSMap.FSName)
 		if err != nil {
-			return mounted, byNFS, fmt.Errorf("listing the clients of filesystem %s: %w", f.MDSMap.FSName, err)
+			return mounted, byNFS, fmt.Errorf("listing the clients of filesystem %s: %w", filesystem.MDSMap.FSName, err)
 		}
 		for _, session := range sessions {
 			if strings.HasPrefix(session.User, "nfs.") || strings.HasPrefix(session.User, "nfs-ganesha.") {
 				byNFS = true
 			} else {
-				mounted = append(mounted, f.MDSMap.FSName+" by "+kit.Clip(session.Name, 100))
+				mounted = append(mounted, filesystem.MDSMap.FSName+" by "+kit.Clip(session.Name, 100))
 			}
 		}
 	}

@@ -37,14 +37,18 @@ type Maintenance struct{ access.Reader }
 func MaintenanceOptions() kit.Options {
 	toClusters := kube.OnlyApp(osdspec.App, kube.ToAll(&cephv1.CephClusterList{}))
 	return kit.Options{
-		Name: "node-maintenance", Gate: whileRunning(names.ConditionNodeMaintenance), When: access.When(),
+		Name:   "node-maintenance",
+		Gate:   whileRunning(names.ConditionNodeMaintenance),
+		When:   access.When(),
 		Report: kit.SharedReport(names.ConditionNodeMaintenance),
 		Watches: []kit.Watch{{
-			Object: &appsv1.Deployment{}, When: predicate.And(kube.SpecChanged(), predicate.NewPredicateFuncs(inRollout)),
-			Map: toClusters,
+			Object: &appsv1.Deployment{},
+			When:   predicate.And(kube.SpecChanged(), predicate.NewPredicateFuncs(inRollout)),
+			Map:    toClusters,
 		}, {
-			Object: &appsv1.Deployment{}, When: predicate.And(kube.Changed(), predicate.NewPredicateFuncs(inReplacement)),
-			Map: toClusters,
+			Object: &appsv1.Deployment{},
+			When:   predicate.And(kube.Changed(), predicate.NewPredicateFuncs(inReplacement)),
+			Map:    toClusters,
 		}},
 	}
 }
@@ -75,6 +79,7 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 		return MaintenanceState{}, err
 	}
 	observed := MaintenanceState{Now: kit.Now(ctx), OSDs: slow, Restarting: restarting}
+
 	nodes := downtime.Nodes(cl)
 	replacing := slices.DeleteFunc(slices.Clone(list.Items), func(d appsv1.Deployment) bool { return !inReplacement(&d) })
 	observed.Ceph, err = c.readCeph(ctx, cl, len(nodes)+len(slow)+len(replacing) > 0)
@@ -89,27 +94,31 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 	if err != nil {
 		return observed, fmt.Errorf("cannot keep the OSDs of %s in: %w", kit.Few(nodes), err)
 	}
+
 	byHostname := map[string]string{}
 	for _, name := range nodes {
-		n, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: name})
+		object, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: name})
 		if err != nil {
 			return observed, err
 		}
 		hostname := name
-		if n != nil {
-			hostname = cmp.Or(n.Labels[corev1.LabelHostname], name)
+		if object != nil {
+			hostname = cmp.Or(object.Labels[corev1.LabelHostname], name)
 		}
 		byHostname[hostname] = name
 	}
+
 	// Keep the recorded flags: a node that is being reinstalled may have no Node, and so no hostname label to find its OSDs by.
-	for name, h := range observed.Ceph.Changes.NoOut {
-		if slices.Contains(nodes, h.Node) {
-			observed.OSDs[name] = nooutHold{Node: h.Node}
+	for name, hold := range observed.Ceph.Changes.NoOut {
+		if slices.Contains(nodes, hold.Node) {
+			observed.OSDs[name] = nooutHold{Node: hold.Node}
 		}
 	}
+
 	for i := range list.Items {
 		node := byHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
-		if id, err := osdspec.IDOf(&list.Items[i]); err == nil && node != "" {
+		id, err := osdspec.IDOf(&list.Items[i])
+		if err == nil && node != "" {
 			observed.OSDs[ceph.OSDName(id)] = nooutHold{Node: node}
 		}
 	}
@@ -130,36 +139,41 @@ func (c *Maintenance) readCeph(ctx context.Context, cl *cephv1.CephCluster, need
 
 // Plan implements kit.Controller.
 func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.Plan {
-	p := withoutCondition(names.ConditionNodeMaintenance)
+	plan := withoutCondition(names.ConditionNodeMaintenance)
 	nodes := downtime.Nodes(cl)
 	if observed.Ceph == nil {
-		p.Next = pollIdle
-		return p
+		plan.Next = pollIdle
+		return plan
 	}
+
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
-	p.Do = append(observed.Ceph.save(maintenanceRecord, cephChanges{NoOut: flags.Holds}), flags.Do...)
-	p.Wait = flags.Wait
+	plan.Do = append(observed.Ceph.save(maintenanceRecord, cephChanges{NoOut: flags.Holds}), flags.Do...)
+	plan.Wait = flags.Wait
 	// Nothing else wakes the controller when such an OSD is back.
 	if observed.Restarting || len(flags.Holds) > 0 {
-		p.Next = pollIdle
+		plan.Next = pollIdle
 	}
+
 	forNode := func(h nooutHold) bool { return h.Node != "" }
 	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
-		return p // the rollout and the replacements report their OSDs
+		return plan // the rollout and the replacements report their OSDs
 	}
-	ending := len(nodes) == 0 && p.Wait != nil
-	if len(p.Do) > 0 || ending {
-		p.Conditions = nil // kit reports the wait or a failure
+	ending := len(nodes) == 0 && plan.Wait != nil
+	if len(plan.Do) > 0 || ending {
+		plan.Conditions = nil // kit reports the wait or a failure
 	} else if len(nodes) > 0 {
-		p.Next = pollIdle
+		plan.Next = pollIdle
 		problem := fmt.Sprintf("the mons of %s are not replaced, and noout is set on %s",
 			kit.Few(nodes), cmp.Or(kit.Few(slices.Sorted(maps.Keys(observed.OSDs))), "no OSD"))
-		p.Conditions[0] = kit.Condition{
-			Type: names.ConditionNodeMaintenance, Status: metav1.ConditionTrue, Reason: "InMaintenance",
-			Message: problem, Hint: "run kubectl castellan -n " + cl.Namespace + " node maintenance stop NODE to end it",
+		plan.Conditions[0] = kit.Condition{
+			Type:    names.ConditionNodeMaintenance,
+			Status:  metav1.ConditionTrue,
+			Reason:  "InMaintenance",
+			Message: problem,
+			Hint:    "run kubectl castellan -n " + cl.Namespace + " node maintenance stop NODE to end it",
 		}
 	}
-	return p
+	return plan
 }
 
 // Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.

@@ -56,17 +56,17 @@ type cephState struct {
 }
 
 // readCephState reads a controller's record. It also reads the OSD map if needsOSDs is set or the record has changes to undo.
-func readCephState(ctx context.Context, cluster access.Cluster, key record.InCeph[cephChanges], needsOSDs bool) (s cephState, err error) {
-	if s.Keys, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
-		return s, err
+func readCephState(ctx context.Context, cluster access.Cluster, key record.InCeph[cephChanges], needsOSDs bool) (state cephState, err error) {
+	if state.Keys, err = record.ReadKeys(ctx, cluster.Recent()); err != nil {
+		return state, err
 	}
-	if s.Changes, err = key.Read(s.Keys); err != nil {
-		return s, err
+	if state.Changes, err = key.Read(state.Keys); err != nil {
+		return state, err
 	}
-	if needsOSDs || !s.Changes.empty() {
-		s.OSDs, err = cephosd.Recent(ctx, cluster.Recent())
+	if needsOSDs || !state.Changes.empty() {
+		state.OSDs, err = cephosd.Recent(ctx, cluster.Recent())
 	}
-	return s, err
+	return state, err
 }
 
 // save returns the action that makes next the record, if it differs.
@@ -87,7 +87,7 @@ type flagPlan struct {
 
 // planFlags plans the desired and the recorded flags. osdMaintenanceTimeout counts from when a flag is no longer desired.
 func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHold, now time.Time) flagPlan {
-	p := flagPlan{Holds: map[string]nooutHold{}}
+	plan := flagPlan{Holds: map[string]nooutHold{}}
 	timeout := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
 	flagged, down := s.flagsAndDownOSDs()
 
@@ -114,18 +114,19 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHol
 			awaited = append(awaited, down[who]...)
 			hold.Released = cmp.Or(hold.Released, now.UTC().Truncate(time.Second))
 		}
-		p.Holds[who] = hold
+		plan.Holds[who] = hold
 	}
 
-	p.Do = slices.Concat(flagCommands(next.Set, cephosd.SetFlag, cephosd.SetGroup), flagCommands(next.Unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
+	plan.Do = slices.Concat(flagCommands(next.Set, cephosd.SetFlag, cephosd.SetGroup), flagCommands(next.Unset, cephosd.UnsetFlag, cephosd.UnsetGroup))
 	if len(awaited) > 0 {
-		p.Wait = &kit.Wait{
-			Reason: "WaitingForOSDs", For: 5 * time.Second,
+		plan.Wait = &kit.Wait{
+			Reason:  "WaitingForOSDs",
+			For:     5 * time.Second,
 			Message: fmt.Sprintf("noout stays set while Ceph has %s down, for at most %v", kit.Few(awaited), timeout),
 			Hint:    "run kubectl castellan -n " + cl.Namespace + " why " + awaited[0] + " if this lasts",
 		}
 	}
-	return p
+	return plan
 }
 
 // flagsAndDownOSDs returns, for each OSD and for wholeCluster, whether it has the noout flag, and the down OSDs
@@ -133,10 +134,10 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHol
 func (s cephState) flagsAndDownOSDs() (flagged map[string]bool, down map[string][]string) {
 	flagged = map[string]bool{wholeCluster: slices.Contains(s.OSDs.FlagsSet, noOut)}
 	down = map[string][]string{}
-	for _, o := range s.OSDs.OSDs {
-		name := ceph.OSDName(o.ID)
-		flagged[name] = o.Is(noOut)
-		if bool(o.In && !o.Up) {
+	for _, osd := range s.OSDs.OSDs {
+		name := ceph.OSDName(osd.ID)
+		flagged[name] = osd.Is(noOut)
+		if bool(osd.In && !osd.Up) {
 			down[name] = []string{name}
 		}
 		if !flagged[name] {
@@ -166,7 +167,8 @@ func withoutCondition(condition string) kit.Plan {
 // CephCluster without an accepted version, such as a second one in the namespace, which would undo the first's work.
 func whileRunning(condition string) func(kit.Object) *kit.Plan {
 	return func(obj kit.Object) *kit.Plan {
-		if cl, ok := obj.(*cephv1.CephCluster); !ok || !pods.Bootstrapped(cl) || access.WhileRunning(obj) != nil {
+		cl, ok := obj.(*cephv1.CephCluster)
+		if !ok || !pods.Bootstrapped(cl) || access.WhileRunning(obj) != nil {
 			return new(withoutCondition(condition))
 		}
 		return nil

@@ -111,16 +111,17 @@ func (o Observed) flushIsNext() bool {
 func (o Observed) firstRunningStage() (stage, []string) {
 	left := map[stage][]string{}
 	pods := map[stage][]string{}
-	for _, d := range o.Daemons {
-		if replicas(d) > 0 || d.Status.Replicas > 0 || d.Status.ObservedGeneration < d.Generation {
-			left[stageOf(d)] = append(left[stageOf(d)], d.Name)
+	for _, deployment := range o.Daemons {
+		if replicas(deployment) > 0 || deployment.Status.Replicas > 0 || deployment.Status.ObservedGeneration < deployment.Generation {
+			left[stageOf(deployment)] = append(left[stageOf(deployment)], deployment.Name)
 		}
 	}
-	for _, p := range o.Terminating {
-		if !o.terminationOverdue(p) {
-			pods[stageOf(&p)] = append(pods[stageOf(&p)], p.Name)
+	for _, pod := range o.Terminating {
+		if !o.terminationOverdue(pod) {
+			pods[stageOf(&pod)] = append(pods[stageOf(&pod)], pod.Name)
 		}
 	}
+
 	for current := range finished {
 		if len(left[current]) > 0 {
 			return current, left[current]
@@ -143,11 +144,11 @@ func (o Observed) terminationOverdue(pod metav1.ObjectMeta) bool {
 }
 
 // Plan implements kit.Controller.
-func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
-	p := o.planPhase(cl)
-	p.Apply = o.NoEvictions.Apply
-	p.Delete = o.NoEvictions.Delete
-	return p
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	plan := observed.planPhase(cl)
+	plan.Apply = observed.NoEvictions.Apply
+	plan.Delete = observed.NoEvictions.Delete
+	return plan
 }
 
 // planPhase plans the next step of the current phase, or the change to another phase.
@@ -156,10 +157,12 @@ func (o Observed) planPhase(cl *cephv1.CephCluster) kit.Plan {
 	requested := downtime.Requested(cl)
 	elapsed := o.Now.Sub(state.Since).Abs()
 	interrupted := state.Phase != downtime.Running || o.anyScaledDown()
+
 	// Volumes in use and keys in doubt keep a stop from beginning, but not from continuing.
 	stopHasBegun := interrupted && state.Phase != downtime.Starting
 	mayBegin := !o.volumesInUse() && o.KeyRefusal == nil
 	mayStop := mayBegin || stopHasBegun
+
 	switch {
 	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !o.anyScaledDown():
 		return o.enterPhase(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
@@ -178,33 +181,43 @@ func (o Observed) planPhase(cl *cephv1.CephCluster) kit.Plan {
 // planRunning undoes what is left of an earlier stop, and says why a requested stop does not begin.
 func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
 	value := cl.Annotations[names.StopAnnotation]
-	p := o.undoCephChanges(cl)
+	plan := o.undoCephChanges(cl)
 
 	// The keys come first, because the remedy for mounts offers to force the stop.
 	switch {
 	case o.KeyRefusal != nil:
-		p.Wait = new(*o.KeyRefusal)
-		p.Wait.Message = "the stop waits: " + p.Wait.Message
+		plan.Wait = new(*o.KeyRefusal)
+		plan.Wait.Message = "the stop waits: " + plan.Wait.Message
 	case len(o.Mounted) > 0:
-		p.Wait = &kit.Wait{
-			Reason: "FilesystemsMounted", Message: "the stop waits for mounted filesystems: " + kit.Few(o.Mounted), Blocked: true, For: 10 * time.Second,
-			Hint: "unmount them, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force",
+		plan.Wait = &kit.Wait{
+			Reason:  "FilesystemsMounted",
+			Message: "the stop waits for mounted filesystems: " + kit.Few(o.Mounted),
+			Blocked: true,
+			For:     10 * time.Second,
+			Hint:    "unmount them, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force",
 		}
 	case value == downtime.Stop:
-		p.Wait = &kit.Wait{
-			Reason: "VolumesInUse", Message: "the stop waits for attached volumes: " + kit.Few(o.Attached), Blocked: true, For: 5 * time.Second,
-			Hint: "stop their pods, which kubectl castellan -n " + cl.Namespace + " cluster stop names",
+		plan.Wait = &kit.Wait{
+			Reason:  "VolumesInUse",
+			Message: "the stop waits for attached volumes: " + kit.Few(o.Attached),
+			Blocked: true,
+			For:     5 * time.Second,
+			Hint:    "stop their pods, which kubectl castellan -n " + cl.Namespace + " cluster stop names",
 		}
 	case value != "" && value != "false":
-		p.Wait = &kit.Wait{
-			Reason: "InvalidRequest", Message: fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
-			Hint: "set it to true or force, or remove it", Blocked: true, For: pollIdle,
+		plan.Wait = &kit.Wait{
+			Reason:  "InvalidRequest",
+			Message: fmt.Sprintf("annotation %s has the value %q, which is ignored", names.StopAnnotation, value),
+			Hint:    "set it to true or force, or remove it",
+			Blocked: true,
+			For:     pollIdle,
 		}
 	}
-	if p.Wait == nil && len(p.Do) == 0 {
-		p.Conditions = withoutCondition(names.ConditionStopped).Conditions
+
+	if plan.Wait == nil && len(plan.Do) == 0 {
+		plan.Conditions = withoutCondition(names.ConditionStopped).Conditions
 	}
-	return p
+	return plan
 }
 
 func (o Observed) enterPhase(cl *cephv1.CephCluster, phase downtime.Phase, reason, message string) kit.Plan {
@@ -224,15 +237,16 @@ func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force 
 	const reason = "Stopping"
 	current, left := o.firstRunningStage()
 	waitsForCeph := !force && elapsed < stopTimeout
+
 	switch {
 	case current == finished:
 		return o.reportStopped(cl)
 	case waitsForCeph && elapsed < inFlightTimeout && len(o.InFlight) > 0:
 		return o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for %s", inFlightTimeout, kit.Few(o.InFlight)))
 	case waitsForCeph && o.CephErr != nil:
-		p := o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
-		p.Wait.Hint = "bring Ceph back, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
-		return p
+		plan := o.stepPlan(reason, fmt.Sprintf("the stop waits up to %v for Ceph, to set noout and flush the filesystems: %v", stopTimeout, o.CephErr))
+		plan.Wait.Hint = "bring Ceph back, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force to go on without that"
+		return plan
 	case o.Ceph != nil:
 		// Taking a filesystem down closes its sessions, so it stays up if it has clients: they can then reconnect after the start.
 		hasClients := o.volumesInUse() || o.NFSMounted
@@ -255,36 +269,38 @@ func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Acti
 	ours := sets.New(o.Ceph.Changes.Filesystems...)
 	do = flags.Do
 	if flush {
-		for _, f := range o.Filesystems.Filesystems {
-			m := f.MDSMap
+		for _, filesystem := range o.Filesystems.Filesystems {
+			mdsMap := filesystem.MDSMap
 			switch {
-			case m.Serving() && !m.Offline():
-				ours.Insert(m.FSName)
-				do = append(do, fs.Set(m.FSName, "down", true))
-			case ours.Has(m.FSName) && m.MaxMDS == 0 && len(m.Up) > 0:
-				flushing = append(flushing, m.FSName)
+			case mdsMap.Serving() && !mdsMap.Offline():
+				ours.Insert(mdsMap.FSName)
+				do = append(do, fs.Set(mdsMap.FSName, "down", true))
+			case ours.Has(mdsMap.FSName) && mdsMap.MaxMDS == 0 && len(mdsMap.Up) > 0:
+				flushing = append(flushing, mdsMap.FSName)
 			}
 		}
 	}
+
 	return append(o.Ceph.save(stopRecord, cephChanges{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
 }
 
 func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
-	c := kit.Condition{Type: names.ConditionStopped, Status: metav1.ConditionTrue, Reason: "Stopped", Message: "the cluster is stopped on request"}
+	stopped := kit.Condition{Type: names.ConditionStopped, Status: metav1.ConditionTrue, Reason: "Stopped", Message: "the cluster is stopped on request"}
 	left := slices.Clone(o.Copies)
-	for _, p := range o.Terminating {
-		left = append(left, p.Name)
+	for _, pod := range o.Terminating {
+		left = append(left, pod.Name)
 	}
 	if len(left) > 0 {
-		c.Message += ", but these may still run on their nodes: " + kit.Few(left)
+		stopped.Message += ", but these may still run on their nodes: " + kit.Few(left)
 	}
-	p := kit.Plan{Events: []kit.Event{{Reason: c.Reason, Message: c.Message}}}
+
+	plan := kit.Plan{Events: []kit.Event{{Reason: stopped.Reason, Message: stopped.Message}}}
 	if len(left) > 0 {
-		p.Next = pollIdle
+		plan.Next = pollIdle
 	}
-	c.Hint = downtime.StartHint(cl)
-	p.Conditions = []kit.Condition{c}
-	return p
+	stopped.Hint = downtime.StartHint(cl)
+	plan.Conditions = []kit.Condition{stopped}
+	return plan
 }
 
 // planStart plans the next step of a start. Once it has timed out, it waits for no daemon.
@@ -295,6 +311,7 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 		if do := o.patchStage(current, o.scaleUp); len(do) > 0 {
 			return o.stepPlan(reason, "starting the "+current.String(), do...)
 		}
+
 		var awaited string
 		switch {
 		case current == mons && o.Ceph == nil:
@@ -316,6 +333,7 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 			return o.stepPlan(reason, fmt.Sprintf("the start waits up to %v for %s", startTimeout, awaited), cephActions...)
 		}
 	}
+
 	resume := kit.Edit("resuming the other controllers", cl, func(cl *cephv1.CephCluster) { delete(cl.Annotations, names.StopStateAnnotation) })
 	started := kit.Event{Reason: "Started", Message: "all daemons were started"}
 	return o.stepPlan(reason, "resuming the other controllers", kit.WithEvent{Event: started, Then: resume})
@@ -325,11 +343,13 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 // their own noout flag. The Deployment must be ready too, because Ceph still shows an OSD as up that was killed.
 func (o Observed) missingOSDs() (missing []string) {
 	ready := map[int]bool{}
-	for _, d := range o.Daemons {
-		if id, err := osdspec.IDOf(d); err == nil && stageOf(d) == osds && replicas(d) > 0 {
-			ready[id] = kube.RolledOut(d)
+	for _, deployment := range o.Daemons {
+		id, err := osdspec.IDOf(deployment)
+		if err == nil && stageOf(deployment) == osds && replicas(deployment) > 0 {
+			ready[id] = kube.RolledOut(deployment)
 		}
 	}
+
 	for _, osd := range o.Ceph.OSDs.OSDs {
 		isReady, scaledUp := ready[osd.ID]
 		runs := isReady && bool(osd.Up)
@@ -343,12 +363,12 @@ func (o Observed) missingOSDs() (missing []string) {
 // resumingFilesystems names the filesystems that the stop has taken down, and that do not serve yet.
 func (o Observed) resumingFilesystems() []string {
 	return slices.DeleteFunc(slices.Clone(o.Ceph.Changes.Filesystems), func(name string) bool {
-		f := o.Filesystems.Find(name)
-		if f == nil {
+		filesystem := o.Filesystems.Find(name)
+		if filesystem == nil {
 			return true
 		}
-		takenDown := f.MDSMap.MaxMDS <= 0
-		return !takenDown && (f.MDSMap.Serving() || f.MDSMap.Offline())
+		takenDown := filesystem.MDSMap.MaxMDS <= 0
+		return !takenDown && (filesystem.MDSMap.Serving() || filesystem.MDSMap.Offline())
 	})
 }
 
@@ -357,6 +377,7 @@ func (o Observed) undoCephChanges(cl *cephv1.CephCluster) kit.Plan {
 	if o.Ceph == nil {
 		return kit.Plan{Next: pollIdle} // other conditions report a cluster that does not answer
 	}
+
 	flags := o.Ceph.planFlags(cl, nil, o.Now)
 	next := cephChanges{NoOut: flags.Holds}
 	for _, name := range o.resumingFilesystems() {
@@ -373,14 +394,14 @@ func (o Observed) undoCephChanges(cl *cephv1.CephCluster) kit.Plan {
 }
 
 // patchStage returns the patches that change returns for the daemons of a stage, as one action or none.
-func (o Observed) patchStage(s stage, change func(*appsv1.Deployment) kit.Action) []kit.Action {
+func (o Observed) patchStage(current stage, change func(*appsv1.Deployment) kit.Action) []kit.Action {
 	var all kit.Each
-	for _, d := range o.Daemons {
-		if stageOf(d) != s {
+	for _, deployment := range o.Daemons {
+		if stageOf(deployment) != current {
 			continue
 		}
-		if a := change(d); a != nil {
-			all = append(all, a)
+		if action := change(deployment); action != nil {
+			all = append(all, action)
 		}
 	}
 	if len(all) == 0 {
@@ -390,30 +411,31 @@ func (o Observed) patchStage(s stage, change func(*appsv1.Deployment) kit.Action
 }
 
 // scaleDown also resets the timers of mon failover and OSD removal, so that the time spent stopped does not count.
-func scaleDown(d *appsv1.Deployment) kit.Action {
-	if replicas(d) == 0 {
+func scaleDown(deployment *appsv1.Deployment) kit.Action {
+	if replicas(deployment) == 0 {
 		return nil
 	}
-	return kit.Edit("stopping "+d.Name, d, func(d *appsv1.Deployment) {
-		metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedReplicasAnnotation, strconv.Itoa(int(replicas(d))))
-		delete(d.Annotations, names.MonOutSinceAnnotation)
-		delete(d.Annotations, names.OSDOutSinceAnnotation)
-		d.Spec.Replicas = new(int32(0))
+	return kit.Edit("stopping "+deployment.Name, deployment, func(deployment *appsv1.Deployment) {
+		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.StoppedReplicasAnnotation, strconv.Itoa(int(replicas(deployment))))
+		delete(deployment.Annotations, names.MonOutSinceAnnotation)
+		delete(deployment.Annotations, names.OSDOutSinceAnnotation)
+		deployment.Spec.Replicas = new(int32(0))
 	})
 }
 
 // scaleUp restores a daemon's replicas. It leaves the daemon at zero if a repair or a maintenance Deployment uses
 // its store. Whoever ends that work starts the daemon.
-func (o Observed) scaleUp(d *appsv1.Deployment) kit.Action {
-	if !scaledDownByStop(d) {
+func (o Observed) scaleUp(deployment *appsv1.Deployment) kit.Action {
+	if !scaledDownByStop(deployment) {
 		return nil
 	}
-	storeInUse := metav1.HasAnnotation(d.ObjectMeta, names.StoppedForRepairAnnotation) || slices.Contains(o.Copies, d.Name+copySuffix)
-	return kit.Edit("starting "+d.Name, d, func(d *appsv1.Deployment) {
+
+	storeInUse := metav1.HasAnnotation(deployment.ObjectMeta, names.StoppedForRepairAnnotation) || slices.Contains(o.Copies, deployment.Name+copySuffix)
+	return kit.Edit("starting "+deployment.Name, deployment, func(deployment *appsv1.Deployment) {
 		if !storeInUse {
-			n, _ := strconv.ParseInt(d.Annotations[names.StoppedReplicasAnnotation], 10, 32)
-			d.Spec.Replicas = new(max(int32(n), 1))
+			previous, _ := strconv.ParseInt(deployment.Annotations[names.StoppedReplicasAnnotation], 10, 32)
+			deployment.Spec.Replicas = new(max(int32(previous), 1))
 		}
-		delete(d.Annotations, names.StoppedReplicasAnnotation)
+		delete(deployment.Annotations, names.StoppedReplicasAnnotation)
 	})
 }

@@ -22,20 +22,21 @@ func inReplacement(obj client.Object) bool {
 // An OSD that has only died gets no flag. Whatever redundancy Ceph can restore for it is welcome.
 func (s cephState) undrainedOSDs(replacing []appsv1.Deployment) (undrained []string) {
 	for i := range replacing {
-		d := &replacing[i]
-		id, err := spec.IDOf(d)
-		if osd, _ := s.OSDs.Find(id); err != nil || !bool(osd.In) {
+		deployment := &replacing[i]
+		id, err := spec.IDOf(deployment)
+		osd, _ := s.OSDs.Find(id)
+		if err != nil || !bool(osd.In) {
 			continue
 		}
 
-		accepted, _ := spec.AcceptedOf(d.Annotations)
-		aboutToStop := accepted.InPlace && spec.ConsentOf(d.Annotations, id) == spec.OneCopyFewer
+		accepted, _ := spec.AcceptedOf(deployment.Annotations)
+		aboutToStop := accepted.InPlace && spec.ConsentOf(deployment.Annotations, id) == spec.OneCopyFewer
 
 		// The flag lasts as long as the replacement, even if the OSD is scaled up again: its disk may have been pulled.
 		hold, recorded := s.Changes.NoOut[ceph.OSDName(id)]
 		held := recorded && hold.Released.IsZero()
 
-		if aboutToStop || replicas(d) == 0 || held {
+		if aboutToStop || replicas(deployment) == 0 || held {
 			undrained = append(undrained, ceph.OSDName(id))
 		}
 	}

@@ -33,20 +33,22 @@ func (c *Maintenance) findSlowStarts(
 ) (slow map[string]nooutHold, restarting bool, _ error) {
 	slow = map[string]nooutHold{}
 	for i := range osds {
-		d := &osds[i]
-		id, err := spec.IDOf(d)
-		if err != nil || !rollout.Stopped(d) || kube.RolledOut(d) {
+		deployment := &osds[i]
+		id, err := spec.IDOf(deployment)
+		if err != nil || !rollout.Stopped(deployment) || kube.RolledOut(deployment) {
 			continue
 		}
 		restarting = true
-		ofOSD := client.MatchingLabels{"app": spec.App, names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
+
+		ofOSD := client.MatchingLabels{"app": spec.App, names.OSDIDLabel: deployment.Labels[names.OSDIDLabel]}
 		pods, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), ofOSD)
 		if err != nil {
 			return nil, false, err
 		}
-		if rollout.StartupDuration(d, pods.Items, kit.Now(ctx)) < slowStart {
+		if rollout.StartupDuration(deployment, pods.Items, kit.Now(ctx)) < slowStart {
 			continue
 		}
+
 		// The pods of a lost node keep their last status.
 		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: pods.Items[0].Spec.NodeName})
 		if err != nil {
