@@ -64,14 +64,16 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	s := Observed{Layout: zones.Of(&cl.Spec)}
-	s.Version, _ = release.ParseLabel(cluster.Pods.CephVersion) // an unknown version gets the stricter rules
-	if err := s.read(ctx, cluster.Ceph); err != nil {
-		return Observed{}, kit.Waiting(kit.Wait{Reason: access.ReasonNoMons, Message: "cannot read the state of stretch mode: " + err.Error(), For: pollWaiting})
+
+	observed := Observed{Layout: zones.Of(&cl.Spec)}
+	observed.Version, _ = release.ParseLabel(cluster.Pods.CephVersion) // an unknown version gets the stricter rules
+	if err := observed.read(ctx, cluster.Ceph); err != nil {
+		message := "cannot read the state of stretch mode: " + err.Error()
+		return Observed{}, kit.Waiting(kit.Wait{Reason: access.ReasonNoMons, Message: message, For: pollWaiting})
 	}
 
-	s.NodeZones, err = c.readNodeZones(ctx, cl.Namespace, s.Label)
-	return s, err
+	observed.NodeZones, err = c.readNodeZones(ctx, cl.Namespace, observed.Label)
+	return observed, err
 }
 
 // readNodeZones returns Observed.NodeZones. It leaves out the daemons whose nodes are gone or have no such label.
@@ -101,17 +103,17 @@ func (c *Controller) readNodeZones(ctx context.Context, namespace, label string)
 	return zoneOfDaemon, nil
 }
 
-func (s *Observed) read(ctx context.Context, c ceph.Commander) (err error) {
-	if s.Quorum, err = cephmon.New(c).QuorumStatus(ctx); err != nil {
+func (s *Observed) read(ctx context.Context, commander ceph.Commander) (err error) {
+	if s.Quorum, err = cephmon.New(commander).QuorumStatus(ctx); err != nil {
 		return err
 	}
-	if s.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(c)); err != nil {
+	if s.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander)); err != nil {
 		return err
 	}
-	if s.Tree, err = cephosd.New(c).Tree(ctx); err != nil {
+	if s.Tree, err = cephosd.New(commander).Tree(ctx); err != nil {
 		return err
 	}
-	s.Rules, err = crush.New(c).Rules(ctx)
+	s.Rules, err = crush.New(commander).Rules(ctx)
 	return err
 }
 

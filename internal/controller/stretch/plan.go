@@ -31,40 +31,58 @@ const (
 )
 
 // Plan implements kit.Controller.
-func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
-	p := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
-	dataZones := s.dataZones()
-	badTopology := cmp.Or(s.outsideDataZones(), s.tooFewDomains(dataZones))
-	_, hasRule := s.stretchRule()
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	plan := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
+	dataZones := observed.dataZones()
+	badTopology := cmp.Or(observed.outsideDataZones(), observed.tooFewDomains(dataZones))
+	_, hasRule := observed.stretchRule()
+
 	// A rebuild of the mons keeps stretch mode only in the OSD map, so both maps are checked.
-	enabled := s.OSDMap.StretchMode.Enabled && s.Quorum.Monmap.StretchMode
+	enabled := observed.OSDMap.StretchMode.Enabled && observed.Quorum.Monmap.StretchMode
+
 	switch {
-	case !hasRule && badTopology == nil && s.monsMissing() == nil:
+	case !hasRule && badTopology == nil && observed.monsMissing() == nil:
 		// The rule is created only once mons and OSDs are in place, so that a wrong subFailureDomain can be corrected until then.
-		p.Do = []kit.Action{pools.AddRule{Rule: s.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
+		plan.Do = []kit.Action{pools.AddRule{Rule: observed.newRule(cmp.Or(cl.Spec.Storage.Config[storageconfig.CrushRoot], "default"))}}
 	case enabled:
 		// The most urgent problem is reported.
-		w := cmp.Or(s.outage(dataZones), badTopology, s.inOtherZone(), s.unprotectedPool(), s.externalMon(cl), s.quorumNeedsOneZone(),
-			s.otherElectionStrategy(), s.unbalanced(dataZones, weightTolerance), s.ruleDiffers())
-		if w != nil {
-			p.Conditions[0].Status = metav1.ConditionTrue
-			p.Conditions[0].Reason = w.Reason
-			p.Conditions[0].Message = w.Message
-			p.Conditions[0].Hint = w.Hint
+		problem := cmp.Or(
+			observed.outage(dataZones),
+			badTopology,
+			observed.inOtherZone(),
+			observed.unprotectedPool(),
+			observed.externalMon(cl),
+			observed.quorumNeedsOneZone(),
+			observed.otherElectionStrategy(),
+			observed.unbalanced(dataZones, weightTolerance),
+			observed.ruleDiffers(),
+		)
+		if problem != nil {
+			plan.Conditions[0].Status = metav1.ConditionTrue
+			plan.Conditions[0].Reason = problem.Reason
+			plan.Conditions[0].Message = problem.Message
+			plan.Conditions[0].Hint = problem.Hint
 		}
 	default:
 		allowed := 0.0
-		if s.Version.Has(release.StretchWeightTolerance) {
+		if observed.Version.Has(release.StretchWeightTolerance) {
 			allowed = weightTolerance
 		}
-		p.Wait = cmp.Or(s.externalMon(cl), s.monsMissing(), badTopology, zoneDown(dataZones), s.unbalanced(dataZones, allowed), s.poolBlocker())
-		if p.Wait != nil {
-			p.Wait.Message = "stretch mode is not on yet: " + p.Wait.Message
+		plan.Wait = cmp.Or(
+			observed.externalMon(cl),
+			observed.monsMissing(),
+			badTopology,
+			zoneDown(dataZones),
+			observed.unbalanced(dataZones, allowed),
+			observed.poolBlocker(),
+		)
+		if plan.Wait != nil {
+			plan.Wait.Message = "stretch mode is not on yet: " + plan.Wait.Message
 		} else {
-			p.Do = []kit.Action{s.nextEnableAction()}
+			plan.Do = []kit.Action{observed.nextEnableAction()}
 		}
 	}
-	return p
+	return plan
 }
 
 // zoneDown reports a data zone without an OSD that is up. Enabling stretch mode makes every PG need it.
@@ -101,16 +119,16 @@ func (s Observed) monsInQuorum(zone string) []string {
 }
 
 func (s Observed) monsMissing() *kit.Wait {
-	a := len(s.monsInQuorum(s.Data[0]))
-	b := len(s.monsInQuorum(s.Data[1]))
+	first := len(s.monsInQuorum(s.Data[0]))
+	second := len(s.monsInQuorum(s.Data[1]))
 	arbiters := len(s.monsInQuorum(s.Arbiter))
 	all := len(s.Quorum.Monmap.Mons)
-	if a > 0 && a == b && arbiters == 1 && a+b+arbiters == all {
+	if first > 0 && first == second && arbiters == 1 && first+second+arbiters == all {
 		return nil
 	}
 	return waiting("WaitingForMons",
 		"of %d mons, the quorum has %d in %s, %d in %s and %d in %s; it needs all, one in the arbiter zone and the rest evenly in the data zones",
-		all, a, s.Data[0], b, s.Data[1], arbiters, s.Arbiter)
+		all, first, s.Data[0], second, s.Data[1], arbiters, s.Arbiter)
 }
 
 // externalMon reports a mon of spec.mon.externalMonIDs that has joined. The mon controller neither
@@ -145,21 +163,21 @@ func (s Observed) dataZones() (dataZones []dataZone) {
 	}
 
 	for _, zone := range s.Data {
-		z := dataZone{name: zone, domains: map[string]bool{}}
-		for _, n := range s.Tree.Nodes {
-			if zoneOf[n.Name] != zones.Bucket(zone) {
+		summary := dataZone{name: zone, domains: map[string]bool{}}
+		for _, node := range s.Tree.Nodes {
+			if zoneOf[node.Name] != zones.Bucket(zone) {
 				continue
 			}
-			z.osds++
-			z.weight += n.CrushWeight
-			if n.Status == "up" {
-				z.up++
+			summary.osds++
+			summary.weight += node.CrushWeight
+			if node.Status == "up" {
+				summary.up++
 			}
-			if domain := domainOf[n.Name]; domain != "" && n.CrushWeight > 0 && !out[n.ID] {
-				z.domains[domain] = true
+			if domain := domainOf[node.Name]; domain != "" && node.CrushWeight > 0 && !out[node.ID] {
+				summary.domains[domain] = true
 			}
 		}
-		dataZones = append(dataZones, z)
+		dataZones = append(dataZones, summary)
 	}
 	return dataZones
 }
@@ -169,12 +187,13 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	var osds, buckets []string
 	zoneOf := s.Tree.Buckets(s.Type)
 	hostOf := s.Tree.Buckets("host")
-	for _, n := range s.Tree.Nodes {
+	for _, node := range s.Tree.Nodes {
+
 		switch {
-		case n.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[n.Name])):
-			osds = append(osds, fmt.Sprintf("%s (host %s, %s %s)", n.Name, hostOf[n.Name], s.Type, cmp.Or(zoneOf[n.Name], "not set")))
-		case n.Type == s.Type && !slices.Contains(s.Data, s.Zone(n.Name)):
-			buckets = append(buckets, n.Name)
+		case node.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[node.Name])):
+			osds = append(osds, fmt.Sprintf("%s (host %s, %s %s)", node.Name, hostOf[node.Name], s.Type, cmp.Or(zoneOf[node.Name], "not set")))
+		case node.Type == s.Type && !slices.Contains(s.Data, s.Zone(node.Name)):
+			buckets = append(buckets, node.Name)
 		}
 	}
 	switch {
@@ -189,14 +208,14 @@ func (s Observed) outsideDataZones() *kit.Wait {
 }
 
 func (s Observed) tooFewDomains(dataZones []dataZone) *kit.Wait {
-	a := dataZones[0]
-	b := dataZones[1]
-	if min(len(a.domains), len(b.domains)) >= zones.ReplicasPerZone {
+	first := dataZones[0]
+	second := dataZones[1]
+	if min(len(first.domains), len(second.domains)) >= zones.ReplicasPerZone {
 		return nil
 	}
 	return waiting("TooFewOSDs", "each data zone needs OSDs in %d failure domains of type %s (%s.subFailureDomain), but %s has %d and %s has %d; "+
 		"OSDs that are out do not count, and nodes get OSDs only if their label %s names a data zone",
-		zones.ReplicasPerZone, s.SubType, zones.Field, a.name, len(a.domains), b.name, len(b.domains), s.Label)
+		zones.ReplicasPerZone, s.SubType, zones.Field, first.name, len(first.domains), second.name, len(second.domains), s.Label)
 }
 
 // weightTolerance is the default of mon_stretch_max_bucket_weight_delta, a fraction of the lighter zone.
@@ -204,13 +223,14 @@ const weightTolerance = 0.1
 
 func (s Observed) unbalanced(dataZones []dataZone, allowed float64) *kit.Wait {
 	const resolution = 1.0 / (1 << 16) // of CRUSH weights
-	a := dataZones[0]
-	b := dataZones[1]
-	if math.Abs(a.weight-b.weight) < allowed*min(a.weight, b.weight)+resolution/2 {
+	first := dataZones[0]
+	second := dataZones[1]
+	if math.Abs(first.weight-second.weight) < allowed*min(first.weight, second.weight)+resolution/2 {
 		return nil
 	}
-	return waiting("ZonesUnbalanced", "%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%; add OSDs to the smaller zone",
-		a.name, a.weight, a.osds, b.name, b.weight, b.osds, 100*allowed)
+	return waiting("ZonesUnbalanced",
+		"%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%; add OSDs to the smaller zone",
+		first.name, first.weight, first.osds, second.name, second.weight, second.osds, 100*allowed)
 }
 
 func (s Observed) stretchRule() (crush.Rule, bool) {
@@ -224,12 +244,16 @@ func (s Observed) stretchRule() (crush.Rule, bool) {
 
 func (s Observed) newRule(root string) crush.Rule {
 	return crush.Rule{Name: zones.Rule, Type: crush.TypeReplicated, Steps: []crush.Step{
-		{Op: "take", ItemName: root}, {Op: "choose_firstn", Type: s.Type}, {Op: "chooseleaf_firstn", Num: zones.ReplicasPerZone, Type: s.SubType}, {Op: "emit"},
+		{Op: "take", ItemName: root},
+		{Op: "choose_firstn", Type: s.Type},
+		{Op: "chooseleaf_firstn", Num: zones.ReplicasPerZone, Type: s.SubType},
+		{Op: "emit"},
 	}}
 }
 
 func (s Observed) ruleDiffers() *kit.Wait {
-	if r, ok := s.stretchRule(); !ok || slices.ContainsFunc(r.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
+	rule, exists := s.stretchRule()
+	if !exists || slices.ContainsFunc(rule.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
 		return nil
 	}
 	return blocked("RuleDiffers",
@@ -250,38 +274,39 @@ func (s Observed) poolBlocker() *kit.Wait {
 		// In stretch mode, a new pool's default rule is that of the existing pools.
 		return waiting("WaitingForPool", "the mgr has not created pool .mgr")
 	}
+
 	rule, _ := s.stretchRule()
-	for _, p := range s.OSDMap.Pools {
+	for _, detail := range s.OSDMap.Pools {
 		switch {
-		case p.Type == pool.TypeErasure:
-			return blocked("PoolNotStretched", "pool "+p.Name+" is erasure coded, which stretch mode does not support", copyErasureCoded)
-		case p.CrushRule != rule.ID && !strings.HasPrefix(p.Name, "."):
-			return blocked("PoolNotStretched", fmt.Sprintf("pool %s would be moved and get %d replicas", p.Name, zones.Replicas),
-				"if there is room, "+useStretchRule(p.Name))
+		case detail.Type == pool.TypeErasure:
+			return blocked("PoolNotStretched", "pool "+detail.Name+" is erasure coded, which stretch mode does not support", copyErasureCoded)
+		case detail.CrushRule != rule.ID && !strings.HasPrefix(detail.Name, "."):
+			return blocked("PoolNotStretched", fmt.Sprintf("pool %s would be moved and get %d replicas", detail.Name, zones.Replicas),
+				"if there is room, "+useStretchRule(detail.Name))
 		}
 	}
 	return nil
 }
 
 func (s Observed) unprotectedPool() *kit.Wait {
-	for _, p := range s.OSDMap.Pools {
-		if p.Size < zones.Replicas {
-			return blocked("PoolNotStretched", fmt.Sprintf("pool %s has only %d replicas", p.Name, p.Size),
-				advice.Format("run `ceph osd pool set %s size %d`", p.Name, zones.Replicas))
+	for _, detail := range s.OSDMap.Pools {
+		if detail.Size < zones.Replicas {
+			return blocked("PoolNotStretched", fmt.Sprintf("pool %s has only %d replicas", detail.Name, detail.Size),
+				advice.Format("run `ceph osd pool set %s size %d`", detail.Name, zones.Replicas))
 		}
 
-		i := slices.IndexFunc(s.Rules, func(r crush.Rule) bool { return r.ID == p.CrushRule })
+		i := slices.IndexFunc(s.Rules, func(r crush.Rule) bool { return r.ID == detail.CrushRule })
 		if i < 0 || s.spansDataZones(s.Rules[i]) {
 			continue
 		}
 
-		hint := useStretchRule(p.Name)
-		if p.Type == pool.TypeErasure {
+		hint := useStretchRule(detail.Name)
+		if detail.Type == pool.TypeErasure {
 			hint = copyErasureCoded
 		} else if s.Rules[i].Name == zones.Rule {
 			hint = "undo the edit of that rule in the CRUSH map"
 		}
-		return blocked("PoolNotStretched", fmt.Sprintf("CRUSH rule %s of pool %s does not keep replicas in both data zones", s.Rules[i].Name, p.Name), hint)
+		return blocked("PoolNotStretched", fmt.Sprintf("CRUSH rule %s of pool %s does not keep replicas in both data zones", s.Rules[i].Name, detail.Name), hint)
 	}
 	return nil
 }
@@ -360,25 +385,26 @@ func (s Observed) outage(dataZones []dataZone) *kit.Wait {
 	mode := s.OSDMap.StretchMode
 
 	// This comes first, because the cases below rely on the other zone, and one of them advises giving a zone up.
-	if !slices.ContainsFunc(dataZones, func(z dataZone) bool { return z.up > 0 }) {
+	if !slices.ContainsFunc(dataZones, func(zone dataZone) bool { return zone.up > 0 }) {
 		return waiting("ZoneOSDsDown", "no OSD of either zone is up; start them, and replace none: only one zone may have the latest writes")
 	}
 
-	for _, z := range dataZones {
-		if z.osds == 0 {
+	for _, zone := range dataZones {
+		if zone.osds == 0 {
 			continue
 		}
-		mons := s.monsInQuorum(z.name)
+		mons := s.monsInQuorum(zone.name)
 		switch {
-		case mode.Degraded > 0 && (z.up == 0 || len(mons) == 0):
-			return waiting("ZoneLost", "zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", z.name, zones.ReplicasPerZone)
+		case mode.Degraded > 0 && (zone.up == 0 || len(mons) == 0):
+			return waiting("ZoneLost", "zone %s is lost; Ceph keeps %d replicas in the other zone until its mons and OSDs return", zone.name, zones.ReplicasPerZone)
 		case len(mons) == 0:
-			return waiting("ZoneMonsDown", "zone %s has no mon in quorum, and its OSDs can use no other", z.name)
-		case z.up == 0:
+			return waiting("ZoneMonsDown", "zone %s has no mon in quorum, and its OSDs can use no other", zone.name)
+		case zone.up == 0:
 			return waiting("ZoneOSDsDown", "all %d OSDs of zone %s are down, and I/O is blocked while it has mons in quorum; start the OSDs, or stop mon %s",
-				z.osds, z.name, kit.Few(mons))
+				zone.osds, zone.name, kit.Few(mons))
 		}
 	}
+
 	tiebreaker := s.Quorum.Monmap.TiebreakerMon
 	switch {
 	case mode.Degraded > 0:
