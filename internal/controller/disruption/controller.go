@@ -50,9 +50,11 @@ func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
 	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[names.KeyStateLabel] != "" })
 	return kit.Options{
-		Name: "disruption", Gate: gate, AdoptFrom: pods.FormerOperators(),
-		Report: kit.ComponentReport(names.ComponentDisruption),
-		Owns:   []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
+		Name:      "disruption",
+		Gate:      gate,
+		AdoptFrom: pods.FormerOperators(),
+		Report:    kit.ComponentReport(names.ComponentDisruption),
+		Owns:      []kit.Object{&policyv1.PodDisruptionBudget{}, &corev1.ConfigMap{}},
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: readyChanged(), Map: kube.OnlyApp(App, toAll)},
 			{Object: &corev1.Node{}, When: cordonChanged(), Map: toAll},
@@ -70,9 +72,9 @@ func gate(obj kit.Object) *kit.Plan {
 
 func readyChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*appsv1.Deployment)
-		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return !okA || !okB || kube.RolledOut(a) != kube.RolledOut(b)
+		before, okBefore := e.ObjectOld.(*appsv1.Deployment)
+		after, okAfter := e.ObjectNew.(*appsv1.Deployment)
+		return !okBefore || !okAfter || kube.RolledOut(before) != kube.RolledOut(after)
 	}}
 }
 
@@ -80,9 +82,9 @@ func cordonChanged() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc: func(event.CreateEvent) bool { return false },
 		UpdateFunc: func(e event.UpdateEvent) bool {
-			a, okA := e.ObjectOld.(*corev1.Node)
-			b, okB := e.ObjectNew.(*corev1.Node)
-			return !okA || !okB || a.Spec.Unschedulable != b.Spec.Unschedulable
+			before, okBefore := e.ObjectOld.(*corev1.Node)
+			after, okAfter := e.ObjectNew.(*corev1.Node)
+			return !okBefore || !okAfter || before.Spec.Unschedulable != after.Spec.Unschedulable
 		},
 	}
 }
@@ -172,15 +174,15 @@ func (c *Controller) readPDBsAndDrain(ctx context.Context, cl *cephv1.CephCluste
 		}
 	}
 
-	cm, err := kit.Unwatched(ctx, StateMap, func() (*corev1.ConfigMap, error) {
+	stateMap, err := kit.Unwatched(ctx, StateMap, func() (*corev1.ConfigMap, error) {
 		return kube.Lookup[corev1.ConfigMap](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: StateMap})
 	})
 	if err != nil {
 		return fmt.Errorf("reading the drain state: %w", err)
 	}
-	if cm != nil {
+	if stateMap != nil {
 		observed.HasStateMap = true
-		observed.Drain = parseDrain(cm.Data, observed.Now)
+		observed.Drain = parseDrain(stateMap.Data, observed.Now)
 	}
 	return nil
 }

@@ -163,19 +163,19 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evict
 // saveDrain returns the change to StateMap that stores state. Without a drain, an existing ConfigMap is emptied, or deleted
 // if the PDBs are not managed.
 func saveDrain(cl *cephv1.CephCluster, state drain, hasStateMap bool) (toApply, toDelete []kit.Object) {
-	cm := &corev1.ConfigMap{
+	stateMap := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: StateMap, Namespace: cl.Namespace, OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
 		Data:       map[string]string{keyDomain: "", keySince: "", keyNoOut: ""},
 	}
 
 	switch {
 	case state.Domain != "":
-		cm.Data = map[string]string{keyDomain: state.Domain, keySince: state.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(state.OwnsNoOut)}
-		return []kit.Object{cm}, nil
+		stateMap.Data = map[string]string{keyDomain: state.Domain, keySince: state.Since.UTC().Format(time.RFC3339), keyNoOut: strconv.FormatBool(state.OwnsNoOut)}
+		return []kit.Object{stateMap}, nil
 	case hasStateMap && cl.Spec.DisruptionManagement.ManagePodBudgets:
-		return []kit.Object{cm}, nil
+		return []kit.Object{stateMap}, nil
 	case hasStateMap:
-		return nil, []kit.Object{cm}
+		return nil, []kit.Object{stateMap}
 	}
 	return nil, nil
 }
@@ -250,10 +250,10 @@ func waiters(cl *cephv1.CephCluster, evictions budget.Evictions) (list []string)
 		}
 	}
 
-	if s := cl.Status.CephStorage; s != nil {
-		for _, r := range s.Replacements {
-			if budget.Refused(r.Reason) {
-				list = append(list, "the "+osdspec.Operation(r.Operation).Noun()+" of "+ceph.OSDName(r.ID))
+	if storage := cl.Status.CephStorage; storage != nil {
+		for _, replacement := range storage.Replacements {
+			if budget.Refused(replacement.Reason) {
+				list = append(list, "the "+osdspec.Operation(replacement.Operation).Noun()+" of "+ceph.OSDName(replacement.ID))
 			}
 		}
 	}
