@@ -167,7 +167,7 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 	ofEarlierClaim := ob != nil && ob.Spec.ClaimRef.UID != "" && !ofThisClaim
 	storeUnknown := observed.storeKey.Name == "" && observed.address == ""
 
-	// The cases from "ob != nil" on rely on their order: an existing ObjectBucket is used even if its class is gone.
+	// The order matters: an existing ObjectBucket is used even if its StorageClass is gone.
 	switch {
 	case observed.deleting() && !ofThisClaim:
 		return nil

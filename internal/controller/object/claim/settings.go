@@ -188,7 +188,7 @@ func (s state) configure() (do []kit.Action) {
 		save(pending)
 	}
 
-	// A limit that the claim has never set stays as it is.
+	// A limit that the claim does not manage stays as it is.
 	limit := func(key string, want *int64, have int64) int64 {
 		if all.Has(key) {
 			return ptr.Deref(want, rgwuser.Unlimited)

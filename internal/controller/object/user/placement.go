@@ -61,15 +61,15 @@ type zone struct {
 }
 
 // readZone asks the gateway, because the spec of a multisite or external store does not list its placements.
-func readZone(ctx context.Context, store *objectstore.Store) (z zone, err error) {
+func readZone(ctx context.Context, store *objectstore.Store) (found zone, err error) {
 	body, err := store.Request(ctx, store.AdminKey(), http.MethodGet, "/admin/config?type=zone&format=json", nil)
 	if err == nil {
-		err = json.Unmarshal(body, &z)
+		err = json.Unmarshal(body, &found)
 	}
 	if err != nil {
-		return z, fmt.Errorf("reading the store's placements for spec.defaultPlacement: %w", err)
+		return found, fmt.Errorf("reading the store's placements for spec.defaultPlacement: %w", err)
 	}
-	return z, nil
+	return found, nil
 }
 
 // check returns a terminal error if the zone lacks a placement or its class.

@@ -70,7 +70,7 @@ type resolver struct {
 
 // Resolve validates a store and builds its configuration.
 func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, secrets Secrets) Config {
-	builder := &resolver{
+	result := &resolver{
 		store:   store,
 		zone:    zone,
 		secrets: secrets,
@@ -83,35 +83,34 @@ func Resolve(store *cephv1.CephObjectStore, zone Zone, version release.Version, 
 		},
 	}
 	if store.Spec.IsExternal() {
-		builder.external()
-		return builder.Config
+		result.external()
+		return result.Config
 	}
 
 	if port := store.Spec.Gateway.Port; port < 0 || port > math.MaxUint16 {
-		builder.problem("spec.gateway.port", "%d is not a port; use 1 to 65535, for example 80", port)
+		result.problem("spec.gateway.port", "%d is not a port; use 1 to 65535, for example 80", port)
 	}
-	builder.certificate()
-	builder.caBundle()
-	builder.protocols()
-	builder.keystone()
+	result.certificate()
+	result.caBundle()
+	result.protocols()
+	result.keystone()
 	if security := store.Spec.Security; security != nil {
-		builder.tlsSettings(security)
-		builder.vault("spec.security.kms", "rgw-crypt-s3-kms-backend", "rgw-crypt-vault-", security.KeyManagementService, "kv", "transit")
-		builder.vault("spec.security.s3", "rgw-crypt-sse-s3-backend", "rgw-crypt-sse-s3-vault-", security.ServerSideEncryptionS3, "transit")
+		result.tlsSettings(security)
+		result.vault("spec.security.kms", "rgw-crypt-s3-kms-backend", "rgw-crypt-vault-", security.KeyManagementService, "kv", "transit")
+		result.vault("spec.security.s3", "rgw-crypt-sse-s3-backend", "rgw-crypt-sse-s3-vault-", security.ServerSideEncryptionS3, "transit")
 	}
-	builder.hosting()
-	builder.readAffinity()
-	builder.mounts()
+	result.hosting()
+	result.readAffinity()
+	result.mounts()
 	if !store.Spec.IsMultisite() {
-		builder.placements(&store.Spec.SharedPools)
+		result.placements(&store.Spec.SharedPools)
 	}
 
-	// The user's own options come last, because they override the others.
-	builder.settings()
+	result.settings()
 
-	slices.Sort(builder.Problems)
-	builder.Problems = slices.Compact(builder.Problems)
-	return builder.Config
+	slices.Sort(result.Problems)
+	result.Problems = slices.Compact(result.Problems)
+	return result.Config
 }
 
 func (r *resolver) problem(field, format string, args ...any) {
