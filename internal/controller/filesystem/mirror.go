@@ -57,14 +57,15 @@ func DefineMirroring(reader access.Reader) kit.Definition {
 // gateMirroring skips a filesystem that has neither spec.mirroring nor the condition MirroringReady. The
 // condition is stored before the first change in Ceph, and removed only after the last.
 func gateMirroring(obj kit.Object) *kit.Plan {
-	f := obj.(*cephv1.CephFilesystem)
-	if cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringReady) != nil {
+	filesystem := obj.(*cephv1.CephFilesystem)
+	if cephv1.FindCondition(filesystem.Status.Conditions, names.ConditionMirroringReady) != nil {
 		return nil
 	}
-	if !mirrored(f) {
+
+	if !mirrored(filesystem) {
 		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}}}
 	}
-	if _, err := parseMirroring(f); err != nil {
+	if _, err := parseMirroring(filesystem); err != nil {
 		return &kit.Plan{Err: err}
 	}
 	return new(child.Record(nil, "enabling mirroring"))
