@@ -63,7 +63,10 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	return kit.Options{Name: "backup", Gate: gate, WhileSkipped: whileSkipped, When: access.When(), Report: kit.SharedReport(names.ConditionBackupCurrent)}
+	return kit.Options{
+		Name: "backup", Gate: gate, WhileSkipped: whileSkipped,
+		When: access.When(), Report: kit.SharedReport(names.ConditionBackupCurrent),
+	}
 }
 
 // whileSkipped keeps the condition, and with it the alert, from vouching for backups that are no longer written.
@@ -79,8 +82,10 @@ func whileSkipped(obj kit.Object) kit.Plan {
 	}}
 }
 
+// gate skips the reconcile, and removes the condition, unless the cluster is running and has spec.backup.
 func gate(obj kit.Object) *kit.Plan {
-	if cl, ok := obj.(*cephv1.CephCluster); !ok || cl.Spec.Backup == nil || access.WhileRunning(obj) != nil {
+	cl, ok := obj.(*cephv1.CephCluster)
+	if !ok || cl.Spec.Backup == nil || access.WhileRunning(obj) != nil {
 		return &kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionBackupCurrent}}}
 	}
 	return nil
@@ -106,34 +111,42 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, err
 	}
-	if w := cluster.StartupWait(); w != nil {
-		return Observed{}, kit.Waiting(*w)
+	if wait := cluster.StartupWait(); wait != nil {
+		return Observed{}, kit.Waiting(*wait)
 	}
-	s := Observed{Now: kit.Now(ctx), FSID: cluster.Identity.FSID}
-	name := cl.Spec.Backup.SecretName
-	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: name})
+
+	observed := Observed{Now: kit.Now(ctx), FSID: cluster.Identity.FSID}
+	secretName := cl.Spec.Backup.SecretName
+	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, client.ObjectKey{Namespace: cl.Namespace, Name: secretName})
 	if err != nil {
 		return Observed{}, err
 	}
-	if s.Target, err = parseTarget(secret); err != nil {
-		return Observed{}, kit.Waiting(invalidSettings(name, err))
+	observed.Target, err = parseTarget(secret)
+	if err != nil {
+		return Observed{}, kit.Waiting(invalidSettings(secretName, err))
 	}
-	store, err := c.ownStore(ctx, cl.Namespace, s.Target)
+
+	// A backup inside the cluster would be lost together with the cluster.
+	store, err := c.ownStore(ctx, cl.Namespace, observed.Target)
 	if err != nil {
 		return Observed{}, err
 	}
 	if store != "" {
-		return Observed{}, kit.Waiting(invalidSettings(name, fmt.Errorf("has the endpoint of CephObjectStore %s, which is down when a backup is needed", store)))
+		problem := fmt.Errorf("has the endpoint of CephObjectStore %s, which is down when a backup is needed", store)
+		return Observed{}, kit.Waiting(invalidSettings(secretName, problem))
 	}
+
 	var stored *corev1.ConfigMap
-	if s.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
+	observed.Latest, stored, err = latestRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
+	if err != nil {
 		return Observed{}, err
 	}
 	if stored != nil {
-		s.Sources = []kit.Object{&corev1.ConfigMap{ObjectMeta: stored.ObjectMeta}}
+		observed.Sources = []kit.Object{&corev1.ConfigMap{ObjectMeta: stored.ObjectMeta}}
 	}
-	s.Fingerprint, err = c.fingerprint(ctx, cluster, secret)
-	return s, err
+
+	observed.Fingerprint, err = c.fingerprint(ctx, cluster, secret)
+	return observed, err
 }
 
 func invalidSettings(secret string, err error) kit.Wait {
@@ -142,7 +155,7 @@ func invalidSettings(secret string, err error) kit.Wait {
 }
 
 // ownStore returns the name of the cluster's object store that the target points to, or "".
-func (c *Controller) ownStore(ctx context.Context, namespace string, t target) (string, error) {
+func (c *Controller) ownStore(ctx context.Context, namespace string, destination target) (string, error) {
 	stores, err := kube.List(ctx, c.Cache, &cephv1.CephObjectStoreList{}, client.InNamespace(namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return "", err
@@ -151,8 +164,9 @@ func (c *Controller) ownStore(ctx context.Context, namespace string, t target) (
 	if err != nil {
 		return "", err
 	}
+
 	for i := range stores.Items {
-		if t.servedBy(&stores.Items[i], services.Items) {
+		if destination.servedBy(&stores.Items[i], services.Items) {
 			return stores.Items[i].Name, nil
 		}
 	}
@@ -169,16 +183,19 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 	if err := cmp.Or(secretErr, osdErr, rotationErr, specErr); err != nil {
 		return "", err
 	}
+
 	keys := map[string]map[string][]byte{}
-	uuids := map[int]string{}
 	for i := range secrets.Items {
 		keys[secrets.Items[i].Name] = secrets.Items[i].Data
 	}
+
+	uuids := map[int]string{}
 	for i := range osds.Items {
 		if osd, ok := osdspec.RookRecord(&osds.Items[i]); ok {
 			uuids[osd.ID] = osd.UUID
 		}
 	}
+
 	// A new mon is in the endpoints before it is in the monmap, which the backup also holds.
 	mons := []any{cluster.List.MonHost(), cluster.List.Joined}
 	hash := sha256.New()
@@ -187,20 +204,21 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 }
 
 // Plan implements kit.Controller.
-func (*Controller) Plan(cl *cephv1.CephCluster, s Observed) kit.Plan {
-	age := s.Now.Sub(s.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
-	isCurrent := age < s.Target.Interval && s.Fingerprint == s.Latest.Fingerprint
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	age := observed.Now.Sub(observed.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
+	isCurrent := age < observed.Target.Interval && observed.Fingerprint == observed.Latest.Fingerprint
 	if age < poll || isCurrent {
 		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
 			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,
-			Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + s.Latest.URL,
+			Message: "Secrets in other namespaces, such as volumes' passphrases, are not backed up; the latest backup is " + observed.Latest.URL,
 		}}}
 	}
+
 	// With the fsid and the time in its name, a backup replaces neither an earlier one nor that of another cluster.
-	key := path.Join(s.Target.Prefix, cl.Namespace, s.FSID, s.Now.UTC().Format("20060102T150405Z")+".age")
-	next := latest{Time: s.Now.UTC(), URL: "s3://" + s.Target.Bucket + "/" + key, Fingerprint: s.Fingerprint}
-	return kit.Plan{IfUnchanged: s.Sources, Next: poll, Do: []kit.Action{
-		upload{Target: s.Target, Key: key, Previous: s.Latest.Time},
+	key := path.Join(observed.Target.Prefix, cl.Namespace, observed.FSID, observed.Now.UTC().Format("20060102T150405Z")+".age")
+	next := latest{Time: observed.Now.UTC(), URL: "s3://" + observed.Target.Bucket + "/" + key, Fingerprint: observed.Fingerprint}
+	return kit.Plan{IfUnchanged: observed.Sources, Next: poll, Do: []kit.Action{
+		upload{Target: observed.Target, Key: key, Previous: observed.Latest.Time},
 		kit.Apply{Object: &corev1.ConfigMap{
 			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: latestRecord.Name(), OwnerReferences: []metav1.OwnerReference{pods.Owner(cl)}},
 			Data:       latestRecord.Data(next),

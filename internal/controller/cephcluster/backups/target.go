@@ -30,38 +30,43 @@ type target struct {
 	Interval   time.Duration
 }
 
-// parseTarget reads a Secret, which is nil if it does not exist. An error continues "Secret NAME", and quotes no value.
-func parseTarget(secret *corev1.Secret) (t target, err error) {
+// parseTarget reads a Secret, which is nil if it does not exist. An error's text is meant to follow "Secret NAME", and quotes no value.
+func parseTarget(secret *corev1.Secret) (parsed target, err error) {
 	if secret == nil {
-		return t, errors.New("does not exist")
+		return parsed, errors.New("does not exist")
 	}
+
 	get := func(key string) string { return strings.TrimSpace(string(secret.Data[key])) }
 	for _, key := range []string{"endpoint", "bucket", "recipients", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
 		if get(key) == "" {
-			return t, fmt.Errorf("lacks the key %s", key)
+			return parsed, fmt.Errorf("lacks the key %s", key)
 		}
 	}
-	t = target{
+
+	parsed = target{
 		Endpoint: get("endpoint"), Region: cmp.Or(get("region"), "us-east-1"), Bucket: get("bucket"), Prefix: strings.Trim(get("prefix"), "/"),
 		Key: rgw.Key{Access: ceph.NewSecret(get("AWS_ACCESS_KEY_ID")), Secret: ceph.NewSecret(get("AWS_SECRET_ACCESS_KEY"))},
 		CA:  get("ca.crt"), Recipients: get("recipients"),
 	}
-	u, err := url.Parse(t.Endpoint)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.User != nil || u.RawQuery != "" {
+
+	endpoint, err := url.Parse(parsed.Endpoint)
+	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") || endpoint.Hostname() == "" || endpoint.User != nil || endpoint.RawQuery != "" {
 		return target{}, errors.New("must have an endpoint such as https://s3.example.com")
 	}
-	t.Host = strings.ToLower(strings.TrimSuffix(u.Hostname(), "."))
-	t.Interval, err = time.ParseDuration(cmp.Or(get("interval"), "1h"))
-	if err != nil || t.Interval < time.Minute {
+	parsed.Host = strings.ToLower(strings.TrimSuffix(endpoint.Hostname(), "."))
+
+	parsed.Interval, err = time.ParseDuration(cmp.Or(get("interval"), "1h"))
+	if err != nil || parsed.Interval < time.Minute {
 		return target{}, errors.New("must have an interval of at least a minute, such as 6h")
 	}
-	if _, err := age.ParseRecipients(strings.NewReader(t.Recipients)); err != nil {
+
+	if _, err := age.ParseRecipients(strings.NewReader(parsed.Recipients)); err != nil {
 		return target{}, errors.New("must have only public keys (age1...) in recipients, one on each line")
 	}
-	if t.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(t.CA)) {
+	if parsed.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(parsed.CA)) {
 		return target{}, errors.New("has no PEM certificate in ca.crt")
 	}
-	return t, nil
+	return parsed, nil
 }
 
 // servedBy reports whether the endpoint is a known address of a store whose data is in this cluster. An Ingress in
@@ -70,6 +75,7 @@ func (t target) servedBy(store *cephv1.CephObjectStore, services []corev1.Servic
 	if store.Spec.IsExternal() {
 		return false
 	}
+
 	service := store.ServiceDomainName() // NAME.NAMESPACE.svc
 	hosts := []string{objectstore.Advertised(store).Host}
 	if h := store.Spec.Hosting; h != nil {
@@ -83,5 +89,8 @@ func (t target) servedBy(store *cephv1.CephObjectStore, services []corev1.Servic
 			}
 		}
 	}
-	return slices.Contains(hosts, t.Host) || strings.HasPrefix(service+".", t.Host+".") || strings.HasPrefix(t.Host, service+".")
+
+	isShortName := strings.HasPrefix(service+".", t.Host+".")
+	isQualifiedName := strings.HasPrefix(t.Host, service+".")
+	return slices.Contains(hosts, t.Host) || isShortName || isQualifiedName
 }

@@ -27,7 +27,7 @@ import (
 // timeout bounds one backup. It occupies only a worker of this controller.
 const timeout = 5 * time.Minute
 
-// upload collects a backup and stores it under Key. Previous is the time of the latest one, or zero.
+// upload collects a backup and stores it under Key. Previous is the time of the latest backup, or zero.
 type upload struct {
 	Target   target
 	Key      string
@@ -39,18 +39,21 @@ func (u upload) String() string { return "writing a backup to bucket " + u.Targe
 
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
-	u, ok := action.(upload)
+	pending, ok := action.(upload)
 	if !ok {
 		return fmt.Errorf("unknown action %T", action)
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	file, err := c.collect(ctx, cl, u.Target)
+
+	file, err := c.collect(ctx, cl, pending.Target)
 	if err != nil {
-		return u.failed("cannot collect a backup", err, "see kubectl castellan -n "+cl.Namespace+" why cluster")
+		return pending.failed("cannot collect a backup", err, "see kubectl castellan -n "+cl.Namespace+" why cluster")
 	}
-	if err := c.put(ctx, u, file); err != nil {
-		return u.failed("cannot write to bucket "+u.Target.Bucket+" at "+u.Target.Host, stableCause(err),
+
+	if err := c.put(ctx, pending, file); err != nil {
+		return pending.failed("cannot write to bucket "+pending.Target.Bucket+" at "+pending.Target.Host, stableCause(err),
 			"check the endpoint and the keys in Secret "+cl.Spec.Backup.SecretName)
 	}
 	return nil
@@ -90,23 +93,26 @@ func (c *Controller) collect(ctx context.Context, cl *cephv1.CephCluster, t targ
 	if err != nil {
 		return nil, err
 	}
+
 	source := backup.Source{Live: c.Live, Ceph: cluster.Ceph, Cluster: cl, OperatorNamespace: c.Operator.Namespace, Scheduled: true}
 	archive, err := backup.Collect(ctx, source, kit.Now(ctx))
 	if err != nil {
 		return nil, err
 	}
+
 	var file bytes.Buffer
 	err = backup.Write(&file, archive, recipients...)
 	return file.Bytes(), err
 }
 
-func (c *Controller) put(ctx context.Context, u upload, file []byte) error {
+// put stores the file in the bucket. It follows no redirect.
+func (c *Controller) put(ctx context.Context, pending upload, file []byte) error {
 	transport := c.Transport
 	if transport == nil {
 		config := &tls.Config{MinVersion: tls.VersionTLS12}
-		if u.Target.CA != "" {
+		if pending.Target.CA != "" {
 			config.RootCAs = x509.NewCertPool()
-			config.RootCAs.AppendCertsFromPEM([]byte(u.Target.CA))
+			config.RootCAs.AppendCertsFromPEM([]byte(pending.Target.CA))
 		}
 		transport = &http.Transport{
 			Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true,
@@ -114,13 +120,16 @@ func (c *Controller) put(ctx context.Context, u upload, file []byte) error {
 			TLSHandshakeTimeout: objectstore.RequestTimeout, ResponseHeaderTimeout: time.Minute,
 		}
 	}
-	store := &objectstore.Store{URL: u.Target.Endpoint, HTTP: &http.Client{
-		Transport: withoutWebPages{transport}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+
+	store := &objectstore.Store{URL: pending.Target.Endpoint, HTTP: &http.Client{
+		Transport:     withoutWebPages{transport},
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
+
 	sum := md5.Sum(file) // a bucket with Object Lock requires it
-	_, err := store.S3(u.Target.Key).PutObject(ctx, &s3.PutObjectInput{
-		Bucket: &u.Target.Bucket, Key: &u.Key, Body: bytes.NewReader(file), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:])),
-	}, func(o *s3.Options) { o.Region = u.Target.Region })
+	_, err := store.S3(pending.Target.Key).PutObject(ctx, &s3.PutObjectInput{
+		Bucket: &pending.Target.Bucket, Key: &pending.Key, Body: bytes.NewReader(file), ContentMD5: new(base64.StdEncoding.EncodeToString(sum[:])),
+	}, func(o *s3.Options) { o.Region = pending.Target.Region })
 	return err
 }
 
