@@ -23,8 +23,10 @@ import (
 const (
 	// maxStarting limits the check pods that start at the same time.
 	maxStarting = 20
-	// A pod that has no result is reported after startTimeout and replaced after abandonAfter.
-	startTimeout, abandonAfter = 30 * time.Second, 5 * time.Minute
+	// startTimeout is the age at which a pod without a result is reported.
+	startTimeout = 30 * time.Second
+	// abandonAfter is the age at which such a pod is replaced.
+	abandonAfter = 5 * time.Minute
 	// retryAfter is the time between the starts of two attempts of a failing check.
 	retryAfter = time.Minute
 
@@ -72,46 +74,53 @@ type checks struct {
 
 // run evaluates a check, and schedules its pod if necessary. It returns the addresses that a hold
 // check has found.
-func (c *checks) run(k check) (found netcheck.Addresses) {
-	input := names.Hash(c.request + c.input + k.name + k.input)
-	name := network.CheckApp + "-" + input
-	result := c.stored.Checks[k.name]
+func (c *checks) run(test check) (found netcheck.Addresses) {
+	input := names.Hash(c.request + c.input + test.name + test.input)
+	podName := network.CheckApp + "-" + input
+
+	result := c.stored.Checks[test.name]
 	// Addresses are valid only while their pod exists.
-	resultIsReusable := !k.hold || result.Problem != ""
+	resultIsReusable := !test.hold || result.Problem != ""
 	known := result.Input == input && resultIsReusable
-	pod := c.pods[name]
+
+	pod := c.pods[podName]
 	switch {
 	case pod == nil:
-		hasMoreTargets := len(k.targets) > result.Targets
+		hasMoreTargets := len(test.targets) > result.Targets
 		retryIsDue := result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter
 		due := !known || hasMoreTargets || retryIsDue
-		hasWork := k.hold || len(k.targets) > 0
+		hasWork := test.hold || len(test.targets) > 0
 		if due && hasWork && len(c.create) < maxStarting {
-			c.create = append(c.create, c.buildPod(name, k))
+			c.create = append(c.create, c.buildPod(podName, test))
 		}
+
 	case pod.DeletionTimestamp == nil:
-		out, ended := podResult(pod)
+		outcome, ended := podResult(pod)
 		age := c.now.Sub(pod.CreationTimestamp.Time)
 		mayStillEnd := !ended && age < abandonAfter
-		holdsAddresses := ended && k.hold && out.Problem == ""
-		c.keep[name] = mayStillEnd || holdsAddresses
+		holdsAddresses := ended && test.hold && outcome.Problem == ""
+		c.keep[podName] = mayStillEnd || holdsAddresses
+
+		// A pod gets some time to start before the lack of a result counts as a problem.
 		if !ended && age < startTimeout {
 			c.starting++
 			break
 		}
 		if !ended {
-			out.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[name], "pod "+name+" has not started")
+			outcome.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[podName], "pod "+podName+" has not started")
 		}
+
 		known = true
-		found = out.Addresses
-		result = network.Result{Input: input, Problem: kit.Clip(out.Problem, maxProblem)}
+		found = outcome.Addresses
+		result = network.Result{Input: input, Problem: kit.Clip(outcome.Problem, maxProblem)}
 		result.Targets, _ = strconv.Atoi(pod.Annotations[names.CheckTargetsAnnotation])
-		if out.Problem != "" {
+		if outcome.Problem != "" {
 			result.Started = pod.CreationTimestamp.UTC()
 		}
 	}
+
 	if known {
-		c.record(k.name, result)
+		c.record(test.name, result)
 	} else {
 		c.running++
 	}
@@ -129,54 +138,62 @@ func (c *checks) record(name string, r network.Result) {
 func (c *checks) passed() bool { return c.running+len(c.problems) == 0 }
 
 // podResult returns a pod's result, if it has one.
-func podResult(p *corev1.Pod) (r netcheck.Result, ended bool) {
-	if p.Status.Phase == corev1.PodFailed {
-		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(diagnose.Pod(p), "pod "+p.Name+" has failed")}, true
+func podResult(pod *corev1.Pod) (result netcheck.Result, ended bool) {
+	if pod.Status.Phase == corev1.PodFailed {
+		return netcheck.Result{Problem: "cannot be checked: " + cmp.Or(diagnose.Pod(pod), "pod "+pod.Name+" has failed")}, true
 	}
-	output := jobs.Output(p)
+
+	output := jobs.Output(pod)
 	if output == "" {
-		return r, false
+		return result, false
 	}
-	if err := json.Unmarshal([]byte(output), &r); err != nil {
-		r.Problem = "cannot be checked: reading the result of pod " + p.Name + ": " + err.Error()
+	if err := json.Unmarshal([]byte(output), &result); err != nil {
+		result.Problem = "cannot be checked: reading the result of pod " + pod.Name + ": " + err.Error()
 	}
-	return r, true
+	return result, true
 }
 
 // buildPod builds a check's pod. The result is its termination message, so it needs no credentials.
-func (c *checks) buildPod(name string, k check) *corev1.Pod {
+func (c *checks) buildPod(name string, test check) *corev1.Pod {
 	container := corev1.Container{
-		Name: checkContainer, Image: k.from.NodeImage, ImagePullPolicy: k.from.OwnPullPolicy,
+		Name: checkContainer, Image: test.from.NodeImage, ImagePullPolicy: test.from.OwnPullPolicy,
 		Resources: c.user.Resources, SecurityContext: podspec.RestrictedSecurityContext(podspec.Cluster{}),
 	}
 	spec := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, TerminationGracePeriodSeconds: new(int64(1)),
-		NodeName: k.node, HostNetwork: k.from.HostNetwork, Containers: []corev1.Container{container},
+		NodeName: test.node, HostNetwork: test.from.HostNetwork, Containers: []corev1.Container{container},
 	}
-	if k.node == "" {
+
+	// The scheduler places a check without a node. Any other check has to run on its node, whatever the taints are.
+	if test.node == "" {
 		podspec.Place(&spec, c.user.Placement)
 	} else {
 		spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
-	t := podspec.Template(map[string]string{"app": network.CheckApp, names.ClusterLabel: k.from.Namespace}, spec, c.user)
-	req := podspec.Attach(k.from, &t, k.osd)
-	main := &t.Spec.Containers[0]
-	req.Targets = k.targets
+
+	template := podspec.Template(map[string]string{"app": network.CheckApp, names.ClusterLabel: test.from.Namespace}, spec, c.user)
+	req := podspec.Attach(test.from, &template, test.osd)
+	main := &template.Spec.Containers[0]
+	req.Targets = test.targets
 	podspec.NetworkCommand(main, "castellan-node", "check", req)
-	if k.hold {
-		t.Spec.InitContainers = []corev1.Container{*main}
+
+	// A hold check runs as an init container, and the main container then keeps the pod and its addresses alive.
+	if test.hold {
+		template.Spec.InitContainers = []corev1.Container{*main}
 		main.Name = "hold"
 		main.Command = []string{"castellan-node", "pause"}
 	}
-	t.Name = name
-	t.Namespace = k.from.Namespace
-	t.OwnerReferences = []metav1.OwnerReference{k.from.Owner}
-	t.Annotations[names.CheckTargetsAnnotation] = strconv.Itoa(len(k.targets))
-	return &corev1.Pod{ObjectMeta: t.ObjectMeta, Spec: t.Spec}
+
+	template.Name = name
+	template.Namespace = test.from.Namespace
+	template.OwnerReferences = []metav1.OwnerReference{test.from.Owner}
+	template.Annotations[names.CheckTargetsAnnotation] = strconv.Itoa(len(test.targets))
+	return &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 }
 
 // plan stores the results, then deletes the pods that are no longer needed and starts new ones.
-func (c *checks) plan(cluster podspec.Cluster) (p kit.Plan) {
+func (c *checks) plan(cluster podspec.Cluster) (plan kit.Plan) {
+	// A requested check is complete only when every check has an outcome.
 	results := network.Results{Checks: c.results}
 	if c.running == 0 {
 		results.Completed = c.request
@@ -186,18 +203,20 @@ func (c *checks) plan(cluster podspec.Cluster) (p kit.Plan) {
 		Data:       results.Data(),
 	}
 	if len(c.results) > 0 || c.request != "" {
-		p.Apply = append(p.Apply, cm)
+		plan.Apply = append(plan.Apply, cm)
 	} else {
-		p.Delete = append(p.Delete, cm)
+		plan.Delete = append(plan.Delete, cm)
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(c.pods)) {
 		if pod := c.pods[name]; !c.keep[name] && pod.DeletionTimestamp == nil {
-			p.Delete = append(p.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: pod.Namespace, UID: pod.UID}})
+			plan.Delete = append(plan.Delete, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: pod.Namespace, UID: pod.UID}})
 		}
 	}
+
 	room := max(maxStarting-c.starting, 0)
 	for _, pod := range c.create[:min(len(c.create), room)] {
-		p.Do = append(p.Do, kit.Create{Object: pod})
+		plan.Do = append(plan.Do, kit.Create{Object: pod})
 	}
-	return p
+	return plan
 }

@@ -50,7 +50,7 @@ const guide = "see " + names.DocsURL + "guides/networking.md"
 type Net interface {
 	// Reach is netcheck.Reach.
 	Reach(ctx context.Context, targets []netcheck.Target) string
-	// LookupNetIP is that of net.Resolver.
+	// LookupNetIP is net.Resolver.LookupNetIP.
 	LookupNetIP(ctx context.Context, family, host string) ([]netip.Addr, error)
 }
 
@@ -65,9 +65,9 @@ type controller struct {
 	net Net
 }
 
-// Define returns the controller. A nil n means the real network.
-func Define(r access.Reader, n Net) kit.Definition {
-	return kit.Define(&controller{r, cmp.Or[Net](n, system{net.DefaultResolver})}, kit.Options{
+// Define returns the controller. A nil podNet means the real network.
+func Define(reader access.Reader, podNet Net) kit.Definition {
+	return kit.Define(&controller{reader, cmp.Or[Net](podNet, system{net.DefaultResolver})}, kit.Options{
 		Name: "network", Gate: access.IfManaged, Report: kit.ComponentReport(names.ComponentNetwork), When: access.When(), AdoptFrom: pods.FormerOperators(),
 		Owns: []kit.Object{&corev1.Pod{}, &corev1.ConfigMap{}}, OwnsNamed: kube.Named(network.CheckApp, network.CheckApp+"-"),
 		Watches: []kit.Watch{
@@ -92,9 +92,14 @@ func toAffectedClusters(ctx context.Context, cache client.Reader, obj client.Obj
 
 func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*corev1.Node)
-		b, okB := e.ObjectNew.(*corev1.Node)
-		return !okA || !okB || kube.NodeReady(a) != kube.NodeReady(b) || a.Status.NodeInfo.BootID != b.Status.NodeInfo.BootID || hasDriver(a) != hasDriver(b)
+		before, okBefore := e.ObjectOld.(*corev1.Node)
+		after, okAfter := e.ObjectNew.(*corev1.Node)
+		if !okBefore || !okAfter {
+			return true
+		}
+
+		rebooted := before.Status.NodeInfo.BootID != after.Status.NodeInfo.BootID
+		return kube.NodeReady(before) != kube.NodeReady(after) || rebooted || hasDriver(before) != hasDriver(after)
 	}}
 }
 
@@ -126,80 +131,93 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 	if active != nil && access.Precedes(active, cl) {
 		return &state{inactive: true}, nil
 	}
-	s := &state{skipChecks: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
-	if s.cluster, err = c.Open(ctx, cl); err != nil {
+
+	observed := &state{skipChecks: cl.Annotations[names.SkipNetworkCheckAnnotation] == strconv.FormatInt(cl.Generation, 10)}
+	observed.cluster, err = c.Open(ctx, cl)
+	if err != nil {
 		return nil, err
 	}
+
 	isNewCluster := cl.Status.Network == nil && !pods.Bootstrapped(cl)
 	specChanged := cl.Status.Network != nil && network.Pending(cl)
 	if isNewCluster || specChanged {
-		if s.ipv6First, err = c.anyNodeIPv6First(ctx); err != nil {
+		observed.ipv6First, err = c.anyNodeIPv6First(ctx)
+		if err != nil {
 			return nil, err
 		}
-		s.changing = network.Pending(cl) || s.ipv6First
-		s.specErr = network.Validate(cl, s.cluster.List, s.cluster.Settings.EnforceHostNetwork)
+		observed.changing = network.Pending(cl) || observed.ipv6First
+		observed.specErr = network.Validate(cl, observed.cluster.List, observed.cluster.Settings.EnforceHostNetwork)
 	}
+
 	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{
 		c.observeChecks, c.observeExports, c.observeClients, c.observeKernelMounts,
 	} {
-		if err := observe(ctx, cl, s); err != nil {
+		if err := observe(ctx, cl, observed); err != nil {
 			return nil, err
 		}
 	}
-	return s, nil
+	return observed, nil
 }
 
 // verifying reports whether a change has to pass the checks.
 func (s *state) verifying() bool { return s.changing && s.specErr == nil && !s.skipChecks }
 
 // Plan implements kit.Controller.
-func (*controller) Plan(cl *cephv1.CephCluster, s *state) kit.Plan {
-	if s.inactive {
+func (*controller) Plan(cl *cephv1.CephCluster, observed *state) kit.Plan {
+	if observed.inactive {
 		return kit.Plan{}
 	}
-	p := kit.Join(s.checks.plan(s.cluster.Pods), s.exports.plan(cl))
+
+	plan := kit.Join(observed.checks.plan(observed.cluster.Pods), observed.exports.plan(cl))
 	if network.Dedicated(network.Effective(cl)) || exporting(cl) {
-		p.Next = pollSteady
+		plan.Next = pollSteady
 	}
-	if s.checks.running > 0 {
-		p.Next = pollRunning
+	if observed.checks.running > 0 {
+		plan.Next = pollRunning
 	}
-	for _, w := range s.blockers {
-		p.Await(&w)
+
+	for _, blocker := range observed.blockers {
+		plan.Await(&blocker)
 	}
-	p.Await(s.checkWait(cl))
-	p.Err = s.specErr
+	plan.Await(observed.checkWait(cl))
+	plan.Err = observed.specErr
 
 	next := cl.DeepCopy()
 	status := ptr.Deref(next.Status.Network, cephv1.NetworkStatus{Inherited: network.Pending(cl)})
-	status.ExportedAddresses = s.exports.addresses
+	status.ExportedAddresses = observed.exports.addresses
 	desired := network.Desired(cl)
 	handover := &kit.Wait{Reason: "NetworkAccepted", Message: "spec.network is accepted and is being rolled out", For: handoverTime}
+
 	switch {
-	case !s.changing:
+	case !observed.changing:
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
+
+		// The wait lasts for handoverTime, although the change is already accepted.
 		last := cl.Status.Components[names.ComponentNetwork]
-		if last.Reason == handover.Reason && s.checks.now.Sub(last.Since.Time).Abs() < handoverTime {
-			p.Wait = handover
+		if last.Reason == handover.Reason && observed.checks.now.Sub(last.Since.Time).Abs() < handoverTime {
+			plan.Wait = handover
 		}
-	case p.Err == nil && (p.Wait == nil || s.skipChecks):
+
+	case plan.Err == nil && (plan.Wait == nil || observed.skipChecks):
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
 		status.Inherited = false
-		usesIPv6 := s.ipv6First || desired.IPFamily == cephv1.IPv6 || desired.DualStack
-		status.SelectPodIP = status.SelectPodIP || (s.changesAddresses(cl) && usesIPv6)
-		p.Wait = handover
+		usesIPv6 := observed.ipv6First || desired.IPFamily == cephv1.IPv6 || desired.DualStack
+		status.SelectPodIP = status.SelectPodIP || (observed.changesAddresses(cl) && usesIPv6)
+		plan.Wait = handover
 		if desired.DualStack {
-			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "DualStack", Message: network.DualStackWarning})
+			plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: "DualStack", Message: network.DualStackWarning})
 		}
+
 	case cl.Status.Network == nil:
-		return p
+		return plan // a new cluster has no status.network until its network is accepted
 	}
+
 	next.Status.Network = &status
-	p.Status = next
-	return p
+	plan.Status = next
+	return plan
 }
 
-// checkWait reports the outcome of the checks. Those of an accepted network hold nothing back.
+// checkWait reports the outcome of the checks. The checks of an accepted network hold nothing back.
 func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
 	problems := kit.FewOf(s.checks.problems, "; ")
 	switch {

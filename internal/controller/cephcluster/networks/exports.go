@@ -56,83 +56,96 @@ func recordedAddresses(cl *cephv1.CephCluster) map[string]string {
 	return ptr.Deref(cl.Status.Network, cephv1.NetworkStatus{}).ExportedAddresses
 }
 
-func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster, s *state) (err error) {
+// observeExports finds the Services to export and their addresses, and tries a new export before it is accepted.
+func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster, observed *state) (err error) {
 	if !exporting(cl) {
 		return nil
 	}
+
 	// An export in use continues until it is turned off. A new one is tried before it is accepted.
-	e := &s.exports
-	n := network.Accepted(cl)
-	trial := !n.MultiClusterService.Enabled && s.changing
-	if !n.MultiClusterService.Enabled && s.specErr == nil {
-		n = network.Desired(cl)
+	exported := &observed.exports
+	spec := network.Accepted(cl)
+	trial := !spec.MultiClusterService.Enabled && observed.changing
+	if !spec.MultiClusterService.Enabled && observed.specErr == nil {
+		spec = network.Desired(cl)
 	}
-	enabled := n.MultiClusterService.Enabled
-	e.existing, err = kit.Unwatched(ctx, "exports", func() (map[string]types.UID, error) { return c.listExports(ctx, cl.Namespace) })
+	enabled := spec.MultiClusterService.Enabled
+
+	exported.existing, err = kit.Unwatched(ctx, "exports", func() (map[string]types.UID, error) { return c.listExports(ctx, cl.Namespace) })
 	if meta.IsNoMatchError(err) {
 		err = nil
 		if cl.Spec.Network.MultiClusterService.Enabled {
-			s.blockers = append(s.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
+			observed.blockers = append(observed.blockers, kit.Wait{Reason: "ServiceExportNotInstalled", Blocked: true, For: pollBlocked,
 				Message: "spec.network.multiClusterService: the kind ServiceExport of " +
 					exportAPI + " is not installed", Hint: "install an implementation such as Submariner"})
 		}
 	}
-	if err = cmp.Or(err, c.findServicesToExport(ctx, cl, s, enabled)); err != nil {
+	err = cmp.Or(err, c.findServicesToExport(ctx, cl, observed, enabled))
+	if err != nil {
 		return err
 	}
-	e.addresses = map[string]string{}
+
+	exported.addresses = map[string]string{}
 	for name, addr := range recordedAddresses(cl) {
-		_, isDesired := e.desired[name]
+		_, isDesired := exported.desired[name]
 		// The address of an export on trial is resolved again, unless a daemon may depend on it.
 		onTrial := trial && enabled
-		if isDesired && (!onTrial || exportInUse(cl, s, name)) {
-			e.addresses[name] = addr
-		} else if e.existing[name] != "" {
-			e.addresses[name] = ""
+		if isDesired && (!onTrial || exportInUse(cl, observed, name)) {
+			exported.addresses[name] = addr
+		} else if exported.existing[name] != "" {
+			exported.addresses[name] = ""
 		}
 	}
+
 	// The address of an adopted mon is known even if its DNS record never resolves.
-	for name, addr := range e.mons {
-		if e.existing[name] != "" && e.addresses[name] == "" {
-			e.addresses[name] = addr.String()
+	for name, addr := range exported.mons {
+		if exported.existing[name] != "" && exported.addresses[name] == "" {
+			exported.addresses[name] = addr.String()
 		}
 	}
-	if !enabled || e.existing == nil {
+
+	if !enabled || exported.existing == nil {
 		return nil
 	}
-	unresolved := c.resolveExports(ctx, cl.Namespace, n, e)
+	unresolved := c.resolveExports(ctx, cl.Namespace, spec, exported)
+
 	// Before bootstrap, no pod backs a retained Service. Other changes do not depend on the addresses.
-	if !pods.Bootstrapped(cl) || (s.changing && !trial) {
+	if !pods.Bootstrapped(cl) || (observed.changing && !trial) {
 		return nil
 	}
 	if len(unresolved) > 0 {
-		s.blockers = append(s.blockers, kit.Wait{Reason: "ExportNotResolved", Message: "waiting for the DNS records " + kit.Few(unresolved), For: pollRunning,
-			Hint: "check spec.network.multiClusterService.clusterID and the status of the ServiceExports"})
+		observed.blockers = append(observed.blockers, kit.Wait{
+			Reason: "ExportNotResolved", Message: "waiting for the DNS records " + kit.Few(unresolved), For: pollRunning,
+			Hint: "check spec.network.multiClusterService.clusterID and the status of the ServiceExports",
+		})
 	} else if trial {
-		return c.tryExports(ctx, cl, s)
+		return c.tryExports(ctx, cl, observed)
 	}
 	return nil
 }
 
 // tryExports checks that the operator and the nodes that mount volumes reach the exported mons.
-func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
+func (c *controller) tryExports(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
 	var targets []netcheck.Target
-	for _, id := range s.cluster.List.IDs() {
-		if addr, err := netip.ParseAddr(s.exports.addresses[monspec.Name(id)]); err == nil {
+	for _, id := range observed.cluster.List.IDs() {
+		if addr, err := netip.ParseAddr(observed.exports.addresses[monspec.Name(id)]); err == nil {
 			targets = append(targets, netcheck.Target{Name: "the export of mon " + id, Addr: netip.AddrPortFrom(addr, endpoints.PortV2)})
 		}
 	}
-	t, err := c.readTopology(ctx, cl, s)
+
+	nodes, err := c.readTopology(ctx, cl, observed)
 	if err != nil || len(targets) == 0 {
 		return err
 	}
-	from := s.cluster.Pods
+
+	// The CSI drivers mount volumes from the host network.
+	from := observed.cluster.Pods
 	from.Network = podspec.Network{}
 	from.HostNetwork = true
-	for _, n := range t.clients {
-		s.checks.run(check{name: "client node " + n.Name, node: n.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
+	for _, node := range nodes.clients {
+		observed.checks.run(check{name: "client node " + node.Name, node: node.Name, from: from, targets: targets, input: fmt.Sprint(targets)})
 	}
-	c.tryOperator(ctx, &s.checks, targets, "check spec.network.multiClusterService")
+	c.tryOperator(ctx, &observed.checks, targets, "check spec.network.multiClusterService")
 	return nil
 }
 
@@ -148,48 +161,56 @@ func (c *controller) listExports(ctx context.Context, namespace string) (map[str
 	return out, nil
 }
 
-// findServicesToExport finds the Services to export: all of mons and OSDs or, once the export is turned
+// findServicesToExport finds the Services to export: those of all mons and OSDs or, once the export is turned
 // off, those whose daemon still announces the exported address.
-func (c *controller) findServicesToExport(ctx context.Context, cl *cephv1.CephCluster, s *state, enabled bool) error {
+func (c *controller) findServicesToExport(ctx context.Context, cl *cephv1.CephCluster, observed *state, enabled bool) error {
 	services, serviceErr := kube.List(ctx, c.Cache, &corev1.ServiceList{}, client.InNamespace(cl.Namespace))
 	osds, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": osdspec.App})
-	e := &s.exports
-	e.desired = map[string]*appsv1.Deployment{}
-	e.services = map[string]*corev1.Service{}
+
+	found := &observed.exports
+	found.desired = map[string]*appsv1.Deployment{}
+	found.services = map[string]*corev1.Service{}
 	for i := range services.Items {
 		svc := &services.Items[i]
-		e.services[svc.Name] = svc
+		found.services[svc.Name] = svc
 		if svc.Name == monspec.Name(svc.Labels["mon"]) {
-			e.desired[svc.Name] = nil
+			found.desired[svc.Name] = nil
 		}
 	}
-	e.mons = map[string]netip.Addr{}
-	for id, m := range s.cluster.List.Mons {
+
+	found.mons = map[string]netip.Addr{}
+	for id, mon := range observed.cluster.List.Mons {
 		name := monspec.Name(id)
-		svc := e.services[name]
-		exported := e.existing[name] != "" || recordedAddresses(cl)[name] != ""
-		usesClusterIP := svc != nil && svc.Spec.ClusterIP == m.Addr.Addr().String()
+		svc := found.services[name]
+		exported := found.existing[name] != "" || recordedAddresses(cl)[name] != ""
+		usesClusterIP := svc != nil && svc.Spec.ClusterIP == mon.Addr.Addr().String()
 		if exported && !usesClusterIP {
-			e.desired[name] = nil
-			e.mons[name] = m.Addr.Addr()
+			found.desired[name] = nil
+			found.mons[name] = mon.Addr.Addr()
 		}
 	}
+
 	for i := range osds.Items {
-		if d := &osds.Items[i]; d.Name == osdspec.App+"-"+d.Labels[names.OSDIDLabel] && d.DeletionTimestamp == nil {
-			e.desired[d.Name] = d
+		d := &osds.Items[i]
+		if d.Name == osdspec.App+"-"+d.Labels[names.OSDIDLabel] && d.DeletionTimestamp == nil {
+			found.desired[d.Name] = d
 		}
 	}
-	maps.DeleteFunc(e.desired, func(name string, _ *appsv1.Deployment) bool { return !enabled && !exportInUse(cl, s, name) })
+
+	maps.DeleteFunc(found.desired, func(name string, _ *appsv1.Deployment) bool { return !enabled && !exportInUse(cl, observed, name) })
 	return cmp.Or(serviceErr, err)
 }
 
 // exportInUse reports whether the daemon behind a Service to export may depend on its export.
-func exportInUse(cl *cephv1.CephCluster, s *state, name string) bool {
+func exportInUse(cl *cephv1.CephCluster, observed *state, name string) bool {
 	exported := network.Exported(cl, name)
-	if d := s.exports.desired[name]; d != nil {
-		return osdspec.ExportedOf(d) != "" || (exported.IsValid() && d.Status.Replicas > 0 && !kube.RolledOut(d))
+	osd := observed.exports.desired[name]
+	if osd == nil {
+		return observed.exports.mons[name].IsValid()
 	}
-	return s.exports.mons[name].IsValid()
+
+	// Until the rollout ends, a pod of the previous template may still announce the exported address.
+	return osdspec.ExportedOf(osd) != "" || (exported.IsValid() && osd.Status.Replicas > 0 && !kube.RolledOut(osd))
 }
 
 // parallelLookups limits the concurrent DNS queries.
@@ -197,58 +218,73 @@ const parallelLookups = 16
 
 // resolveExports updates the addresses, and returns the DNS names that running daemons wait for. A
 // record disappears while its pod restarts, so a failed lookup keeps the last address.
-func (c *controller) resolveExports(ctx context.Context, namespace string, n *cephv1.NetworkSpec, e *exports) (unresolved []string) {
-	family := map[cephv1.IPFamilyType]string{cephv1.IPv4: "ip4", cephv1.IPv6: "ip6"}[n.IPFamily]
+func (c *controller) resolveExports(ctx context.Context, namespace string, spec *cephv1.NetworkSpec, exported *exports) (unresolved []string) {
+	family := map[cephv1.IPFamilyType]string{cephv1.IPv4: "ip4", cephv1.IPv6: "ip6"}[spec.IPFamily]
 	record := func(service string) string {
-		return fmt.Sprintf("%s.%s.%s.svc.clusterset.local", n.MultiClusterService.ClusterID, service, namespace)
+		return fmt.Sprintf("%s.%s.%s.svc.clusterset.local", spec.MultiClusterService.ClusterID, service, namespace)
 	}
+
 	// Known addresses are resolved again only as often as kit repeats the reads of unwatched objects.
 	refresh := false
-	_, _ = kit.Unwatched(ctx, "refresh", func() (bool, error) { refresh = true; return true, nil })
-	names := slices.Sorted(maps.Keys(e.desired))
-	answers := make([][]netip.Addr, len(names))
+	_, _ = kit.Unwatched(ctx, "refresh", func() (bool, error) {
+		refresh = true
+		return true, nil
+	})
+
+	services := slices.Sorted(maps.Keys(exported.desired))
+	answers := make([][]netip.Addr, len(services))
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
-	workqueue.ParallelizeUntil(ctx, parallelLookups, len(names), func(i int) {
-		if name := names[i]; e.existing[name] != "" && (refresh || e.addresses[name] == "") {
+	workqueue.ParallelizeUntil(ctx, parallelLookups, len(services), func(i int) {
+		name := services[i]
+		lookupIsDue := refresh || exported.addresses[name] == ""
+		if exported.existing[name] != "" && lookupIsDue {
 			answers[i], _ = c.net.LookupNetIP(ctx, family, record(name)+".")
 		}
 	})
-	for i, name := range names {
-		addr := e.addresses[name]
+
+	for i, name := range services {
+		// The recorded address stays for as long as it is among the answers.
+		addr := exported.addresses[name]
 		if len(answers[i]) > 0 && !slices.ContainsFunc(answers[i], func(a netip.Addr) bool { return a.Unmap().String() == addr }) {
 			addr = slices.MinFunc(answers[i], netip.Addr.Compare).Unmap().String()
 		}
-		e.addresses[name] = addr
-		if d := e.desired[name]; addr == "" && (d == nil || d.Status.ReadyReplicas > 0) {
+		exported.addresses[name] = addr
+
+		osd := exported.desired[name]
+		needsRecord := osd == nil || osd.Status.ReadyReplicas > 0 // a mon, or an OSD that is ready
+		if addr == "" && needsRecord {
 			unresolved = append(unresolved, record(name))
 		}
 	}
 	return unresolved
 }
 
-func (e *exports) plan(cl *cephv1.CephCluster) (p kit.Plan) {
+// plan applies the Services of exported OSDs, creates the missing ServiceExports, and deletes those that are no longer desired.
+func (e *exports) plan(cl *cephv1.CephCluster) (plan kit.Plan) {
 	for _, name := range slices.Sorted(maps.Keys(e.addresses)) {
 		export := &unstructured.Unstructured{Object: map[string]any{
 			"apiVersion": exportAPI, "kind": "ServiceExport", "metadata": map[string]any{"namespace": cl.Namespace, "name": name},
 		}}
+
 		svc := e.services[name]
-		d, isDesired := e.desired[name]
-		if d != nil {
-			p.Apply = append(p.Apply, osdspec.Service(d, network.Effective(cl).IPFamily))
+		osd, isDesired := e.desired[name]
+		if osd != nil {
+			plan.Apply = append(plan.Apply, osdspec.Service(osd, network.Effective(cl).IPFamily))
 		}
+
 		switch {
 		case !isDesired:
 			if svc != nil && svc.Labels["app"] == osdspec.App {
-				p.Delete = append(p.Delete, svc)
+				plan.Delete = append(plan.Delete, svc)
 			}
 			export.SetUID(e.existing[name])
-			p.Delete = append(p.Delete, export)
+			plan.Delete = append(plan.Delete, export)
 		case svc != nil && e.existing != nil && e.existing[name] == "":
 			// A mon's export is part of its address, and is retained together with its Service.
 			export.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Service", Name: name, UID: svc.UID}})
-			p.Create = append(p.Create, export)
+			plan.Create = append(plan.Create, export)
 		}
 	}
-	return p
+	return plan
 }

@@ -41,89 +41,104 @@ func (s *state) changesAddresses(cl *cephv1.CephCluster) bool {
 }
 
 // observeChecks evaluates the checks of new addresses, or else those of the network in use.
-func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
-	k := &s.checks
+func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
+	run := &observed.checks
 	desired := network.Desired(cl)
-	if err := c.loadChecks(ctx, cl, k); err != nil {
+	if err := c.loadChecks(ctx, cl, run); err != nil {
 		return err
 	}
-	change := s.verifying() && s.changesAddresses(cl)
-	checksCurrentNetwork := !s.changing && network.Dedicated(desired)
-	if !change && !checksCurrentNetwork {
+
+	triesChange := observed.verifying() && observed.changesAddresses(cl)
+	checksCurrentNetwork := !observed.changing && network.Dedicated(desired)
+	if !triesChange && !checksCurrentNetwork {
 		return nil
 	}
-	configs, err := c.readAttachmentDefinitions(ctx, cl, s)
+
+	configs, err := c.readAttachmentDefinitions(ctx, cl, observed)
 	if err != nil {
 		return err
 	}
-	if len(s.blockers) > 0 || s.specErr != nil {
+	if len(observed.blockers) > 0 || observed.specErr != nil {
 		return nil
 	}
-	if !change && s.cluster.Pods.Network.Public.IsZero() {
+	if !triesChange && observed.cluster.Pods.Network.Public.IsZero() {
 		return nil // there is no public network for clients to reach
 	}
-	input, err := json.Marshal([]any{change, desired, configs, k.user})
+
+	input, err := json.Marshal([]any{triesChange, desired, configs, run.user})
 	if err != nil {
 		return err
 	}
-	k.input = string(input)
-	t, err := c.readTopology(ctx, cl, s)
+	run.input = string(input)
+
+	nodes, err := c.readTopology(ctx, cl, observed)
 	if err != nil {
 		return err
 	}
-	public := t.osds
-	if change {
-		public = k.tryChange(cl, s.cluster.Pods, s.cluster.Settings.EnforceHostNetwork, t)
+	public := nodes.osds
+	if triesChange {
+		public = run.tryChange(cl, observed.cluster.Pods, observed.cluster.Settings.EnforceHostNetwork, nodes)
 	} else {
-		k.tryClients(s.cluster.Pods, t, public)
+		run.tryClients(observed.cluster.Pods, nodes, public)
 	}
+
 	var targets []netcheck.Target
-	for _, e := range public {
-		targets = append(targets, e.target(e.public))
+	for _, daemon := range public {
+		targets = append(targets, daemon.target(daemon.public))
 	}
-	c.tryOperator(ctx, k, targets, "set useOperatorHostNetwork or attach its pod, because it manages pools and buckets through the OSDs")
+	c.tryOperator(ctx, run, targets, "set useOperatorHostNetwork or attach its pod, because it manages pools and buckets through the OSDs")
 	return nil
 }
 
 // tryOperator checks the operator's own routes.
-func (c *controller) tryOperator(ctx context.Context, k *checks, targets []netcheck.Target, remedy string) {
+func (c *controller) tryOperator(ctx context.Context, run *checks, targets []netcheck.Target, remedy string) {
 	if len(targets) == 0 {
 		return
 	}
 	// A failure takes seconds, so a burst of events must not repeat it.
-	problem, _ := kit.Memo(ctx, "operator", []any{targets, k.request, k.now.Truncate(startTimeout)}, func() (string, error) {
+	problem, _ := kit.Memo(ctx, "operator", []any{targets, run.request, run.now.Truncate(startTimeout)}, func() (string, error) {
 		return c.net.Reach(ctx, targets), nil
 	})
+
 	if problem != "" {
 		problem = cephv1.WithHint(problem, remedy)
 	}
-	k.record("the operator", network.Result{Problem: problem})
+	run.record("the operator", network.Result{Problem: problem})
 }
 
 // maxEventReads bounds the live reads of one reconcile.
 const maxEventReads = 3
 
-func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *checks) error {
+// loadChecks reads the stored results and the check pods into run.
+func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, run *checks) error {
 	cm, err := kube.Lookup[corev1.ConfigMap](ctx, c.Cache, kit.Key{Namespace: cl.Namespace, Name: network.CheckApp})
 	if err != nil {
 		return err
 	}
-	*k = checks{
+
+	*run = checks{
 		now: kit.Now(ctx), request: cl.Annotations[names.CheckNetworkAnnotation], stored: network.ResultsOf(cm),
 		user: podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter),
 		pods: map[string]*corev1.Pod{}, stuck: map[string]string{}, results: map[string]network.Result{}, keep: map[string]bool{},
 	}
-	k.user.Placement = cl.Spec.Placement.ForDaemon(cephv1.KeyOSD)
+
+	// A check without a node runs where an OSD would.
+	run.user.Placement = cl.Spec.Placement.ForDaemon(cephv1.KeyOSD)
 	if sets := cl.Spec.Storage.StorageClassDeviceSets; len(sets) > 0 {
-		k.user.Placement = k.user.Placement.Merge(sets[0].Placement)
+		run.user.Placement = run.user.Placement.Merge(sets[0].Placement)
 	}
+
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
 	for i := range list.Items {
-		k.pods[list.Items[i].Name] = &list.Items[i]
+		run.pods[list.Items[i].Name] = &list.Items[i]
 	}
-	for _, p := range slices.SortedFunc(maps.Values(k.pods), func(a, b *corev1.Pod) int { return cmp.Compare(a.Spec.NodeName+a.Name, b.Spec.NodeName+b.Name) }) {
-		if _, ended := podResult(p); !ended && k.now.Sub(p.CreationTimestamp.Time) >= startTimeout && len(k.stuck) < maxEventReads {
-			k.stuck[p.Name] = c.sandboxError(ctx, p)
+
+	byNode := func(a, b *corev1.Pod) int { return cmp.Compare(a.Spec.NodeName+a.Name, b.Spec.NodeName+b.Name) }
+	for _, pod := range slices.SortedFunc(maps.Values(run.pods), byNode) {
+		_, ended := podResult(pod)
+		overdue := !ended && run.now.Sub(pod.CreationTimestamp.Time) >= startTimeout
+		if overdue && len(run.stuck) < maxEventReads {
+			run.stuck[pod.Name] = c.sandboxError(ctx, pod)
 		}
 	}
 	return err
@@ -133,11 +148,12 @@ func (c *controller) loadChecks(ctx context.Context, cl *cephv1.CephCluster, k *
 var sandboxNoise = regexp.MustCompile(`(?s)^.*(for sandbox "\w+": |error adding container to )|\s*': StdinData.*`)
 
 // sandboxError returns why a pod gets no network, or "". Only an event has the reason.
-func (c *controller) sandboxError(ctx context.Context, p *corev1.Pod) string {
-	events, err := kube.List(ctx, c.Live, &corev1.EventList{}, client.InNamespace(p.Namespace), client.MatchingFields{"involvedObject.uid": string(p.UID)})
+func (c *controller) sandboxError(ctx context.Context, pod *corev1.Pod) string {
+	events, err := kube.List(ctx, c.Live, &corev1.EventList{}, client.InNamespace(pod.Namespace), client.MatchingFields{"involvedObject.uid": string(pod.UID)})
 	if err != nil {
-		return fmt.Sprintf("pod %s has not started, and its events cannot be read: %v", p.Name, err)
+		return fmt.Sprintf("pod %s has not started, and its events cannot be read: %v", pod.Name, err)
 	}
+
 	for _, e := range slices.Backward(events.Items) {
 		if e.Reason == "FailedCreatePodSandBox" {
 			return fmt.Sprintf("%.300s", sandboxNoise.ReplaceAllString(e.Message, ""))
@@ -147,24 +163,29 @@ func (c *controller) sandboxError(ctx context.Context, p *corev1.Pod) string {
 }
 
 // readAttachmentDefinitions returns the specs of the selected NetworkAttachmentDefinitions, and reports missing ones.
-func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.CephCluster, s *state) (configs []any, _ error) {
+func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.CephCluster, observed *state) (configs []any, _ error) {
 	var attachments map[cephv1.CephNetworkType]network.Attachment
-	attachments, s.specErr = network.Attachments(network.Desired(cl), cl.Namespace)
-	for _, t := range slices.Sorted(maps.Keys(attachments)) {
-		key := kit.Key{Namespace: attachments[t].Namespace, Name: attachments[t].Name}
-		config, err := kit.Unwatched(ctx, key.String()+s.checks.request, func() (any, error) {
+	attachments, observed.specErr = network.Attachments(network.Desired(cl), cl.Namespace)
+
+	for _, networkType := range slices.Sorted(maps.Keys(attachments)) {
+		key := kit.Key{Namespace: attachments[networkType].Namespace, Name: attachments[networkType].Name}
+		config, err := kit.Unwatched(ctx, key.String()+observed.checks.request, func() (any, error) {
 			u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition"}}
 			err := c.Live.Get(ctx, key, u)
 			return u.Object["spec"], err
 		})
-		w := kit.Wait{Reason: network.ReasonNoAttachment, Blocked: true, For: pollBlocked, Hint: "create it or correct the selector; no daemon can start without it",
-			Message: fmt.Sprintf("spec.network.selectors.%s: NetworkAttachmentDefinition %s does not exist", t, key)}
+
+		missing := kit.Wait{
+			Reason: network.ReasonNoAttachment, Blocked: true, For: pollBlocked,
+			Hint:    "create it or correct the selector; no daemon can start without it",
+			Message: fmt.Sprintf("spec.network.selectors.%s: NetworkAttachmentDefinition %s does not exist", networkType, key),
+		}
 		switch {
 		case meta.IsNoMatchError(err):
-			w.Hint = "its kind is unknown; install Multus"
-			s.blockers = append(s.blockers, w)
+			missing.Hint = "its kind is unknown; install Multus"
+			observed.blockers = append(observed.blockers, missing)
 		case apierrors.IsNotFound(err):
-			s.blockers = append(s.blockers, w)
+			observed.blockers = append(observed.blockers, missing)
 		case err != nil:
 			return nil, fmt.Errorf("reading NetworkAttachmentDefinition %s: %w", key, err)
 		}
@@ -186,7 +207,7 @@ func hasDriver(n *corev1.Node) bool {
 	return strings.Contains(n.Annotations["csi.volume.kubernetes.io/nodeid"], ".csi.ceph.com")
 }
 
-// clientNodes returns the nodes with a CSI driver or, until one is installed, those that run any pod.
+// clientNodes returns the nodes with a CSI driver or, until a driver is installed, the nodes that accept any pod.
 func clientNodes(ready map[string]*corev1.Node) []*corev1.Node {
 	nodes := slices.SortedFunc(maps.Values(ready), func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
 	installed := slices.ContainsFunc(nodes, hasDriver)
@@ -197,49 +218,61 @@ func clientNodes(ready map[string]*corev1.Node) []*corev1.Node {
 	})
 }
 
-func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, s *state) (topology, error) {
+// readTopology finds the ready nodes that run daemons or mount volumes, and one running OSD on each node.
+func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, observed *state) (topology, error) {
 	nodes, nodeErr := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	daemons, podErr := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
 	deployments, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(c.Operator.Namespace))
-	if err = cmp.Or(nodeErr, podErr, err); err != nil {
+	err = cmp.Or(nodeErr, podErr, err)
+	if err != nil {
 		return topology{}, err
 	}
+
 	ready := map[string]*corev1.Node{}
 	for i := range nodes.Items {
 		if n := &nodes.Items[i]; kube.NodeReady(n) {
 			ready[n.Name] = n
 		}
 	}
-	t := topology{daemons: map[string]bool{}, clients: clientNodes(ready)}
-	t.provisionersOnPodNetwork = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
+
+	found := topology{daemons: map[string]bool{}, clients: clientNodes(ready)}
+	found.provisionersOnPodNetwork = slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool {
 		podNetworkOnly := !d.Spec.Template.Spec.HostNetwork && d.Spec.Template.Annotations[podspec.NetworksAnnotation] == ""
 		return strings.HasSuffix(d.Name, ".csi.ceph.com-ctrlplugin") && podNetworkOnly
 	})
-	if s.changing {
-		for _, n := range selection.Resolve(&cl.Spec, nodes.Items, cmp.Or(s.cluster.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
-			t.daemons[n.Name] = true
+
+	// A change is also tried on the nodes that are selected for OSDs but may have none yet.
+	if observed.changing {
+		for _, n := range selection.Resolve(&cl.Spec, nodes.Items, cmp.Or(observed.cluster.Settings.HostnameLabel, corev1.LabelHostname)).Nodes {
+			found.daemons[n.Name] = true
 		}
 	}
+
 	osdNodes := map[string]string{}
 	for i := range daemons.Items {
-		p := &daemons.Items[i]
-		node := p.Spec.NodeName
-		kind := p.Labels["ceph_daemon_type"]
+		pod := &daemons.Items[i]
+		node := pod.Spec.NodeName
+		kind := pod.Labels["ceph_daemon_type"]
+
 		// On the host network, only these daemons need an address in the ranges.
-		if kind == "osd" || kind == "mds" || kind == "mgr" || !cl.Spec.Network.IsHost() {
-			t.daemons[node] = t.daemons[node] || kind == "osd"
+		usesRanges := kind == "osd" || kind == "mds" || kind == "mgr"
+		if usesRanges || !cl.Spec.Network.IsHost() {
+			found.daemons[node] = found.daemons[node] || kind == "osd"
 		}
-		if kind == "osd" && ready[node] != nil && p.Status.Phase == corev1.PodRunning && p.DeletionTimestamp == nil {
-			osdNodes[p.Labels[names.OSDIDLabel]] = node
+
+		isRunning := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
+		if kind == "osd" && ready[node] != nil && isRunning {
+			osdNodes[pod.Labels[names.OSDIDLabel]] = node
 		}
 	}
-	maps.DeleteFunc(t.daemons, func(node string, _ bool) bool { return ready[node] == nil })
+	maps.DeleteFunc(found.daemons, func(node string, _ bool) bool { return ready[node] == nil })
+
 	// The status controller reports an unreachable Ceph. The last results stand meanwhile.
-	t.osds, err = runningOSDs(ctx, s.cluster.Ceph, osdNodes)
-	if err != nil && s.changing {
-		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
+	found.osds, err = runningOSDs(ctx, observed.cluster.Ceph, osdNodes)
+	if err != nil && observed.changing {
+		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
 	}
-	return t, nil
+	return found, nil
 }
 
 // runningOSDs returns one OSD of each node, sorted by node. nodes is keyed by OSD ID.
@@ -247,13 +280,14 @@ func runningOSDs(ctx context.Context, commander ceph.Commander, nodes map[string
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	m, err := cephosd.Recent(ctx, ceph.Recently(commander))
+
+	osdMap, err := cephosd.Recent(ctx, ceph.Recently(commander))
 	byNode := map[string]endpoint{}
-	for _, o := range slices.Backward(m.OSDs) {
-		node := nodes[strconv.Itoa(o.ID)]
-		public := addrOf(o.PublicAddrs.Of("v2"))
-		if node != "" && bool(o.Up) && public.IsValid() {
-			byNode[node] = endpoint{ceph.OSDName(o.ID) + " on " + node, node, public, addrOf(o.ClusterAddrs.Of("v2"))}
+	for _, osd := range slices.Backward(osdMap.OSDs) {
+		node := nodes[strconv.Itoa(osd.ID)]
+		public := addrOf(osd.PublicAddrs.Of("v2"))
+		if node != "" && bool(osd.Up) && public.IsValid() {
+			byNode[node] = endpoint{name: ceph.OSDName(osd.ID) + " on " + node, node: node, public: public, cluster: addrOf(osd.ClusterAddrs.Of("v2"))}
 		}
 	}
 	return slices.SortedFunc(maps.Values(byNode), func(a, b endpoint) int { return cmp.Compare(a.node, b.node) }), err
@@ -266,18 +300,19 @@ func addrOf(hostPort string) netip.Addr {
 
 // observeClients holds back encryption while clients use msgr1. That protocol is never encrypted, and
 // such clients hang once the mons that serve it have been replaced.
-func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
+func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
 	enablesEncryption := cl.Spec.Network.IsEncrypted() && !network.Accepted(cl).IsEncrypted()
-	if !s.verifying() || !enablesEncryption || !s.cluster.HasMons() || !pods.Bootstrapped(cl) {
+	if !observed.verifying() || !enablesEncryption || !observed.cluster.HasMons() || !pods.Bootstrapped(cl) {
 		return nil
 	}
+
 	const field = "spec.network.connections.encryption: "
-	clients, count, err := msgr1Clients(ctx, cephmon.New(s.cluster.Ceph))
+	clients, count, err := msgr1Clients(ctx, cephmon.New(observed.cluster.Ceph))
 	switch {
 	case err != nil:
-		s.blockers = append(s.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
+		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", field+"the clients cannot be listed: "+err.Error(), "restore the quorum"))
 	case count > 0:
-		s.blockers = append(s.blockers, *refusal(cl, "ClientsUseMsgr1",
+		observed.blockers = append(observed.blockers, *refusal(cl, "ClientsUseMsgr1",
 			fmt.Sprintf(field+"%d connections use msgr1, which cannot be encrypted: %s", count, kit.Few(clients)),
 			"new mounts already use msgr2, so drain these nodes one by one"))
 	}
@@ -285,42 +320,51 @@ func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster,
 }
 
 // observeKernelMounts holds dualStack back while the kernel mounts volumes, whose I/O would hang.
-func (c *controller) observeKernelMounts(ctx context.Context, cl *cephv1.CephCluster, s *state) error {
-	if !s.verifying() || !cl.Spec.Network.DualStack || network.Accepted(cl).DualStack || !pods.Bootstrapped(cl) {
+func (c *controller) observeKernelMounts(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
+	if !observed.verifying() || !cl.Spec.Network.DualStack || network.Accepted(cl).DualStack || !pods.Bootstrapped(cl) {
 		return nil
 	}
+
 	pvs, err := volumes.Find(ctx, c.Live, func(pv *corev1.PersistentVolume) bool {
 		v, _ := volumes.Of(pv)
-		kernel := (v.Driver == volumes.RBD && v.Attributes["mounter"] != "rbd-nbd") || (v.Driver == volumes.CephFS && v.Attributes["mounter"] != "fuse")
-		return kernel && pv.Spec.CSI.NodeStageSecretRef != nil && pv.Spec.CSI.NodeStageSecretRef.Namespace == cl.Namespace
+		kernelRBD := v.Driver == volumes.RBD && v.Attributes["mounter"] != "rbd-nbd"
+		kernelCephFS := v.Driver == volumes.CephFS && v.Attributes["mounter"] != "fuse"
+		if !kernelRBD && !kernelCephFS {
+			return false
+		}
+		return pv.Spec.CSI.NodeStageSecretRef != nil && pv.Spec.CSI.NodeStageSecretRef.Namespace == cl.Namespace
 	})
 	if err != nil {
 		pvs = []string{"unknown (" + err.Error() + ")"}
 	}
+
 	if len(pvs) > 0 {
-		s.blockers = append(s.blockers, *refusal(cl, "KernelMounts",
+		observed.blockers = append(observed.blockers, *refusal(cl, "KernelMounts",
 			"spec.network.dualStack: the kernel's clients reject daemons with two addresses, so I/O would hang on these PersistentVolumes: "+kit.Few(pvs),
 			"remove dualStack, which dual-stack nodes do not need"))
 	}
 	return nil
 }
 
+// msgr1Clients returns the clients that use msgr1 to reach a mon in quorum, and the number of their connections.
 func msgr1Clients(ctx context.Context, mons cephmon.Client) (clients []string, count int, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
+
 	quorum, err := mons.QuorumStatus(ctx)
 	found := sets.New[string]()
-	for _, m := range quorum.Monmap.Mons {
-		if !quorum.In(m.Name) || m.PublicAddrs.Of("v1") == "" {
+	for _, mon := range quorum.Monmap.Mons {
+		if !quorum.In(mon.Name) || mon.PublicAddrs.Of("v1") == "" {
 			continue
 		}
-		sessions, err := mons.Sessions(ctx, m.Name)
+
+		sessions, err := mons.Sessions(ctx, mon.Name)
 		if err != nil {
 			return nil, 0, err
 		}
-		for _, s := range sessions {
-			if s.Type == "client" && s.Addr.Type == "v1" {
-				found.Insert(s.Entity + " at " + addrOf(s.Addr.Addr).String())
+		for _, session := range sessions {
+			if session.Type == "client" && session.Addr.Type == "v1" {
+				found.Insert(session.Entity + " at " + addrOf(session.Addr.Addr).String())
 				count++
 			}
 		}

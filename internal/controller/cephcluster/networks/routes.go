@@ -19,7 +19,7 @@ import (
 // to listen on it.
 const probePort = 6800
 
-// topology is who has to reach whom. It contains only ready nodes.
+// topology describes which nodes and daemons have to reach each other. It contains only ready nodes.
 type topology struct {
 	// daemons holds the nodes with Ceph daemons, and whether each has or will get OSDs.
 	daemons map[string]bool
@@ -71,42 +71,49 @@ func clientTargets(list []endpoint, node string) (out []netcheck.Target) {
 // tryChange runs the checks for new addresses in stages: pods get them, they reach each other and
 // the running OSDs, and the clients reach them. It returns the endpoints that the operator must
 // reach too.
-func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enforceHost bool, t topology) []endpoint {
+func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enforceHost bool, nodes topology) []endpoint {
 	desired := network.Desired(cl)
 	next := current
 	next.HostNetwork = desired.IsHost() || enforceHost
 	next.IPv6 = desired.IPFamily == cephv1.IPv6
 	next.Network.Public, next.Network.Cluster = network.Links(desired, cl.Namespace)
-	if len(t.daemons) == 0 {
+
+	if len(nodes.daemons) == 0 {
 		c.run(check{name: "a node for OSDs", from: next, osd: true, hold: true})
 		return nil
 	}
+
 	var held []endpoint
 	origin := "" // the first node with OSDs, or else the last node
-	for _, node := range slices.Sorted(maps.Keys(t.daemons)) {
-		osd := t.daemons[node]
+	for _, node := range slices.Sorted(maps.Keys(nodes.daemons)) {
+		osd := nodes.daemons[node]
 		found := c.run(check{name: "storage node " + node, node: node, from: next, osd: osd, hold: true, input: fmt.Sprint(osd)})
-		held = append(held, endpoint{"a test pod on " + node, node, found.Public, found.Cluster})
-		if !t.daemons[origin] {
+		held = append(held, endpoint{name: "a test pod on " + node, node: node, public: found.Public, cluster: found.Cluster})
+		if !nodes.daemons[origin] {
 			origin = node
 		}
 	}
+
 	involvesDedicated := network.Dedicated(desired) || network.Dedicated(network.Accepted(cl))
 	if !c.passed() || !involvesDedicated {
 		return nil
 	}
+
+	// The results of the later stages are valid only for these addresses.
 	for _, target := range allTargets(held) {
 		c.input += target.Addr.String()
 	}
 	c.runInParts(check{
-		name: "an updated daemon on " + origin, node: origin, from: next, osd: t.daemons[origin], targets: allTargets(slices.Concat(held, t.osds)),
+		name: "an updated daemon on " + origin, node: origin, from: next, osd: nodes.daemons[origin], targets: allTargets(slices.Concat(held, nodes.osds)),
 	})
-	if len(t.osds) == 0 {
+
+	if len(nodes.osds) == 0 {
 		return nil // nothing is in use yet, so clients are checked once OSDs run
 	}
+
 	// During the rollout, old and new OSDs replicate to each other.
-	c.runInParts(check{name: "an OSD that is not updated yet", node: t.osds[0].node, from: current, osd: true, targets: allTargets(held)})
-	c.tryClients(current, t, held)
+	c.runInParts(check{name: "an OSD that is not updated yet", node: nodes.osds[0].node, from: current, osd: true, targets: allTargets(held)})
+	c.tryClients(current, nodes, held)
 	return held
 }
 
@@ -127,16 +134,17 @@ func (c *checks) runInParts(k check) {
 }
 
 // tryClients checks the routes of the CSI drivers to the public network.
-func (c *checks) tryClients(from podspec.Cluster, t topology, to []endpoint) {
+func (c *checks) tryClients(from podspec.Cluster, nodes topology, to []endpoint) {
 	from.Network = podspec.Network{}
 	from.HostNetwork = true
-	for _, n := range t.clients {
+	for _, node := range nodes.clients {
 		// An interface that was added by hand is gone after a reboot.
-		c.run(check{name: "node " + n.Name, node: n.Name, from: from, targets: clientTargets(to, n.Name), input: n.Status.NodeInfo.BootID})
+		c.run(check{name: "node " + node.Name, node: node.Name, from: from, targets: clientTargets(to, node.Name), input: node.Status.NodeInfo.BootID})
 	}
+
 	from.HostNetwork = false
-	if t.provisionersOnPodNetwork && len(t.clients) > 0 {
-		node := t.clients[0].Name
+	if nodes.provisionersOnPodNetwork && len(nodes.clients) > 0 {
+		node := nodes.clients[0].Name
 		c.run(check{name: "a CSI controller plugin without spec.controllerPlugin.hostNetwork", node: node, from: from, targets: clientTargets(to, node)})
 	}
 }
