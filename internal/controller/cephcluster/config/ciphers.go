@@ -26,23 +26,28 @@ type Ciphers struct {
 }
 
 // readCiphers reads the monmap and the keys. If restricted is set, a cipher may be removed, so it reads them live.
-func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool) (c Ciphers, err error) {
+func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool) (ciphers Ciphers, err error) {
 	if !restricted {
-		c.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander))
-		if err == nil {
-			c.Entities, err = auth.Recent(ctx, ceph.Recently(commander))
+		ciphers.Monmap, err = cephmon.Recent(ctx, ceph.Recently(commander))
+		if err != nil {
+			return ciphers, err
 		}
-		return c, err
+		ciphers.Entities, err = auth.Recent(ctx, ceph.Recently(commander))
+		return ciphers, err
 	}
-	if c.Monmap, err = cephmon.New(commander).Dump(ctx); err != nil {
+
+	ciphers.Monmap, err = cephmon.New(commander).Dump(ctx)
+	if err != nil {
 		return Ciphers{}, err
 	}
-	if c.Entities, err = auth.New(commander).Export(ctx); err != nil {
+	ciphers.Entities, err = auth.New(commander).Export(ctx)
+	if err != nil {
 		return Ciphers{}, err
 	}
+
 	mons, err := auth.New(commander).Get(ctx, "mon.") // listed only after its first rotation
-	c.Entities = append(slices.DeleteFunc(c.Entities, func(e auth.Entity) bool { return e.Name == mons.Name }), mons)
-	return c, err
+	ciphers.Entities = append(slices.DeleteFunc(ciphers.Entities, func(e auth.Entity) bool { return e.Name == mons.Name }), mons)
+	return ciphers, err
 }
 
 func (c Ciphers) allowed() sets.Set[string] {
@@ -60,12 +65,14 @@ func (c Ciphers) whyInUse(cipher string) string {
 		t := string(cephx.TypeOf(key))
 		return !key.IsZero() && (t == cipher || t == "")
 	}
+
 	var names []string
 	for _, e := range c.Entities {
 		if uses(e.Key) || uses(e.PendingKey) {
 			names = append(names, e.Name)
 		}
 	}
+
 	prefix := "spec.security.cephx.allowedCiphers: " + cipher + " stays allowed because "
 	switch {
 	case len(names) > 0:
@@ -90,19 +97,24 @@ func (c Ciphers) weakTickets() bool {
 func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []string) {
 	have := c.allowed()
 	settings := spec.Security.CephX
+
+	// Mons that are too old to know key types list no ciphers.
 	if len(have) == 0 {
 		if !cephx.Permitted(settings, cephv1.CephxKeyTypeAES) {
 			problems = []string{"spec.security.cephx.allowedCiphers: aes stays allowed until all mons run Ceph 19.2.6, 20.2.4 or later"}
 		}
 		return nil, problems
 	}
+
 	want := sets.New[string]()
-	for _, t := range settings.AllowedCiphers {
-		want.Insert(string(t))
+	for _, keyType := range settings.AllowedCiphers {
+		want.Insert(string(keyType))
 	}
 	if len(want) == 0 {
 		want = have.Clone()
 	}
+
+	// Every key type that the spec asks for has to be allowed.
 	keyTypes := map[string]cephv1.CephxKeyType{
 		"csi":           settings.CSI.KeyType,
 		"daemon":        cephx.DaemonKeyType(settings),
@@ -112,25 +124,30 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 		keyTypes["csi"] = cephx.CSIKeyType(settings, c.Entities)
 	}
 	for _, group := range slices.Sorted(maps.Keys(keyTypes)) {
-		t := keyTypes[group]
-		if t == "" {
+		keyType := keyTypes[group]
+		if keyType == "" {
 			continue
 		}
-		if cephx.Permitted(settings, t) {
-			want.Insert(string(t))
+		if cephx.Permitted(settings, keyType) {
+			want.Insert(string(keyType))
 		} else {
-			problems = append(problems, fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, t))
+			problems = append(problems, fmt.Sprintf("spec.security.cephx.%s.keyType: %s is not in spec.security.cephx.allowedCiphers", group, keyType))
 		}
 	}
+
+	// Ciphers are added first, so that the later steps can rely on them.
 	if !have.IsSuperset(want) {
 		return []kit.Action{SetCiphers{cephmon.AllowedCiphers, sets.List(have.Union(want))}}, problems
 	}
+
+	// Removing a cipher that is in use would lock its users out.
 	for _, cipher := range sets.List(have.Difference(want)) {
 		if why := c.whyInUse(cipher); why != "" {
 			problems = append(problems, why)
 			want.Insert(cipher)
 		}
 	}
+
 	preferred := c.Monmap.PreferredCipher.Name
 	daemonType := keyTypes["daemon"]
 	switch {
@@ -139,6 +156,8 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 	case !want.Has(preferred):
 		preferred = slices.Max(sets.List(want))
 	}
+
+	// The order matters: a cipher is removed only after the settings have moved away from it.
 	switch {
 	case preferred != c.Monmap.PreferredCipher.Name:
 		do = append(do, SetCiphers{cephmon.PreferredCipher, []string{preferred}})

@@ -101,20 +101,23 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, err
 }
 
+// observeSettings reads the desired options, and then the state in Ceph. If Ceph cannot be asked for its options, the result is not Ready.
 func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster, override *corev1.ConfigMap) (Observed, error) {
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
 	observed := Observed{Now: kit.Now(ctx), Cluster: cluster.Pods, Override: override}
+
 	secrets, problems, err := c.readSecretOptions(ctx, cl)
 	if err != nil {
 		return Observed{}, err
 	}
-	nodes, more, err := c.readNodeOptions(ctx, cl, override)
+	nodeOptions, nodeProblems, err := c.readNodeOptions(ctx, cl, override)
 	if err != nil {
 		return Observed{}, err
 	}
+
 	want := desiredOptions(cl, cluster.List, secrets)
 	mirrors, err := kube.List(ctx, c.Cache, &cephv1.CephRBDMirrorList{}, client.InNamespace(cl.Namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
@@ -125,33 +128,45 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 		maps.Copy(withDefaults, want)
 		want = withDefaults
 	}
-	observed.Desired = merge(want, nodes)
-	observed.Problems = append(problems, more...)
+	observed.Desired = merge(want, nodeOptions)
+	observed.Problems = append(problems, nodeProblems...)
+
 	var stored *corev1.Secret
-	if observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace); err != nil {
+	observed.Record, stored, err = OptionsRecord.Read(ctx, kube.CacheFirst(c.Cache, c.Live), cl.Namespace)
+	if err != nil {
 		return Observed{}, fmt.Errorf("reading the record of Ceph settings: %w", err)
 	}
 	if stored != nil {
 		observed.Sources = []kit.Object{&corev1.Secret{ObjectMeta: stored.ObjectMeta}}
 	}
-	if observed.Current, err = cephconfig.Recent(ctx, cluster.Recent()); err != nil {
+
+	observed.Current, err = cephconfig.Recent(ctx, cluster.Recent())
+	if err != nil {
 		observed.Unreachable = err.Error()
 		return observed, nil
 	}
+
 	if err := c.adoptRanges(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	if observed.Desired, err = spareOldClients(ctx, cluster.Ceph, observed.Desired, observed.Current); err != nil {
+	observed.Desired, err = spareOldClients(ctx, cluster.Ceph, observed.Desired, observed.Current)
+	if err != nil {
 		return Observed{}, err
 	}
-	if observed.Mutes, err = muted(ctx, cl, cluster.Ceph); err != nil {
+
+	observed.Mutes, err = muted(ctx, cl, cluster.Ceph)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	if cephx.Selectable(cl) {
-		if observed.Ciphers, err = readCiphers(ctx, cluster.Ceph, len(cl.Spec.Security.CephX.AllowedCiphers) > 0); err != nil {
+		restricted := len(cl.Spec.Security.CephX.AllowedCiphers) > 0
+		observed.Ciphers, err = readCiphers(ctx, cluster.Ceph, restricted)
+		if err != nil {
 			return Observed{}, err
 		}
 	}
+
 	observed.Ready = true
 	return observed, c.readOSDState(ctx, cl, cluster.Ceph, &observed)
 }
@@ -161,24 +176,28 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 func (c *Controller) readSecretOptions(ctx context.Context, cl *cephv1.CephCluster) (map[options.Option]options.Value, []string, error) {
 	out := map[options.Option]options.Value{}
 	var problems []string
-	for who, m := range cl.Spec.CephConfigFromSecret {
-		for k, sel := range m {
-			field := fmt.Sprintf("spec.cephConfigFromSecret[%s][%s]", who, k)
-			var s corev1.Secret
-			found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: sel.Name}, &s)
+	for who, selectors := range cl.Spec.CephConfigFromSecret {
+		for name, selector := range selectors {
+			field := fmt.Sprintf("spec.cephConfigFromSecret[%s][%s]", who, name)
+			var secret corev1.Secret
+			found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: selector.Name}, &secret)
 			if err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", field, err)
 			}
-			v, ok := s.Data[sel.Key]
+
+			value, ok := secret.Data[selector.Key]
 			switch {
 			case !found:
-				problems = append(problems, fmt.Sprintf("%s: Secret %s does not exist", field, sel.Name))
+				problems = append(problems, fmt.Sprintf("%s: Secret %s does not exist", field, selector.Name))
 			case !ok:
-				problems = append(problems, fmt.Sprintf("%s: Secret %s has no key %s", field, sel.Name, sel.Key))
+				problems = append(problems, fmt.Sprintf("%s: Secret %s has no key %s", field, selector.Name, selector.Key))
 			}
-			out[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(string(v)), FromSecret: true, From: field, Unresolved: !ok}
+
+			option := options.Option{Who: who, Name: options.Normalize(name)}
+			out[option] = options.Value{Text: ceph.NewSecret(string(value)), FromSecret: true, From: field, Unresolved: !ok}
 		}
 	}
+
 	slices.Sort(problems)
 	return out, problems, nil
 }
@@ -197,15 +216,16 @@ func (c *Controller) readNodeOptions(
 	if len(list.Items) == 0 {
 		return nil, nil, nil
 	}
-	all := Override{Name: podspec.ConfigOverride}
+
+	clusterWide := Override{Name: podspec.ConfigOverride}
 	if common != nil {
-		all.Conf = common.Data[pods.OverrideKey]
+		clusterWide.Conf = common.Data[pods.OverrideKey]
 	}
 	var nodes []Override
 	for _, cm := range list.Items {
 		nodes = append(nodes, Override{Name: cm.Name, Conf: cm.Data["config"]})
 	}
-	opts, problems := nodeSettings(nodes, all)
+	opts, problems := nodeSettings(nodes, clusterWide)
 	return opts, problems, nil
 }
 
@@ -213,21 +233,26 @@ func (c *Controller) readNodeOptions(
 // only while the required release differs from the accepted one.
 func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
-	if observed.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander)); err != nil {
+	observed.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander))
+	if err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	observed.HasOSDMap = true
-	if observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.OSDMap.Pools)); err != nil {
+
+	observed.PendingRoot, err = pendingRoot(ctx, cl, ceph.Recently(commander), len(observed.OSDMap.Pools))
+	if err != nil {
 		return err
 	}
+
 	observed.Bootstrapping = Bootstrapping{Age: observed.Now.Sub(cl.CreationTimestamp.Time), Pools: len(observed.OSDMap.Pools)}
 	if observed.Bootstrapping.inProgress(observed.Record) && observed.Bootstrapping.Pools > 0 {
-		now, err := cephstatus.New(commander).Status(ctx)
+		status, err := cephstatus.New(commander).Status(ctx)
 		if err != nil {
 			return fmt.Errorf("asking whether the cluster's first PGs are clean: %w", err)
 		}
-		observed.Bootstrapping.AllClean = now.PGMap.NumPGs > 0 && now.PGMap.AllClean()
+		observed.Bootstrapping.AllClean = status.PGMap.NumPGs > 0 && status.PGMap.AllClean()
 	}
+
 	if cl.Status.CephVersion == nil || len(observed.OSDMap.OSDs) == 0 {
 		return nil
 	}
@@ -241,71 +266,85 @@ func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, c
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	p := planSettings(cl, observed)
+	plan := planSettings(cl, observed)
 	if needsNewline(observed.Override) {
-		return withNewline(p, observed.Override)
+		return withNewline(plan, observed.Override)
 	}
-	p.Await(pods.CheckOverride(observed.Override))
-	return p
+	plan.Await(pods.CheckOverride(observed.Override))
+	return plan
 }
 
 func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, IfUnchanged: observed.Sources}
+
+	plan := kit.Plan{Next: time.Minute, IfUnchanged: observed.Sources}
+
+	// These options are fallbacks: each is added only if nobody else has set it.
 	want, record := observed.Bootstrapping.add(observed.Desired, observed.Current, observed.Record)
 	want, record = addShutdownTimeouts(want, observed.Current, record)
-	left := fastPeeringLeft(cl, record, observed.Now)
-	want, record = fastPeering().add(left > 0, want, observed.Current, record)
-	if left > 0 {
-		p.Next = min(p.Next, left)
+	peeringLeft := fastPeeringLeft(cl, record, observed.Now)
+	want, record = fastPeering().add(peeringLeft > 0, want, observed.Current, record)
+	if peeringLeft > 0 {
+		plan.Next = min(plan.Next, peeringLeft)
 	}
+
 	change := options.Compare(want, observed.Current, record)
-	p.Events = change.Events
+	plan.Events = change.Events
 	if observed.Bootstrapping.inProgress(change.Record) {
-		p.Next = bootstrapRequeue
+		plan.Next = bootstrapRequeue
 	}
+
 	if observed.PendingRoot != "" {
-		p.Do = append(p.Do, crush.RenameBucket(defaultRoot, observed.PendingRoot).For("spec.storage.config.crushRoot"))
+		plan.Do = append(plan.Do, crush.RenameBucket(defaultRoot, observed.PendingRoot).For("spec.storage.config.crushRoot"))
 	}
+
 	if observed.HasOSDMap {
 		steps, entries := planRatios(cl.Spec.Storage, observed.OSDMap, observed.Record)
-		for _, r := range steps {
-			p.Do = append(p.Do, r.change())
-			p.Events = append(p.Events, r.event())
+		for _, ratio := range steps {
+			plan.Do = append(plan.Do, ratio.change())
+			plan.Events = append(plan.Events, ratio.event())
 		}
 		maps.Copy(change.Record, entries)
 	}
+
+	// The record is written before the options, so that a crash leaves no option that the operator has forgotten.
 	if !maps.Equal(change.Record, observed.Record) {
-		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
+		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(change.Record)))
 	}
+
 	if observed.Release != "" && observed.Release != observed.OSDMap.RequireOSDRelease {
-		p.Do = append(p.Do, cephosd.RequireRelease(observed.Release))
+		plan.Do = append(plan.Do, cephosd.RequireRelease(observed.Release))
 	}
-	if len(observed.OutdatedOSDs) > 0 && !restartingOSDs(cl) { // during a rollout, the last batch is only briefly down
-		p.Await(&kit.Wait{Reason: "OldOSDsDown", For: 15 * time.Second, Hint: "start them, or replace or remove those that are dead",
+
+	// During a rollout, the OSDs of the last batch are only briefly down.
+	if len(observed.OutdatedOSDs) > 0 && !restartingOSDs(cl) {
+		plan.Await(&kit.Wait{Reason: "OldOSDsDown", For: 15 * time.Second, Hint: "start them, or replace or remove those that are dead",
 			Message: "require-osd-release cannot be raised: " + kit.Few(observed.OutdatedOSDs) + " last ran an older release"})
 	}
-	p.Do = append(p.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
+
+	plan.Do = append(plan.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
-	p.Do = append(p.Do, ciphers...)
+	plan.Do = append(plan.Do, ciphers...)
 	problems = append(problems, observed.Problems...)
+
 	// Options go last because Ceph may reject one.
 	if len(change.Set)+len(change.Remove) > 0 {
-		p.Do = append(p.Do, options.Apply{Set: change.Set, Remove: change.Remove})
+		plan.Do = append(plan.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
 	if change.After != nil {
 		after := maps.Clone(change.Record) // keep the entries of the ratios
 		maps.Copy(after, change.After)
-		p.Do = append(p.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
+		plan.Do = append(plan.Do, kit.Apply{Object: cephx.Opaque(observed.Cluster, OptionsRecord.Name(), OptionsRecord.Data(after))})
 	}
+
 	if len(problems) > 0 {
 		// User Secrets and ConfigMaps are not watched, so poll.
-		p.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "),
+		plan.Await(&kit.Wait{Reason: "InvalidCephConfig", Message: strings.Join(problems, "; "),
 			Hint: "correct or remove these settings", Blocked: true, For: 30 * time.Second})
 	}
-	return p
+	return plan
 }
 
 // Teardown implements kit.Controller. The settings are stored in Ceph and need no cleanup.

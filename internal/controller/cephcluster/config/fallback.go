@@ -34,10 +34,12 @@ func (f fallback) add(
 			return want, record // it has a desired value already
 		}
 	}
+
 	inCeph := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return o.Name != f.Name })
 	if len(inCeph) > 0 && !f.setByOperator(record) {
 		return want, record // the user has set it first
 	}
+
 	changedByUser := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() == f.Who && !options.Equal(o.Value, f.value) })
 	if changedByUser {
 		// Compare leaves an option alone that is not in the record.
@@ -45,11 +47,13 @@ func (f fallback) add(
 		delete(record, f.String())
 		return want, record
 	}
+
 	// The option could hide a value that the user has set in another section.
 	setElsewhere := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() != f.Who })
 	if !needed || setElsewhere {
 		return want, record
 	}
+
 	withOption := map[options.Option]options.Value{f.Option: options.Plain(f.value)}
 	maps.Copy(withOption, want)
 	return withOption, record
@@ -63,6 +67,7 @@ func addShutdownTimeouts(
 ) (map[options.Option]options.Value, options.Record) {
 	noLimit := fallback{Option: options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, value: "0"}
 	longerWait := fallback{Option: options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}, value: "20"}
+
 	// Equal values count as the operator's, so that a lost record is rebuilt.
 	setByOthers := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return noLimit.matches(o) || longerWait.matches(o) })
 	withNoLimit, record := noLimit.add(true, want, setByOthers, record)

@@ -19,13 +19,15 @@ func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute)
 	for _, m := range have {
 		muted[m.Code] = m
 	}
+
 	var out []kit.Action
 	for _, code := range slices.Sorted(maps.Keys(want)) {
-		m, is := muted[code]
+		mute, isMuted := muted[code]
+		isSticky := isMuted && mute.Sticky
 		switch policy := want[code].Policy; {
-		case policy == cephv1.HealthWarningMute && (!is || !m.Sticky):
+		case policy == cephv1.HealthWarningMute && !isSticky:
 			out = append(out, cephstatus.MuteCode(code))
-		case policy == cephv1.HealthWarningUnmute && is:
+		case policy == cephv1.HealthWarningUnmute && isMuted:
 			out = append(out, cephstatus.UnmuteCode(code))
 		}
 	}

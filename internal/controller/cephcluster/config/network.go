@@ -19,31 +19,34 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// networkOptions adds the options of spec.network. Those of clients follow the spec, so that volumes
+// networkOptions adds the options of spec.network. The options for clients follow the spec, so that volumes
 // can be remounted before encryption is accepted.
 func networkOptions(cl *cephv1.CephCluster, mons endpoints.List, opts map[options.Option]options.Value) {
 	set := func(name, value string) {
 		opts[options.Option{Who: "global", Name: name}] = options.Value{Text: ceph.NewSecret(value), From: "spec.network"}
 	}
-	n := network.Effective(cl)
+
+	effective := network.Effective(cl)
 	switch {
-	case n.IsEncrypted() || cl.Spec.Network.IsEncrypted():
+	case effective.IsEncrypted() || cl.Spec.Network.IsEncrypted():
 		set("rbd_default_map_options", "ms_mode=secure")
-	case n.RequiresMsgr2() || clientprofile.RequiresMsgr2(&cl.Spec, mons): // kernel clients default to msgr1
+	case effective.RequiresMsgr2() || clientprofile.RequiresMsgr2(&cl.Spec, mons): // kernel clients default to msgr1
 		set("rbd_default_map_options", "ms_mode=prefer-crc")
 	}
-	if n.IsEncrypted() {
+
+	if effective.IsEncrypted() {
 		for _, mode := range podspec.SecureModes() {
 			set(mode, "secure")
 		}
 	}
-	if n.IsCompressed() {
+	if effective.IsCompressed() {
 		set("ms_osd_compress_mode", "force")
 	}
+
 	// Other daemons get their addresses as flags. An OSD without an address in these ranges exits.
-	public, cluster := network.Links(n, cl.Namespace)
+	public, cluster := network.Links(effective, cl.Namespace)
 	for name, ranges := range map[string][]string{"public_network": public.Ranges, "cluster_network": cluster.Ranges} {
-		if n.IsHost() && len(ranges) > 0 {
+		if effective.IsHost() && len(ranges) > 0 {
 			set(name, strings.Join(ranges, ","))
 		}
 	}
@@ -55,20 +58,24 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 	if !network.Effective(cl).IsMultus() {
 		return nil
 	}
+
 	list, err := kube.List(ctx, c.Cache, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
 	if err != nil {
 		return err
 	}
+
 	adopted := func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }
 	// OSDs of an adopted dual-stack cluster get no address flags: see podspec.AddressFlags.
 	byRange := network.Inherited(cl) || (network.Effective(cl).DualStack && !cl.Status.Network.SelectPodIP)
 	if !byRange && !slices.ContainsFunc(list.Items, adopted) {
 		return nil
 	}
+
 	for _, have := range observed.Current {
 		o := options.Option{Who: have.Who(), Name: have.Name}
 		isRange := o.Who == "global" && (o.Name == "public_network" || o.Name == "cluster_network")
-		if _, set := observed.Desired[o]; !set && isRange {
+		_, isDesired := observed.Desired[o]
+		if isRange && !isDesired {
 			observed.Desired[o] = options.Plain(have.Value)
 		}
 	}

@@ -50,20 +50,21 @@ func needsNewline(cm *corev1.ConfigMap) bool {
 	return errors.Is(cephconf.Check(cm.Data[pods.OverrideKey]), cephconf.ErrNoFinalNewline)
 }
 
-// withNewline adds an edit of the user's ConfigMap to p, because pods, also adopted ones, mount it directly.
+// withNewline adds an edit of the user's ConfigMap to plan, because pods, also adopted ones, mount it directly.
 // The edit may be denied or reverted, so the other settings do not depend on it.
-func withNewline(p kit.Plan, cm *corev1.ConfigMap) kit.Plan {
+func withNewline(plan kit.Plan, cm *corev1.ConfigMap) kit.Plan {
 	what := "adding the final newline that Ceph needs to ConfigMap " + cm.Name
 	each := kit.Each{kit.WithEvent{
 		Then:  kit.Edit(what, cm, func(cm *corev1.ConfigMap) { cm.Data[pods.OverrideKey] += "\n" }),
 		Event: kit.Event{Reason: "ConfigOverrideCompleted", Message: what + "; add it to your manifest too"},
 	}}
-	if len(p.Do) > 0 {
-		each = append(each, kit.Sequence{What: kit.Each(p.Do).String(), Steps: p.Do})
+	if len(plan.Do) > 0 {
+		each = append(each, kit.Sequence{What: kit.Each(plan.Do).String(), Steps: plan.Do})
 	}
-	p.Do = []kit.Action{each}
-	p.Await(&kit.Wait{Reason: kit.ReasonInProgress, Message: what, For: time.Second})
-	return p
+
+	plan.Do = []kit.Action{each}
+	plan.Await(&kit.Wait{Reason: kit.ReasonInProgress, Message: what, For: time.Second})
+	return plan
 }
 
 // setting is one line of a ceph.conf.
@@ -74,34 +75,43 @@ type setting struct{ section, name, value string }
 func parseConf(conf string) (out []setting, bad []int) {
 	section := "global"
 	conf = strings.ReplaceAll(conf, "\\\n", " ")
+
 	for i, line := range strings.Split(conf, "\n") {
 		line = strings.TrimSpace(line)
-		if at := strings.IndexAny(line, "#;"); at >= 0 && (at == 0 || line[at-1] == ' ' || line[at-1] == '\t') {
+		at := strings.IndexAny(line, "#;")
+		startsComment := at == 0 || (at > 0 && (line[at-1] == ' ' || line[at-1] == '\t'))
+		if startsComment {
 			line = strings.TrimSpace(line[:at])
 		}
+
 		if line == "" {
 			continue
 		}
-		if s, ok := strings.CutPrefix(line, "["); ok {
-			s, ok = strings.CutSuffix(s, "]")
-			if !ok || strings.TrimSpace(s) == "" {
+
+		if header, ok := strings.CutPrefix(line, "["); ok {
+			header, ok = strings.CutSuffix(header, "]")
+			if !ok || strings.TrimSpace(header) == "" {
 				bad = append(bad, i+1)
 				continue
 			}
-			section = strings.TrimSpace(s)
+			section = strings.TrimSpace(header)
 			continue
 		}
-		k, v, ok := strings.Cut(line, "=")
-		k = options.Normalize(k)
-		if !ok || k == "" {
+
+		key, value, ok := strings.Cut(line, "=")
+		key = options.Normalize(key)
+		if !ok || key == "" {
 			bad = append(bad, i+1)
 			continue
 		}
-		v = strings.TrimSpace(v)
-		if n := len(v); n >= 2 && (v[0] == '"' || v[0] == '\'') && v[n-1] == v[0] {
-			v = v[1 : n-1]
+
+		value = strings.TrimSpace(value)
+		last := len(value) - 1
+		isQuoted := last >= 1 && (value[0] == '"' || value[0] == '\'') && value[last] == value[0]
+		if isQuoted {
+			value = value[1:last]
 		}
-		out = append(out, setting{section, k, v})
+		out = append(out, setting{section, key, value})
 	}
 	return out, bad
 }
@@ -113,11 +123,12 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 	opts = map[options.Option]options.Value{}
 	inFile := map[string]bool{}
 	all, _ := parseConf(common.Conf) // pods.CheckOverride reports its errors
-	for _, s := range all {
-		if s.section == "global" || s.section == "osd" {
-			inFile[s.name] = true
+	for _, entry := range all {
+		if entry.section == "global" || entry.section == "osd" {
+			inFile[entry.name] = true
 		}
 	}
+
 	for _, cm := range nodes {
 		if reports.WrittenByNode(cm.Name) {
 			continue // a node must not be able to raise a problem for the whole cluster
@@ -127,34 +138,38 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 			problems = append(problems, fmt.Sprintf("ConfigMap %s: it has the label %s, but its name is not %s<node>", cm.Name, names.NodeConfigLabel, nodePrefix))
 			continue
 		}
+
 		list, bad := parseConf(cm.Conf)
 		for _, line := range bad {
 			problems = append(problems, fmt.Sprintf("ConfigMap %s: line %d is neither a section nor key = value", cm.Name, line))
 		}
-		for _, s := range list {
-			who := s.section
+
+		for _, entry := range list {
+			who := entry.section
 			switch {
 			case who == "global" || who == "osd":
 				who = "osd/host:" + podspec.HostLabel(node)
 			case !strings.HasPrefix(who, "osd."):
-				problems = append(problems, fmt.Sprintf("ConfigMap %s: section [%s] does not apply to OSDs; use [global], [osd] or [osd.<id>]", cm.Name, s.section))
+				problems = append(problems, fmt.Sprintf("ConfigMap %s: section [%s] does not apply to OSDs; use [global], [osd] or [osd.<id>]", cm.Name, entry.section))
 				continue
 			}
-			if inFile[s.name] {
-				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which takes precedence", cm.Name, s.name, common.Name))
+
+			if inFile[entry.name] {
+				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which takes precedence", cm.Name, entry.name, common.Name))
 				continue
 			}
-			opts[options.Option{Who: who, Name: s.name}] = options.Value{Text: ceph.NewSecret(s.value), From: "ConfigMap " + cm.Name}
+			opts[options.Option{Who: who, Name: entry.name}] = options.Value{Text: ceph.NewSecret(entry.value), From: "ConfigMap " + cm.Name}
 		}
 	}
+
 	slices.Sort(problems)
 	return opts, slices.Compact(problems)
 }
 
-// merge returns the union of both maps; into, the spec's options, wins.
-func merge(into, more map[options.Option]options.Value) map[options.Option]options.Value {
+// merge returns the union of both maps. For an option that is in both, the spec's value wins.
+func merge(fromSpec, fromNodes map[options.Option]options.Value) map[options.Option]options.Value {
 	out := map[options.Option]options.Value{}
-	maps.Copy(out, more)
-	maps.Copy(out, into)
+	maps.Copy(out, fromNodes)
+	maps.Copy(out, fromSpec)
 	return out
 }

@@ -19,9 +19,9 @@ func fastPeering() fallback {
 }
 
 const (
-	// fastPeeringTimeout ends the option if a rollout hangs without reporting an obstacle.
+	// fastPeeringTimeout removes the option if a rollout hangs without reporting an obstacle.
 	fastPeeringTimeout = time.Hour
-	// fastPeeringDelay keeps it while the PGs of the last OSDs peer, and between batches.
+	// fastPeeringDelay keeps the option while the PGs of the last OSDs peer, and between batches.
 	fastPeeringDelay = 30 * time.Second
 )
 
@@ -32,7 +32,9 @@ func fastPeeringLeft(cl *cephv1.CephCluster, record options.Record, now time.Tim
 	if !reported {
 		return 0
 	}
-	switch { // an earlier operator's clock may have been ahead
+
+	// The ages are absolute values, because an earlier operator's clock may have been ahead.
+	switch {
 	case restartingOSDs(cl):
 		return fastPeeringTimeout - now.Sub(osds.Updated.Time).Abs() // the message changes with each batch
 	case fastPeering().setByOperator(record):
@@ -47,8 +49,8 @@ func restartingOSDs(cl *cephv1.CephCluster) bool {
 
 func restartingChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		return okA && okB && restartingOSDs(a) != restartingOSDs(b)
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		return okBefore && okAfter && restartingOSDs(before) != restartingOSDs(after)
 	}}
 }

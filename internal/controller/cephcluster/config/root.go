@@ -22,12 +22,14 @@ func pendingRoot(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent
 	if root == "" || root == defaultRoot || pools > 0 {
 		return "", nil
 	}
-	m, err := crush.Recent(ctx, recent)
+
+	crushMap, err := crush.Recent(ctx, recent)
 	if err != nil {
 		return "", fmt.Errorf("reading the CRUSH map: %w", err)
 	}
-	empty := slices.ContainsFunc(m.Buckets, func(b crush.Bucket) bool { return b.Name == defaultRoot && len(b.Items) == 0 })
-	taken := slices.ContainsFunc(m.Buckets, func(b crush.Bucket) bool { return b.Name == root })
+
+	empty := slices.ContainsFunc(crushMap.Buckets, func(b crush.Bucket) bool { return b.Name == defaultRoot && len(b.Items) == 0 })
+	taken := slices.ContainsFunc(crushMap.Buckets, func(b crush.Bucket) bool { return b.Name == root })
 	if !empty || taken {
 		return "", nil
 	}

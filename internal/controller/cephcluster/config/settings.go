@@ -30,17 +30,18 @@ const insecureReclaim = "auth_allow_insecure_global_id_reclaim"
 func spareOldClients(
 	ctx context.Context, commander ceph.Commander, want map[options.Option]options.Value, have []cephconfig.Option,
 ) (map[options.Option]options.Value, error) {
-	o := options.Option{Who: "mon", Name: insecureReclaim}
-	if !want[o].Default || slices.ContainsFunc(have, func(h cephconfig.Option) bool { return h.Name == o.Name }) {
+	option := options.Option{Who: "mon", Name: insecureReclaim}
+	if !want[option].Default || slices.ContainsFunc(have, func(h cephconfig.Option) bool { return h.Name == option.Name }) {
 		return want, nil
 	}
+
 	health, err := cephstatus.New(commander).Health(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("looking for clients that need %s: %w", o.Name, err)
+		return nil, fmt.Errorf("looking for clients that need %s: %w", option.Name, err)
 	}
 	if _, found := health.Checks["AUTH_INSECURE_GLOBAL_ID_RECLAIM"]; found {
 		want = maps.Clone(want)
-		delete(want, o)
+		delete(want, option)
 	}
 	return want, nil
 }
@@ -76,9 +77,10 @@ func mirrorDefaults() map[options.Option]options.Value {
 func desiredOptions(cl *cephv1.CephCluster, mons endpoints.List, secrets map[options.Option]options.Value) map[options.Option]options.Value {
 	opts := defaultOptions(cl, mons)
 	maps.Copy(opts, secrets)
-	for who, m := range cl.Spec.CephConfig {
-		for k, v := range m {
-			opts[options.Option{Who: who, Name: options.Normalize(k)}] = options.Value{Text: ceph.NewSecret(v), From: fmt.Sprintf("spec.cephConfig[%s][%s]", who, k)}
+	for who, section := range cl.Spec.CephConfig {
+		for name, value := range section {
+			from := fmt.Sprintf("spec.cephConfig[%s][%s]", who, name)
+			opts[options.Option{Who: who, Name: options.Normalize(name)}] = options.Value{Text: ceph.NewSecret(value), From: from}
 		}
 	}
 	return opts
@@ -119,40 +121,44 @@ func ratioKey(name string) string { return "ratio " + name }
 // planRatios returns the ratio changes, ordered so that near <= backfill <= full holds after every
 // step, and the record entries for the spec's ratios. A ratio absent from the spec is reset to
 // Ceph's default only if it still has the value the spec last set.
-func planRatios(s cephv1.StorageScopeSpec, m cephosd.Map, record options.Record) (out []Ratio, entries options.Record) {
+func planRatios(storage cephv1.StorageScopeSpec, osdMap cephosd.Map, record options.Record) (out []Ratio, entries options.Record) {
 	steps := []struct {
 		name                  string
 		requested             *float64
 		have, byDefault, next float64
 	}{
-		{name: "full", requested: s.FullRatio, have: m.FullRatio, byDefault: defaultFull},
-		{name: "backfillfull", requested: s.BackfillFullRatio, have: m.BackfillfullRatio, byDefault: defaultBackfillFull},
-		{name: "nearfull", requested: s.NearFullRatio, have: m.NearfullRatio, byDefault: defaultNearFull},
+		{name: "full", requested: storage.FullRatio, have: osdMap.FullRatio, byDefault: defaultFull},
+		{name: "backfillfull", requested: storage.BackfillFullRatio, have: osdMap.BackfillfullRatio, byDefault: defaultBackfillFull},
+		{name: "nearfull", requested: storage.NearFullRatio, have: osdMap.NearfullRatio, byDefault: defaultNearFull},
 	}
+
 	entries = options.Record{}
 	for i := range steps {
-		st := &steps[i]
-		entry := record[ratioKey(st.name)]
+		ratio := &steps[i]
+		entry := record[ratioKey(ratio.name)]
 		lastSet, err := strconv.ParseFloat(entry.Want, 64)
-		stillAsLastSet := err == nil && !ratiosDiffer(st.have, lastSet)
-		st.next = st.have
+		stillAsLastSet := err == nil && !ratiosDiffer(ratio.have, lastSet)
+
+		ratio.next = ratio.have
 		switch {
-		case st.requested != nil:
-			st.next = *st.requested
-			entries[ratioKey(st.name)] = options.Entry{Want: strconv.FormatFloat(*st.requested, 'f', -1, 64)}
-		case stillAsLastSet && ratiosDiffer(st.have, st.byDefault):
-			st.next = st.byDefault
-			entries[ratioKey(st.name)] = entry
+		case ratio.requested != nil:
+			ratio.next = *ratio.requested
+			entries[ratioKey(ratio.name)] = options.Entry{Want: strconv.FormatFloat(*ratio.requested, 'f', -1, 64)}
+		case stillAsLastSet && ratiosDiffer(ratio.have, ratio.byDefault):
+			ratio.next = ratio.byDefault
+			entries[ratioKey(ratio.name)] = entry
 		}
 	}
-	for _, st := range steps { // raising starts at the top
-		if ratiosDiffer(st.next, st.have) && st.next > st.have {
-			out = append(out, Ratio{st.name, st.next})
+
+	// Raising starts with the highest ratio, and lowering with the lowest.
+	for _, ratio := range steps {
+		if ratiosDiffer(ratio.next, ratio.have) && ratio.next > ratio.have {
+			out = append(out, Ratio{ratio.name, ratio.next})
 		}
 	}
-	for _, st := range slices.Backward(steps) { // lowering at the bottom
-		if ratiosDiffer(st.next, st.have) && st.next < st.have {
-			out = append(out, Ratio{st.name, st.next})
+	for _, ratio := range slices.Backward(steps) {
+		if ratiosDiffer(ratio.next, ratio.have) && ratio.next < ratio.have {
+			out = append(out, Ratio{ratio.name, ratio.next})
 		}
 	}
 	return out, entries
