@@ -67,49 +67,52 @@ type Facts struct {
 type nodeIndex struct{ hostOfNode, nodeOfHost map[string]string }
 
 func indexNodes(list []corev1.Node) nodeIndex {
-	n := nodeIndex{hostOfNode: map[string]string{}, nodeOfHost: map[string]string{}}
+	index := nodeIndex{hostOfNode: map[string]string{}, nodeOfHost: map[string]string{}}
 	for _, node := range list {
 		host := cmp.Or(node.Labels[corev1.LabelHostname], node.Name)
-		n.hostOfNode[node.Name] = host
-		n.nodeOfHost[host] = node.Name
+		index.hostOfNode[node.Name] = host
+		index.nodeOfHost[host] = node.Name
 	}
-	return n
+	return index
 }
 
 // Find returns the hosts that hold a mon store or an OSD. An unparsable node report is an error
 // because it may list OSDs.
-func Find(f Facts) (Hosts, error) {
-	n := indexNodes(f.Nodes)
-	reported, err := hostsOfReports(f.Reports, f.FSID, n)
+func Find(facts Facts) (Hosts, error) {
+	nodes := indexNodes(facts.Nodes)
+	reported, err := hostsOfReports(facts.Reports, facts.FSID, nodes)
 	if err != nil {
 		return nil, err
 	}
+
 	found := Hosts{}
-	for _, h := range slices.Concat(hostsOfMons(f.Mons, n), hostsOfDeployments(f.Deployments, n), hostsOfPVCs(f.Sets, f.FSID), reported) {
+	for _, h := range slices.Concat(hostsOfMons(facts.Mons, nodes), hostsOfDeployments(facts.Deployments, nodes), hostsOfPVCs(facts.Sets, facts.FSID), reported) {
 		found.add(h)
 	}
 	return found, nil
 }
 
 // hostsOfMons returns the hosts to which the mon endpoints assign current and former mons.
-func hostsOfMons(mons endpoints.List, n nodeIndex) []Host {
+func hostsOfMons(mons endpoints.List, nodes nodeIndex) []Host {
 	var hosts []Host
 	for _, id := range mons.IDs() {
-		p := mons.Mons[id].Place
-		if p == nil {
+		place := mons.Mons[id].Place
+		if place == nil {
 			continue
 		}
-		host := cmp.Or(p.Hostname, n.hostOfNode[p.Name], p.Name)
-		if n.nodeOfHost[host] == "" { // Rook may have stored the value of a custom label
-			host = cmp.Or(n.hostOfNode[p.Name], host)
+
+		host := cmp.Or(place.Hostname, nodes.hostOfNode[place.Name], place.Name)
+		if nodes.nodeOfHost[host] == "" { // Rook may have stored the value of a custom label
+			host = cmp.Or(nodes.hostOfNode[place.Name], host)
 		}
-		hosts = append(hosts, Host{Name: host, Node: cmp.Or(n.nodeOfHost[host], p.Name), Mons: []string{id}})
+		hosts = append(hosts, Host{Name: host, Node: cmp.Or(nodes.nodeOfHost[host], place.Name), Mons: []string{id}})
 	}
-	for id, p := range mons.Former {
+
+	for id, place := range mons.Former {
 		// A deleted node cannot run a Job, and a mon that has moved off it must not block
 		// deletion.
-		host := cmp.Or(p.Hostname, n.hostOfNode[p.Name])
-		if node := n.nodeOfHost[host]; node != "" {
+		host := cmp.Or(place.Hostname, nodes.hostOfNode[place.Name])
+		if node := nodes.nodeOfHost[host]; node != "" {
 			hosts = append(hosts, Host{Name: host, Node: node, Mons: []string{id}})
 		}
 	}
@@ -117,28 +120,29 @@ func hostsOfMons(mons endpoints.List, n nodeIndex) []Host {
 }
 
 // hostsOfDeployments returns the hosts to which the Deployments of mons and OSDs are pinned.
-func hostsOfDeployments(deployments []appsv1.Deployment, n nodeIndex) []Host {
+func hostsOfDeployments(deployments []appsv1.Deployment, nodes nodeIndex) []Host {
 	var hosts []Host
 	for i := range deployments {
-		d := &deployments[i]
-		host := d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		if host == "" {
+		deployment := &deployments[i]
+		hostname := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		if hostname == "" {
 			continue // its data is on a PVC
 		}
-		h := Host{Name: host, Node: n.nodeOfHost[host]}
-		switch d.Labels["app"] {
+
+		host := Host{Name: hostname, Node: nodes.nodeOfHost[hostname]}
+		switch deployment.Labels["app"] {
 		case "rook-ceph-mon":
-			if id := d.Labels["mon"]; id != "" {
-				h.Mons = []string{id}
+			if id := deployment.Labels["mon"]; id != "" {
+				host.Mons = []string{id}
 			}
 		case "rook-ceph-osd":
-			if o, ok := osdOf(d); ok && d.Labels[names.PVCLabel] == "" {
-				h.OSDs = []task.OSD{o}
+			if osd, ok := osdOf(deployment); ok && deployment.Labels[names.PVCLabel] == "" {
+				host.OSDs = []task.OSD{osd}
 			}
 		default:
 			continue
 		}
-		hosts = append(hosts, h)
+		hosts = append(hosts, host)
 	}
 	return hosts
 }
@@ -157,15 +161,15 @@ func hostsOfPVCs(sets deviceset.Inventory, fsid string) []Host {
 }
 
 // hostsOfReports returns the hosts that need cleanup according to their node reports.
-func hostsOfReports(configMaps []corev1.ConfigMap, fsid string, n nodeIndex) ([]Host, error) {
+func hostsOfReports(configMaps []corev1.ConfigMap, fsid string, nodes nodeIndex) ([]Host, error) {
 	var hosts []Host
 	for i := range configMaps {
-		h, needsCleanup, err := parseReport(&configMaps[i], fsid, n)
+		host, needsCleanup, err := parseReport(&configMaps[i], fsid, nodes)
 		if err != nil {
 			return nil, err
 		}
 		if needsCleanup {
-			hosts = append(hosts, h)
+			hosts = append(hosts, host)
 		}
 	}
 	return hosts, nil
@@ -173,24 +177,25 @@ func hostsOfReports(configMaps []corev1.ConfigMap, fsid string, n nodeIndex) ([]
 
 // osdOf returns an OSD's ID and UUID from its Deployment's label and environment, which are the
 // same in Rook's Deployments.
-func osdOf(d *appsv1.Deployment) (task.OSD, bool) {
-	var o task.OSD
-	if _, err := fmt.Sscan(d.Labels[names.OSDIDLabel], &o.ID); err != nil {
-		return o, false
+func osdOf(deployment *appsv1.Deployment) (task.OSD, bool) {
+	var osd task.OSD
+	if _, err := fmt.Sscan(deployment.Labels[names.OSDIDLabel], &osd.ID); err != nil {
+		return osd, false
 	}
-	for _, c := range d.Spec.Template.Spec.Containers {
+
+	for _, c := range deployment.Spec.Template.Spec.Containers {
 		for _, e := range c.Env {
 			if e.Name == "ROOK_OSD_UUID" {
-				o.UUID = e.Value
+				osd.UUID = e.Value
 			}
 		}
 	}
-	return o, o.UUID != ""
+	return osd, osd.UUID != ""
 }
 
 // parseReport parses a node report and returns whether the host needs cleanup. A node whose device
 // scan did not complete may hold unreported OSDs.
-func parseReport(cm *corev1.ConfigMap, fsid string, n nodeIndex) (Host, bool, error) {
+func parseReport(cm *corev1.ConfigMap, fsid string, nodes nodeIndex) (Host, bool, error) {
 	var status struct {
 		Status string `json:"status"`
 	}
@@ -201,41 +206,45 @@ func parseReport(cm *corev1.ConfigMap, fsid string, n nodeIndex) (Host, bool, er
 	if err != nil {
 		return Host{}, false, err
 	}
+
 	node := reports.Node(cm)
-	h := Host{Name: cmp.Or(n.hostOfNode[node], node), Node: node}
-	for _, o := range osds {
-		if o.FSID == fsid {
-			h.OSDs = append(h.OSDs, task.OSD{ID: o.ID, UUID: o.UUID})
+	host := Host{Name: cmp.Or(nodes.hostOfNode[node], node), Node: node}
+	for _, osd := range osds {
+		if osd.FSID == fsid {
+			host.OSDs = append(host.OSDs, task.OSD{ID: osd.ID, UUID: osd.UUID})
 		}
 	}
-	mayHoldOSDs := len(h.OSDs) > 0 || status.Status != "completed"
-	return h, node != "" && mayHoldOSDs, nil
+
+	mayHoldOSDs := len(host.OSDs) > 0 || status.Status != "completed"
+	return host, node != "" && mayHoldOSDs, nil
 }
 
 // add merges a host into the list.
-func (hs Hosts) add(h Host) {
-	merged := hs[h.Name]
-	merged.Name = h.Name
-	merged.Node = cmp.Or(merged.Node, h.Node)
-	merged.Volumes = cmp.Or(merged.Volumes, h.Volumes)
-	merged.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(merged.Mons, h.Mons))))
-	merged.OSDs = slices.Concat(merged.OSDs, h.OSDs)
+func (hs Hosts) add(host Host) {
+	merged := hs[host.Name]
+	merged.Name = host.Name
+	merged.Node = cmp.Or(merged.Node, host.Node)
+	merged.Volumes = cmp.Or(merged.Volumes, host.Volumes)
+	merged.Mons = slices.Compact(slices.Sorted(slices.Values(slices.Concat(merged.Mons, host.Mons))))
+
+	merged.OSDs = slices.Concat(merged.OSDs, host.OSDs)
 	slices.SortFunc(merged.OSDs, func(a, b task.OSD) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), cmp.Compare(a.UUID, b.UUID))
 	})
 	merged.OSDs = slices.Compact(merged.OSDs)
-	hs[h.Name] = merged
+
+	hs[host.Name] = merged
 }
 
 // With returns the union of two host lists.
 func (hs Hosts) With(more Hosts) Hosts {
-	u := Hosts{}
+	union := Hosts{}
 	for _, list := range []Hosts{hs, more} {
 		for _, name := range slices.Sorted(maps.Keys(list)) {
-			u.add(list[name])
+			union.add(list[name])
 		}
 	}
-	return u
+	return union
 }
 
 // Names returns the sorted host names.
@@ -283,6 +292,7 @@ func Read(ctx context.Context, from client.Reader, namespace string) (hs Hosts, 
 	if cm == nil {
 		return nil, "", nil
 	}
+
 	hs = Hosts{}
 	for _, h := range list.Hosts {
 		hs.add(h)

@@ -41,38 +41,39 @@ const (
 func JobName(host string) string { return names.Fit("cluster-cleanup-job-%s", host, 52) }
 
 // Request builds the cleanup request for a host.
-func Request(c podspec.Cluster, h Host, s cephv1.SanitizeDisksSpec) task.Request {
+func Request(cluster podspec.Cluster, host Host, sanitize cephv1.SanitizeDisksSpec) task.Request {
 	req := task.Request{
-		FSID: c.FSID, Namespace: c.Namespace, DataDir: c.DataDir, Mons: h.Mons, OSDs: h.OSDs,
-		Method: string(s.EffectiveMethod()), Source: string(s.EffectiveDataSource()), Iterations: int(s.EffectiveIteration()),
+		FSID: cluster.FSID, Namespace: cluster.Namespace, DataDir: cluster.DataDir, Mons: host.Mons, OSDs: host.OSDs,
+		Method: string(sanitize.EffectiveMethod()), Source: string(sanitize.EffectiveDataSource()), Iterations: int(sanitize.EffectiveIteration()),
 	}
-	if h.Volumes != nil {
-		req.PVCs = &h.Volumes.PVCs
+	if host.Volumes != nil {
+		req.PVCs = &host.Volumes.PVCs
 	}
 	return req
 }
 
 // Job builds the cleanup Job for one host. The pod mounts all host devices and the cluster's
 // dataDir. It has no Ceph key, no API token and no access to the daemons' network.
-func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) (*batchv1.Job, error) {
+func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.ClusterSpec) (*batchv1.Job, error) {
 	value, err := wire.Encode(req)
 	if err != nil {
 		return nil, err
 	}
-	u := podspec.UserOf(spec, cephv1.KeyCleanup, cephv1.ResourcesKeyCleanup)
-	u.Placement.Tolerations = append(u.Placement.Tolerations, spec.Placement[cephv1.KeyMonArbiter].Tolerations...)
-	sum := sha256.Sum256([]byte(value))
+
+	user := podspec.UserOf(spec, cephv1.KeyCleanup, cephv1.ResourcesKeyCleanup)
+	user.Placement.Tolerations = append(user.Placement.Tolerations, spec.Placement[cephv1.KeyMonArbiter].Tolerations...)
+
 	pod := corev1.PodSpec{
 		// Retry in the same pod, with kubelet backoff, so that failed pods do not accumulate.
 		RestartPolicy: corev1.RestartPolicyOnFailure, ServiceAccountName: serviceAccount,
-		NodeSelector:   map[string]string{corev1.LabelHostname: h.Name},
+		NodeSelector:   map[string]string{corev1.LabelHostname: host.Name},
 		HostIPC:        true, // device-mapper waits for the host's udev on a semaphore
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: container, Image: c.CephImage, ImagePullPolicy: c.PullPolicy,
+			Name: container, Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy,
 			Command:                []string{podspec.Bin, "cleanup", "--data-dir", dataMount, "--report", reportFile},
 			Env:                    []corev1.EnvVar{{Name: wire.Env, Value: value}},
-			Resources:              u.Resources,
+			Resources:              user.Resources,
 			TerminationMessagePath: reportFile,
 			// The device cgroup only lets privileged containers open host disks.
 			SecurityContext: &corev1.SecurityContext{Privileged: ptr.To(true), RunAsUser: ptr.To[int64](0)},
@@ -87,16 +88,18 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 		Volumes: []corev1.Volume{
 			{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 			hostPathVolume("lvm-locks", wire.LVMLockDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
-			hostPathVolume("data-dir", c.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
+			hostPathVolume("data-dir", cluster.DataDir, ptr.To(corev1.HostPathDirectoryOrCreate)),
 			hostPathVolume("devices", "/dev", nil),
 			hostPathVolume("run-udev", "/run/udev", ptr.To(corev1.HostPathDirectoryOrCreate)),
 		},
 	}
+
 	// The Job must run even if the node is cordoned.
 	pod.Tolerations = append([]corev1.Toleration{
 		{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
-	}, u.Placement.Tolerations...)
-	if v := h.Volumes; v != nil {
+	}, user.Placement.Tolerations...)
+
+	if v := host.Volumes; v != nil {
 		osdspec.AttachPVCs(&pod, v.PVCs)
 		placement := osdspec.SetPodOf(spec, v.Set, nil).Placement
 		pod.NodeSelector = nil // the volumes decide
@@ -106,7 +109,9 @@ func Job(c podspec.Cluster, h Host, req task.Request, spec *cephv1.ClusterSpec) 
 			pod.Tolerations = append(pod.Tolerations, set.Placement.Tolerations...)
 		}
 	}
-	job := podspec.Job(c, JobName(h.Name), map[string]string{"app": App, names.ClusterLabel: c.Namespace}, pod, u, retries, 0)
+
+	job := podspec.Job(cluster, JobName(host.Name), map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, pod, user, retries, 0)
+	sum := sha256.Sum256([]byte(value))
 	job.Annotations[names.RequestAnnotation] = hex.EncodeToString(sum[:8])
 	return podspec.WritesDisks(job), nil
 }
@@ -140,6 +145,7 @@ func Progress(desired, job *batchv1.Job, pods []corev1.Pod, now time.Time) (Stat
 		policy.OtherRequest = job.Annotations[names.RequestAnnotation] != desired.Annotations[names.RequestAnnotation]
 		policy.OtherSettings = podspec.SettingsChanged(job, desired)
 	}
+
 	run := jobs.Evaluate(desired.Name, job, pods, now, policy)
 	switch {
 	case run.State == jobs.Missing:
