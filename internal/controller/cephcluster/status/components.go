@@ -32,7 +32,7 @@ type component struct {
 	role role
 	// current means that the result is about the latest generation.
 	current bool
-	// routine is work that no edit has caused and that leaves the cluster ready, such as the device scan after a restart.
+	// routine marks work that no edit has caused and that leaves the cluster ready, such as the device scan after a restart.
 	routine bool
 }
 
@@ -63,26 +63,29 @@ func components(cl *cephv1.CephCluster) []component {
 		if !applies {
 			continue
 		}
-		c := component{name: name, role: role}
-		result, reported := cl.Status.Components[c.name]
-		if !reported && c.role != essential {
+
+		entry := component{name: name, role: role}
+		result, reported := cl.Status.Components[entry.name]
+		// Only an essential component is waited for before its first report.
+		if !reported && entry.role != essential {
 			continue
 		}
 		if !reported {
-			result = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: notReported, Message: "the component " + c.name + " has not reported yet"}
+			result = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: notReported, Message: "the component " + entry.name + " has not reported yet"}
 		}
-		c.ComponentStatus = result
-		c.current = reported && result.ObservedGeneration >= cl.Generation
-		c.routine = result.Reason == spec.ReasonPreparing && cl.Status.ObservedGeneration == cl.Generation
-		all = append(all, c)
+
+		entry.ComponentStatus = result
+		entry.current = reported && result.ObservedGeneration >= cl.Generation
+		entry.routine = result.Reason == spec.ReasonPreparing && cl.Status.ObservedGeneration == cl.Generation
+		all = append(all, entry)
 	}
 	return all
 }
 
 func (c component) ready() bool { return c.State == cephv1.ComponentReady }
 
-// tolerated reports whether the component's problem leaves the cluster ready, though degraded: a
-// dead disk, a cordoned node or a broken dashboard must not make it look as if it never came up.
+// tolerated reports whether the component's problem leaves the cluster ready, though degraded. A
+// dead disk, a cordoned node or a broken dashboard must not make the cluster look as if it never came up.
 func (c component) tolerated() bool {
 	switch c.name {
 	case names.ComponentNetwork:
@@ -99,16 +102,21 @@ func (c component) finding() finding {
 
 // problem returns the finding of a component that needs a person.
 func (c component) problem(now time.Time) (finding, bool) {
-	if c.ready() || c.Reason == downtime.ReasonStopped { // after a start, the component may still report the stop
+	// After a start, the component may still report the stop.
+	if c.ready() || c.Reason == downtime.ReasonStopped {
 		return finding{}, false
 	}
-	f := c.finding()
-	if c.State == cephv1.ComponentBlocked || c.Reason == "RolloutPaused" || c.Reason == kit.ReasonInvalidSpec || c.tolerated() {
-		return f, true
+
+	found := c.finding()
+	needsPerson := c.State == cephv1.ComponentBlocked || c.Reason == "RolloutPaused" || c.Reason == kit.ReasonInvalidSpec
+	if needsPerson || c.tolerated() {
+		return found, true
 	}
+
+	// Any other wait becomes a problem only when it has made no progress for a long time.
 	if kit.Stalled(c.Updated.Time, now) {
-		f.reason = kit.ReasonStalled
-		return f, true
+		found.reason = kit.ReasonStalled
+		return found, true
 	}
 	return finding{}, false
 }
@@ -116,11 +124,12 @@ func (c component) problem(now time.Time) (finding, bool) {
 // firstBlocking returns the first component that keeps the cluster from being ready. Even an optional component does
 // so until it has seen the latest spec, and if it rejects that spec.
 func firstBlocking(all []component) (component, bool) {
-	for _, c := range all {
-		needed := c.role != optional && !c.routine && !c.tolerated()
-		refuses := c.Reason == kit.ReasonInvalidSpec
-		if !c.current || refuses || (needed && !c.ready()) {
-			return c, true
+	for _, entry := range all {
+		needed := entry.role != optional && !entry.routine && !entry.tolerated()
+		rejectsSpec := entry.Reason == kit.ReasonInvalidSpec
+		missing := needed && !entry.ready()
+		if !entry.current || rejectsSpec || missing {
+			return entry, true
 		}
 	}
 	return component{}, false
@@ -131,23 +140,26 @@ func firstBlocking(all []component) (component, bool) {
 func blockers(cl *cephv1.CephCluster, all []component) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
 	taken := map[string]bool{}
-	for _, c := range all {
-		taken[c.name] = true
+	for _, entry := range all {
+		taken[entry.name] = true
 	}
-	for _, c := range all {
-		if c.ready() || c.role == optional || c.routine {
+
+	for _, entry := range all {
+		if entry.ready() || entry.role == optional || entry.routine {
 			continue
 		}
-		subject, _, _ := strings.Cut(c.Object, ", ")
+
+		subject, _, _ := strings.Cut(entry.Object, ", ")
 		if subject == "" || taken[subject] {
-			subject = c.name
+			subject = entry.name
 		}
 		taken[subject] = true
-		b := cephv1.BlockedBy{Subject: subject, Reason: c.Reason, Message: c.Text(), Since: c.Since}
-		if b.Since.IsZero() {
-			b.Since = cl.CreationTimestamp
+
+		blocker := cephv1.BlockedBy{Subject: subject, Reason: entry.Reason, Message: entry.Text(), Since: entry.Since}
+		if blocker.Since.IsZero() {
+			blocker.Since = cl.CreationTimestamp
 		}
-		out = append(out, b)
+		out = append(out, blocker)
 	}
 	return out
 }

@@ -27,30 +27,31 @@ func isObsoleteCondition(t cephv1.ConditionType) bool {
 // fieldsIgnored returns the condition that lists the spec fields without effect. They never degrade a cluster,
 // because Rook's own defaults set some of them.
 func fieldsIgnored(cl *cephv1.CephCluster) kit.Condition {
-	c := kit.Condition{Type: names.ConditionFieldsIgnored}
+	condition := kit.Condition{Type: names.ConditionFieldsIgnored}
 	if cl.Spec.IsExternal() {
 		if paths := unhandled.External(&cl.Spec); len(paths) > 0 {
-			c.Status = metav1.ConditionTrue
-			c.Reason = access.ReasonExternal
-			c.Message = "without effect on this external cluster: " + strings.Join(paths, ", ")
+			condition.Status = metav1.ConditionTrue
+			condition.Reason = access.ReasonExternal
+			condition.Message = "without effect on this external cluster: " + strings.Join(paths, ", ")
 		}
 	} else if fields := unhandled.Fields(&cl.Spec); len(fields) > 0 {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "NoEffect"
-		c.Message = unhandled.Join(fields)
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = "NoEffect"
+		condition.Message = unhandled.Join(fields)
 	}
-	return c
+	return condition
 }
 
+// memoryLow returns the condition that warns of the operator's memory limit. An empty warning removes it.
 func memoryLow(warning string) kit.Condition {
-	c := kit.Condition{Type: names.ConditionOperatorMemoryLow}
+	condition := kit.Condition{Type: names.ConditionOperatorMemoryLow}
 	if warning != "" {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "LimitTooLow"
-		c.Message = warning
-		c.Hint = cephv1.HintOf(warning)
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = "LimitTooLow"
+		condition.Message = warning
+		condition.Hint = cephv1.HintOf(warning)
 	}
-	return c
+	return condition
 }
 
 // finding is one difference between the cluster and its spec.
@@ -87,23 +88,30 @@ func headline(list []finding, summary string) string {
 
 // assess sorts the differences into work in progress and problems that need a person.
 func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, problems []finding) {
-	for _, c := range all {
-		repeated := c.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == c.Reason })
-		if c.ready() || repeated {
+	for _, entry := range all {
+		// A repair of the mons pauses many components, and is listed only once.
+		repeated := entry.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == entry.Reason })
+		if entry.ready() || repeated {
 			continue
 		}
-		if problem, isProblem := c.problem(observed.Now); isProblem {
+
+		problem, isProblem := entry.problem(observed.Now)
+		if isProblem {
 			problems = append(problems, problem)
 		} else {
-			work = append(work, c.finding())
+			work = append(work, entry.finding())
 		}
 	}
+
 	problems = append(problems, conditionProblems(cl)...)
+
+	// A component's message may already quote the problem of a pod.
 	for _, why := range observed.PodProblems {
 		if !slices.ContainsFunc(problems, func(f finding) bool { return strings.Contains(f.message, why) }) {
 			problems = append(problems, finding{reason: "PodNotRunning", message: why})
 		}
 	}
+
 	if len(observed.SkippedDeployments) > 0 {
 		problems = append(problems, finding{
 			reason:  kit.ReasonSkipped,
@@ -115,41 +123,48 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 			reason: kit.ReasonSkipped, message: "only mons and disruption budgets are reconciled while spec.cleanupPolicy.confirmation is set",
 		})
 	}
+
 	switch {
 	case !observed.Reachable && cl.Status.ObservedGeneration > 0:
 		problems = append(problems, finding{reason: "MonsNotReady", message: "the mons do not answer, so Ceph's health is unknown"})
 	case observed.Health.Status == cephstatus.HealthErr:
-		errs := healthDetails(observed.Health)
-		maps.DeleteFunc(errs, func(_ string, m cephv1.CephHealthMessage) bool { return m.Severity != cephstatus.HealthErr })
+		checks := healthDetails(observed.Health)
+		maps.DeleteFunc(checks, func(_ string, m cephv1.CephHealthMessage) bool { return m.Severity != cephstatus.HealthErr })
 		problems = append(problems, finding{
 			reason:  "CephHealthError",
-			message: cephv1.WithHint("Ceph reports HEALTH_ERR: "+describeChecks(errs), "run kubectl castellan -n "+cl.Namespace+" why cluster"),
+			message: cephv1.WithHint("Ceph reports HEALTH_ERR: "+describeChecks(checks), "run kubectl castellan -n "+cl.Namespace+" why cluster"),
 		})
 	}
-	if f := unhandled.Blocking(&cl.Spec); f != nil && !cl.Spec.IsExternal() {
-		problems = append(problems, finding{reason: kit.ReasonInvalidSpec, message: f.String()})
+
+	if field := unhandled.Blocking(&cl.Spec); field != nil && !cl.Spec.IsExternal() {
+		problems = append(problems, finding{reason: kit.ReasonInvalidSpec, message: field.String()})
 	}
 	return work, problems
 }
 
+// conditionProblems returns a finding for each condition of another controller that degrades the cluster.
 func conditionProblems(cl *cephv1.CephCluster) []finding {
 	var out []finding
-	for _, t := range names.Degrading() {
-		if c := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(t)); c != nil && names.IsProblem(t, metav1.ConditionStatus(c.Status)) {
-			out = append(out, finding{reason: string(c.Reason), message: c.Message, brief: kit.SeeCondition(t)})
+	for _, conditionType := range names.Degrading() {
+		condition := cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(conditionType))
+		if condition != nil && names.IsProblem(conditionType, metav1.ConditionStatus(condition.Status)) {
+			out = append(out, finding{reason: string(condition.Reason), message: condition.Message, brief: kit.SeeCondition(conditionType)})
 		}
 	}
 	return out
 }
 
 // summarize returns status.message and the conditions that describe the whole cluster. wait is the
-// reason it is not ready, or nil. Only Ready repeats a remedy, that of the first finding.
+// reason why the cluster is not ready, or nil. Only Ready repeats a remedy: the first finding's.
 func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
 	work, problems := assess(cl, all, observed)
+
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
 	progressing := kit.Condition{Type: names.ConditionProgressing, Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
 	degraded := kit.Condition{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: "NoProblems", Message: "no problems found"}
 	message := ready.Message + healthNote(observed.Health, cl.Spec.IsExternal())
+
+	// The order matters: problems replace work in the message of Ready, and a wait replaces both.
 	if len(work) > 0 {
 		progressing.Status = metav1.ConditionTrue
 		progressing.Reason = work[0].reason
@@ -159,6 +174,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		ready.Message = message
 		ready.Hint = cephv1.HintOf(message)
 	}
+
 	if len(problems) > 0 {
 		degraded.Status = metav1.ConditionTrue
 		degraded.Reason = problems[0].reason
@@ -169,6 +185,8 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		ready.Message = message
 		ready.Hint = cephv1.HintOf(message)
 	}
+
+	// A condition without a status is a removal, which is needed only if the cluster has the condition.
 	var conditions []kit.Condition
 	for _, c := range []kit.Condition{fieldsIgnored(cl), memoryLow(observed.MemoryWarning)} {
 		if c.Status != "" || cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(c.Type)) != nil {
@@ -180,30 +198,35 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 			conditions = append(conditions, kit.Condition{Type: string(c.Type)})
 		}
 	}
+
 	if wait == nil {
 		return message, append(conditions, ready, progressing, degraded)
 	}
+
 	// The first blocker decides, because later components usually just wait for it.
 	message = wait.Message
 	ready.Status = metav1.ConditionFalse
 	ready.Reason = wait.Reason
 	ready.Message = wait.Message
 	ready.Hint = cephv1.HintOf(message)
+
 	progressing.Status = metav1.ConditionTrue
 	progressing.Reason = wait.Reason
 	progressing.Message = kit.SeeCondition(names.ConditionReady)
 	if wait.Blocked {
 		progressing.Status = metav1.ConditionFalse
 	}
-	if c, found := firstBlocking(all); found && observed.LockedOut == nil {
-		if problem, isProblem := c.problem(observed.Now); isProblem {
+
+	if blocker, found := firstBlocking(all); found && observed.LockedOut == nil {
+		if problem, isProblem := blocker.problem(observed.Now); isProblem {
 			progressing.Status = metav1.ConditionFalse
 			progressing.Reason = problem.reason
 		}
 		if progressing.Reason == kit.ReasonStalled {
-			progressing.Message = kit.StalledMessage(c.Updated.Time, progressing.Message)
+			progressing.Message = kit.StalledMessage(blocker.Updated.Time, progressing.Message)
 		}
 	}
+
 	if len(observed.PodProblems) > 0 && !strings.Contains(wait.Message, observed.PodProblems[0]) {
 		message += "; " + observed.PodProblems[0]
 		ready.Message = message
@@ -213,11 +236,12 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 }
 
 // healthNote mentions Ceph's warnings, and explains them if the default key type causes them all.
-func healthNote(h cephstatus.Health, external bool) string {
-	if h.Status != cephstatus.HealthWarn {
+func healthNote(health cephstatus.Health, external bool) string {
+	if health.Status != cephstatus.HealthWarn {
 		return ""
 	}
-	codes := slices.Sorted(maps.Keys(healthDetails(h)))
+
+	codes := slices.Sorted(maps.Keys(healthDetails(health)))
 	if !external {
 		others := slices.DeleteFunc(slices.Clone(codes), diagnose.AESKeyCheck)
 		if len(others) == 0 && len(codes) > 0 {

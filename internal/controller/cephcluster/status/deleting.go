@@ -18,26 +18,29 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionDegraded}}}
 }
 
-// planBlocked reports on a cluster whose teardown has not started as on any other, but puts the
+// planBlocked reports on a cluster whose teardown has not started as on any other cluster, but puts the
 // deletion first. A blocked deletion does not make the cluster unready.
 func planBlocked(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	serving := slices.DeleteFunc(components(cl), func(c component) bool { return c.name == names.ComponentLifecycle })
-	p := planRunning(cl, serving, observed)
-	reportDeletion(cl, &p.Status.(*cephv1.CephCluster).Status)
-	return p
+	plan := planRunning(cl, serving, observed)
+	reportDeletion(cl, &plan.Status.(*cephv1.CephCluster).Status)
+	return plan
 }
 
-func reportDeletion(cl *cephv1.CephCluster, st *cephv1.ClusterStatus) {
-	st.Message = "the cluster is being deleted"
+// reportDeletion sets the status message to the progress of the deletion, and lists a blocked deletion as the first blocker.
+func reportDeletion(cl *cephv1.CephCluster, status *cephv1.ClusterStatus) {
+	status.Message = "the cluster is being deleted"
+
 	lifecycle := cl.Status.Components[names.ComponentLifecycle]
 	if !lifecycle.Unfinished() {
 		return
 	}
-	st.Message = lifecycle.Text()
+	status.Message = lifecycle.Text()
+
 	blocked := cephv1.FindCondition(cl.Status.Conditions, names.ConditionDeletionIsBlocked)
 	if blocked != nil && blocked.Status == "True" {
-		st.Message = cmp.Or(blocked.Message, st.Message)
-		st.BlockedBy = slices.Insert(st.BlockedBy, 0,
-			cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: st.Message, Since: blocked.LastTransitionTime})
+		status.Message = cmp.Or(blocked.Message, status.Message)
+		status.BlockedBy = slices.Insert(status.BlockedBy, 0,
+			cephv1.BlockedBy{Subject: "deletion", Reason: string(blocked.Reason), Message: status.Message, Since: blocked.LastTransitionTime})
 	}
 }

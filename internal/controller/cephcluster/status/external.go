@@ -9,7 +9,7 @@ import (
 )
 
 // reportConnection adds the phase, state and conditions that Rook gives an external cluster.
-func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.Plan) {
+func reportConnection(cl *cephv1.CephCluster, status *cephv1.ClusterStatus, plan *kit.Plan) {
 	connected := kit.Condition{
 		Type:    names.ConditionConnected,
 		Status:  metav1.ConditionTrue,
@@ -17,16 +17,18 @@ func reportConnection(cl *cephv1.CephCluster, st *cephv1.ClusterStatus, p *kit.P
 		Message: "connected to the external cluster",
 	}
 	connecting := kit.Condition{Type: names.ConditionConnecting}
-	st.State = cephv1.ClusterStateConnected
-	if w := p.Wait; w != nil {
-		st.State = cephv1.ClusterStateConnecting
+	status.State = cephv1.ClusterStateConnected
+
+	if wait := plan.Wait; wait != nil {
+		status.State = cephv1.ClusterStateConnecting
 		connected.Status = metav1.ConditionFalse
-		connected.Reason = w.Reason
-		connected.Message = w.Message
+		connected.Reason = wait.Reason
+		connected.Message = wait.Message
 		connecting.Status = metav1.ConditionTrue
 		connecting.Reason = string(cephv1.ClusterConnectingReason)
 		connecting.Message = kit.SeeCondition(names.ConditionConnected)
 	}
-	p.Phase = string(st.State)
-	p.Conditions = append(p.Conditions, connected, connecting)
+
+	plan.Phase = string(status.State)
+	plan.Conditions = append(plan.Conditions, connected, connecting)
 }

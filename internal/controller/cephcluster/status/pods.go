@@ -36,7 +36,7 @@ const (
 
 // diagnosisChanged matches pods and Deployments whose reason for not running has changed.
 func diagnosisChanged() predicate.Predicate {
-	of := func(obj client.Object) string {
+	diagnosis := func(obj client.Object) string {
 		switch o := obj.(type) {
 		case *corev1.Pod:
 			return diagnose.Pod(o)
@@ -45,9 +45,10 @@ func diagnosisChanged() predicate.Predicate {
 		}
 		return ""
 	}
-	p := predicate.NewPredicateFuncs(func(obj client.Object) bool { return of(obj) != "" })
-	p.UpdateFunc = func(e event.UpdateEvent) bool { return of(e.ObjectOld) != of(e.ObjectNew) }
-	return p
+
+	matches := predicate.NewPredicateFuncs(func(obj client.Object) bool { return diagnosis(obj) != "" })
+	matches.UpdateFunc = func(e event.UpdateEvent) bool { return diagnosis(e.ObjectOld) != diagnosis(e.ObjectNew) }
+	return matches
 }
 
 // observePods diagnoses all pods of the cluster, whichever controller created them.
@@ -61,47 +62,56 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 			return fmt.Errorf("listing the cluster's workloads: %w", err)
 		}
 	}
+
 	found := sets.New[string]()
-	ofJob := map[string][]corev1.Pod{}
+	podsOfJob := map[string][]corev1.Pod{}
 	var unexplained []client.Object
 	for i := range pods.Items {
-		p := &pods.Items[i]
-		if job := p.Labels[batchv1.JobNameLabel]; job != "" {
-			ofJob[job] = append(ofJob[job], *p)
+		pod := &pods.Items[i]
+		if jobName := pod.Labels[batchv1.JobNameLabel]; jobName != "" {
+			podsOfJob[jobName] = append(podsOfJob[jobName], *pod)
 		}
-		switch why := diagnose.Pod(p); {
-		case p.Status.Phase == corev1.PodFailed:
+
+		switch why := diagnose.Pod(pod); {
+		case pod.Status.Phase == corev1.PodFailed:
 			continue // it has been replaced, or is reported with its Job
-		case p.Labels["app"] == earlier.App && p.Status.Phase == corev1.PodRunning:
+		case pod.Labels["app"] == earlier.App && pod.Status.Phase == corev1.PodRunning:
 			continue // it fails while it finds a store, which the lifecycle controller explains
 		case why != "":
 			found.Insert(why)
-		case withoutSandbox(p):
-			unexplained = append(unexplained, p)
+		case withoutSandbox(pod):
+			unexplained = append(unexplained, pod)
 		}
 	}
+
 	for i := range deployments.Items {
-		d := &deployments.Items[i]
-		found.Insert(diagnose.Deployment(d, nil))
-		if kube.Skipped(d) && !spec.Replacing(d.Annotations) {
-			observed.SkippedDeployments = append(observed.SkippedDeployments, d.Name)
+		deployment := &deployments.Items[i]
+		found.Insert(diagnose.Deployment(deployment, nil))
+		// An OSD replacement sets the label too, which is no problem.
+		if kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations) {
+			observed.SkippedDeployments = append(observed.SkippedDeployments, deployment.Name)
 		}
 	}
+
 	for i := range jobs.Items {
-		j := &jobs.Items[i]
-		switch endedAt, succeeded, ended := kube.JobEnd(j); {
-		case succeeded, ended && observed.Now.Sub(endedAt) > failureRelevance:
+		job := &jobs.Items[i]
+		endedAt, succeeded, ended := kube.JobEnd(job)
+		isLeftover := ended && observed.Now.Sub(endedAt) > failureRelevance
+		switch {
+		case succeeded, isLeftover:
 			continue
-		case len(ofJob[j.Name]) == 0:
-			unexplained = append(unexplained, j)
+		case len(podsOfJob[job.Name]) == 0:
+			unexplained = append(unexplained, job)
 		default:
-			found.Insert(diagnose.Job(j, ofJob[j.Name]).String())
+			found.Insert(diagnose.Job(job, podsOfJob[job.Name]).String())
 		}
 	}
+
 	stuck, err := c.stuckOnLostNodes(ctx, deployments.Items, pods.Items)
 	if err != nil {
 		return err
 	}
+
 	found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...)
 	observed.PodProblems = slices.Concat(stuck, sets.List(found.Delete("")))
 	slices.Sort(observed.SkippedDeployments)
@@ -110,29 +120,32 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 
 // withoutSandbox reports whether the kubelet is still setting up a pod's volumes or network. Mon
 // canaries never get further, by design.
-func withoutSandbox(p *corev1.Pod) bool {
-	canary := p.Labels[names.MonCanaryLabel] != ""
-	return p.Status.Phase == corev1.PodPending && !canary && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+func withoutSandbox(pod *corev1.Pod) bool {
+	canary := pod.Labels[names.MonCanaryLabel] != ""
+	return pod.Status.Phase == corev1.PodPending && !canary && slices.ContainsFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
 	})
 }
 
 // fromEvents looks for the latest warning that explains why a Job or pod has not started.
 func (c *Controller) fromEvents(ctx context.Context, objects []client.Object, now time.Time) []string {
-	objects = slices.DeleteFunc(objects, func(o client.Object) bool {
-		return now.Sub(o.GetCreationTimestamp().Time) < startGrace || o.GetDeletionTimestamp() != nil
+	objects = slices.DeleteFunc(objects, func(obj client.Object) bool {
+		return now.Sub(obj.GetCreationTimestamp().Time) < startGrace || obj.GetDeletionTimestamp() != nil
 	})
 	slices.SortFunc(objects, func(a, b client.Object) int { return strings.Compare(a.GetName(), b.GetName()) })
+
 	var out []string
-	for _, o := range objects[:min(len(objects), maxEventReads)] {
+	for _, obj := range objects[:min(len(objects), maxEventReads)] {
 		var events corev1.EventList
 		why := ""
-		if err := c.Live.List(ctx, &events, client.InNamespace(o.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(o.GetUID())}); err != nil {
-			why = fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(o), err)
+		err := c.Live.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
+		if err != nil {
+			why = fmt.Sprintf("%s has not started, and its events cannot be read: %v", kit.Name(obj), err)
 		}
+
 		slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
 		for i := range events.Items {
-			why = cmp.Or(why, diagnose.Event(&events.Items[i], o.GetLabels()))
+			why = cmp.Or(why, diagnose.Event(&events.Items[i], obj.GetLabels()))
 		}
 		out = append(out, why)
 	}

@@ -62,13 +62,14 @@ func Options() kit.Options {
 // avoid a reconcile loop.
 func resultsChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*cephv1.CephCluster)
-		b, okB := e.ObjectNew.(*cephv1.CephCluster)
-		if !okA || !okB {
+		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
+		after, okAfter := e.ObjectNew.(*cephv1.CephCluster)
+		if !okBefore || !okAfter {
 			return false
 		}
-		sameComponents := slices.Equal(components(a), components(b))
-		sameConditions := slices.Equal(conditionProblems(a), conditionProblems(b)) && stopMessage(a) == stopMessage(b)
+
+		sameComponents := slices.Equal(components(before), components(after))
+		sameConditions := slices.Equal(conditionProblems(before), conditionProblems(after)) && stopMessage(before) == stopMessage(after)
 		return !sameComponents || !sameConditions
 	}}
 }
@@ -108,21 +109,27 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		Now:      kit.Now(ctx),
 		Interval: cephv1.DefaultStatusInterval,
 	}
+
 	if c.MemoryWarning != nil {
 		observed.MemoryWarning = c.MemoryWarning()
 	}
 	if c.Retention != nil {
 		var err error
-		if observed.Retention, err = c.Retention(ctx); err != nil {
+		observed.Retention, err = c.Retention(ctx)
+		if err != nil {
 			log.FromContext(ctx).Error(err, "checking the retention of volumes") // its conditions stay until the next poll
 		}
 	}
+
+	// The daemons of a cluster that is being torn down or is stopped are not expected to run.
 	if access.Stopping(cl) || downtime.Paused(cl) != nil {
 		return observed, nil
 	}
+
 	if err := c.observePods(ctx, cl.Namespace, &observed); err != nil {
 		return Observed{}, err
 	}
+
 	// This controller only reads, and must report the outage while the others are paused for its repair.
 	cluster, err := c.ReadingProviders().IgnoringPause().Open(ctx, cl)
 	if err != nil {
@@ -132,10 +139,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
 		observed.Interval = *every
 	}
-	ask := cephstatus.New(cluster.Ceph)
-	observed.Ceph, err = ask.Status(ctx)
+
+	statusClient := cephstatus.New(cluster.Ceph)
+	observed.Ceph, err = statusClient.Status(ctx)
 	if err == nil {
-		observed.Health, err = ask.HealthDetail(ctx)
+		observed.Health, err = statusClient.HealthDetail(ctx)
 	}
 	if err != nil {
 		observed.Unreachable = err.Error()
@@ -143,13 +151,15 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.LockedOut = cluster.LockedOut(err)
 		return observed, nil
 	}
+
 	observed.Reachable = true
+
 	// Without an answer, the versions and device classes keep their last values.
-	if versions, err := ask.Versions(ctx); err == nil {
+	if versions, err := statusClient.Versions(ctx); err == nil {
 		observed.Versions = versions
 	}
 	if observed.Ceph.OSDMap.NumOSDs > 0 && observed.Ceph.MgrMap.Available {
-		if df, err := ask.DF(ctx); err == nil {
+		if df, err := statusClient.DF(ctx); err == nil {
 			observed.DeviceClasses = slices.Sorted(maps.Keys(df.ByClass))
 		}
 	}
@@ -163,6 +173,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		setCephStatus(cl, observed, &next.Status)
 		return kit.Plan{Status: next, Err: observed.Failure}
 	}
+
 	retention := kit.Plan{Conditions: observed.Retention}
 	if cl.DeletionTimestamp != nil {
 		return kit.Join(retention, planBlocked(cl, observed))
@@ -176,54 +187,62 @@ func stopMessage(cl *cephv1.CephCluster) string {
 }
 
 // planStopped reports a cluster that is stopping, stopped or starting. None of that is a problem.
-func planStopped(cl *cephv1.CephCluster, observed Observed, w kit.Wait) kit.Plan {
+func planStopped(cl *cephv1.CephCluster, observed Observed, wait kit.Wait) kit.Plan {
 	next := cl.DeepCopy()
 	setCephStatus(cl, observed, &next.Status)
-	w.Message = cmp.Or(stopMessage(cl), w.Message)
-	w.Hint = ""
-	w.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
-	next.Status.Message = w.Message
+
+	wait.Message = cmp.Or(stopMessage(cl), wait.Message)
+	wait.Hint = ""
+	wait.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
+	next.Status.Message = wait.Message
 	next.Status.BlockedBy = nil
-	p := kit.Plan{Status: next, Wait: &w, Conditions: []kit.Condition{
-		{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: w.Reason, Message: kit.SeeCondition(names.ConditionStopped)},
+
+	plan := kit.Plan{Status: next, Wait: &wait, Conditions: []kit.Condition{
+		{Type: names.ConditionDegraded, Status: metav1.ConditionFalse, Reason: wait.Reason, Message: kit.SeeCondition(names.ConditionStopped)},
 	}}
-	if w.Blocked && cl.DeletionTimestamp == nil {
-		p.Phase = names.ConditionStopped
+	if wait.Blocked && cl.DeletionTimestamp == nil {
+		plan.Phase = names.ConditionStopped
 	}
-	return p
+	return plan
 }
 
 func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit.Plan {
-	if w := downtime.Paused(cl); w != nil {
-		return planStopped(cl, observed, *w)
+	if wait := downtime.Paused(cl); wait != nil {
+		return planStopped(cl, observed, *wait)
 	}
+
 	next := cl.DeepCopy()
-	st := &next.Status
-	st.BlockedBy = blockers(cl, all)
-	st.State = cephv1.ClusterStateCreated
-	setCephStatus(cl, observed, st)
-	p := kit.Plan{Status: next, Next: pollInterval(observed, st.CephStatus, cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval))}
-	if old := cl.Status.CephStatus; observed.Reachable && old != nil && old.Health != st.CephStatus.Health {
-		p.Events = append(p.Events, kit.Event{
-			Warning: st.CephStatus.Health != cephstatus.HealthOK, Reason: "CephHealth",
-			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, st.CephStatus.Health, describeChecks(st.CephStatus.Details)),
+	status := &next.Status
+	status.BlockedBy = blockers(cl, all)
+	status.State = cephv1.ClusterStateCreated
+	setCephStatus(cl, observed, status)
+
+	interval := cl.Spec.HealthCheck.DaemonHealth.Status.EffectiveInterval(observed.Interval)
+	plan := kit.Plan{Status: next, Next: pollInterval(observed, status.CephStatus, interval)}
+	if old := cl.Status.CephStatus; observed.Reachable && old != nil && old.Health != status.CephStatus.Health {
+		plan.Events = append(plan.Events, kit.Event{
+			Warning: status.CephStatus.Health != cephstatus.HealthOK, Reason: "CephHealth",
+			Message: fmt.Sprintf("Ceph went from %s to %s: %s", old.Health, status.CephStatus.Health, describeChecks(status.CephStatus.Details)),
 		})
 	}
-	p.Wait = notReadyReason(all, observed)
+
+	plan.Wait = notReadyReason(all, observed)
+	neverReady := cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady
 	switch {
-	case p.Wait != nil && cl.Status.ObservedGeneration == 0 && cl.Status.Phase != cephv1.ConditionReady:
-		st.State = cephv1.ClusterStateCreating
-	case p.Wait != nil:
-		st.State = cephv1.ClusterStateUpdating
+	case plan.Wait != nil && neverReady:
+		status.State = cephv1.ClusterStateCreating
+	case plan.Wait != nil:
+		status.State = cephv1.ClusterStateUpdating
 	}
-	if p.Wait != nil && p.Wait.Blocked {
-		st.State = cephv1.ClusterStateError
+	if plan.Wait != nil && plan.Wait.Blocked {
+		status.State = cephv1.ClusterStateError
 	}
-	st.Message, p.Conditions = summarize(cl, all, observed, p.Wait)
+
+	status.Message, plan.Conditions = summarize(cl, all, observed, plan.Wait)
 	if cl.Spec.IsExternal() {
-		reportConnection(cl, st, &p)
+		reportConnection(cl, status, &plan)
 	}
-	return p
+	return plan
 }
 
 // backoffDivisor divides the age of the current health state to get the polling interval.
@@ -236,6 +255,7 @@ func pollInterval(observed Observed, ceph *cephv1.CephStatus, interval time.Dura
 	if !observed.Reachable || ceph == nil || ceph.Health == cephstatus.HealthOK {
 		return interval
 	}
+
 	since, err := time.Parse(time.RFC3339, ceph.LastChanged)
 	if err != nil {
 		return interval // written by another operator; rewritten when the health changes
@@ -249,49 +269,53 @@ func notReadyReason(all []component, observed Observed) *kit.Wait {
 	if observed.LockedOut != nil {
 		return observed.LockedOut // the components mistake a rejected key for a lost quorum
 	}
-	if c, found := firstBlocking(all); found {
-		w := &kit.Wait{Reason: c.Reason, Message: c.Text(), Object: c.name, For: fastRequeue, Blocked: c.Reason == kit.ReasonInvalidSpec}
-		if c.ready() {
-			w.Reason = "SpecChanged"
-			w.Message = "the spec has changed, and the component " + c.name + " has not seen it yet"
+
+	if blocker, found := firstBlocking(all); found {
+		wait := &kit.Wait{Reason: blocker.Reason, Message: blocker.Text(), Object: blocker.name, For: fastRequeue, Blocked: blocker.Reason == kit.ReasonInvalidSpec}
+		if blocker.ready() {
+			wait.Reason = "SpecChanged"
+			wait.Message = "the spec has changed, and the component " + blocker.name + " has not seen it yet"
 		}
-		return w
+		return wait
 	}
-	m := observed.Ceph.OSDMap
+
+	osds := observed.Ceph.OSDMap
 	switch {
 	case !observed.Reachable:
 		return &kit.Wait{Reason: "MonsNotReady", For: fastRequeue,
 			Message: cephv1.WithHint(fmt.Sprintf("the mons %s do not answer: %s", observed.Mons, observed.Unreachable), ""),
 			Hint:    "check their pods, and the route from the operator's pod"}
-	case m.NumOSDs == 0:
+	case osds.NumOSDs == 0:
 		return &kit.Wait{Reason: "NoOSDs", Message: "no OSD exists yet", For: fastRequeue,
 			Hint: "run kubectl castellan status --devices to see why each disk is unused"}
-	case m.NumUp == 0:
-		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", m.NumOSDs), Hint: "run kubectl castellan why cluster", For: fastRequeue}
+	case osds.NumUp == 0:
+		return &kit.Wait{Reason: "OSDsNotUp", Message: fmt.Sprintf("none of %d OSDs is up", osds.NumOSDs), For: fastRequeue,
+			Hint: "run kubectl castellan why cluster"}
 	}
 	return nil
 }
 
 // setCephStatus fills in the Ceph status. While Ceph is unreachable, the health is unknown, and the numbers
 // keep their last values.
-func setCephStatus(cl *cephv1.CephCluster, observed Observed, st *cephv1.ClusterStatus) {
+func setCephStatus(cl *cephv1.CephCluster, observed Observed, status *cephv1.ClusterStatus) {
 	now := observed.Now.UTC().Format(time.RFC3339)
 	old := cl.Status.CephStatus
 	next := &cephv1.CephStatus{}
 	if old != nil {
 		next = old.DeepCopy()
 	}
+
 	if !observed.Reachable {
 		if old == nil {
 			return // nothing has ever been known
 		}
 		next.Health = cephstatus.HealthUnknown
 		next.Details = nil
-		if st.Mon != nil {
-			st.Mon.Summary = "unknown"
+		if status.Mon != nil {
+			status.Mon.Summary = "unknown"
 		}
-		if st.OSD != nil {
-			st.OSD.Summary = "unknown"
+		if status.OSD != nil {
+			status.OSD.Summary = "unknown"
 		}
 	} else {
 		next.Health = observed.Health.Status
@@ -299,66 +323,75 @@ func setCephStatus(cl *cephv1.CephCluster, observed Observed, st *cephv1.Cluster
 		next.FSID = observed.Ceph.FSID
 		next.Versions = cmp.Or(daemonVersions(observed.Versions), next.Versions)
 		updateCapacity(&next.Capacity, observed, now)
-		st.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Desired: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
+
+		status.Mon = &cephv1.MonStatus{InQuorum: len(observed.Ceph.QuorumNames), Desired: cl.Spec.Mon.EffectiveCount() + len(cl.Spec.Mon.ExternalMonIDs)}
 		if cl.Spec.IsExternal() {
-			st.Mon.Desired = observed.Ceph.Monmap.NumMons
+			status.Mon.Desired = observed.Ceph.Monmap.NumMons
 		}
-		st.Mon.Summary = fmt.Sprintf("%d/%d", st.Mon.InQuorum, st.Mon.Desired)
-		m := observed.Ceph.OSDMap
-		st.OSD = &cephv1.OSDSummary{Up: m.NumUp, In: m.NumIn, Total: m.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", m.NumUp, m.NumIn, m.NumOSDs)}
-		setStorageStatus(observed, st)
+		status.Mon.Summary = fmt.Sprintf("%d/%d", status.Mon.InQuorum, status.Mon.Desired)
+
+		osds := observed.Ceph.OSDMap
+		status.OSD = &cephv1.OSDSummary{Up: osds.NumUp, In: osds.NumIn, Total: osds.NumOSDs, Summary: fmt.Sprintf("%d/%d/%d", osds.NumUp, osds.NumIn, osds.NumOSDs)}
+		setStorageStatus(observed, status)
 	}
+
 	if old == nil || old.Health != next.Health {
 		next.LastChanged = now
 		if old != nil {
 			next.PreviousHealth = old.Health
 		}
 	}
+
 	// Update LastChecked only along with another change; a timestamp alone is not worth a write.
-	same := next.DeepCopy()
+	withOldTimestamp := next.DeepCopy()
 	if old != nil {
-		same.LastChecked = old.LastChecked
+		withOldTimestamp.LastChecked = old.LastChecked
 	}
-	if old == nil || !equality.Semantic.DeepEqual(same, old) {
+	if old == nil || !equality.Semantic.DeepEqual(withOldTimestamp, old) {
 		next.LastChecked = now
 	} else {
 		next.LastChecked = old.LastChecked
 	}
-	st.CephStatus = next
+	status.CephStatus = next
 }
 
 // osdStoreType is the only OSD backend in supported releases.
 const osdStoreType = "bluestore"
 
-func setStorageStatus(observed Observed, st *cephv1.ClusterStatus) {
+func setStorageStatus(observed Observed, status *cephv1.ClusterStatus) {
 	osds := observed.Ceph.OSDMap.NumOSDs
-	if osds == 0 && st.CephStorage == nil {
+	if osds == 0 && status.CephStorage == nil {
 		return
 	}
-	s := &cephv1.CephStorage{}
-	if st.CephStorage != nil {
-		s = st.CephStorage.DeepCopy()
+
+	storage := &cephv1.CephStorage{}
+	if status.CephStorage != nil {
+		storage = status.CephStorage.DeepCopy()
 	}
-	s.OSD.StoreType = nil
+
+	storage.OSD.StoreType = nil
 	if osds > 0 {
-		s.OSD.StoreType = map[string]int{osdStoreType: osds}
+		storage.OSD.StoreType = map[string]int{osdStoreType: osds}
 	}
+
+	// The classes keep their last values unless Ceph has reported some.
 	if len(observed.DeviceClasses) > 0 {
-		s.DeviceClasses = nil
+		storage.DeviceClasses = nil
 	}
 	for _, name := range observed.DeviceClasses {
-		s.DeviceClasses = append(s.DeviceClasses, cephv1.DeviceClasses{Name: name})
+		storage.DeviceClasses = append(storage.DeviceClasses, cephv1.DeviceClasses{Name: name})
 	}
-	st.CephStorage = s
+
+	status.CephStorage = storage
 }
 
 // healthDetails returns the checks that count: those that are not muted, and those that mean that something has stopped.
-func healthDetails(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
+func healthDetails(health cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	out := map[string]cephv1.CephHealthMessage{}
-	for code, c := range h.Checks {
-		stopsIO := cephhealth.Reported(code, cephstatus.HealthWarn, c.Summary.Message).Problem
-		if !c.Muted || stopsIO {
-			out[code] = cephv1.CephHealthMessage{Severity: c.Severity, Message: c.Summary.Message}
+	for code, check := range health.Checks {
+		stopsIO := cephhealth.Reported(code, cephstatus.HealthWarn, check.Summary.Message).Problem
+		if !check.Muted || stopsIO {
+			out[code] = cephv1.CephHealthMessage{Severity: check.Severity, Message: check.Summary.Message}
 		}
 	}
 	if len(out) == 0 {
@@ -367,10 +400,10 @@ func healthDetails(h cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	return out
 }
 
-func describeChecks(d map[string]cephv1.CephHealthMessage) string {
+func describeChecks(checks map[string]cephv1.CephHealthMessage) string {
 	var parts []string
-	for _, code := range slices.Sorted(maps.Keys(d)) {
-		parts = append(parts, code+" ("+d[code].Message+")")
+	for _, code := range slices.Sorted(maps.Keys(checks)) {
+		parts = append(parts, code+" ("+checks[code].Message+")")
 	}
 	if len(parts) == 0 {
 		return "no check fails"
@@ -378,18 +411,21 @@ func describeChecks(d map[string]cephv1.CephHealthMessage) string {
 	return strings.Join(parts, ", ")
 }
 
-// updateCapacity updates c from Ceph. Usage changes constantly, so changes below 1% of the total are
+// updateCapacity updates capacity from Ceph. Usage changes constantly, so changes below 1% of the total are
 // skipped.
-func updateCapacity(c *cephv1.Capacity, observed Observed, now string) {
+func updateCapacity(capacity *cephv1.Capacity, observed Observed, now string) {
 	pg := observed.Ceph.PGMap
 	next := cephv1.Capacity{TotalBytes: uint64(max(pg.BytesTotal, 0)), UsedBytes: uint64(max(pg.BytesUsed, 0)), AvailableBytes: uint64(max(pg.BytesAvail, 0))}
+
 	overOnePercent := func(a, b uint64) bool { return 100*absDiff(a, b) > next.TotalBytes }
-	moved := next.TotalBytes != c.TotalBytes || overOnePercent(next.UsedBytes, c.UsedBytes) || overOnePercent(next.AvailableBytes, c.AvailableBytes)
-	if !moved {
+	resized := next.TotalBytes != capacity.TotalBytes
+	usageChanged := overOnePercent(next.UsedBytes, capacity.UsedBytes) || overOnePercent(next.AvailableBytes, capacity.AvailableBytes)
+	if !resized && !usageChanged {
 		return
 	}
+
 	next.LastUpdated = now
-	*c = next
+	*capacity = next
 }
 
 func absDiff(a, b uint64) uint64 {
@@ -399,12 +435,12 @@ func absDiff(a, b uint64) uint64 {
 	return b - a
 }
 
-func daemonVersions(v cephstatus.Versions) *cephv1.CephDaemonsVersions {
-	if len(v) == 0 {
+func daemonVersions(versions cephstatus.Versions) *cephv1.CephDaemonsVersions {
+	if len(versions) == 0 {
 		return nil
 	}
 	return &cephv1.CephDaemonsVersions{
-		Mon: v["mon"], Mgr: v["mgr"], Osd: v["osd"], Rgw: v["rgw"], Mds: v["mds"],
-		RbdMirror: v["rbd-mirror"], CephFSMirror: v["cephfs-mirror"], Overall: v["overall"],
+		Mon: versions["mon"], Mgr: versions["mgr"], Osd: versions["osd"], Rgw: versions["rgw"], Mds: versions["mds"],
+		RbdMirror: versions["rbd-mirror"], CephFSMirror: versions["cephfs-mirror"], Overall: versions["overall"],
 	}
 }

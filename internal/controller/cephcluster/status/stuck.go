@@ -25,18 +25,20 @@ import (
 func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.Deployment, pods []corev1.Pod) ([]string, error) {
 	down := sets.New[string]()
 	for i := range deployments {
-		d := &deployments[i]
-		if portable(&d.Spec.Template) && ptr.Deref(d.Spec.Replicas, 1) > 0 && d.Status.ReadyReplicas == 0 {
-			down.Insert(daemonName(d.Spec.Template.Labels))
+		deployment := &deployments[i]
+		if portable(&deployment.Spec.Template) && ptr.Deref(deployment.Spec.Replicas, 1) > 0 && deployment.Status.ReadyReplicas == 0 {
+			down.Insert(daemonName(deployment.Spec.Template.Labels))
 		}
 	}
+
 	byNode := map[string][]*corev1.Pod{}
 	for i := range pods {
-		p := &pods[i]
-		if down.Has(daemonName(p.Labels)) && p.Spec.NodeName != "" && !kube.PodEnded(p) {
-			byNode[p.Spec.NodeName] = append(byNode[p.Spec.NodeName], p)
+		pod := &pods[i]
+		if down.Has(daemonName(pod.Labels)) && pod.Spec.NodeName != "" && !kube.PodEnded(pod) {
+			byNode[pod.Spec.NodeName] = append(byNode[pod.Spec.NodeName], pod)
 		}
 	}
+
 	var messages []string
 	for _, name := range slices.Sorted(maps.Keys(byNode)) {
 		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, kit.Key{Name: name})
@@ -56,24 +58,26 @@ func daemonName(labels map[string]string) string {
 }
 
 // portable reports whether a template is that of an OSD or mon on a PVC that is not tied to a node.
-func portable(p *corev1.PodTemplateSpec) bool {
-	storesData := p.Labels["app"] == names.OSD.App() || p.Labels["app"] == names.Mon.App()
-	onPVC := slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
-	pinned := p.Spec.NodeSelector[corev1.LabelHostname] != ""
+func portable(template *corev1.PodTemplateSpec) bool {
+	storesData := template.Labels["app"] == names.OSD.App() || template.Labels["app"] == names.Mon.App()
+	onPVC := slices.ContainsFunc(template.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil })
+	pinned := template.Spec.NodeSelector[corev1.LabelHostname] != ""
 	return storesData && onPVC && !pinned
 }
 
 // stuckMessage names the steps that release the pods of an unreachable node. It returns "" once they have been taken.
 func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
 	taint := corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute}
+
 	daemons := sets.New[string]()
 	tolerating := sets.New[string]()
-	for _, p := range pods {
-		daemons.Insert(daemonName(p.Labels))
-		if p.DeletionTimestamp == nil && podspec.Tolerates(p.Spec.Tolerations, taint) {
-			tolerating.Insert(p.Name)
+	for _, pod := range pods {
+		daemons.Insert(daemonName(pod.Labels))
+		if pod.DeletionTimestamp == nil && podspec.Tolerates(pod.Spec.Tolerations, taint) {
+			tolerating.Insert(pod.Name)
 		}
 	}
+
 	var steps []string
 	if !slices.ContainsFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) }) {
 		steps = append(steps, diagnose.ReleaseVolumes(node.Name))
@@ -84,6 +88,7 @@ func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
 	if len(steps) == 0 {
 		return ""
 	}
+
 	problem := fmt.Sprintf("%s cannot leave unreachable node %s, which may still write to the volumes", kit.Few(sets.List(daemons)), node.Name)
 	return cephv1.WithHint(problem, strings.Join(steps, ", and "))
 }
