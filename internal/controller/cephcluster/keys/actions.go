@@ -58,20 +58,20 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		return err
 	}
 
-	switch a := action.(type) {
+	switch action := action.(type) {
 	case verify:
-		return c.verify(ctx, cluster, a)
+		return c.verify(ctx, cluster, action)
 
 	case saveIdentity:
-		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.Entity, a.Key); err != nil {
+		if err := checkKeyIsCurrent(ctx, cluster.Ceph, action.Entity, action.Key); err != nil {
 			return err
 		}
 
 		id := cluster.Identity
-		if a.Entity == monUser {
-			id.Mon = a.Key
+		if action.Entity == monUser {
+			id.Mon = action.Key
 		} else {
-			id.Key = a.Key
+			id.Key = action.Key
 		}
 
 		// The write requires the version of the Secret that id was read from, so that it cannot undo a change to the other key.
@@ -80,18 +80,18 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		return kit.Write(ctx, kit.Edit("", read, func(s *corev1.Secret) { s.Data = id.Data() }))
 
 	case storeOnDisk:
-		if err := checkKeyIsCurrent(ctx, cluster.Ceph, a.OSD, a.Key); err != nil {
+		if err := checkKeyIsCurrent(ctx, cluster.Ceph, action.OSD, action.Key); err != nil {
 			return err
 		}
 
-		if err := auth.StoreKey(a.OSD, a.Key).Do(ctx, cluster.Ceph); err != nil {
+		if err := auth.StoreKey(action.OSD, action.Key).Do(ctx, cluster.Ceph); err != nil {
 			return err
 		}
 
 		// The annotation comes last. If the operator stops before it, the key is merely stored again.
-		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: a.Secret}}
-		annotate := kit.Edit("annotating Secret "+a.Secret, secret, func(s *corev1.Secret) {
-			s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: a.Version}
+		secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: action.Secret}}
+		annotate := kit.Edit("annotating Secret "+action.Secret, secret, func(s *corev1.Secret) {
+			s.Annotations = map[string]string{names.KeyVersionOnDiskAnnotation: action.Version}
 		})
 		annotate.Unconditional = true
 		return kit.Step(ctx, annotate.Kind(), annotate.What, func(ctx context.Context) error { return kit.Write(ctx, annotate) })
@@ -101,26 +101,26 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 
 // checkKeyIsCurrent checks live that a key is still the user's, before it overwrites another copy.
 func checkKeyIsCurrent(ctx context.Context, commander ceph.Commander, entity string, key ceph.Secret) error {
-	e, err := auth.New(commander).Get(ctx, entity)
+	user, err := auth.New(commander).Get(ctx, entity)
 	if err != nil {
 		return err
 	}
 
 	// A pending key counts, because the admin's new key is saved before it is committed.
-	if !key.Equal(e.Key) && !key.Equal(e.PendingKey) {
+	if !key.Equal(user.Key) && !key.Equal(user.PendingKey) {
 		return kit.Waiting(*rotating("the key of %s has just changed", entity))
 	}
 	return nil
 }
 
-func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verify) error {
+func (c *Controller) verify(ctx context.Context, cluster access.Cluster, action verify) error {
 	// A login as the key's own user would revoke the old key, so the probe user borrows the new one.
-	probe := auth.Entity{Name: probeUser, Key: a.Key, Caps: auth.Caps{"mon": "allow r"}}
+	probe := auth.Entity{Name: probeUser, Key: action.Key, Caps: auth.Caps{"mon": "allow r"}}
 	if err := auth.Import(probe.Keyring()).Do(ctx, cluster.Ceph); err != nil {
 		return err
 	}
 
-	session, done := c.Login(conn.Config{FSID: cluster.Identity.FSID, MonHost: cluster.List.MonHost(), User: probeUser, Key: a.Key})
+	session, done := c.Login(conn.Config{FSID: cluster.Identity.FSID, MonHost: cluster.List.MonHost(), User: probeUser, Key: action.Key})
 	defer done()
 
 	var err error
@@ -132,8 +132,9 @@ func (c *Controller) verify(ctx context.Context, cluster access.Cluster, a verif
 	}
 
 	return kit.Waiting(kit.Wait{
-		Reason: ReasonRejected, Message: fmt.Sprintf("the new %s key of %s is not used, because a login with it failed: %v", cephx.TypeOf(a.Key), a.Entity, err),
-		Hint: "if this persists, update the operator or change spec.security.cephx.daemon.keyType", Blocked: true, For: pollHeld,
+		Reason:  ReasonRejected,
+		Message: fmt.Sprintf("the new %s key of %s is not used, because a login with it failed: %v", cephx.TypeOf(action.Key), action.Entity, err),
+		Hint:    "if this persists, update the operator or change spec.security.cephx.daemon.keyType", Blocked: true, For: pollHeld,
 	})
 }
 
@@ -157,23 +158,23 @@ func (d delivered) String() string { return "Secret " + d.Secret + " has the new
 
 // Confirm implements kit.Confirmer.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	if a, ok := check.(adminUnused); ok {
-		return a.confirm(ctx, c.Live, cl.Namespace)
+	if unused, ok := check.(adminUnused); ok {
+		return unused.confirm(ctx, c.Live, cl.Namespace)
 	}
 
-	d, ok := check.(delivered)
+	delivery, ok := check.(delivered)
 	if !ok {
 		return c.Reader.Confirm(ctx, cl, check)
 	}
 
-	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: d.Secret})
+	secret, err := kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: delivery.Secret})
 	if err != nil {
 		return nil, err
 	}
-	if secretHasKey(secret, d.Entity, d.Key) {
+	if secretHasKey(secret, delivery.Entity, delivery.Key) {
 		return nil, nil
 	}
-	return rotating("waiting for the new key in Secret %s", d.Secret), nil
+	return rotating("waiting for the new key in Secret %s", delivery.Secret), nil
 }
 
 // adminUnused is the check that no I/O depends on the admin key.

@@ -113,7 +113,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	}
 
 	observed.status = currentStatus(observed.cluster)
-	if observed.rotation, observed.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace); err != nil {
+	observed.rotation, observed.record, err = cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return observed, err
 	}
 
@@ -170,11 +171,13 @@ func (observed *Observed) readCeph(ctx context.Context) error {
 		observed.users[e.Name] = e
 	}
 
-	if observed.users[monUser], err = auth.New(observed.cluster.Ceph).Get(ctx, monUser); err != nil {
+	observed.users[monUser], err = auth.New(observed.cluster.Ceph).Get(ctx, monUser)
+	if err != nil {
 		return err
 	}
 
-	if observed.quorum, err = cephmon.New(observed.cluster.Ceph).QuorumStatus(ctx); err != nil {
+	observed.quorum, err = cephmon.New(observed.cluster.Ceph).QuorumStatus(ctx)
+	if err != nil {
 		return err
 	}
 
@@ -231,7 +234,7 @@ func (observed *Observed) readUnadopted(ctx context.Context, live client.Reader)
 }
 
 // readPods reads the pods of the users that are being rotated. An old key that no pod mounts is revoked, so the
-// read must be live and must come after that of the Secrets. Cached pods also lack their volumes.
+// read must be live and must come after the read of the Secrets. Cached pods also lack their volumes.
 func (observed *Observed) readPods(ctx context.Context, live client.Reader) error {
 	// Listing pods live is expensive, so it is done only while a key waits for them.
 	active := sets.New[group]()

@@ -32,7 +32,7 @@ func (p *planner) planDaemons() {
 	var waits []*kit.Wait
 	unfinished := map[group]bool{}
 	sample := map[group]ceph.Secret{}
-	add := func(g group, user auth.Entity, planStep func() *kit.Wait) {
+	add := func(keyGroup group, user auth.Entity, planStep func() *kit.Wait) {
 		// Ceph does not have this user, so there is no key to rotate.
 		if user.Name == "" {
 			return
@@ -41,11 +41,11 @@ func (p *planner) planDaemons() {
 		changesBefore := p.changes
 		verificationsBefore := p.verifications
 		verifiedBefore := p.next.Verified
-		if w := planStep(); w != nil {
-			waits = append(waits, w)
-			unfinished[g] = true
+		if wait := planStep(); wait != nil {
+			waits = append(waits, wait)
+			unfinished[keyGroup] = true
 		}
-		sample[g] = user.Key
+		sample[keyGroup] = user.Key
 
 		// Once the batch is full, a step only supplies its wait, and its actions are dropped.
 		if len(changesBefore)+len(verificationsBefore) >= maxChangesPerReconcile {
@@ -59,8 +59,8 @@ func (p *planner) planDaemons() {
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
 		add(groupOf(name), p.users[name], func() *kit.Wait { return p.planUser(p.users[name], secrets[name]) })
 	}
-	for _, o := range p.osds {
-		add(osds, p.users[ceph.OSDName(o.ID)], func() *kit.Wait { return p.planOSD(o) })
+	for _, osd := range p.osds {
+		add(osds, p.users[ceph.OSDName(osd.ID)], func() *kit.Wait { return p.planOSD(osd) })
 	}
 
 	// A group reports the new generation only when all of its old keys are revoked.
@@ -81,9 +81,9 @@ func (p *planner) planDaemons() {
 	// There may be thousands of waits. Report the first that ends by itself, and the first that is blocked.
 	for _, blocked := range []bool{false, true} {
 		if i := slices.IndexFunc(waits, func(w *kit.Wait) bool { return w.Blocked == blocked }); i >= 0 {
-			w := *waits[i]
-			w.Message += fmt.Sprintf(" (keys left: %d)", len(waits))
-			p.plan.Await(&w)
+			wait := *waits[i]
+			wait.Message += fmt.Sprintf(" (keys left: %d)", len(waits))
+			p.plan.Await(&wait)
 		}
 	}
 }
@@ -180,7 +180,8 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 
 	// No pod needs the old key any more, and no login may come to revoke it. The Secret is checked live first, so that a
 	// pod that starts later cannot get a revoked key.
-	return p.addChange(kit.Confirmed{Check: delivered{secret.Name, user.Name, desired}, Then: auth.CommitPending(user.Name)})
+	check := delivered{Secret: secret.Name, Entity: user.Name, Key: desired}
+	return p.addChange(kit.Confirmed{Check: check, Then: auth.CommitPending(user.Name)})
 }
 
 // mdsKeysLeft reports whether an MDS of the operator has yet to log in with its new key.
@@ -228,11 +229,11 @@ func (p *planner) replaceGateway(entity string) *kit.Wait {
 	return wait
 }
 
-func (p *planner) rotateAtOnceUnlessHeld(entity string, t cephv1.CephxKeyType) *kit.Wait {
+func (p *planner) rotateAtOnceUnlessHeld(entity string, keyType cephv1.CephxKeyType) *kit.Wait {
 	if p.hold != nil {
 		return p.hold
 	}
-	return p.rotateAtOnce(entity, t)
+	return p.rotateAtOnce(entity, keyType)
 }
 
 // typeFor returns the type of a user's next key. NVMe-oF gateways bring their own Ceph libraries.
@@ -244,11 +245,11 @@ func (p *planner) typeFor(user string) cephv1.CephxKeyType {
 }
 
 // planOSD returns what an OSD's keys wait for, or nil if they are done.
-func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
-	user := p.users[ceph.OSDName(o.ID)]
-	lockbox := p.users[cephconf.Lockbox(o.UUID)]
-	deployment := p.deployments[osdspec.Name(o.ID)]
-	secret := p.secrets[osdspec.KeyringName(o.UUID)]
+func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
+	user := p.users[ceph.OSDName(osd.ID)]
+	lockbox := p.users[cephconf.Lockbox(osd.UUID)]
+	deployment := p.deployments[osdspec.Name(osd.ID)]
+	secret := p.secrets[osdspec.KeyringName(osd.UUID)]
 	verified := p.rotation.Verified
 	unissued := slices.DeleteFunc([]auth.Entity{lockbox, user}, func(e auth.Entity) bool { return !p.needsKey(e) })
 	pending := verified.Has(user.PendingKey) || verified.Has(lockbox.PendingKey)
@@ -272,14 +273,14 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
 			return p.issueKey(unissued[i])
 		}
-		var w *kit.Wait
+		var wait *kit.Wait
 		for _, entity := range unissued {
-			w = p.issueKey(entity)
+			wait = p.issueKey(entity)
 		}
-		return w
+		return wait
 
 	// The remaining steps need a running OSD: it logs in with the new key, and then writes that key to its disk.
-	case !bool(o.Up) || !kube.RolledOut(deployment):
+	case !bool(osd.Up) || !kube.RolledOut(deployment):
 		return rotating("waiting for %s to be up", user.Name)
 	}
 
@@ -291,9 +292,10 @@ func (p *planner) planOSD(o cephosd.OSD) *kit.Wait {
 		return rotating("waiting for %s to restart and log in with the new key", user.Name)
 	case pending:
 		// The lockbox user logs in only to unlock the disk, so its key must be committed explicitly.
-		return p.addChange(kit.Confirmed{Check: delivered{secret.Name, lockbox.Name, lockbox.PendingKey}, Then: auth.CommitPending(lockbox.Name)})
+		check := delivered{Secret: secret.Name, Entity: lockbox.Name, Key: lockbox.PendingKey}
+		return p.addChange(kit.Confirmed{Check: check, Then: auth.CommitPending(lockbox.Name)})
 	}
 
 	// The disk gets the key last, when it is the only valid one. A rebuild of the mons reads it from there.
-	return p.addChange(storeOnDisk{user.Name, user.Key, secret.Name, cephx.Version(secret)})
+	return p.addChange(storeOnDisk{OSD: user.Name, Key: user.Key, Secret: secret.Name, Version: cephx.Version(secret)})
 }

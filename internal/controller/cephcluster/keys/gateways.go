@@ -15,19 +15,19 @@ import (
 )
 
 // askForGateways asks the budget about each deployed NVMe-oF gateway whose key is retired.
-func (observed *Observed) askForGateways(ctx context.Context, b budget.Budget) {
+func (observed *Observed) askForGateways(ctx context.Context, stopBudget budget.Budget) {
 	observed.gatewayStops = map[string]budget.Answer{}
-	for user, e := range observed.users {
+	for user, entity := range observed.users {
 		deployment, isGateway := strings.CutPrefix(user, gatewayPrefix)
-		if !isGateway || !observed.rotation.Retired.Has(e.Key) || observed.deployments[deployment] == nil {
+		if !isGateway || !observed.rotation.Retired.Has(entity.Key) || observed.deployments[deployment] == nil {
 			continue
 		}
 
 		name := budget.Gateway(deployment)
-		group, err := groupOfGateway(ctx, b, deployment)
+		group, err := groupOfGateway(ctx, stopBudget, deployment)
 		var answer budget.Answer
 		if err == nil {
-			answer, err = b.AskGateways(ctx, group, nil, budget.Request{Holder: "the key rotation", Daemons: []string{name}})
+			answer, err = stopBudget.AskGateways(ctx, group, nil, budget.Request{Holder: "the key rotation", Daemons: []string{name}})
 		}
 
 		// A failure counts as a refusal for this gateway only, so that the other keys are still rotated.
@@ -39,16 +39,20 @@ func (observed *Observed) askForGateways(ctx context.Context, b budget.Budget) {
 }
 
 // groupOfGateway finds the group in which a gateway is registered.
-func groupOfGateway(ctx context.Context, b budget.Budget, deployment string) (nvmegw.Group, error) {
-	list, err := kube.List(ctx, b.Live, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(b.Cluster.Namespace))
+func groupOfGateway(ctx context.Context, stopBudget budget.Budget, deployment string) (nvmegw.Group, error) {
+	list, err := kube.List(ctx, stopBudget.Live, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(stopBudget.Cluster.Namespace))
 	if err != nil {
 		return nvmegw.Group{}, err
 	}
 
-	for _, gw := range list.Items {
-		group := nvmegw.Group{Pool: gw.PoolName(), Name: cmp.Or(gw.Status.Group, gw.Spec.Group)}
-		if m, err := group.Show(ctx, b.Ceph); err != nil || m.State(deployment) != "" {
+	for _, gateway := range list.Items {
+		group := nvmegw.Group{Pool: gateway.PoolName(), Name: cmp.Or(gateway.Status.Group, gateway.Spec.Group)}
+		gateways, err := group.Show(ctx, stopBudget.Ceph)
+		if err != nil {
 			return group, err
+		}
+		if gateways.State(deployment) != "" {
+			return group, nil
 		}
 	}
 	return nvmegw.Group{}, errors.New("it is not registered in the group of any CephNVMeOFGateway")

@@ -128,17 +128,17 @@ func held(hint, format string, args ...any) *kit.Wait {
 func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wait {
 	field = "spec.security.cephx." + field
 	version, _ := release.ParseLabel(p.cluster.Pods.CephVersion)
-	t := spec.KeyType
+	keyType := spec.KeyType
 
 	switch {
 	case !cephx.Enabled(spec):
 		return held("set it to KeyGeneration to finish", "%s.keyRotationPolicy was disabled during a rotation", field)
 	case !version.Has(release.AuthRotate):
 		return held("upgrade Ceph to "+release.Advised, "%s: rotation needs Ceph 19.2.3", field)
-	case t != "" && !cephx.Permitted(p.spec(), t):
-		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, t)
-	case t == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
-		return held("upgrade Ceph to "+release.Advised, "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, t)
+	case keyType != "" && !cephx.Permitted(p.spec(), keyType):
+		return held("change one of them", "%s.keyType: %s is not in spec.security.cephx.allowedCiphers", field, keyType)
+	case keyType == cephv1.CephxKeyTypeAES256K && !version.Has(release.AES256K):
+		return held("upgrade Ceph to "+release.Advised, "%s.keyType: %s needs Ceph 19.2.6 or 20.2.4", field, keyType)
 	}
 
 	// During an upgrade, the spec's version says nothing about the daemons that still run the old one.
@@ -167,7 +167,9 @@ func (p *planner) checkMayRotateDaemons() *kit.Wait {
 
 	// A pending key always has the mons' default type, so the mons must have the desired type before any key is created.
 	have := p.defaultType()
-	if want := cmp.Or(cephx.DaemonKeyType(p.spec()), have); have != "" && (want != have || !p.monsAccept(want)) {
+	want := cmp.Or(cephx.DaemonKeyType(p.spec()), have)
+	monsAreReady := want == have && p.monsAccept(want)
+	if have != "" && !monsAreReady {
 		return rotating("waiting for the mons to create and accept %s keys; see status.components.config", want)
 	}
 	return nil
@@ -388,9 +390,9 @@ func (p *planner) planPeers() {
 }
 
 // rotateAtOnce replaces a key without the pending stage, in which the key's type could not be chosen.
-func (p *planner) rotateAtOnce(entity string, t cephv1.CephxKeyType) *kit.Wait {
-	if t != "" && !p.monsAccept(t) {
-		return rotating("waiting for the mons to accept %s keys for %s; see status.components.config", t, entity)
+func (p *planner) rotateAtOnce(entity string, keyType cephv1.CephxKeyType) *kit.Wait {
+	if keyType != "" && !p.monsAccept(keyType) {
+		return rotating("waiting for the mons to accept %s keys for %s; see status.components.config", keyType, entity)
 	}
-	return p.addChange(auth.Rotate(entity, string(t)))
+	return p.addChange(auth.Rotate(entity, string(keyType)))
 }

@@ -38,29 +38,29 @@ func isNew(c access.Cluster) bool {
 
 // currentStatus completes status.cephx. The keys of a new cluster have the generation of the spec at
 // once, and those of unknown origin have generation 0.
-func currentStatus(c access.Cluster) map[group]cephv1.CephxStatus {
+func currentStatus(cluster access.Cluster) map[group]cephv1.CephxStatus {
 	status := map[group]cephv1.CephxStatus{}
-	cephxSpec := c.Object.Spec.Security.CephX
-	for g, field := range fields(cmp.Or(c.Object.Status.Cephx, &cephv1.ClusterCephxStatus{})) {
+	cephxSpec := cluster.Object.Spec.Security.CephX
+	for keyGroup, field := range fields(cmp.Or(cluster.Object.Status.Cephx, &cephv1.ClusterCephxStatus{})) {
 		// An existing status is kept. A cluster that another CephCluster has bootstrapped has keys of unknown origin.
-		if *field != nil || c.BootstrappedFor != c.Object.UID {
-			status[g] = ptr.Deref(*field, cephv1.CephxStatus{})
+		if *field != nil || cluster.BootstrappedFor != cluster.Object.UID {
+			status[keyGroup] = ptr.Deref(*field, cephv1.CephxStatus{})
 			continue
 		}
 
-		first := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: c.Pods.CephVersion}
+		first := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cluster.Pods.CephVersion}
 		spec := cephxSpec.Daemon
-		switch g {
+		switch keyGroup {
 		case admin, mons:
-			first.KeyType = cephx.TypeOf(c.Identity.Key)
+			first.KeyType = cephx.TypeOf(cluster.Identity.Key)
 		case peers:
 			spec = cephxSpec.RBDMirrorPeer
 		}
 
-		if isNew(c) && spec.RotationWanted(first) {
+		if isNew(cluster) && spec.RotationWanted(first) {
 			first.KeyGeneration = spec.KeyGeneration
 		}
-		status[g] = first
+		status[keyGroup] = first
 	}
 	return status
 }
