@@ -58,6 +58,7 @@ type Controller struct {
 func Options() kit.Options {
 	report := kit.ComponentReport(names.ComponentLifecycle)
 	report.Teardown = true
+
 	return kit.Options{
 		Name:             "cluster",
 		Finalizer:        names.CephClusterFinalizer,
@@ -91,7 +92,8 @@ func ownedKinds() []kit.Object {
 
 // jobPods maps this controller's pods, and those of its Jobs, to their CephClusters.
 func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	if app := obj.GetLabels()["app"]; app != names.VersionJob && app != cleanup.App && app != earlier.App {
+	app := obj.GetLabels()["app"]
+	if app != names.VersionJob && app != cleanup.App && app != earlier.App {
 		return nil
 	}
 	return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
@@ -152,13 +154,17 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if recreate != nil {
 		return Observed{Recreate: recreate}, nil
 	}
+
 	if access.Stopping(cl) {
 		return c.observeDeletion(ctx, cl)
 	}
+
 	observed, err := c.observeRunning(ctx, cl)
 	if err == nil {
 		observed.RookJobs, err = c.rookVersionJobs(ctx, cl)
 	}
+
+	// The error is left to Plan, so that it cannot prevent the deletion.
 	if err != nil && !cl.DeletionTimestamp.IsZero() {
 		return Observed{Unreadable: err}, nil
 	}
@@ -170,18 +176,22 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	if cl.Spec.IsExternal() {
 		return c.observeExternal(ctx, cl)
 	}
+
 	var err error
 	open := c.Open
 	if imageChanged(cl) {
 		open = c.OpenLive // accepting a version is a status write, which IfUnchanged does not guard
 	}
-	if observed.Stored, err = open(ctx, cl); err != nil {
+	observed.Stored, err = open(ctx, cl)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster = observed.Stored.Pods
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
+
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.findEarlierStores,
 		c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
@@ -191,9 +201,11 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 			return Observed{}, err
 		}
 	}
+
+	// The cipher of a new identity's keys depends on the Ceph version, so the identity is generated only once that is known.
 	if ok, _ := observed.Traces.CanBootstrap(); ok {
-		if v, err := release.Parse(observed.JobOutput); err == nil {
-			return observed, c.generateIdentity(&observed, v)
+		if version, err := release.Parse(observed.JobOutput); err == nil {
+			return observed, c.generateIdentity(&observed, version)
 		}
 	}
 	return observed, nil
@@ -218,9 +230,9 @@ func olderCluster(ctx context.Context, from client.Reader, cl *cephv1.CephCluste
 
 // Plan implements kit.Controller.
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	p := planCluster(cl, observed)
-	p.Delete = append(p.Delete, observed.RookJobs...)
-	return p
+	plan := planCluster(cl, observed)
+	plan.Delete = append(plan.Delete, observed.RookJobs...)
+	return plan
 }
 
 func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
@@ -230,20 +242,28 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Deletion != nil || observed.Unreadable != nil {
 		return kit.Plan{Err: observed.Unreadable}
 	}
+
 	if observed.OlderCluster != "" {
 		return kit.Plan{Err: kit.Terminal("metadata.namespace", "CephCluster %s already exists in this namespace; only one cluster per namespace is supported",
 			observed.OlderCluster)}
 	}
+
 	if cl.Spec.External.Enable {
 		return planExternal(cl, observed)
 	}
+
 	if err := validateSpec(cl); err != nil {
 		return kit.Plan{Err: err}
 	}
-	if f := unhandled.Blocking(&cl.Spec); f != nil && !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl) {
-		return kit.Plan{Err: kit.Terminal(f.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later",
-			f.Instead)}
+
+	// A field that cannot be honored stops only a new cluster.
+	field := unhandled.Blocking(&cl.Spec)
+	isNew := !observed.Stored.Bootstrapped && !pods.Bootstrapped(cl)
+	if field != nil && isNew {
+		return kit.Plan{Err: kit.Terminal(field.Path, "%s; the cluster will not be bootstrapped because it could not be converted to this configuration later",
+			field.Instead)}
 	}
+
 	if owners := observed.Stored.Owners; len(owners) > 0 && !slices.Contains(owners, cl.UID) {
 		// The Secret can be garbage-collected at any moment, which would leave a cluster built
 		// from it without an identity.
@@ -253,9 +273,10 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint:    "to adopt the previous cluster, remove metadata.ownerReferences from the Secret",
 		}}
 	}
+
 	if observed.DataDirConflict != "" {
 		hint := "use another directory, or run the two clusters on different nodes with spec.placement"
-		if observed.Stored.Bootstrapped { // its mons would not find their stores in another one
+		if observed.Stored.Bootstrapped { // its mons would not find their stores in another directory
 			hint = "run the two clusters on different nodes with spec.placement, or delete the one that is not needed"
 		}
 		return kit.Plan{Wait: &kit.Wait{
@@ -265,6 +286,7 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint: hint,
 		}}
 	}
+
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{Wait: &kit.Wait{
 			Reason: "CleanupConfirmed", Blocked: true, For: time.Hour,
@@ -272,24 +294,25 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Hint:    "remove that field, unless the cluster is to be destroyed",
 		}}
 	}
-	p := kit.Plan{
+
+	plan := kit.Plan{
 		Create:      []kit.Object{emptyOverride(cl, observed.Cluster)},
 		IfUnchanged: observed.Stored.Sources,
 		Conditions:  []kit.Condition{imagePinnedCondition(cl)},
 	}
-	v, ok := planVersion(cl, observed, &p)
-	p.Conditions = append(p.Conditions, releaseOld(v))
+	version, canContinue := planVersion(cl, observed, &plan)
+	plan.Conditions = append(plan.Conditions, releaseOld(version))
 
 	// The version is not accepted either while only a restore may start the cluster. That would start the other
 	// controllers, and would forbid going back to the release that the earlier cluster has run.
-	if w := awaitRestore(cl, observed); w != nil {
-		p.Status = nil
-		p.Events = nil
-		p.Await(w)
-	} else if ok {
-		planIdentity(cl, observed, v, &p)
+	if wait := awaitRestore(cl, observed); wait != nil {
+		plan.Status = nil
+		plan.Events = nil
+		plan.Await(wait)
+	} else if canContinue {
+		planIdentity(cl, observed, version, &plan)
 	}
-	return kit.Join(p, observed.Stores.Plan())
+	return kit.Join(plan, observed.Stores.Plan())
 }
 
 // awaitRestore returns the wait of a new CephCluster that has found an earlier cluster which it cannot adopt, or nil.
@@ -321,12 +344,13 @@ func validateSpec(cl *cephv1.CephCluster) error {
 }
 
 // emptyOverride builds the user's ceph.conf ConfigMap, created empty once so that pods can mount it.
-func emptyOverride(cl *cephv1.CephCluster, c podspec.Cluster) *corev1.ConfigMap {
+func emptyOverride(cl *cephv1.CephCluster, cluster podspec.Cluster) *corev1.ConfigMap {
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		ObjectMeta: metav1.ObjectMeta{Name: podspec.ConfigOverride, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
 		Data:       map[string]string{"config": ""},
 	}
+
 	// Let the cluster's Helm release adopt it when configOverride is set later.
 	for _, key := range []string{"meta.helm.sh/release-name", "meta.helm.sh/release-namespace"} {
 		if value := cl.Annotations[key]; value != "" {

@@ -25,31 +25,38 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 	if pods.Bootstrapped(cl) {
 		return nil
 	}
+
 	list, err := kube.List(ctx, c.Cache, &cephv1.CephClusterList{})
 	if err != nil {
 		return fmt.Errorf("listing CephClusters: %w", err)
 	}
+
 	var nodes *corev1.NodeList
 	for i := range list.Items {
-		o := &list.Items[i]
-		if o.Namespace == cl.Namespace || o.Spec.External.Enable {
+		other := &list.Items[i]
+		if other.Namespace == cl.Namespace || other.Spec.External.Enable {
 			continue
 		}
-		sameDir := path.Clean(o.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
-		cameFirst := pods.Bootstrapped(o) || access.Precedes(o, cl)
+
+		sameDir := path.Clean(other.Spec.DataDirHostPath) == path.Clean(cl.Spec.DataDirHostPath)
+		cameFirst := pods.Bootstrapped(other) || access.Precedes(other, cl)
 		if !sameDir || !cameFirst {
 			continue
 		}
+
+		// The nodes are listed only once they are needed.
 		if nodes == nil {
-			if nodes, err = kube.List(ctx, c.Cache, &corev1.NodeList{}); err != nil {
+			nodes, err = kube.List(ctx, c.Cache, &corev1.NodeList{})
+			if err != nil {
 				return fmt.Errorf("listing nodes: %w", err)
 			}
 		}
+
 		mine := candidateNodes(cl, nodes.Items)
-		theirs := candidateNodes(o, nodes.Items)
-		for _, n := range slices.Sorted(maps.Keys(mine)) {
-			if theirs[n] {
-				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", o.Namespace, o.Name, n)
+		theirs := candidateNodes(other, nodes.Items)
+		for _, node := range slices.Sorted(maps.Keys(mine)) {
+			if theirs[node] {
+				observed.DataDirConflict = fmt.Sprintf("CephCluster %s/%s, which may run on node %s too", other.Namespace, other.Name, node)
 				return nil
 			}
 		}
@@ -61,22 +68,25 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
 	out := map[string]bool{}
 	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
-		na := cl.Spec.Placement.ForDaemon(key).NodeAffinity
-		var want *nodeaffinity.NodeSelector
-		if na != nil && na.RequiredDuringSchedulingIgnoredDuringExecution != nil {
+		affinity := cl.Spec.Placement.ForDaemon(key).NodeAffinity
+		var selector *nodeaffinity.NodeSelector
+		if affinity != nil && affinity.RequiredDuringSchedulingIgnoredDuringExecution != nil {
 			var err error
-			if want, err = nodeaffinity.NewNodeSelector(na.RequiredDuringSchedulingIgnoredDuringExecution); err != nil {
-				continue // no pod with such an affinity is made
+			selector, err = nodeaffinity.NewNodeSelector(affinity.RequiredDuringSchedulingIgnoredDuringExecution)
+			if err != nil {
+				continue // no pod can be created with an invalid affinity
 			}
 		}
+
 		for i := range nodes {
-			if want == nil || want.Match(&nodes[i]) {
+			if selector == nil || selector.Match(&nodes[i]) {
 				out[nodes[i].Name] = true
 			}
 		}
 	}
-	for _, n := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
-		out[n.Name] = true
+
+	for _, node := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
+		out[node.Name] = true
 	}
 	return out
 }

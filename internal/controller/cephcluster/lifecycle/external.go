@@ -43,7 +43,7 @@ type Provider struct {
 	// Failure is why the provider could not be read. The remaining fields are valid only if it is nil.
 	Failure *kit.Wait
 	Monmap  mon.Map
-	// Version is that of the oldest mon.
+	// Version is the version of the oldest mon.
 	Version release.Version
 	// Mgrs is read only with spec.monitoring.enabled.
 	Mgrs mgr.Map
@@ -61,6 +61,7 @@ func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster
 	if observed.OlderCluster != "" {
 		return observed, nil
 	}
+
 	observed.Stored, err = c.ReadingProviders().Open(ctx, cl)
 	if err != nil {
 		return observed, err
@@ -69,38 +70,45 @@ func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster
 	if observed.Stored.Import.Problem != nil {
 		return observed, nil
 	}
+
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
-	p := &observed.Provider
-	p.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret)
+
+	provider := &observed.Provider
+	provider.Local, err = c.findLocalCluster(ctx, observed.Stored.Import.Secret)
 	if err != nil {
 		return observed, err
 	}
-	if len(p.Local) > 0 {
+	if len(provider.Local) > 0 {
 		return observed, nil
 	}
-	p.Failure = observed.Stored.ProviderFailed(p.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
-	if err := c.observeMetrics(ctx, cl, p); err != nil {
+
+	provider.Failure = observed.Stored.ProviderFailed(provider.query(ctx, observed.Stored.Ceph, cl.Spec.Monitoring.Enabled))
+	if err := c.observeMetrics(ctx, cl, provider); err != nil {
 		return observed, err
 	}
+
 	if runsDaemons(observed.Stored) {
 		err = c.readVersionJob(ctx, cl, &observed)
 	}
 	return observed, err
 }
 
-func (p *Provider) query(ctx context.Context, c ceph.Commander, mgrs bool) error {
+// query reads the provider's monmap and version and, with withMgrs, its mgr map.
+func (p *Provider) query(ctx context.Context, commander ceph.Commander, withMgrs bool) error {
 	ctx, cancel := context.WithTimeout(ctx, access.ProviderTimeout)
 	defer cancel()
-	quorum, err := mon.New(c).QuorumStatus(ctx)
+
+	quorum, err := mon.New(commander).QuorumStatus(ctx)
 	if err != nil {
 		return err
 	}
-	running, err := rollout.Running(ctx, c)
+
+	running, err := rollout.Running(ctx, commander)
 	p.Monmap = quorum.Monmap
 	p.Version = running.Oldest(names.Mon)
-	if err == nil && mgrs {
-		p.Mgrs, err = mgr.New(c).Dump(ctx)
+	if err == nil && withMgrs {
+		p.Mgrs, err = mgr.New(commander).Dump(ctx)
 	}
 	return err
 }
@@ -113,6 +121,7 @@ func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret
 	if secret.Annotations[names.BootstrappedForAnnotation] != "" {
 		return []string{"annotation " + names.BootstrappedForAnnotation + " of Secret " + secret.Name}, nil
 	}
+
 	retained, err := c.listRetained(ctx, secret.Namespace)
 	if err != nil {
 		return nil, err
@@ -120,9 +129,10 @@ func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret
 	for _, obj := range slices.DeleteFunc(retained, needsFinalizer) {
 		local = append(local, kit.Name(obj))
 	}
-	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(secret.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
-	for i := range mons.Items {
-		local = append(local, kit.Name(&mons.Items[i]))
+
+	monDeployments, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(secret.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
+	for i := range monDeployments.Items {
+		local = append(local, kit.Name(&monDeployments.Items[i]))
 	}
 	return local, err
 }
@@ -142,24 +152,24 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	}
 
 	// The record exists before the provider has answered, because the plugin needs its label to explain a bad import.
-	var p kit.Plan
+	var plan kit.Plan
 	if !imported.Recorded {
-		p.Create = []kit.Object{providerRecord(observed.Cluster, access.ProviderMons{})}
+		plan.Create = []kit.Object{providerRecord(observed.Cluster, access.ProviderMons{})}
 	}
 	if imported.Problem != nil {
-		p.Wait = imported.Problem
-		return p
+		plan.Wait = imported.Problem
+		return plan
 	}
 
-	p.Wait = provider.Failure
-	p.Next = cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)
-	if s := imported.Secret; s.Annotations[names.ImportedAnnotation] == "" || s.Labels[names.OwnedLabel] == "" {
-		p.Do = []kit.Action{markImported(&corev1.Secret{ObjectMeta: s.ObjectMeta})}
+	plan.Wait = provider.Failure
+	plan.Next = cl.Spec.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(providerPoll)
+	if secret := imported.Secret; secret.Annotations[names.ImportedAnnotation] == "" || secret.Labels[names.OwnedLabel] == "" {
+		plan.Do = []kit.Action{markImported(&corev1.Secret{ObjectMeta: secret.ObjectMeta})}
 	}
-	if p.Wait != nil || len(p.Do) > 0 {
-		return p
+	if plan.Wait != nil || len(plan.Do) > 0 {
+		return plan
 	}
-	return kit.Join(kit.Plan{Next: p.Next}, followMons(cl, observed), planMetrics(cl, observed), planImage(cl, observed))
+	return kit.Join(kit.Plan{Next: plan.Next}, followMons(cl, observed), planMetrics(cl, observed), planImage(cl, observed))
 }
 
 func providerRecord(cluster podspec.Cluster, mons access.ProviderMons) *corev1.ConfigMap {
@@ -176,27 +186,29 @@ func providerRecord(cluster podspec.Cluster, mons access.ProviderMons) *corev1.C
 
 // markImported keeps the operator from ever managing the Secret's cluster, and brings the Secret into
 // the cache. It is a patch, because the content remains the user's.
-func markImported(s *corev1.Secret) kit.Patch {
-	return kit.Edit("marking "+kit.Name(s)+" as imported", s, func(s *corev1.Secret) {
-		metav1.SetMetaDataAnnotation(&s.ObjectMeta, names.ImportedAnnotation, "true")
-		metav1.SetMetaDataLabel(&s.ObjectMeta, names.OwnedLabel, "true")
+func markImported(secret *corev1.Secret) kit.Patch {
+	return kit.Edit("marking "+kit.Name(secret)+" as imported", secret, func(secret *corev1.Secret) {
+		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, names.ImportedAnnotation, "true")
+		metav1.SetMetaDataLabel(&secret.ObjectMeta, names.OwnedLabel, "true")
 	})
 }
 
 // followMons records the monmap, and replaces the imported mon endpoints with it. Mons out of quorum stay listed, since
 // they may be the only ones left later.
-func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	list := observed.Stored.Import.Mons
 	followed := access.ProviderMons{FSID: observed.Stored.Identity.FSID}
 	monmap := observed.Provider.Monmap
 	live := observed.Stored.Import.Endpoints
 	data := maps.Clone(live.Data)
+
 	if !cl.Spec.HealthCheck.DaemonHealth.Monitor.Disabled {
-		v2 := cl.Spec.Network.RequiresMsgr2() || list.OnPortV2() || slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool {
+		usesV2 := cl.Spec.Network.RequiresMsgr2() || list.OnPortV2() || slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool {
 			return m.PublicAddrs.Of("v2") == list.Mons[m.Name].Addr.String()
 		})
-		if list, _, p.Err = endpoints.FromMonmap(monmap, v2); p.Err != nil {
-			return p
+		list, _, plan.Err = endpoints.FromMonmap(monmap, usesV2)
+		if plan.Err != nil {
+			return plan
 		}
 		followed.Pairs = list.Pairs()
 	}
@@ -206,57 +218,66 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 		data["data"] = pairs
 	}
 	if pairs != observed.Stored.List.Pairs() {
-		p.Events = []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
+		plan.Events = []kit.Event{{Reason: "MonsChanged", Message: "the provider's mons are " + pairs}}
 	}
 
 	// The record comes first, because other controllers read it when the imported ConfigMap changes.
-	p.Apply = []kit.Object{
+	plan.Apply = []kit.Object{
 		providerRecord(observed.Cluster, followed),
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data},
 	}
 	// Daemons that were started with the admin key keep running after it is withdrawn.
 	if cl.Spec.CephVersion.Image != "" {
-		p.Apply = append(p.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{
+		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{
 			"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members()),
 		}))
 	}
-	return p
+	return plan
 }
 
 // planImage sets status.version: to the image for local daemons once that is accepted, and otherwise to
 // the provider's version. A bad image never blocks the connection.
-func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	next := cl.DeepCopy()
 	provider := observed.Provider.Version
-	if v := cl.Status.CephVersion; v == nil || v.Image == "" || !runsDaemons(observed.Stored) {
+	current := cl.Status.CephVersion
+	hasAcceptedImage := current != nil && current.Image != ""
+	if !hasAcceptedImage || !runsDaemons(observed.Stored) {
 		next.Status.CephVersion = &cephv1.ClusterVersion{Version: provider.Label()}
 	}
-	p.Status = next
-	p.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOld(provider)}
+	plan.Status = next
+
+	plan.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOld(provider)}
 	refuse := func(reason, message string) {
-		c := &p.Conditions[0]
-		c.Status = metav1.ConditionFalse
-		c.Reason = reason
-		c.Message = message
+		accepted := &plan.Conditions[0]
+		accepted.Status = metav1.ConditionFalse
+		accepted.Reason = reason
+		accepted.Message = message
 	}
+
 	if runsDaemons(observed.Stored) {
-		p.Create = append(p.Create, emptyOverride(cl, observed.Cluster))
+		plan.Create = append(plan.Create, emptyOverride(cl, observed.Cluster))
 	}
+
 	detected, parseErr := release.Parse(observed.JobOutput)
 	verdict := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported)
 	specErr := validateSpec(cl)
+
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
-		p.Delete = append(p.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: names.VersionJob, Namespace: cl.Namespace}})
+		plan.Delete = append(plan.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: names.VersionJob, Namespace: cl.Namespace}})
 	case specErr != nil:
 		refuse(kit.ReasonInvalidSpec, specErr.Error())
+
 	case parseErr != nil:
-		detectVersion(cl, observed, &p)
-		refuse(p.Wait.Reason, p.Wait.Message)
-		if !p.Wait.Blocked {
-			p.Conditions[0].Status = metav1.ConditionUnknown
+		// The wait for the version Job is reported in the condition instead, so that it does not block the connection.
+		detectVersion(cl, observed, &plan)
+		refuse(plan.Wait.Reason, plan.Wait.Message)
+		if !plan.Wait.Blocked {
+			plan.Conditions[0].Status = metav1.ConditionUnknown
 		}
-		p.Wait = nil
+		plan.Wait = nil
+
 	case !verdict.OK():
 		refuse(kit.ReasonInvalidSpec, "spec.cephVersion.image: "+verdict.Refusal)
 	case !provider.AtLeast(release.V(detected.Major, detected.Minor, detected.Patch)):
@@ -264,7 +285,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 	default:
 		next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
 	}
-	return p
+	return plan
 }
 
 // imported reports whether the namespace's identity is that of an external cluster.
@@ -280,24 +301,26 @@ func (l *Deletion) imported() bool {
 func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
 	mayBeLocal := func(obj kit.Object) bool {
-		s, isSecret := obj.(*corev1.Secret)
-		hasMonKey := isSecret && identity.HasMonKey(s.Data)
+		secret, isSecret := obj.(*corev1.Secret)
+		hasMonKey := isSecret && identity.HasMonKey(secret.Data)
 		return !needsFinalizer(obj) || hasMonKey
 	}
+
 	if !cl.Spec.IsExternal() || slices.ContainsFunc(deletion.Retained, mayBeLocal) {
-		p := releaseRetained(cl, observed)
-		p.Delete = slices.Clone(deletion.Leftovers)
-		p.Events = nil
-		return p
+		plan := releaseRetained(cl, observed)
+		plan.Delete = slices.Clone(deletion.Leftovers)
+		plan.Events = nil
+		return plan
 	}
-	p := kit.Plan{Delete: slices.Clone(deletion.Leftovers)}
-	p.Delete = append(p.Delete, emptyOverride(cl, observed.Cluster))
+
+	plan := kit.Plan{Delete: slices.Clone(deletion.Leftovers)}
+	plan.Delete = append(plan.Delete, emptyOverride(cl, observed.Cluster))
 	for _, name := range []string{
 		identity.OperatorCredentials, endpoints.Secret,
 		clientprofile.SecretRBDNode, clientprofile.SecretRBDProvisioner, clientprofile.SecretCephFSNode, clientprofile.SecretCephFSProvisioner,
 	} {
-		p.Delete = append(p.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
+		plan.Delete = append(plan.Delete, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: name}})
 	}
-	p.Do = deleteRetained(deletion)
-	return p
+	plan.Do = deleteRetained(deletion)
+	return plan
 }

@@ -28,78 +28,91 @@ const (
 	metricsPort    = "http-external-metrics"
 )
 
-func (c *Controller) observeMetrics(ctx context.Context, cl *cephv1.CephCluster, p *Provider) (err error) {
-	p.Monitor, p.MonitorErr = c.LookupOptional(ctx, daemonspec.MonitorRef(cl.Namespace, daemonspec.MgrMonitor), cl.Spec.Monitoring.Enabled)
+func (c *Controller) observeMetrics(ctx context.Context, cl *cephv1.CephCluster, provider *Provider) (err error) {
+	provider.Monitor, provider.MonitorErr = c.LookupOptional(ctx, daemonspec.MonitorRef(cl.Namespace, daemonspec.MgrMonitor), cl.Spec.Monitoring.Enabled)
 	if cl.Spec.Monitoring.Enabled {
-		p.Slice, err = kube.Lookup[discoveryv1.EndpointSlice](ctx, kube.CacheFirst(c.Cache, c.Live), kit.Key{Namespace: cl.Namespace, Name: metricsService})
+		provider.Slice, err = kube.Lookup[discoveryv1.EndpointSlice](ctx, kube.CacheFirst(c.Cache, c.Live), kit.Key{Namespace: cl.Namespace, Name: metricsService})
 	}
 	return err
 }
 
 // activeMgr returns where the active mgr serves metrics, or the zero Addr.
-func activeMgr(m mgr.Map) netip.Addr {
-	if u, err := url.Parse(m.Services["prometheus"]); err == nil {
+func activeMgr(mgrs mgr.Map) netip.Addr {
+	if u, err := url.Parse(mgrs.Services["prometheus"]); err == nil {
 		if addr, _ := netip.ParseAddr(u.Hostname()); addr.IsGlobalUnicast() {
 			return addr
 		}
 	}
-	addr, _ := netip.ParseAddrPort(cmp.Or(m.ActiveAddrs.Of("v2"), m.ActiveAddrs.Of("v1")))
+
+	addr, _ := netip.ParseAddrPort(cmp.Or(mgrs.ActiveAddrs.Of("v2"), mgrs.ActiveAddrs.Of("v1")))
 	return addr.Addr()
 }
 
-// planMetrics publishes the active mgr, followed by those of the spec, in one slice per IP family.
-func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
+// planMetrics publishes the active mgr, followed by the spec's mgrs, in one EndpointSlice per IP family.
+func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	spec := &cl.Spec.Monitoring
 	meta := func(name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: cl.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner},
 			Labels: map[string]string{"app": "rook-ceph-mgr", names.ClusterLabel: cl.Namespace}}
 	}
-	want := func(obj kit.Object, needed bool) {
+	applyOrDelete := func(obj kit.Object, needed bool) {
 		if spec.Enabled && needed {
-			p.Apply = append(p.Apply, obj)
+			plan.Apply = append(plan.Apply, obj)
 		} else {
-			p.Delete = append(p.Delete, obj)
+			plan.Delete = append(plan.Delete, obj)
 		}
 	}
-	addrs := []netip.Addr{activeMgr(observed.Provider.Mgrs)}
-	valid := kit.Condition{Type: names.ConditionExternalMetricsConfigured}
+
+	configured := kit.Condition{Type: names.ConditionExternalMetricsConfigured}
 	monitor := observed.Provider.Monitor
 	err := observed.Provider.MonitorErr
+
 	switch {
 	case spec.Enabled && (err != nil || !monitor.Installed):
-		valid.Status = metav1.ConditionFalse
-		valid.Reason = "NoServiceMonitors"
+		configured.Status = metav1.ConditionFalse
+		configured.Reason = "NoServiceMonitors"
 		missingCRD := cephv1.WithHint("the ServiceMonitor CRD is not installed", "install the Prometheus operator, or set the field to false")
-		valid.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
+		configured.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
 	case spec.Enabled || monitor.Ours:
-		want(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)), true)
+		monitorLabels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)
+		applyOrDelete(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, monitorLabels), true)
 	}
-	for i, e := range spec.ExternalMgrEndpoints {
-		if addr, _ := netip.ParseAddr(e.IP); !addr.IsGlobalUnicast() || addr.Zone() != "" || addr.Is4In6() {
-			valid.Status = metav1.ConditionFalse
-			valid.Reason = kit.ReasonInvalidSpec
-			valid.Message = fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, e.IP)
+
+	addrs := []netip.Addr{activeMgr(observed.Provider.Mgrs)}
+	for i, endpoint := range spec.ExternalMgrEndpoints {
+		addr, _ := netip.ParseAddr(endpoint.IP)
+		routable := addr.IsGlobalUnicast() && addr.Zone() == "" && !addr.Is4In6()
+		if !routable {
+			configured.Status = metav1.ConditionFalse
+			configured.Reason = kit.ReasonInvalidSpec
+			configured.Message = fmt.Sprintf("spec.monitoring.externalMgrEndpoints[%d].ip: %q is not a routable IP address", i, endpoint.IP)
 		} else if !slices.Contains(addrs, addr) {
 			addrs = append(addrs, addr)
 		}
 	}
-	p.Conditions = []kit.Condition{valid}
-	want(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
+	plan.Conditions = []kit.Condition{configured}
+
+	applyOrDelete(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
 		Ports: []corev1.ServicePort{{Name: metricsPort, Port: cephv1.DefaultMetricsPort, Protocol: corev1.ProtocolTCP}},
 	}}, true)
+
 	// The family of a slice is immutable, and Rook's may be either.
 	first := discoveryv1.AddressTypeIPv4
 	if s := observed.Provider.Slice; s != nil {
 		first = s.AddressType
 	}
+
 	for _, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
 		slice := &discoveryv1.EndpointSlice{ObjectMeta: meta(metricsService + "-" + strings.ToLower(string(family))), AddressType: family,
 			Ports: []discoveryv1.EndpointPort{{Name: new(metricsPort), Port: new(int32(spec.EffectiveExternalPort())), Protocol: new(corev1.ProtocolTCP)}}}
 		slice.Labels[discoveryv1.LabelServiceName] = metricsService
+
+		// The slice of the first family has no suffix, so one with the suffix must not remain.
 		if family == first {
-			want(slice.DeepCopy(), false)
+			applyOrDelete(slice.DeepCopy(), false)
 			slice.Name = metricsService
 		}
+
 		for _, addr := range addrs {
 			if addr.IsGlobalUnicast() && addr.Is4() == (family == discoveryv1.AddressTypeIPv4) {
 				slice.Endpoints = append(slice.Endpoints, discoveryv1.Endpoint{
@@ -107,7 +120,7 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (p kit.Plan) {
 				})
 			}
 		}
-		want(slice, len(slice.Endpoints) > 0)
+		applyOrDelete(slice, len(slice.Endpoints) > 0)
 	}
-	return p
+	return plan
 }

@@ -27,15 +27,17 @@ import (
 
 // generateIdentity generates the identity for a new cluster. This is not an effect: the identity
 // is discarded unless the plan stores it.
-func (c *Controller) generateIdentity(observed *Observed, v release.Version) error {
+func (c *Controller) generateIdentity(observed *Observed, version release.Version) error {
 	random := c.Random
 	if random == nil {
 		random = rand.Reader
 	}
+
 	cipher := identity.AES
-	if v.Has(release.AES256K) {
+	if version.Has(release.AES256K) {
 		cipher = identity.AES256K
 	}
+
 	id, err := identity.New(random, cipher, observed.Now)
 	if err != nil {
 		return fmt.Errorf("generating the cluster identity: %w", err)
@@ -51,25 +53,29 @@ func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephClus
 	if observed.Stored.Bootstrapped {
 		return nil // already bootstrapped
 	}
+
 	match := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"}}
-	deps, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
+	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
-	for _, d := range deps.Items {
+	for _, d := range mons.Items {
 		observed.Traces.Mons = append(observed.Traces.Mons, "Deployment "+d.Name)
 	}
-	claims, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
+
+	pvcs, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, match...)
 	if err != nil {
 		return fmt.Errorf("looking for mons of an earlier cluster: %w", err)
 	}
-	for _, p := range claims.Items {
-		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+p.Name)
+	for _, pvc := range pvcs.Items {
+		observed.Traces.Mons = append(observed.Traces.Mons, "PersistentVolumeClaim "+pvc.Name)
 	}
-	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		observed.Traces.Ran = "this CephCluster has run with fsid " + st.FSID
+
+	if cephStatus := cl.Status.CephStatus; cephStatus != nil && cephStatus.FSID != "" {
+		observed.Traces.Ran = "this CephCluster has run with fsid " + cephStatus.FSID
 		return nil
 	}
+
 	osds, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-osd"})
 	if err != nil {
 		return fmt.Errorf("looking for OSDs of an earlier cluster: %w", err)
@@ -93,58 +99,66 @@ func (c *Controller) findEarlierStores(ctx context.Context, cl *cephv1.CephClust
 }
 
 // planIdentity creates the identity once and applies the keyring Secrets derived from it.
-func planIdentity(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) {
 	if !observed.Stored.Bootstrapped {
-		planBootstrap(cl, observed, v, p)
+		planBootstrap(cl, observed, version, plan)
 		return
 	}
+
 	id := observed.Stored.Identity
 	if why := identityMismatch(cl, id.FSID); why != "" {
-		p.Await(&kit.Wait{
+		plan.Await(&kit.Wait{
 			Reason: "IdentityMismatch", Blocked: true, Message: why + "; its keys will not be distributed to the daemons",
 			Hint: "restore the correct Secret " + identity.Secret, For: time.Minute,
 		})
 		return
 	}
+
 	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
 	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
 	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
-	p.Apply = append(p.Apply, mons, admin)
+	plan.Apply = append(plan.Apply, mons, admin)
+
 	for _, retain := range observed.StillOwned {
-		p.Do = append(p.Do, retain)
+		plan.Do = append(plan.Do, retain)
 	}
+
+	// A mon's PVC is released only while the namespace is not being deleted: see findMonPVCChanges.
 	for _, retain := range observed.MonPVCs {
 		if retain.Protected {
-			p.Do = append(p.Do, retain)
+			plan.Do = append(plan.Do, retain)
 		} else {
-			p.Do = append(p.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: retain})
+			plan.Do = append(plan.Do, kit.Confirmed{Check: NamespaceActive{Name: cl.Namespace}, Then: retain})
 		}
 	}
-	lost := kit.Condition{Type: names.ConditionIdentityDeleted}
+
+	deleted := kit.Condition{Type: names.ConditionIdentityDeleted}
 	if observed.Stored.Deleted {
-		lost.Status = metav1.ConditionTrue
-		lost.Reason = "HeldByFinalizer"
-		lost.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
+		deleted.Status = metav1.ConditionTrue
+		deleted.Reason = "HeldByFinalizer"
+		deleted.Message = "Secret " + identity.Secret + " has been deleted, and a terminating namespace, a quota, a policy or another finalizer " +
 			"prevents its recreation. Back it up, because the cluster's data is unusable without it; see " + names.DocsURL + "operations/mons.md"
 	}
-	p.Conditions = append(p.Conditions, lost)
+	plan.Conditions = append(plan.Conditions, deleted)
+
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
-		p.Do = append(p.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
+		plan.Do = append(plan.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
-	p.Do = append(p.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
+	plan.Do = append(plan.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
+
 	firstSeen := !observed.Stored.Protected || !pods.Bootstrapped(cl)
 	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
 	if firstSeen && neverRan && observed.Stored.HasEndpoints {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
+		plan.Events = append(plan.Events, kit.Event{Reason: "ClusterAdopted", Message: fmt.Sprintf("adopted Ceph cluster %s, retained from a previous CephCluster",
 			id.FSID)})
 	}
 }
 
 // planBootstrap stores a new identity, unless there is evidence of an earlier cluster.
-func planBootstrap(cl *cephv1.CephCluster, observed Observed, v release.Version, p *kit.Plan) {
+func planBootstrap(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) {
 	ok, why := observed.Traces.CanBootstrap()
 	if !ok {
-		p.Await(&kit.Wait{
+		plan.Await(&kit.Wait{
 			Reason: "IdentityLost", Blocked: true, Message: why + ", but Secret " + identity.Secret + " is missing; refusing to bootstrap a new cluster",
 			Hint: "restore the Secret from a backup; without one, scale the mons' Deployments to 0 and run kubectl castellan -n " + cl.Namespace + " restore; " +
 				"only if its data is not needed, remove what is left of the old cluster",
@@ -152,21 +166,25 @@ func planBootstrap(cl *cephv1.CephCluster, observed Observed, v release.Version,
 		})
 		return
 	}
+
 	if observed.NewIdentity == nil {
-		p.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
+		plan.Await(&kit.Wait{Reason: "VersionUnknown", Message: "the Ceph version of " + cl.Spec.CephVersion.Image + " is not known yet"})
 		return
 	}
-	s := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
-	s.OwnerReferences = nil
-	s.Finalizers = []string{names.DisasterProtectionFinalizer}
-	s.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
-	p.Create = append(p.Create, s)
-	p.Events = append(p.Events, kit.Event{
+
+	// The identity has no owner and is protected by a finalizer, because it has to outlive the CephCluster.
+	secret := cephx.Opaque(observed.Cluster, identity.Secret, observed.NewIdentity.Data())
+	secret.OwnerReferences = nil
+	secret.Finalizers = []string{names.DisasterProtectionFinalizer}
+	secret.Annotations = map[string]string{names.BootstrappedForAnnotation: string(cl.UID)}
+	plan.Create = append(plan.Create, secret)
+
+	plan.Events = append(plan.Events, kit.Event{
 		Reason:  "ClusterBootstrapped",
-		Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, v),
+		Message: fmt.Sprintf("bootstrapping a new Ceph cluster with fsid %s, Ceph %s", observed.NewIdentity.FSID, version),
 	})
 	if nodes := observed.Stores.Unchecked(); len(nodes) > 0 {
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "NodesNotChecked", Message: fmt.Sprintf(
+		plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: "NodesNotChecked", Message: fmt.Sprintf(
 			"these nodes could not be checked for an earlier cluster: %s; if they hold one, see %soperations/restore-without-backup.md",
 			kit.Few(nodes), names.DocsURL)})
 	}
@@ -187,9 +205,9 @@ func annotateIdentity(sources []kit.Object, annotations map[string]string) []kit
 // identityMismatch returns a message if fsid differs from the one this CephCluster has run with,
 // or "". Restoring the wrong cluster's Secret is an easy mistake.
 func identityMismatch(cl *cephv1.CephCluster, fsid string) string {
-	st := cl.Status.CephStatus
-	if st == nil || st.FSID == "" || fsid == "" || st.FSID == fsid {
+	cephStatus := cl.Status.CephStatus
+	if cephStatus == nil || cephStatus.FSID == "" || fsid == "" || cephStatus.FSID == fsid {
 		return ""
 	}
-	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, st.FSID)
+	return fmt.Sprintf("Secret %s belongs to cluster %s, but this CephCluster has run with fsid %s", identity.Secret, fsid, cephStatus.FSID)
 }

@@ -28,36 +28,42 @@ type Outlook struct {
 	NoReturn string
 }
 
-// Assume plans as if the version Job had found v in the desired image. It is for dry runs.
-func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, v release.Version) (o Outlook, _ error) {
+// Assume plans as if the version Job had found version in the desired image. It is for dry runs.
+func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, version release.Version) (outlook Outlook, _ error) {
 	observed, err := c.Observe(ctx, cl)
 	if err != nil {
-		return o, err
+		return outlook, err
 	}
-	observed.JobOutput = "ceph version " + v.String()
+
+	observed.JobOutput = "ceph version " + version.String()
+
 	if cl.Spec.IsExternal() {
-		o.Unused = !runsDaemons(observed.Stored)
+		outlook.Unused = !runsDaemons(observed.Stored)
 		if c := planImage(cl, observed).Conditions[0]; c.Status == metav1.ConditionFalse {
-			o.Refusal = errors.New(c.Message)
+			outlook.Refusal = errors.New(c.Message)
 		}
-		return o, nil
+		return outlook, nil
 	}
-	var p kit.Plan
-	planVersion(cl, observed, &p)
-	o.Refusal = p.Err
-	o.Health = "passes with " + observed.Health.Status
-	for _, e := range p.Events {
-		if e.Warning {
-			o.Warnings = append(o.Warnings, e.Message)
+
+	var plan kit.Plan
+	planVersion(cl, observed, &plan)
+	outlook.Refusal = plan.Err
+
+	outlook.Health = "passes with " + observed.Health.Status
+	for _, event := range plan.Events {
+		if event.Warning {
+			outlook.Warnings = append(outlook.Warnings, event.Message)
 		}
 	}
+
 	if cl.Spec.SkipUpgradeChecks {
-		o.Health = "not checked, because of spec.skipUpgradeChecks"
-	} else if w := cmp.Or(p.Wait, rollout.HealthGate(names.Mon, observed.Health)); w != nil {
-		o.Health = w.String()
+		outlook.Health = "not checked, because of spec.skipUpgradeChecks"
+	} else if wait := cmp.Or(plan.Wait, rollout.HealthGate(names.Mon, observed.Health)); wait != nil {
+		outlook.Health = wait.String()
 	}
-	if from := observed.Running.Oldest(names.Mon); !from.IsZero() && !from.CanFollow(v) {
-		o.NoReturn = fmt.Sprintf("the restart of the last mon; after that, Ceph %s is refused", from)
+
+	if from := observed.Running.Oldest(names.Mon); !from.IsZero() && !from.CanFollow(version) {
+		outlook.NoReturn = fmt.Sprintf("the restart of the last mon; after that, Ceph %s is refused", from)
 	}
-	return o, nil
+	return outlook, nil
 }

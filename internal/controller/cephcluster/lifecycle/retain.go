@@ -77,13 +77,13 @@ func hasProtection(obj client.Object) bool {
 }
 
 // retain executes Retain against the live object.
-func (c *Controller) retain(ctx context.Context, r Retain) error {
-	live, err := kube.NewLike(nil, r.Object)
+func (c *Controller) retain(ctx context.Context, action Retain) error {
+	live, err := kube.NewLike(nil, action.Object)
 	if err != nil {
-		return fmt.Errorf("%s: %w", r, err)
+		return fmt.Errorf("%s: %w", action, err)
 	}
 
-	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(r.Object), live)
+	found, err := kube.Get(ctx, c.Live, client.ObjectKeyFromObject(action.Object), live)
 	if err != nil {
 		return err
 	}
@@ -93,18 +93,18 @@ func (c *Controller) retain(ctx context.Context, r Retain) error {
 
 	// Kubernetes refuses to add a finalizer to an object that is being deleted.
 	if !live.GetDeletionTimestamp().IsZero() && !hasProtection(live) {
-		r.Protected = false
+		action.Protected = false
 	}
 
-	owners, finalizers, upToDate := r.desiredMetadata(live)
+	owners, finalizers, upToDate := action.desiredMetadata(live)
 	if upToDate {
 		return nil
 	}
 
-	return kit.Write(ctx, kit.Edit(r.String(), live, func(obj kit.Object) {
+	return kit.Write(ctx, kit.Edit(action.String(), live, func(obj kit.Object) {
 		obj.SetOwnerReferences(owners)
 		obj.SetFinalizers(finalizers)
-		if r.Protected {
+		if action.Protected {
 			// The label brings the object into the cache, where access.Reader looks first.
 			obj.SetLabels(labels.Merge(obj.GetLabels(), labels.Set{names.OwnedLabel: "true"}))
 		}
@@ -115,7 +115,8 @@ func (c *Controller) retain(ctx context.Context, r Retain) error {
 // being deleted or repaired, it only finishes a recreation that has begun.
 func (c *Controller) findDeleted(ctx context.Context, cl *cephv1.CephCluster) (kit.Action, error) {
 	var objs []kit.Object
-	if cl.DeletionTimestamp == nil && !cl.Spec.IsExternal() && cl.Annotations[names.MonRepairAnnotation] == "" {
+	beingRepaired := cl.Annotations[names.MonRepairAnnotation] != ""
+	if cl.DeletionTimestamp == nil && !cl.Spec.IsExternal() && !beingRepaired {
 		objs = []kit.Object{
 			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}},
 			&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}},
@@ -203,9 +204,9 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 		all = append(all, &pvcs.Items[i])
 	}
 
-	all = slices.DeleteFunc(all, func(o kit.Object) bool { return !isRetained(o) })
-	for _, o := range all {
-		o.SetResourceVersion("") // releasing the object changes it
+	all = slices.DeleteFunc(all, func(obj kit.Object) bool { return !isRetained(obj) })
+	for _, obj := range all {
+		obj.SetResourceVersion("") // releasing the object changes it
 	}
 
 	// The identity Secret is handled last, so that it still marks the work as unfinished after an interruption.
@@ -291,21 +292,21 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 	// The status may have been lost, so any one sign of data is enough. If Ran is wrongly false, the deletion removes the
 	// identity of a cluster that has data.
 	deletion.Ran = cl.Status.CephStatus != nil && cl.Status.CephStatus.FSID != ""
-	for _, o := range deletion.Retained {
-		switch o := o.(type) {
+	for _, obj := range deletion.Retained {
+		switch obj := obj.(type) {
 		case *corev1.Secret:
-			if isOSDKey(o) {
+			if isOSDKey(obj) {
 				continue
 			}
 
 			// An identity that was not generated for this CephCluster is that of an earlier cluster, whose data may still exist.
-			fsid = strings.TrimSpace(string(o.Data["fsid"]))
-			inherited := o.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
+			fsid = strings.TrimSpace(string(obj.Data["fsid"]))
+			inherited := obj.Annotations[names.BootstrappedForAnnotation] != string(cl.UID)
 			deletion.Ran = deletion.Ran || inherited
 		case *corev1.ConfigMap:
-			if o.Name == endpoints.ConfigMap {
+			if obj.Name == endpoints.ConfigMap {
 				// A list that cannot be parsed may name mons all the same.
-				mons, err := endpoints.Parse(o.Data)
+				mons, err := endpoints.Parse(obj.Data)
 				mayListMons := err != nil || len(mons.Mons) > 0
 				deletion.Ran = deletion.Ran || mayListMons
 			}
@@ -314,9 +315,9 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 
 	// This cluster creates the PVC of a mon only after its identity. Any other may hold the store of an earlier cluster,
 	// as when only the PVCs of a namespace were restored.
-	for _, o := range deletion.Retained {
-		earlier := fsid == "" || o.GetCreationTimestamp().Time.Before(cl.CreationTimestamp.Time)
-		deletion.Ran = deletion.Ran || (isMonVolume(o) && earlier)
+	for _, obj := range deletion.Retained {
+		earlier := fsid == "" || obj.GetCreationTimestamp().Time.Before(cl.CreationTimestamp.Time)
+		deletion.Ran = deletion.Ran || (isMonVolume(obj) && earlier)
 	}
 
 	return fsid, nil
@@ -335,41 +336,41 @@ func guardsData(o kit.Object) bool {
 // they do not block namespace deletion, except from those for which guardsData is true. If an OSD's PVC is among
 // those, everything else that a restore needs keeps its finalizer too.
 func releaseRetained(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	var p kit.Plan
+	var plan kit.Plan
 	var retained []string
-	osdsProtected := slices.ContainsFunc(observed.Deletion.Retained, func(o kit.Object) bool { return isOSDVolume(o) && guardsData(o) })
+	osdsProtected := slices.ContainsFunc(observed.Deletion.Retained, func(obj kit.Object) bool { return isOSDVolume(obj) && guardsData(obj) })
 
-	for _, o := range observed.Deletion.Retained {
-		retained = append(retained, kit.Name(o))
+	for _, obj := range observed.Deletion.Retained {
+		retained = append(retained, kit.Name(obj))
 
-		neededForRestore := osdsProtected && hasProtection(o)
-		r := Retain{Object: o, Protected: guardsData(o) || neededForRestore}
-		if r.isDone() {
+		neededForRestore := osdsProtected && hasProtection(obj)
+		release := Retain{Object: obj, Protected: guardsData(obj) || neededForRestore}
+		if release.isDone() {
 			continue
 		}
 		// Nothing is lost if the object keeps its finalizer or is not being deleted, so these need no check.
-		if r.Protected || o.GetDeletionTimestamp().IsZero() {
-			p.Do = append(p.Do, r)
+		if release.Protected || obj.GetDeletionTimestamp().IsZero() {
+			plan.Do = append(plan.Do, release)
 			continue
 		}
 
 		// The object is terminating, so removing the finalizer would lose it.
-		p.Do = append(p.Do, kit.Confirmed{Check: NamespaceTerminating{Object: o}, Then: r})
-		p.Conditions = []kit.Condition{{
+		plan.Do = append(plan.Do, kit.Confirmed{Check: NamespaceTerminating{Object: obj}, Then: release})
+		plan.Conditions = []kit.Condition{{
 			Type:    names.ConditionDeletionIsBlocked,
 			Status:  metav1.ConditionTrue,
 			Reason:  reasonRetainedDeleted,
-			Message: kit.Name(o) + " is being deleted, either directly or with its namespace",
+			Message: kit.Name(obj) + " is being deleted, either directly or with its namespace",
 		}}
 	}
 
 	if len(retained) > 0 {
-		p.Events = append(p.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
+		plan.Events = append(plan.Events, kit.Event{Reason: "ClusterRetained", Message: fmt.Sprintf(
 			"the disks and the mons' stores of the Ceph cluster %s are untouched; retained objects: %s. A new CephCluster in namespace %s will adopt the cluster. "+
 				"To destroy it, create one with spec.cleanupPolicy.confirmation: %s and delete that",
 			observed.Cluster.FSID, kit.Few(retained), cl.Namespace, cephv1.DeleteDataDirOnHostsConfirmation)})
 	}
-	return p
+	return plan
 }
 
 const reasonRetainedDeleted = "RetainedObjectDeleted"
@@ -394,16 +395,16 @@ func probeNamespace(ctx context.Context, name string) error {
 	return kit.DryRunCreate(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}})
 }
 
-func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*kit.Wait, error) {
-	err := probeNamespace(ctx, n.Object.GetNamespace())
+func confirmNamespaceTerminating(ctx context.Context, check NamespaceTerminating) (*kit.Wait, error) {
+	err := probeNamespace(ctx, check.Object.GetNamespace())
 	switch {
 	case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 		return nil, nil
 	case err != nil:
-		return nil, fmt.Errorf("asking whether namespace %s is being deleted: %w", n.Object.GetNamespace(), err)
+		return nil, fmt.Errorf("asking whether namespace %s is being deleted: %w", check.Object.GetNamespace(), err)
 	}
 
-	name := kit.Name(n.Object)
+	name := kit.Name(check.Object)
 	return &kit.Wait{
 		Reason: reasonRetainedDeleted, Blocked: true, For: time.Minute, Object: name,
 		Message: name + " has been deleted, and only its finalizer keeps it; the cluster's data is unusable without it",
@@ -415,16 +416,16 @@ func confirmNamespaceTerminating(ctx context.Context, n NamespaceTerminating) (*
 // any. A cluster that never ran may still have found the PVCs and keys of an earlier one.
 func deleteRetained(deletion *Deletion) []kit.Action {
 	var actions []kit.Action
-	for _, o := range deletion.Retained {
+	for _, obj := range deletion.Retained {
 		// A cluster that never ran has wiped nothing, so the OSDs' PVCs and keys that it has found stay protected.
-		r := Retain{Object: o, Protected: !deletion.Ran && guardsData(o)}
-		if !r.isDone() {
-			actions = append(actions, r)
+		release := Retain{Object: obj, Protected: !deletion.Ran && guardsData(obj)}
+		if !release.isDone() {
+			actions = append(actions, release)
 		}
 
 		// The PVCs of OSDs are deleted only as disposableVolumes, and their keys only by the encryption controller.
-		if !isOSDVolume(o) && !isOSDKey(o) {
-			actions = append(actions, kit.Delete{Object: o})
+		if !isOSDVolume(obj) && !isOSDKey(obj) {
+			actions = append(actions, kit.Delete{Object: obj})
 		}
 	}
 	return actions

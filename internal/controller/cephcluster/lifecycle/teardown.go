@@ -243,14 +243,14 @@ func isOrphan(obj client.Object) bool {
 	labels := obj.GetLabels()
 
 	// A previous operator's objects lack this operator's label, so they are recognized by name.
-	switch o := obj.(type) {
+	switch typed := obj.(type) {
 	case *corev1.ConfigMap:
-		if o.Name == "rook-ceph-pdbstatemap" {
+		if typed.Name == "rook-ceph-pdbstatemap" {
 			return true
 		}
 	case *policyv1.PodDisruptionBudget:
-		selectsDaemons := o.Spec.Selector != nil && strings.HasPrefix(o.Spec.Selector.MatchLabels["app"], "rook-ceph-")
-		if selectsDaemons && strings.HasPrefix(o.Name, "rook-ceph-") {
+		selectsDaemons := typed.Spec.Selector != nil && strings.HasPrefix(typed.Spec.Selector.MatchLabels["app"], "rook-ceph-")
+		if selectsDaemons && strings.HasPrefix(typed.Name, "rook-ceph-") {
 			return true
 		}
 	}
@@ -361,7 +361,8 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 
 	// The other controllers are stopped before anything is deleted, because they would recreate the objects.
 	case deletion == nil:
-		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: NoRetainedObjectDeleted{}, Then: kit.Confirmed{Check: KeysOpenOSDs{}, Then: startTeardown(cl)}}}}
+		start := kit.Confirmed{Check: KeysOpenOSDs{}, Then: startTeardown(cl)}
+		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: NoRetainedObjectDeleted{}, Then: start}}}
 
 	// Nothing was ever created for a second CephCluster. The objects in its namespace belong to the older one.
 	case deletion.OlderCluster != "":
@@ -376,11 +377,11 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	}
 
 	// The data is kept. Cleanup Jobs exist only if the confirmation was withdrawn, and they must not go on wiping.
-	p := finishDeletion(cl, observed)
+	plan := finishDeletion(cl, observed)
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
+		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
-	return p
+	return plan
 }
 
 // startTeardown sets names.TeardownAnnotation, which stops the cluster's other controllers.
@@ -415,25 +416,25 @@ func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.
 // objects are deleted only together with the data.
 func finishDeletion(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
-	var p kit.Plan
+	var plan kit.Plan
 
 	// Without the retained objects, no later CephCluster could start the data that stays on the disks.
 	keepsData := deletion.Ran && !destroys(cl)
 	if keepsData {
-		p = releaseRetained(cl, observed)
+		plan = releaseRetained(cl, observed)
 	} else {
-		p.Do = deleteRetained(deletion)
+		plan.Do = deleteRetained(deletion)
 	}
 
-	p.Delete = deletion.Leftovers
+	plan.Delete = deletion.Leftovers
 
 	// The condition of an earlier step must not outlast its cause.
-	if len(p.Conditions) == 0 {
-		p.Conditions = []kit.Condition{
+	if len(plan.Conditions) == 0 {
+		plan.Conditions = []kit.Condition{
 			{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionFalse, Reason: kit.ReasonNoDependents, Message: "deletion is no longer blocked"},
 		}
 	}
-	return p
+	return plan
 }
 
 // CleanupConfirmed checks that the cleanup confirmation is still set.
@@ -461,9 +462,9 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		data := hosts.Data(observed.Cluster.FSID)
 		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
 		if !persisted {
-			p := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(hosts.Names()), "", time.Second, false)
-			p.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
-			return p
+			plan := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(hosts.Names()), "", time.Second, false)
+			plan.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
+			return plan
 		}
 	}
 
@@ -533,27 +534,27 @@ func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPo
 	ready := map[string]bool{}
 	skipped := map[string]bool{}
 	for i := range deletion.Nodes {
-		n := &deletion.Nodes[i]
-		_, holdsData := all[hostnameOf(n)]
-		_, getsCleaned := toClean[hostnameOf(n)]
-		skipped[n.Name] = holdsData && !getsCleaned
-		ready[n.Name] = slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
+		node := &deletion.Nodes[i]
+		_, holdsData := all[hostnameOf(node)]
+		_, getsCleaned := toClean[hostnameOf(node)]
+		skipped[node.Name] = holdsData && !getsCleaned
+		ready[node.Name] = slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
 			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 		})
 	}
 
 	var found []remainingPod
 	for i := range deletion.Daemons {
-		p := &deletion.Daemons[i]
-		pod := remainingPod{name: p.Name, gateway: isGateway(p)}
+		daemon := &deletion.Daemons[i]
+		pod := remainingPod{name: daemon.Name, gateway: isGateway(daemon)}
 
 		// The skipped hosts come first. They are usually lost, so their pods would never end.
-		switch node := p.Spec.NodeName; {
+		switch node := daemon.Spec.NodeName; {
 		case skipped[node]:
 			continue
 		case node != "" && !ready[node]:
 			pod.obstacle = "node " + node + " is not ready"
-		case kube.Skipped(p):
+		case kube.Skipped(daemon):
 			pod.obstacle = "has label " + names.DoNotReconcileLabel
 		}
 
@@ -579,9 +580,9 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 
 	// The do-not-reconcile label keeps the operator from deleting a workload, so the user has to remove it.
 	var fenced []string
-	for _, w := range deletion.Workloads {
-		if kube.Skipped(w) && !fencedByUs(w) {
-			fenced = append(fenced, kit.Name(w)+" (has label "+names.DoNotReconcileLabel+")")
+	for _, workload := range deletion.Workloads {
+		if kube.Skipped(workload) && !fencedByUs(workload) {
+			fenced = append(fenced, kit.Name(workload)+" (has label "+names.DoNotReconcileLabel+")")
 		}
 	}
 	if len(fenced) > 0 {
@@ -598,29 +599,29 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		message += "; remaining: " + kit.Few(remaining)
 	}
 
-	p := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
+	plan := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
-		p.Delete = append(p.Delete, jobs.Ref(deletion.Jobs[name]))
+		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
 
 	// Without mons and OSDs, a gateway cannot shut down and uses up its grace period of two minutes.
 	gatewaysFirst := !stuck && slices.ContainsFunc(running, func(p remainingPod) bool { return p.gateway })
-	for _, w := range deletion.Workloads {
-		waitsForGateways := gatewaysFirst && !isGateway(w)
-		if w.GetDeletionTimestamp() == nil && !waitsForGateways {
-			p.Do = append(p.Do, confirmed(kit.Delete{Object: w, IgnoreSkipLabel: fencedByUs(w)}))
+	for _, workload := range deletion.Workloads {
+		waitsForGateways := gatewaysFirst && !isGateway(workload)
+		if workload.GetDeletionTimestamp() == nil && !waitsForGateways {
+			plan.Do = append(plan.Do, confirmed(kit.Delete{Object: workload, IgnoreSkipLabel: fencedByUs(workload)}))
 		}
 	}
-	return p
+	return plan
 }
 
 func isGateway(obj client.Object) bool { return obj.GetLabels()["app"] == "rook-ceph-rgw" }
 
 // fencedByUs reports whether an OSD replacement, not the user, set the do-not-reconcile label.
 // Deleting the cluster ends the replacement.
-func fencedByUs(w kit.Object) bool {
-	_, ok := w.(*appsv1.Deployment)
-	return ok && osdspec.Replacing(w.GetAnnotations())
+func fencedByUs(workload kit.Object) bool {
+	_, ok := workload.(*appsv1.Deployment)
+	return ok && osdspec.Replacing(workload.GetAnnotations())
 }
 
 // cleanHosts runs a Job on each host and finishes the deletion when all have succeeded.
@@ -634,10 +635,10 @@ func cleanHosts(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) 
 		return finishCleanup(cl, observed, hosts, progress)
 	}
 
-	p := reportCleanup(progress.busy, progress.failing, len(hosts))
-	p.Delete = progress.obsoleteJobs
-	p.Do = progress.createJobs
-	return p
+	plan := reportCleanup(progress.busy, progress.failing, len(hosts))
+	plan.Delete = progress.obsoleteJobs
+	plan.Do = progress.createJobs
+	return plan
 }
 
 // cleanupProgress is the state of the hosts' cleanup, and the changes to its Jobs that are due.
@@ -711,15 +712,15 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 	pvcs := disposableVolumes(deletion.Sets, wiped)
 
 	// The encryption controller needs the CephCluster to delete the keys, so the finalizer stays until they are gone.
-	var p kit.Plan
+	var plan kit.Plan
 	if keys := keysToDelete(deletion, pvcs); len(keys) > 0 {
-		p = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
+		plan = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
 			"see status.components.encryption; to leave a key behind, remove the annotation "+
 				names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false)
 	} else {
-		p = finishDeletion(cl, observed)
+		plan = finishDeletion(cl, observed)
 		if len(progress.done) > 0 {
-			p.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(progress.done, "; ")}}
+			plan.Events = []kit.Event{{Reason: "HostsCleaned", Message: strings.Join(progress.done, "; ")}}
 		}
 	}
 
@@ -728,9 +729,9 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 	for _, pvc := range pvcs {
 		deletePVCs = append(deletePVCs, confirmed(osdkey.DeletePVC(pvc)))
 	}
-	p.Do = append(deletePVCs, p.Do...)
-	p.Delete = append(p.Delete, progress.obsoleteJobs...)
-	return p
+	plan.Do = append(deletePVCs, plan.Do...)
+	plan.Delete = append(plan.Delete, progress.obsoleteJobs...)
+	return plan
 }
 
 // reportCleanup returns a plan that reports cleanup progress, failures first.

@@ -28,65 +28,79 @@ import (
 
 // planVersion updates the accepted version. It returns the version to use, and false if planning
 // should stop here.
-func planVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) (release.Version, bool) {
+func planVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
 	}
+
 	if !imageChanged(cl) && !accepted.IsZero() {
 		if observed.Job != nil {
-			p.Delete = append(p.Delete, jobs.Ref(observed.Job))
+			plan.Delete = append(plan.Delete, jobs.Ref(observed.Job))
 		}
 		return accepted, true
 	}
+
 	// While the image is unknown or refused, a running cluster keeps its current version.
 	canContinue := observed.Stored.Bootstrapped && !accepted.IsZero()
 	detected, err := release.Parse(observed.JobOutput)
 	if err != nil {
-		detectVersion(cl, observed, p)
+		detectVersion(cl, observed, plan)
 		return accepted, canContinue
 	}
+
 	from, err := currentVersion(observed, accepted)
 	if err != nil {
-		p.Err = err
+		plan.Err = err
 		return accepted, false
 	}
+
 	if !detected.CanFollow(from) && isSafeRevert(observed, detected) {
 		from = detected // judge a revert as no change of version
 	}
+
+	// A new default of the Helm chart must not start an upgrade to another major release.
 	if pods.ImageIsDefault(cl) && !from.IsZero() && from.Major != detected.Major {
-		p.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
+		plan.Err = kit.Terminal("spec.cephVersion.image", "the Helm chart's default is Ceph %s, but this cluster has run %s; choose a version with cephImage.tag",
 			detected, from)
 		return accepted, canContinue
 	}
+
 	verdict := release.Change(from, detected, cl.Spec.CephVersion.AllowUnsupported)
-	if oldest := observed.Running.Oldest(); verdict.OK() && oldest.Major < from.Major { // an earlier upgrade is unfinished
+
+	// If an earlier upgrade is unfinished, the oldest daemons have to be able to make the change too.
+	if oldest := observed.Running.Oldest(); verdict.OK() && oldest.Major < from.Major {
 		verdict.Refusal = release.Change(oldest, detected, cl.Spec.CephVersion.AllowUnsupported).Refusal
 	}
+
 	if !verdict.OK() {
-		refuseVersion(cl, observed, from, detected, verdict.Refusal, p)
+		refuseVersion(cl, observed, from, detected, verdict.Refusal, plan)
 		return accepted, canContinue
 	}
+
 	if damage := newDataRisk(observed, from, detected); damage != "" && !cl.Spec.CephVersion.AllowUnsupported {
-		p.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
+		plan.Err = kit.Terminal("spec.cephVersion.image", "%s", damage)
 		return accepted, canContinue
 	}
-	if w := healthGate(cl, observed, accepted, detected); w != nil {
-		p.Await(w)
+
+	if wait := healthGate(cl, observed, accepted, detected); wait != nil {
+		plan.Await(wait)
 		return accepted, true
 	}
-	if w := network.AwaitFirst(cl); w != nil && accepted.IsZero() {
-		p.Await(w) // the first accepted version starts all other controllers
+
+	if wait := network.AwaitFirst(cl); wait != nil && accepted.IsZero() {
+		plan.Await(wait) // the first accepted version starts all other controllers
 		return accepted, false
 	}
+
 	next := cl.DeepCopy()
 	next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
-	p.Status = next
-	for _, w := range slices.Concat(verdict.Warnings, release.KnownDefects(detected)) {
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: w})
+	plan.Status = next
+	for _, warning := range slices.Concat(verdict.Warnings, release.KnownDefects(detected)) {
+		plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: "CephVersion", Message: warning})
 	}
 	if !accepted.IsZero() {
-		p.Events = append(p.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
+		plan.Events = append(plan.Events, kit.Event{Reason: "UpgradeStarted", Message: fmt.Sprintf("upgrading Ceph from %s to %s", accepted, detected)})
 	}
 	return detected, true
 }
@@ -102,13 +116,14 @@ func newDataRisk(observed Observed, from, to release.Version) string {
 
 // imagePinnedCondition returns the condition that explains why the cluster does not run the image in its spec.
 func imagePinnedCondition(cl *cephv1.CephCluster) kit.Condition {
-	c := kit.Condition{Type: names.ConditionCephImagePinned}
+	condition := kit.Condition{Type: names.ConditionCephImagePinned}
 	if image := pods.DesiredImage(cl); image != cl.Spec.CephVersion.Image {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "ImageIsChartDefault"
-		c.Message = fmt.Sprintf("keeping %s because %s is only the Helm chart's default; set cephImage.tag to change the image", image, cl.Spec.CephVersion.Image)
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = "ImageIsChartDefault"
+		condition.Message = fmt.Sprintf("keeping %s because %s is only the Helm chart's default; set cephImage.tag to change the image",
+			image, cl.Spec.CephVersion.Image)
 	}
-	return c
+	return condition
 }
 
 // currentVersion returns the version an upgrade starts from: the newest running one, since data
@@ -118,10 +133,12 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 	if v := observed.Running.Newest(); !v.IsZero() {
 		return v, nil
 	}
+
 	recorded := observed.Stored.List.CephVersion
 	if !accepted.IsZero() || recorded == "" {
 		return accepted, nil
 	}
+
 	v, err := release.ParseLabel(recorded)
 	if err != nil {
 		return v, fmt.Errorf("reading the previous Ceph version from %s of ConfigMap %s: %w", endpoints.VersionKey, endpoints.ConfigMap, err)
@@ -129,39 +146,45 @@ func currentVersion(observed Observed, accepted release.Version) (release.Versio
 	return v, nil
 }
 
-// isSafeRevert reports whether going to v undoes an upgrade before its point of no return, which is the restart
+// isSafeRevert reports whether going to target undoes an upgrade before its point of no return, which is the restart
 // of the last mon: see release.Version.CanFollow.
 //
-// Some mon must still have v's major release according to both the Deployments and Ceph. Ceph alone would miss a
-// mon that is restarting with the new image, and the Deployments alone one that has left the monmap. Patch versions
-// may differ, as they do with a floating tag.
-func isSafeRevert(observed Observed, v release.Version) bool {
+// Some mon must still have target's major release according to both the Deployments and Ceph. Ceph alone would miss a
+// mon that is restarting with the new image, and the Deployments alone would miss a mon that has left the monmap. Patch
+// versions may differ, as they do with a floating tag.
+func isSafeRevert(observed Observed, target release.Version) bool {
 	mons := observed.MonVersions
-	notUpgraded := func(mon release.Version) bool { return mon.Major == v.Major && v.CanFollow(mon) }
+	notUpgraded := func(mon release.Version) bool { return mon.Major == target.Major && target.CanFollow(mon) }
 	if !slices.ContainsFunc(mons, notUpgraded) {
 		return false
 	}
-	if len(observed.Running) == 0 { // without Ceph's answer, at most one mon, the canary, may have been upgraded
+
+	// Without Ceph's answer, at most one mon, the canary, may have been upgraded.
+	if len(observed.Running) == 0 {
 		return len(slices.DeleteFunc(slices.Clone(mons), notUpgraded)) <= 1
 	}
+
 	others := maps.Clone(observed.Running)
 	delete(others, names.Mon)
-	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && v.CanFollow(others.Newest())
+	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && target.CanFollow(others.Newest())
 }
 
 // refuseVersion reports why a version is refused, and how to revert if that is still possible. Mons often miss a
 // query during their upgrade, so a downgrade that is refused without their answer is a wait, not a terminal error.
-func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.Version, refusal string, p *kit.Plan) {
+func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.Version, refusal string, plan *kit.Plan) {
 	isDowngrade := !to.CanFollow(from) && release.Change(from, to, true).OK()
 	if isDowngrade && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
-		p.Await(&kit.Wait{
+		plan.Await(&kit.Wait{
 			Reason: rollout.ReasonHealth, Blocked: true, For: 15 * time.Second,
 			Message: fmt.Sprintf("spec.cephVersion.image: Ceph cannot be downgraded from %s to %s while the mons are unreachable", from, to),
 			Hint:    fmt.Sprintf("restore the quorum or, if one of the mons has never run Ceph %s, set spec.cephVersion.allowUnsupported", from),
 		})
 		return
 	}
-	if old := observed.Running.Oldest(names.Mon); isDowngrade && !old.CanFollow(from) && isSafeRevert(observed, old) {
+
+	// During an upgrade, only a revert to the release of the oldest mon can be safe.
+	old := observed.Running.Oldest(names.Mon)
+	if isDowngrade && !old.CanFollow(from) && isSafeRevert(observed, old) {
 		refusal = fmt.Sprintf("Ceph cannot go to %s during the upgrade to %s; revert to Ceph %s first, or finish the upgrade", to, from, old)
 	}
 
@@ -169,7 +192,7 @@ func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.V
 	if helmRelease, byFlux := names.HelmRelease(cl); byFlux && isDowngrade {
 		refusal += fmt.Sprintf("; if HelmRelease %s has rolled back after its timeout, commit spec.upgrade.strategy.name: RetryOnFailure to it", helmRelease)
 	}
-	p.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
+	plan.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
 }
 
 // healthGate returns why Ceph's health blocks accepting a version, or nil. Going back needs no
@@ -179,6 +202,7 @@ func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected re
 	if goesBack || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {
 		return nil
 	}
+
 	if observed.Health.Status == "" {
 		return &kit.Wait{Reason: rollout.ReasonHealth, Message: "the Ceph upgrade is blocked while the mons are unreachable", Blocked: true, For: 15 * time.Second,
 			Hint: "restore the quorum, or set spec.skipUpgradeChecks"}
@@ -192,6 +216,7 @@ func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluste
 	if !observed.Stored.HasMons() || !imageChanged(cl) {
 		return nil
 	}
+
 	mons, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": "rook-ceph-mon"})
 	if err != nil {
 		return fmt.Errorf("reading the versions of the mons: %w", err)
@@ -199,8 +224,9 @@ func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluste
 	for i := range mons.Items {
 		observed.MonVersions = append(observed.MonVersions, rollout.VersionOf(&mons.Items[i]))
 	}
-	st := status.New(observed.Stored.Ceph)
-	versions, err := st.Versions(ctx)
+
+	statusClient := status.New(observed.Stored.Ceph)
+	versions, err := statusClient.Versions(ctx)
 	if _, undecodable := errors.AsType[*ceph.DecodeError](err); undecodable {
 		return fmt.Errorf("reading the versions of the running daemons: %w", err)
 	}
@@ -208,11 +234,12 @@ func (c *Controller) readUpgradeState(ctx context.Context, cl *cephv1.CephCluste
 		return nil
 	}
 	observed.Running = release.RunningOf(versions)
-	now, err := st.Status(ctx)
+
+	current, err := statusClient.Status(ctx)
 	if err != nil {
 		return nil
 	}
-	observed.Health = now.Health
+	observed.Health = current.Health
 	return nil
 }
 

@@ -26,38 +26,39 @@ import (
 const versionRetry = 30 * time.Second
 
 // detectVersion runs the version Job for the desired image.
-func detectVersion(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
-	image := pods.DesiredImage(cl)
-	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + names.VersionJob}
+func detectVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	next := observed.JobStatus.Plan(NewVersionJob(cl, observed.Cluster), observed.Now)
-	p.Create = append(p.Create, next.Create...)
-	p.Delete = append(p.Delete, next.Delete...)
-	wait.For = next.Next
+	plan.Create = append(plan.Create, next.Create...)
+	plan.Delete = append(plan.Delete, next.Delete...)
+
+	image := pods.DesiredImage(cl)
+	wait := &kit.Wait{Reason: "DetectingVersion", Message: "detecting the Ceph version of " + image, Object: "Job " + names.VersionJob, For: next.Next}
 	if problem := cmp.Or(observed.JobStatus.Problem, observed.JobStatus.Failure); problem != "" {
 		wait.Message = fmt.Sprintf("the Ceph version of %s cannot be found: %s", image, problem)
 		wait.Hint = cmp.Or(cephv1.HintOf(observed.JobStatus.Problem), "check spec.cephVersion.image")
 		wait.Blocked = true
 	}
-	p.Await(wait)
+	plan.Await(wait)
 }
 
 // NewVersionJob runs castellan-node in the desired image. The result is the pod's termination
 // message, so the pod needs no RBAC.
-func NewVersionJob(cl *cephv1.CephCluster, c podspec.Cluster) *batchv1.Job {
-	u := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
+func NewVersionJob(cl *cephv1.CephCluster, cluster podspec.Cluster) *batchv1.Job {
+	user := podspec.UserOf(&cl.Spec, "cmdreporter", cephv1.ResourcesKeyCmdReporter)
 	pod := corev1.PodSpec{
 		RestartPolicy:  corev1.RestartPolicyNever,
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: "version", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
+			Name: "version", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{podspec.Bin, "ceph-version"},
 			VolumeMounts:    []corev1.VolumeMount{{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}},
-			SecurityContext: podspec.RestrictedSecurityContext(c), Resources: u.Resources,
+			SecurityContext: podspec.RestrictedSecurityContext(cluster), Resources: user.Resources,
 		}},
 		Volumes: []corev1.Volume{{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}},
 	}
-	podspec.Place(&pod, u.Placement)
-	job := podspec.Job(c, names.VersionJob, map[string]string{"app": names.VersionJob, names.ClusterLabel: c.Namespace}, pod, u, 3, 15*time.Minute)
-	job.Annotations[names.ImageAnnotation] = c.CephImage
+	podspec.Place(&pod, user.Placement)
+
+	job := podspec.Job(cluster, names.VersionJob, map[string]string{"app": names.VersionJob, names.ClusterLabel: cluster.Namespace}, pod, user, 3, 15*time.Minute)
+	job.Annotations[names.ImageAnnotation] = cluster.CephImage
 	return job
 }
 
@@ -75,11 +76,13 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 	if !found {
 		return nil
 	}
+
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{},
 		client.InNamespace(cl.Namespace), client.MatchingLabels{"app": names.VersionJob}, kube.WithEndedPods{})
 	if err != nil {
 		return fmt.Errorf("listing the version Job's pods: %w", err)
 	}
+
 	policy := jobs.Policy{
 		Access: jobs.ReadOnly, Retry: versionRetry, NoResult: true,
 		OtherRequest:  job.Annotations[names.ImageAnnotation] != pods.DesiredImage(cl),
@@ -89,6 +92,7 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 	if policy.OtherRequest {
 		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
 	}
+
 	observed.Job = &job
 	observed.JobStatus = run
 	observed.JobOutput = firstLine(run.Output)
@@ -101,6 +105,7 @@ func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster
 	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
 		return nil, nil
 	}
+
 	foreign, err := labels.Parse("!" + names.OwnedLabel)
 	if err != nil {
 		return nil, err
@@ -109,9 +114,11 @@ func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster
 	if err != nil {
 		return nil, fmt.Errorf("looking for Rook's version Jobs: %w", err)
 	}
+
 	for i := range list.Items {
-		if j := &list.Items[i]; strings.HasSuffix(j.Name, "-detect-version") && j.Spec.Template.Spec.ServiceAccountName == "rook-ceph-cmd-reporter" {
-			found = append(found, jobs.Ref(j))
+		job := &list.Items[i]
+		if strings.HasSuffix(job.Name, "-detect-version") && job.Spec.Template.Spec.ServiceAccountName == "rook-ceph-cmd-reporter" {
+			found = append(found, jobs.Ref(job))
 		}
 	}
 	return found, nil
