@@ -14,30 +14,30 @@ import (
 //
 // It refuses if there is evidence of earlier mons, because new mons would form a second, empty
 // cluster with the same fsid.
-func bootstrap(s State) Action {
-	if evidence := s.evidenceOfEarlierMons(); evidence != "" {
+func bootstrap(state State) Action {
+	if evidence := state.evidenceOfEarlierMons(); evidence != "" {
 		return blocked("MonEndpointsLost", "ConfigMap %s lists no mons, but %s; refusing to bootstrap new mons", endpoints.ConfigMap, evidence).
 			withGuide("the-secret-or-configmap-was-deleted")
 	}
 
-	if s.EarlierStores != nil {
-		return *s.EarlierStores
+	if state.EarlierStores != nil {
+		return *state.EarlierStores
 	}
 
-	ids := make([]string, s.Spec.Count)
+	ids := make([]string, state.Spec.Count)
 	for i := range ids {
-		ids[i] = endpoints.ID(s.FirstID + i)
-		if s.isExternal(ids[i]) {
+		ids[i] = endpoints.ID(state.FirstID + i)
+		if state.isExternal(ids[i]) {
 			return blocked("InvalidSpec", "spec.mon.externalMonIDs: %s is the name of one of the operator's own mons; use a name such as ext-1", ids[i])
 		}
 	}
 
 	// If the count was lowered during the bootstrap, the canaries of the dropped mons would keep the others off their nodes.
-	surplus := slices.DeleteFunc(s.prepared(), func(id string) bool { return slices.Contains(ids, id) })
+	surplus := slices.DeleteFunc(state.prepared(), func(id string) bool { return slices.Contains(ids, id) })
 	if len(surplus) > 0 {
 		return Action{Kind: Abandon, IDs: surplus}
 	}
-	return addMons(s, ids)
+	return addMons(state, ids)
 }
 
 // evidenceOfEarlierMons returns evidence that the cluster has had mons, or "".
@@ -55,26 +55,26 @@ func (s State) evidenceOfEarlierMons() string {
 
 // grow adds a mon if a zone has too few. It adds one at a time, because a mon that enters the monmap counts towards the size
 // of the quorum before it can vote.
-func grow(s State) (Action, bool) {
-	if _, short := s.shortZone(); !short {
+func grow(state State) (Action, bool) {
+	if _, short := state.shortZone(); !short {
 		return Action{}, false
 	}
 
-	id, reserved := s.newID()
+	id, reserved := state.newID()
 	if !reserved {
-		return s.reserve(id), true
+		return state.reserve(id), true
 	}
-	return addMons(s, []string{id}), true
+	return addMons(state, []string{id}), true
 }
 
 // addMons gives unlisted mons a node and an address, then lists them. Ceph is unaffected until the
 // endpoints are stored.
-func addMons(s State, ids []string) Action {
-	var place, expose, stale []string
+func addMons(state State, ids []string) Action {
+	var stale []string
 
 	// A canary that was made for an earlier spec may have chosen a node that the current spec excludes, so it starts over.
 	for _, id := range ids {
-		if s.Mons[id].Canary.Stale {
+		if state.Mons[id].Canary.Stale {
 			stale = append(stale, id)
 		}
 	}
@@ -82,42 +82,43 @@ func addMons(s State, ids []string) Action {
 		return Action{Kind: Abandon, IDs: stale}
 	}
 
+	var toPlace, toExpose []string
 	for _, id := range ids {
-		mon := s.Mons[id]
+		mon := state.Mons[id]
 		switch {
 		case !mon.Canary.Exists:
-			place = append(place, id)
+			toPlace = append(toPlace, id)
 		case mon.Canary.Place == nil && mon.Canary.Refused != "":
 			return Action{Kind: Await, IDs: []string{id}, Reason: "MonUnschedulable", Blocked: true,
 				Message: fmt.Sprintf("cannot schedule mon %s: %s", id, mon.Canary.Refused), Hint: cephv1.HintOf(mon.Canary.Refused)}
 		case mon.Canary.Place == nil:
 			continue // the scheduler has not decided yet
-		case !s.Spec.HostNetwork && !mon.Address.IsValid():
+		case !state.Spec.HostNetwork && !mon.Address.IsValid():
 			// On the host network a mon has its node's address, and needs no Service.
-			expose = append(expose, id)
+			toExpose = append(toExpose, id)
 		}
 	}
 
 	switch {
-	case len(place) > 0:
-		return Action{Kind: Place, IDs: place}
-	case len(expose) > 0:
-		return Action{Kind: Expose, IDs: expose}
+	case len(toPlace) > 0:
+		return Action{Kind: Place, IDs: toPlace}
+	case len(toExpose) > 0:
+		return Action{Kind: Expose, IDs: toExpose}
 	}
-	return recordMons(s, ids)
+	return recordMons(state, ids)
 }
 
 // recordMons lists the given mons in one write, once each of them has a node and an address.
-func recordMons(s State, ids []string) Action {
-	list := s.List
+func recordMons(state State, ids []string) Action {
+	list := state.List
 	for _, id := range ids {
-		mon := s.Mons[id]
+		mon := state.Mons[id]
 		if mon.Canary.Place == nil || !mon.Address.IsValid() {
 			return await("PlacingMon", "waiting for a node and an address for mon %s", id)
 		}
 
 		var err error
-		list, err = list.With(endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(mon.Address, s.Spec.Port), Place: mon.Canary.Place})
+		list, err = list.With(endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(mon.Address, state.Spec.Port), Place: mon.Canary.Place})
 		if err != nil {
 			return blocked("MonAddressTaken", "%v", err)
 		}
@@ -127,15 +128,15 @@ func recordMons(s State, ids []string) Action {
 
 // abandonPrepared deletes the objects that were prepared for a mon which is no longer needed, because the failed mon has
 // recovered or the count was lowered.
-func abandonPrepared(s State) (Action, bool) {
+func abandonPrepared(state State) (Action, bool) {
 	// The mon that grow is about to add is spared, but only while all mons run. If a mon is out of quorum or restarting, the
 	// new mon's canary may have taken its node, so the growth starts over.
-	next, _ := s.newID()
-	_, short := s.shortZone()
-	_, someMonIsOut := s.joining("")
-	growing := short && !someMonIsOut && !s.Restarting
+	next, _ := state.newID()
+	_, short := state.shortZone()
+	_, someMonIsOut := state.joining("")
+	growing := short && !someMonIsOut && !state.Restarting
 
-	ids := slices.DeleteFunc(s.prepared(), func(id string) bool { return growing && id == next })
+	ids := slices.DeleteFunc(state.prepared(), func(id string) bool { return growing && id == next })
 	return Action{Kind: Abandon, IDs: ids}, len(ids) > 0
 }
 

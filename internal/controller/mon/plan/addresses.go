@@ -27,7 +27,7 @@ func (s State) movedFrom(addr netip.Addr) string {
 }
 
 // addressInherited reports whether the replacement of the failed mon old is placed on another node that has taken over
-// the address of old. The monmap cannot hold both, and old cannot return.
+// the address of old. The monmap cannot hold both mons, and old cannot return.
 func (s State) addressInherited(old string, replacement Mon) bool {
 	oldMon := s.Mons[old]
 	place := replacement.Canary.Place
@@ -48,19 +48,19 @@ func (s State) Moves() string {
 
 // reportMovedMajority reports that the mons which still have their addresses are too few for a quorum. The
 // repair discards mons, so it is left to the user.
-func reportMovedMajority(s State) (Action, bool) {
-	moved := len(s.moved())
-	all := len(s.List.Mons) + len(s.External)
+func reportMovedMajority(state State) (Action, bool) {
+	moved := len(state.moved())
+	all := len(state.List.Mons) + len(state.External)
 	restIsMajority := 2*(all-moved) > all
 	if moved == 0 || restIsMajority {
 		return Action{}, false
 	}
 
 	remedy := "restore the old addresses"
-	if id := s.survivor(); id != "" && s.Spec.Stretch == nil {
+	if id := state.survivor(); id != "" && state.Spec.Stretch == nil {
 		remedy += ", or run kubectl castellan mons restore-quorum " + id
 	}
-	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum", s.Moves()).withHint("%s", remedy), true
+	return blocked(ReasonAddressChanged, "%s, so the mons have no quorum", state.Moves()).withHint("%s", remedy), true
 }
 
 // survivor returns the mon to restore the quorum from, or "". That mon must have been in quorum until the end, or its store

@@ -15,17 +15,17 @@ import (
 // mons. Removing first can crash the mons of Ceph 20.2.4: after a removal, Ceph often keeps the connection report of the mon
 // that had the highest rank. If that report lists its own rank, as the reports of the initial mons do, every leader fails an
 // assertion in its netsplit check. The report of a mon that has just joined does not list its own rank.
-func replaceMon(s State) (Action, bool) {
-	old, ok := s.nextToReplace()
+func replaceMon(state State) (Action, bool) {
+	old, ok := state.nextToReplace()
 	if !ok {
 		return Action{}, false
 	}
 
 	// Nothing records which mon replaces which. A surplus in the zone is taken to mean that the replacement is listed.
-	if s.zoneHasSurplus(old) {
-		return finishReplacement(s, old), true
+	if state.zoneHasSurplus(old) {
+		return finishReplacement(state, old), true
 	}
-	return startReplacement(s, old), true
+	return startReplacement(state, old), true
 }
 
 // nextToReplace returns the mon to replace next, if there is one. Failed mons come before mons that have to move. Of several
@@ -53,12 +53,12 @@ func (s State) Replaced() string {
 }
 
 // startReplacement reserves an ID for the replacement of mon old, finds it a node, and lists it.
-func startReplacement(s State, old string) Action {
-	oldMon := s.Mons[old]
-	if s.TemplateFailed {
+func startReplacement(state State, old string) Action {
+	oldMon := state.Mons[old]
+	if state.TemplateFailed {
 		// A replacement would get the same failing template, and could enter the monmap before it fails. Its canary is
 		// deleted, because the canary may be what keeps the old mon off its node.
-		if action, ok := abandonPrepared(s); ok {
+		if action, ok := abandonPrepared(state); ok {
 			return action
 		}
 		return blocked("MonOutOfQuorum", "mon %s is not replaced while the new pod template fails", old).
@@ -66,64 +66,64 @@ func startReplacement(s State, old string) Action {
 	}
 
 	// A replacement copies its store from the other mons, and there are none.
-	onlyMon := s.Spec.Count == 1 && len(s.List.Mons) == 1
+	onlyMon := state.Spec.Count == 1 && len(state.List.Mons) == 1
 	if onlyMon && !oldMon.InQuorum {
 		return blocked("MonDown", "mon %s is the only mon and cannot be replaced while it is down", old).withHint("run kubectl castellan why mon.%s", old)
 	}
 
-	id, reserved := s.newID()
+	id, reserved := state.newID()
 	if !reserved {
-		return s.reserve(id)
+		return state.reserve(id)
 	}
 
 	// If the scheduler has no node for the replacement, the old mon may have to free its own node. It is removed for that
 	// only at the user's request. Otherwise it is merely stopped, which can be undone.
-	newMon := s.Mons[id]
+	newMon := state.Mons[id]
 	noRoom := newMon.Canary.Refused != "" && newMon.Canary.Place == nil && !newMon.Canary.Stale
-	if noRoom && oldMon.MoveRequested && s.needsRemovalFirst(old) {
+	if noRoom && oldMon.MoveRequested && state.needsRemovalFirst(old) {
 		return Action{Kind: MarkRemoving, IDs: []string{old}}
 	}
-	if noRoom && s.mayVacate(old) {
-		return vacate(s, old)
+	if noRoom && state.mayVacate(old) {
+		return vacate(state, old)
 	}
 
 	// On the host network, the canary may be unschedulable because it gets no volume from a new template. Giving up the move
 	// to that template lets the failover use the same kind of storage as the running mons.
-	stuck := noRoom && s.Spec.HostNetwork && s.overdue(old) && s.Now.Sub(newMon.Canary.Created) >= s.vacateTimeout()
+	stuck := noRoom && state.Spec.HostNetwork && state.overdue(old) && state.Now.Sub(newMon.Canary.Created) >= state.vacateTimeout()
 	if stuck && oldMon.WrongVolume && !oldMon.MoveHeld && !oldMon.MoveRequested {
-		return s.failedMove(old)
+		return state.failedMove(old)
 	}
 
 	// Two mons cannot have one address, so a mon that is listed with the replacement's address has to leave first. That
 	// happens when nodes have exchanged their addresses, or when a new node has inherited the address of a dead one.
-	holder := s.movedFrom(newMon.Address)
-	if holder == "" && s.addressInherited(old, newMon) {
+	holder := state.movedFrom(newMon.Address)
+	if holder == "" && state.addressInherited(old, newMon) {
 		holder = old
 	}
 
 	// See replaceMon for why a stretch cluster cannot remove a mon first.
-	if holder != "" && s.Spec.Stretch != nil {
+	if holder != "" && state.Spec.Stretch != nil {
 		return blocked("MonAddressTaken", "mon %s cannot have address %s: mon %s has it, and removing that mon first can crash the mons of a stretch cluster",
 			id, newMon.Address, holder).withHint("restore the nodes' old addresses, or give the node with %s an address that no mon has", newMon.Address)
 	}
-	if holder != "" && s.removalBlocker(holder) == "" {
+	if holder != "" && state.removalBlocker(holder) == "" {
 		return Action{Kind: MarkRemoving, IDs: []string{holder}}
 	}
 
-	action := addMons(s, []string{id})
+	action := addMons(state, []string{id})
 	if action.Reason != "MonUnschedulable" {
 		return action
 	}
 
 	// The replacement has no node. That is expected while the pod of the stopped mon is still terminating.
-	justVacated := oldMon.Stopped && s.Now.Sub(oldMon.VacatedAt) < time.Minute
+	justVacated := oldMon.Stopped && state.Now.Sub(oldMon.VacatedAt) < time.Minute
 	if justVacated {
 		return await("PlacingMon", "mon %s waits for mon %s to leave its node", id, old)
 	}
 
 	if !oldMon.OutSince.IsZero() {
 		action.Message = fmt.Sprintf("mon %s has been out of quorum since %s, and %s", old, oldMon.OutSince.UTC().Format(time.RFC3339), action.Message)
-		if s.needsRemovalFirst(old) {
+		if state.needsRemovalFirst(old) {
 			action.Message += fmt.Sprintf("; mon %s keeps crashing: to give it up for a new mon on its node, run kubectl castellan mons move %[1]s", old)
 		}
 	}
@@ -132,66 +132,66 @@ func startReplacement(s State, old string) Action {
 
 // vacate stops mon old to free its node. A healthy mon keeps running until the newest mon has soaked, so that a series of
 // moves does not stop the next mon while the last replacement may still crash.
-func vacate(s State, old string) Action {
-	ids := s.List.IDs()
+func vacate(state State, old string) Action {
+	ids := state.List.IDs()
 	newest := ids[len(ids)-1]
-	if s.Mons[old].InQuorum && s.soaking(newest) {
-		return await(ReasonSoaking, "mon %s must stay up for %v before mon %s is stopped", newest, s.Spec.Soak, old)
+	if state.Mons[old].InQuorum && state.soaking(newest) {
+		return await(ReasonSoaking, "mon %s must stay up for %v before mon %s is stopped", newest, state.Spec.Soak, old)
 	}
 	return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}
 }
 
 // finishReplacement removes mon old once its replacement is in quorum. A replacement that never
 // joins is removed instead, because old still has a store and may come back.
-func finishReplacement(s State, old string) Action {
+func finishReplacement(state State, old string) Action {
 	newest := old
-	for _, id := range s.ownIDs() {
-		if s.Mons[id].Zone == s.Mons[old].Zone {
+	for _, id := range state.ownIDs() {
+		if state.Mons[id].Zone == state.Mons[old].Zone {
 			newest = id
 		}
 	}
 
 	// The failed mon may itself be a replacement, for a mon that has to move. It is then treated as a failed attempt below.
-	newestHasJoined := s.List.HasJoined(newest)
+	newestHasJoined := state.List.HasJoined(newest)
 	if old == newest && !newestHasJoined {
-		old = cmp.Or(s.predecessor(newest), old)
+		old = cmp.Or(state.predecessor(newest), old)
 	}
 
 	// If the replacement has failed too, it is removed instead of the old mon, provided that it has never joined. The same
 	// goes for any failed replacement of the tiebreaker, because the tiebreaker can only hand its role to a mon in quorum.
 	toRemove := old
-	mayDropReplacement := !newestHasJoined || old == s.Tiebreaker
-	if newest != old && mayDropReplacement && s.overdue(newest) {
-		replacement := s.Mons[newest]
-		limit := s.joinTimeout(newest)
+	mayDropReplacement := !newestHasJoined || old == state.Tiebreaker
+	if newest != old && mayDropReplacement && state.overdue(newest) {
+		replacement := state.Mons[newest]
+		limit := state.joinTimeout(newest)
 
 		// The longer timeout is for copying a store. It does not help a mon that crashes on the storage of a move that was given
 		// up, whereas the next attempt gets the kind of storage that the other mons run on.
-		onFailedStorage := s.List.FailedMove != "" && s.Mons[old].WrongVolume && !replacement.WrongVolume
+		onFailedStorage := state.List.FailedMove != "" && state.Mons[old].WrongVolume && !replacement.WrongVolume
 		hopeless := replacement.NodeGone || (replacement.Crashed && onFailedStorage)
-		if s.outFor(replacement) < limit && !hopeless {
+		if state.outFor(replacement) < limit && !hopeless {
 			return blocked("MonJoining", "mon %s replaces mon %s but has not joined the quorum; another mon is tried after %v", newest, old, limit)
 		}
 		toRemove = newest
 	}
 
 	// If both mons of the arbiter zone have failed, only the mon that is not the tiebreaker can be removed.
-	oldest := s.inZone(s.Mons[toRemove].Zone)[0]
-	if toRemove == s.Tiebreaker && s.overdue(oldest) {
+	oldest := state.inZone(state.Mons[toRemove].Zone)[0]
+	if toRemove == state.Tiebreaker && state.overdue(oldest) {
 		toRemove = oldest
 	}
 
 	// The removal waits while another mon may still join the quorum. A failed attempt has never been in quorum, and need not wait.
 	removesFailedAttempt := toRemove == newest && !newestHasJoined
-	if id, joining := s.joining(toRemove); joining && !removesFailedAttempt {
+	if id, joining := state.joining(toRemove); joining && !removesFailedAttempt {
 		return await("MonJoining", "mon %s replaces mon %s and is joining the quorum", id, toRemove)
 	}
 
 	// A working mon is given up only for a replacement that has proved to stay up.
-	if s.Mons[toRemove].InQuorum && s.soaking(newest) {
-		return await(ReasonSoaking, "mon %s must stay up for %v before mon %s is removed", newest, s.Spec.Soak, toRemove)
+	if state.Mons[toRemove].InQuorum && state.soaking(newest) {
+		return await(ReasonSoaking, "mon %s must stay up for %v before mon %s is removed", newest, state.Spec.Soak, toRemove)
 	}
-	return startRemoval(s, toRemove)
+	return startRemoval(state, toRemove)
 }
 
 // joinTimeout returns how long the replacement id may take to join the quorum. Each attempt gets twice as long as the

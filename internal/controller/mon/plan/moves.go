@@ -58,24 +58,24 @@ func (s State) moveRequested(id string) bool { return s.Mons[id].MoveRequested }
 
 // giveUpMove ends the moves once a replacement has not reached the quorum in time. That includes the replacement of
 // a failed mon, because it was made from the same spec. The other steps then remove the replacement.
-func giveUpMove(s State) (Action, bool) {
-	isStopped := func(id string) bool { return s.Mons[id].Stopped }
-	for _, id := range prefer(s.ToMove(), s.zoneHasSurplus, isStopped, s.moveRequested) {
-		newest := s.newestInZoneOf(id)
-		replacement := s.Mons[newest]
+func giveUpMove(state State) (Action, bool) {
+	isStopped := func(id string) bool { return state.Mons[id].Stopped }
+	for _, id := range prefer(state.ToMove(), state.zoneHasSurplus, isStopped, state.moveRequested) {
+		newest := state.newestInZoneOf(id)
+		replacement := state.Mons[newest]
 
 		// A replacement that must move itself was made for an earlier spec, and says nothing about this one.
-		if !s.zoneHasSurplus(id) || replacement.InQuorum || replacement.Skipped || replacement.mustMove() {
+		if !state.zoneHasSurplus(id) || replacement.InQuorum || replacement.Skipped || replacement.mustMove() {
 			continue
 		}
 
 		// A request to move a mon that is down asks for a repair, which is retried like any failover.
-		if old := s.Mons[id]; !old.InQuorum && !old.Misfit() {
+		if old := state.Mons[id]; !old.InQuorum && !old.Misfit() {
 			continue
 		}
 
-		if s.timedOut(replacement) || s.overdue(newest) {
-			return s.failedMove(id), true
+		if state.timedOut(replacement) || state.overdue(newest) {
+			return state.failedMove(id), true
 		}
 	}
 	return Action{}, false

@@ -76,31 +76,31 @@ func (a Action) String() string {
 
 // Next returns the next step. Steps that preserve quorum take priority over changes requested by
 // the user.
-func Next(s State) Action {
-	if len(s.List.Mons) == 0 {
-		return bootstrap(s)
+func Next(state State) Action {
+	if len(state.List.Mons) == 0 {
+		return bootstrap(state)
 	}
 
 	// The joined list is stored before any mon starts, because it keeps a mon that has lost its store from starting empty.
-	if action, ok := initJoined(s); ok {
+	if action, ok := initJoined(state); ok {
 		return action
 	}
 
 	// These three steps need no quorum, because they may be what brings the quorum back. Canaries are deleted first, because
 	// they keep the mons off their nodes.
-	if ids := s.leftoverCanaries(); len(ids) > 0 {
+	if ids := state.leftoverCanaries(); len(ids) > 0 {
 		return Action{Kind: Abandon, IDs: ids}
 	}
-	if ids := s.toStart(); len(ids) > 0 {
-		return startMons(s, ids)
+	if ids := state.toStart(); len(ids) > 0 {
+		return startMons(state, ids)
 	}
-	if action, ok := freeIdleNode(s); ok {
+	if action, ok := freeIdleNode(state); ok {
 		return action
 	}
 
 	// Without a quorum the monmap is not known, so no mon is added or removed.
-	if !s.Quorum {
-		return awaitQuorum(s)
+	if !state.Quorum {
+		return awaitQuorum(state)
 	}
 
 	// The first step that has an action wins, and a wait is an action too. The order is therefore the priority.
@@ -143,12 +143,12 @@ func Next(s State) Action {
 	}
 
 	// While the spec contradicts the mons' zones, only the steps that leave the monmap alone are taken.
-	if s.Frozen {
+	if state.Frozen {
 		steps = []step{recordJoined, trackQuorum, rebuildStore}
 	}
 
 	for _, step := range steps {
-		if action, ok := step(s); ok {
+		if action, ok := step(state); ok {
 			return action
 		}
 	}

@@ -8,16 +8,16 @@ import (
 
 // shrink removes one surplus mon. It picks the newest, since clients are more likely to know the
 // oldest.
-func shrink(s State) (Action, bool) {
-	if len(s.List.Mons) <= s.Spec.Count {
+func shrink(state State) (Action, bool) {
+	if len(state.List.Mons) <= state.Spec.Count {
 		return Action{}, false
 	}
 
-	for _, id := range slices.Backward(s.List.IDs()) {
-		if s.Mons[id].Skipped || s.isExternal(id) || !s.zoneHasSurplus(id) {
+	for _, id := range slices.Backward(state.List.IDs()) {
+		if state.Mons[id].Skipped || state.isExternal(id) || !state.zoneHasSurplus(id) {
 			continue
 		}
-		return startRemoval(s, id), true
+		return startRemoval(state, id), true
 	}
 	return Action{}, false
 }
@@ -25,10 +25,10 @@ func shrink(s State) (Action, bool) {
 // dropUnneeded removes a new mon that has not reached the monmap, if it was made for an earlier spec or if enough other mons
 // are in quorum without it, as they are when the count was lowered again. Such a mon may never start, so its timeout is not
 // awaited.
-func dropUnneeded(s State) (Action, bool) {
-	for _, id := range slices.Backward(s.ownIDs()) {
-		mon := s.Mons[id]
-		if mon.InMap || mon.Skipped || !mon.Deployed || s.List.HasJoined(id) {
+func dropUnneeded(state State) (Action, bool) {
+	for _, id := range slices.Backward(state.ownIDs()) {
+		mon := state.Mons[id]
+		if mon.InMap || mon.Skipped || !mon.Deployed || state.List.HasJoined(id) {
 			continue
 		}
 
@@ -36,16 +36,16 @@ func dropUnneeded(s State) (Action, bool) {
 		// only if it is stuck, or if the other mons would still be a majority of the larger monmap.
 		outdated := mon.OutdatedPVC || mon.mustMove()
 		stuck := outdated && !mon.runs()
-		if mon.Scheduled && !stuck && !s.majorityAfterGrowthWithout(id) {
+		if mon.Scheduled && !stuck && !state.majorityAfterGrowthWithout(id) {
 			continue
 		}
 
 		// A sibling that is stopped or has to move does not count, because the new mon may be its replacement.
-		staying := slices.DeleteFunc(s.Siblings(id), func(other string) bool {
-			sibling := s.Mons[other]
+		staying := slices.DeleteFunc(state.Siblings(id), func(other string) bool {
+			sibling := state.Mons[other]
 			return !sibling.InQuorum || sibling.Stopped || sibling.mustMove()
 		})
-		if outdated || len(staying) >= s.quota(mon.Zone) {
+		if outdated || len(staying) >= state.quota(mon.Zone) {
 			return Action{Kind: MarkRemoving, IDs: []string{id}}, true
 		}
 	}
@@ -54,8 +54,8 @@ func dropUnneeded(s State) (Action, bool) {
 
 // startRemoval marks mon id as leaving, unless it could not be removed from the monmap. The annotation lets continueRemoval
 // finish the removal, whatever has caused it.
-func startRemoval(s State, id string) Action {
-	if action := removeFromMonmap(s, id); action.Kind == Await {
+func startRemoval(state State, id string) Action {
+	if action := removeFromMonmap(state, id); action.Kind == Await {
 		return action
 	}
 	return Action{Kind: MarkRemoving, IDs: []string{id}}
@@ -63,23 +63,23 @@ func startRemoval(s State, id string) Action {
 
 // continueRemoval removes a leaving mon from the monmap, then from the endpoints, then deletes its
 // objects. It can resume after a crash at any step.
-func continueRemoval(s State) (Action, bool) {
-	for _, id := range s.ids() {
-		mon := s.Mons[id]
-		if s.isExternal(id) || mon.Skipped {
+func continueRemoval(state State) (Action, bool) {
+	for _, id := range state.ids() {
+		mon := state.Mons[id]
+		if state.isExternal(id) || mon.Skipped {
 			continue
 		}
 
 		// Each case is one stage of the removal. The Deployment goes last, because it carries the annotation that marks the
 		// mon as leaving.
 		switch {
-		case mon.Leaving && mon.InMap && mon.Listed && s.removalBlocker(id) != "":
+		case mon.Leaving && mon.InMap && mon.Listed && state.removalBlocker(id) != "":
 			// The mon has become necessary for quorum since it was marked.
 			return Action{Kind: CancelRemoval, IDs: []string{id}}, true
 		case mon.Leaving && mon.InMap:
-			return removeFromMonmap(s, id), true
+			return removeFromMonmap(state, id), true
 		case mon.Leaving && mon.Listed:
-			list, err := s.List.Without(id)
+			list, err := state.List.Without(id)
 			if err != nil {
 				return blocked("MonRemovalBlocked", "%v", err), true
 			}
@@ -92,14 +92,14 @@ func continueRemoval(s State) (Action, bool) {
 }
 
 // removeFromMonmap removes a mon from the monmap if the others keep quorum.
-func removeFromMonmap(s State, id string) Action {
-	if why := s.removalBlocker(id); why != "" {
+func removeFromMonmap(state State, id string) Action {
+	if why := state.removalBlocker(id); why != "" {
 		return blocked("MonRemovalBlocked", "mon %s cannot be removed: %s", id, why).withHint("start the mons that are out of quorum")
 	}
 
 	// The tiebreaker first hands its role over. removalBlocker has made sure that a mon of its zone can take the role.
-	if id == s.Tiebreaker {
-		return Action{Kind: SetTiebreaker, IDs: []string{s.siblingInQuorum(id)}}
+	if id == state.Tiebreaker {
+		return Action{Kind: SetTiebreaker, IDs: []string{state.siblingInQuorum(id)}}
 	}
 	return Action{Kind: RemoveFromMonmap, IDs: []string{id}}
 }
@@ -107,21 +107,21 @@ func removeFromMonmap(s State, id string) Action {
 // resolveUnlisted handles the operator's own mons that are in the monmap but not listed. A mon with a Deployment was
 // unlisted by hand, and is listed again because clients may need it. A mon without a Deployment is left over from an
 // interrupted removal, and is removed from the monmap.
-func resolveUnlisted(s State) (Action, bool) {
-	for _, id := range s.ids() {
-		mon := s.Mons[id]
-		if mon.Listed || !mon.InMap || mon.Leaving || mon.Skipped || s.isExternal(id) {
+func resolveUnlisted(state State) (Action, bool) {
+	for _, id := range state.ids() {
+		mon := state.Mons[id]
+		if mon.Listed || !mon.InMap || mon.Leaving || mon.Skipped || state.isExternal(id) {
 			continue
 		}
 
 		if mon.Deployed && mon.MapAddr.IsValid() {
-			list, err := s.List.With(endpoints.Mon{ID: id, Addr: mon.MapAddr, Place: mon.Place})
+			list, err := state.List.With(endpoints.Mon{ID: id, Addr: mon.MapAddr, Place: mon.Place})
 			if err != nil {
 				return blocked("MonNotInEndpoints", "mon %s is missing in %s and cannot be put back: %v", id, endpoints.ConfigMap, err), true
 			}
 			return Action{Kind: Record, IDs: []string{id}, List: &list}, true
 		}
-		return removeFromMonmap(s, id), true
+		return removeFromMonmap(state, id), true
 	}
 	return Action{}, false
 }
@@ -129,11 +129,11 @@ func resolveUnlisted(s State) (Action, bool) {
 // reportUnknownMon reports a deployed mon that is not in the monmap, listed or leaving. It is never
 // deleted: older endpoints may have been restored, and its store may hold the only copy of some
 // data.
-func reportUnknownMon(s State) (Action, bool) {
-	for _, id := range s.ids() {
-		mon := s.Mons[id]
+func reportUnknownMon(state State) (Action, bool) {
+	for _, id := range state.ids() {
+		mon := state.Mons[id]
 		known := mon.Listed || mon.InMap || mon.Leaving
-		if mon.Deployed && !known && !mon.Skipped && !s.isExternal(id) {
+		if mon.Deployed && !known && !mon.Skipped && !state.isExternal(id) {
 			return blocked("MonUnknown", "mon %s has a Deployment, but neither the monmap nor ConfigMap %s names it", id, endpoints.ConfigMap).
 				withHint("if an older ConfigMap was restored, restore the current one; "+
 					"otherwise keep the mon's store, and delete Deployment rook-ceph-mon-%s", id), true

@@ -46,7 +46,7 @@ func (s State) quorumIsLost() bool {
 		return true
 	}
 
-	members, ready := 0, 0
+	var members, ready int
 	for _, id := range s.List.IDs() {
 		mon := s.Mons[id]
 		// A mon that has never joined is not counted as a member of the monmap, unless it crashes: it may then have entered
@@ -141,9 +141,11 @@ func (s State) allNodesAreTaken(zone string) bool {
 }
 
 // reportSharing reports two mons that stay on one node, because the loss of that node would end the quorum.
-func reportSharing(s State) (Action, bool) {
-	for _, id := range s.ownIDs() {
-		if node, rival := s.NodeToShare(id), s.rival(id); node != "" && rival != "" {
+func reportSharing(state State) (Action, bool) {
+	for _, id := range state.ownIDs() {
+		node := state.NodeToShare(id)
+		rival := state.rival(id)
+		if node != "" && rival != "" {
 			return blocked("MonUnschedulable", "mon %s shares node %s with mon %s, because no other node is free", id, node, rival).
 				withHint("start or uncordon a node, or add one"), true
 		}
@@ -156,17 +158,17 @@ func reportSharing(s State) (Action, bool) {
 // neither runs.
 //
 // Both mons must be free to move. A pinned mon has no other node, and is bound to its own if it needs that.
-func freeIdleNode(s State) (Action, bool) {
-	if !s.quorumIsLost() {
+func freeIdleNode(state State) (Action, bool) {
+	if !state.quorumIsLost() {
 		return Action{}, false
 	}
 
-	for _, id := range s.ownIDs() {
-		if mon := s.Mons[id]; !mon.lacksNode() || mon.Pinned || !s.List.HasJoined(id) {
+	for _, id := range state.ownIDs() {
+		if mon := state.Mons[id]; !mon.lacksNode() || mon.Pinned || !state.List.HasJoined(id) {
 			continue
 		}
-		for _, other := range s.Siblings(id) {
-			if s.isIdle(s.Mons[other]) {
+		for _, other := range state.Siblings(id) {
+			if state.isIdle(state.Mons[other]) {
 				return Action{Kind: Vacate, IDs: []string{other}, Message: "mon " + id + " needs its node"}, true
 			}
 		}
@@ -184,11 +186,11 @@ func (s State) isIdle(mon Mon) bool {
 
 // dropRival removes one of two mons that need the same node, if one of them is a replacement. The two can never both keep
 // running, so the surplus must not be resolved by removing a third mon that has failed meanwhile.
-func dropRival(s State) (Action, bool) {
-	for _, id := range s.ownIDs() {
-		holder := s.rival(id)
-		replacement := s.newestInZoneOf(id)
-		involvesReplacement := s.zoneHasSurplus(id) && (id == replacement || holder == replacement)
+func dropRival(state State) (Action, bool) {
+	for _, id := range state.ownIDs() {
+		holder := state.rival(id)
+		replacement := state.newestInZoneOf(id)
+		involvesReplacement := state.zoneHasSurplus(id) && (id == replacement || holder == replacement)
 		if holder == "" || !involvesReplacement {
 			continue
 		}
@@ -196,15 +198,15 @@ func dropRival(s State) (Action, bool) {
 		// A mon that works keeps the node. A replacement that has failed to join gives it back to the mon that has a store.
 		var loser string
 		switch {
-		case s.Mons[holder].InQuorum && !s.soaking(holder):
+		case state.Mons[holder].InQuorum && !state.soaking(holder):
 			loser = id
-		case holder == replacement && !s.Mons[holder].InMap && !s.superseded(id):
+		case holder == replacement && !state.Mons[holder].InMap && !state.superseded(id):
 			loser = holder
 		default:
 			continue
 		}
 
-		if !s.Mons[loser].Skipped && s.removalBlocker(loser) == "" {
+		if !state.Mons[loser].Skipped && state.removalBlocker(loser) == "" {
 			return Action{Kind: MarkRemoving, IDs: []string{loser}}, true
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // startMons starts the listed mons ids, unless the endpoints are stale.
-func startMons(s State, ids []string) Action {
-	if id, found := s.unlistedRunning(ids); found {
+func startMons(state State, ids []string) Action {
+	if id, found := state.unlistedRunning(ids); found {
 		return blocked("MonEndpointsStale",
 			"mon %s is running but missing from ConfigMap %s, while listed mon %s is not running and the listed mons are unreachable; "+
 				"starting it could create a second cluster", id, endpoints.ConfigMap, ids[0]).
@@ -20,8 +20,8 @@ func startMons(s State, ids []string) Action {
 	// If a mon was stopped for a move and has to start again, the move has failed. That is recorded first, or the mon would
 	// be stopped for the same move again.
 	for _, id := range ids {
-		if mon := s.Mons[id]; mon.mustMove() && !mon.VacatedAt.IsZero() {
-			return s.failedMove(id)
+		if mon := state.Mons[id]; mon.mustMove() && !mon.VacatedAt.IsZero() {
+			return state.failedMove(id)
 		}
 	}
 	return Action{Kind: Start, IDs: ids}

@@ -22,29 +22,29 @@ const minPodAgeForRetry = 30 * time.Second
 // initJoined handles endpoints from another operator, which have no joined list: once the cluster
 // is known to have run, all mons are recorded as joined. A mon that had not actually joined cannot
 // start until rebuildStore allows it.
-func initJoined(s State) (Action, bool) {
-	hasRun := s.Quorum || s.Ran != ""
-	if s.List.Joined != nil || !hasRun {
+func initJoined(state State) (Action, bool) {
+	hasRun := state.Quorum || state.Ran != ""
+	if state.List.Joined != nil || !hasRun {
 		return Action{}, false
 	}
 
-	list := s.List.RecordJoined(s.ownIDs(), nil)
+	list := state.List.RecordJoined(state.ownIDs(), nil)
 	return Action{Kind: RecordJoined, IDs: list.Joined, List: &list}, true
 }
 
 // recordJoined records mons that have reached quorum for the first time and drops removed ones. It
 // precedes other changes, because an unrecorded mon could lose its store undetected.
-func recordJoined(s State) (Action, bool) {
+func recordJoined(state State) (Action, bool) {
 	var joined, gone []string
-	for _, id := range s.ownIDs() {
-		if s.Mons[id].InQuorum && !s.List.HasJoined(id) {
+	for _, id := range state.ownIDs() {
+		if state.Mons[id].InQuorum && !state.List.HasJoined(id) {
 			joined = append(joined, id)
 		}
 	}
 
 	// A mon stays in the joined list for as long as anything is left of it, so that it cannot start with an empty store meanwhile.
-	for _, id := range s.List.Joined {
-		if mon := s.Mons[id]; !mon.Listed && !mon.InMap && !mon.Deployed {
+	for _, id := range state.List.Joined {
+		if mon := state.Mons[id]; !mon.Listed && !mon.InMap && !mon.Deployed {
 			gone = append(gone, id)
 		}
 	}
@@ -52,7 +52,7 @@ func recordJoined(s State) (Action, bool) {
 	if len(joined)+len(gone) == 0 {
 		return Action{}, false
 	}
-	list := s.List.RecordJoined(joined, gone)
+	list := state.List.RecordJoined(joined, gone)
 	return Action{Kind: RecordJoined, IDs: joined, List: &list}, true
 }
 
@@ -63,17 +63,17 @@ func (s State) ownIDs() []string {
 
 // rebuildStore lets a mon that has lost its store create a new store and copy the data from the other mons. The permission
 // consists in taking the mon out of the joined list. If the store is corrupt, the mon's pod sets it aside.
-func rebuildStore(s State) (Action, bool) {
-	for _, id := range s.ownIDs() {
-		mon := s.Mons[id]
+func rebuildStore(state State) (Action, bool) {
+	for _, id := range state.ownIDs() {
+		mon := state.Mons[id]
 		if !mon.StoreGone || mon.InQuorum || mon.Stopped || mon.Leaving || mon.Skipped {
 			continue
 		}
 
 		// The mon has the permission already, but its pod still sees the old list. The kubelet takes a minute or more to
 		// refresh a ConfigMap volume, and a new pod gets the current list at once.
-		if !s.List.HasJoined(id) {
-			if s.Now.Sub(mon.PodCreated) >= minPodAgeForRetry {
+		if !state.List.HasJoined(id) {
+			if state.Now.Sub(mon.PodCreated) >= minPodAgeForRetry {
 				return Action{Kind: RestartPod, IDs: []string{id}}, true
 			}
 			continue
@@ -81,9 +81,9 @@ func rebuildStore(s State) (Action, bool) {
 
 		// Empty stores must never be able to form a quorum of their own. So the other mons must be a majority, and only one
 		// mon at a time may be outside the joined list.
-		if s.allJoined() && HasMajorityWithout(s.members(), id) {
-			list := s.List.RecordJoined(nil, []string{id})
-			return Action{Kind: RebuildStore, IDs: []string{id}, List: &list, Message: s.describeLostStore(id)}, true
+		if state.allJoined() && HasMajorityWithout(state.members(), id) {
+			list := state.List.RecordJoined(nil, []string{id})
+			return Action{Kind: RebuildStore, IDs: []string{id}, List: &list, Message: state.describeLostStore(id)}, true
 		}
 	}
 	return Action{}, false

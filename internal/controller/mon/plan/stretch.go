@@ -55,13 +55,13 @@ func (s State) shortZone() (string, bool) {
 }
 
 // restoreTiebreaker names a new tiebreaker if a repair has taken the old one out of the monmap.
-func restoreTiebreaker(s State) (Action, bool) {
-	if s.Spec.Stretch == nil || s.Tiebreaker == "" || s.Mons[s.Tiebreaker].InMap {
+func restoreTiebreaker(state State) (Action, bool) {
+	if state.Spec.Stretch == nil || state.Tiebreaker == "" || state.Mons[state.Tiebreaker].InMap {
 		return Action{}, false
 	}
 
-	for _, id := range s.inZone(s.Spec.Stretch.Arbiter) {
-		if s.Mons[id].InQuorum {
+	for _, id := range state.inZone(state.Spec.Stretch.Arbiter) {
+		if state.Mons[id].InQuorum {
 			return Action{Kind: SetTiebreaker, IDs: []string{id}}, true
 		}
 	}
@@ -147,11 +147,11 @@ func (s State) failoverHold(id string) string {
 }
 
 // awaitZone reports a failover that failoverHold prevents. It ignores a mon that has only just left the quorum, as in a restart.
-func awaitZone(s State) (Action, bool) {
-	for _, id := range s.List.IDs() {
-		mon := s.Mons[id]
-		lasting := s.overdue(id) || s.outForCheckInterval(mon)
-		if why := s.failoverHold(id); why != "" && lasting {
+func awaitZone(state State) (Action, bool) {
+	for _, id := range state.List.IDs() {
+		mon := state.Mons[id]
+		lasting := state.overdue(id) || state.outForCheckInterval(mon)
+		if why := state.failoverHold(id); why != "" && lasting {
 			return blocked("MonZoneDown", "mon %s in zone %s is out of quorum and is not replaced: %s", id, mon.Zone, why), true
 		}
 	}

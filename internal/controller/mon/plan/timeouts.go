@@ -10,17 +10,17 @@ const registerTime = 5 * time.Minute
 
 // trackQuorum maintains the out-since annotations, from which the failover timeout counts. A mon that is excused by a node
 // maintenance has no annotation, so that its timeout begins when the maintenance ends.
-func trackQuorum(s State) (Action, bool) {
+func trackQuorum(state State) (Action, bool) {
 	var out, in []string
-	for _, id := range s.List.IDs() {
-		mon := s.Mons[id]
+	for _, id := range state.List.IDs() {
+		mon := state.Mons[id]
 		annotated := !mon.OutSince.IsZero() || !mon.VacatedAt.IsZero()
-		hadTimeToStart := s.Now.Sub(mon.Created) >= s.Spec.CheckInterval
+		hadTimeToStart := state.Now.Sub(mon.Created) >= state.Spec.CheckInterval
 
 		switch {
-		case mon.Skipped || mon.Leaving || s.isExternal(id):
+		case mon.Skipped || mon.Leaving || state.isExternal(id):
 			continue // never failed over
-		case !mon.InQuorum && s.excusedByMaintenance(id):
+		case !mon.InQuorum && state.excusedByMaintenance(id):
 			if !mon.OutSince.IsZero() {
 				in = append(in, id)
 			}

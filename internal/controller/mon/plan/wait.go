@@ -11,9 +11,9 @@ import (
 )
 
 // awaitQuorum reports why the mons have no quorum. The causes that need the user come first, and the general wait last.
-func awaitQuorum(s State) Action {
-	if lost := s.describeLostStores(); lost != "" {
-		if s.Inherited {
+func awaitQuorum(state State) Action {
+	if lost := state.describeLostStores(); lost != "" {
+		if state.Inherited {
 			return blocked(ReasonStoreMissing, "%s, and this CephCluster has adopted the identity of an earlier one", lost).
 				withHint("see %soperations/mons.md#a-mon-has-lost-its-store to keep that cluster's data; "+
 					"to destroy it and start over, run `kubectl castellan destroy-cluster` and apply the CephCluster again", names.DocsURL)
@@ -21,23 +21,23 @@ func awaitQuorum(s State) Action {
 		return blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost).withGuide("a-mon-has-lost-its-store")
 	}
 
-	if action, ok := reportMovedMajority(s); ok {
+	if action, ok := reportMovedMajority(state); ok {
 		return action
 	}
-	if foreign := s.describeForeignStores(); foreign != "" {
+	if foreign := state.describeForeignStores(); foreign != "" {
 		return blocked(ReasonStoreForeign, "the mons have no quorum: %s", foreign).withGuide("a-mon-finds-another-clusters-store")
 	}
 
 	// Sharing a node needs a new pod template, and a pause holds back every template. The pause is not overridden, because
 	// the template would also bring the changes that the user has paused.
-	for _, id := range s.ownIDs() {
-		if node := s.NodeToShare(id); s.Paused && node != "" && s.Mons[id].SharedNode == "" {
-			return blocked("NoQuorum", "the mons have no quorum: mon %s must share node %s with mon %s, but rollouts are paused", id, node, s.rival(id)).
+	for _, id := range state.ownIDs() {
+		if node := state.NodeToShare(id); state.Paused && node != "" && state.Mons[id].SharedNode == "" {
+			return blocked("NoQuorum", "the mons have no quorum: mon %s must share node %s with mon %s, but rollouts are paused", id, node, state.rival(id)).
 				withHint("remove the annotation %s from the CephCluster", names.PauseRolloutAnnotation)
 		}
 	}
 
-	return await("NoQuorum", "the mons %s have no quorum: %s; %s", s.List.Pairs(), s.describeNotRunning(), cmp.Or(s.Unreachable, "no answer")).
+	return await("NoQuorum", "the mons %s have no quorum: %s; %s", state.List.Pairs(), state.describeNotRunning(), cmp.Or(state.Unreachable, "no answer")).
 		withHint("run kubectl castellan why cluster if this lasts")
 }
 
@@ -64,39 +64,39 @@ func (s State) describeNotRunning() string {
 }
 
 // awaitFullQuorum defers planned changes until all mons are in quorum.
-func awaitFullQuorum(s State) (Action, bool) {
-	id, ok := s.joining("")
+func awaitFullQuorum(state State) (Action, bool) {
+	id, ok := state.joining("")
 	if !ok {
 		return Action{}, false
 	}
 
-	mon := s.Mons[id]
+	mon := state.Mons[id]
 	reason := "MonOutOfQuorum"
-	msg := fmt.Sprintf("mon %s is not in quorum", id)
+	message := fmt.Sprintf("mon %s is not in quorum", id)
 	switch {
 	case mon.StoreGone:
 		reason = ReasonStoreMissing
-		msg += ": " + s.describeLostStore(id)
-		if !s.List.HasJoined(id) {
-			msg += " and is being rebuilt from the quorum"
+		message += ": " + state.describeLostStore(id)
+		if !state.List.HasJoined(id) {
+			message += " and is being rebuilt from the quorum"
 		}
 	case mon.StoreForeign != "":
 		reason = ReasonStoreForeign
-		msg = mon.StoreForeign + "; it is not in quorum"
+		message = mon.StoreForeign + "; it is not in quorum"
 	case mon.Stopped:
-		msg += ": it is stopped"
+		message += ": it is stopped"
 	case !mon.Scheduled:
-		msg += ": its pod is not scheduled"
+		message += ": its pod is not scheduled"
 	}
 
 	if !mon.OutSince.IsZero() {
-		msg += " since " + mon.OutSince.UTC().Format(time.RFC3339)
+		message += " since " + mon.OutSince.UTC().Format(time.RFC3339)
 	}
-	outlook := s.describeOutlook(id)
+	outlook := state.describeOutlook(id)
 	if outlook != "" {
-		msg += "; " + outlook
+		message += "; " + outlook
 	}
-	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: msg, Hint: cephv1.HintOf(outlook)}, true
+	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: message, Hint: cephv1.HintOf(outlook)}, true
 }
 
 // joining returns a listed mon, other than except, that is not in quorum and may still get there. An overdue mon does not
@@ -136,10 +136,10 @@ func (s State) describeOutlook(id string) string {
 
 // awaitRestart defers changes of membership while a mon restarts. Ceph reports a stopped mon as in
 // quorum for a few seconds.
-func awaitRestart(s State) (Action, bool) {
-	_, short := s.shortZone()
-	changeIsDue := short || len(s.List.Mons) != s.Spec.Count
-	if !s.Restarting || !changeIsDue {
+func awaitRestart(state State) (Action, bool) {
+	_, short := state.shortZone()
+	changeIsDue := short || len(state.List.Mons) != state.Spec.Count
+	if !state.Restarting || !changeIsDue {
 		return Action{}, false
 	}
 	return await(ReasonRestarting, "a mon is restarting"), true
