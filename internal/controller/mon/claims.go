@@ -26,13 +26,15 @@ import (
 // StorageClass can only be corrected by deleting it.
 func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
-		m := observed.State.Mons[id]
-		placing := m.Canary.Exists && !m.Listed && !m.Deployed && !m.InMap
-		pending := m.Listed && m.Unschedulable && !m.Skipped && !m.Leaving
+
+		mon := observed.State.Mons[id]
+		placing := mon.Canary.Exists && !mon.Listed && !mon.Deployed && !mon.InMap
+		pending := mon.Listed && mon.Unschedulable && !mon.Skipped && !mon.Leaving
 		mayGetNewPVC := pending && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
 		if !placing && !mayGetNewPVC {
 			continue
 		}
+
 		pvc, err := kube.Lookup[corev1.PersistentVolumeClaim](ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: spec.Name(id)})
 		if err != nil {
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
@@ -41,16 +43,20 @@ func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, obser
 			observed.MissingPVCs = append(observed.MissingPVCs, id)
 			continue
 		}
+
+		// A PVC that was not created for this CephCluster may hold the store of an earlier cluster.
 		version := pvc.Annotations[names.MonClaimAnnotation]
 		createdForThisCluster := strings.HasPrefix(version, string(cl.UID)+"/")
 		if pvc.DeletionTimestamp != nil || !createdForThisCluster {
 			continue
 		}
+
+		// A PVC has no store if its mon is still being placed, or if the PVC was never bound and its mon has never joined.
 		neverUsed := pvc.Spec.VolumeName == "" && observed.neverJoined(id)
 		if placing || neverUsed {
 			observed.EmptyPVCs[id] = pvc
-			observed.updateMon(id, func(m *plan.Mon) {
-				m.OutdatedPVC = version != claimVersion(observed.Cluster, observed.claimFor(cl, observed.zoneOf(cl, id)))
+			observed.updateMon(id, func(mon *plan.Mon) {
+				mon.OutdatedPVC = version != claimVersion(observed.Cluster, observed.claimFor(cl, observed.zoneOf(cl, id)))
 			})
 		}
 	}
@@ -63,26 +69,27 @@ func (s *Observed) neverJoined(id string) bool {
 }
 
 // desiredPVC builds a mon's PVC.
-func desiredPVC(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.PersistentVolumeClaim {
-	pvc := spec.Claim(c, m)
+func desiredPVC(cluster podspec.Cluster, mon spec.Mon, user podspec.User) *corev1.PersistentVolumeClaim {
+	pvc := spec.Claim(cluster, mon)
 	pvc.Annotations = labels.Merge(labels.Set(user.Annotations), pvc.Annotations)
-	pvc.Annotations = labels.Merge(pvc.Annotations, labels.Set{names.MonClaimAnnotation: claimVersion(c, m.Claim)})
+	pvc.Annotations = labels.Merge(pvc.Annotations, labels.Set{names.MonClaimAnnotation: claimVersion(cluster, mon.Claim)})
 	return pvc
 }
 
 // claimVersion returns the value of names.MonClaimAnnotation. template may be nil.
-func claimVersion(c podspec.Cluster, template *cephv1.VolumeClaimTemplate) string {
+func claimVersion(cluster podspec.Cluster, template *cephv1.VolumeClaimTemplate) string {
 	text, _ := json.Marshal(template) //nolint:errchkjson // it was decoded from JSON
-	return string(c.Owner.UID) + "/" + names.Hash(string(text))
+	return string(cluster.Owner.UID) + "/" + names.Hash(string(text))
 }
 
 // guardsEmptyPVC reports whether a mon uses a PVC and checks the joined list before creating a
 // store on it. A previous operator's pods do not check.
-func guardsEmptyPVC(d *appsv1.Deployment) bool {
-	if d == nil {
+func guardsEmptyPVC(deployment *appsv1.Deployment) bool {
+	if deployment == nil {
 		return false
 	}
-	pod := d.Spec.Template.Spec
+
+	pod := deployment.Spec.Template.Spec
 	isDataPVC := func(v corev1.Volume) bool { return v.Name == podspec.VolumeData && v.PersistentVolumeClaim != nil }
 	isJoinedFlag := func(arg string) bool { return strings.HasPrefix(arg, spec.JoinedFlag) }
 	checksJoined := func(c corev1.Container) bool {

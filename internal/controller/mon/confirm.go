@@ -44,33 +44,37 @@ func (s StoreGone) String() string {
 
 // Confirm implements kit.Confirmer, with live reads.
 func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	switch k := check.(type) {
+	switch typed := check.(type) {
 	case KeepsQuorum:
-		return c.confirmKeepsQuorum(ctx, cl, k)
+		return c.confirmKeepsQuorum(ctx, cl, typed)
 	case StoreGone:
-		return c.confirmStoreGone(ctx, cl, k)
+		return c.confirmStoreGone(ctx, cl, typed)
 	default:
 		return nil, fmt.Errorf("checking whether %s: no such check", check)
 	}
 }
 
 // confirmKeepsQuorum re-reads the quorum status. It returns a wait if the mon must not be removed now.
-func (c *Controller) confirmKeepsQuorum(ctx context.Context, cl *cephv1.CephCluster, k KeepsQuorum) (*kit.Wait, error) {
-	inQuorum, err := c.readQuorumMembers(ctx, cl, k)
+func (c *Controller) confirmKeepsQuorum(ctx context.Context, cl *cephv1.CephCluster, check KeepsQuorum) (*kit.Wait, error) {
+	inQuorum, err := c.readQuorumMembers(ctx, cl, check)
 	if err != nil {
 		return nil, err
 	}
-	if !plan.KeepsQuorum(inQuorum, k.Mon) {
+
+	if !plan.KeepsQuorum(inQuorum, check.Mon) {
 		return &kit.Wait{
 			Reason:  "MonRemovalBlocked",
-			Message: "mon " + k.Mon + " cannot be removed: the other mons would have no quorum",
+			Message: "mon " + check.Mon + " cannot be removed: the other mons would have no quorum",
 			Blocked: true,
 			For:     15 * time.Second,
 		}, nil
 	}
-	siblingInQuorum := slices.ContainsFunc(k.Siblings, func(id string) bool { return inQuorum[id] })
-	if inQuorum[k.Mon] && len(k.Siblings) > 0 && !siblingInQuorum {
-		return &kit.Wait{Reason: "MonRemovalBlocked", Message: "mon " + k.Mon + " cannot be removed: no other mon of its zone is in quorum", For: time.Second}, nil
+
+	// In a stretch cluster, OSDs use only the mons of their own zone.
+	siblingInQuorum := slices.ContainsFunc(check.Siblings, func(id string) bool { return inQuorum[id] })
+	if inQuorum[check.Mon] && len(check.Siblings) > 0 && !siblingInQuorum {
+		message := "mon " + check.Mon + " cannot be removed: no other mon of its zone is in quorum"
+		return &kit.Wait{Reason: "MonRemovalBlocked", Message: message, For: time.Second}, nil
 	}
 	return nil, nil
 }
@@ -81,38 +85,45 @@ func (c *Controller) readQuorumMembers(ctx context.Context, cl *cephv1.CephClust
 	if err != nil {
 		return nil, err
 	}
-	q, err := cephmon.New(commander).QuorumStatus(ctx)
+
+	quorum, err := cephmon.New(commander).QuorumStatus(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("checking whether %s: %w", check, err)
 	}
+
 	members := map[string]bool{}
-	for _, m := range q.Monmap.Mons {
-		members[m.Name] = q.In(m.Name)
+	for _, m := range quorum.Monmap.Mons {
+		members[m.Name] = quorum.In(m.Name)
 	}
 	return members, nil
 }
 
 // confirmStoreGone re-reads the pod live, then the quorum status.
-func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluster, k StoreGone) (*kit.Wait, error) {
-	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + k.Mon, For: time.Second}
+func (c *Controller) confirmStoreGone(ctx context.Context, cl *cephv1.CephCluster, check StoreGone) (*kit.Wait, error) {
+	wait := &kit.Wait{Reason: plan.ReasonStoreMissing, Object: "mon." + check.Mon, For: time.Second}
+
 	var pod corev1.Pod
-	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: k.Pod}, &pod)
+	found, err := kube.Get(ctx, c.Live, types.NamespacedName{Namespace: cl.Namespace, Name: check.Pod}, &pod)
 	if err != nil {
-		return nil, fmt.Errorf("checking whether %s: %w", k, err)
+		return nil, fmt.Errorf("checking whether %s: %w", check, err)
 	}
 	if !found || !storeGone(&pod) {
-		wait.Message = "the pod of mon " + k.Mon + " no longer reports that its store is gone"
+		wait.Message = "the pod of mon " + check.Mon + " no longer reports that its store is gone"
 		return wait, nil
 	}
-	if !k.Rebuild {
+
+	if !check.Rebuild {
 		return nil, nil
 	}
-	members, err := c.readQuorumMembers(ctx, cl, k)
+
+	members, err := c.readQuorumMembers(ctx, cl, check)
 	if err != nil {
 		return nil, err
 	}
-	if !plan.HasMajorityWithout(members, k.Mon) {
-		wait.Message = "the store of mon " + k.Mon + " is gone and cannot be rebuilt: the other mons have no quorum"
+
+	// The other mons hold every commit only if they are a majority without this mon.
+	if !plan.HasMajorityWithout(members, check.Mon) {
+		wait.Message = "the store of mon " + check.Mon + " is gone and cannot be rebuilt: the other mons have no quorum"
 		wait.For = 15 * time.Second
 		return wait, nil
 	}

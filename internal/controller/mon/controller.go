@@ -46,9 +46,10 @@ type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	byLabel := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	toClusters := func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 		return kube.ToAll(&cephv1.CephClusterList{})(ctx, cache, obj)
 	}
+
 	return kit.Options{
 		Name: "mon", Gate: access.WhileRunning,
 		Report: kit.ComponentReport(names.ComponentMon), When: access.When(), AdoptFrom: pods.FormerOperators(),
@@ -59,10 +60,10 @@ func Options() kit.Options {
 		// The identity, keyring, endpoints, Deployments, Services, PDB and client-facing objects.
 		OwnsNamed: kube.Named(spec.App, spec.App+"-", "rook-ceph-mons-keyring", endpoints.Secret, endpoints.Service+"-"),
 		Watches: []kit.Watch{
-			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, byLabel), When: podChanged()},
-			{Object: &corev1.Pod{}, Map: kube.OnlyApp(earlier.App, byLabel), When: kube.Changed()},
-			{Object: &corev1.Node{}, Map: byLabel, When: nodeChanged()},
-			{Object: &storagev1.StorageClass{}, Map: byLabel, When: kube.Changed()},
+			{Object: &corev1.Pod{}, Map: kube.OnlyApp(spec.App, toClusters), When: podChanged()},
+			{Object: &corev1.Pod{}, Map: kube.OnlyApp(earlier.App, toClusters), When: kube.Changed()},
+			{Object: &corev1.Node{}, Map: toClusters, When: nodeChanged()},
+			{Object: &storagev1.StorageClass{}, Map: toClusters, When: kube.Changed()},
 			access.WatchKeys(&cephv1.CephClusterList{}),
 		},
 	}
@@ -144,6 +145,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		OnPVC:         map[string]bool{},
 		EmptyPVCs:     map[string]*corev1.PersistentVolumeClaim{},
 	}
+
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -152,14 +154,18 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	observed.Cluster = cluster.Pods
 	observed.Version = cluster.Pods.CephVersion
 	observed.Stored.List, observed.External = splitExternal(cluster.List)
-	if observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace); err != nil {
+
+	observed.HasKeyring, err = c.hasKeyring(ctx, cl.Namespace)
+	if err != nil {
 		return Observed{}, err
 	}
+
 	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return Observed{}, err
 	}
 	observed.KeyVersion = rotation.MonKeyring
+
 	observed.State = plan.State{
 		Now: observed.Now, List: observed.Stored.List, Mons: map[string]plan.Mon{}, External: cl.Spec.Mon.ExternalMonIDs,
 		Spec: planSpec(cl, cluster.Settings, observed.Cluster.HostNetwork), Paused: rollout.Paused(cl),
@@ -168,30 +174,36 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		// The endpoints record this version before any mon runs it.
 		observed.State.List.CephVersion = observed.Version
 	}
-	if st := cl.Status.CephStatus; st != nil && st.FSID != "" {
-		observed.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + st.FSID
+
+	// Evidence that the cluster has run keeps the planner from bootstrapping new mons with empty stores.
+	if cephStatus := cl.Status.CephStatus; cephStatus != nil && cephStatus.FSID != "" {
+		observed.State.Ran = "the CephCluster's status shows that Ceph has run with fsid " + cephStatus.FSID
 	} else if observed.Stored.Bootstrapped && observed.Stored.BootstrappedFor != cl.UID {
 		observed.State.Ran = "Secret " + identity.Secret + " belongs to a cluster that predates this CephCluster"
 		observed.State.Inherited = true
 	}
+
+	// The first mons wait until the nodes have been searched for the stores of an earlier cluster.
 	if cluster.Bootstrapped && len(observed.Stored.List.Mons) == 0 {
 		stores, err := earlier.Observe(ctx, c.Cache, cl, cluster.Pods)
 		if err != nil {
 			return Observed{}, err
 		}
 		observed.State.FirstID = stores.FirstMon()
-		if w := stores.Wait(); w != nil {
-			observed.State.EarlierStores = &plan.Action{Kind: plan.Await, Reason: w.Reason, Message: w.Message, Hint: w.Hint, Blocked: w.Blocked}
+		if wait := stores.Wait(); wait != nil {
+			observed.State.EarlierStores = &plan.Action{Kind: plan.Await, Reason: wait.Reason, Message: wait.Message, Hint: wait.Hint, Blocked: wait.Blocked}
 		}
 	}
+
 	for _, id := range observed.Stored.List.IDs() {
-		m := observed.Stored.List.Mons[id]
-		observed.updateMon(id, func(p *plan.Mon) {
-			p.Listed = true
-			p.Addr = m.Addr
-			p.Place = m.Place
+		entry := observed.Stored.List.Mons[id]
+		observed.updateMon(id, func(mon *plan.Mon) {
+			mon.Listed = true
+			mon.Addr = entry.Addr
+			mon.Place = entry.Place
 		})
 	}
+
 	// The readers add to observed. readNodes needs the Deployments, pods and storage, and
 	// readQuorum needs the Deployments and what readNodes found about maintenance.
 	readers := []func(context.Context, *cephv1.CephCluster, *Observed) error{
@@ -202,10 +214,12 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
+
 	observed.updatePlaces()
 	observed.followExports(cl)
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil
+
 	if err := c.observeMisfits(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
@@ -218,6 +232,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.readKeptPVCs(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
+
 	observed.markStaleCanaries(cl)
 	if cluster.Bootstrapped && observed.Version != "" {
 		if err := c.observeRollout(ctx, cl, &observed); err != nil {
@@ -227,6 +242,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err := c.observeBudget(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
+
 	// IDs are never reused, so check the API server before allocating one.
 	if plan.Next(observed.State).Kind == plan.Reserve {
 		if err := c.readUsedIDs(ctx, cl, &observed); err != nil {
@@ -245,33 +261,35 @@ func (s *Observed) updateMon(id string, change func(*plan.Mon)) {
 
 // planSpec returns the desired mon configuration. For compatibility, operator settings override
 // the cluster spec.
-func planSpec(cl *cephv1.CephCluster, set settings.Settings, hostNetwork bool) plan.Spec {
+func planSpec(cl *cephv1.CephCluster, operator settings.Settings, hostNetwork bool) plan.Spec {
 	health := cl.Spec.HealthCheck.DaemonHealth.Monitor
-	s := plan.Spec{
+	desired := plan.Spec{
 		Count: cl.Spec.Mon.EffectiveCount(), AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode, HostNetwork: hostNetwork,
 		CheckInterval: health.EffectiveInterval(cephv1.DefaultMonHealthInterval), Port: endpoints.PortV1, Stretch: zones.Of(&cl.Spec),
-		Soak: cmp.Or(set.RolloutSoak, settings.DefaultRolloutSoak),
+		Soak: cmp.Or(operator.RolloutSoak, settings.DefaultRolloutSoak),
 	}
+
 	// Package unhandled reports an invalid timeout.
-	s.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
-	if set.MonOutTimeout != nil {
-		s.OutTimeout = *set.MonOutTimeout
+	desired.OutTimeout, _ = health.EffectiveTimeout(cephv1.DefaultMonOutTimeout)
+	if operator.MonOutTimeout != nil {
+		desired.OutTimeout = *operator.MonOutTimeout
 	}
-	if set.MonCheckInterval != nil {
-		s.CheckInterval = *set.MonCheckInterval
+	if operator.MonCheckInterval != nil {
+		desired.CheckInterval = *operator.MonCheckInterval
 	}
+
 	if health.Disabled {
-		s.OutTimeout = 0
+		desired.OutTimeout = 0
 	}
 	if network.Effective(cl).RequiresMsgr2() {
-		s.Port = endpoints.PortV2
+		desired.Port = endpoints.PortV2
 	}
-	return s
+	return desired
 }
 
-func (c *Controller) hasKeyring(ctx context.Context, ns string) (bool, error) {
+func (c *Controller) hasKeyring(ctx context.Context, namespace string) (bool, error) {
 	var secret corev1.Secret
-	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: ns, Name: "rook-ceph-mons-keyring"}, &secret)
+	found, err := kube.Get(ctx, kube.CacheFirst(c.Cache, c.Live), types.NamespacedName{Namespace: namespace, Name: "rook-ceph-mons-keyring"}, &secret)
 	if err != nil {
 		return false, fmt.Errorf("reading the mons' keyring: %w", err)
 	}

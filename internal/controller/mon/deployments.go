@@ -22,6 +22,7 @@ func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.
 	if err := c.readDeployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
 	}
+
 	// Read live before bootstrapping or starting a mon: the cache may be stale and omits
 	// Deployments created by others.
 	ids := observed.Stored.List.IDs()
@@ -31,36 +32,39 @@ func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.
 			return err
 		}
 	}
+
 	return c.readServices(ctx, cl, observed)
 }
 
 // readDeployments reads the mons' Deployments.
 func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
+	list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Deployments: %w", err)
 	}
-	for i := range deps.Items {
-		d := &deps.Items[i]
-		id, ok := strings.CutPrefix(d.Name, spec.App+"-")
-		if !ok || d.Labels["mon"] != id {
-			// A copy, such as that of `kubectl rook-ceph maintenance`, may be using the mon's store.
-			if original := d.Labels["mon"]; kube.Skipped(d) && observed.State.Mons[original].Listed {
+
+	for i := range list.Items {
+		deployment := &list.Items[i]
+		id, ok := strings.CutPrefix(deployment.Name, spec.App+"-")
+		if !ok || deployment.Labels["mon"] != id {
+			// A copy, such as the one that `kubectl rook-ceph maintenance` makes, may be using the mon's store.
+			if original := deployment.Labels["mon"]; kube.Skipped(deployment) && observed.State.Mons[original].Listed {
 				observed.updateMon(original, func(m *plan.Mon) { m.Skipped = true })
 			}
 			continue
 		}
-		observed.Deployments[id] = d
+
+		observed.Deployments[id] = deployment
 		observed.updateMon(id, func(m *plan.Mon) {
 			m.Deployed = true
-			m.Created = d.CreationTimestamp.Time
-			m.Skipped = m.Skipped || kube.Skipped(d)
-			m.Stopped = d.Spec.Replicas != nil && *d.Spec.Replicas == 0
-			m.MoveRequested = d.Annotations[names.MoveMonAnnotation] == "true"
-			m.SharedNode = d.Spec.Template.Spec.NodeName
-			m.Leaving = d.Annotations[names.MonRemovingAnnotation] != ""
-			m.OutSince = annotationTime(d, names.MonOutSinceAnnotation, observed.Now)
-			m.VacatedAt = annotationTime(d, names.MonStoppedForFailoverAnnotation, observed.Now)
+			m.Created = deployment.CreationTimestamp.Time
+			m.Skipped = m.Skipped || kube.Skipped(deployment)
+			m.Stopped = deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0
+			m.MoveRequested = deployment.Annotations[names.MoveMonAnnotation] == "true"
+			m.SharedNode = deployment.Spec.Template.Spec.NodeName
+			m.Leaving = deployment.Annotations[names.MonRemovingAnnotation] != ""
+			m.OutSince = annotationTime(deployment, names.MonOutSinceAnnotation, observed.Now)
+			m.VacatedAt = annotationTime(deployment, names.MonStoppedForFailoverAnnotation, observed.Now)
 		})
 	}
 	return nil
@@ -71,14 +75,15 @@ const maxClockSkew = time.Minute
 
 // annotationTime parses a timestamp annotation. An invalid or future time is treated as unset and
 // gets rewritten, so it can delay a failover but never hasten or prevent it.
-func annotationTime(d *appsv1.Deployment, annotation string, now time.Time) time.Time {
-	v := d.Annotations[annotation]
-	if v == "" {
+func annotationTime(deployment *appsv1.Deployment, annotation string, now time.Time) time.Time {
+	value := deployment.Annotations[annotation]
+	if value == "" {
 		return time.Time{}
 	}
-	t, err := time.Parse(time.RFC3339, v)
-	if err != nil || t.After(now.Add(maxClockSkew)) {
+
+	parsed, err := time.Parse(time.RFC3339, value)
+	if err != nil || parsed.After(now.Add(maxClockSkew)) {
 		return time.Time{}
 	}
-	return t
+	return parsed
 }

@@ -19,58 +19,71 @@ import (
 
 // monSpec returns the spec.Mon for a mon.
 func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
-	m := s.State.Mons[id]
-	place := m.Place
-	if !m.Listed && m.Canary.Place != nil {
-		place = m.Canary.Place
+	mon := s.State.Mons[id]
+	place := mon.Place
+	if !mon.Listed && mon.Canary.Place != nil {
+		place = mon.Canary.Place
 	}
-	b := spec.Mon{
-		ID: id, Addr: m.Addr, Place: place, HostNetwork: s.onHostNetwork(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
+
+	desired := spec.Mon{
+		ID: id, Addr: mon.Addr, Place: place, HostNetwork: s.onHostNetwork(id), AllowMultiplePerNode: s.State.Spec.AllowMultiplePerNode,
 		NodeSelector: s.NodeSelectors[id],
 		ZoneLabel:    cl.Spec.Mon.EffectiveFailureDomainLabel(), Zone: s.zoneOf(cl, id),
 	}
-	b.Claim = s.claimFor(cl, b.Zone)
+	desired.Claim = s.claimFor(cl, desired.Zone)
 	if s.State.Spec.Stretch != nil {
-		b.Bucket = zones.Bucket(b.Zone)
+		desired.Bucket = zones.Bucket(desired.Zone)
 	}
-	b.Exported = exportsServices(cl)
-	b.KeyVersion = s.KeyVersion
-	onHostPath := b.Claim == nil
-	b.Preserve(s.Deployments[id])
-	if onPVC, known := s.OnPVC[id]; known && onPVC == onHostPath {
-		b.Claim = nil // the mon keeps its store, whatever the spec asks of new mons
+	desired.Exported = exportsServices(cl)
+	desired.KeyVersion = s.KeyVersion
+
+	// An existing mon keeps its kind of storage, whatever the spec asks of new mons.
+	onHostPath := desired.Claim == nil
+	desired.Preserve(s.Deployments[id])
+	onPVC, known := s.OnPVC[id]
+	differsFromSpec := known && onPVC == onHostPath
+	if differsFromSpec {
+		desired.Claim = nil
 		if onPVC {
-			b.Claim = &cephv1.VolumeClaimTemplate{}
+			desired.Claim = &cephv1.VolumeClaimTemplate{}
 		}
 	}
-	if !m.Listed {
-		b.Avoid = s.reservedNodes()
+
+	if !mon.Listed {
+		desired.Avoid = s.reservedNodes()
 	} else if len(s.neighbours(id)) > 0 {
-		b.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
+		desired.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
 	}
-	if m.Listed {
-		b.NodeName = s.State.NodeToShare(id)
+	if mon.Listed {
+		desired.NodeName = s.State.NodeToShare(id)
 	}
+
 	if s.Misfits[id].node != "" {
-		b.PlacedLike = &s.Deployments[id].Spec.Template.Spec // keep the old placement: the mon's PVC may tie it to its node
+		desired.PlacedLike = &s.Deployments[id].Spec.Template.Spec // keep the old placement: the mon's PVC may tie it to its node
 	}
-	if onHostPath && place != nil && s.neverJoined(id) && slices.Contains(s.MissingPVCs, id) {
-		b.Claim = nil // follow the spec to a host path: the mon has no store to preserve
+
+	// A mon that has no store to preserve follows the spec to a host path.
+	hasNoStore := s.neverJoined(id) && slices.Contains(s.MissingPVCs, id)
+	if onHostPath && place != nil && hasNoStore {
+		desired.Claim = nil
 	}
-	if !b.Addr.IsValid() {
-		b.Addr = placeholderAddr(s.State.Spec.Port)
+
+	if !desired.Addr.IsValid() {
+		desired.Addr = placeholderAddr(s.State.Spec.Port)
 	}
-	return b
+	return desired
 }
 
 // zoneOf returns a mon's current zone or, for a new mon, the configured zone with the fewest mons.
 func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
-	if m := s.State.Mons[id]; s.State.Spec.Stretch != nil {
+	if s.State.Spec.Stretch != nil {
+		m := s.State.Mons[id]
 		if m.Listed || m.Deployed {
 			return m.Zone
 		}
 		return s.State.ZoneFor(id)
 	}
+
 	zones := cl.Spec.Mon.EffectiveZones()
 	if len(zones) == 0 {
 		return ""
@@ -78,6 +91,7 @@ func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 	if zone := s.currentZone(cl, id); zone != "" || s.Nodes[id] != nil {
 		return zone
 	}
+
 	// Do not count mons that are being removed or replaced.
 	count := map[string]int{}
 	replaced := s.State.Replaced()
@@ -86,41 +100,46 @@ func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 			count[s.currentZone(cl, other)]++
 		}
 	}
+
 	// The initial mons are placed together, so assign zones round-robin.
 	if i, err := endpoints.Index(id); err == nil && len(s.State.List.Mons) == 0 {
 		return zones[i%len(zones)].Name
 	}
+
 	best := ""
-	for _, z := range zones {
-		if z.Arbiter && count[z.Name] > 0 {
+	for _, candidate := range zones {
+		if candidate.Arbiter && count[candidate.Name] > 0 {
 			continue
 		}
-		if best == "" || count[z.Name] < count[best] {
-			best = z.Name
+		if best == "" || count[candidate.Name] < count[best] {
+			best = candidate.Name
 		}
 	}
 	return best
 }
 
 // canaryPod builds a canary pod annotated with its spec hash.
-func canaryPod(c podspec.Cluster, m spec.Mon, user podspec.User) *corev1.Pod {
-	p := spec.Canary(c, m, user)
-	p.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: p.Spec}, c.NodeImage)
-	return p
+func canaryPod(cluster podspec.Cluster, mon spec.Mon, user podspec.User) *corev1.Pod {
+	pod := spec.Canary(cluster, mon, user)
+	pod.Annotations[names.TemplateHashAnnotation] = pods.Hash(corev1.PodTemplateSpec{Spec: pod.Spec}, cluster.NodeImage)
+	return pod
 }
 
 // markStaleCanaries flags canaries that were made for an earlier spec, and those in the wrong zone
 // of a stretch cluster.
 func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	for id, m := range s.State.Mons {
-		if at := m.Canary.Place; s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zoneOf(cl, id) {
+		at := m.Canary.Place
+		if s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zoneOf(cl, id) {
 			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
+
 	for id, hash := range s.Canaries {
 		if s.State.Mons[id].Listed || hash == "" {
 			continue
 		}
+
 		want := s.monSpec(cl, id)
 		wrongPVC := s.State.Mons[id].OutdatedPVC || (want.Claim != nil && slices.Contains(s.MissingPVCs, id))
 		if wrongPVC || hash != canaryPod(s.Cluster, want, s.podSettings(cl, id)).Annotations[names.TemplateHashAnnotation] {
@@ -133,27 +152,31 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 func steadyObjects(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
 	for _, id := range observed.State.List.IDs() {
-		m := observed.State.Mons[id]
-		if m.Skipped || slices.Contains(observed.State.External, id) {
+		mon := observed.State.Mons[id]
+		if mon.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
+
 		if observed.Services[id] != nil && !observed.onHostNetwork(id) {
 			objs = append(objs, desiredService(observed, id))
 		}
-		if b := observed.monSpec(cl, id); b.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
-			objs = append(objs, desiredPVC(observed.Cluster, b, observed.podSettings(cl, id)))
+		desired := observed.monSpec(cl, id)
+		if desired.Claim != nil && slices.Contains(observed.MissingPVCs, id) {
+			objs = append(objs, desiredPVC(observed.Cluster, desired, observed.podSettings(cl, id)))
 		}
 	}
+
 	if len(observed.State.List.Mons) == 0 {
 		return objs
 	}
+
 	all := observed.withExternalMons(observed.State.List)
 	if cm, secret, err := spec.EndpointObjects(observed.Cluster, all, observed.Stored.CSI); err == nil {
 		cm.ResourceVersion = observed.Stored.ListVersion
 		objs = append(objs, cm, secret)
 	}
-	for _, s := range spec.Slices(observed.Cluster, all) {
-		objs = append(objs, s)
+	for _, slice := range spec.Slices(observed.Cluster, all) {
+		objs = append(objs, slice)
 	}
 	return objs
 }

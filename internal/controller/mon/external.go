@@ -12,29 +12,31 @@ import (
 // that the plan counts and changes.
 
 // splitExternal returns the operator's own mons and the external ones.
-func splitExternal(l endpoints.List) (own endpoints.List, external []endpoints.Mon) {
-	l.Mons = maps.Clone(l.Mons)
-	for _, id := range l.External {
-		if m, ok := l.Mons[id]; ok {
+func splitExternal(list endpoints.List) (own endpoints.List, external []endpoints.Mon) {
+	list.Mons = maps.Clone(list.Mons)
+	for _, id := range list.External {
+		if m, ok := list.Mons[id]; ok {
 			external = append(external, m)
-			delete(l.Mons, id)
+			delete(list.Mons, id)
 		}
 	}
-	l.External = nil
-	return l, external
+	list.External = nil
+	return list, external
 }
 
 // learnExternal takes the external mons from the monmap.
-func (s *Observed) learnExternal(q cephmon.Quorum) {
+func (s *Observed) learnExternal(quorum cephmon.Quorum) {
 	s.External = nil
-	for _, m := range q.Monmap.Mons {
-		if addr := mapAddr(m.PublicAddrs); addr.IsValid() && slices.Contains(s.State.External, m.Name) && !s.State.Mons[m.Name].Listed {
-			s.External = append(s.External, endpoints.Mon{ID: m.Name, Addr: addr, OutOfQuorum: !q.In(m.Name)})
+	for _, mon := range quorum.Monmap.Mons {
+		addr := mapAddr(mon.PublicAddrs)
+		isExternal := slices.Contains(s.State.External, mon.Name) && !s.State.Mons[mon.Name].Listed
+		if addr.IsValid() && isExternal {
+			s.External = append(s.External, endpoints.Mon{ID: mon.Name, Addr: addr, OutOfQuorum: !quorum.In(mon.Name)})
 		}
 	}
 }
 
-// withExternalMons returns the endpoints for clients: own and the external mons.
+// withExternalMons returns the endpoints for clients: the operator's own mons and the external ones.
 func (s *Observed) withExternalMons(own endpoints.List) endpoints.List {
 	own.Mons = maps.Clone(own.Mons)
 	for _, m := range s.External {

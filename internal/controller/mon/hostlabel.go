@@ -14,7 +14,7 @@ import (
 
 // customHostLabel returns the label that place.Hostname is a value of, or "" for kubernetes.io/hostname.
 // The Deployment decides before the setting, so that a change of the setting cannot part a mon from its store.
-// live and node, the one named place.Name, may be nil.
+// node is the Node named place.Name. Both live and node may be nil.
 func customHostLabel(place endpoints.Place, live *appsv1.Deployment, node *corev1.Node, setting string) string {
 	if live != nil {
 		selector := live.Spec.Template.Spec.NodeSelector
@@ -24,6 +24,7 @@ func customHostLabel(place endpoints.Place, live *appsv1.Deployment, node *corev
 			}
 		}
 	}
+
 	if node != nil && node.Labels[corev1.LabelHostname] != place.Hostname && node.Labels[setting] == place.Hostname {
 		return setting
 	}
@@ -31,7 +32,7 @@ func customHostLabel(place endpoints.Place, live *appsv1.Deployment, node *corev
 }
 
 // selectByLabel returns the node of a mon that is pinned by a custom label, or nil, and the mon's node
-// selector. That also has kubernetes.io/hostname, by which rollouts, drains and repairs find the node.
+// selector. The selector also has kubernetes.io/hostname, by which rollouts, drains and repairs find the node.
 func selectByLabel(place endpoints.Place, label string, nodes []corev1.Node) (*corev1.Node, map[string]string) {
 	var matches []*corev1.Node
 	for i := range nodes {
@@ -39,9 +40,12 @@ func selectByLabel(place endpoints.Place, label string, nodes []corev1.Node) (*c
 			matches = append(matches, &nodes[i])
 		}
 	}
+
+	// If several nodes have the value, the recorded name decides.
 	if len(matches) > 1 {
 		matches = slices.DeleteFunc(matches, func(n *corev1.Node) bool { return n.Name != place.Name })
 	}
+
 	selector := map[string]string{label: place.Hostname}
 	if len(matches) == 0 {
 		return nil, selector

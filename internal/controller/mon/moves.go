@@ -47,6 +47,7 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 		if live == nil {
 			continue
 		}
+
 		wasAdopted := live.Annotations[names.MonAdoptedAnnotation] != ""
 		if observed.State.Frozen {
 			observed.Misfits[id] = misfit{adopted: wasAdopted}
@@ -57,7 +58,9 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 		if err != nil {
 			return err
 		}
+
 		found := misfit{node: observed.wrongNode(cl, id), volume: volume, network: observed.wrongNetwork(cl, id)}
+
 		// A mon that has come to fit the spec follows later edits like any other. Without its node, that is unknown.
 		fits := found.cause() == "" && (observed.Nodes[id] != nil || !wasAdopted)
 		found.adopted = (wasAdopted || rollout.Foreign(live)) && !fits
@@ -87,11 +90,13 @@ func (s *Observed) expireFailedMove(cl *cephv1.CephCluster) {
 	if !failed {
 		return
 	}
+
 	requested := slices.ContainsFunc(s.State.List.IDs(), func(id string) bool {
 		m := s.State.Mons[id]
 		// The request for a mon that is down asks for a repair, which needs storage that works.
 		return m.MoveRequested && !m.Skipped && m.InQuorum && !m.Crashed
 	})
+
 	if requested || hash != s.moveSettingsHash(cl) {
 		s.State.List.FailedMove = ""
 	}
@@ -103,6 +108,7 @@ func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
 	if s.onHostNetwork(id) != s.State.Spec.HostNetwork {
 		return "spec.network asks for another network"
 	}
+
 	m := s.State.Mons[id]
 	exported := network.Exported(cl, spec.Name(id)).IsValid()
 	if exported && m.Address.IsValid() && m.Addr.Addr() != m.Address {
@@ -118,25 +124,29 @@ func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, ob
 	if volume == nil || observed.refusal(cl, zone) != "" {
 		return "", nil
 	}
-	have := volume.PersistentVolumeClaim
-	want := cl.Spec.Mon.ClaimFor(zone)
+
+	livePVC := volume.PersistentVolumeClaim
+	template := cl.Spec.Mon.ClaimFor(zone)
 	switch {
-	case have == nil && want != nil:
+	case livePVC == nil && template != nil:
 		return "it is on a host path, and spec.mon has a volumeClaimTemplate", nil
-	case have != nil && want == nil:
+	case livePVC != nil && template == nil:
 		return "it is on a PVC, and spec.mon has no volumeClaimTemplate", nil
-	case have == nil, want.Spec.StorageClassName == nil:
+	case livePVC == nil, template.Spec.StorageClassName == nil:
 		return "", nil
 	}
+
 	pvc, err := c.readDataPVC(ctx, observed.Deployments[id])
 	if err != nil {
 		return "", err
 	}
+
 	// A PVC made from the current template fits, even if admission changed its class: a replacement's would be changed too.
-	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, want) {
+	if pvc == nil || pvc.Annotations[names.MonClaimAnnotation] == claimVersion(observed.Cluster, template) {
 		return "", nil
 	}
-	if class := *want.Spec.StorageClassName; class != ptr.Deref(pvc.Spec.StorageClassName, "") {
+
+	if class := *template.Spec.StorageClassName; class != ptr.Deref(pvc.Spec.StorageClassName, "") {
 		return fmt.Sprintf("its PVC does not have the StorageClass %q of the volumeClaimTemplate", class), nil
 	}
 	return "", nil
@@ -161,9 +171,11 @@ func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 	placement := s.podSettings(cl, id).Placement
 	var pod corev1.Pod
 	podspec.Place(&pod.Spec, placement)
-	if fits, _ := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node); !fits { // an invalid term matches no node
+	fits, _ := nodeaffinity.GetRequiredNodeAffinity(&pod).Match(node) // an invalid term matches no node
+	if !fits {
 		return "the node affinity of spec.placement excludes its node " + node.Name
 	}
+
 	placedWith := cephv1.Placement{Tolerations: s.Deployments[id].Spec.Template.Spec.Tolerations}
 	if selection.Tolerates(node, placedWith) && !selection.Tolerates(node, placement) {
 		return "spec.placement no longer tolerates the taints of its node " + node.Name
@@ -204,16 +216,20 @@ func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 	if len(zones) == 0 || s.State.Spec.Stretch != nil {
 		return ""
 	}
+
 	zone := s.currentZone(cl, id)
 	if !slices.ContainsFunc(zones, func(z cephv1.MonZoneSpec) bool { return z.Name == zone }) {
 		return "its node " + s.Nodes[id].Name + " is in none of spec.mon.zones"
 	}
+
 	dataZones := map[string]bool{}
 	for _, z := range zones {
 		if !z.Arbiter {
 			dataZones[z.Name] = true
 		}
 	}
+
+	// The newest mons of a zone stay. A mon moves if the newer ones alone fill the zone's share.
 	newer := slices.DeleteFunc(s.newerMons(id), func(other string) bool { return s.currentZone(cl, other) != zone })
 	if len(newer)*len(dataZones) >= s.State.Spec.Count {
 		return "zone " + zone + " has more than its share of the mons"
@@ -227,13 +243,16 @@ func (s *Observed) excessiveRequest(cl *cephv1.CephCluster, id string) string {
 	if node == nil || s.Deployments[id] == nil {
 		return ""
 	}
+
 	resources := s.podSettings(cl, id).Resources
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
+		// A missing request defaults to the limit.
 		request, set := resources.Requests[name]
 		if !set {
 			request = resources.Limits[name]
 		}
-		if has, known := node.Status.Allocatable[name]; known && request.Cmp(has) > 0 {
+		allocatable, known := node.Status.Allocatable[name]
+		if known && request.Cmp(allocatable) > 0 {
 			return fmt.Sprintf("spec.resources.mon asks for more %s than its node %s has", name, node.Name)
 		}
 	}
@@ -252,9 +271,10 @@ func liveResources(d *appsv1.Deployment, fallback corev1.ResourceRequirements) c
 
 // currentZone returns the zone of a mon outside a stretch cluster, or "". The mon may predate spec.mon.zones.
 func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
-	if p := s.State.Mons[id].Place; p != nil && p.Zone != "" {
-		return p.Zone
+	if place := s.State.Mons[id].Place; place != nil && place.Zone != "" {
+		return place.Zone
 	}
+
 	label := cl.Spec.Mon.EffectiveFailureDomainLabel()
 	if zone := spec.LocationOf(s.Deployments[id], path.Base(label)); zone != "" && !s.State.Mons[id].Pinned {
 		return zone
@@ -294,22 +314,22 @@ func repelsMons(d *appsv1.Deployment) bool {
 	return slices.ContainsFunc(antiAffinity(d), func(term corev1.PodAffinityTerm) bool { return termSelects(term, d) })
 }
 
-// antiAffinity returns the required terms of a mon's pod. d may be nil.
-func antiAffinity(d *appsv1.Deployment) []corev1.PodAffinityTerm {
-	if d == nil {
+// antiAffinity returns the required terms of a mon's pod. deployment may be nil.
+func antiAffinity(deployment *appsv1.Deployment) []corev1.PodAffinityTerm {
+	if deployment == nil {
 		return nil
 	}
-	affinity := ptr.Deref(d.Spec.Template.Spec.Affinity, corev1.Affinity{})
+	affinity := ptr.Deref(deployment.Spec.Template.Spec.Affinity, corev1.Affinity{})
 	return ptr.Deref(affinity.PodAntiAffinity, corev1.PodAntiAffinity{}).RequiredDuringSchedulingIgnoredDuringExecution
 }
 
 // termSelects reports whether a term is certain to match the pods of a Deployment in the same namespace.
-func termSelects(term corev1.PodAffinityTerm, d *appsv1.Deployment) bool {
+func termSelects(term corev1.PodAffinityTerm, deployment *appsv1.Deployment) bool {
 	ownNamespace := len(term.Namespaces) == 0 && term.NamespaceSelector == nil
-	inScope := ownNamespace || slices.Contains(term.Namespaces, d.Namespace)
+	inScope := ownNamespace || slices.Contains(term.Namespaces, deployment.Namespace)
 	narrowed := len(term.MatchLabelKeys)+len(term.MismatchLabelKeys) > 0
 	selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
-	return err == nil && inScope && !narrowed && selector.Matches(labels.Set(d.Spec.Template.Labels))
+	return err == nil && inScope && !narrowed && selector.Matches(labels.Set(deployment.Spec.Template.Labels))
 }
 
 // reservedNodes returns the nodes that a canary must not get: those that a pinned mon needs for itself, even
@@ -342,9 +362,10 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 	if len(ids) == 0 || s.State.Paused || !s.State.Quorum {
 		return step
 	}
-	w := ptr.Deref(step, kit.Wait{Reason: "MonsChanging", Message: "mons are replaced one at a time, starting from a full quorum", For: 5 * time.Second})
-	w.Message = s.describeMoves(ids) + "; " + w.Message
-	return &w
+
+	wait := ptr.Deref(step, kit.Wait{Reason: "MonsChanging", Message: "mons are replaced one at a time, starting from a full quorum", For: 5 * time.Second})
+	wait.Message = s.describeMoves(ids) + "; " + wait.Message
+	return &wait
 }
 
 // heldMoves returns the condition that names the mons whose move waits for the user.
@@ -352,6 +373,7 @@ func (s *Observed) heldMoves() kit.Condition {
 	held := func(reason string, ids []string, remedy string) kit.Condition {
 		return kit.Condition{Type: names.ConditionMonMoveHeld, Status: metav1.ConditionTrue, Reason: reason, Message: s.describeMoves(ids), Hint: remedy}
 	}
+
 	moving := s.State.ToMove()
 	if len(moving) > 0 && s.State.Paused {
 		return held(rollout.ReasonPaused, moving, "remove the annotation "+names.PauseRolloutAnnotation+" from the CephCluster")
@@ -364,6 +386,7 @@ func (s *Observed) heldMoves() kit.Condition {
 	if len(staying) == 0 {
 		return kit.Condition{Type: names.ConditionMonMoveHeld}
 	}
+
 	command := "run kubectl castellan mons move " + staying[0]
 	if _, cause, failed := strings.Cut(s.State.List.FailedMove, " "); failed {
 		return held(reasonMoveFailed, staying, cause+"; correct or revert the spec, or to try again, "+command)
@@ -374,10 +397,10 @@ func (s *Observed) heldMoves() kit.Condition {
 const reasonMoveFailed = "MonMoveFailed"
 
 // planGiveUp records a failed move, and withdraws the request for it.
-func planGiveUp(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit.Plan) error {
-	id := a.IDs[0]
-	p.Events = append(p.Events, kit.Event{
-		Warning: true, Reason: reasonMoveFailed, Message: a.Message + "; to try again, run kubectl castellan mons move " + id,
+func planGiveUp(cl *cephv1.CephCluster, observed Observed, step plan.Action, result *kit.Plan) error {
+	id := step.IDs[0]
+	result.Events = append(result.Events, kit.Event{
+		Warning: true, Reason: reasonMoveFailed, Message: step.Message + "; to try again, run kubectl castellan mons move " + id,
 	})
 
 	// Only the moves that the spec asks for would start again by themselves, so only those need a record. Any
@@ -385,16 +408,18 @@ func planGiveUp(cl *cephv1.CephCluster, observed Observed, a plan.Action, p *kit
 	list := observed.State.List
 	needsRecord := slices.ContainsFunc(list.IDs(), func(id string) bool { return observed.State.Mons[id].Misfit() })
 	for _, other := range list.IDs() {
-		if m := observed.State.Mons[other]; m.MoveRequested && !m.Skipped && (other == id || needsRecord) {
+		mon := observed.State.Mons[other]
+		withdraws := other == id || needsRecord
+		if mon.MoveRequested && !mon.Skipped && withdraws {
 			withdraw := func(d *appsv1.Deployment) { delete(d.Annotations, names.MoveMonAnnotation) }
-			p.Do = append(p.Do, kit.Edit("withdrawing the request to move mon "+other, observed.Deployments[other], withdraw))
+			result.Do = append(result.Do, kit.Edit("withdrawing the request to move mon "+other, observed.Deployments[other], withdraw))
 		}
 	}
 	if !needsRecord {
 		return nil
 	}
 
-	list.FailedMove = observed.moveSettingsHash(cl) + " " + a.Message
-	a.List = &list
-	return planEndpoints(observed, a, p)
+	list.FailedMove = observed.moveSettingsHash(cl) + " " + step.Message
+	step.List = &list
+	return planEndpoints(observed, step, result)
 }

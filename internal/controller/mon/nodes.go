@@ -34,11 +34,11 @@ type nodeIndex struct {
 func indexNodes(nodes []corev1.Node) nodeIndex {
 	index := nodeIndex{all: nodes, byName: map[string]*corev1.Node{}, byHostname: map[string]*corev1.Node{}, namesByHostname: map[string][]string{}}
 	for i := range nodes {
-		n := &nodes[i]
-		hostname := n.Labels[corev1.LabelHostname]
-		index.byName[n.Name] = n
-		index.byHostname[hostname] = n
-		index.namesByHostname[hostname] = append(index.namesByHostname[hostname], n.Name)
+		node := &nodes[i]
+		hostname := node.Labels[corev1.LabelHostname]
+		index.byName[node.Name] = node
+		index.byHostname[hostname] = node
+		index.namesByHostname[hostname] = append(index.namesByHostname[hostname], node.Name)
 	}
 	return index
 }
@@ -51,6 +51,7 @@ func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, obse
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
+
 	zoneLabel := cl.Spec.Mon.EffectiveFailureDomainLabel()
 	observed.State.UsableNodes = map[string]int{}
 	for i := range list.Items {
@@ -58,6 +59,7 @@ func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, obse
 			observed.State.UsableNodes[n.Labels[zoneLabel]]++
 		}
 	}
+
 	nodes := indexNodes(list.Items)
 	inMaintenance := downtime.Nodes(cl)
 	observed.NodeSelectors = map[string]map[string]string{}
@@ -72,77 +74,82 @@ func (c *Controller) readNodes(ctx context.Context, cl *cephv1.CephCluster, obse
 }
 
 // locateCanary completes the place of a scheduled canary from its node, or drops a place that cannot be used.
-func (s *Observed) locateCanary(cl *cephv1.CephCluster, m *plan.Mon, nodes nodeIndex) {
-	place := m.Canary.Place
+func (s *Observed) locateCanary(cl *cephv1.CephCluster, mon *plan.Mon, nodes nodeIndex) {
+	place := mon.Canary.Place
 	if place == nil {
 		return
 	}
-	n := nodes.byName[place.Name]
-	if n == nil {
-		m.Canary.Place = nil // the node was deleted, and Kubernetes will delete the canary
+	node := nodes.byName[place.Name]
+	if node == nil {
+		mon.Canary.Place = nil // the node was deleted, and Kubernetes will delete the canary
 		return
 	}
-	place.Hostname = n.Labels[corev1.LabelHostname]
-	place.Address = spec.NodeIP(n, s.Cluster.IPv6)
+
+	place.Hostname = node.Labels[corev1.LabelHostname]
+	place.Address = spec.NodeIP(node, s.Cluster.IPv6)
 	if len(cl.Spec.Mon.EffectiveZones()) > 0 {
-		place.Zone = n.Labels[cl.Spec.Mon.EffectiveFailureDomainLabel()]
+		place.Zone = node.Labels[cl.Spec.Mon.EffectiveFailureDomainLabel()]
 	}
 	if s.State.Spec.HostNetwork {
-		m.Address = spec.HostAddress(n, s.Cluster.IPv6)
+		mon.Address = spec.HostAddress(node, s.Cluster.IPv6)
 	}
+
 	// With an ambiguous label, a mon on a host path could land on another node and start with an empty store.
 	sameHostname := nodes.namesByHostname[place.Hostname]
 	ambiguous := len(sameHostname) > 1 || place.Hostname == ""
 	mayUseHostPath := cl.Spec.Mon.ClaimFor(place.Zone) == nil || s.refusal(cl, place.Zone) != "" || s.State.List.FailedMove != ""
 	if ambiguous && mayUseHostPath {
 		slices.Sort(sameHostname)
-		m.Canary.Place = nil
-		m.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
-			n.Name, strings.Join(sameHostname, ", "), corev1.LabelHostname, place.Hostname)
+		mon.Canary.Place = nil
+		mon.Canary.Refused = fmt.Sprintf("it would be on node %s, and the nodes %s all have the label %s=%s: give each node its own",
+			node.Name, strings.Join(sameHostname, ", "), corev1.LabelHostname, place.Hostname)
 	}
 }
 
-// locateMon sets a mon's entries in Nodes and NodeSelectors, and the fields of m that describe its node.
-func (s *Observed) locateMon(id string, m *plan.Mon, nodes nodeIndex) {
-	hasHostname := m.Place != nil && m.Place.Hostname != ""
+// locateMon sets a mon's entries in Nodes and NodeSelectors, and the fields of mon that describe its node.
+func (s *Observed) locateMon(id string, mon *plan.Mon, nodes nodeIndex) {
+	hasHostname := mon.Place != nil && mon.Place.Hostname != ""
 	var customLabel string
 	if hasHostname {
-		customLabel = customHostLabel(*m.Place, s.Deployments[id], nodes.byName[m.Place.Name], s.Stored.Settings.HostnameLabel)
-	}
-	pinned := isPinnedToHost(s.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
-	m.Pinned = pinned
-	if hasHostname {
-		n := nodes.byHostname[m.Place.Hostname]
-		if customLabel != "" {
-			n, s.NodeSelectors[id] = selectByLabel(*m.Place, customLabel, nodes.all)
-		}
-		m.NodeGone = n == nil && pinned
-		m.NodeFit = n != nil && nodeUsable(n)
-		if n != nil && s.onHostNetwork(id) {
-			m.NewNodeAddress = spec.MovedTo(n, m.Addr.Addr())
-		}
-		// While a mon that can move has no pod, its original node is the best guess.
-		if pinned || !m.Unschedulable {
-			s.Nodes[id] = n
-		}
-	}
-	if n := nodes.byName[m.PodNode]; n != nil && !pinned {
-		s.Nodes[id] = n
-		m.NodeFit = nodeUsable(n)
+		customLabel = customHostLabel(*mon.Place, s.Deployments[id], nodes.byName[mon.Place.Name], s.Stored.Settings.HostnameLabel)
 	}
 
-	// A pod outlives the reboot of its node. Its mon then needs as much time to start as that of a new pod.
-	if since := readySince(nodes.byName[m.PodNode]); since.After(m.ScheduledAt) {
-		m.ScheduledAt = since
+	pinned := isPinnedToHost(s.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
+	mon.Pinned = pinned
+
+	if hasHostname {
+		node := nodes.byHostname[mon.Place.Hostname]
+		if customLabel != "" {
+			node, s.NodeSelectors[id] = selectByLabel(*mon.Place, customLabel, nodes.all)
+		}
+		mon.NodeGone = node == nil && pinned
+		mon.NodeFit = node != nil && nodeUsable(node)
+		if node != nil && s.onHostNetwork(id) {
+			mon.NewNodeAddress = spec.MovedTo(node, mon.Addr.Addr())
+		}
+		// While a mon that can move has no pod, its original node is the best guess.
+		if pinned || !mon.Unschedulable {
+			s.Nodes[id] = node
+		}
+	}
+
+	if node := nodes.byName[mon.PodNode]; node != nil && !pinned {
+		s.Nodes[id] = node
+		mon.NodeFit = nodeUsable(node)
+	}
+
+	// A pod outlives the reboot of its node. Its mon then needs as much time to start as the mon of a new pod.
+	if since := readySince(nodes.byName[mon.PodNode]); since.After(mon.ScheduledAt) {
+		mon.ScheduledAt = since
 	}
 }
 
 // readySince returns when a node last became ready, or zero if it is nil or not ready.
-func readySince(n *corev1.Node) time.Time {
-	if n == nil {
+func readySince(node *corev1.Node) time.Time {
+	if node == nil {
 		return time.Time{}
 	}
-	for _, c := range n.Status.Conditions {
+	for _, c := range node.Status.Conditions {
 		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
 			return c.LastTransitionTime.Time
 		}
@@ -170,14 +177,16 @@ func isPinnedToHost(d *appsv1.Deployment, hostLabel string) bool {
 // taints and addresses. It filters out routine kubelet status updates.
 func nodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*corev1.Node)
-		b, okB := e.ObjectNew.(*corev1.Node)
-		if !okA || !okB {
+		before, okBefore := e.ObjectOld.(*corev1.Node)
+		after, okAfter := e.ObjectNew.(*corev1.Node)
+		if !okBefore || !okAfter {
 			return true
 		}
-		usabilityChanged := kube.NodeReady(a) != kube.NodeReady(b) || a.Spec.Unschedulable != b.Spec.Unschedulable
-		placementChanged := !maps.Equal(a.Labels, b.Labels) || len(a.Spec.Taints) != len(b.Spec.Taints)
-		addressChanged := !slices.Equal(a.Status.Addresses, b.Status.Addresses) || a.Annotations[names.MonIPAnnotation] != b.Annotations[names.MonIPAnnotation]
+
+		usabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
+		placementChanged := !maps.Equal(before.Labels, after.Labels) || len(before.Spec.Taints) != len(after.Spec.Taints)
+		annotationChanged := before.Annotations[names.MonIPAnnotation] != after.Annotations[names.MonIPAnnotation]
+		addressChanged := !slices.Equal(before.Status.Addresses, after.Status.Addresses) || annotationChanged
 		return usabilityChanged || placementChanged || addressChanged
 	}}
 }

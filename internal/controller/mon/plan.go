@@ -13,6 +13,7 @@ import (
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	// An invalid spec is terminal only while there are no mons. Existing mons are still managed.
 	specErr := observed.ZoneError
 	if specErr != nil && len(observed.State.List.Mons) == 0 {
 		return kit.Plan{Err: specErr}
@@ -20,104 +21,123 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
+
 	if refusal := observed.firstRefusal(cl); refusal != "" && len(observed.State.List.Mons) == 0 {
 		// This is no terminal error, because a change of the StorageClasses ends it too.
 		wait := &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: refusal, Blocked: true, For: time.Minute}
 		return kit.Plan{Wait: wait, Conditions: advisoryConditions(cl, observed)}
 	}
-	p := kit.Plan{Apply: steadyObjects(cl, observed), Next: observed.State.Spec.CheckInterval, Conditions: advisoryConditions(cl, observed)}
-	p.IfUnchanged = observed.Stored.Sources
+
+	result := kit.Plan{
+		Apply:       steadyObjects(cl, observed),
+		Next:        observed.State.Spec.CheckInterval,
+		Conditions:  advisoryConditions(cl, observed),
+		IfUnchanged: observed.Stored.Sources,
+	}
+
 	for _, m := range observed.State.Mons {
 		// A mon whose node has a new address is about to leave the quorum. It must be recorded as out before
 		// the next node changes its address, or restore-quorum could keep this mon's outdated store.
 		if m.NewNodeAddress.IsValid() && m.InQuorum {
-			p.Next = min(p.Next, 5*time.Second)
+			result.Next = min(result.Next, 5*time.Second)
 		}
 	}
-	roll := observed.Rollout.Plan()
+
+	rolloutPlan := observed.Rollout.Plan()
 	if observed.State.Frozen {
-		roll.Apply = nil
-		roll.Restart = nil
-		roll.Wait = nil // a restart would change the mon's location
+		rolloutPlan.Apply = nil
+		rolloutPlan.Restart = nil
+		rolloutPlan.Wait = nil // a restart would change the mon's location
 	}
+
 	// Only the Start step creates Deployments.
-	p.Apply = append(p.Apply, slices.DeleteFunc(roll.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
+	result.Apply = append(result.Apply, slices.DeleteFunc(rolloutPlan.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
+
 	// A restart excludes all steps but RecordJoined: the new pod needs the list of the mons that have joined.
 	next := plan.Next(observed.State)
-	if len(roll.Restart) == 0 || next.Kind == plan.RecordJoined {
-		p.Await(observed.StopAnswer.Refusal)
+	if len(rolloutPlan.Restart) == 0 || next.Kind == plan.RecordJoined {
+		result.Await(observed.StopAnswer.Refusal)
 		if observed.StopAnswer.Refusal == nil {
-			p.Apply = append(p.Apply, observed.StopAnswer.Claim...)
-			p.Err = planStep(cl, observed, next, &p)
+			result.Apply = append(result.Apply, observed.StopAnswer.Claim...)
+			result.Err = planStep(cl, observed, next, &result)
 		}
-		wouldLookReady := p.Wait == nil && roll.Wait == nil && len(p.Do) == 0
+
+		wouldLookReady := result.Wait == nil && rolloutPlan.Wait == nil && len(result.Do) == 0
 		if next.Kind != plan.Nothing && wouldLookReady {
-			p.Wait = changingWait(observed, next)
+			result.Wait = changingWait(observed, next)
 		}
 	}
+
 	// If a stop has closed the PDB in this plan, the routine update must not reopen it.
-	closesPDB := slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB })
+	closesPDB := slices.ContainsFunc(result.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB })
 	if !closesPDB {
-		p.Apply = append(p.Apply, observed.Evictions.Apply...)
-		p.Delete = append(p.Delete, observed.Evictions.Delete...)
+		result.Apply = append(result.Apply, observed.Evictions.Apply...)
+		result.Delete = append(result.Delete, observed.Evictions.Delete...)
 	}
-	p.Await(roll.Wait)
-	if image := pods.DesiredImage(cl); p.Wait == nil && image != observed.Cluster.CephImage {
+
+	result.Await(rolloutPlan.Wait)
+	if image := pods.DesiredImage(cl); result.Wait == nil && image != observed.Cluster.CephImage {
 		// Otherwise the cluster would be Ready between accepting an image and the first restart.
-		p.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: p.Next})
+		result.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: result.Next})
 	}
-	p.Wait = observed.explainMoves(p.Wait)
-	if moves := observed.State.Moves(); moves != "" && p.Wait != nil && p.Wait.Reason != plan.ReasonAddressChanged {
-		p.Wait = movedWait(observed, moves, *p.Wait)
+
+	result.Wait = observed.explainMoves(result.Wait)
+	if moves := observed.State.Moves(); moves != "" && result.Wait != nil && result.Wait.Reason != plan.ReasonAddressChanged {
+		result.Wait = movedWait(observed, moves, *result.Wait)
 	}
+
+	// Without a quorum, a mon with an outdated PVC cannot be replaced, so the PVC is deleted instead.
 	for _, id := range observed.State.List.IDs() {
-		if observed.State.Mons[id].OutdatedPVC && !observed.State.Quorum { // with a quorum, the mon is replaced
-			p.Delete = append(p.Delete, observed.EmptyPVCs[id]) // the resourceVersion precondition spares a PVC that was bound since
+		if observed.State.Mons[id].OutdatedPVC && !observed.State.Quorum {
+			result.Delete = append(result.Delete, observed.EmptyPVCs[id]) // the resourceVersion precondition spares a PVC that was bound since
 		}
 	}
-	deleteMisaddressed(cl, observed, &p)
-	p.Do = append(p.Do, recreateServices(observed)...)
+
+	deleteMisaddressed(cl, observed, &result)
+	result.Do = append(result.Do, recreateServices(observed)...)
+
 	// Expansions come last, so that one which the API server refuses holds up no other step.
-	expansions, volumes := observed.planVolumes(cl)
+	expansions, volumesApplied := observed.planVolumes(cl)
 	if len(expansions) > 0 {
-		p.Do = append(p.Do, expansions)
+		result.Do = append(result.Do, expansions)
 	}
-	p.Conditions = append(p.Conditions, volumes)
+	result.Conditions = append(result.Conditions, volumesApplied)
+
 	if specErr != nil {
-		p.Wait = invalidSpecWait(specErr, p)
+		result.Wait = invalidSpecWait(specErr, result)
 	}
-	return p
+	return result
 }
 
 // changingWait keeps the mons from being reported as ready after a step, which others may follow.
 func changingWait(observed Observed, step plan.Action) *kit.Wait {
-	w := &kit.Wait{Reason: "MonsChanging", Message: "a mon is being added or removed", For: time.Second}
+	wait := &kit.Wait{Reason: "MonsChanging", Message: "a mon is being added or removed", For: time.Second}
 	switch {
 	case step.Kind == plan.MarkOut:
-		w.Message = "mon " + joinIDs(step.IDs) + " is not in quorum"
+		wait.Message = "mon " + joinIDs(step.IDs) + " is not in quorum"
 	case step.Kind == plan.MarkIn && observed.State.Mons[step.IDs[0]].InQuorum:
-		w.Message = "mon " + joinIDs(step.IDs) + " is back in quorum"
+		wait.Message = "mon " + joinIDs(step.IDs) + " is back in quorum"
 	case step.Kind == plan.MarkIn:
-		w.Message = "mon " + step.IDs[0] + " is not replaced during the node maintenance"
+		wait.Message = "mon " + step.IDs[0] + " is not replaced during the node maintenance"
 	}
-	return w
+	return wait
 }
 
-// movedWait returns the wait for the current step with its cause in front: moves, which describes the mons
+// movedWait returns the wait for the current step, preceded by its cause. moves describes the mons
 // whose nodes have changed their addresses.
-func movedWait(observed Observed, moves string, w kit.Wait) *kit.Wait {
+func movedWait(observed Observed, moves string, wait kit.Wait) *kit.Wait {
 	switch {
-	case w.Blocked || !observed.State.Quorum:
-		w.Message = moves + "; " + w.Message
+	case wait.Blocked || !observed.State.Quorum:
+		wait.Message = moves + "; " + wait.Message
 	case observed.State.Spec.OutTimeout == 0:
-		w.Message = moves
-		w.Hint = "restore the address, or enable failover in spec.healthCheck.daemonHealth.mon"
-		w.Blocked = true
+		wait.Message = moves
+		wait.Hint = "restore the address, or enable failover in spec.healthCheck.daemonHealth.mon"
+		wait.Blocked = true
 	default:
-		w.Message = moves + ", so the mon is being replaced"
+		wait.Message = moves + ", so the mon is being replaced"
 	}
-	w.Reason = plan.ReasonAddressChanged
-	return &w
+	wait.Reason = plan.ReasonAddressChanged
+	return &wait
 }
 
 // Teardown implements kit.Controller. Owned objects are garbage-collected once the lifecycle

@@ -30,6 +30,7 @@ func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, obser
 	if err != nil {
 		return fmt.Errorf("listing the mons' pods: %w", err)
 	}
+
 	for i := range list.Items {
 		pod := &list.Items[i]
 		if pod.Labels[names.MonCanaryLabel] == "true" {
@@ -42,87 +43,88 @@ func (c *Controller) readPods(ctx context.Context, cl *cephv1.CephCluster, obser
 }
 
 // addCanaryPod records where a canary was scheduled, or why it was not.
-func (s *Observed) addCanaryPod(p *corev1.Pod) {
-	id := p.Labels["mon"]
-	if p.Name != spec.CanaryName(id) || p.DeletionTimestamp != nil {
+func (s *Observed) addCanaryPod(pod *corev1.Pod) {
+	id := pod.Labels["mon"]
+	if pod.Name != spec.CanaryName(id) || pod.DeletionTimestamp != nil {
 		return
 	}
-	s.Canaries[id] = p.Annotations[names.TemplateHashAnnotation]
-	s.updateMon(id, func(m *plan.Mon) {
-		m.Canary.Exists = true
-		m.Canary.Created = p.CreationTimestamp.Time
-		if p.Spec.NodeName != "" {
-			m.Canary.Place = &endpoints.Place{Name: p.Spec.NodeName, Hostname: p.Spec.NodeName}
+
+	s.Canaries[id] = pod.Annotations[names.TemplateHashAnnotation]
+	s.updateMon(id, func(mon *plan.Mon) {
+		mon.Canary.Exists = true
+		mon.Canary.Created = pod.CreationTimestamp.Time
+		if pod.Spec.NodeName != "" {
+			mon.Canary.Place = &endpoints.Place{Name: pod.Spec.NodeName, Hostname: pod.Spec.NodeName}
 		}
-		if kube.Unschedulable(p) != "" {
-			d := diagnose.Inspect(p)
-			m.Canary.Refused = cephv1.WithHint("its canary "+d.Problem, d.Remedy)
+		if kube.Unschedulable(pod) != "" {
+			diagnosis := diagnose.Inspect(pod)
+			mon.Canary.Refused = cephv1.WithHint("its canary "+diagnosis.Problem, diagnosis.Remedy)
 		}
 	})
 }
 
 // addMonPod merges one pod into the state of its mon, which may have several.
-func (s *Observed) addMonPod(cl *cephv1.CephCluster, p *corev1.Pod) {
-	id := p.Labels["mon"]
+func (s *Observed) addMonPod(cl *cephv1.CephCluster, pod *corev1.Pod) {
+	id := pod.Labels["mon"]
 	// A graceful node shutdown or an eviction leaves a pod behind that holds no node, and says nothing about the next pod.
-	if kube.PodEnded(p) {
+	if kube.PodEnded(pod) {
 		return
 	}
 
 	// Count terminating pods: on a dead node the old pod lingers and the new one stays
 	// pending, but the mon was scheduled.
-	s.updateMon(id, func(m *plan.Mon) {
-		m.Scheduled = m.Scheduled || p.Spec.NodeName != ""
-		m.Maintenance = m.Maintenance || slices.Contains(downtime.Nodes(cl), p.Spec.NodeName)
-		isFirstOrCurrent := m.PodNode == "" || p.DeletionTimestamp == nil
-		if p.Spec.NodeName != "" && isFirstOrCurrent {
-			m.PodNode = p.Spec.NodeName
-			m.ScheduledAt = scheduledAt(p)
+	s.updateMon(id, func(mon *plan.Mon) {
+		mon.Scheduled = mon.Scheduled || pod.Spec.NodeName != ""
+		mon.Maintenance = mon.Maintenance || slices.Contains(downtime.Nodes(cl), pod.Spec.NodeName)
+		isFirstOrCurrent := mon.PodNode == "" || pod.DeletionTimestamp == nil
+		if pod.Spec.NodeName != "" && isFirstOrCurrent {
+			mon.PodNode = pod.Spec.NodeName
+			mon.ScheduledAt = scheduledAt(pod)
 		}
 	})
-	if p.DeletionTimestamp != nil {
+	if pod.DeletionTimestamp != nil {
 		return
 	}
 
-	diagnosis := diagnose.Inspect(p)
-	s.updateMon(id, func(m *plan.Mon) {
-		if kube.Unschedulable(p) != "" {
-			m.Unschedulable = true
-			m.PendingSince = p.CreationTimestamp.Time
+	diagnosis := diagnose.Inspect(pod)
+	s.updateMon(id, func(mon *plan.Mon) {
+		if kube.Unschedulable(pod) != "" {
+			mon.Unschedulable = true
+			mon.PendingSince = pod.CreationTimestamp.Time
 		}
-		m.Problem = cmp.Or(m.Problem, diagnosis.String())
-		m.Ready = m.Ready || podReady(p)
-		m.Started = cmp.Or(monStartTime(p), m.Started)
-		m.StoreForeign = cmp.Or(m.StoreForeign, storeForeign(p))
-		m.Crashed = m.Crashed || diagnosis.Crashed != ""
-		if storeGone(p) {
-			s.LostStorePods[id] = p
-			m.StoreGone = true
-			m.StoreCorrupt = storeCorrupt(p)
-			m.Node = p.Spec.NodeName
-			m.PodCreated = p.CreationTimestamp.Time
+		mon.Problem = cmp.Or(mon.Problem, diagnosis.String())
+		mon.Ready = mon.Ready || podReady(pod)
+		mon.Started = cmp.Or(monStartTime(pod), mon.Started)
+		mon.StoreForeign = cmp.Or(mon.StoreForeign, storeForeign(pod))
+		mon.Crashed = mon.Crashed || diagnosis.Crashed != ""
+		if storeGone(pod) {
+			s.LostStorePods[id] = pod
+			mon.StoreGone = true
+			mon.StoreCorrupt = storeCorrupt(pod)
+			mon.Node = pod.Spec.NodeName
+			mon.PodCreated = pod.CreationTimestamp.Time
 		}
 	})
 }
 
 // storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
-func storeGone(p *corev1.Pod) bool {
-	end := lastStoreInitExit(p)
+func storeGone(pod *corev1.Pod) bool {
+	end := lastStoreInitExit(pod)
 	missing := end != nil && end.ExitCode == monmap.ExitStoreGone
-	return missing || storeCorrupt(p)
+	return missing || storeCorrupt(pod)
 }
 
 // storeCorrupt reports whether the pod's mon could not open its store when it last tried.
-func storeCorrupt(p *corev1.Pod) bool {
-	return slices.ContainsFunc(p.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+func storeCorrupt(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
 		end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 		return !c.Ready && end != nil && monmap.Corrupt(end.Message)
 	})
 }
 
 // storeForeign returns the message of a new mon's pod that found another cluster's store, or "".
-func storeForeign(p *corev1.Pod) string {
-	end := lastStoreInitExit(p)
+func storeForeign(pod *corev1.Pod) string {
+	end := lastStoreInitExit(pod)
 	if end == nil || end.ExitCode != monmap.ExitStoreForeign {
 		return ""
 	}
@@ -130,8 +132,8 @@ func storeForeign(p *corev1.Pod) string {
 }
 
 // lastStoreInitExit returns the latest termination of the store init container, or nil.
-func lastStoreInitExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
-	for _, c := range p.Status.InitContainerStatuses {
+func lastStoreInitExit(pod *corev1.Pod) *corev1.ContainerStateTerminated {
+	for _, c := range pod.Status.InitContainerStatuses {
 		if c.Name == spec.StoreContainer {
 			return cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
 		}
@@ -140,8 +142,8 @@ func lastStoreInitExit(p *corev1.Pod) *corev1.ContainerStateTerminated {
 }
 
 // monStartTime returns when the pod's running mon container started, or zero.
-func monStartTime(p *corev1.Pod) time.Time {
-	for _, c := range p.Status.ContainerStatuses {
+func monStartTime(pod *corev1.Pod) time.Time {
+	for _, c := range pod.Status.ContainerStatuses {
 		if c.Name == "mon" && c.State.Running != nil {
 			return c.State.Running.StartedAt.Time
 		}
@@ -150,17 +152,17 @@ func monStartTime(p *corev1.Pod) time.Time {
 }
 
 // scheduledAt returns when a pod got its node.
-func scheduledAt(p *corev1.Pod) time.Time {
-	for _, c := range p.Status.Conditions {
+func scheduledAt(pod *corev1.Pod) time.Time {
+	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodScheduled && !c.LastTransitionTime.IsZero() {
 			return c.LastTransitionTime.Time
 		}
 	}
-	return p.CreationTimestamp.Time
+	return pod.CreationTimestamp.Time
 }
 
-func podReady(p *corev1.Pod) bool {
-	for _, c := range p.Status.Conditions {
+func podReady(pod *corev1.Pod) bool {
+	for _, c := range pod.Status.Conditions {
 		if c.Type == corev1.PodReady {
 			return c.Status == corev1.ConditionTrue
 		}
@@ -172,13 +174,14 @@ func podReady(p *corev1.Pod) bool {
 // annotations and deletion. It filters out other startup progress.
 func podChanged() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*corev1.Pod)
-		b, okB := e.ObjectNew.(*corev1.Pod)
-		if !okA || !okB {
+		before, okBefore := e.ObjectOld.(*corev1.Pod)
+		after, okAfter := e.ObjectNew.(*corev1.Pod)
+		if !okBefore || !okAfter {
 			return true
 		}
-		schedulingChanged := a.Spec.NodeName != b.Spec.NodeName || kube.Unschedulable(a) != kube.Unschedulable(b)
-		storeChanged := storeGone(a) != storeGone(b) || storeForeign(a) != storeForeign(b)
-		return schedulingChanged || podReady(a) != podReady(b) || storeChanged
+
+		schedulingChanged := before.Spec.NodeName != after.Spec.NodeName || kube.Unschedulable(before) != kube.Unschedulable(after)
+		storeChanged := storeGone(before) != storeGone(after) || storeForeign(before) != storeForeign(after)
+		return schedulingChanged || podReady(before) != podReady(after) || storeChanged
 	}})
 }

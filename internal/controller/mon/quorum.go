@@ -17,7 +17,8 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 	if !observed.Stored.HasMons() || len(observed.Deployments) == 0 {
 		return nil
 	}
-	q, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
+
+	quorum, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
 	// A restart of the operator forgets this time, which only delays the steps that depend on it.
 	since, _ := kit.Memo(ctx, "when the mons began or ceased to answer", err == nil, func() (time.Time, error) { return observed.Now, nil })
 	if err != nil {
@@ -25,31 +26,35 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 		observed.State.UnreachableFor = observed.Now.Sub(since)
 		return nil
 	}
+
 	observed.State.Quorum = true
-	observed.Monmap = q.Monmap
-	if q.Monmap.StretchMode {
-		observed.State.Tiebreaker = q.Monmap.TiebreakerMon
+	observed.Monmap = quorum.Monmap
+	if quorum.Monmap.StretchMode {
+		observed.State.Tiebreaker = quorum.Monmap.TiebreakerMon
 	}
-	observed.learnExternal(q)
-	for _, m := range q.Monmap.Mons {
-		observed.updateMon(m.Name, func(p *plan.Mon) {
-			p.InMap = true
-			p.InQuorum = q.In(m.Name)
-			p.MapAddr = mapAddr(m.PublicAddrs)
+	observed.learnExternal(quorum)
+
+	for _, member := range quorum.Monmap.Mons {
+		observed.updateMon(member.Name, func(mon *plan.Mon) {
+			mon.InMap = true
+			mon.InQuorum = quorum.In(member.Name)
+			mon.MapAddr = mapAddr(member.PublicAddrs)
 		})
 	}
+
 	var missing []string
 	for _, id := range observed.Stored.List.IDs() {
-		m := observed.State.Mons[id]
-		if m.InQuorum {
+		mon := observed.State.Mons[id]
+		if mon.InQuorum {
 			continue
 		}
 		observed.OutOfQuorum++
+
 		// A mon is published as out of quorum only after a while, so that a brief restart does not notify every client.
 		// A mon in maintenance gets no OutSince, but restore-quorum must know that its store is outdated.
-		stoppedByUser := m.Skipped && m.Stopped
-		outForLong := !m.OutSince.IsZero() && observed.Now.Sub(m.OutSince) >= observed.State.Spec.CheckInterval
-		if stoppedByUser || m.Maintenance || outForLong {
+		stoppedByUser := mon.Skipped && mon.Stopped
+		outForLong := !mon.OutSince.IsZero() && observed.Now.Sub(mon.OutSince) >= observed.State.Spec.CheckInterval
+		if stoppedByUser || mon.Maintenance || outForLong {
 			missing = append(missing, id)
 		}
 	}
@@ -58,10 +63,10 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 }
 
 // mapAddr converts a monmap address to endpoint form: port 6789 if msgr1 is served, else 3300.
-func mapAddr(a ceph.Addrs) netip.AddrPort {
+func mapAddr(addrs ceph.Addrs) netip.AddrPort {
 	for _, proto := range []string{"v1", "v2"} {
-		if ap, err := netip.ParseAddrPort(a.Of(proto)); err == nil {
-			return ap
+		if addr, err := netip.ParseAddrPort(addrs.Of(proto)); err == nil {
+			return addr
 		}
 	}
 	return netip.AddrPort{}

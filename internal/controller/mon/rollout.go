@@ -25,29 +25,36 @@ import (
 
 const namePrefix = "mon."
 
+// observeRollout observes the update of the mons' Deployments, and tells the planner whether a mon is restarting.
 func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	up := map[string]bool{}
-	g := rollout.Group{
+	group := rollout.Group{
 		Type: names.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
 		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum, Soak: observed.Stored.Settings.RolloutSoak,
 		CannotStart: observed.refuseDowngrade(),
-		MayStop: func(ctx context.Context, r budget.Request) (budget.Answer, error) {
+		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
+			// A restart during a change of the monmap could cost the quorum.
 			if why := observed.State.MembershipChange(); why != "" {
-				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: "cannot stop " + r.Daemons[0] + ": " + why, For: 15 * time.Second}}, nil
+				message := "cannot stop " + request.Daemons[0] + ": " + why
+				return budget.Answer{Refusal: &kit.Wait{Reason: budget.ReasonMon, Message: message, For: 15 * time.Second}}, nil
 			}
-			r.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(r.Daemons[0], namePrefix))
-			return c.Budget(ctx, cl, observed.Stored.Ceph).AskMons(ctx, r)
+
+			request.AcceptOutage = observed.outageUnavoidable(cl, strings.TrimPrefix(request.Daemons[0], namePrefix))
+			return c.Budget(ctx, cl, observed.Stored.Ceph).AskMons(ctx, request)
 		},
 		Up: func(context.Context) (map[string]bool, error) { return up, nil },
 	}
+
 	for _, id := range observed.State.List.IDs() {
-		g.Daemons = append(g.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Deployments[id], Desired: observed.desiredDeployment(cl, id)})
+		group.Daemons = append(group.Daemons, rollout.Daemon{Name: namePrefix + id, Live: observed.Deployments[id], Desired: observed.desiredDeployment(cl, id)})
 		up[namePrefix+id] = observed.State.Mons[id].InQuorum
 	}
-	observed.Rollout, err = rollout.Observe(ctx, g)
-	r := observed.Rollout.Plan()
-	observed.State.Restarting = r.InFlight
-	observed.State.TemplateFailed = r.CanaryFailed
+
+	observed.Rollout, err = rollout.Observe(ctx, group)
+	rolloutPlan := observed.Rollout.Plan()
+	observed.State.Restarting = rolloutPlan.InFlight
+	observed.State.TemplateFailed = rolloutPlan.CanaryFailed
+
 	// An unschedulable mon that is in quorum is restarting: Ceph has yet to notice that its previous pod is gone.
 	for id, m := range observed.State.Mons {
 		restarts := m.Unschedulable && m.InQuorum && !observed.State.OutlivedNode(id)
@@ -63,6 +70,7 @@ func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 	if s.State.Spec.Count < 3 {
 		return true
 	}
+
 	noNode := s.State.Mons[s.State.List.Placing].Canary.Refused != ""
 	return noNode && !equality.Semantic.DeepEqual(antiAffinity(s.Deployments[id]), antiAffinity(s.desiredDeployment(cl, id)))
 }
@@ -70,13 +78,14 @@ func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 // refuseDowngrade returns a wait if the accepted version is too old to open the mons' stores. That happens if the
 // last old mon was removed after a revert was accepted, or if the CephCluster was restored from before an upgrade.
 func (s *Observed) refuseDowngrade() *kit.Wait {
-	v, err := release.ParseLabel(s.Version)
-	if err != nil || v.Major >= s.Monmap.MinMonRelease {
+	accepted, err := release.ParseLabel(s.Version)
+	if err != nil || accepted.Major >= s.Monmap.MinMonRelease {
 		return nil
 	}
+
 	return &kit.Wait{
 		Reason: budget.ReasonMon, Blocked: true, For: time.Minute,
-		Message: fmt.Sprintf("no mon is restarted with Ceph %s, which cannot open their stores: all have run Ceph %d", v, s.Monmap.MinMonRelease),
+		Message: fmt.Sprintf("no mon is restarted with Ceph %s, which cannot open their stores: all have run Ceph %d", accepted, s.Monmap.MinMonRelease),
 		Hint:    fmt.Sprintf("set spec.cephVersion.image to Ceph %d or newer", s.Monmap.MinMonRelease),
 	}
 }
@@ -86,75 +95,87 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	if s.State.Mons[id].Skipped || slices.Contains(s.State.External, id) {
 		return nil
 	}
+
 	user := s.podSettings(cl, id)
-	m := s.monSpec(cl, id)
+	mon := s.monSpec(cl, id)
 	live := s.Deployments[id]
+
+	// The mon keeps its present resources, because its node could never meet the new request.
 	if s.excessiveRequest(cl, id) != "" {
 		user.Resources = liveResources(live, user.Resources)
 	}
-	d := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage)
+
+	desired := pods.Stamp(spec.Deployment(s.Cluster, mon, user), s.Cluster.NodeImage)
 	if live == nil {
 		// The canary got this tainted node through a toleration that admission added. Accept the node, because
 		// a replacement mon would get the same toleration.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
-			d.Annotations[names.MonAdoptedAnnotation] = "true"
+			desired.Annotations[names.MonAdoptedAnnotation] = "true"
 		}
-		return d
+		return desired
 	}
-	if !pods.UpToDate(live, d) && !s.State.Mons[id].Unschedulable {
+
+	if !pods.UpToDate(live, desired) && !s.State.Mons[id].Unschedulable {
 		// Do not restart a scheduled mon only to drop placement constraints.
-		m.AsPlaced = true
-		if placed := pods.Stamp(spec.Deployment(s.Cluster, m, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
-			d = placed
+		mon.AsPlaced = true
+		if placed := pods.Stamp(spec.Deployment(s.Cluster, mon, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
+			desired = placed
 		}
 	}
+
 	// Only steps change the state annotations and the replicas.
-	for _, a := range stateAnnotations {
-		if v := live.Annotations[a]; v != "" {
-			d.Annotations[a] = v
+	for _, key := range stateAnnotations {
+		if value := live.Annotations[key]; value != "" {
+			desired.Annotations[key] = value
 		}
 	}
 	if s.Misfits[id].adopted {
-		d.Annotations[names.MonAdoptedAnnotation] = "true"
+		desired.Annotations[names.MonAdoptedAnnotation] = "true"
 	}
+
 	if s.State.Mons[id].Stopped {
-		d.Spec.Replicas = ptr.To[int32](0)
+		desired.Spec.Replicas = ptr.To[int32](0)
 	}
-	return d
+	return desired
 }
 
 // observeBudget plans the PDB, and asks the budget if the next step stops a mon that is in quorum.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	b := c.Budget(ctx, cl, observed.Stored.Ceph)
+	stopBudget := c.Budget(ctx, cl, observed.Stored.Ceph)
+
 	inQuorum := map[string]bool{}
 	var unjoined []string
 	for _, id := range observed.State.List.IDs() {
-		m := observed.State.Mons[id]
+		mon := observed.State.Mons[id]
 		// A mon that is not in the monmap does not count for the quorum, so it must not hold up a drain.
-		if observed.State.Quorum && !m.InMap && observed.neverJoined(id) {
+		if observed.State.Quorum && !mon.InMap && observed.neverJoined(id) {
 			unjoined = append(unjoined, id)
 			continue
 		}
-		inQuorum[id] = m.InQuorum
+		inQuorum[id] = mon.InQuorum
 	}
 	if len(inQuorum) == 0 {
 		return nil
 	}
-	for _, m := range observed.External {
-		inQuorum[m.ID] = observed.State.Quorum && !m.OutOfQuorum
+
+	for _, mon := range observed.External {
+		inQuorum[mon.ID] = observed.State.Quorum && !mon.OutOfQuorum
 	}
+
 	stretched := observed.State.Spec.Stretch != nil || observed.Monmap.StretchMode
-	observed.Evictions, err = b.MonEvictions(ctx, inQuorum, stretched, unjoined...)
+	observed.Evictions, err = stopBudget.MonEvictions(ctx, inQuorum, stretched, unjoined...)
 	if err != nil {
 		return err
 	}
+
 	next := plan.Next(observed.State)
 	stopsMon := next.Kind == plan.Vacate || next.Kind == plan.RemoveFromMonmap
 	if !stopsMon || !observed.State.Mons[next.IDs[0]].InQuorum {
 		return nil
 	}
+
 	name := namePrefix + next.IDs[0]
-	observed.StopAnswer, err = b.AskMons(ctx, budget.Request{
+	observed.StopAnswer, err = stopBudget.AskMons(ctx, budget.Request{
 		Holder: "the removal of " + name, Daemons: []string{name}, Permanent: next.Kind == plan.RemoveFromMonmap, ScaleDown: next.Kind == plan.Vacate,
 	})
 	if err != nil {

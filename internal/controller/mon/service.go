@@ -24,6 +24,7 @@ func (c *Controller) readServices(ctx context.Context, cl *cephv1.CephCluster, o
 	if err := readServicesFrom(ctx, c.Cache, cl.Namespace, observed); err != nil {
 		return err
 	}
+
 	// Read live before recreating a Service: those created by others are not cached.
 	if len(observed.missingServices()) == 0 {
 		return nil
@@ -48,18 +49,20 @@ func (s *Observed) followExports(cl *cephv1.CephCluster) {
 	}
 }
 
-func readServicesFrom(ctx context.Context, from client.Reader, ns string, observed *Observed) error {
-	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.App})
+func readServicesFrom(ctx context.Context, from client.Reader, namespace string, observed *Observed) error {
+	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the mons' Services: %w", err)
 	}
-	for _, s := range services.Items {
-		id := s.Labels["mon"]
-		if s.Name != spec.Name(id) {
+
+	for _, service := range services.Items {
+		id := service.Labels["mon"]
+		if service.Name != spec.Name(id) {
 			continue
 		}
-		observed.Services[id] = &s
-		if addr, err := netip.ParseAddr(s.Spec.ClusterIP); err == nil {
+
+		observed.Services[id] = &service
+		if addr, err := netip.ParseAddr(service.Spec.ClusterIP); err == nil {
 			observed.updateMon(id, func(m *plan.Mon) { m.Address = addr })
 		}
 	}
@@ -76,14 +79,16 @@ func (s *Observed) missingServices() []string {
 // onHostNetwork reports whether a mon uses the host network. A listed mon keeps its address even if the
 // spec changes.
 func (s *Observed) onHostNetwork(id string) bool {
-	m := s.State.Mons[id]
+	mon := s.State.Mons[id]
 	live := s.Deployments[id]
+
+	// The Deployment is the best evidence. Without it, a Service or the recorded address shows the network of a listed mon.
 	switch {
 	case live != nil:
 		return live.Spec.Template.Spec.HostNetwork
-	case m.Listed && s.Services[id] != nil:
+	case mon.Listed && s.Services[id] != nil:
 		return false
-	case m.Listed && m.Place != nil && m.Place.Address == m.Addr.Addr().String():
+	case mon.Listed && mon.Place != nil && mon.Place.Address == mon.Addr.Addr().String():
 		return true
 	}
 	return s.State.Spec.HostNetwork
@@ -91,23 +96,28 @@ func (s *Observed) onHostNetwork(id string) bool {
 
 // deleteMisaddressed deletes Services whose address is not their mon's, as after a restore that
 // drops clusterIP. recreateServices then creates them with the right one.
-func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) {
+func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, result *kit.Plan) {
 	if exportsServices(cl) {
 		return // mons have the exported addresses
 	}
+
 	for _, id := range observed.State.List.IDs() {
-		m := observed.State.Mons[id]
-		s := observed.Services[id]
-		if s == nil || network.Exported(cl, s.Name).IsValid() || observed.onHostNetwork(id) {
+		mon := observed.State.Mons[id]
+		service := observed.Services[id]
+		if service == nil || network.Exported(cl, service.Name).IsValid() || observed.onHostNetwork(id) {
 			continue // the mon's address is not a ClusterIP
 		}
-		if m.InQuorum || m.Skipped || slices.Contains(observed.State.External, id) {
+
+		// A mon that is in quorum is reachable as it is. Skipped and external mons are left alone.
+		if mon.InQuorum || mon.Skipped || slices.Contains(observed.State.External, id) {
 			continue
 		}
-		if want := m.Addr.Addr().String(); s.Spec.ClusterIP != want && !slices.Contains(s.Spec.ClusterIPs, want) {
-			p.Delete = append(p.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: s.Namespace, Name: s.Name, UID: s.UID}})
-			p.Events = append(p.Events, kit.Event{Warning: true, Reason: "MonServiceRecreated",
-				Message: fmt.Sprintf("Service %s has address %s, but mon %s has %s; recreating it", s.Name, s.Spec.ClusterIP, id, want)})
+
+		want := mon.Addr.Addr().String()
+		if service.Spec.ClusterIP != want && !slices.Contains(service.Spec.ClusterIPs, want) {
+			result.Delete = append(result.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: service.Namespace, Name: service.Name, UID: service.UID}})
+			result.Events = append(result.Events, kit.Event{Warning: true, Reason: "MonServiceRecreated",
+				Message: fmt.Sprintf("Service %s has address %s, but mon %s has %s; recreating it", service.Name, service.Spec.ClusterIP, id, want)})
 		}
 	}
 }
@@ -119,9 +129,9 @@ func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, p *kit.Plan) 
 func recreateServices(observed Observed) []kit.Action {
 	var all kit.Each
 	for _, id := range observed.missingServices() {
-		s := desiredService(observed, id)
-		s.Spec.ClusterIP = observed.State.Mons[id].Addr.Addr().String()
-		all = append(all, kit.Create{Object: s})
+		service := desiredService(observed, id)
+		service.Spec.ClusterIP = observed.State.Mons[id].Addr.Addr().String()
+		all = append(all, kit.Create{Object: service})
 	}
 	if len(all) == 0 {
 		return nil
@@ -137,19 +147,22 @@ func desiredService(observed Observed, id string) *corev1.Service {
 	case observed.Cluster.Network.SelectPodIP:
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
+
 	v2only := observed.State.Spec.Port == endpoints.PortV2
+	// A listed mon keeps its port, whatever the spec asks of new mons.
 	if m := observed.State.Mons[id]; m.Listed {
 		v2only = m.Addr.Port() == endpoints.PortV2
 		if families != nil {
 			families = []corev1.IPFamily{family(m.Addr.Addr())} // a Service's IP family cannot change
 		}
 	}
-	s := spec.Service(observed.Cluster, id, v2only, families, nil)
+
+	service := spec.Service(observed.Cluster, id, v2only, families, nil)
 	if live := observed.Services[id]; live != nil {
 		// If the Service has been deleted since, the apply must fail, or it would allocate another address.
-		s.ResourceVersion = live.ResourceVersion
+		service.ResourceVersion = live.ResourceVersion
 	}
-	return s
+	return service
 }
 
 func family(a netip.Addr) corev1.IPFamily {

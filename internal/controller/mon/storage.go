@@ -39,7 +39,8 @@ func specUsesPVCs(cl *cephv1.CephCluster) bool {
 func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	if specUsesPVCs(cl) || observed.State.List.FailedMove != "" {
 		resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
-		if observed.OwnClasses, err = resolver.OwnClasses(ctx, c.Cache); err != nil {
+		observed.OwnClasses, err = resolver.OwnClasses(ctx, c.Cache)
+		if err != nil {
 			return err
 		}
 	}
@@ -52,6 +53,7 @@ func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, ob
 		if err != nil {
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
 		}
+
 		// A mon that has no store yet, or no node that could have one, follows the spec.
 		place := observed.State.Mons[id].Place
 		switch {
@@ -75,12 +77,16 @@ func (s *Observed) updatePlaces() {
 
 		place := *entry.Place
 		place.OnPVC = volume.PersistentVolumeClaim != nil
-		m := s.State.Mons[id]
-		if node := s.Nodes[id]; place.OnPVC && !m.Pinned && m.Ready && node != nil && node.Name == m.PodNode {
+		mon := s.State.Mons[id]
+		node := s.Nodes[id]
+		canMove := place.OnPVC && !mon.Pinned
+		runsOnNode := mon.Ready && node != nil && node.Name == mon.PodNode
+		if canMove && runsOnNode {
 			place.Name = node.Name
 			place.Hostname = node.Labels[corev1.LabelHostname]
 			place.Address = spec.NodeIP(node, s.Cluster.IPv6)
 		}
+
 		entry.Place = &place
 		s.State.List.Mons[id] = entry
 	}
@@ -120,12 +126,12 @@ func (s *Observed) firstRefusal(cl *cephv1.CephCluster) string {
 
 // refusedVolumes returns the condition for a refused volumeClaimTemplate.
 func (s *Observed) refusedVolumes(cl *cephv1.CephCluster) kit.Condition {
-	c := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstRefusal(cl)}
-	if c.Message != "" {
-		c.Status = metav1.ConditionTrue
-		c.Reason = "OwnStorageClass"
+	condition := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstRefusal(cl)}
+	if condition.Message != "" {
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = "OwnStorageClass"
 	}
-	return c
+	return condition
 }
 
 // claimFor returns the storage of a new mon in a zone. Nil is a host path.
@@ -137,7 +143,7 @@ func (s *Observed) claimFor(cl *cephv1.CephCluster, zone string) *cephv1.VolumeC
 }
 
 // readFallbacks lets a failover go on while the spec's storage is refused or has failed: a new mon then gets
-// storage like that of an existing one.
+// the same kind of storage as an existing mon.
 func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	zones := specZones(cl)
 	for _, id := range observed.State.List.IDs() {
@@ -156,6 +162,8 @@ func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, 
 		if err != nil {
 			return err
 		}
+
+		// If the existing mon's PVC would be refused too, or if it has none, the new mon gets a host path.
 		observed.Fallbacks[zone] = nil
 		if pvc != nil && observed.OwnClasses.Refusal(pvc) == "" {
 			observed.Fallbacks[zone] = &cephv1.VolumeClaimTemplate{Spec: corev1.PersistentVolumeClaimSpec{
@@ -172,30 +180,32 @@ func (s *Observed) storageModel(cl *cephv1.CephCluster, zone string) string {
 	if len(ids) == 0 {
 		return ""
 	}
-	return ids[max(slices.IndexFunc(ids, func(id string) bool { return s.zoneOf(cl, id) == zone }), 0)]
+
+	first := slices.IndexFunc(ids, func(id string) bool { return s.zoneOf(cl, id) == zone })
+	return ids[max(first, 0)]
 }
 
-// dataVolume returns the volume with a mon's store, or nil. d may be nil.
-func dataVolume(d *appsv1.Deployment) *corev1.Volume {
-	if d == nil {
+// dataVolume returns the volume with a mon's store, or nil. deployment may be nil.
+func dataVolume(deployment *appsv1.Deployment) *corev1.Volume {
+	if deployment == nil {
 		return nil
 	}
-	for i, v := range d.Spec.Template.Spec.Volumes {
+	for i, v := range deployment.Spec.Template.Spec.Volumes {
 		if v.Name == podspec.VolumeData {
-			return &d.Spec.Template.Spec.Volumes[i]
+			return &deployment.Spec.Template.Spec.Volumes[i]
 		}
 	}
 	return nil
 }
 
-// readDataPVC returns the PVC with a mon's store, or nil if there is none. d may be nil.
-func (c *Controller) readDataPVC(ctx context.Context, d *appsv1.Deployment) (*corev1.PersistentVolumeClaim, error) {
-	volume := dataVolume(d)
+// readDataPVC returns the PVC with a mon's store, or nil if there is none. deployment may be nil.
+func (c *Controller) readDataPVC(ctx context.Context, deployment *appsv1.Deployment) (*corev1.PersistentVolumeClaim, error) {
+	volume := dataVolume(deployment)
 	if volume == nil || volume.PersistentVolumeClaim == nil {
 		return nil, nil
 	}
 
-	key := kit.Key{Namespace: d.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}
+	key := kit.Key{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}
 	pvc, err := kit.Unwatched(ctx, "PVC "+key.Name, func() (*corev1.PersistentVolumeClaim, error) {
 		return kube.Lookup[corev1.PersistentVolumeClaim](ctx, kube.CacheFirst(c.Cache, c.Live), key)
 	})

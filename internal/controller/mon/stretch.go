@@ -18,40 +18,47 @@ import (
 // assignZones sets the zone of each existing mon of a stretch cluster. It returns a terminal error
 // if the spec is invalid or contradicts the mons.
 func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
-	l := s.State.Spec.Stretch
-	tiebreaker := s.State.Tiebreaker
-	if l == nil {
+	layout := s.State.Spec.Stretch
+	if layout == nil {
 		if s.Monmap.StretchMode {
 			return kit.Terminal(zones.Field, "it is not set, but Ceph is in stretch mode, which the operator never turns off; set it to the zones in `ceph mon dump`")
 		}
 		return nil
 	}
+
+	// Only the first error is returned, but the loop goes on, because every mon needs its zone.
 	err := zones.Validate(&cl.Spec)
 	members := map[string]int{}
 	for _, id := range slices.Sorted(maps.Keys(s.State.Mons)) {
-		m := s.State.Mons[id]
+		mon := s.State.Mons[id]
+
+		// The location comes from the monmap, else from the Deployment, else from the place of a mon that has not started.
 		inMap, _ := s.Monmap.Find(id)
-		bucket := cmp.Or(inMap.CrushLocation[l.Type], spec.LocationOf(s.Deployments[id], l.Type))
-		if bucket == "" && !m.Deployed && m.Place != nil {
-			bucket = m.Place.Zone
+		bucket := cmp.Or(inMap.CrushLocation[layout.Type], spec.LocationOf(s.Deployments[id], layout.Type))
+		if bucket == "" && !mon.Deployed && mon.Place != nil {
+			bucket = mon.Place.Zone
 		}
-		zone := l.Zone(bucket)
-		s.updateMon(id, func(m *plan.Mon) { m.Zone = zone })
-		if m.Listed && m.InMap {
+
+		zone := layout.Zone(bucket)
+		s.updateMon(id, func(mon *plan.Mon) { mon.Zone = zone })
+		if mon.Listed && mon.InMap {
 			members[zone]++
 		}
+
 		switch {
-		case m.Listed && bucket == "":
+		case mon.Listed && bucket == "":
 			err = cmp.Or(err, kit.Terminal(zones.Field, "mon %s was created without a location of type %s; "+
-				"an existing cluster cannot be stretched or get another failureDomainLabel: revert the change", id, l.Type))
-		case m.Listed && zone == "":
+				"an existing cluster cannot be stretched or get another failureDomainLabel: revert the change", id, layout.Type))
+		case mon.Listed && zone == "":
 			err = cmp.Or(err, kit.Terminal(zones.Field+".zones", "mon %s is in %s, which is not listed; zones cannot be renamed", id, bucket))
-		case id == tiebreaker && zone != l.Arbiter:
-			err = cmp.Or(err, kit.Terminal(zones.Field+".zones", "the tiebreaker, mon %s, is in %s; the arbiter zone cannot be changed to %s", id, bucket, l.Arbiter))
+		case id == s.State.Tiebreaker && zone != layout.Arbiter:
+			err = cmp.Or(err, kit.Terminal(zones.Field+".zones",
+				"the tiebreaker, mon %s, is in %s; the arbiter zone cannot be changed to %s", id, bucket, layout.Arbiter))
 		}
 	}
-	// See plan.replace for why no mon is removed without a replacement.
-	if err == nil && s.State.Spec.Count < 5 && members[l.Data[0]] > 1 && members[l.Data[1]] > 1 {
+
+	// See replaceMon in package plan for why no mon is removed without a replacement.
+	if err == nil && s.State.Spec.Count < 5 && members[layout.Data[0]] > 1 && members[layout.Data[1]] > 1 {
 		return kit.Terminal("spec.mon.count",
 			"it cannot be lowered in a stretch cluster, because removing mons can make the remaining ones crash (Ceph 20.2.4); set it to 5")
 	}
@@ -60,10 +67,12 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 
 // podSettings returns the pod settings of a mon. placement.arbiter replaces the other placements.
 func (s *Observed) podSettings(cl *cephv1.CephCluster, id string) podspec.User {
-	u := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
-	own := cl.Spec.Placement[cephv1.KeyMonArbiter]
-	if l := s.State.Spec.Stretch; l != nil && s.zoneOf(cl, id) == l.Arbiter && !equality.Semantic.DeepEqual(own, cephv1.Placement{}) {
-		u.Placement = *own.DeepCopy()
+	user := podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	arbiterPlacement := cl.Spec.Placement[cephv1.KeyMonArbiter]
+	layout := s.State.Spec.Stretch
+	isArbiter := layout != nil && s.zoneOf(cl, id) == layout.Arbiter
+	if isArbiter && !equality.Semantic.DeepEqual(arbiterPlacement, cephv1.Placement{}) {
+		user.Placement = *arbiterPlacement.DeepCopy()
 	}
-	return u
+	return user
 }

@@ -19,13 +19,13 @@ import (
 
 // invalidSpecWait reports an invalid spec as a wait instead of a terminal error, so that existing
 // mons are still managed.
-func invalidSpecWait(specErr error, p kit.Plan) *kit.Wait {
-	w := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Blocked: true, For: p.Next}
-	if p.Wait != nil {
-		w.Message = w.Message + "; " + p.Wait.Message
-		w.For = p.Wait.For
+func invalidSpecWait(specErr error, result kit.Plan) *kit.Wait {
+	wait := kit.Wait{Reason: kit.ReasonInvalidSpec, Message: specErr.Error(), Blocked: true, For: result.Next}
+	if result.Wait != nil {
+		wait.Message = wait.Message + "; " + result.Wait.Message
+		wait.For = result.Wait.For
 	}
-	return &w
+	return &wait
 }
 
 // readEndpointsDeletion checks whether the mon endpoints ConfigMap is terminating.
@@ -42,28 +42,30 @@ func (c *Controller) readEndpointsDeletion(ctx context.Context, cl *cephv1.CephC
 // advisoryConditions returns informational conditions that block nothing.
 func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Condition {
 	deleted := kit.Condition{Type: names.ConditionMonEndpointsDeleted}
-	v1 := kit.Condition{Type: names.ConditionMonMessengerV1}
 	if observed.ListDeleted {
 		deleted.Status = metav1.ConditionTrue
 		deleted.Reason = "HeldByFinalizer"
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet. " +
 			"If this lasts, back it up, because the mons cannot be located without it; see " + names.DocsURL + "operations/mons.md"
 	}
+
+	v1 := kit.Condition{Type: names.ConditionMonMessengerV1}
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
 		v1.Status = metav1.ConditionTrue
 		v1.Reason = "MonsPredateSetting"
 		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
 			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", joinIDs(old), endpoints.PortV1)
 	}
+
 	return []kit.Condition{deleted, v1, observed.heldMoves(), observed.refusedVolumes(cl)}
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.
-func msgr1Mons(cl *cephv1.CephCluster, l endpoints.List) []string {
+func msgr1Mons(cl *cephv1.CephCluster, list endpoints.List) []string {
 	if !network.Effective(cl).RequiresMsgr2() {
 		return nil
 	}
-	return slices.DeleteFunc(l.IDs(), func(id string) bool {
-		return l.Mons[id].Addr.Port() == endpoints.PortV2 || slices.Contains(cl.Spec.Mon.ExternalMonIDs, id)
+	return slices.DeleteFunc(list.IDs(), func(id string) bool {
+		return list.Mons[id].Addr.Port() == endpoints.PortV2 || slices.Contains(cl.Spec.Mon.ExternalMonIDs, id)
 	})
 }

@@ -26,11 +26,17 @@ func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, o
 
 	observed.KeptPVCs = map[string]*corev1.PersistentVolumeClaim{}
 	for _, id := range observed.State.List.IDs() {
-		// Other conditions report a mon that needs another kind of volume, and a template that is refused.
-		m, zone := observed.State.Mons[id], observed.zoneOf(cl, id)
-		if m.Skipped || m.Leaving || m.WrongVolume || cl.Spec.Mon.ClaimFor(zone) == nil || observed.refusal(cl, zone) != "" {
+		mon := observed.State.Mons[id]
+		if mon.Skipped || mon.Leaving {
 			continue
 		}
+
+		// Other conditions report a mon that needs another kind of volume, and a template that is refused.
+		zone := observed.zoneOf(cl, id)
+		if mon.WrongVolume || cl.Spec.Mon.ClaimFor(zone) == nil || observed.refusal(cl, zone) != "" {
+			continue
+		}
+
 		pvc, err := c.readDataPVC(ctx, observed.Deployments[id])
 		if err != nil {
 			return err
@@ -54,13 +60,14 @@ func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, o
 // planVolumes expands the mons' PVCs to the size of their templates, and returns the condition that names the
 // remaining differences. It needs neither a quorum nor the disruption budget: it stops no mon, and a full
 // volume may be why a mon is down.
-func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, c kit.Condition) {
+func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, condition kit.Condition) {
 	var differences []string
 	for _, id := range s.State.List.IDs() {
 		pvc := s.KeptPVCs[id]
 		if pvc == nil {
 			continue
 		}
+
 		zone := s.zoneOf(cl, id)
 		claim := cl.Spec.Mon.ClaimFor(zone)
 		template := claim.ToPVC()
@@ -80,13 +87,13 @@ func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, c k
 		}
 	}
 
-	c.Type = names.ConditionMonVolumesApplied
+	condition.Type = names.ConditionMonVolumesApplied
 	if len(differences) > 0 {
-		c.Status = metav1.ConditionFalse
-		c.Reason = "PVCsDiffer"
-		c.Message = kit.FewOf(differences, "; ")
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = "PVCsDiffer"
+		condition.Message = kit.FewOf(differences, "; ")
 	}
-	return expansions, c
+	return expansions, condition
 }
 
 // otherDifference says how a mon's PVC differs from its template apart from the size, or returns "".
