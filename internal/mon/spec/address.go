@@ -12,40 +12,41 @@ import (
 )
 
 // NodeIP returns a node's internal IP or, if it has none, its external one. It prefers the cluster's IP family.
-func NodeIP(n *corev1.Node, v6 bool) string {
-	return cmp.Or(addressOfType(n, corev1.NodeInternalIP, v6), addressOfType(n, corev1.NodeExternalIP, v6))
+func NodeIP(node *corev1.Node, v6 bool) string {
+	return cmp.Or(addressOfType(node, corev1.NodeInternalIP, v6), addressOfType(node, corev1.NodeExternalIP, v6))
 }
 
-func addressOfType(n *corev1.Node, kind corev1.NodeAddressType, v6 bool) string {
+func addressOfType(node *corev1.Node, kind corev1.NodeAddressType, v6 bool) string {
 	first := ""
-	for _, a := range n.Status.Addresses {
-		if a.Type != kind {
+	for _, address := range node.Status.Addresses {
+		if address.Type != kind {
 			continue
 		}
-		if ip, err := netip.ParseAddr(a.Address); err == nil && ip.Is6() == v6 {
-			return a.Address
+		if ip, err := netip.ParseAddr(address.Address); err == nil && ip.Is6() == v6 {
+			return address.Address
 		}
-		first = cmp.Or(first, a.Address)
+		first = cmp.Or(first, address.Address)
 	}
 	return first
 }
 
 // HostAddress returns the address of a new mon on the host network: the node's annotation, or else its
 // NodeIP. It is invalid if the node has neither.
-func HostAddress(n *corev1.Node, v6 bool) netip.Addr {
-	addr, _ := netip.ParseAddr(cmp.Or(n.Annotations[names.MonIPAnnotation], NodeIP(n, v6)))
+func HostAddress(node *corev1.Node, v6 bool) netip.Addr {
+	addr, _ := netip.ParseAddr(cmp.Or(node.Annotations[names.MonIPAnnotation], NodeIP(node, v6)))
 	return addr
 }
 
 // MovedTo returns the address that has replaced a mon's address on its node. It is invalid if the node
 // still reports the old one, or none of its family.
-func MovedTo(n *corev1.Node, old netip.Addr) netip.Addr {
+func MovedTo(node *corev1.Node, old netip.Addr) netip.Addr {
 	// A node that omits its internal IP for a while must not send its mon to a public address.
-	now, _ := netip.ParseAddr(cmp.Or(n.Annotations[names.MonIPAnnotation], addressOfType(n, corev1.NodeInternalIP, old.Is6())))
-	if now == old || now.Is6() != old.Is6() || slices.ContainsFunc(n.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == old.String() }) {
+	current, _ := netip.ParseAddr(cmp.Or(node.Annotations[names.MonIPAnnotation], addressOfType(node, corev1.NodeInternalIP, old.Is6())))
+	stillReported := slices.ContainsFunc(node.Status.Addresses, func(a corev1.NodeAddress) bool { return a.Address == old.String() })
+	if current == old || current.Is6() != old.Is6() || stillReported {
 		return netip.Addr{}
 	}
-	return now
+	return current
 }
 
 const addressFlag = "--public-addr="

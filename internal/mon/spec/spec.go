@@ -89,15 +89,16 @@ func (m *Mon) Preserve(live *appsv1.Deployment) {
 	if live == nil {
 		return
 	}
+
 	m.HostNetwork = live.Spec.Template.Spec.HostNetwork
 	m.Tolerations = live.Spec.Template.Spec.Tolerations
-	for _, v := range live.Spec.Template.Spec.Volumes {
+	for _, volume := range live.Spec.Template.Spec.Volumes {
 		switch {
-		case v.Name != podspec.VolumeData:
+		case volume.Name != podspec.VolumeData:
 			continue
-		case v.HostPath != nil:
+		case volume.HostPath != nil:
 			m.Claim = nil
-		case v.PersistentVolumeClaim != nil && m.Claim == nil:
+		case volume.PersistentVolumeClaim != nil && m.Claim == nil:
 			m.Claim = &cephv1.VolumeClaimTemplate{}
 		}
 	}
@@ -110,59 +111,63 @@ func Name(id string) string { return App + "-" + id }
 func CanaryName(id string) string { return Name(id) + "-canary" }
 
 // Daemon describes a mon for podspec.
-func Daemon(c podspec.Cluster, m Mon) podspec.Daemon {
-	d := podspec.Daemon{
-		Type: names.Mon, ID: m.ID, Name: Name(m.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: m.KeyVersion,
+func Daemon(cluster podspec.Cluster, mon Mon) podspec.Daemon {
+	daemon := podspec.Daemon{
+		Type: names.Mon, ID: mon.ID, Name: Name(mon.ID), Key: cephv1.KeyMon, Keyring: identity.MonsKeyring, KeyringVersion: mon.KeyVersion,
 	}
-	if m.Claim != nil {
-		d.Data = &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: Name(m.ID)}}
-		d.DataSubPath = "data"
+
+	if mon.Claim != nil {
+		daemon.Data = &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: Name(mon.ID)}}
+		daemon.DataSubPath = "data"
 	} else {
-		d.Data = &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
-			Path: c.DataDir + "/mon-" + m.ID + "/data", Type: ptr.To(corev1.HostPathDirectoryOrCreate),
+		daemon.Data = &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
+			Path: cluster.DataDir + "/mon-" + mon.ID + "/data", Type: ptr.To(corev1.HostPathDirectoryOrCreate),
 		}}
 	}
-	return d
+	return daemon
 }
 
 // Deployment builds a mon's Deployment.
-func Deployment(c podspec.Cluster, m Mon, u podspec.User) *appsv1.Deployment {
-	d := Daemon(c, m)
-	c.HostNetwork = m.HostNetwork
+func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Deployment {
+	daemon := Daemon(cluster, mon)
+	cluster.HostNetwork = mon.HostNetwork
+
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{
-			podspec.CopyBin(c),
-			podspec.Prepare(c, d, StoreContainer, store(c, d, m)...),
+			podspec.CopyBin(cluster),
+			podspec.Prepare(cluster, daemon, StoreContainer, store(cluster, daemon, mon)...),
 		},
-		Containers: []corev1.Container{container(c, d, m, u)},
-		Volumes:    append(podspec.Volumes(c, d), joinedListVolume()),
-		NodeName:   m.NodeName,
+		Containers: []corev1.Container{container(cluster, daemon, mon, user)},
+		Volumes:    append(podspec.Volumes(cluster, daemon), joinedListVolume()),
+		NodeName:   mon.NodeName,
 	}
-	init := &pod.InitContainers[1]
-	init.VolumeMounts = append(init.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})
-	if m.Place != nil && m.bound() {
-		pod.NodeSelector = map[string]string{corev1.LabelHostname: m.Place.Hostname}
-		if m.NodeSelector != nil {
-			pod.NodeSelector = m.NodeSelector
+	initStore := &pod.InitContainers[1]
+	initStore.VolumeMounts = append(initStore.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})
+
+	if mon.Place != nil && mon.bound() {
+		pod.NodeSelector = map[string]string{corev1.LabelHostname: mon.Place.Hostname}
+		if mon.NodeSelector != nil {
+			pod.NodeSelector = mon.NodeSelector
 		}
-		placePinned(c, &pod, m, u)
-	} else if like := m.PlacedLike; like != nil {
+		placePinned(cluster, &pod, mon, user)
+	} else if like := mon.PlacedLike; like != nil {
 		pod.Affinity = like.Affinity
 		pod.Tolerations = slices.Clone(like.Tolerations)
 		pod.TopologySpreadConstraints = like.TopologySpreadConstraints
 	} else {
-		place(c, &pod, m, u)
+		place(cluster, &pod, mon, user)
 	}
-	if m.Claim != nil {
-		podspec.AddUnreachableToleration(&pod, c)
+	if mon.Claim != nil {
+		podspec.AddUnreachableToleration(&pod, cluster)
 	}
-	d.Labels = map[string]string{"mon_cluster": c.Namespace, "mon_daemon": "true"}
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector.MatchLabels["mon_cluster"] = c.Namespace // Rook can update only its own selector
-	if m.NodeName != "" {
-		requestNothing(&dep.Spec.Template.Spec)
+
+	daemon.Labels = map[string]string{"mon_cluster": cluster.Namespace, "mon_daemon": "true"}
+	deployment := podspec.Deployment(cluster, daemon, pod, user)
+	deployment.Spec.Selector.MatchLabels["mon_cluster"] = cluster.Namespace // Rook can update only its own selector
+	if mon.NodeName != "" {
+		requestNothing(&deployment.Spec.Template.Spec)
 	}
-	return dep
+	return deployment
 }
 
 // requestNothing sets the CPU and memory requests of a pod to zero, and keeps its limits. No scheduler has made room for a
@@ -193,13 +198,13 @@ func joinedListVolume() corev1.Volume {
 }
 
 // store returns the command that creates a store for a mon that has never had one.
-func store(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
-	command := []string{podspec.Bin, "make-mon", "--id=" + d.ID, "--fsid=" + c.FSID, JoinedFlag + joinedDir + "/" + joinedFile, "--", "ceph-mon"}
-	return append(append(command, flags(c, d, m)...), "--mkfs")
+func store(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon) []string {
+	command := []string{podspec.Bin, "make-mon", "--id=" + daemon.ID, "--fsid=" + cluster.FSID, JoinedFlag + joinedDir + "/" + joinedFile, "--", "ceph-mon"}
+	return append(append(command, flags(cluster, daemon, mon)...), "--mkfs")
 }
 
-func flags(c podspec.Cluster, d podspec.Daemon, m Mon) []string {
-	return append(podspec.Flags(c, d), addressFlag+m.Addr.Addr().String())
+func flags(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon) []string {
+	return append(podspec.Flags(cluster, daemon), addressFlag+mon.Addr.Addr().String())
 }
 
 const (
@@ -211,16 +216,19 @@ const (
 	stopDelaySeconds = 10
 )
 
-func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev1.Container {
+func container(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon, user podspec.User) corev1.Container {
 	// Keep Ceph's default election timeout. With a shorter one, a new cluster's majority proceeds
 	// without a mon that starts a second late, using a map that lacks its address; mons have
 	// failed an assertion when it then joined.
-	args := append(flags(c, d, m), "--foreground", "--setuser-match-path="+d.DataDir()+"/store.db")
-	v2only := m.Addr.Port() == endpoints.PortV2
-	if !m.HostNetwork {
+	args := append(flags(cluster, daemon, mon), "--foreground", "--setuser-match-path="+daemon.DataDir()+"/store.db")
+
+	v2only := mon.Addr.Port() == endpoints.PortV2
+
+	// On the pod network, the mon announces its Service's address, and has to bind to its pod's address.
+	if !mon.HostNetwork {
 		bind := "$(ROOK_POD_IP)"
 		if v2only {
-			if m.Addr.Addr().Is6() {
+			if mon.Addr.Addr().Is6() {
 				bind = "[" + bind + "]"
 			}
 			bind += ":" + strconv.Itoa(endpoints.PortV2)
@@ -230,34 +238,36 @@ func container(c podspec.Cluster, d podspec.Daemon, m Mon, u podspec.User) corev
 	if v2only {
 		args = append(args, "--ms-bind-msgr1=false")
 	}
-	if m.Zone != "" {
-		args = append(args, locationFlag, path.Base(m.ZoneLabel)+"="+cmp.Or(m.Bucket, m.Zone))
+
+	if mon.Zone != "" {
+		args = append(args, locationFlag, path.Base(mon.ZoneLabel)+"="+cmp.Or(mon.Bucket, mon.Zone))
 	}
-	startup, liveness := podspec.Probes(d, startupSeconds)
+
+	startup, liveness := podspec.Probes(daemon, startupSeconds)
 	return corev1.Container{
-		Name: "mon", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: podspec.ExecCommand("ceph-mon"), Args: args,
-		Env:           append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
-		Ports:         ports(m),
-		VolumeMounts:  podspec.Mounts(d),
+		Name: "mon", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: podspec.ExecCommand("ceph-mon"), Args: args,
+		Env:           append(podspec.Env(cluster), podspec.FieldEnv("ROOK_POD_IP", "status.podIP")),
+		Ports:         ports(mon),
+		VolumeMounts:  podspec.Mounts(daemon),
 		WorkingDir:    "/var/log/ceph",
-		Resources:     u.Resources,
-		StartupProbe:  podspec.Override(startup, u.Startup),
-		LivenessProbe: podspec.Override(liveness, u.Liveness),
+		Resources:     user.Resources,
+		StartupProbe:  podspec.Override(startup, user.Startup),
+		LivenessProbe: podspec.Override(liveness, user.Liveness),
 		Lifecycle:     &corev1.Lifecycle{PreStop: &corev1.LifecycleHandler{Sleep: &corev1.SleepAction{Seconds: stopDelaySeconds}}},
 		// No readiness probe: clients reach a mon through its Service, which also publishes
 		// unready mons.
-		SecurityContext: podspec.DaemonSecurityContext(c),
+		SecurityContext: podspec.DaemonSecurityContext(cluster),
 	}
 }
 
 const locationFlag = "--set-crush-location"
 
-// LocationOf returns the CRUSH bucket of a type that a mon's Deployment names, or "". d may be nil.
-func LocationOf(d *appsv1.Deployment, bucketType string) string {
-	if d == nil {
+// LocationOf returns the CRUSH bucket of a type that a mon's Deployment names, or "". deployment may be nil.
+func LocationOf(deployment *appsv1.Deployment, bucketType string) string {
+	if deployment == nil {
 		return ""
 	}
-	for _, c := range d.Spec.Template.Spec.Containers {
+	for _, c := range deployment.Spec.Template.Spec.Containers {
 		for _, arg := range c.Args {
 			if bucket, ok := strings.CutPrefix(strings.TrimPrefix(arg, locationFlag+"="), bucketType+"="); ok {
 				return bucket
@@ -267,37 +277,40 @@ func LocationOf(d *appsv1.Deployment, bucketType string) string {
 	return ""
 }
 
-func ports(m Mon) []corev1.ContainerPort {
-	p := []corev1.ContainerPort{{Name: "tcp-msgr2", ContainerPort: endpoints.PortV2, Protocol: corev1.ProtocolTCP}}
-	if m.Addr.Port() != endpoints.PortV2 {
-		p = append(p, corev1.ContainerPort{Name: "tcp-msgr1", ContainerPort: endpoints.PortV1, Protocol: corev1.ProtocolTCP})
+func ports(mon Mon) []corev1.ContainerPort {
+	list := []corev1.ContainerPort{{Name: "tcp-msgr2", ContainerPort: endpoints.PortV2, Protocol: corev1.ProtocolTCP}}
+	if mon.Addr.Port() != endpoints.PortV2 {
+		list = append(list, corev1.ContainerPort{Name: "tcp-msgr1", ContainerPort: endpoints.PortV1, Protocol: corev1.ProtocolTCP})
 	}
-	return p
+	return list
 }
 
 // place applies the scheduling constraints shared by a mon and its canary.
-func place(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
-	podspec.Place(pod, u.Placement)
-	podspec.AddAntiAffinity(pod, map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.LabelHostname, !m.AllowMultiplePerNode || m.HostNetwork)
-	if m.Zone != "" {
-		zones.Require(pod, m.ZoneLabel, m.Zone)
+func place(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.User) {
+	podspec.Place(pod, user.Placement)
+	required := !mon.AllowMultiplePerNode || mon.HostNetwork
+	podspec.AddAntiAffinity(pod, map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, corev1.LabelHostname, required)
+	if mon.Zone != "" {
+		zones.Require(pod, mon.ZoneLabel, mon.Zone)
 	}
 }
 
-// placePinned is place for a pinned mon. The canary has already chosen the node; later placement
-// edits must not separate this one from its store. If they exclude its node, it gets a successor.
-func placePinned(c podspec.Cluster, pod *corev1.PodSpec, m Mon, u podspec.User) {
-	if !m.AsPlaced {
-		m.Zone = ""
-		tolerations := slices.Clone(u.Placement.Tolerations)
-		for _, t := range m.Tolerations {
-			if t.TolerationSeconds == nil && !slices.ContainsFunc(tolerations, func(o corev1.Toleration) bool { return o.MatchToleration(&t) }) {
+// placePinned is place for a pinned mon. The canary has already chosen the node, and later placement
+// edits must not separate the mon from its store. If they exclude its node, the mon is replaced.
+func placePinned(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.User) {
+	if !mon.AsPlaced {
+		mon.Zone = ""
+
+		tolerations := slices.Clone(user.Placement.Tolerations)
+		for _, t := range mon.Tolerations {
+			isListed := slices.ContainsFunc(tolerations, func(o corev1.Toleration) bool { return o.MatchToleration(&t) })
+			if t.TolerationSeconds == nil && !isListed {
 				tolerations = append(tolerations, t)
 			}
 		}
-		u.Placement = cephv1.Placement{Tolerations: tolerations}
+		user.Placement = cephv1.Placement{Tolerations: tolerations}
 	}
-	place(c, pod, m, u)
+	place(cluster, pod, mon, user)
 }
 
 // NonexistentConfigMap is never created. Canaries mount it so that the kubelet never starts them:
@@ -306,17 +319,18 @@ const NonexistentConfigMap = "rook-ceph-mon-canary-is-placed-but-never-started"
 
 // Canary builds a pod with a mon's placement and requests that is scheduled but never started. The
 // mon is pinned to its node. A deadline keeps a leaked canary from reserving resources forever.
-func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
-	labels := podspec.Labels(c, Daemon(c, m))
+func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
+	labels := podspec.Labels(cluster, Daemon(cluster, mon))
 	labels[names.MonCanaryLabel] = "true"
-	c.HostNetwork = m.HostNetwork
+
+	cluster.HostNetwork = mon.HostNetwork
 	pod := corev1.PodSpec{
-		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: m.HostNetwork,
+		RestartPolicy: corev1.RestartPolicyNever, HostNetwork: mon.HostNetwork,
 		ActiveDeadlineSeconds:         ptr.To(int64((30 * time.Minute).Seconds())),
 		TerminationGracePeriodSeconds: ptr.To[int64](0),
 		Containers: []corev1.Container{{
-			Name: "mon", Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy, Command: []string{"castellan-node", "pause"},
-			Resources: u.Resources, SecurityContext: podspec.RestrictedSecurityContext(c), Ports: canaryPorts(m),
+			Name: "mon", Image: cluster.NodeImage, ImagePullPolicy: cluster.OwnPullPolicy, Command: []string{"castellan-node", "pause"},
+			Resources: user.Resources, SecurityContext: podspec.RestrictedSecurityContext(cluster), Ports: canaryPorts(mon),
 			// The kubelet only waits for volumes that a container mounts.
 			VolumeMounts: []corev1.VolumeMount{{Name: "never-there", MountPath: "/never-there"}},
 		}},
@@ -324,29 +338,33 @@ func Canary(c podspec.Cluster, m Mon, u podspec.User) *corev1.Pod {
 			LocalObjectReference: corev1.LocalObjectReference{Name: NonexistentConfigMap},
 		}}}},
 	}
-	if m.Exported {
+
+	// This canary has to run, because its Service is exported only once it has a ready pod.
+	if mon.Exported {
 		pod.Volumes = nil
 		pod.Containers[0].VolumeMounts = nil
 		pod.ActiveDeadlineSeconds = nil
 	}
-	if m.Claim != nil && m.bound() {
+	if mon.Claim != nil && mon.bound() {
 		// The mon is pinned to the canary's node, so the volume must be reachable there. The
 		// kubelet ignores it because no container mounts it.
-		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(c, m).Data})
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(cluster, mon).Data})
 	}
-	place(c, &pod, m, u)
-	avoid(pod.Affinity, m.Avoid)
+
+	place(cluster, &pod, mon, user)
+	avoid(pod.Affinity, mon.Avoid)
 	// The canary must fit wherever the mon does, and a mon runs on a fenced node that has returned.
 	pod.Tolerations = append(pod.Tolerations, podspec.FenceToleration())
-	template := podspec.Template(labels, pod, u)
+
+	template := podspec.Template(labels, pod, user)
 	return &corev1.Pod{
 		TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"},
 		ObjectMeta: metav1.ObjectMeta{
-			Name:            CanaryName(m.ID),
-			Namespace:       c.Namespace,
+			Name:            CanaryName(mon.ID),
+			Namespace:       cluster.Namespace,
 			Labels:          template.Labels,
 			Annotations:     template.Annotations,
-			OwnerReferences: []metav1.OwnerReference{c.Owner},
+			OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 		},
 		Spec: template.Spec,
 	}
@@ -357,10 +375,12 @@ func avoid(affinity *corev1.Affinity, nodes []string) {
 	if len(nodes) == 0 {
 		return
 	}
+
 	var excluded []corev1.NodeSelectorRequirement
 	for _, name := range nodes { // a field requirement takes only one value
 		excluded = append(excluded, corev1.NodeSelectorRequirement{Key: metav1.ObjectNameField, Operator: corev1.NodeSelectorOpNotIn, Values: []string{name}})
 	}
+
 	affinity.NodeAffinity = cmp.Or(affinity.NodeAffinity, &corev1.NodeAffinity{})
 	required := affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 	if required == nil {
@@ -368,6 +388,8 @@ func avoid(affinity *corev1.Affinity, nodes []string) {
 		affinity.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution = required
 		return
 	}
+
+	// The terms are alternatives, so each of them has to exclude the nodes.
 	for i, term := range required.NodeSelectorTerms {
 		if len(term.MatchExpressions)+len(term.MatchFields) > 0 { // an empty term matches no node
 			required.NodeSelectorTerms[i].MatchFields = slices.Concat(term.MatchFields, excluded)
@@ -377,33 +399,34 @@ func avoid(affinity *corev1.Affinity, nodes []string) {
 
 // canaryPorts returns host ports for a host-network mon, so that the scheduler avoids nodes where
 // they are in use.
-func canaryPorts(m Mon) []corev1.ContainerPort {
-	if !m.HostNetwork {
+func canaryPorts(mon Mon) []corev1.ContainerPort {
+	if !mon.HostNetwork {
 		return nil
 	}
-	p := ports(m)
-	for i := range p {
-		p[i].HostPort = p[i].ContainerPort
+	list := ports(mon)
+	for i := range list {
+		list[i].HostPort = list[i].ContainerPort
 	}
-	return p
+	return list
 }
 
 // Service builds the Service that provides a mon's stable address. It publishes unready pods
 // because mons use it to form quorum.
-func Service(c podspec.Cluster, id string, v2only bool, families []corev1.IPFamily, policy *corev1.IPFamilyPolicy) *corev1.Service {
-	d := Daemon(c, Mon{ID: id})
-	port := func(name string, n int32) corev1.ServicePort {
-		return corev1.ServicePort{Name: name, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}
+func Service(cluster podspec.Cluster, id string, v2only bool, families []corev1.IPFamily, policy *corev1.IPFamilyPolicy) *corev1.Service {
+	port := func(name string, number int32) corev1.ServicePort {
+		return corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromInt32(number), Protocol: corev1.ProtocolTCP}
 	}
 	ports := []corev1.ServicePort{port("tcp-msgr2", endpoints.PortV2)}
 	if !v2only {
 		ports = []corev1.ServicePort{port("tcp-msgr1", endpoints.PortV1), port("tcp-msgr2", endpoints.PortV2)}
 	}
+
+	daemon := Daemon(cluster, Mon{ID: id})
 	return &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
-		ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: c.Namespace, Labels: podspec.Labels(c, d)},
+		ObjectMeta: metav1.ObjectMeta{Name: daemon.Name, Namespace: cluster.Namespace, Labels: podspec.Labels(cluster, daemon)},
 		Spec: corev1.ServiceSpec{
-			Selector:                 map[string]string{"app": App, "mon": id, names.ClusterLabel: c.Namespace},
+			Selector:                 map[string]string{"app": App, "mon": id, names.ClusterLabel: cluster.Namespace},
 			Ports:                    ports,
 			PublishNotReadyAddresses: true,
 			IPFamilies:               families,
@@ -416,18 +439,21 @@ func Service(c podspec.Cluster, id string, v2only bool, families []corev1.IPFami
 const DefaultClaimSize = "10Gi"
 
 // Claim builds a mon's PVC.
-func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
-	pvc := m.Claim.ToPVC()
+func Claim(cluster podspec.Cluster, mon Mon) *corev1.PersistentVolumeClaim {
+	pvc := mon.Claim.ToPVC()
 	pvc.TypeMeta = metav1.TypeMeta{APIVersion: "v1", Kind: "PersistentVolumeClaim"}
-	labels := podspec.Labels(c, Daemon(c, m))
-	for k, v := range pvc.Labels {
-		if _, ours := labels[k]; !ours {
-			labels[k] = v
+
+	// The operator's labels win over the template's.
+	labels := podspec.Labels(cluster, Daemon(cluster, mon))
+	for key, value := range pvc.Labels {
+		if _, ours := labels[key]; !ours {
+			labels[key] = value
 		}
 	}
 	pvc.ObjectMeta = metav1.ObjectMeta{
-		Name: Name(m.ID), Namespace: c.Namespace, Labels: labels, Annotations: pvc.Annotations,
+		Name: Name(mon.ID), Namespace: cluster.Namespace, Labels: labels, Annotations: pvc.Annotations,
 	}
+
 	if len(pvc.Spec.AccessModes) == 0 {
 		pvc.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
 	}
@@ -439,67 +465,71 @@ func Claim(c podspec.Cluster, m Mon) *corev1.PersistentVolumeClaim {
 
 // EndpointObjects builds the mon endpoints ConfigMap and the Secret that provides mon_host to
 // daemons. csi is preserved in the ConfigMap.
-func EndpointObjects(c podspec.Cluster, l endpoints.List, csi string) (*corev1.ConfigMap, *corev1.Secret, error) {
-	data, err := l.Data(csi)
+func EndpointObjects(cluster podspec.Cluster, list endpoints.List, csi string) (*corev1.ConfigMap, *corev1.Secret, error) {
+	data, err := list.Data(csi)
 	if err != nil {
 		return nil, nil, fmt.Errorf("encoding the mon endpoints: %w", err)
 	}
+
 	cm := &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
-		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: c.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer}},
+		ObjectMeta: metav1.ObjectMeta{Name: endpoints.ConfigMap, Namespace: cluster.Namespace, Finalizers: []string{names.DisasterProtectionFinalizer}},
 		Data:       data,
 	}
-	cm.Annotations = maps.Clone(c.Metadata)
+	cm.Annotations = maps.Clone(cluster.Metadata)
+
 	secret := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: metav1.ObjectMeta{Name: endpoints.Secret, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner}},
+		ObjectMeta: metav1.ObjectMeta{Name: endpoints.Secret, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner}},
 		Type:       identity.SecretType,
-		Data:       map[string][]byte{"mon_host": []byte(l.MonHost()), "mon_initial_members": []byte(l.Members())},
+		Data:       map[string][]byte{"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members())},
 	}
 	return cm, secret, nil
 }
 
 // Slices builds the EndpointSlices of rook-ceph-active-mons, one per address family in use.
-func Slices(c podspec.Cluster, l endpoints.List) []*discoveryv1.EndpointSlice {
+func Slices(cluster podspec.Cluster, list endpoints.List) []*discoveryv1.EndpointSlice {
 	byFamily := map[discoveryv1.AddressType][]discoveryv1.Endpoint{}
-	for _, id := range l.IDs() {
-		m := l.Mons[id]
+	for _, id := range list.IDs() {
+		mon := list.Mons[id]
 		family := discoveryv1.AddressTypeIPv4
-		if m.Addr.Addr().Is6() {
+		if mon.Addr.Addr().Is6() {
 			family = discoveryv1.AddressTypeIPv6
 		}
 		byFamily[family] = append(byFamily[family], discoveryv1.Endpoint{
-			Addresses: []string{m.Addr.Addr().String()}, Conditions: discoveryv1.EndpointConditions{Ready: ptr.To(!m.OutOfQuorum)},
+			Addresses: []string{mon.Addr.Addr().String()}, Conditions: discoveryv1.EndpointConditions{Ready: ptr.To(!mon.OutOfQuorum)},
 		})
 	}
+
 	var ports []discoveryv1.EndpointPort
-	for _, p := range activePorts(l) {
-		ports = append(ports, discoveryv1.EndpointPort{Name: ptr.To(p.Name), Port: ptr.To(p.Port), Protocol: ptr.To(p.Protocol)})
+	for _, port := range activePorts(list) {
+		ports = append(ports, discoveryv1.EndpointPort{Name: ptr.To(port.Name), Port: ptr.To(port.Port), Protocol: ptr.To(port.Protocol)})
 	}
-	var made []*discoveryv1.EndpointSlice
-	for _, f := range []struct {
+
+	var result []*discoveryv1.EndpointSlice
+	for _, variant := range []struct {
 		family discoveryv1.AddressType
 		suffix string
 	}{{discoveryv1.AddressTypeIPv4, "-ipv4"}, {discoveryv1.AddressTypeIPv6, "-ipv6"}} {
-		if len(byFamily[f.family]) == 0 {
+		if len(byFamily[variant.family]) == 0 {
 			continue
 		}
-		made = append(made, &discoveryv1.EndpointSlice{
+		result = append(result, &discoveryv1.EndpointSlice{
 			TypeMeta: metav1.TypeMeta{APIVersion: "discovery.k8s.io/v1", Kind: "EndpointSlice"},
 			ObjectMeta: metav1.ObjectMeta{
-				Name: endpoints.Service + f.suffix, Namespace: c.Namespace, OwnerReferences: []metav1.OwnerReference{c.Owner},
+				Name: endpoints.Service + variant.suffix, Namespace: cluster.Namespace, OwnerReferences: []metav1.OwnerReference{cluster.Owner},
 				Labels: map[string]string{discoveryv1.LabelServiceName: endpoints.Service},
 			},
-			AddressType: f.family, Endpoints: byFamily[f.family], Ports: ports,
+			AddressType: variant.family, Endpoints: byFamily[variant.family], Ports: ports,
 		})
 	}
-	return made
+	return result
 }
 
 // activePorts returns the ports that the mons serve.
-func activePorts(l endpoints.List) []corev1.ServicePort {
+func activePorts(list endpoints.List) []corev1.ServicePort {
 	ports := []corev1.ServicePort{{Name: "tcp-msgr2", Port: endpoints.PortV2, Protocol: corev1.ProtocolTCP}}
-	for _, m := range l.Mons {
+	for _, m := range list.Mons {
 		if m.Addr.Port() != endpoints.PortV2 {
 			return append(ports, corev1.ServicePort{Name: "tcp-msgr1", Port: endpoints.PortV1, Protocol: corev1.ProtocolTCP})
 		}
