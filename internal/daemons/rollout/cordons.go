@@ -52,6 +52,7 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 		var problem string
 		switch {
 		case daemon.nextPodToleratesCordon():
+			// The cordon does not affect this daemon.
 		case host != "":
 			if cordonedHosts[host] {
 				problem = "node " + host + " is cordoned"

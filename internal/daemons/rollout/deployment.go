@@ -99,13 +99,13 @@ func (m *member) desiredWith(image cephImage) *appsv1.Deployment {
 }
 
 // replaceImage changes a container's image, and the variable that tells Ceph about it.
-func replaceImage(c *corev1.Container, from, to string) {
-	if c.Image == from {
-		c.Image = to
+func replaceImage(container *corev1.Container, from, to string) {
+	if container.Image == from {
+		container.Image = to
 	}
-	for i := range c.Env {
-		if c.Env[i].Value == from {
-			c.Env[i].Value = to
+	for i := range container.Env {
+		if container.Env[i].Value == from {
+			container.Env[i].Value = to
 		}
 	}
 }

@@ -78,14 +78,15 @@ func TimeLeft(stages []Stage) time.Duration {
 }
 
 // About formats an estimate, without the precision that it lacks.
-func About(d time.Duration) string {
-	switch minutes := int(d.Round(time.Minute).Minutes()); {
-	case d < 90*time.Second:
-		return fmt.Sprintf("about %.0fs", max(d.Round(10*time.Second), 10*time.Second).Seconds())
+func About(duration time.Duration) string {
+	minutes := int(duration.Round(time.Minute).Minutes())
+	switch {
+	case duration < 90*time.Second:
+		return fmt.Sprintf("about %.0fs", max(duration.Round(10*time.Second), 10*time.Second).Seconds())
 	case minutes < 90:
 		return fmt.Sprintf("about %dm", minutes)
 	}
-	return fmt.Sprintf("about %.1fh", d.Hours())
+	return fmt.Sprintf("about %.1fh", duration.Hours())
 }
 
 // history holds the batches done so far, by step.
@@ -99,7 +100,7 @@ type pastBatch struct {
 func (h history) add(d *appsv1.Deployment) {
 	step, _ := strconv.Atoi(d.Labels[names.RolloutStepLabel])
 	if at, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation]); err == nil {
-		h[step] = pastBatch{at, h[step].size + 1}
+		h[step] = pastBatch{began: at, size: h[step].size + 1}
 	}
 }
 
@@ -175,9 +176,10 @@ func startTime(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, 
 
 	var starts []time.Duration
 	for i := range list.Items {
-		for _, c := range list.Items[i].Status.Conditions {
-			took := c.LastTransitionTime.Sub(list.Items[i].CreationTimestamp.Time)
-			if c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue && took >= 0 && took < StuckAfter {
+		for _, condition := range list.Items[i].Status.Conditions {
+			took := condition.LastTransitionTime.Sub(list.Items[i].CreationTimestamp.Time)
+			isReady := condition.Type == corev1.PodReady && condition.Status == corev1.ConditionTrue
+			if isReady && took >= 0 && took < StuckAfter {
 				starts = append(starts, max(took, time.Second))
 			}
 		}
@@ -207,10 +209,10 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 	}
 
 	groups := map[Stage][]*appsv1.Deployment{}
-	for _, d := range deployments {
-		row := names.DaemonOfApp(d.Labels["app"])
-		key := Stage{Type: row.Type, Owner: d.Labels[row.OwnerLabel], NewImage: true}
-		groups[key] = append(groups[key], d)
+	for _, deployment := range deployments {
+		row := names.DaemonOfApp(deployment.Labels["app"])
+		key := Stage{Type: row.Type, Owner: deployment.Labels[row.OwnerLabel], NewImage: true}
+		groups[key] = append(groups[key], deployment)
 	}
 
 	starts := map[names.DaemonType]time.Duration{}
@@ -220,13 +222,13 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		hosts := map[string]bool{}
 		latestBegan := time.Time{}
 		list := groups[stage]
-		for _, d := range list {
-			if hasOldImage(d) {
+		for _, deployment := range list {
+			if hasOldImage(deployment) {
 				stage.Left++
-				hosts[cmp.Or(d.Labels[osdHostLabel], d.Name)] = true
+				hosts[cmp.Or(deployment.Labels[osdHostLabel], deployment.Name)] = true
 			} else {
 				stage.Done++
-				past.add(d)
+				past.add(deployment)
 			}
 		}
 

@@ -101,12 +101,14 @@ func (s State) allBatches(left []*member) [][]*member {
 	for _, running := range []bool{true, false} {
 		lastBatchOfDomain := map[string]int{}
 		for _, daemon := range filter(left, func(m *member) bool { return m.running() == running }) {
-			limit := s.limit
 			i, ok := lastBatchOfDomain[daemon.domain]
+
 			// The very first batch is the canary, unless a canary is back already.
+			limit := s.limit
 			if ok && i == 0 {
 				limit = s.batchLimit()
 			}
+
 			if ok && len(all[i]) < limit {
 				all[i] = append(all[i], daemon)
 			} else {

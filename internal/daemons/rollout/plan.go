@@ -249,8 +249,8 @@ func (s State) nextRunning(running []*member) decision {
 		return decision{}
 	}
 
-	if w := s.recordedFailureWait(); w != nil {
-		return decision{wait: w}
+	if wait := s.recordedFailureWait(); wait != nil {
+		return decision{wait: wait}
 	}
 	if s.noQuorum {
 		return decision{wait: &kit.Wait{Reason: ReasonDown, Message: "running daemons are not restarted without quorum", For: pollBlocked}}
@@ -412,33 +412,33 @@ func notBackWait(awaited []*member) *kit.Wait {
 
 // unmanagedWait reports daemons that are left alone and run another version than the accepted one.
 func (s State) unmanagedWait() *kit.Wait {
-	var list, retiring []string
-	for _, m := range s.members {
-		if m.managed || m.Version.IsZero() || m.Version.Same(s.version) {
+	var unmanaged, retiring []string
+	for _, daemon := range s.members {
+		if daemon.managed || daemon.Version.IsZero() || daemon.Version.Same(s.version) {
 			continue
 		}
 
-		described := fmt.Sprintf("%s (%s)", m.Name, m.Version)
-		if m.Retiring {
+		described := fmt.Sprintf("%s (%s)", daemon.Name, daemon.Version)
+		if daemon.Retiring {
 			retiring = append(retiring, described)
 		} else {
-			list = append(list, described)
+			unmanaged = append(unmanaged, described)
 		}
 	}
 
 	// The operator has set the label of a retiring daemon itself, and would put it back if the user removed it.
-	if len(retiring) > 0 && len(list) == 0 {
+	if len(retiring) > 0 && len(unmanaged) == 0 {
 		return &kit.Wait{
 			Reason: ReasonUnmanaged, Message: fmt.Sprintf("being replaced or removed, and so not upgraded to Ceph %s: %s", s.version, kit.Few(retiring)),
 			Blocked: true, For: time.Minute,
 			Hint: "let that finish, or cancel it; kubectl castellan status shows what it waits for",
 		}
 	}
-	if len(list) == 0 {
+	if len(unmanaged) == 0 {
 		return nil
 	}
 	return &kit.Wait{
-		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(list)),
+		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(unmanaged)),
 		Blocked: true, For: time.Minute,
 		Hint: "remove the label ceph.rook.io/do-not-reconcile if it is set, or update these daemons manually",
 	}

@@ -29,7 +29,8 @@ func (s State) needsOwnImage(daemon *member) bool {
 // observeRepairs finds the repaired daemons that are still down. Such a daemon loses the record of its repair if its
 // template works elsewhere, because it is then down for a reason of its own. Otherwise its template is untried.
 func (s *State) observeRepairs(ctx context.Context, _ Group) error {
-	for _, daemon := range s.where(func(m *member) bool { return m.repaired && !m.running() && (m.failing() || m.overdue) }) {
+	repairedButDown := func(m *member) bool { return m.repaired && !m.running() && (m.failing() || m.overdue) }
+	for _, daemon := range s.where(repairedButDown) {
 		if !s.worksElsewhere(daemon) {
 			daemon.untried = daemon.failing()
 			continue

@@ -25,33 +25,35 @@ func (m *member) selector() map[string]string {
 // selectorsOf returns the index of the given daemons, of which there must be at least one.
 func selectorsOf(list []*member) selectors {
 	index := selectors{common: maps.Clone(list[0].selector()), byLabel: map[string]map[string][]*member{}}
-	for _, m := range list {
-		maps.DeleteFunc(index.common, func(k, v string) bool { return m.selector()[k] != v })
+	for _, daemon := range list {
+		maps.DeleteFunc(index.common, func(k, v string) bool { return daemon.selector()[k] != v })
 	}
 
 	// Any label that is not common will do, because selecting checks the whole selector of each daemon that it finds.
-	for _, m := range list {
+	for _, daemon := range list {
 		key := ""
-		for k := range m.selector() {
+		for k := range daemon.selector() {
 			if _, shared := index.common[k]; !shared {
 				key = max(key, k)
 			}
 		}
+
 		if index.byLabel[key] == nil {
 			index.byLabel[key] = map[string][]*member{}
 		}
-		index.byLabel[key][m.selector()[key]] = append(index.byLabel[key][m.selector()[key]], m)
+		value := daemon.selector()[key]
+		index.byLabel[key][value] = append(index.byLabel[key][value], daemon)
 	}
 	return index
 }
 
-// selecting returns the daemons whose Deployment selects p.
-func (s selectors) selecting(p *corev1.Pod) []*member {
+// selecting returns the daemons whose Deployment selects pod.
+func (s selectors) selecting(pod *corev1.Pod) []*member {
 	var found []*member
 	for key, byValue := range s.byLabel {
-		for _, m := range byValue[p.Labels[key]] {
-			if labels.ValidatedSetSelector(m.selector()).Matches(labels.Set(p.Labels)) {
-				found = append(found, m)
+		for _, daemon := range byValue[pod.Labels[key]] {
+			if labels.ValidatedSetSelector(daemon.selector()).Matches(labels.Set(pod.Labels)) {
+				found = append(found, daemon)
 			}
 		}
 	}

@@ -17,24 +17,24 @@ const startLimit = 2 * time.Hour
 
 // StartupDuration returns how long a daemon has been starting, counted from when a rollout stopped it. A daemon is
 // starting while its new pod runs, has not failed, and has yet to pass its startup probe. StartupDuration returns 0
-// for any other daemon, and after startLimit. pods are those of d.
-func StartupDuration(d *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Duration {
-	stopped, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation])
+// for any other daemon, and after startLimit. pods are the Deployment's pods.
+func StartupDuration(deployment *appsv1.Deployment, pods []corev1.Pod, now time.Time) time.Duration {
+	stopped, err := time.Parse(time.RFC3339, deployment.Annotations[names.RolloutStoppedAnnotation])
 	if err != nil {
 		return 0 // no rollout has stopped it
 	}
 
-	if now.Sub(stopped) >= startLimit || !AwaitsStartupProbe(d, pods) {
+	if now.Sub(stopped) >= startLimit || !AwaitsStartupProbe(deployment, pods) {
 		return 0
 	}
 	return max(now.Sub(stopped), 0)
 }
 
-// AwaitsStartupProbe reports whether one of d's pods runs, has not failed, and has yet to pass its startup probe.
-func AwaitsStartupProbe(d *appsv1.Deployment, pods []corev1.Pod) bool {
+// AwaitsStartupProbe reports whether one of a Deployment's pods runs, has not failed, and has yet to pass its startup probe.
+func AwaitsStartupProbe(deployment *appsv1.Deployment, pods []corev1.Pod) bool {
 	runs := func(c corev1.ContainerStatus) bool { return c.State.Running != nil }
 	hasNotStarted := func(c corev1.ContainerStatus) bool {
-		return c.Name == daemonContainer(d).Name && runs(c) && !ptr.Deref(c.Started, false)
+		return c.Name == daemonContainer(deployment).Name && runs(c) && !ptr.Deref(c.Started, false)
 	}
 
 	for i := range pods {

@@ -95,27 +95,28 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	}
 
 	for _, daemon := range s.where((*member).missing) {
-		daemon.interim = cephImage{olderCluster.CephImage, olderCluster.CephVersion}
+		daemon.interim = cephImage{name: olderCluster.CephImage, version: olderCluster.CephVersion}
 	}
 	s.create = nil
 	return nil
 }
 
 func (m *member) ownImage() cephImage {
-	return cephImage{imageOf(m.Live), m.Live.Labels[names.CephVersionLabel]}
+	return cephImage{name: imageOf(m.Live), version: m.Live.Labels[names.CephVersionLabel]}
 }
 
 // keepOwnImage lets the daemon's next restart change everything but its image.
-func (s *State) keepOwnImage(m *member) {
+func (s *State) keepOwnImage(daemon *member) {
 	// The template is built for the accepted version. It may turn on read affinity, with which a gateway of 20.2.0 corrupts data.
-	own := VersionOf(m.Live)
-	if s.kind == names.RGW && m.newerCeph && own.Major == 20 && !own.AtLeast(release.V(20, 2, 1)) {
+	own := VersionOf(daemon.Live)
+	corruptsData := own.Major == 20 && !own.AtLeast(release.V(20, 2, 1))
+	if s.kind == names.RGW && daemon.newerCeph && corruptsData {
 		return
 	}
 
-	m.interim = m.ownImage()
-	m.newImage = false
-	m.newerCeph = false
+	daemon.interim = daemon.ownImage()
+	daemon.newImage = false
+	daemon.newerCeph = false
 }
 
 // lacksOnlyTheImage reports whether a daemon has the desired template, apart from the image.
@@ -250,8 +251,9 @@ func Running(ctx context.Context, commander ceph.Commander) (release.Running, er
 func HealthGate(kind names.DaemonType, health status.Health) *kit.Wait {
 	var errs []string
 	for _, code := range slices.Sorted(maps.Keys(health.Checks)) {
-		if c := health.Checks[code]; c.Severity == status.HealthErr && !c.Muted && !curable(kind, code) {
-			errs = append(errs, code+" ("+c.Summary.Message+")")
+		check := health.Checks[code]
+		if check.Severity == status.HealthErr && !check.Muted && !curable(kind, code) {
+			errs = append(errs, code+" ("+check.Summary.Message+")")
 		}
 	}
 
@@ -264,8 +266,8 @@ func HealthGate(kind names.DaemonType, health status.Health) *kit.Wait {
 	}
 }
 
-// curable reports whether upgrading daemons of type t, or later ones, can clear a health error.
-func curable(t names.DaemonType, code string) bool {
+// curable reports whether upgrading daemons of the given kind, or later ones, can clear a health error.
+func curable(kind names.DaemonType, code string) bool {
 	switch code {
 	case "AUTH_INSECURE_SERVICE_KEY_TYPE", "AUTH_INSECURE_SERVICE_TICKETS":
 		// Upgraded mons raise these, and keys can be rotated only when all daemons are upgraded.
@@ -273,7 +275,7 @@ func curable(t names.DaemonType, code string) bool {
 	case "DAEMON_OLD_VERSION", "MDS_ALL_DOWN":
 		return true
 	case "MGR_MODULE_ERROR":
-		return t == names.Mon || t == names.Mgr
+		return kind == names.Mon || kind == names.Mgr
 	}
 	return false
 }
