@@ -79,7 +79,7 @@ type Set struct {
 	Deferred func(id string) bool
 	// Running optionally reports whether a removed daemon still runs. By default, it does while it has a pod.
 	Running func(id string) bool
-	// Up and MayStop are optional. They are those of rollout.Group.
+	// Up and MayStop are optional. They are passed on to rollout.Group.
 	Up      func(ctx context.Context) (map[string]bool, error)
 	MayStop func(ctx context.Context, r budget.Request) (budget.Answer, error)
 }
@@ -108,10 +108,10 @@ type State struct {
 
 // Watches returns the watches of the Deployments, pods and Secrets of a type, of the kinds of
 // Set.Objects, and of key rotations. owners is an empty list of the owner's kind.
-func Watches(t names.DaemonType, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
+func Watches(daemonType names.DaemonType, owners client.ObjectList, toOwner kube.MapFunc, further ...kit.Object) []kit.Watch {
 	watches := []kit.Watch{access.WatchKeys(owners)}
 	for _, kind := range append([]kit.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}}, further...) {
-		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(t.App(), toOwner), When: kube.Changed()})
+		watches = append(watches, kit.Watch{Object: kind, Map: kube.OnlyApp(daemonType.App(), toOwner), When: kube.Changed()})
 	}
 	return watches
 }
@@ -124,58 +124,63 @@ func Letters(n int) (ids []string) {
 	return ids
 }
 
-// Observe reads the daemons. Call it last, as rollout.Observe. In steady state it reads only the cache
+// Observe reads the daemons. Call it last, like rollout.Observe. In steady state it reads only the cache
 // and the shared list of Ceph users.
-func Observe(ctx context.Context, r access.Reader, cluster access.Cluster, set Set) (State, error) {
-	keys, err := r.DaemonKeys(ctx, cluster.Object, cluster.Recent())
+func Observe(ctx context.Context, reader access.Reader, cluster access.Cluster, set Set) (State, error) {
+	keys, err := reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
 	if err != nil {
 		return State{}, err
 	}
-	s := New(cluster, set, keys)
-	if err := s.Read(ctx, r); err != nil {
-		return s, err
+
+	state := New(cluster, set, keys)
+	if err := state.Read(ctx, reader); err != nil {
+		return state, err
 	}
-	err = s.ObserveRollout(ctx, r, cluster)
-	return s, err
+
+	err = state.ObserveRollout(ctx, reader, cluster)
+	return state, err
 }
 
 // New returns the state of a set before its objects are read. keys is from access.Reader.DaemonKeys.
 func New(cluster access.Cluster, set Set, keys cephx.Keys) State {
 	set.Labels = labels.Merge(set.Labels, labels.Set{"app": set.Type.App()})
 	set.IDLabel = cmp.Or(set.IDLabel, "ceph_daemon_id")
-	s := State{set: set, cluster: cluster.Pods, keys: keys, external: cluster.External()}
+	state := State{set: set, cluster: cluster.Pods, keys: keys, external: cluster.External()}
 	if !set.Remove {
-		s.IDs = set.IDs
+		state.IDs = set.IDs
 	}
-	return s
+	return state
 }
 
 // Read reads the objects. It reads them live before a daemon is created or removed, because the cache lags,
 // and lacks the objects of a former operator.
-func (s *State) Read(ctx context.Context, r access.Reader) error {
-	if err := s.ReadFrom(ctx, r.Cache); err != nil {
+func (s *State) Read(ctx context.Context, reader access.Reader) error {
+	if err := s.ReadFrom(ctx, reader.Cache); err != nil {
 		return err
 	}
+
 	missing := func(id string) bool { return s.Deployments[id] == nil }
 	removable := func(id string) bool { return missing(id) || !kube.Skipped(s.Deployments[id]) }
 	if s.set.Remove || slices.ContainsFunc(s.IDs, missing) || slices.ContainsFunc(s.Excess(), removable) {
-		return s.ReadFrom(ctx, r.Live)
+		return s.ReadFrom(ctx, reader.Live)
 	}
 	return nil
 }
 
-// ObserveRollout sets Rollout and Lost. Call it last, as rollout.Observe.
-func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster access.Cluster) (err error) {
+// ObserveRollout sets Rollout and Lost. Call it last, like rollout.Observe.
+func (s *State) ObserveRollout(ctx context.Context, reader access.Reader, cluster access.Cluster) (err error) {
 	if s.set.DeleteLostPods {
-		s.Lost, err = ObserveLostPods(ctx, r, s.AllPods(), ForceDeleteAfter)
+		s.Lost, err = ObserveLostPods(ctx, reader, s.AllPods(), ForceDeleteAfter)
 		if err != nil {
 			return err
 		}
 	}
+
 	group := rollout.Group{
-		Type: s.set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: r.Cache, Live: r.Live, Ceph: cluster.Ceph,
+		Type: s.set.Type, Cluster: cluster.Object, NodeImage: cluster.Pods.NodeImage, Cache: reader.Cache, Live: reader.Live, Ceph: cluster.Ceph,
 		Up: s.set.Up, MayStop: s.set.MayStop, Note: s.Note,
 	}
+
 	for _, id := range s.IDs {
 		if s.key(id).IsZero() {
 			continue // its Ceph user is created first
@@ -184,10 +189,12 @@ func (s *State) ObserveRollout(ctx context.Context, r access.Reader, cluster acc
 		if live == nil && !s.mayCreate(id) {
 			continue
 		}
+
 		desired := s.set.Deployment(id, cephx.Version(s.secret(id)))
 		s.own(id, desired)
 		group.Daemons = append(group.Daemons, rollout.Daemon{Name: s.set.Prefix + id, Live: live, Desired: desired})
 	}
+
 	s.Rollout, err = rollout.Observe(ctx, group)
 	return err
 }
@@ -197,6 +204,7 @@ func (s State) mayCreate(id string) bool {
 	return !deferred && len(optional(s.set.Register, id)) == 0
 }
 
+// optional calls one of the optional functions of a Set. It returns nil if the function is not set.
 func optional[T any](f func(string) []T, id string) []T {
 	if f == nil {
 		return nil
@@ -206,21 +214,23 @@ func optional[T any](f func(string) []T, id string) []T {
 
 // ReadFrom is Read for a caller that decides when to read live. It must do so before it removes a daemon.
 func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
-	own := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
+	ofSet := []client.ListOption{client.InNamespace(s.cluster.Namespace), client.MatchingLabels(s.set.Labels)}
 	deployments := &appsv1.DeploymentList{}
 	pods := &corev1.PodList{}
 	secrets := &corev1.SecretList{}
 	for _, list := range []client.ObjectList{deployments, pods, secrets} {
-		if _, err := kube.List(ctx, from, list, own...); err != nil {
+		if _, err := kube.List(ctx, from, list, ofSet...); err != nil {
 			return err
 		}
 	}
+
 	s.Deployments = map[string]*appsv1.Deployment{}
 	s.Pods = map[string][]corev1.Pod{}
 	s.secrets = sets.New[string]()
+
 	// Names are compared too, because users copy labels to objects of their own.
-	for i, d := range deployments.Items {
-		if id := d.Labels[s.set.IDLabel]; id != "" && d.Name+"-keyring" == s.set.User(id).Secret {
+	for i, deployment := range deployments.Items {
+		if id := deployment.Labels[s.set.IDLabel]; id != "" && deployment.Name+"-keyring" == s.set.User(id).Secret {
 			s.Deployments[id] = &deployments.Items[i]
 		}
 	}
@@ -229,6 +239,7 @@ func (s *State) ReadFrom(ctx context.Context, from client.Reader) error {
 			s.secrets.Insert(id)
 		}
 	}
+
 	for _, pod := range pods.Items {
 		id := pod.Labels[s.set.IDLabel]
 		s.Pods[id] = append(s.Pods[id], pod)
@@ -296,7 +307,9 @@ func (s State) secret(id string) *corev1.Secret {
 func (s State) own(id string, obj kit.Object) kit.Object {
 	obj.SetNamespace(s.cluster.Namespace)
 	obj.SetLabels(labels.Merge(labels.Merge(obj.GetLabels(), s.set.Labels), labels.Set{s.set.IDLabel: id}))
-	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster { // a CephCluster's objects have their owner already
+
+	// The objects of a CephCluster have their owner already.
+	if _, ofCluster := s.set.Owner.(*cephv1.CephCluster); !ofCluster {
 		obj.SetOwnerReferences(podspec.ChildOwners(kit.KindOf(s.set.Owner), s.set.Owner))
 	}
 	return obj
@@ -305,13 +318,13 @@ func (s State) own(id string, obj kit.Object) kit.Object {
 // Plan returns the next step, for both Plan and Teardown of a controller. It has no wait once all
 // daemons are up to date and ready, and the removed ones are gone.
 func (s State) Plan() kit.Plan {
-	p := s.PlanUpdate()
-	p.Await(s.notReady())
-	return kit.Join(s.Lost.PlanInBackground(), p, s.PlanRemoval(s.Excess()))
+	plan := s.PlanUpdate()
+	plan.Await(s.notReady())
+	return kit.Join(s.Lost.PlanInBackground(), plan, s.PlanRemoval(s.Excess()))
 }
 
 // PlanKeys plans the Ceph users and Secrets of the desired daemons.
-func (s State) PlanKeys() (p kit.Plan) {
+func (s State) PlanKeys() (plan kit.Plan) {
 	var users []cephx.User
 	for _, id := range s.IDs {
 		if s.usesProvidersName(id) {
@@ -321,42 +334,46 @@ func (s State) PlanKeys() (p kit.Plan) {
 
 		// In an external cluster, the Secret is written before the user is created, and so at first without a key.
 		if !s.key(id).IsZero() || s.external {
-			p.Apply = append(p.Apply, s.secret(id))
+			plan.Apply = append(plan.Apply, s.secret(id))
 		}
 	}
 
-	p.Wait = s.ProvidersUser()
-	_, p.Do = cephx.Plan(s.cluster, s.keys.Entities, users)
-	return p
+	plan.Wait = s.ProvidersUser()
+	_, plan.Do = cephx.Plan(s.cluster, s.keys.Entities, users)
+	return plan
 }
 
-// PlanUpdate plans all that belongs to the desired daemons, keys included. Its wait is the rollout's.
+// PlanUpdate plans everything that belongs to the desired daemons, keys included. Its wait is the rollout's.
 func (s State) PlanUpdate() kit.Plan {
 	step := s.Rollout.Plan()
-	p := kit.Join(kit.Plan{Apply: step.Apply, Wait: step.Wait}, s.PlanKeys())
+	plan := kit.Join(kit.Plan{Apply: step.Apply, Wait: step.Wait}, s.PlanKeys())
+
 	for _, id := range s.IDs {
 		if s.key(id).IsZero() {
 			continue
 		}
-		p.Do = append(p.Do, optional(s.set.Register, id)...)
+		plan.Do = append(plan.Do, optional(s.set.Register, id)...)
+
 		awaitsRestart := s.Outdated(id) && !slices.Contains(step.Restart, s.set.Prefix+id)
-		if live := s.Deployments[id]; live != nil && (kube.Skipped(live) || awaitsRestart) {
+		live := s.Deployments[id]
+		keepsPod := live != nil && (kube.Skipped(live) || awaitsRestart)
+		if keepsPod {
 			continue // its Service and configuration must match the running pod
 		}
 		for _, obj := range optional(s.set.Objects, id) {
-			p.Apply = append(p.Apply, s.own(id, obj))
+			plan.Apply = append(plan.Apply, s.own(id, obj))
 		}
 	}
-	return p
+	return plan
 }
 
-// PlanRemoval plans the next step for each of the given excess daemons. It has a wait until the last one.
-func (s State) PlanRemoval(ids []string) (p kit.Plan) {
+// PlanRemoval plans the next step for each of the given excess daemons. It has a wait until the last step.
+func (s State) PlanRemoval(ids []string) (plan kit.Plan) {
 	for _, id := range ids {
-		p = kit.Join(p, s.planRemoval(id))
-		p.IfUnchanged = []kit.Object{s.set.Owner}
+		plan = kit.Join(plan, s.planRemoval(id))
+		plan.IfUnchanged = []kit.Object{s.set.Owner}
 	}
-	return p
+	return plan
 }
 
 // Outdated reports whether a daemon still has to be restarted.
@@ -384,54 +401,62 @@ func (s State) stillRunning(id string) string {
 	return ""
 }
 
+// notReady returns the wait for the daemons that are missing or not rolled out, or nil. A known cause makes it blocked.
 func (s State) notReady() *kit.Wait {
-	w := &kit.Wait{Reason: ReasonNotReady}
+	wait := &kit.Wait{Reason: ReasonNotReady}
 	var problems []string
 	for _, id := range s.IDs {
-		if d := s.Deployments[id]; d == nil {
+		if deployment := s.Deployments[id]; deployment == nil {
 			problems = append(problems, fmt.Sprintf("creating %s daemon %s", s.set.Type, id))
-		} else if !kube.RolledOut(d) {
+		} else if !kube.RolledOut(deployment) {
 			cause := s.Problem(id)
-			problems = append(problems, cmp.Or(cause, "Deployment "+d.Name+" is not ready"))
-			w.Blocked = w.Blocked || cause != ""
+			problems = append(problems, cmp.Or(cause, "Deployment "+deployment.Name+" is not ready"))
+			wait.Blocked = wait.Blocked || cause != ""
 		}
 	}
-	w.Message = kit.FewOf(problems, "; ")
-	w.Hint = cephv1.HintOf(w.Message)
-	if w.Message == "" {
+
+	wait.Message = kit.FewOf(problems, "; ")
+	wait.Hint = cephv1.HintOf(wait.Message)
+	if wait.Message == "" {
 		return nil
 	}
-	return w
+	return wait
 }
 
-// planRemoval plans the first step that remains of the order in the package comment.
+// planRemoval plans the next step of a removal, in the order that the package comment gives.
 func (s State) planRemoval(id string) kit.Plan {
-	p := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
+	plan := kit.Plan{Wait: &kit.Wait{Reason: ReasonStopping, Message: fmt.Sprintf("removing %s daemon %s", s.set.Type, id), For: time.Second}}
 	deployment := s.Deployments[id]
 	running := s.stillRunning(id)
 	unregister := optional(s.set.Unregister, id)
+
 	switch {
 	case deployment != nil && kube.Skipped(deployment):
-		p.Wait.Hint = "remove the label " + names.DoNotReconcileLabel + " from Deployment " + deployment.Name
-		p.Wait.Blocked = true
-		p.Wait.For = 0
+		plan.Wait.Hint = "remove the label " + names.DoNotReconcileLabel + " from Deployment " + deployment.Name
+		plan.Wait.Blocked = true
+		plan.Wait.For = 0
+
 	case deployment != nil:
-		p.Apply = []kit.Object{s.secret(id)} // the Secret keeps the daemon in Excess once its Deployment is gone
-		p.Delete = []kit.Object{deployment}
+		plan.Apply = []kit.Object{s.secret(id)} // the Secret keeps the daemon in Excess once its Deployment is gone
+		plan.Delete = []kit.Object{deployment}
+
 	case running != "":
-		p.Wait.Message = "waiting for " + running + " to stop"
-		p.Wait.For = 5 * time.Second
+		plan.Wait.Message = "waiting for " + running + " to stop"
+		plan.Wait.For = 5 * time.Second
+
 	case len(unregister) > 0:
-		p.Do = unregister
+		plan.Do = unregister
+
 	case !s.key(id).IsZero():
-		p.Do = []kit.Action{auth.Remove(s.set.User(id).Entity)}
+		plan.Do = []kit.Action{auth.Remove(s.set.User(id).Entity)}
+
 	default:
 		for _, obj := range append(optional(s.set.Objects, id), s.secret(id)) {
-			p.Delete = append(p.Delete, s.own(id, obj))
+			plan.Delete = append(plan.Delete, s.own(id, obj))
 		}
-		p.Wait = nil
+		plan.Wait = nil
 	}
-	return p
+	return plan
 }
 
 // KeyStatus returns the new value of status.cephx.daemon.

@@ -24,8 +24,8 @@ const ReasonNodeLost = "NodeLost"
 const ForceDeleteAfter = time.Minute
 
 // LostPods are terminating pods whose nodes are unreachable or gone. They never finish terminating. A ReplicaSet
-// replaces them at once, but they hold up a successor with a required anti-affinity, a removal, and with the strategy
-// Recreate every later update.
+// replaces them at once, but they hold up three things: a successor with a required anti-affinity, a removal and, with
+// the strategy Recreate, every later update.
 type LostPods []lostPod
 
 type lostPod struct {
@@ -41,28 +41,32 @@ type lostPod struct {
 // ObserveLostPods finds the lost ones among pods. Each is due for deletion when delay has passed since the
 // end of its grace period. Such a pod may still run, so use it only for daemons whose successor fences them,
 // or that may run twice.
-func ObserveLostPods(ctx context.Context, r access.Reader, pods []corev1.Pod, delay time.Duration) (lost LostPods, err error) {
+func ObserveLostPods(ctx context.Context, reader access.Reader, pods []corev1.Pod, delay time.Duration) (lost LostPods, err error) {
 	for i := range pods {
 		pod := &pods[i]
 		forced := ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0
 		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || forced {
 			continue
 		}
-		node, err := kube.Lookup[corev1.Node](ctx, kube.CacheFirst(r.Cache, r.Live), kit.Key{Name: pod.Spec.NodeName})
+
+		node, err := kube.Lookup[corev1.Node](ctx, kube.CacheFirst(reader.Cache, reader.Live), kit.Key{Name: pod.Spec.NodeName})
 		if err != nil {
 			return nil, fmt.Errorf("checking whether node %s is reachable: %w", pod.Spec.NodeName, err)
 		}
 		if node != nil && !kube.NodeUnreachable(node) {
 			continue
 		}
-		pvc, err := exclusivePVC(ctx, r.Live, pod)
+
+		pvc, err := exclusivePVC(ctx, reader.Live, pod)
 		if err != nil {
 			return nil, fmt.Errorf("checking the volumes of pod %s: %w", pod.Name, err)
 		}
 		if pvc != "" && node == nil {
 			continue // Kubernetes removes the pod, and there is no node to taint
 		}
-		lost = append(lost, lostPod{pod: pod, node: node, remaining: pod.DeletionTimestamp.Add(delay).Sub(kit.Now(ctx)), pvc: pvc})
+
+		remaining := pod.DeletionTimestamp.Add(delay).Sub(kit.Now(ctx))
+		lost = append(lost, lostPod{pod: pod, node: node, remaining: remaining, pvc: pvc})
 	}
 	return lost, nil
 }
@@ -74,15 +78,18 @@ func exclusivePVC(ctx context.Context, live client.Reader, cached *corev1.Pod) (
 	if _, err := kube.Get(ctx, live, client.ObjectKeyFromObject(cached), &pod); err != nil {
 		return "", err
 	}
-	for _, v := range pod.Spec.Volumes {
-		if v.PersistentVolumeClaim == nil {
+
+	for _, volume := range pod.Spec.Volumes {
+		if volume.PersistentVolumeClaim == nil {
 			continue
 		}
-		name := v.PersistentVolumeClaim.ClaimName
+
+		name := volume.PersistentVolumeClaim.ClaimName
 		var pvc corev1.PersistentVolumeClaim
 		if _, err := kube.Get(ctx, live, kit.Key{Namespace: pod.Namespace, Name: name}, &pvc); err != nil {
 			return "", err
 		}
+
 		modes := pvc.Spec.AccessModes
 		if !slices.Contains(modes, corev1.ReadWriteMany) && !slices.Contains(modes, corev1.ReadOnlyMany) {
 			return name, nil
@@ -93,9 +100,9 @@ func exclusivePVC(ctx context.Context, live client.Reader, cached *corev1.Pod) (
 
 // Hint returns the step that ends the first pod, for a caller that must know it to have stopped. It may be "".
 func (lost LostPods) Hint() string {
-	for _, l := range lost {
-		if l.node != nil {
-			return "node " + l.node.Name + " is unreachable: " + diagnose.ReleaseVolumes(l.node.Name)
+	for _, entry := range lost {
+		if entry.node != nil {
+			return "node " + entry.node.Name + " is unreachable: " + diagnose.ReleaseVolumes(entry.node.Name)
 		}
 	}
 	return ""
@@ -103,37 +110,39 @@ func (lost LostPods) Hint() string {
 
 // PlanInBackground is Plan for pods whose successors run meanwhile: a pod that is not due yet is no reason to wait.
 func (lost LostPods) PlanInBackground() kit.Plan {
-	p := lost.Plan()
-	if p.Wait != nil && !p.Wait.Blocked {
-		p.Next = p.Wait.For
-		p.Wait = nil
+	plan := lost.Plan()
+	if plan.Wait != nil && !plan.Wait.Blocked {
+		plan.Next = plan.Wait.For
+		plan.Wait = nil
 	}
-	return p
+	return plan
 }
 
 // Plan deletes the pods that are due by force, unless their node has reported since, and waits for the others.
-func (lost LostPods) Plan() (p kit.Plan) {
-	for _, l := range lost {
-		if l.pvc != "" {
-			p.Await(&kit.Wait{
-				Reason: ReasonNodeLost, Message: "pod " + l.pod.Name + " keeps PVC " + l.pvc + " on unreachable node " + l.node.Name,
-				Hint: diagnose.ReleaseVolumes(l.node.Name), Blocked: true, For: time.Minute,
+func (lost LostPods) Plan() (plan kit.Plan) {
+	for _, entry := range lost {
+		if entry.pvc != "" {
+			plan.Await(&kit.Wait{
+				Reason: ReasonNodeLost, Message: "pod " + entry.pod.Name + " keeps PVC " + entry.pvc + " on unreachable node " + entry.node.Name,
+				Hint: diagnose.ReleaseVolumes(entry.node.Name), Blocked: true, For: time.Minute,
 			})
 			continue
 		}
-		what := "pod " + l.pod.Name + " from unreachable node " + l.pod.Spec.NodeName
-		if l.remaining > 0 {
-			p.Await(&kit.Wait{Reason: ReasonNodeLost, Message: "waiting to delete " + what, For: l.remaining})
+
+		what := "pod " + entry.pod.Name + " from unreachable node " + entry.pod.Spec.NodeName
+		if entry.remaining > 0 {
+			plan.Await(&kit.Wait{Reason: ReasonNodeLost, Message: "waiting to delete " + what, For: entry.remaining})
 			continue
 		}
-		if l.node != nil {
-			p.IfUnchanged = append(p.IfUnchanged, l.node)
+
+		if entry.node != nil {
+			plan.IfUnchanged = append(plan.IfUnchanged, entry.node)
 		}
-		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: l.pod.Namespace, Name: l.pod.Name, UID: l.pod.UID}}
-		p.Do = append(p.Do, kit.WithEvent{
+		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: entry.pod.Namespace, Name: entry.pod.Name, UID: entry.pod.UID}}
+		plan.Do = append(plan.Do, kit.WithEvent{
 			Then:  kit.Delete{Object: pod, GraceSeconds: new(int64(0)), IgnoreSkipLabel: true},
 			Event: kit.Event{Warning: true, Reason: ReasonNodeLost, Message: "deleting " + what},
 		})
 	}
-	return p
+	return plan
 }

@@ -12,25 +12,29 @@ import (
 )
 
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
-// data. d needs Type, ID, Name, KeyringVersion and PartOf.
-func Mirror(cluster access.Cluster, d podspec.Daemon, user cephx.User, u podspec.User, program string, flags ...string) *appsv1.Deployment {
-	c := cluster.Pods
-	d.Keyring = user.Secret
-	d.Stateless = true
-	d.LogName = "ceph-" + user.Entity + ".log"
-	command, args := podspec.ChownCommand(d, slices.Concat([]string{program}, podspec.Flags(c, d), []string{"--foreground", "--name=" + user.Entity}, flags)...)
+// data. daemon needs Type, ID, Name, KeyringVersion and PartOf.
+func Mirror(cluster access.Cluster, daemon podspec.Daemon, user cephx.User, settings podspec.User, program string, flags ...string) *appsv1.Deployment {
+	pods := cluster.Pods
+	daemon.Keyring = user.Secret
+	daemon.Stateless = true
+	daemon.LogName = "ceph-" + user.Entity + ".log"
+
+	commandLine := slices.Concat([]string{program}, podspec.Flags(pods, daemon), []string{"--foreground", "--name=" + user.Entity}, flags)
+	command, args := podspec.ChownCommand(daemon, commandLine...)
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(pods)},
 		Containers: []corev1.Container{{
-			Name: d.Type.Row().Container, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args, Env: podspec.Env(c),
-			VolumeMounts: podspec.Mounts(d), WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: podspec.ChownSecurityContext(c),
+			Name: daemon.Type.Row().Container, Image: pods.CephImage, ImagePullPolicy: pods.PullPolicy, Command: command, Args: args, Env: podspec.Env(pods),
+			VolumeMounts: podspec.Mounts(daemon), WorkingDir: "/var/log/ceph", Resources: settings.Resources, SecurityContext: podspec.ChownSecurityContext(pods),
 		}},
-		Volumes: podspec.Volumes(c, d),
+		Volumes: podspec.Volumes(pods, daemon),
 	}
-	podspec.Place(&pod, u.Placement)
-	podspec.AddAntiAffinity(&pod, map[string]string{"app": d.Type.App()}, corev1.LabelHostname, false)
-	podspec.AddUnreachableToleration(&pod, c)
-	dep := podspec.Deployment(c, d, pod, u)
-	dep.Spec.Selector.MatchLabels = podspec.Labels(c, d) // as in Rook, but the user's labels stay editable
-	return dep
+
+	podspec.Place(&pod, settings.Placement)
+	podspec.AddAntiAffinity(&pod, map[string]string{"app": daemon.Type.App()}, corev1.LabelHostname, false)
+	podspec.AddUnreachableToleration(&pod, pods)
+
+	deployment := podspec.Deployment(pods, daemon, pod, settings)
+	deployment.Spec.Selector.MatchLabels = podspec.Labels(pods, daemon) // as in Rook, but the user's labels stay editable
+	return deployment
 }
