@@ -107,8 +107,8 @@ func (s snapshot) isHostname(hostname string) bool {
 
 // isLiveOnHealthyNode reports whether a client is alive, and at the address of a node in service. It is false for a lock or
 // a forgotten mount that the volume's previous node has left behind.
-func (s snapshot) isLiveOnHealthyNode(owners addressOwners, c candidate) bool {
-	return c.Alive && slices.ContainsFunc(owners[c.IP], func(owner string) bool { return inService(s.Nodes[owner]) })
+func (s snapshot) isLiveOnHealthyNode(owners addressOwners, client candidate) bool {
+	return client.Alive && slices.ContainsFunc(owners[client.IP], func(owner string) bool { return inService(s.Nodes[owner]) })
 }
 
 // nodesOf returns the nodes that a volume is attached to. The detach from a deleted Node never ends, so it does not count.

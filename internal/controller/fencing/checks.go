@@ -39,7 +39,7 @@ const (
 type explanation struct{ Reason, Message, Hint string }
 
 // A check returns why a node may not be fenced and released now, or nil.
-type check func(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation
+type check func(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation
 
 // refusal returns why a fence with a cause may not begin now, or nil.
 func (s Observed) refusal(cl *cephv1.CephCluster, suspect *suspect, why cause) *explanation {
@@ -142,15 +142,17 @@ func domainOf(node *corev1.Node) string {
 //
 // A fence therefore counts until it is lifted, even if its node has returned. The fence of a deleted or replaced machine
 // does not count, and neither does a node that was lost at another time.
-func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
-	_, lostAt := readiness(s.Nodes[suspect.Name])
+func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+	_, lostAt := readiness(observed.Nodes[suspect.Name])
 	var lost, fenced []string
 	domains := sets.New[string]()
 	usable := 0
-	for _, name := range slices.Sorted(maps.Keys(s.Nodes)) {
-		node := s.Nodes[name]
-		saved, hasFence := s.Fences[name]
+
+	for _, name := range slices.Sorted(maps.Keys(observed.Nodes)) {
+		node := observed.Nodes[name]
+		saved, hasFence := observed.Fences[name]
 		_, since := readiness(node)
+
 		switch {
 		case name != suspect.Name && hasFence && saved.Value.Boot == bootOf(node):
 			fenced = append(fenced, name)
@@ -163,8 +165,10 @@ func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, suspect *suspect) *expl
 		}
 	}
 
+	fewDomains := domains.Len() < manyDomains
+	halfIsUsable := len(lost)+len(fenced) <= usable
 	switch {
-	case domains.Len() < manyDomains && len(lost)+len(fenced) <= usable:
+	case fewDomains && halfIsUsable:
 		return nil
 	case len(fenced) > 0:
 		message := "too many nodes would be lost or fenced, because these are still fenced: " + kit.Few(fenced)
@@ -175,17 +179,17 @@ func fewNodesAreLost(s Observed, cl *cephv1.CephCluster, suspect *suspect) *expl
 }
 
 // daemonsAreDown spares a node whose OSD is up or whose mon is in quorum, because that machine still runs and reaches Ceph.
-func daemonsAreDown(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func daemonsAreDown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
 	var alive []string
-	for i := range s.Pods {
-		pod := &s.Pods[i]
-		if pod.Spec.NodeName != suspect.Name || s.isReplaced(pod) {
+	for i := range observed.Pods {
+		pod := &observed.Pods[i]
+		if pod.Spec.NodeName != suspect.Name || observed.isReplaced(pod) {
 			continue
 		}
 
-		if osd, up := s.Daemons.osdOf(pod); up {
+		if osd, up := observed.Daemons.osdOf(pod); up {
 			alive = append(alive, ceph.OSDName(osd.ID))
-		} else if id := pod.Labels["mon"]; id != "" && s.Daemons.Quorum.In(id) {
+		} else if id := pod.Labels["mon"]; id != "" && observed.Daemons.Quorum.In(id) {
 			alive = append(alive, "mon."+id)
 		}
 	}
@@ -217,20 +221,20 @@ func clientsAreDisconnected(_ Observed, cl *cephv1.CephCluster, suspect *suspect
 
 // hadTimeToUnmount spares a running machine whose Node was deleted. Its kubelet stops the pods and unmounts their
 // volumes, and a fence would discard what they have not written yet.
-func hadTimeToUnmount(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
 	// A session with a mon may belong to a client that has gone silent, but also to a read-only image or to an unmount in
 	// progress, so it counts as a sign of life. It does not count if a volume shows a lock or a stale session with an MDS,
 	// which only a silent client leaves behind.
 	signOfLife := suspect.Writers.Live
-	onlySession := len(suspect.Writers.Clients) == 0 && len(kernelClients(s.Sessions.at(s.ownAddresses(suspect.Name)))) > 0
+	onlySession := len(suspect.Writers.Clients) == 0 && len(kernelClients(observed.Sessions.at(observed.ownAddresses(suspect.Name)))) > 0
 	if signOfLife == "" && onlySession {
 		signOfLife = "a mon still has a session with its kernel"
 	}
-	if signOfLife == "" || !s.mayStillUnmount(suspect) {
+	if signOfLife == "" || !observed.mayStillUnmount(suspect) {
 		return nil
 	}
 
-	due := s.deletedAt(suspect.Name).Add(unmountTime)
+	due := observed.deletedAt(suspect.Name).Add(unmountTime)
 	message := fmt.Sprintf("its Node is deleted, but %s; it is fenced at %s unless it has unmounted", signOfLife, due.UTC().Format(time.RFC3339))
 	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, suspect.Name)}
 }
@@ -240,21 +244,21 @@ func (s Observed) mayStillUnmount(suspect *suspect) bool {
 }
 
 // clientsAreKnown refuses a fence that may miss a writer.
-func clientsAreKnown(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
-	volumes, why := s.unknownWriters(suspect)
+func clientsAreKnown(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+	volumes, why := observed.unknownWriters(suspect)
 
 	var problem string
 	switch {
 	case len(volumes) > 0:
 		problem = fmt.Sprintf("Ceph does not show from which address it mounted volume %s, and %s", kit.Few(volumes), why)
-	case len(s.DriversWithoutAttach) > 0:
-		problem = "its mounts are not known, because CSIDriver " + kit.Few(s.DriversWithoutAttach) + " has attachRequired: false"
-	case len(s.addressesOf(suspect.Name)) == 0:
+	case len(observed.DriversWithoutAttach) > 0:
+		problem = "its mounts are not known, because CSIDriver " + kit.Few(observed.DriversWithoutAttach) + " has attachRequired: false"
+	case len(observed.addressesOf(suspect.Name)) == 0:
 		problem = "none of its addresses is known"
 	default:
 		return nil
 	}
-	return &explanation{"AddressUnknown", problem, s.powerOffHint(cl, suspect.Name)}
+	return &explanation{"AddressUnknown", problem, observed.powerOffHint(cl, suspect.Name)}
 }
 
 // unknownWriters names the volumes that may have a writer outside the node's known addresses, and says why.
@@ -298,12 +302,12 @@ func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 }
 
 // addressesAreItsOwn refuses a fence if another node has one of the addresses, as nodes behind NAT do.
-func addressesAreItsOwn(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
-	others := s.othersByAddress(suspect.Name)
-	for _, ip := range s.addressesOf(suspect.Name) {
+func addressesAreItsOwn(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+	others := observed.othersByAddress(suspect.Name)
+	for _, ip := range observed.addressesOf(suspect.Name) {
 		if other, shared := others[ip]; shared {
 			message := fmt.Sprintf("its address %s is also that of node %s, which a fence would cut off", ip, other)
-			return &explanation{"AddressShared", message, s.powerOffHint(cl, suspect.Name)}
+			return &explanation{"AddressShared", message, observed.powerOffHint(cl, suspect.Name)}
 		}
 	}
 	return nil
@@ -356,8 +360,8 @@ func noForeignVolumes(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *exp
 }
 
 // mayTaint refuses an automatic fence that would break the node's mounts without being able to move its volumes.
-func mayTaint(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
-	if s.MayTaint {
+func mayTaint(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
+	if observed.MayTaint {
 		return nil
 	}
 	hint := "set enableNodeFencing in the chart rook-ceph or apply node-fencing.yaml from the release's manifests; " + fenceHint(cl, suspect.Name)
@@ -366,12 +370,12 @@ func mayTaint(s Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation
 
 // noOtherDomainIsMoving lets the volumes of one failure domain move at a time. A detach that is stuck delays the next domain
 // for at most detachTime.
-func noOtherDomainIsMoving(s Observed, _ *cephv1.CephCluster, suspect *suspect) *explanation {
-	for _, name := range slices.Sorted(maps.Keys(s.Fences)) {
-		other := s.Fences[name].Value
-		node := s.Nodes[name]
-		moving := s.Now.Sub(other.Since) < detachTime && len(s.oldAttachments(other)) > 0
-		if moving && node != nil && domainOf(node) != domainOf(s.Nodes[suspect.Name]) {
+func noOtherDomainIsMoving(observed Observed, _ *cephv1.CephCluster, suspect *suspect) *explanation {
+	for _, name := range slices.Sorted(maps.Keys(observed.Fences)) {
+		other := observed.Fences[name].Value
+		node := observed.Nodes[name]
+		moving := observed.Now.Sub(other.Since) < detachTime && len(observed.oldAttachments(other)) > 0
+		if moving && node != nil && domainOf(node) != domainOf(observed.Nodes[suspect.Name]) {
 			return &explanation{Reason: "WaitingForOtherNode", Message: "the volumes of node " + name + " move first"}
 		}
 	}
@@ -401,8 +405,8 @@ func (b blocklisted) String() string {
 }
 
 // Confirm implements access.Check.
-func (b blocklisted) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, error) {
-	ranges, err := cephosd.New(c).BlockedRanges(ctx)
+func (b blocklisted) Confirm(ctx context.Context, commander ceph.Commander) (*kit.Wait, error) {
+	ranges, err := cephosd.New(commander).BlockedRanges(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -419,7 +423,8 @@ func (b blocklisted) Confirm(ctx context.Context, c ceph.Commander) (*kit.Wait, 
 func withoutLastingEntry(ranges []cephosd.BlockedRange, addresses []netip.Addr, now time.Time) []netip.Addr {
 	var missing []netip.Addr
 	for _, ip := range addresses {
-		if until, ok := entryOf(ranges, ip); !ok || until.Sub(now) < minLifetime {
+		until, ok := entryOf(ranges, ip)
+		if !ok || until.Sub(now) < minLifetime {
 			missing = append(missing, ip)
 		}
 	}

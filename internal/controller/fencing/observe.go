@@ -363,25 +363,25 @@ func findDetached(ctx context.Context, finder *finder, node *corev1.Node, attach
 	return detached, nil
 }
 
-func readDaemons(ctx context.Context, c ceph.Commander) (daemons, error) {
+func readDaemons(ctx context.Context, commander ceph.Commander) (daemons, error) {
 	var all daemons
 	var err error
-	all.OSDs, err = cephosd.Recent(ctx, ceph.Recently(c))
+	all.OSDs, err = cephosd.Recent(ctx, ceph.Recently(commander))
 	if err != nil {
 		return all, err
 	}
 
-	all.Quorum, err = cephmon.New(c).QuorumStatus(ctx)
+	all.Quorum, err = cephmon.New(commander).QuorumStatus(ctx)
 	if err != nil {
 		return all, err
 	}
 
-	all.Mgrs, err = cephmgr.New(c).Dump(ctx)
+	all.Mgrs, err = cephmgr.New(commander).Dump(ctx)
 	if err != nil {
 		return all, err
 	}
 
-	all.MDSs, err = fs.New(c).Dump(ctx)
+	all.MDSs, err = fs.New(commander).Dump(ctx)
 	return all, err
 }
 

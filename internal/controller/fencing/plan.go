@@ -347,11 +347,11 @@ func (s Observed) whyOnlyClients(suspect *suspect) string {
 
 // heirOf returns a Node that has taken over an address of a fence, or "". There can be no heir while the fenced machine
 // still has its Node, because the address is then shared and not inherited.
-func (s Observed) heirOf(f fence) string {
-	if node := s.Nodes[f.Node]; node != nil && !f.Boot.replacedBy(node) {
+func (s Observed) heirOf(saved fence) string {
+	if node := s.Nodes[saved.Node]; node != nil && !saved.Boot.replacedBy(node) {
 		return ""
 	}
-	return s.inheritorOf(f, "")
+	return s.inheritorOf(saved, "")
 }
 
 // inheritorOf returns a Node, other than except, that has an address of a fence, or "".
@@ -526,18 +526,22 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		result.State = cephv1.NodeLost
 		result.Explanation = explanation{Reason: "Blocklisting", Message: "its addresses are being blocklisted"}
 		return result
+
 	case shared != nil:
 		result.State = cephv1.NodeLost
 		result.Explanation = *shared
 		return result
+
 	case successorIsLost:
 		// There is one fence for each node name, and this fence does not cover the mounts of the machine that has the name now.
 		result.State = cephv1.NodeLost
 		result.Explanation = explanation{"NameReused", "it cannot be fenced while an earlier machine with its name is",
 			"if the earlier machine is gone for good, run " + unfenceCommand(cl, suspect.Name)}
 		return result
+
 	case !current.Complete:
 		return s.completeFence(cl, suspect, current)
+
 	case node != nil && sameBoot && node.CreationTimestamp.After(current.Since) && s.MayTaint:
 		// The fenced machine has registered again, and its new Node would be given pods that cannot mount. The fence is
 		// reopened so that completeFence taints the Node, and it gets a cause for which completeFence does so. Since is

@@ -44,13 +44,17 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 				"if the machine still runs, it can corrupt " + volumes,
 			Hint: fmt.Sprintf("keep the machine off, or run kubectl castellan -n %s node fence %s", cl.Namespace, suspect.Name),
 		}
+
 	case !isLost(node) || unused:
 		return decision{}
+
 	case len(suspect.HeldVolumes) == 0:
 		result.Explanation = explanation{"Unreachable", "it is unreachable and has daemons, but no volume of this cluster",
 			"start it, or " + removeHint(cl, suspect.Name)}
+
 	case timeout == nil || outOfService(node):
 		result.Explanation = explanation{"Unreachable", "it is unreachable and holds volume " + kit.Few(suspect.HeldVolumes), fenceHint(cl, suspect.Name)}
+
 	default:
 		due := s.dueAt(cl, suspect)
 		result.Next = due.Sub(s.Now)
@@ -114,7 +118,8 @@ func (s Observed) findBlocklisted(cl *cephv1.CephCluster, name string) decision 
 	addresses := s.addressesOf(name)
 	for _, entry := range s.Blocklist {
 		hit := slices.DeleteFunc(slices.Clone(addresses), func(ip netip.Addr) bool { return !entry.Prefix.Contains(ip) })
-		if ip := entry.Prefix.Addr(); entry.Prefix.IsSingleIP() && inPodCIDR(node, ip) && !s.belongsToOtherNode(ip, name) {
+		ip := entry.Prefix.Addr()
+		if entry.Prefix.IsSingleIP() && inPodCIDR(node, ip) && !s.belongsToOtherNode(ip, name) {
 			hit = append(hit, ip)
 		}
 		if len(hit) == 0 {

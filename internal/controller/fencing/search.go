@@ -65,7 +65,7 @@ func (search *search) run(ctx context.Context, finder *finder, survey Survey, at
 	defer cancel()
 
 	lookupsMade := 0
-	unplaced := search.openClients(survey, owners)
+	unplaced := search.unplacedClients(survey, owners)
 	unassigned := survey.Sessions.unassigned(owners)
 	hasClient := survey.nodesWithClients(owners)
 	for _, attachment := range attachments {
@@ -115,7 +115,7 @@ func (search *search) run(ctx context.Context, finder *finder, survey Survey, at
 			search.placed[c] = true
 		}
 		unassigned = without(unassigned, survey.Found[node])
-		unplaced = search.openClients(survey, owners)
+		unplaced = search.unplacedClients(survey, owners)
 	}
 
 	survey.Findings = search.findings(attachments, unassigned)
@@ -156,9 +156,9 @@ func (search *search) findings(attachments []*storagev1.VolumeAttachment, unassi
 }
 
 // forgetOutdated drops what is known of clients and mounts that are gone.
-func (search *search) forgetOutdated(s Survey, attachments []*storagev1.VolumeAttachment) {
+func (search *search) forgetOutdated(survey Survey, attachments []*storagev1.VolumeAttachment) {
 	placed := map[cephClient]bool{}
-	for _, session := range s.Sessions.List {
+	for _, session := range survey.Sessions.List {
 		if search.placed[session.cephClient] {
 			placed[session.cephClient] = true
 		}
@@ -167,31 +167,32 @@ func (search *search) forgetOutdated(s Survey, attachments []*storagev1.VolumeAt
 
 	lookups := map[types.UID]lookup{}
 	for _, attachment := range attachments {
-		if last, ok := search.lookups[attachment.UID]; ok && last.boot == bootOf(s.Nodes[attachment.Spec.NodeName]) {
+		last, ok := search.lookups[attachment.UID]
+		if ok && last.boot == bootOf(survey.Nodes[attachment.Spec.NodeName]) {
 			lookups[attachment.UID] = last
 		}
 	}
 	search.lookups = lookups
 }
 
-// openClients returns the kernel clients whose node is still to be found.
-func (search *search) openClients(s Survey, owners addressOwners) []cephClient {
-	var open []cephClient
-	for _, session := range s.Sessions.List {
+// unplacedClients returns the kernel clients whose node is still to be found.
+func (search *search) unplacedClients(survey Survey, owners addressOwners) []cephClient {
+	var unplaced []cephClient
+	for _, session := range survey.Sessions.List {
 		// An address that no Node lists may be shared by several nodes, so each RBD client at such an address must be found
 		// by a lookup. A CephFS client need not be, because the MDS still names its host when the node is lost.
 		listedByNode := slices.ContainsFunc(owners[session.IP], func(owner string) bool {
-			return slices.Contains(internalIPs(s.Nodes[owner]), session.IP)
+			return slices.Contains(internalIPs(survey.Nodes[owner]), session.IP)
 		})
-		ofHealthyNode := slices.ContainsFunc(owners[session.IP], func(owner string) bool { return inService(s.Nodes[owner]) })
+		ofHealthyNode := slices.ContainsFunc(owners[session.IP], func(owner string) bool { return inService(survey.Nodes[owner]) })
 		mapsImages := !strings.HasPrefix(session.User, cephfsNodeUser)
 		mayBeShared := ofHealthyNode && !listedByNode && mapsImages && !search.placed[session.cephClient]
 
 		if session.Kernel && (len(owners[session.IP]) == 0 || mayBeShared) {
-			open = append(open, session.cephClient)
+			unplaced = append(unplaced, session.cephClient)
 		}
 	}
-	return open
+	return unplaced
 }
 
 // nodesWithClients returns the nodes that have had a mount at one of their known addresses since their boot.

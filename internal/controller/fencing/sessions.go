@@ -73,20 +73,20 @@ func readSessions(ctx context.Context, recent ceph.Recent) (monSessions, error) 
 	ctx, cancel := context.WithTimeout(ctx, lookupTime)
 	defer cancel()
 
-	return ceph.Shared(ctx, recent, "the sessions of mounts", func(ctx context.Context, c ceph.Commander) (monSessions, error) {
-		quorum, err := cephmon.New(c).QuorumStatus(ctx)
+	return ceph.Shared(ctx, recent, "the sessions of mounts", func(ctx context.Context, commander ceph.Commander) (monSessions, error) {
+		quorum, err := cephmon.New(commander).QuorumStatus(ctx)
 		if err != nil {
 			return monSessions{}, err
 		}
 
 		all := monSessions{AllMons: len(quorum.Names) == len(quorum.Monmap.Mons)}
 		for _, mon := range quorum.Names {
-			list, err := cephmon.New(c).Sessions(ctx, mon)
+			list, err := cephmon.New(commander).Sessions(ctx, mon)
 			if err != nil {
 				return monSessions{}, err
 			}
-			for _, s := range list {
-				if mount, ok := mountSession(s); ok {
+			for _, monSession := range list {
+				if mount, ok := mountSession(monSession); ok {
 					all.List = append(all.List, mount)
 				}
 			}

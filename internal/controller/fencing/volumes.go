@@ -93,10 +93,10 @@ type finder struct {
 	filesystems sync.Map
 }
 
-func newFinder(r access.Reader, namespace string, cluster access.Cluster) *finder {
+func newFinder(reader access.Reader, namespace string, cluster access.Cluster) *finder {
 	return &finder{
-		live: r.Live, cluster: cluster,
-		resolver: consumers.Resolver{Live: r.Live, Namespace: namespace, OperatorNamespace: r.Operator.Namespace},
+		live: reader.Live, cluster: cluster,
+		resolver: consumers.Resolver{Live: reader.Live, Namespace: namespace, OperatorNamespace: reader.Operator.Namespace},
 	}
 }
 

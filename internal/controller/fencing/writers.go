@@ -72,8 +72,8 @@ func (s Observed) findWriters(ctx context.Context, finder *finder, suspect *susp
 	}
 	_ = group.Wait() // each result has its own error
 
-	strangers := without(s.Sessions.unassigned(owners), s.currentRecord(suspect.Name).Unrelated)
-	return summarizeWriters(suspect.volumes, results, len(strangers) > 0)
+	unassigned := without(s.Sessions.unassigned(owners), s.currentRecord(suspect.Name).Unrelated)
+	return summarizeWriters(suspect.volumes, results, len(unassigned) > 0)
 }
 
 func (s Observed) findVolumeWriters(ctx context.Context, finder *finder, owners addressOwners, node string, vol *volume) volumeWriters {
@@ -93,9 +93,9 @@ func (s Observed) findVolumeWriters(ctx context.Context, finder *finder, owners 
 	return result
 }
 
-// summarizeWriters combines the results of volumes. strangersConnected says that the mons have a kernel client at an
+// summarizeWriters combines the results of volumes. unassignedConnected says that the mons have a kernel client at an
 // address that no node is known to have.
-func summarizeWriters(volumes []*volume, results []volumeWriters, strangersConnected bool) writers {
+func summarizeWriters(volumes []*volume, results []volumeWriters, unassignedConnected bool) writers {
 	var summary writers
 	for i, vol := range volumes {
 		result := results[i]
@@ -120,8 +120,8 @@ func summarizeWriters(volumes []*volume, results []volumeWriters, strangersConne
 		// fence covers it as long as all sessions come from known addresses. That does not hold for rbd-nbd, whose sessions
 		// look like those of the CSI driver itself.
 		summary.Unseen = append(summary.Unseen, vol.Name)
-		mayHideStranger := result.err != nil && strangersConnected
-		if mayHideStranger || result.ambiguous || vol.NBD {
+		mayHideWriter := result.err != nil && unassignedConnected
+		if mayHideWriter || result.ambiguous || vol.NBD {
 			summary.Untraceable = append(summary.Untraceable, vol.Name)
 		}
 	}
