@@ -277,6 +277,7 @@ func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 	case first.cordonedNode != "":
 		wait.Hint = "uncordon " + first.cordonedNode + " when its maintenance is over"
 	case first.out:
+		// The OSD is out already, so neither a maintenance nor noout delays the recovery.
 	case node != "":
 		wait.Message += "; node " + node + " is in maintenance, so Ceph waits for " + first.name
 		wait.Hint = fmt.Sprintf("when the maintenance is over, run %s node maintenance stop %s; %s", plugin, node, wait.Hint)

@@ -43,7 +43,7 @@ func KeyInMons(d *appsv1.Deployment) bool {
 
 // MissingHostKeys returns the OSDs among the Deployments whose keys the mons cannot deliver, sorted by ID. It asks Ceph only
 // if KeyInMons is true for one of them.
-func MissingHostKeys(ctx context.Context, c ceph.Commander, deployments []*appsv1.Deployment) ([]MissingHostKey, error) {
+func MissingHostKeys(ctx context.Context, commander ceph.Commander, deployments []*appsv1.Deployment) ([]MissingHostKey, error) {
 	uuids := map[int]string{}
 	for _, d := range deployments {
 		if !KeyInMons(d) {
@@ -57,7 +57,7 @@ func MissingHostKeys(ctx context.Context, c ceph.Commander, deployments []*appsv
 		return nil, nil
 	}
 
-	recent := ceph.Recently(c)
+	recent := ceph.Recently(commander)
 	keys, err := config.RecentKeys(ctx, recent, "dm-crypt/")
 	if err != nil {
 		return nil, err

@@ -29,13 +29,13 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 	maintainedByHostname := map[string]string{}
 	inMaintenance := downtime.Nodes(s.budget.Cluster)
 	for i := range nodes.Items {
-		n := &nodes.Items[i]
-		if n.Spec.Unschedulable {
-			cordoned = append(cordoned, n)
-			cordonedByHostname[n.Labels[corev1.LabelHostname]] = n.Name
+		node := &nodes.Items[i]
+		if node.Spec.Unschedulable {
+			cordoned = append(cordoned, node)
+			cordonedByHostname[node.Labels[corev1.LabelHostname]] = node.Name
 		}
-		if slices.Contains(inMaintenance, n.Name) {
-			maintainedByHostname[n.Labels[corev1.LabelHostname]] = n.Name
+		if slices.Contains(inMaintenance, node.Name) {
+			maintainedByHostname[node.Labels[corev1.LabelHostname]] = node.Name
 		}
 	}
 	sortByLikelyDrain(cordoned, podsOf)

@@ -36,14 +36,14 @@ func (s *State) desiredRecoveredRecord() string {
 	}
 
 	var boots []string
-	for i, o := range s.osdMap.OSDs {
+	for i, osd := range s.osdMap.OSDs {
 		if !s.daemons[i].recovered {
 			continue
 		}
 		// While there was no PDB, an OSD counted as recovered merely because it was out (see knownRecovered). That is
 		// recorded only if the PGs confirm it.
 		if s.pdb != nil || s.pgs.Except(pg.Redundant) == "" {
-			boots = append(boots, lastBoot(o))
+			boots = append(boots, lastBoot(osd))
 		}
 	}
 	return strings.Join(boots, " ")
@@ -94,8 +94,8 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 	return pdb
 }
 
-func pdbOf(k names.DaemonType) string {
-	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[k]
+func pdbOf(kind names.DaemonType) string {
+	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[kind]
 }
 
 // foreignEdit names the change to a PDB that applying cannot undo, or returns "".

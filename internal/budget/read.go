@@ -213,14 +213,14 @@ func (s *State) readOSDMap(ctx context.Context) error {
 
 // knownRecovered reports whether an OSD counts as recovered before the PGs are read. recoveredBoots holds the
 // lastBoot values that the PDB records. readPGs may find more recovered OSDs.
-func (s *State) knownRecovered(o cephosd.OSD, recoveredBoots sets.Set[string]) bool {
-	if o.Up {
+func (s *State) knownRecovered(osd cephosd.OSD, recoveredBoots sets.Set[string]) bool {
+	if osd.Up {
 		return false
 	}
 	if s.pdb == nil {
-		return !bool(o.In) // there is no record, so being out has to stand in for the recovery
+		return !bool(osd.In) // there is no record, so being out has to stand in for the recovery
 	}
-	return recoveredBoots.Has(lastBoot(o))
+	return recoveredBoots.Has(lastBoot(osd))
 }
 
 // lastBoot identifies an OSD together with its last start, so that a record about the OSD lapses when the OSD starts again.
