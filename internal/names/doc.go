@@ -9,7 +9,7 @@
 //	+setBy=     for a key: user, operator, plugin or chart, or several of them
 //	+public     for a key that users do not set, but read or remove: it is in their reference too
 //	+polarity=  for a condition: healthy if False is a problem, problem if True is one, info if neither is
-//	+cluster=   for a condition of a CephCluster: required, optional or degrades; see Role
+//	+cluster=   optionally, for a condition of a CephCluster: degrades; see Degrading
 //	+see=       optionally, a page below docs/
 //
 // Times in annotations are in RFC 3339.

@@ -46,25 +46,27 @@ func Fit(format, name string, max int) string {
 	return fmt.Sprintf(format, Hash(name))
 }
 
-// LabelValue converts s to a valid label value. Invalid characters become '-', and long values are
+// LabelValue converts text to a valid label value. Invalid characters become '-', and long values are
 // truncated and suffixed with a hash. Valid values are unchanged. Inputs collide only if they
 // differ solely in invalid characters.
-func LabelValue(s string) string {
-	if len(validation.IsValidLabelValue(s)) == 0 {
-		return s
+func LabelValue(text string) string {
+	if len(validation.IsValidLabelValue(text)) == 0 {
+		return text
 	}
-	out := strings.Map(func(r rune) rune {
+
+	value := strings.Map(func(r rune) rune {
 		switch {
 		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '-', r == '_', r == '.':
 			return r
 		}
 		return '-'
-	}, s)
-	if len(out) > MaxLabel {
-		sum := Hash(s)[:8]
-		out = strings.TrimRight(out[:MaxLabel-1-len(sum)], "-_.") + "-" + sum
+	}, text)
+
+	if len(value) > MaxLabel {
+		sum := Hash(text)[:8]
+		value = strings.TrimRight(value[:MaxLabel-1-len(sum)], "-_.") + "-" + sum
 	}
-	return strings.Trim(out, "-_.")
+	return strings.Trim(value, "-_.")
 }
 
 // Owner returns a controller reference to obj with blockOwnerDeletion set, as on Rook's objects.
@@ -90,8 +92,11 @@ func Anchor(kind, name string) string {
 // OwnedBy reports whether obj belongs to owner, directly or through its anchor. Use it instead of
 // comparing UIDs: a foreground or orphan deletion removes the direct reference.
 func OwnedBy(obj metav1.Object, kind string, owner metav1.Object) bool {
-	return slices.ContainsFunc(obj.GetOwnerReferences(), func(r metav1.OwnerReference) bool {
-		return r.UID == owner.GetUID() || (r.Kind == "ConfigMap" && r.Name == Anchor(kind, owner.GetName()))
+	return slices.ContainsFunc(obj.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
+		if ref.UID == owner.GetUID() {
+			return true
+		}
+		return ref.Kind == "ConfigMap" && ref.Name == Anchor(kind, owner.GetName())
 	})
 }
 
