@@ -19,9 +19,11 @@ import (
 
 func main() {
 	conn.ServeChild()
+
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
 	// Restore default handling after the first signal, so that a second one kills the process.
 	context.AfterFunc(ctx, stop)
+
 	if err := root().ExecuteContext(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "castellan:", err)
 		os.Exit(1)
@@ -35,6 +37,7 @@ func root() *cobra.Command {
 		Use: "castellan", Short: "Run Ceph on Kubernetes",
 		Args: cobra.NoArgs, RunE: run.RunE, SilenceUsage: true, SilenceErrors: true,
 	}
+
 	cmd.Flags().AddFlagSet(run.Flags())
 	cmd.AddCommand(run, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
 	return cmd
@@ -59,6 +62,7 @@ func ownVersion() string {
 	if version != "" {
 		return version
 	}
+
 	info, ok := debug.ReadBuildInfo()
 	if !ok || info.Main.Version == "" {
 		return "unknown"

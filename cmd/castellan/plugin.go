@@ -11,23 +11,29 @@ import (
 
 // pluginCmd returns the commands that kubectl castellan runs in the operator's pod.
 func pluginCmd() *cobra.Command {
-	cmd := &cobra.Command{Use: "plugin", Hidden: true}
-	cmd.AddCommand(&cobra.Command{
+	connect := &cobra.Command{
 		Use: "connect", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return remote.Relay(remote.Socket, os.Stdin, os.Stdout) },
-	}, &cobra.Command{
+	}
+
+	run := &cobra.Command{
 		Use: "run NAMESPACE PROGRAM [ARG...]", Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			login, err := operator.Login(cmd.Context(), ownVersion(), args[0])
 			if err != nil {
 				return err
 			}
+
+			// The tool's exit code becomes this process's, so that it reaches the user's shell.
 			code, err := remote.RunTool(cmd.Context(), login, args[1:], os.Stdin, os.Stdout, os.Stderr)
 			if code != 0 {
 				os.Exit(code)
 			}
 			return err
 		},
-	})
+	}
+
+	cmd := &cobra.Command{Use: "plugin", Hidden: true}
+	cmd.AddCommand(connect, run)
 	return cmd
 }

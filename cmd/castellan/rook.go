@@ -45,10 +45,12 @@ func cleanCmd() *cobra.Command {
 			if os.Geteuid() != 0 {
 				return errors.New("cleaning a host needs root: set runAsUser: 0 and privileged: true in the container's securityContext")
 			}
+
 			encoded, err := wire.Encode(req)
 			if err != nil {
 				return err
 			}
+
 			node := exec.CommandContext(cmd.Context(), "castellan-node", "cleanup", "--unconfirmed", "--data-dir="+req.DataDir) //nolint:gosec // no shell
 			node.Env = append(os.Environ(), wire.Env+"="+encoded)
 			node.Stdout = cmd.OutOrStdout()
@@ -65,6 +67,7 @@ func cleanRequest(getenv func(string) string) (task.Request, error) {
 		FSID: getenv("ROOK_CLUSTER_FSID"), Namespace: getenv("ROOK_NAMESPACE_DIR"), DataDir: getenv("ROOK_DATA_DIR_HOST_PATH"),
 		Method: cmp.Or(getenv("ROOK_SANITIZE_METHOD"), task.Quick), Source: cmp.Or(getenv("ROOK_SANITIZE_DATA_SOURCE"), task.Zero),
 	}
+
 	// A placeholder instead of the fsid would match no disk, but still remove the namespace's directory.
 	if !regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`).MatchString(req.FSID) {
 		return req, fmt.Errorf("ROOK_CLUSTER_FSID: %q is not the fsid of a cluster", req.FSID)
@@ -72,8 +75,10 @@ func cleanRequest(getenv func(string) string) (task.Request, error) {
 	if req.Namespace == "" || !filepath.IsAbs(req.DataDir) {
 		return req, errors.New("set ROOK_NAMESPACE_DIR to the cluster's namespace, and ROOK_DATA_DIR_HOST_PATH to its dataDirHostPath")
 	}
+
 	var err error
-	if req.Iterations, err = strconv.Atoi(cmp.Or(getenv("ROOK_SANITIZE_ITERATION"), "1")); err != nil {
+	req.Iterations, err = strconv.Atoi(cmp.Or(getenv("ROOK_SANITIZE_ITERATION"), "1"))
+	if err != nil {
 		return req, fmt.Errorf("ROOK_SANITIZE_ITERATION: %w", err)
 	}
 	return req, nil
@@ -83,6 +88,7 @@ func cleanRequest(getenv func(string) string) (task.Request, error) {
 func purgeCmd() *cobra.Command {
 	var ids []int
 	var force, preserve string
+
 	remove := &cobra.Command{
 		Use: "remove", Short: "Have the operator remove stopped OSDs of the cluster in $POD_NAMESPACE, and wait for it", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -90,22 +96,26 @@ func purgeCmd() *cobra.Command {
 			if namespace == "" || len(ids) == 0 {
 				return errors.New("--osd-ids and the variable POD_NAMESPACE are required")
 			}
+
 			cfg, err := ctrl.GetConfig()
 			if err != nil {
 				return err
 			}
-			c, err := client.New(cfg, client.Options{})
+			kubeClient, err := client.New(cfg, client.Options{})
 			if err != nil {
 				return err
 			}
+
 			removal := osd.Removal{IDs: ids, PreservePVCs: preserve != "false", Force: force == "true"}
-			return osd.Purge(cmd.Context(), &plugin.Plugin{Client: c, Out: cmd.OutOrStdout()}, namespace, removal)
+			return osd.Purge(cmd.Context(), &plugin.Plugin{Client: kubeClient, Out: cmd.OutOrStdout()}, namespace, removal)
 		},
 	}
+
 	remove.Flags().IntSliceVar(&ids, "osd-ids", nil, "comma-separated OSD ids")
 	// These are strings because the manifest passes their values as separate arguments.
 	remove.Flags().StringVar(&force, "force-osd-removal", "false", "replace an OSD in place if its data has nowhere to go")
 	remove.Flags().StringVar(&preserve, "preserve-pvc", "false", "keep the PVCs of the OSDs")
+
 	osd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
 	osd.AddCommand(remove)
 	return osd
