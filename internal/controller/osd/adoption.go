@@ -14,11 +14,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// readAdoption reads the record of a cluster that another operator has created. If the record is missing or
-// lost, the current spec and nodes count as those of the adoption. selected are the nodes of the current spec.
+// readAdoption reads the adoption record of a cluster that another operator has created. If the record is missing or lost,
+// the current spec and nodes count as the adopted ones. selected are the nodes that the current spec selects.
 func (c *Provisioner) readAdoption(
 	ctx context.Context, cl *cephv1.CephCluster, nodes []corev1.Node, hostLabel string, selected []selection.Node,
 ) (scan.Adoption, error) {
+	// The cache may be stale, so only a live read shows that there is no record.
 	adopted, stored, err := scan.AdoptionRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err == nil && stored == nil {
 		adopted, stored, err = scan.AdoptionRecord.Read(ctx, c.Live, cl.Namespace)
@@ -29,43 +30,53 @@ func (c *Provisioner) readAdoption(
 	if adopted.Nodes == nil {
 		adopted = currentStorage(cl, nodes)
 	}
+
 	spec := cl.Spec
 	spec.Storage = adopted.Storage
 	spec.Placement = adopted.Placement
 	original := selection.Resolve(&spec, nodes, hostLabel)
+
 	selections := map[string]wire.Selection{}
 	machines := map[string]bool{}
-	for _, n := range adopted.Nodes {
-		machines[n.Machine] = n.Machine != ""
+	for _, node := range adopted.Nodes {
+		machines[node.Machine] = node.Machine != ""
 	}
-	for _, n := range selected {
-		recorded := adopted.Nodes[n.Name]
-		renamed := recorded.Machine == "" && machines[machineHash(n.Machine)]
+
+	// A node that has a new name is recognized by its machine.
+	for _, node := range selected {
+		recorded := adopted.Nodes[node.Name]
+		renamed := recorded.Machine == "" && machines[machineHash(node.Machine)]
 		if renamed {
-			adopted.Nodes[n.Name] = recorded // adds the new name, so the node counts as adopted
-			selections[n.Name] = n.Selection
+			adopted.Nodes[node.Name] = recorded // adds the new name, so the node counts as adopted
+			selections[node.Name] = node.Selection
 		}
+
 		// An edit that only makes the spec valid selects nothing new.
-		if slices.ContainsFunc(original.Problems, func(p selection.Problem) bool { return p.Node == "" || p.Node == n.Name }) {
-			selections[n.Name] = n.Selection
+		wasInvalid := slices.ContainsFunc(original.Problems, func(p selection.Problem) bool { return p.Node == "" || p.Node == node.Name })
+		if wasInvalid {
+			selections[node.Name] = node.Selection
 		}
 	}
-	for _, n := range original.Nodes {
-		selections[n.Name] = n.Selection
+
+	for _, node := range original.Nodes {
+		selections[node.Name] = node.Selection
 	}
+
 	return scan.Adoption{Record: adopted, Stored: stored, Selections: selections}, nil
 }
 
 func currentStorage(cl *cephv1.CephCluster, nodes []corev1.Node) scan.AdoptedStorage {
-	s := scan.AdoptedStorage{Storage: cl.Spec.Storage, Placement: cl.Spec.Placement, Nodes: map[string]scan.AdoptedNode{}}
-	s.Storage.StorageClassDeviceSets = nil
+	storage := scan.AdoptedStorage{Storage: cl.Spec.Storage, Placement: cl.Spec.Placement, Nodes: map[string]scan.AdoptedNode{}}
+	storage.Storage.StorageClassDeviceSets = nil
+
 	for _, n := range cl.Spec.Storage.Nodes { // the Node of a machine that is down may have been deleted
-		s.Nodes[n.Name] = scan.AdoptedNode{}
+		storage.Nodes[n.Name] = scan.AdoptedNode{}
 	}
 	for i := range nodes {
-		s.Nodes[nodes[i].Name] = scan.AdoptedNode{Machine: machineHash(selection.MachineOf(&nodes[i]))}
+		storage.Nodes[nodes[i].Name] = scan.AdoptedNode{Machine: machineHash(selection.MachineOf(&nodes[i]))}
 	}
-	return s
+
+	return storage
 }
 
 // machineHash shortens a selection.Node.Machine, because the record has one for every node.

@@ -27,10 +27,10 @@ func deviceClasses(tree cephosd.Tree) map[int]string {
 	return classes
 }
 
-// labelledClass returns the class on an OSD's Deployment, unless that is for an earlier disk. It counts
-// only while Ceph has none, as between the two commands that change a class.
-func (s *DaemonObserved) labelledClass(d plan.Decision) string {
-	if live := s.Deployments[d.ID]; live != nil && d.Action != plan.Rebuild {
+// labelledClass returns the class on an OSD's Deployment, unless the Deployment is for an earlier disk. The label counts
+// only while Ceph has no class, as between the two commands that change a class.
+func (s *DaemonObserved) labelledClass(decision plan.Decision) string {
+	if live := s.Deployments[decision.ID]; live != nil && decision.Action != plan.Rebuild {
 		return live.Labels[names.DeviceClassLabel]
 	}
 	return ""
@@ -42,16 +42,18 @@ func hasRookPods(live *appsv1.Deployment) bool {
 
 // rookResources returns the resources of the class on Rook's pod, if Ceph has another class that the spec
 // has not asked for. Otherwise it returns nil.
-func rookResources(cl *cephv1.CephCluster, resolver *selection.Resolver, o selection.OSD, settings selection.Settings) *corev1.ResourceRequirements {
-	if o.Live == nil || !hasRookPods(o.Live) {
+func rookResources(cl *cephv1.CephCluster, resolver *selection.Resolver, osd selection.OSD, settings selection.Settings) *corev1.ResourceRequirements {
+	if osd.Live == nil || !hasRookPods(osd.Live) {
 		return nil
 	}
-	o.Class = o.Live.Spec.Template.Labels[names.DeviceClassLabel]
+
+	osd.Class = osd.Live.Spec.Template.Labels[names.DeviceClassLabel]
 	requested := cl.Spec.Storage.AllowDeviceClassUpdate && settings.Config.DeviceClass == settings.Class
-	if o.Class == settings.Class || requested {
+	if osd.Class == settings.Class || requested {
 		return nil
 	}
-	return new(resolver.Settings(o).Pod.Resources)
+
+	return new(resolver.Settings(osd).Pod.Resources)
 }
 
 // podLabels are the labels of an OSD's pod that Ceph or a device scan can correct.
@@ -75,16 +77,18 @@ func (l podLabels) setOn(d *appsv1.Deployment) {
 // anyway, it leaves the labels alone and returns false.
 func keepPodLabels(want, live *appsv1.Deployment, nodeImage string) bool {
 	correct := podLabelsOf(want)
-	had := podLabelsOf(live)
+	current := podLabelsOf(live)
+
 	if rollout.Foreign(live) {
 		if rollout.AdoptionRestart(want.Spec.Template.Spec.Containers[0], live) != "" {
 			return false
 		}
-		podLabels{class: had.class, encrypted: correct.encrypted}.setOn(want)
+		podLabels{class: current.class, encrypted: correct.encrypted}.setOn(want)
 		return true
 	}
-	// The hash of an adopted template may have been made with other labels than its own.
-	for _, class := range slices.Compact([]string{had.class, correct.class, ""}) {
+
+	// The hash of an adopted template may have been computed with other labels than the template has, so each combination is tried.
+	for _, class := range slices.Compact([]string{current.class, correct.class, ""}) {
 		for _, encrypted := range []string{"false", "true"} {
 			podLabels{class: class, encrypted: encrypted}.setOn(want)
 			if pods.Hash(want.Spec.Template, nodeImage) == live.Annotations[names.TemplateHashAnnotation] {
@@ -92,6 +96,7 @@ func keepPodLabels(want, live *appsv1.Deployment, nodeImage string) bool {
 			}
 		}
 	}
+
 	correct.setOn(want)
 	return false
 }

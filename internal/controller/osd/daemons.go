@@ -101,39 +101,48 @@ func (*Daemons) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 // Observe implements kit.Controller. Each step adds to observed, and uses what the earlier ones have set.
 func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonObserved, error) {
 	observed := DaemonObserved{Now: kit.Now(ctx), Desired: map[int]*rollout.Recipe{}}
+
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return DaemonObserved{}, err
 	}
-	if w := cluster.Blocked(); w != nil {
-		return DaemonObserved{}, kit.Waiting(*w)
+	if wait := cluster.Blocked(); wait != nil {
+		return DaemonObserved{}, kit.Waiting(*wait)
 	}
+
 	observed.Cluster = cluster.Pods
 	observed.HostLabel = cluster.Settings.HostnameLabel
-	if observed.Objects, err = inventory.Read(ctx, c.Cache, cl.Namespace); err != nil {
+	observed.Objects, err = inventory.Read(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return DaemonObserved{}, err
 	}
+
 	c.joinRows(&observed)
 	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
+
 	observed.Map, observed.Unreachable = readOSDMap(ctx, cluster)
 	if observed.Unreachable == "" {
 		observed.MapRead = true
 		observed.OSDs.AddCeph(observed.Map)
 	}
+
 	if err := c.readUncachedDeployments(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
+
 	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
 	if observed.startsAnyOSD() {
 		if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
 		}
 	}
+
 	if err := c.findStranded(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
+
 	if !observed.MapRead {
 		return observed, nil
 	}
@@ -141,14 +150,18 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err != nil {
 		return DaemonObserved{}, err
 	}
-	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
+
+	observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return DaemonObserved{}, err
 	}
 	if err := c.observeKeys(ctx, cl, cluster, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
+
 	observed.buildDesired(cl)
 	observed.holdMovesWithoutRoom(ctx, cluster)
+
 	observed.Soak = cluster.Settings.RolloutSoak
 	err = c.observeRollout(ctx, cl, cluster.Ceph, &observed)
 	return observed, err
@@ -156,8 +169,10 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 
 // hadOSDs reports whether the status, as either operator writes it, counts any OSD.
 func hadOSDs(cl *cephv1.CephCluster) bool {
-	s := &cl.Status
-	return (s.OSD != nil && s.OSD.Total > 0) || (s.CephStorage != nil && len(s.CephStorage.OSD.StoreType) > 0)
+	status := &cl.Status
+	inOurStatus := status.OSD != nil && status.OSD.Total > 0
+	inRookStatus := status.CephStorage != nil && len(status.CephStorage.OSD.StoreType) > 0
+	return inOurStatus || inRookStatus
 }
 
 // joinRows sets the rows from the objects and the OSD map, and starts the list of problems.
@@ -167,6 +182,7 @@ func (c *Daemons) joinRows(observed *DaemonObserved) {
 		rows.AddCeph(observed.Map)
 	}
 	observed.OSDs = rows
+
 	observed.Problems = nil
 	for _, err := range unreadable {
 		observed.Problems = append(observed.Problems, err.Error())
@@ -178,13 +194,14 @@ func (c *Daemons) joinRows(observed *DaemonObserved) {
 func (c *Daemons) readUncachedDeployments(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, id := range observed.OSDs.IDs() {
-		o := observed.OSDs[id]
-		hasDisk := slices.ContainsFunc(o.Disks, func(r reports.Record) bool { return r.UUID == o.Ceph.UUID })
-		mayRun := o.Ceph.Booted || hasDisk
-		if mayRun && !o.Workload.Exists() {
+		osd := observed.OSDs[id]
+		hasDisk := slices.ContainsFunc(osd.Disks, func(r reports.Record) bool { return r.UUID == osd.Ceph.UUID })
+		mayRun := osd.Ceph.Booted || hasDisk
+		if mayRun && !osd.Workload.Exists() {
 			ids = append(ids, strconv.Itoa(id))
 		}
 	}
+
 	cached := len(observed.Deployments)
 	err := selectOSDs(ids, func(selected client.ListOption) error {
 		found, err := inventory.Deployments(ctx, c.Live, cl.Namespace, selected)
@@ -223,12 +240,13 @@ func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, 
 			ids = append(ids, strconv.Itoa(d.ID))
 		}
 	}
+
 	observed.LeftoverPods = map[int]string{}
 	return selectOSDs(ids, func(selected client.ListOption) error {
 		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
-		for _, p := range list.Items {
-			if id, err := strconv.Atoi(p.Labels[names.OSDIDLabel]); err == nil {
-				observed.LeftoverPods[id] = p.Name + " on node " + p.Spec.NodeName
+		for _, pod := range list.Items {
+			if id, err := strconv.Atoi(pod.Labels[names.OSDIDLabel]); err == nil {
+				observed.LeftoverPods[id] = pod.Name + " on node " + pod.Spec.NodeName
 			}
 		}
 		return err
@@ -245,55 +263,60 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
+
+	result := kit.Plan{Next: time.Minute, Conditions: []kit.Condition{upCondition(cl, observed), mismatchCondition(observed)}}
 	problems := slices.Clone(observed.Problems)
-	for _, d := range observed.Decisions {
-		switch d.Action {
+	for _, decision := range observed.Decisions {
+		switch decision.Action {
 		case plan.Create, plan.Rebuild:
-			if pod := observed.LeftoverPods[d.ID]; pod != "" {
+			if pod := observed.LeftoverPods[decision.ID]; pod != "" {
 				podName, _, _ := strings.Cut(pod, " ")
-				p.Await(&kit.Wait{
-					Reason: "OldPodExists", Object: ceph.OSDName(d.ID), For: 2 * time.Second,
-					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice", ceph.OSDName(d.ID), pod),
+				result.Await(&kit.Wait{
+					Reason: "OldPodExists", Object: ceph.OSDName(decision.ID), For: 2 * time.Second,
+					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice", ceph.OSDName(decision.ID), pod),
 					Hint:    fmt.Sprintf("start the pod's node; only if that is switched off for good, run kubectl -n %s delete pod %s --force", cl.Namespace, podName),
 				})
 				continue
 			}
-			if d.Action == plan.Rebuild {
-				p.Events = append(p.Events, kit.Event{Reason: "OSDRebuilt", Message: d.Why})
+			if decision.Action == plan.Rebuild {
+				result.Events = append(result.Events, kit.Event{Reason: "OSDRebuilt", Message: decision.Why})
 			}
 		case plan.Conflict:
-			problems = append(problems, d.Why)
+			problems = append(problems, decision.Why)
 		}
 	}
+
 	if len(observed.Warnings) > 0 {
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "TopologyLabelIgnored", Message: kit.FewOf(observed.Warnings, "; ")})
+		result.Events = append(result.Events, kit.Event{Warning: true, Reason: "TopologyLabelIgnored", Message: kit.FewOf(observed.Warnings, "; ")})
 	}
-	replaceStranded(observed, &p)
-	if p.Wait == nil {
-		p.Wait = awaitFirstBoot(observed)
+
+	replaceStranded(observed, &result)
+	if result.Wait == nil {
+		result.Wait = awaitFirstBoot(observed)
 	}
 	if len(problems) > 0 {
-		p.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
+		result.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
 	}
-	addRollout(observed, &p)
-	return kit.Join(observed.Keyrings, p)
+
+	addRollout(observed, &result)
+	return kit.Join(observed.Keyrings, result)
 }
 
 // awaitFirstBoot returns a wait for OSDs that have never been up. OSDs that went down later are reported
 // in the OSDsUp condition and do not reset the cluster's phase.
 func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
-	never, _ := osdsNotUp(observed)
-	if len(never) == 0 {
+	neverUp, _ := osdsNotUp(observed)
+	if len(neverUp) == 0 {
 		return nil
 	}
-	w := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(never) + " to come up", Object: osdNames(never), For: 2 * time.Second}
-	for _, id := range never {
+
+	wait := &kit.Wait{Reason: "OSDsNotUp", Message: "waiting for " + osdNames(neverUp) + " to come up", Object: osdNames(neverUp), For: 2 * time.Second}
+	for _, id := range neverUp {
 		if why := observed.whyNotReconciled(id); why != "" {
-			w.Message += "; " + why
+			wait.Message += "; " + why
 		}
 	}
-	return w
+	return wait
 }
 
 // whyNotReconciled explains that the do-not-reconcile label prevents an OSD from starting, or returns "".
@@ -305,6 +328,7 @@ func (s *DaemonObserved) whyNotReconciled(id int) string {
 	if !live.Skipped {
 		return ""
 	}
+
 	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), names.DoNotReconcileLabel)
 	if live.Record.UUID != "" && live.Record.UUID != known.UUID {
 		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.Record.UUID, known.UUID)
@@ -314,22 +338,23 @@ func (s *DaemonObserved) whyNotReconciled(id int) string {
 
 // osdsNotUp returns the OSDs that should be up but are not, split into those that never booted and
 // those that went down.
-func osdsNotUp(observed DaemonObserved) (never, down []int) {
-	for _, d := range observed.Decisions {
-		k := observed.OSDs[d.ID].Ceph
-		live := observed.OSDs[d.ID].Workload
-		exists := k.Exists && !k.Destroyed
-		excused := d.Action == plan.Ignore || d.Action == plan.Conflict || live.Replacing || live.Stopped
-		if excused || !exists || k.Up {
+func osdsNotUp(observed DaemonObserved) (neverUp, down []int) {
+	for _, decision := range observed.Decisions {
+		known := observed.OSDs[decision.ID].Ceph
+		live := observed.OSDs[decision.ID].Workload
+		exists := known.Exists && !known.Destroyed
+		excused := decision.Action == plan.Ignore || decision.Action == plan.Conflict || live.Replacing || live.Stopped
+		if excused || !exists || known.Up {
 			continue
 		}
-		if k.Booted {
-			down = append(down, d.ID)
+
+		if known.Booted {
+			down = append(down, decision.ID)
 		} else {
-			never = append(never, d.ID)
+			neverUp = append(neverUp, decision.ID)
 		}
 	}
-	return never, down
+	return neverUp, down
 }
 
 func osdNames(ids []int) string {

@@ -23,38 +23,46 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	for _, n := range s.Nodes {
 		nodes = append(nodes, *n)
 	}
+
 	resolver := selection.NewResolver(&cl.Spec, nodes, s.HostLabel)
 	locator := s.newLocator(resolver)
 	classes := deviceClasses(s.Tree)
 	cluster := s.Cluster
 	s.SplitNodes = s.findSplitNodes(locator)
-	for _, d := range s.Decisions {
-		managed := d.Action == plan.Create || d.Action == plan.Keep || d.Action == plan.Rebuild
-		if !managed || d.Record.UUID == "" {
+
+	for _, decision := range s.Decisions {
+		managed := decision.Action == plan.Create || decision.Action == plan.Keep || decision.Action == plan.Rebuild
+		if !managed || decision.Record.UUID == "" {
 			continue
 		}
-		if live := s.OSDs[d.ID].Workload; d.Record.NodeGone && live.Host != "" {
+
+		if live := s.OSDs[decision.ID].Workload; decision.Record.NodeGone && live.Host != "" {
 			// Only the Deployment still has the hostname label of a deleted node.
-			d.Record.Host = live.Host
+			decision.Record.Host = live.Host
 		}
-		want, err := s.resolveInputs(cl, resolver, d, classes[d.ID])
-		if err == nil && d.Record.OnPVC() {
-			err = s.addPVCInputs(want)
+
+		inputs, err := s.resolveInputs(cl, resolver, decision, classes[decision.ID])
+		if err == nil && decision.Record.OnPVC() {
+			err = s.addPVCInputs(inputs)
 		}
 		if err != nil {
-			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", d.ID, err))
+			s.Problems = append(s.Problems, fmt.Sprintf("osd.%d: %v", decision.ID, err))
 			continue
 		}
-		if !d.Record.OnPVC() {
-			s.place(locator, d, want)
+
+		if !decision.Record.OnPVC() {
+			s.place(locator, decision, inputs)
 		}
-		live := s.Deployments[d.ID]
-		if d.Action == plan.Rebuild {
+
+		// The Deployment of an OSD that is rebuilt is for the old disk, so nothing is kept from it.
+		live := s.Deployments[decision.ID]
+		if decision.Action == plan.Rebuild {
 			live = nil
 		}
-		want.cluster = &cluster
-		want.keys = s.Keys[d.ID]
-		s.Desired[d.ID] = &rollout.Recipe{Inputs: want, Build: func() *appsv1.Deployment { return want.deployment(live) }}
+
+		inputs.cluster = &cluster
+		inputs.keys = s.Keys[decision.ID]
+		s.Desired[decision.ID] = &rollout.Recipe{Inputs: inputs, Build: func() *appsv1.Deployment { return inputs.deployment(live) }}
 	}
 }
 
@@ -67,7 +75,7 @@ type daemonInputs struct {
 	// rookResources are the resources of the device class on Rook's pod, or nil. They are used as long as they spare
 	// Rook's pod a restart.
 	rookResources *corev1.ResourceRequirements
-	// unscanned is as in reports.Record.
+	// unscanned is reports.Record.Unscanned.
 	unscanned bool
 	// heldLocation is the CRUSH location that the OSD belongs in but cannot join yet, or "".
 	heldLocation string
@@ -79,6 +87,7 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 	if live == nil {
 		return in.render(in.user, nil)
 	}
+
 	if in.rookResources != nil {
 		user := in.user
 		user.Resources = *in.rookResources
@@ -86,6 +95,7 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 			return kept
 		}
 	}
+
 	want := in.render(in.user, live)
 	if hasRookPods(live) || podLabelsOf(want) != podLabelsOf(live) {
 		keepPodLabels(want, live, in.cluster.NodeImage)
@@ -97,12 +107,15 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 	want := spec.Deployment(*in.cluster, in.osd, user)
 	spec.AddRookRecord(want, in.osd, live)
 	spec.AddKeyring(want, in.keys)
+
 	if in.heldLocation != "" {
 		want.Annotations[names.CrushLocationAnnotation] = in.heldLocation
 	}
 	if in.unscanned {
 		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
 	}
+
+	// An OSD that was scaled to zero stays stopped.
 	if live != nil && ptr.Deref(live.Spec.Replicas, 1) == 0 {
 		want.Spec.Replicas = ptr.To[int32](0)
 	}
@@ -111,14 +124,23 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 
 // resolveInputs resolves an OSD's settings. class is the one that Ceph has for it, or "". The location is
 // left empty for a host OSD without a Deployment.
-func (s *DaemonObserved) resolveInputs(cl *cephv1.CephCluster, resolver *selection.Resolver, d plan.Decision, class string) (*daemonInputs, error) {
-	live := s.Deployments[d.ID]
-	o := selection.OSD{Record: d.Record.OSD, Host: d.Record.Host, Class: cmp.Or(class, s.labelledClass(d)), New: !s.OSDs[d.ID].Ceph.Booted, Live: live}
-	settings := resolver.Settings(o)
-	in := &daemonInputs{user: settings.Pod, unscanned: d.Record.Unscanned, osd: settings.Daemon(cl, o)}
-	in.rookResources = rookResources(cl, resolver, o, settings)
-	if live == nil && o.New && settings.Invalid != nil {
-		return nil, settings.Invalid // an edit since its disk was prepared; it might join with the wrong root or weight
+func (s *DaemonObserved) resolveInputs(cl *cephv1.CephCluster, resolver *selection.Resolver, decision plan.Decision, class string) (*daemonInputs, error) {
+	live := s.Deployments[decision.ID]
+	osd := selection.OSD{
+		Record: decision.Record.OSD,
+		Host:   decision.Record.Host,
+		Class:  cmp.Or(class, s.labelledClass(decision)),
+		New:    !s.OSDs[decision.ID].Ceph.Booted,
+		Live:   live,
 	}
-	return in, nil
+	settings := resolver.Settings(osd)
+
+	inputs := &daemonInputs{user: settings.Pod, unscanned: decision.Record.Unscanned, osd: settings.Daemon(cl, osd)}
+	inputs.rookResources = rookResources(cl, resolver, osd, settings)
+
+	// The spec has become invalid since the disk was prepared. The OSD might join with the wrong root or weight.
+	if live == nil && osd.New && settings.Invalid != nil {
+		return nil, settings.Invalid
+	}
+	return inputs, nil
 }

@@ -40,6 +40,7 @@ func (c *Provisioner) readDeviceSets(
 	if err := readSets(ctx, c.Cache, cl.Namespace, &observed); err != nil {
 		return observed, err
 	}
+
 	inUse := len(cl.Spec.Storage.StorageClassDeviceSets)+len(observed.PVCs)+len(observed.Jobs)+len(observed.Secrets) > 0
 	uncached, err := c.hasUncachedPVCs(ctx, cl.Namespace, inUse)
 	if err != nil {
@@ -48,15 +49,19 @@ func (c *Provisioner) readDeviceSets(
 	if !inUse && !uncached {
 		return observed, nil
 	}
+
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return observed, fmt.Errorf("listing nodes: %w", err)
 	}
 	observed.Nodes = nodes.Items
 	observed.HostLabel = cluster.Settings.HostnameLabel
-	if observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace); err != nil {
+
+	observed.Unlockable, err = osdkey.Available(ctx, c.Cache, cl.Namespace)
+	if err != nil {
 		return observed, err
 	}
+
 	classes, err := kube.List(ctx, c.Cache, &storagev1.StorageClassList{})
 	if err != nil {
 		return observed, fmt.Errorf("listing StorageClasses: %w", err)
@@ -64,21 +69,28 @@ func (c *Provisioner) readDeviceSets(
 	for _, class := range classes.Items {
 		observed.Expandable[class.Name] = ptr.Deref(class.AllowVolumeExpansion, false)
 	}
+
 	resolver := consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}
 	own, err := resolver.OwnClasses(ctx, c.Cache)
 	if err != nil {
 		return observed, err
 	}
 	observed.Refused = refusedSets(cl, own)
+
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
-	// If the plan has any effect, read again live. PVC names are random, so a stale cache would create too many.
-	if p := deviceset.Plan(cl, observed); !uncached && len(p.Do)+len(p.Delete) == 0 {
+
+	// If the plan has any effect, the objects are read again live. PVC names are random, so a stale cache would create too many PVCs.
+	cachedPlan := deviceset.Plan(cl, observed)
+	hasEffects := len(cachedPlan.Do)+len(cachedPlan.Delete) > 0
+	if !uncached && !hasEffects {
 		return observed, nil
 	}
+
 	if err := readSets(ctx, c.Live, cl.Namespace, &observed); err != nil {
 		return observed, err
 	}
 	observed.WipeExcept, observed.WipeErr = c.clustersToSpare(ctx, cl, observed.Inventory)
+
 	err = c.generateRandomInputs(&observed, bootstrap)
 	return observed, err
 }
@@ -104,6 +116,7 @@ func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inU
 		list, err := kube.List(ctx, c.Live, &corev1.PersistentVolumeClaimList{}, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
 		return len(list.Items) > 0, err
 	}
+
 	if inUse {
 		return kit.Unwatched(ctx, "uncached PVCs", look)
 	}
@@ -118,6 +131,7 @@ func readSets(ctx context.Context, from client.Reader, namespace string, observe
 	pods, podErr := kube.List(ctx, from, &corev1.PodList{}, append(preparing, kube.WithEndedPods{})...)
 	keys, keyErr := kube.List(ctx, from, &corev1.SecretList{}, preparing...)
 	inventory, err := deviceset.Read(ctx, from, namespace)
+
 	observed.Jobs = jobs.Items
 	observed.Pods = pods.Items
 	observed.Secrets = keys.Items
@@ -133,31 +147,34 @@ func (c *Provisioner) generateRandomInputs(observed *deviceset.Observed, bootstr
 		return fmt.Errorf("generating PVC names: %w", err)
 	}
 	observed.Seed = hex.EncodeToString(seed)
+
 	observed.Keys = map[string]ceph.Secret{}
 	cipher := identity.AES
 	_, bootstrapKey, _ := strings.Cut(string(bootstrap.Data["keyring"]), "key = ")
 	if cephx.TypeOf(ceph.NewSecret(strings.TrimSpace(bootstrapKey))) == cephv1.CephxKeyTypeAES256K {
 		cipher = identity.AES256K
 	}
-	for _, m := range observed.Members {
-		if m.UUID != "" {
+
+	for _, member := range observed.Members {
+		if member.UUID != "" {
 			continue
 		}
 		key, err := identity.NewKey(random, cipher, observed.Now)
 		if err != nil {
 			return err
 		}
-		observed.Keys[m.Volumes.Data] = key
+		observed.Keys[member.Volumes.Data] = key
 	}
 	return nil
 }
 
 // addPVCInputs completes the inputs of an OSD on PVCs.
-func (s *DaemonObserved) addPVCInputs(in *daemonInputs) (err error) {
-	r := in.osd.Record
-	if r.Encrypted && !s.Unlockable.Has(r.Volumes.Data) {
+func (s *DaemonObserved) addPVCInputs(inputs *daemonInputs) (err error) {
+	record := inputs.osd.Record
+	if record.Encrypted && !s.Unlockable.Has(record.Volumes.Data) {
 		return errors.New("it is not started or updated while " + osdkey.Unavailable)
 	}
-	in.osd.Set.Sizes, err = s.Sets.Sizes(r.Volumes.PVCs)
+
+	inputs.osd.Set.Sizes, err = s.Sets.Sizes(record.Volumes.PVCs)
 	return err
 }

@@ -28,19 +28,22 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	if !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return
 	}
+
 	reported := map[string]bool{}
-	for _, r := range observed.Reports {
-		for _, fsid := range r.Foreign {
+	for _, report := range observed.Reports {
+		for _, fsid := range report.Foreign {
 			reported[fsid] = true
 		}
-		for _, d := range r.Unused {
-			if d.Withheld && d.Foreign != "" {
-				reported[d.Foreign] = true
+		for _, disk := range report.Unused {
+			if disk.Withheld && disk.Foreign != "" {
+				reported[disk.Foreign] = true
 			}
 		}
 	}
+
 	var err error
-	if observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported); err != nil {
+	observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported)
+	if err != nil {
 		// A setting that lives in Git does not show that this loss was intended, so the way to keep the data comes first.
 		fsids := slices.Sorted(maps.Keys(reported))
 		var hint advice.Text
@@ -49,10 +52,12 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 		} else {
 			hint = reports.KeepOtherCluster(cl, "")
 		}
+
 		if apierrors.IsForbidden(err) {
 			hint += "; only to DESTROY that data instead, set rbacClusterWide in the chart rook-ceph until the disks are wiped, " +
 				"which lets the operator read every Secret"
 		}
+
 		message := cephv1.WithHint("no disk of cluster "+kit.Few(fsids)+" is wiped: "+err.Error(), string(hint))
 		observed.Resolved.Problems = append(observed.Resolved.Problems, selection.Problem{
 			Field: "spec.cleanupPolicy.wipeDevicesFromOtherClusters", Message: message,
@@ -61,8 +66,8 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 }
 
 // clustersToSpare returns deviceset.Observed.WipeExcept, or why it is unknown.
-func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluster, in deviceset.Inventory) ([]string, error) {
-	preparing := slices.ContainsFunc(in.Members, func(m deviceset.Member) bool { return m.UUID == "" })
+func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluster, inventory deviceset.Inventory) ([]string, error) {
+	preparing := slices.ContainsFunc(inventory.Members, func(m deviceset.Member) bool { return m.UUID == "" })
 	if !preparing || !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return nil, nil
 	}
@@ -74,10 +79,12 @@ func goneClusters(ctx context.Context, live client.Reader, fsids map[string]bool
 	if len(fsids) == 0 {
 		return nil, nil
 	}
+
 	existing, err := existingClusters(ctx, live)
 	if err != nil {
 		return nil, err
 	}
+
 	for _, fsid := range existing {
 		delete(fsids, fsid)
 	}
@@ -95,21 +102,24 @@ func existingClusters(ctx context.Context, live client.Reader) ([]string, error)
 	if err != nil {
 		return nil, fmt.Errorf("listing the Secrets %s of all namespaces: %w", identity.Secret, err)
 	}
+
 	fsids := map[string]bool{}
-	known := map[string]bool{}
+	hasFSID := map[string]bool{}
 	for i := range secrets.Items {
 		// A Secret that was restored by hand may spell it differently.
 		fsid := strings.ToLower(strings.TrimSpace(string(secrets.Items[i].Data["fsid"])))
-		known[secrets.Items[i].Namespace] = fsid != ""
+		hasFSID[secrets.Items[i].Namespace] = fsid != ""
 		fsids[fsid] = true
 	}
+
 	for i := range clusters.Items {
 		cl := &clusters.Items[i]
-		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
-			fsids[s.FSID] = true
-		} else if !known[cl.Namespace] {
+		if status := cl.Status.CephStatus; status != nil && status.FSID != "" {
+			fsids[status.FSID] = true
+		} else if !hasFSID[cl.Namespace] {
 			return nil, fmt.Errorf("the disks may belong to CephCluster %s/%s, whose fsid is not known yet", cl.Namespace, cl.Name)
 		}
 	}
+
 	return slices.Sorted(maps.Keys(fsids)), nil
 }

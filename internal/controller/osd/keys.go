@@ -26,73 +26,83 @@ import (
 
 // observeKeys finds the OSDs with rotated or rejected keys and plans their Secrets. It asks Ceph only in a
 // cluster that may have such OSDs.
-func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, s *DaemonObserved) error {
+func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *DaemonObserved) error {
 	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
-	list, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.KeyringApp})
+	secrets, err := kube.List(ctx, c.Cache, &corev1.SecretList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.KeyringApp})
 	if err != nil {
 		return err
 	}
-	versions := s.keyringVersions(list.Items)
+
+	versions := observed.keyringVersions(secrets.Items)
 	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
-	hasKeyring := func(d plan.Decision) bool {
-		name := spec.KeyringName(d.Record.UUID)
-		live := s.Deployments[d.ID]
+	hasKeyring := func(decision plan.Decision) bool {
+		name := spec.KeyringName(decision.Record.UUID)
+		live := observed.Deployments[decision.ID]
 		switch {
-		case versions[name] != "", s.KeyRejected[d.ID]:
+		case versions[name] != "", observed.KeyRejected[decision.ID]:
 			return true
 		case live == nil:
-			return everRotated && s.OSDs[d.ID].Ceph.Booted
+			return everRotated && observed.OSDs[decision.ID].Ceph.Booted
 		case rollout.Foreign(live): // Rook may rotate a key without updating the disk
 			return everRotated || spec.KeyGeneration(live) > 1
 		}
 		return live.Annotations[names.KeyringAnnotation] == name
 	}
-	if len(rotation.Verified) == 0 && !slices.ContainsFunc(s.Decisions, hasKeyring) {
+
+	if len(rotation.Verified) == 0 && !slices.ContainsFunc(observed.Decisions, hasKeyring) {
 		return nil
 	}
+
 	keys, err := c.DaemonKeys(ctx, cl, cluster.Recent())
 	if err != nil {
 		return fmt.Errorf("reading the keys of the OSDs: %w", err)
 	}
 	users := map[string]auth.Entity{}
-	for _, e := range keys.Entities {
-		users[e.Name] = e
+	for _, entity := range keys.Entities {
+		users[entity.Name] = entity
 	}
-	s.Keys = map[int]spec.Keys{}
-	for _, d := range s.Decisions {
-		uuid := d.Record.UUID
+
+	observed.Keys = map[int]spec.Keys{}
+	for _, decision := range observed.Decisions {
+		uuid := decision.Record.UUID
 		verified := keys.Rotation.Verified
-		osd := users[ceph.OSDName(d.ID)]
+		osd := users[ceph.OSDName(decision.ID)]
 		lockbox := users[cephconf.Lockbox(uuid)]
-		if known := s.OSDs[d.ID].Ceph; known.UUID != uuid || known.Destroyed {
+		if known := observed.OSDs[decision.ID].Ceph; known.UUID != uuid || known.Destroyed {
 			continue
 		}
-		needsSecret := hasKeyring(d) || verified.Has(osd.Key) || verified.Has(lockbox.Key)
+
+		needsSecret := hasKeyring(decision) || verified.Has(osd.Key) || verified.Has(lockbox.Key)
 		if !needsSecret {
 			continue
 		}
-		if osd.Key.IsZero() && s.KeyRejected[d.ID] {
+
+		// The OSD cannot log in because its user is missing in Ceph, so the user is created again.
+		if osd.Key.IsZero() && observed.KeyRejected[decision.ID] {
 			caps := auth.Caps{"mon": "allow profile osd", "mgr": "allow profile osd", "osd": "allow *"} // as `osd new` sets them
-			s.Keyrings.Do = append(s.Keyrings.Do, kit.IfStillPlanned(auth.Create(ceph.OSDName(d.ID), caps, "")))
+			observed.Keyrings.Do = append(observed.Keyrings.Do, kit.IfStillPlanned(auth.Create(ceph.OSDName(decision.ID), caps, "")))
 		}
-		k := spec.Keys{Secret: spec.KeyringName(uuid)}
+
+		osdKeys := spec.Keys{Secret: spec.KeyringName(uuid)}
 		// If the user was removed from Ceph, the Secret keeps the last good key.
-		k.Version = versions[k.Secret]
+		osdKeys.Version = versions[osdKeys.Secret]
 		if !osd.Key.IsZero() {
-			secret := spec.Keyring(s.Cluster, d.ID, uuid, osd.Key, lockbox.Key)
-			k.Version = cephx.Version(secret)
-			if k.Version != versions[k.Secret] {
-				s.Keyrings.Apply = append(s.Keyrings.Apply, secret)
+			secret := spec.Keyring(observed.Cluster, decision.ID, uuid, osd.Key, lockbox.Key)
+			osdKeys.Version = cephx.Version(secret)
+			if osdKeys.Version != versions[osdKeys.Secret] {
+				observed.Keyrings.Apply = append(observed.Keyrings.Apply, secret)
 			}
 		}
+
 		if verified.Has(osd.Key) && !keys.Rotation.Retired.Has(osd.Key) {
-			k.Status = cephv1.CephxStatus{KeyGeneration: keys.Rotation.Generation, KeyCephVersion: keys.Rotation.CephVersion}
+			osdKeys.Status = cephv1.CephxStatus{KeyGeneration: keys.Rotation.Generation, KeyCephVersion: keys.Rotation.CephVersion}
 		}
-		if k.Version != "" {
-			s.Keys[d.ID] = k
+
+		if osdKeys.Version != "" {
+			observed.Keys[decision.ID] = osdKeys
 		}
 	}
 	return nil
@@ -100,10 +110,10 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 
 // keyRejected reports whether ceph-osd has exited because the mons do not know its user or its key. Only the end of its
 // log tells: the key is on its disk, and the exit code is that of any failure. A false match costs a Secret and a new pod.
-func keyRejected(p *corev1.Pod) bool {
-	for _, s := range p.Status.ContainerStatuses {
-		for _, exit := range []*corev1.ContainerStateTerminated{s.State.Terminated, s.LastTerminationState.Terminated} {
-			if s.Name == "osd" && exit != nil && strings.Contains(exit.Message, "handle_auth_bad_method") {
+func keyRejected(pod *corev1.Pod) bool {
+	for _, status := range pod.Status.ContainerStatuses {
+		for _, exit := range []*corev1.ContainerStateTerminated{status.State.Terminated, status.LastTerminationState.Terminated} {
+			if status.Name == "osd" && exit != nil && strings.Contains(exit.Message, "handle_auth_bad_method") {
 				return true
 			}
 		}
@@ -119,6 +129,7 @@ func (s *DaemonObserved) keyringVersions(secrets []corev1.Secret) map[string]str
 		id, err := strconv.Atoi(secret.Labels["osd"])
 		known := s.OSDs[id].Ceph
 		ofFormerOSD := known.Destroyed || spec.KeyringName(known.UUID) != secret.Name
+
 		if err == nil && ofFormerOSD {
 			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)
 		} else {

@@ -31,39 +31,47 @@ func (c *Provisioner) findLeftovers(
 	if err != nil {
 		return err
 	}
+
 	keptMaps := sets.New[string]()
 	keptJobs := sets.New[string]()
 	for _, node := range kept {
 		keptMaps.Insert(spec.StatusMap(node))
 		keptJobs.Insert(spec.JobName(node))
 	}
+
 	for i := range jobs {
-		j := &jobs[i]
-		if keptJobs.Has(j.Name) {
+		job := &jobs[i]
+		if keptJobs.Has(job.Name) {
 			continue
 		}
-		report := scan.RequestOf(j).ConfigMap
-		if _, _, ended := kube.JobEnd(j); !ended {
+
+		report := scan.RequestOf(job).ConfigMap
+		if _, _, ended := kube.JobEnd(job); !ended {
 			keptMaps.Insert(report)
-		} else if report != "" && statusMaps[report] == nil && j.DeletionTimestamp == nil {
-			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}})
+		} else if report != "" && statusMaps[report] == nil && job.DeletionTimestamp == nil {
+			observed.Leftovers = append(observed.Leftovers, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: job.Namespace, Name: job.Name, UID: job.UID}})
 		}
 	}
-	dump := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
+
+	// A reported OSD keeps its report, unless a node in use reports its disk or this cluster's OSD map shows that it is gone.
+	readMap := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
 	moved := sync.OnceValue(func() sets.Set[string] { return reportedUUIDs(statusMaps, keptMaps) })
-	needed := func(r reports.Record) bool {
-		if moved().Has(r.UUID) {
+	needed := func(record reports.Record) bool {
+		if moved().Has(record.UUID) {
 			return false // its disk is in another node now
 		}
-		m, unreachable := dump()
-		o, _ := m.Find(r.ID)
-		return unreachable != "" || m.FSID != r.FSID || o.UUID == r.UUID
+
+		osdMap, unreachable := readMap()
+		inCeph, _ := osdMap.Find(record.ID)
+		return unreachable != "" || osdMap.FSID != record.FSID || inCeph.UUID == record.UUID
 	}
+
 	for _, name := range sets.List(sets.KeySet(statusMaps).Difference(keptMaps)) {
 		records, err := reports.Records(statusMaps[name])
 		if err != nil {
 			continue // an unreadable report may list OSDs
 		}
+
 		// An unfinished scan may have created OSDs that it has not reported.
 		completed := scan.ReadReport(statusMaps[name]).State == "completed"
 		if completed && !slices.ContainsFunc(records, needed) {
@@ -80,17 +88,19 @@ func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, ho
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
+
 	names := slices.Concat(sortedKeys(observed.OSDHosts), sortedKeys(observed.Slots))
 	listed := sets.New[string]()
-	for _, n := range cl.Spec.Storage.Nodes {
-		listed.Insert(n.Name)
+	for _, node := range cl.Spec.Storage.Nodes {
+		listed.Insert(node.Name)
 	}
+
 	for i := range nodes.Items {
-		n := &nodes.Items[i]
-		inSpec := cl.Spec.Storage.UseAllNodes || listed.Has(n.Name) || listed.Has(n.Labels[hostLabel])
-		hasOSDs := observed.OSDHosts[n.Labels[corev1.LabelHostname]]
+		node := &nodes.Items[i]
+		inSpec := cl.Spec.Storage.UseAllNodes || listed.Has(node.Name) || listed.Has(node.Labels[hostLabel])
+		hasOSDs := observed.OSDHosts[node.Labels[corev1.LabelHostname]]
 		if inSpec || hasOSDs {
-			names = append(names, n.Name)
+			names = append(names, node.Name)
 		}
 	}
 	return names, nil

@@ -37,35 +37,35 @@ type move struct {
 func hostOf(location string) string { return selection.ParseLocation(location)["host"] }
 
 // place sets the CRUSH location of an OSD on a node's disk, and records a move if that changes its CRUSH host.
-func (s *DaemonObserved) place(l locator, d plan.Decision, in *daemonInputs) {
-	live := s.OSDs[d.ID].Workload
+func (s *DaemonObserved) place(locator locator, decision plan.Decision, inputs *daemonInputs) {
+	live := s.OSDs[decision.ID].Workload
 
 	// Only a CRUSH host that is named after the disk's former node is given up. Any other name may be the user's choice.
-	movedAway := live.Host != "" && live.Host != d.Record.Host
-	if in.osd.Location == "" || (movedAway && l.isNamedAfter(hostOf(in.osd.Location), live.Host)) {
-		location, warning := l.locate(d.ID, d.Record.Host)
-		in.osd.Location = location.String()
+	movedAway := live.Host != "" && live.Host != decision.Record.Host
+	if inputs.osd.Location == "" || (movedAway && locator.isNamedAfter(hostOf(inputs.osd.Location), live.Host)) {
+		location, warning := locator.locate(decision.ID, decision.Record.Host)
+		inputs.osd.Location = location.String()
 		if warning != "" && !slices.Contains(s.Warnings, warning) {
 			s.Warnings = append(s.Warnings, warning)
 		}
 	}
 
-	bucket := l.bucketOf[d.ID]
-	if bucket == "" || bucket == hostOf(in.osd.Location) {
+	bucket := locator.bucketOf[decision.ID]
+	if bucket == "" || bucket == hostOf(inputs.osd.Location) {
 		return // no data moves
 	}
 
 	// If the OSD has the argument already, it is about to start with it, or the user keeps it from moving.
-	from := l.placed[bucket].String()
+	from := locator.placed[bucket].String()
 	if live.Exists() {
 		from = cmp.Or(spec.FlagOf(live.Deployment, spec.LocationFlag), from)
 	}
-	if hostOf(from) != hostOf(in.osd.Location) {
-		s.Moves = append(s.Moves, move{id: d.ID, from: from, to: in.osd.Location, inputs: in})
+	if hostOf(from) != hostOf(inputs.osd.Location) {
+		s.Moves = append(s.Moves, move{id: decision.ID, from: from, to: inputs.osd.Location, inputs: inputs})
 	}
 }
 
-// isNamedAfter reports whether a CRUSH host has the name that the operator gives to that of a node.
+// isNamedAfter reports whether a CRUSH host has the name that the operator gives to the CRUSH host of a node.
 func (l locator) isNamedAfter(bucket, host string) bool {
 	return bucket == l.resolver.CRUSHHost(host) || bucket == podspec.HostLabel(host)
 }
@@ -123,24 +123,25 @@ type splitNode struct {
 
 // findSplitNodes compares the nodes that OSDs are pinned to with the CRUSH tree. It leaves out portable OSDs, whose data
 // is not on their node. CRUSH hosts under different roots, such as one for each type of disk, hold no copies of the same data.
-func (s *DaemonObserved) findSplitNodes(l locator) []splitNode {
+func (s *DaemonObserved) findSplitNodes(locator locator) []splitNode {
 	type group struct{ host, root string }
 	groups := map[group]map[string][]int{}
-	for _, d := range s.Decisions {
-		o, bucket := s.OSDs[d.ID], l.bucketOf[d.ID]
-		if o.Workload.Host == "" || bucket == "" || !o.Ceph.In || o.Ceph.Destroyed {
+	for _, decision := range s.Decisions {
+		osd := s.OSDs[decision.ID]
+		bucket := locator.bucketOf[decision.ID]
+		if osd.Workload.Host == "" || bucket == "" || !osd.Ceph.In || osd.Ceph.Destroyed {
 			continue
 		}
 
-		g := group{o.Workload.Host, l.placed[bucket]["root"]}
-		if groups[g] == nil {
-			groups[g] = map[string][]int{}
+		key := group{osd.Workload.Host, locator.placed[bucket]["root"]}
+		if groups[key] == nil {
+			groups[key] = map[string][]int{}
 		}
-		groups[g][bucket] = append(groups[g][bucket], d.ID)
+		groups[key][bucket] = append(groups[key][bucket], decision.ID)
 	}
 
 	var split []splitNode
-	for g, osds := range groups {
+	for key, osds := range groups {
 		if len(osds) < 2 {
 			continue
 		}
@@ -149,10 +150,10 @@ func (s *DaemonObserved) findSplitNodes(l locator) []splitNode {
 		buckets := slices.Sorted(maps.Keys(osds))
 		own := slices.IndexFunc(buckets, func(b string) bool { return s.OSDs[osds[b][0]].Workload.OnPVC })
 		if own < 0 {
-			own = max(slices.IndexFunc(buckets, func(b string) bool { return l.isNamedAfter(b, g.host) }), 0)
+			own = max(slices.IndexFunc(buckets, func(b string) bool { return locator.isNamedAfter(b, key.host) }), 0)
 		}
 		other := buckets[(own+1)%len(buckets)]
-		split = append(split, splitNode{host: g.host, osds: osds, own: l.placed[buckets[own]], stray: osds[other][0]})
+		split = append(split, splitNode{host: key.host, osds: osds, own: locator.placed[buckets[own]], stray: osds[other][0]})
 	}
 
 	slices.SortFunc(split, func(a, b splitNode) int { return cmp.Compare(a.stray, b.stray) })
@@ -161,32 +162,32 @@ func (s *DaemonObserved) findSplitNodes(l locator) []splitNode {
 
 // mismatchCondition returns the condition CRUSHHostMismatch.
 func mismatchCondition(observed DaemonObserved) kit.Condition {
-	c := kit.Condition{Type: names.ConditionCRUSHHostMismatch}
+	condition := kit.Condition{Type: names.ConditionCRUSHHostMismatch}
 	var parts []string
 	var remedy string
-	for _, n := range observed.SplitNodes {
-		c.Reason = "RedundancyLowerThanReported"
-		parts = append(parts, n.String())
-		remedy = cmp.Or(remedy, n.remedy(observed))
+	for _, node := range observed.SplitNodes {
+		condition.Reason = "RedundancyLowerThanReported"
+		parts = append(parts, node.String())
+		remedy = cmp.Or(remedy, node.remedy(observed))
 	}
 	message := kit.FewOf(parts, "; ")
 
 	// The operator's own move ends the mismatch as soon as it can, so its obstacle decides the remedy.
 	if observed.MovesHeld != "" {
 		first := observed.Moves[0]
-		c.Reason = cmp.Or(c.Reason, "MoveHeld")
+		condition.Reason = cmp.Or(condition.Reason, "MoveHeld")
 		held := fmt.Sprintf("%s stays in CRUSH host %s instead of joining %s, because %s",
 			ceph.OSDName(first.id), hostOf(first.from), hostOf(first.to), observed.MovesHeld)
 		message = strings.TrimPrefix(message+"; "+held, "; ")
 		remedy = "add a disk to the node that has lost one, delete data, or put the disk back"
 	}
 
-	if c.Reason != "" {
-		c.Status = metav1.ConditionTrue
-		c.Message = message
-		c.Hint = remedy
+	if condition.Reason != "" {
+		condition.Status = metav1.ConditionTrue
+		condition.Message = message
+		condition.Hint = remedy
 	}
-	return c
+	return condition
 }
 
 // String describes the problem.

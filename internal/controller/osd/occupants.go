@@ -19,44 +19,51 @@ import (
 func (c *Provisioner) readOccupants(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed,
 ) (map[string][]wire.Occupant, error) {
-	nodes := slices.DeleteFunc(scan.Starting(cl, observed), func(n selection.Node) bool { return !observed.OSDHosts[n.Host] })
+	nodes := slices.DeleteFunc(scan.Starting(cl, observed), func(node selection.Node) bool { return !observed.OSDHosts[node.Host] })
 	if len(nodes) == 0 {
 		return nil, nil
 	}
-	deps, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
+
+	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	osdMap, unreachable := readOSDMap(ctx, cluster)
 
 	byHost := map[string][]wire.Occupant{}
-	rows := c.Inventory.Workloads(deps)
+	rows := c.Inventory.Workloads(deployments)
 	for _, id := range rows.IDs() {
-		w := rows[id].Workload
+		workload := rows[id].Workload
 		inCeph, _ := osdMap.Find(id)
-		purged := unreachable == "" && inCeph.UUID != w.Record.UUID
+		purged := unreachable == "" && inCeph.UUID != workload.Record.UUID
 
 		// A removal gives up the slot, and may need the new disk as another OSD.
-		requests := spec.Requests(w.Deployment.Annotations)
+		requests := spec.Requests(workload.Deployment.Annotations)
 		removed := slices.Contains(requests, spec.Remove)
-		if !w.Scanned() || w.OnPVC || purged || removed {
+		if !workload.Scanned() || workload.OnPVC || purged || removed {
 			continue
 		}
 
-		o := wire.Occupant{OSD: id, UUID: w.Record.UUID, UpFrom: inCeph.UpFrom, Data: w.Record.Data.Location(), Neighbors: w.Record.Neighbors}
+		occupant := wire.Occupant{
+			OSD:       id,
+			UUID:      workload.Record.UUID,
+			UpFrom:    inCeph.UpFrom,
+			Data:      workload.Record.Data.Location(),
+			Neighbors: workload.Record.Neighbors,
+		}
 		if slices.Contains(requests, spec.Replace) {
-			o.With = w.Deployment.Annotations[names.ReplaceWithAnnotation]
+			occupant.With = workload.Deployment.Annotations[names.ReplaceWithAnnotation]
 		}
-		if part := w.Record.MetadataPart(); part != nil {
-			o.Metadata = part.Location()
+		if part := workload.Record.MetadataPart(); part != nil {
+			occupant.Metadata = part.Location()
 		}
-		byHost[w.Host] = append(byHost[w.Host], o)
+		byHost[workload.Host] = append(byHost[workload.Host], occupant)
 	}
 
 	occupants := map[string][]wire.Occupant{}
-	for _, n := range nodes {
-		pending := scan.IDs(observed.Slots[n.Name])
-		occupants[n.Name] = slices.DeleteFunc(slices.Clone(byHost[n.Host]), func(o wire.Occupant) bool { return slices.Contains(pending, o.OSD) })
+	for _, node := range nodes {
+		pending := scan.IDs(observed.Slots[node.Name])
+		occupants[node.Name] = slices.DeleteFunc(slices.Clone(byHost[node.Host]), func(occupant wire.Occupant) bool { return slices.Contains(pending, occupant.OSD) })
 	}
 	return occupants, nil
 }

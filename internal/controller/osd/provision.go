@@ -76,7 +76,8 @@ func allClusters(ctx context.Context, cache client.Reader, _ client.Object) []ki
 // onlyReplacing filters for Deployments whose disk is being or has been replaced.
 func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-		if _, replaced := obj.GetAnnotations()[names.ReplacedAnnotation]; !replaced && !spec.Replacing(obj.GetAnnotations()) {
+		_, replaced := obj.GetAnnotations()[names.ReplacedAnnotation]
+		if !replaced && !spec.Replacing(obj.GetAnnotations()) {
 			return nil
 		}
 		return next(ctx, cache, obj)
@@ -87,17 +88,18 @@ func onlyReplacing(next kube.MapFunc) kube.MapFunc {
 // status writes.
 func NodeChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*corev1.Node)
-		b, okB := e.ObjectNew.(*corev1.Node)
-		if !okA || !okB {
+		before, wasNode := e.ObjectOld.(*corev1.Node)
+		after, isNode := e.ObjectNew.(*corev1.Node)
+		if !wasNode || !isNode {
 			return true
 		}
-		availabilityChanged := kube.NodeReady(a) != kube.NodeReady(b) || a.Spec.Unschedulable != b.Spec.Unschedulable
-		reinstalled := a.Status.NodeInfo.MachineID != b.Status.NodeInfo.MachineID
+
+		availabilityChanged := kube.NodeReady(before) != kube.NodeReady(after) || before.Spec.Unschedulable != after.Spec.Unschedulable
+		reinstalled := before.Status.NodeInfo.MachineID != after.Status.NodeInfo.MachineID
 		if availabilityChanged || reinstalled {
 			return true
 		}
-		return fmt.Sprint(a.Labels, a.Spec.Taints) != fmt.Sprint(b.Labels, b.Spec.Taints)
+		return fmt.Sprint(before.Labels, before.Spec.Taints) != fmt.Sprint(after.Labels, after.Spec.Taints)
 	}}
 }
 
@@ -113,34 +115,43 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		Reports:      map[string]scan.Report{},
 		DeviceHashes: map[string]string{},
 	}
+
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return scan.Observed{}, err
 	}
-	if w := cluster.Blocked(); w != nil {
-		return scan.Observed{}, kit.Waiting(*w)
+	if wait := cluster.Blocked(); wait != nil {
+		return scan.Observed{}, kit.Waiting(*wait)
 	}
-	if cluster.Pods, err = rollout.ForNewOSDs(ctx, c.Cache, cluster.Pods); err != nil {
+
+	cluster.Pods, err = rollout.ForNewOSDs(ctx, c.Cache, cluster.Pods)
+	if err != nil {
 		return scan.Observed{}, err
 	}
 	observed.Cluster = cluster.Pods
 	observed.AllowLoop = cluster.Settings.AllowLoopDevices
 	observed.MonHost = cluster.List.MonHost()
+
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {
 		return scan.Observed{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	resolver := selection.NewResolver(&cl.Spec, nodes.Items, cluster.Settings.HostnameLabel)
 	observed.Resolved = resolver.Nodes()
+
 	if err := c.readOSDObjects(ctx, cl, cluster, &observed); err != nil {
 		return scan.Observed{}, err
 	}
 	observed.Unscanned = scan.Unscanned(resolver, nodes.Items, observed.Slots)
+
+	// A cluster whose identity does not say for which CephCluster it was created counts as adopted.
 	if cluster.BootstrappedFor == "" {
-		if observed.Adoption, err = c.readAdoption(ctx, cl, nodes.Items, cluster.Settings.HostnameLabel, observed.Resolved.Nodes); err != nil {
+		observed.Adoption, err = c.readAdoption(ctx, cl, nodes.Items, cluster.Settings.HostnameLabel, observed.Resolved.Nodes)
+		if err != nil {
 			return scan.Observed{}, err
 		}
 	}
+
 	if !cluster.Settings.SkipTopologyCheck {
 		checked, err := refuseMisplaced(ctx, cluster.Ceph, resolver, observed)
 		if err != nil {
@@ -149,19 +160,24 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		}
 		observed.Resolved.Nodes = checked
 	}
+
 	c.findWipeableClusters(ctx, cl, &observed)
 	observed.Restarts = scan.Restarts(cl, observed, c.Operator.Created)
-	if observed.Volumes, err = reserved.ReadVolumes(ctx, c.Live, scan.Due(cl, observed), nodes.Items); err != nil {
+	observed.Volumes, err = reserved.ReadVolumes(ctx, c.Live, scan.Due(cl, observed), nodes.Items)
+	if err != nil {
 		return scan.Observed{}, err
 	}
-	if observed.Occupants, err = c.readOccupants(ctx, cl, cluster, observed); err != nil {
+	observed.Occupants, err = c.readOccupants(ctx, cl, cluster, observed)
+	if err != nil {
 		return scan.Observed{}, err
 	}
+
 	if observed.HasBootstrapKey {
 		return observed, nil // no need to query Ceph
 	}
-	if e, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity); err == nil {
-		observed.Users = []auth.Entity{e}
+	bootstrapUser, err := auth.New(cluster.Ceph).Get(ctx, spec.Bootstrap().Entity)
+	if err == nil {
+		observed.Users = []auth.Entity{bootstrapUser}
 	} else if !ceph.NotFound(err) {
 		observed.Unreachable = err.Error()
 	}
@@ -179,69 +195,79 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 	for i := range jobs.Items {
 		byName[jobs.Items[i].Name] = &jobs.Items[i]
 	}
+
 	statusMaps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
+
 	// Read live before a node's first scan: the cache does not include a Job of the same name
 	// created by another operator.
-	neverScanned := func(n selection.Node) bool {
-		return byName[spec.JobName(n.Name)] == nil && statusMaps[spec.StatusMap(n.Name)] == nil
+	neverScanned := func(node selection.Node) bool {
+		return byName[spec.JobName(node.Name)] == nil && statusMaps[spec.StatusMap(node.Name)] == nil
 	}
 	if slices.ContainsFunc(observed.Resolved.Nodes, neverScanned) {
-		if jobs, err = kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp}); err != nil {
+		jobs, err = kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
+		if err != nil {
 			return fmt.Errorf("listing prepare Jobs: %w", err)
 		}
 		for i := range jobs.Items {
 			byName[jobs.Items[i].Name] = &jobs.Items[i]
 		}
 	}
+
 	podsOf, err := c.preparePods(ctx, cl.Namespace)
 	if err != nil {
 		return err
 	}
-	for _, n := range observed.Resolved.Nodes {
-		if j := byName[spec.JobName(n.Name)]; j != nil && j.DeletionTimestamp == nil {
-			observed.Jobs[n.Name] = j
-			observed.Pods[n.Name] = podsOf[j.UID]
+
+	for _, node := range observed.Resolved.Nodes {
+		if job := byName[spec.JobName(node.Name)]; job != nil && job.DeletionTimestamp == nil {
+			observed.Jobs[node.Name] = job
+			observed.Pods[node.Name] = podsOf[job.UID]
 		}
-		if cm, ok := statusMaps[spec.StatusMap(n.Name)]; ok {
-			observed.Reports[n.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
+		if cm, ok := statusMaps[spec.StatusMap(node.Name)]; ok {
+			observed.Reports[node.Name], _ = kit.Memo(ctx, cm.Name, cm.ResourceVersion, func() (scan.Report, error) { return scan.ReadReport(cm), nil })
 		}
 	}
+
 	if err := c.readSlots(ctx, cl, cluster, observed); err != nil {
 		return err
 	}
 	if err := c.findLeftovers(ctx, cl, cluster, jobs.Items, statusMaps, observed); err != nil {
 		return err
 	}
-	var key corev1.Secret
-	if observed.HasBootstrapKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &key); err != nil {
+
+	var bootstrapKey corev1.Secret
+	observed.HasBootstrapKey, err = kube.Get(ctx, c.Cache, types.NamespacedName{Namespace: cl.Namespace, Name: spec.BootstrapSecret}, &bootstrapKey)
+	if err != nil {
 		return fmt.Errorf("reading the bootstrap key: %w", err)
 	}
-	if observed.Sets, err = c.readDeviceSets(ctx, cl, cluster, &key); err != nil {
+	observed.Sets, err = c.readDeviceSets(ctx, cl, cluster, &bootstrapKey)
+	if err != nil {
 		return err
 	}
+
 	if !cluster.Settings.EnableDiscovery || cluster.Settings.DisableHotplug {
 		return nil
 	}
-	found, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": "rook-discover"})
+	discovered, err := kube.List(ctx, c.Cache, &corev1.ConfigMapList{}, client.InNamespace(c.Operator.Namespace), client.MatchingLabels{"app": "rook-discover"})
 	if err != nil {
 		return fmt.Errorf("listing discovered devices: %w", err)
 	}
-	for _, cm := range found.Items {
+	for _, cm := range discovered.Items {
 		observed.DeviceHashes[strings.TrimPrefix(cm.Name, "local-device-")] = names.Hash(cm.Data["devices"])
 	}
 	return nil
 }
 
 // preparePods returns the pods of prepare Jobs, by Job UID.
-func (c *Provisioner) preparePods(ctx context.Context, ns string) (map[types.UID][]corev1.Pod, error) {
-	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(ns), client.MatchingLabels{"app": spec.PrepareApp}, kube.WithEndedPods{})
+func (c *Provisioner) preparePods(ctx context.Context, namespace string) (map[types.UID][]corev1.Pod, error) {
+	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.PrepareApp}, kube.WithEndedPods{})
 	byJob := map[types.UID][]corev1.Pod{}
 	for i := range list.Items {
-		for _, r := range list.Items[i].OwnerReferences {
-			byJob[r.UID] = append(byJob[r.UID], list.Items[i])
+		for _, owner := range list.Items[i].OwnerReferences {
+			byJob[owner.UID] = append(byJob[owner.UID], list.Items[i])
 		}
 	}
 	return byJob, err

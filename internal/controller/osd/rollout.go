@@ -26,10 +26,12 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	if err != nil {
 		return err
 	}
+
 	up := map[string]bool{}
 	for _, d := range observed.Decisions {
 		up[ceph.OSDName(d.ID)] = observed.OSDs[d.ID].Ceph.Up
 	}
+
 	var state *budget.State // read once for all batches
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
 		Type: names.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
@@ -39,13 +41,13 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 		Domains: func(ctx context.Context) (map[string]string, error) {
 			return readFailureDomains(ctx, commander, observed.Map)
 		},
-		MayStop: func(ctx context.Context, r budget.Request) (_ budget.Answer, err error) {
+		MayStop: func(ctx context.Context, request budget.Request) (_ budget.Answer, err error) {
 			if state == nil {
 				if state, err = c.Budget(ctx, cl, commander).OSDs(ctx); err != nil {
 					return budget.Answer{}, err
 				}
 			}
-			return observed.mayStop(ctx, cl, state, r)
+			return observed.mayStop(ctx, cl, state, request)
 		},
 		Note:          func() string { return budget.DescribePauses(observed.Map.Pools) },
 		FailureRecord: spec.FailedTemplateMap,
@@ -53,38 +55,46 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 	return err
 }
 
-// daemons lists the OSDs in ID order, including those that run but are not managed.
+// rolloutDaemons lists the OSDs in ID order, including those that run but are not managed.
 func (s *DaemonObserved) rolloutDaemons(ctx context.Context, commander ceph.Commander) ([]rollout.Daemon, error) {
 	byID := map[int]rollout.Daemon{}
-	for _, d := range s.Decisions {
-		daemon := rollout.Daemon{Name: ceph.OSDName(d.ID), Live: s.Deployments[d.ID], Recipe: s.Desired[d.ID], Retiring: s.OSDs[d.ID].Workload.Replacing}
-		if d.Action == plan.Rebuild {
+	for _, decision := range s.Decisions {
+		daemon := rollout.Daemon{
+			Name:     ceph.OSDName(decision.ID),
+			Live:     s.Deployments[decision.ID],
+			Recipe:   s.Desired[decision.ID],
+			Retiring: s.OSDs[decision.ID].Workload.Replacing,
+		}
+		if decision.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
-		if s.LeftoverPods[d.ID] == "" {
-			byID[d.ID] = daemon
+		if s.LeftoverPods[decision.ID] == "" {
+			byID[decision.ID] = daemon
 		}
 	}
+
+	// An unmanaged OSD has no desired Deployment, so its version comes from Ceph.
 	unmanaged := func(id int) bool { return s.OSDs[id].Ceph.Up && s.Desired[id] == nil && !s.OSDs[id].Workload.Replacing }
 	if slices.ContainsFunc(s.Map.OSDs, func(o cephosd.OSD) bool { return unmanaged(o.ID) }) {
-		all, err := cephosd.New(commander).Metadata(ctx)
+		allMetadata, err := cephosd.New(commander).Metadata(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("querying the versions of unmanaged OSDs: %w", err)
 		}
-		for _, m := range all {
-			if v, err := release.Parse(m.Version); err == nil && unmanaged(m.ID) {
-				byID[m.ID] = rollout.Daemon{Name: ceph.OSDName(m.ID), Live: s.Deployments[m.ID], Version: v}
+		for _, metadata := range allMetadata {
+			if version, err := release.Parse(metadata.Version); err == nil && unmanaged(metadata.ID) {
+				byID[metadata.ID] = rollout.Daemon{Name: ceph.OSDName(metadata.ID), Live: s.Deployments[metadata.ID], Version: version}
 			}
 		}
 	}
-	var out []rollout.Daemon
+
+	var daemons []rollout.Daemon
 	for _, id := range slices.Sorted(maps.Keys(byID)) {
-		out = append(out, byID[id])
+		daemons = append(daemons, byID[id])
 	}
-	return out, nil
+	return daemons, nil
 }
 
-func readFailureDomains(ctx context.Context, commander ceph.Commander, m cephosd.Map) (map[string]string, error) {
+func readFailureDomains(ctx context.Context, commander ceph.Commander, osdMap cephosd.Map) (map[string]string, error) {
 	tree, err := cephosd.New(commander).Tree(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading the OSD tree: %w", err)
@@ -93,20 +103,21 @@ func readFailureDomains(ctx context.Context, commander ceph.Commander, m cephosd
 	if err != nil {
 		return nil, fmt.Errorf("reading the CRUSH rules: %w", err)
 	}
-	return tree.Buckets(cephosd.FailureDomain(m.Pools, rules, tree)), nil
+	return tree.Buckets(cephosd.FailureDomain(osdMap.Pools, rules, tree)), nil
 }
 
 // mayStop adds the spec's upgrade settings to a request. It records in OverriddenRefusal a refusal that
 // they override.
-func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, r budget.Request) (budget.Answer, error) {
-	r.IgnorePGs = cl.Spec.SkipUpgradeChecks
-	r.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
-	answer, err := state.Ask(ctx, r)
+func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, request budget.Request) (budget.Answer, error) {
+	request.IgnorePGs = cl.Spec.SkipUpgradeChecks
+	request.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
+	answer, err := state.Ask(ctx, request)
+
 	okToStopFailed := answer.Refusal != nil && answer.Refusal.Reason == budget.ReasonOSD
-	if okToStopFailed && len(r.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
+	if okToStopFailed && len(request.Daemons) == 1 && continueAfterTimeout(cl, s.Now) {
 		s.OverriddenRefusal = answer.Refusal.Message
-		r.IgnorePGs = true
-		return state.Ask(ctx, r)
+		request.IgnorePGs = true
+		return state.Ask(ctx, request)
 	}
 	return answer, err
 }
@@ -119,19 +130,20 @@ func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 	return timedOut && cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
 }
 
-// roll adds the rollout to p. Its wait comes before all others, because continueAfterTimeout
-// depends on the reason.
-func addRollout(observed DaemonObserved, p *kit.Plan) {
-	r := observed.Rollout.Plan()
-	p.Apply = append(p.Apply, r.Apply...)
-	p.Delete = append(p.Delete, r.Delete...)
-	if observed.OverriddenRefusal != "" && len(r.Restart) > 0 {
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
+// addRollout adds the rollout to result. The rollout's wait comes before all others, because continueAfterTimeout depends on its reason.
+func addRollout(observed DaemonObserved, result *kit.Plan) {
+	rolloutPlan := observed.Rollout.Plan()
+	result.Apply = append(result.Apply, rolloutPlan.Apply...)
+	result.Delete = append(result.Delete, rolloutPlan.Delete...)
+
+	if observed.OverriddenRefusal != "" && len(rolloutPlan.Restart) > 0 {
+		result.Events = append(result.Events, kit.Event{Warning: true, Reason: "OSDUpdatedUnchecked",
 			Message: observed.OverriddenRefusal + "; restarting it anyway because spec.continueUpgradeAfterChecksEvenIfNotHealthy is set"})
 	}
-	if r.Wait != nil && p.Wait != nil {
-		r.Wait.Also = p.Wait.String()
-		r.Wait.For = min(r.Wait.For, p.Wait.For)
+
+	if rolloutPlan.Wait != nil && result.Wait != nil {
+		rolloutPlan.Wait.Also = result.Wait.String()
+		rolloutPlan.Wait.For = min(rolloutPlan.Wait.For, result.Wait.For)
 	}
-	p.Wait = cmp.Or(r.Wait, p.Wait)
+	result.Wait = cmp.Or(rolloutPlan.Wait, result.Wait)
 }

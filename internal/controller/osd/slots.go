@@ -32,21 +32,25 @@ const rescanAfterPrepare = 15 * time.Second
 
 // readSlots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
 func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
-	deps, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
+	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
-	observed.Slots = replaceplan.PendingByNode(deps)
+	observed.Slots = replaceplan.PendingByNode(deployments)
+
 	observed.OSDHosts = map[string]bool{}
 	observed.Unlabelled = map[string]bool{}
-	for _, d := range deps {
-		host := spec.HostOf(d)
+	for _, deployment := range deployments {
+		host := spec.HostOf(deployment)
 		observed.OSDHosts[host] = true
-		if d.Labels[names.FailureDomainLabel] != host {
+		if deployment.Labels[names.FailureDomainLabel] != host {
 			observed.Unlabelled[host] = true
 		}
 	}
-	observed.UnknownSlots = unknownSlots(ctx, cluster, deps, scan.IDs(slices.Concat(slices.Collect(maps.Values(observed.Slots))...)))
+
+	pending := slices.Concat(slices.Collect(maps.Values(observed.Slots))...)
+	observed.UnknownSlots = unknownSlots(ctx, cluster, deployments, scan.IDs(pending))
+
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace))
 	if err != nil {
 		return fmt.Errorf("listing the Jobs of replacements: %w", err)
@@ -56,6 +60,7 @@ func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, clu
 		return err
 	}
 	observed.DiskWriters = kube.DiskWriters(jobs.Items, writing.Items)
+
 	observed.Triggers, observed.Preparing = rescanTriggers(observed, jobs.Items)
 	return nil
 }
@@ -64,35 +69,42 @@ func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, clu
 func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[string]scan.Triggers, preparing map[string]bool) {
 	triggers = map[string]scan.Triggers{}
 	preparing = map[string]bool{}
+
 	// These hold the UIDs of ended Jobs: watches by Job name, attempts by host.
 	watches := map[string]string{}
 	attempts := map[string][]string{}
 	for i := range jobs {
-		j := &jobs[i]
-		host := j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		endedAt, _, _ := kube.JobEnd(j)
+		job := &jobs[i]
+		host := job.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		endedAt, _, _ := kube.JobEnd(job)
 		switch {
-		case j.Labels["app"] == spec.WatchApp && !endedAt.IsZero():
-			watches[j.Name] = string(j.UID)
-		case j.Labels["app"] != spec.MakeApp:
+		case job.Labels["app"] == spec.WatchApp && !endedAt.IsZero():
+			watches[job.Name] = string(job.UID)
+		case job.Labels["app"] != spec.MakeApp:
 			continue // not an attempt to prepare a replacement disk
 		case endedAt.IsZero():
 			preparing[host] = true
-		case j.Status.Succeeded == 0 || observed.Now.Sub(endedAt) > rescanAfterPrepare:
-			attempts[host] = append(attempts[host], string(j.UID))
+		case job.Status.Succeeded == 0 || observed.Now.Sub(endedAt) > rescanAfterPrepare:
+			attempts[host] = append(attempts[host], string(job.UID))
 		}
 	}
-	for _, n := range observed.Resolved.Nodes {
-		rep := observed.Reports[n.Name]
-		r := scan.Triggers{Slots: reports.PendingHash(observed.Slots[n.Name]), After: rep.Labels[names.AfterWatchLabel], Attempt: rep.Labels[names.AfterAttemptLabel]}
-		if uid := watches[spec.WatchName(n.Name)]; uid != "" {
-			r.After = uid
+
+	// Without an ended Job, a trigger keeps the value in the node's report, so that deleting a Job starts no scan.
+	for _, node := range observed.Resolved.Nodes {
+		report := observed.Reports[node.Name]
+		trigger := scan.Triggers{
+			Slots:   reports.PendingHash(observed.Slots[node.Name]),
+			After:   report.Labels[names.AfterWatchLabel],
+			Attempt: report.Labels[names.AfterAttemptLabel],
 		}
-		if a := attempts[n.Host]; len(a) > 0 {
-			slices.Sort(a)
-			r.Attempt = names.Hash(strings.Join(a, " "))
+		if uid := watches[spec.WatchName(node.Name)]; uid != "" {
+			trigger.After = uid
 		}
-		triggers[n.Name] = r
+		if uids := attempts[node.Host]; len(uids) > 0 {
+			slices.Sort(uids)
+			trigger.Attempt = names.Hash(strings.Join(uids, " "))
+		}
+		triggers[node.Name] = trigger
 	}
 	return triggers, preparing
 }
@@ -101,47 +113,54 @@ func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[s
 // have a disk but whose Deployment records no slot because annotations were removed manually.
 // Scanning such a node could turn the replacement disk into a new OSD. known lists the OSDs whose
 // slots are in the node's request.
-func unknownSlots(ctx context.Context, cluster access.Cluster, deps map[int]*appsv1.Deployment, known []int) map[string]string {
-	out := map[string]string{}
-	var m *cephosd.Map
-	for _, id := range slices.Sorted(maps.Keys(deps)) {
-		d := deps[id]
-		if slices.Contains(known, id) || !hasReplacement(d.Annotations) || d.Labels[names.PVCLabel] != "" {
+func unknownSlots(ctx context.Context, cluster access.Cluster, deployments map[int]*appsv1.Deployment, known []int) map[string]string {
+	messages := map[string]string{}
+	var osdMap *cephosd.Map
+	for _, id := range slices.Sorted(maps.Keys(deployments)) {
+		deployment := deployments[id]
+		if slices.Contains(known, id) || !hasReplacement(deployment.Annotations) || deployment.Labels[names.PVCLabel] != "" {
 			continue
 		}
-		if m == nil {
+
+		// Ceph is asked only if some OSD needs it.
+		if osdMap == nil {
 			got, why := readOSDMap(ctx, cluster)
 			if why != "" {
-				out[spec.HostOf(d)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
+				messages[spec.HostOf(deployment)] = fmt.Sprintf("osd.%d is being replaced, and its state cannot be read from Ceph: %s", id, why)
 				continue
 			}
-			m = &got
+			osdMap = &got
 		}
-		rec, recorded := reports.OnDeployment(d)
-		o, exists := m.Find(id)
-		if !exists && d.Annotations[names.ReplaceRefusedAnnotation] != "" && !spec.Replacing(d.Annotations) {
+
+		record, recorded := reports.OnDeployment(deployment)
+		inCeph, exists := osdMap.Find(id)
+		if !exists && deployment.Annotations[names.ReplaceRefusedAnnotation] != "" && !spec.Replacing(deployment.Annotations) {
 			continue // it was purged by hand, and its replacement is refused: no slot waits for a disk
 		}
-		hasOtherUUID := recorded && o.UUID != rec.UUID
-		if !exists || o.Destroyed() || hasOtherUUID {
-			out[spec.HostOf(d)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
+
+		hasOtherUUID := recorded && inCeph.UUID != record.UUID
+		if !exists || inCeph.Destroyed() || hasOtherUUID {
+			messages[spec.HostOf(deployment)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
 				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
+
 			// The own disk of an OSD that is migrated or rebuilt is blank for a moment, so it must not be scanned either.
-			if ops := spec.Requests(d.Annotations); len(ops) > 0 && (ops[0] != spec.Replace || spec.OnSameDisk(d.Annotations)) {
-				out[spec.HostOf(d)] = fmt.Sprintf("the %s of osd.%d has to finish first", ops[0].Noun(), id)
+			operations := spec.Requests(deployment.Annotations)
+			withoutSwap := len(operations) > 0 && (operations[0] != spec.Replace || spec.OnSameDisk(deployment.Annotations))
+			if withoutSwap {
+				messages[spec.HostOf(deployment)] = fmt.Sprintf("the %s of osd.%d has to finish first", operations[0].Noun(), id)
 			}
 		}
 	}
-	return out
+	return messages
 }
 
 // readOSDMap returns the OSD map, or why it could not be read.
-func readOSDMap(ctx context.Context, cluster access.Cluster) (m cephosd.Map, why string) {
-	m, err := cephosd.Recent(ctx, cluster.Recent())
+func readOSDMap(ctx context.Context, cluster access.Cluster) (osdMap cephosd.Map, why string) {
+	osdMap, err := cephosd.Recent(ctx, cluster.Recent())
 	if err != nil {
-		return m, err.Error()
+		return osdMap, err.Error()
 	}
-	return m, ""
+	return osdMap, ""
 }
 
 // hasReplacement reports whether a replacement is requested or in progress.
@@ -154,25 +173,28 @@ func hasReplacement(annotations map[string]string) bool {
 
 // Confirm implements kit.Confirmer.
 func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
-	a, ok := check.(scan.AllSlotsKnown)
+	slots, ok := check.(scan.AllSlotsKnown)
 	if !ok {
 		return nil, fmt.Errorf("unknown check %T", check)
 	}
+
 	cluster, err := c.Read(ctx, cl.Namespace)
 	if err != nil {
 		return nil, err
 	}
+
 	selector := client.MatchingLabels{}
-	if !a.Unlabelled {
-		selector[names.FailureDomainLabel] = a.Host
+	if !slots.Unlabelled {
+		selector[names.FailureDomainLabel] = slots.Host
 	}
-	mine, err := inventory.Deployments(ctx, c.Live, cl.Namespace, selector)
+	onHost, err := inventory.Deployments(ctx, c.Live, cl.Namespace, selector)
 	if err != nil {
 		return nil, err
 	}
-	maps.DeleteFunc(mine, func(_ int, d *appsv1.Deployment) bool { return spec.HostOf(d) != a.Host })
-	if w := unknownSlots(ctx, cluster, mine, a.Known)[a.Host]; w != "" {
-		return &kit.Wait{Reason: "ReplacingDisks", Message: w, For: time.Second}, nil
+	maps.DeleteFunc(onHost, func(_ int, d *appsv1.Deployment) bool { return spec.HostOf(d) != slots.Host })
+
+	if message := unknownSlots(ctx, cluster, onHost, slots.Known)[slots.Host]; message != "" {
+		return &kit.Wait{Reason: "ReplacingDisks", Message: message, For: time.Second}, nil
 	}
 	return nil, nil
 }

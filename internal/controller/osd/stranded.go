@@ -25,38 +25,45 @@ import (
 // It also finds those whose key the mons reject.
 func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	down := map[string]int{}
-	for _, d := range observed.Decisions {
-		if v := d.Record.Volumes; v != nil {
-			if _, err := observed.Sets.Sizes(v.PVCs); err != nil {
+	for _, decision := range observed.Decisions {
+		if volumes := decision.Record.Volumes; volumes != nil {
+			if _, err := observed.Sets.Sizes(volumes.PVCs); err != nil {
 				continue // a new pod could not use a deleted PVC
 			}
 		}
-		if k := observed.OSDs[d.ID].Ceph; d.Action == plan.Keep && k.Exists && !k.Up && !k.Destroyed {
-			down[strconv.Itoa(d.ID)] = d.ID
+
+		known := observed.OSDs[decision.ID].Ceph
+		isDown := known.Exists && !known.Up && !known.Destroyed
+		if decision.Action == plan.Keep && isDown {
+			down[strconv.Itoa(decision.ID)] = decision.ID
 		}
 	}
 	if len(down) == 0 {
 		return nil
 	}
+
 	list, err := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
 		return fmt.Errorf("listing the pods of OSDs: %w", err)
 	}
+
 	observed.KeyRejected = map[int]bool{}
 	for i := range list.Items {
-		p := &list.Items[i]
-		id, isDown := down[p.Labels[names.OSDIDLabel]]
+		pod := &list.Items[i]
+		id, isDown := down[pod.Labels[names.OSDIDLabel]]
 		if !isDown {
 			continue
 		}
-		if keyRejected(p) {
+
+		if keyRejected(pod) {
 			observed.KeyRejected[id] = true
 		}
+
 		// A cordoned node would get no new pod, while this one may still start, as when the disk returns under its old name.
-		n := observed.Nodes[p.Spec.NodeName]
-		takesNewPod := n != nil && kube.NodeReady(n) && !n.Spec.Unschedulable
-		if takesNewPod && cannotStart(p) {
-			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: p})
+		node := observed.Nodes[pod.Spec.NodeName]
+		takesNewPod := node != nil && kube.NodeReady(node) && !node.Spec.Unschedulable
+		if takesNewPod && cannotStart(pod) {
+			observed.Stranded = append(observed.Stranded, Stranded{ID: id, Pod: pod})
 		}
 	}
 	return nil
@@ -71,37 +78,41 @@ type Stranded struct {
 // cannotStart reports whether the OSD once ran in this pod but did not become ready after its last
 // restart. It is false for a new pod, which prevents a deletion loop: that pod's init container
 // retries until the disk appears.
-func cannotStart(p *corev1.Pod) bool {
+func cannotStart(pod *corev1.Pod) bool {
 	var unreadySince, initializedAt metav1.Time
-	for _, c := range p.Status.Conditions {
+	for _, condition := range pod.Status.Conditions {
 		switch {
-		case c.Type == corev1.PodReady && c.Status != corev1.ConditionTrue:
-			unreadySince = c.LastTransitionTime
-		case c.Type == corev1.PodInitialized && c.Status == corev1.ConditionTrue:
-			initializedAt = c.LastTransitionTime
+		case condition.Type == corev1.PodReady && condition.Status != corev1.ConditionTrue:
+			unreadySince = condition.LastTransitionTime
+		case condition.Type == corev1.PodInitialized && condition.Status == corev1.ConditionTrue:
+			initializedAt = condition.LastTransitionTime
 		}
 	}
+
 	wasReady := !initializedAt.IsZero() && unreadySince.After(initializedAt.Time)
-	i := slices.IndexFunc(p.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
-	if p.DeletionTimestamp != nil || i < 0 || !wasReady {
+	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
+	if pod.DeletionTimestamp != nil || i < 0 || !wasReady {
 		return false
 	}
-	s := p.Status.ContainerStatuses[i]
-	last := s.LastTerminationState.Terminated
-	crashLooping := s.State.Waiting != nil && s.State.Waiting.Reason == "CrashLoopBackOff"
+
+	status := pod.Status.ContainerStatuses[i]
+	last := status.LastTerminationState.Terminated
+	crashLooping := status.State.Waiting != nil && status.State.Waiting.Reason == "CrashLoopBackOff"
 	lastRunNeverReady := last != nil && !unreadySince.After(last.StartedAt.Time)
 	return crashLooping && lastRunNeverReady
 }
 
 // replaceStranded deletes stranded pods so that their Deployments recreate them.
-func replaceStranded(observed DaemonObserved, p *kit.Plan) {
-	for _, s := range observed.Stranded {
+func replaceStranded(observed DaemonObserved, result *kit.Plan) {
+	for _, stranded := range observed.Stranded {
+		pod := stranded.Pod
+
 		// The resourceVersion precondition spares a pod that has changed since: the OSD may have
 		// come up.
-		p.Delete = append(p.Delete, &corev1.Pod{
-			ObjectMeta: metav1.ObjectMeta{Namespace: s.Pod.Namespace, Name: s.Pod.Name, UID: s.Pod.UID, ResourceVersion: s.Pod.ResourceVersion},
+		result.Delete = append(result.Delete, &corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID, ResourceVersion: pod.ResourceVersion},
 		})
-		p.Events = append(p.Events, kit.Event{Warning: true, Reason: "OSDPodRecreated", Message: fmt.Sprintf(
-			"%s no longer starts in pod %s; recreating the pod because its device name may have changed", ceph.OSDName(s.ID), s.Pod.Name)})
+		result.Events = append(result.Events, kit.Event{Warning: true, Reason: "OSDPodRecreated", Message: fmt.Sprintf(
+			"%s no longer starts in pod %s; recreating the pod because its device name may have changed", ceph.OSDName(stranded.ID), pod.Name)})
 	}
 }

@@ -33,27 +33,31 @@ func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *se
 	placed := map[string]selection.Location{}
 	var hosts []string
 	mayConflict := false
-	for _, n := range nodes {
-		hosts = append(hosts, n.Host)
-		l, warning := resolver.Location(n.Host, resolver.CRUSHHost(n.Host))
-		hasTopologyLabels := len(l) > 2 || warning != "" // more than the root and the host
-		if observed.OSDHosts[n.Host] {
-			placed[l["host"]] = l // started, but possibly not in the tree yet
+	for _, node := range nodes {
+		hosts = append(hosts, node.Host)
+		location, warning := resolver.Location(node.Host, resolver.CRUSHHost(node.Host))
+		hasTopologyLabels := len(location) > 2 || warning != "" // more than the root and the host
+		if observed.OSDHosts[node.Host] {
+			placed[location["host"]] = location // started, but possibly not in the tree yet
 		} else if hasTopologyLabels {
 			mayConflict = true
 		}
 	}
+
+	// Only a node that has topology labels and no OSDs yet can be refused. If there is none, Ceph need not be asked.
 	if !mayConflict {
 		return nodes, nil
 	}
+
 	tree, err := readTree(ctx, commander)
 	if err != nil {
 		return nil, err
 	}
 	maps.Copy(placed, hostLocations(tree))
+
 	refused := resolver.Refusals(hosts, placed)
-	for i, n := range nodes {
-		if why := refused[n.Host]; why != "" {
+	for i, node := range nodes {
+		if why := refused[node.Host]; why != "" {
 			nodes[i].Refused = why
 			nodes[i].Selection = wire.Selection{}
 		}
@@ -75,24 +79,33 @@ type locator struct {
 }
 
 func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
-	l := locator{resolver: resolver, placed: hostLocations(s.Tree), namesake: map[string]string{}, bucketOf: map[int]string{}, formerName: map[string]string{}}
+	result := locator{
+		resolver:   resolver,
+		placed:     hostLocations(s.Tree),
+		namesake:   map[string]string{},
+		bucketOf:   map[int]string{},
+		formerName: map[string]string{},
+	}
+
 	for _, name := range sortedKeys(s.Nodes) {
 		host := s.Nodes[name].Labels[corev1.LabelHostname]
-		l.namesake[podspec.HostLabel(host)] = cmp.Or(l.namesake[podspec.HostLabel(host)], host)
-		l.namesake[resolver.CRUSHHost(host)] = host
+		result.namesake[podspec.HostLabel(host)] = cmp.Or(result.namesake[podspec.HostLabel(host)], host)
+		result.namesake[resolver.CRUSHHost(host)] = host
 	}
+
 	buckets := s.Tree.Buckets("host")
-	for _, d := range s.Decisions {
-		bucket := buckets[ceph.OSDName(d.ID)]
-		if bucket == "" || !s.OSDs[d.ID].Ceph.Booted {
+	for _, decision := range s.Decisions {
+		bucket := buckets[ceph.OSDName(decision.ID)]
+		if bucket == "" || !s.OSDs[decision.ID].Ceph.Booted {
 			continue
 		}
-		l.bucketOf[d.ID] = bucket
-		if other := l.namesake[bucket]; other == "" || other == d.Record.Host {
-			l.formerName[d.Record.Host] = bucket
+
+		result.bucketOf[decision.ID] = bucket
+		if other := result.namesake[bucket]; other == "" || other == decision.Record.Host {
+			result.formerName[decision.Record.Host] = bucket
 		}
 	}
-	return l
+	return result
 }
 
 // locate returns where Ceph has the OSD or its node. Labels count only for a node that Ceph does not have.
@@ -109,6 +122,7 @@ func (l locator) locate(id int, host string) (_ selection.Location, warning stri
 	return l.resolver.Location(host, l.resolver.CRUSHHost(host))
 }
 
+// hostLocations returns the location of each CRUSH host, by name.
 func hostLocations(tree cephosd.Tree) map[string]selection.Location {
 	parent := map[int]*cephosd.Node{}
 	for i := range tree.Nodes {
@@ -116,15 +130,16 @@ func hostLocations(tree cephosd.Tree) map[string]selection.Location {
 			parent[child] = &tree.Nodes[i]
 		}
 	}
-	out := map[string]selection.Location{}
-	for _, n := range tree.Nodes {
-		if n.Type == "host" {
-			l := selection.Location{"host": n.Name}
-			for p := parent[n.ID]; p != nil && l[p.Type] == ""; p = parent[p.ID] {
-				l[p.Type] = p.Name
+
+	locations := map[string]selection.Location{}
+	for _, node := range tree.Nodes {
+		if node.Type == "host" {
+			location := selection.Location{"host": node.Name}
+			for ancestor := parent[node.ID]; ancestor != nil && location[ancestor.Type] == ""; ancestor = parent[ancestor.ID] {
+				location[ancestor.Type] = ancestor.Name
 			}
-			out[n.Name] = l
+			locations[node.Name] = location
 		}
 	}
-	return out
+	return locations
 }

@@ -16,13 +16,14 @@ import (
 // upCondition returns the OSDsUp condition, which exists while an OSD is down, stopped, destroyed
 // or purged outside a replacement.
 func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition {
-	c := kit.Condition{Type: names.ConditionOSDsUp}
+	condition := kit.Condition{Type: names.ConditionOSDsUp}
 	var parts []string
 	add := func(reason, problem, hint string) {
-		c.Status = metav1.ConditionFalse
-		c.Reason = cmp.Or(c.Reason, reason)
+		condition.Status = metav1.ConditionFalse
+		condition.Reason = cmp.Or(condition.Reason, reason)
 		parts = append(parts, cephv1.WithHint(problem, hint))
 	}
+
 	if _, down := osdsNotUp(observed); len(down) > 0 {
 		hint := fmt.Sprintf("run kubectl castellan why osd.%d if this lasts", down[0])
 		if hours := cl.Spec.Storage.FlappingRestartIntervalHours; hours > 0 {
@@ -56,12 +57,17 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 			add("OSDDown", name+" is down and no node reports its disk", "attach the disk, or see "+names.DocsURL+"operations/troubleshooting.md#an-osd-is-down")
 		}
 	}
-	for _, m := range observed.Sets.Members {
-		if m.UUID != "" && m.FSID == observed.Cluster.FSID && m.Deployment == nil && observed.MapRead && observed.OSDs[m.ID].Ceph.UUID != m.UUID {
-			add("OSDPurged", fmt.Sprintf("PVC %s holds an osd.%d that Ceph no longer has", m.Volumes.Data, m.ID), keepDisk+"delete the OSD's PVCs to get a new OSD")
+
+	for _, member := range observed.Sets.Members {
+		preparedForCluster := member.UUID != "" && member.FSID == observed.Cluster.FSID
+		goneFromCeph := observed.MapRead && observed.OSDs[member.ID].Ceph.UUID != member.UUID
+		if preparedForCluster && member.Deployment == nil && goneFromCeph {
+			problem := fmt.Sprintf("PVC %s holds an osd.%d that Ceph no longer has", member.Volumes.Data, member.ID)
+			add("OSDPurged", problem, keepDisk+"delete the OSD's PVCs to get a new OSD")
 		}
 	}
-	c.Message = kit.FewOf(parts, "; ")
-	c.Hint = cephv1.HintOf(c.Message)
-	return c
+
+	condition.Message = kit.FewOf(parts, "; ")
+	condition.Hint = cephv1.HintOf(condition.Message)
+	return condition
 }
