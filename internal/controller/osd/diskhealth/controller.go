@@ -85,10 +85,12 @@ func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed
 	}
 
 	observed := Observed{Read: true}
-	if observed.Devices, err = readDevices(ctx, cluster.Ceph, uuids); err != nil {
+	observed.Devices, err = readDevices(ctx, cluster.Ceph, uuids)
+	if err != nil {
 		return Observed{}, err
 	}
-	if observed.IOErrors, err = readIOErrors(ctx, cluster.Ceph, uuids); err != nil {
+	observed.IOErrors, err = readIOErrors(ctx, cluster.Ceph, uuids)
+	if err != nil {
 		return Observed{}, err
 	}
 
@@ -104,31 +106,32 @@ func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed
 }
 
 // readDevices returns the disks of the OSDs in uuids, without their other daemons.
-func readDevices(ctx context.Context, c ceph.Commander, uuids map[int]string) ([]osd.Device, error) {
-	all, err := osd.New(c).Devices(ctx)
+func readDevices(ctx context.Context, commander ceph.Commander, uuids map[int]string) ([]osd.Device, error) {
+	all, err := osd.New(commander).Devices(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	var used []osd.Device
-	for _, d := range all {
-		d.Daemons = slices.DeleteFunc(d.Daemons, func(daemon string) bool {
+	for _, disk := range all {
+		disk.Daemons = slices.DeleteFunc(disk.Daemons, func(daemon string) bool {
 			id, isOSD := osd.IDOf(daemon)
 			return !isOSD || uuids[id] == ""
 		})
-		if len(d.Daemons) > 0 {
-			used = append(used, d)
+		if len(disk.Daemons) > 0 {
+			used = append(used, disk)
 		}
 	}
 	return used, nil
 }
 
 // readIOErrors returns the crashes from I/O errors of the OSDs in uuids.
-func readIOErrors(ctx context.Context, c ceph.Commander, uuids map[int]string) (map[int][]status.Crash, error) {
-	crashes, err := status.New(c).NewCrashes(ctx)
+func readIOErrors(ctx context.Context, commander ceph.Commander, uuids map[int]string) (map[int][]status.Crash, error) {
+	crashes, err := status.New(commander).NewCrashes(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	byOSD := map[int][]status.Crash{}
 	for _, crash := range crashes {
 		if id, isOSD := osd.IDOf(crash.Daemon); isOSD && uuids[id] != "" && crash.FromIOError() {
@@ -139,7 +142,7 @@ func readIOErrors(ctx context.Context, c ceph.Commander, uuids map[int]string) (
 	// A replacement keeps the OSD's ID. A crash of the old disk can be posted late, and must not count against the new disk.
 	for id, own := range byOSD {
 		created, err := kit.Memo(ctx, ceph.OSDName(id), uuids[id], func() (time.Time, error) {
-			metadata, err := osd.New(c).MetadataOf(ctx, id)
+			metadata, err := osd.New(commander).MetadataOf(ctx, id)
 			return metadata.Created(), err
 		})
 		if err != nil && !ceph.NotFound(err) {
@@ -163,7 +166,7 @@ func hasInactivePGs(cl *cephv1.CephCluster) bool {
 var errDue = errors.New("the disk's samples have not been read in this period")
 
 // readVerdicts returns the verdicts of this period. The disks are read in turn, one in each reconcile if mayRead is true.
-func readVerdicts(ctx context.Context, c ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
+func readVerdicts(ctx context.Context, commander ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
 	now := kit.Now(ctx)
 	period := now.Truncate(smartPeriod).Unix()
 
@@ -173,28 +176,28 @@ func readVerdicts(ctx context.Context, c ceph.Commander, devices []osd.Device, m
 	verdicts := map[string]verdict{}
 	for i := range devices {
 		id := devices[(first+i)%len(devices)].ID
-		v, err := kit.Memo(ctx, id, period, func() (verdict, error) {
+		result, err := kit.Memo(ctx, id, period, func() (verdict, error) {
 			if !mayRead {
 				return noVerdict, errDue
 			}
 			mayRead = false
-			return readVerdict(ctx, c, id, now), nil
+			return readVerdict(ctx, commander, id, now), nil
 		})
 		if err != nil {
 			break // neither this disk nor the later ones have had their turn
 		}
-		verdicts[id] = v
+		verdicts[id] = result
 
 		// A few hung commands block every other command to the mgr (package conn), so the first ends this period's reads.
-		if v == unanswered {
+		if result == unanswered {
 			mayRead = false
 		}
 	}
 	return verdicts
 }
 
-func readVerdict(ctx context.Context, c ceph.Commander, deviceID string, now time.Time) verdict {
-	samples, err := osd.New(c).SMARTSamples(ctx, deviceID)
+func readVerdict(ctx context.Context, commander ceph.Commander, deviceID string, now time.Time) verdict {
+	samples, err := osd.New(commander).SMARTSamples(ctx, deviceID)
 	if err == nil {
 		return verdictOf(samples, now)
 	}

@@ -39,13 +39,13 @@ const (
 // verdictOf judges samples, which are sorted oldest first. A dying disk often stops answering smartctl, so a
 // failure counts until the disk passes again, and a pass counts only while it is the newest sample.
 func verdictOf(samples []osd.SMARTSample, now time.Time) verdict {
-	for i, s := range slices.Backward(samples) {
+	for i, sample := range slices.Backward(samples) {
 		switch {
-		case s.Passed == nil:
+		case sample.Passed == nil:
 			continue
-		case !*s.Passed:
+		case !*sample.Passed:
 			return failed
-		case i == len(samples)-1 && now.Sub(s.Time) <= maxPassAge:
+		case i == len(samples)-1 && now.Sub(sample.Time) <= maxPassAge:
 			return passed
 		}
 		return noVerdict
@@ -56,30 +56,30 @@ func verdictOf(samples []osd.SMARTSample, now time.Time) verdict {
 // report returns status.diskHealth. A disk whose samples were not read keeps its verdict in previous.
 func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 	failedBefore := map[string]bool{}
-	for _, d := range previous.Failing {
-		failedBefore[d.DeviceID] = d.SMARTFailed
+	for _, disk := range previous.Failing {
+		failedBefore[disk.DeviceID] = disk.SMARTFailed
 	}
 	deviceCount := map[int]int{}
-	for _, d := range observed.Devices {
-		for _, id := range d.OSDs() {
+	for _, disk := range observed.Devices {
+		for _, id := range disk.OSDs() {
 			deviceCount[id]++
 		}
 	}
 
 	var health cephv1.DiskHealth
 	failing := failingDisks{}
-	for _, d := range observed.Devices {
-		v, read := observed.Verdicts[d.ID]
-		noNews := !read || v == unreadable || v == unanswered
-		smartFailed := v == failed || (noNews && failedBefore[d.ID])
-		wear, hasWear := d.WearPercent()
+	for _, disk := range observed.Devices {
+		result, read := observed.Verdicts[disk.ID]
+		noNews := !read || result == unreadable || result == unanswered
+		smartFailed := result == failed || (noNews && failedBefore[disk.ID])
+		wear, hasWear := disk.WearPercent()
 
-		for _, id := range d.OSDs() {
+		for _, id := range disk.OSDs() {
 			record := observed.OSDs[id].CurrentDisk()
-			part, metadata := partOn(d, record, deviceCount[id])
+			part, metadata := partOn(disk, record, deviceCount[id])
 			if smartFailed || wear >= cephv1.WornOutPercent {
-				entry := failing.add(id, record, identify(d, part), metadata)
-				entry.DeviceID = d.ID
+				entry := failing.add(id, record, identify(disk, part), metadata)
+				entry.DeviceID = disk.ID
 				entry.SMARTFailed = smartFailed
 				entry.WearPercent = wear
 			}
@@ -89,7 +89,7 @@ func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 				continue
 			}
 			_, passedBefore := slices.BinarySearch(previous.SMARTPassed, id)
-			if v == passed || (!read && passedBefore) {
+			if result == passed || (!read && passedBefore) {
 				health.SMARTPassed = append(health.SMARTPassed, id)
 			}
 			if hasWear {
@@ -114,25 +114,25 @@ func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 }
 
 // partOn returns the part of an OSD that is on a disk, or nil if that is not certain. The OSD has deviceCount disks in Ceph.
-func partOn(d osd.Device, r reports.Record, deviceCount int) (_ *wire.Part, metadata bool) {
-	for i, part := range []*wire.Part{&r.Data, r.DB, r.WAL} {
-		if part != nil && (hasSerial(d, *part) || inSlot(d, *part)) {
+func partOn(disk osd.Device, record reports.Record, deviceCount int) (_ *wire.Part, metadata bool) {
+	for i, part := range []*wire.Part{&record.Data, record.DB, record.WAL} {
+		if part != nil && (hasSerial(disk, *part) || inSlot(disk, *part)) {
 			return part, i > 0
 		}
 	}
-	if deviceCount == 1 && r.DB == nil && r.WAL == nil {
-		return &r.Data, false
+	if deviceCount == 1 && record.DB == nil && record.WAL == nil {
+		return &record.Data, false
 	}
 	return nil, false
 }
 
-func hasSerial(d osd.Device, p wire.Part) bool {
-	return p.Serial != "" && strings.HasSuffix("_"+d.ID, "_"+strings.ReplaceAll(p.Serial, " ", "_"))
+func hasSerial(disk osd.Device, part wire.Part) bool {
+	return part.Serial != "" && strings.HasSuffix("_"+disk.ID, "_"+strings.ReplaceAll(part.Serial, " ", "_"))
 }
 
-func inSlot(d osd.Device, p wire.Part) bool {
-	for _, at := range d.Location {
-		if at.Path != "" && at.Path == wholeDisk(p.ByPath) {
+func inSlot(disk osd.Device, part wire.Part) bool {
+	for _, at := range disk.Location {
+		if at.Path != "" && at.Path == wholeDisk(part.ByPath) {
 			return true
 		}
 	}
@@ -145,37 +145,37 @@ var partitionSuffix = regexp.MustCompile(`-part\d+$`)
 func wholeDisk(link string) string { return partitionSuffix.ReplaceAllString(link, "") }
 
 // partAt returns the part of an OSD behind one of its files, or nil if that is not certain. file is "" if it is unknown.
-func partAt(file string, r reports.Record) (_ *wire.Part, metadata bool) {
+func partAt(file string, record reports.Record) (_ *wire.Part, metadata bool) {
 	switch path.Base(file) {
 	case "block.db":
-		return r.DB, true
+		return record.DB, true
 	case "block.wal":
-		return r.WAL, true
+		return record.WAL, true
 	}
-	if file == "" && (r.DB != nil || r.WAL != nil) {
+	if file == "" && (record.DB != nil || record.WAL != nil) {
 		return nil, false
 	}
-	return &r.Data, false
+	return &record.Data, false
 }
 
 // describe returns the disk below a part, which may be nil.
-func describe(p *wire.Part) cephv1.OSDDisk {
-	if p == nil {
+func describe(part *wire.Part) cephv1.OSDDisk {
+	if part == nil {
 		return cephv1.OSDDisk{}
 	}
 	return cephv1.OSDDisk{
-		Serial: p.Serial, Model: p.Model,
-		Path: cmp.Or(wholeDisk(p.ByPath), wholeDisk(p.ByID), p.Path),
-		Slot: cmp.Or(device.Place(p.Enclosure, p.Bay), p.Slot),
+		Serial: part.Serial, Model: part.Model,
+		Path: cmp.Or(wholeDisk(part.ByPath), wholeDisk(part.ByID), part.Path),
+		Slot: cmp.Or(device.Place(part.Enclosure, part.Bay), part.Slot),
 	}
 }
 
 // identify describes the disk that Ceph has a verdict on. If the node knows another serial number or none, Ceph's ID
 // takes its place, so that the verdict never names another disk.
-func identify(d osd.Device, p *wire.Part) cephv1.OSDDisk {
-	disk := describe(p)
-	if p == nil || !hasSerial(d, *p) {
-		disk.Serial = d.ID
+func identify(cephDevice osd.Device, part *wire.Part) cephv1.OSDDisk {
+	disk := describe(part)
+	if part == nil || !hasSerial(cephDevice, *part) {
+		disk.Serial = cephDevice.ID
 	}
 	return disk
 }
@@ -186,13 +186,13 @@ type failingDisks map[diskKey]*cephv1.FailingDisk
 type diskKey struct{ node, disk string }
 
 // add returns the entry of a disk, with the OSD in it.
-func (all failingDisks) add(id int, r reports.Record, disk cephv1.OSDDisk, metadata bool) *cephv1.FailingDisk {
-	node := r.Node
-	if r.OnPVC() {
-		node = r.Host // a portable OSD has none
+func (all failingDisks) add(id int, record reports.Record, disk cephv1.OSDDisk, metadata bool) *cephv1.FailingDisk {
+	node := record.Node
+	if record.OnPVC() {
+		node = record.Host // a portable OSD has none
 	}
 	key := diskKey{node, cmp.Or(disk.Path, disk.Serial, strconv.Itoa(id))}
-	if r.OnPVC() {
+	if record.OnPVC() {
 		key.disk = cmp.Or(disk.Serial, strconv.Itoa(id)) // the volumes of different OSDs can have the same path
 	}
 
@@ -213,12 +213,14 @@ func (all failingDisks) list() []cephv1.FailingDisk {
 	for _, entry := range all {
 		list = append(list, *entry)
 	}
+
 	rank := func(d cephv1.FailingDisk) int {
 		if d.SMARTFailed || d.IOErrorCrashes > 0 {
 			return 0
 		}
 		return 1
 	}
+
 	slices.SortFunc(list, func(a, b cephv1.FailingDisk) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), slices.Compare(a.OSDs, b.OSDs), cmp.Compare(a.Path, b.Path), cmp.Compare(a.Serial, b.Serial))
 	})
