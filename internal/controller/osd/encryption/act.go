@@ -45,17 +45,17 @@ type change struct {
 func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 
 // erase returns the action that runs a change and then deletes the Secret of a discarded key.
-func erase(a change) kit.Action {
-	a.what = "deleting"
+func erase(update change) kit.Action {
+	update.what = "deleting"
 
 	// The change removes the finalizer, which would otherwise keep the deleted Secret.
-	a.secret = a.secret.DeepCopy()
-	controllerutil.RemoveFinalizer(a.secret, names.DisasterProtectionFinalizer)
+	update.secret = update.secret.DeepCopy()
+	controllerutil.RemoveFinalizer(update.secret, names.DisasterProtectionFinalizer)
 
 	// The Secret may hold the only copy of the key, so the API server must confirm first that its PVC and OSD are gone.
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: a.secret.Namespace, Name: a.secret.Name, UID: a.secret.UID}}
-	steps := []kit.Action{a, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
-	return kit.Confirmed{Check: volumeGone(a.pvc), Then: kit.Sequence{What: a.String(), Steps: steps}}
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: update.secret.Namespace, Name: update.secret.Name, UID: update.secret.UID}}
+	steps := []kit.Action{update, kit.Delete{Object: secret, IgnoreSkipLabel: true}}
+	return kit.Confirmed{Check: volumeGone(update.pvc), Then: kit.Sequence{What: update.String(), Steps: steps}}
 }
 
 // volumeGone checks that neither the PVC of this name nor a Deployment that uses it exists.
@@ -64,7 +64,7 @@ type volumeGone string
 func (v volumeGone) String() string { return "PVC " + string(v) + " and its Deployments are deleted" }
 
 // operation changes the store, and then the record in memory. It must be idempotent.
-type operation func(ctx context.Context, t *transaction) error
+type operation func(ctx context.Context, tx *transaction) error
 
 type transaction struct {
 	*change
@@ -75,7 +75,8 @@ type transaction struct {
 
 // put stores a key and reads it back.
 func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id string, err error) {
-	if err := kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) }); err != nil {
+	err = kit.Step(ctx, "kms", "storing "+ref.Name, func(ctx context.Context) error { return t.store.Put(ctx, ref.Name, key) })
+	if err != nil {
 		return "", err
 	}
 
@@ -128,77 +129,77 @@ func (t *transaction) setCurrent(fingerprint string) {
 
 // storeCurrent records the fingerprint of the current key. It generates the key first if the record is new and the store has
 // none.
-func storeCurrent(ctx context.Context, t *transaction) error {
-	fingerprint, err := t.ensure(ctx, &t.record.Current, t.record.New)
-	t.setCurrent(fingerprint)
+func storeCurrent(ctx context.Context, tx *transaction) error {
+	fingerprint, err := tx.ensure(ctx, &tx.record.Current, tx.record.New)
+	tx.setCurrent(fingerprint)
 	return err
 }
 
 // move checks that the record's new settings return the same keys, and drops the Secret's own copy.
-func move(ctx context.Context, t *transaction) error {
-	if err := verify(ctx, t.store, t.secret, t.record); err != nil {
+func move(ctx context.Context, tx *transaction) error {
+	if err := verify(ctx, tx.store, tx.secret, tx.record); err != nil {
 		return err
 	}
-	if t.record.Next != nil {
+	if tx.record.Next != nil {
 		return nil // a rotation is under way
 	}
 
-	fingerprint, err := t.ensure(ctx, &t.record.Current, false)
+	fingerprint, err := tx.ensure(ctx, &tx.record.Current, false)
 
 	// The Secret gives up its copy only if the KMS has just returned the very same key.
-	inKMS := t.record.KMS.Provider() != kms.Secrets
-	if inKMS && wire.Fingerprint(string(t.secret.Data[osdkey.KeyField])) == fingerprint {
-		delete(t.secret.Data, osdkey.KeyField)
+	inKMS := tx.record.KMS.Provider() != kms.Secrets
+	if inKMS && wire.Fingerprint(string(tx.secret.Data[osdkey.KeyField])) == fingerprint {
+		delete(tx.secret.Data, osdkey.KeyField)
 	}
 
-	t.setCurrent(fingerprint)
+	tx.setCurrent(fingerprint)
 	return err
 }
 
 // nameNext begins a rotation. It skips the names that are taken, whose keys may have been revoked.
-func nameNext(ctx context.Context, t *transaction) error {
-	_, unused, err := t.record.Later(ctx, t.store)
+func nameNext(ctx context.Context, tx *transaction) error {
+	_, unused, err := tx.record.Later(ctx, tx.store)
 	if err != nil {
 		return err
 	}
 
-	t.record.Next = &unused
-	t.record.Since = t.now.UTC()
-	delete(t.secret.Data, osdkey.NextField)
+	tx.record.Next = &unused
+	tx.record.Since = tx.now.UTC()
+	delete(tx.secret.Data, osdkey.NextField)
 	return nil
 }
 
 // storeNext generates the key that nameNext has named, unless it is stored already, and records its fingerprint.
-func storeNext(ctx context.Context, t *transaction) (err error) {
+func storeNext(ctx context.Context, tx *transaction) (err error) {
 	// The Ref is copied because ensure writes to it, and the observed record points to it too.
-	t.record.Next = new(*t.record.Next)
-	t.record.NextFingerprint, err = t.ensure(ctx, t.record.Next, true)
+	tx.record.Next = new(*tx.record.Next)
+	tx.record.NextFingerprint, err = tx.ensure(ctx, tx.record.Next, true)
 	return err
 }
 
 // promote makes the next key the current one. In a KMS, the replaced key stays as it is.
-func promote(ctx context.Context, t *transaction) error {
-	record := &t.record
+func promote(ctx context.Context, tx *transaction) error {
+	record := &tx.record
 
 	// The record is about to forget the current key, so the next key must still be the one that the Job has installed.
-	key, _, err := getKey(ctx, t.store, *record.Next, record.NextFingerprint)
+	key, _, err := getKey(ctx, tx.store, *record.Next, record.NextFingerprint)
 	if err != nil {
 		return err
 	}
 
 	if record.KMS.Provider() == kms.Secrets {
-		t.secret.Data[osdkey.KeyField] = []byte(key)
-		delete(t.secret.Data, osdkey.NextField)
+		tx.secret.Data[osdkey.KeyField] = []byte(key)
+		delete(tx.secret.Data, osdkey.NextField)
 	} else {
 		record.Current = *record.Next
 	}
-	t.setCurrent(record.NextFingerprint)
-	setChecked(&t.secret.ObjectMeta, record.Since) // by the rotation's Job
+	tx.setCurrent(record.NextFingerprint)
+	setChecked(&tx.secret.ObjectMeta, record.Since) // by the rotation's Job
 
 	record.Next = nil
 	record.NextFingerprint = ""
 	record.NextInstalled = false
-	record.Rotated = t.now.UTC()
+	record.Rotated = tx.now.UTC()
 	return nil
 }
 
@@ -256,7 +257,8 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 	}
 
 	// The record and the keys in the Secret change in one write, so that a crash cannot separate them.
-	if update.secret.Data[osdkey.RecordField], err = json.Marshal(update.record); err != nil {
+	update.secret.Data[osdkey.RecordField], err = json.Marshal(update.record)
+	if err != nil {
 		return err
 	}
 
@@ -268,16 +270,16 @@ func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.A
 }
 
 // operate runs the change's operation, if it has one, on the store that its record names.
-func (c *Controller) operate(ctx context.Context, a *change) error {
-	if a.op == nil {
+func (c *Controller) operate(ctx context.Context, update *change) error {
+	if update.op == nil {
 		return nil
 	}
 
-	store, err := a.record.Open(ctx, c.KMS, a.secret.Data)
+	store, err := update.record.Open(ctx, c.KMS, update.secret.Data)
 	if err != nil {
 		return err
 	}
 	defer store.Close(ctx)
 
-	return a.op(ctx, &transaction{a, store, cmp.Or(c.Random, rand.Reader), kit.Now(ctx)})
+	return update.op(ctx, &transaction{update, store, cmp.Or(c.Random, rand.Reader), kit.Now(ctx)})
 }

@@ -115,77 +115,80 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller. The keys of OSDs on PVCs do not depend on Ceph.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	o := Observed{Now: kit.Now(ctx)}
+	observed := Observed{Now: kit.Now(ctx)}
 
 	// The keys belong to the namespace's active CephCluster. Any other must not touch them.
 	active, err := access.Active(ctx, c.Cache, cl.Namespace)
 	if err != nil {
-		return o, err
+		return observed, err
 	}
 	if active == nil || active.UID != cl.UID {
-		return o, nil
+		return observed, nil
 	}
 
-	if err := c.findKeys(ctx, cl, &o); err != nil {
-		return o, err
+	if err := c.findKeys(ctx, cl, &observed); err != nil {
+		return observed, err
 	}
 
 	// A deleted Secret is brought back before any other step, because only its finalizer still keeps it.
-	if o.Recreate, err = c.recreateDeletedSecret(ctx, cl, o.Keys); err != nil {
-		return o, err
+	observed.Recreate, err = c.recreateDeletedSecret(ctx, cl, observed.Keys)
+	if err != nil {
+		return observed, err
 	}
-	if o.Recreate != nil {
-		return o, nil
+	if observed.Recreate != nil {
+		return observed, nil
 	}
 
-	if o.Hosts, err = c.observeHostKeys(ctx, cl); err != nil {
-		return o, err
+	observed.Hosts, err = c.observeHostKeys(ctx, cl)
+	if err != nil {
+		return observed, err
 	}
 
 	// A KMS is probed before it has a key, so that a migration to encryption can wait instead of destroying an OSD whose
 	// successor would get no key.
-	if kmsAwaitsFirstKey(cl, o.Keys) {
-		o.Probe = &reading{}
-	} else if len(o.Keys) == 0 {
-		return o, nil
+	if kmsAwaitsFirstKey(cl, observed.Keys) {
+		observed.Probe = &reading{}
+	} else if len(observed.Keys) == 0 {
+		return observed, nil
 	}
 
 	// Invalid settings do not end the reconcile: each key is still read with the settings in its own record.
 	settings := cl.Spec.Security.KeyManagementService
 	desired, err := kit.Unwatched(ctx, "credentials", func() (kms.Config, error) {
 		return kms.Resolve(settings.ConnectionDetails, settings.TokenSecretName, func(name string) (map[string][]byte, error) {
-			var s corev1.Secret
-			_, err := kube.Get(ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: name}, &s)
-			return s.Data, err
+			var secret corev1.Secret
+			_, err := kube.Get(ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: name}, &secret)
+			return secret.Data, err
 		})
 	})
-	o.Desired = desired
+	observed.Desired = desired
 	if err != nil {
-		o.Invalid = err.Error()
+		observed.Invalid = err.Error()
 	}
 
-	c.readKeys(ctx, &o)
-	for _, k := range o.Keys {
-		if k.needsTest(o.Desired) {
-			if k.Proposed, err = json.Marshal(k.movedTo(o.Desired)); err != nil {
-				return o, err
+	c.readKeys(ctx, &observed)
+	for _, key := range observed.Keys {
+		if key.needsTest(observed.Desired) {
+			key.Proposed, err = json.Marshal(key.movedTo(observed.Desired))
+			if err != nil {
+				return observed, err
 			}
 		}
 	}
 
 	// The rest is needed only for Jobs, and a cluster that is stopping starts none.
 	if access.Stopping(cl) {
-		return o, nil
+		return observed, nil
 	}
 
 	rotations := []client.ListOption{client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.RotationApp}}
 	jobs, jobsErr := kube.List(ctx, c.Cache, &batchv1.JobList{}, rotations...)
 	pods, podsErr := kube.List(ctx, c.Cache, &corev1.PodList{}, append(rotations, kube.WithEndedPods{})...)
 	cluster, err := c.Open(ctx, cl)
-	o.Jobs = jobs.Items
-	o.Pods = pods.Items
-	o.Cluster = cluster.Pods
-	return o, errors.Join(jobsErr, podsErr, err)
+	observed.Jobs = jobs.Items
+	observed.Pods = pods.Items
+	observed.Cluster = cluster.Pods
+	return observed, errors.Join(jobsErr, podsErr, err)
 }
 
 // kmsAwaitsFirstKey reports whether the spec has a KMS and an encrypted device set, but no key is in use yet.
@@ -198,9 +201,9 @@ func kmsAwaitsFirstKey(cl *cephv1.CephCluster, keys []*key) bool {
 // recreateDeletedSecret returns the action that recreates the Secret of a key that is in use, or nil.
 func (c *Controller) recreateDeletedSecret(ctx context.Context, cl *cephv1.CephCluster, keys []*key) (kit.Action, error) {
 	var secrets []kit.Object
-	for _, k := range keys {
-		if cl.DeletionTimestamp == nil && k.Secret != nil && k.inUse() && !osdkey.Discarded(k.Secret) {
-			secrets = append(secrets, k.Secret)
+	for _, key := range keys {
+		if cl.DeletionTimestamp == nil && key.Secret != nil && key.inUse() && !osdkey.Discarded(key.Secret) {
+			secrets = append(secrets, key.Secret)
 		}
 	}
 
@@ -215,14 +218,14 @@ type inventory struct {
 }
 
 // listInventory reads the objects with names.OwnedLabel, or those without.
-func listInventory(ctx context.Context, from client.Reader, namespace string, owned bool) (in inventory, err error) {
+func listInventory(ctx context.Context, from client.Reader, namespace string, owned bool) (found inventory, err error) {
 	ownership := names.OwnedLabel
 	if !owned {
 		ownership = "!" + ownership
 	}
 
-	read := func(into client.ObjectList, also string) error {
-		selector, err := labels.Parse(ownership + also)
+	read := func(into client.ObjectList, requirements string) error {
+		selector, err := labels.Parse(ownership + requirements)
 		if err == nil {
 			_, err = kube.List(ctx, from, into, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: selector})
 		}
@@ -230,11 +233,11 @@ func listInventory(ctx context.Context, from client.Reader, namespace string, ow
 	}
 
 	// Only Rook rotates keys with CronJobs, so none is listed among the operator's own objects.
-	err = errors.Join(read(&in.secrets, ","+osdkey.PVCLabel), read(&in.deployments, ",app="+spec.App+","+names.PVCLabel))
+	err = errors.Join(read(&found.secrets, ","+osdkey.PVCLabel), read(&found.deployments, ",app="+spec.App+","+names.PVCLabel))
 	if err == nil && !owned {
-		err = read(&in.cronJobs, "")
+		err = read(&found.cronJobs, "")
 	}
-	return in, err
+	return found, err
 }
 
 // livePVC returns a PVC, or nil if it is absent or being deleted. A finished pod can delay the
@@ -247,8 +250,8 @@ func (c *Controller) livePVC(ctx context.Context, namespace, name string) (*core
 	return claim, nil
 }
 
-// findKeys sets o.Keys from the Secrets, PVCs and Deployments of both operators, and o.CronJobs.
-func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Observed) error {
+// findKeys sets observed.Keys from the Secrets, PVCs and Deployments of both operators, and observed.CronJobs.
+func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	claims, claimsErr := kube.List(ctx, c.Cache, &corev1.PersistentVolumeClaimList{},
 		client.InNamespace(cl.Namespace), client.HasLabels{names.DeviceSetPVCIDLabel})
 	own, err := listInventory(ctx, c.Cache, cl.Namespace, true)
@@ -281,7 +284,7 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 	}
 
 	for _, claim := range claims.Items {
-		if r, ok := deviceset.RecordOf(&claim); ok && r.Encrypted {
+		if record, ok := deviceset.RecordOf(&claim); ok && record.Encrypted {
 			keyOf(claim.Name).Claim = &claim
 		}
 	}
@@ -299,28 +302,30 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, o *Ob
 	}
 
 	for _, pvc := range slices.Sorted(maps.Keys(keys)) {
-		k := keys[pvc]
-		if k.Secret == nil { // it may have been restored without labels
-			if k.Secret, err = kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: osdkey.SecretName(pvc)}); err != nil {
+		key := keys[pvc]
+		if key.Secret == nil { // it may have been restored without labels
+			key.Secret, err = kube.Lookup[corev1.Secret](ctx, c.Live, kit.Key{Namespace: cl.Namespace, Name: osdkey.SecretName(pvc)})
+			if err != nil {
 				return err
 			}
 		}
 
 		// A missing Secret may lead to a new key, and a discarded one to a deletion. Neither decision may rest on a cached PVC.
-		if k.Secret == nil || osdkey.Discarded(k.Secret) {
-			if k.Claim, err = c.livePVC(ctx, cl.Namespace, pvc); err != nil {
+		if key.Secret == nil || osdkey.Discarded(key.Secret) {
+			key.Claim, err = c.livePVC(ctx, cl.Namespace, pvc)
+			if err != nil {
 				return err
 			}
 		}
 
-		if k.Secret != nil || k.Claim != nil {
-			o.Keys = append(o.Keys, k)
+		if key.Secret != nil || key.Claim != nil {
+			observed.Keys = append(observed.Keys, key)
 		}
 	}
 
 	for _, cron := range rook.cronJobs.Items {
 		if strings.HasPrefix(cron.Name, spec.RotationApp+"-") {
-			o.CronJobs = append(o.CronJobs, cron)
+			observed.CronJobs = append(observed.CronJobs, cron)
 		}
 	}
 	return nil

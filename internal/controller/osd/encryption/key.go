@@ -60,11 +60,11 @@ func (k *key) hasRookPod() bool { return k.OSD != nil && len(spec.Mappings(k.OSD
 
 // podTriesBothKeys reports whether the OSD has a pod that tries both the current and the next key.
 func (k *key) podTriesBothKeys() bool {
-	d := k.OSD
-	if d == nil || k.hasRookPod() || kube.Skipped(d) {
+	deployment := k.OSD
+	if deployment == nil || k.hasRookPod() || kube.Skipped(deployment) {
 		return false
 	}
-	return d.Status.ObservedGeneration >= d.Generation && d.Status.UpdatedReplicas > 0
+	return deployment.Status.ObservedGeneration >= deployment.Generation && deployment.Status.UpdatedReplicas > 0
 }
 
 func (k *key) running() bool { return k.podTriesBothKeys() && k.OSD.Status.ReadyReplicas > 0 }

@@ -79,56 +79,58 @@ type planner struct {
 
 // Teardown implements kit.Controller. It keeps credentials current and deletes discarded keys.
 // Deleting the CephCluster does not by itself discard any.
-func (c *Controller) Teardown(cl *cephv1.CephCluster, o Observed) kit.Plan { return c.Plan(cl, o) }
-
-// Plan implements kit.Controller.
-func (*Controller) Plan(cl *cephv1.CephCluster, o Observed) kit.Plan {
-	return kit.Join(planPVCKeys(cl, o), o.Hosts.plan())
+func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	return c.Plan(cl, observed)
 }
 
-func planPVCKeys(cl *cephv1.CephCluster, o Observed) kit.Plan {
-	if o.Recreate != nil {
-		return kit.Plan{Do: []kit.Action{o.Recreate}}
+// Plan implements kit.Controller.
+func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	return kit.Join(planPVCKeys(cl, observed), observed.Hosts.plan())
+}
+
+func planPVCKeys(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+	if observed.Recreate != nil {
+		return kit.Plan{Do: []kit.Action{observed.Recreate}}
 	}
-	if len(o.Keys) == 0 && o.Probe == nil {
+	if len(observed.Keys) == 0 && observed.Probe == nil {
 		return kit.Plan{Conditions: ownershipConditions(cl, nil)}
 	}
 
-	plan := kit.Plan{Next: probePeriod, Conditions: ownershipConditions(cl, o.Keys)}
-	p := planner{Observed: o, cluster: cl, problems: map[problem][]string{}}
+	plan := kit.Plan{Next: probePeriod, Conditions: ownershipConditions(cl, observed.Keys)}
+	keyPlanner := planner{Observed: observed, cluster: cl, problems: map[problem][]string{}}
 
 	// An invalid spec is not terminal: existing keys are still checked, and a missing Secret may appear.
 	var invalidSchedule string
-	p.schedule, invalidSchedule = parseSchedule(cl, o.Now)
-	if invalid := cmp.Or(o.Invalid, invalidSchedule); invalid != "" {
+	keyPlanner.schedule, invalidSchedule = parseSchedule(cl, observed.Now)
+	if invalid := cmp.Or(observed.Invalid, invalidSchedule); invalid != "" {
 		plan.Await(&kit.Wait{Reason: kit.ReasonInvalidSpec, Message: invalid, Blocked: true, For: probePeriod})
 	}
-	if o.Probe != nil && o.Probe.Reason == reasonUnavailable {
-		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: o.Probe.Message, Blocked: true, For: probePeriod})
+	if observed.Probe != nil && observed.Probe.Reason == reasonUnavailable {
+		plan.Await(&kit.Wait{Reason: reasonUnavailable, Message: observed.Probe.Message, Blocked: true, For: probePeriod})
 	}
 
 	// The steps are independent, so that the failure of one key's step does not hold up the other keys.
 	var steps kit.Each
-	for i := range o.CronJobs {
-		if o.CronJobs[i].DeletionTimestamp == nil {
-			steps = append(steps, removeCronJob(&o.CronJobs[i]))
+	for i := range observed.CronJobs {
+		if observed.CronJobs[i].DeletionTimestamp == nil {
+			steps = append(steps, removeCronJob(&observed.CronJobs[i]))
 		}
 		plan.Await(&kit.Wait{
 			Reason:  kit.ReasonTerminating,
-			Message: "Rook's CronJob " + o.CronJobs[i].Name + " is being deleted with its pods",
+			Message: "Rook's CronJob " + observed.CronJobs[i].Name + " is being deleted with its pods",
 			For:     5 * time.Second,
 		})
 	}
 
-	steps = append(steps, p.deleteUnneededJobs()...)
-	steps = append(steps, p.keySteps()...)
+	steps = append(steps, keyPlanner.deleteUnneededJobs()...)
+	steps = append(steps, keyPlanner.keySteps()...)
 	if len(steps) > 0 {
 		plan.Do = []kit.Action{steps}
 	}
 
 	// This comes last, because keySteps collects the problems.
-	for _, pr := range slices.SortedFunc(maps.Keys(p.problems), mostSevereFirst) {
-		plan.Await(pr.wait(p.problems[pr]...))
+	for _, found := range slices.SortedFunc(maps.Keys(keyPlanner.problems), mostSevereFirst) {
+		plan.Await(found.wait(keyPlanner.problems[found]...))
 	}
 	return plan
 }
@@ -136,8 +138,8 @@ func planPVCKeys(cl *cephv1.CephCluster, o Observed) kit.Plan {
 // deleteUnneededJobs returns the deletions of the Jobs that no key waits for.
 func (p *planner) deleteUnneededJobs() []kit.Action {
 	needed := sets.New[string]()
-	for _, k := range p.Keys {
-		needed.Insert(k.rotationJobName(), k.testJobName(), k.checkJobName(p.Now))
+	for _, key := range p.Keys {
+		needed.Insert(key.rotationJobName(), key.testJobName(), key.checkJobName(p.Now))
 	}
 
 	var steps []kit.Action
@@ -158,10 +160,10 @@ func (p *planner) keySteps() []kit.Action {
 	oldestFirst := slices.SortedStableFunc(slices.Values(p.Keys), func(a, b *key) int { return a.since().Compare(b.since()) })
 
 	var steps []kit.Action
-	for _, k := range oldestFirst {
+	for _, key := range oldestFirst {
 		// A key whose Secret has the skip label is planned for too, so that its problems are reported.
-		step := p.nextStep(k)
-		skipped := k.Secret != nil && kube.Skipped(k.Secret)
+		step := p.nextStep(key)
+		skipped := key.Secret != nil && kube.Skipped(key.Secret)
 		if step != nil && !skipped {
 			steps = append(steps, step)
 		}
@@ -184,22 +186,22 @@ func (pr problem) wait(pvcs ...string) *kit.Wait {
 	}
 }
 
-func (p *planner) report(k *key, reason, message string) {
-	p.problems[problem{reason, message}] = append(p.problems[problem{reason, message}], k.PVC)
+func (p *planner) report(key *key, reason, message string) {
+	p.problems[problem{reason, message}] = append(p.problems[problem{reason, message}], key.PVC)
 }
 
 // removeCronJob deletes a CronJob of Rook. It remains until its pods, which change keys, are gone.
-func removeCronJob(c *batchv1.CronJob) kit.Action {
-	ref := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: c.Name, UID: c.UID}}
+func removeCronJob(cronJob *batchv1.CronJob) kit.Action {
+	ref := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Namespace: cronJob.Namespace, Name: cronJob.Name, UID: cronJob.UID}}
 	return kit.Delete{Object: ref, Propagation: metav1.DeletePropagationForeground}
 }
 
 // ownershipConditions returns names.ConditionEncryptionKeysOwned.
 func ownershipConditions(cl *cephv1.CephCluster, keys []*key) []kit.Condition {
 	var pvcs []string
-	for _, k := range keys {
-		if k.Record != nil && k.mayBeShared() {
-			pvcs = append(pvcs, k.PVC)
+	for _, key := range keys {
+		if key.Record != nil && key.mayBeShared() {
+			pvcs = append(pvcs, key.PVC)
 		}
 	}
 

@@ -44,15 +44,15 @@ func getKey(ctx context.Context, store kms.Store, ref kms.Ref, fingerprint strin
 }
 
 // verify reads every key that the volumes may depend on.
-func verify(ctx context.Context, store kms.Store, s *corev1.Secret, r osdkey.Record) (err error) {
+func verify(ctx context.Context, store kms.Store, secret *corev1.Secret, record osdkey.Record) (err error) {
 	// Once the volumes accept the next key, they no longer depend on the current one.
-	if !r.NextInstalled {
-		_, _, err = getKey(ctx, store, r.Current, s.Annotations[names.KeyFingerprintAnnotation])
+	if !record.NextInstalled {
+		_, _, err = getKey(ctx, store, record.Current, secret.Annotations[names.KeyFingerprintAnnotation])
 	}
 
 	// A next key without a fingerprint is only named, and may not be stored yet.
-	if err == nil && r.Next != nil && r.NextFingerprint != "" {
-		_, _, err = getKey(ctx, store, *r.Next, r.NextFingerprint)
+	if err == nil && record.Next != nil && record.NextFingerprint != "" {
+		_, _, err = getKey(ctx, store, *record.Next, record.NextFingerprint)
 	}
 	return err
 }
@@ -68,20 +68,20 @@ type session struct {
 	probed, failed bool
 }
 
-func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secret, r osdkey.Record) error {
+func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secret, record osdkey.Record) error {
 	if s.down != nil {
 		return s.down
 	}
 
 	first := s.store == nil
 	if first {
-		s.store, s.down = r.Open(ctx, dial, secret.Data)
+		s.store, s.down = record.Open(ctx, dial, secret.Data)
 		if s.down != nil {
 			return s.down
 		}
 	}
 
-	err := verify(ctx, s.store, secret, r)
+	err := verify(ctx, s.store, secret, record)
 	if _, network := errors.AsType[net.Error](err); network {
 		s.down = err // one timeout is enough
 	} else if first {
@@ -141,97 +141,98 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 	return result
 }
 
-func failedReading(c kms.Config, err error) reading {
-	r := reading{Reason: reasonUnavailable, Message: c.Failure(err)}
+func failedReading(config kms.Config, err error) reading {
+	result := reading{Reason: reasonUnavailable, Message: config.Failure(err)}
 	if errors.Is(err, kms.ErrNotFound) {
-		r.Reason = reasonNotFound
+		result.Reason = reasonNotFound
 	} else if errors.Is(err, errChanged) {
-		r.Reason = reasonChanged
+		result.Reason = reasonChanged
 	}
-	return r
+	return result
 }
 
-// readKeys completes o.Probe, and sets Record, Stored and Moved of each key.
-func (c *Controller) readKeys(ctx context.Context, o *Observed) {
+// readKeys completes observed.Probe, and sets Record, Stored and Moved of each key.
+func (c *Controller) readKeys(ctx context.Context, observed *Observed) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute) // to leave time for the report
 	defer cancel()
 
 	// Keys with the same KMS settings share a connection. Without a KMS, each Secret is a store of its own.
 	var sessions []*session
 	read := func(purpose string, secret *corev1.Secret, record osdkey.Record) reading {
-		s := &session{config: record.KMS}
-		if i := slices.IndexFunc(sessions, func(s *session) bool { return s.config.Equal(record.KMS) }); i >= 0 {
-			s = sessions[i]
+		kmsSession := &session{config: record.KMS}
+		i := slices.IndexFunc(sessions, func(s *session) bool { return s.config.Equal(record.KMS) })
+		if i >= 0 {
+			kmsSession = sessions[i]
 		} else if record.KMS.Provider() != kms.Secrets {
-			sessions = append(sessions, s)
+			sessions = append(sessions, kmsSession)
 		}
-		return s.read(ctx, c.KMS, purpose, secret, record)
+		return kmsSession.read(ctx, c.KMS, purpose, secret, record)
 	}
 
 	// The probe asks for a key that need not exist. "Not found" shows just as well that the KMS answers.
-	if o.Probe != nil && o.Invalid == "" {
-		*o.Probe = read("probe", &corev1.Secret{}, osdkey.Record{KMS: o.Desired, Current: kms.Ref{Name: "probe"}, New: true})
+	if observed.Probe != nil && observed.Invalid == "" {
+		*observed.Probe = read("probe", &corev1.Secret{}, osdkey.Record{KMS: observed.Desired, Current: kms.Ref{Name: "probe"}, New: true})
 	}
 
-	for _, k := range o.Keys {
-		if k.Secret == nil {
+	for _, key := range observed.Keys {
+		if key.Secret == nil {
 			continue
 		}
-		record, err := osdkey.Parse(k.Secret.Data)
+		record, err := osdkey.Parse(key.Secret.Data)
 		if err != nil {
 			continue
 		}
 
-		k.Record = &record
-		k.Stored = read("stored ", k.Secret, record)
+		key.Record = &record
+		key.Stored = read("stored ", key.Secret, record)
 
 		// A Secret from an old backup names a key that rotations have revoked since. Their keys are still in the KMS.
-		if record.KMS.Provider() != kms.Secrets && k.recordedKeyRejected() {
+		if record.KMS.Provider() != kms.Secrets && key.recordedKeyRejected() {
 			later := osdkey.Record{KMS: record.KMS, Current: osdkey.After(record.Current), New: true}
-			k.Outdated = read("later "+k.PVC, &corev1.Secret{}, later).Reason == ""
+			key.Outdated = read("later "+key.PVC, &corev1.Secret{}, later).Reason == ""
 		}
 
 		// A rotation ends with the provider that it began with.
-		rotationPinsProvider := record.Next != nil && record.KMS.Provider() != o.Desired.Provider()
-		if o.Invalid == "" && !record.KMS.Equal(o.Desired) && !rotationPinsProvider {
-			k.Moved = new(read("moved ", k.Secret, k.movedTo(o.Desired)))
+		rotationPinsProvider := record.Next != nil && record.KMS.Provider() != observed.Desired.Provider()
+		if observed.Invalid == "" && !record.KMS.Equal(observed.Desired) && !rotationPinsProvider {
+			key.Moved = new(read("moved ", key.Secret, key.movedTo(observed.Desired)))
 
 			// The move would remove the key from the Secret, which is the only place where Rook's pod looks for it.
-			if record.KMS.Provider() == kms.Secrets && k.hasRookPod() {
-				k.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
+			if record.KMS.Provider() == kms.Secrets && key.hasRookPod() {
+				key.Moved = &reading{Reason: reasonRefused, Message: rookPodMessage}
 			}
 		}
 	}
 
-	for _, s := range sessions {
-		if s.store != nil {
-			s.store.Close(ctx)
+	for _, kmsSession := range sessions {
+		if kmsSession.store != nil {
+			kmsSession.store.Close(ctx)
 		}
 	}
 }
 
 // movedTo returns the key's record with other KMS settings.
-func (k *key) movedTo(c kms.Config) osdkey.Record {
-	r := *k.Record
+func (k *key) movedTo(config kms.Config) osdkey.Record {
+	record := *k.Record
 
 	// The user copies only the current key to another provider, under the name of the first key.
-	if r.KMS.Provider() != c.Provider() {
-		r.Current = kms.Ref{Name: k.PVC}
+	if record.KMS.Provider() != config.Provider() {
+		record.Current = kms.Ref{Name: k.PVC}
 	}
 
-	r.KMS = c
-	return r
+	record.KMS = config
+	return record
 }
 
 // needsTest reports whether settings that work for the operator could fail for the OSD, which has another
 // ServiceAccount and network. A renewed credential is the same for both, and an OSD that is down for
 // lack of its key has nothing to lose.
-func (k *key) needsTest(c kms.Config) bool {
-	if k.Moved == nil || k.Moved.Reason != "" || k.OSD == nil || c.Provider() == kms.Secrets {
+func (k *key) needsTest(config kms.Config) bool {
+	if k.Moved == nil || k.Moved.Reason != "" || k.OSD == nil || config.Provider() == kms.Secrets {
 		return false
 	}
 
-	renewed := maps.Equal(k.Record.KMS.Details, c.Details) && (k.Record.KMS.Token == "") == (c.Token == "")
+	renewed := maps.Equal(k.Record.KMS.Details, config.Details) && (k.Record.KMS.Token == "") == (config.Token == "")
 	downForLackOfKey := !k.readable() && k.OSD.Status.ReadyReplicas == 0
 	return !renewed && !downForLackOfKey
 }

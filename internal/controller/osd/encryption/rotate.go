@@ -46,14 +46,14 @@ func (p *planner) rotationUnderWay() bool {
 // rotate returns the next step of a rotation, or nil. A rotation names the next key, generates it, installs
 // it on the volumes and promotes it; the cases are in reverse order. One that has begun is finished even if
 // rotation is turned off.
-func (p *planner) rotate(k *key) kit.Action {
-	record := *k.Record
+func (p *planner) rotate(key *key) kit.Action {
+	record := *key.Record
 
 	// A key that another cluster may use is not rotated, not even to finish a rotation, until the user takes ownership of it.
-	if k.mayBeShared() {
+	if key.mayBeShared() {
 		wanted := p.schedule != nil || record.Next != nil
-		if k.inUse() && wanted {
-			p.report(k, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
+		if key.inUse() && wanted {
+			p.report(key, reasonRotation, sharedMessage+"; if none does, remove the annotation "+names.KeyOwnerAnnotation+" from the Secret")
 		}
 		return nil
 	}
@@ -61,20 +61,21 @@ func (p *planner) rotate(k *key) kit.Action {
 	// Each step leaves its result in the record, so the latest result must be tested first.
 	switch {
 	case record.NextInstalled:
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + k.PVC}, Then: p.change(k, record, "replacing", promote)}
-	case k.OSD == nil:
+		event := kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + key.PVC}
+		return kit.WithEvent{Event: event, Then: p.change(key, record, "replacing", promote)}
+	case key.OSD == nil:
 		return nil // the earlier steps lead to a Job, which is built from the OSD's Deployment
 	case record.NextFingerprint != "":
-		return p.installNextKey(k)
+		return p.installNextKey(key)
 	case record.Next != nil:
-		return p.change(k, record, "generating the successor of", storeNext)
+		return p.change(key, record, "generating the successor of", storeNext)
 	}
-	return p.beginRotation(k)
+	return p.beginRotation(key)
 }
 
 // beginRotation returns the first step of a rotation if one is due and may start, or nil.
-func (p *planner) beginRotation(k *key) kit.Action {
-	record := *k.Record
+func (p *planner) beginRotation(key *key) kit.Action {
+	record := *key.Record
 
 	// The schedule comes first, so that Rook's pod is reported as an obstacle only to a rotation that is due.
 	switch {
@@ -82,42 +83,42 @@ func (p *planner) beginRotation(k *key) kit.Action {
 		return nil // it is not due
 	case p.Now.Sub(record.Rotated) < rotationInterval:
 		return nil // the last one is too recent
-	case k.rejected() || k.checkJobName(p.Now) != "":
+	case key.rejected() || key.checkJobName(p.Now) != "":
 		return nil // the Job needs a key that works
-	case k.Secret.DeletionTimestamp != nil:
+	case key.Secret.DeletionTimestamp != nil:
 		return nil // the Secret is about to be recreated from a copy
-	case k.hasRookPod():
-		p.report(k, reasonRotation, rookPodMessage)
+	case key.hasRookPod():
+		p.report(key, reasonRotation, rookPodMessage)
 		return nil
-	case p.rotating || !k.running() || !p.followsSpec(k):
+	case p.rotating || !key.running() || !p.followsSpec(key):
 		return nil // it waits for its turn, its OSD or the new KMS settings
 	}
 
 	// The keys that are planned after this one in the same reconcile must wait for their turn too.
 	p.rotating = true
-	return p.change(k, record, "rotating", nameNext)
+	return p.change(key, record, "rotating", nameNext)
 }
 
 // installNextKey runs the rotation Job until it succeeds.
-func (p *planner) installNextKey(k *key) kit.Action {
-	record := *k.Record
+func (p *planner) installNextKey(key *key) kit.Action {
+	record := *key.Record
 
 	// The Job runs on the OSD's node and finds the volumes under their open mappings, which exist only while the OSD runs.
-	job := p.job(k.rotationJobName())
-	if job == nil && !k.running() {
-		p.report(k, reasonRotation, "its rotation continues when the OSD runs")
+	job := p.job(key.rotationJobName())
+	if job == nil && !key.running() {
+		p.report(key, reasonRotation, "its rotation continues when the OSD runs")
 		return nil
 	}
 	if job == nil {
-		return kit.Create{Object: spec.RotationJob(p.Cluster, k.OSD, record.NextFingerprint, p.jobSettings())}
+		return kit.Create{Object: spec.RotationJob(p.Cluster, key.OSD, record.NextFingerprint, p.jobSettings())}
 	}
 
-	step, succeeded := p.awaitJob(k, job, reasonRotation)
+	step, succeeded := p.awaitJob(key, job, reasonRotation)
 	if !succeeded {
 		return step
 	}
 
 	// The success is saved before the key is promoted. The Job is no longer needed then, and is deleted.
 	record.NextInstalled = true
-	return p.change(k, record, "recording the installed successor of", nil)
+	return p.change(key, record, "recording the installed successor of", nil)
 }

@@ -29,31 +29,31 @@ import (
 const retryAfter = 5 * time.Minute
 
 // change returns an action that runs op and saves the record, with the Secret's desired metadata.
-func (p *planner) change(k *key, r osdkey.Record, what string, op operation) change {
-	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(k.PVC)}, Type: "kubernetes.io/rook"}
-	if k.Secret != nil {
-		secret = k.Secret.DeepCopy()
+func (p *planner) change(key *key, record osdkey.Record, what string, op operation) change {
+	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(key.PVC)}, Type: "kubernetes.io/rook"}
+	if key.Secret != nil {
+		secret = key.Secret.DeepCopy()
 	}
 
 	secret.Labels = labels.Merge(secret.Labels, labels.Set{
-		names.OwnedLabel: "true", osdkey.PVCLabel: names.LabelValue(k.PVC), names.KMSLabel: r.KMS.Provider(), names.KeyStateLabel: k.state(),
+		names.OwnedLabel: "true", osdkey.PVCLabel: names.LabelValue(key.PVC), names.KMSLabel: record.KMS.Provider(), names.KeyStateLabel: key.state(),
 	})
 	delete(secret.Labels, names.OSDIDLabel)
-	if k.OSD != nil {
-		secret.Labels[names.OSDIDLabel] = k.OSD.Labels[names.OSDIDLabel]
+	if key.OSD != nil {
+		secret.Labels[names.OSDIDLabel] = key.OSD.Labels[names.OSDIDLabel]
 	}
 
 	// A key is discarded just before its PVC is deleted. If the PVC has changed instead, it may hold data again, and the key
 	// must stay.
-	if k.Claim != nil && k.Claim.ResourceVersion != secret.Annotations[names.DiscardPVCVersionAnnotation] {
+	if key.Claim != nil && key.Claim.ResourceVersion != secret.Annotations[names.DiscardPVCVersionAnnotation] {
 		delete(secret.Annotations, names.DiscardKeyAnnotation)
 		delete(secret.Annotations, names.DiscardPVCVersionAnnotation)
 	}
 
 	// The test Job reads the proposed settings from a field of their own, so that OSD pods keep using the record.
 	delete(secret.Data, osdkey.ProposedField)
-	if k.Proposed != nil {
-		secret.Data[osdkey.ProposedField] = k.Proposed
+	if key.Proposed != nil {
+		secret.Data[osdkey.ProposedField] = key.Proposed
 	}
 
 	// A restored copy keeps the annotation but gets another UID, which is how mayBeShared recognizes it.
@@ -63,129 +63,132 @@ func (p *planner) change(k *key, r osdkey.Record, what string, op operation) cha
 
 	// The key must outlive the CephCluster, as its volumes can. With an owner, the garbage collector would delete the Secret.
 	secret.OwnerReferences = nil
-	if !access.Stopping(p.cluster) && secret.DeletionTimestamp == nil && !slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer) {
+	mayAddFinalizer := !access.Stopping(p.cluster) && secret.DeletionTimestamp == nil
+	if mayAddFinalizer && !slices.Contains(secret.Finalizers, names.DisasterProtectionFinalizer) {
 		secret.Finalizers = append(secret.Finalizers, names.DisasterProtectionFinalizer)
 	}
 
-	return change{what: what, pvc: k.PVC, secret: secret, record: r, op: op}
+	return change{what: what, pvc: key.PVC, secret: secret, record: record, op: op}
 }
 
 // nextStep reports a key's problems and returns its next step, or nil.
-func (p *planner) nextStep(k *key) kit.Action {
-	if k.Record == nil {
-		return p.track(k)
+func (p *planner) nextStep(key *key) kit.Action {
+	if key.Record == nil {
+		return p.track(key)
 	}
 
 	// The record is corrected first, because every later step looks for the key where the record says it is.
-	p.reportProblems(k)
-	testStep, testPassed := p.testProposedKMS(k)
-	if step := p.updateRecord(k, testPassed); step != nil {
+	p.reportProblems(key)
+	testStep, testPassed := p.testProposedKMS(key)
+	if step := p.updateRecord(key, testPassed); step != nil {
 		return step
 	}
 
-	labelled := p.change(k, *k.Record, "labelling", nil)
-	if step := eraseIfDiscarded(k, labelled); step != nil {
+	labelled := p.change(key, *key.Record, "labelling", nil)
+	if step := eraseIfDiscarded(key, labelled); step != nil {
 		return step
 	}
 
 	// The Secret is saved before any Job starts. Other controllers read its state label to decide whether the OSD may restart,
 	// and the test Job mounts the proposed settings.
-	metadataCurrent := reflect.DeepEqual(labelled.secret.ObjectMeta, k.Secret.ObjectMeta)
-	proposalSaved := bytes.Equal(k.Proposed, k.Secret.Data[osdkey.ProposedField])
+	metadataCurrent := reflect.DeepEqual(labelled.secret.ObjectMeta, key.Secret.ObjectMeta)
+	proposalSaved := bytes.Equal(key.Proposed, key.Secret.Data[osdkey.ProposedField])
 	if !metadataCurrent || !proposalSaved {
 		return labelled
 	}
 
-	if osdkey.Discarded(k.Secret) || access.Stopping(p.cluster) {
+	if osdkey.Discarded(key.Secret) || access.Stopping(p.cluster) {
 		return nil // no Job starts and no key changes any more
 	}
 
 	if testStep != nil {
 		return testStep
 	}
-	return p.maintainKey(k)
+	return p.maintainKey(key)
 }
 
 // updateRecord returns the step that corrects where the record says the key is, or its fingerprint, or nil.
 // testPassed is true unless new KMS settings still wait for their test Job.
-func (p *planner) updateRecord(k *key, testPassed bool) kit.Action {
-	record := *k.Record
-	renamed := record.Current.ID == "" && record.Current.Name != k.PVC
-	readableWithNewSettings := k.Moved != nil && k.Moved.Reason == ""
+func (p *planner) updateRecord(key *key, testPassed bool) kit.Action {
+	record := *key.Record
+	renamed := record.Current.ID == "" && record.Current.Name != key.PVC
+	readableWithNewSettings := key.Moved != nil && key.Moved.Reason == ""
 
 	switch {
-	case k.hasRookPod() && renamed:
-		record.Current.Name = k.PVC // after a rollback, Rook has read and rotated the key there
-		return p.change(k, record, "returning to Rook's name for", storeCurrent)
+	case key.hasRookPod() && renamed:
+		record.Current.Name = key.PVC // after a rollback, Rook has read and rotated the key there
+		return p.change(key, record, "returning to Rook's name for", storeCurrent)
 
 	// A key from Rook, or a key whose fingerprint the user has removed, is accepted as it is stored. This comes before a move,
 	// which needs the fingerprint to compare the copy with.
-	case k.readable() && k.unverified() && record.Next == nil:
-		return p.change(k, record, "recording", storeCurrent)
+	case key.readable() && key.unverified() && record.Next == nil:
+		return p.change(key, record, "recording", storeCurrent)
 
 	// Pods use the settings in the record, so new ones replace them only once they are known to return the same key.
 	case readableWithNewSettings && testPassed:
-		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", move)
-	case p.nothingToMove(k):
-		return p.change(k, k.movedTo(p.Desired), "updating the KMS settings of", nil)
+		return p.change(key, key.movedTo(p.Desired), "updating the KMS settings of", move)
+	case p.nothingToMove(key):
+		return p.change(key, key.movedTo(p.Desired), "updating the KMS settings of", nil)
 	}
 	return nil
 }
 
 // eraseIfDiscarded returns the step that deletes the Secret of a discarded key that nothing uses, or nil.
 // A key in a KMS is left there.
-func eraseIfDiscarded(k *key, labelled change) kit.Action {
-	if !osdkey.Discarded(k.Secret) || k.inUse() {
+func eraseIfDiscarded(key *key, labelled change) kit.Action {
+	if !osdkey.Discarded(key.Secret) || key.inUse() {
 		return nil
 	}
 
-	record := k.Record
+	record := key.Record
 	if record.KMS.Provider() != kms.Secrets {
 		message := fmt.Sprintf("left the keys of PVC %s in %s, the last one as %s; delete them there unless a clone of this cluster, or its original, uses them",
-			k.PVC, record.KMS, cmp.Or(record.Current.ID, record.Current.Name))
+			key.PVC, record.KMS, cmp.Or(record.Current.ID, record.Current.Name))
 		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: message}, Then: erase(labelled)}
 	}
 
 	// Without a KMS, deleting the Secret destroys the key.
-	if k.Stored.Reason == reasonChanged {
+	if key.Stored.Reason == reasonChanged {
 		return nil // it is not the key that was discarded
 	}
 
-	event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + k.PVC + " from " + record.KMS.String()}
+	event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + key.PVC + " from " + record.KMS.String()}
 	return kit.WithEvent{Event: event, Then: erase(labelled)}
 }
 
 // maintainKey returns the step that generates, checks or rotates a key whose Secret is up to date, or nil.
-func (p *planner) maintainKey(k *key) kit.Action {
-	record := *k.Record
-	notGenerated := record.New && k.Stored.Reason == reasonNotFound
+func (p *planner) maintainKey(key *key) kit.Action {
+	record := *key.Record
+	notGenerated := record.New && key.Stored.Reason == reasonNotFound
 
 	switch {
 	// Only a new record gets a key. A key that is lost is never generated again, because it would not open the volumes.
-	case notGenerated && k.inUse() && p.followsSpec(k):
-		return p.change(k, record, "generating", storeCurrent)
-	case p.rookRotates(k):
+	case notGenerated && key.inUse() && p.followsSpec(key):
+		return p.change(key, record, "generating", storeCurrent)
+	case p.rookRotates(key):
 		return nil // Rook's CronJob may still change the key
-	case k.Outdated:
-		return p.change(k, record, "trying the successor of", advance)
+	case key.Outdated:
+		return p.change(key, record, "trying the successor of", advance)
 	}
 
 	// The check comes before the test for a readable key, because it is how a stored key that differs from the record is
 	// accepted.
-	if step := p.checkVolumes(k); step != nil {
+	if step := p.checkVolumes(key); step != nil {
 		return step
 	}
 
-	if !k.readable() {
+	if !key.readable() {
 		return nil // a rotation needs the current key
 	}
-	return p.rotate(k)
+	return p.rotate(key)
 }
 
 // rookRotates reports whether a CronJob of Rook may still change the key. One whose pod is on a dead
 // node remains indefinitely, so it must not hold up other keys.
-func (p *planner) rookRotates(k *key) bool {
-	return k.OSD != nil && slices.ContainsFunc(p.CronJobs, func(c batchv1.CronJob) bool { return c.Name == spec.RotationApp+"-"+k.OSD.Labels[names.OSDIDLabel] })
+func (p *planner) rookRotates(key *key) bool {
+	return key.OSD != nil && slices.ContainsFunc(p.CronJobs, func(cronJob batchv1.CronJob) bool {
+		return cronJob.Name == spec.RotationApp+"-"+key.OSD.Labels[names.OSDIDLabel]
+	})
 }
 
 // followsSpec reports whether the key is stored as spec.security.kms says.
@@ -193,19 +196,19 @@ func (p *planner) followsSpec(k *key) bool { return p.Invalid == "" && k.Record.
 
 // nothingToMove reports whether the settings in the spec apply although they do not return the key:
 // it is not generated yet, or only the credential differs and the previous one does no better.
-func (p *planner) nothingToMove(k *key) bool {
-	if k.Moved == nil || k.readable() {
+func (p *planner) nothingToMove(key *key) bool {
+	if key.Moved == nil || key.readable() {
 		return false
 	}
-	onlyCredentialDiffers := k.Moved.Reason != reasonUnavailable && maps.Equal(k.Record.KMS.Details, p.Desired.Details)
-	return k.Record.New || onlyCredentialDiffers
+	onlyCredentialDiffers := key.Moved.Reason != reasonUnavailable && maps.Equal(key.Record.KMS.Details, p.Desired.Details)
+	return key.Record.New || onlyCredentialDiffers
 }
 
-// track creates the record of a new key, or of one of Rook's.
-func (p *planner) track(k *key) kit.Action {
-	data := cmp.Or(k.Secret, &corev1.Secret{}).Data
-	record := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: k.PVC}, New: k.needsKey(), Since: p.Now.UTC()}
-	if k.OSD != nil && !k.hasRookPod() {
+// track creates the record of a new key, or of a key that Rook has created.
+func (p *planner) track(key *key) kit.Action {
+	data := cmp.Or(key.Secret, &corev1.Secret{}).Data
+	record := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: key.PVC}, New: key.needsKey(), Since: p.Now.UTC()}
+	if key.OSD != nil && !key.hasRookPod() {
 		record.Rotated = record.Since // its record was lost, so a rotation may have just ended
 	}
 
@@ -216,17 +219,17 @@ func (p *planner) track(k *key) kit.Action {
 	if provider == kms.KMIP && len(keyInSecret) != encodedKeySize {
 		record.Current.ID = keyInSecret // with KMIP, the field holds the key's ID
 		keyInSecret = ""
-	} else if provider != kms.Secrets && k.hasRookPod() && spec.FetchesKey(k.OSD) {
+	} else if provider != kms.Secrets && key.hasRookPod() && spec.FetchesKey(key.OSD) {
 		keyInSecret = "" // it dates from before the KMS, where Rook may have rotated the key since
 	}
 
 	switch {
 	// A damaged record is not overwritten, because it may be all that names the current key and the KMS that has it.
 	case data[osdkey.RecordField] != nil:
-		p.report(k, reasonSecret, "the field "+osdkey.RecordField+" of its Secret is invalid; restore it from a backup")
+		p.report(key, reasonSecret, "the field "+osdkey.RecordField+" of its Secret is invalid; restore it from a backup")
 		return nil
 
-	case p.rookRotates(k):
+	case p.rookRotates(key):
 		return nil // Rook's CronJob may still change the key
 
 	// This comes before the test of the spec, because a key in the Secret needs no KMS settings.
@@ -235,9 +238,9 @@ func (p *planner) track(k *key) kit.Action {
 	case p.Invalid != "":
 		return nil // the key's place is unknown
 
-	case provider == kms.Secrets && k.Secret == nil && !record.New:
+	case provider == kms.Secrets && key.Secret == nil && !record.New:
 		// Backup tools do not restore a Secret that exists, so no empty one is created.
-		p.report(k, reasonNotFound, "its Secret does not exist, and spec.security.kms is not set")
+		p.report(key, reasonNotFound, "its Secret does not exist, and spec.security.kms is not set")
 		return nil
 	}
 
@@ -247,56 +250,56 @@ func (p *planner) track(k *key) kit.Action {
 
 	// An existing key may have come with a backup of a cluster that still runs. It counts as this cluster's only if Rook ran
 	// its OSD for this very CephCluster.
-	tracking := p.change(k, record, "tracking", nil)
-	hasOwner := k.Secret != nil && k.Secret.Annotations[names.KeyOwnerAnnotation] != ""
-	if !record.New && !hasOwner && !k.inherited(p.cluster) {
+	tracking := p.change(key, record, "tracking", nil)
+	hasOwner := key.Secret != nil && key.Secret.Annotations[names.KeyOwnerAnnotation] != ""
+	if !record.New && !hasOwner && !key.inherited(p.cluster) {
 		metav1.SetMetaDataAnnotation(&tracking.secret.ObjectMeta, names.KeyOwnerAnnotation, osdkey.UnknownOwner)
 	}
 	return tracking
 }
 
 // reportProblems reports what keeps an OSD from its key, now or soon.
-func (p *planner) reportProblems(k *key) {
-	discarded := osdkey.Discarded(k.Secret)
-	if !k.inUse() && !discarded {
+func (p *planner) reportProblems(key *key) {
+	discarded := osdkey.Discarded(key.Secret)
+	if !key.inUse() && !discarded {
 		return
 	}
 
-	mayBeAbsent := k.Record.New || discarded
-	absentAsExpected := mayBeAbsent && k.Stored.Reason == reasonNotFound
-	if k.rejected() {
-		p.report(k, reasonRejected, "it did not open the volumes at the latest check")
-	} else if !k.readable() && !absentAsExpected {
-		p.report(k, k.Stored.Reason, k.Stored.Message)
+	mayBeAbsent := key.Record.New || discarded
+	absentAsExpected := mayBeAbsent && key.Stored.Reason == reasonNotFound
+	if key.rejected() {
+		p.report(key, reasonRejected, "it did not open the volumes at the latest check")
+	} else if !key.readable() && !absentAsExpected {
+		p.report(key, key.Stored.Reason, key.Stored.Message)
 	}
 
-	if k.Moved != nil && k.Moved.Reason != "" && !p.nothingToMove(k) {
-		p.report(k, reasonRefused, "spec.security.kms or its credential has changed, and cannot be used: "+k.Moved.Message)
+	if key.Moved != nil && key.Moved.Reason != "" && !p.nothingToMove(key) {
+		p.report(key, reasonRefused, "spec.security.kms or its credential has changed, and cannot be used: "+key.Moved.Message)
 	}
 
-	if v := k.Stored.Validity; v.EndsSoon(p.Now) {
-		p.report(k, reasonExpiring, fmt.Sprintf("the token or certificate for %s expires at %s", k.Record.KMS, v.Until.UTC().Format(time.RFC3339)))
+	if validity := key.Stored.Validity; validity.EndsSoon(p.Now) {
+		p.report(key, reasonExpiring, fmt.Sprintf("the token or certificate for %s expires at %s", key.Record.KMS, validity.Until.UTC().Format(time.RFC3339)))
 	}
 
-	if k.Secret.DeletionTimestamp != nil && !discarded {
-		p.report(k, reasonSecret, "its Secret has been deleted and only a finalizer keeps it; back it up and recreate it")
+	if key.Secret.DeletionTimestamp != nil && !discarded {
+		p.report(key, reasonSecret, "its Secret has been deleted and only a finalizer keeps it; back it up and recreate it")
 	}
 }
 
 // testProposedKMS runs the Job for proposed settings, if there are any, until it succeeds.
-func (p *planner) testProposedKMS(k *key) (step kit.Action, passed bool) {
-	if k.Proposed == nil {
+func (p *planner) testProposedKMS(key *key) (step kit.Action, passed bool) {
+	if key.Proposed == nil {
 		return nil, true
 	}
 	if access.Stopping(p.cluster) {
 		return nil, false
 	}
 
-	p.report(k, reasonTesting, "the new spec.security.kms applies once a Job has read it on the OSD's node, as ServiceAccount "+spec.ServiceAccount)
-	if job := p.job(k.testJobName()); job != nil {
-		return p.awaitJob(k, job, reasonRefused)
+	p.report(key, reasonTesting, "the new spec.security.kms applies once a Job has read it on the OSD's node, as ServiceAccount "+spec.ServiceAccount)
+	if job := p.job(key.testJobName()); job != nil {
+		return p.awaitJob(key, job, reasonRefused)
 	}
-	return kit.Create{Object: spec.KMSTestJob(p.Cluster, k.OSD, k.testJobName(), p.jobSettings())}, false
+	return kit.Create{Object: spec.KMSTestJob(p.Cluster, key.OSD, key.testJobName(), p.jobSettings())}, false
 }
 
 func (p *planner) jobSettings() podspec.User {
@@ -311,7 +314,7 @@ func (p *planner) job(name string) *batchv1.Job {
 }
 
 // awaitJob reports a Job that is stuck or has failed, and deletes it when a retry is due.
-func (p *planner) awaitJob(k *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
+func (p *planner) awaitJob(key *key, job *batchv1.Job, reason string) (step kit.Action, succeeded bool) {
 	run := p.evaluateJob(job)
 	stuck := run.State == jobs.Running && run.Problem != ""
 
@@ -320,7 +323,7 @@ func (p *planner) awaitJob(k *key, job *batchv1.Job, reason string) (step kit.Ac
 		step = kit.Delete{Object: run.Delete}
 	case run.State == jobs.Failed || stuck:
 		ask := "for the cause, run kubectl -n " + job.Namespace + " events --for job/" + job.Name
-		p.report(k, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, ask))
+		p.report(key, reason, "Job "+job.Name+" has not succeeded and will be retried: "+cmp.Or(run.Problem, ask))
 	}
 
 	return step, run.State == jobs.Succeeded

@@ -41,9 +41,9 @@ func (k *key) recordedKeyRejected() bool {
 // advance points an outdated record at the next key in the KMS, which counts as rejected until it is checked.
 // It must not skip a key: the newest may belong to a clone of the cluster, and pods never try a key that is
 // older than the current one.
-func advance(ctx context.Context, t *transaction) error {
-	t.record = osdkey.Record{KMS: t.record.KMS, Current: osdkey.After(t.record.Current), Since: t.record.Since, Rotated: t.now.UTC()}
-	return storeCurrent(ctx, t)
+func advance(ctx context.Context, tx *transaction) error {
+	tx.record = osdkey.Record{KMS: tx.record.KMS, Current: osdkey.After(tx.record.Current), Since: tx.record.Since, Rotated: tx.now.UTC()}
+	return storeCurrent(ctx, tx)
 }
 
 // checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
@@ -73,42 +73,43 @@ func (k *key) checkJobName(now time.Time) string {
 
 // checkVolumes runs the check Job if one is due, and records its result. A Job that fails for any
 // other reason than a wrong key blocks nothing.
-func (p *planner) checkVolumes(k *key) kit.Action {
-	name := k.checkJobName(p.Now)
+func (p *planner) checkVolumes(key *key) kit.Action {
+	name := key.checkJobName(p.Now)
 	job := p.job(name)
 	if job == nil {
-		if name == "" || !k.checkable() || kube.Skipped(k.Secret) || p.checks >= maxChecks {
+		if name == "" || !key.checkable() || kube.Skipped(key.Secret) || p.checks >= maxChecks {
 			return nil
 		}
 
 		p.checks++
-		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, k.OSD, name, k.Stored.Current, p.jobSettings())}
+		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, key.OSD, name, key.Stored.Current, p.jobSettings())}
 	}
 
 	endedAt := p.evaluateJob(job).EndedAt
-	result := p.change(k, *k.Record, "recording the check of", nil)
+	result := p.change(key, *key.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, endedAt)
 
 	// The label changes in the same write as the result, because it is what keeps the OSD from being restarted.
 	if foundWrongKey(job) {
-		result.secret.Annotations[names.KeyRejectedAnnotation] = k.Stored.Current
+		result.secret.Annotations[names.KeyRejectedAnnotation] = key.Stored.Current
 		result.secret.Labels[names.KeyStateLabel] = reasonRejected
 		return result
 	}
 
-	if step, succeeded := p.awaitJob(k, job, reasonCheck); !succeeded {
+	step, succeeded := p.awaitJob(key, job, reasonCheck)
+	if !succeeded {
 		return step
 	}
 
-	if k.Stored.Reason == "" {
+	if key.Stored.Reason == "" {
 		return result
 	}
 
 	// The stored key opens the volumes although the record says otherwise, so it is the record that is wrong.
 	result.what = "accepting"
-	result.op = accept(k.Stored.Current, endedAt)
+	result.op = accept(key.Stored.Current, endedAt)
 	result.record.Rotated = p.Now.UTC() // a rotation that the record has missed may have just ended
-	message := "accepted the stored key of PVC " + k.PVC + ", because it opens the volumes"
+	message := "accepted the stored key of PVC " + key.PVC + ", because it opens the volumes"
 	return kit.WithEvent{Event: kit.Event{Reason: "KeyAccepted", Message: message}, Then: result}
 }
 
@@ -127,14 +128,15 @@ func (k *key) checkable() bool {
 }
 
 // runningChecks counts the check Jobs that have not ended.
-func (p *planner) runningChecks() (n int) {
-	for _, k := range p.Keys {
-		job := p.job(k.checkJobName(p.Now))
-		if _, _, ended := kube.JobEnd(job); job != nil && !ended {
-			n++
+func (p *planner) runningChecks() (count int) {
+	for _, key := range p.Keys {
+		job := p.job(key.checkJobName(p.Now))
+		_, _, ended := kube.JobEnd(job)
+		if job != nil && !ended {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // foundWrongKey reports whether a check Job has tested the key and found it wrong. The Job's pod failure policy matches only
@@ -154,16 +156,16 @@ func setChecked(secret *metav1.ObjectMeta, at time.Time) {
 
 // accept makes the record follow a stored key that opens the volumes. It changes nothing in the store.
 func accept(fingerprint string, checked time.Time) operation {
-	return func(ctx context.Context, t *transaction) error {
-		r := &t.record
-		_, _, err := getKey(ctx, t.store, r.Current, fingerprint)
-		t.setCurrent(fingerprint)
-		setChecked(&t.secret.ObjectMeta, checked)
+	return func(ctx context.Context, tx *transaction) error {
+		record := &tx.record
+		_, _, err := getKey(ctx, tx.store, record.Current, fingerprint)
+		tx.setCurrent(fingerprint)
+		setChecked(&tx.secret.ObjectMeta, checked)
 
-		r.Next = nil
-		r.NextFingerprint = ""
-		r.NextInstalled = false
-		delete(t.secret.Data, osdkey.NextField)
+		record.Next = nil
+		record.NextFingerprint = ""
+		record.NextInstalled = false
+		delete(tx.secret.Data, osdkey.NextField)
 		return err
 	}
 }
