@@ -51,14 +51,15 @@ func Options() kit.Options {
 // becameReadyOrChanged filters for OSDs that became ready or whose record or class changed.
 func becameReadyOrChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*appsv1.Deployment)
-		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		if !okA || !okB {
+		before, wasDeployment := e.ObjectOld.(*appsv1.Deployment)
+		after, isDeployment := e.ObjectNew.(*appsv1.Deployment)
+		if !wasDeployment || !isDeployment {
 			return true
 		}
-		becameReady := a.Status.ReadyReplicas == 0 && b.Status.ReadyReplicas > 0
-		recordChanged := a.Annotations[names.OSDRecordAnnotation] != b.Annotations[names.OSDRecordAnnotation]
-		newClass := a.Labels[names.DeviceClassLabel] != b.Labels[names.DeviceClassLabel]
+
+		becameReady := before.Status.ReadyReplicas == 0 && after.Status.ReadyReplicas > 0
+		recordChanged := before.Annotations[names.OSDRecordAnnotation] != after.Annotations[names.OSDRecordAnnotation]
+		newClass := before.Labels[names.DeviceClassLabel] != after.Labels[names.DeviceClassLabel]
 		return becameReady || recordChanged || newClass
 	}}
 }
@@ -88,23 +89,26 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	st := &cl.Spec.Storage
-	observed := Observed{Allowed: Allowed{Class: st.AllowDeviceClassUpdate, Weight: st.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
+	storage := &cl.Spec.Storage
+	observed := Observed{Allowed: Allowed{Class: storage.AllowDeviceClassUpdate, Weight: storage.AllowOsdCrushWeightUpdate}, Have: map[int]Actual{}}
 	if err := c.readDesired(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
 	if err := c.readSets(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	observed.Root = st.Config[storageconfig.CrushRoot]
-	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(w Desired) bool {
-		managesClass := observed.Allowed.Class && w.Class != ""
-		managesWeight := observed.Allowed.Weight && !w.FixedWeight
-		return w.Affinity != nil || managesClass || managesWeight
+
+	// Ceph is asked only if the spec has something to compare with it.
+	observed.Root = storage.Config[storageconfig.CrushRoot]
+	observed.Queried = observed.Root != "" || slices.ContainsFunc(observed.Desired, func(want Desired) bool {
+		managesClass := observed.Allowed.Class && want.Class != ""
+		managesWeight := observed.Allowed.Weight && !want.FixedWeight
+		return want.Affinity != nil || managesClass || managesWeight
 	})
 	if !observed.Queried {
 		return observed, nil
 	}
+
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return Observed{}, err
@@ -120,7 +124,8 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	if observed.Allowed == (Allowed{}) && !describesOSDs(&cl.Spec.Storage) {
 		return nil // every OSD that becomes ready would otherwise visit all nodes
 	}
-	set, err := c.Settings(ctx)
+
+	settings, err := c.Settings(ctx)
 	if err != nil {
 		return fmt.Errorf("reading the operator's settings: %w", err)
 	}
@@ -128,28 +133,33 @@ func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, ob
 	if err != nil {
 		return fmt.Errorf("listing nodes: %w", err)
 	}
-	resolver := selection.NewResolver(&cl.Spec, nodes.Items, set.HostnameLabel)
+
+	resolver := selection.NewResolver(&cl.Spec, nodes.Items, settings.HostnameLabel)
 	selected := map[string]bool{}
-	for _, n := range resolver.Nodes().Nodes {
-		selected[n.Host] = true
+	for _, node := range resolver.Nodes().Nodes {
+		selected[node.Host] = true
 	}
+
 	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
 	}
+
 	osds := c.Inventory.Workloads(deployments)
 	for _, id := range osds.IDs() {
-		w := osds[id].Workload
-		if w.Skipped || w.OnPVC || !w.Scanned() {
+		workload := osds[id].Workload
+		if workload.Skipped || workload.OnPVC || !workload.Scanned() {
 			continue
 		}
-		o := selection.OSD{Record: w.Record.OSD, Host: w.Record.Host, Class: w.Deployment.Labels[names.DeviceClassLabel]}
-		want, known := desiredOf(resolver, o)
+
+		osd := selection.OSD{Record: workload.Record.OSD, Host: workload.Record.Host, Class: workload.Deployment.Labels[names.DeviceClassLabel]}
+		want, known := desiredOf(resolver, osd)
 		if !known {
 			continue
 		}
-		observed.Existing = append(observed.Existing, Existing{OSD: o, Spec: resolver.Settings(o), NodeUnlisted: !resolver.ListsNode(o.Host)})
-		if selected[w.Host] {
+
+		observed.Existing = append(observed.Existing, Existing{OSD: osd, Spec: resolver.Settings(osd), NodeUnlisted: !resolver.ListsNode(osd.Host)})
+		if selected[workload.Host] {
 			observed.Desired = append(observed.Desired, want)
 		}
 	}
@@ -161,16 +171,18 @@ func (c *Controller) readSets(ctx context.Context, cl *cephv1.CephCluster, obser
 	if len(cl.Spec.Storage.StorageClassDeviceSets) == 0 {
 		return nil
 	}
+
 	inventory, err := deviceset.Read(ctx, c.Cache, cl.Namespace)
 	resolver := selection.NewResolver(&cl.Spec, nil, "")
-	for _, m := range inventory.Members {
-		if m.PVC == nil || m.Deployment == nil || kube.Skipped(m.Deployment) {
+	for _, member := range inventory.Members {
+		if member.PVC == nil || member.Deployment == nil || kube.Skipped(member.Deployment) {
 			continue
 		}
-		o := selection.OSD{Record: m.OSD, Class: m.Deployment.Labels[names.DeviceClassLabel]}
-		if want, known := desiredOf(resolver, o); known {
-			observed.Existing = append(observed.Existing, Existing{OSD: o, Spec: resolver.Settings(o)})
-			want.Capacity = m.PVC.Status.Capacity.Storage().AsApproximateFloat64()
+
+		osd := selection.OSD{Record: member.OSD, Class: member.Deployment.Labels[names.DeviceClassLabel]}
+		if want, known := desiredOf(resolver, osd); known {
+			observed.Existing = append(observed.Existing, Existing{OSD: osd, Spec: resolver.Settings(osd)})
+			want.Capacity = member.PVC.Status.Capacity.Storage().AsApproximateFloat64()
 			observed.Desired = append(observed.Desired, want)
 		}
 	}
@@ -189,12 +201,15 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 	if err != nil {
 		return fmt.Errorf("reading the OSD tree: %w", err)
 	}
+
 	roots := tree.Buckets("root")
-	for _, n := range tree.Nodes {
-		if n.Type == "osd" {
-			observed.Have[n.ID] = Actual{Class: n.DeviceClass, Affinity: n.PrimaryAffinity, Weight: n.CrushWeight, Root: roots[n.Name]}
+	for _, node := range tree.Nodes {
+		if node.Type == "osd" {
+			observed.Have[node.ID] = Actual{Class: node.DeviceClass, Affinity: node.PrimaryAffinity, Weight: node.CrushWeight, Root: roots[node.Name]}
 		}
 	}
+
+	// The sizes are needed only to update weights.
 	if !observed.Allowed.Weight {
 		return nil
 	}
@@ -202,10 +217,11 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 	if err != nil {
 		return fmt.Errorf("reading the sizes of the OSDs: %w", err)
 	}
-	for _, n := range df.Nodes {
-		if a, ok := observed.Have[n.ID]; ok && n.KB > 0 {
-			a.Size = uint64(n.KB) << 10
-			observed.Have[n.ID] = a
+
+	for _, node := range df.Nodes {
+		if actual, ok := observed.Have[node.ID]; ok && node.KB > 0 {
+			actual.Size = uint64(node.KB) << 10
+			observed.Have[node.ID] = actual
 		}
 	}
 	return nil
@@ -213,27 +229,29 @@ func readActual(ctx context.Context, commander ceph.Commander, observed *Observe
 
 // Plan implements kit.Controller.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	p := kit.Plan{Conditions: []kit.Condition{pendingCondition(observed)}}
+	result := kit.Plan{Conditions: []kit.Condition{pendingCondition(observed)}}
 	if !observed.Queried {
-		return p
+		return result
 	}
 	if observed.Unreachable != "" {
-		p.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}
-		return p
+		result.Wait = &kit.Wait{Reason: "MonsNotReady", Message: "the settings of OSDs wait for Ceph: " + observed.Unreachable, For: 15 * time.Second}
+		return result
 	}
-	p.Next = resyncInterval
-	for _, d := range observed.Desired {
+
+	result.Next = resyncInterval
+	for _, want := range observed.Desired {
 		// An expanded OSD reports its size some seconds after it is ready.
-		actual, inTree := observed.Have[d.ID]
-		sizeOutdated := actual.Size > 0 && float64(actual.Size) < d.Capacity*(1-tolerance)
+		actual, inTree := observed.Have[want.ID]
+		sizeOutdated := actual.Size > 0 && float64(actual.Size) < want.Capacity*(1-tolerance)
 		if !inTree || sizeOutdated {
-			p.Next = bootInterval
+			result.Next = bootInterval
 		}
 	}
-	for _, u := range Compare(observed.Desired, observed.Have, observed.Allowed) {
-		p.Do = append(p.Do, u.change())
+
+	for _, update := range Compare(observed.Desired, observed.Have, observed.Allowed) {
+		result.Do = append(result.Do, update.change())
 	}
-	return p
+	return result
 }
 
 // Teardown implements kit.Controller. The settings are deleted with the Ceph cluster.

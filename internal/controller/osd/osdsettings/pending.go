@@ -36,48 +36,55 @@ type difference struct{ problem, remedy string }
 const recreate = "revert the edit, or use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
 
 // differences compares an OSD with the spec. onDisk is the number of OSDs that share its disk.
-func differences(o Existing, onDisk int, observed Observed) (found []difference) {
+func differences(osd Existing, onDisk int, observed Observed) (found []difference) {
 	add := func(differs bool, problem, remedy string) {
 		if differs {
 			found = append(found, difference{problem, remedy})
 		}
 	}
-	onHost := o.Record.Volumes == nil
-	scanned := o.Record.Data.Size > 0 // until then, an adopted OSD's record lacks its disk's links and layout
-	if o.NodeUnlisted {
+
+	onHost := osd.Record.Volumes == nil
+	scanned := osd.Record.Data.Size > 0 // until then, an adopted OSD's record lacks its disk's links and layout
+	if osd.NodeUnlisted {
 		add(true, "leaving spec.storage.nodes does not stop", "use `kubectl castellan osd remove`")
 		return found
 	}
-	if onHost && o.Spec.Unlisted {
-		link := advice.NameOr(o.Record.Data.ByID, "/dev/disk/by-id/...")
+	if onHost && osd.Spec.Unlisted {
+		link := advice.NameOr(osd.Record.Data.ByID, "/dev/disk/by-id/...")
 		add(scanned, "the list of devices does not cover", "list the disk as "+string(link)+", because names such as sdb change "+
 			"(only `kubectl castellan osd remove` retires an OSD)")
 		return found
 	}
-	want := o.Spec.Config
-	otherClass := want.DeviceClass != "" && o.Class != "" && want.DeviceClass != o.Class
+
+	want := osd.Spec.Config
+	otherClass := want.DeviceClass != "" && osd.Class != "" && want.DeviceClass != osd.Class
 	add(otherClass && !observed.Allowed.Class, "deviceClass is not applied to", "set spec.storage.allowDeviceClassUpdate, which moves data")
-	root := observed.Have[o.Record.ID].Root
+
+	root := observed.Have[osd.Record.ID].Root
 	otherRoot := observed.Root != "" && root != "" && observed.Root != root
 	add(otherRoot, "crushRoot is not applied to", "use `ceph osd crush move` on their hosts, which moves data")
-	// Package deviceset compares the PVCs of a set.
+
+	// Package deviceset compares the PVCs of a device set with the spec.
 	if !onHost || !scanned {
 		return found
 	}
-	add(want.Encrypted && !o.Record.Encrypted, "encryptedDevice is not applied to",
+
+	add(want.Encrypted && !osd.Record.Encrypted, "encryptedDevice is not applied to",
 		"set spec.storage.migration.confirmation to "+cephv1.MigrationConfirmation+", which recreates them one at a time")
-	add(!want.Encrypted && o.Record.Encrypted, "turning encryptedDevice off does not decrypt", recreate)
+	add(!want.Encrypted && osd.Record.Encrypted, "turning encryptedDevice off does not decrypt", recreate)
+
 	otherCount := want.OSDsPerDevice > 0 && want.OSDsPerDevice != onDisk
-	ownVolume := o.Record.Data.LV != "" && !fromCephVolume(o.Record.Data) // it is never divided
+	ownVolume := osd.Record.Data.LV != "" && !fromCephVolume(osd.Record.Data) // it is never divided
 	add(otherCount && !ownVolume, "osdsPerDevice is not applied to", recreate)
-	add(want.MetadataDevice != "" && o.Record.DB == nil, "metadataDevice is not applied to", recreate)
-	add(otherDatabaseSize(want, o.Record), "databaseSizeMB and walSizeMB are not applied to", recreate)
+
+	add(want.MetadataDevice != "" && osd.Record.DB == nil, "metadataDevice is not applied to", recreate)
+	add(otherDatabaseSize(want, osd.Record), "databaseSizeMB and walSizeMB are not applied to", recreate)
 	return found
 }
 
 // fromCephVolume reports whether a part is a logical volume that ceph-volume has created, and so sized.
-func fromCephVolume(p wire.Part) bool {
-	return strings.HasPrefix(p.VG, "ceph-") && strings.HasPrefix(p.LV, "osd-")
+func fromCephVolume(part wire.Part) bool {
+	return strings.HasPrefix(part.VG, "ceph-") && strings.HasPrefix(part.LV, "osd-")
 }
 
 // sizesUnused reports whether the spec has a database size although no OSD has or would get a database volume.
@@ -95,6 +102,7 @@ func otherDatabaseSize(want wire.Config, osd wire.OSD) bool {
 	if want.DatabaseSizeMB == 0 || osd.DB.Size == 0 {
 		return false
 	}
+
 	const extentMB = 4 // LVM's default, to which sizes are rounded
 	haveMB := osd.DB.Size >> 20
 	return haveMB+extentMB < want.DatabaseSizeMB || haveMB > want.DatabaseSizeMB+want.WALSizeMB+extentMB
@@ -103,18 +111,20 @@ func otherDatabaseSize(want wire.Config, osd wire.OSD) bool {
 // pendingCondition returns names.ConditionOSDSettingsPending, which is absent if all OSDs are as the spec says.
 func pendingCondition(observed Observed) kit.Condition {
 	onDisk := map[string]int{}
-	for _, o := range observed.Existing {
-		onDisk[o.disk()]++
+	for _, osd := range observed.Existing {
+		onDisk[osd.disk()]++
 	}
+
 	affected := map[difference][]string{}
-	for _, o := range observed.Existing {
-		for _, d := range differences(o, onDisk[o.disk()], observed) {
-			affected[d] = append(affected[d], ceph.OSDName(o.Record.ID))
+	for _, osd := range observed.Existing {
+		for _, diff := range differences(osd, onDisk[osd.disk()], observed) {
+			affected[diff] = append(affected[diff], ceph.OSDName(osd.Record.ID))
 		}
 	}
+
 	var messages []string
-	for d, osds := range affected {
-		messages = append(messages, d.problem+" "+kit.FewOf(osds, ", ")+": if you want that, "+d.remedy)
+	for diff, osds := range affected {
+		messages = append(messages, diff.problem+" "+kit.FewOf(osds, ", ")+": if you want that, "+diff.remedy)
 	}
 	if sizesUnused(observed.Existing) {
 		messages = append(messages, "databaseSizeMB and walSizeMB have no effect without a metadataDevice: you can delete these keys")
@@ -122,6 +132,7 @@ func pendingCondition(observed Observed) kit.Condition {
 	if len(messages) == 0 {
 		return kit.Condition{Type: names.ConditionOSDSettingsPending}
 	}
+
 	slices.Sort(messages)
 	return kit.Condition{Type: names.ConditionOSDSettingsPending, Status: metav1.ConditionTrue, Reason: "OnlyForNewOSDs", Message: strings.Join(messages, "; ")}
 }

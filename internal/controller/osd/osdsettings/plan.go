@@ -78,43 +78,49 @@ const tolerance = 0.01
 
 // Compare returns the updates needed to reach want. OSDs missing from the OSD tree are skipped.
 func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
-	var out []Update
-	for _, w := range want {
-		a, ok := have[w.ID]
+	var updates []Update
+	for _, desired := range want {
+		actual, ok := have[desired.ID]
 		if !ok {
 			continue
 		}
-		if allow.Class && w.Class != "" && w.Class != a.Class {
+
+		if allow.Class && desired.Class != "" && desired.Class != actual.Class {
 			// Ceph requires removing the old class first. An OSD without a class matches no
 			// class-specific rule, so the new one is set immediately.
-			if a.Class != "" {
-				out = append(out, Update{ID: w.ID, What: DropClass})
+			if actual.Class != "" {
+				updates = append(updates, Update{ID: desired.ID, What: DropClass})
 			}
-			out = append(out, Update{ID: w.ID, What: SetClass, Class: w.Class})
+			updates = append(updates, Update{ID: desired.ID, What: SetClass, Class: desired.Class})
 		}
-		size := float64(a.Size) / (1 << 40)
-		if allow.Weight && !w.FixedWeight && a.Weight > 0 && size > 0 && a.Weight < size*(1-tolerance) {
-			out = append(out, Update{ID: w.ID, What: SetWeight, Number: math.Floor(size*1e5) / 1e5})
+
+		sizeTiB := float64(actual.Size) / (1 << 40)
+		managesWeight := allow.Weight && !desired.FixedWeight
+		weightTooLow := actual.Weight > 0 && sizeTiB > 0 && actual.Weight < sizeTiB*(1-tolerance)
+		if managesWeight && weightTooLow {
+			updates = append(updates, Update{ID: desired.ID, What: SetWeight, Number: math.Floor(sizeTiB*1e5) / 1e5})
 		}
-		if w.Affinity != nil && math.Abs(*w.Affinity-a.Affinity) > 1e-4 {
-			out = append(out, Update{ID: w.ID, What: SetAffinity, Number: *w.Affinity})
+
+		if desired.Affinity != nil && math.Abs(*desired.Affinity-actual.Affinity) > 1e-4 {
+			updates = append(updates, Update{ID: desired.ID, What: SetAffinity, Number: *desired.Affinity})
 		}
 	}
-	return out
+	return updates
 }
 
 // desiredOf returns an OSD's desired settings, and whether the spec is known to mean them.
-func desiredOf(resolver *selection.Resolver, o selection.OSD) (Desired, bool) {
-	s := resolver.Settings(o)
-	setIsGone := s.Unlisted && o.Record.Volumes != nil
+func desiredOf(resolver *selection.Resolver, osd selection.OSD) (Desired, bool) {
+	settings := resolver.Settings(osd)
+	setIsGone := settings.Unlisted && osd.Record.Volumes != nil
 	// Until the next device scan, the record of an earlier version has only some of the disk's links.
-	mayBeListed := s.Unlisted && o.Record.Data.ByID != "" && len(o.Record.Data.Links) == 0
-	if s.Invalid != nil || setIsGone || mayBeListed {
+	mayBeListed := settings.Unlisted && osd.Record.Data.ByID != "" && len(osd.Record.Data.Links) == 0
+	if settings.Invalid != nil || setIsGone || mayBeListed {
 		return Desired{}, false
 	}
-	w := Desired{ID: o.Record.ID, Class: s.Config.DeviceClass, FixedWeight: s.Config.InitialWeight != ""}
-	if f, err := strconv.ParseFloat(s.Config.PrimaryAffinity, 64); err == nil {
-		w.Affinity = &f
+
+	want := Desired{ID: osd.Record.ID, Class: settings.Config.DeviceClass, FixedWeight: settings.Config.InitialWeight != ""}
+	if affinity, err := strconv.ParseFloat(settings.Config.PrimaryAffinity, 64); err == nil {
+		want.Affinity = &affinity
 	}
-	return w, true
+	return want, true
 }
