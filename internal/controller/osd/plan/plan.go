@@ -41,96 +41,102 @@ type Decision struct {
 // Decide returns one decision for each ID that has a disk or a Deployment, in the order of IDs.
 // mapRead is true if the rows have Ceph's state.
 func Decide(osds inventory.Rows, mapRead bool) []Decision {
-	var out []Decision
+	var decisions []Decision
 	for _, id := range osds.IDs() {
-		if o := osds[id]; len(o.Disks) > 0 || o.Workload.Exists() {
-			out = append(out, decide(id, o, mapRead))
+		if osd := osds[id]; len(osd.Disks) > 0 || osd.Workload.Exists() {
+			decisions = append(decisions, decide(id, osd, mapRead))
 		}
 	}
-	return out
+	return decisions
 }
 
-func decide(id int, o inventory.OSD, mapRead bool) Decision {
-	live := o.Workload
+func decide(id int, osd inventory.OSD, mapRead bool) Decision {
+	live := osd.Workload
 	hasDeployment := live.Exists()
-	records := o.Disks
-	d := Decision{ID: id}
+	records := osd.Disks
+	decision := Decision{ID: id}
+
 	if hasDeployment && live.Replacing {
-		d.Action = Leave
-		d.Why = "its disk is being replaced"
-		return d
+		decision.Action = Leave
+		decision.Why = "its disk is being replaced"
+		return decision
 	}
 	if hasDeployment && live.Skipped {
-		d.Action = Leave
-		d.Why = "its Deployment has the label ceph.rook.io/do-not-reconcile"
-		return d
+		decision.Action = Leave
+		decision.Why = "its Deployment has the label ceph.rook.io/do-not-reconcile"
+		return decision
 	}
+
 	if hasDeployment && live.OnPVC {
 		// A node also finds the volumes that are attached to it.
 		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !r.OnPVC() && r.UUID == live.Record.UUID })
 		adopted := live.Record.OnPVC() && !live.Record.Unscanned
 		reportedOnPVCs := slices.ContainsFunc(records, reports.Record.OnPVC)
 		if !adopted && !reportedOnPVCs {
-			d.Action = Leave
-			d.Why = "its PVCs have not been adopted, and a host OSD's template would detach the volume"
-			return d
+			decision.Action = Leave
+			decision.Why = "its PVCs have not been adopted, and a host OSD's template would detach the volume"
+			return decision
 		}
 	}
+
 	if !mapRead {
-		d.Action = Keep
-		d.Record = live.Record
-		d.Why = "Ceph is unreachable"
+		decision.Action = Keep
+		decision.Record = live.Record
+		decision.Why = "Ceph is unreachable"
 		if !hasDeployment {
-			d.Action = Ignore
+			decision.Action = Ignore
 		}
-		return d
+		return decision
 	}
-	current, why := currentDisks(id, o.Ceph, records)
+
+	// The order of the cases matters: from the fourth on, exactly one disk is current.
+	current, why := currentDisks(id, osd.Ceph, records)
 	switch {
 	case len(current) > 1:
-		d.Action = Conflict
-		d.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
+		decision.Action = Conflict
+		decision.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
 			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
 			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
 		if i := slices.IndexFunc(current, func(r reports.Record) bool { return r.Host == live.Host }); i >= 0 {
-			d.Why += fmt.Sprintf("; if node %s is down or cordoned and so cannot be scanned, delete its outdated report, ConfigMap %s",
+			decision.Why += fmt.Sprintf("; if node %s is down or cordoned and so cannot be scanned, delete its outdated report, ConfigMap %s",
 				current[i].Node, spec.StatusMap(current[i].Node))
 		}
 		if hasDeployment {
-			d.Record = live.Record
+			decision.Record = live.Record
 		}
 	case len(current) == 0 && hasDeployment:
-		d.Action = Keep
-		d.Record = live.Record
-		d.Why = why
+		decision.Action = Keep
+		decision.Record = live.Record
+		decision.Why = why
 	case len(current) == 0:
-		d.Action = Ignore
-		d.Why = why
+		decision.Action = Ignore
+		decision.Why = why
 	case !hasDeployment && current[0].NodeGone:
-		d.Action = Ignore
-		d.Why = fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
+		decision.Action = Ignore
+		decision.Why = fmt.Sprintf("osd.%d was on node %s, which does not exist any more", id, current[0].Node)
 	case !hasDeployment:
-		d.Action = Create
-		d.Record = current[0]
-	case o.Ceph.Up && movedToOtherHost(live, current[0]):
+		decision.Action = Create
+		decision.Record = current[0]
+	case osd.Ceph.Up && movedToOtherHost(live, current[0]):
 		// The report is not trusted: any node can learn the UUID, and would get the OSD's keys with its pod.
-		d.Action = Conflict
-		d.Record = live.Record
-		d.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
+		decision.Action = Conflict
+		decision.Record = live.Record
+		decision.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
 	case live.Record.UUID == current[0].UUID || live.Record.UUID == "":
-		d.Action = Keep
-		d.Record = current[0]
+		decision.Action = Keep
+		decision.Record = current[0]
 	default:
-		d.Action = Rebuild
-		d.Record = current[0]
-		d.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.Record.UUID)
+		decision.Action = Rebuild
+		decision.Record = current[0]
+		decision.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.Record.UUID)
 	}
-	return d
+
+	return decision
 }
 
-// movedToOtherHost reports whether r places the Deployment's OSD on another host.
-func movedToOtherHost(l inventory.Workload, r reports.Record) bool {
-	return l.Record.UUID == r.UUID && l.Host != "" && !r.NodeGone && r.Host != l.Host
+// movedToOtherHost reports whether record places the Deployment's OSD on another host.
+func movedToOtherHost(live inventory.Workload, record reports.Record) bool {
+	return live.Record.UUID == record.UUID && live.Host != "" && !record.NodeGone && record.Host != live.Host
 }
 
 // currentDisks returns the records whose UUID matches the OSD map, and why the others were rejected.
@@ -141,20 +147,24 @@ func currentDisks(id int, known inventory.State, records []reports.Record) (curr
 	case known.Destroyed:
 		return nil, fmt.Sprintf("osd.%d is destroyed and waits for a new disk", id)
 	}
-	for _, r := range records {
-		if r.UUID == known.UUID {
-			current = append(current, r)
+
+	for _, record := range records {
+		if record.UUID == known.UUID {
+			current = append(current, record)
 			continue
 		}
-		if r.NodeGone {
+		if record.NodeGone {
 			continue
 		}
-		why = fmt.Sprintf("the disk %s on %s carries osd.%d with uuid %s, but Ceph knows %s: it is an old disk", r.Data.Path, r.Node, id, r.UUID, known.UUID)
+		why = fmt.Sprintf("the disk %s on %s carries osd.%d with uuid %s, but Ceph knows %s: it is an old disk",
+			record.Data.Path, record.Node, id, record.UUID, known.UUID)
 	}
+
 	// A moved disk is reported by its new node. A deleted node's report is used only if no other
 	// node reports the disk.
-	if here := slices.DeleteFunc(slices.Clone(current), func(r reports.Record) bool { return r.NodeGone }); len(here) > 0 {
-		current = here
+	onExistingNodes := slices.DeleteFunc(slices.Clone(current), func(record reports.Record) bool { return record.NodeGone })
+	if len(onExistingNodes) > 0 {
+		current = onExistingNodes
 	}
 	return current, why
 }
