@@ -15,10 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Patch returns the action that changes d, the Deployment of OSD id. The patch fails if the Deployment
-// has changed since it was read.
-func Patch(d *appsv1.Deployment, id int, what string, change func(*appsv1.Deployment)) kit.Patch {
-	return kit.Edit(fmt.Sprintf("patching osd.%d: %s", id, what), d, change)
+// Patch returns the action that changes the Deployment of OSD id. The patch fails if the Deployment has changed since it was read.
+func Patch(deployment *appsv1.Deployment, id int, what string, change func(*appsv1.Deployment)) kit.Patch {
+	return kit.Edit(fmt.Sprintf("patching osd.%d: %s", id, what), deployment, change)
 }
 
 // Command is one mutation of Ceph.
@@ -45,6 +44,7 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 	if c.Retires == "" {
 		return nil
 	}
+
 	// The crash reports of the old disk would keep the health warning RECENT_CRASH raised. They are archived
 	// after the change, so that the change directly follows its safety check (package guard). A failure is
 	// only logged, because the OSD is already gone.
@@ -56,12 +56,12 @@ func (c Command) Do(ctx context.Context, commander ceph.Commander) error {
 
 // waitIfRefused converts Ceph's EBUSY and EAGAIN into a wait.
 func waitIfRefused(err error) error {
-	var e *ceph.Error
-	if !errors.As(err, &e) {
+	var cephErr *ceph.Error
+	if !errors.As(err, &cephErr) {
 		return err
 	}
-	if e.Errno == syscall.EBUSY || e.Errno == syscall.EAGAIN {
-		return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: "Ceph refuses: " + e.Status, For: time.Second})
+	if cephErr.Errno == syscall.EBUSY || cephErr.Errno == syscall.EAGAIN {
+		return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: "Ceph refuses: " + cephErr.Status, For: time.Second})
 	}
 	return err
 }

@@ -68,8 +68,8 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, next plan.Action)
 		result.Apply = observed.BudgetClaim
 	}
 
-	for _, w := range b.warnings {
-		result.Events = append(result.Events, b.events(warning("OSDReplaceWarning"), w)...)
+	for _, message := range b.warnings {
+		result.Events = append(result.Events, b.events(warning("OSDReplaceWarning"), message)...)
 	}
 	return result
 }
@@ -94,16 +94,16 @@ type builder struct {
 }
 
 func (b *builder) guard() guard.Guard {
-	d := b.observed.Deployment
+	deployment := b.observed.Deployment
 	saved := b.saved
-	g := guard.Guard{
+	checks := guard.Guard{
 		For: b.action.Kind, Operation: saved.Operation, ID: b.ID, UUID: saved.UUID, NewUUID: cmp.Or(saved.Replaced, b.UUID),
-		Namespace: d.Namespace, Name: d.Name, UID: d.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
+		Namespace: deployment.Namespace, Name: deployment.Name, UID: deployment.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
 	}
-	if j := b.observed.Jobs.Prepare; j != nil {
-		g.Job = j.UID
+	if job := b.observed.Jobs.Prepare; job != nil {
+		checks.Job = job.UID
 	}
-	return g
+	return checks
 }
 
 func (b *builder) events(e event, message string) []kit.Event {
@@ -263,8 +263,8 @@ func accept(b *builder) {
 	if b.Operation != spec.Replace {
 		b.message = b.action.Message + " for the disk " + b.Initial.DescribeDisk()
 	}
-	if f := b.Initial.Forecast; f != nil {
-		b.message += fmt.Sprintf("; %d MiB will move, and the remaining OSDs will be about %d%% full", f.BytesToMove>>20, f.UsedPercentAfter)
+	if forecast := b.Initial.Forecast; forecast != nil {
+		b.message += fmt.Sprintf("; %d MiB will move, and the remaining OSDs will be about %d%% full", forecast.BytesToMove>>20, forecast.UsedPercentAfter)
 	}
 }
 
@@ -368,17 +368,22 @@ func handover(b *builder) {
 		b.set(names.OSDRecordAnnotation, string(record))
 	}
 
-	if r := b.observed.Replaced; r != nil && r.Reason == wire.SiblingChanged {
+	if report := b.observed.Replaced; report != nil && report.Reason == wire.SiblingChanged {
 		b.warnings = []string{b.VolumesText}
 	}
 }
 
 func complete(b *builder) {
 	b.unset(names.ReplacedAnnotation)
+
 	disk := "new"
-	if a := b.saved.Attempt; a != nil && a.Serial == b.saved.Record.Data.Serial && a.Device == b.saved.OwnDisk() && a.Size == b.saved.Record.Data.Size {
+	attempt := b.saved.Attempt
+	old := b.saved.Record.Data
+	onOwnDisk := attempt != nil && attempt.Serial == old.Serial && attempt.Device == b.saved.OwnDisk() && attempt.Size == old.Size
+	if onOwnDisk {
 		disk = "own"
 	}
+
 	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)
 }
 
@@ -411,11 +416,11 @@ func (b *builder) described(format string, c ceph.Change) Command {
 // destroy omits the force flag, so that the mgr repeats its own safety check.
 func destroy(b *builder) kit.Action {
 	b.message = "destroyed in Ceph; its id, weight and CRUSH location are kept"
-	c := change(cephosd.Destroy(b.ID))
+	cmd := change(cephosd.Destroy(b.ID))
 	if b.Operation == spec.Replace { // a migration keeps the disk
-		c.Retires = ceph.OSDName(b.ID)
+		cmd.Retires = ceph.OSDName(b.ID)
 	}
-	return c
+	return cmd
 }
 
 func forceDestroy(b *builder) kit.Action {
@@ -425,9 +430,9 @@ func forceDestroy(b *builder) kit.Action {
 		b.message = "destroyed in Ceph, since it is dead and the loss of data was accepted: " + b.DataWhy
 	}
 
-	c := b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
-	c.Retires = ceph.OSDName(b.ID)
-	return c
+	cmd := b.described("destroying osd.%d although Ceph does not report it safe", cephosd.DestroyUnchecked(b.ID))
+	cmd.Retires = ceph.OSDName(b.ID)
+	return cmd
 }
 
 func reclaim(b *builder) kit.Action {
@@ -442,9 +447,9 @@ func purgeDestroyed(b *builder) kit.Action {
 	if b.Operation != spec.Remove {
 		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
-	c := b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
-	c.Retires = ceph.OSDName(b.ID)
-	return c
+	cmd := b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
+	cmd.Retires = ceph.OSDName(b.ID)
+	return cmd
 }
 
 // ofEmptyOSD returns the checked command if Ceph reports the OSD safe, and otherwise the unchecked one.
@@ -453,9 +458,9 @@ func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Comm
 	if b.Safety == plan.Safe {
 		return b.described(format, checked)
 	}
-	c := b.described(format, unchecked)
-	c.ProvenEmpty = true
-	return c
+	cmd := b.described(format, unchecked)
+	cmd.ProvenEmpty = true
+	return cmd
 }
 
 func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1.Job, error)) effect {
@@ -480,18 +485,19 @@ func deleteOldPVC(b *builder) kit.Action {
 	}
 
 	var steps []kit.Action
-	for _, p := range b.observed.EndedPods {
-		steps = append(steps, kit.Delete{Object: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: p.Namespace, Name: p.Name, UID: p.UID}}})
+	for _, pod := range b.observed.EndedPods {
+		steps = append(steps, kit.Delete{Object: &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name, UID: pod.UID}}})
 	}
 	return kit.Sequence{What: deletion.String(), Steps: append(steps, deletion)}
 }
 
 // deleteJob deletes a Job. An unfinished Job is deleted only if its resourceVersion is unchanged, because
 // it may have started to write since it was observed.
-func deleteJob(j *batchv1.Job) kit.Action {
-	ref := runner.Ref(j)
-	if _, _, ended := kube.JobEnd(j); !ended {
-		ref.ResourceVersion = j.ResourceVersion
+func deleteJob(job *batchv1.Job) kit.Action {
+	ref := runner.Ref(job)
+	_, _, ended := kube.JobEnd(job)
+	if !ended {
+		ref.ResourceVersion = job.ResourceVersion
 	}
 	return kit.Delete{Object: ref}
 }
@@ -507,14 +513,15 @@ func deletePurged(b *builder) kit.Action {
 	return deleteDeployment(b)
 }
 
-// withRecreatedLV returns p with the uuid of its recreated volume.
-func withRecreatedLV(p *wire.Part, now *wire.LV) *wire.Part {
-	if p == nil || now == nil || now.UUID == "" || p.VG != now.VG || p.LV != now.Name {
-		return p
+// withRecreatedLV returns part with the uuid of its recreated volume.
+func withRecreatedLV(part *wire.Part, recreated *wire.LV) *wire.Part {
+	if part == nil || recreated == nil || recreated.UUID == "" || part.VG != recreated.VG || part.LV != recreated.Name {
+		return part
 	}
-	q := *p
-	q.LVUUID = now.UUID
-	return &q
+
+	updated := *part
+	updated.LVUUID = recreated.UUID
+	return &updated
 }
 
 // siblingsSuffix returns a message suffix that lists the OSD's siblings.
@@ -522,11 +529,12 @@ func siblingsSuffix(set *plan.Set, id int) string {
 	if set == nil || len(set.Members) < 2 {
 		return ""
 	}
-	names := ""
-	for _, m := range set.Members {
-		if m.ID != id {
-			names += fmt.Sprintf(", osd.%d", m.ID)
+
+	list := ""
+	for _, member := range set.Members {
+		if member.ID != id {
+			list += fmt.Sprintf(", osd.%d", member.ID)
 		}
 	}
-	return ", together with " + names[2:]
+	return ", together with " + list[2:]
 }

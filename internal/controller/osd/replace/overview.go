@@ -109,46 +109,50 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 
 	swapHosts := hostsAwaitingSwap(cl, deployments.Items)
 	observed.AwaitsSwap = len(swapHosts) > 0
-	if !observed.AwaitsSwap && !slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) }) {
+	anyInvolved := slices.ContainsFunc(deployments.Items, func(d appsv1.Deployment) bool { return view.Involved(&d) })
+	if !observed.AwaitsSwap && !anyInvolved {
 		return observed, nil
 	}
 
-	v, err := view.Read(ctx, c.Reader, cl)
+	snapshot, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
 		return OverviewState{}, err
 	}
-	observed.Cluster = v.PodInputs
-	observed.Reports = v.Reports
-	observed.Pending = plan.PendingByNode(v.Deployments)
+	observed.Cluster = snapshot.PodInputs
+	observed.Reports = snapshot.Reports
+	observed.Pending = plan.PendingByNode(snapshot.Deployments)
 
-	for name, n := range v.Nodes {
-		observed.Hosts[name] = n.Labels[corev1.LabelHostname]
-		if swapHosts.Has(observed.Hosts[name]) && canWatch(n, v.Reports[spec.StatusMap(name)]) {
+	for name, node := range snapshot.Nodes {
+		observed.Hosts[name] = node.Labels[corev1.LabelHostname]
+		if swapHosts.Has(observed.Hosts[name]) && canWatch(node, snapshot.Reports[spec.StatusMap(name)]) {
 			observed.SwapNodes = append(observed.SwapNodes, name)
 		}
 	}
-	for _, j := range v.Jobs {
-		if _, _, ended := kube.JobEnd(j); !ended && slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, j.Labels["app"]) {
-			observed.BusyHosts[j.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
+
+	for _, job := range snapshot.Jobs {
+		_, _, ended := kube.JobEnd(job)
+		usesDisks := slices.Contains([]string{spec.PrepareApp, spec.MakeApp}, job.Labels["app"])
+		if !ended && usesDisks {
+			observed.BusyHosts[job.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]] = true
 		}
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
-		d := v.Deployments[id]
-		if !view.Involved(d) {
+	for _, id := range slices.Sorted(maps.Keys(snapshot.Deployments)) {
+		deployment := snapshot.Deployments[id]
+		if !view.Involved(deployment) {
 			continue
 		}
-		one, err := observe.Collect(ctx, c.Live, cl, v, id, d)
+		collected, err := observe.Collect(ctx, c.Live, cl, snapshot, id, deployment)
 		if err != nil {
 			return OverviewState{}, err
 		}
 
-		entry := Entry{State: one.State, Action: plan.Next(one.State), Deployment: d}
+		entry := Entry{State: collected.State, Action: plan.Next(collected.State), Deployment: deployment}
 		if saved := entry.State.Saved; saved != nil && saved.Operation == spec.Replace {
-			entry.SpecAdvice = v.SpecAdvice(cl, saved.Host, saved.PartToPull(), newDeviceOf(entry.State))
+			entry.SpecAdvice = snapshot.SpecAdvice(cl, saved.Host, saved.PartToPull(), newDeviceOf(entry.State))
 		}
 		if entry.Action.Phase == cephv1.OSDReplacementDraining && entry.State.Up && entry.State.CephAnswered {
-			if pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, id); err == nil {
+			if pgs, err := pg.New(snapshot.Cluster.Ceph).OnOSD(ctx, id); err == nil {
 				entry.PGsLeft = len(pgs)
 				entry.PGsCounted = true
 			}
@@ -165,12 +169,12 @@ func (c *Overview) Observe(ctx context.Context, cl *cephv1.CephCluster) (Overvie
 }
 
 // newDeviceOf returns the path of the disk that a replacement has claimed or matched, or "".
-func newDeviceOf(s plan.State) string {
+func newDeviceOf(state plan.State) string {
 	switch {
-	case s.Saved.Attempt != nil:
-		return s.Saved.Attempt.Device
-	case s.Match != nil:
-		return s.Match.Device
+	case state.Saved.Attempt != nil:
+		return state.Saved.Attempt.Device
+	case state.Match != nil:
+		return state.Match.Device
 	}
 	return ""
 }
@@ -181,8 +185,8 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 
 	next := cl.DeepCopy()
 	var old []cephv1.OSDReplacement
-	if s := cl.Status.CephStorage; s != nil {
-		old = s.Replacements
+	if storage := cl.Status.CephStorage; storage != nil {
+		old = storage.Replacements
 	}
 	list, listed := trimToFit(replacements(observed, old), observed.Entries)
 	if len(list) > 0 || len(old) > 0 {
@@ -200,16 +204,16 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 	if observed.AwaitsSwap {
 		result.Next = 30 * time.Second
 	}
-	for _, e := range observed.Entries {
-		if e.Action.Kind == plan.None {
+	for _, entry := range observed.Entries {
+		if entry.Action.Kind == plan.None {
 			continue
 		}
-		every := 30 * time.Second
-		if !e.Action.Blocked {
-			every = max(2*time.Second, plan.DrainPoll(e.State, e.Action, observed.Now))
+		interval := 30 * time.Second
+		if !entry.Action.Blocked {
+			interval = max(2*time.Second, plan.DrainPoll(entry.State, entry.Action, observed.Now))
 		}
-		if result.Next == 0 || every < result.Next {
-			result.Next = every
+		if result.Next == 0 || interval < result.Next {
+			result.Next = interval
 		}
 	}
 
@@ -218,7 +222,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 
 // replacements returns the entries of status.storage.replacements.
 func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
-	var out []cephv1.OSDReplacement
+	var items []cephv1.OSDReplacement
 	for _, entry := range observed.Entries {
 		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
 			continue
@@ -237,9 +241,9 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 			item.Forecast = saved.Forecast
 			disk := saved.PartToPull()
 			item.Disk = &cephv1.OSDDisk{Serial: disk.Serial, Model: disk.Model, Path: cmp.Or(disk.ByPath, disk.ByID, disk.Path), Slot: plan.Slot(disk)}
-			if v := saved.Record.Volumes; v != nil {
-				item.Node = v.Host
-				item.Disk.Path = "pvc/" + v.Data
+			if volumes := saved.Record.Volumes; volumes != nil {
+				item.Node = volumes.Host
+				item.Disk.Path = "pvc/" + volumes.Data
 			}
 		}
 
@@ -266,9 +270,9 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		if entry.SpecAdvice != "" {
 			item.WaitingFor += cephv1.WithHint("; "+entry.SpecAdvice, "")
 		}
-		out = append(out, item)
+		items = append(items, item)
 	}
-	return out
+	return items
 }
 
 // maxListBytes limits status.storage.replacements to about 500 entries. etcd stores 1.5 MiB per object.
@@ -280,28 +284,28 @@ const maxListBytes = 256 << 10
 func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDReplacement, []Entry) {
 	const unaccepted, accepted, awaitsForecast = 0, 1, 2
 	rank := map[int]int{}
-	for _, e := range entries {
-		saved := e.State.Saved
+	for _, entry := range entries {
+		saved := entry.State.Saved
 		switch {
 		case saved == nil:
-			rank[e.State.ID] = unaccepted
+			rank[entry.State.ID] = unaccepted
 		case saved.Forecast != nil && saved.Drain == nil:
-			rank[e.State.ID] = awaitsForecast
+			rank[entry.State.ID] = awaitsForecast
 		default:
-			rank[e.State.ID] = accepted
+			rank[entry.State.ID] = accepted
 		}
 	}
 
 	room := maxListBytes
 	omitted := map[int]bool{}
-	for _, r := range slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.OSDReplacement) int { return rank[b.ID] - rank[a.ID] }) {
-		text, _ := json.Marshal(r) // plain values always encode
+	for _, item := range slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.OSDReplacement) int { return rank[b.ID] - rank[a.ID] }) {
+		text, _ := json.Marshal(item) // plain values always encode
 		room -= len(text)
-		omitted[r.ID] = room < 0
+		omitted[item.ID] = room < 0
 	}
 
 	return slices.DeleteFunc(list, func(r cephv1.OSDReplacement) bool { return omitted[r.ID] }),
-		slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return omitted[e.State.ID] })
+		slices.DeleteFunc(slices.Clone(entries), func(entry Entry) bool { return omitted[entry.State.ID] })
 }
 
 // stuck reports whether the user has to correct something. Waiting for the swap is normal.
@@ -311,20 +315,21 @@ func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "Awa
 // previous status. The replace controller reports refusals itself, unless it may not modify the Deployment.
 func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
-	for _, e := range entries {
-		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == e.State.ID && o.Reason == e.Action.Reason })
+	for _, entry := range entries {
+		reported := slices.ContainsFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == entry.State.ID && o.Reason == entry.Action.Reason })
 		reason := "OSDReplaceBlocked"
-		if e.Action.Phase == cephv1.OSDReplacementRefused {
+		if entry.Action.Phase == cephv1.OSDReplacementRefused {
 			reason = "OSDReplaceRefused"
-			reported = reported || e.Action.Reason != plan.DoNotReconcileReason
+			reported = reported || entry.Action.Reason != plan.DoNotReconcileReason
 		}
-		if reported || !e.stuck() || e.Deployment == nil {
+		if reported || !entry.stuck() || entry.Deployment == nil {
 			continue
 		}
 
-		onCluster := kit.Event{Warning: true, Reason: e.State.Operation.EventReason(reason), Message: fmt.Sprintf("osd.%d: %s", e.State.ID, e.Action.Text())}
+		message := fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Text())
+		onCluster := kit.Event{Warning: true, Reason: entry.State.Operation.EventReason(reason), Message: message}
 		onDeployment := onCluster
-		onDeployment.Object = e.Deployment
+		onDeployment.Object = entry.Deployment
 		events = append(events, onCluster, onDeployment)
 	}
 	return events
@@ -356,7 +361,10 @@ func drainProgress(entry Entry, now time.Time, before string) string {
 	if saved.Drain.Bytes > 0 {
 		left := float64(saved.Drain.Bytes) * float64(entry.PGsLeft) / float64(total)
 		text += fmt.Sprintf(", about %s of %s", kit.Bytes(left), kit.Bytes(float64(saved.Drain.Bytes)))
-		if took := now.Sub(saved.Drain.Since).Seconds(); moved > 0 && took > 0 && !saved.Drain.Since.IsZero() {
+
+		took := now.Sub(saved.Drain.Since).Seconds()
+		rateKnown := moved > 0 && took > 0 && !saved.Drain.Since.IsZero()
+		if rateKnown {
 			rate := (float64(saved.Drain.Bytes) - left) / took
 			text += fmt.Sprintf(", %s/s, %s to go", kit.Bytes(rate), time.Duration(math.Ceil(left/math.Max(rate, 1)))*time.Second)
 		}

@@ -119,12 +119,13 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 	}
 
 	// Most clusters have no policy on, and their reconciles end here, after reads of the cache alone.
-	concernsPolicy := func(d appsv1.Deployment) bool {
-		a := d.Annotations
-		shrinking := shrink[d.Name] != "" || spec.Shrinking(&d)
+	concernsPolicy := func(deployment appsv1.Deployment) bool {
+		annotations := deployment.Annotations
+		shrinking := shrink[deployment.Name] != "" || spec.Shrinking(&deployment)
 		policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
-		annotated := a[names.OSDOutSinceAnnotation] != "" || a[names.RemoveAnnotation] == spec.AutoRemove || a[names.MigrateAnnotation] == spec.AutoMigrate
-		return shrinking || policyOn || annotated || concernsSwaps(cl, &d)
+		autoRequested := annotations[names.RemoveAnnotation] == spec.AutoRemove || annotations[names.MigrateAnnotation] == spec.AutoMigrate
+		annotated := annotations[names.OSDOutSinceAnnotation] != "" || autoRequested
+		return shrinking || policyOn || annotated || concernsSwaps(cl, &deployment)
 	}
 	swapReported, err := c.anySwapReported(ctx, cl.Namespace)
 	if err != nil {
@@ -134,23 +135,24 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		return observed, nil
 	}
 
-	v, err := view.Read(ctx, c.Reader, cl)
+	snapshot, err := view.Read(ctx, c.Reader, cl)
 	if err != nil {
 		return PolicyState{}, err
 	}
-	if v.Unreachable != "" {
-		return PolicyState{}, fmt.Errorf("reading the OSD map: %s", v.Unreachable)
+	if snapshot.Unreachable != "" {
+		return PolicyState{}, fmt.Errorf("reading the OSD map: %s", snapshot.Unreachable)
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
-	if observed.Hold, err = c.readHold(ctx, cl); err != nil {
+	observed.Hold, err = c.readHold(ctx, cl)
+	if err != nil {
 		return PolicyState{}, err
 	}
 
 	osdsUnfinished := cl.Status.Components[names.ComponentOSD].State != cephv1.ComponentReady
-	for _, id := range slices.Sorted(maps.Keys(v.Deployments)) {
-		osd, err := readPolicyOSD(ctx, cl, v, id)
+	for _, id := range slices.Sorted(maps.Keys(snapshot.Deployments)) {
+		osd, err := readPolicyOSD(ctx, cl, snapshot, id)
 		if err != nil {
 			return PolicyState{}, err
 		}
@@ -180,15 +182,15 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		since, outRecorded := osd.OutSince(osd.Deployment, osd.UpFrom)
 		outLongEnough := outRecorded && observed.Now.Sub(since) >= autoRemoveAfter
 		if outLongEnough && osd.idle() && osd.failed() && osd.Liveness == plan.Dead {
-			safety, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, id)
+			safety, err := cephosd.New(snapshot.Cluster.Ceph).Safety(ctx, id)
 			osd.Safe = err == nil && safety.Safe
 		}
 		observed.OSDs = append(observed.OSDs, osd)
 	}
-	doubtSwaps(observed.OSDs, v)
+	doubtSwaps(observed.OSDs, snapshot)
 
 	if slices.ContainsFunc(observed.OSDs, func(osd PolicyOSD) bool { return osd.Migrate }) {
-		stat, err := pg.New(v.Cluster.Ceph).Stat(ctx)
+		stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx)
 		observed.Clean = err == nil && stat.AllClean()
 	}
 	return observed, nil
@@ -212,14 +214,15 @@ func (c *Policy) readHold(ctx context.Context, cl *cephv1.CephCluster) (string, 
 }
 
 // readPolicyOSD returns what the policies need to know about OSD id.
-func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View, id int) (PolicyOSD, error) {
-	osd := PolicyOSD{Deployment: v.Deployments[id], Swap: Swap{Runs: v.AnyRuns([]int{id})}}
-	osd.OSD, _ = v.OSDMap.Find(id)
+func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View, id int) (PolicyOSD, error) {
+	osd := PolicyOSD{Deployment: snapshot.Deployments[id], Swap: Swap{Runs: snapshot.AnyRuns([]int{id})}}
+	osd.OSD, _ = snapshot.OSDMap.Find(id)
 	osd.ID = id
 
 	// If the Deployment was made for another OSD than the one in the map, no policy applies.
-	record, known := v.AnyRecord(id, osd.Deployment, osd.UUID, false)
-	if w := v.OSDs[id].Workload; w.Scanned() && w.Record.UUID != osd.UUID {
+	record, known := snapshot.AnyRecord(id, osd.Deployment, osd.UUID, false)
+	workload := snapshot.OSDs[id].Workload
+	if workload.Scanned() && workload.Record.UUID != osd.UUID {
 		return osd, nil
 	}
 
@@ -227,13 +230,13 @@ func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View, id
 	onUnadoptedPVC := osd.Deployment.Labels[names.PVCLabel] != "" && !record.OnPVC()
 	osd.Intact = known && !onUnadoptedPVC
 
-	osd.Migrate = osd.Intact && migrationConfirmed(cl) && v.NeedsEncryption(cl, record)
+	osd.Migrate = osd.Intact && migrationConfirmed(cl) && snapshot.NeedsEncryption(cl, record)
 	if osd.Migrate {
-		osd.Blocker = v.MigrationBlocker(record)
+		osd.Blocker = snapshot.MigrationBlocker(record)
 	}
 
 	// The disk that may have left the node is the metadata device if the swap or the request concerns that.
-	osd.Swap = readSwap(cl, v, osd)
+	osd.Swap = readSwap(cl, snapshot, osd)
 	disk := record.Data
 	_, metadataRequested := osd.Deployment.Annotations[names.ReplaceMetadataDeviceAnnotation]
 	metadataSwapped := osd.Swap.Found != nil && osd.Swap.Found.Metadata
@@ -242,7 +245,7 @@ func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View, id
 	}
 
 	var err error
-	osd.Failure, err = v.Failure(ctx, cl, id, record.Node, disk)
+	osd.Failure, err = snapshot.Failure(ctx, cl, id, record.Node, disk)
 	return osd, err
 }
 
@@ -286,35 +289,36 @@ func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) 
 // nextChange returns the OSD's next change other than a migration request, or nil. hold is
 // PolicyState.Hold.
 func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string) kit.Action {
-	d := o.Deployment
+	deployment := o.Deployment
 	remove := autoRemovalEnabled(cl) && o.failed()
-	_, outRecorded := o.OutSince(d, o.UpFrom)
-	shrinkUnrequested := o.Shrink != "" && o.Shrink != d.Annotations[names.RemoveAnnotation]
-	otherOperation := view.Involved(d) && !spec.Shrinking(d)
+	_, outRecorded := o.OutSince(deployment, o.UpFrom)
+	shrinkUnrequested := o.Shrink != "" && o.Shrink != deployment.Annotations[names.RemoveAnnotation]
+	otherOperation := view.Involved(deployment) && !spec.Shrinking(deployment)
 
 	// The order matters. A withdrawal comes before any request, so that a request whose cause is gone never stands.
 	switch {
-	case kube.Skipped(d) && !spec.Replacing(d.Annotations):
+	case kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations):
 		return nil // the user has set the do-not-reconcile label
 	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, remove && o.Liveness == plan.Dead):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.shouldWithdraw(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
-	case spec.Shrinking(d) && o.shouldWithdraw(spec.Remove, d.Annotations[names.RemoveAnnotation], o.Shrink != ""):
+	case spec.Shrinking(deployment) && o.shouldWithdraw(spec.Remove, deployment.Annotations[names.RemoveAnnotation], o.Shrink != ""):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 
 	case shrinkUnrequested && o.Intact && !otherOperation:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
 
 	// The remaining cases remove a failed OSD. Its hour starts again after anything that interrupts it.
-	case remove && d.Annotations[names.RemoveAnnotation] == spec.AutoRemove:
+	case remove && deployment.Annotations[names.RemoveAnnotation] == spec.AutoRemove:
 		return nil // the recorded time stays, because it shows that the OSD is dead
 	case !remove || !o.idle() || hold != "":
-		if d.Annotations[names.OSDOutSinceAnnotation] != "" {
+		if deployment.Annotations[names.OSDOutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)
 		}
 	case !outRecorded:
-		return o.annotate("recording that it is down and out", names.OSDOutSinceAnnotation, new(fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)))
+		outSince := fmt.Sprintf("%s %d", now.UTC().Format(time.RFC3339), o.UpFrom)
+		return o.annotate("recording that it is down and out", names.OSDOutSinceAnnotation, &outSince)
 	case o.Safe:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, new(spec.AutoRemove))
 	}
@@ -329,10 +333,10 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	result.Conditions = append(result.Conditions, swappedCondition(cl, observed)...)
 
 	var changes kit.Each
-	for _, o := range observed.OSDs {
-		action := o.nextSwapChange(cl)
+	for _, osd := range observed.OSDs {
+		action := osd.nextSwapChange(cl)
 		if action == nil {
-			action = o.nextChange(cl, observed.Now, observed.Hold)
+			action = osd.nextChange(cl, observed.Now, observed.Hold)
 		}
 		if action != nil {
 			changes = append(changes, action)
@@ -357,11 +361,11 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Condition {
 	const field = "spec.removeOSDsIfOutAndSafeToRemove"
 	var kept []string
-	for _, o := range observed.OSDs {
-		downAndOut := !bool(o.Up) && !bool(o.In)
-		exempt := o.Excuse != "" || observed.Hold != "" || !autoRemovalEnabled(cl)
-		if o.Intact && o.idle() && downAndOut && exempt {
-			kept = append(kept, strings.TrimSuffix(ceph.OSDName(o.ID)+": "+cmp.Or(observed.Hold, o.Excuse), ": "))
+	for _, osd := range observed.OSDs {
+		downAndOut := !bool(osd.Up) && !bool(osd.In)
+		exempt := osd.Excuse != "" || observed.Hold != "" || !autoRemovalEnabled(cl)
+		if osd.Intact && osd.idle() && downAndOut && exempt {
+			kept = append(kept, strings.TrimSuffix(ceph.OSDName(osd.ID)+": "+cmp.Or(observed.Hold, osd.Excuse), ": "))
 		}
 	}
 
@@ -468,8 +472,8 @@ func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	result.Conditions = []kit.Condition{condition}
 
 	next := cl.DeepCopy()
-	if st := next.Status.CephStorage; st != nil {
-		st.OSD.MigrationStatus.Pending = pending
+	if storage := next.Status.CephStorage; storage != nil {
+		storage.OSD.MigrationStatus.Pending = pending
 	}
 
 	// A setting that has been seen unset was not inherited from Rook, so it counts when the user sets it later.

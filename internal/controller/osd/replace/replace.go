@@ -52,18 +52,18 @@ type Controller struct {
 
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
-	x := &replacementIndex{keys: sets.New[kit.Key]()}
+	index := &replacementIndex{keys: sets.New[kit.Key]()}
 	return kit.Options{
 		Name: "osd-replace", Gate: access.IfManaged,
 		Report: kit.Report{None: true},
 		Keys:   involvedKeys,
 		Watches: []kit.Watch{
-			{Object: &appsv1.Deployment{}, Map: x.toSet, When: kube.Changed()},
-			{Object: &batchv1.Job{}, Map: x.ofJob, When: kube.Changed()},
+			{Object: &appsv1.Deployment{}, Map: index.toSet, When: kube.Changed()},
+			{Object: &batchv1.Job{}, Map: index.ofJob, When: kube.Changed()},
 			{Object: &corev1.Pod{}, Map: ofPod, When: kube.Changed()},
-			{Object: &corev1.ConfigMap{}, Map: x.ofReport, When: kube.Changed()},
-			{Object: &cephv1.CephCluster{}, Map: x.toAllInNamespace, When: kube.SpecChanged()},
-			deviceset.Watch(x.toAllInNamespace),
+			{Object: &corev1.ConfigMap{}, Map: index.ofReport, When: kube.Changed()},
+			{Object: &cephv1.CephCluster{}, Map: index.toAllInNamespace, When: kube.SpecChanged()},
+			deviceset.Watch(index.toAllInNamespace),
 		},
 	}
 }
@@ -108,13 +108,14 @@ type replacementIndex struct {
 func (x *replacementIndex) toAllInNamespace(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	x.mu.Lock()
 	defer x.mu.Unlock()
+
 	keys := slices.DeleteFunc(x.keys.UnsortedList(), func(key kit.Key) bool { return key.Namespace != obj.GetNamespace() })
 	for _, key := range keys {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, cache, key)
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, cache, key)
 		if err != nil {
 			continue // it may still be in a replacement
 		}
-		if d == nil || !view.Involved(d) {
+		if deployment == nil || !view.Involved(deployment) {
 			x.keys.Delete(key)
 		}
 	}
@@ -123,10 +124,10 @@ func (x *replacementIndex) toAllInNamespace(ctx context.Context, cache client.Re
 
 // involvedKeys returns the keys of the Deployments that are part of a replacement.
 func involvedKeys(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
-	deps, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.MatchingLabels{"app": spec.App})
+	deployments, err := kube.List(ctx, cache, &appsv1.DeploymentList{}, client.MatchingLabels{"app": spec.App})
 	var keys []kit.Key
-	for i := range deps.Items {
-		keys = append(keys, toSelf(ctx, cache, &deps.Items[i])...)
+	for i := range deployments.Items {
+		keys = append(keys, toSelf(ctx, cache, &deployments.Items[i])...)
 	}
 	return keys, err
 }
@@ -143,13 +144,13 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 		return nil
 	}
 
-	var d appsv1.Deployment
+	var deployment appsv1.Deployment
 	key := kit.Key{Namespace: obj.GetNamespace(), Name: spec.App + "-" + obj.GetLabels()[names.OSDIDLabel]}
-	found, err := kube.Get(ctx, cache, key, &d)
+	found, err := kube.Get(ctx, cache, key, &deployment)
 	if err != nil || !found {
 		return nil
 	}
-	return toSelf(ctx, cache, &d)
+	return toSelf(ctx, cache, &deployment)
 }
 
 func (x *replacementIndex) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
@@ -180,31 +181,31 @@ func (c *Controller) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephCluste
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (observe.Observed, error) {
 	key := kit.RequestOf(ctx).Key
-	d, err := kube.Lookup[appsv1.Deployment](ctx, c.Cache, key)
+	deployment, err := kube.Lookup[appsv1.Deployment](ctx, c.Cache, key)
 	if err != nil {
 		return observe.Observed{}, err
 	}
-	if d == nil || !view.Involved(d) {
+	if deployment == nil || !view.Involved(deployment) {
 		return observe.Observed{}, nil
 	}
 
-	id, err := spec.IDOf(d)
+	id, err := spec.IDOf(deployment)
 	if err != nil {
 		return observe.Observed{}, nil // ignore copies of an OSD's Deployment
 	}
 
-	v, err := view.ReadFor(ctx, c.Reader, cl, id, d)
+	snapshot, err := view.ReadFor(ctx, c.Reader, cl, id, deployment)
 	if err != nil {
 		return observe.Observed{}, err
 	}
 
 	// The disruption budget lists the whole cluster, so it uses the cache even during a recheck. It makes
 	// its own live reads.
-	observed, err := observe.Collect(view.AllowCache(ctx), c.Live, cl, v, id, d)
+	observed, err := observe.Collect(view.AllowCache(ctx), c.Live, cl, snapshot, id, deployment)
 	if err != nil {
 		return observe.Observed{}, err
 	}
-	err = observed.ReadVolumes(ctx, c.Live, v)
+	err = observed.ReadVolumes(ctx, c.Live, snapshot)
 	return observed, err
 }
 
@@ -226,9 +227,9 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 		return kit.Plan{Next: max(next.Poll.Interval(), plan.DrainPoll(observed.State, next, observed.JobInputs.Now))}
 	}
 
-	p := Effect(cl, observed, next)
-	p.Next = time.Second
-	return p
+	result := Effect(cl, observed, next)
+	result.Next = time.Second
+	return result
 }
 
 // Confirm implements kit.Confirmer.

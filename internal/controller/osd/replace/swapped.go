@@ -63,9 +63,9 @@ func toSwappingClusters(ctx context.Context, cache client.Reader, obj client.Obj
 // readinessChanged filters the updates of Deployments for those in which a pod has become ready or unready.
 func readinessChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e ctrlevent.UpdateEvent) bool {
-		a, okA := e.ObjectOld.(*appsv1.Deployment)
-		b, okB := e.ObjectNew.(*appsv1.Deployment)
-		return okA && okB && a.Status.ReadyReplicas != b.Status.ReadyReplicas
+		before, wasDeployment := e.ObjectOld.(*appsv1.Deployment)
+		after, isDeployment := e.ObjectNew.(*appsv1.Deployment)
+		return wasDeployment && isDeployment && before.Status.ReadyReplicas != after.Status.ReadyReplicas
 	}}
 }
 
@@ -77,15 +77,15 @@ func swappedChanged() predicate.Predicate {
 		}
 		return ""
 	}
-	p := predicate.NewPredicateFuncs(func(obj client.Object) bool { return swaps(obj) != "" })
-	p.UpdateFunc = func(e ctrlevent.UpdateEvent) bool { return swaps(e.ObjectOld) != swaps(e.ObjectNew) }
-	return p
+	filter := predicate.NewPredicateFuncs(func(obj client.Object) bool { return swaps(obj) != "" })
+	filter.UpdateFunc = func(e ctrlevent.UpdateEvent) bool { return swaps(e.ObjectOld) != swaps(e.ObjectNew) }
+	return filter
 }
 
-// concernsSwaps reports whether d may need a change although no node reports a swapped disk.
-func concernsSwaps(cl *cephv1.CephCluster, d *appsv1.Deployment) bool {
-	replacing := cl.Spec.Storage.ReplaceSwappedDisks && spec.Replacing(d.Annotations)
-	return replacing || spec.Replace.Automatic(d) || d.Annotations[names.SwappedDiskAnnotation] != ""
+// concernsSwaps reports whether deployment may need a change although no node reports a swapped disk.
+func concernsSwaps(cl *cephv1.CephCluster, deployment *appsv1.Deployment) bool {
+	replacing := cl.Spec.Storage.ReplaceSwappedDisks && spec.Replacing(deployment.Annotations)
+	return replacing || spec.Replace.Automatic(deployment) || deployment.Annotations[names.SwappedDiskAnnotation] != ""
 }
 
 func (c *Policy) anySwapReported(ctx context.Context, namespace string) (bool, error) {
@@ -99,27 +99,27 @@ func (c *Policy) anySwapReported(ctx context.Context, namespace string) (bool, e
 }
 
 // readSwap reads what the OSD's own node reports about its slot.
-func readSwap(cl *cephv1.CephCluster, v *view.View, o PolicyOSD) Swap {
-	swap := o.Swap
-	if swap.Runs || !o.Intact {
+func readSwap(cl *cephv1.CephCluster, snapshot *view.View, osd PolicyOSD) Swap {
+	swap := osd.Swap
+	if swap.Runs || !osd.Intact {
 		return swap
 	}
 
-	own := v.OSDs[o.ID].Workload
-	swap.Node = nodeOfHost(v, own.Host)
-	report := v.Reports[spec.StatusMap(swap.Node)]
+	own := snapshot.OSDs[osd.ID].Workload
+	swap.Node = nodeOfHost(snapshot, own.Host)
+	report := snapshot.Reports[spec.StatusMap(swap.Node)]
 	if report == nil || own.OnPVC {
 		return swap
 	}
 
 	outcome, _ := reports.Swaps(report)
-	if matched := outcome.Matches[o.ID].Device; isDevicePath(matched) {
+	if matched := outcome.Matches[osd.ID].Device; isDevicePath(matched) {
 		swap.Matched = matched
 	}
 
 	// An OSD that has booted since the scan has got its disk back.
-	found, reported := outcome.Swapped[o.ID]
-	current := found.UUID == o.UUID && (found.UpFrom == 0 || found.UpFrom == o.UpFrom)
+	found, reported := outcome.Swapped[osd.ID]
+	current := found.UUID == osd.UUID && (found.UpFrom == 0 || found.UpFrom == osd.UpFrom)
 	if !reported || !current {
 		return swap
 	}
@@ -127,42 +127,42 @@ func readSwap(cl *cephv1.CephCluster, v *view.View, o PolicyOSD) Swap {
 		found.Device = ""
 	}
 	swap.Found = &found
-	swap.Wipe = outcome.Wipes[o.ID]
+	swap.Wipe = outcome.Wipes[osd.ID]
 
 	old := &own.Record.Data
 	if found.Metadata {
 		old = own.Record.MetadataPart()
 	}
 	if old != nil {
-		swap.SpecAdvice = v.SpecAdvice(cl, own.Host, *old, found.Device)
+		swap.SpecAdvice = snapshot.SpecAdvice(cl, own.Host, *old, found.Device)
 	}
 	return swap
 }
 
 // doubtSwaps sets the Doubt of each swapped disk that may not have been dead.
-func doubtSwaps(osds []PolicyOSD, v *view.View) {
+func doubtSwaps(osds []PolicyOSD, snapshot *view.View) {
 	unswapped := slices.DeleteFunc(slices.Clone(osds), func(o PolicyOSD) bool { return !o.awaitsDisk() })
-	for _, o := range osds {
-		found := o.Swap.Found
+	for _, osd := range osds {
+		found := osd.Swap.Found
 		if found == nil || found.Doubt != "" {
 			continue
 		}
 
 		// The usual mistakes are the wrong slot of the right machine, and the right slot of the wrong machine.
-		own := v.OSDs[o.ID].Workload
+		own := snapshot.OSDs[osd.ID].Workload
 		meant := slices.IndexFunc(unswapped, func(other PolicyOSD) bool {
-			w := v.OSDs[other.ID].Workload
-			sameSlot := own.Record.Data.ByPath != "" && w.Record.Data.ByPath == own.Record.Data.ByPath
-			return w.Host == own.Host || (sameSlot && other.Liveness == plan.Dead)
+			workload := snapshot.OSDs[other.ID].Workload
+			sameSlot := own.Record.Data.ByPath != "" && workload.Record.Data.ByPath == own.Record.Data.ByPath
+			return workload.Host == own.Host || (sameSlot && other.Liveness == plan.Dead)
 		})
 
 		switch {
-		case o.Liveness == plan.MayWork:
-			found.Doubt = "the OSD is not known to be dead, because " + o.Why
+		case osd.Liveness == plan.MayWork:
+			found.Doubt = "the OSD is not known to be dead, because " + osd.Why
 		case meant >= 0:
 			id := unswapped[meant].ID
 			found.Doubt = fmt.Sprintf("osd.%d on %s is down or is to be replaced, and has no new disk; if you have pulled the wrong disk, put it back",
-				id, v.OSDs[id].Workload.Host)
+				id, snapshot.OSDs[id].Workload.Host)
 		}
 	}
 }
@@ -179,10 +179,10 @@ func (o PolicyOSD) awaitsDisk() bool {
 }
 
 // nodeOfHost returns the name of the one node with a hostname label, or "". A node can set that label itself.
-func nodeOfHost(v *view.View, host string) string {
+func nodeOfHost(snapshot *view.View, host string) string {
 	var found []string
-	for name, n := range v.Nodes {
-		if host != "" && n.Labels[corev1.LabelHostname] == host {
+	for name, node := range snapshot.Nodes {
+		if host != "" && node.Labels[corev1.LabelHostname] == host {
 			found = append(found, name)
 		}
 	}
@@ -215,12 +215,13 @@ func (o PolicyOSD) swapIsRequest(cl *cephv1.CephCluster) bool {
 
 // nextSwapChange returns the next change that follows from spec.storage.replaceSwappedDisks, or nil.
 func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
-	d := o.Deployment
-	annotations := d.Annotations
+	deployment := o.Deployment
+	annotations := deployment.Annotations
 	request := spec.SwapRequest(annotations)
 	causeGone := !cl.Spec.Storage.ReplaceSwappedDisks || o.Swap.Runs
 	contradicted := o.Liveness == plan.MayWork
 	superseded := len(spec.Requests(annotations)) > 1
+	unneeded := causeGone || contradicted || superseded
 	cancellable := o.Intact || !spec.Replacing(annotations)
 
 	// The user's own request is recorded too, or the operator would repeat it after a cancellation.
@@ -232,35 +233,35 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 
 	// As in nextChange, a withdrawal comes before any request.
 	switch {
-	case kube.Skipped(d) && !spec.Replacing(annotations):
+	case kube.Skipped(deployment) && !spec.Replacing(annotations):
 		return nil // the user has set the do-not-reconcile label
-	case request != "" && cancellable && (causeGone || contradicted || superseded):
-		return Patch(d, o.ID, "withdrawing its replacement", func(d *appsv1.Deployment) {
-			delete(d.Annotations, request)
-			delete(d.Annotations, names.SwappedDiskAnnotation)
+	case request != "" && cancellable && unneeded:
+		return Patch(deployment, o.ID, "withdrawing its replacement", func(deployment *appsv1.Deployment) {
+			delete(deployment.Annotations, request)
+			delete(deployment.Annotations, names.SwappedDiskAnnotation)
 		})
 	case request == "" && causeGone && annotations[names.SwappedDiskAnnotation] != "":
 		return o.annotate("forgetting its swapped disk", names.SwappedDiskAnnotation, nil)
 	case o.startsReplacement(cl):
-		return Patch(d, o.ID, "requesting its replacement, because its disk was swapped", o.requestReplacement)
+		return Patch(deployment, o.ID, "requesting its replacement, because its disk was swapped", o.requestReplacement)
 	case !causeGone && unrecorded && slices.Contains(spec.Requests(annotations), spec.Replace):
 		return o.annotate("recording its new disk", names.SwappedDiskAnnotation, new(o.swapRecord(newDisk)))
 	}
 	return nil
 }
 
-func (o PolicyOSD) requestReplacement(d *appsv1.Deployment) {
+func (o PolicyOSD) requestReplacement(deployment *appsv1.Deployment) {
 	found := o.Swap.Found
 
 	// A disk that is named without a request is left over from an earlier one. It is no consent to use that disk now.
-	delete(d.Annotations, names.ReplaceWithAnnotation)
+	delete(deployment.Annotations, names.ReplaceWithAnnotation)
 
 	annotation := names.ReplaceAnnotation
 	if found.Metadata {
 		annotation = names.ReplaceMetadataDeviceAnnotation
 	}
-	metav1.SetMetaDataAnnotation(&d.ObjectMeta, annotation, spec.AutoReplace)
-	d.Annotations[names.SwappedDiskAnnotation] = o.swapRecord(found.Device)
+	metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, annotation, spec.AutoReplace)
+	deployment.Annotations[names.SwappedDiskAnnotation] = o.swapRecord(found.Device)
 }
 
 // swappedCondition gives the command for each swapped disk whose replacement does not start by itself.
@@ -268,10 +269,10 @@ func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condit
 	// The OSDs of one disk are requested together.
 	type disk struct{ node, device, doubt string }
 	onDisk := map[disk][]PolicyOSD{}
-	for _, o := range observed.OSDs {
-		if found := o.Swap.Found; found != nil && !view.Involved(o.Deployment) && !o.startsReplacement(cl) {
-			key := disk{o.Swap.Node, found.Device, found.Doubt}
-			onDisk[key] = append(onDisk[key], o)
+	for _, osd := range observed.OSDs {
+		if found := osd.Swap.Found; found != nil && !view.Involved(osd.Deployment) && !osd.startsReplacement(cl) {
+			key := disk{osd.Swap.Node, found.Device, found.Doubt}
+			onDisk[key] = append(onDisk[key], osd)
 		}
 	}
 
@@ -280,17 +281,17 @@ func swappedCondition(cl *cephv1.CephCluster, observed PolicyState) []kit.Condit
 		lines = append(lines, describeSwap(cl, osds))
 	}
 
-	c := kit.Condition{Type: names.ConditionDiskSwapped}
+	condition := kit.Condition{Type: names.ConditionDiskSwapped}
 	switch {
 	case len(lines) > 0:
-		c.Status = metav1.ConditionTrue
-		c.Reason = "AwaitingRequest"
-		c.Message = kit.FewOf(lines, "; ")
-		c.Hint = cephv1.HintOf(c.Message)
+		condition.Status = metav1.ConditionTrue
+		condition.Reason = "AwaitingRequest"
+		condition.Message = kit.FewOf(lines, "; ")
+		condition.Hint = cephv1.HintOf(condition.Message)
 	case cephv1.FindCondition(cl.Status.Conditions, names.ConditionDiskSwapped) == nil:
 		return nil
 	}
-	return []kit.Condition{c}
+	return []kit.Condition{condition}
 }
 
 // maxDoubt limits the text of a node in the condition, in bytes.
@@ -300,8 +301,8 @@ const maxDoubt = 600
 func describeSwap(cl *cephv1.CephCluster, osds []PolicyOSD) string {
 	swap := osds[0].Swap
 	var ids []int
-	for _, o := range osds {
-		ids = append(ids, o.ID)
+	for _, osd := range osds {
+		ids = append(ids, osd.ID)
 	}
 
 	part := "disk"

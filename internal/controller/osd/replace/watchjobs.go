@@ -36,10 +36,10 @@ func hostsAwaitingSwap(cl *cephv1.CephCluster, deployments []appsv1.Deployment) 
 		return hosts
 	}
 	for i := range deployments {
-		d := &deployments[i]
-		failed := ptr.Deref(d.Spec.Replicas, 1) > 0 && d.Status.ReadyReplicas == 0
-		if failed && d.Labels[names.PVCLabel] == "" && !view.Involved(d) && !kube.Skipped(d) {
-			hosts.Insert(spec.HostOf(d))
+		deployment := &deployments[i]
+		failed := ptr.Deref(deployment.Spec.Replicas, 1) > 0 && deployment.Status.ReadyReplicas == 0
+		if failed && deployment.Labels[names.PVCLabel] == "" && !view.Involved(deployment) && !kube.Skipped(deployment) {
+			hosts.Insert(spec.HostOf(deployment))
 		}
 	}
 	return hosts
@@ -62,6 +62,7 @@ func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 		hash := reports.PendingHash(observed.Pending[node])
 		job := observed.Watches[name]
 		report := observed.Reports[spec.StatusMap(node)]
+
 		// A watch compares the disks with the node's report, so the node must have been scanned for these replacements first.
 		if report == nil || report.Labels[names.PendingReplacementsLabel] != hash || observed.Hosts[node] == "" {
 			continue
@@ -90,24 +91,24 @@ func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 	}
 
 	for _, name := range slices.Sorted(maps.Keys(observed.Watches)) {
-		if j := observed.Watches[name]; !desired[name] && j.DeletionTimestamp == nil {
-			result.Delete = append(result.Delete, jobs.Ref(j))
+		if job := observed.Watches[name]; !desired[name] && job.DeletionTimestamp == nil {
+			result.Delete = append(result.Delete, jobs.Ref(job))
 		}
 	}
 	return result
 }
 
-func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, cm *corev1.ConfigMap) (*batchv1.Job, error) {
-	devices, err := reports.Devices(cm)
+func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, report *corev1.ConfigMap) (*batchv1.Job, error) {
+	devices, err := reports.Devices(report)
 	if err != nil {
 		return nil, err
 	}
 
-	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: cm.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
+	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: report.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = wire.Known(devices)
 
 	// The watch does not see a disk being unlocked or unmounted, or its PersistentVolume being deleted.
-	if found, _ := reports.Swaps(cm); found.Refused { // the replacements report an unreadable one
+	if found, _ := reports.Swaps(report); found.Refused { // the replacements report an unreadable one
 		req.TimeoutSeconds = int(rescanRefusedAfter.Seconds())
 	}
 
