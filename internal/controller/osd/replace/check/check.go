@@ -76,28 +76,30 @@ type Request struct {
 
 // Check returns the first refusal, or nil. The checks of Rook's design run first, in its order.
 //
-// The order also matters for two other reasons. The checks after recorded read r.Record, which is nil until that check
+// The order also matters for two other reasons. The checks after recorded read req.Record, which is nil until that check
 // has passed. And room comes last, so that the user is not asked to add capacity or to give up a copy for a request
 // that would be refused anyway.
-func Check(r Request) *plan.Refusal {
+func Check(req Request) *plan.Refusal {
 	checks := map[spec.Operation][]func(Request) *plan.Refusal{
-		spec.Replace: {confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room},
+		spec.Replace: {
+			confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room,
+		},
 		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
 		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
 	}
 
-	if r.SameDisk {
+	if req.SameDisk {
 		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, rebuildable, room}
 	}
 
 	// An OSD on PVCs is recreated on new PVCs, so the checks of a node's disks do not apply to it.
-	if r.onRecordedPVCs() {
+	if req.onRecordedPVCs() {
 		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, settings, notUnderMaintenance, deviceSet, room}
 		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, room}
 	}
 
-	for _, check := range checks[r.Operation] {
-		if refusal := check(r); refusal != nil {
+	for _, check := range checks[req.Operation] {
+		if refusal := check(req); refusal != nil {
 			return refusal
 		}
 	}
@@ -112,77 +114,77 @@ func refuse(reason, format string, args ...any) *plan.Refusal {
 
 // confirmation requires exactly one request, whose value confirms it for this OSD. The value includes the id, so that
 // an annotation which is copied to another Deployment has no effect there.
-func confirmation(r Request) *plan.Refusal {
-	want := r.Operation.Confirmation(r.ID)
-	_, metadataConfirmed := spec.ParseConsent(r.Value, spec.MetadataConfirmation(r.ID))
+func confirmation(req Request) *plan.Refusal {
+	want := req.Operation.Confirmation(req.ID)
+	_, metadataConfirmed := spec.ParseConsent(req.Value, spec.MetadataConfirmation(req.ID))
 
 	switch {
 	// Conflicts come first, because one of the conflicting requests may well be confirmed.
-	case len(r.OtherOperations) > 0:
+	case len(req.OtherOperations) > 0:
 		return refuse("ConflictingRequests", "both a %s and a %s are requested for osd.%d; remove one of the annotations",
-			r.Operation.Noun(), r.OtherOperations[0].Noun(), r.ID)
-	case r.BothAnnotations:
+			req.Operation.Noun(), req.OtherOperations[0].Noun(), req.ID)
+	case req.BothAnnotations:
 		return refuse("ConflictingRequests", "both %s and %s are set on osd.%d; replace one after the other",
-			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, r.ID)
+			names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, req.ID)
 
-	case r.Metadata && !metadataConfirmed:
+	case req.Metadata && !metadataConfirmed:
 		return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s",
-			names.ReplaceMetadataDeviceAnnotation, r.ID, shorten(r.Value), spec.MetadataConfirmation(r.ID))
-	case r.Metadata, r.Value == want, r.Confirmed:
+			names.ReplaceMetadataDeviceAnnotation, req.ID, shorten(req.Value), spec.MetadataConfirmation(req.ID))
+	case req.Metadata, req.Value == want, req.Confirmed:
 		return nil
 	}
 
 	return refuse("WrongConfirmation", "the annotation %s of osd.%d is %q; it is confirmed by %s",
-		r.Operation.Annotation(), r.ID, shorten(r.Value), want)
+		req.Operation.Annotation(), req.ID, shorten(req.Value), want)
 }
 
-func shorten(s string) string {
-	if len(s) > 80 {
-		return s[:80] + "..."
+func shorten(text string) string {
+	if len(text) > 80 {
+		return text[:80] + "..."
 	}
-	return s
+	return text
 }
 
 // exists requires an OSD that is still intact in the OSD map.
-func exists(r Request) *plan.Refusal {
+func exists(req Request) *plan.Refusal {
 	switch {
-	case !r.Exists:
-		return refuse("NoSuchOSD", "Ceph has no osd.%d; delete its Deployment if nothing else needs it", r.ID)
-	case r.Destroyed:
+	case !req.Exists:
+		return refuse("NoSuchOSD", "Ceph has no osd.%d; delete its Deployment if nothing else needs it", req.ID)
+	case req.Destroyed:
 		return refuse("AlreadyDestroyed", "osd.%d is destroyed already, and not by a replacement of this operator, so its disk is not known; "+
-			"purge it with: ceph osd purge %d --yes-i-really-mean-it, and let the new disk become a new OSD", r.ID, r.ID)
+			"purge it with: ceph osd purge %d --yes-i-really-mean-it, and let the new disk become a new OSD", req.ID, req.ID)
 	}
 	return nil
 }
 
 // adopted refuses an OSD on a PVC that has no record yet, because only the record says which PVCs belong to it.
-func adopted(r Request) *plan.Refusal {
-	if r.PVC == "" || r.onRecordedPVCs() {
+func adopted(req Request) *plan.Refusal {
+	if req.PVC == "" || req.onRecordedPVCs() {
 		return nil
 	}
-	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see status.components.provisioning", r.ID, r.PVC)
+	return refuse("OnPVC", "osd.%d is on the PersistentVolumeClaim %s, which the operator has not adopted; see status.components.provisioning", req.ID, req.PVC)
 }
 
 // deviceSet requires a valid device set, whose templates provide the new PVCs. Without them, the OSD would be destroyed
 // and could not be recreated.
-func deviceSet(r Request) *plan.Refusal {
-	if r.Metadata {
-		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", r.ID, names.ReplaceAnnotation)
+func deviceSet(req Request) *plan.Refusal {
+	if req.Metadata {
+		return refuse("OnPVC", "all PVCs of osd.%d are replaced together; use the annotation %s", req.ID, names.ReplaceAnnotation)
 	}
 
-	if r.SameDisk {
-		return refuse("OnPVC", "the PVCs of osd.%d are never erased; to rebuild it on new ones, run kubectl castellan osd replace %[1]d", r.ID)
+	if req.SameDisk {
+		return refuse("OnPVC", "the PVCs of osd.%d are never erased; to rebuild it on new ones, run kubectl castellan osd replace %[1]d", req.ID)
 	}
 
-	if _, err := selection.ResolveDeviceSet(r.Spec, r.Record.Volumes.Set); err != nil {
-		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", r.ID, err)
+	if _, err := selection.ResolveDeviceSet(req.Spec, req.Record.Volumes.Set); err != nil {
+		return refuse("InvalidDeviceSet", "osd.%d could not be recreated: %v", req.ID, err)
 	}
 	return nil
 }
 
 // settings refuses a replacement while the OSD health check is disabled.
-func settings(r Request) *plan.Refusal {
-	if r.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled {
+func settings(req Request) *plan.Refusal {
+	if req.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled {
 		return refuse("ConflictingSetting",
 			"spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
 	}
@@ -191,64 +193,64 @@ func settings(r Request) *plan.Refusal {
 
 // notUnderMaintenance refuses an OSD that another workload uses too. Scaling down the OSD's own Deployment would not
 // stop that workload from writing to the disk.
-func notUnderMaintenance(r Request) *plan.Refusal {
-	if len(r.Copies) == 0 {
+func notUnderMaintenance(req Request) *plan.Refusal {
+	if len(req.Copies) == 0 {
 		return nil
 	}
-	return refuse("UnderMaintenance", "osd.%d is also used by %s; stop that first", r.ID, strings.Join(r.Copies, ", "))
+	return refuse("UnderMaintenance", "osd.%d is also used by %s; stop that first", req.ID, strings.Join(req.Copies, ", "))
 }
 
 // recorded requires a record of the OSD's disks. The later checks and the saved state are built from it.
-func recorded(r Request) *plan.Refusal {
-	if r.Record == nil || r.Record.UUID == "" || r.Record.Data.Path == "" {
-		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; "+rescanHint, r.ID)
+func recorded(req Request) *plan.Refusal {
+	if req.Record == nil || req.Record.UUID == "" || req.Record.Data.Path == "" {
+		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; "+rescanHint, req.ID)
 	}
 	return nil
 }
 
 // recreatable requires the database and WAL to be LVM volumes, the only kind the new OSD can
 // reuse. Otherwise it would silently put everything on its data disk.
-func recreatable(r Request) *plan.Refusal {
-	for _, p := range []*wire.Part{r.Record.DB, r.Record.WAL} {
-		if p != nil && p.LV == "" {
+func recreatable(req Request) *plan.Refusal {
+	for _, part := range []*wire.Part{req.Record.DB, req.Record.WAL} {
+		if part != nil && part.LV == "" {
 			return refuse("NotOnLVM", "osd.%d has its database or WAL on %s, which is not an LVM volume, so the new OSD could not reuse it: "+
 				"move it to a volume first with ceph-volume lvm migrate; or cancel this, run kubectl castellan osd remove %[1]d, "+
-				"and let the new disk become another OSD", r.ID, p.Path)
+				"and let the new disk become another OSD", req.ID, part.Path)
 		}
 	}
 
 	// The database device may have failed before any node reported it. Ceph's metadata still shows that there was one.
-	if r.DedicatedDB && r.Record.DB == nil {
+	if req.DedicatedDB && req.Record.DB == nil {
 		return refuse("DiskUnknown", "osd.%d has its database on a separate device according to Ceph, but no node has reported which: "+
-			"the new OSD would be created without one; "+rescanHint, r.ID)
+			"the new OSD would be created without one; "+rescanHint, req.ID)
 	}
 	return nil
 }
 
-func migratable(r Request) *plan.Refusal {
-	if r.MigrationBlocker == "" {
+func migratable(req Request) *plan.Refusal {
+	if req.MigrationBlocker == "" {
 		return nil
 	}
-	return refuse("NotMigratable", "osd.%d cannot be recreated in place: %s; remove the OSD and wipe its device instead", r.ID, r.MigrationBlocker)
+	return refuse("NotMigratable", "osd.%d cannot be recreated in place: %s; remove the OSD and wipe its device instead", req.ID, req.MigrationBlocker)
 }
 
 // rebuildable refuses an OSD that the node could not erase and recreate by itself.
-func rebuildable(r Request) *plan.Refusal {
-	if r.MigrationBlocker == "" {
+func rebuildable(req Request) *plan.Refusal {
+	if req.MigrationBlocker == "" {
 		return nil
 	}
 	return refuse("NotRebuildable", "osd.%d cannot be rebuilt on its own disk: %s; to swap the disk, run kubectl castellan osd replace %[1]d; "+
 		"to keep it, if the OSD is down and all PGs are active: cancel this, run kubectl castellan osd remove %[1]d "+
 		"(if that is refused for lack of a host, cancel it too, run ceph osd purge %[1]d --yes-i-really-mean-it and delete the OSD's Deployment), "+
 		"wipe the OSD's device, and "+rescanHint,
-		r.ID, r.MigrationBlocker)
+		req.ID, req.MigrationBlocker)
 }
 
 // foreignData refuses a disk that also holds something other than this cluster's OSDs, which would be pulled with it.
-func foreignData(r Request) *plan.Refusal {
-	pull := &r.Record.Data
-	if r.Metadata {
-		pull = r.Record.MetadataPart()
+func foreignData(req Request) *plan.Refusal {
+	pull := &req.Record.Data
+	if req.Metadata {
+		pull = req.Record.MetadataPart()
 	}
 
 	// pull is nil for an OSD without a metadata device. sharedMetadataDevice refuses that request.
@@ -269,57 +271,57 @@ func osdNames(ids []int) string {
 }
 
 // room refuses an OSD that cannot be drained, unless it can be replaced in place.
-func room(r Request) *plan.Refusal {
+func room(req Request) *plan.Refusal {
 	switch {
-	case r.Room == "":
+	case req.Room == "":
 		return nil
 
 	// A removal or migration always needs a drain. Only the removal of a whole node is expected to wait for room.
-	case r.WholeNode:
+	case req.WholeNode:
 		// Hint is left out. It may suggest adding an OSD to the same host, and that OSD would have to leave too.
 		return refuse(spec.AwaitingRoom,
 			"the removal waits until the cluster can lose %s: %s; add a host with OSDs, or disks to the other hosts if only space is short",
-			osdNames(r.Leaving), r.Room)
-	case r.Operation == spec.Remove && len(r.Leaving) == 1:
+			osdNames(req.Leaving), req.Room)
+	case req.Operation == spec.Remove && len(req.Leaving) == 1:
 		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s; or, to swap its disk, cancel this and run kubectl castellan osd replace %d",
-			osdNames(r.Leaving), r.Room, r.Hint, r.ID)
-	case r.Operation == spec.Remove:
-		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s", osdNames(r.Leaving), r.Room, r.Hint)
-	case r.Operation == spec.Migrate:
-		return refuse(spec.InsufficientCapacity, "%s can never become safe to destroy: %s; %s", r.drainedOSDNames(), r.Room, r.Hint)
+			osdNames(req.Leaving), req.Room, req.Hint, req.ID)
+	case req.Operation == spec.Remove:
+		return refuse(spec.InsufficientCapacity, "the cluster cannot lose %s: %s; %s", osdNames(req.Leaving), req.Room, req.Hint)
+	case req.Operation == spec.Migrate:
+		return refuse(spec.InsufficientCapacity, "%s can never become safe to destroy: %s; %s", req.drainedOSDNames(), req.Room, req.Hint)
 	}
 
 	// A replacement can go ahead in place, by the rule in plan/inplace.go. Data at risk is reported first, because
 	// agreeing to one copy fewer would not help then.
-	remedies := plan.Remedies{ID: r.ID, Set: Set(r), SameDisk: r.SameDisk, KeyInDoubt: r.KeyInDoubt}
+	remedies := plan.Remedies{ID: req.ID, Set: Set(req), SameDisk: req.SameDisk, KeyInDoubt: req.KeyInDoubt}
 	oneCopyFewer := remedies.OneCopyFewer()
-	if r.ConsentHolder != "" && !r.KeyInDoubt {
-		oneCopyFewer = "wait until " + r.ConsentHolder + " runs again, because only one disk is stopped at a time, and then " + oneCopyFewer
+	if req.ConsentHolder != "" && !req.KeyInDoubt {
+		oneCopyFewer = "wait until " + req.ConsentHolder + " runs again, because only one disk is stopped at a time, and then " + oneCopyFewer
 	}
 
-	lossAllowed := r.Consent == spec.AcceptLoss && !r.DeviceWorks
-	mayStop := r.Consent == spec.OneCopyFewer && !r.KeyInDoubt
+	lossAllowed := req.Consent == spec.AcceptLoss && !req.DeviceWorks
+	mayStop := req.Consent == spec.OneCopyFewer && !req.KeyInDoubt
 	switch {
-	case r.Needed != "" && !lossAllowed:
+	case req.Needed != "" && !lossAllowed:
 		return refuse("DataAtRisk", "%s cannot be drained (%s), and Ceph needs it for %s; %s",
-			r.drainedOSDNames(), r.Room, r.Needed, remedies.DataAtRisk(r.DeviceWorks))
-	case r.DeviceWorks && !mayStop:
-		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", r.drainedOSDNames(), r.Room, r.Hint, oneCopyFewer)
-	case r.Excuse != "" && !mayStop:
+			req.drainedOSDNames(), req.Room, req.Needed, remedies.DataAtRisk(req.DeviceWorks))
+	case req.DeviceWorks && !mayStop:
+		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", req.drainedOSDNames(), req.Room, req.Hint, oneCopyFewer)
+	case req.Excuse != "" && !mayStop:
 		return refuse(spec.InsufficientCapacity, "%s cannot be drained (%s), and is not known to be dead: %s; correct that, or %s",
-			r.drainedOSDNames(), r.Room, r.Excuse, oneCopyFewer)
+			req.drainedOSDNames(), req.Room, req.Excuse, oneCopyFewer)
 	}
 
 	return nil
 }
 
 // onRecordedPVCs reports whether the OSD's record names its PVCs.
-func (r Request) onRecordedPVCs() bool { return r.Record != nil && r.Record.Volumes != nil }
+func (req Request) onRecordedPVCs() bool { return req.Record != nil && req.Record.Volumes != nil }
 
 // drainedOSDNames names the OSDs that are drained together.
-func (r Request) drainedOSDNames() string {
-	if set := Set(r); set != nil && r.Operation == spec.Replace {
+func (req Request) drainedOSDNames() string {
+	if set := Set(req); set != nil && req.Operation == spec.Replace {
 		return osdNames(set.IDs())
 	}
-	return osdNames([]int{r.ID})
+	return osdNames([]int{req.ID})
 }
