@@ -24,7 +24,8 @@ func (l *live) readOSDMap(ctx context.Context) error {
 	}
 
 	l.ceph = stored.Ceph
-	if l.osdMap, err = cephosd.New(l.ceph).Dump(ctx); err != nil {
+	l.osdMap, err = cephosd.New(l.ceph).Dump(ctx)
+	if err != nil {
 		return fmt.Errorf("reading the OSD map: %w", err)
 	}
 	if l.osdMap.FSID != stored.Identity.FSID {
@@ -51,18 +52,18 @@ const (
 
 // osdIs returns the check that reads the OSD map and requires all the states.
 func osdIs(states ...state) check {
-	return func(ctx context.Context, l *live) error {
-		if err := l.readOSDMap(ctx); err != nil {
+	return func(ctx context.Context, target *live) error {
+		if err := target.readOSDMap(ctx); err != nil {
 			return err
 		}
 
-		osd, exists := l.osdMap.Find(l.ID)
+		osd, exists := target.osdMap.Find(target.ID)
 		alive := exists && !osd.Destroyed()
 		holds := map[state]bool{
-			intact:    alive && osd.UUID == l.UUID,
-			theNewOne: alive && osd.UUID == l.NewUUID,
-			recreated: alive && osd.UUID != l.UUID,
-			uuidGone:  !slices.ContainsFunc(l.osdMap.OSDs, func(other cephosd.OSD) bool { return other.UUID == l.UUID }),
+			intact:    alive && osd.UUID == target.UUID,
+			theNewOne: alive && osd.UUID == target.NewUUID,
+			recreated: alive && osd.UUID != target.UUID,
+			uuidGone:  !slices.ContainsFunc(target.osdMap.OSDs, func(other cephosd.OSD) bool { return other.UUID == target.UUID }),
 			out:       !bool(osd.In),
 			down:      !bool(osd.Up),
 			neverRan:  osd.New(),
@@ -70,9 +71,9 @@ func osdIs(states ...state) check {
 			vacant:    !alive,
 		}
 
-		for _, s := range states {
-			if !holds[s] {
-				return unmet("osd.%d %s", l.ID, s)
+		for _, required := range states {
+			if !holds[required] {
+				return unmet("osd.%d %s", target.ID, required)
 			}
 		}
 		return nil
@@ -85,46 +86,46 @@ func notSafe(format string, args ...any) error {
 
 // checkSafety asks Ceph whether the OSD is down and safe to destroy. With orEmpty, it is enough that the OSD map
 // proves it to have no data.
-func checkSafety(ctx context.Context, l *live, orEmpty bool) error {
-	answer, err := cephosd.New(l.ceph).Safety(ctx, l.ID)
+func checkSafety(ctx context.Context, target *live, orEmpty bool) error {
+	answer, err := cephosd.New(target.ceph).Safety(ctx, target.ID)
 	if err != nil {
-		return fmt.Errorf("checking whether osd.%d is safe to destroy: %w", l.ID, err)
+		return fmt.Errorf("checking whether osd.%d is safe to destroy: %w", target.ID, err)
 	}
 
-	o, _ := l.osdMap.Find(l.ID)
+	osd, _ := target.osdMap.Find(target.ID)
 	reportedSafe := answer.Exists && answer.Safe
-	provenEmpty := orEmpty && view.NoData(o, savedOn(l.deployment, l.ID).LastBoot, answer)
+	provenEmpty := orEmpty && view.NoData(osd, savedOn(target.deployment, target.ID).LastBoot, answer)
 	harmless := reportedSafe || provenEmpty
 	if answer.Up || !harmless {
-		return notSafe("osd.%d is not safe to destroy: %s", l.ID, answer.Why)
+		return notSafe("osd.%d is not safe to destroy: %s", target.ID, answer.Why)
 	}
 	return nil
 }
 
 // safeOrEmpty checks an OSD that is not expected to hold data. It must follow osdIs.
-func safeOrEmpty(ctx context.Context, l *live) error { return checkSafety(ctx, l, true) }
+func safeOrEmpty(ctx context.Context, target *live) error { return checkSafety(ctx, target, true) }
 
 // safeWithSet checks that the OSD is safe to destroy, also together with the rest of its set. Only
 // this OSD's answer counts: an unsafe sibling may be dead, and is not waited for. It must follow osdIs.
-func safeWithSet(ctx context.Context, l *live) error {
-	if err := checkSafety(ctx, l, false); err != nil {
+func safeWithSet(ctx context.Context, target *live) error {
+	if err := checkSafety(ctx, target, false); err != nil {
 		return err
 	}
-	if l.Set == nil {
+	if target.Set == nil {
 		return nil
 	}
 
 	// OSDs that are each safe to destroy can together hold the last copies, so Ceph is asked about all of them at once.
 	var ids []int
-	for _, m := range l.intactMembers() {
-		ids = append(ids, m.ID)
+	for _, member := range target.intactMembers() {
+		ids = append(ids, member.ID)
 	}
-	answer, err := cephosd.New(l.ceph).SafeToDestroy(ctx, ids...)
+	answer, err := cephosd.New(target.ceph).SafeToDestroy(ctx, ids...)
 	if err != nil {
 		return fmt.Errorf("checking whether the whole set is safe to destroy: %w", err)
 	}
-	if !answer.IsSafe(l.ID) {
-		return notSafe("osd.%d is not safe to destroy together with its set", l.ID)
+	if !answer.IsSafe(target.ID) {
+		return notSafe("osd.%d is not safe to destroy together with its set", target.ID)
 	}
 	return nil
 }

@@ -109,15 +109,15 @@ type live struct {
 }
 
 // Confirm evaluates the guard. A non-nil wait names the unmet requirement.
-func (g Guard) Confirm(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*kit.Wait, error) {
+func (g Guard) Confirm(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster) (*kit.Wait, error) {
 	if !Guarded(g.For) {
 		return nil, fmt.Errorf("step %s has no guard", g.For)
 	}
 
 	// sameDeployment runs first, because it reads the Deployment that the other checks use.
-	l := &live{Guard: g, access: r, cluster: cl}
+	target := &live{Guard: g, access: reader, cluster: cl}
 	for _, check := range append([]check{sameDeployment}, checksOf(g.For)...) {
-		err := check(ctx, l)
+		err := check(ctx, target)
 		if unmet, ok := errors.AsType[*kit.WaitError](err); ok {
 			return &unmet.Wait, nil
 		}
@@ -137,6 +137,6 @@ func unmet(format string, args ...any) error {
 func lookup[T any, P interface {
 	*T
 	client.Object
-}](ctx context.Context, l *live, name string) (P, error) {
-	return kube.Lookup[T, P](ctx, l.access.Live, client.ObjectKey{Namespace: l.Namespace, Name: name})
+}](ctx context.Context, target *live, name string) (P, error) {
+	return kube.Lookup[T, P](ctx, target.access.Live, client.ObjectKey{Namespace: target.Namespace, Name: name})
 }

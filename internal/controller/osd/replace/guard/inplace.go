@@ -25,27 +25,28 @@ import (
 // It repeats the rule of plan/inplace.go, and on purpose shares no code with view.DataElsewhere.
 
 // inPlace checks that the saved state has the decision to replace the OSD without a drain.
-func inPlace(_ context.Context, l *live) error {
-	if l.Operation != spec.Replace || !savedOn(l.deployment, l.ID).InPlace {
+func inPlace(_ context.Context, target *live) error {
+	if target.Operation != spec.Replace || !savedOn(target.deployment, target.ID).InPlace {
 		return unmet("the OSD is not being replaced in place")
 	}
 	return nil
 }
 
 // newDiskThere checks that the node has the disk that is claimed for the OSD, or that a Job has found its new PVCs blank.
-func newDiskThere(ctx context.Context, l *live) error {
-	saved := savedOn(l.deployment, l.ID)
+func newDiskThere(ctx context.Context, target *live) error {
+	saved := savedOn(target.deployment, target.ID)
 	if saved.Record.Volumes != nil {
-		return newPVCsChecked(ctx, l, saved.Record)
+		return newPVCsChecked(ctx, target, saved.Record)
 	}
 	if saved.Attempt == nil {
-		return unmet("no disk is claimed for osd.%d", l.ID)
+		return unmet("no disk is claimed for osd.%d", target.ID)
 	}
-	if saved.OnSameDisk(l.deployment.Annotations) && saved.Attempt.Device == saved.OwnDisk() {
+
+	if saved.OnSameDisk(target.deployment.Annotations) && saved.Attempt.Device == saved.OwnDisk() {
 		return nil // No scan looks for that disk. attemptChecked shows that it is there.
 	}
 
-	report, err := currentReport(ctx, l)
+	report, err := currentReport(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -53,43 +54,46 @@ func newDiskThere(ctx context.Context, l *live) error {
 	if err != nil {
 		return err
 	}
-	if match := found.Matches[l.ID]; match.Device == "" || match.Device != saved.Attempt.Device || match.Serial != saved.Attempt.Serial {
-		return unmet("node %s has no new disk for osd.%d", l.Node, l.ID)
+
+	match := found.Matches[target.ID]
+	if match.Device == "" || match.Device != saved.Attempt.Device || match.Serial != saved.Attempt.Serial {
+		return unmet("node %s has no new disk for osd.%d", target.Node, target.ID)
 	}
 	return nil
 }
 
 // currentReport returns the node's device report, unless its disks may have changed since.
-func currentReport(ctx context.Context, l *live) (*corev1.ConfigMap, error) {
-	report, err := lookup[corev1.ConfigMap](ctx, l, spec.StatusMap(l.Node))
+func currentReport(ctx context.Context, target *live) (*corev1.ConfigMap, error) {
+	report, err := lookup[corev1.ConfigMap](ctx, target, spec.StatusMap(target.Node))
 	if err != nil {
 		return nil, err
 	}
-	watch, err := lookup[batchv1.Job](ctx, l, spec.WatchName(l.Node))
+	watch, err := lookup[batchv1.Job](ctx, target, spec.WatchName(target.Node))
 	if err != nil {
 		return nil, err
 	}
 
 	// The watch Job ends as soon as the node's disks differ from the report, so only a running one vouches for the report.
-	if _, _, ended := kube.JobEnd(watch); report == nil || watch == nil || ended {
-		return nil, unmet("the disks of node %s may have changed since its last scan", l.Node)
+	_, _, ended := kube.JobEnd(watch)
+	if report == nil || watch == nil || ended {
+		return nil, unmet("the disks of node %s may have changed since its last scan", target.Node)
 	}
 	return report, nil
 }
 
 // newPVCsChecked checks that the OSD's new PVCs exist and that their prepare Job has succeeded. Until the OSD is
 // destroyed, that Job only checks that they are blank.
-func newPVCsChecked(ctx context.Context, l *live, old wire.OSD) error {
-	sets, err := deviceset.Read(ctx, l.access.Live, l.Namespace)
+func newPVCsChecked(ctx context.Context, target *live, old wire.OSD) error {
+	sets, err := deviceset.Read(ctx, target.access.Live, target.Namespace)
 	if err != nil {
 		return err
 	}
 	successor, ok := sets.SuccessorOf(old)
 	if !ok {
-		return unmet("osd.%d has no new PVC", l.ID)
+		return unmet("osd.%d has no new PVC", target.ID)
 	}
 
-	job, err := lookup[batchv1.Job](ctx, l, spec.JobName(successor.Volumes.Data))
+	job, err := lookup[batchv1.Job](ctx, target, spec.JobName(successor.Volumes.Data))
 	if err != nil {
 		return err
 	}
@@ -100,13 +104,13 @@ func newPVCsChecked(ctx context.Context, l *live, old wire.OSD) error {
 }
 
 // noNewPVC checks that a replacement in place that ends early leaves no PVC behind, which the cache may have missed.
-func noNewPVC(ctx context.Context, l *live) error {
-	saved := savedOn(l.deployment, l.ID)
+func noNewPVC(ctx context.Context, target *live) error {
+	saved := savedOn(target.deployment, target.ID)
 	if !saved.InPlace || saved.Record.Volumes == nil {
 		return nil
 	}
 
-	sets, err := deviceset.Read(ctx, l.access.Live, l.Namespace)
+	sets, err := deviceset.Read(ctx, target.access.Live, target.Namespace)
 	if err != nil {
 		return err
 	}
@@ -118,22 +122,22 @@ func noNewPVC(ctx context.Context, l *live) error {
 
 // deadOrConfirmed checks that the user has agreed to give up a working copy, or that the OSD has been down for long
 // enough, or that its disk has left the node.
-func deadOrConfirmed(ctx context.Context, l *live) error {
-	saved := savedOn(l.deployment, l.ID)
-	confirmed := spec.ConsentOf(l.deployment.Annotations, l.ID) == spec.OneCopyFewer
+func deadOrConfirmed(ctx context.Context, target *live) error {
+	saved := savedOn(target.deployment, target.ID)
+	confirmed := spec.ConsentOf(target.deployment.Annotations, target.ID) == spec.OneCopyFewer
 	downForLong := saved.Dead != nil && kit.Now(ctx).Sub(*saved.Dead) >= view.DeadAfter
 	if confirmed || downForLong {
 		return nil
 	}
 
 	// What remains is to show that the disk has left the node, which takes a serial number.
-	mayWork := unmet("osd.%d is not known to be dead", l.ID)
+	mayWork := unmet("osd.%d is not known to be dead", target.ID)
 	serial := saved.PartToPull().Serial
 	if serial == "" || saved.Record.Volumes != nil {
 		return mayWork
 	}
 
-	report, err := currentReport(ctx, l)
+	report, err := currentReport(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -151,62 +155,62 @@ func deadOrConfirmed(ctx context.Context, l *live) error {
 
 // dataElsewhereOrGivenUp checks that the OSD is intact and down, and that Ceph serves all data without it. Failing
 // that, the user must have accepted the loss.
-func dataElsewhereOrGivenUp(ctx context.Context, l *live) error {
-	if err := l.readOSDMap(ctx); err != nil {
+func dataElsewhereOrGivenUp(ctx context.Context, target *live) error {
+	if err := target.readOSDMap(ctx); err != nil {
 		return err
 	}
 
 	// A failure to list the PGs is not returned yet, because an accepted loss does not depend on them.
-	pgs, listErr := pgsLackingCopies(ctx, l)
+	pgs, listErr := pgsLackingCopies(ctx, target)
 
 	// The map is read again after the PGs, so that it has every failure that they might not show.
-	if err := osdIs(intact, down)(ctx, l); err != nil {
+	if err := osdIs(intact, down)(ctx, target); err != nil {
 		return err
 	}
 
-	own, _ := l.osdMap.Find(l.ID)
+	own, _ := target.osdMap.Find(target.ID)
 	members := []cephosd.OSD{own}
-	if l.Set != nil {
-		members = l.intactMembers()
+	if target.Set != nil {
+		members = target.intactMembers()
 	}
 
 	downAt := 0
-	for _, o := range members {
-		if o.Up {
-			return unmet("osd.%d is up", o.ID)
+	for _, member := range members {
+		if member.Up {
+			return unmet("osd.%d is up", member.ID)
 		}
-		downAt = max(downAt, o.DownAt)
+		downAt = max(downAt, member.DownAt)
 	}
 
 	problem := listErr
 	if problem == nil {
-		problem = allServed(l.osdMap, pgs, downAt)
+		problem = allServed(target.osdMap, pgs, downAt)
 	}
 	if problem == nil {
-		problem = actingPodsReady(ctx, l, pgs)
+		problem = actingPodsReady(ctx, target, pgs)
 	}
-	if problem == nil && spec.OnSameDisk(l.deployment.Annotations) {
+	if problem == nil && spec.OnSameDisk(target.deployment.Annotations) {
 		problem = noneInconsistent(pgs)
 	}
-	if problem == nil || spec.ConsentOf(l.deployment.Annotations, l.ID) != spec.AcceptLoss {
+	if problem == nil || spec.ConsentOf(target.deployment.Annotations, target.ID) != spec.AcceptLoss {
 		return problem
 	}
-	return lossAccepted(ctx, l, members)
+	return lossAccepted(ctx, target, members)
 }
 
 // pgsLackingCopies returns the PGs that may need the old device. It returns a wait unless all other PGs are known to have
 // all their copies elsewhere.
-func pgsLackingCopies(ctx context.Context, l *live) ([]pg.PG, error) {
-	ids := []int{l.ID}
-	if l.Set != nil {
+func pgsLackingCopies(ctx context.Context, target *live) ([]pg.PG, error) {
+	ids := []int{target.ID}
+	if target.Set != nil {
 		ids = nil
-		for _, o := range l.intactMembers() {
-			ids = append(ids, o.ID)
+		for _, member := range target.intactMembers() {
+			ids = append(ids, member.ID)
 		}
 	}
 
 	// A PG that the mgr still maps to the device has not been reported since the stop, and may look clean.
-	answer, err := cephosd.New(l.ceph).SafeToDestroy(ctx, ids...)
+	answer, err := cephosd.New(target.ceph).SafeToDestroy(ctx, ids...)
 	if err != nil {
 		return nil, err
 	}
@@ -214,12 +218,12 @@ func pgsLackingCopies(ctx context.Context, l *live) ([]pg.PG, error) {
 		return nil, notSafe("PGs were last reported on osd.%d", answer.Active[0])
 	}
 
-	pgs, known, err := pg.New(l.ceph).NotRedundant(ctx)
+	pgs, known, err := pg.New(target.ceph).NotRedundant(ctx)
 	if err != nil {
 		return nil, err
 	}
 	all := 0
-	for _, pool := range l.osdMap.Pools {
+	for _, pool := range target.osdMap.Pools {
 		all += pool.PGNum
 	}
 	if known < all {
@@ -233,20 +237,20 @@ func pgsLackingCopies(ctx context.Context, l *live) ([]pg.PG, error) {
 func allServed(osdMap cephosd.Map, pgs []pg.PG, downAt int) error {
 	upFrom := map[int]int{}
 	lastFailure := 0
-	for _, o := range osdMap.OSDs {
-		if o.Up {
-			upFrom[o.ID] = o.UpFrom
+	for _, osd := range osdMap.OSDs {
+		if osd.Up {
+			upFrom[osd.ID] = osd.UpFrom
 		} else {
-			lastFailure = max(lastFailure, o.DownAt)
+			lastFailure = max(lastFailure, osd.DownAt)
 		}
 	}
 
 	newest := 0
-	for _, p := range pgs {
-		if why := whyNotServed(p, upFrom, lastFailure); why != "" {
-			return notSafe("PG %s %s", p.ID, why)
+	for _, group := range pgs {
+		if why := whyNotServed(group, upFrom, lastFailure); why != "" {
+			return notSafe("PG %s %s", group.ID, why)
 		}
-		newest = max(newest, p.ReportedEpoch)
+		newest = max(newest, group.ReportedEpoch)
 	}
 
 	// A single PG may have an old report. But if none is as new as the OSD's stop, the mgr has not yet seen its effects.
@@ -258,9 +262,9 @@ func allServed(osdMap cephosd.Map, pgs []pg.PG, downAt int) error {
 
 // noneInconsistent checks that nothing is known against the other copies, before a readable copy is erased.
 func noneInconsistent(pgs []pg.PG) error {
-	for _, p := range pgs {
-		if p.Has("inconsistent") {
-			return notSafe("PG %s is inconsistent, and the OSD may have its only good copy", p.ID)
+	for _, group := range pgs {
+		if group.Has("inconsistent") {
+			return notSafe("PG %s is inconsistent, and the OSD may have its only good copy", group.ID)
 		}
 	}
 	return nil
@@ -268,16 +272,16 @@ func noneInconsistent(pgs []pg.PG) error {
 
 // actingPodsReady checks that Kubernetes agrees that the OSDs of the PGs run. Ceph keeps the OSDs of a lost host up for
 // 15 minutes if only one other host is left to report them.
-func actingPodsReady(ctx context.Context, l *live, pgs []pg.PG) error {
-	deployments, err := inventory.Deployments(ctx, l.access.Live, l.Namespace)
+func actingPodsReady(ctx context.Context, target *live, pgs []pg.PG) error {
+	deployments, err := inventory.Deployments(ctx, target.access.Live, target.Namespace)
 	if err != nil {
 		return err
 	}
 
-	for _, p := range pgs {
-		for _, id := range p.Acting {
-			if d := deployments[id]; d != nil && d.Status.ReadyReplicas == 0 {
-				return notSafe("PG %s is on osd.%d, whose pod is not ready", p.ID, id)
+	for _, group := range pgs {
+		for _, id := range group.Acting {
+			if deployment := deployments[id]; deployment != nil && deployment.Status.ReadyReplicas == 0 {
+				return notSafe("PG %s is on osd.%d, whose pod is not ready", group.ID, id)
 			}
 		}
 	}
@@ -288,21 +292,21 @@ func actingPodsReady(ctx context.Context, l *live, pgs []pg.PG) error {
 // holds the epoch in which each of those started.
 //
 // The age of the report alone is no reason, because Ceph need not report an idle PG again.
-func whyNotServed(p pg.PG, upFrom map[int]int, lastFailure int) string {
+func whyNotServed(group pg.PG, upFrom map[int]int, lastFailure int) string {
 	// Only a recovery reads from OSDs outside the acting set, which the report does not name.
-	recovers := p.Has("recovering") || p.Has("recovery_wait") || p.Has("recovery_toofull")
+	recovers := group.Has("recovering") || group.Has("recovery_wait") || group.Has("recovery_toofull")
 	switch {
-	case !p.Has("active") || p.Has("stale") || p.Has("laggy"):
-		return "is " + p.State
-	case p.Objects.Unfound > 0 || p.Has("recovery_unfound") || p.Has("backfill_unfound"):
+	case !group.Has("active") || group.Has("stale") || group.Has("laggy"):
+		return "is " + group.State
+	case group.Objects.Unfound > 0 || group.Has("recovery_unfound") || group.Has("backfill_unfound"):
 		return "has unfound objects"
-	case recovers && p.ReportedEpoch < lastFailure:
+	case recovers && group.ReportedEpoch < lastFailure:
 		return "recovers objects, and has not been reported since an OSD went down"
 	}
 
-	for _, id := range p.Acting {
+	for _, id := range group.Acting {
 		since, up := upFrom[id]
-		upSinceReport := up && since <= p.ReportedEpoch
+		upSinceReport := up && since <= group.ReportedEpoch
 		if id != pg.NoOSD && !upSinceReport {
 			return fmt.Sprintf("was last reported on osd.%d, which has been down since", id)
 		}
@@ -312,19 +316,19 @@ func whyNotServed(p pg.PG, upFrom map[int]int, lastFailure int) string {
 
 // lossAccepted checks that the loss is accepted for every member, and that the node has just found the device lost.
 // The old PVCs of an OSD are kept instead.
-func lossAccepted(ctx context.Context, l *live, members []cephosd.OSD) error {
-	for _, o := range members {
-		d, err := lookup[appsv1.Deployment](ctx, l, spec.Name(o.ID))
+func lossAccepted(ctx context.Context, target *live, members []cephosd.OSD) error {
+	for _, member := range members {
+		deployment, err := lookup[appsv1.Deployment](ctx, target, spec.Name(member.ID))
 		if err != nil {
 			return err
 		}
-		if d == nil || spec.ConsentOf(d.Annotations, o.ID) != spec.AcceptLoss {
-			return unmet("the loss of data is not accepted for osd.%d", o.ID)
+		if deployment == nil || spec.ConsentOf(deployment.Annotations, member.ID) != spec.AcceptLoss {
+			return unmet("the loss of data is not accepted for osd.%d", member.ID)
 		}
 	}
 
-	if savedOn(l.deployment, l.ID).Record.Volumes != nil {
+	if savedOn(target.deployment, target.ID).Record.Volumes != nil {
 		return nil
 	}
-	return deviceLost(ctx, l)
+	return deviceLost(ctx, target)
 }

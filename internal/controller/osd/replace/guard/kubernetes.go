@@ -20,22 +20,22 @@ import (
 )
 
 // sameDeployment reads the Deployment for the other checks.
-func sameDeployment(ctx context.Context, l *live) error {
-	d, err := lookup[appsv1.Deployment](ctx, l, l.Name)
+func sameDeployment(ctx context.Context, target *live) error {
+	deployment, err := lookup[appsv1.Deployment](ctx, target, target.Name)
 	if err != nil {
 		return err
 	}
-	if d == nil || d.UID != l.UID {
+	if deployment == nil || deployment.UID != target.UID {
 		return unmet("the Deployment was deleted or recreated")
 	}
-	l.deployment = d
+	target.deployment = deployment
 	return nil
 }
 
 // savedOn returns the saved state on the Deployment of OSD id. It is empty if it is missing or unreadable, and
 // sameState then fails.
-func savedOn(d *appsv1.Deployment, id int) plan.SavedState {
-	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+func savedOn(deployment *appsv1.Deployment, id int) plan.SavedState {
+	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
 	if err != nil || saved == nil {
 		return plan.SavedState{}
 	}
@@ -43,28 +43,29 @@ func savedOn(d *appsv1.Deployment, id int) plan.SavedState {
 }
 
 // sameState checks that the Deployment still holds the operation for which the step was planned.
-func sameState(_ context.Context, l *live) error {
-	if saved := savedOn(l.deployment, l.ID); saved.UUID == "" || saved.UUID != l.UUID || saved.Operation != l.Operation {
+func sameState(_ context.Context, target *live) error {
+	saved := savedOn(target.deployment, target.ID)
+	if saved.UUID == "" || saved.UUID != target.UUID || saved.Operation != target.Operation {
 		return unmet("the saved replacement state is missing or has changed")
 	}
 	return nil
 }
 
 // hasValidRequest returns a wait unless the Deployment has a valid request.
-func hasValidRequest(ctx context.Context, l *live) error {
+func hasValidRequest(ctx context.Context, target *live) error {
 	// An automatic request is confirmed by the CephCluster's spec, so that is read live too.
 	var cl cephv1.CephCluster
-	if l.Operation.Automatic(l.deployment) {
-		if err := l.access.Live.Get(ctx, client.ObjectKeyFromObject(l.cluster), &cl); err != nil {
+	if target.Operation.Automatic(target.deployment) {
+		if err := target.access.Live.Get(ctx, client.ObjectKeyFromObject(target.cluster), &cl); err != nil {
 			return fmt.Errorf("reading the CephCluster: %w", err)
 		}
 	}
 
-	valid := l.Operation.Requested(l.deployment, l.ID, &cl.Spec)
-	if l.Set != nil {
-		valid = l.Set.Kind.Requested(l.deployment.Annotations, l.ID)
+	valid := target.Operation.Requested(target.deployment, target.ID, &cl.Spec)
+	if target.Set != nil {
+		valid = target.Set.Kind.Requested(target.deployment.Annotations, target.ID)
 	}
-	revoked := l.Operation == spec.Replace && spec.SwapRevoked(l.deployment, &cl.Spec)
+	revoked := target.Operation == spec.Replace && spec.SwapRevoked(target.deployment, &cl.Spec)
 	if !valid || revoked {
 		return unmet("the request was withdrawn")
 	}
@@ -72,19 +73,19 @@ func hasValidRequest(ctx context.Context, l *live) error {
 }
 
 // requested checks that the request is accepted and still valid.
-func requested(ctx context.Context, l *live) error {
-	if _, accepted := l.deployment.Annotations[names.ReplaceInProgressAnnotation]; !accepted {
+func requested(ctx context.Context, target *live) error {
+	if _, accepted := target.deployment.Annotations[names.ReplaceInProgressAnnotation]; !accepted {
 		return unmet("the request was withdrawn")
 	}
-	return hasValidRequest(ctx, l)
+	return hasValidRequest(ctx, target)
 }
 
 // purgeConfirmed checks that the user has confirmed that the OSD will not return.
-func purgeConfirmed(ctx context.Context, l *live) error {
-	if l.Operation == spec.Remove {
-		return hasValidRequest(ctx, l)
+func purgeConfirmed(ctx context.Context, target *live) error {
+	if target.Operation == spec.Remove {
+		return hasValidRequest(ctx, target)
 	}
-	if l.deployment.Annotations[names.ReplaceAbandonAnnotation] != spec.AbandonConfirmation(l.ID) {
+	if target.deployment.Annotations[names.ReplaceAbandonAnnotation] != spec.AbandonConfirmation(target.ID) {
 		return unmet("the abandon request was withdrawn")
 	}
 	return nil
@@ -92,16 +93,16 @@ func purgeConfirmed(ctx context.Context, l *live) error {
 
 // wipeRequested is purgeConfirmed for an OSD that is already purged. A removal always passes, because it
 // cannot be cancelled any more.
-func wipeRequested(ctx context.Context, l *live) error {
-	if l.Operation == spec.Remove {
+func wipeRequested(ctx context.Context, target *live) error {
+	if target.Operation == spec.Remove {
 		return nil
 	}
-	return purgeConfirmed(ctx, l)
+	return purgeConfirmed(ctx, target)
 }
 
 // pvcsDisposable checks that the OSD was drained before it was destroyed, and that the user does not keep its PVCs.
-func pvcsDisposable(_ context.Context, l *live) error {
-	if !savedOn(l.deployment, l.ID).Drained || spec.Preserved(l.deployment) {
+func pvcsDisposable(_ context.Context, target *live) error {
+	if !savedOn(target.deployment, target.ID).Drained || spec.Preserved(target.deployment) {
 		return unmet("the PVCs are to be kept")
 	}
 	return nil
@@ -110,25 +111,25 @@ func pvcsDisposable(_ context.Context, l *live) error {
 func scaledDown(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
 
 // stopped checks that no daemon of the OSD runs or is about to start.
-func stopped(ctx context.Context, l *live) error {
-	if !scaledDown(l.deployment) {
+func stopped(ctx context.Context, target *live) error {
+	if !scaledDown(target.deployment) {
 		return unmet("the Deployment has replicas again")
 	}
-	return noPodOf(ctx, l, l.ID)
+	return noPodOf(ctx, target, target.ID)
 }
 
 // noSecondPod checks that a stopped OSD has no pod left, even if it was stopped before the request.
-func noSecondPod(ctx context.Context, l *live) error {
-	if !scaledDown(l.deployment) {
+func noSecondPod(ctx context.Context, target *live) error {
+	if !scaledDown(target.deployment) {
 		return nil
 	}
-	return noPodOf(ctx, l, l.ID)
+	return noPodOf(ctx, target, target.ID)
 }
 
 // noPodOf checks that no pod of any owner has an OSD's id, since one could still write to the old disk.
-func noPodOf(ctx context.Context, l *live, id int) error {
+func noPodOf(ctx context.Context, target *live, id int) error {
 	ofOSD := client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}
-	list, err := kube.List(ctx, l.access.Live, &corev1.PodList{}, client.InNamespace(l.Namespace), ofOSD)
+	list, err := kube.List(ctx, target.access.Live, &corev1.PodList{}, client.InNamespace(target.Namespace), ofOSD)
 	if err != nil {
 		return err
 	}
@@ -139,12 +140,12 @@ func noPodOf(ctx context.Context, l *live, id int) error {
 }
 
 // succeededCloseJob returns the Job with which the node has just confirmed that no dm-crypt mapping is open.
-func succeededCloseJob(ctx context.Context, l *live) (*batchv1.Job, error) {
-	job, err := lookup[batchv1.Job](ctx, l, spec.CloseName(l.ID))
+func succeededCloseJob(ctx context.Context, target *live) (*batchv1.Job, error) {
+	job, err := lookup[batchv1.Job](ctx, target, spec.CloseName(target.ID))
 	if err != nil {
 		return nil, err
 	}
-	if jobs.CloseStatus(l.ID, job, nil, l.UUID, l.deployment.Generation, kit.Now(ctx)).State != plan.Succeeded {
+	if jobs.CloseStatus(target.ID, job, nil, target.UUID, target.deployment.Generation, kit.Now(ctx)).State != plan.Succeeded {
 		return nil, unmet("the node has not confirmed that the dm-crypt mappings are closed")
 	}
 	return job, nil
@@ -152,22 +153,22 @@ func succeededCloseJob(ctx context.Context, l *live) (*batchv1.Job, error) {
 
 // cryptClosed checks that an encrypted OSD has no open dm-crypt mapping. With one, ceph-volume would keep the old key
 // for the new OSD, although Ceph discards that key in the destroy.
-func cryptClosed(ctx context.Context, l *live) error {
-	if !l.Encrypted {
+func cryptClosed(ctx context.Context, target *live) error {
+	if !target.Encrypted {
 		return nil
 	}
-	_, err := succeededCloseJob(ctx, l)
+	_, err := succeededCloseJob(ctx, target)
 	return err
 }
 
 // attemptChecked checks that the node has just found the claimed disk usable, if one is claimed before the destroy.
-func attemptChecked(ctx context.Context, l *live) error {
-	attempt := savedOn(l.deployment, l.ID).Attempt
+func attemptChecked(ctx context.Context, target *live) error {
+	attempt := savedOn(target.deployment, target.ID).Attempt
 	if attempt == nil {
 		return nil
 	}
 
-	job, err := succeededCloseJob(ctx, l)
+	job, err := succeededCloseJob(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -178,16 +179,16 @@ func attemptChecked(ctx context.Context, l *live) error {
 }
 
 // onSameDisk checks that the user has asked for the OSD's own disk to be erased.
-func onSameDisk(_ context.Context, l *live) error {
-	if !savedOn(l.deployment, l.ID).OnSameDisk(l.deployment.Annotations) {
+func onSameDisk(_ context.Context, target *live) error {
+	if !savedOn(target.deployment, target.ID).OnSameDisk(target.deployment.Annotations) {
 		return unmet("the OSD is not to be recreated on its own disk")
 	}
 	return nil
 }
 
 // deviceLost checks that the node has just found the old device missing or unreadable.
-func deviceLost(ctx context.Context, l *live) error {
-	job, err := succeededCloseJob(ctx, l)
+func deviceLost(ctx context.Context, target *live) error {
+	job, err := succeededCloseJob(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -198,20 +199,21 @@ func deviceLost(ctx context.Context, l *live) error {
 }
 
 // noScan checks that no device scan, which could take a blank disk, runs on the node.
-func noScan(ctx context.Context, l *live) error {
-	job, err := lookup[batchv1.Job](ctx, l, spec.JobName(l.Node))
+func noScan(ctx context.Context, target *live) error {
+	job, err := lookup[batchv1.Job](ctx, target, spec.JobName(target.Node))
 	if err != nil {
 		return err
 	}
-	if _, _, ended := kube.JobEnd(job); job != nil && !ended {
-		return unmet("the Job %s is scanning the disks of node %s", job.Name, l.Node)
+	_, _, ended := kube.JobEnd(job)
+	if job != nil && !ended {
+		return unmet("the Job %s is scanning the disks of node %s", job.Name, target.Node)
 	}
 	return nil
 }
 
 // noPrepareJob checks that no prepare Job of the OSD is running or has finished unobserved.
-func noPrepareJob(ctx context.Context, l *live) error {
-	job, err := lookup[batchv1.Job](ctx, l, spec.MakeName(l.ID))
+func noPrepareJob(ctx context.Context, target *live) error {
+	job, err := lookup[batchv1.Job](ctx, target, spec.MakeName(target.ID))
 	if err != nil {
 		return err
 	}
@@ -220,7 +222,8 @@ func noPrepareJob(ctx context.Context, l *live) error {
 	}
 
 	// A Job other than the observed one may have completed the OSD that is about to be destroyed.
-	if _, _, ended := kube.JobEnd(job); !ended || job.UID != l.Job {
+	_, _, ended := kube.JobEnd(job)
+	if !ended || job.UID != target.Job {
 		return unmet("the Job %s is preparing or has just prepared a disk", job.Name)
 	}
 	return nil
