@@ -39,25 +39,25 @@ type Inputs struct {
 
 // Close builds the Job that closes the OSD's dm-crypt mappings. It also checks the disk of an attempt and,
 // before data is given up, verifies that the device is lost.
-func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	req := wire.Close{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LVs()}
-	if s.NeedsLostDevice() {
-		req.Lost = new(s.Saved.Pending(""))
+func Close(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, error) {
+	req := wire.Close{OSD: state.ID, UUID: state.Saved.UUID, LVs: state.Saved.LVs()}
+	if state.NeedsLostDevice() {
+		req.Lost = new(state.Saved.Pending(""))
 	}
 
-	nodeJob := spec.NodeJob{Name: spec.CloseName(s.ID), App: spec.CloseApp, Command: "close", Request: &req, Retries: 1, Deadline: closeDeadline}
-	if s.Saved.Attempt != nil {
-		req.Check = new(in.replaceRequest(s))
+	nodeJob := spec.NodeJob{Name: spec.CloseName(state.ID), App: spec.CloseApp, Command: "close", Request: &req, Retries: 1, Deadline: closeDeadline}
+	if state.Saved.Attempt != nil {
+		req.Check = new(in.replaceRequest(state))
 		nodeJob.Volumes = &req.Check.Volumes
 		nodeJob.Writes = true
 
 		// An OSD that has lost its data disk too cannot be rebuilt, and must not hold up the others on its metadata device.
-		if s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
+		if state.Saved.Set != nil && state.Saved.Set.Kind == plan.OnMetadata {
 			req.Check.Device = ""
 		}
 	}
 
-	job, err := in.build(cl, s, nodeJob)
+	job, err := in.build(cl, state, nodeJob)
 	if err != nil {
 		return nil, err
 	}
@@ -73,25 +73,25 @@ func Close(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error
 }
 
 // Zap builds the Job that removes a purged OSD's volumes. It gets a key to read the OSD map.
-func Zap(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	req := wire.Zap{OSD: s.ID, UUID: s.Saved.UUID, LVs: s.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
-	return in.build(cl, s, spec.NodeJob{
-		Name: spec.ZapName(s.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true,
+func Zap(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, error) {
+	req := wire.Zap{OSD: state.ID, UUID: state.Saved.UUID, LVs: state.Saved.LeftoverLVs(), FSID: in.Cluster.FSID, MonHost: in.MonHost}
+	return in.build(cl, state, spec.NodeJob{
+		Name: spec.ZapName(state.ID), App: spec.ZapApp, Command: "zap", Request: req, Retries: 1, Deadline: closeDeadline, Writes: true,
 	})
 }
 
 // Prepare builds the Job that recreates the OSD on the claimed disk, or verifies it if it exists.
 // It fails if the database or WAL cannot be reused.
-func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, error) {
-	for _, p := range []*wire.Part{s.Saved.Record.DB, s.Saved.Record.WAL} {
-		if p != nil && p.LV == "" {
-			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", s.ID, p.Path)
+func Prepare(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, error) {
+	for _, part := range []*wire.Part{state.Saved.Record.DB, state.Saved.Record.WAL} {
+		if part != nil && part.LV == "" {
+			return nil, fmt.Errorf("osd.%d had its database or WAL on %s, which is not an LVM volume: refusing to recreate the OSD without it", state.ID, part.Path)
 		}
 	}
 
-	req := in.replaceRequest(s)
-	return in.build(cl, s, spec.NodeJob{
-		Name:     spec.MakeName(s.ID),
+	req := in.replaceRequest(state)
+	return in.build(cl, state, spec.NodeJob{
+		Name:     spec.MakeName(state.ID),
 		App:      spec.MakeApp,
 		Command:  "replace",
 		Request:  &req,
@@ -102,9 +102,9 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, s plan.State) (*batchv1.Job, err
 	})
 }
 
-func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, nodeJob spec.NodeJob) (*batchv1.Job, error) {
-	nodeJob.Host = s.Saved.Host
-	nodeJob.UUID = s.Saved.UUID
+func (in Inputs) build(cl *cephv1.CephCluster, state plan.State, nodeJob spec.NodeJob) (*batchv1.Job, error) {
+	nodeJob.Host = state.Saved.Host
+	nodeJob.UUID = state.Saved.UUID
 	nodeJob.User = spec.PrepareUser(&cl.Spec)
 
 	job, err := spec.NodeJobOf(in.Cluster, nodeJob)
@@ -120,11 +120,11 @@ func (in Inputs) build(cl *cephv1.CephCluster, s plan.State, nodeJob spec.NodeJo
 
 // replaceRequest builds the node request from the old OSD's record, not from the current spec, so that the new OSD has
 // the layout of the old one.
-func (in Inputs) replaceRequest(s plan.State) wire.Replace {
-	saved := s.Saved
+func (in Inputs) replaceRequest(state plan.State) wire.Replace {
+	saved := state.Saved
 	req := wire.Replace{
 		Namespace: in.Cluster.Namespace, Node: saved.Node, ConfigMap: spec.StatusMap(saved.Node), FSID: in.Cluster.FSID, MonHost: in.MonHost,
-		OSD: s.ID, OldUUID: saved.UUID, Attempt: s.Saved.Attempt.Number, Device: s.Saved.Attempt.Device, Serial: s.Saved.Attempt.Serial,
+		OSD: state.ID, OldUUID: saved.UUID, Attempt: state.Saved.Attempt.Number, Device: state.Saved.Attempt.Device, Serial: state.Saved.Attempt.Serial,
 		Mode: saved.Record.Mode, Encrypted: saved.Record.Encrypted, DB: plan.LV(saved.Record.DB), WAL: plan.LV(saved.Record.WAL),
 		DeviceClass: saved.Before.Class, AllowLoop: in.AllowLoop,
 		DBDevice: saved.Attempt.MetadataDevice, DBSerial: saved.Attempt.MetadataSerial, Volumes: in.Volumes,
@@ -134,7 +134,7 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 
 	// On the OSD's own disk, the node has to remove the old OSD first. On a node's disk, an encrypted OSD is always created
 	// with LVM.
-	if s.SameDisk {
+	if state.SameDisk {
 		req.Data = plan.LV(&saved.Record.Data)
 		req.EraseOld = saved.Record.Mode == "raw"
 		if saved.Encrypt {
@@ -147,9 +147,9 @@ func (in Inputs) replaceRequest(s plan.State) wire.Replace {
 		req.Labels = reports.PreservedLabels(in.Report.Labels)
 	}
 
-	for _, p := range in.Pending {
-		if p.OSD != s.ID {
-			req.Pending = append(req.Pending, p)
+	for _, pending := range in.Pending {
+		if pending.OSD != state.ID {
+			req.Pending = append(req.Pending, pending)
 		}
 	}
 	req.Siblings = volumeGroupSiblings(*saved, in.Others)
@@ -190,23 +190,23 @@ func volumeGroupSiblings(saved plan.SavedState, others []wire.OSD) []wire.Siblin
 
 	record := saved.Record
 	groups := map[string]bool{}
-	for _, p := range []*wire.Part{record.DB, record.WAL} {
-		if v := plan.LV(p); v != nil {
-			groups[v.VG] = true
+	for _, part := range []*wire.Part{record.DB, record.WAL} {
+		if volume := plan.LV(part); volume != nil {
+			groups[volume.VG] = true
 		}
 	}
 
-	var out []wire.Sibling
+	var siblings []wire.Sibling
 	for _, other := range others {
 		sibling := wire.Sibling{OSD: other.ID, UUID: other.UUID}
-		for _, p := range []*wire.Part{&other.Data, other.DB, other.WAL} {
-			if v := plan.LV(p); v != nil && groups[v.VG] {
-				sibling.LVs = append(sibling.LVs, *v)
+		for _, part := range []*wire.Part{&other.Data, other.DB, other.WAL} {
+			if volume := plan.LV(part); volume != nil && groups[volume.VG] {
+				sibling.LVs = append(sibling.LVs, *volume)
 			}
 		}
 		if other.ID != record.ID && len(sibling.LVs) > 0 {
-			out = append(out, sibling)
+			siblings = append(siblings, sibling)
 		}
 	}
-	return out
+	return siblings
 }

@@ -45,14 +45,14 @@ const (
 	hungAfter = time.Minute
 )
 
-// ChecksDeviceLost reports whether the success of close Job j confirms that the old device is lost.
-func ChecksDeviceLost(j *batchv1.Job) bool {
-	return j != nil && j.Annotations[names.DeviceLostAnnotation] == "true"
+// ChecksDeviceLost reports whether the success of a close Job confirms that the old device is lost.
+func ChecksDeviceLost(job *batchv1.Job) bool {
+	return job != nil && job.Annotations[names.DeviceLostAnnotation] == "true"
 }
 
-// ChecksAttempt reports whether the success of close Job j confirms that the disk of an attempt is usable. attempt may be nil.
-func ChecksAttempt(j *batchv1.Job, attempt *plan.Attempt) bool {
-	return attempt != nil && j.Annotations[names.CheckedAttemptAnnotation] == strconv.Itoa(attempt.Number)
+// ChecksAttempt reports whether the success of a close Job confirms that the disk of an attempt is usable. attempt may be nil.
+func ChecksAttempt(job *batchv1.Job, attempt *plan.Attempt) bool {
+	return attempt != nil && job.Annotations[names.CheckedAttemptAnnotation] == strconv.Itoa(attempt.Number)
 }
 
 // Found holds the Jobs of one replacement; missing Jobs are nil.
@@ -65,12 +65,12 @@ type Found struct {
 // Of selects one OSD's Jobs from a namespace's Jobs, keyed by name. node is the OSD's node, or ""
 // if unknown.
 func Of(all map[string]*batchv1.Job, id int, node string) Found {
-	f := Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
+	found := Found{Close: all[spec.CloseName(id)], Prepare: all[spec.MakeName(id)], Zap: all[spec.ZapName(id)]}
 	if job := all[spec.JobName(node)]; job != nil && node != "" {
 		_, _, ended := kube.JobEnd(job)
-		f.ScanRunning = !ended
+		found.ScanRunning = !ended
 	}
-	return f
+	return found
 }
 
 // Status is the state of one Job of a replacement.
@@ -101,33 +101,33 @@ func (s Status) WithOtherSettings() Status {
 
 // CloseStatus evaluates the close Job of OSD id with the given uuid and Deployment generation. A Job for another
 // generation is stale, because the OSD may have been scaled up and have opened its mappings since.
-func CloseStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, generation int64, now time.Time) Status {
-	other := j != nil && (spec.JobUUID(j) != uuid || j.Annotations[names.DeploymentGenerationAnnotation] != strconv.FormatInt(generation, 10))
-	s := evaluate(spec.CloseName(id), j, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retry, OtherRequest: other})
-	if s.State == plan.Succeeded && s.Age > closeFresh {
-		s.State = plan.Expired
+func CloseStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, generation int64, now time.Time) Status {
+	other := job != nil && (spec.JobUUID(job) != uuid || job.Annotations[names.DeploymentGenerationAnnotation] != strconv.FormatInt(generation, 10))
+	status := evaluate(spec.CloseName(id), job, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retry, OtherRequest: other})
+	if status.State == plan.Succeeded && status.Age > closeFresh {
+		status.State = plan.Expired
 	}
-	return s
+	return status
 }
 
 // ZapStatus evaluates the zap Job of OSD id with the given uuid.
-func ZapStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, now time.Time) Status {
-	return evaluate(spec.ZapName(id), j, pods, now, runner.Policy{Retry: retry, OtherRequest: j != nil && spec.JobUUID(j) != uuid})
+func ZapStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, now time.Time) Status {
+	return evaluate(spec.ZapName(id), job, pods, now, runner.Policy{Retry: retry, OtherRequest: job != nil && spec.JobUUID(job) != uuid})
 }
 
 // PrepareStatus evaluates the prepare Job of OSD id with the given uuid. final is plan.State.FailureIsFinal.
-func PrepareStatus(id int, j *batchv1.Job, pods []corev1.Pod, uuid string, final bool, now time.Time) Status {
-	policy := runner.Policy{Retry: retryInterrupted, OtherRequest: j != nil && spec.JobUUID(j) != uuid}
+func PrepareStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, final bool, now time.Time) Status {
+	policy := runner.Policy{Retry: retryInterrupted, OtherRequest: job != nil && spec.JobUUID(job) != uuid}
 	if final {
 		policy.Retry = 0
 	}
 
 	// A Job that succeeded a while ago is retried too, because its OSD would have been handed over by now.
-	s := evaluate(spec.MakeName(id), j, pods, now, policy)
-	if s.State == plan.Succeeded && s.Age >= retryInterrupted {
-		s.State = plan.Retry
+	status := evaluate(spec.MakeName(id), job, pods, now, policy)
+	if status.State == plan.Succeeded && status.Age >= retryInterrupted {
+		status.State = plan.Retry
 	}
-	return s
+	return status
 }
 
 var states = map[runner.State]plan.JobState{
@@ -161,17 +161,17 @@ func evaluate(name string, job *batchv1.Job, pods []corev1.Pod, now time.Time, p
 
 // clockSkew returns how far Kubernetes' clock is ahead of the operator's. It compares the times that both have
 // recorded for the Job's creation. Uncorrected, the skew could make a result expire immediately or too late.
-func clockSkew(j *batchv1.Job) time.Duration {
-	if j == nil || j.CreationTimestamp.IsZero() {
+func clockSkew(job *batchv1.Job) time.Duration {
+	if job == nil || job.CreationTimestamp.IsZero() {
 		return 0
 	}
 
-	asked, err := time.Parse(time.RFC3339, j.Annotations[names.RequestedAtAnnotation])
+	asked, err := time.Parse(time.RFC3339, job.Annotations[names.RequestedAtAnnotation])
 	if err != nil {
 		return 0
 	}
 
-	if ahead := j.CreationTimestamp.Sub(asked); ahead.Abs() > slack {
+	if ahead := job.CreationTimestamp.Sub(asked); ahead.Abs() > slack {
 		return ahead
 	}
 	return 0
@@ -181,11 +181,11 @@ func clockSkew(j *batchv1.Job) time.Duration {
 // blocked in the kernel and keeps all of the host's Jobs from finishing or starting.
 func HungPod(pods []corev1.Pod, now time.Time, host string) string {
 	for i := range pods {
-		p := &pods[i]
-		overdue := p.DeletionTimestamp != nil && now.Sub(p.DeletionTimestamp.Time) >= hungAfter && !kube.PodEnded(p)
-		if overdue && host != "" && p.Labels[names.WritesDisksLabel] == host {
+		pod := &pods[i]
+		overdue := pod.DeletionTimestamp != nil && now.Sub(pod.DeletionTimestamp.Time) >= hungAfter && !kube.PodEnded(pod)
+		if overdue && host != "" && pod.Labels[names.WritesDisksLabel] == host {
 			return fmt.Sprintf("the pod %s on node %s should have terminated at %s but is still running",
-				p.Name, p.Spec.NodeName, p.DeletionTimestamp.UTC().Format("15:04:05 UTC"))
+				pod.Name, pod.Spec.NodeName, pod.DeletionTimestamp.UTC().Format("15:04:05 UTC"))
 		}
 	}
 	return ""
