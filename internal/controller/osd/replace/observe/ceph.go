@@ -42,13 +42,13 @@ func (s *facts) endsInRemoval() bool {
 }
 
 // queryCeph runs the Ceph queries that the next step may depend on.
-func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, d *appsv1.Deployment) error {
+func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, deployment *appsv1.Deployment) error {
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
 
 	// A failed read must not look as if nothing were left to clean up, so it pauses the operation.
 	if s.endsInRemoval() {
-		if err := s.readRemoval(ctx, cl, v); err != nil {
+		if err := s.readRemoval(ctx, cl, snapshot); err != nil {
 			s.CephAnswered = false
 			s.Unreachable = err.Error()
 			return nil
@@ -56,39 +56,39 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	}
 
 	if s.Saved != nil && s.Saved.Replaced == "" {
-		s.readMinSize(ctx, v)
+		s.readMinSize(ctx, snapshot)
 	}
 
 	// The cases follow the phases of plan.Next, and each reads only what its phase needs.
 	intact := s.Saved != nil && s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID
 	switch {
 	case s.Saved == nil && s.Requested && !s.InProgress && !s.ReadyForSwap:
-		return s.readNewRequest(ctx, live, cl, v, d)
+		return s.readNewRequest(ctx, live, cl, snapshot, deployment)
 	case s.Saved == nil:
 		return nil
 	case s.Saved.Replaced != "":
-		s.readDesiredWeight(ctx, v)
+		s.readDesiredWeight(ctx, snapshot)
 		return nil
 	case intact:
-		s.readKeys(ctx, v, s.Remaining())
-		s.readIntactOSD(ctx, cl, v)
+		s.readKeys(ctx, snapshot, s.Remaining())
+		s.readIntactOSD(ctx, cl, snapshot)
 		return nil
 	}
 
 	// The old OSD is gone. Ceph is asked only if the id may have to be purged, or reclaimed from a failed attempt.
 	mayBePurged := s.Abandon == plan.ConfirmedAbandon || s.New || s.Operation == spec.Remove
 	if s.Exists && mayBePurged {
-		s.readSafety(ctx, v)
+		s.readSafety(ctx, snapshot)
 	}
 	if s.Destroyed && s.Abandon == plan.ConfirmedAbandon {
-		s.readRoomForPurge(ctx, v)
+		s.readRoomForPurge(ctx, snapshot)
 	}
 	return nil
 }
 
 // readRoomForPurge sets NoRoom for a destroyed OSD.
-func (s *facts) readRoomForPurge(ctx context.Context, v *view.View) {
-	model, why := v.Capacity(ctx)
+func (s *facts) readRoomForPurge(ctx context.Context, snapshot *view.View) {
+	model, why := snapshot.Capacity(ctx)
 	if why != "" {
 		s.NoRoom = "cannot read the free capacity from Ceph: " + why
 		return
@@ -97,26 +97,26 @@ func (s *facts) readRoomForPurge(ctx context.Context, v *view.View) {
 }
 
 // readIntactOSD queries Ceph about an accepted request whose OSD still has its old disk.
-func (s *facts) readIntactOSD(ctx context.Context, cl *cephv1.CephCluster, v *view.View) {
-	s.readConsent(v, s.Remaining())
-	s.readLiveness(ctx, cl, v, s.Remaining(), s.Saved.Node, s.Saved.PartToPull())
+func (s *facts) readIntactOSD(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View) {
+	s.readConsent(snapshot, s.Remaining())
+	s.readLiveness(ctx, cl, snapshot, s.Remaining(), s.Saved.Node, s.Saved.PartToPull())
 
 	if s.Saved.InPlace {
-		s.queryInPlace(ctx, v)
+		s.queryInPlace(ctx, snapshot)
 	} else {
-		s.readDrain(ctx, v)
+		s.readDrain(ctx, snapshot)
 	}
-	s.checkConsent(cl, v)
+	s.checkConsent(cl, snapshot)
 }
 
 // readRemoval reads what a removal depends on: the published forecast, the CRUSH weight, and what the OSD
 // leaves behind in Ceph. An OSD that has moved to new PVCs can leave an empty CRUSH bucket too.
-func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
-	if st := cl.Status.CephStorage; st != nil {
-		s.ForecastPublished = slices.ContainsFunc(st.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
+func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View) error {
+	if storage := cl.Status.CephStorage; storage != nil {
+		s.ForecastPublished = slices.ContainsFunc(storage.Replacements, func(r cephv1.OSDReplacement) bool { return r.ID == s.ID && r.Forecast != nil })
 	}
 
-	tree, err := cephosd.New(v.Cluster.Ceph).Tree(ctx)
+	tree, err := cephosd.New(snapshot.Cluster.Ceph).Tree(ctx)
 	if err != nil {
 		return err
 	}
@@ -130,7 +130,7 @@ func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view
 			continue
 		}
 
-		rules, err := crush.New(v.Cluster.Ceph).Rules(ctx)
+		rules, err := crush.New(snapshot.Cluster.Ceph).Rules(ctx)
 		if err != nil {
 			return err
 		}
@@ -145,7 +145,7 @@ func (s *facts) readRemoval(ctx context.Context, cl *cephv1.CephCluster, v *view
 	if s.Exists {
 		return nil
 	}
-	return s.readStaleOption(ctx, cl, v)
+	return s.readStaleOption(ctx, cl, snapshot)
 }
 
 // rulesUseBucket reports whether a CRUSH rule names the bucket, or its shadow bucket for a device class.
@@ -162,22 +162,22 @@ func rulesUseBucket(rules []crush.Rule, bucket string) bool {
 
 // readStaleOption finds an option that Ceph has kept for the purged id, such as the IOPS that mClock
 // measured on the old disk. Sections that the spec names belong to the user, and are skipped.
-func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, v *view.View) error {
-	options, err := config.New(v.Cluster.Ceph).Dump(ctx)
-	for _, o := range options {
-		who := o.Who()
+func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View) error {
+	options, err := config.New(snapshot.Cluster.Ceph).Dump(ctx)
+	for _, option := range options {
+		who := option.Who()
 		inSpec := cl.Spec.CephConfig[who] != nil || cl.Spec.CephConfigFromSecret[who] != nil
-		if o.Section == ceph.OSDName(s.ID) && !inSpec {
+		if option.Section == ceph.OSDName(s.ID) && !inSpec {
 			s.StaleWho = who
-			s.StaleOption = o.Name
+			s.StaleOption = option.Name
 		}
 	}
 	return err
 }
 
 // readDrain queries an OSD that is to be drained.
-func (s *facts) readDrain(ctx context.Context, v *view.View) {
-	for _, osd := range v.OSDMap.OSDs {
+func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
+	for _, osd := range snapshot.OSDMap.OSDs {
 		if osd.Up {
 			s.OSDsUp++
 		}
@@ -185,14 +185,14 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) {
 
 	// The capacity decides whether the drain may start, so it is not read again once the drain is under way.
 	if s.In || s.Saved.Drain == nil {
-		model, why := v.Capacity(ctx)
+		model, why := snapshot.Capacity(ctx)
 		if why != "" {
 			s.QueueReason = "cannot read the free capacity from Ceph: " + why
 			return
 		}
-		s.readUsage(ctx, v, model)
+		s.readUsage(ctx, snapshot, model)
 		if s.In {
-			s.QueueReason = v.QueueReason(model, s.Saved, s.Remaining())
+			s.QueueReason = snapshot.QueueReason(model, s.Saved, s.Remaining())
 		}
 		s.readRoom(model)
 	}
@@ -204,23 +204,24 @@ func (s *facts) readDrain(ctx context.Context, v *view.View) {
 		return
 	}
 
-	s.readSafety(ctx, v)
+	s.readSafety(ctx, snapshot)
 	if s.Safety == plan.Safe {
-		s.askBudget(ctx, v)
+		s.askBudget(ctx, snapshot)
 		return
 	}
 
-	// Only a drain that this operation has started is its to end.
-	if s.Up && s.Saved.Before.In && s.Saved.Drain != nil && s.NoRoom == "" {
-		s.NoRoom = v.Overfilled(ctx, s.Remaining())
+	// The operation ends only a drain that it has started itself.
+	ownDrain := s.Saved.Before.In && s.Saved.Drain != nil
+	if s.Up && ownDrain && s.NoRoom == "" {
+		s.NoRoom = snapshot.Overfilled(ctx, s.Remaining())
 	}
 
 	// The PG states are needed only to detect a stalled drain, or that Ceph needs an OSD which is already stopped.
-	overdue := s.Saved.Drain != nil && v.Now.Sub(s.Saved.Drain.Since) > stuckAfter
+	overdue := s.Saved.Drain != nil && snapshot.Now.Sub(s.Saved.Drain.Since) > stuckAfter
 	if !overdue && s.Replicas > 0 {
 		return
 	}
-	if stat, err := pg.New(v.Cluster.Ceph).Stat(ctx); err == nil {
+	if stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx); err == nil {
 		s.DrainStalled = overdue && s.stalled(stat)
 		s.LacksData = stat.LacksData()
 	}
@@ -248,24 +249,24 @@ func (s *facts) stalled(stat pg.Stat) bool {
 // askBudget asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy
 // has passed, which shows that the PG statistics are newer than `osd out`. An OSD that is down needs no
 // budget: for it, safe-to-destroy already requires clean PGs.
-func (s *facts) askBudget(ctx context.Context, v *view.View) {
+func (s *facts) askBudget(ctx context.Context, snapshot *view.View) {
 	if s.Up && s.Replicas > 0 {
-		s.requestStop(ctx, v, budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, Permanent: true})
+		s.requestStop(ctx, snapshot, budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, Permanent: true})
 	}
 }
 
 // requestStop completes a request to the disruption budget, and records the answer.
-func (s *facts) requestStop(ctx context.Context, v *view.View, request budget.Request) {
+func (s *facts) requestStop(ctx context.Context, snapshot *view.View, request budget.Request) {
 	// A recheck does not ask again. Claiming the budget has just changed the PodDisruptionBudget, and the
 	// budget would refuse until Kubernetes has processed that change.
-	if v.Recheck {
+	if snapshot.Recheck {
 		return
 	}
 
 	name := ceph.OSDName(s.ID)
 	request.Holder = "the " + s.Operation.Noun() + " of " + name
 	request.ScaleDown = true
-	answer, err := v.Budget.AskOSDs(ctx, request)
+	answer, err := snapshot.Budget.AskOSDs(ctx, request)
 	if err != nil {
 		answer.Refusal = budget.Unanswered(name, err)
 	}
@@ -277,12 +278,12 @@ func (s *facts) requestStop(ctx context.Context, v *view.View, request budget.Re
 }
 
 // readDesiredWeight reads the new OSD's CRUSH weight and size.
-func (s *facts) readDesiredWeight(ctx context.Context, v *view.View) {
+func (s *facts) readDesiredWeight(ctx context.Context, snapshot *view.View) {
 	if !s.Exists || s.Destroyed || !s.Up || !s.In {
 		return
 	}
 
-	osds := cephosd.New(v.Cluster.Ceph)
+	osds := cephosd.New(snapshot.Cluster.Ceph)
 	tree, err := osds.Tree(ctx)
 	if err != nil {
 		s.WeightProblem = err.Error()
@@ -294,7 +295,7 @@ func (s *facts) readDesiredWeight(ctx context.Context, v *view.View) {
 		return
 	}
 
-	node, ok := tree.OSD(s.ID)
+	node, inTree := tree.OSD(s.ID)
 	var bytes int64
 	for _, n := range usage.Nodes {
 		if n.ID == s.ID {
@@ -304,13 +305,13 @@ func (s *facts) readDesiredWeight(ctx context.Context, v *view.View) {
 	if bytes == 0 {
 		bytes = s.bootSize(ctx, osds)
 	}
-	if !ok || bytes == 0 {
+	if !inTree || bytes == 0 {
 		s.WeightProblem = "its size has not been reported yet"
 		return
 	}
 
-	if w, differs := s.Saved.Weight(node.CrushWeight, bytes); differs {
-		s.DesiredWeight = w
+	if weight, differs := s.Saved.Weight(node.CrushWeight, bytes); differs {
+		s.DesiredWeight = weight
 	}
 }
 
@@ -322,11 +323,11 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 		return 0 // fall back to the usage report
 	}
 
-	for _, m := range list {
-		if m.ID != s.ID || m.DedicatedDB != "0" {
+	for _, metadata := range list {
+		if metadata.ID != s.ID || metadata.DedicatedDB != "0" {
 			continue
 		}
-		if size, err := strconv.ParseInt(m.BdevSize, 10, 64); err == nil {
+		if size, err := strconv.ParseInt(metadata.BdevSize, 10, 64); err == nil {
 			return size
 		}
 	}
@@ -334,7 +335,7 @@ func (s *facts) bootSize(ctx context.Context, osds cephosd.Client) int64 {
 }
 
 // readUsage reads the OSD's usage. Ceph reports none for an out OSD, so its PGs are counted instead.
-func (s *facts) readUsage(ctx context.Context, v *view.View, model capacity.Model) {
+func (s *facts) readUsage(ctx context.Context, snapshot *view.View, model capacity.Model) {
 	s.UsageKnown = true
 	for _, n := range model.Usage.Nodes {
 		if n.ID == s.ID {
@@ -344,7 +345,7 @@ func (s *facts) readUsage(ctx context.Context, v *view.View, model capacity.Mode
 	}
 
 	if s.PGs == 0 && s.Up {
-		pgs, err := pg.New(v.Cluster.Ceph).OnOSD(ctx, s.ID)
+		pgs, err := pg.New(snapshot.Cluster.Ceph).OnOSD(ctx, s.ID)
 		s.UsageKnown = err == nil
 		s.PGs = len(pgs)
 	}
@@ -352,8 +353,8 @@ func (s *facts) readUsage(ctx context.Context, v *view.View, model capacity.Mode
 
 // readSafety runs safe-to-destroy for the OSD and its remaining siblings. On failure the result stays
 // Unknown.
-func (s *facts) readSafety(ctx context.Context, v *view.View) {
-	answer, err := cephosd.New(v.Cluster.Ceph).Safety(ctx, s.ID)
+func (s *facts) readSafety(ctx context.Context, snapshot *view.View) {
+	answer, err := cephosd.New(snapshot.Cluster.Ceph).Safety(ctx, s.ID)
 	switch {
 	case err != nil:
 		s.SafetyWhy = err.Error()
@@ -364,18 +365,18 @@ func (s *facts) readSafety(ctx context.Context, v *view.View) {
 		s.SafetyWhy = answer.Why
 	}
 
-	if o, ok := v.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
-		s.NoData = view.NoData(o, s.Saved.LastBoot, answer)
+	if osd, ok := snapshot.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
+		s.NoData = view.NoData(osd, s.Saved.LastBoot, answer)
 	}
 	if left := s.Remaining(); len(left) > 1 && s.Safety == plan.Safe {
-		s.readSetSafety(ctx, v, left)
+		s.readSetSafety(ctx, snapshot, left)
 	}
 }
 
 // readSetSafety checks all remaining OSDs of a set in one query: each may be safe to destroy alone
 // while together they hold the last copies.
-func (s *facts) readSetSafety(ctx context.Context, v *view.View, ids []int) {
-	answer, err := cephosd.New(v.Cluster.Ceph).SafeToDestroy(ctx, ids...)
+func (s *facts) readSetSafety(ctx context.Context, snapshot *view.View, ids []int) {
+	answer, err := cephosd.New(snapshot.Cluster.Ceph).SafeToDestroy(ctx, ids...)
 	for i := range s.Siblings {
 		sibling := &s.Siblings[i]
 		switch {

@@ -17,13 +17,13 @@ import (
 )
 
 // readLiveness finds out whether the OSDs with these ids, which share a disk on a node, are dead.
-func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, v *view.View, ids []int, node string, disk wire.Part) {
+func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View, ids []int, node string, disk wire.Part) {
 	s.Liveness = plan.Dead
 	for _, id := range ids {
-		if v.Deployments[id] == nil {
+		if snapshot.Deployments[id] == nil {
 			continue // the set waits for it
 		}
-		failure, err := v.Failure(ctx, cl, id, node, disk)
+		failure, err := snapshot.Failure(ctx, cl, id, node, disk)
 		if err != nil {
 			failure = view.Failure{Liveness: plan.Undecided, Why: err.Error()}
 		}
@@ -45,22 +45,24 @@ func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, v *vie
 
 // readKeys sets KeyInDoubt for the OSDs with these ids. It only chooses the advice, so a failed read can be ignored: the
 // budget asks again before any stop.
-func (s *facts) readKeys(ctx context.Context, v *view.View, ids []int) {
-	if !slices.ContainsFunc(ids, func(id int) bool {
-		return v.Deployments[id] != nil && v.Deployments[id].Labels[spec.EncryptedLabel] == "true"
-	}) {
+func (s *facts) readKeys(ctx context.Context, snapshot *view.View, ids []int) {
+	anyEncrypted := slices.ContainsFunc(ids, func(id int) bool {
+		return snapshot.Deployments[id] != nil && snapshot.Deployments[id].Labels[spec.EncryptedLabel] == "true"
+	})
+	if !anyEncrypted {
 		return
 	}
-	inDoubt, _ := v.Budget.KeysInDoubt(ctx)
+
+	inDoubt, _ := snapshot.Budget.KeysInDoubt(ctx)
 	s.KeyInDoubt = slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(inDoubt, ceph.OSDName(id)) })
 }
 
 // readRoom sets NoRoom for a replacement. QueueReason must have been set before.
-func (s *facts) readRoom(c capacity.Model) {
+func (s *facts) readRoom(model capacity.Model) {
 	if s.Operation != spec.Replace {
 		return
 	}
-	s.NoRoom, _ = c.Eventual().Fits(s.Remaining())
+	s.NoRoom, _ = model.Eventual().Fits(s.Remaining())
 
 	// A dead device gains nothing by waiting for its turn, because its copies are missing already.
 	if s.Liveness != plan.MayWork {
@@ -69,21 +71,21 @@ func (s *facts) readRoom(c capacity.Model) {
 }
 
 // readConsent sets Consent for the OSDs with these ids, which share a device.
-func (s *facts) readConsent(v *view.View, ids []int) {
-	s.Consent = v.Consent(ids)
-	if s.Consent == spec.NoConsent && v.Consent([]int{s.ID}) == spec.OneCopyFewer {
+func (s *facts) readConsent(snapshot *view.View, ids []int) {
+	s.Consent = snapshot.Consent(ids)
+	if s.Consent == spec.NoConsent && snapshot.Consent([]int{s.ID}) == spec.OneCopyFewer {
 		s.Consent = plan.PartialConsent
 	}
 }
 
 // checkConsent sets Refusal if the request cannot keep its consent to one copy fewer.
-func (s *facts) checkConsent(cl *cephv1.CephCluster, v *view.View) {
+func (s *facts) checkConsent(cl *cephv1.CephCluster, snapshot *view.View) {
 	if !s.HasOwnConsent() {
 		return
 	}
 
 	limit := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
-	if since := s.Saved.Consented; since != nil && v.Now.Sub(*since).Abs() >= limit {
+	if since := s.Saved.Consented; since != nil && snapshot.Now.Sub(*since).Abs() >= limit {
 		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it lasts only for %v (spec.disruptionManagement.osdMaintenanceTimeout)", limit)}
 		return
 	}
@@ -101,24 +103,25 @@ func (s *facts) checkConsent(cl *cephv1.CephCluster, v *view.View) {
 	if !needed {
 		return
 	}
-	if other, held := v.ConsentHolder(s.Remaining()); held {
+	if other, held := snapshot.ConsentHolder(s.Remaining()); held {
 		s.Refusal = &plan.Refusal{Message: fmt.Sprintf("it is for one disk at a time, and osd.%d comes first", other)}
 	}
 }
 
 // queryInPlace queries Ceph about an OSD that is replaced in place and is not destroyed yet.
-func (s *facts) queryInPlace(ctx context.Context, v *view.View) {
-	s.DataElsewhere, s.DataWhy = v.DataElsewhere(ctx, s.Remaining())
+func (s *facts) queryInPlace(ctx context.Context, snapshot *view.View) {
+	s.DataElsewhere, s.DataWhy = snapshot.DataElsewhere(ctx, s.Remaining())
 	if s.Consent == spec.OneCopyFewer && s.Replicas > 0 && s.Liveness != plan.Dead {
-		s.askToStopWorkingOSD(ctx, v)
+		s.askToStopWorkingOSD(ctx, snapshot)
 	}
 }
 
 // askToStopWorkingOSD finds out whether a working OSD may stop, so that its data has one copy fewer.
-func (s *facts) askToStopWorkingOSD(ctx context.Context, v *view.View) {
+func (s *facts) askToStopWorkingOSD(ctx context.Context, snapshot *view.View) {
 	// Ten minutes after the stop, Ceph would mark the OSD out, and begin the drain for which there is no room. Package
 	// shutdown sets the flag against that.
-	if osd, _ := v.OSDMap.Find(s.ID); s.In && !osd.Is("noout") {
+	osd, _ := snapshot.OSDMap.Find(s.ID)
+	if s.In && !osd.Is("noout") {
 		s.StopRefused = &plan.Refusal{Reason: "SettingNoOut", Message: "the flag noout is being set on " + ceph.OSDName(s.ID)}
 		return
 	}
@@ -132,5 +135,5 @@ func (s *facts) askToStopWorkingOSD(ctx context.Context, v *view.View) {
 		}
 		request.Daemons = append(request.Daemons, ceph.OSDName(sibling.ID))
 	}
-	s.requestStop(ctx, v, request)
+	s.requestStop(ctx, snapshot, request)
 }

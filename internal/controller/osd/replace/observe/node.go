@@ -25,17 +25,18 @@ import (
 
 // readNode reads the node's report and Jobs. The order matters: findNewOSD uses the Job states from
 // readJobs, and findNewDisk uses the Job inputs from findNewOSD.
-func (s *facts) readNode(v *view.View, d *appsv1.Deployment, observed *Observed) {
-	s.SameDisk = s.Saved.OnSameDisk(d.Annotations)
-	report := s.readJobs(v, d, observed)
-	s.findNewOSD(v, report, observed)
-	s.readSet(v)
+func (s *facts) readNode(snapshot *view.View, deployment *appsv1.Deployment, observed *Observed) {
+	s.SameDisk = s.Saved.OnSameDisk(deployment.Annotations)
+	report := s.readJobs(snapshot, deployment, observed)
+	s.findNewOSD(snapshot, report, observed)
+	s.readSet(snapshot)
 
-	switch data := s.Saved.Record.Data; {
+	data := s.Saved.Record.Data
+	switch {
 	case s.SameDisk:
 		s.Match = &wire.Match{OSD: s.ID, Device: s.Saved.OwnDisk(), Serial: data.Serial, Size: data.Size, Proof: "it is the OSD's own disk"}
 	case s.Operation == spec.Replace:
-		s.findNewDisk(v, observed)
+		s.findNewDisk(snapshot, observed)
 	}
 }
 
@@ -53,9 +54,9 @@ func (s *facts) expireCloseJob(job *batchv1.Job) {
 }
 
 // readJobs reads the Jobs and their node, and returns the report of the last attempt, if any.
-func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed) *wire.Replaced {
+func (s *facts) readJobs(snapshot *view.View, deployment *appsv1.Deployment, observed *Observed) *wire.Replaced {
 	saved := s.Saved
-	report, reportProblem := reportOf(v, s.ID, *saved)
+	report, reportProblem := reportOf(snapshot, s.ID, *saved)
 
 	// A failure is not final if the run was interrupted, such as by a reboot, or could not reach Ceph.
 	transient := report != nil && (report.Reason == wire.OSDIDClaimed || report.Reason == wire.NodeUnreadable)
@@ -64,24 +65,24 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	final := s.FailureIsFinal || savedAsFinal
 
 	// A user who has corrected the image or the pod settings should not have to delete the Job as well.
-	withSettings := func(j *batchv1.Job, status jobs.Status) jobs.Status {
-		if j != nil && v.JobSettings.ChangedSince(v.PodInputs, j) {
+	withSettings := func(job *batchv1.Job, status jobs.Status) jobs.Status {
+		if job != nil && snapshot.JobSettings.ChangedSince(snapshot.PodInputs, job) {
 			return status.WithOtherSettings()
 		}
 		return status
 	}
 
-	closing := withSettings(observed.Jobs.Close, jobs.CloseStatus(s.ID, observed.Jobs.Close, v.Pods, saved.UUID, d.Generation, v.Now))
+	closing := withSettings(observed.Jobs.Close, jobs.CloseStatus(s.ID, observed.Jobs.Close, snapshot.Pods, saved.UUID, deployment.Generation, snapshot.Now))
 	s.CloseJob = closing.State
 	s.CloseProblem = closing.Problem
 	s.CloseRetryAt = closing.RetryAt
 
-	zap := withSettings(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, v.Pods, saved.UUID, v.Now))
+	zap := withSettings(observed.Jobs.Zap, jobs.ZapStatus(s.ID, observed.Jobs.Zap, snapshot.Pods, saved.UUID, snapshot.Now))
 	s.ZapJob = zap.State
 	s.ZapProblem = zap.Problem
 	s.ZapRetryAt = zap.RetryAt
 
-	prepare := withSettings(observed.Jobs.Prepare, jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, v.Pods, saved.UUID, final, v.Now))
+	prepare := withSettings(observed.Jobs.Prepare, jobs.PrepareStatus(s.ID, observed.Jobs.Prepare, snapshot.Pods, saved.UUID, final, snapshot.Now))
 	s.PrepareJob = prepare.State
 	s.PrepareProblem = prepare.Problem
 	s.RetryAt = prepare.RetryAt
@@ -91,23 +92,23 @@ func (s *facts) readJobs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	}
 
 	s.JobObstacle = cmp.Or(closing.Obstacle, zap.Obstacle, prepare.Obstacle)
-	s.HungPod = jobs.HungPod(v.Pods, v.Now, saved.Host)
-	statusMap := v.Reports[spec.StatusMap(saved.Node)]
+	s.HungPod = jobs.HungPod(snapshot.Pods, snapshot.Now, saved.Host)
+	statusMap := snapshot.Reports[spec.StatusMap(saved.Node)]
 	switch {
 	case observed.Jobs.ScanRunning && statusMap != nil:
-		s.JobTrouble = scan.ReadReport(statusMap).Lingering(v.Jobs[spec.JobName(saved.Node)])
+		s.JobTrouble = scan.ReadReport(statusMap).Lingering(snapshot.Jobs[spec.JobName(saved.Node)])
 	case s.PrepareJob == plan.Running && report != nil && report.Result != wire.Done:
 		s.JobTrouble = "the node has reported: " + report.Message
 	}
 
-	s.PodProblem = diagnose.Deployment(d, v.Pods)
-	s.NodeProblem = nodeProblem(v, saved.Node)
+	s.PodProblem = diagnose.Deployment(deployment, snapshot.Pods)
+	s.NodeProblem = nodeProblem(snapshot, saved.Node)
 	return report
 }
 
 // nodeProblem returns why a node cannot run Jobs, or "".
-func nodeProblem(v *view.View, name string) string {
-	node := v.Nodes[name]
+func nodeProblem(snapshot *view.View, name string) string {
+	node := snapshot.Nodes[name]
 	if node == nil {
 		return "node " + name + " does not exist"
 	}
@@ -118,20 +119,20 @@ func nodeProblem(v *view.View, name string) string {
 }
 
 // findNewOSD reads what is known of an OSD that has the id with another uuid.
-func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observed) {
+func (s *facts) findNewOSD(snapshot *view.View, report *wire.Replaced, observed *Observed) {
 	saved := s.Saved
-	for _, r := range v.OSDs[s.ID].Disks {
-		if r.UUID == s.UUID && r.UUID != saved.UUID {
-			if r.Node == saved.Node {
+	for _, record := range snapshot.OSDs[s.ID].Disks {
+		if record.UUID == s.UUID && record.UUID != saved.UUID {
+			if record.Node == saved.Node {
 				s.NewOSDFound = true
 			} else {
-				s.FoundOnOtherNode = r.Node
+				s.FoundOnOtherNode = record.Node
 			}
 		}
 	}
 
-	for _, r := range v.OSDs.DisksOn(saved.Node) {
-		observed.JobInputs.Others = append(observed.JobInputs.Others, r.OSD)
+	for _, record := range snapshot.OSDs.DisksOn(saved.Node) {
+		observed.JobInputs.Others = append(observed.JobInputs.Others, record.OSD)
 	}
 
 	// If both nodes report the OSD, its disk was moved here, and the other node's report is stale.
@@ -139,12 +140,12 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 		s.FoundOnOtherNode = ""
 	}
 
-	osd, _ := v.OSDMap.Find(s.ID)
+	osd, _ := snapshot.OSDMap.Find(s.ID)
 	newlyAllocated := osd.New() && bool(osd.In) && osd.UpFrom == 0 && !s.NewOSDFound
-	s.ForeignUUID = isForeignUUID(s.UUID, *saved, v.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
+	s.ForeignUUID = isForeignUUID(s.UUID, *saved, snapshot.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
 
 	s.NodeBusy = observed.Jobs.ScanRunning
-	s.DiskWriter = v.DiskWriters[saved.Host]
+	s.DiskWriter = snapshot.DiskWriters[saved.Host]
 
 	// A successful Job whose report has not arrived in time has had it overwritten. The Job is run again to verify the
 	// OSD.
@@ -153,19 +154,19 @@ func (s *facts) findNewOSD(v *view.View, report *wire.Replaced, observed *Observ
 		s.PrepareJob = plan.Retry
 	}
 
-	observed.JobInputs.Report = v.Reports[spec.StatusMap(saved.Node)]
-	observed.JobInputs.Pending = plan.PendingByNode(v.Deployments)[saved.Node]
-	if r := report; r != nil && r.Result != wire.Done {
-		observed.Replaced = r
-		s.VolumesText = describeVolumes(r, saved.Record.DB)
+	observed.JobInputs.Report = snapshot.Reports[spec.StatusMap(saved.Node)]
+	observed.JobInputs.Pending = plan.PendingByNode(snapshot.Deployments)[saved.Node]
+	if report != nil && report.Result != wire.Done {
+		observed.Replaced = report
+		s.VolumesText = describeVolumes(report, saved.Record.DB)
 		if s.PrepareJob == plan.Failed || s.PrepareJob == plan.Retry {
-			s.PrepareProblem = fmt.Sprintf("%s: %s", r.Reason, r.Message)
+			s.PrepareProblem = fmt.Sprintf("%s: %s", report.Reason, report.Message)
 		}
 	}
 }
 
 // findNewDisk reads which disk the node or the user has chosen.
-func (s *facts) findNewDisk(v *view.View, observed *Observed) {
+func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 	saved := s.Saved
 	pending := observed.JobInputs.Pending
 
@@ -178,14 +179,14 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	}
 
 	// Only a running watch shows that the disks are still those of the report.
-	watch := v.Jobs[spec.WatchName(saved.Node)]
+	watch := snapshot.Jobs[spec.WatchName(saved.Node)]
 	_, _, ended := kube.JobEnd(watch)
 	s.ScanPending = watch == nil || ended || watch.Labels[names.PendingReplacementsLabel] != hash
 
 	if devices, err := reports.Devices(report); err == nil {
 		s.Disks = wire.Identities(devices)
 	}
-	s.SlotTakenBy = osdInSlot(v, *saved)
+	s.SlotTakenBy = osdInSlot(snapshot, *saved)
 
 	found, err := reports.Swaps(report)
 	if err != nil {
@@ -196,6 +197,7 @@ func (s *facts) findNewDisk(v *view.View, observed *Observed) {
 	if !s.ScanPending { // otherwise the disks may have changed since the evidence was taken
 		s.Wipe = found.Wipes[s.ID]
 	}
+
 	match, ok := found.Matches[s.ID]
 	if !ok || match.OSD != s.ID || match.Device == "" {
 		return
@@ -223,13 +225,13 @@ func hasOtherWWN(report *corev1.ConfigMap, match wire.Match, old wire.Part) bool
 }
 
 // osdInSlot names an OSD of the cluster that is not being replaced, and whose data is in the slot of the disk to pull, or returns "".
-func osdInSlot(v *view.View, saved plan.SavedState) string {
+func osdInSlot(snapshot *view.View, saved plan.SavedState) string {
 	old := saved.PartToPull()
-	for _, r := range v.OSDs.DisksOn(saved.Node) {
-		inSlot := old.ByPath != "" && r.Data.ByPath == old.ByPath
-		rebuiltHere := r.ID == saved.Record.ID || (saved.Set != nil && slices.Contains(saved.Set.IDs(), r.ID))
-		if inSlot && !rebuiltHere && inOSDMap(v, r) {
-			return fmt.Sprintf("osd.%d", r.ID)
+	for _, record := range snapshot.OSDs.DisksOn(saved.Node) {
+		inSlot := old.ByPath != "" && record.Data.ByPath == old.ByPath
+		rebuiltHere := record.ID == saved.Record.ID || (saved.Set != nil && slices.Contains(saved.Set.IDs(), record.ID))
+		if inSlot && !rebuiltHere && inOSDMap(snapshot, record) {
+			return fmt.Sprintf("osd.%d", record.ID)
 		}
 	}
 	return ""
@@ -237,24 +239,24 @@ func osdInSlot(v *view.View, saved plan.SavedState) string {
 
 // reportOf returns the node's report of the OSD's last attempt. If there is none, why describes
 // what was found instead.
-func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, why string) {
+func reportOf(snapshot *view.View, id int, saved plan.SavedState) (_ *wire.Replaced, why string) {
 	const noReport = "its Job has ended without a report of this attempt"
 	attempt := saved.Attempt
 	if attempt == nil {
 		return nil, noReport
 	}
 
-	for _, r := range reports.Replaced(v.Reports[spec.StatusMap(saved.Node)], id) {
+	for _, report := range reports.Replaced(snapshot.Reports[spec.StatusMap(saved.Node)], id) {
 		instead := ""
 		switch {
-		case r.OSD != id || r.OldUUID != saved.UUID:
-			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, r.OSD, r.OldUUID)
-		case r.Attempt != 0 && r.Attempt != attempt.Number:
-			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, r.Attempt)
-		case r.Device != saved.DataDevice():
-			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, r.Device)
+		case report.OSD != id || report.OldUUID != saved.UUID:
+			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, report.OSD, report.OldUUID)
+		case report.Attempt != 0 && report.Attempt != attempt.Number:
+			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, report.Attempt)
+		case report.Device != saved.DataDevice():
+			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, report.Device)
 		default:
-			return r, ""
+			return report, ""
 		}
 		why = cmp.Or(why, instead)
 	}
@@ -264,17 +266,17 @@ func reportOf(v *view.View, id int, saved plan.SavedState) (r *wire.Replaced, wh
 // IncompleteUUID returns the uuid of an OSD that the node created but did not verify, or "none". A
 // device scan still finds such an OSD by its tags, although its mkfs may have been interrupted or
 // its encryption key may not survive a restart.
-func IncompleteUUID(r *wire.Replaced) string {
-	if r == nil || r.Result == wire.Done || r.Reason == wire.SiblingChanged || r.SlotUUID == "" {
+func IncompleteUUID(report *wire.Replaced) string {
+	if report == nil || report.Result == wire.Done || report.Reason == wire.SiblingChanged || report.SlotUUID == "" {
 		return "none"
 	}
-	return r.SlotUUID
+	return report.SlotUUID
 }
 
 // ClaimedID reports whether the attempt itself claimed the id with this uuid, as opposed to finding
 // it claimed.
-func ClaimedID(r *wire.Replaced, uuid string) bool {
-	return r != nil && r.Result == wire.Failed && r.SlotUUID != "" && r.SlotUUID == uuid
+func ClaimedID(report *wire.Replaced, uuid string) bool {
+	return report != nil && report.Result == wire.Failed && report.SlotUUID != "" && report.SlotUUID == uuid
 }
 
 // isForeignUUID reports whether the id may have been claimed outside this replacement.

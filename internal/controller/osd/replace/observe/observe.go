@@ -53,92 +53,98 @@ type Observed struct {
 	UpFrom    int
 	// BudgetClaim takes the disruption budget for stopping the OSD.
 	BudgetClaim []kit.Object
-	// Recheck is that of view.View.
+	// Recheck is view.View.Recheck.
 	Recheck bool
 }
 
 // Collect observes the OSD with the given id. live reads objects that are not cached. Only
 // Kubernetes errors are returned.
-func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, v *view.View, id int, d *appsv1.Deployment) (Observed, error) {
-	s := facts{
-		State:      plan.State{ID: id, CephAnswered: v.Unreachable == "", Unreachable: v.Unreachable},
+func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, id int, deployment *appsv1.Deployment) (Observed, error) {
+	gathered := facts{
+		State:      plan.State{ID: id, CephAnswered: snapshot.Unreachable == "", Unreachable: snapshot.Unreachable},
 		cluster:    &cl.Spec,
 		kmsFailing: osdkey.KMSFailing(cl),
 	}
-	s.readDeployment(d)
-	osd, exists := v.OSDMap.Find(id)
-	if s.CephAnswered {
-		s.Exists = exists
-		s.Destroyed = osd.Destroyed()
-		s.New = osd.New()
-		s.Up = bool(osd.Up)
-		s.In = bool(osd.In)
-		s.UUID = osd.UUID
-		s.Weight = osd.Weight
+	gathered.readDeployment(deployment)
+	osd, exists := snapshot.OSDMap.Find(id)
+	if gathered.CephAnswered {
+		gathered.Exists = exists
+		gathered.Destroyed = osd.Destroyed()
+		gathered.New = osd.New()
+		gathered.Up = bool(osd.Up)
+		gathered.In = bool(osd.In)
+		gathered.UUID = osd.UUID
+		gathered.Weight = osd.Weight
 	}
-	s.detectRepeatedRequest(d)
+	gathered.detectRepeatedRequest(deployment)
 
-	observed := Observed{Deployment: d, Now: v.Now, Recheck: v.Recheck, UpFrom: osd.UpFrom}
+	observed := Observed{Deployment: deployment, Now: snapshot.Now, Recheck: snapshot.Recheck, UpFrom: osd.UpFrom}
 	node := ""
-	if s.Saved != nil {
-		node = s.Saved.Node
+	if gathered.Saved != nil {
+		node = gathered.Saved.Node
 	}
-	observed.Jobs = jobs.Of(v.Jobs, id, node)
+	observed.Jobs = jobs.Of(snapshot.Jobs, id, node)
 	observed.JobInputs = jobs.Inputs{
-		Now: v.Now, Cluster: v.PodInputs, Generation: d.Generation, MonHost: v.Cluster.List.MonHost(), AllowLoop: v.Settings.AllowLoopDevices,
+		Now:        snapshot.Now,
+		Cluster:    snapshot.PodInputs,
+		Generation: deployment.Generation,
+		MonHost:    snapshot.Cluster.List.MonHost(),
+		AllowLoop:  snapshot.Settings.AllowLoopDevices,
 	}
 
-	s.readPods(v, d)
-	if s.Saved != nil && s.Saved.Record.Volumes != nil {
-		s.readPVCs(v, d, &observed)
-	} else if s.Saved != nil {
-		s.readNode(v, d, &observed)
+	gathered.readPods(snapshot, deployment)
+	if gathered.Saved != nil && gathered.Saved.Record.Volumes != nil {
+		gathered.readPVCs(snapshot, deployment, &observed)
+	} else if gathered.Saved != nil {
+		gathered.readNode(snapshot, deployment, &observed)
 	}
 
 	// If the node is gone, the cleanup ends without wiping its volumes. That cannot be taken back, so the Node is read
 	// live.
-	if s.onlyCleanupLeft() && !nodeReady(v, s.Saved.Node) {
-		n, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: s.Saved.Node})
+	if gathered.onlyCleanupLeft() && !nodeReady(snapshot, gathered.Saved.Node) {
+		nodeObject, err := kube.Lookup[corev1.Node](ctx, live, client.ObjectKey{Name: gathered.Saved.Node})
 		if err != nil {
 			return Observed{}, err
 		}
-		s.NodeGone = n == nil || (kube.NodeUnreachable(n) && slices.Contains(downtime.GoneNodes(cl), n.Name))
+		gathered.NodeGone = nodeObject == nil || (kube.NodeUnreachable(nodeObject) && slices.Contains(downtime.GoneNodes(cl), nodeObject.Name))
 	}
 
 	// Ceph is queried last, because what has been read so far decides which queries are needed.
-	if s.CephAnswered {
-		if err := s.queryCeph(ctx, live, cl, v, d); err != nil {
+	if gathered.CephAnswered {
+		if err := gathered.queryCeph(ctx, live, cl, snapshot, deployment); err != nil {
 			return Observed{}, err
 		}
-		s.expireCloseJob(observed.Jobs.Close)
+		gathered.expireCloseJob(observed.Jobs.Close)
 	}
 
 	// The consent of a request that cannot be checked has to end too.
-	if !s.CephAnswered || (s.Saved == nil && s.Unchecked != "") {
-		s.Consent = spec.ConsentOf(d.Annotations, id)
+	unchecked := !gathered.CephAnswered || (gathered.Saved == nil && gathered.Unchecked != "")
+	if unchecked {
+		gathered.Consent = spec.ConsentOf(deployment.Annotations, id)
 	}
 
-	observed.State = s.State
-	observed.BudgetClaim = s.claim
-	observed.DeadSince = s.deadSince
+	observed.State = gathered.State
+	observed.BudgetClaim = gathered.claim
+	observed.DeadSince = gathered.deadSince
 	return observed, nil
 }
 
 // ReadVolumes adds the node's PersistentVolumes to the inputs of a Job that is about to start. They are not cached, so they
 // are read only then.
-func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, v *view.View) error {
-	s := o.State
-	if s.Saved == nil || v.Nodes[s.Saved.Node] == nil {
+func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, snapshot *view.View) error {
+	state := o.State
+	if state.Saved == nil || snapshot.Nodes[state.Saved.Node] == nil {
 		return nil
 	}
-	next := plan.Next(s).Kind
-	checks := next == plan.StartCloseJob && s.ChecksNewDisk()
+
+	next := plan.Next(state).Kind
+	checks := next == plan.StartCloseJob && state.ChecksNewDisk()
 	if !checks && next != plan.StartPrepareJob && next != plan.StartRebuildJob {
 		return nil
 	}
 
-	volumes, err := reserved.ReadVolumes(ctx, live, []string{s.Saved.Node}, []corev1.Node{*v.Nodes[s.Saved.Node]})
-	o.JobInputs.Volumes = volumes[s.Saved.Node]
+	volumes, err := reserved.ReadVolumes(ctx, live, []string{state.Saved.Node}, []corev1.Node{*snapshot.Nodes[state.Saved.Node]})
+	o.JobInputs.Volumes = volumes[state.Saved.Node]
 	return err
 }
 
@@ -158,7 +164,7 @@ type facts struct {
 
 // detectRepeatedRequest treats a request as new if it was made after the handover, but before the new OSD
 // is up and in. Otherwise an OSD whose new disk fails before it boots would stay in Starting forever.
-func (s *facts) detectRepeatedRequest(d *appsv1.Deployment) {
+func (s *facts) detectRepeatedRequest(deployment *appsv1.Deployment) {
 	if s.Saved == nil || s.Saved.Replaced == "" || !s.CephAnswered {
 		return
 	}
@@ -169,7 +175,7 @@ func (s *facts) detectRepeatedRequest(d *appsv1.Deployment) {
 		return
 	}
 
-	if requests := spec.Requests(d.Annotations); len(requests) > 0 {
+	if requests := spec.Requests(deployment.Annotations); len(requests) > 0 {
 		s.previous = s.Saved
 		s.Saved = nil
 		s.Requested = true
@@ -188,25 +194,25 @@ func (s *facts) onlyCleanupLeft() bool {
 	return abandoned || removed
 }
 
-// readDeployment reads d's annotations and labels.
-func (s *facts) readDeployment(d *appsv1.Deployment) {
-	_, s.InProgress = d.Annotations[names.ReplaceInProgressAnnotation]
-	_, s.ReadyForSwap = d.Annotations[names.ReadyForSwapAnnotation]
-	s.DoNotReconcile = kube.Skipped(d)
-	s.RefusedText = d.Annotations[names.ReplaceRefusedAnnotation]
+// readDeployment reads the Deployment's annotations and labels.
+func (s *facts) readDeployment(deployment *appsv1.Deployment) {
+	_, s.InProgress = deployment.Annotations[names.ReplaceInProgressAnnotation]
+	_, s.ReadyForSwap = deployment.Annotations[names.ReadyForSwapAnnotation]
+	s.DoNotReconcile = kube.Skipped(deployment)
+	s.RefusedText = deployment.Annotations[names.ReplaceRefusedAnnotation]
 	s.Replicas = 1
-	if d.Spec.Replicas != nil {
-		s.Replicas = *d.Spec.Replicas
+	if deployment.Spec.Replicas != nil {
+		s.Replicas = *deployment.Spec.Replicas
 	}
 
-	saved, err := savedStateOf(d, s.ID)
+	saved, err := savedStateOf(deployment, s.ID)
 	if err != nil {
 		s.SavedProblem = err.Error()
 	}
 	s.Saved = saved
 
 	// The saved operation wins over the annotations, so that a second request cannot change an operation that has begun.
-	requests := spec.Requests(d.Annotations)
+	requests := spec.Requests(deployment.Annotations)
 	if s.Saved != nil {
 		s.Operation = s.Saved.Operation
 	} else if len(requests) > 0 && !s.ReadyForSwap {
@@ -217,23 +223,23 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 	// but the confirmation cancels the request.
 	s.Requested = len(requests) > 0
 	if s.Saved != nil && s.Saved.Set != nil {
-		s.Requested = s.Saved.Set.Kind.Requested(d.Annotations, s.ID)
+		s.Requested = s.Saved.Set.Kind.Requested(deployment.Annotations, s.ID)
 	} else if s.Saved != nil {
-		s.Requested = s.Operation.Requested(d, s.ID, s.cluster)
+		s.Requested = s.Operation.Requested(deployment, s.ID, s.cluster)
 	}
 
-	s.OnlyIfDead = spec.Replace.Automatic(d)
+	s.OnlyIfDead = spec.Replace.Automatic(deployment)
 	if s.Operation == spec.Remove {
-		s.OnlyIfDead = d.Annotations[names.RemoveAnnotation] == spec.AutoRemove
+		s.OnlyIfDead = deployment.Annotations[names.RemoveAnnotation] == spec.AutoRemove
 	}
-	if s.Operation == spec.Replace && spec.SwapRevoked(d, s.cluster) {
+	if s.Operation == spec.Replace && spec.SwapRevoked(deployment, s.cluster) {
 		s.Requested = false
 	}
 
-	s.PodReady = d.Status.ReadyReplicas > 0
-	if v, ok := d.Annotations[names.ReplaceAbandonAnnotation]; ok {
+	s.PodReady = deployment.Status.ReadyReplicas > 0
+	if value, ok := deployment.Annotations[names.ReplaceAbandonAnnotation]; ok {
 		s.Abandon = plan.WrongAbandon
-		if v == spec.AbandonConfirmation(s.ID) {
+		if value == spec.AbandonConfirmation(s.ID) {
 			s.Abandon = plan.ConfirmedAbandon
 		}
 	}
@@ -241,16 +247,16 @@ func (s *facts) readDeployment(d *appsv1.Deployment) {
 
 // savedStateOf returns the saved state of a replacement that is in progress, or else of one that has been
 // handed over. It returns nil if there is neither, and with any error.
-func savedStateOf(d *appsv1.Deployment, id int) (*plan.SavedState, error) {
-	inProgress, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+func savedStateOf(deployment *appsv1.Deployment, id int) (*plan.SavedState, error) {
+	inProgress, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
 	if err != nil {
 		return nil, err
 	}
-	if inProgress != nil || spec.Replacing(d.Annotations) {
+	if inProgress != nil || spec.Replacing(deployment.Annotations) {
 		return inProgress, nil
 	}
 
-	handedOver, err := plan.ParseSavedState(d.Annotations[names.ReplacedAnnotation], id)
+	handedOver, err := plan.ParseSavedState(deployment.Annotations[names.ReplacedAnnotation], id)
 	if err != nil {
 		return nil, err
 	}
@@ -261,10 +267,10 @@ func savedStateOf(d *appsv1.Deployment, id int) (*plan.SavedState, error) {
 }
 
 // readPods lists all pods that may run the OSD, regardless of owner.
-func (s *facts) readPods(v *view.View, d *appsv1.Deployment) {
-	for _, p := range v.PodsOf(s.ID) {
-		s.Pods = append(s.Pods, p.Name)
-		s.PodsHint = cmp.Or(s.PodsHint, stepThatEnds(&p, v, d))
+func (s *facts) readPods(snapshot *view.View, deployment *appsv1.Deployment) {
+	for _, pod := range snapshot.PodsOf(s.ID) {
+		s.Pods = append(s.Pods, pod.Name)
+		s.PodsHint = cmp.Or(s.PodsHint, stepThatEnds(&pod, snapshot, deployment))
 	}
 
 	slices.Sort(s.Pods)
@@ -273,25 +279,24 @@ func (s *facts) readPods(v *view.View, d *appsv1.Deployment) {
 // terminationOverdue is how long after the end of its grace period a pod counts as stuck.
 const terminationOverdue = time.Minute
 
-// stepThatEnds returns what the user must do for a pod to end once the OSD's Deployment d is scaled down, or "" if it
-// ends by itself.
-func stepThatEnds(p *corev1.Pod, v *view.View, d *appsv1.Deployment) string {
+// stepThatEnds returns what the user must do for a pod to end once the OSD's Deployment is scaled down, or "" if the pod ends by itself.
+func stepThatEnds(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deployment) string {
 	switch {
-	case p.DeletionTimestamp == nil && kube.BelongsTo(p, d):
+	case pod.DeletionTimestamp == nil && kube.BelongsTo(pod, deployment):
 		return ""
-	case p.DeletionTimestamp == nil:
-		return fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s: delete that pod and whatever created it", p.Name, d.Name)
-	case p.Spec.NodeName != "" && !nodeReady(v, p.Spec.NodeName):
+	case pod.DeletionTimestamp == nil:
+		return fmt.Sprintf("pod %s has the OSD's label but does not belong to Deployment %s: delete that pod and whatever created it", pod.Name, deployment.Name)
+	case pod.Spec.NodeName != "" && !nodeReady(snapshot, pod.Spec.NodeName):
 		return fmt.Sprintf("node %s is unreachable, so the pod may still be running: "+
 			"switch the node off and taint it with node.kubernetes.io/out-of-service, or bring it back; "+
-			"if it is gone for good, run kubectl castellan node remove %[1]s", p.Spec.NodeName)
-	case v.Now.Sub(p.DeletionTimestamp.Time) > terminationOverdue:
-		return fmt.Sprintf("pod %s on node %s should have terminated; %s", p.Name, p.Spec.NodeName, spec.StalledRemedy)
+			"if it is gone for good, run kubectl castellan node remove %[1]s", pod.Spec.NodeName)
+	case snapshot.Now.Sub(pod.DeletionTimestamp.Time) > terminationOverdue:
+		return fmt.Sprintf("pod %s on node %s should have terminated; %s", pod.Name, pod.Spec.NodeName, spec.StalledRemedy)
 	}
 	return ""
 }
 
-func nodeReady(v *view.View, name string) bool {
-	n := v.Nodes[name]
-	return n != nil && kube.NodeReady(n)
+func nodeReady(snapshot *view.View, name string) bool {
+	node := snapshot.Nodes[name]
+	return node != nil && kube.NodeReady(node)
 }

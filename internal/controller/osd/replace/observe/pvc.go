@@ -17,38 +17,40 @@ import (
 )
 
 // readPVCs reads the old and new volumes of an OSD on PVCs.
-func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed) {
+func (s *facts) readPVCs(snapshot *view.View, deployment *appsv1.Deployment, observed *Observed) {
 	old := s.Saved.Record
-	s.PVCs.Preserve = spec.Preserved(d)
-	s.PodProblem = diagnose.Deployment(d, v.Pods)
-	if !old.Volumes.Portable && !nodeReady(v, s.Saved.Node) {
+	s.PVCs.Preserve = spec.Preserved(deployment)
+	s.PodProblem = diagnose.Deployment(deployment, snapshot.Pods)
+	if !old.Volumes.Portable && !nodeReady(snapshot, s.Saved.Node) {
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 
-	if left := v.Sets.Remaining(old); len(left) > 0 {
+	if left := snapshot.Sets.Remaining(old); len(left) > 0 {
 		s.PVCs.Old = left[0].Name
 		observed.OldPVC = left[0]
-		for i := range v.Pods {
-			if p := &v.Pods[i]; p.Labels[names.PVCLabel] == old.Volumes.Data && kube.PodEnded(p) {
-				observed.EndedPods = append(observed.EndedPods, p)
+		for i := range snapshot.Pods {
+			pod := &snapshot.Pods[i]
+			if pod.Labels[names.PVCLabel] == old.Volumes.Data && kube.PodEnded(pod) {
+				observed.EndedPods = append(observed.EndedPods, pod)
 			}
 		}
 	}
 
-	if successor, ok := v.Sets.SuccessorOf(old); ok {
+	if successor, ok := snapshot.Sets.SuccessorOf(old); ok {
 		s.PVCs.New = successor.Volumes.Data
 		s.NewOSDFound = successor.ID == s.ID && successor.UUID != "" && successor.UUID == s.UUID
-		if unused := v.Sets.Remaining(successor.OSD); s.Saved.InPlace && successor.UUID == "" && len(unused) > 0 {
-			_, s.PVCs.NewUsable, _ = kube.JobEnd(v.Jobs[spec.JobName(successor.Volumes.Data)])
-			s.DiskQuestion = checkFailure(v, successor.Volumes.Data)
+		unused := snapshot.Sets.Remaining(successor.OSD)
+		if s.Saved.InPlace && successor.UUID == "" && len(unused) > 0 {
+			_, s.PVCs.NewUsable, _ = kube.JobEnd(snapshot.Jobs[spec.JobName(successor.Volumes.Data)])
+			s.DiskQuestion = checkFailure(snapshot, successor.Volumes.Data)
 			s.PVCs.Unused = unused[0].Name
 			observed.UnusedPVC = unused[0]
 		}
 	}
 
-	for _, r := range v.OSDs[s.ID].Disks {
-		if !s.NewOSDFound && r.UUID == s.UUID && r.UUID != old.UUID {
-			s.FoundOnOtherNode = r.Node
+	for _, record := range snapshot.OSDs[s.ID].Disks {
+		if !s.NewOSDFound && record.UUID == s.UUID && record.UUID != old.UUID {
+			s.FoundOnOtherNode = record.Node
 		}
 	}
 
@@ -57,7 +59,7 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 		s.PVCs.SetProblem = err.Error()
 		return
 	}
-	s.PVCs.SetProblem = set.Refusal(v.OwnClasses.Refusal)
+	s.PVCs.SetProblem = set.Refusal(snapshot.OwnClasses.Refusal)
 
 	// A migration waits while the KMS fails. A replacement goes ahead, because it is the way to save the data when a KMS
 	// is lost.
@@ -68,14 +70,14 @@ func (s *facts) readPVCs(v *view.View, d *appsv1.Deployment, observed *Observed)
 	// The new OSD inherits the class and the encryption of the old one. Only a migration can drop the encryption.
 	old.DeviceClass = s.Saved.Before.Class
 	old.Encrypted = old.Encrypted && s.Operation != spec.Migrate
-	observed.NewPVC = set.Successor(v.PodInputs, v.Sets, old)
+	observed.NewPVC = set.Successor(snapshot.PodInputs, snapshot.Sets, old)
 
 	if s.Operation != spec.Remove && s.UUID == old.UUID {
-		s.Match = newVolume(v.Sets.PVCs[old.Volumes.Data], cmp.Or(v.Sets.PVCs[s.PVCs.New], observed.NewPVC))
+		s.Match = newVolume(snapshot.Sets.PVCs[old.Volumes.Data], cmp.Or(snapshot.Sets.PVCs[s.PVCs.New], observed.NewPVC))
 	}
 }
 
-// newVolume returns the size of the volume that replaces that of a PVC, or nil if that is not known. old may be nil.
+// newVolume returns the size of the volume that replaces the volume of the PVC old, or nil if that size is not known. old may be nil.
 func newVolume(old, successor *corev1.PersistentVolumeClaim) *wire.Match {
 	if size := successor.Status.Capacity.Storage(); !size.IsZero() {
 		return &wire.Match{Device: "PVC " + successor.Name, Size: uint64(size.Value())}
@@ -90,10 +92,10 @@ func newVolume(old, successor *corev1.PersistentVolumeClaim) *wire.Match {
 }
 
 // checkFailure returns why the Job that checks a new PVC has failed, or "".
-func checkFailure(v *view.View, pvc string) string {
-	job := v.Jobs[spec.JobName(pvc)]
+func checkFailure(snapshot *view.View, pvc string) string {
+	job := snapshot.Jobs[spec.JobName(pvc)]
 	if _, succeeded, ended := kube.JobEnd(job); succeeded || !ended {
 		return ""
 	}
-	return "Job " + job.Name + " " + cmp.Or(diagnose.Job(job, v.Pods).Problem, "has failed")
+	return "Job " + job.Name + " " + cmp.Or(diagnose.Job(job, snapshot.Pods).Problem, "has failed")
 }

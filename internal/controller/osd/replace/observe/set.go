@@ -12,7 +12,7 @@ import (
 )
 
 // readSet observes the OSD's siblings.
-func (s *facts) readSet(v *view.View) {
+func (s *facts) readSet(snapshot *view.View) {
 	saved := s.Saved
 	if saved.Set == nil {
 		if s.Operation == spec.Replace && !s.SameDisk {
@@ -21,38 +21,38 @@ func (s *facts) readSet(v *view.View) {
 		return
 	}
 
-	s.NonMembers = check.NonMembers(*saved, osdsOnNode(v, saved.Node))
-	for _, m := range saved.Set.Members {
-		if m.ID == s.ID {
+	s.NonMembers = check.NonMembers(*saved, osdsOnNode(snapshot, saved.Node))
+	for _, member := range saved.Set.Members {
+		if member.ID == s.ID {
 			continue
 		}
-		s.Siblings = append(s.Siblings, v.Sibling(m, saved))
+		s.Siblings = append(s.Siblings, snapshot.Sibling(member, saved))
 	}
 
-	if a := saved.Attempt; a != nil && saved.Set.Kind == plan.OnMetadata {
-		s.NewDeviceInUse = slices.ContainsFunc(v.OSDs.DisksOn(saved.Node), func(r reports.Record) bool {
-			return inOSDMap(v, r) && hasMetadataOnAttemptDisk(r.OSD, *a)
+	if attempt := saved.Attempt; attempt != nil && saved.Set.Kind == plan.OnMetadata {
+		s.NewDeviceInUse = slices.ContainsFunc(snapshot.OSDs.DisksOn(saved.Node), func(r reports.Record) bool {
+			return inOSDMap(snapshot, r) && hasMetadataOnAttemptDisk(r.OSD, *attempt)
 		})
 	}
 }
 
-// inOSDMap reports whether Ceph still has the OSD of r.
-func inOSDMap(v *view.View, r reports.Record) bool {
-	_, ok := view.Intact(v.OSDMap, r.ID, r.UUID)
+// inOSDMap reports whether Ceph still has the OSD of record.
+func inOSDMap(snapshot *view.View, record reports.Record) bool {
+	_, ok := view.Intact(snapshot.OSDMap, record.ID, record.UUID)
 	return ok
 }
 
 // hasMetadataOnAttemptDisk reports whether an OSD has its database or WAL on the attempt's disk.
-func hasMetadataOnAttemptDisk(r wire.OSD, a plan.Attempt) bool {
-	return slices.ContainsFunc([]*wire.Part{r.DB, r.WAL}, func(p *wire.Part) bool {
+func hasMetadataOnAttemptDisk(osd wire.OSD, attempt plan.Attempt) bool {
+	return slices.ContainsFunc([]*wire.Part{osd.DB, osd.WAL}, func(part *wire.Part) bool {
 		switch {
-		case p == nil:
+		case part == nil:
 			return false
-		case a.Serial != "" && p.Serial != "":
-			return a.Serial == p.Serial
+		case attempt.Serial != "" && part.Serial != "":
+			return attempt.Serial == part.Serial
 		}
-		byKernelName := p.Disk != "" && a.Device == "/dev/"+p.Disk
-		named := a.Device == p.ByID || a.Device == p.ByPath || byKernelName
-		return a.Device != "" && named
+		byKernelName := part.Disk != "" && attempt.Device == "/dev/"+part.Disk
+		named := attempt.Device == part.ByID || attempt.Device == part.ByPath || byKernelName
+		return attempt.Device != "" && named
 	})
 }

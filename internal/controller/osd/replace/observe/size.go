@@ -20,13 +20,17 @@ import (
 const sizeStep = 1 << 30
 
 // readMinSize sets MinSize if the matched disk is too small, or may be.
-func (s *facts) readMinSize(ctx context.Context, v *view.View) {
-	// A disk that was accepted before the destroy is not refused after it, when that would only keep the copies missing.
-	if s.Match == nil || s.Match.Size == 0 || (s.UUID != s.Saved.UUID && s.Claimed()) {
+func (s *facts) readMinSize(ctx context.Context, snapshot *view.View) {
+	if s.Match == nil || s.Match.Size == 0 {
 		return
 	}
 
-	sharing := savedStatesOnDevice(*s.Saved, v)
+	// A disk that was accepted before the destroy is not refused after it, when that would only keep the copies missing.
+	if s.UUID != s.Saved.UUID && s.Claimed() {
+		return
+	}
+
+	sharing := savedStatesOnDevice(*s.Saved, snapshot)
 	if s.Saved.Set != nil && s.Saved.Set.Kind == plan.OnMetadata {
 		s.MinSize = plan.MinMetadataSize(sharing)
 		return
@@ -34,7 +38,7 @@ func (s *facts) readMinSize(ctx context.Context, v *view.View) {
 
 	var oldSize uint64
 	for _, saved := range sharing {
-		oldSize += dataSize(saved, v)
+		oldSize += dataSize(saved, snapshot)
 	}
 	if s.Match.Size >= oldSize {
 		return // No OSD gets fuller than it was.
@@ -45,13 +49,15 @@ func (s *facts) readMinSize(ctx context.Context, v *view.View) {
 	if !s.Exists {
 		return
 	}
-	fits, err := readFit(ctx, v, sharing)
+
+	fits, err := readFit(ctx, snapshot, sharing)
 	switch {
 	case err != nil:
 		s.Unchecked = err.Error()
 	case fits(s.Match.Size):
 		s.MinSize = 0
 	default:
+		// The refusal names the smallest multiple of sizeStep that fits, or the old size if that is less.
 		first := s.Match.Size/sizeStep + 1
 		more := sort.Search(int(oldSize/sizeStep+1-first), func(i int) bool { return fits((first + uint64(i)) * sizeStep) })
 		s.MinSize = min((first+uint64(more))*sizeStep, oldSize)
@@ -59,16 +65,16 @@ func (s *facts) readMinSize(ctx context.Context, v *view.View) {
 }
 
 // readFit returns a function that reports whether a disk of a size in bytes will do for the OSDs that share it.
-func readFit(ctx context.Context, v *view.View, sharing []plan.SavedState) (func(size uint64) bool, error) {
-	model, why := v.Capacity(ctx)
+func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState) (func(size uint64) bool, error) {
+	model, why := snapshot.Capacity(ctx)
 	if why != "" {
 		return nil, errors.New(why)
 	}
-	df, err := status.New(v.Cluster.Ceph).DF(ctx)
+	df, err := status.New(snapshot.Cluster.Ceph).DF(ctx)
 	if err != nil {
 		return nil, err
 	}
-	stat, err := pg.New(v.Cluster.Ceph).Stat(ctx)
+	stat, err := pg.New(snapshot.Cluster.Ceph).Stat(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +95,7 @@ func readFit(ctx context.Context, v *view.View, sharing []plan.SavedState) (func
 
 	old := map[int]capacity.Size{}
 	for _, saved := range sharing {
-		size := sizeOf(saved, dataSize(saved, v))
+		size := sizeOf(saved, dataSize(saved, snapshot))
 		if saved.Drain != nil {
 			size.DataKiB = float64(saved.Drain.Bytes) / 1024
 		}
@@ -107,27 +113,27 @@ func readFit(ctx context.Context, v *view.View, sharing []plan.SavedState) (func
 }
 
 // dataSize returns the size in bytes of an old OSD's data volume. A PVC may have been expanded since it was recorded.
-func dataSize(saved plan.SavedState, v *view.View) uint64 {
+func dataSize(saved plan.SavedState, snapshot *view.View) uint64 {
 	size := saved.Record.Data.Size
-	if volumes := saved.Record.Volumes; volumes != nil && v.Sets.PVCs[volumes.Data] != nil {
-		size = max(size, uint64(v.Sets.PVCs[volumes.Data].Status.Capacity.Storage().Value()))
+	if volumes := saved.Record.Volumes; volumes != nil && snapshot.Sets.PVCs[volumes.Data] != nil {
+		size = max(size, uint64(snapshot.Sets.PVCs[volumes.Data].Status.Capacity.Storage().Value()))
 	}
 	return size
 }
 
 // savedStatesOnDevice returns the saved states of the OSDs that will share the new device, beginning with this one's.
-func savedStatesOnDevice(saved plan.SavedState, v *view.View) []plan.SavedState {
+func savedStatesOnDevice(saved plan.SavedState, snapshot *view.View) []plan.SavedState {
 	all := []plan.SavedState{saved}
 	if saved.Set == nil {
 		return all
 	}
 
 	for _, member := range saved.Set.Members {
-		d := v.Deployments[member.ID]
-		if member.ID == saved.Record.ID || d == nil {
+		deployment := snapshot.Deployments[member.ID]
+		if member.ID == saved.Record.ID || deployment == nil {
 			continue
 		}
-		other, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], member.ID)
+		other, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
 		if err == nil && other != nil && saved.Set.Same(other.Set) { // otherwise it is abandoned or already replaced
 			all = append(all, *other)
 		}
