@@ -33,10 +33,10 @@ func (s State) planAbandon(phase cephv1.OSDReplacementPhase) Action {
 	// While PGs are not clean, safe-to-destroy fails for every OSD that is down, even a destroyed one. NoData shows that
 	// this is Ceph's only objection.
 	case s.Exists && s.Safety != Safe && !s.NoData:
-		a := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.safetyReason()).poll(PollData)
-		a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
+		action := s.wait(phase, "NotSafeToDestroy", "Ceph refuses to purge the destroyed OSD: "+s.safetyReason()).poll(PollData)
+		action.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
 			"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
-		return a
+		return action
 	case s.Exists && s.Safety != Safe:
 		return s.do(Purge, phase, "purging the OSD; Ceph cannot confirm that it is safe ("+s.safetyReason()+"), but it is destroyed, so no data can be lost")
 	case s.Exists:

@@ -17,46 +17,46 @@ func (s State) do(kind Kind, phase cephv1.OSDReplacementPhase, message string) A
 
 // wait returns a wait that is expected to end without the user's help.
 func (s State) wait(phase cephv1.OSDReplacementPhase, reason, message string) Action {
-	a := Action{Kind: Wait, Phase: phase, Reason: reason, Message: message}
+	action := Action{Kind: Wait, Phase: phase, Reason: reason, Message: message}
 
 	// A user who sets the abandon annotation during the drain would otherwise get no sign that it has no effect yet.
 	if s.Abandon != NoAbandon && phase == cephv1.OSDReplacementDraining {
-		a.Hint = "there is nothing to abandon before the OSD is destroyed: " + s.cancelHint()
+		action.Hint = "there is nothing to abandon before the OSD is destroyed: " + s.cancelHint()
 	}
 
-	return a
+	return action
 }
 
 // awaitJob waits for a Job, and reports node problems that keep it from finishing.
 func (s State) awaitJob(phase cephv1.OSDReplacementPhase, reason, message string) Action {
-	a := s.wait(phase, reason, message).poll(PollNode)
+	action := s.wait(phase, reason, message).poll(PollNode)
 
 	// The problems add up in the message. A Job that cannot start, or a pod that cannot end, needs the user's help.
 	if problem := cmp.Or(s.NodeProblem, s.JobObstacle); problem != "" {
-		a.Message += "; " + problem
-		a.Hint = cephv1.HintOf(s.JobObstacle)
-		a.Blocked = true
+		action.Message += "; " + problem
+		action.Hint = cephv1.HintOf(s.JobObstacle)
+		action.Blocked = true
 	}
 	if s.JobTrouble != "" {
-		a.Message += "; " + s.JobTrouble
-		a.Hint = spec.StalledRemedy
+		action.Message += "; " + s.JobTrouble
+		action.Hint = spec.StalledRemedy
 	}
 	if s.HungPod != "" {
-		a.Message += "; " + s.HungPod
-		a.Hint = spec.StalledRemedy
-		a.Blocked = true
+		action.Message += "; " + s.HungPod
+		action.Hint = spec.StalledRemedy
+		action.Blocked = true
 	}
 
-	return a
+	return action
 }
 
 // awaitPodsGone waits for the OSD's pods to terminate. A pod on an unreachable node does not terminate by itself, so
 // the wait is then blocked.
 func (s State) awaitPodsGone(phase cephv1.OSDReplacementPhase) Action {
-	a := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
-	a.Hint = s.PodsHint
-	a.Blocked = s.PodsHint != ""
-	return a
+	action := s.wait(phase, "PodsTerminating", "waiting for the OSD's pods to terminate: "+strings.Join(s.Pods, ", "))
+	action.Hint = s.PodsHint
+	action.Blocked = s.PodsHint != ""
+	return action
 }
 
 // block returns a wait that the user has to end.

@@ -139,21 +139,21 @@ func (s State) leftoverText() string {
 }
 
 // nextAttemptText describes the disk of the next attempt.
-func (s State) nextAttemptText(a *Attempt) string {
-	if !s.differentDisk(a) {
-		return "the next attempt on " + attemptedDisk(a)
+func (s State) nextAttemptText(attempt *Attempt) string {
+	if !s.differentDisk(attempt) {
+		return "the next attempt on " + attemptedDisk(attempt)
 	}
 	return s.matchedDisk()
 }
 
-func attemptedDisk(a *Attempt) string {
-	if a == nil {
+func attemptedDisk(attempt *Attempt) string {
+	if attempt == nil {
 		return "disk"
 	}
-	if a.Serial == "" {
-		return a.Device
+	if attempt.Serial == "" {
+		return attempt.Device
 	}
-	return a.Device + " (serial " + a.Serial + ")"
+	return attempt.Device + " (serial " + attempt.Serial + ")"
 }
 
 // matchedDisk names the disk of s.Match, which must not be nil.

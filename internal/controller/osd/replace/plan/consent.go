@@ -38,8 +38,9 @@ func (s State) planConsent() (Action, bool) {
 	consented := s.HasOwnConsent()
 
 	// A drain that has begun is not started over, and a set must stay together once one of its OSDs is destroyed.
-	undrainable := s.Saved.InPlace || (s.NoRoom != "" && s.In && s.Saved.Drain == nil)
-	canStartOver := !slices.ContainsFunc(s.Siblings, func(m Sibling) bool { return m.OldOSDGone })
+	drainCannotStart := s.NoRoom != "" && s.In && s.Saved.Drain == nil
+	undrainable := s.Saved.InPlace || drainCannotStart
+	canStartOver := !slices.ContainsFunc(s.Siblings, func(sibling Sibling) bool { return sibling.OldOSDGone })
 
 	switch {
 	case consented && s.Refusal != nil:

@@ -32,10 +32,10 @@ func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
 
 	// Ceph is asked again although the drain has ended, because the cluster may have changed since the OSD stopped.
 	case s.Safety != Safe:
-		a := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.safetyReason()).poll(PollData)
-		a.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
+		action := s.wait(phase, "NotSafeToDestroy", "the OSD is stopped, and Ceph does not report it safe to destroy yet: "+s.safetyReason()).poll(PollData)
+		action.Hint = "a PG that is not active+clean elsewhere can be the cause (ceph pg dump_stuck): the " +
 			s.Operation.Noun() + " continues when safe-to-destroy succeeds; cancelling starts the OSD again"
-		return a
+		return action
 
 	// Once the OSD is destroyed, Ceph can no longer tell whether it was drained. That fact is saved now, because it later
 	// permits the deletion of the old PVCs.

@@ -87,7 +87,7 @@ func (s State) planHandover(phase cephv1.OSDReplacementPhase) Action {
 
 	// The result is saved before the wait, because the reports of the siblings may overwrite the one that verified this
 	// OSD.
-	if a := s.Saved.Attempt; a != nil && a.Verified != s.UUID {
+	if attempt := s.Saved.Attempt; attempt != nil && attempt.Verified != s.UUID {
 		return s.do(RecordVerified, phase, "recording that the node verified the OSD")
 	}
 	return s.wait(phase, "SiblingsPreparing", "the OSD is prepared and starts once all OSDs on the disk are: "+unprepared+" is not prepared yet")
@@ -141,10 +141,10 @@ func (s State) planReclaim(phase cephv1.OSDReplacementPhase, purpose string) Act
 			"but the OSD map shows that the OSD has never run with data, so none can be lost")
 	}
 
-	a := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.safetyReason())).poll(PollData)
-	a.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
+	action := s.wait(phase, "NotSafeToDestroy", fmt.Sprintf("%s; Ceph refuses to destroy it again: %s", s.leftoverText(), s.safetyReason())).poll(PollData)
+	action.Hint = fmt.Sprintf("the replacement continues when osd.%d is down and out in `ceph osd dump`, "+
 		"and `ceph osd safe-to-destroy %d` objects only that the OSD has not reported stats", s.ID, s.ID)
-	return a
+	return action
 }
 
 // planReusedID ends a replacement whose id now belongs to another OSD. This follows a manual purge,

@@ -54,7 +54,7 @@ func (s State) whyInPlace() string {
 	// is room.
 	allowed := !s.lacksConsent()
 	drained := s.Safety == Safe || (s.stoppedHere() && s.Liveness != Dead)
-	inPlace := s.siblingNames(func(m Sibling) bool { return m.InPlace })
+	inPlace := s.siblingNames(func(sibling Sibling) bool { return sibling.InPlace })
 
 	switch {
 	case s.Operation != spec.Replace || !allowed:
@@ -211,9 +211,9 @@ func (s State) awaitData(phase cephv1.OSDReplacementPhase) Action {
 		return s.block(phase, "DataAtRisk", "Ceph needs the old disk for "+s.DataWhy, s.remedies().DataAtRisk(s.DeviceWorks()))
 	}
 
-	a := s.wait(phase, "PGStatsOutdated", "it is not known yet whether Ceph has all data without the OSD: "+s.DataWhy).poll(PollData)
-	a.Hint = "if this lasts, restart the active mgr with `ceph mgr fail`, and see `ceph pg dump_stuck`"
-	return a
+	action := s.wait(phase, "PGStatsOutdated", "it is not known yet whether Ceph has all data without the OSD: "+s.DataWhy).poll(PollData)
+	action.Hint = "if this lasts, restart the active mgr with `ceph mgr fail`, and see `ceph pg dump_stuck`"
+	return action
 }
 
 // awaitNewDisk asks for the new disk or creates the new PVC, and waits until that could take the OSD.
@@ -235,9 +235,9 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	// An outdated scan justifies no destroy, because the new disk may have been pulled again. Nor does it justify an offer
 	// without the user's consent, because the old disk may be back.
 	case s.ScanPending && (s.ReadyForSwap || s.Consent != spec.OneCopyFewer):
-		a := s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk")
-		a.Hint = cmp.Or(a.Hint, "if the node is cordoned, uncordon it after the swap; otherwise see status.components.provisioning if this lasts")
-		return a, true
+		action := s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk")
+		action.Hint = cmp.Or(action.Hint, "if the node is cordoned, uncordon it after the swap; otherwise see status.components.provisioning if this lasts")
+		return action, true
 	case !s.ReadyForSwap:
 		return s.do(OfferSwap, cephv1.OSDReplacementReadyForSwap, "the disk may be pulled: "+s.Saved.DescribeDisk()), true
 	}

@@ -18,9 +18,9 @@ const (
 
 // MetadataBytes returns the bytes that the OSD had on its metadata device.
 func (saved SavedState) MetadataBytes() (total uint64) {
-	for _, p := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
-		if p != nil {
-			total += p.Size
+	for _, part := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
+		if part != nil {
+			total += part.Size
 		}
 	}
 	return total
@@ -48,7 +48,9 @@ func (saved SavedState) DBSize(deviceSize uint64) uint64 {
 	old := saved.Record.DB.Size
 	extents := max(deviceSize/extent, 2) - 2
 	share := extents / uint64(len(saved.Set.Members)) * extent
-	if share >= old || share < old-old/100*shrinkPercent || saved.Record.WAL != nil {
+
+	shrinksTooMuch := share < old-old/100*shrinkPercent
+	if share >= old || shrinksTooMuch || saved.Record.WAL != nil {
 		return old
 	}
 	return share

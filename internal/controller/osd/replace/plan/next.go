@@ -101,17 +101,18 @@ func (a Action) Text() string {
 	return cephv1.WithHint(a.Message, a.Hint)
 }
 
-// Next returns the next step of a replacement. It depends only on s.
-func Next(s State) Action {
-	a := s.next()
+// Next returns the next step of a replacement. It depends only on state.
+func Next(state State) Action {
+	action := state.next()
 
 	// Only one Job at a time may write to a node's disks. Two replacements on one metadata device would otherwise take
 	// each other's new database for damage.
-	if a.startsJob() && s.DiskWriter != "" {
-		a = s.awaitJob(a.Phase, "NodeBusy", fmt.Sprintf("%s is using the disks of node %s; next: %s", s.DiskWriter, s.Saved.Node, a.Message))
+	if action.startsJob() && state.DiskWriter != "" {
+		message := fmt.Sprintf("%s is using the disks of node %s; next: %s", state.DiskWriter, state.Saved.Node, action.Message)
+		action = state.awaitJob(action.Phase, "NodeBusy", message)
 	}
 
-	return a
+	return action
 }
 
 func (a Action) startsJob() bool {

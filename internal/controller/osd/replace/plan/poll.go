@@ -29,14 +29,14 @@ func (p Poll) Interval() time.Duration {
 
 // DrainPoll returns the poll interval of a wait for data movement, which can last for days: a
 // sixteenth of the replacement's age, up to 30 seconds. It is zero for any other action.
-func DrainPoll(s State, a Action, now time.Time) time.Duration {
-	if s.Saved == nil || a.Poll != PollData {
+func DrainPoll(state State, action Action, now time.Time) time.Duration {
+	if state.Saved == nil || action.Poll != PollData {
 		return 0
 	}
 
 	limit := 30 * time.Second
-	if s.Operation == spec.Remove {
+	if state.Operation == spec.Remove {
 		limit = 4 * time.Second // no manual step follows that would hide the delay
 	}
-	return min(now.Sub(s.Saved.Accepted)/16, limit)
+	return min(now.Sub(state.Saved.Accepted)/16, limit)
 }

@@ -52,9 +52,10 @@ func (s State) awaitNewPVCs(phase cephv1.OSDReplacementPhase) (Action, bool) {
 		return s.block(phase, "DiskCheckFailed", message+": "+s.DiskQuestion,
 			"correct that, and the check is repeated within five minutes; or cancel, change the device set's volumeClaimTemplates, and start again"), true
 	}
-	a := s.wait(phase, "AwaitingVolume", message).poll(PollNode)
-	a.Hint = "status.components.provisioning shows its progress"
-	return a, !s.PVCs.NewUsable
+
+	action := s.wait(phase, "AwaitingVolume", message).poll(PollNode)
+	action.Hint = "status.components.provisioning shows its progress"
+	return action, !s.PVCs.NewUsable
 }
 
 // planOldPVC disposes of one old PVC. The PVC is deleted only if the OSD is known to have been drained. After a
@@ -114,7 +115,7 @@ func (s State) planNewPVCs() Action {
 			fmt.Sprintf("if its PVC was deleted while it was being prepared, run ceph osd destroy %d --force to continue", s.ID))
 	}
 
-	a := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
-	a.Hint = "status.components.provisioning shows its progress"
-	return a
+	action := s.wait(phase, "Preparing", "waiting for the new OSD on PVC "+s.PVCs.New).poll(PollNode)
+	action.Hint = "status.components.provisioning shows its progress"
+	return action
 }

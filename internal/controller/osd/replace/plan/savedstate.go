@@ -103,7 +103,7 @@ type Attempt struct {
 	Number int    `json:"number"`
 	Device string `json:"device"`
 	Serial string `json:"serial,omitempty"`
-	// Size is that of the disk in bytes, or 0 if it is unknown.
+	// Size is the disk's size in bytes, or 0 if it is unknown.
 	Size uint64 `json:"size,omitempty"`
 	// MetadataDevice and MetadataSerial are as in wire.Match.
 	MetadataDevice string `json:"metadataDevice,omitempty"`
@@ -150,7 +150,8 @@ func ParseSavedState(value string, id int) (*SavedState, error) {
 
 	// The state decides which OSD is destroyed. It is not trusted if it was copied from another Deployment, or if it names
 	// an operation that this release does not know.
-	if saved.UUID == "" || saved.Record.UUID != saved.UUID || saved.Record.ID != id || saved.Node == "" {
+	ownState := saved.UUID != "" && saved.Record.UUID == saved.UUID && saved.Record.ID == id && saved.Node != ""
+	if !ownState {
 		return nil, fmt.Errorf("reading the saved replacement state: it does not belong to osd.%d", id)
 	}
 	if saved.Operation.Noun() == "" {
@@ -176,7 +177,8 @@ func (saved SavedState) OnSameDisk(annotations map[string]string) bool {
 	if saved.Record.Volumes != nil || saved.Set != nil {
 		return false
 	}
-	return saved.Operation == spec.Migrate || (saved.Operation == spec.Replace && spec.OnSameDisk(annotations))
+	rebuildRequested := saved.Operation == spec.Replace && spec.OnSameDisk(annotations)
+	return saved.Operation == spec.Migrate || rebuildRequested
 }
 
 // NeedsCloseJob reports whether the OSD's dm-crypt mappings outlast its pod. Those of PVCs do not.
@@ -191,9 +193,9 @@ func (saved SavedState) PartToPull() wire.Part {
 		return saved.Record.Data
 	}
 
-	for _, p := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
-		if p != nil {
-			return *p
+	for _, part := range []*wire.Part{saved.Record.DB, saved.Record.WAL} {
+		if part != nil {
+			return *part
 		}
 	}
 	return wire.Part{}
@@ -244,9 +246,9 @@ func (saved SavedState) Pending(namedDisk string) wire.Pending {
 // LVs returns the OSD's logical volumes, data first.
 func (saved SavedState) LVs() []wire.LV {
 	var lvs []wire.LV
-	for _, p := range []*wire.Part{&saved.Record.Data, saved.Record.DB, saved.Record.WAL} {
-		if v := LV(p); v != nil {
-			lvs = append(lvs, *v)
+	for _, part := range []*wire.Part{&saved.Record.Data, saved.Record.DB, saved.Record.WAL} {
+		if volume := LV(part); volume != nil {
+			lvs = append(lvs, *volume)
 		}
 	}
 	return lvs
@@ -262,18 +264,18 @@ func (saved SavedState) LeftoverLVs() []wire.LV {
 	return lvs
 }
 
-// LV returns the logical volume of p, or nil if p is not on LVM.
-func LV(p *wire.Part) *wire.LV {
-	if p == nil || p.LV == "" {
+// LV returns the logical volume of a part, or nil if the part is not on LVM.
+func LV(part *wire.Part) *wire.LV {
+	if part == nil || part.LV == "" {
 		return nil
 	}
 
-	device := p.ByID
+	device := part.ByID
 	if device == "" {
-		device = p.ByPath
+		device = part.ByPath
 	}
 
-	return &wire.LV{VG: p.VG, Name: p.LV, UUID: p.LVUUID, Size: p.Size, Device: device}
+	return &wire.LV{VG: part.VG, Name: part.LV, UUID: part.LVUUID, Size: part.Size, Device: device}
 }
 
 // DataDevice returns the path of the new OSD's data disk: the old one in a metadata device
@@ -305,8 +307,8 @@ func (saved SavedState) OwnDisk() string {
 
 // DescribeDisk describes the disk to pull for messages: serial, path and slot, if known.
 func (saved SavedState) DescribeDisk() string {
-	if v := saved.Record.Volumes; v != nil {
-		return "of PVC " + v.Data
+	if volumes := saved.Record.Volumes; volumes != nil {
+		return "of PVC " + volumes.Data
 	}
 
 	// The by-path link is preferred because it tells the user where the disk is. The path of a logical volume does not, so

@@ -82,7 +82,7 @@ func (s State) planSwappedDisk() Action {
 	// A device that is replaced in place is swapped before its OSDs are destroyed. All of them must be destroyed before
 	// the first is prepared, because the node then stops matching the new device, and the others could no longer show that
 	// it is there.
-	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && m.InPlace })
+	left := s.siblingNames(func(sibling Sibling) bool { return !sibling.OldOSDGone && sibling.InPlace })
 	if left != "" {
 		return s.wait(cephv1.OSDReplacementDestroying, "SiblingsNotDestroyed", "the new disk is prepared once "+left+" is destroyed too")
 	}
@@ -108,8 +108,9 @@ func (s State) planOwnDisk() Action {
 
 	// Attempts are made and retried as on a new disk. Only the start of the Job differs: StartRebuildJob
 	// overwrites the old disk, and so has a stricter guard.
-	if a := s.planNewDisk(); a.Kind != StartPrepareJob {
-		return a
+	action := s.planNewDisk()
+	if action.Kind != StartPrepareJob {
+		return action
 	}
 
 	if s.NodeBusy {

@@ -175,9 +175,9 @@ func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
 // Remaining returns the sorted ids of this OSD and its siblings that are not destroyed.
 func (s State) Remaining() []int {
 	ids := []int{s.ID}
-	for _, m := range s.Siblings {
-		if !m.OldOSDGone {
-			ids = append(ids, m.ID)
+	for _, sibling := range s.Siblings {
+		if !sibling.OldOSDGone {
+			ids = append(ids, sibling.ID)
 		}
 	}
 	slices.Sort(ids)
@@ -195,7 +195,7 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 		return a, true
 	}
 
-	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone })
+	left := s.siblingNames(func(sibling Sibling) bool { return !sibling.OldOSDGone })
 	if left == "" {
 		return Action{}, false
 	}
@@ -204,7 +204,7 @@ func (s State) awaitSetDestroyed(phase cephv1.OSDReplacementPhase) (Action, bool
 
 // awaitSiblingsStopped waits until no remaining sibling is scaled up or has a pod.
 func (s State) awaitSiblingsStopped(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	left := s.siblingNames(func(m Sibling) bool { return !m.OldOSDGone && !m.Stopped })
+	left := s.siblingNames(func(sibling Sibling) bool { return !sibling.OldOSDGone && !sibling.Stopped })
 	if left == "" {
 		return Action{}, false
 	}

@@ -15,7 +15,7 @@ func (s State) withAssignedDisk() State {
 		return s
 	}
 
-	siblingPrepared := slices.ContainsFunc(s.Siblings, func(m Sibling) bool { return m.Prepared })
+	siblingPrepared := slices.ContainsFunc(s.Siblings, func(sibling Sibling) bool { return sibling.Prepared })
 	if s.setKind() == OnMetadata || siblingPrepared {
 		s.Match = &wire.Match{OSD: s.ID, Device: attempt.Device, Serial: attempt.Serial, Size: attempt.Size, Proof: "the last attempt used it"}
 		s.DiskQuestion = ""
@@ -70,9 +70,9 @@ func (s State) Shares() []string {
 
 	// A sibling that has been abandoned is no longer joined, and gets no share.
 	uuids := []string{s.Saved.UUID}
-	for _, m := range s.Siblings {
-		if m.Joined {
-			uuids = append(uuids, m.UUID)
+	for _, sibling := range s.Siblings {
+		if sibling.Joined {
+			uuids = append(uuids, sibling.UUID)
 		}
 	}
 	if len(uuids) == 1 {
@@ -89,5 +89,5 @@ func (s State) unpreparedSiblings() string {
 	if s.setKind() != OnDisk {
 		return ""
 	}
-	return s.siblingNames(func(m Sibling) bool { return m.Joined && !m.Prepared })
+	return s.siblingNames(func(sibling Sibling) bool { return sibling.Joined && !sibling.Prepared })
 }

@@ -30,17 +30,17 @@ func (s State) planStart() Action {
 	case s.Up && s.In:
 		return s.planCompletion(phase)
 	case s.Up:
-		a := s.wait(phase, "NotIn", "the OSD is up on its new disk and is not in")
-		a.Hint = fmt.Sprintf("the noin flag is set, or it was marked out manually: run ceph osd in %d", s.ID)
-		return a
+		action := s.wait(phase, "NotIn", "the OSD is up on its new disk and is not in")
+		action.Hint = fmt.Sprintf("the noin flag is set, or it was marked out manually: run ceph osd in %d", s.ID)
+		return action
 	}
 
-	a := s.wait(phase, "Starting", "the OSD is starting on its new disk, and is not up yet")
+	action := s.wait(phase, "Starting", "the OSD is starting on its new disk, and is not up yet")
 	if s.PodProblem != "" {
-		a.Message += ": " + s.PodProblem
+		action.Message += ": " + s.PodProblem
 	}
-	a.Hint = fmt.Sprintf("if the new disk has failed, request its replacement again: %s", s.requestAnnotations())
-	return a
+	action.Hint = fmt.Sprintf("if the new disk has failed, request its replacement again: %s", s.requestAnnotations())
+	return action
 }
 
 // planCompletion sets the weights of a new OSD that is up and in, and then ends the replacement.
