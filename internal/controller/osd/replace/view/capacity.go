@@ -29,13 +29,16 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 
 	osds := cephosd.New(v.Cluster.Ceph)
 	var err error
-	if model.Tree, err = osds.Tree(ctx); err != nil {
+	model.Tree, err = osds.Tree(ctx)
+	if err != nil {
 		return model, err.Error()
 	}
-	if model.Usage, err = osds.DF(ctx); err != nil {
+	model.Usage, err = osds.DF(ctx)
+	if err != nil {
 		return model, err.Error()
 	}
-	if model.Rules, err = crush.New(v.Cluster.Ceph).Rules(ctx); err != nil {
+	model.Rules, err = crush.New(v.Cluster.Ceph).Rules(ctx)
+	if err != nil {
 		return model, err.Error()
 	}
 
@@ -77,11 +80,11 @@ func (v *View) missingKiB(ctx context.Context, model capacity.Model) *int64 {
 	}
 
 	var missing int64
-	for _, p := range lacking {
-		if p.Has("unknown") {
+	for _, group := range lacking {
+		if group.Has("unknown") {
 			return nil // it has no size yet
 		}
-		missing += model.CopyKiB(p)
+		missing += model.CopyKiB(group)
 	}
 	return &missing
 }
@@ -115,7 +118,8 @@ func (v *View) QueueReason(model capacity.Model, mine *plan.SavedState, ids []in
 		if err != nil || other == nil || other.Operation != spec.Migrate || id == mine.Record.ID {
 			continue
 		}
-		if _, intact := Intact(v.OSDMap, id, other.UUID); !intact || slices.Contains(ahead, id) {
+		_, intact := Intact(v.OSDMap, id, other.UUID)
+		if !intact || slices.Contains(ahead, id) {
 			return fmt.Sprintf("it waits for osd.%d: OSDs are migrated one at a time", id)
 		}
 	}
@@ -205,16 +209,16 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 	return ids
 }
 
-// awaitsAcceptance reports whether d has a confirmed request for a replacement that can still be accepted.
-func awaitsAcceptance(d *appsv1.Deployment, id int) bool {
-	confirmed := spec.DiskRequested(d.Annotations, id)
-	refused := d.Annotations[names.ReplaceRefusedAnnotation] != ""
-	return confirmed && !refused && !kube.Skipped(d) && !spec.Replacing(d.Annotations)
+// awaitsAcceptance reports whether deployment has a confirmed request for a replacement that can still be accepted.
+func awaitsAcceptance(deployment *appsv1.Deployment, id int) bool {
+	confirmed := spec.DiskRequested(deployment.Annotations, id)
+	refused := deployment.Annotations[names.ReplaceRefusedAnnotation] != ""
+	return confirmed && !refused && !kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations)
 }
 
-func setOf(n *plan.SavedState) *plan.Set {
-	if n == nil {
+func setOf(saved *plan.SavedState) *plan.Set {
+	if saved == nil {
 		return nil
 	}
-	return n.Set
+	return saved.Set
 }

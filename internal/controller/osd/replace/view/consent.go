@@ -17,11 +17,11 @@ import (
 func (v *View) Consent(ids []int) spec.Consent {
 	common := spec.NoConsent
 	for i, id := range ids {
-		d := v.Deployments[id]
-		if d == nil {
+		deployment := v.Deployments[id]
+		if deployment == nil {
 			return spec.NoConsent
 		}
-		consent := spec.ConsentOf(d.Annotations, id)
+		consent := spec.ConsentOf(deployment.Annotations, id)
 		if i > 0 && consent != common {
 			return spec.NoConsent
 		}
@@ -55,15 +55,15 @@ func (v *View) ConsentHolder(ids []int) (int, bool) {
 // usesConsent reports whether OSD id is given up with the user's consent or is about to be, and whether the replacement has
 // stopped it.
 func (v *View) usesConsent(id int) (uses, stopped bool) {
-	d := v.Deployments[id]
-	if d == nil || spec.ConsentOf(d.Annotations, id) != spec.OneCopyFewer {
+	deployment := v.Deployments[id]
+	if deployment == nil || spec.ConsentOf(deployment.Annotations, id) != spec.OneCopyFewer {
 		return false, false
 	}
 
 	// A request counts before it is accepted, or two requests made together would each find the consent free.
-	saved, err := plan.ParseSavedState(d.Annotations[names.ReplacementStateAnnotation], id)
+	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
 	if err != nil || saved == nil {
-		awaitsAcceptance := d.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(d)
+		awaitsAcceptance := deployment.Annotations[names.ReplaceRefusedAnnotation] == "" && !kube.Skipped(deployment)
 		return awaitsAcceptance, false
 	}
 
@@ -71,5 +71,5 @@ func (v *View) usesConsent(id int) (uses, stopped bool) {
 	_, intact := Intact(v.OSDMap, id, saved.UUID)
 	drained := saved.Drain != nil && !saved.InPlace
 	uses = intact && !drained
-	return uses, uses && saved.InPlace && ptr.Deref(d.Spec.Replicas, 1) == 0
+	return uses, uses && saved.InPlace && ptr.Deref(deployment.Spec.Replicas, 1) == 0
 }

@@ -85,8 +85,8 @@ func (v *View) judgePGs(pgs []pg.PG, total int, ids []int) (answer plan.Answer, 
 	osdMap.OSDs = slices.Clone(osdMap.OSDs)
 	var unready []string
 	for i, osd := range osdMap.OSDs {
-		d := v.Deployments[osd.ID]
-		podUnready := d != nil && d.Status.ReadyReplicas == 0
+		deployment := v.Deployments[osd.ID]
+		podUnready := deployment != nil && deployment.Status.ReadyReplicas == 0
 		if podUnready && bool(osd.Up) && !slices.Contains(ids, osd.ID) {
 			osdMap.OSDs[i].Up = false
 			unready = append(unready, ceph.OSDName(osd.ID))
@@ -121,8 +121,8 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 	}
 
 	byPool := map[int][]pg.PG{}
-	for _, p := range pgs {
-		byPool[p.Pool()] = append(byPool[p.Pool()], p)
+	for _, group := range pgs {
+		byPool[group.Pool()] = append(byPool[group.Pool()], group)
 	}
 
 	var needed, outdated []string
@@ -130,14 +130,14 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 	for _, pool := range osdMap.Pools {
 		missing += pool.PGNum
 		byAnswer := map[plan.Answer][]pg.PG{}
-		for _, p := range byPool[pool.ID] {
-			a := servedWithout(osds, pool, p, ids, lastFailure, down)
+		for _, group := range byPool[pool.ID] {
+			verdict := servedWithout(osds, pool, group, ids, lastFailure, down)
 
 			// A disk that is pulled can still give the only good copy of a damaged object, and one that is erased cannot.
-			if erased && p.Has("inconsistent") {
-				a = plan.Unsafe
+			if erased && group.Has("inconsistent") {
+				verdict = plan.Unsafe
 			}
-			byAnswer[a] = append(byAnswer[a], p)
+			byAnswer[verdict] = append(byAnswer[verdict], group)
 		}
 		if atRisk := byAnswer[plan.Unsafe]; len(atRisk) > 0 {
 			needed = append(needed, describePGs(pool, atRisk))
@@ -165,9 +165,9 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 // describePGs says how much of a pool is at stake. The size leaves out PGs that take writes, so that the text is stable.
 func describePGs(pool cephosd.Pool, pgs []pg.PG) string {
 	var bytes int64
-	for _, p := range pgs {
-		if !p.Has("active") || p.Has("stale") {
-			bytes += p.Objects.Bytes
+	for _, group := range pgs {
+		if !group.Has("active") || group.Has("stale") {
+			bytes += group.Objects.Bytes
 		}
 	}
 

@@ -56,7 +56,7 @@ type Failure struct {
 // Failure judges whether OSD id, which must have a Deployment, is dead. node is the node of its record, and disk is the
 // part of it that may have left that node. The error is that of a read.
 func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node string, disk wire.Part) (Failure, error) {
-	d := v.Deployments[id]
+	deployment := v.Deployments[id]
 	runs := v.AnyRuns([]int{id})
 	var pods []corev1.Pod
 	if !runs {
@@ -64,40 +64,41 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	}
 
 	// A portable OSD has no node of its own. It is on the node where its pod has got its volumes, if there is one.
-	hasNode := spec.HostOf(d) != ""
+	hasNode := spec.HostOf(deployment) != ""
 	for i := range pods {
-		if spec.HostOf(d) == "" && diagnose.Started(&pods[i]) {
+		if spec.HostOf(deployment) == "" && diagnose.Started(&pods[i]) {
 			node = pods[i].Spec.NodeName
 			hasNode = true
 		}
 	}
 
-	f := Failure{NodeReadySince: v.nodeReadySince(cl, node)}
+	failure := Failure{NodeReadySince: v.nodeReadySince(cl, node)}
 	if runs {
-		return f.is(plan.MayWork, "it runs"), nil
+		return failure.is(plan.MayWork, "it runs"), nil
 	}
 
 	// A disk that was moved, or that a loose cable has hidden for a while, is not dead, whatever this node says.
 	if other := v.otherNodeOf(id, node); other != "" {
-		f.Excuse = cephv1.WithHint("node "+other+" reports its disk", "if the disk is not there, rescan that node")
-		return f.is(plan.MayWork, f.Excuse), nil
+		failure.Excuse = cephv1.WithHint("node "+other+" reports its disk", "if the disk is not there, rescan that node")
+		return failure.is(plan.MayWork, failure.Excuse), nil
 	}
 
-	if ptr.Deref(d.Spec.Replicas, 1) == 0 {
-		return v.failureOfStopped(f, id, v.diskGone(node, disk)), nil
+	if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
+		return v.failureOfStopped(failure, id, v.diskGone(node, disk)), nil
 	}
 
 	var err error
-	if f.Excuse, err = v.excuse(ctx, id, pods); err != nil {
+	failure.Excuse, err = v.excuse(ctx, id, pods)
+	if err != nil {
 		return Failure{}, err
 	}
 
 	// A user who accepts the loss of the OSD's data has declared it dead, whatever else may keep it down.
-	excused := f.Excuse != "" && v.Consent([]int{id}) != spec.AcceptLoss
-	away := hasNode && f.NodeReadySince == nil
-	since := failingSince(d, pods, f.NodeReadySince)
+	excused := failure.Excuse != "" && v.Consent([]int{id}) != spec.AcceptLoss
+	away := hasNode && failure.NodeReadySince == nil
+	since := failingSince(deployment, pods, failure.NodeReadySince)
 	osd, _ := v.OSDMap.Find(id)
-	if out, recorded := f.OutSince(d, osd.UpFrom); recorded && out.Before(since) {
+	if out, recorded := failure.OutSince(deployment, osd.UpFrom); recorded && out.Before(since) {
 		since = out // an automatic removal has watched it fail, perhaps in earlier pods
 	}
 	recent := v.Now.Sub(since) < DeadAfter
@@ -106,23 +107,23 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 	// counts only once it has lasted.
 	switch {
 	case !away && !recent && !excused:
-		f.Since = &since
-		return f.is(plan.Dead, ""), nil
+		failure.Since = &since
+		return failure.is(plan.Dead, ""), nil
 	case v.diskGone(node, disk):
-		return f.is(plan.Dead, ""), nil
+		return failure.is(plan.Dead, ""), nil
 	case away:
-		return f.is(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
+		return failure.is(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
 	case recent:
-		return f.is(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
+		return failure.is(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
 	}
-	return f.is(plan.MayWork, f.Excuse), nil
+	return failure.is(plan.MayWork, failure.Excuse), nil
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
 // names.OSDOutSinceAnnotation and NodeReadySince. It returns false if the annotation is missing or invalid,
 // or if the OSD has booted since it was written. upFrom is the OSD map epoch of its last boot.
-func (f Failure) OutSince(d *appsv1.Deployment, upFrom int) (time.Time, bool) {
-	at, epoch, _ := strings.Cut(d.Annotations[names.OSDOutSinceAnnotation], " ")
+func (f Failure) OutSince(deployment *appsv1.Deployment, upFrom int) (time.Time, bool) {
+	at, epoch, _ := strings.Cut(deployment.Annotations[names.OSDOutSinceAnnotation], " ")
 	since, err := time.Parse(time.RFC3339, at)
 	if f.NodeReadySince != nil && f.NodeReadySince.After(since) {
 		since = *f.NodeReadySince
@@ -136,41 +137,41 @@ func (f Failure) is(liveness plan.Liveness, why string) Failure {
 	return f
 }
 
-// failureOfStopped completes f for an OSD that is scaled to 0. Without a pod, nothing tries its disk.
-func (v *View) failureOfStopped(f Failure, id int, diskGone bool) Failure {
+// failureOfStopped completes the failure of an OSD that is scaled to 0. Without a pod, nothing tries its disk.
+func (v *View) failureOfStopped(failure Failure, id int, diskGone bool) Failure {
 	saved, _ := plan.ParseSavedState(v.Deployments[id].Annotations[names.ReplacementStateAnnotation], id) // the planner reports an unreadable one
 	stoppedHere := saved != nil && saved.Before.Replicas > 0
 
 	// The replacement has removed the pod that showed the failure, so the verdict that it saved before the stop still holds.
 	switch {
 	case stoppedHere && saved.Dead != nil:
-		f.Since = saved.Dead
-		return f.is(plan.Dead, "")
+		failure.Since = saved.Dead
+		return failure.is(plan.Dead, "")
 	case diskGone:
-		return f.is(plan.Dead, "")
+		return failure.is(plan.Dead, "")
 	case stoppedHere:
-		return f.is(plan.Undecided, "it was stopped, and its disk may work")
+		return failure.is(plan.Undecided, "it was stopped, and its disk may work")
 	}
-	return f.is(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
+	return failure.is(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
 }
 
 // failingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
 // its time to start again.
-func failingSince(d *appsv1.Deployment, pods []corev1.Pod, nodeReadySince *time.Time) time.Time {
-	times := []time.Time{ptr.Deref(nodeReadySince, time.Time{}), d.CreationTimestamp.Time}
-	for _, p := range pods {
-		times = append(times, p.CreationTimestamp.Time)
-		for _, c := range p.Status.Conditions {
-			if c.Type == corev1.PodReady {
-				times = append(times, c.LastTransitionTime.Time)
+func failingSince(deployment *appsv1.Deployment, pods []corev1.Pod, nodeReadySince *time.Time) time.Time {
+	times := []time.Time{ptr.Deref(nodeReadySince, time.Time{}), deployment.CreationTimestamp.Time}
+	for _, pod := range pods {
+		times = append(times, pod.CreationTimestamp.Time)
+		for _, condition := range pod.Status.Conditions {
+			if condition.Type == corev1.PodReady {
+				times = append(times, condition.LastTransitionTime.Time)
 			}
 		}
 	}
 
 	// Between two pods, the Deployment shows when the OSD was last available.
-	for _, c := range d.Status.Conditions {
-		if c.Type == appsv1.DeploymentAvailable {
-			times = append(times, c.LastTransitionTime.Time)
+	for _, condition := range deployment.Status.Conditions {
+		if condition.Type == appsv1.DeploymentAvailable {
+			times = append(times, condition.LastTransitionTime.Time)
 		}
 	}
 	return slices.MaxFunc(times, time.Time.Compare)
@@ -192,9 +193,9 @@ func (v *View) diskGone(node string, disk wire.Part) bool {
 // otherNodeOf returns an existing node other than this one that reports the disk of OSD id, or "".
 func (v *View) otherNodeOf(id int, node string) string {
 	osd := v.OSDs[id]
-	for _, r := range osd.Disks {
-		if r.UUID == osd.Ceph.UUID && !r.OnPVC() && r.Node != node && v.Nodes[r.Node] != nil {
-			return r.Node
+	for _, record := range osd.Disks {
+		if record.UUID == osd.Ceph.UUID && !record.OnPVC() && record.Node != node && v.Nodes[record.Node] != nil {
+			return record.Node
 		}
 	}
 	return ""
@@ -212,9 +213,9 @@ func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
 	}
 
 	var since *time.Time
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
-			since = &c.LastTransitionTime.Time
+	for _, condition := range node.Status.Conditions {
+		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
+			since = &condition.LastTransitionTime.Time
 		}
 	}
 	return since
@@ -224,16 +225,18 @@ func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
 func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, error) {
 	var err error
 	if v.keptDown == nil {
-		if v.unlockable, err = osdkey.Available(AllowCache(ctx), v.cache, v.Namespace); err != nil {
+		v.unlockable, err = osdkey.Available(AllowCache(ctx), v.cache, v.Namespace)
+		if err != nil {
 			return "", err
 		}
-		if v.keptDown, err = v.readKeptDown(ctx); err != nil {
+		v.keptDown, err = v.readKeptDown(ctx)
+		if err != nil {
 			return "", err
 		}
 	}
 
-	d := v.Deployments[id]
-	pvc := osdkey.Needed(d.Labels)
+	deployment := v.Deployments[id]
+	pvc := osdkey.Needed(deployment.Labels)
 	switch {
 	case pvc != "" && !v.unlockable.Has(pvc):
 		return osdkey.Unavailable, nil
@@ -241,13 +244,13 @@ func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, e
 		return cephv1.WithHint("Ceph's flag noup keeps it down", "see ceph health detail, and unset the flag"), nil
 	}
 
-	excuse := cmp.Or(diagnose.Deployment(d, nil), excuseOfPods(d, pods))
+	excuse := cmp.Or(diagnose.Deployment(deployment, nil), excuseOfPods(deployment, pods))
 	switch {
 	case excuse != "":
 		return excuse, nil
-	case rollout.Stopped(d):
+	case rollout.Stopped(deployment):
 		return cephv1.WithHint("an update that is not complete has restarted it", "see status.components.osd"), nil
-	case rollout.Repaired(d):
+	case rollout.Repaired(deployment):
 		// Whatever made the OSD fail at first may have ended, and the template would hide that.
 		return cephv1.WithHint("an update has given it a pod template with which no OSD has worked yet", "revert that edit, or see status.components.osd"), nil
 	}
@@ -255,7 +258,7 @@ func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, e
 }
 
 // excuseOfPods returns "" only if one of an OSD's pods has started and failed, for no reason that lies in its spec.
-func excuseOfPods(d *appsv1.Deployment, pods []corev1.Pod) string {
+func excuseOfPods(deployment *appsv1.Deployment, pods []corev1.Pod) string {
 	excuse := "its pod has not started, so nothing has tried its disk"
 	for i := range pods {
 		if diagnose.Misconfigured(&pods[i]) {
@@ -266,7 +269,7 @@ func excuseOfPods(d *appsv1.Deployment, pods []corev1.Pod) string {
 		}
 	}
 
-	if rollout.AwaitsStartupProbe(d, pods) {
+	if rollout.AwaitsStartupProbe(deployment, pods) {
 		return "it is still starting"
 	}
 	return excuse
@@ -275,12 +278,12 @@ func excuseOfPods(d *appsv1.Deployment, pods []corev1.Pod) string {
 // readKeptDown returns the OSDs that are down and cannot boot, because the flag noup is set on the cluster,
 // or on the OSD, its device class or a CRUSH bucket above it.
 func (v *View) readKeptDown(ctx context.Context) (sets.Set[int], error) {
-	m := v.OSDMap
+	osdMap := v.OSDMap
 	noUp := func(flags []string) bool { return slices.Contains(flags, "noup") }
 
 	// The tree is large, and only the flag of a bucket or class needs it.
 	var tree cephosd.Tree
-	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(m.CrushNodeFlags)), maps.Values(m.DeviceClassFlags))
+	groupFlags := slices.AppendSeq(slices.Collect(maps.Values(osdMap.CrushNodeFlags)), maps.Values(osdMap.DeviceClassFlags))
 	if slices.ContainsFunc(groupFlags, noUp) {
 		var err error
 		tree, err = cephosd.New(v.Cluster.Ceph).Tree(ctx)
@@ -291,17 +294,17 @@ func (v *View) readKeptDown(ctx context.Context) (sets.Set[int], error) {
 
 	locations := tree.Locations()
 	keptDown := sets.New[int]()
-	for _, o := range m.OSDs {
-		if o.Up {
+	for _, osd := range osdMap.OSDs {
+		if osd.Up {
 			continue
 		}
-		node, _ := tree.OSD(o.ID)
-		flags := slices.Concat(m.FlagsSet, o.State, m.DeviceClassFlags[node.DeviceClass])
-		for _, bucket := range locations[o.ID] {
-			flags = append(flags, m.CrushNodeFlags[bucket]...)
+		node, _ := tree.OSD(osd.ID)
+		flags := slices.Concat(osdMap.FlagsSet, osd.State, osdMap.DeviceClassFlags[node.DeviceClass])
+		for _, bucket := range locations[osd.ID] {
+			flags = append(flags, osdMap.CrushNodeFlags[bucket]...)
 		}
 		if noUp(flags) {
-			keptDown.Insert(o.ID)
+			keptDown.Insert(osd.ID)
 		}
 	}
 	return keptDown, nil

@@ -30,6 +30,7 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 		if err := refresh(ctx, live, keyOf(spec.Name(member)), v.Deployments, member); err != nil {
 			return err
 		}
+
 		label := strconv.Itoa(member)
 		pods, err := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(v.Namespace), client.MatchingLabels{names.OSDIDLabel: label}, kube.WithEndedPods{})
 		if err != nil {
@@ -43,6 +44,7 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 			return err
 		}
 	}
+
 	if report := spec.StatusMap(saved.Node); v.Reports[report] != nil {
 		if err := refresh(ctx, live, keyOf(report), v.Reports, report); err != nil {
 			return err
@@ -66,9 +68,9 @@ func refresh[K comparable, T any, P interface {
 
 // readQueue reads all Deployments live if the OSD is yet to be marked out, because the cache may have missed
 // a request that is ahead of it.
-func (v *View) readQueue(ctx context.Context, live client.Reader, d *appsv1.Deployment, saved *plan.SavedState) error {
-	o, intact := Intact(v.OSDMap, saved.Record.ID, saved.UUID)
-	if !intact || !bool(o.In) || len(spec.Requests(d.Annotations)) == 0 {
+func (v *View) readQueue(ctx context.Context, live client.Reader, deployment *appsv1.Deployment, saved *plan.SavedState) error {
+	osd, intact := Intact(v.OSDMap, saved.Record.ID, saved.UUID)
+	if !intact || !bool(osd.In) || len(spec.Requests(deployment.Annotations)) == 0 {
 		return nil
 	}
 

@@ -28,13 +28,13 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, record reports.Record) bo
 	// Resolving the spec visits every node, so it is done once for all OSDs.
 	if v.selected == nil {
 		var nodes []corev1.Node
-		for _, n := range v.Nodes {
-			nodes = append(nodes, *n)
+		for _, node := range v.Nodes {
+			nodes = append(nodes, *node)
 		}
 		v.resolver = selection.NewResolver(&cl.Spec, nodes, v.Settings.HostnameLabel)
 		v.selected = map[string]string{}
-		for _, n := range v.resolver.Nodes().Nodes {
-			v.selected[n.Name] = n.Host
+		for _, node := range v.resolver.Nodes().Nodes {
+			v.selected[node.Name] = node.Host
 		}
 	}
 

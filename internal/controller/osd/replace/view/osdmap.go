@@ -8,37 +8,37 @@ import (
 )
 
 // Intact returns the OSD and whether it exists, is not destroyed and still has the given uuid.
-func Intact(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
-	o, exists := m.Find(id)
-	return o, exists && !o.Destroyed() && o.UUID == uuid
+func Intact(osdMap cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
+	osd, exists := osdMap.Find(id)
+	return osd, exists && !osd.Destroyed() && osd.UUID == uuid
 }
 
 // Recreated returns the OSD and whether it exists, is not destroyed and has a different uuid.
-func Recreated(m cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
-	o, exists := m.Find(id)
-	return o, exists && !o.Destroyed() && o.UUID != uuid
+func Recreated(osdMap cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
+	osd, exists := osdMap.Find(id)
+	return osd, exists && !osd.Destroyed() && osd.UUID != uuid
 }
 
 // NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
 // the OSD map shows that it has no data (see provenEmpty), and the mgr knows of no PG on it. The mgr's
 // only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
 // lastBoot is SavedState.LastBoot.
-func NoData(o cephosd.OSD, lastBoot int, a cephosd.Safety) bool {
-	return provenEmpty(o, lastBoot) && a.Unreported
+func NoData(osd cephosd.OSD, lastBoot int, answer cephosd.Safety) bool {
+	return provenEmpty(osd, lastBoot) && answer.Unreported
 }
 
 // provenEmpty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
 // "new" flag (cleared when marked in) and is out or has never been up. A reused id still shows the
 // start of the previous OSD, in the epoch lastBoot.
-func provenEmpty(o cephosd.OSD, lastBoot int) bool {
-	if bool(o.Up) {
+func provenEmpty(osd cephosd.OSD, lastBoot int) bool {
+	if bool(osd.Up) {
 		return false
 	}
-	if o.Destroyed() {
+	if osd.Destroyed() {
 		return true
 	}
-	outOrNeverUp := !bool(o.In) || o.UpFrom == 0 || o.UpFrom == lastBoot
-	return o.New() && outOrNeverUp
+	outOrNeverUp := !bool(osd.In) || osd.UpFrom == 0 || osd.UpFrom == lastBoot
+	return osd.New() && outOrNeverUp
 }
 
 // Settled reports whether PGs exist and none is peering or moving data. A PG that waits for room is not moving.

@@ -35,7 +35,8 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	// Ceph and Kubernetes each lag behind the other at times. The sibling runs if either says so, and is stopped only if
 	// both do.
 	sibling.Running = sibling.Running || deployment.Status.ReadyReplicas > 0
-	sibling.Stopped = deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0 && len(v.PodsOf(member.ID)) == 0 && !bool(osd.Up)
+	scaledDown := deployment.Spec.Replicas != nil && *deployment.Spec.Replicas == 0
+	sibling.Stopped = scaledDown && len(v.PodsOf(member.ID)) == 0 && !bool(osd.Up)
 
 	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
 	sibling.Joined = err == nil && saved != nil && saved.UUID == member.UUID && mine.Set.Same(saved.Set)
@@ -63,7 +64,7 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 
 // JoinBlocker returns what other than its request keeps an OSD from joining a set, or "". saved and err
 // are the result of parsing its saved state.
-func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string {
+func JoinBlocker(deployment *appsv1.Deployment, saved *plan.SavedState, err error) string {
 	switch {
 	case err != nil:
 		return err.Error()
@@ -71,9 +72,9 @@ func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string
 		return "it is being replaced as part of a different set"
 	case saved != nil:
 		return "it is being replaced on its own"
-	case spec.Replacing(d.Annotations):
+	case spec.Replacing(deployment.Annotations):
 		return "it has replacement annotations but no saved state"
-	case kube.Skipped(d):
+	case kube.Skipped(deployment):
 		return "the label " + names.DoNotReconcileLabel + " is set on its Deployment"
 	}
 	return ""
@@ -82,9 +83,9 @@ func JoinBlocker(d *appsv1.Deployment, saved *plan.SavedState, err error) string
 // AnyRuns reports whether one of the OSDs is up or has a ready pod.
 func (v *View) AnyRuns(ids []int) bool {
 	return slices.ContainsFunc(ids, func(id int) bool {
-		o, _ := v.OSDMap.Find(id)
-		d := v.Deployments[id]
-		podReady := d != nil && d.Status.ReadyReplicas > 0
-		return bool(o.Up) || podReady
+		osd, _ := v.OSDMap.Find(id)
+		deployment := v.Deployments[id]
+		podReady := deployment != nil && deployment.Status.ReadyReplicas > 0
+		return bool(osd.Up) || podReady
 	})
 }

@@ -46,17 +46,17 @@ var operationAnnotations = []string{
 	names.ReplaceRefusedAnnotation, names.ReplacedAnnotation,
 }
 
-// Involved reports whether d is an OSD Deployment with any annotation of an operation.
-func Involved(d client.Object) bool {
-	if d.GetLabels()["app"] != spec.App {
+// Involved reports whether obj is an OSD Deployment with any annotation of an operation.
+func Involved(obj client.Object) bool {
+	if obj.GetLabels()["app"] != spec.App {
 		return false
 	}
-	for _, a := range operationAnnotations {
-		if _, ok := d.GetAnnotations()[a]; ok {
+	for _, annotation := range operationAnnotations {
+		if _, ok := obj.GetAnnotations()[annotation]; ok {
 			return true
 		}
 	}
-	return spec.Replacing(d.GetAnnotations())
+	return spec.Replacing(obj.GetAnnotations())
 }
 
 // View is a snapshot of a cluster.
@@ -101,96 +101,98 @@ type View struct {
 
 // Read builds a View. It returns Kubernetes and settings errors; a Ceph failure is stored in
 // View.Unreachable.
-func Read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster) (*View, error) {
-	v, err := read(ctx, r, cl, nil)
+func Read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster) (*View, error) {
+	snapshot, err := read(ctx, reader, cl, nil)
 	if err != nil {
 		return nil, err
 	}
-	v.join(r.Inventory)
-	return v, nil
+	snapshot.join(reader.Inventory)
+	return snapshot, nil
 }
 
-// ReadFor is Read for the replacement of OSD id, whose Deployment is d. During a recheck, the objects of
-// that OSD and its node are read live. The other objects come from the cache, because their number
-// grows with the cluster.
-func ReadFor(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, id int, d *appsv1.Deployment) (*View, error) {
+// ReadFor is Read for the replacement of OSD id, which has the given Deployment. During a recheck, the objects of that OSD
+// and its node are read live. The other objects come from the cache, because their number grows with the cluster.
+func ReadFor(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, id int, deployment *appsv1.Deployment) (*View, error) {
 	var liveFor *plan.SavedState
 	var err error
 	if kube.BypassesCache(ctx) {
-		liveFor, err = plan.ParseSavedState(cmp.Or(d.Annotations[names.ReplacementStateAnnotation], d.Annotations[names.ReplacedAnnotation]), id)
+		liveFor, err = plan.ParseSavedState(cmp.Or(deployment.Annotations[names.ReplacementStateAnnotation], deployment.Annotations[names.ReplacedAnnotation]), id)
 		if err != nil {
 			return nil, err
 		}
 	}
 
-	v, err := read(ctx, r, cl, liveFor)
+	snapshot, err := read(ctx, reader, cl, liveFor)
 	if err != nil {
 		return nil, err
 	}
 	if liveFor != nil {
-		if err := v.readQueue(ctx, r.Live, d, liveFor); err != nil {
+		if err := snapshot.readQueue(ctx, reader.Live, deployment, liveFor); err != nil {
 			return nil, err
 		}
 	}
 
 	// The Deployment that was read first is kept. A patch then fails on its resourceVersion if it has changed during the
 	// later reads.
-	v.Deployments[id] = d
-	v.join(r.Inventory)
-	return v, nil
+	snapshot.Deployments[id] = deployment
+	snapshot.join(reader.Inventory)
+	return snapshot, nil
 }
 
 // read builds a View except for View.OSDs. Objects come from the cache. If liveFor is not nil, the
 // objects of that replacement and its node are then read again from the API server.
-func read(ctx context.Context, r access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
-	v := &View{
+func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liveFor *plan.SavedState) (*View, error) {
+	snapshot := &View{
 		Now: kit.Now(ctx), Namespace: cl.Namespace, Recheck: kube.BypassesCache(ctx), JobSettings: spec.PrepareUser(&cl.Spec),
-		Jobs: map[string]*batchv1.Job{}, cache: r.Cache,
+		Jobs: map[string]*batchv1.Job{}, cache: reader.Cache,
 	}
 
 	var err error
-	if v.Cluster, err = r.Open(ctx, cl); err != nil {
+	snapshot.Cluster, err = reader.Open(ctx, cl)
+	if err != nil {
 		return nil, err
 	}
-	v.Settings = v.Cluster.Settings
-	v.Budget = r.Budget(ctx, cl, v.Cluster.Ceph)
+	snapshot.Settings = snapshot.Cluster.Settings
+	snapshot.Budget = reader.Budget(ctx, cl, snapshot.Cluster.Ceph)
 
 	cachedCtx := AllowCache(ctx)
-	if v.PodInputs, err = rollout.ForNewOSDs(cachedCtx, r.Cache, v.Cluster.Pods); err != nil {
+	snapshot.PodInputs, err = rollout.ForNewOSDs(cachedCtx, reader.Cache, snapshot.Cluster.Pods)
+	if err != nil {
 		return nil, err
 	}
-	if err := v.readObjects(cachedCtx, r.Cache); err != nil {
+	if err := snapshot.readObjects(cachedCtx, reader.Cache); err != nil {
 		return nil, err
 	}
 	if len(cl.Spec.Storage.StorageClassDeviceSets) > 0 {
-		resolver := consumers.Resolver{Live: r.Live, Namespace: cl.Namespace, OperatorNamespace: r.Operator.Namespace}
-		if v.OwnClasses, err = resolver.OwnClasses(cachedCtx, r.Cache); err != nil {
+		resolver := consumers.Resolver{Live: reader.Live, Namespace: cl.Namespace, OperatorNamespace: reader.Operator.Namespace}
+		snapshot.OwnClasses, err = resolver.OwnClasses(cachedCtx, reader.Cache)
+		if err != nil {
 			return nil, err
 		}
 	}
 
 	if liveFor != nil {
-		if err := v.readNode(ctx, r.Live, liveFor); err != nil {
+		if err := snapshot.readNode(ctx, reader.Live, liveFor); err != nil {
 			return nil, err
 		}
 	}
 
 	// Ceph is read last, so that the OSD map shows the effects of every Job that was seen to have finished.
-	v.readOSDMap(ctx)
-	return v, nil
+	snapshot.readOSDMap(ctx)
+	return snapshot, nil
 }
 
 // AllowCache returns a context whose reads come from the cache even during a recheck.
 func AllowCache(ctx context.Context) context.Context { return kube.BypassCache(ctx, false) }
 
-func (v *View) readObjects(ctx context.Context, c client.Reader) error {
-	podList, err := kube.List(ctx, c, &corev1.PodList{}, client.InNamespace(v.Namespace), kube.WithEndedPods{})
+func (v *View) readObjects(ctx context.Context, reader client.Reader) error {
+	podList, err := kube.List(ctx, reader, &corev1.PodList{}, client.InNamespace(v.Namespace), kube.WithEndedPods{})
 	if err != nil {
 		return err
 	}
 	v.Pods = podList.Items
 
-	jobList, err := kube.List(ctx, c, &batchv1.JobList{}, client.InNamespace(v.Namespace))
+	jobList, err := kube.List(ctx, reader, &batchv1.JobList{}, client.InNamespace(v.Namespace))
 	if err != nil {
 		return err
 	}
@@ -199,7 +201,7 @@ func (v *View) readObjects(ctx context.Context, c client.Reader) error {
 		v.Jobs[jobList.Items[i].Name] = &jobList.Items[i]
 	}
 
-	v.Objects, err = inventory.Read(ctx, c, v.Namespace)
+	v.Objects, err = inventory.Read(ctx, reader, v.Namespace)
 	return err
 }
 
@@ -208,8 +210,8 @@ func (v *View) PodsOf(id int) []corev1.Pod {
 	var pods []corev1.Pod
 	label := strconv.Itoa(id)
 	for i := range v.Pods {
-		if p := &v.Pods[i]; p.Labels[names.OSDIDLabel] == label && !kube.PodEnded(p) {
-			pods = append(pods, *p)
+		if pod := &v.Pods[i]; pod.Labels[names.OSDIDLabel] == label && !kube.PodEnded(pod) {
+			pods = append(pods, *pod)
 		}
 	}
 	return pods
@@ -224,21 +226,21 @@ func (v *View) join(parser *inventory.Parser) {
 // readOSDMap reads the OSD map, or sets v.Unreachable. The map of another cluster is refused, because every OSD would
 // seem to have been purged.
 func (v *View) readOSDMap(ctx context.Context) {
-	m, err := cephosd.Recent(ctx, v.Cluster.Recent())
+	osdMap, err := cephosd.Recent(ctx, v.Cluster.Recent())
 	switch {
 	case err != nil:
 		v.Unreachable = err.Error()
-	case m.FSID != v.Cluster.Identity.FSID:
-		v.Unreachable = "the OSD map belongs to cluster " + m.FSID
+	case osdMap.FSID != v.Cluster.Identity.FSID:
+		v.Unreachable = "the OSD map belongs to cluster " + osdMap.FSID
 	default:
-		v.OSDMap = m
+		v.OSDMap = osdMap
 	}
 }
 
 // Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
-func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
+func (v *View) Record(id int, deployment *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	for _, record := range v.OSDs[id].Disks {
-		if record.UUID == uuid && !v.fromOtherNode(record, d) {
+		if record.UUID == uuid && !v.fromOtherNode(record, deployment) {
 			if record.OnPVC() {
 				record = v.withNode(record)
 			}
@@ -247,7 +249,7 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	}
 
 	// The disk may have failed or been pulled, so that no node reports it. A destroyed OSD has no uuid in Ceph to compare.
-	record, ok := reports.OnDeployment(d)
+	record, ok := reports.OnDeployment(deployment)
 	ofOtherOSD := !destroyed && record.UUID != uuid
 	if !ok || record.ID != id || ofOtherOSD {
 		return reports.Record{}, false
@@ -255,26 +257,26 @@ func (v *View) Record(id int, d *appsv1.Deployment, uuid string, destroyed bool)
 	return v.withNode(record), true
 }
 
-// fromOtherNode reports whether r was reported by another node than the one that d is pinned to. Only
+// fromOtherNode reports whether a record was reported by another node than the one that the Deployment is pinned to. Only
 // the osd controller follows a moved disk.
-func (v *View) fromOtherNode(r reports.Record, d *appsv1.Deployment) bool {
-	if d == nil || r.OnPVC() {
+func (v *View) fromOtherNode(record reports.Record, deployment *appsv1.Deployment) bool {
+	if deployment == nil || record.OnPVC() {
 		return false
 	}
-	reporterExists := v.Nodes[r.Node] != nil
-	pinnedHost := spec.HostOf(d)
-	return reporterExists && pinnedHost != "" && pinnedHost != r.Host
+	reporterExists := v.Nodes[record.Node] != nil
+	pinnedHost := spec.HostOf(deployment)
+	return reporterExists && pinnedHost != "" && pinnedHost != record.Host
 }
 
 // AnyRecord is Record, but falls back to Rook's record, which names no disk. An OSD whose disk failed
 // before adoption has no other record, and Rook's is enough to remove the OSD.
-func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
-	if record, ok := v.Record(id, d, uuid, destroyed); ok {
+func (v *View) AnyRecord(id int, deployment *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
+	if record, ok := v.Record(id, deployment, uuid, destroyed); ok {
 		return record, true
 	}
 
-	record, ok := spec.RookRecord(d)
-	host := spec.HostOf(d)
+	record, ok := spec.RookRecord(deployment)
+	host := spec.HostOf(deployment)
 	if !ok || record.UUID != uuid || host == "" {
 		return reports.Record{}, false
 	}
@@ -284,13 +286,13 @@ func (v *View) AnyRecord(id int, d *appsv1.Deployment, uuid string, destroyed bo
 }
 
 // withNode sets the record's node name from its hostname label.
-func (v *View) withNode(r reports.Record) reports.Record {
-	for name, n := range v.Nodes {
-		if r.Host != "" && n.Labels[corev1.LabelHostname] == r.Host {
-			r.Node = name
+func (v *View) withNode(record reports.Record) reports.Record {
+	for name, node := range v.Nodes {
+		if record.Host != "" && node.Labels[corev1.LabelHostname] == record.Host {
+			record.Node = name
 		}
 	}
-	return r
+	return record
 }
 
 // ToClusters maps a Deployment that is Involved to the CephClusters of its namespace.
