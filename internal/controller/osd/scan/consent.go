@@ -53,88 +53,96 @@ type Adoption struct {
 // adoptedFor returns the part of a node's request that withholds disks. It is nil if the node has joined since the
 // adoption, or is selected only by an edit.
 func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
-	node, existed := a.Record.Nodes[n.Name]
+	recorded, existed := a.Record.Nodes[n.Name]
 	original, selected := a.Selections[n.Name]
-	if existed && (selected || node.Scanned) {
-		return &wire.Adopted{Selection: original, Scanned: node.Scanned, Unused: node.Unused}
+	if existed && (selected || recorded.Scanned) {
+		return &wire.Adopted{Selection: original, Scanned: recorded.Scanned, Unused: recorded.Unused}
 	}
 	return nil
 }
 
 // isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
 // that is not blank or could not be read, because either may change without an edit of the spec.
-func isUnused(d wire.Device) bool {
+func isUnused(disk wire.Device) bool {
 	// A missing device node may appear later. But if nothing shows that the device is one of this node's disks,
 	// its record would only withhold every new disk of its size.
-	isDisk := d.Serial != "" || d.WWN != "" || d.Type == device.LVM || d.Type == device.Multipath
-	if d.Reason == wire.NoDeviceNode && !isDisk {
+	isDisk := disk.Serial != "" || disk.WWN != "" || disk.Type == device.LVM || disk.Type == device.Multipath
+	if disk.Reason == wire.NoDeviceNode && !isDisk {
 		return false
 	}
 
 	others := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}
-	return d.Size > 0 && !slices.Contains(others, d.Reason)
+	return disk.Size > 0 && !slices.Contains(others, disk.Reason)
 }
 
 // PlanConsent records the first scan of each adopted node, lists the withheld disks in a condition, and
 // releases them when the user has agreed to that list.
 func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
-	p := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionDisksAwaitConsent}}}
+	plan := kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionDisksAwaitConsent}}}
 	next := observed.Adoption.Record
 	if next.Nodes == nil {
-		return p
+		return plan
 	}
+
 	next.Nodes = maps.Clone(next.Nodes)
 	changed := false
 	var withheld, unlisted withheldDisks
-	for _, n := range observed.Resolved.Nodes {
-		req, hash := requestFor(cl, observed, n)
-		report := observed.Reports[n.Name]
-		if req.Adopted == nil || report.Request != hash || !report.HasDevices {
+	for _, node := range observed.Resolved.Nodes {
+		request, hash := requestFor(cl, observed, node)
+		report := observed.Reports[node.Name]
+		// Only a report that answers the current request is used.
+		if request.Adopted == nil || report.Request != hash || !report.HasDevices {
 			continue
 		}
-		if !req.Adopted.Scanned {
-			next.Nodes[n.Name] = firstScan(next.Nodes[n.Name].Machine, report)
+
+		if !request.Adopted.Scanned {
+			next.Nodes[node.Name] = firstScan(next.Nodes[node.Name].Machine, report)
 			changed = true
 		}
-		for _, d := range report.Unused {
-			wouldBeWritten := d.Foreign == "" || slices.Contains(observed.WipeableFSIDs, d.Foreign)
-			if d.Withheld && wouldBeWritten {
-				withheld = append(withheld, withheldDisk{Device: d, node: n.Name})
-			} else if d.Withheld {
-				unlisted = append(unlisted, withheldDisk{Device: d, node: n.Name})
+
+		for _, disk := range report.Unused {
+			wouldBeWritten := disk.Foreign == "" || slices.Contains(observed.WipeableFSIDs, disk.Foreign)
+			if disk.Withheld && wouldBeWritten {
+				withheld = append(withheld, withheldDisk{Device: disk, node: node.Name})
+			} else if disk.Withheld {
+				unlisted = append(unlisted, withheldDisk{Device: disk, node: node.Name})
 			}
 		}
 	}
+
 	consented := len(withheld) > 0 && cl.Annotations[names.UseDisksAnnotation] == withheld.token()
 	switch {
 	case consented:
-		for _, d := range unlisted {
-			next.Nodes[d.node] = next.Nodes[d.node].stillWithholding(d.Device)
+		for _, disk := range unlisted {
+			next.Nodes[disk.node] = next.Nodes[disk.node].stillWithholding(disk.Device)
 		}
-		for _, d := range withheld {
-			next.Nodes[d.node] = next.Nodes[d.node].afterConsentTo(d.Device)
+		for _, disk := range withheld {
+			next.Nodes[disk.node] = next.Nodes[disk.node].afterConsentTo(disk.Device)
 		}
 		changed = true
-		p.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
+		plan.Events = []kit.Event{{Reason: "DisksReleased", Message: "the annotation " + names.UseDisksAnnotation + " allows the use of " + withheld.String()}}
 	case len(withheld) > 0:
-		p.Conditions[0] = withheld.condition(cl)
+		plan.Conditions[0] = withheld.condition(cl)
 	}
-	if stored := observed.Adoption.Stored; stored == nil {
-		p.Create = []kit.Object{&corev1.ConfigMap{
+
+	stored := observed.Adoption.Stored
+	if stored == nil {
+		plan.Create = []kit.Object{&corev1.ConfigMap{
 			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 			ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: AdoptionRecord.Name(), OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner}},
 			Data:       AdoptionRecord.Data(next),
 		}}
 	} else if changed {
-		p.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) { cm.Data = AdoptionRecord.Data(next) })}
+		plan.Do = []kit.Action{kit.Edit("recording the disks that need consent", stored, func(cm *corev1.ConfigMap) { cm.Data = AdoptionRecord.Data(next) })}
 	}
-	return p
+	return plan
 }
 
 func firstScan(machine string, report Report) AdoptedNode {
 	node := AdoptedNode{Machine: machine, Scanned: true}
-	for _, d := range report.Unused {
-		if disk := unusedDisk(d); !slices.Contains(node.Unused, disk) {
+	for _, unused := range report.Unused {
+		disk := unusedDisk(unused)
+		if !slices.Contains(node.Unused, disk) {
 			node.Unused = append(node.Unused, disk)
 		}
 	}
@@ -185,15 +193,15 @@ func (list withheldDisks) token() string {
 // String names the first few disks, beginning with those that hold data.
 func (list withheldDisks) String() string {
 	var foreign, blank []string
-	for _, d := range list {
-		text := fmt.Sprintf("%.100s on %s", d.Path, d.node)
-		if d.Serial != "" {
-			text += fmt.Sprintf(" with serial %.64s", d.Serial)
+	for _, disk := range list {
+		text := fmt.Sprintf("%.100s on %s", disk.Path, disk.node)
+		if disk.Serial != "" {
+			text += fmt.Sprintf(" with serial %.64s", disk.Serial)
 		}
-		if d.Foreign == "" {
+		if disk.Foreign == "" {
 			blank = append(blank, text)
 		} else {
-			foreign = append(foreign, fmt.Sprintf("%s, WIPING an OSD of cluster %.36s", text, d.Foreign))
+			foreign = append(foreign, fmt.Sprintf("%s, WIPING an OSD of cluster %.36s", text, disk.Foreign))
 		}
 	}
 	return kit.FewOf(append(foreign, blank...), "; ")

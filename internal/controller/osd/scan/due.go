@@ -9,10 +9,10 @@ import (
 // OSDs, or as replacements.
 func Due(cl *cephv1.CephCluster, observed Observed) []string {
 	var due []string
-	for _, n := range Starting(cl, observed) {
-		replaces := len(observed.Slots[n.Name]) > 0 || cl.Spec.Storage.ReplaceSwappedDisks
-		if len(n.Selection.Named) == 0 || replaces {
-			due = append(due, n.Name)
+	for _, node := range Starting(cl, observed) {
+		replaces := len(observed.Slots[node.Name]) > 0 || cl.Spec.Storage.ReplaceSwappedDisks
+		if len(node.Selection.Named) == 0 || replaces {
+			due = append(due, node.Name)
 		}
 	}
 	return due
@@ -21,13 +21,15 @@ func Due(cl *cephv1.CephCluster, observed Observed) []string {
 // Starting returns the nodes that are about to get a prepare Job.
 func Starting(cl *cephv1.CephCluster, observed Observed) []selection.Node {
 	var starting []selection.Node
-	for _, n := range observed.Resolved.Nodes {
-		if observed.Jobs[n.Name] != nil || observed.Resolved.Waiting[n.Name] != "" {
+	for _, node := range observed.Resolved.Nodes {
+		if observed.Jobs[node.Name] != nil || observed.Resolved.Waiting[node.Name] != "" {
 			continue
 		}
-		report := observed.Reports[n.Name]
-		if _, hash := requestFor(cl, observed, n); report.Request != hash || report.State != "completed" {
-			starting = append(starting, n)
+
+		report := observed.Reports[node.Name]
+		_, hash := requestFor(cl, observed, node)
+		if report.Request != hash || report.State != "completed" {
+			starting = append(starting, node)
 		}
 	}
 	return starting

@@ -27,154 +27,168 @@ const (
 	nodeDone nodeState = iota
 	nodeBusy
 	nodeBroken
-	// nodeMissingDevices: provisioned, except for devices in the spec that do not exist.
+	// nodeMissingDevices means that the node is provisioned, except for devices in the spec that do not exist.
 	nodeMissingDevices
-	// nodeUnavailable: needs a device scan but cannot accept pods.
+	// nodeUnavailable means that the node needs a device scan but cannot accept pods.
 	nodeUnavailable
 )
 
-// planNode decides what happens to one node: nothing, a new Job, or a wait. The text may have a remedy, so what it quotes
-// from the node goes through WithHint.
-func planNode(cl *cephv1.CephCluster, observed Observed, n selection.Node, p *kit.Plan) (nodeState, string, error) {
-	req, hash := requestFor(cl, observed, n)
-	rep := observed.Reports[n.Name]
-	job := observed.Jobs[n.Name]
-	completed := rep.Request == hash && rep.State == "completed"
-	failed := rep.Request == hash && rep.State == "failed"
+// planNode decides what happens to one node: nothing, a new Job, or a wait. The returned message may contain a remedy, so
+// any text from the node goes through WithHint.
+func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, string, error) {
+	request, hash := requestFor(cl, observed, node)
+	report := observed.Reports[node.Name]
+	job := observed.Jobs[node.Name]
+	completed := report.Request == hash && report.State == "completed"
+	failed := report.Request == hash && report.State == "failed"
 	_, succeeded, ended := kube.JobEnd(job)
 	running := job != nil && !ended
+
 	switch {
 	case completed && !running:
-		state, why := evaluateCompletedScan(cl, observed, n, req)
+		state, why := evaluateCompletedScan(cl, observed, node, request)
 		return state, cephv1.WithHint(why, ""), nil
-	case !running && observed.Preparing[n.Host]:
+	case !running && observed.Preparing[node.Host]:
 		return nodeBusy, "a new disk of an OSD is being prepared", nil
 	case job == nil:
-		return startPrepareJob(cl, observed, n, req, p)
-	case running && rep.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, req):
+		return startPrepareJob(cl, observed, node, request, plan)
+	case running && report.Request != job.Labels[names.RequestLabel] && wipeWithdrawn(job, request):
 		// The Job has not reported yet, so deleting it interrupts no OSD creation: a Job wipes before its
 		// first report, and creates OSDs only after it.
-		p.Delete = append(p.Delete, jobs.Ref(job))
+		plan.Delete = append(plan.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
 	}
+
 	retry := retryAfter
-	if succeeded && rep.State == "" { // someone has deleted the report
+	if succeeded && report.State == "" { // someone has deleted the report
 		retry = reportDelay
-		p.Next = reportDelay
+		plan.Next = reportDelay
 	}
-	run := jobs.Evaluate(job.Name, job, observed.Pods[n.Name], observed.Now, jobs.Policy{
+
+	run := jobs.Evaluate(job.Name, job, observed.Pods[node.Name], observed.Now, jobs.Policy{
 		Retry: retry, NoResult: true, OtherRequest: job.Labels[names.RequestLabel] != hash,
 		OtherSettings: spec.PrepareUser(&cl.Spec).ChangedSince(observed.Cluster, job),
 	})
+
 	switch {
 	case run.Delete != nil:
-		p.Delete = append(p.Delete, run.Delete)
+		plan.Delete = append(plan.Delete, run.Delete)
 		return nodeBusy, "its earlier prepare Job is being deleted", nil
 	case run.Sidecar != "" && completed:
-		p.Delete = append(p.Delete, jobs.Ref(job))
+		plan.Delete = append(plan.Delete, jobs.Ref(job))
 		return nodeBusy, "its prepare Job is done, and is being deleted to stop container " + run.Sidecar, nil
 	case run.State == jobs.Failed:
-		return nodeBroken, cephv1.WithHint(describeFailedJob(rep, job, completed || failed), ""), nil
-	case observed.Resolved.Waiting[n.Name] != "":
-		return nodeUnavailable, observed.Resolved.Waiting[n.Name], nil
+		return nodeBroken, cephv1.WithHint(describeFailedJob(report, job, completed || failed), ""), nil
+	case observed.Resolved.Waiting[node.Name] != "":
+		return nodeUnavailable, observed.Resolved.Waiting[node.Name], nil
 	case run.Stuck:
 		return nodeBroken, run.Problem, nil
-	case rep.Lingering(job) != "":
-		return nodeBusy, cephv1.WithHint(rep.Lingering(job), spec.StalledRemedy), nil
+	case report.Lingering(job) != "":
+		return nodeBusy, cephv1.WithHint(report.Lingering(job), spec.StalledRemedy), nil
 	}
 	return nodeBusy, describeRunningJob(job, hash, observed.Now), nil
 }
 
 // evaluateCompletedScan evaluates the report of a scan that has answered the current request.
-func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision) (nodeState, string) {
-	rep := observed.Reports[n.Name]
-	if n.Refused != "" && rep.Unselected {
-		return nodeBroken, "no OSD is created: " + n.Refused
+func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision) (nodeState, string) {
+	report := observed.Reports[node.Name]
+	if node.Refused != "" && report.Unselected {
+		return nodeBroken, "no OSD is created: " + node.Refused
 	}
-	if devices := withoutPulledDisks(rep.Missing, observed.Slots[n.Name]); len(devices) > 0 {
+
+	if devices := withoutPulledDisks(report.Missing, observed.Slots[node.Name]); len(devices) > 0 {
 		field := "spec.storage.devices"
-		if n.Index >= 0 && len(cl.Spec.Storage.Nodes[n.Index].Devices) > 0 {
-			field = fmt.Sprintf("spec.storage.nodes[%d].devices", n.Index)
+		if node.Index >= 0 && len(cl.Spec.Storage.Nodes[node.Index].Devices) > 0 {
+			field = fmt.Sprintf("spec.storage.nodes[%d].devices", node.Index)
 		}
 		return nodeMissingDevices, field + ": the node has no device " + strings.Join(devices, ", ")
 	}
-	if len(req.Wipe) > 0 {
-		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+
+	if len(request.Wipe) > 0 {
+		// The wipe is not retried, because a retry could catch the OSDs of a running cluster while they restart.
 		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, "+
-			"or retry with a new value of the annotation %s", strings.Join(rep.Problems, "; "), names.RescanAnnotation)
+			"or retry with a new value of the annotation %s", strings.Join(report.Problems, "; "), names.RescanAnnotation)
 	}
 	return nodeDone, ""
 }
 
 // startPrepareJob creates a node's Job unless something prevents it.
-func startPrepareJob(cl *cephv1.CephCluster, observed Observed, n selection.Node, req wire.Provision, p *kit.Plan) (nodeState, string, error) {
-	if unavailable := observed.Resolved.Waiting[n.Name]; unavailable != "" {
+func startPrepareJob(cl *cephv1.CephCluster, observed Observed, node selection.Node, request wire.Provision, plan *kit.Plan) (nodeState, string, error) {
+	if unavailable := observed.Resolved.Waiting[node.Name]; unavailable != "" {
 		return nodeUnavailable, unavailable, nil
 	}
-	if why := observed.UnknownSlots[n.Host]; why != "" {
-		p.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
+	if why := observed.UnknownSlots[node.Host]; why != "" {
+		plan.Next = 2 * time.Second // poll: destroying an OSD triggers no watch event
 		return nodeBusy, why, nil
 	}
-	if other := observed.DiskWriters[n.Host]; other != "" {
-		p.Next = 2 * time.Second // poll: not all pods that write to disks are watched
+	if other := observed.DiskWriters[node.Host]; other != "" {
+		plan.Next = 2 * time.Second // poll: not all pods that write to disks are watched
 		return nodeBusy, other + " is using its disks", nil
 	}
+
 	user := spec.PrepareUser(&cl.Spec)
-	j, err := spec.Job(observed.Cluster, spec.Prepare{Node: n.Name, Host: n.Host, Request: req, User: user})
+	job, err := spec.Job(observed.Cluster, spec.Prepare{Node: node.Name, Host: node.Host, Request: request, User: user})
 	if err != nil {
-		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", n.Name, err)
+		return nodeBroken, "", fmt.Errorf("building the prepare Job of node %s: %w", node.Name, err)
 	}
-	if !observed.OSDHosts[n.Host] {
-		p.Create = append(p.Create, j)
+
+	// On a host with OSDs, a slot may have become free since the cache was read. The scan could then turn the replacement
+	// disk into a new OSD, so the slots are checked live first.
+	if !observed.OSDHosts[node.Host] {
+		plan.Create = append(plan.Create, job)
 		return nodeBusy, "its prepare Job is starting", nil
 	}
-	check := AllSlotsKnown{Host: n.Host, Known: IDs(req.Pending), Unlabelled: observed.Unlabelled[n.Host]}
-	p.Do = append(p.Do, kit.Confirmed{Check: check, Then: kit.Create{Object: j}})
+	check := AllSlotsKnown{Host: node.Host, Known: IDs(request.Pending), Unlabelled: observed.Unlabelled[node.Host]}
+	plan.Do = append(plan.Do, kit.Confirmed{Check: check, Then: kit.Create{Object: job}})
 	return nodeBusy, "its prepare Job is starting", nil
 }
 
 // requestFor returns the request of a node's Job, and the hash whose change causes a new scan.
-func requestFor(cl *cephv1.CephCluster, observed Observed, n selection.Node) (wire.Provision, string) {
-	req := wire.Provision{
-		Namespace: cl.Namespace, Node: n.Name, ConfigMap: spec.StatusMap(n.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
-		Selection: n.Selection, AllowLoop: observed.AllowLoop, Pending: observed.Slots[n.Name], Volumes: observed.Volumes[n.Name],
-		Occupants: observed.Occupants[n.Name],
+func requestFor(cl *cephv1.CephCluster, observed Observed, node selection.Node) (wire.Provision, string) {
+	request := wire.Provision{
+		Namespace: cl.Namespace, Node: node.Name, ConfigMap: spec.StatusMap(node.Name), FSID: observed.Cluster.FSID, MonHost: observed.MonHost,
+		Selection: node.Selection, AllowLoop: observed.AllowLoop, Pending: observed.Slots[node.Name], Volumes: observed.Volumes[node.Name],
+		Occupants: observed.Occupants[node.Name],
 	}
 	for _, fsid := range observed.WipeableFSIDs {
-		if slices.Contains(observed.Reports[n.Name].Foreign, fsid) {
-			req.Wipe = append(req.Wipe, fsid)
+		if slices.Contains(observed.Reports[node.Name].Foreign, fsid) {
+			request.Wipe = append(request.Wipe, fsid)
 		}
 	}
+
 	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
 	// CephCluster was recreated: the disks may have changed in between.
-	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[n.Name] + n.Machine + "/" + string(cl.UID)
+	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[node.Name] + node.Machine + "/" + string(cl.UID)
 	var triggers Triggers
-	if len(req.Pending) > 0 {
-		triggers = observed.Triggers[n.Name]
+	if len(request.Pending) > 0 {
+		triggers = observed.Triggers[node.Name]
 		reason += triggers.String()
 	} else if cl.Spec.Storage.ReplaceSwappedDisks {
-		triggers.After = observed.Triggers[n.Name].After
+		triggers.After = observed.Triggers[node.Name].After
 		reason += triggers.After
 	}
-	restart := max(observed.Restarts[n.Name], lastRestart(observed, n))
+
+	restart := max(observed.Restarts[node.Name], lastRestart(observed, node))
 	if restart > 0 {
 		reason += "/" + strconv.FormatInt(restart, 10)
 	}
-	if consents := observed.Adoption.Record.Nodes[n.Name].Consents; consents > 0 {
+	if consents := observed.Adoption.Record.Nodes[node.Name].Consents; consents > 0 {
 		reason += "/consent " + strconv.Itoa(consents)
 	}
-	hashed := req
-	hashed.Pending = reports.ScanInput(req.Pending)
+
+	hashed := request
+	hashed.Pending = reports.ScanInput(request.Pending)
 	hash := spec.RequestHash(hashed, reason)
-	req.Adopted = observed.Adoption.adoptedFor(n) // not hashed: recording the result of a scan must not cause another
-	req.Labels = map[string]string{
-		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(n.Name),
+
+	request.Adopted = observed.Adoption.adoptedFor(node) // not hashed: recording the result of a scan must not cause another
+	request.Labels = map[string]string{
+		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(node.Name),
 	}
 	if restart > 0 {
-		req.Labels[names.AfterRestartLabel] = strconv.FormatInt(restart, 10)
+		request.Labels[names.AfterRestartLabel] = strconv.FormatInt(restart, 10)
 	}
-	triggers.label(req)
-	return req, hash
+	triggers.label(request)
+	return request, hash
 }
 
 // describeRunningJob describes a running Job. hash is that of the current request.
@@ -190,14 +204,14 @@ func describeRunningJob(job *batchv1.Job, hash string, now time.Time) string {
 	return "scanning devices"
 }
 
-// describeFailedJob describes a failed Job. answered is true if rep is that Job's report.
-func describeFailedJob(rep Report, job *batchv1.Job, answered bool) string {
-	why := rep.Message
+// describeFailedJob describes a failed Job. answered is true if report comes from that Job.
+func describeFailedJob(report Report, job *batchv1.Job, answered bool) string {
+	why := report.Message
 	if !answered || why == "" {
 		why = "its prepare Job has failed without a report (Job " + job.Name + ")"
 	}
-	if len(rep.Problems) > 0 {
-		why += ": " + strings.Join(rep.Problems, "; ")
+	if len(report.Problems) > 0 {
+		why += ": " + strings.Join(report.Problems, "; ")
 	}
 	return why
 }

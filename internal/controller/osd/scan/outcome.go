@@ -23,7 +23,7 @@ type outcome struct {
 	lacksDevice, scanFailed bool
 	// successors has the links of the disks that hold an OSD and are not named, on the nodes that lack a device.
 	successors []string
-	// remedy is that of one of the messages, such as for a Job that does not run, or "".
+	// remedy is the remedy of one of the messages, such as for a Job that does not run, or "".
 	remedy string
 }
 
@@ -72,6 +72,7 @@ func (o outcome) join(messages []string) string {
 			nodes[text] = append(nodes[text], node)
 		}
 	}
+
 	for i, text := range texts {
 		texts[i] = strings.TrimPrefix(kit.Few(nodes[text])+": "+text, ": ")
 	}
@@ -81,30 +82,32 @@ func (o outcome) join(messages []string) string {
 // summarize sets the plan's wait from the state of all nodes. If only named devices or nodes are
 // missing, it uses spec.ReasonDeviceMissing or spec.ReasonNodeUnavailable, which signal that everything
 // else has been provisioned.
-func summarize(cl *cephv1.CephCluster, observed Observed, o outcome, p *kit.Plan) {
-	hint := o.hint(cl)
-	blocked := len(o.busy) == 0
-	missing := slices.Sorted(slices.Values(slices.Concat(o.missingDevices, o.unavailable)))
-	inProgress := len(o.busy) > 0 || len(o.swaps) > 0
+func summarize(cl *cephv1.CephCluster, observed Observed, results outcome, plan *kit.Plan) {
+	hint := results.hint(cl)
+	blocked := len(results.busy) == 0
+	missing := slices.Sorted(slices.Values(slices.Concat(results.missingDevices, results.unavailable)))
+	inProgress := len(results.busy) > 0 || len(results.swaps) > 0
+
+	// The order of the cases matters: the two reasons for missing devices and nodes apply only if nothing is broken or in progress.
 	switch {
-	case len(o.broken) > 0, len(missing) > 0 && inProgress:
-		all := slices.Sorted(slices.Values(slices.Concat(o.broken, missing, o.swaps)))
-		if len(o.busy) > 0 {
-			all = append(all, "in progress: "+o.join(o.busy))
+	case len(results.broken) > 0, len(missing) > 0 && inProgress:
+		all := slices.Sorted(slices.Values(slices.Concat(results.broken, missing, results.swaps)))
+		if len(results.busy) > 0 {
+			all = append(all, "in progress: "+results.join(results.busy))
 		}
-		p.Await(o.wait("StorageProblem", all, blocked, time.Minute, hint))
-	case len(o.missingDevices) > 0:
-		p.Await(o.wait(spec.ReasonDeviceMissing, missing, true, time.Minute, hint))
-	case len(o.unavailable) > 0:
-		p.Await(o.wait(spec.ReasonNodeUnavailable, missing, true, time.Minute, hint))
-	case len(o.swaps) > 0:
-		slices.Sort(o.swaps)
-		p.Wait = o.wait("ReplacingDisks", o.swaps, blocked, time.Minute,
+		plan.Await(results.wait("StorageProblem", all, blocked, time.Minute, hint))
+	case len(results.missingDevices) > 0:
+		plan.Await(results.wait(spec.ReasonDeviceMissing, missing, true, time.Minute, hint))
+	case len(results.unavailable) > 0:
+		plan.Await(results.wait(spec.ReasonNodeUnavailable, missing, true, time.Minute, hint))
+	case len(results.swaps) > 0:
+		slices.Sort(results.swaps)
+		plan.Wait = results.wait("ReplacingDisks", results.swaps, blocked, time.Minute,
 			"run kubectl castellan -n "+cl.Namespace+" osd replace status")
-	case len(o.busy) > 0:
-		p.Await(o.wait(spec.ReasonPreparing, o.busy, false, 30*time.Second, ""))
+	case len(results.busy) > 0:
+		plan.Await(results.wait(spec.ReasonPreparing, results.busy, false, 30*time.Second, ""))
 	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:
-		p.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute,
+		plan.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute,
 			Hint: "set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label"})
 	}
 }

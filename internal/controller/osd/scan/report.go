@@ -48,47 +48,54 @@ func ReadReport(cm *corev1.ConfigMap) Report {
 		Status  string `json:"status"`
 		Message string `json:"message"`
 	}
-	r := Report{Request: cm.Labels[names.RequestLabel], Name: cm.Name, Labels: cm.Labels}
+
+	report := Report{Request: cm.Labels[names.RequestLabel], Name: cm.Name, Labels: cm.Labels}
 	if err := json.Unmarshal([]byte(cm.Data["status"]), &status); err != nil {
-		r.Message = "its report cannot be read: " + err.Error()
-		return r
+		report.Message = "its report cannot be read: " + err.Error()
+		return report
 	}
-	r.State = status.Status
-	r.Message = status.Message
+	report.State = status.Status
+	report.Message = status.Message
+
 	if devices, err := reports.Devices(cm); err == nil {
-		r.HasDevices = len(devices) > 0 || r.State == "completed"
-		for _, d := range devices {
+		report.HasDevices = len(devices) > 0 || report.State == "completed"
+		for _, disk := range devices {
 			// Every node has a system disk that is not selected, and that no selection would take.
-			holdsOtherData := d.Probed != "" && d.Reason != wire.ForeignOSD
-			if d.Size >= device.MinSize && slices.Contains(selectable, d.Reason) && !holdsOtherData {
-				r.Unselected = true
+			holdsOtherData := disk.Probed != "" && disk.Reason != wire.ForeignOSD
+			if disk.Size >= device.MinSize && slices.Contains(selectable, disk.Reason) && !holdsOtherData {
+				report.Unselected = true
 			}
-			if isUnused(d) {
-				r.Unused = append(r.Unused, d)
+
+			if isUnused(disk) {
+				report.Unused = append(report.Unused, disk)
 			}
-			if d.Foreign != "" && !d.Withheld {
-				r.Foreign = append(r.Foreign, d.Foreign)
+			if disk.Foreign != "" && !disk.Withheld {
+				report.Foreign = append(report.Foreign, disk.Foreign)
 			}
-			if d.Reason == wire.InUse && !d.Named && d.Type != device.LVM && d.Type != device.Crypt && d.ByID != "" {
-				r.UnnamedOSDs = append(r.UnnamedOSDs, d.ByID)
+			isMapped := disk.Type == device.LVM || disk.Type == device.Crypt
+			if disk.Reason == wire.InUse && !disk.Named && !isMapped && disk.ByID != "" {
+				report.UnnamedOSDs = append(report.UnnamedOSDs, disk.ByID)
 			}
-			if d.Reason == wire.NoSuchDevice {
-				r.Missing = append(r.Missing, d.Path)
+			if disk.Reason == wire.NoSuchDevice {
+				report.Missing = append(report.Missing, disk.Path)
 			}
 		}
 	}
-	if err := json.Unmarshal([]byte(cm.Data["problems"]), &r.Problems); err != nil {
-		r.Problems = []string{"its list of problems cannot be read: " + err.Error()}
+
+	if err := json.Unmarshal([]byte(cm.Data["problems"]), &report.Problems); err != nil {
+		report.Problems = []string{"its list of problems cannot be read: " + err.Error()}
 	}
-	return r
+	return report
 }
 
 // Lingering describes a prepare Job that has reported a failure or a problem and has not ended, or
 // returns "". A pod cannot end while one of its reads waits for a disk.
 func (r Report) Lingering(job *batchv1.Job) string {
-	if _, _, ended := kube.JobEnd(job); job == nil || ended || r.Request != job.Labels[names.RequestLabel] {
+	_, _, ended := kube.JobEnd(job)
+	if job == nil || ended || r.Request != job.Labels[names.RequestLabel] {
 		return ""
 	}
+
 	reported := r.Problems
 	if r.State == "failed" {
 		reported = append([]string{r.Message}, reported...)

@@ -14,10 +14,11 @@ import (
 // Outstanding returns the requests that nodes have yet to complete. It is for dry runs: Plan may first
 // have to delete a node's earlier Job.
 func Outstanding(cl *cephv1.CephCluster, observed Observed) (requests []wire.Provision) {
-	for _, n := range observed.Resolved.Nodes {
-		req, hash := requestFor(cl, observed, n)
-		if report := observed.Reports[n.Name]; report.Request != hash || report.State != "completed" {
-			requests = append(requests, req)
+	for _, node := range observed.Resolved.Nodes {
+		request, hash := requestFor(cl, observed, node)
+		report := observed.Reports[node.Name]
+		if report.Request != hash || report.State != "completed" {
+			requests = append(requests, request)
 		}
 	}
 	return requests
@@ -25,11 +26,11 @@ func Outstanding(cl *cephv1.CephCluster, observed Observed) (requests []wire.Pro
 
 // RequestOf returns the request of a node's prepare Job. It is empty for any other Job.
 func RequestOf(job *batchv1.Job) wire.Provision {
-	for _, c := range job.Spec.Template.Spec.Containers {
-		for _, e := range c.Env {
-			var req wire.Provision
-			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
-				return req
+	for _, container := range job.Spec.Template.Spec.Containers {
+		for _, env := range container.Env {
+			var request wire.Provision
+			if env.Name == wire.Env && wire.Decode(env.Value, &request) == nil {
+				return request
 			}
 		}
 	}
@@ -38,10 +39,10 @@ func RequestOf(job *batchv1.Job) wire.Provision {
 
 // wipeWithdrawn reports whether a Job may wipe disks that the current request spares.
 func wipeWithdrawn(job *batchv1.Job, current wire.Provision) bool {
-	req := RequestOf(job)
+	request := RequestOf(job)
 	sameRequest := job.Labels[names.RequestLabel] == current.Labels[names.RequestLabel]
-	if len(req.Wipe) == 0 || sameRequest {
+	if len(request.Wipe) == 0 || sameRequest {
 		return false
 	}
-	return !slices.Equal(req.Wipe, current.Wipe) || !reflect.DeepEqual(req.Selection, current.Selection)
+	return !slices.Equal(request.Wipe, current.Wipe) || !reflect.DeepEqual(request.Selection, current.Selection)
 }

@@ -22,44 +22,48 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 	room := maxRestartScans
 	for _, job := range observed.Jobs {
 		// A Job that hangs delays no other node for long.
-		if _, _, ended := kube.JobEnd(job); !ended && observed.Now.Sub(job.CreationTimestamp.Time) < slowScanThreshold {
+		_, _, ended := kube.JobEnd(job)
+		if !ended && observed.Now.Sub(job.CreationTimestamp.Time) < slowScanThreshold {
 			room--
 		}
 	}
-	for _, n := range observed.Resolved.Nodes {
-		job := observed.Jobs[n.Name]
-		report := observed.Reports[n.Name]
+
+	for _, node := range observed.Resolved.Nodes {
+		job := observed.Jobs[node.Name]
+		report := observed.Reports[node.Name]
 		_, _, ended := kube.JobEnd(job)
 		running := job != nil && !ended
-		if running || lastRestart(observed, n) >= created {
+		if running || lastRestart(observed, node) >= created {
 			continue
 		}
-		req, hash := requestFor(cl, observed, n)
+
+		// A node that is scanned for another reason does not count against the limit.
+		request, hash := requestFor(cl, observed, node)
 		jobHasRequest := job != nil && job.Labels[names.RequestLabel] == hash
 		scannedAnyway := report.Request != hash && !jobHasRequest
 		if !scannedAnyway {
-			if room <= 0 || !mayRescanOnRestart(observed, n, req) {
+			if room <= 0 || !mayRescanOnRestart(observed, node, request) {
 				continue
 			}
 			room--
 		}
-		restarts[n.Name] = created
+		restarts[node.Name] = created
 	}
 	return restarts
 }
 
 // mayRescanOnRestart reports whether an operator restart may repeat a node's request. Only the user repeats
 // a wipe, and a replacement has its own scans.
-func mayRescanOnRestart(observed Observed, n selection.Node, req wire.Provision) bool {
-	replacing := osdsBeingReplaced(observed, n) != "" || observed.UnknownSlots[n.Host] != ""
-	acceptsPods := observed.Resolved.Waiting[n.Name] == ""
-	return len(req.Wipe) == 0 && !replacing && acceptsPods
+func mayRescanOnRestart(observed Observed, node selection.Node, request wire.Provision) bool {
+	replacing := osdsBeingReplaced(observed, node) != "" || observed.UnknownSlots[node.Host] != ""
+	acceptsPods := observed.Resolved.Waiting[node.Name] == ""
+	return len(request.Wipe) == 0 && !replacing && acceptsPods
 }
 
 // lastRestart returns the latest names.AfterRestartLabel of a node's Job and report, or 0.
-func lastRestart(observed Observed, n selection.Node) int64 {
-	last, _ := strconv.ParseInt(observed.Reports[n.Name].Labels[names.AfterRestartLabel], 10, 64)
-	if job := observed.Jobs[n.Name]; job != nil {
+func lastRestart(observed Observed, node selection.Node) int64 {
+	last, _ := strconv.ParseInt(observed.Reports[node.Name].Labels[names.AfterRestartLabel], 10, 64)
+	if job := observed.Jobs[node.Name]; job != nil {
 		requested, _ := strconv.ParseInt(job.Labels[names.AfterRestartLabel], 10, 64)
 		return max(last, requested)
 	}

@@ -87,59 +87,65 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Unreachable != "" {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "OSDs wait for the mons: " + observed.Unreachable, For: time.Second}}
 	}
-	p := kit.Plan{Delete: slices.Clone(observed.Leftovers)}
+
+	plan := kit.Plan{Delete: slices.Clone(observed.Leftovers)}
 	if !observed.HasBootstrapKey {
-		p.Apply, p.Do = cephx.Plan(observed.Cluster, observed.Users, []cephx.User{spec.Bootstrap()})
-		return p
+		plan.Apply, plan.Do = cephx.Plan(observed.Cluster, observed.Users, []cephx.User{spec.Bootstrap()})
+		return plan
 	}
-	o := outcome{nodeOf: map[string]string{}}
-	for _, n := range observed.Resolved.Nodes {
-		state, why, err := planNode(cl, observed, n, &p)
+
+	results := outcome{nodeOf: map[string]string{}}
+	for _, node := range observed.Resolved.Nodes {
+		state, why, err := planNode(cl, observed, node, &plan)
 		if err != nil {
-			p.Err = err
-			return p
+			plan.Err = err
+			return plan
 		}
-		o.remedy = cmp.Or(o.remedy, cephv1.HintOf(why))
-		replacing := osdsBeingReplaced(observed, n)
+
+		results.remedy = cmp.Or(results.remedy, cephv1.HintOf(why))
+		replacing := osdsBeingReplaced(observed, node)
 		hasProblem := state == nodeBroken || state == nodeMissingDevices || state == nodeUnavailable
 		switch {
 		case state == nodeBusy && replacing != "":
-			p.Next = cmp.Or(p.Next, 30*time.Second) // the replacement's condition reports the blocker
+			plan.Next = cmp.Or(plan.Next, 30*time.Second) // the replacement's condition reports the blocker
 		case state == nodeBusy:
-			o.add(&o.busy, n.Name, why)
+			results.add(&results.busy, node.Name, why)
 		case hasProblem && replacing != "":
-			o.add(&o.swaps, n.Name, "while scanning for the new disk of "+replacing+": "+why)
+			results.add(&results.swaps, node.Name, "while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
-			o.add(&o.broken, n.Name, why)
-			if _, succeeded, ended := kube.JobEnd(observed.Jobs[n.Name]); ended && !succeeded {
-				o.scanFailed = true
+			results.add(&results.broken, node.Name, why)
+			if _, succeeded, ended := kube.JobEnd(observed.Jobs[node.Name]); ended && !succeeded {
+				results.scanFailed = true
 			}
 		case state == nodeMissingDevices:
-			o.add(&o.missingDevices, n.Name, why)
-			o.lacksDevice = true
-			o.successors = append(o.successors, observed.Reports[n.Name].UnnamedOSDs...)
+			results.add(&results.missingDevices, node.Name, why)
+			results.lacksDevice = true
+			results.successors = append(results.successors, observed.Reports[node.Name].UnnamedOSDs...)
 		case state == nodeUnavailable:
-			o.add(&o.unavailable, n.Name, "device scan postponed until the node accepts pods: "+why)
+			results.add(&results.unavailable, node.Name, "device scan postponed until the node accepts pods: "+why)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(observed.Unscanned)) {
 		osds := osdsBeingReplaced(observed, selection.Node{Name: name})
-		o.add(&o.broken, name, "it is not scanned for the new disk of "+osds+" as long as "+observed.Unscanned[name])
+		results.add(&results.broken, name, "it is not scanned for the new disk of "+osds+" as long as "+observed.Unscanned[name])
 	}
-	for _, pr := range observed.Resolved.Problems {
-		o.broken = append(o.broken, pr.Field+": "+pr.Message)
-		o.remedy = cmp.Or(cephv1.HintOf(pr.Message), o.remedy)
+	for _, problem := range observed.Resolved.Problems {
+		results.broken = append(results.broken, problem.Field+": "+problem.Message)
+		results.remedy = cmp.Or(cephv1.HintOf(problem.Message), results.remedy)
 	}
+
 	sets := deviceset.Plan(cl, observed.Sets)
-	if len(p.Do) > 0 && len(sets.Do) > 0 {
-		p.Do = []kit.Action{kit.Each(append(p.Do, sets.Do...))}
+	if len(plan.Do) > 0 && len(sets.Do) > 0 {
+		plan.Do = []kit.Action{kit.Each(append(plan.Do, sets.Do...))}
 		sets.Do = nil // a node that has to wait delays no PVC
 	}
-	p = kit.Join(p, sets.Plan)
-	o.remedy = cmp.Or(o.remedy, sets.Remedy)
-	o.busy = append(o.busy, sets.Busy...)
-	o.broken = append(o.broken, sets.Broken...)
-	o.missingDevices = append(o.missingDevices, sets.Pending...)
-	summarize(cl, observed, o, &p)
-	return p
+	plan = kit.Join(plan, sets.Plan)
+
+	results.remedy = cmp.Or(results.remedy, sets.Remedy)
+	results.busy = append(results.busy, sets.Busy...)
+	results.broken = append(results.broken, sets.Broken...)
+	results.missingDevices = append(results.missingDevices, sets.Pending...)
+	summarize(cl, observed, results, &plan)
+	return plan
 }

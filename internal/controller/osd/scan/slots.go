@@ -28,13 +28,15 @@ func Unscanned(resolver *selection.Resolver, nodes []corev1.Node, slots map[stri
 
 // osdsBeingReplaced names the node's OSDs whose disks are being replaced, or returns "". Disk problems
 // during a replacement are not provisioning failures.
-func osdsBeingReplaced(observed Observed, n selection.Node) string {
+func osdsBeingReplaced(observed Observed, node selection.Node) string {
 	var ids []string
-	for _, s := range observed.Slots[n.Name] {
-		ids = append(ids, fmt.Sprintf("osd.%d", s.OSD))
+	for _, slot := range observed.Slots[node.Name] {
+		ids = append(ids, fmt.Sprintf("osd.%d", slot.OSD))
 	}
+
 	// The device scan that follows a replacement counts as part of it.
-	if len(ids) == 0 && (observed.Preparing[n.Host] || observed.Reports[n.Name].Labels[names.PendingReplacementsLabel] != "") {
+	scanBelongsToReplacement := observed.Preparing[node.Host] || observed.Reports[node.Name].Labels[names.PendingReplacementsLabel] != ""
+	if len(ids) == 0 && scanBelongsToReplacement {
 		return "an OSD"
 	}
 	return strings.Join(ids, ", ")
@@ -43,12 +45,12 @@ func osdsBeingReplaced(observed Observed, n selection.Node) string {
 // withoutPulledDisks filters the disks pulled for a replacement out of a list of missing devices.
 func withoutPulledDisks(named []string, slots []wire.Pending) []string {
 	return slices.DeleteFunc(slices.Clone(named), func(ref string) bool {
-		return slices.ContainsFunc(slots, func(p wire.Pending) bool {
-			o := p.Old
-			hasSerial := o.Serial != "" && strings.Contains(ref, o.Serial)
-			hasWWN := o.WWN != "" && strings.Contains(ref, strings.TrimPrefix(o.WWN, "0x"))
+		return slices.ContainsFunc(slots, func(slot wire.Pending) bool {
+			old := slot.Old
+			hasSerial := old.Serial != "" && strings.Contains(ref, old.Serial)
+			hasWWN := old.WWN != "" && strings.Contains(ref, strings.TrimPrefix(old.WWN, "0x"))
 			byID := strings.HasPrefix(ref, "/dev/disk/by-id/") && (hasSerial || hasWWN)
-			return ref == o.ByID || ref == o.ByPath || byID
+			return ref == old.ByID || ref == old.ByPath || byID
 		})
 	})
 }
