@@ -16,7 +16,7 @@ import (
 // Read lists the Inventory of a namespace.
 func Read(ctx context.Context, from client.Reader, namespace string) (Inventory, error) {
 	// Deployments come first: they outlast the PVCs of a removal, and follow those of a replacement.
-	deps, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.PVCLabel})
+	deployments, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.PVCLabel})
 	if err != nil {
 		return Inventory{}, fmt.Errorf("listing the OSDs on PVCs: %w", err)
 	}
@@ -24,7 +24,7 @@ func Read(ctx context.Context, from client.Reader, namespace string) (Inventory,
 	if err != nil {
 		return Inventory{}, fmt.Errorf("listing the PVCs of device sets: %w", err)
 	}
-	return NewInventory(pvcs.Items, deps.Items), nil
+	return NewInventory(pvcs.Items, deployments.Items), nil
 }
 
 // Watch passes the changes of device set PVCs on to next.

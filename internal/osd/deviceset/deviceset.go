@@ -49,14 +49,14 @@ func (r Record) encode() string {
 
 // RecordOf returns the record on a data PVC, or false if there is none or it describes another PVC.
 func RecordOf(pvc *corev1.PersistentVolumeClaim) (Record, bool) {
-	var r Record
+	var record Record
 	if pvc == nil || pvc.Labels[names.DeviceSetPVCIDLabel] == "" {
-		return r, false
+		return record, false
 	}
-	if err := json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &r); err != nil {
-		return r, false
+	if err := json.Unmarshal([]byte(pvc.Annotations[names.PVCRecordAnnotation]), &record); err != nil {
+		return record, false
 	}
-	return r, r.Volumes != nil && r.Volumes.Data == pvc.Name
+	return record, record.Volumes != nil && record.Volumes.Data == pvc.Name
 }
 
 // Member is an OSD of a device set, or one that is being created.
@@ -81,35 +81,43 @@ type Inventory struct {
 }
 
 // NewInventory relates PVCs to OSD Deployments. Both lists may include unrelated objects.
-func NewInventory(pvcs []corev1.PersistentVolumeClaim, deps []appsv1.Deployment) Inventory {
-	in := Inventory{PVCs: map[string]*corev1.PersistentVolumeClaim{}, deployments: map[string]*appsv1.Deployment{}}
-	for i := range deps {
-		if d := &deps[i]; d.Labels[names.PVCLabel] != "" && d.Name == spec.App+"-"+d.Labels[names.OSDIDLabel] {
-			in.deployments[d.Labels[names.PVCLabel]] = d
+func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Deployment) Inventory {
+	inventory := Inventory{PVCs: map[string]*corev1.PersistentVolumeClaim{}, deployments: map[string]*appsv1.Deployment{}}
+	for i := range deployments {
+		deployment := &deployments[i]
+		if deployment.Labels[names.PVCLabel] != "" && deployment.Name == spec.App+"-"+deployment.Labels[names.OSDIDLabel] {
+			inventory.deployments[deployment.Labels[names.PVCLabel]] = deployment
 		}
 	}
+
 	for i := range pvcs {
 		pvc := &pvcs[i]
-		d := in.deployments[pvcs[i].Name]
+		deployment := inventory.deployments[pvcs[i].Name]
 		if pvc.Labels[names.DeviceSetPVCIDLabel] != "" {
-			in.PVCs[pvc.Name] = pvc
+			inventory.PVCs[pvc.Name] = pvc
 		}
-		if r, ok := RecordOf(pvc); ok && (pvc.DeletionTimestamp == nil || heldByFinalizer(pvc) || d != nil) {
-			in.Members = append(in.Members, Member{r, pvc, d})
+
+		record, ok := RecordOf(pvc)
+		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc) || deployment != nil
+		if ok && remains {
+			inventory.Members = append(inventory.Members, Member{record, pvc, deployment})
 		}
 	}
-	for name, d := range in.deployments {
-		if in.PVCs[name] != nil {
+
+	// An OSD whose data PVC is missing is still a member, with the record on its Deployment.
+	for name, deployment := range inventory.deployments {
+		if inventory.PVCs[name] != nil {
 			continue
 		}
-		if r, _ := reports.OnDeployment(d); r.Volumes != nil {
-			in.Members = append(in.Members, Member{Record: Record{OSD: r.OSD}, Deployment: d})
+		if record, _ := reports.OnDeployment(deployment); record.Volumes != nil {
+			inventory.Members = append(inventory.Members, Member{Record: Record{OSD: record.OSD}, Deployment: deployment})
 		}
 	}
-	slices.SortFunc(in.Members, func(a, b Member) int {
+
+	slices.SortFunc(inventory.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Volumes.Set, b.Volumes.Set), a.Volumes.Index-b.Volumes.Index, cmp.Compare(a.Volumes.Data, b.Volumes.Data))
 	})
-	return in
+	return inventory
 }
 
 // membersOf returns the members that count towards a set. A replacement counts in place of the old OSD.
@@ -135,16 +143,17 @@ func (in Inventory) SuccessorOf(old wire.OSD) (Member, bool) {
 func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Record {
 	var own []reports.Record
 	uuids := sets.New[string]()
-	for _, m := range in.Members {
-		uuids.Insert(m.UUID)
-		if m.PVC == nil {
+	for _, member := range in.Members {
+		uuids.Insert(member.UUID)
+		if member.PVC == nil {
 			continue
 		}
-		uuids.Insert(m.newUUID())
-		if m.UUID != "" && m.FSID == fsid {
-			own = append(own, reports.OnHost(m.OSD, m.Volumes.Host))
+		uuids.Insert(member.newUUID())
+		if member.UUID != "" && member.FSID == fsid {
+			own = append(own, reports.OnHost(member.OSD, member.Volumes.Host))
 		}
 	}
+
 	return append(slices.DeleteFunc(reported, func(r reports.Record) bool { return uuids.Has(r.UUID) }), own...)
 }
 
@@ -152,7 +161,8 @@ func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Re
 func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 	var sizes []string
 	for role, name := range pvcs.All() {
-		switch pvc := in.PVCs[name]; {
+		pvc := in.PVCs[name]
+		switch {
 		case pvc == nil:
 			return "", fmt.Errorf("its PVC %s is missing, or has not been adopted yet; if its volume still exists, recreate the PVC "+
 				"(see %sguides/osds-on-pvcs.md); otherwise replace or remove the OSD", name, names.DocsURL)
@@ -174,7 +184,8 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	if data != nil && !recordsThisOSD {
 		return nil
 	}
-	var out []*corev1.PersistentVolumeClaim
+
+	var pvcs []*corev1.PersistentVolumeClaim
 	for role, name := range osd.Volumes.All() {
 		pvc := in.PVCs[name]
 		if pvc == nil {
@@ -183,10 +194,10 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc)
 		belongsToOSD := role == device.RoleBlock || pvc.Annotations[names.DataPVCAnnotation] == osd.Volumes.Data
 		if remains && belongsToOSD {
-			out = append(out, pvc)
+			pvcs = append(pvcs, pvc)
 		}
 	}
-	return out
+	return pvcs
 }
 
 type claim = corev1.PersistentVolumeClaim

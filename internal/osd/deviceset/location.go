@@ -23,46 +23,52 @@ type refusal struct {
 
 // refusedNodes returns the nodes that must not prepare a member. There are none for a replacement, which
 // keeps its location, or for an adopted PVC, which may hold an OSD already.
-func (p *planner) refusedNodes(set Set, m Member) refusal {
-	if p.AnyTopology || m.Template == "" || p.deployments[m.Replaces] != nil {
+func (p *planner) refusedNodes(set Set, member Member) refusal {
+	if p.AnyTopology || member.Template == "" || p.deployments[member.Replaces] != nil {
 		return refusal{}
 	}
 	if known, ok := p.refusals[set.Name]; ok {
 		return known
 	}
+
 	placed := map[string]selection.Location{}
 	for _, other := range p.Members {
-		if l := selection.ParseLocation(other.Volumes.Location); len(l) > 0 {
-			placed[l["host"]] = l
+		if location := selection.ParseLocation(other.Volumes.Location); len(location) > 0 {
+			placed[location["host"]] = location
 		}
 	}
+
 	resolver := selection.NewResolver(&p.cl.Spec, p.Nodes, p.HostLabel)
 	hosts := resolver.HostsOf(set.DeviceSet)
 	reasons := resolver.Refusals(hosts, placed)
-	r := refusal{hosts: slices.Sorted(maps.Keys(reasons))}
-	if len(r.hosts) > 0 {
-		r.why = fmt.Sprintf("no OSD is created on %s: %s", kit.Few(r.hosts), reasons[r.hosts[0]])
-		r.all = len(r.hosts) == len(hosts)
+	result := refusal{hosts: slices.Sorted(maps.Keys(reasons))}
+	if len(result.hosts) > 0 {
+		result.why = fmt.Sprintf("no OSD is created on %s: %s", kit.Few(result.hosts), reasons[result.hosts[0]])
+		result.all = len(result.hosts) == len(hosts)
 	}
+
 	if p.refusals == nil {
 		p.refusals = map[string]refusal{}
 	}
-	p.refusals[set.Name] = r
-	return r
+	p.refusals[set.Name] = result
+	return result
 }
 
-// locate returns the CRUSH location of an OSD that a node has prepared on v.
-func (p *planner) locate(node *corev1.Node, v wire.Volumes) (location, warning string) {
+// locate returns the CRUSH location of an OSD that a node has prepared on the volumes.
+func (p *planner) locate(node *corev1.Node, volumes wire.Volumes) (location, warning string) {
 	resolver := selection.NewResolver(&p.cl.Spec, []corev1.Node{*node}, p.HostLabel)
-	bucket := v.Data
-	if v.Host != "" {
-		bucket = resolver.CRUSHHost(v.Host)
+
+	// A portable OSD is a CRUSH host of its own, named after its data PVC.
+	bucket := volumes.Data
+	if volumes.Host != "" {
+		bucket = resolver.CRUSHHost(volumes.Host)
 		for _, other := range p.Members {
-			if other.Volumes.Host == v.Host && other.Volumes.Location != "" {
+			if other.Volumes.Host == volumes.Host && other.Volumes.Location != "" {
 				return other.Volumes.Location, "" // one machine is one CRUSH host, whatever its labels say now
 			}
 		}
 	}
-	l, warning := resolver.Location(node.Labels[corev1.LabelHostname], bucket)
-	return l.String(), warning
+
+	fromLabels, warning := resolver.Location(node.Labels[corev1.LabelHostname], bucket)
+	return fromLabels.String(), warning
 }

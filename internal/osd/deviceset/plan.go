@@ -61,7 +61,7 @@ type Result struct {
 	kit.Plan
 	// Busy will finish by itself, Pending waits for a volume or node, and Broken for the user.
 	Busy, Pending, Broken []string
-	// Remedy is that of the first prepare Job that has a problem, or "".
+	// Remedy is the remedy for the first prepare Job that has a problem, or "".
 	Remedy string
 }
 
@@ -90,30 +90,42 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 	p.deleteUnneededJobsAndKeys()
 	p.protect()
 	adopting := p.adopt()
+
 	setNames := sets.New[string]()
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		setNames.Insert(set.Name)
 	}
 	for _, name := range sets.List(setNames) {
-		if set, err := Resolve(&cl.Spec, name); err != nil {
+		set, err := Resolve(&cl.Spec, name)
+		if err != nil {
 			p.Broken = append(p.Broken, err.Error())
 		} else if !adopting.Has(name) {
 			p.planSet(set)
 		}
 	}
-	for _, m := range p.Members {
-		if !setNames.Has(m.Volumes.Set) && !p.discardIfUnbound(m) {
-			p.reportDifference("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD", m.Volumes.Data, m.Volumes.Set)
+
+	for _, member := range p.Members {
+		if setNames.Has(member.Volumes.Set) {
+			continue
+		}
+		discarded := p.discardIfUnbound(member)
+		if !discarded {
+			p.reportDifference("PVC %s belongs to the set %q, which is not in the spec: restore the set, or remove its OSD",
+				member.Volumes.Data, member.Volumes.Set)
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
-		if data := p.PVCs[name].Annotations[names.DataPVCAnnotation]; data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
+		data := p.PVCs[name].Annotations[names.DataPVCAnnotation]
+		if data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
 			p.reportDifference("PVC %s has lost its data PVC %s", name, data)
 		}
 	}
+
 	if len(p.actions) > 0 {
 		p.Do = []kit.Action{p.actions}
 	}
+
 	p.Conditions = []kit.Condition{{Type: names.ConditionDeviceSetsApplied}}
 	if len(p.differs) > 0 {
 		p.Conditions[0] = kit.Condition{
@@ -129,12 +141,13 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 func (p *planner) deleteUnneededJobsAndKeys() {
 	done := func(obj kit.Object) bool {
 		name := obj.GetLabels()[names.PVCLabel]
-		r, _ := RecordOf(p.PVCs[name])
+		record, _ := RecordOf(p.PVCs[name])
 		pvcGone := p.PVCs[name] == nil || p.PVCs[name].DeletionTimestamp != nil
-		prepared := r.UUID != "" || p.deployments[name] != nil
+		prepared := record.UUID != "" || p.deployments[name] != nil
 		unneeded := pvcGone || prepared
 		return unneeded && obj.GetDeletionTimestamp() == nil
 	}
+
 	for i := range p.Jobs {
 		if done(&p.Jobs[i]) {
 			p.Delete = append(p.Delete, jobs.Ref(&p.Jobs[i]))
@@ -155,34 +168,40 @@ func (p *planner) planSet(set Set) {
 	unprepared := 0
 	template := set.hash()
 	refusal := p.Refused[set.Name]
-	for _, m := range members {
-		nextIndex = max(nextIndex, m.Volumes.Index+1)
-		if m.UUID == "" {
+
+	for _, member := range members {
+		nextIndex = max(nextIndex, member.Volumes.Index+1)
+		if member.UUID == "" {
 			unprepared++
 		}
-		unwanted := p.deployments[m.Replaces] == nil && slices.ContainsFunc(surplus, func(s Member) bool { return s.PVC == m.PVC })
-		obsolete := unwanted || m.Template != template
+
+		unwanted := p.deployments[member.Replaces] == nil && slices.ContainsFunc(surplus, func(s Member) bool { return s.PVC == member.PVC })
+		obsolete := unwanted || member.Template != template
+
+		// The order matters: discardIfUnbound and expand plan changes themselves, and each member gets only the first step that applies.
 		switch {
-		case m.PVC == nil || m.PVC.DeletionTimestamp != nil:
+		case member.PVC == nil || member.PVC.DeletionTimestamp != nil:
 			continue // the daemon controller reports the missing PVC
-		case m.UUID != "" && m.FSID != p.Cluster.FSID:
+		case member.UUID != "" && member.FSID != p.Cluster.FSID:
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s holds an OSD of another cluster, %s; if you need its data, restore that cluster's Secret rook-ceph-mon; "+
-				"to set it aside, remove its label %s", m.PVC.Name, m.FSID, names.DeviceSetPVCIDLabel))
-		case p.protecting.Has(m.Volumes.Data):
+				"to set it aside, remove its label %s", member.PVC.Name, member.FSID, names.DeviceSetPVCIDLabel))
+		case p.protecting.Has(member.Volumes.Data):
 			continue // its finalizer is being added, and a second patch would conflict
-		case obsolete && p.discardIfUnbound(m):
+		case obsolete && p.discardIfUnbound(member):
 			continue // its PVCs are being deleted
-		case m.CountedBy != p.cl.UID && len(members) <= set.Count:
-			m.CountedBy = p.cl.UID
-			p.do(patch("counting", m.PVC, func(to *claim) { metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, m.encode()) }))
-		case p.expand(set, m):
+		case member.CountedBy != p.cl.UID && len(members) <= set.Count:
+			member.CountedBy = p.cl.UID
+			p.do(patch("counting", member.PVC, func(to *claim) {
+				metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, member.encode())
+			}))
+		case p.expand(set, member):
 			continue // its PVCs are being patched
-		case m.UUID == "" && refusal != "":
+		case member.UUID == "" && refusal != "":
 			continue // reported below
-		case m.UUID == "":
-			p.prepare(set, m)
+		case member.UUID == "":
+			p.prepare(set, member)
 		default:
-			p.reportUnappliedSettings(set, m)
+			p.reportUnappliedSettings(set, member)
 		}
 	}
 
@@ -197,13 +216,14 @@ func (p *planner) planSet(set Set) {
 	}
 
 	for i := range missing {
-		r := set.newRecord(nextIndex+i, p.Seed)
-		r.CountedBy = p.cl.UID
-		p.do(kit.Create{Object: set.pvc(p.Cluster, r, device.RoleBlock, r.Volumes.Data)})
+		record := set.newRecord(nextIndex+i, p.Seed)
+		record.CountedBy = p.cl.UID
+		p.do(kit.Create{Object: set.pvc(p.Cluster, record, device.RoleBlock, record.Volumes.Data)})
 		p.Busy = append(p.Busy, fmt.Sprintf("set %s: creating the PVCs of index %d", set.Name, nextIndex+i))
 	}
-	for _, m := range surplus {
-		p.reportDifference("%s.count: PVC %s is to be removed with its OSD", set.Field, m.Volumes.Data)
+
+	for _, member := range surplus {
+		p.reportDifference("%s.count: PVC %s is to be removed with its OSD", set.Field, member.Volumes.Data)
 	}
 	if len(members) > set.Count && len(surplus) == 0 {
 		p.reportDifference("%s.count: the set had more OSDs than that when it was adopted, so none is removed; set it to %d, and lower it again if you want fewer",
@@ -213,17 +233,19 @@ func (p *planner) planSet(set Set) {
 
 // discardIfUnbound deletes a member's PVCs if this operator created them and none has a volume yet. It
 // reports whether it deletes them.
-func (p *planner) discardIfUnbound(m Member) bool {
-	if m.UUID != "" || m.Template == "" {
+func (p *planner) discardIfUnbound(member Member) bool {
+	if member.UUID != "" || member.Template == "" {
 		return false
 	}
-	pvcs := p.Remaining(m.OSD)
+
+	pvcs := p.Remaining(member.OSD)
 	if slices.ContainsFunc(pvcs, func(pvc *corev1.PersistentVolumeClaim) bool { return pvc.Spec.VolumeName != "" }) {
 		return false
 	}
+
 	for _, pvc := range pvcs {
 		// A replacement recreates its PVC under the same name, and uses the same key.
-		if osdkey.HasKey(pvc) && p.deployments[m.Replaces] == nil {
+		if osdkey.HasKey(pvc) && p.deployments[member.Replaces] == nil {
 			p.do(osdkey.DeletePVC(pvc))
 			continue
 		}
@@ -233,8 +255,8 @@ func (p *planner) discardIfUnbound(m Member) bool {
 }
 
 // expand raises the requests of a member's PVCs to those of the templates, and reports whether it does.
-func (p *planner) expand(set Set, m Member) (changed bool) {
-	for role, name := range m.Volumes.All() {
+func (p *planner) expand(set Set, member Member) (changed bool) {
+	for role, name := range member.Volumes.All() {
 		pvc := p.PVCs[name]
 		template := set.Templates[role]
 		if pvc == nil || template == nil || kube.Skipped(pvc) {
@@ -254,28 +276,32 @@ func (p *planner) expand(set Set, m Member) (changed bool) {
 }
 
 // reportUnappliedSettings reports the settings of a set that do not apply to an existing OSD.
-func (p *planner) reportUnappliedSettings(set Set, m Member) {
+func (p *planner) reportUnappliedSettings(set Set, member Member) {
 	var fields []string
-	if set.Encrypted != m.Encrypted {
+	if set.Encrypted != member.Encrypted {
 		fields = append(fields, "encrypted")
 	}
-	if set.Portable != m.Volumes.Portable {
+	if set.Portable != member.Volumes.Portable {
 		fields = append(fields, "portable")
 	}
-	pvcs := maps.Collect(m.Volumes.All())
+
+	pvcs := maps.Collect(member.Volumes.All())
 	same := len(pvcs) == len(set.Templates)
-	for role, t := range set.Templates {
+	for role, template := range set.Templates {
 		pvc := p.PVCs[pvcs[role]]
-		same = same && pvcs[role] != "" && (pvc == nil || pvctemplate.Follows(pvc, t.ToPVC()))
+		follows := pvc == nil || pvctemplate.Follows(pvc, template.ToPVC())
+		same = same && pvcs[role] != "" && follows
 	}
 	if !same {
 		fields = append(fields, "volumeClaimTemplates")
 	}
+
 	if len(fields) > 0 {
-		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, m.ID, strings.Join(fields, " and "))
+		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, member.ID, strings.Join(fields, " and "))
 		return
 	}
-	for role, name := range m.Volumes.All() {
+
+	for role, name := range member.Volumes.All() {
 		pvc := p.PVCs[name]
 		if pvc == nil {
 			continue

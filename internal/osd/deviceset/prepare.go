@@ -33,19 +33,23 @@ const (
 )
 
 // prepare takes the next step towards the OSD of an unprepared member.
-func (p *planner) prepare(set Set, m Member) {
-	name := m.PVC.Name
+func (p *planner) prepare(set Set, member Member) {
+	name := member.PVC.Name
 	report := func(list *[]string, format string, args ...any) {
 		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
 	}
-	checkOnly := p.awaitsDestroy(m)
-	if checkOnly && !spec.DiskRequested(p.deployments[m.Replaces].Annotations, m.ID) {
+
+	checkOnly := p.awaitsDestroy(member)
+	if checkOnly && !spec.DiskRequested(p.deployments[member.Replaces].Annotations, member.ID) {
 		return // the replacement is being cancelled, which deletes these PVCs
 	}
+
 	var job *batchv1.Job
 	if i := slices.IndexFunc(p.Jobs, func(j batchv1.Job) bool { return j.Labels[names.PVCLabel] == name }); i >= 0 {
 		job = &p.Jobs[i]
 	}
+
+	// A pod's report comes first: once the OSD is recorded, the member needs nothing else.
 	podActive := false
 	podRunning := false
 	for i := range p.Pods {
@@ -53,28 +57,33 @@ func (p *planner) prepare(set Set, m Member) {
 		if pod.Labels[names.PVCLabel] != name {
 			continue
 		}
-		node := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
-		if found, ok := p.reportedOSD(m, pod); ok && node >= 0 {
-			p.recordOSD(m, found, &p.Nodes[node])
+		nodeIndex := slices.IndexFunc(p.Nodes, func(n corev1.Node) bool { return n.Name == pod.Spec.NodeName })
+		found, reported := p.reportedOSD(member, pod)
+		if reported && nodeIndex >= 0 {
+			p.recordOSD(member, found, &p.Nodes[nodeIndex])
 			return
 		}
 		podActive = podActive || !kube.PodEnded(pod)
 		podRunning = podRunning || pod.Status.Phase == corev1.PodRunning
 	}
-	unbound, allPVCsExist := p.createVolumes(set, m)
-	if !slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) }) {
+
+	unbound, allPVCsExist := p.createVolumes(set, member)
+	hasKey := slices.ContainsFunc(p.Secrets, func(s corev1.Secret) bool { return s.Name == spec.JobName(name) })
+	if !hasKey {
 		// The key is kept until the OSD is recorded, so that every attempt registers the same OSD.
 		key := cephx.Opaque(p.Cluster, spec.JobName(name), map[string][]byte{wire.KeyFile: []byte(p.Keys[name].Reveal())})
 		key.Labels = map[string]string{"app": spec.PrepareApp, names.PVCLabel: name}
-		key.OwnerReferences = []metav1.OwnerReference{names.CoOwner(m.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
+		key.OwnerReferences = []metav1.OwnerReference{names.CoOwner(member.PVC, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))}
 		p.do(kit.Create{Object: key})
 	}
-	refused := p.refusedNodes(set, m)
-	want, err := p.buildPrepareJob(set, m, refused.hosts)
+
+	refused := p.refusedNodes(set, member)
+	want, err := p.buildPrepareJob(set, member, refused.hosts)
 	if err != nil {
 		report(&p.Broken, "%v", err)
 		return
 	}
+
 	// No report was recorded above. A Job that has succeeded has therefore lost its pod, and with it the report.
 	_, succeeded, _ := kube.JobEnd(job)
 	reportLost := succeeded && !podActive && !checkOnly
@@ -83,34 +92,38 @@ func (p *planner) prepare(set Set, m Member) {
 	if outdated && !podRunning && wipeWithdrawn(job, p.WipeExcept) {
 		policy.Access = jobs.Interruptible // its pod may wait long for its volumes, and would then wipe them
 	}
+
 	run := jobs.Evaluate(want.Name, job, p.Pods, p.Now, policy)
 	failed := run.State == jobs.Failed || run.State == jobs.Due
 	p.Remedy = cmp.Or(p.Remedy, cephv1.HintOf(run.Problem))
 	if run.Problem != "" && refused.why != "" {
 		run.Problem += "; " + refused.why
 	}
+
+	// The order of the cases matters. The Job is created only if no earlier case objects, and a failed wipe is tested before
+	// run.Delete, which would repeat it.
 	switch {
 	case job == nil && refused.all:
 		report(&p.Broken, "%s", refused.why)
 	case run.State == jobs.Terminating, job == nil && (podActive || !allPVCsExist):
 		report(&p.Busy, "waiting for its other PVCs, or for an earlier prepare pod to stop")
-	case job == nil && m.Encrypted && !p.Unlockable.Has(name):
+	case job == nil && member.Encrypted && !p.Unlockable.Has(name):
 		report(&p.Busy, osdkey.Unavailable)
 	case job == nil:
 		p.do(kit.Create{Object: want})
 		report(&p.Busy, "its OSD is being prepared")
 	case failed && strings.HasPrefix(run.Error, wire.WipeFailed):
-		// Not retried: a retry could catch the OSDs of a running cluster while they restart.
+		// The wipe is not retried, because a retry could catch the OSDs of a running cluster while they restart.
 		report(&p.Broken, "%s; delete Job %s to try again", run.Error, job.Name)
 	case run.Delete != nil:
 		p.Delete = append(p.Delete, run.Delete)
 		report(&p.Busy, "its prepare Job is being recreated")
 	case checkOnly && succeeded:
-		report(&p.Busy, "it is blank, and is prepared once osd.%d is destroyed", m.ID)
-	case len(unbound) > 0 && p.Now.Sub(m.PVC.CreationTimestamp.Time) < pendingAfter:
+		report(&p.Busy, "it is blank, and is prepared once osd.%d is destroyed", member.ID)
+	case len(unbound) > 0 && p.Now.Sub(member.PVC.CreationTimestamp.Time) < pendingAfter:
 		p.Busy = append(p.Busy, strings.Join(unbound, ", "))
 	case len(unbound) > 0:
-		ask := "for the cause, run kubectl castellan -n " + m.PVC.Namespace + " why pvc/NAME"
+		ask := "for the cause, run kubectl castellan -n " + member.PVC.Namespace + " why pvc/NAME"
 		p.Pending = append(p.Pending, strings.Join(unbound, ", ")+": "+cmp.Or(run.Problem, ask))
 	case run.State == jobs.Failed:
 		report(&p.Broken, "%s; Job %s is repeated every %v, or when it is deleted", cmp.Or(run.Problem, "preparing its OSD failed"), job.Name, retryAfter)
@@ -124,8 +137,8 @@ func (p *planner) prepare(set Set, m Member) {
 
 // awaitsDestroy reports whether a member replaces an OSD in place that is not destroyed yet. Its Job then only
 // checks the volumes. It takes a pod to show that they are there, because most volumes are bound for their first pod.
-func (p *planner) awaitsDestroy(m Member) bool {
-	old := p.deployments[m.Replaces]
+func (p *planner) awaitsDestroy(member Member) bool {
+	old := p.deployments[member.Replaces]
 	if old == nil {
 		return false
 	}
@@ -135,10 +148,10 @@ func (p *planner) awaitsDestroy(m Member) bool {
 
 // wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
 func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
-	for _, c := range job.Spec.Template.Spec.Containers {
-		for _, e := range c.Env {
+	for _, container := range job.Spec.Template.Spec.Containers {
+		for _, env := range container.Env {
 			var req wire.PreparePVC
-			if e.Name == wire.Env && wire.Decode(e.Value, &req) == nil {
+			if env.Name == wire.Env && wire.Decode(env.Value, &req) == nil {
 				return len(req.WipeExcept) > 0 && !slices.Equal(req.WipeExcept, wipeExcept)
 			}
 		}
@@ -148,16 +161,16 @@ func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
 
 // createVolumes creates a member's metadata and WAL PVCs. It describes the PVCs that are not bound, and
 // reports whether all exist.
-func (p *planner) createVolumes(set Set, m Member) (unbound []string, allPVCsExist bool) {
+func (p *planner) createVolumes(set Set, member Member) (unbound []string, allPVCsExist bool) {
 	allPVCsExist = true
-	for role, name := range m.Volumes.All() {
+	for role, name := range member.Volumes.All() {
 		pvc := p.PVCs[name]
 		allPVCsExist = allPVCsExist && pvc != nil && pvc.DeletionTimestamp == nil
 		switch {
 		case pvc == nil && set.Templates[role] == nil:
-			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, m.PVC.Name, templateName(role)))
+			p.Broken = append(p.Broken, fmt.Sprintf("%s.volumeClaimTemplates: PVC %s still needs the template %s", set.Field, member.PVC.Name, templateName(role)))
 		case pvc == nil:
-			p.do(kit.Create{Object: set.pvc(p.Cluster, m.Record, role, name)})
+			p.do(kit.Create{Object: set.pvc(p.Cluster, member.Record, role, name)})
 		case pvc.Status.Phase != corev1.ClaimBound:
 			unbound = append(unbound, fmt.Sprintf("PVC %s is waiting for a volume of StorageClass %q", name, ptr.Deref(pvc.Spec.StorageClassName, "")))
 		}
@@ -165,67 +178,78 @@ func (p *planner) createVolumes(set Set, m Member) (unbound []string, allPVCsExi
 	return unbound, allPVCsExist
 }
 
-func (p *planner) buildPrepareJob(set Set, m Member, refused []string) (*batchv1.Job, error) {
-	v := *m.Volumes
+func (p *planner) buildPrepareJob(set Set, member Member, refused []string) (*batchv1.Job, error) {
+	volumes := *member.Volumes
 	req := wire.PreparePVC{
-		PVCs:        v.PVCs,
+		PVCs:        volumes.PVCs,
 		FSID:        p.Cluster.FSID,
-		UUID:        m.newUUID(),
+		UUID:        member.newUUID(),
 		ID:          -1,
 		DeviceClass: set.Config.DeviceClass,
-		Encrypted:   m.Encrypted,
-		Adopt:       m.Template == "",
+		Encrypted:   member.Encrypted,
+		Adopt:       member.Template == "",
 	}
+
 	if !req.Adopt { // adoption wipes nothing
 		req.WipeExcept = p.WipeExcept
 	}
-	if p.deployments[m.Replaces] != nil {
-		req.ID = m.ID
-		req.CheckOnly = p.awaitsDestroy(m)
-		req.DeviceClass = m.DeviceClass
+
+	if p.deployments[member.Replaces] != nil {
+		req.ID = member.ID
+		req.CheckOnly = p.awaitsDestroy(member)
+		req.DeviceClass = member.DeviceClass
 	} else {
-		v.Host = ""
-		v.Topology = "" // the PVC of an abandoned replacement is like any other
+		volumes.Host = ""
+		volumes.Topology = "" // the PVC of an abandoned replacement is like any other
 	}
-	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == v.Host }) {
-		v.Host = ""
+
+	// The Job is not pinned to a node that no longer exists.
+	if !slices.ContainsFunc(p.Nodes, func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] == volumes.Host }) {
+		volumes.Host = ""
 	}
-	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &v, req, refused...)
+	return spec.PVCJob(p.Cluster, &p.cl.Spec, set.StorageClassDeviceSet, &volumes, req, refused...)
 }
 
-// reportedOSD returns the OSD that a prepare pod has reported for m.
-func (p *planner) reportedOSD(m Member, pod *corev1.Pod) (wire.OSD, bool) {
+// reportedOSD returns the OSD that a prepare pod has reported for member.
+func (p *planner) reportedOSD(member Member, pod *corev1.Pod) (wire.OSD, bool) {
 	found, err := reports.OSD([]byte(jobs.Output(pod)))
 	if err != nil || found.FSID != p.Cluster.FSID {
 		return found, false
 	}
-	adopted := m.Template == "" // an adopted PVC may hold an OSD with any uuid
-	return found, adopted || found.UUID == m.newUUID()
+
+	adopted := member.Template == "" // an adopted PVC may hold an OSD with any uuid
+	return found, adopted || found.UUID == member.newUUID()
 }
 
 // recordOSD stores a prepared OSD and its place, which follows from the node that prepared it.
-func (p *planner) recordOSD(m Member, found wire.OSD, node *corev1.Node) {
-	v := *m.Volumes
-	v.Topology = selection.LowestLevel(node.Labels)
-	if !v.Portable {
-		v.Host = node.Labels[corev1.LabelHostname]
+func (p *planner) recordOSD(member Member, found wire.OSD, node *corev1.Node) {
+	volumes := *member.Volumes
+	volumes.Topology = selection.LowestLevel(node.Labels)
+	if !volumes.Portable {
+		volumes.Host = node.Labels[corev1.LabelHostname]
 	}
+
 	var warning string
-	if v.Location == "" || v.Host != m.Volumes.Host || (v.Portable && v.Topology != m.Volumes.Topology) {
-		v.Location, warning = p.locate(node, v)
+	movedToOtherHost := volumes.Host != member.Volumes.Host
+	movedToOtherTopology := volumes.Portable && volumes.Topology != member.Volumes.Topology
+	if volumes.Location == "" || movedToOtherHost || movedToOtherTopology {
+		volumes.Location, warning = p.locate(node, volumes)
 	}
-	found.Volumes = &v
-	found.Data.Path = spec.PVCPath(v.Data)
-	m.OSD = found
-	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", m.ID, v.Data, v.Location)}
-	if v.Portable {
-		event.Warning = v.Topology == ""
+
+	found.Volumes = &volumes
+	found.Data.Path = spec.PVCPath(volumes.Data)
+	member.OSD = found
+
+	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", member.ID, volumes.Data, volumes.Location)}
+	if volumes.Portable {
+		event.Warning = volumes.Topology == ""
 		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
 	}
 	if warning != "" {
 		event.Warning = true
 		event.Message += "; " + warning
 	}
-	change := patch("recording the OSD of", m.PVC, func(to *claim) { describe(to, m.Record) })
+
+	change := patch("recording the OSD of", member.PVC, func(to *claim) { describe(to, member.Record) })
 	p.do(kit.WithEvent{Event: event, Then: change})
 }

@@ -24,20 +24,23 @@ func heldByFinalizer(pvc *corev1.PersistentVolumeClaim) bool {
 func (p *planner) protect() {
 	p.protecting = sets.New[string]()
 	leaving := sets.New[string]()
-	for _, m := range p.Members {
-		if m.UUID == "" && m.Template != "" {
+
+	for _, member := range p.Members {
+		if member.UUID == "" && member.Template != "" {
 			continue // created here, and still without an OSD
 		}
-		if m.Deployment != nil && spec.Replacing(m.Deployment.Annotations) {
-			leaving.Insert(m.Volumes.Data, m.Volumes.DB, m.Volumes.WAL)
+		if member.Deployment != nil && spec.Replacing(member.Deployment.Annotations) {
+			leaving.Insert(member.Volumes.Data, member.Volumes.DB, member.Volumes.WAL)
 		}
-		for _, pvc := range p.Remaining(m.OSD) {
+		for _, pvc := range p.Remaining(member.OSD) {
 			if !slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) && !kube.Skipped(pvc) {
 				p.do(patch("protecting", pvc, func(to *claim) { controllerutil.AddFinalizer(to, names.DisasterProtectionFinalizer) }))
-				p.protecting.Insert(m.Volumes.Data)
+				p.protecting.Insert(member.Volumes.Data)
 			}
 		}
 	}
+
+	// The PVCs of an OSD that is being replaced or removed are deleted on purpose, so they are not reported.
 	deleted := slices.DeleteFunc(slices.Sorted(maps.Keys(p.PVCs)), func(name string) bool { return !heldByFinalizer(p.PVCs[name]) || leaving.Has(name) })
 	if len(deleted) > 0 {
 		p.reportDifference("the finalizer %s keeps the deleted PVC %s, which no new pod can use; "+

@@ -67,43 +67,49 @@ func (s Set) newRecord(index int, seed string) Record {
 }
 
 // pvc builds one PVC of a member. The operator's labels and annotations override the template's.
-func (s Set) pvc(c podspec.Cluster, r Record, role device.Role, name string) *corev1.PersistentVolumeClaim {
+func (s Set) pvc(cluster podspec.Cluster, record Record, role device.Role, name string) *corev1.PersistentVolumeClaim {
 	image := func(name string) string {
 		return names.LabelValue(strings.NewReplacer("/", "_", ":", "_").Replace(name))
 	}
+
 	pvc := s.Templates[role].ToPVC()
-	pvc.ObjectMeta = metav1.ObjectMeta{Namespace: c.Namespace, Name: name, Annotations: pvc.Annotations, Labels: labels.Merge(pvc.Labels, labels.Set{
-		names.DeviceSetLabel: s.Name, names.DeviceSetIndexLabel: strconv.Itoa(r.Volumes.Index), names.DeviceSetPVCIDLabel: s.PVCID(role, r.Volumes.Index),
-		"ceph.rook.io/cephImageAtCreation": image(c.CephImage), "ceph.rook.io/rookImageAtCreation": image(c.NodeImage),
+	pvc.ObjectMeta = metav1.ObjectMeta{Namespace: cluster.Namespace, Name: name, Annotations: pvc.Annotations, Labels: labels.Merge(pvc.Labels, labels.Set{
+		names.DeviceSetLabel:               s.Name,
+		names.DeviceSetIndexLabel:          strconv.Itoa(record.Volumes.Index),
+		names.DeviceSetPVCIDLabel:          s.PVCID(role, record.Volumes.Index),
+		"ceph.rook.io/cephImageAtCreation": image(cluster.CephImage),
+		"ceph.rook.io/rookImageAtCreation": image(cluster.NodeImage),
 	})}
-	describe(pvc, r)
+
+	describe(pvc, record)
 	return pvc
 }
 
-// describe annotates one of r's PVCs.
-func describe(pvc *corev1.PersistentVolumeClaim, r Record) {
-	if pvc.Name != r.Volumes.Data {
-		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.DataPVCAnnotation, r.Volumes.Data)
+// describe annotates one of the PVCs of a record. The data PVC gets the record, and the others get the data PVC's name.
+func describe(pvc *corev1.PersistentVolumeClaim, record Record) {
+	if pvc.Name != record.Volumes.Data {
+		metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.DataPVCAnnotation, record.Volumes.Data)
 		return
 	}
-	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, r.encode())
-	pvc.Labels["encrypted"] = strconv.FormatBool(r.Encrypted)
+	metav1.SetMetaDataAnnotation(&pvc.ObjectMeta, names.PVCRecordAnnotation, record.encode())
+	pvc.Labels["encrypted"] = strconv.FormatBool(record.Encrypted)
 }
 
-// Successor builds the data PVC that replaces that of old, from the set's current templates. The new
-// OSD keeps the id, class and failure domain, and is encrypted if old or the set is.
-func (s Set) Successor(c podspec.Cluster, in Inventory, old wire.OSD) *corev1.PersistentVolumeClaim {
-	r := s.newRecord(old.Volumes.Index, old.UUID)
-	r.ID = old.ID
-	r.Replaces = old.Volumes.Data
-	r.DeviceClass = old.DeviceClass
-	r.Encrypted = r.Encrypted || old.Encrypted
-	r.Volumes.Topology = old.Volumes.Topology
+// Successor builds the data PVC that replaces the data PVC of old, from the set's current templates. The new OSD keeps the
+// id, class and failure domain, and is encrypted if old or the set is.
+func (s Set) Successor(cluster podspec.Cluster, inventory Inventory, old wire.OSD) *corev1.PersistentVolumeClaim {
+	record := s.newRecord(old.Volumes.Index, old.UUID)
+	record.ID = old.ID
+	record.Replaces = old.Volumes.Data
+	record.DeviceClass = old.DeviceClass
+	record.Encrypted = record.Encrypted || old.Encrypted
+	record.Volumes.Topology = old.Volumes.Topology
 	if s.Portable == old.Volumes.Portable {
-		r.Volumes.Host = old.Volumes.Host
-		r.Volumes.Location = old.Volumes.Location
+		record.Volumes.Host = old.Volumes.Host
+		record.Volumes.Location = old.Volumes.Location
 	}
-	before, _ := RecordOf(in.PVCs[old.Volumes.Data])
-	r.CountedBy = before.CountedBy
-	return s.pvc(c, r, device.RoleBlock, r.Volumes.Data)
+
+	before, _ := RecordOf(inventory.PVCs[old.Volumes.Data])
+	record.CountedBy = before.CountedBy
+	return s.pvc(cluster, record, device.RoleBlock, record.Volumes.Data)
 }

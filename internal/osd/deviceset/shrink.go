@@ -24,14 +24,16 @@ func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	if err != nil || !allCounted(cl, members) {
 		return nil
 	}
+
 	var surplus []Member
 	for len(members) > max(set.Count, 1) {
 		zones := map[string]int{}
 		hosts := map[string]int{}
-		for _, m := range members {
-			zones[m.zone()]++
-			hosts[m.Volumes.Host]++
+		for _, member := range members {
+			zones[member.zone()]++
+			hosts[member.Volumes.Host]++
 		}
+
 		next := slices.MaxFunc(members, func(a, b Member) int {
 			return cmp.Or(
 				a.removalPriority()-b.removalPriority(),
@@ -71,15 +73,16 @@ const (
 )
 
 func (m Member) removalPriority() int {
-	d := m.Deployment
-	if d == nil {
+	deployment := m.Deployment
+	if deployment == nil {
 		return priorityNoDeployment
 	}
-	stoppedByUser := ptr.Deref(d.Spec.Replicas, 1) == 0 && !spec.Replacing(d.Annotations)
+
+	stoppedByUser := ptr.Deref(deployment.Spec.Replicas, 1) == 0 && !spec.Replacing(deployment.Annotations)
 	switch {
-	case d.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(d):
+	case deployment.Annotations[names.RemoveAnnotation] != "" && !spec.Shrinking(deployment):
 		return priorityRemovalRequested
-	case spec.Shrinking(d) && spec.Replacing(d.Annotations):
+	case spec.Shrinking(deployment) && spec.Replacing(deployment.Annotations):
 		return priorityShrinkAccepted
 	case m.PVC == nil || m.PVC.Annotations[names.RemoveFirstAnnotation] == "true" || stoppedByUser:
 		return priorityPreferred
@@ -89,14 +92,14 @@ func (m Member) removalPriority() int {
 
 // Requests returns the values of names.RemoveAnnotation that follow from the counts, by Deployment name.
 func (in Inventory) Requests(cl *cephv1.CephCluster) map[string]string {
-	out := map[string]string{}
+	requests := map[string]string{}
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		surplus := in.Surplus(cl, set.Name)
-		for i, m := range surplus {
-			if m.Deployment != nil {
-				out[m.Deployment.Name] = spec.ShrinkRequest(set.Count + len(surplus) - i)
+		for i, member := range surplus {
+			if member.Deployment != nil {
+				requests[member.Deployment.Name] = spec.ShrinkRequest(set.Count + len(surplus) - i)
 			}
 		}
 	}
-	return out
+	return requests
 }
