@@ -62,14 +62,14 @@ type Workload struct {
 	Host string
 	// Replacing is true while an accepted replacement, removal or migration owns the Deployment.
 	Replacing bool
-	// Skipped: labelled ceph.rook.io/do-not-reconcile. Stopped: scaled to 0. OnPVC: it runs on a PVC.
+	// Skipped means that it has the label ceph.rook.io/do-not-reconcile, Stopped that it is scaled to 0, and OnPVC that it runs on a PVC.
 	Skipped, Stopped, OnPVC bool
 }
 
 // Exists reports whether the OSD has a Deployment.
 func (w Workload) Exists() bool { return w.Deployment != nil }
 
-// Scanned reports whether Record is the operator's own. That of Rook names no disk.
+// Scanned reports whether Record is the operator's own. Rook's record names no disk.
 func (w Workload) Scanned() bool { return w.Record.UUID != "" && !w.Record.Unscanned }
 
 // Rows holds the OSDs by ID. An ID of which nothing is known has the zero row.
@@ -81,10 +81,10 @@ func (rows Rows) IDs() []int { return slices.Sorted(maps.Keys(rows)) }
 // DisksOn returns the disk records of a node, sorted by ID and UUID.
 func (rows Rows) DisksOn(node string) []reports.Record {
 	var disks []reports.Record
-	for _, o := range rows {
-		for _, r := range o.Disks {
-			if r.Node == node {
-				disks = append(disks, r)
+	for _, row := range rows {
+		for _, record := range row.Disks {
+			if record.Node == node {
+				disks = append(disks, record)
 			}
 		}
 	}
@@ -98,38 +98,42 @@ func compareDisks(a, b reports.Record) int {
 
 // AddDisks adds records to their rows, which must have their workloads already.
 func (rows Rows) AddDisks(disks ...reports.Record) {
-	for _, r := range disks {
-		o := rows[r.ID]
-		o.Disks = append(o.Disks, keepParts(r, o.Workload.Record))
-		rows[r.ID] = o
+	for _, record := range disks {
+		row := rows[record.ID]
+		row.Disks = append(row.Disks, keepParts(record, row.Workload.Record))
+		rows[record.ID] = row
 	}
-	for _, o := range rows {
-		slices.SortStableFunc(o.Disks, compareDisks)
+
+	for _, row := range rows {
+		slices.SortStableFunc(row.Disks, compareDisks)
 	}
 }
 
-// keepParts returns r with a missing DB or WAL filled in from the same OSD's previous record. The
+// keepParts returns record with a missing DB or WAL filled in from the same OSD's previous record. The
 // node stops reporting them when their device fails, and nothing else records what was on it.
-func keepParts(r, before reports.Record) reports.Record {
-	if r.UUID == "" || r.UUID != before.UUID {
-		return r
+func keepParts(record, before reports.Record) reports.Record {
+	if record.UUID == "" || record.UUID != before.UUID {
+		return record
 	}
 
 	// A disk that has come since then may be the successor of that device.
-	if (r.DB == nil && before.DB != nil) || (r.WAL == nil && before.WAL != nil) {
-		r.Neighbors = before.Neighbors
+	lostDB := record.DB == nil && before.DB != nil
+	lostWAL := record.WAL == nil && before.WAL != nil
+	if lostDB || lostWAL {
+		record.Neighbors = before.Neighbors
 	}
-	r.DB = cmp.Or(r.DB, before.DB)
-	r.WAL = cmp.Or(r.WAL, before.WAL)
-	return r
+
+	record.DB = cmp.Or(record.DB, before.DB)
+	record.WAL = cmp.Or(record.WAL, before.WAL)
+	return record
 }
 
 // AddCeph adds the entries of an OSD map.
-func (rows Rows) AddCeph(m cephosd.Map) {
-	for _, entry := range m.OSDs {
-		o := rows[entry.ID]
-		o.Ceph = State{Exists: true, UUID: entry.UUID, Up: bool(entry.Up), In: bool(entry.In), Destroyed: entry.Destroyed(), Booted: entry.UpFrom > 0}
-		rows[entry.ID] = o
+func (rows Rows) AddCeph(osdMap cephosd.Map) {
+	for _, entry := range osdMap.OSDs {
+		row := rows[entry.ID]
+		row.Ceph = State{Exists: true, UUID: entry.UUID, Up: bool(entry.Up), In: bool(entry.In), Destroyed: entry.Destroyed(), Booted: entry.UpFrom > 0}
+		rows[entry.ID] = row
 	}
 }
 
@@ -143,55 +147,58 @@ func (p *Parser) Join(objects Objects, fsid string) (rows Rows, unreadable []err
 			unreadable = append(unreadable, err)
 			continue
 		}
-		for _, r := range records {
-			if r.FSID == fsid {
-				disks = append(disks, withHost(r, objects.Nodes[r.Node]))
+		for _, record := range records {
+			if record.FSID == fsid {
+				disks = append(disks, withHost(record, objects.Nodes[record.Node]))
 			}
 		}
 	}
+
 	rows = p.Workloads(objects.Deployments)
 	rows.AddDisks(objects.Sets.Records(fsid, disks)...)
 	return rows, unreadable
 }
 
 // withHost completes a reported record from its node, which is nil if it does not exist.
-func withHost(r reports.Record, node *corev1.Node) reports.Record {
+func withHost(record reports.Record, node *corev1.Node) reports.Record {
 	if node == nil {
-		r.NodeGone = true
-		return r
+		record.NodeGone = true
+		return record
 	}
-	r.Host = node.Labels[corev1.LabelHostname]
-	return r
+	record.Host = node.Labels[corev1.LabelHostname]
+	return record
 }
 
 // Workloads returns rows that have only their workloads.
 func (p *Parser) Workloads(deployments map[int]*appsv1.Deployment) Rows {
 	rows := make(Rows, len(deployments))
-	for id, d := range deployments {
+	for id, deployment := range deployments {
 		rows[id] = OSD{Workload: Workload{
-			Deployment: d,
-			Record:     p.recordOf(d),
-			Host:       spec.HostOf(d),
-			Replacing:  spec.Replacing(d.Annotations),
-			Skipped:    kube.Skipped(d),
-			Stopped:    ptr.Deref(d.Spec.Replicas, 1) == 0,
-			OnPVC:      d.Labels[names.PVCLabel] != "",
+			Deployment: deployment,
+			Record:     p.recordOf(deployment),
+			Host:       spec.HostOf(deployment),
+			Replacing:  spec.Replacing(deployment.Annotations),
+			Skipped:    kube.Skipped(deployment),
+			Stopped:    ptr.Deref(deployment.Spec.Replicas, 1) == 0,
+			OnPVC:      deployment.Labels[names.PVCLabel] != "",
 		}}
 	}
 	return rows
 }
 
 // recordOf returns the operator's record on a Deployment, or else Rook's, or else the zero value.
-func (p *Parser) recordOf(d *appsv1.Deployment) reports.Record {
-	host := spec.HostOf(d)
-	if own := p.annotation(d); own.UUID != "" {
+func (p *Parser) recordOf(deployment *appsv1.Deployment) reports.Record {
+	host := spec.HostOf(deployment)
+	if own := p.annotation(deployment); own.UUID != "" {
 		return reports.OnHost(own, host)
 	}
-	rook, ok := spec.RookRecord(d)
+
+	rook, ok := spec.RookRecord(deployment)
 	canBePlaced := host != "" || rook.Volumes != nil
 	if !ok || !canBePlaced {
 		return reports.Record{}
 	}
+
 	// Its node may be cordoned or no longer in spec.storage, so adoption cannot wait for a scan.
 	return reports.Record{OSD: rook, Node: host, Host: host, Unscanned: true}
 }

@@ -32,21 +32,26 @@ func Read(ctx context.Context, from client.Reader, namespace string) (Objects, e
 	if err != nil {
 		return Objects{}, err
 	}
-	o := Objects{Deployments: deployments, Nodes: map[string]*corev1.Node{}}
-	if o.Reports, err = reports.StatusMaps(ctx, from, namespace); err != nil {
+
+	objects := Objects{Deployments: deployments, Nodes: map[string]*corev1.Node{}}
+	objects.Reports, err = reports.StatusMaps(ctx, from, namespace)
+	if err != nil {
 		return Objects{}, err
 	}
+
 	nodes, err := kube.List(ctx, from, &corev1.NodeList{})
 	if err != nil {
 		return Objects{}, fmt.Errorf("listing nodes: %w", err)
 	}
 	for i := range nodes.Items {
-		o.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
+		objects.Nodes[nodes.Items[i].Name] = &nodes.Items[i]
 	}
-	if o.Sets, err = deviceset.Read(ctx, from, namespace); err != nil {
+
+	objects.Sets, err = deviceset.Read(ctx, from, namespace)
+	if err != nil {
 		return Objects{}, err
 	}
-	return o, nil
+	return objects, nil
 }
 
 // Deployments lists the OSDs' own Deployments by ID. opts may select fewer.
@@ -56,6 +61,7 @@ func Deployments(ctx context.Context, from client.Reader, namespace string, opts
 	if err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
+
 	byID := make(map[int]*appsv1.Deployment, len(list.Items))
 	for i := range list.Items {
 		if id, err := spec.IDOf(&list.Items[i]); err == nil {

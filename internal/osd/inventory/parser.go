@@ -54,9 +54,10 @@ func (p *Parser) report(cm *corev1.ConfigMap) ([]reports.Record, error) {
 }
 
 // annotation returns the OSD of reports.OnDeployment, which is zero if there is no readable record.
-func (p *Parser) annotation(d *appsv1.Deployment) wire.OSD {
-	records, _ := p.parse(source{namespace: d.Namespace, name: d.Name}, d.Annotations[names.OSDRecordAnnotation], func() ([]reports.Record, error) {
-		r, _ := reports.OnDeployment(d)
+func (p *Parser) annotation(deployment *appsv1.Deployment) wire.OSD {
+	from := source{namespace: deployment.Namespace, name: deployment.Name}
+	records, _ := p.parse(from, deployment.Annotations[names.OSDRecordAnnotation], func() ([]reports.Record, error) {
+		r, _ := reports.OnDeployment(deployment)
 		return []reports.Record{r}, nil
 	})
 	return records[0].OSD // the rest of the record depends on more than the text
@@ -67,9 +68,11 @@ func (p *Parser) parse(from source, text string, decode func() ([]reports.Record
 	if p == nil {
 		return decode()
 	}
+
 	if known := p.lookup(from, time.Now()); known != nil && known.text == text {
 		return known.records, known.err
 	}
+
 	records, err := decode()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -82,11 +85,13 @@ func (p *Parser) parse(from source, text string, decode func() ([]reports.Record
 func (p *Parser) lookup(from source, now time.Time) *parsed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+
 	if p.recent == nil || now.Sub(p.rotated) >= keepUnused {
 		p.older = p.recent
 		p.recent = map[source]*parsed{}
 		p.rotated = now
 	}
+
 	if known := p.older[from]; known != nil {
 		delete(p.older, from)
 		p.recent[from] = known
