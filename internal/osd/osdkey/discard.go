@@ -14,8 +14,8 @@ import (
 const DiscardConfirmation = "yes-really-destroy-data"
 
 // Discarded reports whether a key's Secret permits its deletion.
-func Discarded(s metav1.Object) bool {
-	return s.GetAnnotations()[names.DiscardKeyAnnotation] == DiscardConfirmation
+func Discarded(secret metav1.Object) bool {
+	return secret.GetAnnotations()[names.DiscardKeyAnnotation] == DiscardConfirmation
 }
 
 // HasKey reports whether DeletePVC discards a key with the PVC.
@@ -32,17 +32,19 @@ func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	if !HasKey(pvc) {
 		return remove
 	}
+
 	if pvc.DeletionTimestamp != nil && controllerutil.ContainsFinalizer(pvc, names.DisasterProtectionFinalizer) {
 		released := pvc.DeepCopy()
 		controllerutil.RemoveFinalizer(released, names.DisasterProtectionFinalizer)
 		remove = kit.Patch{What: "deleting " + kit.Name(pvc), From: pvc, To: released, IfExists: true}
 	}
+
 	what := "discarding the key of PVC " + pvc.Name
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: pvc.Namespace, Name: SecretName(pvc.Name)}}
-	mark := kit.Edit(what, secret, func(s *corev1.Secret) {
+	annotate := kit.Edit(what, secret, func(s *corev1.Secret) {
 		s.Annotations = map[string]string{names.DiscardKeyAnnotation: DiscardConfirmation, names.DiscardPVCVersionAnnotation: pvc.ResourceVersion}
 	})
-	mark.Unconditional = true
-	mark.IfExists = true
-	return kit.Sequence{What: what, Steps: []kit.Action{mark, remove}}
+	annotate.Unconditional = true
+	annotate.IfExists = true
+	return kit.Sequence{What: what, Steps: []kit.Action{annotate, remove}}
 }

@@ -15,26 +15,28 @@ import (
 // Keys returns the keys that a Secret's data leads to, by wire.CurrentKey and wire.NextKey. There
 // is at least one. Those of Record.Later are named wire.NextKey with a hyphen and a number.
 func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[string]string, error) {
-	r, err := Parse(data)
+	record, err := Parse(data)
 	if err != nil {
 		return nil, err
 	}
+
 	failed := func(err error) error {
-		return fmt.Errorf("reading the key %s from %s: %w", kms.Prefix+r.Current.Name, r.KMS, err)
+		return fmt.Errorf("reading the key %s from %s: %w", kms.Prefix+record.Current.Name, record.KMS, err)
 	}
-	store, err := r.Open(ctx, dial, data)
+	store, err := record.Open(ctx, dial, data)
 	if err != nil {
 		return nil, failed(err)
 	}
 	defer store.Close(ctx)
+
 	keys := map[string]string{}
 	files := []string{wire.NextKey, wire.CurrentKey}
-	for i, ref := range []*kms.Ref{r.Next, &r.Current} {
+	for i, ref := range []*kms.Ref{record.Next, &record.Current} {
 		if ref == nil {
 			continue
 		}
 		key, _, err := store.Get(ctx, *ref)
-		nextNotStoredYet := ref == r.Next && r.NextFingerprint == ""
+		nextNotStoredYet := ref == record.Next && record.NextFingerprint == ""
 		switch {
 		case err == nil:
 			keys[files[i]] = key
@@ -44,10 +46,12 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 			return nil, failed(err)
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil, failed(kms.ErrNotFound)
 	}
-	later, _, _ := r.Later(ctx, store) // a credential that is limited to the current key must still start the OSD
+
+	later, _, _ := record.Later(ctx, store) // a credential that is limited to the current key must still start the OSD
 	for i, key := range later {
 		keys[fmt.Sprintf("%s-%d", wire.NextKey, i)] = key
 	}
@@ -57,17 +61,19 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 // Fetch writes the Keys of a mounted Secret to keyDir.
 func Fetch(ctx context.Context, dial kms.Dial, secretDir, keyDir string) error {
 	// The kubelet updates a mounted Secret by replacing the directory that its files link to.
-	record, err := filepath.EvalSymlinks(filepath.Join(secretDir, RecordField))
+	recordPath, err := filepath.EvalSymlinks(filepath.Join(secretDir, RecordField))
 	if err != nil {
 		return fmt.Errorf("the operator has not set up the key's Secret yet: %w", err)
 	}
+
 	data := map[string][]byte{}
 	for _, field := range []string{NextField, KeyField, RecordField} {
-		data[field], err = fs.ReadFile(os.DirFS(filepath.Dir(record)), field)
+		data[field], err = fs.ReadFile(os.DirFS(filepath.Dir(recordPath)), field)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
+
 	keys, err := Keys(ctx, dial, data)
 	for name, key := range keys {
 		err = errors.Join(err, os.WriteFile(filepath.Join(keyDir, name), []byte(key), 0o600))

@@ -18,12 +18,13 @@ var numberedName = regexp.MustCompile(`^(.+)-key([0-9]{1,9})$`)
 // After returns the key that follows another. Rotated keys are numbered without gaps, so that the Secret of any
 // backup, or the name of the PVC alone, leads to all later ones.
 func After(ref kms.Ref) kms.Ref {
-	m := numberedName.FindStringSubmatch(ref.Name)
-	if m == nil {
+	match := numberedName.FindStringSubmatch(ref.Name)
+	if match == nil {
 		return kms.Ref{Name: ref.Name + "-key2"}
 	}
-	n, _ := strconv.Atoi(m[2]) // the pattern admits only numbers
-	return kms.Ref{Name: fmt.Sprintf("%s-key%d", m[1], n+1)}
+
+	number, _ := strconv.Atoi(match[2]) // the pattern admits only numbers
+	return kms.Ref{Name: fmt.Sprintf("%s-key%d", match[1], number+1)}
 }
 
 // Later returns the keys that a KMS has after the current one, and the first unused name. Such keys come from
@@ -33,6 +34,7 @@ func (r Record) Later(ctx context.Context, store kms.Store) (keys []string, unus
 	if r.KMS.Provider() == kms.Secrets {
 		return nil, ref, nil
 	}
+
 	for range maxLaterKeys {
 		key, _, err := store.Get(ctx, ref)
 		if errors.Is(err, kms.ErrNotFound) {

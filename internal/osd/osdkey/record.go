@@ -35,7 +35,8 @@ const (
 	ProposedField = "castellan-proposed"
 )
 
-// PVCLabel on the Secret names the data PVC.
+// PVCLabel on the Secret names the data PVC. UnknownOwner is the value of names.KeyOwnerAnnotation for a key that may belong
+// to another cluster.
 const (
 	PVCLabel     = "pvc_name"
 	UnknownOwner = "unknown"
@@ -73,11 +74,12 @@ type Record struct {
 
 // Parse returns the Record in a Secret's data.
 func Parse(data map[string][]byte) (Record, error) {
-	var r Record
-	if json.Unmarshal(data[RecordField], &r) != nil || r.Current.Name == "" {
+	var record Record
+	err := json.Unmarshal(data[RecordField], &record)
+	if err != nil || record.Current.Name == "" {
 		return Record{}, fmt.Errorf("the field %s is missing or invalid", RecordField) // the cause may quote credentials
 	}
-	return r, nil
+	return record, nil
 }
 
 // Open connects to the store of a record's keys. Without a KMS, it reads and modifies data.
@@ -135,9 +137,11 @@ const Unavailable = "its encryption key is not available (see status.components.
 func Available(ctx context.Context, from client.Reader, namespace string) (sets.Set[string], error) {
 	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
-	for _, s := range secrets.Items {
-		if state := s.Labels[names.KeyStateLabel]; (state == Ready || state == Rotating) && !Discarded(&s) {
-			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
+	for _, secret := range secrets.Items {
+		state := secret.Labels[names.KeyStateLabel]
+		usable := state == Ready || state == Rotating
+		if usable && !Discarded(&secret) {
+			pvcs.Insert(strings.TrimPrefix(secret.Name, kms.Prefix))
 		}
 	}
 	return pvcs, err
@@ -152,9 +156,10 @@ const RotationInterval = 48 * time.Hour
 func Untested(ctx context.Context, from client.Reader, namespace string, now time.Time) (sets.Set[string], error) {
 	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
-	for _, s := range secrets.Items {
-		if at, err := time.Parse(time.RFC3339, s.Annotations[names.KeyCheckedAnnotation]); err == nil && now.Sub(at) >= RotationInterval {
-			pvcs.Insert(strings.TrimPrefix(s.Name, kms.Prefix))
+	for _, secret := range secrets.Items {
+		checkedAt, parseErr := time.Parse(time.RFC3339, secret.Annotations[names.KeyCheckedAnnotation])
+		if parseErr == nil && now.Sub(checkedAt) >= RotationInterval {
+			pvcs.Insert(strings.TrimPrefix(secret.Name, kms.Prefix))
 		}
 	}
 	return pvcs, err
