@@ -11,11 +11,11 @@ import (
 // ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
 // them must not trigger another scan.
 func ScanInput(slots []wire.Pending) []wire.Pending {
-	q := slices.Clone(slots)
-	for i := range q {
-		q[i].Before = nil
+	input := slices.Clone(slots)
+	for i := range input {
+		input[i].Before = nil
 	}
-	return q
+	return input
 }
 
 // PendingHash returns a hash of ScanInput(slots), or "" if there are none.
@@ -23,20 +23,20 @@ func PendingHash(slots []wire.Pending) string {
 	if len(slots) == 0 {
 		return ""
 	}
-	b, err := json.Marshal(ScanInput(slots))
+	encoded, err := json.Marshal(ScanInput(slots))
 	if err != nil {
 		panic("encoding pending slots: " + err.Error()) // they are plain values
 	}
-	return names.Hash(string(b))[:16]
+	return names.Hash(string(encoded))[:16]
 }
 
 // PreservedLabels returns the report labels that the next writer must preserve.
-func PreservedLabels(of map[string]string) map[string]string {
-	out := map[string]string{}
-	for k, v := range of {
-		if k != "app" && k != "status" {
-			out[k] = v
+func PreservedLabels(labels map[string]string) map[string]string {
+	preserved := map[string]string{}
+	for key, value := range labels {
+		if key != "app" && key != "status" {
+			preserved[key] = value
 		}
 	}
-	return out
+	return preserved
 }

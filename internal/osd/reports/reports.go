@@ -29,11 +29,13 @@ import (
 )
 
 // StatusMaps returns the nodes' status ConfigMaps by name.
-func StatusMaps(ctx context.Context, r client.Reader, ns string) (map[string]*corev1.ConfigMap, error) {
-	list, err := kube.List(ctx, r, &corev1.ConfigMapList{}, client.InNamespace(ns), client.MatchingLabels{"app": "rook-ceph-osd", "status": "provisioning"})
+func StatusMaps(ctx context.Context, reader client.Reader, namespace string) (map[string]*corev1.ConfigMap, error) {
+	reportLabels := client.MatchingLabels{"app": "rook-ceph-osd", "status": "provisioning"}
+	list, err := kube.List(ctx, reader, &corev1.ConfigMapList{}, client.InNamespace(namespace), reportLabels)
 	if err != nil {
 		return nil, fmt.Errorf("listing the nodes' reports: %w", err)
 	}
+
 	byName := map[string]*corev1.ConfigMap{}
 	for i := range list.Items {
 		if cm := &list.Items[i]; Node(cm) != "" {
@@ -72,17 +74,19 @@ func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T,
 	if text == "" || text == "null" {
 		return nil, nil
 	}
-	dec := json.NewDecoder(strings.NewReader(text))
-	if first, err := dec.Token(); err != nil || first != json.Delim('[') {
+
+	decoder := json.NewDecoder(strings.NewReader(text))
+	if first, err := decoder.Token(); err != nil || first != json.Delim('[') {
 		return nil, errors.New("not a list")
 	}
+
 	var all []T
-	for dec.More() {
+	for decoder.More() {
 		if len(all) == maxEntries {
 			return nil, fmt.Errorf("more than %d entries", maxEntries)
 		}
 		var raw json.RawMessage
-		if err := dec.Decode(&raw); err != nil {
+		if err := decoder.Decode(&raw); err != nil {
 			return nil, err
 		}
 		entry, err := decode(raw)
@@ -91,22 +95,24 @@ func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T,
 		}
 		all = append(all, entry)
 	}
-	_, err := dec.Token()
+
+	_, err := decoder.Token()
 	return all, err
 }
 
 // OSD decodes an OSD that a node has reported. It drops the PVCs, which only the operator records,
 // because they decide which volumes and which key a pod on that node gets.
-func OSD(text []byte) (o wire.OSD, err error) {
+func OSD(text []byte) (osd wire.OSD, err error) {
 	if len(text) > maxOSDBytes {
-		return o, fmt.Errorf("an entry is longer than %d bytes", maxOSDBytes)
+		return osd, fmt.Errorf("an entry is longer than %d bytes", maxOSDBytes)
 	}
-	err = json.Unmarshal(text, &o)
-	o.Volumes = nil
-	if len(validation.IsValidLabelValue(o.DeviceClass)) > 0 {
-		o.DeviceClass = "" // the API server would refuse the Deployment
+
+	err = json.Unmarshal(text, &osd)
+	osd.Volumes = nil
+	if len(validation.IsValidLabelValue(osd.DeviceClass)) > 0 {
+		osd.DeviceClass = "" // the API server would refuse the Deployment
 	}
-	return o, err
+	return osd, err
 }
 
 // Record is an OSD that a node has found on its disks.
@@ -124,11 +130,11 @@ func (r Record) OnPVC() bool { return r.Volumes != nil }
 
 // OnHost returns the record of an OSD whose node is known only by its hostname label. A portable OSD
 // has none, and its PVC stands in for the node, as it does in CRUSH.
-func OnHost(o wire.OSD, host string) Record {
-	if o.Volumes != nil && o.Volumes.Portable {
-		return Record{OSD: o, Node: o.Volumes.Data}
+func OnHost(osd wire.OSD, host string) Record {
+	if osd.Volumes != nil && osd.Volumes.Portable {
+		return Record{OSD: osd, Node: osd.Volumes.Data}
 	}
-	return Record{OSD: o, Node: host, Host: host}
+	return Record{OSD: osd, Node: host, Host: host}
 }
 
 // OSDsKey is the key of a status ConfigMap that lists the node's OSDs.
@@ -138,8 +144,8 @@ const OSDsKey = "osds"
 func Records(cm *corev1.ConfigMap) ([]Record, error) {
 	node := Node(cm)
 	records, err := decodeList(cm, OSDsKey, func(text []byte) (Record, error) {
-		o, err := OSD(text)
-		return Record{OSD: o, Node: node, Host: node}, err
+		osd, err := OSD(text)
+		return Record{OSD: osd, Node: node, Host: node}, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: its list of OSDs cannot be read: %w", cm.Name, err)
@@ -149,12 +155,13 @@ func Records(cm *corev1.ConfigMap) ([]Record, error) {
 
 // OnDeployment returns the record on an OSD's Deployment, or false if it is missing or unreadable.
 // The node name is unknown, so Node is set to the hostname label.
-func OnDeployment(d *appsv1.Deployment) (Record, bool) {
-	var r wire.OSD
-	if json.Unmarshal([]byte(d.Annotations[names.OSDRecordAnnotation]), &r) != nil || r.UUID == "" {
+func OnDeployment(deployment *appsv1.Deployment) (Record, bool) {
+	var osd wire.OSD
+	err := json.Unmarshal([]byte(deployment.Annotations[names.OSDRecordAnnotation]), &osd)
+	if err != nil || osd.UUID == "" {
 		return Record{}, false
 	}
-	return OnHost(r, spec.HostOf(d)), true
+	return OnHost(osd, spec.HostOf(deployment)), true
 }
 
 // SwapsKey is the key of a status ConfigMap that has the result of the search for new disks.
@@ -163,27 +170,27 @@ const SwapsKey = "swaps"
 // Swaps returns the node's scan result for pending replacements. A missing entry yields an empty
 // outcome; a malformed one is an error.
 func Swaps(cm *corev1.ConfigMap) (wire.Outcome, error) {
-	var o wire.Outcome
+	var outcome wire.Outcome
 	value := cm.Data[SwapsKey]
 	if value == "" {
-		return o, nil
+		return outcome, nil
 	}
-	if err := json.Unmarshal([]byte(value), &o); err != nil {
+	if err := json.Unmarshal([]byte(value), &outcome); err != nil {
 		return wire.Outcome{}, fmt.Errorf("ConfigMap %s: its swaps cannot be read: %w", cm.Name, err)
 	}
-	return o, nil
+	return outcome, nil
 }
 
 // Devices returns the entries of a node's device report.
 func Devices(cm *corev1.ConfigMap) ([]wire.Device, error) {
-	d, err := decodeList(cm, "devices", func(text []byte) (d wire.Device, err error) {
+	devices, err := decodeList(cm, "devices", func(text []byte) (d wire.Device, err error) {
 		err = json.Unmarshal(text, &d)
 		return d, err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("ConfigMap %s: its devices cannot be read: %w", cm.Name, err)
 	}
-	return d, nil
+	return devices, nil
 }
 
 // Replaced returns the node's latest replacement result for osd, followed by its latest result for
@@ -193,11 +200,12 @@ func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
 	if cm == nil {
 		return nil
 	}
+
 	var all []*wire.Replaced
 	for _, key := range []string{wire.ReplacedKeyOf(osd), wire.ReplacedKey} {
-		var r wire.Replaced
-		if cm.Data[key] != "" && json.Unmarshal([]byte(cm.Data[key]), &r) == nil {
-			all = append(all, &r)
+		var result wire.Replaced
+		if cm.Data[key] != "" && json.Unmarshal([]byte(cm.Data[key]), &result) == nil {
+			all = append(all, &result)
 		}
 	}
 	return all
@@ -220,7 +228,8 @@ func StatusMapOf(namespace, node string, osds []wire.OSD) *corev1.ConfigMap {
 // advice that leads to the wipe of that cluster's disks.
 func KeepOtherCluster(cl *cephv1.CephCluster, fsid string) advice.Text {
 	// A restore gives up the present cluster, so it is offered only while that is empty.
-	if hasOSDs := cl.Status.OSD != nil && cl.Status.OSD.Total > 0; hasOSDs || uuid.Validate(fsid) != nil {
+	hasOSDs := cl.Status.OSD != nil && cl.Status.OSD.Total > 0
+	if hasOSDs || uuid.Validate(fsid) != nil {
 		return "to keep the other cluster's data, leave its disks out of spec.storage, and to restore it, see " +
 			names.DocsURL + "operations/restore-without-backup.md"
 	}
