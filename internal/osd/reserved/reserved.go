@@ -26,18 +26,20 @@ func ReadVolumes(ctx context.Context, live client.Reader, due []string, nodes []
 	if len(due) == 0 {
 		return nil, nil
 	}
+
 	isDue := sets.New(due...)
 	attached := map[string][]storagev1.VolumeAttachment{}
 	attachedNames := sets.New[string]()
-	err := kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
-		if isDue.Has(a.Spec.NodeName) {
-			attached[a.Spec.NodeName] = append(attached[a.Spec.NodeName], *a)
-			attachedNames.Insert(volumeName(a))
+	err := kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(attachment *storagev1.VolumeAttachment) {
+		if isDue.Has(attachment.Spec.NodeName) {
+			attached[attachment.Spec.NodeName] = append(attached[attachment.Spec.NodeName], *attachment)
+			attachedNames.Insert(volumeName(attachment))
 		}
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listing VolumeAttachments: %w", err)
 	}
+
 	var pvs []corev1.PersistentVolume
 	err = kube.Each(ctx, live, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
 		if attachedNames.Has(pv.Name) || needsNoAttachment(pv) {
@@ -47,10 +49,11 @@ func ReadVolumes(ctx context.Context, live client.Reader, due []string, nodes []
 	if err != nil {
 		return nil, fmt.Errorf("listing PersistentVolumes: %w", err)
 	}
+
 	volumes := map[string][]wire.PersistentVolume{}
 	for i := range nodes {
-		if n := &nodes[i]; isDue.Has(n.Name) {
-			volumes[n.Name] = VolumesOn(n, pvs, attached[n.Name])
+		if node := &nodes[i]; isDue.Has(node.Name) {
+			volumes[node.Name] = VolumesOn(node, pvs, attached[node.Name])
 		}
 	}
 	return volumes, nil
@@ -68,27 +71,29 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 			volumes = append(volumes, wire.PersistentVolume{Name: pv.Name, IDs: ids})
 		}
 	}
-	for _, a := range attachments {
-		name := volumeName(&a)
-		context := a.Status.AttachmentMetadata
-		v := wire.PersistentVolume{Name: name, IDs: []string{name}}
+
+	for _, attachment := range attachments {
+		name := volumeName(&attachment)
+		metadata := attachment.Status.AttachmentMetadata
+		volume := wire.PersistentVolume{Name: name, IDs: []string{name}}
 		if i := slices.IndexFunc(pvs, func(pv corev1.PersistentVolume) bool { return pv.Name == name }); i >= 0 {
-			v.IDs = append(v.IDs, path.Base(handle(&pvs[i].Spec)))
+			volume.IDs = append(volume.IDs, path.Base(handle(&pvs[i].Spec)))
 		}
+
 		// The other entries are the driver's own, and may be credentials.
-		for _, key := range slices.Sorted(maps.Keys(context)) {
+		for _, key := range slices.Sorted(maps.Keys(metadata)) {
 			switch strings.ToLower(key) {
 			case "devicepath":
-				if strings.HasPrefix(context[key], "/dev/") {
-					v.Path = context[key]
+				if strings.HasPrefix(metadata[key], "/dev/") {
+					volume.Path = metadata[key]
 				}
 			case "lun":
-				v.Path = "/dev/disk/azure/scsi1/lun" + context[key]
+				volume.Path = "/dev/disk/azure/scsi1/lun" + metadata[key]
 			case "diskuuid", "serial", "wwn", "wwid":
-				v.IDs = append(v.IDs, context[key])
+				volume.IDs = append(volume.IDs, metadata[key])
 			}
 		}
-		volumes = append(volumes, v)
+		volumes = append(volumes, volume)
 	}
 	return volumes
 }
