@@ -30,10 +30,10 @@ func fieldsWithID(parent string, config map[string]string, devices []cephv1.Devi
 	}
 
 	add("config.metadataDevice", config["metadataDevice"])
-	for i, d := range devices {
-		add(fmt.Sprintf("devices[%d].name", i), d.Name)
-		add(fmt.Sprintf("devices[%d].fullpath", i), d.FullPath)
-		add(fmt.Sprintf("devices[%d].config.metadataDevice", i), d.Config["metadataDevice"])
+	for i, entry := range devices {
+		add(fmt.Sprintf("devices[%d].name", i), entry.Name)
+		add(fmt.Sprintf("devices[%d].fullpath", i), entry.FullPath)
+		add(fmt.Sprintf("devices[%d].config.metadataDevice", i), entry.Config["metadataDevice"])
 	}
 	return fields
 }

@@ -65,37 +65,37 @@ func (r *Resolver) resolveNode(node *corev1.Node) resolvedNode {
 // strongestSelector returns the one selector that counts for a node. The first that is set wins: devices,
 // deviceFilter, devicePathFilter, useAllDevices. Each falls back to the cluster's value, so the cluster's
 // devices override a node's filter.
-func strongestSelector(cluster, node cephv1.Selection, field string, config wire.Config) (sel wire.Selection, problems []Problem) {
-	sel.Config = config
+func strongestSelector(cluster, node cephv1.Selection, field string, config wire.Config) (selection wire.Selection, problems []Problem) {
+	selection.Config = config
 	filter := cmp.Or(node.DeviceFilter, cluster.DeviceFilter)
 	pathFilter := cmp.Or(node.DevicePathFilter, cluster.DevicePathFilter)
 
 	switch {
 	case len(node.Devices) > 0:
-		sel.Named, problems = namedDevices(node.Devices, field, config)
+		selection.Named, problems = namedDevices(node.Devices, field, config)
 	case len(cluster.Devices) > 0:
-		sel.Named, problems = namedDevices(cluster.Devices, storageField, config)
+		selection.Named, problems = namedDevices(cluster.Devices, storageField, config)
 	case filter == "all":
-		sel.UseAll = true
+		selection.UseAll = true
 	case filter != "":
-		sel.Filter = filter
+		selection.Filter = filter
 	case pathFilter != "":
-		sel.PathFilter = pathFilter
+		selection.PathFilter = pathFilter
 	default:
-		sel.UseAll = ptr.Deref(node.UseAllDevices, cluster.GetUseAllDevices())
+		selection.UseAll = ptr.Deref(node.UseAllDevices, cluster.GetUseAllDevices())
 	}
-	return sel, problems
+	return selection, problems
 }
 
 func namedDevices(devices []cephv1.Device, field string, inherited wire.Config) (named []wire.Named, problems []Problem) {
-	for i, d := range devices {
-		at := fmt.Sprintf("%s.devices[%d]", field, i)
-		ref := cmp.Or(d.FullPath, d.Name)
+	for i, entry := range devices {
+		deviceField := fmt.Sprintf("%s.devices[%d]", field, i)
+		ref := cmp.Or(entry.FullPath, entry.Name)
 		if ref == "" {
-			problems = append(problems, Problem{Field: at, Message: "a device needs a name or a fullpath"})
+			problems = append(problems, Problem{Field: deviceField, Message: "a device needs a name or a fullpath"})
 			continue
 		}
-		config, more := overlay(inherited, d.Config, at)
+		config, more := overlay(inherited, entry.Config, deviceField)
 		problems = append(problems, more...)
 		named = append(named, wire.Named{Ref: ref, Config: config})
 	}
@@ -103,20 +103,21 @@ func namedDevices(devices []cephv1.Device, field string, inherited wire.Config) 
 }
 
 // Validate returns the problems of spec.storage that do not depend on the nodes.
-func Validate(s *cephv1.StorageScopeSpec) []Problem {
+func Validate(storage *cephv1.StorageScopeSpec) []Problem {
 	check := func(config map[string]string, devices []cephv1.Device, field string) []Problem {
 		_, own := overlay(wire.Config{}, config, field)
 		_, ofDevices := namedDevices(devices, field, wire.Config{})
 		return append(own, ofDevices...)
 	}
 
-	all := check(s.Config, s.Devices, storageField)
+	all := check(storage.Config, storage.Devices, storageField)
+
 	// With useAllNodes, the entries of nodes are ignored, so their problems do not matter.
-	if s.UseAllNodes {
+	if storage.UseAllNodes {
 		return all
 	}
-	for i, n := range s.Nodes {
-		all = append(all, check(n.Config, n.Devices, nodeField(i))...)
+	for i, node := range storage.Nodes {
+		all = append(all, check(node.Config, node.Devices, nodeField(i))...)
 	}
 	return all
 }
@@ -125,10 +126,11 @@ func Validate(s *cephv1.StorageScopeSpec) []Problem {
 // Invalid values are returned as problems. Keys without effect are left to package unhandled.
 func overlay(config wire.Config, overrides map[string]string, field string) (wire.Config, []Problem) {
 	given, bad := storageconfig.Parse(overrides)
+
 	var problems []Problem
-	for _, b := range bad {
-		if !b.Unknown {
-			problems = append(problems, Problem{Field: fmt.Sprintf("%s.config[%s]", field, b.Key), Message: b.Problem + "; " + b.Hint})
+	for _, invalid := range bad {
+		if !invalid.Unknown {
+			problems = append(problems, Problem{Field: fmt.Sprintf("%s.config[%s]", field, invalid.Key), Message: invalid.Problem + "; " + invalid.Hint})
 		}
 	}
 

@@ -110,15 +110,15 @@ func repeatedValue(node *corev1.Node) (kind, name, why string) {
 // onePerBucket keeps the first of the hosts that share a parent bucket, so that the comparisons
 // grow with the racks rather than the hosts.
 func onePerBucket(hosts map[string]Location) []Location {
-	var out []Location
+	var locations []Location
 	seen := map[string]bool{}
 	for _, host := range slices.Sorted(maps.Keys(hosts)) {
 		parents := maps.Clone(hosts[host])
 		delete(parents, "host")
 		if key := fmt.Sprint(parents); !seen[key] {
 			seen[key] = true
-			out = append(out, hosts[host])
+			locations = append(locations, hosts[host])
 		}
 	}
-	return out
+	return locations
 }

@@ -29,7 +29,7 @@ type DeviceSet struct {
 	Templates map[device.Role]*cephv1.VolumeClaimTemplate
 }
 
-// PVCSuffixLength is that of the random end of a PVC's name, as with generateName.
+// PVCSuffixLength is the length of the random end of a PVC's name, as with generateName.
 const PVCSuffixLength = 5
 
 // ResolveDeviceSet returns the named set. The error names the field that is invalid.
@@ -52,8 +52,8 @@ func ResolveDeviceSet(cluster *cephv1.ClusterSpec, name string) (DeviceSet, erro
 	}
 
 	// These two settings are outside the set, but decide where its OSDs go.
-	if p := arbiterProblem(cluster); p != nil {
-		return DeviceSet{}, fmt.Errorf("%s: %s", p.Field, p.Message)
+	if problem := arbiterProblem(cluster); problem != nil {
+		return DeviceSet{}, fmt.Errorf("%s: %s", problem.Field, problem.Message)
 	}
 	root := map[string]string{storageconfig.CrushRoot: cluster.Storage.Config[storageconfig.CrushRoot]}
 	if _, problems := overlay(wire.Config{}, root, storageField); len(problems) > 0 {
@@ -84,7 +84,8 @@ func (s *DeviceSet) addTemplate(template *cephv1.VolumeClaimTemplate, field stri
 	s.Templates[role] = template
 
 	// The name of a PVC must still fit into a label when the set has grown to an index of four digits.
-	switch excess := len(s.PVCID(role, 9999)) + PVCSuffixLength - names.MaxLabel; {
+	excess := len(s.PVCID(role, 9999)) + PVCSuffixLength - names.MaxLabel
+	switch {
 	case excess > 0:
 		return fmt.Errorf("%s.name: %q is too long, because the names of its PVCs become labels; use at most %d characters",
 			s.Field, s.Name, len(s.Name)-excess)
@@ -100,14 +101,16 @@ func (s *DeviceSet) addTemplate(template *cephv1.VolumeClaimTemplate, field stri
 
 	// Only the data template gets here. Its annotations are validated like the keys of spec.storage.config that mean the
 	// same.
-	for _, key := range [][2]string{
-		{"crushDeviceClass", storageconfig.DeviceClass}, {"crushInitialWeight", storageconfig.InitialWeight}, {"crushPrimaryAffinity", storageconfig.PrimaryAffinity},
+	for _, key := range []struct{ annotation, config string }{
+		{"crushDeviceClass", storageconfig.DeviceClass},
+		{"crushInitialWeight", storageconfig.InitialWeight},
+		{"crushPrimaryAffinity", storageconfig.PrimaryAffinity},
 	} {
-		if value := template.Annotations[key[0]]; value != "" {
+		if value := template.Annotations[key.annotation]; value != "" {
 			var problems []Problem
-			s.Config, problems = overlay(s.Config, map[string]string{key[1]: value}, "")
+			s.Config, problems = overlay(s.Config, map[string]string{key.config: value}, "")
 			if len(problems) > 0 {
-				return fmt.Errorf("%s.metadata.annotations[%s]: %s", field, key[0], problems[0].Message)
+				return fmt.Errorf("%s.metadata.annotations[%s]: %s", field, key.annotation, problems[0].Message)
 			}
 		}
 	}
@@ -122,8 +125,8 @@ func (s DeviceSet) PVCID(role device.Role, index int) string {
 }
 
 // HostsOf returns the kubernetes.io/hostname labels of the nodes that may prepare a set's OSDs.
-func (r *Resolver) HostsOf(s DeviceSet) []string {
-	placement := spec.Placement(r.cluster, ptr.Deref(s.PreparePlacement, s.Placement))
+func (r *Resolver) HostsOf(set DeviceSet) []string {
+	placement := spec.Placement(r.cluster, ptr.Deref(set.PreparePlacement, set.Placement))
 	var hosts []string
 	for i := range r.nodes {
 		if Unschedulable(&r.nodes[i], placement) == "" {

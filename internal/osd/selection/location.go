@@ -21,9 +21,9 @@ var levels = []struct{ crush, label string }{
 
 // LowestLevel returns a node's lowest topology label as label=value, or "" if it has none.
 func LowestLevel(labels map[string]string) string {
-	for _, l := range slices.Backward(levels) {
-		if value := labels[l.label]; value != "" {
-			return l.label + "=" + value
+	for _, level := range slices.Backward(levels) {
+		if value := labels[level.label]; value != "" {
+			return level.label + "=" + value
 		}
 	}
 	return ""
@@ -33,13 +33,13 @@ func LowestLevel(labels map[string]string) string {
 type Location map[string]string
 
 // ParseLocation parses the result of Location.String.
-func ParseLocation(s string) Location {
-	l := Location{}
-	for level := range strings.FieldsSeq(s) {
+func ParseLocation(text string) Location {
+	location := Location{}
+	for level := range strings.FieldsSeq(text) {
 		kind, name, _ := strings.Cut(level, "=")
-		l[kind] = name
+		location[kind] = name
 	}
-	return l
+	return location
 }
 
 // String returns the root, the host and the levels that labels can set, as for --crush-location.

@@ -40,7 +40,7 @@ type Resolver struct {
 // NewResolver indexes a spec and all nodes. hostLabel names a node in spec.storage.nodes and in the
 // CRUSH map; "" means kubernetes.io/hostname.
 func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) *Resolver {
-	r := &Resolver{
+	resolver := &Resolver{
 		cluster:    cluster,
 		nodes:      nodes,
 		hostLabel:  cmp.Or(hostLabel, corev1.LabelHostname),
@@ -50,34 +50,34 @@ func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel str
 		pod:        podspec.UserOf(cluster, cephv1.KeyOSD, cephv1.ResourcesKeyOSD),
 		resolved:   map[string]resolvedNode{},
 	}
-	r.pod.Placement = spec.Placement(cluster, cluster.Placement[cephv1.KeyOSD])
-	r.config, r.problems = overlay(wire.Config{}, cluster.Storage.Config, storageField)
+	resolver.pod.Placement = spec.Placement(cluster, cluster.Placement[cephv1.KeyOSD])
+	resolver.config, resolver.problems = overlay(wire.Config{}, cluster.Storage.Config, storageField)
 	given, _ := storageconfig.Parse(cluster.Storage.Config) // overlay has returned the problems
-	r.root = cmp.Or(given.CrushRoot, "default")
+	resolver.root = cmp.Or(given.CrushRoot, "default")
 
 	// The nodes are visited in the order of their names, so that the result does not depend on the order of the list.
 	byName := map[string]*corev1.Node{}
 	for i := range nodes {
 		byName[nodes[i].Name] = &nodes[i]
 	}
-	maps.Copy(r.bySpecName, byName)
+	maps.Copy(resolver.bySpecName, byName)
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		node := byName[name]
 		host := node.Labels[corev1.LabelHostname]
-		r.byHost[host] = append(r.byHost[host], node)
-		if label := node.Labels[r.hostLabel]; label != "" {
-			r.bySpecName[label] = node // A label wins over another node's name.
+		resolver.byHost[host] = append(resolver.byHost[host], node)
+		if label := node.Labels[resolver.hostLabel]; label != "" {
+			resolver.bySpecName[label] = node // A label wins over another node's name.
 		}
 	}
 
 	// The list is read backwards, so that the first entry of a name is the one that remains.
 	if !cluster.Storage.UseAllNodes {
 		for i, entry := range slices.Backward(cluster.Storage.Nodes) {
-			r.entries[entry.Name] = i
+			resolver.entries[entry.Name] = i
 		}
 	}
 
-	return r
+	return resolver
 }
 
 // nodeOf returns the node with a kubernetes.io/hostname label, or a stand-in if it no longer exists.

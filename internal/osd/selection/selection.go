@@ -69,8 +69,8 @@ func Resolve(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string)
 func (r *Resolver) Nodes() Result {
 	// A problem with the cluster-wide settings concerns every node, so no node is selected.
 	result := Result{Waiting: map[string]string{}, Problems: slices.Clone(r.problems)}
-	if p := arbiterProblem(r.cluster); p != nil {
-		result.Problems = append(result.Problems, *p)
+	if problem := arbiterProblem(r.cluster); problem != nil {
+		result.Problems = append(result.Problems, *problem)
 	}
 	if len(result.Problems) > 0 {
 		return result
@@ -81,9 +81,9 @@ func (r *Resolver) Nodes() Result {
 	for _, node := range nodes {
 		resolved := r.resolveNode(node)
 		problems := slices.Concat(r.sharedHostname(node), resolved.problems)
-		for _, p := range problems {
-			p.Node = node.Name
-			result.Problems = append(result.Problems, p)
+		for _, problem := range problems {
+			problem.Node = node.Name
+			result.Problems = append(result.Problems, problem)
 		}
 		if len(problems) > 0 {
 			continue
@@ -160,7 +160,7 @@ func (r *Resolver) sharedHostname(node *corev1.Node) []Problem {
 
 // arbiterProblem is set if a stretch cluster does not say which zone must stay without OSDs.
 func arbiterProblem(cluster *cephv1.ClusterSpec) *Problem {
-	if l := zones.Of(cluster); l != nil && l.Arbiter == "" {
+	if layout := zones.Of(cluster); layout != nil && layout.Arbiter == "" {
 		return &Problem{Field: zones.Field + ".zones", Message: "no OSD is created, because no zone is the arbiter; set arbiter: true on one"}
 	}
 	return nil
@@ -193,47 +193,47 @@ func (r *Resolver) excluded(node *corev1.Node) string {
 	}
 
 	// A stretch cluster keeps its data in two zones. The arbiter's zone only runs a mon.
-	if l := zones.Of(r.cluster); l != nil && !slices.Contains(l.Data, node.Labels[l.Label]) {
+	if layout := zones.Of(r.cluster); layout != nil && !slices.Contains(layout.Data, node.Labels[layout.Label]) {
 		return fmt.Sprintf("node %s has the label %s=%q, but a stretch cluster has OSDs only in %s",
-			node.Name, l.Label, node.Labels[l.Label], strings.Join(l.Data, " and "))
+			node.Name, layout.Label, node.Labels[layout.Label], strings.Join(layout.Data, " and "))
 	}
 	return ""
 }
 
 // Unschedulable returns why a pod with a placement can never run on a node, or "".
-func Unschedulable(node *corev1.Node, p cephv1.Placement) string {
-	return cmp.Or(unmatched(node, p), untolerated(node, p, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute))
+func Unschedulable(node *corev1.Node, placement cephv1.Placement) string {
+	return cmp.Or(unmatched(node, placement), untolerated(node, placement, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute))
 }
 
 // unmatched returns why a node fails a required node affinity, or "".
-func unmatched(node *corev1.Node, p cephv1.Placement) string {
-	if p.NodeAffinity == nil || p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
+func unmatched(node *corev1.Node, placement cephv1.Placement) string {
+	if placement.NodeAffinity == nil || placement.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution == nil {
 		return ""
 	}
 
-	sel, err := nodeaffinity.NewNodeSelector(p.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
+	selector, err := nodeaffinity.NewNodeSelector(placement.NodeAffinity.RequiredDuringSchedulingIgnoredDuringExecution)
 	if err != nil {
 		return "its nodeAffinity cannot be read: " + err.Error()
 	}
-	if !sel.Match(node) {
+	if !selector.Match(node) {
 		return "the node does not match its nodeAffinity"
 	}
 	return ""
 }
 
 // Tolerates reports whether no lasting taint keeps a pod with the placement off the node.
-func Tolerates(node *corev1.Node, p cephv1.Placement) bool {
-	return untolerated(node, p, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute) == ""
+func Tolerates(node *corev1.Node, placement cephv1.Placement) bool {
+	return untolerated(node, placement, corev1.TaintEffectNoSchedule, corev1.TaintEffectNoExecute) == ""
 }
 
-// untolerated describes a lasting taint with one of the effects that p does not tolerate, or returns "".
-func untolerated(node *corev1.Node, p cephv1.Placement, effects ...corev1.TaintEffect) string {
-	for _, t := range node.Spec.Taints {
-		if !slices.Contains(effects, t.Effect) || transient(t) {
+// untolerated describes a lasting taint with one of the effects that placement does not tolerate, or returns "".
+func untolerated(node *corev1.Node, placement cephv1.Placement, effects ...corev1.TaintEffect) string {
+	for _, taint := range node.Spec.Taints {
+		if !slices.Contains(effects, taint.Effect) || transient(taint) {
 			continue
 		}
-		if !podspec.Tolerates(p.Tolerations, t) {
-			return fmt.Sprintf("taint %s=%s:%s is not tolerated", t.Key, t.Value, t.Effect)
+		if !podspec.Tolerates(placement.Tolerations, taint) {
+			return fmt.Sprintf("taint %s=%s:%s is not tolerated", taint.Key, taint.Value, taint.Effect)
 		}
 	}
 	return ""
@@ -243,13 +243,13 @@ func untolerated(node *corev1.Node, p cephv1.Placement, effects ...corev1.TaintE
 func transient(t corev1.Taint) bool { return strings.HasPrefix(t.Key, "node.kubernetes.io/") }
 
 // unavailable returns why a node cannot accept pods, or "".
-func unavailable(n *corev1.Node) string {
-	if n.Spec.Unschedulable {
+func unavailable(node *corev1.Node) string {
+	if node.Spec.Unschedulable {
 		return "the node is cordoned"
 	}
-	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status != corev1.ConditionTrue {
-			return "the node is not ready: " + c.Message
+	for _, condition := range node.Status.Conditions {
+		if condition.Type == corev1.NodeReady && condition.Status != corev1.ConditionTrue {
+			return "the node is not ready: " + condition.Message
 		}
 	}
 	return ""
