@@ -35,15 +35,17 @@ func AcceptedOf(annotations map[string]string) (Accepted, bool) {
 			}
 		}
 	}
-	if json.Unmarshal([]byte(annotations[names.ReplacementStateAnnotation]), &saved) != nil {
+	err := json.Unmarshal([]byte(annotations[names.ReplacementStateAnnotation]), &saved)
+	if err != nil {
 		return Accepted{}, false
 	}
-	a := Accepted{Operation: saved.Operation, Together: saved.Set.Kind != "", InPlace: saved.InPlace, PrepareFailed: saved.Attempt.Failed != ""}
+
+	accepted := Accepted{Operation: saved.Operation, Together: saved.Set.Kind != "", InPlace: saved.InPlace, PrepareFailed: saved.Attempt.Failed != ""}
 	if saved.Set.Kind == "metadata" {
-		a.OnMetadataDevice = map[int]string{}
-		for _, m := range saved.Set.Members {
-			a.OnMetadataDevice[m.ID] = m.UUID
+		accepted.OnMetadataDevice = map[int]string{}
+		for _, member := range saved.Set.Members {
+			accepted.OnMetadataDevice[member.ID] = member.UUID
 		}
 	}
-	return a, true
+	return accepted, true
 }

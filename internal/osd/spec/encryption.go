@@ -31,9 +31,9 @@ const (
 )
 
 // luksContainer runs a subcommand of castellan-node luks.
-func luksContainer(c podspec.Cluster, name, command string, args []string) corev1.Container {
+func luksContainer(cluster podspec.Cluster, name, command string, args []string) corev1.Container {
 	return corev1.Container{
-		Name: name, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, "luks", command}, Args: args,
+		Name: name, Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{podspec.Bin, "luks", command}, Args: args,
 		SecurityContext: privileged(),
 		VolumeMounts:    append(DeviceMounts(), corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true}),
 	}
@@ -43,7 +43,7 @@ var cryptLocks = corev1.VolumeMount{Name: "crypt-locks", MountPath: wire.CryptLo
 
 // fetchKeys returns the container that fetches the keys of a data PVC, and its volumes. It sees the
 // given fields of the Secret, or else all.
-func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev1.Container, []corev1.Volume) {
+func fetchKeys(cluster podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev1.Container, []corev1.Volume) {
 	const secretDir = "/castellan-key-secret"
 	volumes := []corev1.Volume{
 		{Name: "keys", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}},
@@ -57,9 +57,10 @@ func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev
 			Sources:     []corev1.VolumeProjection{{ServiceAccountToken: &corev1.ServiceAccountTokenProjection{Path: "token", ExpirationSeconds: ptr.To[int64](3600)}}},
 		}}},
 	}
+
 	return corev1.Container{
-		Name: fetchContainer, Image: cmp.Or(c.OperatorImage, c.NodeImage), ImagePullPolicy: c.OwnPullPolicy,
-		Command: []string{"castellan", "fetch-key", secretDir, wire.LUKSKeyDir}, SecurityContext: podspec.RestrictedSecurityContext(c),
+		Name: fetchContainer, Image: cmp.Or(cluster.OperatorImage, cluster.NodeImage), ImagePullPolicy: cluster.OwnPullPolicy,
+		Command: []string{"castellan", "fetch-key", secretDir, wire.LUKSKeyDir}, SecurityContext: podspec.RestrictedSecurityContext(cluster),
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: "keys", MountPath: wire.LUKSKeyDir},
 			{Name: "key-secret", MountPath: secretDir, ReadOnly: true},
@@ -70,8 +71,9 @@ func fetchKeys(c podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev
 
 // AddKeys puts the keys of a data PVC in wire.LUKSKeyDir of one container. The pod is the same for every
 // KMS. Only the unprivileged container that fetches the keys sees credentials.
-func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
-	fetch, volumes := fetchKeys(c, pvc)
+func AddKeys(cluster podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
+	fetch, volumes := fetchKeys(cluster, pvc)
+
 	pod.HostIPC = true // device-mapper waits for the host's udev on a semaphore
 	pod.Volumes = append(slices.Concat(pod.Volumes, volumes),
 		corev1.Volume{
@@ -79,6 +81,8 @@ func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
 			VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: wire.CryptLockDir, Type: ptr.To(corev1.HostPathDirectoryOrCreate)}},
 		},
 	)
+
+	// The first init container stays podspec.CopyBin.
 	pod.InitContainers = slices.Insert(pod.InitContainers, 1, fetch)
 	for _, list := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range list {
@@ -90,35 +94,41 @@ func AddKeys(c podspec.Cluster, pod *corev1.PodSpec, pvc, container string) {
 }
 
 // Encrypt makes an OSD's pod unlock its PVCs. A sidecar, which stops after the OSD, closes the mappings.
-func Encrypt(c podspec.Cluster, pod *corev1.PodSpec, pvcs wire.PVCs) {
-	AddKeys(c, pod, pvcs.Data, "activate")
+func Encrypt(cluster podspec.Cluster, pod *corev1.PodSpec, pvcs wire.PVCs) {
+	AddKeys(cluster, pod, pvcs.Data, "activate")
+
 	var mappings []string
 	for role, name := range pvcs.All() {
 		mappings = append(mappings, wire.MappingName(name, string(role)))
 	}
-	hold := luksContainer(c, holdContainer, "hold", mappings)
+
+	hold := luksContainer(cluster, holdContainer, "hold", mappings)
 	hold.RestartPolicy = ptr.To(corev1.ContainerRestartPolicyAlways)
 	hold.VolumeMounts = append(hold.VolumeMounts, cryptLocks)
-	if r := pod.Containers[0].Resources; len(r.Requests)+len(r.Limits) > 0 { // to keep the QoS class and satisfy a quota
+
+	// If the OSD has resources, the sidecar needs some too, to keep the pod's QoS class and to satisfy a quota.
+	resources := pod.Containers[0].Resources
+	if len(resources.Requests)+len(resources.Limits) > 0 {
 		small := corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("20m"), corev1.ResourceMemory: resource.MustParse("64Mi")}
 		hold.Resources = corev1.ResourceRequirements{Requests: small, Limits: small}
 	}
+
 	pod.InitContainers = slices.Insert(pod.InitContainers, 1, hold)
 }
 
 // Mappings returns the dm-crypt mappings of an OSD's pod. There are none in Rook's Deployment.
-func Mappings(d *appsv1.Deployment) []string {
-	for _, c := range d.Spec.Template.Spec.InitContainers {
-		if c.Name == holdContainer {
-			return c.Args
+func Mappings(deployment *appsv1.Deployment) []string {
+	for _, container := range deployment.Spec.Template.Spec.InitContainers {
+		if container.Name == holdContainer {
+			return container.Args
 		}
 	}
 	return nil
 }
 
 // FetchesKey reports whether an OSD's pod fetches its key. Rook's pods do so only from a KMS.
-func FetchesKey(d *appsv1.Deployment) bool {
-	return slices.ContainsFunc(d.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == fetchContainer })
+func FetchesKey(deployment *appsv1.Deployment) bool {
+	return slices.ContainsFunc(deployment.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == fetchContainer })
 }
 
 // RotationJobName names the Job that installs the key with a fingerprint, so that its success
@@ -128,15 +138,17 @@ func RotationJobName(osd *appsv1.Deployment, fingerprint string) string {
 }
 
 // RotationJob builds the Job that installs the next key on the volumes of a running OSD.
-func RotationJob(c podspec.Cluster, osd *appsv1.Deployment, fingerprint string, u podspec.User) *batchv1.Job {
-	return jobBeside(c, osd, RotationJobName(osd, fingerprint), luksPod(c, osd, "key-rotation", "rotate", fingerprint, u), u)
+func RotationJob(cluster podspec.Cluster, osd *appsv1.Deployment, fingerprint string, user podspec.User) *batchv1.Job {
+	pod := luksPod(cluster, osd, "key-rotation", "rotate", fingerprint, user)
+	return jobBeside(cluster, osd, RotationJobName(osd, fingerprint), pod, user)
 }
 
 // KeyCheckJob builds the Job that tests the current key on the volumes of a running OSD. It fails with
 // the reason PodFailurePolicy only if the key is wrong.
-func KeyCheckJob(c podspec.Cluster, osd *appsv1.Deployment, name, fingerprint string, u podspec.User) *batchv1.Job {
+func KeyCheckJob(cluster podspec.Cluster, osd *appsv1.Deployment, name, fingerprint string, user podspec.User) *batchv1.Job {
 	const container = "key-check"
-	job := jobBeside(c, osd, name, luksPod(c, osd, container, "check", fingerprint, u), u)
+	job := jobBeside(cluster, osd, name, luksPod(cluster, osd, container, "check", fingerprint, user), user)
+
 	job.Spec.PodFailurePolicy = &batchv1.PodFailurePolicy{Rules: []batchv1.PodFailurePolicyRule{{
 		Action: batchv1.PodFailurePolicyActionFailJob,
 		OnExitCodes: &batchv1.PodFailurePolicyOnExitCodesRequirement{
@@ -147,35 +159,38 @@ func KeyCheckJob(c podspec.Cluster, osd *appsv1.Deployment, name, fingerprint st
 }
 
 // luksPod runs a subcommand of castellan-node luks with an OSD's keys and mappings.
-func luksPod(c podspec.Cluster, osd *appsv1.Deployment, container, command, fingerprint string, u podspec.User) corev1.PodSpec {
-	main := luksContainer(c, container, command, append([]string{fingerprint}, Mappings(osd)...))
-	main.Resources = u.Resources
+func luksPod(cluster podspec.Cluster, osd *appsv1.Deployment, container, command, fingerprint string, user podspec.User) corev1.PodSpec {
+	main := luksContainer(cluster, container, command, append([]string{fingerprint}, Mappings(osd)...))
+	main.Resources = user.Resources
+
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(c)}, Containers: []corev1.Container{main},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)}, Containers: []corev1.Container{main},
 		Volumes: append(DeviceVolumes(), corev1.Volume{Name: podspec.VolumeBin, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}}),
 	}
-	AddKeys(c, &pod, osd.Labels[names.PVCLabel], container)
+	AddKeys(cluster, &pod, osd.Labels[names.PVCLabel], container)
 	return pod
 }
 
 // KMSTestJob builds a Job that only fetches an OSD's key as its pod would with osdkey.ProposedField.
-func KMSTestJob(c podspec.Cluster, osd *appsv1.Deployment, name string, u podspec.User) *batchv1.Job {
-	fetch, volumes := fetchKeys(c, osd.Labels[names.PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
-	fetch.Resources = u.Resources
-	return jobBeside(c, osd, name, corev1.PodSpec{Containers: []corev1.Container{fetch}, Volumes: volumes}, u)
+func KMSTestJob(cluster podspec.Cluster, osd *appsv1.Deployment, name string, user podspec.User) *batchv1.Job {
+	fetch, volumes := fetchKeys(cluster, osd.Labels[names.PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
+	fetch.Resources = user.Resources
+	return jobBeside(cluster, osd, name, corev1.PodSpec{Containers: []corev1.Container{fetch}, Volumes: volumes}, user)
 }
 
 // jobBeside builds a Job that runs on an OSD's node with its ServiceAccount.
-func jobBeside(c podspec.Cluster, osd *appsv1.Deployment, name string, pod corev1.PodSpec, u podspec.User) *batchv1.Job {
+func jobBeside(cluster podspec.Cluster, osd *appsv1.Deployment, name string, pod corev1.PodSpec, user podspec.User) *batchv1.Job {
 	pod.RestartPolicy = corev1.RestartPolicyNever
 	pod.ServiceAccountName = ServiceAccount
-	pod.HostNetwork = c.HostNetwork
+	pod.HostNetwork = cluster.HostNetwork
+
 	cordon := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
 	podspec.Place(&pod, cephv1.Placement{
-		Tolerations: slices.Concat(u.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations, cordon),
+		Tolerations: slices.Concat(user.Placement.Tolerations, osd.Spec.Template.Spec.Tolerations, cordon),
 		PodAffinity: &corev1.PodAffinity{
 			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{LabelSelector: osd.Spec.Selector, TopologyKey: corev1.LabelHostname}},
 		},
 	})
-	return podspec.Job(c, name, map[string]string{"app": RotationApp, names.ClusterLabel: c.Namespace}, pod, u, 2, RotationDeadline)
+
+	return podspec.Job(cluster, name, map[string]string{"app": RotationApp, names.ClusterLabel: cluster.Namespace}, pod, user, 2, RotationDeadline)
 }

@@ -18,16 +18,16 @@ const publicAddrFlag = "--public-addr="
 
 // addressFlags makes an exported OSD announce its Service to clients. Replication and heartbeats
 // still use the pod's address.
-func addressFlags(c podspec.Cluster, d podspec.Daemon, o OSD) []string {
-	if o.Exported == "" || c.HostNetwork {
-		return podspec.AddressFlags(c, d)
+func addressFlags(cluster podspec.Cluster, daemon podspec.Daemon, osd OSD) []string {
+	if osd.Exported == "" || cluster.HostNetwork {
+		return podspec.AddressFlags(cluster, daemon)
 	}
-	return []string{publicAddrFlag + o.Exported, "--public-bind-addr=$(ROOK_POD_IP)", "--cluster-addr=$(ROOK_POD_IP)"}
+	return []string{publicAddrFlag + osd.Exported, "--public-bind-addr=$(ROOK_POD_IP)", "--cluster-addr=$(ROOK_POD_IP)"}
 }
 
 // ExportedOf returns the exported address in an OSD's Deployment, or "".
-func ExportedOf(d *appsv1.Deployment) string {
-	if addr, err := netip.ParseAddr(FlagOf(d, publicAddrFlag)); err == nil {
+func ExportedOf(deployment *appsv1.Deployment) string {
+	if addr, err := netip.ParseAddr(FlagOf(deployment, publicAddrFlag)); err == nil {
 		return addr.String()
 	}
 	return ""
@@ -47,14 +47,15 @@ func DesiredExport(cl *cephv1.CephCluster, live *appsv1.Deployment) string {
 
 // Service builds the Service that exports an OSD, and is deleted with its Deployment. An OSD that is
 // alone in its pod serves clients on the first two ports of Ceph's range.
-func Service(d *appsv1.Deployment, family cephv1.IPFamilyType) *corev1.Service {
-	labels := map[string]string{"app": App, names.ClusterLabel: d.Namespace, names.OSDIDLabel: d.Labels[names.OSDIDLabel]}
-	port := func(name string, n int32) corev1.ServicePort {
-		return corev1.ServicePort{Name: name, Port: n, TargetPort: intstr.FromInt32(n), Protocol: corev1.ProtocolTCP}
+func Service(deployment *appsv1.Deployment, family cephv1.IPFamilyType) *corev1.Service {
+	labels := map[string]string{"app": App, names.ClusterLabel: deployment.Namespace, names.OSDIDLabel: deployment.Labels[names.OSDIDLabel]}
+	port := func(name string, number int32) corev1.ServicePort {
+		return corev1.ServicePort{Name: name, Port: number, TargetPort: intstr.FromInt32(number), Protocol: corev1.ProtocolTCP}
 	}
+
 	return &corev1.Service{
-		ObjectMeta: metav1.ObjectMeta{Name: d.Name, Namespace: d.Namespace, Labels: labels,
-			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: d.Name, UID: d.UID}}},
+		ObjectMeta: metav1.ObjectMeta{Name: deployment.Name, Namespace: deployment.Namespace, Labels: labels,
+			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "Deployment", Name: deployment.Name, UID: deployment.UID}}},
 		Spec: corev1.ServiceSpec{
 			Selector: labels, PublishNotReadyAddresses: true, IPFamilies: []corev1.IPFamily{corev1.IPFamily(family)},
 			Ports: []corev1.ServicePort{port("tcp-msgr2", 6800), port("tcp-msgr1", 6801)},

@@ -27,14 +27,15 @@ const KeyringApp = App + "-keyring"
 func KeyringName(uuid string) string { return App + "-" + uuid + "-keyring" }
 
 // Keyring builds an OSD's Secret. lockbox may be empty.
-func Keyring(c podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *corev1.Secret {
+func Keyring(cluster podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *corev1.Secret {
 	file := cephconf.Keyring(ceph.OSDName(id), key.Reveal())
 	if !lockbox.IsZero() {
 		file += cephconf.Keyring(cephconf.Lockbox(uuid), lockbox.Reveal())
 	}
-	s := cephx.Opaque(c, KeyringName(uuid), map[string][]byte{"keyring": []byte(file)})
-	s.Labels = map[string]string{"app": KeyringApp, "osd": strconv.Itoa(id)}
-	return s
+
+	secret := cephx.Opaque(cluster, KeyringName(uuid), map[string][]byte{"keyring": []byte(file)})
+	secret.Labels = map[string]string{"app": KeyringApp, "osd": strconv.Itoa(id)}
+	return secret
 }
 
 // Keys describes the rotated keys of an OSD. The zero value means that it has none.
@@ -46,20 +47,23 @@ type Keys struct {
 }
 
 // AddKeyring makes an OSD start with the keys in its Secret.
-func AddKeyring(dep *appsv1.Deployment, k Keys) {
-	if k.Secret == "" {
+func AddKeyring(deployment *appsv1.Deployment, keys Keys) {
+	if keys.Secret == "" {
 		return
 	}
-	pod := &dep.Spec.Template
-	dep.Annotations[names.KeyringAnnotation] = k.Secret
-	pod.Annotations[podspec.KeyAnnotation] = k.Version
-	if k.Status.KeyGeneration > 0 {
-		pod.Annotations[CephxAnnotation] = fmt.Sprintf(`{"keyGeneration":%d,"keyCephVersion":%q}`, k.Status.KeyGeneration, k.Status.KeyCephVersion)
+
+	pod := &deployment.Spec.Template
+	deployment.Annotations[names.KeyringAnnotation] = keys.Secret
+	pod.Annotations[podspec.KeyAnnotation] = keys.Version
+	if keys.Status.KeyGeneration > 0 {
+		pod.Annotations[CephxAnnotation] = fmt.Sprintf(`{"keyGeneration":%d,"keyCephVersion":%q}`, keys.Status.KeyGeneration, keys.Status.KeyCephVersion)
 	}
-	pod.Spec.Volumes = append(pod.Spec.Volumes, podspec.KeyringVolume(k.Secret))
+
+	pod.Spec.Volumes = append(pod.Spec.Volumes, podspec.KeyringVolume(keys.Secret))
 	for i := range pod.Spec.InitContainers {
-		if c := &pod.Spec.InitContainers[i]; c.Name == "activate" {
-			c.VolumeMounts = append(slices.Clip(c.VolumeMounts), corev1.VolumeMount{Name: podspec.VolumeKeyring, MountPath: cephconf.OSDKeyDir, ReadOnly: true})
+		if container := &pod.Spec.InitContainers[i]; container.Name == "activate" {
+			mount := corev1.VolumeMount{Name: podspec.VolumeKeyring, MountPath: cephconf.OSDKeyDir, ReadOnly: true}
+			container.VolumeMounts = append(slices.Clip(container.VolumeMounts), mount)
 		}
 	}
 }

@@ -15,11 +15,12 @@ import (
 // /mnt/disks/a. It returns the mounts of their directories and changes the paths in pvs to match.
 func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts []corev1.VolumeMount) {
 	*pvs = slices.Clone(*pvs)
-	for i, v := range *pvs {
-		if v.Path == "" || strings.HasPrefix(v.Path, "/dev/") {
+	for i, pv := range *pvs {
+		if pv.Path == "" || strings.HasPrefix(pv.Path, "/dev/") {
 			continue
 		}
-		dir := path.Dir(v.Path)
+
+		dir := path.Dir(pv.Path)
 		j := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.HostPath.Path == dir })
 		if j < 0 {
 			j = len(volumes)
@@ -27,7 +28,7 @@ func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts [
 			volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}})
 			mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
 		}
-		(*pvs)[i].Path = path.Join(mounts[j].MountPath, path.Base(v.Path))
+		(*pvs)[i].Path = path.Join(mounts[j].MountPath, path.Base(pv.Path))
 	}
 	return volumes, mounts
 }

@@ -25,7 +25,7 @@ const shrinkPrefix = "spec.storage.storageClassDeviceSets.count<"
 // set is below n.
 func ShrinkRequest(n int) string { return shrinkPrefix + strconv.Itoa(n) }
 
-// Shrinking reports whether d has such a request.
+// Shrinking reports whether d has a request from ShrinkRequest.
 func Shrinking(d *appsv1.Deployment) bool {
 	return strings.HasPrefix(d.Annotations[names.RemoveAnnotation], shrinkPrefix)
 }
@@ -65,7 +65,7 @@ func (o Operation) EventReason(reason string) string {
 // hostname label. Such a request waits until the cluster can lose the whole node.
 func NodeConfirmation(host string) string { return "yes-really-remove-node-" + host }
 
-// LeavesWithNode reports whether d, the Deployment of an OSD, has such a request.
+// LeavesWithNode reports whether d, the Deployment of an OSD, has a request with the value of NodeConfirmation.
 func LeavesWithNode(d *appsv1.Deployment) bool {
 	return d.Annotations[names.RemoveAnnotation] == NodeConfirmation(HostOf(d))
 }
@@ -88,28 +88,30 @@ func SwapRequest(annotations map[string]string) string {
 	return ""
 }
 
-// SwapRevoked reports whether d has such a request although the spec no longer allows it. cluster may be nil
-// if it has none.
+// SwapRevoked reports whether d has a request with the value AutoReplace although the spec no longer allows that. cluster
+// may be nil if d has no such request.
 func SwapRevoked(d *appsv1.Deployment, cluster *cephv1.ClusterSpec) bool {
 	return SwapRequest(d.Annotations) != "" && !cluster.Storage.ReplaceSwappedDisks
 }
 
-// Requested reports whether d, the Deployment of OSD id, has a valid request for the operation.
-// cluster may be nil unless the request is Automatic.
-func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
+// Requested reports whether the Deployment of OSD id has a valid request for the operation. cluster may be nil unless the
+// request is Automatic.
+func (o Operation) Requested(deployment *appsv1.Deployment, id int, cluster *cephv1.ClusterSpec) bool {
 	if o == Replace {
-		return DiskRequested(d.Annotations, id)
+		return DiskRequested(deployment.Annotations, id)
 	}
-	if o == Remove && Shrinking(d) {
-		n, err := strconv.Atoi(strings.TrimPrefix(d.Annotations[names.RemoveAnnotation], shrinkPrefix))
-		set := SetOf(cluster, d.Labels[names.DeviceSetLabel])
-		return err == nil && set != nil && set.Count < n
+
+	if o == Remove && Shrinking(deployment) {
+		limit, err := strconv.Atoi(strings.TrimPrefix(deployment.Annotations[names.RemoveAnnotation], shrinkPrefix))
+		set := SetOf(cluster, deployment.Labels[names.DeviceSetLabel])
+		return err == nil && set != nil && set.Count < limit
 	}
-	switch d.Annotations[o.Annotation()] {
+
+	switch deployment.Annotations[o.Annotation()] {
 	case o.Confirmation(id):
 		return true
-	case NodeConfirmation(HostOf(d)):
-		return o == Remove && HostOf(d) != ""
+	case NodeConfirmation(HostOf(deployment)):
+		return o == Remove && HostOf(deployment) != ""
 	case AutoRemove:
 		return o == Remove && cluster.RemoveOSDsIfOutAndSafeToRemove
 	case AutoMigrate:
@@ -120,16 +122,20 @@ func (o Operation) Requested(d *appsv1.Deployment, id int, cluster *cephv1.Clust
 
 // Requests returns the operations that have an annotation, with any value, Replace first.
 func Requests(annotations map[string]string) []Operation {
-	has := func(a string) bool { _, ok := annotations[a]; return ok }
-	var out []Operation
+	has := func(annotation string) bool {
+		_, ok := annotations[annotation]
+		return ok
+	}
+
+	var operations []Operation
 	if has(names.ReplaceAnnotation) || has(names.ReplaceMetadataDeviceAnnotation) {
-		out = append(out, Replace)
+		operations = append(operations, Replace)
 	}
 	if has(names.RemoveAnnotation) {
-		out = append(out, Remove)
+		operations = append(operations, Remove)
 	}
 	if has(names.MigrateAnnotation) {
-		out = append(out, Migrate)
+		operations = append(operations, Migrate)
 	}
-	return out
+	return operations
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// Placement adds placement.all to that of an OSD or prepare pod, unless onlyApplyOSDPlacement is set.
-// Unlike other pods, these must satisfy both node affinities.
+// Placement adds placement.all to the placement of an OSD or prepare pod, unless onlyApplyOSDPlacement is set. Unlike other
+// pods, these must satisfy both node affinities.
 func Placement(cluster *cephv1.ClusterSpec, own cephv1.Placement) cephv1.Placement {
 	if cluster.Storage.OnlyApplyOSDPlacement {
 		return own
 	}
+
 	all := cluster.Placement[cephv1.KeyAll]
 	merged := all.Merge(own)
 	merged.NodeAffinity = bothAffinities(all.NodeAffinity, own.NodeAffinity)
@@ -39,24 +40,27 @@ func bothAffinities(a, b *corev1.NodeAffinity) *corev1.NodeAffinity {
 	if a == nil || b == nil || equality.Semantic.DeepEqual(a, b) {
 		return cmp.Or(a, b)
 	}
+
 	required := bothSelectors(a.RequiredDuringSchedulingIgnoredDuringExecution, b.RequiredDuringSchedulingIgnoredDuringExecution)
 	preferred := slices.Concat(a.PreferredDuringSchedulingIgnoredDuringExecution, b.PreferredDuringSchedulingIgnoredDuringExecution)
 	return &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: required, PreferredDuringSchedulingIgnoredDuringExecution: preferred}
 }
 
-// bothSelectors has one term for each pair of terms, because those of a selector are alternatives.
+// bothSelectors returns the selector for the nodes that satisfy a and b. It has one term for each pair of terms, because the
+// terms of a selector are alternatives.
 func bothSelectors(a, b *corev1.NodeSelector) *corev1.NodeSelector {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
 	}
+
 	matchesNoNode := func(t corev1.NodeSelectorTerm) bool { return len(t.MatchExpressions)+len(t.MatchFields) == 0 }
 	both := &corev1.NodeSelector{}
-	for _, x := range a.NodeSelectorTerms {
-		for _, y := range b.NodeSelectorTerms {
+	for _, termA := range a.NodeSelectorTerms {
+		for _, termB := range b.NodeSelectorTerms {
 			var term corev1.NodeSelectorTerm
-			if !matchesNoNode(x) && !matchesNoNode(y) {
-				term.MatchExpressions = slices.Concat(x.MatchExpressions, y.MatchExpressions)
-				term.MatchFields = slices.Concat(x.MatchFields, y.MatchFields)
+			if !matchesNoNode(termA) && !matchesNoNode(termB) {
+				term.MatchExpressions = slices.Concat(termA.MatchExpressions, termB.MatchExpressions)
+				term.MatchFields = slices.Concat(termA.MatchFields, termB.MatchFields)
 			}
 			both.NodeSelectorTerms = append(both.NodeSelectorTerms, term)
 		}

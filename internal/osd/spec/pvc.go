@@ -63,28 +63,31 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name string, live *appsv1.Deployment)
 	if set == nil && live != nil {
 		return setPodFrom(&live.Spec.Template.Spec)
 	}
+
 	set = cmp.Or(set, &cephv1.StorageClassDeviceSet{Name: name})
+
 	// Prepare pods, including its own, still count when an OSD is scheduled. Without this heavier term
 	// they would keep it off the very node that has no OSD.
 	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
-	p := SetPod{
+	pod := SetPod{
 		Placement: setPlacement(cluster, name, set.Placement, osds),
 		Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName),
 	}
+
 	if set.TuneSlowDeviceClass {
-		p.Flags = strings.Fields(slowFlags)
+		pod.Flags = strings.Fields(slowFlags)
 	} else if set.TuneFastDeviceClass {
-		p.Flags = strings.Fields(fastFlags)
+		pod.Flags = strings.Fields(fastFlags)
 	}
-	return p
+	return pod
 }
 
 func setPodFrom(pod *corev1.PodSpec) SetPod {
-	a := ptr.Deref(pod.Affinity, corev1.Affinity{})
+	affinity := ptr.Deref(pod.Affinity, corev1.Affinity{})
 	tuning := strings.Fields(slowFlags + " " + fastFlags)
 	return SetPod{
 		Placement: cephv1.Placement{
-			NodeAffinity: a.NodeAffinity, PodAffinity: a.PodAffinity, PodAntiAffinity: a.PodAntiAffinity,
+			NodeAffinity: affinity.NodeAffinity, PodAffinity: affinity.PodAffinity, PodAntiAffinity: affinity.PodAntiAffinity,
 			Tolerations: pod.Tolerations, TopologySpreadConstraints: pod.TopologySpreadConstraints,
 		},
 		Scheduler: cmp.Or(pod.SchedulerName, corev1.DefaultSchedulerName),
@@ -95,17 +98,21 @@ func setPodFrom(pod *corev1.PodSpec) SetPod {
 // setPlacement completes a set's placement. Unless the user spreads the pods, they prefer the zone
 // and then the node with the fewest OSDs of the set, and of all sets. That uses anti-affinity: soft
 // spread constraints ignore nodes without a zone, and their score fades as the counts grow.
-func setPlacement(cluster *cephv1.ClusterSpec, set string, p cephv1.Placement, more ...corev1.WeightedPodAffinityTerm) cephv1.Placement {
-	p = Placement(cluster, p)
-	if p.PodAntiAffinity != nil || len(p.TopologySpreadConstraints) > 0 {
-		return p
+func setPlacement(cluster *cephv1.ClusterSpec, set string, placement cephv1.Placement, more ...corev1.WeightedPodAffinityTerm) cephv1.Placement {
+	placement = Placement(cluster, placement)
+	if placement.PodAntiAffinity != nil || len(placement.TopologySpreadConstraints) > 0 {
+		return placement
 	}
+
 	own := &metav1.LabelSelector{MatchLabels: map[string]string{names.DeviceSetLabel: set}}
 	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: names.DeviceSetLabel, Operator: metav1.LabelSelectorOpExists}}}
-	p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: append([]corev1.WeightedPodAffinityTerm{
-		avoid(100, own, corev1.LabelTopologyZone), avoid(25, own, corev1.LabelHostname), avoid(4, all, corev1.LabelTopologyZone), avoid(1, all, corev1.LabelHostname),
+	placement.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: append([]corev1.WeightedPodAffinityTerm{
+		avoid(100, own, corev1.LabelTopologyZone),
+		avoid(25, own, corev1.LabelHostname),
+		avoid(4, all, corev1.LabelTopologyZone),
+		avoid(1, all, corev1.LabelHostname),
 	}, more...)}
-	return p
+	return placement
 }
 
 func avoid(weight int32, pods *metav1.LabelSelector, key string) corev1.WeightedPodAffinityTerm {
@@ -113,11 +120,11 @@ func avoid(weight int32, pods *metav1.LabelSelector, key string) corev1.Weighted
 }
 
 // nodeSelector returns the labels of the nodes that an OSD on PVCs may run on.
-func nodeSelector(v *wire.Volumes) map[string]string {
-	if v.Host != "" {
-		return map[string]string{corev1.LabelHostname: v.Host}
+func nodeSelector(volumes *wire.Volumes) map[string]string {
+	if volumes.Host != "" {
+		return map[string]string{corev1.LabelHostname: volumes.Host}
 	}
-	if label, value, ok := strings.Cut(v.Topology, "="); ok {
+	if label, value, ok := strings.Cut(volumes.Topology, "="); ok {
 		return map[string]string{label: value}
 	}
 	return nil
@@ -129,69 +136,78 @@ func AttachPVCs(pod *corev1.PodSpec, pvcs wire.PVCs) {
 	first := &pod.InitContainers[0]
 	first.SecurityContext = podspec.RestrictedSecurityContext(podspec.Cluster{})
 	for role, name := range pvcs.All() {
-		d := corev1.VolumeDevice{Name: "osd-" + string(role), DevicePath: "/dev/castellan/" + string(role)}
-		first.VolumeDevices = append(first.VolumeDevices, d)
-		first.Command = append(first.Command, d.DevicePath)
+		volumeDevice := corev1.VolumeDevice{Name: "osd-" + string(role), DevicePath: "/dev/castellan/" + string(role)}
+		first.VolumeDevices = append(first.VolumeDevices, volumeDevice)
+		first.Command = append(first.Command, volumeDevice.DevicePath)
 		pod.Volumes = append(pod.Volumes, corev1.Volume{
-			Name:         d.Name,
+			Name:         volumeDevice.Name,
 			VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: name}},
 		})
 	}
 }
 
 // onPVCs turns the pod of a host OSD into that of an OSD on PVCs.
-func onPVCs(c podspec.Cluster, pod *corev1.PodSpec, o OSD) {
-	v := o.Record.Volumes
+func onPVCs(cluster podspec.Cluster, pod *corev1.PodSpec, osd OSD) {
+	volumes := osd.Record.Volumes
 	daemon := &pod.Containers[0]
-	AttachPVCs(pod, v.PVCs)
-	if o.Record.Encrypted {
-		Encrypt(c, pod, v.PVCs)
+	AttachPVCs(pod, volumes.PVCs)
+	if osd.Record.Encrypted {
+		Encrypt(cluster, pod, volumes.PVCs)
 	}
-	pod.NodeSelector = nodeSelector(v)
-	pod.SchedulerName = o.Set.Scheduler
-	daemon.Args = append(daemon.Args, o.Set.Flags...)
+
+	pod.NodeSelector = nodeSelector(volumes)
+	pod.SchedulerName = osd.Set.Scheduler
+	daemon.Args = append(daemon.Args, osd.Set.Flags...)
 	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
-	if !v.Portable {
+
+	if !volumes.Portable {
 		// A constraint could only keep the pod off its node. Preferences stay, because the scheduler
 		// also applies them to new pods: without them an OSD would count half as much as a prepare pod.
-		p := cephv1.Placement{Tolerations: o.Set.Placement.Tolerations}
-		if terms := ptr.Deref(o.Set.Placement.PodAntiAffinity, corev1.PodAntiAffinity{}).PreferredDuringSchedulingIgnoredDuringExecution; len(terms) > 0 {
-			p.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: terms}
+		placement := cephv1.Placement{Tolerations: osd.Set.Placement.Tolerations}
+		terms := ptr.Deref(osd.Set.Placement.PodAntiAffinity, corev1.PodAntiAffinity{}).PreferredDuringSchedulingIgnoredDuringExecution
+		if len(terms) > 0 {
+			placement.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: terms}
 		}
-		podspec.Place(pod, p)
+		podspec.Place(pod, placement)
 		return
 	}
-	podspec.Place(pod, o.Set.Placement)
-	podspec.AddUnreachableToleration(pod, c)
+
+	podspec.Place(pod, osd.Set.Placement)
+	podspec.AddUnreachableToleration(pod, cluster)
 }
 
-// PVCJob builds the Job that creates an OSD on the volumes v. It reads the OSD's key from the Secret
-// of its own name, and does not use the API. names.RequestLabel holds the hash of its pod.
-// It does not run on the nodes whose hostname labels are in refused.
+// PVCJob builds the Job that creates an OSD on the volumes. The Job reads the OSD's key from the Secret of its own name, and
+// does not use the API. names.RequestLabel holds the hash of its pod. It does not run on the nodes whose hostname labels are
+// in refused.
 func PVCJob(
-	c podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet, v *wire.Volumes, req wire.PreparePVC, refused ...string,
+	podInputs podspec.Cluster, cluster *cephv1.ClusterSpec, set *cephv1.StorageClassDeviceSet,
+	volumes *wire.Volumes, req wire.PreparePVC, refused ...string,
 ) (*batchv1.Job, error) {
 	user := PrepareUser(cluster)
-	name := JobName(v.Data)
-	pod, err := preparePod(c, "prepare-pvc", req, user)
+	name := JobName(volumes.Data)
+	pod, err := preparePod(podInputs, "prepare-pvc", req, user)
 	if err != nil {
 		return nil, err
 	}
-	AttachPVCs(&pod, v.PVCs)
+
+	AttachPVCs(&pod, volumes.PVCs)
 	if req.Encrypted {
-		AddKeys(c, &pod, v.Data, pod.Containers[0].Name)
+		AddKeys(podInputs, &pod, volumes.Data, pod.Containers[0].Name)
 	}
-	pod.NodeSelector = nodeSelector(v)
+
+	pod.NodeSelector = nodeSelector(volumes)
 	pod.SchedulerName = set.SchedulerName
 	placement := setPlacement(cluster, set.Name, ptr.Deref(set.PreparePlacement, set.Placement))
 	placement.NodeAffinity = bothAffinities(placement.NodeAffinity, notOn(refused))
-	if v.Host != "" {
+	// A pod that is pinned to a node needs only the tolerations.
+	if volumes.Host != "" {
 		placement = cephv1.Placement{Tolerations: placement.Tolerations}
 	}
 	podspec.Place(&pod, placement)
-	if l := zones.Of(cluster); l != nil {
-		zones.Require(&pod, l.Label, l.Data...)
+	if layout := zones.Of(cluster); layout != nil {
+		zones.Require(&pod, layout.Label, layout.Data...)
 	}
+
 	main := &pod.Containers[0]
 	main.TerminationMessagePath = wire.ReportFile
 	main.VolumeMounts = append(main.VolumeMounts, corev1.VolumeMount{Name: "osd-key", MountPath: wire.KeyDir, ReadOnly: true})
@@ -199,45 +215,52 @@ func PVCJob(
 		Name:         "osd-key",
 		VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name, DefaultMode: ptr.To[int32](0o400)}},
 	})
-	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.PVCLabel: v.Data, names.DeviceSetLabel: set.Name}
+
+	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: podInputs.Namespace, names.PVCLabel: volumes.Data, names.DeviceSetLabel: set.Name}
 	if req.DeviceClass != "" {
 		labels[names.DeviceClassLabel] = req.DeviceClass
 	}
-	job := podspec.Job(c, name, labels, pod, user, 2, PrepareDeadline)
+	job := podspec.Job(podInputs, name, labels, pod, user, 2, PrepareDeadline)
 	job.Spec.PodReplacementPolicy = ptr.To(batchv1.Failed) // two pods must not write at once
-	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, c.NodeImage)
+	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, podInputs.NodeImage)
 	return job, nil
 }
 
-// rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves r.Volumes nil unless it
+// rookVolumes completes the record of an OSD that Rook runs on PVCs. It leaves record.Volumes nil unless it
 // knows the role of every PVC and where the OSD may run. OSDs in LVM mode need Rook's program to start.
-func rookVolumes(d *appsv1.Deployment, r *wire.OSD) {
-	v := wire.Volumes{
-		Set:      d.Labels[names.DeviceSetLabel],
-		Portable: d.Labels["portable"] == "true",
-		Topology: envOf(d, "ROOK_TOPOLOGY_AFFINITY"),
-		Location: LocationOf(d),
+func rookVolumes(deployment *appsv1.Deployment, record *wire.OSD) {
+	volumes := wire.Volumes{
+		Set:      deployment.Labels[names.DeviceSetLabel],
+		Portable: deployment.Labels["portable"] == "true",
+		Topology: envOf(deployment, "ROOK_TOPOLOGY_AFFINITY"),
+		Location: LocationOf(deployment),
 	}
+
+	// The name of the init container that attaches a PVC tells the PVC's role.
 	claims := map[string]string{}
-	for _, volume := range d.Spec.Template.Spec.Volumes {
+	for _, volume := range deployment.Spec.Template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {
 			claims[volume.Name] = volume.PersistentVolumeClaim.ClaimName
 		}
 	}
-	roles := map[string]*string{"blkdevmapper": &v.Data, "blkdevmapper-metadata": &v.DB, "blkdevmapper-wal": &v.WAL}
-	for _, c := range d.Spec.Template.Spec.InitContainers {
-		r.Encrypted = r.Encrypted || c.Name == "encryption-open"
-		if role := roles[c.Name]; role != nil && len(c.VolumeDevices) == 1 {
-			*role = claims[c.VolumeDevices[0].Name]
-			delete(claims, c.VolumeDevices[0].Name)
+	roles := map[string]*string{"blkdevmapper": &volumes.Data, "blkdevmapper-metadata": &volumes.DB, "blkdevmapper-wal": &volumes.WAL}
+	for _, container := range deployment.Spec.Template.Spec.InitContainers {
+		record.Encrypted = record.Encrypted || container.Name == "encryption-open"
+		if role := roles[container.Name]; role != nil && len(container.VolumeDevices) == 1 {
+			*role = claims[container.VolumeDevices[0].Name]
+			delete(claims, container.VolumeDevices[0].Name)
 		}
 	}
-	if !v.Portable {
-		v.Host = HostOf(d)
+
+	if !volumes.Portable {
+		volumes.Host = HostOf(deployment)
 	}
-	if r.Mode == "raw" && len(claims) == 0 && v.Data == d.Labels[names.PVCLabel] && v.Set != "" && v.Location != "" && (v.Portable || v.Host != "") {
-		r.Volumes = &v
-		r.Data.Path = PVCPath(v.Data)
+
+	allRolesKnown := len(claims) == 0 && volumes.Data == deployment.Labels[names.PVCLabel]
+	placeKnown := volumes.Location != "" && (volumes.Portable || volumes.Host != "")
+	if record.Mode == "raw" && volumes.Set != "" && allRolesKnown && placeKnown {
+		record.Volumes = &volumes
+		record.Data.Path = PVCPath(volumes.Data)
 	}
 }
 

@@ -44,9 +44,9 @@ func (c Consent) Added(confirmation string) string { return confirmation + strin
 // ParseConsent returns the consent in an annotation's value, and whether the value is the confirmation at all.
 // AutoReplace stands for the confirmation, and never has a consent.
 func ParseConsent(value, confirmation string) (Consent, bool) {
-	for _, c := range []Consent{NoConsent, OneCopyFewer, AcceptLoss} {
-		if value == c.Added(confirmation) {
-			return c, true
+	for _, consent := range []Consent{NoConsent, OneCopyFewer, AcceptLoss} {
+		if value == consent.Added(confirmation) {
+			return consent, true
 		}
 	}
 	return NoConsent, value == AutoReplace
@@ -54,11 +54,11 @@ func ParseConsent(value, confirmation string) (Consent, bool) {
 
 // ConsentOf returns the consent in the request to replace the disk or the metadata device of OSD id.
 func ConsentOf(annotations map[string]string, id int) Consent {
-	if c, ok := ParseConsent(annotations[names.ReplaceMetadataDeviceAnnotation], MetadataConfirmation(id)); ok {
-		return c
+	if consent, ok := ParseConsent(annotations[names.ReplaceMetadataDeviceAnnotation], MetadataConfirmation(id)); ok {
+		return consent
 	}
-	c, _ := ParseConsent(annotations[names.ReplaceAnnotation], Confirmation(id))
-	return c
+	consent, _ := ParseConsent(annotations[names.ReplaceAnnotation], Confirmation(id))
+	return consent
 }
 
 // SameDisk is the value of names.ReplaceWithAnnotation that has an OSD erased and rebuilt on its own disk. A path never means
@@ -74,7 +74,7 @@ func OnSameDisk(annotations map[string]string) bool {
 // InsufficientCapacity is the reason of a refusal because an OSD's data has nowhere to go.
 const InsufficientCapacity = "InsufficientCapacity"
 
-// AwaitingRoom is that reason for the removal of a whole node, which waits for the node's successor instead of being refused.
+// AwaitingRoom replaces InsufficientCapacity for the removal of a whole node, which waits for the node's successor instead of being refused.
 const AwaitingRoom = "AwaitingRoom"
 
 // AbandonConfirmation returns the value names.ReplaceAbandonAnnotation must have for OSD id.
@@ -83,8 +83,8 @@ func AbandonConfirmation(id int) string { return "yes-really-purge-osd-" + strco
 // Replacing reports whether an OSD's Deployment is part of an accepted replacement, removal or
 // migration. Other controllers must not modify such a Deployment, regardless of its labels.
 func Replacing(annotations map[string]string) bool {
-	for _, a := range []string{names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation} {
-		if _, ok := annotations[a]; ok {
+	for _, annotation := range []string{names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation} {
+		if _, ok := annotations[annotation]; ok {
 			return true
 		}
 	}
@@ -151,21 +151,24 @@ type NodeJob struct {
 // JobUUID returns the UUID of the Job's target OSD.
 func JobUUID(j *batchv1.Job) string { return j.Labels[names.OSDUUIDLabel] }
 
-// NodeJobOf builds the Job for n. Like the prepare Job, it mounts the host's devices.
-func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
+// NodeJobOf builds the Job that nodeJob describes. Like the prepare Job, it mounts the host's devices.
+func NodeJobOf(cluster podspec.Cluster, nodeJob NodeJob) (*batchv1.Job, error) {
+	// mountLinks changes paths in the request, so it has to run before the request is encoded.
 	var linkVolumes []corev1.Volume
 	var linkMounts []corev1.VolumeMount
-	if n.Volumes != nil {
-		linkVolumes, linkMounts = mountLinks(n.Volumes)
+	if nodeJob.Volumes != nil {
+		linkVolumes, linkMounts = mountLinks(nodeJob.Volumes)
 	}
-	value, err := wire.Encode(n.Request)
+	request, err := wire.Encode(nodeJob.Request)
 	if err != nil {
 		return nil, err
 	}
-	labels := map[string]string{"app": n.App, names.ClusterLabel: c.Namespace}
-	if n.UUID != "" {
-		labels[names.OSDUUIDLabel] = n.UUID
+
+	labels := map[string]string{"app": nodeJob.App, names.ClusterLabel: cluster.Namespace}
+	if nodeJob.UUID != "" {
+		labels[names.OSDUUIDLabel] = nodeJob.UUID
 	}
+
 	mounts := append(DeviceMounts(),
 		corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 		corev1.VolumeMount{Name: "ceph-conf", MountPath: "/etc/ceph"},
@@ -178,31 +181,35 @@ func NodeJobOf(c podspec.Cluster, n NodeJob) (*batchv1.Job, error) {
 	)
 	mounts = append(mounts, linkMounts...)
 	volumes = append(volumes, linkVolumes...)
-	env := []corev1.EnvVar{{Name: wire.Env, Value: value}}
-	if n.Writes {
+
+	env := []corev1.EnvVar{{Name: wire.Env, Value: request}}
+	if nodeJob.Writes {
 		env = append(env, podspec.MonEnv()...)
 		mounts = append(mounts, corev1.VolumeMount{Name: "bootstrap", MountPath: "/var/lib/ceph/bootstrap-osd", ReadOnly: true})
 		volumes = append(volumes, corev1.Volume{Name: "bootstrap", VolumeSource: corev1.VolumeSource{Secret: &corev1.SecretVolumeSource{
 			SecretName: BootstrapSecret, DefaultMode: ptr.To[int32](0o400), Items: []corev1.KeyToPath{{Key: "keyring", Path: "ceph.keyring"}},
 		}}})
 	}
+
 	pod := corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
-		AutomountServiceAccountToken: ptr.To(n.Reports),
-		NodeSelector:                 map[string]string{corev1.LabelHostname: n.Host},
-		HostNetwork:                  c.HostNetwork,
+		AutomountServiceAccountToken: ptr.To(nodeJob.Reports),
+		NodeSelector:                 map[string]string{corev1.LabelHostname: nodeJob.Host},
+		HostNetwork:                  cluster.HostNetwork,
 		HostIPC:                      true, // device-mapper waits for the host's udev on a semaphore
-		InitContainers:               []corev1.Container{podspec.CopyBin(c)},
+		InitContainers:               []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: n.Command, Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, n.Command},
-			Env: env, Resources: n.User.Resources, SecurityContext: privileged(), VolumeMounts: mounts,
+			Name: nodeJob.Command, Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{podspec.Bin, nodeJob.Command},
+			Env: env, Resources: nodeJob.User.Resources, SecurityContext: privileged(), VolumeMounts: mounts,
 		}},
 		Volumes: volumes,
 	}
+
 	// The Job must reach the disk even if the node is cordoned.
-	tolerations := append([]corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}, n.User.Placement.Tolerations...)
+	cordon := []corev1.Toleration{{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists}}
+	tolerations := append(cordon, nodeJob.User.Placement.Tolerations...)
 	podspec.Place(&pod, cephv1.Placement{Tolerations: tolerations})
-	return podspec.Job(c, n.Name, labels, pod, n.User, n.Retries, n.Deadline), nil
+	return podspec.Job(cluster, nodeJob.Name, labels, pod, nodeJob.User, nodeJob.Retries, nodeJob.Deadline), nil
 }
 
 // HostOf returns the hostname label of the node an OSD's Deployment is pinned to.
@@ -212,10 +219,10 @@ func HostOf(d *appsv1.Deployment) string {
 
 // IDOf returns the OSD ID from a Deployment's label. It returns an error for anything but the
 // OSD's own Deployment, such as a maintenance copy.
-func IDOf(d *appsv1.Deployment) (int, error) {
-	id, err := strconv.Atoi(d.Labels[names.OSDIDLabel])
-	if err != nil || d.Name != Name(id) || d.Labels["app"] != App {
-		return 0, fmt.Errorf("the Deployment %s is not an OSD Deployment", d.Name)
+func IDOf(deployment *appsv1.Deployment) (int, error) {
+	id, err := strconv.Atoi(deployment.Labels[names.OSDIDLabel])
+	if err != nil || deployment.Name != Name(id) || deployment.Labels["app"] != App {
+		return 0, fmt.Errorf("the Deployment %s is not an OSD Deployment", deployment.Name)
 	}
 	return id, nil
 }

@@ -27,11 +27,11 @@ const (
 )
 
 // envOf returns the first value that the daemon or an init container has for a variable, or "".
-func envOf(d *appsv1.Deployment, name string) string {
-	for _, c := range slices.Concat(d.Spec.Template.Spec.Containers, d.Spec.Template.Spec.InitContainers) {
-		for _, e := range c.Env {
-			if e.Name == name && e.Value != "" {
-				return e.Value
+func envOf(deployment *appsv1.Deployment, name string) string {
+	for _, container := range slices.Concat(deployment.Spec.Template.Spec.Containers, deployment.Spec.Template.Spec.InitContainers) {
+		for _, env := range container.Env {
+			if env.Name == name && env.Value != "" {
+				return env.Value
 			}
 		}
 	}
@@ -39,9 +39,9 @@ func envOf(d *appsv1.Deployment, name string) string {
 }
 
 // FlagOf returns the value of a flag such as WeightFlag in an OSD's Deployment, or "".
-func FlagOf(d *appsv1.Deployment, flag string) string {
-	for _, c := range d.Spec.Template.Spec.Containers {
-		for _, arg := range slices.Concat(c.Command, c.Args) {
+func FlagOf(deployment *appsv1.Deployment, flag string) string {
+	for _, container := range deployment.Spec.Template.Spec.Containers {
+		for _, arg := range slices.Concat(container.Command, container.Args) {
 			if value, ok := strings.CutPrefix(arg, flag); ok {
 				return value
 			}
@@ -61,34 +61,35 @@ func blockPath(d *appsv1.Deployment) string {
 
 // RookRecord reads enough of Rook's record to run an OSD, and reports whether there is one. The
 // result names no disk, because the recorded paths may be stale.
-func RookRecord(d *appsv1.Deployment) (wire.OSD, bool) {
-	id, err := IDOf(d)
-	r := wire.OSD{
-		ID: id, UUID: envOf(d, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(d, "ROOK_CV_MODE"), "lvm"),
-		Encrypted: d.Labels[EncryptedLabel] == "true" || strings.Contains(blockPath(d), "-dmcrypt"),
+func RookRecord(deployment *appsv1.Deployment) (wire.OSD, bool) {
+	id, err := IDOf(deployment)
+	record := wire.OSD{
+		ID: id, UUID: envOf(deployment, "ROOK_OSD_UUID"), Mode: cmp.Or(envOf(deployment, "ROOK_CV_MODE"), "lvm"),
+		Encrypted: deployment.Labels[EncryptedLabel] == "true" || strings.Contains(blockPath(deployment), "-dmcrypt"),
 	}
-	if d.Labels[names.PVCLabel] != "" {
-		rookVolumes(d, &r)
+	if deployment.Labels[names.PVCLabel] != "" {
+		rookVolumes(deployment, &record)
 	}
-	return r, err == nil && r.UUID != ""
+	return record, err == nil && record.UUID != ""
 }
 
-// AddRookRecord adds to dep what only Rook reads. live is the Deployment for the same disk, or nil.
-// Its values are kept, so that a renamed device does not restart the OSD: both operators search for
-// the disk when the pod starts.
-func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
+// AddRookRecord adds to a Deployment what only Rook reads. live is the existing Deployment for the same disk, or nil. Its
+// values are kept, so that a renamed device does not restart the OSD: both operators search for the disk when the pod
+// starts.
+func AddRookRecord(deployment *appsv1.Deployment, osd OSD, live *appsv1.Deployment) {
 	path := func(p *wire.Part) string { return cmp.Or(p, &wire.Part{}).Path }
-	volumes := cmp.Or(o.Record.Volumes, &wire.Volumes{})
+	volumes := cmp.Or(osd.Record.Volumes, &wire.Volumes{})
 	env := []corev1.EnvVar{
-		{Name: "ROOK_BLOCK_PATH", Value: o.Record.Data.Path},
-		{Name: "ROOK_METADATA_DEVICE", Value: path(o.Record.DB)},
-		{Name: "ROOK_WAL_DEVICE", Value: path(o.Record.WAL)},
-		{Name: "ROOK_OSD_DEVICE_CLASS", Value: o.DeviceClass},
+		{Name: "ROOK_BLOCK_PATH", Value: osd.Record.Data.Path},
+		{Name: "ROOK_METADATA_DEVICE", Value: path(osd.Record.DB)},
+		{Name: "ROOK_WAL_DEVICE", Value: path(osd.Record.WAL)},
+		{Name: "ROOK_OSD_DEVICE_CLASS", Value: osd.DeviceClass},
 		{Name: "ROOK_LV_BACKED_PV"},
 		{Name: "ROOK_TOPOLOGY_AFFINITY", Value: volumes.Topology},
 	}
-	kind := deviceType(o.Record.Data)
-	cephx := fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, dep.Labels["ceph-version"])
+	kind := deviceType(osd.Record.Data)
+	cephx := fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, deployment.Labels["ceph-version"])
+
 	if live != nil && blockPath(live) != "" {
 		for i := range env {
 			env[i].Value = envOf(live, env[i].Name)
@@ -97,18 +98,21 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 		kind = live.Labels[typeLabel]
 		cephx = live.Spec.Template.Annotations[CephxAnnotation]
 	}
-	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: cmp.Or(o.Host, volumes.Data)})
+
+	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: cmp.Or(osd.Host, volumes.Data)})
 	env = slices.DeleteFunc(env, func(e corev1.EnvVar) bool { return e.Value == "" })
-	pod := &dep.Spec.Template
+
+	pod := &deployment.Spec.Template
 	for _, list := range [][]corev1.Container{pod.Spec.InitContainers, pod.Spec.Containers} {
 		for i := range list {
-			if c := &list[i]; c.Name == "osd" || c.Name == "activate" {
-				c.Env = slices.Concat(c.Env, env)
+			if container := &list[i]; container.Name == "osd" || container.Name == "activate" {
+				container.Env = slices.Concat(container.Env, env)
 			}
 		}
 	}
+
 	if kind != "" {
-		dep.Labels[typeLabel] = kind
+		deployment.Labels[typeLabel] = kind
 		pod.Labels[typeLabel] = kind
 	}
 	if cephx != "" {
@@ -116,11 +120,11 @@ func AddRookRecord(dep *appsv1.Deployment, o OSD, live *appsv1.Deployment) {
 	}
 }
 
-func deviceType(p wire.Part) string {
+func deviceType(part wire.Part) string {
 	switch {
-	case p.Rotational:
+	case part.Rotational:
 		return "hdd"
-	case strings.HasPrefix(p.Disk, "nvme"):
+	case strings.HasPrefix(part.Disk, "nvme"):
 		return "nvme"
 	}
 	return "ssd"

@@ -74,9 +74,9 @@ const PrepareDeadline = time.Hour
 
 // prepareDeadline is longer with a metadata device. One command creates all of its OSDs, so the next Job
 // could not continue where this one was stopped.
-func prepareDeadline(s wire.Selection) time.Duration {
-	shares := func(n wire.Named) bool { return n.Config.MetadataDevice != "" }
-	if s.Config.MetadataDevice != "" || slices.ContainsFunc(s.Named, shares) {
+func prepareDeadline(selection wire.Selection) time.Duration {
+	hasMetadataDevice := func(n wire.Named) bool { return n.Config.MetadataDevice != "" }
+	if selection.Config.MetadataDevice != "" || slices.ContainsFunc(selection.Named, hasMetadataDevice) {
 		return 4 * PrepareDeadline
 	}
 	return PrepareDeadline
@@ -94,17 +94,19 @@ func JobName(node string) string { return names.Fit(PrepareApp+"-%s", node, 52) 
 
 // RequestHash identifies a request. A node is rescanned when the hash changes.
 func RequestHash(req wire.Provision, reason string) string {
+	// Changes to these fields must not trigger a rescan.
 	req.MonHost = ""
 	req.Labels = nil
 	req.Reserved = nil
 	req.Occupants = nil
-	req.Volumes = nil // changes to these must not trigger a rescan
-	b, err := json.Marshal(req)
+	req.Volumes = nil
+
+	encoded, err := json.Marshal(req)
 	if err != nil {
 		// Unreachable: a request contains only plain values.
 		panic("encoding a request: " + err.Error())
 	}
-	sum := sha256.Sum256(append(b, reason...))
+	sum := sha256.Sum256(append(encoded, reason...))
 	return hex.EncodeToString(sum[:8])
 }
 
@@ -117,36 +119,42 @@ type Prepare struct {
 
 // Job builds a node's prepare Job. It has access to all of the node's devices. Its credentials are
 // the bootstrap key and a ServiceAccount token for storing its report.
-func Job(c podspec.Cluster, p Prepare) (*batchv1.Job, error) {
-	volumes, mounts := mountLinks(&p.Request.Volumes)
-	pod, err := preparePod(c, "provision", p.Request, p.User)
+func Job(cluster podspec.Cluster, prepare Prepare) (*batchv1.Job, error) {
+	// mountLinks changes paths in the request, so it has to run before preparePod encodes the request.
+	volumes, mounts := mountLinks(&prepare.Request.Volumes)
+	pod, err := preparePod(cluster, "provision", prepare.Request, prepare.User)
 	if err != nil {
 		return nil, err
 	}
+
 	pod.Volumes = append(pod.Volumes, volumes...)
 	pod.Containers[0].VolumeMounts = append(pod.Containers[0].VolumeMounts, mounts...)
-	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: c.Namespace, names.RequestLabel: p.Request.Labels[names.RequestLabel]}
-	if restart := p.Request.Labels[names.AfterRestartLabel]; restart != "" {
+
+	labels := map[string]string{"app": PrepareApp, names.ClusterLabel: cluster.Namespace, names.RequestLabel: prepare.Request.Labels[names.RequestLabel]}
+	if restart := prepare.Request.Labels[names.AfterRestartLabel]; restart != "" {
 		labels[names.AfterRestartLabel] = restart
 	}
+
 	pod.AutomountServiceAccountToken = ptr.To(true)
-	pod.NodeSelector = map[string]string{corev1.LabelHostname: p.Host}
-	podspec.Place(&pod, cephv1.Placement{Tolerations: p.User.Placement.Tolerations})
-	return podspec.WritesDisks(podspec.Job(c, JobName(p.Node), labels, pod, p.User, 2, prepareDeadline(p.Request.Selection))), nil
+	pod.NodeSelector = map[string]string{corev1.LabelHostname: prepare.Host}
+	podspec.Place(&pod, cephv1.Placement{Tolerations: prepare.User.Placement.Tolerations})
+
+	job := podspec.Job(cluster, JobName(prepare.Node), labels, pod, prepare.User, 2, prepareDeadline(prepare.Request.Selection))
+	return podspec.WritesDisks(job), nil
 }
 
 // preparePod returns a pod that creates OSDs with a castellan-node command.
-func preparePod(c podspec.Cluster, command string, request any, u podspec.User) (corev1.PodSpec, error) {
+func preparePod(cluster podspec.Cluster, command string, request any, user podspec.User) (corev1.PodSpec, error) {
 	value, err := wire.Encode(request)
 	return corev1.PodSpec{
 		RestartPolicy: corev1.RestartPolicyNever, ServiceAccountName: ServiceAccount,
-		HostNetwork:    c.HostNetwork,
+		HostNetwork:    cluster.HostNetwork,
 		HostIPC:        true, // device-mapper waits for the host's udev on a semaphore
-		InitContainers: []corev1.Container{podspec.CopyBin(c)},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
 		Containers: []corev1.Container{{
-			Name: "provision", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: []string{podspec.Bin, command},
+			Name: "provision", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: []string{podspec.Bin, command},
 			Env:             append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, podspec.MonEnv()...),
-			Resources:       u.Resources,
+			Resources:       user.Resources,
 			SecurityContext: privileged(),
 			VolumeMounts: append(DeviceMounts(),
 				corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -214,19 +222,19 @@ type OSD struct {
 }
 
 // Daemon describes an OSD for podspec.
-func Daemon(c podspec.Cluster, o OSD) podspec.Daemon {
-	id := strconv.Itoa(o.Record.ID)
-	d := podspec.Daemon{
-		Type: names.OSD, ID: id, Name: Name(o.Record.ID), Key: cephv1.KeyOSD,
+func Daemon(cluster podspec.Cluster, osd OSD) podspec.Daemon {
+	id := strconv.Itoa(osd.Record.ID)
+	daemon := podspec.Daemon{
+		Type: names.OSD, ID: id, Name: Name(osd.Record.ID), Key: cephv1.KeyOSD,
 		Data: &corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{
-			Path: fmt.Sprintf("%s/%s/%s_%s", c.DataDir, c.Namespace, c.FSID, o.Record.UUID), Type: ptr.To(corev1.HostPathDirectoryOrCreate),
+			Path: fmt.Sprintf("%s/%s/%s_%s", cluster.DataDir, cluster.Namespace, cluster.FSID, osd.Record.UUID), Type: ptr.To(corev1.HostPathDirectoryOrCreate),
 		}},
 	}
-	if o.Record.Volumes != nil {
+	if osd.Record.Volumes != nil {
 		// The directory is rebuilt at every start, so the OSD leaves no key on the nodes it has run on.
-		d.Data = &corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}
+		daemon.Data = &corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}
 	}
-	return d
+	return daemon
 }
 
 const (
@@ -238,125 +246,137 @@ const (
 )
 
 // Deployment builds an OSD's Deployment.
-func Deployment(c podspec.Cluster, o OSD, u podspec.User) *appsv1.Deployment {
-	d := Daemon(c, o)
-	request := wire.Activate{ID: o.Record.ID, UUID: o.Record.UUID, FSID: c.FSID, Mode: o.Record.Mode}
-	if v := o.Record.Volumes; v != nil {
-		request.PVCs = &v.PVCs
-		request.Encrypted = o.Record.Encrypted
+func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Deployment {
+	daemon := Daemon(cluster, osd)
+
+	request := wire.Activate{ID: osd.Record.ID, UUID: osd.Record.UUID, FSID: cluster.FSID, Mode: osd.Record.Mode}
+	if volumes := osd.Record.Volumes; volumes != nil {
+		request.PVCs = &volumes.PVCs
+		request.Encrypted = osd.Record.Encrypted
 	}
-	value, err := wire.Encode(request)
+	encodedRequest, err := wire.Encode(request)
 	if err != nil {
 		panic("encoding a request: " + err.Error()) // it contains only plain values
 	}
-	record, err := json.Marshal(o.Record)
+
+	record, err := json.Marshal(osd.Record)
 	if err != nil {
 		panic("encoding a record: " + err.Error()) // it contains only plain values
 	}
-	mounts := append(podspec.Mounts(d), DeviceMounts()...)
-	env := append(podspec.Env(c), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
+
+	mounts := append(podspec.Mounts(daemon), DeviceMounts()...)
+	env := append(podspec.Env(cluster), podspec.FieldEnv("ROOK_POD_IP", "status.podIP"))
 	activate := corev1.Container{
 		// activate also chowns the daemon directories to the ceph user. A separate container would
 		// take longer to start than to run.
-		Name: "activate", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: append([]string{podspec.Bin, "activate"}, podspec.SharedDirs()...),
-		Env:          append([]corev1.EnvVar{{Name: wire.Env, Value: value}}, env...),
+		Name: "activate", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy,
+		Command:      append([]string{podspec.Bin, "activate"}, podspec.SharedDirs()...),
+		Env:          append([]corev1.EnvVar{{Name: wire.Env, Value: encodedRequest}}, env...),
 		VolumeMounts: mounts, SecurityContext: privileged(),
 	}
+
 	pod := corev1.PodSpec{
-		ServiceAccountName: ServiceAccount, HostIPC: o.Record.Mode == "lvm",
-		NodeSelector:   map[string]string{corev1.LabelHostname: o.Host},
-		InitContainers: []corev1.Container{podspec.CopyBin(c), activate},
-		Containers:     []corev1.Container{container(c, d, o, env, mounts, u)},
-		Volumes:        append(podspec.Volumes(c, d), DeviceVolumes()...),
+		ServiceAccountName: ServiceAccount, HostIPC: osd.Record.Mode == "lvm",
+		NodeSelector:   map[string]string{corev1.LabelHostname: osd.Host},
+		InitContainers: []corev1.Container{podspec.CopyBin(cluster), activate},
+		Containers:     []corev1.Container{container(cluster, daemon, osd, env, mounts, user)},
+		Volumes:        append(podspec.Volumes(cluster, daemon), DeviceVolumes()...),
 	}
 	pod.TerminationGracePeriodSeconds = ptr.To[int64](stopSeconds)
-	podspec.Place(&pod, cephv1.Placement{Tolerations: u.Placement.Tolerations})
-	if o.Record.Volumes != nil {
-		onPVCs(c, &pod, o)
+	podspec.Place(&pod, cephv1.Placement{Tolerations: user.Placement.Tolerations})
+	if osd.Record.Volumes != nil {
+		onPVCs(cluster, &pod, osd)
 	}
-	dep := podspec.Deployment(c, d, pod, u)
-	labels(dep, o)
-	if dep.Annotations == nil {
-		dep.Annotations = map[string]string{}
+
+	deployment := podspec.Deployment(cluster, daemon, pod, user)
+	labels(deployment, osd)
+	if deployment.Annotations == nil {
+		deployment.Annotations = map[string]string{}
 	}
-	dep.Annotations[names.OSDRecordAnnotation] = string(record)
-	dep.Annotations[names.CrushLocationAnnotation] = o.Location
-	return dep
+	deployment.Annotations[names.OSDRecordAnnotation] = string(record)
+	deployment.Annotations[names.CrushLocationAnnotation] = osd.Location
+	return deployment
 }
 
 // topology returns one label per level of a CRUSH location, skipping bucket names that are not
 // valid label values.
 func topology(location string) map[string]string {
-	out := map[string]string{}
+	labels := map[string]string{}
 	for _, level := range strings.Fields(location) {
 		name, value, ok := strings.Cut(level, "=")
 		if ok && len(validation.IsValidLabelValue(value)) == 0 {
-			out["topology-location-"+name] = value
+			labels["topology-location-"+name] = value
 		}
 	}
-	return out
+	return labels
 }
 
 // labels adds the labels that users and the kubectl plugin select OSDs by.
-func labels(dep *appsv1.Deployment, o OSD) {
-	id := strconv.Itoa(o.Record.ID)
-	add := map[string]string{
-		names.OSDIDLabel: id, "osd": id, names.FailureDomainLabel: o.Host, "portable": "false", "osd-store": "bluestore",
-		EncryptedLabel: strconv.FormatBool(o.Record.Encrypted),
+func labels(deployment *appsv1.Deployment, osd OSD) {
+	id := strconv.Itoa(osd.Record.ID)
+	added := map[string]string{
+		names.OSDIDLabel: id, "osd": id, names.FailureDomainLabel: osd.Host, "portable": "false", "osd-store": "bluestore",
+		EncryptedLabel: strconv.FormatBool(osd.Record.Encrypted),
 	}
-	if o.DeviceClass != "" && len(validation.IsValidLabelValue(o.DeviceClass)) == 0 {
-		add[names.DeviceClassLabel] = o.DeviceClass
+	if osd.DeviceClass != "" && len(validation.IsValidLabelValue(osd.DeviceClass)) == 0 {
+		added[names.DeviceClassLabel] = osd.DeviceClass
 	}
-	if v := o.Record.Volumes; v != nil {
-		add[names.PVCLabel] = v.Data
-		add[names.DeviceSetLabel] = v.Set
-		add[names.FailureDomainLabel] = cmp.Or(v.Host, v.Data)
-		add["portable"] = strconv.FormatBool(v.Portable)
-		dep.Spec.Template.Annotations[names.PVCSizesAnnotation] = o.Set.Sizes
+	if volumes := osd.Record.Volumes; volumes != nil {
+		added[names.PVCLabel] = volumes.Data
+		added[names.DeviceSetLabel] = volumes.Set
+		added[names.FailureDomainLabel] = cmp.Or(volumes.Host, volumes.Data)
+		added["portable"] = strconv.FormatBool(volumes.Portable)
+		deployment.Spec.Template.Annotations[names.PVCSizesAnnotation] = osd.Set.Sizes
 	}
-	maps.Copy(add, topology(o.Location))
-	for k, v := range add {
-		dep.Labels[k] = v
-		dep.Spec.Template.Labels[k] = v
+	maps.Copy(added, topology(osd.Location))
+
+	for k, v := range added {
+		deployment.Labels[k] = v
+		deployment.Spec.Template.Labels[k] = v
 	}
-	dep.Spec.Selector.MatchLabels = map[string]string{"app": App, names.ClusterLabel: dep.Namespace, names.OSDIDLabel: id}
+	deployment.Spec.Selector.MatchLabels = map[string]string{"app": App, names.ClusterLabel: deployment.Namespace, names.OSDIDLabel: id}
 }
 
-func container(c podspec.Cluster, d podspec.Daemon, o OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, u podspec.User) corev1.Container {
-	args := []string{"--foreground", "--id", d.ID, "--fsid", c.FSID, "--setuser", "ceph", "--setgroup", "ceph", LocationFlag + o.Location}
-	if o.InitialWeight != "" {
-		args = append(args, WeightFlag+o.InitialWeight)
+func container(
+	cluster podspec.Cluster, daemon podspec.Daemon, osd OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, user podspec.User,
+) corev1.Container {
+	args := []string{"--foreground", "--id", daemon.ID, "--fsid", cluster.FSID, "--setuser", "ceph", "--setgroup", "ceph", LocationFlag + osd.Location}
+	if osd.InitialWeight != "" {
+		args = append(args, WeightFlag+osd.InitialWeight)
 	}
 	args = append(args,
 		"--mon-host=$(ROOK_CEPH_MON_HOST)",
 		"--default-log-to-stderr=true", "--default-err-to-stderr=true", "--default-mon-cluster-log-to-stderr=true",
 		"--default-log-stderr-prefix=debug ", "--default-log-to-file=false", "--default-mon-cluster-log-to-file=false",
 	)
-	if !c.HostNetwork {
+	if !cluster.HostNetwork {
 		args = append(args, "--ms-learn-addr-from-peer=false")
 	}
-	args = append(args, addressFlags(c, d, o)...)
-	args = append(args, podspec.BindFlags(c)...)
-	startup, liveness := podspec.Probes(d, 7200)
+	args = append(args, addressFlags(cluster, daemon, osd)...)
+	args = append(args, podspec.BindFlags(cluster)...)
+
+	startup, liveness := podspec.Probes(daemon, 7200)
 	liveness.TerminationGracePeriodSeconds = ptr.To[int64](hungStopSeconds)
+
 	command := podspec.ExecCommand("ceph-osd")
 	var readiness *corev1.Probe
-	if o.FlappingHours > 0 {
+	if osd.FlappingHours > 0 {
 		// Disruption budgets count ready pods, and would let a drain stop a second copy.
 		notHeld := &corev1.ExecAction{Command: []string{"test", "!", "-e", wire.HeldMarker}}
 		readiness = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: notHeld}, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
-		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(min(o.FlappingHours, 365*24)) + "h", "ceph-osd"}
+		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(min(osd.FlappingHours, 365*24)) + "h", "ceph-osd"}
 	}
-	if size := u.Annotations[threadCacheVariable]; size != "" {
+
+	if size := user.Annotations[threadCacheVariable]; size != "" {
 		env = append(env, corev1.EnvVar{Name: threadCacheVariable, Value: size})
 	}
 	return corev1.Container{
-		Name: "osd", Image: c.CephImage, ImagePullPolicy: c.PullPolicy, Command: command, Args: args,
+		Name: "osd", Image: cluster.CephImage, ImagePullPolicy: cluster.PullPolicy, Command: command, Args: args,
 		Env: append(env,
-			corev1.EnvVar{Name: "ROOK_OSD_UUID", Value: o.Record.UUID}, corev1.EnvVar{Name: "ROOK_OSD_ID", Value: d.ID},
-			corev1.EnvVar{Name: "ROOK_CV_MODE", Value: o.Record.Mode},
+			corev1.EnvVar{Name: "ROOK_OSD_UUID", Value: osd.Record.UUID}, corev1.EnvVar{Name: "ROOK_OSD_ID", Value: daemon.ID},
+			corev1.EnvVar{Name: "ROOK_CV_MODE", Value: osd.Record.Mode},
 		),
-		VolumeMounts: mounts, WorkingDir: "/var/log/ceph", Resources: u.Resources, SecurityContext: privileged(),
-		StartupProbe: podspec.Override(startup, o.Startup), LivenessProbe: podspec.Override(liveness, o.Liveness), ReadinessProbe: readiness,
+		VolumeMounts: mounts, WorkingDir: "/var/log/ceph", Resources: user.Resources, SecurityContext: privileged(),
+		StartupProbe: podspec.Override(startup, osd.Startup), LivenessProbe: podspec.Override(liveness, osd.Liveness), ReadinessProbe: readiness,
 	}
 }
