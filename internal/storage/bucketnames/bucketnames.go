@@ -59,7 +59,8 @@ func ClaimsOf(user string) (claims []types.NamespacedName, uid types.UID) {
 		if c != '-' {
 			continue
 		}
-		if claim := (types.NamespacedName{Namespace: rest[:i], Name: rest[i+1 : end]}); names.ValidKey(claim) {
+		claim := types.NamespacedName{Namespace: rest[:i], Name: rest[i+1 : end]}
+		if names.ValidKey(claim) {
 			claims = append(claims, claim)
 		}
 	}

@@ -14,6 +14,7 @@ func SiteOf(ctx context.Context, from client.Reader, store *cephv1.CephObjectSto
 	if !store.Spec.IsMultisite() {
 		return &rgw.Site{Realm: store.Name, Group: store.Name, Zone: store.Name}, nil
 	}
+
 	var zone cephv1.CephObjectZone
 	var group cephv1.CephObjectZoneGroup
 	if err := from.Get(ctx, client.ObjectKey{Namespace: store.Namespace, Name: store.Spec.Zone.Name}, &zone); err != nil {
