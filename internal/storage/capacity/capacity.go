@@ -40,27 +40,31 @@ type indexedOSD struct {
 	out, down bool
 }
 
+// indexed returns the model with osds set.
 func (c Model) indexed() Model {
 	if c.osds != nil {
 		return c
 	}
+
 	c.osds = map[int]indexedOSD{}
 	locations := c.Tree.Locations()
-	for _, n := range slices.Concat(c.Tree.Stray, c.Tree.Nodes) {
-		if n.Type == "osd" {
-			c.osds[n.ID] = indexedOSD{node: n, location: locations[n.ID]}
+	for _, node := range slices.Concat(c.Tree.Stray, c.Tree.Nodes) {
+		if node.Type == "osd" {
+			c.osds[node.ID] = indexedOSD{node: node, location: locations[node.ID]}
 		}
 	}
-	for _, n := range c.Usage.Nodes {
-		o := c.osds[n.ID]
-		o.usage = n
-		c.osds[n.ID] = o
+
+	for _, usage := range c.Usage.Nodes {
+		osd := c.osds[usage.ID]
+		osd.usage = usage
+		c.osds[usage.ID] = osd
 	}
-	for _, n := range c.Map.OSDs {
-		o := c.osds[n.ID]
-		o.out = !bool(n.In)
-		o.down = !bool(n.Up)
-		c.osds[n.ID] = o
+
+	for _, entry := range c.Map.OSDs {
+		osd := c.osds[entry.ID]
+		osd.out = !bool(entry.In)
+		osd.down = !bool(entry.Up)
+		c.osds[entry.ID] = osd
 	}
 	return c
 }
@@ -68,17 +72,18 @@ func (c Model) indexed() Model {
 // domainOf returns an OSD's failure domain under a rule, or "" if the rule puts no data on it. An
 // OSD that is drained for removal has weight 0, but its data still needs room.
 func (c Model) domainOf(id int, root, class, domain string) string {
-	o := c.osds[id]
-	otherClass := class != "" && o.node.DeviceClass != class
+	osd := c.osds[id]
+	otherClass := class != "" && osd.node.DeviceClass != class
 	drainsForRemoval := c.Held[id] != 0 && !c.Returning[id]
-	holdsNothing := o.node.CrushWeight == 0 && !drainsForRemoval
+	holdsNothing := osd.node.CrushWeight == 0 && !drainsForRemoval
+
 	switch {
-	case !o.isUnder(root) || otherClass || holdsNothing:
+	case !osd.isUnder(root) || otherClass || holdsNothing:
 		return ""
 	case domain == "osd":
-		return o.node.Name
+		return osd.node.Name
 	}
-	return o.location[domain]
+	return osd.location[domain]
 }
 
 // isUnder reports whether an OSD is below a bucket of any type.
@@ -103,8 +108,8 @@ func (c Model) toMoveKiB(id int) int64 {
 
 // usedKiB returns the amount of data on an OSD, in KiB.
 func (c Model) usedKiB(id int) int64 {
-	if n := c.osds[id].usage; n.KB > 0 {
-		return n.KBUsedData
+	if usage := c.osds[id].usage; usage.KB > 0 {
+		return usage.KBUsedData
 	}
 	if c.isOut(id) {
 		return c.Held[id]
@@ -113,9 +118,9 @@ func (c Model) usedKiB(id int) int64 {
 	// The mgr has no statistics of an OSD that is destroyed, or has been down since the mgr started. Its share of the data
 	// is like that of the other OSDs of its class.
 	var used, weight float64
-	for _, n := range c.Usage.Nodes {
-		if other := c.osds[n.ID].node; n.KB > 0 && other.DeviceClass == c.osds[id].node.DeviceClass {
-			used += float64(n.KBUsedData)
+	for _, usage := range c.Usage.Nodes {
+		if other := c.osds[usage.ID].node; usage.KB > 0 && other.DeviceClass == c.osds[id].node.DeviceClass {
+			used += float64(usage.KBUsedData)
 			weight += other.CrushWeight
 		}
 	}
@@ -127,12 +132,12 @@ func (c Model) usedKiB(id int) int64 {
 
 // sizeKiB returns the size of an OSD that takes data, in KiB, and 0 for any other.
 func (c Model) sizeKiB(id int) int64 {
-	o := c.osds[id]
+	osd := c.osds[id]
 	switch {
-	case o.usage.KB > 0 && !o.out:
-		return o.usage.KB
+	case osd.usage.KB > 0 && !osd.out:
+		return osd.usage.KB
 	case c.countsAsReturned(id):
-		return int64(o.node.CrushWeight * (1 << 30)) // Ceph reports no size for a missing disk. The weight is the size in TiB.
+		return int64(osd.node.CrushWeight * (1 << 30)) // Ceph reports no size for a missing disk. The weight is the size in TiB.
 	}
 	return 0
 }
@@ -155,38 +160,42 @@ type spread struct {
 }
 
 // spreads returns a spread for each take step of a pool's rule. In stretch mode, it adds one within each zone.
-func (c Model) spreads(p cephosd.Pool) []spread {
-	i := slices.IndexFunc(c.Rules, func(r crush.Rule) bool { return r.ID == p.CrushRule })
+func (c Model) spreads(pool cephosd.Pool) []spread {
+	i := slices.IndexFunc(c.Rules, func(r crush.Rule) bool { return r.ID == pool.CrushRule })
 	if i < 0 {
 		return nil
 	}
+
 	var all []spread
-	unplaced := p.Size
-	for _, t := range takesOf(c.Rules[i]) {
-		if len(t.chooses) == 0 || unplaced <= 0 {
+	unplaced := pool.Size
+	for _, step := range takesOf(c.Rules[i]) {
+		if len(step.chooses) == 0 || unplaced <= 0 {
 			continue
 		}
+
 		perDomain := 1
-		for _, inner := range t.chooses[1:] {
+		for _, inner := range step.chooses[1:] {
 			perDomain *= max(inner.Num, 1)
 		}
-		outer := t.chooses[0]
+		outer := step.chooses[0]
 		domains := outer.Num
 		if domains <= 0 {
-			domains += p.Size // CRUSH counts back from the pool's size
+			domains += pool.Size // CRUSH counts back from the pool's size
 		}
 		domainsNeeded := (unplaced + perDomain - 1) / perDomain // rounded up
 		domains = min(domains, domainsNeeded)
 		unplaced -= domains * perDomain
+
 		if outer.Num == 0 { // this step places all the copies that the earlier ones could not
 			for i := range all {
 				all[i].movable = true
 			}
 		}
-		all = append(all, spread{name: p.Name, root: t.root, class: t.class, domain: outer.Type, copies: domains})
-		if c.Map.StretchMode.Enabled && len(t.chooses) == 2 {
+
+		all = append(all, spread{name: pool.Name, root: step.root, class: step.class, domain: outer.Type, copies: domains})
+		if c.Map.StretchMode.Enabled && len(step.chooses) == 2 {
 			for _, zone := range c.dataZones(outer.Type) {
-				all = append(all, spread{name: p.Name + " in " + zone, root: zone, class: t.class, domain: t.chooses[1].Type, copies: t.chooses[1].Num})
+				all = append(all, spread{name: pool.Name + " in " + zone, root: zone, class: step.class, domain: step.chooses[1].Type, copies: step.chooses[1].Num})
 			}
 		}
 	}
@@ -234,22 +243,23 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 	size := map[string]float64{}
 	var allUsed, allSize float64
 	losing := map[string]bool{}
-	for _, n := range c.Usage.Nodes {
-		domain := domainOf(n.ID)
+	for _, osd := range c.Usage.Nodes {
+		domain := domainOf(osd.ID)
 		switch {
 		case domain == "":
 			continue
-		case leaves(n.ID):
+		case leaves(osd.ID):
 			losing[domain] = true
-			used[domain] += float64(c.toMoveKiB(n.ID))
-			allUsed += float64(c.toMoveKiB(n.ID))
-		case c.sizeKiB(n.ID) > 0:
-			used[domain] += float64(n.KBUsed)
-			size[domain] += float64(c.sizeKiB(n.ID))
-			allUsed += float64(n.KBUsed)
-			allSize += float64(c.sizeKiB(n.ID))
+			used[domain] += float64(c.toMoveKiB(osd.ID))
+			allUsed += float64(c.toMoveKiB(osd.ID))
+		case c.sizeKiB(osd.ID) > 0:
+			used[domain] += float64(osd.KBUsed)
+			size[domain] += float64(c.sizeKiB(osd.ID))
+			allUsed += float64(osd.KBUsed)
+			allSize += float64(c.sizeKiB(osd.ID))
 		}
 	}
+
 	switch {
 	case allSize == 0 || len(losing) == 0:
 		return 0
@@ -262,6 +272,7 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 		}
 		return fullest
 	}
+
 	// Data is spread by size, except that no domain gets more than one copy.
 	oneCopy := allUsed / float64(copies)
 	domains := largestFirst(size)

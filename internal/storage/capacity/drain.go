@@ -25,7 +25,7 @@ func (c Model) Eventual() Model {
 // takesData reports whether an OSD is in, or counts as returned.
 func (c Model) takesData(o cephosd.OSD) bool { return bool(o.In) || c.countsAsReturned(o.ID) }
 
-// countsAsReturned reports whether an OSD is out for replacement, and the model is that of Eventual.
+// countsAsReturned reports whether an OSD is out for replacement, and the model comes from Eventual.
 func (c Model) countsAsReturned(id int) bool { return c.eventual && c.Returning[id] }
 
 // Fits returns why the OSDs in set cannot be drained, and a remedy; both are "" if no obstacle is
@@ -33,9 +33,9 @@ func (c Model) countsAsReturned(id int) bool { return c.eventual && c.Returning[
 // another reason stalls, and the OSD keeps its data.
 func (c Model) Fits(set []int) (why, hint string) {
 	c = c.indexed()
-	for _, p := range c.Map.Pools {
-		for _, s := range c.spreads(p) {
-			if why, hint := c.fitsFailureDomains(s, set); why != "" {
+	for _, pool := range c.Map.Pools {
+		for _, spread := range c.spreads(pool) {
+			if why, hint := c.fitsFailureDomains(spread, set); why != "" {
 				return why, hint
 			}
 		}
@@ -59,10 +59,12 @@ func (c Model) FitsBelowNearfull(set []int) (why, hint string) {
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(set, id) }
 	usage := 0.0
-	for _, p := range c.Map.Pools {
-		for _, s := range c.spreads(p) {
-			if _, remaining := c.domainsWithout(s, set); len(remaining) >= s.copies {
-				usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
+	for _, pool := range c.Map.Pools {
+		for _, spread := range c.spreads(pool) {
+			_, remaining := c.domainsWithout(spread, set)
+			if len(remaining) >= spread.copies {
+				domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
+				usage = max(usage, c.usageWithout(leaves, spread.copies, domainOf))
 			}
 		}
 	}
@@ -117,66 +119,69 @@ func (c Model) Overfilled(set []int, remapped []pg.PG) string {
 
 // CopyKiB returns how much of a PG one OSD holds: a whole copy of a replicated PG, or one of the k data shards of an
 // erasure-coded PG. It needs only the model's Map.
-func (c Model) CopyKiB(p pg.PG) int64 {
+func (c Model) CopyKiB(group pg.PG) int64 {
 	shards := 0
-	poolID := p.Pool()
+	poolID := group.Pool()
 	for _, pool := range c.Map.Pools {
 		if pool.ID == poolID {
 			shards, _ = strconv.Atoi(c.Map.ErasureCodeProfiles[pool.ErasureCodeProfile]["k"])
 		}
 	}
-	return p.Objects.Bytes / 1024 / int64(max(shards, 1))
+	return group.Objects.Bytes / 1024 / int64(max(shards, 1))
 }
 
 // domainsWithout returns the data of the OSDs in set, and the free space of the other OSDs that take data. Both are in KiB,
 // by failure domain.
-func (c Model) domainsWithout(s spread, set []int) (toMove, remaining map[string]int64) {
+func (c Model) domainsWithout(spread spread, set []int) (toMove, remaining map[string]int64) {
 	toMove = map[string]int64{}
 	remaining = map[string]int64{}
-	for _, o := range c.Map.OSDs {
-		domain := c.domainOf(o.ID, s.root, s.class, s.domain)
+	for _, osd := range c.Map.OSDs {
+		domain := c.domainOf(osd.ID, spread.root, spread.class, spread.domain)
 		if domain == "" {
 			continue
 		}
-		if slices.Contains(set, o.ID) {
-			toMove[domain] += c.toMoveKiB(o.ID)
+		if slices.Contains(set, osd.ID) {
+			toMove[domain] += c.toMoveKiB(osd.ID)
 			continue
 		}
-		if c.takesData(o) {
-			remaining[domain] += c.freeKiB(o.ID)
+		if c.takesData(osd) {
+			remaining[domain] += c.freeKiB(osd.ID)
 		}
 	}
 	return toMove, remaining
 }
 
 // fitsFailureDomains checks that a pool has as many failure domains as copies without the set, and room in them.
-func (c Model) fitsFailureDomains(s spread, set []int) (why, hint string) {
-	toMove, remaining := c.domainsWithout(s, set)
+func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
+	toMove, remaining := c.domainsWithout(spread, set)
 	if len(toMove) == 0 {
 		return "", "" // the pool does not use the set
 	}
-	if len(remaining) < s.copies {
-		if s.movable {
+
+	if len(remaining) < spread.copies {
+		if spread.movable {
 			return "", ""
 		}
 		why = fmt.Sprintf("pool %s keeps %d copies in different failure domains of type %s, and without it only %d are left",
-			s.name, s.copies, s.domain, len(remaining))
+			spread.name, spread.copies, spread.domain, len(remaining))
 
 		// If the pool lacks a failure domain even with the set, another OSD beside it would not help.
-		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < s.copies {
+		if all := len(sets.KeySet(remaining).Union(sets.KeySet(toMove))); all < spread.copies {
 			return why, fmt.Sprintf("the pool needs %d more: add a %s with OSDs, bring back one whose OSDs are out, or lower the size of a replicated pool",
-				s.copies-len(remaining), s.domain)
+				spread.copies-len(remaining), spread.domain)
 		}
-		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", s.domain, s.domain)
+		return why, fmt.Sprintf("add a %s with OSDs, or another OSD to the same %s", spread.domain, spread.domain)
 	}
-	if len(remaining) > s.copies || s.domain == "osd" {
+
+	if len(remaining) > spread.copies || spread.domain == "osd" {
 		return "", ""
 	}
+
 	// With exactly as many failure domains as copies, data must stay within its domain.
 	for domain, kb := range toMove {
 		if free, ok := remaining[domain]; ok && free < kb {
-			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio", gib(kb), s.domain, domain, gib(free))
-			return why, fmt.Sprintf("add an OSD to that %s, or another %s", s.domain, s.domain)
+			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio", gib(kb), spread.domain, domain, gib(free))
+			return why, fmt.Sprintf("add an OSD to that %s, or another %s", spread.domain, spread.domain)
 		}
 	}
 	return "", ""
@@ -187,15 +192,17 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 	c = c.indexed()
 	leaves := func(id int) bool { return slices.Contains(leaving, id) }
 	usage := c.usageWithout(leaves, 0, func(int) string { return "cluster" })
-	for _, p := range c.Map.Pools {
-		for _, s := range c.spreads(p) {
-			usage = max(usage, c.usageWithout(leaves, s.copies, func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }))
+	for _, pool := range c.Map.Pools {
+		for _, spread := range c.spreads(pool) {
+			domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
+			usage = max(usage, c.usageWithout(leaves, spread.copies, domainOf))
 		}
 	}
 	forecast = cephv1.OSDRemovalForecast{BytesToMove: c.toMoveKiB(id) * 1024, UsedPercentAfter: int(math.Round(100 * usage))}
 
 	// Even OSDs that are out move data when they are purged, because the weight of their host changes.
-	if why, hint = c.Fits(leaving); why == "" {
+	why, hint = c.Fits(leaving)
+	if why == "" {
 		why, hint = c.FitsBelowNearfull(leaving)
 	}
 	return forecast, why, hint
@@ -204,13 +211,14 @@ func (c Model) Shrink(id int, leaving []int) (forecast cephv1.OSDRemovalForecast
 // fitsFreeSpace checks that the set's data fits into the total free space of the other OSDs.
 func (c Model) fitsFreeSpace(set []int) (why, hint string) {
 	var need, free int64
-	for _, o := range c.Map.OSDs {
-		if slices.Contains(set, o.ID) {
-			need += c.toMoveKiB(o.ID)
-		} else if c.takesData(o) {
-			free += c.freeKiB(o.ID)
+	for _, osd := range c.Map.OSDs {
+		if slices.Contains(set, osd.ID) {
+			need += c.toMoveKiB(osd.ID)
+		} else if c.takesData(osd) {
+			free += c.freeKiB(osd.ID)
 		}
 	}
+
 	if need <= free {
 		return "", ""
 	}
@@ -229,6 +237,7 @@ func (c Model) freeKiB(id int) int64 {
 // ahead lists the unfinished replacements that precede them, in request order.
 func (c Model) Turn(mine, ahead []int) string {
 	c = c.indexed()
+
 	// draining holds the OSDs of ahead that are draining, or can start to.
 	draining := []int{}
 	for _, id := range ahead {
@@ -237,6 +246,7 @@ func (c Model) Turn(mine, ahead []int) string {
 			draining = append(draining, id)
 		}
 	}
+
 	why, _ := c.Fits(append(slices.Clone(draining), mine...))
 	if why == "" {
 		return ""
@@ -244,6 +254,7 @@ func (c Model) Turn(mine, ahead []int) string {
 	if len(draining) == 0 {
 		return "it has to wait: " + why
 	}
+
 	var names []string
 	for _, id := range draining {
 		names = append(names, ceph.OSDName(id))

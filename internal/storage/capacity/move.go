@@ -22,15 +22,16 @@ func (c Model) Move(locations map[int]map[string]string, df status.DF) (why stri
 	after := before
 	after.osds = maps.Clone(before.osds)
 	for id, location := range locations {
-		o := before.osds[id]
-		o.out = false
-		before.osds[id] = o
-		o.location = location
-		after.osds[id] = o
+		osd := before.osds[id]
+		osd.out = false
+		before.osds[id] = osd
+		osd.location = location
+		after.osds[id] = osd
 	}
 
 	limit := cmp.Or(c.Map.NearfullRatio, 0.85) // Ceph's default of mon_osd_nearfull_ratio
-	had, gets := before.expectedKiB(df), after.expectedKiB(df)
+	had := before.expectedKiB(df)
+	gets := after.expectedKiB(df)
 
 	// While a pool lacks a failure domain, OSDs keep the copies that CRUSH cannot place. They need not get those again.
 	keepsExtraCopies := slices.ContainsFunc(c.Map.Pools, func(p cephosd.Pool) bool {
@@ -44,14 +45,14 @@ func (c Model) Move(locations map[int]map[string]string, df status.DF) (why stri
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(gets)) {
-		o := after.osds[id]
+		osd := after.osds[id]
 		// Ceph reports no size for an OSD that is down and out. Its weight is the size in TiB.
-		size := cmp.Or(float64(o.usage.KB), o.node.CrushWeight*(1<<30))
+		size := cmp.Or(float64(osd.usage.KB), osd.node.CrushWeight*(1<<30))
 		gain := gets[id] - had[id]
 
 		// The gain is added to the present usage, which includes BlueStore's overhead and the unevenness of CRUSH.
 		const negligible = 0.001
-		usage := max(gets[id], float64(o.usage.KBUsed)+gain) / size
+		usage := max(gets[id], float64(osd.usage.KBUsed)+gain) / size
 		if gain/size > negligible && usage > limit {
 			return fmt.Sprintf("%s would become %.0f%% full, above the nearfull ratio of %.0f%%", ceph.OSDName(id), 100*usage, 100*limit)
 		}
@@ -70,8 +71,8 @@ func (c Model) expectedKiB(df status.DF) map[int]float64 {
 
 		// The spreads of a stretched pool describe the same copies twice, so they are not added up.
 		copies := map[int]float64{}
-		for _, s := range c.spreads(pool) {
-			for id, share := range c.copiesByOSD(s) {
+		for _, spread := range c.spreads(pool) {
+			for id, share := range c.copiesByOSD(spread) {
 				copies[id] = max(copies[id], share)
 			}
 		}
@@ -95,20 +96,21 @@ func copyKiB(pool cephosd.Pool, usage status.PoolDF) float64 {
 }
 
 // copiesByOSD returns which part of one copy, 0 to 1, each OSD that is in holds under a spread.
-func (c Model) copiesByOSD(s spread) map[int]float64 {
+func (c Model) copiesByOSD(spread spread) map[int]float64 {
 	domains := map[int]string{}
 	weights := map[string]float64{}
-	for _, o := range c.Map.OSDs {
-		if domain := c.domainOf(o.ID, s.root, s.class, s.domain); domain != "" && !c.isOut(o.ID) {
-			domains[o.ID] = domain
-			weights[domain] += c.osds[o.ID].node.CrushWeight
+	for _, osd := range c.Map.OSDs {
+		domain := c.domainOf(osd.ID, spread.root, spread.class, spread.domain)
+		if domain != "" && !c.isOut(osd.ID) {
+			domains[osd.ID] = domain
+			weights[domain] += c.osds[osd.ID].node.CrushWeight
 		}
 	}
 
-	shares := sharesOfData(weights, s.copies)
+	shares := sharesOfData(weights, spread.copies)
 	copies := map[int]float64{}
 	for id, domain := range domains {
-		copies[id] = float64(s.copies) * shares[domain] * c.osds[id].node.CrushWeight / weights[domain]
+		copies[id] = float64(spread.copies) * shares[domain] * c.osds[id].node.CrushWeight / weights[domain]
 	}
 	return copies
 }

@@ -21,17 +21,17 @@ type Raw struct {
 // Raw sums up the OSDs.
 func (c Model) Raw() Raw {
 	c = c.indexed()
-	var r Raw
-	for _, o := range c.Map.OSDs {
-		n := c.osds[o.ID].usage
-		r.Total += n.KB * 1024
-		r.Used += n.KBUsed * 1024
-		r.Free += n.KBAvail * 1024
-		if c.running(o.ID) && n.KB == 0 {
-			r.Unreported++
+	var raw Raw
+	for _, osd := range c.Map.OSDs {
+		usage := c.osds[osd.ID].usage
+		raw.Total += usage.KB * 1024
+		raw.Used += usage.KBUsed * 1024
+		raw.Free += usage.KBAvail * 1024
+		if c.running(osd.ID) && usage.KB == 0 {
+			raw.Unreported++
 		}
 	}
-	return r
+	return raw
 }
 
 func (c Model) running(id int) bool { return !c.osds[id].out && !c.osds[id].down }
@@ -93,12 +93,14 @@ func (c Model) Pools(df status.DF) []Pool {
 	type layout struct{ rule, size int }
 	recoveries := map[layout]Recovery{}
 	usableShares := map[layout]float64{}
+
 	var pools []Pool
-	for _, d := range df.Pools {
-		i := slices.IndexFunc(c.Map.Pools, func(p cephosd.Pool) bool { return p.ID == d.ID })
+	for _, usage := range df.Pools {
+		i := slices.IndexFunc(c.Map.Pools, func(p cephosd.Pool) bool { return p.ID == usage.ID })
 		if i < 0 {
 			continue // just deleted
 		}
+
 		pool := c.Map.Pools[i]
 		key := layout{rule: pool.CrushRule, size: pool.Size}
 		if _, ok := recoveries[key]; !ok {
@@ -106,13 +108,14 @@ func (c Model) Pools(df status.DF) []Pool {
 			usableShares[key] = c.usableShare(pool)
 		}
 
-		free := int64(math.Round(float64(d.Stats.MaxAvail) * usableShares[key]))
-		p := Pool{Name: d.Name, Stored: d.Stats.Stored, Free: free, Recovery: recoveries[key]}
+		free := int64(math.Round(float64(usage.Stats.MaxAvail) * usableShares[key]))
+		entry := Pool{Name: usage.Name, Stored: usage.Stats.Stored, Free: free, Recovery: recoveries[key]}
 		if pool.QuotaBytes > 0 {
-			p.Free = min(p.Free, max(pool.QuotaBytes-p.Stored, 0))
+			entry.Free = min(entry.Free, max(pool.QuotaBytes-entry.Stored, 0))
 		}
-		pools = append(pools, p)
+		pools = append(pools, entry)
 	}
+
 	slices.SortFunc(pools, func(a, b Pool) int {
 		return cmp.Or(cmp.Compare(b.Stored, a.Stored), cmp.Compare(a.Name, b.Name))
 	})
@@ -122,37 +125,40 @@ func (c Model) Pools(df status.DF) []Pool {
 // recovery returns the worst of the parts of a pool's rule.
 func (c Model) recovery(pool cephosd.Pool) Recovery {
 	var parts []Recovery
-	for _, s := range c.spreads(pool) {
-		parts = append(parts, c.recoveryOf(s))
+	for _, spread := range c.spreads(pool) {
+		parts = append(parts, c.recoveryOf(spread))
 	}
 	if len(parts) == 0 {
 		return Recovery{Needed: pool.Size}
 	}
-	r := slices.MinFunc(parts, Worse)
+
+	worst := slices.MinFunc(parts, Worse)
 	if pool.Size == 1 {
-		r.Single = true
-		r.Possible = false
+		worst.Single = true
+		worst.Possible = false
 	}
-	return r
+	return worst
 }
 
 // recoveryOf estimates the usage without the largest failure domain and the OSDs that are down already.
-func (c Model) recoveryOf(s spread) Recovery {
-	domainOf := func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }
+func (c Model) recoveryOf(spread spread) Recovery {
+	domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
 	sizes := map[string]float64{}
-	for _, n := range c.Usage.Nodes {
-		if where := domainOf(n.ID); where != "" && c.running(n.ID) && n.KB > 0 {
-			sizes[where] += float64(n.KB)
+	for _, osd := range c.Usage.Nodes {
+		if domain := domainOf(osd.ID); domain != "" && c.running(osd.ID) && osd.KB > 0 {
+			sizes[domain] += float64(osd.KB)
 		}
 	}
-	r := Recovery{Domain: s.domain, Domains: len(sizes), Needed: s.copies, Limit: c.backfillLimit()}
-	if r.Domains <= max(r.Needed, 1) {
-		return r
+
+	result := Recovery{Domain: spread.domain, Domains: len(sizes), Needed: spread.copies, Limit: c.backfillLimit()}
+	if result.Domains <= max(result.Needed, 1) {
+		return result
 	}
+
 	largest := largestFirst(sizes)[0]
-	r.Domain += " " + largest
+	result.Domain += " " + largest
 	isLost := func(id int) bool { return domainOf(id) == largest || !c.running(id) }
-	r.Fill = c.usageWithout(isLost, s.copies, domainOf)
-	r.Possible = r.Fill < r.Limit
-	return r
+	result.Fill = c.usageWithout(isLost, spread.copies, domainOf)
+	result.Possible = result.Fill < result.Limit
+	return result
 }

@@ -13,16 +13,16 @@ type Shortage struct {
 // It needs only the model's Map, Tree and Rules.
 func (c Model) Shortage(pool cephosd.Pool) (Shortage, bool) {
 	c = c.indexed()
-	for _, s := range c.spreads(pool) {
+	for _, spread := range c.spreads(pool) {
 		domains := map[string]bool{}
-		for _, o := range c.Map.OSDs {
-			if domain := c.domainOf(o.ID, s.root, s.class, s.domain); domain != "" {
+		for _, osd := range c.Map.OSDs {
+			if domain := c.domainOf(osd.ID, spread.root, spread.class, spread.domain); domain != "" {
 				domains[domain] = true
 			}
 		}
 
-		if len(domains) < s.copies && !s.movable {
-			return Shortage{Domain: s.domain, Needed: s.copies, Have: len(domains)}, true
+		if len(domains) < spread.copies && !spread.movable {
+			return Shortage{Domain: spread.domain, Needed: spread.copies, Have: len(domains)}, true
 		}
 	}
 	return Shortage{}, false

@@ -13,39 +13,41 @@ import (
 // to fill with its one copy or chunk, and if an OSD is out: the other OSDs then get more, and are full sooner.
 func (c Model) usableShare(pool cephosd.Pool) float64 {
 	share := 1.0
-	for _, s := range c.spreads(pool) {
-		share = min(share, c.usableShareOf(s))
+	for _, spread := range c.spreads(pool) {
+		share = min(share, c.usableShareOf(spread))
 	}
 	return share
 }
 
-func (c Model) usableShareOf(s spread) float64 {
+func (c Model) usableShareOf(spread spread) float64 {
 	var totalWeight float64
 	var takers []cephosd.NodeUsage
 	weightOf := func(id int) float64 { return c.osds[id].node.CrushWeight }
-	domainOf := func(id int) string { return c.domainOf(id, s.root, s.class, s.domain) }
+	domainOf := func(id int) string { return c.domainOf(id, spread.root, spread.class, spread.domain) }
+
 	domainWeights := map[string]float64{}
-	for _, n := range c.Usage.Nodes {
-		if domainOf(n.ID) == "" || weightOf(n.ID) == 0 {
+	for _, osd := range c.Usage.Nodes {
+		if domainOf(osd.ID) == "" || weightOf(osd.ID) == 0 {
 			continue
 		}
-		totalWeight += weightOf(n.ID)
-		if !c.isOut(n.ID) {
-			takers = append(takers, n)
-			domainWeights[domainOf(n.ID)] += weightOf(n.ID)
+		totalWeight += weightOf(osd.ID)
+		if !c.isOut(osd.ID) {
+			takers = append(takers, osd)
+			domainWeights[domainOf(osd.ID)] += weightOf(osd.ID)
 		}
 	}
-	domainShares := sharesOfData(domainWeights, s.copies)
+	domainShares := sharesOfData(domainWeights, spread.copies)
 
 	// Both estimates are the raw data at which the first OSD is full.
-	byWeight, byDomain := math.Inf(1), math.Inf(1)
-	for _, n := range takers {
-		if n.KB == 0 {
+	byWeight := math.Inf(1)
+	byDomain := math.Inf(1)
+	for _, osd := range takers {
+		if osd.KB == 0 {
 			continue // The mgr has no statistics of this OSD yet.
 		}
-		room := max(float64(n.KB)*cmp.Or(c.Map.FullRatio, 0.95)-float64(n.KBUsed), 0)
-		weight := weightOf(n.ID)
-		domain := domainOf(n.ID)
+		room := max(float64(osd.KB)*cmp.Or(c.Map.FullRatio, 0.95)-float64(osd.KBUsed), 0)
+		weight := weightOf(osd.ID)
+		domain := domainOf(osd.ID)
 		byWeight = min(byWeight, room/(weight/totalWeight))
 		byDomain = min(byDomain, room/(domainShares[domain]*weight/domainWeights[domain]))
 	}
