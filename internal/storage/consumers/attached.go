@@ -20,6 +20,7 @@ func (r Resolver) Claims(ctx context.Context) (map[string]kit.Key, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	claims := map[string]kit.Key{}
 	err = volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
 		consumer := Consumer{places: routes.placesOf(pv)}
@@ -39,8 +40,9 @@ func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	err = kube.Each(ctx, r.Live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
-		name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+
+	err = kube.Each(ctx, r.Live, &storagev1.VolumeAttachmentList{}, func(attachment *storagev1.VolumeAttachment) {
+		name := ptr.Deref(attachment.Spec.Source.PersistentVolumeName, "")
 		claim, ours := claims[name]
 		if !ours {
 			return
@@ -48,11 +50,12 @@ func (r Resolver) Attached(ctx context.Context) (found []string, err error) {
 		if claim.Name != "" {
 			name = "PVC " + claim.String()
 		}
-		found = append(found, name+" on "+a.Spec.NodeName)
+		found = append(found, name+" on "+attachment.Spec.NodeName)
 	})
 	if err != nil {
 		return nil, fmt.Errorf("listing VolumeAttachments: %w", err)
 	}
+
 	slices.Sort(found)
 	return found, nil
 }

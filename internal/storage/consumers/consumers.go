@@ -124,15 +124,17 @@ type Consumer struct {
 
 // volumeConsumer returns a PersistentVolume under the name that its user knows, which is that of its PVC while it has one.
 func volumeConsumer(pv *corev1.PersistentVolume, places []Place) Consumer {
-	c := Consumer{Kind: "PersistentVolume", Name: pv.Name, places: places, nfsPath: nfsPath(pv)}
+	consumer := Consumer{Kind: "PersistentVolume", Name: pv.Name, places: places, nfsPath: nfsPath(pv)}
 	hasPVC := pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID != "" && !volumes.Deleted(pv)
 	switch {
 	case hasPVC:
-		c.Kind, c.Name = "PVC", volumes.Claim(pv)
+		consumer.Kind = "PVC"
+		consumer.Name = volumes.Claim(pv)
 	case volumes.Temporary(pv) && volumes.Deleted(pv):
-		c.Kind, c.Name = deletedPVC, volumes.Claim(pv)
+		consumer.Kind = deletedPVC
+		consumer.Name = volumes.Claim(pv)
 	}
-	return c
+	return consumer
 }
 
 // Uses reports whether the consumer uses one of the places.
@@ -175,20 +177,20 @@ func (l List) sorted() List {
 }
 
 // Blockers returns the consumers as blockers of a deletion.
-func (l List) Blockers() (b kit.Blockers) {
+func (l List) Blockers() (blockers kit.Blockers) {
 	var names []string
-	for i, c := range l {
-		names = append(names, c.Name)
-		lastOfKind := i == len(l)-1 || l[i+1].Kind != c.Kind
+	for i, consumer := range l {
+		names = append(names, consumer.Name)
+		lastOfKind := i == len(l)-1 || l[i+1].Kind != consumer.Kind
 		if lastOfKind {
-			b.Add(c.Kind, names...)
+			blockers.Add(consumer.Kind, names...)
 			names = nil
-			if c.Kind == deletedPVC {
-				b[len(b)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
+			if consumer.Kind == deletedPVC {
+				blockers[len(blockers)-1] += " (kept for undelete: wait for the expiry, or run kubectl castellan -n NAMESPACE volume purge NAME)"
 			}
 		}
 	}
-	return b
+	return blockers
 }
 
 // Wait returns the wait that blocks a deletion, or nil if there are no consumers.
@@ -227,7 +229,7 @@ func Volumes(ctx context.Context, live client.Reader, match func(*corev1.Persist
 type Resolver struct {
 	// Live must not be a cache.
 	Live client.Reader
-	// Namespace is that of the CephCluster. ClientProfiles are in OperatorNamespace.
+	// Namespace is the namespace of the CephCluster. ClientProfiles are in OperatorNamespace.
 	Namespace, OperatorNamespace string
 	// Objects reads the NFS exports of filesystems and groups. If it is nil, they are left out.
 	Objects ceph.Objects
@@ -238,14 +240,18 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 	if len(places) == 0 {
 		return nil, nil
 	}
+
 	add := func(kind, name string, used ...Place) {
-		if c := (Consumer{Kind: kind, Name: name, places: used}); c.Uses(places...) {
-			found = append(found, c)
+		consumer := Consumer{Kind: kind, Name: name, places: used}
+		if consumer.Uses(places...) {
+			found = append(found, consumer)
 		}
 	}
 	addObject := func(obj kit.Object, used ...Place) {
 		add(kit.KindOf(obj), path.Join(obj.GetNamespace(), obj.GetName()), used...)
 	}
+
+	// Resources use only pools and filesystems, so they are not read for any other place.
 	anyInCephFS := slices.ContainsFunc(places, Place.inCephFS)
 	anyPool := slices.ContainsFunc(places, func(p Place) bool { return p.kind == inPool })
 	if anyInCephFS || anyPool {
@@ -253,24 +259,27 @@ func (r Resolver) Find(ctx context.Context, places ...Place) (found List, err er
 			return nil, err
 		}
 	}
+
 	if anyInCephFS && r.Objects != nil {
 		exports, err := ganesha.StoredExports(ctx, r.Objects)
 		if err != nil {
 			return nil, fmt.Errorf("listing NFS exports: %w", err)
 		}
-		for _, e := range exports {
-			if e.FSAL.Filesystem != "" { // the others export buckets
-				add("NFS export", string(e.Cluster)+":"+e.Pseudo, directory(e.FSAL.Filesystem, e.Path)...)
+		for _, export := range exports {
+			if export.FSAL.Filesystem != "" { // the others export buckets
+				add("NFS export", string(export.Cluster)+":"+export.Pseudo, directory(export.FSAL.Filesystem, export.Path)...)
 			}
 		}
 	}
+
 	routes, err := r.routes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	err = volumes.Each(ctx, r.Live, func(pv *corev1.PersistentVolume) {
-		if c := volumeConsumer(pv, routes.placesOf(pv)); c.Uses(places...) {
-			found = append(found, c)
+		consumer := volumeConsumer(pv, routes.placesOf(pv))
+		if consumer.Uses(places...) {
+			found = append(found, consumer)
 		}
 	})
 	if err != nil {
@@ -285,6 +294,7 @@ func list[T kit.Object](ctx context.Context, live client.Reader, namespace strin
 	if err != nil && !kit.Uninstalled(ctx, kind, err) {
 		return nil, fmt.Errorf("listing objects of kind %s: %w", kit.KindOf(kind), err)
 	}
+
 	typed := make([]T, len(objs))
 	for i, obj := range objs {
 		if err := kube.CheckReadable(ctx, obj); err != nil {

@@ -31,22 +31,22 @@ func (r Resolver) visitResources(ctx context.Context, visit func(kit.Object, ...
 	)
 }
 
-func each[T kit.Object](ctx context.Context, r Resolver, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
-	objs, err := list(ctx, r.Live, r.Namespace, kind)
+func each[T kit.Object](ctx context.Context, resolver Resolver, kind T, visit func(kit.Object, ...Place), placesOf func(T) []Place) error {
+	objs, err := list(ctx, resolver.Live, resolver.Namespace, kind)
 	for _, obj := range objs {
 		visit(obj, placesOf(obj)...)
 	}
 	return err
 }
 
-func storePlaces(s *cephv1.CephObjectStore) []Place {
+func storePlaces(store *cephv1.CephObjectStore) []Place {
 	switch {
-	case s.Spec.IsExternal():
+	case store.Spec.IsExternal():
 		return nil
-	case s.Spec.IsMultisite(): // its CephObjectZone uses the other pools, and outlives it
+	case store.Spec.IsMultisite(): // its CephObjectZone uses the other pools, and outlives it
 		return []Place{Pool(rootPool)}
 	}
-	return zonePlaces(s.Name, &s.Spec.SharedPools)
+	return zonePlaces(store.Name, &store.Spec.SharedPools)
 }
 
 // zonePlaces includes the pools that are named after the zone whatever the spec says, because a zone
@@ -60,11 +60,11 @@ func zonePlaces(zone string, shared *cephv1.ObjectSharedPoolsSpec) []Place {
 	return places
 }
 
-func nfsPlaces(n *cephv1.CephNFS) []Place {
+func nfsPlaces(nfs *cephv1.CephNFS) []Place {
 	places := []Place{Pool(ganesha.Pool)}
-	for _, e := range n.Spec.Exports {
-		if e.FilesystemName != "" {
-			places = append(places, directory(e.FilesystemName, e.Path)...)
+	for _, export := range nfs.Spec.Exports {
+		if export.FilesystemName != "" {
+			places = append(places, directory(export.FilesystemName, export.Path)...)
 		}
 	}
 	return places

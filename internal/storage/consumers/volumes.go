@@ -43,30 +43,32 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 	if err := cmp.Or(namespaceErr, groupErr, profileErr, mappingErr); err != nil {
 		return nil, err
 	}
+
 	// A deleted ClientProfile must not hide its volumes, so each RADOS namespace and subvolume group stands in for the
 	// profile that it creates. An existing profile then replaces its stand-in.
 	own := routes{}
-	for _, n := range namespaces {
-		id := blocknames.ClusterID(n)
-		own[id] = append(own[id], route{profile: id, radosNamespace: blocknames.Namespace(n)})
+	for _, namespace := range namespaces {
+		id := blocknames.ClusterID(namespace)
+		own[id] = append(own[id], route{profile: id, radosNamespace: blocknames.Namespace(namespace)})
 	}
-	for _, g := range groups {
-		id := g.ClusterID()
-		own[id] = append(own[id], route{profile: id, group: g.GroupName(), journalNamespace: g.Spec.CSIMetadataRadosNamespace})
+	for _, group := range groups {
+		id := group.ClusterID()
+		own[id] = append(own[id], route{profile: id, group: group.GroupName(), journalNamespace: group.Spec.CSIMetadataRadosNamespace})
 	}
+
 	own[r.Namespace] = []route{{profile: r.Namespace}}
-	for _, p := range profiles {
-		if p.Spec.CephConnectionRef.Name == r.Namespace {
-			rbd := ptr.Deref(p.Spec.Rbd, csiv1.RbdConfigSpec{})
-			cephFS := ptr.Deref(p.Spec.CephFs, csiv1.CephFsConfigSpec{})
-			own[p.Name] = []route{{
-				profile:          p.Name,
+	for _, profile := range profiles {
+		if profile.Spec.CephConnectionRef.Name == r.Namespace {
+			rbd := ptr.Deref(profile.Spec.Rbd, csiv1.RbdConfigSpec{})
+			cephFS := ptr.Deref(profile.Spec.CephFs, csiv1.CephFsConfigSpec{})
+			own[profile.Name] = []route{{
+				profile:          profile.Name,
 				radosNamespace:   ptr.Deref(rbd.RadosNamespace, ""),
 				group:            cephFS.SubVolumeGroup,
 				journalNamespace: ptr.Deref(cephFS.RadosNamespace, ""),
 			}}
-		} else if p.Name != r.Namespace {
-			delete(own, p.Name) // the profile leads to another cluster
+		} else if profile.Name != r.Namespace {
+			delete(own, profile.Name) // the profile leads to another cluster
 		}
 	}
 	return withMappedIDs(own, mappings), nil
@@ -77,8 +79,8 @@ func (r Resolver) routes(ctx context.Context) (routes, error) {
 func withMappedIDs(own routes, mappings []*csiv1.ClientProfileMapping) routes {
 	all := maps.Clone(own)
 	for _, mapping := range mappings {
-		for _, m := range mapping.Spec.Mappings {
-			for from, to := range map[string]string{m.LocalClientProfile: m.RemoteClientProfile, m.RemoteClientProfile: m.LocalClientProfile} {
+		for _, pair := range mapping.Spec.Mappings {
+			for from, to := range map[string]string{pair.LocalClientProfile: pair.RemoteClientProfile, pair.RemoteClientProfile: pair.LocalClientProfile} {
 				if len(own[to]) > 0 {
 					all[from] = slices.Concat(all[from], own[to])
 				}
@@ -117,80 +119,86 @@ func (r Resolver) Locator(ctx context.Context) (func(*corev1.PersistentVolume) (
 		return nil, err
 	}
 	return func(pv *corev1.PersistentVolume) (Location, bool) {
-		v, ok := volumes.Of(pv)
-		if !ok || len(all[v.ClusterID]) == 0 {
+		volume, ok := volumes.Of(pv)
+		if !ok || len(all[volume.ClusterID]) == 0 {
 			return Location{}, false
 		}
-		return all[v.ClusterID][0].locate(v, pv.Spec.CSI.VolumeHandle), true
+		return all[volume.ClusterID][0].locate(volume, pv.Spec.CSI.VolumeHandle), true
 	}, nil
 }
 
-func (to route) locate(v volumes.Volume, handle string) Location {
-	a := v.Attributes
-	if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
+func (to route) locate(volume volumes.Volume, handle string) Location {
+	attributes := volume.Attributes
+	if volume.Driver == volumes.CephFS || volume.Driver == volumes.NFS {
 		return Location{
-			Filesystem: a["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: a["subvolumeName"],
+			Filesystem: attributes["fsName"], Group: cmp.Or(to.group, DefaultGroup), Subvolume: attributes["subvolumeName"],
 			JournalNamespace: cmp.Or(to.journalNamespace, journal.DefaultCephFSNamespace),
 		}
 	}
-	at := Location{Pool: a["pool"], RadosNamespace: cmp.Or(a["radosNamespace"], to.radosNamespace), Image: a["imageName"]}
-	if a["staticVolume"] == "true" {
-		at.Image = handle
+
+	location := Location{Pool: attributes["pool"], RadosNamespace: cmp.Or(attributes["radosNamespace"], to.radosNamespace), Image: attributes["imageName"]}
+	if attributes["staticVolume"] == "true" {
+		location.Image = handle
 	}
-	return at
+	return location
 }
 
 // placesOf returns the places that a volume uses.
 func (r routes) placesOf(pv *corev1.PersistentVolume) []Place {
 	places := nfsHost(pv)
-	v, ok := volumes.Of(pv)
-	if !ok || len(r[v.ClusterID]) == 0 {
+	volume, ok := volumes.Of(pv)
+	if !ok || len(r[volume.ClusterID]) == 0 {
 		return places
 	}
-	pools := poolsOf(v)
-	places = append(append(places, Cluster()), Pools(pools...)...)
-	for _, to := range r[v.ClusterID] {
+
+	pools := poolsOf(volume)
+	places = append(places, Cluster())
+	places = append(places, Pools(pools...)...)
+	for _, to := range r[volume.ClusterID] {
 		places = append(places, Profile(to.profile))
-		if v.Driver == volumes.CephFS || v.Driver == volumes.NFS {
-			places = append(places, filePlaces(v, to)...)
+		if volume.Driver == volumes.CephFS || volume.Driver == volumes.NFS {
+			places = append(places, filePlaces(volume, to)...)
 			continue
 		}
 		for _, pool := range pools {
-			places = append(places, RadosNamespace(pool, to.radosNamespace), RadosNamespace(pool, v.Attributes["radosNamespace"]))
+			places = append(places, RadosNamespace(pool, to.radosNamespace), RadosNamespace(pool, volume.Attributes["radosNamespace"]))
 		}
 	}
-	switch v.Driver {
+
+	switch volume.Driver {
 	case volumes.NFS:
-		places = append(places, NFSCluster(v.Attributes["nfsCluster"]))
+		places = append(places, NFSCluster(volume.Attributes["nfsCluster"]))
 	case volumes.NVMeoF:
-		places = append(places, gatewaysOf(v)...)
+		places = append(places, gatewaysOf(volume)...)
 	}
 	return places
 }
 
 // poolsOf returns the pools of a volume's metadata, data and CSI journal.
-func poolsOf(v volumes.Volume) []string {
-	pools := []string{v.Attributes["pool"], v.Attributes["dataPool"], v.Attributes["journalPool"]}
+func poolsOf(volume volumes.Volume) []string {
+	pools := []string{volume.Attributes["pool"], volume.Attributes["dataPool"], volume.Attributes["journalPool"]}
+
 	// The driver sets "pool" to the entry that it chose, but not always "dataPool".
 	var topology []struct{ PoolName, DataPool string }
-	_ = json.Unmarshal([]byte(v.Attributes["topologyConstrainedPools"]), &topology) // no volume is provisioned from an invalid list
-	for _, t := range topology {
-		if t.PoolName == v.Attributes["pool"] {
-			pools = append(pools, t.DataPool)
+	_ = json.Unmarshal([]byte(volume.Attributes["topologyConstrainedPools"]), &topology) // no volume is provisioned from an invalid list
+	for _, entry := range topology {
+		if entry.PoolName == volume.Attributes["pool"] {
+			pools = append(pools, entry.DataPool)
 		}
 	}
+
 	return slices.DeleteFunc(pools, func(name string) bool { return name == "" })
 }
 
-func filePlaces(v volumes.Volume, to route) []Place {
-	filesystem := v.Attributes["fsName"]
-	if filesystem == "" && v.Driver == volumes.NFS {
+func filePlaces(volume volumes.Volume, to route) []Place {
+	filesystem := volume.Attributes["fsName"]
+	if filesystem == "" && volume.Driver == volumes.NFS {
 		return nil // a static volume, which reaches its files through an export
 	}
-	if root := v.Attributes["rootPath"]; root != "" {
+	if root := volume.Attributes["rootPath"]; root != "" {
 		return directory(filesystem, root)
 	}
-	return append(directory(filesystem, v.Attributes["subvolumePath"]), Group(filesystem, cmp.Or(to.group, DefaultGroup)))
+	return append(directory(filesystem, volume.Attributes["subvolumePath"]), Group(filesystem, cmp.Or(to.group, DefaultGroup)))
 }
 
 // nfsHost returns the NFS server that a volume of any driver mounts.
@@ -201,6 +209,7 @@ func nfsHost(pv *corev1.PersistentVolume) []Place {
 	} else if pv.Spec.CSI != nil {
 		server = pv.Spec.CSI.VolumeAttributes["server"]
 	}
+
 	if ip, err := netip.ParseAddr(strings.Trim(server, "[]")); err == nil {
 		return []Place{NFSHost(ip.String())}
 	}
@@ -221,11 +230,12 @@ func nfsPath(pv *corev1.PersistentVolume) string {
 	return ""
 }
 
-func gatewaysOf(v volumes.Volume) []Place {
-	service, _, _ := strings.Cut(v.Attributes["nvmeofGatewayAddress"], ".")
+func gatewaysOf(volume volumes.Volume) []Place {
+	service, _, _ := strings.Cut(volume.Attributes["nvmeofGatewayAddress"], ".")
 	places := []Place{Gateway(service)}
+
 	var listeners []struct{ Hostname string }
-	_ = json.Unmarshal([]byte(v.Attributes["listeners"]), &listeners) // no volume is provisioned from an invalid list
+	_ = json.Unmarshal([]byte(volume.Attributes["listeners"]), &listeners) // no volume is provisioned from an invalid list
 	for _, l := range listeners {
 		places = append(places, Gateway(l.Hostname))
 	}
