@@ -96,12 +96,12 @@ func Condition(problems []Problem, healthy string) kit.Condition {
 
 	var groups []Problem
 	members := map[Problem][]string{}
-	for _, p := range problems {
-		group := Problem{Reason: p.Reason, Message: p.Message, Hint: p.Hint}
+	for _, problem := range problems {
+		group := Problem{Reason: problem.Reason, Message: problem.Message, Hint: problem.Hint}
 		if members[group] == nil {
 			groups = append(groups, group)
 		}
-		members[group] = append(members[group], p.Name)
+		members[group] = append(members[group], problem.Name)
 	}
 
 	// A wait that is blocked outranks one that is not, so a first copy gives the reason only if nothing else is wrong.
@@ -151,11 +151,11 @@ func Unprotected(conditions []cephv1.Condition) []cephv1.Condition {
 // Alarm returns the first condition of Unprotected that needs someone to act, or nil. A first copy that is making
 // progress needs nobody, and neither does a check that the user has turned off.
 func Alarm(conditions []cephv1.Condition, now time.Time) *cephv1.Condition {
-	for _, c := range Unprotected(conditions) {
+	for _, condition := range Unprotected(conditions) {
 		// The heartbeat moves only when the message does, and the message has the progress.
-		advancing := c.Reason == ReasonInitialSync && now.Sub(c.LastHeartbeatTime.Time) < initialSyncPatience
-		if c.Status == corev1.ConditionFalse && !advancing {
-			return &c
+		advancing := condition.Reason == ReasonInitialSync && now.Sub(condition.LastHeartbeatTime.Time) < initialSyncPatience
+		if condition.Status == corev1.ConditionFalse && !advancing {
+			return &condition
 		}
 	}
 	return nil
