@@ -69,7 +69,7 @@ type node struct {
 }
 
 // Observe reads the check of a cluster that has no mons yet.
-func Observe(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster, c podspec.Cluster) (Check, error) {
+func Observe(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster, cluster podspec.Cluster) (Check, error) {
 	nodes, err := kube.List(ctx, cache, &corev1.NodeList{})
 	if err != nil {
 		return Check{}, fmt.Errorf("listing nodes: %w", err)
@@ -78,7 +78,8 @@ func Observe(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster, c
 	if err != nil {
 		return Check{}, err
 	}
-	check := evaluate(cl, c, nodes.Items, pods, kit.Now(ctx))
+
+	check := evaluate(cl, cluster, nodes.Items, pods, kit.Now(ctx))
 	check.running = true
 	return check, nil
 }
@@ -97,15 +98,15 @@ func listPods(ctx context.Context, cache client.Reader, cl *cephv1.CephCluster) 
 	return list.Items, nil
 }
 
-func evaluate(cl *cephv1.CephCluster, c podspec.Cluster, nodes []corev1.Node, pods []corev1.Pod, now time.Time) Check {
+func evaluate(cl *cephv1.CephCluster, cluster podspec.Cluster, nodes []corev1.Node, pods []corev1.Pod, now time.Time) Check {
 	check := Check{cluster: cl, now: now}
 	unused := map[string]*corev1.Pod{}
 	for i := range pods {
 		unused[pods[i].Name] = &pods[i]
 	}
 
-	for _, n := range Nodes(cl, nodes) {
-		checked := node{Node: n, desired: newPod(cl, c, n.Name)}
+	for _, candidate := range Nodes(cl, nodes) {
+		checked := node{Node: candidate, desired: newPod(cl, cluster, candidate.Name)}
 		if pod := unused[checked.desired.Name]; pod != nil && !needsRetry(pod, now) {
 			checked.pod = pod
 			checked.answer = answerOf(pod)
@@ -128,20 +129,20 @@ func needsRetry(pod *corev1.Pod, now time.Time) bool {
 
 // Plan creates and deletes the pods.
 func (c Check) Plan() kit.Plan {
-	p := kit.Plan{Delete: c.obsolete}
+	plan := kit.Plan{Delete: c.obsolete}
 	if c.running {
-		p.Next = poll
+		plan.Next = poll
 	}
 	if len(c.obsolete) > 0 {
-		return p // a new pod may need the name of an obsolete one
+		return plan // a new pod may need the name of an obsolete one
 	}
 
-	for _, n := range c.nodes {
-		if n.pod == nil && kube.NodeReady(n.Node) {
-			p.Create = append(p.Create, n.desired)
+	for _, checked := range c.nodes {
+		if checked.pod == nil && kube.NodeReady(checked.Node) {
+			plan.Create = append(plan.Create, checked.desired)
 		}
 	}
-	return p
+	return plan
 }
 
 // confirmed reports whether the user has asked for an empty cluster. The annotation holds the CephCluster's UID, so that
@@ -156,6 +157,7 @@ func (c Check) Wait() *kit.Wait {
 	if len(c.nodes) == 0 {
 		return nil
 	}
+
 	cl := c.cluster
 	startEmpty := fmt.Sprintf("kubectl -n %s annotate --overwrite cephcluster %s %s %s=%s",
 		cl.Namespace, cl.Name, names.FieldManagerFlag, names.StartEmptyAnnotation, cl.UID)
@@ -176,33 +178,33 @@ func (c Check) Wait() *kit.Wait {
 
 	var awaited, problems []string
 	blocked := false
-	for _, n := range c.nodes {
-		if n.answer != nil || !c.awaits(n) {
+	for _, checked := range c.nodes {
+		if checked.answer != nil || !c.awaits(checked) {
 			continue
 		}
-		awaited = append(awaited, n.Name)
-		if problem := n.problem(c.now); problem != "" {
+		awaited = append(awaited, checked.Name)
+		if problem := checked.problem(c.now); problem != "" {
 			problems = append(problems, problem)
-			blocked = blocked || !c.mayPassOver(n)
+			blocked = blocked || !c.mayPassOver(checked)
 		}
 	}
 	if len(awaited) == 0 {
 		return nil
 	}
 
-	w := &kit.Wait{
+	wait := &kit.Wait{
 		Reason: ReasonChecking, Blocked: blocked && !c.confirmed(), For: poll,
 		Message: fmt.Sprintf("looking for the mon stores of an earlier cluster in %s on %s", cl.Spec.DataDirHostPath, kit.Few(awaited)),
 	}
 	if len(problems) > 0 {
-		w.Message += ": " + problems[0]
-		w.Hint = fmt.Sprintf("repair these nodes or their pods, because they may hold a cluster; to start an empty cluster regardless, which %s, run %s",
+		wait.Message += ": " + problems[0]
+		wait.Hint = fmt.Sprintf("repair these nodes or their pods, because they may hold a cluster; to start an empty cluster regardless, which %s, run %s",
 			effect, startEmpty)
 		if !blocked {
-			w.Hint = fmt.Sprintf("a node that is down is passed over %v after another one has answered; %s", nodeTimeout, w.Hint)
+			wait.Hint = fmt.Sprintf("a node that is down is passed over %v after another one has answered; %s", nodeTimeout, wait.Hint)
 		}
 	}
-	return w
+	return wait
 }
 
 // mayPassOver reports whether the bootstrap may ever go on without a node's answer, and without the user's consent.
@@ -214,12 +216,12 @@ func (c Check) mayPassOver(n node) bool {
 }
 
 // awaits reports whether the bootstrap still waits for a node that has not answered.
-func (c Check) awaits(n node) bool {
+func (c Check) awaits(checked node) bool {
 	if c.confirmed() {
-		justStarted := n.pod == nil || c.now.Sub(n.pod.CreationTimestamp.Time) < confirmedTimeout
-		return kube.NodeReady(n.Node) && justStarted
+		justStarted := checked.pod == nil || c.now.Sub(checked.pod.CreationTimestamp.Time) < confirmedTimeout
+		return kube.NodeReady(checked.Node) && justStarted
 	}
-	if !c.mayPassOver(n) {
+	if !c.mayPassOver(checked) {
 		return true
 	}
 
@@ -236,8 +238,8 @@ func (c Check) awaits(n node) bool {
 	}
 
 	// A node that has just joined or gone down gets the whole timeout.
-	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), n.CreationTimestamp.Time}
-	for _, condition := range n.Status.Conditions {
+	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), checked.CreationTimestamp.Time}
+	for _, condition := range checked.Status.Conditions {
 		if condition.Type == corev1.NodeReady {
 			starts = append(starts, condition.LastTransitionTime.Time)
 		}
@@ -262,9 +264,9 @@ func (n node) problem(now time.Time) string {
 
 // Unchecked returns the nodes that have not answered.
 func (c Check) Unchecked() (nodes []string) {
-	for _, n := range c.nodes {
-		if n.answer == nil {
-			nodes = append(nodes, n.Name)
+	for _, checked := range c.nodes {
+		if checked.answer == nil {
+			nodes = append(nodes, checked.Name)
 		}
 	}
 	return nodes
@@ -274,8 +276,8 @@ func (c Check) Unchecked() (nodes []string) {
 // might find an old store in its place.
 func (c Check) FirstMon() int {
 	first := 0
-	for _, n := range c.nodes {
-		for id := range n.answer.stores() {
+	for _, checked := range c.nodes {
+		for id := range checked.answer.stores() {
 			index, _ := endpoints.Index(id) // answerOf has checked it
 			first = max(first, index+1)
 		}
@@ -288,16 +290,16 @@ func (c Check) FirstMon() int {
 func (c Check) describeClusters() string {
 	mons := map[string][]string{} // by fsid
 	osdNodes := map[string][]string{}
-	for _, n := range c.nodes {
-		if n.answer == nil {
+	for _, checked := range c.nodes {
+		if checked.answer == nil {
 			continue
 		}
-		for _, id := range slices.Sorted(maps.Keys(n.answer.Stores)) {
-			fsid := n.answer.Stores[id]
-			mons[fsid] = append(mons[fsid], "mon "+id+" on "+n.Name)
+		for _, id := range slices.Sorted(maps.Keys(checked.answer.Stores)) {
+			fsid := checked.answer.Stores[id]
+			mons[fsid] = append(mons[fsid], "mon "+id+" on "+checked.Name)
 		}
-		for _, fsid := range n.answer.OSDsOf {
-			osdNodes[fsid] = append(osdNodes[fsid], n.Name)
+		for _, fsid := range checked.answer.OSDsOf {
+			osdNodes[fsid] = append(osdNodes[fsid], checked.Name)
 		}
 	}
 

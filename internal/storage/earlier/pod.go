@@ -34,8 +34,8 @@ const (
 // cordoned or down counts too.
 func Nodes(cl *cephv1.CephCluster, all []corev1.Node) []*corev1.Node {
 	hasOSDs := map[string]bool{}
-	for _, n := range selection.Resolve(&cl.Spec, all, corev1.LabelHostname).Nodes {
-		hasOSDs[n.Name] = true
+	for _, node := range selection.Resolve(&cl.Spec, all, corev1.LabelHostname).Nodes {
+		hasOSDs[node.Name] = true
 	}
 	monsOnHosts := cl.Spec.Mon.VolumeClaimTemplate == nil
 	mon := cl.Spec.Placement.ForDaemon(cephv1.KeyMon)
@@ -43,11 +43,11 @@ func Nodes(cl *cephv1.CephCluster, all []corev1.Node) []*corev1.Node {
 
 	var nodes []*corev1.Node
 	for i := range all {
-		n := &all[i]
-		mayHaveMon := monsOnHosts && (Admits(mon, n) || (hasArbiter && Admits(arbiter, n)))
-		isLinux := n.Labels[corev1.LabelOSStable] != string(corev1.Windows)
-		if isLinux && (mayHaveMon || hasOSDs[n.Name]) {
-			nodes = append(nodes, n)
+		node := &all[i]
+		mayHaveMon := monsOnHosts && (Admits(mon, node) || (hasArbiter && Admits(arbiter, node)))
+		isLinux := node.Labels[corev1.LabelOSStable] != string(corev1.Windows)
+		if isLinux && (mayHaveMon || hasOSDs[node.Name]) {
+			nodes = append(nodes, node)
 		}
 	}
 	slices.SortFunc(nodes, func(a, b *corev1.Node) int { return cmp.Compare(a.Name, b.Name) })
@@ -55,8 +55,8 @@ func Nodes(cl *cephv1.CephCluster, all []corev1.Node) []*corev1.Node {
 }
 
 // Admits reports whether a placement allows a node. It ignores the taints that Kubernetes sets for a node's state.
-func Admits(placement cephv1.Placement, n *corev1.Node) bool {
-	for _, taint := range n.Spec.Taints {
+func Admits(placement cephv1.Placement, node *corev1.Node) bool {
+	for _, taint := range node.Spec.Taints {
 		temporary := strings.HasPrefix(taint.Key, "node.kubernetes.io/")
 		if !temporary && taint.Effect != corev1.TaintEffectPreferNoSchedule && !podspec.Tolerates(placement.Tolerations, taint) {
 			return false
@@ -64,31 +64,31 @@ func Admits(placement cephv1.Placement, n *corev1.Node) bool {
 	}
 
 	pod := &corev1.Pod{Spec: corev1.PodSpec{Affinity: &corev1.Affinity{NodeAffinity: placement.NodeAffinity}}}
-	matches, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(n) // an invalid affinity matches no node
+	matches, _ := nodeaffinity.GetRequiredNodeAffinity(pod).Match(node) // an invalid affinity matches no node
 	return matches
 }
 
 // newPod builds the pod for a node. It has only the small node image, because most nodes may never need Ceph's. While it
 // finds a store it fails, so the kubelet repeats the check, and the bootstrap goes on once the stores are gone.
-func newPod(cl *cephv1.CephCluster, c podspec.Cluster, node string) *corev1.Pod {
+func newPod(cl *cephv1.CephCluster, cluster podspec.Cluster, node string) *corev1.Pod {
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter)
-	dataDir := &corev1.HostPathVolumeSource{Path: c.DataDir, Type: new(corev1.HostPathDirectoryOrCreate)}
-	template := podspec.Template(map[string]string{"app": App, names.ClusterLabel: c.Namespace}, corev1.PodSpec{
+	dataDir := &corev1.HostPathVolumeSource{Path: cluster.DataDir, Type: new(corev1.HostPathDirectoryOrCreate)}
+	template := podspec.Template(map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, corev1.PodSpec{
 		NodeName: node, RestartPolicy: corev1.RestartPolicyOnFailure, TerminationGracePeriodSeconds: new(int64(0)),
 		Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
 		Containers: []corev1.Container{{
-			Name: container, Image: c.NodeImage, ImagePullPolicy: c.OwnPullPolicy, Command: []string{"castellan-node", "find-stores", mountPath},
-			Resources: user.Resources, SecurityContext: podspec.ChownSecurityContext(c), // only root and the user ceph may read a store
+			Name: container, Image: cluster.NodeImage, ImagePullPolicy: cluster.OwnPullPolicy, Command: []string{"castellan-node", "find-stores", mountPath},
+			Resources: user.Resources, SecurityContext: podspec.ChownSecurityContext(cluster), // only root and the user ceph may read a store
 			VolumeMounts: []corev1.VolumeMount{{Name: "data-dir", MountPath: mountPath, ReadOnly: true}},
 		}},
 		Volumes: []corev1.Volume{{Name: "data-dir", VolumeSource: corev1.VolumeSource{HostPath: dataDir}}},
 	}, user)
 
 	// With the hash in its name, a pod that was made for another directory, image or CephCluster is obsolete.
-	hash := names.Hash(string(cl.UID) + c.NodeImage + pods.Hash(template, c.NodeImage))
+	hash := names.Hash(string(cl.UID) + cluster.NodeImage + pods.Hash(template, cluster.NodeImage))
 	template.Name = names.Fit(App+"-%s", node, 56) + "-" + hash[:6]
-	template.Namespace = c.Namespace
-	template.OwnerReferences = []metav1.OwnerReference{c.Owner}
+	template.Namespace = cluster.Namespace
+	template.OwnerReferences = []metav1.OwnerReference{cluster.Owner}
 	return &corev1.Pod{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "Pod"}, ObjectMeta: template.ObjectMeta, Spec: template.Spec}
 }
 
@@ -119,22 +119,25 @@ func answerOf(pod *corev1.Pod) *answer {
 	if i < 0 {
 		return nil
 	}
+
 	status := pod.Status.ContainerStatuses[i]
 	end := cmp.Or(status.State.Terminated, status.LastTerminationState.Terminated)
 	if end == nil || (end.ExitCode != 0 && end.ExitCode != monmap.ExitStoreForeign) {
 		return nil
 	}
 
-	a := &answer{at: end.FinishedAt.Time}
-	if json.Unmarshal([]byte(end.Message), &a.DataDir) != nil {
+	reported := &answer{at: end.FinishedAt.Time}
+	err := json.Unmarshal([]byte(end.Message), &reported.DataDir)
+	if err != nil {
 		return nil
 	}
-	for id, fsid := range a.Stores {
+
+	for id, fsid := range reported.Stores {
 		_, err := endpoints.Index(id)
 		validFSID := fsid == "" || uuid.Validate(fsid) == nil
 		if err != nil || len(id) > maxIDLength || !validFSID {
 			return nil
 		}
 	}
-	return a
+	return reported
 }
