@@ -9,32 +9,32 @@ import (
 // KeepRedundancy returns the edits that keep an outdated spec, such as one from a backup, from lowering a pool's size
 // or min_size, or from giving it another CRUSH rule. They map a path in the PoolSpec, such as "replicated.size", to a
 // JSON value.
-func (s State) KeepRedundancy(d Desired) map[string]any {
-	have, exists := s.Pools[d.Name]
+func (s State) KeepRedundancy(desired Desired) map[string]any {
+	have, exists := s.Pools[desired.Name]
 	if !exists || s.Stretch { // in a stretch cluster, Plan changes none of these settings
 		return nil
 	}
 
-	// The size is corrected in d too, because the default min_size and the placement below depend on it.
+	// The size is corrected in desired too, because the default min_size and the placement below depend on it.
 	edits := map[string]any{}
-	if d.Spec.IsReplicated() && d.size() < have.Size {
-		d.Spec.Replicated.Size = uint(have.Size)
+	if desired.Spec.IsReplicated() && desired.size() < have.Size {
+		desired.Spec.Replicated.Size = uint(have.Size)
 		edits["replicated.size"] = int64(have.Size)
-		if d.Spec.Parameters["size"] != "" {
+		if desired.Spec.Parameters["size"] != "" {
 			edits["parameters.size"] = strconv.Itoa(have.Size)
 		}
 	}
 
-	if s.plannedMinSize(d, have) < have.MinSize {
+	if s.plannedMinSize(desired, have) < have.MinSize {
 		edits["parameters.min_size"] = strconv.Itoa(have.MinSize)
 	}
 
-	if !s.placement(d, have).move {
+	if !s.placement(desired, have).move {
 		return edits
 	}
 
 	// A named rule is applied whatever enableCrushUpdates says, so the name itself has to change.
-	if s.namedRule(d) != "" {
+	if s.namedRule(desired) != "" {
 		edits["parameters.crush_rule"], _ = s.Placement(have)
 	} else {
 		edits["enableCrushUpdates"] = false
@@ -43,8 +43,8 @@ func (s State) KeepRedundancy(d Desired) map[string]any {
 }
 
 // plannedMinSize returns the min_size that a pool has after planSettings.
-func (s State) plannedMinSize(d Desired, have pool.Detail) int {
-	if wanted := d.number("min_size"); wanted > 0 {
+func (s State) plannedMinSize(desired Desired, have pool.Detail) int {
+	if wanted := desired.number("min_size"); wanted > 0 {
 		return wanted
 	}
 
@@ -53,7 +53,7 @@ func (s State) plannedMinSize(d Desired, have pool.Detail) int {
 	if _, fromSpec := old.Settings["min_size"]; !fromSpec {
 		return have.MinSize
 	}
-	_, reset := s.defaultOf(d, have, "min_size")
+	_, reset := s.defaultOf(desired, have, "min_size")
 	size, _ := strconv.Atoi(reset) // it was formatted from a number
 	return size
 }

@@ -12,11 +12,11 @@ const (
 
 // minPGsOfNewPool returns the pg_num_min with which a pool is created, or 0 for Ceph's default. The value is only a
 // lower bound: the autoscaler still adds PGs when the pool fills or the cluster grows.
-func (s State) minPGsOfNewPool(d Desired) int {
-	parameters := d.Spec.Parameters
+func (s State) minPGsOfNewPool(desired Desired) int {
+	parameters := desired.Spec.Parameters
 	specSetsPGs := parameters["pg_num"] != "" || parameters["pg_num_min"] != "" || parameters["pg_num_max"] != ""
 	if specSetsPGs {
-		return d.number("pg_num_min")
+		return desired.number("pg_num_min")
 	}
 
 	// Without the autoscaler the bound has no use, and would make Ceph refuse a lower pg_num.
@@ -25,7 +25,7 @@ func (s State) minPGsOfNewPool(d Desired) int {
 		return 0
 	}
 
-	osds := s.domains(subtree(s.rootAndClass(d)), "osd").Len()
+	osds := s.domains(subtree(s.rootAndClass(desired)), "osd").Len()
 	if osds > fewOSDs {
 		return 0
 	}

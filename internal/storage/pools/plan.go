@@ -36,33 +36,33 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 
 	// All pools are checked before any is changed, so that a filesystem or object store is not left with only some of its
 	// pools.
-	for _, d := range desired {
-		if err := s.validate(d); err != nil {
+	for _, desiredPool := range desired {
+		if err := s.validate(desiredPool); err != nil {
 			return kit.Plan{Err: err}
 		}
-		if _, err := poolRecord.Of(d.Name).Read(s.Records); err != nil {
+		if _, err := poolRecord.Of(desiredPool.Name).Read(s.Records); err != nil {
 			return kit.Plan{Err: err}
 		}
-		if d.Spec.ErasureCoded.CrushOSDsPerFailureDomain > 1 && s.Release == "reef" { // it would ignore the setting
-			return kit.Plan{Wait: kit.NeedsCeph(d.Field+".erasureCoded.crushOSDsPerFailureDomain", "19")}
+		if desiredPool.Spec.ErasureCoded.CrushOSDsPerFailureDomain > 1 && s.Release == "reef" { // it would ignore the setting
+			return kit.Plan{Wait: kit.NeedsCeph(desiredPool.Field+".erasureCoded.crushOSDsPerFailureDomain", "19")}
 		}
-		if wait := s.checkTopology(d); wait != nil {
+		if wait := s.checkTopology(desiredPool); wait != nil {
 			return kit.Plan{Wait: wait}
 		}
 	}
 
 	var plan kit.Plan
 	var pending, redundancy, overlaps []string
-	for _, d := range desired {
-		have, exists := s.Pools[d.Name]
+	for _, desiredPool := range desired {
+		have, exists := s.Pools[desiredPool.Name]
 		if !exists {
-			plan.Do = append(plan.Do, s.create(d)...)
-			redundancy = append(redundancy, s.shortageWarning(d))
+			plan.Do = append(plan.Do, s.create(desiredPool)...)
+			redundancy = append(redundancy, s.shortageWarning(desiredPool))
 			continue
 		}
-		plan.Do = append(plan.Do, s.update(d, have)...)
-		pending = append(pending, s.placement(d, have).pending)
-		redundancy = append(redundancy, cmp.Or(s.shortageWarning(d), s.redundancyWarning(d, have), s.singleCopyWarning(d, have)))
+		plan.Do = append(plan.Do, s.update(desiredPool, have)...)
+		pending = append(pending, s.placement(desiredPool, have).pending)
+		redundancy = append(redundancy, cmp.Or(s.shortageWarning(desiredPool), s.redundancyWarning(desiredPool, have), s.singleCopyWarning(desiredPool, have)))
 		overlaps = append(overlaps, s.overlapWarning(have))
 	}
 
@@ -77,29 +77,35 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 
 // withoutEffect describes the settings that are not applied.
 func withoutEffect(desired []Desired) (messages []string) {
-	for _, d := range desired {
-		for key, problem := range d.ignored {
-			messages = append(messages, d.Field+".parameters."+key+" is not applied: "+strings.Replace(problem+".", "?.", "?", 1))
-		}
-		if r := d.Spec.Replicated; r.HybridStorage != nil && d.Spec.IsErasureCoded() {
-			messages = append(messages, d.Field+".replicated.hybridStorage has no effect on an erasure coded pool.")
-		} else if r.HybridStorage != nil && r.ReplicasPerFailureDomain > 1 {
-			messages = append(messages, d.Field+".replicated.replicasPerFailureDomain has no effect together with hybridStorage.")
-		}
-		if r := d.Spec.Replicated; r.SubFailureDomain != "" && r.ReplicasPerFailureDomain < 2 {
-			messages = append(messages, d.Field+".replicated.subFailureDomain has no effect unless replicasPerFailureDomain is 2 or more.")
-		}
-		if ec := d.Spec.ErasureCoded; ec.CrushOSDsPerFailureDomain == 1 && int(ec.CrushNumFailureDomains) > d.size() {
-			messages = append(messages, d.Field+".erasureCoded.crushNumFailureDomains has no effect unless crushOSDsPerFailureDomain is 2 or more.")
+	for _, desiredPool := range desired {
+		replicated := desiredPool.Spec.Replicated
+		erasure := desiredPool.Spec.ErasureCoded
+
+		for key, problem := range desiredPool.ignored {
+			messages = append(messages, desiredPool.Field+".parameters."+key+" is not applied: "+strings.Replace(problem+".", "?.", "?", 1))
 		}
 
-		mirror := d.Spec.Mirroring
+		if replicated.HybridStorage != nil && desiredPool.Spec.IsErasureCoded() {
+			messages = append(messages, desiredPool.Field+".replicated.hybridStorage has no effect on an erasure coded pool.")
+		} else if replicated.HybridStorage != nil && replicated.ReplicasPerFailureDomain > 1 {
+			messages = append(messages, desiredPool.Field+".replicated.replicasPerFailureDomain has no effect together with hybridStorage.")
+		}
+		if replicated.SubFailureDomain != "" && replicated.ReplicasPerFailureDomain < 2 {
+			messages = append(messages, desiredPool.Field+".replicated.subFailureDomain has no effect unless replicasPerFailureDomain is 2 or more.")
+		}
+		if erasure.CrushOSDsPerFailureDomain == 1 && int(erasure.CrushNumFailureDomains) > desiredPool.size() {
+			messages = append(messages, desiredPool.Field+".erasureCoded.crushNumFailureDomains has no effect unless crushOSDsPerFailureDomain is 2 or more.")
+		}
+
+		mirror := desiredPool.Spec.Mirroring
 		mirroring := mirror.Enabled || mirror.Mode != "" || mirror.Peers != nil || len(mirror.SnapshotSchedules) > 0
 		for field, set := range map[string]bool{
-			"enableRBDStats": d.Spec.EnableRBDStats, "mirroring": mirroring, "statusCheck": d.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
+			"enableRBDStats": desiredPool.Spec.EnableRBDStats,
+			"mirroring":      mirroring,
+			"statusCheck":    desiredPool.Spec.StatusCheck != cephv1.MirrorHealthCheckSpec{},
 		} {
-			if set && d.Application != "rbd" {
-				messages = append(messages, d.Field+"."+field+" applies only to a CephBlockPool.")
+			if set && desiredPool.Application != "rbd" {
+				messages = append(messages, desiredPool.Field+"."+field+" applies only to a CephBlockPool.")
 			}
 		}
 	}
@@ -118,43 +124,44 @@ func advisory(condition, reason string, messages []string) kit.Condition {
 
 // create creates a pool with everything that determines its placement. The next reconcile applies
 // the other settings.
-func (s State) create(d Desired) (do []kit.Action) {
-	rule, creation := s.ensureRule(d)
+func (s State) create(desired Desired) (do []kit.Action) {
+	rule, creation := s.ensureRule(desired)
 	spec := pool.Spec{
-		Name: d.Name, Rule: rule, AutoscaleMode: d.Spec.Parameters["pg_autoscale_mode"],
-		PGNum: d.number("pg_num"), PGNumMin: s.minPGsOfNewPool(d), PGNumMax: d.number("pg_num_max"),
+		Name: desired.Name, Rule: rule, AutoscaleMode: desired.Spec.Parameters["pg_autoscale_mode"],
+		PGNum: desired.number("pg_num"), PGNumMin: s.minPGsOfNewPool(desired), PGNumMax: desired.number("pg_num_max"),
 	}
 
-	if d.Spec.IsErasureCoded() {
+	if desired.Spec.IsErasureCoded() {
 		spec.Type = "erasure"
-		spec.ECProfile = d.Name + profileSuffix
-		do = s.ensureProfile(d)
+		spec.ECProfile = desired.Name + profileSuffix
+		do = s.ensureProfile(desired)
 	} else {
 		spec.Type = "replicated"
-		spec.Size = d.size()
+		spec.Size = desired.size()
 	}
 
 	// Ceph's refusal is reported against a field. With an explicit PG count, that is the likely cause.
-	field := d.Field
+	field := desired.Field
 	if spec.PGNum > 0 {
 		field += ".parameters.pg_num"
 	}
 
 	// The order matters: an erasure rule is made from the profile, and the pool needs both.
-	return append(append(do, creation...), Create{pool.Create(spec).For(field)})
+	do = append(do, creation...)
+	return append(do, Create{pool.Create(spec).For(field)})
 }
 
 // ensureProfile creates the profile of a new pool. A different one from an earlier attempt is
 // removed rather than overwritten, because Ceph refuses the removal if a pool uses it.
-func (s State) ensureProfile(d Desired) (do []kit.Action) {
-	name := d.Name + profileSuffix
-	erasure := d.Spec.ErasureCoded
-	root, class := s.rootAndClass(d)
+func (s State) ensureProfile(desired Desired) (do []kit.Action) {
+	name := desired.Name + profileSuffix
+	erasure := desired.Spec.ErasureCoded
+	root, class := s.rootAndClass(desired)
 
 	want := pool.Profile{
 		"k": fmt.Sprint(erasure.DataChunks), "m": fmt.Sprint(erasure.CodingChunks),
 		"plugin":     cmp.Or(erasure.Algorithm, s.Profiles["default"]["plugin"], "jerasure"),
-		"crush-root": root, "crush-device-class": class, "crush-failure-domain": d.Spec.EffectiveFailureDomain(),
+		"crush-root": root, "crush-device-class": class, "crush-failure-domain": desired.Spec.EffectiveFailureDomain(),
 		"crush-num-failure-domains":     fmt.Sprint(erasure.CrushNumFailureDomains),
 		"crush-osds-per-failure-domain": fmt.Sprint(erasure.CrushOSDsPerFailureDomain),
 	}
@@ -179,21 +186,21 @@ func (s State) ensureProfile(d Desired) (do []kit.Action) {
 		do = append(do, pool.RemoveProfile(name))
 	}
 
-	return append(do, pool.SetProfile(name, want).For(d.Field+".erasureCoded"))
+	return append(do, pool.SetProfile(name, want).For(desired.Field+".erasureCoded"))
 }
 
 // update changes an existing pool. A setting is recorded before it is set and forgotten after it
 // is reset, so that a crash never leaves one behind.
-func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
-	if d.Tag() != "" && !have.HasApplication(d.Tag()) {
-		do = append(do, pool.EnableApplication(d.Name, d.Tag(), true).For(d.Field+".application"))
+func (s State) update(desired Desired, have pool.Detail) (do []kit.Action) {
+	if desired.Tag() != "" && !have.HasApplication(desired.Tag()) {
+		do = append(do, pool.EnableApplication(desired.Name, desired.Tag(), true).For(desired.Field+".application"))
 	}
 
 	old, recorded := s.recorded(have)
-	place := s.placement(d, have)
-	changes, before, after := s.planSettings(d, have)
+	place := s.placement(desired, have)
+	changes, before, after := s.planSettings(desired, have)
 	if !recorded || old.Settled != place.settled || !maps.Equal(old.Settings, before) {
-		do = append(do, poolRecord.Of(d.Name).Save(applied{PoolID: have.ID, Settings: before, Settled: place.settled}))
+		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: before, Settled: place.settled}))
 	}
 
 	_, stored := s.Stored(have.ID)
@@ -201,21 +208,22 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 	// Data moves only for the live spec, which is why the rule and the size are planned again just before they are set.
 	// After a restore, the cache may still hold the spec of the backup.
 	if place.move {
-		rule, creation := s.ensureRule(d)
-		do = append(append(do, creation...), kit.IfStillPlanned(kit.WithEvent{
-			Then: set(d.Name, setting{"crush_rule", rule, d.Field}),
+		rule, creation := s.ensureRule(desired)
+		do = append(do, creation...)
+		do = append(do, kit.IfStillPlanned(kit.WithEvent{
+			Then: set(desired.Name, setting{"crush_rule", rule, desired.Field}),
 			Event: kit.Event{Reason: ReasonDataMovement,
-				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", d.Name, rule, Size(stored))},
+				Message: fmt.Sprintf("pool %s now uses CRUSH rule %s; its data (%s) is being moved", desired.Name, rule, Size(stored))},
 		}))
 	}
 
 	// In stretch mode, Ceph manages the size itself.
-	if d.Spec.IsReplicated() && have.Size != d.size() && !s.Stretch {
+	if desired.Spec.IsReplicated() && have.Size != desired.size() && !s.Stretch {
 		// The size is set first, because setting it makes Ceph reset min_size.
 		changes = slices.Insert(changes, 0, kit.IfStillPlanned(kit.WithEvent{
-			Then: set(d.Name, setting{"size", strconv.Itoa(d.size()), d.Field + ".replicated.size"}),
-			Event: kit.Event{Reason: ReasonDataMovement, Warning: d.size() < have.Size,
-				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", d.Name, have.Size, d.size(), Size(stored))},
+			Then: set(desired.Name, setting{"size", strconv.Itoa(desired.size()), desired.Field + ".replicated.size"}),
+			Event: kit.Event{Reason: ReasonDataMovement, Warning: desired.size() < have.Size,
+				Message: fmt.Sprintf("pool %s changed from %d to %d replicas of its data (%s)", desired.Name, have.Size, desired.size(), Size(stored))},
 		}))
 	}
 	if len(changes) > 0 {
@@ -224,7 +232,7 @@ func (s State) update(d Desired, have pool.Detail) (do []kit.Action) {
 
 	// This runs only if all changes have succeeded, so a failed change is tried again.
 	if !maps.Equal(before, after) {
-		do = append(do, poolRecord.Of(d.Name).Save(applied{PoolID: have.ID, Settings: after, Settled: place.settled}))
+		do = append(do, poolRecord.Of(desired.Name).Save(applied{PoolID: have.ID, Settings: after, Settled: place.settled}))
 	}
 	return do
 }
@@ -239,41 +247,41 @@ type placement struct {
 
 // placement decides whether an existing pool gets another CRUSH rule. That can move all its data, so a mere difference
 // between the rule and the spec is not enough: the user must have asked for the move.
-func (s State) placement(d Desired, have pool.Detail) placement {
+func (s State) placement(desired Desired, have pool.Detail) placement {
 	current, ok := s.ruleByID(have.CrushRule)
 	if !ok || s.Stretch {
 		return placement{}
 	}
 
 	// Naming a rule is such a request in itself.
-	if name := s.namedRule(d); name != "" {
+	if name := s.namedRule(desired); name != "" {
 		return placement{move: name != current.Name}
 	}
 
 	// Rules are compared by what they guarantee, so a pool keeps an equivalent rule of any name. asked leaves out the
 	// cluster's default root, so that a change of that default does not count as an edit of the pool's spec.
-	want := describe(s.desiredRule(d), d.size())
-	actual := describe(current, d.size())
-	asked := describe(State{Root: "*"}.desiredRule(d), d.size())
+	want := describe(s.desiredRule(desired), desired.size())
+	actual := describe(current, desired.size())
+	asked := describe(State{Root: "*"}.desiredRule(desired), desired.size())
 	if actual == want {
 		return placement{settled: asked}
 	}
 
 	_, stored := s.Stored(have.ID)
 	message := fmt.Sprintf("Pool %s uses CRUSH rule %s (%s), but its %s asks for another placement (%s). The change would move its data (%s)",
-		d.Name, current.Name, actual, d.Field, want, Size(stored))
+		desired.Name, current.Name, actual, desired.Field, want, Size(stored))
 
 	// Nothing is recorded as settled here, so setting enableCrushUpdates afterwards counts as an edit.
-	if !ptr.Deref(d.Spec.EnableCrushUpdates, false) {
-		return placement{pending: message + "; set " + d.Field + ".enableCrushUpdates to true to apply it."}
+	if !ptr.Deref(desired.Spec.EnableCrushUpdates, false) {
+		return placement{pending: message + "; set " + desired.Field + ".enableCrushUpdates to true to apply it."}
 	}
 
 	// enableCrushUpdates may have been set for years while Rook ignored the difference, or the rule may have been assigned
 	// by hand. Neither is a request to move data now.
 	old, recorded := s.recorded(have)
 	specEdited := recorded && old.Settled != asked
-	if !specEdited && !s.rookWouldReplace(d, current) {
-		return placement{settled: asked, pending: message + " and does not come from an edit of the spec; set " + d.Field +
+	if !specEdited && !s.rookWouldReplace(desired, current) {
+		return placement{settled: asked, pending: message + " and does not come from an edit of the spec; set " + desired.Field +
 			".enableCrushUpdates to false and then to true to apply it."}
 	}
 
@@ -287,9 +295,9 @@ func (s State) Delete(name string) (do []kit.Action) {
 		return []kit.Action{pool.Delete(name)}
 	}
 
-	for _, r := range s.UnusedRules() {
-		if s.namedAfter(r, name) {
-			do = append(do, RemoveRule(r)...)
+	for _, rule := range s.UnusedRules() {
+		if s.namedAfter(rule, name) {
+			do = append(do, RemoveRule(rule)...)
 		}
 	}
 

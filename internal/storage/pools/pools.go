@@ -55,7 +55,8 @@ func (d Desired) size() int {
 
 // minSize returns Ceph's default for the number of replicas or chunks that I/O needs.
 func (d Desired) minSize() int {
-	if ec := d.Spec.ErasureCoded; d.Spec.IsErasureCoded() {
+	if d.Spec.IsErasureCoded() {
+		ec := d.Spec.ErasureCoded
 		return int(ec.DataChunks + min(1, ec.CodingChunks-1))
 	}
 	return d.size() - d.size()/2
@@ -84,50 +85,54 @@ type State struct {
 }
 
 // ObserveLayout is Observe without Usage and UnknownParameters, and so needs no mgr.
-func ObserveLayout(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
-	s := State{
+func ObserveLayout(ctx context.Context, commander ceph.Commander, cluster *cephv1.ClusterSpec) (State, error) {
+	state := State{
 		Root: cmp.Or(cluster.Storage.Config[storageconfig.CrushRoot], "default"),
 	}
 
-	recent := ceph.Recently(c)
+	recent := ceph.Recently(commander)
 	var err error
-	if s.Map, err = pool.Recent(ctx, recent); err != nil {
-		return s, err
+	state.Map, err = pool.Recent(ctx, recent)
+	if err != nil {
+		return state, err
 	}
-	s.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || s.StretchMode.Enabled)
-	if s.Crush, err = crush.Recent(ctx, recent); err != nil {
-		return s, err
+	state.Stretch = !cluster.External.Enable && (cluster.IsStretchCluster() || state.StretchMode.Enabled)
+
+	state.Crush, err = crush.Recent(ctx, recent)
+	if err != nil {
+		return state, err
 	}
-	if s.Config, err = config.Recent(ctx, recent); err != nil {
-		return s, err
+	state.Config, err = config.Recent(ctx, recent)
+	if err != nil {
+		return state, err
 	}
-	s.Records, err = record.ReadKeys(ctx, recent)
-	return s, err
+	state.Records, err = record.ReadKeys(ctx, recent)
+	return state, err
 }
 
 // Observe reads the state of all pools with a fixed number of shared reads.
-func Observe(ctx context.Context, c ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
-	s, err := ObserveLayout(ctx, c, cluster)
+func Observe(ctx context.Context, commander ceph.Commander, cluster *cephv1.ClusterSpec, desired ...Desired) (State, error) {
+	state, err := ObserveLayout(ctx, commander, cluster)
 	if err != nil {
-		return s, err
+		return state, err
 	}
 
-	df, err := status.RecentDF(ctx, ceph.Recently(c))
+	df, err := status.RecentDF(ctx, ceph.Recently(commander))
 	if err != nil {
-		return s, err
+		return state, err
 	}
-	s.Usage = df.Pools
+	state.Usage = df.Pools
 
-	s.UnknownParameters, err = s.probeParameters(ctx, c, desired)
-	return s, err
+	state.UnknownParameters, err = state.probeParameters(ctx, commander, desired)
+	return state, err
 }
 
 // probeParameters asks Ceph about the parameters that the operator does not know, so
 // that a misspelled one is ignored and one of a newer release is not.
-func (s State) probeParameters(ctx context.Context, c ceph.Commander, desired []Desired) (map[string]bool, error) {
+func (s State) probeParameters(ctx context.Context, commander ceph.Commander, desired []Desired) (map[string]bool, error) {
 	unknown := map[string]bool{}
-	for _, d := range desired {
-		for _, parameter := range poolparams.Check(d.Spec.Parameters) {
+	for _, desiredPool := range desired {
+		for _, parameter := range poolparams.Check(desiredPool.Spec.Parameters) {
 			// The probe needs an existing pool, and any pool will do.
 			if !parameter.Unknown || len(s.Usage) == 0 {
 				continue
@@ -135,7 +140,7 @@ func (s State) probeParameters(ctx context.Context, c ceph.Commander, desired []
 
 			// Only EINVAL shows that Ceph does not know the parameter. It reports a known one that is not set with another
 			// error.
-			err := pool.New(c).Probe(ctx, s.Usage[0].Name, parameter.Key)
+			err := pool.New(commander).Probe(ctx, s.Usage[0].Name, parameter.Key)
 			if ceph.Errno(err) == syscall.EINVAL {
 				unknown[parameter.Key] = true
 			} else if ceph.Unreachable(err) {
@@ -166,15 +171,15 @@ func (s State) Stored(id int) (objects, bytes int64) {
 
 // Option returns a setting of the mons from the configuration database, or "".
 func (s State) Option(name string) (value string) {
-	for _, o := range s.Config {
-		if o.Name != name {
+	for _, option := range s.Config {
+		if option.Name != name {
 			continue
 		}
 
 		// The section mon overrides global, in whichever order they are listed.
-		globalFallback := o.Who() == "global" && value == ""
-		if o.Who() == "mon" || globalFallback {
-			value = o.Value
+		globalFallback := option.Who() == "global" && value == ""
+		if option.Who() == "mon" || globalFallback {
+			value = option.Value
 		}
 	}
 	return value
@@ -195,13 +200,13 @@ type applied struct {
 }
 
 // recorded returns the record of a pool. The record of an earlier pool with the same name does not count.
-func (s State) recorded(p pool.Detail) (r applied, found bool) {
-	key := poolRecord.Of(p.Name)
-	r, _ = key.Read(s.Records) // Plan has refused a damaged record
-	if !key.In(s.Records) || r.PoolID != p.ID {
-		return applied{PoolID: p.ID}, false
+func (s State) recorded(have pool.Detail) (stored applied, found bool) {
+	key := poolRecord.Of(have.Name)
+	stored, _ = key.Read(s.Records) // Plan has refused a damaged record
+	if !key.In(s.Records) || stored.PoolID != have.ID {
+		return applied{PoolID: have.ID}, false
 	}
-	return r, true
+	return stored, true
 }
 
 // Create wraps a pool.Create, and turns Ceph's refusal to exceed mon_max_pg_per_osd into a wait with the remedy.

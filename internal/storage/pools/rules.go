@@ -23,28 +23,28 @@ const (
 
 // rootAndClass returns the CRUSH root and device class of a pool. A root can name a class itself, as in "default~ssd",
 // which deviceClass overrides.
-func (s State) rootAndClass(d Desired) (root, class string) {
-	root, class, _ = strings.Cut(cmp.Or(d.Spec.CrushRoot, s.Root), "~")
-	return root, cmp.Or(d.Spec.DeviceClass, class)
+func (s State) rootAndClass(desired Desired) (root, class string) {
+	root, class, _ = strings.Cut(cmp.Or(desired.Spec.CrushRoot, s.Root), "~")
+	return root, cmp.Or(desired.Spec.DeviceClass, class)
 }
 
 // subtree names the OSDs of one class under a root, as a take step does.
 func subtree(root, class string) string { return strings.TrimSuffix(root+"~"+class, "~") }
 
 // namedRule returns the existing rule that overrides the placement fields, or "".
-func (s State) namedRule(d Desired) string {
+func (s State) namedRule(desired Desired) string {
 	if s.Stretch {
 		return zones.Rule
 	}
-	return d.Spec.Parameters["crush_rule"]
+	return desired.Spec.Parameters["crush_rule"]
 }
 
 // desiredRule returns the unnamed rule that the placement fields describe.
-func (s State) desiredRule(d Desired) crush.Rule {
-	root, class := s.rootAndClass(d)
-	domain := d.Spec.EffectiveFailureDomain()
-	ec := d.Spec.ErasureCoded
-	replicated := d.Spec.Replicated
+func (s State) desiredRule(desired Desired) crush.Rule {
+	root, class := s.rootAndClass(desired)
+	domain := desired.Spec.EffectiveFailureDomain()
+	ec := desired.Spec.ErasureCoded
+	replicated := desired.Spec.Replicated
 
 	take := func(class string) crush.Step { return crush.Step{Op: "take", ItemName: subtree(root, class)} }
 	leaves := func(mode string, n int, domain string) crush.Step {
@@ -62,11 +62,11 @@ func (s State) desiredRule(d Desired) crush.Rule {
 	// The first case that applies wins. withoutEffect reports the fields that are ignored as a result.
 	hybrid := replicated.HybridStorage
 	switch {
-	case d.Spec.IsErasureCoded() && ec.CrushOSDsPerFailureDomain > 1:
+	case desired.Spec.IsErasureCoded() && ec.CrushOSDsPerFailureDomain > 1:
 		return rule(crush.TypeErasureMSR, take(class),
 			crush.Step{Op: "choosemsr", Num: int(ec.CrushNumFailureDomains), Type: domain},
 			crush.Step{Op: "choosemsr", Num: int(ec.CrushOSDsPerFailureDomain), Type: "osd"})
-	case d.Spec.IsErasureCoded():
+	case desired.Spec.IsErasureCoded():
 		return rule(crush.TypeErasure, crush.Step{Op: "set_chooseleaf_tries", Num: 5}, crush.Step{Op: "set_choose_tries", Num: 100},
 			take(class), leaves("indep", 0, domain))
 	case hybrid != nil:
@@ -114,14 +114,14 @@ func isSimple(r crush.Rule) bool { return r.Type == crush.TypeReplicated && len(
 // rookWouldReplace reports whether a pool gets a new rule although its spec was not edited. Rook applies
 // only an explicit domain or class to a simple rule. Any other difference may be years old or made
 // by hand, and is not a request to move data.
-func (s State) rookWouldReplace(d Desired, current crush.Rule) bool {
-	if !isSimple(current) || !isSimple(s.desiredRule(d)) {
+func (s State) rookWouldReplace(desired Desired, current crush.Rule) bool {
+	if !isSimple(current) || !isSimple(s.desiredRule(desired)) {
 		return false
 	}
 
 	_, class, _ := strings.Cut(current.Steps[0].ItemName, "~")
-	otherClass := d.Spec.DeviceClass != "" && d.Spec.DeviceClass != class
-	otherDomain := d.Spec.FailureDomain != "" && d.Spec.FailureDomain != current.Steps[1].Type
+	otherClass := desired.Spec.DeviceClass != "" && desired.Spec.DeviceClass != class
+	otherDomain := desired.Spec.FailureDomain != "" && desired.Spec.FailureDomain != current.Steps[1].Type
 	return otherClass || otherDomain
 }
 
@@ -151,62 +151,62 @@ func (s State) Placement(p pool.Detail) (rule, failureDomain string) {
 
 // ensureRule returns the name of the desired rule and the action that creates it, if needed. An existing rule is never
 // edited, because other pools may use it, and their data would move too.
-func (s State) ensureRule(d Desired) (string, []kit.Action) {
-	if name := s.namedRule(d); name != "" {
+func (s State) ensureRule(desired Desired) (string, []kit.Action) {
+	if name := s.namedRule(desired); name != "" {
 		return name, nil
 	}
 
-	want := s.desiredRule(d)
-	if r, ok := s.reusableRule(d, want); ok {
-		return r.Name, nil
+	want := s.desiredRule(desired)
+	if existing, ok := s.reusableRule(desired, want); ok {
+		return existing.Name, nil
 	}
 
-	want.Name = s.newRuleName(d)
-	root, class := s.rootAndClass(d)
-	domain := d.Spec.EffectiveFailureDomain()
-	_, exists := s.Pools[d.Name]
+	want.Name = s.newRuleName(desired)
+	root, class := s.rootAndClass(desired)
+	domain := desired.Spec.EffectiveFailureDomain()
+	_, exists := s.Pools[desired.Name]
 
 	// Ceph's own commands are used where they can create the rule. The one for erasure coding reads the pool's profile,
 	// which matches the spec only for a new pool.
 	switch {
 	case isSimple(want):
-		return want.Name, []kit.Action{crush.CreateReplicatedRule(want.Name, root, domain, class).For(d.Field)}
-	case d.Spec.IsErasureCoded() && !exists:
-		return want.Name, []kit.Action{crush.CreateErasureRule(want.Name, d.Name+profileSuffix).For(d.Field)}
+		return want.Name, []kit.Action{crush.CreateReplicatedRule(want.Name, root, domain, class).For(desired.Field)}
+	case desired.Spec.IsErasureCoded() && !exists:
+		return want.Name, []kit.Action{crush.CreateErasureRule(want.Name, desired.Name+profileSuffix).For(desired.Field)}
 	}
 	return want.Name, []kit.Action{AddRule{want}}
 }
 
 // reusableRule returns an existing rule that is equivalent to want. It must be named after the pool, unless the
 // cluster has shareRulesFrom rules.
-func (s State) reusableRule(d Desired, want crush.Rule) (crush.Rule, bool) {
-	description := describe(want, d.size())
+func (s State) reusableRule(desired Desired, want crush.Rule) (crush.Rule, bool) {
+	description := describe(want, desired.size())
 	mayShare := len(s.Crush.Rules) >= shareRulesFrom
-	return s.findRule(func(r crush.Rule) bool {
-		available := mayShare || s.namedAfter(r, d.Name)
-		retired := strings.Contains(r.Name, retiredMark)
+	return s.findRule(func(existing crush.Rule) bool {
+		available := mayShare || s.namedAfter(existing, desired.Name)
+		retired := strings.Contains(existing.Name, retiredMark)
 		if !available || retired {
 			return false
 		}
-		return r.Type == want.Type && describe(r, d.size()) == description
+		return existing.Type == want.Type && describe(existing, desired.size()) == description
 	})
 }
 
 // newRuleName returns an unused name for a rule of the pool. The first rule has the pool's name and later ones
 // are <pool>_<domain>[_<class>], as with Rook, followed by a number if that name is taken too.
-func (s State) newRuleName(d Desired) string {
+func (s State) newRuleName(desired Desired) string {
 	taken := func(name string) bool {
 		_, ok := s.ruleByName(name)
 		return ok
 	}
 
-	_, poolExists := s.Pools[d.Name]
-	if !poolExists && !taken(d.Name) {
-		return d.Name
+	_, poolExists := s.Pools[desired.Name]
+	if !poolExists && !taken(desired.Name) {
+		return desired.Name
 	}
 
-	_, class := s.rootAndClass(d)
-	base := strings.TrimSuffix(d.Name+"_"+d.Spec.EffectiveFailureDomain()+"_"+class, "_")
+	_, class := s.rootAndClass(desired)
+	base := strings.TrimSuffix(desired.Name+"_"+desired.Spec.EffectiveFailureDomain()+"_"+class, "_")
 	name := base
 	for n := 2; taken(name); n++ {
 		name = base + "_" + strconv.Itoa(n)
@@ -215,8 +215,8 @@ func (s State) newRuleName(d Desired) string {
 }
 
 // namedAfter reports whether a rule has one of the names that newRuleName gives to a pool's rules.
-func (s State) namedAfter(r crush.Rule, pool string) bool {
-	name, _, _ := strings.Cut(r.Name, retiredMark)
+func (s State) namedAfter(rule crush.Rule, pool string) bool {
+	name, _, _ := strings.Cut(rule.Name, retiredMark)
 	rest, ok := strings.CutPrefix(name, pool+"_")
 	domain, _, _ := strings.Cut(rest, "_")
 	return name == pool || (ok && s.hasType(domain))
@@ -224,14 +224,14 @@ func (s State) namedAfter(r crush.Rule, pool string) bool {
 
 // UnusedRules returns the rules of no pool, except those that Ceph needs to create its own pools.
 func (s State) UnusedRules() (unused []crush.Rule) {
-	firstReplicated, _ := s.findRule(func(r crush.Rule) bool { return r.Type == crush.TypeReplicated })
+	firstReplicated, _ := s.findRule(func(rule crush.Rule) bool { return rule.Type == crush.TypeReplicated })
 	reservedNames := []string{firstReplicated.Name, "replicated_rule", zones.Rule}
 	defaultID := s.Option("osd_pool_default_crush_rule")
 
-	for _, r := range s.Crush.Rules {
-		reserved := slices.Contains(reservedNames, r.Name) || strconv.Itoa(r.ID) == defaultID
-		if s.RuleUsers[r.ID] == 0 && !reserved {
-			unused = append(unused, r)
+	for _, rule := range s.Crush.Rules {
+		reserved := slices.Contains(reservedNames, rule.Name) || strconv.Itoa(rule.ID) == defaultID
+		if s.RuleUsers[rule.ID] == 0 && !reserved {
+			unused = append(unused, rule)
 		}
 	}
 	return unused
@@ -239,11 +239,11 @@ func (s State) UnusedRules() (unused []crush.Rule) {
 
 // RemoveRule returns the actions that remove an unused rule. The mons refuse to remove a rule that
 // a committed pool uses. Renaming the rule first extends that refusal to a pool that is being created.
-func RemoveRule(r crush.Rule) (do []kit.Action) {
-	name := r.Name
+func RemoveRule(rule crush.Rule) (do []kit.Action) {
+	name := rule.Name
 	if !strings.Contains(name, retiredMark) {
-		name += retiredMark + strconv.Itoa(r.ID)
-		do = append(do, crush.RenameRule(r.Name, name))
+		name += retiredMark + strconv.Itoa(rule.ID)
+		do = append(do, crush.RenameRule(rule.Name, name))
 	}
 	return append(do, crush.RemoveRule(name))
 }

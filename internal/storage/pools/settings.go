@@ -65,9 +65,9 @@ func (d Desired) settings() map[string]setting {
 // It also returns two versions of applied.Settings, because the operator can crash between saving the record and
 // changing the pool. before is saved ahead of the changes, and has every key that may be set in Ceph because of the
 // spec. after is saved once the changes have succeeded: it drops the keys that were reset, and has the new values.
-func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
+func (s State) planSettings(desired Desired, have pool.Detail) (changes kit.Each, before, after map[string]string) {
 	old, recorded := s.recorded(have)
-	want := d.settings()
+	want := desired.settings()
 
 	// Ceph lowers min_size while a zone is lost, so the operator must neither set nor reset it.
 	if s.Stretch {
@@ -87,13 +87,14 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 		before[key] = old.Settings[key]
 
 		// An invalid value is not a removal. The pool keeps what it has, and the key stays in the record.
-		if d.ignored[key] != "" {
+		if desired.ignored[key] != "" {
 			after[key] = old.Settings[key]
 			continue
 		}
 
-		if current, reset := s.defaultOf(d, have, key); reset != "" && reset != current {
-			changes = append(changes, set(d.Name, setting{key, reset, "removed from " + d.Field}))
+		current, reset := s.defaultOf(desired, have, key)
+		if reset != "" && reset != current {
+			changes = append(changes, set(desired.Name, setting{key, reset, "removed from " + desired.Field}))
 		}
 	}
 
@@ -134,13 +135,13 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 
 		// The user is told about a change that moves data, and about one that replaces a value which the spec has
 		// set before, because that may undo a change made in Ceph.
-		var action kit.Action = set(d.Name, wanted)
+		var action kit.Action = set(desired.Name, wanted)
 		if isPGCount {
 			_, stored := s.Stored(have.ID)
-			message := fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, d.Name, current, wanted.value, Size(stored))
+			message := fmt.Sprintf("%s of pool %s changed from %s to %s; part of its data (%s) is being moved", key, desired.Name, current, wanted.value, Size(stored))
 			action = kit.WithEvent{Then: action, Event: kit.Event{Reason: ReasonDataMovement, Message: message}}
 		} else if appliedBefore {
-			action = kit.WithEvent{Then: action, Event: options.Replaced(key+" of pool "+d.Name, wanted.field)}
+			action = kit.WithEvent{Then: action, Event: options.Replaced(key+" of pool "+desired.Name, wanted.field)}
 		}
 		changes = append(changes, action)
 	}
@@ -150,14 +151,15 @@ func (s State) planSettings(d Desired, have pool.Detail) (changes kit.Each, befo
 
 // defaultOf returns a setting's current value and the one that a new pool would have, or "" if it cannot be reset. The
 // mons' configuration can change some of those defaults.
-func (s State) defaultOf(d Desired, have pool.Detail, key string) (current, reset string) {
+func (s State) defaultOf(desired Desired, have pool.Detail, key string) (current, reset string) {
 	current, reset = have.Setting(key)
 
 	switch key {
 	case "min_size":
-		minSize := d.minSize()
-		if configured, _ := strconv.Atoi(s.Option("osd_pool_default_min_size")); configured > 0 && d.Spec.IsReplicated() {
-			minSize = min(configured, d.size())
+		minSize := desired.minSize()
+		configured, _ := strconv.Atoi(s.Option("osd_pool_default_min_size"))
+		if configured > 0 && desired.Spec.IsReplicated() {
+			minSize = min(configured, desired.size())
 		}
 		reset = strconv.Itoa(minSize)
 	case "pg_autoscale_mode":

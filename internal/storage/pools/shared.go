@@ -20,14 +20,14 @@ func Shared(shared *cephv1.ObjectSharedPoolsSpec) []Use {
 		{Field: at + "metadataPoolName", Pool: shared.MetadataPoolName, Omap: true},
 		{Field: at + "dataPoolName", Pool: shared.DataPoolName},
 	}
-	for i, p := range shared.PoolPlacements {
+	for i, placement := range shared.PoolPlacements {
 		at := fmt.Sprintf("%spoolPlacements[%d].", at, i)
 		uses = append(uses,
-			Use{Field: at + "metadataPoolName", Pool: p.MetadataPoolName, Omap: true},
-			Use{Field: at + "dataPoolName", Pool: p.DataPoolName},
-			Use{Field: at + "dataNonECPoolName", Pool: p.DataNonECPoolName, Omap: true},
+			Use{Field: at + "metadataPoolName", Pool: placement.MetadataPoolName, Omap: true},
+			Use{Field: at + "dataPoolName", Pool: placement.DataPoolName},
+			Use{Field: at + "dataNonECPoolName", Pool: placement.DataNonECPoolName, Omap: true},
 		)
-		for j, class := range p.StorageClasses {
+		for j, class := range placement.StorageClasses {
 			uses = append(uses, Use{Field: fmt.Sprintf("%sstorageClasses[%d].dataPoolName", at, j), Pool: class.DataPoolName})
 		}
 	}

@@ -9,8 +9,8 @@ import (
 )
 
 // awaitStretch returns why a pool of a stretch cluster cannot be created yet, or nil.
-func (s State) awaitStretch(d Desired) *kit.Wait {
-	if _, exists := s.Pools[d.Name]; exists {
+func (s State) awaitStretch(desired Desired) *kit.Wait {
+	if _, exists := s.Pools[desired.Name]; exists {
 		return nil
 	}
 
@@ -19,12 +19,12 @@ func (s State) awaitStretch(d Desired) *kit.Wait {
 	case !hasRule:
 		return &kit.Wait{
 			Reason:  ReasonNoOSDs,
-			Message: "pool " + d.Name + " needs OSDs in both zones",
+			Message: "pool " + desired.Name + " needs OSDs in both zones",
 			Hint:    "see status.components.stretch of the CephCluster",
 			For:     3 * time.Second,
 		}
 	case s.StretchMode.Degraded > 0:
-		return &kit.Wait{Reason: "ZoneLost", Message: "pool " + d.Name + " is not created until both zones have recovered, " +
+		return &kit.Wait{Reason: "ZoneLost", Message: "pool " + desired.Name + " is not created until both zones have recovered, " +
 			"because Ceph would give it only two replicas", For: 15 * time.Second}
 	}
 	return nil
@@ -35,16 +35,21 @@ func (s State) ignoredInStretch(desired []Desired) (messages []string) {
 	if !s.Stretch {
 		return nil
 	}
-	for _, d := range desired {
+
+	for _, desiredPool := range desired {
 		for field, set := range map[string]bool{
-			"deviceClass": d.Spec.DeviceClass != "", "crushRoot": d.Spec.CrushRoot != "", "replicated.hybridStorage": d.Spec.Replicated.HybridStorage != nil,
-			"parameters.crush_rule": d.Spec.Parameters["crush_rule"] != "", "parameters.min_size": d.Spec.Parameters["min_size"] != "",
+			"deviceClass":              desiredPool.Spec.DeviceClass != "",
+			"crushRoot":                desiredPool.Spec.CrushRoot != "",
+			"replicated.hybridStorage": desiredPool.Spec.Replicated.HybridStorage != nil,
+			"parameters.crush_rule":    desiredPool.Spec.Parameters["crush_rule"] != "",
+			"parameters.min_size":      desiredPool.Spec.Parameters["min_size"] != "",
 		} {
 			if set {
-				messages = append(messages, d.Field+"."+field+" has no effect in a stretch cluster.")
+				messages = append(messages, desiredPool.Field+"."+field+" has no effect in a stretch cluster.")
 			}
 		}
 	}
+
 	slices.Sort(messages)
 	return slices.Compact(messages)
 }

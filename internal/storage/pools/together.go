@@ -14,27 +14,27 @@ import (
 // PlanTogether is Plan, but creates and tags new pools concurrently. The mons commit about one OSD
 // map per second, so the eight pools of an object store would otherwise take half a minute.
 func (s State) PlanTogether(desired ...Desired) kit.Plan {
-	p := s.Plan(desired...)
-	if len(p.Do) == 0 {
-		return p
+	plan := s.Plan(desired...)
+	if len(plan.Do) == 0 {
+		return plan
 	}
 
 	// The conditions of the common plan are kept, but the actions are planned again for each pool. Only plain commands run
 	// concurrently. The other actions need kit to run them, and follow in their order.
-	p.Do = nil
+	plan.Do = nil
 	var group together
-	for _, d := range desired {
-		leading, rest := splitLeadingChanges(s.Plan(d).Do)
-		p.Do = append(p.Do, rest...)
+	for _, desiredPool := range desired {
+		leading, rest := splitLeadingChanges(s.Plan(desiredPool).Do)
+		plan.Do = append(plan.Do, rest...)
 		if len(leading) > 0 {
 			group = append(group, leading)
 		}
 	}
 
 	if len(group) > 0 {
-		p.Do = slices.Insert(p.Do, 0, kit.Action(group))
+		plan.Do = slices.Insert(plan.Do, 0, kit.Action(group))
 	}
-	return p
+	return plan
 }
 
 // change is an action that needs only Ceph.
@@ -71,13 +71,13 @@ func (t together) Steps() (steps kit.Each) {
 }
 
 // Do returns the error of the first sequence that has one.
-func (t together) Do(ctx context.Context, c ceph.Commander) error {
+func (t together) Do(ctx context.Context, commander ceph.Commander) error {
 	var wg sync.WaitGroup
 	errs := make([]error, len(t))
 	for i, sequence := range t {
 		wg.Go(func() {
 			for _, step := range sequence {
-				if err := step.Do(ctx, c); err != nil {
+				if err := step.Do(ctx, commander); err != nil {
 					errs[i] = fmt.Errorf("%s: %w", step, err)
 					return
 				}

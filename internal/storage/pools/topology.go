@@ -101,28 +101,28 @@ func (s State) placeableReplicas(rule crush.Rule) (total int) {
 
 // checkTopology refuses a new pool or rule that the CRUSH map cannot satisfy. The result is a wait
 // and not a terminal error, because OSDs may yet be added.
-func (s State) checkTopology(d Desired) *kit.Wait {
-	have, exists := s.Pools[d.Name]
+func (s State) checkTopology(desired Desired) *kit.Wait {
+	have, exists := s.Pools[desired.Name]
 	if s.Stretch {
-		return s.awaitStretch(d)
+		return s.awaitStretch(desired)
 	}
 
 	// An existing pool is checked only if the edit asks for more. Otherwise a cluster that has lost a host could not
 	// change any setting of its pools.
-	moves := exists && s.placement(d, have).move
-	needsMoreReplicas := d.size() > have.Size || d.number("min_size") > have.MinSize
+	moves := exists && s.placement(desired, have).move
+	needsMoreReplicas := desired.size() > have.Size || desired.number("min_size") > have.MinSize
 	if exists && !moves && !needsMoreReplicas {
 		return nil
 	}
 
 	if len(s.Crush.Devices) == 0 {
-		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + d.Name + " needs OSDs, and the cluster has none yet",
+		return &kit.Wait{Reason: ReasonNoOSDs, Message: "pool " + desired.Name + " needs OSDs, and the cluster has none yet",
 			Hint: "if this lasts, run kubectl castellan why cluster", For: 2 * time.Second}
 	}
 
 	refuse := func(field, problem string) *kit.Wait {
 		message, hint := cephv1.SplitHint(problem)
-		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: d.Field + "." + field + ": " + message, Hint: hint, For: 5 * time.Second, Blocked: true}
+		return &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: desired.Field + "." + field + ": " + message, Hint: hint, For: 5 * time.Second, Blocked: true}
 	}
 
 	// The OSDs of a new cluster appear one by one, so a new pool has not failed yet.
@@ -135,70 +135,71 @@ func (s State) checkTopology(d Desired) *kit.Wait {
 	}
 
 	// The check applies to the rule that the pool will have: a named rule, its present one, or a new one.
-	rule := s.desiredRule(d)
-	if name := s.namedRule(d); name != "" {
+	rule := s.desiredRule(desired)
+	if name := s.namedRule(desired); name != "" {
 		var ok bool
-		if rule, ok = s.ruleByName(name); !ok {
+		rule, ok = s.ruleByName(name)
+		if !ok {
 			return refuse("parameters.crush_rule", "CRUSH rule "+name+" does not exist")
 		}
 	} else if exists && !moves {
 		rule, _ = s.ruleByID(have.CrushRule)
-	} else if field, problem := s.unknownName(d); strings.HasSuffix(field, "ailureDomain") {
+	} else if field, problem := s.unknownName(desired); strings.HasSuffix(field, "ailureDomain") {
 		return refuse(field, problem) // failureDomain or subFailureDomain: new OSDs bring no new CRUSH type
 	} else if field != "" {
 		return lacks(field, problem)
 	}
 
 	field := "replicated.size"
-	needed := d.size()
-	if d.Spec.IsErasureCoded() {
+	needed := desired.size()
+	if desired.Spec.IsErasureCoded() {
 		field = "erasureCoded"
 	}
 
 	// Data is moved only to a rule that can place every replica. Otherwise it is enough that the pool can serve I/O, even
 	// if it is undersized.
 	if !moves {
-		needed = d.minSize()
+		needed = desired.minSize()
 	}
 
 	placeable := s.placeableReplicas(rule)
 	if placeable < needed {
 		wait := lacks(field, fmt.Sprintf("pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s)",
-			d.Name, d.size(), placeable, describe(rule, d.size())))
-		wait.Hint = "add OSDs in more failure domains, or change " + d.Field + ".failureDomain"
-		if d.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
-			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", d.Field, placeable)
+			desired.Name, desired.size(), placeable, describe(rule, desired.size())))
+		wait.Hint = "add OSDs in more failure domains, or change " + desired.Field + ".failureDomain"
+		if desired.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
+			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", desired.Field, placeable)
 		}
 		if d.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
 			wait.Hint = fmt.Sprintf("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", d.Field, placeable)
 		}
 		return wait
 	}
-	if placeable < d.number("min_size") {
-		return lacks("parameters.min_size", fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, d.Name))
+	if placeable < desired.number("min_size") {
+		return lacks("parameters.min_size", fmt.Sprintf("would stop all I/O, because the CRUSH map can place only %d replicas of pool %s", placeable, desired.Name))
 	}
 	return nil
 }
 
 // unknownName returns the first field that names something the CRUSH map does not have.
-func (s State) unknownName(d Desired) (field, problem string) {
-	root, class := s.rootAndClass(d)
+func (s State) unknownName(desired Desired) (field, problem string) {
+	root, class := s.rootAndClass(desired)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
 		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that kubectl castellan ceph osd tree shows")
 	}
-	if domain := d.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
+	if domain := desired.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
 		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
 	}
-	if sub := d.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
+	if sub := desired.Spec.Replicated.SubFailureDomain; sub != "" && !s.hasType(sub) {
 		return "replicated.subFailureDomain", "unknown type " + sub + "; use a CRUSH type such as osd or host"
 	}
 
 	type classField struct{ field, class string }
 	classes := []classField{{"deviceClass", class}}
-	if h := d.Spec.Replicated.HybridStorage; h != nil {
+	if hybrid := desired.Spec.Replicated.HybridStorage; hybrid != nil {
 		classes = []classField{
-			{"replicated.hybridStorage.primaryDeviceClass", h.PrimaryDeviceClass},
-			{"replicated.hybridStorage.secondaryDeviceClass", h.SecondaryDeviceClass},
+			{"replicated.hybridStorage.primaryDeviceClass", hybrid.PrimaryDeviceClass},
+			{"replicated.hybridStorage.secondaryDeviceClass", hybrid.SecondaryDeviceClass},
 		}
 	}
 	for _, c := range classes {
@@ -212,16 +213,17 @@ func (s State) unknownName(d Desired) (field, problem string) {
 
 // shortageWarning returns the message for names.ConditionRedundancyReduced about a pool that lacks failure domains, or "".
 // It judges the size that the pool is about to get, so that a preview of an edit has the warning too.
-func (s State) shortageWarning(d Desired) string {
-	have, exists := s.Pools[d.Name]
-	size := d.size()
-	if exists && (s.Stretch || !d.Spec.IsReplicated()) {
+func (s State) shortageWarning(desired Desired) string {
+	have, exists := s.Pools[desired.Name]
+	size := desired.size()
+	if exists && (s.Stretch || !desired.Spec.IsReplicated()) {
 		size = have.Size
 	}
 
 	var rule crush.Rule
 	known := true
-	switch name := s.namedRule(d); {
+	name := s.namedRule(desired)
+	switch {
 	case exists:
 		rule, known = s.ruleByID(have.CrushRule)
 	case s.Stretch:
@@ -229,19 +231,20 @@ func (s State) shortageWarning(d Desired) string {
 	case name != "":
 		rule, known = s.ruleByName(name)
 	default:
-		rule = s.desiredRule(d)
+		rule = s.desiredRule(desired)
 	}
 
-	n := s.placeableReplicas(rule)
-	if !known || n >= size {
+	placeable := s.placeableReplicas(rule)
+	if !known || placeable >= size {
 		return ""
 	}
+
 	remedy := "Add OSDs in another failure domain"
-	if d.Spec.IsReplicated() && !s.Stretch && n >= 3 { // with two copies, Ceph accepts writes to a single one
-		remedy += fmt.Sprintf(", or set %s.replicated.size to %d", d.Field, n)
+	if desired.Spec.IsReplicated() && !s.Stretch && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
+		remedy += fmt.Sprintf(", or set %s.replicated.size to %d", desired.Field, placeable)
 	}
 	return fmt.Sprintf("Pool %s needs %d replicas or chunks, but the CRUSH map can place only %d (%s), so its PGs never become clean, "+
-		"which can hold up drains and OSD updates. %s.", d.Name, size, n, describe(rule, size), remedy)
+		"which can hold up drains and OSD updates. %s.", desired.Name, size, placeable, describe(rule, size), remedy)
 }
 
 // singleCopyWarning returns the message for names.ConditionRedundancyReduced about an existing pool that keeps several
@@ -270,28 +273,28 @@ func (s State) singleCopyWarning(d Desired, have pool.Detail) string {
 }
 
 // redundancyWarning returns the message for names.ConditionRedundancyReduced about an existing pool's spec, or "".
-func (s State) redundancyWarning(d Desired, have pool.Detail) string {
+func (s State) redundancyWarning(desired Desired, have pool.Detail) string {
 	// Setting requireSafeReplicaSize to false shows that the single replica is intended.
-	if have.Size == 1 && d.Spec.Replicated.RequireSafeReplicaSize == nil {
+	if have.Size == 1 && desired.Spec.Replicated.RequireSafeReplicaSize == nil {
 		return fmt.Sprintf("Pool %s has one replica, so losing any of its OSDs loses data. Raise %s.replicated.size, or set requireSafeReplicaSize to false.",
-			d.Name, d.Field)
+			desired.Name, desired.Field)
 	}
 
 	// A hybrid rule chooses the primary and the other replicas independently, so both choices can fall on one failure
 	// domain.
-	hybrid := d.Spec.Replicated.HybridStorage
+	hybrid := desired.Spec.Replicated.HybridStorage
 	if hybrid == nil {
 		return ""
 	}
-	root, _ := s.rootAndClass(d)
-	domain := d.Spec.EffectiveFailureDomain()
+	root, _ := s.rootAndClass(desired)
+	domain := desired.Spec.EffectiveFailureDomain()
 	primary := s.domains(subtree(root, hybrid.PrimaryDeviceClass), domain)
 	secondary := s.domains(subtree(root, hybrid.SecondaryDeviceClass), domain)
 	if primary.Intersection(secondary).Len() == 0 {
 		return ""
 	}
 	return fmt.Sprintf("Pool %s may store two replicas on a %s that has both %s and %s OSDs. Separate the classes, or allow for it in the number of replicas.",
-		d.Name, domain, hybrid.PrimaryDeviceClass, hybrid.SecondaryDeviceClass)
+		desired.Name, domain, hybrid.PrimaryDeviceClass, hybrid.SecondaryDeviceClass)
 }
 
 // overlapWarning returns the message for names.ConditionAutoscalerBlocked, or "". The autoscaler skips pools
@@ -303,10 +306,11 @@ func (s State) overlapWarning(have pool.Detail) string {
 
 	roots := map[int]string{}
 	distinct := sets.New[string]()
-	for _, r := range s.Crush.Rules {
-		if i := slices.IndexFunc(r.Steps, func(s crush.Step) bool { return s.Op == "take" }); i >= 0 && s.RuleUsers[r.ID] > 0 {
-			roots[r.ID] = r.Steps[i].ItemName
-			distinct.Insert(roots[r.ID])
+	for _, rule := range s.Crush.Rules {
+		i := slices.IndexFunc(rule.Steps, func(step crush.Step) bool { return step.Op == "take" })
+		if i >= 0 && s.RuleUsers[rule.ID] > 0 {
+			roots[rule.ID] = rule.Steps[i].ItemName
+			distinct.Insert(roots[rule.ID])
 		}
 	}
 
