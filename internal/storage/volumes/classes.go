@@ -41,7 +41,8 @@ func NamesSecret(key string) bool {
 // Templates such as ${pvc.name} are not expanded.
 func SecretFor(parameters map[string]string, step string) corev1.SecretReference {
 	for _, key := range []string{"csi.storage.k8s.io/" + step + "-secret-name", deprecatedSecretKeys[step], secretForAllSteps} {
-		if ref := (corev1.SecretReference{Name: parameters[key], Namespace: parameters[key+"space"]}); ref != (corev1.SecretReference{}) {
+		ref := corev1.SecretReference{Name: parameters[key], Namespace: parameters[key+"space"]}
+		if ref != (corev1.SecretReference{}) {
 			return ref
 		}
 	}
@@ -93,9 +94,11 @@ func (o OwnClasses) Refusal(pvc *corev1.PersistentVolumeClaim) string {
 		return ""
 	}
 
-	kind, class := "the default StorageClass", o.defaultClass
+	kind := "the default StorageClass"
+	class := o.defaultClass
 	if named := ClassOf(pvc); named != nil {
-		kind, class = "StorageClass", *named
+		kind = "StorageClass"
+		class = *named
 	}
 
 	if !o.names[class] {

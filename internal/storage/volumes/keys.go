@@ -51,27 +51,30 @@ func MountedWith(ctx context.Context, live client.Reader, secret corev1.SecretRe
 func KeysInUse(ctx context.Context, live client.Reader, commander ceph.Commander, keys ...Key) map[string]string {
 	uses := map[string]string{}
 	clients, sessionErr := sessions(ctx, cephmon.New(commander))
-	for _, k := range keys {
-		pvs, pvErr := MountedWith(ctx, live, k.Secret)
-		names, attachErr := attached(ctx, live, k, pvs)
-		isProvisioner := !k.Provisioner.IsZero()
+
+	for _, key := range keys {
+		pvs, pvErr := MountedWith(ctx, live, key.Secret)
+		names, attachErr := attached(ctx, live, key, pvs)
+
+		isProvisioner := !key.Provisioner.IsZero()
 		if isProvisioner && len(names) == 0 && attachErr == nil {
-			names, attachErr = AttachedWith(ctx, live, k.Provisioner)
+			names, attachErr = AttachedWith(ctx, live, key.Provisioner)
 			allRead := pvErr == nil && attachErr == nil
 			mountsNothing := len(pvs) == 0 && len(names) == 0
 			if allRead && mountsNothing {
 				continue
 			}
 		}
-		addrs := slices.Compact(slices.Sorted(slices.Values(clients[k.Entity])))
+
+		addrs := slices.Compact(slices.Sorted(slices.Values(clients[key.Entity])))
 		err := cmp.Or(sessionErr, pvErr, attachErr)
 		switch {
 		case len(names) > 0:
-			uses[k.Entity] = k.Entity + " may be used by the attached volumes " + kit.Few(names)
+			uses[key.Entity] = key.Entity + " may be used by the attached volumes " + kit.Few(names)
 		case len(addrs) > 0:
-			uses[k.Entity] = k.Entity + " is connected from " + kit.Few(addrs) + pluginAt(ctx, live, k.Plugins, addrs[0])
+			uses[key.Entity] = key.Entity + " is connected from " + kit.Few(addrs) + pluginAt(ctx, live, key.Plugins, addrs[0])
 		case err != nil:
-			uses[k.Entity] = fmt.Sprintf("cannot tell whether %s is used: %v", k.Entity, err)
+			uses[key.Entity] = fmt.Sprintf("cannot tell whether %s is used: %v", key.Entity, err)
 		}
 	}
 	return uses
@@ -83,18 +86,21 @@ func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) s
 	if namespace == "" {
 		return ""
 	}
+
 	at := client.MatchingFields{"status.podIP": strings.Trim(addr, "[]")}
 	list, _ := kube.List(ctx, live, &corev1.PodList{}, client.InNamespace(namespace), at) // it is only a hint
 	var names []string
 	for i := range list.Items {
-		p := &list.Items[i]
-		switch app := p.Labels["app"]; {
+		pod := &list.Items[i]
+		app := pod.Labels["app"]
+		switch {
 		case strings.HasSuffix(app, ".csi.ceph.com-nodeplugin"):
-			names = append(names, "pod "+p.Name+" on "+p.Spec.NodeName)
+			names = append(names, "pod "+pod.Name+" on "+pod.Spec.NodeName)
 		case strings.HasSuffix(app, ".csi.ceph.com-ctrlplugin"):
-			names = append(names, "controller pod "+p.Name+" on "+p.Spec.NodeName)
+			names = append(names, "controller pod "+pod.Name+" on "+pod.Spec.NodeName)
 		}
 	}
+
 	if len(names) == 0 {
 		return ""
 	}
@@ -105,70 +111,79 @@ func pluginAt(ctx context.Context, live client.Reader, namespace, addr string) s
 // the operator may not read.
 func AttachedWith(ctx context.Context, live client.Reader, key ceph.Secret) (names []string, err error) {
 	refs := sets.New[corev1.SecretReference]()
-	if _, err := Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
+	_, err = Find(ctx, live, func(pv *corev1.PersistentVolume) bool {
 		if _, ok := Of(pv); ok && pv.Spec.CSI.NodeStageSecretRef != nil {
 			refs.Insert(*pv.Spec.CSI.NodeStageSecretRef)
 		}
 		return false
-	}); err != nil {
+	})
+	if err != nil {
 		return nil, err
 	}
+
 	for ref := range refs {
 		var secret corev1.Secret
-		if _, err := kube.Get(ctx, live, kit.Key{Namespace: ref.Namespace, Name: ref.Name}, &secret); err != nil && !apierrors.IsForbidden(err) {
+		_, err := kube.Get(ctx, live, kit.Key{Namespace: ref.Namespace, Name: ref.Name}, &secret)
+		if err != nil && !apierrors.IsForbidden(err) {
 			return nil, err
 		}
+
 		has := func(field string) bool {
 			return key.Equal(ceph.NewSecret(strings.TrimSpace(string(secret.Data[field]))))
 		}
 		if has("userKey") || has("adminKey") {
 			pvs, err := MountedWith(ctx, live, ref)
 			more, attachErr := attached(ctx, live, Key{Secret: ref}, pvs)
-			if err = cmp.Or(err, attachErr); err != nil {
+			err = cmp.Or(err, attachErr)
+			if err != nil {
 				return nil, err
 			}
 			names = append(names, more...)
 		}
 	}
+
 	slices.Sort(names)
 	return names, nil
 }
 
 // sessions returns the addresses of all clients by entity.
 func sessions(ctx context.Context, mons cephmon.Client) (map[string][]string, error) {
-	q, err := mons.QuorumStatus(ctx)
+	// The sessions are complete only if all mons are in the quorum, and the clients have had time to reconnect.
+	quorum, err := mons.QuorumStatus(ctx)
 	switch {
 	case err != nil:
 		return nil, err
-	case len(q.Absent()) > 0:
-		return nil, fmt.Errorf("%s is out of quorum", q.Absent()[0])
-	case q.Age < reconnectSeconds:
+	case len(quorum.Absent()) > 0:
+		return nil, fmt.Errorf("%s is out of quorum", quorum.Absent()[0])
+	case quorum.Age < reconnectSeconds:
 		return nil, errors.New("clients may be reconnecting after a mon election")
 	}
+
 	clients := map[string][]string{}
-	for _, name := range q.Names {
+	for _, name := range quorum.Names {
 		list, err := mons.Sessions(ctx, name)
 		if err != nil {
 			return nil, err
 		}
-		for _, s := range list {
-			clients[s.Entity] = append(clients[s.Entity], strings.TrimSuffix(s.Addr.Addr, ":0"))
+		for _, session := range list {
+			clients[session.Entity] = append(clients[session.Entity], strings.TrimSuffix(session.Addr.Addr, ":0"))
 		}
 	}
 	return clients, nil
 }
 
 // attached names those of pvs, the result of MountedWith, that were attached before the key was replaced.
-func attached(ctx context.Context, live client.Reader, k Key, pvs []string) (names []string, err error) {
+func attached(ctx context.Context, live client.Reader, key Key, pvs []string) (names []string, err error) {
 	if len(pvs) == 0 {
 		return nil, nil
 	}
-	err = kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
-		pv := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
+
+	err = kube.Each(ctx, live, &storagev1.VolumeAttachmentList{}, func(attachment *storagev1.VolumeAttachment) {
+		pv := ptr.Deref(attachment.Spec.Source.PersistentVolumeName, "")
 		_, usesSecret := slices.BinarySearch(pvs, pv)
-		gotOldKey := k.Replaced.IsZero() || !a.CreationTimestamp.After(k.Replaced)
+		gotOldKey := key.Replaced.IsZero() || !attachment.CreationTimestamp.After(key.Replaced)
 		if usesSecret && gotOldKey {
-			names = append(names, pv+" on "+a.Spec.NodeName)
+			names = append(names, pv+" on "+attachment.Spec.NodeName)
 		}
 	})
 	if err != nil {

@@ -21,13 +21,14 @@ var retentionPattern = regexp.MustCompile(`^([1-9][0-9]{0,4})([smhd])$`)
 
 // ParseRetention parses the value of names.KeepDeletedAnnotation or names.RetentionLabel.
 func ParseRetention(text string) (time.Duration, error) {
-	m := retentionPattern.FindStringSubmatch(text)
-	if m == nil {
+	match := retentionPattern.FindStringSubmatch(text)
+	if match == nil {
 		return 0, fmt.Errorf("%.20q is not a number from 1 to 99999 with one of the units s, m, h and d", text)
 	}
-	n, err := strconv.Atoi(m[1])
+
+	count, err := strconv.Atoi(match[1])
 	units := map[string]time.Duration{"s": time.Second, "m": time.Minute, "h": time.Hour, "d": 24 * time.Hour}
-	return time.Duration(n) * units[m[2]], err
+	return time.Duration(count) * units[match[2]], err
 }
 
 // Temporary reports whether a volume has the policy Retain only because the operator set it when the PVC in its claimRef
@@ -48,6 +49,7 @@ func SharedWith(pv *corev1.PersistentVolume, all []corev1.PersistentVolume) stri
 	if len(handle) < uuidLength {
 		return ""
 	}
+
 	uuid := handle[len(handle)-uuidLength:]
 	for i := range all {
 		csi := all[i].Spec.CSI
@@ -86,6 +88,7 @@ func Expiry(pv *corev1.PersistentVolume) (time.Time, bool) {
 	if err != nil {
 		return time.Time{}, false
 	}
+
 	undeleting := pv.Annotations[names.UndeletingAnnotation] != ""
 	return at, Temporary(pv) && Deleted(pv) && !undeleting
 }
