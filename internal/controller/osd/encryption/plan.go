@@ -44,17 +44,20 @@ var bySeverity = []string{
 	reasonRejected, reasonNotFound, reasonChanged, reasonUnavailable, reasonSecret, reasonRefused, reasonRotation, reasonCheck, reasonExpiring, reasonTesting,
 }
 
-// lostKeyHint puts the way that keeps all data first. A replacement needs room, because the OSD cannot be stopped and started again.
-const lostKeyHint = "do not restart these OSDs or their nodes; restore the keys from a backup that is older than their loss, " +
-	"or add as many OSDs and then replace these while they run"
+// keyRecoveryHint returns the advice for running OSDs that could not start again. restore says how to get their keys back,
+// and comes first because it keeps all data. A replacement needs room, because the OSD cannot be stopped and started again.
+func keyRecoveryHint(restore string) string {
+	return "do not restart these OSDs or their nodes; " + restore + ", or add as many OSDs and then replace these while they run"
+}
+
+var lostKeyHint = keyRecoveryHint("restore the keys from a backup that is older than their loss")
 
 var hints = map[string]string{
 	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
 	reasonNotFound:    lostKeyHint,
 	reasonChanged: "do not overwrite it: it is accepted if it opens the volumes of its running OSD; to accept it untested, " +
 		"remove the annotation " + names.KeyFingerprintAnnotation + " from its Secret",
-	reasonRejected: "do not restart these OSDs or their nodes; save the stored key and put in the one from a newer backup, " +
-		"or add as many OSDs and then replace these while they run; see " + names.DocsURL + "guides/osd-encryption.md",
+	reasonRejected: keyRecoveryHint("save the stored key and put in the one from a newer backup") + "; see " + names.DocsURL + "guides/osd-encryption.md",
 	reasonRefused: "the previous settings stay in use; revert the change, or copy the keys and let the operator and the OSDs read them; " +
 		"see " + names.DocsURL + "guides/osd-encryption.md",
 	reasonExpiring: "renew it, or put a new one in its Secret; no encrypted OSD can start without it",
