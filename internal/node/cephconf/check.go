@@ -24,14 +24,18 @@ var (
 // options or values. The error never quotes the file, which may hold passwords.
 func Check(conf string) error {
 	conf = strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(conf)
+
 	var inSection, loneOption bool
 	number := 1
 	for _, match := range logicalLine.FindAllStringSubmatch(conf, -1) {
+		// An escaped character has no meaning in the grammar, so any letter can stand for it.
 		raw := escaped.ReplaceAllString(match[1], "x")
 		line := strings.ReplaceAll(raw, "\\\n", "")
-		if hasComment := match[2] != ""; hasComment {
+		hasComment := match[2] != ""
+		if hasComment {
 			line = strings.TrimRight(line, " \t")
 		}
+
 		switch {
 		case strings.Trim(line, " \t") == "":
 			if line != "" && !inSection && !loneOption {
@@ -48,7 +52,9 @@ func Check(conf string) error {
 		case !inSection:
 			return fmt.Errorf("line %d precedes the first [section]", number)
 		}
-		if unterminated := match[3] == ""; unterminated && line != "" {
+
+		unterminated := match[3] == ""
+		if unterminated && line != "" {
 			return ErrNoFinalNewline
 		}
 		number += strings.Count(match[0], "\n")
