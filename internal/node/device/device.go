@@ -154,16 +154,16 @@ type Device struct {
 }
 
 // ByID returns the most readable /dev/disk/by-id link, or "". It prefers model and serial to a WWN.
-// It passes over the links that one of the others has too, because such a link may lead to either device. With udev 252,
+// It skips the links that one of the others has too, because such a link may lead to either device. With udev 252,
 // all namespaces of an NVMe controller share one.
 func (d Device) ByID(others ...Device) string {
 	best := ""
-	for _, l := range d.Links {
-		if !strings.HasPrefix(l, "/dev/disk/by-id/") || d.SharesLink(l, others) {
+	for _, link := range d.Links {
+		if !strings.HasPrefix(link, "/dev/disk/by-id/") || d.SharesLink(link, others) {
 			continue
 		}
-		if best == "" || (!isOpaque(l) && isOpaque(best)) {
-			best = l
+		if best == "" || (!isOpaque(link) && isOpaque(best)) {
+			best = link
 		}
 	}
 	return best
@@ -198,6 +198,7 @@ func (d Device) Matches(ref string) bool {
 	if ref == "" {
 		return false
 	}
+
 	if !strings.HasPrefix(ref, "/") {
 		ref = "/dev/" + ref
 	}
@@ -226,8 +227,8 @@ func Tree(d Device, all []Device) []Device {
 func FindPartition(devices []Device, uuid string) int {
 	link := "/dev/disk/by-partuuid/" + strings.ToLower(uuid)
 	found := -1
-	for i, d := range devices {
-		if uuid == "" || d.Type != Partition || !d.HasNode || !slices.Contains(d.Links, link) {
+	for i, dev := range devices {
+		if uuid == "" || dev.Type != Partition || !dev.HasNode || !slices.Contains(dev.Links, link) {
 			continue
 		}
 		if found >= 0 {

@@ -36,14 +36,15 @@ type lsblkDevice struct {
 type flexUint uint64
 
 func (u *flexUint) UnmarshalJSON(b []byte) error {
-	s := strings.Trim(string(b), `"`)
-	if s == "null" || s == "" {
+	text := strings.Trim(string(b), `"`)
+	if text == "null" || text == "" {
 		*u = 0
 		return nil
 	}
-	n, err := strconv.ParseUint(s, 10, 64)
+
+	n, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return fmt.Errorf("size %q is not a number of bytes (was lsblk run with --bytes?)", s)
+		return fmt.Errorf("size %q is not a number of bytes (was lsblk run with --bytes?)", text)
 	}
 	*u = flexUint(n)
 	return nil
@@ -53,13 +54,13 @@ func (u *flexUint) UnmarshalJSON(b []byte) error {
 type flexBool bool
 
 func (f *flexBool) UnmarshalJSON(b []byte) error {
-	switch s := strings.Trim(string(b), `"`); s {
+	switch text := strings.Trim(string(b), `"`); text {
 	case "true", "1":
 		*f = true
 	case "false", "0", "null", "":
 		*f = false
 	default:
-		return fmt.Errorf("%q is neither true nor false", s)
+		return fmt.Errorf("%q is neither true nor false", text)
 	}
 	return nil
 }
@@ -73,39 +74,44 @@ func ParseLsblk(out []byte) ([]Device, error) {
 	if err := json.Unmarshal(out, &doc); err != nil {
 		return nil, fmt.Errorf("reading lsblk's JSON: %w", err)
 	}
+
+	// lsblk prints a tree, in which a device appears once below each of its parents.
 	byName := map[string]*Device{}
 	var walk func(list []lsblkDevice, parent string)
 	walk = func(list []lsblkDevice, parent string) {
-		for _, l := range list {
-			d := byName[l.KName]
-			if d == nil {
-				d = l.device()
-				byName[l.KName] = d
+		for _, entry := range list {
+			dev := byName[entry.KName]
+			if dev == nil {
+				dev = entry.device()
+				byName[entry.KName] = dev
 			}
-			if parent != "" && !slices.Contains(d.Parents, parent) {
-				d.Parents = append(d.Parents, parent)
+
+			if parent != "" && !slices.Contains(dev.Parents, parent) {
+				dev.Parents = append(dev.Parents, parent)
 			}
-			for _, c := range l.Children {
-				if !slices.Contains(d.Children, c.KName) {
-					d.Children = append(d.Children, c.KName)
+			for _, child := range entry.Children {
+				if !slices.Contains(dev.Children, child.KName) {
+					dev.Children = append(dev.Children, child.KName)
 				}
 			}
-			walk(l.Children, l.KName)
+
+			walk(entry.Children, entry.KName)
 		}
 	}
 	walk(doc.BlockDevices, "")
+
 	devices := make([]Device, 0, len(byName))
-	for _, d := range byName {
-		slices.Sort(d.Parents)
-		slices.Sort(d.Children)
-		devices = append(devices, *d)
+	for _, dev := range byName {
+		slices.Sort(dev.Parents)
+		slices.Sort(dev.Children)
+		devices = append(devices, *dev)
 	}
 	slices.SortFunc(devices, func(a, b Device) int { return strings.Compare(a.Name, b.Name) })
 	return devices, nil
 }
 
 func (l lsblkDevice) device() *Device {
-	d := &Device{
+	dev := &Device{
 		Name: l.KName, Path: l.Path, Type: Type(l.Type), Size: uint64(l.Size),
 		ReadOnly: bool(l.RO), Rotational: bool(l.Rota), HasNode: true,
 		FSType: l.FSType, PartTable: l.PTType,
@@ -113,34 +119,37 @@ func (l lsblkDevice) device() *Device {
 		Model: strings.TrimSpace(l.Model), Vendor: strings.TrimSpace(l.Vendor),
 		MajMin: strings.TrimSpace(l.MajMin),
 	}
-	if d.Path == "" {
-		d.Path = "/dev/" + d.Name
+
+	if dev.Path == "" {
+		dev.Path = "/dev/" + dev.Name
 	}
-	for _, m := range l.Mounts {
-		if m != nil && *m != "" {
-			d.Mounts = append(d.Mounts, *m)
+	for _, mount := range l.Mounts {
+		if mount != nil && *mount != "" {
+			dev.Mounts = append(dev.Mounts, *mount)
 		}
 	}
-	return d
+	return dev
 }
 
-// ApplyUdev merges a udev database entry (/run/udev/data/b<major>:<minor>) into d. lsblk may miss
+// ApplyUdev merges a udev database entry (/run/udev/data/b<major>:<minor>) into dev. lsblk may miss
 // the serial, slot and links without udev's socket. An empty entry changes nothing.
-func ApplyUdev(d *Device, entry []byte) {
+func ApplyUdev(dev *Device, entry []byte) {
+	// An "S:" line is a link below /dev, and an "E:" line is a property.
 	props := map[string]string{}
 	for line := range strings.Lines(string(entry)) {
 		line = strings.TrimRight(line, "\n")
 		switch {
 		case strings.HasPrefix(line, "S:"):
-			d.Links = append(d.Links, "/dev/"+line[2:])
+			dev.Links = append(dev.Links, "/dev/"+line[2:])
 		case strings.HasPrefix(line, "E:"):
 			if k, v, ok := strings.Cut(line[2:], "="); ok {
 				props[k] = v
 			}
 		}
 	}
-	slices.Sort(d.Links)
-	d.Links = slices.Compact(d.Links)
+	slices.Sort(dev.Links)
+	dev.Links = slices.Compact(dev.Links)
+
 	first := func(old string, keys ...string) string {
 		for _, k := range keys {
 			if props[k] != "" {
@@ -151,14 +160,14 @@ func ApplyUdev(d *Device, entry []byte) {
 	}
 
 	// For a SCSI disk, ID_SERIAL_SHORT is the WWN or QEMU's name of the drive, and not the number on the disk's label.
-	d.Serial = first(d.Serial, "ID_SCSI_SERIAL", "SCSI_IDENT_SERIAL", "ID_SERIAL_SHORT", "ID_SERIAL")
-	d.WWN = first(d.WWN, "ID_WWN_WITH_EXTENSION", "ID_WWN")
-	d.Model = first(d.Model, "ID_MODEL")
-	d.Vendor = first(d.Vendor, "ID_VENDOR")
-	d.Slot = first(d.Slot, "ID_PATH")
-	d.FSType = first(d.FSType, "ID_FS_TYPE")
-	d.PartTable = first(d.PartTable, "ID_PART_TABLE_TYPE")
-	d.Probed = strings.TrimSpace(props["ID_FS_TYPE"] + " " + props["ID_PART_TABLE_TYPE"])
+	dev.Serial = first(dev.Serial, "ID_SCSI_SERIAL", "SCSI_IDENT_SERIAL", "ID_SERIAL_SHORT", "ID_SERIAL")
+	dev.WWN = first(dev.WWN, "ID_WWN_WITH_EXTENSION", "ID_WWN")
+	dev.Model = first(dev.Model, "ID_MODEL")
+	dev.Vendor = first(dev.Vendor, "ID_VENDOR")
+	dev.Slot = first(dev.Slot, "ID_PATH")
+	dev.FSType = first(dev.FSType, "ID_FS_TYPE")
+	dev.PartTable = first(dev.PartTable, "ID_PART_TABLE_TYPE")
+	dev.Probed = strings.TrimSpace(props["ID_FS_TYPE"] + " " + props["ID_PART_TABLE_TYPE"])
 }
 
 // Found is an OSD's data, DB or WAL device, as identified by its label or LV tags.
@@ -196,15 +205,16 @@ func Merge(devices []Device, found []Found) []Device {
 	for i := range merged {
 		merged[i].OSDs = slices.Clone(merged[i].OSDs)
 	}
-	for _, f := range found {
-		for _, ref := range append([]string{f.Path}, f.Devices...) {
+
+	for _, part := range found {
+		for _, ref := range append([]string{part.Path}, part.Devices...) {
 			i := Find(merged, ref)
 			if i < 0 {
-				i = findLV(merged, f)
+				i = findLV(merged, part)
 			}
-			if i >= 0 && !slices.Contains(merged[i].OSDs, f.OSD) {
-				merged[i].OSDs = append(merged[i].OSDs, f.OSD)
-				merged[i].RawLV = merged[i].Type == LVM && f.Mode == "raw"
+			if i >= 0 && !slices.Contains(merged[i].OSDs, part.OSD) {
+				merged[i].OSDs = append(merged[i].OSDs, part.OSD)
+				merged[i].RawLV = merged[i].Type == LVM && part.Mode == "raw"
 			}
 		}
 	}
