@@ -49,38 +49,43 @@ func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var open []Mapping
-	for _, d := range all {
-		if strings.HasPrefix(d.uuid, "LVM-") {
+	for _, dm := range all {
+		if strings.HasPrefix(dm.uuid, "LVM-") {
 			continue
 		}
 		for _, lv := range lvs {
-			if !mapsVolume(d, lv, all) {
+			if !mapsVolume(dm, lv, all) {
 				continue
 			}
-			m := Mapping{Name: d.name, Kernel: d.kernel, Of: lv.VG + "/" + lv.Name}
-			for _, holder := range d.holders {
+
+			mapping := Mapping{Name: dm.name, Kernel: dm.kernel, Of: lv.VG + "/" + lv.Name}
+			for _, holder := range dm.holders {
 				i := slices.IndexFunc(all, func(o dmDevice) bool { return o.kernel == holder })
 				if i >= 0 {
 					holder += " (" + all[i].name + ")"
 				}
-				m.Holders = append(m.Holders, holder)
+				mapping.Holders = append(mapping.Holders, holder)
 			}
-			open = append(open, m)
+			open = append(open, mapping)
 			break
 		}
 	}
 	return open, nil
 }
 
-// mapsVolume reports whether d is stacked on lv.
-func mapsVolume(d dmDevice, lv wire.LV, all []dmDevice) bool {
-	undashedUUID := strings.ReplaceAll(lv.UUID, "-", "")
-	if lv.UUID != "" && (d.name == lv.UUID || strings.HasSuffix(d.uuid, "-"+lv.UUID)) {
+// mapsVolume reports whether dm is stacked on lv.
+func mapsVolume(dm dmDevice, lv wire.LV, all []dmDevice) bool {
+	// ceph-volume names a mapping after the uuid of its LV. That identifies the mapping even if the LV is gone.
+	if lv.UUID != "" && (dm.name == lv.UUID || strings.HasSuffix(dm.uuid, "-"+lv.UUID)) {
 		return true
 	}
+
+	// In the uuid of its device mapper device, an LV's uuid has no dashes.
+	undashedUUID := strings.ReplaceAll(lv.UUID, "-", "")
 	for _, below := range all {
-		if !slices.Contains(d.slaves, below.kernel) {
+		if !slices.Contains(dm.slaves, below.kernel) {
 			continue
 		}
 		if undashedUUID != "" && strings.HasPrefix(below.uuid, "LVM-") && strings.HasSuffix(below.uuid, undashedUUID) {
@@ -101,34 +106,37 @@ func (h Host) listDMDevices() ([]dmDevice, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing the open mappings: %w", err)
 	}
+
 	var all []dmDevice
-	for _, e := range entries {
-		if !strings.HasPrefix(e.Name(), "dm-") {
+	for _, entry := range entries {
+		if !strings.HasPrefix(entry.Name(), "dm-") {
 			continue
 		}
-		d, err := readDMDevice(filepath.Join(dir, e.Name()))
+
+		dm, err := readDMDevice(filepath.Join(dir, entry.Name()))
 		if err != nil {
-			if _, statErr := os.Stat(filepath.Join(dir, e.Name())); errors.Is(statErr, fs.ErrNotExist) {
+			if _, statErr := os.Stat(filepath.Join(dir, entry.Name())); errors.Is(statErr, fs.ErrNotExist) {
 				continue
 			}
 			return nil, fmt.Errorf("listing the open mappings: %w", err)
 		}
-		d.kernel = e.Name()
-		all = append(all, d)
+		dm.kernel = entry.Name()
+		all = append(all, dm)
 	}
 	return all, nil
 }
 
 func readDMDevice(dir string) (dmDevice, error) {
-	var d dmDevice
-	for file, into := range map[string]*string{"dm/name": &d.name, "dm/uuid": &d.uuid} {
+	var dm dmDevice
+	for file, into := range map[string]*string{"dm/name": &dm.name, "dm/uuid": &dm.uuid} {
 		b, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a fixed file of a device that the kernel lists
 		if err != nil {
 			return dmDevice{}, err
 		}
 		*into = strings.TrimSpace(string(b))
 	}
-	for sub, into := range map[string]*[]string{"slaves": &d.slaves, "holders": &d.holders} {
+
+	for sub, into := range map[string]*[]string{"slaves": &dm.slaves, "holders": &dm.holders} {
 		entries, err := os.ReadDir(filepath.Join(dir, sub))
 		if err != nil {
 			return dmDevice{}, err
@@ -137,7 +145,7 @@ func readDMDevice(dir string) (dmDevice, error) {
 			*into = append(*into, e.Name())
 		}
 	}
-	return d, nil
+	return dm, nil
 }
 
 // Close closes the mappings on lvs, verifies that in /sys and returns the names it closed. It is
@@ -147,30 +155,34 @@ func (h Host) Close(ctx context.Context, lvs []wire.LV) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var failures []error
-	for _, m := range open {
-		if len(m.Holders) > 0 {
-			failures = append(failures, fmt.Errorf("%s is used by %s", m.Name, strings.Join(m.Holders, ", ")))
+	for _, mapping := range open {
+		if len(mapping.Holders) > 0 {
+			failures = append(failures, fmt.Errorf("%s is used by %s", mapping.Name, strings.Join(mapping.Holders, ", ")))
 			continue
 		}
-		if _, err := h.Run.Run(ctx, "cryptsetup", "close", m.Name); err != nil {
-			failures = append(failures, fmt.Errorf("%s, which a process or a mount on this node holds open: %w", m.Name, err))
+		if _, err := h.Run.Run(ctx, "cryptsetup", "close", mapping.Name); err != nil {
+			failures = append(failures, fmt.Errorf("%s, which a process or a mount on this node holds open: %w", mapping.Name, err))
 		}
 	}
+
+	// Success is judged by what is still open, not by the failures above, which only explain why.
 	left, err := h.Open(lvs)
 	if err != nil {
 		return nil, errors.Join(append(failures, err)...)
 	}
 	if len(left) > 0 {
 		var names []string
-		for _, m := range left {
-			names = append(names, m.Name+" of "+m.Of)
+		for _, mapping := range left {
+			names = append(names, mapping.Name+" of "+mapping.Of)
 		}
 		return nil, errors.Join(append([]error{fmt.Errorf("closing dm-crypt mappings: still open: %s", strings.Join(names, ", "))}, failures...)...)
 	}
+
 	var closed []string
-	for _, m := range open {
-		closed = append(closed, m.Name)
+	for _, mapping := range open {
+		closed = append(closed, mapping.Name)
 	}
 	return closed, nil
 }

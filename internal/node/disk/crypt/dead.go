@@ -21,13 +21,15 @@ func (h Host) RemoveDead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	orphans := slices.DeleteFunc(all, func(d dmDevice) bool {
-		cephVolume := strings.HasPrefix(d.uuid, "LVM-") && strings.HasPrefix(d.name, "ceph--") && strings.Contains(d.name, "-osd--")
-		return !cephVolume || len(d.holders) > 0 || h.hasDisk(d)
+
+	orphans := slices.DeleteFunc(all, func(dm dmDevice) bool {
+		cephVolume := strings.HasPrefix(dm.uuid, "LVM-") && strings.HasPrefix(dm.name, "ceph--") && strings.Contains(dm.name, "-osd--")
+		return !cephVolume || len(dm.holders) > 0 || h.hasDisk(dm)
 	})
 	if len(orphans) == 0 {
 		return nil
 	}
+
 	// A volume that is being activated has no disk yet either, but LVM lists it.
 	out, err := h.Run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
@@ -37,14 +39,15 @@ func (h Host) RemoveDead(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var errs []error
-	for _, d := range orphans {
-		if slices.ContainsFunc(lvs, func(l volume.LV) bool { return volume.Mangled(l.VG, l.Name) == d.name }) {
+	for _, dm := range orphans {
+		if slices.ContainsFunc(lvs, func(l volume.LV) bool { return volume.Mangled(l.VG, l.Name) == dm.name }) {
 			continue
 		}
 		// The kernel refuses while the mapping is open.
-		if _, err := h.Run.Run(ctx, "dmsetup", "remove", d.name); err != nil {
-			errs = append(errs, fmt.Errorf("removing the mapping %s, whose disk is gone: %w", d.name, err))
+		if _, err := h.Run.Run(ctx, "dmsetup", "remove", dm.name); err != nil {
+			errs = append(errs, fmt.Errorf("removing the mapping %s, whose disk is gone: %w", dm.name, err))
 		}
 	}
 	return errors.Join(errs...)

@@ -50,25 +50,27 @@ func (h Header) For(v Volume, fsid string) bool { return h.FSID == fsid && h.Lab
 // Header returns the LUKS header of a device, or nil if it has none. The offsets are from the LUKS2
 // On-Disk Format Specification, section 2.1.
 func (h Host) Header(path string) (*Header, error) {
-	f, err := os.Open(filepath.Join(h.Root, path)) //nolint:gosec // a volume of this pod
+	file, err := os.Open(filepath.Join(h.Root, path)) //nolint:gosec // a volume of this pod
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }()
-	b := make([]byte, 8192)
-	if _, err := f.ReadAt(b, 0); err != nil {
+	defer func() { _ = file.Close() }()
+
+	block := make([]byte, 8192)
+	if _, err := file.ReadAt(block, 0); err != nil {
 		return nil, err
 	}
-	if !bytes.HasPrefix(b, []byte("LUKS\xba\xbe")) {
+	if !bytes.HasPrefix(block, []byte("LUKS\xba\xbe")) {
 		return nil, nil
 	}
-	text := func(at, size int) string { return unix.ByteSliceToString(b[at : at+size]) }
+
+	text := func(at, size int) string { return unix.ByteSliceToString(block[at : at+size]) }
 	header := &Header{UUID: text(168, 40)}
-	version := b[7] // the low byte of a big-endian uint16
+	version := block[7] // the low byte of a big-endian uint16
 	if version == 2 {
 		header.Label = text(24, 48)
 		header.FSID = strings.TrimPrefix(text(208, 48), "ceph_fsid=")
-		header.Keyless = bytes.HasPrefix(b[4096:], []byte(`{"keyslots":{},`))
+		header.Keyless = bytes.HasPrefix(block[4096:], []byte(`{"keyslots":{},`))
 	}
 	return header, nil
 }
@@ -97,6 +99,7 @@ func (h Host) acceptsKey(ctx context.Context, device, key string, flags ...strin
 	if _, err := os.Stat(h.keyFile(key)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
+
 	const wrongKey = 2 // cryptsetup(8), RETURN CODES
 	err := h.cryptsetup(ctx, append([]string{"open", device, "--test-passphrase", "--key-file", h.keyFile(key)}, flags...)...)
 	if run.Exit(err) == wrongKey {
@@ -117,60 +120,70 @@ func (h Host) findMapping(name string) (*dmDevice, error) {
 	return nil, nil
 }
 
-// mapsAttachedVolume reports whether m is a mapping of the volume as it is attached now.
-func (h Host) mapsAttachedVolume(m *dmDevice, v Volume, header *Header) bool {
-	var st unix.Stat_t
-	if len(m.slaves) != 1 || unix.Stat(filepath.Join(h.Root, v.Path), &st) != nil {
+// mapsAttachedVolume reports whether a mapping belongs to the volume as it is attached now.
+func (h Host) mapsAttachedVolume(mapping *dmDevice, vol Volume, header *Header) bool {
+	var stat unix.Stat_t
+	if len(mapping.slaves) != 1 || unix.Stat(filepath.Join(h.Root, vol.Path), &stat) != nil {
 		return false
 	}
-	number, _ := os.ReadFile(filepath.Join(h.Root, "sys/block", m.kernel, "slaves", m.slaves[0], "dev"))
-	return string(number) == fmt.Sprintf("%d:%d\n", unix.Major(st.Rdev), unix.Minor(st.Rdev)) &&
-		strings.Contains(m.uuid, strings.ReplaceAll(header.UUID, "-", ""))
+
+	// A volume can get another device number when it is attached again, and its old number can pass to another volume. So
+	// both the number and the uuid of the header must match.
+	number, _ := os.ReadFile(filepath.Join(h.Root, "sys/block", mapping.kernel, "slaves", mapping.slaves[0], "dev"))
+	return string(number) == fmt.Sprintf("%d:%d\n", unix.Major(stat.Rdev), unix.Minor(stat.Rdev)) &&
+		strings.Contains(mapping.uuid, strings.ReplaceAll(header.UUID, "-", ""))
 }
 
 // Unlock opens a volume at its full size and returns the path of the plaintext. The key is tested
 // even if the mapping is open, so that a wrong key shows now and not after a power failure.
-func (h Host) Unlock(ctx context.Context, v Volume) (string, error) {
-	if err := h.unlock(ctx, v); err != nil {
-		return "", fmt.Errorf("unlocking PVC %s: %w", v.PVC, err)
+func (h Host) Unlock(ctx context.Context, vol Volume) (string, error) {
+	if err := h.unlock(ctx, vol); err != nil {
+		return "", fmt.Errorf("unlocking PVC %s: %w", vol.PVC, err)
 	}
+
 	// The host's udev may still replace the node in /dev/mapper, and its owner with it.
-	m, err := h.findMapping(v.Mapping())
-	if m != nil && unix.Access(filepath.Join(h.Root, "dev", m.kernel), unix.F_OK) == nil {
-		return "/dev/" + m.kernel, nil
+	mapping, err := h.findMapping(vol.Mapping())
+	if mapping != nil && unix.Access(filepath.Join(h.Root, "dev", mapping.kernel), unix.F_OK) == nil {
+		return "/dev/" + mapping.kernel, nil
 	}
-	return "/dev/mapper/" + v.Mapping(), err
+	return "/dev/mapper/" + vol.Mapping(), err
 }
 
-func (h Host) unlock(ctx context.Context, v Volume) error {
-	lease, err := h.lease(v.Mapping())
+func (h Host) unlock(ctx context.Context, vol Volume) error {
+	lease, err := h.lease(vol.Mapping())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = lease.Close() }()
-	header, err := h.Header(v.Path)
+
+	header, err := h.Header(vol.Path)
 	if err != nil {
 		return err
 	}
 	if header == nil {
 		return errors.New("it has no LUKS header")
 	}
-	device := filepath.Join(h.Root, v.Path)
+
+	device := filepath.Join(h.Root, vol.Path)
 	key, err := h.acceptedKey(ctx, device)
 	if err != nil {
 		return err
 	}
-	m, err := h.findMapping(v.Mapping())
+
+	// A mapping that is open already only has to follow the volume, which may have grown.
+	mapping, err := h.findMapping(vol.Mapping())
 	if err != nil {
 		return err
 	}
-	if m != nil && h.mapsAttachedVolume(m, v, header) {
-		return h.cryptsetup(ctx, "resize", m.name, "--key-file", key)
+	if mapping != nil && h.mapsAttachedVolume(mapping, vol, header) {
+		return h.cryptsetup(ctx, "resize", mapping.name, "--key-file", key)
 	}
-	if err := h.Lock(ctx, v.Mapping()); err != nil { // left from an earlier attachment
+
+	// Any other mapping of this name is left from an earlier attachment.
+	if err := h.Lock(ctx, vol.Mapping()); err != nil {
 		return err
 	}
-	return h.cryptsetup(ctx, "open", device, v.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
+	return h.cryptsetup(ctx, "open", device, vol.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
 }
 
 // acceptedKey returns the file of the first key that opens the device. It also tries the keys of later
@@ -180,8 +193,10 @@ func (h Host) acceptedKey(ctx context.Context, device string) (file string, err 
 	if err != nil {
 		return "", err
 	}
+
 	for _, key := range append([]string{wire.CurrentKey, wire.NextKey}, later...) {
-		if ok, err := h.acceptsKey(ctx, device, key); ok || err != nil {
+		accepted, err := h.acceptsKey(ctx, device, key)
+		if accepted || err != nil {
 			return h.keyFile(key), err
 		}
 	}
@@ -206,14 +221,15 @@ func (h Host) lease(name string) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	f, err := os.Create(filepath.Join(dir, "castellan-"+name)) //nolint:gosec // named after a PVC
+
+	file, err := os.Create(filepath.Join(dir, "castellan-"+name)) //nolint:gosec // named after a PVC
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_SH); err != nil {
-		return nil, errors.Join(err, f.Close())
+	if err := unix.Flock(int(file.Fd()), unix.LOCK_SH); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
-	return f, nil
+	return file, nil
 }
 
 // LockWhenDone closes mappings when ctx ends, so that their volumes can be detached. It leaves those that
@@ -221,17 +237,20 @@ func (h Host) lease(name string) (*os.File, error) {
 func (h Host) LockWhenDone(ctx context.Context, names []string) error {
 	leases := map[string]*os.File{}
 	for _, name := range names {
-		f, err := h.lease(name)
+		lease, err := h.lease(name)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }()
-		leases[name] = f
+		defer func() { _ = lease.Close() }()
+		leases[name] = lease
 	}
+
 	<-ctx.Done()
+
+	// The exclusive lock is granted only if no other pod holds a lease on the mapping.
 	var errs []error
-	for name, f := range leases {
-		if unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
+	for name, lease := range leases {
+		if unix.Flock(int(lease.Fd()), unix.LOCK_EX|unix.LOCK_NB) == nil {
 			errs = append(errs, h.Lock(context.WithoutCancel(ctx), name))
 		}
 	}

@@ -28,31 +28,33 @@ func (h Host) Check(ctx context.Context, fingerprint string, names []string) err
 	if wire.Fingerprint(string(current)) != fingerprint {
 		return errors.New("the stored key is not the one that this check is for")
 	}
+
 	for _, name := range names {
 		device, err := h.deviceUnder(name)
 		if err != nil {
 			return err
 		}
-		ok, err := h.acceptsKey(ctx, device, wire.CurrentKey)
+		accepted, err := h.acceptsKey(ctx, device, wire.CurrentKey)
 		if err != nil {
 			return err
 		}
-		if !ok {
+		if !accepted {
 			return fmt.Errorf("%s: %w", name, ErrWrongKey)
 		}
 	}
 	return nil
 }
 
+// deviceUnder returns the path of the encrypted device below an open mapping.
 func (h Host) deviceUnder(name string) (string, error) {
-	m, err := h.findMapping(name)
+	mapping, err := h.findMapping(name)
 	if err != nil {
 		return "", err
 	}
-	if m == nil || len(m.slaves) != 1 {
+	if mapping == nil || len(mapping.slaves) != 1 {
 		return "", fmt.Errorf("%s is not open on this node", name)
 	}
-	return filepath.Join(h.Root, "dev", m.slaves[0]), nil
+	return filepath.Join(h.Root, "dev", mapping.slaves[0]), nil
 }
 
 // Rotate makes the volumes under open mappings accept the next key, which must have the given
@@ -67,6 +69,8 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 	if wire.Fingerprint(string(next)) != fingerprint {
 		return errors.New("the next key is not the one that this rotation is for")
 	}
+
+	// Every volume must accept the next key before any key slot is removed.
 	var devices []string
 	for _, name := range names {
 		device, err := h.deviceUnder(name)
@@ -78,6 +82,7 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 		}
 		devices = append(devices, device)
 	}
+
 	if bytes.Equal(current, next) {
 		return nil // the operator has already made it the current key
 	}
@@ -92,6 +97,7 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 	return nil
 }
 
+// addNextKey adds a key slot for the next key, unless there is one, and verifies that the key opens the device.
 func (h Host) addNextKey(ctx context.Context, device string) error {
 	accepted, err := h.acceptsKey(ctx, device, wire.NextKey)
 	if err != nil {
@@ -100,10 +106,12 @@ func (h Host) addNextKey(ctx context.Context, device string) error {
 	if accepted {
 		return nil // an earlier run has added it
 	}
+
 	add := []string{"luksAddKey", device, h.keyFile(wire.NextKey), "--batch-mode", "--key-file", h.keyFile(wire.CurrentKey)}
 	if err := h.cryptsetup(ctx, append(add, cheapKDF...)...); err != nil {
 		return err
 	}
+
 	accepted, err = h.acceptsKey(ctx, device, wire.NextKey)
 	if err != nil {
 		return err
@@ -144,19 +152,21 @@ func (m metadata) isRetired(slot string) bool {
 // rotation marked. A marked slot is kept if it holds the current or next key, as it may after a restore. The
 // current key can be in two slots after an interrupted rotation by Rook.
 func (h Host) retireKeySlots(ctx context.Context, device string) error {
-	m, err := h.readMetadata(ctx, device)
+	header, err := h.readMetadata(ctx, device)
 	if err != nil {
 		return err
 	}
-	for _, slot := range slices.Sorted(maps.Keys(m.Keyslots)) {
-		current, err := h.acceptsKey(ctx, device, wire.CurrentKey, "--key-slot", slot)
+
+	for _, slot := range slices.Sorted(maps.Keys(header.Keyslots)) {
+		holdsCurrentKey, err := h.acceptsKey(ctx, device, wire.CurrentKey, "--key-slot", slot)
 		if err != nil {
 			return err
 		}
+
 		switch {
-		case current && !m.isRetired(slot):
+		case holdsCurrentKey && !header.isRetired(slot):
 			err = h.markRetired(ctx, device, slot)
-		case !current && m.isRetired(slot):
+		case !holdsCurrentKey && header.isRetired(slot):
 			err = h.removeUnlessNext(ctx, device, slot)
 		}
 		if err != nil {
@@ -167,16 +177,18 @@ func (h Host) retireKeySlots(ctx context.Context, device string) error {
 }
 
 func (h Host) markRetired(ctx context.Context, device, slot string) error {
-	f, err := os.CreateTemp("", "token")
+	file, err := os.CreateTemp("", "token")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = fmt.Fprintf(f, `{"type":%q,"keyslots":[%q]}`, retiredToken, slot)
-	if err := errors.Join(err, f.Close()); err != nil {
+	defer func() { _ = os.Remove(file.Name()) }()
+
+	_, err = fmt.Fprintf(file, `{"type":%q,"keyslots":[%q]}`, retiredToken, slot)
+	if err := errors.Join(err, file.Close()); err != nil {
 		return err
 	}
-	return h.cryptsetup(ctx, "token", "import", device, "--json-file", f.Name())
+
+	return h.cryptsetup(ctx, "token", "import", device, "--json-file", file.Name())
 }
 
 func (h Host) removeUnlessNext(ctx context.Context, device, slot string) error {
@@ -192,12 +204,13 @@ func (h Host) removeUnlessNext(ctx context.Context, device, slot string) error {
 
 // removeDetachedTokens removes the retiredTokens whose key slots are gone. A header holds only 32 tokens.
 func (h Host) removeDetachedTokens(ctx context.Context, device string) error {
-	m, err := h.readMetadata(ctx, device)
+	header, err := h.readMetadata(ctx, device)
 	if err != nil {
 		return err
 	}
-	for id, t := range m.Tokens {
-		if t.Type != retiredToken || len(t.Keyslots) > 0 {
+
+	for id, token := range header.Tokens {
+		if token.Type != retiredToken || len(token.Keyslots) > 0 {
 			continue
 		}
 		if err := h.cryptsetup(ctx, "token", "remove", device, "--token-id", id); err != nil {

@@ -122,7 +122,8 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	// lvs opens every disk, so it runs only if a local device uses LVM.
 	var lvs []volume.LV
 	if hasLVM && !n.SkipLVM {
-		if lvs, err = n.listLVs(ctx, result, devices); err != nil {
+		lvs, err = n.listLVs(ctx, result, devices)
+		if err != nil {
 			return Result{}, fmt.Errorf("listing OSDs on volumes: %w", err)
 		}
 		result.Found = append(result.Found, volume.Found(lvs)...)
@@ -150,7 +151,8 @@ func (n Node) readLabels(ctx context.Context, result *Result) (unlabelled map[st
 
 		// A device is not read unless it is known to be local, because a read of a network device can hang forever.
 		var err error
-		if dev.Network, err = n.onNetwork(ctx, dev.Name); err != nil {
+		dev.Network, err = n.onNetwork(ctx, dev.Name)
+		if err != nil {
 			result.Unreadable[dev.Name] = err
 			continue
 		}
@@ -284,7 +286,9 @@ func (n Node) addRawOSDsOnLVs(ctx context.Context, result *Result, lvs []volume.
 	for _, dev := range n.readingOrder(result.Devices) {
 		// An LV with children may be one leg of a mirror, or the origin behind a cache. It could show the label of the LV
 		// that is built on it.
-		if dev.Type != device.LVM || dev.Network || !dev.HasNode || len(dev.Children) > 0 || len(dev.Mounts) > 0 || result.Unreadable[dev.Name] != nil {
+		usedOtherwise := len(dev.Children) > 0 || len(dev.Mounts) > 0
+		mustNotRead := dev.Network || !dev.HasNode || result.Unreadable[dev.Name] != nil
+		if dev.Type != device.LVM || usedOtherwise || mustNotRead {
 			continue
 		}
 
@@ -314,16 +318,19 @@ func (n Node) addRawOSDsOnLVs(ctx context.Context, result *Result, lvs []volume.
 }
 
 // foundFrom converts a label to a device.Found. A DB label has no OSD id or fsid.
-func foundFrom(l label.Label, d device.Device) device.Found {
+func foundFrom(osdLabel label.Label, dev device.Device) device.Found {
 	role := device.RoleBlock
-	switch l.Description {
+	switch osdLabel.Description {
 	case "bluefs db":
 		role = device.RoleDB
 	case "bluefs wal":
 		role = device.RoleWAL
 	}
 
-	return device.Found{OSD: device.OSD{ID: l.ID, UUID: l.UUID, FSID: l.FSID, Role: role}, Path: d.Path, Mode: "raw", LabelSize: l.Size, DeviceSize: d.Size}
+	return device.Found{
+		OSD:  device.OSD{ID: osdLabel.ID, UUID: osdLabel.UUID, FSID: osdLabel.FSID, Role: role},
+		Path: dev.Path, Mode: "raw", LabelSize: osdLabel.Size, DeviceSize: dev.Size,
+	}
 }
 
 // listDevices runs lsblk and adds what udev knows.
@@ -350,7 +357,8 @@ func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 		device.ApplyUdev(dev, udevData)
 
 		if dev.Type == device.Disk {
-			if dev.Enclosure, dev.Bay, err = n.bay(dev.Name); err != nil {
+			dev.Enclosure, dev.Bay, err = n.bay(dev.Name)
+			if err != nil {
 				return nil, fmt.Errorf("finding the slot of %s: %w", dev.Name, err)
 			}
 		}

@@ -103,33 +103,40 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 	}
 	device.ApplyUdev(&facts.device, udevData)
 	facts.usb = bytes.Contains(udevData, []byte("E:ID_BUS=usb\n"))
-	if facts.holders, err = n.listHolders(facts.device.Name); err != nil {
+	facts.holders, err = n.listHolders(facts.device.Name)
+	if err != nil {
 		return facts, err
 	}
 
 	// The kernel can mistake a BlueStore label for a partition table. Such a phantom partition looks blank but is a slice of
 	// an OSD, so the first block of a partition's disk is read too.
-	if facts.head, err = n.readHead(ctx, path); err != nil {
+	facts.head, err = n.readHead(ctx, path)
+	if err != nil {
 		return facts, err
 	}
 	if facts.device.Type == device.Partition {
-		if facts.parentHead, err = n.readParentHead(ctx, facts.device.Name); err != nil {
+		facts.parentHead, err = n.readParentHead(ctx, facts.device.Name)
+		if err != nil {
 			return facts, err
 		}
 	}
 
 	// A device without any signature can still be in use: by a process that holds it, by a pod, or through another path.
-	if facts.busy, err = n.isBusy(path); err != nil {
+	facts.busy, err = n.isBusy(path)
+	if err != nil {
 		return facts, err
 	}
-	if facts.usedByPod, err = n.UsedByPod(ctx, facts.device); err != nil {
+	facts.usedByPod, err = n.UsedByPod(ctx, facts.device)
+	if err != nil {
 		return facts, err
 	}
-	if facts.usedPaths, err = n.otherPathsInUse(ctx, facts.device); err != nil {
+	facts.usedPaths, err = n.otherPathsInUse(ctx, facts.device)
+	if err != nil {
 		return facts, err
 	}
 
-	if facts.signatures, err = n.probeSignatures(ctx, path, int64(facts.device.Size)); err != nil {
+	facts.signatures, err = n.probeSignatures(ctx, path, int64(facts.device.Size))
+	if err != nil {
 		return facts, err
 	}
 
@@ -210,14 +217,14 @@ func (n Node) listHolders(name string) ([]string, error) {
 // isBusy reports whether the kernel refuses to open the device exclusively, as it does for a device that is mounted, used for
 // swap, or part of another device. The device is opened read-only, so that closing it does not make udev probe it.
 func (n Node) isBusy(path string) (bool, error) {
-	f, err := os.OpenFile(filepath.Join(n.Root, path), os.O_RDONLY|os.O_EXCL, 0) //nolint:gosec // a device of this node, as lsblk names it
+	file, err := os.OpenFile(filepath.Join(n.Root, path), os.O_RDONLY|os.O_EXCL, 0) //nolint:gosec // a device of this node, as lsblk names it
 	if errors.Is(err, syscall.EBUSY) {
 		return true, nil
 	}
 	if err != nil {
 		return false, fmt.Errorf("opening it exclusively: %w", err)
 	}
-	return false, f.Close()
+	return false, file.Close()
 }
 
 // readParentHead returns the first block of the disk that a partition is on.
@@ -238,14 +245,14 @@ func (n Node) readHead(ctx context.Context, path string) ([]byte, error) {
 // readAt reads length bytes of a device, with a timeout.
 func (n Node) readAt(ctx context.Context, doing, path string, offset, length int64) ([]byte, error) {
 	return WithTimeout(ctx, doing, readTimeout, func() ([]byte, error) {
-		f, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
+		file, err := os.Open(filepath.Join(n.Root, path)) //nolint:gosec // the path is of a device that the kernel lists
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
-		defer func() { _ = f.Close() }()
+		defer func() { _ = file.Close() }()
 
 		data := make([]byte, length)
-		if _, err := io.ReadFull(io.NewSectionReader(f, offset, length), data); err != nil {
+		if _, err := io.ReadFull(io.NewSectionReader(file, offset, length), data); err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
 		return data, nil

@@ -20,22 +20,22 @@ import (
 // come to refer to another disk.
 func (n Node) Hold(ctx context.Context, dev device.Device) (release func(), err error) {
 	doing := "holding " + dev.Path
-	f, err := WithTimeout(ctx, doing, readTimeout, func() (*os.File, error) {
-		f, err := os.Open(filepath.Join(n.Root, dev.Path))
+	file, err := WithTimeout(ctx, doing, readTimeout, func() (*os.File, error) {
+		file, err := os.Open(filepath.Join(n.Root, dev.Path))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
-		if err := n.checkUnchanged(f, dev); err != nil {
-			_ = f.Close()
+		if err := n.checkUnchanged(file, dev); err != nil {
+			_ = file.Close()
 			return nil, fmt.Errorf("%s: %w", doing, err)
 		}
-		return f, nil
-	}, func(f *os.File) { _ = f.Close() })
+		return file, nil
+	}, func(file *os.File) { _ = file.Close() })
 	if err != nil {
 		return nil, err
 	}
 
-	return func() { _ = f.Close() }, nil
+	return func() { _ = file.Close() }, nil
 }
 
 // checkIdentity verifies that the open device is the selected one. The kernel reuses the names of

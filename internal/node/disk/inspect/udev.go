@@ -18,14 +18,14 @@ const (
 )
 
 // Changed triggers a change uevent, which makes udev probe the device again.
-func (n Node) Changed(d device.Device) error {
-	f, err := os.OpenFile(filepath.Join(n.Root, "sys/class/block", d.Name, "uevent"), os.O_WRONLY, 0)
+func (n Node) Changed(dev device.Device) error {
+	uevent, err := os.OpenFile(filepath.Join(n.Root, "sys/class/block", dev.Name, "uevent"), os.O_WRONLY, 0)
 	if err == nil {
-		_, err = f.WriteString("change")
-		err = errors.Join(err, f.Close())
+		_, err = uevent.WriteString("change")
+		err = errors.Join(err, uevent.Close())
 	}
 	if err != nil {
-		return fmt.Errorf("triggering udev for %s: %w", d.Path, err)
+		return fmt.Errorf("triggering udev for %s: %w", dev.Path, err)
 	}
 	return nil
 }

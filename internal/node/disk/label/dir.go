@@ -16,25 +16,27 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	if err != nil {
 		return err
 	}
-	l, meta, err := parse(block)
+	osdLabel, meta, err := parse(block)
 	if err != nil {
 		return err
 	}
-	if err := own(l); err != nil {
+
+	if err := own(osdLabel); err != nil {
 		return err
 	}
 	key := strings.TrimSpace(meta["osd_key"])
-	if !l.Data() || key == "" {
-		return fmt.Errorf("writing the OSD's directory: the label has type %q and no OSD key", l.Description)
+	if !osdLabel.Data() || key == "" {
+		return fmt.Errorf("writing the OSD's directory: the label has type %q and no OSD key", osdLabel.Description)
 	}
+
 	meta["type"] = "bluestore"
-	meta["fsid"] = l.UUID
+	meta["fsid"] = osdLabel.UUID
 	for _, name := range []string{"type", "fsid", "ceph_fsid", "whoami", "ready"} {
 		if err := write(dir, name, strings.TrimSpace(meta[name])); err != nil {
 			return err
 		}
 	}
-	return WriteKeyring(dir, l.ID, key)
+	return WriteKeyring(dir, osdLabel.ID, key)
 }
 
 // WriteKeyring writes the keyring in an OSD's directory.
@@ -44,17 +46,18 @@ func WriteKeyring(dir string, id int, key string) error {
 
 // write replaces a file atomically, without following a symlink at its path.
 func write(dir, name, content string) error {
-	f, err := os.CreateTemp(dir, name+".new-*") // only its owner may read it
+	tmp, err := os.CreateTemp(dir, name+".new-*") // only its owner may read it
 	if err != nil {
 		return fmt.Errorf("writing the OSD's directory: %w", err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.WriteString(content + "\n")
-	if cerr := f.Close(); err == nil {
-		err = cerr
+	defer func() { _ = os.Remove(tmp.Name()) }()
+
+	_, err = tmp.WriteString(content + "\n")
+	if closeErr := tmp.Close(); err == nil {
+		err = closeErr
 	}
 	if err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, name))
+		err = os.Rename(tmp.Name(), filepath.Join(dir, name))
 	}
 	if err != nil {
 		return fmt.Errorf("writing the OSD's directory: %s: %w", name, err)

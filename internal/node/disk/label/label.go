@@ -66,7 +66,8 @@ func parse(block []byte) (Label, map[string]string, error) {
 	if len(block) < textLength || string(block[:len(magic)]) != magic {
 		return Label{}, nil, ErrNone
 	}
-	l := Label{UUID: string(block[len(magic) : len(magic)+uuidLength]), ID: -1}
+
+	parsed := Label{UUID: string(block[len(magic) : len(magic)+uuidLength]), ID: -1}
 	r := reader{b: block[textLength:]}
 	r.u8() // version of the structure
 	r.u8() // oldest version that can read it
@@ -74,30 +75,33 @@ func parse(block []byte) (Label, map[string]string, error) {
 	if r.err == nil && int(size) <= len(r.b) {
 		r.b = r.b[:size]
 	}
+
 	r.take(16) // the uuid again, as bytes
-	l.Size = r.u64()
+	parsed.Size = r.u64()
 	sec := r.u32()
 	nsec := r.u32()
-	l.Made = time.Unix(int64(sec), int64(nsec)).UTC()
-	l.Description = r.str()
+	parsed.Made = time.Unix(int64(sec), int64(nsec)).UTC()
+	parsed.Description = r.str()
+
 	meta := map[string]string{}
 	for n := r.u32(); n > 0 && r.err == nil; n-- {
-		k := r.str()
-		meta[k] = r.str()
+		key := r.str()
+		meta[key] = r.str()
 	}
 	if r.err != nil {
 		return Label{}, nil, fmt.Errorf("reading the BlueStore label: %w", r.err)
 	}
-	l.FSID = meta["ceph_fsid"]
-	l.Ready = strings.TrimSpace(meta["ready"]) == "ready"
+
+	parsed.FSID = meta["ceph_fsid"]
+	parsed.Ready = strings.TrimSpace(meta["ready"]) == "ready"
 	if who, ok := meta["whoami"]; ok {
 		id, err := strconv.Atoi(strings.TrimSpace(who))
 		if err != nil || id < 0 {
 			return Label{}, nil, fmt.Errorf("reading the BlueStore label: whoami is %q", who)
 		}
-		l.ID = id
+		parsed.ID = id
 	}
-	return l, meta, nil
+	return parsed, meta, nil
 }
 
 // LUKS2 header layout (LUKS2 On-Disk Format, 2.1). ceph-volume's raw mode stores the OSD uuid in
@@ -124,11 +128,12 @@ func Owner(block []byte) (string, error) {
 		}
 		return owner, nil
 	}
-	l, err := Parse(block)
+
+	osdLabel, err := Parse(block)
 	if errors.Is(err, ErrNone) {
 		return "", nil
 	}
-	return l.UUID, err
+	return osdLabel.UUID, err
 }
 
 // Read reads the label of an open device.

@@ -89,27 +89,30 @@ func (l LV) TagText() string {
 // with two uuids.
 func Found(lvs []LV) []device.Found {
 	var found []device.Found
-	for _, l := range lvs {
-		role := device.Role(l.Tags["ceph.type"])
+	for _, lv := range lvs {
+		role := device.Role(lv.Tags["ceph.type"])
 		knownRole := role == device.RoleBlock || role == device.RoleDB || role == device.RoleWAL
-		if l.OSD() < 0 || l.OSDUUID() == "" || !knownRole {
+		if lv.OSD() < 0 || lv.OSDUUID() == "" || !knownRole {
 			continue
 		}
+
 		var partitions map[device.Role]string
 		if role == device.RoleBlock {
-			partitions = onPartitions(l.Tags)
+			partitions = onPartitions(lv.Tags)
 		}
-		class := l.Tags["ceph.crush_device_class"]
+		class := lv.Tags["ceph.crush_device_class"]
 		if class == "None" {
 			class = "" // as ceph-volume wrote it until 2022
 		}
+
 		found = append(found, device.Found{
-			OSD:  device.OSD{ID: l.OSD(), UUID: l.OSDUUID(), FSID: l.Tags["ceph.cluster_fsid"], Role: role},
-			Path: l.Path, Mode: "lvm", Encrypted: l.Tags["ceph.encrypted"] == "1", DeviceClass: class,
-			VG: l.VG, LV: l.Name, LVUUID: l.UUID, LVSize: l.Size, Devices: slices.Sorted(slices.Values(l.Devices)),
+			OSD:  device.OSD{ID: lv.OSD(), UUID: lv.OSDUUID(), FSID: lv.Tags["ceph.cluster_fsid"], Role: role},
+			Path: lv.Path, Mode: "lvm", Encrypted: lv.Tags["ceph.encrypted"] == "1", DeviceClass: class,
+			VG: lv.VG, LV: lv.Name, LVUUID: lv.UUID, LVSize: lv.Size, Devices: slices.Sorted(slices.Values(lv.Devices)),
 			Partitions: partitions,
 		})
 	}
+
 	slices.SortFunc(found, func(a, b device.Found) int {
 		return cmp.Or(cmp.Compare(a.ID, b.ID), strings.Compare(a.UUID, b.UUID), strings.Compare(string(a.Role), string(b.Role)), strings.Compare(a.Path, b.Path))
 	})
@@ -119,18 +122,20 @@ func Found(lvs []LV) []device.Found {
 // onPartitions returns the DB and WAL PARTUUIDs in a data volume's tags. LV uuids, which have
 // seven groups, are skipped.
 func onPartitions(tags map[string]string) map[device.Role]string {
-	var out map[device.Role]string
+	var partitions map[device.Role]string
 	for _, role := range []device.Role{device.RoleDB, device.RoleWAL} {
 		uuid := tags["ceph."+string(role)+"_uuid"]
-		if uuid == "" || strings.Count(uuid, "-") == 6 {
+		isLVUUID := strings.Count(uuid, "-") == 6
+		if uuid == "" || isLVUUID {
 			continue
 		}
-		if out == nil {
-			out = map[device.Role]string{}
+
+		if partitions == nil {
+			partitions = map[device.Role]string{}
 		}
-		out[role] = uuid
+		partitions[role] = uuid
 	}
-	return out
+	return partitions
 }
 
 // VG is a volume group.
@@ -151,27 +156,32 @@ func ParseLVs(out []byte) ([]LV, error) {
 	if err := json.Unmarshal(out, &doc); err != nil {
 		return nil, fmt.Errorf("reading lvs: %w", err)
 	}
+
 	var lvs []LV
-	for _, r := range doc.Report {
-		for _, f := range r.LV {
-			l := LV{VG: f["vg_name"], Name: f["lv_name"], UUID: f["lv_uuid"], Path: f["lv_path"]}
-			l.Tags, _ = ParseTags(f["lv_tags"]) // the key is dropped
-			if l.Path == "" {
-				l.Path = "/dev/" + l.VG + "/" + l.Name
+	for _, report := range doc.Report {
+		for _, row := range report.LV {
+			lv := LV{VG: row["vg_name"], Name: row["lv_name"], UUID: row["lv_uuid"], Path: row["lv_path"]}
+			lv.Tags, _ = ParseTags(row["lv_tags"]) // the key is dropped
+			if lv.Path == "" {
+				lv.Path = "/dev/" + lv.VG + "/" + lv.Name
 			}
 			var err error
-			if l.Size, err = number(f["lv_size"]); err != nil {
-				return nil, fmt.Errorf("reading lvs: the size of %s: %w", l.Full(), err)
+			lv.Size, err = parseBytes(row["lv_size"])
+			if err != nil {
+				return nil, fmt.Errorf("reading lvs: the size of %s: %w", lv.Full(), err)
 			}
-			i := slices.IndexFunc(lvs, func(o LV) bool { return o.VG == l.VG && o.Name == l.Name })
+
+			i := slices.IndexFunc(lvs, func(o LV) bool { return o.VG == lv.VG && o.Name == lv.Name })
 			if i < 0 {
 				i = len(lvs)
-				lvs = append(lvs, l)
+				lvs = append(lvs, lv)
 			}
-			for d := range strings.SplitSeq(f["devices"], ",") {
-				d, _, _ = strings.Cut(d, "(")
-				if d != "" && !slices.Contains(lvs[i].Devices, d) {
-					lvs[i].Devices = append(lvs[i].Devices, d)
+
+			// lvs follows each disk with the first extent of the segment, as in /dev/sdb(0).
+			for disk := range strings.SplitSeq(row["devices"], ",") {
+				disk, _, _ = strings.Cut(disk, "(")
+				if disk != "" && !slices.Contains(lvs[i].Devices, disk) {
+					lvs[i].Devices = append(lvs[i].Devices, disk)
 				}
 			}
 		}
@@ -183,21 +193,21 @@ func ParseLVs(out []byte) ([]LV, error) {
 // to compare and report.
 func ParseTags(text string) (tags map[string]string, lockbox string) {
 	tags = map[string]string{}
-	for t := range strings.SplitSeq(strings.TrimSpace(text), ",") {
-		k, v, _ := strings.Cut(t, "=")
-		switch k {
+	for tag := range strings.SplitSeq(strings.TrimSpace(text), ",") {
+		key, value, _ := strings.Cut(tag, "=")
+		switch key {
 		case "":
 			continue
 		case secretTag:
-			lockbox = v
+			lockbox = value
 		default:
-			tags[k] = v
+			tags[key] = value
 		}
 	}
 	return tags, lockbox
 }
 
-func number(s string) (uint64, error) {
+func parseBytes(s string) (uint64, error) {
 	return strconv.ParseUint(strings.TrimSuffix(s, "B"), 10, 64)
 }
 
@@ -211,23 +221,24 @@ func ParseVGs(out []byte) ([]VG, error) {
 	if err := json.Unmarshal(out, &doc); err != nil {
 		return nil, fmt.Errorf("reading vgs: %w", err)
 	}
+
 	var vgs []VG
-	for _, r := range doc.Report {
-		for _, f := range r.VG {
-			i := slices.IndexFunc(vgs, func(v VG) bool { return v.UUID == f["vg_uuid"] })
+	for _, report := range doc.Report {
+		for _, row := range report.VG {
+			i := slices.IndexFunc(vgs, func(vg VG) bool { return vg.UUID == row["vg_uuid"] })
 			if i < 0 {
-				v := VG{Name: f["vg_name"], UUID: f["vg_uuid"]}
-				for key, into := range map[string]*uint64{"vg_size": &v.Size, "vg_free": &v.Free, "vg_extent_size": &v.Extent} {
-					n, err := number(f[key])
+				vg := VG{Name: row["vg_name"], UUID: row["vg_uuid"]}
+				for key, into := range map[string]*uint64{"vg_size": &vg.Size, "vg_free": &vg.Free, "vg_extent_size": &vg.Extent} {
+					n, err := parseBytes(row[key])
 					if err != nil {
-						return nil, fmt.Errorf("reading vgs: %s of %s: %w", key, v.Name, err)
+						return nil, fmt.Errorf("reading vgs: %s of %s: %w", key, vg.Name, err)
 					}
 					*into = n
 				}
 				i = len(vgs)
-				vgs = append(vgs, v)
+				vgs = append(vgs, vg)
 			}
-			vgs[i].PVs = append(vgs[i].PVs, f["pv_name"])
+			vgs[i].PVs = append(vgs[i].PVs, row["pv_name"])
 		}
 	}
 	return vgs, nil
@@ -256,10 +267,10 @@ func FindVG(vgs []VG, name string) *VG {
 // Named derives a deterministic uuid from words. Replacements use it to recognize their own
 // volumes after a crash.
 func Named(words ...string) string {
-	s := sha256.Sum256([]byte(strings.Join(words, "\x00")))
-	s[6] = s[6]&0x0f | 0x80
-	s[8] = s[8]&0x3f | 0x80 // version 8: of a scheme of one's own (RFC 9562)
-	return fmt.Sprintf("%x-%x-%x-%x-%x", s[:4], s[4:6], s[6:8], s[8:10], s[10:16])
+	sum := sha256.Sum256([]byte(strings.Join(words, "\x00")))
+	sum[6] = sum[6]&0x0f | 0x80
+	sum[8] = sum[8]&0x3f | 0x80 // with the line above, a custom uuid of version 8 (RFC 9562)
+	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
 // BlockName returns the name of the data volume that replaces the one of a destroyed OSD.
@@ -269,7 +280,7 @@ func BlockName(fsid, oldUUID string) string { return "osd-block-" + Named("block
 // attempt is a new OSD. The second half encodes the replaced OSD, which distinguishes crash
 // leftovers from OSDs that may hold data.
 func AttemptUUID(random [8]byte, fsid, oldUUID string) string {
-	random[6] = random[6]&0x0f | 0x80 // version 8, as of Named
+	random[6] = random[6]&0x0f | 0x80 // version 8, as in Named
 	head := fmt.Sprintf("%x-%x-%x", random[:4], random[4:6], random[6:])
 	return head + Named("attempt", head, fsid, oldUUID)[len(head):]
 }
@@ -277,8 +288,10 @@ func AttemptUUID(random [8]byte, fsid, oldUUID string) string {
 // IsAttempt reports whether a uuid was made by AttemptUUID for this destroyed OSD.
 func IsAttempt(uuid, fsid, oldUUID string) bool {
 	const head = len("01234567-0123-0123")
-	return fsid != "" && oldUUID != "" && len(uuid) == len("01234567-0123-0123-0123-0123456789ab") &&
-		uuid[head:] == Named("attempt", uuid[:head], fsid, oldUUID)[head:]
+	if fsid == "" || oldUUID == "" || len(uuid) != len("01234567-0123-0123-0123-0123456789ab") {
+		return false
+	}
+	return uuid[head:] == Named("attempt", uuid[:head], fsid, oldUUID)[head:]
 }
 
 // Mangled returns device mapper's name of a volume: dashes double.

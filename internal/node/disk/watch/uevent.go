@@ -14,8 +14,8 @@ const (
 	// kernelGroup is the multicast group of the kernel's own events (linux/netlink.h:
 	// NETLINK_KOBJECT_UEVENT has one group for the kernel, 1).
 	kernelGroup = 1
-	// wake is how often the reader checks for cancellation.
-	wake = 500 * time.Millisecond
+	// wakeInterval is how often the reader checks for cancellation.
+	wakeInterval = 500 * time.Millisecond
 	// eventSize is larger than any event (UEVENT_BUFFER_SIZE is 2048 in the kernel).
 	eventSize = 8 << 10
 )
@@ -28,38 +28,42 @@ func Events(ctx context.Context) (<-chan struct{}, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
-	tv := unix.NsecToTimeval(wake.Nanoseconds())
+
+	timeout := unix.NsecToTimeval(wakeInterval.Nanoseconds())
 	err = unix.Bind(fd, &unix.SockaddrNetlink{Family: unix.AF_NETLINK, Groups: kernelGroup})
 	if err == nil {
-		err = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &tv)
+		err = unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &timeout)
 	}
 	if err != nil {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
-	out := make(chan struct{}, 1)
+
+	events := make(chan struct{}, 1)
 	go func() {
-		defer close(out)
+		defer close(events)
 		defer func() { _ = unix.Close(fd) }()
+
 		buf := make([]byte, eventSize)
 		for ctx.Err() == nil {
-			n, _, err := unix.Recvfrom(fd, buf, 0)
+			length, _, err := unix.Recvfrom(fd, buf, 0)
 			switch {
 			case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
 				continue
 			case err != nil && !errors.Is(err, unix.ENOBUFS):
 				return
-			case err == nil && !aboutDisks(buf[:n]):
+			case err == nil && !aboutDisks(buf[:length]):
 				continue
 			}
+
 			// After ENOBUFS events were lost, so rescan too.
 			select {
-			case out <- struct{}{}:
+			case events <- struct{}{}:
 			default:
 			}
 		}
 	}()
-	return out, nil
+	return events, nil
 }
 
 // aboutDisks reports whether a uevent concerns a block device.

@@ -56,14 +56,16 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 	if err != nil {
 		return "", err
 	}
+
 	for {
 		have, err := h.scan()
 		if err != nil {
 			return "", err
 		}
-		if d := firstDifference(want, have); d != "" {
-			return d, nil
+		if difference := firstDifference(want, have); difference != "" {
+			return difference, nil
 		}
+
 		select {
 		case <-ctx.Done():
 			return "", nil
@@ -81,6 +83,7 @@ func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, 
 	}
 }
 
+// pause waits for the duration, and returns false if ctx ends first.
 func pause(ctx context.Context, d time.Duration) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
@@ -92,6 +95,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// drain discards the pending events, because the next scan covers them.
 func drain(events <-chan struct{}) {
 	for {
 		select {
@@ -108,16 +112,17 @@ func drain(events <-chan struct{}) {
 // parseKnownDisks reads the lines of wire.Known: path, serial (may hold blanks or be empty), size, and any signature.
 func parseKnownDisks(known []string) (map[string]disk, error) {
 	disks := map[string]disk{}
-	for _, k := range known {
-		key, probed, _ := strings.Cut(k, "\t")
+	for _, line := range known {
+		key, probed, _ := strings.Cut(line, "\t")
 		path, rest, ok := strings.Cut(key, " ")
 		i := strings.LastIndexByte(rest, ' ')
 		if !ok || i < 0 {
-			return nil, fmt.Errorf("parsing the known disks: %q is not a path, serial and size", k)
+			return nil, fmt.Errorf("parsing the known disks: %q is not a path, serial and size", line)
 		}
+
 		size, err := strconv.ParseUint(rest[i+1:], 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("parsing the known disks: %q: %w", k, err)
+			return nil, fmt.Errorf("parsing the known disks: %q: %w", line, err)
 		}
 		disks[path] = disk{serial: rest[:i], size: size, probed: probed}
 	}
@@ -127,33 +132,35 @@ func parseKnownDisks(known []string) (map[string]disk, error) {
 // firstDifference describes the first change in path order, for stable messages.
 func firstDifference(want, have map[string]disk) string {
 	var first string
-	note := func(path, text string) {
+	record := func(path, text string) {
 		if first == "" || path < first[:strings.IndexByte(first, ' ')] {
 			first = path + " " + text
 		}
 	}
-	for p, w := range want {
-		h, ok := have[p]
+
+	for path, before := range want {
+		now, ok := have[path]
 		switch {
 		case !ok:
-			note(p, fmt.Sprintf("(serial %s) is gone", w.serial))
-		case h.size != w.size:
-			note(p, fmt.Sprintf("has %d bytes, it had %d", h.size, w.size))
+			record(path, fmt.Sprintf("(serial %s) is gone", before.serial))
+		case now.size != before.size:
+			record(path, fmt.Sprintf("has %d bytes, it had %d", now.size, before.size))
 
 		// A scan that came before udev's record had neither the serial nor the slot. But a scan may also lack a serial that only
 		// sysfs has, and repeating it would not change that.
-		case h.serial != "" && h.serial != w.serial && (w.serial != "" || !h.serialFromSysfs):
-			note(p, fmt.Sprintf("has serial %s, it had %s", h.serial, w.serial))
+		case now.serial != "" && now.serial != before.serial && (before.serial != "" || !now.serialFromSysfs):
+			record(path, fmt.Sprintf("has serial %s, it had %s", now.serial, before.serial))
 
 		// A wipe is noticed this way, and so is a swap for a disk that has the serial number of its slot. A signature that
 		// appears is ignored, because preparing the new disk causes one.
-		case w.probed != "" && h.probed != w.probed:
-			note(p, "no longer holds "+w.probed)
+		case before.probed != "" && now.probed != before.probed:
+			record(path, "no longer holds "+before.probed)
 		}
 	}
-	for p, h := range have {
-		if _, ok := want[p]; !ok {
-			note(p, fmt.Sprintf("(serial %s) is new", h.serial))
+
+	for path, now := range have {
+		if _, ok := want[path]; !ok {
+			record(path, fmt.Sprintf("(serial %s) is new", now.serial))
 		}
 	}
 	return first
@@ -166,17 +173,18 @@ func (h Host) scan() (map[string]disk, error) {
 	if err != nil {
 		return nil, fmt.Errorf("scanning the disks: %w", err)
 	}
+
 	disks := map[string]disk{}
-	for _, e := range entries {
-		if device.NotPluggable(e.Name()) {
+	for _, entry := range entries {
+		if device.NotPluggable(entry.Name()) {
 			continue
 		}
-		d, ok, err := h.readDisk(filepath.Join(dir, e.Name()), e.Name())
+		found, ok, err := h.readDisk(filepath.Join(dir, entry.Name()), entry.Name())
 		if err != nil {
-			return nil, fmt.Errorf("inspecting %s: %w", e.Name(), err)
+			return nil, fmt.Errorf("inspecting %s: %w", entry.Name(), err)
 		}
 		if ok {
-			disks["/dev/"+e.Name()] = d
+			disks["/dev/"+entry.Name()] = found
 		}
 	}
 	return disks, nil
@@ -186,16 +194,17 @@ func (h Host) scan() (map[string]disk, error) {
 // just removed.
 func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	text := map[string]string{}
-	for _, f := range []string{"size", "dev"} {
-		b, err := os.ReadFile(filepath.Join(dir, f)) //nolint:gosec // a fixed file of a device that the kernel lists
+	for _, file := range []string{"size", "dev"} {
+		content, err := os.ReadFile(filepath.Join(dir, file)) //nolint:gosec // a fixed file of a device that the kernel lists
 		if isBeingRemoved(err) {
 			return disk{}, false, nil
 		}
 		if err != nil {
 			return disk{}, false, err
 		}
-		text[f] = strings.TrimSpace(string(b))
+		text[file] = strings.TrimSpace(string(content))
 	}
+
 	sectors, err := strconv.ParseUint(text["size"], 10, 64)
 	if err != nil {
 		return disk{}, false, fmt.Errorf("its size: %w", err)
@@ -203,6 +212,7 @@ func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	if sectors == 0 || !h.hasDeviceNode("/dev/"+name, text["dev"]) {
 		return disk{}, false, nil
 	}
+
 	entry, err := os.ReadFile(filepath.Join(h.Root, "run/udev/data", "b"+text["dev"]))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return disk{}, false, fmt.Errorf("reading udev's data: %w", err)
@@ -228,11 +238,11 @@ func isBeingRemoved(err error) bool {
 // hasDeviceNode reports whether path is the device node with this major:minor. /sys also lists devices not
 // exposed to this node.
 func (h Host) hasDeviceNode(path, number string) bool {
-	var st unix.Stat_t
-	if unix.Stat(filepath.Join(h.Root, path), &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
+	var stat unix.Stat_t
+	if unix.Stat(filepath.Join(h.Root, path), &stat) != nil || stat.Mode&unix.S_IFMT != unix.S_IFBLK {
 		return false
 	}
-	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)) == number
+	return fmt.Sprintf("%d:%d", unix.Major(stat.Rdev), unix.Minor(stat.Rdev)) == number
 }
 
 // readSerial returns the serial in a disk's directory of sysfs, or "".
