@@ -78,13 +78,15 @@ func (e StoreForeign) Error() string {
 	if e.FSID != "" {
 		whose = "a mon of the cluster with fsid " + e.FSID
 	}
-	is := "is new"
+
+	state := "is new"
 	advice := "To get that cluster and its data back, run kubectl castellan restore. Only if it is no longer needed, delete the directory"
 	if e.Joined {
-		is = "has been in the quorum of this cluster"
+		state = "has been in the quorum of this cluster"
 		advice = "Restore the mon's own store, and do not delete the other one while its cluster is needed"
 	}
-	return "mon " + e.ID + " " + is + ", and there is the store of " + whose + " in its place: mon-" + e.ID + " in dataDirHostPath of node " + e.Node +
+
+	return "mon " + e.ID + " " + state + ", and there is the store of " + whose + " in its place: mon-" + e.ID + " in dataDirHostPath of node " + e.Node +
 		", or the mon's volume. Nothing was changed. " + advice
 }
 
@@ -94,9 +96,9 @@ func (StoreForeign) ExitCode() int { return ExitStoreForeign }
 // OtherKey reports whether the stored and given keyrings have different mon keys. The stored one
 // may be an older key of this cluster.
 func OtherKey(stored, given string) bool {
-	a := cephconf.Keys(stored)["mon."]
-	b := cephconf.Keys(given)["mon."]
-	return a != "" && b != "" && a != b
+	storedKey := cephconf.Keys(stored)["mon."]
+	givenKey := cephconf.Keys(given)["mon."]
+	return storedKey != "" && givenKey != "" && storedKey != givenKey
 }
 
 // Foreign reports whether a store with a different key belongs to another cluster. fsid is the
@@ -138,10 +140,12 @@ func InitialMons(id, members, hosts string, joined []string) []Mon {
 	if len(names) != len(addrs) || !slices.Contains(names, id) {
 		return nil
 	}
+
 	first := 0
 	if joined != nil && len(joined) == 0 {
 		first, _ = endpoints.Index(names[0]) // an invalid name is refused below
 	}
+
 	var mons []Mon
 	for i, name := range names {
 		if name != endpoints.ID(first+i) || !monhost.Vector(addrs[i]) {
@@ -167,17 +171,18 @@ func Args(fsid string, mons []Mon, path string) []string {
 // resulting monmap would trigger a second one.
 func Last(id string, mons []Mon) (others []netip.AddrPort, last bool) {
 	var own netip.AddrPort
-	for _, m := range mons {
-		addrs, err := monhost.Addrs(m.Addrs)
+	for _, mon := range mons {
+		addrs, err := monhost.Addrs(mon.Addrs)
 		if err != nil || addrs[0].Proto != monhost.V2 {
 			return nil, false
 		}
-		if addr := addrs[0].AddrPort; m.Name == id {
+		if addr := addrs[0].AddrPort; mon.Name == id {
 			own = addr
 		} else {
 			others = append(others, addr)
 		}
 	}
-	wins := own.IsValid() && !slices.ContainsFunc(others, func(o netip.AddrPort) bool { return o.Compare(own) < 0 })
-	return others, wins && len(others) > 0
+
+	isLowest := own.IsValid() && !slices.ContainsFunc(others, func(o netip.AddrPort) bool { return o.Compare(own) < 0 })
+	return others, isLowest && len(others) > 0
 }

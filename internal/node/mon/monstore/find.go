@@ -44,11 +44,13 @@ func dataDir(root, id string) string { return filepath.Join(root, "mon-"+id, "da
 // does not.
 func storeIDs(root string) (ids []string, _ error) {
 	entries, err := os.ReadDir(root)
-	for _, e := range entries {
-		id, isMon := strings.CutPrefix(e.Name(), "mon-")
-		if _, invalid := endpoints.Index(id); !isMon || invalid != nil || !e.IsDir() {
+	for _, entry := range entries {
+		id, isMon := strings.CutPrefix(entry.Name(), "mon-")
+		_, idErr := endpoints.Index(id)
+		if !isMon || idErr != nil || !entry.IsDir() {
 			continue
 		}
+
 		files, err := os.ReadDir(filepath.Join(dataDir(root, id), storeDB))
 		unreadable := err != nil && !errors.Is(err, fs.ErrNotExist)
 		if len(files) > 0 || unreadable {
@@ -105,7 +107,8 @@ func searchFile(r io.Reader) string {
 func searchBytes(data []byte) string {
 	for {
 		var found bool
-		if _, data, found = bytes.Cut(data, []byte(keyEnd)); !found {
+		_, data, found = bytes.Cut(data, []byte(keyEnd))
+		if !found {
 			return ""
 		}
 

@@ -28,6 +28,7 @@ func (m Mon) SetRanks(ctx context.Context) error {
 		return err
 	}
 	defer unlock()
+
 	tmp, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
 		return err
@@ -35,6 +36,7 @@ func (m Mon) SetRanks(ctx context.Context) error {
 	defer func() { _ = os.RemoveAll(tmp) }()
 	fsmap := filepath.Join(tmp, "fsmap")
 	version := filepath.Join(tmp, "version")
+
 	if _, err := m.Run(ctx, "ceph-monstore-tool", m.Dir, "get", "mdsmap", "--", "--out", fsmap); err != nil {
 		return err
 	}
@@ -42,6 +44,7 @@ func (m Mon) SetRanks(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	// The epoch is the time in seconds. It counts from 2020, because an MDS treats the epoch as an int32.
 	const since = 1_600_000_000
 	minEpoch := uint32(max(m.Stamp/1000-since, 0))
@@ -49,6 +52,8 @@ func (m Mon) SetRanks(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("changing the map of the filesystems: %w", err)
 	}
+
+	// The map is stored under its epoch, and becomes the first and the last version of the service.
 	if err := errors.Join(os.WriteFile(fsmap, changed, 0o600), os.WriteFile(version, le.AppendUint64(nil, uint64(epoch)), 0o600)); err != nil {
 		return err
 	}
@@ -108,68 +113,77 @@ func addToLength(length []byte, by int) { le.PutUint32(length, uint32(int(le.Uin
 // withRanks returns an encoded FSMap with other ranks, and its epoch, which is at least minEpoch. Later
 // releases only append to the structs, unless they raise the compatible version.
 func withRanks(fsmap []byte, ranks map[int64]wire.Ranks, minEpoch uint32) (_ []byte, epoch uint32, _ error) {
-	d := &decoder{data: bytes.Clone(fsmap)}
-	start := d.take(headerSize)
-	stored := d.take(4)
+	dec := &decoder{data: bytes.Clone(fsmap)}
+	start := dec.take(headerSize)
+	stored := dec.take(4)
 	epoch = max(le.Uint32(stored), minEpoch)
 	le.PutUint32(stored, epoch)
-	d.take(8 + 4) // the next and the default filesystem
-	d.skipCompat()
-	d.take(1) // enable_multiple
-	count := d.readUint32()
+	dec.take(8 + 4) // the next and the default filesystem
+	dec.skipCompat()
+	dec.take(1) // enable_multiple
+
+	count := dec.readUint32()
 	found := 0
-	out := bytes.Clone(d.data[:d.at])
-	for ; count > 0 && !d.truncated; count-- {
-		head := d.take(headerSize)
-		fs := &decoder{data: d.take(int(le.Uint32(head[lengthOffset:])))}
+	out := bytes.Clone(dec.data[:dec.at])
+	for ; count > 0 && !dec.truncated; count-- {
+		head := dec.take(headerSize)
+		fs := &decoder{data: dec.take(int(le.Uint32(head[lengthOffset:])))}
 		id := fs.take(4)
 		length := fs.take(4)
 		mdsmap := fs.take(int(le.Uint32(length)))
-		if r, ok := ranks[int64(le.Uint32(id))]; ok && !fs.truncated && head[compatOffset] == filesystemCompat {
-			changed, err := mdsMapWithRanks(mdsmap, r)
+
+		if wanted, ok := ranks[int64(le.Uint32(id))]; ok && !fs.truncated && head[compatOffset] == filesystemCompat {
+			changed, err := mdsMapWithRanks(mdsmap, wanted)
 			if err != nil {
 				return nil, 0, err
 			}
+
+			// The lengths of the MDSMap, of its filesystem and of the whole FSMap all change with it.
 			for _, enclosing := range [][]byte{length, head[lengthOffset:], out[lengthOffset:]} {
 				addToLength(enclosing, len(changed)-len(mdsmap))
 			}
 			mdsmap = changed
 			found++
 		}
-		d.truncated = d.truncated || fs.truncated
+
+		dec.truncated = dec.truncated || fs.truncated
 		out = slices.Concat(out, head, id, length, mdsmap, fs.data[fs.at:])
 	}
+
 	lengthMatches := int(le.Uint32(start[lengthOffset:])) == len(fsmap)-headerSize
-	if d.truncated || start[compatOffset] != fsMapCompat || !lengthMatches || found != len(ranks) {
+	if dec.truncated || start[compatOffset] != fsMapCompat || !lengthMatches || found != len(ranks) {
 		return nil, 0, errors.New("it has an unknown format, or lacks a filesystem")
 	}
-	return append(out, d.data[d.at:]...), epoch, nil
+	return append(out, dec.data[dec.at:]...), epoch, nil
 }
 
 // mdsMapWithRanks returns an encoded MDSMap with the given ranks and max_mds.
-func mdsMapWithRanks(mdsmap []byte, r wire.Ranks) ([]byte, error) {
-	d := &decoder{data: bytes.Clone(mdsmap)}
-	start := d.take(headerSize)
-	d.take(6*4 + 8)                           // from the epoch to max_file_size
-	le.PutUint32(d.take(4), uint32(r.Active)) // max_mds
-	if d.readUint32() != 0 && start[compatOffset] == mdsMapCompat {
+func mdsMapWithRanks(mdsmap []byte, ranks wire.Ranks) ([]byte, error) {
+	dec := &decoder{data: bytes.Clone(mdsmap)}
+	start := dec.take(headerSize)
+	dec.take(6*4 + 8)                               // from the epoch to max_file_size
+	le.PutUint32(dec.take(4), uint32(ranks.Active)) // max_mds
+	if dec.readUint32() != 0 && start[compatOffset] == mdsMapCompat {
 		return nil, errors.New("an MDS already has a rank")
 	}
-	d.take(8*d.readUint32() + 8 + 2) // the data pools, cas_pool and the version of the rest
-	d.skipCompat()
-	d.take(8 + 8 + 8 + 4) // the metadata pool, two times and tableserver
-	from := d.at
+	dec.take(8*dec.readUint32() + 8 + 2) // the data pools, cas_pool and the version of the rest
+	dec.skipCompat()
+	dec.take(8 + 8 + 8 + 4) // the metadata pool, two times and tableserver
+
+	// The five collections of ranks are skipped here, and replaced below.
+	from := dec.at
 	for _, size := range []int{4, 4 + 4, 4 + 8, 4, 4} { // in, inc, up, failed and stopped
-		d.take(size * d.readUint32())
+		dec.take(size * dec.readUint32())
 	}
-	if d.truncated || start[compatOffset] != mdsMapCompat {
+	if dec.truncated || start[compatOffset] != mdsMapCompat {
 		return nil, errors.New("a filesystem has an unknown format")
 	}
-	active := rankSet(0, r.Active)
+
+	active := rankSet(0, ranks.Active)
 	none := rankSet(0, 0)
-	stopped := rankSet(r.Active, r.Active+r.Stopped)
+	stopped := rankSet(ranks.Active, ranks.Active+ranks.Stopped)
 	// The active ranks are both "in" and "failed". "inc" and "up" are empty.
-	out := slices.Concat(d.data[:from], active, none, none, active, stopped, d.data[d.at:])
+	out := slices.Concat(dec.data[:from], active, none, none, active, stopped, dec.data[dec.at:])
 	addToLength(out[lengthOffset:], len(out)-len(mdsmap))
 	return out, nil
 }

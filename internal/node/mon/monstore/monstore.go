@@ -31,14 +31,14 @@ const storeDB = "store.db"
 // lockDir waits for an exclusive lock on dir. The holder must not use stdin or stdout: if the kubectl plugin that
 // started this process has exited, they can block forever, and the lock would never be released.
 func lockDir(dir string) (unlock func(), _ error) {
-	f, err := os.Open(dir) //nolint:gosec // a daemon's own directory
+	file, err := os.Open(dir) //nolint:gosec // a daemon's own directory
 	if err != nil {
 		return nil, err
 	}
-	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX); err != nil {
-		return nil, errors.Join(err, f.Close())
+	if err := unix.Flock(int(file.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
-	return func() { _ = f.Close() }, nil
+	return func() { _ = file.Close() }, nil
 }
 
 // Mon is the directory of a stopped mon.
@@ -62,6 +62,7 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 		return err
 	}
 	defer unlock()
+
 	dir := filepath.Join(m.Dir, "staging")
 	tmp, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
@@ -71,10 +72,13 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 		_ = os.RemoveAll(tmp)
 		_ = os.RemoveAll(dir)
 	}()
+
+	// An interrupted attempt may have left either directory behind.
 	if err := errors.Join(os.RemoveAll(dir), os.RemoveAll(m.stampedDir("staged")), os.MkdirAll(filepath.Join(dir, storeDB), 0o700),
 		writeNewFile(filepath.Join(dir, "kv_backend"), strings.NewReader("rocksdb\n"))); err != nil {
 		return err
 	}
+
 	if err := build(dir, tmp); err != nil {
 		return err
 	}
@@ -101,6 +105,7 @@ func (m Mon) Isolate(ctx context.Context) error {
 		if err := cloneDatabase(filepath.Join(m.Dir, storeDB), filepath.Join(dir, storeDB), os.Link); err != nil {
 			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
 		}
+
 		file := filepath.Join(tmp, "monmap")
 		mon := []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
 		if _, err := m.Run(ctx, "ceph-mon", append(mon, "--extract-monmap", file)...); err != nil {
@@ -110,10 +115,13 @@ func (m Mon) Isolate(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+
 		want, err := monhost.Parse(m.Addrs)
 		if err != nil {
 			return err
 		}
+
+		// Every other mon is removed from the monmap. If this mon's address changes, it is removed and added again.
 		printed := string(out)
 		remove := []string{"monmaptool", "--print", file}
 		member := false
@@ -127,12 +135,14 @@ func (m Mon) Isolate(ctx context.Context) error {
 				remove = append(remove, "--rm", entry.name)
 			}
 		}
+
 		switch {
 		case monmap.FSID(printed) != m.FSID:
 			return fmt.Errorf("the store of mon %s belongs to cluster %s, not %s", m.ID, monmap.FSID(printed), m.FSID)
 		case !member || strings.Contains(printed, "\nepoch 0\n"):
 			return fmt.Errorf("the store of mon %s is not that of a quorum member", m.ID)
 		}
+
 		// Reading the OSD map rejects the store of a mon that was synchronizing, which has only a monmap.
 		commands := [][]string{{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")}, remove}
 		electsByConnectivity := strings.Contains(printed, "\nelection_strategy: 3\n")
@@ -156,6 +166,7 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 	if err := extractArchive(archive, received); err != nil {
 		return err
 	}
+
 	return m.stage(func(dir, tmp string) error {
 		db := filepath.Join(dir, storeDB)
 		file := filepath.Join(tmp, "monmap")
@@ -165,16 +176,20 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 			writeNewFile(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
 		}
+
 		create := monmap.Args(m.FSID, []monmap.Mon{{Name: m.ID, Addrs: m.Addrs}}, file)
 		out, err := m.Run(ctx, "monmaptool", append(create, "--print")...)
 		if err != nil {
 			return err
 		}
+
+		// Only a monmaptool that prints the ciphers has the flags to set them.
 		if strings.Contains(string(out), "auth_allowed_ciphers") {
 			if _, err := m.Run(ctx, "monmaptool", append([]string{"--print", file}, m.Ciphers...)...); err != nil {
 				return err
 			}
 		}
+
 		return m.runAll(ctx,
 			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", ids}, // overwrites the OSD's key, which is also in keys
 			[]string{"ceph-monstore-tool", dir, "rebuild", "--", "--keyring", keys, "--monmap", file})
@@ -191,8 +206,8 @@ func firstClientID(id int64) []byte {
 
 // runAll runs the commands in order, and stops at the first failure.
 func (m Mon) runAll(ctx context.Context, commands ...[]string) error {
-	for _, c := range commands {
-		if _, err := m.Run(ctx, c[0], c[1:]...); err != nil {
+	for _, command := range commands {
+		if _, err := m.Run(ctx, command[0], command[1:]...); err != nil {
 			return err
 		}
 	}
@@ -207,6 +222,8 @@ func (m Mon) Commit() (string, error) {
 		return "", err
 	}
 	defer unlock()
+
+	// An earlier call that has finished leaves only the backup directory. If both are missing, nothing was staged.
 	staged := m.stampedDir("staged")
 	backup := m.stampedDir("backup")
 	if absent(staged) && absent(backup) {
@@ -215,6 +232,8 @@ func (m Mon) Commit() (string, error) {
 	if err := os.MkdirAll(backup, 0o700); err != nil {
 		return "", err
 	}
+
+	// An entry is missing from the staged directory if it needs no replacement, or if an interrupted call has moved it.
 	for _, name := range []string{"keyring", "kv_backend", storeDB} {
 		if absent(filepath.Join(staged, name)) {
 			continue
@@ -226,6 +245,7 @@ func (m Mon) Commit() (string, error) {
 			return "", err
 		}
 	}
+
 	// external_log_to is a position in the old store's cluster log.
 	err = errors.Join(os.RemoveAll(filepath.Join(m.Dir, "external_log_to")), os.RemoveAll(staged))
 	if absent(filepath.Join(backup, storeDB)) {
@@ -264,23 +284,25 @@ func (m Mon) rename(from, to string) error {
 // cloneDatabase copies a database. RocksDB never modifies a table file, so those are linked and need no space.
 func cloneDatabase(from, to string, link func(source, target string) error) error {
 	entries, err := os.ReadDir(from)
-	for _, e := range entries {
-		source := filepath.Join(from, e.Name())
-		target := filepath.Join(to, e.Name())
-		if e.IsDir() {
+	for _, entry := range entries {
+		source := filepath.Join(from, entry.Name())
+		target := filepath.Join(to, entry.Name())
+		if entry.IsDir() {
 			continue
 		}
+
 		if filepath.Ext(source) == ".sst" {
 			// A table that cannot be linked is copied.
 			if err := link(source, target); err == nil {
 				continue
 			}
 		}
-		f, err := os.Open(source) //nolint:gosec // in the mon's own directory
+
+		file, err := os.Open(source) //nolint:gosec // in the mon's own directory
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(writeNewFile(target, f), f.Close()); err != nil {
+		if err := errors.Join(writeNewFile(target, file), file.Close()); err != nil {
 			return err
 		}
 	}

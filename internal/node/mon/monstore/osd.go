@@ -33,15 +33,17 @@ func (o OSD) objectstoreTool(ctx context.Context, args ...string) ([]byte, error
 }
 
 // Inspect reads the OSD's superblock and key.
-func (o OSD) Inspect(ctx context.Context) (s wire.StoppedOSD, _ error) {
+func (o OSD) Inspect(ctx context.Context) (stopped wire.StoppedOSD, _ error) {
+	// On success, 20.2.4 exits with an arbitrary code. So only the output decides whether the tool has failed.
 	out, err := o.objectstoreTool(ctx, "dump-super")
-	// On success, 20.2.4 exits with an arbitrary code.
-	if invalid := json.Unmarshal(ceph.StandardJSON(out), &s); invalid != nil {
-		return s, fmt.Errorf("reading the superblock: %w", cmp.Or(err, invalid))
+	decodeErr := json.Unmarshal(ceph.StandardJSON(out), &stopped)
+	if decodeErr != nil {
+		return stopped, fmt.Errorf("reading the superblock: %w", cmp.Or(err, decodeErr))
 	}
+
 	keyring, err := os.ReadFile(filepath.Join(o.Dir, "keyring"))
-	s.Keyring = string(keyring)
-	return s, err
+	stopped.Keyring = string(keyring)
+	return stopped, err
 }
 
 // Map returns the OSD's newest map in the format of `ceph osd dump`.
@@ -51,6 +53,7 @@ func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	file := filepath.Join(dir, "osdmap")
 	if _, err := o.objectstoreTool(ctx, "get-osdmap", "--file", file); err != nil {
 		return nil, err
@@ -69,35 +72,39 @@ func (o OSD) Export(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	// The first run claims that the maps begin at epoch 1. The second corrects that.
 	for range 2 {
 		if _, err := o.objectstoreTool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
 			return err
 		}
 	}
-	w := tar.NewWriter(out)
-	if err := w.AddFS(os.DirFS(filepath.Join(dir, storeDB))); err != nil {
+
+	archive := tar.NewWriter(out)
+	if err := archive.AddFS(os.DirFS(filepath.Join(dir, storeDB))); err != nil {
 		return err
 	}
-	return errors.Join(w.WriteHeader(&tar.Header{Name: endMark}), w.Close())
+	return errors.Join(archive.WriteHeader(&tar.Header{Name: endMark}), archive.Close())
 }
 
 // extractArchive unpacks the output of Export into dir. It fails if the archive ends before endMark.
 func extractArchive(archive io.Reader, dir string) error {
-	r := tar.NewReader(archive)
+	reader := tar.NewReader(archive)
 	for {
-		h, err := r.Next()
+		header, err := reader.Next()
 		if err != nil {
 			return fmt.Errorf("the OSD maps are incomplete: %w", err)
 		}
-		if h.Name == endMark {
-			_, err := r.Next() // let the sender finish
+
+		if header.Name == endMark {
+			_, err := reader.Next() // let the sender finish
 			if errors.Is(err, io.EOF) {
 				return nil
 			}
 			return err
 		}
-		if err := writeNewFile(filepath.Join(dir, filepath.Base(h.Name)), r); err != nil {
+
+		if err := writeNewFile(filepath.Join(dir, filepath.Base(header.Name)), reader); err != nil {
 			return err
 		}
 	}

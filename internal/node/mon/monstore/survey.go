@@ -26,13 +26,13 @@ func Survey(ctx context.Context, runner run.Runner, root string) (stores []wire.
 	ids, err := storeIDs(root)
 	for _, id := range ids {
 		db := filepath.Join(dataDir(root, id), storeDB)
-		s := wire.FoundStore{ID: id, InUse: inUse(db)}
-		if s.InUse {
-			s.FSID = searchFSID(db)
-		} else if err := describeStore(ctx, runner, db, &s); err != nil {
-			s = wire.FoundStore{ID: id, Problem: err.Error()}
+		store := wire.FoundStore{ID: id, InUse: inUse(db)}
+		if store.InUse {
+			store.FSID = searchFSID(db)
+		} else if err := describeStore(ctx, runner, db, &store); err != nil {
+			store = wire.FoundStore{ID: id, Problem: err.Error()}
 		}
-		stores = append(stores, s)
+		stores = append(stores, store)
 	}
 	return stores, err
 }
@@ -45,34 +45,40 @@ func MonKey(root, id string) string {
 
 // inUse reports whether a process of this machine holds RocksDB's lock.
 func inUse(db string) bool {
-	f, err := os.Open(filepath.Join(db, "LOCK")) //nolint:gosec // in a mon's directory
+	file, err := os.Open(filepath.Join(db, "LOCK")) //nolint:gosec // in a mon's directory
 	if err != nil {
 		return false
 	}
-	defer func() { _ = f.Close() }()
-	held := unix.Flock_t{Type: unix.F_WRLCK}
-	return unix.FcntlFlock(f.Fd(), unix.F_GETLK, &held) == nil && held.Type != unix.F_UNLCK
+	defer func() { _ = file.Close() }()
+
+	// F_GETLK tests for the lock without taking it.
+	lock := unix.Flock_t{Type: unix.F_WRLCK}
+	return unix.FcntlFlock(file.Fd(), unix.F_GETLK, &lock) == nil && lock.Type != unix.F_UNLCK
 }
 
-// describeStore fills in s from a temporary copy of the database db.
-func describeStore(ctx context.Context, runner run.Runner, db string, s *wire.FoundStore) error {
+// describeStore fills in store from a temporary copy of the database db.
+func describeStore(ctx context.Context, runner run.Runner, db string, store *wire.FoundStore) error {
 	dir, err := os.MkdirTemp("", "mon-store")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	copied := filepath.Join(dir, storeDB)
 	file := filepath.Join(dir, "value")
 	if err := errors.Join(os.Mkdir(copied, 0o700), cloneDatabase(db, copied, os.Symlink)); err != nil {
 		return err
 	}
+
 	var monmapEpoch uint64
 	// A mon that was synchronizing has no OSD map.
-	for service, into := range map[string]*uint64{"paxos": &s.Version, "osdmap": &s.Epoch, "monmap": &monmapEpoch} {
-		if *into, err = lastCommitted(ctx, runner, copied, service, file); err != nil {
+	for service, into := range map[string]*uint64{"paxos": &store.Version, "osdmap": &store.Epoch, "monmap": &monmapEpoch} {
+		*into, err = lastCommitted(ctx, runner, copied, service, file)
+		if err != nil {
 			return fmt.Errorf("reading its %s: %w", service, err)
 		}
 	}
+
 	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", copied, "get", "monmap", strconv.FormatUint(monmapEpoch, 10), "out", file); err != nil {
 		return err
 	}
@@ -80,17 +86,19 @@ func describeStore(ctx context.Context, runner run.Runner, db string, s *wire.Fo
 	if err != nil {
 		return err
 	}
-	s.FSID = monmap.FSID(string(out))
+
+	store.FSID = monmap.FSID(string(out))
 	for _, entry := range parseMonmapEntries(string(out)) {
-		s.Members = append(s.Members, entry.name)
-		if entry.name == s.ID {
-			s.Address = entry.address()
+		store.Members = append(store.Members, entry.name)
+		if entry.name == store.ID {
+			store.Address = entry.address()
 		}
 	}
 	if match := regexp.MustCompile(`(?m)^min_mon_release (\d+)`).FindSubmatch(out); match != nil {
-		s.Release, _ = strconv.Atoi(string(match[1])) // digits
+		store.Release, _ = strconv.Atoi(string(match[1])) // digits
 	}
-	s.OSDs, err = bootedOSDs(ctx, runner, copied, s.Epoch, file)
+
+	store.OSDs, err = bootedOSDs(ctx, runner, copied, store.Epoch, file)
 	return err
 }
 
@@ -104,11 +112,11 @@ func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64,
 		return nil, err
 	}
 
-	var m osd.Map
-	if err := json.Unmarshal(ceph.StandardJSON(out), &m); err != nil {
+	var osdMap osd.Map
+	if err := json.Unmarshal(ceph.StandardJSON(out), &osdMap); err != nil {
 		return nil, fmt.Errorf("decoding its OSD map: %w", err)
 	}
-	for _, o := range m.OSDs {
+	for _, o := range osdMap.OSDs {
 		if o.UpFrom > 0 && !o.Destroyed() {
 			ids = append(ids, o.ID)
 		}
