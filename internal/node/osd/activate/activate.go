@@ -84,6 +84,7 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 	if err := os.MkdirAll(req.Dir, 0o750); err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
+
 	observed, err := node.Scan(ctx)
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
@@ -92,6 +93,7 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
+
 	if req.Mode == "lvm" {
 		err = activateLVM(ctx, node, runner, req, observed, data)
 	} else {
@@ -100,6 +102,7 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 	if err != nil {
 		return fmt.Errorf("activating osd.%d: %w", req.ID, err)
 	}
+
 	return chownToCeph(req)
 }
 
@@ -109,16 +112,17 @@ func Run(ctx context.Context, node Node, runner Runner, req Request) error {
 func Find(observed inspect.Result, req Request) (device.Found, error) {
 	var others []string
 	var own []device.Found
-	for _, f := range observed.Found {
-		if f.Role != device.RoleBlock || f.Mode != req.Mode {
+	for _, found := range observed.Found {
+		if found.Role != device.RoleBlock || found.Mode != req.Mode {
 			continue
 		}
-		if f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID {
-			own = append(own, f)
-		} else if f.ID == req.ID || f.UUID == req.UUID {
-			others = append(others, fmt.Sprintf("%s holds osd.%d, uuid %s, cluster %s", f.Path, f.ID, f.UUID, f.FSID))
+		if found.UUID == req.UUID && found.FSID == req.FSID && found.ID == req.ID {
+			own = append(own, found)
+		} else if found.ID == req.ID || found.UUID == req.UUID {
+			others = append(others, fmt.Sprintf("%s holds osd.%d, uuid %s, cluster %s", found.Path, found.ID, found.UUID, found.FSID))
 		}
 	}
+
 	if len(own) > 1 && req.Mode == "raw" {
 		return device.Found{}, fmt.Errorf("both %s and %s carry uuid %s: deactivate the one that is a snapshot or copy",
 			own[0].Path, own[1].Path, req.UUID)
@@ -126,6 +130,8 @@ func Find(observed inspect.Result, req Request) (device.Found, error) {
 	if len(own) > 0 {
 		return own[0], nil
 	}
+
+	// The OSD may be on a disk that could not be read, so the error names those disks too.
 	for name, err := range observed.Unreadable {
 		others = append(others, fmt.Sprintf("%s could not be read: %v", name, err))
 	}
@@ -153,9 +159,11 @@ func relink(target, link string) error {
 	if old, err := os.Readlink(link); err == nil && old == target {
 		return nil
 	}
-	if st, err := os.Lstat(link); err == nil && st.Mode()&os.ModeSymlink == 0 {
+	if info, err := os.Lstat(link); err == nil && info.Mode()&os.ModeSymlink == 0 {
 		return fmt.Errorf("%s is not a link; it is left alone", link)
 	}
+
+	// The rename replaces the old link atomically.
 	tmp := link + ".new"
 	_ = os.Remove(tmp)
 	if err := os.Symlink(target, tmp); err != nil {
@@ -172,33 +180,38 @@ func chownToCeph(req Request) error {
 	// The directory goes first. An emptyDir in memory is sticky, and there fs.protected_symlinks keeps even
 	// root from following a link that belongs to neither itself nor the directory's owner.
 	entries, err := os.ReadDir(req.Dir)
-	if err = errors.Join(err, os.Chown(req.Dir, req.UID, req.GID)); err != nil {
+	err = errors.Join(err, os.Chown(req.Dir, req.UID, req.GID))
+	if err != nil {
 		return fmt.Errorf("osd.%d: changing the directory's owner to ceph: %w", req.ID, err)
 	}
+
 	var paths []string
-	for _, e := range entries {
-		p := filepath.Join(req.Dir, e.Name())
-		if e.Type()&os.ModeSymlink == 0 {
-			paths = append(paths, p)
+	for _, entry := range entries {
+		path := filepath.Join(req.Dir, entry.Name())
+		if entry.Type()&os.ModeSymlink == 0 {
+			paths = append(paths, path)
 			continue
 		}
-		if err := os.Lchown(p, req.UID, req.GID); err != nil {
-			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
+		if err := os.Lchown(path, req.UID, req.GID); err != nil {
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, path, err)
 		}
+
 		// Only a block device is followed: a link to anything else was not made here.
-		var st unix.Stat_t
-		if unix.Stat(p, &st) == nil && st.Mode&unix.S_IFMT == unix.S_IFBLK {
-			paths = append(paths, p)
+		var target unix.Stat_t
+		if unix.Stat(path, &target) == nil && target.Mode&unix.S_IFMT == unix.S_IFBLK {
+			paths = append(paths, path)
 			// The host's udev may later replace a node in /dev/mapper with a link to this one.
 			var dm unix.Stat_t
-			if node := fmt.Sprintf("/dev/dm-%d", unix.Minor(st.Rdev)); unix.Stat(node, &dm) == nil && dm.Rdev == st.Rdev {
+			node := fmt.Sprintf("/dev/dm-%d", unix.Minor(target.Rdev))
+			if unix.Stat(node, &dm) == nil && dm.Rdev == target.Rdev {
 				paths = append(paths, node)
 			}
 		}
 	}
-	for _, p := range paths {
-		if err := os.Chown(p, req.UID, req.GID); err != nil {
-			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, p, err)
+
+	for _, path := range paths {
+		if err := os.Chown(path, req.UID, req.GID); err != nil {
+			return fmt.Errorf("osd.%d: changing the owner of %s to ceph: %w", req.ID, path, err)
 		}
 	}
 	return nil

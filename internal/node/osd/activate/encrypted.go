@@ -27,34 +27,41 @@ const exitWrongKey = 2
 func openMappings(ctx context.Context, node Mappings, runner Runner, req Request, pieces []piece, lockbox string) (map[device.Role]string, error) {
 	paths := map[device.Role]string{}
 	key := req.luksKey
-	for _, p := range pieces {
-		mappings, err := node.Open([]wire.LV{p.lv})
+	for _, part := range pieces {
+		mappings, err := node.Open([]wire.LV{part.lv})
 		if err != nil {
 			return nil, err
 		}
 		if len(mappings) > 0 {
-			paths[p.role] = "/dev/mapper/" + mappings[0].Name
+			paths[part.role] = "/dev/mapper/" + mappings[0].Name
 			continue
 		}
+
+		// The key is fetched only once a mapping has to be opened.
 		if key == "" {
-			if key, err = fetchKey(ctx, runner, req.Dir, req.UUID, lockbox); err != nil {
+			key, err = fetchKey(ctx, runner, req.Dir, req.UUID, lockbox)
+			if err != nil {
 				return nil, err
 			}
 		}
-		args := []string{"--key-file", "-", "--allow-discards", "luksOpen", p.path, p.lv.UUID}
-		if !p.rotational {
+
+		args := []string{"--key-file", "-", "--allow-discards", "luksOpen", part.path, part.lv.UUID}
+		if !part.rotational {
 			args = append(args, "--perf-no_read_workqueue", "--perf-no_write_workqueue")
 		}
 		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", args...); err != nil {
-			return nil, fmt.Errorf("opening %s with its key: %w", p.path, wrapKeyError(err))
+			return nil, fmt.Errorf("opening %s with its key: %w", part.path, wrapKeyError(err))
 		}
-		if mappings, err = node.Open([]wire.LV{p.lv}); err != nil {
+
+		// Success is judged by the mapping, not by the exit code of cryptsetup alone.
+		mappings, err = node.Open([]wire.LV{part.lv})
+		if err != nil {
 			return nil, err
 		}
-		if !slices.ContainsFunc(mappings, func(m crypt.Mapping) bool { return m.Name == p.lv.UUID }) {
-			return nil, fmt.Errorf("opening %s: cryptsetup succeeded, but there is no mapping", p.path)
+		if !slices.ContainsFunc(mappings, func(m crypt.Mapping) bool { return m.Name == part.lv.UUID }) {
+			return nil, fmt.Errorf("opening %s: cryptsetup succeeded, but there is no mapping", part.path)
 		}
-		paths[p.role] = "/dev/mapper/" + p.lv.UUID
+		paths[part.role] = "/dev/mapper/" + part.lv.UUID
 	}
 	return paths, nil
 }
@@ -66,6 +73,7 @@ func WithKey(ctx context.Context, node Node, runner Runner, req Request, luksKey
 	if err := Run(ctx, node, runner, req); err != nil {
 		return "", err
 	}
+
 	observed, err := node.Scan(ctx)
 	if err != nil {
 		return "", err
@@ -84,6 +92,7 @@ func Unlock(ctx context.Context, node Mappings, runner Runner, dir string, data 
 	if err != nil {
 		return "", err
 	}
+
 	pieces := []piece{{role: device.RoleBlock, path: data.Path, lv: wire.LV{VG: data.VG, Name: data.LV, UUID: data.LVUUID}}}
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return "", err
@@ -104,9 +113,10 @@ func VerifyKey(ctx context.Context, runner Runner, dir string, data device.Found
 	if err != nil {
 		return err
 	}
-	for _, p := range paths {
-		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", "--key-file", "-", "--test-passphrase", "luksOpen", p); err != nil {
-			return fmt.Errorf("trying the key of %s: %w", p, wrapKeyError(err))
+
+	for _, path := range paths {
+		if _, err := runner.Feed(ctx, []byte(key), "cryptsetup", "--key-file", "-", "--test-passphrase", "luksOpen", path); err != nil {
+			return fmt.Errorf("trying the key of %s: %w", path, wrapKeyError(err))
 		}
 	}
 	return nil
@@ -126,17 +136,20 @@ func fetchKey(ctx context.Context, runner Runner, dir, uuid, lockbox string) (st
 	if lockbox == "" {
 		return "", errors.New("the OSD is encrypted, and its data volume does not carry the key to its lockbox")
 	}
+
 	user := cephconf.Lockbox(uuid)
-	ring, err := os.CreateTemp(dir, "lockbox-")
+	keyring, err := os.CreateTemp(dir, "lockbox-")
 	if err != nil {
 		return "", fmt.Errorf("writing the key of %s: %w", user, err)
 	}
-	defer func() { _ = os.Remove(ring.Name()) }()
-	_, err = ring.WriteString(cephconf.Keyring(user, lockbox))
-	if err = errors.Join(err, ring.Close()); err != nil {
+	defer func() { _ = os.Remove(keyring.Name()) }()
+	_, err = keyring.WriteString(cephconf.Keyring(user, lockbox))
+	err = errors.Join(err, keyring.Close())
+	if err != nil {
 		return "", fmt.Errorf("writing the key of %s: %w", user, err)
 	}
-	out, err := runner.Run(ctx, "ceph", "--name", user, "--keyring", ring.Name(), "--connect-timeout", "60", "config-key", "get", "dm-crypt/osd/"+uuid+"/luks")
+
+	out, err := runner.Run(ctx, "ceph", "--name", user, "--keyring", keyring.Name(), "--connect-timeout", "60", "config-key", "get", "dm-crypt/osd/"+uuid+"/luks")
 	if err != nil {
 		return "", fmt.Errorf("asking the mons for the key of OSD %s: %w", uuid, err)
 	}

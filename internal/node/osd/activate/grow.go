@@ -53,22 +53,26 @@ type grower struct {
 func (g grower) grow(ctx context.Context, devices []device.Device, pieces []piece, paths map[device.Role]string) error {
 	extended, err := g.extendVolume(ctx, devices)
 	logNotGrown(g.req, err)
+
 	expand := false
-	for _, p := range pieces {
-		justExtended := extended && p.role == device.RoleBlock
+	for _, part := range pieces {
+		justExtended := extended && part.role == device.RoleBlock
 		if justExtended {
-			logNotGrown(g.req, restoreLinks(ctx, g.node, g.runner, []piece{p}))
+			logNotGrown(g.req, restoreLinks(ctx, g.node, g.runner, []piece{part}))
 		}
-		size, _ := g.sizes(paths[p.role])
-		mappingIsShort := justExtended || p.lv.Size > size+luksHeader
+
+		size, _ := g.sizes(paths[part.role])
+		mappingIsShort := justExtended || part.lv.Size > size+luksHeader
 		if g.data.Encrypted && mappingIsShort {
-			logNotGrown(g.req, g.resizeMapping(ctx, path.Base(paths[p.role])))
+			logNotGrown(g.req, g.resizeMapping(ctx, path.Base(paths[part.role])))
 		}
-		size, used := g.sizes(paths[p.role])
+
+		size, used := g.sizes(paths[part.role])
 		if used > 0 && size >= used+label.Size { // BlueStore rounds sizes down to whole blocks
 			expand = true
 		}
 	}
+
 	if expand {
 		expandStore(ctx, g.runner, g.req)
 	}
@@ -81,6 +85,7 @@ func (g grower) extendVolume(ctx context.Context, devices []device.Device) (bool
 	if err != nil {
 		return false, err
 	}
+
 	lv := g.data.VG + "/" + g.data.LV
 	if disk != "" {
 		for _, command := range [][]string{{"lvchange", "--addtag", growingTag, lv}, {"pvresize", disk}, {"lvextend", "--extents", "+100%FREE", lv}} {
@@ -89,6 +94,8 @@ func (g grower) extendVolume(ctx context.Context, devices []device.Device) (bool
 			}
 		}
 	}
+
+	// A tag that an interrupted attempt has left is removed even if there is nothing more to extend.
 	if disk != "" || g.interrupted {
 		_, err = g.runner.Run(ctx, "lvchange", "--deltag", growingTag, lv)
 	}
@@ -102,10 +109,12 @@ func (g grower) grownDisk(ctx context.Context, devices []device.Device) (string,
 	if !madeForOSD || len(g.data.Devices) != 1 {
 		return "", nil
 	}
+
 	disk := g.data.Devices[0]
 	if i := device.Find(devices, disk); i < 0 || devices[i].Size < g.data.LVSize+lvmSlack {
 		return "", nil
 	}
+
 	out, err := g.runner.Run(ctx, "vgs", append(volume.VGsArgs(), g.data.VG)...)
 	if err != nil {
 		return "", err
@@ -118,6 +127,8 @@ func (g grower) grownDisk(ctx context.Context, devices []device.Device) (string,
 	if vg == nil {
 		return "", nil
 	}
+
+	// Free space may be meant for something else if the group has another disk or LV, or was not full before.
 	alone := len(vg.PVs) == 1 && vg.Size-vg.Free == g.data.LVSize
 	wasFull := vg.Free < lvmSlack || g.interrupted
 	if !alone || !wasFull {
@@ -143,7 +154,8 @@ func (g grower) sizes(devicePath string) (size, used uint64) {
 		return 0, 0
 	}
 	defer func() { _ = dev.Close() }()
+
 	end, _ := dev.Seek(0, io.SeekEnd)
-	l, _ := label.Read(dev)
-	return uint64(end), l.Size
+	osdLabel, _ := label.Read(dev)
+	return uint64(end), osdLabel.Size
 }

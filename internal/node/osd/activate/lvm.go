@@ -52,29 +52,35 @@ func activateLVM(ctx context.Context, node Node, runner Runner, req Request, obs
 	if err := activateLVs(ctx, runner, pieces); err != nil {
 		return err
 	}
+
+	// A rotated lockbox key takes precedence, and is saved in the tags.
 	if key := req.Keys[cephconf.Lockbox(req.UUID)]; key != "" && key != lockbox {
 		// The OSD can start without the tag, for example in a VG that is read-only because it has
 		// lost a disk. LVM logs why, and the next start tries again.
 		_, _ = runner.Feed(ctx, volume.LockboxScript(data.VG+"/"+data.LV, lockbox, key), "lvm", "/proc/self/fd/0")
 		lockbox = key
 	}
+
 	if tags["ceph.with_tpm"] == "1" {
 		// Only ceph-volume can fetch the key from the TPM.
 		_, err := runner.Run(ctx, "ceph-volume", "lvm", "activate", "--no-systemd", "--no-tmpfs", "--bluestore", strconv.Itoa(req.ID), req.UUID)
 		return errors.Join(err, req.writeKey())
 	}
+
 	paths := map[device.Role]string{}
 	for _, p := range pieces {
 		paths[p.role] = p.path
 	}
 	if data.Encrypted {
-		if paths, err = openMappings(ctx, node, runner, req, pieces, lockbox); err != nil {
+		paths, err = openMappings(ctx, node, runner, req, pieces, lockbox)
+		if err != nil {
 			return err
 		}
 	}
 	if err := refreshIfUnreadable(ctx, node, runner, pieces, paths); err != nil {
 		return err
 	}
+
 	for _, name := range linkNames() { // an earlier start may have had a part that is gone
 		if err := removeLink(filepath.Join(req.Dir, name)); err != nil {
 			return err
@@ -83,6 +89,7 @@ func activateLVM(ctx context.Context, node Node, runner Runner, req Request, obs
 	if err := populateDir(node, req, paths); err != nil {
 		return err
 	}
+
 	if req.luksKey != "" {
 		return nil // a repair of the mons changes no OSD
 	}
@@ -108,25 +115,27 @@ func findPieces(ctx context.Context, runner Runner, req Request, observed inspec
 	var pieces []piece
 	for _, role := range []device.Role{device.RoleBlock, device.RoleDB, device.RoleWAL} {
 		uuid := tags["ceph."+string(role)+"_uuid"]
-		i := slices.IndexFunc(observed.Found, func(f device.Found) bool {
-			return f.Mode == "lvm" && f.Role == role && f.UUID == req.UUID && f.FSID == req.FSID && f.ID == req.ID
+		i := slices.IndexFunc(observed.Found, func(found device.Found) bool {
+			return found.Mode == "lvm" && found.Role == role && found.UUID == req.UUID && found.FSID == req.FSID && found.ID == req.ID
 		})
+
 		switch {
 		case i >= 0:
-			f := observed.Found[i]
-			p := piece{role: role, path: f.Path, lv: wire.LV{VG: f.VG, Name: f.LV, UUID: f.LVUUID, Size: f.LVSize}}
-			for _, below := range f.Devices {
-				if d := device.Find(observed.Devices, below); d >= 0 {
-					p.rotational = p.rotational || observed.Devices[d].Rotational
+			found := observed.Found[i]
+			part := piece{role: role, path: found.Path, lv: wire.LV{VG: found.VG, Name: found.LV, UUID: found.LVUUID, Size: found.LVSize}}
+			for _, below := range found.Devices {
+				if disk := device.Find(observed.Devices, below); disk >= 0 {
+					part.rotational = part.rotational || observed.Devices[disk].Rotational
 				}
 			}
-			pieces = append(pieces, p)
+			pieces = append(pieces, part)
 		case uuid != "" && role != device.RoleBlock:
-			p, err := findPartition(ctx, runner, role, uuid, observed.Devices)
+			// The tags name a DB or WAL for which no LV was found, so it is looked for among the partitions.
+			part, err := findPartition(ctx, runner, role, uuid, observed.Devices)
 			if err != nil {
 				return nil, err
 			}
-			pieces = append(pieces, p)
+			pieces = append(pieces, part)
 		}
 	}
 	return pieces, nil
@@ -138,12 +147,14 @@ func findPartition(ctx context.Context, runner Runner, role device.Role, uuid st
 	if i := device.FindPartition(devices, uuid); i >= 0 {
 		return piece{role: role, path: devices[i].Path, lv: wire.LV{UUID: uuid}}, nil
 	}
+
 	var partitions []string
-	for _, d := range devices {
-		if d.Type == device.Partition && d.HasNode && !d.Network && !device.NeverOpen(d.Name) {
-			partitions = append(partitions, d.Path)
+	for _, dev := range devices {
+		if dev.Type == device.Partition && dev.HasNode && !dev.Network && !device.NeverOpen(dev.Name) {
+			partitions = append(partitions, dev.Path)
 		}
 	}
+
 	var out []byte
 	var err error
 	if len(partitions) > 0 {
@@ -186,6 +197,7 @@ func refreshIfUnreadable(ctx context.Context, node Node, runner Runner, pieces [
 	if broken == nil {
 		return nil
 	}
+
 	if _, err := runner.Run(ctx, "lvchange", append([]string{"--refresh"}, lvNames(pieces)...)...); err != nil {
 		return fmt.Errorf("refreshing the LV mappings: %w", errors.Join(broken, err))
 	}
@@ -203,7 +215,10 @@ func restoreLinks(ctx context.Context, node Node, runner Runner, pieces []piece)
 	linkedByUdev := func(d device.Device) bool {
 		return slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.Name != "" && slices.Contains(d.Links, p.path) })
 	}
-	for range udevAttempts { // a udev that does not run deletes nothing
+
+	// The links are recreated only after udev has deleted them. The wait is limited, because a udev that does not run
+	// deletes nothing.
+	for range udevAttempts {
 		observed, err := node.Scan(ctx)
 		if err != nil {
 			return err
@@ -211,12 +226,14 @@ func restoreLinks(ctx context.Context, node Node, runner Runner, pieces []piece)
 		if !slices.ContainsFunc(observed.Devices, linkedByUdev) {
 			break
 		}
+
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(udevInterval):
 		}
 	}
+
 	if _, err := runner.Run(ctx, "vgmknodes", lvNames(pieces)...); err != nil {
 		return fmt.Errorf("recreating the links of the volumes: %w", err)
 	}
@@ -244,6 +261,7 @@ func populateDir(node Node, req Request, paths map[device.Role]string) error {
 		return fmt.Errorf("opening the OSD's device: %w", err)
 	}
 	defer func() { _ = dev.Close() }()
+
 	if err := label.WriteDir(dev, req.Dir, req.checkOwner); err != nil {
 		return fmt.Errorf("%s: %w", paths[device.RoleBlock], err)
 	}
@@ -252,6 +270,7 @@ func populateDir(node Node, req Request, paths map[device.Role]string) error {
 			return err
 		}
 	}
+
 	return req.writeKey()
 }
 
@@ -273,14 +292,15 @@ func (req Request) checkOwner(l label.Label) error {
 
 // removeLink removes a link, and nothing else.
 func removeLink(path string) error {
-	st, err := os.Lstat(path)
+	info, err := os.Lstat(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("clearing the OSD's directory: %w", err)
 	}
-	if st.Mode()&os.ModeSymlink == 0 {
+
+	if info.Mode()&os.ModeSymlink == 0 {
 		return fmt.Errorf("clearing the OSD's directory: %s is not a link; it is left alone", path)
 	}
 	if err := os.Remove(path); err != nil {

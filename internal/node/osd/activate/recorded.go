@@ -41,10 +41,12 @@ func (r Recorded) Scan(ctx context.Context) (inspect.Result, error) {
 		attempts = append(attempts, []string{r.Path})
 	}
 	attempts = append(attempts, nil) // the last resort is a scan of all devices
+
 	var observed inspect.Result
 	var err error
 	for _, only := range attempts {
-		if observed, err = r.ScanOnly(ctx, only); err != nil {
+		observed, err = r.ScanOnly(ctx, only)
+		if err != nil {
 			continue
 		}
 		if disks, err := r.neededDisks(ctx, observed); err == nil {
@@ -61,12 +63,15 @@ func (r Recorded) neededDisks(ctx context.Context, observed inspect.Result) ([]s
 	if err != nil {
 		return nil, err
 	}
+
 	paths := []string{data.Path}
 	if r.Request.Mode == "lvm" {
-		if paths, err = r.physicalVolumes(ctx, observed, data); err != nil {
+		paths, err = r.physicalVolumes(ctx, observed, data)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	for i, path := range paths {
 		j := device.Find(observed.Devices, path)
 		if j < 0 {
@@ -88,6 +93,7 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 	if err != nil {
 		return nil, err
 	}
+
 	out, err := r.Runner.Run(ctx, "vgs", volume.VGsArgs()...)
 	if err != nil {
 		return nil, err
@@ -96,15 +102,16 @@ func (r Recorded) physicalVolumes(ctx context.Context, observed inspect.Result, 
 	if err != nil {
 		return nil, err
 	}
+
 	var paths []string
 	for _, p := range pieces {
 		if p.lv.VG == "" {
 			paths = append(paths, p.path)
 		}
 	}
-	for _, g := range groups {
-		if slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.VG == g.Name }) {
-			paths = append(paths, g.PVs...)
+	for _, group := range groups {
+		if slices.ContainsFunc(pieces, func(p piece) bool { return p.lv.VG == group.Name }) {
+			paths = append(paths, group.PVs...)
 		}
 	}
 	return paths, nil

@@ -14,6 +14,7 @@ func Volumes(ctx context.Context, runner Runner, req Request, volumes []pvc.Volu
 	for _, v := range volumes {
 		paths[v.Role] = v.Path
 	}
+
 	grown, err := pvc.Verify(volumes, req.UUID)
 	if err == nil {
 		err = populateDir(Host{}, req, paths)

@@ -114,7 +114,7 @@ func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	return append(verdicts, missing...)
 }
 
-// decide reports whether v.Device becomes an OSD with v.Config, and why. assigned maps the kernel name of each
+// decide reports whether verdict.Device becomes an OSD with verdict.Config, and why. assigned maps the kernel name of each
 // metadata device in use to the path of a data device that uses it.
 func decide(verdict Verdict, devices []device.Device, sel Selection, facts Facts, assigned map[string]string) (explanation, bool) {
 	// The order selects the reason that the user sees, and has one more effect. The prepare Job runs the slow inventory
@@ -178,49 +178,49 @@ func resolveNamed(devices []device.Device, sel Selection) (map[int]wire.Named, [
 // metadataDevices returns the devices that some configuration names for databases.
 func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	refs := []string{sel.Config.MetadataDevice}
-	for _, n := range sel.Named {
-		refs = append(refs, n.Config.MetadataDevice)
+	for _, entry := range sel.Named {
+		refs = append(refs, entry.Config.MetadataDevice)
 	}
 
-	meta := map[int]bool{}
-	for _, r := range refs {
-		if i := device.Find(devices, r); i >= 0 {
-			meta[i] = true
+	isMetadataDevice := map[int]bool{}
+	for _, ref := range refs {
+		if i := device.Find(devices, ref); i >= 0 {
+			isMetadataDevice[i] = true
 		}
 	}
-	return meta
+	return isMetadataDevice
 }
 
 // whyUnusable returns why a device cannot be used regardless of the selection.
-func whyUnusable(d device.Device, all []device.Device, facts Facts) (explanation, bool) {
+func whyUnusable(dev device.Device, all []device.Device, facts Facts) (explanation, bool) {
 	switch {
-	case device.NeverOpen(d.Name), d.Network:
+	case device.NeverOpen(dev.Name), dev.Network:
 		return explanation{wire.UnsupportedDeviceType, "network block devices, devices stacked on them and compressed memory are never used"}, true
-	case !d.HasNode:
+	case !dev.HasNode:
 		return explanation{wire.NoDeviceNode, "the kernel lists this device but the node has no device node for it"}, true
-	case d.Type == device.ROM:
+	case dev.Type == device.ROM:
 		return explanation{wire.NotADisk, "it is a ROM drive"}, true
 	}
 
 	// An OSD is reported before a reservation. The old disk of a replacement is reserved too, and what it holds is the
 	// more useful answer.
-	if len(d.OSDs) > 0 {
-		return explainOSDs(d, facts), true
+	if len(dev.OSDs) > 0 {
+		return explainOSDs(dev, facts), true
 	}
-	if what := reservationOf(d, all, facts.Reserved); what != "" {
-		return explanation{wire.Held, "kept for the replacement of " + what}, true
+	if holders := reservationOf(dev, all, facts.Reserved); holders != "" {
+		return explanation{wire.Held, "kept for the replacement of " + holders}, true
 	}
 
 	switch {
-	case d.Inventory != nil && d.Inventory.BeingReplaced:
+	case dev.Inventory != nil && dev.Inventory.BeingReplaced:
 		return explanation{wire.BeingReplaced, "ceph-volume has marked it as being replaced; clear the mark to use it"}, true
-	case d.ReadOnly:
+	case dev.ReadOnly:
 		return explanation{wire.ReadOnly, "it is read-only"}, true
-	case len(d.Mounts) > 0:
-		return explanation{wire.Mounted, "it is mounted at " + strings.Join(d.Mounts, ", ")}, true
+	case len(dev.Mounts) > 0:
+		return explanation{wire.Mounted, "it is mounted at " + strings.Join(dev.Mounts, ", ")}, true
 	}
-	if m := mountsBelow(d, all); len(m) > 0 {
-		return explanation{wire.Mounted, "a device on it is mounted at " + strings.Join(m, ", ")}, true
+	if mounts := mountsBelow(dev, all); len(mounts) > 0 {
+		return explanation{wire.Mounted, "a device on it is mounted at " + strings.Join(mounts, ", ")}, true
 	}
 	return explanation{}, false
 }
@@ -239,18 +239,18 @@ func reservationOf(d device.Device, all []device.Device, reserved map[string]str
 
 // explainOSDs explains a device that already holds OSDs. An OSD of an unknown cluster is treated as
 // foreign.
-func explainOSDs(d device.Device, facts Facts) explanation {
+func explainOSDs(dev device.Device, facts Facts) explanation {
 	var ours, foreign []string
-	for _, o := range d.OSDs {
-		name := fmt.Sprintf("%s of osd.%d (%s)", o.Role, o.ID, o.UUID)
-		if o.ID < 0 {
-			name = fmt.Sprintf("%s of OSD %s", o.Role, o.UUID)
+	for _, osd := range dev.OSDs {
+		name := fmt.Sprintf("%s of osd.%d (%s)", osd.Role, osd.ID, osd.UUID)
+		if osd.ID < 0 {
+			name = fmt.Sprintf("%s of OSD %s", osd.Role, osd.UUID)
 		}
-		if facts.FSID != "" && o.FSID == facts.FSID {
+		if facts.FSID != "" && osd.FSID == facts.FSID {
 			ours = append(ours, name)
 		} else {
-			if o.FSID != "" {
-				name += " of cluster " + o.FSID
+			if osd.FSID != "" {
+				name += " of cluster " + osd.FSID
 			}
 			foreign = append(foreign, name)
 		}
@@ -274,10 +274,10 @@ func mountsBelow(d device.Device, all []device.Device) []string {
 			continue
 		}
 		seen[name] = true
-		for _, c := range all {
-			if c.Name == name {
-				mounts = append(mounts, c.Mounts...)
-				queue = append(queue, c.Children...)
+		for _, child := range all {
+			if child.Name == name {
+				mounts = append(mounts, child.Mounts...)
+				queue = append(queue, child.Children...)
 			}
 		}
 	}
@@ -294,24 +294,24 @@ func usableUnnamed(t device.Type) bool {
 
 // selects reports whether the user's selection includes the device. ref is the name by which the spec lists the device,
 // or "".
-func selects(d device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
+func selects(dev device.Device, ref string, sel Selection, facts Facts) (explanation, bool) {
 	// A filter or useAllDevices must not take a device that somebody has set up for another purpose, and that merely looks
 	// blank. Such a device has to be named.
-	if ref == "" && d.Type == device.LVM {
+	if ref == "" && dev.Type == device.LVM {
 		return explanation{wire.NotSelectedByName, "logical volumes are used only when listed in devices"}, false
 	}
-	if ref == "" && !usableUnnamed(d.Type) {
-		return explanation{wire.NotSelectedByName, fmt.Sprintf("devices of type %q are used only when listed in devices", d.Type)}, false
+	if ref == "" && !usableUnnamed(dev.Type) {
+		return explanation{wire.NotSelectedByName, fmt.Sprintf("devices of type %q are used only when listed in devices", dev.Type)}, false
 	}
-	if pv := wire.VolumeOn(d, facts.Volumes); ref == "" && pv != "" {
+	if pv := wire.VolumeOn(dev, facts.Volumes); ref == "" && pv != "" {
 		return explanation{wire.NotSelectedByName, "it belongs to the PersistentVolume " + pv}, false
 	}
 
-	if d.Type == device.Loop && !facts.AllowLoop {
+	if dev.Type == device.Loop && !facts.AllowLoop {
 		return explanation{wire.NotSelectedByName, "loop devices are used only with ROOK_CEPH_ALLOW_LOOP_DEVICES"}, false
 	}
 	// A loop device has a WWN only if udev was set up to present it as a disk, as in the lab.
-	if ref == "" && d.Type == device.Loop && d.WWN == "" {
+	if ref == "" && dev.Type == device.Loop && dev.WWN == "" {
 		return explanation{wire.NotSelectedByName, "loop devices are used only when listed in devices"}, false
 	}
 
@@ -323,14 +323,14 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 		}
 		return explanation{wire.Selected, fmt.Sprintf("named as %q", ref)}, true
 	case sel.Filter != nil:
-		if !sel.Filter.MatchString(d.Name) {
+		if !sel.Filter.MatchString(dev.Name) {
 			return explanation{wire.NotSelected, fmt.Sprintf("its name does not match deviceFilter %q", sel.Filter)}, false
 		}
 		return explanation{wire.Selected, fmt.Sprintf("its name matches deviceFilter %q", sel.Filter)}, true
 	case sel.PathFilter != nil:
-		for _, p := range append([]string{d.Path}, d.Links...) {
-			if sel.PathFilter.MatchString(p) {
-				return explanation{wire.Selected, fmt.Sprintf("%s matches devicePathFilter %q", p, sel.PathFilter)}, true
+		for _, path := range append([]string{dev.Path}, dev.Links...) {
+			if sel.PathFilter.MatchString(path) {
+				return explanation{wire.Selected, fmt.Sprintf("%s matches devicePathFilter %q", path, sel.PathFilter)}, true
 			}
 		}
 		return explanation{wire.NotSelected, fmt.Sprintf("none of its paths matches devicePathFilter %q", sel.PathFilter)}, false
@@ -341,31 +341,31 @@ func selects(d device.Device, ref string, sel Selection, facts Facts) (explanati
 }
 
 // whyNotBlank returns why a device is not verified blank. It applies however the device was selected.
-func whyNotBlank(d device.Device) (explanation, bool) {
+func whyNotBlank(dev device.Device) (explanation, bool) {
 	switch {
-	case len(d.Children) > 0:
-		return explanation{wire.HasHolders, "it has partitions or volumes on it: " + strings.Join(d.Children, ", ")}, true
-	case d.FSType != "":
-		return explanation{wire.HasData, "it holds a " + d.FSType + " signature"}, true
-	case d.PartTable != "" && d.Type != device.Partition:
-		return explanation{wire.HasData, "it holds a " + d.PartTable + " partition table"}, true
-	case d.Size < device.MinSize:
-		return explanation{wire.TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", d.Size, uint64(device.MinSize))}, true
+	case len(dev.Children) > 0:
+		return explanation{wire.HasHolders, "it has partitions or volumes on it: " + strings.Join(dev.Children, ", ")}, true
+	case dev.FSType != "":
+		return explanation{wire.HasData, "it holds a " + dev.FSType + " signature"}, true
+	case dev.PartTable != "" && dev.Type != device.Partition:
+		return explanation{wire.HasData, "it holds a " + dev.PartTable + " partition table"}, true
+	case dev.Size < device.MinSize:
+		return explanation{wire.TooSmall, fmt.Sprintf("it has %d bytes; an OSD needs %d (5 GiB)", dev.Size, uint64(device.MinSize))}, true
 
 	// The cases above need no inventory, so a device that they reject is never inspected. Without an inventory, a device
 	// does not count as blank.
-	case d.Inventory == nil:
+	case dev.Inventory == nil:
 		return explanation{wire.NotInspected, "ceph-volume has not inspected it, and only devices verified blank are used"}, true
-	case slices.Contains(d.Inventory.Rejected, device.PodVolume):
+	case slices.Contains(dev.Inventory.Rejected, device.PodVolume):
 		return explanation{wire.Unavailable, "it is the block volume of a PVC, or otherwise used through a loop device"}, true
-	case slices.Equal(d.Inventory.Rejected, []string{device.HasFilesystem}): // udev has not seen the signature
+	case slices.Equal(dev.Inventory.Rejected, []string{device.HasFilesystem}): // udev has not seen the signature
 		return explanation{wire.HasData, "it holds a filesystem or another signature"}, true
-	case slices.Equal(d.Inventory.Rejected, []string{device.HasBackupGPT}):
+	case slices.Equal(dev.Inventory.Rejected, []string{device.HasBackupGPT}):
 		return explanation{wire.HasData, "it holds the backup of a gpt partition table at its end, so its partitions may still hold data"}, true
-	case !d.Inventory.Available:
+	case !dev.Inventory.Available:
 		msg := "ceph-volume reports it unavailable without a reason"
-		if len(d.Inventory.Rejected) > 0 {
-			msg = "ceph-volume rejects it: " + strings.Join(d.Inventory.Rejected, "; ")
+		if len(dev.Inventory.Rejected) > 0 {
+			msg = "ceph-volume rejects it: " + strings.Join(dev.Inventory.Rejected, "; ")
 		}
 		return explanation{wire.Unavailable, msg}, true
 	}
@@ -431,8 +431,8 @@ func whyUnusableForDB(metadata device.Device, assigned string) (why string, bad 
 		return "it is for the database of " + assigned + ", and a volume or partition can hold only one database", true
 	}
 	if len(metadata.OSDs) > 0 {
-		o := metadata.OSDs[0]
-		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition can hold only one database", o.Role, o.ID, o.UUID), true
+		osd := metadata.OSDs[0]
+		return fmt.Sprintf("it holds the %s of osd.%d (%s), and a volume or partition can hold only one database", osd.Role, osd.ID, osd.UUID), true
 	}
 
 	// The minimum size of an OSD does not apply to a database, so the check runs on a copy that is large enough.

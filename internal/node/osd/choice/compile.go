@@ -25,28 +25,30 @@ func (e *FieldError) Unwrap() error { return e.Err }
 
 // Compile turns the text into a selection. The operator calls it before it
 // starts a Job, so that a bad pattern is a condition and not a failed pod.
-func Compile(s wire.Selection) (Selection, error) {
-	sel := Selection{UseAll: s.UseAll, Named: s.Named, Config: s.Config}
+func Compile(text wire.Selection) (Selection, error) {
+	sel := Selection{UseAll: text.UseAll, Named: text.Named, Config: text.Config}
 	var err error
-	if sel.Filter, err = pattern("deviceFilter", s.Filter); err != nil {
+	sel.Filter, err = pattern("deviceFilter", text.Filter)
+	if err != nil {
 		return Selection{}, err
 	}
-	if sel.PathFilter, err = pattern("devicePathFilter", s.PathFilter); err != nil {
+	sel.PathFilter, err = pattern("devicePathFilter", text.PathFilter)
+	if err != nil {
 		return Selection{}, err
 	}
 	return sel, nil
 }
 
-func pattern(field, p string) (*regexp.Regexp, error) {
-	if p == "" {
+func pattern(field, expr string) (*regexp.Regexp, error) {
+	if expr == "" {
 		return nil, nil
 	}
-	if len(p) > maxPattern {
-		return nil, &FieldError{field, fmt.Errorf("the pattern has %d bytes, %d are allowed", len(p), maxPattern)}
+	if len(expr) > maxPattern {
+		return nil, &FieldError{field, fmt.Errorf("the pattern has %d bytes, %d are allowed", len(expr), maxPattern)}
 	}
-	re, err := regexp.Compile(p)
+	re, err := regexp.Compile(expr)
 	if err != nil {
-		return nil, &FieldError{field, fmt.Errorf("%q is not a valid regular expression: %w", p, err)}
+		return nil, &FieldError{field, fmt.Errorf("%q is not a valid regular expression: %w", expr, err)}
 	}
 	return re, nil
 }

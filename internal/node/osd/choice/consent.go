@@ -26,16 +26,16 @@ func needConsent(devices []device.Device, facts Facts) map[int]bool {
 	isMetadataDevice := metadataDevices(devices, original)
 
 	need := map[int]bool{}
-	for i, d := range devices {
-		inUse := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == facts.FSID })
-		if inUse || !facts.Adopted.Had(d) {
+	for i, dev := range devices {
+		inUse := slices.ContainsFunc(dev.OSDs, func(o device.OSD) bool { return o.FSID == facts.FSID })
+		if inUse || !facts.Adopted.Had(dev) {
 			continue
 		}
 
 		// What was selected at adoption counts too, because a disk's kernel name may have changed since, so that the original
 		// spec no longer matches it.
-		_, selected := selects(d, named[i].Ref, original, facts)
-		wasSelected := slices.ContainsFunc(facts.Adopted.Unused, func(u wire.UnusedDisk) bool { return u.Selected && u.MayBe(d) })
+		_, selected := selects(dev, named[i].Ref, original, facts)
+		wasSelected := slices.ContainsFunc(facts.Adopted.Unused, func(u wire.UnusedDisk) bool { return u.Selected && u.MayBe(dev) })
 		need[i] = selected || wasSelected || isMetadataDevice[i] || originalInvalid
 	}
 

@@ -72,10 +72,10 @@ func judgedByDisk(d device.Device) bool {
 	return d.Type == device.Crypt || (d.Type == device.LVM && !d.RawLV)
 }
 
-// onUnknownDisks reports whether d is an LV of ceph-volume whose disks do not carry its OSD, so that they cannot be
+// onUnknownDisks reports whether dev is an LV of ceph-volume whose disks do not carry its OSD, so that they cannot be
 // judged. LVM lists only internal volumes below a thin, RAID or cached LV.
-func onUnknownDisks(d device.Device, all []device.Device) bool {
-	return d.Type == device.LVM && !d.RawLV && !slices.ContainsFunc(all, func(disk device.Device) bool {
-		return slices.Contains(disk.Children, d.Name) && len(disk.OSDs) > 0
+func onUnknownDisks(dev device.Device, all []device.Device) bool {
+	return dev.Type == device.LVM && !dev.RawLV && !slices.ContainsFunc(all, func(disk device.Device) bool {
+		return slices.Contains(disk.Children, dev.Name) && len(disk.OSDs) > 0
 	})
 }

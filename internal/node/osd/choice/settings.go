@@ -18,15 +18,15 @@ func (s Selection) ConfigOf(d device.Device) (config wire.Config, named bool) {
 	return s.Config, false
 }
 
-// DefaultClass returns the class of a new OSD on d for which the spec sets none. With useAllDevices it is "", which
+// DefaultClass returns the class of a new OSD on dev for which the spec sets none. With useAllDevices it is "", which
 // leaves the choice to Ceph. Ceph tells only hdd from ssd.
-func (s Selection) DefaultClass(d device.Device) string {
+func (s Selection) DefaultClass(dev device.Device) string {
 	switch {
 	case len(s.Named) == 0 && s.Filter == nil && s.PathFilter == nil:
 		return ""
-	case d.Rotational:
+	case dev.Rotational:
 		return "hdd"
-	case strings.Contains(d.Path, "nvme"):
+	case strings.Contains(dev.Path, "nvme"):
 		return "nvme"
 	}
 	return "ssd"

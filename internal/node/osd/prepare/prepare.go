@@ -237,7 +237,8 @@ func volumeOrPath(dev device.Device) string {
 	// The two names are taken from the link /dev/VG/LV. A link in /dev/mapper or /dev/disk can have the same depth, but does
 	// not name a VG.
 	for _, link := range dev.Links {
-		if dir, lv := path.Split(link); strings.Count(link, "/") == 3 && dir != "/dev/mapper/" && dir != "/dev/disk/" {
+		dir, lv := path.Split(link)
+		if strings.Count(link, "/") == 3 && dir != "/dev/mapper/" && dir != "/dev/disk/" {
 			return path.Base(dir) + "/" + lv
 		}
 	}

@@ -105,7 +105,8 @@ func Run(ctx context.Context, node Node, preparer Preparer, sel choice.Selection
 	// The report comes from a second scan, because a command can fail after creating its OSD, or succeed without one.
 	before := observed
 	if len(commands) > 0 {
-		if observed, err = node.Scan(ctx); err != nil {
+		observed, err = node.Scan(ctx)
+		if err != nil {
 			failed := Report{State: Failed, Message: "after preparing: " + err.Error(), Devices: selected.Devices(before), Problems: problems}
 			return failed, errors.Join(err, report(ctx, failed))
 		}
@@ -157,16 +158,16 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 	// The first choice only shows which devices are worth an inventory.
 	inventoried := false
 	observed.Devices = slices.Clone(observed.Devices)
-	for _, v := range verdicts {
-		d := v.Device
-		unusedMetadataDevice := v.Reason == wire.MetadataOnly && len(d.OSDs) == 0
-		needsInventory := v.Reason == wire.NotInspected || unusedMetadataDevice
-		if !needsInventory || observed.Unreadable[d.Name] != nil {
+	for _, verdict := range verdicts {
+		dev := verdict.Device
+		unusedMetadataDevice := verdict.Reason == wire.MetadataOnly && len(dev.OSDs) == 0
+		needsInventory := verdict.Reason == wire.NotInspected || unusedMetadataDevice
+		if !needsInventory || observed.Unreadable[dev.Name] != nil {
 			continue
 		}
 
-		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == d.Name }); i >= 0 {
-			observed.Devices[i].Inventory = inventoryOf(ctx, node, d)
+		if i := slices.IndexFunc(observed.Devices, func(o device.Device) bool { return o.Name == dev.Name }); i >= 0 {
+			observed.Devices[i].Inventory = inventoryOf(ctx, node, dev)
 			inventoried = true
 		}
 	}
@@ -186,23 +187,23 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 func inspectUsedDisks(ctx context.Context, node Scanner, verdicts []choice.Verdict, observed inspect.Result, facts choice.Facts) map[string]*wire.Wipe {
 	// A blank partition of such a disk may be about to become an OSD or its database, or may be waiting for consent to that.
 	claimed := map[string]bool{}
-	for _, v := range verdicts {
-		claimed[v.Device.Name] = v.Use || v.MetadataDevice || v.Withheld || observed.Unreadable[v.Device.Name] != nil
+	for _, verdict := range verdicts {
+		claimed[verdict.Device.Name] = verdict.Use || verdict.MetadataDevice || verdict.Withheld || observed.Unreadable[verdict.Device.Name] != nil
 	}
 
 	wipes := map[string]*wire.Wipe{}
-	for _, v := range verdicts {
-		d := v.Device
-		holdsData := v.Reason == wire.HasData || v.Reason == wire.HasHolders
-		needed := slices.ContainsFunc(device.Tree(d, observed.Devices), func(part device.Device) bool { return claimed[part.Name] || len(part.OSDs) > 0 })
-		if !holdsData || needed || d.Type == device.Partition {
+	for _, verdict := range verdicts {
+		dev := verdict.Device
+		holdsData := verdict.Reason == wire.HasData || verdict.Reason == wire.HasHolders
+		needed := slices.ContainsFunc(device.Tree(dev, observed.Devices), func(part device.Device) bool { return claimed[part.Name] || len(part.OSDs) > 0 })
+		if !holdsData || needed || dev.Type == device.Partition {
 			continue
 		}
 
-		if d.Inventory == nil {
-			d.Inventory = inventoryOf(ctx, node, d)
+		if dev.Inventory == nil {
+			dev.Inventory = inventoryOf(ctx, node, dev)
 		}
-		wipes[d.Path] = swap.WipeOf(d, observed.Devices, facts.Volumes)
+		wipes[dev.Path] = swap.WipeOf(dev, observed.Devices, facts.Volumes)
 	}
 	return wipes
 }
@@ -212,22 +213,22 @@ func inspectUsedDisks(ctx context.Context, node Scanner, verdicts []choice.Verdi
 func executeAll(ctx context.Context, node Node, preparer Preparer, commands []prepare.Command, devices []device.Device) []error {
 	errs := make([]error, len(commands))
 	var wg sync.WaitGroup
-	room := make(chan struct{}, maxParallel)
-	for i, c := range commands {
-		if c.Raw {
+	slots := make(chan struct{}, maxParallel)
+	for i, command := range commands {
+		if command.Raw {
 			wg.Go(func() {
-				room <- struct{}{}
-				defer func() { <-room }()
-				errs[i] = execute(ctx, node, preparer, c, devices, nil)
+				slots <- struct{}{}
+				defer func() { <-slots }()
+				errs[i] = execute(ctx, node, preparer, command, devices, nil)
 			})
 		}
 	}
 	wg.Wait()
 
 	assigned := map[string]bool{}
-	for i, c := range commands {
-		if !c.Raw {
-			errs[i] = execute(ctx, node, preparer, c, devices, assigned)
+	for i, command := range commands {
+		if !command.Raw {
+			errs[i] = execute(ctx, node, preparer, command, devices, assigned)
 		}
 	}
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
@@ -241,13 +242,13 @@ func execute(ctx context.Context, node Node, preparer Preparer, command prepare.
 	named := strings.Join(command.Devices, ", ")
 	var release []func()
 	defer func() {
-		for _, r := range release {
-			r()
+		for _, free := range release {
+			free()
 		}
 	}()
 
-	for _, p := range append(slices.Clone(command.Devices), command.MetadataDevice) {
-		for _, d := range disksToHold(devices, p) {
+	for _, path := range append(slices.Clone(command.Devices), command.MetadataDevice) {
+		for _, d := range disksToHold(devices, path) {
 			free, err := node.Hold(ctx, d)
 			if err != nil {
 				return fmt.Errorf("preparing %s: %w", named, err)
@@ -285,13 +286,15 @@ func disksToHold(devices []device.Device, ref string) []device.Device {
 	if i < 0 {
 		return nil
 	}
-	d := devices[i]
-	if d.Type != device.Partition && d.Type != device.LVM {
-		return []device.Device{d}
+
+	dev := devices[i]
+	if dev.Type != device.Partition && dev.Type != device.LVM {
+		return []device.Device{dev}
 	}
+
 	var disks []device.Device
-	for _, p := range d.Parents {
-		disks = append(disks, disksToHold(devices, p)...)
+	for _, parent := range dev.Parents {
+		disks = append(disks, disksToHold(devices, parent)...)
 	}
 	return disks
 }
@@ -299,23 +302,23 @@ func disksToHold(devices []device.Device, ref string) []device.Device {
 // recheckDataDevices verifies that the data devices are still unused and blank, and returns them.
 func recheckDataDevices(ctx context.Context, node Node, paths []string, devices []device.Device) ([]device.Device, error) {
 	var blank []device.Device
-	for _, p := range paths {
-		i := device.Find(devices, p)
+	for _, path := range paths {
+		i := device.Find(devices, path)
 		if i < 0 {
-			return nil, fmt.Errorf("preparing %s: the device is gone", p)
+			return nil, fmt.Errorf("preparing %s: the device is gone", path)
 		}
 		if err := node.CheckUnused(ctx, devices[i]); err != nil {
-			return nil, fmt.Errorf("preparing %s: %w", p, err)
+			return nil, fmt.Errorf("preparing %s: %w", path, err)
 		}
 
 		// Earlier disks may have taken minutes, and a disk can be in use without being open or
 		// having a BlueStore label.
-		item, err := node.Inventory(ctx, devices[i].Path)
+		inventory, err := node.Inventory(ctx, devices[i].Path)
 		if err != nil {
-			return nil, fmt.Errorf("preparing %s: %w", p, err)
+			return nil, fmt.Errorf("preparing %s: %w", path, err)
 		}
-		if !item.Available {
-			return nil, fmt.Errorf("preparing %s: it was free when it was chosen, and is rejected now: %s", p, strings.Join(item.Rejected, "; "))
+		if !inventory.Available {
+			return nil, fmt.Errorf("preparing %s: it was free when it was chosen, and is rejected now: %s", path, strings.Join(inventory.Rejected, "; "))
 		}
 		blank = append(blank, devices[i])
 	}
@@ -329,20 +332,20 @@ func wasBlankMetadataDevice(d device.Device) bool {
 }
 
 // recheckMetadataDevice rechecks a device before its first DB is created.
-func recheckMetadataDevice(ctx context.Context, node Node, d device.Device) error {
-	if err := node.CheckUnused(ctx, d); err != nil {
+func recheckMetadataDevice(ctx context.Context, node Node, dev device.Device) error {
+	if err := node.CheckUnused(ctx, dev); err != nil {
 		return err
 	}
 
-	item, err := node.Inventory(ctx, d.Path)
+	inventory, err := node.Inventory(ctx, dev.Path)
 	if err != nil {
 		return err
 	}
 
-	why := choice.ForDatabase(item)
-	rejectedWithoutReason := !item.Available && len(item.Rejected) == 0
+	why := choice.ForDatabase(inventory)
+	rejectedWithoutReason := !inventory.Available && len(inventory.Rejected) == 0
 	if len(why) > 0 || rejectedWithoutReason {
-		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", d.Path, strings.Join(why, "; "))
+		return fmt.Errorf("%s was free when it was chosen, and is rejected now: %s", dev.Path, strings.Join(why, "; "))
 	}
 	return nil
 }
@@ -351,30 +354,31 @@ func recheckMetadataDevice(ctx context.Context, node Node, d device.Device) erro
 func countNewOSDs(before, after inspect.Result, fsid string) int {
 	old, _ := prepare.Results(before.Found, before.Devices, fsid)
 	now, _ := prepare.Results(after.Found, after.Devices, fsid)
-	n := 0
-	for _, o := range now {
-		if !slices.ContainsFunc(old, func(p wire.OSD) bool { return p.UUID == o.UUID }) {
-			n++
+
+	count := 0
+	for _, osd := range now {
+		if !slices.ContainsFunc(old, func(p wire.OSD) bool { return p.UUID == osd.UUID }) {
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // Devices returns the verdicts as the report lists them. now is the scan that follows any preparation.
 func (s Selected) Devices(now inspect.Result) []wire.Device {
 	devices := make([]wire.Device, 0, len(s.Verdicts))
-	for _, v := range s.Verdicts {
-		d := v.Device
+	for _, verdict := range s.Verdicts {
+		dev := verdict.Device
 
 		// The watch notices a swap by the loss of the new OSD's signature, if the two disks look the same otherwise.
-		if i := device.Find(now.Devices, d.Path); i >= 0 {
-			d.Probed = now.Devices[i].Probed
+		if i := device.Find(now.Devices, dev.Path); i >= 0 {
+			dev.Probed = now.Devices[i].Probed
 		}
 		devices = append(devices, wire.Device{
-			Path: d.Path, Type: d.Type, Size: d.Size, Serial: d.Serial, WWN: d.WWN, Model: d.Model, ByID: d.ByID(s.Observed.Devices...),
-			Slot: d.Slot, Enclosure: d.Enclosure, Bay: d.Bay, Probed: d.Probed,
-			Use: v.Use, Reason: v.Reason, Message: v.Message, Foreign: v.Foreign, Withheld: v.Withheld,
-			Named: v.Ref != "" || v.MetadataDevice, Wipe: s.wipes[d.Path],
+			Path: dev.Path, Type: dev.Type, Size: dev.Size, Serial: dev.Serial, WWN: dev.WWN, Model: dev.Model, ByID: dev.ByID(s.Observed.Devices...),
+			Slot: dev.Slot, Enclosure: dev.Enclosure, Bay: dev.Bay, Probed: dev.Probed,
+			Use: verdict.Use, Reason: verdict.Reason, Message: verdict.Message, Foreign: verdict.Foreign, Withheld: verdict.Withheld,
+			Named: verdict.Ref != "" || verdict.MetadataDevice, Wipe: s.wipes[dev.Path],
 		})
 	}
 	return devices

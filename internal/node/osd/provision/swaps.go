@@ -34,10 +34,10 @@ func inspectReplacementDisks(ctx context.Context, node Scanner, facts choice.Fac
 	// Every disk that could match is reserved, so a first search shows which are worth an inventory.
 	first := findReplacementDisks(facts, scanned)
 	scanned.Devices = slices.Clone(scanned.Devices)
-	for i, d := range scanned.Devices {
-		ownerKnown := len(d.OSDs) > 0 || wire.VolumeWithin(d, scanned.Devices, facts.Volumes) != ""
-		if first.Reserved[d.Path] != "" && !ownerKnown && scanned.Unreadable[d.Name] == nil {
-			scanned.Devices[i].Inventory = inventoryOf(ctx, node, d)
+	for i, dev := range scanned.Devices {
+		ownerKnown := len(dev.OSDs) > 0 || wire.VolumeWithin(dev, scanned.Devices, facts.Volumes) != ""
+		if first.Reserved[dev.Path] != "" && !ownerKnown && scanned.Unreadable[dev.Name] == nil {
+			scanned.Devices[i].Inventory = inventoryOf(ctx, node, dev)
 		}
 	}
 
@@ -49,11 +49,11 @@ func inspectReplacementDisks(ctx context.Context, node Scanner, facts choice.Fac
 
 // inventoryOf inspects a device. A device whose inventory fails counts as rejected.
 func inventoryOf(ctx context.Context, node Scanner, d device.Device) *device.Inventory {
-	item, err := node.Inventory(ctx, d.Path)
+	inventory, err := node.Inventory(ctx, d.Path)
 	if err != nil {
 		return failedInventory(err)
 	}
-	return &item
+	return &inventory
 }
 
 func failedInventory(err error) *device.Inventory {
@@ -65,8 +65,8 @@ func failedInventory(err error) *device.Inventory {
 func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outcome {
 	devices := scanned.Devices
 	observed := slices.Clone(devices)
-	for i, d := range observed {
-		if holdsOnlyLeftovers(d, devices, facts.Pending, facts.FSID) {
+	for i, dev := range observed {
+		if holdsOnlyLeftovers(dev, devices, facts.Pending, facts.FSID) {
 			observed[i].OSDs = nil
 			observed[i].Children = nil
 			observed[i].FSType = ""
@@ -74,7 +74,7 @@ func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outco
 		}
 
 		// A failed disk shows no OSD either, and must not pass for one that is blank.
-		if err := scanned.Unreadable[d.Name]; err != nil {
+		if err := scanned.Unreadable[dev.Name]; err != nil {
 			observed[i].Inventory = failedInventory(err)
 		}
 	}
@@ -86,15 +86,15 @@ func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outco
 // holdsOnlyLeftovers reports whether a disk holds only data from attempts at pending replacements: raw OSDs
 // with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
 // replacement names.
-func holdsOnlyLeftovers(d device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
-	if len(d.OSDs)+len(d.Children) == 0 || d.PartTable != "" || len(d.Mounts) > 0 {
+func holdsOnlyLeftovers(disk device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
+	if len(disk.OSDs)+len(disk.Children) == 0 || disk.PartTable != "" || len(disk.Mounts) > 0 {
 		return false
 	}
 
 	// Without LVM, only raw attempts can be on the disk, and their uuids identify them.
 	old := swap.OldUUIDs(pending)
-	if len(d.Children) == 0 && d.FSType != "LVM2_member" {
-		for _, o := range d.OSDs {
+	if len(disk.Children) == 0 && disk.FSType != "LVM2_member" {
+		for _, o := range disk.OSDs {
 			isAttempt := slices.ContainsFunc(pending, func(p wire.Pending) bool { return volume.IsAttempt(o.UUID, fsid, p.UUID) })
 			if !isAttempt {
 				return false
@@ -104,7 +104,7 @@ func holdsOnlyLeftovers(d device.Device, all []device.Device, pending []wire.Pen
 	}
 
 	// ceph-volume's uuids are random, so with LVM both the tags and the name of every LV must fit a pending replacement.
-	for _, o := range d.OSDs {
+	for _, o := range disk.OSDs {
 		hasPendingID := slices.ContainsFunc(pending, func(p wire.Pending) bool { return p.OSD == o.ID })
 		ofThisCluster := fsid != "" && o.FSID == fsid
 		if !hasPendingID || !ofThisCluster || slices.Contains(old, o.UUID) || o.Role != device.RoleBlock {
@@ -112,8 +112,8 @@ func holdsOnlyLeftovers(d device.Device, all []device.Device, pending []wire.Pen
 		}
 	}
 
-	for _, c := range d.Children {
-		i := slices.IndexFunc(all, func(o device.Device) bool { return o.Name == c })
+	for _, child := range disk.Children {
+		i := slices.IndexFunc(all, func(o device.Device) bool { return o.Name == child })
 		ours := i >= 0 && all[i].Type == device.LVM && slices.ContainsFunc(old, func(u string) bool {
 			return volume.MangledIs(path.Base(all[i].Path), volume.BlockName(fsid, u))
 		})

@@ -21,7 +21,8 @@ func Unlock(ctx context.Context, host crypt.Host, volumes []Volume) (plain []Vol
 	plain = slices.Clone(volumes)
 	for i, v := range volumes {
 		plain[i].Unlocked = true
-		if plain[i].Path, err = host.Unlock(ctx, v.LUKS()); err != nil {
+		plain[i].Path, err = host.Unlock(ctx, v.LUKS())
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -43,7 +44,8 @@ func (p Preparer) prepareEncrypted(ctx context.Context, req wire.PreparePVC) (os
 
 	// Inside the mappings, the OSD is prepared like an unencrypted one.
 	plaintext := p
-	if plaintext.Volumes, err = Unlock(ctx, p.Crypt, p.Volumes); err != nil {
+	plaintext.Volumes, err = Unlock(ctx, p.Crypt, p.Volumes)
+	if err != nil {
 		return osd, err
 	}
 	req.Encrypted = false

@@ -133,7 +133,8 @@ func (p Preparer) CheckBlank(ctx context.Context, dev device.Device) error {
 	// The plaintext of an encrypted volume is not inspected. Only this OSD's key opens it, and its random bytes can look
 	// like a partition table. rawosd.Maker is given the Preparer from before the volumes were unlocked, which recognizes the
 	// plaintext only by its different path.
-	if slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.PVC == dev.Name && (v.Unlocked || v.Path != dev.Path) }) {
+	isPlaintext := slices.ContainsFunc(p.Volumes, func(v Volume) bool { return v.PVC == dev.Name && (v.Unlocked || v.Path != dev.Path) })
+	if isPlaintext {
 		return nil
 	}
 

@@ -47,10 +47,10 @@ func (m *Maker) undoGroup(ctx context.Context, attempt Attempt, d device.Device)
 	return m.removeFromJournal(ctx, attempt)
 }
 
-// removeUnusedGroup removes ceph-volume's group on d, unless it may hold data. ceph-volume tags a volume with its
+// removeUnusedGroup removes ceph-volume's group on dev, unless it may hold data. ceph-volume tags a volume with its
 // OSD before it writes to it, and its own rollback finds only volumes with that tag.
-func (m *Maker) removeUnusedGroup(ctx context.Context, d device.Device) error {
-	group, volumes, err := m.groupOn(ctx, d)
+func (m *Maker) removeUnusedGroup(ctx context.Context, dev device.Device) error {
+	group, volumes, err := m.groupOn(ctx, dev)
 	if err != nil {
 		return err
 	}
@@ -59,17 +59,17 @@ func (m *Maker) removeUnusedGroup(ctx context.Context, d device.Device) error {
 	}
 
 	const prefix = "osd-block-" // followed by the OSD's uuid
-	mayHoldData := func(l volume.LV) bool { return l.OSDUUID() != "" || !strings.HasPrefix(l.Name, prefix) }
+	mayHoldData := func(lv volume.LV) bool { return lv.OSDUUID() != "" || !strings.HasPrefix(lv.Name, prefix) }
 	if slices.ContainsFunc(volumes, mayHoldData) {
 		return nil
 	}
 
-	for _, l := range volumes {
+	for _, lv := range volumes {
 		// Ceph refuses this for an OSD that has ever run.
-		if err := m.unregister(ctx, Attempt{UUID: strings.TrimPrefix(l.Name, prefix)}); err != nil {
+		if err := m.unregister(ctx, Attempt{UUID: strings.TrimPrefix(lv.Name, prefix)}); err != nil {
 			return err
 		}
-		if _, err := m.Run.Run(ctx, "lvremove", "--yes", l.Full()); err != nil {
+		if _, err := m.Run.Run(ctx, "lvremove", "--yes", lv.Full()); err != nil {
 			return err
 		}
 	}
@@ -78,12 +78,12 @@ func (m *Maker) removeUnusedGroup(ctx context.Context, d device.Device) error {
 	if _, err := m.Run.Run(ctx, "vgremove", group); err != nil {
 		return err
 	}
-	_, err = m.Run.Run(ctx, "pvremove", d.Path)
+	_, err = m.Run.Run(ctx, "pvremove", dev.Path)
 	return err
 }
 
-// groupOn returns the name and volumes of ceph-volume's group that is on d alone, or "".
-func (m *Maker) groupOn(ctx context.Context, d device.Device) (string, []volume.LV, error) {
+// groupOn returns the name and volumes of ceph-volume's group that is on dev alone, or "".
+func (m *Maker) groupOn(ctx context.Context, dev device.Device) (string, []volume.LV, error) {
 	out, err := m.Run.Run(ctx, "vgs", volume.VGsArgs()...)
 	if err != nil {
 		return "", nil, err
@@ -94,13 +94,14 @@ func (m *Maker) groupOn(ctx context.Context, d device.Device) (string, []volume.
 	}
 
 	i := slices.IndexFunc(groups, func(g volume.VG) bool {
-		return strings.HasPrefix(g.Name, "ceph-") && len(g.PVs) == 1 && d.Matches(g.PVs[0])
+		return strings.HasPrefix(g.Name, "ceph-") && len(g.PVs) == 1 && dev.Matches(g.PVs[0])
 	})
 	if i < 0 {
 		return "", nil, nil
 	}
 
-	if out, err = m.Run.Run(ctx, "lvs", volume.LVsArgs()...); err != nil {
+	out, err = m.Run.Run(ctx, "lvs", volume.LVsArgs()...)
+	if err != nil {
 		return "", nil, err
 	}
 	volumes, err := volume.ParseLVs(out)

@@ -72,15 +72,15 @@ type Attempt struct {
 	LVM bool `json:"lvm,omitempty"`
 }
 
-// isOn reports whether d is the device that the attempt was made on.
-func (a Attempt) isOn(d device.Device) bool {
-	if d.Size != a.Size {
+// isOn reports whether dev is the device that the attempt was made on.
+func (a Attempt) isOn(dev device.Device) bool {
+	if dev.Size != a.Size {
 		return false
 	}
 	if a.ByID != "" {
-		return slices.Contains(d.Links, a.ByID)
+		return slices.Contains(dev.Links, a.ByID)
 	}
-	return d.Path == a.Path
+	return dev.Path == a.Path
 }
 
 // Journal persists unfinished attempts. Set durably replaces the whole list.
@@ -110,19 +110,19 @@ type Maker struct {
 }
 
 // Make creates an OSD on a blank device. If class is empty, Ceph detects the device class.
-func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
+func (m *Maker) Make(ctx context.Context, dev device.Device, class string) error {
 	uuid, err := newUUID(m.Random)
 	if err != nil {
 		return err
 	}
 
 	// The journal is written before Ceph or the disk changes, so that Recover can undo a crash at any later point.
-	attempt := Attempt{UUID: uuid, Path: d.Path, ByID: d.ByID(), Size: d.Size}
+	attempt := Attempt{UUID: uuid, Path: dev.Path, ByID: dev.ByID(), Size: dev.Size}
 	if err := m.updateJournal(ctx, func(list []Attempt) []Attempt { return append(list, attempt) }); err != nil {
 		return err
 	}
 
-	err = m.createWithNewKey(ctx, d, anyID, attempt.UUID, class)
+	err = m.createWithNewKey(ctx, dev, anyID, attempt.UUID, class)
 	if err == nil {
 		return m.removeFromJournal(ctx, attempt)
 	}
@@ -130,12 +130,12 @@ func (m *Maker) Make(ctx context.Context, d device.Device, class string) error {
 	// The failure may be that the Job is terminating, so the rollback gets a context of its own.
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), undoTimeout)
 	defer cancel()
-	var taken *NotBlankError
-	if errors.As(err, &taken) {
+	var notBlank *NotBlankError
+	if errors.As(err, &notBlank) {
 		// Nothing was written, so the device's contents are irrelevant to the rollback.
 		return errors.Join(err, m.undoRegistration(undo, attempt))
 	}
-	return errors.Join(err, m.undo(undo, attempt, d.Path))
+	return errors.Join(err, m.undo(undo, attempt, dev.Path))
 }
 
 // NotBlankError means that a device could not be verified blank after the OSD id was allocated.
@@ -171,7 +171,7 @@ func newUUID(random io.Reader) (string, error) {
 }
 
 // createWithNewKey creates the OSD with id want, or with a newly allocated id for anyID.
-func (m *Maker) createWithNewKey(ctx context.Context, d device.Device, want int, uuid, class string) error {
+func (m *Maker) createWithNewKey(ctx context.Context, dev device.Device, want int, uuid, class string) error {
 	out, err := m.Run.Run(ctx, "ceph-authtool", "--gen-print-key")
 	if err != nil {
 		return fmt.Errorf("generating a key: %w", err)
@@ -181,42 +181,43 @@ func (m *Maker) createWithNewKey(ctx context.Context, d device.Device, want int,
 		UUID:    uuid,
 		Key:     strings.TrimSpace(string(out)),
 		Class:   class,
-		Devices: map[device.Role]device.Device{device.RoleBlock: d},
+		Devices: map[device.Role]device.Device{device.RoleBlock: dev},
 	})
 }
 
 // create registers the OSD, writes its store and verifies that.
-func (m *Maker) create(ctx context.Context, s Store) error {
-	d := s.Devices[device.RoleBlock]
-	want := s.ID
-	uuid := s.UUID
-	key := s.Key
-	id, err := m.register(ctx, uuid, want, key, s.Class)
+func (m *Maker) create(ctx context.Context, store Store) error {
+	dev := store.Devices[device.RoleBlock]
+	want := store.ID
+	uuid := store.UUID
+	key := store.Key
+	id, err := m.register(ctx, uuid, want, key, store.Class)
 	if err != nil {
 		return err
 	}
 
-	dir, err := m.createDirectory(d, id, key)
+	dir, err := m.createDirectory(dev, id, key)
 	defer func() { _ = os.RemoveAll(dir) }() // it holds the key
 	if err != nil {
 		return err
 	}
-	if err := m.linkMetadata(ctx, s, dir); err != nil {
+	if err := m.linkMetadata(ctx, store, dir); err != nil {
 		return err
 	}
 
 	isReplacement := want != anyID
-	if err := m.mkfs(ctx, d, id, uuid, key, isReplacement); err != nil {
+	if err := m.mkfs(ctx, dev, id, uuid, key, isReplacement); err != nil {
 		return err
 	}
 
 	// Success is judged by the label on the disk, not by the exit code of mkfs.
-	l, err := m.readLabel(d.Path)
+	osdLabel, err := m.readLabel(dev.Path)
 	if err != nil {
 		return fmt.Errorf("verifying the new OSD: %w", err)
 	}
-	if l.UUID != uuid || l.ID != id || l.FSID != m.FSID || !l.Ready {
-		return fmt.Errorf("verifying the new OSD: the label belongs to osd.%d, uuid %s, cluster %s, finished %v", l.ID, l.UUID, l.FSID, l.Ready)
+	if osdLabel.UUID != uuid || osdLabel.ID != id || osdLabel.FSID != m.FSID || !osdLabel.Ready {
+		return fmt.Errorf("verifying the new OSD: the label belongs to osd.%d, uuid %s, cluster %s, finished %v",
+			osdLabel.ID, osdLabel.UUID, osdLabel.FSID, osdLabel.Ready)
 	}
 	return nil
 }
@@ -240,7 +241,8 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 			secrets["crush_device_class"] = class
 		}
 		var err error
-		if in, err = json.Marshal(secrets); err != nil {
+		in, err = json.Marshal(secrets)
+		if err != nil {
 			return 0, fmt.Errorf("encoding the OSD's secrets: %w", err)
 		}
 	}
@@ -265,7 +267,7 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 }
 
 // createDirectory creates the OSD directory that mkfs expects.
-func (m *Maker) createDirectory(d device.Device, id int, key string) (string, error) {
+func (m *Maker) createDirectory(dev device.Device, id int, key string) (string, error) {
 	name := "osd." + strconv.Itoa(id)
 	dir := filepath.Join(m.Root, Dir, "ceph-"+strconv.Itoa(id))
 	if err := os.RemoveAll(dir); err != nil {
@@ -274,12 +276,13 @@ func (m *Maker) createDirectory(d device.Device, id int, key string) (string, er
 	if err := os.MkdirAll(dir, 0o750); err != nil {
 		return dir, fmt.Errorf("creating the directory of %s: %w", name, err)
 	}
+
 	keyring := filepath.Join(dir, "keyring")
 	block := filepath.Join(dir, "block")
 	if err := os.WriteFile(keyring, []byte(cephconf.Keyring(name, key)), 0o600); err != nil {
 		return dir, fmt.Errorf("writing the key of %s: %w", name, err)
 	}
-	if err := os.Symlink(d.Path, block); err != nil {
+	if err := os.Symlink(dev.Path, block); err != nil {
 		return dir, fmt.Errorf("linking the device of %s: %w", name, err)
 	}
 	return dir, m.chown(dir, keyring)
@@ -297,19 +300,19 @@ func (m *Maker) chown(paths ...string) error {
 
 // acquire verifies that the device is blank and chowns it to the ceph user. It runs just before
 // mkfs, which overwrites unconditionally.
-func (m *Maker) acquire(ctx context.Context, d device.Device) error {
+func (m *Maker) acquire(ctx context.Context, dev device.Device) error {
 	if m.CheckBlank == nil {
-		return &NotBlankError{d.Path, errors.New("no blank check is configured")}
+		return &NotBlankError{dev.Path, errors.New("no blank check is configured")}
 	}
-	if err := m.CheckBlank(ctx, d); err != nil {
-		return &NotBlankError{d.Path, err}
+	if err := m.CheckBlank(ctx, dev); err != nil {
+		return &NotBlankError{dev.Path, err}
 	}
-	return m.chown(filepath.Join(m.Root, d.Path))
+	return m.chown(filepath.Join(m.Root, dev.Path))
 }
 
 // mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
 // a node creates all new OSDs together, and a new OSD with a bad store merely fails to start.
-func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key string, fsck bool) error {
+func (m *Maker) mkfs(ctx context.Context, dev device.Device, id int, uuid, key string, fsck bool) error {
 	idText := strconv.Itoa(id)
 	args := []string{
 		"--cluster", "ceph", "--osd-objectstore", "bluestore", "--mkfs", "-i", idText, "--keyfile", "-",
@@ -321,7 +324,7 @@ func (m *Maker) mkfs(ctx context.Context, d device.Device, id int, uuid, key str
 
 	// The device is verified to be blank before every try, because another process had it locked in between.
 	for try := 1; ; try++ {
-		if err := m.acquire(ctx, d); err != nil {
+		if err := m.acquire(ctx, dev); err != nil {
 			return fmt.Errorf("creating the store of osd.%d: %w", id, err)
 		}
 		_, err := m.Run.Feed(ctx, []byte(key), "ceph-osd", args...)
@@ -366,6 +369,7 @@ func (m *Maker) Recover(ctx context.Context, devices []device.Device) []string {
 			problems = append(problems, fmt.Sprintf("cannot clean up unfinished OSD %s: device %s is not there", attempt.UUID, attempt.Path))
 			continue
 		}
+
 		if attempt.LVM {
 			err = m.undoGroup(ctx, attempt, devices[i])
 		} else {
@@ -390,13 +394,13 @@ func (m *Maker) undo(ctx context.Context, attempt Attempt, path string) error {
 		return fmt.Errorf("rolling back the unfinished OSD on %s (OSD %s): %w", path, attempt.UUID, err)
 	}
 
-	l, err := m.readLabel(path)
+	osdLabel, err := m.readLabel(path)
 	if err != nil && !errors.Is(err, label.ErrNone) {
 		return fail(err)
 	}
 
-	hasOwnLabel := err == nil && l.UUID == attempt.UUID
-	if hasOwnLabel && l.Ready {
+	hasOwnLabel := err == nil && osdLabel.UUID == attempt.UUID
+	if hasOwnLabel && osdLabel.Ready {
 		return m.removeFromJournal(ctx, attempt) // mkfs has finished, so the OSD is kept
 	}
 
@@ -443,34 +447,36 @@ func (m *Maker) wipe(path string, attempt Attempt) error {
 	return inspect.EraseUnlessPartitionInUse(f, func() error { return eraseLabels(f, attempt) })
 }
 
-func eraseLabels(f *os.File, attempt Attempt) error {
+func eraseLabels(file *os.File, attempt Attempt) error {
 	block := make([]byte, label.Size)
 
 	// Erase the primary label last, so that the next scan detects an interrupted wipe.
-	places := append([]int64{0}, label.Copies()...)
-	for _, at := range slices.Backward(places) {
-		if uint64(at)+label.Size > attempt.Size {
+	offsets := append([]int64{0}, label.Copies()...)
+	for _, offset := range slices.Backward(offsets) {
+		if uint64(offset)+label.Size > attempt.Size {
 			continue
 		}
-		if _, err := f.ReadAt(block, at); err != nil {
-			return fmt.Errorf("reading its label at %d: %w", at, err)
+
+		if _, err := file.ReadAt(block, offset); err != nil {
+			return fmt.Errorf("reading its label at %d: %w", offset, err)
 		}
-		l, err := label.Parse(block)
+		osdLabel, err := label.Parse(block)
 		if errors.Is(err, label.ErrNone) {
 			continue
 		}
 		if err != nil {
-			return fmt.Errorf("reading its label at %d: %w", at, err)
+			return fmt.Errorf("reading its label at %d: %w", offset, err)
 		}
-		if l.UUID != attempt.UUID {
+		if osdLabel.UUID != attempt.UUID {
 			continue
 		}
-		if _, err := f.WriteAt(make([]byte, label.Size), at); err != nil {
-			return fmt.Errorf("wiping its label at %d: %w", at, err)
+
+		if _, err := file.WriteAt(make([]byte, label.Size), offset); err != nil {
+			return fmt.Errorf("wiping its label at %d: %w", offset, err)
 		}
 	}
 
-	if err := f.Sync(); err != nil && !errors.Is(err, fs.ErrInvalid) {
+	if err := file.Sync(); err != nil && !errors.Is(err, fs.ErrInvalid) {
 		return fmt.Errorf("wiping its label: %w", err)
 	}
 	return nil
@@ -506,6 +512,7 @@ func (m *Maker) updateJournal(ctx context.Context, change func([]Attempt) []Atte
 	if err := m.loadJournal(ctx); err != nil {
 		return err
 	}
+
 	next := change(slices.Clone(m.unfinished))
 	if err := m.Journal.Set(ctx, next); err != nil {
 		return fmt.Errorf("writing the journal of unfinished OSDs: %w", err)

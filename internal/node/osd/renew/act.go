@@ -19,18 +19,18 @@ import (
 
 // preflight runs before the id is claimed. It closes mappings, removes leftovers of earlier
 // attempts, recreates missing LVs and tests the disk.
-func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
-	lvs := j.recordedAndCurrentLVs(f.lvs)
-	if err := j.activateMetadataVGs(ctx, *p); err != nil {
+func (j *job) preflight(ctx context.Context, planned *plan, state facts) error {
+	lvs := j.recordedAndCurrentLVs(state.lvs)
+	if err := j.activateMetadataVGs(ctx, *planned); err != nil {
 		return err
 	}
 
 	// Open mappings would keep the obsolete LVs from being removed, and the DB and WAL from getting a new key.
 	var obsolete []volume.LV
-	for _, l := range []*volume.LV{p.staleLV, p.oldLV} {
-		if l != nil {
-			obsolete = append(obsolete, *l)
-			lvs = append(lvs, l.Named())
+	for _, lv := range []*volume.LV{planned.staleLV, planned.oldLV} {
+		if lv != nil {
+			obsolete = append(obsolete, *lv)
+			lvs = append(lvs, lv.Named())
 		}
 	}
 	if err := j.closeMappings(ctx, lvs); err != nil {
@@ -38,37 +38,37 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 	}
 
 	// A new metadata device is tested before anything is removed from the data disk.
-	if p.dbDisk != nil {
-		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
+	if planned.dbDisk != nil {
+		if err := j.testDisk(ctx, *planned.dbDisk); err != nil {
 			return err
 		}
-		if err := j.createVG(ctx, p.dbVG, *p.dbDisk); err != nil {
+		if err := j.createVG(ctx, planned.dbVG, *planned.dbDisk); err != nil {
 			return err
 		}
 	}
 
-	for _, l := range obsolete {
-		if err := j.removeObsoleteLV(ctx, l, f.live); err != nil {
+	for _, lv := range obsolete {
+		if err := j.removeObsoleteLV(ctx, lv, state.live); err != nil {
 			return err
 		}
 	}
-	if p.staleRaw {
-		if err := j.node.Erase(ctx, p.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
+	if planned.staleRaw {
+		if err := j.node.Erase(ctx, planned.disk.Path, func(uuid string) bool { return erasable(j.req, uuid) }); err != nil {
 			return refuse(wire.DiskIOError, "clearing an earlier OSD from %s: %w", j.req.Device, err)
 		}
-		if err := j.node.AwaitErased(ctx, p.disk); err != nil {
+		if err := j.node.AwaitErased(ctx, planned.disk); err != nil {
 			return err
 		}
 	}
 
 	// A disk that already has the VG is not blank, and so cannot be tested.
-	if !p.vgExists {
-		if err := j.testDisk(ctx, p.disk); err != nil {
+	if !planned.vgExists {
+		if err := j.testDisk(ctx, planned.disk); err != nil {
 			return err
 		}
 	}
 
-	for _, lv := range p.missingLVs {
+	for _, lv := range planned.missingLVs {
 		if err := j.recreateLV(ctx, lv); err != nil {
 			return err
 		}
@@ -77,10 +77,10 @@ func (j *job) preflight(ctx context.Context, p *plan, f facts) error {
 }
 
 // activateMetadataVGs activates the VGs of the DB and WAL, except one that has yet to be created.
-func (j *job) activateMetadataVGs(ctx context.Context, p plan) error {
+func (j *job) activateMetadataVGs(ctx context.Context, planned plan) error {
 	exists := map[string]bool{}
-	for _, l := range j.metadataLVs() {
-		exists[l.VG] = p.dbDisk == nil || l.VG != p.dbVG
+	for _, lv := range j.metadataLVs() {
+		exists[lv.VG] = planned.dbDisk == nil || lv.VG != planned.dbVG
 	}
 
 	for _, vg := range slices.Sorted(maps.Keys(exists)) {
@@ -117,33 +117,33 @@ func (j *job) checkObsolete(ctx context.Context, lv volume.LV, live map[string]b
 
 // checkNotReused refuses an LV whose header names an OSD in the OSD map. Creating a raw OSD
 // manually leaves the LV tags unchanged.
-func (j *job) checkNotReused(l volume.LV, head []byte, live map[string]bool, reason wire.Reason) error {
+func (j *job) checkNotReused(lv volume.LV, head []byte, live map[string]bool, reason wire.Reason) error {
 	owner, err := label.Owner(head)
 	if err != nil {
-		return refuse(reason, "cannot identify the contents of %s: %w", l.Full(), err)
+		return refuse(reason, "cannot identify the contents of %s: %w", lv.Full(), err)
 	}
 	if live[owner] {
-		return refuse(reason, "%s carries the label of OSD %s, which Ceph has in its map", l.Full(), owner)
+		return refuse(reason, "%s carries the label of OSD %s, which Ceph has in its map", lv.Full(), owner)
 	}
 	return nil
 }
 
 // testDisk verifies that the disk is unused, blank, readable and writable.
-func (j *job) testDisk(ctx context.Context, d device.Device) error {
-	if err := j.node.CheckUnused(ctx, d); err != nil {
+func (j *job) testDisk(ctx context.Context, disk device.Device) error {
+	if err := j.node.CheckUnused(ctx, disk); err != nil {
 		return refuse(wire.DiskInUse, "%w", err)
 	}
 
-	inv, err := j.node.Inventory(ctx, d.Path)
+	inventory, err := j.node.Inventory(ctx, disk.Path)
 	if err != nil {
 		return err
 	}
-	if !inv.Available {
-		return refuse(wire.DiskInUse, "%s is not blank: %s", d.Path, strings.Join(inv.Rejected, "; "))
+	if !inventory.Available {
+		return refuse(wire.DiskInUse, "%s is not blank: %s", disk.Path, strings.Join(inventory.Rejected, "; "))
 	}
 
-	if err := j.node.Probe(ctx, d.Path); err != nil {
-		return refuse(wire.DiskIOError, "trying %s: %w", d.Path, err)
+	if err := j.node.Probe(ctx, disk.Path); err != nil {
+		return refuse(wire.DiskIOError, "trying %s: %w", disk.Path, err)
 	}
 	return nil
 }
@@ -186,24 +186,24 @@ func (j *job) recreateLV(ctx context.Context, lv wire.LV) error {
 
 // prepare creates the data LV and runs ceph-volume. A raw, unencrypted OSD bypasses ceph-volume, which saves five
 // Python processes and preserves the id, CRUSH weight and location on failure.
-func (j *job) prepare(ctx context.Context, p plan) error {
+func (j *job) prepare(ctx context.Context, planned plan) error {
 	if j.isRawUnencrypted() {
 		var random [8]byte
 		_, _ = rand.Read(random[:]) // never fails: crypto/rand ends the program instead
-		err := j.node.Renew(ctx, p.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
-		var taken *rawosd.NotBlankError
-		if errors.As(err, &taken) {
+		err := j.node.Renew(ctx, planned.disk, j.req.OSD, volume.AttemptUUID(random, j.req.FSID, j.req.OldUUID), j.req.DeviceClass)
+		var notBlank *rawosd.NotBlankError
+		if errors.As(err, &notBlank) {
 			return refuse(wire.DiskInUse, "%w", err)
 		}
 		return err
 	}
 
-	args := []string{"raw", "prepare", "--bluestore", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.disk.Path}
+	args := []string{"raw", "prepare", "--bluestore", "--osd-id", strconv.Itoa(j.req.OSD), "--data", planned.disk.Path}
 	if j.req.Mode == "lvm" {
-		if err := j.createDataLV(ctx, p); err != nil {
+		if err := j.createDataLV(ctx, planned); err != nil {
 			return err
 		}
-		args = []string{"lvm", "prepare", "--bluestore", "--no-systemd", "--osd-id", strconv.Itoa(j.req.OSD), "--data", p.vg + "/" + p.lv}
+		args = []string{"lvm", "prepare", "--bluestore", "--no-systemd", "--osd-id", strconv.Itoa(j.req.OSD), "--data", planned.vg + "/" + planned.lv}
 	}
 
 	if j.req.Encrypted {
@@ -225,7 +225,7 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 	if err != nil {
 		return err
 	}
-	if err := checkRollbackSafe(j.req, lvs, p.live); err != nil {
+	if err := checkRollbackSafe(j.req, lvs, planned.live); err != nil {
 		return err
 	}
 	open, err := j.node.Open(j.recordedAndCurrentLVs(lvs))
@@ -242,9 +242,9 @@ func (j *job) prepare(ctx context.Context, p plan) error {
 
 // createDataLV creates the VG and LV. Doing so outside ceph-volume makes a bad disk fail before the
 // id is claimed, and gives crash leftovers recognizable names.
-func (j *job) createDataLV(ctx context.Context, p plan) error {
-	if !p.vgExists {
-		if err := j.createVG(ctx, p.vg, p.disk); err != nil {
+func (j *job) createDataLV(ctx context.Context, planned plan) error {
+	if !planned.vgExists {
+		if err := j.createVG(ctx, planned.vg, planned.disk); err != nil {
 			return err
 		}
 	}
@@ -253,14 +253,14 @@ func (j *job) createDataLV(ctx context.Context, p plan) error {
 	sizeFlag := "--extents"
 	size := "100%FREE"
 	switch {
-	case p.lvSize > 0:
+	case planned.lvSize > 0:
 		sizeFlag = "--size"
-		size = strconv.FormatUint(p.lvSize, 10) + "b"
-	case p.osdsInVG > 1:
-		size = strconv.Itoa(100/p.osdsInVG) + "%VG"
+		size = strconv.FormatUint(planned.lvSize, 10) + "b"
+	case planned.osdsInVG > 1:
+		size = strconv.Itoa(100/planned.osdsInVG) + "%VG"
 	}
 
-	if err := j.runLVM(ctx, "lvcreate", "--yes", "--wipesignatures", "y", sizeFlag, size, "--name", p.lv, p.vg); err != nil {
+	if err := j.runLVM(ctx, "lvcreate", "--yes", "--wipesignatures", "y", sizeFlag, size, "--name", planned.lv, planned.vg); err != nil {
 		return fmt.Errorf("creating a volume on %s: %w", j.req.Device, err)
 	}
 	return nil
@@ -295,16 +295,16 @@ func (j *job) checkHeld(ctx context.Context, d device.Device) error {
 }
 
 // holdDisks keeps all target disks open until the run ends, so that their names cannot be reused.
-func (j *job) holdDisks(ctx context.Context, p plan) error {
-	for _, d := range p.targetDisks() {
-		if d.Path == "" || j.held[d.Path] != nil { // Check may leave out the data disk
+func (j *job) holdDisks(ctx context.Context, planned plan) error {
+	for _, disk := range planned.targetDisks() {
+		if disk.Path == "" || j.held[disk.Path] != nil { // Check may leave out the data disk
 			continue
 		}
-		release, err := j.node.Hold(ctx, d)
+		release, err := j.node.Hold(ctx, disk)
 		if err != nil {
 			return err // the next run rescans and reports the problem
 		}
-		j.held[d.Path] = release
+		j.held[disk.Path] = release
 	}
 	return nil
 }
@@ -323,8 +323,8 @@ func (p plan) targetDisks() []device.Device {
 
 // releaseDisks closes the disks opened by holdDisks.
 func (j *job) releaseDisks() {
-	for _, r := range j.held {
-		r()
+	for _, release := range j.held {
+		release()
 	}
 }
 

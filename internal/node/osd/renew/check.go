@@ -23,69 +23,71 @@ func Check(ctx context.Context, node Node, runner run.Runner, req wire.Replace) 
 	j := &job{node: node, run: runner, req: withNewMetadataVG(req), held: map[string]func(){}}
 	defer j.releaseDisks()
 
-	f, err := j.readFacts(ctx)
+	state, err := j.readFacts(ctx)
 	if err != nil {
 		return err
 	}
-	f.slot = wire.SlotDestroyed
-	delete(f.live, req.OldUUID)
+	state.slot = wire.SlotDestroyed
+	delete(state.live, req.OldUUID)
 
-	p := plan{metadataDisks: map[string][]device.Device{}}
+	planned := plan{metadataDisks: map[string][]device.Device{}}
 	if req.Device == "" {
-		err = p.planMetadata(j.req, f)
-	} else if err = j.checkOwnDisk(ctx, f); err == nil {
-		p, err = decide(j.req, f)
+		err = planned.planMetadata(j.req, state)
+	} else if err = j.checkOwnDisk(ctx, state); err == nil {
+		planned, err = decide(j.req, state)
 	}
 	if err != nil {
 		return err
 	}
 
 	// These are the tests of preflight, except for those that need the old OSD to be erased first.
-	if err := j.holdDisks(ctx, p); err != nil {
+	if err := j.holdDisks(ctx, planned); err != nil {
 		return err
 	}
-	if err := j.checkLVs(ctx, p, f); err != nil {
+	if err := j.checkLVs(ctx, planned, state); err != nil {
 		return err
 	}
-	if p.dbDisk != nil {
-		if err := j.testDisk(ctx, *p.dbDisk); err != nil {
+	if planned.dbDisk != nil {
+		if err := j.testDisk(ctx, *planned.dbDisk); err != nil {
 			return err
 		}
 	}
+
 	switch {
-	case req.Device == "" || p.vgExists:
+	case req.Device == "" || planned.vgExists:
 		return nil
-	case p.staleRaw:
-		return j.testLabeledDisk(ctx, p.disk)
+	case planned.staleRaw:
+		return j.testLabeledDisk(ctx, planned.disk)
 	}
-	return j.testDisk(ctx, p.disk)
+	return j.testDisk(ctx, planned.disk)
 }
 
 // checkLVs reads the headers of the LVs that Run removes, reuses or compares.
-func (j *job) checkLVs(ctx context.Context, p plan, f facts) error {
-	if err := j.activateMetadataVGs(ctx, p); err != nil {
+func (j *job) checkLVs(ctx context.Context, planned plan, state facts) error {
+	if err := j.activateMetadataVGs(ctx, planned); err != nil {
 		return err
 	}
-	if p.oldLV != nil {
-		if err := j.checkObsolete(ctx, *p.oldLV, f.live); err != nil {
+	if planned.oldLV != nil {
+		if err := j.checkObsolete(ctx, *planned.oldLV, state.live); err != nil {
 			return err
 		}
 	}
 
-	_, err := j.snapshotHeaders(ctx, p, f)
+	_, err := j.snapshotHeaders(ctx, planned, state)
 	return err
 }
 
 // checkOwnDisk checks that a disk which is to be used again is still the OSD's own.
-func (j *job) checkOwnDisk(ctx context.Context, f facts) error {
-	i := device.Find(f.observed.Devices, j.req.Device)
-	if i < 0 || (!j.req.EraseOld && j.req.Data == nil) {
+func (j *job) checkOwnDisk(ctx context.Context, state facts) error {
+	i := device.Find(state.observed.Devices, j.req.Device)
+	reusesDisk := j.req.EraseOld || j.req.Data != nil
+	if i < 0 || !reusesDisk {
 		return nil
 	}
-	disk := f.observed.Devices[i]
+	disk := state.observed.Devices[i]
 
 	// Erase goes by the label, and so does not touch a disk whose label cannot be parsed.
-	if f.observed.Unreadable[disk.Name] != nil && j.req.EraseOld {
+	if state.observed.Unreadable[disk.Name] != nil && j.req.EraseOld {
 		if head, err := j.node.Head(ctx, disk.Path); err == nil && bytes.Contains(head, []byte(j.req.OldUUID)) {
 			return refuse(wire.DiskInUse, "the label of osd.%d on %s is damaged, so the disk is not erased automatically: erase it yourself, or swap it",
 				j.req.OSD, j.req.Device)
@@ -101,20 +103,20 @@ func (j *job) checkOwnDisk(ctx context.Context, f facts) error {
 }
 
 // testLabeledDisk is testDisk for a disk whose BlueStore label is yet to be erased.
-func (j *job) testLabeledDisk(ctx context.Context, d device.Device) error {
-	inv, err := j.node.Inventory(ctx, d.Path)
+func (j *job) testLabeledDisk(ctx context.Context, disk device.Device) error {
+	inventory, err := j.node.Inventory(ctx, disk.Path)
 	if err != nil {
 		return err
 	}
 
 	// Phantom partitions go with the label too. The scan has shown that the disk has no others.
-	lasting := slices.DeleteFunc(inv.Rejected, func(reason string) bool { return strings.HasPrefix(reason, "Has ") })
+	lasting := slices.DeleteFunc(inventory.Rejected, func(reason string) bool { return strings.HasPrefix(reason, "Has ") })
 	if len(lasting) > 0 {
-		return refuse(wire.DiskInUse, "%s is rejected: %s", d.Path, strings.Join(lasting, "; "))
+		return refuse(wire.DiskInUse, "%s is rejected: %s", disk.Path, strings.Join(lasting, "; "))
 	}
 
-	if err := j.node.Probe(ctx, d.Path); err != nil {
-		return fmt.Errorf("trying %s: %w", d.Path, err)
+	if err := j.node.Probe(ctx, disk.Path); err != nil {
+		return fmt.Errorf("trying %s: %w", disk.Path, err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // restoreMetadataLVs recreates DB volumes that a rollback removed.
-func (j *job) restoreMetadataLVs(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+func (j *job) restoreMetadataLVs(ctx context.Context, planned plan, lvs []volume.LV, vgs []volume.VG) error {
 	var errs []error
 	var recreatedVGs []string
 	for _, want := range j.metadataLVs() {
@@ -22,7 +22,7 @@ func (j *job) restoreMetadataLVs(ctx context.Context, p plan, lvs []volume.LV, v
 		}
 		if volume.FindVG(vgs, want.VG) == nil && !slices.Contains(recreatedVGs, want.VG) {
 			recreatedVGs = append(recreatedVGs, want.VG)
-			if err := j.recreateVG(ctx, want.VG, p.metadataDisks[want.VG]); err != nil {
+			if err := j.recreateVG(ctx, want.VG, planned.metadataDisks[want.VG]); err != nil {
 				errs = append(errs, fmt.Errorf("ceph-volume's rollback has removed %s/%s and its whole volume group, and it cannot be recreated: %w",
 					want.VG, want.Name, err))
 				continue
@@ -50,19 +50,19 @@ func (j *job) recreateVG(ctx context.Context, vg string, disks []device.Device) 
 
 // clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
 // Ceph data, or erases this attempt's raw OSD.
-func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volume.VG) error {
+func (j *job) clearDisk(ctx context.Context, planned plan, lvs []volume.LV, vgs []volume.VG) error {
 	if j.isRawUnencrypted() {
-		head, err := j.node.Head(ctx, p.disk.Path)
+		head, err := j.node.Head(ctx, planned.disk.Path)
 		if err != nil {
-			return fmt.Errorf("reading what the attempt has left on %s: %w", p.disk.Path, err)
+			return fmt.Errorf("reading what the attempt has left on %s: %w", planned.disk.Path, err)
 		}
 		if found, err := label.Parse(head); err != nil || !j.isAttempt(found.UUID) {
 			return nil
 		}
-		return j.node.Erase(ctx, p.disk.Path, j.isAttempt)
+		return j.node.Erase(ctx, planned.disk.Path, j.isAttempt)
 	}
 
-	if p.vg == "" || volume.FindVG(vgs, p.vg) == nil {
+	if planned.vg == "" || volume.FindVG(vgs, planned.vg) == nil {
 		return nil
 	}
 
@@ -70,10 +70,10 @@ func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volu
 	// any data.
 	hasOtherLVs := false
 	for _, lv := range lvs {
-		if lv.VG != p.vg {
+		if lv.VG != planned.vg {
 			continue
 		}
-		if lv.Name != p.lv || lv.OSDUUID() != "" {
+		if lv.Name != planned.lv || lv.OSDUUID() != "" {
 			hasOtherLVs = true
 			continue
 		}
@@ -85,15 +85,15 @@ func (j *job) clearDisk(ctx context.Context, p plan, lvs []volume.LV, vgs []volu
 	if hasOtherLVs {
 		return nil
 	}
-	if err := j.runLVM(ctx, "vgremove", "--yes", p.vg); err != nil {
+	if err := j.runLVM(ctx, "vgremove", "--yes", planned.vg); err != nil {
 		return err
 	}
 
 	// pvremove takes a path, so the disk behind that path is verified once more.
-	if err := j.checkHeld(ctx, p.disk); err != nil {
+	if err := j.checkHeld(ctx, planned.disk); err != nil {
 		return err
 	}
-	return j.runLVM(ctx, "pvremove", "--yes", p.disk.Path)
+	return j.runLVM(ctx, "pvremove", "--yes", planned.disk.Path)
 }
 
 // isAttempt reports whether uuid belongs to an attempt to recreate this OSD.

@@ -67,55 +67,56 @@ func dataVolumeNames(req wire.Replace, oldUUID string) (vg, lv string) {
 }
 
 // checkIDIsFree refuses unless the OSD map lets a new OSD claim the ID.
-func checkIDIsFree(id int, f facts) error {
-	switch f.slot {
+func checkIDIsFree(id int, state facts) error {
+	switch state.slot {
 	case wire.SlotDestroyed, wire.SlotGone:
 		return nil
 	case wire.SlotNew:
-		return refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", id, f.slotUUID)
+		return refuse(wire.OSDIDClaimed, "osd.%d is claimed by uuid %s, an incomplete attempt: it has to be destroyed again", id, state.slotUUID)
 	case wire.SlotUsed:
-		return refuse(wire.OSDIDInUse, "osd.%d is a live OSD with uuid %s", id, f.slotUUID)
+		return refuse(wire.OSDIDInUse, "osd.%d is a live OSD with uuid %s", id, state.slotUUID)
 	default:
 		return refuse(wire.NodeUnreadable, "the state of osd.%d in the OSD map is not known", id)
 	}
 }
 
 // decide runs all read-only checks and returns the plan.
-func decide(req wire.Replace, f facts) (plan, error) {
-	if err := checkIDIsFree(req.OSD, f); err != nil {
+func decide(req wire.Replace, state facts) (plan, error) {
+	if err := checkIDIsFree(req.OSD, state); err != nil {
 		return plan{}, err
 	}
 
-	p, err := planDataDisk(req, f)
+	planned, err := planDataDisk(req, state)
 	if err != nil {
 		return plan{}, err
 	}
-	p.live = f.live
-	if err := p.planMetadata(req, f); err != nil {
+	planned.live = state.live
+	if err := planned.planMetadata(req, state); err != nil {
 		return plan{}, err
 	}
 
-	if f.slot == wire.SlotGone {
-		p.warnings = append(p.warnings, fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH location and weight are reset to those of a new OSD", req.OSD))
+	if state.slot == wire.SlotGone {
+		planned.warnings = append(planned.warnings,
+			fmt.Sprintf("Ceph has no osd.%d any more: its CRUSH location and weight are reset to those of a new OSD", req.OSD))
 	}
-	return p, nil
+	return planned, nil
 }
 
 // planMetadata checks the volumes outside the data disk that ceph-volume writes, or that its rollback would.
-func (p *plan) planMetadata(req wire.Replace, f facts) error {
-	if err := checkRollbackSafe(req, f.lvs, f.live); err != nil {
+func (p *plan) planMetadata(req wire.Replace, state facts) error {
+	if err := checkRollbackSafe(req, state.lvs, state.live); err != nil {
 		return err
 	}
 
 	// The new metadata device is planned first, because planMetadataLV needs to know whether its VG will be created.
-	if err := p.planNewMetadataDevice(req, f); err != nil {
+	if err := p.planNewMetadataDevice(req, state); err != nil {
 		return err
 	}
 	for _, part := range []*wire.LV{req.DB, req.WAL} {
 		if part == nil {
 			continue
 		}
-		missing, err := p.planMetadataLV(req, *part, f)
+		missing, err := p.planMetadataLV(req, *part, state)
 		if err != nil {
 			return err
 		}
@@ -127,7 +128,7 @@ func (p *plan) planMetadata(req wire.Replace, f facts) error {
 	if p.dbDisk == nil {
 		return nil
 	}
-	return checkNoVolume(req, *p.dbDisk, f.observed.Devices)
+	return checkNoVolume(req, *p.dbDisk, state.observed.Devices)
 }
 
 // checkNoVolume refuses the disk of a PersistentVolume, which may have been created since the disk was matched.
@@ -171,12 +172,12 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 
 // planDataDisk checks that the disk is the requested one and holds nothing except this replacement's
 // data.
-func planDataDisk(req wire.Replace, f facts) (plan, error) {
-	i := device.Find(f.observed.Devices, req.Device)
+func planDataDisk(req wire.Replace, state facts) (plan, error) {
+	i := device.Find(state.observed.Devices, req.Device)
 	if i < 0 {
 		return plan{}, refuse(wire.DiskMissing, "this node has no %s", req.Device)
 	}
-	disk := f.observed.Devices[i]
+	disk := state.observed.Devices[i]
 
 	// The serial number is checked again, because the disk behind the path may have been swapped since it was matched.
 	switch {
@@ -190,12 +191,12 @@ func planDataDisk(req wire.Replace, f facts) (plan, error) {
 		return plan{}, refuse(wire.DiskInUse, "%s is read-only", req.Device)
 	case len(disk.Mounts) > 0:
 		return plan{}, refuse(wire.DiskInUse, "%s is mounted at %s", req.Device, strings.Join(disk.Mounts, ", "))
-	case f.observed.Unreadable[disk.Name] != nil:
-		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, f.observed.Unreadable[disk.Name])
+	case state.observed.Unreadable[disk.Name] != nil:
+		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, state.observed.Unreadable[disk.Name])
 	}
 
 	// Only an OSD's own LV is written on a disk that keeps its VG, so the VG's other LVs may be PersistentVolumes.
-	all := f.observed.Devices
+	all := state.observed.Devices
 	if req.Data != nil {
 		all = nil
 	}
@@ -203,12 +204,12 @@ func planDataDisk(req wire.Replace, f facts) (plan, error) {
 		return plan{}, err
 	}
 
-	p := plan{disk: disk, osdsInVG: max(len(req.Set), 1), metadataDisks: map[string][]device.Device{}}
+	planned := plan{disk: disk, osdsInVG: max(len(req.Set), 1), metadataDisks: map[string][]device.Device{}}
 	if req.Mode == "lvm" {
-		p.vg, p.lv = dataVolumeNames(req, req.OldUUID)
-		return p, p.planLVMDisk(req, f)
+		planned.vg, planned.lv = dataVolumeNames(req, req.OldUUID)
+		return planned, planned.planLVMDisk(req, state)
 	}
-	return p, p.planRawDisk(req, f)
+	return planned, planned.planRawDisk(req, state)
 }
 
 // isWholeDisk reports whether d is a disk, or a loop device if the request allows those.
@@ -223,29 +224,29 @@ func erasable(req wire.Replace, uuid string) bool {
 
 // planRawDisk checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
 // because an unfinished label has no id.
-func (p *plan) planRawDisk(req wire.Replace, f facts) error {
-	d := p.disk
-	for _, o := range d.OSDs {
-		if !erasable(req, o.UUID) || f.live[o.UUID] {
-			return refuse(wire.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, o.Role, o.ID, o.UUID)
+func (p *plan) planRawDisk(req wire.Replace, state facts) error {
+	disk := p.disk
+	for _, osd := range disk.OSDs {
+		if !erasable(req, osd.UUID) || state.live[osd.UUID] {
+			return refuse(wire.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, osd.Role, osd.ID, osd.UUID)
 		}
 		p.staleRaw = true
 	}
 
 	// The signature belongs to the label that is about to be erased. Any other sign of data still refuses the disk.
-	if p.staleRaw && d.FSType == "ceph_bluestore" {
-		d.FSType = ""
+	if p.staleRaw && disk.FSType == "ceph_bluestore" {
+		disk.FSType = ""
 	}
-	return checkBlank(req.Device, d)
+	return checkBlank(req.Device, disk)
 }
 
 // planLVMDisk checks a disk for LVM OSDs. An existing VG is accepted if it has this replacement's name,
 // uses only this disk and holds only this replacement's LVs.
-func (p *plan) planLVMDisk(req wire.Replace, f facts) error {
+func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
 	// If the disk stays, as in a migration or with a new metadata device, the OSD's recorded VG is used again.
-	vg := volume.FindVG(f.vgs, p.vg)
+	vg := volume.FindVG(state.vgs, p.vg)
 	if req.Data != nil && vg == nil {
-		vg = volume.FindVG(f.vgs, req.Data.VG)
+		vg = volume.FindVG(state.vgs, req.Data.VG)
 		if vg != nil {
 			p.vg = vg.Name
 			p.lvSize = req.Data.Size
@@ -254,12 +255,12 @@ func (p *plan) planLVMDisk(req wire.Replace, f facts) error {
 
 	// A raw OSD that is migrated to LVM is still on the disk, and is erased first.
 	if vg == nil && req.EraseOld {
-		return p.planRawDisk(req, f)
+		return p.planRawDisk(req, state)
 	}
 	if vg == nil {
 		if len(p.disk.OSDs) > 0 {
-			o := p.disk.OSDs[0]
-			return refuse(wire.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, o.Role, o.ID, o.UUID)
+			osd := p.disk.OSDs[0]
+			return refuse(wire.DiskInUse, "%s holds the %s of osd.%d (%s)", req.Device, osd.Role, osd.ID, osd.UUID)
 		}
 		return checkBlank(req.Device, p.disk)
 	}
@@ -268,25 +269,25 @@ func (p *plan) planLVMDisk(req wire.Replace, f facts) error {
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
 	p.vgExists = true
-	return p.planExistingLVs(req, f)
+	return p.planExistingLVs(req, state)
 }
 
 // planExistingLVs checks the LVs in the existing data VG, and records which of them are to be removed.
-func (p *plan) planExistingLVs(req wire.Replace, f facts) error {
+func (p *plan) planExistingLVs(req wire.Replace, state facts) error {
 	inRecordedVG := req.Data != nil && p.vg == req.Data.VG
 	ours := map[string]bool{}
-	for _, u := range req.Set {
-		_, name := dataVolumeNames(req, u)
+	for _, oldUUID := range req.Set {
+		_, name := dataVolumeNames(req, oldUUID)
 		ours[name] = true
 	}
 
-	for _, lv := range f.lvs {
+	for _, lv := range state.lvs {
 		if lv.VG != p.vg {
 			continue
 		}
 		switch {
 		// An LV with the new name is left from an earlier attempt, unless that attempt has produced a live OSD.
-		case lv.Name == p.lv && f.live[lv.OSDUUID()]:
+		case lv.Name == p.lv && state.live[lv.OSDUUID()]:
 			return refuse(wire.DiskInUse, "%s holds a live OSD (%s)", lv.Full(), lv.OSDUUID())
 		case lv.Name == p.lv:
 			p.staleLV = &lv
@@ -310,36 +311,36 @@ func (p *plan) planExistingLVs(req wire.Replace, f facts) error {
 }
 
 // checkBlank fails if the device shows any sign of data.
-func checkBlank(ref string, d device.Device) error {
+func checkBlank(ref string, disk device.Device) error {
 	switch {
-	case len(d.Children) > 0:
-		return refuse(wire.DiskInUse, "%s has partitions or volumes on it: %s", ref, strings.Join(d.Children, ", "))
-	case d.FSType != "":
-		return refuse(wire.DiskInUse, "%s holds a %s signature", ref, d.FSType)
-	case d.PartTable != "":
-		return refuse(wire.DiskInUse, "%s holds a %s partition table", ref, d.PartTable)
+	case len(disk.Children) > 0:
+		return refuse(wire.DiskInUse, "%s has partitions or volumes on it: %s", ref, strings.Join(disk.Children, ", "))
+	case disk.FSType != "":
+		return refuse(wire.DiskInUse, "%s holds a %s signature", ref, disk.FSType)
+	case disk.PartTable != "":
+		return refuse(wire.DiskInUse, "%s holds a %s partition table", ref, disk.PartTable)
 	}
 	return nil
 }
 
 // planMetadataLV checks a DB or WAL volume. missing is true if it must be recreated and there is room.
-func (p *plan) planMetadataLV(req wire.Replace, want wire.LV, f facts) (missing bool, err error) {
+func (p *plan) planMetadataLV(req wire.Replace, want wire.LV, state facts) (missing bool, err error) {
 	full := want.VG + "/" + want.Name
-	lv := volume.FindLV(f.lvs, want.VG, want.Name)
-	vg := volume.FindVG(f.vgs, want.VG)
+	lv := volume.FindLV(state.lvs, want.VG, want.Name)
+	vg := volume.FindVG(state.vgs, want.VG)
 
 	// The VG's disks are noted now, because a rollback can remove the VG, which then has to be created again.
 	if vg != nil {
-		p.metadataDisks[want.VG] = devicesAt(f, vg.PVs)
+		p.metadataDisks[want.VG] = devicesAt(state, vg.PVs)
 	}
 
 	if lv != nil {
-		return false, checkMetadataOwner(req, want, *lv, f.live)
+		return false, checkMetadataOwner(req, want, *lv, state.live)
 	}
 
 	// The LV is missing, as it is after a rollback. The OSD is never created without it.
 	if vg == nil && p.dbDisk == nil && want.Device != "" {
-		if err := p.planMissingVG(want, f); err != nil {
+		if err := p.planMissingVG(want, state); err != nil {
 			return false, err
 		}
 	}
@@ -381,27 +382,27 @@ func checkMetadataOwner(req wire.Replace, want wire.LV, lv volume.LV, live map[s
 }
 
 // devicesAt returns the devices at paths, or none if one of them is not known.
-func devicesAt(f facts, paths []string) []device.Device {
+func devicesAt(state facts, paths []string) []device.Device {
 	var found []device.Device
 	for _, path := range paths {
-		i := device.Find(f.observed.Devices, path)
+		i := device.Find(state.observed.Devices, path)
 		if i < 0 {
 			return nil
 		}
-		found = append(found, f.observed.Devices[i])
+		found = append(found, state.observed.Devices[i])
 	}
 	return found
 }
 
 // planMissingVG plans to recreate a missing VG on its original disk, if that is blank. It requires a
 // by-id path, because a different disk in the same slot must not be used.
-func (p *plan) planMissingVG(want wire.LV, f facts) error {
-	i := device.Find(f.observed.Devices, want.Device)
+func (p *plan) planMissingVG(want wire.LV, state facts) error {
+	i := device.Find(state.observed.Devices, want.Device)
 	if i < 0 || !strings.HasPrefix(want.Device, "/dev/disk/by-id/") {
 		return nil
 	}
 
-	disk := f.observed.Devices[i]
+	disk := state.observed.Devices[i]
 	if disk.Name == p.disk.Name || disk.ReadOnly || len(disk.Mounts) > 0 || len(disk.OSDs) > 0 {
 		return refuse(wire.DBMissing, "the volume group %s is gone, and its disk %s is not blank", want.VG, want.Device)
 	}
@@ -441,10 +442,11 @@ func withNewMetadataVG(req wire.Replace) wire.Replace {
 
 // planNewMetadataDevice checks the replacement metadata device. It must be blank or hold the VG created by a
 // sibling's rebuild.
-func (p *plan) planNewMetadataDevice(req wire.Replace, f facts) error {
+func (p *plan) planNewMetadataDevice(req wire.Replace, state facts) error {
 	if req.DBDevice == "" {
 		return nil
 	}
+
 	switch {
 	case req.DB == nil:
 		return refuse(wire.NodeUnreadable, "a metadata device is given for an OSD without a database")
@@ -452,12 +454,13 @@ func (p *plan) planNewMetadataDevice(req wire.Replace, f facts) error {
 		return refuse(wire.NodeUnreadable, "database and WAL were on different devices: only one can be replaced at a time")
 	}
 
-	i := device.Find(f.observed.Devices, req.DBDevice)
+	i := device.Find(state.observed.Devices, req.DBDevice)
 	if i < 0 {
 		return refuse(wire.DiskMissing, "this node has no %s", req.DBDevice)
 	}
-	disk := f.observed.Devices[i]
-	vg := volume.FindVG(f.vgs, req.DB.VG)
+	disk := state.observed.Devices[i]
+	vg := volume.FindVG(state.vgs, req.DB.VG)
+
 	switch {
 	case req.DBSerial != "" && disk.Serial != req.DBSerial:
 		return refuse(wire.WrongDisk, "%s has the serial %q, not %q", req.DBDevice, disk.Serial, req.DBSerial)

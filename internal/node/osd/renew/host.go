@@ -59,9 +59,9 @@ func (h Host) VerifyKey(ctx context.Context, data device.Found, paths ...string)
 }
 
 // withIOTimeout runs device I/O with a timeout. On timeout the goroutine stays blocked in the kernel.
-func withIOTimeout(ctx context.Context, what string, f func() error) error {
+func withIOTimeout(ctx context.Context, what string, call func() error) error {
 	_, err := inspect.WithTimeout(ctx, what, ioTimeout, func() (struct{}, error) {
-		if err := f(); err != nil {
+		if err := call(); err != nil {
 			return struct{}{}, fmt.Errorf("%s: %w", what, err)
 		}
 		return struct{}{}, nil
@@ -71,21 +71,22 @@ func withIOTimeout(ctx context.Context, what string, f func() error) error {
 
 // Head implements Node.
 func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
-	var buf []byte
+	var head []byte
 	err := withIOTimeout(ctx, "reading "+path, func() error {
-		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDONLY)
+		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDONLY)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }()
-		b := alignedBuffer(HeadSize)
-		if _, err := f.ReadAt(b, 0); err != nil {
+		defer func() { _ = file.Close() }()
+
+		block := alignedBuffer(HeadSize)
+		if _, err := file.ReadAt(block, 0); err != nil {
 			return err
 		}
-		buf = bytes.Clone(b)
+		head = bytes.Clone(block)
 		return nil
 	})
-	return buf, err
+	return head, err
 }
 
 // openDirect uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
@@ -108,39 +109,41 @@ func alignedBuffer(n int) []byte {
 // Probe implements Node. It writes back the bytes it read, so any existing data is preserved.
 func (h Host) Probe(ctx context.Context, path string) error {
 	return withIOTimeout(ctx, "reading and writing "+path, func() error {
-		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }()
+		defer func() { _ = file.Close() }()
 
-		size, err := f.Seek(0, io.SeekEnd)
+		size, err := file.Seek(0, io.SeekEnd)
 		if err != nil {
 			return err
 		}
 		size -= size % align
-		n := int64(probeSize)
-		if size < n {
+		length := int64(probeSize)
+		if size < length {
 			return fmt.Errorf("it has only %d bytes", size)
 		}
 
 		buf := alignedBuffer(probeSize)
-		again := alignedBuffer(probeSize)
-		for _, at := range []int64{0, min(size/2&^(align-1), size-n), size - n} {
-			if _, err := f.ReadAt(buf, at); err != nil {
-				return fmt.Errorf("at byte %d: %w", at, err)
+		readBack := alignedBuffer(probeSize)
+		middle := min(size/2&^(align-1), size-length)
+		for _, offset := range []int64{0, middle, size - length} {
+			if _, err := file.ReadAt(buf, offset); err != nil {
+				return fmt.Errorf("at byte %d: %w", offset, err)
 			}
-			if _, err := f.WriteAt(buf, at); err != nil {
-				return fmt.Errorf("at byte %d: %w", at, err)
+			if _, err := file.WriteAt(buf, offset); err != nil {
+				return fmt.Errorf("at byte %d: %w", offset, err)
 			}
-			if err := f.Sync(); err != nil {
-				return fmt.Errorf("at byte %d: %w", at, err)
+			if err := file.Sync(); err != nil {
+				return fmt.Errorf("at byte %d: %w", offset, err)
 			}
-			if _, err := f.ReadAt(again, at); err != nil {
-				return fmt.Errorf("at byte %d: %w", at, err)
+
+			if _, err := file.ReadAt(readBack, offset); err != nil {
+				return fmt.Errorf("at byte %d: %w", offset, err)
 			}
-			if !bytes.Equal(buf, again) {
-				return fmt.Errorf("at byte %d: data read back differs from data written", at)
+			if !bytes.Equal(buf, readBack) {
+				return fmt.Errorf("at byte %d: data read back differs from data written", offset)
 			}
 		}
 		return nil
@@ -150,44 +153,44 @@ func (h Host) Probe(ctx context.Context, path string) error {
 // Erase implements Node.
 func (h Host) Erase(ctx context.Context, path string, ours func(uuid string) bool) error {
 	return withIOTimeout(ctx, "erasing "+path, func() error {
-		f, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
+		file, err := openDirect(filepath.Join(h.Root, path), os.O_RDWR|unix.O_EXCL)
 		if err != nil {
 			return err
 		}
-		defer func() { _ = f.Close() }()
+		defer func() { _ = file.Close() }()
 
-		size, err := f.Seek(0, io.SeekEnd)
+		size, err := file.Seek(0, io.SeekEnd)
 		if err != nil {
 			return err
 		}
 
 		// The label is read through the descriptor that will write, so that the check and the erasure concern the same disk.
 		head := alignedBuffer(HeadSize)
-		if _, err := f.ReadAt(head, 0); err != nil {
+		if _, err := file.ReadAt(head, 0); err != nil {
 			return fmt.Errorf("reading its label: %w", err)
 		}
-		l, err := label.Parse(head)
+		osdLabel, err := label.Parse(head)
 		if err != nil {
 			return fmt.Errorf("it is left alone: %w", err)
 		}
-		if !ours(l.UUID) {
-			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", l.ID, l.UUID)
+		if !ours(osdLabel.UUID) {
+			return fmt.Errorf("it is left alone: it carries osd.%d (%s)", osdLabel.ID, osdLabel.UUID)
 		}
 
-		return inspect.EraseUnlessPartitionInUse(f, func() error {
-			if err := eraseBackupGPT(f, size); err != nil {
+		return inspect.EraseUnlessPartitionInUse(file, func() error {
+			if err := eraseBackupGPT(file, size); err != nil {
 				return err
 			}
-			return erase(f, size-size%align)
+			return erase(file, size-size%align)
 		})
 	})
 }
 
 // eraseBackupGPT erases the backup of a GPT from before the disk became an OSD. The OSD may never have written to the last
 // sector, and with that backup the erased disk would not count as blank.
-func eraseBackupGPT(f *os.File, size int64) error {
+func eraseBackupGPT(file *os.File, size int64) error {
 	end := alignedBuffer(inspect.EndSize)
-	if _, err := f.ReadAt(end, size-inspect.EndSize); err != nil {
+	if _, err := file.ReadAt(end, size-inspect.EndSize); err != nil {
 		return fmt.Errorf("reading its end: %w", err)
 	}
 	if !inspect.IsBackupGPT(end) {
@@ -195,7 +198,7 @@ func eraseBackupGPT(f *os.File, size int64) error {
 	}
 
 	clear(end)
-	_, err := f.WriteAt(end, size-inspect.EndSize)
+	_, err := file.WriteAt(end, size-inspect.EndSize)
 	return err
 }
 
@@ -210,18 +213,18 @@ type syncWriter interface {
 // complete and could not be repeated.
 func erase(dev syncWriter, size int64) error {
 	zero := alignedBuffer(probeSize)
-	for _, at := range label.Copies() {
-		if at+label.Size > size {
+	for _, offset := range label.Copies() {
+		if offset+label.Size > size {
 			break
 		}
-		if _, err := dev.WriteAt(zero[:label.Size], at); err != nil {
+		if _, err := dev.WriteAt(zero[:label.Size], offset); err != nil {
 			return err
 		}
 	}
 
 	end := min(size, eraseSize)
-	for at := int64(label.Size); at < end; at += probeSize {
-		if _, err := dev.WriteAt(zero[:min(probeSize, end-at)], at); err != nil {
+	for offset := int64(label.Size); offset < end; offset += probeSize {
+		if _, err := dev.WriteAt(zero[:min(probeSize, end-offset)], offset); err != nil {
 			return err
 		}
 	}

@@ -21,16 +21,18 @@ const zeroUUID = "00000000-0000-0000-0000-000000000000"
 
 // readFacts reads the OSD map, the devices and the LVM state.
 func (j *job) readFacts(ctx context.Context) (facts, error) {
-	var f facts
+	var state facts
 	var err error
-	if f.slot, f.slotUUID, f.live, err = j.readSlot(ctx); err != nil {
-		return f, err
+	state.slot, state.slotUUID, state.live, err = j.readSlot(ctx)
+	if err != nil {
+		return state, err
 	}
-	if f.observed, err = j.node.Scan(ctx); err != nil {
-		return f, fmt.Errorf("scanning the disks: %w", err)
+	state.observed, err = j.node.Scan(ctx)
+	if err != nil {
+		return state, fmt.Errorf("scanning the disks: %w", err)
 	}
-	f.lvs, f.vgs, err = j.listLVM(ctx)
-	return f, err
+	state.lvs, state.vgs, err = j.listLVM(ctx)
+	return state, err
 }
 
 // readSlot returns the state of the id in the OSD map.
@@ -100,10 +102,12 @@ func (j *job) listLVM(ctx context.Context) ([]volume.LV, []volume.VG, error) {
 	if j.req.Mode != "lvm" {
 		return nil, nil, nil
 	}
+
 	lvs, err := j.listLVs(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
+
 	out, err := j.run.Run(ctx, "vgs", volume.VGsArgs()...)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing volume groups: %w", err)

@@ -163,58 +163,62 @@ func (j *job) replace(ctx context.Context) error {
 		return err
 	}
 
-	var f facts
-	if err := j.timed("scan", func() (err error) { f, err = j.readFacts(ctx); return err }); err != nil {
+	var state facts
+	scan := func() (err error) {
+		state, err = j.readFacts(ctx)
 		return err
 	}
-	j.out.Slot = f.slot
-	j.out.SlotUUID = f.slotUUID
+	if err := j.timed("scan", scan); err != nil {
+		return err
+	}
+	j.out.Slot = state.slot
+	j.out.SlotUUID = state.slotUUID
 
 	// An earlier run may have finished without reporting. Its OSD is then only verified, which is also how the operator
 	// has an OSD checked that a device scan has found.
-	created, err := j.findCreated(ctx, f)
+	created, err := j.findCreated(ctx, state)
 	if err != nil {
 		return err
 	}
 	if created != nil {
-		complete, err := j.ownsMetadata(ctx, f, *created)
+		complete, err := j.ownsMetadata(ctx, state, *created)
 		if err != nil {
 			return err
 		}
 		if complete {
-			j.recordNewOSD(f, *created)
+			j.recordNewOSD(state, *created)
 			return nil
 		}
 	}
 
 	// A database volume that seems to be missing may only be on a disk that hangs. That is reported as a failure to read,
 	// which is retried.
-	p, err := decide(j.req, f)
-	if r, ok := errors.AsType[*refusal](err); ok && r.reason == wire.DBMissing && f.observed.Stalled() {
-		return refuse(wire.NodeUnreadable, "the database volume may be on a stalled disk: %s", strings.Join(f.observed.Problems(), "; "))
+	planned, err := decide(j.req, state)
+	if r, ok := errors.AsType[*refusal](err); ok && r.reason == wire.DBMissing && state.observed.Stalled() {
+		return refuse(wire.NodeUnreadable, "the database volume may be on a stalled disk: %s", strings.Join(state.observed.Problems(), "; "))
 	}
 	if err != nil {
 		return err
 	}
-	j.out.Serial = p.disk.Serial
-	j.out.Warnings = append(j.out.Warnings, p.warnings...)
+	j.out.Serial = planned.disk.Serial
+	j.out.Warnings = append(j.out.Warnings, planned.warnings...)
 
-	if err := j.holdDisks(ctx, p); err != nil {
+	if err := j.holdDisks(ctx, planned); err != nil {
 		return err
 	}
-	if err := j.timed("check", func() error { return j.preflight(ctx, &p, f) }); err != nil {
+	if err := j.timed("check", func() error { return j.preflight(ctx, &planned, state) }); err != nil {
 		return err
 	}
 
 	// The headers are read last before the change, so that verify can tell what the preparation has written.
-	before, err := j.snapshotHeaders(ctx, p, f)
+	before, err := j.snapshotHeaders(ctx, planned, state)
 	if err != nil {
 		return err
 	}
 
 	// The steps from here on change the OSD.
-	if err := j.timed("prepare", func() error { return j.prepare(ctx, p) }); err != nil {
-		return j.cleanUpAfterFailure(ctx, p, before, err)
+	if err := j.timed("prepare", func() error { return j.prepare(ctx, planned) }); err != nil {
+		return j.cleanUpAfterFailure(ctx, planned, before, err)
 	}
 	if err := j.verify(ctx, before); err != nil {
 		j.out.Result = wire.Failed
@@ -225,23 +229,26 @@ func (j *job) replace(ctx context.Context) error {
 
 // verify rescans the node to confirm the result.
 func (j *job) verify(ctx context.Context, before lvHeaders) error {
-	var f facts
-	err := j.timed("rescan", func() (err error) { f, err = j.readFacts(ctx); return err })
+	var state facts
+	err := j.timed("rescan", func() (err error) {
+		state, err = j.readFacts(ctx)
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	j.out.Slot = f.slot
-	j.out.SlotUUID = f.slotUUID
-	j.out.Siblings = j.compareSiblings(ctx, before, f.lvs)
+	j.out.Slot = state.slot
+	j.out.SlotUUID = state.slotUUID
+	j.out.Siblings = j.compareSiblings(ctx, before, state.lvs)
 
-	created, err := j.findCreated(ctx, f)
+	created, err := j.findCreated(ctx, state)
 	if err != nil {
 		return err
 	}
 	if created == nil {
 		return refuse(wire.NotVerified, "preparing succeeded, and no disk carries a new osd.%d", j.req.OSD)
 	}
-	if err := j.verifyMetadata(ctx, before, f, *created); err != nil {
+	if err := j.verifyMetadata(ctx, before, state, *created); err != nil {
 		return err
 	}
 
@@ -250,19 +257,19 @@ func (j *job) verify(ctx context.Context, before lvHeaders) error {
 	if err := checkSiblingsUnchanged(j.out.Siblings); err != nil {
 		return err
 	}
-	j.recordNewOSD(f, *created)
+	j.recordNewOSD(state, *created)
 	return nil
 }
 
 // recordNewOSD fills in the outcome from the scan.
-func (j *job) recordNewOSD(f facts, created device.Found) {
+func (j *job) recordNewOSD(state facts, created device.Found) {
 	j.out.UUID = created.UUID
-	for _, l := range f.lvs {
-		if l.OSDUUID() != created.UUID {
+	for _, lv := range state.lvs {
+		if lv.OSDUUID() != created.UUID {
 			continue
 		}
-		named := l.Named()
-		switch l.Tags["ceph.type"] {
+		named := lv.Named()
+		switch lv.Tags["ceph.type"] {
 		case string(device.RoleDB):
 			j.out.DB = &named
 		case string(device.RoleWAL):
@@ -271,11 +278,11 @@ func (j *job) recordNewOSD(f facts, created device.Found) {
 	}
 
 	pending := append([]wire.Pending{{OSD: j.req.OSD, UUID: j.req.OldUUID}}, j.req.Pending...)
-	j.out.OSDs, _ = provision.ActiveOSDs(f.observed, j.req.FSID, pending)
+	j.out.OSDs, _ = provision.ActiveOSDs(state.observed, j.req.FSID, pending)
 }
 
 // cleanUpAfterFailure cleans up after a failed preparation and records the remaining state.
-func (j *job) cleanUpAfterFailure(ctx context.Context, p plan, before lvHeaders, cause error) error {
+func (j *job) cleanUpAfterFailure(ctx context.Context, planned plan, before lvHeaders, cause error) error {
 	j.out.Result = wire.Failed
 	j.out.Reason = reasonOf(cause, wire.PrepareFailed)
 
@@ -295,10 +302,11 @@ func (j *job) cleanUpAfterFailure(ctx context.Context, p plan, before lvHeaders,
 	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
-	errs = append(errs, j.restoreMetadataLVs(ctx, p, lvs, vgs), j.clearDisk(ctx, p, lvs, vgs))
-	j.triggerUdev(p)
+	errs = append(errs, j.restoreMetadataLVs(ctx, planned, lvs, vgs), j.clearDisk(ctx, planned, lvs, vgs))
+	j.triggerUdev(planned)
 
-	if lvs, _, err = j.listLVM(ctx); err != nil {
+	lvs, _, err = j.listLVM(ctx)
+	if err != nil {
 		return errors.Join(append(errs, err)...)
 	}
 	j.out.Siblings = j.compareSiblings(ctx, before, lvs)

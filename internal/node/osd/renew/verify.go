@@ -20,13 +20,13 @@ const luksMagic = "LUKS\xba\xbe"
 
 // findCreated returns the new OSD if the disks and the OSD map agree that it is complete,
 // otherwise nil. The open mapping of an encrypted OSD looks like a raw OSD and is ignored.
-func (j *job) findCreated(ctx context.Context, f facts) (*device.Found, error) {
-	if f.slotUUID == "" || f.slotUUID == j.req.OldUUID {
+func (j *job) findCreated(ctx context.Context, state facts) (*device.Found, error) {
+	if state.slotUUID == "" || state.slotUUID == j.req.OldUUID {
 		return nil, nil
 	}
 
-	for _, found := range f.observed.Found {
-		isNewOSD := found.ID == j.req.OSD && found.FSID == j.req.FSID && found.UUID == f.slotUUID
+	for _, found := range state.observed.Found {
+		isNewOSD := found.ID == j.req.OSD && found.FSID == j.req.FSID && found.UUID == state.slotUUID
 		if !isNewOSD || found.Mode != j.req.Mode || found.Role != device.RoleBlock {
 			continue
 		}
@@ -85,14 +85,14 @@ func (j *job) mkfsComplete(ctx context.Context, found device.Found) (bool, error
 // ownsMetadata reports whether the DB and WAL belong to an OSD that an earlier run created. That run may have crashed
 // before verifyMetadata, or failed it. The headers from before that run are unknown, so encrypted volumes are tested
 // with the OSD's key instead.
-func (j *job) ownsMetadata(ctx context.Context, f facts, created device.Found) (bool, error) {
+func (j *job) ownsMetadata(ctx context.Context, state facts, created device.Found) (bool, error) {
 	if len(j.metadataLVs()) == 0 {
 		return true, nil
 	}
 
 	paths := []string{created.Path}
 	for _, want := range j.metadataLVs() {
-		lv := volume.FindLV(f.lvs, want.VG, want.Name)
+		lv := volume.FindLV(state.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != created.UUID {
 			return false, nil
 		}
@@ -113,14 +113,14 @@ func (j *job) ownsMetadata(ctx context.Context, f facts, created device.Found) (
 			continue
 		}
 
-		l, err := label.Parse(head)
+		osdLabel, err := label.Parse(head)
 		if errors.Is(err, label.ErrNone) {
 			return false, nil
 		}
 		if err != nil {
 			return false, fmt.Errorf("reading %s: %w", lv.Full(), err)
 		}
-		if l.UUID != created.UUID {
+		if osdLabel.UUID != created.UUID {
 			return false, nil
 		}
 	}
@@ -149,17 +149,17 @@ type sibling struct {
 
 // snapshotHeaders records the headers of the LVs in the affected VGs. Those of sibling OSDs must be the same after
 // the preparation. Those of this OSD's DB and WAL must differ.
-func (j *job) snapshotHeaders(ctx context.Context, p plan, f facts) (lvHeaders, error) {
+func (j *job) snapshotHeaders(ctx context.Context, planned plan, state facts) (lvHeaders, error) {
 	headers := lvHeaders{siblings: map[string]sibling{}, own: map[string][]byte{}}
-	for _, lv := range f.lvs {
+	for _, lv := range state.lvs {
 		own := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == lv.VG && w.Name == lv.Name })
 		inMetadataVG := slices.ContainsFunc(j.metadataLVs(), func(w wire.LV) bool { return w.VG == lv.VG })
-		inDataVG := lv.VG == p.vg
+		inDataVG := lv.VG == planned.vg
 		if !inDataVG && !inMetadataVG {
 			continue
 		}
-		hasOldName := p.oldLV != nil && lv.Name == p.oldLV.Name
-		if inDataVG && (lv.Name == p.lv || hasOldName) {
+		hasOldName := planned.oldLV != nil && lv.Name == planned.oldLV.Name
+		if inDataVG && (lv.Name == planned.lv || hasOldName) {
 			continue // preflight has removed this data LV
 		}
 
@@ -168,7 +168,7 @@ func (j *job) snapshotHeaders(ctx context.Context, p plan, f facts) (lvHeaders, 
 			return headers, fmt.Errorf("reading %s: %w", lv.Full(), err)
 		}
 		if own {
-			if err := j.checkNotReused(lv, head, f.live, wire.DBForeign); err != nil {
+			if err := j.checkNotReused(lv, head, state.live, wire.DBForeign); err != nil {
 				return headers, err
 			}
 			headers.own[lv.Full()] = head
@@ -180,7 +180,7 @@ func (j *job) snapshotHeaders(ctx context.Context, p plan, f facts) (lvHeaders, 
 	// A sibling's volume that is missing already is reported, so that its loss is not blamed on this run.
 	for _, s := range j.req.Siblings {
 		for _, want := range s.LVs {
-			if volume.FindLV(f.lvs, want.VG, want.Name) == nil {
+			if volume.FindLV(state.lvs, want.VG, want.Name) == nil {
 				j.out.Warnings = append(j.out.Warnings, fmt.Sprintf("%s/%s of osd.%d was missing before anything was done", want.VG, want.Name, s.OSD))
 			}
 		}
@@ -219,10 +219,10 @@ func (j *job) compareSiblings(ctx context.Context, before lvHeaders, lvs []volum
 // verifyMetadata checks that the DB and WAL carry the new OSD's uuid or, if encrypted, were
 // reformatted. An unchanged LUKS header means that the old key, which Ceph has discarded, is still
 // in use.
-func (j *job) verifyMetadata(ctx context.Context, before lvHeaders, f facts, created device.Found) error {
+func (j *job) verifyMetadata(ctx context.Context, before lvHeaders, state facts, created device.Found) error {
 	for _, want := range j.metadataLVs() {
 		full := want.VG + "/" + want.Name
-		lv := volume.FindLV(f.lvs, want.VG, want.Name)
+		lv := volume.FindLV(state.lvs, want.VG, want.Name)
 		if lv == nil || lv.OSDUUID() != created.UUID {
 			return refuse(wire.NotVerified, "%s is not tagged for the new osd.%d", full, j.req.OSD)
 		}

@@ -30,7 +30,7 @@ type Shield struct {
 // holds such an LV.
 func (s Shield) Run(ctx context.Context, devices []string, args ...string) error {
 	unfiltered := s.Runner()
-	lvs, err := list(ctx, unfiltered)
+	lvs, err := listLVs(ctx, unfiltered)
 	if err != nil {
 		return err
 	}
@@ -52,13 +52,13 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 
 	var reject []string
 	for _, lv := range foreignLVs {
-		for _, d := range lv.Devices {
-			if slices.Contains(needed, d) {
+		for _, disk := range lv.Devices {
+			if slices.Contains(needed, disk) {
 				return fmt.Errorf("%s holds %s, a volume of osd.%d of another cluster (%s), which ceph-volume would destroy if it got the same id and failed: "+
 					"use another device, or remove that volume if it is no longer needed",
-					d, lv.Full(), lv.OSD(), lv.Tags["ceph.cluster_fsid"])
+					disk, lv.Full(), lv.OSD(), lv.Tags["ceph.cluster_fsid"])
 			}
-			reject = append(reject, "^"+special.ReplaceAllString(d, ".")+"$")
+			reject = append(reject, "^"+specialCharacters.ReplaceAllString(disk, ".")+"$")
 		}
 	}
 	slices.Sort(reject)
@@ -75,7 +75,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 
 	// A pattern can miss a device, so LVM itself is asked whether the LVs are hidden.
 	filtered := s.Runner("LVM_SYSTEM_DIR=" + dir)
-	if lvs, err = list(ctx, filtered); err != nil {
+	lvs, err = listLVs(ctx, filtered)
+	if err != nil {
 		return err
 	}
 	foreignLVs = s.foreignLVs(lvs)
@@ -89,10 +90,10 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	return err
 }
 
-// special are characters that mean something in LVM's patterns, or in its configuration.
-var special = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
+// specialCharacters matches the characters that mean something in LVM's patterns, or in its configuration.
+var specialCharacters = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
 
-func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
+func listLVs(ctx context.Context, r run.Runner) ([]volume.LV, error) {
 	out, err := r.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
 		return nil, fmt.Errorf("looking for volumes of other clusters: %w", err)
@@ -102,11 +103,11 @@ func list(ctx context.Context, r run.Runner) ([]volume.LV, error) {
 
 // foreignLVs returns the volumes of other clusters' OSDs.
 func (s Shield) foreignLVs(lvs []volume.LV) []volume.LV {
-	var out []volume.LV
-	for _, l := range lvs {
-		if cluster := l.Tags["ceph.cluster_fsid"]; l.OSD() >= 0 && cluster != "" && cluster != s.FSID {
-			out = append(out, l)
+	var foreign []volume.LV
+	for _, lv := range lvs {
+		if cluster := lv.Tags["ceph.cluster_fsid"]; lv.OSD() >= 0 && cluster != "" && cluster != s.FSID {
+			foreign = append(foreign, lv)
 		}
 	}
-	return out
+	return foreign
 }

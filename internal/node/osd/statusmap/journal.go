@@ -25,46 +25,49 @@ type Journal struct {
 }
 
 // Get implements rawosd.Journal.
-func (b Journal) Get(ctx context.Context) ([]rawosd.Attempt, error) {
-	out, err := b.Client.apply(ctx, b.Target, readManager, nil)
+func (j Journal) Get(ctx context.Context) ([]rawosd.Attempt, error) {
+	out, err := j.Client.apply(ctx, j.Target, readManager, nil)
 	if err != nil {
 		return nil, err
 	}
-	var cm struct {
+
+	var configMap struct {
 		Data map[string]string `json:"data"`
 	}
-	if err := json.Unmarshal(out, &cm); err != nil {
-		return nil, fmt.Errorf("reading ConfigMap %s: %w", b.Target.Name, err)
+	if err := json.Unmarshal(out, &configMap); err != nil {
+		return nil, fmt.Errorf("reading ConfigMap %s: %w", j.Target.Name, err)
 	}
-	if cm.Data[journalKey] == "" {
+	if configMap.Data[journalKey] == "" {
 		return nil, nil
 	}
+
 	var list []rawosd.Attempt
-	if err := json.Unmarshal([]byte(cm.Data[journalKey]), &list); err != nil {
-		return nil, fmt.Errorf("reading %q of ConfigMap %s: %w", journalKey, b.Target.Name, err)
+	if err := json.Unmarshal([]byte(configMap.Data[journalKey]), &list); err != nil {
+		return nil, fmt.Errorf("reading %q of ConfigMap %s: %w", journalKey, j.Target.Name, err)
 	}
 	return list, nil
 }
 
 // Set implements rawosd.Journal.
-func (b Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
+func (j Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
 	var data map[string]any
 	if len(list) > 0 {
-		v, err := json.Marshal(list)
+		encoded, err := json.Marshal(list)
 		if err != nil {
 			return fmt.Errorf("encoding the journal of unfinished OSDs: %w", err)
 		}
-		data = map[string]any{journalKey: string(v)}
+		data = map[string]any{journalKey: string(encoded)}
 	}
-	_, err := b.Client.apply(ctx, b.Target, journalManager, data)
+
+	_, err := j.Client.apply(ctx, j.Target, journalManager, data)
 	return err
 }
 
 // apply applies data as manager and returns the resulting ConfigMap.
-func (c *Client) apply(ctx context.Context, t Target, manager string, data map[string]any) ([]byte, error) {
-	m := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": t.Name, "namespace": t.Namespace}}
+func (c *Client) apply(ctx context.Context, target Target, manager string, data map[string]any) ([]byte, error) {
+	configMap := map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": target.Name, "namespace": target.Namespace}}
 	if data != nil {
-		m["data"] = data
+		configMap["data"] = data
 	}
-	return c.Apply(ctx, t.Namespace, t.Name, manager, m)
+	return c.Apply(ctx, target.Namespace, target.Name, manager, configMap)
 }

@@ -17,48 +17,52 @@ const (
 
 // StoreReplaced stores a replacement's result. OSDs are written first, so a reader that sees Done
 // finds them. The per-OSD key precedes the per-node key, which the next replacement overwrites.
-func (c *Client) StoreReplaced(ctx context.Context, t Target, r wire.Replaced, osds []wire.OSD) error {
-	if r.Result == wire.Done {
-		if err := c.key(ctx, t, "osds", osds, osdsManager); err != nil {
+func (c *Client) StoreReplaced(ctx context.Context, target Target, result wire.Replaced, osds []wire.OSD) error {
+	if result.Result == wire.Done {
+		if err := c.applyKey(ctx, target, "osds", osds, osdsManager); err != nil {
 			return err
 		}
 	}
-	b, err := json.Marshal(compact(r))
+
+	encoded, err := json.Marshal(compact(result))
 	if err != nil {
-		return fmt.Errorf("encoding the report of osd.%d: %w", r.OSD, err)
+		return fmt.Errorf("encoding the report of osd.%d: %w", result.OSD, err)
 	}
-	key := wire.ReplacedKeyOf(r.OSD)
-	if _, err := c.apply(ctx, t, FieldManager+"-"+key, map[string]any{key: string(b)}); err != nil {
+	key := wire.ReplacedKeyOf(result.OSD)
+	if _, err := c.apply(ctx, target, FieldManager+"-"+key, map[string]any{key: string(encoded)}); err != nil {
 		return err
 	}
-	return c.key(ctx, t, wire.ReplacedKey, r, replaceManager)
+
+	return c.applyKey(ctx, target, wire.ReplacedKey, result, replaceManager)
 }
 
 // compact trims a result for the per-OSD key. A ConfigMap holds 1 MiB and a node may have a
 // hundred OSDs, so a success keeps only its outcome.
-func compact(r wire.Replaced) wire.Replaced {
-	r.Seconds = nil
-	if r.Result == wire.Done {
-		r.Siblings = nil
-		r.Warnings = nil
+func compact(result wire.Replaced) wire.Replaced {
+	result.Seconds = nil
+	if result.Result == wire.Done {
+		result.Siblings = nil
+		result.Warnings = nil
 	}
-	return r
+	return result
 }
 
-// key applies one key of the ConfigMap.
-func (c *Client) key(ctx context.Context, t Target, key string, value any, manager string) error {
-	b, err := json.MarshalIndent(value, "", " ")
+// applyKey applies one key of the ConfigMap.
+func (c *Client) applyKey(ctx context.Context, target Target, key string, value any, manager string) error {
+	encoded, err := json.MarshalIndent(value, "", " ")
 	if err != nil {
 		return fmt.Errorf("encoding the report's %s: %w", key, err)
 	}
-	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": t.Node}
-	for k, v := range t.Labels {
+
+	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
+	for k, v := range target.Labels {
 		labels[k] = v
 	}
-	_, err = c.Apply(ctx, t.Namespace, t.Name, manager, map[string]any{
+
+	_, err = c.Apply(ctx, target.Namespace, target.Name, manager, map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",
-		"metadata": map[string]any{"name": t.Name, "namespace": t.Namespace, "labels": labels},
-		"data":     map[string]any{key: string(b)},
+		"metadata": map[string]any{"name": target.Name, "namespace": target.Namespace, "labels": labels},
+		"data":     map[string]any{key: string(encoded)},
 	})
 	return err
 }

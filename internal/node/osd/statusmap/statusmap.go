@@ -42,11 +42,13 @@ func New(cfg rest.Config) (*Client, error) {
 	core := schema.GroupVersion{Version: "v1"}
 	scheme := runtime.NewScheme()
 	metav1.AddToGroupVersion(scheme, core) // to decode errors
+
 	cfg.APIPath = "/api"
 	cfg.GroupVersion = &core
 	cfg.Timeout = 30 * time.Second
 	cfg.QPS = -1
 	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
+
 	api, err := rest.RESTClientFor(&cfg)
 	if err != nil {
 		return nil, fmt.Errorf("creating an API client: %w", err)
@@ -63,30 +65,33 @@ type Target struct {
 
 // Map returns the ConfigMap for a report. data.status has the shape that users of Rook know;
 // data.devices is the full device report, data.osds the records that replacement needs.
-func Map(t Target, r provision.Report) (map[string]any, error) {
-	status, err := json.Marshal(rookStatus(t, r))
+func Map(target Target, report provision.Report) (map[string]any, error) {
+	status, err := json.Marshal(rookStatus(target, report))
 	if err != nil {
 		return nil, fmt.Errorf("encoding the status: %w", err)
 	}
 	data := map[string]any{"status": string(status)}
-	more := map[string]any{"devices": r.Devices, "osds": r.OSDs, "problems": r.Problems}
-	if r.Swaps != nil {
-		more["swaps"] = r.Swaps
+
+	more := map[string]any{"devices": report.Devices, "osds": report.OSDs, "problems": report.Problems}
+	if report.Swaps != nil {
+		more["swaps"] = report.Swaps
 	}
 	for key, v := range more {
-		b, err := json.MarshalIndent(v, "", " ")
+		encoded, err := json.MarshalIndent(v, "", " ")
 		if err != nil {
 			return nil, fmt.Errorf("encoding the report's %s: %w", key, err)
 		}
-		data[key] = string(b)
+		data[key] = string(encoded)
 	}
-	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": t.Node}
-	for k, v := range t.Labels {
+
+	labels := map[string]any{"app": "rook-ceph-osd", "status": "provisioning", "node": target.Node}
+	for k, v := range target.Labels {
 		labels[k] = v
 	}
+
 	return map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap",
-		"metadata": map[string]any{"name": t.Name, "namespace": t.Namespace, "labels": labels},
+		"metadata": map[string]any{"name": target.Name, "namespace": target.Namespace, "labels": labels},
 		"data":     data,
 	}, nil
 }
@@ -105,22 +110,23 @@ type rookOSD struct {
 	NodeName     string `json:"nodeName"`
 }
 
-func rookStatus(t Target, r provision.Report) any {
-	osds := make([]rookOSD, 0, len(r.OSDs))
-	for _, o := range r.OSDs {
-		x := rookOSD{
-			ID: o.ID, Cluster: "ceph", UUID: o.UUID, DeviceClass: o.DeviceClass, BlockPath: o.Data.Path,
-			Mode: o.Mode, Store: "bluestore", Encrypted: o.Encrypted, NodeName: t.Node,
+func rookStatus(target Target, report provision.Report) any {
+	osds := make([]rookOSD, 0, len(report.OSDs))
+	for _, osd := range report.OSDs {
+		entry := rookOSD{
+			ID: osd.ID, Cluster: "ceph", UUID: osd.UUID, DeviceClass: osd.DeviceClass, BlockPath: osd.Data.Path,
+			Mode: osd.Mode, Store: "bluestore", Encrypted: osd.Encrypted, NodeName: target.Node,
 		}
-		if o.DB != nil {
-			x.MetadataPath = o.DB.Path
+		if osd.DB != nil {
+			entry.MetadataPath = osd.DB.Path
 		}
-		if o.WAL != nil {
-			x.WALPath = o.WAL.Path
+		if osd.WAL != nil {
+			entry.WALPath = osd.WAL.Path
 		}
-		osds = append(osds, x)
+		osds = append(osds, entry)
 	}
-	return map[string]any{"status": r.State, "osds": osds, "message": r.Message, "pvc-backed-osd": false}
+
+	return map[string]any{"status": report.State, "osds": osds, "message": report.Message, "pvc-backed-osd": false}
 }
 
 // Store applies the ConfigMap for the report.
@@ -140,6 +146,7 @@ func (c *Client) Apply(ctx context.Context, namespace, name, manager string, obj
 	if err != nil {
 		return nil, fmt.Errorf("encoding ConfigMap %s: %w", name, err)
 	}
+
 	result := c.api.Patch(types.ApplyPatchType).Namespace(namespace).Resource("configmaps").Name(name).
 		Param("fieldManager", manager).Param("force", "true").Body(body).Do(ctx)
 	if err := result.Error(); err != nil {

@@ -194,10 +194,10 @@ func (f *finder) matchNamedDisks() {
 		// Naming the disk for one OSD is enough for all OSDs of the group.
 		refs := map[string]bool{}
 		var ref string
-		for _, m := range g.members {
-			if m.With != "" {
-				refs[m.With] = true
-				ref = m.With
+		for _, member := range g.members {
+			if member.With != "" {
+				refs[member.With] = true
+				ref = member.With
 			}
 		}
 
@@ -224,8 +224,8 @@ func (f *finder) matchNamedDisks() {
 				Describe(f.all[disk]), contentsOf(f.all[disk]))
 		case !f.usable(f.all[disk]):
 			// The disk is reserved, so that it does not become a new OSD when the user wipes it.
-			o := f.obstacleOf(f.all[disk])
-			g.ask("%s is named, but it %s; %s", Describe(f.all[disk]), o.problem, o.advice("name another disk"))
+			obstacle := f.obstacleOf(f.all[disk])
+			g.ask("%s is named, but it %s; %s", Describe(f.all[disk]), obstacle.problem, obstacle.advice("name another disk"))
 			g.candidates = []int{disk}
 		case g.compareWithOld(f.all[disk]) == sameDisk:
 			f.claim(g, disk, "named by the user", "it is the disk that the OSD was on before")
@@ -341,8 +341,8 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 
 	const anotherDisk = "put a blank one into another slot and name it with osd.rook.io/replace-with"
 	likeness := g.compareWithOld(disk)
-	o := f.obstacleOf(disk)
-	usable := o.problem == ""
+	obstacle := f.obstacleOf(disk)
+	usable := obstacle.problem == ""
 	requestedBySwap := !slices.ContainsFunc(g.members, func(m wire.Pending) bool { return !m.Swapped })
 
 	// A hypervisor may derive the serial number from the slot, so only its contents show that a disk is still the old one.
@@ -357,7 +357,7 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	case g.hadBeside(disk) && usable:
 		g.ask("%s has the path of its old disk now, but %s; %s to use it", Describe(disk), g.describeEarlier(disk), f.naming(disk))
 	case g.hadBeside(disk):
-		g.ask("%s has the path of its old disk now, but %s, and %s; %s", Describe(disk), g.describeEarlier(disk), o.problem, anotherDisk)
+		g.ask("%s has the path of its old disk now, but %s, and %s; %s", Describe(disk), g.describeEarlier(disk), obstacle.problem, anotherDisk)
 
 	case usable && likeness == otherDisk:
 		f.claim(g, index, fmt.Sprintf("it is in the old disk's slot (%s) and is another disk: %s", slotName, describeDifference(g.old, disk)))
@@ -372,10 +372,10 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	case usable:
 		g.ask("cannot distinguish the disk in its slot, %s, from the old one; %s if it is another", Describe(disk), f.naming(disk))
 	case likeness == otherDisk:
-		g.ask("the disk in its slot is another one, %s, but it %s; %s", Describe(disk), o.problem, o.advice(anotherDisk))
+		g.ask("the disk in its slot is another one, %s, but it %s; %s", Describe(disk), obstacle.problem, obstacle.advice(anotherDisk))
 	default:
 		g.ask("the disk in its slot, %s, may be the old one, but does not show the OSD and %s; if it is the old one, swap it; otherwise, %s",
-			Describe(disk), o.problem, o.advice(anotherDisk))
+			Describe(disk), obstacle.problem, obstacle.advice(anotherDisk))
 	}
 	g.candidates = []int{index}
 }
@@ -390,15 +390,15 @@ func (f *finder) swapMayGoUnseen(g *group) bool {
 func (f *finder) describeDisks(disks []int) string {
 	var names []string
 	for _, i := range disks {
-		d := f.all[i]
-		name := Describe(d)
-		switch o := f.obstacleOf(d); {
-		case o.remedy != "":
-			name += ", which " + o.problem + " (" + o.remedy + ")"
-		case o.problem != "":
-			name += ", which " + o.problem
-		case Stable(d, f.all) != d.Path:
-			name += " at " + Stable(d, f.all)
+		disk := f.all[i]
+		name := Describe(disk)
+		switch obstacle := f.obstacleOf(disk); {
+		case obstacle.remedy != "":
+			name += ", which " + obstacle.problem + " (" + obstacle.remedy + ")"
+		case obstacle.problem != "":
+			name += ", which " + obstacle.problem
+		case Stable(disk, f.all) != disk.Path:
+			name += " at " + Stable(disk, f.all)
 		}
 		names = append(names, name)
 	}
@@ -438,10 +438,10 @@ func (f *finder) outcome() wire.Outcome {
 			out.Refused = out.Refused || (g.question != "" && !f.usable(f.all[i]))
 		}
 
-		for _, m := range g.members {
+		for _, member := range g.members {
 			if g.question != "" {
-				out.Questions[m.OSD] = g.question
-				addWipe(&out, m.OSD, f.wipeFor(g))
+				out.Questions[member.OSD] = g.question
+				addWipe(&out, member.OSD, f.wipeFor(g))
 			}
 		}
 
@@ -449,8 +449,8 @@ func (f *finder) outcome() wire.Outcome {
 			continue
 		}
 		reserve(g.disk, g)
-		for _, m := range g.members {
-			out.Matches[m.OSD] = f.matchFor(m, g)
+		for _, member := range g.members {
+			out.Matches[member.OSD] = f.matchFor(member, g)
 		}
 	}
 
@@ -499,11 +499,11 @@ func (f *finder) matchFor(osd wire.Pending, g *group) wire.Match {
 
 // Stable returns a path that survives a reboot: by-id, else by-path, else the kernel name. It
 // skips links shared with other disks, since serials can be duplicated.
-func Stable(d device.Device, all []device.Device) string {
-	for _, l := range []string{d.ByID(all...), d.ByPath()} {
-		if l != "" && !d.SharesLink(l, all) {
-			return l
+func Stable(disk device.Device, all []device.Device) string {
+	for _, link := range []string{disk.ByID(all...), disk.ByPath()} {
+		if link != "" && !disk.SharesLink(link, all) {
+			return link
 		}
 	}
-	return d.Path
+	return disk.Path
 }

@@ -20,31 +20,31 @@ const (
 
 // compareWithOld reports whether a device is the group's old disk. It goes from the strongest evidence to the weakest,
 // so the order of the checks matters.
-func (g *group) compareWithOld(d device.Device) likeness {
+func (g *group) compareWithOld(disk device.Device) likeness {
 	// A disk that still carries the OSD is the old one, whatever its serial number says.
-	if g.heldBy(d) {
+	if g.heldBy(disk) {
 		return sameDisk
 	}
 
 	old := g.old
 	switch {
 	// Differing WWNs are tested before the serial numbers, because some disks share a serial number.
-	case old.WWN != "" && d.WWN != "" && old.WWN != d.WWN:
+	case old.WWN != "" && disk.WWN != "" && old.WWN != disk.WWN:
 		return otherDisk
-	case old.Serial != "" && d.Serial != "":
-		if old.Serial == d.Serial {
+	case old.Serial != "" && disk.Serial != "":
+		if old.Serial == disk.Serial {
 			return sameDisk
 		}
 		return otherDisk
-	case old.WWN != "" && d.WWN != "":
+	case old.WWN != "" && disk.WWN != "":
 		return sameDisk
-	case old.ByID != "" && slices.Contains(d.Links, old.ByID):
+	case old.ByID != "" && slices.Contains(disk.Links, old.ByID):
 		return sameDisk
 
 	// Without a common identifier, the disk can only be shown to be another one, never to be the same.
-	case old.Size > 0 && old.Size != d.Size:
+	case old.Size > 0 && old.Size != disk.Size:
 		return otherDisk
-	case contentsOf(d) != "" && !unreadable(d):
+	case contentsOf(disk) != "" && !unreadable(disk):
 		// It holds other data, so it is neither the intact nor the wiped old disk.
 		return otherDisk
 	}
@@ -62,25 +62,26 @@ func (g *group) heldBy(d device.Device) bool {
 	})
 }
 
-// keeps reports whether d is the data disk of a member whose metadata device is being replaced. That disk stays with
+// keeps reports whether disk is the data disk of a member whose metadata device is being replaced. That disk stays with
 // its OSD, even while it is blank between two attempts.
-func (g *group) keeps(d device.Device) bool {
+func (g *group) keeps(disk device.Device) bool {
 	return slices.ContainsFunc(g.members, func(member wire.Pending) bool {
 		kept := member.Keep
 		switch {
 		case !member.Metadata:
 			return false
-		case kept.Serial != "" && d.Serial != "":
-			return kept.Serial == d.Serial && (kept.WWN == "" || d.WWN == "" || kept.WWN == d.WWN)
-		case kept.WWN != "" && d.WWN != "":
-			return kept.WWN == d.WWN
+		case kept.Serial != "" && disk.Serial != "":
+			otherWWN := kept.WWN != "" && disk.WWN != "" && kept.WWN != disk.WWN
+			return kept.Serial == disk.Serial && !otherWWN
+		case kept.WWN != "" && disk.WWN != "":
+			return kept.WWN == disk.WWN
 		}
 
 		// Without a serial number or WWN to compare, any other sign is enough, because a wrong yes only keeps a disk from
 		// being used.
-		sameID := kept.ByID != "" && slices.Contains(d.Links, kept.ByID)
-		samePath := kept.ByPath != "" && slices.Contains(d.Links, kept.ByPath)
-		samePlace := kept.Place() != "" && kept.Place() == place(d)
+		sameID := kept.ByID != "" && slices.Contains(disk.Links, kept.ByID)
+		samePath := kept.ByPath != "" && slices.Contains(disk.Links, kept.ByPath)
+		samePlace := kept.Place() != "" && kept.Place() == place(disk)
 		return sameID || samePath || samePlace
 	})
 }
@@ -94,15 +95,15 @@ const (
 	arrivedAfter
 )
 
-// arrivalOf looks d up among the disks that the node had when the group's OSDs were destroyed.
-func (g *group) arrivalOf(d device.Device) arrival {
+// arrivalOf looks disk up among the disks that the node had when the group's OSDs were destroyed.
+func (g *group) arrivalOf(disk device.Device) arrival {
 	recorded := false
-	for _, m := range g.members {
-		if len(m.Before) == 0 {
+	for _, member := range g.members {
+		if len(member.Before) == 0 {
 			continue
 		}
 		recorded = true
-		if slices.Contains(m.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size)) {
+		if slices.Contains(member.Before, wire.Identity(disk.Serial, disk.WWN, disk.Path, disk.Size)) {
 			return arrivedBefore
 		}
 	}
@@ -110,7 +111,7 @@ func (g *group) arrivalOf(d device.Device) arrival {
 	switch {
 	case !recorded:
 		return arrivalUnknown
-	case g.wasNeighbor(d):
+	case g.wasNeighbor(disk):
 		return arrivedBefore // it was only missing for a while
 	}
 	return arrivedAfter
@@ -166,12 +167,12 @@ const maxNeighbors = 32
 // no other is ever formatted.
 func Neighbors(devices []device.Device, fsid string) []wire.UnusedDisk {
 	var blank, others []wire.UnusedDisk
-	for _, d := range devices {
-		ours := slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == fsid })
-		neighbor := neighborRecord(d)
+	for _, disk := range devices {
+		ours := slices.ContainsFunc(disk.OSDs, func(o device.OSD) bool { return o.FSID == fsid })
+		neighbor := neighborRecord(disk)
 		switch {
-		case ours || !isWhole(d):
-		case contentsOf(d) == "":
+		case ours || !isWhole(disk):
+		case contentsOf(disk) == "":
 			blank = append(blank, neighbor)
 		default:
 			others = append(others, neighbor)
@@ -189,14 +190,14 @@ func Neighbors(devices []device.Device, fsid string) []wire.UnusedDisk {
 }
 
 // describeDifference describes how a disk differs from the old one.
-func describeDifference(o wire.Disk, d device.Device) string {
+func describeDifference(old wire.Disk, disk device.Device) string {
 	switch {
-	case o.Serial != "" && d.Serial != "" && o.Serial != d.Serial:
-		return fmt.Sprintf("serial %s, not %s", d.Serial, o.Serial)
-	case o.WWN != "" && d.WWN != "" && o.WWN != d.WWN:
-		return fmt.Sprintf("WWN %s, not %s", d.WWN, o.WWN)
+	case old.Serial != "" && disk.Serial != "" && old.Serial != disk.Serial:
+		return fmt.Sprintf("serial %s, not %s", disk.Serial, old.Serial)
+	case old.WWN != "" && disk.WWN != "" && old.WWN != disk.WWN:
+		return fmt.Sprintf("WWN %s, not %s", disk.WWN, old.WWN)
 	}
-	return fmt.Sprintf("%d bytes, not %d", d.Size, o.Size)
+	return fmt.Sprintf("%d bytes, not %d", disk.Size, old.Size)
 }
 
 func sameNominalSize(a, b uint64) bool {

@@ -35,14 +35,14 @@ func VerifyLost(ctx context.Context, node LostProbe, osd wire.Pending) error {
 
 	// Every device that may be the old one has to fail a read with an error of the device itself. Any other error, such as
 	// a missing permission, says nothing about the data.
-	for _, d := range Remains(osd, observed.Devices) {
-		_, err := node.Head(ctx, d.Path)
+	for _, dev := range Remains(osd, observed.Devices) {
+		_, err := node.Head(ctx, dev.Path)
 		switch {
 		case err == nil:
 			return fmt.Errorf("%s can be read, and is, or may be, the old device or a part of it: its data is not lost; "+
-				"find out why its OSDs are down; if it is the old device, pull it to abandon the data", Describe(d))
+				"find out why its OSDs are down; if it is the old device, pull it to abandon the data", Describe(dev))
 		case !isDeviceFailure(err):
-			return fmt.Errorf("whether %s is lost is not known; pull it to abandon its data: %w", Describe(d), err)
+			return fmt.Errorf("whether %s is lost is not known; pull it to abandon its data: %w", Describe(dev), err)
 		}
 	}
 

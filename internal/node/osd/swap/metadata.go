@@ -14,30 +14,30 @@ import (
 // metadataSuccessor returns the disk in the slot of a lost metadata device, or noDisk. It can take databases if problem is
 // "": it is blank, or has only those of the OSDs that were rebuilt before. The Job that uses it checks whose they are.
 func (f *finder) metadataSuccessor(old wire.Disk) (index int, problem string) {
-	_, g := searchSlot(wire.Pending{Old: old, Metadata: true}, f.all, f.volumes)
-	if g.disk != noDisk {
-		return g.disk, ""
+	_, slot := searchSlot(wire.Pending{Old: old, Metadata: true}, f.all, f.volumes)
+	if slot.disk != noDisk {
+		return slot.disk, ""
 	}
 
 	// No blank new disk is in the slot. The disk there may already hold the databases of other OSDs, or the old device may
 	// have been wiped.
-	index = slices.IndexFunc(f.all, func(d device.Device) bool { return g.compareWithOld(d) == sameDisk })
-	if len(g.candidates) == 1 {
-		index = g.candidates[0]
+	index = slices.IndexFunc(f.all, func(disk device.Device) bool { return slot.compareWithOld(disk) == sameDisk })
+	if len(slot.candidates) == 1 {
+		index = slot.candidates[0]
 	}
 	if index < 0 {
 		return noDisk, "its metadata device is gone too, and needs a blank disk in its slot first"
 	}
 
-	d := f.all[index]
-	onlyDatabases := len(d.OSDs) > 0 && !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.Role == device.RoleBlock })
-	wiped := g.compareWithOld(d) == sameDisk && f.usable(d)
+	disk := f.all[index]
+	onlyDatabases := len(disk.OSDs) > 0 && !slices.ContainsFunc(disk.OSDs, func(o device.OSD) bool { return o.Role == device.RoleBlock })
+	wiped := slot.compareWithOld(disk) == sameDisk && f.usable(disk)
 	if onlyDatabases || wiped {
 		return index, ""
 	}
 
-	problem = "its metadata device is gone too, and needs a blank disk in its slot first: " + Describe(d)
-	if o := f.obstacleOf(d); o.problem != "" {
+	problem = "its metadata device is gone too, and needs a blank disk in its slot first: " + Describe(disk)
+	if o := f.obstacleOf(disk); o.problem != "" {
 		return index, problem + " " + o.problem + "; " + o.advice("put another disk there once nothing uses this one")
 	}
 	return index, problem + " is not known to be a new one"

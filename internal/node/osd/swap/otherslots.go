@@ -47,15 +47,15 @@ func (f *finder) mayPair(groups []*group, candidates []int) bool {
 	}
 
 	for _, i := range candidates {
-		d := f.all[i]
+		disk := f.all[i]
 
 		// A disk without a serial number or WWN is known only by its path and size. It would seem new after a mere change of
 		// its kernel name.
-		anonymous := d.Serial == "" && d.WWN == ""
-		if anonymous || !f.usable(d) {
+		anonymous := disk.Serial == "" && disk.WWN == ""
+		if anonymous || !f.usable(disk) {
 			return false
 		}
-		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(d) != arrivedAfter }) {
+		if slices.ContainsFunc(groups, func(g *group) bool { return g.arrivalOf(disk) != arrivedAfter }) {
 			return false
 		}
 	}
@@ -97,11 +97,12 @@ func (f *finder) isCandidate(i int) bool {
 // pairByClassAndSize matches groups and disks that are each other's only choice: by class and size,
 // then by class, then because nothing else is left. What remains is returned.
 func (f *finder) pairByClassAndSize(groups []*group, disks []int) ([]*group, []int) {
-	class := func(g *group, i int) bool { return g.old.Rotational == f.all[i].Rotational }
-	size := func(g *group, i int) bool { return sameNominalSize(g.old.Size, f.all[i].Size) }
+	sameClass := func(g *group, i int) bool { return g.old.Rotational == f.all[i].Rotational }
+	sameSize := func(g *group, i int) bool { return sameNominalSize(g.old.Size, f.all[i].Size) }
+
 	for _, stage := range []func(*group, int) bool{
-		func(g *group, i int) bool { return class(g, i) && size(g, i) },
-		class,
+		func(g *group, i int) bool { return sameClass(g, i) && sameSize(g, i) },
+		sameClass,
 		func(*group, int) bool { return len(groups) == 1 && len(disks) == 1 },
 	} {
 		groups, disks = f.pairUnambiguous(groups, disks, stage)

@@ -13,19 +13,19 @@ import (
 func Remains(osd wire.Pending, devices []device.Device) []device.Device {
 	g := group{members: []wire.Pending{osd}, old: osd.Old}
 	remains := map[string]bool{}
-	for _, d := range devices {
-		if canBackLVs(d) && (g.compareWithOld(d) != otherDisk || g.mayBeMember(d, devices)) {
-			addWithParents(d, devices, remains)
+	for _, dev := range devices {
+		if canBackLVs(dev) && (g.compareWithOld(dev) != otherDisk || g.mayBeMember(dev, devices)) {
+			addWithParents(dev, devices, remains)
 		}
 	}
 
-	var out []device.Device
-	for _, d := range devices {
-		if remains[d.Name] {
-			out = append(out, d)
+	var devicesLeft []device.Device
+	for _, dev := range devices {
+		if remains[dev.Name] {
+			devicesLeft = append(devicesLeft, dev)
 		}
 	}
-	return out
+	return devicesLeft
 }
 
 // canBackLVs reports whether a device can back LVs. LVs and dm-crypt mappings are identified through
@@ -35,28 +35,28 @@ func canBackLVs(d device.Device) bool {
 		!d.Network && !device.NeverOpen(d.Name) && !device.Numbered(d.Name, "ram", "sr", "fd")
 }
 
-// mayBeMember reports whether d may be a member of an old device that had no serial: an unassembled RAID
+// mayBeMember reports whether dev may be a member of an old device that had no serial: an unassembled RAID
 // member, or a path while multipathd is stopped.
-func (g *group) mayBeMember(d device.Device, all []device.Device) bool {
-	hasMemberSignature := d.FSType == device.MultipathSignature || strings.HasSuffix(d.FSType, "_raid_member")
+func (g *group) mayBeMember(dev device.Device, all []device.Device) bool {
+	hasMemberSignature := dev.FSType == device.MultipathSignature || strings.HasSuffix(dev.FSType, "_raid_member")
 	if g.old.Serial != "" || g.old.WWN != "" || !hasMemberSignature {
 		return false
 	}
 
 	// A member of an assembled device is judged through that device, and is added only if that may be the old one.
-	return !slices.ContainsFunc(all, func(o device.Device) bool { return o.Size > 0 && slices.Contains(d.Children, o.Name) })
+	return !slices.ContainsFunc(all, func(o device.Device) bool { return o.Size > 0 && slices.Contains(dev.Children, o.Name) })
 }
 
 // addWithParents adds a device and its underlying devices to into.
-func addWithParents(d device.Device, all []device.Device, into map[string]bool) {
-	if into[d.Name] || !canBackLVs(d) {
+func addWithParents(dev device.Device, all []device.Device, into map[string]bool) {
+	if into[dev.Name] || !canBackLVs(dev) {
 		return
 	}
 
-	into[d.Name] = true
-	for _, o := range all {
-		if slices.Contains(d.Parents, o.Name) {
-			addWithParents(o, all, into)
+	into[dev.Name] = true
+	for _, other := range all {
+		if slices.Contains(dev.Parents, other.Name) {
+			addWithParents(other, all, into)
 		}
 	}
 }

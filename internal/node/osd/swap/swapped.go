@@ -30,15 +30,15 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 
 		f, g := searchSlot(missing, devices, volumes)
 		result.Refused = result.Refused || f.swapMayGoUnseen(g)
-		s := occupantSearch{finder: f, group: g, occupant: occupant}
-		s.addTo(&result, s.lookIntoSlot())
-		searches = append(searches, s)
+		search := occupantSearch{finder: f, group: g, occupant: occupant}
+		search.addTo(&result, search.lookIntoSlot())
+		searches = append(searches, search)
 	}
 
 	spokenFor := maps.Clone(result.Reserved)
-	for _, s := range searches {
-		if added := s.addedElsewhere(spokenFor); len(added) > 0 {
-			s.addTo(&result, s.describeAdded(added))
+	for _, search := range searches {
+		if added := search.addedElsewhere(spokenFor); len(added) > 0 {
+			search.addTo(&result, search.describeAdded(added))
 		}
 	}
 

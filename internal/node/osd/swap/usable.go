@@ -39,31 +39,31 @@ func (f *finder) usable(d device.Device) bool { return f.obstacleOf(d) == obstac
 
 // obstacleOf returns why a disk cannot be written. The cases that forbid a wipe come before those that allow one. A disk
 // without an inventory passes, because the scan asks again once it has inspected the candidates.
-func (f *finder) obstacleOf(d device.Device) obstacle {
-	contents := contentsOf(d)
+func (f *finder) obstacleOf(disk device.Device) obstacle {
+	contents := contentsOf(disk)
 	var rejected []string
-	if d.Inventory != nil {
-		rejected = d.Inventory.Rejected
+	if disk.Inventory != nil {
+		rejected = disk.Inventory.Rejected
 	}
 
-	switch pv := wire.VolumeWithin(d, f.all, f.volumes); {
+	switch pv := wire.VolumeWithin(disk, f.all, f.volumes); {
 	case pv != "":
 		return obstacle{problem: "belongs to the PersistentVolume " + pv} // Such a disk can look blank, and be in use.
-	case d.Type == device.Multipath:
+	case disk.Type == device.Multipath:
 		return obstacle{problem: "is a multipath device", remedy: noMultipath}
-	case f.multipathOf(d) != "":
-		return obstacle{problem: "is a path of " + f.multipathOf(d), remedy: noMultipath}
-	case unreadable(d):
+	case f.multipathOf(disk) != "":
+		return obstacle{problem: "is a path of " + f.multipathOf(disk), remedy: noMultipath}
+	case unreadable(disk):
 		return obstacle{problem: "cannot be read: " + strings.Join(rejected, "; "), remedy: "check its cable, and unlock it if it is locked"}
-	case len(d.OSDs) > 0:
+	case len(disk.OSDs) > 0:
 		return obstacle{problem: contents, remedy: "leave it alone while any cluster may need that OSD"}
-	case d.ReadOnly:
+	case disk.ReadOnly:
 		return obstacle{problem: "is read-only"}
-	case d.Size < device.MinSize:
-		return obstacle{problem: fmt.Sprintf("has %d bytes, and an OSD needs %d", d.Size, uint64(device.MinSize))}
+	case disk.Size < device.MinSize:
+		return obstacle{problem: fmt.Sprintf("has %d bytes, and an OSD needs %d", disk.Size, uint64(device.MinSize))}
 	case slices.Contains(rejected, device.OnUSB):
 		return obstacle{problem: "is attached by USB"}
-	case f.inUse(d):
+	case f.inUse(disk):
 		problem := strings.Join(append([]string{"is in use"}, nonEmpty(contents, strings.Join(rejected, ", "))...), ": ")
 		return obstacle{problem: problem, remedy: "leave it alone, unless nothing needs what is on it and you release it"}
 	case slices.ContainsFunc(rejected, outlastsWipe):
@@ -74,7 +74,7 @@ func (f *finder) obstacleOf(d device.Device) obstacle {
 		// udev has no record of this data, so the watch does not see the wipe.
 		const remedy = "a wipe is noticed within ten minutes, or at once if you request a rescan"
 		return obstacle{problem: "is not blank: " + strings.Join(rejected, "; "), remedy: remedy, onlyOldData: true}
-	case d.Inventory != nil && !d.Inventory.Available:
+	case disk.Inventory != nil && !disk.Inventory.Available:
 		return obstacle{problem: "is rejected by ceph-volume"}
 	}
 	return obstacle{}
@@ -118,18 +118,18 @@ func nonEmpty(texts ...string) []string {
 func unreadable(d device.Device) bool { return d.Inventory != nil && d.Inventory.Failed }
 
 // contentsOf describes what a disk is known to hold, or returns "".
-func contentsOf(d device.Device) string {
+func contentsOf(disk device.Device) string {
 	switch {
-	case len(d.OSDs) > 0:
-		return fmt.Sprintf("holds the %s of osd.%d", d.OSDs[0].Role, d.OSDs[0].ID)
-	case len(d.Mounts) > 0:
-		return "is mounted at " + strings.Join(d.Mounts, ", ")
-	case len(d.Children) > 0:
-		return "has partitions or volumes on it: " + strings.Join(d.Children, ", ")
-	case d.FSType != "":
-		return "holds a " + d.FSType + " signature"
-	case d.PartTable != "":
-		return "holds a " + d.PartTable + " partition table"
+	case len(disk.OSDs) > 0:
+		return fmt.Sprintf("holds the %s of osd.%d", disk.OSDs[0].Role, disk.OSDs[0].ID)
+	case len(disk.Mounts) > 0:
+		return "is mounted at " + strings.Join(disk.Mounts, ", ")
+	case len(disk.Children) > 0:
+		return "has partitions or volumes on it: " + strings.Join(disk.Children, ", ")
+	case disk.FSType != "":
+		return "holds a " + disk.FSType + " signature"
+	case disk.PartTable != "":
+		return "holds a " + disk.PartTable + " partition table"
 	}
 	return ""
 }
@@ -146,16 +146,16 @@ func (f *finder) inUse(d device.Device) bool {
 	})
 }
 
-// multipathOf returns the multipath device that d is a path of, or "".
-func (f *finder) multipathOf(d device.Device) string {
+// multipathOf returns the multipath device that disk is a path of, or "".
+func (f *finder) multipathOf(disk device.Device) string {
 	for _, other := range f.all {
-		if other.Type == device.Multipath && slices.Contains(d.Children, other.Name) {
+		if other.Type == device.Multipath && slices.Contains(disk.Children, other.Name) {
 			return other.Path
 		}
 	}
 
 	// udev also marks a path whose multipath device is not set up at the moment.
-	if d.FSType == device.MultipathSignature {
+	if disk.FSType == device.MultipathSignature {
 		return "a multipath device"
 	}
 	return ""

@@ -41,7 +41,7 @@ type zapper struct {
 // Run removes the requested LVs, skipping those that are already gone. It removes nothing unless every
 // remaining LV is verified to be the OSD's.
 func Run(ctx context.Context, node Node, runner run.Runner, live Live, req wire.Zap) error {
-	z := zapper{node, runner, live, req}
+	z := zapper{node: node, run: runner, live: live, req: req}
 	switch {
 	case req.UUID == "":
 		return fmt.Errorf("removing the volumes of osd.%d: the request has no uuid", req.OSD)
