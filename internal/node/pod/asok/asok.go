@@ -30,31 +30,34 @@ func Path(daemonType, id string) string {
 // Query sends one command to the socket at path and returns the JSON reply, or fails after
 // timeout. The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
 func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
-	s, err := dial(path, time.Now().Add(timeout))
+	conn, err := dial(path, time.Now().Add(timeout))
 	if err != nil {
 		return nil, fmt.Errorf("asking %s: %w", path, err)
 	}
-	defer s.close()
+	defer conn.close()
+
 	name, err := json.Marshal(prefix)
 	if err != nil {
 		return nil, fmt.Errorf("encoding %q: %w", prefix, err)
 	}
-	if err := s.send(`{"format":"json","prefix":` + string(name) + "}\x00"); err != nil {
+	if err := conn.send(`{"format":"json","prefix":` + string(name) + "}\x00"); err != nil {
 		return nil, fmt.Errorf("asking %s for %q: %w", path, prefix, err)
 	}
+
 	var size [4]byte
-	if err := s.fill(size[:]); err != nil {
+	if err := conn.fill(size[:]); err != nil {
 		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
 	}
-	n := binary.BigEndian.Uint32(size[:])
-	if n > maxReply {
-		return nil, fmt.Errorf("reading the reply of %s to %q: %d bytes is too much", path, prefix, n)
+	length := binary.BigEndian.Uint32(size[:])
+	if length > maxReply {
+		return nil, fmt.Errorf("reading the reply of %s to %q: %d bytes is too much", path, prefix, length)
 	}
-	out := make([]byte, n)
-	if err := s.fill(out); err != nil {
+
+	reply := make([]byte, length)
+	if err := conn.fill(reply); err != nil {
 		return nil, fmt.Errorf("reading the reply of %s to %q: %w", path, prefix, err)
 	}
-	return out, nil
+	return reply, nil
 }
 
 // Probe returns a liveness check: the daemon answers its status command within timeout.
@@ -68,6 +71,7 @@ func Probe(daemonType, id string, timeout time.Duration) error {
 		// of a long journal replay only starts the replay again.
 		prefix = "version"
 	}
+
 	out, err := Query(Path(daemonType, id), prefix, timeout)
 	if err != nil {
 		return err
@@ -90,29 +94,31 @@ func dial(path string, deadline time.Time) (socket, error) {
 	if err != nil {
 		return socket{}, os.NewSyscallError("socket", err)
 	}
-	s := socket{fd: fd, deadline: deadline}
+	conn := socket{fd: fd, deadline: deadline}
+
 	// connect blocks once a hung daemon's backlog is full.
-	if err := s.do("connect", unix.SO_SNDTIMEO, func() error { return unix.Connect(fd, &unix.SockaddrUnix{Name: path}) }); err != nil {
-		s.close()
+	if err := conn.do("connect", unix.SO_SNDTIMEO, func() error { return unix.Connect(fd, &unix.SockaddrUnix{Name: path}) }); err != nil {
+		conn.close()
 		return socket{}, err
 	}
-	return s, nil
+	return conn, nil
 }
 
 func (s socket) close() { _ = unix.Close(s.fd) }
 
 // do retries a system call interrupted by a signal. Socket timeouts apply per call, so each try
 // gets the remaining time.
-func (s socket) do(name string, limit int, call func() error) error {
+func (s socket) do(name string, timeoutOption int, call func() error) error {
 	for {
 		left := time.Until(s.deadline)
 		if left < time.Microsecond {
 			return os.NewSyscallError(name, os.ErrDeadlineExceeded)
 		}
-		tv := unix.NsecToTimeval(left.Nanoseconds())
-		if err := unix.SetsockoptTimeval(s.fd, unix.SOL_SOCKET, limit, &tv); err != nil {
+		timeout := unix.NsecToTimeval(left.Nanoseconds())
+		if err := unix.SetsockoptTimeval(s.fd, unix.SOL_SOCKET, timeoutOption, &timeout); err != nil {
 			return os.NewSyscallError("setsockopt", err)
 		}
+
 		err := call()
 		if !errors.Is(err, unix.EINTR) && !errors.Is(err, unix.EAGAIN) {
 			return os.NewSyscallError(name, err)
@@ -121,11 +127,11 @@ func (s socket) do(name string, limit int, call func() error) error {
 }
 
 func (s socket) send(text string) error {
-	for b := []byte(text); len(b) > 0; {
+	for rest := []byte(text); len(rest) > 0; {
 		err := s.do("send", unix.SO_SNDTIMEO, func() error {
 			// Return an error instead of raising SIGPIPE if the daemon has exited.
-			n, err := unix.SendmsgN(s.fd, b, nil, nil, unix.MSG_NOSIGNAL)
-			b = b[max(0, n):]
+			n, err := unix.SendmsgN(s.fd, rest, nil, nil, unix.MSG_NOSIGNAL)
+			rest = rest[max(0, n):]
 			return err
 		})
 		if err != nil {
@@ -135,12 +141,12 @@ func (s socket) send(text string) error {
 	return nil
 }
 
-// fill reads until b is full.
-func (s socket) fill(b []byte) error {
-	for len(b) > 0 {
+// fill reads until buf is full.
+func (s socket) fill(buf []byte) error {
+	for len(buf) > 0 {
 		n := 0
 		err := s.do("read", unix.SO_RCVTIMEO, func() (err error) {
-			n, err = unix.Read(s.fd, b)
+			n, err = unix.Read(s.fd, buf)
 			return err
 		})
 		if err != nil {
@@ -149,7 +155,7 @@ func (s socket) fill(b []byte) error {
 		if n == 0 {
 			return io.ErrUnexpectedEOF
 		}
-		b = b[n:]
+		buf = buf[n:]
 	}
 	return nil
 }

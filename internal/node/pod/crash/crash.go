@@ -51,6 +51,7 @@ func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) 
 			if now.Before(next) {
 				continue
 			}
+
 			posted, err := d.RunOnce(ctx, now)
 			for _, name := range posted {
 				log("posted " + name)
@@ -59,6 +60,7 @@ func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) 
 				delay = 0
 				continue
 			}
+
 			log(err.Error())
 			delay = min(max(2*delay, 10*time.Second), maxBackoff)
 			next = now.Add(delay)
@@ -75,20 +77,22 @@ func (d Dir) RunOnce(ctx context.Context, now time.Time) (posted []string, err e
 	if err != nil {
 		return nil, fmt.Errorf("looking for crash dumps: %w", err)
 	}
+
 	var failed []error
-	for _, e := range entries {
-		if !e.IsDir() || e.Name() == Posted {
+	for _, entry := range entries {
+		if !entry.IsDir() || entry.Name() == Posted {
 			continue
 		}
-		ready, err := d.complete(e.Name(), now)
+
+		ready, err := d.complete(entry.Name(), now)
 		if err == nil && ready {
-			err = d.post(ctx, e.Name())
+			err = d.post(ctx, entry.Name())
 		}
 		switch {
 		case err != nil:
-			failed = append(failed, fmt.Errorf("crash dump %s: %w", e.Name(), err))
+			failed = append(failed, fmt.Errorf("crash dump %s: %w", entry.Name(), err))
 		case ready:
-			posted = append(posted, e.Name())
+			posted = append(posted, entry.Name())
 		}
 	}
 	return posted, errors.Join(failed...)
@@ -107,19 +111,22 @@ func (d Dir) complete(name string, now time.Time) (bool, error) {
 	if !info.Mode().IsRegular() || info.Size() > maxMeta {
 		return false, fmt.Errorf("meta is not a regular file or is too large")
 	}
+
 	if _, err := os.Lstat(filepath.Join(d.Path, name, "done")); err == nil {
 		return true, nil
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
+
+	// A daemon that was killed while it wrote the dump never writes "done".
 	if now.Sub(info.ModTime()) < completeAfter {
 		return false, nil
 	}
-	b, err := os.ReadFile(meta) //nolint:gosec // a file of the crash directory, listed by us
+	content, err := os.ReadFile(meta) //nolint:gosec // a file of the crash directory, listed by us
 	if err != nil {
 		return false, err
 	}
-	return json.Valid(b), nil // half a dump is of no use to Ceph
+	return json.Valid(content), nil // half a dump is of no use to Ceph
 }
 
 // post sends a dump to Ceph and moves it to Posted.
@@ -128,6 +135,7 @@ func (d Dir) post(ctx context.Context, name string) error {
 	if err := d.Post(ctx, filepath.Join(from, "meta")); err != nil {
 		return err
 	}
+
 	to := filepath.Join(d.Path, Posted)
 	if err := os.MkdirAll(to, 0o700); err != nil {
 		return err

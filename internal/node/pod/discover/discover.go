@@ -52,25 +52,26 @@ type Filter struct {
 // NewFilter parses comma-separated regular expressions of devices to ignore. Loop devices are
 // ignored unless loop is set.
 func NewFilter(patterns string, loop bool) (Filter, error) {
-	f := Filter{loop: loop}
-	for _, p := range strings.Split(patterns, ",") {
-		p = strings.TrimSpace(p)
-		if p == "" {
+	filter := Filter{loop: loop}
+	for _, pattern := range strings.Split(patterns, ",") {
+		pattern = strings.TrimSpace(pattern)
+		if pattern == "" {
 			continue
 		}
-		re, err := regexp.Compile(p)
+		re, err := regexp.Compile(pattern)
 		if err != nil {
-			return Filter{}, fmt.Errorf("reading the pattern %q: %w", p, err)
+			return Filter{}, fmt.Errorf("reading the pattern %q: %w", pattern, err)
 		}
-		f.patterns = append(f.patterns, re)
+		filter.patterns = append(filter.patterns, re)
 	}
-	return f, nil
+	return filter, nil
 }
 
 // Includes reports whether the device with this kernel name passes the filter.
 func (f Filter) Includes(name string) bool {
-	// Ignore non-local and transient devices.
-	if device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr") || (!f.loop && strings.HasPrefix(name, "loop")) {
+	notLocalDisk := device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr")
+	ignoredLoop := !f.loop && strings.HasPrefix(name, "loop")
+	if notLocalDisk || ignoredLoop {
 		return false
 	}
 	return !slices.ContainsFunc(f.patterns, func(re *regexp.Regexp) bool { return re.MatchString(name) })
@@ -78,42 +79,46 @@ func (f Filter) Includes(name string) bool {
 
 // List returns the devices under root ("/" except in tests), sorted by name. Devices removed
 // during the scan are skipped.
-func List(root string, f Filter) ([]Disk, error) {
+func List(root string, filter Filter) ([]Disk, error) {
 	entries, err := os.ReadDir(filepath.Join(root, "sys/class/block"))
 	if err != nil {
 		return nil, fmt.Errorf("listing block devices: %w", err)
 	}
+
 	disks := []Disk{}
-	for _, e := range entries {
-		if !f.Includes(e.Name()) {
+	for _, entry := range entries {
+		if !filter.Includes(entry.Name()) {
 			continue
 		}
-		d, err := readDisk(root, e.Name(), f)
+
+		disk, err := readDisk(root, entry.Name(), filter)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
 		if err != nil {
-			return nil, fmt.Errorf("reading about %s: %w", e.Name(), err)
+			return nil, fmt.Errorf("reading about %s: %w", entry.Name(), err)
 		}
-		if d.Size == 0 {
+		if disk.Size == 0 {
 			continue // a drive without a medium, or a loop device without a file
 		}
+
 		// A partition of a BlueStore disk is a phantom: a slice of that OSD.
-		if slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == d.Parent && o.Filesystem == "ceph_bluestore" }) {
-			d.Empty = false
+		if slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == disk.Parent && o.Filesystem == "ceph_bluestore" }) {
+			disk.Empty = false
 		}
-		disks = append(disks, d)
+		disks = append(disks, disk)
 	}
 	return disks, nil
 }
 
 // readDisk describes one device from /sys and udev.
-func readDisk(root, name string, f Filter) (Disk, error) {
+func readDisk(root, name string, filter Filter) (Disk, error) {
 	dir, err := filepath.EvalSymlinks(filepath.Join(root, "sys/class/block", name))
 	if err != nil {
 		return Disk{}, err
 	}
-	numbers, err := readAttribute(dir, "dev")
+
+	majMin, err := readAttribute(dir, "dev")
 	if err != nil {
 		return Disk{}, err
 	}
@@ -121,42 +126,48 @@ func readDisk(root, name string, f Filter) (Disk, error) {
 	if err != nil {
 		return Disk{}, err
 	}
-	size, err := strconv.ParseUint(blocks, 10, 64)
+	sectors, err := strconv.ParseUint(blocks, 10, 64)
 	if err != nil {
 		return Disk{}, fmt.Errorf("its size %q is not a number", blocks)
 	}
+
 	// Unknown attributes are empty: kinds of devices differ in what they have.
-	text := func(of, file string) string { s, _ := readAttribute(of, file); return s }
-	x := device.Device{
+	attribute := func(of, file string) string {
+		value, _ := readAttribute(of, file)
+		return value
+	}
+	dev := device.Device{
 		Name:   name,
 		Path:   "/dev/" + name,
-		MajMin: numbers,
-		Model:  text(dir, "device/model"),
-		Vendor: text(dir, "device/vendor"),
-		Serial: text(dir, "device/serial"),
-		WWN:    text(dir, "wwid"),
+		MajMin: majMin,
+		Model:  attribute(dir, "device/model"),
+		Vendor: attribute(dir, "device/vendor"),
+		Serial: attribute(dir, "device/serial"),
+		WWN:    attribute(dir, "wwid"),
 	}
-	udev, err := os.ReadFile(filepath.Join(root, "run/udev/data", "b"+numbers)) //nolint:gosec // the numbers are the kernel's
+
+	udev, err := os.ReadFile(filepath.Join(root, "run/udev/data", "b"+majMin)) //nolint:gosec // the numbers are the kernel's
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Disk{}, err
 	}
-	device.ApplyUdev(&x, udev)
-	d := Disk{
-		Name: name, KernelName: name, RealPath: x.Path, DevLinks: strings.Join(x.Links, " "), Size: size * 512, // always in sectors of 512 bytes
-		Serial: x.Serial, Vendor: x.Vendor, Model: x.Model, WWN: x.WWN, Filesystem: x.FSType,
-		ReadOnly: text(dir, "ro") == "1", Rotational: text(dir, "queue/rotational") == "1", Type: deviceType(dir, name),
+	device.ApplyUdev(&dev, udev)
+
+	disk := Disk{
+		Name: name, KernelName: name, RealPath: dev.Path, DevLinks: strings.Join(dev.Links, " "), Size: sectors * 512, // always in sectors of 512 bytes
+		Serial: dev.Serial, Vendor: dev.Vendor, Model: dev.Model, WWN: dev.WWN, Filesystem: dev.FSType,
+		ReadOnly: attribute(dir, "ro") == "1", Rotational: attribute(dir, "queue/rotational") == "1", Type: deviceType(dir, name),
 	}
-	if d.Type == "part" {
-		d.Parent = filepath.Base(filepath.Dir(dir))
-		d.Rotational = text(filepath.Dir(dir), "queue/rotational") == "1"
+	if disk.Type == "part" {
+		disk.Parent = filepath.Base(filepath.Dir(dir))
+		disk.Rotational = attribute(filepath.Dir(dir), "queue/rotational") == "1"
 	}
-	held, err := hasChildren(dir, f)
+
+	disk.HasChildren, err = hasChildren(dir, filter)
 	if err != nil {
 		return Disk{}, err
 	}
-	d.HasChildren = held
-	d.Empty = !held && x.FSType == "" && x.PartTable == ""
-	return d, nil
+	disk.Empty = !disk.HasChildren && dev.FSType == "" && dev.PartTable == ""
+	return disk, nil
 }
 
 // readAttribute reads a file of /sys.
@@ -170,6 +181,7 @@ func deviceType(dir, name string) string {
 	if _, err := os.Stat(filepath.Join(dir, "partition")); err == nil {
 		return "part"
 	}
+
 	switch {
 	case strings.HasPrefix(name, "loop"):
 		return "loop"
@@ -192,7 +204,7 @@ func deviceType(dir, name string) string {
 
 // hasChildren reports whether a device has partitions or holders. Filtered holders are ignored: a
 // mapped volume is part of the disk's contents, and comes and goes with a mount.
-func hasChildren(dir string, f Filter) (bool, error) {
+func hasChildren(dir string, filter Filter) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return false, err
@@ -202,6 +214,7 @@ func hasChildren(dir string, f Filter) (bool, error) {
 			return true, nil
 		}
 	}
+
 	holders, err := os.ReadDir(filepath.Join(dir, "holders"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -209,7 +222,7 @@ func hasChildren(dir string, f Filter) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	return slices.ContainsFunc(holders, func(e fs.DirEntry) bool { return f.Includes(e.Name()) }), nil
+	return slices.ContainsFunc(holders, func(e fs.DirEntry) bool { return filter.Includes(e.Name()) }), nil
 }
 
 // Debounce is how long the kernel's events must be quiet before the devices are
@@ -233,6 +246,7 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 	defer timer.Stop()
 	due := time.Now() // when the next reading is due in any case
 	var last []byte
+
 	for {
 		select {
 		case <-ctx.Done():
@@ -245,6 +259,7 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 			}
 			d.Log("uevent for " + name)
 			timer.Reset(Debounce)
+
 		case now := <-timer.C:
 			forced := !now.Before(due)
 			stored, err := d.publish(ctx, last, forced)
@@ -255,6 +270,8 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 			} else {
 				last = stored
 			}
+
+			// A scan after an event does not put off the periodic scan. A failed scan is repeated within a minute.
 			if forced || err != nil {
 				due = now.Add(wait)
 			}
@@ -269,19 +286,20 @@ func (d Daemon) publish(ctx context.Context, last []byte, forced bool) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
-	b, err := json.Marshal(disks)
+	encoded, err := json.Marshal(disks)
 	if err != nil {
 		return nil, fmt.Errorf("encoding the devices: %w", err)
 	}
-	same := string(b) == string(last)
+
+	same := string(encoded) == string(last)
 	if same && !forced {
-		return b, nil
+		return encoded, nil
 	}
-	if err := d.Store(ctx, b); err != nil {
+	if err := d.Store(ctx, encoded); err != nil {
 		return nil, err
 	}
 	if !same {
 		d.Log(fmt.Sprintf("stored %d devices", len(disks)))
 	}
-	return b, nil
+	return encoded, nil
 }

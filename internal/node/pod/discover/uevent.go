@@ -18,8 +18,8 @@ type Event struct{ Action, Name string }
 // ParseEvent parses a kernel uevent: "add@/devices/...", then KEY=value fields, each
 // NUL-terminated. It returns false unless the event is about a block device.
 func ParseEvent(msg []byte) (Event, bool) {
-	var e Event
-	block := false
+	var event Event
+	isBlock := false
 	for i, part := range bytes.Split(msg, []byte{0}) {
 		if i == 0 {
 			if !bytes.Contains(part, []byte("@/")) {
@@ -27,22 +27,24 @@ func ParseEvent(msg []byte) (Event, bool) {
 			}
 			continue
 		}
+
 		key, value, _ := bytes.Cut(part, []byte("="))
 		switch string(key) {
 		case "SUBSYSTEM":
-			block = string(value) == "block"
+			isBlock = string(value) == "block"
 		case "ACTION":
-			e.Action = string(value)
+			event.Action = string(value)
 		case "DEVNAME":
-			e.Name = string(bytes.TrimPrefix(value, []byte("/dev/")))
+			event.Name = string(bytes.TrimPrefix(value, []byte("/dev/")))
 		}
 	}
-	return e, block && e.Name != "" && e.Action != ""
+
+	return event, isBlock && event.Name != "" && event.Action != ""
 }
 
-// Listen subscribes to kernel uevents and sends the names of devices that pass f. The channel
+// Listen subscribes to kernel uevents and sends the names of devices that pass filter. The channel
 // closes when ctx ends or the socket fails.
-func Listen(ctx context.Context, f Filter) (<-chan string, error) {
+func Listen(ctx context.Context, filter Filter) (<-chan string, error) {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_KOBJECT_UEVENT)
 	if err != nil {
 		return nil, fmt.Errorf("opening the uevent socket: %w", err)
@@ -56,20 +58,21 @@ func Listen(ctx context.Context, f Filter) (<-chan string, error) {
 		_ = unix.Close(fd)
 		return nil, fmt.Errorf("listening for uevents: %w", err)
 	}
+
 	names := make(chan string)
 	go func() {
 		defer close(names)
 		defer func() { _ = unix.Close(fd) }()
-		forwardEvents(ctx, fd, f, names)
+		forwardEvents(ctx, fd, filter, names)
 	}()
 	return names, nil
 }
 
 // forwardEvents forwards events until ctx ends or the socket fails.
-func forwardEvents(ctx context.Context, fd int, f Filter, names chan<- string) {
+func forwardEvents(ctx context.Context, fd int, filter Filter, names chan<- string) {
 	buf := make([]byte, 16<<10)
 	for ctx.Err() == nil {
-		n, from, err := unix.Recvfrom(fd, buf, 0)
+		length, from, err := unix.Recvfrom(fd, buf, 0)
 		name := ""
 		switch {
 		case err == unix.EAGAIN || err == unix.EINTR:
@@ -82,12 +85,13 @@ func forwardEvents(ctx context.Context, fd int, f Filter, names chan<- string) {
 			if sender, ok := from.(*unix.SockaddrNetlink); ok && sender.Pid != 0 {
 				continue // of a process, not of the kernel
 			}
-			e, ok := ParseEvent(buf[:n])
-			if !ok || !f.Includes(e.Name) {
+			event, ok := ParseEvent(buf[:length])
+			if !ok || !filter.Includes(event.Name) {
 				continue
 			}
-			name = e.Name
+			name = event.Name
 		}
+
 		select {
 		case names <- name:
 		case <-ctx.Done():

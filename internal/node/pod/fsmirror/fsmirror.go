@@ -40,6 +40,7 @@ func (r *Reporter) Report(ctx context.Context, now time.Time) error {
 		r.pools = map[string]string{}
 		r.synced = map[[3]string]fs.SyncedSnapshot{}
 	}
+
 	all, err := r.read()
 	for filesystem, progress := range all {
 		r.stamp(filesystem, progress, now)
@@ -66,6 +67,7 @@ func (r *Reporter) stamp(filesystem string, progress fs.Progress, now time.Time)
 	}
 }
 
+// read returns the progress of each filesystem, from all of the daemon's sockets.
 func (r *Reporter) read() (map[string]fs.Progress, error) {
 	all := map[string]fs.Progress{}
 	sockets, err := filepath.Glob(r.Sockets)
@@ -74,11 +76,15 @@ func (r *Reporter) read() (map[string]fs.Progress, error) {
 		if r.query(socket, "help", &commands) != nil {
 			continue // the sockets of killed daemons remain
 		}
+
+		// The daemon has a status command for each filesystem and peer, so its list of commands names them all.
 		for command := range commands {
 			var filesystem, peer string
-			if n, _ := fmt.Sscanf(command, "fs mirror peer status %s %s", &filesystem, &peer); n != 2 {
+			parsed, _ := fmt.Sscanf(command, "fs mirror peer status %s %s", &filesystem, &peer)
+			if parsed != 2 {
 				continue
 			}
+
 			if all[filesystem] == nil {
 				all[filesystem] = fs.Progress{}
 			}
@@ -102,13 +108,17 @@ func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.P
 	if err != nil || r.published[filesystem] == string(raw) {
 		return err
 	}
-	if name, _, _ := strings.Cut(filesystem, "@"); r.pools[filesystem] == "" {
-		if r.pools[filesystem], err = r.metadataPool(ctx, name); err != nil {
+
+	if r.pools[filesystem] == "" {
+		name, _, _ := strings.Cut(filesystem, "@")
+		r.pools[filesystem], err = r.metadataPool(ctx, name)
+		if err != nil {
 			return err
 		}
 	}
-	at := fs.ProgressObject(r.pools[filesystem])
-	_, err = r.Run(ctx, raw, "rados", "--pool="+at.Pool, "--namespace="+at.Namespace, "put", at.Name, "-")
+
+	object := fs.ProgressObject(r.pools[filesystem])
+	_, err = r.Run(ctx, raw, "rados", "--pool="+object.Pool, "--namespace="+object.Namespace, "put", object.Name, "-")
 	if err == nil {
 		r.published[filesystem] = string(raw)
 	}
@@ -119,10 +129,13 @@ func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.P
 func (r *Reporter) metadataPool(ctx context.Context, name string) (string, error) {
 	var pools []pool.Detail
 	out, err := r.Run(ctx, nil, "ceph", "osd", "pool", "ls", "detail", "--format=json")
-	if err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &pools)); err != nil {
+	err = cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), &pools))
+	if err != nil {
 		return "", err
 	}
-	for _, p := range slices.Backward(pools) { // the pool of a removed filesystem keeps its tag
+
+	// The pool of a removed filesystem keeps its tag, so the newest pool counts.
+	for _, p := range slices.Backward(pools) {
 		if p.Applications[fs.Application]["metadata"] == name {
 			return p.Name, nil
 		}

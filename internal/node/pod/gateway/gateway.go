@@ -36,18 +36,21 @@ func Install(from, to string, uid, gid int, systemBundles ...string) error {
 	if err != nil {
 		return err
 	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), "..") { // the kubelet's own
+
+	for _, entry := range entries {
+		if strings.HasPrefix(entry.Name(), "..") { // the kubelet's own
 			continue
 		}
-		data, err := fs.ReadFile(os.DirFS(from), e.Name())
+
+		data, err := fs.ReadFile(os.DirFS(from), entry.Name())
 		if err != nil {
 			return err
 		}
-		if e.Name() == CABundle {
+		if entry.Name() == CABundle {
 			data = slices.Concat(data, []byte("\n"), firstOf(systemBundles))
 		}
-		target := filepath.Join(to, e.Name())
+
+		target := filepath.Join(to, entry.Name())
 		if err := cmp.Or(os.WriteFile(target, data, 0o600), os.Chown(target, uid, gid)); err != nil {
 			return err
 		}
@@ -71,13 +74,16 @@ func Probe(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
+
 	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} //nolint:gosec // loopback, no credentials
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if code := resp.StatusCode; code >= http.StatusBadRequest && code != http.StatusInternalServerError && code != http.StatusServiceUnavailable {
+
+	affectsAll := resp.StatusCode == http.StatusInternalServerError || resp.StatusCode == http.StatusServiceUnavailable
+	if resp.StatusCode >= http.StatusBadRequest && !affectsAll {
 		return fmt.Errorf("%s answers %s", url, resp.Status)
 	}
 	return nil
@@ -95,6 +101,7 @@ func AwaitIdle(ctx context.Context, dir, bound string) error {
 	if own < 0 {
 		return err
 	}
+
 	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
 		var counters struct {
 			RGW struct {
@@ -113,26 +120,30 @@ func AwaitIdle(ctx context.Context, dir, bound string) error {
 // Drain copies what was appended to a log since the last call, and frees its disk space. It punches
 // a hole, because truncating would lose a concurrent write. A missing file is not an error.
 func Drain(log string, out io.Writer) error {
-	f, err := os.OpenFile(filepath.Clean(log), os.O_RDWR|unix.O_NOFOLLOW, 0)
+	file, err := os.OpenFile(filepath.Clean(log), os.O_RDWR|unix.O_NOFOLLOW, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }()
-	end, err := f.Seek(0, unix.SEEK_DATA)
+	defer func() { _ = file.Close() }()
+
+	// The seek skips the hole that earlier calls have punched. The rest of the hole, within a block, reads as zeros.
+	end, err := file.Seek(0, unix.SEEK_DATA)
 	for buffer := make([]byte, 64<<10); err == nil; {
 		var n int
-		n, err = f.Read(buffer)
+		n, err = file.Read(buffer)
 		end += int64(n)
 		if fresh := bytes.TrimLeft(buffer[:n], "\x00"); len(fresh) > 0 {
 			_, err = out.Write(fresh)
 			if err == nil {
-				err = unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, end)
+				err = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, end)
 			}
 		}
 	}
+
+	// The seek fails with ENXIO if the file has no data.
 	if errors.Is(err, io.EOF) || errors.Is(err, unix.ENXIO) {
 		return nil
 	}

@@ -100,40 +100,46 @@ func (f File) all() []File {
 // RunOnce rotates the file if due and completes any interrupted rotation. The age of a file that
 // was never rotated counts from started, the container's start time.
 func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
-	moved, packed, err := f.listRotated()
+	moved, compressed, err := f.listRotated()
 	if err != nil {
 		return err
 	}
-	last := started
-	for _, name := range append(slices.Clone(moved), packed...) {
-		if t, ok := f.rotationTime(name); ok && t.After(last) {
-			last = t
+
+	lastRotation := started
+	for _, name := range append(slices.Clone(moved), compressed...) {
+		if rotated, ok := f.rotationTime(name); ok && rotated.After(lastRotation) {
+			lastRotation = rotated
 		}
 	}
-	due, err := f.isDue(now, last)
+	due, err := f.isDue(now, lastRotation)
 	if err != nil {
 		return err
 	}
+
 	if due {
 		name := f.Path + "-" + now.UTC().Format(stampLayout)
-		if slices.Contains(moved, name) || slices.Contains(packed, name+".gz") {
+		if slices.Contains(moved, name) || slices.Contains(compressed, name+".gz") {
 			return nil // two rotations in one second: retry at the next tick
 		}
 		if f.Reopen == nil {
-			return f.copyAndTruncate(name, packed)
+			return f.copyAndTruncate(name, compressed)
 		}
 		if err := os.Rename(f.Path, name); err != nil {
 			return fmt.Errorf("rotating %s: %w", f.Path, err)
 		}
 		moved = append(moved, name)
 	}
+
 	// The oldest go first, so that there is room for what is compressed next.
-	if err := f.prune(packed, len(moved)); err != nil {
+	if err := f.prune(compressed, len(moved)); err != nil {
 		return err
 	}
+
 	if len(moved) == 0 || f.Reopen == nil {
 		return nil
 	}
+
+	// The daemon writes to a moved file until it reopens its log, so nothing is compressed before that.
 	if err := f.Reopen(ctx); err != nil {
 		return fmt.Errorf("reopening %s: %w", f.Path, err)
 	}
@@ -149,8 +155,8 @@ func (f File) RunOnce(ctx context.Context, now, started time.Time) error {
 }
 
 // copyAndTruncate compresses the file to name.gz and empties it. Lines that arrive between the two steps are lost.
-func (f File) copyAndTruncate(name string, packed []string) error {
-	if err := f.prune(packed, 1); err != nil {
+func (f File) copyAndTruncate(name string, compressed []string) error {
+	if err := f.prune(compressed, 1); err != nil {
 		return err
 	}
 
@@ -168,7 +174,7 @@ func (f File) copyAndTruncate(name string, packed []string) error {
 }
 
 // isDue reports whether the file is to be rotated. One that does not exist or holds nothing is not.
-func (f File) isDue(now, last time.Time) (bool, error) {
+func (f File) isDue(now, lastRotation time.Time) (bool, error) {
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -183,14 +189,14 @@ func (f File) isDue(now, last time.Time) (bool, error) {
 		return false, nil
 	}
 
-	old := f.Period > 0 && now.Sub(last) >= f.Period
+	old := f.Period > 0 && now.Sub(lastRotation) >= f.Period
 	large := f.MaxSize > 0 && info.Size() >= f.MaxSize
 	return old || large, nil
 }
 
 // listRotated lists the rotated files, oldest first: those only moved, and those
 // compressed.
-func (f File) listRotated() (moved, packed []string, err error) {
+func (f File) listRotated() (moved, compressed []string, err error) {
 	dir := filepath.Dir(f.Path)
 	entries, err := os.ReadDir(dir) // sorted by name
 	if errors.Is(err, fs.ErrNotExist) {
@@ -199,18 +205,19 @@ func (f File) listRotated() (moved, packed []string, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("listing rotated logs: %w", err)
 	}
-	for _, e := range entries {
-		name := filepath.Join(dir, e.Name())
-		if _, ok := f.rotationTime(name); !ok || !e.Type().IsRegular() {
+
+	for _, entry := range entries {
+		name := filepath.Join(dir, entry.Name())
+		if _, ok := f.rotationTime(name); !ok || !entry.Type().IsRegular() {
 			continue
 		}
 		if strings.HasSuffix(name, ".gz") {
-			packed = append(packed, name)
+			compressed = append(compressed, name)
 		} else {
 			moved = append(moved, name)
 		}
 	}
-	return moved, packed, nil
+	return moved, compressed, nil
 }
 
 // rotationTime reads the time in the name of a rotated file of this log.
@@ -224,12 +231,12 @@ func (f File) rotationTime(name string) (time.Time, bool) {
 }
 
 // prune deletes the oldest compressed files, leaving room for fresh ones.
-func (f File) prune(packed []string, fresh int) error {
-	for n := len(packed) + fresh - max(f.Keep, 0); n > 0 && len(packed) > 0; n-- {
-		if err := os.Remove(packed[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (f File) prune(compressed []string, fresh int) error {
+	for excess := len(compressed) + fresh - max(f.Keep, 0); excess > 0 && len(compressed) > 0; excess-- {
+		if err := os.Remove(compressed[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("deleting an old log: %w", err)
 		}
-		packed = packed[1:]
+		compressed = compressed[1:]
 	}
 	return nil
 }
@@ -242,6 +249,7 @@ func compress(name, target string) (err error) {
 		return err
 	}
 	defer func() { _ = in.Close() }()
+
 	tmp := name + ".tmp"
 	if err := os.Remove(tmp); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -256,11 +264,12 @@ func compress(name, target string) (err error) {
 			_ = os.Remove(tmp)
 		}
 	}()
-	z := gzip.NewWriter(out)
-	if _, err := io.Copy(z, in); err != nil {
+
+	compressor := gzip.NewWriter(out)
+	if _, err := io.Copy(compressor, in); err != nil {
 		return err
 	}
-	if err := z.Close(); err != nil {
+	if err := compressor.Close(); err != nil {
 		return err
 	}
 	if err := out.Close(); err != nil {

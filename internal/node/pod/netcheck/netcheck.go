@@ -78,41 +78,49 @@ func Locals() ([]Local, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listing network interfaces: %w", err)
 	}
-	var out []Local
-	for _, i := range interfaces {
-		addrs, err := i.Addrs()
+
+	var locals []Local
+	for _, iface := range interfaces {
+		addrs, err := iface.Addrs()
 		if err != nil {
-			return nil, fmt.Errorf("listing the addresses of %s: %w", i.Name, err)
+			return nil, fmt.Errorf("listing the addresses of %s: %w", iface.Name, err)
 		}
+
 		for _, a := range addrs {
-			if p, err := netip.ParsePrefix(a.String()); err == nil && i.Flags&net.FlagUp != 0 && p.Addr().IsGlobalUnicast() {
-				out = append(out, Local{i.Name, p.Addr()})
+			prefix, err := netip.ParsePrefix(a.String())
+			isUp := iface.Flags&net.FlagUp != 0
+			if err == nil && isUp && prefix.Addr().IsGlobalUnicast() {
+				locals = append(locals, Local{iface.Name, prefix.Addr()})
 			}
 		}
 	}
-	return out, nil
+	return locals, nil
 }
 
 // Select chooses the addresses. podIPs is the value of PodIPsEnv. An error names the spec field
 // that the pod does not satisfy, and reads like Result.Problem.
-func (r Request) Select(podIPs string, locals []Local) (a Addresses, err error) {
+func (r Request) Select(podIPs string, locals []Local) (addrs Addresses, err error) {
 	for text := range strings.SplitSeq(podIPs, ",") {
 		if ip, err := netip.ParseAddr(text); err == nil && ip.Is6() == r.IPv6 {
-			a.Pod = ip
+			addrs.Pod = ip
 		}
 	}
+
 	// Only on the host network does a range alone select the address.
 	byRange := r.Public.Interface == "" && len(r.Public.Ranges) > 0
-	if !a.Pod.IsValid() && !byRange {
+	if !addrs.Pod.IsValid() && !byRange {
 		return Addresses{}, fmt.Errorf("gives pods no %s address (spec.network.ipFamily)", r.family())
 	}
-	if a.Public, err = r.selectAddress("public", r.Public, locals, a.Pod); err != nil {
+
+	addrs.Public, err = r.selectAddress("public", r.Public, locals, addrs.Pod)
+	if err != nil {
 		return Addresses{}, err
 	}
-	if a.Cluster, err = r.selectAddress("cluster", r.Cluster, locals, a.Public); err != nil {
+	addrs.Cluster, err = r.selectAddress("cluster", r.Cluster, locals, addrs.Public)
+	if err != nil {
 		return Addresses{}, err
 	}
-	return a, nil
+	return addrs, nil
 }
 
 func (r Request) family() string {
@@ -122,29 +130,31 @@ func (r Request) family() string {
 	return "IPv4"
 }
 
-// selectAddress returns the first local address that satisfies s, or fallback if s sets no limit.
+// selectAddress returns the first local address that satisfies source, or fallback if source sets no limit.
 // network is "public" or "cluster".
-func (r Request) selectAddress(network string, s Source, locals []Local, fallback netip.Addr) (netip.Addr, error) {
-	if s.IsZero() {
+func (r Request) selectAddress(network string, source Source, locals []Local, fallback netip.Addr) (netip.Addr, error) {
+	if source.IsZero() {
 		return fallback, nil
 	}
+
 	var candidates []netip.Addr
-	for _, l := range locals {
-		onInterface := s.Interface == "" || l.Interface == s.Interface
-		if onInterface && l.Addr.Is6() == r.IPv6 {
-			candidates = append(candidates, l.Addr)
+	for _, local := range locals {
+		onInterface := source.Interface == "" || local.Interface == source.Interface
+		if onInterface && local.Addr.Is6() == r.IPv6 {
+			candidates = append(candidates, local.Addr)
 		}
 	}
-	if s.Interface != "" && len(candidates) == 0 {
+	if source.Interface != "" && len(candidates) == 0 {
 		return netip.Addr{}, fmt.Errorf("gives pods no %s address on %s (spec.network.selectors.%s; check that Multus runs there, and the definition's ipam)",
-			r.family(), s.Interface, network)
+			r.family(), source.Interface, network)
 	}
+
 	for _, addr := range candidates {
-		if s.rangesAllow(addr) {
+		if source.rangesAllow(addr) {
 			return addr, nil
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("provides no address in %s (spec.network.addressRanges.%s)", strings.Join(s.Ranges, ", "), network)
+	return netip.Addr{}, fmt.Errorf("provides no address in %s (spec.network.addressRanges.%s)", strings.Join(source.Ranges, ", "), network)
 }
 
 // rangesAllow reports whether addr is in one of the ranges. Without ranges, every address is allowed.
@@ -176,17 +186,18 @@ const dialTimeout = 4 * time.Second
 func Reach(ctx context.Context, targets []Target) string {
 	problems := make([]string, len(targets))
 	var wg sync.WaitGroup
-	for i, t := range targets {
+	for i, target := range targets {
 		wg.Go(func() {
-			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", t.Addr.String())
+			conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", target.Addr.String())
 			if err == nil {
 				_ = conn.Close() // nothing was sent
 			} else if !errors.Is(err, syscall.ECONNREFUSED) {
-				problems[i] = fmt.Sprintf("cannot reach %s at %s: %s", t.Name, t.Addr.Addr(), cause(ctx, t.Addr))
+				problems[i] = fmt.Sprintf("cannot reach %s at %s: %s", target.Name, target.Addr.Addr(), cause(ctx, target.Addr))
 			}
 		})
 	}
 	wg.Wait()
+
 	if i := slices.IndexFunc(problems, func(p string) bool { return p != "" }); i >= 0 {
 		return problems[i]
 	}
@@ -201,6 +212,7 @@ func cause(ctx context.Context, to netip.AddrPort) string {
 		return "no route"
 	}
 	defer func() { _ = conn.Close() }()
+
 	from, _ := netip.ParseAddrPort(conn.LocalAddr().String())
 	locals, _ := Locals() // the interface is only a hint
 	if i := slices.IndexFunc(locals, func(l Local) bool { return l.Addr == from.Addr() }); i >= 0 {

@@ -47,7 +47,8 @@ func Command() *cobra.Command {
 		Use: "rotate-csi-logs", Short: "Rotate the log files of a CSI driver", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if period != "" {
-				if policy.Period, err = logs.Period(period); err != nil {
+				policy.Period, err = logs.Period(period)
+				if err != nil {
 					return fmt.Errorf("--period: %w", err)
 				}
 			}

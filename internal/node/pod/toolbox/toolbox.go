@@ -49,17 +49,18 @@ func Default() Files {
 // Run syncs the files at startup and at each tick until ctx ends. It logs each change and each new
 // error.
 func (f Files) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) {
-	last := ""
+	lastError := ""
 	for {
 		changed, err := f.Sync()
 		switch {
-		case err != nil && err.Error() != last:
-			last = err.Error()
-			log(last)
-		case err == nil && (changed || last != ""):
-			last = ""
+		case err != nil && err.Error() != lastError:
+			lastError = err.Error()
+			log(lastError)
+		case err == nil && (changed || lastError != ""):
+			lastError = ""
 			log("the configuration of Ceph's tools is up to date in " + f.Out)
 		}
+
 		select {
 		case <-ctx.Done():
 			return
@@ -74,21 +75,23 @@ func (f Files) Sync() (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
+
 	// Write the key first, so a client that sees the new mons has a valid key.
-	for _, w := range []struct {
+	for _, file := range []struct {
 		name string
 		data string
 		mode fs.FileMode
 	}{{"keyring", keyring, 0o600}, {"ceph.conf", conf, 0o644}} {
-		c, err := replace(filepath.Join(f.Out, w.name), []byte(w.data), w.mode)
+		replaced, err := replace(filepath.Join(f.Out, file.name), []byte(file.data), file.mode)
 		if err != nil {
 			return changed, err
 		}
-		changed = changed || c
+		changed = changed || replaced
 	}
 	return changed, nil
 }
 
+// desired returns the contents of ceph.conf and of the keyring, which is a secret.
 func (f Files) desired() (conf, keyring string, err error) {
 	data, err := read(f.Endpoints, true)
 	if err != nil {
@@ -98,6 +101,7 @@ func (f Files) desired() (conf, keyring string, err error) {
 	if err != nil {
 		return "", "", fmt.Errorf("reading the mon endpoints from %s: %w", f.Endpoints, err)
 	}
+
 	user, err := read(filepath.Join(f.Secret, "ceph-username"), false)
 	if err != nil {
 		return "", "", err
@@ -109,6 +113,7 @@ func (f Files) desired() (conf, keyring string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+
 	fsid, err := read(filepath.Join(f.Secret, "fsid"), false)
 	if err != nil {
 		return "", "", err
@@ -117,12 +122,16 @@ func (f Files) desired() (conf, keyring string, err error) {
 	if err != nil {
 		return "", "", err
 	}
+
 	user = cmp.Or(user, f.User, "client.admin")
-	for what, v := range map[string]string{"user": user, "key": key, "fsid": fsid} {
-		if strings.ContainsAny(v, "\n[]") {
+
+	// A line break or a bracket would add a line or a section to the files.
+	for what, value := range map[string]string{"user": user, "key": key, "fsid": fsid} {
+		if strings.ContainsAny(value, "\n[]") {
 			return "", "", fmt.Errorf("the %s in %s is not one word", what, f.Secret)
 		}
 	}
+
 	conf = cephconf.Compose(override, fsid, list.MonHost()) + fmt.Sprintf("[%s]\nkeyring = %s\n", user, filepath.Join(f.Out, "keyring"))
 	if fsid == "" {
 		conf = strings.Replace(conf, "fsid = \n", "", 1)
@@ -132,18 +141,19 @@ func (f Files) desired() (conf, keyring string, err error) {
 
 // read returns the content of a file. One that is missing is empty, unless it is needed.
 func read(path string, needed bool) (string, error) {
-	b, err := os.ReadFile(path) //nolint:gosec // mounted by the pod's spec
+	content, err := os.ReadFile(path) //nolint:gosec // mounted by the pod's spec
 	if errors.Is(err, fs.ErrNotExist) && !needed {
 		return "", nil
 	}
 	if err != nil {
 		return "", fmt.Errorf("reading the cluster's connection settings: %w", err)
 	}
-	s := strings.TrimSpace(string(b))
-	if s == "" && needed {
+
+	text := strings.TrimSpace(string(content))
+	if text == "" && needed {
 		return "", fmt.Errorf("reading the cluster's connection settings: %s is empty", path)
 	}
-	return s, nil
+	return text, nil
 }
 
 // replace writes a file atomically if its content differs.
@@ -151,6 +161,7 @@ func replace(path string, data []byte, mode fs.FileMode) (bool, error) {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) { //nolint:gosec // as above
 		return false, nil
 	}
+
 	tmp, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
 		return false, fmt.Errorf("writing %s: %w", path, err)

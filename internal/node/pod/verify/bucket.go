@@ -55,6 +55,7 @@ func OpenBucket(ctx context.Context, dir string) (*Bucket, error) {
 		_ = conn.Close()
 		scheme = "https"
 	}
+
 	return &Bucket{
 		url:         scheme + "://" + address + "/" + values["BUCKET_NAME"] + "/" + dataName,
 		client:      &http.Client{Timeout: requestTimeout, Transport: &http.Transport{TLSClientConfig: config}},
@@ -89,6 +90,7 @@ func (b *Bucket) request(ctx context.Context, method string, body []byte, unsign
 	if err != nil {
 		return nil, err
 	}
+
 	hash := fmt.Sprintf("%x", sha256.Sum256(body))
 	req.Header.Set("X-Amz-Content-Sha256", hash)
 	if err := v4.NewSigner().SignHTTP(ctx, b.credentials, req, hash, "s3", region, time.Now()); err != nil {
@@ -101,6 +103,7 @@ func (b *Bucket) request(ctx context.Context, method string, body []byte, unsign
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
+
 	reply, err := io.ReadAll(io.LimitReader(resp.Body, 2*dataSize))
 	if resp.StatusCode == http.StatusForbidden {
 		return nil, fmt.Errorf("%s %s: %w %s", method, b.url, errForbidden, errorCode(reply))
