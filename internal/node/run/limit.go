@@ -39,9 +39,10 @@ const (
 
 // Limit returns how long a program may take.
 func Limit(name string, args ...string) time.Duration {
-	verb := func(words ...string) bool {
+	hasArg := func(words ...string) bool {
 		return slices.ContainsFunc(words, func(w string) bool { return slices.Contains(args, w) })
 	}
+
 	switch filepath.Base(name) {
 	case "monmaptool":
 		return quickTimeout
@@ -53,22 +54,22 @@ func Limit(name string, args ...string) time.Duration {
 	case "ceph":
 		return cephCLITimeout
 	case "ceph-volume":
-		if verb("prepare", "batch", "create", "zap", "activate") {
+		if hasArg("prepare", "batch", "create", "zap", "activate") {
 			return prepareTimeout + time.Duration(batchSize(args)-1)*furtherOSDTimeout
 		}
 		return listTimeout
 	case "ceph-osd":
-		if verb("--mkfs") {
+		if hasArg("--mkfs") {
 			return prepareTimeout
 		}
 		return openStoreTimeout
 	case "ceph-bluestore-tool":
 		return openStoreTimeout
 	case "ceph-mon":
-		if verb("--mkfs") {
+		if hasArg("--mkfs") {
 			return monMkfsTimeout
 		}
-		if verb("--version") {
+		if hasArg("--version") {
 			return quickTimeout
 		}
 		return openStoreTimeout
@@ -82,6 +83,7 @@ func batchSize(args []string) int {
 	if end < 0 {
 		return 1
 	}
+
 	perDevice := 1
 	if i := slices.Index(args[:end], "--osds-per-device"); i >= 0 {
 		perDevice, _ = strconv.Atoi(args[i+1]) // ceph-volume refuses anything but a number
@@ -93,30 +95,33 @@ func batchSize(args []string) int {
 // A hung command is probably blocked on one of them.
 func openDevices(root string, pid int) []string {
 	devices := []string{}
-	group := []string{strconv.Itoa(pid)}
-	for i := 0; i < len(group) && i < 64; i++ {
-		dir := filepath.Join(root, "proc", group[i])
+	pids := []string{strconv.Itoa(pid)}
+	for i := 0; i < len(pids) && i < 64; i++ {
+		dir := filepath.Join(root, "proc", pids[i])
 		fds, err := os.ReadDir(filepath.Join(dir, "fd"))
 		if err != nil {
 			continue // it has ended
 		}
 		for _, fd := range fds {
-			at, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
-			if err == nil && mayBeDisk(at) && !slices.Contains(devices, at) {
-				devices = append(devices, at)
+			target, err := os.Readlink(filepath.Join(dir, "fd", fd.Name()))
+			if err == nil && mayBeDisk(target) && !slices.Contains(devices, target) {
+				devices = append(devices, target)
 			}
 		}
+
+		// /proc lists the children of each thread separately.
 		tasks, err := os.ReadDir(filepath.Join(dir, "task"))
 		if err != nil {
 			continue
 		}
-		for _, t := range tasks {
-			children, err := os.ReadFile(filepath.Join(dir, "task", t.Name(), "children")) //nolint:gosec // a fixed file of a process of ours
+		for _, task := range tasks {
+			children, err := os.ReadFile(filepath.Join(dir, "task", task.Name(), "children")) //nolint:gosec // a fixed file of a process of ours
 			if err == nil {
-				group = append(group, strings.Fields(string(children))...)
+				pids = append(pids, strings.Fields(string(children))...)
 			}
 		}
 	}
+
 	slices.Sort(devices)
 	return devices
 }
@@ -124,6 +129,7 @@ func openDevices(root string, pid int) []string {
 // mayBeDisk reports whether a path that a program has open may be of a disk.
 func mayBeDisk(path string) bool {
 	rest, ok := strings.CutPrefix(path, "/dev/")
-	return ok && !slices.Contains([]string{"null", "zero", "full", "random", "urandom", "tty", "ptmx", "mapper/control"}, rest) &&
-		!strings.HasPrefix(rest, "pts/") && !strings.HasPrefix(rest, "shm/") && !strings.HasPrefix(rest, "fd/")
+	pseudoDevice := slices.Contains([]string{"null", "zero", "full", "random", "urandom", "tty", "ptmx", "mapper/control"}, rest)
+	inOtherDir := strings.HasPrefix(rest, "pts/") || strings.HasPrefix(rest, "shm/") || strings.HasPrefix(rest, "fd/")
+	return ok && !pseudoDevice && !inOtherDir
 }

@@ -56,7 +56,7 @@ const maxSummary = 400
 // summarize returns the stderr lines that mention an error, or else the last line. It skips stack
 // frames and NOTE lines.
 func summarize(stderr string) string {
-	var errors []string
+	var errorLines []string
 	last := ""
 	for line := range strings.Lines(stderr) {
 		if strings.HasPrefix(line, "    ") || strings.HasPrefix(line, "  File \"") {
@@ -66,19 +66,22 @@ func summarize(stderr string) string {
 		if line == "" || frame(line) || strings.HasPrefix(line, "NOTE:") {
 			continue
 		}
+
 		last = line
-		if low := strings.ToLower(line); strings.Contains(low, "error") || strings.Contains(low, "caught signal") || strings.Contains(low, "fail") {
-			errors = append(errors, line)
+		lower := strings.ToLower(line)
+		if strings.Contains(lower, "error") || strings.Contains(lower, "caught signal") || strings.Contains(lower, "fail") {
+			errorLines = append(errorLines, line)
 		}
 	}
-	out := last
-	if len(errors) > 0 {
-		out = strings.Join(errors[max(0, len(errors)-2):], "; ")
+
+	summary := last
+	if len(errorLines) > 0 {
+		summary = strings.Join(errorLines[max(0, len(errorLines)-2):], "; ")
 	}
-	if len(out) > maxSummary {
-		out = "..." + out[len(out)-maxSummary:]
+	if len(summary) > maxSummary {
+		summary = "..." + summary[len(summary)-maxSummary:]
 	}
-	return out
+	return summary
 }
 
 // frame reports whether a line belongs to a stack trace ("7: ...") or the log before it ("-7>
@@ -86,7 +89,9 @@ func summarize(stderr string) string {
 func frame(line string) bool {
 	number, _, ok := strings.Cut(line, " ")
 	digits := strings.TrimPrefix(strings.TrimRight(number, ":>"), "-")
-	return ok && digits != "" && strings.Trim(digits, "0123456789") == "" && len(strings.TrimPrefix(number, "-")) == len(digits)+1
+	numeric := digits != "" && strings.Trim(digits, "0123456789") == ""
+	oneSeparator := len(strings.TrimPrefix(number, "-")) == len(digits)+1
+	return ok && numeric && oneSeparator
 }
 
 // Unwrap returns the underlying error.
@@ -127,25 +132,29 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, errLimit)
 	defer cancel()
+
 	cmd := exec.CommandContext(ctx, name, args...) //nolint:gosec // fixed names and arguments, made by pure code; no shell
 	cmd.Env = append(os.Environ(), x.Env...)
 	cmd.WaitDelay = 2 * time.Second
+
 	// Kill the whole process group, so that no child keeps writing to a disk.
 	cmd.SysProcAttr = newGroup()
-	var stuck atomic.Value
+	var openAtKill atomic.Value
 	cmd.Cancel = func() error {
-		stuck.Store(openDevices(cmp.Or(x.root, "/"), cmd.Process.Pid))
+		openAtKill.Store(openDevices(cmp.Or(x.root, "/"), cmd.Process.Pid))
 		return killGroup(cmd.Process)
 	}
+
 	if in != nil {
 		cmd.Stdin = bytes.NewReader(in)
 	}
-	var out, tail bytes.Buffer
-	cmd.Stdout = &limited{w: &out, left: maxOutput}
-	cmd.Stderr = &lastBytes{buf: &tail}
+	var stdout, stderrTail bytes.Buffer
+	cmd.Stdout = &limited{w: &stdout, left: maxOutput}
+	cmd.Stderr = &lastBytes{buf: &stderrTail}
 	if x.Log != nil {
 		cmd.Stderr = io.MultiWriter(cmd.Stderr, x.Log)
 	}
+
 	err := cmd.Start()
 	if err == nil {
 		ended := make(chan error, 1)
@@ -154,16 +163,17 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 		hangs, err = await(ctx, ended, killGrace)
 		if hangs {
 			// Its output is not read: it may still be written.
-			return nil, &Error{Name: name, Args: args, Code: -1, Err: killedError(ctx, limit, stuck.Load(), args, err)}
+			return nil, &Error{Name: name, Args: args, Code: -1, Err: killedError(ctx, limit, openAtKill.Load(), args, err)}
 		}
 	}
+
 	if ctx.Err() != nil && err != nil {
-		err = killedError(ctx, limit, stuck.Load(), args, err)
+		err = killedError(ctx, limit, openAtKill.Load(), args, err)
 	}
 	if err != nil {
-		return out.Bytes(), &Error{Name: name, Args: args, Code: cmd.ProcessState.ExitCode(), Stderr: strings.TrimSpace(tail.String()), Err: err}
+		return stdout.Bytes(), &Error{Name: name, Args: args, Code: cmd.ProcessState.ExitCode(), Stderr: strings.TrimSpace(stderrTail.String()), Err: err}
 	}
-	return out.Bytes(), nil
+	return stdout.Bytes(), nil
 }
 
 // errLimit distinguishes the program's own timeout from the caller's deadline.
@@ -175,12 +185,14 @@ func killedError(ctx context.Context, limit time.Duration, open any, args []stri
 	if !errors.Is(context.Cause(ctx), errLimit) {
 		return fmt.Errorf("%w (%w)", ctx.Err(), err)
 	}
+
 	devices, _ := open.([]string)
-	for _, a := range args {
-		if strings.HasPrefix(a, "/dev/") && !slices.Contains(devices, a) {
-			devices = append(devices, a)
+	for _, arg := range args {
+		if strings.HasPrefix(arg, "/dev/") && !slices.Contains(devices, arg) {
+			devices = append(devices, arg)
 		}
 	}
+
 	where := "a disk of this node may be unresponsive"
 	if len(devices) > 0 {
 		where = "it was busy with " + strings.Join(devices, ", ")
@@ -199,12 +211,13 @@ func await(ctx context.Context, ended <-chan error, grace time.Duration) (hangs 
 		return false, err
 	case <-ctx.Done():
 	}
-	t := time.NewTimer(grace)
-	defer t.Stop()
+
+	timer := time.NewTimer(grace)
+	defer timer.Stop()
 	select {
 	case err := <-ended:
 		return false, err
-	case <-t.C:
+	case <-timer.C:
 		return true, fmt.Errorf("%w, and it has not exited %v after it was killed: it hangs in the kernel", ctx.Err(), grace)
 	}
 }
