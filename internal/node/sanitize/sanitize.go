@@ -62,7 +62,8 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 
 	// Ownership is decided by the fsid, and the namespace names a directory that will be removed, so neither may be empty,
 	// and the namespace must neither be the dataDir nor lead out of it.
-	if req.FSID == "" || req.Namespace == "." || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/') {
+	unsafeNamespace := req.Namespace == "." || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/')
+	if req.FSID == "" || unsafeNamespace {
 		return task.Report{}, fmt.Errorf("reading the request: fsid %q, namespace %q", req.FSID, req.Namespace)
 	}
 
@@ -126,26 +127,26 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 	failedMetadata := map[string]string{} // the path of a DB or WAL, by the OSD's uuid
 	for _, wipeData := range []bool{false, true} {
 		var wg sync.WaitGroup
-		for i, p := range parts {
-			if isData := p.Role == device.RoleBlock; isData != wipeData {
+		for i, target := range parts {
+			if isData := target.Role == device.RoleBlock; isData != wipeData {
 				continue
 			}
-			if path := failedMetadata[p.UUID]; path != "" {
-				items[i] = p.item(task.Failed, "it is kept until %s can be wiped, because only its label shows which cluster that device belongs to", path)
+			if path := failedMetadata[target.UUID]; path != "" {
+				items[i] = target.item(task.Failed, "it is kept until %s can be wiped, because only its label shows which cluster that device belongs to", path)
 				continue
 			}
 			wg.Go(func() {
 				slots <- struct{}{}
 				defer func() { <-slots }()
-				items[i] = h.overwritePart(ctx, req, p, how)
+				items[i] = h.overwritePart(ctx, req, target, how)
 			})
 		}
 		wg.Wait()
 
 		// The tags of an LV name its cluster, so only a raw part depends on the data device.
-		for i, p := range parts {
-			if p.Mode == "raw" && items[i].Outcome == task.Failed {
-				failedMetadata[p.UUID] = p.Path
+		for i, target := range parts {
+			if target.Mode == "raw" && items[i].Outcome == task.Failed {
+				failedMetadata[target.UUID] = target.Path
 			}
 		}
 	}
@@ -356,7 +357,9 @@ func (h Host) verifyTags(ctx context.Context, req task.Request, target part) err
 	}
 
 	for _, lv := range volume.Found(lvs) {
-		if lv.VG == target.VG && lv.LV == target.LV && lv.LVUUID == target.LVUUID && lv.UUID == target.UUID && lv.FSID == req.FSID && lv.Role == target.Role {
+		sameLV := lv.VG == target.VG && lv.LV == target.LV && lv.LVUUID == target.LVUUID
+		sameTags := lv.UUID == target.UUID && lv.FSID == req.FSID && lv.Role == target.Role
+		if sameLV && sameTags {
 			return nil
 		}
 	}

@@ -73,15 +73,15 @@ type Item struct {
 
 // String returns the item in one line.
 func (i Item) String() string {
-	s := i.What
+	line := i.What
 	if i.Where != "" {
-		s += " on " + i.Where
+		line += " on " + i.Where
 	}
-	s += ": " + string(i.Outcome)
+	line += ": " + string(i.Outcome)
 	if i.Message != "" {
-		s += ", " + i.Message
+		line += ", " + i.Message
 	}
-	return s
+	return line
 }
 
 // Report is the result of a Request.
@@ -91,13 +91,13 @@ type Report struct {
 
 // Failures returns the items that need another try or the user.
 func (r Report) Failures() []Item {
-	var f []Item
-	for _, i := range r.Items {
-		if i.Outcome == Failed {
-			f = append(f, i)
+	var failures []Item
+	for _, item := range r.Items {
+		if item.Outcome == Failed {
+			failures = append(failures, item)
 		}
 	}
-	return f
+	return failures
 }
 
 // Summary returns the report in at most limit bytes, failures first.
@@ -108,12 +108,15 @@ func (r Report) Summary(limit int) string {
 	if len(items) == 0 {
 		return "nothing of the cluster was found"
 	}
+
 	var b strings.Builder
-	for n, i := range items {
-		line := i.String()
+	for n, item := range items {
+		line := item.String()
 		if n > 0 {
 			line = "; " + line
 		}
+
+		// Each item must leave room for the count of those that do not fit.
 		more := fmt.Sprintf("; and %d more", len(items)-n)
 		if b.Len()+len(line)+len(more) > limit {
 			if b.Len() == 0 {
