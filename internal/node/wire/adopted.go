@@ -37,18 +37,19 @@ type UnusedDisk struct {
 	Foreign string `json:"foreign,omitempty"`
 }
 
-// MayBe reports whether d may be this device, or a partition of it. Without a serial number or WWN to
+// MayBe reports whether dev may be this device, or a partition of it. Without a serial number or WWN to
 // compare, any device of the same size may be.
-func (u UnusedDisk) MayBe(d device.Device) bool {
-	haveSerials := u.Serial != "" && d.Serial != ""
-	haveWWNs := u.WWN != "" && d.WWN != ""
+func (u UnusedDisk) MayBe(dev device.Device) bool {
+	haveSerials := u.Serial != "" && dev.Serial != ""
+	haveWWNs := u.WWN != "" && dev.WWN != ""
+
 	switch {
-	case u.Foreign != "" && !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == u.Foreign }):
+	case u.Foreign != "" && !slices.ContainsFunc(dev.OSDs, func(o device.OSD) bool { return o.FSID == u.Foreign }):
 		return false
-	case u.Partition && u.Size != d.Size:
+	case u.Partition && u.Size != dev.Size:
 		return false // the partitions of a disk share its serial number
-	case haveSerials && u.Serial == d.Serial, haveWWNs && u.WWN == d.WWN:
+	case haveSerials && u.Serial == dev.Serial, haveWWNs && u.WWN == dev.WWN:
 		return true
 	}
-	return !haveSerials && !haveWWNs && u.Size == d.Size
+	return !haveSerials && !haveWWNs && u.Size == dev.Size
 }

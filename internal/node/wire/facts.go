@@ -26,13 +26,13 @@ func (f ImageFacts) String() string {
 
 // ParseImageFacts decodes facts from JSON. A missing or zero uid or gid is an error, because pods would run
 // as root.
-func ParseImageFacts(s string) (ImageFacts, error) {
-	var f ImageFacts
-	if err := json.Unmarshal([]byte(s), &f); err != nil {
+func ParseImageFacts(text string) (ImageFacts, error) {
+	var facts ImageFacts
+	if err := json.Unmarshal([]byte(text), &facts); err != nil {
 		return ImageFacts{}, fmt.Errorf("reading the facts of an image: %w", err)
 	}
-	if f.UID <= 0 || f.GID <= 0 {
-		return ImageFacts{}, fmt.Errorf("reading the facts of an image: Ceph's user has uid %d and gid %d", f.UID, f.GID)
+	if facts.UID <= 0 || facts.GID <= 0 {
+		return ImageFacts{}, fmt.Errorf("reading the facts of an image: Ceph's user has uid %d and gid %d", facts.UID, facts.GID)
 	}
-	return f, nil
+	return facts, nil
 }

@@ -51,7 +51,9 @@ func slot(p Part) string { return partition.ReplaceAllString(p.ByPath, "") }
 // only one may be due to a stale record.
 func elsewhere(a, b Part) bool {
 	name := func(p Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
-	return a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b) && a.Disk != "" && b.Disk != "" && name(a) != name(b)
+	otherSlot := a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b)
+	otherName := a.Disk != "" && b.Disk != "" && name(a) != name(b)
+	return otherSlot && otherName
 }
 
 var (

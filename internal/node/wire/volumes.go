@@ -15,17 +15,19 @@ const (
 )
 
 // VolumeOn returns the name of the PersistentVolume that a device is, or is a partition or map of, or "".
-func VolumeOn(d device.Device, volumes []PersistentVolume) string {
-	names := append([]string{d.Serial, d.WWN}, d.Links...)
+func VolumeOn(dev device.Device, volumes []PersistentVolume) string {
+	names := append([]string{dev.Serial, dev.WWN}, dev.Links...)
 	identifies := func(id string) bool {
-		cut := len(d.Serial) >= virtioSerial && strings.HasPrefix(id, d.Serial)
-		id = squeeze(id)
-		return cut || (len(id) >= minID && slices.ContainsFunc(names, func(name string) bool { return strings.Contains(squeeze(name), id) }))
+		truncatedInSerial := len(dev.Serial) >= virtioSerial && strings.HasPrefix(id, dev.Serial)
+		id = normalizeID(id)
+		partOfName := len(id) >= minID && slices.ContainsFunc(names, func(name string) bool { return strings.Contains(normalizeID(name), id) })
+		return truncatedInSerial || partOfName
 	}
-	for _, v := range volumes {
-		isParent := func(name string) bool { return v.Path == "/dev/"+name }
-		if d.Matches(v.Path) || slices.ContainsFunc(d.Parents, isParent) || slices.ContainsFunc(v.IDs, identifies) {
-			return v.Name
+
+	for _, volume := range volumes {
+		isParent := func(name string) bool { return volume.Path == "/dev/"+name }
+		if dev.Matches(volume.Path) || slices.ContainsFunc(dev.Parents, isParent) || slices.ContainsFunc(volume.IDs, identifies) {
+			return volume.Name
 		}
 	}
 	return ""
@@ -41,7 +43,7 @@ func VolumeWithin(d device.Device, all []device.Device, volumes []PersistentVolu
 	return ""
 }
 
-// squeeze evens out spellings: the EBS volume vol-0a1b has the serial number vol0a1b.
-func squeeze(id string) string {
+// normalizeID removes the differences between spellings of an ID: the EBS volume vol-0a1b has the serial number vol0a1b.
+func normalizeID(id string) string {
 	return strings.ReplaceAll(strings.ToLower(id), "-", "")
 }
