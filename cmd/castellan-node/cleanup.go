@@ -41,38 +41,44 @@ func cleanupCmd() *cobra.Command {
 	return cmd
 }
 
-func cleanHost(ctx context.Context, req task.Request, dataDir, file string, unconfirmed bool) error {
+func cleanHost(ctx context.Context, req task.Request, dataDir, reportFile string, unconfirmed bool) error {
 	if dataDir == "" {
 		return errors.New("--data-dir: the mount point of the host's dataDir is required")
 	}
 	if err := writeLVMConf(wholeNode()); err != nil {
 		return err
 	}
+
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 	host := sanitize.Host{Root: dataDir, Node: inspect.Node{Root: "/", Run: runner, Reprobe: true}, Run: runner, Unconfirmed: unconfirmed}
 	if req.PVCs != nil {
 		var err error
-		if host.Volumes, err = pvc.Find(sharedDir, *req.PVCs); err != nil {
+		host.Volumes, err = pvc.Find(sharedDir, *req.PVCs)
+		if err != nil {
 			return err
 		}
 	}
-	r, err := host.Clean(ctx, req)
+
+	result, err := host.Clean(ctx, req)
 	if err != nil {
 		return err
 	}
+
 	if req.PVCs == nil {
 		if err := cryptHost().RemoveDead(ctx); err != nil {
 			report(err) // it holds no data, so it does not block the deletion
 		}
 	}
-	if b, err := json.MarshalIndent(r, "", " "); err == nil {
-		fmt.Println(string(b))
+
+	if encoded, err := json.MarshalIndent(result, "", " "); err == nil {
+		fmt.Println(string(encoded))
 	}
-	if err := os.WriteFile(file, []byte(r.Summary(maxTermination)), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.WriteFile(reportFile, []byte(result.Summary(maxTermination)), 0o644); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("writing the termination message: %w", err)
 	}
-	if f := r.Failures(); len(f) > 0 {
-		return fmt.Errorf("cleaning up: %d of %d items failed, the first is %s", len(f), len(r.Items), f[0])
+
+	if failures := result.Failures(); len(failures) > 0 {
+		return fmt.Errorf("cleaning up: %d of %d items failed, the first is %s", len(failures), len(result.Items), failures[0])
 	}
 	return nil
 }

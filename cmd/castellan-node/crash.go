@@ -27,8 +27,8 @@ func collectCrashesCmd() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			tick := time.NewTicker(crashInterval)
 			defer tick.Stop()
-			d := crash.Dir{Path: args[0], Post: postCrash}
-			d.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
+			dumps := crash.Dir{Path: args[0], Post: postCrash}
+			dumps.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
 			return nil
 		},
 	}
@@ -49,14 +49,17 @@ func imageFactsCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			f := wire.ImageFacts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
-			if _, err := wire.ParseImageFacts(f.String()); err != nil {
+
+			// The facts are parsed as the operator will parse them, which rejects a ceph user that is root.
+			facts := wire.ImageFacts{UID: int64(uid), GID: int64(gid), Exporter: inPath("ceph-exporter")}
+			if _, err := wire.ParseImageFacts(facts.String()); err != nil {
 				return err
 			}
-			if _, err := fmt.Fprintln(cmd.OutOrStdout(), f); err != nil {
+
+			if _, err := fmt.Fprintln(cmd.OutOrStdout(), facts); err != nil {
 				return err
 			}
-			if err := os.WriteFile(terminationLog, []byte(f.String()), 0o644); err != nil && !os.IsNotExist(err) {
+			if err := os.WriteFile(terminationLog, []byte(facts.String()), 0o644); err != nil && !os.IsNotExist(err) {
 				return fmt.Errorf("writing the termination message: %w", err)
 			}
 			return nil

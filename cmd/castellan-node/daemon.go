@@ -46,16 +46,18 @@ func rotateLogsCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "rotate-logs TYPE ID", Short: "Rotate the log file of one daemon", Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			f, err := logFile(args[0], args[1], file, period, maxSize)
+			log, err := logFile(args[0], args[1], file, period, maxSize)
 			if err != nil {
 				return err
 			}
+
 			tick := time.NewTicker(logsInterval)
 			defer tick.Stop()
-			f.Run(cmd.Context(), tick.C, time.Now(), report)
+			log.Run(cmd.Context(), tick.C, time.Now(), report)
 			return nil
 		},
 	}
+
 	cmd.Flags().StringVar(&file, "file", "", "the log file")
 	cmd.Flags().StringVar(&period, "period", "", "hourly, daily, weekly, monthly, 1h, 24h or 1d")
 	cmd.Flags().Int64Var(&maxSize, "max-size", 0, "size in bytes that triggers early rotation; 0 for no limit")
@@ -73,27 +75,27 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 	if maxSize < 0 {
 		return logs.File{}, fmt.Errorf("--max-size: %d is negative", maxSize)
 	}
-	p, err := logs.Period(period)
+	interval, err := logs.Period(period)
 	if err != nil {
 		return logs.File{}, fmt.Errorf("--period: %w", err)
 	}
 
-	f := logs.File{Path: file, Period: p, MaxSize: maxSize, Keep: logsKept}
+	log := logs.File{Path: file, Period: interval, MaxSize: maxSize, Keep: logsKept}
 	switch daemonType {
 	case "rbd-mirror":
 		// It connects to its own cluster and to each peer once per pool. Every connection has its own socket,
 		// and may log to a file: the daemon's, or one that is named after the peer.
-		f.Keep = logsKeptMirror
-		f.Also = "*-client.rbd-mirror-peer*.log"
-		f.Reopen = func(context.Context) error { return reopenGateways("/run/ceph/*client.rbd-mirror*") }
+		log.Keep = logsKeptMirror
+		log.Also = "*-client.rbd-mirror-peer*.log"
+		log.Reopen = func(context.Context) error { return reopenGateways("/run/ceph/*client.rbd-mirror*") }
 	case "rgw", "fs-mirror": // their sockets are named by process
-		f.Reopen = func(context.Context) error {
+		log.Reopen = func(context.Context) error {
 			return reopenGateways("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
 		}
 	default:
-		f.Reopen = func(context.Context) error { return reopen(asok.Path(daemonType, id)) }
+		log.Reopen = func(context.Context) error { return reopen(asok.Path(daemonType, id)) }
 	}
-	return f, nil
+	return log, nil
 }
 
 // reopen makes a daemon reopen its log file. The reply is empty or starts with ERROR.
@@ -111,23 +113,25 @@ func reopen(socket string) error {
 
 // toolboxCmd keeps ceph.conf and the keyring up to date in the toolbox pod.
 func toolboxCmd() *cobra.Command {
-	t := toolbox.Default()
+	files := toolbox.Default()
 	var once bool
 	cmd := &cobra.Command{
 		Use: "toolbox", Short: "Keep /etc/ceph/ceph.conf and /etc/ceph/keyring in sync with the cluster", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			t.User = os.Getenv("ROOK_CEPH_USERNAME")
+			files.User = os.Getenv("ROOK_CEPH_USERNAME")
 			if once {
-				_, err := t.Sync()
+				_, err := files.Sync()
 				return err
 			}
+
 			tick := time.NewTicker(toolboxInterval)
 			defer tick.Stop()
-			t.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
+			files.Run(cmd.Context(), tick.C, func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) })
 			return nil
 		},
 	}
+
 	cmd.Flags().BoolVar(&once, "skip-watch", false, "write the files once and exit")
-	cmd.Flags().StringVar(&t.Override, "override", t.Override, "the mounted ceph.conf of the ConfigMap rook-config-override")
+	cmd.Flags().StringVar(&files.Override, "override", files.Override, "the mounted ceph.conf of the ConfigMap rook-config-override")
 	return cmd
 }

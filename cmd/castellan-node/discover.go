@@ -31,15 +31,18 @@ func discoverCmd() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("--skip: %w", err)
 			}
+
 			client, err := statusmap.InCluster()
 			if err != nil {
 				return err
 			}
+
 			logLine := func(line string) { fmt.Fprintln(os.Stderr, "castellan-node:", line) }
 			events, err := discover.Listen(cmd.Context(), filter)
 			if err != nil {
 				logLine(err.Error()) // fall back to polling
 			}
+
 			discover.Daemon{
 				List:     func() ([]discover.Disk, error) { return discover.List("/", filter) },
 				Store:    discover.Storer{Client: client, Namespace: namespace, Node: node}.Store,
@@ -48,6 +51,7 @@ func discoverCmd() *cobra.Command {
 			return nil
 		},
 	}
+
 	cmd.Flags().DurationVar(&interval, "interval", time.Hour, "interval between periodic device scans")
 	cmd.Flags().StringVar(&skip, "skip", "", "comma-separated regular expressions of devices to ignore")
 	cmd.Flags().BoolVar(&loop, "loop", false, "include loop devices")

@@ -46,29 +46,33 @@ func linkSockets(daemons, gateways, links string) error {
 	want := map[string]string{}
 	stores, err := os.ReadDir(gateways)
 	for _, store := range stores {
-		found, e := socketsIn(filepath.Join(gateways, store.Name()), gatewayPrefix)
+		found, storeErr := socketsIn(filepath.Join(gateways, store.Name()), gatewayPrefix)
 		for name, path := range found {
 			want[gatewayLink(store.Name(), name)] = path
 		}
-		err = errors.Join(err, e)
+		err = errors.Join(err, storeErr)
 	}
-	found, e := socketsIn(daemons, "")
+
+	found, daemonsErr := socketsIn(daemons, "")
 	for name, path := range found {
 		if strings.HasPrefix(name, gatewayPrefix) { // a pod of Rook's
 			name = gatewayLink("adopted", name)
 		}
 		want[name] = path
 	}
-	have, readErr := os.ReadDir(links)
-	err = errors.Join(err, e, readErr)
+
+	// Correct links are kept and all others removed, which leaves in want only the links to create.
+	have, linksErr := os.ReadDir(links)
+	err = errors.Join(err, daemonsErr, linksErr)
 	for _, entry := range have {
 		link := filepath.Join(links, entry.Name())
-		if target, e := os.Readlink(link); e == nil && target == want[entry.Name()] {
+		if target, readErr := os.Readlink(link); readErr == nil && target == want[entry.Name()] {
 			delete(want, entry.Name())
 		} else {
 			err = errors.Join(err, os.Remove(link))
 		}
 	}
+
 	for name, target := range want {
 		err = errors.Join(err, os.Symlink(target, filepath.Join(links, name)))
 	}
@@ -84,19 +88,21 @@ func gatewayLink(store, socket string) string {
 
 // socketsIn returns the paths of a directory's sockets by name.
 func socketsIn(dir, prefix string) (map[string]string, error) {
-	f, err := os.Open(dir) //nolint:gosec // a directory that the pod mounts
+	file, err := os.Open(dir) //nolint:gosec // a directory that the pod mounts
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }()
-	entries, err := f.ReadDir(maxSockets)
+	defer func() { _ = file.Close() }()
+
+	entries, err := file.ReadDir(maxSockets)
 	if errors.Is(err, io.EOF) {
 		return nil, nil
 	}
+
 	paths := map[string]string{}
-	for _, e := range entries {
-		if e.Type() == fs.ModeSocket && strings.HasPrefix(e.Name(), prefix) {
-			paths[e.Name()] = filepath.Join(dir, e.Name())
+	for _, entry := range entries {
+		if entry.Type() == fs.ModeSocket && strings.HasPrefix(entry.Name(), prefix) {
+			paths[entry.Name()] = filepath.Join(dir, entry.Name())
 		}
 	}
 	return paths, err

@@ -33,10 +33,13 @@ func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv 
 	if err := runChild(ctx, argv); err != nil || ctx.Err() != nil {
 		return err
 	}
+
+	// While the marker exists, the liveness probe passes although no daemon answers.
 	if err := os.WriteFile(marker, nil, 0o600); err != nil {
 		return err
 	}
 	fmt.Fprintf(os.Stderr, "castellan-node: the OSD shut itself down and restarts in %v (flappingRestartIntervalHours); delete the pod to restart it now\n", delay)
+
 	select {
 	case <-ctx.Done():
 	case <-time.After(delay):
@@ -49,6 +52,7 @@ func runChild(ctx context.Context, argv []string) error {
 	if err := setDaemonLimits(); err != nil {
 		return err
 	}
+
 	child := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // the command of the pod
 	child.Stdout = os.Stdout
 	child.Stderr = os.Stderr

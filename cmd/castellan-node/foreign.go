@@ -23,18 +23,21 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 		if err != nil {
 			return err
 		}
-		osds := choice.Wipeable(observed.Devices, sel, facts)
+		wipeable := choice.Wipeable(observed.Devices, sel, facts)
+
 		err = checkNoPodVolume(ctx, node, observed.Devices, fsid)
 		if err == nil {
-			err = sanitize.Host{Node: node, Run: node.Run}.Foreign(ctx, observed, fsid, osds)
+			err = sanitize.Host{Node: node, Run: node.Run}.Foreign(ctx, observed, fsid, wipeable)
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("wiping the disks of cluster %s: %w", fsid, err))
 			continue
 		}
-		for _, d := range observed.Devices {
-			if len(d.OSDs) > 0 && osds[d.OSDs[0].UUID] == fsid {
-				errs = append(errs, node.AwaitErased(ctx, d))
+
+		// A wiped disk counts as blank only once udev has forgotten its signature.
+		for _, dev := range observed.Devices {
+			if len(dev.OSDs) > 0 && wipeable[dev.OSDs[0].UUID] == fsid {
+				errs = append(errs, node.AwaitErased(ctx, dev))
 			}
 		}
 	}
@@ -44,29 +47,32 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 // checkNoPodVolume fails if a pod has an OSD of the cluster. A virtual machine can run one without
 // opening its volume exclusively.
 func checkNoPodVolume(ctx context.Context, node inspect.Node, devices []device.Device, fsid string) error {
-	for _, d := range devices {
-		if !slices.ContainsFunc(d.OSDs, func(o device.OSD) bool { return o.FSID == fsid }) {
+	for _, dev := range devices {
+		if !slices.ContainsFunc(dev.OSDs, func(o device.OSD) bool { return o.FSID == fsid }) {
 			continue
 		}
-		if used, err := node.UsedByPod(ctx, d); used || err != nil {
-			return cmp.Or(err, fmt.Errorf("%s: %s", d.Path, device.PodVolume))
+		used, err := node.UsedByPod(ctx, dev)
+		if used || err != nil {
+			return cmp.Or(err, fmt.Errorf("%s: %s", dev.Path, device.PodVolume))
 		}
 	}
 	return nil
 }
 
 // wipeForeignVolumes wipes the pod's volumes if the request asks for that and they hold OSDs of a cluster that is gone.
-func wipeForeignVolumes(ctx context.Context, node inspect.Node, p pvc.Preparer, req wire.PreparePVC) error {
+func wipeForeignVolumes(ctx context.Context, node inspect.Node, osdPreparer pvc.Preparer, req wire.PreparePVC) error {
 	if len(req.WipeExcept) == 0 {
 		return nil
 	}
-	host := sanitize.Host{Run: node.Run, Volumes: p.Volumes}
-	foreign, err := host.FindForeignVolumes(append([]string{req.FSID}, req.WipeExcept...), func(v pvc.Volume) bool {
-		return p.CheckBlank(ctx, device.Device{Name: v.PVC, Path: v.Path}) == nil
+
+	host := sanitize.Host{Run: node.Run, Volumes: osdPreparer.Volumes}
+	foreign, err := host.FindForeignVolumes(append([]string{req.FSID}, req.WipeExcept...), func(vol pvc.Volume) bool {
+		return osdPreparer.CheckBlank(ctx, device.Device{Name: vol.PVC, Path: vol.Path}) == nil
 	})
 	if len(foreign) == 0 {
 		return err
 	}
+
 	observed, err := node.Scan(ctx)
 	if err != nil {
 		return err
@@ -74,9 +80,11 @@ func wipeForeignVolumes(ctx context.Context, node inspect.Node, p pvc.Preparer, 
 	if err := host.WipeForeignVolumes(ctx, observed, foreign); err != nil {
 		return err
 	}
+
+	// A wiped volume counts as blank only once udev has forgotten its signature.
 	var errs []error
-	for _, v := range foreign {
-		if i := device.Find(observed.Devices, v.Path); i >= 0 {
+	for _, vol := range foreign {
+		if i := device.Find(observed.Devices, vol.Path); i >= 0 {
 			errs = append(errs, node.AwaitErased(ctx, observed.Devices[i]))
 		}
 	}

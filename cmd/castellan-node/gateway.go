@@ -61,6 +61,7 @@ func awaitIdleCmd() *cobra.Command {
 		Use: "await-idle", Short: "Wait until the gateway has no request in flight", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			waitWhile(cmd.Context(), after, func() bool { return true })
+
 			bound, err := os.ReadFile("/proc/net/unix")
 			if err != nil {
 				return err
@@ -70,6 +71,7 @@ func awaitIdleCmd() *cobra.Command {
 			return gateway.AwaitIdle(ctx, "/run/ceph", string(bound))
 		},
 	}
+
 	cmd.Flags().DurationVar(&after, "after", 0, "how long new connections may still arrive")
 	cmd.Flags().DurationVar(&timeout, "timeout", time.Minute, "how long to wait after that")
 	return cmd
@@ -80,8 +82,8 @@ func awaitIdleCmd() *cobra.Command {
 func reopenGateways(prefix string) error {
 	sockets, err := filepath.Glob(prefix + ".*.asok")
 	for _, socket := range sockets {
-		if e := reopen(socket); !errors.Is(e, syscall.ECONNREFUSED) {
-			err = errors.Join(err, e)
+		if reopenErr := reopen(socket); !errors.Is(reopenErr, syscall.ECONNREFUSED) {
+			err = errors.Join(err, reopenErr)
 		}
 	}
 	return err

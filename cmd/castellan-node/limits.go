@@ -30,11 +30,13 @@ func setDaemonLimits() error {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return fmt.Errorf("reading the limit of open files: %w", err)
 	}
+
 	// Go has raised the limit for itself, and restores the inherited one on exec unless Setrlimit was called.
 	files.Cur = min(files.Max, maxOpenFiles)
 	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {
 		return fmt.Errorf("setting the limit of open files to %d: %w", files.Cur, err)
 	}
+
 	if os.Getenv(threadCacheVariable) != "" {
 		return nil
 	}

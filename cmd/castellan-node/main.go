@@ -20,12 +20,13 @@ import (
 )
 
 func main() {
-	asked, err := probe(os.Args[1:])
-	if !asked {
+	wasProbe, err := probe(os.Args[1:])
+	if !wasProbe {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 		err = root().ExecuteContext(ctx)
 		stop()
 	}
+
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "castellan-node:", err)
 		os.Exit(exitCode(err))

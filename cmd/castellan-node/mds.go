@@ -49,10 +49,10 @@ func mdsActive(socket string) bool {
 }
 
 // waitWhile polls often: an MDS that has lost its rank restarts itself, and would then displace its successor.
-func waitWhile(ctx context.Context, timeout time.Duration, holds func() bool) {
+func waitWhile(ctx context.Context, timeout time.Duration, condition func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil && holds(); {
+	for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil && condition(); {
 		<-tick
 	}
 }

@@ -17,19 +17,20 @@ func mirrorProgressCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "mirror-progress ID -- CEPH_FLAG...", Short: "Copy the progress of cephfs-mirror to RADOS", Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			r := fsmirror.Reporter{
+			reporter := fsmirror.Reporter{
 				Sockets: "/run/ceph/ceph-client." + args[0] + ".*.asok",
 				Query:   func(socket, command string) ([]byte, error) { return asok.Query(socket, command, probeTimeout) },
-				Run: func(ctx context.Context, stdin []byte, program string, own ...string) ([]byte, error) {
-					return run.Exec{Timeout: time.Minute}.Feed(ctx, stdin, program, slices.Concat([]string{"--id=" + args[0]}, args[1:], own)...)
+				Run: func(ctx context.Context, stdin []byte, program string, programArgs ...string) ([]byte, error) {
+					return run.Exec{Timeout: time.Minute}.Feed(ctx, stdin, program, slices.Concat([]string{"--id=" + args[0]}, args[1:], programArgs)...)
 				},
 			}
+
 			for tick := time.Tick(5 * time.Second); ; {
 				select {
 				case <-cmd.Context().Done():
 					return nil
 				case now := <-tick:
-					if err := r.Report(cmd.Context(), now); err != nil {
+					if err := reporter.Report(cmd.Context(), now); err != nil {
 						report(err)
 					}
 				}

@@ -42,6 +42,7 @@ func makeMonCmd() *cobra.Command {
 			if id == "" || fsid == "" {
 				return errors.New("creating the mon store: --id and --fsid are required")
 			}
+
 			dir := filepath.Join("/var/lib/ceph/mon", "ceph-"+id)
 			exists, err := checkMkfs(id, dir, joinedFile)
 			if err == nil && exists {
@@ -50,13 +51,16 @@ func makeMonCmd() *cobra.Command {
 			if err != nil {
 				return writeTermination(err)
 			}
+
 			rebuilt, err := rebuildStore(cmd.Context(), run.Exec{Log: os.Stderr}, id, dir, joinedFile, exists, command)
 			if rebuilt || err != nil {
 				return writeTermination(err)
 			}
+
 			return makeMon(cmd.Context(), id, fsid, joinedFile, exists, command)
 		},
 	}
+
 	cmd.Flags().StringVar(&id, "id", "", "mon id")
 	cmd.Flags().StringVar(&fsid, "fsid", "", "cluster fsid")
 	cmd.Flags().StringVar(&joinedFile, "joined", "", "file listing the mons that have been in quorum; a missing file means none")
@@ -73,6 +77,7 @@ func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, comm
 	if mons == nil || !inPath("monmaptool") {
 		return execProgram(command)
 	}
+
 	path := filepath.Join(os.TempDir(), "monmap")
 	out, err := run.Exec{Log: os.Stderr}.Run(ctx, "monmaptool", monmap.Args(fsid, mons, path)...)
 	if err != nil {
@@ -81,15 +86,20 @@ func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, comm
 	if _, err := os.Stderr.Write(out); err != nil {
 		return err
 	}
+
 	// ceph-mon reads it as the ceph user. It holds names and addresses.
 	if err := os.Chmod(path, 0o644); err != nil {
 		return fmt.Errorf("creating the initial monmap: %w", err)
 	}
 	command = append(command, "--monmap", path)
+
+	// Only the future leader of a new cluster waits for the other mons.
 	others, last := monmap.Last(id, mons)
 	if !last || exists {
 		return execProgram(command)
 	}
+
+	// mkfs runs as a child here, because this process has to wait after it.
 	if _, err := (run.Exec{Log: os.Stderr}).Run(ctx, command[0], command[1:]...); err != nil {
 		return fmt.Errorf("creating the mon's store: %w", err)
 	}
@@ -101,19 +111,22 @@ func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, comm
 
 // rebuildStore gives a mon an empty store in place of one that is corrupt or partly gone, if the operator allows it.
 // What was there moves to a backup directory. command is the mkfs command line.
-func rebuildStore(ctx context.Context, r run.Runner, id, dir, joinedFile string, exists bool, command []string) (rebuilt bool, _ error) {
+func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile string, exists bool, command []string) (rebuilt bool, _ error) {
 	joined, err := readJoined(joinedFile)
 	if err != nil || !monmap.MayRebuild(id, joined) {
 		return false, err
 	}
+
+	// An empty directory needs only the ordinary mkfs, and a store that is intact is never replaced.
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) == 0 {
 		return false, err
 	}
-	if exists && !isCorrupt(ctx, r, command) {
+	if exists && !isCorrupt(ctx, runner, command) {
 		return false, nil
 	}
-	store := monstore.Mon{Dir: dir, Runner: r}
+
+	store := monstore.Mon{Dir: dir, Runner: runner}
 	store.Stamp = time.Now().UnixMilli()
 	backup, err := store.Recreate(ctx, command)
 	if err != nil {
@@ -126,22 +139,24 @@ func rebuildStore(ctx context.Context, r run.Runner, id, dir, joinedFile string,
 }
 
 // isCorrupt opens the store, because it may have been repaired since the operator saw the mon fail.
-func isCorrupt(ctx context.Context, r run.Runner, command []string) bool {
+func isCorrupt(ctx context.Context, runner run.Runner, command []string) bool {
+	err := extractMonmap(ctx, runner, command, os.DevNull)
 	var failure *run.Error
-	return errors.As(extractMonmap(ctx, r, command, os.DevNull), &failure) && monmap.Corrupt(failure.Stderr)
+	return errors.As(err, &failure) && monmap.Corrupt(failure.Stderr)
 }
 
 // extractMonmap writes the monmap of the mon's store to path. command is the mkfs command line.
-func extractMonmap(ctx context.Context, r run.Runner, command []string, path string) error {
-	ask := slices.DeleteFunc(slices.Clone(command), func(arg string) bool { return arg == "--mkfs" })
-	_, err := r.Run(ctx, ask[0], append(ask[1:], "--extract-monmap", path)...)
+func extractMonmap(ctx context.Context, runner run.Runner, command []string, path string) error {
+	argv := slices.DeleteFunc(slices.Clone(command), func(arg string) bool { return arg == "--mkfs" })
+	_, err := runner.Run(ctx, argv[0], append(argv[1:], "--extract-monmap", path)...)
 	return err
 }
 
 // checkMkfs reports whether dir contains a store, and fails if it is missing and must not be
 // created. It writes nothing.
 func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
-	if exists, err = hasStore(dir); err != nil {
+	exists, err = hasStore(dir)
+	if err != nil {
 		return false, err
 	}
 	joined, err := readJoined(joinedFile)
@@ -154,11 +169,12 @@ func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
 // checkStoreOwner fails if the store in dir belongs to another cluster. Mons that have joined are
 // checked too: another cluster may have reused the wiped directory before this one was adopted. A store
 // of this cluster gets the current key.
-func checkStoreOwner(ctx context.Context, r run.Runner, id, fsid, dir, joinedFile string, command []string) error {
+func checkStoreOwner(ctx context.Context, runner run.Runner, id, fsid, dir, joinedFile string, command []string) error {
 	joined, err := readJoined(joinedFile)
 	if err != nil {
 		return err
 	}
+
 	stored, err := os.ReadFile(filepath.Join(dir, "keyring")) //nolint:gosec // the mon's own directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // without a key the owner is unknown
@@ -166,25 +182,30 @@ func checkStoreOwner(ctx context.Context, r run.Runner, id, fsid, dir, joinedFil
 	if err != nil {
 		return fmt.Errorf("checking the mon store's owner: %w", err)
 	}
+
 	var given []byte
 	for _, arg := range command {
 		if path, ok := strings.CutPrefix(arg, "--keyring="); ok {
-			if given, err = os.ReadFile(path); err != nil { //nolint:gosec // a path of the pod's spec
+			given, err = os.ReadFile(path) //nolint:gosec // a path of the pod's spec
+			if err != nil {
 				return fmt.Errorf("checking the mon store's owner: %w", err)
 			}
 		}
 	}
+
 	if !monmap.OtherKey(string(stored), string(given)) {
 		return nil
 	}
-	other := fsidOf(ctx, r, command)
-	if other == fsid {
+
+	// The stored key may just be an older key of this cluster, so the fsid in the store decides.
+	storeFSID := fsidOf(ctx, runner, command)
+	if storeFSID == fsid {
 		return updateMonKey(dir, cephconf.Keys(string(given))["mon."])
 	}
-	if !monmap.Foreign(id, joined, other, fsid) {
+	if !monmap.Foreign(id, joined, storeFSID, fsid) {
 		return nil
 	}
-	return monmap.StoreForeign{ID: id, Joined: slices.Contains(joined, id), FSID: other, Node: os.Getenv("NODE_NAME")}
+	return monmap.StoreForeign{ID: id, Joined: slices.Contains(joined, id), FSID: storeFSID, Node: os.Getenv("NODE_NAME")}
 }
 
 // updateMonKey replaces the keyring in a mon's directory after a rotation. Mons accept this key from
@@ -195,35 +216,40 @@ func updateMonKey(dir, key string) error {
 	if err := unix.Stat(path, &old); err != nil {
 		return fmt.Errorf("updating the mon's key: %w", err)
 	}
-	f, err := os.CreateTemp(dir, "keyring-")
+
+	tmp, err := os.CreateTemp(dir, "keyring-")
 	if err != nil {
 		return fmt.Errorf("updating the mon's key: %w", err)
 	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.WriteString(cephconf.Keyring("mon.", key) + "\tcaps mon = \"allow *\"\n")
-	if err = errors.Join(err, f.Chown(int(old.Uid), int(old.Gid)), f.Sync(), f.Close()); err != nil {
+	defer func() { _ = os.Remove(tmp.Name()) }()
+	_, err = tmp.WriteString(cephconf.Keyring("mon.", key) + "\tcaps mon = \"allow *\"\n")
+	err = errors.Join(err, tmp.Chown(int(old.Uid), int(old.Gid)), tmp.Sync(), tmp.Close())
+	if err != nil {
 		return fmt.Errorf("updating the mon's key: %w", err)
 	}
-	return os.Rename(f.Name(), path)
+
+	return os.Rename(tmp.Name(), path)
 }
 
 // fsidOf returns the fsid in the mon's store, or "" if it is unreadable. command is the mkfs
 // command line.
-func fsidOf(ctx context.Context, r run.Runner, command []string) string {
+func fsidOf(ctx context.Context, runner run.Runner, command []string) string {
 	dir, err := os.MkdirTemp("", "found")
 	if err != nil {
 		return ""
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
+
 	// ceph-mon writes there as the ceph user.
 	if err := os.Chmod(dir, 0o777); err != nil {
 		return ""
 	}
+
 	path := filepath.Join(dir, "monmap")
-	if err := extractMonmap(ctx, r, command, path); err != nil {
+	if err := extractMonmap(ctx, runner, command, path); err != nil {
 		return ""
 	}
-	out, err := r.Run(ctx, "monmaptool", "--print", path)
+	out, err := runner.Run(ctx, "monmaptool", "--print", path)
 	if err != nil {
 		return ""
 	}
@@ -245,6 +271,7 @@ func readJoined(file string) ([]string, error) {
 	if file == "" {
 		return nil, nil
 	}
+
 	text, err := os.ReadFile(file) //nolint:gosec // a path of the pod's spec
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = os.Stat(filepath.Dir(file))
@@ -255,6 +282,7 @@ func readJoined(file string) ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading which mons have had a store: %w", err)
 	}
+
 	ids, err := endpoints.ParseJoined(string(text))
 	if err != nil {
 		return nil, fmt.Errorf("reading which mons have had a store from %s: %w", file, err)
@@ -269,20 +297,22 @@ func awaitMons(ctx context.Context, addrs []netip.AddrPort, timeout time.Duratio
 	defer cancel()
 	tick := time.NewTicker(dialInterval)
 	defer tick.Stop()
+
 	missing := slices.Clone(addrs)
 	for {
-		missing = slices.DeleteFunc(missing, func(a netip.AddrPort) bool {
-			d := net.Dialer{Timeout: time.Second}
-			c, err := d.DialContext(ctx, "tcp", a.String())
+		missing = slices.DeleteFunc(missing, func(addr netip.AddrPort) bool {
+			dialer := net.Dialer{Timeout: time.Second}
+			conn, err := dialer.DialContext(ctx, "tcp", addr.String())
 			if err != nil {
 				return false
 			}
-			_ = c.Close()
+			_ = conn.Close()
 			return true
 		})
 		if len(missing) == 0 {
 			return nil
 		}
+
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

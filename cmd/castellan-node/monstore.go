@@ -29,10 +29,13 @@ func monStoreCmd() *cobra.Command {
 			runner := run.Exec{Timeout: time.Hour}
 			osd := monstore.OSD{Dir: args[1], Runner: runner}
 			mon := monstore.Mon{Dir: args[1], Runner: runner}
+
 			in := json.NewDecoder(cmd.InOrStdin())
 			if err := in.Decode(&mon.MonStore); err != nil {
 				return fmt.Errorf("reading the request: %w", err)
 			}
+
+			// The steps that return at once have no result to print as JSON.
 			var err error
 			var result any
 			switch args[0] {
@@ -58,28 +61,34 @@ func monStoreCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+
 			return json.NewEncoder(out).Encode(result)
 		},
 	}
 }
 
-// inspectOSD first activates the OSD if u is set.
-func inspectOSD(ctx context.Context, osd monstore.OSD, u *wire.Unlock) (found wire.StoppedOSD, _ error) {
-	if u == nil {
+// inspectOSD first activates the OSD if unlock is set.
+func inspectOSD(ctx context.Context, osd monstore.OSD, unlock *wire.Unlock) (found wire.StoppedOSD, _ error) {
+	if unlock == nil {
 		return osd.Inspect(ctx)
 	}
+
 	uid, gid, err := cephUser()
 	if err != nil {
 		return found, err
 	}
 	runner := run.Exec{Env: volumeEnv(true)}
 	node := activate.Host{Node: inspect.Node{Root: "/", Run: runner}, Host: crypt.Host{Root: "/", Run: runner}}
-	req := activate.Request{ID: u.ID, UUID: u.UUID, FSID: u.FSID, Mode: u.Mode, Keys: cephconf.Keys(u.Keyring), Dir: osd.Dir, UID: uid, GID: gid}
-	lockbox, err := activate.WithKey(ctx, recordedFirst(node, runner, req), runner, req, u.Key)
+	req := activate.Request{
+		ID: unlock.ID, UUID: unlock.UUID, FSID: unlock.FSID, Mode: unlock.Mode, Keys: cephconf.Keys(unlock.Keyring),
+		Dir: osd.Dir, UID: uid, GID: gid,
+	}
+	lockbox, err := activate.WithKey(ctx, recordedFirst(node, runner, req), runner, req, unlock.Key)
 	if err != nil {
 		return found, err
 	}
+
 	found, err = osd.Inspect(ctx)
-	found.Keyring += "\n" + cephconf.Keyring(cephconf.Lockbox(u.UUID), lockbox)
+	found.Keyring += "\n" + cephconf.Keyring(cephconf.Lockbox(unlock.UUID), lockbox)
 	return found, err
 }

@@ -21,6 +21,7 @@ func networkCmd() *cobra.Command {
 		locals, err = netcheck.Locals()
 		return err
 	}
+
 	cmd := &cobra.Command{Use: "network", Short: "Commands for Ceph's public and cluster networks"}
 	cmd.AddCommand(&cobra.Command{
 		Use: "exec REQUEST -- COMMAND...", Short: "Run a daemon with this pod's addresses in its arguments", Args: cobra.MinimumNArgs(2), PreRunE: load,
@@ -34,13 +35,14 @@ func networkCmd() *cobra.Command {
 	}, &cobra.Command{
 		Use: "check REQUEST", Short: "Report this pod's addresses or routes as the termination message", Args: cobra.ExactArgs(1), PreRunE: load,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
-			var r netcheck.Result
+			var result netcheck.Result
 			if len(req.Targets) > 0 {
-				r.Problem = netcheck.Reach(cmd.Context(), req.Targets)
-			} else if r.Addresses, err = req.Select(os.Getenv(netcheck.PodIPsEnv), locals); err != nil {
-				r.Problem = err.Error()
+				result.Problem = netcheck.Reach(cmd.Context(), req.Targets)
+			} else if result.Addresses, err = req.Select(os.Getenv(netcheck.PodIPsEnv), locals); err != nil {
+				result.Problem = err.Error()
 			}
-			out, err := json.Marshal(r)
+
+			out, err := json.Marshal(result)
 			if err != nil {
 				return err
 			}

@@ -76,10 +76,11 @@ func setUpCephTools(ctx context.Context, node inspect.Node, fsid, monHost string
 // these options when it formats a disk, so they concern no existing OSD and no daemon.
 func mkfsOptions(ctx context.Context, runner run.Runner) (string, error) {
 	out, err := runner.Run(ctx, "ceph-osd", "--version")
-	version, unknown := release.Parse(string(out))
-	if err := cmp.Or(err, unknown); err != nil {
+	version, parseErr := release.Parse(string(out))
+	if err := cmp.Or(err, parseErr); err != nil {
 		return "", fmt.Errorf("asking for the Ceph version: %w", err)
 	}
+
 	if version.Has(release.UnsafeElasticSharedBlobs) {
 		return "[osd]\nbluestore_elastic_shared_blobs = false\n", nil
 	}
@@ -91,6 +92,7 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	if err != nil {
 		return err
 	}
+
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(req.AllowLoop)}
 	node, err := inspect.Node{Root: "/", Run: runner, Reprobe: true}.AvoidStalled(ctx)
 	if err != nil {
@@ -99,33 +101,38 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 	if err := setUpCephTools(ctx, node, req.FSID, req.MonHost); err != nil {
 		return err
 	}
+
 	client, err := statusmap.InCluster()
 	if err != nil {
 		return err
 	}
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
+
 	facts := choice.FactsOf(req)
 	facts.Volumes = resolve(req.Volumes)
-	prep, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
+	osdPreparer, err := newPreparer(node, runner, req.FSID, statusmap.Journal{Client: client, Target: target})
 	if err != nil {
 		return err
 	}
+
+	// A failed wipe must not keep the other disks from becoming OSDs, so it only adds a problem to the report.
 	wipeErr := wipeForeign(ctx, node, sel, facts, req.Wipe)
 	if wipeErr != nil {
 		report(wipeErr)
 	}
-	report, err := provision.Run(ctx, node, prep, sel, facts, func(ctx context.Context, r provision.Report) error {
+
+	final, err := provision.Run(ctx, node, osdPreparer, sel, facts, func(ctx context.Context, current provision.Report) error {
 		if wipeErr != nil {
-			r.Problems = append(r.Problems, wipeErr.Error())
+			current.Problems = append(current.Problems, wipeErr.Error())
 		}
-		return client.Store(ctx, target, r)
+		return client.Store(ctx, target, current)
 	})
-	printReport(report)
+	printReport(final)
 	if err != nil {
 		return err
 	}
-	if report.State == provision.Failed {
-		return fmt.Errorf("provisioning %s: %s", req.Node, report.Message)
+	if final.State == provision.Failed {
+		return fmt.Errorf("provisioning %s: %s", req.Node, final.Message)
 	}
 	return nil
 }
@@ -146,6 +153,7 @@ func activateCmd() *cobra.Command {
 			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
+
 			uid, gid, err := cephUser()
 			if err != nil {
 				return err
@@ -153,6 +161,7 @@ func activateCmd() *cobra.Command {
 			if err := ownDirs(uid, gid, dirs); err != nil {
 				return err
 			}
+
 			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 			if req.Mode == "lvm" {
 				env, err := activationConf("/", req.FSID)
@@ -162,6 +171,7 @@ func activateCmd() *cobra.Command {
 				runner.Env = append(runner.Env, env)
 			}
 			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
+
 			rotated, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
@@ -170,9 +180,11 @@ func activateCmd() *cobra.Command {
 				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(rotated)),
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
 			}
+
 			if req.PVCs == nil {
 				return activate.Run(cmd.Context(), recordedFirst(node, runner, osd), runner, osd)
 			}
+
 			volumes, err := pvc.Find(sharedDir, *req.PVCs)
 			if err == nil && req.Encrypted {
 				volumes, err = pvc.Unlock(cmd.Context(), luksHost(), volumes)
@@ -204,6 +216,7 @@ func makeDirs(dirs ...string) error {
 	if err != nil {
 		return err
 	}
+
 	for _, dir := range dirs {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return fmt.Errorf("creating %s: %w", dir, err)
@@ -239,9 +252,10 @@ func composeConf(overridePath, fsid, monHost string) ([]byte, error) {
 // devices/filter).
 func lvmConf(reject ...string) string {
 	var patterns []string
-	for _, r := range append([]string{"^/dev/rbd", "^/dev/nbd", "^/dev/drbd", "^/dev/zram"}, reject...) {
-		patterns = append(patterns, `"r|`+r+`|"`)
+	for _, pattern := range append([]string{"^/dev/rbd", "^/dev/nbd", "^/dev/drbd", "^/dev/zram"}, reject...) {
+		patterns = append(patterns, `"r|`+pattern+`|"`)
 	}
+
 	return fmt.Sprintf(`devices {
 	filter = [ %[1]s ]
 	global_filter = [ %[1]s ]
@@ -264,10 +278,12 @@ func writeLVMConf(node inspect.Node) error {
 	if !inPath("lvm") {
 		return nil
 	}
+
 	const dir = "/etc/lvm"
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("creating %s: %w", dir, err)
 	}
+
 	hidden, err := hiddenFromLVM(node)
 	if err != nil {
 		return err

@@ -48,6 +48,7 @@ func copyFile(from, to string) error {
 		return fmt.Errorf("copying %s: %w", from, err)
 	}
 	defer func() { _ = in.Close() }()
+
 	tmp := to + ".new"
 	out, err := os.OpenFile(tmp, os.O_CREATE|os.O_WRONLY|os.O_TRUNC, 0o755) //nolint:gosec // the directory is an argument on purpose
 	if err != nil {
@@ -60,6 +61,7 @@ func copyFile(from, to string) error {
 	if err := out.Close(); err != nil {
 		return fmt.Errorf("copying to %s: %w", to, err)
 	}
+
 	if err := os.Rename(tmp, to); err != nil {
 		return fmt.Errorf("copying to %s: %w", to, err)
 	}
@@ -76,6 +78,7 @@ func versionCmd() *cobra.Command {
 			if err != nil {
 				return fmt.Errorf("asking for the Ceph version: %w", err)
 			}
+
 			if _, err := cmd.OutOrStdout().Write(out); err != nil {
 				return err
 			}
@@ -96,6 +99,8 @@ func probe(args []string) (ok bool, err error) {
 	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
 		return false, nil
 	}
+
+	// An OSD that hold-flapping keeps down passes, or the kubelet would restart it before the delay has ended.
 	if _, err := os.Stat(wire.HeldMarker); err == nil {
 		return true, nil
 	}
@@ -127,6 +132,7 @@ func chownCmd() *cobra.Command {
 				dirs = args[:dash]
 				command = args[dash:]
 			}
+
 			uid, gid, err := cephUser()
 			if err != nil {
 				return err
@@ -134,6 +140,7 @@ func chownCmd() *cobra.Command {
 			if err := ownDirs(uid, gid, dirs); err != nil {
 				return err
 			}
+
 			if len(command) == 0 {
 				return nil
 			}
@@ -179,15 +186,16 @@ func chownTree(dir string, uid, gid int) error {
 		return fmt.Errorf("changing the owner of %s to ceph: %w", dir, err)
 	}
 	defer func() { _ = root.Close() }()
-	err = fs.WalkDir(root.FS(), ".", func(p string, d fs.DirEntry, err error) error {
+
+	err = fs.WalkDir(root.FS(), ".", func(path string, entry fs.DirEntry, err error) error {
 		var info fs.FileInfo
 		if err == nil {
-			info, err = d.Info()
+			info, err = entry.Info()
 		}
 		if err == nil && owner(info) != [2]int{uid, gid} {
-			err = root.Lchown(p, uid, gid)
+			err = root.Lchown(path, uid, gid)
 		}
-		if p != "." && errors.Is(err, fs.ErrNotExist) {
+		if path != "." && errors.Is(err, fs.ErrNotExist) {
 			return nil
 		}
 		return err
@@ -201,15 +209,18 @@ func chownTree(dir string, uid, gid int) error {
 // cephUser returns the ceph user of this image: 167 in the upstream images, another number in
 // distributions.
 func cephUser() (uid, gid int, err error) {
-	u, err := user.Lookup("ceph")
+	account, err := user.Lookup("ceph")
 	if err != nil {
 		return 0, 0, fmt.Errorf("finding Ceph's user in this image: %w", err)
 	}
-	if uid, err = strconv.Atoi(u.Uid); err != nil {
-		return 0, 0, fmt.Errorf("finding Ceph's user in this image: uid %q", u.Uid)
+
+	uid, err = strconv.Atoi(account.Uid)
+	if err != nil {
+		return 0, 0, fmt.Errorf("finding Ceph's user in this image: uid %q", account.Uid)
 	}
-	if gid, err = strconv.Atoi(u.Gid); err != nil {
-		return 0, 0, fmt.Errorf("finding Ceph's user in this image: gid %q", u.Gid)
+	gid, err = strconv.Atoi(account.Gid)
+	if err != nil {
+		return 0, 0, fmt.Errorf("finding Ceph's user in this image: gid %q", account.Gid)
 	}
 	return uid, gid, nil
 }
@@ -229,6 +240,7 @@ func daemonEnv(command, env []string) []string {
 			return append(env, "SSL_CERT_FILE="+bundle)
 		}
 	}
+
 	for _, arg := range command {
 		if command[0] == "ceph-mgr" && strings.HasPrefix(arg, "--mon-host=") {
 			return append(env, "CEPH_ARGS="+arg)

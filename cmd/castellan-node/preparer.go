@@ -33,13 +33,14 @@ func newPreparer(node inspect.Node, exec run.Exec, fsid string, journal rawosd.J
 
 // Recover implements provision.Preparer. It scans devices only if there is an unfinished attempt.
 func (p *preparer) Recover(ctx context.Context) []string {
-	left, err := p.raw.NeedsRecovery(ctx)
+	unfinished, err := p.raw.NeedsRecovery(ctx)
 	if err != nil {
 		return []string{err.Error()}
 	}
-	if !left {
+	if !unfinished {
 		return nil
 	}
+
 	observed, err := p.node.Scan(ctx)
 	if err != nil {
 		return []string{fmt.Sprintf("cleaning up unfinished OSDs: %v", err)}
@@ -48,23 +49,26 @@ func (p *preparer) Recover(ctx context.Context) []string {
 }
 
 // Prepare implements provision.Preparer.
-func (p *preparer) Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error {
-	if c.Raw && len(devices) == 1 {
-		return p.raw.Make(ctx, devices[0], c.DeviceClass)
+func (p *preparer) Prepare(ctx context.Context, command prepare.Command, devices []device.Device) error {
+	if command.Raw && len(devices) == 1 {
+		return p.raw.Make(ctx, devices[0], command.DeviceClass)
 	}
-	used := slices.Clone(c.Devices)
-	if c.MetadataDevice != "" {
-		used = append(used, c.MetadataDevice)
+
+	used := slices.Clone(command.Devices)
+	if command.MetadataDevice != "" {
+		used = append(used, command.MetadataDevice)
 	}
+
 	hidden, err := hiddenFromLVM(p.node)
 	if err != nil {
 		return err
 	}
 	conf := func(reject ...string) string { return lvmConf(slices.Concat(hidden, reject)...) }
-	s := shield.Shield{FSID: p.raw.FSID, Conf: conf, Runner: func(env ...string) run.Runner {
-		with := p.run
-		with.Env = slices.Concat(with.Env, env)
-		return with
+	shielded := shield.Shield{FSID: p.raw.FSID, Conf: conf, Runner: func(env ...string) run.Runner {
+		runner := p.run
+		runner.Env = slices.Concat(runner.Env, env)
+		return runner
 	}}
-	return p.raw.WithGroupCleanup(ctx, c.NewGroups, func() error { return s.Run(ctx, used, c.Args...) })
+
+	return p.raw.WithGroupCleanup(ctx, command.NewGroups, func() error { return shielded.Run(ctx, used, command.Args...) })
 }

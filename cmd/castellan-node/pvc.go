@@ -40,6 +40,7 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 	if err := setUpCephTools(ctx, wholeNode(), req.FSID, os.Getenv("ROOK_CEPH_MON_HOST")); err != nil {
 		return "", err
 	}
+
 	key, err := os.ReadFile(wire.KeyDir + "/" + wire.KeyFile)
 	if err != nil {
 		return "", fmt.Errorf("reading the new OSD's key: %w", err)
@@ -52,17 +53,20 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 	if err != nil {
 		return "", err
 	}
+
 	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
 	node := inspect.Node{Root: "/", Run: runner}
-	p := pvc.Preparer{Inventory: node.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
-	p.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: p.CheckBlank}).MakeStore
-	if err := wipeForeignVolumes(ctx, node, p, req); err != nil {
+	osdPreparer := pvc.Preparer{Inventory: node.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
+	osdPreparer.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: osdPreparer.CheckBlank}).MakeStore
+
+	if err := wipeForeignVolumes(ctx, node, osdPreparer, req); err != nil {
 		return "", fmt.Errorf("%s%w", wire.WipeFailed, err)
 	}
 	if req.CheckOnly {
-		return "", p.Check(ctx, req)
+		return "", osdPreparer.Check(ctx, req)
 	}
-	osd, err := p.Prepare(ctx, req)
+
+	osd, err := osdPreparer.Prepare(ctx, req)
 	if err != nil {
 		return "", err
 	}

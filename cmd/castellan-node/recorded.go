@@ -18,6 +18,7 @@ func recordedFirst(host activate.Host, runner activate.Runner, osd activate.Requ
 			node.Until = osd.UUID
 			return node.Scan(ctx)
 		}
+
 		node, err := node.AvoidStalled(ctx)
 		if err == nil {
 			err = writeLVMConf(node)

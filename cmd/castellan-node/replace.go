@@ -37,12 +37,13 @@ func writeTermination(err error) error {
 	if err == nil {
 		return nil
 	}
+
 	msg := err.Error()
 	if len(msg) > maxTermination {
 		msg = msg[:maxTermination]
 	}
-	if werr := os.WriteFile(terminationLog, []byte(msg), 0o644); werr != nil && !errors.Is(werr, fs.ErrNotExist) {
-		return errors.Join(err, fmt.Errorf("writing the termination message: %w", werr))
+	if writeErr := os.WriteFile(terminationLog, []byte(msg), 0o644); writeErr != nil && !errors.Is(writeErr, fs.ErrNotExist) {
+		return errors.Join(err, fmt.Errorf("writing the termination message: %w", writeErr))
 	}
 	return err
 }
@@ -66,22 +67,25 @@ func closeMappings(ctx context.Context, req wire.Close) error {
 	if err != nil {
 		return fmt.Errorf("osd.%d: %w", req.OSD, err)
 	}
+
 	if req.Lost != nil {
 		if err := writeLVMConf(wholeNode()); err != nil {
 			return err
 		}
-		h := cryptHost()
-		if err := swap.VerifyLost(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: h.Run}, Host: h}, *req.Lost); err != nil {
+		host := cryptHost()
+		if err := swap.VerifyLost(ctx, renew.Host{Root: "/", Node: inspect.Node{Root: "/", Run: host.Run}, Host: host}, *req.Lost); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
 		fmt.Printf("osd.%d: its device is lost\n", req.OSD)
 	}
+
 	if req.Check != nil {
 		if err := checkNewDisk(ctx, *req.Check); err != nil {
 			return fmt.Errorf("osd.%d: %w", req.OSD, err)
 		}
 		fmt.Printf("osd.%d: its new disk has passed the checks\n", req.OSD)
 	}
+
 	fmt.Printf("osd.%d: closed %d mappings [%s]; none of its %d volumes is mapped\n", req.OSD, len(closed), strings.Join(closed, " "), len(req.LVs))
 	return nil
 }
@@ -148,10 +152,12 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 	if err := cryptHost().RemoveDead(ctx); err != nil {
 		out.Warnings = append(out.Warnings, err.Error())
 	}
+
 	out.Attempt = req.Attempt
-	if b, jerr := json.MarshalIndent(out.Replaced, "", " "); jerr == nil {
-		fmt.Println(string(b))
+	if encoded, encodeErr := json.MarshalIndent(out.Replaced, "", " "); encodeErr == nil {
+		fmt.Println(string(encoded))
 	}
+
 	// Store the result even if the Job is terminating.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), toolTimeout)
 	defer cancel()
@@ -177,15 +183,17 @@ func zapVolumes(ctx context.Context, req wire.Zap) error {
 	if err := writeLVMConf(wholeNode()); err != nil {
 		return err
 	}
-	h := cryptHost()
+
+	host := cryptHost()
 	var live zap.Live
 	if req.FSID != "" {
 		if err := writeConf(req.FSID, req.MonHost, ""); err != nil {
 			return err
 		}
-		live = func(ctx context.Context) (map[string]bool, error) { return renew.Live(ctx, h.Run, req.OSD) }
+		live = func(ctx context.Context) (map[string]bool, error) { return renew.Live(ctx, host.Run, req.OSD) }
 	}
-	return zap.Run(ctx, renew.Host{Root: "/", Host: h}, h.Run, live, req)
+
+	return zap.Run(ctx, renew.Host{Root: "/", Host: host}, host.Run, live, req)
 }
 
 // watchCmd exits when the node's disks differ from the last report.
@@ -197,6 +205,7 @@ func watchCmd() *cobra.Command {
 			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
+
 			events, err := watch.Events(cmd.Context())
 			if err != nil {
 				fmt.Fprintf(os.Stderr, "castellan-node: %v; polling every %v instead\n", err, pollInterval)
@@ -210,14 +219,15 @@ func watchCmd() *cobra.Command {
 				ctx, cancel = context.WithTimeout(ctx, time.Duration(req.TimeoutSeconds)*time.Second)
 				defer cancel()
 			}
-			what, err := watch.Host{Root: "/"}.Wait(ctx, req.Known, events, tick.C)
+			change, err := watch.Host{Root: "/"}.Wait(ctx, req.Known, events, tick.C)
 			if err != nil {
 				return writeTermination(err)
 			}
-			if what == "" {
-				what = "terminated, or due for a scan"
+
+			if change == "" {
+				change = "terminated, or due for a scan"
 			}
-			fmt.Println(what)
+			fmt.Println(change)
 			return nil
 		},
 	}

@@ -23,9 +23,11 @@ func surveyCmd() *cobra.Command {
 			ctx := cmd.Context()
 			runner := run.Exec{Env: volumeEnv(true)}
 			var found wire.Survey
-			if found.Stores, err = monstore.Survey(ctx, runner, args[0]); err != nil {
+			found.Stores, err = monstore.Survey(ctx, runner, args[0])
+			if err != nil {
 				return err
 			}
+
 			if len(args) > 1 {
 				node, err := inspect.Node{Root: "/", Run: runner}.AvoidStalled(ctx)
 				if err == nil {
@@ -34,18 +36,21 @@ func surveyCmd() *cobra.Command {
 				if err != nil {
 					return err
 				}
+
 				scanned, err := node.Scan(ctx)
 				if err != nil {
 					return err
 				}
 				found.OSDs = prepare.Survey(scanned.Found, scanned.Devices, args[1])
 			}
+
 			if len(args) > 1 && args[1] == wire.AllClusters {
 				found.MonKeys = map[string]string{}
-				for _, s := range found.Stores {
-					found.MonKeys[s.ID] = monstore.MonKey(args[0], s.ID)
+				for _, store := range found.Stores {
+					found.MonKeys[store.ID] = monstore.MonKey(args[0], store.ID)
 				}
 			}
+
 			return json.NewEncoder(cmd.OutOrStdout()).Encode(found)
 		},
 	}

@@ -12,6 +12,7 @@ func verifyCmd() *cobra.Command {
 	bucket := cmd.Flags().Bool("bucket", false, "DIR is not a volume, but has the ConfigMap and Secret of a bucket claim")
 	write := cmd.Flags().Bool("write", false, "write the data first")
 	exceeds := cmd.Flags().Uint64("larger-than", 0, "also check that the volume has more than this many bytes")
+
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		volume := verify.Volume(args[0])
@@ -20,10 +21,12 @@ func verifyCmd() *cobra.Command {
 		var store verify.Store = volume
 		if *bucket {
 			var err error
-			if store, err = verify.OpenBucket(ctx, args[0]); err != nil {
+			store, err = verify.OpenBucket(ctx, args[0])
+			if err != nil {
 				return err
 			}
 		}
+
 		if *write {
 			if err := verify.Write(ctx, store, seed); err != nil {
 				return err
@@ -34,6 +37,7 @@ func verifyCmd() *cobra.Command {
 				return err
 			}
 		}
+
 		return verify.Read(ctx, store, seed)
 	}
 	return cmd
