@@ -116,16 +116,16 @@ func NoRepair(c *cephv1.CephCluster) error {
 }
 
 // ReadEndpoints reads the list of mons, also that of an external cluster.
-func ReadEndpoints(ctx context.Context, env Env, c *cephv1.CephCluster) (endpoints.List, error) {
-	var cm corev1.ConfigMap
-	if err := env.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: endpoints.ConfigMap}, &cm); err != nil {
+func ReadEndpoints(ctx context.Context, env Env, cluster *cephv1.CephCluster) (endpoints.List, error) {
+	var configMap corev1.ConfigMap
+	if err := env.Client.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: endpoints.ConfigMap}, &configMap); err != nil {
 		return endpoints.List{}, cli.Explain(err, "reading the mon endpoints")
 	}
 
-	if c.Spec.IsExternal() {
-		return endpoints.ParseImported(cm.Data["data"])
+	if cluster.Spec.IsExternal() {
+		return endpoints.ParseImported(configMap.Data["data"])
 	}
-	return endpoints.Parse(cm.Data)
+	return endpoints.Parse(configMap.Data)
 }
 
 // ListIfInstalled lists objects, and finds none if their kind is not installed.

@@ -72,12 +72,12 @@ type Containers interface {
 
 // LocalCluster is SelectedCluster, but refuses an external one.
 func (e Env) LocalCluster(ctx context.Context) (*cephv1.CephCluster, error) {
-	c, err := e.SelectedCluster(ctx)
+	cluster, err := e.SelectedCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if c.Spec.IsExternal() {
-		return nil, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", c.Namespace, c.Name)
+	if cluster.Spec.IsExternal() {
+		return nil, fmt.Errorf("the CephCluster %s/%s is external: run this command on its provider", cluster.Namespace, cluster.Name)
 	}
-	return c, nil
+	return cluster, nil
 }

@@ -24,18 +24,18 @@ type Step struct {
 // RunSteps runs the steps from the named one on. It calls save with the name of each step before that runs, so an abort
 // knows the furthest step that may have changed something.
 func (e Env) RunSteps(ctx context.Context, steps []Step, from string, save func(ctx context.Context, step string) error) error {
-	first := slices.IndexFunc(steps, func(s Step) bool { return s.Name == from })
+	first := slices.IndexFunc(steps, func(step Step) bool { return step.Name == from })
 	if first < 0 {
 		return fmt.Errorf("the repair cannot continue from the step %q", from)
 	}
 
-	for i, s := range steps[first:] {
-		e.Progress("[%d/%d] %s", first+i+1, len(steps), s.Title)
+	for i, step := range steps[first:] {
+		e.Progress("[%d/%d] %s", first+i+1, len(steps), step.Title)
 
-		if err := save(ctx, s.Name); err != nil {
+		if err := save(ctx, step.Name); err != nil {
 			return err
 		}
-		if err := s.Run(ctx); err != nil {
+		if err := step.Run(ctx); err != nil {
 			return err
 		}
 	}

@@ -97,34 +97,34 @@ type bucketPlanner struct {
 
 // Plan fails if Choices.Attach asks for something impossible.
 func (b Buckets) Plan() (Plan, error) {
-	p := b.newPlanner()
+	planner := b.newPlanner()
 
 	// The user's choices come first, because they take claims that other buckets are recorded for.
 	var others []Bucket
 	for _, bucket := range slices.SortedFunc(slices.Values(b.Found), func(a, b Bucket) int { return strings.Compare(a.Name, b.Name) }) {
 		claim, chosen := b.Attach[bucket.Name]
 		skipped := slices.Contains(b.Skip, bucket.Name) || slices.Contains(b.Skip, bucket.String())
-		ob := b.objectBucketOf(bucket)
+		objectBucket := b.objectBucketOf(bucket)
 
 		switch {
-		case ob != nil && chosen && claimOf(ob) != claim:
-			return Plan{}, fmt.Errorf("the bucket %s already has the ObjectBucket %s", bucket.Name, ob.Name)
-		case ob != nil:
+		case objectBucket != nil && chosen && claimOf(objectBucket) != claim:
+			return Plan{}, fmt.Errorf("the bucket %s already has the ObjectBucket %s", bucket.Name, objectBucket.Name)
+		case objectBucket != nil:
 			continue
-		case chosen && p.obstacle(bucket, claim) != "":
-			return Plan{}, fmt.Errorf("the claim %s cannot get the bucket %s: %s", claim, bucket.Name, p.obstacle(bucket, claim))
+		case chosen && planner.obstacle(bucket, claim) != "":
+			return Plan{}, fmt.Errorf("the claim %s cannot get the bucket %s: %s", claim, bucket.Name, planner.obstacle(bucket, claim))
 		case chosen:
-			p.attach(bucket, claim)
-		case bucket.wasClaimed() && !skipped && !p.isNamedWithItsOwner(bucket):
+			planner.attach(bucket, claim)
+		case bucket.wasClaimed() && !skipped && !planner.isNamedWithItsOwner(bucket):
 			others = append(others, bucket)
 		}
 	}
 
 	for _, bucket := range others {
 		recorded := bucket.recordedClaims()
-		why := p.doubt(bucket, recorded)
+		why := planner.doubt(bucket, recorded)
 		if why == "" {
-			p.attach(bucket, recorded[0])
+			planner.attach(bucket, recorded[0])
 			continue
 		}
 
@@ -132,35 +132,35 @@ func (b Buckets) Plan() (Plan, error) {
 		for _, claim := range recorded {
 			described = append(described, claim.String())
 		}
-		p.undecided = append(p.undecided, bucket)
-		p.addRow(Undecided, cmp.Or(kit.FewOf(described, ","), "?/?"), bucket, why)
+		planner.undecided = append(planner.undecided, bucket)
+		planner.addRow(Undecided, cmp.Or(kit.FewOf(described, ","), "?/?"), bucket, why)
 	}
 
-	p.planOtherClaims()
-	return p.plan, nil
+	planner.planOtherClaims()
+	return planner.plan, nil
 }
 
 func (b Buckets) newPlanner() *bucketPlanner {
-	p := &bucketPlanner{
+	planner := &bucketPlanner{
 		Buckets: b, claims: map[types.NamespacedName]*bucketv1alpha1.ObjectBucketClaim{},
 		served: sets.New[types.NamespacedName](), objectNames: sets.New[string](),
 	}
 	for i := range b.Claims {
-		p.claims[client.ObjectKeyFromObject(&b.Claims[i])] = &b.Claims[i]
+		planner.claims[client.ObjectKeyFromObject(&b.Claims[i])] = &b.Claims[i]
 	}
 	for i := range b.ObjectBuckets {
-		p.served.Insert(claimOf(&b.ObjectBuckets[i]))
-		p.objectNames.Insert(b.ObjectBuckets[i].Name)
+		planner.served.Insert(claimOf(&b.ObjectBuckets[i]))
+		planner.objectNames.Insert(b.ObjectBuckets[i].Name)
 	}
 
 	// A bucket that the user has attached or skipped stays a candidate, so that this decides about no other.
 	for _, bucket := range b.Found {
-		ob := b.objectBucketOf(bucket)
-		if bucket.hasGeneratedUser() && (ob == nil || ob.Labels[names.RestoredLabel] != "") {
-			p.candidates = append(p.candidates, bucket)
+		objectBucket := b.objectBucketOf(bucket)
+		if bucket.hasGeneratedUser() && (objectBucket == nil || objectBucket.Labels[names.RestoredLabel] != "") {
+			planner.candidates = append(planner.candidates, bucket)
 		}
 	}
-	return p
+	return planner
 }
 
 func claimOf(ob *bucketv1alpha1.ObjectBucket) types.NamespacedName {
@@ -171,11 +171,11 @@ func claimOf(ob *bucketv1alpha1.ObjectBucket) types.NamespacedName {
 // objectBucketOf returns the ObjectBucket of the claim that owns a bucket, or nil. Other claims may only have access to it.
 func (b Buckets) objectBucketOf(bucket Bucket) *bucketv1alpha1.ObjectBucket {
 	for i := range b.ObjectBuckets {
-		ob := &b.ObjectBuckets[i]
-		state := ob.Spec.AdditionalState
+		objectBucket := &b.ObjectBuckets[i]
+		state := objectBucket.Spec.AdditionalState
 		owns := state[bucketnames.StateUser] == bucket.Owner || !bucket.hasGeneratedUser()
-		if owns && ptr.Deref(ob.Spec.Endpoint, bucketv1alpha1.Endpoint{}).BucketName == bucket.Name {
-			return ob
+		if owns && ptr.Deref(objectBucket.Spec.Endpoint, bucketv1alpha1.Endpoint{}).BucketName == bucket.Name {
+			return objectBucket
 		}
 	}
 	return nil
@@ -265,8 +265,9 @@ func (p *bucketPlanner) attach(bucket Bucket, key types.NamespacedName) {
 	}
 
 	candidates := bucketnames.ObjectBuckets(key)
-	name := candidates[max(slices.IndexFunc(candidates, func(name string) bool { return !p.objectNames.Has(name) }), 0)]
-	ob := &bucketv1alpha1.ObjectBucket{
+	firstFree := slices.IndexFunc(candidates, func(name string) bool { return !p.objectNames.Has(name) })
+	name := candidates[max(firstFree, 0)]
+	objectBucket := &bucketv1alpha1.ObjectBucket{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{names.RestoredLabel: "true"}, Finalizers: []string{bucketv1alpha1.Finalizer}},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
 			StorageClassName: class, ReclaimPolicy: new(corev1.PersistentVolumeReclaimRetain),
@@ -283,7 +284,7 @@ func (p *bucketPlanner) attach(bucket Bucket, key types.NamespacedName) {
 
 	p.served.Insert(key)
 	p.objectNames.Insert(name)
-	p.plan.Create = append(p.plan.Create, ob)
+	p.plan.Create = append(p.plan.Create, objectBucket)
 }
 
 // planOtherClaims adds the rows of the claims that get no old bucket, and would get a new one once the restore has ended.

@@ -48,7 +48,7 @@ func (in Inputs) Plan() (Plan, error) {
 }
 
 // Read reads the StorageClasses of the cluster in a namespace, and all claims, volumes and ObjectBuckets.
-func Read(ctx context.Context, c client.Client, namespace, operatorNamespace string) (Inputs, error) {
+func Read(ctx context.Context, kubeClient client.Client, namespace, operatorNamespace string) (Inputs, error) {
 	var (
 		classes storagev1.StorageClassList
 		pvcs    corev1.PersistentVolumeClaimList
@@ -57,44 +57,44 @@ func Read(ctx context.Context, c client.Client, namespace, operatorNamespace str
 		buckets bucketv1alpha1.ObjectBucketList
 	)
 	for _, list := range []client.ObjectList{&classes, &pvcs, &pvs, &claims, &buckets} {
-		if err := recovery.ListIfInstalled(ctx, c, list); err != nil {
+		if err := recovery.ListIfInstalled(ctx, kubeClient, list); err != nil {
 			return Inputs{}, err
 		}
 	}
 
-	locate, err := consumers.Resolver{Live: c, Namespace: namespace, OperatorNamespace: operatorNamespace}.Locator(ctx)
+	locate, err := consumers.Resolver{Live: kubeClient, Namespace: namespace, OperatorNamespace: operatorNamespace}.Locator(ctx)
 	if err != nil {
 		return Inputs{}, err
 	}
 
-	in := Inputs{
+	inputs := Inputs{
 		Volumes: Volumes{OtherClasses: sets.New[string](), PVs: pvs.Items, PVCs: pvcs.Items},
 		Buckets: Buckets{Stores: map[string]types.NamespacedName{}, ObjectBuckets: buckets.Items, Claims: claims.Items},
 	}
 	for i := range classes.Items {
 		class := &classes.Items[i]
 		if store := storeOf(class, namespace, operatorNamespace); store != "" {
-			in.Buckets.Stores[class.Name] = types.NamespacedName{Namespace: namespace, Name: store}
+			inputs.Buckets.Stores[class.Name] = types.NamespacedName{Namespace: namespace, Name: store}
 		}
 
 		// A class leads to the place where a volume with its parameters would be.
 		source := corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: class.Provisioner, VolumeAttributes: class.Parameters}}
-		at, ours := locate(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}})
+		location, ours := locate(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}})
 		if !ours {
-			in.Volumes.OtherClasses.Insert(class.Name)
+			inputs.Volumes.OtherClasses.Insert(class.Name)
 			continue
 		}
 		if volumes.DriverOf(class.Provisioner) == volumes.NVMeoF {
 			continue // only its PersistentVolume knows a volume's subsystem
 		}
 
-		place := provisioned.Place{Pool: at.Pool, RadosNamespace: at.RadosNamespace, Filesystem: at.Filesystem, Group: at.Group}
-		in.Volumes.Classes = append(in.Volumes.Classes, Class{StorageClass: class, Place: place})
-		if at.JournalNamespace != "" && !slices.Contains(in.JournalNamespaces, at.JournalNamespace) {
-			in.JournalNamespaces = append(in.JournalNamespaces, at.JournalNamespace)
+		place := provisioned.Place{Pool: location.Pool, RadosNamespace: location.RadosNamespace, Filesystem: location.Filesystem, Group: location.Group}
+		inputs.Volumes.Classes = append(inputs.Volumes.Classes, Class{StorageClass: class, Place: place})
+		if location.JournalNamespace != "" && !slices.Contains(inputs.JournalNamespaces, location.JournalNamespace) {
+			inputs.JournalNamespaces = append(inputs.JournalNamespaces, location.JournalNamespace)
 		}
 	}
-	return in, nil
+	return inputs, nil
 }
 
 // storeOf returns the name of the cluster's store in which a StorageClass creates buckets, or "".
@@ -111,15 +111,15 @@ func storeOf(class *storagev1.StorageClass, namespace, operatorNamespace string)
 }
 
 // Apply pins the PVCs, and then creates the PersistentVolumes and ObjectBuckets. It tries all of them before it fails.
-func (p Plan) Apply(ctx context.Context, c client.Client) error {
+func (p Plan) Apply(ctx context.Context, kubeClient client.Client) error {
 	err := cli.Each(slices.Collect(maps.Keys(p.Pins)), func(key types.NamespacedName) error {
-		return client.IgnoreNotFound(Pin(ctx, c, key, p.Pins[key]))
+		return client.IgnoreNotFound(Pin(ctx, kubeClient, key, p.Pins[key]))
 	})
 
 	// The volumes are created even if one pin has failed, because the other PVCs are pinned and wait for theirs.
-	return cmp.Or(err, cli.Each(p.Create, func(o client.Object) error {
-		if err := c.Create(ctx, o); err != nil {
-			return cli.Explain(err, "creating "+kit.Name(o))
+	return cmp.Or(err, cli.Each(p.Create, func(obj client.Object) error {
+		if err := kubeClient.Create(ctx, obj); err != nil {
+			return cli.Explain(err, "creating "+kit.Name(obj))
 		}
 		return nil
 	}))

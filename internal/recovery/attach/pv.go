@@ -36,8 +36,10 @@ const unlimited = 1 << 50
 // Its reclaim policy is Retain, because the policy that it had is not recorded.
 func newPV(name string, volume provisioned.Volume, class Class, owner types.NamespacedName, like *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
 	secret := func(use string) *corev1.SecretReference { return secretOf(class.Parameters, use, name, owner) }
+
 	// Only a clusterID that is too long fails, and with that the class could not have created the volume.
-	id, _ := handle.Handle{Version: handle.Version, ClusterID: class.Parameters["clusterID"], Pool: volume.PlaceID, UUID: uuidOf(volume)}.Compose()
+	volumeHandle, _ := handle.Handle{Version: handle.Version, ClusterID: class.Parameters["clusterID"], Pool: volume.PlaceID, UUID: uuidOf(volume)}.Compose()
+
 	pv := &corev1.PersistentVolume{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        name,
@@ -51,12 +53,13 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 			StorageClassName:              class.Name,
 			MountOptions:                  class.MountOptions,
 			PersistentVolumeSource: corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{
-				Driver: class.Provisioner, VolumeHandle: id, VolumeAttributes: attributesOf(volume, class, id),
+				Driver: class.Provisioner, VolumeHandle: volumeHandle, VolumeAttributes: attributesOf(volume, class, volumeHandle),
 				ControllerPublishSecretRef: secret("controller-publish"), ControllerExpandSecretRef: secret("controller-expand"),
 				NodeStageSecretRef: secret("node-stage"), NodePublishSecretRef: secret("node-publish"), NodeExpandSecretRef: secret("node-expand"),
 			}},
 		},
 	}
+
 	if deletion := secret("provisioner"); deletion != nil {
 		pv.Annotations["volume.kubernetes.io/provisioner-deletion-secret-name"] = deletion.Name
 		pv.Annotations["volume.kubernetes.io/provisioner-deletion-secret-namespace"] = deletion.Namespace

@@ -62,23 +62,23 @@ type volumePlanner struct {
 
 // Plan fails if Choices.Attach asks for something impossible.
 func (v Volumes) Plan() (Plan, error) {
-	p := v.newPlanner()
-	if err := p.planReserved(); err != nil {
+	planner := v.newPlanner()
+	if err := planner.planReserved(); err != nil {
 		return Plan{}, err
 	}
 
 	// The user's choices come first, because they take PVCs that other volumes are recorded for.
 	var others []provisioned.Volume
-	for _, volume := range p.volumesWithoutPV() {
+	for _, volume := range planner.volumesWithoutPV() {
 		owner, chosen := v.Attach[volume.Name]
 		if !chosen {
 			others = append(others, volume)
 			continue
 		}
-		if why := p.obstacle(volume, owner); why != "" {
+		if why := planner.obstacle(volume, owner); why != "" {
 			return Plan{}, fmt.Errorf("PVC %s cannot get %s: %s", owner, volume.Name, why)
 		}
-		p.attach(volume, owner)
+		planner.attach(volume, owner)
 	}
 
 	// The volumes of one PVC are shown together, the oldest first.
@@ -86,19 +86,19 @@ func (v Volumes) Plan() (Plan, error) {
 		return cmp.Or(compareKeys(a.Claim(), b.Claim()), a.Created.Compare(b.Created))
 	})
 	for _, volume := range others {
-		if slices.ContainsFunc(p.Skip, volume.IsAt) {
+		if slices.ContainsFunc(planner.Skip, volume.IsAt) {
 			continue
 		}
-		if why := p.doubt(volume); why != "" {
-			p.undecided = append(p.undecided, volume.Claim())
-			p.addRow(Undecided, volume.Claim(), volume, why)
+		if why := planner.doubt(volume); why != "" {
+			planner.undecided = append(planner.undecided, volume.Claim())
+			planner.addRow(Undecided, volume.Claim(), volume, why)
 			continue
 		}
-		p.attach(volume, volume.Claim())
+		planner.attach(volume, volume.Claim())
 	}
 
-	p.planOtherPVCs()
-	return p.plan, nil
+	planner.planOtherPVCs()
+	return planner.plan, nil
 }
 
 // ForRemoval returns a PersistentVolume that makes the CSI driver remove a volume, which must have no other. Kubernetes
@@ -134,34 +134,34 @@ func (v Volumes) Settled() (uuids []string) {
 }
 
 func (v Volumes) newPlanner() *volumePlanner {
-	p := &volumePlanner{
+	planner := &volumePlanner{
 		Volumes: v, plan: Plan{Pins: map[types.NamespacedName]string{}},
 		pvcs: map[types.NamespacedName]*corev1.PersistentVolumeClaim{}, pvByUUID: map[string]*corev1.PersistentVolume{},
 		pvNames: sets.New[string](), recorded: map[types.NamespacedName]int{}, served: sets.New[types.NamespacedName](),
 	}
 	for i := range v.PVCs {
-		p.pvcs[client.ObjectKeyFromObject(&v.PVCs[i])] = &v.PVCs[i]
+		planner.pvcs[client.ObjectKeyFromObject(&v.PVCs[i])] = &v.PVCs[i]
 	}
 
 	found := map[string]provisioned.Volume{}
 	for _, volume := range v.Found {
 		found[uuidOf(volume)] = volume
-		p.recorded[volume.Claim()]++
+		planner.recorded[volume.Claim()]++
 	}
 
 	for i := range v.PVs {
 		pv := &v.PVs[i]
-		p.pvNames.Insert(pv.Name)
+		planner.pvNames.Insert(pv.Name)
 		// A static PersistentVolume has the image's name as its handle, or the subvolume's in its path.
 		for _, uuid := range volumes.UUIDs(pv.Spec.PersistentVolumeSource.String()) {
 			if !onlyShares(pv, found[uuid]) {
-				p.pvByUUID[uuid] = pv
+				planner.pvByUUID[uuid] = pv
 			}
 		}
 	}
 
-	p.strays = slices.DeleteFunc(slices.Clone(v.Found), p.isAccountedFor)
-	return p
+	planner.strays = slices.DeleteFunc(slices.Clone(v.Found), planner.isAccountedFor)
+	return planner
 }
 
 // isAccountedFor reports whether it is clear which PVC has had a volume. What the user has done with the volume since does
@@ -205,11 +205,13 @@ func (p *volumePlanner) planReserved() error {
 		if pv == nil {
 			continue
 		}
+
 		ref := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 		owner := types.NamespacedName{Namespace: ref.Namespace, Name: ref.Name}
 		if chosen, ok := p.Attach[volume.Name]; ok && chosen != owner {
 			return fmt.Errorf("%s has the PersistentVolume %s: once no PVC is bound to that, give it to another with `volume undelete`", volume.Name, pv.Name)
 		}
+
 		if !volumes.Reserved(pv) {
 			continue
 		}
@@ -421,25 +423,26 @@ func (p *volumePlanner) siblingOf(volume provisioned.Volume, owner types.Namespa
 
 // classesFor returns the classes whose parameters can reach and decrypt a volume.
 func (v Volumes) classesFor(volume provisioned.Volume) []Class {
-	return slices.DeleteFunc(slices.Clone(v.Classes), func(c Class) bool {
-		encrypts := c.Parameters["encrypted"] == "true"
-		kms := c.Parameters["encryptionKMSID"]
+	return slices.DeleteFunc(slices.Clone(v.Classes), func(class Class) bool {
+		encrypts := class.Parameters["encrypted"] == "true"
+		kms := class.Parameters["encryptionKMSID"]
 		otherEncryption := encrypts != (volume.KMS != "") || (encrypts && kms != "" && kms != volume.KMS)
-		otherProtocol := (volumes.DriverOf(c.Provisioner) == volumes.NFS) != volume.Exported
-		return c.Place != volume.Place || otherEncryption || otherProtocol
+		otherProtocol := (volumes.DriverOf(class.Provisioner) == volumes.NFS) != volume.Exported
+		return class.Place != volume.Place || otherEncryption || otherProtocol
 	})
 }
 
 // chooseClass prefers the class of the PVC, which may be nil, and then one for the volume's filesystem.
 func (v Volumes) chooseClass(volume provisioned.Volume, pvc *corev1.PersistentVolumeClaim) Class {
-	rank := func(c Class) int {
+	rank := func(class Class) int {
 		switch {
-		case pvc != nil && c.Name == ptr.Deref(volumes.ClassOf(pvc), ""):
+		case pvc != nil && class.Name == ptr.Deref(volumes.ClassOf(pvc), ""):
 			return 0
-		case c.Parameters[csiPrefix+"fstype"] == string(volume.Content):
+		case class.Parameters[csiPrefix+"fstype"] == string(volume.Content):
 			return 1
 		}
 		return 2
 	}
+
 	return slices.MinFunc(v.classesFor(volume), func(a, b Class) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Name, b.Name)) })
 }

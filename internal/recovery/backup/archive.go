@@ -95,13 +95,13 @@ const (
 
 // mayHold reports whether a backup may hold an object. ServiceAccount token Secrets are refused, because the API server
 // would fill a restored one with a valid token.
-func mayHold(u *unstructured.Unstructured) bool {
-	switch kind := u.GroupVersionKind().GroupKind(); kind.Group {
+func mayHold(obj *unstructured.Unstructured) bool {
+	switch kind := obj.GroupVersionKind().GroupKind(); kind.Group {
 	case cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketGroup, names.SnapshotGroup:
 		return true
 	case "":
-		return slices.Contains([]string{"Namespace", "Secret", "ConfigMap", "Service", "PersistentVolume", "PersistentVolumeClaim"}, kind.Kind) &&
-			u.Object["type"] != string(corev1.SecretTypeServiceAccountToken)
+		savedKinds := []string{"Namespace", "Secret", "ConfigMap", "Service", "PersistentVolume", "PersistentVolumeClaim"}
+		return slices.Contains(savedKinds, kind.Kind) && obj.Object["type"] != string(corev1.SecretTypeServiceAccountToken)
 	default:
 		return kind == schema.GroupKind{Group: storageGroup, Kind: "StorageClass"}
 	}
@@ -113,14 +113,14 @@ func Write(w io.Writer, a *Archive, recipients ...age.Recipient) error {
 }
 
 // encrypt fails for an archive that decrypt would refuse with the same limit.
-func encrypt(w io.Writer, a *Archive, limit int, recipients []age.Recipient) error {
+func encrypt(w io.Writer, archive *Archive, limit int, recipients []age.Recipient) error {
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
 		return fmt.Errorf("encrypting the backup: %w", err)
 	}
 
 	compressed := gzip.NewWriter(encrypted)
-	return errors.Join(json.NewEncoder(&limitedWriter{compressed, limit}).Encode(a), compressed.Close(), encrypted.Close())
+	return errors.Join(json.NewEncoder(&limitedWriter{compressed, limit}).Encode(archive), compressed.Close(), encrypted.Close())
 }
 
 var errTooLarge = errors.New("the backup would be too large to restore: look for a namespace with very many large PVCs or other objects")
@@ -158,21 +158,21 @@ func Read(r io.Reader, identities ...age.Identity) (*Archive, error) {
 		return nil, fmt.Errorf("the backup has format %d, and this plugin reads up to %d: update the plugin", version.Format, Format)
 	}
 
-	a := &Archive{}
-	if json.Unmarshal(data, a) != nil || slices.Contains(a.Objects, nil) {
+	archive := &Archive{}
+	if json.Unmarshal(data, archive) != nil || slices.Contains(archive.Objects, nil) {
 		return nil, ErrDamaged
 	}
-	if a.Format < 1 || a.FSID == "" || a.Find("CephCluster", a.Namespace, a.Cluster) == nil {
+	if archive.Format < 1 || archive.FSID == "" || archive.Find("CephCluster", archive.Namespace, archive.Cluster) == nil {
 		return nil, ErrDamaged
 	}
 
 	// Anyone with the public key can write a file, and the restore creates its objects with an administrator's permissions.
-	for _, u := range a.Objects {
-		if !mayHold(u) {
-			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", u.GetKind(), u.GetName())
+	for _, obj := range archive.Objects {
+		if !mayHold(obj) {
+			return nil, fmt.Errorf("the file was not written by Castellan: it holds %q %q", obj.GetKind(), obj.GetName())
 		}
 	}
-	return a, nil
+	return archive, nil
 }
 
 func decrypt(r io.Reader, limit int64, identities []age.Identity) ([]byte, error) {

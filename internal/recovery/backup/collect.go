@@ -45,16 +45,16 @@ type Source struct {
 }
 
 // Collect reads a backup. It changes nothing, and fails if any read does.
-func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
-	cl := s.Cluster
+func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error) {
+	cluster := source.Cluster
 	switch {
-	case cl.Spec.IsExternal():
-		return nil, fmt.Errorf("the CephCluster %s is external: back up the cluster that provides its storage", cl.Name)
-	case cl.Annotations[names.MonRepairAnnotation] != "":
+	case cluster.Spec.IsExternal():
+		return nil, fmt.Errorf("the CephCluster %s is external: back up the cluster that provides its storage", cluster.Name)
+	case cluster.Annotations[names.MonRepairAnnotation] != "":
 		return nil, errors.New("the mons are being repaired, so Ceph may still lack keys: finish the repair first")
 	}
 
-	c := &collector{Source: s, namespace: cl.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
+	c := &collector{Source: source, namespace: cluster.Namespace, objects: map[objectID]*unstructured.Unstructured{}, omitted: sets.New[string]()}
 	// The order matters: most steps select their objects by what the earlier steps have added.
 	for _, add := range []func(context.Context) error{
 		c.addClusterObjects, c.addDrivers, c.addStorageClasses, c.addVolumes, c.addSnapshots, c.addBuckets, c.addReferenced, c.addNamespaces,
@@ -64,67 +64,71 @@ func Collect(ctx context.Context, s Source, now time.Time) (*Archive, error) {
 		}
 	}
 
-	a := &Archive{
-		Format: Format, Created: now.UTC(), Namespace: cl.Namespace, Cluster: cl.Name, OperatorNamespace: s.OperatorNamespace,
-		CephVersion: ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version, Omitted: sets.List(c.omitted),
+	archive := &Archive{
+		Format: Format, Created: now.UTC(), Namespace: cluster.Namespace, Cluster: cluster.Name, OperatorNamespace: source.OperatorNamespace,
+		CephVersion: ptr.Deref(cluster.Status.CephVersion, cephv1.ClusterVersion{}).Version, Omitted: sets.List(c.omitted),
 	}
 	for _, id := range slices.SortedFunc(maps.Keys(c.objects), objectID.compare) {
-		a.Objects = append(a.Objects, c.objects[id])
+		archive.Objects = append(archive.Objects, c.objects[id])
 	}
 
 	for _, id := range []objectID{
-		{"CephCluster", cl.Namespace, cl.Name}, {"Secret", cl.Namespace, identity.Secret}, {"ConfigMap", cl.Namespace, endpoints.ConfigMap},
+		{"CephCluster", cluster.Namespace, cluster.Name}, {"Secret", cluster.Namespace, identity.Secret}, {"ConfigMap", cluster.Namespace, endpoints.ConfigMap},
 	} {
 		if c.objects[id] == nil {
-			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cl.Namespace)
+			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cluster.Namespace)
 		}
 	}
 
-	if err := a.readOSDHosts(ctx, s.Live); err != nil {
+	if err := archive.readOSDHosts(ctx, source.Live); err != nil {
 		return nil, fmt.Errorf("listing the OSDs' Deployments: %w", err)
 	}
 
 	// Ceph is read last, so that it knows every OSD and user that the objects name.
-	if err := a.readCeph(ctx, s.Ceph); err != nil {
+	if err := archive.readCeph(ctx, source.Ceph); err != nil {
 		return nil, fmt.Errorf("reading from Ceph: %w", err)
 	}
 
 	// A backup with the identity of one cluster and the keys of another could restore neither.
-	a.FSID = a.MonMap.FSID
-	if fsid := secretValue(a.Find("Secret", cl.Namespace, identity.Secret), "fsid"); fsid != a.FSID {
-		return nil, fmt.Errorf("the Secret %s has the fsid %q, but the mons have %q: restore the cluster's identity first", identity.Secret, fsid, a.FSID)
+	archive.FSID = archive.MonMap.FSID
+	if fsid := secretValue(archive.Find("Secret", cluster.Namespace, identity.Secret), "fsid"); fsid != archive.FSID {
+		return nil, fmt.Errorf("the Secret %s has the fsid %q, but the mons have %q: restore the cluster's identity first", identity.Secret, fsid, archive.FSID)
 	}
-	return a, nil
+	return archive, nil
 }
 
 func (a *Archive) readOSDHosts(ctx context.Context, live client.Reader) error {
 	a.OSDHosts = map[string]string{}
 	return kube.Each(ctx, live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {
-		r, ok := reports.OnDeployment(d)
+		record, ok := reports.OnDeployment(d)
 		if !ok {
-			r.OSD, ok = osdspec.RookRecord(d)
+			record.OSD, ok = osdspec.RookRecord(d)
 		}
 		if host := osdspec.HostOf(d); ok && host != "" {
-			a.OSDHosts[r.UUID] = host
+			a.OSDHosts[record.UUID] = host
 		}
 	}, client.InNamespace(a.Namespace), client.MatchingLabels{"app": osdspec.App})
 }
 
-func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
-	if a.MonMap, err = mon.New(c).Dump(ctx); err != nil {
+func (a *Archive) readCeph(ctx context.Context, commander ceph.Commander) (err error) {
+	a.MonMap, err = mon.New(commander).Dump(ctx)
+	if err != nil {
 		return err
 	}
-	if a.OSDMap, err = osd.New(c).Dump(ctx); err != nil {
+	a.OSDMap, err = osd.New(commander).Dump(ctx)
+	if err != nil {
 		return err
 	}
-	if a.FSMap, err = fs.New(c).Dump(ctx); err != nil {
+	a.FSMap, err = fs.New(commander).Dump(ctx)
+	if err != nil {
 		return err
 	}
-	if a.ConfigKeys, err = config.New(c).ExportKeys(ctx); err != nil {
+	a.ConfigKeys, err = config.New(commander).ExportKeys(ctx)
+	if err != nil {
 		return err
 	}
 
-	entities, err := auth.New(c).Export(ctx)
+	entities, err := auth.New(commander).Export(ctx)
 	if err != nil {
 		return err
 	}
@@ -135,10 +139,10 @@ func (a *Archive) readCeph(ctx context.Context, c ceph.Commander) (err error) {
 
 	var keyring strings.Builder
 	a.PendingKeys = map[string]string{}
-	for _, e := range entities {
-		keyring.WriteString(e.Keyring().Reveal())
-		if !e.PendingKey.IsZero() {
-			a.PendingKeys[e.Name] = e.PendingKey.Reveal()
+	for _, entity := range entities {
+		keyring.WriteString(entity.Keyring().Reveal())
+		if !entity.PendingKey.IsZero() {
+			a.PendingKeys[entity.Name] = entity.PendingKey.Reveal()
 		}
 	}
 	a.Auth = keyring.String()

@@ -34,15 +34,15 @@ var facets = []struct {
 // Outdated describes what is new or different in now, a later backup of the same cluster. It ignores what was removed,
 // since a restore would not lose that. The descriptions contain no secret key.
 func (a *Archive) Outdated(now *Archive) (problems []string) {
-	for _, f := range facets {
-		saved := f.of(a)
-		current := f.of(now)
+	for _, facet := range facets {
+		saved := facet.of(a)
+		current := facet.of(now)
 		changed := slices.DeleteFunc(slices.Sorted(maps.Keys(current)), func(name string) bool {
 			value, ok := saved[name]
 			return ok && value == current[name]
 		})
 		if len(changed) > 0 {
-			problems = append(problems, fmt.Sprintf("%s that are new or changed: %s", f.what, kit.Few(changed)))
+			problems = append(problems, fmt.Sprintf("%s that are new or changed: %s", facet.what, kit.Few(changed)))
 		}
 	}
 	return problems
@@ -59,16 +59,16 @@ func cephxKeys(a *Archive) map[string]string {
 	return keys
 }
 
-func encryptionKeys(a *Archive) map[string]string {
+func encryptionKeys(archive *Archive) map[string]string {
 	keys := map[string]string{}
-	for name, key := range a.ConfigKeys {
+	for name, key := range archive.ConfigKeys {
 		if strings.HasPrefix(name, "dm-crypt/") {
 			keys[name] = string(key)
 		}
 	}
-	for _, s := range a.OfKind("Secret") {
-		if strings.HasPrefix(s.GetName(), osdkey.SecretName("")) {
-			keys[idOf(s).String()] = cli.Field(s, "data", osdkey.KeyField) + cli.Field(s, "data", osdkey.NextField) + cli.Field(s, "data", osdkey.RecordField)
+	for _, secret := range archive.OfKind("Secret") {
+		if strings.HasPrefix(secret.GetName(), osdkey.SecretName("")) {
+			keys[idOf(secret).String()] = cli.Field(secret, "data", osdkey.KeyField) + cli.Field(secret, "data", osdkey.NextField) + cli.Field(secret, "data", osdkey.RecordField)
 		}
 	}
 	return keys
@@ -106,12 +106,12 @@ func poolIDs(a *Archive) map[string]string {
 // volumesOfKind maps the name of each PersistentVolume or ObjectBucket to its volume handle and reclaim policy.
 func (a *Archive) volumesOfKind(kind string) map[string]string {
 	values := map[string]string{}
-	for _, u := range a.OfKind(kind) {
-		name := u.GetName()
-		if claim := referenceAt(u, "", "claimRef"); claim.name != "" {
+	for _, obj := range a.OfKind(kind) {
+		name := obj.GetName()
+		if claim := referenceAt(obj, "", "claimRef"); claim.name != "" {
 			name += " (" + claim.namespace + "/" + claim.name + ")"
 		}
-		values[name] = cli.Field(u, "spec", "csi", "volumeHandle") + " " + cli.Field(u, "spec", "persistentVolumeReclaimPolicy")
+		values[name] = cli.Field(obj, "spec", "csi", "volumeHandle") + " " + cli.Field(obj, "spec", "persistentVolumeReclaimPolicy")
 	}
 	return values
 }

@@ -71,6 +71,7 @@ func Generations(ctx context.Context, cache client.Reader, namespace string) (ma
 		if kind == "CephCOSIDriver" { // it belongs to the operator
 			continue
 		}
+
 		list, err := scheme().New(cephv1.SchemeGroupVersion.WithKind(kind + "List"))
 		if err != nil {
 			return nil, err
@@ -79,13 +80,14 @@ func Generations(ctx context.Context, cache client.Reader, namespace string) (ma
 		if err != nil && !meta.IsNoMatchError(err) {
 			return nil, fmt.Errorf("listing objects of kind %s: %w", kind, err)
 		}
+
 		items, err := meta.ExtractList(list)
 		if err != nil {
 			return nil, err
 		}
 		for _, item := range items {
-			o := item.(client.Object)
-			generations[o.GetUID()] = o.GetGeneration()
+			obj := item.(client.Object)
+			generations[obj.GetUID()] = obj.GetGeneration()
 		}
 	}
 	return generations, nil

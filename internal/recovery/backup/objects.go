@@ -87,15 +87,15 @@ func (c *collector) addedOfKind(kind string) []*object {
 func (c *collector) addMatching(ctx context.Context, apiVersion, kind, namespace string, keep filter) error {
 	list := &unstructured.UnstructuredList{}
 	list.SetGroupVersionKind(schema.FromAPIVersionAndKind(apiVersion, kind+"List"))
-	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(u *object) {
-		if !keep(u) {
+	err := kube.Each(lenient.AsStored(ctx), c.Live, list, func(obj *object) {
+		if !keep(obj) {
 			return
 		}
-		if IsTenantKind(kind) && kube.Unreadable(u) { // the object is oversized, and u is only a part of it
-			c.omitted.Insert(idOf(u).String())
+		if IsTenantKind(kind) && kube.Unreadable(obj) { // the object is oversized, and obj is only a part of it
+			c.omitted.Insert(idOf(obj).String())
 			return
 		}
-		c.add(u)
+		c.add(obj)
 	}, client.InNamespace(namespace))
 	if err != nil && !meta.IsNoMatchError(err) {
 		return fmt.Errorf("listing objects of kind %s: %w", kind, err)
@@ -128,10 +128,10 @@ func (c *collector) addIfExists(ctx context.Context, id objectID) error {
 		return nil
 	}
 
-	u := &object{Object: map[string]any{"apiVersion": coreAPI, "kind": id.kind}}
-	found, err := kube.Get(ctx, c.Live, client.ObjectKey{Namespace: id.namespace, Name: id.name}, u)
+	obj := &object{Object: map[string]any{"apiVersion": coreAPI, "kind": id.kind}}
+	found, err := kube.Get(ctx, c.Live, client.ObjectKey{Namespace: id.namespace, Name: id.name}, obj)
 	if found {
-		c.add(u)
+		c.add(obj)
 	}
 	return err
 }
@@ -156,32 +156,32 @@ func (c *collector) addClusterObjects(ctx context.Context) error {
 }
 
 // keepSecret keeps the user's Secrets too: the CSI drivers find some by convention, so no reference leads to them.
-func keepSecret(u *object) bool {
+func keepSecret(secret *object) bool {
 	// The operator derives its connection to a store again. In a clone, the saved address could lead to the original's gateways.
-	if u.GetName() == "rook-ceph-rgw-"+u.GetLabels()[names.ObjectStoreLabel]+"-admin-ops" {
+	if secret.GetName() == "rook-ceph-rgw-"+secret.GetLabels()[names.ObjectStoreLabel]+"-admin-ops" {
 		return false
 	}
 
-	kind := cli.Field(u, "type")
-	return kind != "helm.sh/release.v1" && kind != names.CopySecretType && kind != string(corev1.SecretTypeDockercfg)
+	secretType := cli.Field(secret, "type")
+	return secretType != "helm.sh/release.v1" && secretType != names.CopySecretType && secretType != string(corev1.SecretTypeDockercfg)
 }
 
 // keepConfigMap keeps the user's ConfigMaps, and those of the operator that it cannot derive again.
-func keepConfigMap(u *object) bool {
-	switch u.GetName() {
+func keepConfigMap(configMap *object) bool {
+	switch configMap.GetName() {
 	case endpoints.ConfigMap, podspec.ConfigOverride, "rook-ceph-pdbstatemap":
 		return true
 	case identity.CleanupConfigMap, RecordName, RestoreRecordName, "kube-root-ca.crt", "openshift-service-ca.crt":
 		return false
 	}
 
-	if reports.WrittenByNode(u.GetName()) {
+	if reports.WrittenByNode(configMap.GetName()) {
 		return false // it could pose as a record, or as the KMS settings that choose the Secrets to back up
 	}
 
-	labels := u.GetLabels()
+	labels := configMap.GetLabels()
 	derived := labels[names.OwnedLabel] != "" || strings.HasPrefix(labels["app"], "rook-")
-	return !derived || cli.Field(u, "data", record.DataKey) != ""
+	return !derived || cli.Field(configMap, "data", record.DataKey) != ""
 }
 
 // addDrivers adds the operator's settings, the CSI drivers, and their configuration for this cluster.
@@ -229,13 +229,13 @@ func (c *collector) usesCluster(driver, clusterID string) bool {
 }
 
 func (c *collector) addStorageClasses(ctx context.Context) error {
-	return c.addMatching(ctx, storageAPI, "StorageClass", "", func(u *object) bool {
-		provisioner := cli.Field(u, "provisioner")
+	return c.addMatching(ctx, storageAPI, "StorageClass", "", func(class *object) bool {
+		provisioner := cli.Field(class, "provisioner")
 		if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
-			storeNamespace := cmp.Or(cli.Field(u, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
+			storeNamespace := cmp.Or(cli.Field(class, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
 			return prefix == c.namespace+"." || storeNamespace == c.namespace
 		}
-		return c.usesCluster(provisioner, cli.Field(u, "parameters", "clusterID"))
+		return c.usesCluster(provisioner, cli.Field(class, "parameters", "clusterID"))
 	})
 }
 
@@ -262,6 +262,7 @@ func (c *collector) addSnapshots(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
 		// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
 		h, err := handle.Parse(cmp.Or(cli.Field(u, "status", "snapshotHandle"), cli.Field(u, "spec", "source", "snapshotHandle")))
@@ -269,6 +270,7 @@ func (c *collector) addSnapshots(ctx context.Context) error {
 	}); err != nil {
 		return err
 	}
+
 	return c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
 		return c.has("VolumeSnapshotContent", "", cli.Field(u, "status", "boundVolumeSnapshotContentName"))
 	})

@@ -22,18 +22,18 @@ func (c *collector) addReferenced(ctx context.Context) error {
 	wanted := sets.New[objectID]()
 	passphrases := c.passphraseSecrets()
 
-	for id, u := range c.objects {
+	for id, obj := range c.objects {
 		switch id.kind {
 		case "StorageClass", "VolumeSnapshotClass":
-			wanted.Insert(classSecrets(u)...)
+			wanted.Insert(classSecrets(obj)...)
 		case "PersistentVolume":
-			wanted.Insert(secretRefs(nested(u.Object, "spec", "csi"), "")...)
-			if secret, ok := passphrases[cli.Field(u, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
-				secret.namespace = cmp.Or(secret.namespace, cli.Field(u, "spec", "claimRef", "namespace"))
+			wanted.Insert(secretRefs(nested(obj.Object, "spec", "csi"), "")...)
+			if secret, ok := passphrases[cli.Field(obj, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
+				secret.namespace = cmp.Or(secret.namespace, cli.Field(obj, "spec", "claimRef", "namespace"))
 				wanted.Insert(secret)
 			}
 		case "CephObjectStoreUser", "CephBucketTopic":
-			wanted.Insert(secretRefs(u.Object["spec"], id.namespace)...)
+			wanted.Insert(secretRefs(obj.Object["spec"], id.namespace)...)
 		case "ObjectBucketClaim":
 			if !c.Scheduled { // the operator publishes both again
 				wanted.Insert(objectID{"Secret", id.namespace, id.name}, objectID{"ConfigMap", id.namespace, id.name})
@@ -74,6 +74,7 @@ func secretRefs(value any, namespace string) (ids []objectID) {
 			}
 		}
 	}
+
 	for _, child := range children {
 		ids = append(ids, secretRefs(child, namespace)...)
 	}
@@ -84,13 +85,14 @@ func secretRefs(value any, namespace string) (ids []objectID) {
 // Secret's namespace is "", the Secret is in the namespace of the volume's PVC.
 func (c *collector) passphraseSecrets() map[string]objectID {
 	secrets := map[string]objectID{}
-	for _, cm := range c.addedOfKind("ConfigMap") {
-		if cm.GetNamespace() != c.OperatorNamespace {
+	for _, configMap := range c.addedOfKind("ConfigMap") {
+		if configMap.GetNamespace() != c.OperatorNamespace {
 			continue
 		}
-		data, _ := cm.Object["data"].(map[string]any)
+
+		data, _ := configMap.Object["data"].(map[string]any)
 		for key := range data {
-			for id, kms := range decodeKMSSettings(cm.GetName(), key, field(data, key)) {
+			for id, kms := range decodeKMSSettings(configMap.GetName(), key, field(data, key)) {
 				if kms.SecretName != "" {
 					secrets[id] = objectID{"Secret", kms.SecretNamespace, kms.SecretName}
 				}
@@ -110,9 +112,10 @@ func decodeKMSSettings(configMap, key, value string) map[string]kmsSettings {
 		_ = json.Unmarshal([]byte(value), &byID)
 		return byID
 	}
-	var one kmsSettings
-	if configMap == kmsDetails && json.Unmarshal([]byte(value), &one) == nil {
-		byID[key] = one
+
+	var settingsOfID kmsSettings
+	if configMap == kmsDetails && json.Unmarshal([]byte(value), &settingsOfID) == nil {
+		byID[key] = settingsOfID
 	}
 	return byID
 }

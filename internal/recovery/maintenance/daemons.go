@@ -52,24 +52,24 @@ func IsPaused(d *appsv1.Deployment) bool {
 }
 
 // Pause stops daemons and keeps the operator away from them, in one write each.
-func Pause(ctx context.Context, c recovery.Cluster, daemons ...*appsv1.Deployment) error {
-	return cli.Each(daemons, func(d *appsv1.Deployment) error {
-		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
+func Pause(ctx context.Context, cluster recovery.Cluster, daemons ...*appsv1.Deployment) error {
+	return cli.Each(daemons, func(daemon *appsv1.Deployment) error {
+		return cli.Edit(ctx, cluster.Client, daemon, func(daemon *appsv1.Deployment) error {
 			// The earlier state is recorded only once. A repeated pause would otherwise record its own changes, and
 			// Resume would keep them.
 			var was []string
-			if recovery.Stopped(d) {
+			if recovery.Stopped(daemon) {
 				was = append(was, wasStopped)
 			}
-			if metav1.HasLabel(d.ObjectMeta, names.DoNotReconcileLabel) {
+			if metav1.HasLabel(daemon.ObjectMeta, names.DoNotReconcileLabel) {
 				was = append(was, wasLabeled)
 			}
-			if !IsPaused(d) {
-				metav1.SetMetaDataAnnotation(&d.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
+			if !IsPaused(daemon) {
+				metav1.SetMetaDataAnnotation(&daemon.ObjectMeta, names.StoppedForRepairAnnotation, strings.Join(was, ","))
 			}
 
-			d.Labels[names.DoNotReconcileLabel] = "true"
-			d.Spec.Replicas = new(int32(0))
+			daemon.Labels[names.DoNotReconcileLabel] = "true"
+			daemon.Spec.Replicas = new(int32(0))
 			return nil
 		})
 	})
@@ -81,27 +81,27 @@ func RanUntilPaused(d *appsv1.Deployment) bool {
 }
 
 // Resume undoes Pause, and starts the daemons that start selects once their maintenance pods are gone.
-func Resume(ctx context.Context, c recovery.Cluster, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
+func Resume(ctx context.Context, cluster recovery.Cluster, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
 	// A daemon and its maintenance pod must never have the store open at the same time.
-	if err := DeleteCopies(ctx, c, daemons...); err != nil {
+	if err := DeleteCopies(ctx, cluster, daemons...); err != nil {
 		return err
 	}
-	starting := slices.DeleteFunc(slices.Clone(daemons), func(d *appsv1.Deployment) bool { return !start(d) })
-	if err := awaitPodsGone(ctx, c, copySuffix, starting...); err != nil {
+	starting := slices.DeleteFunc(slices.Clone(daemons), func(daemon *appsv1.Deployment) bool { return !start(daemon) })
+	if err := awaitPodsGone(ctx, cluster, copySuffix, starting...); err != nil {
 		return err
 	}
 
-	return cli.Each(daemons, func(d *appsv1.Deployment) error {
-		return cli.Edit(ctx, c.Client, d, func(d *appsv1.Deployment) error {
-			if start(d) {
-				d.Spec.Replicas = new(int32(1))
+	return cli.Each(daemons, func(daemon *appsv1.Deployment) error {
+		return cli.Edit(ctx, cluster.Client, daemon, func(daemon *appsv1.Deployment) error {
+			if start(daemon) {
+				daemon.Spec.Replicas = new(int32(1))
 			}
 
 			// A label that was there before the pause is somebody else's, and stays.
-			if IsPaused(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
-				delete(d.Labels, names.DoNotReconcileLabel)
+			if IsPaused(daemon) && !strings.Contains(daemon.Annotations[names.StoppedForRepairAnnotation], wasLabeled) {
+				delete(daemon.Labels, names.DoNotReconcileLabel)
 			}
-			delete(d.Annotations, names.StoppedForRepairAnnotation)
+			delete(daemon.Annotations, names.StoppedForRepairAnnotation)
 			return nil
 		})
 	})
@@ -115,15 +115,15 @@ func DeleteCopies(ctx context.Context, c recovery.Cluster, daemons ...*appsv1.De
 }
 
 // awaitPodsGone waits until the daemons, or with copySuffix their copies, have no pods.
-func awaitPodsGone(ctx context.Context, c recovery.Cluster, suffix string, daemons ...*appsv1.Deployment) error {
-	return c.Await(ctx, func(ctx context.Context) (string, error) {
-		pods, err := PodsByDeployment(ctx, c)
+func awaitPodsGone(ctx context.Context, cluster recovery.Cluster, suffix string, daemons ...*appsv1.Deployment) error {
+	return cluster.Await(ctx, func(ctx context.Context) (string, error) {
+		pods, err := PodsByDeployment(ctx, cluster)
 		var left []string
 		hint := ""
-		for _, d := range daemons {
-			for _, pod := range pods[d.Name+suffix] {
+		for _, daemon := range daemons {
+			for _, pod := range pods[daemon.Name+suffix] {
 				left = append(left, pod.Name)
-				if pod.DeletionTimestamp != nil && c.Now().After(pod.DeletionTimestamp.Time) {
+				if pod.DeletionTimestamp != nil && cluster.Now().After(pod.DeletionTimestamp.Time) {
 					hint = fmt.Sprintf(" (if node %s is powered off, delete its pods with --force)", pod.Spec.NodeName)
 				}
 			}
@@ -151,10 +151,12 @@ func HasCopy(ctx context.Context, c recovery.Cluster, d *appsv1.Deployment) (boo
 }
 
 // maintenanceCopy returns a Deployment with a daemon's volumes and placement whose main container sleeps.
-func maintenanceCopy(d *appsv1.Deployment) *appsv1.Deployment {
+func maintenanceCopy(daemon *appsv1.Deployment) *appsv1.Deployment {
 	copied := &appsv1.Deployment{
-		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: d.Name + copySuffix, Labels: maps.Clone(d.Labels), OwnerReferences: d.OwnerReferences},
-		Spec:       *d.Spec.DeepCopy(),
+		ObjectMeta: metav1.ObjectMeta{
+			Namespace: daemon.Namespace, Name: daemon.Name + copySuffix, Labels: maps.Clone(daemon.Labels), OwnerReferences: daemon.OwnerReferences,
+		},
+		Spec: *daemon.Spec.DeepCopy(),
 	}
 
 	copied.Labels[names.DoNotReconcileLabel] = "true"
@@ -184,27 +186,27 @@ type AdjustPod func(daemon *appsv1.Deployment, pod *corev1.PodSpec)
 
 // StartPods starts the maintenance pods of paused daemons once their own pods are gone, and returns them by
 // the name of the daemon's Deployment. It fails as soon as an init container has failed twice.
-func StartPods(ctx context.Context, c recovery.Cluster, adjust AdjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
+func StartPods(ctx context.Context, cluster recovery.Cluster, adjust AdjustPod, daemons ...*appsv1.Deployment) (map[string]*corev1.Pod, error) {
 	// The daemon must have closed its store before anything else opens it.
-	if err := AwaitStopped(ctx, c, daemons...); err != nil {
+	if err := AwaitStopped(ctx, cluster, daemons...); err != nil {
 		return nil, err
 	}
 
-	if err := cli.Each(daemons, func(d *appsv1.Deployment) error {
-		m := maintenanceCopy(d)
-		adjust(d, &m.Spec.Template.Spec)
-		return client.IgnoreAlreadyExists(c.Client.Create(ctx, m))
+	if err := cli.Each(daemons, func(daemon *appsv1.Deployment) error {
+		copied := maintenanceCopy(daemon)
+		adjust(daemon, &copied.Spec.Template.Spec)
+		return client.IgnoreAlreadyExists(cluster.Client.Create(ctx, copied))
 	}); err != nil {
 		return nil, err
 	}
 
 	running := map[string]*corev1.Pod{}
-	err := c.Await(ctx, func(ctx context.Context) (string, error) {
-		pods, err := PodsByDeployment(ctx, c)
+	err := cluster.Await(ctx, func(ctx context.Context) (string, error) {
+		pods, err := PodsByDeployment(ctx, cluster)
 		var left []string
-		for _, d := range daemons {
-			state := d.Name
-			for _, pod := range pods[d.Name+copySuffix] {
+		for _, daemon := range daemons {
+			state := daemon.Name
+			for _, pod := range pods[daemon.Name+copySuffix] {
 				state = cmp.Or(diagnose.Pod(&pod), state)
 				if pod.DeletionTimestamp != nil {
 					continue // it belongs to an earlier maintenance
@@ -212,13 +214,13 @@ func StartPods(ctx context.Context, c recovery.Cluster, adjust AdjustPod, daemon
 
 				switch {
 				case pod.Status.Phase == corev1.PodRunning:
-					running[d.Name] = &pod
+					running[daemon.Name] = &pod
 				case slices.ContainsFunc(pod.Status.InitContainerStatuses, crashLooping):
 					return "", fmt.Errorf("the maintenance pod cannot start: %s", state)
 				}
 			}
 
-			if running[d.Name] == nil {
+			if running[daemon.Name] == nil {
 				left = append(left, state)
 			}
 		}

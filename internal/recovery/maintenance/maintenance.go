@@ -50,50 +50,52 @@ type maintained struct {
 }
 
 // find accepts the name of a Deployment, or one such as osd.3.
-func find(ctx context.Context, env recovery.Env, name string) (m maintained, err error) {
-	if m.Cluster, err = recovery.Open(ctx, env); err != nil {
-		return m, err
-	}
-
-	all, err := m.Daemons(ctx, monspec.App, osdspec.App)
+func find(ctx context.Context, env recovery.Env, name string) (target maintained, err error) {
+	target.Cluster, err = recovery.Open(ctx, env)
 	if err != nil {
-		return m, err
+		return target, err
 	}
 
-	if err := recovery.NoRepair(m.Object); err != nil {
-		return m, err
+	all, err := target.Daemons(ctx, monspec.App, osdspec.App)
+	if err != nil {
+		return target, err
+	}
+
+	if err := recovery.NoRepair(target.Object); err != nil {
+		return target, err
 	}
 
 	deployment := "rook-ceph-" + strings.NewReplacer("rook-ceph-", "", copySuffix, "", ".", "-").Replace(name)
 	i := slices.Index(recovery.DeploymentNames(all), deployment)
 	if i < 0 {
-		return m, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s", name, m.Namespace, cmp.Or(kit.Few(recovery.DeploymentNames(all)), "none"))
+		return target, fmt.Errorf("there is no mon or OSD %q in namespace %s; there are %s",
+			name, target.Namespace, cmp.Or(kit.Few(recovery.DeploymentNames(all)), "none"))
 	}
-	m.daemon = all[i]
+	target.daemon = all[i]
 
-	m.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, m.Key(m.daemon.Name+copySuffix))
+	target.copied, err = kube.Lookup[appsv1.Deployment](ctx, env.Client, target.Key(target.daemon.Name+copySuffix))
 	if err != nil {
-		return m, err
+		return target, err
 	}
-	return m, env.Require(ctx, m.Namespace, "create,patch,delete deployments.apps", "list pods")
+	return target, env.Require(ctx, target.Namespace, "create,patch,delete deployments.apps", "list pods")
 }
 
 // Start replaces a daemon's pod with one that has its store and runs nothing. Stopping a
 // running daemon needs a confirmation unless the disruption budget allows it.
 func Start(ctx context.Context, env recovery.Env, name string, opt Options) (none cli.Outcome, _ error) {
-	m, err := find(ctx, env, name)
+	target, err := find(ctx, env, name)
 	if err != nil {
 		return none, err
 	}
 
-	d := m.daemon
+	daemon := target.daemon
 	// The replacement stops and starts this Deployment itself, and may destroy the OSD.
-	if osdspec.Replacing(d.Annotations) {
+	if osdspec.Replacing(daemon.Annotations) {
 		return none, fmt.Errorf("%s is being replaced or removed: finish or cancel that first", name)
 	}
 
 	// A refusal of the budget is not final, because maintenance may be the only way to repair a degraded cluster.
-	if err := m.claimBudget(ctx); err != nil {
+	if err := target.claimBudget(ctx); err != nil {
 		if err := env.Confirm(fmt.Sprintf("stopping %s may interrupt I/O (%v)", name, err), "yes-really-stop", opt.Confirm); err != nil {
 			return none, err
 		}
@@ -106,25 +108,25 @@ func Start(ctx context.Context, env recovery.Env, name string, opt Options) (non
 		}
 	}
 
-	env.Progress("Stopping %s", d.Name)
-	if err := Pause(ctx, m.Cluster, d); err != nil {
+	env.Progress("Stopping %s", daemon.Name)
+	if err := Pause(ctx, target.Cluster, daemon); err != nil {
 		return none, err
 	}
 
-	if m.needsNewPod(opt) {
-		if err := StopPods(ctx, m.Cluster, d); err != nil {
+	if target.needsNewPod(opt) {
+		if err := StopPods(ctx, target.Cluster, daemon); err != nil {
 			return none, err
 		}
 	}
 
-	pods, err := StartPods(ctx, m.Cluster, adjust, d)
+	pods, err := StartPods(ctx, target.Cluster, adjust, daemon)
 	if err != nil {
 		return none, fmt.Errorf("%w; run this again, with --skip-init if the store cannot be activated, or run `maintenance stop %s`", err, name)
 	}
 
-	return cli.Outcome{Message: d.Name + " is in maintenance", Notes: []string{
-		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", m.Namespace, pods[d.Name].Name),
-		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", m.Namespace, d.Name),
+	return cli.Outcome{Message: daemon.Name + " is in maintenance", Notes: []string{
+		fmt.Sprintf("Enter it with kubectl -n %s exec -it %s -- bash", target.Namespace, pods[daemon.Name].Name),
+		fmt.Sprintf("End it with kubectl castellan -n %s maintenance stop %s", target.Namespace, daemon.Name),
 	}}, nil
 }
 
@@ -158,11 +160,11 @@ func (m maintained) claimBudget(ctx context.Context) error {
 	// The operator may take the budget at the same moment. The question is then asked again, since the answer may have changed.
 	lostRace := func(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 	return retry.OnError(retry.DefaultBackoff, lostRace, func() error {
-		b := budget.Budget{Cluster: m.Object, Cache: m.Client, Live: m.Client, Ceph: commander, Now: m.Now()}
-		ask := b.AskOSDs
+		disruptions := budget.Budget{Cluster: m.Object, Cache: m.Client, Live: m.Client, Ceph: commander, Now: m.Now()}
+		ask := disruptions.AskOSDs
 		name := ceph.OSDName(recovery.OSDID(m.daemon))
 		if id, isMon := strings.CutPrefix(m.daemon.Name, monspec.App+"-"); isMon {
-			ask = b.AskMons
+			ask = disruptions.AskMons
 			name = "mon." + id
 		}
 
@@ -185,18 +187,18 @@ func (m maintained) claimBudget(ctx context.Context) error {
 
 // apply writes an object of the operator. It keeps the owners, to which the operator adds an anchor.
 func (m maintained) apply(ctx context.Context, obj kit.Object) error {
-	u, err := kube.ToApply(m.Client.Scheme(), obj)
+	desired, err := kube.ToApply(m.Client.Scheme(), obj)
 	if err != nil {
 		return err
 	}
 
-	live := u.DeepCopy()
+	live := desired.DeepCopy()
 	if _, err := kube.Get(ctx, m.Client, client.ObjectKeyFromObject(obj), live); err != nil {
 		return err
 	}
-	u.SetResourceVersion(obj.GetResourceVersion())
-	u.SetOwnerReferences(live.GetOwnerReferences())
-	return kube.ServerSideApply(ctx, m.Client, u)
+	desired.SetResourceVersion(obj.GetResourceVersion())
+	desired.SetOwnerReferences(live.GetOwnerReferences())
+	return kube.ServerSideApply(ctx, m.Client, desired)
 }
 
 // unlessUnready drops the error of asking Ceph if the daemon has no ready pod either. A cluster that does
@@ -210,17 +212,17 @@ func (m maintained) unlessUnready(err error) error {
 
 // Stop removes a maintenance pod, also one of Rook's plugin, and then starts the daemon.
 func Stop(ctx context.Context, env recovery.Env, name string) (none cli.Outcome, _ error) {
-	m, err := find(ctx, env, name)
+	target, err := find(ctx, env, name)
 	if err != nil {
 		return none, err
 	}
-	if m.copied == nil && !IsPaused(m.daemon) {
-		return cli.Done("%s is not in maintenance", m.daemon.Name), nil
+	if target.copied == nil && !IsPaused(target.daemon) {
+		return cli.Done("%s is not in maintenance", target.daemon.Name), nil
 	}
 
 	// Rook's plugin labels only the copy. The daemon is paused first, so that the operator cannot start it beside the maintenance pod.
-	if err := Pause(ctx, m.Cluster, m.daemon); err != nil {
+	if err := Pause(ctx, target.Cluster, target.daemon); err != nil {
 		return none, err
 	}
-	return cli.Done("%s is starting", m.daemon.Name), Resume(ctx, m.Cluster, All, m.daemon)
+	return cli.Done("%s is starting", target.daemon.Name), Resume(ctx, target.Cluster, All, target.daemon)
 }

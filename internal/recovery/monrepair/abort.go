@@ -14,25 +14,25 @@ import (
 // Abort implements "mons cancel", which ends an unfinished repair. Once the new store may be in place, the other mons
 // are discarded all the same, because they would form a second quorum.
 func Abort(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
-	r, err := load(ctx, env)
+	repair, err := load(ctx, env)
 	if err != nil {
 		return none, err
 	}
 
-	if r.step == "" {
+	if repair.step == "" {
 		return cli.Done("No repair is in progress."), nil
 	}
 
 	// At the last step, the operator has resumed, so any other mons are new members of the quorum and must not be discarded.
-	if r.step == StepDaemons {
-		r.Notes.Add("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
-	} else if err := r.abort(ctx); err != nil {
+	if repair.step == StepDaemons {
+		repair.Notes.Add("Only the last step was left: restart the gateways and all other daemons except mons, mgrs, OSDs and MDSs.")
+	} else if err := repair.abort(ctx); err != nil {
 		return none, err
 	}
 
 	done := cli.Done("The repair is cancelled.")
-	done.Notes = r.Notes
-	return done, r.save(ctx, "")
+	done.Notes = repair.Notes
+	return done, repair.save(ctx, "")
 }
 
 // abort starts the daemons that the repair has stopped, except for mons that must not run again.

@@ -100,12 +100,12 @@ func (r *Repair) restoreUsers(ctx context.Context) error {
 
 	// A user that the store has keeps its key, and gets only its caps from the backup.
 	users := r.backupUsers()
-	for _, e := range live {
-		if saved, ok := users[e.Name]; ok {
-			users[e.Name] = auth.Entity{Name: e.Name, Key: e.Key}.Keyring().Reveal()
+	for _, entity := range live {
+		if saved, ok := users[entity.Name]; ok {
+			users[entity.Name] = auth.Entity{Name: entity.Name, Key: entity.Key}.Keyring().Reveal()
 			for line := range strings.Lines(saved) {
 				if strings.HasPrefix(strings.TrimSpace(line), "caps ") {
-					users[e.Name] += line
+					users[entity.Name] += line
 				}
 			}
 		}

@@ -59,14 +59,15 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 	// Only a filesystem that has a CephFilesystem or is in the backup is recovered. The ID in the volumes' handles takes
 	// precedence over the backup's, because the volumes cannot be mounted with another.
 	wanted := map[string]bool{}
-	for _, f := range resources.Items {
-		wanted[f.Name] = true
+	for _, resource := range resources.Items {
+		wanted[resource.Name] = true
 	}
 	if r.Backup != nil {
-		for _, f := range r.Backup.FSMap.Filesystems {
+		for _, saved := range r.Backup.FSMap.Filesystems {
 			// Pool IDs are never reused, so this is not an earlier filesystem of the same name.
-			if name := f.MDSMap.FSName; slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == f.MDSMap.MetadataPool }) {
-				fsIDs[name] = cmp.Or(fsIDs[name], int64(f.ID))
+			if slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == saved.MDSMap.MetadataPool }) {
+				name := saved.MDSMap.FSName
+				fsIDs[name] = cmp.Or(fsIDs[name], int64(saved.ID))
 				wanted[name] = true
 			}
 		}
@@ -123,17 +124,17 @@ func (r *Repair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
 	}
 
 	err = volumes.Each(ctx, r.Client, func(pv *corev1.PersistentVolume) {
-		v, _ := volumes.Of(pv)
-		name := v.Attributes["fsName"]
-		if name == "" || !own.Has(v.ClusterID) {
+		volume, _ := volumes.Of(pv)
+		name := volume.Attributes["fsName"]
+		if name == "" || !own.Has(volume.ClusterID) {
 			return
 		}
 
 		if pv.CreationTimestamp.Time.Before(newest[name]) {
 			return // it may belong to an earlier filesystem of that name
 		}
-		if h, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
-			ids[name] = h.Pool
+		if parsed, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
+			ids[name] = parsed.Pool
 			newest[name] = pv.CreationTimestamp.Time
 		}
 	})

@@ -30,59 +30,59 @@ import (
 // keys into the Secret. The admin key is saved only after a successful login with it. The operator then repairs the
 // other Secrets.
 func RecoverKeys(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
-	c, err := recovery.Open(ctx, env)
+	cluster, err := recovery.Open(ctx, env)
 	if err != nil {
 		return none, err
 	}
-	if err := env.Require(ctx, c.Namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
+	if err := env.Require(ctx, cluster.Namespace, "list pods", "create pods/exec", "get,create configmaps", "get,patch secrets"); err != nil {
 		return none, err
 	}
 
-	stored, secret, err := c.ReadIdentity(ctx)
+	stored, secret, err := cluster.ReadIdentity(ctx)
 	if err != nil {
 		return none, err
 	}
 
-	recovered, err := findKeys(ctx, c, stored)
+	recovered, err := findKeys(ctx, cluster, stored)
 	if err != nil {
 		return none, fmt.Errorf("no key was recovered, and nothing was changed; a majority of the mons must run: %w", err)
 	}
 
 	done := cli.Done("Secret %s already has Ceph's keys.", identity.Secret)
 	if !recovered.Key.Equal(stored.Key) || !recovered.Mon.Equal(stored.Mon) {
-		if err := saveKeys(ctx, c, secret, recovered); err != nil {
+		if err := saveKeys(ctx, cluster, secret, recovered); err != nil {
 			return none, err
 		}
 		done = cli.Done("Secret %s has Ceph's keys again. The operator now repairs the other Secrets and restarts their daemons.", identity.Secret)
 	}
 
 	// This also runs if the keys were right, so that the user can repeat it. A failure only delays the OSDs, so it is a note.
-	if err := markStoppedOSDsDown(ctx, c); err != nil {
+	if err := markStoppedOSDsDown(ctx, cluster); err != nil {
 		done.Notes = append(done.Notes, fmt.Sprintf("Stopped OSDs may wait 15 minutes for their restart, unless you run this again: %v", err))
 	}
 	return done, nil
 }
 
-func saveKeys(ctx context.Context, c recovery.Cluster, secret *corev1.Secret, id identity.Identity) error {
+func saveKeys(ctx context.Context, cluster recovery.Cluster, secret *corev1.Secret, id identity.Identity) error {
 	// Without a rotation record, the operator assumes that no key was ever rotated and trusts some Secrets.
 	// A backup from before the first rotation has no such record, so create one.
-	record := &corev1.ConfigMap{ObjectMeta: c.Meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
+	record := &corev1.ConfigMap{ObjectMeta: cluster.Meta(cephx.RotationRecord.Name()), Data: cephx.RotationRecord.Data(cephx.Rotation{})}
 	record.Labels = map[string]string{names.OwnedLabel: "true"}
-	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(c.Object)}
-	if err := c.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
+	record.OwnerReferences = []metav1.OwnerReference{pods.Owner(cluster.Object)}
+	if err := cluster.Client.Create(ctx, record); client.IgnoreAlreadyExists(err) != nil {
 		return err
 	}
 
 	// The lock keeps this from overwriting a key that the operator has saved since the Secret was read.
 	before := secret.DeepCopy()
 	maps.Copy(secret.Data, id.Data())
-	return c.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
+	return cluster.Client.Patch(ctx, secret, client.MergeFromWithOptions(before, client.MergeFromWithOptimisticLock{}))
 }
 
 // markStoppedOSDsDown runs `ceph osd down` for the OSDs whose containers are not ready. If all OSDs have stopped at once,
 // none is left to report the others as down, and the operator would not restart OSDs that Ceph believes to be up.
-func markStoppedOSDsDown(ctx context.Context, c recovery.Cluster) error {
-	list, err := c.Pods(ctx, c.Namespace, client.MatchingLabels{"app": osdspec.App})
+func markStoppedOSDsDown(ctx context.Context, cluster recovery.Cluster) error {
+	list, err := cluster.Pods(ctx, cluster.Namespace, client.MatchingLabels{"app": osdspec.App})
 	if err != nil {
 		return err
 	}
@@ -99,20 +99,20 @@ func markStoppedOSDsDown(ctx context.Context, c recovery.Cluster) error {
 	if len(ids) == 0 {
 		return nil
 	}
-	_, err = c.ToolOutput(ctx, c.Namespace, append([]string{"ceph", "osd", "down"}, ids...)...)
+	_, err = cluster.ToolOutput(ctx, cluster.Namespace, append([]string{"ceph", "osd", "down"}, ids...)...)
 	return err
 }
 
 // findKeys returns id with Ceph's current keys. It tries one mon after another, because a mon may be down or have an outdated store.
-func findKeys(ctx context.Context, c recovery.Cluster, id identity.Identity) (identity.Identity, error) {
-	list, err := recovery.ReadEndpoints(ctx, c.Env, c.Object)
+func findKeys(ctx context.Context, cluster recovery.Cluster, id identity.Identity) (identity.Identity, error) {
+	list, err := recovery.ReadEndpoints(ctx, cluster.Env, cluster.Object)
 	if err != nil {
 		return id, err
 	}
 
 	var failures []string
 	for _, name := range list.IDs() {
-		found, err := findKeysInMon(ctx, c, name, list.MonHost(), id)
+		found, err := findKeysInMon(ctx, cluster, name, list.MonHost(), id)
 		if err == nil {
 			return found, nil
 		}
@@ -130,17 +130,17 @@ const maxLogins = 5
 
 // findKeysInMon searches one mon's store for admin keys, and logs in with them, newest first. It returns id with the first
 // key that works, and with the mon key that Ceph reports to that login.
-func findKeysInMon(ctx context.Context, c recovery.Cluster, mon, monHost string, id identity.Identity) (identity.Identity, error) {
-	pod, err := c.DaemonPod(ctx, c.Namespace, "mon."+mon)
+func findKeysInMon(ctx context.Context, cluster recovery.Cluster, mon, monHost string, id identity.Identity) (identity.Identity, error) {
+	pod, err := cluster.DaemonPod(ctx, cluster.Namespace, "mon."+mon)
 	if err != nil {
 		return id, err
 	}
 
-	c.Progress("Searching the store of mon %s", mon)
+	cluster.Progress("Searching the store of mon %s", mon)
 	scanner := newKeyScanner(id.User)
 
 	// tar fails if the mon writes meanwhile, which matters only if no key was found.
-	err = c.Run(ctx, pod, nil, scanner, "tar", "--create", "--file=-", "--directory=/var/lib/ceph/mon/ceph-"+mon, "store.db")
+	err = cluster.Run(ctx, pod, nil, scanner, "tar", "--create", "--file=-", "--directory=/var/lib/ceph/mon/ceph-"+mon, "store.db")
 	keys := scanner.newestFirst()
 	if len(keys) == 0 {
 		if err != nil {
@@ -152,7 +152,7 @@ func findKeysInMon(ctx context.Context, c recovery.Cluster, mon, monHost string,
 	// The store also holds revoked keys, and only a login shows which key is valid.
 	for _, key := range keys[:min(len(keys), maxLogins)] {
 		var out bytes.Buffer
-		err = c.Run(ctx, pod, strings.NewReader(key.Reveal()), &out,
+		err = cluster.Run(ctx, pod, strings.NewReader(key.Reveal()), &out,
 			"ceph", "--name", id.User, "--keyfile", "-", "--mon-host", monHost, "--connect-timeout", "20", "auth", "get-key", "mon.")
 		if err != nil {
 			continue

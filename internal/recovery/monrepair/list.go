@@ -30,13 +30,13 @@ func (m Mons) Render(out io.Writer) error {
 
 // ListMons reads the mon endpoints. It needs no quorum.
 func ListMons(ctx context.Context, env recovery.Env) (Mons, error) {
-	c, err := env.SelectedCluster(ctx)
+	cluster, err := env.SelectedCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	mons := Mons{}
-	list, err := recovery.ReadEndpoints(ctx, env, c)
+	list, err := recovery.ReadEndpoints(ctx, env, cluster)
 	for _, id := range list.IDs() {
 		mons = append(mons, Mon{id, list.Mons[id].Addr.String()})
 	}

@@ -37,16 +37,16 @@ func (r *Repair) begin(ctx context.Context, want Options) error {
 	}
 
 	// The repair would take over the maintenance pod, in which somebody may be working on the store.
-	for _, d := range slices.Concat(r.otherMons, r.osds) {
-		if !r.repairStops(d) || !recovery.Stopped(d) {
+	for _, daemon := range slices.Concat(r.otherMons, r.osds) {
+		if !r.repairStops(daemon) || !recovery.Stopped(daemon) {
 			continue
 		}
-		inMaintenance, err := maintenance.HasCopy(ctx, r.Cluster, d)
+		inMaintenance, err := maintenance.HasCopy(ctx, r.Cluster, daemon)
 		if err != nil {
 			return err
 		}
 		if inMaintenance {
-			return fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", d.Name)
+			return fmt.Errorf("%s is in maintenance: run `maintenance stop %[1]s` first", daemon.Name)
 		}
 	}
 
@@ -92,10 +92,11 @@ func (r *Repair) usableNodes(ctx context.Context) (map[string]*corev1.Node, erro
 	if err := r.Client.List(ctx, &nodes); err != nil {
 		return nil, cli.Explain(err, "listing nodes")
 	}
+
 	usable := map[string]*corev1.Node{}
-	for _, n := range nodes.Items {
-		if host := n.Labels[corev1.LabelHostname]; host != "" && kube.NodeReady(&n) && !n.Spec.Unschedulable {
-			usable[host] = &n
+	for _, node := range nodes.Items {
+		if host := node.Labels[corev1.LabelHostname]; host != "" && kube.NodeReady(&node) && !node.Spec.Unschedulable {
+			usable[host] = &node
 		}
 	}
 	return usable, nil
@@ -136,16 +137,16 @@ func (r *Repair) chooseMon(ctx context.Context) error {
 	host := pinnedHost(r.keptMon)
 	hostNetwork := r.keptMon.Spec.Template.Spec.HostNetwork
 	movable := !hostNetwork && host != ""
-	switch on := cmp.Or(r.Node, host); {
+	switch target := cmp.Or(r.Node, host); {
 	case r.Node != "" && !movable:
 		return fmt.Errorf("--node: mon %s cannot be moved, because it uses the host network or a PVC", r.Mon)
-	case !usable(on):
-		return fmt.Errorf("mon %s needs node %s, which is missing, cordoned or not ready", r.Mon, on)
+	case !usable(target):
+		return fmt.Errorf("mon %s needs node %s, which is missing, cordoned or not ready", r.Mon, target)
 	}
 
 	// On the host network, the mon can only bind an address that its node still has.
-	if m := r.list.Mons[r.Mon]; hostNetwork && m.Place != nil && host != "" {
-		r.Address = monspec.MovedTo(nodes[host], m.Addr.Addr())
+	if endpoint := r.list.Mons[r.Mon]; hostNetwork && endpoint.Place != nil && host != "" {
+		r.Address = monspec.MovedTo(nodes[host], endpoint.Addr.Addr())
 	}
 	return nil
 }
@@ -156,14 +157,14 @@ func (r *Repair) checkNeeded(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, recovery.QuorumTimeout)
 	defer cancel()
 
-	m, err := osd.New(r.ceph).Dump(asking)
+	osdMap, err := osd.New(r.ceph).Dump(asking)
 	switch {
 	case ceph.Unreachable(err):
 		return cli.Each(append(slices.Clone(r.otherMons), r.keptMon), func(d *appsv1.Deployment) error { return r.checkMonState(ctx, d) })
 	case err != nil:
 		return err
 	// Rook's pods replace lost stores with empty ones. Those mons have quorum, but know no OSD.
-	case r.Rebuild && len(m.OSDs) == 0:
+	case r.Rebuild && len(osdMap.OSDs) == 0:
 		return nil
 	}
 	return errHasQuorum
@@ -172,8 +173,8 @@ func (r *Repair) checkNeeded(ctx context.Context) error {
 var errHasQuorum = errors.New("the mons have quorum, so there is nothing to repair: the operator replaces failed mons by itself")
 
 // checkMonState asks a mon that runs for its state, and fails if that speaks against the repair.
-func (r *Repair) checkMonState(ctx context.Context, d *appsv1.Deployment) error {
-	if d.Status.ReadyReplicas == 0 {
+func (r *Repair) checkMonState(ctx context.Context, daemon *appsv1.Deployment) error {
+	if daemon.Status.ReadyReplicas == 0 {
 		return nil
 	}
 
@@ -184,7 +185,7 @@ func (r *Repair) checkMonState(ctx context.Context, d *appsv1.Deployment) error 
 		State  string
 		Monmap struct{ Epoch int }
 	}
-	id := d.Labels["mon"]
+	id := daemon.Labels["mon"]
 	out, err := r.ToolOutput(asking, r.Namespace, "ceph", "daemon", "mon."+id, "mon_status")
 	if err == nil {
 		err = json.Unmarshal(ceph.StandardJSON(out), &status)
@@ -199,7 +200,7 @@ func (r *Repair) checkMonState(ctx context.Context, d *appsv1.Deployment) error 
 	}
 
 	// A rebuild loses users and settings, so it is refused while any mon has a store that restore-quorum could use.
-	hasCurrentStore := status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.missedQuorum(d)
+	hasCurrentStore := status.Monmap.Epoch > 0 && status.State != "synchronizing" && !r.missedQuorum(daemon)
 	if r.Rebuild && hasCurrentStore {
 		return fmt.Errorf("mon %s still has its store: run `mons restore-quorum %[1]s`, which loses nothing", id)
 	}

@@ -102,7 +102,9 @@ func (r *Repair) restoreRanks(ctx context.Context) error {
 		if want.Ranks == (wire.Ranks{Active: 1}) {
 			continue
 		}
-		if f := current.Find(name); f == nil || len(f.MDSMap.In) != want.Active || len(f.MDSMap.Stopped) != want.Stopped {
+
+		got := current.Find(name)
+		if got == nil || len(got.MDSMap.In) != want.Active || len(got.MDSMap.Stopped) != want.Stopped {
 			return fmt.Errorf("filesystem %s has not got its %d active and %d stopped ranks", name, want.Active, want.Stopped)
 		}
 
@@ -130,6 +132,7 @@ func (r *Repair) pauseFilesystems(ctx context.Context) error {
 		if r.Filesystems[name].Ranks == (wire.Ranks{Active: 1}) {
 			continue
 		}
+
 		r.Notes.Add("Filesystem %s lacks MDS ranks, and STARTING IT WOULD DAMAGE IT. Its CephFilesystem has the label %s: keep it, and get expert help.",
 			name, names.DoNotReconcileLabel)
 		if err := cli.Edit(ctx, r.Client, &cephv1.CephFilesystem{ObjectMeta: r.Meta(name)}, func(f *cephv1.CephFilesystem) error {

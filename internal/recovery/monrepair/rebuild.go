@@ -101,22 +101,22 @@ func (r *Repair) stageRebuilt(ctx context.Context) error {
 // buildStore pipes the maps from an OSD's maintenance pod to the mon's, which builds a store of them and the cephx keys.
 func (r *Repair) buildStore(ctx context.Context, osdPod, monPod *corev1.Pod, keys map[string]string) error {
 	reader, writer := io.Pipe()
-	g, ctx := errgroup.WithContext(ctx)
+	group, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() { _ = writer.Close() })
-	g.Go(func() error { return r.stream(ctx, osdPod, "export", r.request(), &bytes.Buffer{}, writer) })
-	g.Go(func() error { return r.stream(ctx, monPod, "rebuild", r.rebuildRequest(keys), reader, nil) })
-	return g.Wait()
+	group.Go(func() error { return r.stream(ctx, osdPod, "export", r.request(), &bytes.Buffer{}, writer) })
+	group.Go(func() error { return r.stream(ctx, monPod, "rebuild", r.rebuildRequest(keys), reader, nil) })
+	return group.Wait()
 }
 
 // recreatePVC gives the mon an empty volume if its own was deleted.
 func (r *Repair) recreatePVC(ctx context.Context) error {
 	zone := ptr.Deref(r.list.Mons[r.Mon].Place, endpoints.Place{}).Zone
-	m := monspec.Mon{ID: r.Mon, Claim: r.Object.Spec.Mon.ClaimFor(zone)}
-	m.Preserve(r.keptMon)
-	if m.Claim == nil {
+	keptMon := monspec.Mon{ID: r.Mon, Claim: r.Object.Spec.Mon.ClaimFor(zone)}
+	keptMon.Preserve(r.keptMon)
+	if keptMon.Claim == nil {
 		return nil
 	}
-	return client.IgnoreAlreadyExists(r.Client.Create(ctx, monspec.Claim(podspec.Cluster{Namespace: r.Namespace, Name: r.Object.Name}, m)))
+	return client.IgnoreAlreadyExists(r.Client.Create(ctx, monspec.Claim(podspec.Cluster{Namespace: r.Namespace, Name: r.Object.Name}, keptMon)))
 }
 
 // osdFindings is what a rebuild has read from the OSDs' disks.
@@ -134,8 +134,8 @@ func (r *Repair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod, k
 	sources := r.sourceOSDs()
 	found := osdFindings{cephxKeys: map[string]string{}}
 	done := 0
-	err := cli.Each(sources, func(d *appsv1.Deployment) error {
-		cephxKeys, epoch, err := r.inspectOSD(ctx, d, pods[d.Name], keyrings[d.Annotations[names.KeyringAnnotation]])
+	err := cli.Each(sources, func(daemon *appsv1.Deployment) error {
+		cephxKeys, epoch, err := r.inspectOSD(ctx, daemon, pods[daemon.Name], keyrings[daemon.Annotations[names.KeyringAnnotation]])
 		if err != nil {
 			return err
 		}
@@ -145,11 +145,11 @@ func (r *Repair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod, k
 		maps.Copy(found.cephxKeys, cephxKeys)
 		if epoch > found.newestEpoch {
 			found.newestEpoch = epoch
-			found.newestPod = pods[d.Name]
+			found.newestPod = pods[daemon.Name]
 		}
 
 		done++
-		r.Progress("  %s is at epoch %d (%d of %d)", ceph.OSDName(recovery.OSDID(d)), epoch, done, len(sources))
+		r.Progress("  %s is at epoch %d (%d of %d)", ceph.OSDName(recovery.OSDID(daemon)), epoch, done, len(sources))
 		return nil
 	})
 
@@ -164,12 +164,12 @@ func (r *Repair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod, k
 }
 
 // inspectOSD returns the cephx keys on one OSD's disk, by entity, and the epoch of its newest map.
-func (r *Repair) inspectOSD(ctx context.Context, d *appsv1.Deployment, pod *corev1.Pod, keyring string) (map[string]string, int, error) {
+func (r *Repair) inspectOSD(ctx context.Context, daemon *appsv1.Deployment, pod *corev1.Pod, keyring string) (map[string]string, int, error) {
 	req := r.request()
-	record := recordOf(d)
+	record := recordOf(daemon)
 
 	// No mon can hand out the dm-crypt key, so the maintenance pod unlocks the disk with the key from the backup.
-	if luksKey := r.luksKey(d); luksKey != "" {
+	if luksKey := r.luksKey(daemon); luksKey != "" {
 		req.Unlock = &wire.Unlock{
 			Activate: wire.Activate{ID: record.ID, UUID: record.UUID, FSID: r.identity.FSID, Mode: record.Mode},
 			Key:      luksKey,
@@ -184,7 +184,7 @@ func (r *Repair) inspectOSD(ctx context.Context, d *appsv1.Deployment, pod *core
 
 	// A disk of another cluster must contribute neither a key nor a map.
 	onDisk := cephconf.Keys(disk.Keyring)
-	name := ceph.OSDName(recovery.OSDID(d))
+	name := ceph.OSDName(recovery.OSDID(daemon))
 	if disk.FSID != r.identity.FSID || !isCephxKey(onDisk[name]) {
 		return nil, 0, fmt.Errorf("%s has no key, or its cluster %s is not %s", name, disk.FSID, r.identity.FSID)
 	}
@@ -208,10 +208,10 @@ func (r *Repair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
 	uuids := sets.New[string]()
 	sites := sets.New[string]()
 	layout := zones.Of(&r.Object.Spec)
-	for _, d := range r.sourceOSDs() {
-		uuids.Insert(recordOf(d).UUID)
+	for _, daemon := range r.sourceOSDs() {
+		uuids.Insert(recordOf(daemon).UUID)
 		if layout != nil {
-			sites.Insert(d.Labels["topology-location-"+layout.Type])
+			sites.Insert(daemon.Labels["topology-location-"+layout.Type])
 		}
 	}
 
@@ -246,11 +246,11 @@ func (r *Repair) secretKeys(ctx context.Context) (keys, keyrings map[string]stri
 
 	keys = map[string]string{}
 	keyrings = map[string]string{}
-	for _, s := range secrets.Items {
-		keyrings[s.Name] = string(s.Data["keyring"])
-		if s.Type == identity.SecretType && len(s.OwnerReferences) > 0 {
-			maps.Copy(keys, cephconf.Keys(string(s.Data["keyring"])))
-			keys["client."+string(s.Data["userID"])] = string(s.Data["userKey"])
+	for _, secret := range secrets.Items {
+		keyrings[secret.Name] = string(secret.Data["keyring"])
+		if secret.Type == identity.SecretType && len(secret.OwnerReferences) > 0 {
+			maps.Copy(keys, cephconf.Keys(string(secret.Data["keyring"])))
+			keys["client."+string(secret.Data["userID"])] = string(secret.Data["userKey"])
 		}
 	}
 
@@ -386,12 +386,12 @@ func (r *Repair) unsetNoOut(ctx context.Context) error {
 // restoreNetworkSettings sets the ranges of a cluster on the host network. Daemons read them only when they start,
 // which is before the operator restores the settings.
 func (r *Repair) restoreNetworkSettings(ctx context.Context) error {
-	n := network.Effective(r.Object)
-	if !n.IsHost() {
+	networkSpec := network.Effective(r.Object)
+	if !networkSpec.IsHost() {
 		return nil
 	}
 
-	public, private := network.Links(n, r.Namespace)
+	public, private := network.Links(networkSpec, r.Namespace)
 	for name, ranges := range map[string][]string{"public_network": public.Ranges, "cluster_network": private.Ranges} {
 		if len(ranges) == 0 {
 			continue
@@ -413,18 +413,18 @@ func (r *Repair) awaitOSDsUp(ctx context.Context) error {
 
 		var down, missing []string
 		started := sets.New(recovery.DeploymentNames(r.sourceOSDs())...)
-		for _, o := range osdMap.OSDs {
-			if o.Destroyed() {
+		for _, entry := range osdMap.OSDs {
+			if entry.Destroyed() {
 				continue
 			}
 
 			// The map of r.Epoch dates from before the outage, so an OSD that was up in it may not run now.
-			booted := bool(o.Up) && o.UpFrom > r.Epoch
+			booted := bool(entry.Up) && entry.UpFrom > r.Epoch
 			switch {
-			case !started.Has(osdspec.Name(o.ID)):
-				missing = append(missing, ceph.OSDName(o.ID))
+			case !started.Has(osdspec.Name(entry.ID)):
+				missing = append(missing, ceph.OSDName(entry.ID))
 			case !booted:
-				down = append(down, ceph.OSDName(o.ID))
+				down = append(down, ceph.OSDName(entry.ID))
 			}
 		}
 

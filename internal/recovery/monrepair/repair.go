@@ -156,13 +156,13 @@ func (r *Repair) Steps() []recovery.Step {
 
 // load reads the selected cluster with any unfinished repair. It refuses an unfinished restore.
 func load(ctx context.Context, env recovery.Env) (*Repair, error) {
-	c, err := recovery.Open(ctx, env)
+	cluster, err := recovery.Open(ctx, env)
 	if err != nil {
 		return nil, err
 	}
 
 	saved := progress{State: &State{}}
-	if text := c.Object.Annotations[names.MonRepairProgressAnnotation]; text != "" {
+	if text := cluster.Object.Annotations[names.MonRepairProgressAnnotation]; text != "" {
 		if err := json.Unmarshal([]byte(text), &saved); err != nil {
 			return nil, fmt.Errorf("reading the annotation %s of the CephCluster: %w", names.MonRepairProgressAnnotation, err)
 		}
@@ -171,22 +171,22 @@ func load(ctx context.Context, env recovery.Env) (*Repair, error) {
 		return nil, errRestoring
 	}
 
-	r := &Repair{Cluster: c, State: saved.State, step: saved.Step}
-	r.checkpoint = func(ctx context.Context) error { return r.save(ctx, r.step) }
-	return r, r.read(ctx)
+	repair := &Repair{Cluster: cluster, State: saved.State, step: saved.Step}
+	repair.checkpoint = func(ctx context.Context) error { return repair.save(ctx, repair.step) }
+	return repair, repair.read(ctx)
 }
 
 // New returns the repair for a caller that has created the stopped Deployments of state.Mon and of the OSDs, and has paused
 // the operator. The repair changes state, and calls checkpoint if that must be saved before the step goes on.
-func New(ctx context.Context, c recovery.Cluster, commander ceph.Commander, state *State, checkpoint func(context.Context) error) (*Repair, error) {
-	r := &Repair{Cluster: c, State: state, ceph: commander, checkpoint: checkpoint}
-	if err := r.read(ctx); err != nil {
+func New(ctx context.Context, cluster recovery.Cluster, commander ceph.Commander, state *State, checkpoint func(context.Context) error) (*Repair, error) {
+	repair := &Repair{Cluster: cluster, State: state, ceph: commander, checkpoint: checkpoint}
+	if err := repair.read(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.findTools(ctx); err != nil {
+	if err := repair.findTools(ctx); err != nil {
 		return nil, err
 	}
-	return r, r.separateKeptMon()
+	return repair, repair.separateKeptMon()
 }
 
 // read checks the user's permissions, and reads the cluster's identity, mons and OSDs.
@@ -242,50 +242,50 @@ func (r *Repair) separateKeptMon() error {
 
 // Run starts or continues restore-quorum or rebuild.
 func Run(ctx context.Context, env recovery.Env, want Options) (none cli.Outcome, _ error) {
-	r, err := load(ctx, env)
+	repair, err := load(ctx, env)
 	if err != nil {
 		return none, err
 	}
 
 	// The IDs are checked only when the repair begins. Later, checkNewestMap may ask the user to skip an OSD that has no Deployment.
 	for _, id := range want.Skip {
-		if r.step == "" && !slices.Contains(recovery.DeploymentNames(r.osds), osdspec.Name(id)) {
-			return none, fmt.Errorf("--skip: osd.%d has no Deployment in namespace %s", id, r.Namespace)
+		if repair.step == "" && !slices.Contains(recovery.DeploymentNames(repair.osds), osdspec.Name(id)) {
+			return none, fmt.Errorf("--skip: osd.%d has no Deployment in namespace %s", id, repair.Namespace)
 		}
 	}
 
 	// The users and dm-crypt keys of another cluster must not get into this one.
-	if b := want.Backup; b != nil && b.FSID != r.identity.FSID {
-		return none, fmt.Errorf("the backup is of cluster %s, not of %s; nothing was changed", b.FSID, r.identity.FSID)
+	if b := want.Backup; b != nil && b.FSID != repair.identity.FSID {
+		return none, fmt.Errorf("the backup is of cluster %s, not of %s; nothing was changed", b.FSID, repair.identity.FSID)
 	}
 
-	if err := r.findTools(ctx); err != nil {
+	if err := repair.findTools(ctx); err != nil {
 		return none, err
 	}
 
-	commander, disconnect, err := r.Connect(ctx, r.Namespace)
+	commander, disconnect, err := repair.Connect(ctx, repair.Namespace)
 	if err != nil {
 		return none, err
 	}
 	defer disconnect()
-	r.ceph = commander
+	repair.ceph = commander
 
-	if r.step == "" {
-		err = r.begin(ctx, want)
+	if repair.step == "" {
+		err = repair.begin(ctx, want)
 	} else {
-		err = r.resume(ctx, want)
+		err = repair.resume(ctx, want)
 	}
 	if err != nil {
 		return none, err
 	}
 
-	if err := r.RunSteps(ctx, r.Steps(), r.step, r.save); err != nil {
-		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons cancel`", err, r.command())
+	if err := repair.RunSteps(ctx, repair.Steps(), repair.step, repair.save); err != nil {
+		return none, fmt.Errorf("%w; run `mons %s` to continue, or `mons cancel`", err, repair.command())
 	}
 
-	done := cli.Done("mon %s has quorum. The operator now brings the number of mons to %d.", r.Mon, r.Object.Spec.Mon.EffectiveCount())
-	done.Notes = r.Notes
-	return done, r.save(ctx, "")
+	done := cli.Done("mon %s has quorum. The operator now brings the number of mons to %d.", repair.Mon, repair.Object.Spec.Mon.EffectiveCount())
+	done.Notes = repair.Notes
+	return done, repair.save(ctx, "")
 }
 
 // findTools takes the image for the maintenance pods from the operator's pod.
@@ -343,8 +343,8 @@ func (r *Repair) resume(ctx context.Context, want Options) error {
 const toolsDir = "/castellan-repair"
 
 // addTools gives a maintenance pod the operator's castellan-node.
-func (r *Repair) addTools(d *appsv1.Deployment, pod *corev1.PodSpec) {
-	if r.luksKey(d) != "" {
+func (r *Repair) addTools(daemon *appsv1.Deployment, pod *corev1.PodSpec) {
+	if r.luksKey(daemon) != "" {
 		pod.InitContainers = nil // they would ask the mons for the key; see inspectOSD
 	}
 
@@ -389,14 +389,14 @@ func (r *Repair) request() wire.MonStore {
 }
 
 // readdressed returns the endpoint of the kept mon with its new address, if it has one.
-func (r *Repair) readdressed(m endpoints.Mon) endpoints.Mon {
-	if r.Address.IsValid() && m.Place != nil {
-		place := *m.Place
+func (r *Repair) readdressed(endpoint endpoints.Mon) endpoints.Mon {
+	if r.Address.IsValid() && endpoint.Place != nil {
+		place := *endpoint.Place
 		place.Address = r.Address.String()
-		m.Place = &place
-		m.Addr = netip.AddrPortFrom(r.Address, m.Addr.Port())
+		endpoint.Place = &place
+		endpoint.Addr = netip.AddrPortFrom(r.Address, endpoint.Addr.Port())
 	}
-	return m
+	return endpoint
 }
 
 // stream runs a step of castellan-node mon-store in a maintenance pod.
@@ -503,13 +503,13 @@ func (r *Repair) monWithNewestStore(ctx context.Context, mons []*appsv1.Deployme
 
 	best := r.Mon
 	var newest uint64
-	for _, d := range mons {
+	for _, daemon := range mons {
 		var version uint64
-		if err := r.call(ctx, pods[d.Name], "version", r.request(), &version); err != nil {
+		if err := r.call(ctx, pods[daemon.Name], "version", r.request(), &version); err != nil {
 			return "", err
 		}
 		if version > newest {
-			best = d.Labels["mon"]
+			best = daemon.Labels["mon"]
 			newest = version
 		}
 	}
@@ -535,8 +535,8 @@ func (r *Repair) commit(ctx context.Context) error {
 
 // discardOtherMons makes the kept mon the only one. The others keep their stores, and their IDs stay used.
 func (r *Repair) discardOtherMons(ctx context.Context) error {
-	err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.Meta(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) error {
-		list, err := endpoints.Parse(cm.Data)
+	err := cli.Edit(ctx, r.Client, &corev1.ConfigMap{ObjectMeta: r.Meta(endpoints.ConfigMap)}, func(configMap *corev1.ConfigMap) error {
+		list, err := endpoints.Parse(configMap.Data)
 		if err != nil {
 			return err
 		}
@@ -563,8 +563,8 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 		r.list = list
 
 		// The annotation makes the operator open a new connection, because an existing one would ignore the maps of a rebuilt store.
-		metav1.SetMetaDataAnnotation(&cm.ObjectMeta, names.MonStoreAnnotation, strconv.FormatInt(r.Stamp, 10))
-		cm.Data, err = list.Data(cm.Data["csi-cluster-config-json"])
+		metav1.SetMetaDataAnnotation(&configMap.ObjectMeta, names.MonStoreAnnotation, strconv.FormatInt(r.Stamp, 10))
+		configMap.Data, err = list.Data(configMap.Data["csi-cluster-config-json"])
 		return err
 	})
 	if err != nil {
@@ -579,15 +579,15 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 		return err
 	}
 
-	if err := cli.Edit(ctx, r.Client, r.keptMon, func(d *appsv1.Deployment) error {
-		r.pinToNewNode(&d.Spec.Template.Spec)
+	if err := cli.Edit(ctx, r.Client, r.keptMon, func(daemon *appsv1.Deployment) error {
+		r.pinToNewNode(&daemon.Spec.Template.Spec)
 		if r.Address.IsValid() {
-			monspec.SetAddress(&d.Spec.Template.Spec, r.Address)
+			monspec.SetAddress(&daemon.Spec.Template.Spec, r.Address)
 		}
 
 		// With any of these annotations, the operator could go on with a failover or removal of the only mon.
-		for _, a := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
-			delete(d.Annotations, a)
+		for _, annotation := range []string{names.MonRemovingAnnotation, names.MonOutSinceAnnotation, names.MonStoppedForFailoverAnnotation} {
+			delete(daemon.Annotations, annotation)
 		}
 		return nil
 	}); err != nil {
@@ -597,11 +597,11 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 	// The Deployments go last, each after its Service, because a repeated step finds the other mons by their Deployments.
 	others := r.otherMons
 	r.otherMons = nil
-	return cli.Each(others, func(d *appsv1.Deployment) error {
-		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.Meta(d.Name)}); client.IgnoreNotFound(err) != nil {
+	return cli.Each(others, func(daemon *appsv1.Deployment) error {
+		if err := r.Client.Delete(ctx, &corev1.Service{ObjectMeta: r.Meta(daemon.Name)}); client.IgnoreNotFound(err) != nil {
 			return err
 		}
-		return client.IgnoreNotFound(r.Client.Delete(ctx, d))
+		return client.IgnoreNotFound(r.Client.Delete(ctx, daemon))
 	})
 }
 

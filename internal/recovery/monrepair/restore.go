@@ -25,14 +25,14 @@ func (r *Repair) FindNewerOSD(ctx context.Context) (id, epoch int, _ error) {
 	}
 
 	var mu sync.Mutex
-	err = cli.Each(readable, func(d *appsv1.Deployment) error {
-		_, found, err := r.inspectOSD(ctx, d, pods[d.Name], "")
+	err = cli.Each(readable, func(daemon *appsv1.Deployment) error {
+		_, osdEpoch, err := r.inspectOSD(ctx, daemon, pods[daemon.Name], "")
 
 		mu.Lock()
 		defer mu.Unlock()
-		if found > max(r.Epoch, epoch) {
-			id = recovery.OSDID(d)
-			epoch = found
+		if osdEpoch > max(r.Epoch, epoch) {
+			id = recovery.OSDID(daemon)
+			epoch = osdEpoch
 		}
 		return err
 	})
@@ -79,6 +79,7 @@ func (r *Repair) StartMonAndRecoverKeys(ctx context.Context) error {
 	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
 		return err
 	}
+
 	return r.Await(ctx, func(ctx context.Context) (string, error) {
 		pod, err := r.DaemonPod(ctx, r.Namespace, "mon."+r.Mon)
 		if err != nil {

@@ -26,34 +26,35 @@ import (
 // and removes the CephCluster with its resources, so that any backup can be restored. It changes no disk, and needs the
 // backup as proof that the keys which it removes exist elsewhere.
 //
-// a is nil for a restore without a backup. The user's resources then stay, and the identity goes, since the stores have it.
-func Abort(ctx context.Context, env recovery.Env, a *backup.Archive) (none cli.Outcome, _ error) {
-	r, err := load(ctx, env, a, plan.Options{})
+// archive is nil for a restore without a backup. The user's resources then stay, and the identity goes, since the stores have it.
+func Abort(ctx context.Context, env recovery.Env, archive *backup.Archive) (none cli.Outcome, _ error) {
+	restore, err := load(ctx, env, archive, plan.Options{})
 	if err != nil {
 		return none, err
 	}
 
 	switch {
-	case r.Step == "" && r.unfinished.Volumes && !r.unfinished.Ceph:
+	case restore.Step == "" && restore.unfinished.Volumes && !restore.unfinished.Ceph:
 		return cli.Done("Ceph is back, so there is nothing to cancel. All claims stay pending until `restore` has attached or skipped the old data."), nil
-	case r.Step == "":
+	case restore.Step == "":
 		return cli.Done("No restore is in progress."), nil
 
 	// Ceph is back and may be in use, so nothing is stopped. The record lets a later run create what is missing.
-	case r.Step == stepApplications || r.resumedByHand():
-		r.record.Incomplete = !r.plan.FromDisks
-		r.record.Missing = nil
+	case restore.Step == stepApplications || restore.resumedByHand():
+		restore.record.Incomplete = !restore.plan.FromDisks
+		restore.record.Missing = nil
 		done := cli.Done("Nothing was stopped, and the operator takes over. All claims stay pending until you run `restore` again.")
-		done.Notes = slices.Concat(r.Notes, r.Repair.Notes)
-		return done, r.resumeOperator(ctx)
+		done.Notes = slices.Concat(restore.Notes, restore.Repair.Notes)
+		return done, restore.resumeOperator(ctx)
 	}
 
-	if err := r.undo(ctx); err != nil {
+	if err := restore.undo(ctx); err != nil {
 		return none, fmt.Errorf("%w; run `restore cancel` again", err)
 	}
 
-	if r.plan.FromDisks {
-		return cli.Done("The restore is cancelled. The mons' stores and the data on the disks remain, and `restore` can start over."), r.SaveProgress(ctx, nil, "")
+	if restore.plan.FromDisks {
+		return cli.Done("The restore is cancelled. The mons' stores and the data on the disks remain, and `restore` can start over."),
+			restore.SaveProgress(ctx, nil, "")
 	}
 	done := cli.Done("The restore is cancelled. The cluster's identity, the PVCs of its mons and OSDs, and the data on its disks remain.")
 	done.Notes = []string{"Run `restore` with this backup or another one."}
@@ -81,7 +82,8 @@ func (r *run) undo(ctx context.Context) error {
 	}
 
 	// A cluster that the restore was to replace goes on if it still has its identity.
-	if r.plan.FromDisks && r.AbortedAt == stepObjects && r.fsid != "" && r.fsid != r.FSID {
+	hasOtherIdentity := r.fsid != "" && r.fsid != r.FSID
+	if r.plan.FromDisks && r.AbortedAt == stepObjects && hasOtherIdentity {
 		return nil
 	}
 

@@ -43,8 +43,8 @@ func (r *run) createApplications(ctx context.Context) error {
 	r.refused = map[string]error{}
 	for _, group := range groups {
 		var ready []*unstructured.Unstructured
-		for _, o := range group {
-			name := plan.Describe(o)
+		for _, obj := range group {
+			name := plan.Describe(obj)
 			if onlyMissing && !missing.Has(name) {
 				continue
 			}
@@ -52,19 +52,19 @@ func (r *run) createApplications(ctx context.Context) error {
 				r.refused[name] = err
 				continue
 			}
-			if err := r.checkOwnersCreated(o); err != nil {
+			if err := r.checkOwnersCreated(obj); err != nil {
 				r.refused[name] = err
 				continue
 			}
-			ready = append(ready, o)
+			ready = append(ready, obj)
 		}
 
 		maps.Copy(r.refused, r.createGroup(ctx, ready, uids))
 
-		for _, o := range group {
+		for _, obj := range group {
 			// A bucket claim without its ObjectBucket would get a new, empty bucket. A PVC, in contrast, waits for the volume that it names.
-			if o.GetKind() == "ObjectBucket" && r.refused[plan.Describe(o)] != nil {
-				obstacles[plan.ClaimOf(o)] = errors.New("it needs " + plan.Describe(o))
+			if obj.GetKind() == "ObjectBucket" && r.refused[plan.Describe(obj)] != nil {
+				obstacles[plan.ClaimOf(obj)] = errors.New("it needs " + plan.Describe(obj))
 			}
 		}
 	}
@@ -82,12 +82,13 @@ func (r *run) createApplications(ctx context.Context) error {
 // liveUIDs maps the UIDs of saved objects to those of the live ones with their names.
 func liveUIDs(saved, live []*unstructured.Unstructured) map[types.UID]types.UID {
 	byName := map[string]types.UID{}
-	for _, o := range live {
-		byName[plan.Describe(o)] = o.GetUID()
+	for _, obj := range live {
+		byName[plan.Describe(obj)] = obj.GetUID()
 	}
+
 	uids := map[types.UID]types.UID{}
-	for _, o := range saved {
-		uids[o.GetUID()] = byName[plan.Describe(o)]
+	for _, obj := range saved {
+		uids[obj.GetUID()] = byName[plan.Describe(obj)]
 	}
 	return uids
 }

@@ -93,22 +93,23 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 	list := endpoints.List{
 		Joined: []string{keptMon.ID}, Former: map[string]endpoints.Place{}, MaxID: r.plan.MaxMonIndex(), CephVersion: r.plan.Mons.CephVersion,
 	}
-	if list, err = list.With(endpoints.Mon{ID: keptMon.ID, Addr: keptMon.Addr, Place: keptMon.Place}); err != nil {
+	list, err = list.With(endpoints.Mon{ID: keptMon.ID, Addr: keptMon.Addr, Place: keptMon.Place})
+	if err != nil {
 		return err
 	}
 
 	// The other stores stay on their nodes, and the cluster's cleanup has no other record of them.
-	for _, s := range r.plan.Stores {
-		if s.ID != keptMon.ID && !s.PVC && s.FSID == clusterIdentity.FSID {
-			list.Former[s.ID] = endpoints.Place{Name: r.nodes[s.Host].Name, Hostname: s.Host}
+	for _, other := range r.plan.Stores {
+		if other.ID != keptMon.ID && !other.PVC && other.FSID == clusterIdentity.FSID {
+			list.Former[other.ID] = endpoints.Place{Name: r.nodes[other.Host].Name, Hostname: other.Host}
 		}
 	}
 
-	cm, secret, err := monspec.EndpointObjects(podCluster, list, "")
+	configMap, secret, err := monspec.EndpointObjects(podCluster, list, "")
 	if err != nil {
 		return err
 	}
-	if err := r.saveConfigMap(ctx, endpoints.ConfigMap, cm.Data); err != nil {
+	if err := r.saveConfigMap(ctx, endpoints.ConfigMap, configMap.Data); err != nil {
 		return err
 	}
 
@@ -128,8 +129,8 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 		cephx.Opaque(podCluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(clusterIdentity.MonsKeyringFile())}),
 		monspec.Deployment(podCluster, keptMon, r.monUser()),
 	}
-	for _, o := range osds {
-		objects = append(objects, r.osdDeployment(podCluster, resolver, o))
+	for _, found := range osds {
+		objects = append(objects, r.osdDeployment(podCluster, resolver, found))
 	}
 	if err := r.reportOSDs(ctx, osds); err != nil {
 		return err
@@ -140,24 +141,25 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 		if d, ok := o.(*appsv1.Deployment); ok {
 			pods.Stamp(d, podCluster.NodeImage).Spec.Replicas = new(int32(0))
 		}
-		u, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
+
+		desired, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
 		if err != nil {
 			return err
 		}
-		if err := pods.AddPullSecrets(r.operator, r.Client)(ctx, u, nil); err != nil {
+		if err := pods.AddPullSecrets(r.operator, r.Client)(ctx, desired, nil); err != nil {
 			return err
 		}
-		return kube.ServerSideApply(ctx, r.Client, u)
+		return kube.ServerSideApply(ctx, r.Client, desired)
 	})
 }
 
 func (r *run) monUser() podspec.User {
-	u := podspec.UserOf(&r.saved.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+	user := podspec.UserOf(&r.saved.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	if r.Object != nil { // it has the nodes' new names
-		u = podspec.UserOf(&r.Object.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+		user = podspec.UserOf(&r.Object.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	}
-	u.Placement.Tolerations = slices.Concat(u.Placement.Tolerations, r.saved.Spec.Placement[cephv1.KeyMonArbiter].Tolerations)
-	return u
+	user.Placement.Tolerations = slices.Concat(user.Placement.Tolerations, r.saved.Spec.Placement[cephv1.KeyMonArbiter].Tolerations)
+	return user
 }
 
 // monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
@@ -174,12 +176,12 @@ func (r *run) monHost() (string, error) {
 	placement := r.monUser().Placement
 	tolerating := cephv1.Placement{Tolerations: placement.Tolerations}
 	for _, host := range slices.Concat(candidates, slices.Sorted(maps.Keys(r.nodes))) {
-		n := r.nodes[host]
-		if n == nil || n.Spec.Unschedulable {
+		node := r.nodes[host]
+		if node == nil || node.Spec.Unschedulable {
 			continue
 		}
 		hadMon := slices.Contains(candidates, host)
-		if earlier.Admits(placement, n) || (hadMon && earlier.Admits(tolerating, n)) {
+		if earlier.Admits(placement, node) || (hadMon && earlier.Admits(tolerating, node)) {
 			return host, nil
 		}
 	}
@@ -187,41 +189,42 @@ func (r *run) monHost() (string, error) {
 }
 
 // placeMon settles the ID, node and address of the mon to start with.
-func (r *run) placeMon(ctx context.Context, c podspec.Cluster, store *plan.Store) (m monspec.Mon, err error) {
+func (r *run) placeMon(ctx context.Context, cluster podspec.Cluster, store *plan.Store) (keptMon monspec.Mon, err error) {
 	spec := &r.Object.Spec
 
 	// A rebuilt mon gets an unused ID, so that it meets no old store.
 	if store == nil {
 		store = &plan.Store{}
 		store.ID = endpoints.ID(r.plan.MaxMonIndex() + 1)
-		if store.Host, err = r.monHost(); err != nil {
-			return m, err
+		store.Host, err = r.monHost()
+		if err != nil {
+			return keptMon, err
 		}
 	}
 
 	node := r.nodes[store.Host]
 	old := r.plan.Mons.Mons[store.ID].Addr
-	m = monspec.Mon{
-		ID: store.ID, HostNetwork: c.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
-		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, c.IPv6)},
+	keptMon = monspec.Mon{
+		ID: store.ID, HostNetwork: cluster.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
+		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, cluster.IPv6)},
 	}
 
 	if len(spec.Mon.EffectiveZones()) > 0 {
-		m.Zone = node.Labels[m.ZoneLabel]
-		m.Place.Zone = node.Labels[m.ZoneLabel]
-		if m.Zone == "" {
-			return m, fmt.Errorf("node %s has no label %s: give the nodes their old zones", node.Name, m.ZoneLabel)
+		keptMon.Zone = node.Labels[keptMon.ZoneLabel]
+		keptMon.Place.Zone = node.Labels[keptMon.ZoneLabel]
+		if keptMon.Zone == "" {
+			return keptMon, fmt.Errorf("node %s has no label %s: give the nodes their old zones", node.Name, keptMon.ZoneLabel)
 		}
 	}
 	if zones.Of(spec) != nil {
-		m.Bucket = zones.Bucket(m.Zone)
+		keptMon.Bucket = zones.Bucket(keptMon.Zone)
 	}
 
 	// A mon with a store stays where that store is. Only a rebuilt mon, whose store has no fsid yet, follows the spec.
 	if store.PVC {
-		m.Claim = &cephv1.VolumeClaimTemplate{}
+		keptMon.Claim = &cephv1.VolumeClaimTemplate{}
 	} else if store.FSID == "" {
-		m.Claim = spec.Mon.ClaimFor(m.Zone)
+		keptMon.Claim = spec.Mon.ClaimFor(keptMon.Zone)
 	}
 
 	// A mon keeps its old port. The spec decides only for a mon without a known address.
@@ -232,49 +235,49 @@ func (r *run) placeMon(ctx context.Context, c podspec.Cluster, store *plan.Store
 		port = endpoints.PortV2
 	}
 
-	addr := monspec.HostAddress(node, c.IPv6)
-	if !m.HostNetwork {
-		addr, err = r.createService(ctx, c, m.ID, netip.AddrPortFrom(old.Addr(), port))
+	addr := monspec.HostAddress(node, cluster.IPv6)
+	if !keptMon.HostNetwork {
+		addr, err = r.createService(ctx, cluster, keptMon.ID, netip.AddrPortFrom(old.Addr(), port))
 	}
-	m.Addr = netip.AddrPortFrom(addr, port)
-	return m, err
+	keptMon.Addr = netip.AddrPortFrom(addr, port)
+	return keptMon, err
 }
 
 // createService gives a mon its old address if that is in range and free, and else any.
-func (r *run) createService(ctx context.Context, c podspec.Cluster, id string, old netip.AddrPort) (netip.Addr, error) {
+func (r *run) createService(ctx context.Context, cluster podspec.Cluster, id string, old netip.AddrPort) (netip.Addr, error) {
 	var families []corev1.IPFamily
-	if c.IPv6 {
+	if cluster.IPv6 {
 		families = []corev1.IPFamily{corev1.IPv6Protocol}
-	} else if c.Network.SelectPodIP {
+	} else if cluster.Network.SelectPodIP {
 		families = []corev1.IPFamily{corev1.IPv4Protocol}
 	}
 
-	s := monspec.Service(c, id, old.Port() == endpoints.PortV2, families, nil)
+	service := monspec.Service(cluster, id, old.Port() == endpoints.PortV2, families, nil)
 	if old.Addr().IsValid() {
-		s.Spec.ClusterIP = old.Addr().String()
+		service.Spec.ClusterIP = old.Addr().String()
 	}
 
-	err := r.Client.Create(ctx, s)
+	err := r.Client.Create(ctx, service)
 	// The old address is outside the new Service range, or taken.
 	if apierrors.IsInvalid(err) {
-		s.Spec.ClusterIP = ""
-		err = r.Client.Create(ctx, s)
+		service.Spec.ClusterIP = ""
+		err = r.Client.Create(ctx, service)
 	}
 	// An earlier run has created the Service.
 	if apierrors.IsAlreadyExists(err) {
-		err = r.Client.Get(ctx, client.ObjectKeyFromObject(s), s)
+		err = r.Client.Get(ctx, client.ObjectKeyFromObject(service), service)
 	}
 	if err != nil {
 		return netip.Addr{}, cli.Explain(err, "creating the Service of mon "+id)
 	}
-	return netip.ParseAddr(s.Spec.ClusterIP)
+	return netip.ParseAddr(service.Spec.ClusterIP)
 }
 
 // osdDeployment builds the Deployment of an OSD as the operator does.
-func (r *run) osdDeployment(c podspec.Cluster, resolver *selection.Resolver, found reports.Record) *appsv1.Deployment {
-	o := selection.OSD{Record: found.OSD, Host: found.Host, Class: found.DeviceClass}
-	settings := resolver.Settings(o)
-	daemon := settings.Daemon(r.Object, o)
+func (r *run) osdDeployment(cluster podspec.Cluster, resolver *selection.Resolver, found reports.Record) *appsv1.Deployment {
+	selected := selection.OSD{Record: found.OSD, Host: found.Host, Class: found.DeviceClass}
+	settings := resolver.Settings(selected)
+	daemon := settings.Daemon(r.Object, selected)
 
 	// Ceph ignores the levels above the host for an OSD that is in that host already.
 	if !found.OnPVC() {
@@ -283,9 +286,9 @@ func (r *run) osdDeployment(c podspec.Cluster, resolver *selection.Resolver, fou
 	}
 
 	// With any difference, the operator would restart each OSD once it resumes.
-	d := osdspec.Deployment(c, daemon, settings.Pod)
-	osdspec.AddRookRecord(d, daemon, nil)
-	return d
+	deployment := osdspec.Deployment(cluster, daemon, settings.Pod)
+	osdspec.AddRookRecord(deployment, daemon, nil)
+	return deployment
 }
 
 // reportOSDs writes the OSDs that were found into their nodes' reports, from which the operator starts them. The operator's
@@ -309,21 +312,21 @@ func (r *run) steps(ctx context.Context) (steps []recovery.Step, _ error) {
 		return nil, err
 	}
 
-	for _, s := range repair.Steps() {
-		switch s.Name {
+	for _, step := range repair.Steps() {
+		switch step.Name {
 		case monrepair.StepStage:
-			steps = append(steps, precededBy(s, func(ctx context.Context) error { return r.checkStoreIsCurrent(ctx, repair) }))
+			steps = append(steps, precededBy(step, func(ctx context.Context) error { return r.checkStoreIsCurrent(ctx, repair) }))
 		case monrepair.StepQuorum:
 			// The hosts are renamed before any OSD starts, because a starting OSD moves itself to the bucket of its new host.
-			s.Run = repair.StartMonAndRecoverKeys
+			step.Run = repair.StartMonAndRecoverKeys
 			rename := func(ctx context.Context) error { return r.renameHosts(ctx, repair) }
-			steps = append(steps, s, recovery.Step{Name: stepHosts, Title: "Renaming the hosts in the CRUSH map", Run: rename})
+			steps = append(steps, step, recovery.Step{Name: stepHosts, Title: "Renaming the hosts in the CRUSH map", Run: rename})
 		case monrepair.StepFilesystems:
-			steps = append(steps, precededBy(s, r.awaitFilesystemResources))
+			steps = append(steps, precededBy(step, r.awaitFilesystemResources))
 		case monrepair.StepDaemons:
 			continue // there are none to restart
 		default:
-			steps = append(steps, s)
+			steps = append(steps, step)
 		}
 	}
 
@@ -339,15 +342,15 @@ func (r *run) steps(ctx context.Context) (steps []recovery.Step, _ error) {
 }
 
 // precededBy returns a step that runs only once check has passed.
-func precededBy(s recovery.Step, check func(context.Context) error) recovery.Step {
-	run := s.Run
-	s.Run = func(ctx context.Context) error {
+func precededBy(step recovery.Step, check func(context.Context) error) recovery.Step {
+	run := step.Run
+	step.Run = func(ctx context.Context) error {
 		if err := check(ctx); err != nil {
 			return err
 		}
 		return run(ctx)
 	}
-	return s
+	return step
 }
 
 // checkStoreIsCurrent fails if an OSD has a newer map than the chosen store. The mon would issue that map's epoch again with
@@ -383,6 +386,7 @@ func (r *run) keepRedundancy(ctx context.Context) error {
 		if !plan.HasPools(saved.GetKind()) {
 			continue
 		}
+
 		var edits []string
 		err := cli.Edit(ctx, r.Client, reference(saved), func(live *unstructured.Unstructured) (err error) {
 			edits, err = plan.KeepRedundancy(live, state)
@@ -409,14 +413,14 @@ func (r *run) renameHosts(ctx context.Context, repair *monrepair.Repair) error {
 
 	// A disk may hold an OSD that was removed or replaced since. Only the mon's map shows that, and such an OSD is not started.
 	hostOf := map[int]string{}
-	for _, d := range repair.OSDs() {
-		found, _ := reports.OnDeployment(d)
+	for _, daemon := range repair.OSDs() {
+		found, _ := reports.OnDeployment(daemon)
 		if slices.ContainsFunc(osdMap.OSDs, func(o osd.OSD) bool { return o.ID == found.ID && o.UUID == found.UUID && !o.Destroyed() }) {
-			hostOf[found.ID] = selection.ParseLocation(osdspec.LocationOf(d))["host"]
+			hostOf[found.ID] = selection.ParseLocation(osdspec.LocationOf(daemon))["host"]
 			continue
 		}
 
-		if err := repair.DeleteOSD(ctx, d); err != nil {
+		if err := repair.DeleteOSD(ctx, daemon); err != nil {
 			return err
 		}
 	}

@@ -90,9 +90,9 @@ func (r *run) chooseCluster(ctx context.Context) error {
 
 	// The OSDs of the replaced cluster are listed first, because UseCluster drops the disks of all other clusters.
 	r.replaced = r.runningCluster(inUse)
-	for _, d := range r.plan.Disks {
-		if d.FSID == r.replaced {
-			r.replacedOSDs = append(r.replacedOSDs, ceph.OSDName(d.ID)+" on "+d.Host)
+	for _, disk := range r.plan.Disks {
+		if disk.FSID == r.replaced {
+			r.replacedOSDs = append(r.replacedOSDs, ceph.OSDName(disk.ID)+" on "+disk.Host)
 		}
 	}
 	slices.Sort(r.replacedOSDs)
@@ -146,15 +146,15 @@ func (r *run) clustersInUse(ctx context.Context) (map[string]string, error) {
 	}
 
 	inUse := map[string]string{}
-	for _, s := range secrets.Items {
-		fsid := fsidOf(&s)
-		imported := identity.Imported(s.Annotations, s.Data) // it has the fsid of its provider
-		vacant := !slices.ContainsFunc(clusters.Items, func(c cephv1.CephCluster) bool { return c.Namespace == s.Namespace })
-		if s.Namespace == r.Namespace {
-			vacant = list == nil || fsid == r.FSID || identity.RestoreOf(s.Annotations).Ceph
+	for _, secret := range secrets.Items {
+		fsid := fsidOf(&secret)
+		imported := identity.Imported(secret.Annotations, secret.Data) // it has the fsid of its provider
+		vacant := !slices.ContainsFunc(clusters.Items, func(c cephv1.CephCluster) bool { return c.Namespace == secret.Namespace })
+		if secret.Namespace == r.Namespace {
+			vacant = list == nil || fsid == r.FSID || identity.RestoreOf(secret.Annotations).Ceph
 		}
 		if !imported && !vacant {
-			inUse[fsid] = s.Namespace
+			inUse[fsid] = secret.Namespace
 		}
 	}
 	return inUse, nil
@@ -211,6 +211,7 @@ func (r *run) readVersion(ctx context.Context, store *plan.Store) (version relea
 		if r.Version.Image == image {
 			version, _ = release.ParseLabel(r.Version.Version)
 		}
+
 		found, err := r.Pods(ctx, r.Namespace, client.MatchingLabels{"app": names.VersionJob}, kube.WithEndedPods{})
 		for _, pod := range found {
 			line, _, _ := strings.Cut(strings.TrimSpace(jobs.Output(&pod)), "\n")
@@ -338,16 +339,16 @@ func (r *run) forgetCluster(ctx context.Context) error {
 		if err != nil {
 			return "", err
 		}
-		if err := cli.Each(derived, func(o client.Object) error {
-			return client.IgnoreNotFound(r.Client.Delete(ctx, o, client.PropagationPolicy(metav1.DeletePropagationBackground)))
+		if err := cli.Each(derived, func(obj client.Object) error {
+			return client.IgnoreNotFound(r.Client.Delete(ctx, obj, client.PropagationPolicy(metav1.DeletePropagationBackground)))
 		}); err != nil {
 			return "", err
 		}
 
 		daemons, err := maintenance.PodsByDeployment(ctx, r.Cluster)
 		left := slices.Sorted(maps.Keys(daemons))
-		for _, o := range derived {
-			left = append(left, kit.Name(o))
+		for _, obj := range derived {
+			left = append(left, kit.Name(obj))
 		}
 		return recovery.Pending("the daemons to stop", left), err
 	}); err != nil {
@@ -359,10 +360,10 @@ func (r *run) forgetCluster(ctx context.Context) error {
 	}
 
 	for _, ref := range [][2]string{{"ConfigMap", endpoints.ConfigMap}, {"Secret", identity.Secret}} {
-		o := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref[0]}}
-		o.SetNamespace(r.Namespace)
-		o.SetName(ref[1])
-		if err := r.removeIf(ctx, o, func(*unstructured.Unstructured) bool { return true }); err != nil {
+		obj := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref[0]}}
+		obj.SetNamespace(r.Namespace)
+		obj.SetName(ref[1])
+		if err := r.removeIf(ctx, obj, func(*unstructured.Unstructured) bool { return true }); err != nil {
 			return err
 		}
 	}
@@ -386,20 +387,20 @@ func (r *run) derivedObjects(ctx context.Context) (derived []client.Object, _ er
 	return derived, nil
 }
 
-func isDerived(o client.Object) bool {
-	name := o.GetName()
-	switch o.(type) {
+func isDerived(obj client.Object) bool {
+	name := obj.GetName()
+	switch obj.(type) {
 	case *corev1.Service:
-		return o.GetLabels()["app"] == monspec.App // clients outside Kubernetes may know the addresses of the others
+		return obj.GetLabels()["app"] == monspec.App // clients outside Kubernetes may know the addresses of the others
 	case *corev1.ConfigMap:
 		if reports.WrittenByNode(name) {
-			return o.GetLabels()["app"] == osdspec.App
+			return obj.GetLabels()["app"] == osdspec.App
 		}
 	}
 
 	// The operator protects what it cannot derive again with a finalizer. The override holds the user's settings.
-	irreplaceable := len(o.GetFinalizers()) > 0 || name == podspec.ConfigOverride || strings.HasPrefix(name, kms.Prefix)
-	ofResource := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
+	irreplaceable := len(obj.GetFinalizers()) > 0 || name == podspec.ConfigOverride || strings.HasPrefix(name, kms.Prefix)
+	ofResource := slices.ContainsFunc(obj.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
 		return ref.APIVersion == cephv1.SchemeGroupVersion.String() && ref.Kind != "CephCOSIDriver"
 	})
 	return ofResource && !irreplaceable
@@ -415,8 +416,8 @@ func (r *run) clearStatuses(ctx context.Context) error {
 			return err
 		}
 
-		for _, o := range list.Items {
-			status, _ := o.Object["status"].(map[string]any)
+		for _, resource := range list.Items {
+			status, _ := resource.Object["status"].(map[string]any)
 			removed := map[string]any{}
 			for field := range status {
 				if field != "network" {
@@ -424,8 +425,8 @@ func (r *run) clearStatuses(ctx context.Context) error {
 				}
 			}
 			patch, _ := json.Marshal(map[string]any{"status": removed}) // plain values
-			if err := r.Client.Status().Patch(ctx, &o, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
-				return cli.Explain(err, "clearing the status of "+plan.Describe(&o))
+			if err := r.Client.Status().Patch(ctx, &resource, client.RawPatch(types.MergePatchType, patch)); client.IgnoreNotFound(err) != nil {
+				return cli.Explain(err, "clearing the status of "+plan.Describe(&resource))
 			}
 		}
 	}

@@ -25,28 +25,29 @@ import (
 )
 
 // load reads the backup, which may be nil, and how far the restore has come.
-func load(ctx context.Context, env recovery.Env, a *backup.Archive, opt plan.Options) (*run, error) {
-	if err := checkFlags(opt, a != nil); err != nil {
+func load(ctx context.Context, env recovery.Env, archive *backup.Archive, opt plan.Options) (*run, error) {
+	if err := checkFlags(opt, archive != nil); err != nil {
 		return nil, err
 	}
-	r := &run{plan: plan.Plan{Options: opt, Archive: a, FromDisks: a == nil}}
-	if r.plan.FromDisks {
-		c, err := env.LocalCluster(ctx)
+
+	restore := &run{plan: plan.Plan{Options: opt, Archive: archive, FromDisks: archive == nil}}
+	if restore.plan.FromDisks {
+		cluster, err := env.LocalCluster(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("%w; without a backup file, the restore needs your CephCluster: see %s", err, disksGuide)
 		}
-		a = &backup.Archive{Namespace: c.Namespace, Cluster: c.Name}
-		r.saved = *c
-		r.plan.Archive = a
-		r.plan.Mons = endpoints.Empty()
+		archive = &backup.Archive{Namespace: cluster.Namespace, Cluster: cluster.Name}
+		restore.saved = *cluster
+		restore.plan.Archive = archive
+		restore.plan.Mons = endpoints.Empty()
 	}
 
 	env.SelectedCluster = func(ctx context.Context) (*cephv1.CephCluster, error) {
-		c := &cephv1.CephCluster{}
-		return c, env.Client.Get(ctx, client.ObjectKey{Namespace: a.Namespace, Name: a.Cluster}, c)
+		cluster := &cephv1.CephCluster{}
+		return cluster, env.Client.Get(ctx, client.ObjectKey{Namespace: archive.Namespace, Name: archive.Cluster}, cluster)
 	}
-	r.Cluster = recovery.Cluster{Env: env, Namespace: a.Namespace}
-	return r, r.check(ctx)
+	restore.Cluster = recovery.Cluster{Env: env, Namespace: archive.Namespace}
+	return restore, restore.check(ctx)
 }
 
 // check reads the source and any unfinished restore.
@@ -108,17 +109,17 @@ func (r *run) readBackup(ctx context.Context) error {
 func (r *run) parse() (err error) {
 	var secret corev1.Secret
 	var list corev1.ConfigMap
-	a := r.plan.Archive
-	required := map[[2]string]any{{clusterKind, a.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
+	archive := r.plan.Archive
+	required := map[[2]string]any{{clusterKind, archive.Cluster}: &r.saved, {"Secret", identity.Secret}: &secret, {"ConfigMap", endpoints.ConfigMap}: &list}
 
 	for kind, into := range required {
-		if u := a.Find(kind[0], a.Namespace, kind[1]); u == nil || backup.Decode(u, into) != nil {
+		if u := archive.Find(kind[0], archive.Namespace, kind[1]); u == nil || backup.Decode(u, into) != nil {
 			return fmt.Errorf("it has no valid %s %s", kind[0], kind[1])
 		}
 	}
 
-	if id, err := identity.Parse(secret.Data); err != nil || id.FSID != a.FSID || r.saved.Spec.IsExternal() {
-		return errors.New("it does not have the identity of cluster " + a.FSID)
+	if id, err := identity.Parse(secret.Data); err != nil || id.FSID != archive.FSID || r.saved.Spec.IsExternal() {
+		return errors.New("it does not have the identity of cluster " + archive.FSID)
 	}
 
 	r.plan.Mons, err = endpoints.Parse(list.Data)
@@ -130,15 +131,15 @@ func (r *run) parse() (err error) {
 
 // checkExisting reads the progress from a CephCluster that exists, and fails unless the restore may use that object.
 func (r *run) checkExisting() error {
-	c := r.Object
-	saved := c.Annotations[names.MonRepairProgressAnnotation]
+	cluster := r.Object
+	saved := cluster.Annotations[names.MonRepairProgressAnnotation]
 	_ = json.Unmarshal([]byte(saved), &r.progress) // anything else is no restore
 	exists := fmt.Errorf("the CephCluster %s/%s exists, and a restore never replaces one: see %s",
-		c.Namespace, c.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
+		cluster.Namespace, cluster.Name, names.DocsURL+"operations/backup.md#what-can-go-wrong")
 
 	// The order of the cases matters. An unfinished restore continues only from the source that it began with.
 	switch {
-	case c.Name != r.plan.Archive.Cluster:
+	case cluster.Name != r.plan.Archive.Cluster:
 		return exists
 	case r.Restoring == fromDisks && !r.plan.FromDisks:
 		return errors.New("a restore without a backup is unfinished: run `restore` without a file to continue it, or `restore cancel` to give it up")
@@ -151,10 +152,10 @@ func (r *run) checkExisting() error {
 
 	// From here on, no restore is unfinished, so any saved progress is that of a repair of the mons.
 	case saved != "":
-		return cmp.Or(recovery.NoRepair(c), errors.New("a rebuild of the mons is unfinished: run `mons rebuild` again, or run `mons cancel`"))
-	case c.DeletionTimestamp != nil:
+		return cmp.Or(recovery.NoRepair(cluster), errors.New("a rebuild of the mons is unfinished: run `mons rebuild` again, or run `mons cancel`"))
+	case cluster.DeletionTimestamp != nil:
 		return errDeleted
-	case r.plan.FromDisks && c.Spec.CleanupPolicy.HasDataDirCleanPolicy():
+	case r.plan.FromDisks && cluster.Spec.CleanupPolicy.HasDataDirCleanPolicy():
 		return errors.New("spec.cleanupPolicy.confirmation is set, so deleting the CephCluster would destroy the restored data: remove that field")
 
 	// Without a backup, the CephCluster is the user's own, and chooseCluster checks what it runs.
@@ -162,7 +163,7 @@ func (r *run) checkExisting() error {
 		return nil
 
 	// A backup may take over a CephCluster that a GitOps tool has applied, as long as that has started no cluster.
-	case c.Status.CephStatus != nil || (r.fsid != "" && !r.unfinished.Ceph):
+	case cluster.Status.CephStatus != nil || (r.fsid != "" && !r.unfinished.Ceph):
 		return exists
 	}
 	return nil
@@ -173,25 +174,25 @@ func fsidOf(secret *corev1.Secret) string {
 }
 
 func (r *run) findOperator(ctx context.Context) error {
-	a := r.plan.Archive
-	pod, err := r.OperatorPod(ctx, a.Namespace)
+	archive := r.plan.Archive
+	pod, err := r.OperatorPod(ctx, archive.Namespace)
 	if err != nil {
 		return err
 	}
 
 	// The backup's CSI resources are restored into their old namespace, which is where the operator must look for them.
-	if !r.plan.FromDisks && pod.Namespace != a.OperatorNamespace {
-		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, a.OperatorNamespace)
+	if !r.plan.FromDisks && pod.Namespace != archive.OperatorNamespace {
+		return fmt.Errorf("the operator is in namespace %s, but the backup's volumes need it in %s: install it there", pod.Namespace, archive.OperatorNamespace)
 	}
 
-	for _, c := range pod.Spec.Containers {
-		if c.Name == cli.OperatorName {
-			r.operator = pods.Operator{Namespace: pod.Namespace, Image: c.Image, PullPolicy: c.ImagePullPolicy}
+	for _, container := range pod.Spec.Containers {
+		if container.Name == cli.OperatorName {
+			r.operator = pods.Operator{Namespace: pod.Namespace, Image: container.Image, PullPolicy: container.ImagePullPolicy}
 		}
 	}
 
 	// A pod can use only the pull secrets of its own namespace.
-	if pod.Namespace == a.Namespace {
+	if pod.Namespace == archive.Namespace {
 		r.operator.PullSecrets = pod.Spec.ImagePullSecrets
 	}
 	return nil

@@ -91,7 +91,7 @@ func (r *run) readExisting(ctx context.Context, want []*unstructured.Unstructure
 	for _, kind := range kindsOf(want) {
 		list := &unstructured.UnstructuredList{}
 		list.SetGroupVersionKind(kind.GroupVersion().WithKind(kind.Kind + "List"))
-		err := kube.Each(lenient.AsStored(ctx), r.Client, list, func(o *unstructured.Unstructured) { live = append(live, o) })
+		err := kube.Each(lenient.AsStored(ctx), r.Client, list, func(obj *unstructured.Unstructured) { live = append(live, obj) })
 		if meta.IsNoMatchError(err) {
 			notInstalled[kind.Kind] = fmt.Errorf("the backup has a %s, and that kind is not installed: apply the CRDs of %s", kind.Kind, kind.Group)
 		} else if err != nil {
@@ -100,9 +100,9 @@ func (r *run) readExisting(ctx context.Context, want []*unstructured.Unstructure
 	}
 
 	conflicts := plan.Conflicts(want, live)
-	for _, o := range want {
-		if err := notInstalled[o.GetKind()]; err != nil {
-			conflicts[plan.Describe(o)] = err
+	for _, obj := range want {
+		if err := notInstalled[obj.GetKind()]; err != nil {
+			conflicts[plan.Describe(obj)] = err
 		}
 	}
 	return live, conflicts, nil
@@ -118,29 +118,29 @@ func (r *run) createObjects(ctx context.Context, groups plan.Groups) error {
 	uids := map[types.UID]types.UID{}
 	for _, group := range groups {
 		// The annotations are part of the creation, so that the operator never sees the CephCluster unpaused.
-		for _, o := range group {
-			if o.GetKind() == clusterKind {
-				o.SetAnnotations(labels.Merge(o.GetAnnotations(), labels.Set{
+		for _, obj := range group {
+			if obj.GetKind() == clusterKind {
+				obj.SetAnnotations(labels.Merge(obj.GetAnnotations(), labels.Set{
 					names.MonRepairAnnotation: r.command(), names.MonRepairProgressAnnotation: string(state),
 				}))
 			}
-			if o.GetKind() == "Secret" && client.ObjectKeyFromObject(o) == r.Key(identity.Secret) {
-				o.SetAnnotations(justBegun.Annotate(o.GetAnnotations()))
+			if obj.GetKind() == "Secret" && client.ObjectKeyFromObject(obj) == r.Key(identity.Secret) {
+				obj.SetAnnotations(justBegun.Annotate(obj.GetAnnotations()))
 			}
 		}
 
 		refused := r.createGroup(ctx, group, uids)
-		for _, o := range group {
-			err := refused[plan.Describe(o)]
+		for _, obj := range group {
+			err := refused[plan.Describe(obj)]
 			if err == nil {
 				continue
 			}
 
 			rejected := apierrors.IsInvalid(err) || apierrors.IsForbidden(err)
-			if name := r.plan.SkipName(o); name != "" && rejected {
+			if name := r.plan.SkipName(obj); name != "" && rejected {
 				err = fmt.Errorf("%w; create a corrected one yourself, or do without it: --skip %s", err, name)
 			}
-			return fmt.Errorf("creating %s: %w", plan.Describe(o), err)
+			return fmt.Errorf("creating %s: %w", plan.Describe(obj), err)
 		}
 	}
 	return nil
@@ -153,14 +153,14 @@ func (r *run) createGroup(ctx context.Context, group []*unstructured.Unstructure
 	// The goroutines read a copy, because they add to uids meanwhile.
 	owners := maps.Clone(uids)
 	refused := map[string]error{}
-	_ = cli.Each(group, func(o *unstructured.Unstructured) error {
-		uid, err := r.createObject(ctx, withOwners(o, owners))
+	_ = cli.Each(group, func(obj *unstructured.Unstructured) error {
+		uid, err := r.createObject(ctx, withOwners(obj, owners))
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
-			refused[plan.Describe(o)] = err
+			refused[plan.Describe(obj)] = err
 		} else {
-			uids[o.GetUID()] = uid
+			uids[obj.GetUID()] = uid
 		}
 		return nil
 	})
@@ -170,27 +170,27 @@ func (r *run) createGroup(ctx context.Context, group []*unstructured.Unstructure
 // withOwners returns a copy of a saved object that has no UID, and only the owners whose new UIDs are in uids. A missing
 // owner would have the object deleted.
 func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) *unstructured.Unstructured {
-	o := saved.DeepCopy()
+	obj := saved.DeepCopy()
 	var refs []metav1.OwnerReference
-	for _, ref := range o.GetOwnerReferences() {
-		now := uids[ref.UID]
-		if now == "" {
+	for _, ref := range obj.GetOwnerReferences() {
+		newUID := uids[ref.UID]
+		if newUID == "" {
 			continue
 		}
 
 		// A record, such as a zone's, is valid only for the owner whose UID it holds.
-		if text, _, _ := unstructured.NestedString(o.Object, "data", record.DataKey); text != "" && o.GetKind() == "ConfigMap" {
-			text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(now)))
-			_ = unstructured.SetNestedField(o.Object, text, "data", record.DataKey) // it exists
+		if text, _, _ := unstructured.NestedString(obj.Object, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
+			text = strings.ReplaceAll(text, strconv.Quote(string(ref.UID)), strconv.Quote(string(newUID)))
+			_ = unstructured.SetNestedField(obj.Object, text, "data", record.DataKey) // it exists
 		}
 
-		ref.UID = now
+		ref.UID = newUID
 		refs = append(refs, ref)
 	}
 
-	o.SetOwnerReferences(refs)
-	o.SetUID("")
-	return o
+	obj.SetOwnerReferences(refs)
+	obj.SetUID("")
+	return obj
 }
 
 // creator is the field manager by which an abort tells the objects of a restore from those that existed before it.
@@ -247,27 +247,27 @@ func (r *run) takeOver(ctx context.Context, want, live *unstructured.Unstructure
 }
 
 // TryObjects sends the objects of a restore to the API server as dry runs, and describes those that it refuses.
-func TryObjects(ctx context.Context, c client.Client, a *backup.Archive) ([]string, error) {
-	groups, err := (&plan.Plan{Archive: a}).Objects()
+func TryObjects(ctx context.Context, kubeClient client.Client, archive *backup.Archive) ([]string, error) {
+	groups, err := (&plan.Plan{Archive: archive}).Objects()
 	if err != nil {
 		return nil, err
 	}
 
 	var mu sync.Mutex
 	refused := map[string]error{}
-	_ = cli.Each(slices.Concat(groups...), func(o *unstructured.Unstructured) error {
-		if err := tryObject(ctx, c, o); err != nil {
+	_ = cli.Each(slices.Concat(groups...), func(obj *unstructured.Unstructured) error {
+		if err := tryObject(ctx, kubeClient, obj); err != nil {
 			mu.Lock()
 			defer mu.Unlock()
-			refused[plan.Describe(o)] = err
+			refused[plan.Describe(obj)] = err
 		}
 		return nil
 	})
 	return describeRefusals(refused, "would be refused"), ctx.Err()
 }
 
-func tryObject(ctx context.Context, c client.Client, o *unstructured.Unstructured) error {
-	err := c.Create(ctx, withOwners(o, nil), client.DryRunAll)
+func tryObject(ctx context.Context, kubeClient client.Client, obj *unstructured.Unstructured) error {
+	err := kubeClient.Create(ctx, withOwners(obj, nil), client.DryRunAll)
 	namespaceGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 	// The API server checks the name last, and before that the quota, whose refusal has no cause to test for.
 	if err == nil || apierrors.IsAlreadyExists(err) || namespaceGone {
@@ -275,7 +275,7 @@ func tryObject(ctx context.Context, c client.Client, o *unstructured.Unstructure
 	}
 
 	overQuota := apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
-	if overQuota && c.Get(ctx, client.ObjectKeyFromObject(o), reference(o)) == nil {
+	if overQuota && kubeClient.Get(ctx, client.ObjectKeyFromObject(obj), reference(obj)) == nil {
 		return nil // the quota has counted it twice
 	}
 	return err

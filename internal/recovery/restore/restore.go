@@ -105,49 +105,49 @@ func (r *run) source() string {
 // The outcome is Unfinished if objects of applications were refused, or volumes or buckets are undecided. Another run then
 // deals only with those, because the cluster is in use.
 func Run(ctx context.Context, env recovery.Env, archive *backup.Archive, opt plan.Options) (none cli.Outcome, _ error) {
-	r, err := load(ctx, env, archive, opt)
+	restore, err := load(ctx, env, archive, opt)
 	if err != nil {
 		return none, err
 	}
 
 	// The remaining steps would stop or discard mons that the operator may have added since.
 	switch {
-	case r.Object != nil && r.Object.DeletionTimestamp != nil:
+	case restore.Object != nil && restore.Object.DeletionTimestamp != nil:
 		return none, errDeleted
-	case r.resumedByHand():
+	case restore.resumedByHand():
 		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
 			"end the restore with `restore cancel`, which then stops nothing", names.MonRepairAnnotation)
-	case r.Step == monrepair.StepAbort:
+	case restore.Step == monrepair.StepAbort:
 		return none, errors.New("the restore is being cancelled: run `restore cancel` again")
 	}
 
-	if err := r.findOperator(ctx); err != nil {
+	if err := restore.findOperator(ctx); err != nil {
 		return none, err
 	}
 
-	cephIsBack := r.cephIsBack()
-	if !cephIsBack && r.needsNewPlan() {
-		if err := r.start(ctx); err != nil {
-			return none, r.withResumeHint(ctx, err)
+	cephIsBack := restore.cephIsBack()
+	if !cephIsBack && restore.needsNewPlan() {
+		if err := restore.start(ctx); err != nil {
+			return none, restore.withResumeHint(ctx, err)
 		}
 	}
 
-	commander, disconnect, err := r.Connect(ctx, r.Namespace)
+	commander, disconnect, err := restore.Connect(ctx, restore.Namespace)
 	if err != nil {
 		return none, err
 	}
 	defer disconnect()
-	r.ceph = commander
+	restore.ceph = commander
 
 	if cephIsBack {
-		err = r.finish(ctx)
+		err = restore.finish(ctx)
 	} else {
-		err = r.runSteps(ctx, archive)
+		err = restore.runSteps(ctx, archive)
 	}
 	if err != nil {
-		return none, r.withResumeHint(ctx, err)
+		return none, restore.withResumeHint(ctx, err)
 	}
-	return r.outcome(ctx)
+	return restore.outcome(ctx)
 }
 
 // runSteps continues the restore from its saved step.
@@ -214,11 +214,13 @@ func (r *run) cephIsBack() bool {
 
 	restored := r.record.FSID == r.fsid && r.record.Source != ""
 	if !r.plan.FromDisks {
-		return restored && r.record.Source == r.source() && (r.record.Incomplete || r.unfinished.Volumes)
+		workLeft := r.record.Incomplete || r.unfinished.Volumes
+		return restored && r.record.Source == r.source() && workLeft
 	}
 
 	// A cluster that was never restored may be a second one, which the user wants to replace. Only --attach says otherwise.
-	return restored || r.unfinished.Volumes || (len(r.plan.Attach) > 0 && r.Object.Status.CephStatus != nil)
+	attachesInRunningCluster := len(r.plan.Attach) > 0 && r.Object.Status.CephStatus != nil
+	return restored || r.unfinished.Volumes || attachesInRunningCluster
 }
 
 // resumedByHand reports whether someone has ended the operator's pause during the restore. The cluster may then be in

@@ -70,14 +70,16 @@ func (r *run) start(ctx context.Context) error {
 	// The stores on PVCs can be read only once the PVCs are restored, so the choice is then left until after the confirmation.
 	var store *plan.Store
 	if len(r.monPVCs()) == 0 {
-		if store, err = r.plan.ChooseStore(); err != nil {
+		store, err = r.plan.ChooseStore()
+		if err != nil {
 			return err
 		}
 	}
 
 	var version release.Version
 	if r.plan.FromDisks {
-		if version, err = r.readVersion(ctx, store); err != nil {
+		version, err = r.readVersion(ctx, store)
+		if err != nil {
 			return err
 		}
 	}
@@ -134,7 +136,8 @@ func (r *run) start(ctx context.Context) error {
 		return err
 	}
 
-	if r.Cluster, err = recovery.Open(ctx, r.Env); err != nil {
+	r.Cluster, err = recovery.Open(ctx, r.Env)
+	if err != nil {
 		return err
 	}
 	r.uid = cmp.Or(r.uid, r.Object.UID)
@@ -154,7 +157,8 @@ func (r *run) start(ctx context.Context) error {
 	if err := r.plan.CheckStopped(); err != nil {
 		return err
 	}
-	if store, err = r.plan.ChooseStore(); err != nil {
+	store, err = r.plan.ChooseStore()
+	if err != nil {
 		return err
 	}
 
@@ -191,10 +195,10 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 	}
 
 	for _, id := range r.monPVCs() {
-		on := r.plan.HostsOf(monspec.Name(id))
-		nodeExists := slices.ContainsFunc(on, func(host string) bool { return r.nodes[host] != nil })
-		if len(on) > 0 && !nodeExists {
-			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, on[0])
+		volumeHosts := r.plan.HostsOf(monspec.Name(id))
+		nodeExists := slices.ContainsFunc(volumeHosts, func(host string) bool { return r.nodes[host] != nil })
+		if len(volumeHosts) > 0 && !nodeExists {
+			return fmt.Errorf("the volume of mon %s is on node %s, which does not exist: add --node %[2]s=NEWNAME, or --skip mon.%[1]s", id, volumeHosts[0])
 		}
 	}
 
@@ -211,7 +215,8 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 	word := monrepair.ConfirmRestore
 	if r.plan.Rebuild {
 		word = monrepair.ConfirmRebuild
-		if mons, err = r.describeRebuild(); err != nil {
+		mons, err = r.describeRebuild()
+		if err != nil {
 			return err
 		}
 	}
@@ -285,17 +290,17 @@ func (r *run) askConsent(question, word string) error {
 }
 
 func (r *run) addNotes(store *plan.Store) {
-	a := r.plan.Archive
+	archive := r.plan.Archive
 	if r.plan.FromDisks {
 		r.Notes.Add("Only a backup brings back VolumeSnapshots, and whatever else was only in Kubernetes: see %s#what-only-a-backup-brings-back.", disksGuide)
 	} else {
 		r.Notes.Add("Kubernetes objects that are newer than %s are missing: see "+names.DocsURL+"operations/backup.md#changes-since-the-backup.",
-			a.Created.UTC().Format(time.RFC3339))
+			archive.Created.UTC().Format(time.RFC3339))
 	}
 
 	var others []string
 	for _, s := range r.plan.Stores {
-		if s.FSID == a.FSID && (store == nil || s.String() != store.String()) {
+		if s.FSID == archive.FSID && (store == nil || s.String() != store.String()) {
 			others = append(others, s.String())
 		}
 	}
@@ -307,10 +312,10 @@ func (r *run) addNotes(store *plan.Store) {
 	inKMS := func(s *unstructured.Unstructured) bool {
 		return !slices.Contains([]string{"", kms.Secrets}, s.GetLabels()[names.KMSLabel])
 	}
-	if slices.ContainsFunc(a.OfKind("Secret"), inKMS) {
+	if slices.ContainsFunc(archive.OfKind("Secret"), inKMS) {
 		r.Notes.Add("Keys in the KMS are not rotated until you take ownership of them: see the condition %s.", names.ConditionEncryptionKeysOwned)
 	}
-	if len(a.OfKind("CephObjectStoreAccount")) > 0 {
+	if len(archive.OfKind("CephObjectStoreAccount")) > 0 {
 		r.Notes.Add("Each CephObjectStoreAccount gets a new root user, which is named after the resource's UID. The old one remains.")
 	}
 }

@@ -49,26 +49,26 @@ func (r *run) readNodes(ctx context.Context) error {
 	}
 
 	allowed := sets.New[string]()
-	for _, n := range earlier.Nodes(&r.saved, list.Items) {
-		allowed.Insert(n.Name)
+	for _, node := range earlier.Nodes(&r.saved, list.Items) {
+		allowed.Insert(node.Name)
 	}
 
 	r.nodes = map[string]*corev1.Node{}
 	var excluded, notReady []string
-	for _, n := range list.Items {
-		if r.plan.Skipped(n.Name) || n.Labels[corev1.LabelOSStable] == string(corev1.Windows) {
+	for _, node := range list.Items {
+		if r.plan.Skipped(node.Name) || node.Labels[corev1.LabelOSStable] == string(corev1.Windows) {
 			continue
 		}
 
-		switch host := n.Labels[corev1.LabelHostname]; {
-		case r.plan.FromDisks && !allowed.Has(n.Name):
-			excluded = append(excluded, n.Name)
-		case !kube.NodeReady(&n):
-			notReady = append(notReady, n.Name)
+		switch host := node.Labels[corev1.LabelHostname]; {
+		case r.plan.FromDisks && !allowed.Has(node.Name):
+			excluded = append(excluded, node.Name)
+		case !kube.NodeReady(&node):
+			notReady = append(notReady, node.Name)
 		case host == "" || r.nodes[host] != nil:
-			return fmt.Errorf("node %s needs a label %s of its own", n.Name, corev1.LabelHostname)
+			return fmt.Errorf("node %s needs a label %s of its own", node.Name, corev1.LabelHostname)
 		default:
-			r.nodes[host] = &n
+			r.nodes[host] = &node
 		}
 	}
 
@@ -113,11 +113,11 @@ func (r *run) surveyPod(subject, mountPath string, source corev1.VolumeSource) *
 // surveyNodes reads every node's mon stores and disks.
 func (r *run) surveyNodes(ctx context.Context) error {
 	pods := map[string]*corev1.Pod{}
-	for _, n := range r.nodes {
-		pod := r.surveyPod(n.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
-		pod.Spec.NodeName = n.Name
+	for _, node := range r.nodes {
+		pod := r.surveyPod(node.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
+		pod.Spec.NodeName = node.Name
 		pod.Spec.HostIPC = true
-		pods[n.Name] = pod
+		pods[node.Name] = pod
 		pod.Spec.Volumes = append(pod.Spec.Volumes, osdspec.DeviceVolumes()...)
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, osdspec.DeviceMounts()...)
 	}
@@ -208,22 +208,22 @@ func (r *run) addFound(node string, found wire.Survey, onPVC bool) error {
 		return errors.New("it ran on " + node + ", which is skipped")
 	}
 
-	for _, s := range found.Stores {
-		if !isFSID(s.FSID) {
-			return fmt.Errorf("%q is no fsid", s.FSID)
+	for _, store := range found.Stores {
+		if !isFSID(store.FSID) {
+			return fmt.Errorf("%q is no fsid", store.FSID)
 		}
-		if _, err := endpoints.Index(s.ID); err == nil {
-			r.plan.Stores = append(r.plan.Stores, plan.Store{FoundStore: s, Host: host, PVC: onPVC, MonKey: ceph.NewSecret(found.MonKeys[s.ID])})
+		if _, err := endpoints.Index(store.ID); err == nil {
+			r.plan.Stores = append(r.plan.Stores, plan.Store{FoundStore: store, Host: host, PVC: onPVC, MonKey: ceph.NewSecret(found.MonKeys[store.ID])})
 		}
 	}
 
-	for _, o := range found.OSDs {
-		validID := o.ID >= 0 && len(validation.IsDNS1123Label(o.UUID)) == 0 && isFSID(o.FSID)
-		onDisk := o.Volumes == nil && !onPVC
+	for _, osd := range found.OSDs {
+		validID := osd.ID >= 0 && len(validation.IsDNS1123Label(osd.UUID)) == 0 && isFSID(osd.FSID)
+		onDisk := osd.Volumes == nil && !onPVC
 		if !validID || !onDisk {
-			return fmt.Errorf("osd.%d (%q) is no OSD on a disk", o.ID, o.UUID)
+			return fmt.Errorf("osd.%d (%q) is no OSD on a disk", osd.ID, osd.UUID)
 		}
-		r.plan.Disks = append(r.plan.Disks, reports.Record{OSD: o, Node: node, Host: host})
+		r.plan.Disks = append(r.plan.Disks, reports.Record{OSD: osd, Node: node, Host: host})
 	}
 	return nil
 }

@@ -94,12 +94,12 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 		}
 
 		if !haveVolumes {
-			in, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
+			inputs, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
 			if err != nil {
 				return "", err
 			}
 
-			query := provisioned.Query{Skip: r.skipped(), Except: in.Volumes.Settled(), JournalNamespaces: in.JournalNamespaces}
+			query := provisioned.Query{Skip: r.skipped(), Except: inputs.Volumes.Settled(), JournalNamespaces: inputs.JournalNamespaces}
 			found.volumes, err = r.Volumes(ctx, r.Namespace, query)
 			if err != nil {
 				return fmt.Sprintf("the volumes: %v (each filesystem needs its CephFilesystem; "+skipHint+")", err, "volume, pool or filesystem"), nil
@@ -254,19 +254,19 @@ func (r *run) planAttachments(ctx context.Context, found inCeph) (attach.Plan, e
 			kit.Few(sets.List(unknown)))
 	}
 
-	in, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
+	inputs, err := attach.Read(ctx, r.Client, r.Namespace, r.operator.Namespace)
 	if err != nil {
 		return attach.Plan{}, err
 	}
 
 	choices := attach.Choices{Attach: r.plan.Attach, Skip: r.skipped(), AsRecorded: r.plan.AsRecorded}
-	in.Volumes.Choices = choices
-	in.Volumes.Found = found.volumes
-	in.Volumes.Provisioning = !r.unfinished.Volumes
-	in.Buckets.Choices = choices
-	in.Buckets.Found = found.buckets
-	in.Buckets.Provisioning = !r.unfinished.Volumes
-	return in.Plan()
+	inputs.Volumes.Choices = choices
+	inputs.Volumes.Found = found.volumes
+	inputs.Volumes.Provisioning = !r.unfinished.Volumes
+	inputs.Buckets.Choices = choices
+	inputs.Buckets.Found = found.buckets
+	inputs.Buckets.Provisioning = !r.unfinished.Volumes
+	return inputs.Plan()
 }
 
 func (r *run) showAttachments(attachments attach.Plan) {

@@ -37,40 +37,40 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 	ofCluster = make(Groups, waveCount)
 	ofApplications = make(Groups, waveCount)
 	for i, group := range groups {
-		for _, o := range group {
-			if p.partOfCluster(o, daemonPVCs) {
-				ofCluster[i] = append(ofCluster[i], o)
+		for _, obj := range group {
+			if p.partOfCluster(obj, daemonPVCs) {
+				ofCluster[i] = append(ofCluster[i], obj)
 			} else {
-				ofApplications[i] = append(ofApplications[i], o)
+				ofApplications[i] = append(ofApplications[i], obj)
 			}
 		}
 	}
 	return ofCluster, ofApplications, nil
 }
 
-func (p *Plan) partOfCluster(o object, daemonPVCs sets.Set[string]) bool {
-	switch o.GetKind() {
+func (p *Plan) partOfCluster(obj object, daemonPVCs sets.Set[string]) bool {
+	switch obj.GetKind() {
 	case "Namespace":
-		return o.GetName() == p.Archive.Namespace || o.GetName() == p.Archive.OperatorNamespace
+		return obj.GetName() == p.Archive.Namespace || obj.GetName() == p.Archive.OperatorNamespace
 	case pvKind:
-		return daemonPVCs.Has(ClaimOf(o))
+		return daemonPVCs.Has(ClaimOf(obj))
 	case pvcKind:
-		return daemonPVCs.Has(Describe(o))
+		return daemonPVCs.Has(Describe(obj))
 	case snapshotKind:
 		return false
 	}
 
-	ownedByTenant := slices.ContainsFunc(o.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return backup.IsTenantKind(ref.Kind) })
-	return p.inOwnNamespace(o) && !backup.IsTenantKind(o.GetKind()) && !ownedByTenant
+	ownedByTenant := slices.ContainsFunc(obj.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return backup.IsTenantKind(ref.Kind) })
+	return p.inOwnNamespace(obj) && !backup.IsTenantKind(obj.GetKind()) && !ownedByTenant
 }
 
 // ClaimOf returns the PVC, bucket claim or VolumeSnapshot that a PersistentVolume, ObjectBucket or VolumeSnapshotContent
 // is bound to, in the format of Describe. It returns "" for other kinds.
-func ClaimOf(o *unstructured.Unstructured) string {
+func ClaimOf(obj *unstructured.Unstructured) string {
 	named := func(kind, field string) string {
-		return kind + " " + cli.Field(o, "spec", field, "namespace") + "/" + cli.Field(o, "spec", field, "name")
+		return kind + " " + cli.Field(obj, "spec", field, "namespace") + "/" + cli.Field(obj, "spec", field, "name")
 	}
-	switch o.GetKind() {
+	switch obj.GetKind() {
 	case pvKind:
 		return named(pvcKind, "claimRef")
 	case bucketKind:

@@ -50,34 +50,34 @@ func Conflict(want, live *unstructured.Unstructured) error {
 // Conflicts returns why existing objects keep some of want from being created, by Describe.
 func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	inBackup := sets.New[string]()
-	for _, o := range want {
-		inBackup.Insert(Describe(o))
+	for _, obj := range want {
+		inBackup.Insert(Describe(obj))
 	}
 
-	handle := func(o object) string {
-		return cli.Field(o, "spec", "csi", "driver") + cli.Field(o, "spec", "csi", "volumeHandle")
+	handle := func(obj object) string {
+		return cli.Field(obj, "spec", "csi", "driver") + cli.Field(obj, "spec", "csi", "volumeHandle")
 	}
 	byName := map[string]object{}
 	byHandle := map[string]object{}
-	for _, o := range live {
-		byName[Describe(o)] = o
-		if handle(o) != "" && !inBackup.Has(Describe(o)) {
-			byHandle[handle(o)] = o
+	for _, obj := range live {
+		byName[Describe(obj)] = obj
+		if handle(obj) != "" && !inBackup.Has(Describe(obj)) {
+			byHandle[handle(obj)] = obj
 		}
 	}
 
 	conflicts := map[string]error{}
-	for _, o := range want {
+	for _, obj := range want {
 		var err error
-		existing := byName[Describe(o)]
-		sameVolume := byHandle[handle(o)]
-		claim := byName[ClaimOf(o)]
+		existing := byName[Describe(obj)]
+		sameVolume := byHandle[handle(obj)]
+		claim := byName[ClaimOf(obj)]
 
 		switch {
 		case existing != nil:
-			err = Conflict(o, existing)
+			err = Conflict(obj, existing)
 		case sameVolume != nil: // deleting either PersistentVolume would destroy the data of both
-			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(sameVolume), Describe(o))
+			err = fmt.Errorf("%s already has the volume of %s: set its reclaim policy to Retain and remove it", Describe(sameVolume), Describe(obj))
 		case claim != nil && claim.GetDeletionTimestamp() != nil:
 			err = fmt.Errorf("%s is being deleted, and could take the data with it: wait until it is gone", Describe(claim))
 		}
@@ -85,9 +85,9 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 		if err == nil {
 			continue
 		}
-		conflicts[Describe(o)] = err
-		if inBackup.Has(ClaimOf(o)) { // without o, its claim would be bound to other data
-			conflicts[ClaimOf(o)] = err
+		conflicts[Describe(obj)] = err
+		if inBackup.Has(ClaimOf(obj)) { // without obj, its claim would be bound to other data
+			conflicts[ClaimOf(obj)] = err
 		}
 	}
 	return conflicts

@@ -23,100 +23,100 @@ import (
 
 // convert edits a saved object into the one to create. It returns false if the object must not be created.
 // hosts is RenamedHosts, and claimUIDs has the UIDs of the saved PVCs and bucket claims, by Describe.
-func (p *Plan) convert(o object, hosts, claimUIDs map[string]string) bool {
-	if p.isLeftOut(o) {
+func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
+	if p.isLeftOut(obj) {
 		return false
 	}
 
-	switch o.GetKind() {
+	switch obj.GetKind() {
 	case pvKind:
-		convertVolume(o, claimUIDs[ClaimOf(o)])
+		convertVolume(obj, claimUIDs[ClaimOf(obj)])
 	case pvcKind:
-		p.convertPVC(o, hosts)
+		p.convertPVC(obj, hosts)
 	case bucketKind:
-		remove(o, "spec claimRef resourceVersion")
+		remove(obj, "spec claimRef resourceVersion")
 		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
-		if claimUIDs[ClaimOf(o)] == cli.Field(o, "spec", "claimRef", "uid") {
-			remove(o, "spec claimRef uid")
+		if claimUIDs[ClaimOf(obj)] == cli.Field(obj, "spec", "claimRef", "uid") {
+			remove(obj, "spec claimRef uid")
 		}
 	case contentKind:
-		remove(o, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
-		if !useExistingSnapshot(o, "snapshotHandle", "snapshotHandle") {
+		remove(obj, "spec volumeSnapshotRef uid", "spec volumeSnapshotRef resourceVersion")
+		if !useExistingSnapshot(obj, "snapshotHandle", "snapshotHandle") {
 			return false
 		}
 	case snapshotKind:
-		if !useExistingSnapshot(o, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
+		if !useExistingSnapshot(obj, "boundVolumeSnapshotContentName", "volumeSnapshotContentName") {
 			return false
 		}
 	case clusterKind:
-		p.convertCluster(o, hosts)
+		p.convertCluster(obj, hosts)
 	}
 
-	renameHosts(o.Object["spec"], hosts)
-	trimMetadata(o)
-	trimStatus(o)
+	renameHosts(obj.Object["spec"], hosts)
+	trimMetadata(obj)
+	trimStatus(obj)
 	return true
 }
 
 // isLeftOut reports whether restoring a saved object would do harm.
-func (p *Plan) isLeftOut(o object) bool {
-	switch o.GetKind() {
+func (p *Plan) isLeftOut(obj object) bool {
+	switch obj.GetKind() {
 	case "Service":
 		return true // its cluster IP may be outside the new Service range
 	case "ConfigMap":
 		// A ConfigMap in kube-system could configure Kubernetes. If it is a bucket claim's, the operator publishes it again.
-		inKubeSystem := o.GetNamespace() == metav1.NamespaceSystem && !p.inOwnNamespace(o)
+		inKubeSystem := obj.GetNamespace() == metav1.NamespaceSystem && !p.inOwnNamespace(obj)
 		// The disks in the adoption record may now be on other nodes. Without the record, all unused disks need consent.
-		isAdoptionRecord := o.GetName() == "rook-ceph-osd-adoption-record"
+		isAdoptionRecord := obj.GetName() == "rook-ceph-osd-adoption-record"
 		return inKubeSystem || isAdoptionRecord
 	case "CephConnection":
 		// The operator's CephConnection has the old mon addresses, and the operator writes it again.
-		return o.GetAnnotations()[names.CephClusterAnnotation] != ""
+		return obj.GetAnnotations()[names.CephClusterAnnotation] != ""
 	case pvcKind:
 		// An unbound PVC may have been bound after the backup, and would now get an empty volume.
-		return cli.Field(o, "spec", "volumeName") == ""
+		return cli.Field(obj, "spec", "volumeName") == ""
 	}
 	return false
 }
 
-func (p *Plan) convertPVC(o object, hosts map[string]string) {
-	if controllerutil.ContainsFinalizer(o, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
-		controllerutil.RemoveFinalizer(o, names.UndeleteFinalizer)
+func (p *Plan) convertPVC(pvc object, hosts map[string]string) {
+	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
+		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
 	}
 
-	if found := p.osdOn(o, hosts); found != nil {
+	if found := p.osdOn(pvc, hosts); found != nil {
 		var record map[string]any // the annotation has more fields than wire.OSD
-		_ = json.Unmarshal([]byte(o.GetAnnotations()[names.PVCRecordAnnotation]), &record)
+		_ = json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &record)
 		record["volumes"] = found.Volumes
 		encoded, _ := json.Marshal(record) // plain values
-		set(o, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
+		set(pvc, string(encoded), "metadata", "annotations", names.PVCRecordAnnotation)
 	}
 }
 
 // trimMetadata removes what the API server and the volume controllers set, and the annotations that request
 // something destructive or disruptive: the user may have withdrawn such a request after the backup.
-func trimMetadata(o object) {
-	remove(o, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
+func trimMetadata(obj object) {
+	remove(obj, "metadata resourceVersion", "metadata generation", "metadata creationTimestamp", "metadata managedFields",
 		"metadata deletionTimestamp", "metadata deletionGracePeriodSeconds")
 	for _, key := range []string{
 		names.ForceDeletionAnnotation, names.TeardownAnnotation, names.DiscardKeyAnnotation, names.DiscardPVCVersionAnnotation, names.UseDisksAnnotation,
 		names.ExpiresAtAnnotation, names.StopAnnotation, names.StopStateAnnotation, names.NodeMaintenanceAnnotation,
 		"pv.kubernetes.io/bind-completed", "pv.kubernetes.io/bound-by-controller", "volume.kubernetes.io/selected-node",
 	} {
-		remove(o, "metadata annotations "+key)
+		remove(obj, "metadata annotations "+key)
 	}
 }
 
 // trimStatus removes the parts of a saved status that must not be restored.
-func trimStatus(o object) {
-	if o.GetKind() == bucketKind {
+func trimStatus(obj object) {
+	if obj.GetKind() == bucketKind {
 		return // its phase says that the bucket must exist
 	}
-	if o.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
-		remove(o, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/development/records.md
+	if obj.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
+		remove(obj, "status conditions", "status phase", "status observedGeneration") // the rest is read back; see docs/development/records.md
 		return
 	}
-	remove(o, "status")
+	remove(obj, "status")
 }
 
 // useExistingSnapshot turns a VolumeSnapshot or VolumeSnapshotContent into a pre-provisioned one, so that no new snapshot
@@ -129,36 +129,36 @@ func useExistingSnapshot(o object, statusField, sourceField string) bool {
 
 // convertVolume prepares a PersistentVolume to be bound to its restored PVC or, if its PVC was deleted, to be retained.
 // savedPVCUID is the UID of the saved PVC that has the name in claimRef, or "".
-func convertVolume(o object, savedPVCUID string) {
-	boundUID := cli.Field(o, "spec", "claimRef", "uid")
+func convertVolume(pv object, savedPVCUID string) {
+	boundUID := cli.Field(pv, "spec", "claimRef", "uid")
 	pvcWasRecreated := savedPVCUID != "" && boundUID != "" && savedPVCUID != boundUID
 	if pvcWasRecreated {
-		set(o, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
+		set(pv, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
 	}
 
-	remove(o, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
-	remove(o, "spec claimRef resourceVersion")
+	remove(pv, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
+	remove(pv, "spec claimRef resourceVersion")
 
-	phase := cli.Field(o, "status", "phase")
+	phase := cli.Field(pv, "status", "phase")
 	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
 		// The volume may have been undeleted after the backup, so its data must stay.
-		set(o, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
+		set(pv, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
 		return
 	}
 	// The restored PVC gets a new UID. With the old one in claimRef, Kubernetes would release and delete the volume.
-	remove(o, "spec claimRef uid")
+	remove(pv, "spec claimRef uid")
 }
 
-func (p *Plan) convertCluster(o object, hosts map[string]string) {
+func (p *Plan) convertCluster(cluster object, hosts map[string]string) {
 	var readable unstructured.Unstructured
-	if backup.Decode(o, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
-		o.Object = readable.Object // the repair of the mons reads it with its Go type
+	if backup.Decode(cluster, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
+		cluster.Object = readable.Object // the repair of the mons reads it with its Go type
 	}
 
 	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
-	remove(o, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
+	remove(cluster, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
 
-	nodes, _, _ := unstructured.NestedFieldNoCopy(o.Object, "spec", "storage", "nodes")
+	nodes, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "storage", "nodes")
 	list, _ := nodes.([]any)
 	for _, n := range list {
 		if node, ok := n.(map[string]any); ok {
@@ -168,21 +168,21 @@ func (p *Plan) convertCluster(o object, hosts map[string]string) {
 
 	// The accepted version and network settings and the key generations are kept, because the operator compares the spec
 	// with them. With the fsid, it can tell if the identity is another cluster's.
-	status, _, _ := unstructured.NestedMap(o.Object, "status")
+	status, _, _ := unstructured.NestedMap(cluster.Object, "status")
 	maps.DeleteFunc(status, func(field string, _ any) bool {
 		return !slices.Contains([]string{"version", "network", "cephx"}, field)
 	})
-	o.Object["status"] = status
-	remove(o, "status network exportedAddresses")
+	cluster.Object["status"] = status
+	remove(cluster, "status network exportedAddresses")
 	if status == nil {
-		delete(o.Object, "status")
+		delete(cluster.Object, "status")
 	}
-	set(o, p.Archive.FSID, "status", "ceph", "fsid")
+	set(cluster, p.Archive.FSID, "status", "ceph", "fsid")
 
 	// The accepted version belongs to the backup's image, so it must not stay with another image.
 	if p.Image != "" {
-		set(o, p.Image, "spec", "cephVersion", "image")
-		remove(o, "status version")
+		set(cluster, p.Image, "spec", "cephVersion", "image")
+		remove(cluster, "status version")
 	}
 }
 
@@ -226,25 +226,25 @@ func renameHosts(value any, hosts map[string]string) (all []string) {
 
 // osdOn returns the OSD that is recorded on a data PVC, with the new name of its host, or nil.
 func (p *Plan) osdOn(pvc object, hosts map[string]string) *wire.OSD {
-	var o wire.OSD
+	var recorded wire.OSD
 	if pvc.GetNamespace() != p.Archive.Namespace {
 		return nil
 	}
-	if err := json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &o); err != nil {
+	if err := json.Unmarshal([]byte(pvc.GetAnnotations()[names.PVCRecordAnnotation]), &recorded); err != nil {
 		return nil
 	}
 
-	v := o.Volumes
-	if v == nil {
+	volumes := recorded.Volumes
+	if volumes == nil {
 		return nil
 	}
 
-	if newHost := hosts[v.Host]; newHost != "" {
+	if newHost := hosts[volumes.Host]; newHost != "" {
 		// The trailing spaces make only a whole hostname match.
-		oldEntry := "host=" + podspec.HostLabel(v.Host) + " "
+		oldEntry := "host=" + podspec.HostLabel(volumes.Host) + " "
 		newEntry := "host=" + podspec.HostLabel(newHost) + " "
-		v.Location = strings.TrimSpace(strings.Replace(v.Location+" ", oldEntry, newEntry, 1))
-		v.Host = newHost
+		volumes.Location = strings.TrimSpace(strings.Replace(volumes.Location+" ", oldEntry, newEntry, 1))
+		volumes.Host = newHost
 	}
-	return &o
+	return &recorded
 }

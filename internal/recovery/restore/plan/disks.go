@@ -55,13 +55,13 @@ func (p *Plan) describeClusters(inUse map[string]string) map[string]string {
 	mons := map[string][]string{}
 	osds := map[string][]string{}
 	found := map[string]string{}
-	for _, s := range p.Stores {
-		mons[s.FSID] = append(mons[s.FSID], s.String())
-		found[s.FSID] = ""
+	for _, store := range p.Stores {
+		mons[store.FSID] = append(mons[store.FSID], store.String())
+		found[store.FSID] = ""
 	}
-	for _, d := range p.Disks {
-		osds[d.FSID] = append(osds[d.FSID], ceph.OSDName(d.ID)+" on "+d.Host)
-		found[d.FSID] = ""
+	for _, disk := range p.Disks {
+		osds[disk.FSID] = append(osds[disk.FSID], ceph.OSDName(disk.ID)+" on "+disk.Host)
+		found[disk.FSID] = ""
 	}
 
 	// A store whose fsid cannot be read names no cluster that the user could choose.

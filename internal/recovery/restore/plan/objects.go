@@ -42,17 +42,17 @@ const (
 	waveCount
 )
 
-func (p *Plan) waveOf(o object) int {
-	kind := o.GetKind()
-	owned := len(o.GetOwnerReferences()) > 0
-	identitySecret := kind == "Secret" && o.GetName() == identity.Secret
-	monEndpoints := kind == "ConfigMap" && o.GetName() == endpoints.ConfigMap
+func (p *Plan) waveOf(obj object) int {
+	kind := obj.GetKind()
+	owned := len(obj.GetOwnerReferences()) > 0
+	identitySecret := kind == "Secret" && obj.GetName() == identity.Secret
+	monEndpoints := kind == "ConfigMap" && obj.GetName() == endpoints.ConfigMap
 	isIdentity := identitySecret || monEndpoints
 
 	switch {
 	case kind == "Namespace":
 		return namespaceWave
-	case isIdentity && o.GetNamespace() == p.Archive.Namespace:
+	case isIdentity && obj.GetNamespace() == p.Archive.Namespace:
 		return identityWave
 	case kind == clusterKind:
 		return clusterWave
@@ -62,7 +62,7 @@ func (p *Plan) waveOf(o object) int {
 		return pvcWave
 	case !owned:
 		return unownedWave
-	case o.GroupVersionKind().Group != "":
+	case obj.GroupVersionKind().Group != "":
 		return ownedResourceWave
 	}
 	return ownedDataWave
@@ -86,30 +86,30 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 			return nil, err
 		}
 
-		o := saved.DeepCopy()
-		create := p.convert(o, hosts, claimUIDs)
+		obj := saved.DeepCopy()
+		create := p.convert(obj, hosts, claimUIDs)
 		if create {
-			wave := p.waveOf(o)
+			wave := p.waveOf(obj)
 			if wave <= pvcWave {
-				o.SetOwnerReferences(nil) // they must outlive every owner
+				obj.SetOwnerReferences(nil) // they must outlive every owner
 			}
-			groups[wave] = append(groups[wave], o)
+			groups[wave] = append(groups[wave], obj)
 		}
 	}
 	return groups, nil
 }
 
 // checkScope refuses objects that a genuine backup never holds, and that could give a forged file's author access outside the storage system.
-func (p *Plan) checkScope(o object) error {
-	a := p.Archive
-	kind := o.GetKind()
-	secondCluster := kind == clusterKind && o != a.Find(kind, a.Namespace, a.Cluster)
-	token := kind == "Secret" && o.GetNamespace() == metav1.NamespaceSystem && cli.Field(o, "type") == string(corev1.SecretTypeBootstrapToken)
+func (p *Plan) checkScope(obj object) error {
+	archive := p.Archive
+	kind := obj.GetKind()
+	secondCluster := kind == clusterKind && obj != archive.Find(kind, archive.Namespace, archive.Cluster)
+	token := kind == "Secret" && obj.GetNamespace() == metav1.NamespaceSystem && cli.Field(obj, "type") == string(corev1.SecretTypeBootstrapToken)
 	// In kube-system, a bootstrap token lets a machine join Kubernetes. A PersistentVolume without a CSI driver can mount a path of a node.
-	foreignToken := token && !p.inOwnNamespace(o)
-	hostAccess := kind == pvKind && cli.Field(o, "spec", "csi", "driver") == "" && cli.Field(o, "spec", "claimRef", "namespace") != a.Namespace
+	foreignToken := token && !p.inOwnNamespace(obj)
+	hostAccess := kind == pvKind && cli.Field(obj, "spec", "csi", "driver") == "" && cli.Field(obj, "spec", "claimRef", "namespace") != archive.Namespace
 	if secondCluster || foreignToken || hostAccess {
-		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(o))
+		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(obj))
 	}
 	return nil
 }
@@ -139,16 +139,16 @@ func Describe(o *unstructured.Unstructured) string {
 // Summary counts objects by kind, and names their namespaces.
 func Summary(objects []*unstructured.Unstructured) string {
 	count := map[string]int{}
-	in := map[string]bool{}
-	for _, o := range objects {
-		count[o.GetKind()]++
-		in[o.GetNamespace()] = true
+	namespaces := map[string]bool{}
+	for _, obj := range objects {
+		count[obj.GetKind()]++
+		namespaces[obj.GetNamespace()] = true
 	}
-	delete(in, "")
+	delete(namespaces, "")
 
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(count)) {
 		parts = append(parts, fmt.Sprint(count[kind], " ", kind))
 	}
-	return strings.Join(parts, ", ") + "; in " + kit.Few(slices.Sorted(maps.Keys(in)))
+	return strings.Join(parts, ", ") + "; in " + kit.Few(slices.Sorted(maps.Keys(namespaces)))
 }

@@ -231,15 +231,15 @@ func (p *Plan) foundOSDs() map[int][]reports.Record {
 	byID := map[int][]reports.Record{}
 	onPVCs := sets.New[string]()
 	for _, pvc := range p.Archive.OfKind(pvcKind) {
-		if o := p.osdOn(pvc, hosts); o != nil && o.UUID != "" && o.FSID == p.Archive.FSID {
-			onPVCs.Insert(o.UUID)
-			byID[o.ID] = append(byID[o.ID], reports.OnHost(*o, o.Volumes.Host))
+		if recorded := p.osdOn(pvc, hosts); recorded != nil && recorded.UUID != "" && recorded.FSID == p.Archive.FSID {
+			onPVCs.Insert(recorded.UUID)
+			byID[recorded.ID] = append(byID[recorded.ID], reports.OnHost(*recorded, recorded.Volumes.Host))
 		}
 	}
 
-	for _, r := range p.Disks {
-		if !onPVCs.Has(r.UUID) { // a node also finds the volumes that are attached to it
-			byID[r.ID] = append(byID[r.ID], r)
+	for _, disk := range p.Disks {
+		if !onPVCs.Has(disk.UUID) { // a node also finds the volumes that are attached to it
+			byID[disk.ID] = append(byID[disk.ID], disk)
 		}
 	}
 	return byID
@@ -247,11 +247,11 @@ func (p *Plan) foundOSDs() map[int][]reports.Record {
 
 // missingOSDs names the backup's OSDs that may hold data, and were neither found nor skipped.
 func (p *Plan) missingOSDs(found map[int][]reports.Record) (missing []string) {
-	for _, o := range p.Archive.OSDMap.OSDs {
+	for _, entry := range p.Archive.OSDMap.OSDs {
 		// A new OSD's Deployment triggers a backup, which may be taken before the OSD's first boot.
-		wasDeployed := o.UpFrom > 0 || p.Archive.OSDHosts[o.UUID] != ""
-		mayHaveData := wasDeployed && !o.Destroyed()
-		if name := ceph.OSDName(o.ID); found[o.ID] == nil && mayHaveData && !p.Skipped(name) {
+		wasDeployed := entry.UpFrom > 0 || p.Archive.OSDHosts[entry.UUID] != ""
+		mayHaveData := wasDeployed && !entry.Destroyed()
+		if name := ceph.OSDName(entry.ID); found[entry.ID] == nil && mayHaveData && !p.Skipped(name) {
 			missing = append(missing, name)
 		}
 	}

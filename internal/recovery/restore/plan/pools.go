@@ -24,36 +24,36 @@ type definedPool struct {
 	fields map[string]any
 }
 
-func poolsOf(o object) (all []definedPool, err error) {
-	spec, _ := o.Object["spec"].(map[string]any)
+func poolsOf(obj object) (all []definedPool, err error) {
+	spec, _ := obj.Object["spec"].(map[string]any)
 	add := func(name, field string, typed cephv1.PoolSpec, value any) {
 		if fields, ok := value.(map[string]any); ok && !typed.IsEmpty() {
 			all = append(all, definedPool{pools.Desired{Name: name, Field: field, Spec: typed}, fields})
 		}
 	}
 
-	switch o.GetKind() {
+	switch obj.GetKind() {
 	case "CephBlockPool":
-		var p cephv1.CephBlockPool
-		err = backup.Decode(o, &p)
-		add(blocknames.Pool(&p), "spec", p.Spec.PoolSpec, spec)
+		var blockPool cephv1.CephBlockPool
+		err = backup.Decode(obj, &blockPool)
+		add(blocknames.Pool(&blockPool), "spec", blockPool.Spec.PoolSpec, spec)
 	case "CephFilesystem":
-		var f cephv1.CephFilesystem
-		err = backup.Decode(o, &f)
-		add(f.MetadataPoolName(), "spec.metadataPool", f.Spec.MetadataPool.PoolSpec, spec["metadataPool"])
+		var filesystem cephv1.CephFilesystem
+		err = backup.Decode(obj, &filesystem)
+		add(filesystem.MetadataPoolName(), "spec.metadataPool", filesystem.Spec.MetadataPool.PoolSpec, spec["metadataPool"])
 		data, _ := spec["dataPools"].([]any)
-		for i, name := range f.DataPoolNames() {
-			add(name, fmt.Sprintf("spec.dataPools[%d]", i), f.Spec.DataPools[i].PoolSpec, data[i])
+		for i, name := range filesystem.DataPoolNames() {
+			add(name, fmt.Sprintf("spec.dataPools[%d]", i), filesystem.Spec.DataPools[i].PoolSpec, data[i])
 		}
 	default: // a store or a zone
-		var z struct {
+		var storeOrZone struct {
 			Spec struct{ MetadataPool, DataPool cephv1.PoolSpec }
 		}
-		err = backup.Decode(o, &z)
-		metadata, data := cephv1.PoolNames(o.GetName())
-		add(data, "spec.dataPool", z.Spec.DataPool, spec["dataPool"])
+		err = backup.Decode(obj, &storeOrZone)
+		metadata, data := cephv1.PoolNames(obj.GetName())
+		add(data, "spec.dataPool", storeOrZone.Spec.DataPool, spec["dataPool"])
 		for _, name := range metadata {
-			add(name, "spec.metadataPool", z.Spec.MetadataPool, spec["metadataPool"])
+			add(name, "spec.metadataPool", storeOrZone.Spec.MetadataPool, spec["metadataPool"])
 		}
 	}
 	return all, err
@@ -61,10 +61,10 @@ func poolsOf(o object) (all []definedPool, err error) {
 
 // KeepRedundancy edits a resource that HasPools, so that the operator does not take away redundancy that the pools have
 // gained since the backup. It returns the edits, such as "spec.replicated.size: 3".
-func KeepRedundancy(o *unstructured.Unstructured, state pools.State) (edits []string, _ error) {
+func KeepRedundancy(obj *unstructured.Unstructured, state pools.State) (edits []string, _ error) {
 	// Several pools may share a spec, so the resource is decoded again for each pool, with the edits made so far.
 	for i := 0; ; i++ {
-		all, err := poolsOf(o)
+		all, err := poolsOf(obj)
 		if err != nil {
 			return nil, err
 		}
