@@ -166,7 +166,8 @@ type CompressionSpec struct {
 
 // IsHost reports whether daemons use the host network.
 func (n *NetworkSpec) IsHost() bool {
-	return n.Provider == NetworkProviderHost || (n.HostNetwork && n.Provider == NetworkProviderDefault)
+	byHostNetworkField := n.HostNetwork && n.Provider == NetworkProviderDefault
+	return n.Provider == NetworkProviderHost || byHostNetworkField
 }
 
 // IsMultus reports whether daemons have interfaces of their own from multus.
@@ -186,7 +187,8 @@ func (n *NetworkSpec) IsCompressed() bool {
 
 // RequiresMsgr2 reports whether msgr2 is required, explicitly or by encryption or compression.
 func (n *NetworkSpec) RequiresMsgr2() bool {
-	return (n.Connections != nil && n.Connections.RequireMsgr2) || n.IsEncrypted() || n.IsCompressed()
+	explicit := n.Connections != nil && n.Connections.RequireMsgr2
+	return explicit || n.IsEncrypted() || n.IsCompressed()
 }
 
 // EffectiveIPFamily returns the IP family or its default, IPv4.

@@ -254,11 +254,11 @@ func (h HealthCheckSpec) EffectiveTimeout(otherwise time.Duration) (time.Duratio
 	if h.Timeout == "" {
 		return otherwise, true
 	}
-	d, err := time.ParseDuration(h.Timeout)
-	if err != nil || d < 0 {
+	timeout, err := time.ParseDuration(h.Timeout)
+	if err != nil || timeout < 0 {
 		return otherwise, false
 	}
-	return d, true
+	return timeout, true
 }
 
 // DisruptionManagementSpec keeps node drains from making data unavailable.

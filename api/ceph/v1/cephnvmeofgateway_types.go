@@ -208,36 +208,38 @@ func (g *CephNVMeOFGateway) PoolName() string { return cmp.Or(g.Status.Pool, g.S
 
 // EffectivePorts returns the ports with defaults applied.
 func (s *NVMeOFGatewaySpec) EffectivePorts() NVMeOFGatewayPorts {
-	var p NVMeOFGatewayPorts
+	var ports NVMeOFGatewayPorts
 	if s.Ports != nil {
-		p = *s.Ports
+		ports = *s.Ports
 	}
-	for _, f := range []struct {
+
+	for _, field := range []struct {
 		port      *int32
 		byDefault int32
 	}{
-		{&p.IOPort, DefaultNVMeOFIOPort},
-		{&p.GatewayPort, DefaultNVMeOFGatewayPort},
-		{&p.MonitorPort, DefaultNVMeOFMonitorPort},
-		{&p.DiscoveryPort, DefaultNVMeOFDiscoveryPort},
+		{&ports.IOPort, DefaultNVMeOFIOPort},
+		{&ports.GatewayPort, DefaultNVMeOFGatewayPort},
+		{&ports.MonitorPort, DefaultNVMeOFMonitorPort},
+		{&ports.DiscoveryPort, DefaultNVMeOFDiscoveryPort},
 	} {
-		if *f.port == 0 {
-			*f.port = f.byDefault
+		if *field.port == 0 {
+			*field.port = field.byDefault
 		}
 	}
-	return p
+	return ports
 }
 
 // PortsConflict names two ports that conflict after defaulting, or returns "".
 func (s *NVMeOFGatewaySpec) PortsConflict() string {
-	p := s.EffectivePorts()
+	effective := s.EffectivePorts()
 	ports := []struct {
 		name string
 		port int32
 	}{
-		{"ioPort", p.IOPort}, {"gatewayPort", p.GatewayPort},
-		{"monitorPort", p.MonitorPort}, {"discoveryPort", p.DiscoveryPort},
+		{"ioPort", effective.IOPort}, {"gatewayPort", effective.GatewayPort},
+		{"monitorPort", effective.MonitorPort}, {"discoveryPort", effective.DiscoveryPort},
 	}
+
 	for i, a := range ports {
 		for _, b := range ports[i+1:] {
 			if a.port == b.port {

@@ -137,7 +137,10 @@ type RgwReadAffinity struct {
 
 // HasTLS reports whether the gateways serve HTTPS.
 func (g *GatewaySpec) HasTLS() bool {
-	return g.SecurePort != 0 && (g.SSLCertificateRef != "" || g.ServingCertificateSecret() != "")
+	if g.SecurePort == 0 {
+		return false
+	}
+	return g.SSLCertificateRef != "" || g.ServingCertificateSecret() != ""
 }
 
 // servingCertAnnotation makes OpenShift put a certificate for a Service into

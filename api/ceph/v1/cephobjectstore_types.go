@@ -245,11 +245,12 @@ func (p *ObjectSharedPoolsSpec) IsEnabled() bool {
 // DefaultPlacement returns the placement of buckets that choose none: the one marked as default,
 // else the pair of pools of the spec itself, which has no name. It reports false when there is none.
 func (p *ObjectSharedPoolsSpec) DefaultPlacement() (PoolPlacementSpec, bool) {
-	for _, pl := range p.PoolPlacements {
-		if pl.Default {
-			return pl, true
+	for _, placement := range p.PoolPlacements {
+		if placement.Default {
+			return placement, true
 		}
 	}
+
 	if p.MetadataPoolName != "" && p.DataPoolName != "" {
 		return PoolPlacementSpec{
 			Default:          true,

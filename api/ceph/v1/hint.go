@@ -38,8 +38,8 @@ func SplitHint(text string) (message, hint string) {
 
 	rest := text[start+len(hintMarker):]
 	depth := 1
-	for i, c := range rest {
-		switch c {
+	for i, char := range rest {
+		switch char {
 		case '(':
 			depth++
 		case ')':
@@ -66,13 +66,13 @@ func withoutMarkers(text string) string { return strings.ReplaceAll(text, "(reme
 func pairParentheses(hint string) string {
 	text := []byte(hint)
 	var open []int
-	for i, c := range text {
+	for i, char := range text {
 		switch {
-		case c == '(':
+		case char == '(':
 			open = append(open, i)
-		case c == ')' && len(open) > 0:
+		case char == ')' && len(open) > 0:
 			open = slices.Delete(open, len(open)-1, len(open))
-		case c == ')':
+		case char == ')':
 			text[i] = ']'
 		}
 	}

@@ -93,22 +93,24 @@ func (p PlacementSpec) ForDaemon(key KeyType) Placement {
 // Merge returns p overlaid by with. Affinities and spread constraints set in with replace those of
 // p; tolerations are concatenated.
 func (p Placement) Merge(with Placement) Placement {
-	out := *p.DeepCopy()
-	top := with.DeepCopy()
-	if top.NodeAffinity != nil {
-		out.NodeAffinity = top.NodeAffinity
+	merged := *p.DeepCopy()
+	overlay := with.DeepCopy()
+
+	if overlay.NodeAffinity != nil {
+		merged.NodeAffinity = overlay.NodeAffinity
 	}
-	if top.PodAffinity != nil {
-		out.PodAffinity = top.PodAffinity
+	if overlay.PodAffinity != nil {
+		merged.PodAffinity = overlay.PodAffinity
 	}
-	if top.PodAntiAffinity != nil {
-		out.PodAntiAffinity = top.PodAntiAffinity
+	if overlay.PodAntiAffinity != nil {
+		merged.PodAntiAffinity = overlay.PodAntiAffinity
 	}
-	out.Tolerations = append(out.Tolerations, top.Tolerations...)
-	if top.TopologySpreadConstraints != nil { // an empty list clears them
-		out.TopologySpreadConstraints = top.TopologySpreadConstraints
+
+	merged.Tolerations = append(merged.Tolerations, overlay.Tolerations...)
+	if overlay.TopologySpreadConstraints != nil { // an empty list clears them
+		merged.TopologySpreadConstraints = overlay.TopologySpreadConstraints
 	}
-	return out
+	return merged
 }
 
 // ForDaemon returns the annotations of one daemon type: those of KeyAll with the daemon's own on

@@ -24,14 +24,14 @@ type ConfigFileVolumeSource struct {
 
 // ToVolumeSource returns the pod volume source with the same member set.
 func (c ConfigFileVolumeSource) ToVolumeSource() corev1.VolumeSource {
-	v := c.DeepCopy()
+	copied := c.DeepCopy()
 	return corev1.VolumeSource{
-		HostPath:              v.HostPath,
-		EmptyDir:              v.EmptyDir,
-		Secret:                v.Secret,
-		PersistentVolumeClaim: v.PersistentVolumeClaim,
-		ConfigMap:             v.ConfigMap,
-		Projected:             v.Projected,
+		HostPath:              copied.HostPath,
+		EmptyDir:              copied.EmptyDir,
+		Secret:                copied.Secret,
+		PersistentVolumeClaim: copied.PersistentVolumeClaim,
+		ConfigMap:             copied.ConfigMap,
+		Projected:             copied.Projected,
 	}
 }
 

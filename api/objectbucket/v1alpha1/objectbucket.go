@@ -106,7 +106,8 @@ type AuthenticationItem struct{}
 func (a *Authentication) UnmarshalJSON(raw []byte) error {
 	*a = nil
 	raw = bytes.TrimSpace(raw)
-	if len(raw) > 0 && (raw[0] == '{' || string(raw) == "null") {
+	isObject := len(raw) > 0 && raw[0] == '{'
+	if isObject || string(raw) == "null" {
 		return nil
 	}
 	return fmt.Errorf("reading spec.authentication: want an object, got %.20q", raw)
