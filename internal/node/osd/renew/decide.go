@@ -207,9 +207,12 @@ func planDataDisk(req wire.Replace, state facts) (plan, error) {
 	planned := plan{disk: disk, osdsInVG: max(len(req.Set), 1), metadataDisks: map[string][]device.Device{}}
 	if req.Mode == "lvm" {
 		planned.vg, planned.lv = dataVolumeNames(req, req.OldUUID)
-		return planned, planned.planLVMDisk(req, state)
+		err := planned.planLVMDisk(req, state)
+		return planned, err
 	}
-	return planned, planned.planRawDisk(req, state)
+
+	err := planned.planRawDisk(req, state)
+	return planned, err
 }
 
 // isWholeDisk reports whether d is a disk, or a loop device if the request allows those.

@@ -86,7 +86,10 @@ func (h Host) Head(ctx context.Context, path string) ([]byte, error) {
 		head = bytes.Clone(block)
 		return nil
 	})
-	return head, err
+	if err != nil {
+		return nil, err // after a timeout, the read may still write to head
+	}
+	return head, nil
 }
 
 // openDirect uses direct I/O to bypass the page cache. It falls back to buffered I/O for the regular
