@@ -621,8 +621,12 @@ func (r *Repair) startMon(ctx context.Context) error {
 		if _, err := r.DaemonPod(ctx, r.Namespace, "mon."+r.Mon); err != nil {
 			return "the mon: " + err.Error(), nil
 		}
-		if q, err := mon.New(r.ceph).QuorumStatus(ctx); err != nil || !q.In(r.Mon) {
-			return fmt.Sprint("a quorum: ", err), nil
+		quorum, err := mon.New(r.ceph).QuorumStatus(ctx)
+		if err != nil {
+			return "a quorum: " + err.Error(), nil
+		}
+		if !quorum.In(r.Mon) {
+			return "mon." + r.Mon + " to join the quorum", nil
 		}
 		return "", nil
 	})
