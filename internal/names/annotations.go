@@ -70,6 +70,40 @@ const (
 	RotateKeyAnnotation = "castellan.ceph.io/rotate-key"
 )
 
+// Annotations that request the replacement, removal or migration of an OSD. ReplaceAnnotation is Rook's.
+const (
+	// ReplaceMetadataDeviceAnnotation requests the replacement of the OSD's metadata (DB) device. Every OSD that uses
+	// the device needs one.
+	// +on=OSD Deployment +setBy=user
+	ReplaceMetadataDeviceAnnotation = "castellan.ceph.io/replace-metadata-device"
+
+	// ReplaceWithAnnotation names the new disk, by a path under /dev. The value same-disk erases the OSD and rebuilds it
+	// on its own disk.
+	// +on=OSD Deployment +setBy=user
+	ReplaceWithAnnotation = "castellan.ceph.io/replace-osd-with"
+
+	// ReplaceAbandonAnnotation abandons the replacement and purges the OSD. Its value must be a confirmation with the
+	// OSD's ID.
+	// +on=OSD Deployment +setBy=user
+	ReplaceAbandonAnnotation = "castellan.ceph.io/abandon-replacement"
+
+	// RemoveAnnotation requests that the OSD is drained and purged.
+	// +on=OSD Deployment +setBy=user, operator
+	RemoveAnnotation = "castellan.ceph.io/remove-osd"
+
+	// MigrateAnnotation requests that the OSD is drained and recreated on its own disk.
+	// +on=OSD Deployment +setBy=user, operator
+	MigrateAnnotation = "castellan.ceph.io/migrate-osd"
+
+	// PreservePVCAnnotation keeps the OSD's PVCs when it is removed or replaced, if it is "true".
+	// +on=OSD Deployment +setBy=user
+	PreservePVCAnnotation = "castellan.ceph.io/preserve-pvc"
+
+	// RemoveFirstAnnotation makes the OSD the first to go when the device set's count is lowered, if it is "true".
+	// +on=data PVC of an OSD +setBy=user
+	RemoveFirstAnnotation = "castellan.ceph.io/remove-osd-first"
+)
+
 // Annotations that hold the state of a cluster and its mons.
 const (
 	// TeardownAnnotation holds the cluster's UID from the moment when nothing blocks its deletion.

@@ -1,26 +1,11 @@
 package names
 
-// Annotations with Rook's prefixes that request the replacement, removal or migration of an OSD.
+// Annotations with Rook's prefix for the replacement of an OSD.
 const (
 	// ReplaceAnnotation requests the replacement of the OSD's disk. Its value must be a confirmation with the OSD's
 	// ID.
 	// +on=OSD Deployment +setBy=user
 	ReplaceAnnotation = "osd.rook.io/replace"
-
-	// ReplaceMetadataDeviceAnnotation requests the replacement of the OSD's metadata (DB) device. Every OSD that uses
-	// the device needs one.
-	// +on=OSD Deployment +setBy=user
-	ReplaceMetadataDeviceAnnotation = "osd.rook.io/replace-metadata-device"
-
-	// ReplaceWithAnnotation names the new disk, by a path under /dev. The value same-disk erases the OSD and rebuilds it
-	// on its own disk.
-	// +on=OSD Deployment +setBy=user
-	ReplaceWithAnnotation = "osd.rook.io/replace-with"
-
-	// ReplaceAbandonAnnotation abandons the replacement and purges the OSD. Its value must be a confirmation with the
-	// OSD's ID.
-	// +on=OSD Deployment +setBy=user
-	ReplaceAbandonAnnotation = "osd.rook.io/replace-abandon"
 
 	// ReplaceInProgressAnnotation is set once the request is accepted.
 	// +on=OSD Deployment +setBy=operator
@@ -29,22 +14,6 @@ const (
 	// ReadyForSwapAnnotation is set once the disk may be pulled.
 	// +on=OSD Deployment +setBy=operator +public
 	ReadyForSwapAnnotation = "osd.rook.io/replace-ready-for-swap"
-
-	// RemoveAnnotation requests that the OSD is drained and purged.
-	// +on=OSD Deployment +setBy=user, operator
-	RemoveAnnotation = "osd.rook.io/remove"
-
-	// MigrateAnnotation requests that the OSD is drained and recreated on its own disk.
-	// +on=OSD Deployment +setBy=user, operator
-	MigrateAnnotation = "osd.rook.io/migrate"
-
-	// PreservePVCAnnotation keeps the OSD's PVCs when it is removed or replaced, if it is "true".
-	// +on=OSD Deployment +setBy=user
-	PreservePVCAnnotation = "osd.rook.io/preserve-pvc"
-
-	// RemoveFirstAnnotation makes the OSD the first to go when the device set's count is lowered, if it is "true".
-	// +on=data PVC of an OSD +setBy=user
-	RemoveFirstAnnotation = "osd.rook.io/remove-first"
 )
 
 // Other keys with Rook's prefixes.

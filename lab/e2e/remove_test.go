@@ -39,7 +39,7 @@ func TestRemoval(t *testing.T) {
 	o := r.addOSD(t, "node3")
 	id := strconv.Itoa(o.id)
 	step("migrate in place", func(t *testing.T) {
-		begun := r.annotate(t, o.id, "osd.rook.io/migrate", "yes-really-migrate-osd-"+id)
+		begun := r.annotate(t, o.id, "castellan.ceph.io/migrate-osd", "yes-really-migrate-osd-"+id)
 		r.untilEvent(t, o.id, "OSDMigrateAccepted")
 		r.deploymentUntil(t, o.id, "stopped", func(d *appsv1.Deployment) error { return unless(*d.Spec.Replicas == 0, "it has replicas") })
 		r.restartOperator(t, true)
@@ -55,12 +55,12 @@ func TestRemoval(t *testing.T) {
 	step("cancel", func(t *testing.T) {
 		// A pod with the OSD's id holds the removal just before the purge.
 		r.lab.MustKubectl(t, "-n", ceph.Namespace, "run", "hold-osd", "--image=none", "--labels=ceph-osd-id="+id, `--overrides={"spec":{"schedulerName":"none"}}`)
-		r.annotate(t, o.id, "osd.rook.io/remove", "yes-really-remove-osd-"+id)
+		r.annotate(t, o.id, "castellan.ceph.io/remove-osd", "yes-really-remove-osd-"+id)
 		r.deploymentUntil(t, o.id, "stopped", func(d *appsv1.Deployment) error { return unless(*d.Spec.Replicas == 0, "it has replicas") })
 		if w := r.weight(t, o.id); w != 0 {
 			t.Errorf("it was drained with CRUSH weight %v", w)
 		}
-		r.annotate(t, o.id, "osd.rook.io/remove", "")
+		r.annotate(t, o.id, "castellan.ceph.io/remove-osd", "")
 		r.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pod", "hold-osd")
 		r.untilIdle(t, o.id)
 		r.untilUsed(t, o.id)

@@ -32,9 +32,9 @@ import (
 const (
 	replaceAnnotation = "osd.rook.io/replace"
 	readyAnnotation   = "osd.rook.io/replace-ready-for-swap"
-	withAnnotation    = "osd.rook.io/replace-with"
+	withAnnotation    = "castellan.ceph.io/replace-osd-with"
 	runningAnnotation = "osd.rook.io/replace-in-progress"
-	abandonAnnotation = "osd.rook.io/replace-abandon"
+	abandonAnnotation = "castellan.ceph.io/abandon-replacement"
 	fenceLabel        = "ceph.rook.io/do-not-reconcile"
 	// The operator's persisted state, during a replacement and until the new OSD is up.
 	stateAnnotation    = "castellan.ceph.io/osd-replacement"

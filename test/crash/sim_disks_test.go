@@ -159,7 +159,7 @@ func (s *simulation) chooseFailure(o osd, pick int) {
 // The remedies that concern a new disk.
 var (
 	wipeAdvice    = regexp.MustCompile("`wipefs --all (\\S+)`")
-	namingAdvice  = regexp.MustCompile(`name it with osd\.rook\.io/replace-with=(\S+)`)
+	namingAdvice  = regexp.MustCompile(`name it with castellan\.ceph\.io/replace-osd-with=(\S+)`)
 	choiceAdvice  = regexp.MustCompile(`not certain which disk replaces it|osd replace [\d ]+ --with /dev/\S+\x60`)
 	anotherAdvice = regexp.MustCompile(`insert a larger disk|cannot be read|input/output error`)
 )

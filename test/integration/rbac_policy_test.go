@@ -56,17 +56,17 @@ func TestPurgeJobOnlyRequestsRemovals(t *testing.T) {
 	patch := func(name, text string) error {
 		return job.Patch(t.Context(), &appsv1.Deployment{ObjectMeta: named(name)}, merge(text))
 	}
-	const request = `{"metadata":{"annotations":{"osd.rook.io/remove":"x","osd.rook.io/replace":"yes-really-replace-osd-0","osd.rook.io/preserve-pvc":"true"}}}`
+	const request = `{"metadata":{"annotations":{"castellan.ceph.io/remove-osd":"x","osd.rook.io/replace":"yes-really-replace-osd-0","castellan.ceph.io/preserve-pvc":"true"}}}`
 	deniedBy(t, "castellan-purge-requests", "a mon", func() error { return patch("rook-ceph-mon-0", request) })
 	for _, text := range []string{
 		`{"spec":{"replicas":0}}`, `{"metadata":{"labels":{"a":"b"}}}`, `{"metadata":{"annotations":{"castellan.ceph.io/osd-record":"{}"}}}`,
 		`{"metadata":{"annotations":{"osd.rook.io/replace":"yes-really-replace-osd-0-accept-data-on-it-is-lost"}}}`,
 		`{"metadata":{"annotations":{"osd.rook.io/replace":"yes-really-replace-osd-0-with-one-copy-fewer"}}}`,
-		`{"metadata":{"annotations":{"osd.rook.io/replace-metadata-device":"yes-really-replace-metadata-of-osd-0-accept-data-on-it-is-lost"}}}`,
+		`{"metadata":{"annotations":{"castellan.ceph.io/replace-metadata-device":"yes-really-replace-metadata-of-osd-0-accept-data-on-it-is-lost"}}}`,
 	} {
 		deniedBy(t, "castellan-purge-requests", text, func() error { return patch("rook-ceph-osd-0", text) })
 	}
-	must(t, patch("rook-ceph-osd-0", `{"metadata":{"annotations":{"osd.rook.io/remove":"x"}}}`))
+	must(t, patch("rook-ceph-osd-0", `{"metadata":{"annotations":{"castellan.ceph.io/remove-osd":"x"}}}`))
 	must(t, patch("rook-ceph-osd-0", request))
 }
 

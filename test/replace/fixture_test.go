@@ -25,6 +25,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/pods"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -323,10 +324,14 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 	if err := b.c.List(ctx, &deps, client.InNamespace(b.ns), client.MatchingLabels{"app": spec.App}); err != nil {
 		return "", err
 	}
+	ownRequests := []string{
+		names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation,
+		names.RemoveAnnotation, names.MigrateAnnotation, names.PreservePVCAnnotation,
+	}
 	for _, d := range deps.Items {
 		var marks []string
 		for k, v := range d.Annotations {
-			if strings.HasPrefix(k, "osd.rook.io/") {
+			if strings.HasPrefix(k, "osd.rook.io/") || slices.Contains(ownRequests, k) {
 				marks = append(marks, k+"="+v)
 			} else if strings.Contains(k, "replace") {
 				marks = append(marks, k)

@@ -62,7 +62,7 @@ func TestMetadataDevice(t *testing.T) {
 		bs.trackSet(isDB),
 		bs.dataOn(true),
 		bs.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
-		bs.is(0, cephv1.OSDReplacementRefused, "osd.rook.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
+		bs.is(0, cephv1.OSDReplacementRefused, "castellan.ceph.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
 		bs.askMetadata(spec.MetadataConfirmation),
 		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
 		bs.swapShared(isDB),

@@ -241,7 +241,7 @@ func TestRemovalCases(t *testing.T) {
 			cluster: small,
 			acts: []kittest.Act{
 				bs.request(spec.Remove, "yes-really-remove-osd-4", 3),
-				bs.reports("OSDRemoval=False Refused: osd.3: the annotation osd.rook.io/remove"),
+				bs.reports("OSDRemoval=False Refused: osd.3: the annotation castellan.ceph.io/remove-osd"),
 				bs.osds(6, 6),
 			},
 		},

@@ -26,7 +26,7 @@ type Pending struct {
 	UUID  string `json:"uuid"`
 	Old   Disk   `json:"old,omitzero"`
 	Class string `json:"class,omitempty"`
-	// With is the device that the user has named (osd.rook.io/replace-with), or "".
+	// With is the device that the user has named in names.ReplaceWithAnnotation, or "".
 	With string `json:"with,omitempty"`
 	// Swapped is true if the swap itself is the request. The OSD's data had then left its slot before, so a blank disk there
 	// is meant even if it has the old serial number.

@@ -41,7 +41,16 @@ const (
 )
 
 // Annotation returns the annotation that requests the operation.
-func (o Operation) Annotation() string { return "osd.rook.io/" + o.Verb() }
+func (o Operation) Annotation() string {
+	switch o {
+	case Remove:
+		return names.RemoveAnnotation
+	case Migrate:
+		return names.MigrateAnnotation
+	default:
+		return names.ReplaceAnnotation
+	}
+}
 
 // Confirmation returns the value with which a user requests the operation for OSD id.
 func (o Operation) Confirmation(id int) string {

@@ -353,9 +353,12 @@ func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 // checkDeployment reports a daemon that is in the middle of an operation.
 func checkDeployment(d *appsv1.Deployment, f *findings) {
 	scaledToZero := ptr.Deref(d.Spec.Replicas, 1) <= 0 && d.Labels[names.ClusterLabel] != ""
+	annotations := slices.Sorted(maps.Keys(d.Annotations))
+	replacing := slices.IndexFunc(annotations, isReplaceAnnotation)
+
 	switch {
-	case slices.ContainsFunc(slices.Collect(maps.Keys(d.Annotations)), isReplaceAnnotation):
-		f.block(d, "its disk is being replaced (annotations %s*); finish or cancel the replacement", names.ReplaceAnnotation)
+	case replacing >= 0:
+		f.block(d, "its disk is being replaced (annotation %s); finish or cancel the replacement", annotations[replacing])
 	case strings.HasSuffix(d.Name, "-maintenance"):
 		f.block(d, "the daemon is in maintenance; end it with `kubectl rook-ceph maintenance stop`")
 	case strings.HasSuffix(d.Name, "-canary"):
@@ -369,7 +372,11 @@ func checkDeployment(d *appsv1.Deployment, f *findings) {
 	}
 }
 
-func isReplaceAnnotation(key string) bool { return strings.HasPrefix(key, names.ReplaceAnnotation) }
+// isReplaceAnnotation also matches our own annotations. Rook ignores those, but they would take effect after the migration.
+func isReplaceAnnotation(key string) bool {
+	ours := []string{names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
+	return strings.HasPrefix(key, names.ReplaceAnnotation) || slices.Contains(ours, key)
+}
 
 func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {

@@ -204,7 +204,7 @@ func (o OSD) outdatedRefusal() []string {
 	return []string{names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation}
 }
 
-// addNewDevice adds the replace-with annotation to r.
+// addNewDevice adds names.ReplaceWithAnnotation to r.
 func (o OSD) addNewDevice(r *Request, with string) {
 	if with != "" && o.annotation(names.ReplaceWithAnnotation) != with {
 		r.Set[names.ReplaceWithAnnotation] = with

@@ -18,8 +18,8 @@
         object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
         object.metadata.?finalizers == oldObject.metadata.?finalizers &&
         [variables.before, variables.after].all(m, m.all(k,
-        k in ["osd.rook.io/remove","osd.rook.io/replace","osd.rook.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
-      message: this ServiceAccount changes only the annotations osd.rook.io/remove, osd.rook.io/replace and osd.rook.io/preserve-pvc of objects labelled app=rook-ceph-osd
+        k in ["castellan.ceph.io/remove-osd","osd.rook.io/replace","castellan.ceph.io/preserve-pvc"] || variables.before[?k] == variables.after[?k]))
+      message: this ServiceAccount changes only the annotations castellan.ceph.io/remove-osd, osd.rook.io/replace and castellan.ceph.io/preserve-pvc of objects labelled app=rook-ceph-osd
     - expression: >-
         variables.before[?'osd.rook.io/replace'] == variables.after[?'osd.rook.io/replace'] ||
         variables.after[?'osd.rook.io/replace'].orValue('').matches('^yes-really-replace-osd-[0-9]+$')

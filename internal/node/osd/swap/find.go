@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -175,7 +176,7 @@ func Describe(d device.Device) string {
 
 // naming returns the advice that selects a disk. The path in it survives a reboot.
 func (f *finder) naming(d device.Device) string {
-	return "name it with osd.rook.io/replace-with=" + Stable(d, f.all)
+	return "name it with " + names.ReplaceWithAnnotation + "=" + Stable(d, f.all)
 }
 
 // claim assigns a disk to a group.
@@ -283,7 +284,7 @@ func (f *finder) matchBySlot() {
 		// case, inBay has at most one disk, and after the third, atPath has at least one.
 		switch {
 		case len(inBay) > 1:
-			g.ask("several disks are in its slot (%s): %s; select one with osd.rook.io/replace-with", g.old.Place(), f.describeDisks(inBay))
+			g.ask("several disks are in its slot (%s): %s; select one with %s", g.old.Place(), f.describeDisks(inBay), names.ReplaceWithAnnotation)
 			g.candidates = append(inBay, atPath...)
 		case len(atPath) == 0 && len(inBay) == 0:
 			continue // the slot is empty or unknown
@@ -291,7 +292,7 @@ func (f *finder) matchBySlot() {
 			f.matchDiskInSlot(g, inBay[0], g.old.Place())
 
 		case len(inBay) == 1 && inBay[0] != atPath[0]:
-			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with osd.rook.io/replace-with",
+			g.ask("its path (%s) now leads to %s, and in its slot (%s) is %s; select one with "+names.ReplaceWithAnnotation,
 				path, Describe(f.all[atPath[0]]), g.old.Place(), Describe(f.all[inBay[0]]))
 			g.candidates = append(inBay, atPath...)
 		case len(inBay) == 0 && g.old.Place() != "" && place(f.all[atPath[0]]) != "" && g.compareWithOld(f.all[atPath[0]]) != sameDisk:
@@ -339,7 +340,7 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 		return
 	}
 
-	const anotherDisk = "put a blank one into another slot and name it with osd.rook.io/replace-with"
+	const anotherDisk = "put a blank one into another slot and name it with " + names.ReplaceWithAnnotation
 	likeness := g.compareWithOld(disk)
 	obstacle := f.obstacleOf(disk)
 	usable := obstacle.problem == ""

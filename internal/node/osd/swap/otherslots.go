@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
@@ -34,7 +35,8 @@ func (f *finder) matchInOtherSlots() {
 	for _, g := range unmatched {
 		if len(candidates) > 0 {
 			g.candidates = candidates
-			g.ask("its old disk is gone, and it is not certain which disk replaces it: %s; name it with osd.rook.io/replace-with", f.describeDisks(candidates))
+			g.ask("its old disk is gone, and it is not certain which disk replaces it: %s; name it with %s",
+				f.describeDisks(candidates), names.ReplaceWithAnnotation)
 		}
 	}
 }
@@ -169,7 +171,7 @@ func (f *finder) reserveAddedDisks() {
 		if len(added) > 0 {
 			g.candidates = added
 			g.question = fmt.Sprintf("there are blank disks that may be meant for it, and the old one has not been proven gone: %s; "+
-				"pull the old disk, or name the new one with osd.rook.io/replace-with", f.describeDisks(added))
+				"pull the old disk, or name the new one with %s", f.describeDisks(added), names.ReplaceWithAnnotation)
 		}
 	}
 }

@@ -34,7 +34,7 @@ type Request struct {
 	Metadata bool
 	// SameDisk is true if the OSD is to be rebuilt on its own disk, which is then not pulled.
 	SameDisk bool
-	// Value is the value of osd.rook.io/replace, or of osd.rook.io/replace-metadata-device if
+	// Value is the value of names.ReplaceAnnotation, or of names.ReplaceMetadataDeviceAnnotation if
 	// Metadata is set. BothAnnotations is true if both annotations are present.
 	Value           string
 	BothAnnotations bool

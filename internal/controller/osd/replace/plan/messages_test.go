@@ -292,7 +292,7 @@ func messages() []messageCase {
 			name: "a question",
 			state: slot(func(s *plan.State) {
 				s.DiskQuestion = "the disk in its slot is still the old one, /dev/sdb (serial OLD), wiped; " +
-					"pull it, or name it with osd.rook.io/replace-with to use it again"
+					"pull it, or name it with castellan.ceph.io/replace-osd-with to use it again"
 			}),
 		},
 		{

@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -170,7 +171,8 @@ func (s State) planMissingState() Action {
 	// The operator no longer knows what to restore or which disk to expect, so the user has to finish by hand.
 	remedy := fmt.Sprintf("run ceph osd purge %d --yes-i-really-mean-it and delete the Deployment, so that a new disk becomes a new OSD", s.ID)
 	if intact {
-		remedy = fmt.Sprintf("remove its annotations osd.rook.io/* and its label ceph.rook.io/do-not-reconcile, scale it to 1 and run ceph osd in %d", s.ID)
+		remedy = fmt.Sprintf("remove any annotation %s, remove its label %s, scale it to 1 and run ceph osd in %d",
+			strings.Join(annotationsToReset(s.Operation), " or "), names.DoNotReconcileLabel, s.ID)
 	}
 	if intact && s.Operation == spec.Remove {
 		remedy += ", and restore its CRUSH weight if it is 0"
@@ -179,6 +181,16 @@ func (s State) planMissingState() Action {
 	return s.block(phase, "SavedStateMissing",
 		fmt.Sprintf("cannot continue: Deployment %s has lost the annotation %s", spec.Name(s.ID), names.ReplacementStateAnnotation),
 		"restore it; or "+remedy)
+}
+
+// annotationsToReset returns the annotations that request an operation or show its progress. A wildcard for our own prefix
+// would also cover the record of the OSD's disks, which must stay.
+func annotationsToReset(operation spec.Operation) []string {
+	const ofRook = names.ReplaceAnnotation + "*"
+	if operation == spec.Replace {
+		return []string{ofRook, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
+	}
+	return []string{ofRook, operation.Annotation(), names.ReplaceAbandonAnnotation}
 }
 
 // inferredPhase derives the phase from the Deployment alone, so that it can be reported while Ceph is unreachable. The

@@ -77,7 +77,7 @@ const (
 	Dead
 )
 
-// Abandon is the parsed osd.rook.io/replace-abandon annotation.
+// Abandon is the parsed value of names.ReplaceAbandonAnnotation.
 type Abandon int
 
 // The values of Abandon.
