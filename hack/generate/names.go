@@ -7,6 +7,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"slices"
@@ -131,13 +132,12 @@ func parseDeclaration(spec *ast.ValueSpec) (declaration, error) {
 	if !hasMarkers || !hasName || len(spec.Values) != 1 {
 		return declaration{}, fmt.Errorf("%s needs one value, and a comment that starts with its name and ends with markers", name)
 	}
-	literal, ok := spec.Values[0].(*ast.BasicLit)
-	if !ok || literal.Kind != token.STRING {
-		return declaration{}, fmt.Errorf("%s must be a string literal", name)
+	constant, ok := stringValue(spec.Values[0])
+	if !ok {
+		return declaration{}, fmt.Errorf("%s must be a string literal, or Prefix plus one", name)
 	}
 	text = strings.TrimPrefix(text, "is ")
-	d := declaration{description: strings.ToUpper(text[:1]) + text[1:], markers: map[string]string{}}
-	d.value, _ = strconv.Unquote(literal.Value) // the parser has accepted it
+	d := declaration{value: constant, description: strings.ToUpper(text[:1]) + text[1:], markers: map[string]string{}}
 	for marker := range strings.SplitSeq(oneLine(markers), " +") {
 		key, value, _ := strings.Cut(marker, "=")
 		if !slices.Contains([]string{"on", "setBy", "public", "polarity", "cluster", "see"}, key) {
@@ -149,6 +149,22 @@ func parseDeclaration(spec *ast.ValueSpec) (declaration, error) {
 		return declaration{}, fmt.Errorf("%s lacks the marker +on", name)
 	}
 	return d, nil
+}
+
+// stringValue evaluates an expression of the form "name" or Prefix + "name".
+func stringValue(expr ast.Expr) (string, bool) {
+	prefix := ""
+	if sum, ok := expr.(*ast.BinaryExpr); ok && types.ExprString(sum.X) == "Prefix" {
+		prefix = names.Prefix
+		expr = sum.Y
+	}
+
+	literal, ok := expr.(*ast.BasicLit)
+	if !ok || literal.Kind != token.STRING {
+		return "", false
+	}
+	text, err := strconv.Unquote(literal.Value)
+	return prefix + text, err == nil
 }
 
 // problemIf maps each polarity to the status that is a problem.

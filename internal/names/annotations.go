@@ -4,70 +4,70 @@ package names
 const (
 	// CheckNetworkAnnotation repeats all network checks whenever its value changes.
 	// +on=CephCluster +setBy=user
-	CheckNetworkAnnotation = "castellan.ceph.io/check-network"
+	CheckNetworkAnnotation = Prefix + "check-network"
 
 	// SkipNetworkCheckAnnotation accepts a valid spec.network without checks. Its value must be metadata.generation,
 	// so that it covers only one change.
 	// +on=CephCluster +setBy=user
-	SkipNetworkCheckAnnotation = "castellan.ceph.io/skip-network-check"
+	SkipNetworkCheckAnnotation = Prefix + "skip-network-check"
 
 	// PauseRolloutAnnotation pauses all restarts, including those of child daemons, while it is "true". Missing
 	// daemons are still created.
 	// +on=CephCluster +setBy=user
-	PauseRolloutAnnotation = "castellan.ceph.io/pause-rollout"
+	PauseRolloutAnnotation = Prefix + "pause-rollout"
 
 	// StopAnnotation stops all daemons while it is "true", once no volume is attached. With "force" it waits for
 	// nothing but the pods. Removing it starts them.
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md
-	StopAnnotation = "castellan.ceph.io/stop"
+	StopAnnotation = Prefix + "stop"
 
 	// NodeMaintenanceAnnotation lists nodes, separated by commas, whose OSDs stay in and whose mons are not replaced,
 	// however long they are down.
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md#keep-a-node-down-for-longer
-	NodeMaintenanceAnnotation = "castellan.ceph.io/node-maintenance"
+	NodeMaintenanceAnnotation = Prefix + "node-maintenance"
 
 	// FenceNodesAnnotation lists nodes, separated by commas, that are to be fenced. The operator takes the node's name off this list once its
 	// fence is complete. It also takes the name off if the node is unknown or Ready, or if its kubelet answers.
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
-	FenceNodesAnnotation = "castellan.ceph.io/fence-nodes"
+	FenceNodesAnnotation = Prefix + "fence-nodes"
 
 	// UnfenceNodesAnnotation lists nodes, separated by commas, whose blocklist entries are to be removed because the
 	// machine is gone for good. The operator takes the node's name off this list once that is done or refused.
 	// +on=CephCluster +setBy=user, plugin +see=operations/lost-node.md
-	UnfenceNodesAnnotation = "castellan.ceph.io/unfence-nodes"
+	UnfenceNodesAnnotation = Prefix + "unfence-nodes"
 
 	// GoneNodesAnnotation lists nodes, separated by commas, whose machines are switched off for good. The operator fences
 	// such a node, and lifts the fence once no volume, OSD or mon is left on it. The operator takes the node's name off this list
 	// after that, or earlier if its kubelet answers.
 	// +on=CephCluster +setBy=user, plugin +see=operations/node-replacement.md
-	GoneNodesAnnotation = "castellan.ceph.io/gone-nodes"
+	GoneNodesAnnotation = Prefix + "gone-nodes"
 
 	// RescanAnnotation triggers a device scan on every node whenever its value changes.
 	// +on=CephCluster +setBy=user
-	RescanAnnotation = "castellan.ceph.io/rescan"
+	RescanAnnotation = Prefix + "rescan"
 
 	// UseDisksAnnotation agrees to the use of the disks that the condition DisksAwaitConsent lists. Its value is in
 	// that condition, and covers no other disks.
 	// +on=CephCluster +setBy=user +see=getting-started/migrate-from-rook.md#unused-disks
-	UseDisksAnnotation = "castellan.ceph.io/use-disks"
+	UseDisksAnnotation = Prefix + "use-disks"
 
 	// StartEmptyAnnotation bootstraps a new cluster although nodes hold the mon stores of an earlier one, or cannot be
 	// checked for them. Its value must be metadata.uid, so that it covers no later CephCluster.
 	// +on=CephCluster +setBy=user +see=operations/restore-without-backup.md#start-an-empty-cluster-instead
-	StartEmptyAnnotation = "castellan.ceph.io/start-empty"
+	StartEmptyAnnotation = Prefix + "start-empty"
 
 	// SkipCleanupAnnotation lists permanently lost hosts, separated by commas, to exclude from cleanup. Their data is
 	// left in place.
 	// +on=CephCluster +setBy=user
-	SkipCleanupAnnotation = "castellan.ceph.io/skip-cleanup-hosts"
+	SkipCleanupAnnotation = Prefix + "skip-cleanup-hosts"
 
 	// DiscardKeyAnnotation deletes the Secret of a key whose PVC and OSD are gone. Its value must be "yes-really-destroy-data".
 	// +on=Secret of an OSD's encryption key +setBy=user, operator
-	DiscardKeyAnnotation = "castellan.ceph.io/discard-key"
+	DiscardKeyAnnotation = Prefix + "discard-key"
 
 	// RotateKeyAnnotation replaces the generated S3 key whenever its value changes.
 	// +on=CephObjectStoreUser, CephObjectStoreAccount, ObjectBucketClaim +setBy=user
-	RotateKeyAnnotation = "castellan.ceph.io/rotate-key"
+	RotateKeyAnnotation = Prefix + "rotate-key"
 )
 
 // Annotations that request the replacement, removal or migration of an OSD. ReplaceAnnotation is Rook's.
@@ -75,143 +75,143 @@ const (
 	// ReplaceMetadataDeviceAnnotation requests the replacement of the OSD's metadata (DB) device. Every OSD that uses
 	// the device needs one.
 	// +on=OSD Deployment +setBy=user
-	ReplaceMetadataDeviceAnnotation = "castellan.ceph.io/replace-metadata-device"
+	ReplaceMetadataDeviceAnnotation = Prefix + "replace-metadata-device"
 
 	// ReplaceWithAnnotation names the new disk, by a path under /dev. The value same-disk erases the OSD and rebuilds it
 	// on its own disk.
 	// +on=OSD Deployment +setBy=user
-	ReplaceWithAnnotation = "castellan.ceph.io/replace-osd-with"
+	ReplaceWithAnnotation = Prefix + "replace-osd-with"
 
 	// ReplaceAbandonAnnotation abandons the replacement and purges the OSD. Its value must be a confirmation with the
 	// OSD's ID.
 	// +on=OSD Deployment +setBy=user
-	ReplaceAbandonAnnotation = "castellan.ceph.io/abandon-replacement"
+	ReplaceAbandonAnnotation = Prefix + "abandon-replacement"
 
 	// RemoveAnnotation requests that the OSD is drained and purged.
 	// +on=OSD Deployment +setBy=user, operator
-	RemoveAnnotation = "castellan.ceph.io/remove-osd"
+	RemoveAnnotation = Prefix + "remove-osd"
 
 	// MigrateAnnotation requests that the OSD is drained and recreated on its own disk.
 	// +on=OSD Deployment +setBy=user, operator
-	MigrateAnnotation = "castellan.ceph.io/migrate-osd"
+	MigrateAnnotation = Prefix + "migrate-osd"
 
 	// PreservePVCAnnotation keeps the OSD's PVCs when it is removed or replaced, if it is "true".
 	// +on=OSD Deployment +setBy=user
-	PreservePVCAnnotation = "castellan.ceph.io/preserve-pvc"
+	PreservePVCAnnotation = Prefix + "preserve-pvc"
 
 	// RemoveFirstAnnotation makes the OSD the first to go when the device set's count is lowered, if it is "true".
 	// +on=data PVC of an OSD +setBy=user
-	RemoveFirstAnnotation = "castellan.ceph.io/remove-osd-first"
+	RemoveFirstAnnotation = Prefix + "remove-osd-first"
 )
 
 // Annotations that hold the state of a cluster and its mons.
 const (
 	// TeardownAnnotation holds the cluster's UID from the moment when nothing blocks its deletion.
 	// +on=CephCluster +setBy=operator
-	TeardownAnnotation = "castellan.ceph.io/teardown"
+	TeardownAnnotation = Prefix + "teardown"
 
 	// DefaultImageAnnotation holds a Ceph image that the chart chose because the user set none. Under "helm template"
 	// the chart cannot tell that a cluster exists, so the operator keeps a new default from upgrading it.
 	// +on=CephCluster +setBy=chart
-	DefaultImageAnnotation = "castellan.ceph.io/default-image"
+	DefaultImageAnnotation = Prefix + "default-image"
 
 	// MigrationAnnotation is on the operator's settings while the chart's values have the temporary part "migration", or
 	// the chart holds Rook's images. It tells "migrate check" that a step is left.
 	// +on=ConfigMap +setBy=chart +see=getting-started/migrate-from-rook.md#remove-the-pins
-	MigrationAnnotation = "castellan.ceph.io/migration"
+	MigrationAnnotation = Prefix + "migration"
 
 	// DiffersFromValuesAnnotation lists the immutable fields that the chart kept although its values differ.
 	// +on=StorageClass +setBy=chart +public
-	DiffersFromValuesAnnotation = "castellan.ceph.io/differs-from-values"
+	DiffersFromValuesAnnotation = Prefix + "differs-from-values"
 
 	// BootstrappedForAnnotation holds the UID of the CephCluster that the identity was created for. A different UID
 	// means that the identity is from an earlier cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator
-	BootstrappedForAnnotation = "castellan.ceph.io/bootstrapped-for"
+	BootstrappedForAnnotation = Prefix + "bootstrapped-for"
 
 	// ImportedAnnotation is set once a CephCluster has used the Secret as that of an external cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator
-	ImportedAnnotation = "castellan.ceph.io/imported"
+	ImportedAnnotation = Prefix + "imported"
 
 	// MonRepairAnnotation holds the unfinished subcommand of "kubectl castellan mons", and pauses all controllers of
 	// the cluster.
 	// +on=CephCluster +setBy=plugin
-	MonRepairAnnotation = "castellan.ceph.io/mon-repair"
+	MonRepairAnnotation = Prefix + "mon-repair"
 
 	// MonRepairProgressAnnotation records how far the unfinished repair of the mons has come, as JSON.
 	// +on=CephCluster +setBy=plugin
-	MonRepairProgressAnnotation = "castellan.ceph.io/mon-repair-progress"
+	MonRepairProgressAnnotation = Prefix + "mon-repair-progress"
 
 	// RestoringCephAnnotation keeps a new CephCluster from starting a cluster whose mons a restore has not brought back yet.
 	// +on=Secret rook-ceph-mon +setBy=plugin +see=operations/restore-without-backup.md
-	RestoringCephAnnotation = "castellan.ceph.io/restoring-ceph"
+	RestoringCephAnnotation = Prefix + "restoring-ceph"
 
 	// RestoringVolumesAnnotation keeps the cluster from the CSI drivers and from new bucket claims, until each volume and
 	// bucket that a restore has found is attached or skipped.
 	// +on=Secret rook-ceph-mon +setBy=plugin +see=operations/restore-without-backup.md
-	RestoringVolumesAnnotation = "castellan.ceph.io/restoring-volumes"
+	RestoringVolumesAnnotation = Prefix + "restoring-volumes"
 
 	// StopStateAnnotation is "stopping" or "starting", a space, and the time at which that began. It pauses all other
 	// controllers of the cluster.
 	// +on=CephCluster +setBy=operator
-	StopStateAnnotation = "castellan.ceph.io/stop-state"
+	StopStateAnnotation = Prefix + "stop-state"
 
 	// StoppedReplicasAnnotation holds the replicas that a daemon had when its cluster was stopped.
 	// +on=Deployment +setBy=operator
-	StoppedReplicasAnnotation = "castellan.ceph.io/stopped-replicas"
+	StoppedReplicasAnnotation = Prefix + "stopped-replicas"
 
 	// MonStoreAnnotation changes whenever the mons' store is replaced.
 	// +on=ConfigMap rook-ceph-mon-endpoints +setBy=plugin
-	MonStoreAnnotation = "castellan.ceph.io/mon-store"
+	MonStoreAnnotation = Prefix + "mon-store"
 
 	// MonRemovingAnnotation is the time at which the mon's removal began. The mon runs until it is out of the monmap.
 	// +on=mon Deployment +setBy=operator
-	MonRemovingAnnotation = "castellan.ceph.io/mon-removing-since"
+	MonRemovingAnnotation = Prefix + "mon-removing-since"
 
 	// MonOutSinceAnnotation is the time at which the mon was first observed out of quorum.
 	// +on=mon Deployment +setBy=operator
-	MonOutSinceAnnotation = "castellan.ceph.io/mon-out-since"
+	MonOutSinceAnnotation = Prefix + "mon-out-since"
 
 	// MonStoppedForFailoverAnnotation is the time at which the mon was stopped to free its node for its replacement.
 	// +on=mon Deployment +setBy=operator
-	MonStoppedForFailoverAnnotation = "castellan.ceph.io/mon-stopped-for-failover"
+	MonStoppedForFailoverAnnotation = Prefix + "mon-stopped-for-failover"
 
 	// MoveMonAnnotation asks for a successor of the mon on another node, if it is "true". The operator removes it
 	// if the move fails.
 	// +on=mon Deployment +setBy=user, plugin +see=operations/mons.md#move-a-mon
-	MoveMonAnnotation = "castellan.ceph.io/move-mon"
+	MoveMonAnnotation = Prefix + "move-mon"
 
 	// MonAdoptedAnnotation marks a mon that did not satisfy the spec when it was adopted. It moves only on request.
 	// +on=mon Deployment +setBy=operator
-	MonAdoptedAnnotation = "castellan.ceph.io/mon-adopted"
+	MonAdoptedAnnotation = Prefix + "mon-adopted"
 
 	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. It lists whether the daemon was already
 	// stopped or labelled do-not-reconcile.
 	// +on=Deployment +setBy=plugin
-	StoppedForRepairAnnotation = "castellan.ceph.io/stopped-for-repair"
+	StoppedForRepairAnnotation = Prefix + "stopped-for-repair"
 
 	// DisruptionGrantAnnotation names the grant of the disruption budget for which evictions have just been
 	// disallowed.
 	// +on=PodDisruptionBudget +setBy=operator
-	DisruptionGrantAnnotation = "castellan.ceph.io/disruption-grant"
+	DisruptionGrantAnnotation = Prefix + "disruption-grant"
 
 	// RecoveredOSDsAnnotation lists the OSDs that are down and whose data has been recovered, so that they are not
 	// blamed for the PGs that the next drain degrades.
 	// +on=PodDisruptionBudget +setBy=operator
-	RecoveredOSDsAnnotation = "castellan.ceph.io/recovered-osds"
+	RecoveredOSDsAnnotation = Prefix + "recovered-osds"
 
 	// DrainTurnAnnotation is the time at which cordoned nodes last had a turn to be drained, and the node if only
 	// one could be.
 	// +on=PodDisruptionBudget +setBy=operator
-	DrainTurnAnnotation = "castellan.ceph.io/drain-turn"
+	DrainTurnAnnotation = Prefix + "drain-turn"
 
 	// FailedOverAnnotation is the time at which the operator failed the mgr over because it did not answer.
 	// +on=mgr pod +setBy=operator
-	FailedOverAnnotation = "castellan.ceph.io/failed-over-at"
+	FailedOverAnnotation = Prefix + "failed-over-at"
 
 	// MDSMissingSinceAnnotation is the time at which the running MDS was first missing from Ceph's FS map.
 	// +on=MDS pod +setBy=operator
-	MDSMissingSinceAnnotation = "castellan.ceph.io/mds-missing-since"
+	MDSMissingSinceAnnotation = Prefix + "mds-missing-since"
 )
 
 // Annotations that hold the state of rollouts, Jobs and other owned objects.
@@ -219,185 +219,185 @@ const (
 	// AppliedHashAnnotation is the hash of the last applied configuration. It detects removed fields, which comparing
 	// desired fields with live ones cannot.
 	// +on=every applied object +setBy=operator
-	AppliedHashAnnotation = "castellan.ceph.io/applied-hash"
+	AppliedHashAnnotation = Prefix + "applied-hash"
 
 	// UnreadableAnnotation gives a field that could not be decoded, and its problem.
 	// +on=any object, in the operator's memory only +setBy=operator
-	UnreadableAnnotation = "castellan.ceph.io/unreadable"
+	UnreadableAnnotation = Prefix + "unreadable"
 
 	// MonClaimAnnotation holds the UID of the CephCluster that created the PVC, and a hash of its template.
 	// +on=PersistentVolumeClaim of a mon +setBy=operator
-	MonClaimAnnotation = "castellan.ceph.io/mon-claim"
+	MonClaimAnnotation = Prefix + "mon-claim"
 
 	// TemplateHashAnnotation is the hash of the pod template that the Deployment was made from.
 	// +on=Deployment +setBy=operator
-	TemplateHashAnnotation = "castellan.ceph.io/template-hash"
+	TemplateHashAnnotation = Prefix + "template-hash"
 
 	// ImageAnnotation is a daemon's image before any rewriting by admission, or the image that a Job inspects.
 	// +on=Deployment, Job +setBy=operator
-	ImageAnnotation = "castellan.ceph.io/image"
+	ImageAnnotation = Prefix + "image"
 
 	// AdmittedGenerationAnnotation is a generation written by the operator. In that generation, whatever differs from
 	// the applied object is the work of admission, and writing again is futile.
 	// +on=Deployment +setBy=operator
-	AdmittedGenerationAnnotation = "castellan.ceph.io/admitted-generation"
+	AdmittedGenerationAnnotation = Prefix + "admitted-generation"
 
 	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
 	// +on=Deployment +setBy=operator +public
-	AdoptedAnnotation = "castellan.ceph.io/adopted"
+	AdoptedAnnotation = Prefix + "adopted"
 
 	// RolloutStoppedAnnotation is the time at which the rollout stopped the running daemon.
 	// +on=Deployment +setBy=operator
-	RolloutStoppedAnnotation = "castellan.ceph.io/rollout-stopped-at"
+	RolloutStoppedAnnotation = Prefix + "rollout-stopped-at"
 
 	// RolloutRepairedAnnotation is the time at which the rollout updated a daemon that was already down.
 	// +on=Deployment +setBy=operator
-	RolloutRepairedAnnotation = "castellan.ceph.io/rollout-repaired-at"
+	RolloutRepairedAnnotation = Prefix + "rollout-repaired-at"
 
 	// RolloutProvenAnnotation records that the OSD's new pod template has passed its soak, on this OSD or on another.
 	// +on=OSD Deployment +setBy=operator
-	RolloutProvenAnnotation = "castellan.ceph.io/rollout-proven"
+	RolloutProvenAnnotation = Prefix + "rollout-proven"
 
 	// ConfigHashAnnotation identifies the config.json that a driver pod was last refreshed for, or the nvmeof.conf
 	// that a gateway started with.
 	// +on=CSI driver pod, NVMe-oF gateway pod +setBy=operator
-	ConfigHashAnnotation = "castellan.ceph.io/config-hash"
+	ConfigHashAnnotation = Prefix + "config-hash"
 
 	// ConfigVersionAnnotation changes with the settings that gateways read only at startup, and so restarts them.
 	// +on=RGW pod +setBy=operator
-	ConfigVersionAnnotation = "castellan.ceph.io/config-version"
+	ConfigVersionAnnotation = Prefix + "config-version"
 
 	// SyncRestartAnnotation is the time at which the operator restarted the gateways because their zone's metadata sync had stalled.
 	// +on=RGW pod +setBy=operator
-	SyncRestartAnnotation = "castellan.ceph.io/sync-restarted-at"
+	SyncRestartAnnotation = Prefix + "sync-restarted-at"
 
 	// InheritedImageAnnotation holds the image that the gateway group had under a former operator.
 	// +on=NVMe-oF gateway Deployment +setBy=operator
-	InheritedImageAnnotation = "castellan.ceph.io/inherited-image"
+	InheritedImageAnnotation = Prefix + "inherited-image"
 
 	// NodeAnnotation holds the full node name, which may not fit in a label.
 	// +on=crash collector and exporter Deployments +setBy=operator
-	NodeAnnotation = "castellan.ceph.io/node"
+	NodeAnnotation = Prefix + "node"
 
 	// IdleSinceAnnotation is the time at which the node lost its last Ceph daemon.
 	// +on=crash collector and exporter Deployments +setBy=operator
-	IdleSinceAnnotation = "castellan.ceph.io/idle-since"
+	IdleSinceAnnotation = Prefix + "idle-since"
 
 	// PodSettingsAnnotation is a hash of the images and the user's pod settings.
 	// +on=Job +setBy=operator
-	PodSettingsAnnotation = "castellan.ceph.io/pod-settings"
+	PodSettingsAnnotation = Prefix + "pod-settings"
 
 	// RequestAnnotation is the hash of the request that the Job was created for.
 	// +on=cleanup Job +setBy=operator
-	RequestAnnotation = "castellan.ceph.io/request"
+	RequestAnnotation = Prefix + "request"
 
 	// CheckTargetsAnnotation is the number of addresses that the pod tries.
 	// +on=network check pod +setBy=operator
-	CheckTargetsAnnotation = "castellan.ceph.io/targets"
+	CheckTargetsAnnotation = Prefix + "targets"
 )
 
 // Annotations that hold the state of OSDs.
 const (
 	// OSDRecordAnnotation is the node's record of the OSD's disks, as JSON.
 	// +on=OSD Deployment +setBy=operator
-	OSDRecordAnnotation = "castellan.ceph.io/osd-record"
+	OSDRecordAnnotation = Prefix + "osd-record"
 
 	// CrushLocationAnnotation holds the CRUSH location that the OSD joins when it starts. The operator changes it only
 	// when the OSD's disk has moved to another node.
 	// +on=OSD Deployment +setBy=operator, user +see=operations/move-a-disk.md
-	CrushLocationAnnotation = "castellan.ceph.io/crush-location"
+	CrushLocationAnnotation = Prefix + "crush-location"
 
 	// KeyringAnnotation names the Secret with the OSD's cephx key, even while the pods are still Rook's.
 	// +on=OSD Deployment +setBy=operator
-	KeyringAnnotation = "castellan.ceph.io/keyring"
+	KeyringAnnotation = Prefix + "keyring"
 
 	// KeyVersionOnDiskAnnotation is the version of the key that the OSD has written to its BlueStore label.
 	// +on=Secret of an OSD's cephx key +setBy=operator
-	KeyVersionOnDiskAnnotation = "castellan.ceph.io/key-version-on-disk"
+	KeyVersionOnDiskAnnotation = Prefix + "key-version-on-disk"
 
 	// OSDOutSinceAnnotation holds the time at which the OSD was first observed down and out, a space, and the epoch of
 	// its last boot.
 	// +on=OSD Deployment +setBy=operator
-	OSDOutSinceAnnotation = "castellan.ceph.io/osd-out-since"
+	OSDOutSinceAnnotation = Prefix + "osd-out-since"
 
 	// SwappedDiskAnnotation holds the uuid of a dead OSD, a space, and the new disk for which its replacement has been
 	// requested. The operator does not request it again for that disk, so that a cancellation lasts.
 	// +on=OSD Deployment +setBy=operator
-	SwappedDiskAnnotation = "castellan.ceph.io/swapped-disk"
+	SwappedDiskAnnotation = Prefix + "swapped-disk"
 
 	// ReplacementStateAnnotation holds the state of a replacement, removal or migration, as JSON.
 	// +on=OSD Deployment +setBy=operator
-	ReplacementStateAnnotation = "castellan.ceph.io/osd-replacement"
+	ReplacementStateAnnotation = Prefix + "osd-replacement"
 
 	// ReplacedAnnotation holds the state of a replacement from when the Deployment is released to run on the new disk
 	// until the OSD is up.
 	// +on=OSD Deployment +setBy=operator
-	ReplacedAnnotation = "castellan.ceph.io/osd-replaced"
+	ReplacedAnnotation = Prefix + "osd-replaced"
 
 	// ReplaceRefusedAnnotation holds the reason why a request was refused.
 	// +on=OSD Deployment +setBy=operator
-	ReplaceRefusedAnnotation = "castellan.ceph.io/osd-replace-refused"
+	ReplaceRefusedAnnotation = Prefix + "osd-replace-refused"
 
 	// ReplaceRefusedSinceAnnotation is the time at which the request was first refused.
 	// +on=OSD Deployment +setBy=operator
-	ReplaceRefusedSinceAnnotation = "castellan.ceph.io/osd-replace-refused-since"
+	ReplaceRefusedSinceAnnotation = Prefix + "osd-replace-refused-since"
 
 	// ReplaceRefusedUUIDAnnotation is the UUID that the OSD had when the request was first refused.
 	// +on=OSD Deployment +setBy=operator
-	ReplaceRefusedUUIDAnnotation = "castellan.ceph.io/osd-replace-refused-uuid"
+	ReplaceRefusedUUIDAnnotation = Prefix + "osd-replace-refused-uuid"
 
 	// DeploymentGenerationAnnotation is the generation of the OSD's Deployment. A later change of replicas may have
 	// reopened the mappings.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
-	DeploymentGenerationAnnotation = "castellan.ceph.io/deployment-generation"
+	DeploymentGenerationAnnotation = Prefix + "deployment-generation"
 
 	// DeviceLostAnnotation identifies a Job that succeeds only if the old device is lost.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
-	DeviceLostAnnotation = "castellan.ceph.io/device-lost"
+	DeviceLostAnnotation = Prefix + "device-lost"
 
 	// CheckedAttemptAnnotation identifies a Job that succeeds only if the new disk of the attempt with this number is usable.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
-	CheckedAttemptAnnotation = "castellan.ceph.io/checked-attempt"
+	CheckedAttemptAnnotation = Prefix + "checked-attempt"
 
 	// RequestedAtAnnotation is the Job's creation time by the operator's clock.
 	// +on=Job of an OSD replacement +setBy=operator
-	RequestedAtAnnotation = "castellan.ceph.io/requested-at"
+	RequestedAtAnnotation = Prefix + "requested-at"
 
 	// PVCRecordAnnotation records the OSD on the PVC, as JSON.
 	// +on=data PVC of an OSD +setBy=operator
-	PVCRecordAnnotation = "castellan.ceph.io/pvc-record"
+	PVCRecordAnnotation = Prefix + "pvc-record"
 
 	// DataPVCAnnotation names the OSD's data PVC.
 	// +on=metadata or WAL PVC of an OSD +setBy=operator
-	DataPVCAnnotation = "castellan.ceph.io/data-pvc"
+	DataPVCAnnotation = Prefix + "data-pvc"
 
 	// PVCSizesAnnotation changes when a volume has grown, and so restarts the OSD.
 	// +on=OSD pod +setBy=operator
-	PVCSizesAnnotation = "castellan.ceph.io/pvc-sizes"
+	PVCSizesAnnotation = Prefix + "pvc-sizes"
 
 	// KeyFingerprintAnnotation identifies the current key. Remove it to accept whatever key is stored.
 	// +on=Secret of an OSD's encryption key +setBy=operator +public
-	KeyFingerprintAnnotation = "castellan.ceph.io/key-fingerprint"
+	KeyFingerprintAnnotation = Prefix + "key-fingerprint"
 
 	// KeyCheckedAnnotation is the time at which the stored key was last tested on the volumes. Remove it to request a
 	// test.
 	// +on=Secret of an OSD's encryption key +setBy=operator +public
-	KeyCheckedAnnotation = "castellan.ceph.io/key-checked-at"
+	KeyCheckedAnnotation = Prefix + "key-checked-at"
 
 	// KeyRejectedAnnotation is the fingerprint of a stored key that did not open the volumes.
 	// +on=Secret of an OSD's encryption key +setBy=operator
-	KeyRejectedAnnotation = "castellan.ceph.io/key-rejected"
+	KeyRejectedAnnotation = Prefix + "key-rejected"
 
 	// KeyOwnerAnnotation is the UID of the Secret that may rotate the key in its KMS. A copy of the Secret
 	// has another UID, and a Secret made for an existing key has no known owner. Remove it to make this Secret the
 	// owner.
 	// +on=Secret of an OSD's encryption key +setBy=operator +public
-	KeyOwnerAnnotation = "castellan.ceph.io/key-owner"
+	KeyOwnerAnnotation = Prefix + "key-owner"
 
 	// DiscardPVCVersionAnnotation is the resourceVersion at which the PVC is about to be deleted. If the PVC remains
 	// with another, it may hold data again, and the request to discard the key is removed.
 	// +on=Secret of an OSD's encryption key +setBy=operator
-	DiscardPVCVersionAnnotation = "castellan.ceph.io/discard-pvc-version"
+	DiscardPVCVersionAnnotation = Prefix + "discard-pvc-version"
 )
 
 // Annotations for undeleting PVCs.
@@ -405,62 +405,62 @@ const (
 	// KeepDeletedAnnotation is how long the class's volumes are kept after their PVC is deleted: a number and one of
 	// the units s, m, h and d, such as "7d".
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
-	KeepDeletedAnnotation = "castellan.ceph.io/keep-deleted-for"
+	KeepDeletedAnnotation = Prefix + "keep-deleted-for"
 
 	// KeepDeletedLimitAnnotation limits the capacity of the class's deleted volumes that one namespace has. From
 	// there on, its new volumes are not protected. The default is "100Gi".
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
-	KeepDeletedLimitAnnotation = "castellan.ceph.io/keep-deleted-limit"
+	KeepDeletedLimitAnnotation = Prefix + "keep-deleted-limit"
 
 	// ExpiresAtAnnotation is the time at which the volume of a deleted PVC is removed.
 	// +on=PersistentVolume +setBy=operator, user +see=guides/undelete.md
-	ExpiresAtAnnotation = "castellan.ceph.io/expires-at"
+	ExpiresAtAnnotation = Prefix + "expires-at"
 
 	// UndeletingAnnotation names the PVC that an unfinished undelete creates, as namespace/name. The volume does not
 	// expire meanwhile.
 	// +on=PersistentVolume +setBy=plugin
-	UndeletingAnnotation = "castellan.ceph.io/undeleting"
+	UndeletingAnnotation = Prefix + "undeleting"
 
 	// UndeletedFromAnnotation names the deleted PVC whose volume this one received, as namespace/name.
 	// +on=PersistentVolumeClaim +setBy=plugin
-	UndeletedFromAnnotation = "castellan.ceph.io/undeleted-from"
+	UndeletedFromAnnotation = Prefix + "undeleted-from"
 )
 
 // Annotations that hold the state of CSI and object storage.
 const (
 	// CephClusterAnnotation names the CephCluster that the connection leads to, as namespace/name.
 	// +on=CephConnection +setBy=operator
-	CephClusterAnnotation = "castellan.ceph.io/ceph-cluster"
+	CephClusterAnnotation = Prefix + "ceph-cluster"
 
 	// ClientProfilesAnnotation lists the client profiles whose records the operator has written to config.json, as
 	// JSON.
 	// +on=ConfigMap ceph-csi-config +setBy=operator
-	ClientProfilesAnnotation = "castellan.ceph.io/client-profiles"
+	ClientProfilesAnnotation = Prefix + "client-profiles"
 
 	// BucketsAnnotation lists the buckets that may have the notification, as "namespace/store/bucket" separated by
 	// spaces. It outlasts a bucket claim and its label. Since users can edit it, it only leads to the removal of
 	// entries that point at their own topics.
 	// +on=CephBucketNotification +setBy=operator
-	BucketsAnnotation = "castellan.ceph.io/buckets"
+	BucketsAnnotation = Prefix + "buckets"
 
 	// KeyRotatedAtAnnotation is the time of the last rotation. It exists while the previous keys are valid.
 	// +on=Secret with S3 keys +setBy=operator
-	KeyRotatedAtAnnotation = "castellan.ceph.io/key-rotated-at"
+	KeyRotatedAtAnnotation = Prefix + "key-rotated-at"
 
 	// StepDownAnnotation holds the ID of a period. The zone's gateways are stopped while it is the master in that period.
 	// +on=CephObjectZone +setBy=plugin, operator, user
-	StepDownAnnotation = "castellan.ceph.io/step-down"
+	StepDownAnnotation = Prefix + "step-down"
 
 	// StepDownUntilAnnotation is the time at which a planned failover counts as abandoned, so that the gateways start again.
 	// +on=CephObjectZone +setBy=plugin
-	StepDownUntilAnnotation = "castellan.ceph.io/step-down-until"
+	StepDownUntilAnnotation = Prefix + "step-down-until"
 
 	// SuccessorAnnotation names the zone that a planned failover has begun to promote. The failover is not abandoned
 	// before that zone has answered.
 	// +on=CephObjectZone +setBy=plugin
-	SuccessorAnnotation = "castellan.ceph.io/successor"
+	SuccessorAnnotation = Prefix + "successor"
 
 	// BucketForAnnotation is followed by the UID of a bucket claim. It names a retained bucket that this claim may take over.
 	// +on=StorageClass +setBy=user +see=guides/object-users.md
-	BucketForAnnotation = "castellan.ceph.io/bucket-for-"
+	BucketForAnnotation = Prefix + "bucket-for-"
 )

@@ -18,7 +18,9 @@ import (
 
 var (
 	repository = os.DirFS("../..")
-	ownKey     = regexp.MustCompile(`([a-z]+\.)?castellan\.ceph\.io/[a-z-]*[a-z]`)
+	ownKey     = regexp.MustCompile(`([a-z]+\.)?` + regexp.QuoteMeta(Prefix) + `[a-z-]*[a-z]`)
+	// rookOSDKey matches the keys under Rook's prefix for OSDs, where some of ours once were.
+	rookOSDKey = regexp.MustCompile(`osd\.rook\.io/[a-z-]*[a-z]`)
 	ownMetric  = regexp.MustCompile(`^"castellan_[a-z_]+"$`)
 	// conditionName matches identifiers such as ConditionReady, conditionOwned and RemovalCondition.
 	conditionName = regexp.MustCompile(`^[cC]ondition([A-Z]|$)|Condition$`)
@@ -88,6 +90,11 @@ func conditionTypes(node ast.Node) (types []ast.Expr) {
 	return types
 }
 
+// spellsName reports whether a literal has a metric, or the prefix of a key. A prefix alone could be used to build a key.
+func spellsName(literal string) bool {
+	return strings.Contains(literal, Domain) || strings.Contains(literal, "osd.rook.io") || ownMetric.MatchString(literal)
+}
+
 // strayNames describes the keys, metrics and condition types that a Go file spells out.
 func strayNames(t *testing.T, name string, source []byte) (found []string) {
 	t.Helper()
@@ -100,7 +107,7 @@ func strayNames(t *testing.T, name string, source []byte) (found []string) {
 		found = append(found, fmt.Sprint(files.Position(e.Pos()), ": ", e.(*ast.BasicLit).Value))
 	}
 	ast.Inspect(file, func(node ast.Node) bool {
-		if literal, ok := node.(*ast.BasicLit); ok && (ownKey.MatchString(literal.Value) || ownMetric.MatchString(literal.Value)) {
+		if literal, ok := node.(*ast.BasicLit); ok && spellsName(literal.Value) {
 			report(literal)
 		}
 		for _, e := range conditionTypes(node) {
@@ -130,6 +137,8 @@ func TestStrayNamesAreFound(t *testing.T) {
 	for _, declaration := range []string{
 		`const key = "castellan.ceph.io/new"`,
 		`var hint = "set the annotation castellan.ceph.io/new"`,
+		`var key = "castellan.ceph.io/" + verb`,
+		`var key = "osd.rook.io/" + verb`,
 		`var opts = prometheus.CounterOpts{Name: "castellan_new_total"}`,
 		`const conditionNew = "New"`,
 		`var c = kit.Condition{Type: "New"}`,
@@ -143,13 +152,40 @@ func TestStrayNamesAreFound(t *testing.T) {
 	}
 }
 
-func TestDocsAndChartsUseDeclaredKeys(t *testing.T) {
-	var declared []string
+func TestDomainIsDeclaredOnce(t *testing.T) {
+	eachFile(t, func(name string, content []byte) {
+		isProduct := path.Ext(name) == ".go" && !strings.HasSuffix(name, "_test.go")
+		if isProduct && name != "internal/names/prefix.go" && strings.Contains(string(content), Domain) {
+			t.Errorf("%s spells out %s, want names.Prefix or the key's constant", name, Domain)
+		}
+	}, "api", "cmd", "internal")
+}
+
+// declaredKeys returns the keys of this package that match a pattern.
+func declaredKeys(t *testing.T, pattern *regexp.Regexp) (declared []string) {
+	t.Helper()
 	eachFile(t, func(name string, content []byte) {
 		if !strings.HasSuffix(name, "_test.go") {
-			declared = append(declared, ownKey.FindAllString(string(content), -1)...)
+			source := strings.ReplaceAll(string(content), `Prefix + "`, Prefix)
+			declared = append(declared, pattern.FindAllString(source, -1)...)
 		}
 	}, "internal/names")
+	return declared
+}
+
+func TestOnlyRooksOSDKeysHaveItsPrefix(t *testing.T) {
+	declared := declaredKeys(t, rookOSDKey)
+	eachFile(t, func(name string, content []byte) {
+		for _, key := range rookOSDKey.FindAllString(string(content), -1) {
+			if !slices.Contains(declared, key) {
+				t.Errorf("%s has the key %s, which Rook does not define; want a key under %s", name, key, Prefix)
+			}
+		}
+	}, "api", "cmd", "deploy", "docs", "hack", "internal", "lab", "test")
+}
+
+func TestDocsAndChartsUseDeclaredKeys(t *testing.T) {
+	declared := declaredKeys(t, ownKey)
 	eachFile(t, func(name string, content []byte) {
 		for _, key := range ownKey.FindAllString(string(content), -1) {
 			if !slices.Contains(declared, key) && !strings.HasPrefix(key, "lab.") {

@@ -17,7 +17,7 @@ import (
 
 // CopySecretType is the type of a Secret that holds a deleted object until it is recreated. The COSI driver may create
 // Opaque Secrets with any label, and must not get the operator to create a ServiceAccount token from one.
-const CopySecretType = "castellan.ceph.io/copy"
+const CopySecretType = Prefix + "copy"
 
 // BucketProvisioner is the provisioner of a StorageClass for bucket claims. A namespace or another prefix may precede it, with a dot.
 const BucketProvisioner = "ceph.rook.io/bucket"

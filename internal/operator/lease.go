@@ -11,12 +11,14 @@ import (
 	coordinationv1 "k8s.io/client-go/kubernetes/typed/coordination/v1"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
+
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 // Leader election settings. Another replica takes the lease leaseDuration after the last renewal it
 // saw, and a leader that has not renewed it for renewDeadline has no effects until it does.
 const (
-	leaseName     = "castellan.ceph.io"
+	leaseName     = names.Domain
 	leaseDuration = 15 * time.Second
 	renewDeadline = 10 * time.Second
 	retryPeriod   = 2 * time.Second

@@ -406,7 +406,7 @@ func notBackWait(awaited []*member) *kit.Wait {
 
 	return &kit.Wait{
 		Reason: ReasonNotRecovered, Message: "not back after the update: " + describe(stuck), Object: stuck[0].Name, Blocked: true, For: pollBlocked,
-		Hint: "fix or revert the spec; to continue without the daemon, label its Deployment ceph.rook.io/do-not-reconcile",
+		Hint: "fix or revert the spec; to continue without the daemon, label its Deployment " + names.DoNotReconcileLabel,
 	}
 }
 
@@ -440,6 +440,6 @@ func (s State) unmanagedWait() *kit.Wait {
 	return &kit.Wait{
 		Reason: ReasonUnmanaged, Message: fmt.Sprintf("not managed by the operator and not on Ceph %s: %s", s.version, kit.Few(unmanaged)),
 		Blocked: true, For: time.Minute,
-		Hint: "remove the label ceph.rook.io/do-not-reconcile if it is set, or update these daemons manually",
+		Hint: "remove the label " + names.DoNotReconcileLabel + " if it is set, or update these daemons manually",
 	}
 }

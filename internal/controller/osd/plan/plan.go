@@ -63,7 +63,7 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 	}
 	if hasDeployment && live.Skipped {
 		decision.Action = Leave
-		decision.Why = "its Deployment has the label ceph.rook.io/do-not-reconcile"
+		decision.Why = "its Deployment has the label " + names.DoNotReconcileLabel
 		return decision
 	}
 

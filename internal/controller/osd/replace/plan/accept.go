@@ -2,6 +2,7 @@ package plan
 
 import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -31,7 +32,8 @@ func (s State) planRequest() Action {
 
 	// This case must precede Refuse and Accept, which both write to the Deployment.
 	case s.DoNotReconcile:
-		return s.block(refused, DoNotReconcileReason, "the Deployment has the label ceph.rook.io/do-not-reconcile, so the operator does not modify this OSD",
+		return s.block(refused, DoNotReconcileReason,
+			"the Deployment has the label "+names.DoNotReconcileLabel+", so the operator does not modify this OSD",
 			"remove the label to "+s.Operation.Verb()+" the OSD")
 
 	// A nil Refusal means that the request is valid only if all the checks could be made.
@@ -56,7 +58,7 @@ func (s State) planRequest() Action {
 func (s State) whyNotAccepted() string {
 	switch {
 	case s.DoNotReconcile:
-		return "the Deployment has the label ceph.rook.io/do-not-reconcile"
+		return "the Deployment has the label " + names.DoNotReconcileLabel
 	case !s.CephAnswered:
 		return "Ceph is unreachable: " + s.Unreachable
 	case s.Unchecked != "":
