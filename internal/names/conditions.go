@@ -22,8 +22,9 @@ const (
 	// +on=every kind with a finalizer +polarity=problem +see=operations/deletion.md
 	ConditionDeletionIsBlocked = "DeletionIsBlocked"
 
-	// ConditionSettingsIgnored is present while the spec has settings without effect.
-	// +on=the kinds in a cluster, ObjectBucketClaim, OperatorConfig +polarity=problem
+	// ConditionSettingsIgnored is present while the spec has settings without effect, such as spec.placement[osds], spec.mon
+	// of an external cluster, or an invalid parameter of a pool. It never makes a resource unready or a cluster Degraded.
+	// +on=CephCluster, the kinds in a cluster, ObjectBucketClaim, OperatorConfig +polarity=problem
 	ConditionSettingsIgnored = "SettingsIgnored"
 
 	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, or the release of Rook or Ceph
@@ -216,11 +217,6 @@ const (
 	// ConditionConnecting is present while the operator tries to reach an external cluster.
 	// +on=CephCluster +polarity=info
 	ConditionConnecting = "Connecting"
-
-	// ConditionFieldsIgnored is present while the spec has fields or map keys without effect, such as spec.mon of
-	// an external cluster or spec.placement[osds].
-	// +on=CephCluster +polarity=info
-	ConditionFieldsIgnored = "FieldsIgnored"
 )
 
 // Conditions of pools and mirroring.
@@ -237,11 +233,6 @@ const (
 	// ConditionAutoscalerBlocked is present while the PG autoscaler skips a pool.
 	// +on=kinds with pools +polarity=problem
 	ConditionAutoscalerBlocked = "AutoscalerBlocked"
-
-	// ConditionPoolSettingsIgnored is present while a pool has an invalid parameter, a setting for RBD outside a
-	// CephBlockPool, or its own placement in a stretch cluster.
-	// +on=kinds with pools +polarity=problem
-	ConditionPoolSettingsIgnored = "PoolSettingsIgnored"
 
 	// ConditionPoolDeletionIsBlocked is True while a deleted pool still holds data. DeletionIsBlocked reports the
 	// problem.
@@ -291,7 +282,7 @@ const (
 	// +on=ClientProfileReplication +polarity=info +see=guides/csi-replication.md#driver-versions
 	ConditionDriverSupported = "DriverSupported"
 
-	// ConditionWarning is True if the spec is valid but probably does not do what the user expects.
+	// ConditionSpecHasWarnings is True if the spec is valid but probably does not do what the user expects.
 	// +on=Driver, ClientProfileReplication +polarity=problem
-	ConditionWarning = "Warning"
+	ConditionSpecHasWarnings = "SpecHasWarnings"
 )

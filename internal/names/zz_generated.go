@@ -50,11 +50,9 @@ var conditions = []condition{
 	{"CephImagePinned", "info", false},
 	{"Connected", "healthy", false},
 	{"Connecting", "info", false},
-	{"FieldsIgnored", "info", false},
 	{"PlacementPending", "problem", false},
 	{"RedundancyReduced", "problem", false},
 	{"AutoscalerBlocked", "problem", false},
-	{"PoolSettingsIgnored", "problem", false},
 	{"PoolDeletionIsBlocked", "info", false},
 	{"RadosNamespaceDeletionIsBlocked", "info", false},
 	{"MirroringReady", "healthy", false},
@@ -65,5 +63,5 @@ var conditions = []condition{
 	{"Available", "healthy", false},
 	{"Consistent", "healthy", false},
 	{"DriverSupported", "info", false},
-	{"Warning", "problem", false},
+	{"SpecHasWarnings", "problem", false},
 }

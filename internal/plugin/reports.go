@@ -25,7 +25,8 @@ type Report struct {
 	Waiting bool
 }
 
-// Reports returns the components that are not done and the conditions that are problems.
+// Reports returns the components that are not done and the conditions that are problems. It leaves out SettingsIgnored,
+// which says nothing about the cluster's health: Rook's own defaults set some fields without effect.
 func Reports(c *cephv1.CephCluster) (reports []Report) {
 	for _, name := range names.Components() {
 		result := c.Status.Components[name]
@@ -42,7 +43,7 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 	}
 	for _, condition := range kube.Conditions(c) {
 		repeatsComponent := condition.Type == names.ConditionCephxKeysRotated
-		if repeatsComponent || !names.IsProblem(condition.Type, condition.Status) {
+		if repeatsComponent || condition.Type == names.ConditionSettingsIgnored || !names.IsProblem(condition.Type, condition.Status) {
 			continue
 		}
 		message, hint := cephv1.SplitHint(condition.Message)

@@ -104,7 +104,7 @@ func TestBlockKinds(t *testing.T) {
 		p := c.newCephObject(t, "CephBlockPool", "kinds-p", "replicated: {size: 3}, deviceClass: tape")
 		p.expect("Ready", "spec.deviceClass")
 		p.apply("replicated: {size: 3}, parameters: {nonsense: '1'}")
-		p.expect("PoolSettingsIgnored", "spec.parameters.nonsense", "Ceph does not know it")
+		p.expect("SettingsIgnored", "spec.parameters.nonsense", "Ceph does not know it")
 		p.ready()
 		p.apply("replicated: {size: 3}, quotas: {maxSize: 1Gi}, enableRBDStats: true, parameters: {compression_mode: force, min_size: '1'}")
 		p.ready()

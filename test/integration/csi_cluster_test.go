@@ -151,7 +151,7 @@ func TestCephCluster(t *testing.T) {
 		if err := w.Get(t.Context(), client.ObjectKeyFromObject(r), r); err != nil {
 			return err.Error()
 		}
-		cond := meta.FindStatusCondition(r.Status.Conditions, names.ConditionWarning)
+		cond := meta.FindStatusCondition(r.Status.Conditions, names.ConditionSpecHasWarnings)
 		if cond == nil || cond.Status != "True" || cond.Reason != replication.ReasonPoolNotFound || !strings.Contains(cond.Message, "'renamed'") || strings.Contains(cond.Message, "'rbd'") {
 			return fmt.Sprintf("%+v", cond)
 		}

@@ -404,7 +404,7 @@ func TestReplicationRejectsARepeatedPoolAndWarnsOfASharedOne(t *testing.T) {
 	shared := w.replication("shared", "q", "r", "a", "1", "b", "1")
 	w.create(shared)
 	w.waitForPhases("shared", accepted)
-	c := w.condition(shared, "Warning", metav1.ConditionTrue, "SharedRemotePool")
+	c := w.condition(shared, "SpecHasWarnings", metav1.ConditionTrue, "SharedRemotePool")
 	if want := "pools 'a' and 'b' both map to remote pool 1"; c.Message != want {
 		t.Errorf("message %q, want %q", c.Message, want)
 	}

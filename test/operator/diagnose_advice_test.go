@@ -190,7 +190,7 @@ func TestSpecWithoutEffectIsNotOK(t *testing.T) {
 	w := newWorld(t)
 	w.must(w.c.Patch(t.Context(), w.cluster(), client.RawPatch(types.MergePatchType, []byte(`{"spec":{"placement":{"osds":{}}}}`))))
 	w.settle()
-	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: FieldsIgnored: *osds* => correct these fields*")
+	w.why("cluster", "warning|CephCluster rook-ceph/rook-ceph: SettingsIgnored: *osds* => correct these fields*")
 }
 
 func TestMgrThatCephDoesNotKnowIsNotOK(t *testing.T) {

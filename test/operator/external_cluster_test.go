@@ -59,7 +59,7 @@ func imported(t testing.TB) *externalFixture {
 
 func TestExternalLifecycle(t *testing.T) {
 	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return imported(t).World }, Settle: settle, Acts: []kittest.Act{
-		childtest.Create(cluster()), connected(), csiMons(allMons), contains(cluster(), "summary:3/3", "version:20.2.4", "NoProblems", "!FieldsIgnored"),
+		childtest.Create(cluster()), connected(), csiMons(allMons), contains(cluster(), "summary:3/3", "version:20.2.4", "NoProblems", "!SettingsIgnored"),
 		contains(profile(ns), rook.ImportedNodeSecret, "provisioner-east-replicapool", "provisioner-east-myfs", "ms_mode:prefer-crc"),
 		contains(profile(radosNamespace.ClusterID()), "radosNamespace:team", rook.ImportedNodeSecret), contains(radosNamespace, "phase:Ready"),
 		contains(profile(group.ClusterID()), "subVolumeGroup:team", "provisioner-east-myfs", "ms_mode"), contains(group, "phase:Ready"),
@@ -116,7 +116,7 @@ func TestProviderIsNeverManaged(t *testing.T) {
 	t.Run("the field is removed", func(t *testing.T) {
 		f := imported(t)
 		f.play(childtest.Together(f.importAdmin(), setSecret("mon-secret", "a copy of the real one"), childtest.Create(cluster()), everything), connected(),
-			childtest.Expect(cluster(), "FieldsIgnored", access.ReasonExternal, "spec.mon", "spec.storage", "spec.cephConfig"), manage, refused)
+			childtest.Expect(cluster(), "SettingsIgnored", access.ReasonExternal, "spec.mon", "spec.storage", "spec.cephConfig"), manage, refused)
 	})
 	t.Run("the field is forgotten", func(t *testing.T) {
 		f := imported(t)
@@ -175,7 +175,7 @@ func TestExternalAdoption(t *testing.T) {
 	f.Ceph.Inject(cephtest.Fault{Prefix: "mgr dump", Answer: []byte(`{"services": {"prometheus": "http://[fd00::2]:9283/"}}`)})
 	f.play(respec(`monitoring: {externalMgrEndpoints: [{ip: "fd00::1"}, {ip: mgr}]}`), contains(slice(""), "endpoints:[{addresses:[fd00::2]"), childtest.Gone(slice("-ipv4")),
 		degraded("ExternalMetricsConfigured", kit.ReasonInvalidSpec, "externalMgrEndpoints[1].ip"),
-		respec(`monitoring: {enabled: false}`), childtest.Gone(slice("")), childtest.Expect(cluster(), "FieldsIgnored", access.ReasonExternal, "externalMgrEndpoints"),
+		respec(`monitoring: {enabled: false}`), childtest.Gone(slice("")), childtest.Expect(cluster(), "SettingsIgnored", access.ReasonExternal, "externalMgrEndpoints"),
 		deleteAll(), childtest.Gone(cluster()), childtest.Gone(monList()))
 }
 

@@ -277,9 +277,8 @@ func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 		plan.Next = access.ImportPoll
 	}
 
-	reportsIgnored := slices.ContainsFunc(plan.Conditions, func(c kit.Condition) bool { return c.Type == names.ConditionSettingsIgnored })
-	if !b.secondary && !reportsIgnored {
-		plan.Conditions = append(plan.Conditions, ignoredSettings(obj))
+	if !b.secondary {
+		plan.Conditions = joinIgnoredSettings(append(plan.Conditions, ignoredSettings(obj)))
 	}
 	if !b.secondary && !deleting(obj) && plan.Wait == nil {
 		plan.Wait = awaitMirroring(obj)
@@ -298,6 +297,24 @@ func ignoredSettings(obj kit.Object) kit.Condition {
 		c.Message = unhandled.Join(fields)
 	}
 	return c
+}
+
+// joinIgnoredSettings replaces all SettingsIgnored conditions by one with all their messages and the first reason. A kind and
+// its pools report separately, and kit would keep only the last condition of a type.
+func joinIgnoredSettings(conditions []kit.Condition) []kit.Condition {
+	var others []kit.Condition
+	joined := kit.Condition{Type: names.ConditionSettingsIgnored}
+	for _, c := range conditions {
+		switch {
+		case c.Type != names.ConditionSettingsIgnored:
+			others = append(others, c)
+		case joined.Status == "":
+			joined = c
+		case c.Status != "":
+			joined.Message = strings.TrimSuffix(joined.Message, ".") + "; " + c.Message
+		}
+	}
+	return append(others, joined)
 }
 
 // Teardown implements kit.Controller.

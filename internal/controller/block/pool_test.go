@@ -253,7 +253,7 @@ func TestQuestionableInputIsReported(t *testing.T) {
 	var all, expected acts
 	for i, c := range []struct {
 		spec, wantText string
-		// By default, the condition is PoolSettingsIgnored with the reason Unsupported.
+		// By default, the condition is SettingsIgnored with the reason Unsupported.
 		wantCondition, wantReason string
 	}{
 		{spec: size3 + ", parameters: {target_max_bytes: 1G}", wantText: "parameters.target_max_bytes is not applied"},
@@ -261,9 +261,9 @@ func TestQuestionableInputIsReported(t *testing.T) {
 		{spec: size3 + ", parameters: {pg_num: '4', pgp_num: '8'}", wantText: "parameters.pgp_num is not applied"},
 		{spec: ec21 + ", parameters: {read_ratio: '50'}", wantText: "parameters.read_ratio is not applied"},
 		{
-			spec:     size3 + ", parameters: {compresion_mode: none}",
+			spec:     size3 + ", parameters: {compresion_mode: none}", //nolint:misspell // the typo is the input under test
 			wantText: "did you mean compression_mode?",
-		}, //nolint:misspell // the typo is the input under test
+		},
 		{spec: size3 + ", parameters: {compression_mode: fast}", wantText: "parameters.compression_mode is not applied"},
 		{spec: size3 + ", parameters: {min_size: '4'}", wantText: "parameters.min_size is not applied"},
 		{spec: size3 + ", parameters: {fast_read: 'true'}", wantText: "parameters.fast_read is not applied"},
@@ -281,13 +281,28 @@ func TestQuestionableInputIsReported(t *testing.T) {
 		},
 	} {
 		p := blockPool("p"+strconv.Itoa(i), c.spec)
-		condition := cmp.Or(c.wantCondition, "PoolSettingsIgnored")
+		condition := cmp.Or(c.wantCondition, "SettingsIgnored")
 		reason := cmp.Or(c.wantReason, "Unsupported")
 
 		all = append(all, childtest.Create(p))
 		expected = append(expected, ready(p), childtest.Expect(p, condition, reason, c.wantText))
 	}
 	newFixture(t).Play(t, append(all, expected...)...)
+}
+
+func TestIgnoredFieldAndParameterShareOneCondition(t *testing.T) {
+	const mirroring = ", mirroring: {enabled: true, mode: image}"
+	const parameter = ", parameters: {read_ratio: '50'}"
+	p := blockPool("p", ec21+mirroring+parameter)
+
+	newFixture(t).Play(t,
+		childtest.Create(p),
+		ready(p),
+		childtest.Expect(p, "SettingsIgnored", "Unsupported", "parameters.read_ratio is not applied", "spec.mirroring"),
+
+		setSpec(p, ec21+mirroring),
+		childtest.Expect(p, "SettingsIgnored", "NoEffect", "spec.mirroring"),
+	)
 }
 
 func TestTypoDoesNotResetParameter(t *testing.T) {

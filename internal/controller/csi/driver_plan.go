@@ -199,9 +199,9 @@ func objectsToApply(objects *layout.Objects) []kit.Object {
 
 func warning(texts []string) kit.Condition {
 	if len(texts) == 0 {
-		return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "no warnings"}
+		return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "no warnings"}
 	}
-	return kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionTrue, Reason: "SpecHasWarnings", Message: strings.Join(texts, "; ")}
+	return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionTrue, Reason: "SpecHasWarnings", Message: strings.Join(texts, "; ")}
 }
 
 // blocked completes the plan of a Driver that needs user action.

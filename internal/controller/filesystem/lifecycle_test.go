@@ -163,5 +163,6 @@ func TestRBDSettingsAreReported(t *testing.T) {
 	f := myfs(func(f *filesystem) {
 		f.Spec.DataPools[0].Mirroring.Enabled, f.Spec.MetadataPool.EnableRBDStats = true, true
 	})
-	play(t, childtest.Create(f), ready(f), childtest.Expect(f, "PoolSettingsIgnored", "Unsupported", "spec.dataPools[0].mirroring", "spec.metadataPool.enableRBDStats"))
+	play(t, childtest.Create(f), ready(f),
+		childtest.Expect(f, "SettingsIgnored", "Unsupported", "spec.dataPools[0].mirroring", "spec.metadataPool.enableRBDStats"))
 }

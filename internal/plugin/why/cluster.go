@@ -114,7 +114,7 @@ func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
 	cl := q.cephCluster(namespace)
 	for _, c := range kube.Conditions(cl) {
 		remedy, applies := map[string]string{
-			names.ConditionFieldsIgnored:      "correct these fields, or take them out of the CephCluster",
+			names.ConditionSettingsIgnored:    "correct these fields, or take them out of the CephCluster",
 			names.ConditionOSDSettingsPending: "revert the edit, or apply it to the existing OSDs as in docs/guides/osd-provisioning.md#edits-and-existing-osds",
 		}[c.Type]
 		if applies && c.Status == metav1.ConditionTrue {

@@ -70,7 +70,7 @@ func (s State) Plan(desired ...Desired) kit.Plan {
 		advisory(names.ConditionPlacementPending, "CrushUpdateNotAllowed", pending),
 		advisory(names.ConditionRedundancyReduced, "TooFewFailureDomains", redundancy),
 		advisory(names.ConditionAutoscalerBlocked, "OverlappingRoots", overlaps),
-		advisory(names.ConditionPoolSettingsIgnored, "Unsupported", append(withoutEffect(desired), s.ignoredInStretch(desired)...)),
+		advisory(names.ConditionSettingsIgnored, "Unsupported", append(withoutEffect(desired), s.ignoredInStretch(desired)...)),
 	}
 	return plan
 }

@@ -24,10 +24,10 @@ func isObsoleteCondition(t cephv1.ConditionType) bool {
 	return t == cephv1.ConditionFailure || t == names.ConditionConnecting || t == names.ConditionConnected
 }
 
-// fieldsIgnored returns the condition that lists the spec fields without effect. They never degrade a cluster,
+// settingsIgnored returns the condition that lists the spec fields without effect. They never degrade a cluster,
 // because Rook's own defaults set some of them.
-func fieldsIgnored(cl *cephv1.CephCluster) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionFieldsIgnored}
+func settingsIgnored(cl *cephv1.CephCluster) kit.Condition {
+	condition := kit.Condition{Type: names.ConditionSettingsIgnored}
 	if cl.Spec.IsExternal() {
 		if paths := unhandled.External(&cl.Spec); len(paths) > 0 {
 			condition.Status = metav1.ConditionTrue
@@ -188,7 +188,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 
 	// A condition without a status is a removal, which is needed only if the cluster has the condition.
 	var conditions []kit.Condition
-	for _, c := range []kit.Condition{fieldsIgnored(cl), memoryLow(observed.MemoryWarning)} {
+	for _, c := range []kit.Condition{settingsIgnored(cl), memoryLow(observed.MemoryWarning)} {
 		if c.Status != "" || cephv1.FindCondition(cl.Status.Conditions, cephv1.ConditionType(c.Type)) != nil {
 			conditions = append(conditions, c)
 		}

@@ -67,7 +67,7 @@ func TestSummaryConditions(t *testing.T) {
 		"OSD destroyed":         {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
 		"pod crashes":           {func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
 		"left by Rook":          {set("Failure", "R", 0), "Failure= Ready=True Progressing=False Degraded=False NoProblems"},
-		"ignored field removed": {set("FieldsIgnored", "R", 0), "FieldsIgnored= Ready=True Progressing=False Degraded=False NoProblems"},
+		"ignored field removed": {set("SettingsIgnored", "R", 0), "SettingsIgnored= Ready=True Progressing=False Degraded=False NoProblems"},
 	} {
 		cl, observed := all(t)
 		c.change(cl, &observed)

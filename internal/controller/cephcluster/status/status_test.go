@@ -194,7 +194,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 				got[c.Type] = c.Message
 			}
 		}
-		for condition, text := range map[string]string{"FieldsIgnored": want.ignored, "Degraded": want.degraded} {
+		for condition, text := range map[string]string{"SettingsIgnored": want.ignored, "Degraded": want.degraded} {
 			if !strings.Contains(got[condition], text) || (got[condition] == "") != (text == "") {
 				t.Errorf("%s: %s is %q, want %q", spec, condition, got[condition], text)
 			}

@@ -232,14 +232,17 @@ func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State
 // warning returns the Warning condition. An existing pool warning is kept while the cluster
 // is unreachable.
 func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condition {
-	cond := kit.Condition{Type: names.ConditionWarning, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"}
+	cond := kit.Condition{
+		Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse,
+		Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool",
+	}
 	texts := plan.Warnings(&replication.Spec)
 	if len(texts) > 0 {
 		cond.Status = metav1.ConditionTrue
 		cond.Reason = ReasonSharedPool
 	}
 
-	was := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionWarning)
+	was := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionSpecHasWarnings)
 	switch {
 	case state.Pools != nil:
 		if absent := plan.AbsentPools(&replication.Spec, state.Pools.Has); len(absent) > 0 {

@@ -26,7 +26,7 @@ func TestWarning(t *testing.T) {
 
 	known := mapping("gone", "7")
 	known.Status.Conditions = []metav1.Condition{
-		{Type: names.ConditionWarning, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2},
+		{Type: names.ConditionSpecHasWarnings, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2},
 	}
 	stale := known.DeepCopy()
 	stale.Generation = 3
@@ -85,7 +85,7 @@ func TestWarning(t *testing.T) {
 			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
 		},
 	} {
-		tt.want.Type = names.ConditionWarning
+		tt.want.Type = names.ConditionSpecHasWarnings
 		if d := cmp.Diff(tt.want, warning(tt.replication, tt.state)); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
 		}

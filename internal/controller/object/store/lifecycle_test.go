@@ -230,7 +230,7 @@ func TestGatewaySettings(t *testing.T) {
 		"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
 		"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
 		shows(inventory, "rgw_keystone_accepted_roles=a,b", "rgw_keystone_url=https://keystone/identity", "!identity/v3", "!canary"), shows(stored(s), `"endpoint":"https://s3.example.net:443"`),
-		childtest.Expect(s, names.ConditionSettingsIgnored, ReasonUnsupported, "revocationInterval"),
+		childtest.Expect(s, names.ConditionSettingsIgnored, "NoEffect", "revocationInterval"),
 		respec(s, dedicated), shows(inventory, "!keystone", "!-files-"), shows(stored(s), "!"+names.ConditionSettingsIgnored))
 }
 

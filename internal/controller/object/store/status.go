@@ -14,7 +14,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/objectstore"
-	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
 func (s state) status() *cephv1.CephObjectStore {
@@ -68,9 +67,6 @@ func (s state) advisories() []kit.Condition {
 	}
 	if security := s.Store.Spec.Security; security != nil && len(security.CipherSuites) > 0 && !spec.CipherSuitesWork(s.Version()) {
 		ignored = append(ignored, "spec.security.cipherSuites has no effect before Ceph 19.2.5 or 20.2.3")
-	}
-	for _, field := range unhandled.OfChild(s.Store) {
-		ignored = append(ignored, field.String())
 	}
 
 	deployment := s.deployment
