@@ -1,29 +1,37 @@
 package kube
 
 import (
+	"time"
+
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/utils/ptr"
 )
 
-// NodeReady reports whether a node is ready.
-func NodeReady(n *corev1.Node) bool {
-	for _, c := range n.Status.Conditions {
+// NodeReadiness returns the status of a node's Ready condition, and when it last changed. Both are zero if the node is nil or
+// lacks the condition.
+func NodeReadiness(node *corev1.Node) (status corev1.ConditionStatus, since time.Time) {
+	if node == nil {
+		return "", time.Time{}
+	}
+	for _, c := range node.Status.Conditions {
 		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionTrue
+			return c.Status, c.LastTransitionTime.Time
 		}
 	}
-	return false
+	return "", time.Time{}
+}
+
+// NodeReady reports whether a node is ready. A nil node is not.
+func NodeReady(node *corev1.Node) bool {
+	status, _ := NodeReadiness(node)
+	return status == corev1.ConditionTrue
 }
 
 // NodeUnreachable reports whether a node's kubelet has stopped reporting. Its pods may still run.
-func NodeUnreachable(n *corev1.Node) bool {
-	for _, c := range n.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status == corev1.ConditionUnknown
-		}
-	}
-	return false
+func NodeUnreachable(node *corev1.Node) bool {
+	status, _ := NodeReadiness(node)
+	return status == corev1.ConditionUnknown
 }
 
 // Unschedulable returns the scheduler's reason for not scheduling a pod, or "" if the pod is

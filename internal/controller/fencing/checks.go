@@ -18,6 +18,7 @@ import (
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -143,7 +144,7 @@ func domainOf(node *corev1.Node) string {
 // A fence therefore counts until it is lifted, even if its node has returned. The fence of a deleted or replaced machine
 // does not count, and neither does a node that was lost at another time.
 func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation {
-	_, lostAt := readiness(observed.Nodes[suspect.Name])
+	_, lostAt := kube.NodeReadiness(observed.Nodes[suspect.Name])
 	var lost, fenced []string
 	domains := sets.New[string]()
 	usable := 0
@@ -151,7 +152,7 @@ func fewNodesAreLost(observed Observed, cl *cephv1.CephCluster, suspect *suspect
 	for _, name := range slices.Sorted(maps.Keys(observed.Nodes)) {
 		node := observed.Nodes[name]
 		saved, hasFence := observed.Fences[name]
-		_, since := readiness(node)
+		_, since := kube.NodeReadiness(node)
 
 		switch {
 		case name != suspect.Name && hasFence && saved.Value.Boot == bootOf(node):

@@ -16,6 +16,7 @@ import (
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/testing/apptest"
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
@@ -253,7 +254,7 @@ func TestWatchesAfterPeeringDoNotDelayTheFence(t *testing.T) {
 		if err := errors.Join(err, w.Client.Get(ctx, kit.Key{Name: "a"}, &node)); err != nil {
 			return err
 		}
-		_, lostAt := readiness(&node)
+		_, lostAt := kube.NodeReadiness(&node)
 		if after := fences["a"].Value.Since.Sub(lostAt); after > 45*time.Second {
 			return fmt.Errorf("the fence began %v after the loss, want the timeout of 30s", after)
 		}

@@ -44,18 +44,6 @@ func taintedByOthers(node *corev1.Node) bool {
 	return hasTaint(node, func(t corev1.Taint) bool { return t.Key == corev1.TaintNodeOutOfService && !isOurs(t) })
 }
 
-func readiness(node *corev1.Node) (status corev1.ConditionStatus, since time.Time) {
-	if node == nil {
-		return "", time.Time{}
-	}
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady {
-			return c.Status, c.LastTransitionTime.Time
-		}
-	}
-	return "", time.Time{}
-}
-
 func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node) }
 
 // isLost reports whether the kubelet is unreachable. A node that is merely NotReady is not lost, because its kubelet still
@@ -172,7 +160,7 @@ func (s snapshot) sessionsMayRemain(name string) bool {
 	if node == nil {
 		return s.Now.Sub(s.deletedAt(name)) <= sessionTimeout
 	}
-	_, since := readiness(node)
+	_, since := kube.NodeReadiness(node)
 	return isLost(node) && s.Now.Sub(since) <= sessionTimeout
 }
 
@@ -185,7 +173,7 @@ func volumeName(a *storagev1.VolumeAttachment) string {
 func watchNodes() kit.Watch {
 	summary := func(obj client.Object) string {
 		node := obj.(*corev1.Node)
-		status, _ := readiness(node)
+		status, _ := kube.NodeReadiness(node)
 		return fmt.Sprint(status, outOfService(node), taintedByOthers(node), bootOf(node), internalIPs(node))
 	}
 	changed := func(e event.UpdateEvent) bool { return summary(e.ObjectOld) != summary(e.ObjectNew) }

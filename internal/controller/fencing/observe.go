@@ -184,7 +184,7 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, suspect *suspect) (needed
 
 // dueAt returns when the timeout of a lost node ends. The cluster must have a timeout.
 func (s Observed) dueAt(cl *cephv1.CephCluster, suspect *suspect) time.Time {
-	_, lostAt := readiness(s.Nodes[suspect.Name])
+	_, lostAt := kube.NodeReadiness(s.Nodes[suspect.Name])
 	return lostAt.Add(cl.Spec.NodeFencing.Timeout.Duration)
 }
 

@@ -17,6 +17,7 @@ import (
 	cephmgr "github.com/castellan-storage/castellan/internal/ceph/mgr"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
@@ -246,7 +247,7 @@ func (s Observed) causeOf(cl *cephv1.CephCluster, suspect *suspect) cause {
 	}
 
 	// A fence costs the node a reboot, so the timeout applies only to a node that keeps volumes from moving.
-	_, lostAt := readiness(node)
+	_, lostAt := kube.NodeReadiness(node)
 	blocksVolumes := isLost(node) && len(suspect.HeldVolumes) > 0 && !outOfService(node)
 	timedOut := timeout != nil && s.Now.Sub(lostAt) >= timeout.Duration
 	if blocksVolumes && timedOut {
@@ -455,7 +456,7 @@ func (s Observed) blocklistSteps(addresses []netip.Addr) []kit.Action {
 // pollInterval returns how soon to look again at a node that is due but not fenced yet. The interval grows with the time
 // since the loss, because each look may start processes.
 func (s Observed) pollInterval(cl *cephv1.CephCluster, suspect *suspect) time.Duration {
-	_, lostAt := readiness(s.Nodes[suspect.Name])
+	_, lostAt := kube.NodeReadiness(s.Nodes[suspect.Name])
 	if s.Nodes[suspect.Name] == nil {
 		lostAt = s.deletedAt(suspect.Name)
 	}
@@ -694,7 +695,7 @@ func (s Observed) liftAfterReboot(cl *cephv1.CephCluster, suspect *suspect) deci
 	node := s.Nodes[suspect.Name]
 	result := decision{State: cephv1.NodeFenced, Addresses: saved.Addresses, Next: pollActive}
 
-	_, returnedAt := readiness(node)
+	_, returnedAt := kube.NodeReadiness(node)
 	attached := s.oldAttachments(saved)
 	detaching := outOfService(node) && len(attached) > 0
 

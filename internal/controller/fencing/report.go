@@ -15,6 +15,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
@@ -187,7 +188,7 @@ func (s Observed) lostNodes(cl *cephv1.CephCluster, decisions map[string]decisio
 		case old.State == result.State:
 			since = old.Since
 		case result.State == cephv1.NodeLost && isLost(s.Nodes[name]):
-			_, lostAt := readiness(s.Nodes[name])
+			_, lostAt := kube.NodeReadiness(s.Nodes[name])
 			since = metav1.NewTime(lostAt)
 		}
 

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -139,22 +138,10 @@ func (s *Observed) locateMon(id string, mon *plan.Mon, nodes nodeIndex) {
 	}
 
 	// A pod outlives the reboot of its node. Its mon then needs as much time to start as the mon of a new pod.
-	if since := readySince(nodes.byName[mon.PodNode]); since.After(mon.ScheduledAt) {
+	status, since := kube.NodeReadiness(nodes.byName[mon.PodNode])
+	if status == corev1.ConditionTrue && since.After(mon.ScheduledAt) {
 		mon.ScheduledAt = since
 	}
-}
-
-// readySince returns when a node last became ready, or zero if it is nil or not ready.
-func readySince(node *corev1.Node) time.Time {
-	if node == nil {
-		return time.Time{}
-	}
-	for _, c := range node.Status.Conditions {
-		if c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue {
-			return c.LastTransitionTime.Time
-		}
-	}
-	return time.Time{}
 }
 
 // mayBeInMaintenance reports whether a mon's node may be among inMaintenance. On entry, m.Maintenance says

@@ -259,9 +259,8 @@ func (s *State) changedRecently(pod corev1.Pod) bool {
 
 // becameReadyRecently reports whether a node's readiness has changed less than StuckAfter ago.
 func (s *State) becameReadyRecently(node corev1.Node) bool {
-	return slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-		return c.Type == corev1.NodeReady && s.now.Sub(c.LastTransitionTime.Time) < StuckAfter
-	})
+	status, since := kube.NodeReadiness(&node)
+	return status != "" && s.now.Sub(since) < StuckAfter
 }
 
 // readinessUnchangedSince returns the later of start and the pod's last change of readiness.

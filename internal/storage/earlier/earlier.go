@@ -238,12 +238,8 @@ func (c Check) awaits(checked node) bool {
 	}
 
 	// A node that has just joined or gone down gets the whole timeout.
-	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), checked.CreationTimestamp.Time}
-	for _, condition := range checked.Status.Conditions {
-		if condition.Type == corev1.NodeReady {
-			starts = append(starts, condition.LastTransitionTime.Time)
-		}
-	}
+	_, readinessChanged := kube.NodeReadiness(checked.Node)
+	starts := []time.Time{slices.MinFunc(answered, time.Time.Compare), checked.CreationTimestamp.Time, readinessChanged}
 	return c.now.Sub(slices.MaxFunc(starts, time.Time.Compare)) < nodeTimeout
 }
 

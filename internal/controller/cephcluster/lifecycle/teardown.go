@@ -538,9 +538,7 @@ func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPo
 		_, holdsData := all[hostnameOf(node)]
 		_, getsCleaned := toClean[hostnameOf(node)]
 		skipped[node.Name] = holdsData && !getsCleaned
-		ready[node.Name] = slices.ContainsFunc(node.Status.Conditions, func(c corev1.NodeCondition) bool {
-			return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
-		})
+		ready[node.Name] = kube.NodeReady(node)
 	}
 
 	var found []remainingPod

@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 	"github.com/castellan-storage/castellan/internal/daemons/rollout"
+	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
@@ -212,13 +213,11 @@ func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
 		return nil // the nodes of a zone that is cut off from the other may look ready
 	}
 
-	var since *time.Time
-	for _, condition := range node.Status.Conditions {
-		if condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionTrue {
-			since = &condition.LastTransitionTime.Time
-		}
+	status, since := kube.NodeReadiness(node)
+	if status != corev1.ConditionTrue {
+		return nil
 	}
-	return since
+	return &since
 }
 
 // excuse returns a sign that an OSD is down because of the spec, Kubernetes, a key or a flag, or "". pods are its own.
