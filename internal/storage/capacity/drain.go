@@ -2,6 +2,7 @@ package capacity
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -178,7 +179,9 @@ func (c Model) fitsFailureDomains(spread spread, set []int) (why, hint string) {
 	}
 
 	// With exactly as many failure domains as copies, data must stay within its domain.
-	for domain, kb := range toMove {
+	// The order is fixed, so that the message does not change between reconciles.
+	for _, domain := range slices.Sorted(maps.Keys(toMove)) {
+		kb := toMove[domain]
 		if free, ok := remaining[domain]; ok && free < kb {
 			why = fmt.Sprintf("the %d GiB on it must stay in %s %s, where %d GiB are free below the nearfull ratio", gib(kb), spread.domain, domain, gib(free))
 			return why, fmt.Sprintf("add an OSD to that %s, or another %s", spread.domain, spread.domain)

@@ -62,6 +62,18 @@ func TestRoom(t *testing.T) {
 	}
 }
 
+func TestRefusalAlwaysNamesTheSameHost(t *testing.T) {
+	c := hostsOf(3, []int64{60, 60}, []int64{60, 60}, []int64{60, 60})
+	oneOfEachHost := []int{0, 2, 4}
+
+	for range 50 {
+		why, _ := c.indexed().fitsFailureDomains(c.spreads(c.Map.Pools[0])[0], oneOfEachHost)
+		if !strings.Contains(why, "must stay in host ha") {
+			t.Fatalf("why = %q, want it to name the first host, ha", why)
+		}
+	}
+}
+
 func TestDataThatHasLeftADownOSDCountsOnce(t *testing.T) {
 	c := hostsOf(3, []int64{70}, []int64{70}, []int64{70}, []int64{60})
 	missing := int64(10 << 20)
