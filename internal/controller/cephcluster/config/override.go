@@ -74,9 +74,7 @@ type setting struct{ section, name, value string }
 // continuations. bad holds the numbers of invalid lines.
 func parseConf(conf string) (out []setting, bad []int) {
 	section := "global"
-	conf = strings.ReplaceAll(conf, "\\\n", " ")
-
-	for i, line := range strings.Split(conf, "\n") {
+	for i, line := range joinContinuedLines(conf) {
 		line = strings.TrimSpace(line)
 		at := strings.IndexAny(line, "#;")
 		startsComment := at == 0 || (at > 0 && (line[at-1] == ' ' || line[at-1] == '\t'))
@@ -114,6 +112,19 @@ func parseConf(conf string) (out []setting, bad []int) {
 		out = append(out, setting{section, key, value})
 	}
 	return out, bad
+}
+
+// joinContinuedLines splits conf into lines, and appends each continuation to the line on which its setting begins. The
+// continuation is left empty, so that all lines keep their numbers.
+func joinContinuedLines(conf string) []string {
+	lines := strings.Split(conf, "\n")
+	for i := len(lines) - 2; i >= 0; i-- {
+		if start, continues := strings.CutSuffix(lines[i], `\`); continues {
+			lines[i] = start + " " + lines[i+1]
+			lines[i+1] = ""
+		}
+	}
+	return lines
 }
 
 // nodeSettings converts per-node ConfigMaps to config database options scoped to each host's OSDs.

@@ -23,7 +23,14 @@ func TestParseConf(t *testing.T) {
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(setting{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]int{6, 9}, bad); diff != "" {
+	if diff := cmp.Diff([]int{7, 10}, bad); diff != "" {
+		t.Errorf("bad lines (-want +got):\n%s", diff)
+	}
+}
+
+func TestBadLinesAreNumberedAsInTheFile(t *testing.T) {
+	_, bad := parseConf("a = 1 \\\n2 \\\n3\nbad \\\nstill bad\nbad again\n")
+	if diff := cmp.Diff([]int{4, 6}, bad); diff != "" {
 		t.Errorf("bad lines (-want +got):\n%s", diff)
 	}
 }
