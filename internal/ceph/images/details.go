@@ -47,6 +47,11 @@ const (
 	maxObject = 1 << maxOrder
 )
 
+// objectSizeOf returns the size in bytes of an image's objects. It is limited, because a client can write any order to the header.
+func objectSizeOf(header map[string][]byte) uint64 {
+	return 1 << min(number(header["order"]), maxOrder)
+}
+
 // Details reads an image's header and samples its objects. pools has the names of all pools by ID. It returns false for an
 // image that is being created or removed.
 func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) (Details, bool, error) {
@@ -80,7 +85,7 @@ func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) 
 	}
 	details.Content = contentOf(data)
 
-	objectSize := uint64(1) << min(number(header["order"]), maxOrder)
+	objectSize := objectSizeOf(header)
 	details.Used, details.Written, err = r.sample(ctx, first, prefix, details.Size, objectSize)
 	if err != nil {
 		return Details{}, false, fmt.Errorf("reading the objects of image %s: %w", image, err)

@@ -84,7 +84,7 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 			}
 
 			usage.Size = number(header["size"])
-			objectSize := uint64(1) << number(header["order"])
+			objectSize := objectSizeOf(header)
 			hasValidObjectMap := number(header["features"])&featureObjectMap != 0 && number(header["flags"])&objectMapInvalid == 0
 			if hasValidObjectMap {
 				return r.readObjectMap(reading, usage, objectSize)

@@ -63,3 +63,28 @@ func TestUsage(t *testing.T) {
 		}
 	}
 }
+
+func TestUsageLimitsTheObjectSize(t *testing.T) {
+	c, ctx := cluster(t), t.Context()
+	if err := pool.Create(pool.Spec{Name: "order", Type: "replicated", PGNum: 1}).Do(ctx, c); err != nil {
+		t.Fatal(err)
+	}
+
+	// An order of 64 would overflow to objects of no size, and hide the image's data.
+	id := c.PutImage(cephtest.Image{Pool: "order", Name: "forged", Size: 1 << 30})
+	header := map[string][]byte{"features": {1}, "order": {64}}
+	if err := c.SetOmap(ctx, ceph.Object{Pool: "order", Name: "rbd_header." + id}, header); err != nil {
+		t.Fatal(err)
+	}
+	if err := c.WriteObject(ctx, ceph.Object{Pool: "order", Name: "rbd_data." + id + ".0000000000000003"}, nil); err != nil {
+		t.Fatal(err)
+	}
+
+	all, err := images.New(c).Usage(ctx, "order", nil)
+	if err != nil || len(all) != 1 || all[0].Used == nil {
+		t.Fatalf("Usage = %+v, %v, want one image with a known use", all, err)
+	}
+	if got, want := *all[0].Used, uint64(32<<20); got != want {
+		t.Errorf("Used = %d, want %d, the size of the largest object that RBD allows", got, want)
+	}
+}
