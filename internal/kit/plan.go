@@ -193,8 +193,8 @@ type Delete struct {
 	Object Object
 	// Propagation is Background if empty.
 	Propagation metav1.DeletionPropagation
-	// IgnoreSkipLabel deletes the object despite kube.SkipLabel. Use it when the operator set that
-	// label itself.
+	// IgnoreSkipLabel deletes the object despite names.DoNotReconcileLabel. Use it when the operator
+	// set that label itself.
 	IgnoreSkipLabel bool
 	// GraceSeconds replaces a pod's grace period, or shortens it if the pod is terminating already. With 0, the
 	// pod is deleted by force, and its containers may keep running.
