@@ -273,14 +273,12 @@ func (c Model) usageWithout(leaves func(id int) bool, copies int, domainOf func(
 		return fullest
 	}
 
-	// Data is spread by size, except that no domain gets more than one copy.
-	oneCopy := allUsed / float64(copies)
+	// The data is divided by size, although CRUSH divides it by weight. An OSD that is drained for removal has weight 0, but
+	// counts here until it is among those that leave. During a drain, Overfilled checks where CRUSH really puts the data.
+	shares := sharesOfData(size, copies)
+
+	// The smallest domain is among the fullest, because a domain that is limited to one copy is less full than the others.
 	domains := largestFirst(size)
-	for _, domain := range domains[:len(domains)-1] {
-		if allUsed*size[domain]/allSize > oneCopy {
-			allUsed -= oneCopy
-			allSize -= size[domain]
-		}
-	}
-	return allUsed / allSize
+	smallest := domains[len(domains)-1]
+	return allUsed * shares[smallest] / size[smallest]
 }
