@@ -170,8 +170,8 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 		if desired.Spec.IsReplicated() && placeable >= 3 { // with two copies, Ceph accepts writes to a single one
 			wait.Hint = fmt.Sprintf("set %s.replicated.size to %d, or add OSDs in more failure domains", desired.Field, placeable)
 		}
-		if d.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
-			wait.Hint = fmt.Sprintf("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", d.Field, placeable)
+		if desired.Spec.IsErasureCoded() && !exists && placeable >= 3 { // the smallest code has three chunks
+			wait.Hint = fmt.Sprintf("give %s.erasureCoded at most %d chunks in total, or add OSDs in more failure domains", desired.Field, placeable)
 		}
 		return wait
 	}
