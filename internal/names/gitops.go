@@ -1,6 +1,8 @@
 package names
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 )
@@ -18,6 +20,13 @@ func HelmRelease(obj metav1.Object) (types.NamespacedName, bool) { return fluxOw
 // Kustomization returns the Kustomization of Flux that has applied obj, and false if there is none.
 func Kustomization(obj metav1.Object) (types.NamespacedName, bool) {
 	return fluxOwner(obj, "kustomize")
+}
+
+// ArgoCDTracking returns the two parts of the annotation with which Argo CD tracks obj: the name of the Application,
+// and the object as GROUP/KIND:NAMESPACE/NAME. Both are "" if obj has no such annotation.
+func ArgoCDTracking(obj metav1.Object) (application, tracked string) {
+	application, tracked, _ = strings.Cut(obj.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":")
+	return application, tracked
 }
 
 // fluxOwner reads the labels that one of Flux's controllers puts on what it applies.

@@ -24,7 +24,6 @@ import (
 const (
 	releaseAnnotation          = "meta.helm.sh/release-name"
 	releaseNamespaceAnnotation = "meta.helm.sh/release-namespace"
-	trackingAnnotation         = "argocd.argoproj.io/tracking-id"
 )
 
 // applicationLabel names the Application if Argo CD tracks its objects by a label of their own.
@@ -158,7 +157,7 @@ func (in *Installation) switchCommands() []string {
 
 func (in *Installation) switchManifests(s *script) {
 	operator := in.operators[0].Object
-	if _, byFlux := names.Kustomization(operator); byFlux || operator.GetAnnotations()[trackingAnnotation] != "" {
+	if _, byFlux := names.Kustomization(operator); byFlux || hasTrackingID(operator) {
 		s.add("# Suspend Flux or Argo CD first. The migration guide lists the objects that they must not prune.")
 	}
 	if in.namespace != "rook-ceph" {

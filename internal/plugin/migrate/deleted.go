@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	"github.com/castellan-storage/castellan/internal/kit"
+	"github.com/castellan-storage/castellan/internal/names"
 )
 
 const rbacVersion = "rbac.authorization.k8s.io/v1"
@@ -40,15 +41,20 @@ type owner struct {
 
 // managedByHelm reports whether an object belongs to a Helm release that Argo CD has not taken over.
 func managedByHelm(obj client.Object) bool {
-	annotations := obj.GetAnnotations()
-	return annotations[releaseAnnotation] != "" && annotations[trackingAnnotation] == "" && obj.GetLabels()[applicationLabel] == ""
+	return obj.GetAnnotations()[releaseAnnotation] != "" && !hasTrackingID(obj) && obj.GetLabels()[applicationLabel] == ""
+}
+
+// hasTrackingID reports whether Argo CD tracks an object by its annotation.
+func hasTrackingID(obj client.Object) bool {
+	application, _ := names.ArgoCDTracking(obj)
+	return application != ""
 }
 
 // ownerOf returns the zero value for an object that has none.
 func (in *Installation) ownerOf(obj client.Object) owner {
 	annotations := obj.GetAnnotations()
 	labels := obj.GetLabels()
-	application, tracked, _ := strings.Cut(annotations[trackingAnnotation], ":")
+	application, tracked := names.ArgoCDTracking(obj)
 	application = cmp.Or(application, labels[applicationLabel])
 
 	// The order matters, because Helm's annotations stay when Argo CD takes a release over.

@@ -30,8 +30,7 @@ func (in *Installation) fromHelmTemplate(obj client.Object) bool {
 	}
 	operator := in.operators[0].Object
 	fromChart := operator.GetLabels()["helm.sh/chart"] != ""
-	tracked := obj.GetAnnotations()[trackingAnnotation] != ""
-	withoutRelease := tracked || operator.GetAnnotations()[releaseAnnotation] == ""
+	withoutRelease := hasTrackingID(obj) || operator.GetAnnotations()[releaseAnnotation] == ""
 	return fromChart && withoutRelease
 }
 

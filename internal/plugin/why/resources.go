@@ -331,7 +331,7 @@ func whereToEdit(obj metav1.Object, kind string) advice.Text {
 	if kustomization, ok := names.Kustomization(obj); ok {
 		return advice.Format(" in the source of Kustomization %s/%s", kustomization.Namespace, kustomization.Name)
 	}
-	if application, _, ok := strings.Cut(obj.GetAnnotations()["argocd.argoproj.io/tracking-id"], ":"); ok {
+	if application, _ := names.ArgoCDTracking(obj); application != "" {
 		return advice.Format(" in the source of Application %s", application)
 	}
 	if release := obj.GetAnnotations()["meta.helm.sh/release-name"]; release != "" {
