@@ -111,7 +111,9 @@ func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) e
 }
 
 // purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
-func purgeStep(ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, waiting map[int]types.UID) (message string, done bool, err error) {
+func purgeStep(
+	ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, waiting map[int]types.UID,
+) (message string, done bool, err error) {
 	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
 	d := o.Deployment
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
