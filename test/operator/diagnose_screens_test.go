@@ -48,6 +48,7 @@ func situations() []situation {
 		of("node-drained", (*world).drainNode),
 		of("disk-failing", (*world).failSMART),
 		of("disk-awaits-swap", (*world).requestReplacement),
+		of("disk-swapped", (*world).swapDisk),
 		of("host-without-osds", (*world).moveOSDsOffAHost),
 		of("nearly-full", (*world).fillOSD),
 		of("pool-deleted", (*world).deletePoolInUse),
@@ -91,6 +92,13 @@ func (w *world) requestReplacement() {
 	w.sim.Pull("n3", "sdd")
 	w.rescan()
 	w.annotateOSD(5, names.ReplaceAnnotation, spec.Replace.Confirmation(5))
+}
+
+// swapDisk puts a blank disk into the slot of osd.0, without a request.
+func (w *world) swapDisk() {
+	w.sim.Pull("n1", "sdb")
+	w.sim.AddDisk("n1", "sdb")
+	w.rescan()
 }
 
 func (w *world) upgradeToBrokenImage() {
