@@ -12,8 +12,8 @@ import (
 
 // Report is something that the operator reports as unfinished or wrong in a cluster.
 type Report struct {
-	// Source is a component or the type of a condition. Title names it for people.
-	Source, Title string
+	// Source is a component or the type of a condition.
+	Source string
 	// Component is false for a condition that sums up the others or describes a special situation.
 	Component bool
 	// Object is what it is about, such as osd.5, or "".
@@ -36,7 +36,7 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 		object, _, _ := strings.Cut(result.Object, ", ")
 		message, hint := cephv1.SplitHint(result.Text())
 		reports = append(reports, Report{
-			Source: name, Title: "component " + name, Component: true, Object: object,
+			Source: name, Component: true, Object: object,
 			Reason: result.Reason, Message: message, Hint: hint, Since: result.Since.Time,
 			Waiting: result.State == cephv1.ComponentWaiting && result.Reason != kit.ReasonInvalidSpec,
 		})
@@ -48,7 +48,7 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 		}
 		message, hint := cephv1.SplitHint(condition.Message)
 		reports = append(reports, Report{
-			Source: condition.Type, Title: "condition " + condition.Type,
+			Source: condition.Type,
 			Reason: condition.Reason, Message: message, Hint: hint, Since: condition.LastTransitionTime.Time,
 		})
 	}
@@ -80,4 +80,12 @@ func ReclaimAdvice(c *cephv1.CephCluster) string {
 		}
 	}
 	return ""
+}
+
+// ReplacementsOf returns the replacements, removals and migrations of a cluster, which may be nil.
+func ReplacementsOf(c *cephv1.CephCluster) []cephv1.OSDReplacement {
+	if c == nil || c.Status.CephStorage == nil {
+		return nil
+	}
+	return c.Status.CephStorage.Replacements
 }

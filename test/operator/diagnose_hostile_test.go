@@ -128,7 +128,7 @@ func TestNodeReportWritesNoRemedy(t *testing.T) {
 		w.checkRemedies("cluster", "node/n1")
 		for _, r := range plugin.Reports(w.cluster()) {
 			if strings.Contains(r.Hint, "tenant.example") {
-				t.Errorf("%s has the node's text in its remedy: %s", r.Title, r.Hint)
+				t.Errorf("%s has the node's text in its remedy: %s", r.Source, r.Hint)
 			}
 		}
 		if plugin.FindReport(w.cluster(), names.ConditionDiskSwapped) == nil {

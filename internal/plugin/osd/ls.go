@@ -74,7 +74,7 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 	live, err := osdsInCeph(ctx, p, c.Namespace)
 	byID := joinOSDs(rows, live)
 
-	for _, r := range replacementsOf(c) {
+	for _, r := range plugin.ReplacementsOf(c) {
 		if o := byID[r.ID]; o != nil {
 			o.Replacement = string(r.Phase)
 		}

@@ -18,13 +18,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
-func replacementsOf(c *cephv1.CephCluster) []cephv1.OSDReplacement {
-	if c.Status.CephStorage == nil {
-		return nil
-	}
-	return c.Status.CephStorage.Replacements
-}
-
 // Replacements is the result of "osd replace status". Its JSON form is status.storage.replacements.
 type Replacements struct {
 	cluster *cephv1.CephCluster
@@ -33,14 +26,14 @@ type Replacements struct {
 
 // MarshalJSON implements json.Marshaler. It never returns null.
 func (r Replacements) MarshalJSON() ([]byte, error) {
-	return json.Marshal(append([]cephv1.OSDReplacement{}, replacementsOf(r.cluster)...))
+	return json.Marshal(append([]cephv1.OSDReplacement{}, plugin.ReplacementsOf(r.cluster)...))
 }
 
 // Render writes a paragraph for each operation. OSDs that wait for the same thing, such as those of one disk, share it.
 func (r Replacements) Render(out io.Writer) error {
 	page := display.NewPage(out)
 
-	entries := slices.SortedFunc(slices.Values(replacementsOf(r.cluster)), func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) })
+	entries := slices.SortedFunc(slices.Values(plugin.ReplacementsOf(r.cluster)), func(a, b cephv1.OSDReplacement) int { return cmp.Compare(a.ID, b.ID) })
 	if len(entries) == 0 {
 		page.Text(fmt.Sprintf("No OSD of %s/%s is being replaced, removed or migrated.", r.cluster.Namespace, r.cluster.Name))
 	}

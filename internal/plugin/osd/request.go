@@ -153,7 +153,7 @@ func readOSD(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster,
 	if err := p.Client.Get(ctx, key, c); err != nil {
 		return o, plugin.Explain(err, "reading the CephCluster "+key.String())
 	}
-	for _, r := range replacementsOf(c) {
+	for _, r := range plugin.ReplacementsOf(c) {
 		if r.ID == id {
 			o.Replacement = &r
 		}

@@ -360,7 +360,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	f.ofProvider = deployment.absent && q.external(namespace)
 
 	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
-	for _, r := range replacementsOf(q.cephCluster(namespace)) {
+	for _, r := range plugin.ReplacementsOf(q.cephCluster(namespace)) {
 		if kind == "osd" && strconv.Itoa(r.ID) == id {
 			return q.replacement(namespace, r)
 		}

@@ -36,6 +36,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		}
 		if !q.unattended(f, cl) {
 			f.needs(q.operator(namespace).unlessOK())
+			f.settingUp = cl.Status.ObservedGeneration == 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
 		}
 
 		// While a cluster is meant to be stopped, its daemons are down on purpose. They are followed only once it should run

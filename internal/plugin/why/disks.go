@@ -47,7 +47,7 @@ func failingDisk(cl *cephv1.CephCluster, d cephv1.FailingDisk) *Finding {
 }
 
 func beingReplaced(cl *cephv1.CephCluster, d cephv1.FailingDisk) bool {
-	return slices.ContainsFunc(replacementsOf(cl), func(r cephv1.OSDReplacement) bool { return slices.Contains(d.OSDs, r.ID) })
+	return slices.ContainsFunc(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) bool { return slices.Contains(d.OSDs, r.ID) })
 }
 
 // withDisks adds what is known about an OSD's disks to the finding about its state.

@@ -50,6 +50,8 @@ type Finding struct {
 	note bool
 	// absent means that the subject does not exist.
 	absent bool
+	// settingUp means that the subject is a cluster that has never been ready, and needs nobody's help to get there.
+	settingUp bool
 	// cordoned means that the subject is a node whose only problem is that it is cordoned.
 	cordoned bool
 	// healthCheck means that the subject is one of Ceph's health checks.

@@ -76,6 +76,8 @@ func (a Answer) headline() string {
 	switch {
 	case a.State == OK:
 		return "No problem found in " + subject + "."
+	case a.Chain.settingUp:
+		return subject + " is not ready yet."
 	case a.State == Unknown && count == 0:
 		return subject + " could not be checked completely."
 	case a.State == Unknown:

@@ -216,17 +216,9 @@ func (q *inquiry) closedBudget(cl *cephv1.CephCluster, r plugin.Report, state St
 	return asCausesOf(state, causes)
 }
 
-// replacementsOf returns the replacements, removals and migrations of a cluster, which may be nil.
-func replacementsOf(cl *cephv1.CephCluster) []cephv1.OSDReplacement {
-	if cl == nil || cl.Status.CephStorage == nil {
-		return nil
-	}
-	return cl.Status.CephStorage.Replacements
-}
-
 // replacements explains the replacements, removals and migrations of a cluster. Each finding passes through judge.
 func (q *inquiry) replacements(cl *cephv1.CephCluster, judge func(*Finding) *Finding) []*Finding {
-	return follow(replacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return judge(q.replacement(cl.Namespace, r)) })
+	return follow(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return judge(q.replacement(cl.Namespace, r)) })
 }
 
 // replacement explains an OSD that is being replaced, removed or migrated.
