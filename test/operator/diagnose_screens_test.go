@@ -16,6 +16,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -252,4 +253,25 @@ func (w *world) installRBDDriver() {
 	w.createWithStatus(`{apiVersion: apps/v1, kind: Deployment, metadata: {name: rbd.csi.ceph.com-ctrlplugin, namespace: csi}}`,
 		`{"observedGeneration":1,"readyReplicas":1}`)
 	w.nodePlugin("rbd", "client", podReady)
+}
+
+func TestNewClusterIsNotReadyYet(t *testing.T) {
+	w := newWorld(t)
+	w.editStatus(func(s *cephv1.ClusterStatus) {
+		s.ObservedGeneration = 0
+		s.Components[names.ComponentProvisioning] = cephv1.ComponentStatus{State: cephv1.ComponentWaiting, Reason: "Preparing", Message: "preparing n1"}
+	})
+
+	w.status("^CephCluster rook-ceph/rook-ceph is not ready yet.\n\nCause: new OSDs: .*preparing n1", "problem")
+}
+
+func TestPagesShowTheScreens(t *testing.T) {
+	for page, name := range map[string]string{"README.md": "node-down", "docs/getting-started/quickstart.md": "healthy"} {
+		screens := string(must(os.ReadFile(filepath.Join("testdata", "screens", name+".txt"))))
+		status, _, _ := strings.Cut(strings.TrimPrefix(screens, "$ kubectl castellan status\n"), "\n$ ")
+
+		if !strings.Contains(string(must(os.ReadFile(filepath.Join("..", "..", page)))), status) {
+			t.Errorf("%s lacks the status of testdata/screens/%s.txt", page, name)
+		}
+	}
 }
