@@ -207,7 +207,7 @@ func TestBackupOfEveryKind(t *testing.T) {
 	b.patch(cluster(), `spec: {mon: {count: 5, allowMultiplePerNode: true}}`)
 	out, err := b.verify(file)
 	_, notes, _ := strings.Cut(out, "\n")
-	b.equal("verify", []any{plugin.ExitCode(1), `- cephx keys that are new or changed: osd.1
+	b.equal("verify", []any{plugin.CheckFailed, `- cephx keys that are new or changed: osd.1
 - encryption keys of OSDs that are new or changed: Secret rook-ceph/rook-ceph-osd-encryption-key-set-data-0, dm-crypt/osd/1/luks
 - volumes that are new or changed: new (app/logs)
 - resources that are new or changed: CephCluster rook-ceph
