@@ -167,7 +167,9 @@ func subvolumeBlockers(subvolumes []string, users consumers.List) (blockers kit.
 }
 
 // findData adds the filesystem's subvolumes, snapshots and files to found or, if it has none, other objects in its data pools.
-func findData(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, users consumers.List, found *kit.Blockers) error {
+func findData(
+	ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, users consumers.List, found *kit.Blockers,
+) error {
 	// A filesystem that has never served has no files, so every object in its data pools was stored by something else.
 	if mdsMap.NeverServed() {
 		return findObjects(ctx, filesystem, cluster, found, func(string) bool { return false })

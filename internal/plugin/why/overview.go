@@ -3,6 +3,7 @@ package why
 import (
 	"context"
 	"errors"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -40,31 +41,38 @@ func Survey(ctx context.Context, p *plugin.Plugin, w plugin.Target, cl *cephv1.C
 	q := newInquiry(ctx, p, w)
 	defer q.end()
 
-	overview := Overview{Answer: answer(q.wholeCluster(cl.Namespace))}
-	if cl.Status.CephStatus == nil || downtime.Paused(cl) != nil {
-		return overview
+	var overview Overview
+	var reading sync.WaitGroup
+	if cl.Status.CephStatus != nil && downtime.Paused(cl) == nil {
+		if failure := q.ceph(cl.Namespace).failure; failure != nil {
+			overview.Unreachable = failure.Message
+		} else {
+			overview.Ceph = q.startReadingCapacity(cl, &reading)
+		}
 	}
 
+	overview.Answer = answer(q.wholeCluster(cl.Namespace))
+	reading.Wait()
+	return overview
+}
+
+// startReadingCapacity returns what Ceph has said so far. The capacity in it is complete once reading is done.
+// With thousands of OSDs that takes as long as the diagnosis, so both run at once.
+func (q *inquiry) startReadingCapacity(cl *cephv1.CephCluster, reading *sync.WaitGroup) *Live {
 	inCeph := q.ceph(cl.Namespace)
-	if inCeph.failure != nil {
-		overview.Unreachable = inCeph.failure.Message
-		return overview
-	}
-
 	live := &Live{
 		Status: inCeph.status,
 		HasMgr: q.mgr(cl.Namespace) == nil,
 		Model:  capacity.Model{Map: inCeph.osdMap, Tree: inCeph.crushTree, Rules: inCeph.rules},
 	}
+
 	switch {
 	case !live.HasMgr:
 		live.CapacityError = errors.New("only a mgr knows it, and none answers")
 	case !cl.Spec.IsExternal():
-		live.Model.Usage, live.DF, live.CapacityError = inCeph.usage(ctx)
+		reading.Go(func() { live.Model.Usage, live.DF, live.CapacityError = inCeph.usage(q.ctx) })
 	}
-
-	overview.Ceph = live
-	return overview
+	return live
 }
 
 // usage reads how full the OSDs and the pools are.
