@@ -19,10 +19,12 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
   kubectl castellan backup verify ceph.age --identity backup.key`,
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 	}
+
 	recipients := cmd.Flags().StringArrayP("recipient", "r", nil, "public key (age1...) whose owner can read the backup; may be repeated")
 	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		return backup.Write(ctx, p, w, args[0], *recipients)
 	})
+
 	verify := &cobra.Command{
 		Use: "verify FILE", Short: "Compare a backup with the cluster; exit with 2 if it is outdated or refused", Args: cobra.ExactArgs(1),
 		ValidArgsFunction: cmd.ValidArgsFunction,

@@ -16,6 +16,7 @@ func clusterCmd(c *connection) *cobra.Command {
 			return cluster.Stop(ctx, p, w, force)
 		})
 	stop.Flags().BoolVar(&force, "force", false, "wait neither for pods nor for Ceph; their I/O hangs until the start")
+
 	start := verb(c, &cobra.Command{Use: "start", Short: "Start a stopped cluster, or cancel a stop", Args: cobra.NoArgs}, noArgs(cluster.Start))
 	cmd := &cobra.Command{Use: "cluster", Short: "Stop and start a whole cluster"}
 	cmd.AddCommand(withTimeoutFlag(0, stop), withTimeoutFlag(0, start))

@@ -33,16 +33,19 @@ func peerCmd(c *connection) *cobra.Command {
 		Example: `  kubectl castellan --context east dr peer replicapool --peer-context west
   kubectl castellan -n rook-ceph dr peer replicapool --peer-namespace site-b`,
 	}
+
 	openPeer := c.peerFlags(cmd)
 	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, pools []string) error {
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return err
 		}
+
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		return dr.Peer(ctx, p, w, other, otherTarget, pools)
 	})
+
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for the operators")
 	cmd.MarkFlagsOneRequired("peer-context", "peer-namespace")
 	return cmd
@@ -54,10 +57,12 @@ func (c *connection) peerFlags(cmd *cobra.Command) func() (*plugin.Plugin, plugi
 	namespace := cmd.Flags().String("peer-namespace", "", "namespace of the other CephCluster (default: that of -n)")
 	return func() (*plugin.Plugin, plugin.Target, error) {
 		peer := connection{rules: c.rules, overrides: c.overrides, operatorNamespace: c.operatorNamespace}
-		if *kubeContext != "" { // flags such as --token must not go to another server
+		if *kubeContext != "" {
+			// Flags such as --token must not go to another server.
 			peer.overrides = clientcmd.ConfigOverrides{CurrentContext: *kubeContext}
 			peer.operatorNamespace = ""
 		}
+
 		peer.overrides.Context.Namespace = cmp.Or(*namespace, c.overrides.Context.Namespace)
 		return peer.open(cmd)
 	}

@@ -88,9 +88,11 @@ func addExamples(cmd *cobra.Command, all map[string]string) {
 		first, _, _ := strings.Cut(sub.Example, "\n")
 		ofSubcommands = append(ofSubcommands, first)
 	}
+
 	if cmd.Example != "" || !cmd.HasParent() {
 		return
 	}
+
 	var lines []string
 	if args, found := all[strings.TrimPrefix(cmd.CommandPath(), "kubectl castellan ")]; found {
 		lines = append(lines, "  "+strings.TrimSpace(cmd.CommandPath()+" "+args))

@@ -43,12 +43,15 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal also ends a prompt
 	cmd := root()
+
 	// kubectl completes a plugin's arguments by running a program of this name.
 	if strings.HasPrefix(filepath.Base(os.Args[0]), "kubectl_complete-") {
 		cmd.SetArgs(append([]string{cobra.ShellCompRequestCmd}, os.Args[1:]...))
 	}
+
 	err := cmd.ExecuteContext(ctx)
 	stop()
+
 	if code, ok := err.(plugin.ExitCode); ok { //nolint:errorlint // a wrapped one has a message to print
 		os.Exit(int(code))
 	}
@@ -76,12 +79,15 @@ func root() *cobra.Command {
 		// Flags before a command such as ceph are the plugin's, and those after it the tool's.
 		TraverseChildren: true,
 	}
-	f := cmd.PersistentFlags()
-	f.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
-	clientcmd.BindOverrideFlags(&c.overrides, f, clientcmd.RecommendedConfigOverrideFlags(""))
-	f.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
-	f.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
-	f.StringSliceVar(&c.consumers, "consumer-context", nil, "for volume, subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
+
+	flags := cmd.PersistentFlags()
+	flags.StringVar(&c.rules.ExplicitPath, "kubeconfig", "", "path to the kubeconfig file")
+	clientcmd.BindOverrideFlags(&c.overrides, flags, clientcmd.RecommendedConfigOverrideFlags(""))
+	flags.StringVar(&c.cluster, "ceph-cluster", "", "name of the CephCluster, if the namespace has several")
+	flags.StringVar(&c.operatorNamespace, "operator-namespace", "", "namespace of the operator (default: detect it)")
+	flags.StringSliceVar(&c.consumers, "consumer-context", nil,
+		"for volume, subvolume and cephfs-snap: kubeconfig contexts of other clusters that use the storage")
+
 	cobra.EnableCommandSorting = false
 	addGroup(cmd, "Check and diagnose", statusCmd(c), healthCmd(c), whyCmd(c), verifyCmd(c), planCmd(c), multusCmd(c), bundleCmd(c), versionCmd(c))
 	addGroup(cmd, "Disks, nodes and daemons", osdCmd(c), nodeCmd(c), monsCmd(c), maintenanceCmd(c), clusterCmd(c), operatorCmd(c))
@@ -89,6 +95,7 @@ func root() *cobra.Command {
 	addGroup(cmd, "Backup and disaster recovery", backupCmd(c), restoreCmd(c), restoreDeletedCmd(c), drCmd(c), multisiteCmd(c))
 	addGroup(cmd, "Ceph's tools", toolCmds(c)...)
 	addGroup(cmd, "Migration and removal", migrateCmd(c), rookCmd(c), destroyCmd(c))
+
 	addExamples(cmd, examples())
 	addConventions(cmd)
 	shortenHelp(cmd)
@@ -104,33 +111,39 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 	}
 	cfg.UserAgent = "kubectl-castellan/" + version
 	cfg.QPS = -1 // the default of 5 requests per second would dominate the run time
+
 	namespace, explicit, err := config.Namespace()
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("finding the namespace: %w", err)
 	}
-	s := runtime.NewScheme()
+
+	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, cephv1.AddToScheme, csiv1.AddToScheme, bucketv1alpha1.AddToScheme} {
-		if err := add(s); err != nil {
+		if err := add(scheme); err != nil {
 			return nil, plugin.Target{}, fmt.Errorf("registering kinds: %w", err)
 		}
 	}
-	bounded := rest.CopyConfig(cfg)
-	bounded.Wrap(backup.Decoder().WrapAsStored)
-	cl, err := client.New(bounded, client.Options{Scheme: s, FieldOwner: names.PluginFieldManager})
+
+	clientConfig := rest.CopyConfig(cfg)
+	clientConfig.Wrap(backup.Decoder().WrapAsStored)
+	kubeClient, err := client.New(clientConfig, client.Options{Scheme: scheme, FieldOwner: names.PluginFieldManager})
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
-	p := &plugin.Plugin{Client: cl, In: cmd.InOrStdin(), Out: display.Open(cmd.OutOrStdout()), Now: time.Now}
+
+	p := &plugin.Plugin{Client: kubeClient, In: cmd.InOrStdin(), Out: display.Open(cmd.OutOrStdout()), Now: time.Now}
 	core, err := corev1client.NewForConfig(cfg)
 	if err != nil {
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
+
 	pods := podClient{cfg, core}
 	p.Exec = pods.exec
 	p.Logs = pods.logs
 	p.Err = display.Open(cmd.ErrOrStderr())
 	p.OperatorNamespace = c.operatorNamespace
 	p.Interactive = isTerminal(p.In)
+
 	return p, plugin.Target{Namespace: namespace, Explicit: explicit, Name: c.cluster}, nil
 }
 

@@ -14,6 +14,7 @@ func maintenanceCmd(c *connection) *cobra.Command {
 	complete := c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, error) {
 		return maintenance.Daemons(ctx, p.RecoveryEnv(w))
 	})
+
 	start := verb(c, &cobra.Command{
 		Use: "start DAEMON", Short: "Stop a mon or OSD and start an idle pod with its store", Args: cobra.ExactArgs(1), ValidArgsFunction: complete,
 		Example: "  kubectl castellan maintenance start osd.3\n  kubectl castellan maintenance start rook-ceph-mon-a",
@@ -22,10 +23,12 @@ func maintenanceCmd(c *connection) *cobra.Command {
 	})
 	start.Flags().StringVar(&opt.Image, "alternate-image", "", "image of the pod (default: the daemon's)")
 	start.Flags().BoolVar(&opt.SkipInit, "skip-init", false, "omit the init containers, for an OSD that cannot be activated")
+
 	stop := verb(c, &cobra.Command{Use: "stop DAEMON", Short: "Remove that pod and start the daemon", Args: cobra.ExactArgs(1), ValidArgsFunction: complete},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return maintenance.Stop(ctx, p.RecoveryEnv(w), args[0])
 		})
+
 	cmd := &cobra.Command{Use: "maintenance", Short: "Work on the store of a stopped mon or OSD"}
 	cmd.AddCommand(withTimeoutFlag(repairTimeout, withConfirmFlag(&opt.Confirm, start)), withTimeoutFlag(repairTimeout, stop))
 	return cmd

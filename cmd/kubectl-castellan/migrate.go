@@ -12,7 +12,7 @@ import (
 )
 
 func migrateCmd(c *connection) *cobra.Command {
-	yamlCmd := func(use, short string, of func(*migrate.Installation) (any, error)) *cobra.Command {
+	yamlCmd := func(use, short string, documentOf func(*migrate.Installation) (any, error)) *cobra.Command {
 		return &cobra.Command{
 			Use: use, Short: short, Args: cobra.NoArgs,
 			RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
@@ -20,7 +20,9 @@ func migrateCmd(c *connection) *cobra.Command {
 				if err != nil {
 					return err
 				}
-				document, err := of(in)
+
+				// With ErrNotFinal, the document is printed before the command fails.
+				document, err := documentOf(in)
 				if err != nil && !errors.Is(err, migrate.ErrNotFinal) {
 					return err
 				}
@@ -28,6 +30,7 @@ func migrateCmd(c *connection) *cobra.Command {
 			}),
 		}
 	}
+
 	check := verb(c, &cobra.Command{
 		Use: "check", Short: "Report blockers, restarts and next steps; exit with 2 if the migration is blocked", Args: cobra.NoArgs,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (migrate.Report, error) {
@@ -37,6 +40,7 @@ func migrateCmd(c *connection) *cobra.Command {
 		}
 		return in.Check(), nil
 	})
+
 	var chart string
 	var final bool
 	values := yamlCmd("values", "Print Helm values that keep what runs now, before or after the switch",
@@ -48,6 +52,7 @@ func migrateCmd(c *connection) *cobra.Command {
 		})
 	values.Flags().BoolVar(&final, "final", false, "clear the temporary values, such as the pinned CSI images, once the drivers chart is installed")
 	values.Flags().StringVar(&chart, "chart", "rook-ceph", "the chart to print values for: rook-ceph or ceph-csi-drivers")
+
 	cmd := &cobra.Command{Use: "migrate", Short: "Prepare the migration from Rook; changes nothing"}
 	cmd.AddCommand(withValues(c, check),
 		yamlCmd("settings", "Print Rook's operator settings, including its environment, as one ConfigMap",

@@ -18,27 +18,31 @@ func withValues(c *connection, check *cobra.Command) *cobra.Command {
 		if len(*files) == 0 {
 			return clusterOnly(cmd, args)
 		}
+
 		values, err := migrate.ReadValues(*files)
 		if err != nil {
 			return err
 		}
-		var in *migrate.Installation
+
+		var installation *migrate.Installation
 		p, w, noCluster := c.open(cmd)
 		if noCluster == nil {
-			in, noCluster = migrate.Read(cmd.Context(), p.Client, w.Namespace, w.Explicit)
+			installation, noCluster = migrate.Read(cmd.Context(), p.Client, w.Namespace, w.Explicit)
 		}
-		var r migrate.ValuesReport
+
+		// Without a reachable cluster, the values are checked on their own, and the report says why.
+		var report migrate.ValuesReport
 		if noCluster == nil {
-			r, err = values.CheckWith(cmd.Context(), p.Client, in)
+			report, err = values.CheckWith(cmd.Context(), p.Client, installation)
 		} else {
-			r, err = values.Check(cmd.Context(), cmp.Or(c.overrides.Context.Namespace, "rook-ceph"))
-			r.NoCluster = noCluster.Error()
+			report, err = values.Check(cmd.Context(), cmp.Or(c.overrides.Context.Namespace, "rook-ceph"))
+			report.NoCluster = noCluster.Error()
 		}
 		if err != nil {
 			return err
 		}
 		format := plugin.Format(cmd.Flag("output").Value.String())
-		return format.Print(display.Open(cmd.OutOrStdout()), r)
+		return format.Print(display.Open(cmd.OutOrStdout()), report)
 	}
 	return check
 }

@@ -18,14 +18,17 @@ func multusCmd(c *connection) *cobra.Command {
 		defer cancel()
 		return multus.Run(ctx, p, w)
 	}
+
 	config := &cobra.Command{Use: "config", Short: "Print the networks that run checks; they are set in the CephCluster", Args: cobra.NoArgs}
 	cleanup := &cobra.Command{Use: "cleanup", Short: "Delete check pods that are stuck or that a stopped operator has left", Args: cobra.NoArgs}
+
 	validation := &cobra.Command{Use: "validation", Short: "Repeat the operator's network checks"}
 	validation.AddCommand(
 		verb(c, run, check),
 		verb(c, config, noArgs(multus.Config)),
 		verb(c, cleanup, noArgs(multus.Cleanup)),
 	)
+
 	cmd := &cobra.Command{Use: "multus", Short: "Check the networks of a cluster"}
 	cmd.AddCommand(validation)
 	return cmd

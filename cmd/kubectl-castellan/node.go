@@ -17,10 +17,12 @@ func fencingCmds(c *connection) []*cobra.Command {
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.Fence(ctx, p, w, args[0], confirmation)
 		})
+
 	unfence := verb(c, &cobra.Command{Use: "unfence NODE", Short: "Remove the blocklist entries of a machine that is gone for good", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.Unfence(ctx, p, w, args[0], confirmation)
 		})
+
 	cmds := []*cobra.Command{fence, unfence}
 	for _, cmd := range cmds {
 		withConfirmFlag(&confirmation, withTimeoutFlag(2*time.Minute, cmd))
@@ -40,10 +42,12 @@ func nodeMaintenanceCmd(c *connection) *cobra.Command {
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.StartMaintenance(ctx, p, w, args[0])
 		})
+
 	stop := verb(c, &cobra.Command{Use: "stop NODE", Short: "End that, so that the usual timeouts apply", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			return node.StopMaintenance(ctx, p, w, args[0])
 		})
+
 	cmd := &cobra.Command{Use: "maintenance", Short: "Take a node down without rebalancing or mon failover"}
 	cmd.AddCommand(withTimeoutFlag(time.Minute, start), stop)
 	return cmd

@@ -27,6 +27,7 @@ func logsCmd(c *connection) *cobra.Command {
 	var opt corev1.PodLogOptions
 	var tail int64
 	var since time.Duration
+
 	cmd := &cobra.Command{Use: "logs", Short: "Print the operator's log", Args: cobra.NoArgs}
 	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
 		if tail != -1 {
@@ -37,11 +38,12 @@ func logsCmd(c *connection) *cobra.Command {
 		}
 		return operator.Logs(ctx, p, w, opt, cmd.OutOrStdout())
 	})
-	f := cmd.Flags()
-	f.BoolVarP(&opt.Follow, "follow", "f", false, "keep printing new lines")
-	f.BoolVarP(&opt.Previous, "previous", "p", false, "print the log from before the last crash")
-	f.BoolVar(&opt.Timestamps, "timestamps", false, "prefix each line with its time")
-	f.Int64Var(&tail, "tail", -1, "number of recent lines, -1 for all")
-	f.DurationVar(&since, "since", 0, "only lines newer than this, such as 5m")
+
+	flags := cmd.Flags()
+	flags.BoolVarP(&opt.Follow, "follow", "f", false, "keep printing new lines")
+	flags.BoolVarP(&opt.Previous, "previous", "p", false, "print the log from before the last crash")
+	flags.BoolVar(&opt.Timestamps, "timestamps", false, "prefix each line with its time")
+	flags.Int64Var(&tail, "tail", -1, "number of recent lines, -1 for all")
+	flags.DurationVar(&since, "since", 0, "only lines newer than this, such as 5m")
 	return cmd
 }

@@ -24,7 +24,7 @@ func osdCmd(c *connection) *cobra.Command {
 
 func replaceCmd(c *connection) *cobra.Command {
 	var opt osd.ReplaceOptions
-	var sameDisk, fewer, loss bool
+	var sameDisk, oneCopyFewer, acceptLoss bool
 	cmd := &cobra.Command{
 		Use: "replace ID...", Short: "Replace the disk of an OSD, or its metadata device; OSDs keep their ids",
 		Long: `Replace the disk of an OSD, which keeps its id: its data is moved to other OSDs, it is
@@ -51,9 +51,9 @@ have their database on it are rebuilt, with their ids, on their existing data di
 		Args: osdOperands,
 		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			switch {
-			case loss && fewer:
+			case acceptLoss && oneCopyFewer:
 				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
-			case sameDisk && (opt.With != "" || opt.Metadata || loss):
+			case sameDisk && (opt.With != "" || opt.Metadata || acceptLoss):
 				return errors.New("--same-disk rebuilds an OSD whose data is elsewhere on its own disk: it takes no --with, --metadata or --accept-loss")
 			case opt.Metadata && len(args) > 1:
 				return errors.New("--metadata takes one OSD: the others on its metadata device are included automatically")
@@ -66,20 +66,21 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			if sameDisk {
 				opt.With = spec.SameDisk
 			}
-			if fewer {
+			if oneCopyFewer {
 				opt.Consent = spec.OneCopyFewer
 			}
-			if loss {
+			if acceptLoss {
 				opt.Consent = spec.AcceptLoss
 			}
 			return osd.Replace(ctx, p, w, ids, opt)
 		}),
 	}
+
 	cmd.Flags().StringVar(&opt.With, "with", "", "the new disk, as /dev/disk/by-id/... (default: detect it)")
 	cmd.Flags().BoolVar(&sameDisk, "same-disk", false, "erase the OSD and rebuild it on its own disk")
 	cmd.Flags().BoolVar(&opt.Metadata, "metadata", false, "replace the device that holds the OSD's database, with all OSDs on it")
-	cmd.Flags().BoolVar(&fewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
-	cmd.Flags().BoolVar(&loss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")
+	cmd.Flags().BoolVar(&oneCopyFewer, "one-copy-fewer", false, "if a working disk cannot be drained, run with one copy fewer until the new disk is filled")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "if the device is dead, data stored only on it may be lost")
 	withWatchFlag(withConfirmFlag(&opt.Confirm, cmd), &opt.Watch)
 
 	status := &cobra.Command{Use: "status", Short: "Show all replacements, removals and migrations", Args: cobra.NoArgs}
@@ -125,7 +126,7 @@ undone, so it has to be confirmed.`,
 
 // removeCmd returns "osd remove" or, if wholeNode is true, "node remove".
 func removeCmd(c *connection, wholeNode bool) *cobra.Command {
-	var r osd.Removal
+	var removal osd.Removal
 	operand := "ID..."
 	what := "OSDs"
 	short := "Drain and purge OSDs"
@@ -136,24 +137,26 @@ func removeCmd(c *connection, wholeNode bool) *cobra.Command {
 		short = "Take the OSDs, mon and fence of a node out of the cluster"
 		args = cobra.ExactArgs(1)
 	}
+
 	run := func(cancel bool) func(*cobra.Command, []string) error {
 		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			r.Cancel = cancel
+			removal.Cancel = cancel
 			if wholeNode {
-				r.Host = args[0]
-				return node.Remove(ctx, p, w, r)
+				removal.Host = args[0]
+				return node.Remove(ctx, p, w, removal)
 			}
 
 			ids, err := osdIDs(args)
 			if err != nil {
 				return err
 			}
-			r.IDs = ids
-			return osd.Remove(ctx, p, w, r)
+			removal.IDs = ids
+			return osd.Remove(ctx, p, w, removal)
 		})
 	}
+
 	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(false)}
-	withWatchFlag(withConfirmFlag(&r.Confirm, cmd), &r.Watch)
+	withWatchFlag(withConfirmFlag(&removal.Confirm, cmd), &removal.Watch)
 	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
 	return cmd
 }

@@ -21,9 +21,11 @@ func planCmd(c *connection) *cobra.Command {
 		Example: `  kubectl castellan plan -f cluster.yaml
   kubectl kustomize . | kubectl castellan plan -f -`,
 	}
+
 	files := cmd.Flags().StringSliceP("filename", "f", nil, "manifest file, or - for standard input; may be repeated")
 	cmd.Flags().BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
 	_ = cmd.MarkFlagRequired("filename") // the flag exists
+
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plan.Result, error) {
 		var objects []*unstructured.Unstructured
 		for _, file := range *files {
@@ -33,6 +35,7 @@ func planCmd(c *connection) *cobra.Command {
 			}
 			objects = append(objects, more...)
 		}
+
 		defer whileSlow(p, "Waiting for the operator's planners")()
 		return plan.Run(ctx, p, w, objects, opt)
 	})

@@ -33,9 +33,11 @@ func (c podClient) exec(ctx context.Context, pod *corev1.Pod, container string, 
 	if s.Out == nil {
 		s.Out = io.Discard // the API server requires a stream
 	}
+
 	opt := &corev1.PodExecOptions{Container: container, Command: command, Stdin: s.In != nil, Stdout: true, Stderr: s.Err != nil}
 	url := c.core.RESTClient().Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("exec").
 		VersionedParams(opt, scheme.ParameterCodec).URL()
+
 	websocket, err := remotecommand.NewWebSocketExecutor(c.cfg, http.MethodGet, url.String())
 	if err != nil {
 		return err
@@ -50,6 +52,7 @@ func (c podClient) exec(ctx context.Context, pod *corev1.Pod, container string, 
 	if err != nil {
 		return err
 	}
+
 	err = executor.StreamWithContext(ctx, remotecommand.StreamOptions{Stdin: s.In, Stdout: s.Out, Stderr: s.Err})
 	if exit, ok := errors.AsType[exec.CodeExitError](err); ok {
 		return plugin.ExitCode(exit.Code)

@@ -29,7 +29,7 @@ func restoreCmd(c *connection) *cobra.Command {
 		Example:           "  kubectl castellan restore ceph.age --identity backup.key\n  kubectl castellan restore",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
-		a, err := openOptionalBackup(args, keyFile)
+		archive, err := openOptionalBackup(args, keyFile)
 		if err != nil {
 			return none, err
 		}
@@ -38,30 +38,30 @@ func restoreCmd(c *connection) *cobra.Command {
 		if err != nil {
 			return none, err
 		}
-		return restore.Run(ctx, p.RecoveryEnv(w), a, opt)
+		return restore.Run(ctx, p.RecoveryEnv(w), archive, opt)
 	})
 
-	f := withIdentityFlag(&keyFile, cmd).Flags()
-	f.StringToStringVar(&opt.Nodes, "node", nil, "OLD=NEW, with a backup: the new hostname label of a node, where its disks do not show it")
-	f.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, daemons such as mon.a or osd.3, objects as KIND/NAMESPACE/NAME, "+
+	flags := withIdentityFlag(&keyFile, cmd).Flags()
+	flags.StringToStringVar(&opt.Nodes, "node", nil, "OLD=NEW, with a backup: the new hostname label of a node, where its disks do not show it")
+	flags.StringSliceVar(&opt.Skip, "skip", nil, "what is lost for good: names of nodes, daemons such as mon.a or osd.3, objects as KIND/NAMESPACE/NAME, "+
 		"and the pools, filesystems, object stores, volumes and buckets that are to get no claim")
-	f.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and any backup, because all their stores are lost")
-	f.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
-	f.StringVar(&opt.Image, "ceph-image", "", "with a backup: the Ceph image, if the cluster was upgraded after the backup")
-	f.StringVar(&opt.FSID, "fsid", "", "without a backup: the cluster to restore, if the nodes have several or a second one has started")
-	f.StringToStringVar(&attach, "attach", nil, "STORED_AS=NAMESPACE/CLAIM: give a volume or bucket to this claim")
-	f.BoolVar(&opt.AsRecorded, "attach-as-recorded", false, "give each volume and bucket to its recorded claim, unless several have the same")
-	f.BoolVar(&opt.DecideLater, "decide-later", false, "start the CSI drivers although data is undecided; a claim that is applied later gets empty storage")
+	flags.BoolVar(&opt.Rebuild, "rebuild-mons", false, "rebuild the mons from the OSDs and any backup, because all their stores are lost")
+	flags.BoolVar(&opt.Minority, "accept-minority", false, "start from the newest store although most mons' stores are lost")
+	flags.StringVar(&opt.Image, "ceph-image", "", "with a backup: the Ceph image, if the cluster was upgraded after the backup")
+	flags.StringVar(&opt.FSID, "fsid", "", "without a backup: the cluster to restore, if the nodes have several or a second one has started")
+	flags.StringToStringVar(&attach, "attach", nil, "STORED_AS=NAMESPACE/CLAIM: give a volume or bucket to this claim")
+	flags.BoolVar(&opt.AsRecorded, "attach-as-recorded", false, "give each volume and bucket to its recorded claim, unless several have the same")
+	flags.BoolVar(&opt.DecideLater, "decide-later", false, "start the CSI drivers although data is undecided; a claim that is applied later gets empty storage")
 
 	cancel := verb(c, &cobra.Command{
 		Use: "cancel [FILE]", Short: "Give up an unfinished restore; name the backup if it began with one",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cmd.ValidArgsFunction,
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		a, err := openOptionalBackup(args, keyFile)
+		archive, err := openOptionalBackup(args, keyFile)
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
-		return restore.Abort(ctx, p.RecoveryEnv(w), a)
+		return restore.Abort(ctx, p.RecoveryEnv(w), archive)
 	})
 	cmd.AddCommand(withTimeoutFlag(repairTimeout, withIdentityFlag(&keyFile, cancel)))
 

@@ -18,7 +18,7 @@ func restoreDeletedCmd(c *connection) *cobra.Command {
 		Example:           "  kubectl castellan -n rook-ceph restore-deleted\n  kubectl castellan -n rook-ceph restore-deleted cephblockpools replicapool",
 		ValidArgsFunction: c.completeFirst(cephResources),
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		args = append(args, "", "")
+		args = append(args, "", "") // both arguments are optional
 		return restoredeleted.Run(ctx, p, w, args[0], args[1], orSkipped(confirm, restoredeleted.Confirmation))
 	})))
 }

@@ -19,14 +19,16 @@ func rookCmd(c *connection) *cobra.Command {
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (rook.Statuses, error) {
 		return rook.Status(ctx, p, w, append(args, "cephclusters")[0])
 	})
+
 	status.Flags().VarPF(status.Flags().Lookup("output").Value, "json", "", "the same as -o json").NoOptDefVal = "json"
+
 	cmd := &cobra.Command{Use: "rook", Short: "Commands with the names of Rook's plugin"}
 	cmd.AddCommand(status, purgeCmd(c), versionCmd(c))
 	return cmd
 }
 
 func purgeCmd(c *connection) *cobra.Command {
-	r := osd.Removal{}
+	removal := osd.Removal{}
 	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
 		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 			ids, err := osdIDs(strings.Split(args[0], ","))
@@ -34,11 +36,12 @@ func purgeCmd(c *connection) *cobra.Command {
 				return plugin.Outcome{}, err
 			}
 
-			r.IDs = ids
-			r.Confirm = orSkipped(r.Confirm, r.Confirmation())
-			return osd.RemoveStopped(ctx, p, w, r)
+			removal.IDs = ids
+			removal.Confirm = orSkipped(removal.Confirm, removal.Confirmation())
+			return osd.RemoveStopped(ctx, p, w, removal)
 		})
-	cmd.Flags().BoolVar(&r.Force, "force", false, "replace an OSD in place if its data has nowhere to go")
-	cmd.Flags().BoolVar(&r.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
-	return withConfirmFlag(&r.Confirm, cmd)
+
+	cmd.Flags().BoolVar(&removal.Force, "force", false, "replace an OSD in place if its data has nowhere to go")
+	cmd.Flags().BoolVar(&removal.PreservePVCs, "preserve-pvc", false, "keep the PVCs of the OSDs")
+	return withConfirmFlag(&removal.Confirm, cmd)
 }

@@ -14,18 +14,21 @@ func statusCmd(c *connection) *cobra.Command {
 	devices := cmd.Flags().Bool("devices", false, "list every device of every node, and why it is or is not used")
 	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
 	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
+
 	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (status.View, error) {
 		if *watch {
 			if err := status.Watch(ctx, p, w); err != nil {
 				return status.View{}, err
 			}
 		}
+
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		v, err := status.Read(ctx, p, w)
-		v.AllDevices = *devices
-		v.AllPools = *pools
-		return v, err
+		view, err := status.Read(ctx, p, w)
+		view.AllDevices = *devices
+		view.AllPools = *pools
+		return view, err
 	})
+
 	cmd.MarkFlagsMutuallyExclusive("watch", "output")
 	return cmd
 }

@@ -18,14 +18,17 @@ func toolCmds(c *connection) (cmds []*cobra.Command) {
 			Long: "Run " + name + " in the operator's pod, passing on standard input, output and the exit code.\n" +
 				"Put the plugin's own flags, such as -n, before " + name + ". Use - in place of a local file.",
 		}
+
 		cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 			if handled, err := listAllImages(ctx, p, w, append([]string{name}, args...)); handled {
 				return err
 			}
+
 			cluster, err := p.Cluster(ctx, w)
 			if err != nil {
 				return err
 			}
+
 			if len(args) == 0 {
 				args = []string{"--help"} // ceph would wait for commands without a prompt
 			}

@@ -27,6 +27,7 @@ func verb[R plugin.Result](c *connection, cmd *cobra.Command, do producer[R]) *c
 	if cmd.ValidArgsFunction == nil {
 		cmd.ValidArgsFunction = cobra.NoFileCompletions
 	}
+
 	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
 		p.Timeout, _ = cmd.Flags().GetDuration("timeout") // no limit without the flag
 		r, err := do(ctx, p, w, args)
@@ -58,7 +59,8 @@ func withConfirmFlag(word *string, cmd *cobra.Command) *cobra.Command {
 	return cmd
 }
 
-// orSkipped answers the prompts of Rook's plugin for scripts that were written for it.
+// orSkipped returns the given confirmation. If there is none and ROOK_PLUGIN_SKIP_PROMPTS is true, it returns the
+// expected word, so that scripts that were written for Rook's plugin keep working.
 func orSkipped(given, word string) string {
 	if os.Getenv("ROOK_PLUGIN_SKIP_PROMPTS") == "true" {
 		return cmp.Or(given, word)

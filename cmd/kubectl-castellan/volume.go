@@ -25,9 +25,11 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, comma
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
 	flags.VarP(&format, "output", "o", "")
+
 	if flags.Parse(command) != nil || !slices.Contains([]string{"rbd ls", "rbd list"}, strings.Join(flags.Args(), " ")) {
 		return false, nil
 	}
+
 	defer whileSlow(p, "Waiting for Ceph")()
 	images, err := volume.ListImages(ctx, p, w)
 	if err != nil {
@@ -50,6 +52,7 @@ func flattenCmd(c *connection) *cobra.Command {
 	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		return volume.Flatten(ctx, p, client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, inUse)
 	})
+
 	cmd.Flags().BoolVarP(&inUse, "allow-in-use", "a", false, "also flatten a volume that is attached")
 	return withTimeoutFlag(0, cmd)
 }
@@ -83,12 +86,16 @@ func listVolumesCmd(c *connection, q *volume.Query, cmd *cobra.Command) *cobra.C
 	cmd.Args = cobra.NoArgs
 	cmd.Flags().BoolVarP(&q.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
 	cmd.Flags().BoolVar(&q.ByNamespace, "by-namespace", false, "show the sum of each namespace")
+
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (none volume.Listing, err error) {
-		if q.Consumers, err = c.openConsumers(cmd); err != nil {
+		q.Consumers, err = c.openConsumers(cmd)
+		if err != nil {
 			return none, err
 		}
 		q.Target = w
-		if !q.Top { // which reports its own progress
+
+		// The command top reports its own progress.
+		if !q.Top {
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
 		return volume.List(ctx, p, *q)
@@ -107,6 +114,7 @@ func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC|STORED_AS", Short: "Attach the volume of a deleted PVC, or an orphan, to a PVC", Args: cobra.ExactArgs(1)}
 	name := cmd.Flags().String("volume", "", volumeFlagHelp)
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
+
 	return withTimeoutFlag(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
 		d, err := c.deletion(cmd, w, args[0], *name)
 		if err != nil {
@@ -123,6 +131,7 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 	name := cmd.Flags().String("volume", "", volumeFlagHelp)
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
 	cmd.MarkFlagsMutuallyExclusive("all", "volume")
+
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, _ error) {
 		named := len(args) == 1
 		switch {
@@ -146,20 +155,26 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 func cephfsVerb[R plugin.Result](
 	c *connection, scope *volume.Scope, cmd *cobra.Command, do func(context.Context, *volume.CephFS, []string) (R, error),
 ) *cobra.Command {
-	f := cmd.Flags()
-	f.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
-	f.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
-	f.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
+	flags := cmd.Flags()
+	flags.StringVar(&scope.Filesystem, "filesystem", "", "name of the filesystem (default: all)")
+	flags.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
+	flags.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
+
 	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none R, err error) {
 		if slices.Contains(args, "") {
 			return none, errors.New("an argument is empty")
 		}
-		if scope.Consumers, err = c.openConsumers(cmd); err != nil {
+
+		scope.Consumers, err = c.openConsumers(cmd)
+		if err != nil {
 			return none, err
 		}
-		if len(args) == 0 { // a listing, which has no prompt to disturb
+
+		// Only a listing, which takes no arguments, has no prompt that the progress line could disturb.
+		if len(args) == 0 {
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
+
 		fs, err := volume.OpenCephFS(ctx, p, w, *scope)
 		if err != nil {
 			return none, err
@@ -173,11 +188,13 @@ func subvolumeCmd(c *connection) *cobra.Command {
 	var scope volume.Scope
 	var stale bool
 	var confirm string
+
 	list := cephfsVerb(c, &scope, &cobra.Command{Use: "ls", Short: "List subvolumes and whether a PersistentVolume uses them", Args: cobra.NoArgs},
 		func(ctx context.Context, fs *volume.CephFS, _ []string) (volume.Entries, error) {
 			return fs.Subvolumes(ctx, stale)
 		})
 	list.Flags().BoolVar(&stale, "stale", false, "list only stale subvolumes")
+
 	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
 		Use: "delete FILESYSTEM SUBVOLUME [GROUP]", Short: "Delete a stale subvolume; its snapshots remain", Args: cobra.RangeArgs(2, 3),
 		PreRun: func(_ *cobra.Command, args []string) {
@@ -189,6 +206,7 @@ func subvolumeCmd(c *connection) *cobra.Command {
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[1], "", confirm)
 	})
+
 	cmd := &cobra.Command{Use: "subvolume", Short: "Find and delete stale CephFS subvolumes"}
 	cmd.AddCommand(list, withConfirmFlag(&confirm, deleteCmd))
 	return cmd
@@ -198,16 +216,19 @@ func snapshotCmd(c *connection) *cobra.Command {
 	var scope volume.Scope
 	var orphaned bool
 	var confirm string
+
 	list := cephfsVerb(c, &scope, &cobra.Command{Use: "ls", Short: "List snapshots and whether a VolumeSnapshotContent uses them", Args: cobra.NoArgs},
 		func(ctx context.Context, fs *volume.CephFS, _ []string) (volume.Entries, error) {
 			return fs.Snapshots(ctx, orphaned)
 		})
 	list.Flags().BoolVar(&orphaned, "orphaned", false, "list only orphaned snapshots")
+
 	deleteCmd := cephfsVerb(c, &scope, &cobra.Command{
 		Use: "delete SUBVOLUME SNAPSHOT", Short: "Delete an orphaned snapshot", Args: cobra.ExactArgs(2),
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
 		return fs.Delete(ctx, args[0], args[1], confirm)
 	})
+
 	cmd := &cobra.Command{Use: "cephfs-snap", Short: "Find and delete orphaned CephFS snapshots"}
 	cmd.AddCommand(list, withConfirmFlag(&confirm, deleteCmd))
 	return cmd
