@@ -29,7 +29,8 @@ func OwnKinds(s *runtime.Scheme) (kinds []schema.GroupVersionKind) {
 func NodePressure(n *corev1.Node) string {
 	var found []string
 	for _, c := range n.Status.Conditions {
-		if c.Status == corev1.ConditionTrue && (strings.HasSuffix(string(c.Type), "Pressure") || c.Type == corev1.NodeNetworkUnavailable) {
+		isProblem := strings.HasSuffix(string(c.Type), "Pressure") || c.Type == corev1.NodeNetworkUnavailable
+		if c.Status == corev1.ConditionTrue && isProblem {
 			found = append(found, string(c.Type))
 		}
 	}

@@ -20,6 +20,7 @@ func (p *Plugin) Confirm(what, word, given string) error {
 	if !p.Interactive {
 		return fmt.Errorf("%s: confirm it with --confirm %s", what, word)
 	}
+
 	if _, err := fmt.Fprintf(cmp.Or(p.Err, p.Out), "%s\nType %s to confirm: ", what, word); err != nil {
 		return err
 	}

@@ -55,8 +55,10 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 	if p.OperatorNamespace != "" {
 		return p.OperatorNamespace, nil
 	}
+
 	pods, err := p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel}, client.Limit(1))
-	if err == nil && len(pods) == 0 { // the first may have been filtered out
+	if err == nil && len(pods) == 0 {
+		// Pods may have filtered out the one pod that the limit allowed.
 		pods, err = p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel})
 	}
 	if err != nil {
@@ -70,15 +72,15 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 
 // operatorNamespaceWithoutPods is OperatorNamespaceOf for a cluster that runs no daemon here, such as an external one.
 func (p *Plugin) operatorNamespaceWithoutPods(ctx context.Context, namespace string) (string, error) {
-	var labelled corev1.ConfigMapList
-	if err := p.Client.List(ctx, &labelled, client.InNamespace(namespace), client.HasLabels{names.OperatorNamespaceLabel}); err != nil {
+	var labeled corev1.ConfigMapList
+	if err := p.Client.List(ctx, &labeled, client.InNamespace(namespace), client.HasLabels{names.OperatorNamespaceLabel}); err != nil {
 		return "", Explain(err, "listing ConfigMaps in namespace "+namespace)
 	}
-	if len(labelled.Items) > 0 {
-		return cmp.Or(labelled.Items[0].Labels[names.OperatorNamespaceLabel], namespace), nil
+	if len(labeled.Items) > 0 {
+		return cmp.Or(labeled.Items[0].Labels[names.OperatorNamespaceLabel], namespace), nil
 	}
 
-	// The operator has written nothing here, so only the usual places are left. A place that cannot be read is passed over,
+	// The operator has written nothing here, so only the usual namespaces are left. One that cannot be read is skipped,
 	// because the user could not reach an operator there either.
 	for _, usual := range []string{namespace, defaultNamespace} {
 		if p.Client.Get(ctx, client.ObjectKey{Namespace: usual, Name: OperatorName}, &appsv1.Deployment{}) == nil {
@@ -105,6 +107,7 @@ func (p *Plugin) OperatorPod(ctx context.Context, namespace string) (*corev1.Pod
 	if err != nil {
 		return nil, err
 	}
+
 	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": OperatorName}, "the operator",
 		"check Deployment "+OperatorName+", or name its namespace with --operator-namespace")
 }
@@ -115,6 +118,7 @@ func (p *Plugin) DaemonPod(ctx context.Context, namespace, daemon string) (*core
 	if !slices.Contains([]string{"mon", "mgr", "osd", "mds"}, kind) || id == "" {
 		return nil, fmt.Errorf("invalid daemon %q: expected a name such as mon.a, mgr.a, osd.3 or mds.myfs-a", daemon)
 	}
+
 	return p.runningPod(ctx, namespace, client.MatchingLabels{"app": "rook-ceph-" + kind, "ceph_daemon_id": id}, daemon, "see kubectl castellan why "+daemon)
 }
 
@@ -140,6 +144,7 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 	if err != nil {
 		return nil, err
 	}
+
 	var problem string
 	for i := range pods {
 		pod := &pods[i]
@@ -148,11 +153,13 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 		if running && (found == nil || PodReady(pod)) {
 			found = pod
 		}
+
 		if d := diagnose.Inspect(pod); d.Problem != "" {
 			problem = "pod " + d.Pod + " " + d.Problem
 			hint = cmp.Or(d.Remedy, hint)
 		}
 	}
+
 	if found == nil {
 		return nil, &NoPodError{Subject: subject, Namespace: namespace, Problem: problem, Hint: hint}
 	}
@@ -173,8 +180,10 @@ func (p *Plugin) Connect(ctx context.Context, namespace string) (*remote.Client,
 	if err != nil {
 		return nil, err
 	}
+
 	connecting, cancel := context.WithTimeout(ctx, 15*time.Second)
 	defer cancel()
+
 	c, err := remote.Connect(connecting, func(in io.Reader, out io.Writer) error {
 		var stderr bytes.Buffer
 		return withStderr(p.Exec(ctx, pod, OperatorName, []string{"castellan", "plugin", "connect"}, Streams{in, out, &stderr}), &stderr)
@@ -196,10 +205,13 @@ func (p *Plugin) Tool(ctx context.Context, namespace string, command []string, s
 		container, _, _ := strings.Cut(command[2], ".")
 		return p.Exec(ctx, pod, container, command, s)
 	}
+
 	pod, err := p.OperatorPod(ctx, namespace)
 	if err != nil {
 		return err
 	}
+
+	// The input is framed, so that the tool in the pod can tell the end of its input from a lost connection.
 	in := remote.Framed(s.In)
 	defer func() { _ = in.Close() }()
 	s.In = in
@@ -216,6 +228,7 @@ func (p *Plugin) ToolOutput(ctx context.Context, namespace string, command ...st
 	return stdout.Bytes(), nil
 }
 
+// withStderr adds the last line of stderr to an error that is an ExitCode.
 func withStderr(err error, stderr *bytes.Buffer) error {
 	if _, exited := errors.AsType[ExitCode](err); !exited {
 		return err
@@ -237,10 +250,10 @@ func ToolNotFound(err error) bool {
 }
 
 // OperatorDeployment returns the Deployment of the operator that manages the selected cluster.
-func (p *Plugin) OperatorDeployment(ctx context.Context, w Target) (*appsv1.Deployment, error) {
+func (p *Plugin) OperatorDeployment(ctx context.Context, target Target) (*appsv1.Deployment, error) {
 	namespace := p.OperatorNamespace
 	if namespace == "" {
-		clusterNamespace, err := p.Namespace(ctx, w)
+		clusterNamespace, err := p.Namespace(ctx, target)
 		if err != nil {
 			return nil, err
 		}
@@ -249,25 +262,29 @@ func (p *Plugin) OperatorDeployment(ctx context.Context, w Target) (*appsv1.Depl
 			return nil, err
 		}
 	}
-	d := &appsv1.Deployment{}
-	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: OperatorName}, d); err != nil {
+
+	deployment := &appsv1.Deployment{}
+	if err := p.Client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: OperatorName}, deployment); err != nil {
 		return nil, Explain(err, "finding the operator in namespace "+namespace+" (see --operator-namespace)")
 	}
-	return d, nil
+	return deployment, nil
 }
 
 // NewestOperatorPod returns the operator's newest pod, which need not be running, or a *NoPodError.
-func (p *Plugin) NewestOperatorPod(ctx context.Context, w Target) (*corev1.Pod, error) {
-	d, err := p.OperatorDeployment(ctx, w)
+func (p *Plugin) NewestOperatorPod(ctx context.Context, target Target) (*corev1.Pod, error) {
+	deployment, err := p.OperatorDeployment(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	pods, err := p.Pods(ctx, d.Namespace, client.MatchingLabels{"app": OperatorName})
+
+	pods, err := p.Pods(ctx, deployment.Namespace, client.MatchingLabels{"app": OperatorName})
 	if err != nil {
 		return nil, err
 	}
 	if len(pods) == 0 {
-		return nil, &NoPodError{Subject: "the operator", Namespace: d.Namespace, Hint: "check Deployment " + d.Name}
+		return nil, &NoPodError{Subject: "the operator", Namespace: deployment.Namespace, Hint: "check Deployment " + deployment.Name}
 	}
-	return new(slices.MaxFunc(pods, func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) })), nil
+
+	byAge := func(a, b corev1.Pod) int { return a.CreationTimestamp.Compare(b.CreationTimestamp.Time) }
+	return new(slices.MaxFunc(pods, byAge)), nil
 }

@@ -52,6 +52,7 @@ func (f *Format) Print(out io.Writer, r Result) (err error) {
 	default:
 		err = r.Render(out)
 	}
+
 	if verdict, ok := r.(interface{ Err() error }); ok && err == nil {
 		return verdict.Err()
 	}
@@ -61,9 +62,11 @@ func (f *Format) Print(out io.Writer, r Result) (err error) {
 // PrintYAML writes v as YAML.
 func PrintYAML(out io.Writer, v any) error {
 	data, err := yaml.Marshal(v)
-	if err == nil {
-		_, err = out.Write(data)
+	if err != nil {
+		return err
 	}
+
+	_, err = out.Write(data)
 	return err
 }
 

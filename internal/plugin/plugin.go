@@ -49,41 +49,42 @@ type Target struct {
 
 // Cluster returns the selected CephCluster. If the default namespace has none, it searches all
 // namespaces. No match, or several, is an error.
-func (p *Plugin) Cluster(ctx context.Context, w Target) (*cephv1.CephCluster, error) {
+func (p *Plugin) Cluster(ctx context.Context, target Target) (*cephv1.CephCluster, error) {
 	var list cephv1.CephClusterList
-	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace)); err != nil {
-		return nil, Explain(err, "listing CephClusters in namespace "+w.Namespace)
+	if err := p.Client.List(ctx, &list, client.InNamespace(target.Namespace)); err != nil {
+		return nil, Explain(err, "listing CephClusters in namespace "+target.Namespace)
 	}
-	if len(list.Items) == 0 && !w.Explicit {
+	if len(list.Items) == 0 && !target.Explicit {
 		if err := p.Client.List(ctx, &list); err != nil {
 			return nil, fmt.Errorf("there is no CephCluster in namespace %s, and other namespaces could not be listed: "+
-				"name the namespace with -n: %w", w.Namespace, err)
+				"name the namespace with -n: %w", target.Namespace, err)
 		}
 	}
-	return chooseCluster(list.Items, w)
+	return chooseCluster(list.Items, target)
 }
 
 var errNoCluster = errors.New("there is no CephCluster")
 
-func chooseCluster(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, error) {
+func chooseCluster(list []cephv1.CephCluster, target Target) (*cephv1.CephCluster, error) {
 	var names []string
 	var found []*cephv1.CephCluster
 	for i := range list {
 		names = append(names, list[i].Namespace+"/"+list[i].Name)
-		if w.Name == "" || list[i].Name == w.Name {
+		if target.Name == "" || list[i].Name == target.Name {
 			found = append(found, &list[i])
 		}
 	}
+
 	slices.Sort(names)
 	switch {
 	case len(found) == 1:
 		return found[0], nil
-	case len(list) == 0 && w.Explicit:
-		return nil, fmt.Errorf("there is no CephCluster in namespace %s", w.Namespace)
+	case len(list) == 0 && target.Explicit:
+		return nil, fmt.Errorf("there is no CephCluster in namespace %s", target.Namespace)
 	case len(list) == 0:
 		return nil, errNoCluster
 	case len(found) == 0:
-		return nil, fmt.Errorf("there is no CephCluster %s; there are %s", w.Name, strings.Join(names, ", "))
+		return nil, fmt.Errorf("there is no CephCluster %s; there are %s", target.Name, strings.Join(names, ", "))
 	}
 	return nil, fmt.Errorf("there are several CephClusters: name one with -n and --ceph-cluster: %s", strings.Join(names, ", "))
 }
@@ -92,21 +93,25 @@ func chooseCluster(list []cephv1.CephCluster, w Target) (*cephv1.CephCluster, er
 func Explain(err error, doing string) error { return cli.Explain(err, doing) }
 
 // ManagedCluster is Cluster, but refuses an external one.
-func (p *Plugin) ManagedCluster(ctx context.Context, w Target) (*cephv1.CephCluster, error) {
-	c, err := p.Cluster(ctx, w)
-	if err == nil && c.Spec.IsExternal() {
+func (p *Plugin) ManagedCluster(ctx context.Context, target Target) (*cephv1.CephCluster, error) {
+	c, err := p.Cluster(ctx, target)
+	if err != nil {
+		return nil, err
+	}
+	if c.Spec.IsExternal() {
 		return nil, fmt.Errorf("CephCluster %s/%s is external, so its daemons do not run here", c.Namespace, c.Name)
 	}
-	return c, err
+	return c, nil
 }
 
 // Namespace returns the namespace for a command that also works without a CephCluster: that of -n, or
 // else of the only cluster, or else rook-ceph.
-func (p *Plugin) Namespace(ctx context.Context, w Target) (string, error) {
-	if w.Explicit {
-		return w.Namespace, nil
+func (p *Plugin) Namespace(ctx context.Context, target Target) (string, error) {
+	if target.Explicit {
+		return target.Namespace, nil
 	}
-	c, err := p.Cluster(ctx, w)
+
+	c, err := p.Cluster(ctx, target)
 	if errors.Is(err, errNoCluster) {
 		return defaultNamespace, nil
 	}

@@ -10,11 +10,11 @@ import (
 )
 
 // RecoveryEnv lets the commands of package recovery work on the selected cluster.
-func (p *Plugin) RecoveryEnv(w Target) recovery.Env {
+func (p *Plugin) RecoveryEnv(target Target) recovery.Env {
 	return recovery.Env{
 		User: p, Containers: p, Client: p.Client, Now: p.Now, Timeout: p.Timeout, ClusterIDs: p.ClusterIDs, ToolNotFound: ToolNotFound,
-		SelectedCluster:   func(ctx context.Context) (*cephv1.CephCluster, error) { return p.Cluster(ctx, w) },
-		SelectedNamespace: func(ctx context.Context) (string, error) { return p.Namespace(ctx, w) },
+		SelectedCluster:   func(ctx context.Context) (*cephv1.CephCluster, error) { return p.Cluster(ctx, target) },
+		SelectedNamespace: func(ctx context.Context) (string, error) { return p.Namespace(ctx, target) },
 		Connect: func(ctx context.Context, namespace string) (ceph.Commander, func(), error) {
 			operator, err := p.Connect(ctx, namespace)
 			if err != nil {

@@ -41,6 +41,7 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 			Waiting: result.State == cephv1.ComponentWaiting && result.Reason != kit.ReasonInvalidSpec,
 		})
 	}
+
 	for _, condition := range kube.Conditions(c) {
 		repeatsComponent := condition.Type == names.ConditionCephxKeysRotated
 		if repeatsComponent || condition.Type == names.ConditionSettingsIgnored || !names.IsProblem(condition.Type, condition.Status) {

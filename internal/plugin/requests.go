@@ -20,6 +20,7 @@ func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string
 		if err := p.refresh(ctx, c); err != nil {
 			return err
 		}
+
 		before := c.DeepCopy()
 		v := value()
 		metav1.SetMetaDataAnnotation(&c.ObjectMeta, key, v)
@@ -34,14 +35,16 @@ func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string
 	return nil
 }
 
-// refresh decodes into a new object, because decoding keeps the annotations that are gone.
+// refresh replaces c with the latest CephCluster. It decodes into a new object, because decoding into c would keep
+// the annotations that have been removed.
 func (p *Plugin) refresh(ctx context.Context, c *cephv1.CephCluster) error {
 	var latest cephv1.CephCluster
-	err := p.Client.Get(ctx, client.ObjectKeyFromObject(c), &latest)
-	if err == nil {
-		*c = latest
+	if err := p.Client.Get(ctx, client.ObjectKeyFromObject(c), &latest); err != nil {
+		return err
 	}
-	return err
+
+	*c = latest
+	return nil
 }
 
 // ConditionOf returns a condition of the cluster, or the zero value.
@@ -73,6 +76,7 @@ func (p *Plugin) AwaitOperator(ctx context.Context, c *cephv1.CephCluster, progr
 		if ok, err := done(); ok || err != nil {
 			return "", err
 		}
+
 		if message := progress(c); message != "" {
 			return "the operator: " + message, nil
 		}

@@ -97,6 +97,7 @@ func (p *Plugin) ClusterResources(ctx context.Context, namespace string) ([]*uns
 	if err != nil {
 		return nil, err
 	}
+
 	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
 		ofUser := cli.Field(o, "spec", "clusterNamespace")
 		ofTopic := cli.Field(o, "spec", "objectStoreNamespace")

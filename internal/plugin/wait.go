@@ -23,15 +23,20 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 		ctx, cancel = context.WithTimeoutCause(ctx, p.Timeout, fmt.Errorf("timed out after %v", p.Timeout))
 		defer cancel()
 	}
+
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 	last := "an answer"
 	shown := time.Time{}
+
 	for {
-		if what, err := pending(ctx); ctx.Err() == nil {
+		// A poll that the context has cut short is ignored, so that the error names what was awaited.
+		what, err := pending(ctx)
+		if ctx.Err() == nil {
 			if what == "" || err != nil {
 				return err
 			}
+
 			what = OneLine(what)
 			if what != last || time.Since(shown) > 30*time.Second {
 				last = what
@@ -39,6 +44,7 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 				p.Progress("  waiting for %s", what)
 			}
 		}
+
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for %s: %w", last, context.Cause(ctx))
@@ -52,17 +58,18 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...string) error {
 	for _, permission := range permissions {
 		verbs, object, _ := strings.Cut(permission, " ")
-		a := authorizationv1.ResourceAttributes{Namespace: namespace}
-		a.Resource, a.Subresource, _ = strings.Cut(object, "/")
-		a.Resource, a.Group, _ = strings.Cut(a.Resource, ".")
-		for a.Verb = range strings.SplitSeq(verbs, ",") {
-			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: a.DeepCopy()}}
+		attributes := authorizationv1.ResourceAttributes{Namespace: namespace}
+		attributes.Resource, attributes.Subresource, _ = strings.Cut(object, "/")
+		attributes.Resource, attributes.Group, _ = strings.Cut(attributes.Resource, ".")
+
+		for attributes.Verb = range strings.SplitSeq(verbs, ",") {
+			review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{ResourceAttributes: attributes.DeepCopy()}}
 			if err := p.Client.Create(ctx, review); err != nil {
 				return Explain(err, "checking permissions")
 			}
 			if !review.Status.Allowed {
 				return fmt.Errorf("permission denied: this command must %s %s in namespace %s; ask the cluster administrator",
-					a.Verb, object, cmp.Or(namespace, "*"))
+					attributes.Verb, object, cmp.Or(namespace, "*"))
 			}
 		}
 	}
@@ -88,12 +95,14 @@ func EventTime(e *corev1.Event) time.Time {
 	return cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time)
 }
 
-// LastWarning returns the message of the first warning among events, or "". It prefers one that has a cause of its own.
+// LastWarning returns the message of the first warning among events, or "". A warning that only follows from an
+// earlier failure is returned only if there is no other.
 func LastWarning(events []corev1.Event) string {
 	followUp := ""
 	for _, e := range events {
 		switch {
 		case e.Type != corev1.EventTypeWarning:
+			continue
 		case diagnose.FollowUp(e.Message):
 			followUp = cmp.Or(followUp, e.Message)
 		default:
