@@ -20,54 +20,63 @@ func Open(file, keyFile string) (*backup.Archive, error) {
 	if keyFile == "" {
 		return nil, errors.New("name the file with the backup's private key: --identity KEYFILE")
 	}
+
 	keys, err := os.Open(keyFile) //nolint:gosec // the user names the file
 	if err != nil {
 		// The path is not repeated, in case the key itself was given.
 		return nil, fmt.Errorf("--identity must name the file with the private key: %w", errors.Unwrap(err))
 	}
 	defer func() { _ = keys.Close() }()
+
 	identities, err := agecrypt.ParseIdentities(keys)
 	if err != nil {
 		return nil, fmt.Errorf("%s is not a private key from age-keygen", keyFile) // the cause may quote it
 	}
-	f, err := os.Open(file) //nolint:gosec // the user names the file
+
+	encrypted, err := os.Open(file) //nolint:gosec // the user names the file
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = f.Close() }()
-	a, err := backup.Read(f, identities...)
+	defer func() { _ = encrypted.Close() }()
+
+	archive, err := backup.Read(encrypted, identities...)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", file, err)
 	}
-	return a, nil
+	return archive, nil
 }
 
 // Write writes a backup to a new file, encrypted for each of the public keys.
-func Write(ctx context.Context, p *plugin.Plugin, w plugin.Target, file string, publicKeys []string) (plugin.Outcome, error) {
+func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file string, publicKeys []string) (plugin.Outcome, error) {
 	recipients, err := agecrypt.ParseRecipients(strings.NewReader(strings.Join(publicKeys, "\n")))
 	if err != nil {
 		return plugin.Outcome{}, errors.New("--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE")
 	}
+
 	// After a loss, the same command would replace the only backup with that of a new, empty cluster.
 	if _, err := os.Lstat(file); err == nil {
 		return plugin.Outcome{}, fmt.Errorf("%s exists, and a backup replaces no file: choose another name", file)
 	}
-	a, err := collectBackup(ctx, p, w)
+
+	archive, err := collectBackup(ctx, p, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
-	f, err := os.CreateTemp(filepath.Dir(file), ".castellan-backup-") // with mode 0600
+
+	// The backup gets its name only when it is complete, so that a failure leaves no partial file.
+	temporary, err := os.CreateTemp(filepath.Dir(file), ".castellan-backup-") // with mode 0600
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	if err := errors.Join(backup.Write(f, a, recipients...), f.Sync(), f.Close()); err != nil {
+	defer func() { _ = os.Remove(temporary.Name()) }()
+	if err := errors.Join(backup.Write(temporary, archive, recipients...), temporary.Sync(), temporary.Close()); err != nil {
 		return plugin.Outcome{}, fmt.Errorf("writing %s: %w", file, err)
 	}
-	if err := os.Rename(f.Name(), file); err != nil {
+	if err := os.Rename(temporary.Name(), file); err != nil {
 		return plugin.Outcome{}, err
 	}
-	return plugin.Done("wrote %s: %s, with %s", file, a, contents(a)), nil
+
+	return plugin.Done("wrote %s: %s, with %s", file, archive, contents(archive)), nil
 }
 
 func contents(a *backup.Archive) string {
@@ -75,23 +84,27 @@ func contents(a *backup.Archive) string {
 		len(a.OSDMap.OSDs), len(a.OfKind("PersistentVolume")), len(a.OfKind("ObjectBucketClaim")))
 }
 
-func collectBackup(ctx context.Context, p *plugin.Plugin, w plugin.Target) (*backup.Archive, error) {
-	cl, err := p.Cluster(ctx, w)
+func collectBackup(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*backup.Archive, error) {
+	cluster, err := p.Cluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	namespace, err := p.OperatorNamespaceOf(ctx, cl.Namespace)
+
+	namespace, err := p.OperatorNamespaceOf(ctx, cluster.Namespace)
 	if err != nil {
 		return nil, err
 	}
-	operator, err := p.Connect(ctx, cl.Namespace)
+
+	operator, err := p.Connect(ctx, cluster.Namespace)
 	if err != nil {
 		return nil, err
 	}
 	defer operator.Close()
-	a, err := backup.Collect(ctx, backup.Source{Live: p.Client, Ceph: operator.Ceph(cl.Namespace), Cluster: cl, OperatorNamespace: namespace}, p.Now())
+
+	source := backup.Source{Live: p.Client, Ceph: operator.Ceph(cluster.Namespace), Cluster: cluster, OperatorNamespace: namespace}
+	archive, err := backup.Collect(ctx, source, p.Now())
 	if err != nil {
 		return nil, plugin.Explain(err, "reading the cluster")
 	}
-	return a, nil
+	return archive, nil
 }

@@ -21,24 +21,32 @@ type Verification struct {
 	Refused []string `json:"refused,omitempty"`
 }
 
-// Verify compares a backup with the cluster, and tries its objects. One of another cluster is an error.
-func Verify(ctx context.Context, p *plugin.Plugin, w plugin.Target, file, keyFile string) (Verification, error) {
-	a, err := Open(file, keyFile)
+// Verify compares a backup with the cluster, and checks that the API server would accept its objects. A backup of
+// another cluster is an error.
+func Verify(ctx context.Context, p *plugin.Plugin, target plugin.Target, file, keyFile string) (Verification, error) {
+	archive, err := Open(file, keyFile)
 	if err != nil {
 		return Verification{}, err
 	}
-	now, err := collectBackup(ctx, p, w)
+
+	current, err := collectBackup(ctx, p, target)
 	if err != nil {
-		return Verification{}, fmt.Errorf("%s is a readable %s, but cannot be compared: %w", file, a, err)
+		return Verification{}, fmt.Errorf("%s is a readable %s, but cannot be compared: %w", file, archive, err)
 	}
-	if a.FSID != now.FSID {
-		return Verification{}, fmt.Errorf("%s belongs to another cluster: it is a %s, and this cluster has the fsid %s", file, a, now.FSID)
+	if archive.FSID != current.FSID {
+		return Verification{}, fmt.Errorf("%s belongs to another cluster: it is a %s, and this cluster has the fsid %s", file, archive, current.FSID)
 	}
-	refused, err := restore.TryObjects(ctx, p.Client, a)
+
+	refused, err := restore.TryObjects(ctx, p.Client, archive)
 	if err != nil {
 		return Verification{}, err
 	}
-	return Verification{Backup: fmt.Sprintf("%s, with %s", a, contents(a)), Outdated: a.Outdated(now), Omitted: a.Omitted, Refused: refused}, nil
+	return Verification{
+		Backup:   fmt.Sprintf("%s, with %s", archive, contents(archive)),
+		Outdated: archive.Outdated(current),
+		Omitted:  archive.Omitted,
+		Refused:  refused,
+	}, nil
 }
 
 // Render implements Result.
@@ -50,6 +58,7 @@ func (v Verification) Render(out io.Writer) error {
 	if len(v.Refused) > 0 {
 		o.Message = "refused in part: " + v.Backup
 	}
+
 	if len(v.Omitted) > 0 {
 		o.Notes = append(o.Notes, "left out, because they are oversized or the operator may not read them: "+kit.Few(v.Omitted))
 	}
