@@ -31,41 +31,47 @@ func describe(o *unstructured.Unstructured) string { return o.GetKind() + " " + 
 
 // Destroy deletes a cluster with its resources and data, and returns when its hosts are clean. It removes
 // no finalizer: the operator releases the CephCluster only after the cleanup.
-func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm string) (none plugin.Outcome, _ error) {
-	c, err := p.RecoveryEnv(w).LocalCluster(ctx)
+func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confirm string) (none plugin.Outcome, _ error) {
+	cluster, err := p.RecoveryEnv(target).LocalCluster(ctx)
 	if err != nil {
 		return none, err
 	}
+
 	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
 	// find another cluster on a second run. They must all agree.
-	contextAgrees := w.Namespace == c.Namespace || w.Namespace == metav1.NamespaceDefault
-	unambiguous := c.Namespace == "rook-ceph" && contextAgrees
-	if !w.Explicit && !unambiguous {
+	contextAgrees := target.Namespace == cluster.Namespace || target.Namespace == metav1.NamespaceDefault
+	unambiguous := cluster.Namespace == "rook-ceph" && contextAgrees
+	if !target.Explicit && !unambiguous {
 		return none, errors.New("name the namespace of the cluster to destroy with -n")
 	}
-	all, err := p.ClusterResources(ctx, c.Namespace)
+
+	resources, err := p.ClusterResources(ctx, cluster.Namespace)
 	if err != nil {
 		return none, err
 	}
-	if err := recovery.NoRepair(c); err != nil {
+	if err := recovery.NoRepair(cluster); err != nil {
 		return none, err
 	}
-	if err := checkDestroy(ctx, p, c, all); err != nil {
+	if err := checkDestroy(ctx, p, cluster, resources); err != nil {
 		return none, err
 	}
-	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST", c.Namespace, c.Name, len(all)-1)
+
+	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST",
+		cluster.Namespace, cluster.Name, len(resources)-1)
 	if err := p.Confirm(what, ConfirmDestroy, confirm); err != nil {
 		return none, err
 	}
-	if err := cli.Edit(ctx, p.Client, c, func(cl *cephv1.CephCluster) error {
+
+	if err := cli.Edit(ctx, p.Client, cluster, func(cl *cephv1.CephCluster) error {
 		cl.Spec.CleanupPolicy.Confirmation = "yes-really-destroy-data"
 		return nil
 	}); err != nil {
 		return none, err
 	}
+
 	// The CephCluster goes before its resources: the operator then releases those without a teardown in Ceph.
-	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: c.Namespace, Name: "rook-ceph-tools"}}, c}
-	for _, o := range all {
+	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: "rook-ceph-tools"}}, cluster}
+	for _, o := range resources {
 		doomed = append(doomed, o)
 	}
 	for _, o := range doomed {
@@ -73,9 +79,10 @@ func Destroy(ctx context.Context, p *plugin.Plugin, w plugin.Target, confirm str
 			return none, err
 		}
 	}
-	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", c.Namespace, c.Name)
+
+	done := plugin.Done("CephCluster %s/%s is destroyed and the cleanup of its hosts has finished.", cluster.Namespace, cluster.Name)
 	done.Notes = []string{"The operator, the CSI drivers, StorageClasses, the CRDs and the namespace remain; see the uninstall guide."}
-	return done, awaitDeletion(ctx, p, c.Namespace)
+	return done, awaitDeletion(ctx, p, cluster.Namespace)
 }
 
 // awaitDeletion waits until the cluster and its resources are gone.
@@ -85,6 +92,7 @@ func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) erro
 		if err != nil {
 			return "", err
 		}
+
 		var remaining []string
 		for _, o := range all {
 			state := describe(o)
@@ -93,6 +101,7 @@ func awaitDeletion(ctx context.Context, p *plugin.Plugin, namespace string) erro
 			}
 			remaining = append(remaining, state)
 		}
+
 		if len(remaining) == 0 {
 			return "", nil
 		}
@@ -109,16 +118,20 @@ func checkDestroy(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, 
 		}
 		permissions = append(permissions, "delete "+plugin.Resource(o.GroupVersionKind()).String())
 	}
+
 	resolver, err := p.Consumers(ctx, c.Namespace)
 	if err != nil {
 		return err
 	}
+
 	if err := p.Require(ctx, c.Namespace, slices.Compact(permissions)...); err != nil {
 		return err
 	}
+
 	if c.Spec.CleanupPolicy.AllowUninstallWithVolumes {
 		return nil
 	}
+
 	used, err := resolver.Find(ctx, consumers.Cluster())
 	if len(used) > 0 {
 		return fmt.Errorf("the cluster still has PersistentVolumes (%s): copy the data that you need; "+

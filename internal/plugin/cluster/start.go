@@ -10,24 +10,27 @@ import (
 )
 
 // Start withdraws the request to stop, and waits until the operator has started the daemons.
-func Start(ctx context.Context, p *plugin.Plugin, w plugin.Target) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func Start(ctx context.Context, p *plugin.Plugin, target plugin.Target) (none plugin.Outcome, _ error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
-	if err := p.Annotate(ctx, c, names.StopAnnotation, func() string { return "" }); err != nil {
+
+	if err := p.Annotate(ctx, cluster, names.StopAnnotation, func() string { return "" }); err != nil {
 		return none, err
 	}
-	if downtime.StateOf(c).Phase == downtime.Running {
+	if downtime.StateOf(cluster).Phase == downtime.Running {
 		return plugin.Done("the cluster is not stopped"), nil
 	}
-	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
-		if downtime.Requested(c) {
+
+	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+		if downtime.Requested(cluster) {
 			return false, fmt.Errorf("the annotation %s has been set again, perhaps by a GitOps tool, so the cluster stops", names.StopAnnotation)
 		}
-		return downtime.StateOf(c).Phase == downtime.Running, nil
+		return downtime.StateOf(cluster).Phase == downtime.Running, nil
 	})
+
 	return plugin.Outcome{Message: "all daemons were started", Notes: []string{
-		"Start your applications once kubectl castellan -n " + c.Namespace + " status shows the phase Ready",
+		"Start your applications once kubectl castellan -n " + cluster.Namespace + " status shows the phase Ready",
 	}}, err
 }

@@ -22,38 +22,43 @@ import (
 
 // Stop stops all daemons. Unless forced, it makes the request only once no pod uses a volume, so that
 // an interrupted command does not leave one that takes effect days later.
-func Stop(ctx context.Context, p *plugin.Plugin, w plugin.Target, force bool) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force bool) (none plugin.Outcome, _ error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
-	p.WarnOfKeys(c)
+	p.WarnOfKeys(cluster)
 
-	value := downtime.Stop
-	if force || c.Annotations[names.StopAnnotation] == downtime.Force {
-		value = downtime.Force
-	} else if downtime.StateOf(c).Phase != downtime.Stopping {
+	request := downtime.Stop
+	if force || cluster.Annotations[names.StopAnnotation] == downtime.Force {
+		request = downtime.Force
+	} else if downtime.StateOf(cluster).Phase != downtime.Stopping {
 		p.Progress("Clients of S3, NFS and RBD that have no PVC are not detected. Stop them first.")
-		if err := p.Await(ctx, func(ctx context.Context) (string, error) { return podsWithVolumes(ctx, p, c) }); err != nil {
+		if err := p.Await(ctx, func(ctx context.Context) (string, error) { return podsWithVolumes(ctx, p, cluster) }); err != nil {
 			return none, fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
-	if err := p.Annotate(ctx, c, names.StopAnnotation, func() string { return value }); err != nil {
+
+	if err := p.Annotate(ctx, cluster, names.StopAnnotation, func() string { return request }); err != nil {
 		return none, err
 	}
-	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
-		if !downtime.Requested(c) {
+
+	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionStopped), func() (bool, error) {
+		if !downtime.Requested(cluster) {
 			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
 		}
-		if stopped := plugin.ConditionOf(c, names.ConditionStopped); value == downtime.Stop && stopped.Reason == budget.ReasonKey {
-			return false, withdrawStop(ctx, p, c, stopped.Message)
+
+		stopped := plugin.ConditionOf(cluster, names.ConditionStopped)
+		if request == downtime.Stop && stopped.Reason == budget.ReasonKey {
+			return false, withdrawStop(ctx, p, cluster, stopped.Message)
 		}
-		return downtime.StateOf(c).Phase == downtime.Stopping && cephv1.IsConditionTrue(c.Status.Conditions, names.ConditionStopped), nil
+
+		return downtime.StateOf(cluster).Phase == downtime.Stopping && cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionStopped), nil
 	})
-	if err != nil && downtime.Requested(c) {
-		err = fmt.Errorf("%w; the stop continues unless you %s", err, downtime.StartHint(c))
+	if err != nil && downtime.Requested(cluster) {
+		err = fmt.Errorf("%w; the stop continues unless you %s", err, downtime.StartHint(cluster))
 	}
-	return plugin.Done("%s", plugin.ConditionOf(c, names.ConditionStopped).Message), err
+	return plugin.Done("%s", plugin.ConditionOf(cluster, names.ConditionStopped).Message), err
 }
 
 // withdrawStop takes back a request that the operator refuses, and returns the refusal as an error. The cluster would
@@ -71,10 +76,12 @@ func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	if err != nil {
 		return "", err
 	}
+
 	byVolume, err := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}.Claims(ctx)
 	if err != nil {
 		return "", plugin.Explain(err, "finding the cluster's volumes")
 	}
+
 	claims := sets.New(slices.Collect(maps.Values(byVolume))...)
 	var users []string
 	err = kube.Each(ctx, p.Client, &corev1.PodList{}, func(pod *corev1.Pod) {
@@ -85,6 +92,7 @@ func podsWithVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	if err != nil {
 		return "", plugin.Explain(err, "listing the pods of all namespaces")
 	}
+
 	slices.Sort(users)
 	if len(users) == 0 {
 		return "", nil
