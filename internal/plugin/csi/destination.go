@@ -20,12 +20,13 @@ import (
 )
 
 // Destination prints where a replicated volume is located in the peer cluster, and why.
-func Destination(ctx context.Context, p *plugin.Plugin, w plugin.Target, handle string) error {
+func Destination(ctx context.Context, p *plugin.Plugin, target plugin.Target, handle string) error {
 	h, err := destination.Read(handle)
 	if err != nil {
 		return fmt.Errorf("%w; the handle is in spec.csi.volumeHandle of a PersistentVolume", err)
 	}
-	cm, err := files(ctx, p, w, h.ClusterID)
+
+	cm, err := findDriverConfig(ctx, p, target, h.ClusterID)
 	if err != nil {
 		return err
 	}
@@ -33,52 +34,57 @@ func Destination(ctx context.Context, p *plugin.Plugin, w plugin.Target, handle 
 	if err != nil {
 		return fmt.Errorf("reading the ConfigMap %s/%s: %w", cm.Namespace, cm.Name, err)
 	}
+
 	text, err := destination.Explain(cfg, handle, func(at destination.Location) (string, error) {
 		return poolName(ctx, p, at.Profile, at.Pool)
 	})
 	if err != nil {
 		return err
 	}
+
 	_, err = fmt.Fprintf(p.Out, "config    %s/%s\n%s", cm.Namespace, cm.Name, text)
 	return err
 }
 
-// files returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
+// findDriverConfig returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
 // that mentions the profile.
-func files(ctx context.Context, p *plugin.Plugin, w plugin.Target, profile string) (*corev1.ConfigMap, error) {
+func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Target, profile string) (*corev1.ConfigMap, error) {
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
-	if err := p.Client.List(ctx, &list, client.InNamespace(w.Namespace), named); err != nil {
-		return nil, plugin.Explain(err, "reading the drivers' configuration in namespace "+w.Namespace)
+	if err := p.Client.List(ctx, &list, client.InNamespace(target.Namespace), named); err != nil {
+		return nil, plugin.Explain(err, "reading the drivers' configuration in namespace "+target.Namespace)
 	}
-	if len(list.Items) == 0 && !w.Explicit {
+	if len(list.Items) == 0 && !target.Explicit {
 		if err := p.Client.List(ctx, &list, named); err != nil {
 			return nil, fmt.Errorf("there is no ConfigMap %s in namespace %s, and other namespaces could not be listed: "+
-				"name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, w.Namespace, err)
+				"name the drivers' namespace with -n: %w", clusterconfig.ConfigMapName, target.Namespace, err)
 		}
 	}
+
 	if len(list.Items) == 1 {
 		return &list.Items[0], nil
 	}
-	var names []string
+
+	var namespaces []string
 	var found []*corev1.ConfigMap
 	for i := range list.Items {
 		cm := &list.Items[i]
-		names = append(names, cm.Namespace)
+		namespaces = append(namespaces, cm.Namespace)
 		for _, text := range []string{cm.Data[clusterconfig.ConfigKey], cm.Data[clusterconfig.MappingKey]} {
 			if strings.Contains(text, `"`+profile+`"`) && !slices.Contains(found, cm) {
 				found = append(found, cm)
 			}
 		}
 	}
-	slices.Sort(names)
+
+	slices.Sort(namespaces)
 	switch {
 	case len(found) == 1:
 		return found[0], nil
-	case len(names) == 0:
+	case len(namespaces) == 0:
 		return nil, fmt.Errorf("there is no ConfigMap %s: no CSI driver is installed, or you are looking at another cluster", clusterconfig.ConfigMapName)
 	}
-	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(names, ", "))
+	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(namespaces, ", "))
 }
 
 // poolName finds a pool's name by its CephBlockPool. A pool without one may still exist.
@@ -88,11 +94,13 @@ func poolName(ctx context.Context, p *plugin.Plugin, profile string, pool int64)
 	if err := p.Client.List(ctx, &list, client.InNamespace(profile)); err != nil && !meta.IsNoMatchError(err) {
 		return "", plugin.Explain(err, "listing CephBlockPools in namespace "+profile)
 	}
+
 	if len(list.Items) == 0 {
-		// The profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
+		// This is the profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
 		s, _ := dr.ReadStorage(ctx, p)
 		list.Items = slices.DeleteFunc(s.Pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.ClusterOf(profile) })
 	}
+
 	for i := range list.Items {
 		if bp := &list.Items[i]; pool != 0 && int64(bp.Status.PoolID) == pool {
 			return blocknames.Pool(bp), nil
