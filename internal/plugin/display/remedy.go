@@ -39,7 +39,8 @@ var (
 // relies on how we write them. That is safe, because a remedy has only our own words and valid names.
 func splitRemedy(remedy string) (parts []remedyPart) {
 	addWords := func(words string) {
-		if words = strings.Trim(strings.TrimLeft(words, ";,.) "), "( "); words != "" {
+		words = strings.Trim(strings.TrimLeft(words, ";,.) "), "( ")
+		if words != "" {
 			parts = append(parts, remedyPart{text: words})
 		}
 	}
