@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
-// Report is the result of DRHealth.
+// Report is the result of Health.
 type Report struct {
 	Cluster string `json:"cluster"`
 	Healthy bool   `json:"healthy"`
@@ -130,6 +130,7 @@ func (r *Report) addFilesystem(f *cephv1.CephFilesystem) {
 	if ready != nil && cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringHealthy) == nil {
 		r.Receiving = append(r.Receiving, f.Name)
 	}
+
 	for _, d := range ptr.Deref(f.Status.MirroringStatus, cephv1.FilesystemMirroringInfoSpec{}).Directories {
 		r.Directories = append(r.Directories, drDirectory{f.Name, d})
 	}
@@ -184,48 +185,49 @@ func (r *Report) Err() error {
 }
 
 // Health reads the mirroring of a cluster and its mappings.
-func Health(ctx context.Context, p *plugin.Plugin, w plugin.Target) (*Report, error) {
-	c, err := p.Cluster(ctx, w)
+func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Report, error) {
+	cluster, err := p.Cluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	s, err := ReadStorage(ctx, p)
+	storage, err := ReadStorage(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	r := &Report{Cluster: c.Namespace + "/" + c.Name, Mappings: s.mappingRows(c.Namespace), now: p.Now()}
-	for _, o := range s.Pools.Items {
-		if o.Namespace == c.Namespace {
-			r.addMirrored("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+
+	report := &Report{Cluster: cluster.Namespace + "/" + cluster.Name, Mappings: storage.mappingRows(cluster.Namespace), now: p.Now()}
+	for _, o := range storage.Pools.Items {
+		if o.Namespace == cluster.Namespace {
+			report.addMirrored("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
-	for _, o := range s.namespaces.Items {
-		if o.Namespace == c.Namespace {
-			r.addMirrored("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+	for _, o := range storage.namespaces.Items {
+		if o.Namespace == cluster.Namespace {
+			report.addMirrored("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
-	for i := range s.filesystems.Items {
-		if o := &s.filesystems.Items[i]; o.Namespace == c.Namespace {
-			r.addFilesystem(o)
+	for i := range storage.filesystems.Items {
+		if o := &storage.filesystems.Items[i]; o.Namespace == cluster.Namespace {
+			report.addFilesystem(o)
 		}
 	}
 
 	var zones cephv1.CephObjectZoneList
-	if err := p.Client.List(ctx, &zones, client.InNamespace(c.Namespace)); err != nil && !meta.IsNoMatchError(err) {
+	if err := p.Client.List(ctx, &zones, client.InNamespace(cluster.Namespace)); err != nil && !meta.IsNoMatchError(err) {
 		return nil, plugin.Explain(err, "listing CephObjectZones")
 	}
 	for i := range zones.Items {
-		r.addZone(&zones.Items[i])
+		report.addZone(&zones.Items[i])
 	}
-	r.addIfNotTrue("cluster/"+c.Name, c.Status.Conditions, names.ConditionCSIPoolsMapped)
+	report.addIfNotTrue("cluster/"+cluster.Name, cluster.Status.Conditions, names.ConditionCSIPoolsMapped)
 
 	// Without the operator, the conditions stay as they were however old the copies get.
-	if _, err := p.OperatorPod(ctx, c.Namespace); err != nil && !r.isEmpty() {
-		r.Problems = append(r.Problems, drProblem{"operator", copies.ReasonNotChecked, "the status may be out of date: " + err.Error()})
+	if _, err := p.OperatorPod(ctx, cluster.Namespace); err != nil && !report.isEmpty() {
+		report.Problems = append(report.Problems, drProblem{"operator", copies.ReasonNotChecked, "the status may be out of date: " + err.Error()})
 	}
 
-	r.Healthy, r.Verdict = r.judge()
-	return r, nil
+	report.Healthy, report.Verdict = report.judge()
+	return report, nil
 }
 
 func (s Storage) mappingRows(cluster string) (rows []drMapping) {
@@ -238,6 +240,7 @@ func (s Storage) mappingRows(cluster string) (rows []drMapping) {
 			rows = append(rows, drMapping{"replication/" + r.Name, r.Status.Phase, r.Spec.LocalClientProfile, r.Spec.RemoteClientProfile, ids})
 		}
 	}
+
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
 			var ids []string

@@ -30,11 +30,12 @@ type site struct {
 	secrets map[string]string
 }
 
-func readSite(ctx context.Context, p *plugin.Plugin, label string, w plugin.Target) (site, error) {
-	c, err := p.Cluster(ctx, w)
+func readSite(ctx context.Context, p *plugin.Plugin, label string, target plugin.Target) (site, error) {
+	c, err := p.Cluster(ctx, target)
 	if err != nil {
 		return site{}, fmt.Errorf("%s cluster: %w", label, err)
 	}
+
 	s := site{
 		Plugin: p, label: label + " " + c.Namespace, namespace: c.Namespace,
 		fsid: ptr.Deref(c.Status.CephStatus, cephv1.CephStatus{}).FSID, secrets: map[string]string{},
@@ -47,30 +48,32 @@ func readSite(ctx context.Context, p *plugin.Plugin, label string, w plugin.Targ
 
 // Peer enables mirroring of the named CephBlockPools in two clusters and gives each the other's token. It
 // waits until both report the link as ready. Running it again renews the tokens.
-func Peer(ctx context.Context, p *plugin.Plugin, w plugin.Target, other *plugin.Plugin, otherTarget plugin.Target, pools []string) error {
-	a, errA := readSite(ctx, p, "local", w)
-	b, errB := readSite(ctx, other, "peer", otherTarget)
-	if err := cmp.Or(errA, errB); err != nil {
+func Peer(ctx context.Context, p *plugin.Plugin, target plugin.Target, other *plugin.Plugin, otherTarget plugin.Target, pools []string) error {
+	local, localErr := readSite(ctx, p, "local", target)
+	peer, peerErr := readSite(ctx, other, "peer", otherTarget)
+	if err := cmp.Or(localErr, peerErr); err != nil {
 		return err
 	}
-	if a.fsid == b.fsid {
+	if local.fsid == peer.fsid {
 		return errors.New("both sides are the same cluster: name the other one with --peer-context or --peer-namespace")
 	}
+
 	// Each step is done for all pools on both sites before the next one begins.
 	steps := []func(site, context.Context, site, string) error{
 		site.chooseSecret, site.enableMirroring, site.importToken, site.awaitLink, site.checkSchedule,
 	}
 	for _, step := range steps {
 		for _, pool := range pools {
-			if err := step(a, ctx, b, pool); err != nil {
-				return plugin.Explain(err, a.label+": pool "+pool)
+			if err := step(local, ctx, peer, pool); err != nil {
+				return plugin.Explain(err, local.label+": pool "+pool)
 			}
-			if err := step(b, ctx, a, pool); err != nil {
-				return plugin.Explain(err, b.label+": pool "+pool)
+			if err := step(peer, ctx, local, pool); err != nil {
+				return plugin.Explain(err, peer.label+": pool "+pool)
 			}
 		}
 	}
-	return cmp.Or(a.checkDaemons(ctx), b.checkDaemons(ctx))
+
+	return cmp.Or(local.checkDaemons(ctx), peer.checkDaemons(ctx))
 }
 
 func (s site) printf(format string, args ...any) error {
@@ -89,12 +92,14 @@ func (s site) chooseSecret(ctx context.Context, other site, name string) error {
 	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
 		return err
 	}
+
 	s.secrets[name] = "rbd-peer-" + other.fsid
 	for _, listed := range ptr.Deref(pool.Spec.Mirroring.Peers, cephv1.MirroringPeerSpec{}).SecretNames {
 		var secret corev1.Secret
 		if err := s.Client.Get(ctx, s.key(listed), &secret); client.IgnoreNotFound(err) != nil {
 			return err
 		}
+
 		var token struct{ FSID string }
 		raw, _ := base64.StdEncoding.DecodeString(strings.TrimSpace(string(secret.Data["token"]))) // a malformed token is replaced
 		if json.Unmarshal(raw, &token) == nil && token.FSID != other.fsid {
@@ -111,6 +116,7 @@ func (s site) editMirroring(ctx context.Context, name string, change func(*cephv
 	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
 		return err
 	}
+
 	patch := client.MergeFrom(pool.DeepCopy())
 	change(&pool.Spec.Mirroring)
 	return s.Client.Patch(ctx, &pool, patch)
@@ -144,34 +150,39 @@ func (s site) await(ctx context.Context, name, what string, done func(*cephv1.Ce
 }
 
 func (s site) importToken(ctx context.Context, other site, name string) error {
-	var from string
+	var tokenSecret string
 	err := other.await(ctx, name, "the token of "+other.label, func(p *cephv1.CephBlockPool, _ cephv1.Condition) bool {
-		from = p.Status.Info[blocknames.InfoToken]
-		return from != ""
+		tokenSecret = p.Status.Info[blocknames.InfoToken]
+		return tokenSecret != ""
 	})
 	if err != nil {
 		return err
 	}
+
 	var token corev1.Secret
-	if err := other.Client.Get(ctx, other.key(from), &token); err != nil {
+	if err := other.Client.Get(ctx, other.key(tokenSecret), &token); err != nil {
 		return err
 	}
+
 	secret := corev1apply.Secret(s.secrets[name], s.namespace).WithData(map[string][]byte{"token": token.Data["token"]})
 	if err := s.Client.Apply(ctx, secret, client.FieldOwner(names.PluginFieldManager), client.ForceOwnership); err != nil {
 		return err
 	}
+
 	if err := s.editMirroring(ctx, name, func(m *cephv1.MirroringSpec) {
 		m.Peers = &cephv1.MirroringPeerSpec{SecretNames: []string{s.secrets[name]}}
 	}); err != nil {
 		return err
 	}
+
 	return s.printf("pool %s uses the token in Secret %s", name, s.secrets[name])
 }
 
 func (s site) awaitLink(ctx context.Context, _ site, name string) error {
-	if err := s.await(ctx, name, names.ConditionMirroringReady, func(p *cephv1.CephBlockPool, c cephv1.Condition) bool {
-		return c.Status == corev1.ConditionTrue && c.ObservedGeneration == p.Generation
-	}); err != nil {
+	linked := func(pool *cephv1.CephBlockPool, ready cephv1.Condition) bool {
+		return ready.Status == corev1.ConditionTrue && ready.ObservedGeneration == pool.Generation
+	}
+	if err := s.await(ctx, name, names.ConditionMirroringReady, linked); err != nil {
 		return err
 	}
 	return s.printf("pool %s is paired", name)

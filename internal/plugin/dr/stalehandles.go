@@ -105,28 +105,31 @@ func (h Handles) Render(out io.Writer) error {
 // staleHandle returns the mappings that a volume may need, and its handle in the cluster that it is
 // attached from, if that is known and differs.
 func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, local string) {
-	v, ok := volumes.Of(pv)
-	if !ok || v.Attributes["staticVolume"] == "true" {
+	volume, ok := volumes.Of(pv)
+	if !ok || volume.Attributes["staticVolume"] == "true" {
 		return nil, ""
 	}
-	h, err := handle.Parse(pv.Spec.CSI.VolumeHandle)
+	current, err := handle.Parse(pv.Spec.CSI.VolumeHandle)
 	if err != nil {
 		return nil, ""
 	}
-	isBlock := v.Driver == volumes.RBD || v.Driver == volumes.NVMeoF
-	profiles := []string{v.ClusterID, h.ClusterID}
+
+	isBlock := volume.Driver == volumes.RBD || volume.Driver == volumes.NVMeoF
+	profiles := []string{volume.ClusterID, current.ClusterID}
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
-			if s.mappingApplies(m, h, isBlock) {
+			if s.mappingApplies(m, current, isBlock) {
 				mappings = append(mappings, o.Namespace+"/"+o.Name)
 				profiles = append(profiles, m.LocalClientProfile, m.RemoteClientProfile)
 			}
 		}
 	}
 	mappings = slices.Compact(mappings)
+
 	if !isBlock {
 		return mappings, ""
 	}
+
 	// The namespace of the node's Secret decides which cluster a volume is attached from.
 	keyFrom := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
 	keyNamesCluster := keyFrom != "" && s.ClusterOf(keyFrom) == keyFrom
@@ -135,17 +138,19 @@ func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		if keyNamesCluster && cluster != keyFrom {
 			continue
 		}
+
 		i := slices.IndexFunc(s.Pools.Items, func(p cephv1.CephBlockPool) bool {
-			return p.Namespace == cluster && blocknames.Pool(&p) == v.Attributes["pool"] && p.Status.PoolID != 0
+			return p.Namespace == cluster && blocknames.Pool(&p) == volume.Attributes["pool"] && p.Status.PoolID != 0
 		})
 		if i < 0 {
 			continue
 		}
-		right := handle.Handle{Version: h.Version, ClusterID: profile, Pool: int64(s.Pools.Items[i].Status.PoolID), UUID: h.UUID}
-		if right == h {
+
+		expected := handle.Handle{Version: current.Version, ClusterID: profile, Pool: int64(s.Pools.Items[i].Status.PoolID), UUID: current.UUID}
+		if expected == current {
 			return nil, ""
 		}
-		local, _ = right.Compose() // unknown if it is too long
+		local, _ = expected.Compose() // unknown if it is too long
 		break
 	}
 	return mappings, local

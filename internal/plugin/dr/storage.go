@@ -22,7 +22,7 @@ type Storage struct {
 	replications csiv1.ClientProfileReplicationList
 }
 
-// ReadStorage lists them. A kind that is not installed has no objects.
+// ReadStorage lists the objects of a Storage. A kind that is not installed has no objects.
 func ReadStorage(ctx context.Context, p *plugin.Plugin) (s Storage, err error) {
 	for _, list := range []client.ObjectList{&s.Pools, &s.namespaces, &s.filesystems, &s.profiles, &s.mappings, &s.replications} {
 		if err := p.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
