@@ -26,6 +26,7 @@ func (in *Installation) checkCephSettings(obj client.Object, f *findings) {
 	case *cephv1.CephFilesystem:
 		in.checkMDSCache(o, f)
 	}
+
 	for _, p := range poolsOf(obj) {
 		if p.spec.IsErasureCoded() && ptr.Deref(p.spec.EnableCrushUpdates, false) {
 			f.warn(obj, "%s.enableCrushUpdates: unlike in Rook, a later edit of this erasure coded pool's placement moves its data", p.field)
@@ -49,6 +50,7 @@ func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
 	if w := pods.CheckOverride(common); w != nil {
 		f.warn(common, "%s; correct it", w.Message)
 	}
+
 	if common == nil || strings.TrimSpace(common.Data[pods.OverrideKey]) == "" {
 		return
 	}

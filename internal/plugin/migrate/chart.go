@@ -67,9 +67,11 @@ func (r helmRelease) Has(kind string) (bool, error) {
 	if r.client == nil {
 		return false, nil
 	}
+
 	if kind == "security.openshift.io/v1" { // the only API version that the charts ask for without a kind
 		kind += "/SecurityContextConstraints"
 	}
+
 	gvk := schema.FromAPIVersionAndKind(path.Dir(kind), path.Base(kind))
 	_, err := r.client.RESTMapper().RESTMapping(gvk.GroupKind(), gvk.Version)
 	if meta.IsNoMatchError(err) {
@@ -82,11 +84,13 @@ func (r helmRelease) lookup(ctx context.Context, apiVersion, kind, namespace, na
 	if r.client == nil || r.noLookup {
 		return object{}, nil
 	}
+
 	if name == "" {
 		list := &unstructured.UnstructuredList{Object: object{"apiVersion": apiVersion, "kind": kind + "List"}}
 		err := r.client.List(ctx, list, client.InNamespace(namespace))
 		return list.UnstructuredContent(), err
 	}
+
 	u := &unstructured.Unstructured{Object: object{"apiVersion": apiVersion, "kind": kind}}
 	if err := r.client.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, u); err != nil {
 		return object{}, client.IgnoreNotFound(err)
@@ -111,6 +115,7 @@ func (e evaluation) into(target any, text string) error {
 	if err != nil {
 		return err
 	}
+
 	var b strings.Builder
 	if err := t.Execute(&b, e.root); err != nil {
 		return err
@@ -118,7 +123,7 @@ func (e evaluation) into(target any, text string) error {
 	return yaml.Unmarshal([]byte(b.String()), target)
 }
 
-// render returns the objects of the chart c, which e is an evaluation of, also if the chart refuses its values.
+// render returns the objects of the chart c, even if the chart refuses its values. e must be an evaluation of c.
 func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err error) {
 	valueAt[object](e.root, "castellan")["refusals"] = object{}
 	files, err := fs.Glob(deploy.Charts, "charts/"+string(c)+"/templates/*.yaml")
@@ -149,13 +154,14 @@ func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err e
 }
 
 // check runs the template castellan.check.
-func (c chart) check(ctx context.Context, r helmRelease, values object) (evaluation, error) {
+func (c chart) check(ctx context.Context, release helmRelease, values object) (evaluation, error) {
 	t := template.New("").Option("missingkey=zero")
 	t.Funcs(sprig.HermeticTxtFuncMap()).Funcs(helmFuncs(t)).Funcs(template.FuncMap{
 		"lookup": func(apiVersion, kind, namespace, name string) (object, error) {
-			return r.lookup(ctx, apiVersion, kind, namespace, name)
+			return release.lookup(ctx, apiVersion, kind, namespace, name)
 		},
 	})
+
 	if _, err := t.ParseFS(deploy.Charts, "charts/"+string(c)+"/templates/_*.tpl"); err != nil {
 		return evaluation{}, fmt.Errorf("loading the chart %s: %w", c, err)
 	}
@@ -169,13 +175,15 @@ func (c chart) check(ctx context.Context, r helmRelease, values object) (evaluat
 	root := object{
 		"Values": merge(decode[object](c.Get("values.yaml")), values), "Files": c,
 		"Chart":   object{"Name": string(c), "Version": metadata["version"], "AppVersion": metadata["appVersion"], "Sources": metadata["sources"], "IsRoot": true},
-		"Release": object{"Name": r.name, "Namespace": r.namespace, "IsUpgrade": r.client != nil, "Service": "Helm"},
+		"Release": object{"Name": release.name, "Namespace": release.namespace, "IsUpgrade": release.client != nil, "Service": "Helm"},
 		// The version of Kubernetes is not a value, so it is left to Helm.
-		"Capabilities": object{"APIVersions": r, "KubeVersion": object{"Version": "v2.0.0"}},
+		"Capabilities": object{"APIVersions": release, "KubeVersion": object{"Version": "v2.0.0"}},
 	}
+
 	if err := t.ExecuteTemplate(&strings.Builder{}, "castellan.check", root); err != nil {
 		return evaluation{}, fmt.Errorf("checking the values of the chart %s: %w", c, err)
 	}
+
 	messages := func(set string) []string {
 		m, _, _ := unstructured.NestedFieldNoCopy(root, "castellan", set)
 		found, _ := m.(object)

@@ -117,7 +117,12 @@ func (in *Installation) Check() Report {
 // findBlockers returns the part of Check that decides Report.Ready.
 func (in *Installation) findBlockers() Report {
 	r := Report{Switched: in.switched(), Operators: []string{}, Next: []string{}, Finish: []string{}}
-	r.Unsupported, r.Unfinished, r.Restarts, r.Unread, r.Left = findings{}, findings{}, findings{}, findings{}, findings{}
+	r.Unsupported = findings{}
+	r.Unfinished = findings{}
+	r.Restarts = findings{}
+	r.Unread = findings{}
+	r.Left = findings{}
+
 	if r.Switched {
 		in.checkFinish(&r)
 	} else {
@@ -134,11 +139,13 @@ func (in *Installation) checkSwitch(r *Report) {
 	for _, o := range in.operators {
 		r.Operators = append(r.Operators, o.String())
 	}
+
 	in.checkRelease(r)
 	in.checkKubernetes(&r.Unsupported)
 	in.checkBucketClaims(&r.Unsupported)
 	in.checkPruned(&r.Unsupported)
 	in.checkServiceMonitors(&r.Unsupported)
+
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		in.checkSupport(cl, &r.Unsupported)
 		in.checkIdentity(cl, &r.Unfinished)
@@ -146,17 +153,20 @@ func (in *Installation) checkSwitch(r *Report) {
 		checkStatus(cl, &r.Unfinished)
 		in.checkDaemons(cl, r)
 	}
+
 	in.checkAdoptable(&r.Unsupported)
 	in.checkRefusals(&r.Unsupported)
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		in.checkDriver(d, r)
 	}
+
 	for _, driver := range objectsOf[*cephv1.CephCOSIDriver](in, in.namespace) {
 		if d := objectNamed[*appsv1.Deployment](in, in.namespace, driver.Name); d != nil {
 			want := corev1.Container{Name: "ceph-cosi-driver", Image: cmp.Or(driver.Spec.Image, release.COSIDriverImage), Resources: driver.Spec.Resources}
 			in.addRestart(r, d, d.Spec.Selector, rollout.AdoptionRestart(want, d))
 		}
 	}
+
 	for _, obj := range in.resources {
 		checkDifferences(obj, &r.Unsupported)
 		in.checkCephSettings(obj, &r.Unsupported)
@@ -165,9 +175,11 @@ func (in *Installation) checkSwitch(r *Report) {
 		}
 		in.checkReconciled(obj, &r.Unfinished)
 	}
+
 	if ds := objectNamed[*appsv1.DaemonSet](in, in.namespace, "rook-discover"); ds != nil {
 		in.addRestart(r, ds, ds.Spec.Selector, "it runs Rook's own program, and serves no I/O")
 	}
+
 	r.Unread = append(r.Unread, Finding{Object: "Ceph and the disks", Message: "the check relies on the status that Rook wrote"})
 	in.checkCharts(r)
 	in.checkCSI(r)
@@ -188,7 +200,7 @@ func (in *Installation) checkReconciled(obj client.Object, f *findings) {
 	}
 }
 
-// lagsByFinalizer reports whether a Ready resource is one generation behind because of Rook itself. Until 1.16, Rook notes
+// lagsByFinalizer reports whether a Ready resource is one generation behind because of Rook itself. Until 1.16, Rook records
 // the generation and then adds its finalizer, which rewrites the spec. Nothing makes it reconcile the resource again.
 func (in *Installation) lagsByFinalizer(obj client.Object) bool {
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(obj) // an unreadable status has no phase
@@ -203,6 +215,7 @@ func checkPhase(obj client.Object, f *findings) {
 	case *cephv1.CephCluster, *cephv1.CephCOSIDriver, *cephv1.CephBucketNotification, *csiv1.Driver, *csiv1.OperatorConfig:
 		return // checkStatus covers the first, and the others have no phase
 	}
+
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(obj) // an unreadable status has no phase
 	phase, _, _ := unstructured.NestedString(fields, "status", "phase")
 	switch phase {
@@ -225,20 +238,24 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 		}
 		return
 	}
+
 	for _, field := range unhandled.Fields(&cl.Spec) {
 		if !field.Bootstrapping { // otherwise it is a refusal
 			f.warn(cl, "%s", field)
 		}
 	}
+
 	checkNetwork(cl, f)
 	if cl.Spec.RemoveOSDsIfOutAndSafeToRemove {
 		f.warn(cl, "spec.removeOSDsIfOutAndSafeToRemove: it is ignored until you set it again, "+
 			"because Castellan purges such OSDs from Ceph, where Rook only deletes their Deployments")
 	}
+
 	in.checkStorage(cl, f)
 	if cl.Spec.Storage.Migration.Confirmation != "" {
 		f.block(cl, "spec.storage.migration.confirmation: Castellan does not continue a migration of Rook; remove it first")
 	}
+
 	if v, err := release.ParseLabel(ptr.Deref(cl.Status.CephVersion, cephv1.ClusterVersion{}).Version); err == nil {
 		if verdict := release.Supported(v, cl.Spec.CephVersion.AllowUnsupported); !verdict.OK() {
 			f.block(cl, "spec.cephVersion.image: %s", cmp.Or(former.CephRefusal(cl.Status.CephVersion.Version), verdict.Refusal))
@@ -246,9 +263,11 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 			f.advise(cl, "spec.cephVersion.image: %s after the migration", old)
 		}
 	}
+
 	for _, defect := range pods.KnownDefects(cl) {
 		f.advise(cl, "spec.cephVersion.image: %s", defect)
 	}
+
 	if cm := objectNamed[*corev1.ConfigMap](in, cl.Namespace, "rook-ceph-osd-env-override"); cm != nil && len(cm.Data) > 0 {
 		f.warn(cm, "OSDs lose these environment variables at their next update")
 	}
@@ -285,18 +304,26 @@ func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 		in.checkImport(cl, f)
 		return
 	}
-	if s := objectNamed[*corev1.Secret](in, cl.Namespace, identity.Secret); s == nil {
+
+	if secret := objectNamed[*corev1.Secret](in, cl.Namespace, identity.Secret); secret == nil {
 		f.block(cl, "Secret %s is missing; restore it", identity.Secret)
-	} else if _, err := identity.Parse(s.Data); err != nil {
-		f.block(s, "%v", err)
+	} else if _, err := identity.Parse(secret.Data); err != nil {
+		f.block(secret, "%v", err)
 	}
-	if s := objectNamed[*corev1.Secret](in, cl.Namespace, rotatorSecret); s != nil {
-		f.block(s, "the admin key is being rotated; let Rook run until it deletes this Secret")
+	if secret := objectNamed[*corev1.Secret](in, cl.Namespace, rotatorSecret); secret != nil {
+		f.block(secret, "the admin key is being rotated; let Rook run until it deletes this Secret")
 	}
+
 	data := in.configMapData(cl.Namespace, endpoints.ConfigMap)
-	if mons, err := endpoints.Parse(data); err != nil {
+	mons, err := endpoints.Parse(data)
+	if err != nil {
 		f.block(cl, "ConfigMap %s: %v", endpoints.ConfigMap, err)
-	} else if have, want := len(mons.Mons)-len(mons.External), cl.Spec.Mon.EffectiveCount(); have != want {
+		return
+	}
+
+	have := len(mons.Mons) - len(mons.External)
+	want := cl.Spec.Mon.EffectiveCount()
+	if have != want {
 		f.block(cl, "ConfigMap %s lists %d mons, and the spec asks for %d; let Rook finish", endpoints.ConfigMap, have, want)
 	} else if out := data["outOfQuorum"]; out != "" {
 		f.block(cl, "mon %s is out of quorum; repair it or let Rook replace it", out)
@@ -310,6 +337,7 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	if _, err := endpoints.ParseImported(in.configMapData(cl.Namespace, endpoints.ConfigMap)["data"]); err != nil {
 		f.block(cl, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
+
 	secret := func(name string) map[string][]byte {
 		return ptr.Deref(objectNamed[*corev1.Secret](in, cl.Namespace, name), corev1.Secret{}).Data
 	}
@@ -317,6 +345,7 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	if err != nil {
 		f.block(cl, "%v", err)
 	}
+
 	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
 		app := d.Labels["app"]
 		switch {
@@ -331,18 +360,24 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
 	// Rook keeps the ID of the last migrated OSD after it is back.
 	id := in.configMapData(cl.Namespace, "osd-migration-config")["osdID"]
-	if d := objectNamed[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id); id != "" && (d == nil || d.Status.ReadyReplicas == 0) {
+	migrated := objectNamed[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id)
+	isBack := migrated != nil && migrated.Status.ReadyReplicas != 0
+	if id != "" && !isBack {
 		f.block(cl, "osd.%s is being migrated (ConfigMap osd-migration-config); let Rook finish", id)
 	}
-	if drain := in.configMapData(cl.Namespace, "rook-ceph-pdbstatemap"); drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
+
+	drain := in.configMapData(cl.Namespace, "rook-ceph-pdbstatemap")
+	if drain["draining-failure-domain"] != "" || drain["set-no-out"] == "true" {
 		f.block(cl, "failure domain %q is being drained (ConfigMap rook-ceph-pdbstatemap); uncordon its nodes and let Rook clear noout",
 			drain["draining-failure-domain"])
 	}
+
 	for _, j := range objectsOf[*batchv1.Job](in, cl.Namespace) {
 		if _, _, ended := kube.JobEnd(j); !ended && j.Labels["app"] == osdspec.PrepareApp {
 			f.block(j, "it may be creating an OSD; wait until it ends")
 		}
 	}
+
 	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
 		if strings.HasPrefix(d.Name, "rook-ceph-") {
 			checkDeployment(d, f)
@@ -382,6 +417,7 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
 		return
 	}
+
 	status := &cl.Status
 	if status.Phase != cephv1.ConditionReady {
 		f.block(cl, "its phase is %q (%s); wait until it is Ready", status.Phase, status.Message)
@@ -389,6 +425,7 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		f.block(cl, "spec.cleanupPolicy.confirmation is set; remove it")
 	}
+
 	ceph := ptr.Deref(status.CephStatus, cephv1.CephStatus{})
 	if ceph.Health != "HEALTH_OK" && ceph.Health != "" {
 		report := f.advise
@@ -397,12 +434,14 @@ func checkStatus(cl *cephv1.CephCluster, f *findings) {
 		}
 		report(cl, "Ceph reports %s (%s); see `ceph health detail`", ceph.Health, kit.Few(slices.Sorted(maps.Keys(ceph.Details))))
 	}
+
 	if v := ceph.Versions; v != nil && len(v.Overall) > 1 {
 		f.block(cl, "its daemons run %d Ceph versions; let Rook finish the upgrade", len(v.Overall))
 	}
 	if s := status.CephStorage; s != nil && s.OSD.MigrationStatus.Pending > 0 {
 		f.block(cl, "%d OSDs are still to be migrated; let Rook finish", s.OSD.MigrationStatus.Pending)
 	}
+
 	want := cl.Spec.Security.CephX.CSI.KeyType
 	applied := status.Cephx != nil && status.Cephx.CSI != nil && status.Cephx.CSI.KeyType == want
 	if want == cephv1.CephxKeyTypeAES256K && !applied {
@@ -424,6 +463,7 @@ func keysBehind(cl *cephv1.CephCluster) (names []string) {
 			names = append(names, name)
 		}
 	}
+
 	check("admin", spec.Daemon, status.Admin)
 	check("mgr", spec.Daemon, status.Mgr)
 	check("osd", spec.Daemon, status.OSD)

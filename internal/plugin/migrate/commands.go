@@ -39,9 +39,11 @@ func (in *Installation) Settings() *corev1.ConfigMap {
 
 // inOperatorRelease reports whether obj belongs to the same Helm release as Rook's operator.
 func (in *Installation) inOperatorRelease(obj client.Object) bool {
-	a := obj.GetAnnotations()
-	b := in.operators[0].Object.GetAnnotations()
-	return a[releaseAnnotation] != "" && a[releaseAnnotation] == b[releaseAnnotation] && a[releaseNamespaceAnnotation] == b[releaseNamespaceAnnotation]
+	ofObject := obj.GetAnnotations()
+	ofOperator := in.operators[0].Object.GetAnnotations()
+	sameName := ofObject[releaseAnnotation] == ofOperator[releaseAnnotation]
+	sameNamespace := ofObject[releaseNamespaceAnnotation] == ofOperator[releaseNamespaceAnnotation]
+	return ofObject[releaseAnnotation] != "" && sameName && sameNamespace
 }
 
 func (in *Installation) usesCOSI() bool { return len(objectsOf[*cephv1.CephCOSIDriver](in, "")) > 0 }
@@ -186,6 +188,7 @@ func (in *Installation) switchManifests(s *script) {
 func (in *Installation) finishCommands() []string {
 	s := &script{namespace: in.namespace}
 	tool := in.tool()
+
 	s.add("# To see what a chart would change or delete, also run the check with --values CHART=FILE.")
 	s.add(runCheck)
 	if len(in.drivers()) > 0 {
@@ -205,7 +208,7 @@ func (in *Installation) finishCommands() []string {
 		s.add("# Switch the chart rook-ceph-cluster, if you use it.")
 	}
 
-	// The chart's values see to this only where a ServiceMonitor scrapes Ceph.
+	// The chart's values set this up only where a ServiceMonitor scrapes Ceph.
 	if tool == withManifests || !in.monitored() {
 		s.add("# If you scrape Ceph, scrape the operator too, or Castellan's own alerts cannot fire: %sguides/monitoring.md", names.DocsURL)
 	}
@@ -214,9 +217,11 @@ func (in *Installation) finishCommands() []string {
 
 func (in *Installation) finishDrivers(s *script, tool tool) {
 	s.add("kubectl castellan -n {ns} migrate values --chart ceph-csi-drivers > drivers-values.yaml")
+
 	if slices.ContainsFunc(in.csi.consumers, consumer.usesKMS) {
 		s.add("# The drivers get new ServiceAccounts. If your KMS knows the old ones by name, add the new ones there first.")
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(in.drivers())) {
 		kind, err := layout.TypeOf(name)
 		if err == nil && in.holdsImages(in.drivers()[name]) {
@@ -295,10 +300,12 @@ func (in *Installation) switchClusterReleases(s *script) {
 		if !isName(release) || !managedByHelm(cl) {
 			continue
 		}
+
 		file := "cluster-values.yaml"
 		if cl.Namespace != in.namespace {
 			file = cl.Namespace + "-" + file
 		}
+
 		s.add("helm -n %s get values %s -o yaml > %s", cl.Namespace, release, file)
 		s.add("helm -n %s upgrade %s deploy/charts/rook-ceph-cluster %s -f %s", cl.Namespace, release, helmForce, file)
 	}

@@ -25,29 +25,38 @@ type csiState struct {
 }
 
 func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState, error) {
-	s := csiState{blockers: map[string][]former.Blocker{}}
+	state := csiState{blockers: map[string][]former.Blocker{}}
 	var err error
+
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
-		if s.blockers[d.Name], err = former.UserspaceMounts(ctx, c, d.Name); err != nil {
-			return s, err
+		state.blockers[d.Name], err = former.UserspaceMounts(ctx, c, d.Name)
+		if err != nil {
+			return state, err
 		}
 	}
-	if s.plugins, err = former.ReadPlugins(ctx, c, in.namespace); err != nil {
-		return s, err
+
+	state.plugins, err = former.ReadPlugins(ctx, c, in.namespace)
+	if err != nil {
+		return state, err
 	}
-	if s.successors, err = s.plugins.Successors(ctx, c); err != nil {
-		return s, err
+	state.successors, err = state.plugins.Successors(ctx, c)
+	if err != nil {
+		return state, err
 	}
-	for _, p := range s.plugins.List {
-		if s.blockers[p.Name], err = s.plugins.Blockers(ctx, c, p); err != nil {
-			return s, err
+
+	for _, p := range state.plugins.List {
+		state.blockers[p.Name], err = state.plugins.Blockers(ctx, c, p)
+		if err != nil {
+			return state, err
 		}
 	}
-	if s.consumers, err = readConsumers(ctx, c); err != nil {
-		return s, err
+
+	state.consumers, err = readConsumers(ctx, c)
+	if err != nil {
+		return state, err
 	}
-	s.alphaCRDs, err = former.AlphaCRDs(ctx, c)
-	return s, err
+	state.alphaCRDs, err = former.AlphaCRDs(ctx, c)
+	return state, err
 }
 
 // checkCSI covers what releases before 1.20 have besides Drivers.
@@ -72,15 +81,19 @@ func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 	if err != nil {
 		r.Unsupported.block(driver, "%v", err)
 	}
+
 	if p.Node == nil || p.Controller == nil {
 		r.Unfinished.block(driver, "Rook runs only one of its two workloads; let Rook create the other")
 		return
 	}
+
 	in.checkServiceAccount(driver, *driver.Spec.ControllerPlugin.ServiceAccountName, r)
 	in.checkServiceAccount(driver, *driver.Spec.NodePlugin.ServiceAccountName, r)
+
 	in.addBlockers(p.Name, r)
 	in.addRestart(r, p.Controller, p.Controller.Spec.Selector, replaced)
 	in.addRestart(r, p.Node, p.Node.Spec.Selector, replaced)
+
 	if p.WritesLogFiles() {
 		r.Unsupported.warn(driver, "its pods log only to their output; set its spec.log.rotation to get files on the nodes again")
 	}
@@ -114,6 +127,7 @@ func (in *Installation) checkSettings(f *findings) {
 			f.warn(in.Settings(), "%s: %s", p.Key, p.Message)
 		}
 	}
+
 	// The chart says the same about the values that these settings come from.
 	if ofCSI > 0 && in.givenValues[operatorChart] == nil {
 		f.warn(in.Settings(), "%d CSI_* and ROOK_CSI* keys: no longer read. The Drivers keep what is in effect, "+

@@ -70,7 +70,7 @@ func (in *Installation) ownerOf(obj client.Object) owner {
 	case labels["app.kubernetes.io/instance"] != "":
 		return owner{name: labels["app.kubernetes.io/instance"]}
 	case kit.KindOf(obj) == "Driver":
-		return owner{name: string(in.chartOf(obj))} // the output of `helm template` may have no mark at all
+		return owner{name: string(in.chartOf(obj))} // the output of `helm template` may have no label or annotation at all
 	}
 	return owner{}
 }
@@ -104,26 +104,26 @@ func (in *Installation) deletedObjects(ctx context.Context, c client.Client, giv
 
 	var permissions findings
 	referrers := in.permissionReferrers(live)
-	for _, u := range live {
-		o := in.ownerOf(u)
-		s := successors[o]
-		if s == nil || s.rendered.Has(u.GetKind()+" "+u.GetName()) || o.keeps(u) {
+	for _, obj := range live {
+		objOwner := in.ownerOf(obj)
+		next := successors[objOwner]
+		if next == nil || next.rendered.Has(obj.GetKind()+" "+obj.GetName()) || objOwner.keeps(obj) {
 			continue
 		}
 
 		// An Application or an umbrella chart may have objects from elsewhere.
-		fate := "the upgrade of Helm release " + o.name + " deletes it"
-		if !o.helm || len(s.charts) > 1 {
-			fate = o.name + " loses it, unless your own templates or sources have it"
+		fate := "the upgrade of Helm release " + objOwner.name + " deletes it"
+		if !objOwner.helm || len(next.charts) > 1 {
+			fate = objOwner.name + " loses it, unless your own templates or sources have it"
 		}
 
-		// There are many of these, and they concern only those who have bound their own accounts to them.
-		if u.GetAPIVersion() == rbacVersion || u.GetKind() == "ServiceAccount" {
-			permissions.warn(u, "the new chart has other RBAC, so %s", fate)
-			others := referrers[permissionKey(u.GetKind(), u.GetNamespace(), u.GetName())]
-			permissions[len(permissions)-1].Internal = !slices.ContainsFunc(others, func(other owner) bool { return other != o })
+		// There are many of these, and they concern only users who have bound their own ServiceAccounts to them.
+		if obj.GetAPIVersion() == rbacVersion || obj.GetKind() == "ServiceAccount" {
+			permissions.warn(obj, "the new chart has other RBAC, so %s", fate)
+			others := referrers[permissionKey(obj.GetKind(), obj.GetNamespace(), obj.GetName())]
+			permissions[len(permissions)-1].Internal = !slices.ContainsFunc(others, func(other owner) bool { return other != objOwner })
 		} else {
-			deleted.warn(u, "the new chart does not render it, so %s", fate)
+			deleted.warn(obj, "the new chart does not render it, so %s", fate)
 		}
 	}
 	return slices.Concat(deleted, permissions), unread, nil

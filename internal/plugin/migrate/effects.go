@@ -70,6 +70,7 @@ func (in *Installation) checkCharts(r *Report) {
 	if len(unread) > 0 {
 		r.Unread = append(r.Unread, Finding{Object: "the values of " + strings.Join(sets.List(unread), ", "), Message: "pass them with --values CHART=FILE"})
 	}
+
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		if !in.fromHelmTemplate(cl) || valueAt[string](in.givenValues[clusterChart], "rookDefaults") != "" {
 			continue
@@ -83,6 +84,7 @@ func (in *Installation) checkCharts(r *Report) {
 		}
 		r.Unsupported.warn(cl, "if you switch the chart %s, add {%s} to keep its %s", clusterChart, values, kept)
 	}
+
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		policy := d.Spec.FsGroupPolicy
 		isDefault := policy == "" || policy == storagev1.FileFSGroupPolicy
@@ -130,6 +132,7 @@ func ignoredByRook(values object) findings {
 			keys = append(keys, key)
 		}
 	}
+
 	add(valueAt[bool](values, "monitoring", "metricsDisabled"), "monitoring.metricsDisabled")
 	for _, list := range []string{"cephBlockPools", "cephECBlockPools", "cephFileSystems"} {
 		for i, entry := range valueAt[[]any](values, list) {
@@ -147,6 +150,7 @@ func ignoredByRook(values object) findings {
 			}
 		}
 	}
+
 	if len(keys) == 0 {
 		return nil
 	}
@@ -161,7 +165,7 @@ defaults: {{ include "ceph-csi-drivers.spec" .Values.operatorConfig.driverSpecDe
 {{- end }}`
 
 // driverChanges compares the effective settings of the existing Drivers with those that the drivers chart would give them.
-func (in *Installation) driverChanges(e evaluation, namespace string) (f findings, err error) {
+func (in *Installation) driverChanges(e evaluation, namespace string) (found findings, err error) {
 	var rendered struct {
 		Drivers []struct {
 			Type, Name string
@@ -172,6 +176,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (f finding
 	if err := e.into(&rendered, renderedDrivers); err != nil {
 		return nil, err
 	}
+
 	liveDefaults := &csiv1.DriverSpec{}
 	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil && config.Spec.DriverSpecDefaults != nil {
 		liveDefaults = config.Spec.DriverSpecDefaults
@@ -179,23 +184,27 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (f finding
 	if rendered.Defaults == nil {
 		rendered.Defaults = liveDefaults
 	}
+
 	for _, d := range rendered.Drivers {
 		live := objectNamed[*csiv1.Driver](in, namespace, d.Name)
 		if live == nil {
 			continue
 		}
+
 		before := effectiveSettings(live.Spec, liveDefaults)
 		after := effectiveSettings(d.Spec, rendered.Defaults)
+
 		chosen := d.Spec.FsGroupPolicy != "" || rendered.Defaults.FsGroupPolicy != ""
 		if policy := before["fsGroupPolicy"]; !chosen && policy != after["fsGroupPolicy"] {
-			f.block(live, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
+			found.block(live, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
 				d.Type, policy, driversChart)
 		}
+
 		if changed := changedFields("", before, after); len(changed) > 0 {
-			f.warn(live, "the chart %s changes %s", driversChart, strings.Join(changed, ", "))
+			found.warn(live, "the chart %s changes %s", driversChart, strings.Join(changed, ", "))
 		}
 	}
-	return f, nil
+	return found, nil
 }
 
 func effectiveSettings(spec csiv1.DriverSpec, defaults *csiv1.DriverSpec) object {
@@ -216,6 +225,7 @@ func changedFields(prefix string, before, after object) (changed []string) {
 			changed = append(changed, changedFields(prefix+key+".", oldMap, newMap)...)
 			continue
 		}
+
 		from := settingText(before[key])
 		to := settingText(after[key])
 		if from != to {

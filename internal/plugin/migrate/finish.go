@@ -19,7 +19,7 @@ import (
 
 // checkFinish reports what the last steps would take from running pods, and what they leave behind.
 func (in *Installation) checkFinish(r *Report) {
-	// Helm and Flux look the pods up, and keep their accounts. With manifests, nothing deletes an account.
+	// Helm and Flux look the pods up, and keep their ServiceAccounts. With manifests, nothing deletes a ServiceAccount.
 	prunesAccounts := in.tool() != withManifests && in.tool() != withFlux && !managedByHelm(in.operators[0].Object)
 
 	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
@@ -34,7 +34,7 @@ func (in *Installation) checkFinish(r *Report) {
 	in.checkOperatorConfig(&r.Unsupported)
 }
 
-// stepsLeft names the objects on which one of the last steps has not left its mark.
+// stepsLeft names the objects which show that one of the last steps has not been taken.
 func (in *Installation) stepsLeft() findings {
 	left := findings{}
 	drivers := in.drivers()
@@ -96,7 +96,7 @@ func (in *Installation) holdsImages(d *csiv1.Driver) bool {
 	return in.tool() != withManifests && set != nil && former.IsKeptImageSet(set.Name)
 }
 
-// checkFormerAccounts reports the pods that still use an account of Rook which their Driver no longer names.
+// checkFormerAccounts reports the pods that still use a ServiceAccount of Rook which their Driver no longer names.
 // With the update strategy OnDelete, the Driver is Ready all the same.
 func (in *Installation) checkFormerAccounts(d *csiv1.Driver, f *findings) {
 	spec := layout.Merge(d.Spec, in.running(d).Defaults)
@@ -125,6 +125,7 @@ func (in *Installation) checkOperatorConfig(f *findings) {
 	if config == nil || config.Labels["app.kubernetes.io/name"] == string(driversChart) {
 		return
 	}
+
 	for _, d := range objectsOf[*csiv1.Driver](in, "") {
 		ownImages := in.configMapData(d.Namespace, ptr.Deref(d.Spec.ImageSet, corev1.LocalObjectReference{}).Name)
 		if layout.NeedsDefaults(in.driverInput(d), d.Spec, ownImages) {

@@ -76,6 +76,7 @@ func (in *Installation) lastingValues() object {
 			values[value] = on
 		}
 	}
+
 	for key, value := range map[string]string{
 		"ROOK_CUSTOM_HOSTNAME_LABEL": "customHostnameLabel", "ROOK_OBC_PROVISIONER_NAME_PREFIX": "obcProvisionerNamePrefix",
 		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS": "obcAllowAdditionalConfigFields",
@@ -242,7 +243,8 @@ func (in *Installation) driversChartValues() (object, error) {
 			return nil, fmt.Errorf("there are several %s drivers, and a release of the chart %s has only one: write its values by hand", kind, driversChart)
 		}
 
-		if drivers[string(kind)], err = in.driverValues(d, defaults); err != nil {
+		drivers[string(kind)], err = in.driverValues(d, defaults)
+		if err != nil {
 			return nil, fmt.Errorf("encoding driver %s: %w", name, err)
 		}
 		layered := d.Spec.ImageSet != nil && defaults.ImageSet != nil && *d.Spec.ImageSet != *defaults.ImageSet
@@ -276,7 +278,7 @@ func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec
 		spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet} // no file has the ConfigMap that the operator made
 	}
 
-	// The chart creates the accounts that the values do not name. It replaces Rook's, and leaves the user's own.
+	// The chart creates the ServiceAccounts that the values do not name. It replaces Rook's, and leaves the user's own.
 	chartPrefix := strings.ReplaceAll(strings.ToLower(d.Name), ".", "-")
 	for _, pod := range []*csiv1.PodCommonSpec{&spec.ControllerPlugin.PodCommonSpec, &spec.NodePlugin.PodCommonSpec} {
 		name := ptr.Deref(pod.ServiceAccountName, "")
@@ -305,7 +307,7 @@ func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec
 	return values, nil
 }
 
-// accountValues give the chart's ServiceAccounts what the drivers need of that which their current ones have. The chart
+// accountValues returns the values that give the chart's ServiceAccounts the access that the drivers need. The chart
 // finds some of it in the StorageClasses, but not under Argo CD, and not on a cluster that is being rebuilt.
 func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 	rbac := object{}
@@ -325,7 +327,9 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 			ofNodes := strings.Contains(key, "/node-") && strings.HasSuffix(key, "-secret-name")
 			switch {
 			case !ofNodes && !strings.HasSuffix(key, "-secret-namespace"):
+				continue
 			case strings.Contains(value, "$"):
+				// A template such as ${pvc.namespace} can stand for any Secret.
 				rbac["secretsClusterWide"] = true
 			case ofNodes:
 				nodeSecrets.Insert(value)
@@ -334,6 +338,7 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 			}
 		}
 	}
+
 	for value, found := range map[string]sets.Set[string]{
 		"secretNamespaces": namespaces.Delete(in.namespace),
 		"nodeSecrets":      nodeSecrets.Delete("rook-csi-rbd-node", "rook-csi-cephfs-node"),

@@ -14,7 +14,7 @@ import (
 )
 
 // appliedBy names the Argo CD Application, Helm release or Flux Kustomization that applies an object.
-// It returns "" if the object has none of their marks.
+// It returns "" if the object has none of their labels and annotations.
 func (in *Installation) appliedBy(obj client.Object) string {
 	if managedByHelm(obj) {
 		return "Helm release " + in.ownerOf(obj).name

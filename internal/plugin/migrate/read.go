@@ -52,13 +52,15 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	if err != nil {
 		return nil, err
 	}
+
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return kit.KindOf(o.Object) != "Deployment" })
 	in := &Installation{operators: slices.DeleteFunc(slices.Clone(found), func(o former.Operator) bool {
 		inOtherNamespace := explicit && o.Object.GetNamespace() != namespace
 		return o.Product != former.Rook || inOtherNamespace
 	})}
 	if len(in.operators) == 0 {
-		if in.operators, err = findCastellan(ctx, c, namespace, explicit); err != nil {
+		in.operators, err = findCastellan(ctx, c, namespace, explicit)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -68,6 +70,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	if len(in.operators) > 1 {
 		return nil, fmt.Errorf("there are several operators; choose one with -n: %v", in.operators)
 	}
+
 	in.namespace = in.operators[0].Object.GetNamespace()
 	if err := in.readNamespace(ctx, c, in.namespace); err != nil {
 		return nil, err
@@ -75,6 +78,7 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	if err := in.readResources(ctx, c); err != nil {
 		return nil, err
 	}
+
 	managed := append(in.otherNamespaces("CephCluster"), in.namespace)
 	in.addCSIOperators(found, managed)
 	for _, namespace := range in.otherNamespaces("CephCluster", "Driver") {
@@ -82,26 +86,33 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 			return nil, err
 		}
 	}
+
 	in.unadoptable = map[string]string{}
 	for _, namespace := range managed {
-		if in.unadoptable[namespace], err = former.Unadoptable(ctx, c, namespace); err != nil {
+		in.unadoptable[namespace], err = former.Unadoptable(ctx, c, namespace)
+		if err != nil {
 			return nil, err
 		}
 	}
+
 	nodes, err := kube.List(ctx, c, &corev1.NodeList{})
 	if err != nil {
 		return nil, fmt.Errorf("listing nodes: %w", err)
 	}
 	in.nodes = nodes.Items
+
 	claims, err := readBucketClaims(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	in.objects = slices.Concat(in.objects, in.resources, claims)
-	if in.csi, err = in.readCSI(ctx, c); err != nil {
+
+	in.csi, err = in.readCSI(ctx, c)
+	if err != nil {
 		return nil, fmt.Errorf("examining the CSI drivers: %w", err)
 	}
-	if in.untyped, err = in.readUntyped(ctx, c); err != nil {
+	in.untyped, err = in.readUntyped(ctx, c)
+	if err != nil {
 		return nil, err
 	}
 	return in, nil
@@ -152,6 +163,7 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 	if only := in.parsedSettings().CurrentNamespaceOnly; only != nil && *only {
 		scope = in.namespace
 	}
+
 	kinds := []client.Object{&csiv1.Driver{}, &csiv1.OperatorConfig{}}
 	for _, name := range sets.List(sets.KeySet(c.Scheme().KnownTypes(cephv1.SchemeGroupVersion))) {
 		empty, _ := c.Scheme().New(cephv1.SchemeGroupVersion.WithKind(name)) // the name is known
@@ -159,6 +171,7 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 			kinds = append(kinds, kind)
 		}
 	}
+
 	for _, kind := range kinds {
 		list, err := kube.Objects(ctx, c, c.Scheme(), kind, client.InNamespace(scope))
 		if err != nil && !meta.IsNoMatchError(err) { // an older Rook lacks some kinds
@@ -179,6 +192,7 @@ func (in *Installation) readNamespace(ctx context.Context, c client.Client, name
 		}
 		in.objects = append(in.objects, list...)
 	}
+
 	for _, name := range []string{identity.Secret, identity.OperatorCredentials, rotatorSecret} {
 		s, err := kube.Lookup[corev1.Secret](ctx, c, kit.Key{Namespace: namespace, Name: name})
 		if err != nil {

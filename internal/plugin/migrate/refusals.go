@@ -63,6 +63,7 @@ func (in *Installation) checkRefusals(f *findings) {
 		for _, p := range poolsOf(obj) {
 			r.addRefusal(refusal.Pool(p.field, p.spec))
 		}
+
 		what := cephObjectOf(obj)
 		if what == "" {
 			continue
@@ -106,6 +107,7 @@ func (in *Installation) checkSpec(r objectRefusals) {
 		} else {
 			r.addWarning(refusal.UserName(o.Name))
 		}
+
 		store := objectNamed[*cephv1.CephObjectStore](in, o.StoreNamespace(), o.Spec.Store)
 		if store != nil && ptr.Deref(o.Spec.Capabilities, cephv1.ObjectUserCapSpec{}) != (cephv1.ObjectUserCapSpec{}) {
 			r.addWarning(refusal.Capabilities(store, o.Namespace))
@@ -126,12 +128,15 @@ func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusal
 		r.addError("FloatingMon", errors.New(f.String()))
 	}
 	r.addRefusal(refusal.DataDirectory(&cl.Spec))
+
 	mons, _ := endpoints.Parse(in.configMapData(cl.Namespace, endpoints.ConfigMap)) // checkIdentity reports an error
 	r.addError("Network", network.Validate(cl, mons, in.parsedSettings().EnforceHostNetwork))
 	r.addError("StretchLayout", zones.Validate(&cl.Spec))
+
 	for _, p := range selection.Validate(&cl.Spec.Storage) {
 		r.addError("OSDSetting", errors.New(p.Field+": "+p.Message))
 	}
+
 	for _, set := range cl.Spec.Storage.StorageClassDeviceSets {
 		_, err := selection.ResolveDeviceSet(&cl.Spec, set.Name)
 		r.addError("DeviceSet", err)
@@ -140,8 +145,10 @@ func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusal
 			r.addError("KMS", fmt.Errorf("%w; the OSDs of set %s could not start", err, set.Name))
 		}
 	}
+
 	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
-		if record, _ := osdspec.RookRecord(d); d.Labels[names.PVCLabel] != "" && record.Volumes == nil && rollout.Foreign(d) {
+		record, _ := osdspec.RookRecord(d)
+		if d.Labels[names.PVCLabel] != "" && record.Volumes == nil && rollout.Foreign(d) {
 			objectRefusals{d, r.to}.addError("LVMOnPVC",
 				errors.New("only raw-mode OSDs on PVCs are adopted, and this one is in LVM mode or has an unknown pod layout; have Rook replace it first"))
 		}
@@ -153,7 +160,9 @@ func (r objectRefusals) checkSize() {
 	obj := r.obj.DeepCopyObject().(client.Object)
 	obj.SetManagedFields(nil)
 	delete(obj.GetAnnotations(), corev1.LastAppliedConfigAnnotation)
-	if raw, _ := json.Marshal(obj); len(raw) > lenient.MaxSize { // it was decoded from JSON
+
+	raw, _ := json.Marshal(obj) // it was decoded from JSON
+	if len(raw) > lenient.MaxSize {
 		r.addError("Size", fmt.Errorf("it has more than %d KiB; make it smaller", lenient.MaxSize>>10))
 	}
 }

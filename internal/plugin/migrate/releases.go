@@ -60,6 +60,7 @@ func (in *Installation) checkRelease(r *Report) {
 	case running.Refusal() != "":
 		r.Unsupported.block(operator.Object, "%s", running.Refusal())
 	}
+
 	for _, d := range in.versionedDaemons() {
 		// Rook never updates an OSD whose node is gone.
 		if own := former.ReleaseOf(d); own.Before(running) && d.Status.ReadyReplicas > 0 {
@@ -92,6 +93,7 @@ func (in *Installation) checkKubernetes(f *findings) {
 			newest = v
 		}
 	}
+
 	if newest != nil && newest.LessThan(version.MustParseGeneric(oldestKubernetes)) {
 		f.block(in.operators[0].Object, "the nodes run Kubernetes %s; upgrade to %s or newer first, which needs Rook 1.16 or newer", newest, oldestKubernetes)
 	}

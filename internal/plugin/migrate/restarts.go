@@ -30,13 +30,14 @@ func (in *Installation) addRestart(r *Report, workload client.Object, selector *
 	if why == "" || kube.Skipped(workload) {
 		return
 	}
-	f := Finding{Object: kit.Name(workload), Message: why}
+
+	restart := Finding{Object: kit.Name(workload), Message: why}
 	for _, pod := range objectsOf[*corev1.Pod](in, workload.GetNamespace()) {
 		if labels.ValidatedSetSelector(selector.MatchLabels).Matches(labels.Set(pod.Labels)) {
-			f.Pods = append(f.Pods, pod.Name)
+			restart.Pods = append(restart.Pods, pod.Name)
 		}
 	}
-	r.Restarts = append(r.Restarts, f)
+	r.Restarts = append(r.Restarts, restart)
 }
 
 // checkDaemons applies the operator's rule for adoption to every daemon of a cluster.
@@ -61,6 +62,7 @@ func (in *Installation) desiredContainer(cl *cephv1.CephCluster, osds *selection
 		}
 		return corev1.Container{Name: daemon.Container, Resources: osds.Settings(o).Pod.Resources}
 	}
+
 	if daemon.OwnerKind == "" {
 		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}
 	}
@@ -68,11 +70,13 @@ func (in *Installation) desiredContainer(cl *cephv1.CephCluster, osds *selection
 	if i < 0 {
 		return corev1.Container{}
 	}
+
 	// The conversions cannot fail, because the owner was decoded from JSON.
 	var own corev1.Container
 	owner, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(in.resources[i])
 	settings, _, _ := unstructured.NestedMap(owner, strings.Split(daemon.Spec, ".")...)
 	_ = runtime.DefaultUnstructuredConverter.FromUnstructured(map[string]any{"image": settings["image"], "resources": settings["resources"]}, &own)
+
 	if daemon.Type == names.NVMeOF { // its default image is not the cluster's
 		own.Image = cmp.Or(own.Image, d.Spec.Template.Spec.Containers[0].Image)
 	}
@@ -88,6 +92,7 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		r.Unfinished.warn(d, "its pods do not exist; Castellan will create them")
 		return
 	}
+
 	kept := in.running(d).Keep()
 	if len(kept.Edits) > 0 {
 		r.Unsupported.warn(d, "its pods differ from its spec, which therefore gets {%s}; if your files set these fields, change them there too",
@@ -101,6 +106,7 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	input.Spec.NodePlugin.ServiceAccountName = &nodeAccounts[0]
 	in.checkServiceAccount(d, controllerAccounts[0], r)
 	in.checkServiceAccount(d, nodeAccounts[0], r)
+
 	var want *layout.Objects
 	var err error
 	input.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
@@ -117,6 +123,7 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	if rolls && layout.Difference(want.DaemonSet.Spec.Template, node.Spec.Template) != "" {
 		in.addBlockers(d.Name, r)
 	}
+
 	for _, ds := range []*appsv1.DaemonSet{want.DaemonSet, want.AddonsDaemonSet} {
 		if ds == nil {
 			continue
@@ -142,6 +149,7 @@ func (in *Installation) running(d *csiv1.Driver) former.Running {
 	if config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName); config != nil {
 		defaults = config.Spec.DriverSpecDefaults
 	}
+
 	var images []map[string]string
 	if defaults != nil && defaults.ImageSet != nil {
 		images = append(images, in.configMapData(in.namespace, defaults.ImageSet.Name))
@@ -149,6 +157,7 @@ func (in *Installation) running(d *csiv1.Driver) former.Running {
 	if d.Spec.ImageSet != nil {
 		images = append(images, in.configMapData(d.Namespace, d.Spec.ImageSet.Name))
 	}
+
 	return former.Running{
 		Driver: d, Defaults: defaults, Images: layout.Overlay(images...),
 		Controller: objectNamed[*appsv1.Deployment](in, d.Namespace, d.Name+"-ctrlplugin"),

@@ -32,6 +32,7 @@ func readSources(file string) (sources []valuesSource, err error) {
 	if err != nil {
 		return nil, err
 	}
+
 	documents := utilyaml.NewYAMLToJSONDecoder(bytes.NewReader(data))
 	for {
 		var doc object
@@ -42,6 +43,7 @@ func readSources(file string) (sources []valuesSource, err error) {
 		if err != nil {
 			return nil, err
 		}
+
 		switch {
 		case doc["kind"] == "Application":
 			found, err := applicationSources(doc)
@@ -78,6 +80,7 @@ func applicationSources(doc object) (sources []valuesSource, err error) {
 	if len(entries) == 0 {
 		entries = []any{valueAt[object](doc, "spec", "source")}
 	}
+
 	for _, entry := range entries {
 		helm := valueAt[object](entry, "helm")
 		s := valuesSource{
@@ -90,6 +93,7 @@ func applicationSources(doc object) (sources []valuesSource, err error) {
 		if path := valueAt[string](entry, "path"); path != "" {
 			s.indirect = append(s.indirect, "the files in "+path)
 		}
+
 		if s.values == nil {
 			text, _, err := unstructured.NestedString(helm, "values")
 			if err != nil && helm["values"] != nil {

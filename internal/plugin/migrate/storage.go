@@ -37,6 +37,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	for i := range in.nodes {
 		byName[in.nodes[i].Name] = &in.nodes[i]
 	}
+
 	resolver := in.osdResolver(cl)
 	affected := map[string][]string{}
 	for _, n := range resolver.Nodes().Nodes {
@@ -51,6 +52,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 			affected[message] = append(affected[message], n.Name)
 		}
 	}
+
 	for _, message := range slices.Sorted(maps.Keys(affected)) {
 		f.warn(cl, "spec.storage, on %s: %s", kit.Few(affected[message]), message)
 	}
@@ -60,6 +62,7 @@ func placementDifferences(cluster *cephv1.ClusterSpec, node *corev1.Node) (messa
 	if selection.Unschedulable(node, osdspec.Placement(cluster, cluster.Placement[cephv1.KeyOSDPrepare])) != "" {
 		messages = append(messages, "only placement.osd tolerates a taint; Rook creates no OSD there, and Castellan does")
 	}
+
 	affinity := cmp.Or(cluster.Placement[cephv1.KeyOSD].NodeAffinity, cluster.Placement[cephv1.KeyAll].NodeAffinity, &corev1.NodeAffinity{})
 	required := ptr.Deref(affinity.RequiredDuringSchedulingIgnoredDuringExecution, corev1.NodeSelector{})
 	onlyFields := func(t corev1.NodeSelectorTerm) bool { return len(t.MatchExpressions) == 0 && len(t.MatchFields) > 0 }
@@ -83,22 +86,24 @@ func configDifferences(storage *cephv1.StorageScopeSpec, n selection.Node, node 
 	return messages
 }
 
-func deviceDifferences(storage *cephv1.StorageScopeSpec, node wire.Config, d wire.Named) (messages []string) {
+func deviceDifferences(storage *cephv1.StorageScopeSpec, node wire.Config, device wire.Named) (messages []string) {
 	add := func(applies bool, message string) {
 		if applies {
-			messages = append(messages, "device "+d.Ref+": "+message)
+			messages = append(messages, "device "+device.Ref+": "+message)
 		}
 	}
-	path := cephv1.Device{Name: d.Ref}.Path()
+
+	path := cephv1.Device{Name: device.Ref}.Path()
 	isLink := strings.HasPrefix(path, "/dev/disk/")
-	ownCount := d.Config.OSDsPerDevice > 1 && d.Config.OSDsPerDevice != node.OSDsPerDevice
-	needsLVM := d.Config.Encrypted || ownCount
-	updatesClass := storage.AllowDeviceClassUpdate && d.Config.DeviceClass != node.DeviceClass
-	add(path != d.Ref && strings.Contains(d.Ref, "/"), "Rook finds no link without /dev/, and Castellan creates an OSD on it")
+	ownCount := device.Config.OSDsPerDevice > 1 && device.Config.OSDsPerDevice != node.OSDsPerDevice
+	needsLVM := device.Config.Encrypted || ownCount
+	updatesClass := storage.AllowDeviceClassUpdate && device.Config.DeviceClass != node.DeviceClass
+
+	add(path != device.Ref && strings.Contains(device.Ref, "/"), "Rook finds no link without /dev/, and Castellan creates an OSD on it")
 	add(needsLVM && volumePath.MatchString(path), "Rook skips a logical volume with encryptedDevice or osdsPerDevice, and Castellan creates one OSD on it")
-	add(d.Config.InitialWeight != node.InitialWeight, "Rook ignores its initialWeight, and Castellan applies it to a new OSD")
+	add(device.Config.InitialWeight != node.InitialWeight, "Rook ignores its initialWeight, and Castellan applies it to a new OSD")
 	add(updatesClass && isLink, "Castellan gives an existing OSD its deviceClass at adoption, which moves data if the class differs")
-	add(d.Config.Encrypted && !node.Encrypted, "Rook ignores its encryptedDevice, so an existing OSD is NOT encrypted; Castellan encrypts a new one")
-	add(!d.Config.Encrypted && node.Encrypted, "Rook ignores its encryptedDevice, and Castellan does NOT encrypt a new OSD")
+	add(device.Config.Encrypted && !node.Encrypted, "Rook ignores its encryptedDevice, so an existing OSD is NOT encrypted; Castellan encrypts a new one")
+	add(!device.Config.Encrypted && node.Encrypted, "Rook ignores its encryptedDevice, and Castellan does NOT encrypt a new OSD")
 	return messages
 }

@@ -79,7 +79,7 @@ func lookupKind(ctx context.Context, c client.Reader, apiVersion, kind string, k
 	return u, nil
 }
 
-func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (u untyped, err error) {
+func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (found untyped, err error) {
 	var kinds []schema.GroupVersionKind
 	groups := sets.New[string]()
 	for _, name := range sets.List(sets.KeySet(ownCRDs())) {
@@ -90,15 +90,15 @@ func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (u unt
 
 	crds, err := listKind(ctx, c, schema.FromAPIVersionAndKind("apiextensions.k8s.io/v1", "CustomResourceDefinition"))
 	if err != nil {
-		return u, err
+		return found, err
 	}
 	for _, crd := range crds {
 		kind, _ := storedKind(crd.Object)
-		u.openShift = u.openShift || kind.Group == "security.openshift.io"
+		found.openShift = found.openShift || kind.Group == "security.openshift.io"
 		if !groups.Has(kind.Group) {
 			continue
 		}
-		u.crds = append(u.crds, crd)
+		found.crds = append(found.crds, crd)
 		if ownCRDs()[crd.GetName()] == nil {
 			kinds = append(kinds, kind)
 		}
@@ -107,25 +107,25 @@ func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (u unt
 	for _, kind := range kinds {
 		objects, err := listKind(ctx, c, kind)
 		if err != nil {
-			return u, err
+			return found, err
 		}
-		u.resources = append(u.resources, objects...)
+		found.resources = append(found.resources, objects...)
 	}
 
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		for _, name := range []string{"rook-ceph-mgr", "rook-ceph-exporter"} {
 			monitor, err := lookupKind(ctx, c, "monitoring.coreos.com/v1", "ServiceMonitor", kit.Key{Namespace: cl.Namespace, Name: name})
 			if err != nil {
-				return u, err
+				return found, err
 			}
 			if monitor != nil {
-				u.monitors = append(u.monitors, monitor)
+				found.monitors = append(found.monitors, monitor)
 			}
 		}
 	}
 
-	u.helmReleases, err = in.readHelmReleases(ctx, c)
-	return u, err
+	found.helmReleases, err = in.readHelmReleases(ctx, c)
+	return found, err
 }
 
 // checkPruned names the live fields that the API server drops once it has Castellan's CRDs, and the resources of unknown kinds.

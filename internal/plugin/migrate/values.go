@@ -31,10 +31,12 @@ func ReadValues(args []string) (ValuesFiles, error) {
 			named = ""
 			file = arg
 		}
+
 		sources, err := readSources(file)
 		if err != nil {
 			return files, fmt.Errorf("reading values from %s: %w", file, err)
 		}
+
 		found := false
 		for _, s := range sources {
 			if files.add(s, chart(named)) {
@@ -49,20 +51,22 @@ func ReadValues(args []string) (ValuesFiles, error) {
 }
 
 // add merges the values of a source, and reports whether it could tell their chart.
-func (v *ValuesFiles) add(s valuesSource, named chart) bool {
-	if slices.Contains(charts, s.chart) {
-		named = s.chart
-		v.versions[named] = s.version
+func (v *ValuesFiles) add(source valuesSource, named chart) bool {
+	if slices.Contains(charts, source.chart) {
+		named = source.chart
+		v.versions[named] = source.version
 	}
-	byChart := valuesIn(s.values, named)
+
+	byChart := valuesIn(source.values, named)
 	for c, values := range byChart {
 		v.values[c] = merge(v.values[c], values)
 	}
-	unread := func(message string) { v.unread = append(v.unread, Finding{Object: s.name, Message: message}) }
-	if len(s.indirect) > 0 {
-		unread(strings.Join(s.indirect, ", ") + "; pass the resulting values with another --values")
+
+	unread := func(message string) { v.unread = append(v.unread, Finding{Object: source.name, Message: message}) }
+	if len(source.indirect) > 0 {
+		unread(strings.Join(source.indirect, ", ") + "; pass the resulting values with another --values")
 	}
-	if len(byChart) == 0 && len(s.values) > 0 {
+	if len(byChart) == 0 && len(source.values) > 0 {
 		unread("its values, because their chart is not known; pass them alone, as CHART=FILE")
 	}
 	return len(byChart) > 0
@@ -79,6 +83,7 @@ func valuesIn(doc object, named chart) map[chart]object {
 	if len(subcharts) > 0 {
 		return subcharts
 	}
+
 	named = cmp.Or(named, likeliestChart(doc))
 	if named != "" {
 		return map[chart]object{named: doc}
@@ -151,7 +156,7 @@ func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Install
 }
 
 func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func(chart) helmRelease) (ValuesReport, error) {
-	r := ValuesReport{Values: findings{}, Effects: findings{}, Unread: append(findings{}, v.unread...)}
+	report := ValuesReport{Values: findings{}, Effects: findings{}, Unread: append(findings{}, v.unread...)}
 	for _, c := range charts {
 		if v.values[c] == nil {
 			continue
@@ -163,26 +168,28 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 		if c == operatorChart && len(in.operators) > 0 && !in.switched() {
 			values = merge(values, in.Values())
 		}
-		e, err := c.check(ctx, release, values)
+		evaluated, err := c.check(ctx, release, values)
 		if err != nil {
-			return r, err
+			return report, err
 		}
-		for i, message := range slices.Concat(e.refusals, e.warnings) {
-			r.Values = append(r.Values, c.finding(i < len(e.refusals), message))
+
+		for i, message := range slices.Concat(evaluated.refusals, evaluated.warnings) {
+			report.Values = append(report.Values, c.finding(i < len(evaluated.refusals), message))
 		}
-		r.Effects = append(r.Effects, c.checkVersion(v.versions[c])...)
+		report.Effects = append(report.Effects, c.checkVersion(v.versions[c])...)
+
 		switch c {
 		case clusterChart:
-			r.Effects = append(r.Effects, ignoredByRook(e.values)...)
+			report.Effects = append(report.Effects, ignoredByRook(evaluated.values)...)
 		case driversChart:
-			changes, err := in.driverChanges(e, release.namespace)
+			changes, err := in.driverChanges(evaluated, release.namespace)
 			if err != nil {
-				r.Unread = append(r.Unread, c.finding(false, "the Drivers' new settings: "+err.Error()))
+				report.Unread = append(report.Unread, c.finding(false, "the Drivers' new settings: "+err.Error()))
 			}
-			r.Effects = append(r.Effects, changes...)
+			report.Effects = append(report.Effects, changes...)
 		}
 	}
-	return r, nil
+	return report, nil
 }
 
 func (c chart) finding(blocking bool, message string) Finding {
@@ -194,21 +201,23 @@ func (c chart) finding(blocking bool, message string) Finding {
 func (in *Installation) releaseOf(name chart, values object, c client.Client) helmRelease {
 	var found, named []helmRelease
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
-		a := obj.GetAnnotations()
-		r := helmRelease{name: a[releaseAnnotation], namespace: a[releaseNamespaceAnnotation], client: c}
-		if chartOfKind[kit.KindOf(obj)] != name || !managedByHelm(obj) || r.namespace == "" {
+		annotations := obj.GetAnnotations()
+		release := helmRelease{name: annotations[releaseAnnotation], namespace: annotations[releaseNamespaceAnnotation], client: c}
+		if chartOfKind[kit.KindOf(obj)] != name || !managedByHelm(obj) || release.namespace == "" {
 			continue
 		}
 		if name != operatorChart && in.inOperatorRelease(obj) {
 			continue // it comes from an umbrella chart
 		}
-		if !slices.Contains(found, r) {
-			found = append(found, r)
+
+		if !slices.Contains(found, release) {
+			found = append(found, release)
 		}
 		if values["clusterName"] == obj.GetName() {
-			named = append(named, r)
+			named = append(named, release)
 		}
 	}
+
 	umbrella := name == operatorChart && slices.ContainsFunc(in.resources, in.inOperatorRelease)
 	for _, candidates := range [][]helmRelease{named, found} {
 		if len(candidates) == 1 && !umbrella {
@@ -222,7 +231,8 @@ func (in *Installation) releaseOf(name chart, values object, c client.Client) he
 func (r ValuesReport) Err() error {
 	if slices.ContainsFunc(slices.Concat(r.Values, r.Effects), func(f Finding) bool { return f.Blocking }) {
 		return plugin.CheckFailed
-	} else if r.Cluster != nil {
+	}
+	if r.Cluster != nil {
 		return r.Cluster.Err()
 	}
 	return nil
