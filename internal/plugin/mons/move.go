@@ -18,35 +18,35 @@ import (
 )
 
 // Move asks the operator to replace a mon, and waits until it has.
-func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (none plugin.Outcome, _ error) {
-	c, d, err := readMon(ctx, p, w, id)
+func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (none plugin.Outcome, _ error) {
+	cluster, deployment, err := readMon(ctx, p, target, id)
 	if err != nil {
 		return none, err
 	}
 
 	switch {
-	case kube.Skipped(d):
+	case kube.Skipped(deployment):
 		return none, fmt.Errorf("the operator leaves mon %s alone: end its maintenance, or remove the label %s from its Deployment", id, names.DoNotReconcileLabel)
-	case rollout.Paused(c):
+	case rollout.Paused(cluster):
 		return none, fmt.Errorf("no mon moves while the CephCluster has the annotation %s", names.PauseRolloutAnnotation)
 	}
 
-	if err := RequestMove(ctx, p, d, true); err != nil {
+	if err := RequestMove(ctx, p, deployment, true); err != nil {
 		return none, err
 	}
-	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move cancel %s", c.Namespace, id)
+	p.Progress("The request stays until the move ends or fails. To withdraw it, run kubectl castellan -n %s mons move cancel %s", cluster.Namespace, id)
 
-	key := client.ObjectKeyFromObject(d)
-	err = p.AwaitOperator(ctx, c, plugin.ComponentProgress(names.ComponentMon), func() (bool, error) {
-		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
+	key := client.ObjectKeyFromObject(deployment)
+	err = p.AwaitOperator(ctx, cluster, plugin.ComponentProgress(names.ComponentMon), func() (bool, error) {
+		deployment, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, key)
 		if err != nil {
 			return false, plugin.Explain(err, "reading the Deployment of mon "+id)
 		}
-		if d != nil && d.Annotations[names.MoveMonAnnotation] == "" {
+		if deployment != nil && deployment.Annotations[names.MoveMonAnnotation] == "" {
 			return false, fmt.Errorf("mon %s stays: its successor has failed, or the request was cancelled "+
-				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, c.Namespace)
+				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, cluster.Namespace)
 		}
-		return d == nil && c.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
+		return deployment == nil && cluster.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
 	})
 
 	notes := []string{"Update the clients outside Kubernetes that have the mons' addresses in their configuration"}
@@ -54,8 +54,8 @@ func Move(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (no
 }
 
 // CancelMove withdraws the request to move a mon.
-func CancelMove(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (none plugin.Outcome, _ error) {
-	_, d, err := readMon(ctx, p, w, id)
+func CancelMove(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (none plugin.Outcome, _ error) {
+	_, d, err := readMon(ctx, p, target, id)
 	if err != nil {
 		return none, err
 	}
@@ -67,8 +67,8 @@ func CancelMove(ctx context.Context, p *plugin.Plugin, w plugin.Target, id strin
 }
 
 // readMon returns the selected cluster, and the Deployment of one of its mons.
-func readMon(ctx context.Context, p *plugin.Plugin, w plugin.Target, id string) (*cephv1.CephCluster, *appsv1.Deployment, error) {
-	c, err := p.ManagedCluster(ctx, w)
+func readMon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string) (*cephv1.CephCluster, *appsv1.Deployment, error) {
+	c, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return nil, nil, err
 	}
