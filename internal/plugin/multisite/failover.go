@@ -35,6 +35,7 @@ func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string)
 		if err := z.p.Client.Get(ctx, client.ObjectKeyFromObject(z.object), &before); err != nil {
 			return err
 		}
+
 		after := before.DeepCopy()
 		if after.Annotations == nil {
 			after.Annotations = map[string]string{}
@@ -42,6 +43,7 @@ func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string)
 		if err := edit(after.Annotations); err != nil {
 			return err
 		}
+
 		return z.p.Client.Patch(ctx, after, client.MergeFromWithOptions(&before, client.MergeFromWithOptimisticLock{}))
 	})
 	if err != nil {
@@ -85,19 +87,21 @@ func (z *zone) endStepDown(ctx context.Context) error {
 }
 
 // readZoneToPromote returns the named zone if it can be the realm's master.
-func readZoneToPromote(ctx context.Context, p *plugin.Plugin, w plugin.Target, name string) (*zone, error) {
-	found, err := readZones(ctx, p, w, func(s rgw.Site) bool { return s.Zone == name })
+func readZoneToPromote(ctx context.Context, p *plugin.Plugin, target plugin.Target, name string) (*zone, error) {
+	found, err := readZones(ctx, p, target, func(s rgw.Site) bool { return s.Zone == name })
 	if err != nil {
 		return nil, err
 	}
 	if len(found) == 0 {
 		return nil, fmt.Errorf("this cluster has no CephObjectZone %s that has joined a realm; run the command against the zone's cluster", name)
 	}
+
 	z := found[0]
 	inGroupOfMaster := z.Committed().Find("zones", "id", z.Period.Text("master_zone")) != nil
 	if !inGroupOfMaster {
 		return nil, fmt.Errorf("zone %s is not in the zone group of master zone %s; choose a zone that is", name, z.Master().Text("name"))
 	}
+
 	if z.steppingDown() {
 		return nil, fmt.Errorf("zone %s is stepping down, and its gateways are stopped; run the command for its successor. "+
 			"If that was not promoted or is lost for good, remove the annotation %s from CephObjectZone %[1]s", name, names.StepDownAnnotation)
@@ -112,10 +116,12 @@ func (z *zone) promote(ctx context.Context, force bool) error {
 	failed := func(err error) error {
 		return fmt.Errorf("promoting zone %s: %w; run the command again", z.site.Zone, err)
 	}
+
 	commit := rgw.Commit{Site: z.site, Base: z.Period, Group: z.Promoted(), Force: force}
 	if err := commit.Run(ctx, z); err != nil {
 		return failed(err)
 	}
+
 	if err := z.readPeriod(ctx); err != nil {
 		return failed(err)
 	}
@@ -130,48 +136,54 @@ func (z *zone) promotedOutcome(notes ...string) plugin.Outcome {
 }
 
 // ForceFailover makes a zone the master of its realm without the present master.
-func ForceFailover(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	to, err := readZoneToPromote(ctx, p, w, name)
+func ForceFailover(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
+	promoted, err := readZoneToPromote(ctx, p, target, name)
 	if err != nil {
 		return none, err
 	}
+
 	note := "It already took itself for the master, so this does not undo a failover. If another zone has been promoted in its absence, " +
 		"that one prevails when they meet, and the changes to users and buckets that were made here are lost"
-	if to.Secondary() {
+	if promoted.Secondary() {
 		note = "The former master becomes a secondary when it reaches this zone. Keep clients away from it until then"
-		synced, err := to.readCondition(ctx, names.ConditionSynced, "none")
+		synced, err := promoted.readCondition(ctx, names.ConditionSynced, "none")
 		if err != nil {
 			return none, err
 		}
+
 		status, _ := cephv1.SplitHint(synced.Message)
 		what := fmt.Sprintf("Changes to users and buckets that %s has not copied from %s are lost, with the objects of such buckets. "+
 			"Other objects that it has not copied are missing until %[2]s returns. To lose nothing, bring %[2]s back and fail over without --force. "+
-			"Last sync status: %s", name, to.Master().Text("name"), status)
+			"Last sync status: %s", name, promoted.Master().Text("name"), status)
 		if err := p.Confirm(what, "yes-really-promote-"+name, confirmation); err != nil {
 			return none, err
 		}
 	}
-	return to.promotedOutcome(note), to.promote(ctx, true)
+	return promoted.promotedOutcome(note), promoted.promote(ctx, true)
 }
 
 // Failover makes a zone the master of its realm without losing a change. It follows Ceph's procedure, in
 // which the gateways of the present master, in the other cluster, are stopped: a read-only zone would
 // still accept changes through the Admin Ops API and from other zones.
 func Failover(
-	ctx context.Context, p *plugin.Plugin, w plugin.Target, name string, other *plugin.Plugin, otherTarget plugin.Target,
+	ctx context.Context, p *plugin.Plugin, target plugin.Target, name string, other *plugin.Plugin, otherTarget plugin.Target,
 ) (none plugin.Outcome, _ error) {
-	to, err := readZoneToPromote(ctx, p, w, name)
+	to, err := readZoneToPromote(ctx, p, target, name)
 	if err != nil {
 		return none, err
 	}
+
 	peers, err := to.readPeers(ctx, other, otherTarget)
 	if err != nil {
 		return none, fmt.Errorf("peer cluster: %w; if it is lost, use --force", err)
 	}
-	if slices.ContainsFunc(peers, func(z *zone) bool { return z.Period.Int("realm_epoch") > to.Period.Int("realm_epoch") }) {
+
+	hasNewerPeriod := func(z *zone) bool { return z.Period.Int("realm_epoch") > to.Period.Int("realm_epoch") }
+	if slices.ContainsFunc(peers, hasNewerPeriod) {
 		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; try again in a minute, "+
 			"and if this lasts, run kubectl castellan -n %s why cephobjectzone/%[1]s", name, to.object.Namespace)
 	}
+
 	if to.Secondary() {
 		i := slices.IndexFunc(peers, func(z *zone) bool { return z.Zone.Text("id") == to.Period.Text("master_zone") })
 		if i < 0 {
@@ -183,11 +195,14 @@ func Failover(
 	} else if len(peers) == 0 {
 		return none, fmt.Errorf("zone %s already takes itself for the master; name another zone's cluster with --peer-context or --peer-namespace", name)
 	}
+
+	// The promotion must end well within the lease, after which the gateways of the former master may start again.
 	withinLease, cancel := context.WithTimeout(ctx, stepDownLease/2)
 	defer cancel()
 	if err := to.promote(withinLease, false); err != nil {
 		return none, fmt.Errorf("%w (the gateways of the former master stay stopped for %v)", err, stepDownLease)
 	}
+
 	for _, z := range peers {
 		if err := to.releasePeer(ctx, z); err != nil {
 			return none, fmt.Errorf("zone %s is the master now, but: %w", name, err)
@@ -223,6 +238,7 @@ func (z *zone) pendingSync(ctx context.Context, master *zone) (string, error) {
 	if synced.Status != corev1.ConditionTrue && synced.Reason != copies.ReasonPeerBehind {
 		return fmt.Sprintf("zone %s to catch up: %s", z.site.Zone, synced.Message), nil
 	}
+
 	// The master's gateways stay stopped until its operator gets the new period from a peer.
 	masterSynced, err := master.readCondition(ctx, names.ConditionSynced, "")
 	if err != nil {
@@ -231,6 +247,7 @@ func (z *zone) pendingSync(ctx context.Context, master *zone) (string, error) {
 	if masterSynced.Reason == copies.ReasonPeerUnreachable || masterSynced.Reason == copies.ReasonSyncUnknown {
 		return fmt.Sprintf("zone %s to reach its peers: %s", master.site.Zone, masterSynced.Message), nil
 	}
+
 	return z.missingMetadata(ctx, master)
 }
 
@@ -238,7 +255,9 @@ func (z *zone) pendingSync(ctx context.Context, master *zone) (string, error) {
 // starts the gateways again, even after Ctrl-C.
 func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 	period := z.Period.Text("id")
-	if !master.steppingDown() { // otherwise nothing syncs any more
+
+	// Once the master has begun to step down, its gateways stop and nothing syncs any more.
+	if !master.steppingDown() {
 		if err := master.checkKeepsGateways(ctx); err != nil {
 			return err
 		}
@@ -246,6 +265,7 @@ func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 			return fmt.Errorf("%w; nothing was changed", err)
 		}
 	}
+
 	defer func() {
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
@@ -253,6 +273,7 @@ func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 			err = errors.Join(fmt.Errorf("%w; zone %s stays the master", err, master.site.Zone), master.endStepDown(ctx))
 		}
 	}()
+
 	z.p.Progress("Stopping the gateways of zone %s", master.site.Zone)
 	if err := master.stepDown(ctx, period); err != nil {
 		return err
@@ -260,6 +281,7 @@ func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 	if err := z.p.Await(ctx, master.runningGateways); err != nil {
 		return err
 	}
+
 	missing, err := z.missingMetadata(ctx, master)
 	if err != nil {
 		return err
@@ -277,9 +299,11 @@ func (z *zone) checkKeepsGateways(ctx context.Context) error {
 	if err := z.p.Client.List(ctx, &stores, client.InNamespace(z.object.Namespace)); err != nil {
 		return plugin.Explain(err, "listing CephObjectStores")
 	}
-	if slices.ContainsFunc(stores.Items, func(s cephv1.CephObjectStore) bool {
+
+	stays := func(s cephv1.CephObjectStore) bool {
 		return s.Spec.Zone.Name == z.site.Zone && s.DeletionTimestamp.IsZero()
-	}) {
+	}
+	if slices.ContainsFunc(stores.Items, stays) {
 		return nil
 	}
 	return fmt.Errorf("zone %s would have no gateways after the failover, because its CephObjectStores are gone or being deleted, "+
@@ -297,6 +321,7 @@ func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error
 	if z.Period.Text("id") != master.Period.Text("id") || rgw.ComparePeriods(z.Period, master.Period) != 0 || master.Secondary() {
 		return fmt.Sprintf("zones %s and %s to agree on the period", z.site.Zone, master.site.Zone), nil
 	}
+
 	log, err := master.site.MetadataLog(ctx, master, master.Period)
 	if err != nil {
 		return "", err
@@ -305,6 +330,7 @@ func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error
 	if err != nil {
 		return "", err
 	}
+
 	if behind == 0 {
 		return "", nil
 	}
@@ -319,6 +345,7 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 			running = append(running, name)
 		}
 	}
+
 	var deployments appsv1.DeploymentList
 	gateways := client.MatchingLabels{"app": "rook-ceph-rgw"}
 	if err := z.p.Client.List(ctx, &deployments, client.InNamespace(z.object.Namespace), gateways); err != nil {
@@ -329,6 +356,7 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 			add("Deployment "+d.Name, d.Spec.Template.Spec)
 		}
 	}
+
 	pods, err := z.p.Pods(ctx, z.object.Namespace, gateways)
 	if err != nil {
 		return "", err
@@ -336,6 +364,7 @@ func (z *zone) runningGateways(ctx context.Context) (string, error) {
 	for _, pod := range pods {
 		add("pod "+pod.Name, pod.Spec)
 	}
+
 	if len(running) == 0 {
 		return "", nil
 	}

@@ -20,16 +20,18 @@ import (
 // RotateRealmKeys puts a new key into the realm's Secret, unless a rotation is unfinished, and copies it
 // to the other cluster. The operators do the rest, and it waits until the previous key is invalid.
 func RotateRealmKeys(
-	ctx context.Context, p *plugin.Plugin, w plugin.Target, realm string, other *plugin.Plugin, otherTarget plugin.Target,
+	ctx context.Context, p *plugin.Plugin, target plugin.Target, realm string, other *plugin.Plugin, otherTarget plugin.Target,
 ) (none plugin.Outcome, _ error) {
-	found, err := readZones(ctx, p, w, func(s rgw.Site) bool { return s.Realm == realm })
+	found, err := readZones(ctx, p, target, func(s rgw.Site) bool { return s.Realm == realm })
 	if err != nil {
 		return none, err
 	}
+
 	found = slices.DeleteFunc(found, func(z *zone) bool { return z.Secondary() })
 	if len(found) == 0 {
 		return none, fmt.Errorf("this cluster does not have the master zone of a realm %s; run the command against the one that does", realm)
 	}
+
 	master := found[0]
 	user, err := master.site.ReadSystemUser(ctx, master)
 	if err != nil {
@@ -39,6 +41,7 @@ func RotateRealmKeys(
 	if rgw.UserKey(user, current).IsZero() {
 		return none, fmt.Errorf("the zone's system key is not one of user %s; rotate it with radosgw-admin", master.site.SystemUser())
 	}
+
 	keys, err := master.editKeys(ctx, func(have rgw.RealmKeys) rgw.RealmKeys {
 		if rgw.UserKey(user, have.Previous).IsZero() {
 			return rgw.RealmKeys{Key: rgw.NewKey(), Previous: current}
@@ -49,6 +52,7 @@ func RotateRealmKeys(
 	if err != nil {
 		return none, err
 	}
+
 	unfinished := func(err error) error {
 		return fmt.Errorf("%w; the previous key stays valid until all zones use the new one, and running the command again continues", err)
 	}
@@ -61,6 +65,7 @@ func RotateRealmKeys(
 			return none, unfinished(err)
 		}
 	}
+
 	err = p.Await(ctx, func(ctx context.Context) (string, error) {
 		rotating, err := master.readCondition(ctx, names.ConditionRotatingKeys, "")
 		if err != nil {
@@ -69,6 +74,7 @@ func RotateRealmKeys(
 		if rotating.Message != "" {
 			return strings.TrimPrefix(rotating.Message, "waiting for "), nil
 		}
+
 		user, err = master.site.ReadSystemUser(ctx, master)
 		if err != nil {
 			return "", err
@@ -81,6 +87,7 @@ func RotateRealmKeys(
 	if err != nil {
 		return none, unfinished(err)
 	}
+
 	done := plugin.Done("all zones of realm %s use the new key, and the previous one has been removed", realm)
 	if n := len(user.List("keys")); n > 1 { // as when the Secret was reverted during an earlier rotation
 		done.Notes = []string{fmt.Sprintf("User %s still has %d keys, each with full access. Remove those that are not in the Secret with %s",
@@ -97,6 +104,7 @@ func (z *zone) editKeys(ctx context.Context, edit func(rgw.RealmKeys) rgw.RealmK
 	if err := z.p.Client.Get(ctx, client.ObjectKey{Namespace: z.object.Namespace, Name: name}, &secret); err != nil {
 		return keys, plugin.Explain(err, action)
 	}
+
 	keys = edit(rgw.ParseRealmKeys(secret.Data))
 	data := map[string][]byte{}
 	maps.Copy(data, secret.Data)

@@ -29,6 +29,7 @@ type zone struct {
 func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
 	defer cancel()
+
 	command := slices.DeleteFunc(append([]string{call.Program}, call.Args...), func(arg string) bool { return arg == "--infile="+tool.InputPath })
 	var stdout, stderr bytes.Buffer
 	err := z.p.Tool(ctx, z.object.Namespace, command, plugin.Streams{strings.NewReader(call.Input.Reveal()), &stdout, &stderr})
@@ -39,26 +40,31 @@ func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 }
 
 // readZones returns the zones of a cluster that match and have joined their realm.
-func readZones(ctx context.Context, p *plugin.Plugin, w plugin.Target, match func(rgw.Site) bool) (found []*zone, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func readZones(ctx context.Context, p *plugin.Plugin, target plugin.Target, match func(rgw.Site) bool) (found []*zone, _ error) {
+	c, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
+
 	var list cephv1.CephObjectZoneList
 	if err := p.Client.List(ctx, &list, client.InNamespace(c.Namespace)); err != nil {
 		return nil, plugin.Explain(err, "listing CephObjectZones")
 	}
+
 	for i := range list.Items {
 		z := &zone{p: p, object: &list.Items[i]}
 		group := &cephv1.CephObjectZoneGroup{}
 		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
 			return nil, plugin.Explain(err, "reading the zone group of "+z.object.Name)
 		}
+
 		z.site = rgw.Site{Realm: group.Spec.Realm, Group: group.Name, Zone: z.object.Name}
 		if z.site.Realm == "" || !match(z.site) {
 			continue
 		}
-		if z.State, err = z.site.Read(ctx, z); err != nil {
+
+		z.State, err = z.site.Read(ctx, z)
+		if err != nil {
 			return nil, err
 		}
 		if z.Committed() != nil {
@@ -69,8 +75,8 @@ func readZones(ctx context.Context, p *plugin.Plugin, w plugin.Target, match fun
 }
 
 // readPeers returns the other zones of z's realm in another cluster. It compares realm IDs, since two realms may share a name.
-func (z *zone) readPeers(ctx context.Context, other *plugin.Plugin, w plugin.Target) ([]*zone, error) {
-	found, err := readZones(ctx, other, w, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
+func (z *zone) readPeers(ctx context.Context, other *plugin.Plugin, target plugin.Target) ([]*zone, error) {
+	found, err := readZones(ctx, other, target, func(s rgw.Site) bool { return s.Realm == z.site.Realm && s.Zone != z.site.Zone })
 	return slices.DeleteFunc(found, func(peer *zone) bool { return peer.Realm.Text("id") != z.Realm.Text("id") }), err
 }
 
