@@ -25,28 +25,30 @@ import (
 
 // Run has the operator repeat its network checks, and returns the results. It is an error if
 // there is nothing to check, or if ctx ends first.
-func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target) (report NetworkReport, _ error) {
-	cl, err := p.Cluster(ctx, w)
+func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report NetworkReport, _ error) {
+	cluster, err := p.Cluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
-	if cl.Spec.External.Enable {
+	if cluster.Spec.External.Enable {
 		return nil, errors.New("the network of an external cluster is not checked")
 	}
-	patch := client.MergeFrom(cl.DeepCopy())
+
+	patch := client.MergeFrom(cluster.DeepCopy())
 	request := p.Now().UTC().Format(time.RFC3339Nano)
-	metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.CheckNetworkAnnotation, request)
-	if err := p.Client.Patch(ctx, cl, patch); err != nil {
+	metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, names.CheckNetworkAnnotation, request)
+	if err := p.Client.Patch(ctx, cluster, patch); err != nil {
 		return nil, plugin.Explain(err, "requesting the network check")
 	}
+
 	var results network.Results
 	err = wait.PollUntilContextCancel(ctx, cmp.Or(p.PollInterval, time.Second), false, func(ctx context.Context) (bool, error) {
-		cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.Client, client.ObjectKey{Namespace: cl.Namespace, Name: network.CheckApp})
+		cm, err := kube.Lookup[corev1.ConfigMap](ctx, p.Client, client.ObjectKey{Namespace: cluster.Namespace, Name: network.CheckApp})
 		results = network.ResultsOf(cm)
-		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl))
+		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
 	})
 	if err != nil || len(results.Checks) == 0 {
-		switch c := cl.Status.Components[names.ComponentNetwork]; {
+		switch c := cluster.Status.Components[names.ComponentNetwork]; {
 		case c.Unfinished():
 			return nil, errors.New(c.Text())
 		case err != nil:
@@ -55,6 +57,7 @@ func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target) (report Network
 			return nil, errors.New("nothing to check: spec.network selects no public network")
 		}
 	}
+
 	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
 		problem := results.Checks[name].Problem
 		report = append(report, networkCheck{name, problem == "", problem})
@@ -68,7 +71,7 @@ type networkCheck struct {
 	Problem string `json:"problem,omitempty"`
 }
 
-// NetworkReport is the result of CheckNetwork.
+// NetworkReport is the result of Run.
 type NetworkReport []networkCheck
 
 // Err returns plugin.CheckFailed if a check has failed.
@@ -102,7 +105,7 @@ func (r NetworkReport) Render(out io.Writer) error {
 	return page.Err()
 }
 
-// NetworkConfig is the input of CheckNetwork: spec.network of the CephCluster.
+// NetworkConfig is the input of Run: spec.network of the CephCluster.
 type NetworkConfig struct {
 	Network cephv1.NetworkSpec `json:"network"`
 }
@@ -110,9 +113,9 @@ type NetworkConfig struct {
 // Render writes the configuration as YAML.
 func (c NetworkConfig) Render(out io.Writer) error { return plugin.PrintYAML(out, c) }
 
-// Config returns what CheckNetwork would check.
-func Config(ctx context.Context, p *plugin.Plugin, w plugin.Target) (NetworkConfig, error) {
-	cl, err := p.Cluster(ctx, w)
+// Config returns what Run would check.
+func Config(ctx context.Context, p *plugin.Plugin, target plugin.Target) (NetworkConfig, error) {
+	cl, err := p.Cluster(ctx, target)
 	if err != nil {
 		return NetworkConfig{}, err
 	}
@@ -120,15 +123,17 @@ func Config(ctx context.Context, p *plugin.Plugin, w plugin.Target) (NetworkConf
 }
 
 // Cleanup deletes the check pods. A running operator recreates those that it still needs.
-func Cleanup(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.Outcome, error) {
-	cl, err := p.Cluster(ctx, w)
+func Cleanup(ctx context.Context, p *plugin.Plugin, target plugin.Target) (plugin.Outcome, error) {
+	cl, err := p.Cluster(ctx, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
+
 	pods, err := p.Pods(ctx, cl.Namespace, client.MatchingLabels{"app": network.CheckApp}, kube.WithEndedPods{})
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
+
 	for i := range pods {
 		if err := p.Client.Delete(ctx, &pods[i]); client.IgnoreNotFound(err) != nil {
 			return plugin.Outcome{}, plugin.Explain(err, "deleting pod "+pods[i].Name)
