@@ -30,8 +30,8 @@ func isReleased(entry *cephv1.LostNode, node *corev1.Node) bool {
 
 // Fence shows what would move off a node that is not Ready, requests its fence, and waits until its volumes
 // are released. The node's name confirms it.
-func Fence(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func Fence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
@@ -39,32 +39,36 @@ func Fence(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confirm
 	if err != nil {
 		return none, plugin.Explain(err, "reading node "+name)
 	}
-	if entry := plugin.LostNode(c, name); isReleased(entry, node) {
+
+	if entry := plugin.LostNode(cluster, name); isReleased(entry, node) {
 		return plugin.Done("%s", plugin.DescribeLostNode(entry)), nil
 	}
 	if node != nil && kube.NodeReady(node) {
 		return none, fmt.Errorf("node %s is Ready, so it is not fenced; to move its pods, run kubectl drain %[1]s", name)
 	}
-	fenceable, others, err := attachedVolumes(ctx, p, c, name)
+
+	fenceable, others, err := attachedVolumes(ctx, p, cluster, name)
 	if err != nil {
 		return none, err
 	}
 	if node != nil {
 		others = append(others, inTreeVolumes(node)...)
-	} else if plugin.LostNode(c, name) == nil && len(fenceable)+len(others) == 0 {
+	} else if plugin.LostNode(cluster, name) == nil && len(fenceable)+len(others) == 0 {
 		return none, fmt.Errorf("there is no node %s, and neither a VolumeAttachment nor status.lostNodes names it", name)
 	}
+
 	announceVolumes(p, name, fenceable, others)
 	if err := p.Confirm("This cuts "+name+" off from Ceph until it has rebooted, and evicts its pods", name, confirmation); err != nil {
 		return none, err
 	}
-	if err := addRequest(ctx, p, c, names.FenceNodesAnnotation, name); err != nil {
+
+	if err := addRequest(ctx, p, cluster, names.FenceNodesAnnotation, name); err != nil {
 		return none, err
 	}
-	if err := awaitFence(ctx, p, c, name); err != nil {
-		return none, stillRequested(err, c, names.FenceNodesAnnotation, name)
+	if err := awaitFence(ctx, p, cluster, name); err != nil {
+		return none, stillRequested(err, cluster, names.FenceNodesAnnotation, name)
 	}
-	return plugin.Done("%s", plugin.DescribeLostNode(plugin.LostNode(c, name))), nil
+	return plugin.Done("%s", plugin.DescribeLostNode(plugin.LostNode(cluster, name))), nil
 }
 
 // announceVolumes lists the volumes that the fence of a node releases.
@@ -80,7 +84,8 @@ func announceVolumes(p *plugin.Plugin, name string, fenceable, others []string) 
 	}
 }
 
-// statusLagPolls is for how many polls the status may lag behind the removal of a request. They are two writes.
+// statusLagPolls is the number of polls for which the status may lag behind the removal of a request, which is a
+// separate write.
 const statusLagPolls = 10
 
 func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, name string) error {
@@ -90,11 +95,13 @@ func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, na
 		if err != nil {
 			return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
 		}
+
 		entry := plugin.LostNode(c, name)
 		state := name + " is not in status.lostNodes"
 		if entry != nil {
 			state = plugin.DescribeLostNode(entry)
 		}
+
 		switch {
 		case isReleased(entry, node):
 			return "", nil
@@ -146,12 +153,14 @@ func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	if err != nil {
 		return nil, nil, err
 	}
+
 	ours := map[string]bool{}
 	resolver := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}
 	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, _ consumers.Location) { ours[pv.Name] = plugin.CanFence(pv) })
 	if err != nil {
 		return nil, nil, plugin.Explain(err, "finding the cluster's volumes")
 	}
+
 	var attachments []*storagev1.VolumeAttachment
 	err = kube.Each(ctx, p.Client, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 		if a.Spec.NodeName == node {
@@ -161,10 +170,12 @@ func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 	if err != nil {
 		return nil, nil, plugin.Explain(err, "listing VolumeAttachments")
 	}
+
 	pods, err := kube.List(ctx, p.Client, &corev1.PodList{}, client.MatchingFields{"spec.nodeName": node})
 	if err != nil {
 		return nil, nil, plugin.Explain(err, "listing the pods of node "+node)
 	}
+
 	for _, a := range attachments {
 		text, err := describeAttachment(ctx, p, a, pods.Items)
 		if err != nil {
@@ -176,6 +187,7 @@ func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 			others = append(others, text+", driver "+a.Spec.Attacher)
 		}
 	}
+
 	slices.Sort(fenceable)
 	slices.Sort(others)
 	return fenceable, others, nil
@@ -187,6 +199,7 @@ func describeAttachment(ctx context.Context, p *plugin.Plugin, a *storagev1.Volu
 	if name == "" {
 		return "VolumeAttachment " + a.Name, nil
 	}
+
 	pv, err := kube.Lookup[corev1.PersistentVolume](ctx, p.Client, client.ObjectKey{Name: name})
 	if err != nil {
 		return "", plugin.Explain(err, "reading PersistentVolume "+name)
@@ -194,6 +207,7 @@ func describeAttachment(ctx context.Context, p *plugin.Plugin, a *storagev1.Volu
 	if pv == nil || pv.Spec.ClaimRef == nil {
 		return "PersistentVolume " + name, nil
 	}
+
 	pvc := kit.Key{Namespace: pv.Spec.ClaimRef.Namespace, Name: pv.Spec.ClaimRef.Name}
 	var users []string
 	for i := range pods {

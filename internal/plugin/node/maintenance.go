@@ -17,49 +17,52 @@ import (
 )
 
 // StartMaintenance adds a node to those in maintenance, and waits until its OSDs are kept in.
-func StartMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, node string) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Target, node string) (none plugin.Outcome, _ error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
 	if err := p.Client.Get(ctx, client.ObjectKey{Name: node}, &corev1.Node{}); err != nil {
 		return none, plugin.Explain(err, "reading node "+node)
 	}
-	p.WarnOfKeys(c)
+	p.WarnOfKeys(cluster)
 
 	// An annotation has no generation, so only a new message shows that the operator has seen it.
 	outdated := ""
-	err = p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
-		nodes := downtime.Nodes(c)
+	err = p.Annotate(ctx, cluster, names.NodeMaintenanceAnnotation, func() string {
+		nodes := downtime.Nodes(cluster)
 		if !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
-			outdated = plugin.ConditionOf(c, names.ConditionNodeMaintenance).Message
+			outdated = plugin.ConditionOf(cluster, names.ConditionNodeMaintenance).Message
 		}
 		return strings.Join(nodes, ",")
 	})
 	if err != nil {
 		return none, err
 	}
-	err = p.AwaitOperator(ctx, c, plugin.ConditionProgress(names.ConditionNodeMaintenance), func() (bool, error) {
-		condition := plugin.ConditionOf(c, names.ConditionNodeMaintenance)
+
+	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionNodeMaintenance), func() (bool, error) {
+		condition := plugin.ConditionOf(cluster, names.ConditionNodeMaintenance)
 		return condition.Status == corev1.ConditionTrue && condition.Message != outdated, nil
 	})
+
 	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}
-	if !c.Spec.DisruptionManagement.ManagePodBudgets {
+	if !cluster.Spec.DisruptionManagement.ManagePodBudgets {
 		notes = append(notes, "The drain does not wait until Ceph can spare the OSDs, because spec.disruptionManagement.managePodBudgets is not set")
 	}
 	return plugin.Outcome{Message: node + " is in maintenance: its OSDs stay in, and its mon is not replaced", Notes: notes}, err
 }
 
 // StopMaintenance removes a node from those in maintenance.
-func StopMaintenance(ctx context.Context, p *plugin.Plugin, w plugin.Target, node string) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func StopMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Target, node string) (none plugin.Outcome, _ error) {
+	c, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
 	if nodes := downtime.Nodes(c); !slices.Contains(nodes, node) {
 		return plugin.Done("%s is not in maintenance; nodes that are: %s", node, cmp.Or(kit.Few(nodes), "none")), nil
 	}
+
 	err = p.Annotate(ctx, c, names.NodeMaintenanceAnnotation, func() string {
 		return strings.Join(slices.DeleteFunc(downtime.Nodes(c), func(n string) bool { return n == node }), ",")
 	})

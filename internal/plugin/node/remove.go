@@ -33,74 +33,77 @@ type leavingNode struct {
 	mons   []*appsv1.Deployment
 }
 
-// silent reports whether Kubernetes cannot tell if the machine runs.
-func (n leavingNode) silent() bool { return n.object == nil || kube.NodeUnreachable(n.object) }
+// unreachable reports whether Kubernetes cannot tell if the machine runs.
+func (n leavingNode) unreachable() bool { return n.object == nil || kube.NodeUnreachable(n.object) }
 
 // GoneConfirmation returns the word with which a user declares that a node's machine is off, and never runs again as it is.
 func GoneConfirmation(node string) string { return "yes-" + node + "-is-off-for-good" }
 
 // Remove requests the removal of a node's OSDs and the move of its mons, or cancels both. A node that does not answer
 // is also declared gone, so that it is fenced and no fence remains.
-func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r osd.Removal) error {
-	c, err := p.ManagedCluster(ctx, w)
+func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal osd.Removal) error {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
-		return err
-	}
-	n, err := readLeavingNode(ctx, p, c, r.Host)
-	if err != nil {
-		return err
-	}
-	r.Host = n.host
-	if err := osd.Check(ctx, p, c, n.osds, r.Request); err != nil {
 		return err
 	}
 
-	if !r.Cancel {
-		if err := confirmNodeRemoval(ctx, p, c, n, r.Confirm); err != nil {
+	leaving, err := readLeavingNode(ctx, p, cluster, removal.Host)
+	if err != nil {
+		return err
+	}
+
+	removal.Host = leaving.host
+	if err := osd.Check(ctx, p, cluster, leaving.osds, removal.Request); err != nil {
+		return err
+	}
+
+	if !removal.Cancel {
+		if err := confirmNodeRemoval(ctx, p, cluster, leaving, removal.Confirm); err != nil {
 			return err
 		}
 	}
 
-	submitted, err := osd.Submit(ctx, p, c, n.osds, r.Request)
+	submitted, err := osd.Submit(ctx, p, cluster, leaving.osds, removal.Request)
 	if err != nil {
 		return err
 	}
-	if err := requestMoves(ctx, p, n.mons, !r.Cancel); err != nil {
+	if err := requestMoves(ctx, p, leaving.mons, !removal.Cancel); err != nil {
 		return err
 	}
-	if r.Cancel {
-		return dropRequest(ctx, p, c, names.GoneNodesAnnotation, n.name)
+	if removal.Cancel {
+		return dropRequest(ctx, p, cluster, names.GoneNodesAnnotation, leaving.name)
 	}
 
 	// A maintenance would keep the mon from being replaced.
-	if err := dropRequest(ctx, p, c, names.NodeMaintenanceAnnotation, n.name); err != nil {
+	if err := dropRequest(ctx, p, cluster, names.NodeMaintenanceAnnotation, leaving.name); err != nil {
 		return err
 	}
-	if n.silent() {
-		if err := addRequest(ctx, p, c, names.GoneNodesAnnotation, n.name); err != nil {
+	if leaving.unreachable() {
+		if err := addRequest(ctx, p, cluster, names.GoneNodesAnnotation, leaving.name); err != nil {
 			return err
 		}
 	}
 
-	if !r.Watch {
-		_, err := fmt.Fprintf(p.Out, "node %s: removal requested; it waits for as long as no other node has room\n", n.name)
+	if !removal.Watch {
+		_, err := fmt.Fprintf(p.Out, "node %s: removal requested; it waits for as long as no other node has room\n", leaving.name)
 		return err
 	}
-	return followNodeRemoval(ctx, p, c, n, submitted)
+	return followNodeRemoval(ctx, p, cluster, leaving, submitted)
 }
 
 // readLeavingNode finds a node by its hostname label or its name. It fails if the cluster has nothing to remove.
 func readLeavingNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, typed string) (leavingNode, error) {
-	n := leavingNode{name: typed, host: typed}
+	leaving := leavingNode{name: typed, host: typed}
 	var nodes corev1.NodeList
 	if err := p.Client.List(ctx, &nodes); err != nil {
-		return n, plugin.Explain(err, "listing Nodes")
+		return leaving, plugin.Explain(err, "listing Nodes")
 	}
 	byName := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
 	if byName >= 0 {
-		n.object = &nodes.Items[byName]
-		n.host = cmp.Or(n.object.Labels[corev1.LabelHostname], typed)
+		leaving.object = &nodes.Items[byName]
+		leaving.host = cmp.Or(leaving.object.Labels[corev1.LabelHostname], typed)
 	}
+
 	otherWithHostname := func(host string) int {
 		return slices.IndexFunc(nodes.Items, func(node corev1.Node) bool {
 			return node.Name != typed && node.Labels[corev1.LabelHostname] == host
@@ -109,33 +112,35 @@ func readLeavingNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 
 	// The status advises this command with the name of a lost node. If another Node has that hostname by now, the
 	// daemons there belong to the successor and must stay.
-	hasSuccessor := otherWithHostname(typed) >= 0 || otherWithHostname(n.host) >= 0
-	if hasSuccessor && n.silent() && plugin.LostNode(c, typed) != nil {
-		return n, nil
+	hasSuccessor := otherWithHostname(typed) >= 0 || otherWithHostname(leaving.host) >= 0
+	if hasSuccessor && leaving.unreachable() && plugin.LostNode(c, typed) != nil {
+		return leaving, nil
 	}
 
 	// Daemons are pinned by the label, so a Node with that label comes before a Node that only has that name.
-	if i := otherWithHostname(typed); i >= 0 && (n.object == nil || n.host != typed) {
-		n.object = &nodes.Items[i]
-		n.name, n.host = n.object.Name, typed
+	if i := otherWithHostname(typed); i >= 0 && (leaving.object == nil || leaving.host != typed) {
+		leaving.object = &nodes.Items[i]
+		leaving.name = leaving.object.Name
+		leaving.host = typed
 	}
 
 	osds, err := osd.Deployments(ctx, p, c.Namespace)
 	if err != nil {
-		return n, err
+		return leaving, err
 	}
-	n.osds = slices.DeleteFunc(slices.Sorted(maps.Keys(osds)), func(id int) bool { return spec.HostOf(osds[id]) != n.host })
-	n.mons, err = monsOn(ctx, p, c.Namespace, n)
+	leaving.osds = slices.DeleteFunc(slices.Sorted(maps.Keys(osds)), func(id int) bool { return spec.HostOf(osds[id]) != leaving.host })
+	leaving.mons, err = monsOn(ctx, p, c.Namespace, leaving)
 	if err != nil {
-		return n, err
+		return leaving, err
 	}
 
-	listed := plugin.LostNode(c, n.name) != nil || isRequested(c, names.GoneNodesAnnotation, n.name)
-	mayNeedFence := listed && n.silent()
-	if len(n.osds)+len(n.mons) == 0 && !mayNeedFence {
-		return n, fmt.Errorf("no OSD or mon in namespace %s is on a node with the label kubernetes.io/hostname=%s, and no such node is lost", c.Namespace, n.host)
+	listed := plugin.LostNode(c, leaving.name) != nil || isRequested(c, names.GoneNodesAnnotation, leaving.name)
+	mayNeedFence := listed && leaving.unreachable()
+	if len(leaving.osds)+len(leaving.mons) == 0 && !mayNeedFence {
+		return leaving, fmt.Errorf("no OSD or mon in namespace %s is on a node with the label kubernetes.io/hostname=%s, and no such node is lost",
+			c.Namespace, leaving.host)
 	}
-	return n, nil
+	return leaving, nil
 }
 
 // monsOn returns the Deployments of the mons that are pinned to a node, or that have a pod there.
@@ -163,31 +168,31 @@ func monsOn(ctx context.Context, p *plugin.Plugin, namespace string, n leavingNo
 
 // confirmNodeRemoval says what happens to the node. One that does not answer takes another word, because only the user can
 // know that its machine is off.
-func confirmNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, given string) error {
+func confirmNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, leaving leavingNode, given string) error {
 	var effects []string
-	if len(n.osds) > 0 {
-		effects = append(effects, "osd."+osd.JoinIDs(n.osds, ", osd.")+" will be drained and permanently purged")
+	if len(leaving.osds) > 0 {
+		effects = append(effects, "osd."+osd.JoinIDs(leaving.osds, ", osd.")+" will be drained and permanently purged")
 	}
-	for _, d := range n.mons {
+	for _, d := range leaving.mons {
 		effects = append(effects, "mon "+d.Labels["mon"]+" will be replaced on another node")
 	}
-	if !n.silent() {
-		return p.Confirm(strings.Join(effects, ", and "), spec.NodeConfirmation(n.host), given)
+	if !leaving.unreachable() {
+		return p.Confirm(strings.Join(effects, ", and "), spec.NodeConfirmation(leaving.host), given)
 	}
 
-	fenceable, others, err := attachedVolumes(ctx, p, c, n.name)
+	fenceable, others, err := attachedVolumes(ctx, p, c, leaving.name)
 	if err != nil {
 		return err
 	}
-	if n.object != nil {
-		others = append(others, inTreeVolumes(n.object)...)
+	if leaving.object != nil {
+		others = append(others, inTreeVolumes(leaving.object)...)
 	}
-	announceVolumes(p, n.name, fenceable, others)
+	announceVolumes(p, leaving.name, fenceable, others)
 
 	p.Progress("WARNING: Kubernetes cannot tell whether the machine of %s still runs, even if its Node is deleted.\n"+
-		"Continue only if it is switched off or destroyed. Its known clients stay blocklisted, but its addresses do not.", n.name)
-	effects = append(effects, "no fence of "+n.name+" will remain")
-	return p.Confirm("You declare that "+n.name+" is off for good: "+strings.Join(effects, ", and "), GoneConfirmation(n.name), given)
+		"Continue only if it is switched off or destroyed. Its known clients stay blocklisted, but its addresses do not.", leaving.name)
+	effects = append(effects, "no fence of "+leaving.name+" will remain")
+	return p.Confirm("You declare that "+leaving.name+" is off for good: "+strings.Join(effects, ", and "), GoneConfirmation(leaving.name), given)
 }
 
 // requestMoves requests the replacement of mons, or withdraws the requests.
@@ -240,18 +245,18 @@ func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClus
 }
 
 // leftOnNode says what a node's removal waits for once its OSDs have been followed, or returns "".
-func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode) (string, error) {
+func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, leaving leavingNode) (string, error) {
 	osds, err := osd.Deployments(ctx, p, c.Namespace)
 	if err != nil {
 		return "the API server: " + err.Error(), nil //nolint:nilerr // it is shown as progress
 	}
-	for _, id := range n.osds {
-		if d := osds[id]; d != nil && spec.HostOf(d) == n.host {
-			return "", fmt.Errorf("osd.%d stays on node %s: its removal was cancelled", id, n.name)
+	for _, id := range leaving.osds {
+		if d := osds[id]; d != nil && spec.HostOf(d) == leaving.host {
+			return "", fmt.Errorf("osd.%d stays on node %s: its removal was cancelled", id, leaving.name)
 		}
 	}
 
-	for _, mon := range n.mons {
+	for _, mon := range leaving.mons {
 		d, err := kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKeyFromObject(mon))
 		switch {
 		case err != nil:
@@ -260,18 +265,18 @@ func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n 
 			continue
 		case d.Annotations[names.MoveMonAnnotation] == "":
 			return "", fmt.Errorf("mon %s stays on node %s: its successor has failed, or the request was cancelled "+
-				"(see the event MonMoveFailed; to try again, repeat this command)", mon.Labels["mon"], n.name)
+				"(see the event MonMoveFailed; to try again, repeat this command)", mon.Labels["mon"], leaving.name)
 		}
 		return "mon " + mon.Labels["mon"] + " to be replaced: " + plugin.ComponentProgress(names.ComponentMon)(c), nil
 	}
 
-	entry := plugin.LostNode(c, n.name)
+	entry := plugin.LostNode(c, leaving.name)
 	switch {
-	case isRequested(c, names.GoneNodesAnnotation, n.name) && entry != nil:
+	case isRequested(c, names.GoneNodesAnnotation, leaving.name) && entry != nil:
 		return "the operator: " + plugin.DescribeLostNode(entry), nil
-	case isRequested(c, names.GoneNodesAnnotation, n.name):
+	case isRequested(c, names.GoneNodesAnnotation, leaving.name):
 		return "the operator to finish", nil
-	case entry != nil && entry.State == cephv1.NodeFenced && n.silent():
+	case entry != nil && entry.State == cephv1.NodeFenced && leaving.unreachable():
 		return "the end of its fence: " + plugin.DescribeLostNode(entry), nil
 	}
 	return "", nil

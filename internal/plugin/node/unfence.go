@@ -12,33 +12,37 @@ import (
 )
 
 // Unfence requests the removal of a node's blocklist entries, and waits for the answer. The node's name confirms it.
-func Unfence(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	c, err := p.ManagedCluster(ctx, w)
+func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return none, err
 	}
-	entry := plugin.LostNode(c, name)
+	entry := plugin.LostNode(cluster, name)
 	if !mayHaveEntries(entry) {
-		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, c.Namespace)
+		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, cluster.Namespace)
 	}
+
 	p.Progress("%s", plugin.OneLine(plugin.DescribeLostNode(entry)))
 	p.Progress("WARNING: a machine that still runs with its old mounts will write to volumes that have moved, and corrupt them.\n"+
 		"Continue only if every machine that had these addresses has since been switched off or rebooted: %s", strings.Join(entry.Addresses, ", "))
 	if err := p.Confirm("This lets the addresses of "+name+" write to Ceph again", name, confirmation); err != nil {
 		return none, err
 	}
-	if err := addRequest(ctx, p, c, names.UnfenceNodesAnnotation, name); err != nil {
+
+	if err := addRequest(ctx, p, cluster, names.UnfenceNodesAnnotation, name); err != nil {
 		return none, err
 	}
+
 	before := *entry
 	polls := 0
-	err = p.AwaitCluster(ctx, c, func(context.Context) (string, error) {
-		entry := plugin.LostNode(c, name)
+	err = p.AwaitCluster(ctx, cluster, func(context.Context) (string, error) {
+		entry := plugin.LostNode(cluster, name)
 		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
+
 		switch {
-		case isRequested(c, names.UnfenceNodesAnnotation, name) && entry != nil:
+		case isRequested(cluster, names.UnfenceNodesAnnotation, name) && entry != nil:
 			return "the operator: " + plugin.DescribeLostNode(entry), nil
-		case isRequested(c, names.UnfenceNodesAnnotation, name):
+		case isRequested(cluster, names.UnfenceNodesAnnotation, name):
 			return "the operator to finish", nil
 		case !isBlocklisted(entry) && !unchanged:
 			return "", nil
@@ -49,7 +53,7 @@ func Unfence(ctx context.Context, p *plugin.Plugin, w plugin.Target, name, confi
 		return "", fmt.Errorf("the operator did not unfence the node: %s", plugin.DescribeLostNode(entry))
 	})
 	if err != nil {
-		return none, stillRequested(err, c, names.UnfenceNodesAnnotation, name)
+		return none, stillRequested(err, cluster, names.UnfenceNodesAnnotation, name)
 	}
 	return plugin.Done("%s is no longer blocklisted", name), nil
 }
