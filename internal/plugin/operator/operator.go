@@ -17,25 +17,28 @@ import (
 )
 
 // Restart does what kubectl rollout restart does.
-func Restart(ctx context.Context, p *plugin.Plugin, w plugin.Target) (plugin.Outcome, error) {
-	d, err := p.OperatorDeployment(ctx, w)
+func Restart(ctx context.Context, p *plugin.Plugin, target plugin.Target) (plugin.Outcome, error) {
+	d, err := p.OperatorDeployment(ctx, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
+
 	patch := client.MergeFrom(d.DeepCopy())
 	metav1.SetMetaDataAnnotation(&d.Spec.Template.ObjectMeta, "kubectl.kubernetes.io/restartedAt", p.Now().Format(time.RFC3339))
 	return plugin.Done("Deployment %s/%s is restarting", d.Namespace, d.Name), p.Client.Patch(ctx, d, patch)
 }
 
 // Set stores a setting. It refuses one that the operator would not use.
-func Set(ctx context.Context, p *plugin.Plugin, w plugin.Target, key, value string) (plugin.Outcome, error) {
+func Set(ctx context.Context, p *plugin.Plugin, target plugin.Target, key, value string) (plugin.Outcome, error) {
 	if _, problems := settings.Parse(map[string]string{key: value}); len(problems) > 0 {
 		return plugin.Outcome{}, fmt.Errorf("%s was not set: %s", key, strings.TrimSuffix(problems[0].Message, "; the default is used"))
 	}
-	d, err := p.OperatorDeployment(ctx, w)
+
+	d, err := p.OperatorDeployment(ctx, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
+
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: settings.ConfigMap}}
 	_, err = controllerutil.CreateOrUpdate(ctx, p.Client, cm, func() error {
 		if cm.Data == nil {

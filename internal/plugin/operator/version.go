@@ -23,8 +23,8 @@ func (v Versions) Render(out io.Writer) error {
 }
 
 // Version asks the running operator for its version.
-func Version(ctx context.Context, p *plugin.Plugin, w plugin.Target) (string, error) {
-	d, err := p.OperatorDeployment(ctx, w)
+func Version(ctx context.Context, p *plugin.Plugin, target plugin.Target) (string, error) {
+	d, err := p.OperatorDeployment(ctx, target)
 	if err != nil {
 		return "", err
 	}
