@@ -53,8 +53,8 @@ type ListedOSD struct {
 }
 
 // List joins the OSDs' Deployments and the nodes' reports with Ceph's view. It goes on if Ceph does not answer.
-func List(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Listing, error) {
-	c, err := p.Cluster(ctx, w)
+func List(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Listing, error) {
+	c, err := p.Cluster(ctx, target)
 	if err != nil {
 		return Listing{}, err
 	}
@@ -66,10 +66,12 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 	if err != nil {
 		return Listing{}, plugin.Explain(err, "reading the OSDs")
 	}
+
 	fsid := ""
 	if c.Status.CephStatus != nil {
 		fsid = c.Status.CephStatus.FSID
 	}
+
 	rows, problems := new(inventory.Parser).Join(objects, fsid)
 	live, err := osdsInCeph(ctx, p, c.Namespace)
 	byID := joinOSDs(rows, live)
@@ -85,6 +87,7 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 		byID[id].DiskHealth = plugin.DiskHealthOf(c.Status.DiskHealth, id)
 		list.OSDs = append(list.OSDs, *byID[id])
 	}
+
 	for _, problem := range append(problems, err) {
 		if problem != nil {
 			list.Problems = append(list.Problems, problem.Error())
@@ -138,6 +141,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 	if live == nil {
 		stateIfAbsent = "unknown"
 	}
+
 	byID := map[int]*ListedOSD{}
 	for id, row := range rows {
 		if row.Workload.Exists() {
@@ -158,6 +162,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 		byID[entry.ID].down = !bool(entry.Up)
 		isUp[entry.ID] = bool(entry.Up)
 	}
+
 	for _, m := range live.metadata {
 		// Kernel names can change at a reboot, which causes no scan. An OSD tells Ceph the names whenever it starts.
 		if o := byID[m.ID]; o != nil && isUp[m.ID] {
@@ -165,11 +170,13 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 			o.Disk = currentDiskName(o.Disk, m)
 		}
 	}
+
 	for _, n := range slices.Concat(live.tree.Nodes, live.tree.Stray) {
 		if o := byID[n.ID]; o != nil {
 			o.Class = cmp.Or(n.DeviceClass, o.Class)
 		}
 	}
+
 	for _, n := range slices.Concat(live.usage.Nodes, live.usage.Stray) {
 		if o := byID[n.ID]; o != nil {
 			o.Size = uint64(max(n.KB, 0)) << 10
@@ -238,10 +245,12 @@ func listedFromRecord(id int, r reports.Record, state string, up bool) *ListedOS
 
 // StateOf returns "up, in", "down, out" and so on.
 func StateOf(o cephosd.OSD) string {
-	up, in := "down", "out"
+	up := "down"
 	if o.Up {
 		up = "up"
 	}
+
+	in := "out"
 	if o.In {
 		in = "in"
 	}

@@ -21,38 +21,41 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// RemoveStopped removes the OSDs in r.IDs, which must not be running, and waits. Progress goes to Err.
+// RemoveStopped removes the OSDs in removal.IDs, which must not be running, and waits. Progress goes to Err.
 // It returns an error unless all are gone or replaced instead, so also if a removal is cancelled or ctx ends.
-func RemoveStopped(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Removal) (plugin.Outcome, error) {
-	c, err := p.ManagedCluster(ctx, w)
+func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) (plugin.Outcome, error) {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
+
 	progress := *p
 	progress.Out = cmp.Or(p.Err, io.Discard)
-	r.Watch = true
-	r.OnlyStopped = true
-	removeErr := Remove(ctx, &progress, w, r)
-	mayReplace := r.Force && errors.Is(removeErr, errRefused)
+	removal.Watch = true
+	removal.OnlyStopped = true
+	removeErr := Remove(ctx, &progress, target, removal)
+	mayReplace := removal.Force && errors.Is(removeErr, errRefused)
 	if removeErr != nil && !mayReplace {
 		return plugin.Outcome{}, removeErr
 	}
+
 	if err := ctx.Err(); err != nil {
 		return plugin.Outcome{}, err
 	}
 
 	var replaced []string
-	for _, id := range r.IDs {
-		o, err := readOSD(ctx, p, c, id)
+	for _, id := range removal.IDs {
+		o, err := readOSD(ctx, p, cluster, id)
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
 		if o.Deployment == nil {
 			continue
 		}
-		if !r.Force || !o.lacksRoom() {
+		if !removal.Force || !o.lacksRoom() {
 			return plugin.Outcome{}, cmp.Or(removeErr, fmt.Errorf("osd.%d exists: its removal was cancelled, or a new OSD has taken its id", id))
 		}
+
 		request := replaceInstead(o)
 		if err := patch(ctx, p, o.Deployment, request); err != nil {
 			return plugin.Outcome{}, err
@@ -60,15 +63,16 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Rem
 		replaced = append(replaced, fmt.Sprintf("osd.%d: %s", id, request.Message))
 	}
 
-	for _, id := range r.IDs {
-		if err := awaitAcceptance(ctx, p, c.Namespace, id); err != nil {
+	for _, id := range removal.IDs {
+		if err := awaitAcceptance(ctx, p, cluster.Namespace, id); err != nil {
 			return plugin.Outcome{}, err
 		}
 	}
+
 	if len(replaced) > 0 {
 		return plugin.Done("%s", strings.Join(replaced, "\n")), nil
 	}
-	return plugin.Done("%s: removed", osdNames(r.IDs)), nil
+	return plugin.Done("%s: removed", osdNames(removal.IDs)), nil
 }
 
 // Purge implements Rook's purge Job: it requests the removal of each OSD that is not running and
@@ -79,6 +83,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) e
 	waiting := map[int]types.UID{}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
+
 	ids := slices.Compact(slices.Sorted(slices.Values(r.IDs)))
 	for {
 		ids = slices.DeleteFunc(ids, func(id int) bool {
@@ -94,6 +99,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) e
 			}
 			return done || err != nil
 		})
+
 		if len(ids) == 0 {
 			break
 		}
@@ -115,8 +121,8 @@ func purgeStep(
 	ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, waiting map[int]types.UID,
 ) (message string, done bool, err error) {
 	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
-	d := o.Deployment
-	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, d)
+	deployment := o.Deployment
+	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, deployment)
 	uid, requested := waiting[id]
 	if requested && apierrors.IsNotFound(err) {
 		return "removed", true, nil
@@ -124,33 +130,35 @@ func purgeStep(
 	if err != nil {
 		return "", true, err
 	}
+
 	switch {
-	case requested && d.UID != uid: // a new OSD has taken the id
+	case requested && deployment.UID != uid: // a new OSD has taken the id
 		return "removed", true, nil
 	case requested && !o.hasAnnotation(names.RemoveAnnotation):
 		// After a failure, the Job's next pod would request the removal again.
 		return "skipped because its removal was cancelled", true, nil
 	case requested && removal.Force && o.lacksRoom():
-		r := replaceInstead(o)
-		return r.Message, true, patch(ctx, p, d, r)
+		request := replaceInstead(o)
+		return request.Message, true, patch(ctx, p, deployment, request)
 	case requested && o.hasAnnotation(names.ReplaceRefusedAnnotation):
 		// Withdraw the request, which would otherwise take effect after the Job has failed.
-		err := patch(ctx, p, d, Request{Remove: []string{names.RemoveAnnotation}})
+		err := patch(ctx, p, deployment, Request{Remove: []string{names.RemoveAnnotation}})
 		return "", true, cmp.Or(err, errors.New("refused: "+o.annotation(names.ReplaceRefusedAnnotation)))
 	case requested:
 		return "", false, nil
-	case d.Status.ReadyReplicas > 0:
+	case deployment.Status.ReadyReplicas > 0:
 		// A manifest that is applied again must not remove a new OSD that has reused the id.
 		return "skipped because it is running; scale its Deployment to 0, or use kubectl castellan osd remove", true, nil
 	}
-	r, err := requestRemovalByID(o, removal.PreservePVCs)
+
+	request, err := requestRemovalByID(o, removal.PreservePVCs)
 	if err != nil {
 		return "", false, err
 	}
-	if err := patch(ctx, p, d, r); err != nil {
+	if err := patch(ctx, p, deployment, request); err != nil {
 		return "", false, err
 	}
-	waiting[id] = d.UID
+	waiting[id] = deployment.UID
 	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, nil
 }
 

@@ -14,6 +14,7 @@ func requestRemoval(o OSD, value string) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
+
 	busy := o.hasRequest() || o.underway()
 	if op := o.operation(); busy && op != spec.Remove {
 		return Request{}, fmt.Errorf("osd.%d has a pending %s: cancel or abandon that instead", o.ID, op.Noun())
@@ -81,27 +82,27 @@ func (r Removal) Request(o OSD) (Request, error) {
 
 // Remove requests or cancels removals. It changes nothing if any of the OSDs is unknown or cannot
 // take the request.
-func Remove(ctx context.Context, p *plugin.Plugin, w plugin.Target, r Removal) error {
-	c, err := p.ManagedCluster(ctx, w)
+func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) error {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return err
 	}
-	if err := Check(ctx, p, c, r.IDs, r.Request); err != nil {
+	if err := Check(ctx, p, cluster, removal.IDs, removal.Request); err != nil {
 		return err
 	}
 
-	if !r.Cancel {
-		if _, err := showDisks(ctx, p, c, r.IDs); err != nil {
+	if !removal.Cancel {
+		if _, err := showDisks(ctx, p, cluster, removal.IDs); err != nil {
 			return err
 		}
-		if err := p.Confirm(osdNames(r.IDs)+" will be drained and permanently purged", r.Confirmation(), r.Confirm); err != nil {
+		if err := p.Confirm(osdNames(removal.IDs)+" will be drained and permanently purged", removal.Confirmation(), removal.Confirm); err != nil {
 			return err
 		}
 	}
 
-	submitted, err := Submit(ctx, p, c, r.IDs, r.Request)
+	submitted, err := Submit(ctx, p, cluster, removal.IDs, removal.Request)
 	if err != nil {
 		return err
 	}
-	return finish(ctx, p, c, submitted, r.Watch)
+	return finish(ctx, p, cluster, submitted, removal.Watch)
 }

@@ -32,8 +32,8 @@ type ReplaceOptions struct {
 
 // Replace requests the replacement of the OSDs' disks. It changes nothing unless all of them can take the request, and
 // the user has confirmed it where that is needed.
-func Replace(ctx context.Context, p *plugin.Plugin, w plugin.Target, ids []int, opt ReplaceOptions) error {
-	c, err := p.ManagedCluster(ctx, w)
+func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []int, opt ReplaceOptions) error {
+	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return err
 	}
@@ -42,19 +42,19 @@ func Replace(ctx context.Context, p *plugin.Plugin, w plugin.Target, ids []int, 
 	switch {
 	case opt.Metadata:
 		build = func(o OSD) (Request, error) { return RequestMetadata(o, opt.With, opt.Consent) }
-		ids, err = idsOnMetadataDevice(ctx, p, c, ids[0])
+		ids, err = idsOnMetadataDevice(ctx, p, cluster, ids[0])
 	case opt.Consent == spec.OneCopyFewer && len(ids) > 1:
-		err = checkOneDisk(ctx, p, c, ids)
+		err = checkOneDisk(ctx, p, cluster, ids)
 	}
 	if err != nil {
 		return err
 	}
-	if err := Check(ctx, p, c, ids, build); err != nil {
+	if err := Check(ctx, p, cluster, ids, build); err != nil {
 		return err
 	}
 
 	// The question is asked from within the request, so that it also covers an OSD whose state has changed since the check.
-	confirm := sync.OnceValue(func() error { return confirmReplacement(ctx, p, c, ids, opt) })
+	confirm := sync.OnceValue(func() error { return confirmReplacement(ctx, p, cluster, ids, opt) })
 	confirmed := func(o OSD) (Request, error) {
 		r, err := build(o)
 		if err != nil || !r.endangersOSD() {
@@ -62,15 +62,15 @@ func Replace(ctx context.Context, p *plugin.Plugin, w plugin.Target, ids []int, 
 		}
 		return r, confirm()
 	}
-	if err := Check(ctx, p, c, ids, confirmed); err != nil {
+	if err := Check(ctx, p, cluster, ids, confirmed); err != nil {
 		return err
 	}
 
-	submitted, err := Submit(ctx, p, c, ids, confirmed)
+	submitted, err := Submit(ctx, p, cluster, ids, confirmed)
 	if err != nil {
 		return err
 	}
-	return finish(ctx, p, c, submitted, opt.Watch)
+	return finish(ctx, p, cluster, submitted, opt.Watch)
 }
 
 // endangersOSD reports whether a request starts a replacement, adds a consent to it, or turns it into a rebuild on the
@@ -159,24 +159,24 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 		consequence = "; if it cannot be drained, it is stopped and erased without a swap, and its data has one copy fewer until it is filled again"
 	}
 
-	r := Request{Set: map[string]string{}}
+	request := Request{Set: map[string]string{}}
 	if !o.replaceRequested() || o.lacks(consent) {
-		r.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
-		r.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequence)
+		request.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
+		request.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequence)
 	} else {
-		r.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
+		request.Message = fmt.Sprintf("osd.%d: its replacement was already requested", o.ID)
 	}
-	o.addNewDevice(&r, with)
+	o.addNewDevice(&request, with)
 
 	if followsRebuild && !addsToRebuild {
-		r.Remove = append(r.Remove, names.ReplaceWithAnnotation)
-		r.Message += ", and is no longer on the same disk"
+		request.Remove = append(request.Remove, names.ReplaceWithAnnotation)
+		request.Message += ", and is no longer on the same disk"
 	}
 
-	if !r.Empty() {
-		r.Remove = append(r.Remove, o.outdatedRefusal()...)
+	if !request.Empty() {
+		request.Remove = append(request.Remove, o.outdatedRefusal()...)
 	}
-	return r, nil
+	return request, nil
 }
 
 // consequences ends the message about a request with a consent.

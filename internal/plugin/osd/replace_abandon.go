@@ -16,6 +16,7 @@ func RequestAbandon(o OSD) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
+
 	switch {
 	case o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID):
 		return Request{Message: fmt.Sprintf("osd.%d: abandonment was already requested", o.ID)}, nil
@@ -29,6 +30,7 @@ func RequestAbandon(o OSD) (Request, error) {
 	case o.phase() == cephv1.OSDReplacementProvisioning && !o.accepted().PrepareFailed:
 		return Request{}, fmt.Errorf("a new disk is being prepared for osd.%d: wait until that succeeds or fails", o.ID)
 	}
+
 	return Request{
 		Set:     map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(o.ID)},
 		Message: fmt.Sprintf("osd.%d: abandonment requested", o.ID),
@@ -36,8 +38,8 @@ func RequestAbandon(o OSD) (Request, error) {
 }
 
 // Abandon requests the purge of a destroyed OSD that will not get a new disk. confirmation is the value of --confirm.
-func Abandon(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, confirmation string, follow bool) error {
-	c, err := p.ManagedCluster(ctx, w)
+func Abandon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id int, confirmation string, follow bool) error {
+	c, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return err
 	}

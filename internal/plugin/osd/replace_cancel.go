@@ -15,6 +15,7 @@ func RequestCancel(o OSD) (Request, error) {
 	if err := o.checkDeployment(); err != nil {
 		return Request{}, err
 	}
+
 	switch {
 	case o.operation() != spec.Replace:
 		return Request{}, o.otherOperationError()
@@ -28,22 +29,24 @@ func RequestCancel(o OSD) (Request, error) {
 	case !o.hasRequest():
 		return Request{}, fmt.Errorf("osd.%d is not being replaced: there is nothing to cancel", o.ID)
 	}
-	r := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
+
+	request := Request{Message: fmt.Sprintf("osd.%d: cancellation requested", o.ID)}
 	for _, a := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation} {
 		if o.hasAnnotation(a) {
-			r.Remove = append(r.Remove, a)
+			request.Remove = append(request.Remove, a)
 		}
 	}
-	return r, nil
+	return request, nil
 }
 
 // CancelReplacement withdraws the request for an OSD. If its metadata device is being replaced, it also withdraws
 // the requests of the other OSDs on that device.
-func CancelReplacement(ctx context.Context, p *plugin.Plugin, w plugin.Target, id int, follow bool) error {
-	c, err := p.ManagedCluster(ctx, w)
+func CancelReplacement(ctx context.Context, p *plugin.Plugin, target plugin.Target, id int, follow bool) error {
+	c, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return err
 	}
+
 	all, err := onMetadataDevice(ctx, p, c, id)
 	if err != nil {
 		return err

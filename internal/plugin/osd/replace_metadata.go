@@ -39,6 +39,7 @@ func onMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClust
 	if err != nil {
 		return nil, err
 	}
+
 	all := []OSD{named}
 	for _, other := range slices.Sorted(maps.Keys(deployments)) {
 		if other == id || !named.sharesMetadataDevice(deployments[other]) {
@@ -87,16 +88,18 @@ func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) 
 	if err := o.checkCanRequest(spec.MetadataRequested(o.Deployment.Annotations, o.ID)); err != nil {
 		return Request{}, err
 	}
-	r := Request{Set: map[string]string{}}
+
+	request := Request{Set: map[string]string{}}
 	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.lacks(consent) {
-		r.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
-		r.Remove = o.outdatedRefusal()
-		r.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])
+		request.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
+		request.Remove = o.outdatedRefusal()
+		request.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])
 	} else {
-		r.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
+		request.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
 	}
-	o.addNewDevice(&r, with)
-	return r, nil
+
+	o.addNewDevice(&request, with)
+	return request, nil
 }
 
 // showMetadataDevice names an OSD's metadata device on standard error. The list of OSDs has only their data disks.

@@ -66,29 +66,29 @@ func alike(a, b cephv1.OSDReplacement) bool {
 }
 
 // writeEntry writes the phase of the OSDs with these IDs, followed by suffix, and below it what they wait for.
-func writeEntry(page display.Page, c *cephv1.CephCluster, r cephv1.OSDReplacement, ids []int, suffix string) {
+func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplacement, ids []int, suffix string) {
 	subject := osdNames(ids)
-	if r.Node != "" && !strings.Contains(r.WaitingFor, "node "+r.Node) {
-		subject += " on " + r.Node
+	if entry.Node != "" && !strings.Contains(entry.WaitingFor, "node "+entry.Node) {
+		subject += " on " + entry.Node
 	}
-	heading := subject + ": " + phaseText(r) + suffix
+	heading := subject + ": " + phaseText(entry) + suffix
 	body := page.Indented()
 
-	if r.Phase == cephv1.OSDReplacementRefused {
+	if entry.Phase == cephv1.OSDReplacementRefused {
 		page.Marked(display.Problem, heading)
-		writeRefusal(body, r.WaitingFor)
+		writeRefusal(body, entry.WaitingFor)
 
 		// A migration is requested by the spec or an annotation, and has no command.
-		if operation := spec.Operation(r.Operation); operation != spec.Migrate {
+		if operation := spec.Operation(entry.Operation); operation != spec.Migrate {
 			body.Text("To withdraw the request, run:")
-			body.Command(fmt.Sprintf("kubectl castellan -n %s osd %s cancel %d", c.Namespace, operation.Verb(), r.ID))
+			body.Command(fmt.Sprintf("kubectl castellan -n %s osd %s cancel %d", c.Namespace, operation.Verb(), entry.ID))
 		}
 		return
 	}
 
 	page.Marked(display.Strong, heading)
-	plugin.WriteMessage(body, r.WaitingFor)
-	if f := r.Forecast; f != nil {
+	plugin.WriteMessage(body, entry.WaitingFor)
+	if f := entry.Forecast; f != nil {
 		body.Text(fmt.Sprintf("%s to move; the other OSDs are then %d%% full", kit.Bytes(float64(f.BytesToMove)), f.UsedPercentAfter))
 	}
 }
@@ -142,7 +142,7 @@ func lasted(r cephv1.OSDReplacement, now time.Time) string {
 }
 
 // ReplaceStatus reads a cluster's replacements, removals and migrations.
-func ReplaceStatus(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Replacements, error) {
-	c, err := p.Cluster(ctx, w)
+func ReplaceStatus(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Replacements, error) {
+	c, err := p.Cluster(ctx, target)
 	return Replacements{c, p.Now()}, err
 }

@@ -148,17 +148,20 @@ func (o OSD) operation() spec.Operation {
 // readOSD reads an OSD's replacement status and Deployment, which is nil if it does not exist.
 func readOSD(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster, id int) (o OSD, err error) {
 	o.ID = id
-	c := &cephv1.CephCluster{}
+	latest := &cephv1.CephCluster{}
 	key := client.ObjectKeyFromObject(cluster)
-	if err := p.Client.Get(ctx, key, c); err != nil {
+	if err := p.Client.Get(ctx, key, latest); err != nil {
 		return o, plugin.Explain(err, "reading the CephCluster "+key.String())
 	}
-	for _, r := range plugin.ReplacementsOf(c) {
+
+	for _, r := range plugin.ReplacementsOf(latest) {
 		if r.ID == id {
 			o.Replacement = &r
 		}
 	}
-	if o.Deployment, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKey{Namespace: c.Namespace, Name: spec.Name(id)}); err != nil {
+
+	o.Deployment, err = kube.Lookup[appsv1.Deployment](ctx, p.Client, client.ObjectKey{Namespace: latest.Namespace, Name: spec.Name(id)})
+	if err != nil {
 		return o, plugin.Explain(err, fmt.Sprintf("reading the Deployment of osd.%d", id))
 	}
 	return o, nil
@@ -170,6 +173,7 @@ func Deployments(ctx context.Context, p *plugin.Plugin, namespace string) (map[i
 	if err := p.Client.List(ctx, &list, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App}); err != nil {
 		return nil, plugin.Explain(err, "listing the OSDs in namespace "+namespace)
 	}
+
 	byID := map[int]*appsv1.Deployment{}
 	for i := range list.Items {
 		if id, err := spec.IDOf(&list.Items[i]); err == nil {
@@ -188,6 +192,7 @@ func existingOSD(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, i
 	if o.Deployment != nil {
 		return o, nil
 	}
+
 	all, err := Deployments(ctx, p, c.Namespace)
 	if err != nil {
 		return o, err

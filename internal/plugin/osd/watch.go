@@ -71,21 +71,24 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	if previous.intact && last == cephv1.OSDReplacementReadyForSwap {
 		last = cephv1.OSDReplacementAccepted // the replacement can still end without a new disk
 	}
+
 	sameDisk := previous.sameDisk
 	if o.Deployment != nil && o.hasRequest() {
 		sameDisk = spec.OnSameDisk(o.Deployment.Annotations)
 	}
-	v := evaluatePresent(name, o, last, sameDisk, begun, now)
-	v.sameDisk = sameDisk
-	v.amended = previous.amended
-	v.abandoned = previous.abandoned
-	v.removed = previous.removed
+
+	progress := evaluatePresent(name, o, last, sameDisk, begun, now)
+	progress.sameDisk = sameDisk
+	progress.amended = previous.amended
+	progress.abandoned = previous.abandoned
+	progress.removed = previous.removed
 	if o.Deployment != nil {
-		v.removed = o.operation() == spec.Remove
-		v.intact = o.accepted().InPlace || (previous.intact && !o.underway() && !o.rebuilt())
-		v.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
+		progress.removed = o.operation() == spec.Remove
+		stillIntact := previous.intact && !o.underway() && !o.rebuilt()
+		progress.intact = o.accepted().InPlace || stillIntact
+		progress.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
 	}
-	return v
+	return progress
 }
 
 // evaluateMissing evaluates an OSD without a Deployment or a status entry. The operator recreates the
@@ -131,21 +134,21 @@ func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, sameDi
 
 // evaluateEnded infers a finished replacement's outcome from its last phase.
 func evaluateEnded(name string, last cephv1.OSDReplacementPhase, sameDisk bool) Progress {
-	v := Progress{Phase: last, Done: true}
+	progress := Progress{Phase: last, Done: true}
 	switch last {
 	case cephv1.OSDReplacementReadyForSwap, cephv1.OSDReplacementProvisioning:
-		v.Line = name + ": replaced, and running on its new disk"
+		progress.Line = name + ": replaced, and running on its new disk"
 		if sameDisk {
-			v.Line = name + ": replaced, and running on its own disk"
+			progress.Line = name + ": replaced, and running on its own disk"
 		}
 	case cephv1.OSDReplacementCancelling:
-		v.Line = name + ": cancelled, and running as before"
+		progress.Line = name + ": cancelled, and running as before"
 	case "":
-		v.Line = name + ": it is not being replaced"
+		progress.Line = name + ": it is not being replaced"
 	default:
-		v.Line = name + ": the request was withdrawn"
+		progress.Line = name + ": the request was withdrawn"
 	}
-	return v
+	return progress
 }
 
 // Follow prints the progress of OSDs until all have finished, or ctx ends. submitted has the request that was just
@@ -205,17 +208,17 @@ func (w *watch) poll(ctx context.Context) {
 			continue
 		}
 
-		v := Evaluate(o, w.unfinished[id], w.begun, w.p.Now())
-		w.show(id, v)
-		if v.Done && !errors.Is(v.Err, errRefused) {
+		progress := Evaluate(o, w.unfinished[id], w.begun, w.p.Now())
+		w.show(id, progress)
+		if progress.Done && !errors.Is(progress.Err, errRefused) {
 			delete(w.unfinished, id)
-			w.failures = append(w.failures, v.Err)
+			w.failures = append(w.failures, progress.Err)
 			continue
 		}
-		w.unfinished[id] = v
+		w.unfinished[id] = progress
 
-		switch entry := v.Entry; {
-		case v.Done:
+		switch entry := progress.Entry; {
+		case progress.Done:
 			continue
 		case entry != nil && entry.Progress != "":
 			drain := fmt.Sprintf("osd.%d: %s", id, entry.Progress)
@@ -246,24 +249,24 @@ func (w *watch) endRefusals() {
 }
 
 // show prints the state of an OSD, unless that is the state which was printed last.
-func (w *watch) show(id int, v Progress) {
-	key := v.Line
-	if v.Entry != nil {
-		key = phaseText(*v.Entry) + ": " + v.Entry.WaitingFor
+func (w *watch) show(id int, progress Progress) {
+	key := progress.Line
+	if progress.Entry != nil {
+		key = phaseText(*progress.Entry) + ": " + progress.Entry.WaitingFor
 	}
 	if key == "" || !w.log.Changed(strconv.Itoa(id), key) {
 		return
 	}
 
 	page := w.log.Page()
-	if v.Entry != nil {
-		writeEntry(page, w.cluster, *v.Entry, []int{id}, "")
+	if progress.Entry != nil {
+		writeEntry(page, w.cluster, *progress.Entry, []int{id}, "")
 		return
 	}
 
-	page.Text(v.Line)
-	if v.Command != "" {
-		page.Command(v.Command)
+	page.Text(progress.Line)
+	if progress.Command != "" {
+		page.Command(progress.Command)
 	}
 }
 
