@@ -64,7 +64,8 @@ func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
 	for n := 1; ; n++ {
 		var raw json.RawMessage
 		obj := &unstructured.Unstructured{}
-		switch err := decoder.Decode(&raw); {
+		err := decoder.Decode(&raw)
+		switch {
 		case errors.Is(err, io.EOF):
 			return objects, nil
 		case err != nil:
@@ -87,69 +88,80 @@ func Read(r io.Reader) (objects []*unstructured.Unstructured, _ error) {
 }
 
 // Run previews the objects. It fails before asking the operator if the caller may not apply one.
-func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, objects []*unstructured.Unstructured, opt Options) (r Result, _ error) {
+func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, objects []*unstructured.Unstructured, opt Options) (result Result, _ error) {
 	if len(objects) == 0 {
-		return r, errors.New("the manifests hold no object")
+		return result, errors.New("the manifests hold no object")
 	}
+
 	var edited []json.RawMessage
 	namespace := ""
 	for _, obj := range objects {
 		kind := obj.GroupVersionKind().GroupKind()
-		if !plugin.IsOwnGroup(kind.Group) && !slices.Contains([]string{"ConfigMap", "Secret", "StorageClass.storage.k8s.io"}, kind.String()) {
-			r.Objects = append(r.Objects, Object{kit.Name(obj), "not planned"})
+		isInput := plugin.IsOwnGroup(kind.Group) || slices.Contains([]string{"ConfigMap", "Secret", "StorageClass.storage.k8s.io"}, kind.String())
+		if !isInput {
+			result.Objects = append(result.Objects, Object{kit.Name(obj), "not planned"})
 			continue
 		}
-		change, err := apply(ctx, p.Client, w, obj, opt)
+
+		change, err := apply(ctx, p.Client, target, obj, opt)
 		if err != nil {
 			if _, fields, ok := strings.Cut(err.Error(), "strict decoding error: "); ok {
 				err = errors.New(fields) // the rest repeats the whole object
 			}
-			return r, plugin.Explain(err, "applying "+kit.Name(obj)+" as a dry run")
+			return result, plugin.Explain(err, "applying "+kit.Name(obj)+" as a dry run")
 		}
-		r.Objects = append(r.Objects, Object{kit.Name(obj), change})
+
+		result.Objects = append(result.Objects, Object{kit.Name(obj), change})
 		if change == "unchanged" {
 			continue
 		}
+
 		raw, err := obj.MarshalJSON()
 		if err != nil {
-			return r, err
+			return result, err
 		}
 		edited = append(edited, raw)
 		if namespace == "" || kind.Kind == "CephCluster" {
 			namespace = obj.GetNamespace()
 		}
 	}
+
 	if len(edited) == 0 {
-		return r, nil
+		return result, nil
 	}
+
 	// A bucket claim is not in its cluster's namespace, and a new cluster does not exist yet.
-	namespace = cmp.Or(namespace, w.Namespace)
-	if cluster, err := p.Cluster(ctx, plugin.Target{Namespace: namespace, Name: w.Name}); err == nil {
+	namespace = cmp.Or(namespace, target.Namespace)
+	if cluster, err := p.Cluster(ctx, plugin.Target{Namespace: namespace, Name: target.Name}); err == nil {
 		namespace = cluster.Namespace
 	}
+
 	operator, err := p.Connect(ctx, namespace)
 	if err != nil {
-		return r, err
+		return result, err
 	}
 	defer operator.Close()
-	r.Preview, err = operator.Preview(ctx, edited)
-	return r, err
+	result.Preview, err = operator.Preview(ctx, edited)
+	return result, err
 }
 
 // apply replaces obj with what the API server would store.
-func apply(ctx context.Context, c client.Client, w plugin.Target, obj *unstructured.Unstructured, opt Options) (change string, _ error) {
+func apply(ctx context.Context, c client.Client, target plugin.Target, obj *unstructured.Unstructured, opt Options) (change string, _ error) {
 	c = client.WithFieldValidation(client.NewDryRunClient(c), "Strict")
-	switch namespaced, err := c.IsObjectNamespaced(obj); {
+
+	namespaced, err := c.IsObjectNamespaced(obj)
+	switch {
 	case err != nil:
 		return "", err
 	case namespaced && obj.GetNamespace() == "":
-		obj.SetNamespace(w.Namespace)
-	case namespaced && w.Explicit && obj.GetNamespace() != w.Namespace:
-		return "", fmt.Errorf("its namespace does not match -n %s", w.Namespace)
+		obj.SetNamespace(target.Namespace)
+	case namespaced && target.Explicit && obj.GetNamespace() != target.Namespace:
+		return "", fmt.Errorf("its namespace does not match -n %s", target.Namespace)
 	}
+
 	live := &unstructured.Unstructured{}
 	live.SetGroupVersionKind(obj.GroupVersionKind())
-	err := c.Get(ctx, client.ObjectKeyFromObject(obj), live)
+	err = c.Get(ctx, client.ObjectKeyFromObject(obj), live)
 	switch {
 	case client.IgnoreNotFound(err) != nil:
 		return "", err
@@ -160,6 +172,7 @@ func apply(ctx context.Context, c client.Client, w plugin.Target, obj *unstructu
 	default:
 		err = merge(ctx, c, obj, live)
 	}
+
 	for _, o := range []*unstructured.Unstructured{obj, live} {
 		o.SetManagedFields(nil)
 		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)
@@ -173,11 +186,13 @@ func apply(ctx context.Context, c client.Client, w plugin.Target, obj *unstructu
 // merge patches as "kubectl apply" does: it removes the fields that were applied last time and are now absent.
 func merge(ctx context.Context, c client.Client, obj, live *unstructured.Unstructured) error {
 	last := live.GetAnnotations()[corev1.LastAppliedConfigAnnotation]
-	if last != "" { // kubectl always sends this annotation, so the patch must not remove all annotations
+	if last != "" {
+		// kubectl always sends this annotation, so the patch must not remove all annotations.
 		if err := unstructured.SetNestedField(obj.Object, last, "metadata", "annotations", corev1.LastAppliedConfigAnnotation); err != nil {
 			return err
 		}
 	}
+
 	modified, err := obj.MarshalJSON()
 	if err != nil {
 		return err
@@ -186,6 +201,7 @@ func merge(ctx context.Context, c client.Client, obj, live *unstructured.Unstruc
 	if err != nil {
 		return err
 	}
+
 	patch, err := jsonmergepatch.CreateThreeWayJSONMergePatch([]byte(last), modified, current)
 	if err != nil {
 		return err

@@ -99,22 +99,24 @@ func (r Result) actionLines() (lines []string) {
 	return lines
 }
 
-func upgradeLines(u remote.Upgrade, restarts []remote.Restart) []string {
-	lines := []string{fmt.Sprintf("Version: %s to %s is allowed, judging by the tag", u.From, u.To)}
-	noReturn := cmp.Or(u.NoReturn, "none; set the old image again to revert")
-	if u.To == "" {
-		lines[0] = "Version: not checked, because the tag does not tell it. This plan assumes " + u.From + "; plan a tag such as v20.2.5 to see more"
+func upgradeLines(upgrade remote.Upgrade, restarts []remote.Restart) []string {
+	lines := []string{fmt.Sprintf("Version: %s to %s is allowed, judging by the tag", upgrade.From, upgrade.To)}
+	noReturn := cmp.Or(upgrade.NoReturn, "none; set the old image again to revert")
+	if upgrade.To == "" {
+		lines[0] = "Version: not checked, because the tag does not tell it. This plan assumes " + upgrade.From + "; plan a tag such as v20.2.5 to see more"
 		noReturn = "unknown; it depends on the version"
 	}
-	if u.Health == "" { // the mons and OSDs are a provider's
+
+	if upgrade.Health == "" { // the mons and OSDs are a provider's
 		return lines
 	}
+
 	budget := "the first mon, mgr and OSD could stop now"
-	if slices.ContainsFunc(restarts, func(g remote.Restart) bool { return g.Owner == u.Cluster && g.Obstacle != "" }) {
+	if slices.ContainsFunc(restarts, func(g remote.Restart) bool { return g.Owner == upgrade.Cluster && g.Obstacle != "" }) {
 		budget = `see "held up now" below`
 	}
-	lines = append(lines, "Health: "+u.Health, "Disruption budget: "+budget, "Point of no return: "+noReturn)
-	for _, step := range u.Afterwards {
+	lines = append(lines, "Health: "+upgrade.Health, "Disruption budget: "+budget, "Point of no return: "+noReturn)
+	for _, step := range upgrade.Afterwards {
 		lines = append(lines, "Afterwards: "+step)
 	}
 	return lines
@@ -123,27 +125,30 @@ func upgradeLines(u remote.Upgrade, restarts []remote.Restart) []string {
 // restartLines numbers the groups that take turns. Those with the same number run side by side.
 func restartLines(restarts []remote.Restart) (lines []string) {
 	var stages []rollout.Stage
-	for _, g := range restarts {
-		name := string(g.Type)
-		if len(g.Batches) == 0 {
+	for _, group := range restarts {
+		name := string(group.Type)
+		if len(group.Batches) == 0 {
 			lines = append(lines, name+": all pods, by its update strategy")
 			continue
 		}
-		if g.Type.Row().OwnerLabel != "" {
-			name += " of " + g.Owner[strings.LastIndexByte(g.Owner, '/')+1:]
+
+		if group.Type.Row().OwnerLabel != "" {
+			name += " of " + group.Owner[strings.LastIndexByte(group.Owner, '/')+1:]
 		}
-		if g.NewImage {
-			name = fmt.Sprintf("%d. %s", g.Turn()+1, name)
+		if group.NewImage {
+			name = fmt.Sprintf("%d. %s", group.Turn()+1, name)
 		}
-		stages = append(stages, g.Stage)
-		lines = append(lines, fmt.Sprintf("%s: %d in %d batch(es), %s: %s", name, g.Left, len(g.Batches), rollout.About(g.Time), firstBatches(g)))
-		if g.Note != "" {
-			lines = append(lines, "   "+g.Note)
+
+		stages = append(stages, group.Stage)
+		lines = append(lines, fmt.Sprintf("%s: %d in %d batch(es), %s: %s", name, group.Left, len(group.Batches), rollout.About(group.Time), firstBatches(group)))
+		if group.Note != "" {
+			lines = append(lines, "   "+group.Note)
 		}
-		if g.Obstacle != "" {
-			lines = append(lines, "   held up now: "+g.Obstacle)
+		if group.Obstacle != "" {
+			lines = append(lines, "   held up now: "+group.Obstacle)
 		}
 	}
+
 	if len(stages) > 0 {
 		lines = append(lines, "In all "+rollout.About(rollout.TimeLeft(stages))+", going by earlier starts; image pulls, recovery and other waits come on top")
 	}
@@ -178,6 +183,7 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 	if len(lines) <= maxLines {
 		return lines
 	}
+
 	var sorts []string
 	alike := map[string][]string{}
 	for i, line := range lines {
@@ -187,6 +193,7 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 			sorts = append(sorts, sort)
 		}
 	}
+
 	for _, sort := range sorts {
 		list := alike[sort]
 		if more := len(list) - examples; more > 1 {
@@ -200,13 +207,14 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 // grouped returns one line per verb and kind.
 func grouped(writes []string) (lines []string) {
 	names := map[string][]string{}
-	for _, w := range writes {
-		at := strings.LastIndexByte(w, ' ') + 1
-		if names[w[:at]] == nil {
-			lines = append(lines, w[:at])
+	for _, write := range writes {
+		at := strings.LastIndexByte(write, ' ') + 1
+		if names[write[:at]] == nil {
+			lines = append(lines, write[:at])
 		}
-		names[w[:at]] = append(names[w[:at]], w[at:])
+		names[write[:at]] = append(names[write[:at]], write[at:])
 	}
+
 	for i, prefix := range lines {
 		lines[i] += kit.Few(names[prefix])
 	}
