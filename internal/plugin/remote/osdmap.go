@@ -37,24 +37,24 @@ func (c *Client) OSDMap(ctx context.Context, namespace string) (OSDMap, error) {
 		return OSDMap{}, err
 	}
 
-	var m OSDMap
-	m.Map, err = ceph.Decode[osd.Map]("osd dump", replies.Dump.Out)
+	var osdMap OSDMap
+	osdMap.Map, err = ceph.Decode[osd.Map]("osd dump", replies.Dump.Out)
 	if err != nil {
 		return OSDMap{}, err
 	}
-	m.Tree, err = ceph.Decode[osd.Tree]("osd tree", replies.Tree.Out)
+	osdMap.Tree, err = ceph.Decode[osd.Tree]("osd tree", replies.Tree.Out)
 	if err != nil {
 		return OSDMap{}, err
 	}
 
 	if replies.Dump.Outdated {
-		m.Age = replies.Dump.Age.Truncate(time.Second) + time.Second
-		m.Map.OSDs, err = ceph.Decode[[]osd.OSD]("osd info", replies.OSDs.Out)
+		osdMap.Age = replies.Dump.Age.Truncate(time.Second) + time.Second
+		osdMap.Map.OSDs, err = ceph.Decode[[]osd.OSD]("osd info", replies.OSDs.Out)
 		if err != nil {
 			return OSDMap{}, err
 		}
 	}
-	return m, nil
+	return osdMap, nil
 }
 
 // AwaitOSDMap runs ceph.AwaitOSDMap.

@@ -61,16 +61,17 @@ type Server struct {
 // Listen serves a socket, which only this user may open, until ctx is done. It does not block.
 func (s Server) Listen(ctx context.Context, socket string) error {
 	_ = os.Remove(socket) // left by an earlier container of the pod
-	l, err := net.Listen("unix", socket)
+	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		return err
 	}
 	if err := os.Chmod(socket, 0o600); err != nil {
-		return errors.Join(err, l.Close())
+		return errors.Join(err, listener.Close())
 	}
-	context.AfterFunc(ctx, func() { _ = l.Close() })
+
+	context.AfterFunc(ctx, func() { _ = listener.Close() })
 	go func() {
-		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
 			go s.Serve(ctx, conn, conn)
 		}
 	}()
@@ -123,18 +124,20 @@ func (session) Ping(bool, *bool) error { return nil }
 // Ceph sends a command. An error means that Ceph did not reply.
 func (s session) Ceph(call CephCall, result *CephResult) error {
 	cmd := ceph.Command{Prefix: call.Prefix, In: call.In, ReadOnly: call.ReadOnly, Timeout: call.Timeout}
-	d := json.NewDecoder(bytes.NewReader(call.Wire))
-	d.UseNumber()
-	if err := d.Decode(&cmd.Args); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(call.Wire))
+	decoder.UseNumber()
+	if err := decoder.Decode(&cmd.Args); err != nil {
 		return err
 	}
 	delete(cmd.Args, "prefix")
 	cmd.Plain = cmd.Args["format"] == nil
-	c, err := s.server.Ceph(s.ctx, call.Namespace)
+
+	commander, err := s.server.Ceph(s.ctx, call.Namespace)
 	if err != nil {
 		return err
 	}
-	result.Reply, err = ceph.Do(s.ctx, c, call.To, cmd)
+
+	result.Reply, err = ceph.Do(s.ctx, commander, call.To, cmd)
 	if refusal, ok := errors.AsType[*ceph.Error](err); ok {
 		result.Errno = int(refusal.Errno)
 		result.Status = refusal.Status
@@ -148,15 +151,16 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 
 // Images reads the usage of the images in all RBD pools, which takes too many requests to relay them.
 func (s session) Images(namespace string, result *[]images.Usage) error {
-	c, err := s.server.Ceph(s.ctx, namespace)
+	commander, err := s.server.Ceph(s.ctx, namespace)
 	if err != nil {
 		return err
 	}
-	objects := ceph.ObjectsOf(c)
+	objects := ceph.ObjectsOf(commander)
 	if objects == nil {
 		return errors.New("the operator's connection to this cluster cannot read images")
 	}
-	pools, err := pool.New(c).List(s.ctx)
+
+	pools, err := pool.New(commander).List(s.ctx)
 	if err != nil {
 		return err
 	}
@@ -164,6 +168,7 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 	for _, p := range pools {
 		names[p.ID] = p.Name
 	}
+
 	*result = []images.Usage{} // null is no valid reply
 	for _, p := range pools {
 		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") {
@@ -195,6 +200,7 @@ func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) err
 	if err != nil {
 		return err
 	}
+
 	objects := ceph.ObjectsOf(c)
 	if objects == nil {
 		return errors.New("the operator's connection to this cluster cannot read objects")
@@ -235,6 +241,7 @@ func Relay(socket string, in io.Reader, out io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("the operator is not accepting connections (try again once its pod is ready): %w", err)
 	}
+
 	go func() {
 		_, _ = io.Copy(conn, in)
 		_ = conn.Close()
@@ -262,6 +269,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 		in.CloseWithError(err)
 		out.CloseWithError(err)
 	}()
+
 	c := &Client{jsonrpc.NewClient(stream{replies, requests, func() {}})}
 	_, err := call[bool](ctx, c, "Ping", true)
 	if errors.Is(err, rpc.ErrShutdown) {
@@ -296,6 +304,7 @@ func (c *Client) Ceph(namespace string) ceph.Commander {
 		if err != nil {
 			return ceph.Reply{}, err
 		}
+
 		r, err := call[CephResult](ctx, c, "Ceph", CephCall{namespace, cmd.Prefix, to, wire, cmd.In, cmd.ReadOnly, cmd.Timeout})
 		switch {
 		case err != nil:

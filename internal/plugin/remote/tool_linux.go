@@ -30,17 +30,21 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 	if len(command) == 0 || !slices.Contains(Tools(), command[0]) {
 		return 0, fmt.Errorf("the program must be one of %s", strings.Join(Tools(), ", "))
 	}
+
 	// By default a tool waits five minutes for a quorum.
 	conf := cephconf.Compose("", login.FSID, login.MonHost) + "keyring = /proc/self/fd/4\nclient_mount_timeout = 10\n"
 	for name, value := range login.Options {
 		conf += name + " = " + value + "\n"
 	}
+
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, command[0], command[1:]...) //nolint:gosec // one of Tools, for a caller who may exec into this pod
 	cmd.Stdout = out
 	cmd.Stderr = errs
 	cmd.Env = append(os.Environ(), "CEPH_CONF=/proc/self/fd/3", "CEPH_ARGS=--name "+login.User)
+
+	// The tool inherits these files as the descriptors 3 and 4, in this order.
 	for _, content := range []string{conf, cephconf.Keyring(login.User, login.Key.Reveal())} {
 		fd, err := unix.MemfdCreate("ceph", unix.MFD_CLOEXEC)
 		if err != nil {
@@ -53,6 +57,7 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 		}
 		cmd.ExtraFiles = append(cmd.ExtraFiles, f)
 	}
+
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
 		return 0, err
@@ -61,6 +66,7 @@ func RunTool(ctx context.Context, login Login, command []string, in io.Reader, o
 		unframe(in, stdin)
 		cancel()
 	}()
+
 	err = cmd.Run()
 	exit, ok := errors.AsType[*exec.ExitError](err)
 	if !ok {
