@@ -52,15 +52,17 @@ type undo struct {
 // Run replaces resources that are being deleted with copies that have their status, their dependents and
 // their field managers. If kindName is "", it takes all those of the cluster. Otherwise it takes one, and name may be "" if only
 // one of that kind is being deleted.
-func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, kindName, name, confirm string) (none plugin.Outcome, _ error) {
+func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, kindName, name, confirm string) (none plugin.Outcome, _ error) {
 	var kind schema.GroupVersionKind
 	if kindName != "" {
 		var err error
-		if kind, err = p.OwnKind(kindName); err != nil {
+		kind, err = p.OwnKind(kindName)
+		if err != nil {
 			return none, err
 		}
 	}
-	namespace, err := p.Namespace(ctx, w)
+
+	namespace, err := p.Namespace(ctx, target)
 	if err != nil {
 		return none, err
 	}
@@ -270,7 +272,8 @@ func (u *undo) ofCluster(all []*resource) func(*resource) bool {
 
 	return func(obj *resource) bool {
 		isCSI := obj.GroupVersionKind().Group == csiv1.SchemeGroupVersion.Group // the drivers serve every cluster
-		return obj.GetNamespace() == u.namespace || clusterNamespaceOf(obj) == u.namespace || claims.Has(kit.Name(obj)) || (isCSI && hasCluster)
+		namesCluster := obj.GetNamespace() == u.namespace || clusterNamespaceOf(obj) == u.namespace
+		return namesCluster || claims.Has(kit.Name(obj)) || (isCSI && hasCluster)
 	}
 }
 
@@ -320,8 +323,11 @@ func (u *undo) begin(ctx context.Context, confirm string) error {
 	if err := u.p.Confirm(what+"Nothing restarts", Confirmation, confirm); err != nil {
 		return err
 	}
-	if confirm == "" { // the deletions went on during the prompt
-		if fresh, err = u.check(ctx); err != nil {
+
+	// The deletions went on during the prompt.
+	if confirm == "" {
+		fresh, err = u.check(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -360,6 +366,7 @@ func (u *undo) check(ctx context.Context) ([]*restoration, error) {
 		}
 		permissions[namespace] = needed.Union(permissions[namespace])
 	}
+
 	for namespace, needed := range permissions {
 		if err := u.p.Require(ctx, namespace, sets.List(needed)...); err != nil {
 			return nil, err

@@ -33,7 +33,7 @@ import (
 
 const (
 	// savedNamespace holds the ConfigMaps with the restorations. What they contain is created with an administrator's
-	// rights, so they must be where neither a tenant nor a node can write.
+	// permissions, so they must be where neither a tenant nor a node can write.
 	savedNamespace = metav1.NamespaceSystem
 	// savedKey is the key of the restoration's JSON in its ConfigMap.
 	savedKey = "restoration"
@@ -180,7 +180,8 @@ func (u *undo) readPossibleDependents(ctx context.Context) (byNamespace map[stri
 		if _, listed := byNamespace[namespace]; listed {
 			continue
 		}
-		if byNamespace[namespace], err = u.list(ctx, namespace, kinds...); err != nil {
+		byNamespace[namespace], err = u.list(ctx, namespace, kinds...)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -241,8 +242,9 @@ func (u *undo) tryCreate(ctx context.Context, r *restoration) error {
 	return client.IgnoreAlreadyExists(u.p.Client.Create(ctx, u.successor(r), client.DryRunAll))
 }
 
-// pause stops the operator's work on the resources to restore, and on those that must not see them absent. Those are every
-// other deletion, which one of them may be all that blocks, and the resources for which awaits is true.
+// pause stops the operator's work on the resources to restore, and on those that must not see them absent. The latter are
+// the resources for which awaits is true, and all others that are being deleted, because a restored resource may be all
+// that blocks their deletion.
 func (u *undo) pause(ctx context.Context) error {
 	all, err := u.listEverywhere(ctx, plugin.OwnKinds(u.p.Client.Scheme()))
 	if err != nil {
@@ -403,9 +405,11 @@ func (u *undo) reattach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	var buckets []*resource
 	if slices.ContainsFunc(u.restorations, func(r *restoration) bool { return r.Old.GetKind() == claimKind }) {
-		if buckets, err = u.list(ctx, "", bucketv1alpha1.SchemeGroupVersion.WithKind(bucketKind)); err != nil {
+		buckets, err = u.list(ctx, "", bucketv1alpha1.SchemeGroupVersion.WithKind(bucketKind))
+		if err != nil {
 			return err
 		}
 	}
@@ -425,7 +429,8 @@ func (u *undo) reattach(ctx context.Context) error {
 
 // referToNew changes a dependent of the old resource, or the ObjectBucket of a claim.
 func (r *restoration) referToNew(obj *resource) error {
-	oldUID, newUID := string(r.Old.GetUID()), string(r.created.GetUID())
+	oldUID := string(r.Old.GetUID())
+	newUID := string(r.created.GetUID())
 	if obj.GetKind() == bucketKind {
 		return unstructured.SetNestedField(obj.Object, newUID, "spec", "claimRef", "uid")
 	}
