@@ -16,7 +16,7 @@ type Statuses []map[string]any
 func (s Statuses) Render(out io.Writer) error { return plugin.PrintYAML(out, s) }
 
 // Status reads the resources of one of CephKinds, or of "all". Finding none is an error.
-func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target, resource string) (s Statuses, _ error) {
+func Status(ctx context.Context, p *plugin.Plugin, target plugin.Target, resource string) (statuses Statuses, _ error) {
 	kinds := p.CephKinds()
 	if resource != "all" {
 		kind, err := p.CephKind(resource)
@@ -25,16 +25,18 @@ func Status(ctx context.Context, p *plugin.Plugin, w plugin.Target, resource str
 		}
 		kinds = append(kinds[:0], kind)
 	}
-	namespace, err := p.Namespace(ctx, w)
+
+	namespace, err := p.Namespace(ctx, target)
 	if err != nil {
 		return nil, err
 	}
+
 	objects, err := p.Objects(ctx, namespace, kinds...)
 	for _, o := range objects {
-		s = append(s, map[string]any{"kind": o.GetKind(), "name": o.GetName(), "status": o.Object["status"]})
+		statuses = append(statuses, map[string]any{"kind": o.GetKind(), "name": o.GetName(), "status": o.Object["status"]})
 	}
-	if err == nil && s == nil {
+	if err == nil && statuses == nil {
 		err = fmt.Errorf("%s: nothing found in namespace %s", resource, namespace)
 	}
-	return s, err
+	return statuses, err
 }
