@@ -59,44 +59,44 @@ func usable(pools []capacity.Pool, total int) string {
 // selfHealing says what the loss of one failure domain would do. It has a line for each obstacle, the worst first.
 func selfHealing(pools []capacity.Pool) (lines []string) {
 	worstFirst := slices.SortedStableFunc(slices.Values(pools), func(a, b capacity.Pool) int { return capacity.Worse(a.Recovery, b.Recovery) })
-	if r := worstFirst[0].Recovery; r.Possible {
-		return []string{fmt.Sprintf("yes: if %s fails, Ceph restores all copies, and the other OSDs are then up to %.0f%% full", r.Domain, 100*r.Fill)}
+	if recovery := worstFirst[0].Recovery; recovery.Possible {
+		return []string{fmt.Sprintf("yes: if %s fails, Ceph restores all copies, and the other OSDs are then up to %.0f%% full", recovery.Domain, 100*recovery.Fill)}
 	}
 
 	// Pools with the same obstacle share a line.
 	type obstacle struct{ cause, effect string }
 	var obstacles []obstacle
 	affected := map[obstacle][]string{}
-	for _, p := range worstFirst {
-		r := p.Recovery
-		kind, _, _ := strings.Cut(r.Domain, " ")
+	for _, pool := range worstFirst {
+		recovery := pool.Recovery
+		kind, _, _ := strings.Cut(recovery.Domain, " ")
 		if kind == "" || kind == "osd" {
 			kind = "OSD"
 		}
 
-		var o obstacle
+		var found obstacle
 		switch {
-		case r.Possible:
+		case recovery.Possible:
 			continue
-		case r.Single:
-			o = obstacle{"no redundancy: if one " + kind + " fails", "would lose data"}
-		case r.Domains <= r.Needed:
-			o = obstacle{"no spare " + kind + ": if one fails", "would stay degraded until it returns"}
+		case recovery.Single:
+			found = obstacle{"no redundancy: if one " + kind + " fails", "would lose data"}
+		case recovery.Domains <= recovery.Needed:
+			found = obstacle{"no spare " + kind + ": if one fails", "would stay degraded until it returns"}
 		default:
-			o = obstacle{"too little free space: if " + r.Domain + " fails", "would stay degraded until it returns"}
+			found = obstacle{"too little free space: if " + recovery.Domain + " fails", "would stay degraded until it returns"}
 		}
-		if affected[o] == nil {
-			obstacles = append(obstacles, o)
+		if affected[found] == nil {
+			obstacles = append(obstacles, found)
 		}
-		affected[o] = append(affected[o], p.Name)
+		affected[found] = append(affected[found], pool.Name)
 	}
 
-	for _, o := range obstacles {
-		subject := fmt.Sprintf("%d pools", len(affected[o]))
-		if len(affected[o]) == 1 {
-			subject = "pool " + affected[o][0]
+	for _, found := range obstacles {
+		subject := fmt.Sprintf("%d pools", len(affected[found]))
+		if len(affected[found]) == 1 {
+			subject = "pool " + affected[found][0]
 		}
-		lines = append(lines, o.cause+", "+subject+" "+o.effect)
+		lines = append(lines, found.cause+", "+subject+" "+found.effect)
 	}
 	return lines
 }

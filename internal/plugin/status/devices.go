@@ -69,31 +69,32 @@ func (v *View) MatchDevices(osdMap cephosd.Map, usage cephosd.Usage) {
 
 func (n NodeDevices) matchDevice(d wire.Device, osdMap cephosd.Map, sizes map[int]uint64) wire.Device {
 	var current, former []string
-	for _, r := range n.osds {
-		holdsData := isOn(&r.Data, d)
-		if !holdsData && !isOn(r.DB, d) && !isOn(r.WAL, d) {
+	for _, record := range n.osds {
+		holdsData := isOn(&record.Data, d)
+		if !holdsData && !isOn(record.DB, d) && !isOn(record.WAL, d) {
 			continue
 		}
-		name := fmt.Sprintf("osd.%d", r.ID)
+
+		name := fmt.Sprintf("osd.%d", record.ID)
 		if !holdsData {
 			name = "the metadata of " + name
 		}
 
 		// An ID can go to another disk, so only the UUID proves that this is still Ceph's OSD.
-		entry, exists := osdMap.Find(r.ID)
+		entry, exists := osdMap.Find(record.ID)
 		switch {
 		case !exists:
 			former = append(former, name+" (purged)")
 		case entry.Destroyed():
 			former = append(former, name+" (destroyed)")
-		case entry.UUID != r.UUID:
+		case entry.UUID != record.UUID:
 			former = append(former, name+" (now on another disk)")
 		default:
 			current = append(current, name+" ("+osd.StateOf(entry)+")")
 
 			// An OSD grows with its disk, which causes no scan. Ceph's size includes a separate database.
-			if holdsData && r.DB == nil {
-				d.Size = max(d.Size, sizes[r.ID])
+			if holdsData && record.DB == nil {
+				d.Size = max(d.Size, sizes[record.ID])
 			}
 		}
 	}
@@ -111,6 +112,7 @@ func (n NodeDevices) matchDevice(d wire.Device, osdMap cephosd.Map, sizes map[in
 	default:
 		return d
 	}
+
 	d.Use = false
 	return d
 }

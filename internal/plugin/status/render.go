@@ -93,9 +93,9 @@ func (v View) current() bool {
 
 // healthFields returns the phase, Ceph's health, and what the user has put on hold.
 func (v View) healthFields() []display.Field {
-	s := v.Cluster.Status
-	phase := cmp.Or(string(s.Phase), "not reconciled yet")
-	if s.ObservedGeneration != 0 && s.ObservedGeneration < v.Cluster.Generation {
+	status := v.Cluster.Status
+	phase := cmp.Or(string(status.Phase), "not reconciled yet")
+	if status.ObservedGeneration != 0 && status.ObservedGeneration < v.Cluster.Generation {
 		phase += " (the newest spec is not in effect yet)"
 	}
 	fields := []display.Field{{Label: "Phase", Value: phase}}
@@ -104,28 +104,28 @@ func (v View) healthFields() []display.Field {
 	if downtime.Paused(v.Cluster) != nil {
 		return fields
 	}
-	if s.CephStatus != nil {
-		fields = append(fields, v.healthField(s.CephStatus))
+	if status.CephStatus != nil {
+		fields = append(fields, v.healthField(status.CephStatus))
 	}
 
-	if stop := cephv1.FindCondition(s.Conditions, names.ConditionStopped); stop != nil {
+	if stop := cephv1.FindCondition(status.Conditions, names.ConditionStopped); stop != nil {
 		fields = append(fields, display.Field{Label: "Stop", Value: stop.Message, Severity: display.Warning})
 	}
-	if maintenance := cephv1.FindCondition(s.Conditions, names.ConditionNodeMaintenance); maintenance != nil {
+	if maintenance := cephv1.FindCondition(status.Conditions, names.ConditionNodeMaintenance); maintenance != nil {
 		fields = append(fields, display.Field{Label: "Maintenance", Value: maintenance.Message, Severity: display.Warning})
 	}
 	return fields
 }
 
 // healthField names Ceph's health checks only by their codes, because the causes explain them.
-func (v View) healthField(h *cephv1.CephStatus) display.Field {
-	field := display.Field{Label: "Health", Value: h.Health, Severity: display.Warning}
+func (v View) healthField(reported *cephv1.CephStatus) display.Field {
+	field := display.Field{Label: "Health", Value: reported.Health, Severity: display.Warning}
 	if !v.current() {
 		field.Value = "unknown"
 		return field
 	}
 
-	switch h.Health {
+	switch reported.Health {
 	case cephstatus.HealthOK:
 		field.Severity = display.Good
 	case cephstatus.HealthErr:
@@ -133,11 +133,11 @@ func (v View) healthField(h *cephv1.CephStatus) display.Field {
 	}
 
 	// This is the age of the health, and not of the last check, because the operator does not write a timestamp alone.
-	if at, err := time.Parse(time.RFC3339, h.LastChanged); err == nil {
+	if at, err := time.Parse(time.RFC3339, reported.LastChanged); err == nil {
 		field.Value += " for " + plugin.Age(v.Now, at)
 	}
 
-	codes := slices.Sorted(maps.Keys(h.Details))
+	codes := slices.Sorted(maps.Keys(reported.Details))
 	if slices.ContainsFunc(codes, diagnose.AESKeyCheck) {
 		codes = append(slices.DeleteFunc(codes, diagnose.AESKeyCheck), diagnose.AESKeysCode)
 	}

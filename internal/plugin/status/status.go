@@ -51,8 +51,8 @@ type View struct {
 }
 
 // Read reads the status of a cluster from Kubernetes and from Ceph.
-func Read(ctx context.Context, p *plugin.Plugin, w plugin.Target) (View, error) {
-	cl, err := p.Cluster(ctx, w)
+func Read(ctx context.Context, p *plugin.Plugin, target plugin.Target) (View, error) {
+	cl, err := p.Cluster(ctx, target)
 	if err != nil {
 		return View{}, err
 	}
@@ -61,7 +61,7 @@ func Read(ctx context.Context, p *plugin.Plugin, w plugin.Target) (View, error) 
 	var view View
 	var reading sync.WaitGroup
 	reading.Go(func() { view = readKubernetes(ctx, p, cl.DeepCopy()) })
-	overview := why.Survey(ctx, p, w, cl)
+	overview := why.Survey(ctx, p, target, cl)
 	reading.Wait()
 
 	view.Diagnosis = overview.Answer
@@ -76,42 +76,42 @@ func Read(ctx context.Context, p *plugin.Plugin, w plugin.Target) (View, error) 
 }
 
 // readKubernetes reads the part of the status that needs no answer from Ceph. What it cannot read goes into Problems.
-func readKubernetes(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster) View {
-	cl.ManagedFields = nil
-	v := View{Cluster: cl, Now: p.Now()}
+func readKubernetes(ctx context.Context, p *plugin.Plugin, cluster *cephv1.CephCluster) View {
+	cluster.ManagedFields = nil
+	view := View{Cluster: cluster, Now: p.Now()}
 
 	// A user who may not read the operator's Deployment still gets the status.
-	if d, err := p.OperatorDeployment(ctx, plugin.Target{Namespace: cl.Namespace, Explicit: true}); err == nil {
-		v.OperatorDown = d.Status.ReadyReplicas == 0
+	if d, err := p.OperatorDeployment(ctx, plugin.Target{Namespace: cluster.Namespace, Explicit: true}); err == nil {
+		view.OperatorDown = d.Status.ReadyReplicas == 0
 	}
 
-	daemons, err := daemonMetadata(ctx, p, cl)
+	daemons, err := daemonMetadata(ctx, p, cluster)
 	if err != nil {
-		v.Problems = append(v.Problems, err.Error())
+		view.Problems = append(view.Problems, err.Error())
 	}
-	v.Upgrade = rollout.Upgrade(ctx, p.Client, cl, daemons, v.Now)
+	view.Upgrade = rollout.Upgrade(ctx, p.Client, cluster, daemons, view.Now)
 
-	statusMaps, err := reports.StatusMaps(ctx, p.Client, cl.Namespace)
+	statusMaps, err := reports.StatusMaps(ctx, p.Client, cluster.Namespace)
 	if err != nil {
-		v.Problems = append(v.Problems, err.Error())
+		view.Problems = append(view.Problems, err.Error())
 	}
 	for _, cm := range statusMaps {
 		node, err := readNodeDevices(cm)
 		if err != nil {
-			v.Problems = append(v.Problems, err.Error())
+			view.Problems = append(view.Problems, err.Error())
 			continue
 		}
-		v.Nodes = append(v.Nodes, node)
+		view.Nodes = append(view.Nodes, node)
 	}
-	slices.SortFunc(v.Nodes, func(a, b NodeDevices) int { return cmp.Compare(a.Node, b.Node) })
+	slices.SortFunc(view.Nodes, func(a, b NodeDevices) int { return cmp.Compare(a.Node, b.Node) })
 
 	var drivers csiv1.DriverList
-	err = p.Client.List(ctx, &drivers, client.InNamespace(cl.Namespace))
+	err = p.Client.List(ctx, &drivers, client.InNamespace(cluster.Namespace))
 	if err != nil && !meta.IsNoMatchError(err) { // the CSI CRDs may not be installed
-		v.Problems = append(v.Problems, "listing CSI drivers: "+err.Error())
+		view.Problems = append(view.Problems, "listing CSI drivers: "+err.Error())
 	}
-	v.Drivers = drivers.Items
-	return v
+	view.Drivers = drivers.Items
+	return view
 }
 
 // setUnknown records that Ceph could not be asked. Of what the operator last reported, the health checks remain.
@@ -128,23 +128,23 @@ func (v *View) setUnknown(reason string) {
 
 // setHealth replaces what the operator last reported about Ceph's health and daemons.
 func (v *View) setHealth(live cephstatus.Status) {
-	s := &v.Cluster.Status
-	if s.CephStatus.Health != live.Health.Status {
-		s.CephStatus.Health = live.Health.Status
-		s.CephStatus.LastChanged = ""
+	status := &v.Cluster.Status
+	if status.CephStatus.Health != live.Health.Status {
+		status.CephStatus.Health = live.Health.Status
+		status.CephStatus.LastChanged = ""
 	}
 
-	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{}
+	status.CephStatus.Details = map[string]cephv1.CephHealthMessage{}
 	for code, c := range live.Health.Checks {
 		if !c.Muted {
-			s.CephStatus.Details[code] = cephv1.CephHealthMessage{Severity: c.Severity, Message: c.Summary.Message}
+			status.CephStatus.Details[code] = cephv1.CephHealthMessage{Severity: c.Severity, Message: c.Summary.Message}
 		}
 	}
 
-	if s.Mon != nil {
-		s.Mon = &cephv1.MonStatus{InQuorum: len(live.QuorumNames), Desired: s.Mon.Desired}
+	if status.Mon != nil {
+		status.Mon = &cephv1.MonStatus{InQuorum: len(live.QuorumNames), Desired: status.Mon.Desired}
 	}
-	s.OSD = &cephv1.OSDSummary{Up: live.OSDMap.NumUp, In: live.OSDMap.NumIn, Total: live.OSDMap.NumOSDs}
+	status.OSD = &cephv1.OSDSummary{Up: live.OSDMap.NumUp, In: live.OSDMap.NumIn, Total: live.OSDMap.NumOSDs}
 }
 
 // setCapacity sets what Ceph knows about the PGs, and about the size of the OSDs and the pools.

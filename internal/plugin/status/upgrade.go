@@ -33,15 +33,18 @@ func daemonMetadata(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster
 			apps = append(apps, d.Type.App())
 		}
 	}
+
 	selector, err := labels.Parse("app in (" + strings.Join(apps, ",") + ")")
 	if err != nil {
 		return nil, err
 	}
+
 	list := &metav1.PartialObjectMetadataList{}
 	list.SetGroupVersionKind(appsv1.SchemeGroupVersion.WithKind("DeploymentList"))
 	if err := p.Client.List(ctx, list, client.InNamespace(c.Namespace), client.MatchingLabelsSelector{Selector: selector}); err != nil {
 		return nil, plugin.Explain(err, "listing the daemons' Deployments")
 	}
+
 	for i := range list.Items {
 		all = append(all, &appsv1.Deployment{ObjectMeta: list.Items[i].ObjectMeta})
 	}
@@ -59,6 +62,7 @@ func upgradeLine(stages []rollout.Stage) (progress, left string) {
 	for _, s := range stages {
 		daemons += s.Left
 	}
+
 	s := firstPendingStage(stages)
 	progress = fmt.Sprintf("%s at %d of %d, %d daemon(s) to go", stageName(s), s.Done, s.Done+s.Left, daemons)
 	return progress, rollout.About(rollout.TimeLeft(stages)) + " left"

@@ -32,11 +32,11 @@ type poll struct {
 
 // pollRollouts reads the state of a cluster's rollouts once.
 func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (poll, error) {
-	c := &cephv1.CephCluster{}
-	if err := p.Client.Get(ctx, key, c); err != nil {
+	cluster := &cephv1.CephCluster{}
+	if err := p.Client.Get(ctx, key, cluster); err != nil {
 		return poll{}, plugin.Explain(err, "reading the CephCluster "+key.String())
 	}
-	all, err := daemonMetadata(ctx, p, c)
+	all, err := daemonMetadata(ctx, p, cluster)
 	if err != nil {
 		return poll{}, err
 	}
@@ -48,25 +48,25 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 		}
 	}
 
-	result := poll{state: cmp.Or(c.Status.Message, "waiting for the operator"), deployments: len(all)}
-	stages := rollout.Upgrade(ctx, p.Client, c, all, p.Now())
+	result := poll{state: cmp.Or(cluster.Status.Message, "waiting for the operator"), deployments: len(all)}
+	stages := rollout.Upgrade(ctx, p.Client, cluster, all, p.Now())
 	if stages != nil {
 		result.progress, result.timeLeft = upgradeLine(stages)
 	}
 
 	// The order of the cases matters. A settled CephCluster says nothing about the daemons of its other resources.
 	switch {
-	case stages != nil && settled(c):
+	case stages != nil && settled(cluster):
 		kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
 		result.state = "waiting for the daemons of a " + kind + "; if this lasts, run:"
-		result.command = "kubectl castellan -n " + c.Namespace + " why " + kind + "/NAME"
+		result.command = "kubectl castellan -n " + cluster.Namespace + " why " + kind + "/NAME"
 	case stages != nil:
 		// The CephCluster's message names the daemon or the obstacle.
-	case settled(c) && len(restarted) == 0:
+	case settled(cluster) && len(restarted) == 0:
 		result.done = true
-	case settled(c):
+	case settled(cluster):
 		result.state = "waiting for the rollout of " + kit.Few(restarted) + " to end"
-	case c.Status.ObservedGeneration < c.Generation && cephv1.IsConditionTrue(c.Status.Conditions, names.ConditionReady):
+	case cluster.Status.ObservedGeneration < cluster.Generation && cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionReady):
 		result.state = "the newest spec is not in effect yet"
 	}
 	return result, nil
@@ -88,31 +88,31 @@ func (v poll) show(log *display.Log) {
 
 // Watch prints progress until the cluster matches its spec and no daemon is being restarted.
 // It outlasts an outage of the API server, and fails if it is interrupted, the first poll fails or the cluster is gone.
-func Watch(ctx context.Context, p *plugin.Plugin, w plugin.Target) error {
-	c, err := p.Cluster(ctx, w)
+func Watch(ctx context.Context, p *plugin.Plugin, target plugin.Target) error {
+	c, err := p.Cluster(ctx, target)
 	if err != nil {
 		return err
 	}
 
 	log := display.NewLog(p.Out)
 	for first := true; ; first = false {
-		v, err := pollRollouts(ctx, p, client.ObjectKeyFromObject(c))
+		latest, err := pollRollouts(ctx, p, client.ObjectKeyFromObject(c))
 		switch {
-		case v.done, err != nil && first, apierrors.IsNotFound(err):
+		case latest.done, err != nil && first, apierrors.IsNotFound(err):
 			return cmp.Or(log.End(), err)
 		case err != nil:
-			v = poll{state: cephv1.WithHint("status unavailable: "+err.Error(), "")}
+			latest = poll{state: cephv1.WithHint("status unavailable: "+err.Error(), "")}
 		}
 
 		if ctx.Err() == nil {
-			v.show(log)
+			latest.show(log)
 		}
 		if err := log.Err(); err != nil {
 			return err
 		}
 
 		// A large cluster is polled less often.
-		interval := cmp.Or(p.PollInterval, 2*time.Second+time.Duration(v.deployments)*10*time.Millisecond)
+		interval := cmp.Or(p.PollInterval, 2*time.Second+time.Duration(latest.deployments)*10*time.Millisecond)
 		select {
 		case <-ctx.Done():
 			return cmp.Or(log.End(), fmt.Errorf("stopped watching, and the operator continues: %w", context.Cause(ctx)))
