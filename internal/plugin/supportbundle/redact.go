@@ -78,6 +78,7 @@ func (r redactor) learn(value string) {
 func (r redactor) literals() *strings.Replacer {
 	values := r.known.UnsortedList()
 	slices.SortFunc(values, func(a, b string) int { return cmp.Compare(len(b), len(a)) }) // one may begin with another
+
 	var pairs []string
 	for _, v := range values {
 		if len(v) >= minLiteral {
@@ -93,16 +94,18 @@ func redactText(text string) string {
 	for _, pattern := range byShape {
 		text = pattern.ReplaceAllString(text, ceph.Redacted)
 	}
-	var b strings.Builder
+
+	var redacted strings.Builder
 	for line := range strings.Lines(text) {
-		if lower := strings.ToLower(line); slices.ContainsFunc(mayHoldSecret, func(word string) bool { return strings.Contains(lower, word) }) {
+		lower := strings.ToLower(line)
+		if slices.ContainsFunc(mayHoldSecret, func(word string) bool { return strings.Contains(lower, word) }) {
 			for _, pattern := range inText {
 				line = pattern.ReplaceAllString(line, "${1} "+ceph.Redacted+" ")
 			}
 		}
-		b.WriteString(line)
+		redacted.WriteString(line)
 	}
-	return b.String()
+	return redacted.String()
 }
 
 // redact removes the secrets from decoded JSON in place, and learns them. name is that of v.
@@ -124,6 +127,7 @@ func (r redactor) redact(name string, v any) any {
 			}
 		}
 	case []any:
+		// The value of a flag can be the next argument, so each item is redacted under the name of the flag before it.
 		flag := ""
 		for i, item := range v {
 			v[i] = r.redact(flag, item)

@@ -82,32 +82,40 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 	if err != nil {
 		return Summary{}, err
 	}
+
 	compressed := gzip.NewWriter(out)
 	namespaces := slices.Compact([]string{cl.Namespace, operatorNamespace})
 	c := &collector{
 		Plugin: p, redactor: redactor{sets.New[string]()}, documents: map[string][]byte{},
 		archive: tar.NewWriter(compressed), summary: Summary{Missing: []string{}},
 	}
+
+	// The Secrets come first, because the bundle must not be written without knowing their values.
 	for _, namespace := range namespaces {
 		if err := c.secrets(ctx, namespace); err != nil {
 			return Summary{}, plugin.Explain(err, "reading the Secrets of namespace "+namespace+", to keep their values out of the bundle")
 		}
 	}
+
 	p.Progress("Collecting Kubernetes objects")
 	c.objects(ctx, namespaces)
 	p.Progress("Collecting Ceph's state")
 	c.ceph(ctx, cl.Namespace)
 	answer, err := why.Ask(ctx, p, plugin.Target{Namespace: cl.Namespace, Explicit: true, Name: cl.Name}, "cluster")
 	c.document("why.json", answer, err)
+
+	// All secrets have been learned by now, so the logs and the documents can go into the archive.
 	c.replacer = c.literals()
 	for _, namespace := range namespaces {
 		if err := c.logs(ctx, namespace, opt); err != nil {
 			return Summary{}, err
 		}
 	}
+
 	c.summary.Files += len(c.documents) + 1
 	summary := c.summary
 	c.document("summary.json", summary, nil)
+
 	for _, name := range slices.Sorted(maps.Keys(c.documents)) {
 		if err := c.write(name, string(c.documents[name])); err != nil {
 			return Summary{}, err
@@ -119,6 +127,7 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 // write is the only way into the archive.
 func (c *collector) write(name, content string) error {
 	content = c.replacer.Replace(content)
+
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.summary.Files++
@@ -161,6 +170,7 @@ func (c *collector) secrets(ctx context.Context, namespace string) error {
 	if err := c.Client.List(ctx, &list, client.InNamespace(namespace)); err != nil {
 		return err
 	}
+
 	keys := map[string][]string{}
 	for i := range list.Items {
 		c.learnSecret(&list.Items[i])
@@ -181,6 +191,7 @@ func (c *collector) objects(ctx context.Context, namespaces []string) {
 	for _, gvk := range slices.Concat(kinds("v1", "Node", "PersistentVolume"), kinds("storage.k8s.io/v1", "StorageClass", "CSIDriver", "VolumeAttachment")) {
 		c.list(ctx, gvk, "")
 	}
+
 	for _, gvk := range slices.Concat(plugin.OwnKinds(c.Client.Scheme()), kinds("v1", "Pod", "Service", "ConfigMap", "PersistentVolumeClaim", "Event"),
 		kinds("apps/v1", "Deployment", "DaemonSet"), kinds("batch/v1", "Job", "CronJob"), kinds("policy/v1", "PodDisruptionBudget"),
 		kinds("discovery.k8s.io/v1", "EndpointSlice"), kinds("networking.k8s.io/v1", "NetworkPolicy")) {
@@ -202,11 +213,13 @@ func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, names
 		if err != nil && !meta.IsNoMatchError(err) {
 			c.missing(path.Join("objects", namespace, gvk.Kind), err)
 		}
+
 		for _, obj := range page.Items {
 			if relevant(gvk.Kind, obj) {
 				c.document(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
 			}
 		}
+
 		next = page.GetContinue()
 		if next == "" {
 			return
@@ -230,6 +243,7 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 		return
 	}
 	defer operator.Close()
+
 	query := func(to ceph.Target, cmd ceph.Command) bool {
 		name := "ceph/" + strings.ReplaceAll(cmd.Prefix, " ", "-") + ".json"
 		reply, err := ceph.Do(ctx, operator.Ceph(namespace), to, cmd)
@@ -240,6 +254,7 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 		}
 		return true
 	}
+
 	toMon, toMgr := status.Diagnostics(remote.QuorumTimeout)
 	for _, cmd := range toMon {
 		if !query(ceph.ToMon, cmd) {
@@ -259,6 +274,7 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 	if err := c.Client.List(ctx, &pods, client.InNamespace(namespace)); err != nil {
 		c.missing("logs/"+namespace, err)
 	}
+
 	c.Progress("Collecting logs in namespace %s", namespace)
 	var group errgroup.Group
 	group.SetLimit(logWorkers)
@@ -267,13 +283,15 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 		pod := &pods.Items[i]
 		containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 		app := pod.Labels["app"]
-		health := "healthy"
 		if !strings.Contains(app, "ceph") && !strings.HasPrefix(app, "rook-") {
 			continue
 		}
+
+		health := "healthy"
 		if plugin.PodTroubled(pod) {
 			health = "troubled"
 		}
+
 		seen[app+health]++
 		if seen[app+health] > opt.Pods {
 			if seen[app+health] == opt.Pods+1 {
@@ -281,6 +299,7 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 			}
 			continue
 		}
+
 		for _, s := range containers {
 			if s.State.Waiting == nil {
 				group.Go(func() error { return c.log(ctx, pod, s.Name, false, opt.Tail) })
@@ -296,7 +315,13 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 func (c *collector) log(ctx context.Context, pod *corev1.Pod, container string, previous bool, tail int64) error {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
-	name := path.Join("logs", pod.Namespace, pod.Name, container+map[bool]string{true: ".previous"}[previous]+".log")
+
+	suffix := ".log"
+	if previous {
+		suffix = ".previous.log"
+	}
+	name := path.Join("logs", pod.Namespace, pod.Name, container+suffix)
+
 	var text []byte
 	stream, err := c.Logs(ctx, pod, &corev1.PodLogOptions{Container: container, Previous: previous, TailLines: &tail})
 	if err == nil {
