@@ -33,6 +33,7 @@ const (
 // await reads obj until done returns true. goal completes "waiting for KIND NAME". subject is what "why" explains on a timeout.
 func (r *run) await(ctx context.Context, obj client.Object, goal, subject string, done func() bool) error {
 	what := kit.KindOf(obj) + " " + obj.GetName() + " " + goal
+
 	// Warnings are normal at first, as while a volume is detached from its previous node.
 	warnFrom := r.Now().Add(min(10*time.Second, r.Timeout/2))
 	err := r.Await(ctx, func(ctx context.Context) (string, error) {
@@ -42,6 +43,7 @@ func (r *run) await(ctx context.Context, obj client.Object, goal, subject string
 		if done() {
 			return "", nil
 		}
+
 		if r.Now().Before(warnFrom) {
 			return what, nil
 		}
@@ -68,6 +70,7 @@ func (r *run) blocker(ctx context.Context, obj client.Object) string {
 			return message
 		}
 	}
+
 	events, _ := r.Events(ctx, obj) // the wait goes on without them
 	return plugin.LastWarning(events)
 }
@@ -89,6 +92,7 @@ func (c *classRun) createPVC(ctx context.Context, name string, class *storagev1.
 	if driver := volumes.DriverOf(c.class.Provisioner); driver == volumes.CephFS || driver == volumes.NFS {
 		mode = corev1.ReadWriteMany
 	}
+
 	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(name), Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class.Name,
 		AccessModes:      []corev1.PersistentVolumeAccessMode{mode},
@@ -102,6 +106,7 @@ func (c *classRun) createPVC(ctx context.Context, name string, class *storagev1.
 	if err := c.create(ctx, pvc); err != nil {
 		return err
 	}
+
 	if ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer {
 		return nil
 	}
@@ -113,17 +118,20 @@ func (c *classRun) expand(ctx context.Context) error {
 	if !ptr.Deref(c.class.AllowVolumeExpansion, false) {
 		return skip("the class does not allow expansion")
 	}
+
 	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(c.claim)}
 	patch := fmt.Appendf(nil, `{"spec":{"resources":{"requests":{"storage":"%d"}}}}`, expandedSize)
 	if err := c.Client.Patch(ctx, pvc, client.RawPatch(types.MergePatchType, patch)); err != nil {
 		return plugin.Explain(err, "expanding PVC "+pvc.Name)
 	}
+
 	err := c.await(ctx, pvc, "to be expanded", "pvc/"+pvc.Name, func() bool {
 		awaitsMount := slices.ContainsFunc(pvc.Status.Conditions, func(c corev1.PersistentVolumeClaimCondition) bool {
 			return c.Type == corev1.PersistentVolumeClaimFileSystemResizePending
 		})
 		return awaitsMount || pvc.Status.Capacity.Storage().Value() >= expandedSize
 	})
+
 	const secret = "csi.storage.k8s.io/controller-expand-secret-name"
 	if err != nil && c.class.Parameters[secret] == "" {
 		return fmt.Errorf("%w; the class lacks the parameter %s", err, secret)
@@ -147,6 +155,7 @@ func (c *classRun) findSnapshotClass(ctx context.Context) (*unstructured.Unstruc
 	if err := c.Client.List(ctx, list); err != nil && !meta.IsNoMatchError(err) {
 		return nil, plugin.Explain(err, "listing VolumeSnapshotClasses")
 	}
+
 	for i := range list.Items {
 		found := &list.Items[i]
 		clusterID, _, _ := unstructured.NestedString(found.Object, "parameters", "clusterID")
@@ -164,6 +173,7 @@ func (c *classRun) restoreSnapshot(ctx context.Context, claim string) error {
 	if err != nil {
 		return err
 	}
+
 	class := &unstructured.Unstructured{Object: map[string]any{
 		"driver":         original.Object["driver"],
 		"parameters":     original.Object["parameters"],
@@ -186,6 +196,7 @@ func (c *classRun) restoreSnapshot(ctx context.Context, claim string) error {
 	if err := c.create(ctx, snapshot); err != nil {
 		return err
 	}
+
 	err = c.await(ctx, snapshot, "to be ready", "pvc/"+c.claim, func() bool {
 		ready, _, _ := unstructured.NestedBool(snapshot.Object, "status", "readyToUse")
 		return ready

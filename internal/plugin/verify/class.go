@@ -53,6 +53,7 @@ func (c *classRun) check(ctx context.Context) []Check {
 	if created.Result != Passed {
 		return []Check{created}
 	}
+
 	checks := append([]Check{created}, c.checkData(ctx)...)
 	if c.AllNodes {
 		checks = append(checks, c.checkAllNodes(ctx)...)
@@ -72,6 +73,7 @@ func (c *classRun) reasonToSkip() skip {
 			return skip("its parameter " + key + " depends on the PVC")
 		}
 	}
+
 	switch {
 	case slices.Contains(c.Classes, c.class.Name):
 		return ""
@@ -111,9 +113,12 @@ func (c *classRun) createFirstClaim(ctx context.Context) (err error) {
 	if reason := c.reasonToSkip(); reason != "" {
 		return reason
 	}
-	if c.temporary, err = c.copyClass(ctx, "", c.class.VolumeBindingMode); err != nil {
+
+	c.temporary, err = c.copyClass(ctx, "", c.class.VolumeBindingMode)
+	if err != nil {
 		return err
 	}
+
 	if isBucketClass(c.class) {
 		return c.createBucket(ctx)
 	}
@@ -128,18 +133,21 @@ func (c *classRun) checkData(ctx context.Context) []Check {
 	if written.Result != Passed {
 		return []Check{written}
 	}
+
 	read := c.step(ctx, "read", func(check *Check) error {
 		return c.runPod(ctx, check, job{name: "read", claim: c.claim, avoid: written.Node})
 	})
 	if read.Result != Passed || isBucketClass(c.class) {
 		return []Check{written, read}
 	}
+
 	expanded := c.step(ctx, "expand", func(check *Check) error {
 		if err := c.expand(ctx); err != nil {
 			return err
 		}
 		return c.runPod(ctx, check, job{name: "expand", claim: c.claim, avoid: read.Node, flag: fmt.Sprint("--larger-than=", initialSize)})
 	})
+
 	restored := c.step(ctx, "restore snapshot", func(check *Check) error {
 		claim := c.claim + "-restored"
 		if err := c.restoreSnapshot(ctx, claim); err != nil {
@@ -168,6 +176,7 @@ func (c *classRun) checkAllNodes(ctx context.Context) []Check {
 			}
 			return c.useOnNode(ctx, check, class, job{name: fmt.Sprint("node-", i), node: n.Name, flag: "--write"})
 		})
+
 		switch check.Result {
 		case Passed:
 			passed.Add(1)
@@ -183,6 +192,7 @@ func (c *classRun) useOnNode(ctx context.Context, check *Check, class *storagev1
 		j.claim = c.claim
 		return c.runPod(ctx, check, j)
 	}
+
 	j.claim = c.claim + "-" + j.name
 	if err := c.createPVC(ctx, j.claim, class, nil); err != nil {
 		return err
@@ -190,6 +200,7 @@ func (c *classRun) useOnNode(ctx context.Context, check *Check, class *storagev1
 	if err := c.runPod(ctx, check, j); err != nil {
 		return err
 	}
+
 	// With hundreds of nodes, the volumes would add up. If this fails, the cleanup deletes it.
 	_ = c.Client.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: c.inNamespace(j.claim)})
 	return nil

@@ -28,6 +28,7 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 		if unbound := r.awaitProvisioning(ctx, interrupted); unbound != "" {
 			remarks = append(remarks, "if Ceph still creates a volume for "+unbound+", kubectl castellan volume ls shows it as orphaned")
 		}
+
 		err := r.Await(ctx, func(ctx context.Context) (string, error) {
 			return retrying("", client.IgnoreNotFound(r.Client.Delete(ctx, r.namespace, client.Preconditions{UID: &r.namespace.UID})))
 		})
@@ -37,7 +38,8 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 
 		var namespace *corev1.Namespace
 		err = r.Await(ctx, func(ctx context.Context) (_ string, err error) {
-			if namespace, err = kube.Lookup[corev1.Namespace](ctx, r.Client, client.ObjectKeyFromObject(r.namespace)); err != nil {
+			namespace, err = kube.Lookup[corev1.Namespace](ctx, r.Client, client.ObjectKeyFromObject(r.namespace))
+			if err != nil {
 				return retrying("", err)
 			}
 			if namespace != nil && discoveryFailure(namespace) == "" {
@@ -48,6 +50,7 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 		if err != nil {
 			return fmt.Errorf("%w. Kubernetes goes on deleting once the provisioners and the nodes work", err)
 		}
+
 		if namespace != nil {
 			remarks = append(remarks, "the empty namespace remains Terminating: "+discoveryFailure(namespace))
 		}
@@ -64,17 +67,19 @@ func retrying(pending string, err error) (string, error) {
 	return pending, nil
 }
 
-// awaitProvisioning names the PVCs that a provisioner is still working on, or returns "". One that is deleted now can leave
-// a volume in Ceph. After a timeout, they have had their time.
+// awaitProvisioning names the PVCs that a provisioner is still working on, or returns "". Deleting such a PVC can leave
+// a volume in Ceph. It waits only if the run was interrupted, because otherwise the checks have waited already.
 func (r *run) awaitProvisioning(ctx context.Context, interrupted bool) string {
 	ctx, cancel := context.WithTimeout(ctx, provisioningGrace)
 	defer cancel()
+
 	unbound := ""
 	_ = r.Await(ctx, func(ctx context.Context) (string, error) { // the cleanup goes on in any case
 		var list corev1.PersistentVolumeClaimList
 		if err := r.Client.List(ctx, &list, client.InNamespace(r.namespace.Name)); err != nil {
 			return "", err
 		}
+
 		var names []string
 		for _, pvc := range list.Items {
 			if pvc.Spec.VolumeName == "" && metav1.HasAnnotation(pvc.ObjectMeta, "volume.kubernetes.io/storage-provisioner") {
@@ -124,6 +129,7 @@ func (r *run) deleteCopies(ctx context.Context, list client.ObjectList) error {
 	if err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app}); err != nil && !meta.IsNoMatchError(err) {
 		return err
 	}
+
 	items, err := meta.ExtractList(list)
 	for _, item := range items {
 		class := item.(client.Object)

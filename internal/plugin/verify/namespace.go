@@ -28,12 +28,13 @@ type image struct {
 }
 
 // readImage returns the image that the operator gives its own pods. The operator need not be running.
-func readImage(ctx context.Context, p *plugin.Plugin, w plugin.Target) (image, error) {
+func readImage(ctx context.Context, p *plugin.Plugin, target plugin.Target) (image, error) {
 	// The pod has the pull secrets of its ServiceAccount, which the Deployment lacks.
-	pod, err := p.NewestOperatorPod(ctx, w)
+	pod, err := p.NewestOperatorPod(ctx, target)
 	if err != nil {
 		return image{}, err
 	}
+
 	var found image
 	for _, c := range pod.Spec.Containers {
 		if c.Name != plugin.OperatorName {
@@ -49,6 +50,7 @@ func readImage(ctx context.Context, p *plugin.Plugin, w plugin.Target) (image, e
 	if found.name == "" {
 		return image{}, fmt.Errorf("pod %s/%s has no container %s, whose image the checks use", pod.Namespace, pod.Name, plugin.OperatorName)
 	}
+
 	for _, ref := range pod.Spec.ImagePullSecrets {
 		secret, err := kube.Lookup[corev1.Secret](ctx, p.Client, client.ObjectKey{Namespace: pod.Namespace, Name: ref.Name})
 		if err != nil {
@@ -72,7 +74,7 @@ func (r *run) inNamespace(name string) metav1.ObjectMeta {
 // copyName returns the name of the run's copy of a class.
 func (r *run) copyName(original string) string { return r.namespace.Name + "-" + original }
 
-// own makes a copy of a class go with the namespace.
+// own labels a copy of a class, and has Kubernetes delete it with the run's namespace.
 func (r *run) own(class client.Object) {
 	class.SetLabels(map[string]string{appLabel: app})
 	class.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.namespace.Name, UID: r.namespace.UID}})
@@ -85,6 +87,7 @@ func (r *run) fillNamespace(ctx context.Context) error {
 	for _, secret := range r.image.pullSecrets {
 		objects = append(objects, &corev1.Secret{ObjectMeta: r.inNamespace(pullSecretName(secret)), Type: secret.Type, Data: secret.Data})
 	}
+
 	for _, obj := range objects {
 		if err := r.create(ctx, obj); client.IgnoreAlreadyExists(err) != nil {
 			return err

@@ -29,12 +29,14 @@ func readNodes(ctx context.Context, from client.Reader) ([]node, error) {
 	if err := from.List(ctx, &registrations); err != nil {
 		return nil, plugin.Explain(err, "listing CSINodes")
 	}
+
 	drivers := map[string][]string{}
 	for _, registration := range registrations.Items {
 		for _, driver := range registration.Spec.Drivers {
 			drivers[registration.Name] = append(drivers[registration.Name], driver.Name)
 		}
 	}
+
 	var nodes []node
 	for i := range all.Items {
 		nodes = append(nodes, node{&all.Items[i], drivers[all.Items[i].Name]})
@@ -95,6 +97,7 @@ func usableNodes(nodes []node, class *storagev1.StorageClass) []string {
 			untainted = append(untainted, n.Name)
 		}
 	}
+
 	switch {
 	case len(untainted) > 0:
 		return untainted

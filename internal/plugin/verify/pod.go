@@ -40,20 +40,24 @@ func (c *classRun) runPod(ctx context.Context, check *Check, j job) error {
 	if len(nodes) == 0 {
 		return errors.New("no node is ready and allowed to use the class")
 	}
+
 	pod := c.pod(j, nodes)
 	if err := c.create(ctx, pod); err != nil {
 		return err
 	}
+
 	err := c.await(ctx, pod, "to finish", "pod/"+pod.Name, func() bool { return kube.PodEnded(pod) })
 	check.Node = cmp.Or(pod.Spec.NodeName, j.node)
 	if err != nil {
 		return err
 	}
+
 	if pod.Status.Phase == corev1.PodSucceeded {
 		// Its PVC cannot be deleted before it is. If this fails, the cleanup deletes it.
 		_ = c.Client.Delete(ctx, pod)
 		return nil
 	}
+
 	subject := "pvc/" + j.claim
 	if isBucketClass(c.class) {
 		subject = "obc/" + j.claim
@@ -76,6 +80,7 @@ func (c *classRun) pod(j job, nodes []string) *corev1.Pod {
 	if j.flag != "" {
 		command = append(command, j.flag)
 	}
+
 	volume := corev1.Volume{Name: "data"}
 	if isBucketClass(c.class) {
 		command = append(command, "--bucket")
@@ -120,6 +125,7 @@ func (c *classRun) pod(j job, nodes []string) *corev1.Pod {
 			},
 		}},
 	}}
+
 	for _, secret := range c.image.pullSecrets {
 		pod.Spec.ImagePullSecrets = append(pod.Spec.ImagePullSecrets, corev1.LocalObjectReference{Name: pullSecretName(secret)})
 	}
@@ -131,10 +137,12 @@ func affinity(nodes []string, avoid string) *corev1.NodeAffinity {
 	term := func(operator corev1.NodeSelectorOperator, name string) corev1.NodeSelectorTerm {
 		return corev1.NodeSelectorTerm{MatchFields: []corev1.NodeSelectorRequirement{{Key: metav1.ObjectNameField, Operator: operator, Values: []string{name}}}}
 	}
+
 	required := &corev1.NodeSelector{}
 	for _, name := range nodes { // a term can have only one name
 		required.NodeSelectorTerms = append(required.NodeSelectorTerms, term(corev1.NodeSelectorOpIn, name))
 	}
+
 	a := &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: required}
 	if avoid != "" {
 		a.PreferredDuringSchedulingIgnoredDuringExecution = []corev1.PreferredSchedulingTerm{{Weight: 100, Preference: term(corev1.NodeSelectorOpNotIn, avoid)}}

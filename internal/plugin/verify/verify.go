@@ -55,13 +55,14 @@ type run struct {
 
 // Run checks the classes. It returns an error only if it could not begin: failed checks, an interruption and
 // objects that could not be deleted are in the report. The cleanup continues after ctx has ended.
-func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, opt Options) (Report, error) {
+func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, opt Options) (Report, error) {
 	begun := p.Now()
-	r := &run{Plugin: p, Options: opt, target: w}
+	r := &run{Plugin: p, Options: opt, target: target}
 	classes, err := r.prepare(ctx)
 	if err != nil {
 		return Report{}, err
 	}
+
 	r.namespace = newNamespace(strings.ToLower(rand.Text()[:5]))
 	p.Progress("Checking %d StorageClass(es) in the temporary namespace %s", len(classes), r.namespace.Name)
 
@@ -69,12 +70,14 @@ func Run(ctx context.Context, p *plugin.Plugin, w plugin.Target, opt Options) (R
 	if err := p.Client.Create(context.WithoutCancel(ctx), r.namespace); err != nil {
 		return Report{}, plugin.Explain(err, "creating namespace "+r.namespace.Name)
 	}
+
 	var report Report
 	if err := r.fillNamespace(ctx); err != nil {
 		report.Checks = []Check{{Name: "set up", Result: Failed, Message: err.Error()}}
 	} else {
 		report.Checks = each(classes, func(i int) []Check { return r.newClassRun(i, &classes[i]).check(ctx) })
 	}
+
 	report.Interrupted = ctx.Err() != nil
 	report.Checks = append(report.Checks, r.cleanUp(context.WithoutCancel(ctx), report.Interrupted))
 	report.Seconds = seconds(p.Now().Sub(begun))
@@ -88,6 +91,7 @@ func (r *run) prepare(ctx context.Context) ([]storagev1.StorageClass, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	var all storagev1.StorageClassList
 	if err := r.Client.List(ctx, &all); err != nil {
 		return nil, plugin.Explain(err, "listing StorageClasses")
@@ -96,13 +100,17 @@ func (r *run) prepare(ctx context.Context) ([]storagev1.StorageClass, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.clusterNamespace, err = r.Namespace(ctx, r.target); err != nil {
+
+	r.clusterNamespace, err = r.Namespace(ctx, r.target)
+	if err != nil {
 		return nil, err
 	}
-	if r.image, err = readImage(ctx, r.Plugin, r.target); err != nil {
+	r.image, err = readImage(ctx, r.Plugin, r.target)
+	if err != nil {
 		return nil, err
 	}
-	if r.nodes, err = readNodes(ctx, r.Client); err != nil {
+	r.nodes, err = readNodes(ctx, r.Client)
+	if err != nil {
 		return nil, err
 	}
 	return classes, r.mentionOtherRuns(ctx)
@@ -120,6 +128,7 @@ func selectClasses(all []storagev1.StorageClass, names []string) ([]storagev1.St
 			missing = slices.DeleteFunc(missing, func(name string) bool { return name == class.Name })
 		}
 	}
+
 	if len(missing) > 0 {
 		return nil, fmt.Errorf("there is no StorageClass %s with a provisioner of Ceph: see kubectl get storageclass", missing[0])
 	}
@@ -171,43 +180,47 @@ type skip string
 func (s skip) Error() string { return string(s) }
 
 // measure runs one check and adds its result. do may set its Node and, if it passes, a Message.
-func (r *run) measure(ctx context.Context, c Check, do func(*Check) error) Check {
+func (r *run) measure(ctx context.Context, check Check, do func(*Check) error) Check {
 	if ctx.Err() != nil {
-		c.Result = Skipped
-		c.Message = "interrupted"
-		return c
+		check.Result = Skipped
+		check.Message = "interrupted"
+		return check
 	}
+
 	begun := r.Now()
-	err := do(&c)
-	c.Seconds = seconds(r.Now().Sub(begun))
+	err := do(&check)
+	check.Seconds = seconds(r.Now().Sub(begun))
+
 	_, skipped := errors.AsType[skip](err)
 	switch {
 	case err == nil:
-		c.Result = Passed
+		check.Result = Passed
 	case skipped:
-		c.Result = Skipped
-		c.Message = err.Error()
+		check.Result = Skipped
+		check.Message = err.Error()
 	case ctx.Err() != nil:
-		c.Result = Skipped
-		c.Message = "interrupted: " + err.Error()
+		check.Result = Skipped
+		check.Message = "interrupted: " + err.Error()
 	default:
-		c.Result = Failed
-		c.Message = err.Error()
+		check.Result = Failed
+		check.Message = err.Error()
 		if f, ok := errors.AsType[failure](err); ok {
-			c.Causes, c.Notes = r.explain(ctx, f.subject)
+			check.Causes, check.Notes = r.explain(ctx, f.subject)
 		}
 	}
-	return c
+	return check
 }
 
 // explain returns the root causes outside the run, and the notes. What is wrong with its own objects is in the check's message.
 func (r *run) explain(ctx context.Context, subject string) (causes []why.Finding, notes []string) {
 	r.explaining.Lock()
 	defer r.explaining.Unlock()
+
 	answer, err := why.Ask(ctx, r.Plugin, plugin.Target{Namespace: r.namespace.Name, Explicit: true, Name: r.target.Name}, subject)
 	if err != nil {
 		return []why.Finding{{Subject: subject, State: why.Unknown, Message: err.Error()}}, nil
 	}
+
 	for _, cause := range answer.RootCauses {
 		if strings.Contains(cause.Subject, r.namespace.Name+"/") {
 			continue
