@@ -33,33 +33,39 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	if len(c.filesystems) > 1 {
 		return none, errors.New("there are several filesystems: name one with --filesystem")
 	}
-	e := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}
+
+	entry := Entry{Filesystem: c.filesystems[0].Name, Group: c.Group, Subvolume: subvolume, Snapshot: snapshot}
 	layout := snapshotJournal
-	remove := e.group().RemoveSnapshot(subvolume, snapshot)
+	remove := entry.group().RemoveSnapshot(subvolume, snapshot)
 	if snapshot == "" {
 		layout = volumeJournal
-		remove = e.group().RemoveKeepingSnapshots(subvolume)
+		remove = entry.group().RemoveKeepingSnapshots(subvolume)
 	}
+
 	object := layout.prefix + uuidOf(cmp.Or(snapshot, subvolume))
 	request, err := c.journalValue(ctx, object, layout.requestKey)
 	if err != nil {
 		return none, err
 	}
-	if err := c.checkUnused(ctx, e, request); err != nil {
+
+	if err := c.checkUnused(ctx, entry, request); err != nil {
 		return none, err
 	}
-	if err := c.checkJournal(ctx, e, object); err != nil {
+	if err := c.checkJournal(ctx, entry, object); err != nil {
 		return none, err
 	}
-	if err := c.checkGroup(ctx, e); err != nil {
+	if err := c.checkGroup(ctx, entry); err != nil {
 		return none, err
 	}
-	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", e.name(), request, 1+len(c.Consumers))
+
+	what := fmt.Sprintf("%s (%s) will be deleted with its data; %d Kubernetes cluster(s) were searched for users", entry.name(), request, 1+len(c.Consumers))
 	if err := c.p.Confirm(what, confirmPurge, confirm); err != nil {
 		return none, err
 	}
-	if confirm == "" { // the prompt may have been open for long
-		if err := c.checkUnused(ctx, e, request); err != nil {
+
+	// The prompt may have been open for long.
+	if confirm == "" {
+		if err := c.checkUnused(ctx, entry, request); err != nil {
 			return none, err
 		}
 	}
@@ -76,7 +82,7 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 	if _, err := c.runOnJournal(ctx, "rm", object); err != nil {
 		return none, err
 	}
-	return plugin.Done("%s is deleted.", e.name()), nil
+	return plugin.Done("%s is deleted.", entry.name()), nil
 }
 
 // checkJournal fails unless the journal object describes e. Ceph reports success for the removal of a name that
@@ -86,6 +92,7 @@ func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error
 	if e.Snapshot != "" {
 		want = map[string]string{"csi.imagename": e.Snapshot, "csi.source": e.Subvolume}
 	}
+
 	for key, value := range want {
 		got, err := c.journalValue(ctx, object, key)
 		if err != nil {
@@ -105,6 +112,7 @@ func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
 	if err != nil {
 		return err
 	}
+
 	for _, g := range groups {
 		names, err := fs.Group{FS: e.Filesystem, Name: g}.Subvolumes(ctx, c.ceph)
 		if err != nil {
@@ -117,8 +125,8 @@ func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
 	return nil
 }
 
-// checkUnused fails if anything may use e. request is the name under which Kubernetes requested e.
-func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error {
+// checkUnused fails if anything may use an entry. request is the name under which Kubernetes requested it.
+func (c *CephFS) checkUnused(ctx context.Context, entry Entry, request string) error {
 	refs, err := c.readReferences(ctx)
 	if err != nil {
 		return err
@@ -126,21 +134,23 @@ func (c *CephFS) checkUnused(ctx context.Context, e Entry, request string) error
 	if err := checkConsumers(ctx, c.cluster, c.ceph, c.Consumers); err != nil {
 		return err
 	}
-	user := refs.userOf(e.group(), e.Subvolume)
-	if e.Snapshot != "" {
+
+	user := refs.userOf(entry.group(), entry.Subvolume)
+	if entry.Snapshot != "" {
 		if err := c.addBackingSnapshots(ctx, refs); err != nil {
 			return err
 		}
-		user = refs.byUUID[uuidOf(e.Snapshot)]
+		user = refs.byUUID[uuidOf(entry.Snapshot)]
 	}
 	user = cmp.Or(user, refs.byUUID[uuidOf(request)])
 	if user != "" {
-		return fmt.Errorf("%s is used by %s", e.name(), user)
+		return fmt.Errorf("%s is used by %s", entry.name(), user)
 	}
-	if e.Snapshot != "" {
+
+	if entry.Snapshot != "" {
 		return nil
 	}
-	return c.checkUnmounted(ctx, e)
+	return c.checkUnmounted(ctx, entry)
 }
 
 // checkConsumers fails if the cluster is shared and no other consumer was named.
@@ -148,6 +158,7 @@ func checkConsumers(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Com
 	if len(consumers) > 0 {
 		return nil
 	}
+
 	exported, err := isExported(ctx, cluster, c)
 	if err != nil {
 		return err
@@ -171,17 +182,19 @@ func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Command
 }
 
 // checkUnmounted fails if a client has mounted the subvolume. It asks the MDSs, which also know the clients of consumers that were not named.
-func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
-	server, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(e.Subvolume), "csi.nfs.cluster")
+func (c *CephFS) checkUnmounted(ctx context.Context, entry Entry) error {
+	server, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(entry.Subvolume), "csi.nfs.cluster")
 	if err != nil {
 		return err
 	}
-	f, err := fs.New(c.ceph).Get(ctx, e.Filesystem)
+
+	filesystem, err := fs.New(c.ceph).Get(ctx, entry.Filesystem)
 	if err != nil {
 		return err
 	}
-	for _, rank := range f.MDSMap.In {
-		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+e.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
+
+	for _, rank := range filesystem.MDSMap.In {
+		out, err := c.p.ToolOutput(ctx, c.cluster.Namespace, "ceph", "tell", "mds."+entry.Filesystem+":"+strconv.Itoa(rank), "session", "ls", "--format=json")
 		if err != nil {
 			return err
 		}
@@ -194,12 +207,13 @@ func (c *CephFS) checkUnmounted(ctx context.Context, e Entry) error {
 		if err != nil {
 			return err
 		}
+
 		for _, s := range sessions {
-			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", e.Group, e.Subvolume)+"/")
+			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", entry.Group, entry.Subvolume)+"/")
 			// An NFS server mounts every export, used or not. Only the export that CSI created for this volume is known to be unused.
 			isOwnNFSServer := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
 			if mountsSubvolume && !isOwnNFSServer {
-				return fmt.Errorf("%s is mounted on %s", e.Subvolume, s.Client.Hostname)
+				return fmt.Errorf("%s is mounted on %s", entry.Subvolume, s.Client.Hostname)
 			}
 		}
 	}
@@ -215,6 +229,7 @@ func (c *CephFS) removeExport(ctx context.Context, object string) error {
 	if server == "" {
 		return nil // not an NFS volume
 	}
+
 	exports, err := ganesha.Cluster(server).PseudoPaths(ctx, c.ceph)
 	if i := slices.IndexFunc(exports, func(pseudo string) bool { return uuidOf(pseudo) == uuidOf(object) }); i >= 0 {
 		err = ganesha.Export{Cluster: ganesha.Cluster(server), Pseudo: exports[i]}.Remove().Do(ctx, c.ceph)

@@ -90,8 +90,8 @@ type CephFS struct {
 }
 
 // OpenCephFS fails if the scope has no filesystem.
-func OpenCephFS(ctx context.Context, p *plugin.Plugin, w plugin.Target, scope Scope) (*CephFS, error) {
-	cluster, err := p.Cluster(ctx, w)
+func OpenCephFS(ctx context.Context, p *plugin.Plugin, target plugin.Target, scope Scope) (*CephFS, error) {
+	cluster, err := p.Cluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
@@ -99,12 +99,14 @@ func OpenCephFS(ctx context.Context, p *plugin.Plugin, w plugin.Target, scope Sc
 	if err != nil {
 		return nil, err
 	}
+
 	c := &CephFS{Scope: scope, Close: operator.Close, p: p, cluster: cluster, ceph: operator.Ceph(cluster.Namespace)}
 	all, err := fs.New(c.ceph).List(ctx)
 	if err != nil {
 		c.Close()
 		return nil, err
 	}
+
 	c.filesystems = slices.DeleteFunc(all, func(f fs.FS) bool { return scope.Filesystem != "" && f.Name != scope.Filesystem })
 	if len(c.filesystems) == 0 {
 		c.Close()
@@ -147,6 +149,7 @@ func (c *CephFS) unusedState(ctx context.Context, e Entry) (string, error) {
 	if len(snapshots) == 0 {
 		return Stale, nil
 	}
+
 	info, err := e.group().Subvolume(ctx, c.ceph, e.Subvolume)
 	if err != nil {
 		return "", err
@@ -163,20 +166,23 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 	if err != nil {
 		return nil, err
 	}
-	refs, err := c.readReferences(ctx) // last, so that a new volume does not look stale
+
+	// Kubernetes is read last, so that a new volume does not look stale.
+	refs, err := c.readReferences(ctx)
 	if err != nil {
 		return nil, err
 	}
+
 	list := Entries{}
-	for _, e := range all {
-		e.UsedBy = refs.userOf(e.group(), e.Subvolume)
+	for _, entry := range all {
+		entry.UsedBy = refs.userOf(entry.group(), entry.Subvolume)
 		switch {
-		case e.UsedBy != "":
-			e.State = InUse
-		case uuidOf(e.Subvolume) == "":
-			e.State = Unmanaged
+		case entry.UsedBy != "":
+			entry.State = InUse
+		case uuidOf(entry.Subvolume) == "":
+			entry.State = Unmanaged
 		default:
-			e.State, err = c.unusedState(ctx, e)
+			entry.State, err = c.unusedState(ctx, entry)
 			if ceph.NotFound(err) {
 				continue
 			}
@@ -184,10 +190,11 @@ func (c *CephFS) Subvolumes(ctx context.Context, onlyStale bool) (Entries, error
 				return nil, err
 			}
 		}
-		stale := e.State == Stale || e.State == StaleWithSnapshot
+
+		stale := entry.State == Stale || entry.State == StaleWithSnapshot
 		selected := stale || !onlyStale
-		if selected && e.State != snapshotRetained {
-			list = append(list, e)
+		if selected && entry.State != snapshotRetained {
+			list = append(list, entry)
 		}
 	}
 	return list, nil
@@ -199,6 +206,7 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 	if err != nil {
 		return nil, err
 	}
+
 	list := Entries{}
 	for _, e := range all {
 		names, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
@@ -209,6 +217,7 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 			list = append(list, e)
 		}
 	}
+
 	refs, err := c.readReferences(ctx)
 	if err != nil {
 		return nil, err
@@ -218,6 +227,7 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 			return nil, err
 		}
 	}
+
 	for i := range list {
 		e := &list[i]
 		e.State = Orphaned

@@ -29,6 +29,7 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 	if pvc.Status.Phase != corev1.ClaimBound {
 		return image, "", fmt.Errorf("PVC %s is not bound", key)
 	}
+
 	action := "finding the volume of PVC " + key.String()
 	if err := p.Client.Get(ctx, client.ObjectKey{Name: pvc.Spec.VolumeName}, &pv); err != nil {
 		return image, "", plugin.Explain(err, action)
@@ -36,17 +37,19 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 	if err := p.Client.List(ctx, &clusters); err != nil {
 		return image, "", plugin.Explain(err, action)
 	}
-	v, _ := volumes.Of(&pv)
-	image = Image{Pool: v.Attributes["pool"], Name: v.Attributes["imageName"], Namespace: v.Attributes["radosNamespace"]}
-	if v.Driver != volumes.RBD || image.Name == "" {
+
+	volume, _ := volumes.Of(&pv)
+	image = Image{Pool: volume.Attributes["pool"], Name: volume.Attributes["imageName"], Namespace: volume.Attributes["radosNamespace"]}
+	if volume.Driver != volumes.RBD || image.Name == "" {
 		return image, "", fmt.Errorf("PVC %s was not provisioned by the RBD driver", key)
 	}
+
 	for _, c := range clusters.Items {
 		operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
 		if err != nil {
 			return image, "", err
 		}
-		profile, err := kube.Lookup[csiv1.ClientProfile](ctx, p.Client, client.ObjectKey{Namespace: operator, Name: v.ClusterID})
+		profile, err := kube.Lookup[csiv1.ClientProfile](ctx, p.Client, client.ObjectKey{Namespace: operator, Name: volume.ClusterID})
 		if err != nil {
 			return image, "", err
 		}
@@ -57,7 +60,7 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 			return image, c.Namespace, nil
 		}
 	}
-	return image, "", fmt.Errorf("the clusterID %q of PVC %s leads to no CephCluster", v.ClusterID, key)
+	return image, "", fmt.Errorf("the clusterID %q of PVC %s leads to no CephCluster", volume.ClusterID, key)
 }
 
 // Flatten detaches the image of a PVC from its parent, and then removes the intermediate image that CSI
@@ -67,6 +70,7 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 	if err != nil {
 		return none, err
 	}
+
 	spec := path.Join(image.Pool, image.Namespace, image.Name)
 	isClone, err := hasParent(ctx, p, cluster, spec)
 	if err != nil {
@@ -76,10 +80,12 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 	if err != nil {
 		return none, err
 	}
+
 	hasIntermediate := slices.Contains(siblings, image.Name+"-temp")
 	if !isClone && !hasIntermediate {
 		return none, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc)
 	}
+
 	if isClone {
 		status, err := rbd[imageStatus](ctx, p, cluster, "status", spec)
 		if err != nil {
@@ -93,6 +99,7 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 			return none, err
 		}
 	}
+
 	if hasIntermediate {
 		if err := removeIntermediate(ctx, p, cluster, spec); err != nil {
 			return none, err
@@ -111,6 +118,7 @@ func flattenImage(ctx context.Context, p *plugin.Plugin, cluster, spec string) e
 	if _, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec); err != nil {
 		return err
 	}
+
 	return p.Await(ctx, func(ctx context.Context) (string, error) {
 		isClone, err := hasParent(ctx, p, cluster, spec)
 		if err != nil {
@@ -139,6 +147,7 @@ func removeIntermediate(ctx context.Context, p *plugin.Plugin, cluster, spec str
 	if err != nil {
 		return err
 	}
+
 	p.Progress("Removing %s-temp", spec)
 	_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
 	return err

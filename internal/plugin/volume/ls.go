@@ -117,58 +117,68 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
-	if q.AllNamespaces || !q.Explicit || q.Namespace == cluster.Namespace {
+
+	selectsAll := q.AllNamespaces || !q.Explicit || q.Namespace == cluster.Namespace
+	if selectsAll {
 		q.Namespace = ""
 	}
+
 	l := &lister{
 		Query: q, p: p, cluster: cluster,
 		inCeph: map[string]cephVolume{}, metadataPools: map[string]string{}, maybeSnapshotBacked: map[string]consumers.Location{},
 	}
-	out := Listing{query: q, now: p.Now()}
+	listing := Listing{query: q, now: p.Now()}
+
 	operator, cephErr := p.Connect(ctx, cluster.Namespace)
 	if cephErr == nil {
 		defer operator.Close()
 		l.ceph = operator.Ceph(cluster.Namespace)
 	}
+
 	var loads map[string]images.Load
 	if q.Top {
 		if cephErr != nil {
-			return out, cephErr
+			return listing, cephErr
 		}
 		loads, err = l.awaitLoads(ctx)
 		if err != nil {
-			return out, err
+			return listing, err
 		}
 	}
+
 	if cephErr == nil {
 		cephErr = l.readCeph(ctx, operator)
 	}
 	if cephErr != nil {
-		out.Notes = append(out.Notes, "use and orphans may be missing: "+cephErr.Error())
+		listing.Notes = append(listing.Notes, "use and orphans may be missing: "+cephErr.Error())
 	}
+
 	// Kubernetes is read last, so that a new volume does not look orphaned.
 	rows, err := l.readRows(ctx)
 	if err != nil {
-		return out, err
+		return listing, err
 	}
 	if q.Top {
 		rows = withLoads(rows, loads)
 	}
+
 	if cephErr == nil {
 		if err := l.addRecords(ctx, rows); err != nil {
-			out.Notes = append(out.Notes, "the former PVCs of orphans, and the times, may be missing: "+err.Error())
+			listing.Notes = append(listing.Notes, "the former PVCs of orphans, and the times, may be missing: "+err.Error())
 		}
 	}
+
 	rows = slices.DeleteFunc(rows, func(r Row) bool { return !q.selects(r) })
 	err = l.nameBackingSnapshots(ctx, operator, rows)
 	if err != nil {
-		out.Notes = append(out.Notes, "a volume that is served from a snapshot may be shown as a subvolume: "+err.Error())
+		listing.Notes = append(listing.Notes, "a volume that is served from a snapshot may be shown as a subvolume: "+err.Error())
 	}
 	if advice := plugin.ReclaimAdvice(cluster); advice != "" && !q.Top {
-		out.Notes = append(out.Notes, "Ceph is low on space, and "+advice)
+		listing.Notes = append(listing.Notes, "Ceph is low on space, and "+advice)
 	}
-	out.setRows(l.addSubvolumeUse(ctx, rows))
-	return out, nil
+
+	listing.setRows(l.addSubvolumeUse(ctx, rows))
+	return listing, nil
 }
 
 func (l *lister) awaitLoads(ctx context.Context) (loads map[string]images.Load, err error) {
@@ -198,10 +208,12 @@ func subvolumePath(g fs.Group, name string) string { return g.FS + ":" + path.Jo
 func (l *lister) readCeph(ctx context.Context, operator *remote.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
+
 	all, imageErr := operator.Images(ctx, l.cluster.Namespace)
 	for i, image := range all {
 		l.inCeph[path.Join(image.Pool, image.Namespace, image.Name)] = cephVolume{name: image.Name, image: &all[i]}
 	}
+
 	if l.Top {
 		return imageErr
 	}
@@ -214,6 +226,7 @@ func (l *lister) readSubvolumes(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	for _, f := range filesystems {
 		l.metadataPools[f.Name] = f.MetadataPool
 		groups, err := fs.Groups(ctx, l.ceph, f.Name)
@@ -240,6 +253,7 @@ func (l *lister) readRows(ctx context.Context) (rows []Row, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	withoutPV := maps.Clone(l.inCeph)
 	resolver := consumers.Resolver{Live: l.p.Client, Namespace: l.cluster.Namespace, OperatorNamespace: operatorNamespace}
 	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, at consumers.Location) {
@@ -256,6 +270,7 @@ func (l *lister) readRows(ctx context.Context) (rows []Row, _ error) {
 	if err != nil {
 		return nil, err
 	}
+
 	if len(withoutPV) == 0 {
 		return rows, nil
 	}
@@ -283,10 +298,10 @@ func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 	unclaimed := map[string]*Row{}
 	var others []string
 	for i := range rows {
-		if r := &rows[i]; r.isUnclaimed() {
-			unclaimed[r.StoredAs] = r
+		if row := &rows[i]; row.isUnclaimed() {
+			unclaimed[row.StoredAs] = row
 		} else {
-			others = append(others, provisioned.UUIDOf(r.StoredAs))
+			others = append(others, provisioned.UUIDOf(row.StoredAs))
 		}
 	}
 	if len(unclaimed) == 0 || l.Top {
@@ -300,17 +315,17 @@ func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 		return err
 	}
 
-	for _, v := range records.Found {
-		r := unclaimed[v.String()]
-		if r == nil {
+	for _, record := range records.Found {
+		row := unclaimed[record.String()]
+		if row == nil {
 			continue
 		}
-		r.Created = v.Created
-		r.Written = v.Written
-		r.Used = cmp.Or(r.Used, &v.Used)
-		if r.Volume == "" {
-			r.Namespace = v.Claim().Namespace
-			r.PVC = v.Claim().Name
+		row.Created = record.Created
+		row.Written = record.Written
+		row.Used = cmp.Or(row.Used, &record.Used)
+		if row.Volume == "" {
+			row.Namespace = record.Claim().Namespace
+			row.PVC = record.Claim().Name
 		}
 	}
 	return nil
@@ -321,11 +336,13 @@ func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cep
 	if err != nil {
 		return nil, err
 	}
+
 	exported, err := isExported(ctx, l.cluster, l.ceph)
 	if err != nil {
 		exported = true // in doubt, call no volume orphaned
 	}
 	searchedAll := len(l.Consumers) > 0 || !exported
+
 	for storedAs, v := range withoutPV {
 		r := Row{StoredAs: storedAs, State: v.state(refs, searchedAll)}
 		if r.State == "" {
@@ -341,22 +358,23 @@ func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cep
 }
 
 func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
-	r := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
-	r.Namespace, r.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
-	r.StoredAs = storedAs(at)
+	row := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
+	row.Namespace, row.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
+	row.StoredAs = storedAs(at)
 	if root := pv.Spec.CSI.VolumeAttributes[volumes.RootPath]; root != "" && at.Subvolume == "" {
-		r.StoredAs = at.Filesystem + ":" + root
+		row.StoredAs = at.Filesystem + ":" + root
 	}
+
 	if volumes.Reserved(pv) {
-		r.State = Reserved
+		row.State = Reserved
 	}
 	if volumes.Deleted(pv) {
-		r.State = deletedState(pv)
+		row.State = deletedState(pv)
 	}
 	if at, ok := volumes.Expiry(pv); ok {
-		r.ExpiresAt = &at
+		row.ExpiresAt = &at
 	}
-	return r
+	return row
 }
 
 func storedAs(at consumers.Location) string {
@@ -385,9 +403,11 @@ func (v cephVolume) state(refs *references, searchedAll bool) string {
 	if !isImage {
 		user = refs.userOf(v.group, v.name)
 	}
+
 	isSnapshot := strings.HasPrefix(v.name, "csi-snap-") || strings.HasPrefix(user, "VolumeSnapshotContent ")
 	clone, hasTempSuffix := strings.CutSuffix(v.name, "-temp")
 	isIntermediate := hasTempSuffix && uuidOf(clone) != ""
+
 	switch {
 	case isImage && (isSnapshot || isIntermediate):
 		return ""
@@ -417,11 +437,12 @@ func (l *lister) mayBeSnapshotBacked(pv *corev1.PersistentVolume, at consumers.L
 func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Client, rows []Row) error {
 	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
 	defer cancel()
+
 	var group errgroup.Group
 	group.SetLimit(8)
 	for i := range rows {
-		r := &rows[i]
-		at, ok := l.maybeSnapshotBacked[r.Volume]
+		row := &rows[i]
+		at, ok := l.maybeSnapshotBacked[row.Volume]
 		if !ok {
 			continue
 		}
@@ -429,6 +450,7 @@ func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Clie
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
+
 			where := journal.Location{Pool: l.metadataPools[at.Filesystem], Namespace: at.JournalNamespace}
 			snapshot, err := operator.BackingSnapshot(ctx, remote.JournalCall{Namespace: l.cluster.Namespace, Journal: where, Subvolume: at.Subvolume})
 			if err != nil {
@@ -437,8 +459,8 @@ func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Clie
 			if snapshot.Name == "" {
 				return nil
 			}
-			r.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
-			r.Used = new(uint64(0))
+			row.StoredAs = subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, snapshot.Subvolume) + "@" + snapshot.Name
+			row.Used = new(uint64(0))
 			return nil
 		})
 	}
@@ -449,46 +471,50 @@ func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Clie
 func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) []Row {
 	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
 	defer cancel()
+
 	var group errgroup.Group
 	group.SetLimit(8)
 	for i := range rows {
-		r := &rows[i]
-		v, exists := l.inCeph[r.StoredAs]
-		isSubvolume := exists && v.image == nil
+		row := &rows[i]
+		stored, exists := l.inCeph[row.StoredAs]
+		isSubvolume := exists && stored.image == nil
 		if !isSubvolume || ctx.Err() != nil {
 			continue
 		}
+
 		group.Go(func() error {
-			info, err := v.group.Subvolume(ctx, l.ceph, v.name)
+			info, err := stored.group.Subvolume(ctx, l.ceph, stored.name)
 			if err != nil {
 				return err
 			}
-			if info.State == snapshotRetained && r.Volume == "" {
-				r.State = snapshotRetained
+			if info.State == snapshotRetained && row.Volume == "" {
+				row.State = snapshotRetained
 				return nil
 			}
-			r.Size = cmp.Or(r.Size, uint64(max(info.Quota, 0)))
-			r.Used = &info.Used
+			row.Size = cmp.Or(row.Size, uint64(max(info.Quota, 0)))
+			row.Used = &info.Used
 			return nil
 		})
 	}
 	_ = group.Wait() // a failure leaves the use unknown
-	return slices.DeleteFunc(rows, func(r Row) bool { return r.State == snapshotRetained })
+	return slices.DeleteFunc(rows, func(row Row) bool { return row.State == snapshotRetained })
 }
 
 // setRows sums and sorts the rows, and explains what they lack.
-func (out *Listing) setRows(rows []Row) {
+func (l *Listing) setRows(rows []Row) {
 	note := func(match func(Row) bool, text string) {
 		if n := len(rows) - len(slices.DeleteFunc(slices.Clone(rows), match)); n > 0 {
-			out.Notes = append(out.Notes, fmt.Sprintf(text, n))
+			l.Notes = append(l.Notes, fmt.Sprintf(text, n))
 		}
 	}
-	if len(out.Notes) == 0 {
+
+	if len(l.Notes) == 0 {
 		note(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
 			"(see rbd du), there are too many subvolumes (choose a namespace with -n), the volume is static, or Ceph has no such volume")
 	}
 	note(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
-	if out.query.ByNamespace {
+
+	if l.query.ByNamespace {
 		rows = sumByNamespace(rows)
 	}
 	slices.SortFunc(rows, func(a, b Row) int {
@@ -496,7 +522,7 @@ func (out *Listing) setRows(rows []Row) {
 		return cmp.Or(cmp.Compare(b.operations(), a.operations()), cmp.Compare(cmp.Or(a.Namespace, "~"), cmp.Or(b.Namespace, "~")),
 			cmp.Compare(a.PVC, b.PVC), cmp.Compare(a.StoredAs, b.StoredAs))
 	})
-	out.Volumes = append([]Row{}, rows...)
+	l.Volumes = append([]Row{}, rows...)
 }
 
 func (r Row) operations() float64 {

@@ -36,7 +36,8 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 	pv := found.pv
 	isOrphan := pv == nil
 	if isOrphan {
-		if pv, err = found.inputs.ForRemoval(found.orphan); err != nil {
+		pv, err = found.inputs.ForRemoval(found.orphan)
+		if err != nil {
 			return none, err
 		}
 	}
@@ -158,6 +159,7 @@ func findProtectedPVCs(ctx context.Context, c client.Reader) (protected []*corev
 			return nil, fmt.Errorf("StorageClass %s still protects its volumes: run kubectl annotate storageclass --all %s-", class.Name, names.KeepDeletedAnnotation)
 		}
 	}
+
 	err := kube.Each(ctx, c, &corev1.PersistentVolumeClaimList{}, func(pvc *corev1.PersistentVolumeClaim) {
 		if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 			protected = append(protected, pvc)
@@ -179,6 +181,7 @@ func unprotect(ctx context.Context, c client.Client, pvs []corev1.PersistentVolu
 			return err
 		}
 	}
+
 	for _, pvc := range pvcs {
 		before := pvc.DeepCopy()
 		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)

@@ -53,29 +53,35 @@ func (l Images) Render(out io.Writer) error {
 }
 
 // ListImages lists the images in all RADOS namespaces of all CephBlockPools.
-func ListImages(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Images, error) {
-	c, err := p.Cluster(ctx, w)
+func ListImages(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Images, error) {
+	cluster, err := p.Cluster(ctx, target)
 	if err != nil {
 		return nil, err
 	}
+
 	var pools cephv1.CephBlockPoolList
-	if err := p.Client.List(ctx, &pools, client.InNamespace(c.Namespace)); err != nil {
+	if err := p.Client.List(ctx, &pools, client.InNamespace(cluster.Namespace)); err != nil {
 		return nil, plugin.Explain(err, "listing CephBlockPools")
 	}
+
 	images := Images{}
 	for i := range pools.Items {
 		pool := blocknames.Pool(&pools.Items[i])
 		if pools.Items[i].Spec.IsErasureCoded() {
 			continue // it holds only the data of other pools' images
 		}
-		namespaces, err := rbd[[]struct{ Name string }](ctx, p, c.Namespace, "namespace", "ls", "--pool", pool)
+
+		namespaces, err := rbd[[]struct{ Name string }](ctx, p, cluster.Namespace, "namespace", "ls", "--pool", pool)
 		if plugin.ToolNotFound(err) {
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, err
 		}
+
+		// The empty name stands for the pool's default RADOS namespace.
 		for _, n := range append([]struct{ Name string }{{}}, namespaces...) {
-			names, err := rbd[[]string](ctx, p, c.Namespace, "ls", path.Join(pool, n.Name))
+			names, err := rbd[[]string](ctx, p, cluster.Namespace, "ls", path.Join(pool, n.Name))
 			if err != nil {
 				return nil, err
 			}

@@ -57,7 +57,7 @@ func (r *references) addVolume(pv *corev1.PersistentVolume) {
 
 // readReferences reads the objects of Kubernetes clusters. It leaves out the PersistentVolume with the UID ignored, if that is not "".
 func readReferences(ctx context.Context, consumers []*plugin.Plugin, ignored types.UID) (*references, error) {
-	r := &references{byUUID: map[string]string{}, byPath: map[directory]string{}}
+	refs := &references{byUUID: map[string]string{}, byPath: map[directory]string{}}
 	for _, p := range consumers {
 		// Until a volume or snapshot has a handle, only the name of the request in the journal leads to it.
 		objects, err := p.Objects(ctx, "", corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
@@ -69,17 +69,18 @@ func readReferences(ctx context.Context, consumers []*plugin.Plugin, ignored typ
 			created, _, _ := unstructured.NestedString(o.Object, "status", "snapshotHandle")
 			imported, _, _ := unstructured.NestedString(o.Object, "spec", "source", "snapshotHandle")
 			request, _, _ := unstructured.NestedString(o.Object, "spec", "volumeSnapshotRef", "uid")
-			r.add(o.GetKind()+" "+path.Join(o.GetNamespace(), o.GetName()), o.GetUID(), created, imported, request)
+			refs.add(o.GetKind()+" "+path.Join(o.GetNamespace(), o.GetName()), o.GetUID(), created, imported, request)
 		}
+
 		if err := volumes.Each(ctx, p.Client, func(pv *corev1.PersistentVolume) {
 			if ignored == "" || pv.UID != ignored {
-				r.addVolume(pv)
+				refs.addVolume(pv)
 			}
 		}); err != nil {
 			return nil, err
 		}
 	}
-	return r, nil
+	return refs, nil
 }
 
 // userOf names an object that uses a subvolume, or returns "".

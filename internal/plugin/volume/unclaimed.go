@@ -115,7 +115,7 @@ func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error
 	return nil, fmt.Errorf("several deleted PVCs had the name %s; choose one with --volume: %s", d.PVC, kit.Few(list))
 }
 
-// findOrphans returns the orphans that d selects. withPV has the UUIDs of volumes that are known to be none.
+// findOrphans returns the orphans that d selects. withPV has the UUIDs of the volumes that have a PersistentVolume.
 func (d Deletion) findOrphans(ctx context.Context, p *plugin.Plugin, withPV []string) (found []unclaimed, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
@@ -169,7 +169,7 @@ func readRecords(ctx context.Context, p *plugin.Plugin, namespace string, except
 	return in.Volumes, err
 }
 
-// use is the question whether anything uses the data of a PersistentVolume, which need not exist yet.
+// use checks whether anything uses the data of a PersistentVolume, which need not exist yet.
 type use struct {
 	Deletion
 	p  *plugin.Plugin

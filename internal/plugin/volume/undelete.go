@@ -51,7 +51,8 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	if found != nil {
 		pv := found.pv
 		if pv == nil {
-			if pv, err = d.reserveOrphan(ctx, p, *found, key); err != nil {
+			pv, err = d.reserveOrphan(ctx, p, *found, key)
+			if err != nil {
 				return none, err
 			}
 		}
@@ -75,6 +76,7 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	}); err != nil {
 		return none, err
 	}
+
 	policy, err := Finish(ctx, p.Client, pvc.Spec.VolumeName)
 	return plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pvc.Spec.VolumeName, policy), err
 }
@@ -157,6 +159,7 @@ func Finish(ctx context.Context, c client.Client, volume string) (corev1.Persist
 		if pv.Status.Phase != corev1.VolumeBound { // with Delete, the CSI driver would remove it
 			return fmt.Errorf("PersistentVolume %s is %s instead of Bound: run the command again", volume, pv.Status.Phase)
 		}
+
 		return patchVolume(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
 			if metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel) && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
 				pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
@@ -174,6 +177,7 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 	if err != nil {
 		return plugin.Explain(err, "reading PVC "+to.String())
 	}
+
 	pv, alreadyRebound, err := findVolume(ctx, p.Client, d, to, pvc)
 	if err != nil {
 		return err
@@ -181,6 +185,7 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 	if alreadyRebound {
 		return nil
 	}
+
 	if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain || pv.DeletionTimestamp != nil {
 		return fmt.Errorf("the volume of PVC %s is already being removed", d.PVC)
 	}
@@ -211,8 +216,9 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 // findVolume returns the volume to undelete, unless an earlier run has already bound it to pvc. pvc is the PVC named to, or nil.
 func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim,
 ) (_ *corev1.PersistentVolume, alreadyRebound bool, _ error) {
-	resuming := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String() &&
-		(d.Volume == "" || d.Volume == pvc.Spec.VolumeName)
+	createdByUndelete := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String()
+	resuming := createdByUndelete && (d.Volume == "" || d.Volume == pvc.Spec.VolumeName)
+
 	var found []*corev1.PersistentVolume
 	if err := volumes.Each(ctx, c, func(pv *corev1.PersistentVolume) {
 		boundToPVC := pvc != nil && pv.Spec.ClaimRef != nil && pv.Spec.ClaimRef.UID == pvc.UID
@@ -225,6 +231,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 	}); err != nil {
 		return nil, false, err
 	}
+
 	// The users of the PVC's namespace can forge its annotation, so the volume's annotation must name the PVC too.
 	for _, pv := range found {
 		if resuming && pv.Name == pvc.Spec.VolumeName && pv.Annotations[names.UndeletingAnnotation] == to.String() {
@@ -271,6 +278,7 @@ func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.Pe
 	if err != nil {
 		return fmt.Errorf("cannot create %s: %w", kit.Name(create[0]), err)
 	}
+
 	if err := stopExpiry(ctx, p.Client, pv, pvc); err != nil {
 		return err
 	}
