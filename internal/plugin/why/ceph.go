@@ -137,9 +137,11 @@ func lockedOut(cl *cephv1.CephCluster) bool {
 	return r != nil && r.Reason == "AdminKeyRejected"
 }
 
-func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote.Client, namespace string) (err error) {
-	if len(s.status.Health.Checks) > 0 { // only their details say what they are about
-		if s.status.Health, err = status.New(c).HealthDetail(ctx); err != nil {
+func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator *remote.Client, namespace string) (err error) {
+	// Only the details of the health checks say what they are about.
+	if len(s.status.Health.Checks) > 0 {
+		s.status.Health, err = status.New(commander).HealthDetail(ctx)
+		if err != nil {
 			return err
 		}
 	}
@@ -153,7 +155,8 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 	s.osdMap = held.Map
 	s.osdMapAge = held.Age
 
-	if s.rules, err = crush.New(c).Rules(ctx); err != nil {
+	s.rules, err = crush.New(commander).Rules(ctx)
+	if err != nil {
 		return err
 	}
 
@@ -168,16 +171,16 @@ func (s *cephState) read(ctx context.Context, c ceph.Commander, operator *remote
 	}
 
 	// Only some subjects need these, so they are read on first use.
-	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(c).Dump(ctx) })
+	s.fsmap = sync.OnceValues(func() (fs.Map, error) { return fs.New(commander).Dump(ctx) })
 	s.pgs = sync.OnceValues(func() ([]pg.PG, error) {
 		// The list of all PGs is large, but only it has those that are clean and yet serve no reads.
 		if laggy, _ := s.status.PGMap.Except(func(state string) bool { return !pg.HasState(state, "laggy") }); laggy != "" {
-			return pg.New(c).Dump(ctx)
+			return pg.New(commander).Dump(ctx)
 		}
 		if s.status.PGMap.AllClean() {
 			return nil, nil
 		}
-		return pg.New(c).Unclean(ctx)
+		return pg.New(commander).Unclean(ctx)
 	})
 	return nil
 }
@@ -192,7 +195,7 @@ func (s *cephState) outdatedMap() *Finding {
 }
 
 // osdsOf returns the IDs of the OSDs that a pool's rule can choose.
-func (s *cephState) osdsOf(p osd.Pool) map[string]bool {
+func (s *cephState) osdsOf(pool osd.Pool) map[string]bool {
 	ids := map[string]bool{}
 	var walk func(n osd.Node, class string)
 	walk = func(n osd.Node, class string) {
@@ -207,7 +210,8 @@ func (s *cephState) osdsOf(p osd.Pool) map[string]bool {
 	// A rule for a device class takes a shadow bucket, whose name is <bucket>~<class>.
 	for _, rule := range s.rules {
 		for _, step := range rule.Steps {
-			if root, class, _ := strings.Cut(step.ItemName, "~"); rule.ID == p.CrushRule && step.Op == "take" {
+			root, class, _ := strings.Cut(step.ItemName, "~")
+			if rule.ID == pool.CrushRule && step.Op == "take" {
 				walk(s.tree[root], class)
 			}
 		}
@@ -241,7 +245,7 @@ type outage struct {
 }
 
 // outage asks both Kubernetes and Ceph: with too few peers left, Ceph takes 15 minutes to notice a dead OSD.
-// In a large cluster that takes the failure of nearly all, which the first few Deployments show too.
+// In a large cluster, that happens only if nearly all OSDs fail, so a list of the first Deployments is enough.
 func (q *inquiry) outage(namespace, kind string) outage {
 	return once(q, "outage "+namespace+"/"+kind, func() (o outage) {
 		var list appsv1.DeploymentList
@@ -285,12 +289,13 @@ func (q *inquiry) daemons(namespace, kind string, ids []string) []*Finding {
 
 // downInCeph returns a daemon's state if Ceph is known to consider it out of service.
 func (q *inquiry) downInCeph(namespace, kind, id string) string {
-	switch c := q.ceph(namespace); {
-	case c.failure != nil:
+	inCeph := q.ceph(namespace)
+	switch {
+	case inCeph.failure != nil:
 		return ""
-	case kind == "osd" && c.tree["osd."+id].Status != "up":
-		return cmp.Or(c.tree["osd."+id].Status, "not in the OSD map")
-	case kind == "mon" && !slices.Contains(c.status.QuorumNames, id):
+	case kind == "osd" && inCeph.tree["osd."+id].Status != "up":
+		return cmp.Or(inCeph.tree["osd."+id].Status, "not in the OSD map")
+	case kind == "mon" && !slices.Contains(inCeph.status.QuorumNames, id):
 		return "out of quorum"
 	}
 	return ""
@@ -322,6 +327,7 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	if inCeph.failure != nil {
 		return f
 	}
+
 	if kind == "osd" && q.mgr(namespace) != nil {
 		f.needs(about("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
 	}
@@ -336,9 +342,10 @@ func (q *inquiry) withDaemon(f *Finding, workload client.Object) *Finding {
 	if f.State != OK {
 		return f
 	}
-	c := *f // the daemon depends on f
-	c.DependsOn = slices.Clone(f.DependsOn)
-	return c.needs(q.troubledDaemon(workload))
+
+	withDependency := *f // a copy, because the daemon depends on f
+	withDependency.DependsOn = slices.Clone(f.DependsOn)
+	return withDependency.needs(q.troubledDaemon(workload))
 }
 
 // troubledDaemon explains the daemon of a pod or Deployment. It returns nil if there is none, or nothing to report.
@@ -514,27 +521,27 @@ func (q *inquiry) mgr(namespace string) *Finding {
 // offlineFilesystems returns a problem for each filesystem but own that has no MDS. The mgr's volumes module
 // runs one command at a time, and one for such a filesystem hangs for minutes.
 func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding) {
-	c := q.ceph(namespace)
-	if c.failure != nil {
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil {
 		return nil
 	}
 
-	fsmap, err := c.fsmap()
+	fsmap, err := inCeph.fsmap()
 	if err != nil {
 		return []*Finding{about("filesystems").is(Unknown, "%v", err)}
 	}
 
 	for _, other := range fsmap.Filesystems {
-		m := other.MDSMap
-		if m.FSName == own || len(m.Up) > 0 || (m.NeverServed() && !m.Offline()) {
+		mdsMap := other.MDSMap
+		if mdsMap.FSName == own || len(mdsMap.Up) > 0 || (mdsMap.NeverServed() && !mdsMap.Offline()) {
 			continue
 		}
 
-		f := q.aboutCeph(namespace, "filesystem "+m.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
-		if _, found := q.get("CephFilesystem", namespace, m.FSName, &cephv1.CephFilesystem{}); found {
-			f.do("kubectl castellan -n %s why cephfilesystem/%s", namespace, m.FSName)
+		f := q.aboutCeph(namespace, "filesystem "+mdsMap.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
+		if _, found := q.get("CephFilesystem", namespace, mdsMap.FSName, &cephv1.CephFilesystem{}); found {
+			f.do("kubectl castellan -n %s why cephfilesystem/%s", namespace, mdsMap.FSName)
 		}
-		findings = append(findings, f.do("apply CephFilesystem %s again, and delete its volumes before you delete it", m.FSName))
+		findings = append(findings, f.do("apply CephFilesystem %s again, and delete its volumes before you delete it", mdsMap.FSName))
 	}
 	return findings
 }

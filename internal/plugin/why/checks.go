@@ -21,33 +21,33 @@ import (
 )
 
 // checkFinding states one of Ceph's health checks, without its causes.
-func (q *inquiry) checkFinding(namespace string, c health.Check) *Finding {
-	f := q.aboutCeph(namespace, c.Code)
+func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
+	f := q.aboutCeph(namespace, check.Code)
 	f.healthCheck = true
-	f.cleared = c.Cleared
-	if c.Muted {
-		return f.is(OK, "muted: %s", c.Message)
+	f.cleared = check.Cleared
+	if check.Muted {
+		return f.is(OK, "muted: %s", check.Message)
 	}
 
-	f.Message = q.describe(namespace, c)
+	f.Message = q.describe(namespace, check)
 	f.State = Warning
-	if c.Problem {
+	if check.Problem {
 		f.State = Problem
 	}
-	f.effect = q.effectOfCheck(namespace, c)
+	f.effect = q.effectOfCheck(namespace, check)
 
-	remedy := forUser(builtRemedy(c.Remedy), namespace)
-	if c.Cleared {
+	remedy := forUser(builtRemedy(check.Remedy), namespace)
+	if check.Cleared {
 		return f.do(ifItReturns(remedy))
 	}
 
-	page := advice.Format("rados/operations/health-checks/#%s", strings.ReplaceAll(strings.ToLower(c.Code), "_", "-"))
-	if strings.HasPrefix(c.Code, "MDS_") || strings.HasPrefix(c.Code, "FS_") {
+	page := advice.Format("rados/operations/health-checks/#%s", strings.ReplaceAll(strings.ToLower(check.Code), "_", "-"))
+	if strings.HasPrefix(check.Code, "MDS_") || strings.HasPrefix(check.Code, "FS_") {
 		page = "cephfs/health-messages/"
 	}
 	f.do(cmp.Or(remedy, "see https://docs.ceph.com/en/latest/"+page))
 
-	if slices.Contains(curedByADisk, c.Code) {
+	if slices.Contains(curedByADisk, check.Code) {
 		q.namingSpares(f, namespace, anyNode)
 	}
 	return f
@@ -79,15 +79,15 @@ var effectsOnPools = map[string]string{
 }
 
 // effectOfCheck says how a health check appears among the effects of its cause.
-func (q *inquiry) effectOfCheck(namespace string, c health.Check) effect {
+func (q *inquiry) effectOfCheck(namespace string, check health.Check) effect {
 	// The daemons that are down are listed themselves. An MDS is the exception, because the check names its filesystem.
-	repeatsDaemons := strings.HasSuffix(c.Code, "_DOWN") && c.Down != "" && c.Down != "mds"
-	if repeatsDaemons || c.Code == "OSD_FLAGS" {
+	repeatsDaemons := strings.HasSuffix(check.Code, "_DOWN") && check.Down != "" && check.Down != "mds"
+	if repeatsDaemons || check.Code == "OSD_FLAGS" {
 		return effect{hidden: true}
 	}
 
-	e := effect{message: effectsOnPools[c.Code]}
-	if pools := q.ceph(namespace).poolsNamedBy(c); e.message != "" && len(pools) > 0 {
+	e := effect{message: effectsOnPools[check.Code]}
+	if pools := q.ceph(namespace).poolsNamedBy(check); e.message != "" && len(pools) > 0 {
 		e.subject = "pool " + kit.Few(pools)
 	}
 	return e
@@ -121,18 +121,18 @@ func (q *inquiry) precedingCheck(namespace string, c health.Check) *Finding {
 var daemonName = regexp.MustCompile(`\b(mon|mgr|osd|mds)\.([\w-]+)`)
 
 // describe returns a check's message and its first details in the user's terms: pools instead of PGs, and daemons with their nodes.
-func (q *inquiry) describe(namespace string, c health.Check) string {
-	namesPGs := slices.ContainsFunc(c.Names(), func(name string) bool { return strings.HasPrefix(name, "pg ") })
-	if pools := q.ceph(namespace).poolsNamedBy(c); namesPGs && len(pools) > 0 {
-		return c.Message + "; in pool " + kit.Few(pools)
+func (q *inquiry) describe(namespace string, check health.Check) string {
+	namesPGs := slices.ContainsFunc(check.Names(), func(name string) bool { return strings.HasPrefix(name, "pg ") })
+	if pools := q.ceph(namespace).poolsNamedBy(check); namesPGs && len(pools) > 0 {
+		return check.Message + "; in pool " + kit.Few(pools)
 	}
 
 	// Some details only repeat the summary, or explain one of Ceph's commands.
-	details := slices.DeleteFunc(slices.Clone(c.Details), func(d string) bool { return d == c.Message || strings.HasPrefix(d, "use 'ceph ") })
+	details := slices.DeleteFunc(slices.Clone(check.Details), func(d string) bool { return d == check.Message || strings.HasPrefix(d, "use 'ceph ") })
 	if more := len(details) - examples; more > 0 {
 		details = append(details[:examples], fmt.Sprint("and ", more, " more"))
 	}
-	text := strings.TrimSuffix(c.Message+": "+strings.Join(details, "; "), ": ")
+	text := strings.TrimSuffix(check.Message+": "+strings.Join(details, "; "), ": ")
 
 	var located []string
 	for _, match := range daemonName.FindAllStringSubmatch(text, maxFollowed) {
@@ -148,19 +148,19 @@ func (q *inquiry) describe(namespace string, c health.Check) string {
 
 // health explains the health of a cluster's Ceph. If Ceph cannot be asked, it has the checks that the operator last reported.
 func (q *inquiry) health(cl *cephv1.CephCluster) *Finding {
-	c := q.ceph(cl.Namespace)
-	if c.noQuorum {
-		return c.failure
+	inCeph := q.ceph(cl.Namespace)
+	if inCeph.noQuorum {
+		return inCeph.failure
 	}
 
-	if c.failure != nil {
-		f := *c.failure
+	if inCeph.failure != nil {
+		f := *inCeph.failure
 		f.DependsOn = slices.Concat(f.DependsOn, q.allChecks(cl, lastReported(cl.Status.CephStatus)))
 		return &f
 	}
 
-	f := about("Ceph").is(OK, "%s", c.status.Health.Status).needs(q.allChecks(cl, c.checks)...)
-	return f.needs(q.unraised(cl.Namespace)...).needs(q.clusterLastHour(cl.Namespace), c.outdatedMap()).problemsFirst()
+	f := about("Ceph").is(OK, "%s", inCeph.status.Health.Status).needs(q.allChecks(cl, inCeph.checks)...)
+	return f.needs(q.unraised(cl.Namespace)...).needs(q.clusterLastHour(cl.Namespace), inCeph.outdatedMap()).problemsFirst()
 }
 
 func lastReported(s *cephv1.CephStatus) (checks []health.Check) {
@@ -174,14 +174,14 @@ func lastReported(s *cephv1.CephStatus) (checks []health.Check) {
 // allChecks explains each check, and those for the default key type as one.
 func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (findings []*Finding) {
 	aesKeys := false
-	for _, c := range checks {
-		f := q.checkFinding(cl.Namespace, c)
+	for _, check := range checks {
+		f := q.checkFinding(cl.Namespace, check)
 		switch {
-		case diagnose.AESKeyCheck(c.Code) && f.State == Warning && !cl.Spec.IsExternal():
+		case diagnose.AESKeyCheck(check.Code) && f.State == Warning && !cl.Spec.IsExternal():
 			aesKeys = true
 			continue
-		case !c.Muted:
-			f.needs(q.clusterCauses(cl.Namespace, c)...)
+		case !check.Muted:
+			f.needs(q.clusterCauses(cl.Namespace, check)...)
 		}
 		findings = append(findings, f)
 	}
@@ -195,25 +195,25 @@ func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (find
 }
 
 // clusterCauses explains what causes a check anywhere in the cluster.
-func (q *inquiry) clusterCauses(namespace string, c health.Check) []*Finding {
-	if preceding := q.precedingCheck(namespace, c); preceding != nil {
+func (q *inquiry) clusterCauses(namespace string, check health.Check) []*Finding {
+	if preceding := q.precedingCheck(namespace, check); preceding != nil {
 		return []*Finding{preceding}
 	}
 
 	var causes []*Finding
-	if c.Down != "" {
-		causes = q.down(namespace, c.Down)
+	if check.Down != "" {
+		causes = q.down(namespace, check.Down)
 	}
 	if len(causes) > 0 {
 		return causes
 	}
 
-	switch c.Code {
+	switch check.Code {
 	case "PG_AVAILABILITY", "PG_DEGRADED":
 		return q.uncleanPools(namespace)
 	case "OSD_FLAGS":
 		// The operator sets noout for OSDs that are down during a drain, a maintenance or a replacement.
-		return q.daemons(namespace, "osd", q.downOSDsNamedBy(namespace, c))
+		return q.daemons(namespace, "osd", q.downOSDsNamedBy(namespace, check))
 	case "TOO_FEW_OSDS":
 		return q.wastedDisks(namespace)
 	case "POOL_FULL":
@@ -271,15 +271,15 @@ func troubledPGs(s status.Status) *Finding {
 }
 
 // withChecks adds the health checks that concern the subject of f. It omits those that only repeat that daemons are down.
-func (q *inquiry) withChecks(f *Finding, namespace string, s health.Subject) *Finding {
-	for _, c := range health.About(q.ceph(namespace).checks, s) {
-		explained := f.State == Problem || (f.State == Warning && !c.Problem)
-		if c.Down != "" && explained {
+func (q *inquiry) withChecks(f *Finding, namespace string, subject health.Subject) *Finding {
+	for _, check := range health.About(q.ceph(namespace).checks, subject) {
+		explained := f.State == Problem || (f.State == Warning && !check.Problem)
+		if check.Down != "" && explained {
 			continue
 		}
 
-		f.needs(q.checkFinding(namespace, c).needs(q.causesOf(namespace, c, s)...))
-		if c.Problem && f.State == Warning {
+		f.needs(q.checkFinding(namespace, check).needs(q.causesOf(namespace, check, subject)...))
+		if check.Problem && f.State == Warning {
 			f.State = Problem
 		}
 	}
@@ -287,19 +287,19 @@ func (q *inquiry) withChecks(f *Finding, namespace string, s health.Subject) *Fi
 }
 
 // causesOf explains the check that another follows from, or the daemons that a pool or filesystem misses.
-func (q *inquiry) causesOf(namespace string, c health.Check, s health.Subject) []*Finding {
-	if s.Kind&(health.Pool|health.Filesystem) == 0 {
+func (q *inquiry) causesOf(namespace string, check health.Check, subject health.Subject) []*Finding {
+	if subject.Kind&(health.Pool|health.Filesystem) == 0 {
 		return nil // a daemon would depend on itself
 	}
-	if preceding := q.precedingCheck(namespace, c); preceding != nil {
+	if preceding := q.precedingCheck(namespace, check); preceding != nil {
 		return []*Finding{preceding}
 	}
-	if c.Down == "" {
+	if check.Down == "" {
 		return nil
 	}
 
-	own := slices.DeleteFunc(slices.Clone(q.outage(namespace, c.Down).ids), func(id string) bool { return !s.Has(c.Down + "." + id) })
-	return q.daemons(namespace, c.Down, own)
+	own := slices.DeleteFunc(slices.Clone(q.outage(namespace, check.Down).ids), func(id string) bool { return !subject.Has(check.Down + "." + id) })
+	return q.daemons(namespace, check.Down, own)
 }
 
 func (s *cephState) daemonSubject(kind, id string) health.Subject {
@@ -335,12 +335,12 @@ func (s *cephState) poolSubject(p osd.Pool) health.Subject {
 
 // withFilesystemChecks adds the health checks of a filesystem, its MDSs and the mgr module that manages its volumes.
 func (q *inquiry) withFilesystemChecks(f *Finding, namespace, name string) *Finding {
-	c := q.ceph(namespace)
-	if c.failure != nil || len(c.checks) == 0 {
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil || len(inCeph.checks) == 0 {
 		return f
 	}
 
-	fsmap, err := c.fsmap()
+	fsmap, err := inCeph.fsmap()
 	if err != nil {
 		return f.needs(about("MDSs").is(Unknown, "%v", err))
 	}

@@ -125,7 +125,9 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	}
 
 	// No repair of a class helps a PVC that needs another kind of class.
-	if needed, why := neededDriver(pvc); v.kind != "" && needed != "" && (needed == csiv1.RBDDriver) != v.isBlockDriver() {
+	needed, why := neededDriver(pvc)
+	wrongDriver := v.kind != "" && needed != "" && (needed == csiv1.RBDDriver) != v.isBlockDriver()
+	if wrongDriver {
 		var remedy advice.Text = "create such a class as in docs/guides/file-storage.md or docs/guides/block-storage.md, and recreate the PVC with it"
 		if other := q.classFor(f, pvc); other != "" {
 			remedy = "recreate the PVC, which has no data yet, with storageClassName " + advice.Name(other)
@@ -149,6 +151,7 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	case v.Driver == "":
 		fallback = "the provisioner of StorageClass {class} is not one of Ceph's; start it, or correct its name {where}"
 	case message != "":
+		// The first fallback applies.
 	case q.Now().Sub(pvc.CreationTimestamp.Time) < usualDelay:
 		fallback = "wait a few seconds while its volume is created"
 	case len(withReason(events, "Provisioning")) > 0: // a provisioner that hangs says no more until its timeout of 150 s
@@ -211,7 +214,9 @@ func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 
 	owner := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 	sameName := owner.Namespace == pvc.Namespace && owner.Name == pvc.Name
-	taken := owner.Name != "" && (!sameName || (owner.UID != "" && owner.UID != pvc.UID))
+	reservedForOther := !sameName || (owner.UID != "" && owner.UID != pvc.UID)
+	taken := owner.Name != "" && reservedForOther
+
 	switch field, value := mismatch(pvc, pv); {
 	case taken && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
@@ -361,9 +366,9 @@ func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 
 // otherUser explains the pod that holds a PVC which only one node or pod may use, for a pod that has not started. It returns
 // nil if there is none. The event about this is sent only once, and expires.
-func (q *inquiry) otherUser(f *Finding, p *corev1.Pod, name string) *Finding {
+func (q *inquiry) otherUser(f *Finding, pod *corev1.Pod, name string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
-	if _, found := q.get("PersistentVolumeClaim", p.Namespace, name, &pvc); !found {
+	if _, found := q.get("PersistentVolumeClaim", pod.Namespace, name, &pvc); !found {
 		return nil // the PVC's own finding says so
 	}
 	pv, _ := q.persistentVolume(pvc.Spec.VolumeName)
@@ -372,9 +377,9 @@ func (q *inquiry) otherUser(f *Finding, p *corev1.Pod, name string) *Finding {
 	}
 
 	onePod := slices.Contains(pvc.Spec.AccessModes, corev1.ReadWriteOncePod)
-	for _, other := range q.podsUsing(f, p.Namespace, name) {
-		elsewhere := p.Spec.NodeName != "" && other.Spec.NodeName != p.Spec.NodeName
-		conflicts := other.Name != p.Name && (onePod || elsewhere)
+	for _, other := range q.podsUsing(f, pod.Namespace, name) {
+		elsewhere := pod.Spec.NodeName != "" && other.Spec.NodeName != pod.Spec.NodeName
+		conflicts := other.Name != pod.Name && (onePod || elsewhere)
 		if !conflicts || !diagnose.Started(other) || kube.PodEnded(other) {
 			continue
 		}
@@ -383,7 +388,7 @@ func (q *inquiry) otherUser(f *Finding, p *corev1.Pod, name string) *Finding {
 		var node corev1.Node
 		_, found := q.get("Node", "", other.Spec.NodeName, &node)
 		held := about("PersistentVolume "+pv.Name).is(Problem, "is %s, and pod %s uses it on node %s", pv.Spec.AccessModes[0], other.Name, other.Spec.NodeName)
-		held.title = "PVC " + p.Namespace + "/" + name
+		held.title = "PVC " + pod.Namespace + "/" + name
 		switch {
 		case found && !kube.NodeReady(&node):
 			return nil // see attachments
@@ -392,16 +397,18 @@ func (q *inquiry) otherUser(f *Finding, p *corev1.Pod, name string) *Finding {
 		case found:
 			held.Message += ", which is healthy"
 		}
-		return held.do(q.sharingRemedy(p, other, onePod))
+		return held.do(q.sharingRemedy(pod, other, onePod))
 	}
 	return nil
 }
 
 // sharingRemedy is for two pods that want a volume which only one of them can have.
-func (q *inquiry) sharingRemedy(p, other *corev1.Pod, onePod bool) advice.Text {
+func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Text {
 	const shared advice.Text = "for a volume that several nodes share, use a ReadWriteMany PVC of a CephFS class"
-	d, ofOther := q.deploymentOf(p), q.deploymentOf(other)
+	d := q.deploymentOf(pod)
+	ofOther := q.deploymentOf(other)
 	sameDeployment := d != nil && ofOther != nil && d.Name == ofOther.Name
+
 	switch {
 	case sameDeployment && ptr.Deref(d.Spec.Replicas, 1) > 1:
 		return advice.Format("all replicas of Deployment %s have the same PVC; for one volume each, use a StatefulSet, and %s; "+
@@ -437,6 +444,7 @@ func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
 			stuck = append(stuck, key.String())
 		}
 	}))
+
 	switch {
 	case err != nil:
 		f.skipped = true // an administrator of the cluster's namespace need not be allowed to see the applications

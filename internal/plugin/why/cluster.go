@@ -51,6 +51,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 
 		deletion := blockedDeletion(cl)
 		f.needs(deletion).needs(q.lostNodes(cl)...)
+
 		health := about("Ceph").is(Unknown, "the operator has not reached it yet")
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
 			health = q.health(cl)
@@ -80,7 +81,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 
 		// Ready and Degraded only sum up the other reports. The first is shown only if nothing more specific explains it.
 		inProgress := routine(cl) && len(components) > 0
-		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && !f.dependsOnProblem() {
 			f.needs(summaries[0])
 		}
 

@@ -33,9 +33,9 @@ func (q *inquiry) crushMismatchOfOSD(namespace, id string) *Finding {
 	if _, found := q.get("Deployment", namespace, spec.App+"-"+id, &own); !found {
 		return nil
 	}
-	var neighbours appsv1.DeploymentList
+	var neighbors appsv1.DeploymentList
 	sameNode := client.MatchingLabels{"app": spec.App, names.FailureDomainLabel: own.Labels[names.FailureDomainLabel]}
-	if !q.list(f, &neighbours, client.InNamespace(namespace), sameNode) {
+	if !q.list(f, &neighbors, client.InNamespace(namespace), sameNode) {
 		return f
 	}
 
@@ -44,7 +44,7 @@ func (q *inquiry) crushMismatchOfOSD(namespace, id string) *Finding {
 		bucket := buckets["osd."+d.Labels[names.OSDIDLabel]]
 		return bucket != "" && bucket != buckets["osd."+id]
 	}
-	if !slices.ContainsFunc(neighbours.Items, inOtherBucket) {
+	if !slices.ContainsFunc(neighbors.Items, inOtherBucket) {
 		return nil
 	}
 	return f

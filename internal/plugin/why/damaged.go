@@ -26,19 +26,19 @@ const applicationLogLines = 20
 
 // explainCrash looks in a container's log for the reason of its crash, which the pod's status often lacks. If an OSD's
 // store is damaged, the remedy is to rebuild it.
-func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, diagnosis diagnose.Diagnosis) {
+func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.Diagnosis) {
 	name := diagnosis.Crashed
-	statuses := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	statuses := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
 	container := statuses[slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == name })]
 	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
 
 	var reason string
 	var damaged bool
 	switch {
-	case isCephDaemon(p) && name == mainContainer(p).Name, name == "osd":
-		reason, damaged = diagnose.OSDCrash(cmp.Or(q.crashLog(p, container, crashLogLines), end.Message))
-	case !isCephDaemon(p) && len(pvcsOf(p)) > 0:
-		if cause, remedy := diagnose.Exit(p, name, q.crashLog(p, container, applicationLogLines)); cause != "" {
+	case isCephDaemon(pod) && name == mainContainer(pod).Name, name == "osd":
+		reason, damaged = diagnose.OSDCrash(cmp.Or(q.crashLog(pod, container, crashLogLines), end.Message))
+	case !isCephDaemon(pod) && len(pvcsOf(pod)) > 0:
+		if cause, remedy := diagnose.Exit(pod, name, q.crashLog(pod, container, applicationLogLines)); cause != "" {
 			f.Message = "crashes, because " + cause
 			f.doInstead(builtRemedy(remedy))
 		}
@@ -52,39 +52,39 @@ func (q *inquiry) explainCrash(f *Finding, p *corev1.Pod, diagnosis diagnose.Dia
 		if !diagnosis.Explained {
 			f.Message = "crashes: " + reason
 		}
-		if cause, remedy := diagnose.Exit(p, name, reason); cause != "" {
+		if cause, remedy := diagnose.Exit(pod, name, reason); cause != "" {
 			f.Message = "crashes, because " + cause
-			f.doInstead(forUser(builtRemedy(remedy), p.Namespace))
+			f.doInstead(forUser(builtRemedy(remedy), pod.Namespace))
 		}
 		return
 	}
 	f.Message = "cannot use its store, which is damaged: " + reason
 
 	// A rebuild erases the store. Until the data is known to be elsewhere, that store may be all that is left of it.
-	id := p.Labels[names.OSDIDLabel]
+	id := pod.Labels[names.OSDIDLabel]
 	command := advice.Format("kubectl castellan osd replace %s", id)
 	switch {
-	case !q.servedWithout(p.Namespace, id):
+	case !q.servedWithout(pod.Namespace, id):
 		f.doInstead("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again")
-	case q.hasInconsistentPG(p.Namespace):
+	case q.hasInconsistentPG(pod.Namespace):
 		const keep = "keep its disk or PVCs as they are, because they may have the only good copy of an inconsistent PG"
-		f.doInstead(forUser(keep+", and replace them: "+command, p.Namespace))
-	case p.Labels[names.PVCLabel] != "":
-		f.doInstead(forUser("Ceph has all data without it, so rebuild it on new PVCs: "+command, p.Namespace))
+		f.doInstead(forUser(keep+", and replace them: "+command, pod.Namespace))
+	case pod.Labels[names.PVCLabel] != "":
+		f.doInstead(forUser("Ceph has all data without it, so rebuild it on new PVCs: "+command, pod.Namespace))
 	default:
-		f.doInstead(forUser("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", p.Namespace))
+		f.doInstead(forUser("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", pod.Namespace))
 	}
 }
 
 // explainListener replaces the verdict on a daemon that runs and is not ready, if it could not bind its port on the
 // host network. A gateway does not exit then, and its probe reaches the other program.
-func (q *inquiry) explainListener(f *Finding, p *corev1.Pod) {
-	if !isCephDaemon(p) || !p.Spec.HostNetwork || !diagnose.Started(p) {
+func (q *inquiry) explainListener(f *Finding, pod *corev1.Pod) {
+	if !isCephDaemon(pod) || !pod.Spec.HostNetwork || !diagnose.Started(pod) {
 		return
 	}
 
-	name := mainContainer(p).Name
-	if problem, remedy := diagnose.BindFailure(p, name, q.log(p, name, false, crashLogLines)); problem != "" {
+	name := mainContainer(pod).Name
+	if problem, remedy := diagnose.BindFailure(pod, name, q.log(pod, name, false, crashLogLines)); problem != "" {
 		f.Message = problem
 		f.doInstead(builtRemedy(remedy))
 	}
@@ -96,13 +96,13 @@ func (q *inquiry) crashLog(p *corev1.Pod, container corev1.ContainerStatus, line
 }
 
 // log returns the last lines of a container's latest or previous run, or "" if that cannot be read.
-func (q *inquiry) log(p *corev1.Pod, container string, previous bool, lines int64) string {
+func (q *inquiry) log(pod *corev1.Pod, container string, previous bool, lines int64) string {
 	if q.Logs == nil {
 		return ""
 	}
 
-	return once(q, fmt.Sprintln("log", p.Namespace, p.Name, container, previous, lines), func() string {
-		stream, err := q.Logs(q.ctx, p, &corev1.PodLogOptions{
+	return once(q, fmt.Sprintln("log", pod.Namespace, pod.Name, container, previous, lines), func() string {
+		stream, err := q.Logs(q.ctx, pod, &corev1.PodLogOptions{
 			Container:  container,
 			Previous:   previous,
 			TailLines:  &lines,
@@ -128,8 +128,8 @@ func (q *inquiry) hasInconsistentPG(namespace string) bool {
 // servedWithout reports whether Ceph has an OSD down and still serves all objects. The operator checks that again, and
 // more strictly, before it destroys the OSD.
 func (q *inquiry) servedWithout(namespace, id string) bool {
-	c := q.ceph(namespace)
-	if c.failure != nil || q.mgr(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil || q.mgr(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
 		return false
 	}
 
@@ -138,6 +138,6 @@ func (q *inquiry) servedWithout(namespace, id string) bool {
 	lacking := func(s status.StateCount) bool {
 		return !pg.HasState(s.State, "active") || pg.HasState(s.State, "stale") || pg.HasState(s.State, "laggy")
 	}
-	pgs := c.status.PGMap
+	pgs := inCeph.status.PGMap
 	return pgs.UnfoundObjects == 0 && !slices.ContainsFunc(pgs.ByState, lacking) && !slices.ContainsFunc(q.outage(namespace, "osd").ids, unnoticed)
 }

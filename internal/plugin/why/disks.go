@@ -26,18 +26,18 @@ func failingDisks(cl *cephv1.CephCluster) []*Finding {
 	return follow(cl.Status.DiskHealth.Failing, func(d cephv1.FailingDisk) *Finding { return failingDisk(cl, d) })
 }
 
-func failingDisk(cl *cephv1.CephCluster, d cephv1.FailingDisk) *Finding {
-	f := about(plugin.DiskName(d)).is(Warning, "%s", plugin.DescribeFailingDisk(d))
-	if beingReplaced(cl, d) {
+func failingDisk(cl *cephv1.CephCluster, disk cephv1.FailingDisk) *Finding {
+	f := about(plugin.DiskName(disk)).is(Warning, "%s", plugin.DescribeFailingDisk(disk))
+	if beingReplaced(cl, disk) {
 		return f.do("finish its replacement")
 	}
 
-	args := advice.List(d.OSDs, " ")
-	if d.MetadataDevice {
-		args = advice.List(d.OSDs[:min(len(d.OSDs), 1)], " ") + " --metadata" // the plugin finds the other OSDs
+	args := advice.List(disk.OSDs, " ")
+	if disk.MetadataDevice {
+		args = advice.List(disk.OSDs[:min(len(disk.OSDs), 1)], " ") + " --metadata" // the plugin finds the other OSDs
 	}
 	replace := advice.Format("kubectl castellan -n %s osd replace %s", cl.Namespace, args)
-	if d.SMARTFailed || d.WearPercent >= cephv1.WornOutPercent {
+	if disk.SMARTFailed || disk.WearPercent >= cephv1.WornOutPercent {
 		return f.do(replace)
 	}
 
@@ -93,7 +93,8 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			n := nodeDisks{node: reports.Node(byName[name])}
-			if n.devices, err = reports.Devices(byName[name]); err != nil {
+			n.devices, err = reports.Devices(byName[name])
+			if err != nil {
 				n.unread = about("disks of "+n.node).is(Unknown, "%v", err)
 			}
 			all = append(all, n)
@@ -116,7 +117,7 @@ func (q *inquiry) wastedDisks(namespace string) []*Finding {
 }
 
 // namedDisks warns of the disks that spec.storage lists by name and that hold data. The cluster is Ready without them, but
-// unlike a disk that a filter has passed over, the user expects each to become an OSD.
+// unlike a disk that a filter has skipped, the user expects each to become an OSD.
 func (q *inquiry) namedDisks(namespace string) (found []*Finding) {
 	storage := q.cephCluster(namespace).Spec.Storage
 	if len(storage.Devices) == 0 && !slices.ContainsFunc(storage.Nodes, func(n cephv1.Node) bool { return len(n.Devices) > 0 }) {
@@ -149,23 +150,23 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 	const guide = names.DocsURL + "guides/osd-provisioning.md"
 	rescan := advice.Format("request a scan: kubectl -n %s annotate --overwrite cephcluster %s %s=%d", namespace, cl.Name, names.RescanAnnotation, q.Now().Unix())
 	cannotBeUsed := []wire.DeviceReason{wire.TooSmall, wire.Unavailable, wire.NotInspected, wire.NoMetadata}
-	for _, d := range n.devices {
-		f := about(strings.TrimSuffix("disk "+d.Path+" of node "+n.node+", serial "+d.Serial, ", serial ")).is(Problem, "is not used: %s", d.Message)
+	for _, disk := range n.devices {
+		f := about(strings.TrimSuffix("disk "+disk.Path+" of node "+n.node+", serial "+disk.Serial, ", serial ")).is(Problem, "is not used: %s", disk.Message)
 
 		// A filter also matches the system disk and its partitions, which nobody expects to become OSDs.
-		expected := d.Named || d.Type != device.Partition
+		expected := disk.Named || disk.Type != device.Partition
 		switch {
-		case d.Wipe != nil:
-			f.do("%s, and %s", d.Wipe.Advice(n.node, "leave it out of spec.storage"), rescan)
-		case d.Reason == wire.ForeignOSD && d.Foreign != "":
-			f.do("%s; only if that data is not needed, see "+guide+"#reuse-the-disks-of-another-cluster", reports.KeepOtherCluster(cl, d.Foreign))
-		case d.Reason == wire.NoSuchDevice:
+		case disk.Wipe != nil:
+			f.do("%s, and %s", disk.Wipe.Advice(n.node, "leave it out of spec.storage"), rescan)
+		case disk.Reason == wire.ForeignOSD && disk.Foreign != "":
+			f.do("%s; only if that data is not needed, see "+guide+"#reuse-the-disks-of-another-cluster", reports.KeepOtherCluster(cl, disk.Foreign))
+		case disk.Reason == wire.NoSuchDevice:
 			f.do("correct the name in spec.storage, or attach the disk and %s", rescan)
-		case d.Reason == wire.HasData && d.Named:
+		case disk.Reason == wire.HasData && disk.Named:
 			f.do("it may be in use, so check that the name in spec.storage is right; " + guide + "#a-disk-is-skipped explains the rest")
-		case slices.Contains(cannotBeUsed, d.Reason) && expected:
+		case slices.Contains(cannotBeUsed, disk.Reason) && expected:
 			f.do("remove that reason, which "+guide+"#a-disk-is-skipped explains, and %s", rescan)
-		case d.Reason != wire.AwaitsConsent: // whose message has the remedy
+		case disk.Reason != wire.AwaitsConsent: // whose message has the remedy
 			continue
 		}
 		found = append(found, f)

@@ -173,30 +173,35 @@ func (f *Finding) unlessOK() *Finding {
 
 // tolerated returns a copy that is at most a warning, for a subject that has working peers.
 func (f *Finding) tolerated() *Finding {
-	c := *f
-	if c.State == Problem {
-		c.State = Warning
-		c.lowered = true
+	copied := *f
+	if copied.State == Problem {
+		copied.State = Warning
+		copied.lowered = true
 	}
-	return &c
+	return &copied
 }
 
 // asWarning is like tolerated, but also covers a subject that is OK by itself and depends on a problem.
 func (f *Finding) asWarning() *Finding {
-	c := f.tolerated()
-	if c.State != Warning && len(f.roots(false)) > 0 {
-		c.State = Warning
-		c.inherits = true
+	copied := f.tolerated()
+	if copied.State != Warning && len(f.roots(false)) > 0 {
+		copied.State = Warning
+		copied.inherits = true
 	}
-	return c
+	return copied
 }
 
 // isProblem reports whether the subject itself has a problem, even if that is tolerated.
 func (f *Finding) isProblem() bool { return f.State == Problem || f.lowered }
 
+// dependsOnProblem reports whether the dependencies lead to a problem, whatever the state of the subject itself is.
+func (f *Finding) dependsOnProblem() bool {
+	return len(about("").needs(f.DependsOn...).roots(false)) > 0
+}
+
 // blockedByDependencies makes a wait that is harmless by itself a problem, if something that it needs has one.
 func (f *Finding) blockedByDependencies() *Finding {
-	if len(about("").needs(f.DependsOn...).roots(false)) > 0 {
+	if f.dependsOnProblem() {
 		f.State = Problem
 	}
 	return f
@@ -252,16 +257,16 @@ func (f *Finding) complete() bool {
 
 // inherited returns a copy in which a subject that is OK by itself has the worst state of what it depends on.
 func (f *Finding) inherited() *Finding {
-	c := *f
-	c.DependsOn = nil
+	copied := *f
+	copied.DependsOn = nil
 
 	for _, d := range f.DependsOn {
 		d = d.inherited()
-		c.DependsOn = append(c.DependsOn, d)
-		if f.State == OK && !d.skipped && worseFirst(d.State, c.State) < 0 {
-			c.State = d.State
-			c.inherits = true
+		copied.DependsOn = append(copied.DependsOn, d)
+		if f.State == OK && !d.skipped && worseFirst(d.State, copied.State) < 0 {
+			copied.State = d.State
+			copied.inherits = true
 		}
 	}
-	return &c
+	return &copied
 }

@@ -10,8 +10,8 @@ import (
 type Health struct{ Answer }
 
 // CheckHealth implements "kubectl castellan health".
-func CheckHealth(ctx context.Context, p *plugin.Plugin, w plugin.Target) (Health, error) {
-	a, err := Ask(ctx, p, w, "cluster")
+func CheckHealth(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Health, error) {
+	a, err := Ask(ctx, p, target, "cluster")
 	return Health{a}, err
 }
 

@@ -20,15 +20,16 @@ func fenceCommand(cl *cephv1.CephCluster, node string) advice.Text {
 }
 
 // lostEntry explains an entry of status.lostNodes.
-func (q *inquiry) lostEntry(cl *cephv1.CephCluster, n *cephv1.LostNode) *Finding {
-	state := string(n.State)
-	if !n.Since.IsZero() {
-		state += " for " + duration.HumanDuration(q.Now().Sub(n.Since.Time))
+func (q *inquiry) lostEntry(cl *cephv1.CephCluster, entry *cephv1.LostNode) *Finding {
+	state := string(entry.State)
+	if !entry.Since.IsZero() {
+		state += " for " + duration.HumanDuration(q.Now().Sub(entry.Since.Time))
 	}
-	f := &Finding{Subject: "Node " + n.Name, State: Problem, Message: strings.TrimSuffix(state+": "+n.Message, ": ")}
-	f.do(builtRemedy(n.Hint))
-	if n.State == cephv1.NodeLost {
-		f.do("start the machine, or move its volumes: %s", fenceCommand(cl, n.Name))
+
+	f := &Finding{Subject: "Node " + entry.Name, State: Problem, Message: strings.TrimSuffix(state+": "+entry.Message, ": ")}
+	f.do(builtRemedy(entry.Hint))
+	if entry.State == cephv1.NodeLost {
+		f.do("start the machine, or move its volumes: %s", fenceCommand(cl, entry.Name))
 	}
 	return f
 }
@@ -51,6 +52,7 @@ func (q *inquiry) lostNode(name string) *Finding {
 		}
 		return nil
 	})
+
 	for i := range clusters {
 		if n := plugin.LostNode(&clusters[i], name); n != nil {
 			return q.lostEntry(&clusters[i], n)

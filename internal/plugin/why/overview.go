@@ -37,8 +37,8 @@ type Live struct {
 }
 
 // Survey diagnoses a cluster, and reads its capacity over the same connection.
-func Survey(ctx context.Context, p *plugin.Plugin, w plugin.Target, cl *cephv1.CephCluster) Overview {
-	q := newInquiry(ctx, p, w)
+func Survey(ctx context.Context, p *plugin.Plugin, target plugin.Target, cl *cephv1.CephCluster) Overview {
+	q := newInquiry(ctx, p, target)
 	defer q.end()
 
 	var overview Overview

@@ -30,17 +30,17 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 	if q.cephCluster(namespace) == nil {
 		return nil
 	}
-	c := q.ceph(namespace)
-	if c.failure != nil {
-		return []*Finding{c.failure}
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil {
+		return []*Finding{inCeph.failure}
 	}
 
-	for _, p := range c.osdMap.Pools {
+	for _, p := range inCeph.osdMap.Pools {
 		if match(p.Name, p.Applications) {
 			findings = append(findings, q.pool(namespace, p.Name).unlessOK())
 		}
 	}
-	if outdated := c.outdatedMap(); outdated != nil {
+	if outdated := inCeph.outdatedMap(); outdated != nil {
 		findings = append(findings, outdated)
 	}
 	return findings
@@ -49,19 +49,20 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 // pool explains a pool, with the health checks that concern it.
 func (q *inquiry) pool(namespace, name string) *Finding {
 	f := q.aboutCeph(namespace, "pool "+name)
-	c := q.ceph(namespace)
-	f.needs(c.outdatedMap())
-	i := slices.IndexFunc(c.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
+	inCeph := q.ceph(namespace)
+	f.needs(inCeph.outdatedMap())
+
+	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
 	switch {
-	case c.noQuorum:
+	case inCeph.noQuorum:
 		return f.is(Problem, "unavailable").needs(q.cluster(namespace))
-	case c.failure != nil:
-		return f.is(Unknown, "not checked").needs(cmp.Or(q.blockPool(f, namespace, name), c.failure))
-	case i < 0 && c.osdMapAge > 0:
-		return f.is(Unknown, "did not exist %s ago", c.osdMapAge).needs(q.blockPool(f, namespace, name))
+	case inCeph.failure != nil:
+		return f.is(Unknown, "not checked").needs(cmp.Or(q.blockPool(f, namespace, name), inCeph.failure))
+	case i < 0 && inCeph.osdMapAge > 0:
+		return f.is(Unknown, "did not exist %s ago", inCeph.osdMapAge).needs(q.blockPool(f, namespace, name))
 	case i < 0:
 		var names []string
-		for _, p := range c.osdMap.Pools {
+		for _, p := range inCeph.osdMap.Pools {
 			names = append(names, p.Name)
 		}
 		f.absent = true
@@ -70,11 +71,11 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 			needs(q.blockPool(f, namespace, name))
 	}
 
-	p := c.osdMap.Pools[i]
+	p := inCeph.osdMap.Pools[i]
 	if full := q.fullPool(namespace, p); full != nil {
 		return full.needs(f.DependsOn...)
 	}
-	return q.withChecks(q.placementGroups(namespace, p).needs(q.crushMismatch(namespace)).needs(f.DependsOn...), namespace, c.poolSubject(p))
+	return q.withChecks(q.placementGroups(namespace, p).needs(q.crushMismatch(namespace)).needs(f.DependsOn...), namespace, inCeph.poolSubject(p))
 }
 
 // poolAndOwner explains a pool, and what its CephBlockPool reports. A pool that works may still differ from its spec.
@@ -101,16 +102,16 @@ func (q *inquiry) aboutPool(namespace string, p osd.Pool) *Finding {
 }
 
 // fullPool explains a pool that takes no more writes, or returns nil.
-func (q *inquiry) fullPool(namespace string, p osd.Pool) *Finding {
-	f := q.aboutPool(namespace, p)
-	flags := strings.Split(p.FlagsNames, ",")
+func (q *inquiry) fullPool(namespace string, pool osd.Pool) *Finding {
+	f := q.aboutPool(namespace, pool)
+	flags := strings.Split(pool.FlagsNames, ",")
 
 	// A pool at its quota has both flags.
 	if slices.Contains(flags, "full_quota") {
 		f.is(Problem, "has reached its quota, so writes block")
-		remove := advice.Format("kubectl castellan -n %s ceph osd pool set-quota %s", namespace, p.Name)
+		remove := advice.Format("kubectl castellan -n %s ceph osd pool set-quota %s", namespace, pool.Name)
 		remove = remove + " max_bytes 0 && " + remove + " max_objects 0"
-		if owner := q.ownerOf(f, namespace, p); owner != "" {
+		if owner := q.ownerOf(f, namespace, pool); owner != "" {
 			return f.do("raise the pool's quotas in the spec of %s; if that has none, they were set by hand, so remove them: %s", owner, remove)
 		}
 		return f.do("remove the quota: %s", remove)
@@ -163,10 +164,10 @@ func (q *inquiry) blockPool(f *Finding, namespace, pool string) *Finding {
 }
 
 // placementGroups explains whether a pool's PGs serve I/O, and which OSDs they miss.
-func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
-	f := q.aboutPool(namespace, p)
-	c := q.ceph(namespace)
-	osds := c.osdsOf(p)
+func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
+	f := q.aboutPool(namespace, pool)
+	inCeph := q.ceph(namespace)
+	osds := inCeph.osdsOf(pool)
 	own := func(ids []string) []string {
 		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !osds[id] })
 	}
@@ -178,11 +179,11 @@ func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
 		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.tolerated())
 	}
 
-	pgs, err := c.pgs()
+	pgs, err := inCeph.pgs()
 	if err != nil {
 		return f.is(Unknown, "%v", err)
 	}
-	count := countPGs(pgs, p)
+	count := countPGs(pgs, pool)
 
 	// The worst state comes first. A flapping OSD's PGs look fine most of the time, and their clients hang anyway.
 	switch {
@@ -190,25 +191,25 @@ func (q *inquiry) placementGroups(namespace string, p osd.Pool) *Finding {
 		return f.is(Problem, "its CRUSH rule matches no OSD").
 			do("add OSDs, or correct the pool's deviceClass and crushRoot").needs(q.wastedDisks(namespace)...)
 	case count.inactive > 0:
-		f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, p.PGNum, kit.Few(slices.Sorted(maps.Keys(count.inactiveStates))))
+		f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, pool.PGNum, kit.Few(slices.Sorted(maps.Keys(count.inactiveStates))))
 	case len(own(q.flappingOSDs(namespace))) > 0:
 		return f.is(Problem, "I/O may block: an OSD is flapping")
 	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):
 		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
 	case count.unclean > 0 || len(down) > 0:
-		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, p.PGNum)
+		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, pool.PGNum)
 	default:
 		// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
-		return cmp.Or(q.shortage(namespace, p, Warning), f.is(OK, "all PGs are active and clean"))
+		return cmp.Or(q.shortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
 	}
 
 	if len(down) > 0 {
 		return f
 	}
-	if shortage := q.shortage(namespace, p, f.State); shortage != nil {
+	if shortage := q.shortage(namespace, pool, f.State); shortage != nil {
 		return shortage
 	}
-	if out := own(c.outOSDs()); len(out) > 0 {
+	if out := own(inCeph.outOSDs()); len(out) > 0 {
 		return f.needs(asCausesOf(f.State, q.daemons(namespace, "osd", out))...)
 	}
 
@@ -232,28 +233,29 @@ func asCausesOf(state State, causes []*Finding) (copies []*Finding) {
 }
 
 // shortage explains a pool that has fewer failure domains than it needs, or returns nil.
-func (q *inquiry) shortage(namespace string, p osd.Pool, state State) *Finding {
-	c := q.ceph(namespace)
-	s, lacking := capacity.Model{Map: c.osdMap, Tree: c.crushTree, Rules: c.rules}.Shortage(p)
+func (q *inquiry) shortage(namespace string, pool osd.Pool, state State) *Finding {
+	inCeph := q.ceph(namespace)
+	s, lacking := capacity.Model{Map: inCeph.osdMap, Tree: inCeph.crushTree, Rules: inCeph.rules}.Shortage(pool)
 	if !lacking {
 		return nil
 	}
 
-	f := q.aboutPool(namespace, p)
+	f := q.aboutPool(namespace, pool)
 	f.is(state, "cannot become clean: it needs %d failure domains of type %s, and %d have OSDs", s.Needed, s.Domain, s.Have)
 	add := advice.Format("add another %s with a blank disk", s.Domain)
 	const replicated, safeSize = 1, 3
-	switch owner := q.ownerOf(f, namespace, p); {
-	case p.Type != replicated || s.Have < safeSize: // an erasure-coded pool cannot be resized
+	switch owner := q.ownerOf(f, namespace, pool); {
+	case pool.Type != replicated || s.Have < safeSize: // an erasure-coded pool cannot be resized
 		f.do(add)
 		f.fact = fmt.Sprint("shortage ", s) // one step cures all such pools
 	case owner != "":
 		f.do("%s, or set the pool's replicated.size to %d in the spec of %s", add, s.Have, owner)
 	default:
-		f.do("%s, or keep fewer copies: kubectl castellan -n %s ceph osd pool set %s size %d", add, namespace, p.Name, s.Have)
+		f.do("%s, or keep fewer copies: kubectl castellan -n %s ceph osd pool set %s size %d", add, namespace, pool.Name, s.Have)
 	}
+
 	q.namingSpares(f, namespace, func(n nodeDisks) bool { return s.Domain == "osd" || !n.hasOSD() })
-	return f.needs(q.wastedDisks(namespace)...).needs(asCausesOf(state, q.daemons(namespace, "osd", c.weightlessOSDs()))...)
+	return f.needs(q.wastedDisks(namespace)...).needs(asCausesOf(state, q.daemons(namespace, "osd", inCeph.weightlessOSDs()))...)
 }
 
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
@@ -341,16 +343,16 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 
 // uncleanPools explains the pools that have PGs which are not clean. The largest sizes come first, since they lack failure domains first.
 func (q *inquiry) uncleanPools(namespace string) []*Finding {
-	c := q.ceph(namespace)
-	if c.failure != nil || q.mgr(namespace) != nil {
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil || q.mgr(namespace) != nil {
 		return nil
 	}
-	pgs, err := c.pgs()
+	pgs, err := inCeph.pgs()
 	if err != nil {
 		return []*Finding{about("pools").is(Unknown, "%v", err)}
 	}
 
-	unclean := slices.DeleteFunc(c.usersPoolsFirst(), func(p osd.Pool) bool {
+	unclean := slices.DeleteFunc(inCeph.usersPoolsFirst(), func(p osd.Pool) bool {
 		count := countPGs(pgs, p)
 		return count.inactive+count.unclean == 0
 	})

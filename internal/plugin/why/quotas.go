@@ -86,11 +86,11 @@ func (q *inquiry) quotasOf(kind, namespace, name string) []*Finding {
 // volumesModule returns a connection for commands of the mgr's volumes module, or nil if they would hang or fail. The
 // findings about the filesystems and the mgr say why.
 func (q *inquiry) volumesModule(namespace string) ceph.Commander {
-	c := q.ceph(namespace)
-	if c.failure != nil || q.mgr(namespace) != nil {
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil || q.mgr(namespace) != nil {
 		return nil
 	}
-	fsmap, err := c.fsmap()
+	fsmap, err := inCeph.fsmap()
 	if err != nil || slices.ContainsFunc(fsmap.Filesystems, func(f fs.Filesystem) bool { return !f.MDSMap.Serving() }) {
 		return nil
 	}
@@ -98,7 +98,7 @@ func (q *inquiry) volumesModule(namespace string) ceph.Commander {
 	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout)
 		defer cancel()
-		return ceph.Do(ctx, c.commander, to, cmd)
+		return ceph.Do(ctx, inCeph.commander, to, cmd)
 	})
 }
 
@@ -150,7 +150,8 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 		return nil
 	}
 
-	used, limit := int64(info.Used), int64(info.Quota)
+	used := int64(info.Used)
+	limit := int64(info.Quota)
 	remedy := advice.Format(`delete files, or let the volume grow, also in its manifest: kubectl -n %s patch pvc %s -p `+
 		`'{"spec":{"resources":{"requests":{"storage":"%s"}}}}'`, pvc.Namespace, pvc.Name, doubled(used, limit, resource.BinarySI))
 	return quota(subject, used, limit, kit.Bytes, remedy)

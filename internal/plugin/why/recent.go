@@ -80,7 +80,9 @@ func (q *inquiry) daemonPod(namespace, kind, id string) *corev1.Pod {
 // podTitle names a pod by what the user can act on, such as "osd.1 on node node2".
 func podTitle(pod *corev1.Pod) string {
 	title := "Pod " + pod.Namespace + "/" + pod.Name
-	if kind, id := pod.Labels["ceph_daemon_type"], pod.Labels["ceph_daemon_id"]; kind != "" && id != "" {
+	kind := pod.Labels["ceph_daemon_type"]
+	id := pod.Labels["ceph_daemon_id"]
+	if kind != "" && id != "" {
 		title = kind + "." + id
 	}
 

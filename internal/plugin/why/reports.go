@@ -42,62 +42,62 @@ func routine(cl *cephv1.CephCluster) bool {
 }
 
 // reportedProblem states one of the operator's reports as a problem.
-func reportedProblem(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f := about(cmp.Or(componentSubjects[r.Source], kit.Name(cl)))
-	f.is(Problem, "%s: %s", cmp.Or(r.Reason, r.Source), r.Message).advises(cl.Namespace, r.Hint)
-	f.effect = effectOfReport(r)
+func reportedProblem(cl *cephv1.CephCluster, report plugin.Report) *Finding {
+	f := about(cmp.Or(componentSubjects[report.Source], kit.Name(cl)))
+	f.is(Problem, "%s: %s", cmp.Or(report.Reason, report.Source), report.Message).advises(cl.Namespace, report.Hint)
+	f.effect = effectOfReport(report)
 
 	// A repair of the mons pauses every component, and each reports that.
-	f.fact = "report " + r.Source
-	if r.Reason == access.ReasonMonRepair {
+	f.fact = "report " + report.Source
+	if report.Reason == access.ReasonMonRepair {
 		f.Subject = kit.Name(cl)
-		f.fact = "report " + r.Reason
+		f.fact = "report " + report.Reason
 	}
 	return f
 }
 
 // effectOfReport says how a report appears among the effects of its cause.
-func effectOfReport(r plugin.Report) effect {
+func effectOfReport(report plugin.Report) effect {
 	switch {
-	case slices.Contains([]string{names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval}, r.Source):
+	case slices.Contains([]string{names.ConditionOSDsUp, names.ConditionOSDReplacement, names.ConditionOSDRemoval}, report.Source):
 		return effect{hidden: true} // the OSDs are listed themselves
-	case r.Source == names.ConditionReady, r.Source == names.ConditionDegraded:
+	case report.Source == names.ConditionReady, report.Source == names.ConditionDegraded:
 		return effect{hidden: true} // they quote their cause
-	case r.Reason == rollout.ReasonOrder:
+	case report.Reason == rollout.ReasonOrder:
 		return effect{message: "not upgraded yet"}
-	case r.Reason == rollout.ReasonNotRecovered:
-		return effect{message: "their update has stopped, because " + r.Object + " has not come back from it"}
-	case r.Reason == "MonOutOfQuorum":
-		return effect{message: r.Message, covers: "mon."}
-	case r.Source == names.ComponentDisruption:
+	case report.Reason == rollout.ReasonNotRecovered:
+		return effect{message: "their update has stopped, because " + report.Object + " has not come back from it"}
+	case report.Reason == "MonOutOfQuorum":
+		return effect{message: report.Message, covers: "mon."}
+	case report.Source == names.ComponentDisruption:
 		// The message ends with the reason for the refusal, which would retell the cause.
 		const refusal = "may be evicted"
-		if who, _, refused := strings.Cut(r.Message, refusal); refused {
+		if who, _, refused := strings.Cut(report.Message, refusal); refused {
 			return effect{message: who + refusal}
 		}
 	}
-	return effect{message: r.Message}
+	return effect{message: report.Message}
 }
 
 // reportFinding states one of the operator's reports, without its causes.
-func reportFinding(cl *cephv1.CephCluster, r plugin.Report) *Finding {
-	f := reportedProblem(cl, r)
+func reportFinding(cl *cephv1.CephCluster, report plugin.Report) *Finding {
+	f := reportedProblem(cl, report)
 
-	waiting := r.Waiting || r.Reason == "SpecChanged"
-	stopsNothing := r.Source == names.ComponentNodeDaemons || r.Source == names.ConditionCephReleaseOld
+	waiting := report.Waiting || report.Reason == "SpecChanged"
+	stopsNothing := report.Source == names.ComponentNodeDaemons || report.Source == names.ConditionCephReleaseOld
 	if (waiting && routine(cl)) || stopsNothing {
 		f.State = Warning
 	}
 
 	switch {
-	case r.Source == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
+	case report.Source == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
 		f.doInstead(askProvider)
-	case r.Source == names.ConditionCephReleaseOld:
+	case report.Source == names.ConditionCephReleaseOld:
 		f.do("change the image as in " + names.DocsURL + "operations/upgrading.md")
-	case r.Reason == kit.ReasonInvalidSpec:
+	case report.Reason == kit.ReasonInvalidSpec:
 		f.State = Problem
 		f.do("correct that field%s", whereToEdit(cl, "CephCluster"))
-	case r.Reason == rollout.ReasonRestarting:
+	case report.Reason == rollout.ReasonRestarting:
 		f.do("wait while the operator restarts them; to follow that: kubectl castellan -n %s status --watch", cl.Namespace)
 	}
 	return f
@@ -222,30 +222,30 @@ func (q *inquiry) replacements(cl *cephv1.CephCluster, judge func(*Finding) *Fin
 }
 
 // replacement explains an OSD that is being replaced, removed or migrated.
-func (q *inquiry) replacement(namespace string, r cephv1.OSDReplacement) *Finding {
-	f := about(fmt.Sprint("osd.", r.ID))
-	if r.Node != "" {
-		f.title = f.Subject + " on node " + r.Node
+func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Finding {
+	f := about(fmt.Sprint("osd.", entry.ID))
+	if entry.Node != "" {
+		f.title = f.Subject + " on node " + entry.Node
 	}
 
-	operation := osdspec.Operation(r.Operation)
-	progress := string(r.Phase)
-	if !r.Since.IsZero() {
-		progress += " for " + duration.HumanDuration(q.Now().Sub(r.Since.Time))
+	operation := osdspec.Operation(entry.Operation)
+	progress := string(entry.Phase)
+	if !entry.Since.IsZero() {
+		progress += " for " + duration.HumanDuration(q.Now().Sub(entry.Since.Time))
 	}
-	if r.Progress != "" {
-		progress += ", " + r.Progress
+	if entry.Progress != "" {
+		progress += ", " + entry.Progress
 	}
 
-	waitingFor, hint := cephv1.SplitHint(r.WaitingFor)
+	waitingFor, hint := cephv1.SplitHint(entry.WaitingFor)
 	f.is(Problem, "%s in phase %s: %s", operation.Noun(), progress, waitingFor)
 
 	// A hint of the operator comes first, because it knows more.
 	f.advises(namespace, hint)
 	switch {
-	case r.Phase == cephv1.OSDReplacementRefused:
-		return f.do("withdraw the request: kubectl castellan -n %s osd %s cancel %d", namespace, operation.Verb(), r.ID)
-	case r.Reason == "AwaitingSwap":
+	case entry.Phase == cephv1.OSDReplacementRefused:
+		return f.do("withdraw the request: kubectl castellan -n %s osd %s cancel %d", namespace, operation.Verb(), entry.ID)
+	case entry.Reason == "AwaitingSwap":
 		return f.do("insert the blank disk, and the rebuild starts by itself")
 	}
 	return f.do("once that is over, the operator continues by itself")

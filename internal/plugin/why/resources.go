@@ -250,18 +250,18 @@ func conditionFinding(obj client.Object, c metav1.Condition, state State, namesp
 
 // otherConditions explains the conditions of a resource that are problems, apart from those that decide its own state.
 func (q *inquiry) otherConditions(obj *unstructured.Unstructured, home string, own State) (findings []*Finding) {
-	for _, c := range kube.Conditions(obj) {
-		if c.Type == names.ConditionReady || c.Type == names.ConditionDeletionIsBlocked || !names.IsProblem(c.Type, c.Status) {
+	for _, condition := range kube.Conditions(obj) {
+		if condition.Type == names.ConditionReady || condition.Type == names.ConditionDeletionIsBlocked || !names.IsProblem(condition.Type, condition.Status) {
 			continue
 		}
 
-		f := conditionFinding(obj, c, Warning, home)
+		f := conditionFinding(obj, condition, Warning, home)
 		switch {
-		case c.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
+		case condition.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
 			f = expiringCertificate(obj)
-		case c.Type == names.ConditionSynced && c.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
+		case condition.Type == names.ConditionSynced && condition.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
 			f.State = Problem
-		case c.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
+		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
 			f.effect.hidden = true // the pools say the same
 			f.needs(q.shortages(home, poolsOf(obj))...).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...)
 		}

@@ -42,7 +42,8 @@ func classLogin(parameters map[string]string, step string) login {
 func classLogins(v volume, expandable bool) (logins []login) {
 	for _, step := range []string{"provisioner", "node-stage", "controller-publish", "node-publish", "controller-expand", "node-expand"} {
 		l := classLogin(v.parameters, step)
-		l.required = step == "provisioner" || step == "controller-expand" || (step == "node-stage" && v.kind != csiv1.NFSDriver)
+		stagesWithSecret := step == "node-stage" && v.kind != csiv1.NFSDriver
+		l.required = step == "provisioner" || step == "controller-expand" || stagesWithSecret
 		l.minor = strings.HasSuffix(step, "-expand")
 		if expandable || !l.minor {
 			logins = append(logins, l)
@@ -85,9 +86,11 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 
 // ownSecret returns the operator's Secret for a step.
 func (v volume) ownSecret(step string) corev1.SecretReference {
-	provisioner, node := clientprofile.SecretCephFSProvisioner, clientprofile.SecretCephFSNode
+	provisioner := clientprofile.SecretCephFSProvisioner
+	node := clientprofile.SecretCephFSNode
 	if v.isBlockDriver() {
-		provisioner, node = clientprofile.SecretRBDProvisioner, clientprofile.SecretRBDNode
+		provisioner = clientprofile.SecretRBDProvisioner
+		node = clientprofile.SecretRBDNode
 	}
 
 	ref := corev1.SecretReference{Name: provisioner, Namespace: cmp.Or(v.cluster, "CLUSTER_NAMESPACE")}
@@ -198,7 +201,8 @@ func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) 
 		return
 	}
 
-	switch entity, err := auth.New(q.ceph(namespace).commander).Get(q.ctx, user); {
+	entity, err := auth.New(q.ceph(namespace).commander).Get(q.ctx, user)
+	switch {
 	case ceph.NotFound(err):
 		f.is(Problem, "names the user %s, which does not exist in Ceph", user)
 	case ceph.Errno(err) == syscall.EACCES && q.external(namespace):

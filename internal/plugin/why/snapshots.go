@@ -130,6 +130,7 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 	var fallback advice.Text = "take a new snapshot with a class like that of docs/guides/block-storage.md#take-and-restore-a-snapshot"
 	switch {
 	case message != "":
+		// The first fallback applies.
 	case q.Now().Sub(snapshot.GetCreationTimestamp().Time) < usualDelay:
 		fallback = "wait a few seconds while it is taken"
 	case contentName == "":
@@ -155,6 +156,7 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 			do("take a new snapshot with a class whose driver is %s", source.Driver)
 		return source
 	}
+
 	v := source
 	if v.Driver == "" {
 		v = q.newVolume(driver, nil, ref.Namespace)

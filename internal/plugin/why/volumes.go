@@ -135,6 +135,7 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	if pv == nil {
 		return f
 	}
+
 	v := q.volumeOfPV(pv)
 	v.Node = use.Node
 	v.growing = use.growing
@@ -162,6 +163,7 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 	default:
 		f.is(OK, "%s", pv.Status.Phase)
 	}
+
 	if v.Driver == "" {
 		return f.is(f.State, "%s; not a Ceph volume, so its storage was not checked", f.Message)
 	}
@@ -218,6 +220,7 @@ func (v volume) parameter(name string) *Finding {
 func (f *Finding) namedBy(v volume, parameter string, create advice.Text) *Finding {
 	switch {
 	case !f.absent:
+		return f
 	case v.PV != "":
 		f.doInstead(v.forUser("if it was deleted, %s again, and restore a backup if its data went with it; "+
 			"for a volume that was written by hand, correct %s as in "+diagnose.ChangeVolume, create, parameter))
@@ -267,11 +270,11 @@ func (q *inquiry) filesystem(namespace, name string) *Finding {
 	}
 
 	f := about("filesystem " + name)
-	c := q.ceph(namespace)
-	if c.failure != nil {
-		return f.is(Unknown, "not checked").needs(c.failure)
+	inCeph := q.ceph(namespace)
+	if inCeph.failure != nil {
+		return f.is(Unknown, "not checked").needs(inCeph.failure)
 	}
-	if len(c.filesystemPools(name, "metadata")) == 0 {
+	if len(inCeph.filesystemPools(name, "metadata")) == 0 {
 		f.absent = true
 		return f.is(Problem, "does not exist")
 	}
@@ -306,21 +309,22 @@ func (q *inquiry) nfsService(v volume) *Finding {
 
 // volumePool explains the pool in a parameter, and whether the driver can use it for that.
 func (q *inquiry) volumePool(v volume, parameter, name string) *Finding {
-	c := q.ceph(v.cluster)
-	i := slices.IndexFunc(c.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
+	inCeph := q.ceph(v.cluster)
+	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
 	const erasureCoded = 3
-	isErasureCoded := i >= 0 && c.osdMap.Pools[i].Type == erasureCoded
-	dataPools := c.filesystemPools(v.parameters["fsName"], "data")
+	isErasureCoded := i >= 0 && inCeph.osdMap.Pools[i].Type == erasureCoded
+	dataPools := inCeph.filesystemPools(v.parameters["fsName"], "data")
 
 	switch wrong := v.parameter(parameter); {
 	case v.PV != "":
+		// The other cases are about the parameters of a class, and this volume exists already.
 	case !v.isBlockDriver() && v.parameters["fsName"] != "" && len(dataPools) > 0 && !slices.Contains(dataPools, name):
 		return wrong.is(Problem, "names %s, which is not a data pool of filesystem %s", name, v.parameters["fsName"]).
 			do(v.forUser("set it to %s {where}", advice.List(dataPools, " or ")))
 	case v.isBlockDriver() && isErasureCoded && parameter != "dataPool":
 		return wrong.is(Problem, "names the erasure-coded pool %s, which cannot hold the metadata of images", name).
 			do(v.forUser("name a replicated pool there, and %s in dataPool, {where}", name))
-	case isErasureCoded && !strings.Contains(c.osdMap.Pools[i].FlagsNames, "ec_overwrites"):
+	case isErasureCoded && !strings.Contains(inCeph.osdMap.Pools[i].FlagsNames, "ec_overwrites"):
 		wrong.ofProvider = v.External
 		return wrong.is(Problem, "names the erasure-coded pool %s, which does not allow overwrites", name).
 			do("allow them: kubectl castellan -n %s ceph osd pool set %s allow_ec_overwrites true", v.cluster, name)
@@ -388,6 +392,7 @@ func (q *inquiry) driver(v volume) *Finding {
 		if registered, _ := q.get("CSIDriver", "", v.Driver, &storagev1.CSIDriver{}); !registered.absent {
 			return f.is(Unknown, "not managed by Castellan")
 		}
+
 		var names []string
 		for _, d := range q.drivers().Items {
 			names = append(names, d.Name)
@@ -412,6 +417,7 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	if node != "" {
 		options = append(options, client.MatchingFields{"spec.nodeName": node})
 	}
+
 	var pods corev1.PodList
 	if !q.list(f, &pods, options...) {
 		return f

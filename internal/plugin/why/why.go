@@ -41,8 +41,8 @@ type inquiry struct {
 	close  []func()
 }
 
-func newInquiry(ctx context.Context, p *plugin.Plugin, w plugin.Target) *inquiry {
-	return &inquiry{ctx: ctx, Plugin: p, target: w, memo: map[string]any{}}
+func newInquiry(ctx context.Context, p *plugin.Plugin, target plugin.Target) *inquiry {
+	return &inquiry{ctx: ctx, Plugin: p, target: target, memo: map[string]any{}}
 }
 
 // end closes the connections to the operator.
@@ -85,19 +85,19 @@ func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 }
 
 // namespaceFor returns where to look for a kind. Without -n, Ceph's objects are in the cluster's namespace.
-func namespaceFor(ctx context.Context, p *plugin.Plugin, w plugin.Target, gvk schema.GroupVersionKind) string {
-	if !w.Explicit && (gvk.Group == "ceph.rook.io" || gvk.Group == "csi.ceph.io") {
-		if cluster, err := p.Cluster(ctx, w); err == nil {
+func namespaceFor(ctx context.Context, p *plugin.Plugin, target plugin.Target, gvk schema.GroupVersionKind) string {
+	if !target.Explicit && (gvk.Group == "ceph.rook.io" || gvk.Group == "csi.ceph.io") {
+		if cluster, err := p.Cluster(ctx, target); err == nil {
 			return cluster.Namespace
 		}
 	}
-	return w.Namespace
+	return target.Namespace
 }
 
 // Ask explains a subject: KIND/NAME, pool/NAME, a daemon such as osd.3, or "cluster". It fails if the
 // subject itself is absent or unreadable.
-func Ask(ctx context.Context, p *plugin.Plugin, w plugin.Target, subject string) (Answer, error) {
-	q := newInquiry(ctx, p, w)
+func Ask(ctx context.Context, p *plugin.Plugin, target plugin.Target, subject string) (Answer, error) {
+	q := newInquiry(ctx, p, target)
 	defer q.end()
 
 	f, err := q.start(subject)
@@ -123,7 +123,9 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 
 	gvk, known := kindOf(q.Plugin, word)
 	inCeph := word == "pool" || slices.Contains(daemonTypes(), word)
-	if (!known && !inCeph) || (name == "" && gvk.Kind != "CephCluster") {
+	canExplain := known || inCeph
+	lacksName := name == "" && gvk.Kind != "CephCluster"
+	if !canExplain || lacksName {
 		return nil, fmt.Errorf("cannot explain %q: expected cluster, a daemon such as osd.3, "+
 			"or KIND/NAME for a pvc, obc, pod, pv, volumesnapshot, storageclass, node, deployment, statefulset, pool, or Ceph or CSI resource", subject)
 	}
@@ -247,7 +249,7 @@ func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 }
 
 // Complete returns the subjects, or the beginnings of subjects, that start with prefix.
-func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix string) []string {
+func Complete(ctx context.Context, p *plugin.Plugin, target plugin.Target, prefix string) []string {
 	all := []string{"cluster", "pvc/", "obc/", "pod/", "pv/", "volumesnapshot/", "storageclass/", "node/", "pool/", "mon.", "mgr.", "osd.", "mds."}
 	for _, gvk := range plugin.OwnKinds(p.Client.Scheme()) {
 		if _, ok := kindOf(p, gvk.Kind); ok {
@@ -264,7 +266,7 @@ func Complete(ctx context.Context, p *plugin.Plugin, w plugin.Target, prefix str
 		if word == "pool" || slices.Contains(daemonTypes(), word) {
 			gvk, ok = kindOf(p, "cephblockpool")
 		}
-		namespace := namespaceFor(ctx, p, w, gvk)
+		namespace := namespaceFor(ctx, p, target, gvk)
 
 		// A daemon's ID is the end of its Deployment's name.
 		if slices.Contains(daemonTypes(), word) {

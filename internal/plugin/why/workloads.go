@@ -94,13 +94,15 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 			return list
 		})
 
-		for _, b := range budgets.Items {
-			if s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector); err == nil && s.Matches(labels.Set(pod.Labels)) && b.Status.DisruptionsAllowed == 0 {
+		for _, pdb := range budgets.Items {
+			selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
+			covers := err == nil && selector.Matches(labels.Set(pod.Labels))
+			if covers && pdb.Status.DisruptionsAllowed == 0 {
 				use := ""
-				if b.Name == budget.OSDPDB {
+				if pdb.Name == budget.OSDPDB {
 					use = q.budgetUse(pod.Namespace)
 				}
-				f.needs(about("PodDisruptionBudget "+b.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
+				f.needs(about("PodDisruptionBudget "+pdb.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
 					do("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
 			}
 		}
@@ -134,7 +136,8 @@ func (q *inquiry) unreadyPods(pods []corev1.Pod) []*Finding {
 func (q *inquiry) podsAwaiting(f *Finding, name string) []*Finding {
 	var node corev1.Node
 	var pods corev1.PodList
-	if _, found := q.get("Node", "", name, &node); !found || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": ""}) {
+	_, found := q.get("Node", "", name, &node)
+	if !found || !q.list(f, &pods, client.HasLabels{names.ClusterLabel}, client.MatchingFields{"spec.nodeName": ""}) {
 		return nil
 	}
 
@@ -219,7 +222,7 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 		}
 
 		// A distribution may have added the key type to an older kernel, so this is the cause only if there is no other.
-		if f.State == Problem && !diagnose.Started(p) && len(about("").needs(f.DependsOn...).roots(false)) == 0 {
+		if f.State == Problem && !diagnose.Started(p) && !f.dependsOnProblem() {
 			f.needs(q.kernelLacksKeyType(f, p))
 		}
 	})
@@ -227,10 +230,11 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 
 // kernelLacksKeyType explains a failed mount on a node whose kernel cannot read the drivers' keys, or returns nil.
 // The drivers' messages for that differ, and some say only "invalid argument".
-func (q *inquiry) kernelLacksKeyType(f *Finding, p *corev1.Pod) *Finding {
-	failure := plugin.LastWarning(withReason(q.events(f, p), "FailedMount", "FailedMapVolume"))
-	v := q.volumeOfPod(p, failure)
-	usesKernel := (v.kind == csiv1.RBDDriver || v.kind == csiv1.CephFSDriver) && v.parameters["mounter"] != "fuse" && v.parameters["mounter"] != "rbd-nbd"
+func (q *inquiry) kernelLacksKeyType(f *Finding, pod *corev1.Pod) *Finding {
+	failure := plugin.LastWarning(withReason(q.events(f, pod), "FailedMount", "FailedMapVolume"))
+	v := q.volumeOfPod(pod, failure)
+	hasKernelClient := v.kind == csiv1.RBDDriver || v.kind == csiv1.CephFSDriver
+	usesKernel := hasKernelClient && v.parameters["mounter"] != "fuse" && v.parameters["mounter"] != "rbd-nbd"
 	if !strings.Contains(failure, "rpc error") || !usesKernel || v.cluster == "" {
 		return nil
 	}
@@ -241,7 +245,7 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, p *corev1.Pod) *Finding {
 	}
 
 	var node corev1.Node
-	q.get("Node", "", p.Spec.NodeName, &node)
+	q.get("Node", "", pod.Spec.NodeName, &node)
 	kernel, err := version.ParseGeneric(node.Status.NodeInfo.KernelVersion)
 	if err != nil || kernel.Major() >= 7 {
 		return nil
@@ -251,25 +255,25 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, p *corev1.Pod) *Finding {
 }
 
 // readyPod adds what is wrong with a pod although it is ready.
-func (q *inquiry) readyPod(f *Finding, p *corev1.Pod) {
-	f.needs(q.lostNode(p.Spec.NodeName))
-	if !isCephDaemon(p) { // the daemon's own finding covers its last hour
-		f.needs(q.restarted(p))
+func (q *inquiry) readyPod(f *Finding, pod *corev1.Pod) {
+	f.needs(q.lostNode(pod.Spec.NodeName))
+	if !isCephDaemon(pod) { // the daemon's own finding covers its last hour
+		f.needs(q.restarted(pod))
 	}
 
-	i := slices.IndexFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
-	if message := q.currentWarning(f, p, p.Status.Conditions[i].LastTransitionTime.Time); message != "" {
-		f.quotes(Warning, "Running, with a current warning", message, q.volumeOfPod(p, message), "if the application has errors, replace the pod")
+	i := slices.IndexFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
+	if message := q.currentWarning(f, pod, pod.Status.Conditions[i].LastTransitionTime.Time); message != "" {
+		f.quotes(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), "if the application has errors, replace the pod")
 	}
 }
 
 func isCephDaemon(p *corev1.Pod) bool { return p.Labels["ceph_daemon_type"] != "" }
 
 // volumeOfPod describes the volume that a message about a pod names, or else the pod's first one.
-func (q *inquiry) volumeOfPod(p *corev1.Pod, message string) (chosen volume) {
-	for _, name := range pvcsOf(p) {
+func (q *inquiry) volumeOfPod(pod *corev1.Pod, message string) (chosen volume) {
+	for _, name := range pvcsOf(pod) {
 		var pvc corev1.PersistentVolumeClaim
-		if _, found := q.get("PersistentVolumeClaim", p.Namespace, name, &pvc); !found {
+		if _, found := q.get("PersistentVolumeClaim", pod.Namespace, name, &pvc); !found {
 			continue
 		}
 		if v := q.volumeOfPVC(&pvc); chosen.PVC == "" || strings.Contains(message, `"`+v.PV+`"`) {
@@ -281,30 +285,30 @@ func (q *inquiry) volumeOfPod(p *corev1.Pod, message string) (chosen volume) {
 	if strings.Contains(message, `for volume "`) && !strings.Contains(message, `"`+chosen.PV+`"`) {
 		chosen = volume{}
 	}
-	chosen.Namespace = p.Namespace
-	chosen.Pod = p.Name
-	chosen.Node = p.Spec.NodeName
+	chosen.Namespace = pod.Namespace
+	chosen.Pod = pod.Name
+	chosen.Node = pod.Spec.NodeName
 	return chosen
 }
 
 // startingPod explains a pod that is not ready, and whose status has no reason for that.
-func (q *inquiry) startingPod(f *Finding, p *corev1.Pod) {
-	events := q.events(f, p)
-	if p.Spec.NodeName != "" {
+func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
+	events := q.events(f, pod)
+	if pod.Spec.NodeName != "" {
 		events = withoutReason(events, "FailedScheduling")
 	}
-	if diagnose.Started(p) { // so its volumes and its network are there
+	if diagnose.Started(pod) { // so its volumes and its network are there
 		events = withoutReason(events, "FailedAttachVolume", "FailedMount", "FailedMapVolume", "FailedCreatePodSandBox")
 	}
 	message := plugin.LastWarning(events)
-	v := q.volumeOfPod(p, message)
+	v := q.volumeOfPod(pod, message)
 
 	var fallback advice.Text
 	switch {
-	case message == "" && q.Now().Sub(p.CreationTimestamp.Time) < time.Minute:
+	case message == "" && q.Now().Sub(pod.CreationTimestamp.Time) < time.Minute:
 		fallback = "wait a minute while it starts"
-	case diagnose.Started(p): // its log comes next
-	case p.Spec.NodeName == "":
+	case diagnose.Started(pod): // its log comes next
+	case pod.Spec.NodeName == "":
 		fallback = "start the scheduler that the pod names, or remove its schedulingGates"
 	case message == "":
 		fallback = "a large image or a mount that hangs is reported only after minutes; if nothing is, restart the kubelet of node {node}"
@@ -314,69 +318,69 @@ func (q *inquiry) startingPod(f *Finding, p *corev1.Pod) {
 	default:
 		fallback = "try another node, by cordoning {node} and deleting the pod"
 	}
-	f.quotes(Problem, "created "+q.ago(p.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
+	f.quotes(Problem, "created "+q.ago(pod.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
 }
 
 // terminatingPod explains a pod that is being deleted. Its deletion timestamp is the end of its grace period.
-func (q *inquiry) terminatingPod(f *Finding, p *corev1.Pod) {
+func (q *inquiry) terminatingPod(f *Finding, pod *corev1.Pod) {
 	f.is(Problem, "terminating")
 	switch {
-	case q.Now().Sub(p.DeletionTimestamp.Time) < usualDelay:
+	case q.Now().Sub(pod.DeletionTimestamp.Time) < usualDelay:
 		f.do("wait for the end of its grace period")
-	case len(p.Finalizers) > 0:
-		f.is(Problem, "terminating, held by %s", kit.Few(p.Finalizers)).do("start the program that has set that finalizer")
+	case len(pod.Finalizers) > 0:
+		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).do("start the program that has set that finalizer")
 	default:
-		f.is(Problem, "terminating, but node %s does not stop it or does not unmount its volumes", p.Spec.NodeName).
+		f.is(Problem, "terminating, but node %s does not stop it or does not unmount its volumes", pod.Spec.NodeName).
 			do("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
 				"do not delete the pod with --force, because it may still write")
 	}
 }
 
 // podProblem explains a pod that is troubled or terminating, and the node that it runs on or waits for.
-func (q *inquiry) podProblem(f *Finding, p *corev1.Pod) {
-	diagnosis := diagnose.Inspect(p)
+func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
+	diagnosis := diagnose.Inspect(pod)
 	switch {
-	case p.DeletionTimestamp != nil:
-		q.terminatingPod(f, p)
+	case pod.DeletionTimestamp != nil:
+		q.terminatingPod(f, pod)
 	case diagnosis.Problem == "":
-		q.startingPod(f, p)
-		q.explainListener(f, p)
-	case p.Spec.NodeName == "": // the scheduler's message may be about a volume
-		f.quotes(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "), q.volumeOfPod(p, ""), builtRemedy(diagnosis.Remedy))
+		q.startingPod(f, pod)
+		q.explainListener(f, pod)
+	case pod.Spec.NodeName == "": // the scheduler's message may be about a volume
+		f.quotes(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "), q.volumeOfPod(pod, ""), builtRemedy(diagnosis.Remedy))
 	default:
-		f.is(Problem, "%s", diagnosis.Problem).advises(p.Namespace, diagnosis.Remedy)
+		f.is(Problem, "%s", diagnosis.Problem).advises(pod.Namespace, diagnosis.Remedy)
 	}
 
 	// A finding keeps its first remedy, so this one applies only if the cases above had none.
-	if diagnose.Started(p) {
-		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", p.Namespace, p.Name)
+	if diagnose.Started(pod) {
+		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", pod.Namespace, pod.Name)
 	}
 
 	if diagnosis.Crashed != "" {
-		q.explainCrash(f, p, diagnosis)
+		q.explainCrash(f, pod, diagnosis)
 	}
-	if id := p.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed != "" {
-		if disk := q.diskOfOSD(p.Namespace, id); disk != "" {
+	if id := pod.Labels[names.OSDIDLabel]; id != "" && diagnosis.Crashed != "" {
+		if disk := q.diskOfOSD(pod.Namespace, id); disk != "" {
 			f.title += ", disk with " + disk
 		}
 		if diagnosis.Crashed == "activate" {
-			q.namingSpares(f, p.Namespace, func(n nodeDisks) bool { return n.node == p.Spec.NodeName })
+			q.namingSpares(f, pod.Namespace, func(n nodeDisks) bool { return n.node == pod.Spec.NodeName })
 		}
 	}
 
 	var nodes corev1.NodeList
-	switch host := p.Spec.NodeSelector[corev1.LabelHostname]; {
-	case p.Spec.NodeName != "":
-		f.needs(q.node(p.Spec.NodeName, false).unlessOK())
+	switch host := pod.Spec.NodeSelector[corev1.LabelHostname]; {
+	case pod.Spec.NodeName != "":
+		f.needs(q.node(pod.Spec.NodeName, false).unlessOK())
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
 		return
-	case len(nodes.Items) == 0 && p.Labels[names.ClusterLabel] == "":
+	case len(nodes.Items) == 0 && pod.Labels[names.ClusterLabel] == "":
 		f.needs(about("Node "+host).is(Problem, "does not exist").do("add it again, or change the nodeSelector in the pod's template"))
 	case len(nodes.Items) == 0:
 		f.needs(about("Node "+host).is(Problem, "does not exist").
 			do("add it again; if it is gone for good: kubectl castellan node remove %s", host))
 	default:
-		f.needs(cmp.Or(q.node(nodes.Items[0].Name, true).unlessOK(), untoleratedTaint(&nodes.Items[0], p)))
+		f.needs(cmp.Or(q.node(nodes.Items[0].Name, true).unlessOK(), untoleratedTaint(&nodes.Items[0], pod)))
 	}
 }
 
@@ -387,6 +391,7 @@ func untoleratedTaint(node *corev1.Node, pod *corev1.Pod) *Finding {
 		if taint.Effect == corev1.TaintEffectPreferNoSchedule || podspec.Tolerates(pod.Spec.Tolerations, taint) {
 			continue
 		}
+
 		var where advice.Text = "the pod's template"
 		if pod.Labels[names.ClusterLabel] != "" {
 			where = "spec.placement.all of the CephCluster"
@@ -437,6 +442,7 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			list = list[:min(len(list), max(int(want-ready), 1))] // a pod that is terminating may have been replaced
 			f.do("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(follow(list, q.pod)...)
 		}
+
 		if ready > 0 {
 			return f.tolerated()
 		}
@@ -494,15 +500,15 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 }
 
 // deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.
-func (q *inquiry) deploymentOf(p *corev1.Pod) *appsv1.Deployment {
-	owner := metav1.GetControllerOf(p)
+func (q *inquiry) deploymentOf(pod *corev1.Pod) *appsv1.Deployment {
+	owner := metav1.GetControllerOf(pod)
 	if owner == nil || owner.Kind != "ReplicaSet" {
 		return nil
 	}
 
 	var d appsv1.Deployment
-	name := strings.TrimSuffix(owner.Name, "-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
-	if _, found := q.get("Deployment", p.Namespace, name, &d); !found {
+	name := strings.TrimSuffix(owner.Name, "-"+pod.Labels[appsv1.DefaultDeploymentUniqueLabelKey])
+	if _, found := q.get("Deployment", pod.Namespace, name, &d); !found {
 		return nil
 	}
 	return &d
