@@ -3,13 +3,8 @@
 package e2e
 
 import (
-	"path/filepath"
 	"regexp"
 	"strings"
-
-	"sigs.k8s.io/yaml"
-
-	"github.com/castellan-storage/castellan/lab/ceph"
 )
 
 func blockRecipes() []recipe {
@@ -73,18 +68,7 @@ func (r *reader) awaitBound(pvc string) {
 // copyOfChartPool returns values with a copy of the chart's entry in cephBlockPools, changed by the entries of edits in turn.
 func (r *reader) copyOfChartPool(edits ...string) string {
 	r.t.Helper()
-	defaults := readValues(r.t, filepath.Join(repository, "deploy", "charts", ceph.ClusterChart, "values.yaml"))
-	entry := defaults["cephBlockPools"].([]any)[0]
-
-	for _, edit := range edits {
-		var values struct{ CephBlockPools []any }
-		noError(r.t, yaml.Unmarshal([]byte(edit), &values))
-		entry = mergeValues(entry, values.CephBlockPools[0])
-	}
-
-	text, err := yaml.Marshal(map[string]any{"cephBlockPools": []any{entry}})
-	noError(r.t, err)
-	return string(text)
+	return r.copyOfChartEntry("cephBlockPools", edits...)
 }
 
 // ownPool is an edit for copyOfChartPool. Its pool and class have the name of the recipe's namespace.
