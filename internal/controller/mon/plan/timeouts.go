@@ -42,8 +42,10 @@ func trackQuorum(state State) (Action, bool) {
 }
 
 // excusedByMaintenance reports whether mon id may be out of quorum for any time. A failover that has begun is finished.
+// A mon that is scaled to 0 is not down because of its node, and needs its out-since annotation to be started again.
 func (s State) excusedByMaintenance(id string) bool {
-	return s.Mons[id].Maintenance && !s.zoneHasSurplus(id)
+	mon := s.Mons[id]
+	return mon.Maintenance && !mon.Stopped && !s.zoneHasSurplus(id)
 }
 
 // overdue reports whether mon id has exceeded its out-of-quorum timeout. See timeout.
