@@ -201,7 +201,9 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 	// A key rotation is an update of its own.
 	groupOf := func(pod metav1.ObjectMeta) string { return pod.Labels["app"] + pod.Annotations[spec.CephxAnnotation] }
 	updated := map[string][]string{}
-	upgraded := map[string][]string{}
+	// sameEdits narrows updated to the daemons that also have the same image and network.
+	sameEdits := map[string][]string{}
+	editsOf := func(pod corev1.PodSpec) string { return fmt.Sprint(pod.Containers[0].Image, pod.HostNetwork) }
 	for i := range list.Items {
 		d := &list.Items[i]
 		// A daemon that was restarted for an earlier change says nothing about the newest edit.
@@ -211,19 +213,16 @@ func (v survey) findDeadCanaries() (map[string]bool, error) {
 			group := groupOf(d.Spec.Template.ObjectMeta)
 			updated[group] = append(updated[group], d.Spec.Template.Labels["ceph_daemon_id"])
 
-			// In the same way, a daemon that still has the old image says nothing about the new image.
-			if d.Spec.Template.Spec.Containers[0].Image == v.cluster.Spec.CephVersion.Image {
-				upgraded[group] = append(upgraded[group], d.Spec.Template.Labels["ceph_daemon_id"])
-			}
+			// In the same way, a daemon that still has the old image or network says nothing about the new one.
+			group += editsOf(d.Spec.Template.Spec)
+			sameEdits[group] = append(sameEdits[group], d.Spec.Template.Labels["ceph_daemon_id"])
 		}
 	}
 	dead := map[string]bool{}
 	for _, p := range v.pods {
 		diedByItself := !v.sim.CanRun(p) && !v.dead[p.Spec.NodeName] && p.Annotations[sim.BrokenAnnotation] == ""
-		isAloneIn := func(groups map[string][]string) bool {
-			return slices.Equal(groups[groupOf(p.ObjectMeta)], []string{podID(p)})
-		}
-		if diedByItself && (isAloneIn(updated) || isAloneIn(upgraded)) {
+		isAlone := slices.Equal(sameEdits[groupOf(p.ObjectMeta)+editsOf(p.Spec)], []string{podID(p)})
+		if diedByItself && isAlone {
 			dead[podType(p)] = true
 		}
 	}
