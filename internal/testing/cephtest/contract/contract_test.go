@@ -101,7 +101,9 @@ func radosgwAdminCommands(n ast.Node) []string {
 	} else if field, ok := n.(*ast.KeyValueExpr); ok && fmt.Sprint(field.Key) == "Verb" {
 		verb = Literal(field.Value)
 	}
-	if !strings.Contains(verb, " ") {
+
+	// The plugin's pages have a method Command too, which shows a command line to the user.
+	if !strings.Contains(verb, " ") || strings.HasPrefix(verb, "kubectl ") {
 		return nil
 	}
 	return []string{"radosgw-admin " + verb}
