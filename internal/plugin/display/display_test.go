@@ -41,6 +41,11 @@ func TestPage(t *testing.T) {
 			},
 			"Do:    the disk of osd.5 has failed and\n       must be replaced soon\n         kubectl castellan -n rook-ceph osd replace 5 --watch\n",
 		},
+		"a command within a sentence is not broken": {
+			Screen{Width: 50},
+			func(p Page) { p.Text("go on with kubectl castellan osd replace 5 --same-disk; or swap the disk") },
+			"go on with\nkubectl castellan osd replace 5 --same-disk; or\nswap the disk\n",
+		},
 		"sections are separated by one blank line": {
 			Screen{Width: 40},
 			func(p Page) {
@@ -99,6 +104,24 @@ func TestAFileHasNoColorAndTheWidthOfCOLUMNS(t *testing.T) {
 		t.Setenv("COLUMNS", columns)
 		if screen := Open(file); screen.Width != want || screen.Color {
 			t.Errorf("with COLUMNS=%q, Width = %d and Color = %t, want %d and no color", columns, screen.Width, screen.Color, want)
+		}
+	}
+}
+
+func TestWriteLinesWrapsOnlyOnATerminal(t *testing.T) {
+	const command = "  wipefs --all /dev/disk/by-id/ata-DISK_WITH_A_LONG_NAME\n"
+	const message = "error: the disk of osd.5 has failed and must be replaced\x1b\n\n" + command + "- soon"
+
+	for terminal, want := range map[bool]string{
+		true:  "error: the disk of osd.5 has failed\n  and must be replaced\ufffd\n\n" + command + "- soon\n",
+		false: "error: the disk of osd.5 has failed and must be replaced\ufffd\n\n" + command + "- soon\n",
+	} {
+		var out strings.Builder
+		if err := WriteLines(&Screen{Width: 40, Terminal: terminal, raw: &out}, message); err != nil {
+			t.Fatal(err)
+		}
+		if out.String() != want {
+			t.Errorf("with Terminal %t, the output is %q, want %q", terminal, &out, want)
 		}
 	}
 }

@@ -137,6 +137,25 @@ func (p Page) Command(command string) {
 	p.Indented().line(p.paint(Strong, clean(command)))
 }
 
+// WriteLines writes a message that may have several lines, such as an error. Only a terminal gets them wrapped, so that a
+// script or a log has each on one line. An indented line is left as it is, because it is a command or a row of a table.
+func WriteLines(out io.Writer, message string) error {
+	page := NewPage(out)
+	if !page.screen.Terminal {
+		page.write(printable(message) + "\n")
+		return page.Err()
+	}
+
+	for line := range strings.SplitSeq(message, "\n") {
+		if strings.HasPrefix(line, " ") || width(line) <= page.room() {
+			page.write(printable(line) + "\n")
+		} else {
+			page.Item(line)
+		}
+	}
+	return page.Err()
+}
+
 // Field is a value with a label.
 type Field struct {
 	Label, Value string
@@ -188,17 +207,36 @@ func (s *sheet) paint(severity Severity, text string) string {
 // clean makes a text safe to write, and keeps it on one line.
 func clean(text string) string { return printable(cli.OneLine(text)) }
 
-// quotedCommand matches a text between backticks.
-var quotedCommand = regexp.MustCompile("`[^`]+`")
+// commandInText matches a text between backticks, or the program with which a command begins.
+var commandInText = regexp.MustCompile("`[^`]+`|\\b(?:kubectl|helm|flux) ")
+
+const noBreakSpace = "\u00a0"
 
 // wrap breaks a clean text into lines. A word that is longer than a line stays whole, because it may be a name to copy.
-// So does a command between backticks.
+// So does a command, whose first half may do something else than the whole.
 func wrap(text string, columns int) []string {
-	const noBreakSpace = "\u00a0"
-	text = quotedCommand.ReplaceAllStringFunc(text, func(command string) string { return strings.ReplaceAll(command, " ", noBreakSpace) })
-
-	wrapped := wordwrap.WrapString(text, uint(max(columns, 1)))
+	wrapped := wordwrap.WrapString(withUnbreakableCommands(text), uint(max(columns, 1)))
 	return strings.Split(strings.ReplaceAll(wrapped, noBreakSpace, " "), "\n")
+}
+
+// withUnbreakableCommands replaces the spaces within the commands of a text with noBreakSpace.
+func withUnbreakableCommands(text string) string {
+	var result strings.Builder
+	for {
+		match := commandInText.FindStringIndex(text)
+		if match == nil {
+			return result.String() + text
+		}
+
+		start, end := match[0], match[1]
+		if text[start] != '`' {
+			end = start + commandLength(text[start:], false)
+		}
+
+		result.WriteString(text[:start])
+		result.WriteString(strings.ReplaceAll(text[start:end], " ", noBreakSpace))
+		text = text[end:]
+	}
 }
 
 func width(text string) int { return utf8.RuneCountInString(text) }

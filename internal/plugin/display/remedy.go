@@ -32,7 +32,7 @@ var (
 	// commandStart matches a command of several words between backticks, or the beginning of a command of kubectl.
 	commandStart = regexp.MustCompile("`[^` ]+ [^`]+`|(?:^|[ (])kubectl ")
 	// sentenceGoesOn matches the words with which a sentence continues after a command.
-	sentenceGoesOn = regexp.MustCompile(`^ (?:and|or|if|to|for|at|with|once|shows|lists|tries|in the|on the)\b(?: |$|[;,.])`)
+	sentenceGoesOn = regexp.MustCompile(`^ (?:and|or|if|to|for|at|with|once|shows|lists|names|says|tries|was|in the|on the)\b(?: |$|[;,.])`)
 )
 
 // splitRemedy separates the commands of a remedy from its words. The operator stores a remedy as one string, so this
@@ -93,6 +93,8 @@ func commandLength(text string, ownClause bool) int {
 			return i
 		case endsClause && !strings.HasSuffix(text[:i], ".."): // three dots stand for the rest of a path
 			return i
+		case strings.HasSuffix(text[:i], " -n"): // a namespace may be named like one of our words
+			continue
 		case !ownClause && sentenceGoesOn.MatchString(rest):
 			return i
 		}

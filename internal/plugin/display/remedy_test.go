@@ -20,6 +20,9 @@ func TestSplitRemedyFindsWholeCommands(t *testing.T) {
 		"run [wipefs --all /dev/sde] on node n2":                            "run `wipefs --all /dev/sde` on node n2",
 		"set `rgw_sigv4_insecure` and `x`":                                  "set `rgw_sigv4_insecure` and `x`",
 
+		"run [kubectl castellan -n shows why pvc/db] if this lasts":    "run kubectl castellan -n shows why pvc/db if this lasts",
+		"stop the pods that [kubectl castellan cluster stop] names":    "stop the pods that kubectl castellan cluster stop names",
+		"if [kubectl castellan multisite failover] was interrupted":    "if kubectl castellan multisite failover was interrupted",
 		"run [kubectl osd cancel 1] and then [kubectl osd remove 1]":   "run kubectl osd cancel 1 and then kubectl osd remove 1",
 		"remove them: [kubectl unset noout && kubectl unset noup]":     "remove them: kubectl unset noout && kubectl unset noup",
 		"run: [kubectl annotate cephcluster c rescan=$(date +%s)]":     "run: kubectl annotate cephcluster c rescan=$(date +%s)",
