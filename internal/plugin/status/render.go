@@ -176,12 +176,14 @@ func warningIf(lacking bool) display.Severity {
 
 // dataField says what the worst state among the PGs means for the data.
 func dataField(states []cephstatus.StateCount) display.Field {
-	var total, inactive, degraded, unclean int
+	var total, inactive, damaged, degraded, unclean int
 	for _, s := range states {
 		total += s.Count
 		switch {
 		case !pg.HasState(s.State, "active"), pg.HasState(s.State, "stale"), pg.HasState(s.State, "laggy"):
 			inactive += s.Count
+		case pg.HasState(s.State, "inconsistent"), pg.HasState(s.State, "recovery_unfound"), pg.HasState(s.State, "backfill_unfound"):
+			damaged += s.Count
 		case pg.HasState(s.State, "degraded"), pg.HasState(s.State, "undersized"):
 			degraded += s.Count
 		case !pg.Clean(s.State):
@@ -193,6 +195,9 @@ func dataField(states []cephstatus.StateCount) display.Field {
 	switch {
 	case inactive > 0:
 		field.Value = fmt.Sprintf("%d of %d PGs serve no I/O", inactive, total)
+		field.Severity = display.Problem
+	case damaged > 0:
+		field.Value = fmt.Sprintf("%d of %d PGs have damaged or missing objects", damaged, total)
 		field.Severity = display.Problem
 	case degraded > 0:
 		field.Value = fmt.Sprintf("all PGs are active; %d of %d lack a copy", degraded, total)
