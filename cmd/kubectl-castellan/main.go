@@ -56,7 +56,7 @@ func main() {
 		os.Exit(int(code))
 	}
 	if err != nil {
-		_, _ = fmt.Fprintln(display.Open(os.Stderr), "error:", err)
+		_ = display.WriteLines(os.Stderr, "error: "+err.Error()) // there is nowhere else to report a failure
 		os.Exit(1)
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // Confirm prompts the user to type word, unless it was given with --confirm.
@@ -21,9 +23,14 @@ func (p *Plugin) Confirm(what, word, given string) error {
 		return fmt.Errorf("%s: confirm it with --confirm %s", what, word)
 	}
 
-	if _, err := fmt.Fprintf(cmp.Or(p.Err, p.Out), "%s\nType %s to confirm: ", what, word); err != nil {
+	prompt := cmp.Or(p.Err, p.Out)
+	if err := display.WriteLines(prompt, what); err != nil {
 		return err
 	}
+	if _, err := fmt.Fprintf(prompt, "Type %s to confirm: ", word); err != nil {
+		return err
+	}
+
 	text, err := bufio.NewReader(p.In).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
 		return fmt.Errorf("reading the confirmation: %w", err)

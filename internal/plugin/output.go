@@ -5,12 +5,16 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
@@ -48,15 +52,29 @@ func (f *Format) Print(out io.Writer, r Result) (err error) {
 	case "wide":
 		screen := *display.Open(out)
 		screen.Wide = true
-		err = r.Render(&screen)
+		err = render(&screen, r)
 	default:
-		err = r.Render(out)
+		err = render(out, r)
 	}
 
 	if verdict, ok := r.(interface{ Err() error }); ok && err == nil {
 		return verdict.Err()
 	}
 	return err
+}
+
+// render writes a result as text. An Outcome cannot wrap its own lines, because its package is below display.
+func render(out io.Writer, r Result) error {
+	outcome, isOutcome := r.(Outcome)
+	if !isOutcome {
+		return r.Render(out)
+	}
+
+	var text strings.Builder
+	if err := outcome.Render(&text); err != nil {
+		return err
+	}
+	return display.WriteLines(out, strings.TrimSuffix(text.String(), "\n"))
 }
 
 // PrintYAML writes v as YAML.
@@ -73,7 +91,7 @@ func PrintYAML(out io.Writer, v any) error {
 // Progress writes a line to standard error.
 func (p *Plugin) Progress(format string, args ...any) {
 	if p.Err != nil {
-		_, _ = fmt.Fprintf(p.Err, format+"\n", args...)
+		_ = display.WriteLines(p.Err, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -83,14 +101,31 @@ type Outcome = cli.Outcome
 // Done is cli.Done.
 func Done(format string, args ...any) Outcome { return cli.Done(format, args...) }
 
-// WriteMessage writes a message from a status, and then its remedy with each command on a line of its own.
-func WriteMessage(page display.Page, text string) {
+var (
+	// pluginCommand matches the beginning of a command of the plugin that has no namespace.
+	pluginCommand = regexp.MustCompile(`kubectl castellan ([^-])`)
+	// guidePath matches the path of a guide in the repository.
+	guidePath = regexp.MustCompile(`(^| )docs/`)
+)
+
+// ForUser makes a remedy usable as it is printed. It turns the paths of guides into links, and adds the cluster's
+// namespace, if that is known, to the plugin's commands, which might otherwise act on another cluster.
+func ForUser(remedy, namespace string) string {
+	if advice.Valid(namespace) {
+		remedy = pluginCommand.ReplaceAllString(remedy, "kubectl castellan -n "+namespace+" $1")
+	}
+	return guidePath.ReplaceAllString(remedy, "${1}"+names.DocsURL)
+}
+
+// WriteMessage writes a message from the status of the cluster in a namespace, and then its remedy with each command on
+// a line of its own.
+func WriteMessage(page display.Page, namespace, text string) {
 	message, remedy := cephv1.SplitHint(text)
 	if message != "" {
 		page.Text(message)
 	}
 	if remedy != "" {
-		page.Labeled(display.Good, "Do: ", 0).Remedy(remedy)
+		page.Labeled(display.Good, "Do: ", 0).Remedy(ForUser(remedy, namespace))
 	}
 }
 

@@ -53,6 +53,11 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 	}
 }
 
+// StoppedWatching returns the error of a watch that ctx has ended early. A script must not go on as if the operation had finished.
+func StoppedWatching(ctx context.Context) error {
+	return fmt.Errorf("stopped watching, and the operator continues: %w", context.Cause(ctx))
+}
+
 // Require fails unless the caller has all the permissions, so that a repair does not stop halfway. Each
 // has the form "VERB,VERB RESOURCE[.GROUP][/SUBRESOURCE]".
 func (p *Plugin) Require(ctx context.Context, namespace string, permissions ...string) error {

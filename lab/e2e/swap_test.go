@@ -98,7 +98,7 @@ func testSwapLargerDisks(t *testing.T, r *replacements) {
 	old := []osd{r.osd(t, 0), r.osd(t, 1), r.osd(t, 2)}
 	sh := r.terminal(t)
 	sh.expect(t, "kubectl castellan osd replace 0", 1, "(?s)up, in.*--confirm yes-really-replace-osd-0")
-	sh.expect(t, "kubectl castellan osd replace 0 --watch --confirm yes-really-replace-osd-0", 1, "kubectl castellan osd replace 0 --one-copy-fewer")
+	sh.expect(t, "kubectl castellan osd replace 0 --watch --confirm yes-really-replace-osd-0", 1, "kubectl castellan -n rook-ceph osd replace 0 --one-copy-fewer")
 	sh.expect(t, "kubectl castellan osd replace 0 1 2 --one-copy-fewer", 1, "one disk at a time")
 
 	for _, o := range old {

@@ -41,7 +41,7 @@ func (r *Report) writeProblems(page display.Page) {
 	section := page.Section("Problems")
 	for _, problem := range r.Problems {
 		section.Marked(display.Strong, problem.Name+"  "+problem.Reason)
-		plugin.WriteMessage(section.Indented(), problem.Message)
+		plugin.WriteMessage(section.Indented(), "", problem.Message) // some remedies are for the peer, whose namespace may differ
 	}
 }
 

@@ -225,16 +225,16 @@ func dropRequest(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, k
 
 // followNodeRemoval prints the progress until nothing is left on the node, or the user stops watching.
 func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, n leavingNode, submitted map[int]osd.Request) error {
-	if err := osd.Follow(ctx, p, c, submitted); err != nil || ctx.Err() != nil {
+	if err := osd.Follow(ctx, p, c, submitted); err != nil {
 		return err
 	}
 
 	err := p.AwaitCluster(ctx, c, func(ctx context.Context) (string, error) { return leftOnNode(ctx, p, c, n) })
 	if ctx.Err() != nil {
 		page := display.NewPage(p.Out)
-		page.Text("Stopped watching; the operator continues. Follow it with:")
+		page.Text("Follow it with:")
 		page.Command("kubectl castellan -n " + c.Namespace + " status")
-		return page.Err()
+		return errors.Join(page.Err(), plugin.StoppedWatching(ctx))
 	}
 	if err != nil {
 		return err

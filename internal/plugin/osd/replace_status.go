@@ -76,7 +76,7 @@ func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplac
 
 	if entry.Phase == cephv1.OSDReplacementRefused {
 		page.Marked(display.Problem, heading)
-		writeRefusal(body, entry.WaitingFor)
+		writeRefusal(body, c.Namespace, entry.WaitingFor)
 
 		// A migration is requested by the spec or an annotation, and has no command.
 		if operation := spec.Operation(entry.Operation); operation != spec.Migrate {
@@ -87,27 +87,27 @@ func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplac
 	}
 
 	page.Marked(display.Strong, heading)
-	plugin.WriteMessage(body, entry.WaitingFor)
+	plugin.WriteMessage(body, c.Namespace, entry.WaitingFor)
 	if f := entry.Forecast; f != nil {
 		body.Text(fmt.Sprintf("%s to move; the other OSDs are then %d%% full", kit.Bytes(float64(f.BytesToMove)), f.UsedPercentAfter))
 	}
 }
 
 // replaceCommand matches the commands that the operator's refusals offer.
-var replaceCommand = regexp.MustCompile(`(kubectl castellan osd replace(?: \d+)+(?: --(?:metadata|one-copy-fewer|accept-loss))*)[,;]? ?`)
+var replaceCommand = regexp.MustCompile(`(kubectl castellan osd replace(?: \d+)+(?: --(?:metadata|same-disk|one-copy-fewer|accept-loss))*)[,;]? ?`)
 
 // writeRefusal keeps the commands in a refusal from being wrapped. A refusal does not mark its remedy and may quote a
-// node, so only these few commands get a line of their own, and each of them asks before it acts.
-func writeRefusal(page display.Page, text string) {
+// node, so only these few commands get a line of their own, and each of them asks before it takes a working OSD out.
+func writeRefusal(page display.Page, namespace, text string) {
 	for {
 		match := replaceCommand.FindStringSubmatchIndex(text)
 		if match == nil {
-			plugin.WriteMessage(page, text)
+			plugin.WriteMessage(page, namespace, text)
 			return
 		}
 
 		page.Text(text[:match[0]])
-		page.Command(text[match[2]:match[3]])
+		page.Command(plugin.ForUser(text[match[2]:match[3]], namespace))
 		text = text[match[1]:]
 	}
 }

@@ -201,7 +201,7 @@ func (l lines) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// Interrupting a watch prints that the replacement continues.
+// An interrupted watch fails, and says that the replacement continues.
 func TestFollowInterrupted(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	if err := ask(w, replace("")); err != nil {
@@ -209,12 +209,11 @@ func TestFollowInterrupted(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
-	if err := Follow(ctx, w.Plugin, w.Cluster, map[int]Request{5: {}}); err != nil {
-		t.Fatal(err)
-	}
-	if !strings.Contains(w.Out.String(), "the operator continues") {
-		t.Errorf("%s", w.Out.String())
-	}
+
+	err := Follow(ctx, w.Plugin, w.Cluster, map[int]Request{5: {}})
+
+	plugintest.Contains(t, fmt.Sprint(err), "the operator continues")
+	plugintest.Contains(t, &w.Out, "osd replace status")
 }
 
 // One command requests, and one cancels, the replacement of all OSDs on a metadata device.
@@ -326,7 +325,7 @@ func TestReplaceStatusFitsATerminal(t *testing.T) {
 	want := `osd.0: Refused
   osd.0 cannot be drained: only 2 hosts are left; add a host; or confirm running with one copy
   fewer: run
-    kubectl castellan osd replace 0 --one-copy-fewer
+    kubectl castellan -n storage osd replace 0 --one-copy-fewer
   or set the annotation
   To withdraw the request, run:
     kubectl castellan -n storage osd replace cancel 0
@@ -342,5 +341,29 @@ osd.4, osd.5: ReadyForSwap for 43s
 `
 	if diff := cmp.Diff(want, w.Out.String()); diff != "" {
 		t.Errorf("output (-want +got):\n%s", diff)
+	}
+}
+
+// Without its flag or its namespace, a pasted command would ask for something else, or act on another cluster.
+func TestReplaceStatusPrintsWholeCommands(t *testing.T) {
+	const command = "kubectl castellan osd replace 5 --same-disk"
+	for phase, waitingFor := range map[cephv1.OSDReplacementPhase]string{
+		cephv1.OSDReplacementRefused:  "go on with " + command + "; or cancel it",
+		cephv1.OSDReplacementDraining: cephv1.WithHint("its store is damaged", "run "+command),
+	} {
+		w := plugintest.NewWorld(t)
+		w.Report(cephv1.OSDReplacement{ID: 5, Phase: phase, WaitingFor: waitingFor})
+
+		status, err := ReplaceStatus(t.Context(), w.Plugin, w.Target())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := status.Render(&w.Out); err != nil {
+			t.Fatal(err)
+		}
+
+		if want := "  kubectl castellan -n storage osd replace 5 --same-disk\n"; !strings.Contains(w.Out.String(), want) {
+			t.Errorf("in phase %s, the output lacks the line %q:\n%s", phase, want, &w.Out)
+		}
 	}
 }

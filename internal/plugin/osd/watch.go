@@ -151,8 +151,8 @@ func evaluateEnded(name string, last cephv1.OSDReplacementPhase, sameDisk bool) 
 	return progress
 }
 
-// Follow prints the progress of OSDs until all have finished, or ctx ends. submitted has the request that was just
-// made for each, which the operator may complete before the first poll.
+// Follow prints the progress of OSDs until all have finished, and fails if ctx ends first. submitted has the request that
+// was just made for each, which the operator may complete before the first poll.
 func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submitted map[int]Request) error {
 	w := watch{p: p, cluster: c, log: display.NewLog(p.Out), begun: p.Now(), unfinished: map[int]Progress{}}
 	for id, r := range submitted {
@@ -173,8 +173,8 @@ func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submit
 
 		select {
 		case <-ctx.Done():
-			writeStatusCommand(w.log.Page(), "Stopped watching; the operator continues. Follow it with:", c)
-			return errors.Join(append(w.failures, w.log.End())...)
+			writeStatusCommand(w.log.Page(), "Follow it with:", c)
+			return errors.Join(append(w.failures, w.log.End(), plugin.StoppedWatching(ctx))...)
 		case <-tick.C:
 		}
 	}

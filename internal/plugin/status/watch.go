@@ -3,7 +3,6 @@ package status
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"strings"
 	"time"
 
@@ -72,10 +71,10 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 	return result, nil
 }
 
-func (v poll) show(log *display.Log) {
+func (v poll) show(log *display.Log, namespace string) {
 	if log.Changed("state", v.state) {
 		page := log.Page()
-		plugin.WriteMessage(page, v.state)
+		plugin.WriteMessage(page, namespace, v.state)
 		if v.command != "" {
 			page.Command(v.command)
 		}
@@ -105,7 +104,7 @@ func Watch(ctx context.Context, p *plugin.Plugin, target plugin.Target) error {
 		}
 
 		if ctx.Err() == nil {
-			latest.show(log)
+			latest.show(log, c.Namespace)
 		}
 		if err := log.Err(); err != nil {
 			return err
@@ -115,7 +114,7 @@ func Watch(ctx context.Context, p *plugin.Plugin, target plugin.Target) error {
 		interval := cmp.Or(p.PollInterval, 2*time.Second+time.Duration(latest.deployments)*10*time.Millisecond)
 		select {
 		case <-ctx.Done():
-			return cmp.Or(log.End(), fmt.Errorf("stopped watching, and the operator continues: %w", context.Cause(ctx)))
+			return cmp.Or(log.End(), plugin.StoppedWatching(ctx))
 		case <-time.After(interval):
 		}
 	}
