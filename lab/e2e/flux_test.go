@@ -433,7 +433,7 @@ func (f *flux) restore(t *testing.T) {
 		r, err := f.lab.Kubectl(ctx, nil, "-n", ceph.Namespace, "get", "helmrelease/"+ceph.ClusterChart, "-o", "jsonpath={.status.conditions[*].reason}")
 		return unless(regexp.MustCompile("(Install|Upgrade)Failed").MatchString(r.Stdout), "%s%s%v", r.Stdout, r.Stderr, err)
 	})
-	f.why(t, "cluster", "EarlierClusterFound")
+	f.why(t, "cluster", "no new cluster is started")
 
 	l := lostKubernetes{diagnosis: f.diagnosis, sh: f.git}
 	line := guide.FromDisks.Command(t, "rook-ceph restore") + " --confirm yes-really-restore"

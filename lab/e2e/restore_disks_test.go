@@ -348,7 +348,7 @@ const unfinishedRestore = "error: the restore is unfinished"
 // checkHeld fails if any PVC has been provisioned, or the drivers could do that.
 func (l *withoutBackup) checkHeld(t *testing.T) {
 	t.Helper()
-	l.why(t, "cluster", `(?s)RestoringVolumes.*rook-ceph restore`)
+	l.why(t, "cluster", `(?s)until the restore has given.*rook-ceph restore`)
 	created := l.lab.MustKubectl(t, "get", "pv", "-l", "!castellan.ceph.io/restored", "-o", "name")
 	if secrets := l.lab.MustKubectl(t, "-n", ceph.Namespace, "get", "secrets", "-o", "name"); strings.Contains(secrets, "rook-csi") || created != "" {
 		t.Errorf("want no key for the drivers and no new volume, got\n%s%s", secrets, created)

@@ -182,7 +182,7 @@ func TestBlockedDeletionFirstOffersTheWayBack(t *testing.T) {
 	w.settle()
 
 	const undo = " => if the deletion was a mistake, undo it with kubectl castellan -n rook-ceph restore-deleted"
-	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"; otherwise delete them")
+	w.why("cephblockpool/vms", "problem|CephBlockPool rook-ceph/vms: *deletion waits for*"+undo+"; otherwise *delete them")
 	w.status("restore-deleted otherwise delete them", "")
 }
 

@@ -29,6 +29,18 @@ func (w *world) answerAbout(subject string) string {
 	return plugintest.Unwrap(text.String())
 }
 
+// reasonsOfCauses returns the operator's codes for the root causes, which -o json has and the text leaves out.
+func (w *world) reasonsOfCauses(subject string) (reasons string) {
+	w.Helper()
+	answer, err := why.Ask(w.Context(), w.plugin, plugin.Target{Namespace: ns}, subject)
+	w.must(err)
+
+	for _, cause := range answer.RootCauses {
+		reasons += cause.Reason + " "
+	}
+	return reasons
+}
+
 func TestWhyIgnoresEvictedPods(t *testing.T) {
 	w := newWorld(t)
 	var pods corev1.PodList

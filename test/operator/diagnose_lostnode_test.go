@@ -103,5 +103,5 @@ func TestWhyNamesTheLostNode(t *testing.T) {
 	w.sim.Kill("n2")
 	w.sim.Kill("n3")
 	w.react()
-	w.why("cluster", "problem|Node worker: Fenced*|Node n*: not ready*|Node n*: not ready*")
+	w.why("cluster", "problem|Node n*: not ready*|Node n*: not ready*|Node worker: Fenced*")
 }

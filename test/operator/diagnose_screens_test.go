@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/crush"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/plugin"
@@ -165,8 +166,8 @@ func (w *world) screens() (status, whyCluster string, answer why.Answer) {
 	return statusText.String(), whyText.String(), answer
 }
 
-// internals matches what users do not know: UUIDs, and the operator's components.
-var internals = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|component|condition`)
+// internals matches what users do not know: UUIDs, the operator's components, and its reason codes.
+var internals = regexp.MustCompile(`[0-9a-f]{8}-[0-9a-f]{4}-|component|condition|in phase|: ([A-Z][a-z]+){2,}: `)
 
 func (w *world) checkScreen(command, screen string) {
 	w.Helper()
@@ -233,7 +234,8 @@ func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	w.deletePoolInUse()
 	w.settle()
 
-	const deletion = "warning|CephBlockPool rook-ceph/vms: is being deleted: deletion waits for PVC shop/db, PVC shop/uploads* => *restore-deleted*"
+	const deletion = "warning|CephBlockPool rook-ceph/vms: *is being deleted: deletion waits for PVC shop/db, PVC shop/uploads* => " +
+		"*restore-deleted; otherwise copy out their data*"
 	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
 		w.why(subject, deletion)
 	}
@@ -244,6 +246,22 @@ func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	for _, subject := range []string{"cluster", "pool/vms", "pvc/db"} {
 		w.why(subject, deletion+"|OSD_NEARFULL*")
 	}
+}
+
+// A pool that may write with one copy has the same condition and reason as a pool that lacks hosts.
+func TestEachPoolWithOneCopyIsNamed(t *testing.T) {
+	w := newShop(t)
+	for _, name := range []string{"logs", "scratch"} {
+		w.create(fmt.Sprintf(`{apiVersion: ceph.rook.io/v1, kind: CephBlockPool, metadata: {name: %s, namespace: rook-ceph},
+  spec: {replicated: {size: 2}}}`, name))
+	}
+	w.settle()
+	w.contains(w.answerAbout("cluster"), "rook-ceph/logs", "rook-ceph/scratch")
+
+	t.Log("an OSD without weight is another fault, and does not explain them")
+	_, err := w.ceph.Mon(w.Context(), crush.Reweight("osd.0", 0).Command)
+	w.must(err)
+	w.contains(w.answerAbout("cluster"), "rook-ceph/logs", "rook-ceph/scratch", "CRUSH weight 0")
 }
 
 func (w *world) installRBDDriver() {

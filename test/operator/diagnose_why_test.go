@@ -35,7 +35,7 @@ func (w *world) why(subject, want string) {
 		got = string(a.State)
 	}
 	for _, r := range a.RootCauses {
-		got += "|" + r.Subject + ": " + r.Message + " => " + r.Remedy
+		got += "|" + r.Subject + ": " + strings.TrimPrefix(r.Reason+": ", ": ") + r.Message + " => " + r.Remedy
 	}
 	if !regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(want), `\*`, `[^|]*`) + "$").MatchString(got) {
 		w.Errorf("why %s:\n got %s\nwant %s\n%s", subject, got, want, &text)

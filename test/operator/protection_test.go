@@ -100,7 +100,8 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			c.lose(w, uuid)
 			w.settle()
 
-			w.contains(w.answerAbout("cluster"), "problem", "KeyNotFound", "do not restart these OSDs or their nodes")
+			w.status("^.* problems?.\n\nCause: encryption: .*\nDo: +do not restart these OSDs or their nodes", "Cause: drains")
+			w.contains(w.reasonsOfCauses("cluster"), "KeyNotFound")
 
 			var pdb policyv1.PodDisruptionBudget
 			w.must(w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: budget.OSDPDB}, &pdb))
@@ -131,7 +132,8 @@ func TestLostKeysAreReportedAndStopNoOSD(t *testing.T) {
 			if running := w.runningOSDs(); running != 4 {
 				t.Fatalf("%d OSDs run, want all 4", running)
 			}
-			w.contains(w.answerAbout("cluster"), budget.ReasonKey, "restore-deleted")
+			w.contains(w.answerAbout("cluster"), "restore-deleted")
+			w.contains(w.reasonsOfCauses("cluster"), budget.ReasonKey)
 		})
 	}
 }

@@ -50,7 +50,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 		return decision{}
 
 	case len(suspect.HeldVolumes) == 0:
-		result.Explanation = explanation{"Unreachable", "it is unreachable and has daemons, but no volume of this cluster",
+		result.Explanation = explanation{"Unreachable", "it is unreachable; it runs Ceph daemons, but uses no volume of this cluster",
 			"start it, or " + removeHint(cl, suspect.Name)}
 
 	case timeout == nil || outOfService(node):

@@ -197,7 +197,7 @@ func TestStatus(t *testing.T) {
 	if err := plugintest.Show(w.Plugin, "")(v, err); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{w.Namespace + "/rook-ceph", "the operator has not reconciled it", "osd.5", "Draining",
+	for _, want := range []string{w.Namespace + "/rook-ceph", "the operator has not reconciled it", "osd.5: its replacement is under way, 1%",
 		"worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
 		if !strings.Contains(w.Out.String(), want) {
 			t.Errorf("status is without %q:\n%s", want, w.Out.String())

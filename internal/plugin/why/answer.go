@@ -67,6 +67,14 @@ func (f *Finding) notes() (notes []string) {
 // statement returns the subject and its message.
 func (f *Finding) statement() string { return strings.TrimSuffix(f.Subject+": "+f.Message, ": ") }
 
+// statementWithReason adds the operator's code, by which the guides list its messages.
+func (f *Finding) statementWithReason() string {
+	if f.Reason == "" || f.Reason == f.Message {
+		return f.statement()
+	}
+	return f.statement() + " (" + f.Reason + ")"
+}
+
 // sameCause reports whether two root causes are one: they share their fact, or else their subject.
 func (f *Finding) sameCause(other Finding) bool {
 	return f.sameSubject(other) || (f.fact != "" && f.fact == other.fact)
@@ -93,8 +101,12 @@ func (f *Finding) explained(roots []Finding) (causes []Finding) {
 		byUrgency[rank] = append(byUrgency[rank], root)
 	}
 
+	// A cause without a remedy often follows from one that has a remedy, and must not push that one off the screen.
+	lacksRemedy := func(cause Finding) bool { return cause.Remedy == "" }
+	hasRemedy := func(cause Finding) bool { return cause.Remedy != "" }
 	for rank := range urgencies {
-		causes = append(causes, byUrgency[rank]...)
+		causes = append(causes, slices.DeleteFunc(slices.Clone(byUrgency[rank]), lacksRemedy)...)
+		causes = append(causes, slices.DeleteFunc(byUrgency[rank], hasRemedy)...)
 	}
 	return causes
 }

@@ -101,9 +101,15 @@ func (q *inquiry) ceph(namespace string) *cephState {
 			do("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies").
 			needs(q.down(namespace, "mon")...)
 
+		// The usual remedies for a mon or a node that is gone, such as its removal, need a quorum.
+		if len(q.outage(namespace, "mon").ids) > 1 {
+			f.effect.tip = "if most mons are gone for good, first restore the quorum: " + names.DocsURL + "operations/mons.md"
+		}
+
 		// A cause that the operator has identified replaces the list of mons that are down.
 		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // after a reboot, their pods may still look ready
 			f.DependsOn = []*Finding{known}
+			f.effect.tip = ""
 		} else if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
 			f.doInstead("kubectl castellan -n %s mons recover-keys", namespace)

@@ -47,7 +47,7 @@ func unreachableProvider(cl *cephv1.CephCluster, err error) *Finding {
 	if r := plugin.FindReport(cl, names.ComponentLifecycle); r != nil {
 		switch r.Reason {
 		case access.ReasonImportMissing, access.ReasonImportInvalid, access.ReasonNoProvider, access.ReasonPermissions:
-			return f.is(Problem, "%s: %s", r.Reason, r.Message).advises(cl.Namespace, r.Hint)
+			return f.is(Problem, "%s", r.Message).withReason(r.Reason).advises(cl.Namespace, r.Hint)
 		}
 	}
 	return f.is(Problem, "the external cluster does not answer the operator: %v", err).do("ask again in a minute, when the operator has found the cause")

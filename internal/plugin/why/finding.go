@@ -8,7 +8,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
-	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
 // State is the verdict on one subject.
@@ -27,6 +27,8 @@ type Finding struct {
 	Subject string `json:"subject"`
 	State   State  `json:"state"`
 	Message string `json:"message,omitempty"`
+	// Reason is the operator's code for Message, if the operator has reported it.
+	Reason string `json:"reason,omitempty"`
 	// Affects says what follows from a root cause. It is empty in the chain.
 	Affects []string `json:"affects,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`
@@ -73,23 +75,12 @@ func noting(subject, format string, args ...any) *Finding {
 	return f
 }
 
-var (
-	// pluginCommand matches the beginning of a command of the plugin that has no namespace.
-	pluginCommand = regexp.MustCompile(`kubectl castellan ([^-])`)
-	// adviceToAsk matches a hint that only points at this command.
-	adviceToAsk = regexp.MustCompile(`^run kubectl castellan (-n \S+ )?why `)
-	// guidePath matches the path of a guide in the repository.
-	guidePath = regexp.MustCompile(`(^| )docs/`)
-)
+// adviceToAsk matches a hint that only points at this command.
+var adviceToAsk = regexp.MustCompile(`^run kubectl castellan (-n \S+ )?why `)
 
-// forUser makes a remedy usable as it is printed: it adds the cluster's namespace, if that is known, to the plugin's
-// commands, and turns the paths of guides into links.
+// forUser is plugin.ForUser for a remedy.
 func forUser(remedy advice.Text, namespace string) advice.Text {
-	text := string(remedy)
-	if advice.Valid(namespace) {
-		text = pluginCommand.ReplaceAllString(text, "kubectl castellan -n "+namespace+" $1")
-	}
-	return advice.Text(guidePath.ReplaceAllString(text, "${1}"+names.DocsURL))
+	return advice.Text(plugin.ForUser(string(remedy), namespace))
 }
 
 // forUser is like advice.Format, also fills in the volume's names in braces, and makes the remedy usable as it is printed.
@@ -115,6 +106,13 @@ func (f *Finding) reports(state State, namespace, text string) *Finding {
 	message, hint := cephv1.SplitHint(text)
 	f.Message = message
 	return f.advises(namespace, hint)
+}
+
+// withReason records the operator's code for the message. It stands in for a message that is empty.
+func (f *Finding) withReason(reason string) *Finding {
+	f.Reason = reason
+	f.Message = cmp.Or(f.Message, reason)
+	return f
 }
 
 // advises is like do, for a hint of the operator of a namespace. It drops the advice to run the command that prints it.

@@ -98,7 +98,7 @@ func counted(count int, noun string) string {
 // WriteCauses writes each cause with what it affects, in the color of a state. The causes that share a remedy go
 // together, above that remedy.
 func WriteCauses(page display.Page, state State, causes []Finding) {
-	// Several causes can have one effect, which is written only below the first.
+	// Several causes can have one effect or tip, which is written only below the first.
 	written := map[string]bool{}
 
 	for i, first := range causes {
@@ -110,19 +110,27 @@ func WriteCauses(page display.Page, state State, causes []Finding) {
 			page.Paragraph()
 		}
 
-		for _, cause := range causes[i:] {
-			if sharesRemedy(cause) {
-				body := page.Labeled(state.severity(), "Cause:", labelColumns)
-				body.Marked(display.Strong, cause.statement())
-				writeEffects(body, cause.Affects, written)
+		group := slices.DeleteFunc(slices.Clone(causes[i:]), func(other Finding) bool { return !sharesRemedy(other) })
+		for _, cause := range group {
+			// Without a remedy, the user needs the operator's code to look the cause up.
+			statement := cause.statement()
+			if cause.Remedy == "" {
+				statement = cause.statementWithReason()
 			}
+
+			body := page.Labeled(state.severity(), "Cause:", labelColumns)
+			body.Marked(display.Strong, statement)
+			writeEffects(body, cause.Affects, written)
 		}
 
 		if first.Remedy != "" {
 			page.Labeled(display.Good, "Do:", labelColumns).Remedy(first.Remedy)
 		}
-		if first.Tip != "" {
-			page.Labeled(display.Plain, "Tip:", labelColumns).Remedy(first.Tip)
+		for _, cause := range group {
+			if cause.Tip != "" && !written[cause.Tip] {
+				page.Labeled(display.Plain, "Tip:", labelColumns).Remedy(cause.Tip)
+				written[cause.Tip] = true
+			}
 		}
 	}
 }
@@ -175,7 +183,7 @@ func (a Answer) writeChain(page display.Page) {
 		}
 		written[f.statement()] = true
 
-		line.Text(f.statement())
+		line.Text(f.statementWithReason())
 		for _, d := range f.DependsOn {
 			write(d, depth+1)
 		}

@@ -44,7 +44,7 @@ func routine(cl *cephv1.CephCluster) bool {
 // reportedProblem states one of the operator's reports as a problem.
 func reportedProblem(cl *cephv1.CephCluster, report plugin.Report) *Finding {
 	f := about(cmp.Or(componentSubjects[report.Source], kit.Name(cl)))
-	f.is(Problem, "%s: %s", cmp.Or(report.Reason, report.Source), report.Message).advises(cl.Namespace, report.Hint)
+	f.is(Problem, "%s", report.Message).withReason(cmp.Or(report.Reason, report.Source)).advises(cl.Namespace, report.Hint)
 	f.effect = effectOfReport(report)
 
 	// A repair of the mons pauses every component, and each reports that.
@@ -194,6 +194,10 @@ func (q *inquiry) earlierRollouts(cl *cephv1.CephCluster, component string) (fin
 
 // closedBudget explains why the disruption budget lets no OSD stop. state is that of the budget's report.
 func (q *inquiry) closedBudget(cl *cephv1.CephCluster, r plugin.Report, state State) (causes []*Finding) {
+	// A lost key keeps the budget closed, even after the OSDs that are down have returned.
+	if keys := plugin.FindReport(cl, names.ComponentEncryption); keys != nil && r.Reason == budget.ReasonKey {
+		return asCausesOf(state, []*Finding{q.report(cl, *keys)})
+	}
 	if down := q.down(cl.Namespace, "osd"); len(down) > 0 {
 		return down
 	}
@@ -221,6 +225,15 @@ func (q *inquiry) replacements(cl *cephv1.CephCluster, judge func(*Finding) *Fin
 	return follow(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return judge(q.replacement(cl.Namespace, r)) })
 }
 
+// phaseWords describes the phases in which an operation is not simply under way.
+var phaseWords = map[cephv1.OSDReplacementPhase]string{
+	cephv1.OSDReplacementAccepted:     "is waiting",
+	cephv1.OSDReplacementReadyForSwap: "is waiting",
+	cephv1.OSDReplacementCancelling:   "is being cancelled",
+	cephv1.OSDReplacementAbandoning:   "is being abandoned",
+	cephv1.OSDReplacementRefused:      "is refused",
+}
+
 // replacement explains an OSD that is being replaced, removed or migrated.
 func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Finding {
 	f := about(fmt.Sprint("osd.", entry.ID))
@@ -229,16 +242,16 @@ func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Fi
 	}
 
 	operation := osdspec.Operation(entry.Operation)
-	progress := string(entry.Phase)
+	progress := cmp.Or(phaseWords[entry.Phase], "is under way")
 	if !entry.Since.IsZero() {
-		progress += " for " + duration.HumanDuration(q.Now().Sub(entry.Since.Time))
+		progress += " (for " + duration.HumanDuration(q.Now().Sub(entry.Since.Time)) + ")"
 	}
 	if entry.Progress != "" {
 		progress += ", " + entry.Progress
 	}
 
 	waitingFor, hint := cephv1.SplitHint(entry.WaitingFor)
-	f.is(Problem, "%s in phase %s: %s", operation.Noun(), progress, waitingFor)
+	f.is(Problem, "its %s %s: %s", operation.Noun(), progress, waitingFor).withReason(string(entry.Phase))
 
 	// A hint of the operator comes first, because it knows more.
 	f.advises(namespace, hint)

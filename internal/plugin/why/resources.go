@@ -174,13 +174,13 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case state.Reason == kit.ReasonInvalidSpec:
 			return f.invalidSpec(obj, home, state.Message)
 		case state.Reason == "WaitingForOSDs" && q.cephCluster(home) != nil:
-			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.missingOSDs(home)...)
+			return f.reports(Problem, home, state.Message).withReason(state.Reason).needs(q.missingOSDs(home)...)
 		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
-			return f.reports(Problem, home, state.Reason+": "+state.Message).needs(q.cluster(home))
+			return f.reports(Problem, home, state.Message).withReason(state.Reason).needs(q.cluster(home))
 		case state.Type == names.ConditionDeletionIsBlocked:
 			f = blockedDeletion(obj).needs(f.DependsOn...)
 		default:
-			f.reports(Problem, home, state.Reason+": "+state.Message)
+			f.reports(Problem, home, state.Message).withReason(state.Reason)
 		}
 	}
 
@@ -244,7 +244,9 @@ func (f *Finding) invalidSpec(obj client.Object, namespace, message string) *Fin
 // conditionFinding states a condition of a resource. namespace is that of its cluster.
 func conditionFinding(obj client.Object, c metav1.Condition, state State, namespace string) *Finding {
 	f := about(kit.Name(obj)).reports(state, namespace, c.Type+": "+c.Message)
-	f.fact = "condition " + c.Type + " " + c.Reason
+
+	// One reason covers several faults. Two resources have the same fault only if one step cures both, or they say the same.
+	f.fact = "condition " + c.Type + " " + c.Reason + " " + cmp.Or(f.Remedy, f.Message)
 	return f
 }
 
@@ -262,8 +264,11 @@ func (q *inquiry) otherConditions(obj *unstructured.Unstructured, home string, o
 		case condition.Type == names.ConditionSynced && condition.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
 			f.State = Problem
 		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
-			f.effect.hidden = true // the pools say the same
-			f.needs(q.shortages(home, poolsOf(obj))...).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...)
+			// Without a shortage, the condition is about the spec, such as a pool that writes with one copy.
+			if shortages := q.shortages(home, poolsOf(obj)); len(shortages) > 0 {
+				f.effect.hidden = true // the pools say the same
+				f.needs(shortages...).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...)
+			}
 		}
 		findings = append(findings, f)
 	}
