@@ -344,7 +344,9 @@ func mapOutside(r *reader) {
 
 	onMachine(strings.Replace(commands, "rbd map vms/disk1", "device=$(rbd map vms/disk1)", 1) +
 		"echo $device; echo hello | dd of=$device conv=fsync status=none; rbd unmap vms/disk1")
-	r.expect("kubectl castellan rbd export --no-progress vms/disk1 - | { head -c 5; cat >/dev/null; }", "^hello")
+	if out := onMachine("device=$(rbd map vms/disk1); head -c 5 $device; rbd unmap vms/disk1"); !matches(out, "hello$") {
+		r.t.Error("want to read what was written before the image was unmapped")
+	}
 
 	if out := onMachine("! rbd ls ceph-blockpool"); !matches(out, "not permitted") {
 		r.t.Error("want the user to have no access to the pool of the PVCs")

@@ -14,8 +14,8 @@ func clusterRecipes() []recipe {
 		{link: "guides/block-storage.md#limit-a-pool", run: limitPool},
 		{link: "guides/block-storage.md#add-a-pool-on-ssds", run: addSSDPool},
 		{link: "guides/block-storage.md#use-erasure-coding", run: useErasureCoding},
-		{link: "guides/block-storage.md#delete-a-pool-or-namespace", run: deletePool},
 		{link: "guides/block-storage.md#change-the-number-of-copies", run: changeCopies},
+		{link: "guides/block-storage.md#delete-a-pool-or-namespace", run: deletePool, alone: true}, // it undoes all deletions in the namespace
 		{link: "guides/ceph-settings.md#set-an-option", run: setOption, alone: true},
 		{link: "guides/dashboard.md#reach-the-dashboard-from-outside", run: reachDashboard, alone: true},
 		{link: "guides/csi-drivers.md#mount-volumes-on-tainted-nodes", run: mountOnTaintedNode, alone: true},
@@ -48,6 +48,19 @@ func limitPool(r *reader) {
 	r.removeOwnPool("shop")
 }
 
+// replaceClass deletes a StorageClass and sets values. An upgrade by another recipe that has seen the old class creates it
+// again, so this repeats both steps until the class has the values.
+func (r *reader) replaceClass(name, values string) {
+	r.t.Helper()
+	for range 5 {
+		r.run("kubectl delete storageclass " + name)
+		if !matches(r.setValues(clusterValuesFile, values), "existing StorageClass "+name) {
+			return
+		}
+	}
+	r.t.Fatalf("Helm still warns that StorageClass %s differs from the values", name)
+}
+
 func addSSDPool(r *reader) {
 	r.expect("kubectl castellan osd ls", " ssd ")
 
@@ -62,8 +75,7 @@ func addSSDPool(r *reader) {
 	}
 	r.run(r.block("wait --for"))
 	r.why("storageclass/fast", "Secret for provisioner.*new StorageClass fast")
-	r.run("kubectl delete storageclass fast")
-	r.setValues(clusterValuesFile, complete)
+	r.replaceClass("fast", complete)
 
 	r.apply(r.blockPVC("ceph-block", "fast"))
 	r.awaitBound("data")

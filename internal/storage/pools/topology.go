@@ -185,7 +185,7 @@ func (s State) checkTopology(desired Desired) *kit.Wait {
 func (s State) unknownName(desired Desired) (field, problem string) {
 	root, class := s.rootAndClass(desired)
 	if !slices.ContainsFunc(s.Crush.Buckets, func(b crush.Bucket) bool { return b.Name == root }) {
-		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that kubectl castellan ceph osd tree shows")
+		return "crushRoot", cephv1.WithHint("root item "+root+" does not exist", "name a root that exists: kubectl castellan ceph osd tree")
 	}
 	if domain := desired.Spec.EffectiveFailureDomain(); !s.hasType(domain) {
 		return "failureDomain", "unknown type " + domain + "; use a CRUSH type such as osd, host, rack or zone"
@@ -205,7 +205,7 @@ func (s State) unknownName(desired Desired) (field, problem string) {
 	for _, c := range classes {
 		if c.class != "" && s.domains(subtree(root, c.class), "osd").Len() == 0 {
 			return c.field, cephv1.WithHint("device class "+c.class+" does not exist under root "+root,
-				"add OSDs of that class, or name a class that kubectl castellan osd ls shows")
+				"add OSDs of that class, or name a class that exists: kubectl castellan osd ls")
 		}
 	}
 	return "", ""
