@@ -309,7 +309,7 @@ func findImage(r *reader) {
 	r.run(inApp + "dd if=/dev/zero of=/data/large bs=1M count=32 conv=fsync")
 
 	r.await(r.block("volume ls"), `shop data bound 1 GiB \d\d MiB`)
-	list := r.expect("kubectl castellan -n shop volume ls -o wide", "STORED AS")
+	list := r.expect(r.block("-o wide"), "STORED AS")
 	r.expect(r.block("--by-namespace"), `shop 1 1 GiB \d\d MiB`)
 
 	image := regexp.MustCompile(`ceph-blockpool/csi-vol-\S+`).FindString(list)
