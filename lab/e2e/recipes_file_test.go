@@ -33,8 +33,8 @@ const filesRecipe = "guides/file-storage.md#share-files-between-pods"
 const (
 	inWeb    = "kubectl -n shop exec deployment/web -- "
 	awaitWeb = "kubectl -n shop rollout status deployment/web"
-	// writeMore appends to a file, so that repeating it fills a volume.
-	writeMore = inWeb + "sh -c 'head -c 4194304 /dev/zero >>/files/large && sync /files/large'"
+	// writeMore writes a new file, so that repeating it fills a volume.
+	writeMore = inWeb + "sh -c 'dd if=/dev/zero of=/files/$$ bs=1M count=4 conv=fsync'"
 )
 
 // filesPVC returns the manifest of the PVC "files", with old, new string pairs replaced.
@@ -193,6 +193,11 @@ func limitTenant(r *reader) {
 
 	group := r.block("kind: CephFilesystemSubVolumeGroup", "100Gi", "16Mi")
 	r.apply(group)
+
+	// After this kind of failure, the provisioner makes its next attempt only after more than five minutes.
+	r.why("-n shop pvc/files", "wait two minutes, and recreate a PVC")
+	r.run("sleep 120")
+	r.remove(pvc)
 	r.startWeb(pvc)
 	r.fillFiles()
 	r.why("-n shop pvc/files", "subvolume group shop.* used up.*raise spec.quota")

@@ -113,7 +113,8 @@ func giveBucket(r *reader) {
 
 func limitBucket(r *reader) {
 	app := r.startPhotos()
-	r.refused(withManifest("apply", r.photosClaim(r.block("maxSize", `"100000"`, "100000"))), "must be of type string")
+	r.apply(r.photosClaim(r.block("maxSize", "50Gi", "50GB")))
+	r.why("-n shop obc/photos", "maxSize.*for example 10Gi")
 
 	const uploadMore = "head -c 100K /dev/urandom >$RANDOM.raw; s3 move --include='*.raw' . :s3:$BUCKET_NAME"
 	r.apply(r.photosClaim(r.block("maxSize", "50Gi", "1Mi")))

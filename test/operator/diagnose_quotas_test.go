@@ -102,8 +102,9 @@ func TestWhyChecksTheQuotasOfABucket(t *testing.T) {
 
 	// The simulated gateways have no admin API, so the claims exist only while the operator does not run.
 	for name, access := range map[string]string{"photos": "owner", "guest": "grant"} {
+		class := map[string]string{"owner": "buckets", "grant": "deleted"}[access] // a bound claim works without its class
 		w.createWithStatus(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {name: `+name+`, namespace: shop},
-  spec: {storageClassName: buckets}}`, `{"conditions":[{"type":"Ready","status":"True","observedGeneration":1}]}`)
+  spec: {storageClassName: `+class+`}}`, `{"conditions":[{"type":"Ready","status":"True","observedGeneration":1}]}`)
 		w.create(fmt.Sprintf(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: obc-shop-%s},
   spec: {storageClassName: buckets, claimRef: {namespace: shop, name: %[1]s}, endpoint: {bucketName: b},
     additionalState: {objectStoreName: s3, objectStoreNamespace: rook-ceph, cephUser: obc-%[1]s, access: %s}}}`, name, access))
@@ -119,7 +120,7 @@ func TestWhyChecksTheQuotasOfABucket(t *testing.T) {
 		{"photos", "obc-photos", `{"enabled":true,"max_size":1048576,"max_objects":-1}`, none, full},
 		{"guest", "obc-photos", `{"enabled":true,"max_size":1048576,"max_objects":-1}`, none, full},
 		{"photos", "alice", `{"enabled":true,"max_size":-1,"max_objects":10}`, none,
-			"problem|object quota of S3 user alice: *10 objects of 10 objects => *spec.quotas.maxObjects of CephObjectStoreUser alice"},
+			"problem|object quota of S3 user alice: *10 of 10 => *spec.quotas.maxObjects of CephObjectStoreUser alice"},
 		{"photos", "obc-photos", none, `{"enabled":true,"max_size":1100000,"max_objects":-1}`, "warning|size quota of bucket b: is nearly* => *bucketMaxSize*"},
 		{"photos", "obc-photos", "unreadable", none, "unknown"},
 	} {

@@ -299,7 +299,8 @@ var driverFailures = []failure{
 	// Ceph
 	when(`missing configuration for cluster ID|failed to fetch monitor list|empty monitor list`,
 		"the driver has no configuration for the clusterID",
-		"wait two minutes if the ClientProfile of that name is new; it must be in namespace {driver namespace}: kubectl get clientprofiles --all-namespaces"),
+		"if the ClientProfile of that name is new, wait two minutes, and recreate a PVC that is still pending; "+
+			"the ClientProfile must be in namespace {driver namespace}: kubectl get clientprofiles --all-namespaces"),
 	when(`subvolume group '[^']*' does not exist`,
 		"the filesystem lacks the subvolume group of the clusterID",
 		"apply the CephFilesystemSubVolumeGroup for this filesystem, and use its status.info.clusterID {where}").

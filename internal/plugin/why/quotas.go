@@ -48,7 +48,7 @@ func quota(subject string, used, limit int64, format func(float64) string, remed
 	return f.is(OK, "%s are in use", use)
 }
 
-func countObjects(n float64) string { return fmt.Sprintf("%.0f objects", n) }
+func countObjects(n float64) string { return fmt.Sprintf("%.0f", n) }
 
 // doubled returns a limit to propose for one that is used up, as a Kubernetes quantity.
 func doubled(used, limit int64, format resource.Format) advice.Text {
@@ -159,23 +159,11 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 
 // claimQuotas explains the quotas of a claim's bucket, and those of the bucket's owner, which count whoever uploads.
 func (q *inquiry) claimQuotas(claim client.ObjectKey) []*Finding {
-	// The claim's own fields are the tenant's, so the bucket is taken from the ObjectBucket.
-	for _, name := range bucketnames.ObjectBuckets(claim) {
-		var ob bucketv1alpha1.ObjectBucket
-		f, found := q.get("ObjectBucket", "", name, &ob)
-		if !found && !f.absent {
-			return []*Finding{f}
-		}
-		ref := ptr.Deref(ob.Spec.ClaimRef, corev1.ObjectReference{})
-		if ref.Namespace != claim.Namespace || ref.Name != claim.Name || ob.Spec.Endpoint == nil {
-			continue
-		}
-
-		record := ob.Spec.AdditionalState
-		store := client.ObjectKey{Namespace: record[bucketnames.StateStoreNamespace], Name: record[bucketnames.StateStoreName]}
-		return q.askGateway(store, func(g gateway) ([]*Finding, error) { return g.bucketQuotas(ob.Spec.Endpoint.BucketName) })
+	ob, unread := q.objectBucket(claim)
+	if ob == nil {
+		return []*Finding{unread}
 	}
-	return nil
+	return q.askGateway(storeOf(ob), func(g gateway) ([]*Finding, error) { return g.bucketQuotas(ob.Spec.Endpoint.BucketName) })
 }
 
 // gateway runs radosgw-admin in one object store.

@@ -204,7 +204,7 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 
 	switch kind {
 	case "ObjectBucketClaim":
-		f.needs(q.class(field("spec.storageClassName")))
+		f.needs(q.sourceOfBucket(client.ObjectKeyFromObject(obj), field("spec.storageClassName")))
 		if unattended && !kube.Skipped(obj) {
 			f.needs(q.bucketProvisioner(field("spec.storageClassName")))
 		}

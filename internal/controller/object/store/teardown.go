@@ -331,7 +331,7 @@ func (s state) deletionBlocker() *kit.Wait {
 	found := s.contents
 	switch {
 	case len(found.blockers) > 0:
-		return found.blockers.Wait("copy out the objects that you still need, and then delete those claims, buckets and users; the store serves until then")
+		return found.blockers.Wait("copy out the objects that you still need, and then delete those claims, buckets and users")
 	case len(found.unknownData) > 0:
 		return &kit.Wait{Reason: ReasonUnknownData, Blocked: true, BlocksDeletion: true, For: time.Minute,
 			Message: "the store's metadata may be lost: it lists no buckets, but there are objects in " + kit.Few(found.unknownData),
