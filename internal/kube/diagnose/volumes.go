@@ -117,7 +117,8 @@ var kubernetesFailures = []failure{
 	// Provisioning, clones and restores
 	when(`system:serviceaccount:.*cannot get resource "secrets"`,
 		"the driver may not read a Secret",
-		"add the Secret's namespace to rbac.secretNamespaces of the chart ceph-csi-drivers: see docs/guides/csi-drivers.md#permissions"),
+		"in the chart ceph-csi-drivers, add the Secret to rbac.nodeSecrets if it is in the drivers' namespace, "+
+			"and otherwise its namespace to rbac.secretNamespaces: see docs/guides/csi-drivers.md#permissions"),
 	when(`invalid tokens: |resolved to .* which is not a valid`,
 		"a variable in the name of a Secret cannot be resolved for this PVC",
 		"give the PVC the annotation that the name refers to, or use a fixed name {where}"),
@@ -231,7 +232,8 @@ var kubernetesFailures = []failure{
 var driverFailures = []failure{
 	// Registration
 	when(`not found in the list of registered CSI drivers|does not contain driver|staging path .* does not exist on node`,
-		"the kubelet of node {node} does not know the driver, or has another directory than the driver expects", RegisterRemedy),
+		"the kubelet of node {node} does not know the driver, or has another directory than the driver expects",
+		"wait two minutes if the node plugin has just started; otherwise "+RegisterRemedy),
 	when(`csi\.sock: connect: `,
 		"the driver's node plugin on {node} does not answer the kubelet",
 		"wait a minute if it has just been updated; otherwise "+restartNodePlugin),
@@ -249,8 +251,8 @@ var driverFailures = []failure{
 		ifExternal("export keys of the type aes, or upgrade to Linux 7.0 and ceph-csi 3.17.1"),
 	when(`KMS|encryptionPassphrase|encryption passphrase|failed to decrypt DEK|No key available with this passphrase`,
 		"the driver does not get the right passphrase for the encrypted volume",
-		"restore the original passphrase, without which the data is lost; check the entry for encryptionKMSID in the ConfigMap "+
-			"of spec.encryption of Driver {driver}, and that the driver reaches that KMS"),
+		"if the volume has data, restore the original passphrase, without which the data is lost; check the driver's entry for the "+
+			"class's encryptionKMSID, and that it reaches that KMS: see docs/guides/block-storage.md#encrypt-a-volume"),
 	when(`cannot create (un)?encrypted volume from`,
 		"only one of the PVC and its source is encrypted",
 		"recreate PVC {pvc}, which has no data yet, with the StorageClass of its source"),

@@ -238,7 +238,9 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 
 // invalidSpec sets the verdict on a resource whose spec the operator refuses with a message.
 func (f *Finding) invalidSpec(obj client.Object, namespace, message string) *Finding {
-	return f.reports(Problem, namespace, message).do("correct that field%s", whereToEdit(obj, kit.KindOf(obj)))
+	// A field can also be refused because an administrator has not allowed it. The message then names that setting.
+	return f.reports(Problem, namespace, message).
+		do("change what the cause names; if that is this resource's field, correct it%s", whereToEdit(obj, kit.KindOf(obj)))
 }
 
 // conditionFinding states a condition of a resource. namespace is that of its cluster.
