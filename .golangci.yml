@@ -61,7 +61,11 @@ linters:
             - "**/internal/release/*.go"
             - "**/internal/daemons/rollout/{plan,deployment}.go"
             - "**/internal/**/identity/*.go"
+            # This is the command "kubectl castellan plan", and no planner.
+            - "!**/internal/plugin/plan/*.go"
             - "!$test"
+          allow:
+            - github.com/castellan-storage/castellan/internal/kube/fieldpath
           deny:
             - &nocontext {pkg: context, desc: "pure package: no context"}
             - &noos {pkg: os, desc: "pure package: no operating system"}

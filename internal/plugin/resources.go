@@ -17,6 +17,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
@@ -99,8 +100,8 @@ func (p *Plugin) ClusterResources(ctx context.Context, namespace string) ([]*uns
 	}
 
 	return slices.DeleteFunc(all, func(o *unstructured.Unstructured) bool {
-		ofUser := cli.Field(o, "spec", "clusterNamespace")
-		ofTopic := cli.Field(o, "spec", "objectStoreNamespace")
+		ofUser := fieldpath.String(o, "spec", "clusterNamespace")
+		ofTopic := fieldpath.String(o, "spec", "objectStoreNamespace")
 		clusterNamespace := cmp.Or(ofUser, ofTopic, namespace)
 		return clusterNamespace != namespace || o.GetKind() == "CephCOSIDriver"
 	}), nil

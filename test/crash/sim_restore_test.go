@@ -166,7 +166,7 @@ type administrator struct {
 
 func (a *administrator) restore(archive *backup.Archive, pick int) error {
 	s := a.s
-	env := a.Plugin.RecoveryEnv(plugin.Target{Namespace: s.ns, Explicit: true})
+	env := a.RecoveryEnv(plugin.Target{Namespace: s.ns, Explicit: true})
 	env.User = a
 	env.Containers = a
 	env.Now = s.operator.Now

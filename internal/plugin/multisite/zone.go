@@ -32,7 +32,8 @@ func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 
 	command := slices.DeleteFunc(append([]string{call.Program}, call.Args...), func(arg string) bool { return arg == "--infile="+tool.InputPath })
 	var stdout, stderr bytes.Buffer
-	err := z.p.Tool(ctx, z.object.Namespace, command, plugin.Streams{strings.NewReader(call.Input.Reveal()), &stdout, &stderr})
+	streams := plugin.Streams{In: strings.NewReader(call.Input.Reveal()), Out: &stdout, Err: &stderr}
+	err := z.p.Tool(ctx, z.object.Namespace, command, streams)
 	if code, ok := errors.AsType[plugin.ExitCode](err); ok {
 		err = &tool.ExitError{Program: call.Program, Code: int(code), Stderr: plugin.OneLine(stderr.String())}
 	}

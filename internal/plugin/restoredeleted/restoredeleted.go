@@ -18,7 +18,7 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
@@ -202,7 +202,7 @@ func deletedKinds(restorations []*restoration) sets.Set[string] {
 	kinds := sets.New[string]()
 	for _, r := range restorations {
 		if r.Old.GetKind() == crdKind {
-			kinds.Insert(cli.Field(r.Old, "spec", "names", "kind"))
+			kinds.Insert(fieldpath.String(r.Old, "spec", "names", "kind"))
 		}
 	}
 	return kinds
@@ -245,7 +245,7 @@ func (u *undo) readResources(ctx context.Context) ([]*resource, error) {
 	}
 
 	crds = slices.DeleteFunc(crds, func(crd *resource) bool {
-		return crd.GetDeletionTimestamp() == nil || !plugin.IsOwnGroup(cli.Field(crd, "spec", "group"))
+		return crd.GetDeletionTimestamp() == nil || !plugin.IsOwnGroup(fieldpath.String(crd, "spec", "group"))
 	})
 	ofCluster := u.ofCluster(all)
 	all = slices.DeleteFunc(all, func(obj *resource) bool { return !ofCluster(obj) && !losesCRD(obj, crds) })
@@ -289,14 +289,14 @@ func (u *undo) listEverywhere(ctx context.Context, kinds []schema.GroupVersionKi
 // clusterNamespaceOf returns the namespace of the cluster that a resource names from outside, or "".
 func clusterNamespaceOf(obj *resource) string {
 	if obj.GroupVersionKind().Group == bucketv1alpha1.SchemeGroupVersion.Group {
-		return cli.Field(obj, "spec", "additionalState", bucketnames.StateStoreNamespace)
+		return fieldpath.String(obj, "spec", "additionalState", bucketnames.StateStoreNamespace)
 	}
-	return cmp.Or(cli.Field(obj, "spec", "clusterNamespace"), cli.Field(obj, "spec", "objectStoreNamespace"))
+	return cmp.Or(fieldpath.String(obj, "spec", "clusterNamespace"), fieldpath.String(obj, "spec", "objectStoreNamespace"))
 }
 
 // claimOf returns the claim of an ObjectBucket as kit.Name does.
 func claimOf(ob *resource) string {
-	return claimKind + " " + cli.Field(ob, "spec", "claimRef", "namespace") + "/" + cli.Field(ob, "spec", "claimRef", "name")
+	return claimKind + " " + fieldpath.String(ob, "spec", "claimRef", "namespace") + "/" + fieldpath.String(ob, "spec", "claimRef", "name")
 }
 
 // list is Plugin.Objects, but a CRD may disappear while the command runs.

@@ -27,6 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/recreate"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -417,7 +418,7 @@ func (u *undo) reattach(ctx context.Context) error {
 	for _, r := range u.restorations {
 		referring := slices.DeleteFunc(slices.Concat(dependents[r.Old.GetNamespace()], buckets), func(obj *resource) bool {
 			_, owned := r.Owned[describe(obj)]
-			return !owned && cli.Field(obj, "spec", "claimRef", "uid") != string(r.Old.GetUID())
+			return !owned && fieldpath.String(obj, "spec", "claimRef", "uid") != string(r.Old.GetUID())
 		})
 		err := cli.Each(referring, func(obj *resource) error { return client.IgnoreNotFound(cli.Edit(ctx, u.p.Client, obj, r.referToNew)) })
 		if err != nil {
@@ -444,7 +445,7 @@ func (r *restoration) referToNew(obj *resource) error {
 	obj.SetOwnerReferences(append(others, ref))
 
 	// A record, such as a zone's, is valid only for the owner whose UID it holds.
-	if text := cli.Field(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
+	if text := fieldpath.String(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
 		text = strings.ReplaceAll(text, strconv.Quote(oldUID), strconv.Quote(newUID))
 		return unstructured.SetNestedField(obj.Object, text, "data", record.DataKey)
 	}

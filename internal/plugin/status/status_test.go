@@ -178,8 +178,6 @@ func TestStatusShowsAFewOfManyCauses(t *testing.T) {
 
 var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 
-func ago(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
-
 func TestStatus(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	devices, err := json.Marshal([]wire.Device{{Path: "/dev/sdb", Type: "disk", Size: 1 << 40, Reason: "HasData", Message: "it has an ext4 file system"}})

@@ -30,7 +30,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/status"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/plugin"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 	"github.com/castellan-storage/castellan/internal/plugin/why"
@@ -232,7 +232,7 @@ func relevant(kind string, obj unstructured.Unstructured) bool {
 	field, ok := map[string]string{
 		"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name",
 	}[kind]
-	value := cli.Field(&obj, strings.Split(field, ".")...)
+	value := fieldpath.String(&obj, strings.Split(field, ".")...)
 	return !ok || slices.ContainsFunc([]string{"ceph", "rook", "castellan", "local-device-"}, func(word string) bool { return strings.Contains(value, word) })
 }
 

@@ -11,8 +11,8 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
@@ -23,7 +23,7 @@ const startSnapshotController = "install or start the snapshot controller of htt
 
 // text returns the string at a path such as "status.error.message", or "".
 func text(obj *unstructured.Unstructured, path string) string {
-	return cli.Field(obj, strings.Split(path, ".")...)
+	return fieldpath.String(obj, strings.Split(path, ".")...)
 }
 
 // getSnapshotObject is get for a kind of the snapshot API.

@@ -11,7 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/node/cephconf"
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
@@ -68,7 +68,9 @@ func encryptionKeys(archive *Archive) map[string]string {
 	}
 	for _, secret := range archive.OfKind("Secret") {
 		if strings.HasPrefix(secret.GetName(), osdkey.SecretName("")) {
-			keys[idOf(secret).String()] = cli.Field(secret, "data", osdkey.KeyField) + cli.Field(secret, "data", osdkey.NextField) + cli.Field(secret, "data", osdkey.RecordField)
+			for _, field := range []string{osdkey.KeyField, osdkey.NextField, osdkey.RecordField} {
+				keys[idOf(secret).String()] += fieldpath.String(secret, "data", field)
+			}
 		}
 	}
 	return keys
@@ -111,7 +113,7 @@ func (a *Archive) volumesOfKind(kind string) map[string]string {
 		if claim := referenceAt(obj, "", "claimRef"); claim.name != "" {
 			name += " (" + claim.namespace + "/" + claim.name + ")"
 		}
-		values[name] = cli.Field(obj, "spec", "csi", "volumeHandle") + " " + cli.Field(obj, "spec", "persistentVolumeReclaimPolicy")
+		values[name] = fieldpath.String(obj, "spec", "csi", "volumeHandle") + " " + fieldpath.String(obj, "spec", "persistentVolumeReclaimPolicy")
 	}
 	return values
 }

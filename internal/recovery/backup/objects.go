@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit/record"
 	"github.com/castellan-storage/castellan/internal/kube"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/kube/lenient"
 	monspec "github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -162,7 +162,7 @@ func keepSecret(secret *object) bool {
 		return false
 	}
 
-	secretType := cli.Field(secret, "type")
+	secretType := fieldpath.String(secret, "type")
 	return secretType != "helm.sh/release.v1" && secretType != names.CopySecretType && secretType != string(corev1.SecretTypeDockercfg)
 }
 
@@ -181,7 +181,7 @@ func keepConfigMap(configMap *object) bool {
 
 	labels := configMap.GetLabels()
 	derived := labels[names.OwnedLabel] != "" || strings.HasPrefix(labels["app"], "rook-")
-	return !derived || cli.Field(configMap, "data", record.DataKey) != ""
+	return !derived || fieldpath.String(configMap, "data", record.DataKey) != ""
 }
 
 // addDrivers adds the operator's settings, the CSI drivers, and their configuration for this cluster.
@@ -195,7 +195,7 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 	for kind, keep := range map[string]filter{
 		"Driver": keepAll, "OperatorConfig": keepAll,
 		"CephConnection":           func(u *object) bool { return u.GetName() == c.namespace },
-		"ClientProfile":            func(u *object) bool { return cli.Field(u, "spec", "cephConnectionRef", "name") == c.namespace },
+		"ClientProfile":            func(u *object) bool { return fieldpath.String(u, "spec", "cephConnectionRef", "name") == c.namespace },
 		"ClientProfileReplication": func(u *object) bool { return local(u.Object["spec"]) },
 		"ClientProfileMapping": func(u *object) bool {
 			mappings, _, _ := unstructured.NestedSlice(u.Object, "spec", "mappings")
@@ -230,12 +230,12 @@ func (c *collector) usesCluster(driver, clusterID string) bool {
 
 func (c *collector) addStorageClasses(ctx context.Context) error {
 	return c.addMatching(ctx, storageAPI, "StorageClass", "", func(class *object) bool {
-		provisioner := cli.Field(class, "provisioner")
+		provisioner := fieldpath.String(class, "provisioner")
 		if prefix, forBuckets := strings.CutSuffix(provisioner, names.BucketProvisioner); forBuckets {
-			storeNamespace := cmp.Or(cli.Field(class, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
+			storeNamespace := cmp.Or(fieldpath.String(class, "parameters", "objectStoreNamespace"), c.OperatorNamespace)
 			return prefix == c.namespace+"." || storeNamespace == c.namespace
 		}
-		return c.usesCluster(provisioner, cli.Field(class, "parameters", "clusterID"))
+		return c.usesCluster(provisioner, fieldpath.String(class, "parameters", "clusterID"))
 	})
 }
 
@@ -243,14 +243,14 @@ func (c *collector) addStorageClasses(ctx context.Context) error {
 func (c *collector) addVolumes(ctx context.Context) error {
 	if err := c.addMatching(ctx, coreAPI, "PersistentVolume", "", func(pv *object) bool {
 		claim := c.objects[referenceAt(pv, "PersistentVolumeClaim", "claimRef")]
-		boundToSavedPVC := claim != nil && cli.Field(claim, "spec", "volumeName") == pv.GetName()
-		return boundToSavedPVC || c.usesCluster(cli.Field(pv, "spec", "csi", "driver"), cli.Field(pv, "spec", "csi", "volumeAttributes", "clusterID"))
+		boundToSavedPVC := claim != nil && fieldpath.String(claim, "spec", "volumeName") == pv.GetName()
+		return boundToSavedPVC || c.usesCluster(fieldpath.String(pv, "spec", "csi", "driver"), fieldpath.String(pv, "spec", "csi", "volumeAttributes", "clusterID"))
 	}); err != nil {
 		return err
 	}
 
 	bound := func(pvc *object) bool {
-		pv := c.objects[objectID{"PersistentVolume", "", cli.Field(pvc, "spec", "volumeName")}]
+		pv := c.objects[objectID{"PersistentVolume", "", fieldpath.String(pvc, "spec", "volumeName")}]
 		return pv != nil && referenceAt(pv, pvc.GetKind(), "claimRef") == idOf(pvc)
 	}
 	return c.addMatching(ctx, coreAPI, "PersistentVolumeClaim", "", bound)
@@ -258,31 +258,31 @@ func (c *collector) addVolumes(ctx context.Context) error {
 
 func (c *collector) addSnapshots(ctx context.Context) error {
 	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotClass", func(u *object) bool {
-		return c.usesCluster(cli.Field(u, "driver"), cli.Field(u, "parameters", "clusterID"))
+		return c.usesCluster(fieldpath.String(u, "driver"), fieldpath.String(u, "parameters", "clusterID"))
 	}); err != nil {
 		return err
 	}
 
 	if err := c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshotContent", func(u *object) bool {
 		// The VolumeSnapshotClass may be gone, so take the clusterID from the snapshot handle.
-		h, err := handle.Parse(cmp.Or(cli.Field(u, "status", "snapshotHandle"), cli.Field(u, "spec", "source", "snapshotHandle")))
-		return err == nil && c.usesCluster(cli.Field(u, "spec", "driver"), h.ClusterID)
+		h, err := handle.Parse(cmp.Or(fieldpath.String(u, "status", "snapshotHandle"), fieldpath.String(u, "spec", "source", "snapshotHandle")))
+		return err == nil && c.usesCluster(fieldpath.String(u, "spec", "driver"), h.ClusterID)
 	}); err != nil {
 		return err
 	}
 
 	return c.addMatchingIfGranted(ctx, snapshotAPI, "VolumeSnapshot", func(u *object) bool {
-		return c.has("VolumeSnapshotContent", "", cli.Field(u, "status", "boundVolumeSnapshotContentName"))
+		return c.has("VolumeSnapshotContent", "", fieldpath.String(u, "status", "boundVolumeSnapshotContentName"))
 	})
 }
 
 // addBuckets adds the bucket claims, users, topics and notifications that use the cluster's object stores, in any namespace.
 func (c *collector) addBuckets(ctx context.Context) error {
 	if err := c.addMatching(ctx, bucketAPI, "ObjectBucket", "", func(u *object) bool {
-		if namespace := cli.Field(u, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
+		if namespace := fieldpath.String(u, "spec", "additionalState", "objectStoreNamespace"); namespace != "" {
 			return namespace == c.namespace
 		}
-		return c.has("StorageClass", "", cli.Field(u, "spec", "storageClassName"))
+		return c.has("StorageClass", "", fieldpath.String(u, "spec", "storageClassName"))
 	}); err != nil {
 		return err
 	}
@@ -297,13 +297,13 @@ func (c *collector) addBuckets(ctx context.Context) error {
 
 	cephAPI := cephv1.SchemeGroupVersion.String()
 	for kind, name := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
-		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return cli.Field(u, "spec", name) == c.namespace }); err != nil {
+		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return fieldpath.String(u, "spec", name) == c.namespace }); err != nil {
 			return err
 		}
 	}
 
 	return c.addMatchingIfGranted(ctx, cephAPI, "CephBucketNotification", func(u *object) bool {
-		return c.has("CephBucketTopic", u.GetNamespace(), cli.Field(u, "spec", "topic"))
+		return c.has("CephBucketTopic", u.GetNamespace(), fieldpath.String(u, "spec", "topic"))
 	})
 }
 
@@ -333,10 +333,10 @@ func field(value any, path ...string) string {
 
 // referenceAt returns the object that a field of the spec refers to.
 func referenceAt(u *object, kind, name string) objectID {
-	return objectID{kind, cli.Field(u, "spec", name, "namespace"), cli.Field(u, "spec", name, "name")}
+	return objectID{kind, fieldpath.String(u, "spec", name, "namespace"), fieldpath.String(u, "spec", name, "name")}
 }
 
 func secretValue(secret *object, key string) string {
-	value, _ := base64.StdEncoding.DecodeString(cli.Field(secret, "data", key)) // the API server has encoded it
+	value, _ := base64.StdEncoding.DecodeString(fieldpath.String(secret, "data", key)) // the API server has encoded it
 	return strings.TrimSpace(string(value))
 }

@@ -10,7 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/sets"
 
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
@@ -28,8 +28,8 @@ func (c *collector) addReferenced(ctx context.Context) error {
 			wanted.Insert(classSecrets(obj)...)
 		case "PersistentVolume":
 			wanted.Insert(secretRefs(nested(obj.Object, "spec", "csi"), "")...)
-			if secret, ok := passphrases[cli.Field(obj, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
-				secret.namespace = cmp.Or(secret.namespace, cli.Field(obj, "spec", "claimRef", "namespace"))
+			if secret, ok := passphrases[fieldpath.String(obj, "spec", "csi", "volumeAttributes", "encryptionKMSID")]; ok {
+				secret.namespace = cmp.Or(secret.namespace, fieldpath.String(obj, "spec", "claimRef", "namespace"))
 				wanted.Insert(secret)
 			}
 		case "CephObjectStoreUser", "CephBucketTopic":

@@ -11,7 +11,7 @@ import (
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/kms"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
@@ -68,7 +68,7 @@ func (p *Plan) partOfCluster(obj object, daemonPVCs sets.Set[string]) bool {
 // is bound to, in the format of Describe. It returns "" for other kinds.
 func ClaimOf(obj *unstructured.Unstructured) string {
 	named := func(kind, field string) string {
-		return kind + " " + cli.Field(obj, "spec", field, "namespace") + "/" + cli.Field(obj, "spec", field, "name")
+		return kind + " " + fieldpath.String(obj, "spec", field, "namespace") + "/" + fieldpath.String(obj, "spec", field, "name")
 	}
 	switch obj.GetKind() {
 	case pvKind:

@@ -8,13 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/util/sets"
 
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 )
 
 // Conflict returns why a live object cannot be used in place of the backup's object with the same name, or nil.
 // A live PVC without a volume is no conflict: the caller binds it to the old volume.
 func Conflict(want, live *unstructured.Unstructured) error {
-	differs := func(path ...string) bool { return cli.Field(want, path...) != cli.Field(live, path...) }
+	differs := func(path ...string) bool { return fieldpath.String(want, path...) != fieldpath.String(live, path...) }
 	otherClaim := differs("spec", "claimRef", "name") || differs("spec", "claimRef", "namespace")
 
 	why := ""
@@ -26,13 +26,13 @@ func Conflict(want, live *unstructured.Unstructured) error {
 		why = "is being deleted"
 	case kind == "Secret" && want.GetName() == identity.Secret && differs("data", "fsid"):
 		why = "belongs to another Ceph cluster"
-	case kind == pvcKind && cli.Field(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
-		why = "exists with another volume, " + cli.Field(live, "spec", "volumeName")
+	case kind == pvcKind && fieldpath.String(live, "spec", "volumeName") != "" && differs("spec", "volumeName"):
+		why = "exists with another volume, " + fieldpath.String(live, "spec", "volumeName")
 	case kind == pvKind && differs("spec", "csi", "volumeHandle"):
 		why = "exists for another volume"
-	case kind == pvKind && cli.Field(live, "spec", "claimRef", "name") != "" && otherClaim:
+	case kind == pvKind && fieldpath.String(live, "spec", "claimRef", "name") != "" && otherClaim:
 		why = "is reserved for another PVC"
-	case kind == pvKind && cli.Field(live, "status", "phase") == string(corev1.VolumeReleased) && cli.Field(want, "spec", "claimRef", "uid") == "":
+	case kind == pvKind && fieldpath.String(live, "status", "phase") == string(corev1.VolumeReleased) && fieldpath.String(want, "spec", "claimRef", "uid") == "":
 		why = "was released by a PVC that has been deleted"
 	case kind == bucketKind && differs("spec", "endpoint", "bucketName"):
 		why = "exists for another bucket"
@@ -55,7 +55,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	}
 
 	handle := func(obj object) string {
-		return cli.Field(obj, "spec", "csi", "driver") + cli.Field(obj, "spec", "csi", "volumeHandle")
+		return fieldpath.String(obj, "spec", "csi", "driver") + fieldpath.String(obj, "spec", "csi", "volumeHandle")
 	}
 	byName := map[string]object{}
 	byHandle := map[string]object{}

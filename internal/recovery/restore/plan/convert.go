@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/podspec"
@@ -36,7 +36,7 @@ func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
 	case bucketKind:
 		remove(obj, "spec claimRef resourceVersion")
 		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
-		if claimUIDs[ClaimOf(obj)] == cli.Field(obj, "spec", "claimRef", "uid") {
+		if claimUIDs[ClaimOf(obj)] == fieldpath.String(obj, "spec", "claimRef", "uid") {
 			remove(obj, "spec claimRef uid")
 		}
 	case contentKind:
@@ -74,7 +74,7 @@ func (p *Plan) isLeftOut(obj object) bool {
 		return obj.GetAnnotations()[names.CephClusterAnnotation] != ""
 	case pvcKind:
 		// An unbound PVC may have been bound after the backup, and would now get an empty volume.
-		return cli.Field(obj, "spec", "volumeName") == ""
+		return fieldpath.String(obj, "spec", "volumeName") == ""
 	}
 	return false
 }
@@ -122,7 +122,7 @@ func trimStatus(obj object) {
 // useExistingSnapshot turns a VolumeSnapshot or VolumeSnapshotContent into a pre-provisioned one, so that no new snapshot
 // is taken: it copies statusField to sourceField of spec.source. It returns false if no snapshot had been taken yet.
 func useExistingSnapshot(o object, statusField, sourceField string) bool {
-	value := cmp.Or(cli.Field(o, "status", statusField), cli.Field(o, "spec", "source", sourceField))
+	value := cmp.Or(fieldpath.String(o, "status", statusField), fieldpath.String(o, "spec", "source", sourceField))
 	set(o, map[string]any{sourceField: value}, "spec", "source")
 	return value != ""
 }
@@ -130,7 +130,7 @@ func useExistingSnapshot(o object, statusField, sourceField string) bool {
 // convertVolume prepares a PersistentVolume to be bound to its restored PVC or, if its PVC was deleted, to be retained.
 // savedPVCUID is the UID of the saved PVC that has the name in claimRef, or "".
 func convertVolume(pv object, savedPVCUID string) {
-	boundUID := cli.Field(pv, "spec", "claimRef", "uid")
+	boundUID := fieldpath.String(pv, "spec", "claimRef", "uid")
 	pvcWasRecreated := savedPVCUID != "" && boundUID != "" && savedPVCUID != boundUID
 	if pvcWasRecreated {
 		set(pv, string(corev1.VolumeReleased), "status", "phase") // Kubernetes had not noticed the deletion yet
@@ -139,7 +139,7 @@ func convertVolume(pv object, savedPVCUID string) {
 	remove(pv, "metadata labels "+names.RetentionLabel, "metadata labels "+names.DeletedPVCLabel) // so that the policy Retain does not expire
 	remove(pv, "spec claimRef resourceVersion")
 
-	phase := cli.Field(pv, "status", "phase")
+	phase := fieldpath.String(pv, "status", "phase")
 	if phase == string(corev1.VolumeReleased) || phase == string(corev1.VolumeFailed) {
 		// The volume may have been undeleted after the backup, so its data must stay.
 		set(pv, string(corev1.PersistentVolumeReclaimRetain), "spec", "persistentVolumeReclaimPolicy")
@@ -196,7 +196,7 @@ func renamed(host any, hosts map[string]string) any {
 // HostsOf returns the nodes, by their new names, to which the volume of a PVC in the cluster's namespace is tied.
 func (p *Plan) HostsOf(pvc string) []string {
 	if claim := p.Archive.Find(pvcKind, p.Archive.Namespace, pvc); claim != nil {
-		if pv := p.Archive.Find(pvKind, "", cli.Field(claim, "spec", "volumeName")); pv != nil {
+		if pv := p.Archive.Find(pvKind, "", fieldpath.String(claim, "spec", "volumeName")); pv != nil {
 			return renameHosts(pv.DeepCopy().Object["spec"], p.RenamedHosts())
 		}
 	}

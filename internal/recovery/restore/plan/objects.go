@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
-	"github.com/castellan-storage/castellan/internal/kube/cli"
+	"github.com/castellan-storage/castellan/internal/kube/fieldpath"
 )
 
 type object = *unstructured.Unstructured
@@ -104,10 +104,11 @@ func (p *Plan) checkScope(obj object) error {
 	archive := p.Archive
 	kind := obj.GetKind()
 	secondCluster := kind == clusterKind && obj != archive.Find(kind, archive.Namespace, archive.Cluster)
-	token := kind == "Secret" && obj.GetNamespace() == metav1.NamespaceSystem && cli.Field(obj, "type") == string(corev1.SecretTypeBootstrapToken)
+	token := kind == "Secret" && obj.GetNamespace() == metav1.NamespaceSystem && fieldpath.String(obj, "type") == string(corev1.SecretTypeBootstrapToken)
 	// In kube-system, a bootstrap token lets a machine join Kubernetes. A PersistentVolume without a CSI driver can mount a path of a node.
 	foreignToken := token && !p.inOwnNamespace(obj)
-	hostAccess := kind == pvKind && cli.Field(obj, "spec", "csi", "driver") == "" && cli.Field(obj, "spec", "claimRef", "namespace") != archive.Namespace
+	isNonCSIVolume := kind == pvKind && fieldpath.String(obj, "spec", "csi", "driver") == ""
+	hostAccess := isNonCSIVolume && fieldpath.String(obj, "spec", "claimRef", "namespace") != archive.Namespace
 	if secondCluster || foreignToken || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(obj))
 	}
