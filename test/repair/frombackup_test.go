@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -287,10 +288,10 @@ func TestRestoreSparesAClusterThatAppearsDuringThePrompt(t *testing.T) {
 	l := withoutKubernetes(t)
 	l.options.Confirm, l.p.Interactive = "", true
 	answer, typed := io.Pipe()
-	l.p.In, l.p.Out = answer, writerFunc(func() {
+	l.p.In, l.p.Out = answer, writerFunc(sync.OnceFunc(func() {
 		l.add(&cephv1.CephCluster{ObjectMeta: named("c")})
 		go func() { _, _ = io.WriteString(typed, "yes-really-restore\n") }()
-	})
+	}))
 	_, err := l.restore(l.world)
 	l.contains(fmt.Sprint(err, l.repairing()), "has just written it", "false")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -386,10 +387,10 @@ func TestRestoreFromDisksSparesAClusterThatStartsDuringThePrompt(t *testing.T) {
 	l.p.Interactive = true
 	answer, typed := io.Pipe()
 	l.p.In = answer
-	l.p.Out = writerFunc(func() {
+	l.p.Out = writerFunc(sync.OnceFunc(func() {
 		l.startSecondCluster()
 		go func() { _, _ = io.WriteString(typed, "yes-really-restore\n") }()
-	})
+	}))
 	l.refuses("has just started cluster "+otherFSID, l.restore)
 }
 
