@@ -9,8 +9,10 @@ export CASTELLAN_LAB_CACHE ?= $(CACHE)/castellan-lab
 
 # Go caches a package separately for each set of flags, tags and cgo setting, so
 # all targets use the same ones. Only binaries that must be static disable cgo.
-# -trimpath also lets several checkouts share the cache.
-export GOFLAGS := $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath
+# -trimpath also lets several checkouts share the cache. The linker drops all debug
+# information here, and not generating it saves a tenth of the compiler's time.
+BUILD_FLAGS := -trimpath -gcflags=all=-dwarf=false
+export GOFLAGS := $(filter-out $(BUILD_FLAGS),$(shell go env GOFLAGS)) $(BUILD_FLAGS)
 
 # Tools are cached by the files that pin their versions.
 TOOLS_KEY := $(shell sha256sum tools/go.mod tools/go.sum hack/golangci-lint | sha256sum | cut -c1-16)
