@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,35 +52,95 @@ func (s *rookSwitch) processes(t *testing.T, programs []operatorProgram) (all []
 	return all
 }
 
-// idleTime is how long an idle cluster is measured.
-const idleTime = 5 * time.Minute
+const (
+	// measuredAge is how old the pods are when a measurement begins. It leaves either operator time to finish its work.
+	measuredAge = 3 * time.Minute
+	// idleTime is how long an idle cluster is measured.
+	idleTime = 5 * time.Minute
+	// measuredPool is the pool that each operator creates before it is measured.
+	measuredPool = "measured"
+)
 
-// measureOperators prints what the namespace and the programs use while idle, and then for a new pool. The first reconciles pools.
-func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram) {
+// measureOperators prints what the namespace and the programs use while idle. The first program reconciles pools, and
+// untilDone waits until it has reconciled the cluster after its start.
+//
+// A process's memory depends on its age and on what it has done. Each measurement therefore restarts all pods,
+// gives them the same work, and begins at the same age.
+func (s *rookSwitch) measureOperators(t *testing.T, programs []operatorProgram, untilDone func(*testing.T)) {
 	name := "switch/" + programs[0].name
-	cpu := func(before, after process) string {
-		if before.pid != after.pid {
-			t.Errorf("the process %d was replaced by %d, want the operator to keep running", before.pid, after.pid)
-		}
-		return fmt.Sprintf("%.2fs, and %.2fs in child processes", (after.cpu - before.cpu).Seconds(), (after.childCPU - before.childCPU).Seconds())
-	}
 
+	// The other operator's pool would be one more to look after.
 	s.stopWriters(t)
-	time.Sleep(15 * time.Second) // for the last reconciles of the previous step
+	s.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "cephblockpool", measuredPool, "--ignore-not-found", "--timeout="+stepTimeout.String())
+
+	started := s.restartAllPods(t)
+	untilDone(t)
+	s.measurePool(t, name, programs)
+	s.useVolumes(t)
+	s.untilSettled(t)
+
+	// On a slow machine, the work can outlast measuredAge. Its last reconciles must not count as idle.
+	time.Sleep(max(measuredAge-time.Since(started), 15*time.Second))
+	measured(t, name+"/age", time.Since(started))
+
 	begun := s.processes(t, programs)
 	s.measureNamespace(t, name)
 	idle := s.processes(t, programs)
 	for i, p := range programs {
-		measured(t, "switch/"+p.name+"/idle/cpu-in-five-minutes", cpu(begun[i], idle[i]))
+		measured(t, "switch/"+p.name+"/idle/cpu-in-five-minutes", cpuBetween(t, begun[i], idle[i]))
 		memory(t, "switch/"+p.name+"/idle", idle[i])
 	}
+}
 
-	pool := uniqueName(programs[0].name)
+// cpuBetween describes the CPU time that a process has used between two readings.
+func cpuBetween(t *testing.T, before, after process) string {
+	t.Helper()
+	if before.pid != after.pid {
+		t.Errorf("the process %d was replaced by %d, want the operator to keep running", before.pid, after.pid)
+	}
+	return fmt.Sprintf("%.2fs, and %.2fs in child processes", (after.cpu - before.cpu).Seconds(), (after.childCPU - before.childCPU).Seconds())
+}
+
+// restartAllPods deletes the running pods of the namespace, and returns when those other than Ceph's daemons were deleted.
+// The daemons go first, so that the operators and drivers start beside a healthy cluster.
+func (s *rookSwitch) restartAllPods(t *testing.T) time.Time {
+	t.Helper()
+	restart := func(selector string) {
+		s.lab.MustKubectl(t, "-n", ceph.Namespace, "delete", "pods", "--selector="+selector, "--field-selector=status.phase=Running")
+	}
+
+	restart(cephDaemons)
+	s.untilSettled(t)
+
+	deleted := time.Now()
+	restart(strings.Replace(cephDaemons, " in ", " notin ", 1))
+	s.untilSettled(t)
+	return deleted
+}
+
+// measurePool creates measuredPool, and prints what that takes.
+func (s *rookSwitch) measurePool(t *testing.T, name string, programs []operatorProgram) {
+	t.Helper()
+	before := s.processes(t, programs)[0]
 	applied := time.Now()
-	s.lab.Apply(t, fmt.Sprintf(timedPool, pool))
-	noError(t, s.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", pool))
+
+	s.lab.Apply(t, fmt.Sprintf(timedPool, measuredPool))
+	noError(t, s.ceph.WaitReady(stepContext(t), "cephblockpools.ceph.rook.io", measuredPool))
+
 	measured(t, name+"/pool/until-ready", time.Since(applied))
-	measured(t, name+"/pool/cpu", cpu(idle[0], s.processes(t, programs)[0]))
+	measured(t, name+"/pool/cpu", cpuBetween(t, before, s.processes(t, programs)[0]))
+}
+
+// useVolumes makes every plugin of the drivers work: each node writes to a new volume of each class, which is then deleted.
+func (s *rookSwitch) useVolumes(t *testing.T) {
+	t.Helper()
+	for _, class := range []string{blockClass, fileClass} {
+		for _, node := range switchNodes {
+			_, err := s.timeVolumeOn(t.Context(), class, volumeNode(node))
+			noError(t, err)
+		}
+	}
+	s.awaitNone(t, "volumeattachments", ".")
 }
 
 // measureNamespace waits for idleTime, and prints the size and the use of all pods, apart for Ceph's daemons and everything else.
@@ -192,15 +253,23 @@ func (s *rookSwitch) measurePauses(t *testing.T, step string, mount bool, disrup
 	}
 }
 
-// timeVolume creates a block volume, and deletes it again.
-func (s *rookSwitch) timeVolume(ctx context.Context, mount bool) (took volumeTimes, err error) {
+// timeVolume creates a block volume, and deletes it again. With mount, a pod writes to it first.
+func (s *rookSwitch) timeVolume(ctx context.Context, mount bool) (volumeTimes, error) {
+	if !mount {
+		return s.timeVolumeOn(ctx, blockClass, "")
+	}
+	return s.timeVolumeOn(ctx, blockClass, volumeNode("node3"))
+}
+
+// timeVolumeOn creates a volume of a class, and deletes it again. Unless node is "", a pod on that node writes to it first.
+func (s *rookSwitch) timeVolumeOn(ctx context.Context, class, node string) (took volumeTimes, err error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	pvc := ceph.PVC{Namespace: metav1.NamespaceDefault, Name: uniqueName("timed")}
 	pvcs := s.lab.Kube().CoreV1().PersistentVolumeClaims(pvc.Namespace)
 
 	begun := time.Now()
-	if _, err := pvcs.Create(ctx, smallPVC(pvc, blockClass), metav1.CreateOptions{}); err != nil {
+	if _, err := pvcs.Create(ctx, smallPVC(pvc, class), metav1.CreateOptions{}); err != nil {
 		return took, err
 	}
 	defer func() { err = errors.Join(err, pvcs.Delete(ctx, pvc.Name, metav1.DeleteOptions{})) }()
@@ -208,11 +277,11 @@ func (s *rookSwitch) timeVolume(ctx context.Context, mount bool) (took volumeTim
 		return took, err
 	}
 	took.bound = time.Since(begun)
-	if !mount {
+	if node == "" {
 		return took, nil
 	}
 
-	if _, err := s.ceph.RunPod(ctx, pvc.Pod(pvc.Name, volumeNode("node3"), "touch", "written")); err != nil {
+	if _, err := s.ceph.RunPod(ctx, pvc.Pod(pvc.Name, node, "touch", "written")); err != nil {
 		return took, err
 	}
 	took.written = time.Since(begun)

@@ -64,7 +64,7 @@ func TestSwitchFromRook(t *testing.T) {
 	}{
 		{"load Rook", s.loadRook},
 		{"install Rook", s.installRook},
-		{"measure Rook", func(t *testing.T) { s.measureOperators(t, rookPrograms) }},
+		{"measure Rook", func(t *testing.T) { s.measureOperators(t, rookPrograms, s.untilRookHasFinished) }},
 		{"check", s.check},
 		{"replace the operator", s.replaceOperator},
 		{"finish", s.finish},
@@ -72,7 +72,7 @@ func TestSwitchFromRook(t *testing.T) {
 		{"replace a disk", s.replaceDisk},
 		{"verify", s.verifyClasses},
 		{"replace Rook's pods", s.replaceRooksPods},
-		{"measure Castellan", func(t *testing.T) { s.measureOperators(t, castellanPrograms) }},
+		{"measure Castellan", func(t *testing.T) { s.measureOperators(t, castellanPrograms, s.untilSettled) }},
 		{"go back", s.goBack},
 		{"Rook takes over", s.untilRookIsBack},
 		{"all writes are intact", s.verifyWrites},
