@@ -32,7 +32,10 @@ func (g volumeGuide) try(ctx context.Context, t *testing.T, text string, code in
 	t.Helper()
 	page, err := os.ReadFile(filepath.Join(repository, "docs", "guides", g.page))
 	noError(t, err)
-	for line := range strings.Lines(string(page)) {
+
+	// A command may continue on the next line.
+	joined := strings.ReplaceAll(string(page), "\\\n", "")
+	for line := range strings.Lines(joined) {
 		command, ok := strings.CutPrefix(strings.TrimSpace(line), "kubectl ")
 		if ok && strings.HasSuffix(strings.TrimSuffix(command, " --field-manager=castellan-plugin"), text) {
 			command = strings.NewReplacer(append(replace, "'", "", "deploy/", repository+"/deploy/")...).Replace(command)
