@@ -79,7 +79,7 @@ func (d diagnosis) testParents(t *testing.T) {
 	parent := d.volumeOf(t, source).VolumeAttributes["imageName"]
 	d.deleteSource(t, source, snapshot)
 	pool.kubectl("delete", "--wait=false")
-	pool.expect("DeletionIsBlocked", "PVC ")
+	pool.expect("DeletionIsBlocked", "PVC "+restored.Namespace+"/"+restored.Name, "PVC "+clone.Namespace+"/"+clone.Name)
 	d.runOnVolume(t, restored, "node2", "sh", "-ec", checkData)
 	d.runOnVolume(t, clone, "node2", "sh", "-ec", checkData)
 	d.toolboxScript(t, "rbd trash ls "+name+"; rados -p "+name+" ls", parent, "csi-snap-", "csi.volumes.default", "csi.snaps.default")

@@ -145,16 +145,17 @@ func TestFilesystemLifecycle(t *testing.T) {
 	uids := []string{"get", "deployments", "-l", "rook_file_system=" + f.name, "-o", "jsonpath={.items[*].metadata.uid}"}
 	before := f.kubectl(t, uids...)
 	f.kubectl(t, "delete", "cephfs", f.name, "--cascade=foreground", "--wait=false")
-	f.awaitBlocked(t, "PVC ", "subvolume /volumes/csi/", "file /home", "snapshot /.snap/monday", "mounted client")
+	blockingPVC := "PVC " + pvc.Namespace + "/" + pvc.Name
+	f.awaitBlocked(t, blockingPVC, "; 1 subvolume(s)", "file /home", "snapshot /.snap/monday", "mounted client")
 	f.kubectl(t, "patch", "cephfs", f.name, "--type=merge", "-p", `{"spec":{"preserveFilesystemOnDelete":true}}`)
-	f.awaitBlocked(t, "PVC ", "mounted client", "reclaim policy Retain; then delete")
+	f.awaitBlocked(t, blockingPVC, "mounted client", "reclaim policy Retain; then delete")
 	if after := f.kubectl(t, uids...); after != before {
 		t.Errorf("the blocked deletion replaced the Deployments %q by %q", before, after)
 	}
 	written := w.stop(t)
 	testlab.Until(t, stepTimeout, "only the unmounted volume blocks the deletion", func(context.Context) error {
 		message := f.kubectl(t, "get", "cephfs", f.name, "-o", `jsonpath={.status.conditions[?(@.type=="DeletionIsBlocked")].message}`)
-		if strings.Contains(message, "mounted") || !strings.Contains(message, "PersistentVolume") {
+		if strings.Contains(message, "mounted") || !strings.Contains(message, blockingPVC) {
 			time.Sleep(time.Second)
 			return fmt.Errorf("the message is %q", message)
 		}
