@@ -264,7 +264,9 @@ func (c consumer) testBucket(t *testing.T) {
 	c.createExample(t, "default", "object-bucket-claim.yaml", "rook-ceph-bucket", "ceph-bucket")
 	c.waitForField(t, "default", "obc/app-bucket", ".status.phase", "Bound")
 	c.toolboxScript(t, tenants{cluster: c.cluster, t: t}.env("default", "app-bucket")+`echo written >a; s3 -f -T a $url/$BUCKET_NAME/a; s3 -f $url/$BUCKET_NAME/a`, "written")
-	c.lab.MustKubectl(t, "-n", "default", "delete", "obc", "app-bucket", "--timeout=1m")
+
+	// A bucket with objects is kept for one minute, in case its claim was only renamed.
+	c.lab.MustKubectl(t, "-n", "default", "delete", "obc", "app-bucket", "--timeout=2m")
 }
 
 func (c consumer) testVolumes(t *testing.T) {
