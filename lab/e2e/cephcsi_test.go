@@ -384,9 +384,12 @@ func (r realDriver) mountNFS(t *testing.T) {
 
 	r.verifyClasses(t, "rook-nfs")
 
-	// The server cannot be deleted while the driver has left an export.
+	// The chart keeps a Driver that has left its values, and names this command. A volume that is left would block it.
 	r.lab.MustKubectl(t, "delete", "storageclass", "rook-nfs")
 	r.installDrivers(t, "drivers: {nfs: {enabled: false}}")
+	r.kubectl(t, "delete", "drivers.csi.ceph.io", "rook-ceph.nfs.csi.ceph.com", "--timeout="+stepTimeout.String())
+
+	// The server cannot be deleted while the driver has left an export.
 	r.kubectl(t, "delete", "cephnfs/my-nfs", "--timeout="+stepTimeout.String())
 }
 
