@@ -237,7 +237,9 @@ func (a *adviceLab) accidents() []commonFault {
 		cause:   a.kubectl("delete cephblockpool replicapool --wait=false"),
 		subject: "cephblockpool/replicapool", named: "CephBlockPool rook-ceph/replicapool: .*deletion waits for", advice: "if the deletion was a mistake",
 		repair: func(t *testing.T, advice string) {
-			a.shell.run(t, regexp.MustCompile(`kubectl castellan [^;]*`).FindString(advice)+" --confirm yes", "kubectl delete pod blog-on-"+a.node)
+			// The command has a line of its own, so no punctuation separates it from the words that follow it in advice.
+			undo := regexp.MustCompile(`kubectl castellan -n \S+ restore-deleted`).FindString(advice)
+			a.shell.run(t, undo+" --confirm yes", "kubectl delete pod blog-on-"+a.node)
 		},
 		skipCommand: true,
 		ended:       hasData("blog"),
