@@ -93,8 +93,8 @@ type Options struct {
 	// When filters events of the primary resource. nil accepts changes to generation, labels,
 	// annotations, finalizers and deletion, but not to status.
 	When predicate.Predicate
-	// Concurrency is the number of workers; 16 if zero. A hung reconcile occupies one worker,
-	// which costs only a goroutine.
+	// Concurrency is the number of workers; four times PerNamespace if zero. A hung reconcile
+	// occupies one worker, which costs only a goroutine.
 	Concurrency int
 	// PerNamespace limits the workers one namespace may use; 4 if zero. This keeps an unreachable
 	// cluster with hundreds of OSDs from starving the others. Namespaces also take turns in the queue.

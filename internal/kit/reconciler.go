@@ -76,11 +76,11 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 	if opt.Resync == 0 {
 		opt.Resync = 30 * time.Second
 	}
-	if opt.Concurrency == 0 {
-		opt.Concurrency = 16
-	}
 	if opt.PerNamespace == 0 {
 		opt.PerNamespace = 4
+	}
+	if opt.Concurrency == 0 {
+		opt.Concurrency = 4 * opt.PerNamespace
 	}
 	if (opt.Report == Report{}) {
 		opt.Report = DefaultReport()

@@ -12,7 +12,8 @@ import (
 func TestOneClusterCannotHoldAllWorkers(t *testing.T) {
 	withoutCeph := []string{"cephcosidriver", "objectbucket"}
 	for _, def := range controller.Ceph(controller.Deps{}) {
-		workers, held := cmp.Or(def.Options.Concurrency, 16), cmp.Or(def.Options.PerNamespace, 4)
+		held := cmp.Or(def.Options.PerNamespace, 4)
+		workers := cmp.Or(def.Options.Concurrency, 4*held)
 		if workers < 2*held && !slices.Contains(withoutCeph, def.Options.Name) {
 			t.Errorf("%s: one namespace may use %d of %d workers", def.Options.Name, held, workers)
 		}

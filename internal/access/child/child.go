@@ -65,17 +65,19 @@ type Standalone[T kit.Object] interface {
 // ReasonUnreachable is the reason of the wait for a Ceph cluster that does not respond.
 const ReasonUnreachable = "CephUnreachable"
 
+// ManyWorkers is kit.Options.PerNamespace for a kind of which a cluster can have dozens, such as pools. The mons commit
+// concurrent changes together, so more workers finish sooner. Other kinds keep the default, because each worker takes memory.
+const ManyWorkers = 12
+
 const (
 	// resync is the default interval for detecting manual changes in Ceph.
 	resync = 5 * time.Minute
 	// probeTimeout covers one mon election (mon_election_timeout).
 	probeTimeout = 5 * time.Second
-	// workers is the default concurrency per cluster. The mons commit concurrent changes together.
-	workers = 12
 )
 
 // Define returns the definition of a child controller. It adds the watches of the cluster to opt, and
-// defaults the name (the lowercase kind), finalizer, phases, conditions, adoption and concurrency.
+// defaults the name (the lowercase kind), finalizer, phases, conditions and adoption.
 func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt kit.Options) kit.Definition {
 	kind := strings.ToLower(kit.KindOf(ctl.New()))
 	opt.Name = cmp.Or(opt.Name, kind)
@@ -88,8 +90,6 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 	}
 
 	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
-	opt.PerNamespace = cmp.Or(opt.PerNamespace, workers)
-	opt.Concurrency = cmp.Or(opt.Concurrency, 4*opt.PerNamespace)
 
 	children := toChildren(ctl.New())
 	opt.Watches = append(slices.Clone(opt.Watches),

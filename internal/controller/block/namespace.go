@@ -51,11 +51,14 @@ func DefineNamespace(reader access.Reader) kit.Definition {
 		return namespace.Namespace == secret.GetNamespace() && forRBD
 	}
 
-	return child.Define(reader, namespaceController{reader}, kit.Options{Watches: []kit.Watch{
-		{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: toNamespaces(inPool)},
-		{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Optional: true, Map: toNamespaces(hasProfile)},
-		{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(mayUseSecret)},
-	}})
+	return child.Define(reader, namespaceController{reader}, kit.Options{
+		PerNamespace: child.ManyWorkers,
+		Watches: []kit.Watch{
+			{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: toNamespaces(inPool)},
+			{Object: &csiv1.ClientProfile{}, When: kube.SpecChanged(), Optional: true, Map: toNamespaces(hasProfile)},
+			{Object: &corev1.Secret{}, When: kube.Changed(), Map: toNamespaces(mayUseSecret)},
+		},
+	})
 }
 
 func toNamespaces(affected func(*radosNamespace, kit.Object) bool) kube.MapFunc {

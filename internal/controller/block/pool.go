@@ -30,12 +30,15 @@ const ReasonRecreated = "PoolRecreated"
 
 // DefinePool returns the CephBlockPool controller.
 func DefinePool(reader access.Reader) kit.Definition {
-	return child.Define(reader, poolController{reader}, kit.Options{Dependents: []kit.Dependent{{
-		Object: &cephv1.CephBlockPoolRadosNamespace{},
-		Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
-			return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
-		},
-	}}})
+	return child.Define(reader, poolController{reader}, kit.Options{
+		PerNamespace: child.ManyWorkers,
+		Dependents: []kit.Dependent{{
+			Object: &cephv1.CephBlockPoolRadosNamespace{},
+			Parents: func(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
+				return []kit.Key{{Namespace: obj.GetNamespace(), Name: obj.(*cephv1.CephBlockPoolRadosNamespace).Spec.BlockPoolName}}
+			},
+		}},
+	})
 }
 
 type poolController struct{ reader access.Reader }

@@ -51,7 +51,7 @@ const secretType = "kubernetes.io/rook"
 
 // Define returns the CephClient controller.
 func Define(reader access.Reader) kit.Definition {
-	return child.Define(reader, controller{reader}, kit.Options{Owns: []kit.Object{&corev1.Secret{}}})
+	return child.Define(reader, controller{reader}, kit.Options{PerNamespace: child.ManyWorkers, Owns: []kit.Object{&corev1.Secret{}}})
 }
 
 type controller struct{ reader access.Reader }

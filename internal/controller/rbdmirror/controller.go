@@ -54,21 +54,23 @@ func DefinePools(reader access.Reader, peers *Peers) kit.Definition {
 	}
 
 	return child.Define(reader, controller[*cephv1.CephBlockPool]{reader, peers, empty}, kit.Options{
-		Name:    "pool-mirroring",
-		Report:  kit.SharedReport(names.ConditionMirroringReady),
-		Gate:    ifMirrored,
-		Owns:    []kit.Object{&corev1.Secret{}},
-		Watches: []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: toPool}},
+		Name:         "pool-mirroring",
+		Report:       kit.SharedReport(names.ConditionMirroringReady),
+		Gate:         ifMirrored,
+		PerNamespace: child.ManyWorkers,
+		Owns:         []kit.Object{&corev1.Secret{}},
+		Watches:      []kit.Watch{{Object: &radosNamespace{}, When: kube.SpecChanged(), Map: toPool}},
 	})
 }
 
 // DefineNamespaces returns the controller of the mirroring of CephBlockPoolRadosNamespaces.
 func DefineNamespaces(reader access.Reader, peers *Peers) kit.Definition {
 	return child.Define(reader, controller[*radosNamespace]{reader, peers, func() *radosNamespace { return &radosNamespace{} }}, kit.Options{
-		Name:    "namespace-mirroring",
-		Report:  kit.SharedReport(names.ConditionMirroringReady),
-		Gate:    ifMirrored,
-		Watches: []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: poolToNamespaces}},
+		Name:         "namespace-mirroring",
+		Report:       kit.SharedReport(names.ConditionMirroringReady),
+		Gate:         ifMirrored,
+		PerNamespace: child.ManyWorkers,
+		Watches:      []kit.Watch{{Object: &cephv1.CephBlockPool{}, When: kube.Changed(), Map: poolToNamespaces}},
 	})
 }
 
