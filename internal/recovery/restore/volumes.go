@@ -250,7 +250,7 @@ func (r *run) planAttachments(ctx context.Context, found inCeph) (attach.Plan, e
 
 	// A misspelled name must not be ignored, or the claim that it was meant for could get an empty volume.
 	if unknown := sets.KeySet(r.plan.Attach).Difference(found.names()); unknown.Len() > 0 {
-		return attach.Plan{}, fmt.Errorf("--attach: Ceph has no volume or bucket %s that lacks its claim: use a name from the column STORED AS",
+		return attach.Plan{}, fmt.Errorf("--attach: Ceph has no volume or bucket %s that lacks its claim: use a name that follows \"stored as\" in the list",
 			kit.Few(sets.List(unknown)))
 	}
 
