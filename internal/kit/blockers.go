@@ -17,9 +17,17 @@ const (
 	blockersIntro = "deletion waits for "
 	// namedBlockers is the number of names per kind in a message, which must have room for every kind.
 	namedBlockers = 5
+
+	// deleteThem is the usual hint for blockers, or its beginning.
+	deleteThem = "delete them"
+	// copyOutFirst goes before deleteThem if that would destroy data.
+	copyOutFirst = "copy out their data, which would be lost, and then "
 )
 
-// Blockers collects what prevents a deletion, with one entry per kind.
+// kindsWithData are the kinds of blockers whose deletion destroys data.
+var kindsWithData = []string{"PVC", "deleted PVC", "ObjectBucketClaim", "bucket"}
+
+// Blockers collects what prevents a deletion, with one entry per kind. An entry that Add has made begins with its kind.
 type Blockers []string
 
 // Add adds the named blockers of one kind, such as "PersistentVolume" or "bucket".
@@ -37,15 +45,33 @@ func (b *Blockers) Add(kind string, names ...string) {
 // String lists the blockers.
 func (b Blockers) String() string { return strings.Join(b, "; ") }
 
-// Wait returns the wait that blocks the deletion, or nil if there are no blockers.
+// holdData reports whether deleting one of the blockers destroys data.
+func (b Blockers) holdData() bool {
+	return slices.ContainsFunc(b, func(entry string) bool {
+		return slices.ContainsFunc(kindsWithData, func(kind string) bool { return strings.HasPrefix(entry, kind+" ") })
+	})
+}
+
+// Wait returns the wait that blocks the deletion, or nil if there are no blockers. If the hint begins with "delete them"
+// and a blocker holds data, the wait advises to copy the data out first. Any other hint must say itself how to keep data.
 func (b Blockers) Wait(hint string) *Wait {
 	if len(b) == 0 {
 		return nil
 	}
-	return &Wait{
+
+	wait := Wait{
 		Reason: ReasonHasDependents, Message: blockersIntro + b.String(), Hint: hint,
-		For: 10 * time.Second, Blocked: true, BlocksDeletion: true,
+		For: 10 * time.Second, Blocked: true, BlocksDeletion: true, HoldsData: b.holdData(),
 	}
+	return new(keepDataFirst(wait))
+}
+
+// keepDataFirst returns the wait with a hint that does not begin by destroying the data of its blockers.
+func keepDataFirst(wait Wait) Wait {
+	if wait.HoldsData && strings.HasPrefix(wait.Hint, deleteThem) {
+		wait.Hint = copyOutFirst + wait.Hint
+	}
+	return wait
 }
 
 // UndoDeletion puts the way back before the hint for a deletion that has not finished, because following that hint
@@ -71,11 +97,15 @@ func mergeBlockers(merged, other Wait) Wait {
 	}
 
 	merged.Message = join("; ", merged.Message, strings.TrimPrefix(other.Message, blockersIntro))
-	if strings.HasPrefix(other.Hint, merged.Hint) {
+	merged.HoldsData = merged.HoldsData || other.HoldsData
+
+	// The first hint is left out if the other one repeats it, with or without the advice to copy the data out.
+	if strings.HasPrefix(strings.TrimPrefix(other.Hint, copyOutFirst), strings.TrimPrefix(merged.Hint, copyOutFirst)) {
 		merged.Hint = ""
 	}
 	merged.Hint = join("; ", merged.Hint, other.Hint)
+
 	merged.Also = join("; ", merged.Also, other.Also)
 	merged.For = sooner(merged.For, other.For)
-	return merged
+	return keepDataFirst(merged)
 }

@@ -34,6 +34,38 @@ func emptyConfigMap(name string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
 }
 
+func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
+	const copyOut = "copy out their data, which would be lost, and then "
+	wait := func(kind, hint string) *kit.Wait {
+		var blockers kit.Blockers
+		blockers.Add(kind, "shop/bucket")
+		return blockers.Wait(hint)
+	}
+	pool := wait("CephBlockPool", "delete them")
+	pvc := wait("PVC", "delete them")
+
+	for name, c := range map[string]struct {
+		waits []*kit.Wait
+		want  string
+	}{
+		"no data":           {waits: []*kit.Wait{pool}, want: "delete them"},
+		"data":              {waits: []*kit.Wait{pvc}, want: copyOut + "delete them"},
+		"a longer hint":     {waits: []*kit.Wait{wait("bucket", "delete them, or force it")}, want: copyOut + "delete them, or force it"},
+		"another hint":      {waits: []*kit.Wait{wait("bucket", "link them")}, want: "link them"},
+		"data comes first":  {waits: []*kit.Wait{pvc, pool}, want: copyOut + "delete them"},
+		"data comes second": {waits: []*kit.Wait{pool, pvc}, want: copyOut + "delete them"},
+		"different hints":   {waits: []*kit.Wait{pool, wait("PVC", "retain them")}, want: copyOut + "delete them; retain them"},
+	} {
+		var plan kit.Plan
+		for _, w := range c.waits {
+			plan.Await(w)
+		}
+		if plan.Wait.Hint != c.want {
+			t.Errorf("%s: Hint = %q, want %q", name, plan.Wait.Hint, c.want)
+		}
+	}
+}
+
 func TestBlockedDeletion(t *testing.T) {
 	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (remedy: delete them, or move out)"
 	for name, c := range map[string]struct {

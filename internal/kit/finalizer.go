@@ -107,7 +107,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		found = append(found, more...)
 	}
 
-	return &deletion{found.Wait("delete them")}, nil
+	return &deletion{found.Wait(deleteThem)}, nil
 }
 
 // workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It never

@@ -1,9 +1,6 @@
 package why
 
 import (
-	"regexp"
-	"strings"
-
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
@@ -30,18 +27,8 @@ func blockedDeletion(obj client.Object) *Finding {
 
 	// A prune deletes several resources that are in use, and one command restores them all.
 	f.fact = "deleted while in use"
-
-	// Most controllers have one hint for all kinds of dependents, which does not say that some of them hold data.
-	if holderOfData.MatchString(f.Message) {
-		f.doInstead(builtRemedy(strings.Replace(f.Remedy, "otherwise delete them", "otherwise "+copyOutFirst, 1)))
-	}
 	return f
 }
-
-// holderOfData matches a dependent whose deletion destroys data, in the list of what blocks a deletion.
-var holderOfData = regexp.MustCompile(`\b(PVC|ObjectBucketClaim|bucket|VolumeSnapshot\w*) `)
-
-const copyOutFirst = "copy out their data, which would be lost, and then delete them"
 
 // deletedBlockPool warns of the blocked deletion of a pool's CephBlockPool, or returns nil.
 func (q *inquiry) deletedBlockPool(namespace, pool string) *Finding {
