@@ -64,8 +64,8 @@ func (c Model) Move(locations map[int]map[string]string, df status.DF) (why stri
 func (c Model) expectedKiB(df status.DF) map[int]float64 {
 	expected := map[int]float64{}
 	for _, pool := range c.Map.Pools {
-		i := slices.IndexFunc(df.Pools, func(d status.PoolDF) bool { return d.ID == pool.ID })
-		if i < 0 {
+		size, known := copyKiB(pool, df)
+		if !known {
 			continue // just created
 		}
 
@@ -77,14 +77,20 @@ func (c Model) expectedKiB(df status.DF) map[int]float64 {
 			}
 		}
 		for id, share := range copies {
-			expected[id] += share * copyKiB(pool, df.Pools[i])
+			expected[id] += share * size
 		}
 	}
 	return expected
 }
 
-// copyKiB returns the size of one of a pool's copies or chunks.
-func copyKiB(pool cephosd.Pool, usage status.PoolDF) float64 {
+// copyKiB returns the size of one of a pool's copies or chunks, or false if df does not have the pool.
+func copyKiB(pool cephosd.Pool, df status.DF) (float64, bool) {
+	i := slices.IndexFunc(df.Pools, func(d status.PoolDF) bool { return d.ID == pool.ID })
+	if i < 0 {
+		return 0, false
+	}
+
+	usage := df.Pools[i]
 	bytes := float64(usage.Stats.Used) / float64(max(pool.Size, 1))
 
 	// The raw usage leaves out the copies that are missing at the moment.
@@ -92,7 +98,7 @@ func copyKiB(pool cephosd.Pool, usage status.PoolDF) float64 {
 	if pool.Type == replicated {
 		bytes = max(bytes, float64(usage.Stats.Stored))
 	}
-	return bytes / 1024
+	return bytes / 1024, true
 }
 
 // copiesByOSD returns which part of one copy, 0 to 1, each OSD that is in holds under a spread.

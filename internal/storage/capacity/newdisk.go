@@ -71,9 +71,9 @@ func (c Model) FillingOf(old map[int]Size, df status.DF, degraded float64) (Fill
 func (c Model) largestPGKiB(df status.DF) float64 {
 	largest := 0.0
 	for _, pool := range c.Map.Pools {
-		i := slices.IndexFunc(df.Pools, func(d status.PoolDF) bool { return d.ID == pool.ID })
-		if i >= 0 && pool.PGNum > 0 {
-			largest = max(largest, copyKiB(pool, df.Pools[i])/float64(pool.PGNum))
+		size, known := copyKiB(pool, df)
+		if known && pool.PGNum > 0 {
+			largest = max(largest, size/float64(pool.PGNum))
 		}
 	}
 	return largest
