@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kube"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
@@ -226,6 +227,29 @@ func (p *Plugin) ToolOutput(ctx context.Context, namespace string, command ...st
 		return nil, fmt.Errorf("running %s: %w", command[0], err)
 	}
 	return stdout.Bytes(), nil
+}
+
+// ToolRunner returns Tool as a tool.Runner, for package rgw. Each call must have a Timeout.
+func (p *Plugin) ToolRunner(namespace string) tool.Runner { return toolRunner{p, namespace} }
+
+type toolRunner struct {
+	plugin    *Plugin
+	namespace string
+}
+
+// Run implements tool.Runner in the operator's pod.
+func (r toolRunner) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
+	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
+	defer cancel()
+
+	command := slices.DeleteFunc(append([]string{call.Program}, call.Args...), func(arg string) bool { return arg == "--infile="+tool.InputPath })
+	var stdout, stderr bytes.Buffer
+	streams := Streams{In: strings.NewReader(call.Input.Reveal()), Out: &stdout, Err: &stderr}
+	err := r.plugin.Tool(ctx, r.namespace, command, streams)
+	if code, ok := errors.AsType[ExitCode](err); ok {
+		err = &tool.ExitError{Program: call.Program, Code: int(code), Stderr: OneLine(stderr.String())}
+	}
+	return tool.Output{Stdout: stdout.Bytes()}, err
 }
 
 // withStderr adds the last line of stderr to an error that is an ExitCode.

@@ -155,14 +155,9 @@ func (c Command) run(ctx context.Context, r tool.Runner, timeout time.Duration) 
 	return out.Stdout, err
 }
 
-// read decodes the output into v. It leaves v unchanged if the tool exits with errno and says
-// absent; the exit code alone could also mean that it did not start properly.
-func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.Errno, absent string) error {
+// query decodes the output into v.
+func (c Command) query(ctx context.Context, r tool.Runner, v any) error {
 	out, err := c.run(ctx, r, toolTimeout)
-	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
-		return nil
-	}
-
 	if err == nil {
 		err = decode(out, v)
 	}
@@ -170,6 +165,16 @@ func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.E
 		return fmt.Errorf("%s: %w", c, err)
 	}
 	return nil
+}
+
+// read is like query, but leaves v unchanged if the tool exits with errno and says
+// absent; the exit code alone could also mean that it did not start properly.
+func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.Errno, absent string) error {
+	err := c.query(ctx, r, v)
+	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
+		return nil
+	}
+	return err
 }
 
 // State is the configuration of a Site. What does not exist is nil.
@@ -237,10 +242,12 @@ type Cap struct {
 	Perm string `json:"perm"`
 }
 
-// User is the part of a user that the operator reads.
+// User is the part of a user that the operator and the plugin read.
 type User struct {
 	Keys []Key `json:"keys"`
 	Caps []Cap `json:"caps"`
+	// Quota limits all the user's buckets together.
+	Quota Quota `json:"user_quota"`
 }
 
 // User reads a user, or returns nil if there is none. Like all user commands, it creates the zone's

@@ -2,11 +2,8 @@
 package multisite
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"slices"
-	"strings"
 
 	"k8s.io/utils/ptr"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -20,24 +17,10 @@ import (
 // zone is a CephObjectZone that is in its realm's period, and its configuration in Ceph.
 type zone struct {
 	rgw.State
+	tool.Runner
 	p      *plugin.Plugin
 	object *cephv1.CephObjectZone
 	site   rgw.Site
-}
-
-// Run implements tool.Runner in the operator's pod.
-func (z *zone) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
-	ctx, cancel := context.WithTimeout(ctx, call.Timeout)
-	defer cancel()
-
-	command := slices.DeleteFunc(append([]string{call.Program}, call.Args...), func(arg string) bool { return arg == "--infile="+tool.InputPath })
-	var stdout, stderr bytes.Buffer
-	streams := plugin.Streams{In: strings.NewReader(call.Input.Reveal()), Out: &stdout, Err: &stderr}
-	err := z.p.Tool(ctx, z.object.Namespace, command, streams)
-	if code, ok := errors.AsType[plugin.ExitCode](err); ok {
-		err = &tool.ExitError{Program: call.Program, Code: int(code), Stderr: plugin.OneLine(stderr.String())}
-	}
-	return tool.Output{Stdout: stdout.Bytes()}, err
 }
 
 // readZones returns the zones of a cluster that match and have joined their realm.
@@ -53,7 +36,7 @@ func readZones(ctx context.Context, p *plugin.Plugin, target plugin.Target, matc
 	}
 
 	for i := range list.Items {
-		z := &zone{p: p, object: &list.Items[i]}
+		z := &zone{Runner: p.ToolRunner(c.Namespace), p: p, object: &list.Items[i]}
 		group := &cephv1.CephObjectZoneGroup{}
 		if err := p.Client.Get(ctx, client.ObjectKey{Namespace: c.Namespace, Name: z.object.Spec.ZoneGroup}, group); client.IgnoreNotFound(err) != nil {
 			return nil, plugin.Explain(err, "reading the zone group of "+z.object.Name)

@@ -2,7 +2,6 @@ package why
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/advice"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	"github.com/castellan-storage/castellan/internal/ceph/fs"
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
@@ -75,7 +76,7 @@ func (q *inquiry) quotasOf(kind, namespace, name string) []*Finding {
 			return []*Finding{f}
 		}
 		store := client.ObjectKey{Namespace: user.StoreNamespace(), Name: user.Spec.Store}
-		return q.askGateway(store, func(g gateway) ([]*Finding, error) { return g.userQuotas(name) })
+		return q.askGateway(store, func(ctx context.Context, g gateway) ([]*Finding, error) { return g.userQuotas(ctx, name) })
 
 	case "ObjectBucketClaim":
 		return q.claimQuotas(client.ObjectKey{Namespace: namespace, Name: name})
@@ -163,18 +164,21 @@ func (q *inquiry) claimQuotas(claim client.ObjectKey) []*Finding {
 	if ob == nil {
 		return []*Finding{unread}
 	}
-	return q.askGateway(storeOf(ob), func(g gateway) ([]*Finding, error) { return g.bucketQuotas(ob.Spec.Endpoint.BucketName) })
+	return q.askGateway(storeOf(ob), func(ctx context.Context, g gateway) ([]*Finding, error) {
+		return g.bucketQuotas(ctx, ob.Spec.Endpoint.BucketName)
+	})
 }
 
 // gateway runs radosgw-admin in one object store.
 type gateway struct {
-	run func(into any, args ...string) error
+	site   rgw.Site
+	runner tool.Runner
 	// claimOf returns the claim whose generated user has an ID, or false.
 	claimOf func(user string) (client.ObjectKey, bool)
 }
 
 // askGateway returns what ask finds out about the quotas in a store.
-func (q *inquiry) askGateway(key client.ObjectKey, ask func(gateway) ([]*Finding, error)) []*Finding {
+func (q *inquiry) askGateway(key client.ObjectKey, ask func(context.Context, gateway) ([]*Finding, error)) []*Finding {
 	const subject = "S3 quotas"
 	var store cephv1.CephObjectStore
 	f, found := q.get("CephObjectStore", key.Namespace, key.Name, &store)
@@ -192,13 +196,7 @@ func (q *inquiry) askGateway(key client.ObjectKey, ask func(gateway) ([]*Finding
 
 	ctx, cancel := context.WithTimeout(q.ctx, gatewayTimeout)
 	defer cancel()
-	findings, err := ask(gateway{claimOf: q.claimOfUser, run: func(into any, args ...string) error {
-		out, err := q.ToolOutput(ctx, key.Namespace, slices.Concat([]string{"radosgw-admin"}, args, site.Flags())...)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal(out, into)
-	}})
+	findings, err := ask(ctx, gateway{site: *site, runner: q.ToolRunner(key.Namespace), claimOf: q.claimOfUser})
 	if err != nil {
 		return append(findings, about(subject).is(Unknown, "%v", err))
 	}
@@ -223,53 +221,33 @@ func (q *inquiry) claimOfUser(user string) (client.ObjectKey, bool) {
 	return client.ObjectKey{}, false
 }
 
-// rgwQuota is a quota as radosgw-admin prints it. A negative number means no limit.
-type rgwQuota struct {
-	Enabled    bool  `json:"enabled"`
-	MaxSize    int64 `json:"max_size"`
-	MaxObjects int64 `json:"max_objects"`
-}
-
-// bucketStats is the output of `radosgw-admin bucket stats` for one bucket.
-type bucketStats struct {
-	Owner string   `json:"owner"`
-	Quota rgwQuota `json:"bucket_quota"`
-	Usage struct {
-		Main struct {
-			// Size counts whole blocks of 4 KiB, as quotas do.
-			Size    int64 `json:"size_actual"`
-			Objects int64 `json:"num_objects"`
-		} `json:"rgw.main"`
-	} `json:"usage"`
-}
-
-// explain returns a finding for each limit. raise says how to set the limit of a key of package bucketconfig to a value.
-func (r rgwQuota) explain(whose string, buckets []bucketStats, raise func(key string, value advice.Text) advice.Text) (findings []*Finding) {
+// s3Quota returns a finding for each limit. raise says how to set the limit of a key of package bucketconfig to a value.
+func s3Quota(whose string, limits rgw.Quota, buckets []rgw.BucketStats, raise func(key string, value advice.Text) advice.Text) (findings []*Finding) {
 	var size, objects int64
 	for _, b := range buckets {
 		size += b.Usage.Main.Size
 		objects += b.Usage.Main.Objects
 	}
 
-	if r.Enabled && r.MaxSize >= 0 {
-		remedy := "delete objects, or " + raise(bucketconfig.MaxSize, doubled(size, r.MaxSize, resource.BinarySI))
-		findings = append(findings, quota("size quota of "+whose, size, r.MaxSize, kit.Bytes, remedy))
+	if limits.Enabled && limits.MaxSize >= 0 {
+		remedy := "delete objects, or " + raise(bucketconfig.MaxSize, doubled(size, limits.MaxSize, resource.BinarySI))
+		findings = append(findings, quota("size quota of "+whose, size, limits.MaxSize, kit.Bytes, remedy))
 	}
-	if r.Enabled && r.MaxObjects >= 0 {
-		remedy := "delete objects, or " + raise(bucketconfig.MaxObjects, doubled(objects, r.MaxObjects, resource.DecimalSI))
-		findings = append(findings, quota("object quota of "+whose, objects, r.MaxObjects, countObjects, remedy))
+	if limits.Enabled && limits.MaxObjects >= 0 {
+		remedy := "delete objects, or " + raise(bucketconfig.MaxObjects, doubled(objects, limits.MaxObjects, resource.DecimalSI))
+		findings = append(findings, quota("object quota of "+whose, objects, limits.MaxObjects, countObjects, remedy))
 	}
 	return findings
 }
 
 // bucketQuotas explains the quotas of a bucket and of its owner.
-func (g gateway) bucketQuotas(bucket string) ([]*Finding, error) {
-	var stats bucketStats
-	if err := g.run(&stats, "bucket", "stats", "--bucket="+bucket); err != nil {
+func (g gateway) bucketQuotas(ctx context.Context, bucket string) ([]*Finding, error) {
+	stats, err := g.site.BucketStats(ctx, g.runner, bucket)
+	if err != nil {
 		return nil, err
 	}
 
-	findings := stats.Quota.explain("bucket "+bucket, []bucketStats{stats}, func(string, advice.Text) advice.Text {
+	findings := s3Quota("bucket "+bucket, stats.Quota, []rgw.BucketStats{stats}, func(string, advice.Text) advice.Text {
 		return "raise " + bucketconfig.BucketMaxSize + " or " + bucketconfig.BucketMaxObjects + " in spec.additionalConfig of the claim that created the bucket"
 	})
 
@@ -277,31 +255,35 @@ func (g gateway) bucketQuotas(bucket string) ([]*Finding, error) {
 	if digits, ok := strings.CutPrefix(stats.Owner, "RGW"); ok && len(digits) == 17 {
 		return append(findings, notChecked("quotas of the bucket's owner", "that is an account")), nil
 	}
-	ofOwner, err := g.userQuotas(stats.Owner)
+	ofOwner, err := g.userQuotas(ctx, stats.Owner)
 	return append(findings, ofOwner...), err
 }
 
 // userQuotas explains the quotas that a user has for all its buckets together.
-func (g gateway) userQuotas(user string) ([]*Finding, error) {
-	var info struct {
-		Quota rgwQuota `json:"user_quota"`
-	}
-	if err := g.run(&info, "user", "info", "--uid="+user); err != nil || !info.Quota.Enabled {
+func (g gateway) userQuotas(ctx context.Context, user string) ([]*Finding, error) {
+	info, err := g.site.User(ctx, g.runner, user)
+	if err != nil {
 		return nil, err
 	}
+	if info == nil {
+		return nil, fmt.Errorf("zone %s has no S3 user %s", g.site.Zone, user)
+	}
+	if !info.Quota.Enabled {
+		return nil, nil
+	}
 
-	var buckets []bucketStats
-	if err := g.run(&buckets, "bucket", "stats", "--uid="+user); err != nil {
+	buckets, err := g.site.BucketStatsOfUser(ctx, g.runner, user)
+	if err != nil {
 		return nil, err
 	}
 
 	claim, generated := g.claimOf(user)
 	if !generated {
-		return info.Quota.explain("S3 user "+user, buckets, func(key string, _ advice.Text) advice.Text {
+		return s3Quota("S3 user "+user, info.Quota, buckets, func(key string, _ advice.Text) advice.Text {
 			return advice.Format("raise spec.quotas.%s of CephObjectStoreUser %s", key, user)
 		}), nil
 	}
-	return info.Quota.explain("bucket claim "+claim.String(), buckets, func(key string, value advice.Text) advice.Text {
+	return s3Quota("bucket claim "+claim.String(), info.Quota, buckets, func(key string, value advice.Text) advice.Text {
 		return advice.Format("raise the limit, also in the claim's manifest: kubectl -n %s patch obc %s --type=merge "+names.FieldManagerFlag+
 			` -p '{"spec":{"additionalConfig":{"%s":"%s"}}}'`, claim.Namespace, claim.Name, key, value)
 	}), nil

@@ -1,7 +1,11 @@
 package objectstoretest
 
 import (
+	"slices"
 	"testing"
+
+	"github.com/castellan-storage/castellan/internal/ceph/rgw"
+	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
 // TestGatewayContract pins the behaviour that the controllers rely on. It passes on the fake gateway
@@ -50,6 +54,45 @@ func placementContract(t *testing.T, f *Fixture) {
 		Call("", modify+"&default-storage-class=MISSING", "InvalidArgument"),
 		Call("", modify+"&default-storage-class=STANDARD", placed, withClass),
 	)
+}
+
+// TestQuotaContract pins how radosgw-admin prints quotas and usage. The tool must reach the gateway's cluster with its
+// default configuration, and the gateway must serve the zone "default".
+func TestQuotaContract(t *testing.T) {
+	f := New(t)
+	if f.Gateway != nil {
+		t.Skip("needs a real gateway: CASTELLAN_CONTRACT_RGW")
+	}
+	f.Play(t,
+		Call("", "PUT /admin/user?uid=ann&display-name=A"),
+		Call("", "PUT /admin/user?quota&quota-type=user&uid=ann&enabled=true&max-size=2097152&max-objects=-1"),
+		Call("ann", "PUT /one"),
+		Call("", "PUT /admin/bucket?quota&uid=ann&bucket=one&enabled=true&max-size=1048576&max-objects=10"),
+		Call("ann", "PUT /one/file data"),
+	)
+	site := rgw.Site{Group: "default", Zone: "default"}
+
+	user, err := site.User(t.Context(), tool.OS{}, "ann")
+	if err != nil || user == nil {
+		t.Fatalf("User = %v, %v, want the user ann", user, err)
+	}
+	if want := (rgw.Quota{Enabled: true, MaxSize: 2 << 20, MaxObjects: -1}); user.Quota != want {
+		t.Errorf("the user's quota is %+v, want %+v", user.Quota, want)
+	}
+
+	want := rgw.BucketStats{Owner: "ann", Quota: rgw.Quota{Enabled: true, MaxSize: 1 << 20, MaxObjects: 10}}
+	want.Usage.Main.Size = 4096 // four bytes take a whole block
+	want.Usage.Main.Objects = 1
+
+	stats, err := site.BucketStats(t.Context(), tool.OS{}, "one")
+	if err != nil || stats != want {
+		t.Errorf("BucketStats = %+v, %v, want %+v", stats, err, want)
+	}
+
+	buckets, err := site.BucketStatsOfUser(t.Context(), tool.OS{}, "ann")
+	if err != nil || !slices.Equal(buckets, []rgw.BucketStats{want}) {
+		t.Errorf("BucketStatsOfUser = %+v, %v, want only %+v", buckets, err, want)
+	}
 }
 
 func gatewayContract(t *testing.T, f *Fixture) {

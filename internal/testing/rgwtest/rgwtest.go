@@ -62,6 +62,9 @@ func (c Cluster) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 		out, err := json.Marshal(r.metadataLog())
 		return tool.Output{Stdout: out}, err
 	}
+	if call.Args[0] == "bucket" && call.Args[1] == "stats" {
+		return r.bucketStats()
+	}
 	out, err := r.execute(call.Args[0], call.Args[1])
 	return tool.Output{Stdout: []byte(out.JSON())}, err
 }
@@ -171,6 +174,14 @@ func (r run) execute(kind, verb string) (rgw.Document, error) {
 	return nil, exit(syscall.EINVAL, "unknown command")
 }
 
+// bucketStats finds no buckets, because only a gateway can create one.
+func (r run) bucketStats() (tool.Output, error) {
+	if r.has("bucket") {
+		return tool.Output{}, exit(syscall.ENOENT, "failure: (2) No such file or directory")
+	}
+	return tool.Output{Stdout: []byte("[]")}, nil
+}
+
 func (r run) create(kind string) error {
 	name, realm := r.flags["rgw-"+kind], r.load(r.object("realm")).Text("id")
 	d := rgw.Document{"id": id(kind, name) + r.Salt, "name": name, "endpoints": strings.Fields(r.flags["endpoints"])}
@@ -224,6 +235,7 @@ func (r run) user(verb string) (rgw.Document, error) {
 		return nil, exit(syscall.EEXIST, "user exists")
 	case verb == "create":
 		u = rgw.Document{"keys": []rgw.Document{{"access_key": zone.Text("name") + "-" + id, "secret_key": "canary-" + id}}}
+		u["user_quota"] = rgw.Quota{MaxSize: -1, MaxObjects: -1}
 	case u == nil && verb == "rm":
 		return nil, exit(syscall.ENOENT, "user does not exist")
 	case u == nil:

@@ -113,7 +113,15 @@ func (s *suite) gatewayUsers(t *testing.T) {
 	s.admin(t, syscall.EEXIST, command("user create", "--uid=ann", "--display-name=B"))
 	s.admin(t, 0, command("caps add", "--uid=ann", "--caps=users=*;usage=read", "--yes-i-really-mean-it"),
 		command("key create", "--uid=ann", "--key-type=s3", "--gen-access-key", "--gen-secret"))
-	user("ann", 2, "[{usage read} {users *}]")
+	ann := user("ann", 2, "[{usage read} {users *}]")
+	prints(t, "{false -1 -1}")(ann.Quota, nil)
+
+	// A bucket needs a gateway, so TestQuotaContract in package objectstoretest has the stats of one that exists.
+	prints(t, "[]")(site.BucketStatsOfUser(ctx, rgw.Tool(s.c), "ann"))
+	if stats, err := site.BucketStats(ctx, rgw.Tool(s.c), "missing"); err == nil {
+		t.Errorf("the stats of a missing bucket are %+v, want an error", stats)
+	}
+
 	s.admin(t, 0, command("user rm", "--uid=ann"))
 	s.admin(t, syscall.ENOENT, command("user rm", "--uid=ann"))
 	prints(t, "<nil>")(site.User(ctx, rgw.Tool(s.c), "ann"))
@@ -158,13 +166,7 @@ func (s *suite) accountQuota(t *testing.T, c rgw.Command, want string) {
 	args := slices.Concat(strings.Fields(c.Verb), c.Flags, []string{"--rgw-realm=" + site.Realm, "--rgw-zonegroup=" + site.Group, "--rgw-zone=" + site.Zone})
 	out, err := ceph.ObjectsOf(s.c).(tool.Runner).Run(t.Context(), tool.Call{Program: "radosgw-admin", Args: args, Timeout: time.Minute})
 	succeeds(t, err)
-	var account struct {
-		Quota struct {
-			Enabled bool
-			Size    int64 `json:"max_size"`
-			Objects int64 `json:"max_objects"`
-		}
-	}
+	var account struct{ Quota rgw.Quota }
 	succeeds(t, json.Unmarshal(out.Stdout, &account))
 	prints(t, want)(account.Quota, nil)
 }
