@@ -78,6 +78,7 @@ func (j *job) preflight(ctx context.Context, planned *plan, state facts) error {
 
 // activateMetadataVGs activates the VGs of the DB and WAL, except one that has yet to be created.
 func (j *job) activateMetadataVGs(ctx context.Context, planned plan) error {
+	// Every VG exists by now, except the one that preflight is about to create on planned.dbDisk.
 	exists := map[string]bool{}
 	for _, lv := range j.metadataLVs() {
 		exists[lv.VG] = planned.dbDisk == nil || lv.VG != planned.dbVG
@@ -184,8 +185,8 @@ func (j *job) recreateLV(ctx context.Context, lv wire.LV) error {
 	return nil
 }
 
-// prepare creates the data LV and runs ceph-volume. A raw, unencrypted OSD bypasses ceph-volume, which saves five
-// Python processes and preserves the id, CRUSH weight and location on failure.
+// prepare creates the OSD. Usually it creates the data LV and runs ceph-volume. Package rawosd creates a raw, unencrypted OSD
+// instead, which saves five Python processes and preserves the id, CRUSH weight and location on failure.
 func (j *job) prepare(ctx context.Context, planned plan) error {
 	if j.isRawUnencrypted() {
 		var random [8]byte

@@ -27,6 +27,8 @@ func Check(ctx context.Context, node Node, runner run.Runner, req wire.Replace) 
 	if err != nil {
 		return err
 	}
+
+	// The old OSD is still in the OSD map. The checks are given the map as it will be after the destroy.
 	state.slot = wire.SlotDestroyed
 	delete(state.live, req.OldUUID)
 
@@ -53,6 +55,7 @@ func Check(ctx context.Context, node Node, runner run.Runner, req wire.Replace) 
 		}
 	}
 
+	// The data disk is tested last. A disk that already has the VG is not blank, and so cannot be tested.
 	switch {
 	case req.Device == "" || planned.vgExists:
 		return nil
@@ -80,7 +83,7 @@ func (j *job) checkLVs(ctx context.Context, planned plan, state facts) error {
 // checkOwnDisk checks that a disk which is to be used again is still the OSD's own.
 func (j *job) checkOwnDisk(ctx context.Context, state facts) error {
 	i := device.Find(state.observed.Devices, j.req.Device)
-	reusesDisk := j.req.EraseOld || j.req.Data != nil
+	reusesDisk := j.req.EraseOld || reusesDataVG(j.req)
 	if i < 0 || !reusesDisk {
 		return nil
 	}
@@ -109,7 +112,8 @@ func (j *job) testLabeledDisk(ctx context.Context, disk device.Device) error {
 		return err
 	}
 
-	// Phantom partitions go with the label too. The scan has shown that the disk has no others.
+	// ceph-volume's reasons that begin with "Has " are about the disk's contents, and end when the label is erased. That
+	// includes phantom partitions, which are OSD data that looks like a partition table. The scan has shown no other contents.
 	lasting := slices.DeleteFunc(inventory.Rejected, func(reason string) bool { return strings.HasPrefix(reason, "Has ") })
 	if len(lasting) > 0 {
 		return refuse(wire.DiskInUse, "%s is rejected: %s", disk.Path, strings.Join(lasting, "; "))

@@ -9,10 +9,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// TestRefusals shows that Check foresees what Run refuses.
+// Check accepts every valid request while the old OSD is still in the OSD map, and leaves the node as it was.
+// TestRefusals covers the other direction: Check refuses what Run would refuse.
 func TestCheckPassesAndChangesNothing(t *testing.T) {
 	check := func(name string, w *world, r wire.Replace) {
-		w.slot, w.uuid = "used", oldID
+		w.slot, w.uuid = "used", oldUUID
 		state := func() string { return fmt.Sprint(w.raw, w.vgs, w.free, len(w.lvs), w.lvs["fast/db5"], w.slot) }
 		before := state()
 
@@ -25,29 +26,33 @@ func TestCheckPassesAndChangesNothing(t *testing.T) {
 	}
 
 	for name, l := range layouts() {
-		check(name, newWorld(mode(l[0]), l[1], l[2]), ask(mode(l[0]), l[1], l[2]))
-		w, r := inPlace(l[0], l[1], l[2])
+		check(name, newWorld(l), requestFor(l))
+		w, r := inPlace(rebuild{fromLVM: l.lvm, db: l.db, encrypt: l.encrypted})
 		check(name+" on its own disk", w, r)
 	}
-	w, r := lost(false)
+	w, r := lostMetadataDevice(lvmWithDB)
 	r.Device = ""
 	check("only the new metadata device", w, r)
 }
 
+// A raw OSD is to be rebuilt on its own disk. Each case changes that disk so that Check must refuse it.
 func TestCheckOfTheOwnDisk(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*world, *wire.Replace)
 		want   string
 	}{
-		"it fails its test":  {func(w *world, _ *wire.Replace) { w.broken[newDev] = true }, "trying " + newDev},
-		"it is held open":    {func(w *world, _ *wire.Replace) { w.rejects[newDev] = device.Locked }, device.Locked},
-		"it has another OSD": {func(w *world, _ *wire.Replace) { w.raw[newDev] = labelOf(sibID, 6, true) }, "osd.6"},
-		"its path leads to a blank disk without a serial number": {func(w *world, r *wire.Replace) {
-			r.Serial = ""
-			delete(w.raw, newDev)
-		}, "not known to be its disk"},
+		"it fails its test":  {change: func(w *world, _ *wire.Replace) { w.broken[newDev] = true }, want: "trying " + newDev},
+		"it is held open":    {change: func(w *world, _ *wire.Replace) { w.rejects[newDev] = device.Locked }, want: device.Locked},
+		"it has another OSD": {change: func(w *world, _ *wire.Replace) { w.raw[newDev] = labelOf(siblingUUID, 6, true) }, want: "osd.6"},
+		"its path leads to a blank disk without a serial number": {
+			change: func(w *world, r *wire.Replace) {
+				r.Serial = ""
+				delete(w.raw, newDev)
+			},
+			want: "not known to be its disk",
+		},
 	} {
-		w, r := inPlace(false, false, false)
+		w, r := inPlace(rebuild{})
 		c.change(w, &r)
 		if err := Check(t.Context(), w, w, r); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: Check = %v, want an error with %q", name, err, c.want)

@@ -48,8 +48,8 @@ func (j *job) recreateVG(ctx context.Context, vg string, disks []device.Device) 
 	return j.createVG(ctx, vg, disks...)
 }
 
-// clearDisk returns the disk to its blank state. It removes the data LV and VG if they hold no
-// Ceph data, or erases this attempt's raw OSD.
+// clearDisk undoes what a failed attempt has written to the data disk. It erases the attempt's raw OSD, or removes the
+// attempt's data LV and then the VG, if that is empty.
 func (j *job) clearDisk(ctx context.Context, planned plan, lvs []volume.LV, vgs []volume.VG) error {
 	if j.isRawUnencrypted() {
 		head, err := j.node.Head(ctx, planned.disk.Path)

@@ -11,6 +11,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// This file decides, from the scan alone, whether a replacement may go ahead and what it has to remove and create.
+//
+// The request selects one of three scenarios for the data disk:
+//
+//   - A new disk (neither req.Data nor req.EraseOld). The disk must be blank, except for what this replacement has
+//     written. If several OSDs shared the old disk, req.Set lists them, and each gets an LV in one new VG.
+//   - The OSD's own LVM disk (req.Data). The old data LV is removed, and the new one is created in the same VG.
+//   - The OSD's own raw disk (req.EraseOld). The old label is erased. The new OSD may be raw or on LVM.
+//
+// Independently of that, there are three scenarios for the DB and WAL:
+//
+//   - Their LVs have survived, and are overwritten.
+//   - Their LVs are missing, as after ceph-volume's rollback. They are recreated, if necessary with their VG.
+//   - Their device is replaced (req.DBDevice). They are created in a new VG on that disk.
+//
+// An "attempt" is one run of this replacement. A "live" OSD is one whose uuid is in the OSD map, even if it is down.
+
 // lvmOverhead is the most space LVM reserves on a disk, in bytes: 1 MiB of aligned metadata and a
 // partial 4 MiB extent.
 const lvmOverhead = 8 << 20
@@ -20,7 +37,8 @@ type facts struct {
 	observed inspect.Result
 	lvs      []volume.LV
 	vgs      []volume.VG
-	slot     wire.Slot
+	// slot is the state of the OSD's id in the OSD map. It has nothing to do with a disk's slot in the chassis.
+	slot wire.Slot
 	// slotUUID is the uuid that holds the OSD's id in the OSD map, or "".
 	slotUUID string
 	// live are the uuids of all OSDs in the OSD map.
@@ -29,6 +47,7 @@ type facts struct {
 
 // plan holds the validated steps of a replacement.
 type plan struct {
+	// disk is the data disk.
 	disk device.Device
 	// vg and lv name the data volume to create. They are empty for a raw OSD.
 	vg, lv string
@@ -49,15 +68,15 @@ type plan struct {
 	dbVG   string
 	// metadataDisks maps each DB or WAL VG to its disks, or to nil if any disk is unknown.
 	metadataDisks map[string][]device.Device
-	// missingLVs are volumes that are missing and have to be recreated.
+	// missingLVs are the DB and WAL volumes that have to be recreated.
 	missingLVs []wire.LV
 	warnings   []string
 	// live are the uuids of all OSDs in the OSD map.
 	live map[string]bool
 }
 
-// dataVolumeNames returns the VG and LV names for an OSD. The VG name derives from the first OSD on the
-// disk, so that all its siblings find it.
+// dataVolumeNames returns the names of the data VG and LV for the successor of the OSD oldUUID. The VG's name derives from
+// the lowest uuid in req.Set, so that all OSDs that shared the old disk arrive at the same VG.
 func dataVolumeNames(req wire.Replace, oldUUID string) (vg, lv string) {
 	first := req.OldUUID
 	if len(req.Set) > 0 {
@@ -131,9 +150,10 @@ func (p *plan) planMetadata(req wire.Replace, state facts) error {
 	return checkNoVolume(req, *p.dbDisk, state.observed.Devices)
 }
 
-// checkNoVolume refuses the disk of a PersistentVolume, which may have been created since the disk was matched.
-func checkNoVolume(req wire.Replace, disk device.Device, all []device.Device) error {
-	if pv := wire.VolumeWithin(disk, all, req.Volumes); pv != "" {
+// checkNoVolume refuses a disk that belongs to a PersistentVolume, which may have been created since the disk was matched.
+// The disk's partitions and LVs are checked too, as far as they are listed in searched.
+func checkNoVolume(req wire.Replace, disk device.Device, searched []device.Device) error {
+	if pv := wire.VolumeWithin(disk, searched, req.Volumes); pv != "" {
 		return refuse(wire.DiskInUse, "%s belongs to the PersistentVolume %s", disk.Path, pv)
 	}
 	return nil
@@ -151,9 +171,9 @@ func checkRollbackSafe(req wire.Replace, lvs []volume.LV, live map[string]bool) 
 
 		cluster := lv.Tags["ceph.cluster_fsid"]
 		owner := lv.OSDUUID()
-		isLV := func(p *wire.LV) bool { return p != nil && p.VG == lv.VG && p.Name == lv.Name }
+		isSameLV := func(p *wire.LV) bool { return p != nil && p.VG == lv.VG && p.Name == lv.Name }
 		ofEarlierAttempt := lv.Name == dataLV || lv.Tags[volume.RemadeTag] == req.OldUUID
-		expendable := owner == req.OldUUID || ofEarlierAttempt || isLV(req.DB) || isLV(req.WAL)
+		expendable := owner == req.OldUUID || ofEarlierAttempt || isSameLV(req.DB) || isSameLV(req.WAL)
 		advice := fmt.Sprintf("if creating osd.%d failed, ceph-volume would destroy that volume too: "+
 			"pull its disk during the replacement, or remove the volume if it is no longer needed", req.OSD)
 
@@ -195,12 +215,13 @@ func planDataDisk(req wire.Replace, state facts) (plan, error) {
 		return plan{}, refuse(wire.DiskIOError, "%s: %w", req.Device, state.observed.Unreadable[disk.Name])
 	}
 
-	// Only an OSD's own LV is written on a disk that keeps its VG, so the VG's other LVs may be PersistentVolumes.
-	all := state.observed.Devices
-	if req.Data != nil {
-		all = nil
+	// Usually neither the disk nor anything on it may be a PersistentVolume. On the OSD's own LVM disk, only the OSD's LV
+	// is written, so the other LVs are not searched.
+	var searched []device.Device
+	if !reusesDataVG(req) {
+		searched = state.observed.Devices
 	}
-	if err := checkNoVolume(req, disk, all); err != nil {
+	if err := checkNoVolume(req, disk, searched); err != nil {
 		return plan{}, err
 	}
 
@@ -215,18 +236,24 @@ func planDataDisk(req wire.Replace, state facts) (plan, error) {
 	return planned, err
 }
 
+// reusesDataVG reports whether the OSD stays on its own LVM disk, where its data LV is replaced within the recorded VG.
+func reusesDataVG(req wire.Replace) bool {
+	return req.Data != nil
+}
+
 // isWholeDisk reports whether d is a disk, or a loop device if the request allows those.
 func isWholeDisk(d device.Device, req wire.Replace) bool {
 	return d.Type == device.Disk || (d.Type == device.Loop && req.AllowLoop)
 }
 
-// erasable reports whether the request allows erasing the raw OSD with that uuid.
+// erasable reports whether the request allows erasing the raw OSD with that uuid: any earlier attempt, and the destroyed
+// OSD if its own raw disk is used again.
 func erasable(req wire.Replace, uuid string) bool {
 	return volume.IsAttempt(uuid, req.FSID, req.OldUUID) || (req.EraseOld && uuid == req.OldUUID)
 }
 
-// planRawDisk checks a disk for a raw OSD. Leftovers of an earlier attempt are recognized by uuid,
-// because an unfinished label has no id.
+// planRawDisk checks a disk that may hold a raw OSD, and sets staleRaw if that OSD is to be erased. An earlier attempt is
+// recognized by its uuid, because an unfinished label has no id.
 func (p *plan) planRawDisk(req wire.Replace, state facts) error {
 	disk := p.disk
 	for _, osd := range disk.OSDs {
@@ -243,12 +270,14 @@ func (p *plan) planRawDisk(req wire.Replace, state facts) error {
 	return checkBlank(req.Device, disk)
 }
 
-// planLVMDisk checks a disk for LVM OSDs. An existing VG is accepted if it has this replacement's name,
-// uses only this disk and holds only this replacement's LVs.
+// planLVMDisk checks a disk for LVM OSDs and chooses the data VG. An existing VG is used only if it has this
+// replacement's name, or is the recorded VG of an OSD that stays on its disk.
 func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
-	// If the disk stays, as in a migration or with a new metadata device, the OSD's recorded VG is used again.
+	// The VG with this replacement's name exists if an earlier attempt, or another OSD of req.Set, has created it.
 	vg := volume.FindVG(state.vgs, p.vg)
-	if req.Data != nil && vg == nil {
+
+	// On the OSD's own LVM disk, the plan switches to the recorded VG, and the new LV gets the size of the old one.
+	if reusesDataVG(req) && vg == nil {
 		vg = volume.FindVG(state.vgs, req.Data.VG)
 		if vg != nil {
 			p.vg = vg.Name
@@ -260,6 +289,8 @@ func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
 	if vg == nil && req.EraseOld {
 		return p.planRawDisk(req, state)
 	}
+
+	// Any other disk without a VG is a new disk, and must be blank.
 	if vg == nil {
 		if len(p.disk.OSDs) > 0 {
 			osd := p.disk.OSDs[0]
@@ -268,6 +299,7 @@ func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
 		return checkBlank(req.Device, p.disk)
 	}
 
+	// The VG was found by name. It must be on this disk alone, or the new LV could end up on another disk.
 	if len(vg.PVs) != 1 || !p.disk.Matches(vg.PVs[0]) {
 		return refuse(wire.DiskInUse, "the volume group %s is on %s, not on %s alone", vg.Name, strings.Join(vg.PVs, ", "), req.Device)
 	}
@@ -277,11 +309,13 @@ func (p *plan) planLVMDisk(req wire.Replace, state facts) error {
 
 // planExistingLVs checks the LVs in the existing data VG, and records which of them are to be removed.
 func (p *plan) planExistingLVs(req wire.Replace, state facts) error {
-	inRecordedVG := req.Data != nil && p.vg == req.Data.VG
-	ours := map[string]bool{}
+	inRecordedVG := reusesDataVG(req) && p.vg == req.Data.VG
+
+	// These are the names of the new LVs of all OSDs that share the disk.
+	namesInSet := map[string]bool{}
 	for _, oldUUID := range req.Set {
 		_, name := dataVolumeNames(req, oldUUID)
-		ours[name] = true
+		namesInSet[name] = true
 	}
 
 	for _, lv := range state.lvs {
@@ -306,7 +340,7 @@ func (p *plan) planExistingLVs(req wire.Replace, state facts) error {
 		// Other LVs are kept. In a VG that this replacement has created, they must belong to the OSDs that share the disk.
 		case inRecordedVG:
 			continue
-		case !ours[lv.Name]:
+		case !namesInSet[lv.Name]:
 			return refuse(wire.DiskInUse, "%s holds the volume %s, which does not belong to this replacement", req.Device, lv.Full())
 		}
 	}
@@ -326,7 +360,8 @@ func checkBlank(ref string, disk device.Device) error {
 	return nil
 }
 
-// planMetadataLV checks a DB or WAL volume. missing is true if it must be recreated and there is room.
+// planMetadataLV checks a DB or WAL volume. missing is true if the LV must be recreated and that is possible. It also notes
+// the disks of the LV's VG in the plan, and plans to recreate the VG if that is gone.
 func (p *plan) planMetadataLV(req wire.Replace, want wire.LV, state facts) (missing bool, err error) {
 	full := want.VG + "/" + want.Name
 	lv := volume.FindLV(state.lvs, want.VG, want.Name)
@@ -347,12 +382,14 @@ func (p *plan) planMetadataLV(req wire.Replace, want wire.LV, state facts) (miss
 			return false, err
 		}
 	}
+
+	// The first case is a VG that preflight will create. In all others, the VG must exist, be complete and have room.
 	switch {
 	case p.dbDisk != nil && want.VG == p.dbVG && want.Size > 0:
 		return true, nil // the group is created first; lvcreate fails if it is too small
 	case vg == nil:
 		return false, refuse(wire.DBMissing, "the volume group %s of the database is not on this node: its device is lost", want.VG)
-	case slices.Contains(vg.PVs, "[unknown]"):
+	case slices.Contains(vg.PVs, "[unknown]"): // LVM's name for a PV that it cannot find
 		return false, refuse(wire.DBMissing, "a device of the database's volume group %s is missing", want.VG)
 	case want.Size == 0:
 		return false, refuse(wire.DBMissing, "%s is missing, and how large it was is not recorded", full)
@@ -397,8 +434,9 @@ func devicesAt(state facts, paths []string) []device.Device {
 	return found
 }
 
-// planMissingVG plans to recreate a missing VG on its original disk, if that is blank. It requires a
-// by-id path, because a different disk in the same slot must not be used.
+// planMissingVG plans to recreate a missing VG on its original disk, which must be blank. The disk must be recorded by a
+// by-id path, because a different disk in the same slot must not be used. Without such a disk, it plans nothing and returns
+// nil, and the caller refuses the request.
 func (p *plan) planMissingVG(want wire.LV, state facts) error {
 	i := device.Find(state.observed.Devices, want.Device)
 	if i < 0 || !strings.HasPrefix(want.Device, "/dev/disk/by-id/") {
@@ -443,8 +481,8 @@ func withNewMetadataVG(req wire.Replace) wire.Replace {
 	return req
 }
 
-// planNewMetadataDevice checks the replacement metadata device. It must be blank or hold the VG created by a
-// sibling's rebuild.
+// planNewMetadataDevice checks the disk that replaces the metadata device, if the request has one. The disk must be blank,
+// or hold the VG that was created for a sibling, which is another OSD of the old metadata device.
 func (p *plan) planNewMetadataDevice(req wire.Replace, state facts) error {
 	if req.DBDevice == "" {
 		return nil

@@ -12,19 +12,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// tableNames returns the values that the tables refer to. newVG and newLV are what the request of ask creates.
+// tableNames returns the values that the tables refer to. newVG and newLV are what a request for lvmLayout creates.
 func tableNames() map[string]any {
-	vg, name := dataVolumeNames(ask("lvm", false, false), oldID)
+	vg, name := dataVolumeNames(requestFor(lvmLayout), oldUUID)
 	return map[string]any{
-		"old": oldID, "created": createdID, "sibling": sibID, "fsid": fsid, "newVG": vg, "newLV": name, "10G": uint64(10 * gib), "stalled": inspect.ErrStalled,
-		"siblingLabel": labelOf(sibID, 6, true), "createdLabel": labelOf(createdID, 5, true),
-		"labelWithOtherID": labelOf(createdID, 6, true), "oldLabel": labelOf(oldID, 5, true),
-		"attemptLabel": labelOf(volume.AttemptUUID([8]byte{}, fsid, oldID), -1, false), "hasLabel": "Has BlueStore device label",
+		"old": oldUUID, "created": createdUUID, "sibling": siblingUUID, "fsid": fsid, "newVG": vg, "newLV": name, "10G": uint64(10 * gib), "stalled": inspect.ErrStalled,
+		"siblingLabel": labelOf(siblingUUID, 6, true), "createdLabel": labelOf(createdUUID, 5, true),
+		"labelWithOtherID": labelOf(createdUUID, 6, true), "oldLabel": labelOf(oldUUID, 5, true),
+		"attemptLabel": labelOf(volume.AttemptUUID([8]byte{}, fsid, oldUUID), -1, false), "hasLabel": "Has BlueStore device label",
 	}
 }
 
-const createdID = "33333333-0000-4000-8000-000000000005"
+const createdUUID = "33333333-0000-4000-8000-000000000005"
 
+// Each row of testdata/decide.txt describes a node and a request, and what decide plans or why it refuses.
 func TestDecisions(t *testing.T) {
 	type state struct {
 		facts
@@ -33,7 +34,7 @@ func TestDecisions(t *testing.T) {
 	}
 	decisiontest.Run(t, "testdata/decide.txt", decisiontest.Table[state]{
 		New: func() *state {
-			return &state{facts: facts{slot: wire.SlotDestroyed, live: map[string]bool{sibID: true}}, Req: ask("lvm", false, false)}
+			return &state{facts: facts{slot: wire.SlotDestroyed, live: map[string]bool{siblingUUID: true}}, Req: requestFor(lvmLayout)}
 		},
 		Names: tableNames(),
 		Decide: func(s *state) string {
@@ -66,11 +67,12 @@ func TestDecisions(t *testing.T) {
 
 // A call that has failed must never count as a check that has passed, or as a step that is done.
 func TestNoFailedCallIsIgnored(t *testing.T) {
-	for _, layout := range []string{"ownRawDisk", "ownLV", "newMetadataDevice"} {
-		for _, c := range []struct{ ask, failAt string }{{"Check", ""}, {"Run", ""}, {"Run", "before"}, {"Run", "mkfs"}} {
+	for _, name := range []string{"ownRawDisk", "ownLV", "newMetadataDevice"} {
+		for _, c := range []struct{ step, failAt string }{{step: "Check"}, {step: "Run"}, {step: "Run", failAt: "before"}, {step: "Run", failAt: "mkfs"}} {
+			// The first call to the node fails, then the second, and so on, until a run ends before the failing call.
 			for call := 1; ; call++ {
-				s := &scenario{Ask: c.ask}
-				scenarios[layout](s)
+				s := &scenario{Ask: c.step}
+				scenarios[name](s)
 				s.failAt = c.failAt
 				s.failCall = call
 
@@ -79,7 +81,7 @@ func TestNoFailedCallIsIgnored(t *testing.T) {
 					break
 				}
 				if !strings.Contains(got, "no answer") {
-					t.Errorf("%s, %v: got %q, want it to report the failure of %q", layout, c, got, s.ran[call-1])
+					t.Errorf("%s, %v: got %q, want it to report the failure of %q", name, c, got, s.ran[call-1])
 				}
 			}
 		}
@@ -98,19 +100,22 @@ func TestSteps(t *testing.T) {
 type scenario struct {
 	*world
 	Req wire.Replace
+	// Ask is the step to run: "Check", "CleanUp" or "FindCreated". Anything else means Run.
 	Ask string
 	// Plan is the input of a cleanup, and Found the result of a scan.
 	Plan  plan
 	Found device.Found
 }
 
+// scenarios are the starting points that the rows of testdata/steps.txt name.
 var scenarios = map[string]func(*scenario){
-	"newDisk":           func(s *scenario) { s.world, s.Req = newWorld("lvm", true, false), ask("lvm", true, false) },
-	"ownRawDisk":        func(s *scenario) { s.world, s.Req = inPlace(false, false, false) },
-	"ownLV":             func(s *scenario) { s.world, s.Req = inPlace(true, true, false) },
-	"newMetadataDevice": func(s *scenario) { s.world, s.Req = lost(true) },
+	"newDisk":           func(s *scenario) { s.world, s.Req = newWorld(lvmWithDB), requestFor(lvmWithDB) },
+	"ownRawDisk":        func(s *scenario) { s.world, s.Req = inPlace(rebuild{}) },
+	"ownLV":             func(s *scenario) { s.world, s.Req = inPlace(rebuild{fromLVM: true, db: true}) },
+	"newMetadataDevice": func(s *scenario) { s.world, s.Req = lostMetadataDevice(encryptedWithDB) },
 }
 
+// outcome runs the step and describes its result in the form "summary | detail" of package decisiontest.
 func (s *scenario) outcome(t *testing.T) string {
 	ctx := t.Context()
 	j := &job{node: s.world, run: s.world, req: s.Req, held: map[string]func(){newDev: func() {}}}

@@ -8,54 +8,63 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// Unless held open, a pulled disk's name goes to the next disk, and LVM uses names only. Nothing
-// may be written to that other disk, and all holds must be released.
+// When a disk is pulled, the kernel gives its name to the next disk that is plugged in, unless the pulled disk is still held
+// open. LVM knows disks only by name, and would then write to a stranger's disk.
+//
+// This test swaps each disk before each call that a replacement makes. The stranger's disk must never be written, and
+// every disk must be released in the end.
 func TestADiskIsPulledAtAnyTime(t *testing.T) {
-	fails := func(at string, start func() (*world, wire.Replace)) func() (*world, wire.Replace) {
-		return func() (*world, wire.Replace) {
-			w, r := start()
-			w.failAt = at
-			return w, r
-		}
-	}
-	shared := func() (*world, wire.Replace) { return newWorld("lvm", true, true), ask("lvm", true, true) }
-	alone := func() (*world, wire.Replace) {
-		w := newWorld("lvm", true, false)
+	sharedDB := func() (*world, wire.Replace) { return newWorld(encryptedWithDB), requestFor(encryptedWithDB) }
+	rawOSD := func() (*world, wire.Replace) { return newWorld(rawLayout), requestFor(rawLayout) }
+	newMetadataDevice := func() (*world, wire.Replace) { return lostMetadataDevice(encryptedWithDB) }
+	onlyDBInItsVG := func() (*world, wire.Replace) {
+		w := newWorld(lvmWithDB)
 		delete(w.lvs, "fast/db6")
-		r := ask("lvm", true, false)
-		r.Siblings = nil
-		return w, r
+		req := requestFor(lvmWithDB)
+		req.Siblings = nil
+		return w, req
 	}
-	for name, start := range map[string]func() (*world, wire.Replace){
-		"shared database": shared, "its mkfs fails": fails("mkfs", shared), "refused": fails("before", shared),
-		"own database": alone, "its mkfs fails, and the group goes": fails("mkfs", alone),
-		"metadata device": func() (*world, wire.Replace) { return lost(true) },
-		"raw":             func() (*world, wire.Replace) { return newWorld("raw", false, false), ask("raw", false, false) },
-		"raw, mkfs fails": fails("mkfs", func() (*world, wire.Replace) { return newWorld("raw", false, false), ask("raw", false, false) }),
+
+	for name, c := range map[string]struct {
+		setUp func() (*world, wire.Replace)
+		// failAt is as in world.
+		failAt string
+		// recreatesVG means that the rollback removes the DB's VG, so that the cleanup writes to the metadata device too.
+		recreatesVG bool
+	}{
+		"shared database":                    {setUp: sharedDB},
+		"its mkfs fails":                     {setUp: sharedDB, failAt: "mkfs"},
+		"refused":                            {setUp: sharedDB, failAt: "before"},
+		"own database":                       {setUp: onlyDBInItsVG},
+		"its mkfs fails, and the group goes": {setUp: onlyDBInItsVG, failAt: "mkfs", recreatesVG: true},
+		"metadata device":                    {setUp: newMetadataDevice},
+		"raw":                                {setUp: rawOSD},
+		"raw, mkfs fails":                    {setUp: rawOSD, failAt: "mkfs"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, r := start()
-			_, _ = Run(t.Context(), w, w, r, now)
-			calls, vgs := w.calls, 0
-			for _, ran := range w.ran {
-				if strings.HasPrefix(ran, "vgcreate") {
-					vgs++
-				}
+			// A run without a swap shows how many calls there are.
+			undisturbed, req := c.setUp()
+			undisturbed.failAt = c.failAt
+			_, _ = Run(t.Context(), undisturbed, undisturbed, req, now)
+			if got := undisturbed.timesRun("vgcreate"); c.recreatesVG && got != 2 {
+				t.Fatalf("%d VGs were created, want 2, for the data and the DB:\n%s", got, strings.Join(undisturbed.ran, "\n"))
 			}
-			if strings.Contains(name, "the group goes") && vgs != 2 {
-				t.Fatalf("%d groups were made:\n%s", vgs, strings.Join(w.ran, "\n"))
-			}
-			for path := range w.disks {
-				for at := 1; at <= calls; at++ {
-					w, r := start()
-					w.swapAt, w.swapPath = at, path
-					_, _ = Run(t.Context(), w, w, r, now)
-					if slices.Contains(w.writes, "SOMEBODY'S") {
-						t.Errorf("%s was pulled before call %d, and the next one was written to:\n%s", path, at, strings.Join(w.ran, "\n"))
+
+			for path := range undisturbed.disks {
+				for call := 1; call <= undisturbed.calls; call++ {
+					w, req := c.setUp()
+					w.failAt = c.failAt
+					w.swapAt = call
+					w.swapPath = path
+
+					_, _ = Run(t.Context(), w, w, req, now)
+
+					if slices.Contains(w.writes, strangersDisk) {
+						t.Errorf("%s was pulled before call %d, and the disk that got its name was written:\n%s", path, call, strings.Join(w.ran, "\n"))
 					}
-					for held, n := range w.holds {
-						if n != 0 {
-							t.Errorf("%s is held %d times at the end", held, n)
+					for disk, handles := range w.holds {
+						if handles != 0 {
+							t.Errorf("%s is held %d times at the end, want 0", disk, handles)
 						}
 					}
 				}
@@ -64,19 +73,23 @@ func TestADiskIsPulledAtAnyTime(t *testing.T) {
 	}
 }
 
-// A stale udev record of a failed attempt's VG must not block the next attempt, because nothing
-// else would refresh it.
+// A failed attempt removes its VG, but udev misses that and still reports an LVM signature. The cleanup must make udev
+// probe the disk again, or every later attempt would refuse the disk as not blank.
 func TestUdevMissesThatADiskIsBlank(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(mode(l[0]), l[1], l[2])
-			w.udevStale, w.failAt = true, "mkfs"
-			if out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now); err == nil {
-				t.Fatalf("%+v", out.Replaced)
+			w := newWorld(l)
+			w.udevStale = true
+			w.failAt = "mkfs"
+			if out, err := Run(t.Context(), w, w, requestFor(l), now); err == nil {
+				t.Fatalf("got %+v; want the first attempt to fail", out.Replaced)
 			}
-			w.slot, w.uuid, w.failAt = "destroyed", "", ""
-			if out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now); err != nil || out.Result != wire.Done || len(out.Warnings) > 0 {
-				t.Errorf("%+v, %v", out.Replaced, err)
+
+			// The operator destroys the id again, and the next attempt succeeds.
+			w.slot, w.uuid = "destroyed", ""
+			w.failAt = ""
+			if out, err := Run(t.Context(), w, w, requestFor(l), now); err != nil || out.Result != wire.Done || len(out.Warnings) > 0 {
+				t.Errorf("got %+v, %v; want Done without warnings", out.Replaced, err)
 			}
 		})
 	}

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// probeSize is read and written at each place.
+	// probeSize is the number of bytes that Probe reads and writes at each of its three offsets.
 	probeSize = 1 << 20
 	// ioTimeout limits reading and writing one device. A healthy disk needs a second.
 	ioTimeout = 30 * time.Second
@@ -130,7 +130,7 @@ func (h Host) Probe(ctx context.Context, path string) error {
 
 		buf := alignedBuffer(probeSize)
 		readBack := alignedBuffer(probeSize)
-		middle := min(size/2&^(align-1), size-length)
+		middle := min(size/2&^(align-1), size-length) // rounded down to a multiple of align
 		for _, offset := range []int64{0, middle, size - length} {
 			if _, err := file.ReadAt(buf, offset); err != nil {
 				return fmt.Errorf("at byte %d: %w", offset, err)

@@ -12,78 +12,81 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// file returns a device of n bytes in a directory that stands for "/".
-func file(t *testing.T, n int64) (Host, string) {
+// hostWithDisk returns a Host whose device "/disk" is a file of size patterned bytes, and the real path of that file.
+func hostWithDisk(t *testing.T, size int64) (Host, string) {
 	t.Helper()
-	h := Host{Root: t.TempDir()}
-	p := filepath.Join(h.Root, "disk")
-	b := make([]byte, n)
-	for i := range b {
-		b[i] = byte(i*7 + i>>9)
+	host := Host{Root: t.TempDir()}
+	diskFile := filepath.Join(host.Root, "disk")
+	content := make([]byte, size)
+	for i := range content {
+		content[i] = byte(i*7 + i>>9)
 	}
-	if err := os.WriteFile(p, b, 0o600); err != nil {
+	if err := os.WriteFile(diskFile, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	return h, p
+	return host, diskFile
 }
 
 func TestProbeKeepsWhatIsThere(t *testing.T) {
 	for _, size := range []int64{1 << 20, 8 << 20, 8<<20 + 512} {
-		h, p := file(t, size)
-		before, _ := os.ReadFile(p)
-		if err := h.Probe(t.Context(), "/disk"); err != nil {
+		host, diskFile := hostWithDisk(t, size)
+		before, _ := os.ReadFile(diskFile)
+		if err := host.Probe(t.Context(), "/disk"); err != nil {
 			t.Errorf("%d bytes: %v", size, err)
 		}
-		if after, _ := os.ReadFile(p); !bytes.Equal(before, after) {
+		if after, _ := os.ReadFile(diskFile); !bytes.Equal(before, after) {
 			t.Errorf("%d bytes: the content has changed", size)
 		}
 	}
-	h, _ := file(t, 4096)
-	if err := h.Probe(t.Context(), "/disk"); err == nil {
-		t.Error("a disk of 4 KiB was found good")
+	host, _ := hostWithDisk(t, 4096)
+	if err := host.Probe(t.Context(), "/disk"); err == nil {
+		t.Error("Probe accepts a disk of 4 KiB, want an error")
 	}
-	if err := h.Probe(t.Context(), "/none"); err == nil {
-		t.Error("no disk was found good")
+	if err := host.Probe(t.Context(), "/none"); err == nil {
+		t.Error("Probe accepts a disk that does not exist, want an error")
 	}
 }
 
 func TestHead(t *testing.T) {
-	h, p := file(t, 8192)
-	all, _ := os.ReadFile(p)
-	head, err := h.Head(t.Context(), "/disk")
+	host, diskFile := hostWithDisk(t, 8192)
+	all, _ := os.ReadFile(diskFile)
+	head, err := host.Head(t.Context(), "/disk")
 	if err != nil || !bytes.Equal(head, all[:HeadSize]) {
-		t.Errorf("%d bytes, %v", len(head), err)
+		t.Errorf("%d bytes, %v; want the first HeadSize bytes", len(head), err)
 	}
-	h, _ = file(t, 100)
-	if _, err := h.Head(t.Context(), "/disk"); err == nil {
-		t.Error("a head of 100 bytes was taken for whole")
+	host, _ = hostWithDisk(t, 100)
+	if _, err := host.Head(t.Context(), "/disk"); err == nil {
+		t.Error("Head accepts a disk of 100 bytes, want an error")
 	}
 }
 
 // Erase checks the label of the opened device, because the name may have been reused.
 func TestErase(t *testing.T) {
-	mine := func(uuid string) bool { return uuid == oldID }
+	mine := func(uuid string) bool { return uuid == oldUUID }
 	for name, c := range map[string]struct {
 		head   []byte
 		erased bool
 	}{
-		"ours": {labelOf(oldID, 5, true), true}, "ours, just begun": {labelOf(oldID, -1, false), true},
-		"another OSD": {labelOf(sibID, 6, true), false}, "no label": {[]byte("something else"), false}, "a blank disk": {make([]byte, HeadSize), false},
+		"ours":             {head: labelOf(oldUUID, 5, true), erased: true},
+		"ours, just begun": {head: labelOf(oldUUID, -1, false), erased: true},
+		"another OSD":      {head: labelOf(siblingUUID, 6, true), erased: false},
+		"no label":         {head: []byte("something else"), erased: false},
+		"a blank disk":     {head: make([]byte, HeadSize), erased: false},
 	} {
 		size := int64(1 << 20)
 		if c.erased {
 			size = 20<<20 + 512
 		}
-		h, p := file(t, size)
-		before, _ := os.ReadFile(p)
+		host, diskFile := hostWithDisk(t, size)
+		before, _ := os.ReadFile(diskFile)
 		copy(before, append(c.head, make([]byte, HeadSize-len(c.head))...))
-		if err := os.WriteFile(p, before, 0o600); err != nil {
+		if err := os.WriteFile(diskFile, before, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if err := h.Erase(t.Context(), "/disk", mine); (err == nil) != c.erased {
-			t.Errorf("%s: %v", name, err)
+		if err := host.Erase(t.Context(), "/disk", mine); (err == nil) != c.erased {
+			t.Errorf("%s: Erase = %v, want success: %t", name, err, c.erased)
 		}
-		after, _ := os.ReadFile(p)
+		after, _ := os.ReadFile(diskFile)
 		switch {
 		case !c.erased && !bytes.Equal(after, before):
 			t.Errorf("%s was written to", name)
@@ -94,18 +97,18 @@ func TestErase(t *testing.T) {
 }
 
 func TestEraseRemovesTheBackupOfAnEarlierGPT(t *testing.T) {
-	h, p := file(t, 20<<20+512)
-	content, _ := os.ReadFile(p)
-	copy(content, labelOf(oldID, 5, true))
+	host, diskFile := hostWithDisk(t, 20<<20+512)
+	content, _ := os.ReadFile(diskFile)
+	copy(content, labelOf(oldUUID, 5, true))
 	copy(content[len(content)-512:], "EFI PART")
-	if err := os.WriteFile(p, content, 0o600); err != nil {
+	if err := os.WriteFile(diskFile, content, 0o600); err != nil {
 		t.Fatal(err)
 	}
 
-	if err := h.Erase(t.Context(), "/disk", func(string) bool { return true }); err != nil {
+	if err := host.Erase(t.Context(), "/disk", func(string) bool { return true }); err != nil {
 		t.Fatal(err)
 	}
-	if after, _ := os.ReadFile(p); bytes.Contains(after, []byte("EFI PART")) {
+	if after, _ := os.ReadFile(diskFile); bytes.Contains(after, []byte("EFI PART")) {
 		t.Error("the backup is still there, so the disk does not count as blank")
 	}
 }
@@ -140,25 +143,26 @@ func TestErasePrimaryLabelLast(t *testing.T) {
 	}
 }
 
+// Changed triggers a uevent by writing to the disk's uevent file in sysfs.
 func TestChanged(t *testing.T) {
-	h := Host{Root: t.TempDir()}
-	h.Node.Root = h.Root
-	dir := filepath.Join(h.Root, "sys/class/block/sdb")
+	host := Host{Root: t.TempDir()}
+	host.Node.Root = host.Root
+	dir := filepath.Join(host.Root, "sys/class/block/sdb")
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	d := device.Device{Name: "sdb", Path: "/dev/sdb"}
-	if err := h.Changed(d); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("of a disk that is gone: %v", err)
+	if err := host.Changed(d); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("of a disk that is gone: %v; want ErrNotExist", err)
 	}
 	file := filepath.Join(dir, "uevent")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := h.Changed(d); err != nil {
+	if err := host.Changed(d); err != nil {
 		t.Error(err)
 	}
 	if got, _ := os.ReadFile(file); string(got) != "change" {
-		t.Errorf("%q was written", got)
+		t.Errorf("%q was written; want \"change\"", got)
 	}
 }

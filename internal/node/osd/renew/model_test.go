@@ -19,12 +19,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// This file is the fake node of the package's tests. osd.5 is being replaced, and osd.6 is a sibling on the same metadata device.
+
 const (
-	fsid   = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
-	oldID  = "11111111-0000-4000-8000-000000000005"
-	sibID  = "22222222-0000-4000-8000-000000000006"
-	gib    = 1 << 30
+	fsid        = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
+	oldUUID     = "11111111-0000-4000-8000-000000000005"
+	siblingUUID = "22222222-0000-4000-8000-000000000006"
+	gib         = 1 << 30
+	// newDev is the disk for the data of the new OSD.
 	newDev = "/dev/sdb"
+	// strangersDisk is the serial number of the disk that swap plugs in. It stands for that disk in world.writes.
+	strangersDisk = "SOMEBODY'S"
 )
 
 // errCrash ends a run like a kill: nothing that follows happens.
@@ -37,30 +42,31 @@ type lv struct {
 	tags map[string]string
 	dev  string
 	head []byte
-	// half: mkfs in an encrypted volume has not finished.
+	// half means that mkfs has not finished inside this encrypted volume.
 	half bool
 }
 
 // world is a node and a Ceph that behave like what was captured of real ones: the
 // rollback of ceph-volume, a mapping left open, a claimed id.
 type world struct {
-	unreadable map[string]error
+	unreadable map[string]error          // what the scan reports, by kernel name
 	disks      map[string]*device.Device // by path
 	raw        map[string][]byte         // heads of disks
 	lvs        map[string]*lv            // by vg/lv
 	vgs        map[string]string         // name to disk
-	free       map[string]uint64
-	open       map[string]string // mapping name to vg/lv
-	held       map[string]bool   // mappings in use
-	slot       string            // destroyed, new, used, gone
-	uuid       string            // that claims the id
-	made       int
-	serial     int
-	ran        []string
-	writes     []string // what was written to
-	broken     map[string]bool
-	rejects    map[string]string
-	// failAt is the stage at which ceph-volume fails: "before", "claimed", "mkfs".
+	free       map[string]uint64         // free bytes by VG
+	open       map[string]string         // mapping name to vg/lv
+	held       map[string]bool           // mappings that are in use and cannot be closed
+	slot       string                    // the state of id 5: destroyed, new, used or gone
+	uuid       string                    // the uuid that holds id 5
+	made       int                       // the number of completed OSDs
+	serial     int                       // a counter that makes uuids unique
+	ran        []string                  // all calls, in order
+	writes     []string                  // what was written to
+	broken     map[string]bool           // disks that fail Probe, by path
+	rejects    map[string]string         // the inventory's reason to reject a disk, by path
+	// failAt is the stage at which creating the OSD fails: "before" the id is claimed, once it is "claimed", or in "mkfs".
+	// With "killed", ceph-volume dies in mkfs without a rollback. With "taken", a raw OSD's disk gets a filesystem after the claim.
 	failAt string
 	// falseSuccess makes ceph-volume succeed without reformatting the volume.
 	falseSuccess bool
@@ -84,7 +90,20 @@ type world struct {
 	opens string
 }
 
-func newWorld(mode string, db, encrypted bool) *world {
+// layout is how an OSD is stored. The zero value is a raw, unencrypted OSD without a DB volume.
+type layout struct{ lvm, db, encrypted bool }
+
+var (
+	rawLayout       = layout{}
+	lvmLayout       = layout{lvm: true}
+	lvmWithDB       = layout{lvm: true, db: true}
+	encryptedWithDB = layout{lvm: true, db: true, encrypted: true}
+)
+
+// newWorld returns a node on which osd.5 is destroyed and newDev is blank. If the layout has a DB, the VG "fast" on
+// /dev/nvm holds the DBs of osd.5 and osd.6.
+func newWorld(l layout) *world {
+	encrypted := l.encrypted
 	w := &world{
 		disks: map[string]*device.Device{
 			newDev:     {Name: "sdb", Path: newDev, Type: device.Disk, Size: 100 * gib, HasNode: true, Serial: "NEW", Links: []string{"/dev/disk/by-id/x-NEW"}},
@@ -94,10 +113,10 @@ func newWorld(mode string, db, encrypted bool) *world {
 		udevData: map[string]string{},
 		slot:     "destroyed", broken: map[string]bool{}, rejects: map[string]string{},
 	}
-	if mode == "lvm" && db {
+	if l.lvm && l.db {
 		w.vgs["fast"], w.free["fast"] = "/dev/nvm", 10*gib
-		w.lvs["fast/db5"] = &lv{uuid: "LV-DB5", size: 20 * gib, dev: "/dev/nvm", tags: tagsOf(5, oldID, "db", encrypted), head: headOf(encrypted, "old", oldID, 5)}
-		w.lvs["fast/db6"] = &lv{uuid: "LV-DB6", size: 20 * gib, dev: "/dev/nvm", tags: tagsOf(6, sibID, "db", encrypted), head: headOf(encrypted, "sib", sibID, 6)}
+		w.lvs["fast/db5"] = &lv{uuid: "LV-DB5", size: 20 * gib, dev: "/dev/nvm", tags: tagsOf(5, oldUUID, "db", encrypted), head: headOf(encrypted, "old", oldUUID, 5)}
+		w.lvs["fast/db6"] = &lv{uuid: "LV-DB6", size: 20 * gib, dev: "/dev/nvm", tags: tagsOf(6, siblingUUID, "db", encrypted), head: headOf(encrypted, "sib", siblingUUID, 6)}
 	}
 	return w
 }
@@ -117,7 +136,7 @@ func headOf(encrypted bool, salt, uuid string, id int) []byte {
 	return labelOf(uuid, id, true)
 }
 
-// labelOf returns a BlueStore label as ceph-osd's mkfs writes it.
+// labelOf returns a BlueStore label as mkfs writes it. ready means that mkfs has finished. A negative id means that it has just begun.
 func labelOf(uuid string, id int, ready bool) []byte {
 	str := func(s string) []byte { return append(u32(len(s)), s...) }
 	meta := map[string]string{"ceph_fsid": fsid, "whoami": strconv.Itoa(id)}
@@ -136,7 +155,7 @@ func labelOf(uuid string, id int, ready bool) []byte {
 
 func u32(n int) []byte { return []byte{byte(n), byte(n >> 8), byte(n >> 16), byte(n >> 24)} }
 
-// call counts what is done to the node, and crashes on the way.
+// call counts and records a call to the node, and injects the crash, swap or failure that is due.
 func (w *world) call(what string) error {
 	w.calls++
 	if w.crashAt > 0 && w.calls >= w.crashAt {
@@ -227,11 +246,11 @@ func (w *world) swap() {
 	}
 	maps.DeleteFunc(w.open, func(_, full string) bool { return w.lvs[full] == nil })
 	if w.holds[w.swapPath] == 0 {
-		w.disks[was.Path] = &device.Device{Name: was.Name, Path: was.Path, Type: was.Type, Size: was.Size, HasNode: true, Serial: "SOMEBODY'S"}
+		w.disks[was.Path] = &device.Device{Name: was.Name, Path: was.Path, Type: was.Type, Size: was.Size, HasNode: true, Serial: strangersDisk}
 	}
 }
 
-// same is nil if the disk that was chosen is where it was.
+// same returns an error unless the disk d is still at its path.
 func (w *world) same(d device.Device) error {
 	if now := w.disks[d.Path]; now == nil || now.Serial != d.Serial {
 		return errors.New(d.Path + " is not the same disk")
@@ -277,7 +296,7 @@ func (w *world) Probe(_ context.Context, path string) error {
 
 // wrote records a write, flagging disks that must not be written.
 func (w *world) wrote(path string) {
-	if d := w.disks[path]; d != nil && d.Serial == "SOMEBODY'S" {
+	if d := w.disks[path]; d != nil && d.Serial == strangersDisk {
 		path = d.Serial
 	}
 	w.writes = append(w.writes, path)
@@ -353,7 +372,7 @@ func (w *world) Unlock(_ context.Context, data device.Found) (string, error) {
 	return "/dev/mapper/" + l.uuid, nil
 }
 
-// VerifyKey is true of volumes that were encrypted for the OSD.
+// VerifyKey succeeds if all volumes were encrypted for the OSD. Its call is recorded as "fits".
 func (w *world) VerifyKey(_ context.Context, data device.Found, paths ...string) error {
 	for _, p := range paths {
 		if l := w.lvs[strings.TrimPrefix(p, "/dev/")]; l == nil || !strings.HasPrefix(string(l.head), luksMagic+data.UUID) {
@@ -525,7 +544,7 @@ func (w *world) volume(args []string, arg func(string) string) error {
 	return nil
 }
 
-// half returns what a kill in the middle of mkfs leaves: mappings stay open.
+// half marks the mkfs of an LV as unfinished, as a kill leaves it.
 func (w *world) half(full string) { w.lvs[full].half = true }
 
 // rollback purges the id and destroys every volume with its tag.
@@ -546,13 +565,14 @@ func (w *world) rollback() error {
 	return errors.New("ceph-volume: RuntimeError: Command failed with exit code 1: ceph-osd --mkfs")
 }
 
+// dump returns the output of `ceph osd dump`.
 func (w *world) dump() []byte {
 	type entry struct {
 		OSD   int      `json:"osd"`
 		UUID  string   `json:"uuid"`
 		State []string `json:"state"`
 	}
-	osds := []entry{{6, sibID, []string{"exists", "up"}}}
+	osds := []entry{{6, siblingUUID, []string{"exists", "up"}}}
 	switch w.slot {
 	case "destroyed":
 		osds = append(osds, entry{5, zeroUUID, []string{"destroyed", "exists"}})
@@ -600,6 +620,17 @@ func (w *world) listVGs() []byte {
 		panic(err)
 	}
 	return b
+}
+
+// timesRun counts the calls that begin with the name of a program.
+func (w *world) timesRun(program string) int {
+	count := 0
+	for _, call := range w.ran {
+		if strings.HasPrefix(call, program) {
+			count++
+		}
+	}
+	return count
 }
 
 // sibling returns the sibling OSD's state, which must never change.

@@ -56,6 +56,7 @@ func Live(ctx context.Context, runner run.Runner, id int) (map[string]bool, erro
 	return live, err
 }
 
+// parseSlot returns the results of querySlot from the output of `ceph osd dump`.
 func parseSlot(dump []byte, id int) (wire.Slot, string, map[string]bool, error) {
 	var doc struct {
 		OSDs []struct {

@@ -7,6 +7,9 @@
 // A run writes only to a disk that is blank or holds its own earlier attempt or, on request, the
 // destroyed OSD. It never touches another OSD's volume.
 //
+// In this package, a "slot" is the OSD's id in the OSD map, which a new OSD "claims" with `ceph osd new`. A "sibling" is
+// another OSD with an LV in the same VG. A disk is "held" by keeping it open, so that its kernel name cannot go to another disk.
+//
 // Success is verified on the disks and in the OSD map, not by exit code. A
 // rerun after a crash finishes the job or reports what remains; it never creates a second OSD.
 package renew
@@ -80,7 +83,8 @@ type job struct {
 	run  run.Runner
 	req  wire.Replace
 	now  func() time.Time
-	out  Outcome
+	// out is filled in step by step, so that a failure reports how far the run has come.
+	out Outcome
 	// held maps the path of each held disk to its release function.
 	held map[string]func()
 }
@@ -149,6 +153,7 @@ func (j *job) timed(name string, step func() error) error {
 	return err
 }
 
+// checkComplete refuses a request that lacks a field which every replacement needs.
 func checkComplete(req wire.Replace) error {
 	knownMode := req.Mode == "raw" || req.Mode == "lvm"
 	if req.OldUUID == "" || req.FSID == "" || req.OSD < 0 || !knownMode {
@@ -174,8 +179,8 @@ func (j *job) replace(ctx context.Context) error {
 	j.out.Slot = state.slot
 	j.out.SlotUUID = state.slotUUID
 
-	// An earlier run may have finished without reporting. Its OSD is then only verified, which is also how the operator
-	// has an OSD checked that a device scan has found.
+	// An earlier run may have finished without reporting. Its OSD is then only verified. The operator relies on this:
+	// when a device scan finds the new OSD, it runs the replacement again to have that OSD verified.
 	created, err := j.findCreated(ctx, state)
 	if err != nil {
 		return err
@@ -227,7 +232,7 @@ func (j *job) replace(ctx context.Context) error {
 	return nil
 }
 
-// verify rescans the node to confirm the result.
+// verify rescans the node to confirm that the new OSD is complete and its siblings are unchanged, and records it in j.out.
 func (j *job) verify(ctx context.Context, before lvHeaders) error {
 	var state facts
 	err := j.timed("rescan", func() (err error) {

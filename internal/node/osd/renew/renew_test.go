@@ -18,54 +18,65 @@ import (
 
 func now() time.Time { return time.Unix(0, 0) }
 
-func ask(mode string, db, encrypted bool) wire.Replace {
-	r := wire.Replace{FSID: fsid, OSD: 5, OldUUID: oldID, Device: "/dev/disk/by-id/x-NEW", Serial: "NEW", Mode: mode, Encrypted: encrypted, DeviceClass: "hdd"}
-	if db {
+// requestFor returns the request to recreate osd.5 on the blank disk of newWorld.
+func requestFor(l layout) wire.Replace {
+	mode := "raw"
+	if l.lvm {
+		mode = "lvm"
+	}
+
+	r := wire.Replace{FSID: fsid, OSD: 5, OldUUID: oldUUID, Device: "/dev/disk/by-id/x-NEW", Serial: "NEW", Mode: mode, Encrypted: l.encrypted, DeviceClass: "hdd"}
+	if l.db {
 		r.DB = &wire.LV{VG: "fast", Name: "db5", UUID: "LV-DB5", Size: 20 * gib}
-		r.Siblings = []wire.Sibling{{OSD: 6, UUID: sibID, LVs: []wire.LV{{VG: "fast", Name: "db6"}}}}
+		r.Siblings = []wire.Sibling{{OSD: 6, UUID: siblingUUID, LVs: []wire.LV{{VG: "fast", Name: "db6"}}}}
 	}
 	return r
 }
 
 // layouts returns the ways in which an OSD can be laid out on disks.
-func layouts() map[string][3]bool {
-	return map[string][3]bool{"raw": {}, "lvm": {true}, "lvm with DB": {true, true}, "encrypted": {true, false, true}, "encrypted with DB": {true, true, true}}
+func layouts() map[string]layout {
+	return map[string]layout{
+		"raw":               rawLayout,
+		"lvm":               lvmLayout,
+		"lvm with DB":       lvmWithDB,
+		"encrypted":         {lvm: true, encrypted: true},
+		"encrypted with DB": encryptedWithDB,
+	}
 }
 
-func mode(lvm bool) string { return map[bool]string{true: "lvm", false: "raw"}[lvm] }
-
+// Every layout is replaced successfully, and a second run reports the same OSD without creating another.
 func TestEveryLayout(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(mode(l[0]), l[1], l[2])
+			w := newWorld(l)
 			before := w.sibling()
-			out, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now)
-			if err != nil || out.Result != wire.Done || w.made != 1 || out.UUID == "" || out.UUID == oldID {
-				t.Fatalf("%+v, %v\n%s", out, err, strings.Join(w.ran, "\n"))
+			out, err := Run(t.Context(), w, w, requestFor(l), now)
+			if err != nil || out.Result != wire.Done || w.made != 1 || out.UUID == "" || out.UUID == oldUUID {
+				t.Fatalf("got %+v, %v; want Done, with one OSD that has a new uuid\n%s", out, err, strings.Join(w.ran, "\n"))
 			}
 			if out.Slot != wire.SlotNew || out.SlotUUID != out.UUID {
-				t.Errorf("slot %s %s", out.Slot, out.SlotUUID)
+				t.Errorf("slot %s %s; want the id claimed by the new uuid", out.Slot, out.SlotUUID)
 			}
 			if w.sibling() != before {
 				t.Error("the sibling has changed")
 			}
 			if i := slices.IndexFunc(out.OSDs, func(o wire.OSD) bool { return o.ID == 5 }); i < 0 || out.OSDs[i].UUID != out.UUID {
-				t.Errorf("report %+v", out.OSDs)
+				t.Errorf("report %+v; want osd.5 with the new uuid", out.OSDs)
 			}
-			again, err := Run(t.Context(), w, w, ask(mode(l[0]), l[1], l[2]), now)
+			again, err := Run(t.Context(), w, w, requestFor(l), now)
 			if err != nil || again.UUID != out.UUID || w.made != 1 {
-				t.Errorf("a second run: %+v, %v, made %d", again.Replaced, err, w.made)
+				t.Errorf("a second run: %+v, %v, made %d; want the same OSD, created once", again.Replaced, err, w.made)
 			}
 		})
 	}
 }
 
 func TestCommandsOfASharedDatabase(t *testing.T) {
-	w := newWorld("lvm", true, true)
-	if _, err := Run(t.Context(), w, w, ask("lvm", true, true), now); err != nil {
+	w := newWorld(encryptedWithDB)
+	if _, err := Run(t.Context(), w, w, requestFor(encryptedWithDB), now); err != nil {
 		t.Fatal(err)
 	}
-	vg, lv := dataVolumeNames(ask("lvm", true, true), oldID)
+	vg, lv := dataVolumeNames(requestFor(encryptedWithDB), oldUUID)
 	var did []string
 	for _, r := range w.ran {
 		if strings.HasPrefix(r, "vgcreate") || strings.HasPrefix(r, "lvcreate") || strings.HasPrefix(r, "ceph-volume") {
@@ -85,55 +96,68 @@ func TestCommandsOfASharedDatabase(t *testing.T) {
 // Every refusal leaves the slot, the disks and the volumes as they were.
 func TestRefusals(t *testing.T) {
 	for name, c := range map[string]struct {
-		world func(w *world)
-		ask   func(r *wire.Replace)
-		want  wire.Reason
+		changeNode    func(w *world)
+		changeRequest func(r *wire.Replace)
+		want          wire.Reason
 	}{
-		"no such disk":             {func(w *world) { delete(w.disks, newDev) }, nil, wire.DiskMissing},
-		"another serial":           {func(w *world) { w.disks[newDev].Serial = "X" }, nil, wire.WrongDisk},
-		"a partition":              {func(w *world) { w.disks[newDev].Type = device.Partition }, nil, wire.WrongDisk},
-		"a loop device":            {func(w *world) { w.disks[newDev].Type = device.Loop }, nil, wire.WrongDisk},
-		"too small":                {nil, func(r *wire.Replace) { r.MinSize = 200 * gib }, wire.DiskTooSmall},
-		"too small for any OSD":    {func(w *world) { w.disks[newDev].Size = gib }, nil, wire.DiskTooSmall},
-		"read-only":                {func(w *world) { w.disks[newDev].ReadOnly = true }, nil, wire.DiskInUse},
-		"mounted":                  {func(w *world) { w.disks[newDev].Mounts = []string{"/mnt"} }, nil, wire.DiskInUse},
-		"a file system":            {func(w *world) { w.disks[newDev].FSType = "xfs" }, nil, wire.DiskInUse},
-		"a partition table":        {func(w *world) { w.disks[newDev].PartTable = "gpt" }, nil, wire.DiskInUse},
-		"a foreign volume group":   {func(w *world) { w.vgs["data"] = newDev }, nil, wire.DiskInUse},
-		"another OSD":              {func(w *world) { w.raw[newDev] = labelOf(sibID, 6, true) }, nil, wire.DiskInUse},
-		"the old OSD":              {func(w *world) { w.raw[newDev] = labelOf(oldID, 5, true) }, nil, wire.DiskInUse},
-		"rejected by ceph-volume":  {func(w *world) { w.rejects[newDev] = "locked" }, nil, wire.DiskInUse},
-		"a PersistentVolume":       {nil, func(r *wire.Replace) { r.Volumes = []wire.PersistentVolume{{Name: "vm", Path: newDev}} }, wire.DiskInUse},
-		"cannot be read":           {func(w *world) { w.broken[newDev] = true }, nil, wire.DiskIOError},
-		"mapping in use":           {func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, nil, wire.MappingOpen},
-		"the metadata device gone": {func(w *world) { clear(w.vgs); clear(w.lvs) }, nil, wire.DBMissing},
-		"a disk is stalled": {func(w *world) {
-			clear(w.vgs)
-			clear(w.lvs)
-			w.unreadable = map[string]error{"nvme0n1": inspect.ErrStalled}
-		}, nil, wire.NodeUnreadable},
-		"no room for the database":                       {func(w *world) { delete(w.lvs, "fast/db5") }, nil, wire.DBMissing},
-		"another database":                               {func(w *world) { w.lvs["fast/db5"].uuid = "X" }, nil, wire.DBForeign},
-		"a database of another":                          {func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, sibID, "db", false) }, nil, wire.DBForeign},
-		"a database that a living OSD was given by hand": {func(w *world) { w.lvs["fast/db5"].head = labelOf(sibID, -1, true) }, nil, wire.DBForeign},
-		"a database of another size":                     {func(w *world) { w.lvs["fast/db5"].size++ }, nil, wire.DBForeign},
-		"alive":                                          {func(w *world) { w.slot, w.uuid = "used", oldID }, nil, wire.OSDIDInUse},
-		"claimed and nothing made":                       {func(w *world) { w.slot, w.uuid = "new", "u" }, nil, wire.OSDIDClaimed},
-		"half a request":                                 {nil, func(r *wire.Replace) { r.OldUUID = "" }, wire.NodeUnreadable},
-		"ceph-volume refuses":                            {func(w *world) { w.failAt = "before" }, nil, wire.PrepareFailed},
+		"no such disk":            {changeNode: func(w *world) { delete(w.disks, newDev) }, want: wire.DiskMissing},
+		"another serial":          {changeNode: func(w *world) { w.disks[newDev].Serial = "X" }, want: wire.WrongDisk},
+		"a partition":             {changeNode: func(w *world) { w.disks[newDev].Type = device.Partition }, want: wire.WrongDisk},
+		"a loop device":           {changeNode: func(w *world) { w.disks[newDev].Type = device.Loop }, want: wire.WrongDisk},
+		"too small":               {changeRequest: func(r *wire.Replace) { r.MinSize = 200 * gib }, want: wire.DiskTooSmall},
+		"too small for any OSD":   {changeNode: func(w *world) { w.disks[newDev].Size = gib }, want: wire.DiskTooSmall},
+		"read-only":               {changeNode: func(w *world) { w.disks[newDev].ReadOnly = true }, want: wire.DiskInUse},
+		"mounted":                 {changeNode: func(w *world) { w.disks[newDev].Mounts = []string{"/mnt"} }, want: wire.DiskInUse},
+		"a file system":           {changeNode: func(w *world) { w.disks[newDev].FSType = "xfs" }, want: wire.DiskInUse},
+		"a partition table":       {changeNode: func(w *world) { w.disks[newDev].PartTable = "gpt" }, want: wire.DiskInUse},
+		"a foreign volume group":  {changeNode: func(w *world) { w.vgs["data"] = newDev }, want: wire.DiskInUse},
+		"another OSD":             {changeNode: func(w *world) { w.raw[newDev] = labelOf(siblingUUID, 6, true) }, want: wire.DiskInUse},
+		"the old OSD":             {changeNode: func(w *world) { w.raw[newDev] = labelOf(oldUUID, 5, true) }, want: wire.DiskInUse},
+		"rejected by ceph-volume": {changeNode: func(w *world) { w.rejects[newDev] = "locked" }, want: wire.DiskInUse},
+		"a PersistentVolume": {
+			changeRequest: func(r *wire.Replace) { r.Volumes = []wire.PersistentVolume{{Name: "vm", Path: newDev}} },
+			want:          wire.DiskInUse,
+		},
+		"cannot be read":           {changeNode: func(w *world) { w.broken[newDev] = true }, want: wire.DiskIOError},
+		"mapping in use":           {changeNode: func(w *world) { w.open["m"] = "fast/db5"; w.held["m"] = true }, want: wire.MappingOpen},
+		"the metadata device gone": {changeNode: func(w *world) { clear(w.vgs); clear(w.lvs) }, want: wire.DBMissing},
+		"a disk is stalled": {
+			changeNode: func(w *world) {
+				clear(w.vgs)
+				clear(w.lvs)
+				w.unreadable = map[string]error{"nvme0n1": inspect.ErrStalled}
+			},
+			want: wire.NodeUnreadable,
+		},
+		"no room for the database": {changeNode: func(w *world) { delete(w.lvs, "fast/db5") }, want: wire.DBMissing},
+		"another database":         {changeNode: func(w *world) { w.lvs["fast/db5"].uuid = "X" }, want: wire.DBForeign},
+		"a database of another": {
+			changeNode: func(w *world) { w.lvs["fast/db5"].tags = tagsOf(6, siblingUUID, "db", false) },
+			want:       wire.DBForeign,
+		},
+		"a database that a living OSD was given by hand": {
+			changeNode: func(w *world) { w.lvs["fast/db5"].head = labelOf(siblingUUID, -1, true) },
+			want:       wire.DBForeign,
+		},
+		"a database of another size": {changeNode: func(w *world) { w.lvs["fast/db5"].size++ }, want: wire.DBForeign},
+		"alive":                      {changeNode: func(w *world) { w.slot, w.uuid = "used", oldUUID }, want: wire.OSDIDInUse},
+		"claimed and nothing made":   {changeNode: func(w *world) { w.slot, w.uuid = "new", "u" }, want: wire.OSDIDClaimed},
+		"half a request":             {changeRequest: func(r *wire.Replace) { r.OldUUID = "" }, want: wire.NodeUnreadable},
+		"ceph-volume refuses":        {changeNode: func(w *world) { w.failAt = "before" }, want: wire.PrepareFailed},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("lvm", true, false)
-			r := ask("lvm", true, false)
-			if c.world != nil {
-				c.world(w)
+			w := newWorld(lvmWithDB)
+			r := requestFor(lvmWithDB)
+			if c.changeNode != nil {
+				c.changeNode(w)
 			}
-			if c.ask != nil {
-				c.ask(&r)
+			if c.changeRequest != nil {
+				c.changeRequest(&r)
 			}
 			slot, db, sib, lvs := w.slot, fmt.Sprint(w.lvs["fast/db5"]), w.sibling(), len(w.lvs)
 
-			// The others concern the id, which is not destroyed yet, the mappings, which the same Job closes, and ceph-volume.
+			// Check must foresee the refusal, with three exceptions. It runs before the id is destroyed, it does not close mappings,
+			// and it does not run ceph-volume.
 			foreseeable := !slices.Contains([]wire.Reason{wire.OSDIDInUse, wire.OSDIDClaimed, wire.MappingOpen, wire.PrepareFailed}, c.want)
 			if foreseeable && Check(t.Context(), w, w, r) == nil {
 				t.Errorf("Check passes, want it to foresee the refusal %s", c.want)
@@ -144,45 +168,46 @@ func TestRefusals(t *testing.T) {
 				t.Errorf("%s %s %q, %v; want refused, %s", out.Result, out.Reason, out.Message, err, c.want)
 			}
 			if w.slot != slot || fmt.Sprint(w.lvs["fast/db5"]) != db || w.sibling() != sib || len(w.lvs) != lvs || w.made != 0 {
-				t.Errorf("something has changed: slot %s, volumes %v", w.slot, w.lvs)
+				t.Errorf("something has changed: slot %s, volumes %v; want no change", w.slot, w.lvs)
 			}
-			if c.want != wire.PrepareFailed && slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
+			if c.want != wire.PrepareFailed && w.timesRun("ceph-volume") > 0 {
 				t.Error("ceph-volume was run")
 			}
 		})
 	}
 }
 
-// ceph-volume's rollback removes the id and the DB volume.
+// ceph-volume fails, and its rollback removes the id and the DB volume. The cleanup recreates the volume, and a retry succeeds.
 func TestRollback(t *testing.T) {
 	for _, at := range []string{"claimed", "mkfs"} {
 		for name, l := range layouts() {
 			t.Run(at+" "+name, func(t *testing.T) {
-				w := newWorld(mode(l[0]), l[1], l[2])
+				w := newWorld(l)
 				w.failAt = at
 				sib := w.sibling()
-				r := ask(mode(l[0]), l[1], l[2])
+				r := requestFor(l)
 				out, err := Run(t.Context(), w, w, r, now)
 				slot := wire.SlotGone
-				if !l[0] {
+				if !l.lvm {
 					slot = wire.SlotNew // nothing is rolled back: the id keeps its weight and place
 				}
 				if err == nil || out.Result != wire.Failed || out.Reason != wire.PrepareFailed || out.Slot != slot || len(w.raw) > 0 {
-					t.Errorf("%+v, %v, on disks %v", out.Replaced, err, w.raw)
+					t.Errorf("got %+v, %v, on disks %v; want Failed with PrepareFailed, the right state of the id, and no label left", out.Replaced, err, w.raw)
 				}
-				if l[1] {
+				if l.db {
 					if db := w.lvs["fast/db5"]; db == nil || db.size != 20*gib || !slices.Equal(out.Remade, []string{"fast/db5"}) {
-						t.Errorf("the database's volume is %+v, remade %v", db, out.Remade)
+						t.Errorf("the database's volume is %+v, remade %v; want fast/db5 recreated with 20 GiB", db, out.Remade)
 					}
 				}
 				if w.sibling() != sib {
 					t.Error("the sibling has changed")
 				}
-				// The next disk, or the same one, under the same id.
+
+				// Once the fault is gone, a retry recreates the OSD under the same id.
 				w.failAt = ""
-				out, err = settle(t, w, r, err)
+				out, err = retryLikeOperator(t, w, r, err)
 				if err != nil || out.Result != wire.Done || w.made != 1 || w.sibling() != sib {
-					t.Errorf("the next try: %+v, %v", out.Replaced, err)
+					t.Errorf("the next try: %+v, %v; want Done with one new OSD and an unchanged sibling", out.Replaced, err)
 				}
 			})
 		}
@@ -194,10 +219,10 @@ func TestRollback(t *testing.T) {
 func TestRollbackOfTheOnlyVolume(t *testing.T) {
 	for name, kill := range map[string]bool{"": false, "killed": true} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("lvm", true, false)
+			w := newWorld(lvmWithDB)
 			delete(w.lvs, "fast/db6")
 			w.free["fast"], w.failAt = 0, "mkfs"
-			r := ask("lvm", true, false)
+			r := requestFor(lvmWithDB)
 			r.DB.Device = "/dev/disk/by-id/x-FAST"
 			if kill {
 				w.crashAfter = "ceph-volume"
@@ -207,78 +232,91 @@ func TestRollbackOfTheOnlyVolume(t *testing.T) {
 			db := w.lvs["fast/db5"]
 			switch {
 			case err == nil || out.Slot == wire.SlotNew:
-				t.Fatalf("%+v, %v", out.Replaced, err)
+				t.Fatalf("got %+v, %v; want a failure after which the id is not claimed", out.Replaced, err)
 			case kill && (db != nil || w.vgs["fast"] != ""):
-				t.Fatalf("the rollback has left %v in %v", w.lvs, w.vgs)
+				t.Fatalf("the rollback has left %v in %v; want the DB and its VG gone", w.lvs, w.vgs)
 			case !kill && (db == nil || db.size != 20*gib || w.vgs["fast"] != "/dev/nvm" || !slices.Equal(out.Remade, []string{"fast/db5"})):
-				t.Fatalf("volumes %v in %v, remade %v", w.lvs, w.vgs, out.Remade)
+				t.Fatalf("volumes %v in %v, remade %v; want the DB and its VG recreated", w.lvs, w.vgs, out.Remade)
 			}
-			if out, err = settle(t, w, r, err); err != nil || out.Result != wire.Done || w.made != 1 || w.lvs["fast/db5"].size != 20*gib {
-				t.Errorf("the next try: %+v, %v", out.Replaced, err)
+			if out, err = retryLikeOperator(t, w, r, err); err != nil || out.Result != wire.Done || w.made != 1 || w.lvs["fast/db5"].size != 20*gib {
+				t.Errorf("the next try: %+v, %v; want Done with a DB of 20 GiB", out.Replaced, err)
 			}
 		})
 	}
 	// A disk that is no longer blank is refused, as is a different disk in the same slot.
 	for device, fs := range map[string]string{"/dev/disk/by-id/x-FAST": "xfs", "/dev/nvm": ""} {
-		w := newWorld("lvm", true, false)
+		w := newWorld(lvmWithDB)
 		clear(w.lvs)
 		clear(w.vgs)
 		w.disks["/dev/nvm"].FSType = fs
-		r := ask("lvm", true, false)
+		r := requestFor(lvmWithDB)
 		r.DB.Device, r.Siblings = device, nil
 		if out, err := Run(t.Context(), w, w, r, now); err == nil || out.Result != wire.Refused || out.Reason != wire.DBMissing || len(w.vgs) > 0 {
-			t.Errorf("%s: %+v, %v, groups %v", device, out.Replaced, err, w.vgs)
+			t.Errorf("%s: %+v, %v, groups %v; want Refused with DBMissing, and no VG", device, out.Replaced, err, w.vgs)
 		}
 	}
 }
 
 // ceph-volume reports success while the old key is still in use.
 func TestFalseSuccessIsDetected(t *testing.T) {
-	w := newWorld("lvm", true, true)
+	w := newWorld(encryptedWithDB)
 	w.falseSuccess = true
-	out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
+	out, err := Run(t.Context(), w, w, requestFor(encryptedWithDB), now)
 	if err == nil || out.Result != wire.Failed || out.Reason != wire.NotVerified || !strings.Contains(out.Message, "re-encrypted") {
-		t.Errorf("%+v, %v", out.Replaced, err)
+		t.Errorf("got %+v, %v; want Failed with NotVerified", out.Replaced, err)
 	}
 	// A rerun, as after a crash before verification, does not report Done either.
-	if out, err = Run(t.Context(), w, w, ask("lvm", true, true), now); err == nil || out.Result != wire.Refused || out.Reason != wire.OSDIDClaimed {
-		t.Errorf("again: %+v, %v", out.Replaced, err)
+	if out, err = Run(t.Context(), w, w, requestFor(encryptedWithDB), now); err == nil || out.Result != wire.Refused || out.Reason != wire.OSDIDClaimed {
+		t.Errorf("again: %+v, %v; want Refused with OSDIDClaimed", out.Replaced, err)
 	}
 	w.falseSuccess = false
-	if out, err = settle(t, w, ask("lvm", true, true), err); err != nil || out.Result != wire.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
-		t.Errorf("after it was destroyed again: %+v, %v", out.Replaced, err)
+	if out, err = retryLikeOperator(t, w, requestFor(encryptedWithDB), err); err != nil || out.Result != wire.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
+		t.Errorf("after it was destroyed again: %+v, %v; want Done with a re-encrypted DB", out.Replaced, err)
 	}
 }
 
-// A run that was killed before it checked the database leaves that to the next one.
+// A rerun finds the new OSD, and must verify its DB, because the first run may have been killed before it did. Each case
+// changes the DB between the two runs. Without a wanted reason, the rerun must succeed.
 func TestRerunVerifiesDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
 		encrypted bool
 		change    func(w *world, l *lv)
 		want      wire.Reason
 	}{
-		"whole":                           {false, func(*world, *lv) {}, ""},
-		"whole, encrypted":                {true, func(*world, *lv) {}, ""},
-		"the label of another":            {false, func(_ *world, l *lv) { l.head = labelOf(oldID, 5, true) }, wire.OSDIDClaimed},
-		"no label":                        {false, func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, wire.OSDIDClaimed},
-		"tagged for the old one":          {false, func(_ *world, l *lv) { l.tags = tagsOf(5, oldID, "db", false) }, wire.OSDIDClaimed},
-		"gone":                            {false, func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, wire.OSDIDClaimed},
-		"encrypted with the old key":      {true, func(_ *world, l *lv) { l.head = []byte(luksMagic + "old") }, wire.OSDIDClaimed},
-		"not encrypted":                   {true, func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, wire.OSDIDClaimed},
-		"encrypted, and cannot be read":   {true, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
-		"cannot be read":                  {false, func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, wire.NodeUnreadable},
-		"cannot be activated":             {false, func(w *world, _ *lv) { w.fail = "vgchange --activate y fast" }, wire.NodeUnreadable},
-		"encrypted, and no mon answers":   {true, func(w *world, _ *lv) { w.fail = "fits" }, wire.NodeUnreadable},
-		"the OSD's volume cannot be read": {true, func(w *world, _ *lv) { w.fail = "head /dev/ceph-" }, wire.NodeUnreadable},
+		"whole":                  {change: func(*world, *lv) {}},
+		"whole, encrypted":       {encrypted: true, change: func(*world, *lv) {}},
+		"the label of another":   {change: func(_ *world, l *lv) { l.head = labelOf(oldUUID, 5, true) }, want: wire.OSDIDClaimed},
+		"no label":               {change: func(_ *world, l *lv) { l.head = make([]byte, HeadSize) }, want: wire.OSDIDClaimed},
+		"tagged for the old one": {change: func(_ *world, l *lv) { l.tags = tagsOf(5, oldUUID, "db", false) }, want: wire.OSDIDClaimed},
+		"gone":                   {change: func(w *world, _ *lv) { delete(w.lvs, "fast/db5") }, want: wire.OSDIDClaimed},
+		"encrypted with the old key": {
+			encrypted: true,
+			change:    func(_ *world, l *lv) { l.head = []byte(luksMagic + "old") },
+			want:      wire.OSDIDClaimed,
+		},
+		"not encrypted": {encrypted: true, change: func(w *world, l *lv) { l.head = labelOf(w.uuid, 5, true) }, want: wire.OSDIDClaimed},
+		"encrypted, and cannot be read": {
+			encrypted: true,
+			change:    func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" },
+			want:      wire.NodeUnreadable,
+		},
+		"cannot be read":                {change: func(w *world, _ *lv) { w.fail = "head /dev/fast/db5" }, want: wire.NodeUnreadable},
+		"cannot be activated":           {change: func(w *world, _ *lv) { w.fail = "vgchange --activate y fast" }, want: wire.NodeUnreadable},
+		"encrypted, and no mon answers": {encrypted: true, change: func(w *world, _ *lv) { w.fail = "fits" }, want: wire.NodeUnreadable},
+		"the OSD's volume cannot be read": {
+			encrypted: true,
+			change:    func(w *world, _ *lv) { w.fail = "head /dev/ceph-" },
+			want:      wire.NodeUnreadable,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("lvm", true, c.encrypted)
-			first, err := Run(t.Context(), w, w, ask("lvm", true, c.encrypted), now)
+			w := newWorld(layout{lvm: true, db: true, encrypted: c.encrypted})
+			first, err := Run(t.Context(), w, w, requestFor(layout{lvm: true, db: true, encrypted: c.encrypted}), now)
 			if err != nil {
 				t.Fatal(err)
 			}
 			c.change(w, w.lvs["fast/db5"])
-			out, err := Run(t.Context(), w, w, ask("lvm", true, c.encrypted), now)
+			out, err := Run(t.Context(), w, w, requestFor(layout{lvm: true, db: true, encrypted: c.encrypted}), now)
 			if out.Reason != c.want || (err == nil) != (c.want == "") || c.want == "" && out.UUID != first.UUID || w.made != 1 {
 				t.Errorf("%+v, %v, made %d; want %q", out.Replaced, err, w.made, c.want)
 			}
@@ -287,13 +325,13 @@ func TestRerunVerifiesDatabase(t *testing.T) {
 }
 
 func TestMappingIsClosedFirst(t *testing.T) {
-	w := newWorld("lvm", true, true)
+	w := newWorld(encryptedWithDB)
 	w.open["m"] = "fast/db5"
-	if out, err := Run(t.Context(), w, w, ask("lvm", true, true), now); err != nil || out.Result != wire.Done {
-		t.Errorf("%+v, %v", out.Replaced, err)
+	if out, err := Run(t.Context(), w, w, requestFor(encryptedWithDB), now); err != nil || out.Result != wire.Done {
+		t.Errorf("got %+v, %v; want Done", out.Replaced, err)
 	}
 	if slices.Index(w.ran, "close") > slices.IndexFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
-		t.Errorf("closed too late: %v", w.ran)
+		t.Errorf("closed too late: %v; want close before ceph-volume", w.ran)
 	}
 }
 
@@ -301,17 +339,17 @@ func TestMappingIsClosedFirst(t *testing.T) {
 // also on a volume whose uuid is not the recorded one.
 func TestMappingOpenedMeanwhile(t *testing.T) {
 	for _, uuid := range []string{"LV-DB5", "LV-AGAIN"} {
-		w := newWorld("lvm", true, true)
+		w := newWorld(encryptedWithDB)
 		w.opens, w.lvs["fast/db5"].uuid = "fast/db5", uuid
 		if uuid != "LV-DB5" {
-			w.lvs["fast/db5"].tags[volume.RemadeTag] = oldID
+			w.lvs["fast/db5"].tags[volume.RemadeTag] = oldUUID
 		}
 		disks := fmt.Sprint(w.vgs)
-		out, err := Run(t.Context(), w, w, ask("lvm", true, true), now)
+		out, err := Run(t.Context(), w, w, requestFor(encryptedWithDB), now)
 		if err == nil || out.Result != wire.Refused || out.Reason != wire.MappingOpen || w.slot != "destroyed" || fmt.Sprint(w.vgs) != disks {
-			t.Errorf("%s: %+v, %v, groups %v", uuid, out.Replaced, err, w.vgs)
+			t.Errorf("%s: %+v, %v, groups %v; want Refused with MappingOpen, and the id and VGs unchanged", uuid, out.Replaced, err, w.vgs)
 		}
-		if slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
+		if w.timesRun("ceph-volume") > 0 {
 			t.Errorf("%s: ceph-volume was run", uuid)
 		}
 	}
@@ -320,53 +358,53 @@ func TestMappingOpenedMeanwhile(t *testing.T) {
 // A DB volume recreated after a rollback has a new uuid. If an attempt is killed with its mapping
 // open, the next one must find the mapping through the current LV.
 func TestMappingOfRecreatedVolume(t *testing.T) {
-	w := newWorld("lvm", true, true)
-	r := ask("lvm", true, true)
+	w := newWorld(encryptedWithDB)
+	r := requestFor(encryptedWithDB)
 	w.failAt = "mkfs"
 	out, err := Run(t.Context(), w, w, r, now)
 	if err == nil || !slices.Equal(out.Remade, []string{"fast/db5"}) {
-		t.Fatalf("%+v, %v", out.Replaced, err)
+		t.Fatalf("got %+v, %v; want a failure that recreates fast/db5", out.Replaced, err)
 	}
 	w.slot, w.failAt = "destroyed", "killed"
 	if _, err = Run(t.Context(), w, w, r, now); err == nil || w.open[w.lvs["fast/db5"].uuid] != "fast/db5" {
-		t.Fatalf("%v, open %v", err, w.open)
+		t.Fatalf("got %v, open %v; want a failure that leaves the mapping of the DB open", err, w.open)
 	}
 	held := w.lvs["fast/db5"].uuid
 	w.slot, w.uuid, w.failAt, w.held[held] = "destroyed", "", "", true
 	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != wire.MappingOpen || w.made != 0 {
-		t.Errorf("while it is in use: %+v, %v", out.Replaced, err)
+		t.Errorf("while it is in use: %+v, %v; want MappingOpen", out.Replaced, err)
 	}
 	delete(w.held, held)
 	out, err = Run(t.Context(), w, w, r, now)
 	if err != nil || out.Result != wire.Done || !strings.Contains(string(w.lvs["fast/db5"].head), out.UUID) {
-		t.Errorf("%+v, %v", out.Replaced, err)
+		t.Errorf("got %+v, %v; want Done with a re-encrypted DB", out.Replaced, err)
 	}
 }
 
-// A kill before every single step, then runs until it is over: it ends with one OSD,
-// the sibling untouched, and nothing written that is not ours.
+// A replacement is killed before each of its calls in turn, and then retried. It must end with one new OSD and an untouched
+// sibling, and have written only to the new disk and its own DB.
 func TestCrashes(t *testing.T) {
 	for name, l := range layouts() {
 		for _, fail := range []string{"", "mkfs"} {
 			t.Run(name+" "+fail, func(t *testing.T) {
 				runs := 0
 				for at := 1; ; at++ {
-					w := newWorld(mode(l[0]), l[1], l[2])
+					w := newWorld(l)
 					w.failAt, w.crashAt = fail, at
 					sib := w.sibling()
-					r := ask(mode(l[0]), l[1], l[2])
+					r := requestFor(l)
 					_, err := Run(t.Context(), w, w, r, now)
 					crashed := w.calls >= at
 					w.crashAt, w.failAt = 0, ""
-					out, err := settle(t, w, r, err)
+					out, err := retryLikeOperator(t, w, r, err)
 					if err != nil || out.Result != wire.Done || w.made != 1 {
-						t.Fatalf("killed before call %d: %+v, %v, made %d\n%s", at, out.Replaced, err, w.made, strings.Join(w.ran, "\n"))
+						t.Fatalf("killed before call %d: %+v, %v, made %d; want Done with one new OSD\n%s", at, out.Replaced, err, w.made, strings.Join(w.ran, "\n"))
 					}
 					if w.sibling() != sib {
 						t.Fatalf("killed before call %d: the sibling has changed", at)
 					}
 					for _, p := range w.writes {
-						vg, _ := dataVolumeNames(r, oldID)
+						vg, _ := dataVolumeNames(r, oldUUID)
 						if p != newDev && p != "fast/db5" && !strings.HasPrefix(p, vg+"/") {
 							t.Fatalf("killed before call %d: wrote to %s", at, p)
 						}
@@ -381,8 +419,9 @@ func TestCrashes(t *testing.T) {
 	}
 }
 
-// settle returns the operator: it runs the node again, and destroys a claimed id again.
-func settle(t *testing.T, w *world, r wire.Replace, err error) (Outcome, error) {
+// retryLikeOperator repeats the replacement up to four times until it succeeds. Like the operator, it destroys the id again
+// if an incomplete attempt has claimed it.
+func retryLikeOperator(t *testing.T, w *world, r wire.Replace, err error) (Outcome, error) {
 	t.Helper()
 	var out Outcome
 	for range 4 {
@@ -401,34 +440,34 @@ func settle(t *testing.T, w *world, r wire.Replace, err error) (Outcome, error) 
 func TestCephVolumeIsKilled(t *testing.T) {
 	for name, l := range layouts() {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(mode(l[0]), l[1], l[2])
-			r := ask(mode(l[0]), l[1], l[2])
-			vg, lvName := dataVolumeNames(r, oldID)
+			w := newWorld(l)
+			r := requestFor(l)
+			vg, lvName := dataVolumeNames(r, oldUUID)
 			w.slot, w.uuid = "new", "33333333-0000-4000-8000-000000000001"
 			half := labelOf(w.uuid, 5, false)
-			if !l[0] {
-				w.uuid = volume.AttemptUUID([8]byte{3}, fsid, oldID)
+			if !l.lvm {
+				w.uuid = volume.AttemptUUID([8]byte{3}, fsid, oldUUID)
 				half = labelOf(w.uuid, -1, false)
 			}
-			if l[0] {
+			if l.lvm {
 				w.vgs[vg] = newDev
-				w.lvs[vg+"/"+lvName] = &lv{uuid: "HALF", size: 100 * gib, dev: newDev, tags: tagsOf(5, w.uuid, "block", l[2]), head: half}
-				if l[2] {
+				w.lvs[vg+"/"+lvName] = &lv{uuid: "HALF", size: 100 * gib, dev: newDev, tags: tagsOf(5, w.uuid, "block", l.encrypted), head: half}
+				if l.encrypted {
 					w.lvs[vg+"/"+lvName].head, w.lvs[vg+"/"+lvName].half = []byte(luksMagic+w.uuid), true
 				}
 			} else {
 				w.raw[newDev] = half
 			}
-			if l[1] {
-				w.lvs["fast/db5"].tags = tagsOf(5, w.uuid, "db", l[2])
+			if l.db {
+				w.lvs["fast/db5"].tags = tagsOf(5, w.uuid, "db", l.encrypted)
 			}
 			out, err := Run(t.Context(), w, w, r, now)
 			if err == nil || out.Reason != wire.OSDIDClaimed {
-				t.Fatalf("%+v, %v", out.Replaced, err)
+				t.Fatalf("got %+v, %v; want OSDIDClaimed", out.Replaced, err)
 			}
-			out, err = settle(t, w, r, err)
+			out, err = retryLikeOperator(t, w, r, err)
 			if err != nil || out.Result != wire.Done || w.made != 1 {
-				t.Errorf("%+v, %v", out.Replaced, err)
+				t.Errorf("got %+v, %v; want Done with one new OSD", out.Replaced, err)
 			}
 		})
 	}
@@ -441,30 +480,30 @@ func TestPlain(t *testing.T) {
 		label []byte
 		want  wire.Result
 	}{
-		"blank":                  {nil, wire.Done},
-		"an attempt":             {labelOf(volume.AttemptUUID([8]byte{1}, fsid, oldID), 5, true), wire.Done},
-		"a begun attempt":        {labelOf(volume.AttemptUUID([8]byte{2}, fsid, oldID), -1, false), wire.Done},
-		"an attempt for another": {labelOf(volume.AttemptUUID([8]byte{1}, fsid, sibID), 5, true), wire.Refused},
-		"an older disk of osd.5": {labelOf("44444444-0000-4000-8000-000000000001", 5, true), wire.Refused},
-		"the old disk":           {labelOf(oldID, 5, true), wire.Refused},
-		"a label without its id": {labelOf("44444444-0000-4000-8000-000000000001", -1, false), wire.Refused},
+		"blank":                  {want: wire.Done},
+		"an attempt":             {label: labelOf(volume.AttemptUUID([8]byte{1}, fsid, oldUUID), 5, true), want: wire.Done},
+		"a begun attempt":        {label: labelOf(volume.AttemptUUID([8]byte{2}, fsid, oldUUID), -1, false), want: wire.Done},
+		"an attempt for another": {label: labelOf(volume.AttemptUUID([8]byte{1}, fsid, siblingUUID), 5, true), want: wire.Refused},
+		"an older disk of osd.5": {label: labelOf("44444444-0000-4000-8000-000000000001", 5, true), want: wire.Refused},
+		"the old disk":           {label: labelOf(oldUUID, 5, true), want: wire.Refused},
+		"a label without its id": {label: labelOf("44444444-0000-4000-8000-000000000001", -1, false), want: wire.Refused},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("raw", false, false)
+			w := newWorld(rawLayout)
 			if c.label != nil {
 				w.raw[newDev] = c.label
 			}
-			out, err := Run(t.Context(), w, w, ask("raw", false, false), now)
+			out, err := Run(t.Context(), w, w, requestFor(rawLayout), now)
 			if out.Result != c.want || (err == nil) != (c.want == wire.Done) {
-				t.Fatalf("%+v, %v", out.Replaced, err)
+				t.Fatalf("got %+v, %v; want %s", out.Replaced, err, c.want)
 			}
 			if c.want == wire.Refused && (out.Reason != wire.DiskInUse || string(w.raw[newDev]) != string(c.label) || w.slot != "destroyed") {
-				t.Errorf("%s; slot %s", out.Reason, w.slot)
+				t.Errorf("%s; slot %s; want DiskInUse, with the label and the id unchanged", out.Reason, w.slot)
 			}
-			if c.want == wire.Done && !volume.IsAttempt(out.UUID, fsid, oldID) {
+			if c.want == wire.Done && !volume.IsAttempt(out.UUID, fsid, oldUUID) {
 				t.Errorf("the new uuid %s does not identify the replaced OSD", out.UUID)
 			}
-			if slices.ContainsFunc(w.ran, func(s string) bool { return strings.HasPrefix(s, "ceph-volume") }) {
+			if w.timesRun("ceph-volume") > 0 {
 				t.Error("ceph-volume was run")
 			}
 		})
@@ -477,39 +516,39 @@ func TestClosedMapping(t *testing.T) {
 		change func(l *lv)
 		whole  bool
 	}{
-		"whole":         {func(*lv) {}, true},
-		"half a store":  {func(l *lv) { l.half = true }, false},
-		"the old key":   {func(l *lv) { l.head = []byte(luksMagic + "old") }, false},
-		"not encrypted": {func(l *lv) { l.head = nil }, false},
+		"whole":         {change: func(*lv) {}, whole: true},
+		"half a store":  {change: func(l *lv) { l.half = true }, whole: false},
+		"the old key":   {change: func(l *lv) { l.head = []byte(luksMagic + "old") }, whole: false},
+		"not encrypted": {change: func(l *lv) { l.head = nil }, whole: false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld("lvm", true, true)
-			r := ask("lvm", true, true)
+			w := newWorld(encryptedWithDB)
+			r := requestFor(encryptedWithDB)
 			first, err := Run(t.Context(), w, w, r, now)
 			if err != nil {
 				t.Fatal(err)
 			}
-			vg, lvName := dataVolumeNames(r, oldID)
+			vg, lvName := dataVolumeNames(r, oldUUID)
 			clear(w.open)
 			c.change(w.lvs[vg+"/"+lvName])
 			out, err := Run(t.Context(), w, w, r, now)
 			if c.whole && (err != nil || out.UUID != first.UUID || w.made != 1) || !c.whole && (err == nil || out.Reason != wire.OSDIDClaimed) {
-				t.Errorf("%+v, %v", out.Replaced, err)
+				t.Errorf("got %+v, %v; want the first OSD if it is whole, and otherwise OSDIDClaimed", out.Replaced, err)
 			}
 		})
 	}
 }
 
-// Several OSDs of one disk: each takes its share of the new one.
+// Two OSDs shared the old disk. Each gets half of the new disk, in one VG.
 func TestSet(t *testing.T) {
 	other := "11111111-0000-4000-8000-000000000007"
-	w := newWorld("lvm", false, false)
-	r := ask("lvm", false, false)
-	r.Set = []string{oldID, other}
-	vg, mine := dataVolumeNames(r, oldID)
+	w := newWorld(lvmLayout)
+	r := requestFor(lvmLayout)
+	r.Set = []string{oldUUID, other}
+	vg, mine := dataVolumeNames(r, oldUUID)
 	out, err := Run(t.Context(), w, w, r, now)
 	if err != nil || w.lvs[vg+"/"+mine].size != 50*gib {
-		t.Fatalf("%+v, %v", out.Replaced, err)
+		t.Fatalf("got %+v, %v; want a data LV of 50 GiB", out.Replaced, err)
 	}
 	// The second OSD's run finds the group of the first.
 	_, theirs := dataVolumeNames(r, other)
@@ -517,13 +556,13 @@ func TestSet(t *testing.T) {
 	w.lvs[vg+"/"+mine].tags = tagsOf(7, w.uuid, "block", false)
 	w.slot, w.uuid = "destroyed", ""
 	if out, err = Run(t.Context(), w, w, r, now); err != nil || w.lvs[vg+"/"+theirs] == nil || w.made != 2 {
-		t.Errorf("%+v, %v", out.Replaced, err)
+		t.Errorf("got %+v, %v; want a second OSD in the same VG", out.Replaced, err)
 	}
 	// An unrelated LV in the VG is not written.
 	w.lvs[vg+"/x"] = &lv{uuid: "X", dev: newDev}
 	w.slot, w.uuid = "destroyed", ""
 	if out, err = Run(t.Context(), w, w, r, now); err == nil || out.Reason != wire.DiskInUse {
-		t.Errorf("%+v, %v", out.Replaced, err)
+		t.Errorf("got %+v, %v; want DiskInUse", out.Replaced, err)
 	}
 }
 
@@ -548,18 +587,18 @@ func TestParseSlot(t *testing.T) {
 // If the disk comes into use while the id is claimed, nothing is written, the result names the
 // contents, and the operator must release the claim.
 func TestTakenAfterTheClaim(t *testing.T) {
-	w := newWorld("raw", false, false)
+	w := newWorld(rawLayout)
 	w.failAt = "taken"
-	out, err := Run(t.Context(), w, w, ask("raw", false, false), now)
+	out, err := Run(t.Context(), w, w, requestFor(rawLayout), now)
 	if err == nil || out.Result != wire.Failed || out.Reason != wire.DiskInUse || out.Slot != wire.SlotNew || !strings.Contains(out.Message, "Has a FileSystem") {
-		t.Errorf("%+v, %v", out.Replaced, err)
+		t.Errorf("got %+v, %v; want Failed with DiskInUse, the id claimed, and the contents named", out.Replaced, err)
 	}
 	if len(w.raw) > 0 || w.disks[newDev].FSType != "ext4" {
 		t.Errorf("the disk was written to: %v", w.raw)
 	}
 	// The id is released, and the next attempt refuses before it claims it.
 	w.slot, w.uuid = "destroyed", ""
-	if out, err = Run(t.Context(), w, w, ask("raw", false, false), now); err == nil || out.Result != wire.Refused || out.Slot != wire.SlotDestroyed {
-		t.Errorf("the next attempt: %+v, %v", out.Replaced, err)
+	if out, err = Run(t.Context(), w, w, requestFor(rawLayout), now); err == nil || out.Result != wire.Refused || out.Slot != wire.SlotDestroyed {
+		t.Errorf("the next attempt: %+v, %v; want Refused, with the id still destroyed", out.Replaced, err)
 	}
 }

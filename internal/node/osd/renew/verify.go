@@ -137,11 +137,13 @@ func (j *job) ownsMetadata(ctx context.Context, state facts, created device.Foun
 
 // lvHeaders holds the first blocks of LVs before preparation, keyed by vg/lv.
 type lvHeaders struct {
+	// siblings are the LVs of other OSDs, which must not change.
 	siblings map[string]sibling
 	// own are the heads of our database and WAL volumes.
 	own map[string][]byte
 }
 
+// sibling is another OSD's LV with its first HeadSize bytes.
 type sibling struct {
 	lv   volume.LV
 	head []byte
