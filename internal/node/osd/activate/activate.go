@@ -35,12 +35,11 @@ type Request struct {
 	UID, GID int
 	// Keys holds rotated keys by entity. They take precedence over those on the disk.
 	Keys map[string]string
-	// luksKey, if set, is used instead of asking the mons.
+	// luksKey is the dm-crypt key. Only WithKey sets it. If it is empty, the key is fetched from the mons.
 	luksKey string
 }
 
-// Node lists the disks and the open dm-crypt mappings of volumes, and opens one for
-// reading.
+// Node scans the disks, opens a device for reading, and lists the open dm-crypt mappings.
 type Node interface {
 	Scan(ctx context.Context) (inspect.Result, error)
 	Device(path string) (Device, error)
@@ -56,6 +55,7 @@ type Device interface {
 
 // Mappings lists the open dm-crypt mappings of volumes.
 type Mappings interface {
+	// Open returns the mappings that are open on lvs. It opens nothing.
 	Open(lvs []wire.LV) ([]crypt.Mapping, error)
 }
 
@@ -123,6 +123,7 @@ func Find(observed inspect.Result, req Request) (device.Found, error) {
 		}
 	}
 
+	// A snapshot or copy of a raw OSD has the same label, so the original cannot be told from it.
 	if len(own) > 1 && req.Mode == "raw" {
 		return device.Found{}, fmt.Errorf("both %s and %s carry uuid %s: deactivate the one that is a snapshot or copy",
 			own[0].Path, own[1].Path, req.UUID)
@@ -148,7 +149,9 @@ func activateRaw(ctx context.Context, node Node, runner Runner, req Request, dat
 	if err := populateDir(node, req, map[device.Role]string{device.RoleBlock: data.Path}); err != nil {
 		return err
 	}
-	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size { // BlueStore rounds sizes down to whole blocks
+
+	// BlueStore rounds the size in the label down to whole blocks, so a difference of less than one block is not growth.
+	if data.LabelSize > 0 && data.DeviceSize >= data.LabelSize+label.Size {
 		expandStore(ctx, runner, req)
 	}
 	return nil

@@ -1,12 +1,9 @@
 package activate
 
 import (
-	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -17,196 +14,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/castellan-storage/castellan/internal/node/device"
-	"github.com/castellan-storage/castellan/internal/node/disk/crypt"
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
-	"github.com/castellan-storage/castellan/internal/node/run"
-	"github.com/castellan-storage/castellan/internal/node/wire"
 )
-
-const (
-	fsid    = "627e53b7-f65c-45df-97d0-53630004e530"
-	uuid    = "f0796fd5-dc1b-4ce3-be4e-9ef64f30abc6"
-	lockbox = "AgCOwAxrUkJDNiAAbrkoDKdBWjRWER7uC1v54JGttEO0VV4e5CZMhHBn5gk="
-	luksKey = "the-key-that-opens-the-volumes"
-)
-
-// node has an OSD on volumes beside the old disk of the same id, a sibling, and another
-// cluster's.
-type node struct {
-	t         *testing.T
-	dir       string
-	encrypted bool
-	// partition: the database is a partition, not a volume.
-	partition bool
-	tags, vgs string
-	// label holds the disk's OSD id, uuid and fsid.
-	label        [3]string
-	open         map[string]bool
-	falseSuccess bool // cryptsetup succeeds but opens nothing
-	// stale is a device that is unreadable until the LVs are refreshed.
-	stale string
-	// udevLag is the number of scans after a refresh that still show udev's link to the data volume.
-	udevLag int
-	fail    string
-	ran     []string
-	fed     []string
-}
-
-func newNode(t *testing.T) *node {
-	return &node{
-		t: t, dir: filepath.Join(t.TempDir(), "ceph-2"), open: map[string]bool{}, label: [3]string{"2", uuid, fsid},
-		tags: "ceph.block_uuid=L-block,ceph.cephx_lockbox_secret=" + lockbox + ",ceph.db_uuid=L-db,ceph.encrypted=0,ceph.osd_id=2,ceph.with_tpm=0",
-	}
-}
-
-func (n *node) request() Request {
-	return Request{ID: 2, UUID: uuid, FSID: fsid, Mode: "lvm", Dir: n.dir, UID: os.Getuid(), GID: os.Getgid()}
-}
-
-func (n *node) Scan(context.Context) (inspect.Result, error) {
-	part := func(uuid, fsid string, id int, role device.Role, vg, lv string) device.Found {
-		return device.Found{
-			OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Mode: "lvm", Path: "/dev/" + vg + "/" + lv,
-			VG: vg, LV: lv, LVUUID: "L-" + string(role), Encrypted: n.encrypted, Devices: []string{"/dev/" + vg + "-disk"},
-		}
-	}
-	found := []device.Found{
-		part("old", fsid, 2, device.RoleBlock, "ceph-old", "osd-block"),
-		part("old", fsid, 2, device.RoleDB, "ceph-fast", "osd-db-old"),
-		part("sibling", fsid, 3, device.RoleDB, "ceph-fast", "osd-db-3"),
-		part(uuid, "another", 2, device.RoleBlock, "ceph-foreign", "osd-block"),
-		part(uuid, fsid, 2, device.RoleBlock, "ceph-data", "osd-block"),
-	}
-	if !n.partition {
-		found = append(found, part(uuid, fsid, 2, device.RoleDB, "ceph-fast", "osd-db-2"))
-	}
-	devices := []device.Device{
-		{Name: "sdb", Path: "/dev/ceph-data-disk", Rotational: true},
-		{Name: "sdc2", Path: "/dev/sdc2", Type: device.Partition, HasNode: true},
-		{Name: "dm-9", Path: "/dev/mapper/guest1", Type: device.Partition, HasNode: true, Network: true},
-	}
-	if n.udevLag > 0 {
-		n.udevLag--
-		devices = append(devices, device.Device{Name: "dm-0", Links: []string{"/dev/ceph-data/osd-block"}})
-	}
-	return inspect.Result{Found: found, Devices: devices}, nil
-}
-
-func (n *node) Open(lvs []wire.LV) ([]crypt.Mapping, error) {
-	var open []crypt.Mapping
-	for _, lv := range lvs {
-		if n.open[lv.UUID] {
-			open = append(open, crypt.Mapping{Name: lv.UUID})
-		}
-	}
-	return open, nil
-}
-
-// Device returns the OSD's data with its label, by the path that is linked in the end, or its
-// database.
-func (n *node) Device(path string) (Device, error) {
-	if path == n.stale {
-		return nothing{gone{}}, nil
-	}
-	if slices.Contains([]string{"/dev/ceph-fast/osd-db-2", "/dev/mapper/L-db", "/dev/sdc2"}, path) {
-		return nothing{bytes.NewReader(make([]byte, label.Size))}, nil
-	}
-	if want := map[bool]string{false: "/dev/ceph-data/osd-block", true: "/dev/mapper/L-block"}[n.encrypted]; path != want {
-		n.t.Errorf("opened %s, not %s", path, want)
-	}
-	if n.label[0] == "none" {
-		return nothing{bytes.NewReader(make([]byte, label.Size))}, nil
-	}
-	return nothing{bytes.NewReader(labelOf(n.label))}, nil
-}
-
-// gone is a removed device; reads fail with EIO.
-type gone struct{}
-
-func (gone) ReadAt([]byte, int64) (int, error) { return 0, syscall.EIO }
-
-// labelOf returns the label of an OSD's data: id, uuid, cluster.
-func labelOf(l [3]string) []byte {
-	str := func(b []byte, s string) []byte {
-		return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
-	}
-	body := str(make([]byte, 16+8+8), "main")
-	meta := []string{"whoami", l[0], "ceph_fsid", l[2], "ready", "ready", "osd_key", "the-osds-own-key"}
-	body = binary.LittleEndian.AppendUint32(body, uint32(len(meta)/2))
-	for _, s := range meta {
-		body = str(body, s)
-	}
-	b := fmt.Appendf(nil, "bluestore block device\n%-36s\n\x02\x01", l[1])
-	b = append(binary.LittleEndian.AppendUint32(b, uint32(len(body))), body...)
-	return append(b, make([]byte, label.Size-len(b))...)
-}
-
-// nothing adds a no-op Close and Seek to a reader.
-type nothing struct{ io.ReaderAt }
-
-func (nothing) Close() error { return nil }
-
-func (nothing) Seek(int64, int) (int64, error) { return 0, nil }
-
-func (n *node) Run(ctx context.Context, name string, args ...string) ([]byte, error) {
-	return n.Feed(ctx, nil, name, args...)
-}
-
-func (n *node) Feed(_ context.Context, in []byte, name string, args ...string) ([]byte, error) {
-	line := strings.ReplaceAll(strings.Join(append([]string{name}, args...), " "), n.dir, "DIR")
-	if name == "ceph" {
-		ring := args[slices.Index(args, "--keyring")+1]
-		b, err := os.ReadFile(ring)
-		st, _ := os.Stat(ring)
-		if err != nil || !strings.Contains(string(b), lockbox) || st.Mode().Perm() != 0o600 {
-			n.t.Errorf("the lockbox's keyring: %q, %v", b, err)
-		}
-		line = strings.Replace(line, filepath.Base(ring), "RING", 1)
-	}
-	n.ran = append(n.ran, line)
-	if in != nil {
-		n.fed = append(n.fed, string(in))
-	}
-	if n.fail != "" && strings.HasPrefix(line, n.fail) {
-		return nil, &run.Error{Name: name, Code: 2, Err: errors.New("exit status 2")}
-	}
-	switch name {
-	case "vgmknodes":
-		if n.udevLag > 0 {
-			n.t.Error("udev will delete the links that are created now")
-		}
-	case "lvchange":
-		if args[0] == "--refresh" {
-			n.udevLag = 2
-			n.stale = ""
-		}
-	case "lvs":
-		return []byte("  " + n.tags + "\n"), nil
-	case "vgs":
-		return []byte(n.vgs), nil
-	case "ceph":
-		return []byte(luksKey + "\n"), nil
-	case "blkid":
-		return []byte("/dev/sdc2\n"), nil
-	case "cryptsetup":
-		if slices.Contains(args, "--test-passphrase") {
-			break
-		}
-		n.open[args[slices.Index(args, "luksOpen")+2]] = !n.falseSuccess
-	}
-	return nil, nil
-}
-
-func (n *node) links() string {
-	var all []string
-	for _, l := range []string{"block", "block.db", "block.wal"} {
-		if to, err := os.Readlink(filepath.Join(n.dir, l)); err == nil {
-			all = append(all, l+" -> "+to)
-		}
-	}
-	return strings.Join(all, ", ")
-}
 
 // Only the OSD's own LVs are activated, without ceph-volume.
 func TestPlain(t *testing.T) {
@@ -235,21 +45,21 @@ func TestVolumesOfADiskWithAnotherName(t *testing.T) {
 		n := newNode(t)
 		n.stale = stale
 		if err := Run(t.Context(), n, n, n.request()); err != nil {
-			t.Errorf("%s: %v", stale, err)
+			t.Errorf("%s: %v; want the OSD to start", stale, err)
 		}
 		const both = "ceph-data/osd-block ceph-fast/osd-db-2"
 		if !slices.Equal(n.ran[len(n.ran)-2:], []string{"lvchange --refresh " + both, "vgmknodes " + both}) {
-			t.Errorf("%s: ran %q", stale, n.ran)
+			t.Errorf("%s: ran %q; want a refresh and vgmknodes last", stale, n.ran)
 		}
-		n.stale, n.fail = stale, "lvchange --refresh"
+		n.stale = stale
+		n.failing = "lvchange --refresh"
 		if err := Run(t.Context(), n, n, n.request()); !errors.Is(err, syscall.EIO) {
-			t.Errorf("%s: it stays away: %v", stale, err)
+			t.Errorf("%s: after a failed refresh: %v; want EIO", stale, err)
 		}
 	}
 }
 
-// rawNode has an OSD on a whole disk, and starts it without any program: also when no mon
-// answers.
+// rawNode is a node whose scan finds only one raw OSD.
 type rawNode struct {
 	*node
 	found device.Found
@@ -259,6 +69,7 @@ func (n rawNode) Scan(context.Context) (inspect.Result, error) {
 	return inspect.Result{Found: []device.Found{n.found}}, nil
 }
 
+// A raw OSD starts without running any program, and so also while no mon answers. Only a grown disk needs a program.
 func TestRaw(t *testing.T) {
 	n := newNode(t)
 	disk := device.Found{OSD: device.OSD{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock}, Mode: "raw", Path: "/dev/ceph-data/osd-block", LabelSize: 5, DeviceSize: 5}
@@ -266,25 +77,28 @@ func TestRaw(t *testing.T) {
 	req.Mode = "raw"
 	for range 2 {
 		if err := Run(t.Context(), rawNode{n, disk}, n, req); err != nil || len(n.ran) > 0 {
-			t.Fatalf("%v, ran %q", err, n.ran)
+			t.Fatalf("got %v, ran %q; want success without any program", err, n.ran)
 		}
 	}
 	if got, want := n.links(), "block -> /dev/ceph-data/osd-block"; got != want {
 		t.Errorf("links %s, want %s", got, want)
 	}
 	if b, err := os.ReadFile(filepath.Join(n.dir, "whoami")); err != nil || string(b) != "2\n" {
-		t.Errorf("whoami: %q, %v", b, err)
+		t.Errorf("whoami: %q, %v; want 2", b, err)
 	}
+
 	disk.DeviceSize += label.Size
 	if err := Run(t.Context(), rawNode{n, disk}, n, req); err != nil || !slices.Equal(n.ran, []string{"ceph-bluestore-tool bluefs-bdev-expand --path DIR"}) {
-		t.Errorf("a disk that has grown: %v, ran %q", err, n.ran)
+		t.Errorf("a disk that has grown: %v, ran %q; want only bluefs-bdev-expand", err, n.ran)
 	}
-	n.label[1] = "old"
+
+	n.label.uuid = "old"
 	if err := Run(t.Context(), rawNode{n, disk}, n, req); err == nil || !strings.Contains(err.Error(), "uuid old") {
-		t.Errorf("a disk that was swapped after the scan: %v", err)
+		t.Errorf("a disk that was swapped after the scan: %v; want an error that names the uuid on the disk", err)
 	}
 }
 
+// An encrypted OSD fetches its key from the mons, opens its data and DB, and leaves no keyring behind.
 func TestEncrypted(t *testing.T) {
 	n := newNode(t)
 	n.encrypted = true
@@ -301,49 +115,55 @@ func TestEncrypted(t *testing.T) {
 	if diff := cmp.Diff(want, n.ran); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if diff := cmp.Diff([]string{luksKey, luksKey}, n.fed); diff != "" {
+	if diff := cmp.Diff([]string{luksKey, luksKey}, n.stdins); diff != "" {
 		t.Errorf("keys (-want +got):\n%s", diff)
 	}
 	if got, want := n.links(), "block -> /dev/mapper/L-block, block.db -> /dev/mapper/L-db"; got != want {
 		t.Errorf("links %s, want %s", got, want)
 	}
 	if left, _ := filepath.Glob(filepath.Join(n.dir, "lockbox*")); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("left: %v; want no lockbox keyring", left)
 	}
+
 	// Open mappings are reused without contacting a mon.
-	n.ran, n.fail = nil, "ceph "
+	n.ran = nil
+	n.failing = "ceph "
 	if err := Run(t.Context(), n, n, n.request()); err != nil || len(n.ran) != 2 {
-		t.Errorf("with open mappings: %v, ran %q", err, n.ran)
+		t.Errorf("with open mappings: %v, ran %q; want only lvs and lvchange", err, n.ran)
 	}
 }
 
 func TestWithKeyNeedsNoMon(t *testing.T) {
 	n := newNode(t)
-	n.encrypted, n.fail = true, "ceph "
+	n.encrypted = true
+	n.failing = "ceph "
 	got, err := WithKey(t.Context(), n, n, n.request(), luksKey)
-	if err != nil || got != lockbox || !slices.Equal(n.fed, []string{luksKey, luksKey}) || !strings.Contains(n.links(), "/dev/mapper/L-db") {
-		t.Errorf("%v, ran %q", err, n.ran)
+	if err != nil || got != lockbox || !slices.Equal(n.stdins, []string{luksKey, luksKey}) || !strings.Contains(n.links(), "/dev/mapper/L-db") {
+		t.Errorf("got %v, ran %q; want both mappings opened with the given key, and the lockbox key returned", err, n.ran)
 	}
 }
 
+// Unlock opens only the data LV, and only once. Of its failures, only cryptsetup's rejection of the key is ErrKey.
 func TestUnlock(t *testing.T) {
 	n := newNode(t)
-	n.encrypted, n.dir = true, t.TempDir()
+	n.encrypted = true
+	n.dir = t.TempDir()
 	observed, _ := n.Scan(t.Context())
-	data := observed.Found[4]
+	data := observed.Found[ownDataIndex]
 	for range 2 { // the second time it is open
 		if path, err := Unlock(t.Context(), n, n, n.dir, data); err != nil || path != "/dev/mapper/L-block" || n.open["L-db"] {
-			t.Errorf("%s, %v, open %v", path, err, n.open)
+			t.Errorf("%s, %v, open %v; want only /dev/mapper/L-block opened", path, err, n.open)
 		}
 	}
-	if len(n.fed) != 1 {
-		t.Errorf("opened %d times", len(n.fed))
+	if len(n.stdins) != 1 {
+		t.Errorf("opened %d times; want once", len(n.stdins))
 	}
+
 	clear(n.open)
-	for fail, other := range map[string]bool{"cryptsetup": true, "ceph": false} {
-		n.fail = fail
-		if _, err := Unlock(t.Context(), n, n, n.dir, data); err == nil || errors.Is(err, ErrKey) != other {
-			t.Errorf("%s failed: %v", fail, err)
+	for failing, wantErrKey := range map[string]bool{"cryptsetup": true, "ceph": false} {
+		n.failing = failing
+		if _, err := Unlock(t.Context(), n, n, n.dir, data); err == nil || errors.Is(err, ErrKey) != wantErrKey {
+			t.Errorf("%s failed: got %v; want an error without the key in it, and ErrKey: %t", failing, err, wantErrKey)
 		}
 	}
 }
@@ -351,22 +171,23 @@ func TestUnlock(t *testing.T) {
 // The key is tested without opening a mapping. An unreachable mon is not ErrKey.
 func TestVerifyKey(t *testing.T) {
 	n := newNode(t)
-	n.encrypted, n.dir = true, t.TempDir()
+	n.encrypted = true
+	n.dir = t.TempDir()
 	observed, _ := n.Scan(t.Context())
-	if err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
-		t.Errorf("%v, open %v", err, n.open)
+	if err := VerifyKey(t.Context(), n, n.dir, observed.Found[ownDataIndex], "/dev/a", "/dev/b"); err != nil || len(n.open) > 0 {
+		t.Errorf("got %v, open %v; want success without a mapping", err, n.open)
 	}
 	if want := []string{"cryptsetup --key-file - --test-passphrase luksOpen /dev/a", "cryptsetup --key-file - --test-passphrase luksOpen /dev/b"}; !slices.Equal(n.ran[2:], want) {
-		t.Errorf("ran %q", n.ran)
+		t.Errorf("ran %q; want a passphrase test of each path", n.ran)
 	}
-	if !slices.Equal(n.fed, []string{luksKey, luksKey}) {
-		t.Errorf("keys %q", n.fed)
+	if !slices.Equal(n.stdins, []string{luksKey, luksKey}) {
+		t.Errorf("keys %q; want the key from the mons twice", n.stdins)
 	}
-	for fail, other := range map[string]bool{"cryptsetup --key-file - --test-passphrase luksOpen /dev/b": true, "ceph": false, "lvs": false} {
-		n.fail = fail
-		err := VerifyKey(t.Context(), n, n.dir, observed.Found[4], "/dev/a", "/dev/b")
-		if err == nil || errors.Is(err, ErrKey) != other || strings.Contains(err.Error(), luksKey) {
-			t.Errorf("%s failed: %v", fail, err)
+	for failing, wantErrKey := range map[string]bool{"cryptsetup --key-file - --test-passphrase luksOpen /dev/b": true, "ceph": false, "lvs": false} {
+		n.failing = failing
+		err := VerifyKey(t.Context(), n, n.dir, observed.Found[ownDataIndex], "/dev/a", "/dev/b")
+		if err == nil || errors.Is(err, ErrKey) != wantErrKey || strings.Contains(err.Error(), luksKey) {
+			t.Errorf("%s failed: got %v; want an error without the key in it, and ErrKey: %t", failing, err, wantErrKey)
 		}
 	}
 }
@@ -381,32 +202,35 @@ func TestDatabaseOnAPartition(t *testing.T) {
 		t.Errorf("links %s, want %s", got, want)
 	}
 	if !slices.Contains(n.ran, "blkid -t PARTUUID=L-db -o device /dev/sdc2") || !slices.Contains(n.ran, "lvchange --activate y ceph-data/osd-block") {
-		t.Errorf("ran %q", n.ran)
+		t.Errorf("ran %q; want blkid for sdc2 alone, and only the data LV activated", n.ran)
 	}
-	n.fail = "blkid"
+
+	n.failing = "blkid"
 	if err := Run(t.Context(), n, n, n.request()); err == nil || !strings.Contains(err.Error(), "the db of the OSD") {
-		t.Errorf("without its database: %v", err)
+		t.Errorf("without its database: %v; want an error about the missing DB", err)
 	}
 }
 
-// Where udev has made a link for it, no disk is read to find a partition.
+// A partition that has udev's by-partuuid link is found without running blkid.
 func TestAPartitionByItsLink(t *testing.T) {
 	n := newNode(t)
 	devices := []device.Device{{Name: "sdc2", Path: "/dev/sdc2", Type: device.Partition, HasNode: true, Links: []string{"/dev/disk/by-partuuid/l-db"}}}
 	p, err := findPartition(t.Context(), n, device.RoleDB, "L-db", devices)
 	if err != nil || p.path != "/dev/sdc2" || len(n.ran) > 0 {
-		t.Errorf("%+v, %v, ran %q", p, err, n.ran)
+		t.Errorf("got %+v, %v, ran %q; want /dev/sdc2 without any program", p, err, n.ran)
 	}
 }
 
+// An OSD whose key is in the TPM is activated by ceph-volume.
 func TestKeyInTheTPM(t *testing.T) {
 	n := newNode(t)
-	n.encrypted, n.tags = true, strings.Replace(n.tags, "with_tpm=0", "with_tpm=1", 1)
+	n.encrypted = true
+	n.tags = strings.Replace(n.tags, "with_tpm=0", "with_tpm=1", 1)
 	if err := Run(t.Context(), n, n, n.request()); err != nil {
 		t.Fatal(err)
 	}
 	if last := n.ran[len(n.ran)-1]; last != "ceph-volume lvm activate --no-systemd --no-tmpfs --bluestore 2 "+uuid {
-		t.Errorf("ran %q", n.ran)
+		t.Errorf("ran %q; want ceph-volume lvm activate last", n.ran)
 	}
 }
 
@@ -416,27 +240,33 @@ func TestFailures(t *testing.T) {
 		change func(n *node, r *Request)
 		want   string
 	}{
-		"another uuid":                         {func(_ *node, r *Request) { r.UUID = "other" }, "no disk of this node carries uuid other"},
-		"another cluster":                      {func(_ *node, r *Request) { r.FSID = "other" }, "no disk of this node"},
-		"another id":                           {func(_ *node, r *Request) { r.ID = 7 }, "holds osd.2"},
-		"another mode":                         {func(_ *node, r *Request) { r.Mode = "raw" }, "no disk of this node"},
-		"no uuid":                              {func(_ *node, r *Request) { r.UUID = "" }, "must all be known"},
-		"the label belongs to another id":      {func(n *node, _ *Request) { n.label[0] = "3" }, "the label belongs to another OSD: osd.3,"},
-		"the label belongs to another":         {func(n *node, _ *Request) { n.label[1] = "old" }, "uuid old"},
-		"the label belongs to another cluster": {func(n *node, _ *Request) { n.label[2] = "x" }, "cluster x"},
-		"no tags":                              {func(n *node, _ *Request) { n.fail = "lvs" }, "reading the tags"},
-		"no devices":                           {func(n *node, _ *Request) { n.fail = "lvchange" }, "activating the volumes"},
-		"no lockbox":                           {func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, "key to its lockbox"},
-		"the mons are away":                    {func(n *node, _ *Request) { n.encrypted, n.fail = true, "ceph --name" }, "asking the mons"},
-		"another key":                          {func(n *node, _ *Request) { n.encrypted, n.fail = true, "cryptsetup" }, "wrong dm-crypt key"},
-		"not opened":                           {func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, "there is no mapping"},
-		"no label":                             {func(n *node, _ *Request) { n.label[0] = "none" }, "no BlueStore label"},
-		"a file in the link's place": {func(n *node, _ *Request) {
-			n.fail = "none"
-			if err := errors.Join(os.MkdirAll(n.dir, 0o700), os.WriteFile(filepath.Join(n.dir, "block"), nil, 0o600)); err != nil {
-				n.t.Fatal(err)
-			}
-		}, "is not a link"},
+		"another uuid":    {change: func(_ *node, r *Request) { r.UUID = "other" }, want: "no disk of this node carries uuid other"},
+		"another cluster": {change: func(_ *node, r *Request) { r.FSID = "other" }, want: "no disk of this node"},
+		"another id":      {change: func(_ *node, r *Request) { r.ID = 7 }, want: "holds osd.2"},
+		"another mode":    {change: func(_ *node, r *Request) { r.Mode = "raw" }, want: "no disk of this node"},
+		"no uuid":         {change: func(_ *node, r *Request) { r.UUID = "" }, want: "must all be known"},
+		"the label belongs to another id": {
+			change: func(n *node, _ *Request) { n.label.id = "3" },
+			want:   "the label belongs to another OSD: osd.3,",
+		},
+		"the label belongs to another":         {change: func(n *node, _ *Request) { n.label.uuid = "old" }, want: "uuid old"},
+		"the label belongs to another cluster": {change: func(n *node, _ *Request) { n.label.fsid = "x" }, want: "cluster x"},
+		"no tags":                              {change: func(n *node, _ *Request) { n.failing = "lvs" }, want: "reading the tags"},
+		"no devices":                           {change: func(n *node, _ *Request) { n.failing = "lvchange" }, want: "activating the volumes"},
+		"no lockbox":                           {change: func(n *node, _ *Request) { n.encrypted, n.tags = true, "ceph.encrypted=1" }, want: "key to its lockbox"},
+		"the mons are away":                    {change: func(n *node, _ *Request) { n.encrypted, n.failing = true, "ceph --name" }, want: "asking the mons"},
+		"another key":                          {change: func(n *node, _ *Request) { n.encrypted, n.failing = true, "cryptsetup" }, want: "wrong dm-crypt key"},
+		"not opened":                           {change: func(n *node, _ *Request) { n.encrypted, n.falseSuccess = true, true }, want: "there is no mapping"},
+		"no label":                             {change: func(n *node, _ *Request) { n.label.id = noLabel }, want: "no BlueStore label"},
+		"a file in the link's place": {
+			change: func(n *node, _ *Request) {
+				n.failing = "none"
+				if err := errors.Join(os.MkdirAll(n.dir, 0o700), os.WriteFile(filepath.Join(n.dir, "block"), nil, 0o600)); err != nil {
+					n.t.Fatal(err)
+				}
+			},
+			want: "is not a link",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := newNode(t)
@@ -456,18 +286,21 @@ func TestFailures(t *testing.T) {
 	}
 }
 
+// The keys in the request replace the OSD's key from the label and the revoked lockbox key in the LV's tags.
 func TestRotatedKeys(t *testing.T) {
 	n := newNode(t)
-	n.encrypted, n.tags, n.fail = true, strings.Replace(n.tags, lockbox, "revoked", 1), "lvm "
+	n.encrypted = true
+	n.tags = strings.Replace(n.tags, lockbox, "revoked", 1)
+	n.failing = "lvm " // the OSD must start even if its tag cannot be updated
 	req := n.request()
 	req.Keys = map[string]string{"osd.2": "rotated", "client.osd-lockbox." + uuid: lockbox}
 	if err := Run(t.Context(), n, n, req); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := os.ReadFile(filepath.Join(n.dir, "keyring")); string(b) != "[osd.2]\nkey = rotated\n" {
-		t.Errorf("keyring %q, %v", b, err)
+		t.Errorf("keyring %q, %v; want the rotated key", b, err)
 	}
-	if !strings.Contains(n.fed[0], "--addtag ceph.cephx_lockbox_secret="+lockbox) || strings.Contains(fmt.Sprint(n.ran), lockbox) {
-		t.Errorf("the tag must be updated through stdin: %q, %q", n.ran, n.fed)
+	if !strings.Contains(n.stdins[0], "--addtag ceph.cephx_lockbox_secret="+lockbox) || strings.Contains(fmt.Sprint(n.ran), lockbox) {
+		t.Errorf("the tag must be updated through stdin: %q, %q", n.ran, n.stdins)
 	}
 }

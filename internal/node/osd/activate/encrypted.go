@@ -22,8 +22,8 @@ var ErrKey = errors.New("wrong dm-crypt key")
 // exitWrongKey is cryptsetup's exit code for a wrong passphrase.
 const exitWrongKey = 2
 
-// openMappings opens the dm-crypt mappings and returns their paths. Existing mappings are reused without
-// contacting a mon.
+// openMappings opens the dm-crypt mappings and returns their paths. Existing mappings are reused without contacting a mon.
+// lockbox is the cephx key of the OSD's lockbox user, the only use of which is to fetch the dm-crypt key from the mons.
 func openMappings(ctx context.Context, node Mappings, runner Runner, req Request, pieces []piece, lockbox string) (map[device.Role]string, error) {
 	paths := map[device.Role]string{}
 	key := req.luksKey

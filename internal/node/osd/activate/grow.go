@@ -18,8 +18,8 @@ const (
 	lvmSlack = 64 << 20
 	// luksHeader is cryptsetup's default size of a LUKS2 header. That of LUKS1 is smaller.
 	luksHeader = 16 << 20
-	// growingTag is on a data volume from before pvresize until after lvextend. Without it, free space in the
-	// group may be meant for another OSD.
+	// growingTag is on a data volume from before pvresize until after lvextend. If the OSD's start is interrupted in between,
+	// the tag tells the next start that the VG's free space is meant for this volume, and not for another OSD.
 	growingTag = "castellan.growing"
 )
 
@@ -38,12 +38,13 @@ func expandStore(ctx context.Context, runner Runner, req Request) {
 
 // grower enlarges an activated OSD on LVM.
 type grower struct {
-	node    Node
-	runner  Runner
-	req     Request
-	data    device.Found
+	node   Node
+	runner Runner
+	req    Request
+	data   device.Found
+	// lockbox is the cephx key with which the dm-crypt key is fetched.
 	lockbox string
-	// interrupted is true if the data volume has growingTag.
+	// interrupted is true if the data volume has growingTag, which means that an earlier start did not finish extending it.
 	interrupted bool
 }
 
@@ -54,26 +55,27 @@ func (g grower) grow(ctx context.Context, devices []device.Device, pieces []piec
 	extended, err := g.extendVolume(ctx, devices)
 	logNotGrown(g.req, err)
 
-	expand := false
+	storeIsShort := false
 	for _, part := range pieces {
 		justExtended := extended && part.role == device.RoleBlock
 		if justExtended {
 			logNotGrown(g.req, restoreLinks(ctx, g.node, g.runner, []piece{part}))
 		}
 
+		// A dm-crypt mapping should be as large as its LV, less the LUKS header.
 		size, _ := g.sizes(paths[part.role])
 		mappingIsShort := justExtended || part.lv.Size > size+luksHeader
 		if g.data.Encrypted && mappingIsShort {
 			logNotGrown(g.req, g.resizeMapping(ctx, path.Base(paths[part.role])))
 		}
 
-		size, used := g.sizes(paths[part.role])
-		if used > 0 && size >= used+label.Size { // BlueStore rounds sizes down to whole blocks
-			expand = true
+		size, labelSize := g.sizes(paths[part.role])
+		if labelSize > 0 && size >= labelSize+label.Size { // BlueStore rounds sizes down to whole blocks
+			storeIsShort = true
 		}
 	}
 
-	if expand {
+	if storeIsShort {
 		expandStore(ctx, g.runner, g.req)
 	}
 	return checkReadable(g.node, paths[device.RoleBlock])
@@ -148,7 +150,7 @@ func (g grower) resizeMapping(ctx context.Context, name string) error {
 }
 
 // sizes returns the size of a device and the size in its BlueStore label, in bytes. What cannot be read is 0.
-func (g grower) sizes(devicePath string) (size, used uint64) {
+func (g grower) sizes(devicePath string) (size, labelSize uint64) {
 	dev, err := g.node.Device(devicePath)
 	if err != nil {
 		return 0, 0

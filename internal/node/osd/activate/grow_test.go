@@ -21,6 +21,7 @@ const (
 // layers is a node with the size of each layer of its OSD's data.
 type layers struct {
 	*node
+	// These are the sizes in bytes from the bottom up: disk, VG, LV, dm-crypt mapping and BlueStore.
 	disk, group, volume, mapping, store uint64
 	// sibling is the size of another volume in the group, and pvs the group's disks.
 	sibling uint64
@@ -28,6 +29,7 @@ type layers struct {
 	vg      string
 }
 
+// onGrownDisk returns an OSD that filled a disk of oldSize, which has since grown to newSize.
 func onGrownDisk(t *testing.T, encrypted bool) *layers {
 	l := &layers{node: newNode(t), disk: newSize, group: oldSize, volume: oldSize, mapping: oldSize - luksHeader, pvs: []string{"a"}, vg: "ceph-data"}
 	l.encrypted = encrypted
@@ -35,6 +37,7 @@ func onGrownDisk(t *testing.T, encrypted bool) *layers {
 	return l
 }
 
+// top returns the size of the layer directly below BlueStore.
 func (l *layers) top() uint64 {
 	if l.encrypted {
 		return l.mapping
@@ -45,8 +48,8 @@ func (l *layers) top() uint64 {
 func (l *layers) Scan(ctx context.Context) (inspect.Result, error) {
 	r, err := l.node.Scan(ctx)
 	r.Devices[0].Size = l.disk
-	r.Found[4].LVSize = l.volume
-	r.Found[4].VG = l.vg
+	r.Found[ownDataIndex].LVSize = l.volume
+	r.Found[ownDataIndex].VG = l.vg
 	return r, err
 }
 
@@ -54,19 +57,20 @@ func (l *layers) Device(path string) (Device, error) {
 	if !strings.HasSuffix(path, "block") {
 		return l.node.Device(path)
 	}
-	const sizeOffset = 82
+	const sizeOffset = 82 // of the size field in a BlueStore label
 	b := labelOf(l.label)
 	binary.LittleEndian.PutUint64(b[sizeOffset:], l.store)
 	return struct {
 		*io.SectionReader
 		io.Closer
-	}{io.NewSectionReader(bytes.NewReader(b), 0, int64(l.top())), nothing{}}, nil
+	}{io.NewSectionReader(bytes.NewReader(b), 0, int64(l.top())), fakeDevice{}}, nil
 }
 
 func (l *layers) Run(ctx context.Context, name string, args ...string) ([]byte, error) {
 	return l.Feed(ctx, nil, name, args...)
 }
 
+// Feed adds to the fake node the effect of each command on the sizes and tags.
 func (l *layers) Feed(ctx context.Context, in []byte, name string, args ...string) ([]byte, error) {
 	out, err := l.node.Feed(ctx, in, name, args...)
 	switch {
@@ -96,35 +100,38 @@ func (l *layers) Feed(ctx context.Context, in []byte, name string, args ...strin
 	return out, err
 }
 
+// start activates the OSD, which must succeed even if a step of growing fails.
 func (l *layers) start() {
 	l.t.Helper()
 	l.ran = nil
 	if err := Run(l.t.Context(), l, l, l.request()); err != nil {
-		l.t.Fatalf("Run = %v, want the OSD to start although %q fails", err, l.fail)
+		l.t.Fatalf("Run = %v, want the OSD to start although %q fails", err, l.failing)
 	}
 }
 
+// Each step of growing fails once in turn. The next start must finish the job, and the start after that must do nothing more.
 func TestOSDGrowsWithItsDisk(t *testing.T) {
 	for encrypted, want := range map[bool]uint64{false: newSize, true: newSize - luksHeader} {
-		for _, fail := range []string{"", "vgs", "lvchange --addtag", "pvresize", "lvextend", "lvchange --deltag", "vgmknodes", "cryptsetup --key-file - resize", "ceph-bluestore-tool"} {
+		for _, failing := range []string{"", "vgs", "lvchange --addtag", "pvresize", "lvextend", "lvchange --deltag", "vgmknodes", "cryptsetup --key-file - resize", "ceph-bluestore-tool"} {
 			l := onGrownDisk(t, encrypted)
-			if fail != "" {
-				l.fail = fail
+			if failing != "" {
+				l.failing = failing
 				l.start()
-				l.fail = ""
+				l.failing = ""
 			}
 			l.start()
 			if l.store != want {
-				t.Errorf("encrypted %t, after %q failed: BlueStore has %d bytes, want %d", encrypted, fail, l.store, want)
+				t.Errorf("encrypted %t, after %q failed: BlueStore has %d bytes, want %d", encrypted, failing, l.store, want)
 			}
 			l.start()
 			if len(l.ran) != 2 {
-				t.Errorf("encrypted %t, after %q failed: the next start ran %q, want only the activation", encrypted, fail, l.ran)
+				t.Errorf("encrypted %t, after %q failed: the next start ran %q, want only the activation", encrypted, failing, l.ran)
 			}
 		}
 	}
 }
 
+// If the free space may be meant for something else, the LV is left alone. Once the user extends it, the layers above follow.
 func TestOnlyAVolumeThatHadItsWholeDiskIsExtended(t *testing.T) {
 	for name, change := range map[string]func(*layers){
 		"another volume": func(l *layers) {
@@ -141,6 +148,7 @@ func TestOnlyAVolumeThatHadItsWholeDiskIsExtended(t *testing.T) {
 		if l.volume != oldSize {
 			t.Errorf("%s: ran %q, want the volume to keep its size", name, l.ran)
 		}
+
 		l.volume += 1 << 30
 		l.group += 1 << 30
 		l.start()

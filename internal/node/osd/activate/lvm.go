@@ -81,7 +81,8 @@ func activateLVM(ctx context.Context, node Node, runner Runner, req Request, obs
 		return err
 	}
 
-	for _, name := range linkNames() { // an earlier start may have had a part that is gone
+	// All links are removed first, because an earlier start may have linked a DB or WAL that the OSD no longer has.
+	for _, name := range linkNames() {
 		if err := removeLink(filepath.Join(req.Dir, name)); err != nil {
 			return err
 		}
@@ -91,7 +92,7 @@ func activateLVM(ctx context.Context, node Node, runner Runner, req Request, obs
 	}
 
 	if req.luksKey != "" {
-		return nil // a repair of the mons changes no OSD
+		return nil // WithKey is used while the mons are repaired, and that repair must not resize an OSD
 	}
 	_, interrupted := tags[growingTag]
 	g := grower{node: node, runner: runner, req: req, data: data, lockbox: lockbox, interrupted: interrupted}
@@ -204,6 +205,7 @@ func refreshIfUnreadable(ctx context.Context, node Node, runner Runner, pieces [
 	return restoreLinks(ctx, node, runner, pieces)
 }
 
+// restoreLinks waits up to 30 seconds for udev.
 const (
 	udevInterval = 250 * time.Millisecond
 	udevAttempts = 120

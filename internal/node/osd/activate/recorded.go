@@ -23,7 +23,7 @@ type Recorded struct {
 	Node
 	Runner  Runner
 	Request Request
-	// Path is the device that the OSD was created on, or "". Kernel names change, so it comes second.
+	// Path is the device that a raw OSD was created on, or "". Kernel names change, so it is tried only after disksFile.
 	Path string
 	// ScanOnly scans the named devices, or all if there are none, and keeps LVM from opening others
 	// until it is called again.
@@ -33,6 +33,7 @@ type Recorded struct {
 // Scan implements Node. The recorded disks are only a hint: labels and tags decide.
 func (r Recorded) Scan(ctx context.Context) (inspect.Result, error) {
 	file := filepath.Join(r.Request.Dir, disksFile)
+	// Each attempt is a list of devices to scan. The first that shows all disks of the OSD wins.
 	var attempts [][]string
 	if last, err := os.ReadFile(file); err == nil && len(last) > 0 { //nolint:gosec // in the OSD's own directory
 		attempts = append(attempts, strings.Split(string(last), "\n"))

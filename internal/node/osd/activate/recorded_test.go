@@ -11,8 +11,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/disk/inspect"
 )
 
-// starts returns a function that starts the OSD of n and compares the scans that this takes.
-func starts(n *node, req Request, scan func(only []string) inspect.Result) func(want ...string) {
+// starter returns a function that starts the OSD of n and checks which scans that takes. Each wanted scan is a
+// space-separated list of devices, or "" for a scan of all. scan supplies the result of each scan.
+func starter(n *node, req Request, scan func(only []string) inspect.Result) func(want ...string) {
 	return func(want ...string) {
 		n.t.Helper()
 		var scans []string
@@ -33,7 +34,7 @@ func TestRawOSDIsSoughtOnItsRecordedDiskFirst(t *testing.T) {
 	req := n.request()
 	req.Mode = "raw"
 	disk := device.Device{Name: "sdb", Path: "/dev/ceph-data/osd-block", Links: []string{"/dev/disk/by-id/ata-A"}}
-	start := starts(n, req, func(only []string) inspect.Result {
+	startAndExpectScans := starter(n, req, func(only []string) inspect.Result {
 		if len(only) > 0 && !slices.ContainsFunc(only, disk.Matches) {
 			return inspect.Result{}
 		}
@@ -41,22 +42,23 @@ func TestRawOSDIsSoughtOnItsRecordedDiskFirst(t *testing.T) {
 		found.LabelSize, found.DeviceSize = 8<<30, 8<<30+512
 		return inspect.Result{Devices: []device.Device{disk}, Found: []device.Found{found}}
 	})
-	start("/dev/sdb")
+	startAndExpectScans("/dev/sdb")
 	disk.Name = "sdc" // after a reboot
-	start("/dev/disk/by-id/ata-A")
+	startAndExpectScans("/dev/disk/by-id/ata-A")
 	disk.Links = []string{"/dev/disk/by-id/scsi-A"} // behind another controller
-	start("/dev/disk/by-id/ata-A", "/dev/sdb", everything)
-	start("/dev/disk/by-id/scsi-A")
+	startAndExpectScans("/dev/disk/by-id/ata-A", "/dev/sdb", everything)
+	startAndExpectScans("/dev/disk/by-id/scsi-A")
 	if len(n.ran) > 0 {
 		t.Errorf("a disk that is no multiple of the block size has not grown, but it ran %q", n.ran)
 	}
 }
 
+// The DB's VG spans two disks. After the first start, only the disks of the OSD's VGs are scanned, until one of them moves.
 func TestLVMSeesOnlyTheOSDsVolumeGroups(t *testing.T) {
 	const everything, own = "", "/dev/ceph-data-disk /dev/ceph-fast-disk /dev/second"
 	n := newNode(t)
 	second := "/dev/second"
-	start := starts(n, n.request(), func(only []string) inspect.Result {
+	startAndExpectScans := starter(n, n.request(), func(only []string) inspect.Result {
 		observed, _ := n.Scan(t.Context())
 		observed.Devices = []device.Device{{Path: "/dev/ceph-data-disk"}, {Path: "/dev/ceph-fast-disk"}, {Path: second}, {Path: "/dev/other"}}
 		visible := second
@@ -71,16 +73,16 @@ func TestLVMSeesOnlyTheOSDsVolumeGroups(t *testing.T) {
 		n.vgs = `{"report":[{"vg":[` + strings.Join(rows, ",") + `]}]}`
 		return observed
 	})
-	start(everything)
-	start(own)
+	startAndExpectScans(everything)
+	startAndExpectScans(own)
 	second = "/dev/moved"
-	start(own, everything)
+	startAndExpectScans(own, everything)
 }
 
 func TestSnapshotOfARawOSDIsNotStarted(t *testing.T) {
 	osd := device.OSD{ID: 2, UUID: uuid, FSID: fsid, Role: device.RoleBlock}
 	observed := inspect.Result{Found: []device.Found{{OSD: osd, Mode: "raw", Path: "/dev/vg/backup"}, {OSD: osd, Mode: "raw", Path: "/dev/vg/osd"}}}
 	if f, err := Find(observed, Request{ID: 2, UUID: uuid, FSID: fsid, Mode: "raw"}); err == nil {
-		t.Errorf("chose %s", f.Path)
+		t.Errorf("chose %s; want an error, because two devices carry the label", f.Path)
 	}
 }
