@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// Each row of testdata/decisions.txt describes a node. Ask selects the function under test; the default is Find with AddSwapped.
 func TestDecisions(t *testing.T) {
 	type facts struct {
 		Ask       string

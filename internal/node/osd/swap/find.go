@@ -46,7 +46,8 @@ const noDisk = -1
 // group holds the OSDs that shared one old disk, and so will share the new one.
 type group struct {
 	members []wire.Pending
-	old     wire.Disk
+	// old is the recorded identity and slot of the disk that is being replaced.
+	old wire.Disk
 	// missingNeighbors holds the members' neighbors that the node no longer has as they were recorded.
 	missingNeighbors []wire.UnusedDisk
 	// disk is the index of the matched disk in finder.all, or noDisk.
@@ -62,6 +63,7 @@ type group struct {
 	settled bool
 }
 
+// name lists the group's OSDs for messages, as in "osd.5, osd.6".
 func (g *group) name() string {
 	var names []string
 	for _, m := range g.members {
@@ -70,8 +72,8 @@ func (g *group) name() string {
 	return strings.Join(names, ", ")
 }
 
-// names reports whether the user has named a disk for the group.
-func (g *group) names(d device.Device) bool {
+// userNamed reports whether d is the disk that the user has named for one of the group's OSDs.
+func (g *group) userNamed(d device.Device) bool {
 	return slices.ContainsFunc(g.members, func(m wire.Pending) bool { return d.Matches(m.With) })
 }
 
@@ -174,8 +176,8 @@ func Describe(d device.Device) string {
 	return d.Path + " (no serial)"
 }
 
-// naming returns the advice that selects a disk. The path in it survives a reboot.
-func (f *finder) naming(d device.Device) string {
+// adviceToName returns the advice that selects a disk. The path in it survives a reboot.
+func (f *finder) adviceToName(d device.Device) string {
 	return "name it with " + names.ReplaceWithAnnotation + "=" + Stable(d, f.all)
 }
 
@@ -255,12 +257,15 @@ func (f *finder) revokeConflictingClaims() {
 	}
 }
 
+// place returns the enclosure and bay of a disk as one string, or "" if they are unknown.
 func place(d device.Device) string { return device.Place(d.Enclosure, d.Bay) }
 
+// isAtPath reports whether d has the by-path link of the old disk.
 func (g *group) isAtPath(d device.Device) bool {
 	return g.old.ByPath != "" && slices.Contains(d.Links, g.old.ByPath)
 }
 
+// isInBay reports whether d is in the enclosure bay of the old disk.
 func (g *group) isInBay(d device.Device) bool {
 	return g.old.Place() != "" && g.old.Place() == place(d)
 }
@@ -298,7 +303,7 @@ func (f *finder) matchBySlot() {
 		case len(inBay) == 0 && g.old.Place() != "" && place(f.all[atPath[0]]) != "" && g.compareWithOld(f.all[atPath[0]]) != sameDisk:
 			// The old bay is empty, and the path now leads into another bay.
 			g.ask("its path (%s) now leads to %s, which is in the slot %s, and it was in %s; %s to use it",
-				path, Describe(f.all[atPath[0]]), place(f.all[atPath[0]]), g.old.Place(), f.naming(f.all[atPath[0]]))
+				path, Describe(f.all[atPath[0]]), place(f.all[atPath[0]]), g.old.Place(), f.adviceToName(f.all[atPath[0]]))
 			g.candidates = atPath
 
 		default:
@@ -335,7 +340,7 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	// The old disk of another group may have been put back into the wrong slot. It differs from this group's old disk, but
 	// is not a new one.
 	if former := f.formerGroupOf(index); former != nil && former != g {
-		g.ask("the disk in its slot is %s, which previously held %s; %s to use it", Describe(disk), former.name(), f.naming(disk))
+		g.ask("the disk in its slot is %s, which previously held %s; %s to use it", Describe(disk), former.name(), f.adviceToName(disk))
 		g.candidates = []int{index}
 		return
 	}
@@ -344,34 +349,43 @@ func (f *finder) matchDiskInSlot(g *group, index int, slotName string) {
 	likeness := g.compareWithOld(disk)
 	obstacle := f.obstacleOf(disk)
 	usable := obstacle.problem == ""
+
+	// The swap itself is the request if the user has only changed the disk. See wire.Pending.Swapped.
 	requestedBySwap := !slices.ContainsFunc(g.members, func(m wire.Pending) bool { return !m.Swapped })
 
 	// A hypervisor may derive the serial number from the slot, so only its contents show that a disk is still the old one.
 	// A disk that cannot be read is the old one unless it is known to be another.
 	stillOld := slices.ContainsFunc(device.Tree(disk, f.all), g.heldBy) || (unreadable(disk) && likeness != otherDisk)
 
+	// The order matters: a disk is claimed only if it is neither the old disk with its data, nor one that the node had before.
 	switch {
 	case stillOld:
 		return // The swap has not happened yet.
 
 	// A disk can get the path of a missing one without being touched, as when firmware renumbers the PCI buses.
-	case g.hadBeside(disk) && usable:
-		g.ask("%s has the path of its old disk now, but %s; %s to use it", Describe(disk), g.describeEarlier(disk), f.naming(disk))
-	case g.hadBeside(disk):
+	case g.mayHaveHadBefore(disk) && usable:
+		g.ask("%s has the path of its old disk now, but %s; %s to use it", Describe(disk), g.describeEarlier(disk), f.adviceToName(disk))
+	case g.mayHaveHadBefore(disk):
 		g.ask("%s has the path of its old disk now, but %s, and %s; %s", Describe(disk), g.describeEarlier(disk), obstacle.problem, anotherDisk)
 
+	// This is the usual swap: a blank disk that is verifiably another one.
 	case usable && likeness == otherDisk:
 		f.claim(g, index, fmt.Sprintf("it is in the old disk's slot (%s) and is another disk: %s", slotName, describeDifference(g.old, disk)))
 		return
+
+	// The OSD's data had left the slot before the request, so the blank disk is meant even with the old serial number.
 	case usable && likeness == sameDisk && requestedBySwap:
 		f.claim(g, index, fmt.Sprintf("it is in the old disk's slot (%s) and is blank", slotName))
 		return
 
 	// The user may want to use the wiped old disk again, but it is not taken unasked, because it was to be replaced.
 	case usable && likeness == sameDisk:
-		g.ask("the blank disk in its slot, %s, has the old serial number, and may be the old disk, wiped; pull it, or %s to use it", Describe(disk), f.naming(disk))
+		g.ask("the blank disk in its slot, %s, has the old serial number, and may be the old disk, wiped; pull it, or %s to use it",
+			Describe(disk), f.adviceToName(disk))
 	case usable:
-		g.ask("cannot distinguish the disk in its slot, %s, from the old one; %s if it is another", Describe(disk), f.naming(disk))
+		g.ask("cannot distinguish the disk in its slot, %s, from the old one; %s if it is another", Describe(disk), f.adviceToName(disk))
+
+	// In the remaining cases, the disk cannot be written, and the question says why.
 	case likeness == otherDisk:
 		g.ask("the disk in its slot is another one, %s, but it %s; %s", Describe(disk), obstacle.problem, obstacle.advice(anotherDisk))
 	default:
@@ -410,6 +424,8 @@ func (f *finder) describeDisks(disks []int) string {
 // the scan would turn any blank disk that the spec selects into a new OSD.
 func (f *finder) outcome() wire.Outcome {
 	out := wire.Outcome{Matches: map[int]wire.Match{}, Reserved: map[string]string{}, Questions: map[int]string{}}
+
+	// reserve adds the group to the OSDs for which disk i is reserved.
 	reserve := func(i int, g *group) {
 		if holders := out.Reserved[f.all[i].Path]; holders == "" {
 			out.Reserved[f.all[i].Path] = g.name()
@@ -420,8 +436,8 @@ func (f *finder) outcome() wire.Outcome {
 
 	for _, g := range f.groups {
 		for _, i := range f.whole {
-			// The old disk and a kept data disk may be blank by now. A PersistentVolume's disk may have taken the name by which
-			// the spec selected the old disk.
+			// Three kinds of disk can look blank, and must not become new OSDs: the old disk, the data disk of an OSD whose
+			// metadata device is being replaced, and a PersistentVolume's disk that has got the old disk's name in the spec.
 			if g.compareWithOld(f.all[i]) == sameDisk || g.keeps(f.all[i]) || wire.VolumeWithin(f.all[i], f.all, f.volumes) != "" {
 				reserve(i, g)
 			}

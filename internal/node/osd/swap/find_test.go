@@ -15,12 +15,12 @@ import (
 
 const tb = 1 << 40
 
-// disk in slot n, blank.
+// disk returns a blank HDD of 4 TB. The disk in slot 0 is sda, that in slot 1 is sdb, and so on.
 func disk(slot int, serial string, change ...func(*device.Device)) device.Device {
 	name := fmt.Sprintf("sd%c", 'a'+slot)
 	d := device.Device{
 		Name: name, Path: "/dev/" + name, Type: device.Disk, Size: 4 * tb, HasNode: true, Rotational: true, Serial: serial,
-		Links: []string{path(slot)},
+		Links: []string{slotPath(slot)},
 	}
 	if serial != "" {
 		d.Links = append([]string{"/dev/disk/by-id/ata-X_" + serial}, d.Links...)
@@ -31,36 +31,43 @@ func disk(slot int, serial string, change ...func(*device.Device)) device.Device
 	return d
 }
 
-func path(slot int) string { return fmt.Sprintf("/dev/disk/by-path/ata-%d", slot) }
+func slotPath(slot int) string { return fmt.Sprintf("/dev/disk/by-path/ata-%d", slot) }
 
-func osd(id int) func(*device.Device) {
+// holdingOSD and the functions after it are options of disk.
+func holdingOSD(id int) func(*device.Device) {
 	return func(d *device.Device) {
 		d.OSDs = []device.OSD{{ID: id, UUID: fmt.Sprintf("uuid-%d", id), FSID: "f", Role: device.RoleBlock}}
 	}
 }
 func size(n uint64) func(*device.Device) { return func(d *device.Device) { d.Size = n } }
 func ssd(d *device.Device)               { d.Rotational = false }
-func fs(d *device.Device)                { d.FSType = "xfs" }
+func withXFS(d *device.Device)           { d.FSType = "xfs" }
 func wwn(w string) func(*device.Device)  { return func(d *device.Device) { d.WWN = w } }
-func pend(id, slot int, change ...func(*wire.Pending)) wire.Pending {
+
+// pendingOSD returns a destroyed OSD whose old disk was in slot and had the serial number OLD<id>. The only other disk that
+// the node had then has the serial number SPARE.
+func pendingOSD(id, slot int, change ...func(*wire.Pending)) wire.Pending {
 	p := wire.Pending{OSD: id, UUID: fmt.Sprintf("uuid-%d", id), Before: []string{"serial SPARE", fmt.Sprintf("serial OLD%d", id)}, Old: wire.Disk{
-		Serial: fmt.Sprintf("OLD%d", id), ByPath: path(slot), ByID: fmt.Sprintf("/dev/disk/by-id/ata-X_OLD%d", id), Size: 4 * tb, Rotational: true,
+		Serial: fmt.Sprintf("OLD%d", id), ByPath: slotPath(slot), ByID: fmt.Sprintf("/dev/disk/by-id/ata-X_OLD%d", id), Size: 4 * tb, Rotational: true,
 	}}
 	for _, c := range change {
 		c(&p)
 	}
 	return p
 }
-func with(ref string) func(*wire.Pending) { return func(p *wire.Pending) { p.With = ref } }
 
-// brief is an outcome in short: matches as "5=sdb", questions as words to look for.
-type brief struct {
+// namedDisk is the option of pendingOSD for a disk that the user has named.
+func namedDisk(ref string) func(*wire.Pending) { return func(p *wire.Pending) { p.With = ref } }
+
+// briefOutcome is what the tests compare. A match is written "5=sdb" and a reservation "sdb osd.5". Asked has the ids of the
+// OSDs with a question.
+type briefOutcome struct {
 	Matches, Reserved []string
 	Asked             []int
 }
 
-func short(o wire.Outcome, devices []device.Device) brief {
-	var b brief
+func briefOf(o wire.Outcome, devices []device.Device) briefOutcome {
+	var b briefOutcome
 	for id, m := range o.Matches {
 		d := devices[device.Find(devices, m.Device)]
 		s := fmt.Sprintf("%d=%s", id, d.Name)
@@ -87,109 +94,298 @@ func TestFind(t *testing.T) {
 		name    string
 		pending []wire.Pending
 		devices []device.Device
-		want    brief
+		want    briefOutcome
 		// wantMessage is in each question or proof.
 		wantMessage string
 	}{
-		{name: "not swapped yet", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), spare},
-			want: brief{Reserved: []string{"sdb osd.5"}}},
-		{name: "pulled and nothing put in", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{spare}, want: brief{}},
-		{name: "same slot, another serial", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), spare},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "serial NEW, not OLD5"},
-		{name: "same slot, and the old disk moved to another", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW"), disk(2, "OLD5", osd(5))},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5", "sdc osd.5"}}},
-		{name: "the spare is put into the slot", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "SPARE")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "was in the node before"},
-		{name: "old disk wiped in place", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "wiped"},
-		{name: "old disk wiped and moved", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "OLD5")},
-			want: brief{Reserved: []string{"sdd osd.5"}}},
-		{name: "in the slot, not blank", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", fs)},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
-		{name: "in the slot, an OSD of another cluster", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", osd(77))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "osd.77"},
-		{name: "in the slot, too small for any OSD", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(1<<30))},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "5368709120"},
-		{name: "in the slot, smaller and solid-state", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(2*tb), ssd)},
-			want: brief{Matches: []string{"5=sdb (2 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "in the slot, larger", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW", size(8*tb))},
-			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "no serials, same size", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "cannot distinguish"},
-		{name: "no serials, another size", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", size(8*tb))},
-			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "bytes"},
-		{name: "no serials, the old OSD on it", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })}, devices: []device.Device{disk(1, "", osd(5))},
-			want: brief{Reserved: []string{"sdb osd.5"}}},
-		{name: "one serial for all disks, another WWN", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Old.WWN = "0x1" })}, devices: []device.Device{disk(1, "OLD5", wwn("0x2"))},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}, wantMessage: "WWN 0x2"},
-		{name: "another slot, new, the old one gone", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW"), spare},
-			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}}, wantMessage: "came after"},
-		{name: "another slot, the old one still there", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}}, wantMessage: "pull the old disk"},
-		{name: "another slot with unknown history", pending: []wire.Pending{pend(5, 1, func(p *wire.Pending) { p.Before = nil })}, devices: []device.Device{disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "not certain"},
-		{name: "another slot, without a serial", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "", size(8*tb))},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "no serial"},
-		{name: "two new disks in other slots", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(3, "NEW1"), disk(4, "NEW2")},
-			want: brief{Reserved: []string{"sdd osd.5", "sde osd.5"}, Asked: []int{5}}, wantMessage: "NEW2"},
-		{name: "one new disk in the slot, one for growth", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(1, "NEW1"), disk(4, "NEW2")},
-			want: brief{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "new disk elsewhere is not blank", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", fs)},
-			want: brief{Reserved: []string{"sde osd.5"}, Asked: []int{5}}, wantMessage: "xfs"},
-		{name: "solid-state in another slot", pending: []wire.Pending{pend(5, 1)}, devices: []device.Device{disk(4, "NEW", ssd)},
-			want: brief{Matches: []string{"5=sde (1 warnings)"}, Reserved: []string{"sde osd.5"}}},
-		{name: "two slots, both swapped in place", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(1, "NEW2")},
-			want: brief{Matches: []string{"5=sdb", "6=sdc"}, Reserved: []string{"sdb osd.5", "sdc osd.6"}}},
-		{name: "two slots, one in place, one elsewhere", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
-			want: brief{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}}},
-		{name: "two disks exchanged with each other", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
-			want: brief{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "which previously held osd."},
-		{name: "two elsewhere, distinguished by class", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Rotational = false })},
+		{
+			name:    "not swapped yet",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(1, "OLD5", holdingOSD(5)), spare},
+			want:    briefOutcome{Reserved: []string{"sdb osd.5"}},
+		},
+		{name: "pulled and nothing put in", pending: []wire.Pending{pendingOSD(5, 1)}, devices: []device.Device{spare}, want: briefOutcome{}},
+		{
+			name:        "same slot, another serial",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "NEW"), spare},
+			want:        briefOutcome{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}},
+			wantMessage: "serial NEW, not OLD5",
+		},
+		{
+			name:    "same slot, and the old disk moved to another",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(1, "NEW"), disk(2, "OLD5", holdingOSD(5))},
+			want:    briefOutcome{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5", "sdc osd.5"}},
+		},
+		{
+			name:        "the spare is put into the slot",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "SPARE")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "was in the node before",
+		},
+		{
+			name:        "old disk wiped in place",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "OLD5")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "wiped",
+		},
+		{
+			name:    "old disk wiped and moved",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(3, "OLD5")},
+			want:    briefOutcome{Reserved: []string{"sdd osd.5"}},
+		},
+		{
+			name:        "in the slot, not blank",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "NEW", withXFS)},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "xfs",
+		},
+		{
+			name:        "in the slot, an OSD of another cluster",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "NEW", holdingOSD(77))},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "osd.77",
+		},
+		{
+			name:        "in the slot, too small for any OSD",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "NEW", size(1<<30))},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "5368709120",
+		},
+		{
+			name:    "in the slot, smaller and solid-state",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(1, "NEW", size(2*tb), ssd)},
+			want:    briefOutcome{Matches: []string{"5=sdb (2 warnings)"}, Reserved: []string{"sdb osd.5"}},
+		},
+		{
+			name:    "in the slot, larger",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(1, "NEW", size(8*tb))},
+			want:    briefOutcome{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}},
+		},
+		{
+			name:        "no serials, same size",
+			pending:     []wire.Pending{pendingOSD(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })},
+			devices:     []device.Device{disk(1, "")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "cannot distinguish",
+		},
+		{
+			name:        "no serials, another size",
+			pending:     []wire.Pending{pendingOSD(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })},
+			devices:     []device.Device{disk(1, "", size(8*tb))},
+			want:        briefOutcome{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}},
+			wantMessage: "bytes",
+		},
+		{
+			name:    "no serials, the old OSD on it",
+			pending: []wire.Pending{pendingOSD(5, 1, func(p *wire.Pending) { p.Old.Serial, p.Old.ByID = "", "" })},
+			devices: []device.Device{disk(1, "", holdingOSD(5))},
+			want:    briefOutcome{Reserved: []string{"sdb osd.5"}},
+		},
+		{
+			name:        "one serial for all disks, another WWN",
+			pending:     []wire.Pending{pendingOSD(5, 1, func(p *wire.Pending) { p.Old.WWN = "0x1" })},
+			devices:     []device.Device{disk(1, "OLD5", wwn("0x2"))},
+			want:        briefOutcome{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}},
+			wantMessage: "WWN 0x2",
+		},
+		{
+			name:        "another slot, new, the old one gone",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(3, "NEW"), spare},
+			want:        briefOutcome{Matches: []string{"5=sdd"}, Reserved: []string{"sdd osd.5"}},
+			wantMessage: "came after",
+		},
+		{
+			name:        "another slot, the old one still there",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(1, "OLD5", holdingOSD(5)), disk(3, "NEW")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5", "sdd osd.5"}, Asked: []int{5}},
+			wantMessage: "pull the old disk",
+		},
+		{
+			name:        "another slot with unknown history",
+			pending:     []wire.Pending{pendingOSD(5, 1, func(p *wire.Pending) { p.Before = nil })},
+			devices:     []device.Device{disk(3, "NEW")},
+			want:        briefOutcome{Reserved: []string{"sdd osd.5"}, Asked: []int{5}},
+			wantMessage: "not certain",
+		},
+		{
+			name:        "another slot, without a serial",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(3, "", size(8*tb))},
+			want:        briefOutcome{Reserved: []string{"sdd osd.5"}, Asked: []int{5}},
+			wantMessage: "no serial",
+		},
+		{
+			name:        "two new disks in other slots",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(3, "NEW1"), disk(4, "NEW2")},
+			want:        briefOutcome{Reserved: []string{"sdd osd.5", "sde osd.5"}, Asked: []int{5}},
+			wantMessage: "NEW2",
+		},
+		{
+			name:    "one new disk in the slot, one for growth",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(1, "NEW1"), disk(4, "NEW2")},
+			want:    briefOutcome{Matches: []string{"5=sdb"}, Reserved: []string{"sdb osd.5"}},
+		},
+		{
+			name:        "new disk elsewhere is not blank",
+			pending:     []wire.Pending{pendingOSD(5, 1)},
+			devices:     []device.Device{disk(4, "NEW", withXFS)},
+			want:        briefOutcome{Reserved: []string{"sde osd.5"}, Asked: []int{5}},
+			wantMessage: "xfs",
+		},
+		{
+			name:    "solid-state in another slot",
+			pending: []wire.Pending{pendingOSD(5, 1)},
+			devices: []device.Device{disk(4, "NEW", ssd)},
+			want:    briefOutcome{Matches: []string{"5=sde (1 warnings)"}, Reserved: []string{"sde osd.5"}},
+		},
+		{
+			name:    "two slots, both swapped in place",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2)},
+			devices: []device.Device{disk(2, "NEW1"), disk(1, "NEW2")},
+			want:    briefOutcome{Matches: []string{"5=sdb", "6=sdc"}, Reserved: []string{"sdb osd.5", "sdc osd.6"}},
+		},
+		{
+			name:    "two slots, one in place, one elsewhere",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2)},
+			devices: []device.Device{disk(2, "NEW1"), disk(7, "NEW2")},
+			want:    briefOutcome{Matches: []string{"5=sdh", "6=sdc"}, Reserved: []string{"sdc osd.6", "sdh osd.5"}},
+		},
+		{
+			name:        "two disks exchanged with each other",
+			pending:     []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2)},
+			devices:     []device.Device{disk(2, "OLD5"), disk(1, "OLD6")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5, osd.6", "sdc osd.5, osd.6"}, Asked: []int{5, 6}},
+			wantMessage: "which previously held osd.",
+		},
+		{
+			name:    "two elsewhere, distinguished by class",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2, func(p *wire.Pending) { p.Old.Rotational = false })},
 			devices: []device.Device{disk(7, "NEW1", ssd), disk(8, "NEW2")},
-			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, distinguished by size", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
+			want:    briefOutcome{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}},
+		},
+		{
+			name:    "two elsewhere, distinguished by size",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(20*tb)), disk(8, "NEW2")},
-			want:    brief{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, one by size and the other because it is left", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
+			want:    briefOutcome{Matches: []string{"5=sdi", "6=sdh"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}},
+		},
+		{
+			name:    "two elsewhere, one by size and the other because it is left",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
 			devices: []device.Device{disk(7, "NEW1", size(22*tb)), disk(8, "NEW2")},
-			want:    brief{Matches: []string{"5=sdi", "6=sdh (1 warnings)"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}}},
-		{name: "two elsewhere, identical", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
-			want: brief{Reserved: []string{"sdh osd.5, osd.6", "sdi osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "two gone, one disk elsewhere, identical", pending: []wire.Pending{pend(5, 1), pend(6, 2)}, devices: []device.Device{disk(7, "NEW1")},
-			want: brief{Reserved: []string{"sdh osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "two gone, one disk elsewhere, of one's size", pending: []wire.Pending{pend(5, 1), pend(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })}, devices: []device.Device{disk(7, "NEW1")},
-			want: brief{Matches: []string{"5=sdh"}, Reserved: []string{"sdh osd.5"}}},
-		{name: "named, though the old one is there", pending: []wire.Pending{pend(5, 1, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(1, "OLD5", osd(5)), disk(3, "NEW")},
-			want: brief{Matches: []string{"5=sdd"}, Reserved: []string{"sdb osd.5", "sdd osd.5"}}, wantMessage: "named"},
-		{name: "named: the spare", pending: []wire.Pending{pend(5, 1, with("/dev/sdj"))}, devices: []device.Device{disk(1, "NEW"), spare},
-			want: brief{Matches: []string{"5=sdj"}, Reserved: []string{"sdj osd.5"}}},
-		{name: "named: the old one, wiped", pending: []wire.Pending{pend(5, 1, with("sdb"))}, devices: []device.Device{disk(1, "OLD5")},
-			want: brief{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}}},
-		{name: "named: not there, and the disk in the slot is not taken instead", pending: []wire.Pending{pend(5, 1, with("/dev/sdz"))}, devices: []device.Device{disk(1, "NEW")},
-			want: brief{Reserved: []string{"sdb osd.5"}, Asked: []int{5}}, wantMessage: "/dev/sdz"},
-		{name: "named: not blank", pending: []wire.Pending{pend(5, 1, with("sdd"))}, devices: []device.Device{disk(3, "NEW", fs)},
-			want: brief{Reserved: []string{"sdd osd.5"}, Asked: []int{5}}, wantMessage: "xfs signature"},
-		{name: "named: a partition", pending: []wire.Pending{pend(5, 1, with("sdd1"))},
-			devices: []device.Device{{Name: "sdd1", Path: "/dev/sdd1", Type: device.Partition, HasNode: true, Size: tb}},
-			want:    brief{Asked: []int{5}}, wantMessage: "whole disk"},
-		{name: "named twice", pending: []wire.Pending{pend(5, 1, with("sdd")), pend(6, 2, with("/dev/disk/by-id/ata-X_NEW"))}, devices: []device.Device{disk(3, "NEW")},
-			want: brief{Reserved: []string{"sdd osd.5, osd.6"}, Asked: []int{5, 6}}, wantMessage: "more than one"},
-		{name: "named for another slot", pending: []wire.Pending{pend(5, 1), pend(6, 2, with("sdb"))}, devices: []device.Device{disk(1, "NEW")},
-			want: brief{Matches: []string{"6=sdb"}, Reserved: []string{"sdb osd.6"}}},
-		{name: "several OSDs of one disk", pending: []wire.Pending{pend(5, 1), pend(6, 1, func(p *wire.Pending) { p.Old = pend(5, 1).Old })}, devices: []device.Device{disk(1, "NEW")},
-			want: brief{Matches: []string{"5=sdb", "6=sdb"}, Reserved: []string{"sdb osd.5, osd.6"}}},
-		{name: "several OSDs of one disk, named differently", pending: []wire.Pending{pend(5, 1, with("sdb")), pend(6, 1, with("sdc"), func(p *wire.Pending) { p.Old = pend(5, 1).Old })},
-			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")}, want: brief{Reserved: []string{"sdb osd.5, osd.6"}, Asked: []int{5, 6}}},
-		{name: "devices that are not swappable", pending: []wire.Pending{pend(5, 1)},
+			want:    briefOutcome{Matches: []string{"5=sdi", "6=sdh (1 warnings)"}, Reserved: []string{"sdh osd.6", "sdi osd.5"}},
+		},
+		{
+			name:    "two elsewhere, identical",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2)},
+			devices: []device.Device{disk(7, "NEW1"), disk(8, "NEW2")},
+			want:    briefOutcome{Reserved: []string{"sdh osd.5, osd.6", "sdi osd.5, osd.6"}, Asked: []int{5, 6}},
+		},
+		{
+			name:    "two gone, one disk elsewhere, identical",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2)},
+			devices: []device.Device{disk(7, "NEW1")},
+			want:    briefOutcome{Reserved: []string{"sdh osd.5, osd.6"}, Asked: []int{5, 6}},
+		},
+		{
+			name:    "two gone, one disk elsewhere, of one's size",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2, func(p *wire.Pending) { p.Old.Size = 20 * tb })},
+			devices: []device.Device{disk(7, "NEW1")},
+			want:    briefOutcome{Matches: []string{"5=sdh"}, Reserved: []string{"sdh osd.5"}},
+		},
+		{
+			name:        "named, though the old one is there",
+			pending:     []wire.Pending{pendingOSD(5, 1, namedDisk("/dev/disk/by-id/ata-X_NEW"))},
+			devices:     []device.Device{disk(1, "OLD5", holdingOSD(5)), disk(3, "NEW")},
+			want:        briefOutcome{Matches: []string{"5=sdd"}, Reserved: []string{"sdb osd.5", "sdd osd.5"}},
+			wantMessage: "named",
+		},
+		{
+			name:    "named: the spare",
+			pending: []wire.Pending{pendingOSD(5, 1, namedDisk("/dev/sdj"))},
+			devices: []device.Device{disk(1, "NEW"), spare},
+			want:    briefOutcome{Matches: []string{"5=sdj"}, Reserved: []string{"sdj osd.5"}},
+		},
+		{
+			name:    "named: the old one, wiped",
+			pending: []wire.Pending{pendingOSD(5, 1, namedDisk("sdb"))},
+			devices: []device.Device{disk(1, "OLD5")},
+			want:    briefOutcome{Matches: []string{"5=sdb (1 warnings)"}, Reserved: []string{"sdb osd.5"}},
+		},
+		{
+			name:        "named: not there, and the disk in the slot is not taken instead",
+			pending:     []wire.Pending{pendingOSD(5, 1, namedDisk("/dev/sdz"))},
+			devices:     []device.Device{disk(1, "NEW")},
+			want:        briefOutcome{Reserved: []string{"sdb osd.5"}, Asked: []int{5}},
+			wantMessage: "/dev/sdz",
+		},
+		{
+			name:        "named: not blank",
+			pending:     []wire.Pending{pendingOSD(5, 1, namedDisk("sdd"))},
+			devices:     []device.Device{disk(3, "NEW", withXFS)},
+			want:        briefOutcome{Reserved: []string{"sdd osd.5"}, Asked: []int{5}},
+			wantMessage: "xfs signature",
+		},
+		{
+			name:        "named: a partition",
+			pending:     []wire.Pending{pendingOSD(5, 1, namedDisk("sdd1"))},
+			devices:     []device.Device{{Name: "sdd1", Path: "/dev/sdd1", Type: device.Partition, HasNode: true, Size: tb}},
+			want:        briefOutcome{Asked: []int{5}},
+			wantMessage: "whole disk",
+		},
+		{
+			name:        "named twice",
+			pending:     []wire.Pending{pendingOSD(5, 1, namedDisk("sdd")), pendingOSD(6, 2, namedDisk("/dev/disk/by-id/ata-X_NEW"))},
+			devices:     []device.Device{disk(3, "NEW")},
+			want:        briefOutcome{Reserved: []string{"sdd osd.5, osd.6"}, Asked: []int{5, 6}},
+			wantMessage: "more than one",
+		},
+		{
+			name:    "named for another slot",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 2, namedDisk("sdb"))},
+			devices: []device.Device{disk(1, "NEW")},
+			want:    briefOutcome{Matches: []string{"6=sdb"}, Reserved: []string{"sdb osd.6"}},
+		},
+		{
+			name:    "several OSDs of one disk",
+			pending: []wire.Pending{pendingOSD(5, 1), pendingOSD(6, 1, func(p *wire.Pending) { p.Old = pendingOSD(5, 1).Old })},
+			devices: []device.Device{disk(1, "NEW")},
+			want:    briefOutcome{Matches: []string{"5=sdb", "6=sdb"}, Reserved: []string{"sdb osd.5, osd.6"}},
+		},
+		{
+			name:    "several OSDs of one disk, named differently",
+			pending: []wire.Pending{pendingOSD(5, 1, namedDisk("sdb")), pendingOSD(6, 1, namedDisk("sdc"), func(p *wire.Pending) { p.Old = pendingOSD(5, 1).Old })},
+			devices: []device.Device{disk(1, "NEW"), disk(2, "NEW2")},
+			want:    briefOutcome{Reserved: []string{"sdb osd.5, osd.6"}, Asked: []int{5, 6}},
+		},
+		{
+			name:    "devices that are not swappable",
+			pending: []wire.Pending{pendingOSD(5, 1)},
 			devices: []device.Device{
 				{Name: "dm-3", Path: "/dev/mapper/x", Type: device.LVM, Size: tb, HasNode: true}, {Name: "sr0", Path: "/dev/sr0", Type: device.ROM, Size: tb, HasNode: true},
 				{Name: "nbd0", Path: "/dev/nbd0", Type: device.Disk, Size: tb, HasNode: true}, {Name: "loop3", Path: "/dev/loop3", Type: device.Loop, HasNode: true},
 				disk(4, "NEW", func(d *device.Device) { d.HasNode = false }),
-			}, want: brief{}},
+			},
+			want: briefOutcome{},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			got := Find(c.pending, c.devices)
-			if diff := cmp.Diff(c.want, short(got, c.devices)); diff != "" {
+			if diff := cmp.Diff(c.want, briefOf(got, c.devices)); diff != "" {
 				t.Errorf("(-want +got):\n%s\n%+v", diff, got)
 			}
 			for id, q := range got.Questions {
@@ -207,7 +403,7 @@ func TestFind(t *testing.T) {
 }
 
 func TestMatchNamesTheDisk(t *testing.T) {
-	got := Find([]wire.Pending{pend(5, 1)}, []device.Device{disk(1, "NEW", size(8*tb))})
+	got := Find([]wire.Pending{pendingOSD(5, 1)}, []device.Device{disk(1, "NEW", size(8*tb))})
 	want := wire.Outcome{
 		Matches: map[int]wire.Match{5: {
 			OSD: 5, Device: "/dev/disk/by-id/ata-X_NEW", Serial: "NEW", Size: 8 * tb,
@@ -221,13 +417,13 @@ func TestMatchNamesTheDisk(t *testing.T) {
 	}
 }
 
-// world returns a random node with random pending replacements.
-func world(r *rand.Rand) ([]wire.Pending, []device.Device) {
+// randomNode returns a random node with random pending replacements.
+func randomNode(r *rand.Rand) ([]wire.Pending, []device.Device) {
 	var pending []wire.Pending
 	var devices []device.Device
 	pick := func(from ...string) string { return from[r.IntN(len(from))] }
 	for n := range r.IntN(4) {
-		p := pend(n, n+1)
+		p := pendingOSD(n, n+1)
 		p.Old.Serial = pick("A", "B", "C", "D", "")
 		p.Old.WWN = pick("", "", "w1", "w2")
 		p.Old.ByID = ""
@@ -250,9 +446,9 @@ func world(r *rand.Rand) ([]wire.Pending, []device.Device) {
 		d.WWN = pick("", "", "w1", "w2", "w3")
 		switch r.IntN(6) {
 		case 0:
-			fs(&d)
+			withXFS(&d)
 		case 1:
-			osd(r.IntN(5))(&d)
+			holdingOSD(r.IntN(5))(&d)
 		}
 		devices = append(devices, d)
 	}
@@ -263,55 +459,59 @@ func world(r *rand.Rand) ([]wire.Pending, []device.Device) {
 func TestProperties(t *testing.T) {
 	matched, asked := 0, 0
 	for seed := range uint64(60000) {
-		r := rand.New(rand.NewPCG(seed, 1))
-		pending, devices := world(r)
+		random := rand.New(rand.NewPCG(seed, 1))
+		pending, devices := randomNode(random)
 		got := Find(pending, devices)
 		fail := func(format string, args ...any) {
 			t.Fatalf("seed %d: %s\npending %+v\ndevices %+v\noutcome %+v", seed, fmt.Sprintf(format, args...), pending, devices, got)
 		}
-		taken := map[string]wire.Pending{}
-		for _, p := range pending {
-			m, ok := got.Matches[p.OSD]
+
+		// Every match must be a usable, reserved disk that is neither the old one nor a spare, and must serve one old disk.
+		matchedTo := map[string]wire.Pending{}
+		for _, osd := range pending {
+			match, ok := got.Matches[osd.OSD]
 			if !ok {
 				continue
 			}
 			matched++
-			i := device.Find(devices, m.Device)
+			i := device.Find(devices, match.Device)
 			if i < 0 {
-				fail("the match of osd.%d is no device", p.OSD)
+				fail("the match of osd.%d is no device", osd.OSD)
 			}
-			d := devices[i]
-			if o := newFinder(nil, devices, nil).obstacleOf(d); o.problem != "" {
-				fail("osd.%d gets a disk that %s", p.OSD, o.problem)
+			matchedDisk := devices[i]
+			if o := newFinder(nil, devices, nil).obstacleOf(matchedDisk); o.problem != "" {
+				fail("osd.%d gets a disk that %s", osd.OSD, o.problem)
 			}
-			if got.Reserved[d.Path] == "" {
-				fail("the disk of osd.%d is not reserved", p.OSD)
+			if got.Reserved[matchedDisk.Path] == "" {
+				fail("the disk of osd.%d is not reserved", osd.OSD)
 			}
-			if got.Questions[p.OSD] != "" {
-				fail("osd.%d has a disk and a question", p.OSD)
+			if got.Questions[osd.OSD] != "" {
+				fail("osd.%d has a disk and a question", osd.OSD)
 			}
-			if p.With == "" && d.Serial != "" && d.Serial == p.Old.Serial && (d.WWN == "" || p.Old.WWN == "" || d.WWN == p.Old.WWN) {
-				fail("osd.%d gets its old disk", p.OSD)
+			if osd.With == "" && matchedDisk.Serial != "" && matchedDisk.Serial == osd.Old.Serial && (matchedDisk.WWN == "" || osd.Old.WWN == "" || matchedDisk.WWN == osd.Old.WWN) {
+				fail("osd.%d gets its old disk", osd.OSD)
 			}
-			inSlot := slices.Contains(d.Links, p.Old.ByPath)
-			known := len(p.Before) == 0 || slices.Contains(p.Before, wire.Identity(d.Serial, d.WWN, d.Path, d.Size))
-			if p.With == "" && !inSlot && known {
-				fail("osd.%d gets a spare", p.OSD)
+			inSlot := slices.Contains(matchedDisk.Links, osd.Old.ByPath)
+			known := len(osd.Before) == 0 || slices.Contains(osd.Before, wire.Identity(matchedDisk.Serial, matchedDisk.WWN, matchedDisk.Path, matchedDisk.Size))
+			if osd.With == "" && !inSlot && known {
+				fail("osd.%d gets a spare", osd.OSD)
 			}
-			if q, ok := taken[d.Path]; ok && (q.Old.Serial != p.Old.Serial || q.Old.ByPath != p.Old.ByPath) {
-				fail("osd.%d and osd.%d get one disk", p.OSD, q.OSD)
+			if earlier, ok := matchedTo[matchedDisk.Path]; ok && (earlier.Old.Serial != osd.Old.Serial || earlier.Old.ByPath != osd.Old.ByPath) {
+				fail("osd.%d and osd.%d get one disk", osd.OSD, earlier.OSD)
 			}
-			taken[d.Path] = p
+			matchedTo[matchedDisk.Path] = osd
 		}
 		asked += len(got.Questions)
-		p2, d2 := slices.Clone(pending), slices.Clone(devices)
-		r.Shuffle(len(p2), func(i, j int) { p2[i], p2[j] = p2[j], p2[i] })
-		again := Find(p2, devices)
+
+		// The outcome must not depend on the order of the input.
+		shuffledPending, shuffledDevices := slices.Clone(pending), slices.Clone(devices)
+		random.Shuffle(len(shuffledPending), func(i, j int) { shuffledPending[i], shuffledPending[j] = shuffledPending[j], shuffledPending[i] })
+		again := Find(shuffledPending, devices)
 		if diff := cmp.Diff(got, again); diff != "" {
 			fail("the order of the slots matters:\n%s", diff)
 		}
-		r.Shuffle(len(d2), func(i, j int) { d2[i], d2[j] = d2[j], d2[i] })
-		if diff := cmp.Diff(short(got, devices), short(Find(pending, d2), d2)); diff != "" {
+		random.Shuffle(len(shuffledDevices), func(i, j int) { shuffledDevices[i], shuffledDevices[j] = shuffledDevices[j], shuffledDevices[i] })
+		if diff := cmp.Diff(briefOf(got, devices), briefOf(Find(pending, shuffledDevices), shuffledDevices)); diff != "" {
 			fail("the order of the disks matters:\n%s", diff)
 		}
 	}
@@ -324,9 +524,9 @@ func TestProperties(t *testing.T) {
 // For OSDs that shared a disk, its size may be unknown, but its class is still compared.
 func TestWarningsOfASet(t *testing.T) {
 	set := func(size uint64) []wire.Pending {
-		old := pend(5, 1).Old
+		old := pendingOSD(5, 1).Old
 		old.Size = size
-		return []wire.Pending{pend(4, 1, func(p *wire.Pending) { p.Old = old }), pend(5, 1, func(p *wire.Pending) { p.Old = old })}
+		return []wire.Pending{pendingOSD(4, 1, func(p *wire.Pending) { p.Old = old }), pendingOSD(5, 1, func(p *wire.Pending) { p.Old = old })}
 	}
 	for _, c := range []struct {
 		name    string
@@ -334,16 +534,35 @@ func TestWarningsOfASet(t *testing.T) {
 		disk    device.Device
 		want    []string
 	}{
-		{"the same", set(4 * tb), disk(1, "NEW"), nil},
-		{"larger", set(4 * tb), disk(1, "NEW", size(8*tb)), []string{"it is larger than the old disk: 8796093022208 bytes, not 4398046511104"}},
-		{"another kind", set(4 * tb), disk(1, "NEW", ssd), []string{"it is a solid-state disk, and the old one was rotating"}},
-		{"the size is not known", set(0), disk(1, "NEW", size(8*tb)), nil},
-		{"another kind, and the size is not known", set(0), disk(1, "NEW", ssd), []string{"it is a solid-state disk, and the old one was rotating"}},
-		{"nothing is known", []wire.Pending{pend(5, 1, with("/dev/sdb"), func(p *wire.Pending) { p.Old = wire.Disk{ByPath: path(1)} })}, disk(1, "NEW", ssd), nil},
+		{name: "the same", pending: set(4 * tb), disk: disk(1, "NEW")},
+		{
+			name:    "larger",
+			pending: set(4 * tb),
+			disk:    disk(1, "NEW", size(8*tb)),
+			want:    []string{"it is larger than the old disk: 8796093022208 bytes, not 4398046511104"},
+		},
+		{
+			name:    "another kind",
+			pending: set(4 * tb),
+			disk:    disk(1, "NEW", ssd),
+			want:    []string{"it is a solid-state disk, and the old one was rotating"},
+		},
+		{name: "the size is not known", pending: set(0), disk: disk(1, "NEW", size(8*tb))},
+		{
+			name:    "another kind, and the size is not known",
+			pending: set(0),
+			disk:    disk(1, "NEW", ssd),
+			want:    []string{"it is a solid-state disk, and the old one was rotating"},
+		},
+		{
+			name:    "nothing is known",
+			pending: []wire.Pending{pendingOSD(5, 1, namedDisk("/dev/sdb"), func(p *wire.Pending) { p.Old = wire.Disk{ByPath: slotPath(1)} })},
+			disk:    disk(1, "NEW", ssd),
+		},
 	} {
 		out := Find(c.pending, []device.Device{c.disk})
 		if len(out.Matches) != len(c.pending) {
-			t.Errorf("%s: %+v", c.name, out)
+			t.Errorf("%s: %+v; want a match for every OSD", c.name, out)
 		}
 		for id, m := range out.Matches {
 			if diff := cmp.Diff(c.want, m.Warnings); diff != "" {
@@ -360,12 +579,16 @@ func TestAQuestionAboutADiskWithAnOSD(t *testing.T) {
 		disk    device.Device
 		has     string
 	}{
-		"in the slot":                {pend(5, 1), disk(1, "NEW", osd(9)), "leave it alone"},
-		"named":                      {pend(5, 1, with("/dev/sdb")), disk(1, "NEW", osd(9)), "leave it alone"},
-		"in the slot, a file system": {pend(5, 1), disk(1, "NEW", fs), "xfs signature; put a blank one into another slot"},
+		"in the slot": {pending: pendingOSD(5, 1), disk: disk(1, "NEW", holdingOSD(9)), has: "leave it alone"},
+		"named":       {pending: pendingOSD(5, 1, namedDisk("/dev/sdb")), disk: disk(1, "NEW", holdingOSD(9)), has: "leave it alone"},
+		"in the slot, a file system": {
+			pending: pendingOSD(5, 1),
+			disk:    disk(1, "NEW", withXFS),
+			has:     "xfs signature; put a blank one into another slot",
+		},
 	} {
 		if q := Find([]wire.Pending{c.pending}, []device.Device{c.disk}).Questions[5]; !strings.Contains(q, c.has) {
-			t.Errorf("%s: %q", name, q)
+			t.Errorf("%s: the question is %q, want %q in it", name, q, c.has)
 		}
 	}
 }

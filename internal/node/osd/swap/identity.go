@@ -137,11 +137,13 @@ func missingNeighbors(neighbors []wire.UnusedDisk, devices []device.Device) []wi
 	return missing
 }
 
+// neighborRecord returns d as it is recorded among the neighbors of an OSD.
 func neighborRecord(d device.Device) wire.UnusedDisk {
 	return wire.UnusedDisk{Serial: d.Serial, WWN: d.WWN, Size: d.Size}
 }
 
-// describeEarlier continues a sentence about a disk that the node may have had. Only a serial number makes that certain.
+// describeEarlier returns the part of a message that says that the node had d before. It says "may have" unless a recorded
+// serial number makes that certain.
 func (g *group) describeEarlier(d device.Device) string {
 	recorded := slices.ContainsFunc(g.members, func(m wire.Pending) bool {
 		sameSerial := slices.ContainsFunc(m.Neighbors, func(u wire.UnusedDisk) bool { return u.Serial == d.Serial })
@@ -153,9 +155,9 @@ func (g *group) describeEarlier(d device.Device) string {
 	return "may have been in the node before"
 }
 
-// hadBeside reports whether the node may have had d before the swap, as another disk than the old one. The list of
-// arrivalOf includes the old disk, and so says nothing about a disk with the same serial number, or without any.
-func (g *group) hadBeside(d device.Device) bool {
+// mayHaveHadBefore reports whether d may have been in the node before the swap, in addition to the old disk. The record
+// that arrivalOf uses includes the old disk itself, so it counts only if d's identity differs from the old disk's.
+func (g *group) mayHaveHadBefore(d device.Device) bool {
 	ownIdentity := d.Serial != g.old.Serial || (d.Serial == "" && d.WWN != g.old.WWN)
 	return g.wasNeighbor(d) || (ownIdentity && g.arrivalOf(d) == arrivedBefore)
 }
@@ -163,8 +165,8 @@ func (g *group) hadBeside(d device.Device) bool {
 // maxNeighbors limits the record of an OSD, which every OSD of a node repeats.
 const maxNeighbors = 32
 
-// Neighbors returns the value of wire.OSD.Neighbors for the OSDs of the cluster fsid. Blank disks come first, because
-// no other is ever formatted.
+// Neighbors returns the value of wire.OSD.Neighbors for the OSDs of the cluster fsid. The list is cut off at maxNeighbors.
+// Blank disks come first, because only a blank disk could be mistaken for a replacement and formatted.
 func Neighbors(devices []device.Device, fsid string) []wire.UnusedDisk {
 	var blank, others []wire.UnusedDisk
 	for _, disk := range devices {
@@ -200,6 +202,7 @@ func describeDifference(old wire.Disk, disk device.Device) string {
 	return fmt.Sprintf("%d bytes, not %d", disk.Size, old.Size)
 }
 
+// sameNominalSize reports whether two sizes differ by at most sizePercent.
 func sameNominalSize(a, b uint64) bool {
 	lo := min(a, b)
 	hi := max(a, b)

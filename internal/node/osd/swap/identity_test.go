@@ -16,6 +16,7 @@ func TestNewDiskThatResemblesANeighbor(t *testing.T) {
 	unseenByUdev := disk(1, "", func(d *device.Device) { d.Links = nil })
 
 	for name, c := range map[string]struct {
+		// neighbors are the other disks that the node had when osd.5 was last found in slot 1, and now are its disks today.
 		neighbors, now disks
 		// doubt is a part of the doubt about the disk sdb, or "" if sdb is a swap without any doubt.
 		doubt string
@@ -34,7 +35,7 @@ func TestNewDiskThatResemblesANeighbor(t *testing.T) {
 			neighbors: disks{anonymous, disk(3, "")}, now: disks{disk(1, "NEW"), anonymous}, doubt: "may have been in the node before",
 		},
 		"the only disk without a serial number holds an OSD": {
-			neighbors: disks{anonymous}, now: disks{disk(1, "NEW"), disk(3, "", osd(6))}, doubt: "may have been in the node before",
+			neighbors: disks{anonymous}, now: disks{disk(1, "NEW"), disk(3, "", holdingOSD(6))}, doubt: "may have been in the node before",
 		},
 		"neither disk has a serial number": {
 			neighbors: disks{anonymous}, now: disks{disk(1, ""), anonymous}, doubt: "may have been in the node before",
@@ -44,7 +45,7 @@ func TestNewDiskThatResemblesANeighbor(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			occupant := wire.Occupant{OSD: 5, UUID: "uuid-5", Data: wire.Disk{Serial: "OLD5", ByPath: path(1)}, Neighbors: Neighbors(c.neighbors, "f")}
+			occupant := wire.Occupant{OSD: 5, UUID: "uuid-5", Data: wire.Disk{Serial: "OLD5", ByPath: slotPath(1)}, Neighbors: Neighbors(c.neighbors, "f")}
 			out := AddSwapped(Find(nil, c.now), []wire.Occupant{occupant}, c.now)
 
 			if got := out.Reserved["/dev/sdb"]; got != "osd.5" {

@@ -11,8 +11,9 @@ import (
 
 // This file is about OSDs that have lost their metadata device together with their data disk.
 
-// metadataSuccessor returns the disk in the slot of a lost metadata device, or noDisk. It can take databases if problem is
-// "": it is blank, or has only those of the OSDs that were rebuilt before. The Job that uses it checks whose they are.
+// metadataSuccessor returns the disk that has taken the place of a lost metadata device, or noDisk. problem says why that
+// disk cannot take the databases. It is "" if the disk is blank or holds only databases, as it does after another OSD of
+// the lost device was rebuilt. The Job that uses the disk checks whose databases they are.
 func (f *finder) metadataSuccessor(old wire.Disk) (index int, problem string) {
 	_, slot := searchSlot(wire.Pending{Old: old, Metadata: true}, f.all, f.volumes)
 	if slot.disk != noDisk {
@@ -43,8 +44,8 @@ func (f *finder) metadataSuccessor(old wire.Disk) (index int, problem string) {
 	return index, problem + " is not known to be a new one"
 }
 
-// lacksMetadataDevice reports whether an OSD's metadata device has left the node. On the old device, the Job recreates
-// what is missing by itself.
+// lacksMetadataDevice reports whether an OSD's metadata device has left the node. It is false if the device is there and
+// only the OSD's LVs are missing, because the replacement's Job recreates those.
 func (f *finder) lacksMetadataDevice(osd wire.Pending) bool {
 	_, hasMetadata := partsOf(osd.UUID, f.all)
 	if osd.MetadataDisk == (wire.Disk{}) || hasMetadata {
@@ -88,6 +89,7 @@ func (f *finder) reserveForDatabases(g *group, lost wire.Disk, problem string) {
 // matchMetadataDevices finds the successors of lost metadata devices. It revokes the match of a data disk if there is none,
 // because the OSD could not be created.
 func (f *finder) matchMetadataDevices() {
+	// needed is the total size, in bytes, of the databases of each old metadata device.
 	needed := map[wire.Disk]uint64{}
 	for _, g := range f.groups {
 		for _, osd := range g.members {
@@ -102,6 +104,8 @@ func (f *finder) matchMetadataDevices() {
 			}
 
 			index, problem := f.metadataSuccessor(osd.MetadataDisk)
+
+			// Without a new data disk there is no match to check yet, but the metadata device is already reserved.
 			if g.disk == noDisk {
 				f.reserveForDatabases(g, osd.MetadataDisk, problem)
 				continue
@@ -120,7 +124,8 @@ func (f *finder) matchMetadataDevices() {
 				problem = Describe(f.all[index]) + " is in the slot of its lost metadata device, and is also meant as a data disk; name another disk for the data"
 			}
 
-			// A device without a serial number or WWN may still be there. The check before the destroy finds that out.
+			// A problem revokes the match only if the old device is known to be gone. A device without a serial number or WWN may
+			// still be there, which the check before the destroy finds out.
 			identified := osd.MetadataDisk.Serial != "" || osd.MetadataDisk.WWN != ""
 			switch {
 			case problem == "":
@@ -134,8 +139,8 @@ func (f *finder) matchMetadataDevices() {
 	}
 }
 
-// askAboutEarlierMetadataDisks keeps a disk that the node had before from becoming a metadata device unasked. There is no
-// way to name that device, so naming the data disk is the consent for both, and each question says so.
+// askAboutEarlierMetadataDisks keeps a disk that the node had before from being formatted as a metadata device without the
+// user's consent. The user can name only the data disk, so naming that is the consent for both disks, and the question says so.
 func (f *finder) askAboutEarlierMetadataDisks() {
 	for _, g := range f.groups {
 		lacking := slices.IndexFunc(g.members, f.lacksMetadataDevice)
@@ -145,10 +150,12 @@ func (f *finder) askAboutEarlierMetadataDisks() {
 
 		switch warning := f.warnOfEarlierSuccessor(g, g.members[lacking].MetadataDisk); {
 		case warning == "":
+			// The successor is not a disk that the node had before.
 		case g.question != "":
 			g.question = warning + "; " + g.question
-		case g.disk != noDisk && !g.names(f.all[g.disk]):
-			g.ask("%s; %s to use both disks", warning, f.naming(f.all[g.disk]))
+		case g.disk != noDisk && !g.userNamed(f.all[g.disk]):
+			// The data disk was matched automatically, so the match is revoked until the user names that disk.
+			g.ask("%s; %s to use both disks", warning, f.adviceToName(f.all[g.disk]))
 			g.candidates = append(g.candidates, g.disk)
 			g.disk = noDisk
 		}

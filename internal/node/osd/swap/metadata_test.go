@@ -8,11 +8,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// metadata returns a slot whose database device is replaced: the OSD's data stays where it is.
-func metadata(id int) wire.Pending {
-	return pend(id, 3, func(p *wire.Pending) {
+// pendingMetadata returns an OSD whose metadata device, FAST in slot 3, is being replaced. Its data stays on DATA<id>.
+func pendingMetadata(id int) wire.Pending {
+	return pendingOSD(id, 3, func(p *wire.Pending) {
 		p.Metadata = true
-		p.Old = wire.Disk{Serial: "FAST", ByPath: path(3), ByID: "/dev/disk/by-id/ata-X_FAST"}
+		p.Old = wire.Disk{Serial: "FAST", ByPath: slotPath(3), ByID: "/dev/disk/by-id/ata-X_FAST"}
 		p.Keep = wire.Disk{Serial: map[int]string{5: "DATA5", 6: "DATA6"}[id]}
 	})
 }
@@ -25,30 +25,31 @@ func database(ids ...int) func(*device.Device) {
 	}
 }
 
+// osd.5 and osd.6 shared a metadata device. Both must get the same successor, and their data disks stay reserved.
 func TestMetadataDevice(t *testing.T) {
-	both := []wire.Pending{metadata(5), metadata(6)}
-	data := []device.Device{disk(0, "DATA5", osd(5)), disk(1, "DATA6", osd(6))}
+	both := []wire.Pending{pendingMetadata(5), pendingMetadata(6)}
+	data := []device.Device{disk(0, "DATA5", holdingOSD(5)), disk(1, "DATA6", holdingOSD(6))}
 	for _, c := range []struct {
-		name  string
-		more  []device.Device
-		match string // device for both, "" for none
-		asked bool
+		name       string
+		otherDisks []device.Device
+		match      string // device for both, "" for none
+		asked      bool
 	}{
-		{"still there", []device.Device{disk(3, "FAST", database(5, 6), ssd)}, "", false},
-		{"wiped in place", []device.Device{disk(3, "FAST", ssd)}, "", true},
-		{"gone, nothing came", nil, "", false},
-		{"another in its slot", []device.Device{disk(3, "FAST2", ssd)}, "/dev/disk/by-id/ata-X_FAST2", false},
-		{"another elsewhere", []device.Device{disk(4, "FAST2", ssd)}, "/dev/disk/by-id/ata-X_FAST2", false},
-		{"a spare that was there before", []device.Device{disk(4, "SPARE", ssd)}, "", false},
+		{name: "still there", otherDisks: []device.Device{disk(3, "FAST", database(5, 6), ssd)}},
+		{name: "wiped in place", otherDisks: []device.Device{disk(3, "FAST", ssd)}, asked: true},
+		{name: "gone, nothing came"},
+		{name: "another in its slot", otherDisks: []device.Device{disk(3, "FAST2", ssd)}, match: "/dev/disk/by-id/ata-X_FAST2"},
+		{name: "another elsewhere", otherDisks: []device.Device{disk(4, "FAST2", ssd)}, match: "/dev/disk/by-id/ata-X_FAST2"},
+		{name: "a spare that was there before", otherDisks: []device.Device{disk(4, "SPARE", ssd)}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			out := Find(both, slices.Concat(data, c.more))
+			out := Find(both, slices.Concat(data, c.otherDisks))
 			for _, id := range []int{5, 6} {
 				if got := out.Matches[id].Device; got != c.match {
 					t.Errorf("osd.%d: %q, want %q (%s)", id, got, c.match, out.Questions[id])
 				}
 				if got := out.Questions[id] != ""; got != c.asked {
-					t.Errorf("osd.%d is asked about: %q", id, out.Questions[id])
+					t.Errorf("osd.%d has the question %q, want a question: %t", id, out.Questions[id], c.asked)
 				}
 			}
 			for _, d := range data {
@@ -60,17 +61,16 @@ func TestMetadataDevice(t *testing.T) {
 	}
 }
 
-// A data disk that an attempt has left blank is neither anybody else's nor the new
-// metadata device.
+// A failed attempt has left the data disk blank. It must stay reserved, and must not become the metadata device even if named.
 func TestBlankDataDiskStaysReserved(t *testing.T) {
 	blank := disk(0, "DATA5")
-	out := Find([]wire.Pending{metadata(5), metadata(6)}, []device.Device{blank, disk(1, "DATA6", osd(6))})
+	out := Find([]wire.Pending{pendingMetadata(5), pendingMetadata(6)}, []device.Device{blank, disk(1, "DATA6", holdingOSD(6))})
 	if len(out.Matches) > 0 || out.Reserved[blank.Path] == "" {
-		t.Errorf("%+v", out)
+		t.Errorf("got %+v; want no match, and the blank disk reserved", out)
 	}
-	named := []wire.Pending{metadata(5), metadata(6)}
+	named := []wire.Pending{pendingMetadata(5), pendingMetadata(6)}
 	named[0].With = "/dev/disk/by-id/ata-X_DATA5"
 	if out := Find(named, []device.Device{blank}); len(out.Matches) > 0 || out.Questions[5] == "" {
-		t.Errorf("named: %+v", out)
+		t.Errorf("named: %+v; want a question and no match", out)
 	}
 }

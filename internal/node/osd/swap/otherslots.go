@@ -102,6 +102,7 @@ func (f *finder) pairByClassAndSize(groups []*group, disks []int) ([]*group, []i
 	sameClass := func(g *group, i int) bool { return g.old.Rotational == f.all[i].Rotational }
 	sameSize := func(g *group, i int) bool { return sameNominalSize(g.old.Size, f.all[i].Size) }
 
+	// The last stage reads groups and disks as the earlier stages have left them.
 	for _, stage := range []func(*group, int) bool{
 		func(g *group, i int) bool { return sameClass(g, i) && sameSize(g, i) },
 		sameClass,

@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// This file looks for disks that nobody has asked for: the successors of the missing disks of occupants, which are the
-// OSDs that are not being replaced.
+// This file detects swaps that the user has made without requesting a replacement: an OSD that is not pending (an
+// occupant) has lost a disk, and the node has a new one.
 
 // AddSwapped adds to an outcome the occupants that have lost a disk, and have another in its slot or a new one elsewhere.
 // It reserves such a disk, so that it does not become a new OSD. A disk that is already matched stays with its pending OSD.
@@ -20,7 +20,8 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 	result.Reserved = maps.Clone(result.Reserved)
 	result.Wipes = maps.Clone(result.Wipes)
 
-	// All slots come first, so that a disk in the slot of one OSD casts no doubt on another.
+	// The slots of all occupants are searched first. A new disk in the slot of one OSD is then reserved, and is not also
+	// reported as a possible successor for another OSD.
 	var searches []occupantSearch
 	for _, occupant := range occupants {
 		missing, lacksDisk := missingDiskOf(occupant, devices)
@@ -42,7 +43,8 @@ func AddSwapped(result wire.Outcome, occupants []wire.Occupant, devices []device
 		}
 	}
 
-	// A request can be refused or queued for a long time, and its disk must still be there afterwards.
+	// A disk that the user has named in a replacement request is reserved at once. The request can be refused or queued for
+	// a long time, and the disk must not become a new OSD meanwhile.
 	for _, occupant := range occupants {
 		if named := device.Find(devices, occupant.With); named >= 0 {
 			reserveFor(&result, occupant, devices[named])
@@ -58,8 +60,8 @@ type occupantSearch struct {
 	occupant wire.Occupant
 }
 
-// missingDiskOf describes the disk that an occupant lacks, and returns false if it has all. If both disks are missing,
-// the data disk counts. Its replacement takes care of the metadata device too.
+// missingDiskOf describes the disk that an occupant lacks, and returns false if it lacks none. If both disks are missing,
+// it describes the data disk, whose replacement takes care of the metadata device too.
 func missingDiskOf(occupant wire.Occupant, devices []device.Device) (wire.Pending, bool) {
 	missing := wire.Pending{OSD: occupant.OSD, UUID: occupant.UUID, Old: occupant.Data, Neighbors: occupant.Neighbors}
 	hasData, hasMetadata := partsOf(occupant.UUID, devices)
@@ -101,7 +103,7 @@ func (s occupantSearch) lookIntoSlot() wire.Swapped {
 	switch {
 	case oldDiskElsewhere:
 		found.Doubt = "its old disk is still in the node"
-	case !anonymous && g.compareWithOld(s.all[index]) == sameDisk && !g.hadBeside(s.all[index]):
+	case !anonymous && g.compareWithOld(s.all[index]) == sameDisk && !g.mayHaveHadBefore(s.all[index]):
 		found.Doubt = "" // The old disk has been wiped, as when the machine is reinstalled.
 	}
 	return found
@@ -116,7 +118,7 @@ func (s occupantSearch) addedElsewhere(spokenFor map[string]string) []int {
 		likeness := g.compareWithOld(s.all[i])
 		return likeness == sameDisk || (likeness == indistinguishable && unreadable(s.all[i]))
 	}
-	newDiskInSlot := slices.ContainsFunc(s.wholeDisksWhere(g.isInSlot), func(i int) bool { return len(s.all[i].OSDs) == 0 && !g.hadBeside(s.all[i]) })
+	newDiskInSlot := slices.ContainsFunc(s.wholeDisksWhere(g.isInSlot), func(i int) bool { return len(s.all[i].OSDs) == 0 && !g.mayHaveHadBefore(s.all[i]) })
 	if newDiskInSlot || slices.ContainsFunc(s.whole, mayBeOldDisk) {
 		return nil
 	}
@@ -125,7 +127,7 @@ func (s occupantSearch) addedElsewhere(spokenFor map[string]string) []int {
 	return s.wholeDisksWhere(func(d device.Device) bool {
 		o := s.obstacleOf(d)
 		couldTakeIt := o.problem == "" || o.onlyOldData
-		return couldTakeIt && spokenFor[d.Path] == "" && !g.hadBeside(d) && !metadataSlot.isInSlot(d)
+		return couldTakeIt && spokenFor[d.Path] == "" && !g.mayHaveHadBefore(d) && !metadataSlot.isInSlot(d)
 	})
 }
 
@@ -183,6 +185,7 @@ func (s occupantSearch) addTo(result *wire.Outcome, found wire.Swapped) {
 	result.Swapped[occupant.OSD] = found
 }
 
+// reserveFor reserves d for the occupant, unless d is reserved already or holds an OSD.
 func reserveFor(result *wire.Outcome, occupant wire.Occupant, d device.Device) {
 	if result.Reserved[d.Path] == "" && len(d.OSDs) == 0 {
 		result.Reserved[d.Path] = fmt.Sprintf("osd.%d", occupant.OSD)
@@ -203,6 +206,7 @@ func partsOf(uuid string, devices []device.Device) (data, metadata bool) {
 	return data, metadata
 }
 
+// isMatched reports whether d is the new disk of a pending OSD.
 func isMatched(d device.Device, out wire.Outcome) bool {
 	for _, m := range out.Matches {
 		if d.Matches(m.Device) {

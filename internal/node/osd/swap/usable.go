@@ -88,8 +88,8 @@ func outlastsWipe(reason string) bool {
 
 // WipeOf decides whether the user may be told to wipe a device, and returns nil if not.
 //
-// That takes an inventory, because only an exclusive open shows that the host uses a disk. It also takes a whole disk:
-// an idle partition may be a part of the system, as the EFI partition is.
+// The device must have an inventory, because only an exclusive open shows that the host uses a disk. It must also be a
+// whole disk: an idle partition may be a part of the system, as the EFI partition is.
 func WipeOf(d device.Device, all []device.Device, volumes []wire.PersistentVolume) *wire.Wipe {
 	f := finder{all: all, volumes: volumes}
 	if d.Inventory == nil || !isWhole(d) || !f.obstacleOf(d).onlyOldData {
@@ -98,12 +98,12 @@ func WipeOf(d device.Device, all []device.Device, volumes []wire.PersistentVolum
 	return &wire.Wipe{ByID: d.ByID(all...)}
 }
 
-// wipeFor returns the evidence for the first of a group's candidates that the user may be told to wipe, or nil. That is
-// never a disk that the node had before, unless the user has named it.
+// wipeFor returns the result of WipeOf for the first of a group's candidates that the user may be told to wipe, or nil.
+// That is never a disk that the node had before, unless the user has named it.
 func (f *finder) wipeFor(g *group) *wire.Wipe {
 	for _, i := range g.candidates {
 		d := f.all[i]
-		if wipe := WipeOf(d, f.all, f.volumes); wipe != nil && (g.names(d) || !g.hadBeside(d)) {
+		if wipe := WipeOf(d, f.all, f.volumes); wipe != nil && (g.userNamed(d) || !g.mayHaveHadBefore(d)) {
 			return wipe
 		}
 	}

@@ -22,24 +22,26 @@ func TestUnusableDisks(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		change func(*device.Device)
+		// child is a device on the disk, and volume the path of a PersistentVolume.
 		child  device.Device
 		volume string
-		want   string
-		wipe   bool
+		// want is a part of the question, and wipe whether the remedy has the wipe command.
+		want string
+		wipe bool
 	}{
-		"a filesystem":                     {change: fs, want: "xfs", wipe: true},
+		"a filesystem":                     {change: withXFS, want: "xfs", wipe: true},
 		"only a backup GPT":                {change: rejected(device.HasBackupGPT), want: "GPT", wipe: true},
 		"idle partitions":                  {change: partitioned, child: partition, want: "sdb1", wipe: true},
 		"a mounted partition":              {change: partitioned, child: mounted, want: "is in use"},
 		"a logical volume":                 {change: partitioned, child: mapped, want: "is in use"},
-		"mounted on the host":              {change: func(d *device.Device) { fs(d); rejected(device.Locked)(d) }, want: "is in use"},
+		"mounted on the host":              {change: func(d *device.Device) { withXFS(d); rejected(device.Locked)(d) }, want: "is in use"},
 		"used by a pod":                    {change: rejected(device.PodVolume), want: "is in use"},
-		"another OSD":                      {change: osd(7), want: "osd.7"},
-		"a PersistentVolume":               {change: fs, volume: path(1), want: "PersistentVolume vm"},
+		"another OSD":                      {change: holdingOSD(7), want: "osd.7"},
+		"a PersistentVolume":               {change: withXFS, volume: slotPath(1), want: "PersistentVolume vm"},
 		"a partition is one":               {change: partitioned, child: partition, volume: "/dev/sdb1", want: "PersistentVolume vm"},
 		"attached by USB":                  {change: rejected(device.OnUSB), want: "USB"},
 		"too small for any":                {change: size(1 << 30), want: "an OSD needs"},
-		"the second path of a disk in use": {change: func(d *device.Device) { fs(d); rejected("Is the same disk as sdx, which is in use")(d) }, want: "sdx"},
+		"the second path of a disk in use": {change: func(d *device.Device) { withXFS(d); rejected("Is the same disk as sdx, which is in use")(d) }, want: "sdx"},
 		"unreadable":                       {change: func(d *device.Device) { d.Inventory = &device.Inventory{Failed: true, Rejected: []string{"EIO"}} }, want: "EIO"},
 	} {
 		devices := []device.Device{disk(1, "NEW", c.change), c.child}
@@ -52,9 +54,9 @@ func TestUnusableDisks(t *testing.T) {
 		}
 
 		for how, pending := range map[string]wire.Pending{
-			"in the slot": pend(5, 1),
-			"named":       pend(5, 2, with(path(1))),
-			"swapped":     pend(5, 1, func(p *wire.Pending) { p.Swapped = true }),
+			"in the slot": pendingOSD(5, 1),
+			"named":       pendingOSD(5, 2, namedDisk(slotPath(1))),
+			"swapped":     pendingOSD(5, 1, func(p *wire.Pending) { p.Swapped = true }),
 		} {
 			got := Find([]wire.Pending{pending}, devices, volumes...)
 			question := got.Questions[5]
@@ -72,8 +74,8 @@ func TestUnusableDisks(t *testing.T) {
 // With udev 252, all namespaces of an NVMe controller have the controller's link.
 func TestWipeNamesNoSharedLink(t *testing.T) {
 	const own = "/dev/disk/by-id/nvme-eui.02"
-	stopped := disk(1, "ONE", osd(7))
-	used := disk(2, "ONE", fs, rejected(device.HasFilesystem))
+	stopped := disk(1, "ONE", holdingOSD(7))
+	used := disk(2, "ONE", withXFS, rejected(device.HasFilesystem))
 	for want, links := range map[string][]string{"": used.Links, own: append([]string{own}, used.Links...)} {
 		used.Links = links
 		if got := WipeOf(used, []device.Device{stopped, used}, nil); got == nil || got.ByID != want {
@@ -84,14 +86,14 @@ func TestWipeNamesNoSharedLink(t *testing.T) {
 
 // An OSD whose metadata device has gone too could not be created, so its new data disk must not lead to a destroy.
 func TestMatchNeedsAMetadataDevice(t *testing.T) {
-	pending := pend(5, 1, func(p *wire.Pending) {
-		p.MetadataDisk = wire.Disk{Serial: "FAST", ByPath: path(3)}
+	pending := pendingOSD(5, 1, func(p *wire.Pending) {
+		p.MetadataDisk = wire.Disk{Serial: "FAST", ByPath: slotPath(3)}
 		p.MetadataBytes = tb
 	})
 	for want, successor := range map[string]device.Device{
 		"":                     disk(3, "FASTER"),
 		"is gone too":          {},
-		"holds a xfs":          disk(3, "FASTER", fs),
+		"holds a xfs":          disk(3, "FASTER", withXFS),
 		"insert a larger disk": disk(3, "FASTER", size(tb/2)),
 	} {
 		got := Find([]wire.Pending{pending}, []device.Device{disk(1, "NEW"), successor})
