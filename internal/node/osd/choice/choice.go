@@ -45,7 +45,7 @@ type Facts struct {
 	Occupants []wire.Occupant
 	// Volumes are PersistentVolumes, with their paths resolved. Their devices are used only if named.
 	Volumes []wire.PersistentVolume
-	// Adopted names the devices that need the user's consent. It may be nil.
+	// Adopted records the disks that were unused when the cluster was adopted from Rook, which need the user's consent. It may be nil.
 	Adopted *wire.Adopted
 }
 
@@ -70,7 +70,7 @@ type Verdict struct {
 	Ref string
 	// MetadataDevice is true if the spec names the device for databases.
 	MetadataDevice bool
-	// Foreign is the fsid of the device's OSDs if they are Wipeable.
+	// Foreign is the fsid of the other cluster whose OSDs are on the device, if they may be wiped (see Wipeable), or "".
 	Foreign string
 	// Withheld is true if the device would be used or wiped, but needs the user's consent first.
 	Withheld bool
@@ -81,6 +81,8 @@ type Verdict struct {
 func Choose(devices []device.Device, sel Selection, facts Facts) []Verdict {
 	named, missing := resolveNamed(devices, sel)
 	isMetadataDevice := metadataDevices(devices, sel)
+
+	// assigned maps the kernel name of each metadata device to the path of a data device that uses it.
 	assigned := map[string]string{}
 	wipeable := Wipeable(devices, sel, facts)
 
@@ -141,13 +143,13 @@ func decide(verdict Verdict, devices []device.Device, sel Selection, facts Facts
 	return explanation{wire.Selected, selection.Message}, true
 }
 
+// explanation is the reason and the message of a verdict.
 type explanation struct {
 	Reason  wire.DeviceReason
 	Message string
 }
 
-// resolveNamed maps the names in the spec to devices, and returns verdicts for unknown and duplicate
-// names.
+// resolveNamed returns the entries of the spec by the index of their device, and verdicts for unknown and duplicate names.
 func resolveNamed(devices []device.Device, sel Selection) (map[int]wire.Named, []Verdict) {
 	named := map[int]wire.Named{}
 	var missing []Verdict
@@ -175,7 +177,7 @@ func resolveNamed(devices []device.Device, sel Selection) (map[int]wire.Named, [
 	return named, missing
 }
 
-// metadataDevices returns the devices that some configuration names for databases.
+// metadataDevices returns the indexes of the devices that the node or any of its entries names as metadataDevice.
 func metadataDevices(devices []device.Device, sel Selection) map[int]bool {
 	refs := []string{sel.Config.MetadataDevice}
 	for _, entry := range sel.Named {
@@ -424,11 +426,11 @@ func WrittenWhole(m device.Device) bool {
 	return m.Type == device.LVM || m.Type == device.Partition
 }
 
-// whyUnusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites
-// whatever it is given, even the DB of a stopped OSD.
-func whyUnusableForDB(metadata device.Device, assigned string) (why string, bad bool) {
-	if assigned != "" {
-		return "it is for the database of " + assigned + ", and a volume or partition can hold only one database", true
+// whyUnusableForDB returns why an LV or partition cannot hold a DB. ceph-volume retags and overwrites whatever it is given,
+// even the DB of a stopped OSD. usedBy is the path of a data device that was already given this device, or "".
+func whyUnusableForDB(metadata device.Device, usedBy string) (why string, bad bool) {
+	if usedBy != "" {
+		return "it is for the database of " + usedBy + ", and a volume or partition can hold only one database", true
 	}
 	if len(metadata.OSDs) > 0 {
 		osd := metadata.OSDs[0]

@@ -39,6 +39,7 @@ func Compile(text wire.Selection) (Selection, error) {
 	return sel, nil
 }
 
+// pattern compiles the regular expression of a spec field. An empty one gives nil, because it would match every device.
 func pattern(field, expr string) (*regexp.Regexp, error) {
 	if expr == "" {
 		return nil, nil

@@ -24,6 +24,6 @@ func TestBadPatternNamesTheField(t *testing.T) {
 // An empty regular expression would match every device.
 func TestEmptyPatternIsNoFilter(t *testing.T) {
 	if sel, err := Compile(wire.Selection{}); err != nil || sel.Filter != nil || sel.PathFilter != nil {
-		t.Errorf("%+v, %v", sel, err)
+		t.Errorf("got %+v, %v; want no filters", sel, err)
 	}
 }

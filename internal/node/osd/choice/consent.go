@@ -7,6 +7,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// A cluster that is adopted from Rook may have disks that its spec selects but that Rook has not used. This file keeps such
+// disks from being formatted or wiped until the user consents. See "Unused disks" in docs/reference/migration.md.
+
 const (
 	unusedAtAdoption = " was unused when the cluster was adopted"
 	consentHint      = "; the CephCluster's status says how to allow its use"
@@ -77,6 +80,7 @@ func withholdWithoutConsent(verdicts []Verdict, devices []device.Device, sel Sel
 	return out
 }
 
+// awaitingConsent returns the verdict that replaces v until the user consents. subject is how its message names the unused device.
 func awaitingConsent(v Verdict, subject string) Verdict {
 	return Verdict{Device: v.Device, Ref: v.Ref, Withheld: true, Reason: wire.AwaitsConsent, Message: subject + unusedAtAdoption + consentHint}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// Each row of testdata/choose.txt changes the spec or the two blank disks, and gives the verdicts on both.
 func TestChooseDecisions(t *testing.T) {
 	type node struct {
 		Facts

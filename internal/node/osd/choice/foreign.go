@@ -28,7 +28,7 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 
 	named, _ := resolveNamed(devices, sel)
 	isMetadataDevice := metadataDevices(devices, sel)
-	withheld := needConsent(devices, facts)
+	needsConsent := needConsent(devices, facts)
 
 	// An OSD that is kept protects all its disks, and so the other OSDs on them. Repeat until no more drop out.
 	for before := -1; before != len(wipeable); {
@@ -47,14 +47,15 @@ func Wipeable(devices []device.Device, sel Selection, facts Facts) map[string]st
 			// Wiping a disk destroys everything on it, so nothing on it may be worth keeping.
 			mixedOwners := slices.ContainsFunc(dev.OSDs, func(osd device.OSD) bool { return wipeable[osd.UUID] != wipeable[dev.OSDs[0].UUID] })
 			hasOtherContent := slices.ContainsFunc(devices, func(c device.Device) bool {
-				independent := len(c.OSDs) == 0 || c.Type == device.Partition
-				return independent && slices.Contains(dev.Children, c.Name)
+				notPartOfItsOSDs := len(c.OSDs) == 0 || c.Type == device.Partition
+				return notPartOfItsOSDs && slices.Contains(dev.Children, c.Name)
 			})
 
-			// A metadata device counts as selected. An LV does not, because a raw OSD on it is data, and devices must name it.
+			// A disk that is named as metadataDevice counts as selected. An LV that is named so does not: the only LVs that get
+			// here hold the data of a raw OSD, and those are wiped only if the spec lists them in devices.
 			metadataDisk := isMetadataDevice[i] && dev.Type != device.LVM
 			unselected := !selected && !metadataDisk
-			if unselected || isUnusable || mixedOwners || hasOtherContent || withheld[i] {
+			if unselected || isUnusable || mixedOwners || hasOtherContent || needsConsent[i] {
 				for _, osd := range dev.OSDs {
 					delete(wipeable, osd.UUID)
 				}

@@ -11,9 +11,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// The spec selects the disks sd*, and names nvme0n1 as metadata device. want lists the uuids of the OSDs that may be wiped.
 func TestWipeable(t *testing.T) {
-	// An OSD is written as uuid@fsid.
-	on := func(name string, osds ...string) device.Device {
+	// An OSD is written as uuid@fsid, or as uuid alone if its label names no cluster. This cluster is "ours".
+	diskWith := func(name string, osds ...string) device.Device {
 		d := device.Device{Name: name, Path: "/dev/" + name, Type: device.Disk, HasNode: true}
 		for _, o := range osds {
 			uuid, cluster, _ := strings.Cut(o, "@")
@@ -21,28 +22,39 @@ func TestWipeable(t *testing.T) {
 		}
 		return d
 	}
-	parent, mounted, mapping := on("sda", "a@old"), on("sda", "a@old"), on("dm-0", "a@old")
-	parent.Children, mounted.Mounts, mapping.Type = []string{"dm-0"}, []string{"/"}, device.Crypt
-	volume, partition := on("dm-0", "a@old"), on("dm-0", "b@ours")
-	volume.Type, partition.Type = device.LVM, device.Partition
+
+	parent := diskWith("sda", "a@old")
+	parent.Children = []string{"dm-0"}
+	mounted := diskWith("sda", "a@old")
+	mounted.Mounts = []string{"/"}
+	mapping := diskWith("dm-0", "a@old")
+	mapping.Type = device.Crypt
+	volume := diskWith("dm-0", "a@old")
+	volume.Type = device.LVM
+	partition := diskWith("dm-0", "b@ours")
+	partition.Type = device.Partition
+
 	for name, tc := range map[string]struct {
 		devices []device.Device
 		want    string
 	}{
-		"selected only":               {[]device.Device{on("sda", "a@old"), on("vda", "b@old")}, "a"},
-		"ours and unknown":            {[]device.Device{on("sda", "a@ours"), on("sdb", "a"), on("sdc", "c")}, ""},
-		"with its database":           {[]device.Device{on("sda", "a@old"), on("sdb", "a")}, "a"},
-		"database of a kept OSD":      {[]device.Device{on("sda", "a@old"), on("sdb", "a@old", "b@old"), on("vda", "b@old")}, ""},
-		"shared with ours":            {[]device.Device{on("sda", "a@old", "b@ours")}, ""},
-		"shared with another volume":  {[]device.Device{parent, on("dm-0")}, ""},
-		"with ours on a partition":    {[]device.Device{parent, partition}, ""},
-		"with its own mapping":        {[]device.Device{parent, mapping}, "a"},
-		"mapping of an unlisted disk": {[]device.Device{on("vda"), mapping}, ""},
-		"with its own volume":         {[]device.Device{parent, volume}, "a"},
-		"beside a blank disk":         {[]device.Device{on("sda", "a@old"), on("sdb")}, "a"},
-		"on the metadata device":      {[]device.Device{on("sda", "a@old"), on("nvme0n1", "a")}, "a"},
-		"without a uuid":              {[]device.Device{on("sda", "@old"), on("sdb", "b@old")}, "b"},
-		"mounted":                     {[]device.Device{mounted}, ""},
+		"selected only":     {devices: []device.Device{diskWith("sda", "a@old"), diskWith("vda", "b@old")}, want: "a"},
+		"ours and unknown":  {devices: []device.Device{diskWith("sda", "a@ours"), diskWith("sdb", "a"), diskWith("sdc", "c")}, want: ""},
+		"with its database": {devices: []device.Device{diskWith("sda", "a@old"), diskWith("sdb", "a")}, want: "a"},
+		"database of a kept OSD": {
+			devices: []device.Device{diskWith("sda", "a@old"), diskWith("sdb", "a@old", "b@old"), diskWith("vda", "b@old")},
+			want:    "",
+		},
+		"shared with ours":            {devices: []device.Device{diskWith("sda", "a@old", "b@ours")}, want: ""},
+		"shared with another volume":  {devices: []device.Device{parent, diskWith("dm-0")}, want: ""},
+		"with ours on a partition":    {devices: []device.Device{parent, partition}, want: ""},
+		"with its own mapping":        {devices: []device.Device{parent, mapping}, want: "a"},
+		"mapping of an unlisted disk": {devices: []device.Device{diskWith("vda"), mapping}, want: ""},
+		"with its own volume":         {devices: []device.Device{parent, volume}, want: "a"},
+		"beside a blank disk":         {devices: []device.Device{diskWith("sda", "a@old"), diskWith("sdb")}, want: "a"},
+		"on the metadata device":      {devices: []device.Device{diskWith("sda", "a@old"), diskWith("nvme0n1", "a")}, want: "a"},
+		"without a uuid":              {devices: []device.Device{diskWith("sda", "@old"), diskWith("sdb", "b@old")}, want: "b"},
+		"mounted":                     {devices: []device.Device{mounted}, want: ""},
 	} {
 		sel, facts := Selection{Filter: regexp.MustCompile("^sd"), Config: wire.Config{MetadataDevice: "nvme0n1"}}, Facts{FSID: "ours"}
 		got := Wipeable(tc.devices, sel, facts)
@@ -105,9 +117,9 @@ func TestTaggedVolumeOnUnknownDisksIsKept(t *testing.T) {
 		found []device.Found
 		want  int
 	}{
-		"raw":                     {[]device.Found{{OSD: osd, Path: "/dev/vg/lv", Mode: "raw"}}, 1},
-		"tagged":                  {[]device.Found{thin}, 0},
-		"tagged, with a database": {[]device.Found{thin, database}, 0},
+		"raw":                     {found: []device.Found{{OSD: osd, Path: "/dev/vg/lv", Mode: "raw"}}, want: 1},
+		"tagged":                  {found: []device.Found{thin}, want: 0},
+		"tagged, with a database": {found: []device.Found{thin, database}, want: 0},
 	} {
 		sel := Selection{Named: []wire.Named{{Ref: "/dev/vg/lv"}, {Ref: "/dev/sdb"}}}
 		if got := Wipeable(device.Merge(devices, tc.found), sel, Facts{FSID: "ours"}); len(got) != tc.want {

@@ -7,8 +7,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// Settings that need `ceph-volume lvm batch` rule out the partition sda4, but not the disk sdb beside it.
 func TestUnusablePartitionIsSkippedAlone(t *testing.T) {
-	devices := []device.Device{with("sda4", func(d *device.Device) { d.Type = device.Partition }), blank("sdb"), blank("nvme0n1")}
+	devices := []device.Device{blankExcept("sda4", func(d *device.Device) { d.Type = device.Partition }), blank("sdb"), blank("nvme0n1")}
 	for config, want := range map[wire.Config]wire.DeviceReason{
 		{}:                          wire.Selected,
 		{Encrypted: true}:           wire.Unavailable,

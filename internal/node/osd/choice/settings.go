@@ -7,8 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// ConfigOf returns what the spec sets for the OSDs on d: the config of the first entry that has one of
-// its names, or else the node's. named reports which.
+// ConfigOf returns the settings for the OSDs on d. If an entry of the spec's devices names d, they are those of the first such
+// entry, and named is true. Otherwise they are the node's.
 func (s Selection) ConfigOf(d device.Device) (config wire.Config, named bool) {
 	for _, n := range s.Named {
 		if d.Matches(n.Ref) {
