@@ -9,21 +9,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// The blank disk SPARE is in the old disk's slot. If it was a neighbor of the OSD before, it is taken only when named.
 func TestReplacementTakesNoDiskThatTheNodeHad(t *testing.T) {
 	const slot = "/dev/disk/by-path/slot-1"
 	spare := device.Device{Name: "sdc", Path: "/dev/sdc", Type: device.Disk, Size: 10 << 30, HasNode: true, Serial: "SPARE", Links: []string{slot}}
 	for name, c := range map[string]struct {
-		unused, with string
-		taken        bool
+		neighborSerial, namedDisk string
+		taken                     bool
 	}{
-		"in the old disk's slot": {unused: "SPARE"},
-		"named by the user":      {unused: "SPARE", with: "sdc", taken: true},
-		"inserted later":         {unused: "OTHER", taken: true},
+		"in the old disk's slot": {neighborSerial: "SPARE"},
+		"named by the user":      {neighborSerial: "SPARE", namedDisk: "sdc", taken: true},
+		"inserted later":         {neighborSerial: "OTHER", taken: true},
 	} {
 		out := findReplacementDisks(choice.Facts{
 			Pending: []wire.Pending{{
-				OSD: 1, UUID: "old", With: c.with, Old: wire.Disk{Serial: "OLD", ByPath: slot},
-				Neighbors: []wire.UnusedDisk{{Serial: c.unused, Size: spare.Size}},
+				OSD: 1, UUID: "old", With: c.namedDisk, Old: wire.Disk{Serial: "OLD", ByPath: slot},
+				Neighbors: []wire.UnusedDisk{{Serial: c.neighborSerial, Size: spare.Size}},
 			}},
 		}, inspect.Result{Devices: []device.Device{spare}})
 		_, taken := out.Matches[1]

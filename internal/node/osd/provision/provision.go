@@ -177,26 +177,30 @@ func Select(ctx context.Context, node Scanner, sel choice.Selection, facts choic
 	}
 
 	selected := Selected{Observed: observed, Verdicts: verdicts, wipes: inspectUsedDisks(ctx, node, verdicts, observed, facts)}
+
+	// The search is reported only if it has something to say. See Report.Swaps.
 	if len(facts.Pending)+len(swaps.Swapped) > 0 || swaps.Refused {
 		selected.Swaps = &swaps
 	}
 	return selected, nil
 }
 
-// inspectUsedDisks returns, by path, the selected disks that only their old data keeps from being used.
+// inspectUsedDisks looks at the selected disks that are not used because they hold old data. For each it returns, by path,
+// the advice to wipe it, or nil if the user must not be told to.
 func inspectUsedDisks(ctx context.Context, node Scanner, verdicts []choice.Verdict, observed inspect.Result, facts choice.Facts) map[string]*wire.Wipe {
-	// A blank partition of such a disk may be about to become an OSD or its database, or may be waiting for consent to that.
-	claimed := map[string]bool{}
+	// No wipe is advised for a disk if any device on it cannot be read, is about to become an OSD or its database, or is
+	// waiting for consent to that.
+	mustKeep := map[string]bool{}
 	for _, verdict := range verdicts {
-		claimed[verdict.Device.Name] = verdict.Use || verdict.MetadataDevice || verdict.Withheld || observed.Unreadable[verdict.Device.Name] != nil
+		mustKeep[verdict.Device.Name] = verdict.Use || verdict.MetadataDevice || verdict.Withheld || observed.Unreadable[verdict.Device.Name] != nil
 	}
 
 	wipes := map[string]*wire.Wipe{}
 	for _, verdict := range verdicts {
 		dev := verdict.Device
 		holdsData := verdict.Reason == wire.HasData || verdict.Reason == wire.HasHolders
-		needed := slices.ContainsFunc(device.Tree(dev, observed.Devices), func(part device.Device) bool { return claimed[part.Name] || len(part.OSDs) > 0 })
-		if !holdsData || needed || dev.Type == device.Partition {
+		hasPartToKeep := slices.ContainsFunc(device.Tree(dev, observed.Devices), func(part device.Device) bool { return mustKeep[part.Name] || len(part.OSDs) > 0 })
+		if !holdsData || hasPartToKeep || dev.Type == device.Partition {
 			continue
 		}
 
@@ -219,7 +223,7 @@ func executeAll(ctx context.Context, node Node, preparer Preparer, commands []pr
 			wg.Go(func() {
 				slots <- struct{}{}
 				defer func() { <-slots }()
-				errs[i] = execute(ctx, node, preparer, command, devices, nil)
+				errs[i] = execute(ctx, node, preparer, command, devices, nil) // a raw OSD has no metadata device
 			})
 		}
 	}
@@ -364,13 +368,14 @@ func countNewOSDs(before, after inspect.Result, fsid string) int {
 	return count
 }
 
-// Devices returns the verdicts as the report lists them. now is the scan that follows any preparation.
+// Devices returns the verdicts as the report lists them. now is the latest scan, which follows any preparation.
 func (s Selected) Devices(now inspect.Result) []wire.Device {
 	devices := make([]wire.Device, 0, len(s.Verdicts))
 	for _, verdict := range s.Verdicts {
 		dev := verdict.Device
 
-		// The watch notices a swap by the loss of the new OSD's signature, if the two disks look the same otherwise.
+		// The report must have the signature that a new OSD has given the disk. If the disk is later swapped for a blank one
+		// that looks the same otherwise, the loss of that signature is all that the device watch can notice.
 		if i := device.Find(now.Devices, dev.Path); i >= 0 {
 			dev.Probed = now.Devices[i].Probed
 		}

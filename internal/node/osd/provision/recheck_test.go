@@ -15,13 +15,13 @@ import (
 
 // A disk whose name was reused is skipped; the other OSDs are still created.
 func TestADiskThatWasPulledMeanwhileIsNotWrittenTo(t *testing.T) {
-	f := node("sdb", "sdc")
-	f.pulled = map[string]error{"/dev/sdb": errors.New("not the same disk")}
-	r, _, err := provision(t, f)
-	if err != nil || r.State != Failed || len(r.OSDs) != 1 || len(f.ran) != 1 || strings.Contains(f.ran[0], "sdb") || !strings.Contains(strings.Join(r.Problems, "\n"), "not the same disk") {
-		t.Errorf("%+v, %v, ran %v", r, err, f.ran)
+	fake := node("sdb", "sdc")
+	fake.pulled = map[string]error{"/dev/sdb": errors.New("not the same disk")}
+	report, _, err := provision(t, fake)
+	if err != nil || report.State != Failed || len(report.OSDs) != 1 || len(fake.ran) != 1 || strings.Contains(fake.ran[0], "sdb") || !strings.Contains(strings.Join(report.Problems, "\n"), "not the same disk") {
+		t.Errorf("got %+v, %v, ran %v; want Failed, with an OSD on sdc alone and the swap as a problem", report, err, fake.ran)
 	}
-	for p, n := range f.held {
+	for p, n := range fake.held {
 		if n != 0 {
 			t.Errorf("%s is still held", p)
 		}
@@ -31,28 +31,28 @@ func TestADiskThatWasPulledMeanwhileIsNotWrittenTo(t *testing.T) {
 // A database volume that comes into use between selection and provisioning is not written to.
 func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 	for name, c := range map[string]struct {
-		busy  error
-		later string
-		made  int
+		busy         error
+		rejectsLater string
+		wantCommands int
 	}{
-		"blank":            {nil, "", 1},
-		"held":             {errors.New("already in use"), "", 0},
-		"with a signature": {nil, "Has a FileSystem", 0},
-		"small":            {nil, device.InsufficientSpace, 1},
+		"blank":            {wantCommands: 1},
+		"held":             {busy: errors.New("already in use"), wantCommands: 0},
+		"with a signature": {rejectsLater: "Has a FileSystem", wantCommands: 0},
+		"small":            {rejectsLater: device.InsufficientSpace, wantCommands: 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := node("sdb")
+			fake := node("sdb")
 			lv := disk("dm-3")
 			lv.Type, lv.Path, lv.Links, lv.Size, lv.Parents = device.LVM, "/dev/mapper/fast-db", []string{"/dev/fast/db"}, 2<<30, []string{"sdz"}
 			below := disk("sdz")
 			below.Children, below.FSType = []string{"dm-3"}, "LVM2_member"
-			f.devices = append(f.devices, lv, below)
-			f.later = map[string]string{lv.Path: c.later}
-			f.busy = map[string]error{lv.Path: c.busy}
-			_, err := Run(t.Context(), f, f, choice.Selection{Named: []wire.Named{{Ref: "sdb", Config: wire.Config{MetadataDevice: "/dev/fast/db"}}}},
+			fake.devices = append(fake.devices, lv, below)
+			fake.rejectsLater = map[string]string{lv.Path: c.rejectsLater}
+			fake.busy = map[string]error{lv.Path: c.busy}
+			_, err := Run(t.Context(), fake, fake, choice.Selection{Named: []wire.Named{{Ref: "sdb", Config: wire.Config{MetadataDevice: "/dev/fast/db"}}}},
 				choice.Facts{FSID: fsid}, func(_ context.Context, _ Report) error { return nil })
-			if err != nil || len(f.ran) != c.made {
-				t.Errorf("%v, ran %v", err, f.ran)
+			if err != nil || len(fake.ran) != c.wantCommands {
+				t.Errorf("got %v and ran %v, want %d commands", err, fake.ran, c.wantCommands)
 			}
 		})
 	}
@@ -60,11 +60,11 @@ func TestAVolumeThatIsTakenMeanwhileGetsNoDatabase(t *testing.T) {
 
 // Only devices whose names can be reused are held open.
 func TestDisksOf(t *testing.T) {
-	sda, part, lv, raid := disk("sda"), disk("sda1"), disk("dm-0"), disk("dm-1")
+	sda, part, lv, multipath := disk("sda"), disk("sda1"), disk("dm-0"), disk("dm-1")
 	part.Type, part.Parents = device.Partition, []string{"sda"}
 	lv.Type, lv.Path, lv.Parents = device.LVM, "/dev/mapper/fast-db", []string{"sda1", "sdb"}
-	raid.Type, raid.Parents = device.Multipath, []string{"sda"}
-	devices := []device.Device{sda, part, lv, raid, disk("sdb")}
+	multipath.Type, multipath.Parents = device.Multipath, []string{"sda"}
+	devices := []device.Device{sda, part, lv, multipath, disk("sdb")}
 	for ref, want := range map[string][]string{
 		"/dev/sda": {"/dev/sda"}, "/dev/sda1": {"/dev/sda"}, "/dev/mapper/fast-db": {"/dev/sda", "/dev/sdb"}, "/dev/dm-1": {"/dev/dm-1"}, "": nil, "/dev/gone": nil,
 	} {
@@ -82,26 +82,26 @@ func TestDisksOf(t *testing.T) {
 // made, and only then: afterwards it holds databases.
 func TestAMetadataDeviceIsProvenBlankOnce(t *testing.T) {
 	for name, c := range map[string]struct {
-		later string
-		busy  error
-		made  int
+		rejectsLater string
+		busy         error
+		wantCommands int
 	}{
-		"blank":            {"", nil, 2},
-		"held":             {"", errors.New("already in use"), 0},
-		"with a signature": {"Has a FileSystem", nil, 0},
+		"blank":            {wantCommands: 2},
+		"held":             {busy: errors.New("already in use"), wantCommands: 0},
+		"with a signature": {rejectsLater: "Has a FileSystem", wantCommands: 0},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := &filling{fakeNode: node("sdb", "sdc", "sdd")}
-			f.later = map[string]string{"/dev/sdd": c.later}
-			f.busy = map[string]error{"/dev/sdd": c.busy}
+			fake := &fillingNode{fakeNode: node("sdb", "sdc", "sdd")}
+			fake.rejectsLater = map[string]string{"/dev/sdd": c.rejectsLater}
+			fake.busy = map[string]error{"/dev/sdd": c.busy}
 			sel := choice.Selection{Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}, Named: []wire.Named{
 				{Ref: "sdb", Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}}, {Ref: "sdc", Config: wire.Config{MetadataDevice: "sdd", DatabaseSizeMB: 1024}},
 			}}
-			r, err := Run(t.Context(), f, f, sel, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
-			if err != nil || len(f.ran) != c.made {
-				t.Errorf("%v, ran %v: %v", err, f.ran, r.Problems)
+			report, err := Run(t.Context(), fake, fake, sel, choice.Facts{FSID: fsid}, func(context.Context, Report) error { return nil })
+			if err != nil || len(fake.ran) != c.wantCommands {
+				t.Errorf("got %v and ran %v, want %d commands; problems: %v", err, fake.ran, c.wantCommands, report.Problems)
 			}
-			for p, n := range f.held {
+			for p, n := range fake.held {
 				if n != 0 {
 					t.Errorf("%s is still held", p)
 				}
@@ -110,12 +110,12 @@ func TestAMetadataDeviceIsProvenBlankOnce(t *testing.T) {
 	}
 }
 
-// filling is a node whose metadata device holds something after each command.
-type filling struct{ *fakeNode }
+// fillingNode is a node whose metadata device holds something after each command.
+type fillingNode struct{ *fakeNode }
 
-func (f *filling) Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error {
-	err := f.fakeNode.Prepare(ctx, c, devices)
-	f.later = map[string]string{c.MetadataDevice: "LVM detected"}
-	f.busy = map[string]error{c.MetadataDevice: errors.New("held by LVM")}
+func (fake *fillingNode) Prepare(ctx context.Context, c prepare.Command, devices []device.Device) error {
+	err := fake.fakeNode.Prepare(ctx, c, devices)
+	fake.rejectsLater = map[string]string{c.MetadataDevice: "LVM detected"}
+	fake.busy = map[string]error{c.MetadataDevice: errors.New("held by LVM")}
 	return err
 }

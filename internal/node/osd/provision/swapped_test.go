@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// Nobody has requested a replacement of osd.1. Each case says whether the scan reports a swap, and which disk it reserves.
 func TestDiskInTheSlotOfAnOccupant(t *testing.T) {
 	disk := func(name, serial string, holds ...device.OSD) device.Device {
 		return device.Device{
@@ -25,7 +26,8 @@ func TestDiskInTheSlotOfAnOccupant(t *testing.T) {
 
 	// osd.1 was on sdb. Its database, if it has one, was on sdd.
 	for name, c := range map[string]struct {
-		devices                       []device.Device
+		devices []device.Device
+		// anonymous means that no serial number was recorded for the old disk, and unreadable that sdb cannot be read.
 		anonymous, withDB, unreadable bool
 		neighbors                     []wire.UnusedDisk
 		// want is nil if nothing is to be reported. Its Doubt is a part of the text.

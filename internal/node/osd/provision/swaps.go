@@ -28,8 +28,8 @@ func ActiveOSDs(observed inspect.Result, fsid string, pending []wire.Pending) (o
 	return slices.DeleteFunc(osds, func(o wire.OSD) bool { return slices.Contains(old, o.UUID) }), skipped
 }
 
-// inspectReplacementDisks is findReplacementDisks with an inventory of the candidates. An OSD that is replaced in place is
-// destroyed on the strength of a match, so a disk that the inventory rejects must not match.
+// inspectReplacementDisks is findReplacementDisks with an inventory of the candidates. A match can be all that is required
+// before an OSD is destroyed, so a disk that the inventory rejects must not match.
 func inspectReplacementDisks(ctx context.Context, node Scanner, facts choice.Facts, scanned inspect.Result) wire.Outcome {
 	// Every disk that could match is reserved, so a first search shows which are worth an inventory.
 	first := findReplacementDisks(facts, scanned)
@@ -83,9 +83,7 @@ func findReplacementDisks(facts choice.Facts, scanned inspect.Result) wire.Outco
 	return swap.AddSwapped(found, facts.Occupants, observed, facts.Volumes...)
 }
 
-// holdsOnlyLeftovers reports whether a disk holds only data from attempts at pending replacements: raw OSDs
-// with an attempt uuid, or this cluster's OSDs with a pending id and a new uuid on LVs with
-// replacement names.
+// holdsOnlyLeftovers reports whether all that is on a disk was written by failed attempts at the pending replacements.
 func holdsOnlyLeftovers(disk device.Device, all []device.Device, pending []wire.Pending, fsid string) bool {
 	if len(disk.OSDs)+len(disk.Children) == 0 || disk.PartTable != "" || len(disk.Mounts) > 0 {
 		return false
@@ -124,12 +122,12 @@ func holdsOnlyLeftovers(disk device.Device, all []device.Device, pending []wire.
 	return true
 }
 
-// mergeReservations merges the reservations of replacements with those in the request.
-func mergeReservations(held, more map[string]string) map[string]string {
+// mergeReservations returns the reservations of both maps. For a disk that is in both, preferred wins.
+func mergeReservations(preferred, more map[string]string) map[string]string {
 	if len(more) == 0 {
-		return held
+		return preferred
 	}
 	all := maps.Clone(more)
-	maps.Copy(all, held)
+	maps.Copy(all, preferred)
 	return all
 }

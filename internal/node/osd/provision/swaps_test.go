@@ -14,38 +14,38 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// waiting is osd.7 of /dev/sdb, destroyed: its disk had another serial.
-func waiting() wire.Pending {
+// pendingOSD7 returns the destroyed osd.7, whose disk with the serial number OLD was in slot-1.
+func pendingOSD7() wire.Pending {
 	return wire.Pending{OSD: 7, UUID: "old-uuid", Before: []string{"serial OLD"}, Old: wire.Disk{
 		Serial: "OLD", ByPath: "/dev/disk/by-path/slot-1", Size: 10 << 30,
 	}}
 }
 
 func TestTheReplacementIsReservedAndReported(t *testing.T) {
-	f := node("sdb", "sdc")
-	f.devices[0].Links = []string{"/dev/disk/by-path/slot-1"}
-	r, err := Run(t.Context(), f, f, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, store)
+	fake := node("sdb", "sdc")
+	fake.devices[0].Links = []string{"/dev/disk/by-path/slot-1"}
+	report, err := Run(t.Context(), fake, fake, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid, Pending: []wire.Pending{pendingOSD7()}}, discardReport)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(f.ran) != 1 || len(r.OSDs) != 1 || r.OSDs[0].Data.Path != "/dev/sdc" {
-		t.Errorf("the other disk becomes an OSD, this one must not: ran %v, %+v", f.ran, r.OSDs)
+	if len(fake.ran) != 1 || len(report.OSDs) != 1 || report.OSDs[0].Data.Path != "/dev/sdc" {
+		t.Errorf("the other disk becomes an OSD, this one must not: ran %v, %+v", fake.ran, report.OSDs)
 	}
-	if v := r.Devices[0]; v.Use || v.Reason != wire.Held {
-		t.Errorf("verdict on the replacement: %+v", v)
+	if v := report.Devices[0]; v.Use || v.Reason != wire.Held {
+		t.Errorf("verdict on the replacement: %+v; want Held", v)
 	}
-	if r.Swaps == nil || r.Swaps.Matches[7].Serial != "S-sdb" || r.Swaps.Matches[7].Device != "/dev/disk/by-path/slot-1" {
-		t.Errorf("swaps %+v", r.Swaps)
+	if report.Swaps == nil || report.Swaps.Matches[7].Serial != "S-sdb" || report.Swaps.Matches[7].Device != "/dev/disk/by-path/slot-1" {
+		t.Errorf("swaps %+v; want osd.7 matched with sdb by its slot", report.Swaps)
 	}
 }
 
 func TestTheOldOSDIsNotReported(t *testing.T) {
-	f := node("sdb", "sdc")
-	f.osds["/dev/sdb"] = device.OSD{ID: 7, UUID: "old-uuid", FSID: fsid, Role: device.RoleBlock}
-	f.osds["/dev/sdc"] = device.OSD{ID: 8, UUID: "other", FSID: fsid, Role: device.RoleBlock}
-	r, err := Run(t.Context(), f, f, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, store)
-	if err != nil || len(r.OSDs) != 1 || r.OSDs[0].ID != 8 || r.State != Completed {
-		t.Errorf("%+v, %v", r, err)
+	fake := node("sdb", "sdc")
+	fake.osds["/dev/sdb"] = device.OSD{ID: 7, UUID: "old-uuid", FSID: fsid, Role: device.RoleBlock}
+	fake.osds["/dev/sdc"] = device.OSD{ID: 8, UUID: "other", FSID: fsid, Role: device.RoleBlock}
+	report, err := Run(t.Context(), fake, fake, choice.Selection{UseAll: true}, choice.Facts{FSID: fsid, Pending: []wire.Pending{pendingOSD7()}}, discardReport)
+	if err != nil || len(report.OSDs) != 1 || report.OSDs[0].ID != 8 || report.State != Completed {
+		t.Errorf("got %+v, %v; want Completed with only osd.8", report, err)
 	}
 }
 
@@ -67,7 +67,7 @@ func TestKnownAndIdentities(t *testing.T) {
 	}
 }
 
-func store(context.Context, Report) error { return nil }
+func discardReport(context.Context, Report) error { return nil }
 
 // Leftovers of an interrupted replacement do not block the next attempt; any other data does.
 func TestLeftoversOfAnAttempt(t *testing.T) {
@@ -76,32 +76,42 @@ func TestLeftoversOfAnAttempt(t *testing.T) {
 		change func(d *device.Device, lv *device.Device)
 		match  bool
 	}{
-		"its volume":             {func(*device.Device, *device.Device) {}, true},
-		"its volume, not tagged": {func(d *device.Device, _ *device.Device) { d.OSDs = nil }, true},
-		"its volume, not active": {func(d *device.Device, _ *device.Device) { d.Children = nil }, true},
-		"its label": {func(d *device.Device, _ *device.Device) {
-			d.Children, d.FSType, d.OSDs[0].UUID = nil, "ceph_bluestore", volume.AttemptUUID([8]byte{1}, fsid, "old-uuid")
-		}, true},
-		"its label, just begun": {func(d *device.Device, _ *device.Device) {
-			d.Children, d.FSType, d.OSDs[0] = nil, "", device.OSD{ID: -1, UUID: volume.AttemptUUID([8]byte{1}, fsid, "old-uuid"), Role: device.RoleBlock}
-		}, true},
-		"an older disk of the same OSD": {func(d *device.Device, _ *device.Device) { d.Children, d.FSType = nil, "ceph_bluestore" }, false},
-		"another cluster's":             {func(d *device.Device, _ *device.Device) { d.OSDs[0].FSID = "x" }, false},
-		"the old OSD":                   {func(d *device.Device, _ *device.Device) { d.OSDs[0].UUID = "old-uuid" }, false},
-		"another OSD":                   {func(d *device.Device, _ *device.Device) { d.OSDs[0].ID = 8 }, false},
-		"a database":                    {func(d *device.Device, _ *device.Device) { d.OSDs[0].Role = device.RoleDB }, false},
-		"a foreign volume":              {func(_ *device.Device, lv *device.Device) { lv.Path = "/dev/mapper/vg-data" }, false},
-		"a partition":                   {func(_ *device.Device, lv *device.Device) { lv.Type = device.Partition }, false},
-		"a partition table as well":     {func(d *device.Device, _ *device.Device) { d.PartTable = "gpt" }, false},
+		"its volume":             {change: func(*device.Device, *device.Device) {}, match: true},
+		"its volume, not tagged": {change: func(d *device.Device, _ *device.Device) { d.OSDs = nil }, match: true},
+		"its volume, not active": {change: func(d *device.Device, _ *device.Device) { d.Children = nil }, match: true},
+		"its label": {
+			change: func(d *device.Device, _ *device.Device) {
+				d.Children, d.FSType, d.OSDs[0].UUID = nil, "ceph_bluestore", volume.AttemptUUID([8]byte{1}, fsid, "old-uuid")
+			},
+			match: true,
+		},
+		"its label, just begun": {
+			change: func(d *device.Device, _ *device.Device) {
+				d.Children, d.FSType, d.OSDs[0] = nil, "", device.OSD{ID: -1, UUID: volume.AttemptUUID([8]byte{1}, fsid, "old-uuid"), Role: device.RoleBlock}
+			},
+			match: true,
+		},
+		"an older disk of the same OSD": {
+			change: func(d *device.Device, _ *device.Device) { d.Children, d.FSType = nil, "ceph_bluestore" },
+			match:  false,
+		},
+		"another cluster's":         {change: func(d *device.Device, _ *device.Device) { d.OSDs[0].FSID = "x" }, match: false},
+		"the old OSD":               {change: func(d *device.Device, _ *device.Device) { d.OSDs[0].UUID = "old-uuid" }, match: false},
+		"another OSD":               {change: func(d *device.Device, _ *device.Device) { d.OSDs[0].ID = 8 }, match: false},
+		"a database":                {change: func(d *device.Device, _ *device.Device) { d.OSDs[0].Role = device.RoleDB }, match: false},
+		"a foreign volume":          {change: func(_ *device.Device, lv *device.Device) { lv.Path = "/dev/mapper/vg-data" }, match: false},
+		"a partition":               {change: func(_ *device.Device, lv *device.Device) { lv.Type = device.Partition }, match: false},
+		"a partition table as well": {change: func(d *device.Device, _ *device.Device) { d.PartTable = "gpt" }, match: false},
 	} {
 		t.Run(name, func(t *testing.T) {
+			// Before the change, the disk in the slot of osd.7 holds the LV of a failed attempt.
 			d, lv := disk("sdb"), device.Device{Name: "dm-0", Path: "/dev/mapper/" + volume.Mangled("ceph-a", lvName), Type: device.LVM}
 			d.Links, d.FSType, d.Children = []string{"/dev/disk/by-path/slot-1"}, "LVM2_member", []string{"dm-0"}
 			d.OSDs = []device.OSD{{ID: 7, UUID: "new", FSID: fsid, Role: device.RoleBlock}}
 			c.change(&d, &lv)
-			out := findReplacementDisks(choice.Facts{FSID: fsid, Pending: []wire.Pending{waiting()}}, inspect.Result{Devices: []device.Device{d, lv}})
+			out := findReplacementDisks(choice.Facts{FSID: fsid, Pending: []wire.Pending{pendingOSD7()}}, inspect.Result{Devices: []device.Device{d, lv}})
 			if _, ok := out.Matches[7]; ok != c.match {
-				t.Errorf("%+v", out)
+				t.Errorf("got %+v, want a match: %t", out, c.match)
 			}
 		})
 	}
@@ -116,16 +126,16 @@ func TestAPersistentVolumeIsNoReplacement(t *testing.T) {
 		{name: "in another slot", slot: "slot-2"},
 		{name: "named", slot: "slot-2", with: "/dev/sdb", question: "PersistentVolume database"},
 	} {
-		f, p := node("sdb"), waiting()
-		f.devices[0].Links, p.With = []string{"/dev/disk/by-path/" + c.slot}, c.with
+		fake, p := node("sdb"), pendingOSD7()
+		fake.devices[0].Links, p.With = []string{"/dev/disk/by-path/" + c.slot}, c.with
 		facts := choice.Facts{FSID: fsid, Pending: []wire.Pending{p}, Volumes: []wire.PersistentVolume{{Name: "database", Path: "/dev/sdb"}}}
-		r, err := Run(t.Context(), f, f, choice.Selection{Named: []wire.Named{{Ref: "sdb"}}}, facts, store)
+		report, err := Run(t.Context(), fake, fake, choice.Selection{Named: []wire.Named{{Ref: "sdb"}}}, facts, discardReport)
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, matched := r.Swaps.Matches[7]
-		if matched || len(f.ran) > 0 || !strings.Contains(r.Swaps.Questions[7], c.question) {
-			t.Errorf("%s: ran %v, %+v", c.name, f.ran, r.Swaps)
+		_, matched := report.Swaps.Matches[7]
+		if matched || len(fake.ran) > 0 || !strings.Contains(report.Swaps.Questions[7], c.question) {
+			t.Errorf("%s: ran %v, %+v; want no command, no match, and the case's question", c.name, fake.ran, report.Swaps)
 		}
 	}
 }
