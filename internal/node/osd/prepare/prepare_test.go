@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// use returns the verdict that a device is to become an OSD with the settings c.
 func use(name string, typ device.Type, c wire.Config, links ...string) choice.Verdict {
 	return choice.Verdict{Device: device.Device{Name: name, Path: "/dev/" + name, Type: typ, Links: links}, Use: true, Reason: wire.Selected, Config: c}
 }
@@ -26,41 +27,73 @@ func TestCommands(t *testing.T) {
 		verdicts []choice.Verdict
 		want     []string
 	}{
-		{"not used", []choice.Verdict{{Device: device.Device{Path: "/dev/sdb"}, Reason: wire.Mounted}}, nil},
-		{"raw", []choice.Verdict{use("sdb", device.Disk, wire.Config{}), use("sdc", device.Disk, wire.Config{DeviceClass: "ssd"})}, []string{
-			"ceph-volume raw prepare --bluestore --data /dev/sdb",
-			"ceph-volume raw prepare --bluestore --data /dev/sdc --crush-device-class ssd",
-		}},
-		{"encrypted", []choice.Verdict{use("sdb", device.Disk, wire.Config{Encrypted: true})}, []string{
-			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --dmcrypt --osds-per-device 1 -- /dev/sdb",
-		}},
-		{"several per device", []choice.Verdict{use("nvme3n1", device.Disk, wire.Config{OSDsPerDevice: 4})}, []string{
-			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 4 -- /dev/nvme3n1",
-		}},
-		{"shared metadata device is divided by one call", []choice.Verdict{
-			use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
-			use("sdx", device.Disk, wire.Config{}),
-			use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
-		}, []string{
-			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 -- /dev/sdb /dev/sdc",
-			"ceph-volume raw prepare --bluestore --data /dev/sdx",
-		}},
-		{"fixed database size: one call each", []choice.Verdict{
-			use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
-			use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
-		}, []string{
-			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdb",
-			"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdc",
-		}},
-		{"partition as database", []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme1n1p2"})}, []string{
-			"ceph-volume lvm prepare --bluestore --no-systemd --data /dev/sdb --block.db /dev/nvme1n1p2",
-		}},
-		{"volume as database", []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "fast/db0", Encrypted: true})}, []string{
-			"ceph-volume lvm prepare --bluestore --no-systemd --dmcrypt --data /dev/sdb --block.db fast/db0",
-		}},
-		{"volume as data", []choice.Verdict{use("dm-3", device.LVM, wire.Config{DeviceClass: "hdd"}, "/dev/vg1/data0")}, []string{
-			"ceph-volume lvm prepare --bluestore --no-systemd --crush-device-class hdd --data vg1/data0",
-		}},
+		{name: "not used", verdicts: []choice.Verdict{{Device: device.Device{Path: "/dev/sdb"}, Reason: wire.Mounted}}},
+		{
+			name:     "raw",
+			verdicts: []choice.Verdict{use("sdb", device.Disk, wire.Config{}), use("sdc", device.Disk, wire.Config{DeviceClass: "ssd"})},
+			want: []string{
+				"ceph-volume raw prepare --bluestore --data /dev/sdb",
+				"ceph-volume raw prepare --bluestore --data /dev/sdc --crush-device-class ssd",
+			},
+		},
+		{
+			name:     "encrypted",
+			verdicts: []choice.Verdict{use("sdb", device.Disk, wire.Config{Encrypted: true})},
+			want: []string{
+				"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --dmcrypt --osds-per-device 1 -- /dev/sdb",
+			},
+		},
+		{
+			name:     "several per device",
+			verdicts: []choice.Verdict{use("nvme3n1", device.Disk, wire.Config{OSDsPerDevice: 4})},
+			want: []string{
+				"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 4 -- /dev/nvme3n1",
+			},
+		},
+		{
+			name: "shared metadata device is divided by one call",
+			verdicts: []choice.Verdict{
+				use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
+				use("sdx", device.Disk, wire.Config{}),
+				use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1"}),
+			},
+			want: []string{
+				"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 -- /dev/sdb /dev/sdc",
+				"ceph-volume raw prepare --bluestore --data /dev/sdx",
+			},
+		},
+		{
+			name: "fixed database size: one call each",
+			verdicts: []choice.Verdict{
+				use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
+				use("sdc", device.Disk, wire.Config{MetadataDevice: "nvme0n1", DatabaseSizeMB: 1024}),
+			},
+			want: []string{
+				"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdb",
+				"ceph-volume lvm batch --prepare --bluestore --yes --no-systemd --osds-per-device 1 --db-devices /dev/nvme0n1 --block-db-size 1073741824 --block-db-slots 9 -- /dev/sdc",
+			},
+		},
+		{
+			name:     "partition as database",
+			verdicts: []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "nvme1n1p2"})},
+			want: []string{
+				"ceph-volume lvm prepare --bluestore --no-systemd --data /dev/sdb --block.db /dev/nvme1n1p2",
+			},
+		},
+		{
+			name:     "volume as database",
+			verdicts: []choice.Verdict{use("sdb", device.Disk, wire.Config{MetadataDevice: "fast/db0", Encrypted: true})},
+			want: []string{
+				"ceph-volume lvm prepare --bluestore --no-systemd --dmcrypt --data /dev/sdb --block.db fast/db0",
+			},
+		},
+		{
+			name:     "volume as data",
+			verdicts: []choice.Verdict{use("dm-3", device.LVM, wire.Config{DeviceClass: "hdd"}, "/dev/vg1/data0")},
+			want: []string{
+				"ceph-volume lvm prepare --bluestore --no-systemd --crush-device-class hdd --data vg1/data0",
+			},
+		},
 	}
 	for _, c := range cases {
 		var got []string
@@ -78,7 +111,7 @@ func TestSharedBatchCountsItsOSDsAndDevices(t *testing.T) {
 	conf := wire.Config{MetadataDevice: "nvme0n1", OSDsPerDevice: 2}
 	got := Commands([]choice.Verdict{use("sdb", device.Disk, conf), use("sdc", device.Disk, conf)}, devices)
 	if len(got) != 1 || got[0].OSDs != 4 || len(got[0].Devices) != 2 || got[0].MetadataDevice != "/dev/nvme0n1" {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v; want one command for 4 OSDs on 2 devices, with /dev/nvme0n1", got)
 	}
 }
 
@@ -100,25 +133,25 @@ func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 	}
 	devices := []device.Device{{Name: "ubdf", Path: "/dev/ubdf", Serial: "SERIALF", Slot: "slot-5", Size: 8 << 30}}
 	osds, skipped := Results(found, devices, fsid)
-	var zeros []wire.OSD
+	var withID0 []wire.OSD
 	for _, o := range osds {
 		if o.ID == 0 {
-			zeros = append(zeros, o)
+			withID0 = append(withID0, o)
 		}
 		if !o.Encrypted || o.Mode != "lvm" {
-			t.Errorf("osd.%d: %+v", o.ID, o)
+			t.Errorf("osd.%d: %+v; want it encrypted and on LVM", o.ID, o)
 		}
 	}
-	if len(zeros) != 2 || zeros[0].UUID == zeros[1].UUID {
-		t.Fatalf("osd.0 reported as %+v, want its old and its new self", zeros)
+	if len(withID0) != 2 || withID0[0].UUID == withID0[1].UUID {
+		t.Fatalf("osd.0 reported as %+v, want its old and its new self", withID0)
 	}
 	// The surviving DB LV has been handed to the new OSD: only that one has it.
 	withDB := 0
-	for _, z := range zeros {
-		if z.DB != nil {
+	for _, osd := range withID0 {
+		if osd.DB != nil {
 			withDB++
-			if z.Data.Disk != "ubdf" || z.Data.Serial != "SERIALF" || z.DB.VG == "" || z.DB.Size == 0 {
-				t.Errorf("the OSD with the database is the new one, on ubdf: %+v", z)
+			if osd.Data.Disk != "ubdf" || osd.Data.Serial != "SERIALF" || osd.DB.VG == "" || osd.DB.Size == 0 {
+				t.Errorf("the OSD with the database is the new one, on ubdf: %+v", osd)
 			}
 		}
 	}
@@ -127,6 +160,7 @@ func TestReplacedOSDResultsDifferByUUID(t *testing.T) {
 	}
 }
 
+// The four devices are of another cluster, without an id, without a cluster, and a DB without its data.
 func TestResultsOmitUnverifiedOSDs(t *testing.T) {
 	found := []device.Found{
 		{OSD: device.OSD{ID: 1, UUID: "a", FSID: "other", Role: device.RoleBlock}, Path: "/dev/sdb", Mode: "raw"},
@@ -136,10 +170,10 @@ func TestResultsOmitUnverifiedOSDs(t *testing.T) {
 	}
 	osds, skipped := Results(found, nil, "ours")
 	if len(osds) != 0 {
-		t.Errorf("reported %+v", osds)
+		t.Errorf("reported %+v; want no OSD", osds)
 	}
 	if len(skipped) != 1 || !strings.Contains(skipped[0], "data device is missing") {
-		t.Errorf("skipped = %v", skipped)
+		t.Errorf("skipped = %v; want only the OSD without a data device", skipped)
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// Disks that share a metadata device are grouped into calls of `ceph-volume lvm batch`. want omits the flags that all calls have.
 func TestRookSemantics(t *testing.T) {
 	devices := []device.Device{{Name: "fast", Path: "/dev/fast", Type: device.Disk, Size: 10 << 30, Links: []string{"/dev/disk/by-id/fast"}}}
 	shared := wire.Config{MetadataDevice: "fast"}
@@ -20,26 +21,26 @@ func TestRookSemantics(t *testing.T) {
 		want     []string
 	}{
 		"equal disks divide a metadata device in one batch": {
-			[]choice.Verdict{use("sdb", device.Disk, shared), use("sdc", device.Disk, shared)},
-			[]string{"--osds-per-device 1 --db-devices /dev/fast -- /dev/sdb /dev/sdc"},
+			verdicts: []choice.Verdict{use("sdb", device.Disk, shared), use("sdc", device.Disk, shared)},
+			want:     []string{"--osds-per-device 1 --db-devices /dev/fast -- /dev/sdb /dev/sdc"},
 		},
 		"disks stay in one batch if they differ in class, affinity or the metadata device's spelling": {
-			[]choice.Verdict{
+			verdicts: []choice.Verdict{
 				use("sdb", device.Disk, wire.Config{MetadataDevice: "fast", DeviceClass: "hdd"}),
 				use("sdc", device.Disk, wire.Config{MetadataDevice: "/dev/disk/by-id/fast", DeviceClass: "cold", PrimaryAffinity: "0", OSDsPerDevice: 1}),
 			},
-			[]string{"--osds-per-device 1 --crush-device-class hdd --db-devices /dev/fast -- /dev/sdb /dev/sdc"},
+			want: []string{"--osds-per-device 1 --crush-device-class hdd --db-devices /dev/fast -- /dev/sdb /dev/sdc"},
 		},
 		"an encrypted and a plain disk each get a share of the metadata device": {
-			[]choice.Verdict{use("sdb", device.Disk, shared), use("sdc", device.Disk, wire.Config{MetadataDevice: "fast", Encrypted: true})},
-			[]string{
+			verdicts: []choice.Verdict{use("sdb", device.Disk, shared), use("sdc", device.Disk, wire.Config{MetadataDevice: "fast", Encrypted: true})},
+			want: []string{
 				"--osds-per-device 1 --db-devices /dev/fast --block-db-slots 2 -- /dev/sdb",
 				"--dmcrypt --osds-per-device 1 --db-devices /dev/fast --block-db-slots 2 -- /dev/sdc",
 			},
 		},
 		"logical volumes get databases of the requested size on a shared disk": {
-			[]choice.Verdict{use("dm-1", device.LVM, sized, "/dev/vg/a"), use("dm-2", device.LVM, sized, "/dev/vg/b")},
-			[]string{"--osds-per-device 1 --db-devices /dev/fast --block-db-size 1073741824 --block-db-slots 9 -- vg/a vg/b"},
+			verdicts: []choice.Verdict{use("dm-1", device.LVM, sized, "/dev/vg/a"), use("dm-2", device.LVM, sized, "/dev/vg/b")},
+			want:     []string{"--osds-per-device 1 --db-devices /dev/fast --block-db-size 1073741824 --block-db-slots 9 -- vg/a vg/b"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
