@@ -40,6 +40,7 @@ func (m *Maker) WithGroupCleanup(ctx context.Context, blank []device.Device, cep
 	return errors.Join(errs...)
 }
 
+// undoGroup removes the volume group that a failed attempt has left on d, unless it may hold data, and then forgets the attempt.
 func (m *Maker) undoGroup(ctx context.Context, attempt Attempt, d device.Device) error {
 	if err := m.removeUnusedGroup(ctx, d); err != nil {
 		return fmt.Errorf("removing the unfinished volume group on %s: %w", d.Path, err)
@@ -65,7 +66,7 @@ func (m *Maker) removeUnusedGroup(ctx context.Context, dev device.Device) error 
 	}
 
 	for _, lv := range volumes {
-		// Ceph refuses this for an OSD that has ever run.
+		// The id is purged first. Ceph refuses that for an OSD that has ever run, which protects an LV that has lost its tags.
 		if err := m.unregister(ctx, Attempt{UUID: strings.TrimPrefix(lv.Name, prefix)}); err != nil {
 			return err
 		}

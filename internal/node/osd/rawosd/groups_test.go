@@ -14,8 +14,12 @@ import (
 // leftGroup is a world with one volume group, which has at most one volume.
 type leftGroup struct {
 	*world
-	vg, pvs, lv, tags, failing string
-	changes                    []string
+	// pvs lists the kernel names of the group's disks, separated by spaces. tags are those of the volume lv.
+	vg, pvs, lv, tags string
+	// failing is a program that fails.
+	failing string
+	// changes records the programs other than vgs and lvs that were run.
+	changes []string
 }
 
 func (g *leftGroup) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
@@ -37,6 +41,7 @@ func (g *leftGroup) Run(_ context.Context, name string, _ ...string) ([]byte, er
 	return fmt.Appendf(nil, `{"report":[{%q:[%s]}]}`, name[:2], strings.Join(rows, ",")), nil
 }
 
+// ceph-volume fails on sdb and leaves a group behind. want lists the programs that clean up, and journal counts the attempts left.
 func TestGroupOfAFailedPrepareIsRemoved(t *testing.T) {
 	disks := []device.Device{{Name: "sdb", Path: "/dev/sdb", Size: size}}
 	failure := errors.New("lvcreate failed")
@@ -54,7 +59,7 @@ func TestGroupOfAFailedPrepareIsRemoved(t *testing.T) {
 		"on another disk":      {left: leftGroup{vg: "ceph-1", pvs: "sdc"}},
 		"on two disks":         {left: leftGroup{vg: "ceph-1", pvs: "sdb sdc"}},
 	} {
-		for _, failing := range []string{"", "vgs", "lvs"} { // the next Job then has to clean up
+		for _, failing := range []string{"", "vgs", "lvs"} { // if listing fails, the next Job has to clean up
 			g := c.left
 			g.world = newWorld(t)
 			g.failing = failing
@@ -66,8 +71,8 @@ func TestGroupOfAFailedPrepareIsRemoved(t *testing.T) {
 				g.failing = ""
 				job().Recover(t.Context(), disks)
 			}
-			if got := strings.Join(g.changes, " "); got != c.want || len(g.notes) != c.journal {
-				t.Errorf("%s, %q failing: ran %q and left %d attempts, want %q and %d", name, failing, got, len(g.notes), c.want, c.journal)
+			if got := strings.Join(g.changes, " "); got != c.want || len(g.journal) != c.journal {
+				t.Errorf("%s, %q failing: ran %q and left %d attempts, want %q and %d", name, failing, got, len(g.journal), c.want, c.journal)
 			}
 		}
 	}

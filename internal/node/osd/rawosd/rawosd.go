@@ -104,6 +104,7 @@ type Maker struct {
 	// Random generates uuids; crypto/rand's reader except in tests.
 	Random io.Reader
 
+	// mu guards the cached copy of the journal, which is unfinished once journalLoaded is true.
 	mu            sync.Mutex
 	journalLoaded bool
 	unfinished    []Attempt
@@ -170,14 +171,14 @@ func newUUID(random io.Reader) (string, error) {
 	return id.String(), nil
 }
 
-// createWithNewKey creates the OSD with id want, or with a newly allocated id for anyID.
-func (m *Maker) createWithNewKey(ctx context.Context, dev device.Device, want int, uuid, class string) error {
+// createWithNewKey creates the OSD with the id wantID, or with a newly allocated id for anyID.
+func (m *Maker) createWithNewKey(ctx context.Context, dev device.Device, wantID int, uuid, class string) error {
 	out, err := m.Run.Run(ctx, "ceph-authtool", "--gen-print-key")
 	if err != nil {
 		return fmt.Errorf("generating a key: %w", err)
 	}
 	return m.create(ctx, Store{
-		ID:      want,
+		ID:      wantID,
 		UUID:    uuid,
 		Key:     strings.TrimSpace(string(out)),
 		Class:   class,
@@ -188,10 +189,10 @@ func (m *Maker) createWithNewKey(ctx context.Context, dev device.Device, want in
 // create registers the OSD, writes its store and verifies that.
 func (m *Maker) create(ctx context.Context, store Store) error {
 	dev := store.Devices[device.RoleBlock]
-	want := store.ID
+	wantID := store.ID
 	uuid := store.UUID
 	key := store.Key
-	id, err := m.register(ctx, uuid, want, key, store.Class)
+	id, err := m.register(ctx, uuid, wantID, key, store.Class)
 	if err != nil {
 		return err
 	}
@@ -205,7 +206,7 @@ func (m *Maker) create(ctx context.Context, store Store) error {
 		return err
 	}
 
-	isReplacement := want != anyID
+	isReplacement := wantID != anyID
 	if err := m.mkfs(ctx, dev, id, uuid, key, isReplacement); err != nil {
 		return err
 	}
@@ -231,9 +232,9 @@ func (m *Maker) runCeph(ctx context.Context, in []byte, args ...string) ([]byte,
 	return m.Run.Feed(ctx, in, "ceph", append(base, args...)...)
 }
 
-// register runs `osd new` and returns the id, which equals want unless that is anyID. It is
+// register runs `osd new` and returns the id, which equals wantID unless that is anyID. It is
 // idempotent per uuid. key may be empty.
-func (m *Maker) register(ctx context.Context, uuid string, want int, key, class string) (int, error) {
+func (m *Maker) register(ctx context.Context, uuid string, wantID int, key, class string) (int, error) {
 	var in []byte
 	if key != "" {
 		secrets := map[string]string{"cephx_secret": key}
@@ -248,8 +249,8 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	}
 
 	args := []string{"osd", "new", uuid}
-	if want != anyID {
-		args = append(args, strconv.Itoa(want))
+	if wantID != anyID {
+		args = append(args, strconv.Itoa(wantID))
 	}
 	out, err := m.runCeph(ctx, in, args...)
 	if err != nil {
@@ -260,8 +261,8 @@ func (m *Maker) register(ctx context.Context, uuid string, want int, key, class 
 	if err != nil || id < 0 {
 		return 0, fmt.Errorf("registering OSD %s: the reply is not an OSD id", uuid)
 	}
-	if want != anyID && id != want {
-		return 0, fmt.Errorf("registering OSD %s: Ceph gave it the id %d, not %d", uuid, id, want)
+	if wantID != anyID && id != wantID {
+		return 0, fmt.Errorf("registering OSD %s: Ceph gave it the id %d, not %d", uuid, id, wantID)
 	}
 	return id, nil
 }
@@ -310,8 +311,8 @@ func (m *Maker) acquire(ctx context.Context, dev device.Device) error {
 	return m.chown(filepath.Join(m.Root, dev.Path))
 }
 
-// mkfs writes the store. Only replacements get Ceph's default fsck: it is two thirds of the cost,
-// a node creates all new OSDs together, and a new OSD with a bad store merely fails to start.
+// mkfs writes the store. Callers ask for Ceph's default fsck only for a replacement. The fsck is two thirds of the cost,
+// which adds up when a node creates all its new OSDs together, and a new OSD with a bad store merely fails to start.
 func (m *Maker) mkfs(ctx context.Context, dev device.Device, id int, uuid, key string, fsck bool) error {
 	idText := strconv.Itoa(id)
 	args := []string{
@@ -447,6 +448,7 @@ func (m *Maker) wipe(path string, attempt Attempt) error {
 	return inspect.EraseUnlessPartitionInUse(f, func() error { return eraseLabels(f, attempt) })
 }
 
+// eraseLabels zeroes each copy of the label that has the attempt's uuid.
 func eraseLabels(file *os.File, attempt Attempt) error {
 	block := make([]byte, label.Size)
 
@@ -492,6 +494,7 @@ func (m *Maker) attempts(ctx context.Context) ([]Attempt, error) {
 	return slices.Clone(m.unfinished), nil
 }
 
+// loadJournal reads the journal unless it is cached. The caller holds m.mu.
 func (m *Maker) loadJournal(ctx context.Context) error {
 	if m.journalLoaded {
 		return nil

@@ -2,16 +2,10 @@ package rawosd
 
 import (
 	"bytes"
-	"context"
-	"encoding/binary"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -22,272 +16,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
-const (
-	fsid = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
-	key  = "AgA-this-is-the-key-of-an-OSD-and-nobody-may-see-it-anywhere"
-	size = 3 << 30
-)
-
-// encode returns a label as BlueStore writes it.
-func encode(uuid string, meta map[string]string) []byte {
-	le := binary.LittleEndian
-	str := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
-	body := make([]byte, 16) // the uuid as bytes
-	body = le.AppendUint64(body, size)
-	body = le.AppendUint64(body, 0) // time
-	body = str(body, "main")
-	body = le.AppendUint32(body, uint32(len(meta)))
-	for k, v := range meta {
-		body = str(str(body, k), v)
-	}
-	out := append([]byte("bluestore block device\n"+uuid+"\n"), 2, 1)
-	out = le.AppendUint32(out, uint32(len(body)))
-	out = append(out, body...)
-	return append(out, make([]byte, label.Size-len(out))...)
-}
-
-// world is a node with one disk, and Ceph.
-type world struct {
-	t    *testing.T
-	root string
-	// osds that Ceph knows: id to uuid; ran are those that have booted.
-	osds map[int]string
-	ran  map[int]bool
-	// args records all commands; fail injects an error into a program's nth call.
-	args  []string
-	calls map[string]int
-	fail  func(program string, n int) error
-	// die is called before and after each outside effect: a panic is a crash.
-	die   func()
-	notes []Attempt
-	// second is where mkfs leaves a copy of the label.
-	second int64
-	// blank is the result of the check before mkfs; nil passes. looked records the programs run
-	// before each check.
-	blank  func(n int) error
-	looked [][]string
-}
-
-type crash struct{}
-
-func newWorld(t *testing.T) *world {
-	w := &world{t: t, root: t.TempDir(), osds: map[int]string{0: "other"}, ran: map[int]bool{0: true}, calls: map[string]int{}, second: 1 << 30, die: func() {}}
-	if err := os.MkdirAll(filepath.Join(w.root, "dev"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(filepath.Join(w.root, "dev/sdb"), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(filepath.Join(w.root, "dev/sdb"), size); err != nil {
-		t.Fatal(err)
-	}
-	return w
-}
-
-func (w *world) Get(context.Context) ([]Attempt, error) { return slices.Clone(w.notes), nil }
-
-func (w *world) Set(_ context.Context, b []Attempt) error {
-	w.die()
-	w.notes = slices.Clone(b)
-	w.die()
-	return nil
-}
-
-func (w *world) Run(ctx context.Context, name string, args ...string) ([]byte, error) {
-	return w.Feed(ctx, nil, name, args...)
-}
-
-func (w *world) Feed(_ context.Context, in []byte, name string, args ...string) ([]byte, error) {
-	w.args = append(w.args, name+" "+strings.Join(args, " "))
-	w.calls[name]++
-	if w.fail != nil {
-		if err := w.fail(name, w.calls[name]); err != nil {
-			return nil, err
-		}
-	}
-	w.die()
-	defer w.die()
-	switch name {
-	case "ceph-authtool":
-		return []byte(key + "\n"), nil
-	case "ceph":
-		i := slices.Index(args, "osd")
-		if args[i+1] == "new" && len(args) == i+4 {
-			return w.osdRenew(in, args[i+2], args[i+3])
-		}
-		if args[i+1] == "new" {
-			return w.osdNew(in, args[i+2])
-		}
-		return nil, w.purgeNew(args[i+1:])
-	case "ceph-osd":
-		return nil, w.mkfs(in, args)
-	}
-	return nil, fmt.Errorf("%s is not there", name)
-}
-
-func (w *world) osdNew(in []byte, uuid string) ([]byte, error) {
-	if in != nil {
-		var s map[string]string
-		if err := json.Unmarshal(in, &s); err != nil || s["cephx_secret"] != key {
-			w.t.Errorf("secrets %q: %v", in, err)
-		}
-	}
-	for id, u := range w.osds {
-		if u == uuid {
-			return fmt.Appendln(nil, id), nil
-		}
-	}
-	for id := 0; ; id++ {
-		if w.osds[id] == "" {
-			w.osds[id] = uuid
-			return fmt.Appendln(nil, id), nil
-		}
-	}
-}
-
-// osdRenew claims an id; what is destroyed has an empty uuid here.
-func (w *world) osdRenew(in []byte, uuid, want string) ([]byte, error) {
-	var s map[string]string
-	if err := json.Unmarshal(in, &s); err != nil || s["cephx_secret"] != key || s["crush_device_class"] != "ssd" {
-		w.t.Errorf("secrets %q: %v", in, err)
-	}
-	id, err := strconv.Atoi(want)
-	if old, exists := w.osds[id]; err != nil || exists && old != "" {
-		return nil, &run.Error{Name: "ceph", Code: 22, Err: fmt.Errorf("id %s already in use and does not match uuid %s", want, uuid)}
-	}
-	w.osds[id] = uuid
-	return fmt.Appendln(nil, id), nil
-}
-
-func (w *world) purgeNew(args []string) error {
-	var id int
-	if _, err := fmt.Sscanf(strings.Join(args, " "), "purge-new osd.%d --yes-i-really-mean-it", &id); err != nil {
-		w.t.Errorf("purge-new: %q", args)
-	}
-	if w.ran[id] {
-		return errors.New("osd is not new")
-	}
-	delete(w.osds, id)
-	return nil
-}
-
-func (w *world) mkfs(in []byte, args []string) error {
-	arg := func(name string) string { return args[slices.Index(args, name)+1] }
-	dir := filepath.Join(w.root, arg("--osd-data"))
-	ring, err := os.ReadFile(filepath.Join(dir, "keyring"))
-	if err != nil || !strings.Contains(string(ring), "[osd."+arg("-i")+"]") || !strings.Contains(string(ring), key) || string(in) != key {
-		w.t.Errorf("mkfs without its key: %v", err)
-	}
-	dev, err := os.Readlink(filepath.Join(dir, "block"))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	meta := map[string]string{}
-	w.write(dev, encode(arg("--osd-uuid"), meta), 0)
-	w.write(dev, encode(arg("--osd-uuid"), meta), w.second)
-	w.die()
-	meta["whoami"], meta["ceph_fsid"], meta["osd_key"] = arg("-i"), fsid, key
-	w.write(dev, encode(arg("--osd-uuid"), meta), 0)
-	w.die()
-	meta["ready"] = "ready"
-	w.write(dev, encode(arg("--osd-uuid"), meta), 0)
-	return nil
-}
-
-func (w *world) write(dev string, b []byte, at int64) {
-	f, err := os.OpenFile(filepath.Join(w.root, dev), os.O_WRONLY, 0)
-	if err == nil {
-		_, err = f.WriteAt(b, at)
-		_ = f.Close()
-	}
-	if err != nil {
-		w.t.Fatal(err)
-	}
-}
-
-// maker returns a new process on the node.
-func (w *world) maker() *Maker {
-	return &Maker{Run: w, Journal: w, Root: w.root, FSID: fsid, UID: os.Getuid(), GID: os.Getgid(), Random: rand.NewChaCha8([32]byte{byte(len(w.args))}), CheckBlank: w.checkBlank}
-}
-
-func (w *world) checkBlank(_ context.Context, d device.Device) error {
-	if d.Path != "/dev/sdb" || d.Size != size {
-		w.t.Errorf("looked at %+v", d)
-	}
-	w.looked = append(w.looked, slices.Clone(w.args))
-	if w.blank == nil {
-		return nil
-	}
-	return w.blank(len(w.looked))
-}
-
-func (w *world) disk() device.Device {
-	return device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, Size: size, Links: []string{"/dev/disk/by-id/wwn-1"}}
-}
-
-func (w *world) at(offset int64) (label.Label, error) {
-	w.t.Helper()
-	f, err := os.Open(filepath.Join(w.root, "dev/sdb"))
-	if err != nil {
-		w.t.Fatal(err)
-	}
-	defer func() { _ = f.Close() }()
-	b := make([]byte, label.Size)
-	if _, err := f.ReadAt(b, offset); err != nil {
-		w.t.Fatal(err)
-	}
-	return label.Parse(b)
-}
-
-// nodeRun mimics provisioning: recover, then create an OSD on a blank disk.
-func (w *world) nodeRun(ctx context.Context) error {
-	m := w.maker()
-	for _, p := range m.Recover(ctx, []device.Device{w.disk()}) {
-		return errors.New(p)
-	}
-	if _, err := w.at(0); !errors.Is(err, label.ErrNone) {
-		return nil
-	}
-	return m.Make(ctx, w.disk(), "ssd")
-}
-
-// check that there is one OSD, finished, that Ceph knows, and nothing else.
-func (w *world) check() {
-	w.t.Helper()
-	l, err := w.at(0)
-	if err != nil || !l.Ready || l.ID < 1 || w.osds[l.ID] != l.UUID {
-		w.t.Errorf("label %+v, %v; Ceph knows %v", l, err, w.osds)
-	}
-	if len(w.osds) != 2 {
-		w.t.Errorf("Ceph knows %v", w.osds)
-	}
-	if copied, err := w.at(w.second); err != nil || copied.UUID != l.UUID {
-		w.t.Errorf("a copy of the label is of %q: %v", copied.UUID, err)
-	}
-	if len(w.notes) != 0 {
-		w.t.Errorf("notes %v", w.notes)
-	}
-	for _, a := range w.args {
-		if strings.Contains(a, key) {
-			w.t.Errorf("a key is an argument: %s", a)
-		}
-	}
-	if left, _ := filepath.Glob(filepath.Join(w.root, Dir, "*/keyring")); len(left) > 0 {
-		w.t.Errorf("keys are left in %v", left)
-	}
-}
-
 func TestMake(t *testing.T) {
 	w := newWorld(t)
-	if err := w.nodeRun(t.Context()); err != nil {
+	if err := w.provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.check()
-	if want := []string{"ceph-authtool", "ceph", "ceph-osd"}; len(w.args) != len(want) {
-		t.Errorf("ran %q, want one each of %q", w.args, want)
+	w.expectOneFinishedOSD()
+	if want := []string{"ceph-authtool", "ceph", "ceph-osd"}; len(w.commands) != len(want) {
+		t.Errorf("ran %q, want one each of %q", w.commands, want)
 	}
-	if err := w.nodeRun(t.Context()); err != nil || len(w.args) != 3 {
-		t.Errorf("a second run: %v, ran %q", err, w.args[3:])
+	if err := w.provision(t.Context()); err != nil || len(w.commands) != 3 {
+		t.Errorf("a second run: %v, ran %q; want no command", err, w.commands[3:])
 	}
 }
 
@@ -302,16 +41,16 @@ func TestFailure(t *testing.T) {
 				}
 				return nil
 			}
-			if err := w.nodeRun(t.Context()); err == nil || !strings.Contains(err.Error(), "exit status 1") {
-				t.Errorf("first run: %v", err)
+			if err := w.provision(t.Context()); err == nil || !strings.Contains(err.Error(), "exit status 1") {
+				t.Errorf("first run: %v; want the program's error", err)
 			}
-			if len(w.osds) != 1 || len(w.notes) != 0 {
-				t.Errorf("Ceph knows %v, notes %v", w.osds, w.notes)
+			if len(w.osds) != 1 || len(w.journal) != 0 {
+				t.Errorf("Ceph knows %v, journal %v; want only osd.0 and an empty journal", w.osds, w.journal)
 			}
-			if err := w.nodeRun(t.Context()); err != nil {
+			if err := w.provision(t.Context()); err != nil {
 				t.Fatal(err)
 			}
-			w.check()
+			w.expectOneFinishedOSD()
 		})
 	}
 }
@@ -325,20 +64,21 @@ func TestLockedForAMoment(t *testing.T) {
 		}
 		return nil
 	}
-	if err := w.nodeRun(t.Context()); err != nil {
+	if err := w.provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.check()
+	w.expectOneFinishedOSD()
 }
 
 // A crash at any point followed by a rerun yields exactly one OSD.
 func TestCrash(t *testing.T) {
 	total := 0
-	for k := 1; ; k++ {
+	for crashAt := 1; ; crashAt++ {
 		w := newWorld(t)
-		n := 0
-		w.die = func() {
-			if n++; n == k {
+		passed := 0
+		w.crashPoint = func() {
+			passed++
+			if passed == crashAt {
 				panic(crash{})
 			}
 		}
@@ -351,21 +91,21 @@ func TestCrash(t *testing.T) {
 					crashed = true
 				}
 			}()
-			if err := w.nodeRun(t.Context()); err != nil {
-				t.Errorf("crash at %d: %v", k, err)
+			if err := w.provision(t.Context()); err != nil {
+				t.Errorf("crash at %d: %v", crashAt, err)
 			}
 			return false
 		}()
 		if !crashed {
-			w.check()
+			w.expectOneFinishedOSD()
 			break
 		}
 		total++
-		w.die = func() {}
-		if err := w.nodeRun(t.Context()); err != nil {
-			t.Errorf("run after a crash at %d: %v", k, err)
+		w.crashPoint = func() {}
+		if err := w.provision(t.Context()); err != nil {
+			t.Errorf("run after a crash at %d: %v", crashAt, err)
 		}
-		w.check()
+		w.expectOneFinishedOSD()
 	}
 	if total < 12 {
 		t.Errorf("only %d moments", total)
@@ -381,16 +121,16 @@ func TestRenew(t *testing.T) {
 	if err := w.maker().Renew(t.Context(), w.disk(), 5, uuid, "ssd"); err != nil {
 		t.Fatal(err)
 	}
-	if l, err := w.at(0); err != nil || l.ID != 5 || l.UUID != uuid || !l.Ready || w.osds[5] != uuid || len(w.args) != 3 {
-		t.Errorf("label %+v, %v; Ceph knows %v; ran %q", l, err, w.osds, w.args)
+	if l, err := w.labelAt(0); err != nil || l.ID != 5 || l.UUID != uuid || !l.Ready || w.osds[5] != uuid || len(w.commands) != 3 {
+		t.Errorf("label %+v, %v; Ceph knows %v; ran %q; want a finished osd.5 after three commands", l, err, w.osds, w.commands)
 	}
 	if err := w.maker().Renew(t.Context(), w.disk(), 0, uuid, "ssd"); err == nil || w.osds[0] != "other" {
-		t.Errorf("over a live OSD: %v, %v", err, w.osds)
+		t.Errorf("over a live OSD: %v, %v; want an error, and osd.0 unchanged", err, w.osds)
 	}
 	if err := w.maker().Renew(t.Context(), w.disk(), -1, uuid, "ssd"); err == nil {
-		t.Error("without an id")
+		t.Error("Renew accepts the id -1, want an error")
 	}
-	for _, a := range w.args {
+	for _, a := range w.commands {
 		if strings.Contains(a, key) {
 			t.Errorf("a key is an argument: %s", a)
 		}
@@ -400,11 +140,11 @@ func TestRenew(t *testing.T) {
 // mkfs runs fsck for a replacement OSD but not for a new one.
 func TestWhichStoresAreChecked(t *testing.T) {
 	checked := func(w *world) bool {
-		mkfs := slices.IndexFunc(w.args, func(a string) bool { return strings.Contains(a, "--mkfs") })
+		mkfs := slices.IndexFunc(w.commands, func(a string) bool { return strings.Contains(a, "--mkfs") })
 		if mkfs < 0 {
-			t.Fatalf("no store was made: %q", w.args)
+			t.Fatalf("no store was made: %q", w.commands)
 		}
-		return !strings.Contains(w.args[mkfs], "--bluestore-fsck-on-mkfs=false")
+		return !strings.Contains(w.commands[mkfs], "--bluestore-fsck-on-mkfs=false")
 	}
 	fresh, renewed := newWorld(t), newWorld(t)
 	renewed.osds[5] = ""
@@ -412,7 +152,7 @@ func TestWhichStoresAreChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	if checked(fresh) || !checked(renewed) {
-		t.Errorf("checked: a new OSD's store %v, a renewed one's %v", checked(fresh), checked(renewed))
+		t.Errorf("checked: a new OSD's store %v, a renewed one's %v; want false and true", checked(fresh), checked(renewed))
 	}
 }
 
@@ -427,44 +167,48 @@ func TestRenewFails(t *testing.T) {
 		return nil
 	}
 	if err := w.maker().Renew(t.Context(), w.disk(), 5, "11111111-2222-8333-8444-555555555555", "ssd"); err == nil {
-		t.Error("no error")
+		t.Error("Renew succeeds, want the error of mkfs")
 	}
-	if w.osds[5] == "" || w.calls["ceph"] != 1 || len(w.notes) != 0 {
-		t.Errorf("Ceph knows %v, ran %q, notes %v", w.osds, w.args, w.notes)
+	if w.osds[5] == "" || w.calls["ceph"] != 1 || len(w.journal) != 0 {
+		t.Errorf("Ceph knows %v, ran %q, journal %v; want osd.5 still claimed, one ceph command and an empty journal", w.osds, w.commands, w.journal)
 	}
 	if left, _ := filepath.Glob(filepath.Join(w.root, Dir, "*")); len(left) > 0 {
-		t.Errorf("left: %v", left)
+		t.Errorf("left: %v; want no OSD directory", left)
 	}
 }
 
 // An OSD is never rolled back if it has booted or its disk is missing.
 func TestLeftAlone(t *testing.T) {
 	w := newWorld(t)
-	if err := w.nodeRun(t.Context()); err != nil {
+	if err := w.provision(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	l, _ := w.at(0)
-	b := Attempt{UUID: l.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
-	w.notes, w.ran[l.ID] = []Attempt{b}, true
-	if err := w.nodeRun(t.Context()); err != nil {
+	created, _ := w.labelAt(0)
+
+	// The journal still lists the OSD, which is finished and has booted. It is kept.
+	attempt := Attempt{UUID: created.UUID, Path: "/dev/sdb", ByID: "/dev/disk/by-id/wwn-1", Size: size}
+	w.journal, w.booted[created.ID] = []Attempt{attempt}, true
+	if err := w.provision(t.Context()); err != nil {
 		t.Error(err)
 	}
-	w.check()
+	w.expectOneFinishedOSD()
 
-	w.notes = []Attempt{b}
+	// Without its label the OSD looks unfinished, but Ceph refuses to purge it.
+	w.journal = []Attempt{attempt}
 	w.write("/dev/sdb", make([]byte, label.Size), 0) // the disk was wiped externally
-	if err := w.nodeRun(t.Context()); err == nil || !strings.Contains(err.Error(), "not new") {
-		t.Errorf("taking back an OSD that has run: %v", err)
+	if err := w.provision(t.Context()); err == nil || !strings.Contains(err.Error(), "not new") {
+		t.Errorf("taking back an OSD that has run: %v; want Ceph's refusal", err)
 	}
-	if diff := cmp.Diff(map[int]string{0: "other", l.ID: l.UUID}, w.osds); diff != "" {
+	if diff := cmp.Diff(map[int]string{0: "other", created.ID: created.UUID}, w.osds); diff != "" {
 		t.Errorf("Ceph knows (-want +got):\n%s", diff)
 	}
 
-	before := len(w.args)
+	// Another disk has the recorded path. Nothing is run, and the attempt stays in the journal.
+	before := len(w.commands)
 	other := w.disk()
 	other.Links = []string{"/dev/disk/by-id/wwn-2"}
-	if p := w.maker().Recover(t.Context(), []device.Device{other}); len(p) != 1 || !strings.Contains(p[0], "not there") || len(w.args) != before || len(w.notes) != 1 {
-		t.Errorf("a disk that is away: %q, ran %q, notes %v", p, w.args[before:], w.notes)
+	if problems := w.maker().Recover(t.Context(), []device.Device{other}); len(problems) != 1 || !strings.Contains(problems[0], "not there") || len(w.commands) != before || len(w.journal) != 1 {
+		t.Errorf("a disk that is away: %q, ran %q, journal %v; want one problem, no command and the attempt kept", problems, w.commands[before:], w.journal)
 	}
 }
 
@@ -476,8 +220,8 @@ func TestNoLongerBlank(t *testing.T) {
 	foreign := bytes.Repeat([]byte("somebody's data "), label.Size/16)
 	for _, c := range []struct {
 		name string
-		nth  int
-	}{{"at the first check", 1}, {"while a lock was waited for", 2}} {
+		nth  int // the first blank check that fails
+	}{{name: "at the first check", nth: 1}, {name: "while a lock was waited for", nth: 2}} {
 		for _, renew := range []bool{false, true} {
 			w := newWorld(t)
 			w.fail = func(p string, _ int) error {
@@ -486,7 +230,7 @@ func TestNoLongerBlank(t *testing.T) {
 				}
 				return nil
 			}
-			w.blank = func(n int) error {
+			w.blankResult = func(n int) error {
 				if n < c.nth {
 					return nil
 				}
@@ -502,10 +246,10 @@ func TestNoLongerBlank(t *testing.T) {
 			}
 			var taken *NotBlankError
 			if !errors.As(err, &taken) || !strings.Contains(err.Error(), "Has a FileSystem") {
-				t.Errorf("%s, renewed %v: %v", c.name, renew, err)
+				t.Errorf("%s, renewed %v: %v; want a NotBlankError with the reason", c.name, renew, err)
 			}
-			if w.calls["ceph-osd"] != c.nth-1 || len(w.looked) != c.nth || len(w.looked[0]) != 2 || !strings.Contains(w.looked[0][1], "osd new") {
-				t.Errorf("%s, renewed %v: ran %q, looked after %q", c.name, renew, w.args, w.looked)
+			if w.calls["ceph-osd"] != c.nth-1 || len(w.blankChecks) != c.nth || len(w.blankChecks[0]) != 2 || !strings.Contains(w.blankChecks[0][1], "osd new") {
+				t.Errorf("%s, renewed %v: ran %q, looked after %q; want a check after `osd new` and before each mkfs", c.name, renew, w.commands, w.blankChecks)
 			}
 			on := make([]byte, label.Size)
 			if f, ferr := os.Open(filepath.Join(w.root, "dev/sdb")); ferr != nil {
@@ -513,11 +257,11 @@ func TestNoLongerBlank(t *testing.T) {
 			} else if _, ferr = f.ReadAt(on, 0); ferr != nil || !bytes.Equal(on, foreign) {
 				t.Errorf("%s, renewed %v: the disk was written to: %v", c.name, renew, ferr)
 			}
-			if claimed := w.osds[5] != ""; claimed != renew || !renew && len(w.osds) != 1 || len(w.notes) != 0 {
-				t.Errorf("%s, renewed %v: Ceph knows %v, notes %v", c.name, renew, w.osds, w.notes)
+			if claimed := w.osds[5] != ""; claimed != renew || !renew && len(w.osds) != 1 || len(w.journal) != 0 {
+				t.Errorf("%s, renewed %v: Ceph knows %v, journal %v; want the id kept only for a renewal, and an empty journal", c.name, renew, w.osds, w.journal)
 			}
 			if left, _ := filepath.Glob(filepath.Join(w.root, Dir, "*")); len(left) > 0 {
-				t.Errorf("left: %v", left)
+				t.Errorf("left: %v; want no OSD directory", left)
 			}
 		}
 	}
@@ -529,6 +273,6 @@ func TestBlankCheckIsRequired(t *testing.T) {
 	m := w.maker()
 	m.CheckBlank = nil
 	if err := m.Make(t.Context(), w.disk(), ""); err == nil || w.calls["ceph-osd"] != 0 || len(w.osds) != 1 {
-		t.Errorf("%v, Ceph knows %v, ran %q", err, w.osds, w.args)
+		t.Errorf("got %v, Ceph knows %v, ran %q; want an error, no mkfs and no new id", err, w.osds, w.commands)
 	}
 }

@@ -13,8 +13,9 @@ import (
 
 // Store describes an OSD to create.
 type Store struct {
-	// ID is that of a destroyed OSD, or -1 for any. Class may be "".
-	ID               int
+	// ID is the id of the destroyed OSD to recreate, or -1 for a new id.
+	ID int
+	// Key is the OSD's cephx key. Class is its device class, or "" to let Ceph detect it.
 	UUID, Key, Class string
 	// Devices has the data device, and optionally a DB and a WAL.
 	Devices map[device.Role]device.Device
