@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// bluestore returns a volume with only a label. meta holds keys and values.
+// bluestore returns the contents of a volume that has only a label. meta holds alternating keys and values.
 func bluestore(uuid, description string, meta ...string) []byte {
 	le := binary.LittleEndian
 	str := func(b []byte, s string) []byte { return append(le.AppendUint32(b, uint32(len(s))), s...) }
@@ -27,28 +27,31 @@ func bluestore(uuid, description string, meta ...string) []byte {
 }
 
 func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
-	own, other := strings.Repeat("1", 36), strings.Repeat("2", 36)
+	requestedUUID, otherUUID := strings.Repeat("1", 36), strings.Repeat("2", 36)
 	data := func(uuid, fsid string) []byte {
 		return bluestore(uuid, "main", "ceph_fsid", fsid, "whoami", "3", "ready", "ready")
 	}
 	db := func(uuid string) []byte { return bluestore(uuid, "bluefs db") }
 	for name, c := range map[string]struct {
-		// A volume without a label holds the inventory's objection to it.
-		data, db    []byte
-		adopt, made bool
-		want        string
+		// data and db are the contents of the volumes. The fake inventory rejects a volume with its contents as the reason.
+		data, db []byte
+		adopt    bool
+		// made is whether an OSD is to be created.
+		made bool
+		// want is the uuid of the resulting OSD, or the beginning of the error.
+		want string
 	}{
-		"blank":                {made: true, want: own},
-		"RAID, small database": {data: []byte(device.WrongType), db: []byte(device.InsufficientSpace), made: true, want: own},
-		"given to this pod":    {data: []byte(device.PodVolume), made: true, want: own},
-		"marked for multipath": {data: []byte(device.MultipathPath), made: true, want: own},
-		"interrupted":          {data: bluestore(own, "main"), db: db(own), made: true, want: own},
-		"finished":             {data: data(own, "ours"), db: db(own), want: own},
-		"adopted":              {data: data(other, "ours"), db: db(other), adopt: true, want: other},
-		"database added later": {data: data(other, "ours"), adopt: true, want: "PVC db is not the db device"},
-		"a removed OSD":        {data: data(other, "ours"), want: "PVC data is not used: it holds osd.3 of this cluster; do not wipe"},
-		"another cluster":      {data: data(other, "theirs"), adopt: true, want: "PVC data is not used: it holds OSD " + other + " of cluster theirs; " + wipeRule},
-		"another database":     {db: db(other), adopt: true, want: "PVC db is not used: it holds a part of OSD"},
+		"blank":                {made: true, want: requestedUUID},
+		"RAID, small database": {data: []byte(device.WrongType), db: []byte(device.InsufficientSpace), made: true, want: requestedUUID},
+		"given to this pod":    {data: []byte(device.PodVolume), made: true, want: requestedUUID},
+		"marked for multipath": {data: []byte(device.MultipathPath), made: true, want: requestedUUID},
+		"interrupted":          {data: bluestore(requestedUUID, "main"), db: db(requestedUUID), made: true, want: requestedUUID},
+		"finished":             {data: data(requestedUUID, "ours"), db: db(requestedUUID), want: requestedUUID},
+		"adopted":              {data: data(otherUUID, "ours"), db: db(otherUUID), adopt: true, want: otherUUID},
+		"database added later": {data: data(otherUUID, "ours"), adopt: true, want: "PVC db is not the db device"},
+		"a removed OSD":        {data: data(otherUUID, "ours"), want: "PVC data is not used: it holds osd.3 of this cluster; do not wipe"},
+		"another cluster":      {data: data(otherUUID, "theirs"), adopt: true, want: "PVC data is not used: it holds OSD " + otherUUID + " of cluster theirs; " + wipeRule},
+		"another database":     {db: db(otherUUID), adopt: true, want: "PVC db is not used: it holds a part of OSD"},
 		"a filesystem":         {db: []byte("Has a FileSystem"), want: "PVC db is not used: Has a FileSystem"},
 		"too small":            {data: []byte(device.InsufficientSpace), want: "PVC data is not used"},
 	} {
@@ -70,17 +73,19 @@ func TestPrepareWritesOnlyToItsOwnVolumes(t *testing.T) {
 				return write(data(s.UUID, "ours"), db(s.UUID))
 			},
 		}
-		req := wire.PreparePVC{FSID: "ours", UUID: own, Adopt: c.adopt}
+
+		req := wire.PreparePVC{FSID: "ours", UUID: requestedUUID, Adopt: c.adopt}
 		if err := p.Check(t.Context(), req); made || (err == nil) != c.made {
 			t.Errorf("%s: Check = %v and made = %t, want it to write nothing and to pass only if an OSD can be made", name, err, made)
 		}
+
 		osd, err := p.Prepare(t.Context(), req)
 		got := osd.UUID
 		if err != nil {
 			got = err.Error()
 		}
 		if !strings.HasPrefix(got, c.want) || made != c.made {
-			t.Errorf("%s: %s, written: %v", name, got, made)
+			t.Errorf("%s: got %q and made = %t, want %q and %t", name, got, made, c.want, c.made)
 		}
 	}
 }
