@@ -22,7 +22,7 @@ type Shield struct {
 	FSID string
 	// Runner returns a runner with extra environment variables.
 	Runner func(env ...string) run.Runner
-	// Conf returns lvm.conf with more devices that it must not open, as patterns.
+	// Conf returns the text of an lvm.conf that also rejects the devices whose paths match the given patterns.
 	Conf func(reject ...string) string
 }
 
@@ -90,7 +90,8 @@ func (s Shield) Run(ctx context.Context, devices []string, args ...string) error
 	return err
 }
 
-// specialCharacters matches the characters that mean something in LVM's patterns, or in its configuration.
+// specialCharacters matches the characters that mean something in LVM's patterns or configuration. Run replaces each with
+// ".", which matches any character, instead of escaping it.
 var specialCharacters = regexp.MustCompile(`[^A-Za-z0-9/_-]`)
 
 func listLVs(ctx context.Context, r run.Runner) ([]volume.LV, error) {

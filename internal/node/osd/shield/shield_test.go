@@ -15,23 +15,24 @@ import (
 
 const ours, theirs = "f2b79749-5c80-4051-8f99-2b3d36e8fb05", "aaaaaaaa-5c80-4051-8f99-2b3d36e8fb05"
 
-// node is LVM and ceph-volume with an environment.
+// node is the state of a fake LVM.
 type node struct {
 	lvs []map[string]string
-	// open makes LVM ignore its filter.
-	open bool
-	// unresponsive: LVM does not answer.
+	// ignoresFilter makes LVM ignore its filter.
+	ignoresFilter bool
+	// unresponsive makes every command fail.
 	unresponsive bool
-	// seen are the volumes that ceph-volume could see; nil where it was not run.
+	// observed are the volumes that ceph-volume could see. It is nil if ceph-volume was not run.
 	observed []string
 }
 
-type with struct {
+// runnerWithEnv runs lvs and ceph-volume on a node. Both see only the LVs that the lvm.conf named in env does not hide.
+type runnerWithEnv struct {
 	*node
 	env []string
 }
 
-func (w with) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
+func (w runnerWithEnv) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
 	if w.unresponsive {
 		return nil, errors.New("no answer")
 	}
@@ -43,7 +44,7 @@ func (w with) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
 			conf, err := os.ReadFile(filepath.Join(strings.TrimPrefix(e, "LVM_SYSTEM_DIR="), "lvm.conf"))
 			hidden = err == nil && slices.Contains(strings.Fields(string(conf)), "^"+device+"$")
 		}
-		if !hidden || w.open {
+		if !hidden || w.ignoresFilter {
 			visible, names = append(visible, l), append(names, l["lv_name"])
 		}
 	}
@@ -54,6 +55,7 @@ func (w with) Run(_ context.Context, name string, _ ...string) ([]byte, error) {
 	return json.Marshal(map[string]any{"report": []any{map[string]any{"lv": visible}}})
 }
 
+// lv returns a row of lvs. The LV belongs to osd.0 of cluster, or to no OSD if cluster is "".
 func lv(name, device, cluster string) map[string]string {
 	tags := ""
 	if cluster != "" {
@@ -65,19 +67,38 @@ func lv(name, device, cluster string) map[string]string {
 func TestCephVolumeSeesNoOtherCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		node
+		// devices and args are passed to Run. want names the LVs that ceph-volume sees.
 		devices, args, want []string
-		refused             string
+		// refused is a part of the error, or "" if there must be none.
+		refused string
 	}{
-		"no other cluster":              {node: node{lvs: []map[string]string{lv("a", "/dev/sda", ours), lv("b", "/dev/sdb", "")}}, want: []string{"a", "b"}},
-		"another cluster's is hidden":   {node: node{lvs: []map[string]string{lv("a", "/dev/sda", ours), lv("x", "/dev/sdx", theirs)}}, want: []string{"a"}},
-		"it cannot be hidden":           {node: node{open: true, lvs: []map[string]string{lv("x", "/dev/sdx", theirs)}}, refused: "cannot be hidden"},
-		"it is on the metadata device":  {node: node{lvs: []map[string]string{lv("x", "/dev/nvme0n1", theirs)}}, devices: []string{"/dev/sdb", "/dev/nvme0n1"}, refused: "use another device"},
-		"it is beside the volume named": {node: node{lvs: []map[string]string{lv("x", "/dev/sdx", theirs), lv("db", "/dev/sdx", "")}}, args: []string{"--block.db", "vg/db"}, refused: "use another device"},
-		"LVM does not answer":           {node: node{unresponsive: true}, refused: "no answer"},
+		"no other cluster": {
+			node: node{lvs: []map[string]string{lv("a", "/dev/sda", ours), lv("b", "/dev/sdb", "")}},
+			want: []string{"a", "b"},
+		},
+		"another cluster's is hidden": {
+			node: node{lvs: []map[string]string{lv("a", "/dev/sda", ours), lv("x", "/dev/sdx", theirs)}},
+			want: []string{"a"},
+		},
+		"it cannot be hidden": {
+			node:    node{ignoresFilter: true, lvs: []map[string]string{lv("x", "/dev/sdx", theirs)}},
+			refused: "cannot be hidden",
+		},
+		"it is on the metadata device": {
+			node:    node{lvs: []map[string]string{lv("x", "/dev/nvme0n1", theirs)}},
+			devices: []string{"/dev/sdb", "/dev/nvme0n1"},
+			refused: "use another device",
+		},
+		"it is beside the volume named": {
+			node:    node{lvs: []map[string]string{lv("x", "/dev/sdx", theirs), lv("db", "/dev/sdx", "")}},
+			args:    []string{"--block.db", "vg/db"},
+			refused: "use another device",
+		},
+		"LVM does not answer": {node: node{unresponsive: true}, refused: "no answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			n := c.node
-			s := Shield{FSID: ours, Conf: func(reject ...string) string { return strings.Join(reject, " ") }, Runner: func(env ...string) run.Runner { return with{&n, env} }}
+			s := Shield{FSID: ours, Conf: func(reject ...string) string { return strings.Join(reject, " ") }, Runner: func(env ...string) run.Runner { return runnerWithEnv{&n, env} }}
 			err := s.Run(t.Context(), c.devices, c.args...)
 			if (err != nil) != (c.refused != "") || err != nil && !strings.Contains(err.Error(), c.refused) {
 				t.Errorf("%v, want %q", err, c.refused)
