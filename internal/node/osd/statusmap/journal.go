@@ -50,6 +50,7 @@ func (j Journal) Get(ctx context.Context) ([]rawosd.Attempt, error) {
 
 // Set implements rawosd.Journal.
 func (j Journal) Set(ctx context.Context, list []rawosd.Attempt) error {
+	// For an empty list, the manager applies no data, which removes its key.
 	var data map[string]any
 	if len(list) > 0 {
 		encoded, err := json.Marshal(list)

@@ -22,42 +22,47 @@ func TestEachOSDHasAKeyOfItsOwn(t *testing.T) {
 	if err := os.WriteFile(token, []byte("t"), 0o600); err != nil {
 		t.Fatal(err)
 	}
+
+	// The fake API server records the field manager and the value of each data key.
 	managers := map[string]string{}
 	stored := map[string]string{}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		b, _ := io.ReadAll(r.Body)
-		var m struct {
+		body, _ := io.ReadAll(r.Body)
+		var configMap struct {
 			Data map[string]string `json:"data"`
 		}
-		if err := json.Unmarshal(b, &m); err != nil {
+		if err := json.Unmarshal(body, &configMap); err != nil {
 			t.Error(err)
 		}
-		for k, v := range m.Data {
+		for key, value := range configMap.Data {
 			manager := r.URL.Query().Get("fieldManager")
-			if of := managers[k]; of != "" && of != manager {
-				t.Errorf("%s is of %s and of %s", k, of, manager)
+			if earlier := managers[key]; earlier != "" && earlier != manager {
+				t.Errorf("%s is written by the managers %s and %s, want one", key, earlier, manager)
 			}
-			managers[k], stored[k] = manager, v
+			managers[key], stored[key] = manager, value
 		}
 		_, _ = w.Write([]byte("{}"))
 	}))
 	defer server.Close()
-	c, err := New(rest.Config{Host: server.URL, BearerTokenFile: token})
+	client, err := New(rest.Config{Host: server.URL, BearerTokenFile: token})
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The replacement of osd.5 fails, and that of osd.6 succeeds.
 	target := Target{Namespace: "ns", Name: "m", Node: "n1"}
 	siblings := make([]wire.SiblingLV, 100)
 	for osd, result := range map[int]wire.Result{5: wire.Failed, 6: wire.Done} {
-		if err := c.StoreReplaced(t.Context(), target, wire.Replaced{OSD: osd, OldUUID: "u", Result: result, Siblings: siblings}, nil); err != nil {
+		if err := client.StoreReplaced(t.Context(), target, wire.Replaced{OSD: osd, OldUUID: "u", Result: result, Siblings: siblings}, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	if managers["replace-5"] == managers["replace-6"] || !strings.Contains(stored["replace-5"], `"osd":5`) || !strings.Contains(stored["replace-6"], `"osd":6`) || stored["replace"] == "" {
-		t.Errorf("%v, %v", managers, stored)
+		t.Errorf("got %v, %v; want a key and a manager for each OSD, and the node's key", managers, stored)
 	}
 	if len(stored["replace-6"]) > 200 || !strings.Contains(stored["replace-5"], "siblings") {
-		t.Errorf("%d bytes of one that went well, of one that failed: %s", len(stored["replace-6"]), stored["replace-5"])
+		t.Errorf("the success has %d bytes, want at most 200; the failure is %s, want its siblings in it", len(stored["replace-6"]), stored["replace-5"])
 	}
 }
 
@@ -76,6 +81,6 @@ func TestApplyReportsTheServersMessage(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, err := c.Apply(t.Context(), "ns", "m", FieldManager, nil); err == nil || err.Error() != "applying ConfigMap m: exceeded quota" {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v; want the server's message", err)
 	}
 }

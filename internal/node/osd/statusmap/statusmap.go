@@ -46,7 +46,7 @@ func New(cfg rest.Config) (*Client, error) {
 	cfg.APIPath = "/api"
 	cfg.GroupVersion = &core
 	cfg.Timeout = 30 * time.Second
-	cfg.QPS = -1
+	cfg.QPS = -1 // turns off client-side rate limiting
 	cfg.NegotiatedSerializer = serializer.NewCodecFactory(scheme).WithoutConversion()
 
 	api, err := rest.RESTClientFor(&cfg)
@@ -96,6 +96,7 @@ func Map(target Target, report provision.Report) (map[string]any, error) {
 	}, nil
 }
 
+// rookOSD is an OSD as data.status lists it.
 type rookOSD struct {
 	ID           int    `json:"id"`
 	Cluster      string `json:"cluster"`
@@ -110,6 +111,7 @@ type rookOSD struct {
 	NodeName     string `json:"nodeName"`
 }
 
+// rookStatus returns the value of data.status.
 func rookStatus(target Target, report provision.Report) any {
 	osds := make([]rookOSD, 0, len(report.OSDs))
 	for _, osd := range report.OSDs {
