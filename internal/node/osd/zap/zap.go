@@ -161,8 +161,8 @@ func (z zapper) checkHeader(ctx context.Context, lv volume.LV) error {
 	return z.checkPurged(ctx, lv, "carries the label of", owner)
 }
 
-// checkPurged verifies that uuid, of the OSD or of an attempt to recreate it, is not in the OSD
-// map. Without access to Ceph it accepts only the OSD's own uuid.
+// checkPurged verifies that uuid, of the OSD or of an attempt to recreate it, is not in the OSD map. Without access to Ceph
+// it accepts only the OSD's own uuid. relation says in the error how the LV refers to uuid, as in "is tagged for".
 func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid string) error {
 	if z.live == nil {
 		if uuid == z.req.UUID {
@@ -183,7 +183,9 @@ func (z zapper) checkPurged(ctx context.Context, lv volume.LV, relation, uuid st
 
 // findOwnLVs returns the requested LVs that exist, or an error if one is not this OSD's. A failed
 // replacement may have retagged the recorded LV under the same id, or recreated it with RemadeTag.
-// Ceph allocates an id before the LV is tagged, so tags are read before the OSD map.
+//
+// The tags are read before the OSD map. Ceph registers an OSD before its LV is tagged, so a new OSD that shows in the tags
+// is then sure to be in the map.
 func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV, error) {
 	out, err := z.run.Run(ctx, "lvs", volume.LVsArgs()...)
 	if err != nil {
@@ -202,19 +204,19 @@ func (z zapper) findOwnLVs(ctx context.Context, wanted ...wire.LV) ([]volume.LV,
 			continue
 		}
 
-		remade := lv.Tags[volume.RemadeTag] == req.UUID
-		recorded := want.UUID != "" && lv.UUID == want.UUID
+		recreatedForOSD := lv.Tags[volume.RemadeTag] == req.UUID
+		hasRecordedUUID := want.UUID != "" && lv.UUID == want.UUID
 		cluster := lv.Tags["ceph.cluster_fsid"]
 		taggedWithID := lv.OSD() == req.OSD && lv.OSDUUID() != ""
-		identified := lv.OSDUUID() == req.UUID || recorded || remade
+		identified := lv.OSDUUID() == req.UUID || hasRecordedUUID || recreatedForOSD
 
 		// An LV of the right name that fails a check is an error rather than skipped, so that nothing at all is removed.
 		switch {
-		case want.UUID != "" && !recorded && !remade:
+		case want.UUID != "" && !hasRecordedUUID && !recreatedForOSD:
 			return nil, fmt.Errorf("%s has the uuid %s, the recorded one had %s: it is left alone", lv.Full(), lv.UUID, want.UUID)
 		case req.FSID != "" && cluster != "" && cluster != req.FSID:
 			return nil, fmt.Errorf("%s is tagged for cluster %s: it is left alone", lv.Full(), cluster)
-		case remade && lv.OSDUUID() == "":
+		case recreatedForOSD && lv.OSDUUID() == "":
 			// A replacement has recreated this LV, and no OSD was ever made on it, so there is no uuid to look up in Ceph.
 			found = append(found, *lv)
 			continue
