@@ -207,6 +207,7 @@ func WithTimeout(c Commander, d time.Duration) Commander {
 	return withTimeout{Func: send, next: c}
 }
 
+// withTimeout remembers the Commander that it wraps, so that sharingOf can find the cache behind it.
 type withTimeout struct {
 	Func
 	next Commander
@@ -225,6 +226,7 @@ func MgrJSON[T any](ctx context.Context, c Commander, cmd Command) (T, error) {
 	return decoded[T](cmd.Prefix, r, err)
 }
 
+// decoded decodes the result of a command, or passes its error on.
 func decoded[T any](prefix string, r Reply, err error) (T, error) {
 	if err != nil {
 		var zero T
@@ -239,7 +241,7 @@ func Decode[T any](prefix string, out []byte) (T, error) {
 	var v, zero T
 	err := json.Unmarshal(out, &v)
 
-	// Unmarshal checks the syntax before it writes to v.
+	// A syntax error may be a bare inf or nan. Unmarshal checks the syntax before it writes, so v is still zero for the retry.
 	if errors.As(err, new(*json.SyntaxError)) {
 		err = json.Unmarshal(StandardJSON(out), &v)
 	}

@@ -17,8 +17,10 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// canary is the secret that must not appear in any output.
 const canary = "AgARvAxrTK56ESAAWIDa4dMj1AUJ1Fx+canary"
 
+// holder nests a Secret in every way that a printer could look into.
 type holder struct {
 	Public  Secret
 	private Secret
@@ -28,25 +30,25 @@ type holder struct {
 }
 
 func TestSecretIsNeverPrinted(t *testing.T) {
-	s := NewSecret(canary)
-	h := holder{Public: s, private: s, nested: map[string]Secret{"k": s}, list: []Secret{s}, ptr: &s}
-	cmd := Cmd("auth add", "entity", "client.x", "key", s).WithIn([]byte(canary))
+	secret := NewSecret(canary)
+	nesting := holder{Public: secret, private: secret, nested: map[string]Secret{"k": secret}, list: []Secret{secret}, ptr: &secret}
+	cmd := Cmd("auth add", "entity", "client.x", "key", secret).WithIn([]byte(canary))
 	values := map[string]any{
-		"secret": s, "pointer": &s, "struct": h, "struct pointer": &h, "command": cmd, "command pointer": &cmd,
-		"args": cmd.Args, "wrapped error": fmt.Errorf("x: %v", s), "any": []any{s, h},
+		"secret": secret, "pointer": &secret, "struct": nesting, "struct pointer": &nesting, "command": cmd, "command pointer": &cmd,
+		"args": cmd.Args, "wrapped error": fmt.Errorf("x: %v", secret), "any": []any{secret, nesting},
 	}
 	for name, v := range values {
 		for _, verb := range []string{"%v", "%+v", "%#v", "%s", "%q", "%x", "%X", "%d", "%T", "%p", "%10v", "%t"} {
 			if got := fmt.Sprintf(verb, v); leaks(got) {
-				t.Errorf("%s with %s: %s", name, verb, got)
+				t.Errorf("%s leaks the secret with %s: %s", name, verb, got)
 			}
 		}
 		if b, err := json.Marshal(v); err == nil && leaks(string(b)) {
-			t.Errorf("%s as JSON: %s", name, b)
+			t.Errorf("%s leaks the secret as JSON: %s", name, b)
 		}
 		var out bytes.Buffer
-		for _, l := range []*slog.Logger{slog.New(slog.NewTextHandler(&out, nil)), slog.New(slog.NewJSONHandler(&out, nil))} {
-			l.Info("message", "value", v)
+		for _, logger := range []*slog.Logger{slog.New(slog.NewTextHandler(&out, nil)), slog.New(slog.NewJSONHandler(&out, nil))} {
+			logger.Info("message", "value", v)
 		}
 		for _, opt := range []funcr.Options{{}, {Verbosity: 9}} {
 			funcr.New(func(_, args string) { out.WriteString(args) }, opt).Info("message", "value", v)
@@ -54,10 +56,10 @@ func TestSecretIsNeverPrinted(t *testing.T) {
 		}
 		// Logging a struct that contains a Command must not reveal In.
 		if leaks(out.String()) {
-			t.Errorf("%s in a log: %s", name, out.String())
+			t.Errorf("%s leaks the secret in a log: %s", name, out.String())
 		}
 	}
-	if d := cmp.Diff(s, NewSecret("other")); leaks(d) {
+	if d := cmp.Diff(secret, NewSecret("other")); leaks(d) {
 		t.Errorf("cmp prints it: %s", d)
 	}
 }
@@ -83,7 +85,7 @@ func must(b []byte, err error) []byte {
 func TestSecret(t *testing.T) {
 	s := NewSecret("x")
 	if s.Reveal() != "x" || s.IsZero() || fmt.Sprint(s) != Redacted {
-		t.Errorf("%q %v %v", s.Reveal(), s.IsZero(), s)
+		t.Errorf("Reveal = %q, IsZero = %v, printed as %v; want x, false and %s", s.Reveal(), s.IsZero(), s, Redacted)
 	}
 	var zero Secret
 	if !zero.IsZero() || zero.Reveal() != "" || fmt.Sprint(zero) != "" || !NewSecret("").IsZero() {
@@ -94,10 +96,10 @@ func TestSecret(t *testing.T) {
 	}
 	var in struct{ K Secret }
 	if err := json.Unmarshal([]byte(`{"K":"y"}`), &in); err != nil || in.K.Reveal() != "y" {
-		t.Errorf("%v", err)
+		t.Errorf("decoding a string = %q, %v, want y", in.K.Reveal(), err)
 	}
 	if err := json.Unmarshal([]byte(`{"K":["`+canary+`"]}`), &in); err == nil || leaks(err.Error()) {
-		t.Errorf("decoding a list: %v", err)
+		t.Errorf("decoding a list = %v, want an error without the secret", err)
 	}
 }
 
@@ -113,7 +115,7 @@ func TestWire(t *testing.T) {
 	}
 	cmd.Plain = true
 	if got, _ = cmd.Wire(); strings.Contains(string(got), "format") {
-		t.Errorf("plain: %s", got)
+		t.Errorf("a plain command is sent as %s, want no format", got)
 	}
 	if _, err := Cmd("x", "weight", Float(nan())).Wire(); err == nil {
 		t.Error("NaN was encoded")
@@ -135,56 +137,58 @@ func TestBit(t *testing.T) {
 	for in, want := range map[string]Bit{"0": false, "1": true, "true": true, "false": false} {
 		var b Bit
 		if err := json.Unmarshal([]byte(in), &b); err != nil || b != want {
-			t.Errorf("%s: %v %v", in, b, err)
+			t.Errorf("decoding %s = %v, %v, want %v", in, b, err, want)
 		}
 	}
 	var b Bit
 	for _, in := range []string{"2", `"1"`, "null", "{}"} {
 		if err := json.Unmarshal([]byte(in), &b); err == nil {
-			t.Errorf("%s was taken", in)
+			t.Errorf("%s was decoded, want an error", in)
 		}
 	}
 }
 
 func TestErrors(t *testing.T) {
-	e := fmt.Errorf("marking osd.5 out: %w", &Error{Prefix: "osd out", Errno: syscall.EBUSY, Status: "no"})
-	if !errors.Is(e, syscall.EBUSY) || NotFound(e) || Errno(e) != syscall.EBUSY {
-		t.Errorf("%v", e)
+	busy := fmt.Errorf("marking osd.5 out: %w", &Error{Prefix: "osd out", Errno: syscall.EBUSY, Status: "no"})
+	if !errors.Is(busy, syscall.EBUSY) || NotFound(busy) || Errno(busy) != syscall.EBUSY {
+		t.Errorf("%v has errno %d, want it to match only EBUSY", busy, Errno(busy))
 	}
-	if d := cmp.Diff("marking osd.5 out: ceph osd out: no (EBUSY)", e.Error()); d != "" {
+	if d := cmp.Diff("marking osd.5 out: ceph osd out: no (EBUSY)", busy.Error()); d != "" {
 		t.Error(d)
 	}
 	if got := (&Error{Prefix: "x", Errno: 9999}).Error(); got != "ceph x: errno 9999" {
-		t.Error(got)
+		t.Errorf("an unknown errno prints as %q, want its number", got)
 	}
-	gone := &UnreachableError{Prefix: "status", Err: syscall.ENOENT}
-	if errors.Is(gone, syscall.ENOENT) || errors.Is(gone, fs.ErrNotExist) || NotFound(gone) || Errno(gone) != 0 {
+
+	// librados returns ENOENT for a mon address that does not resolve.
+	unresolved := &UnreachableError{Prefix: "status", Err: syscall.ENOENT}
+	if errors.Is(unresolved, syscall.ENOENT) || errors.Is(unresolved, fs.ErrNotExist) || NotFound(unresolved) || Errno(unresolved) != 0 {
 		t.Error("an unreachable cluster reads as ENOENT")
 	}
-	if !errors.Is(gone, syscall.ETIMEDOUT) || !Unreachable(gone) {
-		t.Errorf("%v is not ETIMEDOUT", gone)
+	if !errors.Is(unresolved, syscall.ETIMEDOUT) || !Unreachable(unresolved) {
+		t.Errorf("%v is not ETIMEDOUT", unresolved)
 	}
-	late := &UnreachableError{Err: context.DeadlineExceeded}
-	if !errors.Is(late, context.DeadlineExceeded) || !errors.Is(late, syscall.ETIMEDOUT) {
-		t.Errorf("%v", late)
+	timedOut := &UnreachableError{Err: context.DeadlineExceeded}
+	if !errors.Is(timedOut, context.DeadlineExceeded) || !errors.Is(timedOut, syscall.ETIMEDOUT) {
+		t.Errorf("%v must match both DeadlineExceeded and ETIMEDOUT", timedOut)
 	}
-	stopped := &UnreachableError{Err: context.Canceled}
-	if !errors.Is(stopped, context.Canceled) || errors.Is(stopped, syscall.ETIMEDOUT) {
-		t.Errorf("%v", stopped)
+	canceled := &UnreachableError{Err: context.Canceled}
+	if !errors.Is(canceled, context.Canceled) || errors.Is(canceled, syscall.ETIMEDOUT) {
+		t.Errorf("%v must match Canceled and not ETIMEDOUT", canceled)
 	}
 }
 
 func TestDecode(t *testing.T) {
-	type v struct{ A int }
-	ok, err := Decode[v]("x", []byte("\n{\"A\":1}\n\n"))
-	if err != nil || ok.A != 1 {
-		t.Errorf("%v %v", ok, err)
+	type reply struct{ A int }
+	padded, err := Decode[reply]("x", []byte("\n{\"A\":1}\n\n"))
+	if err != nil || padded.A != 1 {
+		t.Errorf("Decode with blank lines = %v, %v, want {1}", padded, err)
 	}
 	for _, in := range []string{"", "\n", `{"A":1`, `{"A":1}{"A":2}`, `{"A":1} x`, `[]`, `{"A":"` + canary + `"}`} {
-		got, err := Decode[v]("x", []byte(in))
-		var de *DecodeError
-		if !errors.As(err, &de) || got != (v{}) {
-			t.Errorf("%q: %v %v", in, got, err)
+		got, err := Decode[reply]("x", []byte(in))
+		var decodeErr *DecodeError
+		if !errors.As(err, &decodeErr) || got != (reply{}) {
+			t.Errorf("Decode(%q) = %v, %v, want a zero value and a DecodeError", in, got, err)
 		}
 		if leaks(err.Error()) {
 			t.Errorf("the error repeats the reply: %v", err)
@@ -215,7 +219,7 @@ func TestWithTimeout(t *testing.T) {
 		return Reply{}, nil
 	}), time.Second)
 	if _, err := c.Mgr(t.Context(), Query("x")); err != nil || got != "mgr 1s" {
-		t.Error(got, err)
+		t.Errorf("target and timeout = %q, %v, want mgr 1s", got, err)
 	}
 }
 
@@ -223,14 +227,14 @@ func TestBound(t *testing.T) {
 	ctx, cancel := Cmd("x").WithTimeout(time.Minute).Bound(t.Context())
 	defer cancel()
 	if d, ok := ctx.Deadline(); !ok || time.Until(d) > time.Minute || time.Until(d) < 50*time.Second {
-		t.Errorf("%v %v", d, ok)
+		t.Errorf("Deadline = %v, %v, want about a minute from now", d, ok)
 	}
 }
 
 func TestAddrs(t *testing.T) {
 	a := Addrs{Vec: []Addr{{Type: "v2", Addr: "10.0.0.1:3300"}, {Type: "v1", Addr: "10.0.0.1:6789"}}}
 	if a.String() != "[v2:10.0.0.1:3300,v1:10.0.0.1:6789]" || a.Of("v1") != "10.0.0.1:6789" || a.Of("any") != "" {
-		t.Errorf("%v", a)
+		t.Errorf("String = %s, Of(v1) = %q, Of(any) = %q; want both addresses, the second, and none", a, a.Of("v1"), a.Of("any"))
 	}
 }
 

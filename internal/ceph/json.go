@@ -15,16 +15,17 @@ var nonFinite = regexp.MustCompile(`^-?(inf|nan)\b`)
 // Decode does this by itself. Any other reader of JSON from Ceph or its tools must call it.
 func StandardJSON(out []byte) []byte {
 	var repaired bytes.Buffer
-	copied := 0
+	copied := 0 // how many bytes of out have been handled in repaired
 	inString := false
 
-	// A reply that is nothing but such a word stays an error, because null would decode as empty.
+	// The scan starts at the first object, array or string. A reply that is only "nan" therefore stays an error,
+	// whereas null would decode as an empty value.
 	for i := bytes.IndexAny(out, `{["`); i >= 0 && i < len(out); i++ {
 		switch c := out[i]; {
 		case c == '"':
 			inString = !inString
 		case inString && c == '\\':
-			i++
+			i++ // skip the escaped character, which may be a quote
 		case !inString && (c == '-' || c == 'i' || c == 'n'):
 			if word := nonFinite.Find(out[i:min(i+len("-inf,"), len(out))]); word != nil {
 				repaired.Write(out[copied:i])

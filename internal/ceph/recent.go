@@ -8,6 +8,9 @@ import (
 	"time"
 )
 
+// This file lets controllers share reads. Sharing holds the cache of one cluster, Recent is the handle through which
+// a caller accepts cached values, and Shared does the lookup. The OSD map has a cache of its own: see osdmap.go.
+
 // RecentAge is the maximum age of a reply cached for Recent. It is long enough to cover the first
 // reconciles of all controllers at startup, and short enough for a reconcile triggered by an
 // event.
@@ -20,11 +23,12 @@ type Recent struct{ c Commander }
 // Recently returns a Recent backed by c. Replies are cached only if c comes from NewSharing.
 func Recently(c Commander) Recent { return Recent{c} }
 
-// Invalidate drops all shared values. Call it after a change that did not go through the Commander.
+// Invalidate is Expire, and also keeps plans from reading an earlier epoch of the OSD map. Call it after the operator
+// has made a change that did not go through the Commander, for example by running a tool.
 func (r Recent) Invalidate() {
 	r.Expire()
 	if s, ok := r.c.(*Sharing); ok {
-		s.osdMap.count(&s.osdMap.changes)
+		s.osdMap.increment(&s.osdMap.events.ownChanges)
 	}
 }
 
@@ -48,22 +52,27 @@ func recentJSON[T any](ctx context.Context, r Recent, to Target, cmd Command) (T
 	})
 }
 
+// unsharedKey is the context key that Unshared sets.
 type unsharedKey struct{}
 
-// Unshared returns a context in which Shared always reads.
+// Unshared returns a context in which Shared bypasses its cache and RecentOSDMap returns only the current epoch.
 func Unshared(ctx context.Context) context.Context {
 	return context.WithValue(ctx, unsharedKey{}, true)
 }
+
+// isUnshared reports whether ctx comes from Unshared.
+func isUnshared(ctx context.Context) bool { return ctx.Value(unsharedKey{}) != nil }
 
 // Shared returns the result of read, which runs once for all callers with the same name and type.
 // The result is reused for RecentAge, or until the next change. Callers share its memory and must
 // not modify it. Errors are not shared.
 func Shared[T any](ctx context.Context, r Recent, name string, read func(context.Context, Commander) (T, error)) (T, error) {
 	sharing, ok := r.c.(*Sharing)
-	if !ok || ctx.Value(unsharedKey{}) != nil {
+	if !ok || isUnshared(ctx) {
 		return read(ctx, r.c)
 	}
 
+	// The first caller reads, and the others wait for its result.
 	key := sharedKey{name, reflect.TypeFor[T]()}
 	entry, first := sharing.join(key)
 	if first {
@@ -84,7 +93,7 @@ func Shared[T any](ctx context.Context, r Recent, name string, read func(context
 	if value, ok := entry.value.(*T); ok {
 		return *value, nil
 	}
-	// The first caller's context may have ended, so retry with this one.
+	// The first caller's read has failed, perhaps only because its context ended. So read again with this one.
 	return read(ctx, sharing)
 }
 
@@ -94,11 +103,13 @@ type Sharing struct {
 	// Now is the clock. It may be replaced before the first use.
 	Now func() time.Time
 
-	c       Commander
-	osdMap  osdMapViews
-	mu      sync.Mutex
-	answers map[sharedKey]*shared
-	swept   time.Time
+	c      Commander
+	osdMap osdMapViews
+
+	// mu guards the cache of Shared. lastSweep is when its expired entries were last deleted.
+	mu        sync.Mutex
+	entries   map[sharedKey]*sharedEntry
+	lastSweep time.Time
 }
 
 type sharedKey struct {
@@ -106,8 +117,8 @@ type sharedKey struct {
 	of   reflect.Type
 }
 
-// shared is a cached value or a read in flight.
-type shared struct {
+// sharedEntry is a cached value or a read in flight.
+type sharedEntry struct {
 	done chan struct{}
 	// value points to the result once done is closed. It is nil if the read failed.
 	value any
@@ -115,11 +126,11 @@ type shared struct {
 	expires time.Time
 }
 
-func (a *shared) expired(now time.Time) bool { return !a.expires.IsZero() && now.After(a.expires) }
+func (a *sharedEntry) expired(now time.Time) bool { return !a.expires.IsZero() && now.After(a.expires) }
 
 // NewSharing wraps c with a cache.
 func NewSharing(c Commander) *Sharing {
-	return &Sharing{c: c, Now: time.Now, answers: map[sharedKey]*shared{}, osdMap: osdMapViews{views: map[string]*osdMapView{}}}
+	return &Sharing{c: c, Now: time.Now, entries: map[sharedKey]*sharedEntry{}, osdMap: osdMapViews{views: map[string]*osdMapView{}}}
 }
 
 // Mon implements Commander.
@@ -142,10 +153,10 @@ func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error)
 
 	reply, err := Do(ctx, s.c, to, cmd)
 	if !cmd.ReadOnly && changesOSDMap(cmd) {
-		s.osdMap.count(&s.osdMap.changes)
+		s.osdMap.increment(&s.osdMap.events.ownChanges)
 	}
 	if to == ToMon && Unreachable(err) {
-		s.osdMap.count(&s.osdMap.outages)
+		s.osdMap.increment(&s.osdMap.events.outages)
 	}
 	return reply, err
 }
@@ -154,36 +165,37 @@ func (s *Sharing) do(ctx context.Context, to Target, cmd Command) (Reply, error)
 func (s *Sharing) invalidate() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	clear(s.answers)
+	clear(s.entries)
 }
 
 // join returns the entry of key. If it is new, the caller must read its value and call complete.
-func (s *Sharing) join(key sharedKey) (entry *shared, first bool) {
+func (s *Sharing) join(key sharedKey) (entry *sharedEntry, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 
 	now := s.Now()
-	if now.Sub(s.swept) > RecentAge {
-		s.swept = now
-		maps.DeleteFunc(s.answers, func(_ sharedKey, entry *shared) bool { return entry.expired(now) })
+	if now.Sub(s.lastSweep) > RecentAge {
+		s.lastSweep = now
+		maps.DeleteFunc(s.entries, func(_ sharedKey, entry *sharedEntry) bool { return entry.expired(now) })
 	}
 
-	entry = s.answers[key]
+	entry = s.entries[key]
 	if entry != nil && !entry.expired(now) {
 		return entry, false
 	}
 
-	entry = &shared{done: make(chan struct{})}
-	s.answers[key] = entry
+	entry = &sharedEntry{done: make(chan struct{})}
+	s.entries[key] = entry
 	return entry, true
 }
 
-func (s *Sharing) complete(key sharedKey, entry *shared) {
+// complete wakes the callers that wait for an entry, and removes the entry if its read has failed.
+func (s *Sharing) complete(key sharedKey, entry *sharedEntry) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	entry.expires = s.Now().Add(RecentAge)
-	if entry.value == nil && s.answers[key] == entry {
-		delete(s.answers, key)
+	if entry.value == nil && s.entries[key] == entry {
+		delete(s.entries, key)
 	}
 	close(entry.done)
 }

@@ -10,79 +10,85 @@ import (
 	"time"
 )
 
-// countingCeph replies with the number of commands it has received.
+// countingCeph numbers the commands that it receives, from 1, and replies with that number. A reply with the number of
+// an earlier command has therefore come from the cache.
 type countingCeph struct {
-	mu    sync.Mutex
-	n     int
+	mu       sync.Mutex
+	received int
+	// Each reply takes delay, and comes with the error fail.
 	delay time.Duration
 	fail  error
 }
 
-func (a *countingCeph) commander() Commander {
+func (fake *countingCeph) commander() Commander {
 	return Func(func(ctx context.Context, _ Target, _ Command) (Reply, error) {
-		a.mu.Lock()
-		a.n++
-		n, fail := a.n, a.fail
-		a.mu.Unlock()
+		fake.mu.Lock()
+		fake.received++
+		number, fail := fake.received, fake.fail
+		fake.mu.Unlock()
 		select {
-		case <-time.After(a.delay):
+		case <-time.After(fake.delay):
 		case <-ctx.Done():
 			return Reply{}, ctx.Err()
 		}
-		return Reply{Out: fmt.Appendf(nil, "%d", n)}, fail
+		return Reply{Out: fmt.Appendf(nil, "%d", number)}, fail
 	})
 }
 
-func recently(t *testing.T, s Commander, cmd Command) int {
+// readRecent reads through the cache, and returns the number of the command that produced the reply.
+func readRecent(t *testing.T, sharing Commander, cmd Command) int {
 	t.Helper()
-	n, err := RecentMonJSON[int](t.Context(), Recently(s), cmd)
+	got, err := RecentMonJSON[int](t.Context(), Recently(sharing), cmd)
 	if err != nil {
 		t.Error(err)
 	}
-	return n
+	return got
 }
 
 func TestRecentCachesReplies(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &countingCeph{delay: 100 * time.Millisecond}
-		s := NewSharing(a.commander())
-		var all sync.WaitGroup
-		for range 5 { // at once: one question
-			all.Go(func() {
-				if n := recently(t, s, Query("auth ls")); n != 1 {
-					t.Errorf("answer %d", n)
+		fake := &countingCeph{delay: 100 * time.Millisecond}
+		sharing := NewSharing(fake.commander())
+		var callers sync.WaitGroup
+		for range 5 {
+			callers.Go(func() {
+				if got := readRecent(t, sharing, Query("auth ls")); got != 1 {
+					t.Errorf("a concurrent caller got reply %d, want all to share reply 1", got)
 				}
 			})
 		}
-		all.Wait()
-		if n := recently(t, s, Query("auth ls", "entity", "x")); n != 2 {
-			t.Errorf("another question has answer %d", n)
+		callers.Wait()
+
+		if got := readRecent(t, sharing, Query("auth ls", "entity", "x")); got != 2 {
+			t.Errorf("a query with other arguments got reply %d, want the new reply 2", got)
 		}
+
 		time.Sleep(RecentAge)
-		if n := recently(t, s, Query("auth ls")); n != 3 {
-			t.Errorf("an answer that is too old was given: %d", n)
+		if got := readRecent(t, sharing, Query("auth ls")); got != 3 {
+			t.Errorf("after RecentAge: got reply %d, want the new reply 3", got)
 		}
-		if n := recently(t, s, Query("auth ls")); n != 3 {
-			t.Errorf("a fresh answer was not given: %d", n)
+		if got := readRecent(t, sharing, Query("auth ls")); got != 3 {
+			t.Errorf("right after that: got reply %d, want the cached reply 3", got)
 		}
 	})
 }
 
 // Commander methods bypass the cache.
 func TestCommanderBypassesCache(t *testing.T) {
-	a := &countingCeph{}
-	s := NewSharing(a.commander())
-	recently(t, s, Query("osd dump"))
+	fake := &countingCeph{}
+	sharing := NewSharing(fake.commander())
+	readRecent(t, sharing, Query("osd dump"))
 	for want := 2; want < 4; want++ {
-		if n, err := MonJSON[int](t.Context(), s, Query("osd dump")); err != nil || n != want {
-			t.Errorf("answer %d, want %d: %v", n, want, err)
+		if got, err := MonJSON[int](t.Context(), sharing, Query("osd dump")); err != nil || got != want {
+			t.Errorf("live read = reply %d, %v, want the new reply %d", got, err, want)
 		}
 	}
-	if n := recently(t, s, Query("osd dump")); n != 1 {
-		t.Errorf("a live answer has put out a recent one: %d", n)
+	if got := readRecent(t, sharing, Query("osd dump")); got != 1 {
+		t.Errorf("after live reads: got reply %d, want the cached reply 1", got)
 	}
 }
 
+// Any command that is not marked read-only empties the cache, whatever its target, and even if it is unknown.
 func TestMutationInvalidatesCache(t *testing.T) {
 	for _, change := range []func(Commander) error{
 		func(c Commander) error { _, err := c.Mon(t.Context(), Cmd("config set")); return err },
@@ -90,14 +96,14 @@ func TestMutationInvalidatesCache(t *testing.T) {
 		func(c Commander) error { _, err := c.Tell(t.Context(), "osd.1", Cmd("config set")); return err },
 		func(c Commander) error { _, err := c.Mon(t.Context(), Cmd("a command of tomorrow")); return err },
 	} {
-		a := &countingCeph{}
-		s := NewSharing(a.commander())
-		recently(t, s, Query("config dump"))
-		if err := change(s); err != nil {
+		fake := &countingCeph{}
+		sharing := NewSharing(fake.commander())
+		readRecent(t, sharing, Query("config dump"))
+		if err := change(sharing); err != nil {
 			t.Fatal(err)
 		}
-		if n := recently(t, s, Query("config dump")); n != 3 {
-			t.Errorf("answer %d after a change", n)
+		if got := readRecent(t, sharing, Query("config dump")); got != 3 {
+			t.Errorf("after a read and a change: got reply %d, want the new reply 3", got)
 		}
 	}
 }
@@ -105,67 +111,72 @@ func TestMutationInvalidatesCache(t *testing.T) {
 // A reply in flight during a change is delivered only to callers from before the change.
 func TestStaleInFlightReplyIsNotCached(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &countingCeph{delay: time.Second}
-		s := NewSharing(a.commander())
-		var all sync.WaitGroup
-		all.Go(func() {
-			if n := recently(t, s, Query("config dump")); n != 1 {
-				t.Errorf("the first answer is %d", n)
+		fake := &countingCeph{delay: time.Second}
+		sharing := NewSharing(fake.commander())
+		var callers sync.WaitGroup
+		callers.Go(func() {
+			if got := readRecent(t, sharing, Query("config dump")); got != 1 {
+				t.Errorf("the caller from before the change got reply %d, want 1", got)
 			}
 		})
 		synctest.Wait()
-		all.Go(func() {
-			if _, err := s.Mon(t.Context(), Cmd("config set")); err != nil {
+		callers.Go(func() {
+			if _, err := sharing.Mon(t.Context(), Cmd("config set")); err != nil {
 				t.Error(err)
 			}
 		})
 		synctest.Wait()
-		all.Wait()
-		if n := recently(t, s, Query("config dump")); n != 3 {
-			t.Errorf("answer %d after a change", n)
+		callers.Wait()
+		if got := readRecent(t, sharing, Query("config dump")); got != 3 {
+			t.Errorf("after a read and a change: got reply %d, want the new reply 3", got)
 		}
 	})
 }
 
+// Neither a caller's timeout nor an error from Ceph reaches other callers.
 func TestFailuresAreNotShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := &countingCeph{delay: time.Second}
-		s := NewSharing(a.commander())
-		var all sync.WaitGroup
+		fake := &countingCeph{delay: time.Second}
+		sharing := NewSharing(fake.commander())
+		var callers sync.WaitGroup
+
+		// The first caller times out while a second waits for the same reply.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		all.Go(func() {
-			if _, err := RecentMonJSON[int](ctx, Recently(s), Query("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
-				t.Errorf("the first one got %v", err)
+		callers.Go(func() {
+			if _, err := RecentMonJSON[int](ctx, Recently(sharing), Query("auth ls")); !errors.Is(err, context.DeadlineExceeded) {
+				t.Errorf("the first caller got %v, want its own timeout", err)
 			}
 		})
 		synctest.Wait()
-		if n := recently(t, s, Query("auth ls")); n != 2 {
-			t.Errorf("who waited for one that gave up got answer %d", n)
+		if got := readRecent(t, sharing, Query("auth ls")); got != 2 {
+			t.Errorf("the waiting caller got reply %d, want reply 2 to a command of its own", got)
 		}
-		all.Wait()
-		a.mu.Lock()
-		a.fail = errors.New("no quorum")
-		a.mu.Unlock()
-		if _, err := RecentMonJSON[int](t.Context(), Recently(s), Query("auth ls")); err == nil {
-			t.Error("a failure is no failure")
+		callers.Wait()
+
+		// Ceph fails command 3, and then recovers.
+		fake.mu.Lock()
+		fake.fail = errors.New("no quorum")
+		fake.mu.Unlock()
+		if _, err := RecentMonJSON[int](t.Context(), Recently(sharing), Query("auth ls")); err == nil {
+			t.Error("the read succeeded, want Ceph's error")
 		}
-		a.mu.Lock()
-		a.fail = nil
-		a.mu.Unlock()
-		if n := recently(t, s, Query("auth ls")); n != 4 {
-			t.Errorf("answer %d after a failure", n)
+		fake.mu.Lock()
+		fake.fail = nil
+		fake.mu.Unlock()
+		if got := readRecent(t, sharing, Query("auth ls")); got != 4 {
+			t.Errorf("after a failure: got reply %d, want the new reply 4", got)
 		}
 	})
 }
 
 // Without Sharing nothing is cached.
 func TestRecentOverAnyCommander(t *testing.T) {
-	a := &countingCeph{}
-	c := a.commander()
+	fake := &countingCeph{}
+	c := fake.commander()
 	for want := 1; want < 4; want++ {
-		if n := recently(t, c, Query("auth ls")); n != want {
-			t.Errorf("answer %d, want %d", n, want)
+		if got := readRecent(t, c, Query("auth ls")); got != want {
+			t.Errorf("got reply %d, want the new reply %d", got, want)
 		}
 	}
 }
@@ -178,10 +189,10 @@ func TestSharedValueIsDecodedOnce(t *testing.T) {
 			t.Fatal(err)
 		}
 		if second, err := RecentMonJSON[*int](t.Context(), r, Query("osd dump")); err != nil || second != first {
-			t.Errorf("the reply was decoded again: %v", err)
+			t.Errorf("second read = %p, %v, want the pointer of the first read, %p", second, err, first)
 		}
 		if other, err := RecentMonJSON[float64](t.Context(), r, Query("osd dump")); err != nil || other != 2 {
-			t.Errorf("decoding into another type: %v, %v", other, err)
+			t.Errorf("read as another type = reply %v, %v, want the new reply 2", other, err)
 		}
 	})
 }
