@@ -14,26 +14,28 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/replay"
 )
 
+// client returns a Client that gets the captured reply in file to the command prefix.
 func client(t *testing.T, prefix, file string) Client {
 	t.Helper()
 	return New(replay.New(t, map[string]string{prefix: filepath.Join("testdata", file)}))
 }
 
+// key is that of client.fixture in the captured replies.
 const key = "AgAOvQxrMDHgASAAiThwj08V24ConfBxiJmpK91Jq/FWkM/shturspTW+Ks="
 
 func TestList(t *testing.T) {
 	c := client(t, "auth ls", "auth-ls.json")
-	l, err := c.List(t.Context())
-	if err != nil || len(l) != 15 {
-		t.Fatalf("%d %v", len(l), err)
+	list, err := c.List(t.Context())
+	if err != nil || len(list) != 15 {
+		t.Fatalf("List = %d entities, %v, want 15", len(list), err)
 	}
-	for _, e := range l {
-		if len(e.Key.Reveal()) != 60 {
-			t.Errorf("%s has a key of %d characters", e.Name, len(e.Key.Reveal()))
+	for _, entity := range list {
+		if len(entity.Key.Reveal()) != 60 {
+			t.Errorf("%s has a key of %d characters, want 60", entity.Name, len(entity.Key.Reveal()))
 		}
 	}
-	if s := fmt.Sprintf("%+v %v", l, l[0]); strings.Contains(s, "AgB") || !strings.Contains(s, ceph.Redacted) {
-		t.Errorf("printed: %s", s)
+	if s := fmt.Sprintf("%+v %v", list, list[0]); strings.Contains(s, "AgB") || !strings.Contains(s, ceph.Redacted) {
+		t.Errorf("the entities print as %s, want their keys, which start with AgB, redacted", s)
 	}
 }
 
@@ -41,7 +43,7 @@ func TestCreateAndGet(t *testing.T) {
 	caps := Caps{"osd": "profile rbd pool=rbdpool", "mon": "profile rbd"}
 	const sent = "auth get-or-create caps=[mon profile rbd osd profile rbd pool=rbdpool] entity=client.fixture key_type=aes256k"
 	if got := Create("client.fixture", caps, "aes256k").Command.String(); got != sent {
-		t.Error(got)
+		t.Errorf("Create sends %q, want %q", got, sent)
 	}
 	c := client(t, "auth get", "auth-get-or-create.json") // both commands have the same reply
 	e, err := c.Get(t.Context(), "client.fixture")
@@ -55,7 +57,7 @@ func TestGetKey(t *testing.T) {
 	c := client(t, "auth get-key", "auth-get-or-create-key.json")
 	k, err := c.GetKey(t.Context(), "client.fixture")
 	if err != nil || k.Reveal() != key {
-		t.Errorf("%v", err)
+		t.Errorf("GetKey = %v, %v, want the key of client.fixture", k, err)
 	}
 }
 
@@ -66,10 +68,10 @@ func TestAReplyWithoutAKeyIsAnError(t *testing.T) {
 		}))
 		var de *ceph.DecodeError
 		if _, err := c.Get(t.Context(), "client.x"); !errors.As(err, &de) {
-			t.Errorf("%s: %v", out, err)
+			t.Errorf("Get with the reply %s = %v, want a DecodeError", out, err)
 		}
 		if _, err := c.GetKey(t.Context(), "client.x"); !errors.As(err, &de) {
-			t.Errorf("%s: %v", out, err)
+			t.Errorf("GetKey with the reply %s = %v, want a DecodeError", out, err)
 		}
 	}
 }
@@ -78,7 +80,7 @@ func TestKeysArePassedAsInput(t *testing.T) {
 	e := Entity{Name: "client.x", Key: ceph.NewSecret(key), Caps: Caps{"mon": "allow r"}}
 	for _, got := range []ceph.Command{Import(e.Keyring()).Command, StoreKey("osd.0", e.Key).Command} {
 		if !strings.Contains(string(got.In), key) || strings.Contains(fmt.Sprint(got.Args), key) || strings.Contains(got.String(), key) {
-			t.Errorf("%v", got)
+			t.Errorf("command %v: want the key in its input buffer and nowhere else", got)
 		}
 	}
 	want := "[client.x]\n\tkey = " + key + "\n\tcaps mon = \"allow r\"\n"
