@@ -16,6 +16,7 @@ import (
 // sessionTag is the client metadata key that identifies the operator's own MDS sessions.
 const sessionTag = "castellan"
 
+// mount mounts a filesystem over a connection of its own, calls read and unmounts. It runs in the child process of mount.go.
 func mount(cfg Config, name string, read func(ceph.Tree) error) error {
 	cluster, err := dialRados(cfg, withOpTimeout)
 	if err != nil {
@@ -42,6 +43,7 @@ func mount(cfg Config, name string, read func(ceph.Tree) error) error {
 	return read(tree{filesystem, name})
 }
 
+// tree implements ceph.Tree for the mounted filesystem of that name.
 type tree struct {
 	m    *cephfs.MountInfo
 	name string
@@ -49,7 +51,7 @@ type tree struct {
 
 func (t tree) ReadDir(path string, limit int) ([]ceph.DirEntry, error) {
 	if parent, ok := strings.CutSuffix(path, "/"+ceph.SnapDir); ok {
-		// libcephfs 20.2.4 crashes on the snapshots of a directory that it knows only from a listing.
+		// libcephfs 20.2.4 crashes on the snapshots of a directory that it knows only from a listing, so open it first.
 		parentDir, err := t.m.Open(parent+"/", syscall.O_RDONLY|syscall.O_DIRECTORY, 0)
 		if err != nil {
 			return nil, fmt.Errorf("opening %s: %w", parent, err)

@@ -56,6 +56,7 @@ func serve(answer func(*gob.Decoder, *gob.Encoder) error) {
 	os.Exit(0)
 }
 
+// fail ends the child. The parent reports the first line of its standard error.
 func fail(err error) {
 	_, _ = fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)
@@ -79,9 +80,10 @@ type child struct {
 	cmd      *exec.Cmd
 	stdin    io.Closer
 	requests *gob.Encoder
-	stdout   io.LimitedReader
-	replies  *gob.Decoder
-	stderr   firstBytes
+	// stdout has its limit renewed for each message; see receive.
+	stdout  io.LimitedReader
+	replies *gob.Decoder
+	stderr  firstBytes
 }
 
 // startChild starts a child, which is killed when ctx ends. The caller must call wait.

@@ -75,10 +75,11 @@ type Config struct {
 	Key  ceph.Secret
 	// Options are further options of Ceph, e.g. ms_client_mode.
 	Options map[string]string
-	// Store changes when the mons get a new store. Its maps start again at epoch 1, so an existing
-	// connection would ignore them.
+	// Store identifies the mons' store, and changes when they get a new one. The maps of a new store start again at
+	// epoch 1, so an existing connection would ignore them.
 	Store string
-	// Isolated runs librados in a child process, and allows for distance. Set it for a cluster that someone else controls.
+	// Isolated runs librados in a child process, and gives a login time to reach distant mons. Set it for a cluster
+	// that someone else controls.
 	Isolated bool
 	// ConnectTimeout and OpTimeout are the defaults above when 0.
 	ConnectTimeout, OpTimeout time.Duration
@@ -94,9 +95,13 @@ func (c Config) Equal(o Config) bool {
 		c.ConnectTimeout == o.ConnectTimeout && c.OpTimeout == o.OpTimeout && c.ReloginAfter == o.ReloginAfter
 }
 
+// The types, from the outside in: a Pool has one Cluster for each Ceph cluster. A Cluster has three slots, one for each
+// kind of call. A slot holds a link, which counts the calls on a handle, the librados connection itself.
+
 // handle is a connected librados handle. Calls block for up to OpTimeout. close must not be called
 // while a call is in flight.
 type handle interface {
+	// command sends a command. It has succeeded only if errno is 0 and err is nil.
 	command(to ceph.Target, wire, in []byte) (out []byte, status string, errno syscall.Errno, err error)
 	object(op objectOp) (objectReply, error)
 	fsid() (string, error)
@@ -222,6 +227,7 @@ const (
 	objectSlot
 )
 
+// attempt is one attempt to connect. Either link or err is set when done is closed.
 type attempt struct {
 	started time.Time
 	done    chan struct{}
@@ -231,14 +237,18 @@ type attempt struct {
 
 // link is a handle with a count of its in-flight calls.
 type link struct {
-	h         handle
-	opened    time.Time
-	mu        sync.Mutex
-	inFlight  int
+	h      handle
+	opened time.Time
+
+	mu       sync.Mutex
+	inFlight int
+	// abandoned counts the calls in flight whose callers have stopped waiting.
 	abandoned int
-	hungSince time.Time // when abandoned reached maxAbandoned
-	retired   bool
-	isClosed  bool
+	// hungSince is when abandoned reached maxAbandoned.
+	hungSince time.Time
+	// A retired link takes no new calls. Once its last call has returned, its handle is closed and isClosed is set.
+	retired  bool
+	isClosed bool
 }
 
 // Causes, in ceph.UnreachableError.Err, of a failure to connect to mons that respond.
@@ -253,6 +263,7 @@ var (
 	errHang   = fmt.Errorf("%d earlier commands are hung", maxAbandoned)
 )
 
+// enter counts a new call as in flight, or returns why the link cannot take it. The call must end with leave.
 func (l *link) enter() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -271,6 +282,7 @@ func (l *link) enter() error {
 	return nil
 }
 
+// leave ends a call that enter has admitted.
 func (l *link) leave() {
 	l.mu.Lock()
 	l.inFlight--
@@ -428,6 +440,7 @@ func (c *Cluster) link(ctx context.Context, slotIndex int) (*link, error) {
 		go c.connect(pending, slotIndex)
 	}
 
+	// While the cluster keeps failing, callers wait only briefly (see maxFailures). Otherwise giveUp is nil and never fires.
 	var giveUp <-chan time.Time
 	if c.failures >= maxFailures {
 		giveUp = time.After(retryWait - time.Since(pending.started))
@@ -506,6 +519,7 @@ func (c *Cluster) Tell(ctx context.Context, daemon string, cmd ceph.Command) (ce
 	return c.send(ctx, ceph.Target(daemon), cmd)
 }
 
+// answer is the result of handle.command.
 type answer struct {
 	reply ceph.Reply
 	errno syscall.Errno
@@ -578,7 +592,8 @@ func call[T any](ctx context.Context, cluster *Cluster, slotIndex int, f func(ha
 	case result := <-done:
 		return result, nil
 	case <-ctx.Done():
-		// Objects hang per PG, so one inactive pool must not use up maxAbandoned for all others.
+		// A call for an object hangs whenever that object's PG is inactive. Such calls do not count as abandoned,
+		// or one inactive pool would block the objects of all other pools.
 		if slotIndex != objectSlot && caller.leave() {
 			current.abandon(1)
 		}

@@ -17,21 +17,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// fakeHandle stands in for librados. It echoes each command, and returns the configured errno, status and err.
 type fakeHandle struct {
-	name   string
-	block  chan struct{} // nil: answer at once
-	errno  syscall.Errno
-	status string
-	err    error
-	id     string
-	inside atomic.Int32
-	closed atomic.Bool
-	bad    atomic.Bool // closed with calls inside
+	name string
+	// block, unless it is nil, holds up commands and the objects of the pool "inactive" until it is closed.
+	block       chan struct{}
+	errno       syscall.Errno
+	status      string
+	err         error
+	clusterFSID string
+
+	inFlight atomic.Int32
+	closed   atomic.Bool
+	// closedInUse means that close was called with commands in flight, which librados does not survive.
+	closedInUse atomic.Bool
 }
 
 func (h *fakeHandle) command(_ ceph.Target, wire, in []byte) ([]byte, string, syscall.Errno, error) {
-	h.inside.Add(1)
-	defer h.inside.Add(-1)
+	h.inFlight.Add(1)
+	defer h.inFlight.Add(-1)
 	if h.block != nil {
 		<-h.block
 	}
@@ -44,74 +48,78 @@ func (h *fakeHandle) object(op objectOp) (objectReply, error) {
 	}
 	return objectReply{errno: h.errno, data: []byte("x")}, h.err
 }
-func (h *fakeHandle) fsid() (string, error) { return h.id, nil }
+func (h *fakeHandle) fsid() (string, error) { return h.clusterFSID, nil }
 func (h *fakeHandle) close() {
-	h.bad.Store(h.inside.Load() > 0)
+	h.closedInUse.Store(h.inFlight.Load() > 0)
 	h.closed.Store(true)
 }
 
 type fakeDialer struct {
-	mu    sync.Mutex
-	made  []*fakeHandle
-	kinds []bool
-	next  func() (*fakeHandle, error)
+	mu sync.Mutex
+	// made has the handles that were opened, and noOpTimeouts that argument of every attempt.
+	made         []*fakeHandle
+	noOpTimeouts []bool
+	// next, unless it is nil, supplies the result of each attempt.
+	next func() (*fakeHandle, error)
 }
 
-func (d *fakeDialer) dial(_ Config, unbounded bool) (handle, error) {
+func (fake *fakeDialer) dial(_ Config, noOpTimeout bool) (handle, error) {
 	h, err := &fakeHandle{}, error(nil)
-	if d.next != nil {
-		h, err = d.next()
+	if fake.next != nil {
+		h, err = fake.next()
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.kinds = append(d.kinds, unbounded)
+	fake.mu.Lock()
+	defer fake.mu.Unlock()
+	fake.noOpTimeouts = append(fake.noOpTimeouts, noOpTimeout)
 	if err != nil {
 		return nil, err
 	}
-	d.made = append(d.made, h)
+	fake.made = append(fake.made, h)
 	return h, nil
 }
 
-func (d *fakeDialer) count() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.made)
+// count returns the number of handles that were opened.
+func (fake *fakeDialer) count() int {
+	fake.mu.Lock()
+	defer fake.mu.Unlock()
+	return len(fake.made)
 }
 
 var cfg = Config{MonHost: "[v2:10.0.0.1:3300]", User: "client.admin", Key: ceph.NewSecret("k")}
 
 func TestOneConnectionIsKept(t *testing.T) {
-	d := &fakeDialer{}
-	p := newPool(d.dial)
+	fake := &fakeDialer{}
+	pool := newPool(fake.dial)
 	for range 3 {
-		if _, err := p.Cluster("ns", cfg).Mon(t.Context(), ceph.Cmd("status").WithIn([]byte("in"))); err != nil {
+		if _, err := pool.Cluster("ns", cfg).Mon(t.Context(), ceph.Cmd("status").WithIn([]byte("in"))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if d.count() != 1 {
-		t.Errorf("%d connections", d.count())
+	if fake.count() != 1 {
+		t.Errorf("three commands opened %d connections, want 1", fake.count())
 	}
-	if _, err := p.Cluster("ns", cfg).Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
+
+	if _, err := pool.Cluster("ns", cfg).Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff([]bool{false, true}, d.kinds); diff != "" {
+	if diff := cmp.Diff([]bool{false, true}, fake.noOpTimeouts); diff != "" {
 		t.Errorf("mgr commands need an unbounded handle of their own: %s", diff)
 	}
 }
 
 func TestReloginNoticesARevokedKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &fakeDialer{}
+		fake := &fakeDialer{}
 		config := cfg
 		config.ReloginAfter = time.Minute
-		c := newPool(d.dial).Cluster("peer", config)
+		c := newPool(fake.dial).Cluster("peer", config)
 		_, monErr := c.Mon(t.Context(), ceph.Cmd("status"))
 		_, objectErr := c.Omap(t.Context(), ceph.Object{Pool: "p", Name: "o"})
 		if err := errors.Join(monErr, objectErr); err != nil {
 			t.Fatal(err)
 		}
 
-		d.next = func() (*fakeHandle, error) { return nil, ErrKeyRejected }
+		fake.next = func() (*fakeHandle, error) { return nil, ErrKeyRejected }
 		if _, err := c.Mon(t.Context(), ceph.Cmd("status")); err != nil {
 			t.Errorf("the open connection failed with %v, want it to be used until it expires", err)
 		}
@@ -122,7 +130,7 @@ func TestReloginNoticesARevokedKey(t *testing.T) {
 			t.Errorf("the expired connection returned %v, want the rejection of the key", err)
 		}
 		synctest.Wait()
-		if d.made[1].closed.Load() {
+		if objectHandle := fake.made[1]; objectHandle.closed.Load() {
 			t.Error("the handle of objects was closed, want it to keep an isolated connection's process alive")
 		}
 	})
@@ -130,19 +138,19 @@ func TestReloginNoticesARevokedKey(t *testing.T) {
 
 func TestReconnectOnKeyOrMonChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &fakeDialer{}
-		p := newPool(d.dial)
-		changed := []Config{cfg, cfg, cfg}
-		changed[1].Key = ceph.NewSecret("other")
-		changed[2].MonHost = "[v2:10.0.0.2:3300]"
-		for _, c := range changed {
-			if _, err := p.Cluster("ns", c).Mon(t.Context(), ceph.Cmd("status")); err != nil {
+		fake := &fakeDialer{}
+		pool := newPool(fake.dial)
+		otherKey, otherMons := cfg, cfg
+		otherKey.Key = ceph.NewSecret("other")
+		otherMons.MonHost = "[v2:10.0.0.2:3300]"
+		for _, c := range []Config{cfg, otherKey, otherMons} {
+			if _, err := pool.Cluster("ns", c).Mon(t.Context(), ceph.Cmd("status")); err != nil {
 				t.Fatal(err)
 			}
 		}
 		synctest.Wait()
-		if d.count() != 3 || !d.made[0].closed.Load() || !d.made[1].closed.Load() || d.made[2].closed.Load() {
-			t.Errorf("%d connections", d.count())
+		if fake.count() != 3 || !fake.made[0].closed.Load() || !fake.made[1].closed.Load() || fake.made[2].closed.Load() {
+			t.Errorf("%d connections were opened, want 3, of which only the last is still open", fake.count())
 		}
 	})
 }
@@ -150,24 +158,25 @@ func TestReconnectOnKeyOrMonChange(t *testing.T) {
 func TestAHangingCommandBlocksOnlyItsCaller(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
-		p := newPool(d.dial)
-		c := p.Cluster("ns", cfg)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		pool := newPool(fake.dial)
+		c := pool.Cluster("ns", cfg)
 		start := time.Now()
 		_, err := c.Mon(t.Context(), ceph.Cmd("status").WithTimeout(3*time.Second))
 		if !ceph.Unreachable(err) || !errors.Is(err, context.DeadlineExceeded) || time.Since(start) != 3*time.Second {
-			t.Errorf("%v after %v", err, time.Since(start))
+			t.Errorf("got %v after %v, want the command's timeout after 3s", err, time.Since(start))
 		}
-		// The connection is not shut down while something is inside it.
-		p.Forget("ns")
+
+		// The connection is not shut down while the call is still in librados.
+		pool.Forget("ns")
 		synctest.Wait()
-		if d.made[0].closed.Load() {
-			t.Error("closed under a call")
+		if fake.made[0].closed.Load() {
+			t.Error("the handle was closed with a call in flight")
 		}
 		close(block)
 		synctest.Wait()
-		if !d.made[0].closed.Load() || d.made[0].bad.Load() {
-			t.Error("not closed after the last call")
+		if !fake.made[0].closed.Load() || fake.made[0].closedInUse.Load() {
+			t.Error("want the handle to be closed after its last call has returned, and not before")
 		}
 	})
 }
@@ -176,25 +185,25 @@ func TestAHangingCommandBlocksOnlyItsCaller(t *testing.T) {
 func TestPoolDefaultTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
-		p := newPool(d.dial)
-		c := p.Cluster("ns", cfg)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		pool := newPool(fake.dial)
+		c := pool.Cluster("ns", cfg)
 		took := func(cmd ceph.Command) time.Duration {
 			start := time.Now()
 			if _, err := c.Mon(t.Context(), cmd); !ceph.Unreachable(err) {
-				t.Errorf("%v", err)
+				t.Errorf("error = %v, want a timeout", err)
 			}
 			return time.Since(start)
 		}
 		if got := took(ceph.Cmd("status")); got != ceph.DefaultTimeout {
-			t.Errorf("with no setting: %s", got)
+			t.Errorf("without a setting, the command took %s, want %s", got, ceph.DefaultTimeout)
 		}
-		p.SetTimeout(40 * time.Second)
+		pool.SetTimeout(40 * time.Second)
 		if got := took(ceph.Cmd("status")); got != 40*time.Second {
-			t.Errorf("with a setting: %s", got)
+			t.Errorf("after SetTimeout, the command took %s, want 40s", got)
 		}
 		if got := took(ceph.Cmd("status").WithTimeout(time.Second)); got != time.Second {
-			t.Errorf("with a bound of its own: %s", got)
+			t.Errorf("with a timeout of its own, the command took %s, want 1s", got)
 		}
 		close(block)
 	})
@@ -203,8 +212,8 @@ func TestPoolDefaultTimeout(t *testing.T) {
 func TestHangingCommandsDoNotPileUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
-		c := newPool(d.dial).Cluster("ns", cfg)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		c := newPool(fake.dial).Cluster("ns", cfg)
 		for range maxAbandoned {
 			if _, err := c.Mgr(t.Context(), ceph.Cmd("osd destroy").WithTimeout(time.Second)); !ceph.Unreachable(err) {
 				t.Fatal(err)
@@ -212,36 +221,37 @@ func TestHangingCommandsDoNotPileUp(t *testing.T) {
 		}
 		start := time.Now()
 		_, err := c.Mgr(t.Context(), ceph.Cmd("osd destroy"))
-		if !ceph.Unreachable(err) || time.Since(start) != 0 || d.made[0].inside.Load() != maxAbandoned {
-			t.Errorf("%v after %v with %d inside", err, time.Since(start), d.made[0].inside.Load())
+		if !ceph.Unreachable(err) || time.Since(start) != 0 || fake.made[0].inFlight.Load() != maxAbandoned {
+			t.Errorf("got %v after %v with %d calls in flight, want an immediate failure with %d", err, time.Since(start), fake.made[0].inFlight.Load(), maxAbandoned)
 		}
 		close(block)
 		synctest.Wait()
 		if _, err := c.Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
-			t.Errorf("after the mgr came back: %v", err)
+			t.Errorf("after the mgr came back: %v, want no error", err)
 		}
 	})
 }
 
+// While the mgr keeps hanging, its handle is replaced every hungFor, but only until maxDraining old ones are waiting.
 func TestHungHandleIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
-		c := newPool(d.dial).Cluster("ns", cfg)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		c := newPool(fake.dial).Cluster("ns", cfg)
 		for range 100 {
 			for range maxAbandoned {
 				_, _ = c.Mgr(t.Context(), ceph.Cmd("pg stat").WithTimeout(time.Second))
 			}
 			time.Sleep(hungFor + time.Second)
 		}
-		if n := d.count(); n != maxDraining+1 {
-			t.Errorf("%d handles were made", n)
+		if n := fake.count(); n != maxDraining+1 {
+			t.Errorf("%d handles were opened, want %d", n, maxDraining+1)
 		}
 		close(block)
 		synctest.Wait()
-		for _, h := range d.made[:maxDraining] {
-			if !h.closed.Load() || h.bad.Load() {
-				t.Error("a handle that was given up is not closed once it is empty")
+		for _, h := range fake.made[:maxDraining] {
+			if !h.closed.Load() || h.closedInUse.Load() {
+				t.Error("want each replaced handle to be closed after its last call has returned, and not before")
 			}
 		}
 		if _, err := c.Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
@@ -253,39 +263,40 @@ func TestHungHandleIsReplaced(t *testing.T) {
 }
 
 func TestADeadConnectionIsReplaced(t *testing.T) {
+	// The first handle times out, and the second works.
 	errnos := []syscall.Errno{syscall.ETIMEDOUT, 0}
-	d := &fakeDialer{}
-	d.next = func() (*fakeHandle, error) { return &fakeHandle{errno: errnos[d.count()]}, nil }
-	c := newPool(d.dial).Cluster("ns", cfg)
+	fake := &fakeDialer{}
+	fake.next = func() (*fakeHandle, error) { return &fakeHandle{errno: errnos[fake.count()]}, nil }
+	c := newPool(fake.dial).Cluster("ns", cfg)
 	_, err := c.Mon(t.Context(), ceph.Cmd("status"))
 	if !ceph.Unreachable(err) || ceph.Errno(err) != 0 || !errors.Is(err, syscall.ETIMEDOUT) {
-		t.Fatalf("%v", err)
+		t.Fatalf("first command = %v, want a timeout that is not an errno from Ceph", err)
 	}
-	if _, err := c.Mon(t.Context(), ceph.Cmd("status")); err != nil || d.count() != 2 {
-		t.Errorf("%v, %d connections", err, d.count())
+	if _, err := c.Mon(t.Context(), ceph.Cmd("status")); err != nil || fake.count() != 2 {
+		t.Errorf("second command = %v with %d connections, want success on a second one", err, fake.count())
 	}
 }
 
 func TestErrnoAndOutputComeTogether(t *testing.T) {
-	d := &fakeDialer{next: func() (*fakeHandle, error) {
+	fake := &fakeDialer{next: func() (*fakeHandle, error) {
 		return &fakeHandle{errno: syscall.EBUSY, status: "unsafe"}, nil
 	}}
-	r, err := newPool(d.dial).Cluster("ns", cfg).Mgr(t.Context(), ceph.Cmd("osd ok-to-stop"))
+	r, err := newPool(fake.dial).Cluster("ns", cfg).Mgr(t.Context(), ceph.Cmd("osd ok-to-stop"))
 	var e *ceph.Error
-	if !errors.As(err, &e) || e.Errno != syscall.EBUSY || e.Status != "unsafe" || len(r.Out) == 0 || d.count() != 1 {
-		t.Errorf("%+v %v", r, err)
+	if !errors.As(err, &e) || e.Errno != syscall.EBUSY || e.Status != "unsafe" || len(r.Out) == 0 || fake.count() != 1 {
+		t.Errorf("got %+v, %v, want output together with EBUSY and its status, on one connection", r, err)
 	}
 }
 
 func TestConnectingFails(t *testing.T) {
 	fails := true
-	d := &fakeDialer{next: func() (*fakeHandle, error) {
+	fake := &fakeDialer{next: func() (*fakeHandle, error) {
 		if fails {
 			return nil, fmt.Errorf("connecting: %w", syscall.ENOENT)
 		}
 		return &fakeHandle{}, nil
 	}}
-	c := newPool(d.dial).Cluster("ns", cfg)
+	c := newPool(fake.dial).Cluster("ns", cfg)
 	_, err := c.Mon(t.Context(), ceph.Cmd("auth get"))
 	if !ceph.Unreachable(err) || ceph.NotFound(err) || errors.Is(err, syscall.ENOENT) {
 		t.Errorf("a failed connection reads as not found: %v", err)
@@ -298,11 +309,11 @@ func TestConnectingFails(t *testing.T) {
 
 func TestOneAttemptIsShared(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &fakeDialer{next: func() (*fakeHandle, error) {
+		fake := &fakeDialer{next: func() (*fakeHandle, error) {
 			time.Sleep(time.Second)
 			return &fakeHandle{}, nil
 		}}
-		c := newPool(d.dial).Cluster("ns", cfg)
+		c := newPool(fake.dial).Cluster("ns", cfg)
 		var wg sync.WaitGroup
 		for range 10 {
 			wg.Go(func() {
@@ -312,75 +323,75 @@ func TestOneAttemptIsShared(t *testing.T) {
 			})
 		}
 		wg.Wait()
-		if d.count() != 1 {
-			t.Errorf("%d attempts", d.count())
+		if fake.count() != 1 {
+			t.Errorf("ten concurrent callers opened %d connections, want 1", fake.count())
 		}
 	})
 }
 
 func TestAnotherClusterIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{id: "other"}, nil }}
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{clusterFSID: "other"}, nil }}
 		want := cfg
 		want.FSID = "mine"
-		_, err := newPool(d.dial).Cluster("ns", want).Mon(t.Context(), ceph.Cmd("osd purge"))
+		_, err := newPool(fake.dial).Cluster("ns", want).Mon(t.Context(), ceph.Cmd("osd purge"))
 		synctest.Wait()
-		if !ceph.Unreachable(err) || !strings.Contains(err.Error(), "other") || !d.made[0].closed.Load() {
-			t.Errorf("%v", err)
+		if !ceph.Unreachable(err) || !strings.Contains(err.Error(), "other") || !fake.made[0].closed.Load() {
+			t.Errorf("error = %v, want it to name the other cluster, and the handle to be closed", err)
 		}
 	})
 }
 
 func TestClosed(t *testing.T) {
-	d := &fakeDialer{}
-	p := newPool(d.dial)
-	c := p.Cluster("ns", cfg)
-	p.Close()
-	for _, c := range []*Cluster{c, p.Cluster("ns", cfg), p.Cluster("other", cfg)} {
+	fake := &fakeDialer{}
+	pool := newPool(fake.dial)
+	c := pool.Cluster("ns", cfg)
+	pool.Close()
+	for _, c := range []*Cluster{c, pool.Cluster("ns", cfg), pool.Cluster("other", cfg)} {
 		if _, err := c.Mon(t.Context(), ceph.Cmd("status")); !ceph.Unreachable(err) {
-			t.Errorf("%v", err)
+			t.Errorf("error = %v, want an unreachable cluster after Close", err)
 		}
 	}
-	if d.count() != 0 {
+	if fake.count() != 0 {
 		t.Error("a closed pool connects")
 	}
 }
 
 func TestObjects(t *testing.T) {
-	d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{errno: syscall.ENOENT}, nil }}
-	c := newPool(d.dial).Cluster("ns", cfg)
+	fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{errno: syscall.ENOENT}, nil }}
+	c := newPool(fake.dial).Cluster("ns", cfg)
 	if _, err := c.ReadObject(t.Context(), ceph.Object{Pool: "p", Name: "o"}, 10); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("ReadObject = %v, want the handle's ENOENT", err)
 	}
 }
 
 func TestConfigDoesNotPrintItsKey(t *testing.T) {
 	c := cfg
 	c.Key = ceph.NewSecret("canary")
-	d := &fakeDialer{}
-	if s := fmt.Sprintf("%v %+v %#v %+v", c, c, c, newPool(d.dial).Cluster("ns", c)); strings.Contains(s, "canary") {
-		t.Error(s)
+	fake := &fakeDialer{}
+	if s := fmt.Sprintf("%v %+v %#v %+v", c, c, c, newPool(fake.dial).Cluster("ns", c)); strings.Contains(s, "canary") {
+		t.Errorf("the key is printed: %s", s)
 	}
 }
 
 func TestConcurrentUse(t *testing.T) {
-	d := &fakeDialer{}
-	p := newPool(d.dial)
+	fake := &fakeDialer{}
+	pool := newPool(fake.dial)
 	var wg sync.WaitGroup
 	for i := range 20 {
 		wg.Go(func() {
 			for n := range 50 {
 				c := cfg
 				c.MonHost = fmt.Sprint((i + n) % 3)
-				_, _ = p.Cluster("ns", c).Mon(context.Background(), ceph.Cmd("status"))
+				_, _ = pool.Cluster("ns", c).Mon(context.Background(), ceph.Cmd("status"))
 			}
 		})
 	}
 	wg.Wait()
-	p.Close()
-	for _, h := range d.made {
-		if h.bad.Load() {
-			t.Fatal("closed under a call")
+	pool.Close()
+	for _, h := range fake.made {
+		if h.closedInUse.Load() {
+			t.Fatal("a handle was closed with a call in flight")
 		}
 	}
 }
@@ -389,8 +400,8 @@ func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		block := make(chan struct{})
 		defer close(block)
-		d := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
-		c := newPool(d.dial).Cluster("ns", cfg)
+		fake := &fakeDialer{next: func() (*fakeHandle, error) { return &fakeHandle{block: block}, nil }}
+		c := newPool(fake.dial).Cluster("ns", cfg)
 		for range 2 * maxAbandoned {
 			if _, err := c.Omap(t.Context(), ceph.Object{Pool: "inactive"}); !ceph.Unreachable(err) {
 				t.Fatal(err)
@@ -402,16 +413,18 @@ func TestAnInactivePoolDoesNotBlockOthers(t *testing.T) {
 	})
 }
 
+// Callers wait for the first maxFailures attempts. After that they fail quickly, while an attempt goes on in the background.
 func TestUnreachableClusterFailsFast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var back atomic.Bool
-		d := &fakeDialer{next: func() (*fakeHandle, error) {
-			if time.Sleep(DefaultConnectTimeout); !back.Load() {
+		var reachable atomic.Bool
+		fake := &fakeDialer{next: func() (*fakeHandle, error) {
+			time.Sleep(DefaultConnectTimeout)
+			if !reachable.Load() {
 				return nil, errors.New("no route")
 			}
 			return &fakeHandle{}, nil
 		}}
-		c := newPool(d.dial).Cluster("ns", cfg)
+		c := newPool(fake.dial).Cluster("ns", cfg)
 		start := time.Now()
 		for range 100 {
 			if _, err := c.Mon(t.Context(), ceph.Cmd("status")); !ceph.Unreachable(err) || !strings.Contains(err.Error(), "no route") {
@@ -421,13 +434,13 @@ func TestUnreachableClusterFailsFast(t *testing.T) {
 		if got, want := time.Since(start), maxFailures*DefaultConnectTimeout+retryWait; got != want {
 			t.Errorf("callers waited %v, want %v", got, want)
 		}
-		back.Store(true)
+		reachable.Store(true)
 		time.Sleep(DefaultConnectTimeout)
-		if d.count() != 1 {
-			t.Errorf("%d connections were made in the background", d.count())
+		if fake.count() != 1 {
+			t.Errorf("%d connections were made in the background, want 1", fake.count())
 		}
 		if _, err := c.Mgr(t.Context(), ceph.Cmd("pg stat")); err != nil {
-			t.Errorf("a slow connection after the outage: %v", err)
+			t.Errorf("a slow connection after the outage: %v, want the caller to wait for it", err)
 		}
 	})
 }

@@ -31,19 +31,21 @@ const (
 	callResume
 )
 
-// request is a call of a handle. Calls are concurrent, and ID ties a response to its request.
+// request is a message to the child: a call of one of its handles. Calls are concurrent, and ID ties a response to its request.
 type request struct {
 	ID, Handle uint64
 	Kind       callKind
 
+	// For callOpen.
 	Login login
 	// Unbounded is the dialer's noOpTimeout.
 	Unbounded bool
 
+	// For callCommand.
 	To       ceph.Target
 	Wire, In []byte
 
-	// The fields of objectOp. Skip and Data also hold the results of its callbacks.
+	// For callObject, the fields of objectOp. In a callResume, Skip or Data is the result of the callback.
 	Op   objectKind
 	At   ceph.Object
 	Data []byte
@@ -53,17 +55,20 @@ type request struct {
 	Skip bool
 }
 
+// response is a message from the child: the result of a call, or a callback in the middle of one.
 type response struct {
 	ID uint64
-	// Callback asks for objectOp.skip of Text, or objectOp.rewrite of Data and KV. The call goes on.
+	// Callback means that the call is not finished. Functions cannot cross the pipe, so the child asks the parent to run
+	// objectOp.skip on Text, or objectOp.rewrite on Data and KV, and waits for a callResume.
 	Callback bool
 	// Text is a command's status, or the fsid of a new handle.
-	Text        string
-	Data        []byte
-	KV          map[string][]byte
-	List        []ceph.Object
-	Errno       syscall.Errno
-	Err         string
+	Text  string
+	Data  []byte
+	KV    map[string][]byte
+	List  []ceph.Object
+	Errno syscall.Errno
+	Err   string
+	// KeyRejected means that the error was ErrKeyRejected, which the text in Err cannot convey.
 	KeyRejected bool
 }
 
@@ -101,8 +106,10 @@ type process struct {
 	// handles counts those that are open or being opened. isolator.mu guards it.
 	handles int
 
+	// sending keeps concurrent requests from interleaving.
 	sending sync.Mutex
-	lastID  atomic.Uint64
+	// lastID is the source of the IDs of both calls and handles.
+	lastID atomic.Uint64
 	// calls maps the ID of each call in flight to its chan response.
 	calls sync.Map
 }
@@ -178,6 +185,7 @@ func (p *process) call(req request, limit time.Duration, resume func(response) r
 	}
 }
 
+// acquire counts one more handle in the running process, and starts a process if there is none.
 func (i *isolator) acquire() (p *process, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -193,6 +201,7 @@ func (i *isolator) acquire() (p *process, err error) {
 	return i.current, nil
 }
 
+// release undoes acquire, and ends the process with its last handle.
 func (i *isolator) release(p *process) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -202,7 +211,8 @@ func (i *isolator) release(p *process) {
 	}
 }
 
-// dial is a dialer. The limits are twice those of librados, which normally ends a call first.
+// dial is a dialer that opens the handle in the child. The child is killed if a call takes twice as long as librados'
+// own timeout, which normally ends the call first.
 func (i *isolator) dial(cfg Config, noOpTimeout bool) (handle, error) {
 	proc, err := i.acquire()
 	if err != nil {
@@ -219,28 +229,30 @@ func (i *isolator) dial(cfg Config, noOpTimeout bool) (handle, error) {
 		i.release(proc)
 		return nil, err
 	}
-	remote.cluster = resp.Text
+	remote.clusterFSID = resp.Text
 	return remote, nil
 }
 
 // remoteHandle is a handle in a child process.
 type remoteHandle struct {
-	owner   *isolator
-	process *process
-	id      uint64
-	cluster string
-	limit   time.Duration
+	owner       *isolator
+	process     *process
+	id          uint64
+	clusterFSID string
+	// limit is how long a call may take before the child is killed.
+	limit time.Duration
 }
 
-func (h remoteHandle) fsid() (string, error) { return h.cluster, nil }
+func (h remoteHandle) fsid() (string, error) { return h.clusterFSID, nil }
 
 func (h remoteHandle) close() {
 	_, _ = h.process.call(request{Handle: h.id, Kind: callClose}, h.limit, nil)
 	h.owner.release(h.process)
 }
 
-// maxValues limits what a command's reply decodes to in the operator, where "{}," becomes a whole struct. An
-// object counts as membersPerObject values. That admits the OSD map of 3,000 OSDs.
+// maxValues limits the number of JSON values in a command's reply. A small reply could otherwise exhaust the operator's
+// memory, because each "{}," decodes to a whole struct. The count is estimated from the commas, plus membersPerObject
+// for each object. The limit admits the OSD map of 3,000 OSDs.
 const (
 	maxValues        = 1 << 20
 	membersPerObject = 10
@@ -287,6 +299,7 @@ func serveIsolated(dial dialer) {
 			if err := in.Decode(&req); err != nil {
 				return err
 			}
+			// A request with the ID of a paused call is the result of its callback.
 			if call, ok := s.paused.LoadAndDelete(req.ID); ok {
 				call.(chan request) <- req
 			} else {
@@ -305,6 +318,7 @@ func (s *server) send(id uint64, r response) {
 	}
 }
 
+// callback asks the parent to run a function, and pauses the call until the result arrives.
 func (s *server) callback(id uint64, r response) request {
 	result := make(chan request, 1)
 	s.paused.Store(id, result)
@@ -313,6 +327,7 @@ func (s *server) callback(id uint64, r response) request {
 	return <-result
 }
 
+// answer runs one call and sends its response.
 func (s *server) answer(req request) {
 	var resp response
 	var err error

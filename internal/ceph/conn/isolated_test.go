@@ -31,7 +31,8 @@ func TestMain(m *testing.M) {
 
 const childKey = "AQ-the-peer's-key"
 
-// hostileHandle does to its process what a command names.
+// hostileHandle runs in the child and misbehaves as the command says: it aborts, freezes, floods the pipe or leaks memory.
+// The command "missing" fails with ENOENT. Any other returns its input, with the child's PID as the status.
 type hostileHandle struct{}
 
 func (hostileHandle) fsid() (string, error) { return "west", nil }
@@ -76,6 +77,7 @@ func (hostileHandle) object(op objectOp) (r objectReply, err error) {
 	return r, err
 }
 
+// isolated returns an isolated connection, whose child runs a hostileHandle.
 func isolated(t *testing.T, cfg Config) *Cluster {
 	p := New()
 	t.Cleanup(p.Close)
@@ -86,11 +88,12 @@ func isolated(t *testing.T, cfg Config) *Cluster {
 	return p.Cluster("peer", cfg)
 }
 
+// childPID returns the PID of the connection's child, and starts one if necessary.
 func childPID(t *testing.T, c *Cluster) string {
 	t.Helper()
 	r, err := c.Mon(t.Context(), ceph.Query("status"))
 	if err != nil || r.Status == fmt.Sprint(os.Getpid()) {
-		t.Fatalf("process %s has answered: %v", r.Status, err)
+		t.Fatalf("process %q answered with %v, want a child process and no error", r.Status, err)
 	}
 	return r.Status
 }
@@ -102,7 +105,7 @@ func awaitExit(t *testing.T, pid string) {
 			return
 		}
 	}
-	t.Errorf("process %s is left", pid)
+	t.Errorf("process %s still runs, want it to have ended", pid)
 }
 
 func TestPeerEndsOnlyItsChildProcess(t *testing.T) {
@@ -118,13 +121,15 @@ func TestPeerEndsOnlyItsChildProcess(t *testing.T) {
 			if _, unreachable := errors.AsType[*ceph.UnreachableError](err); !unreachable || !strings.Contains(err.Error(), cause) {
 				t.Errorf("got %v, want an unreachable cluster and %q", err, cause)
 			}
-			if awaitExit(t, first); childPID(t, c) == first {
+			awaitExit(t, first)
+			if childPID(t, c) == first {
 				t.Error("the process was not replaced")
 			}
 		})
 	}
 }
 
+// Concurrent commands and object operations, with their callbacks, all reach the same child and get their own results.
 func TestOneChildProcessServesAConnection(t *testing.T) {
 	c, ctx := isolated(t, Config{}), t.Context()
 	pid := childPID(t, c)
@@ -139,7 +144,7 @@ func TestOneChildProcessServesAConnection(t *testing.T) {
 				return fmt.Appendf(data, " %s", kv["k"])
 			}))
 			if err != nil || string(r.Out) != name || r.Status != pid || string(kv[name]) != pid || !slices.Equal(list, []ceph.Object{{Name: "b"}}) {
-				t.Errorf("call %d to process %s: %+v, %s, %v, %v", i, pid, r, kv, list, err)
+				t.Errorf("call %d = %+v, omap %s, list %v, %v; want its own input back from process %s, and only object b", i, r, kv, list, err, pid)
 			}
 		})
 	}
@@ -161,7 +166,7 @@ func TestPeerCannotAmplifyItsReply(t *testing.T) {
 	for objects, refused := range map[int]bool{50_000: false, 100_000: true} {
 		_, err := c.Mgr(t.Context(), ceph.Query("echo").WithIn(bytes.Repeat([]byte("{},"), objects)))
 		if (err != nil) != refused || refused && !strings.Contains(err.Error(), "too many values") {
-			t.Errorf("%d objects: %v", objects, err)
+			t.Errorf("a reply of %d objects: error = %v, want refused = %t", objects, err, refused)
 		}
 	}
 }
@@ -169,12 +174,13 @@ func TestPeerCannotAmplifyItsReply(t *testing.T) {
 func TestChildProcessReportsARejectedKey(t *testing.T) {
 	_, err := isolated(t, Config{Key: ceph.NewSecret("wrong")}).Mon(t.Context(), ceph.Query("status"))
 	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); !ok || !errors.Is(unreachable.Err, ErrKeyRejected) {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want an unreachable cluster with ErrKeyRejected", err)
 	}
 }
 
 func TestOmapIsBounded(t *testing.T) {
 	value := make([]byte, 1<<20)
+	// pages serves an omap of n values of 1 MiB, two per page, with the keys "a", "aa", "aaa" and so on.
 	pages := func(n int) func(string) (map[string][]byte, error) {
 		return func(after string) (map[string][]byte, error) {
 			if len(after) >= n {
@@ -184,9 +190,9 @@ func TestOmapIsBounded(t *testing.T) {
 		}
 	}
 	if kv, err := readOmap(pages(4)); err != nil || len(kv) != 4 {
-		t.Errorf("got %v, %v", slices.Collect(maps.Keys(kv)), err)
+		t.Errorf("got %v, %v, want 4 keys", slices.Collect(maps.Keys(kv)), err)
 	}
 	if kv, err := readOmap(pages(1000)); err == nil || kv != nil {
-		t.Errorf("got %d entries, %v", len(kv), err)
+		t.Errorf("an omap of 1000 MiB: got %d entries, %v, want only an error", len(kv), err)
 	}
 }

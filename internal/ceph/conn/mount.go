@@ -26,6 +26,7 @@ const (
 	opClients
 )
 
+// treeRequest is a call of a ceph.Tree method in the child: Op selects the method, and the rest are its arguments.
 type treeRequest struct {
 	Op    treeOp
 	Path  string
@@ -33,12 +34,14 @@ type treeRequest struct {
 	Limit int
 }
 
+// treeReply has the result of that method, or the text of its error.
 type treeReply struct {
 	Entries   []ceph.DirEntry
 	Clients   []ceph.MountedClient
 	Pool, Err string
 }
 
+// serveMount is the child's side: it mounts the filesystem that the first message names, and serves its tree.
 func serveMount(in *gob.Decoder, out *gob.Encoder) error {
 	var to mountTarget
 	if err := in.Decode(&to); err != nil {

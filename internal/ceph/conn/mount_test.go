@@ -13,7 +13,7 @@ func TestDeadChildIsNotAnEmptyFilesystem(t *testing.T) {
 	defer p.Close()
 	err := p.Cluster("c", Config{}).Mount(t.Context(), "myfs", func(tree ceph.Tree) error {
 		if _, err := tree.ReadDir("/", 1); err == nil {
-			t.Error("ReadDir succeeded")
+			t.Error("ReadDir succeeded, want an error from a dead child")
 		}
 		return nil
 	})

@@ -10,6 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// This file implements ceph.Objects. Each method describes its work as an objectOp, which a handle executes.
+
 type objectKind int
 
 const (
@@ -28,17 +30,19 @@ func (k objectKind) String() string {
 	return [...]string{"read", "write", "remove", "omap", "set omap", "remove omap key", "list", "list", "stat"}[k]
 }
 
+// objectOp is one operation. Its kind decides which of the arguments are used.
 type objectOp struct {
 	kind    objectKind
 	at      ceph.Object
-	data    []byte
-	kv      map[string][]byte
-	key     string
-	rewrite ceph.Rewrite
-	max     int
-	skip    func(name string) bool
+	data    []byte                 // objWrite
+	kv      map[string][]byte      // objSetOmap
+	key     string                 // objRemoveOmapKey
+	rewrite ceph.Rewrite           // objRemoveOmapKey
+	max     int                    // bytes for objRead, objects for a listing
+	skip    func(name string) bool // listings
 }
 
+// objectReply is the result of an objectOp. For objStat, data is the time in the format of time.Time.MarshalBinary.
 type objectReply struct {
 	data  []byte
 	kv    map[string][]byte
@@ -69,6 +73,7 @@ func readOmap(page func(after string) (map[string][]byte, error)) (map[string][]
 		if size > maxOmap {
 			return nil, fmt.Errorf("the omap has more than %d MiB", maxOmap>>20)
 		}
+		// A page without a new key is the end.
 		if err != nil || len(all) == before {
 			return all, err
 		}

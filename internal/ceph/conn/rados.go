@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
+// radosHandle implements handle with librados in this process.
 type radosHandle struct{ c *rados.Conn }
 
 // While librados hunts for a mon, it drops its unfinished logins at each mon_client_hunt_interval and starts new ones.
@@ -43,6 +44,7 @@ func dialRados(cfg Config, noOpTimeout bool) (handle, error) {
 	return connectRados(cfg, noOpTimeout, defaultHuntInterval, timeout)
 }
 
+// connectRados makes one attempt to connect, with the given mon_client_hunt_interval and timeout.
 func connectRados(cfg Config, noOpTimeout bool, hunt, timeout time.Duration) (handle, error) {
 	cluster, err := rados.NewConnWithClusterAndUser("ceph", cfg.User)
 	if err != nil {

@@ -65,6 +65,7 @@ func waitForMons(ctx context.Context, mons [][]monhost.Addr) error {
 		}
 
 		switch {
+		// A majority ends the wait at once. A minority ends it after accepting connections for settleFor without a break.
 		case open > len(mons)/2:
 			return nil
 		case open == 0:

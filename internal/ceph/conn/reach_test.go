@@ -23,10 +23,11 @@ func listener(t *testing.T) (net.Listener, monhost.Addr) {
 }
 
 func TestReachable(t *testing.T) {
-	_, a := listener(t)
-	_, b := listener(t)
-	l, c := listener(t)
-	_ = l.Close()
+	_, up := listener(t)
+	_, alsoUp := listener(t)
+	closed, down := listener(t)
+	_ = closed.Close()
+
 	mons := func(addrs ...monhost.Addr) (out [][]monhost.Addr) {
 		for _, a := range addrs {
 			out = append(out, []monhost.Addr{a})
@@ -40,11 +41,14 @@ func TestReachable(t *testing.T) {
 		least, most time.Duration
 		err         string
 	}{
-		{"a majority", mons(a, c, b), 0, settleFor / 2, ""},
-		{"not known where", nil, 0, settleFor / 2, ""},
-		{"one address of two", [][]monhost.Addr{{c, a}}, 0, settleFor / 2, ""},
-		{"a minority", mons(a, c, c), settleFor, 10 * time.Second, ""},
-		{"no mon listens", mons(c, c), 3 * time.Second, 10 * time.Second, "no mon accepts connections: dial tcp " + c.String() + ": connect: connection refused"},
+		{name: "a majority", mons: mons(up, down, alsoUp), most: settleFor / 2},
+		{name: "no known addresses", mons: nil, most: settleFor / 2},
+		{name: "one address of two", mons: [][]monhost.Addr{{down, up}}, most: settleFor / 2},
+		{name: "a minority", mons: mons(up, down, down), least: settleFor, most: 10 * time.Second},
+		{
+			name: "no mon listens", mons: mons(down, down), least: 3 * time.Second, most: 10 * time.Second,
+			err: "no mon accepts connections: dial tcp " + down.String() + ": connect: connection refused",
+		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
@@ -57,7 +61,7 @@ func TestReachable(t *testing.T) {
 				t.Errorf("%v, want %q", err, tt.err)
 			}
 			if took < tt.least || took > tt.most {
-				t.Errorf("it took %s", took)
+				t.Errorf("the wait took %s, want %s to %s", took, tt.least, tt.most)
 			}
 		})
 	}
@@ -71,7 +75,7 @@ func TestReachableSoon(t *testing.T) {
 	go func() { found <- waitForMons(t.Context(), [][]monhost.Addr{{addr}}) }()
 	select {
 	case err := <-found:
-		t.Fatalf("with no mon listening: %v", err)
+		t.Fatalf("the wait ended with %v although no mon listens", err)
 	case <-time.After(3 * probeInterval):
 	}
 	l, err := net.Listen("tcp", addr.String())

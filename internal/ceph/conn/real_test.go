@@ -77,11 +77,11 @@ func TestRealTell(t *testing.T) {
 	for _, to := range []string{"mon.a", "osd.0"} {
 		r, err := c.Tell(t.Context(), to, ceph.Cmd("version"))
 		if err != nil || !strings.Contains(string(r.Out), "ceph version") && !strings.Contains(string(r.Out), "version") {
-			t.Errorf("%s: %q %v", to, r.Out, err)
+			t.Errorf("Tell(%s) = %q, %v, want its version", to, r.Out, err)
 		}
 	}
 	if _, err := c.Tell(t.Context(), "mds.x", ceph.Cmd("version")); err == nil || ceph.Unreachable(err) {
-		t.Errorf("a daemon that librados cannot address: %v", err)
+		t.Errorf("Tell(mds.x) = %v, want an error that librados cannot address it", err)
 	}
 }
 
@@ -92,7 +92,7 @@ func TestRealWrongKey(t *testing.T) {
 	bad := New().Cluster("bad", cfg)
 	_, err := bad.Mon(t.Context(), ceph.Cmd("status"))
 	if !ceph.Unreachable(err) || strings.Contains(err.Error(), cfg.Key.Reveal()) {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want an unreachable cluster, without the key", err)
 	}
 	t.Log(err)
 }
@@ -109,31 +109,31 @@ func TestRealObjects(t *testing.T) {
 	}()
 	at := ceph.Object{Pool: "conn-test", Namespace: "n", Name: "o"}
 	if _, err := c.ReadObject(t.Context(), at, 10); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("reading a missing object = %v, want ENOENT", err)
 	}
 	if err := c.WriteObject(t.Context(), ceph.Object{Pool: "conn-none", Name: "o"}, []byte("x")); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("writing to a missing pool = %v, want ENOENT", err)
 	}
 	if err := c.WriteObject(t.Context(), at, []byte("data")); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := c.ReadObject(t.Context(), at, 10); err != nil || string(b) != "data" {
-		t.Errorf("%q %v", b, err)
+		t.Errorf("ReadObject = %q, %v, want data", b, err)
 	}
 	if _, err := c.ReadObject(t.Context(), at, 3); ceph.Errno(err) != syscall.EFBIG {
-		t.Errorf("%v", err)
+		t.Errorf("reading 4 bytes with a limit of 3 = %v, want EFBIG", err)
 	}
 	if err := c.SetOmap(t.Context(), at, map[string][]byte{"k": []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
 	if m, err := c.Omap(t.Context(), at); err != nil || string(m["k"]) != "v" {
-		t.Errorf("%v %v", m, err)
+		t.Errorf("Omap = %v, %v, want k=v", m, err)
 	}
 	if err := c.RemoveObject(t.Context(), at); err != nil {
 		t.Fatal(err)
 	}
 	if err := c.RemoveObject(t.Context(), at); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("removing the object again = %v, want ENOENT", err)
 	}
 }
 
@@ -173,7 +173,7 @@ func TestRealHangingDaemons(t *testing.T) {
 			start := time.Now()
 			_, err := ceph.Do(t.Context(), c, tc.to, tc.cmd.WithTimeout(500*time.Millisecond))
 			if d := time.Since(start); !ceph.Unreachable(err) || d > 2*time.Second {
-				t.Errorf("%s: %v after %v", tc.env, err, d)
+				t.Errorf("%s: %v after %v, want an unreachable cluster within 2s", tc.env, err, d)
 			} else {
 				t.Logf("%s: call %d: %v after %v", tc.env, i, err, d.Round(time.Millisecond))
 			}
