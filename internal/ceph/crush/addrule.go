@@ -198,6 +198,7 @@ func (d *decoder) bytes(n int) []byte {
 
 func (d *decoder) word() int { return int(int32(binary.LittleEndian.Uint32(d.bytes(4)))) }
 
+// skipBucket reads past one bucket: a common part, and then weights whose size depends on the bucket's algorithm.
 func (d *decoder) skipBucket() {
 	const none, uniform, list, tree, straw, straw2 = 0, 1, 2, 3, 4, 5
 	algorithm := d.word()
@@ -207,7 +208,7 @@ func (d *decoder) skipBucket() {
 
 	d.bytes(12) // id, type, algorithm, hash, weight
 	size := d.word()
-	d.bytes(4 * size)
+	d.bytes(4 * size) // the IDs of its items
 
 	switch algorithm {
 	case uniform:
