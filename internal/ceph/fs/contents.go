@@ -43,7 +43,8 @@ func Inspect(ctx context.Context, f ceph.Filesystems, name string) (Contents, er
 	return c, nil
 }
 
-// addDir adds the root, the volumes directory or a group.
+// addDir adds the contents of dir, which is the root, the volumes directory or a group. Subvolumes are at
+// /volumes/GROUP/SUBVOLUME, and addDir descends no further than to their snapshots.
 func (c *Contents) addDir(tree ceph.Tree, dir string) error {
 	entries, err := readSorted(tree, dir)
 	if err != nil {
@@ -59,8 +60,10 @@ func (c *Contents) addDir(tree ceph.Tree, dir string) error {
 		case dir == volumesDir && bookkeeping(entry):
 			continue
 		case entry.Dir && (entryPath == volumesDir || dir == volumesDir):
+			// The entry is the volumes directory or a group.
 			err = c.addDir(tree, entryPath)
 		case entry.Dir && dir != "/":
+			// dir is a group, so the entry is a subvolume.
 			c.Subvolumes = append(c.Subvolumes, entryPath)
 			if len(c.Subvolumes) <= snapshotSample {
 				err = c.addSnapshots(tree, entryPath)
@@ -75,6 +78,7 @@ func (c *Contents) addDir(tree ceph.Tree, dir string) error {
 	return c.addSnapshots(tree, dir)
 }
 
+// addSnapshots adds the snapshots of dir itself. Those with a leading underscore belong to an ancestor.
 func (c *Contents) addSnapshots(t ceph.Tree, dir string) error {
 	snapshots, err := readSorted(t, path.Join(dir, ceph.SnapDir))
 	for _, s := range snapshots {
@@ -105,6 +109,7 @@ func readSorted(t ceph.Tree, dir string) ([]ceph.DirEntry, error) {
 func FindLayout(ctx context.Context, f ceph.Filesystems, name, pool string) (string, error) {
 	var found string
 	err := f.Mount(ctx, name, func(tree ceph.Tree) error {
+		// The search is breadth-first. The names in the queue are full paths.
 		queue := []ceph.DirEntry{{Name: "/", Dir: true}}
 		for i := 0; i < len(queue); i++ {
 			entry := queue[i]

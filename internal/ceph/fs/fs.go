@@ -137,8 +137,8 @@ func Recover(name, metadataPool, dataPool string, id int64) ceph.Change {
 	return ceph.Change{What: "recovering filesystem " + name, Command: cmd}
 }
 
-// Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. With down, the ranks flush their
-// journals and stop, and Ceph remembers max_mds until it is false again. ENOENT: no such file system;
+// Set sets one property, e.g. allow_standby_replay, joinable, standby_count_wanted. Setting "down" to true makes the ranks
+// flush their journals and stop, and Ceph remembers max_mds until "down" is false again. ENOENT: no such file system;
 // EINVAL: invalid value.
 func Set(name, property string, value any) ceph.Change {
 	return ceph.Change{What: fmt.Sprintf("setting %s of filesystem %s to %v", property, name, value),

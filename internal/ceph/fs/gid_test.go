@@ -5,6 +5,8 @@ import (
 	"testing"
 )
 
+// Ceph may print a GID above the signed range as a negative number. The daemon must be found either way, and be failed
+// by its name, because the mons cannot parse such a GID.
 func TestLargeGID(t *testing.T) {
 	for _, up := range []string{"18446744073709551614", "-2"} {
 		var m MDSMap

@@ -141,8 +141,8 @@ func (m Mirror) RemovePeer(uuid string) ceph.Change {
 	return m.change("removing peer "+uuid, "peer_remove", "peer_uuid", uuid)
 }
 
-// ForgetPeer removes a peer without contacting it. Its connection remains, and so does the mark on its
-// root directory, the attribute ceph.mirror.info.
+// ForgetPeer removes a peer without contacting it. Its stored connection (see Connections) remains, and so does the
+// attribute ceph.mirror.info on the peer's root directory.
 func (m Mirror) ForgetPeer(uuid string) ceph.Change {
 	return ceph.Change{What: "forgetting peer " + uuid, Command: ceph.Cmd("fs mirror peer_remove", "fs_name", string(m), "uuid", uuid)}
 }
@@ -196,7 +196,7 @@ type SyncedSnapshot struct {
 }
 
 // Time returns when the snapshot was taken, or zero if there is none. Ceph tells that only in the name of a scheduled
-// snapshot, so any other counts from its arrival.
+// snapshot. For any other snapshot it returns Seen.
 func (s SyncedSnapshot) Time() time.Time {
 	if taken, err := time.Parse(ScheduledName, s.Name); err == nil {
 		return taken

@@ -64,7 +64,7 @@ func (s Schedule) Period() time.Duration {
 	return time.Duration(count) * units[unit]
 }
 
-// Matches reports whether adding s could have resulted in stored.
+// Matches reports whether adding s could have resulted in stored. Ceph stores a schedule without a Start as starting at midnight.
 func (s Schedule) Matches(stored Schedule) bool {
 	if s.Start == "" && strings.HasSuffix(stored.Start, "T00:00:00") {
 		stored.Start = ""

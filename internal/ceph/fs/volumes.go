@@ -60,11 +60,11 @@ func (g Group) Info(ctx context.Context, c ceph.Commander) (*GroupInfo, error) {
 // Create creates the group. For an existing group it resets the owner and mode.
 func (g Group) Create() ceph.Change { return g.change("creating", "fs subvolumegroup create") }
 
-// SetDataPool sets the pool for new files, keeping the owner and mode in have. EINVAL: it is not a
+// SetDataPool sets the pool for new files, keeping the owner and mode of current. EINVAL: it is not a
 // data pool of the filesystem.
-func (g Group) SetDataPool(pool string, have GroupInfo) ceph.Change {
+func (g Group) SetDataPool(pool string, current GroupInfo) ceph.Change {
 	return g.change("setting data pool "+pool+" on", "fs subvolumegroup create",
-		"pool_layout", pool, "uid", have.UID, "gid", have.GID, "mode", strconv.FormatInt(have.Mode&0o7777, 8))
+		"pool_layout", pool, "uid", current.UID, "gid", current.GID, "mode", strconv.FormatInt(current.Mode&0o7777, 8))
 }
 
 // SetQuota sets or removes the quota. EINVAL: more than that is in use.
@@ -149,6 +149,7 @@ func Groups(ctx context.Context, c ceph.Commander, filesystem string) ([]string,
 	return names(ctx, c, ceph.Query("fs subvolumegroup ls", "vol_name", filesystem))
 }
 
+// names returns the sorted names in the reply to a listing.
 func names(ctx context.Context, c ceph.Commander, cmd ceph.Command) ([]string, error) {
 	list, err := ceph.MgrJSON[[]struct{ Name string }](ctx, c, cmd)
 	var out []string
