@@ -100,6 +100,7 @@ func (e Export) Remove() ceph.Change {
 }
 
 var (
+	// These find the settings in an export's block of Ganesha configuration.
 	exportFS     = regexp.MustCompile(`(?i)\bfilesystem\s*=\s*"?([^";\s]+)`)
 	exportPath   = regexp.MustCompile(`(?i)\bpath\s*=\s*"?([^";]+)`)
 	exportPseudo = regexp.MustCompile(`(?i)\bpseudo\s*=\s*"?([^";]+)`)

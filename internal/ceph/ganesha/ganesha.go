@@ -50,6 +50,7 @@ func (c Cluster) List(ctx context.Context, objects ceph.Objects) ([]ceph.Object,
 	return slices.DeleteFunc(all, func(o ceph.Object) bool { return o.Namespace != string(c) }), err
 }
 
+// list returns the objects of all clusters whose names start with prefix. A missing pool has none.
 func list(ctx context.Context, objects ceph.Objects, prefix string) ([]ceph.Object, error) {
 	all, err := objects.ListObjects(ctx, Pool, math.MaxInt, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 	if ceph.NotFound(err) {
@@ -75,13 +76,13 @@ func (c Change) String() string { return c.What }
 func (c Change) Do(ctx context.Context, commander ceph.Commander) (err error) {
 	objects := ceph.ObjectsOf(commander)
 	switch {
-	case !c.Remove && c.Key == "":
+	case !c.Remove && c.Key == "": // Write
 		return objects.WriteObject(ctx, c.Object, c.Data)
-	case !c.Remove:
+	case !c.Remove: // AddMember
 		return objects.SetOmap(ctx, c.Object, map[string][]byte{c.Key: c.Data})
-	case c.Key == "":
+	case c.Key == "": // Remove
 		err = objects.RemoveObject(ctx, c.Object)
-	default:
+	default: // RemoveMember
 		err = objects.RemoveOmapKey(ctx, c.Object, c.Key, liftGrace)
 	}
 
@@ -112,8 +113,8 @@ const (
 	needsGrace = 0x1
 )
 
-// liftGrace ends the grace period if no member needs it. A server does so only when it clears its own
-// flag, so after the removal of the last member in need, the period would never end.
+// liftGrace is a ceph.Rewrite that ends the grace period if no remaining member needs it. A server checks that only when
+// it clears its own flag. So if the last member with needsGrace were just removed, the period would never end.
 func liftGrace(epochs []byte, members map[string][]byte) []byte {
 	for _, flags := range members {
 		if len(flags) > 0 && flags[0]&needsGrace != 0 {
@@ -135,7 +136,7 @@ func (c Cluster) Members(ctx context.Context, objects ceph.Objects) (map[string]
 	return objects.Omap(ctx, c.Object(grace))
 }
 
-// CreateGrace creates a missing grace database at epoch 1.
+// CreateGrace creates a missing grace database. Its 16 bytes are the current epoch, 1, and the recovery epoch, 0.
 func (c Cluster) CreateGrace() Change { return c.Write(grace, []byte{0: 1, 15: 0}) }
 
 // AddMember adds a missing server to the grace database. A server exits if it is not a member.
