@@ -27,7 +27,7 @@ type rule struct {
 	concerns Kind
 	// stops means that what the check concerns does not work, even if it is muted or only HEALTH_WARN.
 	stops bool
-	// everywhere means that it concerns all subjects of these kinds.
+	// everywhere means that the check concerns all subjects of these kinds, whichever ones its text names.
 	everywhere bool
 	// down is the value of Check.Down.
 	down string
@@ -184,6 +184,7 @@ var rules = map[string]rule{
 
 // ruleOf returns the meaning of a check. An unknown code may concern anything.
 func ruleOf(code, message string) rule {
+	// MDS codes also appear as MDS_HEALTH_X and as MDS_X_MANY. The table has them as MDS_X.
 	if strings.HasPrefix(code, "MDS_") {
 		code = strings.Replace(code, "MDS_HEALTH_", "MDS_", 1)
 		code = strings.TrimSuffix(code, "_MANY")
@@ -192,12 +193,13 @@ func ruleOf(code, message string) rule {
 	meaning, known := rules[code]
 	switch {
 	case code == "OSDMAP_FLAGS" && strings.Contains(message, "pause"):
+		// Unlike the other flags, pauserd and pausewr block client I/O.
 		meaning.stops = true
 		return meaning
 	case known:
 		return meaning
 	case strings.HasPrefix(code, "OSD_") && strings.HasSuffix(code, "_DOWN"):
-		return rule{concerns: clusterOnly, down: "osd", remedy: osdDown} // a CRUSH bucket; OSD_DOWN names its OSDs
+		return rule{concerns: clusterOnly, down: "osd", remedy: osdDown} // a whole bucket, as in OSD_HOST_DOWN; OSD_DOWN names its OSDs
 	}
 	return rule{concerns: daemons | Pool | Filesystem}
 }

@@ -14,7 +14,7 @@ import (
 // Check is a raised health check with its interpretation.
 type Check struct {
 	Code, Message string
-	// Details are the lines of `ceph health detail`, if that was asked.
+	// Details are the lines of `ceph health detail`, if the caller has read them.
 	Details []string
 	// Problem means that something does not work or that data is damaged. Otherwise the check is a warning.
 	Problem bool
@@ -29,8 +29,9 @@ type Check struct {
 	Remedy string
 
 	rule rule
-	// named holds what Ceph's messages name, in the forms of Subject.Names. partial means that Ceph may have left out some.
-	named   []string
+	// named holds the daemons, pools and so on that Ceph's messages name, in the forms of Subject.Names.
+	named []string
+	// partial means that Ceph may have shortened its messages, so that named may be incomplete.
 	partial bool
 }
 
@@ -78,10 +79,11 @@ func (c Check) Names() []string {
 	return slices.Compact(slices.Sorted(slices.Values(c.named)))
 }
 
-// shortestLimit is the number of details from which Ceph may omit more without saying so. It lists 30 crashes and 50 PGs.
+// shortestLimit is the lowest of the limits at which Ceph silently cuts off a list of details: 30 for crashes, 50 for PGs.
 const shortestLimit = 30
 
-// Ceph says only in text what a check is about. A text that matches none of these concerns all subjects.
+// mentions finds the names in a line of a check, since Ceph says only in text what a check is about. A name is the prefix
+// followed by the pattern's group. A check in which nothing matches concerns all subjects of its kinds.
 var mentions = []struct {
 	pattern *regexp.Regexp
 	prefix  string
@@ -110,7 +112,7 @@ type Subject struct {
 	// Names holds the names of the subject and of what it runs on. They have the forms "osd.3", "host node1",
 	// "class 'hdd'", "pool NAME", "pg POOL-ID", "fs NAME" and "module NAME".
 	Names map[string]bool
-	// Prefix, unless it is "", starts further names.
+	// Prefix, unless it is "", also gives the subject every name that starts with it, as "module " does for a mgr.
 	Prefix string
 }
 
@@ -119,7 +121,8 @@ func (s Subject) Has(name string) bool {
 	return s.Names[name] || (s.Prefix != "" && strings.HasPrefix(name, s.Prefix))
 }
 
-// About returns the checks that concern a subject. If Ceph does not say whether one does, it is a warning.
+// About returns the checks that concern a subject. If Ceph names no subjects, or only some, a check may or may not concern
+// this one. About then includes it, but as a warning and never as a Problem.
 func About(checks []Check, subject Subject) (found []Check) {
 	for _, check := range checks {
 		switch {

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// remedy is what ends a health check.
+// remedy tells the user how to clear a health check.
 type remedy struct {
 	advice string
 	// command, unless it is "", is a ceph command. It is repeated for each match of pattern in the check's text,
@@ -15,7 +15,7 @@ type remedy struct {
 	pattern *regexp.Regexp
 }
 
-// maxCommands keeps a remedy readable. Asking again gives the next commands.
+// maxCommands keeps a remedy readable. Once the user has run these, the check names the remaining subjects.
 const maxCommands = 6
 
 // text returns the remedy for a check's summary and details. It is "" if they do not name what the command needs.

@@ -9,18 +9,39 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
-// The text is the summary and the details, separated by "|".
+// The text is a check's summary and details, separated by "|". want has the remedy's commands without "kubectl castellan ceph".
 func TestCommandsNameWhatCephNames(t *testing.T) {
 	for _, c := range []struct{ name, code, text, want string }{
-		{"each flag is removed", "OSDMAP_FLAGS", "noout,nodeep-scrub flag(s) set", "osd unset noout && osd unset nodeep-scrub"},
-		{"one command ends a pause", "OSDMAP_FLAGS", "pauserd,pausewr flag(s) set", "osd unset pause"},
 		{
-			"flags of OSDs, hosts and classes", "OSD_FLAGS", "3 have flags set|osd.7 has flags noout,noin|host n-1 has flags noout|device class 'ssd' has flags noup",
-			"osd unset-group noout,noin osd.7 && osd unset-group noout n-1 && osd unset-group noup ssd",
+			name: "each flag is removed",
+			code: "OSDMAP_FLAGS", text: "noout,nodeep-scrub flag(s) set",
+			want: "osd unset noout && osd unset nodeep-scrub",
 		},
-		{"only inconsistent PGs are repaired", "PG_DAMAGED", "x|pg 2.1f is active+clean+inconsistent, acting [1]|pg 2.3 is active+recovery_unfound", "pg repair 2.1f"},
-		{"a name that a shell would interpret gets no command", "POOL_APP_NOT_ENABLED", "x|application not enabled on pool 'a;reboot'", ""},
-		{"a summary alone gets no command", "POOL_TOO_FEW_PGS", "1 pools have too few placement groups", ""},
+		{
+			name: "one command ends a pause",
+			code: "OSDMAP_FLAGS", text: "pauserd,pausewr flag(s) set",
+			want: "osd unset pause",
+		},
+		{
+			name: "flags of OSDs, hosts and classes",
+			code: "OSD_FLAGS", text: "3 have flags set|osd.7 has flags noout,noin|host n-1 has flags noout|device class 'ssd' has flags noup",
+			want: "osd unset-group noout,noin osd.7 && osd unset-group noout n-1 && osd unset-group noup ssd",
+		},
+		{
+			name: "only inconsistent PGs are repaired",
+			code: "PG_DAMAGED", text: "x|pg 2.1f is active+clean+inconsistent, acting [1]|pg 2.3 is active+recovery_unfound",
+			want: "pg repair 2.1f",
+		},
+		{
+			name: "a name that a shell would interpret gets no command",
+			code: "POOL_APP_NOT_ENABLED", text: "x|application not enabled on pool 'a;reboot'",
+			want: "",
+		},
+		{
+			name: "a summary alone gets no command",
+			code: "POOL_TOO_FEW_PGS", text: "1 pools have too few placement groups",
+			want: "",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			remedy := raise(t, c.code, status.HealthWarn, false, strings.Split(c.text, "|"))[0].Remedy
