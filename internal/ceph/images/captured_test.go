@@ -15,6 +15,7 @@ import (
 // and use snapshot mirroring.
 func TestCaptured(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
+	// The names of all images and of the group end in this part of a UUID.
 	const uuid = "-a0ce-11eb-8c66-0242ac110002"
 	for object, kv := range map[string]map[string]string{
 		"rbd_mirroring": {
@@ -54,19 +55,20 @@ func TestCaptured(t *testing.T) {
 	if err := c.WriteObject(ctx, ceph.Object{Pool: "rbd", Name: "rbd_id.csi-vol-11111111" + uuid}, id); err != nil {
 		t.Fatal(err)
 	}
-	r, at := images.New(c), images.Location{Pool: "rbd"}
-	if got, err := r.ID(ctx, at, "csi-vol-11111111"+uuid); err != nil || got != "10b49ec2b12a" {
-		t.Errorf("ID = %q, %v", got, err)
+
+	reader, at := images.New(c), images.Location{Pool: "rbd"}
+	if got, err := reader.ID(ctx, at, "csi-vol-11111111"+uuid); err != nil || got != "10b49ec2b12a" {
+		t.Errorf("ID = %q, %v, want 10b49ec2b12a", got, err)
 	}
-	state, err := r.Mirrored(ctx, at)
+	state, err := reader.Mirrored(ctx, at)
 	if d := cmp.Diff(map[string]bool{"10b49ec2b12a": true, "10c3876a1b10": true}, state); d != "" || err != nil {
 		t.Errorf("Mirrored: %v\n%s", err, d)
 	}
-	names, err := r.Names(ctx, at)
+	names, err := reader.Names(ctx, at)
 	if d := cmp.Diff(map[string]string{"10b49ec2b12a": "csi-vol-11111111" + uuid, "10c3876a1b10": "csi-vol-22222222" + uuid, "10da2a573f7a": "csi-vol-33333333" + uuid}, names); d != "" || err != nil {
 		t.Errorf("Names: %v\n%s", err, d)
 	}
-	groups, err := r.Groups(ctx, at)
+	groups, err := reader.Groups(ctx, at)
 	if d := cmp.Diff(map[string]string{"10ffdfccaf1d": "csi-vol-group-99999999" + uuid}, groups); d != "" || err != nil {
 		t.Errorf("Groups: %v\n%s", err, d)
 	}

@@ -15,7 +15,7 @@ type Content string
 
 // The contents. Those of filesystems are their names for mount.
 const (
-	// UnknownContent means that the image has not written its first object, as a new image or a clone. Or it is encrypted.
+	// UnknownContent means that the image is encrypted, or has not written its first object, like a new image or a clone.
 	UnknownContent Content = ""
 	Ext4           Content = "ext4"
 	XFS            Content = "xfs"
@@ -41,7 +41,7 @@ type Details struct {
 	Written time.Time
 }
 
-// maxObject is the largest object that RBD allows.
+// An image's objects have 2^order bytes. maxObject is the largest size that RBD allows.
 const (
 	maxOrder  = 25
 	maxObject = 1 << maxOrder
@@ -93,18 +93,20 @@ func (r Reader) Details(ctx context.Context, image Image, pools map[int]string) 
 	return details, true, nil
 }
 
-// sampleSize is the number of objects in an image of 1 GiB.
+// sampleSize is the most objects that sample checks. It covers all objects of an image of 1 GiB.
 const sampleSize = 256
 
 // sample returns Details.Used and Written for the image whose first object is given. The header's modify_timestamp is of no
 // use, because the kernel's client never updates it. The first object is always in the sample: it has the superblock, which
 // is written at least at every mount.
 func (r Reader) sample(ctx context.Context, first ceph.Object, prefix string, size, objectSize uint64) (used uint64, written time.Time, _ error) {
+	// The objects are divided into runs of stride objects. One object of each run is checked, and stands for the whole run.
 	objects := (size + objectSize - 1) / objectSize
 	stride := max((objects+sampleSize-1)/sampleSize, 1)
 
 	for i := uint64(0); i*stride < objects; i++ {
-		// A fixed place in each stride would always, or never, meet the metadata at the start of a filesystem's block groups.
+		// The position within the run varies. A fixed one would always, or never, hit the metadata at the start of a
+		// filesystem's block groups.
 		at := first
 		at.Name = fmt.Sprintf("%s.%016x", prefix, i*stride+i%stride)
 

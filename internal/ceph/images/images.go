@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// Objects and keys of the class rbd.
+// Names of librbd's objects and prefixes of their omap keys, from Ceph's src/cls/rbd.
 const (
 	idObject        = "rbd_id."
 	directory       = "rbd_directory"
@@ -82,6 +82,7 @@ func (r Reader) Groups(ctx context.Context, at Location) (map[string]string, err
 	return r.list(ctx, at, groupDirectory)
 }
 
+// list returns the names by ID in a directory object.
 func (r Reader) list(ctx context.Context, at Location, object string) (map[string]string, error) {
 	omap, err := r.objects.Omap(ctx, at.object(object))
 	if err != nil {

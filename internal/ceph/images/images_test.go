@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
+// cluster returns a fake cluster with the pools "rbd" and "empty".
 func cluster(t *testing.T) *cephtest.Cluster {
 	t.Helper()
 	c := cephtest.Healthy(t, 3, 1)
@@ -25,30 +26,30 @@ func cluster(t *testing.T) *cephtest.Cluster {
 
 func TestReader(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
-	a := c.PutImage(cephtest.Image{Pool: "rbd", Name: "a", Mirrored: true})
-	b := c.PutImage(cephtest.Image{Pool: "rbd", Name: "b"})
-	inside := c.PutImage(cephtest.Image{Pool: "rbd", Namespace: "tenant", Name: "a"})
+	mirroredID := c.PutImage(cephtest.Image{Pool: "rbd", Name: "a", Mirrored: true})
+	plainID := c.PutImage(cephtest.Image{Pool: "rbd", Name: "b"})
+	tenantID := c.PutImage(cephtest.Image{Pool: "rbd", Namespace: "tenant", Name: "a"})
 	pool := c.PoolID("rbd")
-	c.PutGroup("rbd", "", "g", map[int][]string{pool: {a, b}})
-	r, at := images.New(c), images.Location{Pool: "rbd"}
+	c.PutGroup("rbd", "", "g", map[int][]string{pool: {mirroredID, plainID}})
+	reader, at := images.New(c), images.Location{Pool: "rbd"}
 
-	if id, err := r.ID(ctx, at, "a"); err != nil || id != a {
-		t.Errorf("ID = %q, %v, want %q", id, err, a)
+	if id, err := reader.ID(ctx, at, "a"); err != nil || id != mirroredID {
+		t.Errorf("ID = %q, %v, want %q", id, err, mirroredID)
 	}
-	if id, err := r.ID(ctx, images.Location{Pool: "rbd", Namespace: "tenant"}, "a"); err != nil || id != inside {
-		t.Errorf("ID in a namespace = %q, %v, want %q", id, err, inside)
+	if id, err := reader.ID(ctx, images.Location{Pool: "rbd", Namespace: "tenant"}, "a"); err != nil || id != tenantID {
+		t.Errorf("ID in a namespace = %q, %v, want %q", id, err, tenantID)
 	}
-	names, err := r.Names(ctx, at)
-	if d := cmp.Diff(map[string]string{a: "a", b: "b"}, names); d != "" || err != nil {
+	names, err := reader.Names(ctx, at)
+	if d := cmp.Diff(map[string]string{mirroredID: "a", plainID: "b"}, names); d != "" || err != nil {
 		t.Errorf("Names: %v\n%s", err, d)
 	}
-	state, err := r.Mirrored(ctx, at)
-	if d := cmp.Diff(map[string]bool{a: true}, state); d != "" || err != nil {
+	state, err := reader.Mirrored(ctx, at)
+	if d := cmp.Diff(map[string]bool{mirroredID: true}, state); d != "" || err != nil {
 		t.Errorf("Mirrored: %v\n%s", err, d)
 	}
-	groups, err := r.Groups(ctx, at)
+	groups, err := reader.Groups(ctx, at)
 	if err != nil || len(groups) != 1 {
-		t.Fatalf("Groups = %v, %v", groups, err)
+		t.Fatalf("Groups = %v, %v, want one", groups, err)
 	}
 	for _, name := range groups {
 		if name != "g" {
@@ -57,21 +58,22 @@ func TestReader(t *testing.T) {
 	}
 }
 
+// A pool without images reads like a missing pool.
 func TestAbsent(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
-	r := images.New(c)
+	reader := images.New(c)
 	for _, at := range []images.Location{{Pool: "empty"}, {Pool: "nowhere"}} {
-		if _, err := r.ID(ctx, at, "a"); !ceph.NotFound(err) {
-			t.Errorf("%v: ID: %v", at, err)
+		if _, err := reader.ID(ctx, at, "a"); !ceph.NotFound(err) {
+			t.Errorf("%v: ID: %v, want ENOENT", at, err)
 		}
-		if _, err := r.Names(ctx, at); !ceph.NotFound(err) {
-			t.Errorf("%v: Names: %v", at, err)
+		if _, err := reader.Names(ctx, at); !ceph.NotFound(err) {
+			t.Errorf("%v: Names: %v, want ENOENT", at, err)
 		}
-		if _, err := r.Groups(ctx, at); !ceph.NotFound(err) {
-			t.Errorf("%v: Groups: %v", at, err)
+		if _, err := reader.Groups(ctx, at); !ceph.NotFound(err) {
+			t.Errorf("%v: Groups: %v, want ENOENT", at, err)
 		}
-		if state, err := r.Mirrored(ctx, at); err != nil || len(state) != 0 {
-			t.Errorf("%v: Mirrored = %v, %v", at, state, err)
+		if state, err := reader.Mirrored(ctx, at); err != nil || len(state) != 0 {
+			t.Errorf("%v: Mirrored = %v, %v, want no images and no error", at, state, err)
 		}
 	}
 }

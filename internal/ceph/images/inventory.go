@@ -38,7 +38,7 @@ func (i Image) String() string {
 	return name
 }
 
-// optionalOmap reads an object that librbd creates on first use.
+// optionalOmap reads the omap of an object that librbd creates on first use. A missing object is no error.
 func (r Reader) optionalOmap(ctx context.Context, at Location, object string) (map[string][]byte, error) {
 	kv, err := r.objects.Omap(ctx, at.object(object))
 	if err != nil && !ceph.NotFound(err) {

@@ -17,8 +17,9 @@ type Load struct {
 	WriteLatency float64 `json:"writeLatency"`
 }
 
-// Busiest returns the 64 images with the most writes and the 64 with the most reads, by pool[/namespace]/image. The first
-// call makes the OSDs count, until a minute after the last. It takes two of their reports, or about ten seconds, to get a result.
+// Busiest returns the 64 images with the most writes and the 64 with the most reads, by pool[/namespace]/image.
+// The OSDs count I/O per image only from the first call until a minute after the last. A first result takes two of
+// their reports, or about ten seconds.
 func Busiest(ctx context.Context, c ceph.Commander) (map[string]Load, error) {
 	loads := map[string]Load{}
 	for _, order := range []string{"write_ops", "read_ops"} {

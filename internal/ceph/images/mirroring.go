@@ -68,7 +68,7 @@ type Report struct {
 	Time        time.Time
 }
 
-// ReplayState is cls::rbd::MirrorImageStatusState. Of two sites, Ceph counts the lower one.
+// ReplayState is cls::rbd::MirrorImageStatusState. If two sites report different states, Ceph counts the lower value.
 type ReplayState uint8
 
 // The states, in Ceph's order.
@@ -91,7 +91,8 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 	}
 
 	reports := map[string]map[string]Report{}
-	// Images sort before their reports.
+	// The keys of images sort before the keys of their reports. reports has each image's Reports by global ID, so
+	// that a later key can add to them.
 	for _, key := range slices.Sorted(maps.Keys(omap)) {
 		dec := &decoder{rest: omap[key]}
 		_, subject, isReport := strings.Cut(key, "status_global_")
@@ -119,8 +120,8 @@ func (r Reader) Mirroring(ctx context.Context, at Location) (Mirroring, error) {
 	return result, nil
 }
 
-// Orphans returns the non-primary images of a location that its counterpart in peer
-// lacks. An rbd-mirror daemon that copies from peer takes them for deleted, and deletes them.
+// Orphans returns the non-primary images of a location that are missing from the matching location in peer.
+// An rbd-mirror daemon that copies from peer assumes that they were deleted there, and deletes the local copies.
 func (r Reader) Orphans(ctx context.Context, at Location, peer Reader) (orphans []string, err error) {
 	own, err := r.Mirroring(ctx, at)
 	if err != nil {
@@ -200,6 +201,7 @@ type decoder struct {
 	failed bool
 }
 
+// take consumes n bytes. After a failure it returns up to 8 zeros, so that callers can index a fixed-size field without a check.
 func (d *decoder) take(n uint32) []byte {
 	d.failed = d.failed || uint64(n) > uint64(len(d.rest))
 	if d.failed {
@@ -214,6 +216,7 @@ func (d *decoder) number() uint32 { return binary.LittleEndian.Uint32(d.take(4))
 
 func (d *decoder) text() string { return string(d.take(d.number())) }
 
+// enum reads one byte and returns the name at that index.
 func (d *decoder) enum(names ...string) string {
 	i := int(d.take(1)[0])
 	d.failed = d.failed || i >= len(names)
@@ -225,6 +228,7 @@ func (d *decoder) enum(names ...string) string {
 
 // header reads the start of a structure. Later versions only append fields.
 func (d *decoder) header() (version byte, length uint32) {
+	// The structure's own version comes first, and then the oldest version that can decode it.
 	versions := d.take(2)
 	d.failed = d.failed || versions[1] > 2
 	return versions[0], d.number()

@@ -23,6 +23,7 @@ type Usage struct {
 }
 
 const (
+	// These are bits of the "features" and of the "flags" in an image's header.
 	featureObjectMap = 1 << 3
 	objectMapInvalid = 1
 	// maxObjectMap is enough for 64 TiB in objects of 4 MiB.
@@ -31,8 +32,8 @@ const (
 	countTime = 2 * time.Second
 )
 
-// layout says where the objects of an image without an object map are.
-type layout struct {
+// unmappedImage is an image without a valid object map. Its use is found by counting the objects whose names start with prefix.
+type unmappedImage struct {
 	usage      *Usage
 	prefix     string
 	objectSize uint64
@@ -67,7 +68,7 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 
 	// The headers are read in parallel. An image without a valid object map is left for the listing below.
 	var mu sync.Mutex
-	unmapped := map[string][]layout{} // by data pool
+	unmapped := map[string][]unmappedImage{} // by data pool
 	group, reading := errgroup.WithContext(ctx)
 	group.SetLimit(32)
 	for i := range all {
@@ -96,7 +97,7 @@ func (r Reader) Usage(ctx context.Context, pool string, pools map[int]string) ([
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			unmapped[dataPool] = append(unmapped[dataPool], layout{usage, prefix, objectSize})
+			unmapped[dataPool] = append(unmapped[dataPool], unmappedImage{usage, prefix, objectSize})
 			return nil
 		})
 	}
@@ -120,10 +121,12 @@ func number(raw []byte) uint64 {
 	return binary.LittleEndian.Uint64(padded[:])
 }
 
-func (u *Usage) allocate(objects, objectSize uint64) { u.Used = new(min(objects*objectSize, u.Size)) }
+// setUsed sets Used from the number of objects that exist.
+func (u *Usage) setUsed(objects, objectSize uint64) { u.Used = new(min(objects*objectSize, u.Size)) }
 
-// readObjectMap decodes a ceph::BitVector<2>: a header of 10 bytes, the number of objects in 8, then two bits for each,
-// from the high ones down, which are zero if it does not exist.
+// readObjectMap sets usage.Used from the image's object map, which is a ceph::BitVector<2>. That has a header of 10 bytes,
+// the number of objects in 8 bytes, and then two bits per object, starting with the high bits of each byte. Both bits
+// are zero if the object does not exist.
 func (r Reader) readObjectMap(ctx context.Context, usage *Usage, objectSize uint64) error {
 	const countOffset = 10
 	const start = countOffset + 8
@@ -144,18 +147,19 @@ func (r Reader) readObjectMap(ctx context.Context, usage *Usage, objectSize uint
 		objects += bits.OnesCount8((b | b>>1) & 0x55) // the pairs of bits that are not zero
 	}
 
-	usage.allocate(uint64(objects), objectSize)
+	usage.setUsed(uint64(objects), objectSize)
 	return nil
 }
 
-// countObjects leaves the images' use unknown unless the listing ends before ctx does.
-func (r Reader) countObjects(ctx context.Context, pool string, images []layout) {
+// countObjects sets the images' Used by listing their data pool. It leaves Used nil unless the listing ends before ctx does.
+func (r Reader) countObjects(ctx context.Context, pool string, images []unmappedImage) {
 	counts := map[string]uint64{}
-	for _, l := range images {
-		counts[l.prefix] = 0
+	for _, image := range images {
+		counts[image.prefix] = 0
 	}
 
-	// The first object that is not skipped ends the listing.
+	// The skip function does the counting, and skips every object until ctx ends. With a limit of 1, the first object that
+	// is not skipped stops the listing. So an object in the result means that the count is incomplete.
 	rest, err := r.objects.ListObjects(ctx, pool, 1, func(name string) bool {
 		prefix := name[:max(strings.LastIndexByte(name, '.'), 0)]
 		if _, ok := counts[prefix]; ok {
@@ -167,7 +171,7 @@ func (r Reader) countObjects(ctx context.Context, pool string, images []layout) 
 		return
 	}
 
-	for _, l := range images {
-		l.usage.allocate(counts[l.prefix], l.objectSize)
+	for _, image := range images {
+		image.usage.setUsed(counts[image.prefix], image.objectSize)
 	}
 }

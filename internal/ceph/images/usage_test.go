@@ -22,6 +22,8 @@ func (endless) ListObjects(_ context.Context, _ string, _ int, skip func(string)
 	return []ceph.Object{{}}, nil
 }
 
+// Each image has 20 MiB, and one data object of 4 MiB. A valid object map, which claims four objects, takes precedence.
+// Without one the objects are counted, if the listing ends in time.
 func TestUsage(t *testing.T) {
 	c, ctx := cluster(t), t.Context()
 	must := func(err error) {
@@ -33,17 +35,27 @@ func TestUsage(t *testing.T) {
 	must(pool.Create(pool.Spec{Name: "usage", Type: "replicated", PGNum: 1}).Do(ctx, c))
 	object := func(name string) ceph.Object { return ceph.Object{Pool: "usage", Name: name} }
 	number := func(n uint64) []byte { return binary.LittleEndian.AppendUint64(nil, n) }
+
 	// Five objects: missing, existing, pending, clean, existing. The rest of the last byte and the footer do not count.
 	objectMap := slices.Concat(make([]byte, 10), number(5), []byte{0b00011011, 0b01111111, 0xff, 0xff})
-	for name, m := range map[string]struct {
+	const layering, withObjectMap = 1, 8 // features
+	const objectMapInvalid = 1           // a flag
+	for name, image := range map[string]struct {
 		features, flags uint64
 		content         []byte
-	}{"damaged": {8, 0, objectMap[:19]}, "invalid": {8, 1, objectMap}, "mapped": {8, 0, objectMap}, "unmapped": {1, 0, nil}} {
+	}{
+		"damaged":  {features: withObjectMap, content: objectMap[:19]},
+		"invalid":  {features: withObjectMap, flags: objectMapInvalid, content: objectMap},
+		"mapped":   {features: withObjectMap, content: objectMap},
+		"unmapped": {features: layering},
+	} {
 		id := c.PutImage(cephtest.Image{Pool: "usage", Name: name, Size: 20 << 20})
-		must(c.SetOmap(ctx, object("rbd_header."+id), map[string][]byte{"features": number(m.features), "flags": number(m.flags)}))
-		must(c.WriteObject(ctx, object("rbd_object_map."+id), m.content))
+		must(c.SetOmap(ctx, object("rbd_header."+id), map[string][]byte{"features": number(image.features), "flags": number(image.flags)}))
+		must(c.WriteObject(ctx, object("rbd_object_map."+id), image.content))
 		must(c.WriteObject(ctx, object("rbd_data."+id+".0000000000000003"), nil))
 	}
+
+	// want has "NAME USED/SIZE" in MiB for each image, with "?" for an unknown use.
 	for want, objects := range map[string]ceph.Objects{
 		"damaged ?/20 invalid 4/20 mapped 16/20 unmapped 4/20 ": c,
 		"damaged ?/20 invalid ?/20 mapped 16/20 unmapped ?/20 ": endless{c},
