@@ -53,7 +53,7 @@ func entry(at Location, prefix, name string) (ceph.Object, bool) {
 
 // Volume is the entry of an image or subvolume.
 type Volume struct {
-	// Request is the name of its PersistentVolume, and Namespace that of its PVC or "".
+	// Request is the name of its PersistentVolume. Namespace is the Kubernetes namespace of its PVC, or "".
 	Request, Namespace string
 	// KMS is the encryptionKMSID of a volume that the driver encrypts.
 	KMS string
@@ -69,7 +69,8 @@ func ReadVolume(ctx context.Context, objects ceph.Objects, at Location, name str
 	}
 	v := Volume{Request: string(keys[keyRequest]), Namespace: string(keys[keyOwner]), KMS: string(keys[keyKMS]), Exported: len(keys[keyNFSCluster]) > 0}
 
-	// The first releases did not record the name, and had only one prefix.
+	// The entry was found by the UUID alone, so check that it is for this name. The first releases of the drivers
+	// did not record the name, and always used the prefix "csi-vol-".
 	recorded := string(keys[keyName])
 	sameName := recorded == name || (recorded == "" && strings.HasPrefix(name, "csi-vol-"))
 	return v, v.Request != "" && sameName, nil
