@@ -11,28 +11,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/replay"
 )
 
+// client returns a Client that gets the captured reply in file to the command prefix.
 func client(t *testing.T, prefix, file string) Client {
 	t.Helper()
 	return New(replay.New(t, map[string]string{prefix: filepath.Join("testdata", file)}))
 }
 
 func TestQuorumStatus(t *testing.T) {
-	q, err := client(t, "quorum_status", "fail-mon-down-quorum_status.json").QuorumStatus(t.Context())
+	quorum, err := client(t, "quorum_status", "fail-mon-down-quorum_status.json").QuorumStatus(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !q.In("a") || !q.In("b") || q.In("c") || q.Leader != "a" || q.Age != 3 || len(q.Monmap.Mons) != 3 {
-		t.Errorf("%+v", q)
+	if !quorum.In("a") || !quorum.In("b") || quorum.In("c") || quorum.Leader != "a" || quorum.Age != 3 || len(quorum.Monmap.Mons) != 3 {
+		t.Errorf("with mon c down: quorum = %+v, want a (the leader) and b out of 3 mons, for 3 s", quorum)
 	}
-	m, ok := q.Monmap.Find("c")
-	if !ok || m.Rank != 2 || m.PublicAddrs.String() != "[v2:127.0.0.3:3300,v1:127.0.0.3:6789]" {
-		t.Errorf("%+v", m)
+	monC, ok := quorum.Monmap.Find("c")
+	if !ok || monC.Rank != 2 || monC.PublicAddrs.String() != "[v2:127.0.0.3:3300,v1:127.0.0.3:6789]" {
+		t.Errorf("mon c = %+v, want rank 2 and both addresses at 127.0.0.3", monC)
 	}
-	if q.Monmap.MinMonRelease != 20 || q.Monmap.MinMonReleaseName != "tentacle" || q.Monmap.ElectionStrategy != StrategyClassic {
-		t.Errorf("%+v", q.Monmap)
+	if quorum.Monmap.MinMonRelease != 20 || quorum.Monmap.MinMonReleaseName != "tentacle" || quorum.Monmap.ElectionStrategy != StrategyClassic {
+		t.Errorf("monmap = %+v, want release 20 (tentacle) and classic elections", quorum.Monmap)
 	}
-	if q, err = client(t, "quorum_status", "quorum_status.json").QuorumStatus(t.Context()); err != nil || !q.In("c") {
-		t.Errorf("%+v %v", q, err)
+	if quorum, err = client(t, "quorum_status", "quorum_status.json").QuorumStatus(t.Context()); err != nil || !quorum.In("c") {
+		t.Errorf("with all mons up: quorum = %+v, %v, want c in it", quorum, err)
 	}
 }
 
@@ -42,7 +43,7 @@ func TestDump(t *testing.T) {
 		t.Fatal(err)
 	}
 	if d := cmp.Diff([]int{0, 1, 2}, m.Quorum); d != "" || m.Epoch != 3 || m.FSID != "f2b79749-5c80-4051-8f99-2b3d36e8fb05" {
-		t.Errorf("%s%+v", d, m)
+		t.Errorf("Dump = %+v, want epoch 3, the captured FSID and all ranks in quorum (-want +got):\n%s", m, d)
 	}
 }
 
@@ -53,7 +54,7 @@ func TestElectionStrategy(t *testing.T) {
 		return ceph.Reply{}, nil
 	}))
 	if err := ElectByConnectivity().Do(t.Context(), c.c); err != nil || got.Args["strategy"] != "connectivity" {
-		t.Errorf("%v %v", got, err)
+		t.Errorf("sent %v, %v, want the strategy connectivity", got, err)
 	}
 }
 
@@ -78,7 +79,7 @@ func TestEmptyQuorumIsAnError(t *testing.T) {
 	for _, out := range []string{`{}`, `null`, `{"quorum_names":["a"]}`, `{"monmap":{"mons":[{"name":"a"}]}}`, `{"quorum_names":["a"],"monmap":{"mons":null}}`} {
 		c := New(fixedReply(out))
 		if q, err := c.QuorumStatus(t.Context()); err == nil {
-			t.Errorf("%s: %+v", out, q)
+			t.Errorf("QuorumStatus with the reply %s = %+v, want an error", out, q)
 		}
 	}
 }
@@ -104,7 +105,7 @@ func TestLocationFormats(t *testing.T) {
 	} {
 		var got Location
 		if err := got.UnmarshalJSON([]byte(text)); err != nil || !cmp.Equal(got, want) {
-			t.Errorf("%s: %v, %v", text, got, err)
+			t.Errorf("decoding %s = %v, %v, want %v", text, got, err, want)
 		}
 	}
 }
