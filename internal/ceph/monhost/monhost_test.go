@@ -33,7 +33,7 @@ func TestParseInvalid(t *testing.T) {
 		"]10.0.0.1:3300,[v2:10.0.0.2:3300]",
 	} {
 		if got, err := Parse(in); err == nil || got != nil {
-			t.Errorf("%q: %v, %v", in, got, err)
+			t.Errorf("Parse(%q) = %v, %v, want only an error", in, got, err)
 		}
 	}
 }
