@@ -63,15 +63,15 @@ func decodeRanges(out []byte) ([]BlockedRange, error) {
 }
 
 // Blocklist makes OSDs and MDSs refuse every client at an address, including mgrs and MDSs. An existing entry
-// keeps its end. EAGAIN or EPERM: an OSD is older than Ceph 16.2.10.
+// keeps its expiry time. EAGAIN or EPERM: an OSD is older than Ceph 16.2.10.
 func Blocklist(ip netip.Addr, lifetime time.Duration) ceph.Change {
 	command := rangeCommand("add", ip)
 	command.Args["expire"] = ceph.Float(lifetime.Seconds())
 	return ceph.Change{What: "blocklisting " + ip.String(), Command: command}
 }
 
-// BlocklistClient makes OSDs and MDSs refuse one client, and no other at its address. Ceph takes the nonce 0 for
-// the whole address. An existing entry gets the new end.
+// BlocklistClient makes OSDs and MDSs refuse one client, and no other at its address. With the nonce 0, however, Ceph
+// blocks the whole address. An existing entry gets the new expiry time.
 func BlocklistClient(ip netip.Addr, nonce uint32, lifetime time.Duration) ceph.Change {
 	addr := fmt.Sprintf("%s/%d", netip.AddrPortFrom(ip, 0), nonce)
 	command := ceph.Cmd("osd blocklist", "blocklistop", "add", "addr", addr)

@@ -10,6 +10,7 @@ import (
 // FailureDomain returns the smallest bucket type across which any pool spreads replicas; at most
 // one such bucket may be down. It defaults to "host".
 func FailureDomain(pools []Pool, rules []crush.Rule, tree Tree) string {
+	// CRUSH numbers its bucket types from the smallest up: osd, host, ..., root.
 	level := map[string]int{}
 	for _, n := range tree.Nodes {
 		level[n.Type] = n.TypeID
@@ -36,9 +37,10 @@ func FailureDomain(pools []Pool, rules []crush.Rule, tree Tree) string {
 	return smallest
 }
 
-// spreads returns the bucket types across which a rule spreads replicas. A rule that chooses
-// several OSDs per host is assumed to tolerate the loss of a host. A stretched pool does not tolerate
-// the loss of a zone's OSDs while its mons run.
+// spreads returns the bucket types across which a rule spreads replicas.
+//
+// A rule that chooses hosts and then several OSDs in each is assumed to tolerate the loss of a host, so "osd" is left out.
+// It stays for a stretched pool, which does not tolerate the loss of a zone's OSDs while that zone's mons run.
 func spreads(r crush.Rule, stretched bool) []string {
 	var types []string
 	for _, s := range r.Steps {

@@ -20,19 +20,21 @@ type Client struct{ c ceph.Commander }
 // New returns a stateless Client.
 func New(c ceph.Commander) Client { return Client{c} }
 
-// Dump reads the current OSD map, for guards. Plans use Recent, because it can take a mon seconds.
+// Dump reads the current OSD map, for safety checks. Plans use Recent instead, because a dump can take a mon seconds.
 func (c Client) Dump(ctx context.Context) (Map, error) {
 	m, err := ceph.ReadOSDMap[Map](ctx, c.c, ceph.Query("osd dump"))
 	return m.withOSDs(m.OSDs), err
 }
 
-// Recent reads the OSD map for a plan. Its OSDs are always current. In a large cluster, what others have changed of the
-// rest, such as flags and pools, may show only after twenty times the duration of a dump.
+// Recent reads the OSD map for a plan. Its OSDs are always current. The rest, such as flags and pools, can lag in a large
+// cluster: a change that the operator did not make may show only after twenty times the duration of a dump.
 func Recent(ctx context.Context, r ceph.Recent) (Map, error) {
 	m, current, err := ceph.RecentOSDMap[Map](ctx, r, ceph.Query("osd dump"))
 	if err != nil || current {
 		return m.withOSDs(m.OSDs), err
 	}
+
+	// The cached dump is outdated. `osd info` is cheap, so the OSDs are read afresh.
 	osds, _, err := ceph.RecentOSDMap[[]OSD](ceph.Unshared(ctx), r, ceph.Query("osd info"))
 	if err != nil {
 		return Map{}, err
@@ -46,21 +48,24 @@ type HeldReplies struct {
 	Dump, OSDs, Tree ceph.HeldReply
 }
 
-// Held returns the replies that the connection's users share. It repeats no slow dump; see ceph.HeldOSDMap.
+// Held returns the OSD map and tree from the connection's cache, for a report. If dumps are slow, it returns an outdated
+// dump together with the current OSDs; see ceph.HeldOSDMap.
 func (c Client) Held(ctx context.Context) (held HeldReplies, err error) {
-	held.Dump, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd dump"), true)
+	const mayLag, mustBeCurrent = true, false
+
+	held.Dump, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd dump"), mayLag)
 	if err != nil {
 		return HeldReplies{}, err
 	}
 
 	// A diagnosis depends on which OSDs are down now. These queries run no CRUSH, so they are cheap in any cluster.
 	if held.Dump.Outdated {
-		held.OSDs, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd info"), false)
+		held.OSDs, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd info"), mustBeCurrent)
 		if err != nil {
 			return HeldReplies{}, err
 		}
 	}
-	held.Tree, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd tree"), false)
+	held.Tree, err = ceph.HeldOSDMap(ctx, c.c, ceph.Query("osd tree"), mustBeCurrent)
 	return held, err
 }
 
@@ -69,7 +74,7 @@ func (c Client) Info(ctx context.Context) ([]OSD, error) {
 	return ceph.MonJSON[[]OSD](ctx, c.c, ceph.Query("osd info"))
 }
 
-// withOSDs returns a Map whose lists of OSDs and pools are its own. All else is shared and must not be modified.
+// withOSDs returns the Map with copies of osds and of its list of pools. All else is shared and must not be modified.
 func (m Map) withOSDs(osds []OSD) Map {
 	m.OSDs = slices.Clone(osds)
 	m.Pools = slices.Clone(m.Pools)

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/replay"
 )
 
+// client returns a Client that gets the captured reply in file to the command prefix, and the Commander behind it.
 func client(t *testing.T, prefix, file string) (Client, *replay.Commander) {
 	t.Helper()
 	r := replay.New(t, map[string]string{prefix: filepath.Join("testdata", file)})
@@ -22,25 +23,25 @@ func client(t *testing.T, prefix, file string) (Client, *replay.Commander) {
 }
 
 func TestDump(t *testing.T) {
-	c, r := client(t, "osd dump", "osd-dump.json")
+	c, commander := client(t, "osd dump", "osd-dump.json")
 	m, err := c.Dump(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	if m.Epoch != 93 || m.RequireOSDRelease != "tentacle" || m.MaxOSD != 3 || len(m.Pools) != 8 || !slices.Contains(m.FlagsSet, "sortbitwise") {
-		t.Errorf("%+v", m)
+		t.Errorf("Dump = %+v, want epoch 93, release tentacle, max_osd 3, 8 pools and the flag sortbitwise", m)
 	}
 	if d := cmp.Diff(Pool{ID: 2, Name: "rbdpool", Size: 3, MinSize: 2, PGNum: 32, Type: 1, FlagsNames: "hashpspool", Applications: map[string]map[string]string{"rbd": {}}}, m.Pools[1]); d != "" {
 		t.Error(d)
 	}
 	o, ok := m.Find(0)
 	if !ok || o.UUID != "9dc8f4d7-0bbb-44fa-9147-6dadec71a49d" || !bool(o.Up) || !bool(o.In) || o.Weight != 1 || o.Destroyed() || o.New() || o.PublicAddrs.Of("v2") != "127.0.0.1:6802" {
-		t.Errorf("%+v", o)
+		t.Errorf("osd.0 = %+v, want it up and in with weight 1, neither new nor destroyed, with the captured UUID and address", o)
 	}
 	if _, ok := m.Find(3); ok {
-		t.Error("osd.3 is there")
+		t.Error("Find(3) found an OSD, want none")
 	}
-	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd dump"}`}, r.Sent()); d != "" {
+	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd dump"}`}, commander.Sent()); d != "" {
 		t.Error(d)
 	}
 }
@@ -52,42 +53,45 @@ func TestDumpOfADestroyedAndOfANewOSD(t *testing.T) {
 		t.Fatal(err)
 	}
 	if o, _ := m.Find(1); !o.Destroyed() || o.UUID != "00000000-0000-0000-0000-000000000000" || bool(o.Up) || bool(o.In) {
-		t.Errorf("%+v", o)
+		t.Errorf("osd.1 = %+v, want it destroyed, down and out, with a UUID of zeros", o)
 	}
+
 	c, _ = client(t, "osd dump", "prepared-osd-dump.json")
 	if m, err = c.Dump(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	if o, _ := m.Find(0); !o.New() || o.Destroyed() || !bool(o.In) || o.UpFrom != 0 {
-		t.Errorf("%+v", o)
+		t.Errorf("osd.0 = %+v, want it new, in, and never up", o)
 	}
 }
 
 func TestTree(t *testing.T) {
-	c, r := client(t, "osd tree", "repl-5-osd-tree-destroyed.json")
-	tr, err := c.Tree(t.Context(), "destroyed")
+	c, commander := client(t, "osd tree", "repl-5-osd-tree-destroyed.json")
+	tree, err := c.Tree(t.Context(), "destroyed")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff(map[string]string{"host": "node2", "root": "default"}, tr.Location(1)); d != "" {
+	if d := cmp.Diff(map[string]string{"host": "node2", "root": "default"}, tree.Location(1)); d != "" {
 		t.Error(d)
 	}
-	n, ok := tr.OSD(1)
-	if !ok || n.Status != "destroyed" || n.DeviceClass != "ssd" || n.CrushWeight != 0.003997802734375 {
-		t.Errorf("%+v", n)
+	node, ok := tree.OSD(1)
+	if !ok || node.Status != "destroyed" || node.DeviceClass != "ssd" || node.CrushWeight != 0.003997802734375 {
+		t.Errorf("osd.1 = %+v, want a destroyed ssd that keeps its CRUSH weight", node)
 	}
-	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd tree","states":["destroyed"]}`}, r.Sent()); d != "" {
+	if d := cmp.Diff([]string{`mon {"format":"json","prefix":"osd tree","states":["destroyed"]}`}, commander.Sent()); d != "" {
 		t.Error(d)
 	}
+
+	// OSDs that have never started are stray: they are not in the CRUSH map yet.
 	c, _ = client(t, "osd tree", "prepared-osd-tree.json")
-	if tr, err = c.Tree(t.Context()); err != nil {
+	if tree, err = c.Tree(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if _, ok := tr.OSD(2); !ok {
+	if _, ok := tree.OSD(2); !ok {
 		t.Error("the stray osd.2 is missing")
 	}
-	if len(tr.Location(0)) != 0 {
-		t.Errorf("a stray OSD is at %v", tr.Location(0))
+	if len(tree.Location(0)) != 0 {
+		t.Errorf("the stray osd.0 is at %v, want no location", tree.Location(0))
 	}
 }
 
@@ -100,48 +104,55 @@ func TestLocationWithCycle(t *testing.T) {
 
 func TestMetadataAndDF(t *testing.T) {
 	c, _ := client(t, "osd metadata", "osd-metadata.json")
-	l, err := c.Metadata(t.Context())
-	if err != nil || len(l) != 3 || l[0].Hostname != "node1" || l[0].Short != "20.2.4" || l[0].Devices != "loop0" || l[0].DedicatedDB != "0" {
-		t.Errorf("%+v %v", l, err)
+	metadata, err := c.Metadata(t.Context())
+	if err != nil || len(metadata) != 3 || metadata[0].Hostname != "node1" || metadata[0].Short != "20.2.4" || metadata[0].Devices != "loop0" || metadata[0].DedicatedDB != "0" {
+		t.Errorf("Metadata = %+v, %v, want 3 OSDs, the first with 20.2.4 on loop0 of node1 and no DB device", metadata, err)
 	}
-	c, r := client(t, "osd df", "osd-df.json")
-	u, err := c.DF(t.Context())
-	if err != nil || len(u.Nodes) != 3 || u.Nodes[0].KB != 6291456 || u.Nodes[0].PGs != 201 || u.Summary.TotalKB != 18874368 {
-		t.Errorf("%+v %v", u, err)
+
+	c, commander := client(t, "osd df", "osd-df.json")
+	usage, err := c.DF(t.Context())
+	if err != nil || len(usage.Nodes) != 3 || usage.Nodes[0].KB != 6291456 || usage.Nodes[0].PGs != 201 || usage.Summary.TotalKB != 18874368 {
+		t.Errorf("DF = %+v, %v, want 3 OSDs with 18 GiB in all, the first with 6 GiB and 201 PGs", usage, err)
 	}
-	if d := cmp.Diff([]string{`mgr {"format":"json","output_method":"plain","prefix":"osd df"}`}, r.Sent()); d != "" {
+	if d := cmp.Diff([]string{`mgr {"format":"json","output_method":"plain","prefix":"osd df"}`}, commander.Sent()); d != "" {
 		t.Error(d)
 	}
 	c, _ = client(t, "osd df", "empty-osd-df.json")
-	if u, err = c.DF(t.Context()); err != nil || len(u.Nodes) != 0 {
-		t.Errorf("%+v %v", u, err)
+	if usage, err = c.DF(t.Context()); err != nil || len(usage.Nodes) != 0 {
+		t.Errorf("DF of an empty cluster = %+v, %v, want no OSDs", usage, err)
 	}
 }
 
 func TestOkToStop(t *testing.T) {
-	c, r := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
-	a, err := c.OkToStop(t.Context(), 3, 0)
-	if err != nil || !a.OK || a.NumOKPGs != 68 || len(a.OKDegraded) != 68 {
-		t.Errorf("%+v %v", a, err)
+	const upToThree, noMax = 3, 0 // the argument max, which the IDs follow
+
+	c, commander := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
+	answer, err := c.OkToStop(t.Context(), upToThree, 0)
+	if err != nil || !answer.OK || answer.NumOKPGs != 68 || len(answer.OKDegraded) != 68 {
+		t.Errorf("OkToStop(osd.0) = %+v, %v, want yes, with 68 PGs that become degraded", answer, err)
 	}
+
+	// A refusal is an answer, although it comes with EBUSY.
 	c, _ = client(t, "osd ok-to-stop", "osd-ok-to-stop-0-1.json")
 	c.c.(*replay.Commander).Errors["osd ok-to-stop"] = &ceph.Error{Prefix: "osd ok-to-stop", Errno: syscall.EBUSY}
-	if a, err = c.OkToStop(t.Context(), 0, 0, 1); err != nil || a.OK || len(a.BadInactive) == 0 {
-		t.Errorf("a refusal is an answer: %+v %v", a, err)
+	if answer, err = c.OkToStop(t.Context(), noMax, 0, 1); err != nil || answer.OK || len(answer.BadInactive) == 0 {
+		t.Errorf("OkToStop(osd.0, osd.1) = %+v, %v, want no, with PGs that become inactive", answer, err)
 	}
+
 	// An errno together with a positive reply is not trusted.
 	lying, _ := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
 	lying.c.(*replay.Commander).Errors["osd ok-to-stop"] = &ceph.Error{Prefix: "osd ok-to-stop", Errno: syscall.EBUSY}
-	if a, err = lying.OkToStop(t.Context(), 0, 0); err == nil || a.OK {
-		t.Errorf("%+v %v", a, err)
+	if answer, err = lying.OkToStop(t.Context(), noMax, 0); err == nil || answer.OK {
+		t.Errorf("OkToStop with EBUSY and a positive reply = %+v, %v, want an error", answer, err)
 	}
+
 	// Any other errno is returned as an error.
 	other, _ := client(t, "osd ok-to-stop", "osd-ok-to-stop-0.json")
 	other.c.(*replay.Commander).Errors["osd ok-to-stop"] = &ceph.Error{Prefix: "osd ok-to-stop", Errno: syscall.EPERM}
-	if a, err = other.OkToStop(t.Context(), 0, 0); err == nil || a.OK {
-		t.Errorf("%+v %v", a, err)
+	if answer, err = other.OkToStop(t.Context(), noMax, 0); err == nil || answer.OK {
+		t.Errorf("OkToStop with EPERM = %+v, %v, want an error", answer, err)
 	}
-	if d := cmp.Diff([]string{`mgr {"format":"json","ids":["0"],"max":3,"prefix":"osd ok-to-stop"}`}, r.Sent()); d != "" {
+	if d := cmp.Diff([]string{`mgr {"format":"json","ids":["0"],"max":3,"prefix":"osd ok-to-stop"}`}, commander.Sent()); d != "" {
 		t.Error(d)
 	}
 }
@@ -152,15 +163,15 @@ func TestSafeToDestroy(t *testing.T) {
 		id   int
 		safe bool
 	}{
-		{"repl-safe-to-destroy-2-drained-up.json", 1, true},
-		{"osd-safe-to-destroy-0.json", 0, false},
-		{"repl-x-safe-to-destroy-3-down-in.json", 3, false},
-		{"repl-safe-to-destroy-2-drained-up.json", 2, false},
+		{file: "repl-safe-to-destroy-2-drained-up.json", id: 1, safe: true},
+		{file: "osd-safe-to-destroy-0.json", id: 0, safe: false},
+		{file: "repl-x-safe-to-destroy-3-down-in.json", id: 3, safe: false},
+		{file: "repl-safe-to-destroy-2-drained-up.json", id: 2, safe: false},
 	} {
 		c, _ := client(t, "osd safe-to-destroy", tc.file)
 		a, err := c.SafeToDestroy(t.Context(), tc.id)
 		if err != nil || a.IsSafe(tc.id) != tc.safe {
-			t.Errorf("%s: %+v %v", tc.file, a, err)
+			t.Errorf("%s: answer = %+v, %v, want IsSafe(%d) to be %t", tc.file, a, err, tc.id, tc.safe)
 		}
 	}
 	if (SafeAnswer{Safe: []int{1}, StoredPGs: []int{1}}).IsSafe(1) {
@@ -193,6 +204,7 @@ func TestCommands(t *testing.T) {
 	}
 }
 
+// fuzz calls try with a Client whose replies are mutations of the captured ones.
 func fuzz(f *testing.F, try func(Client)) {
 	files, _ := filepath.Glob("testdata/*.json")
 	for _, n := range files {

@@ -71,7 +71,7 @@ type Stretch struct {
 
 // Find returns the OSD of that id; false when the id does not exist.
 func (m Map) Find(id int) (OSD, bool) {
-	// Ceph sorts by ID, and callers look up every OSD.
+	// Ceph sorts the OSDs by ID, and callers look up every OSD, so try a binary search. The scan covers an unsorted list.
 	if i, found := slices.BinarySearchFunc(m.OSDs, id, func(o OSD, id int) int { return o.ID - id }); found {
 		return m.OSDs[i], true
 	}
