@@ -30,7 +30,7 @@ type PG struct {
 	Acting        []int `json:"acting"`
 	UpPrimary     int   `json:"up_primary"`
 	ActingPrimary int   `json:"acting_primary"`
-	// ReportedEpoch is the OSD map epoch of its last report. Dump does not set it, or Objects.
+	// ReportedEpoch is the OSD map epoch of its last report. Dump sets neither ReportedEpoch nor Objects.
 	ReportedEpoch int     `json:"reported_epoch"`
 	Objects       Objects `json:"stat_sum"`
 }
@@ -78,13 +78,13 @@ func Clean(state string) bool {
 // Redundant reports whether a PG of that state is active and every object has all its copies. Unlike
 // Clean, it accepts a backfill that only moves them.
 func Redundant(state string) bool {
-	return HasState(state, "active") && !slices.ContainsFunc(lacking, func(word string) bool { return HasState(state, word) })
+	return HasState(state, "active") && !slices.ContainsFunc(lackingCopyFlags, func(word string) bool { return HasState(state, word) })
 }
 
-// lacking holds the flags with which even an active PG may lack a copy, and inactive the flags of PGs that are not active.
+// lackingCopyFlags are the flags with which even an active PG may lack a copy. inactiveFlags are those of PGs that are not active.
 var (
-	lacking  = []string{"degraded", "undersized", "stale", "recovering", "recovery_wait", "recovery_toofull", "recovery_unfound", "backfill_unfound"}
-	inactive = []string{"creating", "peering", "activating", "peered", "premerge", "down", "incomplete"}
+	lackingCopyFlags = []string{"degraded", "undersized", "stale", "recovering", "recovery_wait", "recovery_toofull", "recovery_unfound", "backfill_unfound"}
+	inactiveFlags    = []string{"creating", "peering", "activating", "peered", "premerge", "down", "incomplete"}
 )
 
 // AwaitsRecovery reports whether a PG of that state serves no I/O until a recovery has made more copies.
@@ -182,7 +182,7 @@ func (c Client) Unclean(ctx context.Context) ([]PG, error) {
 // NotRedundant reads the PGs that are not Redundant, with all fields, and how many PGs the mgr knows in all. The reply has
 // about 2 KiB for each PG that it lists. It fails if the PGs change so that the list may be incomplete.
 func (c Client) NotRedundant(ctx context.Context) (pgs []PG, total int, err error) {
-	pgs, err = c.list(ctx, ceph.Query("pg ls", "states", slices.Concat(lacking, inactive)))
+	pgs, err = c.list(ctx, ceph.Query("pg ls", "states", slices.Concat(lackingCopyFlags, inactiveFlags)))
 	if err != nil {
 		return nil, 0, err
 	}
@@ -192,6 +192,7 @@ func (c Client) NotRedundant(ctx context.Context) (pgs []PG, total int, err erro
 	if err != nil {
 		return nil, 0, err
 	}
+	// The list must have at least as many PGs as the summary counts as not redundant.
 	expected := 0
 	for _, count := range stat.ByState {
 		total += count.Num
