@@ -43,6 +43,7 @@ func (m *Map) UnmarshalJSON(b []byte) error {
 	var dump struct {
 		Pools []struct {
 			Detail
+			// `osd dump` has the pool's ID under "pool", and not under Detail's "pool_id".
 			Pool int `json:"pool"`
 		} `json:"pools"`
 		Profiles map[string]Profile `json:"erasure_code_profiles"`

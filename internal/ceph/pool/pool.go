@@ -97,6 +97,7 @@ type Spec struct {
 func Create(spec Spec) ceph.Change {
 	cmd := ceph.Cmd("osd pool create", "pool", spec.Name, "pool_type", spec.Type, "erasure_code_profile", spec.ECProfile, "rule", spec.Rule, "size", spec.Size,
 		"pg_num", spec.PGNum, "pg_num_min", spec.PGNumMin, "pg_num_max", spec.PGNumMax, "autoscale_mode", spec.AutoscaleMode)
+	// Arguments that the spec does not set are not sent, so that Ceph applies its defaults.
 	maps.DeleteFunc(cmd.Args, func(_ string, value any) bool {
 		n, isNumber := value.(int)
 		return value == "" || (isNumber && n <= 0)
