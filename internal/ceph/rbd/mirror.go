@@ -149,7 +149,7 @@ type Site struct {
 	Pools map[string]int
 }
 
-// RecentSite reads the Site, which may be up to ceph.RecentAge old. The user of a token may do so.
+// RecentSite reads the Site, which may be up to ceph.RecentAge old. The caps of a Token's user suffice for this.
 func RecentSite(ctx context.Context, r ceph.Recent) (Site, error) {
 	return ceph.Shared(ctx, r, "rbd site", func(ctx context.Context, c ceph.Commander) (Site, error) {
 		site, err := ceph.MonJSON[Site](ctx, c, ceph.Query("fsid"))

@@ -48,6 +48,7 @@ func (c Client) call(ctx context.Context, at images.Location, call tool.Call) ([
 	return out.Stdout, err
 }
 
+// ignore returns nil if err is errno, and otherwise err.
 func ignore(err error, errno syscall.Errno) error {
 	if errors.Is(err, errno) {
 		return nil
@@ -125,7 +126,7 @@ func (c Client) LockOwners(ctx context.Context, image images.Image) ([]Watcher, 
 	var owners []Watcher
 	for _, lock := range locks {
 		owner := Watcher{Address: lock.Address}
-		// Locks with another ID were added with rbd lock add.
+		// The exclusive lock has the ID "auto COOKIE". Locks with another ID were added with rbd lock add, and are left out.
 		if _, err := fmt.Sscanf(lock.ID+" "+lock.Locker, "auto %d client.%d", &owner.Cookie, &owner.Client); err == nil {
 			owners = append(owners, owner)
 		}
@@ -148,6 +149,7 @@ func (c Client) Destroy(ctx context.Context, image images.Image) error {
 	return ignore(err, syscall.ENOENT)
 }
 
+// purgeSnapshots unprotects and removes all snapshots of an image.
 func (c Client) purgeSnapshots(ctx context.Context, image images.Image) error {
 	id := "--image-id=" + image.ID
 	out, err := c.run(ctx, image.Location, metadataTimeout, "snap", "list", id, "--format=json")

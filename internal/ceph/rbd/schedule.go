@@ -33,8 +33,8 @@ func (s Schedule) Minutes() int {
 	return n * map[string]int{"": 1, "m": 1, "h": 60, "d": minutesPerDay}[m[2]]
 }
 
-// Start returns the number by which the mgr tells start times apart, or -1 if there is none. ok is
-// false if StartTime is invalid.
+// Start returns StartTime as the number of minutes by which the mgr tells start times apart, or -1 if there is no
+// start time. The number includes the zone's offset, so it is only good for comparisons. ok is false if StartTime is invalid.
 func (s Schedule) Start() (minutes int, ok bool) {
 	for _, date := range []string{"", "2006-01-02T", "2006-01-02 "} {
 		for _, clock := range []string{"15:04", "15:04:05", "15:04Z07:00", "15:04:05Z07:00"} {
