@@ -44,6 +44,7 @@ func (c Command) relay(ctx context.Context, runner tool.Runner) ([]byte, error) 
 
 	via := c.Via
 	token := rand.Text()
+	// failures keeps the first error of a forwarded request.
 	failures := make(chan error, 1)
 	server := &http.Server{ReadTimeout: toolTimeout, Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		authorized := strings.Contains(r.Header.Get("Authorization"), token)

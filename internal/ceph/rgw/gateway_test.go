@@ -25,12 +25,15 @@ func (f fakeTool) Run(_ context.Context, call tool.Call) (tool.Output, error) {
 	return tool.Output{}, &tool.ExitError{Code: 22}
 }
 
+// The relay forwards a request only if it has the one-time key, asks for a realm path, and arrives while the tool runs.
 func TestRelaySignsOnlyTheToolsRealmRequests(t *testing.T) {
-	forwarded, refusal := make(chan string, 8), errors.New("the gateway refuses")
+	forwarded := make(chan string, 8)
+	refusal := errors.New("the gateway refuses")
 	pull := Site{}.Pull(func(_ context.Context, _, target string, _ []byte) ([]byte, error) {
 		forwarded <- target
 		return nil, refusal
 	})
+
 	var base, token string
 	get := func(key, target string) {
 		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, base+target, nil)
@@ -39,6 +42,7 @@ func TestRelaySignsOnlyTheToolsRealmRequests(t *testing.T) {
 			_ = resp.Body.Close()
 		}
 	}
+
 	err := pull.do(t.Context(), fakeTool{run: func(flags map[string]string) {
 		base, token = flags["--url"], flags["--access-key"]
 		get("guess", "/admin/realm")
@@ -47,6 +51,6 @@ func TestRelaySignsOnlyTheToolsRealmRequests(t *testing.T) {
 	}})
 	get(token, "/admin/realm?afterwards")
 	if n := len(forwarded); n != 1 || <-forwarded != "/admin/realm?name=r" || !errors.Is(err, refusal) {
-		t.Errorf("forwarded %d requests, and returned %v", n, err)
+		t.Errorf("forwarded %d requests and returned %v, want only the one for realm r, and the gateway's refusal", n, err)
 	}
 }

@@ -22,7 +22,7 @@ const (
 // RealmKeys is the content of a realm's Secret.
 type RealmKeys struct {
 	Key Key
-	// Previous is the access key that Key replaces, or zero. A rotation lasts as long as it is valid.
+	// Previous is the access key that Key replaces, or zero. A rotation is in progress as long as that key still works.
 	Previous ceph.Secret
 }
 

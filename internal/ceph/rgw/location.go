@@ -35,7 +35,7 @@ func (l Location) Object(name string) ceph.Object {
 	return ceph.Object{Pool: l.Pool(), Namespace: l.Namespace(), Name: name}
 }
 
-// Has reports whether a small object exists.
+// Has reports whether an object exists. It reads the object, which must not exceed maxRootObject.
 func (l Location) Has(ctx context.Context, c ceph.Commander, name string) (bool, error) {
 	_, err := ceph.ObjectsOf(c).ReadObject(ctx, l.Object(name), maxRootObject)
 	if ceph.NotFound(err) {
@@ -120,8 +120,9 @@ type Root struct {
 	InUse bool
 	// Zones counts the zones of one realm that live in this cluster.
 	Zones int
-	// Pointers and Periods are the objects of one realm that `realm rm` leaves behind. Pointers are
-	// found through Periods, so remove them first.
+	// Pointers and Periods are the objects of one realm that `realm rm` leaves behind. Periods have the realm's ID in their
+	// content. Pointers have it in their name, or record the latest epoch of one of Periods. Those can only be found
+	// through Periods, so remove Pointers first.
 	Pointers, Periods Remove
 }
 
@@ -134,6 +135,8 @@ func ReadRoot(ctx context.Context, commander ceph.Commander, realmID string) (ro
 
 	for _, object := range objects {
 		kind, rest, _ := strings.Cut(object.Name, ".")
+		// The first two cases are objects that show the pool to be in use. The others are periods and defaults, which are
+		// leftovers if they belong to the realm.
 		switch {
 		case kind == "zone_info" && realmID != "":
 			data, err := ceph.ObjectsOf(commander).ReadObject(ctx, object, maxRootObject)
@@ -199,8 +202,9 @@ func UsedByOtherZones(ctx context.Context, c ceph.Commander, zoneID string, pool
 	return used, err
 }
 
-// mentions reports whether an encoded zone has the name, and not only a longer one. Names are verbatim
-// and follow their length. The next length can look like a letter, so delimiters alone would miss some.
+// mentions reports whether a zone in Ceph's binary encoding contains the whole name, and not just a longer name that
+// includes it. A string is encoded as its length followed by its bytes. Looking for delimiters around the name is not
+// enough, because the first byte of the next string's length can be a letter or digit.
 func mentions(data []byte, name string) bool {
 	withLength := append(binary.LittleEndian.AppendUint32(nil, uint32(len(name))), name...)
 	return bytes.Contains(data, withLength) || regexp.MustCompile(`[^\w.-]`+regexp.QuoteMeta(name)+`[^\w.-]`).Match(data)

@@ -14,6 +14,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
+// A period is a committed version of a realm's configuration: its zone groups, its zones and its master zone.
+// radosgw-admin collects changes in a staging period, and they take effect when that is committed.
+
 // Groups returns the zone groups of a period.
 func Groups(period Document) []Document { return period.Child("period_map").List("zonegroups") }
 
@@ -64,6 +67,7 @@ func (s State) Followers() (names []string) {
 		return nil
 	}
 
+	// This zone is the master of its group. If it is the realm's master too, the zones of all groups follow it.
 	if !s.Secondary() {
 		zones = Zones(s.Period)
 	}
@@ -131,12 +135,12 @@ func (c Commit) Run(ctx context.Context, runner tool.Runner) error {
 		return err
 	}
 
-	// From here on, Ceph makes the same check.
+	// The staging period must be derived from Base. If another commit happens after this check, Ceph itself refuses ours.
 	if staged.Text("predecessor_uuid") != c.Base.Text("id") || staged.Int("epoch") != c.Base.Int("epoch") {
 		return ErrStalePeriod
 	}
 
-	// The staging period also has the uncommitted changes of all other groups.
+	// The staging period also has the uncommitted changes of all other groups, which must not remove a zone.
 	for _, zone := range Zones(c.Base) {
 		kept, _ := FindZone(staged, "id", zone.Text("id"))
 		if kept == nil && zone.Text("name") != c.Site.Zone {

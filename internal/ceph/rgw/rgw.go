@@ -21,8 +21,8 @@ const RootPool = ".rgw.root"
 // toolTimeout bounds radosgw-admin, which hangs while a PG is inactive.
 const toolTimeout = 45 * time.Second
 
-// changeTimeout replaces it for a local change, which would start over at each attempt. Creating a zone's first
-// user takes two minutes with some builds. A store's reconcile has five.
+// changeTimeout replaces toolTimeout for a change in the local cluster, because an interrupted change starts over at
+// the next attempt. Creating a zone's first user takes two minutes with some builds, and a store's reconcile may take five.
 const changeTimeout = 4 * time.Minute
 
 // Site names a zone. Every command carries all three names: without them radosgw-admin creates a
@@ -53,7 +53,7 @@ func backend(c ceph.Commander) (Backend, error) {
 	return nil, errors.New("this connection cannot run radosgw-admin")
 }
 
-// Tool returns what runs radosgw-admin for a connection. If that cannot, every run fails.
+// Tool returns what runs radosgw-admin for a connection. If the connection is no Backend, every run fails.
 func Tool(c ceph.Commander) tool.Runner { return connectionTool{c} }
 
 type connectionTool struct{ commander ceph.Commander }
@@ -155,7 +155,7 @@ func (c Command) run(ctx context.Context, r tool.Runner, timeout time.Duration) 
 	return out.Stdout, err
 }
 
-// query decodes the output into v.
+// query runs the command and decodes its output into v.
 func (c Command) query(ctx context.Context, r tool.Runner, v any) error {
 	out, err := c.run(ctx, r, toolTimeout)
 	if err == nil {
@@ -167,11 +167,11 @@ func (c Command) query(ctx context.Context, r tool.Runner, v any) error {
 	return nil
 }
 
-// read is like query, but leaves v unchanged if the tool exits with errno and says
-// absent; the exit code alone could also mean that it did not start properly.
-func (c Command) read(ctx context.Context, r tool.Runner, v any, errno syscall.Errno, absent string) error {
+// read is like query, for an object that may not exist. If the tool exits with absentErrno and its message contains
+// absentText, read leaves v unchanged. The exit code alone could also mean that the tool did not start properly.
+func (c Command) read(ctx context.Context, r tool.Runner, v any, absentErrno syscall.Errno, absentText string) error {
 	err := c.query(ctx, r, v)
-	if errors.Is(err, errno) && strings.Contains(err.Error(), absent) {
+	if errors.Is(err, absentErrno) && strings.Contains(err.Error(), absentText) {
 		return nil
 	}
 	return err

@@ -30,7 +30,8 @@ type Progress struct {
 
 // syncStatus is the reply to GET /admin/log?status.
 type syncStatus struct {
-	Info    struct{ Status, Period string }
+	Info struct{ Status, Period string }
+	// Markers has, for each shard of the log, the position up to which the zone has applied it. Key is the shard's number.
 	Markers []struct {
 		Key int
 		Val struct {
@@ -58,6 +59,7 @@ func (s State) PeerDataProgress(ctx context.Context, peer, local Gateway) (Progr
 	return s.progress(ctx, peer, local, url.Values{"type": {"data"}, "source-zone": {s.Zone.Text("id")}}, noRetries)
 }
 
+// noRetries is the argument of progress for a log whose retries are not counted.
 func noRetries(context.Context, int) (int, error) { return 0, nil }
 
 // DataProgress compares the zone with the data log of the zone with the given ID.
@@ -72,6 +74,8 @@ func (s State) DataProgress(ctx context.Context, c ceph.Commander, local, source
 	})
 }
 
+// progress compares the sync status of the zone behind local with the log of the zone behind source. log is the query
+// that selects the log, and retries counts the failed entries of one shard.
 func (s State) progress(
 	ctx context.Context, local, source Gateway, log url.Values, retries func(context.Context, int) (int, error),
 ) (result Progress, err error) {
@@ -149,6 +153,7 @@ func (s Site) MetadataBehind(ctx context.Context, r tool.Runner, period Document
 	var out struct {
 		Status syncStatus `json:"sync_status"`
 	}
+	// Every shard counts as behind until its marker shows that it has reached the head.
 	behind := len(head)
 	err := s.Command("metadata sync status").read(ctx, r, &out, 0, "")
 	if err != nil {
