@@ -151,13 +151,14 @@ func (o OS) Run(ctx context.Context, call Call) (Output, error) {
 		cmd.ExtraFiles = []*os.File{reader}
 	}
 
-	stdout := &limited{max: limit, over: cancel}
-	stderr := &limited{max: limit, over: cancel}
+	stdout := &limited{max: limit, stopProgram: cancel}
+	stderr := &limited{max: limit, stopProgram: cancel}
 	cmd.Stdout = stdout
 	cmd.Stderr = stderr
 	err := cmd.Run()
 	output := Output{Stdout: stdout.b.Bytes(), Stderr: stderr.b.Bytes()}
 
+	// The order matters: too much output cancels ctx, and the end of ctx kills the program.
 	var exit *exec.ExitError
 	switch {
 	case stdout.full || stderr.full:
@@ -199,14 +200,15 @@ type limited struct {
 	b    bytes.Buffer
 	max  int
 	full bool
-	over func()
+	// stopProgram is called when the output exceeds max.
+	stopProgram func()
 }
 
 func (l *limited) Write(p []byte) (int, error) {
 	if room := l.max - l.b.Len(); len(p) > room {
 		l.b.Write(p[:max(room, 0)])
 		l.full = true
-		l.over()
+		l.stopProgram()
 		return len(p), nil
 	}
 	return l.b.Write(p)

@@ -24,6 +24,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// helper is the program under test. Its first argument selects what it does.
 func helper(args []string) {
 	switch args[0] {
 	case "args":
@@ -48,7 +49,8 @@ func helper(args []string) {
 	}
 }
 
-func self(t *testing.T, args ...string) Call {
+// helperCall returns the Call that runs helper with args.
+func helperCall(t *testing.T, args ...string) Call {
 	t.Helper()
 	p, err := os.Executable()
 	if err != nil {
@@ -58,7 +60,7 @@ func self(t *testing.T, args ...string) Call {
 }
 
 func TestArgumentsAreNotInterpreted(t *testing.T) {
-	out, err := OS{}.Run(t.Context(), self(t, "args", "$(id)", "a b", ";", "*"))
+	out, err := OS{}.Run(t.Context(), helperCall(t, "args", "$(id)", "a b", ";", "*"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,68 +71,68 @@ func TestArgumentsAreNotInterpreted(t *testing.T) {
 
 func TestEnvironmentIsNotPassedOn(t *testing.T) {
 	t.Setenv("CANARY_TOKEN", "canary")
-	c := self(t, "env")
-	c.Env = []string{"DM_DISABLE_UDEV=1"}
-	out, err := OS{}.Run(t.Context(), c)
+	call := helperCall(t, "env")
+	call.Env = []string{"DM_DISABLE_UDEV=1"}
+	out, err := OS{}.Run(t.Context(), call)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if s := string(out.Stdout); strings.Contains(s, "canary") || !strings.Contains(s, "DM_DISABLE_UDEV=1") || !strings.Contains(s, "PATH=") {
-		t.Errorf("environment:\n%s", s)
+		t.Errorf("want PATH and the call's variable, but not this process's CANARY_TOKEN; got:\n%s", s)
 	}
 }
 
 func TestStdin(t *testing.T) {
-	c := self(t, "stdin")
-	c.Stdin = ceph.NewSecret("passphrase")
-	out, err := OS{}.Run(t.Context(), c)
+	call := helperCall(t, "stdin")
+	call.Stdin = ceph.NewSecret("passphrase")
+	out, err := OS{}.Run(t.Context(), call)
 	if err != nil || string(out.Stdout) != "10 bytes" {
-		t.Errorf("%q, %v", out.Stdout, err)
+		t.Errorf("the program read %q, %v, want 10 bytes", out.Stdout, err)
 	}
-	if s := fmt.Sprintf("%v %+v", c, c); strings.Contains(s, "passphrase") {
+	if s := fmt.Sprintf("%v %+v", call, call); strings.Contains(s, "passphrase") {
 		t.Errorf("a call prints its input: %s", s)
 	}
 }
 
 func TestExitCode(t *testing.T) {
-	_, err := OS{}.Run(t.Context(), self(t, "fail"))
+	_, err := OS{}.Run(t.Context(), helperCall(t, "fail"))
 	var e *ExitError
 	if !errors.As(err, &e) || e.Code != 22 || Code(err) != 22 {
-		t.Fatalf("%v", err)
+		t.Fatalf("error = %v, want an ExitError with code 22", err)
 	}
 	if !errors.Is(err, syscall.EINVAL) || errors.Is(err, syscall.ENOENT) {
 		t.Errorf("%v is not EINVAL only", err)
 	}
 	if !strings.HasSuffix(err.Error(), "exit code 22: could not fetch user info: no user info saved") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want it to end with the code and with stderr on one line", err)
 	}
 }
 
 func TestTooMuchOutput(t *testing.T) {
-	c := self(t, "flood")
-	c.MaxOutput = 10000
-	out, err := OS{}.Run(t.Context(), c)
+	call := helperCall(t, "flood")
+	call.MaxOutput = 10000
+	out, err := OS{}.Run(t.Context(), call)
 	if !errors.Is(err, ErrOutputTooLarge) || len(out.Stdout) != 10000 {
-		t.Errorf("%d bytes, %v", len(out.Stdout), err)
+		t.Errorf("got %d bytes, %v, want 10000 bytes and ErrOutputTooLarge", len(out.Stdout), err)
 	}
 }
 
 func TestDeadline(t *testing.T) {
-	c := self(t, "hang")
-	c.Timeout = 200 * time.Millisecond
+	call := helperCall(t, "hang")
+	call.Timeout = 200 * time.Millisecond
 	start := time.Now()
-	_, err := OS{}.Run(t.Context(), c)
+	_, err := OS{}.Run(t.Context(), call)
 	if !errors.Is(err, context.DeadlineExceeded) || Code(err) != -1 {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want DeadlineExceeded and no exit code", err)
 	}
 	if d := time.Since(start); d > 10*time.Second {
-		t.Errorf("took %v", d)
+		t.Errorf("Run took %v, want it to end soon after the timeout", d)
 	}
 }
 
 func TestMissingProgram(t *testing.T) {
 	_, err := OS{}.Run(t.Context(), Call{Program: "no-such-program-of-ceph"})
 	if err == nil || Code(err) != -1 || errors.Is(err, syscall.EINVAL) {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want one without an exit code or errno", err)
 	}
 }
