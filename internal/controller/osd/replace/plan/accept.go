@@ -12,11 +12,11 @@ const DoNotReconcileReason = "Fenced"
 
 // planRequest plans for a Deployment with no replacement in progress.
 func (s State) planRequest() Action {
-	// The removal of a whole node is expected to wait for the node's successor. Nothing is wrong with that request, so it
-	// is shown as accepted.
-	refused := cephv1.OSDReplacementRefused
+	// The removal of a whole node is refused with AwaitingRoom until another node can take its data. That wait is expected,
+	// so the status shows the request as accepted.
+	refusalPhase := cephv1.OSDReplacementRefused
 	if s.Refusal != nil && s.Refusal.Reason == spec.AwaitingRoom && !s.DoNotReconcile {
-		refused = cephv1.OSDReplacementAccepted
+		refusalPhase = cephv1.OSDReplacementAccepted
 	}
 
 	switch {
@@ -25,14 +25,14 @@ func (s State) planRequest() Action {
 	case !s.Requested:
 		return Action{Kind: None}
 
-	// A request that is not accepted now proceeds by itself later, which its consent must not do. This is the only write
-	// to a Deployment that the user has labeled do-not-reconcile.
+	// A request that cannot be accepted now is accepted automatically later, perhaps when nobody is there to swap the disk. So
+	// it loses its consent to one copy fewer. This is the only write to a Deployment that the user has labeled do-not-reconcile.
 	case s.Consent == spec.OneCopyFewer && s.whyNotAccepted() != "":
-		return s.dropConsent(refused, s.whyNotAccepted())
+		return s.dropConsent(refusalPhase, s.whyNotAccepted())
 
 	// This case must precede Refuse and Accept, which both write to the Deployment.
 	case s.DoNotReconcile:
-		return s.block(refused, DoNotReconcileReason,
+		return s.block(refusalPhase, DoNotReconcileReason,
 			"the Deployment has the label "+names.DoNotReconcileLabel+", so the operator does not modify this OSD",
 			"remove the label to "+s.Operation.Verb()+" the OSD")
 
@@ -44,9 +44,9 @@ func (s State) planRequest() Action {
 
 	// A refusal is written only when its text changes, so that a refused request causes no further writes or events.
 	case s.Refusal != nil && s.Refusal.Text() != s.RefusedText:
-		return Action{Kind: Refuse, Phase: refused, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
+		return Action{Kind: Refuse, Phase: refusalPhase, Reason: s.Refusal.Reason, Message: s.Refusal.Message, Blocked: true}
 	case s.Refusal != nil:
-		return s.block(refused, s.Refusal.Reason, s.Refusal.Message, "")
+		return s.block(refusalPhase, s.Refusal.Reason, s.Refusal.Message, "")
 	case s.InitialProblem != "":
 		return s.wait(cephv1.OSDReplacementAccepted, "DiskUnknown", s.InitialProblem).poll(PollNode)
 	}

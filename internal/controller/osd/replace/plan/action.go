@@ -10,6 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file has the constructors of an Action, and the texts that several phases share.
+
 // do returns the action that takes a step. The step's Kind is also the reason that the status shows.
 func (s State) do(kind Kind, phase cephv1.OSDReplacementPhase, message string) Action {
 	return Action{Kind: kind, Phase: phase, Reason: string(kind), Message: message}
@@ -72,7 +74,8 @@ func (s State) safetyReason() string {
 	return s.SafetyWhy
 }
 
-// cancelHint says how to cancel the operation. A request that follows from the spec is made again while its cause lasts.
+// cancelHint says how to cancel the operation. If the operator has made the request because of the spec, the user must change
+// the spec, or the request would be made again.
 func (s State) cancelHint() string {
 	const cancel = "cancel by removing the annotation "
 

@@ -10,6 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file decides when a failed attempt to prepare the new disk is retried, and words the messages about attempts.
+
 // MaxSavedText limits a text in SavedState, in bytes, because all annotations of an object share
 // one size limit.
 const MaxSavedText = 512
@@ -38,12 +40,14 @@ func (s State) awaitRetry(phase cephv1.OSDReplacementPhase, attempt *Attempt) Ac
 		problem = s.FailureText() // the report may have arrived after the failure was saved
 	}
 
+	// The hint gets the alternative to a retry on this disk.
 	switch {
 	case s.Operation == spec.Migrate:
 		hint += "; to give up the OSD, set " + names.ReplaceAbandonAnnotation + "=" + spec.AbandonConfirmation(s.ID)
 	case s.SameDisk:
 		hint += "; " + s.swapHint()
 	case s.RetryAt.IsZero() && (attempt.Serial == "" || attempt.Serial == s.Saved.PartToPull().Serial):
+		// Without a serial number of its own, the next disk may look like this one, and then starts no attempt by itself.
 		hint += "; delete it too after you put another blank disk in its place"
 	case s.RetryAt.IsZero():
 		hint += "; another blank disk in its place would be used automatically"
@@ -107,6 +111,7 @@ func (s State) FailureText() string {
 	return "preparing the new disk " + attemptedDisk(s.Saved.Attempt) + " failed: " + s.prepareProblemText()
 }
 
+// prepareProblemText returns why the prepare Job has not produced an OSD.
 func (s State) prepareProblemText() string {
 	if s.PrepareProblem != "" {
 		return s.PrepareProblem
@@ -146,6 +151,7 @@ func (s State) nextAttemptText(attempt *Attempt) string {
 	return s.matchedDisk()
 }
 
+// attemptedDisk names the disk of an attempt, which may be nil.
 func attemptedDisk(attempt *Attempt) string {
 	if attempt == nil {
 		return "disk"

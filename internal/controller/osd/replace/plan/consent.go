@@ -13,7 +13,7 @@ import (
 // OSD later, when nobody is there. The user has to give it again.
 
 // PartialConsent is the State.Consent of an OSD that has the consent to one copy fewer, while another OSD on its device
-// has not. It allows nothing, but its time runs.
+// lacks it. It allows nothing yet, but it expires like a complete consent.
 const PartialConsent spec.Consent = "partial"
 
 // HasOwnConsent reports whether the OSD's own request has the consent to one copy fewer.
@@ -21,7 +21,8 @@ func (s State) HasOwnConsent() bool {
 	return s.Consent == spec.OneCopyFewer || s.Consent == PartialConsent
 }
 
-// hasUntimedConsent reports whether the time of an accepted request's consent has yet to be saved.
+// hasUntimedConsent reports whether an accepted request has the consent to one copy fewer, and Saved.Consented, from which the
+// time limit counts, is not set yet.
 func (s State) hasUntimedConsent() bool {
 	return s.HasOwnConsent() && s.Saved != nil && s.Saved.Replaced == "" && s.Saved.Consented == nil
 }
@@ -37,7 +38,8 @@ func (s State) planConsent() (Action, bool) {
 	phase := s.inferredPhase()
 	consented := s.HasOwnConsent()
 
-	// A drain that has begun is not started over, and a set must stay together once one of its OSDs is destroyed.
+	// Without consent, a device that may work and cannot be drained returns to service, and its request starts over. That is
+	// not done once a drain has begun, or once an OSD of the set is destroyed, because the set must then stay together.
 	drainCannotStart := s.NoRoom != "" && s.In && s.Saved.Drain == nil
 	undrainable := s.Saved.InPlace || drainCannotStart
 	canStartOver := !slices.ContainsFunc(s.Siblings, func(sibling Sibling) bool { return sibling.OldOSDGone })
@@ -46,10 +48,11 @@ func (s State) planConsent() (Action, bool) {
 	case consented && s.Refusal != nil:
 		return s.dropConsent(phase, s.Refusal.Message), true
 	case consented != (s.Saved.Consented != nil):
+		// The user has given or removed the consent since the state was saved.
 		return s.recordConsent(), true
 
-	// The OSD returns to service, and to updates. Its request stays, and is checked like a new one: the OSD is drained
-	// if there is room by now, and otherwise the request is refused.
+	// The OSD returns to service, and the osd controller updates it again. Its request stays, and is checked like a new one:
+	// the OSD is drained if there is room by now, and otherwise the request is refused.
 	case s.lacksConsent() && undrainable && canStartOver:
 		return s.planCancel(), true
 	}

@@ -12,10 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// facts is a State of osd.5. Ask names another question than Next.
+// facts is what a row of testdata/decisions.txt can set: the State of osd.5, and the inputs of other functions than Next.
 type facts struct {
 	plan.State
-	Ask        string
+	// Ask selects the function to call. If it is "", that is Next.
+	Ask string
+	// Other is the set to compare with, Value the value of a request annotation, and Deployment that of osd.5.
 	Other      *plan.Set
 	Value      string
 	Deployment appsv1.Deployment
@@ -56,9 +58,9 @@ func TestDecisions(t *testing.T) {
 				_, err := plan.ParseSavedState(s.Saved.Encode(), 5)
 				return decisiontest.Wait(nil, err)
 			case "Disks":
-				p := s.Saved.Pending("")
+				request := s.Saved.Pending("")
 				return fmt.Sprintf("disks | pull %s; of size %d; metadata %t; database %t; data on %q; leftovers %v",
-					s.Saved.DescribeDisk(), p.Old.Size, p.Metadata, p.DBLV, s.Saved.DataDevice(), s.Saved.LeftoverLVs())
+					s.Saved.DescribeDisk(), request.Old.Size, request.Metadata, request.DBLV, s.Saved.DataDevice(), s.Saved.LeftoverLVs())
 			case "Weight":
 				if weight, differs := s.Saved.Weight(s.CrushWeight, s.Bytes); differs {
 					return fmt.Sprint(weight)
@@ -89,12 +91,15 @@ func TestDecisions(t *testing.T) {
 				return plan.DrainPoll(s, plan.Next(s), decisiontest.Now).String()
 			}
 
-			a := plan.Next(s)
-			summary := string(a.Kind)
-			if a.Kind == plan.Wait {
-				summary = map[bool]string{false: "wait ", true: "blocked "}[a.Blocked] + a.Reason
+			action := plan.Next(s)
+			summary := string(action.Kind)
+			if action.Kind == plan.Wait {
+				summary = "wait " + action.Reason
+				if action.Blocked {
+					summary = "blocked " + action.Reason
+				}
 			}
-			return fmt.Sprintf("%s | %s: %s", summary, a.Phase, a.Text())
+			return fmt.Sprintf("%s | %s: %s", summary, action.Phase, action.Text())
 		},
 	})
 }

@@ -10,25 +10,25 @@ import (
 // planStoppedOSD plans for an OSD that is scaled down but not destroyed yet. The order of the cases matters: each one
 // is a precondition of the irreversible step at the end.
 func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
-	awaitSiblings, siblingsLeft := s.awaitSiblingsStopped(phase)
-	whyRun := s.whyStoppedTooEarly()
+	waitForSiblings, siblingsNotStopped := s.awaitSiblingsStopped(phase)
+	whyRestart := s.whyStoppedTooEarly()
 
 	switch {
 	case len(s.Pods) > 0:
 		return s.awaitPodsGone(phase)
 
 	// The close Job has to be gone before a restart, because it would close the mappings that the OSD needs.
-	case whyRun != "" && s.CloseJob.deletable():
+	case whyRestart != "" && s.CloseJob.deletable():
 		return s.do(DeleteCloseJob, phase, "deleting the Job that closes dm-crypt mappings")
-	case whyRun != "" && s.CloseJob == NoJob:
-		return s.do(Restart, cephv1.OSDReplacementDraining, whyRun+": starting it again")
+	case whyRestart != "" && s.CloseJob == NoJob:
+		return s.do(Restart, cephv1.OSDReplacementDraining, whyRestart+": starting it again")
 
 	// The pods are gone, so the OSD is certainly down. The mons could take minutes to notice that, and Ceph destroys only
 	// an OSD that is down.
 	case s.Up:
 		return s.do(Down, phase, "marking the stopped OSD down")
-	case siblingsLeft:
-		return awaitSiblings
+	case siblingsNotStopped:
+		return waitForSiblings
 
 	// Ceph is asked again although the drain has ended, because the cluster may have changed since the OSD stopped.
 	case s.Safety != Safe:
@@ -46,9 +46,9 @@ func (s State) planStoppedOSD(phase cephv1.OSDReplacementPhase) Action {
 	return s.sequence().retire(s, phase)
 }
 
-// whyStoppedTooEarly returns why waiting will not make an OSD safe to destroy that this operation has stopped, or "". Something
-// has changed since its drain, so the OSD starts again and the rules for a drain apply again. An OSD that the user had
-// scaled down before the request does not count, because the operator must not start it.
+// whyStoppedTooEarly returns why an OSD that this operation has stopped must be started again, or "". That is the case if the
+// cluster has changed since the drain, so that waiting will not make the OSD safe to destroy. The rules for a drain then apply
+// again. An OSD that the user had scaled down before the request is never started.
 func (s State) whyStoppedTooEarly() string {
 	switch {
 	case s.Safety == Safe || s.Saved.Before.Replicas == 0:
@@ -62,31 +62,33 @@ func (s State) whyStoppedTooEarly() string {
 	return ""
 }
 
-// ChecksNewDisk reports whether the node is to check the new disk before the destroy. It can if that disk is known by then.
-// New PVCs are checked by their own prepare Job.
+// ChecksNewDisk reports whether the close Job checks the new disk before the destroy. That disk is known so early only in a
+// replacement in place, and when the OSD is recreated on its own disk. New PVCs are checked by their own prepare Job.
 func (s State) ChecksNewDisk() bool { return !s.onPVCs() && (s.Saved.InPlace || s.SameDisk) }
 
 // planDestroy destroys a stopped OSD, after any check on its node.
 func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
-	// The size is checked last of all here, because the data may have grown during a drain.
+	// The size of the new disk is checked just before the destroy, because the data may have grown during a drain.
 	if a, ok := s.awaitSize(phase); ok {
 		return a
 	}
 
 	// The disk is saved before the node checks it, so that the check and the attempt are known to concern the same disk.
 	if s.ChecksNewDisk() && s.differentDisk(s.Saved.Attempt) {
-		return s.claim(phase)
+		return s.claimMatchedDisk(phase)
 	}
 
-	// The user has turned a rebuild into a swap, usually because the disk has failed its check. That check must not be awaited.
+	// The user first asked for a rebuild on the same disk, and now asks for a swap, usually because that disk has failed its
+	// check. The claim is dropped, so that the destroy does not wait for the check to pass.
 	if !s.ChecksNewDisk() && s.Saved.Attempt != nil {
 		return s.do(DropClaim, phase, "the OSD is no longer to be rebuilt on its own disk")
 	}
 
-	// A dm-crypt mapping that stays open makes ceph-volume keep the old key, which Ceph discards with the OSD. Data may be
-	// given up only if the device is really lost. And a disk that would be refused must be refused now. One Job on the node
-	// checks all three.
-	needsNodeCheck := s.encrypted() || s.NeedsLostDevice() || s.ChecksNewDisk()
+	// The close Job runs on the node if any of its three tasks is needed:
+	//   - Close the dm-crypt mappings. With an open one, ceph-volume keeps the old key, which Ceph discards with the OSD.
+	//   - Confirm that the device is really lost, before its data is given up.
+	//   - Check the new disk, so that an unusable disk is refused while the old OSD still exists.
+	needsNodeCheck := s.hasMappingsToClose() || s.NeedsLostDevice() || s.ChecksNewDisk()
 	if needsNodeCheck && s.CloseJob != Succeeded {
 		return s.planCloseJob(phase)
 	}
@@ -102,8 +104,7 @@ func (s State) planDestroy(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(Destroy, phase, "destroying the OSD; its id, weight and CRUSH location are kept")
 }
 
-// planCloseJob runs the Job that confirms that the OSD has no open dm-crypt mapping, that a new disk which is
-// known already is usable and, before data is given up, that its device is lost.
+// planCloseJob starts, awaits or repeats the close Job, until it has succeeded. planDestroy lists the tasks of that Job.
 func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	switch s.CloseJob {
 	case NoJob:
@@ -145,7 +146,8 @@ func (s State) planCloseJob(phase cephv1.OSDReplacementPhase) Action {
 	return s.awaitJob(phase, "Closing", fmt.Sprintf("the dm-crypt mappings of the OSD are being closed on node %s (Job %s)", s.Saved.Node, spec.CloseName(s.ID)))
 }
 
-// awaitCloseRetry explains a close Job that has failed. Its message says which of the checks that was.
+// awaitCloseRetry returns the wait after the close Job has failed. The reason and the remedy depend on the task that the Job
+// was started for.
 func (s State) awaitCloseRetry(phase cephv1.OSDReplacementPhase) Action {
 	retry := fmt.Sprintf("it is retried%s, or immediately when Job %s is deleted", atTime(s.CloseRetryAt), spec.CloseName(s.ID))
 

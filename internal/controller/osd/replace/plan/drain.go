@@ -20,7 +20,8 @@ func (s State) planIntactOSD() Action {
 	case !s.Requested:
 		return s.planCancel()
 	case s.OnlyIfDead && s.Operation == spec.Replace && s.mayWork():
-		// The policy controller made this request, and removes it again. The case above then cancels the replacement.
+		// The policy controller requested this replacement because the OSD was dead. It withdraws the request, and the case
+		// above then cancels the replacement.
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered", "the device may work again, so the operator withdraws its request")
 	case !s.InProgress || !s.DoNotReconcile:
 		// The label and the annotation keep the osd controller from updating the Deployment or starting the OSD again.
@@ -42,6 +43,7 @@ func (s State) planIntactOSD() Action {
 		return a
 	}
 
+	// An OSD whose data has nowhere to go is not drained. The rest of this function concerns a drain.
 	if s.Saved.InPlace {
 		return s.planInPlace()
 	}
@@ -50,15 +52,16 @@ func (s State) planIntactOSD() Action {
 	}
 
 	if s.drainEnded() {
-		// An OSD that has returned or was added changes where the data goes. Each attempt needs more OSDs than the last one
-		// had, so a drain that never fits is not repeated.
+		// The drain was ended for lack of room. An OSD that has returned or was added since changes where the data goes, so the
+		// drain is tried again. Each try needs more OSDs up than the last one had, so a drain that never fits does not loop.
 		if s.In && s.OSDsUp > s.Saved.Drain.OSDsUp {
 			return s.do(ForgetDrain, draining, "more OSDs are up than when the drain was ended: trying it again")
 		}
 		return s.awaitRoom()
 	}
 
-	// Ceph marks a failed OSD in again when it boots. Its drain then starts over, so that a cancel marks it in.
+	// An OSD that was out at the request may be in now, because Ceph marks a failed OSD in again when it boots. The start of
+	// its drain is then recorded anew, so that a cancellation knows that it has to mark the OSD in.
 	cameBackIn := s.In && !s.Saved.Before.In
 	drainUnrecorded := s.Saved.Drain == nil || cameBackIn
 
@@ -85,14 +88,16 @@ func (s State) planIntactOSD() Action {
 	return s.planStoppedOSD(cephv1.OSDReplacementDestroying)
 }
 
-// planOverfillingDrain takes back a drain that would fill another OSD past the nearfull ratio. The forecast is only an
-// average, and clients keep writing. It returns false for any other drain, and once that is done.
+// planOverfillingDrain takes back a drain that would fill another OSD past the nearfull ratio. That can happen although the
+// capacity was checked, because the estimate is only an average, and clients keep writing. It returns false for any other
+// drain, and once the drain has been taken back.
 func (s State) planOverfillingDrain() (Action, bool) {
 	drain := s.Saved.Drain
 	if drain == nil || s.Saved.InPlace || drain.takenBack() {
 		return Action{}, false
 	}
 
+	// The steps are: save the reason, mark the OSD in, restore its CRUSH weight, and save that this is done.
 	phase := cephv1.OSDReplacementDraining
 	switch {
 	case drain.NoRoom == "" && s.NoRoom != "" && s.Up && !s.In:
@@ -105,12 +110,13 @@ func (s State) planOverfillingDrain() (Action, bool) {
 		return s.do(RestoreCrushWeight, phase, "restoring the OSD's CRUSH weight"), true
 	}
 
-	// Whoever marks the OSD out after this step means it.
+	// After this step, the drain counts as taken back. If the OSD is out again later, the user has marked it out, and the
+	// operator leaves it that way.
 	return s.do(RecordNoRoom, phase, "recording that the OSD is in again"), true
 }
 
-// drainEnded reports whether the drain is not to go on for lack of room. An OSD that is down and out has no copies to
-// return to, and Ceph recovers its data in any case.
+// drainEnded reports whether the drain has been ended for lack of room. It is false for an OSD that is down and out: marking
+// that OSD in would bring no copies back, and Ceph recovers its data in any case.
 func (s State) drainEnded() bool {
 	return s.Saved.Drain != nil && s.Saved.Drain.NoRoom != "" && (s.Up || s.In)
 }

@@ -15,13 +15,17 @@ func (s State) planRecreatedOSD() Action {
 	phase := cephv1.OSDReplacementProvisioning
 	attempt := s.Saved.Attempt
 
+	// These describe the OSD that has the id now. ranIncomplete means that it has been started although the node had reported
+	// it as incomplete.
 	neverStarted := s.New && !s.Up
 	complete := s.NewOSDFound && s.Verified
+	ranIncomplete := attempt != nil && !s.New && attempt.Incomplete == s.UUID
+
+	// These describe the last attempt. A saved failure is out of date if the node has since reported the OSD as incomplete.
 	jobVanished := s.PrepareJob == NoJob && neverStarted
 	attemptFailed := s.PrepareJob == Failed || s.PrepareJob == Retry || jobVanished
 	failureSaved := attempt != nil && attempt.Failed != ""
 	failureUpToDate := failureSaved && !s.Incomplete
-	ranIncomplete := attempt != nil && !s.New && attempt.Incomplete == s.UUID
 
 	switch {
 	case s.PrepareJob == Running && !complete:
@@ -64,7 +68,8 @@ func (s State) planRecreatedOSD() Action {
 			fmt.Sprintf("an OSD with that uuid on a disk of another node gets the id when that node's disks are scanned (annotation "+
 				names.RescanAnnotation+" of the CephCluster); if no such OSD exists, run ceph osd destroy %d --force to continue the replacement", s.ID))
 
-	// The id is reclaimed only when there is a use for it, because each destroy changes the OSD map.
+	// To reclaim the id means to destroy the OSD that a failed attempt has left. That is done only for another attempt or for
+	// a purge, because each destroy changes the OSD map.
 	case neverStarted && attempt != nil && s.retryDue(attempt):
 		return s.planReclaim(phase, "for "+s.nextAttemptText(attempt))
 	case neverStarted && failureSaved && s.Abandon == ConfirmedAbandon:
@@ -127,9 +132,11 @@ func (s State) planVerifyJob(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(StartVerifyJob, phase, "verifying the discovered OSD on its node")
 }
 
-// planReclaim destroys an id that was claimed but never ran. safe-to-destroy passes for a down OSD
-// only when all PGs are clean. That is too strict for an OSD that was never in, because the PGs
-// may be waiting for this OSD.
+// planReclaim destroys the OSD that a failed attempt has created and that never ran, so that its id is free again. purpose
+// completes the message.
+//
+// safe-to-destroy passes for a down OSD only when all PGs are clean. That is too strict for an OSD that was never in, because
+// the PGs may be waiting for this very OSD. So NoData is enough too.
 func (s State) planReclaim(phase cephv1.OSDReplacementPhase, purpose string) Action {
 	message := "reclaiming the id from the failed preparation, " + purpose
 

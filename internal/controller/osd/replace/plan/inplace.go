@@ -39,13 +39,14 @@ func (s State) LosesData() bool {
 // with its data intact. Old PVCs are kept instead.
 func (s State) NeedsLostDevice() bool { return s.LosesData() && !s.onPVCs() }
 
-// mayBePulledIntact reports whether ready-for-swap may stay on an OSD that is not destroyed.
+// mayBePulledIntact reports whether the annotation ready-for-swap, which offers the disk to be pulled, may stay on an OSD that
+// is not destroyed. Only a replacement in place makes that offer so early.
 func (s State) mayBePulledIntact() bool {
 	// An offer stands while the node is away, because the user may have switched the node off for the swap.
 	// It also stands during a scan, which hides for a moment that the old disk has left the node.
-	rescanned := s.Liveness == Undecided && s.ScanPending && s.Replicas > 0
-	givenUp := s.Liveness == Dead || s.Liveness == NodeAway || rescanned || s.Consent == spec.OneCopyFewer
-	return s.Saved.InPlace && !s.SameDisk && s.Requested && givenUp && !s.DeviceWorks() && !s.dataAtRisk()
+	hiddenByScan := s.Liveness == Undecided && s.ScanPending && s.Replicas > 0
+	offerStands := s.Liveness == Dead || s.Liveness == NodeAway || hiddenByScan || s.Consent == spec.OneCopyFewer
+	return s.Saved.InPlace && !s.SameDisk && s.Requested && offerStands && !s.DeviceWorks() && !s.dataAtRisk()
 }
 
 // whyInPlace returns why an OSD that was to be drained is replaced in place instead, or "".
@@ -53,18 +54,19 @@ func (s State) whyInPlace() string {
 	// A working device is drained unless the user has agreed to run with one copy fewer. Even then, it is drained if there
 	// is room.
 	allowed := !s.lacksConsent()
+	// An OSD that this replacement has stopped was drained before its stop. A dead OSD does not count as drained for that reason
+	// alone, because Ceph can still run out of room while it recovers the data.
 	drained := s.Safety == Safe || (s.stoppedHere() && s.Liveness != Dead)
-	inPlace := s.siblingNames(func(sibling Sibling) bool { return sibling.InPlace })
+	siblingsInPlace := s.siblingNames(func(sibling Sibling) bool { return sibling.InPlace })
 
 	switch {
 	case s.Operation != spec.Replace || !allowed:
 		return ""
-	case inPlace != "":
-		// The OSDs of a device are pulled together, so they all take the same way. That holds even for a drained OSD, which
+	case siblingsInPlace != "":
+		// The OSDs of a device are pulled together, so either all are replaced in place or none is. That holds even for a drained OSD, which
 		// is why this case precedes the next.
-		return "so is " + inPlace + " on the same device"
+		return "so is " + siblingsInPlace + " on the same device"
 	case drained:
-		// A dead OSD goes on to the next case even after its stop, because Ceph can run out of room before the destroy.
 		return ""
 	case s.DrainStalled:
 		return "the drain has stalled"
@@ -189,6 +191,7 @@ func (s State) planDownOSD(phase cephv1.OSDReplacementPhase) Action {
 	return s.planDestroy(destroying)
 }
 
+// newDiskIsThere returns the part of a message that says why the OSD can be recreated at once.
 func (s State) newDiskIsThere() string {
 	if s.SameDisk {
 		return "it is to be rebuilt on its own disk"
@@ -216,7 +219,7 @@ func (s State) awaitData(phase cephv1.OSDReplacementPhase) Action {
 	return action
 }
 
-// awaitNewDisk asks for the new disk or creates the new PVC, and waits until that could take the OSD.
+// awaitNewDisk asks for the new disk or creates the new PVC. It returns false once that disk or PVC could take the OSD.
 func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	switch {
 	case s.NodeProblem != "":
@@ -232,8 +235,8 @@ func (s State) awaitNewDisk(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	case !s.ReadyForSwap && s.NodeBusy:
 		return s.awaitJob(phase, "NodeBusy", "the disk must not be pulled yet: Job "+spec.JobName(s.Saved.Node)+" is scanning the node's disks"), true
 
-	// An outdated scan justifies no destroy, because the new disk may have been pulled again. Nor does it justify an offer
-	// without the user's consent, because the old disk may be back.
+	// The last scan may be outdated. It does not justify a destroy, because the new disk may have been pulled again. Nor does
+	// it justify offering a dead disk for the swap, because that disk may be back. With consent, the offer needs no scan.
 	case s.ScanPending && (s.ReadyForSwap || s.Consent != spec.OneCopyFewer):
 		action := s.awaitJob(phase, "Scanning", "node "+s.Saved.Node+" is being scanned for the new disk")
 		action.Hint = cmp.Or(action.Hint, "if the node is cordoned, uncordon it after the swap; otherwise see status.components.provisioning if this lasts")

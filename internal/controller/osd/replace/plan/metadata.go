@@ -33,7 +33,8 @@ func MinMetadataSize(osds []SavedState) uint64 {
 		total += osd.MetadataBytes()
 	}
 
-	// Each OSD is rebuilt without knowing the others, so only equal databases can agree on smaller sizes.
+	// Each OSD computes its share without knowing the others (see DBSize). So databases shrink only if all have the same size
+	// and there is no WAL.
 	unequal := slices.ContainsFunc(osds, func(osd SavedState) bool {
 		return osd.MetadataBytes() != osds[0].MetadataBytes() || osd.Record.WAL != nil
 	})
@@ -43,15 +44,16 @@ func MinMetadataSize(osds []SavedState) uint64 {
 	return total - total/100*(shrinkPercent-1) // The last percent allows for LVM's rounding.
 }
 
-// DBSize returns the size in bytes of the OSD's database on a new metadata device of deviceSize bytes.
+// DBSize returns the size in bytes of the OSD's database on a new metadata device of deviceSize bytes. That is the old size,
+// unless an equal share of the device is smaller by at most shrinkPercent.
 func (saved SavedState) DBSize(deviceSize uint64) uint64 {
-	old := saved.Record.DB.Size
-	extents := max(deviceSize/extent, 2) - 2
-	share := extents / uint64(len(saved.Set.Members)) * extent
+	oldSize := saved.Record.DB.Size
+	usableExtents := max(deviceSize/extent, 2) - 2
+	share := usableExtents / uint64(len(saved.Set.Members)) * extent
 
-	shrinksTooMuch := share < old-old/100*shrinkPercent
-	if share >= old || shrinksTooMuch || saved.Record.WAL != nil {
-		return old
+	shrinksTooMuch := share < oldSize-oldSize/100*shrinkPercent
+	if share >= oldSize || shrinksTooMuch || saved.Record.WAL != nil {
+		return oldSize
 	}
 	return share
 }

@@ -24,7 +24,7 @@ const (
 	RestoreInProgress     Kind = "Fence"                 // restore the in-progress annotation and the do-not-reconcile label
 	ClearReadyForSwap     Kind = "ClearReadyForSwap"     // remove ready-for-swap from an OSD that is not destroyed
 	RecordDrainStart      Kind = "RecordDrainStart"      // save the amount of data to drain
-	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD, and later that it is taken back
+	RecordNoRoom          Kind = "RecordNoRoom"          // save that the drain would overfill another OSD; later, that the OSD is in again
 	ForgetDrain           Kind = "ForgetDrain"           // drop the record of a drain that was taken back, so that it starts again
 	Out                   Kind = "Out"                   // mark the OSD out
 	Stop                  Kind = "Stop"                  // scale to 0 after a live safe-to-destroy check
@@ -37,7 +37,7 @@ const (
 	MarkReadyForSwap      Kind = "MarkReadyForSwap"      // report that the disk may be pulled
 	RecordNodeDisks       Kind = "RecordNodeDisks"       // save the node's disks before the swap
 	ClaimDisk             Kind = "ClaimDisk"             // save which disk is about to be prepared
-	DropClaim             Kind = "DropClaim"             // forget the OSD's own disk, which is to be swapped after all
+	DropClaim             Kind = "DropClaim"             // forget the claim on the OSD's own disk, because the user now wants a swap
 	StartPrepareJob       Kind = "StartPrepareJob"       // prepare the claimed disk
 	RecordPrepareFailure  Kind = "RecordPrepareFailure"  // save and report a failed attempt
 	DeletePrepareJob      Kind = "DeletePrepareJob"      // delete the prepare Job
@@ -67,8 +67,8 @@ const (
 	DiscardNewPVC         Kind = "DiscardNewPVC"         // in place, when that ends early: delete a PVC that the new OSD was to get
 	SetCrushWeight        Kind = "SetCrushWeight"        // set the new OSD's CRUSH weight
 	SetOverrideWeight     Kind = "SetOverrideWeight"     // copy the old override weight to the new OSD
-	ZeroCrushWeight       Kind = "ZeroCrushWeight"       // remove: move the data to where it belongs after the purge
-	RestoreCrushWeight    Kind = "RestoreCrushWeight"    // cancel: undo that
+	ZeroCrushWeight       Kind = "ZeroCrushWeight"       // remove: set the CRUSH weight to 0, so that the purge moves no data again
+	RestoreCrushWeight    Kind = "RestoreCrushWeight"    // cancel: undo ZeroCrushWeight
 	PurgeDrained          Kind = "PurgeDrained"          // remove: purge the OSD after a live safety check
 	RemoveBucket          Kind = "RemoveBucket"          // remove: delete an empty CRUSH bucket
 	RemoveOption          Kind = "RemoveOption"          // remove: delete a Ceph option of the purged id
@@ -76,8 +76,8 @@ const (
 	CompleteRemoval       Kind = "CompleteRemoval"       // remove: delete the Deployment
 	RecordDrained         Kind = "RecordDrained"         // PVC: save that its volumes are no longer needed
 	CreatePVC             Kind = "CreatePVC"             // PVC: create the new OSD's data PVC
-	DeletePVC             Kind = "DeletePVC"             // PVC: delete one of the old OSD's
-	ReleasePVC            Kind = "ReleasePVC"            // PVC: leave one of the old OSD's to the user
+	DeletePVC             Kind = "DeletePVC"             // PVC: delete a PVC of the old OSD
+	ReleasePVC            Kind = "ReleasePVC"            // PVC: leave a PVC of the old OSD to the user
 	StartRebuildJob       Kind = "StartRebuildJob"       // migrate: recreate the OSD on its own disk
 )
 
@@ -135,13 +135,15 @@ func (s State) next() Action {
 		return s.block(s.inferredPhase(), "SavedStateUnreadable", fmt.Sprintf("cannot continue replacing osd.%d: %s", s.ID, s.SavedProblem),
 			fmt.Sprintf("restore the annotation %s of %s; if its value is lost, remove it to see how to continue", names.ReplacementStateAnnotation, spec.Name(s.ID)))
 	case !s.CephAnswered && s.hasUntimedConsent():
-		// The time of a consent runs even then, or the OSD would stop whenever Ceph answers again.
+		// The time limit of a consent starts even while Ceph is unreachable. Otherwise the OSD would be stopped when Ceph
+		// answers again, however much later that is.
 		return s.recordConsent()
 	case !s.CephAnswered:
 		return s.wait(s.inferredPhase(), "CephUnreachable", "paused because Ceph is unreachable: "+s.Unreachable)
 	case s.Saved == nil:
 		return s.planMissingState()
 
+	// Replaced is set at the handover, so only the start of the new OSD is left.
 	case s.Saved.Replaced != "":
 		return s.planStart()
 	case s.Exists && !s.Destroyed && s.UUID == s.Saved.UUID:
@@ -154,7 +156,7 @@ func (s State) next() Action {
 		return s.do(EndInPlace, cephv1.OSDReplacementDestroying, "recording that the old OSD is gone")
 	}
 
-	return s.sequence().retired(s)
+	return s.sequence().afterRetire(s)
 }
 
 // planMissingState plans for a Deployment that has the annotations of a replacement, but no saved state.
@@ -186,11 +188,11 @@ func (s State) planMissingState() Action {
 // annotationsToReset returns the annotations that request an operation or show its progress. A wildcard for our own prefix
 // would also cover the record of the OSD's disks, which must stay.
 func annotationsToReset(operation spec.Operation) []string {
-	const ofRook = names.ReplaceAnnotation + "*"
+	const rookAnnotations = names.ReplaceAnnotation + "*"
 	if operation == spec.Replace {
-		return []string{ofRook, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
+		return []string{rookAnnotations, names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
 	}
-	return []string{ofRook, operation.Annotation(), names.ReplaceAbandonAnnotation}
+	return []string{rookAnnotations, operation.Annotation(), names.ReplaceAbandonAnnotation}
 }
 
 // inferredPhase derives the phase from the Deployment alone, so that it can be reported while Ceph is unreachable. The

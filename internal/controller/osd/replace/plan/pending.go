@@ -21,15 +21,15 @@ func PendingByNode(deployments map[int]*appsv1.Deployment) map[string][]wire.Pen
 
 		// A disk that is replaced in place may have been swapped already, so it counts before ready-for-swap is set.
 		// Otherwise a scan could turn the new disk into a new OSD. An OSD on PVCs waits for no disk of the node.
-		_, ready := deployment.Annotations[names.ReadyForSwapAnnotation]
-		awaitsDisk := ready || (saved.InPlace && !saved.OnSameDisk(deployment.Annotations))
+		_, readyForSwap := deployment.Annotations[names.ReadyForSwapAnnotation]
+		awaitsDisk := readyForSwap || (saved.InPlace && !saved.OnSameDisk(deployment.Annotations))
 		if !awaitsDisk || saved.Record.Volumes != nil {
 			continue
 		}
 
-		osd := saved.Pending(deployment.Annotations[names.ReplaceWithAnnotation])
-		osd.Swapped = spec.Replace.Automatic(deployment)
-		pending[saved.Node] = append(pending[saved.Node], osd)
+		replacement := saved.Pending(deployment.Annotations[names.ReplaceWithAnnotation])
+		replacement.Swapped = spec.Replace.Automatic(deployment)
+		pending[saved.Node] = append(pending[saved.Node], replacement)
 	}
 
 	// The list is hashed to decide whether the node needs a new scan, so its order must be stable.

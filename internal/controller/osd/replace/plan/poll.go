@@ -6,7 +6,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Poll is what a wait depends on.
+// Poll says what a wait depends on, and thereby how often the wait is evaluated again.
 type Poll int
 
 // The values of Poll.
@@ -36,7 +36,7 @@ func DrainPoll(state State, action Action, now time.Time) time.Duration {
 
 	limit := 30 * time.Second
 	if state.Operation == spec.Remove {
-		limit = 4 * time.Second // no manual step follows that would hide the delay
+		limit = 4 * time.Second // A removal completes by itself, so a late poll delays its end. A replacement waits for a person anyway.
 	}
 	return min(now.Sub(state.Saved.Accepted)/16, limit)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 )
 
+// A drain is polled less often as it gets older. The wait for a starting OSD is not slowed down.
 func TestDrainPollSlowsDown(t *testing.T) {
 	began := time.Unix(1790000000, 0)
 	s := State{Exists: true, Safety: Unsafe, Saved: &SavedState{Accepted: began}}

@@ -9,8 +9,7 @@ import (
 
 // PVCs is the part of State that is only set for an OSD on PVCs.
 type PVCs struct {
-	// Old is the next PVC of the old OSD to dispose of, and New the data PVC that replaces them. Each is
-	// "" if there is none.
+	// Old names the next PVC of the old OSD to dispose of, and New names the data PVC of the new OSD. Each is "" if there is none.
 	Old, New string
 	// NewUsable is true if a Job has found the new PVCs blank. Unused is the next of them to delete if the
 	// replacement is cancelled. Both are only set for a replacement in place.
@@ -30,15 +29,15 @@ func (s State) awaitDeviceSet(phase cephv1.OSDReplacementPhase) (Action, bool) {
 		return s.block(phase, "InvalidDeviceSet", "the OSD cannot be recreated: "+s.PVCs.SetProblem, ""), true
 	}
 
-	// An OSD that works is neither drained nor stopped for a volume that is too small. One that is down must be able to start
-	// again, so its volume is refused later.
+	// If the new volume would be too small, a running OSD is neither drained nor stopped. An OSD that is down is not blocked
+	// here, so that the steps that restart it stay reachable. Its new volume is checked before the destroy.
 	if s.runs() && s.Replicas > 0 {
 		return s.awaitSize(phase)
 	}
 	return Action{}, false
 }
 
-// awaitNewPVCs creates the PVCs of an OSD that is replaced in place, and waits until they could take the OSD.
+// awaitNewPVCs creates the PVCs of an OSD that is replaced in place. It returns false once a Job has found them blank.
 func (s State) awaitNewPVCs(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	if a, ok := s.awaitSize(phase); ok {
 		return a, true
@@ -71,7 +70,7 @@ func (s State) planOldPVC(phase cephv1.OSDReplacementPhase) Action {
 }
 
 // planNewPVCs gives the id a new OSD on new PVCs. It creates only the data PVC; the provisioning controller does the
-// rest, as for any member of the set. The old PVCs are disposed of before the new OSD is awaited, because their volumes
+// rest, as for any OSD of the device set. The old PVCs are disposed of before the new OSD is awaited, because their volumes
 // may be the only ones available.
 func (s State) planNewPVCs() Action {
 	phase := cephv1.OSDReplacementProvisioning

@@ -7,6 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// The old OSD has left the OSD map. In every operation, its PVC is deleted only if it was drained and the user does not keep it.
 func TestOnlyDrainedPVCsAreDeleted(t *testing.T) {
 	for _, op := range []spec.Operation{spec.Replace, spec.Remove, spec.Migrate} {
 		for _, c := range []struct {

@@ -18,7 +18,7 @@ import (
 // disk.
 type SavedState struct {
 	Operation spec.Operation `json:"operation,omitempty"`
-	// Forecast is set for a removal.
+	// Forecast is set for a removal. It estimates how much data will move, and how full the other OSDs will be.
 	Forecast *cephv1.OSDRemovalForecast `json:"forecast,omitempty"`
 	// Zapped is set once a removed OSD's leftover volumes are wiped.
 	Zapped bool `json:"zapped,omitempty"`
@@ -44,10 +44,11 @@ type SavedState struct {
 	Drain *Drain `json:"drain,omitempty"`
 	// InPlace is set from the decision not to drain the OSD until it is destroyed. See inplace.go.
 	InPlace bool `json:"inPlace,omitempty"`
-	// Dead is set when an OSD is stopped that has been failing for long enough to count as dead, and is when that began.
+	// Dead is when the OSD began to fail. It is saved at the stop if the failure has lasted long enough for the OSD to count
+	// as dead, because the stop removes the pod that shows the failure.
 	Dead *time.Time `json:"deadSince,omitempty"`
-	// Consented is when the time limit of the consent to one copy fewer began: when the consent was first seen, and again
-	// when the OSD was stopped. It is nil without that consent.
+	// Consented is when the time limit of the consent to one copy fewer began. It is set when the consent is first seen, and
+	// reset when the OSD is stopped. It is nil without that consent.
 	Consented *time.Time `json:"consentedAt,omitempty"`
 	// LastBoot is the OSD map epoch in which an OSD that was replaced in place last started. Ceph keeps it for the id until
 	// the new OSD starts.
@@ -61,7 +62,8 @@ type SavedState struct {
 	// Attempt is the latest attempt to prepare a new disk, or nil. If the disk is known before the destroy, the attempt
 	// begins then, with a check of that disk.
 	Attempt *Attempt `json:"attempt,omitempty"`
-	// SlotLost is set once ceph-volume's removal of the id has been reported.
+	// SlotLost is set if ceph-volume's rollback has removed the id from the OSD map after a failed attempt. "Slot" means the
+	// id here, not a drive bay.
 	SlotLost bool `json:"slotLost,omitempty"`
 	// Replaced is the uuid of the new OSD. It is set at handover, after which the replacement
 	// waits for the OSD to come up.
@@ -84,12 +86,14 @@ type Before struct {
 
 // Drain records the start of a drain.
 type Drain struct {
-	// Since is when the drain began. It is zero once the drain has been taken back.
+	// Since is when the drain began. It is zero once the drain has been taken back, which means that it was ended for lack
+	// of room and the OSD has been marked in again.
 	Since time.Time `json:"since,omitzero"`
 	// PGs and Bytes that were on the OSD.
 	PGs   int   `json:"pgs"`
 	Bytes int64 `json:"bytes"`
-	// NoRoom is why the drain was ended early, or "". The forecast did not show that, and would start the drain again.
+	// NoRoom is why the drain was ended early, or "". It is saved because the capacity estimate did not foresee the problem,
+	// and would let the drain start again.
 	NoRoom string `json:"noRoom,omitempty"`
 	// OSDsUp is how many OSDs of the cluster were up when NoRoom was set.
 	OSDsUp int `json:"osdsUp,omitempty"`
@@ -113,12 +117,14 @@ type Attempt struct {
 	Set []string `json:"set,omitempty"`
 	// Failed is the failure message; empty if no failure is known.
 	Failed string `json:"failed,omitempty"`
-	// Final is State.FailureIsFinal, saved because the report can be overwritten.
+	// Final is true if the attempt is not retried automatically. It is a copy of State.FailureIsFinal, because the node's
+	// report can be overwritten.
 	Final bool `json:"final,omitempty"`
 	// Incomplete is the uuid of an OSD that this attempt created and the node reported as
 	// incomplete. Finding it in a device scan does not make it usable.
 	Incomplete string `json:"incomplete,omitempty"`
-	// Claimed is the uuid with which the failed attempt reported claiming the id.
+	// Claimed is the uuid that this attempt gave the id in the OSD map before it failed. It shows that this uuid does not
+	// belong to somebody else's OSD.
 	Claimed string `json:"claimed,omitempty"`
 	// Verified is the uuid of the new OSD once the node has verified it. It is saved only when the
 	// OSD must wait for siblings, whose reports may overwrite its own.
@@ -259,7 +265,7 @@ func (saved SavedState) LVs() []wire.LV {
 func (saved SavedState) LeftoverLVs() []wire.LV {
 	lvs := saved.LVs()
 	if saved.Set == nil && LV(&saved.Record.Data) != nil {
-		return lvs[1:]
+		return lvs[1:] // The data volume comes first, and leaves the node with its disk.
 	}
 	return lvs
 }
@@ -330,7 +336,7 @@ func (saved SavedState) DescribeDisk() string {
 		facts = append(facts, "serial "+part.Serial)
 	}
 
-	// Without an enclosure, the slot is the name of the by-path link, which would then say the same again.
+	// Without an enclosure, the slot is the name of the by-path link. The path is then left out, because it would repeat the slot.
 	slot := Slot(part)
 	if path != "/dev/disk/by-path/"+slot {
 		facts = append(facts, path)
@@ -340,7 +346,8 @@ func (saved SavedState) DescribeDisk() string {
 	}
 
 	text := strings.Join(facts, ", ") + " on node " + saved.Node
-	if part.ByPath+part.ByID+part.Serial == "" && part.Disk != "" {
+	onlyKernelName := part.ByPath+part.ByID+part.Serial == "" && part.Disk != ""
+	if onlyKernelName {
 		text += " (check this name: after a reboot, another disk may have it)"
 	}
 	return text

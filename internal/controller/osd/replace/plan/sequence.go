@@ -11,58 +11,63 @@ import (
 // sequence holds the stages in which the operations differ. All of them accept, drain, stop and
 // cancel in the same way.
 type sequence struct {
-	// prepare precedes every step on the intact OSD. It returns false if it has nothing to do.
+	// prepare holds what the operation requires before the intact OSD is drained, stopped or destroyed. It is called for each
+	// of those steps, and returns false if it has nothing to do.
 	prepare func(State, cephv1.OSDReplacementPhase) (Action, bool)
-	// retire takes the irreversible step on an OSD that is drained and stopped.
+	// retire destroys or purges an OSD that is drained and stopped. That step is irreversible.
 	retire func(State, cephv1.OSDReplacementPhase) Action
-	// retired plans the steps after the old OSD is destroyed or purged.
-	retired func(State) Action
+	// afterRetire plans the steps after the old OSD is destroyed or purged.
+	afterRetire func(State) Action
 
-	// disk provides the disk to recreate the OSD on, and vacant is the phase until then. They are not set for sequences
-	// that do not use planRecreation.
-	disk   func(State) Action
-	vacant cephv1.OSDReplacementPhase
+	// The last two fields are set only if afterRetire is planRecreation.
+	//
+	// findDisk plans the steps that choose and prepare the disk for the new OSD.
+	findDisk func(State) Action
+	// phaseWithoutOSD is the phase to report while the id is destroyed or missing from the OSD map.
+	phaseWithoutOSD cephv1.OSDReplacementPhase
 }
 
+// sequence returns the stages of the OSD's operation.
 func (s State) sequence() sequence {
 	// On PVCs, a migration is the same as a replacement: the new OSD gets new volumes either way.
 	if s.onPVCs() && s.Operation != spec.Remove {
-		return sequence{prepare: State.awaitDeviceSet, retire: State.planDestroy, retired: State.planNewPVCs}
+		return sequence{prepare: State.awaitDeviceSet, retire: State.planDestroy, afterRetire: State.planNewPVCs}
 	}
 
 	switch s.Operation {
 	case spec.Remove:
-		return sequence{prepare: State.prepareRemoval, retire: State.planPurge, retired: State.planCleanup}
+		return sequence{prepare: State.prepareRemoval, retire: State.planPurge, afterRetire: State.planCleanup}
 	case spec.Migrate:
 		return sequence{
-			prepare: State.awaitNode,
-			retire:  State.planDestroy,
-			retired: State.planRecreation,
-			disk:    State.planOwnDisk,
-			vacant:  cephv1.OSDReplacementProvisioning,
+			prepare:         State.awaitNode,
+			retire:          State.planDestroy,
+			afterRetire:     State.planRecreation,
+			findDisk:        State.planOwnDisk,
+			phaseWithoutOSD: cephv1.OSDReplacementProvisioning,
 		}
 	}
 
+	// What remains is a replacement, either on the OSD's own disk or on a swapped one.
 	if s.SameDisk {
 		return sequence{
-			prepare: State.awaitMembers,
-			retire:  State.planDestroy,
-			retired: State.planRecreation,
-			disk:    State.planOwnDisk,
-			vacant:  cephv1.OSDReplacementProvisioning,
+			prepare:         State.awaitMembers,
+			retire:          State.planDestroy,
+			afterRetire:     State.planRecreation,
+			findDisk:        State.planOwnDisk,
+			phaseWithoutOSD: cephv1.OSDReplacementProvisioning,
 		}
 	}
 
 	return sequence{
-		prepare: State.awaitMembers,
-		retire:  State.planDestroy,
-		retired: State.planRecreation,
-		disk:    State.planSwappedDisk,
-		vacant:  cephv1.OSDReplacementReadyForSwap,
+		prepare:         State.awaitMembers,
+		retire:          State.planDestroy,
+		afterRetire:     State.planRecreation,
+		findDisk:        State.planSwappedDisk,
+		phaseWithoutOSD: cephv1.OSDReplacementReadyForSwap,
 	}
 }
 
-// planRecreation gives the id a new OSD.
+// planRecreation gives the id a new OSD, once the old OSD is gone.
 func (s State) planRecreation() Action {
 	switch {
 	case !s.Exists:
@@ -79,12 +84,12 @@ func (s State) planSwappedDisk() Action {
 		return s.markReady(cephv1.OSDReplacementReadyForSwap)
 	}
 
-	// A device that is replaced in place is swapped before its OSDs are destroyed. All of them must be destroyed before
-	// the first is prepared, because the node then stops matching the new device, and the others could no longer show that
-	// it is there.
-	left := s.siblingNames(func(sibling Sibling) bool { return !sibling.OldOSDGone && sibling.InPlace })
-	if left != "" {
-		return s.wait(cephv1.OSDReplacementDestroying, "SiblingsNotDestroyed", "the new disk is prepared once "+left+" is destroyed too")
+	// In a replacement in place, the device is swapped before its OSDs are destroyed. The destroy of each OSD requires that
+	// the node matches the new device, and the node stops doing so once the first OSD is prepared on it. So all OSDs must be
+	// destroyed first.
+	intactSiblings := s.siblingNames(func(sibling Sibling) bool { return !sibling.OldOSDGone && sibling.InPlace })
+	if intactSiblings != "" {
+		return s.wait(cephv1.OSDReplacementDestroying, "SiblingsNotDestroyed", "the new disk is prepared once "+intactSiblings+" is destroyed too")
 	}
 
 	return s.planNewDisk()
@@ -120,8 +125,8 @@ func (s State) planOwnDisk() Action {
 	return s.do(StartRebuildJob, phase, "recreating the OSD on "+s.Match.Device)
 }
 
-// prepareRemoval prepares the drain of an OSD that will not return. Marking it out leaves its host's weight
-// unchanged, so the purge would move data a second time unless its CRUSH weight is 0.
+// prepareRemoval holds the steps that only a removal takes before the purge. The main one sets the CRUSH weight to 0: marking
+// the OSD out leaves its host's weight unchanged, so the purge would otherwise move data a second time.
 func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	deadAndOut := s.Liveness == Dead && !s.Up && !s.In && s.NodeProblem == ""
 	markedOut := s.Saved.Drain != nil && !s.In && !s.drainEnded()
@@ -129,7 +134,7 @@ func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 
 	switch {
 	case s.OnlyIfDead && !deadAndOut:
-		// The policy controller made this request, and removes it again.
+		// The policy controller requested this removal because the OSD was dead. It withdraws the request, which cancels the removal.
 		return s.wait(cephv1.OSDReplacementCancelling, "OSDRecovered",
 			"the OSD is no longer dead and out on a ready node, so the operator withdraws its request"), true
 	case s.Saved.Drain == nil && !s.ForecastPublished:
@@ -146,7 +151,7 @@ func (s State) prepareRemoval(phase cephv1.OSDReplacementPhase) (Action, bool) {
 // planPurge purges without destroying first, so that a removal can be cancelled until the end. Closing
 // dm-crypt mappings only frees the disk, so a lost node does not prevent it.
 func (s State) planPurge(phase cephv1.OSDReplacementPhase) Action {
-	if s.encrypted() && s.NodeProblem == "" && s.CloseJob != Succeeded {
+	if s.hasMappingsToClose() && s.NodeProblem == "" && s.CloseJob != Succeeded {
 		return s.planCloseJob(phase)
 	}
 	return s.do(PurgeDrained, cephv1.OSDReplacementPurging, "purging the OSD from Ceph")
@@ -156,7 +161,7 @@ func (s State) planPurge(phase cephv1.OSDReplacementPhase) Action {
 // keeps its BlueStore label, which prevents it from being provisioned again.
 func (s State) planCleanup() Action {
 	phase := cephv1.OSDReplacementPurging
-	wiped := !s.leavesVolumes() || s.Saved.Zapped || s.NodeGone
+	nothingToWipe := !s.leavesVolumes() || s.Saved.Zapped || s.NodeGone
 
 	switch {
 	// A removal never destroys its OSD, so somebody did that by hand. The id still has to be purged.
@@ -185,9 +190,9 @@ func (s State) planCleanup() Action {
 		return s.do(CompleteRemoval, phase, "removed")
 
 	// The success of the zap Job is saved before the Job is deleted. Otherwise the Job would be started again.
-	case !wiped && s.ZapJob == Succeeded:
+	case !nothingToWipe && s.ZapJob == Succeeded:
 		return s.do(RecordZapped, phase, "recording that the OSD's database and WAL volumes are wiped")
-	case !wiped:
+	case !nothingToWipe:
 		return s.planZapJob(phase)
 	case s.ZapJob.deletable():
 		return s.do(DeleteZapJob, phase, "deleting the Job that wiped the volumes")

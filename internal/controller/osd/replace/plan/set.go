@@ -83,11 +83,10 @@ type Sibling struct {
 	In, Running bool
 	// Stopped is true if it is scaled to 0 and has no pods.
 	Stopped bool
-	// Safe is Ceph's answer for the sibling when all remaining OSDs of the set are checked together.
+	// Safe is the answer of safe-to-destroy for the sibling, when all remaining OSDs of the set are checked together.
 	Safe Answer
-	// InPlace is its SavedState.InPlace.
+	// InPlace and Attempt are copied from the sibling's saved state.
 	InPlace bool
-	// Attempt is its latest attempt.
 	Attempt *Attempt
 	// MayStartAttempt is true if it has an attempt that has not failed, and no prepare Job yet.
 	MayStartAttempt bool
@@ -135,13 +134,14 @@ func (s State) siblingNames(matches func(Sibling) bool) string {
 	return strings.Join(names, ", ")
 }
 
-// awaitMembers waits for missing members before any of them is changed. It returns false once
-// the set is complete.
+// awaitMembers waits until every OSD on the device has an accepted request, so that none is changed before all are confirmed.
+// It returns false once that is so.
 func (s State) awaitMembers(phase cephv1.OSDReplacementPhase) (Action, bool) {
-	// Only the OSD's own volume was to be rebuilt, so nobody has confirmed that its disk may be pulled.
+	// The request was accepted as a rebuild on the same disk, and the user has turned it into a swap. Nobody has confirmed the
+	// loss of whatever else is on that disk.
 	if len(s.NonMembers) > 0 && s.setKind() == "" {
 		return s.block(phase, "SharedDeviceChanged", "the disk cannot be pulled, because it holds "+strings.Join(s.NonMembers, ", ")+" too",
-			fmt.Sprintf("go on with kubectl castellan osd replace %d --same-disk; or %s, and then replace all OSDs on the disk", s.ID, s.stopHint())), true
+			fmt.Sprintf("go on with kubectl castellan osd replace %d --same-disk; or %s, and then replace all OSDs on the disk", s.ID, s.cancelOrAbandonHint())), true
 	}
 
 	// Nobody has confirmed the loss of an OSD that came to the device later, and it would be pulled with the others.

@@ -7,8 +7,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// withAssignedDisk uses the last attempt's disk as the match if a sibling may already be on it, because the
-// node then no longer reports it as blank.
+// This file coordinates the OSDs of a set while they are prepared, one after the other, on the new device that they share.
+
+// withAssignedDisk returns the state with the last attempt's disk as its Match, if a sibling may already be on that disk. The
+// node matches only blank disks, so it no longer reports that one.
 func (s State) withAssignedDisk() State {
 	attempt := s.Saved.Attempt
 	if attempt == nil || s.Match != nil || s.setKind() == "" {

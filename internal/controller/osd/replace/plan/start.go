@@ -54,7 +54,7 @@ func (s State) planCompletion(phase cephv1.OSDReplacementPhase) Action {
 	case s.lacksOverrideWeight():
 		return s.do(SetOverrideWeight, phase, fmt.Sprintf("restoring the OSD's override weight %g", s.Saved.Before.Reweight))
 
-	// The Job has to end first as well, because nothing would delete it after the replacement.
+	// The prepare Job must end before Complete too, because nothing would delete the Job after the replacement.
 	case s.PrepareJob == Running:
 		return s.wait(phase, "Starting", "the OSD is up and in; the Job that prepared its disk has not ended yet")
 	}

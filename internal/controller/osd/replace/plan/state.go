@@ -12,7 +12,16 @@
 // Next returns one step at a time, and is asked again after each. A switch therefore reads as a list of
 // preconditions: a case is reached only when all those above it have nothing left to do.
 //
-// A "set" is a group of OSDs that share the device being replaced. An OSD's "siblings" are the others in its set.
+// The packages below osd/replace share these terms:
+//
+//   - A request is an annotation on the OSD's Deployment. It is "accepted" once it has passed validation and the Deployment has
+//     a SavedState. It is "withdrawn" when the annotation is removed.
+//   - A "set" is a group of OSDs that share the device being replaced. An OSD's "siblings" are the others in its set.
+//   - An OSD is "intact" while the OSD map has it with its old uuid, and not as destroyed. It may be down or even dead.
+//   - A replacement "in place" skips the drain, because the other OSDs cannot take the data. See inplace.go.
+//   - A "consent" is a suffix of the request's value, by which the user accepts a risk. See spec.Consent.
+//   - An "attempt" is one try to create the new OSD. It begins by "claiming" a disk, which saves that disk in the SavedState.
+//   - The "handover" returns the Deployment to the osd controller, which then starts the new OSD.
 package plan
 
 import (
@@ -74,6 +83,7 @@ const (
 	MayWork
 	// NodeAway means that the OSD's node is not in service, so that nothing is known of its disk.
 	NodeAway
+	// Dead means that the disk has left its node, or that the OSD keeps failing and only its disk explains that.
 	Dead
 )
 
@@ -105,14 +115,14 @@ type State struct {
 
 	// From the Deployment.
 
-	// Operation is the saved operation, or else the requested one.
+	// Operation is the one in the saved state. Before acceptance, it is the requested one.
 	Operation spec.Operation
 	// OnlyIfDead is true if the operator has made the request because the OSD is dead: after a swap, or as an automatic removal.
 	OnlyIfDead bool
-	// SameDisk is SavedState.OnSameDisk.
+	// SameDisk is true if the OSD is recreated on its own disk, so that no disk is swapped. See SavedState.OnSameDisk.
 	SameDisk bool
-	// Requested is true if its annotation is set. After acceptance, any value other than the
-	// confirmation string cancels the request.
+	// Requested is true if the Deployment has the annotation that requests the operation. After acceptance, any value
+	// other than the confirmation string cancels the request.
 	Requested bool
 	// InProgress and ReadyForSwap reflect the annotations replace-in-progress and replace-ready-for-swap. DoNotReconcile
 	// reflects the label do-not-reconcile, which either the user or the replacement has set.
@@ -123,14 +133,17 @@ type State struct {
 	// Initial is the state that would be saved now; InitialProblem explains why it cannot be built.
 	Initial        SavedState
 	InitialProblem string
-	Abandon        Abandon
-	Replicas       int32
-	// RefusedText is the last stored refusal.
+	// Abandon is the user's request to purge the destroyed OSD instead of giving it a new disk.
+	Abandon Abandon
+	// Replicas is the Deployment's spec.replicas.
+	Replicas int32
+	// RefusedText is the Text of the refusal that an earlier reconcile has stored on the Deployment, or "".
 	RefusedText string
 
-	// Refusal is set if a new request fails validation, or if an accepted one cannot keep its consent to one copy fewer.
-	// Unchecked is the read error that prevented validation, or the check of the new disk's size.
-	Refusal   *Refusal
+	// Refusal is the result of this reconcile's validation. It is set if a new request is invalid, or if an accepted request
+	// cannot keep its consent to one copy fewer.
+	Refusal *Refusal
+	// Unchecked is the read error that prevented the validation, or that prevented the check of the new disk's size.
 	Unchecked string
 
 	// Pods names the pods that have the OSD's id, of any owner and in any phase.
@@ -140,18 +153,24 @@ type State struct {
 	// PodProblem explains why the OSD's pod does not run, if that is known.
 	PodProblem string
 
-	// From Ceph. CephAnswered is false if the OSD map could not be read; the other values are then
-	// invalid.
+	// From Ceph.
+
+	// CephAnswered is false if the OSD map could not be read. Unreachable then has the error, and the other values from Ceph
+	// are invalid.
 	CephAnswered bool
 	Unreachable  string
-	Exists       bool
+	// Exists is true if the OSD map has the id, even if it is destroyed or belongs to another OSD by now.
+	Exists bool
 	// Destroyed and New are the OSD map flags. A new OSD has claimed the id and never been up.
 	Destroyed, New bool
 	Up, In         bool
-	UUID           string
-	Weight         float64
-	Safety         Answer
-	SafetyWhy      string
+	// UUID is the uuid that the id has in the OSD map now. The uuid of the old OSD is Saved.UUID.
+	UUID string
+	// Weight is the override weight (ceph osd reweight), from 0 to 1. It is not the CRUSH weight.
+	Weight float64
+	// Safety is the answer of ceph osd safe-to-destroy. SafetyWhy explains any answer but Safe.
+	Safety    Answer
+	SafetyWhy string
 	// NoData is true if safe-to-destroy fails only because the OSD is down and has not reported,
 	// and the OSD map shows it destroyed, or never in or never up under this uuid. It then holds
 	// no data, whatever the state of other PGs.
@@ -160,7 +179,8 @@ type State struct {
 	DrainStalled bool
 	// PodReady is true if the Deployment has a ready pod, regardless of the OSD map.
 	PodReady bool
-	// StopRefused is the disruption budget's answer for a running OSD that is otherwise ready to stop, or nil.
+	// StopRefused is why the disruption budget does not allow the running OSD to stop yet. It is nil if the budget allows
+	// the stop, or has not been asked.
 	StopRefused *Refusal
 	// LacksData is true if objects are unfound, or PGs wait for an OSD that is down.
 	LacksData bool
@@ -168,9 +188,10 @@ type State struct {
 	QueueReason string
 	// NoRoom explains why the other OSDs cannot take the data of a replacement or of a drain under way, or is "".
 	NoRoom string
-	// OSDsUp is how many OSDs of the cluster are up.
+	// OSDsUp is how many OSDs of the cluster are up. A drain that was ended for lack of room is tried again when it rises.
 	OSDsUp int
-	// KeyInDoubt means that the OSD or a sibling might not open its volumes again after a stop.
+	// KeyInDoubt means that the encryption key of the OSD or a sibling may be unavailable, so that the OSD might not open
+	// its volumes again after a stop.
 	KeyInDoubt bool
 	// DataElsewhere is whether Ceph has all data without the OSD and its siblings. DataWhy names the PGs that
 	// need them, or explains why that is not known. Both are only read for a replacement in place.
@@ -182,34 +203,41 @@ type State struct {
 	// UsageKnown is true if PGs and Bytes are known.
 	UsageKnown bool
 
-	// For a removal only. CrushWeight is the current one, and EmptyBucket a CRUSH bucket above the
-	// purged OSD that is now empty and unused. ForecastPublished is true once the status shows the forecast.
-	CrushWeight       float64
-	EmptyBucket       string
+	// For a removal, and for an OSD on PVCs that has been purged or handed over.
+
+	// CrushWeight is the OSD's current CRUSH weight.
+	CrushWeight float64
+	// EmptyBucket is a CRUSH bucket that held the OSD, is empty now, and is not named by any CRUSH rule. It is "" if there is none.
+	EmptyBucket string
+	// ForecastPublished is true once the status of the CephCluster shows Saved.Forecast.
 	ForecastPublished bool
 	// StaleOption is an option that Ceph still has for the purged id, and StaleWho its section and mask.
 	StaleWho, StaleOption string
 
+	// From the Jobs and the node's report.
+
 	// CloseJob closes dm-crypt mappings and makes the last checks before the destroy. PrepareJob prepares the new disk, and
 	// ZapJob wipes the volumes of a purged OSD.
-	CloseJob, PrepareJob, ZapJob             JobState
+	CloseJob, PrepareJob, ZapJob JobState
+	// CloseProblem, PrepareProblem and ZapProblem explain why the respective Job has failed.
 	CloseProblem, PrepareProblem, ZapProblem string
 	// CloseRetryAt and ZapRetryAt are the next retry times; zero if none is scheduled.
 	CloseRetryAt, ZapRetryAt time.Time
-	// HungPod describes a pod on the node that is stuck terminating, and JobTrouble the trouble that a Job
-	// which has not ended has reported.
+	// HungPod describes a pod that writes to the node's disks and is stuck terminating. JobTrouble is a failure that the node
+	// has reported although its Job is still running.
 	HungPod, JobTrouble string
 	// JobObstacle is what keeps a Job from starting or ending, with its remedy.
 	JobObstacle string
 	// VolumesText describes the database, WAL and neighboring volumes after a failed attempt; "" if
 	// there are none.
 	VolumesText string
-	// RetryAt is when a failed preparation is retried; zero if no retry is scheduled.
+	// RetryAt is when a failed prepare Job is retried; zero if no retry is scheduled.
 	RetryAt time.Time
 
 	// Match is the disk identified as the replacement, or nil. For PVCs, it has only the size of the new data volume.
 	Match *wire.Match
-	// DiskQuestion describes an ambiguity that the user must resolve.
+	// DiskQuestion is why the node cannot choose or use a new disk without the user, or "". For example, two disks could be
+	// meant, or the disk holds old data.
 	DiskQuestion string
 	// Wipe is set if the disk of DiskQuestion could be used after a wipe.
 	Wipe *wire.Wipe
@@ -262,16 +290,16 @@ type State struct {
 	NewDeviceInUse bool
 	// NonMembers are the OSDs on the device to pull that are not being replaced with this one.
 	NonMembers []string
-	// Consent is the consent that the OSD and all its remaining siblings have, or PartialConsent. If the siblings could not be
-	// checked, it is the OSD's own.
+	// Consent is the consent that the OSD and all its remaining siblings have in common, or PartialConsent. If Ceph is
+	// unreachable or a new request cannot be checked, it is the OSD's own consent.
 	Consent spec.Consent
-	// Liveness is Dead only if the OSD and all its remaining siblings are. WhyNotDead explains any other value.
+	// Liveness is Dead only if the OSD and all its remaining siblings are dead. WhyNotDead explains any other value.
 	Liveness   Liveness
 	WhyNotDead string
 }
 
-// encrypted reports whether the OSD's volumes have dm-crypt mappings that a Job must close.
-func (s State) encrypted() bool { return s.Saved != nil && s.Saved.NeedsCloseJob() }
+// hasMappingsToClose reports whether the OSD's volumes have dm-crypt mappings that a Job must close.
+func (s State) hasMappingsToClose() bool { return s.Saved != nil && s.Saved.NeedsCloseJob() }
 
 // leavesVolumes reports whether any of the OSD's volumes may remain on the node after the swap.
 func (s State) leavesVolumes() bool {

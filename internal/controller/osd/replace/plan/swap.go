@@ -9,10 +9,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file plans the steps between the destroy and the creation of the new OSD: it tells the user to swap the disk, waits until
+// the node has matched a new disk, and starts the prepare Job on that disk.
+
 // planDestroyedOSD plans for an OSD that is marked destroyed in the OSD map. It does not look at Requested, because it
 // is too late to cancel.
 func (s State) planDestroyedOSD() Action {
-	phase := s.sequence().vacant
+	phase := s.sequence().phaseWithoutOSD
 
 	switch {
 	case s.Abandon == ConfirmedAbandon:
@@ -31,14 +34,14 @@ func (s State) planDestroyedOSD() Action {
 		return s.do(DeleteCloseJob, cephv1.OSDReplacementDestroying, "deleting the Job that closed dm-crypt mappings")
 	}
 
-	return s.sequence().disk(s)
+	return s.sequence().findDisk(s)
 }
 
 // planAbsentOSD plans for an id that is not in the OSD map. There are two causes. If somebody has purged the OSD, the
 // replacement ends. If ceph-volume's rollback has removed the id after a failed attempt, the replacement goes on and
 // creates the id again. The order of the cases matters.
 func (s State) planAbsentOSD() Action {
-	phase := s.sequence().vacant
+	phase := s.sequence().phaseWithoutOSD
 
 	switch {
 	case s.Abandon == ConfirmedAbandon:
@@ -56,7 +59,7 @@ func (s State) planAbsentOSD() Action {
 	case s.PrepareJob == Stale:
 		return s.do(DeletePrepareJob, phase, "deleting a Job that is outdated or cannot start")
 
-	// Without an attempt, there has been no rollback.
+	// No attempt has been made, so ceph-volume cannot have removed the id.
 	case s.Saved.Attempt == nil && s.PrepareJob == NoJob:
 		return s.do(DeleteDeployment, phase, "the OSD was purged externally: removing its Deployment")
 
@@ -77,7 +80,7 @@ func (s State) planAbsentOSD() Action {
 		return s.do(RestoreInProgress, phase, "restoring the replacement's label and annotation")
 	}
 
-	return s.sequence().disk(s)
+	return s.sequence().findDisk(s)
 }
 
 // markReady marks the disk ready for swap once every OSD on it is destroyed.
@@ -98,8 +101,10 @@ func (s State) markReady(phase cephv1.OSDReplacementPhase) Action {
 func (s State) planNewDisk() Action {
 	provisioning := cephv1.OSDReplacementProvisioning
 	s = s.withAssignedDisk()
-	last := s.Saved.Attempt
-	failureSaved := last != nil && last.Failed != ""
+
+	lastAttempt := s.Saved.Attempt
+	failureSaved := lastAttempt != nil && lastAttempt.Failed != ""
+
 	// The id has no new OSD, so even a Job that succeeded is a failed attempt.
 	awaitsRetry := s.PrepareJob == Failed || s.PrepareJob == Succeeded
 
@@ -114,8 +119,8 @@ func (s State) planNewDisk() Action {
 		return s.do(DeletePrepareJob, provisioning, "deleting a Job that is outdated or cannot start")
 	case s.PrepareJob != NoJob && !failureSaved:
 		return s.do(RecordPrepareFailure, provisioning, s.FailureText()+"; "+s.leftoverText())
-	case awaitsRetry && !s.differentDisk(last):
-		return s.awaitRetry(provisioning, last)
+	case awaitsRetry && !s.differentDisk(lastAttempt):
+		return s.awaitRetry(provisioning, lastAttempt)
 	case s.PrepareJob != NoJob:
 		return s.do(DeletePrepareJob, provisioning, "deleting the Job of the earlier attempt")
 	}
@@ -127,17 +132,17 @@ func (s State) planNewDisk() Action {
 	switch {
 	// The next attempt uses s.Match. The disk is saved before the Job starts, so that the Job and its report can be tied
 	// to the attempt after a restart of the operator.
-	case last == nil || s.differentDisk(last) || failureSaved:
-		return s.claim(provisioning)
+	case lastAttempt == nil || s.differentDisk(lastAttempt) || failureSaved:
+		return s.claimMatchedDisk(provisioning)
 	case s.siblingToAwait() != "":
-		return s.wait(provisioning, "SiblingsPreparing", "the new disk "+attemptedDisk(last)+" is prepared for one OSD at a time: "+s.siblingToAwait())
+		return s.wait(provisioning, "SiblingsPreparing", "the new disk "+attemptedDisk(lastAttempt)+" is prepared for one OSD at a time: "+s.siblingToAwait())
 	}
 
 	return s.do(StartPrepareJob, provisioning, "preparing "+s.Match.Device)
 }
 
-// claim begins an attempt on the matched disk.
-func (s State) claim(phase cephv1.OSDReplacementPhase) Action {
+// claimMatchedDisk begins an attempt on the matched disk.
+func (s State) claimMatchedDisk(phase cephv1.OSDReplacementPhase) Action {
 	return s.do(ClaimDisk, phase, "the disk "+s.Match.Device+" is the replacement: "+s.Match.Proof)
 }
 
@@ -146,10 +151,11 @@ func (s State) awaitMatch() (Action, bool) {
 	phase := cephv1.OSDReplacementReadyForSwap
 
 	switch {
-	// This case precedes the next, because the node also asks about such a disk, but cannot name the remedy.
+	// Another OSD of the cluster is in the old disk's slot. The node raises a DiskQuestion about that disk too, but cannot name
+	// the remedy, so this case precedes the next.
 	case s.Match == nil && s.SlotTakenBy != "":
 		return s.block(phase, "SlotInUse", fmt.Sprintf("the disk in the slot of osd.%d already serves this cluster as %s", s.ID, s.SlotTakenBy),
-			"to keep it that way, "+s.endingHint()+"; or put a blank disk into another slot and name it; "+s.namingHint()), true
+			"to keep it that way, "+s.removalHint()+"; or put a blank disk into another slot and name it; "+s.namingHint()), true
 	case s.DiskQuestion != "":
 		hint := cmp.Or(s.wipeHint(), "correct that, or insert another blank disk")
 		return s.block(phase, "NewDiskAmbiguous", s.DiskQuestion, hint+"; "+s.namingHint()), true
@@ -190,39 +196,42 @@ func (s State) awaitSize(phase cephv1.OSDReplacementPhase) (Action, bool) {
 	return s.block(phase, "DiskTooSmall", fmt.Sprintf("%s has %d bytes, and needs %d %s", s.matchedDisk(), s.Match.Size, s.MinSize, purpose), hint), true
 }
 
-// stopHint returns the command that stops a replacement at its present step.
-func (s State) stopHint() string {
+// cancelOrAbandonHint returns the command that stops a replacement: cancel while the id has the old uuid, and abandon after that.
+func (s State) cancelOrAbandonHint() string {
 	if s.UUID == s.Saved.UUID {
 		return fmt.Sprintf("run kubectl castellan osd replace cancel %d", s.ID)
 	}
 	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
 }
 
-// endingHint returns the commands that end a replacement and leave nothing of the OSD.
-func (s State) endingHint() string {
+// removalHint returns the commands that end a replacement and remove the OSD from the cluster.
+func (s State) removalHint() string {
 	if s.Saved.InPlace {
 		return fmt.Sprintf("run kubectl castellan osd replace cancel %[1]d and then kubectl castellan osd remove %[1]d", s.ID)
 	}
 	return fmt.Sprintf("run kubectl castellan osd replace abandon %d", s.ID)
 }
 
-// awaitSwap asks for the old disk to be pulled only if it is certain that no new one has taken its place.
+// awaitSwap returns the wait for a new disk, and chooses its wording. It asks for the old disk to be pulled only if it is certain
+// that no new disk has taken its place.
 func (s State) awaitSwap() Action {
 	phase := cephv1.OSDReplacementReadyForSwap
-	last := s.Saved.Attempt
-	if last != nil && last.Serial != "" && last.Device == s.Saved.OwnDisk() {
-		last = nil // The OSD was to be rebuilt on its own disk, which is now the one to pull.
+	lastAttempt := s.Saved.Attempt
+	if lastAttempt != nil && lastAttempt.Serial != "" && lastAttempt.Device == s.Saved.OwnDisk() {
+		lastAttempt = nil // The OSD was to be rebuilt on its own disk, which is now the one to pull.
 	}
 
+	// This is the usual wait. The cases below adapt it while a scan is pending, after the disk of an attempt has disappeared,
+	// and while the old OSD is not destroyed yet.
 	wait := s.block(phase, "AwaitingSwap", "pull the disk "+s.Saved.DescribeDisk()+" and insert a new one", "")
 	switch {
-	case s.ScanPending && last != nil:
+	case s.ScanPending && lastAttempt != nil:
 		wait = s.awaitJob(cephv1.OSDReplacementProvisioning, "Scanning",
-			"node "+s.Saved.Node+" is being scanned before the new disk "+attemptedDisk(last)+" is prepared")
+			"node "+s.Saved.Node+" is being scanned before the new disk "+attemptedDisk(lastAttempt)+" is prepared")
 	case s.ScanPending:
 		wait = s.awaitJob(phase, "Scanning", "the old disk "+s.Saved.DescribeDisk()+" is no longer needed; the node is being scanned for a new one")
-	case last != nil:
-		wait.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(last) + ": insert a blank one"
+	case lastAttempt != nil:
+		wait.Message = "node " + s.Saved.Node + " no longer has the new disk " + attemptedDisk(lastAttempt) + ": insert a blank one"
 	case s.Saved.InPlace:
 		wait.Hint = "keep the old disk until all PGs are clean; the OSD is destroyed only once the new disk is there, so you can cancel until then"
 		if s.Saved.Consented != nil && s.Liveness != Dead {

@@ -3,9 +3,9 @@ package plan
 import "math"
 
 const (
-	// sameSize is the relative tolerance for comparing two disk sizes, or a weight and a size.
+	// sizeTolerance is the relative tolerance for comparing two disk sizes, or a weight and a size.
 	// Disks of one nominal size differ by less across vendors.
-	sameSize = 0.02
+	sizeTolerance = 0.02
 	// tebibyte is the size that corresponds to CRUSH weight 1.
 	tebibyte = 1 << 40
 )
@@ -26,15 +26,15 @@ func (saved SavedState) Weight(current float64, newSize int64) (float64, bool) {
 	oldWeight := saved.Before.CrushWeight
 	want := oldWeight
 	known := newSize > 0 && oldSize > 0 && oldWeight > 0
-	resized := !similar(float64(newSize), float64(oldSize))
-	customized := !similar(oldWeight*tebibyte, float64(oldSize))
+	resized := !similarSize(float64(newSize), float64(oldSize))
+	customized := !similarSize(oldWeight*tebibyte, float64(oldSize))
 	if known && resized && !customized {
 		want = math.Max(float64(newSize)/tebibyte, 0.00001) // Ceph's minimum initial weight
 	}
 
 	// A destroyed OSD keeps its weight. Unless the id was lost, only the user can have changed the weight since.
-	changedByUser := !saved.SlotLost && !equal(current, oldWeight)
-	if changedByUser || want == 0 || equal(current, want) {
+	changedByUser := !saved.SlotLost && !sameCrushWeight(current, oldWeight)
+	if changedByUser || want == 0 || sameCrushWeight(current, want) {
 		return 0, false
 	}
 	return want, true
@@ -53,7 +53,8 @@ func (saved SavedState) size() int64 {
 	return int64(total)
 }
 
-func similar(a, b float64) bool { return math.Abs(a-b) <= sameSize*math.Max(a, b) }
+// similarSize reports whether two sizes differ by at most sizeTolerance.
+func similarSize(a, b float64) bool { return math.Abs(a-b) <= sizeTolerance*math.Max(a, b) }
 
-// equal compares CRUSH weights. It allows for rounding, because Ceph stores them in steps of 1/65536.
-func equal(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
+// sameCrushWeight compares CRUSH weights. It allows for rounding, because Ceph stores them in steps of 1/65536.
+func sameCrushWeight(a, b float64) bool { return math.Abs(a-b) < 1.0/32768 }
