@@ -38,7 +38,7 @@ type Request struct {
 	// Metadata is set. BothAnnotations is true if both annotations are present.
 	Value           string
 	BothAnnotations bool
-	// PVC is the Deployment's label ceph.rook.io/pvc.
+	// PVC is the Deployment's label ceph.rook.io/pvc, or "" if the OSD is not on a PVC.
 	PVC string
 	// Copies are other Deployments or pods with the OSD's id, such as the one that
 	// kubectl's plugin makes for maintenance.
@@ -55,47 +55,56 @@ type Request struct {
 	// set. JoinBlockers explains, by id, why an OSD cannot join a set.
 	Requested    map[int]bool
 	JoinBlockers map[int]string
-	// Room explains why the data of the whole set does not fit on the other OSDs, or is "" if it fits.
-	// Hint is the remedy. Both come from capacity.Model.
+	// Room is "" if the data of the whole set fits on the other OSDs. Otherwise it explains the lack of room, and Hint is the
+	// remedy. Both come from capacity.Model.
 	Room string
 	Hint string
-	// DeviceWorks is true if an OSD on the device runs. Consent is what all OSDs on the device have, and Needed
-	// names the PGs that Ceph cannot serve without them. They only matter for a replacement that lacks Room.
+
+	// The next fields decide whether a replacement whose data does not fit can go ahead in place, without a drain.
+
+	// DeviceWorks is true if an OSD on the device runs.
 	DeviceWorks bool
-	Consent     spec.Consent
-	Needed      string
+	// Consent is the consent that all OSDs on the device have.
+	Consent spec.Consent
+	// Needed names the PGs that Ceph cannot serve without the OSDs on the device, or is "".
+	Needed string
 	// ConsentHolder names an OSD on another device that has the consent to one copy fewer now, or is "".
 	ConsentHolder string
-	// Excuse is a cause other than its disk for which the device is down, or "".
+	// Excuse is a cause other than its disk for which the OSD may be down, such as a missing key, or "".
 	Excuse string
 	// KeyInDoubt means that an OSD on the device might not open its volumes again after a stop.
 	KeyInDoubt bool
+
 	// DedicatedDB is true if the OSD's metadata in Ceph shows a separate database device.
 	DedicatedDB bool
 }
 
 // Check returns the first refusal, or nil. The checks of Rook's design run first, in its order.
 //
-// The order also matters for two other reasons. The checks after recorded read req.Record, which is nil until that check
-// has passed. And room comes last, so that the user is not asked to add capacity or to give up a copy for a request
+// The order also matters for two other reasons. The checks after disksRecorded use req.Record, which may be nil
+// before that. And roomToDrain comes last, so that the user is not asked to add capacity or to give up a copy for a request
 // that would be refused anyway.
 func Check(req Request) *plan.Refusal {
 	checks := map[spec.Operation][]func(Request) *plan.Refusal{
 		spec.Replace: {
-			confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, foreignData, sharedDataDisk, sharedMetadataDevice, room,
+			confirmation, exists, adopted, healthCheckEnabled, notUnderMaintenance, disksRecorded, recreatable,
+			noForeignData, sharedDataDisk, sharedMetadataDevice, roomToDrain,
 		},
-		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, recorded, room},
-		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, recorded, recreatable, migratable, room},
+		spec.Remove:  {confirmation, exists, adopted, notUnderMaintenance, disksRecorded, roomToDrain},
+		spec.Migrate: {confirmation, exists, adopted, notUnderMaintenance, disksRecorded, recreatable, migratable, roomToDrain},
 	}
 
+	// A disk that is rebuilt is not pulled, so it does not matter what else is on it.
 	if req.SameDisk {
-		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, adopted, settings, notUnderMaintenance, recorded, recreatable, rebuildable, room}
+		checks[spec.Replace] = []func(Request) *plan.Refusal{
+			confirmation, exists, adopted, healthCheckEnabled, notUnderMaintenance, disksRecorded, recreatable, rebuildable, roomToDrain,
+		}
 	}
 
 	// An OSD on PVCs is recreated on new PVCs, so the checks of a node's disks do not apply to it.
 	if req.onRecordedPVCs() {
-		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, settings, notUnderMaintenance, deviceSet, room}
-		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, room}
+		checks[spec.Replace] = []func(Request) *plan.Refusal{confirmation, exists, healthCheckEnabled, notUnderMaintenance, deviceSet, roomToDrain}
+		checks[spec.Migrate] = []func(Request) *plan.Refusal{confirmation, exists, notUnderMaintenance, deviceSet, roomToDrain}
 	}
 
 	for _, check := range checks[req.Operation] {
@@ -138,6 +147,7 @@ func confirmation(req Request) *plan.Refusal {
 		req.Operation.Annotation(), req.ID, shorten(req.Value), want)
 }
 
+// shorten limits a text from an annotation or a node before it is quoted in a refusal.
 func shorten(text string) string {
 	if len(text) > 80 {
 		return text[:80] + "..."
@@ -182,8 +192,8 @@ func deviceSet(req Request) *plan.Refusal {
 	return nil
 }
 
-// settings refuses a replacement while the OSD health check is disabled.
-func settings(req Request) *plan.Refusal {
+// healthCheckEnabled refuses a replacement while the OSD health check is disabled.
+func healthCheckEnabled(req Request) *plan.Refusal {
 	if req.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled {
 		return refuse("ConflictingSetting",
 			"spec.healthCheck.daemonHealth.osd.disabled is true, and replacements are part of that check; set it to false during the replacement")
@@ -200,8 +210,8 @@ func notUnderMaintenance(req Request) *plan.Refusal {
 	return refuse("UnderMaintenance", "osd.%d is also used by %s; stop that first", req.ID, strings.Join(req.Copies, ", "))
 }
 
-// recorded requires a record of the OSD's disks. The later checks and the saved state are built from it.
-func recorded(req Request) *plan.Refusal {
+// disksRecorded requires a record of the OSD's disks. The later checks and the saved state are built from it.
+func disksRecorded(req Request) *plan.Refusal {
 	if req.Record == nil || req.Record.UUID == "" || req.Record.Data.Path == "" {
 		return refuse("DiskUnknown", "no node has reported the disk of osd.%d, so the disk to pull cannot be identified; "+rescanHint, req.ID)
 	}
@@ -227,6 +237,7 @@ func recreatable(req Request) *plan.Refusal {
 	return nil
 }
 
+// migratable refuses the migration of an OSD that the node could not erase and recreate by itself.
 func migratable(req Request) *plan.Refusal {
 	if req.MigrationBlocker == "" {
 		return nil
@@ -246,20 +257,20 @@ func rebuildable(req Request) *plan.Refusal {
 		req.ID, req.MigrationBlocker)
 }
 
-// foreignData refuses a disk that also holds something other than this cluster's OSDs, which would be pulled with it.
-func foreignData(req Request) *plan.Refusal {
-	pull := &req.Record.Data
+// noForeignData refuses a disk that also holds something other than this cluster's OSDs, which would be pulled with it.
+func noForeignData(req Request) *plan.Refusal {
+	toPull := &req.Record.Data
 	if req.Metadata {
-		pull = req.Record.MetadataPart()
+		toPull = req.Record.MetadataPart()
 	}
 
-	// pull is nil for an OSD without a metadata device. sharedMetadataDevice refuses that request.
-	if pull == nil || len(pull.Beside) == 0 {
+	// toPull is nil for an OSD without a metadata device. sharedMetadataDevice refuses that request.
+	if toPull == nil || len(toPull.Beside) == 0 {
 		return nil
 	}
 	return refuse("SharedDisk",
 		"the disk %s also holds non-OSD data, which would be lost when it is pulled: %s; move that away or remove it first, and "+rescanHint,
-		describeDisk(*pull), shorten(strings.Join(pull.Beside, ", ")))
+		describeDisk(*toPull), shorten(strings.Join(toPull.Beside, ", ")))
 }
 
 func osdNames(ids []int) string {
@@ -270,8 +281,8 @@ func osdNames(ids []int) string {
 	return strings.Join(parts, ", ")
 }
 
-// room refuses an OSD that cannot be drained, unless it can be replaced in place.
-func room(req Request) *plan.Refusal {
+// roomToDrain refuses an OSD that cannot be drained, unless it can be replaced in place.
+func roomToDrain(req Request) *plan.Refusal {
 	switch {
 	case req.Room == "":
 		return nil
@@ -305,6 +316,8 @@ func room(req Request) *plan.Refusal {
 	case req.Needed != "" && !lossAllowed:
 		return refuse("DataAtRisk", "%s cannot be drained (%s), and Ceph needs it for %s; %s",
 			req.drainedOSDNames(), req.Room, req.Needed, remedies.DataAtRisk(req.DeviceWorks))
+
+	// Only a dead OSD is given up without consent. An OSD that runs, or that is down for another reason than its disk, is not dead.
 	case req.DeviceWorks && !mayStop:
 		return refuse(spec.InsufficientCapacity, "%s cannot be drained: %s; %s; or %s", req.drainedOSDNames(), req.Room, req.Hint, oneCopyFewer)
 	case req.Excuse != "" && !mayStop:

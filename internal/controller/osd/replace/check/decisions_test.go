@@ -13,6 +13,7 @@ import (
 )
 
 func TestRequestDecisions(t *testing.T) {
+	// facts is what a row of the table can set. Ask selects another function than Check, and A and B are the parts to compare.
 	type facts struct {
 		check.Request
 		Ask  string
@@ -25,8 +26,8 @@ func TestRequestDecisions(t *testing.T) {
 			"AcceptLoss":   spec.AcceptLoss,
 			"OneCopyFewer": spec.OneCopyFewer,
 			"long":         fmt.Sprintf("%090d", 0),
-			"onDisk":       func() check.Request { return request() },
-			"onMetadata":   func() check.Request { return metadata(spec.MetadataConfirmation(5)) },
+			"onDisk":       func() check.Request { return diskRequest() },
+			"onMetadata":   func() check.Request { return metadataRequest(spec.MetadataConfirmation(5)) },
 		},
 		Decide: func(f *facts) string {
 			switch f.Ask {
@@ -34,8 +35,8 @@ func TestRequestDecisions(t *testing.T) {
 				return fmt.Sprint(wire.SameDisk(f.A, f.B))
 			case "SameDevice":
 				saved := plan.SavedState{Record: wire.OSD{Data: f.B}, Set: &plan.Set{}}
-				on := check.NonMembers(saved, []wire.OSD{{Data: wire.Part{Path: "elsewhere"}, DB: &f.A}})
-				return fmt.Sprint(len(on) > 0)
+				nonMembers := check.NonMembers(saved, []wire.OSD{{Data: wire.Part{Path: "elsewhere"}, DB: &f.A}})
+				return fmt.Sprint(len(nonMembers) > 0)
 			case "NonMembers":
 				return fmt.Sprint(check.NonMembers(plan.SavedState{Record: *f.Record}, f.Others))
 			case "OthersOnDisk":

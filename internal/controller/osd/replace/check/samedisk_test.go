@@ -6,6 +6,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// The disk of osd.7 has died, and after a reboot the disk of osd.6 has its kernel name. The two form no set if their slots differ,
+// unless a volume group or a serial number shows that they are one disk.
 func TestAReusedKernelNameIsNoSharedDisk(t *testing.T) {
 	for _, c := range []struct {
 		name        string

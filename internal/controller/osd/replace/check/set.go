@@ -10,6 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file finds the OSDs that share a device, and checks that they can be replaced together. Package plan calls them a set.
+
 // Set returns the OSDs that must be replaced together for req. It returns nil if the OSD can be
 // replaced alone or has no disk record.
 func Set(req Request) *plan.Set {
@@ -117,20 +119,20 @@ func sharedMetadataDevice(req Request) *plan.Refusal {
 	}
 
 	// The OSDs of the set are rebuilt on their own data disks. An OSD whose data is on the device would have no disk left.
-	data := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) })
-	if len(data) > 0 {
+	withDataOnDevice := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return wire.SameDevice(o.Data, *device) })
+	if len(withDataOnDevice) > 0 {
 		return refuse("SharedDisk", "the metadata device %s holds the data of %s too: replace that OSD first, onto another disk",
-			describeDisk(*device), osdNames(sortedIDs(data)))
+			describeDisk(*device), osdNames(sortedIDs(withDataOnDevice)))
 	}
 
 	// Pulling one device of a volume group would leave the group incomplete for the OSDs on its other devices.
 	inSameVGElsewhere := func(p *wire.Part) bool {
 		return p != nil && p.VG != "" && p.VG == device.VG && !wire.SameDevice(*p, *device)
 	}
-	elsewhere := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return inSameVGElsewhere(o.DB) || inSameVGElsewhere(o.WAL) })
-	if len(elsewhere) > 0 {
+	onOtherDevices := otherOSDs(req.ID, req.Others, func(o wire.OSD) bool { return inSameVGElsewhere(o.DB) || inSameVGElsewhere(o.WAL) })
+	if len(onOtherDevices) > 0 {
 		return refuse("MultipleDevices", "the volume group %s spans several devices: the device of %s differs from that of osd.%d",
-			device.VG, osdNames(sortedIDs(elsewhere)), req.ID)
+			device.VG, osdNames(sortedIDs(onOtherDevices)), req.ID)
 	}
 
 	siblings := osdsOnMetadataDevice(req.ID, *device, req.Others)
@@ -142,9 +144,9 @@ func sharedMetadataDevice(req Request) *plan.Refusal {
 
 // requireAllRequested requires a request on each of the other OSDs that would be lost with the device.
 func requireAllRequested(req Request, kind plan.SetKind, device wire.Part, siblings []wire.OSD) *plan.Refusal {
-	confirmation := spec.Confirmation
+	confirmationOf := spec.Confirmation
 	if kind == plan.OnMetadata {
-		confirmation = spec.MetadataConfirmation
+		confirmationOf = spec.MetadataConfirmation
 	}
 
 	// All missing annotations are listed at once. An OSD that cannot join is reported instead, because annotating it would
@@ -157,7 +159,7 @@ func requireAllRequested(req Request, kind plan.SetKind, device wire.Part, sibli
 		}
 		if !req.Requested[sibling.ID] {
 			missing = append(missing, sibling.ID)
-			annotations = append(annotations, fmt.Sprintf("%s %s=%s", spec.Name(sibling.ID), kind.Annotation(), confirmation(sibling.ID)))
+			annotations = append(annotations, fmt.Sprintf("%s %s=%s", spec.Name(sibling.ID), kind.Annotation(), confirmationOf(sibling.ID)))
 		}
 	}
 
@@ -241,11 +243,11 @@ func describeDisk(part wire.Part) string {
 	return path
 }
 
-func sortedIDs(all []wire.OSD) []int {
-	out := make([]int, len(all))
-	for i, o := range all {
-		out[i] = o.ID
+func sortedIDs(osds []wire.OSD) []int {
+	ids := make([]int, len(osds))
+	for i, osd := range osds {
+		ids[i] = osd.ID
 	}
-	slices.Sort(out)
-	return out
+	slices.Sort(ids)
+	return ids
 }

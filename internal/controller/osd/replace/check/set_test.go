@@ -1,6 +1,7 @@
 package check_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,42 +13,51 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// onVolume is an OSD whose data is on one disk and whose database is on another ("" for
-// none).
-func onVolume(id int, uuid, data, db string) wire.OSD {
-	r := wire.OSD{
+const noDB = ""
+
+// otherOSD returns the record of OSD id in req.Others.
+func otherOSD(req *check.Request, id int) *wire.OSD {
+	return &req.Others[slices.IndexFunc(req.Others, func(osd wire.OSD) bool { return osd.ID == id })]
+}
+
+// lvmOSD returns the record of an OSD on LVM. dataSerial is the serial number of its data disk, and dbSerial that of its
+// database device, or noDB.
+func lvmOSD(id int, uuid, dataSerial, dbSerial string) wire.OSD {
+	osd := wire.OSD{
 		ID:   id,
 		UUID: uuid,
 		Mode: "lvm",
-		Data: wire.Part{Path: "/dev/d/" + uuid, Serial: data, VG: "vg-" + data, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40},
+		Data: wire.Part{Path: "/dev/d/" + uuid, Serial: dataSerial, VG: "vg-" + dataSerial, LV: "block-" + uuid, LVUUID: "lv-" + uuid, Size: 1 << 40},
 	}
-	if db != "" {
-		r.DB = &wire.Part{Path: "/dev/f/" + uuid, Serial: db, VG: "vg-" + db, LV: "db-" + uuid, LVUUID: "lvdb-" + uuid, Size: 1 << 30}
+	if dbSerial != noDB {
+		osd.DB = &wire.Part{Path: "/dev/f/" + uuid, Serial: dbSerial, VG: "vg-" + dbSerial, LV: "db-" + uuid, LVUUID: "lvdb-" + uuid, Size: 1 << 30}
 	}
-	return r
+	return osd
 }
 
-// metadata is a request for the metadata device of osd.5.
-func metadata(value string, change ...func(*check.Request)) check.Request {
-	return request(append([]func(*check.Request){func(r *check.Request) {
-		rec := onVolume(5, "u5", "HDD5", "FAST")
-		r.Metadata = true
-		r.Value = value
-		r.Record = &rec
-		r.Others = []wire.OSD{
-			onVolume(5, "u5", "HDD5", "FAST"),
-			onVolume(6, "u6", "HDD6", "FAST"),
-			onVolume(7, "u7", "HDD7", "FAST2"),
-			onVolume(8, "u8", "HDD8", ""),
+// metadataRequest returns a request for the metadata device FAST of osd.5. osd.6 has its database on that device too, and has
+// its own request. osd.7 has its database on FAST2, and osd.8 has none.
+func metadataRequest(value string, change ...func(*check.Request)) check.Request {
+	return diskRequest(append([]func(*check.Request){func(req *check.Request) {
+		record := lvmOSD(5, "u5", "HDD5", "FAST")
+		req.Metadata = true
+		req.Value = value
+		req.Record = &record
+		req.Others = []wire.OSD{
+			lvmOSD(5, "u5", "HDD5", "FAST"),
+			lvmOSD(6, "u6", "HDD6", "FAST"),
+			lvmOSD(7, "u7", "HDD7", "FAST2"),
+			lvmOSD(8, "u8", "HDD8", noDB),
 		}
-		r.JoinBlockers = map[int]string{}
-		r.Requested = map[int]bool{6: true}
+		req.JoinBlockers = map[int]string{}
+		req.Requested = map[int]bool{6: true}
 	}}, change...)...)
 }
 
+// The set of a metadata device consists of the OSDs with a database on it. Each case changes one thing about a valid request.
 func TestMetadataSet(t *testing.T) {
 	want := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}, {ID: 6, UUID: "u6"}}}
-	if diff := cmp.Diff(want, check.Set(metadata(spec.MetadataConfirmation(5)))); diff != "" {
+	if diff := cmp.Diff(want, check.Set(metadataRequest(spec.MetadataConfirmation(5)))); diff != "" {
 		t.Errorf("Set (-want +got):\n%s", diff)
 	}
 
@@ -56,57 +66,56 @@ func TestMetadataSet(t *testing.T) {
 		change     func(*check.Request)
 		wantReason string
 	}{
-		{name: "holds", change: func(*check.Request) {}},
-		{name: "another value", change: func(r *check.Request) { r.Value = spec.Confirmation(5) }, wantReason: "WrongConfirmation"},
-		{name: "of another OSD", change: func(r *check.Request) { r.Value = spec.MetadataConfirmation(6) }, wantReason: "WrongConfirmation"},
-		{name: "both annotations", change: func(r *check.Request) { r.BothAnnotations = true }, wantReason: "ConflictingRequests"},
-		{name: "no database", change: func(r *check.Request) { r.Record.DB = nil }, wantReason: "NoMetadataDevice"},
-		{name: "its database on its own disk", change: func(r *check.Request) { r.Record.DB.Serial = "HDD5" }, wantReason: "NoMetadataDevice"},
-		{name: "an OSD of which nothing is known", change: func(r *check.Request) { r.Unrecorded = []int{9} }, wantReason: "DiskUnknown"},
+		{name: "valid", change: func(*check.Request) {}},
+		{name: "the confirmation of a data disk", change: func(req *check.Request) { req.Value = spec.Confirmation(5) }, wantReason: "WrongConfirmation"},
+		{name: "the confirmation of another OSD", change: func(req *check.Request) { req.Value = spec.MetadataConfirmation(6) }, wantReason: "WrongConfirmation"},
+		{name: "both annotations", change: func(req *check.Request) { req.BothAnnotations = true }, wantReason: "ConflictingRequests"},
+		{name: "no database", change: func(req *check.Request) { req.Record.DB = nil }, wantReason: "NoMetadataDevice"},
+		{name: "its database on its own disk", change: func(req *check.Request) { req.Record.DB.Serial = "HDD5" }, wantReason: "NoMetadataDevice"},
+		{name: "an OSD of the node has no record", change: func(req *check.Request) { req.Unrecorded = []int{9} }, wantReason: "DiskUnknown"},
 		{
-			name:       "data on it",
-			change:     func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "FAST", "")) },
+			name:       "the device holds the data of another OSD",
+			change:     func(req *check.Request) { req.Others = append(req.Others, lvmOSD(9, "u9", "FAST", noDB)) },
 			wantReason: "SharedDisk",
 		},
-		{name: "one of it is busy", change: func(r *check.Request) { r.JoinBlockers[6] = "under maintenance" }, wantReason: "SharedDisk"},
-		{name: "one of it has no request", change: func(r *check.Request) { r.Requested = nil }, wantReason: "SharedDisk"},
-		{name: "another is busy", change: func(r *check.Request) { r.JoinBlockers[7] = "under maintenance" }},
-		{name: "a group on two devices", change: func(r *check.Request) { r.Others[2].DB.VG = "vg-FAST" }, wantReason: "MultipleDevices"},
-		{name: "a raw OSD", change: func(r *check.Request) { r.Others[1].Mode = "raw" }, wantReason: "NotOnLVM"},
-		{name: "a size that is not recorded", change: func(r *check.Request) { r.Others[1].DB.Size = 0 }, wantReason: "NotOnLVM"},
+		{name: "a member cannot join", change: func(req *check.Request) { req.JoinBlockers[6] = "under maintenance" }, wantReason: "SharedDisk"},
+		{name: "a member has no request", change: func(req *check.Request) { req.Requested = nil }, wantReason: "SharedDisk"},
+		{name: "an OSD on another device cannot join", change: func(req *check.Request) { req.JoinBlockers[7] = "under maintenance" }},
+		{name: "the volume group spans two devices", change: func(req *check.Request) { otherOSD(req, 7).DB.VG = "vg-FAST" }, wantReason: "MultipleDevices"},
+		{name: "a raw OSD", change: func(req *check.Request) { otherOSD(req, 6).Mode = "raw" }, wantReason: "NotOnLVM"},
+		{name: "a size that is not recorded", change: func(req *check.Request) { otherOSD(req, 6).DB.Size = 0 }, wantReason: "NotOnLVM"},
 		{
 			name: "only a WAL",
-			change: func(r *check.Request) {
-				r.Others[1].WAL = r.Others[1].DB
-				r.Others[1].DB = nil
+			change: func(req *check.Request) {
+				otherOSD(req, 6).WAL = otherOSD(req, 6).DB
+				otherOSD(req, 6).DB = nil
 			},
 			wantReason: "NoDatabase",
 		},
 		{
 			name: "a WAL elsewhere",
-			change: func(r *check.Request) {
-				r.Others[1].WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
+			change: func(req *check.Request) {
+				otherOSD(req, 6).WAL = &wire.Part{Serial: "FAST2", VG: "vg-FAST2", LV: "wal", Size: 1}
 			},
 			wantReason: "MultipleDevices",
 		},
 	} {
-
-		refusal := check.Check(metadata(spec.MetadataConfirmation(5), c.change))
+		refusal := check.Check(metadataRequest(spec.MetadataConfirmation(5), c.change))
 		if got := refusal != nil; got != (c.wantReason != "") || got && refusal.Reason != c.wantReason {
 			t.Errorf("%s: the refusal is %+v, want the reason %q", c.name, refusal, c.wantReason)
 		}
 	}
 }
 
-// Each OSD on a shared disk needs its own request.
+// osd.4 and osd.5 share the disk HDD, so each needs its own request.
 func TestDiskSet(t *testing.T) {
 	shared := func(change ...func(*check.Request)) check.Request {
-		return request(append([]func(*check.Request){func(r *check.Request) {
-			rec := onVolume(5, "u5", "HDD", "")
-			r.Record = &rec
-			r.Others = []wire.OSD{rec, onVolume(4, "u4", "HDD", ""), onVolume(8, "u8", "HDD8", "")}
-			r.JoinBlockers = map[int]string{}
-			r.Requested = map[int]bool{4: true}
+		return diskRequest(append([]func(*check.Request){func(req *check.Request) {
+			record := lvmOSD(5, "u5", "HDD", noDB)
+			req.Record = &record
+			req.Others = []wire.OSD{record, lvmOSD(4, "u4", "HDD", noDB), lvmOSD(8, "u8", "HDD8", noDB)}
+			req.JoinBlockers = map[int]string{}
+			req.Requested = map[int]bool{4: true}
 		}}, change...)...)
 	}
 
@@ -120,29 +129,29 @@ func TestDiskSet(t *testing.T) {
 		change   func(*check.Request)
 		wantText string
 	}{
-		{name: "both asked for", change: func(*check.Request) {}},
-		{name: "one asked for", change: func(r *check.Request) { r.Requested = nil }, wantText: "osd.rook.io/replace=yes-really-replace-osd-4"},
-		{name: "one busy", change: func(r *check.Request) { r.JoinBlockers[4] = "under maintenance" }, wantText: "under maintenance"},
-		{name: "not on volumes", change: func(r *check.Request) { r.Others[1].Mode = "raw" }, wantText: "not on an LVM volume"},
+		{name: "both are requested", change: func(*check.Request) {}},
+		{name: "osd.4 has no request", change: func(req *check.Request) { req.Requested = nil }, wantText: "osd.rook.io/replace=yes-really-replace-osd-4"},
+		{name: "osd.4 cannot join", change: func(req *check.Request) { req.JoinBlockers[4] = "under maintenance" }, wantText: "under maintenance"},
+		{name: "osd.4 is not on LVM", change: func(req *check.Request) { otherOSD(req, 4).Mode = "raw" }, wantText: "not on an LVM volume"},
 		{
-			name:     "the database of another on it",
-			change:   func(r *check.Request) { r.Others = append(r.Others, onVolume(9, "u9", "HDD9", "HDD")) },
+			name:     "the disk holds the database of another OSD",
+			change:   func(req *check.Request) { req.Others = append(req.Others, lvmOSD(9, "u9", "HDD9", "HDD")) },
 			wantText: "the database of osd.9",
 		},
 	} {
-
 		refusal := check.Check(shared(c.change))
 		if got := refusal != nil; got != (c.wantText != "") || got && !strings.Contains(refusal.Message, c.wantText) {
 			t.Errorf("%s: the refusal is %+v, want the text %q", c.name, refusal, c.wantText)
 		}
 	}
 
-	saved := plan.SavedState{UUID: "u5", Record: onVolume(5, "u5", "HDD", ""), Set: want}
+	// osd.9 has come to the disk after the set was saved. osd.5 is still a member, although it has a new uuid.
+	saved := plan.SavedState{UUID: "u5", Record: lvmOSD(5, "u5", "HDD", noDB), Set: want}
 	others := []wire.OSD{
-		onVolume(4, "u4", "HDD", ""),
-		onVolume(5, "new", "HDD", ""),
-		onVolume(9, "u9", "HDD", ""),
-		onVolume(8, "u8", "HDD8", ""),
+		lvmOSD(4, "u4", "HDD", noDB),
+		lvmOSD(5, "new", "HDD", noDB),
+		lvmOSD(9, "u9", "HDD", noDB),
+		lvmOSD(8, "u8", "HDD8", noDB),
 	}
 	if got := check.NonMembers(saved, others); !cmp.Equal(got, []string{"osd.9"}) {
 		t.Errorf("NonMembers = %v, want only osd.9", got)
