@@ -51,7 +51,8 @@ func Close(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job, e
 		nodeJob.Volumes = &req.Check.Volumes
 		nodeJob.Writes = true
 
-		// An OSD that has lost its data disk too cannot be rebuilt, and must not hold up the others on its metadata device.
+		// When a metadata device is replaced, the OSD's data disk is not checked. An OSD that has lost its data disk too cannot
+		// be rebuilt, and must not hold up the others on that device.
 		if state.Saved.Set != nil && state.Saved.Set.Kind == plan.OnMetadata {
 			req.Check.Device = ""
 		}
@@ -96,12 +97,13 @@ func Prepare(cl *cephv1.CephCluster, in Inputs, state plan.State) (*batchv1.Job,
 		Command:  "replace",
 		Request:  &req,
 		Volumes:  &req.Volumes,
-		Deadline: makeDeadline,
+		Deadline: prepareDeadline,
 		Writes:   true,
 		Reports:  true,
 	})
 }
 
+// build returns the Job for nodeJob, on the node of the replacement.
 func (in Inputs) build(cl *cephv1.CephCluster, state plan.State, nodeJob spec.NodeJob) (*batchv1.Job, error) {
 	nodeJob.Host = state.Saved.Host
 	nodeJob.UUID = state.Saved.UUID
@@ -132,8 +134,8 @@ func (in Inputs) replaceRequest(state plan.State) wire.Replace {
 	}
 	adjustForSet(&req, *saved)
 
-	// On the OSD's own disk, the node has to remove the old OSD first. On a node's disk, an encrypted OSD is always created
-	// with LVM.
+	// On the OSD's own disk, the node has to remove the old OSD first. A migration that adds encryption also switches to LVM,
+	// because an encrypted OSD on a node's disk is always created with LVM.
 	if state.SameDisk {
 		req.Data = plan.LV(&saved.Record.Data)
 		req.EraseOld = saved.Record.Mode == "raw"
@@ -164,8 +166,8 @@ func adjustForSet(req *wire.Replace, saved plan.SavedState) {
 
 	switch saved.Set.Kind {
 	case plan.OnMetadata:
-		// The data disk stays. Only a volume verified to belong to the destroyed OSD is removed
-		// from it.
+		// The claimed disk is the new metadata device, and the data disk stays. The node removes a volume from the data disk
+		// only after verifying that it belongs to the destroyed OSD.
 		req.DBDevice = saved.Attempt.Device
 		req.DBSerial = saved.Attempt.Serial
 		req.Device = saved.DataDevice()

@@ -29,15 +29,15 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 		},
 	}
 
-	r := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
-	if r.DB == nil ||
-		r.DB.VG != "vg-OLD" ||
-		r.DB.Name != "db4" ||
-		r.DBDevice != "/dev/nvme2n1" ||
-		r.DBSerial != "Y" ||
-		r.Device != "/dev/sde" ||
-		r.Serial != "HDD4" {
-		t.Errorf("the request is %+v with the database %+v, want vg-OLD/db4 on /dev/nvme2n1 (Y), and the data on /dev/sde (HDD4)", r, r.DB)
+	req := Inputs{}.replaceRequest(plan.State{ID: 4, Saved: saved})
+	if req.DB == nil ||
+		req.DB.VG != "vg-OLD" ||
+		req.DB.Name != "db4" ||
+		req.DBDevice != "/dev/nvme2n1" ||
+		req.DBSerial != "Y" ||
+		req.Device != "/dev/sde" ||
+		req.Serial != "HDD4" {
+		t.Errorf("the request is %+v with the database %+v, want vg-OLD/db4 on /dev/nvme2n1 (Y), and the data on /dev/sde (HDD4)", req, req.DB)
 	}
 }
 
@@ -72,29 +72,29 @@ func TestAZapAsksCeph(t *testing.T) {
 		Data: wire.Part{VG: "data", LV: "block", LVUUID: "lv"},
 		DB:   &wire.Part{VG: "fast", LV: "db5", LVUUID: "L5"},
 	}}
-	in := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
-	in.Cluster.FSID = "f"
+	inputs := Inputs{MonHost: "[v2:10.0.0.1:3300]"}
+	inputs.Cluster.FSID = "f"
 
-	job, err := Zap(&cephv1.CephCluster{}, in, plan.State{ID: 5, Saved: saved})
+	job, err := Zap(&cephv1.CephCluster{}, inputs, plan.State{ID: 5, Saved: saved})
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	pod := job.Spec.Template.Spec
 	var req wire.Zap
-	for _, e := range pod.Containers[0].Env {
-		if e.Name == wire.Env {
-			if err := wire.Decode(e.Value, &req); err != nil {
+	for _, variable := range pod.Containers[0].Env {
+		if variable.Name == wire.Env {
+			if err := wire.Decode(variable.Value, &req); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 
-	if req.FSID != "f" || req.MonHost != in.MonHost || req.UUID != "u5" || len(req.LVs) != 1 || req.LVs[0].UUID != "L5" {
+	if req.FSID != "f" || req.MonHost != inputs.MonHost || req.UUID != "u5" || len(req.LVs) != 1 || req.LVs[0].UUID != "L5" {
 		t.Errorf("the request is %+v, want the FSID, the mons, the UUID u5 and only the volume L5", req)
 	}
-	if !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool {
-		return m.MountPath == "/var/lib/ceph/bootstrap-osd" && m.ReadOnly
+	if !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(mount corev1.VolumeMount) bool {
+		return mount.MountPath == "/var/lib/ceph/bootstrap-osd" && mount.ReadOnly
 	}) {
 		t.Errorf("the mounts are %+v, want the bootstrap key, read-only", pod.Containers[0].VolumeMounts)
 	}

@@ -24,23 +24,23 @@ import (
 
 // Job timeouts and retries.
 const (
-	// closeFresh is how long a close Job's result is valid. A mapping can be opened again, so the destroy has to follow
+	// closeResultTTL is how long a close Job's result is valid. A mapping can be opened again, so the destroy has to follow
 	// the check closely.
-	closeFresh = time.Minute
-	// closeDeadline limits the close Job; ceph-volume can hang on a dead disk.
+	closeResultTTL = time.Minute
+	// closeDeadline limits the close and zap Jobs; ceph-volume can hang on a dead disk.
 	closeDeadline = 2 * time.Minute
-	// makeDeadline bounds the preparation of a disk: LUKS formatting of data and
+	// prepareDeadline bounds the preparation of a disk: LUKS formatting of data and
 	// database takes a minute on a slow machine.
-	makeDeadline = 30 * time.Minute
-	// retry is the delay before a failed close or zap Job is repeated.
-	retry = 2 * time.Minute
+	prepareDeadline = 30 * time.Minute
+	// retryFailed is the delay before a failed close or zap Job is repeated.
+	retryFailed = 2 * time.Minute
 	// retryInterrupted is the delay before a prepare Job that left no report is repeated.
 	retryInterrupted = time.Minute
 	// ReportWait is how long to wait for a successful Job's report. The report is written first,
 	// so this only covers cache lag.
 	ReportWait = 5 * time.Second
-	// slack is the tolerated clock skew plus API latency.
-	slack = 5 * time.Second
+	// toleratedSkew is the difference of clocks, plus API latency, that clockSkew ignores.
+	toleratedSkew = 5 * time.Second
 	// hungAfter is how long past its deletion time a pod counts as hung.
 	hungAfter = time.Minute
 )
@@ -84,11 +84,12 @@ type Status struct {
 	// Age is the time since it finished.
 	Age time.Duration
 
+	// stuck is true if the Job's pod cannot start.
 	stuck bool
 }
 
-// WithOtherSettings returns the status of a Job whose images or pod settings have changed since. If it has
-// failed, it is repeated at once. If it cannot start, it is replaced.
+// WithOtherSettings returns the status to use if the user has changed the images or pod settings since the Job was created.
+// The change may be the fix, so a Job that has failed is repeated at once, and a Job that cannot start is replaced.
 func (s Status) WithOtherSettings() Status {
 	switch {
 	case s.State == plan.Failed:
@@ -102,9 +103,9 @@ func (s Status) WithOtherSettings() Status {
 // CloseStatus evaluates the close Job of OSD id with the given uuid and Deployment generation. A Job for another
 // generation is stale, because the OSD may have been scaled up and have opened its mappings since.
 func CloseStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, generation int64, now time.Time) Status {
-	other := job != nil && (spec.JobUUID(job) != uuid || job.Annotations[names.DeploymentGenerationAnnotation] != strconv.FormatInt(generation, 10))
-	status := evaluate(spec.CloseName(id), job, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retry, OtherRequest: other})
-	if status.State == plan.Succeeded && status.Age > closeFresh {
+	outdated := job != nil && (spec.JobUUID(job) != uuid || job.Annotations[names.DeploymentGenerationAnnotation] != strconv.FormatInt(generation, 10))
+	status := evaluate(spec.CloseName(id), job, pods, now, runner.Policy{Access: runner.Interruptible, Retry: retryFailed, OtherRequest: outdated})
+	if status.State == plan.Succeeded && status.Age > closeResultTTL {
 		status.State = plan.Expired
 	}
 	return status
@@ -112,17 +113,18 @@ func CloseStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, gener
 
 // ZapStatus evaluates the zap Job of OSD id with the given uuid.
 func ZapStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, now time.Time) Status {
-	return evaluate(spec.ZapName(id), job, pods, now, runner.Policy{Retry: retry, OtherRequest: job != nil && spec.JobUUID(job) != uuid})
+	return evaluate(spec.ZapName(id), job, pods, now, runner.Policy{Retry: retryFailed, OtherRequest: job != nil && spec.JobUUID(job) != uuid})
 }
 
-// PrepareStatus evaluates the prepare Job of OSD id with the given uuid. final is plan.State.FailureIsFinal.
+// PrepareStatus evaluates the prepare Job of OSD id with the given uuid. If final is true, a failed Job is not retried; see
+// plan.State.FailureIsFinal.
 func PrepareStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, final bool, now time.Time) Status {
 	policy := runner.Policy{Retry: retryInterrupted, OtherRequest: job != nil && spec.JobUUID(job) != uuid}
 	if final {
 		policy.Retry = 0
 	}
 
-	// A Job that succeeded a while ago is retried too, because its OSD would have been handed over by now.
+	// A Job that succeeded a while ago is retried too: if it had produced a usable OSD, that OSD would have been handed over by now.
 	status := evaluate(spec.MakeName(id), job, pods, now, policy)
 	if status.State == plan.Succeeded && status.Age >= retryInterrupted {
 		status.State = plan.Retry
@@ -130,11 +132,13 @@ func PrepareStatus(id int, job *batchv1.Job, pods []corev1.Pod, uuid string, fin
 	return status
 }
 
-var states = map[runner.State]plan.JobState{
+// planStates translates the states of kit's Job runner into those of package plan.
+var planStates = map[runner.State]plan.JobState{
 	runner.Missing: plan.NoJob, runner.Terminating: plan.Terminating, runner.Running: plan.Running, runner.Succeeded: plan.Succeeded,
 	runner.Failed: plan.Failed, runner.Due: plan.Retry, runner.Outdated: plan.Stale,
 }
 
+// evaluate returns the status of the Job with a name. job is nil if it does not exist.
 func evaluate(name string, job *batchv1.Job, pods []corev1.Pod, now time.Time, policy runner.Policy) Status {
 	now = now.Add(clockSkew(job))
 
@@ -142,7 +146,7 @@ func evaluate(name string, job *batchv1.Job, pods []corev1.Pod, now time.Time, p
 	policy.AwaitPod = true
 	run := runner.Evaluate(name, job, pods, now, policy)
 
-	status := Status{State: states[run.State], stuck: run.Stuck}
+	status := Status{State: planStates[run.State], stuck: run.Stuck}
 	obstructed := run.Stuck || run.Sidecar != ""
 	if status.State == plan.Running && obstructed {
 		status.Obstacle = plan.Truncate(run.Problem, 400)
@@ -166,12 +170,12 @@ func clockSkew(job *batchv1.Job) time.Duration {
 		return 0
 	}
 
-	asked, err := time.Parse(time.RFC3339, job.Annotations[names.RequestedAtAnnotation])
+	requestedAt, err := time.Parse(time.RFC3339, job.Annotations[names.RequestedAtAnnotation])
 	if err != nil {
 		return 0
 	}
 
-	if ahead := job.CreationTimestamp.Sub(asked); ahead.Abs() > slack {
+	if ahead := job.CreationTimestamp.Sub(requestedAt); ahead.Abs() > toleratedSkew {
 		return ahead
 	}
 	return 0

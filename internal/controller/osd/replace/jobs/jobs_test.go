@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -15,28 +16,28 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-var begun = time.Unix(1790000000, 0).UTC()
+var testTime = time.Unix(1790000000, 0).UTC()
 
-func endedJob(uid string, at time.Time, ok bool) *batchv1.Job {
-	kind := batchv1.JobFailed
-	if ok {
-		kind = batchv1.JobComplete
-	}
+// generation is that of the Deployment for which endedJob was started.
+const generation = 3
+
+// endedJob returns a close Job for osd.5, whose uuid is u5, that has ended with the given result.
+func endedJob(uid string, at time.Time, result batchv1.JobConditionType) *batchv1.Job {
 	return &batchv1.Job{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:        spec.CloseName(5),
 			UID:         types.UID(uid),
 			Labels:      map[string]string{names.OSDUUIDLabel: "u5"},
-			Annotations: map[string]string{names.DeploymentGenerationAnnotation: "3"},
+			Annotations: map[string]string{names.DeploymentGenerationAnnotation: strconv.Itoa(generation)},
 		},
-		Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: kind, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
+		Status: batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: result, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(at)}}},
 	}
 }
 
 func TestFailedCloseJobIsRetried(t *testing.T) {
-	for age, want := range map[time.Duration]plan.JobState{retry - time.Second: plan.Failed, retry: plan.Retry} {
-		if got := CloseStatus(5, endedJob("x", begun, false), nil, "u5", 3, begun.Add(age)).State; got != want {
-			t.Errorf("after %v: %v, want %v", age, got, want)
+	for age, want := range map[time.Duration]plan.JobState{retryFailed - time.Second: plan.Failed, retryFailed: plan.Retry} {
+		if got := CloseStatus(5, endedJob("x", testTime, batchv1.JobFailed), nil, "u5", generation, testTime.Add(age)).State; got != want {
+			t.Errorf("%v after the failure, the state is %v, want %v", age, got, want)
 		}
 	}
 }
@@ -45,11 +46,11 @@ func TestFailedCloseJobIsRetried(t *testing.T) {
 func TestClocksThatDiffer(t *testing.T) {
 	for _, ahead := range []time.Duration{0, 2 * time.Second, time.Hour, -time.Hour} {
 		for age, want := range map[time.Duration]plan.JobState{10 * time.Second: plan.Succeeded, 2 * time.Minute: plan.Expired} {
-			job := endedJob("x", begun.Add(30*time.Second+ahead), true)
-			job.CreationTimestamp = metav1.NewTime(begun.Add(ahead))
-			job.Annotations[names.RequestedAtAnnotation] = begun.Format(time.RFC3339)
-			if got := CloseStatus(5, job, nil, "u5", 3, begun.Add(30*time.Second+age)).State; got != want {
-				t.Errorf("Kubernetes is %v ahead, the proof %v old: %v, want %v", ahead, age, got, want)
+			job := endedJob("x", testTime.Add(30*time.Second+ahead), batchv1.JobComplete)
+			job.CreationTimestamp = metav1.NewTime(testTime.Add(ahead))
+			job.Annotations[names.RequestedAtAnnotation] = testTime.Format(time.RFC3339)
+			if got := CloseStatus(5, job, nil, "u5", generation, testTime.Add(30*time.Second+age)).State; got != want {
+				t.Errorf("Kubernetes is %v ahead, and the result is %v old: the state is %v, want %v", ahead, age, got, want)
 			}
 		}
 	}
@@ -62,44 +63,46 @@ func TestAPodThatHangs(t *testing.T) {
 		change   func(*corev1.Pod)
 		wantHung bool
 	}{
-		{name: "long over", change: func(*corev1.Pod) {}, wantHung: true},
-		{name: "just deleted", change: func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-10 * time.Second)} }},
-		{name: "not deleted", change: func(p *corev1.Pod) { p.DeletionTimestamp = nil }},
-		{name: "it has ended", change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }},
-		{name: "of another OSD", change: func(p *corev1.Pod) { p.Labels[names.OSDUUIDLabel] = "u6" }, wantHung: true},
-		{name: "of another host", change: func(p *corev1.Pod) { p.Labels[names.WritesDisksLabel] = "h2" }},
-		{name: "the OSD's own", change: func(p *corev1.Pod) { p.Labels = map[string]string{"app": spec.App} }},
+		{name: "deleted two minutes ago", change: func(*corev1.Pod) {}, wantHung: true},
+		{name: "just deleted", change: func(pod *corev1.Pod) { pod.DeletionTimestamp = &metav1.Time{Time: testTime.Add(-10 * time.Second)} }},
+		{name: "not deleted", change: func(pod *corev1.Pod) { pod.DeletionTimestamp = nil }},
+		{name: "it has ended", change: func(pod *corev1.Pod) { pod.Status.Phase = corev1.PodFailed }},
+		{name: "of another OSD", change: func(pod *corev1.Pod) { pod.Labels[names.OSDUUIDLabel] = "u6" }, wantHung: true},
+		{name: "of another host", change: func(pod *corev1.Pod) { pod.Labels[names.WritesDisksLabel] = "h2" }},
+		{name: "the pod of an OSD, which is no Job", change: func(pod *corev1.Pod) { pod.Labels = map[string]string{"app": spec.App} }},
 	} {
-		p := corev1.Pod{
+		pod := corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{
 				Name:              "close-x",
 				Labels:            map[string]string{names.WritesDisksLabel: "h1", names.OSDUUIDLabel: "u5"},
-				DeletionTimestamp: &metav1.Time{Time: begun.Add(-2 * time.Minute)},
+				DeletionTimestamp: &metav1.Time{Time: testTime.Add(-2 * time.Minute)},
 			},
 		}
-		p.Spec.NodeName = "n1"
-		c.change(&p)
+		pod.Spec.NodeName = "n1"
+		c.change(&pod)
 
-		what := HungPod([]corev1.Pod{p}, begun, "h1")
-		if (what != "") != c.wantHung || c.wantHung && !strings.Contains(what, "close-x on node n1") {
-			t.Errorf("%s: HungPod = %q, want it to name close-x on node n1: %t", c.name, what, c.wantHung)
+		got := HungPod([]corev1.Pod{pod}, testTime, "h1")
+		if (got != "") != c.wantHung || c.wantHung && !strings.Contains(got, "close-x on node n1") {
+			t.Errorf("%s: HungPod = %q, want it to name close-x on node n1: %t", c.name, got, c.wantHung)
 		}
 	}
 }
 
+// After the user has changed the pod settings, a failed Job is retried and a Job that cannot start is stale. Other Jobs are unaffected.
 func TestOtherSettings(t *testing.T) {
-	running := endedJob("x", begun, false)
+	running := endedJob("x", testTime, batchv1.JobFailed)
 	running.Status = batchv1.JobStatus{}
 	suspended := running.DeepCopy()
 	suspended.Spec.Suspend = new(true)
 
+	const failureIsFinal = true
 	for want, job := range map[plan.JobState]*batchv1.Job{
-		plan.Retry:     endedJob("x", begun, false),
-		plan.Succeeded: endedJob("x", begun, true),
+		plan.Retry:     endedJob("x", testTime, batchv1.JobFailed),
+		plan.Succeeded: endedJob("x", testTime, batchv1.JobComplete),
 		plan.Running:   running,
 		plan.Stale:     suspended,
 	} {
-		got := PrepareStatus(5, job, nil, "u5", true, begun).WithOtherSettings()
+		got := PrepareStatus(5, job, nil, "u5", failureIsFinal, testTime).WithOtherSettings()
 		if got.State != want || (got.Obstacle != "") != (job == suspended) {
 			t.Errorf("status = %+v, want the state %v, and an obstacle only if it is suspended", got, want)
 		}
