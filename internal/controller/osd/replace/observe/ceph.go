@@ -27,9 +27,9 @@ import (
 // They do so briefly after every `osd out`.
 const stuckAfter = time.Minute
 
-// endsInRemoval reports whether an accepted request removes the OSD: a removal, or a replacement on PVCs whose
-// OSD is purged or has a successor.
-func (s *facts) endsInRemoval() bool {
+// mayLeaveLeftovers reports whether the operation may leave an empty CRUSH bucket or stale options in Ceph. That is true of
+// a removal, and of an OSD on PVCs that has been purged or has moved to new PVCs.
+func (s *facts) mayLeaveLeftovers() bool {
 	switch {
 	case s.Saved == nil:
 		return false
@@ -46,8 +46,8 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	ctx, cancel := context.WithTimeout(ctx, view.CephTimeout)
 	defer cancel()
 
-	// A failed read must not look as if nothing were left to clean up, so it pauses the operation.
-	if s.endsInRemoval() {
+	// A failed read must not look as if nothing were left to clean up, so it pauses the operation as if Ceph were unreachable.
+	if s.mayLeaveLeftovers() {
 		if err := s.readRemoval(ctx, cl, snapshot); err != nil {
 			s.CephAnswered = false
 			s.Unreachable = err.Error()
@@ -86,7 +86,7 @@ func (s *facts) queryCeph(ctx context.Context, live client.Reader, cl *cephv1.Ce
 	return nil
 }
 
-// readRoomForPurge sets NoRoom for a destroyed OSD.
+// readRoomForPurge sets NoRoom if the data that the purge of a destroyed OSD moves would not fit on the other OSDs.
 func (s *facts) readRoomForPurge(ctx context.Context, snapshot *view.View) {
 	model, why := snapshot.Capacity(ctx)
 	if why != "" {
@@ -102,11 +102,11 @@ func (s *facts) readIntactOSD(ctx context.Context, cl *cephv1.CephCluster, snaps
 	s.readLiveness(ctx, cl, snapshot, s.Remaining(), s.Saved.Node, s.Saved.PartToPull())
 
 	if s.Saved.InPlace {
-		s.queryInPlace(ctx, snapshot)
+		s.readInPlace(ctx, snapshot)
 	} else {
 		s.readDrain(ctx, snapshot)
 	}
-	s.checkConsent(cl, snapshot)
+	s.refuseUnusableConsent(cl, snapshot)
 }
 
 // readRemoval reads what a removal depends on: the published forecast, the CRUSH weight, and what the OSD
@@ -175,7 +175,8 @@ func (s *facts) readStaleOption(ctx context.Context, cl *cephv1.CephCluster, sna
 	return err
 }
 
-// readDrain queries an OSD that is to be drained.
+// readDrain reads whether the drain of the OSD may start and, once the OSD is out, whether the drain is finished, would
+// overfill another OSD, or has stalled.
 func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 	for _, osd := range snapshot.OSDMap.OSDs {
 		if osd.Up {
@@ -196,21 +197,25 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 		}
 		s.readRoom(model)
 	}
+
+	// A drain that was ended for lack of room keeps that reason, whatever the estimate says.
 	if drain := s.Saved.Drain; drain != nil && drain.NoRoom != "" {
 		s.NoRoom = drain.NoRoom
 	}
 
+	// The rest concerns a drain that is under way.
 	if s.In {
 		return
 	}
 
 	s.readSafety(ctx, snapshot)
 	if s.Safety == plan.Safe {
-		s.askBudget(ctx, snapshot)
+		s.askToStopDrainedOSD(ctx, snapshot)
 		return
 	}
 
-	// The operation ends only a drain that it has started itself.
+	// A drain that overfills another OSD is ended only if this operation has marked the OSD out. An OSD that was out before
+	// the request stays out.
 	ownDrain := s.Saved.Before.In && s.Saved.Drain != nil
 	if s.Up && ownDrain && s.NoRoom == "" {
 		s.NoRoom = snapshot.Overfilled(ctx, s.Remaining())
@@ -229,7 +234,7 @@ func (s *facts) readDrain(ctx context.Context, snapshot *view.View) {
 
 // stalled reports whether waiting will not make an OSD that is out safe to destroy.
 func (s *facts) stalled(stat pg.Stat) bool {
-	// With clean PGs, Ceph is about to call a stopped OSD safe to destroy.
+	// If all PGs are clean, Ceph is about to report the stopped OSD as safe to destroy.
 	if s.Replicas == 0 && stat.AllClean() {
 		return false
 	}
@@ -246,17 +251,18 @@ func (s *facts) stalled(stat pg.Stat) bool {
 	return s.Safety == plan.Unsafe && nowhereToGo
 }
 
-// askBudget asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy
+// askToStopDrainedOSD asks the disruption budget whether a running OSD may stop. Call it only after safe-to-destroy
 // has passed, which shows that the PG statistics are newer than `osd out`. An OSD that is down needs no
 // budget: for it, safe-to-destroy already requires clean PGs.
-func (s *facts) askBudget(ctx context.Context, snapshot *view.View) {
+func (s *facts) askToStopDrainedOSD(ctx context.Context, snapshot *view.View) {
 	if s.Up && s.Replicas > 0 {
-		s.requestStop(ctx, snapshot, budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, Permanent: true})
+		s.askBudget(ctx, snapshot, budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, Permanent: true})
 	}
 }
 
-// requestStop completes a request to the disruption budget, and records the answer.
-func (s *facts) requestStop(ctx context.Context, snapshot *view.View, request budget.Request) {
+// askBudget asks the disruption budget whether the daemons of request may stop. It sets StopRefused if not, and saves the
+// claim that the stop has to apply.
+func (s *facts) askBudget(ctx context.Context, snapshot *view.View, request budget.Request) {
 	// A recheck does not ask again. Claiming the budget has just changed the PodDisruptionBudget, and the
 	// budget would refuse until Kubernetes has processed that change.
 	if snapshot.Recheck {
@@ -277,7 +283,7 @@ func (s *facts) requestStop(ctx context.Context, snapshot *view.View, request bu
 	}
 }
 
-// readDesiredWeight reads the new OSD's CRUSH weight and size.
+// readDesiredWeight sets DesiredWeight or WeightProblem from the CRUSH weight and size of the new OSD, once it is up and in.
 func (s *facts) readDesiredWeight(ctx context.Context, snapshot *view.View) {
 	if !s.Exists || s.Destroyed || !s.Up || !s.In {
 		return
@@ -368,8 +374,8 @@ func (s *facts) readSafety(ctx context.Context, snapshot *view.View) {
 	if osd, ok := snapshot.OSDMap.Find(s.ID); ok && s.Safety == plan.Unsafe {
 		s.NoData = view.NoData(osd, s.Saved.LastBoot, answer)
 	}
-	if left := s.Remaining(); len(left) > 1 && s.Safety == plan.Safe {
-		s.readSetSafety(ctx, snapshot, left)
+	if remaining := s.Remaining(); len(remaining) > 1 && s.Safety == plan.Safe {
+		s.readSetSafety(ctx, snapshot, remaining)
 	}
 }
 

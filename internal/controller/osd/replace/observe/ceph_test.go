@@ -14,32 +14,33 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// unreported is a Ceph to which OSDs have not reported their usage yet: it lists them
+// cephWithoutUsage is a Ceph to which OSDs have not reported their usage yet: it lists them
 // with a size of 0.
-type unreported struct{ ceph.Commander }
+type cephWithoutUsage struct{ ceph.Commander }
 
-func (u unreported) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (u cephWithoutUsage) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return u.ask(ctx, cmd, u.Commander.Mgr)
 }
 
-func (u unreported) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (u cephWithoutUsage) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return u.ask(ctx, cmd, u.Commander.Mon)
 }
 
-func (u unreported) ask(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
-	r, err := to(ctx, cmd)
+// ask forwards a command, and sets every size in the reply of osd df to 0.
+func (u cephWithoutUsage) ask(ctx context.Context, cmd ceph.Command, send func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
+	reply, err := send(ctx, cmd)
 	if err != nil || cmd.Prefix != "osd df" {
-		return r, err
+		return reply, err
 	}
-	var all map[string]any
-	if err := json.Unmarshal(r.Out, &all); err != nil {
-		return r, err
+	var usage map[string]any
+	if err := json.Unmarshal(reply.Out, &usage); err != nil {
+		return reply, err
 	}
-	for _, n := range all["nodes"].([]any) {
-		n.(map[string]any)["kb"] = 0
+	for _, node := range usage["nodes"].([]any) {
+		node.(map[string]any)["kb"] = 0
 	}
-	r.Out, err = json.Marshal(all)
-	return r, err
+	reply.Out, err = json.Marshal(usage)
+	return reply, err
 }
 
 // An OSD without a separate database reports its size at boot, so its weight does not wait for
@@ -58,21 +59,21 @@ func TestTheWeightDoesNotWaitForTheFirstReport(t *testing.T) {
 		{name: "with a database of its own", bytes: tib, db: true, wantWait: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			mem := cephtest.Healthy(t, 3, 1)
-			id := mem.AddOSD(cephtest.OSDSpec{Host: "host0", Class: "ssd", Bytes: c.bytes, DB: c.db})
-			if _, err := mem.Mon(t.Context(), ceph.Cmd("osd crush reweight", "name", "osd.3", "weight", ceph.Float(1))); err != nil {
+			fakeCeph := cephtest.Healthy(t, 3, 1)
+			id := fakeCeph.AddOSD(cephtest.OSDSpec{Host: "host0", Class: "ssd", Bytes: c.bytes, DB: c.db})
+			if _, err := fakeCeph.Mon(t.Context(), ceph.Cmd("osd crush reweight", "name", "osd.3", "weight", ceph.Float(1))); err != nil {
 				t.Fatal(err)
 			}
 
-			m, err := cephosd.New(mem).Dump(t.Context())
+			osdMap, err := cephosd.New(fakeCeph).Dump(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
-			o, _ := m.Find(id)
+			osd, _ := osdMap.Find(id)
 
-			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(o.Up), In: bool(o.In), UUID: o.UUID}}
-			s.Saved = &plan.SavedState{UUID: "old", Replaced: o.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
-			s.readDesiredWeight(t.Context(), &view.View{Cluster: access.Cluster{Ceph: unreported{mem}}})
+			s := facts{State: plan.State{ID: id, Exists: true, Up: bool(osd.Up), In: bool(osd.In), UUID: osd.UUID}}
+			s.Saved = &plan.SavedState{UUID: "old", Replaced: osd.UUID, Record: wire.OSD{ID: id}, Before: plan.Before{CrushWeight: 1, Bytes: tib}}
+			s.readDesiredWeight(t.Context(), &view.View{Cluster: access.Cluster{Ceph: cephWithoutUsage{fakeCeph}}})
 			if (s.WeightProblem != "") != c.wantWait || s.DesiredWeight != c.wantWeight {
 				t.Errorf("DesiredWeight = %v with the problem %q, want %v and a problem: %t", s.DesiredWeight, s.WeightProblem, c.wantWeight, c.wantWait)
 			}

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -12,14 +13,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Evicted pods leave no termination message.
+// An evicted pod leaves no termination message. The problem must still name the eviction, and the field of the spec that sets
+// the pod's resources.
 func TestEvictedPodsAreDiagnosed(t *testing.T) {
-	h := newHalf(t)
-	d := h.v.Deployments[5]
-	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: d.Labels}
+	cluster := newHalfReplaced(t)
+	deployment := cluster.view.Deployments[5]
+	deployment.Spec.Selector = &metav1.LabelSelector{MatchLabels: deployment.Labels}
 	evicted := corev1.PodStatus{Phase: corev1.PodFailed, Reason: "Evicted"}
-	h.v.Pods = []corev1.Pod{
-		{ObjectMeta: metav1.ObjectMeta{Name: "osd", Labels: d.Labels}, Status: evicted},
+	cluster.view.Pods = []corev1.Pod{
+		{ObjectMeta: metav1.ObjectMeta{Name: "osd", Labels: deployment.Labels}, Status: evicted},
 		{
 			ObjectMeta: metav1.ObjectMeta{Name: "zap", Labels: map[string]string{"app": spec.ZapApp}, OwnerReferences: []metav1.OwnerReference{{UID: "j"}}},
 			Status:     evicted,
@@ -27,9 +29,9 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	}
 
 	var observed Observed
-	observed.Jobs.Zap = endedJob("j", begun, false)
-	s := h.state(5)
-	s.readNode(h.v, d, &observed)
+	observed.Jobs.Zap = endedJob("j", testTime, batchv1.JobFailed)
+	s := cluster.observe(5)
+	s.readNode(cluster.view, deployment, &observed)
 
 	for field, got := range map[string]string{"spec.resources.osd": s.PodProblem, "spec.resources.prepareosd": s.ZapProblem} {
 		if !strings.Contains(got, "Evicted") || !strings.Contains(got, field) {
@@ -38,37 +40,38 @@ func TestEvictedPodsAreDiagnosed(t *testing.T) {
 	}
 }
 
+// A replacement waits for every pod of the OSD that has not ended. If that pod will not end by itself, the wait has a remedy.
 func TestPodThatNothingEndsHasARemedy(t *testing.T) {
-	deletedAgo := func(d time.Duration) func(*corev1.Pod) {
-		return func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: begun.Add(-d)} }
+	deletedAgo := func(ago time.Duration) func(*corev1.Pod) {
+		return func(p *corev1.Pod) { p.DeletionTimestamp = &metav1.Time{Time: testTime.Add(-ago)} }
 	}
 	for name, c := range map[string]struct {
-		change func(*corev1.Pod)
-		waits  bool
-		hint   string
+		change   func(*corev1.Pod)
+		wantWait bool
+		wantHint string
 	}{
-		"its Deployment is about to delete it": {change: func(*corev1.Pod) {}, waits: true},
-		"it is terminating":                    {change: deletedAgo(time.Second), waits: true},
-		"it should have terminated":            {change: deletedAgo(time.Hour), waits: true, hint: "restart the node"},
+		"its Deployment is about to delete it": {change: func(*corev1.Pod) {}, wantWait: true},
+		"it is terminating":                    {change: deletedAgo(time.Second), wantWait: true},
+		"it should have terminated":            {change: deletedAgo(time.Hour), wantWait: true, wantHint: "restart the node"},
 		"it has another owner": {
-			change: func(p *corev1.Pod) { p.OwnerReferences[0].Name = "rook-ceph-osd-5-debug-abc" },
-			waits:  true,
-			hint:   "delete that pod",
+			change:   func(p *corev1.Pod) { p.OwnerReferences[0].Name = "rook-ceph-osd-5-debug-abc" },
+			wantWait: true,
+			wantHint: "delete that pod",
 		},
 		"it was evicted":   {change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodFailed }},
 		"it has completed": {change: func(p *corev1.Pod) { p.Status.Phase = corev1.PodSucceeded }},
 	} {
-		h := newHalf(t)
+		cluster := newHalfReplaced(t)
 		pod := corev1.Pod{Spec: corev1.PodSpec{NodeName: "n1"}}
 		pod.Labels = map[string]string{names.OSDIDLabel: "5", "pod-template-hash": "abc"}
 		pod.OwnerReferences = []metav1.OwnerReference{{Name: "rook-ceph-osd-5-abc"}}
 		c.change(&pod)
-		h.v.Pods = []corev1.Pod{pod}
+		cluster.view.Pods = []corev1.Pod{pod}
 
-		s := h.state(5)
-		s.readPods(h.v, h.v.Deployments[5])
-		if waits := len(s.Pods) > 0; waits != c.waits || (s.PodsHint == "") != (c.hint == "") || !strings.Contains(s.PodsHint, c.hint) {
-			t.Errorf("%s: waits = %t with the remedy %q, want %t and %q", name, waits, s.PodsHint, c.waits, c.hint)
+		s := cluster.observe(5)
+		s.readPods(cluster.view, cluster.view.Deployments[5])
+		if waits := len(s.Pods) > 0; waits != c.wantWait || (s.PodsHint == "") != (c.wantHint == "") || !strings.Contains(s.PodsHint, c.wantHint) {
+			t.Errorf("%s: waits = %t with the remedy %q, want %t and %q", name, waits, s.PodsHint, c.wantWait, c.wantHint)
 		}
 	}
 }

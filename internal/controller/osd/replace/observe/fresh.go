@@ -25,6 +25,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
+// This file handles a request that has not been accepted yet. It collects the inputs of package check, and builds the state
+// that is saved if the request is accepted.
+
 // refusalTTL is how long a refused request is still accepted automatically once it becomes valid.
 const refusalTTL = 24 * time.Hour
 
@@ -32,50 +35,52 @@ const refusalTTL = 24 * time.Hour
 func (s *facts) readNewRequest(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, deployment *appsv1.Deployment) error {
 	uuid := s.UUID
 	purged := s.Operation == spec.Remove && !s.Exists
-	gone := s.Destroyed || purged
-	record, known := snapshot.Record(s.ID, deployment, uuid, gone)
+	destroyedOrPurged := s.Destroyed || purged
+	record, hasRecord := snapshot.Record(s.ID, deployment, uuid, destroyedOrPurged)
 	if s.Operation == spec.Remove {
-		record, known = snapshot.AnyRecord(s.ID, deployment, uuid, gone)
+		record, hasRecord = snapshot.AnyRecord(s.ID, deployment, uuid, destroyedOrPurged)
 	}
 
-	model, why := snapshot.Capacity(ctx)
-	if why != "" {
-		s.Unchecked = why
-		s.InitialProblem = why
+	model, readProblem := snapshot.Capacity(ctx)
+	if readProblem != "" {
+		s.Unchecked = readProblem
+		s.InitialProblem = readProblem
 		return nil
 	}
 
 	s.Initial = newSavedState(snapshot, s.ID, record, model)
 	s.Initial.DiskSize = diskSize(snapshot, s.Initial)
 	if s.previous != nil {
-		// The new disk never held data, so keep the state from before the first replacement.
+		// The OSD is replaced again before its new disk has held data, so the state from before the first replacement is kept.
 		replicas := s.Initial.Before.Replicas
 		s.Initial.Before = s.previous.Before
 		s.Initial.SlotLost = s.previous.SlotLost
 		s.Initial.Before.Replicas = replicas
 	}
 
-	// A removal does not need the node, and an OSD on PVCs can be recreated on another one.
-	if !known {
+	// Every operation needs the record. The node must exist too, except for a removal, and for an OSD on PVCs, which can be
+	// recreated on another node.
+	if !hasRecord {
 		s.InitialProblem = fmt.Sprintf("no node has reported the disk of osd.%d", s.ID)
 	} else if snapshot.Nodes[record.Node] == nil && s.Operation != spec.Remove && !record.OnPVC() {
 		s.InitialProblem = fmt.Sprintf("the node %s of osd.%d does not exist", record.Host, s.ID)
 	}
 
 	req := s.readOperationInputs(cl, snapshot, model, record)
-	if known {
+	if hasRecord {
 		req.Record = &record.OSD
 	}
 
-	// Only a replacement pulls a device, and so concerns the other OSDs on it. The set decides which device that is, so
-	// its size is looked up again.
-	if known && s.Operation == spec.Replace {
+	// Only a replacement pulls a device, and so concerns the other OSDs on it. The set decides whether that device is the data
+	// disk or the metadata device, so DiskSize is looked up again.
+	if hasRecord && s.Operation == spec.Replace {
 		req = requestOf(snapshot, s.ID, record, deployment)
 		s.Initial.Set = check.Set(req)
 		s.Initial.DiskSize = diskSize(snapshot, s.Initial)
 	}
 
-	// A rebuild leaves the other OSDs of its disk alone. They are saved, in case the user asks for a swap later.
+	// A rebuild leaves the other OSDs of its disk alone. Their names are saved in Beside, which blocks a swap if the user asks
+	// for one later.
 	if req.SameDisk {
 		req.MigrationBlocker = snapshot.RebuildBlocker(record)
 		s.Initial.Record.Data.Beside = slices.Concat(record.Data.Beside, check.OthersOnDisk(req))
@@ -101,7 +106,7 @@ func (s *facts) readOperationInputs(cl *cephv1.CephCluster, snapshot *view.View,
 	return req
 }
 
-// validate completes the request and checks it.
+// validate completes req, and sets Refusal if it is invalid, or Unchecked if that cannot be determined.
 func (s *facts) validate(
 	ctx context.Context, live client.Reader, cl *cephv1.CephCluster, snapshot *view.View, model capacity.Model,
 	deployment *appsv1.Deployment, req check.Request,
@@ -128,11 +133,11 @@ func (s *facts) validate(
 	req.Exists = s.Exists
 	req.Destroyed = s.Destroyed
 
-	set := []int{s.ID}
+	ids := []int{s.ID}
 	if s.Initial.Set != nil {
-		set = s.Initial.Set.IDs()
+		ids = s.Initial.Set.IDs()
 	}
-	s.readConsent(snapshot, set)
+	s.readConsent(snapshot, ids)
 
 	// Ceph's metadata shows whether a record without a database is incomplete. An OSD that has no metadata has never run,
 	// and so has no data.
@@ -145,24 +150,26 @@ func (s *facts) validate(
 		req.DedicatedDB = metadata.DedicatedDB == "1"
 	}
 
-	// If the data has nowhere to go, a replacement may still go ahead in place. Only a definite Unsafe refuses it here;
-	// the planner waits out an unknown answer.
+	// The room for a removal has been computed by readOperationInputs.
 	if s.Operation != spec.Remove {
-		req.Room, req.Hint = model.Eventual().Fits(set)
+		req.Room, req.Hint = model.Eventual().Fits(ids)
 	}
+
+	// If the data has nowhere to go, a replacement may still go ahead in place, so the inputs for that decision are read. Only
+	// data that is definitely at risk refuses the request. If that is unknown, the planner waits later.
 	if s.Operation == spec.Replace && req.Room != "" {
-		s.readLiveness(ctx, cl, snapshot, set, s.Initial.Node, s.Initial.PartToPull())
-		s.readKeys(ctx, snapshot, set)
+		s.readLiveness(ctx, cl, snapshot, ids, s.Initial.Node, s.Initial.PartToPull())
+		s.readKeys(ctx, snapshot, ids)
 		req.KeyInDoubt = s.KeyInDoubt
-		req.DeviceWorks = snapshot.AnyRuns(set)
+		req.DeviceWorks = snapshot.AnyRuns(ids)
 		req.Consent = s.Consent
-		if other, held := snapshot.ConsentHolder(set); held {
+		if other, held := snapshot.ConsentHolder(ids); held {
 			req.ConsentHolder = ceph.OSDName(other)
 		}
 		if s.Liveness == plan.MayWork && !req.DeviceWorks {
 			req.Excuse = s.WhyNotDead
 		}
-		if answer, why := snapshot.DataElsewhere(ctx, set); answer == plan.Unsafe {
+		if answer, why := snapshot.DataElsewhere(ctx, ids); answer == plan.Unsafe {
 			req.Needed = why
 		}
 	}
@@ -176,11 +183,13 @@ func (s *facts) validate(
 			s.ID, refusedUUID)}
 	}
 
-	// An automatic request does not expire, because it is withdrawn when its cause is gone. Neither does the removal of a
-	// node: the user expects its successor to start the drain, however late that comes. A consent to one copy fewer is
-	// always recent, because a refused request loses it. And a dead disk may be replaced in place at any time, because the
-	// swap then confirms the request. With a named disk or the OSD's own, the OSD would be destroyed while nobody is there.
-	awaitsSwap := s.Liveness == plan.Dead && s.Consent == spec.NoConsent && !namesDisk(snapshot, set)
+	// A request that has been refused for longer than refusalTTL is not accepted any more. There are four exceptions:
+	//   - An automatic request is withdrawn when its cause is gone, so it is never outdated.
+	//   - The removal of a node is expected to start when another node has room, however late that is.
+	//   - A request with the consent to one copy fewer is always recent, because a refused request loses that consent.
+	//   - A dead OSD is destroyed only after a swap, which confirms the request. That does not hold if the request names a disk
+	//     or uses the OSD's own, because the OSD would then be destroyed while nobody is there.
+	awaitsSwap := s.Liveness == plan.Dead && s.Consent == spec.NoConsent && !namesDisk(snapshot, ids)
 	expires := !s.Operation.Automatic(deployment) && !req.WholeNode && s.Consent != spec.OneCopyFewer && !awaitsSwap
 	if s.Refusal == nil && expires {
 		s.Refusal = refuseIfTooOld(deployment.Annotations, snapshot.Now)
@@ -192,10 +201,14 @@ func (s *facts) validate(
 	return nil
 }
 
-// limitPartialConsent gives the user time to annotate the other OSDs of a device, one after the other. A request that
-// cannot be accepted then loses its consent like any other.
+// limitPartialConsent handles a new request that has the consent to one copy fewer, while another OSD on the device lacks it.
+// The user gets osdMaintenanceTimeout to annotate the other OSDs.
+//
+// It ends a partial consent by setting Consent to spec.OneCopyFewer, because the planner drops that consent from any request
+// that it cannot accept.
 func (s *facts) limitPartialConsent(cl *cephv1.CephCluster, annotations map[string]string, now time.Time) {
-	// Without a stored refusal, the request is either accepted now, which records the time, or loses its consent at once.
+	// The time limit counts from a stored refusal, and none is stored in these cases. The request is either accepted now, after
+	// which the saved state times the consent, or it loses its consent at once.
 	if s.Refusal == nil || s.DoNotReconcile {
 		s.Consent = spec.OneCopyFewer
 		return
@@ -258,7 +271,7 @@ func newSavedState(snapshot *view.View, id int, record reports.Record, model cap
 // diskSize returns the reported size in bytes of the disk to pull, or 0 if unknown.
 func diskSize(snapshot *view.View, saved plan.SavedState) uint64 {
 	report := snapshot.Reports[spec.StatusMap(saved.Node)]
-	pull := saved.PartToPull()
+	toPull := saved.PartToPull()
 	if report == nil {
 		return 0
 	}
@@ -267,28 +280,30 @@ func diskSize(snapshot *view.View, saved plan.SavedState) uint64 {
 		return 0
 	}
 
-	// A reboot can give the kernel name of a dead disk to another one. With that disk's size, the old disk would pass for
-	// a new one. So a name counts only if the same scan has found the OSD, which says nothing about its metadata device.
+	// A disk without a serial number is identified by its slot or its kernel name. But a reboot can give the name of a dead disk
+	// to another disk, and with that disk's size, the old disk would pass for a new one. So the name counts only if the same
+	// scan has found the OSD. That proves the name of the data disk, but not that of the metadata device.
 	foundOSD := slices.ContainsFunc(snapshot.OSDs.DisksOn(saved.Node), func(r reports.Record) bool { return r.UUID == saved.UUID })
 	pullsMetadata := saved.Set != nil && saved.Set.Kind == plan.OnMetadata
-	scanned := foundOSD && !pullsMetadata
+	nameIsCurrent := foundOSD && !pullsMetadata
 
-	// The slot may hold the new disk by now, so it does not override the size in the record of a whole raw disk.
-	sizeUnknown := pull.Size == 0 || pull.LV != "" || saved.Set != nil
+	// The slot may hold the new disk by now. So unless the scan has found the OSD, the slot is used only if the record lacks the
+	// disk's size, as it does for a volume.
+	sizeUnknown := toPull.Size == 0 || toPull.LV != "" || saved.Set != nil
 
 	samePlace := func(disk wire.Device) bool {
-		if pull.Slot != "" {
-			return disk.Slot == pull.Slot && (scanned || sizeUnknown)
+		if toPull.Slot != "" {
+			return disk.Slot == toPull.Slot && (nameIsCurrent || sizeUnknown)
 		}
-		return scanned && disk.Path == "/dev/"+pull.Disk
+		return nameIsCurrent && disk.Path == "/dev/"+toPull.Disk
 	}
 
 	for _, disk := range devices {
 		if disk.Type != device.Disk && disk.Type != device.Loop {
 			continue
 		}
-		sameSerial := pull.Serial != "" && disk.Serial == pull.Serial && disk.WWN == pull.WWN
-		anonymous := pull.Serial == "" && disk.Serial == ""
+		sameSerial := toPull.Serial != "" && disk.Serial == toPull.Serial && disk.WWN == toPull.WWN
+		anonymous := toPull.Serial == "" && disk.Serial == ""
 		if sameSerial || (anonymous && samePlace(disk)) {
 			return disk.Size
 		}
@@ -301,8 +316,8 @@ func diskSize(snapshot *view.View, saved plan.SavedState) uint64 {
 func osdsOnNode(snapshot *view.View, node string) []wire.OSD {
 	var osds []wire.OSD
 	add := func(record wire.OSD) {
-		known := snapshot.OSDs[record.ID].Ceph
-		if !known.Exists || known.UUID != record.UUID {
+		inCeph := snapshot.OSDs[record.ID].Ceph
+		if !inCeph.Exists || inCeph.UUID != record.UUID {
 			return // an old disk, whose OSD has another one now
 		}
 		if !slices.ContainsFunc(osds, func(o wire.OSD) bool { return o.UUID == record.UUID }) {
@@ -327,9 +342,9 @@ func osdsOnNode(snapshot *view.View, node string) []wire.OSD {
 
 // requestOf collects the validation inputs about an OSD's disks and the OSDs that share them.
 func requestOf(snapshot *view.View, id int, record reports.Record, deployment *appsv1.Deployment) check.Request {
-	_, metadata := deployment.Annotations[names.ReplaceMetadataDeviceAnnotation]
+	_, metadataRequested := deployment.Annotations[names.ReplaceMetadataDeviceAnnotation]
 	req := check.Request{
-		ID: id, Metadata: metadata, SameDisk: spec.OnSameDisk(deployment.Annotations), Record: &record.OSD, Others: osdsOnNode(snapshot, record.Node),
+		ID: id, Metadata: metadataRequested, SameDisk: spec.OnSameDisk(deployment.Annotations), Record: &record.OSD, Others: osdsOnNode(snapshot, record.Node),
 		Requested: map[int]bool{}, JoinBlockers: map[int]string{},
 	}
 

@@ -25,11 +25,11 @@ import (
 // An OSD that has not come up on its new disk can be replaced again, keeping the state from before
 // the first replacement.
 func TestANewRequestWhileTheOSDStarts(t *testing.T) {
-	former := plan.SavedState{
+	firstReplacement := plan.SavedState{
 		UUID:     "u4",
 		Replaced: "v4",
 		Node:     "n1",
-		Record:   withDatabase(4, "u4", "OLD"),
+		Record:   recordWithDB(4, "u4", "OLD"),
 		Before:   plan.Before{In: true, Reweight: 0.8, CrushWeight: 2, Replicas: 1},
 	}
 
@@ -41,24 +41,24 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 	}{
 		{name: "no request", osd: cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}}},
 		{
-			name:         "by its disk",
+			name:         "a request for its disk",
 			annotations:  map[string]string{names.ReplaceAnnotation: "x"},
 			osd:          cephosd.OSD{ID: 4, UUID: "v4", State: []string{"exists", "new"}},
 			wantRepeated: true,
 		},
 		{
-			name:         "by its metadata device",
+			name:         "a request for its metadata device",
 			annotations:  map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(4))},
 			osd:          cephosd.OSD{ID: 4, UUID: "v4", In: true},
 			wantRepeated: true,
 		},
 		{
-			name:        "up and in: that one ends first",
+			name:        "the OSD is up and in, so the first replacement completes first",
 			annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)},
 			osd:         cephosd.OSD{ID: 4, UUID: "v4", Up: true, In: true},
 		},
 		{
-			name:        "another OSD by now",
+			name:        "the id belongs to another OSD by now",
 			annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(4)},
 			osd:         cephosd.OSD{ID: 4, UUID: "w4"},
 		},
@@ -68,17 +68,19 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 			osd:         cephosd.OSD{ID: 4, UUID: "v4", State: []string{"destroyed"}},
 		},
 	} {
-
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: spec.Name(4), Annotations: map[string]string{names.ReplacedAnnotation: former.Encode()}}}
+		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
+			Name:        spec.Name(4),
+			Annotations: map[string]string{names.ReplacedAnnotation: firstReplacement.Encode()},
+		}}
 		for k, v := range c.annotations {
-			d.Annotations[k] = v
+			deployment.Annotations[k] = v
 		}
 
 		s := facts{
 			State: plan.State{ID: 4, CephAnswered: true, Exists: true, Destroyed: c.osd.Destroyed(), Up: bool(c.osd.Up), In: bool(c.osd.In), UUID: c.osd.UUID},
 		}
-		s.readDeployment(d)
-		s.detectRepeatedRequest(d)
+		s.readDeployment(deployment)
+		s.detectRepeatedRequest(deployment)
 
 		repeated := s.previous != nil && s.Saved == nil && s.Requested
 		stateLost := !c.wantRepeated && s.Saved == nil
@@ -93,7 +95,7 @@ func TestANewRequestWhileTheOSDStarts(t *testing.T) {
 
 // A request refused for more than a day is no longer accepted automatically.
 func TestAForgottenRequest(t *testing.T) {
-	since := map[string]string{names.ReplaceRefusedSinceAnnotation: begun.Format(time.RFC3339)}
+	since := map[string]string{names.ReplaceRefusedSinceAnnotation: testTime.Format(time.RFC3339)}
 	for _, c := range []struct {
 		name        string
 		annotations map[string]string
@@ -104,17 +106,21 @@ func TestAForgottenRequest(t *testing.T) {
 		{name: "refused for an hour", annotations: since, after: time.Hour},
 		{name: "refused for two days", annotations: since, after: 48 * time.Hour, wantRefused: true},
 	} {
-		if r := refuseIfTooOld(c.annotations, begun.Add(c.after)); (r != nil) != c.wantRefused {
-			t.Errorf("%s: the refusal is %+v, want one: %t", c.name, r, c.wantRefused)
+		if refusal := refuseIfTooOld(c.annotations, testTime.Add(c.after)); (refusal != nil) != c.wantRefused {
+			t.Errorf("%s: the refusal is %+v, want one: %t", c.name, refusal, c.wantRefused)
 		}
 	}
 }
 
+// Only one OSD of a device has the consent to one copy fewer. Its request is refused, waits for the others, and loses the consent
+// after osdMaintenanceTimeout.
 func TestPartialConsentEnds(t *testing.T) {
-	refusedAt := map[string]string{names.ReplaceRefusedSinceAnnotation: begun.Format(time.RFC3339)}
+	refusedAt := map[string]string{names.ReplaceRefusedSinceAnnotation: testTime.Format(time.RFC3339)}
 	partial := plan.State{ID: 5, CephAnswered: true, Requested: true, Consent: plan.PartialConsent, Refusal: &plan.Refusal{Reason: "Any"}}
+
+	// stored provides the text of the refusal that a partial consent gets.
 	stored := facts{State: partial}
-	stored.limitPartialConsent(&cephv1.CephCluster{}, nil, begun)
+	stored.limitPartialConsent(&cephv1.CephCluster{}, nil, testTime)
 
 	for _, c := range []struct {
 		name, refusal string
@@ -131,7 +137,7 @@ func TestPartialConsentEnds(t *testing.T) {
 		s := facts{State: partial}
 		s.RefusedText = c.refusal
 		s.DoNotReconcile = c.labeled
-		s.limitPartialConsent(&cephv1.CephCluster{}, refusedAt, begun.Add(c.after))
+		s.limitPartialConsent(&cephv1.CephCluster{}, refusedAt, testTime.Add(c.after))
 		if got := plan.Next(s.State).Kind; got != c.want {
 			t.Errorf("%s: the next step is %s, want %s", c.name, got, c.want)
 		}
@@ -140,7 +146,7 @@ func TestPartialConsentEnds(t *testing.T) {
 
 // The record saved before the destroy has everything needed to recreate the OSD.
 func TestTheRecord(t *testing.T) {
-	rec := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{
+	record := reports.Record{Node: "n1", Host: "h1", OSD: wire.OSD{
 		ID:        5,
 		UUID:      "u5",
 		Mode:      "lvm",
@@ -161,17 +167,17 @@ func TestTheRecord(t *testing.T) {
 		WAL: &wire.Part{VG: "fast", LV: "wal", LVUUID: "walu", Size: 1 << 20},
 	}}
 
-	c := capacity.Model{}
-	c.Tree.Nodes = []cephosd.Node{
+	model := capacity.Model{}
+	model.Tree.Nodes = []cephosd.Node{
 		{ID: -1, Name: "default", Type: "root", Children: []int{-2}},
 		{ID: -2, Name: "h1", Type: "host", Children: []int{5}},
 		{ID: 5, Name: "osd.5", Type: "osd", CrushWeight: 0.75, DeviceClass: "hdd"},
 	}
-	v := &view.View{Now: time.Unix(1790000000, 0)}
-	v.OSDMap.OSDs = []cephosd.OSD{{ID: 5, UUID: "u5", In: true, Weight: 0.5}}
+	snapshot := &view.View{Now: time.Unix(1790000000, 0)}
+	snapshot.OSDMap.OSDs = []cephosd.OSD{{ID: 5, UUID: "u5", In: true, Weight: 0.5}}
 
 	var got map[string]any
-	if err := json.Unmarshal([]byte(newSavedState(v, 5, rec, c).Encode()), &got); err != nil {
+	if err := json.Unmarshal([]byte(newSavedState(snapshot, 5, record, model).Encode()), &got); err != nil {
 		t.Fatal(err)
 	}
 
@@ -203,13 +209,13 @@ func TestTheRecord(t *testing.T) {
 		"before.location.root": "default",
 		"before.replicas":      float64(1),
 	} {
-		var at any = got
-		for _, k := range strings.Split(path, ".") {
-			m, _ := at.(map[string]any)
-			at = m[k]
+		var value any = got
+		for _, key := range strings.Split(path, ".") {
+			object, _ := value.(map[string]any)
+			value = object[key]
 		}
-		if at != want {
-			t.Errorf("%s is %v, want %v", path, at, want)
+		if value != want {
+			t.Errorf("%s is %v, want %v", path, value, want)
 		}
 	}
 }
@@ -217,73 +223,77 @@ func TestTheRecord(t *testing.T) {
 // The saved size is that of the disk, not of its volumes.
 func TestTheSizeOfTheDiskToPull(t *testing.T) {
 	set := &plan.Set{Kind: plan.OnMetadata, Members: []plan.Member{{ID: 5, UUID: "u5"}}}
-	n := plan.SavedState{UUID: "u5", Node: "n1", Record: withDatabase(5, "u5", "OLD"), Set: set}
-	v := &view.View{}
-	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
+	saved := plan.SavedState{UUID: "u5", Node: "n1", Record: recordWithDB(5, "u5", "OLD"), Set: set}
+	snapshot := &view.View{}
+	snapshot.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
 		{"path":"/dev/nvme0n1p1","type":"part","size":1,"serial":"OLD"},
 		{"path":"/dev/nvme0n1","type":"disk","size":4096,"serial":"OLD"},
 		{"path":"/dev/sdf","type":"disk","size":9,"serial":"HDD5"}]`}}}
 
-	n.DiskSize = diskSize(v, n)
-	if n.DiskSize != 4096 || n.OldDisk().Size != 4096 {
-		t.Errorf("diskSize = %d and the old disk is %+v, want the size 4096", n.DiskSize, n.OldDisk())
+	saved.DiskSize = diskSize(snapshot, saved)
+	if saved.DiskSize != 4096 || saved.OldDisk().Size != 4096 {
+		t.Errorf("diskSize = %d and the old disk is %+v, want the size 4096", saved.DiskSize, saved.OldDisk())
 	}
 
-	n.Set = nil
-	if got := diskSize(v, n); got != 9 {
+	saved.Set = nil
+	if got := diskSize(snapshot, saved); got != 9 {
 		t.Errorf("diskSize of the data disk = %d, want 9", got)
 	}
 
-	n.Record.Data.Serial = "ELSE"
-	if got := diskSize(v, n); got != 0 {
+	saved.Record.Data.Serial = "ELSE"
+	if got := diskSize(snapshot, saved); got != 0 {
 		t.Errorf("diskSize of a disk that is not reported = %d, want 0", got)
 	}
 }
 
+// The dead disk has no serial number and was sdb, which is another disk now. Its size is taken only from a disk in its own slot
+// that has no serial number either.
 func TestTheSizeOfADeadDiskWhoseNameHasPassedOn(t *testing.T) {
-	v := &view.View{}
-	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
+	snapshot := &view.View{}
+	snapshot.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"devices": `[
 		{"path":"/dev/sdb","type":"disk","size":200,"slot":"other"},
 		{"path":"/dev/sdc","type":"disk","size":100,"slot":"own"},
 		{"path":"/dev/sdd","type":"disk","size":300,"slot":"refilled","serial":"NEW"}]`}}}
 
 	for slot, want := range map[string]uint64{"own": 100, "empty": 0, "refilled": 0, "": 0} {
 		saved := plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{Data: wire.Part{Disk: "sdb", Slot: slot}}}
-		if got := diskSize(v, saved); got != want {
+		if got := diskSize(snapshot, saved); got != want {
 			t.Errorf("diskSize in slot %q = %d, want %d", slot, got, want)
 		}
 	}
 }
 
+// A disk without a serial number was swapped for a larger one before the request. The old disk keeps its recorded size.
 func TestTheNewDiskInTheSlotDoesNotGiveTheOldOneItsSize(t *testing.T) {
-	v := &view.View{}
-	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+	snapshot := &view.View{}
+	snapshot.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 		"devices": `[{"path":"/dev/vdd","type":"disk","size":200,"slot":"own"}]`,
 	}}}
 	saved := plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{Data: wire.Part{Disk: "vdb", Slot: "own", Size: 100}}}
 
-	saved.DiskSize = diskSize(v, saved)
+	saved.DiskSize = diskSize(snapshot, saved)
 	if got := saved.OldDisk().Size; got != 100 {
 		t.Errorf("the old disk has the size %d, want the recorded 100", got)
 	}
 }
 
+// Neither disk has a serial number or a slot. The scan has found the OSD, which proves the kernel name of its data disk only.
 func TestAScanOfTheDataDoesNotConfirmTheNameOfTheMetadataDevice(t *testing.T) {
 	record := wire.OSD{ID: 5, UUID: "u5", Data: wire.Part{Path: "/dev/xvdc", Disk: "xvdc"}, DB: &wire.Part{Path: "/dev/db/5", Disk: "xvdb"}}
-	v := &view.View{}
-	v.OSDs = inventory.Rows{}
-	v.OSDs.AddDisks(reports.Record{OSD: record, Node: "n1"})
-	v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+	snapshot := &view.View{}
+	snapshot.OSDs = inventory.Rows{}
+	snapshot.OSDs.AddDisks(reports.Record{OSD: record, Node: "n1"})
+	snapshot.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 		"devices": `[{"path":"/dev/xvdb","type":"disk","size":200},{"path":"/dev/xvdc","type":"disk","size":100}]`,
 	}}}
 	saved := plan.SavedState{UUID: "u5", Node: "n1", Record: record}
 
-	if got := diskSize(v, saved); got != 100 {
+	if got := diskSize(snapshot, saved); got != 100 {
 		t.Errorf("the data disk has the size %d, want 100", got)
 	}
 
 	saved.Set = &plan.Set{Kind: plan.OnMetadata}
-	if got := diskSize(v, saved); got != 0 {
+	if got := diskSize(snapshot, saved); got != 0 {
 		t.Errorf("the metadata device has the size %d, want it to be unknown", got)
 	}
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
+// This file reads the inputs of a replacement in place (see plan/inplace.go): whether the device is dead, whether the user has
+// given a consent, and whether Ceph has all data without the device.
+
 // readLiveness finds out whether the OSDs with these ids, which share a disk on a node, are dead.
 func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.View, ids []int, node string, disk wire.Part) {
 	s.Liveness = plan.Dead
@@ -34,7 +37,7 @@ func (s *facts) readLiveness(ctx context.Context, cl *cephv1.CephCluster, snapsh
 			failure.Why = "the device also holds " + ceph.OSDName(id) + ", and " + failure.Why
 		}
 
-		// One OSD that may work decides for the whole device.
+		// The device is dead only if all its OSDs are. The first OSD that is not dead gives the answer, unless a later one may work.
 		firstDoubt := s.Liveness == plan.Dead && failure.Liveness != plan.Dead
 		if firstDoubt || failure.Liveness == plan.MayWork {
 			s.Liveness = failure.Liveness
@@ -57,14 +60,15 @@ func (s *facts) readKeys(ctx context.Context, snapshot *view.View, ids []int) {
 	s.KeyInDoubt = slices.ContainsFunc(ids, func(id int) bool { return slices.Contains(inDoubt, ceph.OSDName(id)) })
 }
 
-// readRoom sets NoRoom for a replacement. QueueReason must have been set before.
+// readRoom sets NoRoom if the data of a replacement does not fit on the other OSDs. QueueReason must have been set before.
 func (s *facts) readRoom(model capacity.Model) {
 	if s.Operation != spec.Replace {
 		return
 	}
 	s.NoRoom, _ = model.Eventual().Fits(s.Remaining())
 
-	// A dead device gains nothing by waiting for its turn, because its copies are missing already.
+	// A device that is down gains nothing by waiting for its turn, because its copies are missing already. So a reason to queue
+	// counts as a lack of room, which leads to a replacement in place.
 	if s.Liveness != plan.MayWork {
 		s.NoRoom = cmp.Or(s.NoRoom, s.QueueReason)
 	}
@@ -78,8 +82,8 @@ func (s *facts) readConsent(snapshot *view.View, ids []int) {
 	}
 }
 
-// checkConsent sets Refusal if the request cannot keep its consent to one copy fewer.
-func (s *facts) checkConsent(cl *cephv1.CephCluster, snapshot *view.View) {
+// refuseUnusableConsent sets Refusal if the request cannot keep its consent to one copy fewer.
+func (s *facts) refuseUnusableConsent(cl *cephv1.CephCluster, snapshot *view.View) {
 	if !s.HasOwnConsent() {
 		return
 	}
@@ -90,7 +94,8 @@ func (s *facts) checkConsent(cl *cephv1.CephCluster, snapshot *view.View) {
 		return
 	}
 
-	// The OSDs of a device that has been stopped lose their consent together. Otherwise the user may still be annotating them.
+	// While the OSD runs, a partial consent may only mean that the user is still annotating the other OSDs. After the stop, it
+	// means that a sibling has lost its consent, and this OSD loses it too.
 	if s.Consent == plan.PartialConsent {
 		if s.Saved.InPlace && s.Replicas == 0 && s.Saved.Consented != nil {
 			s.Refusal = &plan.Refusal{Message: "another OSD on the device no longer has it"}
@@ -98,9 +103,10 @@ func (s *facts) checkConsent(cl *cephv1.CephCluster, snapshot *view.View) {
 		return
 	}
 
-	// The disruption budget alone would let two disks of one failure domain stop at the same moment.
-	needed := s.Saved.InPlace || s.NoRoom != ""
-	if !needed {
+	// Only one device at a time may use the consent. The disruption budget alone would let two disks of one failure domain stop
+	// at the same moment.
+	consentNeeded := s.Saved.InPlace || s.NoRoom != ""
+	if !consentNeeded {
 		return
 	}
 	if other, held := snapshot.ConsentHolder(s.Remaining()); held {
@@ -108,8 +114,8 @@ func (s *facts) checkConsent(cl *cephv1.CephCluster, snapshot *view.View) {
 	}
 }
 
-// queryInPlace queries Ceph about an OSD that is replaced in place and is not destroyed yet.
-func (s *facts) queryInPlace(ctx context.Context, snapshot *view.View) {
+// readInPlace queries Ceph about an OSD that is replaced in place and is not destroyed yet.
+func (s *facts) readInPlace(ctx context.Context, snapshot *view.View) {
 	s.DataElsewhere, s.DataWhy = snapshot.DataElsewhere(ctx, s.Remaining())
 	if s.Consent == spec.OneCopyFewer && s.Replicas > 0 && s.Liveness != plan.Dead {
 		s.askToStopWorkingOSD(ctx, snapshot)
@@ -119,14 +125,15 @@ func (s *facts) queryInPlace(ctx context.Context, snapshot *view.View) {
 // askToStopWorkingOSD finds out whether a working OSD may stop, so that its data has one copy fewer.
 func (s *facts) askToStopWorkingOSD(ctx context.Context, snapshot *view.View) {
 	// Ten minutes after the stop, Ceph would mark the OSD out, and begin the drain for which there is no room. Package
-	// shutdown sets the flag against that.
+	// shutdown prevents that with the flag noout, so the stop waits for the flag.
 	osd, _ := snapshot.OSDMap.Find(s.ID)
 	if s.In && !osd.Is("noout") {
 		s.StopRefused = &plan.Refusal{Reason: "SettingNoOut", Message: "the flag noout is being set on " + ceph.OSDName(s.ID)}
 		return
 	}
 
-	// Once the first OSD of a device has stopped, the PGs cannot be clean for the others.
+	// The first OSD of a device stops only while all PGs are clean. That is not required of the others, because the first stop
+	// has degraded the PGs.
 	request := budget.Request{Daemons: []string{ceph.OSDName(s.ID)}, RequireClean: true}
 	for _, sibling := range s.Siblings {
 		if sibling.OldOSDGone || !sibling.Running {
@@ -135,5 +142,5 @@ func (s *facts) askToStopWorkingOSD(ctx context.Context, snapshot *view.View) {
 		}
 		request.Daemons = append(request.Daemons, ceph.OSDName(sibling.ID))
 	}
-	s.requestStop(ctx, snapshot, request)
+	s.askBudget(ctx, snapshot, request)
 }

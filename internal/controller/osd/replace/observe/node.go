@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readNode reads the node's report and Jobs. The order matters: findNewOSD uses the Job states from
+// readNode fills in what the node's report and Jobs show. The order matters: findNewOSD uses the Job states from
 // readJobs, and findNewDisk uses the Job inputs from findNewOSD.
 func (s *facts) readNode(snapshot *view.View, deployment *appsv1.Deployment, observed *Observed) {
 	s.SameDisk = s.Saved.OnSameDisk(deployment.Annotations)
@@ -118,7 +118,8 @@ func nodeProblem(snapshot *view.View, name string) string {
 	return ""
 }
 
-// findNewOSD reads what is known of an OSD that has the id with another uuid.
+// findNewOSD reads where the OSD is that has the id with another uuid than the old one, who created it, and whether it is
+// verified. It also fills in what the node's report contributes to the next Job and to the message about a failed attempt.
 func (s *facts) findNewOSD(snapshot *view.View, report *wire.Replaced, observed *Observed) {
 	saved := s.Saved
 	for _, record := range snapshot.OSDs[s.ID].Disks {
@@ -141,14 +142,15 @@ func (s *facts) findNewOSD(snapshot *view.View, report *wire.Replaced, observed 
 	}
 
 	osd, _ := snapshot.OSDMap.Find(s.ID)
+	// An id that Ceph has just allocated is in and has never been up. See isForeignUUID.
 	newlyAllocated := osd.New() && bool(osd.In) && osd.UpFrom == 0 && !s.NewOSDFound
 	s.ForeignUUID = isForeignUUID(s.UUID, *saved, snapshot.PodInputs.FSID, newlyAllocated) && !ClaimedID(report, s.UUID)
 
 	s.NodeBusy = observed.Jobs.ScanRunning
 	s.DiskWriter = snapshot.DiskWriters[saved.Host]
 
-	// A successful Job whose report has not arrived in time has had it overwritten. The Job is run again to verify the
-	// OSD.
+	// If the Job has succeeded and its report has not arrived within ReportWait, another report has overwritten it. The Job is
+	// then run again to verify the OSD.
 	s.readVerification(report, saved.Attempt)
 	if s.PrepareJob == plan.Succeeded && s.NewOSDFound && !s.Verified && s.prepareAge > jobs.ReportWait {
 		s.PrepareJob = plan.Retry
@@ -165,7 +167,8 @@ func (s *facts) findNewOSD(snapshot *view.View, report *wire.Replaced, observed 
 	}
 }
 
-// findNewDisk reads which disk the node or the user has chosen.
+// findNewDisk sets Match to the new disk that the node or the user has chosen. If there is none, ScanPending or DiskQuestion
+// may say why.
 func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 	saved := s.Saved
 	pending := observed.JobInputs.Pending
@@ -178,7 +181,7 @@ func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 		return
 	}
 
-	// Only a running watch shows that the disks are still those of the report.
+	// The watch Job ends when the node's disks change. So only a running watch shows that the disks are still those of the report.
 	watch := snapshot.Jobs[spec.WatchName(saved.Node)]
 	_, _, ended := kube.JobEnd(watch)
 	s.ScanPending = watch == nil || ended || watch.Labels[names.PendingReplacementsLabel] != hash
@@ -188,30 +191,30 @@ func (s *facts) findNewDisk(snapshot *view.View, observed *Observed) {
 	}
 	s.SlotTakenBy = osdInSlot(snapshot, *saved)
 
-	found, err := reports.Swaps(report)
+	swaps, err := reports.Swaps(report)
 	if err != nil {
 		s.DiskQuestion = err.Error()
 		return
 	}
-	s.DiskQuestion = found.Questions[s.ID]
+	s.DiskQuestion = swaps.Questions[s.ID]
 	if !s.ScanPending { // otherwise the disks may have changed since the evidence was taken
-		s.Wipe = found.Wipes[s.ID]
+		s.Wipe = swaps.Wipes[s.ID]
 	}
 
-	match, ok := found.Matches[s.ID]
+	match, ok := swaps.Matches[s.ID]
 	if !ok || match.OSD != s.ID || match.Device == "" {
 		return
 	}
 
-	// A disk with the old serial number is accepted only if the user has named it, or if the swap is the request, whatever the
-	// node reports. Disks that share a serial number are told apart by their WWNs.
+	// The node's match is not trusted if it has the serial number of the old disk, unless its WWN differs. There are two
+	// exceptions: the user has named the disk, or the operator has made the request because the disk was swapped.
 	old := saved.PartToPull()
 	mayBeOldDisk := match.Serial != "" && match.Serial == old.Serial && !hasOtherWWN(report, match, old)
-	allowed := slices.ContainsFunc(pending, func(p wire.Pending) bool {
+	oldSerialAllowed := slices.ContainsFunc(pending, func(p wire.Pending) bool {
 		concernsThisOSD := p.OSD == s.ID || (saved.Set != nil && saved.Set.Has(p.OSD, p.UUID))
 		return concernsThisOSD && (p.With != "" || p.Swapped)
 	})
-	if allowed || !mayBeOldDisk {
+	if oldSerialAllowed || !mayBeOldDisk {
 		s.Match = &match
 	}
 }
@@ -247,18 +250,18 @@ func reportOf(snapshot *view.View, id int, saved plan.SavedState) (_ *wire.Repla
 	}
 
 	for _, report := range reports.Replaced(snapshot.Reports[spec.StatusMap(saved.Node)], id) {
-		instead := ""
+		mismatch := ""
 		switch {
 		case report.OSD != id || report.OldUUID != saved.UUID:
-			instead = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, report.OSD, report.OldUUID)
+			mismatch = fmt.Sprintf("%s: the report on node %s is for osd.%d (uuid %s)", noReport, saved.Node, report.OSD, report.OldUUID)
 		case report.Attempt != 0 && report.Attempt != attempt.Number:
-			instead = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, report.Attempt)
+			mismatch = fmt.Sprintf("%s, number %d: the report on node %s is for number %d", noReport, attempt.Number, saved.Node, report.Attempt)
 		case report.Device != saved.DataDevice():
-			instead = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, report.Device)
+			mismatch = fmt.Sprintf("%s: the report on node %s is for the disk %s", noReport, saved.Node, report.Device)
 		default:
 			return report, ""
 		}
-		why = cmp.Or(why, instead)
+		why = cmp.Or(why, mismatch)
 	}
 	return nil, cmp.Or(why, noReport)
 }
@@ -294,7 +297,8 @@ func isForeignUUID(uuid string, saved plan.SavedState, fsid string, newlyAllocat
 	return newlyAllocated
 }
 
-// readVerification reads the new OSD's verification result from the report or the saved state.
+// readVerification sets Verified and Incomplete from the node's report, or from what the attempt has saved of an earlier report.
+// It clears NewOSDFound for an incomplete OSD.
 func (s *facts) readVerification(report *wire.Replaced, attempt *plan.Attempt) {
 	reportedIncomplete := IncompleteUUID(report) == s.UUID
 	savedIncomplete := attempt != nil && attempt.Incomplete == s.UUID

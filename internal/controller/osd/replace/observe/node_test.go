@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
@@ -30,12 +31,12 @@ func TestReportInterpretation(t *testing.T) {
 		{name: "done", report: wire.Replaced{UUID: "v5", Result: wire.Done}, wantVerified: true},
 		{name: "done, another uuid", report: wire.Replaced{UUID: "w5", Result: wire.Done}},
 		{
-			name:          "noted as proven, and the report is another's",
+			name:          "saved as verified, and the report is that of another OSD",
 			report:        wire.Replaced{OSD: 6, OldUUID: "u6", Result: wire.Done, UUID: "v6"},
 			savedVerified: "v5",
 			wantVerified:  true,
 		},
-		{name: "another was noted as proven", report: wire.Replaced{}, savedVerified: "w5"},
+		{name: "another uuid is saved as verified", report: wire.Replaced{}, savedVerified: "w5"},
 		{
 			name:         "only a sibling has changed",
 			report:       wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"},
@@ -43,17 +44,17 @@ func TestReportInterpretation(t *testing.T) {
 			wantFinal:    true,
 		},
 		{
-			name:      "mkfs, the id is claimed",
+			name:      "mkfs has failed, and the id is claimed",
 			report:    wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotNew, SlotUUID: "v5"},
 			wantFinal: true,
 		},
 		{
-			name:      "mkfs, the id is gone",
+			name:      "mkfs has failed, and the id is gone",
 			report:    wire.Replaced{Result: wire.Failed, Reason: wire.PrepareFailed, Slot: wire.SlotGone},
 			wantFinal: true,
 		},
 		{
-			name:      "not proven",
+			name:      "not verified",
 			report:    wire.Replaced{Result: wire.Failed, Reason: wire.NotVerified, Slot: wire.SlotNew, SlotUUID: "v5"},
 			wantFinal: true,
 		},
@@ -63,11 +64,11 @@ func TestReportInterpretation(t *testing.T) {
 			wantFinal: true,
 		},
 		{
-			name:   "the node cannot be looked at again",
+			name:   "the node could not read its disks afterwards",
 			report: wire.Replaced{Result: wire.Failed, Reason: wire.NodeUnreadable, Slot: wire.SlotNew, SlotUUID: "v5"},
 		},
 		{
-			name:      "nothing was changed",
+			name:      "refused before anything was changed",
 			report:    wire.Replaced{Result: wire.Refused, Reason: wire.DiskIOError, Slot: wire.SlotDestroyed},
 			wantFinal: true,
 		},
@@ -76,19 +77,20 @@ func TestReportInterpretation(t *testing.T) {
 			report: wire.Replaced{Result: wire.Refused, Reason: wire.OSDIDClaimed, Slot: wire.SlotNew, SlotUUID: "v5"},
 		},
 	} {
+		// A report is about the current attempt of osd.5, unless the case says otherwise.
 		if c.report.OSD == 0 && c.report.Result != "" {
 			c.report.OSD, c.report.OldUUID = 5, "u5"
 		}
 		c.report.Device = "/dev/sdx"
 		c.report.Attempt = 4
-		b, err := json.Marshal(c.report)
+		encoded, err := json.Marshal(c.report)
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		h := newHalf(t)
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(b)}}}
-		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster := newHalfReplaced(t)
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{wire.ReplacedKey: string(encoded)}}}
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{
 			UUID:    "u5",
 			Node:    "n1",
@@ -97,34 +99,36 @@ func TestReportInterpretation(t *testing.T) {
 		}
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}})
 		if s.Verified != c.wantVerified || s.FailureIsFinal != c.wantFinal {
 			t.Errorf("%s: Verified = %t, FailureIsFinal = %t; want %t and %t", c.name, s.Verified, s.FailureIsFinal, c.wantVerified, c.wantFinal)
 		}
 	}
 }
 
-// The wait for an overwritten report is short.
+// The prepare Job of osd.5 has succeeded. If its report does not arrive within jobs.ReportWait, the Job is repeated to verify the OSD.
 func TestOverwrittenReport(t *testing.T) {
 	for _, c := range []struct {
-		name, uuid string
-		after      time.Duration
-		want       plan.JobState
+		name string
+		// uuid is the new uuid in the node's report.
+		uuid  string
+		after time.Duration
+		want  plan.JobState
 	}{
-		{name: "just now", uuid: "v6", after: 3 * time.Second, want: plan.Succeeded},
-		{name: "it does not come", uuid: "v6", after: 6 * time.Second, want: plan.Retry},
-		{name: "it is there", uuid: "v5", after: 6 * time.Second, want: plan.Succeeded},
+		{name: "the report is that of osd.6, and the Job has just ended", uuid: "v6", after: 3 * time.Second, want: plan.Succeeded},
+		{name: "the report is still that of osd.6 after ReportWait", uuid: "v6", after: 6 * time.Second, want: plan.Retry},
+		{name: "the report is that of osd.5", uuid: "v5", after: 6 * time.Second, want: plan.Succeeded},
 	} {
-		h := newHalf(t)
-		h.v.Now = begun.Add(c.after)
+		cluster := newHalfReplaced(t)
+		cluster.view.Now = testTime.Add(c.after)
 		id := map[string]string{"v5": "5", "v6": "6"}[c.uuid]
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{
 			wire.ReplacedKey: `{"osd":` + id + `,"oldUUID":"u` + id + `","device":"/dev/sdx","result":"done","uuid":"` + c.uuid + `"}`}}}
-		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"}}
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, true)}})
+		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobComplete)}})
 		if s.PrepareJob != c.want || s.Verified != (c.uuid == "v5") {
 			t.Errorf("%s: PrepareJob = %v, Verified = %t; want %v and %t", c.name, s.PrepareJob, s.Verified, c.want, c.uuid == "v5")
 		}
@@ -144,7 +148,7 @@ func TestReportsOfOtherRuns(t *testing.T) {
 			wantText: "DiskIOError: it cannot be read",
 		},
 		{
-			name:     "of a node that does not number them",
+			name:     "of an older node binary, without an attempt number",
 			report:   `{"osd":5,"oldUUID":"u5","device":"/dev/sdx","result":"refused","reason":"DiskIOError","message":"it cannot be read"}`,
 			wantText: "DiskIOError: it cannot be read",
 		},
@@ -175,13 +179,13 @@ func TestReportsOfOtherRuns(t *testing.T) {
 		{name: "none", wantText: "without a report of this attempt", wantRetry: time.Minute},
 	} {
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
-		h := newHalf(t)
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		cluster := newHalfReplaced(t)
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, Destroyed: true, Saved: saved}}
-		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
-		j.Jobs.Prepare.Name = spec.MakeName(5)
-		s.readNode(h.v, h.v.Deployments[5], &j)
+		observed := Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}}
+		observed.Jobs.Prepare.Name = spec.MakeName(5)
+		s.readNode(cluster.view, cluster.view.Deployments[5], &observed)
 		if !strings.Contains(s.PrepareProblem, c.wantText) || retryDelay(s) != c.wantRetry {
 			t.Errorf("%s: the problem is %q with a retry after %v, want %q and %v", c.name, s.PrepareProblem, retryDelay(s), c.wantText, c.wantRetry)
 		}
@@ -199,15 +203,15 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 		wantFound                     bool
 	}{
 		{name: "done", report: report("done", ""), wantFound: true},
-		{name: "not proven", report: report("failed", "NotVerified")},
+		{name: "not verified", report: report("failed", "NotVerified")},
 		{name: "claimed, and incomplete", report: report("refused", "OSDIDClaimed")},
 		{name: "only a sibling has changed", report: report("failed", "SiblingChanged"), wantFound: true},
 		{
-			name:            "not proven, and the report is written over",
+			name:            "saved as incomplete, and the report is overwritten",
 			report:          `{"osd":6,"oldUUID":"u6","result":"done"}`,
 			savedIncomplete: "v5",
 		},
-		{name: "another uuid was not proven", report: `{"osd":6,"oldUUID":"u6","result":"done"}`, savedIncomplete: "w5", wantFound: true},
+		{name: "another uuid is saved as incomplete", report: `{"osd":6,"oldUUID":"u6","result":"done"}`, savedIncomplete: "w5", wantFound: true},
 		{name: "no report", wantFound: true},
 	} {
 		saved := &plan.SavedState{
@@ -216,18 +220,18 @@ func TestAnUnprovenOSDIsNotFound(t *testing.T) {
 			Record:  wire.OSD{ID: 5, UUID: "u5"},
 			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Incomplete: c.savedIncomplete},
 		}
-		h := newHalf(t)
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
-		h.v.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
+		cluster := newHalfReplaced(t)
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace": c.report}}}
+		cluster.view.OSDs.AddDisks(reports.Record{Node: "n1", OSD: wire.OSD{ID: 5, UUID: "v5"}})
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		j := Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}}
-		s.readNode(h.v, h.v.Deployments[5], &j)
+		observed := Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}}
+		s.readNode(cluster.view, cluster.view.Deployments[5], &observed)
 		if s.NewOSDFound != c.wantFound {
 			t.Errorf("%s: NewOSDFound = %t, want %t", c.name, s.NewOSDFound, c.wantFound)
 		}
 
-		if got := IncompleteUUID(j.Replaced) == "v5"; c.savedIncomplete == "" && got == c.wantFound {
+		if got := IncompleteUUID(observed.Replaced) == "v5"; c.savedIncomplete == "" && got == c.wantFound {
 			t.Errorf("%s: the report calls the OSD incomplete: %t, want %t", c.name, got, !c.wantFound)
 		}
 	}
@@ -244,7 +248,7 @@ func TestVolumesThatAreLeft(t *testing.T) {
 		{name: "kept", report: wire.Replaced{DB: &wire.LV{VG: "fast", Name: "db5", UUID: "dbu"}}, want: "its database volume fast/db5 is kept"},
 		{name: "another one, on a new metadata device", report: wire.Replaced{DB: &wire.LV{VG: "fast2", Name: "db5", UUID: "new"}}},
 		{
-			name: "made again, siblings as they were",
+			name: "recreated, and the siblings are unchanged",
 			report: wire.Replaced{
 				DB:       &wire.LV{VG: "fast", Name: "db5"},
 				Remade:   []string{"fast/db5"},
@@ -280,19 +284,19 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 		wantRetry  time.Duration
 	}{
 		{
-			name:      "written over by another OSD's",
+			name:      "the shared key is overwritten by the report of osd.6",
 			data:      map[string]string{"replace-5": mine, "replace-6": others, "replace": others},
 			wantFinal: true,
 		},
-		{name: "of a node that knows one key only", data: map[string]string{"replace": mine}, wantFinal: true},
-		{name: "its own is of the attempt before", data: map[string]string{"replace-5": earlier, "replace": mine}, wantFinal: true},
+		{name: "the node writes only the shared key", data: map[string]string{"replace": mine}, wantFinal: true},
+		{name: "its own key has the report of the previous attempt", data: map[string]string{"replace-5": earlier, "replace": mine}, wantFinal: true},
 		{
-			name:      "there is only that of the attempt before",
+			name:      "only the report of the previous attempt is left",
 			data:      map[string]string{"replace-5": earlier, "replace": others},
 			wantRetry: time.Minute,
 		},
-		{name: "gone, and noted", data: map[string]string{"replace": others}, savedFinal: true},
-		{name: "gone, and not noted", data: map[string]string{"replace": others}, wantRetry: time.Minute},
+		{name: "the report is gone, and the failure is saved as final", data: map[string]string{"replace": others}, savedFinal: true},
+		{name: "the report is gone, and the failure is not saved", data: map[string]string{"replace": others}, wantRetry: time.Minute},
 	} {
 		saved := &plan.SavedState{
 			UUID:    "u5",
@@ -300,11 +304,11 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 			Record:  wire.OSD{ID: 5, UUID: "u5"},
 			Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx", Final: c.savedFinal},
 		}
-		h := newHalf(t)
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
+		cluster := newHalfReplaced(t)
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: c.data}}
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: "v5", Saved: saved}}
-		s.readNode(h.v, h.v.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", begun, false)}})
+		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{Jobs: jobs.Found{Prepare: endedJob("m", testTime, batchv1.JobFailed)}})
 		if s.FailureIsFinal != c.wantFinal || retryDelay(s) != c.wantRetry {
 			t.Errorf("%s: FailureIsFinal = %t with a retry after %v, want %t and %v", c.name, s.FailureIsFinal, retryDelay(s), c.wantFinal, c.wantRetry)
 		}
@@ -314,22 +318,24 @@ func TestAReportIsKeptForItsOSD(t *testing.T) {
 // A claimed id is attributed to an OSD on this node, one on another node, an attempt of this
 // replacement, or a third party.
 func TestClaimedIDOwner(t *testing.T) {
-	ours := volume.AttemptUUID([8]byte{1, 2, 3}, "f", "u5")
+	attemptUUID := volume.AttemptUUID([8]byte{1, 2, 3}, "f", "u5")
 	failed := func(uuid string) string {
 		return `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"failed","slot":"new","slotUUID":"` + uuid + `"}`
 	}
 	refused := `{"osd":5,"oldUUID":"u5","attempt":1,"device":"/dev/sdx","result":"refused","reason":"OSDIDClaimed","slot":"new","slotUUID":"v5"}`
 
 	for _, c := range []struct {
-		name, uuid      string
-		mode            string
-		nodes           []string // that report it
+		name, uuid string
+		mode       string
+		// nodes are those that report a disk with the uuid.
+		nodes []string
+		// report is the node's report of the attempt, and claimed is the saved Attempt.Claimed.
 		report, claimed string
 		wantFound       bool
 		wantOtherNode   string
 		wantForeignUUID bool
 	}{
-		{name: "an attempt of ours", uuid: ours, mode: "raw"},
+		{name: "the uuid is that of an attempt of this replacement", uuid: attemptUUID, mode: "raw"},
 		{name: "unknown creator", uuid: "v5", mode: "raw", wantForeignUUID: true},
 		{name: "the attempt reports the uuid", uuid: "v5", mode: "raw", report: failed("v5")},
 		{name: "the attempt reported the uuid earlier", uuid: "v5", mode: "raw", claimed: "v5"},
@@ -341,20 +347,21 @@ func TestClaimedIDOwner(t *testing.T) {
 		{name: "the id was lost, and this node has found it", uuid: "first", mode: "lvm", nodes: []string{"n1"}, wantFound: true},
 		{name: "on another node", uuid: "v5", mode: "lvm", nodes: []string{"n2"}, wantOtherNode: "n2"},
 		{name: "on this node", uuid: "v5", mode: "raw", nodes: []string{"n1"}, wantFound: true, wantForeignUUID: true},
-		{name: "moved here", uuid: ours, mode: "raw", nodes: []string{"n1", "n2"}, wantFound: true},
+		{name: "moved here", uuid: attemptUUID, mode: "raw", nodes: []string{"n1", "n2"}, wantFound: true},
 	} {
-		h := newHalf(t)
-		h.v.PodInputs.FSID = "f"
+		cluster := newHalfReplaced(t)
+		cluster.view.PodInputs.FSID = "f"
 
-		// A reused id is out, and was up as the previous OSD.
+		// The uuid "first" stands for an id that Ceph has newly allocated, which is in and has never been up. An id that was kept
+		// through a destroy is out, and was up as the previous OSD.
 		claimed := cephosd.OSD{ID: 5, UUID: c.uuid, State: []string{"exists", "new"}, In: c.uuid == "first"}
 		if c.uuid != "first" {
 			claimed.UpFrom = 7
 		}
-		h.v.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
-		h.v.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
-		for _, n := range c.nodes {
-			h.v.OSDs.AddDisks(reports.Record{Node: n, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
+		cluster.view.OSDMap = cephosd.Map{OSDs: []cephosd.OSD{claimed}}
+		cluster.view.Reports = map[string]*corev1.ConfigMap{spec.StatusMap("n1"): {Data: map[string]string{"replace-5": c.report}}}
+		for _, node := range c.nodes {
+			cluster.view.OSDs.AddDisks(reports.Record{Node: node, OSD: wire.OSD{ID: 5, UUID: c.uuid}})
 		}
 		saved := &plan.SavedState{
 			UUID:    "u5",
@@ -364,7 +371,7 @@ func TestClaimedIDOwner(t *testing.T) {
 		}
 
 		s := facts{State: plan.State{ID: 5, CephAnswered: true, Exists: true, New: true, UUID: c.uuid, Saved: saved}}
-		s.readNode(h.v, h.v.Deployments[5], &Observed{})
+		s.readNode(cluster.view, cluster.view.Deployments[5], &Observed{})
 		if s.NewOSDFound != c.wantFound || s.FoundOnOtherNode != c.wantOtherNode || s.ForeignUUID != c.wantForeignUUID {
 			t.Errorf("%s: NewOSDFound = %t, FoundOnOtherNode = %q, ForeignUUID = %t; want %t, %q and %t",
 				c.name, s.NewOSDFound, s.FoundOnOtherNode, s.ForeignUUID, c.wantFound, c.wantOtherNode, c.wantForeignUUID)
@@ -377,5 +384,5 @@ func retryDelay(s facts) time.Duration {
 	if s.RetryAt.IsZero() {
 		return 0
 	}
-	return s.RetryAt.Sub(begun)
+	return s.RetryAt.Sub(testTime)
 }

@@ -44,16 +44,17 @@ type Observed struct {
 	// Replaced is the node's report of the last attempt; nil if there is none or the attempt had
 	// no problem.
 	Replaced *wire.Replaced
-	// OldPVC is State.PVCs.Old, NewPVC the data PVC to create, and UnusedPVC is State.PVCs.Unused.
+	// OldPVC and UnusedPVC are the objects that State.PVCs.Old and State.PVCs.Unused name. NewPVC is the data PVC to create.
 	OldPVC, NewPVC, UnusedPVC *corev1.PersistentVolumeClaim
 	// EndedPods are the pods of an OSD on PVCs that have ended. They keep Kubernetes from deleting OldPVC.
 	EndedPods []*corev1.Pod
-	// DeadSince is the Since of the OSD's view.Failure, and UpFrom the OSD map epoch in which its id last started.
+	// DeadSince is when the OSD began to fail. It is nil unless the length of that failure shows that the OSD is dead.
 	DeadSince *time.Time
-	UpFrom    int
-	// BudgetClaim takes the disruption budget for stopping the OSD.
+	// UpFrom is the OSD map epoch in which an OSD with this id last started.
+	UpFrom int
+	// BudgetClaim holds the objects that must be applied before the OSD is stopped, to take the disruption budget.
 	BudgetClaim []kit.Object
-	// Recheck is view.View.Recheck.
+	// Recheck is true while kit plans again from live state, just before a step.
 	Recheck bool
 }
 
@@ -117,7 +118,8 @@ func Collect(ctx context.Context, live client.Reader, cl *cephv1.CephCluster, sn
 		gathered.expireCloseJob(observed.Jobs.Close)
 	}
 
-	// The consent of a request that cannot be checked has to end too.
+	// The consent is usually read along with the queries of Ceph. If those were skipped, it is read here, so that the planner
+	// can still drop it or start its time limit.
 	unchecked := !gathered.CephAnswered || (gathered.Saved == nil && gathered.Unchecked != "")
 	if unchecked {
 		gathered.Consent = spec.ConsentOf(deployment.Annotations, id)
@@ -138,8 +140,8 @@ func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, snapshot
 	}
 
 	next := plan.Next(state).Kind
-	checks := next == plan.StartCloseJob && state.ChecksNewDisk()
-	if !checks && next != plan.StartPrepareJob && next != plan.StartRebuildJob {
+	checksNewDisk := next == plan.StartCloseJob && state.ChecksNewDisk()
+	if !checksNewDisk && next != plan.StartPrepareJob && next != plan.StartRebuildJob {
 		return nil
 	}
 
@@ -148,14 +150,17 @@ func (o *Observed) ReadVolumes(ctx context.Context, live client.Reader, snapshot
 	return err
 }
 
-// facts is the state under construction.
+// facts is the plan.State under construction, together with intermediate results. Its methods fill in the fields of the
+// embedded State, which package plan documents.
 type facts struct {
 	plan.State
-	cluster    *cephv1.ClusterSpec
+	cluster *cephv1.ClusterSpec
+	// kmsFailing is true while the key management service of the cluster fails.
 	kmsFailing bool
 	// previous is the saved state of the previous replacement, if a new one is requested after
 	// handover but before the OSD came up; otherwise nil.
-	previous  *plan.SavedState
+	previous *plan.SavedState
+	// claim and deadSince become Observed.BudgetClaim and Observed.DeadSince.
 	claim     []kit.Object
 	deadSince *time.Time
 	// prepareAge is the time since the prepare Job finished.
@@ -228,6 +233,8 @@ func (s *facts) readDeployment(deployment *appsv1.Deployment) {
 		s.Requested = s.Operation.Requested(deployment, s.ID, s.cluster)
 	}
 
+	// A request that the operator has made for a dead OSD holds only while the OSD is dead. One that followed from a swap also
+	// ends when spec.storage.replaceSwappedDisks is unset.
 	s.OnlyIfDead = spec.Replace.Automatic(deployment)
 	if s.Operation == spec.Remove {
 		s.OnlyIfDead = deployment.Annotations[names.RemoveAnnotation] == spec.AutoRemove
@@ -270,7 +277,7 @@ func savedStateOf(deployment *appsv1.Deployment, id int) (*plan.SavedState, erro
 func (s *facts) readPods(snapshot *view.View, deployment *appsv1.Deployment) {
 	for _, pod := range snapshot.PodsOf(s.ID) {
 		s.Pods = append(s.Pods, pod.Name)
-		s.PodsHint = cmp.Or(s.PodsHint, stepThatEnds(&pod, snapshot, deployment))
+		s.PodsHint = cmp.Or(s.PodsHint, remedyForStuckPod(&pod, snapshot, deployment))
 	}
 
 	slices.Sort(s.Pods)
@@ -279,8 +286,8 @@ func (s *facts) readPods(snapshot *view.View, deployment *appsv1.Deployment) {
 // terminationOverdue is how long after the end of its grace period a pod counts as stuck.
 const terminationOverdue = time.Minute
 
-// stepThatEnds returns what the user must do for a pod to end once the OSD's Deployment is scaled down, or "" if the pod ends by itself.
-func stepThatEnds(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deployment) string {
+// remedyForStuckPod returns what the user must do for a pod to end once the OSD's Deployment is scaled down, or "" if the pod ends by itself.
+func remedyForStuckPod(pod *corev1.Pod, snapshot *view.View, deployment *appsv1.Deployment) string {
 	switch {
 	case pod.DeletionTimestamp == nil && kube.BelongsTo(pod, deployment):
 		return ""

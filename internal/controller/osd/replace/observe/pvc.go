@@ -25,9 +25,10 @@ func (s *facts) readPVCs(snapshot *view.View, deployment *appsv1.Deployment, obs
 		s.NodeProblem = "node " + s.Saved.Node + " is missing or not ready"
 	}
 
-	if left := snapshot.Sets.Remaining(old); len(left) > 0 {
-		s.PVCs.Old = left[0].Name
-		observed.OldPVC = left[0]
+	// The old PVCs are disposed of one at a time.
+	if oldPVCs := snapshot.Sets.Remaining(old); len(oldPVCs) > 0 {
+		s.PVCs.Old = oldPVCs[0].Name
+		observed.OldPVC = oldPVCs[0]
 		for i := range snapshot.Pods {
 			pod := &snapshot.Pods[i]
 			if pod.Labels[names.PVCLabel] == old.Volumes.Data && kube.PodEnded(pod) {
@@ -36,54 +37,60 @@ func (s *facts) readPVCs(snapshot *view.View, deployment *appsv1.Deployment, obs
 		}
 	}
 
+	// The successor is the record on the new PVCs. It has no uuid until an OSD is created on them. Before that, in a replacement
+	// in place, their prepare Job only checks that they are blank.
 	if successor, ok := snapshot.Sets.SuccessorOf(old); ok {
 		s.PVCs.New = successor.Volumes.Data
 		s.NewOSDFound = successor.ID == s.ID && successor.UUID != "" && successor.UUID == s.UUID
 		unused := snapshot.Sets.Remaining(successor.OSD)
 		if s.Saved.InPlace && successor.UUID == "" && len(unused) > 0 {
 			_, s.PVCs.NewUsable, _ = kube.JobEnd(snapshot.Jobs[spec.JobName(successor.Volumes.Data)])
-			s.DiskQuestion = checkFailure(snapshot, successor.Volumes.Data)
+			s.DiskQuestion = pvcCheckFailure(snapshot, successor.Volumes.Data)
 			s.PVCs.Unused = unused[0].Name
 			observed.UnusedPVC = unused[0]
 		}
 	}
 
+	// If the new uuid is not on the new PVCs but on some other disk, the id has been reused.
 	for _, record := range snapshot.OSDs[s.ID].Disks {
 		if !s.NewOSDFound && record.UUID == s.UUID && record.UUID != old.UUID {
 			s.FoundOnOtherNode = record.Node
 		}
 	}
 
-	set, err := deviceset.Resolve(s.cluster, old.Volumes.Set)
+	deviceSet, err := deviceset.Resolve(s.cluster, old.Volumes.Set)
 	if err != nil {
 		s.PVCs.SetProblem = err.Error()
 		return
 	}
-	s.PVCs.SetProblem = set.Refusal(snapshot.OwnClasses.Refusal)
+	s.PVCs.SetProblem = deviceSet.Refusal(snapshot.OwnClasses.Refusal)
 
 	// A migration waits while the KMS fails. A replacement goes ahead, because it is the way to save the data when a KMS
 	// is lost.
-	if s.Operation == spec.Migrate && set.Encrypted && s.kmsFailing {
+	if s.Operation == spec.Migrate && deviceSet.Encrypted && s.kmsFailing {
 		s.PVCs.SetProblem = osdkey.Unavailable
 	}
 
 	// The new OSD inherits the class and the encryption of the old one. Only a migration can drop the encryption.
 	old.DeviceClass = s.Saved.Before.Class
 	old.Encrypted = old.Encrypted && s.Operation != spec.Migrate
-	observed.NewPVC = set.Successor(snapshot.PodInputs, snapshot.Sets, old)
+	observed.NewPVC = deviceSet.Successor(snapshot.PodInputs, snapshot.Sets, old)
 
+	// Until the destroy, Match carries the size of the new volume, so that a volume that is too small is refused in time.
 	if s.Operation != spec.Remove && s.UUID == old.UUID {
 		s.Match = newVolume(snapshot.Sets.PVCs[old.Volumes.Data], cmp.Or(snapshot.Sets.PVCs[s.PVCs.New], observed.NewPVC))
 	}
 }
 
-// newVolume returns the size of the volume that replaces the volume of the PVC old, or nil if that size is not known. old may be nil.
+// newVolume returns a Match with the size of the PVC successor, which replaces the PVC old. It returns nil if that size is not
+// known. old may be nil.
 func newVolume(old, successor *corev1.PersistentVolumeClaim) *wire.Match {
 	if size := successor.Status.Capacity.Storage(); !size.IsZero() {
 		return &wire.Match{Device: "PVC " + successor.Name, Size: uint64(size.Value())}
 	}
 
-	// A local volume can be far larger than the request, so the request counts only if it has been lowered.
+	// The PVC has no volume yet. A local volume can be far larger than the request, so the request is taken as the size only if it
+	// is lower than that of the old PVC.
 	request := successor.Spec.Resources.Requests.Storage()
 	if old == nil || request.Cmp(*old.Spec.Resources.Requests.Storage()) >= 0 {
 		return nil
@@ -91,8 +98,8 @@ func newVolume(old, successor *corev1.PersistentVolumeClaim) *wire.Match {
 	return &wire.Match{Device: "the new data PVC", Size: uint64(request.Value())}
 }
 
-// checkFailure returns why the Job that checks a new PVC has failed, or "".
-func checkFailure(snapshot *view.View, pvc string) string {
+// pvcCheckFailure returns why the Job that checks a new PVC has failed, or "".
+func pvcCheckFailure(snapshot *view.View, pvc string) string {
 	job := snapshot.Jobs[spec.JobName(pvc)]
 	if _, succeeded, ended := kube.JobEnd(job); succeeded || !ended {
 		return ""

@@ -11,12 +11,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readSet observes the OSD's siblings.
+// readSet sets Siblings, NonMembers and NewDeviceInUse.
 func (s *facts) readSet(snapshot *view.View) {
 	saved := s.Saved
 	if saved.Set == nil {
 		if s.Operation == spec.Replace && !s.SameDisk {
-			s.NonMembers = saved.Record.Data.Beside // only a request for the same disk is accepted with any
+			// Beside is empty unless the request was accepted as a rebuild on the same disk, and has become a swap since.
+			s.NonMembers = saved.Record.Data.Beside
 		}
 		return
 	}

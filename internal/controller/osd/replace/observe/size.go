@@ -25,7 +25,7 @@ func (s *facts) readMinSize(ctx context.Context, snapshot *view.View) {
 		return
 	}
 
-	// A disk that was accepted before the destroy is not refused after it, when that would only keep the copies missing.
+	// A disk that has been claimed is not refused once the old OSD is gone. A refusal would then only keep the copies missing.
 	if s.UUID != s.Saved.UUID && s.Claimed() {
 		return
 	}
@@ -57,14 +57,16 @@ func (s *facts) readMinSize(ctx context.Context, snapshot *view.View) {
 	case fits(s.Match.Size):
 		s.MinSize = 0
 	default:
-		// The refusal names the smallest multiple of sizeStep that fits, or the old size if that is less.
-		first := s.Match.Size/sizeStep + 1
-		more := sort.Search(int(oldSize/sizeStep+1-first), func(i int) bool { return fits((first + uint64(i)) * sizeStep) })
-		s.MinSize = min((first+uint64(more))*sizeStep, oldSize)
+		// The refusal names the smallest multiple of sizeStep that fits, or the old size if that is less. The search counts in
+		// steps, from the first one above the disk's size up to the old size.
+		firstStep := s.Match.Size/sizeStep + 1
+		extraSteps := sort.Search(int(oldSize/sizeStep+1-firstStep), func(i int) bool { return fits((firstStep + uint64(i)) * sizeStep) })
+		s.MinSize = min((firstStep+uint64(extraSteps))*sizeStep, oldSize)
 	}
 }
 
-// readFit returns a function that reports whether a disk of a size in bytes will do for the OSDs that share it.
+// readFit reads Ceph's usage, and returns a function that reports whether the data of the OSDs in sharing would stay below the
+// nearfull ratio on a new disk of the given size in bytes.
 func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState) (func(size uint64) bool, error) {
 	model, why := snapshot.Capacity(ctx)
 	if why != "" {
@@ -79,9 +81,10 @@ func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState
 		return nil, err
 	}
 
-	// Ceph counts an OSD's database towards its size.
-	sizeOf := func(saved plan.SavedState, data uint64) capacity.Size {
-		bytes := data
+	// sizeOf returns the size and CRUSH weight that an OSD would have with a data volume of dataBytes. Ceph counts an OSD's
+	// database towards its size.
+	sizeOf := func(saved plan.SavedState, dataBytes uint64) capacity.Size {
+		bytes := dataBytes
 		if db := saved.Record.DB; db != nil {
 			bytes += db.Size
 		}
@@ -93,15 +96,15 @@ func readFit(ctx context.Context, snapshot *view.View, sharing []plan.SavedState
 		return capacity.Size{KiB: float64(bytes) / 1024, Weight: weight}
 	}
 
-	old := map[int]capacity.Size{}
+	oldSizes := map[int]capacity.Size{}
 	for _, saved := range sharing {
 		size := sizeOf(saved, dataSize(saved, snapshot))
 		if saved.Drain != nil {
 			size.DataKiB = float64(saved.Drain.Bytes) / 1024
 		}
-		old[saved.Record.ID] = size
+		oldSizes[saved.Record.ID] = size
 	}
-	filling, err := model.FillingOf(old, df, float64(stat.DegradedObjects)/float64(max(stat.DegradedTotal, 1)))
+	filling, err := model.FillingOf(oldSizes, df, float64(stat.DegradedObjects)/float64(max(stat.DegradedTotal, 1)))
 
 	return func(size uint64) bool {
 		sizes := map[int]capacity.Size{}

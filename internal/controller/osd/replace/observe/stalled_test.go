@@ -8,6 +8,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// The OSD is down and not safe to destroy. Its removal has stalled only if PGs wait for an OSD that is too full.
 func TestRemovalOfADeadOSDStallsOnlyForLackOfRoom(t *testing.T) {
 	dead := facts{State: plan.State{Operation: spec.Remove, Safety: plan.Unsafe}}
 	for state, want := range map[string]bool{
