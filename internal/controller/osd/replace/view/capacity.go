@@ -21,7 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
-// Capacity reads the CRUSH tree, rules and usage from Ceph. why is the read error, or "".
+// Capacity reads the CRUSH tree, rules and usage from Ceph, and adds what the operations in progress have saved. why is the
+// read error, or "".
 func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) {
 	model.Map = v.OSDMap
 	model.Held = map[int]int64{}
@@ -42,8 +43,8 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 		return model, err.Error()
 	}
 
-	// Ceph reports no usage for an OSD that is out, so the amount that was saved before its drain stands in. An OSD that
-	// is being replaced or migrated will take data again.
+	// Ceph reports no usage for an OSD that is out, so Held gets the amount that was saved before its drain. Returning marks
+	// the OSDs that are being replaced or migrated, because they will take data again.
 	for id, deployment := range v.Deployments {
 		saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], id)
 		accepted := err == nil && saved != nil
@@ -62,7 +63,8 @@ func (v *View) Capacity(ctx context.Context) (model capacity.Model, why string) 
 	return model, ""
 }
 
-// missingKiB returns the value of capacity.Model.MissingKiB. It returns nil in doubt, which makes the estimates stricter.
+// missingKiB estimates the size of the copies that PGs lack while OSDs are down and in, for capacity.Model.MissingKiB. It returns
+// nil if no OSD is down and in, and also in doubt, which makes the estimates stricter.
 func (v *View) missingKiB(ctx context.Context, model capacity.Model) *int64 {
 	var down []int
 	for _, osd := range v.OSDMap.OSDs {
@@ -89,8 +91,8 @@ func (v *View) missingKiB(ctx context.Context, model capacity.Model) *int64 {
 	return &missing
 }
 
-// Overfilled returns which OSD the drain of the OSDs with these ids takes past the nearfull ratio, or "". It also returns ""
-// if Ceph does not answer, because the drain is checked again at its next poll.
+// Overfilled returns a message that names an OSD which the drain of the OSDs with these ids would fill past the nearfull ratio,
+// or "". It also returns "" if Ceph does not answer, because the drain is checked again at its next poll.
 func (v *View) Overfilled(ctx context.Context, ids []int) string {
 	pgs, err := pg.New(v.Cluster.Ceph).Remapped(ctx)
 	if err != nil || len(pgs) == 0 {
@@ -127,9 +129,12 @@ func (v *View) QueueReason(model capacity.Model, mine *plan.SavedState, ids []in
 	return model.Turn(ids, ahead)
 }
 
-// Leaving returns the sorted ids of the OSDs that the cluster must be able to lose if OSD id is
-// removed: itself, the rest of its node or of its set's surplus, and earlier removals. Of two requests
-// that are not validated yet, the lower id is the earlier.
+// Leaving returns the sorted ids of the OSDs that the cluster must be able to lose if OSD id is removed:
+//
+//   - the OSD itself;
+//   - the other OSDs of its node, if the whole node is removed;
+//   - the other surplus OSDs of its device set, if the count of that set was lowered;
+//   - the OSDs of earlier removals. Of two requests that are not validated yet, the lower id is the earlier.
 func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	host := spec.HostOf(v.Deployments[id])
 	wholeNode := spec.LeavesWithNode(v.Deployments[id])
@@ -157,15 +162,17 @@ func (v *View) Leaving(cl *cephv1.CephCluster, id int) []int {
 	return slices.Compact(ids)
 }
 
-// Ahead returns, in request order, the ids of replacements that were accepted before mine or are
-// already out, excluding mine's set. A request not yet accepted or refused counts as made now,
-// since it may date from the same second.
+// Ahead returns the ids of the OSDs whose operation comes before that of OSD id, in the order of their acceptance. mine is the
+// saved state of OSD id. An operation comes first if it was accepted earlier, or if its OSD is out already. The OSDs of mine's
+// own set are left out.
+//
+// A request that is neither accepted nor refused yet counts as accepted now, because it may date from the same second as mine.
 func (v *View) Ahead(id int, mine *plan.SavedState) []int {
-	type other struct {
-		id   int
-		when time.Time
+	type queued struct {
+		id         int
+		acceptedAt time.Time
 	}
-	var others []other
+	var ahead []queued
 
 	for otherID, deployment := range v.Deployments {
 		saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], otherID)
@@ -177,33 +184,33 @@ func (v *View) Ahead(id int, mine *plan.SavedState) []int {
 			continue // it has nothing left to move
 		}
 
-		var when time.Time
+		var acceptedAt time.Time
 		switch {
 		case saved == nil && awaitsAcceptance(deployment, otherID):
-			when = v.Now.UTC().Truncate(time.Second)
+			acceptedAt = v.Now.UTC().Truncate(time.Second)
 		case saved != nil && osd.UUID == saved.UUID:
-			when = saved.Accepted
+			acceptedAt = saved.Accepted
 		default:
 			continue // it has no valid request, or is recreated already
 		}
 
 		// An OSD that is out is ahead no matter when it was requested, because its data is already moving.
-		winsTie := when.Equal(mine.Accepted) && otherID < id
-		earlier := when.Before(mine.Accepted) || winsTie
+		winsTie := acceptedAt.Equal(mine.Accepted) && otherID < id
+		earlier := acceptedAt.Before(mine.Accepted) || winsTie
 		if earlier || !bool(osd.In) {
-			others = append(others, other{otherID, when})
+			ahead = append(ahead, queued{id: otherID, acceptedAt: acceptedAt})
 		}
 	}
 
-	slices.SortFunc(others, func(a, b other) int {
-		if c := a.when.Compare(b.when); c != 0 {
+	slices.SortFunc(ahead, func(a, b queued) int {
+		if c := a.acceptedAt.Compare(b.acceptedAt); c != 0 {
 			return c
 		}
 		return a.id - b.id
 	})
 
-	ids := make([]int, len(others))
-	for i, o := range others {
+	ids := make([]int, len(ahead))
+	for i, o := range ahead {
 		ids[i] = o.id
 	}
 	return ids

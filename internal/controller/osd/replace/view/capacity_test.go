@@ -1,6 +1,7 @@
 package view
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -20,74 +21,78 @@ import (
 // yet reconciled.
 func TestTheOrderOfRequests(t *testing.T) {
 	now := time.Unix(1790000000, 700e6)
-	second := now.UTC().Truncate(time.Second)
-	saved := func(id int, at time.Time, set *plan.Set) *plan.SavedState {
+	thisSecond := now.UTC().Truncate(time.Second)
+	acceptedAt := func(id int, at time.Time, set *plan.Set) *plan.SavedState {
 		return &plan.SavedState{UUID: "u", Node: "n", Record: wire.OSD{ID: id, UUID: "u"}, Accepted: at, Set: set}
 	}
 	pair := &plan.Set{Kind: plan.OnDisk, Members: []plan.Member{{ID: 3, UUID: "u"}, {ID: 5, UUID: "u"}}}
 
 	for _, c := range []struct {
-		name   string
-		others map[int]*plan.SavedState // nil is asked for and not accepted
-		out    int                      // an OSD that is out already, or -1
-		mine   *plan.SavedState
-		want   []int
+		name string
+		// others are the other requests, by OSD id. A nil state means that the request is not accepted yet.
+		others map[int]*plan.SavedState
+		// out are the OSDs that are out already.
+		out []int
+		// mine is the saved state of osd.5, and want are the OSDs ahead of it.
+		mine *plan.SavedState
+		want []int
 	}{
 		{
 			name:   "the same second, a higher id",
-			others: map[int]*plan.SavedState{7: saved(7, second, nil)},
-			out:    -1,
-			mine:   saved(5, second, nil),
+			others: map[int]*plan.SavedState{7: acceptedAt(7, thisSecond, nil)},
+			mine:   acceptedAt(5, thisSecond, nil),
 			want:   []int{},
 		},
 		{
 			name:   "the same second, a lower id",
-			others: map[int]*plan.SavedState{3: saved(3, second, nil)},
-			out:    -1,
-			mine:   saved(5, second, nil),
+			others: map[int]*plan.SavedState{3: acceptedAt(3, thisSecond, nil)},
+			mine:   acceptedAt(5, thisSecond, nil),
 			want:   []int{3},
 		},
 		{
 			name:   "the same second, a lower id that is not accepted yet",
 			others: map[int]*plan.SavedState{3: nil},
-			out:    -1,
-			mine:   saved(5, second, nil),
+			mine:   acceptedAt(5, thisSecond, nil),
 			want:   []int{3},
 		},
-		{name: "a later second", others: map[int]*plan.SavedState{3: nil}, out: -1, mine: saved(5, second.Add(-time.Second), nil), want: []int{}},
+		{name: "a later second", others: map[int]*plan.SavedState{3: nil}, mine: acceptedAt(5, thisSecond.Add(-time.Second), nil), want: []int{}},
 		{
 			name:   "an earlier second",
-			others: map[int]*plan.SavedState{7: saved(7, second.Add(-time.Second), nil), 3: saved(3, second, nil)},
-			out:    -1,
-			mine:   saved(5, second, nil),
+			others: map[int]*plan.SavedState{7: acceptedAt(7, thisSecond.Add(-time.Second), nil), 3: acceptedAt(3, thisSecond, nil)},
+			mine:   acceptedAt(5, thisSecond, nil),
 			want:   []int{7, 3},
 		},
 		{
 			name:   "a higher id that is out",
-			others: map[int]*plan.SavedState{7: saved(7, second, nil)},
-			out:    7,
-			mine:   saved(5, second, nil),
+			others: map[int]*plan.SavedState{7: acceptedAt(7, thisSecond, nil)},
+			out:    []int{7},
+			mine:   acceptedAt(5, thisSecond, nil),
 			want:   []int{7},
 		},
 		{
 			name:   "one of the same set",
-			others: map[int]*plan.SavedState{3: saved(3, second, pair)},
-			out:    3,
-			mine:   saved(5, second, pair),
+			others: map[int]*plan.SavedState{3: acceptedAt(3, thisSecond, pair)},
+			out:    []int{3},
+			mine:   acceptedAt(5, thisSecond, pair),
 			want:   []int{},
 		},
 	} {
-		v := &View{Now: now, Objects: inventory.Objects{Deployments: map[int]*appsv1.Deployment{}}}
-		for id, n := range c.others {
-			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}}
-			if n != nil {
-				d.Annotations[names.ReplacementStateAnnotation] = n.Encode()
+		snapshot := &View{Now: now, Objects: inventory.Objects{Deployments: map[int]*appsv1.Deployment{}}}
+		for id, state := range c.others {
+			deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: map[string]string{names.ReplaceAnnotation: spec.Confirmation(id)}}}
+			if state != nil {
+				deployment.Annotations[names.ReplacementStateAnnotation] = state.Encode()
 			}
-			v.Deployments[id] = d
-			v.OSDMap.OSDs = append(v.OSDMap.OSDs, cephosd.OSD{ID: id, UUID: "u", In: id != c.out, Up: true})
+			snapshot.Deployments[id] = deployment
+
+			osd := cephosd.OSD{ID: id, UUID: "u", In: true, Up: true}
+			if slices.Contains(c.out, id) {
+				osd.In = false
+			}
+			snapshot.OSDMap.OSDs = append(snapshot.OSDMap.OSDs, osd)
 		}
 
-		if diff := cmp.Diff(c.want, v.Ahead(5, c.mine)); diff != "" {
+		if diff := cmp.Diff(c.want, snapshot.Ahead(5, c.mine)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Consent returns the consent that the requests for all the OSDs have in common. Neither consent includes the other, so
-// OSDs that differ have none.
+// Consent returns the consent that the requests for all the OSDs have in common. OneCopyFewer and AcceptLoss do not imply each
+// other, so the result is NoConsent if any two OSDs differ.
 func (v *View) Consent(ids []int) spec.Consent {
 	common := spec.NoConsent
 	for i, id := range ids {
@@ -30,8 +30,9 @@ func (v *View) Consent(ids []int) spec.Consent {
 	return common
 }
 
-// ConsentHolder returns an OSD on another device that keeps the OSDs with these sorted ids from using their consent to
-// one copy fewer. A device that has been stopped holds the consent. Until then, the one with the lowest id does.
+// ConsentHolder returns an OSD on another device that goes before the OSDs with these sorted ids, because only one device at a
+// time may use the consent to one copy fewer. A device that has been stopped goes first. If there is none, the device with the
+// lowest OSD id does.
 func (v *View) ConsentHolder(ids []int) (int, bool) {
 	// Once one OSD of this device has stopped, the others follow. The device would otherwise stay half stopped.
 	begun := slices.ContainsFunc(ids, func(id int) bool {
@@ -52,8 +53,8 @@ func (v *View) ConsentHolder(ids []int) (int, bool) {
 	return 0, false
 }
 
-// usesConsent reports whether OSD id is given up with the user's consent or is about to be, and whether the replacement has
-// stopped it.
+// usesConsent reports whether OSD id needs its consent to one copy fewer, now or once its request is accepted. stopped is true
+// if the replacement has already stopped the OSD with that consent.
 func (v *View) usesConsent(id int) (uses, stopped bool) {
 	deployment := v.Deployments[id]
 	if deployment == nil || spec.ConsentOf(deployment.Annotations, id) != spec.OneCopyFewer {

@@ -14,14 +14,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file decides from PG statistics whether Ceph has all data without some OSDs. That check stands in for safe-to-destroy in
+// a replacement in place. The mgr's statistics lag behind the OSD map, so much of the code detects outdated reports.
+
 // DataElsewhere reads whether Ceph can serve all data without the OSDs, which may still run. Unless the answer is
 // Safe, why names the PGs that need them, or what is not known.
 func (v *View) DataElsewhere(ctx context.Context, ids []int) (answer plan.Answer, why string) {
-	// Only two kinds of PGs are read: those on the OSDs, and those that lack a copy and so may need them. All PGs together
-	// have 200 MB at 3,000 OSDs.
+	// Only two kinds of PGs are read: those on the OSDs, and those that lack a copy and so may need the OSDs. A list of all
+	// PGs would take 200 MB in a cluster of 3,000 OSDs.
 	down := slices.DeleteFunc(slices.Clone(ids), func(id int) bool { return v.OSDs[id].Ceph.Up })
-	stale := v.whyStopsUnreported(ctx, down)
-	own, err := v.pgsOn(ctx, ids)
+	whyOutdated := v.whyStopsUnreported(ctx, down)
+	onOSDs, err := v.pgsOn(ctx, ids)
 	if err != nil {
 		return plan.Unknown, err.Error()
 	}
@@ -30,15 +33,15 @@ func (v *View) DataElsewhere(ctx context.Context, ids []int) (answer plan.Answer
 		return plan.Unknown, err.Error()
 	}
 
-	answer, why = v.judgePGs(distinct(append(lacking, own...)), total, ids)
-	if answer == plan.Safe && stale != "" {
-		return plan.Unknown, stale
+	answer, why = v.judgePGs(distinct(append(lacking, onOSDs...)), total, ids)
+	if answer == plan.Safe && whyOutdated != "" {
+		return plan.Unknown, whyOutdated
 	}
 	return answer, why
 }
 
-// whyStopsUnreported returns "" only if the mgr maps no PG to these OSDs, which are down. Until then, some of their PGs
-// still look as if they had all their copies.
+// whyStopsUnreported returns why the PG statistics may not show yet that these OSDs are down, or "". While the mgr still maps
+// PGs to such an OSD, those PGs look as if they had all their copies.
 func (v *View) whyStopsUnreported(ctx context.Context, down []int) string {
 	if len(down) == 0 {
 		return ""
@@ -55,7 +58,7 @@ func (v *View) whyStopsUnreported(ctx context.Context, down []int) string {
 	return ""
 }
 
-// pgsOn reads the PGs that are on those of the OSDs that are up, or are moving there.
+// pgsOn reads the PGs that are on the OSDs or are moving to them. It skips the OSDs that are down.
 func (v *View) pgsOn(ctx context.Context, ids []int) ([]pg.PG, error) {
 	var all []pg.PG
 	for _, id := range ids {
@@ -77,9 +80,10 @@ func distinct(pgs []pg.PG) []pg.PG {
 	return slices.CompactFunc(pgs, func(a, b pg.PG) bool { return a.ID == b.ID })
 }
 
-// judgePGs is DataElsewhere for PGs that have been read, of the total that the mgr knows. It counts an OSD as down once
-// its pod is not ready, because the mons wait for reports from two other hosts, or for 15 minutes. With one of three
-// hosts down, they get only one.
+// judgePGs decides whether the given PGs can do without the OSDs with these ids. total is the number of PGs that the mgr knows.
+//
+// It counts any other OSD as down once its pod is not ready, because the OSD map can be late: the mons mark an OSD down after
+// reports from two other hosts, or after 15 minutes. With one of three hosts down, they get only one report.
 func (v *View) judgePGs(pgs []pg.PG, total int, ids []int) (answer plan.Answer, why string) {
 	osdMap := v.OSDMap
 	osdMap.OSDs = slices.Clone(osdMap.OSDs)
@@ -104,7 +108,7 @@ func (v *View) judgePGs(pgs []pg.PG, total int, ids []int) (answer plan.Answer, 
 // dataElsewhere judges every PG, and returns the worst answer. erased is true if the OSDs' disk is to be erased, not pulled.
 func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased bool) (answer plan.Answer, why string) {
 	// downAt is the epoch in which the last of these OSDs went down, and lastFailure the same for all OSDs.
-	var downAt, lastFailure, down int
+	var downAt, lastFailure, downCount int
 	osds := map[int]cephosd.OSD{}
 	for _, osd := range osdMap.OSDs {
 		osds[osd.ID] = osd
@@ -112,7 +116,7 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 			continue
 		}
 		if !osd.Destroyed() {
-			down++
+			downCount++
 		}
 		lastFailure = max(lastFailure, osd.DownAt)
 		if slices.Contains(ids, osd.ID) {
@@ -126,12 +130,13 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 	}
 
 	var needed, outdated []string
-	missing := -total
+	// unknownToMgr ends up as the number of PGs that the pools have, less the number that the mgr knows.
+	unknownToMgr := -total
 	for _, pool := range osdMap.Pools {
-		missing += pool.PGNum
+		unknownToMgr += pool.PGNum
 		byAnswer := map[plan.Answer][]pg.PG{}
 		for _, group := range byPool[pool.ID] {
-			verdict := servedWithout(osds, pool, group, ids, lastFailure, down)
+			verdict := servedWithout(osds, pool, group, ids, lastFailure, downCount)
 
 			// A disk that is pulled can still give the only good copy of a damaged object, and one that is erased cannot.
 			if erased && group.Has("inconsistent") {
@@ -154,8 +159,8 @@ func dataElsewhere(osdMap cephosd.Map, pgs []pg.PG, total int, ids []int, erased
 		return plan.Unsafe, kit.Few(needed)
 	case len(outdated) > 0:
 		return plan.Unknown, "PGs of pool " + kit.Few(outdated) + " are not active yet, or have not been reported since an OSD started or stopped"
-	case missing > 0:
-		return plan.Unknown, fmt.Sprintf("the mgr lacks %d PGs", missing)
+	case unknownToMgr > 0:
+		return plan.Unknown, fmt.Sprintf("the mgr lacks %d PGs", unknownToMgr)
 	case len(pgs) > 0 && !reportedSince:
 		return plan.Unknown, "no PG has been reported since the OSD went down"
 	}
@@ -178,8 +183,9 @@ func describePGs(pool cephosd.Pool, pgs []pg.PG) string {
 	return text
 }
 
-// servedWithout judges whether one PG can do without the OSDs with these ids. down counts all OSDs that are down.
-func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, group pg.PG, ids []int, lastFailure, down int) plan.Answer {
+// servedWithout judges whether one PG stays active, with all its data, without the OSDs with these ids. lastFailure is the latest
+// epoch in which an OSD that is down now went down, and downCount is the number of those OSDs that are not destroyed.
+func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, group pg.PG, ids []int, lastFailure, downCount int) plan.Answer {
 	// Ceph need not report an idle PG again, so an old report holds while its OSDs stay up. The exception is a PG
 	// that recovers objects, because it may fetch them from an OSD outside its acting set.
 	recovers := hasAny(group.State, "recovering", "recovery_wait", "recovery_toofull")
@@ -189,7 +195,7 @@ func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, group pg.PG, ids
 	outdated = outdated || group.Has("laggy")
 
 	// Only OSDs that are up count as copies. The report is outdated if one of its OSDs is down or has restarted since.
-	var leaving, others int
+	var leavingCopies, otherCopies int
 	for _, id := range group.Acting {
 		if id == pg.NoOSD {
 			continue
@@ -197,30 +203,31 @@ func servedWithout(osds map[int]cephosd.OSD, pool cephosd.Pool, group pg.PG, ids
 		osd := osds[id]
 		outdated = outdated || !bool(osd.Up) || group.ReportedEpoch < osd.UpFrom
 		switch {
-		case !bool(osd.Up):
+		case !bool(osd.Up): // It counts for neither.
 		case slices.Contains(ids, id):
-			leaving++
+			leavingCopies++
 		default:
-			others++
+			otherCopies++
 		}
 	}
 
-	// A new mgr knows no PG at first. A PG whose OSDs are all down stays unknown, or stale in its last state.
-	mayHaveNoOSD := pool.Size <= max(down, 1)
+	// A PG is "unknown" for a short time after a mgr has started. But it stays unknown, or stale in its last state, if all its
+	// OSDs are down. So "unknown" counts as transient only if fewer OSDs are down than the pool has copies.
+	mayHaveNoOSD := pool.Size <= max(downCount, 1)
 	unreported := group.Has("unknown") && !mayHaveNoOSD
-	peers := hasAny(group.State, "peering", "activating", "creating", "premerge") && !group.Has("stale")
-	transient := unreported || peers
+	peering := hasAny(group.State, "peering", "activating", "creating", "premerge") && !group.Has("stale")
+	transient := unreported || peering
 	lacksData := group.Objects.Unfound > 0 || hasAny(group.State, "down", "incomplete", "peered", "recovery_unfound", "backfill_unfound")
 
 	// A running OSD may have the only good copy of a damaged object. Once it is down, the PG cannot be repaired
 	// until the new disk is filled, so waiting would not help.
-	mayHoldGoodCopy := leaving > 0 && group.Has("inconsistent")
+	mayHoldGoodCopy := leavingCopies > 0 && group.Has("inconsistent")
 
 	// The order matters: a PG with too few running OSDs needs the old disk, however old its report is.
 	switch {
 	case transient:
 		return plan.Unknown
-	case others < pool.MinSize:
+	case otherCopies < pool.MinSize:
 		return plan.Unsafe
 	case outdated:
 		return plan.Unknown

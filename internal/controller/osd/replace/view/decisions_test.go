@@ -20,20 +20,26 @@ import (
 )
 
 func TestDecisions(t *testing.T) {
-	// facts is a View with osd.0, which is in Set and has the state Saved. Others are the states of further OSDs.
+	// facts is what a row of the table can set: a View with osd.0, and the inputs of the function to call.
 	type facts struct {
 		View
 		decisiontest.Fault
+		// Records are the disks that the nodes report.
 		Records []reports.Record
-		Ask     string
-		Set     plan.Set
-		Saved   *plan.SavedState
-		Others  map[int]*plan.SavedState
-		Safety  cephosd.Safety
-		PGs     pg.Stat
-		List    []pg.PG
-		IDs     []int
+		// Ask selects the function to call. If it is "", that is Sibling, for the first member of Set.
+		Ask string
+		Set plan.Set
+		// Saved is the saved state of osd.0, and Others are those of further OSDs.
+		Saved  *plan.SavedState
+		Others map[int]*plan.SavedState
+		// Safety is the input of NoData, PGs that of Settled, and IDs that of ConsentHolder. List is the reply to pg ls.
+		Safety cephosd.Safety
+		PGs    pg.Stat
+		List   []pg.PG
+		IDs    []int
 
+		// CephCluster and Disk are inputs of Failure, and Key is the Secret with an encryption key. Tree and Answer are the
+		// replies to osd tree and osd safe-to-destroy.
 		CephCluster cephv1.CephCluster
 		Disk        wire.Part
 		Key         *corev1.Secret
@@ -52,9 +58,9 @@ func TestDecisions(t *testing.T) {
 			"otherDisk":     `[{"path":"/dev/sdb","serial":"OTHER"}]`,
 		},
 		Decide: func(f *facts) string {
-			if d := f.Deployments[0]; d != nil && f.Saved != nil {
+			if deployment := f.Deployments[0]; deployment != nil && f.Saved != nil {
 				f.Saved.Record.UUID = f.Saved.UUID
-				d.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
+				deployment.Annotations[names.ReplacementStateAnnotation] = f.Saved.Encode()
 			}
 			for id, saved := range f.Others {
 				saved.Record.ID, saved.Record.UUID = id, saved.UUID
@@ -74,9 +80,9 @@ func TestDecisions(t *testing.T) {
 			})
 
 			answers := map[plan.Answer]string{plan.Safe: "safe", plan.Unsafe: "needed", plan.Unknown: "unknown"}
-			switch o, _ := f.OSDMap.Find(0); f.Ask {
+			switch osd, _ := f.OSDMap.Find(0); f.Ask {
 			case "NoData":
-				return fmt.Sprint(NoData(o, 0, f.Safety))
+				return fmt.Sprint(NoData(osd, 0, f.Safety))
 			case "Settled":
 				return fmt.Sprint(Settled(f.PGs))
 			case "AnyRuns":
@@ -111,9 +117,9 @@ func TestDecisions(t *testing.T) {
 				return answers[answer] + " | " + why
 			}
 
-			s := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
+			sibling := f.Sibling(f.Set.Members[0], &plan.SavedState{Set: &f.Set})
 			return fmt.Sprintf("claimed=%t gone=%t running=%t stopped=%t prepared=%t free=%t | %s",
-				s.Joined, s.OldOSDGone, s.Running, s.Stopped, s.Prepared, s.MayStartAttempt, s.NotJoinedReason)
+				sibling.Joined, sibling.OldOSDGone, sibling.Running, sibling.Stopped, sibling.Prepared, sibling.MayStartAttempt, sibling.NotJoinedReason)
 		},
 	})
 }

@@ -45,17 +45,17 @@ type Failure struct {
 	Liveness plan.Liveness
 	// Why explains any Liveness but plan.Dead.
 	Why string
-	// Excuse is a cause other than its disk for which the OSD may be down, or "". It is also set if that has not lasted
-	// long enough to decide Liveness, or if the disk has left the node.
+	// Excuse is a cause other than its disk for which the OSD may be down, such as a missing key or the flag noup, or "". It
+	// can be set with any Liveness, for example while it has not lasted long, or although the disk has left the node.
 	Excuse string
-	// NodeReadySince is nil if the OSD's node is missing, not ready, cordoned or in maintenance.
+	// NodeReadySince is when the OSD's node became ready. It is nil if the node is missing, not ready, cordoned or in maintenance.
 	NodeReadySince *time.Time
 	// Since is when the OSD began to fail. It is nil unless the length of that failure shows that the OSD is dead.
 	Since *time.Time
 }
 
-// Failure judges whether OSD id, which must have a Deployment, is dead. node is the node of its record, and disk is the
-// part of it that may have left that node. The error is that of a read.
+// Failure judges whether OSD id, which must have a Deployment, is dead. node is the node in the OSD's disk record. disk is the
+// OSD's data or metadata part, whichever may have left that node. An error means that a read has failed.
 func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node string, disk wire.Part) (Failure, error) {
 	deployment := v.Deployments[id]
 	runs := v.AnyRuns([]int{id})
@@ -75,13 +75,13 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 
 	failure := Failure{NodeReadySince: v.nodeReadySince(cl, node)}
 	if runs {
-		return failure.is(plan.MayWork, "it runs"), nil
+		return failure.withLiveness(plan.MayWork, "it runs"), nil
 	}
 
 	// A disk that was moved, or that a loose cable has hidden for a while, is not dead, whatever this node says.
 	if other := v.otherNodeOf(id, node); other != "" {
 		failure.Excuse = cephv1.WithHint("node "+other+" reports its disk", "if the disk is not there, rescan that node")
-		return failure.is(plan.MayWork, failure.Excuse), nil
+		return failure.withLiveness(plan.MayWork, failure.Excuse), nil
 	}
 
 	if ptr.Deref(deployment.Spec.Replicas, 1) == 0 {
@@ -96,28 +96,28 @@ func (v *View) Failure(ctx context.Context, cl *cephv1.CephCluster, id int, node
 
 	// A user who accepts the loss of the OSD's data has declared it dead, whatever else may keep it down.
 	excused := failure.Excuse != "" && v.Consent([]int{id}) != spec.AcceptLoss
-	away := hasNode && failure.NodeReadySince == nil
+	nodeAway := hasNode && failure.NodeReadySince == nil
 	since := failingSince(deployment, pods, failure.NodeReadySince)
 	osd, _ := v.OSDMap.Find(id)
-	if out, recorded := failure.OutSince(deployment, osd.UpFrom); recorded && out.Before(since) {
-		since = out // an automatic removal has watched it fail, perhaps in earlier pods
+	if outSince, recorded := failure.OutSince(deployment, osd.UpFrom); recorded && outSince.Before(since) {
+		since = outSince // an automatic removal has watched it fail, perhaps in earlier pods
 	}
-	recent := v.Now.Sub(since) < DeadAfter
+	failedRecently := v.Now.Sub(since) < DeadAfter
 
-	// The order matters. A missing disk is evidence enough. And every pod has an excuse while it starts, so an excuse
-	// counts only once it has lasted.
+	// The order matters. A disk that has left its node proves that the OSD is dead, even if the node is away or there is an
+	// excuse. And every pod has an excuse while it starts, so an excuse leads to MayWork only after DeadAfter.
 	switch {
-	case !away && !recent && !excused:
+	case !nodeAway && !failedRecently && !excused:
 		failure.Since = &since
-		return failure.is(plan.Dead, ""), nil
+		return failure.withLiveness(plan.Dead, ""), nil
 	case v.diskGone(node, disk):
-		return failure.is(plan.Dead, ""), nil
-	case away:
-		return failure.is(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
-	case recent:
-		return failure.is(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
+		return failure.withLiveness(plan.Dead, ""), nil
+	case nodeAway:
+		return failure.withLiveness(plan.NodeAway, "node "+node+" is not ready, is cordoned or is in maintenance"), nil
+	case failedRecently:
+		return failure.withLiveness(plan.Undecided, "it counts as dead if it is still down at "+since.Add(DeadAfter).UTC().Format("15:04:05")+" UTC"), nil
 	}
-	return failure.is(plan.MayWork, failure.Excuse), nil
+	return failure.withLiveness(plan.MayWork, failure.Excuse), nil
 }
 
 // OutSince returns since when an OSD has been down and out on a ready node: the later of the time in
@@ -132,7 +132,7 @@ func (f Failure) OutSince(deployment *appsv1.Deployment, upFrom int) (time.Time,
 	return since, err == nil && epoch == strconv.Itoa(upFrom)
 }
 
-func (f Failure) is(liveness plan.Liveness, why string) Failure {
+func (f Failure) withLiveness(liveness plan.Liveness, why string) Failure {
 	f.Liveness = liveness
 	f.Why = why
 	return f
@@ -147,13 +147,13 @@ func (v *View) failureOfStopped(failure Failure, id int, diskGone bool) Failure 
 	switch {
 	case stoppedHere && saved.Dead != nil:
 		failure.Since = saved.Dead
-		return failure.is(plan.Dead, "")
+		return failure.withLiveness(plan.Dead, "")
 	case diskGone:
-		return failure.is(plan.Dead, "")
+		return failure.withLiveness(plan.Dead, "")
 	case stoppedHere:
-		return failure.is(plan.Undecided, "it was stopped, and its disk may work")
+		return failure.withLiveness(plan.Undecided, "it was stopped, and its disk may work")
 	}
-	return failure.is(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
+	return failure.withLiveness(plan.MayWork, cephv1.WithHint("its Deployment is scaled to 0, so nothing tries its disk", "scale it to 1 to find out"))
 }
 
 // failingSince returns since when an OSD has been trying to run on its node. A new pod and a reboot each give the OSD
@@ -178,7 +178,8 @@ func failingSince(deployment *appsv1.Deployment, pods []corev1.Pod, nodeReadySin
 	return slices.MaxFunc(times, time.Time.Compare)
 }
 
-// diskGone reports whether the last device scan of a node lacks a disk. That takes a serial number.
+// diskGone reports whether the last device scan of a node lacks a disk. It is false for a disk without a serial number, which
+// cannot be recognized.
 func (v *View) diskGone(node string, disk wire.Part) bool {
 	report := v.Reports[spec.StatusMap(node)]
 	if report == nil || disk.Serial == "" {
@@ -220,8 +221,10 @@ func (v *View) nodeReadySince(cl *cephv1.CephCluster, name string) *time.Time {
 	return &since
 }
 
-// excuse returns a sign that an OSD is down because of the spec, Kubernetes, a key or a flag, or "". pods are its own.
+// excuse returns a cause other than its disk that may keep an OSD down, or "". The cause can lie in the spec, in Kubernetes, in a
+// missing encryption key or in the flag noup. pods are the OSD's pods.
 func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, error) {
+	// The keys and the flags are read once per View.
 	var err error
 	if v.keptDown == nil {
 		v.unlockable, err = osdkey.Available(AllowCache(ctx), v.cache, v.Namespace)
@@ -256,7 +259,8 @@ func (v *View) excuse(ctx context.Context, id int, pods []corev1.Pod) (string, e
 	return "", nil
 }
 
-// excuseOfPods returns "" only if one of an OSD's pods has started and failed, for no reason that lies in its spec.
+// excuseOfPods returns why the OSD's pods prove nothing about its disk. It returns "" only if a pod has started and failed, for
+// no reason that lies in its spec.
 func excuseOfPods(deployment *appsv1.Deployment, pods []corev1.Pod) string {
 	excuse := "its pod has not started, so nothing has tried its disk"
 	for i := range pods {

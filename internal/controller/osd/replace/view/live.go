@@ -16,9 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readNode replaces the cached objects that a replacement depends on with live ones: the Deployments and
+// refreshReplacement replaces the cached objects that a replacement depends on with live ones: the Deployments and
 // pods of the OSD and its siblings, the OSD's Jobs, and its Node with that node's scan Job and report.
-func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
+func (v *View) refreshReplacement(ctx context.Context, live client.Reader, saved *plan.SavedState) error {
 	id := saved.Record.ID
 	ids := []int{saved.Record.ID}
 	if saved.Set != nil {
@@ -45,6 +45,7 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 		}
 	}
 
+	// A report is read again only if the snapshot has one for this node.
 	if report := spec.StatusMap(saved.Node); v.Reports[report] != nil {
 		if err := refresh(ctx, live, keyOf(report), v.Reports, report); err != nil {
 			return err
@@ -53,7 +54,8 @@ func (v *View) readNode(ctx context.Context, live client.Reader, saved *plan.Sav
 	return refresh(ctx, live, client.ObjectKey{Name: saved.Node}, v.Nodes, saved.Node)
 }
 
-// refresh sets objects[at] to the object with a key, or removes it if there is none.
+// refresh reads the object with the given key from the API server, and stores it in objects[at]. If the object does not exist,
+// it deletes that entry.
 func refresh[K comparable, T any, P interface {
 	*T
 	client.Object
@@ -66,9 +68,9 @@ func refresh[K comparable, T any, P interface {
 	return err
 }
 
-// readQueue reads all Deployments live if the OSD is yet to be marked out, because the cache may have missed
+// refreshQueue reads all Deployments live if the OSD is yet to be marked out, because the cache may have missed
 // a request that is ahead of it.
-func (v *View) readQueue(ctx context.Context, live client.Reader, deployment *appsv1.Deployment, saved *plan.SavedState) error {
+func (v *View) refreshQueue(ctx context.Context, live client.Reader, deployment *appsv1.Deployment, saved *plan.SavedState) error {
 	osd, intact := Intact(v.OSDMap, saved.Record.ID, saved.UUID)
 	if !intact || !bool(osd.In) || len(spec.Requests(deployment.Annotations)) == 0 {
 		return nil

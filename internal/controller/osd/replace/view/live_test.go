@@ -56,6 +56,8 @@ func osdPod(name string, id int) *corev1.Pod {
 	return pod
 }
 
+// osd.0 and osd.1 are replaced together on node n1, and the cache is outdated. Their objects and those of n1 are read again,
+// whereas osd.2 and node n2 keep their cached objects.
 func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 	saved := &plan.SavedState{Node: "n1", Set: &plan.Set{Members: []plan.Member{{ID: 0}, {ID: 1}}}}
 	report := spec.StatusMap("n1")
@@ -79,52 +81,58 @@ func TestOnlyTheReplacementsNodeIsReadLive(t *testing.T) {
 		}
 	}
 
-	v := cached()
+	snapshot := cached()
 	reader := &countingReader{Reader: live}
-	if err := v.readNode(t.Context(), reader, saved); err != nil {
+	if err := snapshot.refreshReplacement(t.Context(), reader, saved); err != nil {
 		t.Fatal(err)
 	}
 
-	if ids := slices.Sorted(maps.Keys(v.Deployments)); !slices.Equal(ids, []int{0, 2}) || v.Deployments[0].Name != spec.Name(0) {
+	if ids := slices.Sorted(maps.Keys(snapshot.Deployments)); !slices.Equal(ids, []int{0, 2}) || snapshot.Deployments[0].Name != spec.Name(0) {
 		t.Errorf("the view has the Deployments of %v, want the live one of 0 and the cached one of 2", ids)
 	}
-	if len(v.Pods) != 2 || v.Pods[0].Name != "old-2" || v.Pods[1].Name != "new-1" {
-		t.Errorf("the view has the pods %v, want old-2 and new-1", v.Pods)
+	if len(snapshot.Pods) != 2 || snapshot.Pods[0].Name != "old-2" || snapshot.Pods[1].Name != "new-1" {
+		t.Errorf("the view has the pods %v, want old-2 and new-1", snapshot.Pods)
 	}
-	if len(v.Jobs) != 1 || v.Jobs[spec.ZapName(0)] == nil || v.Reports[report].Name != report || len(v.Nodes) != 1 || v.Nodes["n2"] == nil {
-		t.Errorf("the view has the Jobs %v, reports %v and nodes %v, want only the zap Job, the live report and n2", v.Jobs, v.Reports, v.Nodes)
+	onlyZapJob := len(snapshot.Jobs) == 1 && snapshot.Jobs[spec.ZapName(0)] != nil
+	onlyN2 := len(snapshot.Nodes) == 1 && snapshot.Nodes["n2"] != nil
+	if !onlyZapJob || snapshot.Reports[report].Name != report || !onlyN2 {
+		t.Errorf("the view has the Jobs %v, reports %v and nodes %v, want only the zap Job, the live report and n2", snapshot.Jobs, snapshot.Reports, snapshot.Nodes)
 	}
 
+	// The failure of any one read is returned.
 	for n := 1; n <= reader.reads; n++ {
-		if err := cached().readNode(t.Context(), &countingReader{Reader: live, failAt: n}, saved); !errors.Is(err, errRead) {
+		if err := cached().refreshReplacement(t.Context(), &countingReader{Reader: live, failAt: n}, saved); !errors.Is(err, errRead) {
 			t.Errorf("read %d failed, and the result is %v, want the error of that read", n, err)
 		}
 	}
 
-	v = cached()
-	v.Reports, saved.Set = nil, nil
-	if err := v.readNode(t.Context(), live, saved); err != nil || v.Deployments[1] == nil || len(v.Reports) > 0 {
-		t.Errorf("without a set or an accepted report, the Deployments are %v and the reports %v (%v), want osd.1 and no report", v.Deployments, v.Reports, err)
+	// Without a set, osd.1 is not read again. Nor is a report that the snapshot does not have.
+	snapshot = cached()
+	snapshot.Reports, saved.Set = nil, nil
+	if err := snapshot.refreshReplacement(t.Context(), live, saved); err != nil || snapshot.Deployments[1] == nil || len(snapshot.Reports) > 0 {
+		t.Errorf("without a set or an accepted report, the Deployments are %v and the reports %v (%v), want osd.1 and no report",
+			snapshot.Deployments, snapshot.Reports, err)
 	}
 }
 
+// Listing all Deployments live is expensive, so it is done only for a requested OSD that is intact and still in.
 func TestTheQueueIsReadLiveOnlyBeforeMarkingOut(t *testing.T) {
 	requested := map[string]string{names.ReplaceAnnotation: "yes"}
 	for name, tc := range map[string]struct {
 		osd         cephosd.OSD
 		annotations map[string]string
-		reads       int
+		wantReads   int
 	}{
-		"in":          {osd: cephosd.OSD{UUID: "u", In: true}, annotations: requested, reads: 1},
+		"in":          {osd: cephosd.OSD{UUID: "u", In: true}, annotations: requested, wantReads: 1},
 		"out":         {osd: cephosd.OSD{UUID: "u"}, annotations: requested},
 		"another OSD": {osd: cephosd.OSD{UUID: "other", In: true}, annotations: requested},
 		"cancelled":   {osd: cephosd.OSD{UUID: "u", In: true}},
 	} {
-		v := &View{OSDMap: cephosd.Map{OSDs: []cephosd.OSD{tc.osd}}}
+		snapshot := &View{OSDMap: cephosd.Map{OSDs: []cephosd.OSD{tc.osd}}}
 		live := &countingReader{Reader: fake.NewClientBuilder().Build()}
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: tc.annotations}}
-		if err := v.readQueue(t.Context(), live, d, &plan.SavedState{UUID: "u"}); err != nil || live.reads != tc.reads {
-			t.Errorf("%s: %d reads, want %d: %v", name, live.reads, tc.reads, err)
+		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Annotations: tc.annotations}}
+		if err := snapshot.refreshQueue(t.Context(), live, deployment, &plan.SavedState{UUID: "u"}); err != nil || live.reads != tc.wantReads {
+			t.Errorf("%s: %d reads, want %d: %v", name, live.reads, tc.wantReads, err)
 		}
 	}
 }

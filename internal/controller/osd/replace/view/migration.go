@@ -43,10 +43,10 @@ func (v *View) NeedsEncryption(cl *cephv1.CephCluster, record reports.Record) bo
 	return selected && !settings.Unlisted && settings.Config.Encrypted
 }
 
-// MigrationBlocker is RebuildBlocker for an OSD that works. Nothing is lost by leaving it as it is, so its disk must have a
-// serial number.
+// MigrationBlocker returns why an OSD cannot be migrated on its own disk, or "". It is stricter than RebuildBlocker: a slot is
+// not enough to identify the erased disk, which must have a serial number. The OSD works, so nothing is lost by leaving it alone.
 func (v *View) MigrationBlocker(record reports.Record) string {
-	record.Data.ByPath = ""
+	record.Data.ByPath = "" // Only this copy of the record changes.
 	return v.RebuildBlocker(record)
 }
 
@@ -61,14 +61,15 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 	if cm := v.Reports[spec.StatusMap(record.Node)]; cm != nil {
 		devices, _ = reports.Devices(cm) // an unreadable list has no whole disk
 	}
-	whole := slices.ContainsFunc(devices, func(d wire.Device) bool {
+	onWholeDisk := slices.ContainsFunc(devices, func(d wire.Device) bool {
 		sameDevice := d.Path == "/dev/"+record.Data.Disk && d.Serial == record.Data.Serial && d.Size >= record.Data.Size
 		allowedLoop := d.Type == device.Loop && v.Settings.AllowLoopDevices
 		allowedType := d.Type == device.Disk || allowedLoop
 		return sameDevice && allowedType
 	})
 
-	// With such a volume, the node refuses to run ceph-volume, whose rollback destroys every volume with the id.
+	// If the node still has a volume of an earlier OSD with this id, it refuses to run ceph-volume, whose rollback destroys every
+	// volume with the id.
 	hasEarlierLV := slices.ContainsFunc(v.OSDs[record.ID].Disks, func(o reports.Record) bool {
 		return o.Node == record.Node && o.UUID != record.UUID && o.Data.LV != ""
 	})
@@ -82,9 +83,9 @@ func (v *View) RebuildBlocker(record reports.Record) string {
 	switch {
 	case hasEarlierLV:
 		return "its node still has the logical volume of an earlier OSD with the same id (wipe that, then rescan)"
-	case !whole && !reported:
+	case !onWholeDisk && !reported:
 		return "the last scan of its node has not found it (if its disk is there, rescan)"
-	case !whole:
+	case !onWholeDisk:
 		return "its node does not report it on a whole disk"
 	case record.Data.Serial == "" && record.Data.ByPath == "":
 		return "its disk has no serial number to identify it once it is erased"

@@ -22,14 +22,15 @@ func Recreated(osdMap cephosd.Map, id int, uuid string) (cephosd.OSD, bool) {
 // NoData reports whether an OSD that fails safe-to-destroy can still be destroyed without loss:
 // the OSD map shows that it has no data (see provenEmpty), and the mgr knows of no PG on it. The mgr's
 // only objection is then that a down OSD has not reported while other PGs are unclean or unknown.
-// lastBoot is SavedState.LastBoot.
+// lastBoot is the epoch in which the previous OSD with this id last started; see plan.SavedState.LastBoot.
 func NoData(osd cephosd.OSD, lastBoot int, answer cephosd.Safety) bool {
 	return provenEmpty(osd, lastBoot) && answer.Unreported
 }
 
-// provenEmpty reports whether the OSD map proves that an OSD has no data: it is destroyed, or it has the
-// "new" flag (cleared when marked in) and is out or has never been up. A reused id still shows the
-// start of the previous OSD, in the epoch lastBoot.
+// provenEmpty reports whether the OSD map proves that an OSD has no data. The OSD must be down, and either be destroyed, or have
+// the flag "new" and be out or never have been up. Ceph clears that flag when it marks the OSD in.
+//
+// A reused id keeps the UpFrom of the previous OSD, which is lastBoot. So that value also means "never up".
 func provenEmpty(osd cephosd.OSD, lastBoot int) bool {
 	if bool(osd.Up) {
 		return false

@@ -13,7 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Sibling returns the state of one member of the set in mine, which is the saved state of the calling OSD.
+// Sibling observes another OSD of a set. mine is the saved state of the OSD that is being reconciled, and names that set.
 func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	sibling := plan.Sibling{Member: member}
 
@@ -41,10 +41,10 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 	saved, err := plan.ParseSavedState(deployment.Annotations[names.ReplacementStateAnnotation], member.ID)
 	sibling.Joined = err == nil && saved != nil && saved.UUID == member.UUID && mine.Set.Same(saved.Set)
 	sibling.Requested = mine.Set.Kind.Requested(deployment.Annotations, member.ID)
-	found := recreated && slices.ContainsFunc(v.OSDs[member.ID].Disks, func(r reports.Record) bool { return r.UUID == osd.UUID })
+	foundOnDisk := recreated && slices.ContainsFunc(v.OSDs[member.ID].Disks, func(r reports.Record) bool { return r.UUID == osd.UUID })
 
-	// A sibling that has been handed over has no saved state here any more, and counts as prepared. Of the reasons for not
-	// having joined, the later ones override the earlier.
+	// A sibling is not joined before its acceptance, and again after its handover. In the latter case, it counts as prepared.
+	// NotJoinedReason is the JoinBlocker if there is one, else the missing request, else the stored refusal.
 	if !sibling.Joined {
 		sibling.Prepared = sibling.OldOSDGone && recreated
 		sibling.NotJoinedReason = deployment.Annotations[names.ReplaceRefusedAnnotation]
@@ -57,13 +57,13 @@ func (v *View) Sibling(member plan.Member, mine *plan.SavedState) plan.Sibling {
 
 	sibling.InPlace = saved.InPlace
 	sibling.Attempt = saved.Attempt
-	sibling.Prepared = found
+	sibling.Prepared = foundOnDisk
 	sibling.MayStartAttempt = v.Jobs[spec.MakeName(member.ID)] == nil && saved.Attempt != nil && saved.Attempt.Failed == ""
 	return sibling
 }
 
-// JoinBlocker returns what other than its request keeps an OSD from joining a set, or "". saved and err
-// are the result of parsing its saved state.
+// JoinBlocker returns what keeps an OSD from joining a set, apart from a missing request, or "". saved and err are the result of
+// parsing its saved state.
 func JoinBlocker(deployment *appsv1.Deployment, saved *plan.SavedState, err error) string {
 	switch {
 	case err != nil:

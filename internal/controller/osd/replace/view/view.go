@@ -37,7 +37,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// CephTimeout limits the Ceph queries of one reconcile. The disruption budget sends a mgr, which may be slow, up to eight.
+// CephTimeout limits all Ceph queries of one reconcile together. The disruption budget alone sends up to eight queries to
+// the mgr, which may be slow.
 const CephTimeout = time.Minute
 
 // operationAnnotations request an operation or record its outcome.
@@ -75,8 +76,9 @@ type View struct {
 	Recheck bool
 	// Budget decides whether a running OSD may stop.
 	Budget budget.Budget
+	// Objects provides the fields Deployments, Nodes, Reports and Sets, among others.
 	inventory.Objects
-	// OSDs is joined from the Objects and OSDMap.
+	// OSDs holds what the Objects and the OSDMap say about each OSD, by id.
 	OSDs inventory.Rows
 	// Pods and Jobs are those of the namespace. Jobs is keyed by name. Pods includes those that have ended, because they
 	// hold the results of Jobs; use PodsOf for the pods of an OSD.
@@ -92,9 +94,9 @@ type View struct {
 	// resolver is made on first use. selected holds the hostname labels of its storage nodes, by node name.
 	resolver *selection.Resolver
 	selected map[string]string
-	// keptDown and unlockable are read on first use, the latter from cache. They hold the OSDs that have the flag noup, and
-	// the encrypted PVCs whose key is available.
-	keptDown   sets.Set[int]
+	// keptDown holds the OSDs that the flag noup keeps down. It is read on first use.
+	keptDown sets.Set[int]
+	// unlockable holds the encrypted PVCs whose key is available. It is read from cache, together with keptDown.
 	unlockable sets.Set[string]
 	cache      client.Reader
 }
@@ -127,7 +129,7 @@ func ReadFor(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, 
 		return nil, err
 	}
 	if liveFor != nil {
-		if err := snapshot.readQueue(ctx, reader.Live, deployment, liveFor); err != nil {
+		if err := snapshot.refreshQueue(ctx, reader.Live, deployment, liveFor); err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +174,7 @@ func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liv
 	}
 
 	if liveFor != nil {
-		if err := snapshot.readNode(ctx, reader.Live, liveFor); err != nil {
+		if err := snapshot.refreshReplacement(ctx, reader.Live, liveFor); err != nil {
 			return nil, err
 		}
 	}
@@ -185,6 +187,7 @@ func read(ctx context.Context, reader access.Reader, cl *cephv1.CephCluster, liv
 // AllowCache returns a context whose reads come from the cache even during a recheck.
 func AllowCache(ctx context.Context) context.Context { return kube.BypassCache(ctx, false) }
 
+// readObjects reads the pods, the Jobs and the inventory of the namespace.
 func (v *View) readObjects(ctx context.Context, reader client.Reader) error {
 	podList, err := kube.List(ctx, reader, &corev1.PodList{}, client.InNamespace(v.Namespace), kube.WithEndedPods{})
 	if err != nil {
@@ -237,7 +240,8 @@ func (v *View) readOSDMap(ctx context.Context) {
 	}
 }
 
-// Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment.
+// Record looks up an OSD's disk record by uuid, in the node reports or on its Deployment. If destroyed is true, Ceph no longer
+// has the OSD's uuid, and the record on the Deployment is accepted with any uuid.
 func (v *View) Record(id int, deployment *appsv1.Deployment, uuid string, destroyed bool) (reports.Record, bool) {
 	for _, record := range v.OSDs[id].Disks {
 		if record.UUID == uuid && !v.fromOtherNode(record, deployment) {

@@ -11,14 +11,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
+// Two nodes report the disk of osd.1. Only the report of the node that its Deployment is pinned to counts.
 func TestAnotherNodeCannotClaimAReplacement(t *testing.T) {
 	osd := wire.OSD{ID: 1, UUID: "u"}
-	d := &appsv1.Deployment{}
-	d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
-	v := View{OSDs: inventory.Rows{}}
-	v.Nodes = map[string]*corev1.Node{"bad": {}, "good": {}}
-	v.OSDs.AddDisks(reports.OnHost(osd, "bad"), reports.OnHost(osd, "good"))
-	if r, _ := v.Record(1, d, "u", false); r.Node != "good" {
-		t.Errorf("the disk of osd.1 is on node %q, want \"good\"", r.Node)
+	deployment := &appsv1.Deployment{}
+	deployment.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "good"}
+	snapshot := View{OSDs: inventory.Rows{}}
+	snapshot.Nodes = map[string]*corev1.Node{"bad": {}, "good": {}}
+	snapshot.OSDs.AddDisks(reports.OnHost(osd, "bad"), reports.OnHost(osd, "good"))
+
+	const destroyed = false
+	if record, _ := snapshot.Record(osd.ID, deployment, osd.UUID, destroyed); record.Node != "good" {
+		t.Errorf("the disk of osd.1 is on node %q, want \"good\"", record.Node)
 	}
 }
