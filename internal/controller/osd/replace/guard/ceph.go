@@ -34,24 +34,24 @@ func (l *live) readOSDMap(ctx context.Context) error {
 	return nil
 }
 
-// state is a condition on the OSD's entry in the OSD map. Its value is the message for when the condition is not met,
-// which is why each value says the opposite of its name.
-type state string
+// osdCondition is a condition on the OSD's entry in the OSD map. Its name says what is required. Its value is the message for
+// when the condition is NOT met, and so says the opposite.
+type osdCondition string
 
 const (
-	intact    state = "no longer has the old uuid" // commands take an id, which may have been reused
-	theNewOne state = "no longer has the new uuid"
-	recreated state = "has no new disk"
-	uuidGone  state = "has a uuid that is still in the OSD map"
-	out       state = "is in"
-	down      state = "is up"
-	neverRan  state = "has been started"
-	destroyed state = "is not destroyed"
-	vacant    state = "is not destroyed or purged"
+	intact    osdCondition = "no longer has the old uuid" // commands take an id, which may have been reused
+	theNewOne osdCondition = "no longer has the new uuid"
+	recreated osdCondition = "has no new disk"
+	uuidGone  osdCondition = "has a uuid that is still in the OSD map"
+	out       osdCondition = "is in"
+	down      osdCondition = "is up"
+	neverRan  osdCondition = "has been started"
+	destroyed osdCondition = "is not destroyed"
+	vacant    osdCondition = "is not destroyed or purged"
 )
 
-// osdIs returns the check that reads the OSD map and requires all the states.
-func osdIs(states ...state) check {
+// osdIs returns the check that reads the OSD map and requires all the conditions. Later checks use the map that it has read.
+func osdIs(conditions ...osdCondition) check {
 	return func(ctx context.Context, target *live) error {
 		if err := target.readOSDMap(ctx); err != nil {
 			return err
@@ -59,7 +59,7 @@ func osdIs(states ...state) check {
 
 		osd, exists := target.osdMap.Find(target.ID)
 		alive := exists && !osd.Destroyed()
-		holds := map[state]bool{
+		holds := map[osdCondition]bool{
 			intact:    alive && osd.UUID == target.UUID,
 			theNewOne: alive && osd.UUID == target.NewUUID,
 			recreated: alive && osd.UUID != target.UUID,
@@ -71,7 +71,7 @@ func osdIs(states ...state) check {
 			vacant:    !alive,
 		}
 
-		for _, required := range states {
+		for _, required := range conditions {
 			if !holds[required] {
 				return unmet("osd.%d %s", target.ID, required)
 			}
@@ -80,6 +80,7 @@ func osdIs(states ...state) check {
 	}
 }
 
+// notSafe returns the wait of a check that cannot rule out a loss of data.
 func notSafe(format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: "NotSafeToDestroy", Message: fmt.Sprintf(format, args...), For: time.Second})
 }
@@ -103,12 +104,16 @@ func checkSafety(ctx context.Context, target *live, orEmpty bool) error {
 }
 
 // safeOrEmpty checks an OSD that is not expected to hold data. It must follow osdIs.
-func safeOrEmpty(ctx context.Context, target *live) error { return checkSafety(ctx, target, true) }
+func safeOrEmpty(ctx context.Context, target *live) error {
+	const orEmpty = true
+	return checkSafety(ctx, target, orEmpty)
+}
 
 // safeWithSet checks that the OSD is safe to destroy, also together with the rest of its set. Only
 // this OSD's answer counts: an unsafe sibling may be dead, and is not waited for. It must follow osdIs.
 func safeWithSet(ctx context.Context, target *live) error {
-	if err := checkSafety(ctx, target, false); err != nil {
+	const orEmpty = false
+	if err := checkSafety(ctx, target, orEmpty); err != nil {
 		return err
 	}
 	if target.Set == nil {

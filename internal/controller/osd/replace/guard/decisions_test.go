@@ -35,14 +35,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// world is what Kubernetes and Ceph have at one time.
+// facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
+type facts struct {
+	guard.Guard
+	world
+}
+
+// Each row of the table gives a planned step and the live state, and expects the guard to let the step run, to wait, or to fail.
+func TestDecisions(t *testing.T) {
+	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
+		Names: tableNames(),
+		Decide: func(f *facts) string {
+			live, commander := f.open(t)
+			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
+			return decisiontest.Wait(f.Confirm(ctx, childtest.Reader(live, commander, pods.Operator{}), f.cluster()))
+		},
+	})
+}
+
+// world is what Kubernetes and Ceph have at one time. The rows of the tables in testdata set its fields by name.
 type world struct {
 	decisiontest.Fault
-	OSD                                       map[int]*osd
-	Machine                                   *corev1.Node
-	Prepare, Scan, Close, Watch               *batchv1.Job
-	NoMons, NoRoom, AnotherCluster, PolicyOff bool
-	PGs                                       string
+	OSD map[int]*osd
+	// Machine is the Node n1.
+	Machine *corev1.Node
+	// Prepare and Close are Jobs of osd.0. Scan and Watch are Jobs of its node.
+	Prepare, Scan, Close, Watch *batchv1.Job
+	// NoMons leaves out the list of mons. AnotherCluster gives the OSD map another FSID.
+	NoMons, AnotherCluster bool
+	// NoRoom makes Ceph report a full OSD and a degraded PG.
+	NoRoom bool
+	// PolicyOff unsets spec.removeOSDsIfOutAndSafeToRemove.
+	PolicyOff bool
+	// PGs is the state in the reply to pg stat.
+	PGs string
 	// List is the reply to pg ls, and Pools are those of the OSD map.
 	List  []pg.PG
 	Pools []cephosd.Pool
@@ -50,9 +76,9 @@ type world struct {
 	NewDisk, Serial string
 	// NoDevices empties the report's list of disks. SiblingReturns starts osd.1 when the PGs are listed.
 	NoDevices, SiblingReturns bool
-	// PVC replaces the PVC "old".
+	// PVC is the successor of the PVC "old".
 	PVC *corev1.PersistentVolumeClaim
-	// Alone and Together are the first answer of safe-to-destroy, and the later ones.
+	// Alone is the first answer of safe-to-destroy, which a guard asks about its own OSD. Together answers all later calls.
 	Alone, Together cephosd.SafeAnswer
 	// SiblingHasPGs makes safe-to-destroy report PGs on osd.1, if it is asked about osd.0 and osd.1.
 	SiblingHasPGs bool
@@ -60,15 +86,17 @@ type world struct {
 	Later *[]cephosd.OSD
 }
 
-// osd has what exists of an OSD. Saved and Replaced are annotations of its Deployment.
+// osd is what exists of one OSD: its entry in the OSD map, its Deployment and its pod. Saved and Replaced are encoded into
+// annotations of the Deployment.
 type osd struct {
 	Map             *cephosd.OSD
 	Deployment      *appsv1.Deployment
 	Saved, Replaced *plan.SavedState
-	// Pod has not started, and Failing is a pod that has been failing for long.
+	// Pod adds a pod that has not started, and Failing adds one that has been failing for long.
 	Pod, Failing bool
 }
 
+// objects returns the pod and the Deployment of the OSD, as far as they exist.
 func (o *osd) objects(id int) (objects []client.Object) {
 	meta := metav1.ObjectMeta{Name: spec.Name(id), Labels: map[string]string{"app": spec.App, names.OSDIDLabel: strconv.Itoa(id)}}
 	if o.Pod {
@@ -110,6 +138,7 @@ func (w *world) cluster() *cephv1.CephCluster {
 	return cl
 }
 
+// report returns the status ConfigMap of node n1, or nil if Serial is not set.
 func (w *world) report() *corev1.ConfigMap {
 	if w.Serial == "" {
 		return nil
@@ -135,17 +164,18 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		t.Fatal(err)
 	}
 
+	identitySecret, monList := stored[0], stored[1]
 	report := w.report()
-	objects := []client.Object{w.cluster(), stored[0], w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, report}
+	objects := []client.Object{w.cluster(), identitySecret, w.Machine, w.Prepare, w.Scan, w.Close, w.Watch, w.PVC, report}
 	if !w.NoMons {
-		objects = append(objects, stored[1])
+		objects = append(objects, monList)
 	}
 
-	m := cephosd.Map{FSID: id.FSID, Pools: w.Pools}
+	osdMap := cephosd.Map{FSID: id.FSID, Pools: w.Pools}
 	usage := cephosd.Usage{}
 	tree := cephosd.Tree{}
 	if w.AnotherCluster {
-		m.FSID = "another"
+		osdMap.FSID = "another"
 	}
 
 	for _, id := range slices.Sorted(maps.Keys(w.OSD)) {
@@ -153,7 +183,7 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		objects = append(objects, o.objects(id)...)
 		if o.Map != nil {
 			o.Map.ID = id
-			m.OSDs = append(m.OSDs, *o.Map)
+			osdMap.OSDs = append(osdMap.OSDs, *o.Map)
 		}
 	}
 
@@ -168,16 +198,16 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		w.List = []pg.PG{{ID: "1.0", State: "active+undersized+degraded", Objects: pg.Objects{Bytes: 1024}}}
 	}
 
-	later := cephosd.Map{FSID: m.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &m.OSDs)}
-	list := func() any {
+	laterMap := cephosd.Map{FSID: osdMap.FSID, Pools: w.Pools, OSDs: *cmp.Or(w.Later, &osdMap.OSDs)}
+	listPGs := func() any {
 		if w.SiblingReturns {
-			m.OSDs[1].Up = true
+			osdMap.OSDs[1].Up = true
 		}
 		return map[string]any{"pg_ready": true, "pg_stats": w.List}
 	}
 
 	commander := w.Ceph(map[string]any{
-		"osd dump":            firstThen(m, later),
+		"osd dump":            firstThen(osdMap, laterMap),
 		"osd safe-to-destroy": firstThen(w.Alone, w.Together),
 		"pg stat":             decisiontest.PGStat(w.PGs),
 		"osd df":              usage,
@@ -185,7 +215,7 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 		"osd crush rule dump": []any{},
 		"config dump":         []any{},
 		"pg ls-by-osd":        map[string]any{},
-		"pg ls":               list,
+		"pg ls":               listPGs,
 		"osd ok-to-stop":      errors.New("no answer"),
 	})
 
@@ -197,6 +227,7 @@ func (w *world) open(t *testing.T) (client.Reader, ceph.Commander) {
 	})
 }
 
+// tableNames returns the values that the tables in testdata refer to by name.
 func tableNames() map[string]any {
 	return map[string]any{
 		"Remove": spec.Remove, "Migrate": spec.Migrate, "migrate0": spec.Migrate.Confirmation(0), "automatic": spec.AutoRemove,
@@ -213,21 +244,4 @@ func tableNames() map[string]any {
 		},
 		"prepareJob": spec.MakeName(0), "scanJob": spec.JobName("n1"), "closeJob": spec.CloseName(0), "abandon0": spec.AbandonConfirmation(0),
 	}
-}
-
-// facts is a step that was planned for osd.0, and what Kubernetes and Ceph have by now.
-type facts struct {
-	guard.Guard
-	world
-}
-
-func TestDecisions(t *testing.T) {
-	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		Names: tableNames(),
-		Decide: func(f *facts) string {
-			live, commander := f.open(t)
-			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
-			return decisiontest.Wait(f.Confirm(ctx, childtest.Reader(live, commander, pods.Operator{}), f.cluster()))
-		},
-	})
 }

@@ -47,7 +47,7 @@ func checksOf(step plan.Kind) []check {
 	// Pull, overwrite or delete what held the data.
 	case plan.MarkReadyForSwap:
 		return []check{sameState, siblingsDestroyed, noScan, stopped, osdIs(vacant)}
-	case plan.DiscardNewPVC: // the new PVCs cannot have got an id that is still in use
+	case plan.DiscardNewPVC: // while the old OSD has the id, no OSD can have been created on the new PVCs
 		return []check{sameState, inPlace, osdIs(intact)}
 	case plan.StartPrepareJob:
 		return []check{sameState, stopped, osdIs(vacant)}
@@ -76,10 +76,11 @@ func Guarded(step plan.Kind) bool { return len(checksOf(step)) > 0 }
 
 // Guard is the kit.Check of a step. Its fields say what the step was planned for.
 type Guard struct {
+	// For is the step that is guarded.
 	For       plan.Kind
 	Operation spec.Operation
 	ID        int
-	// UUID is that of the old OSD, and NewUUID that of the OSD that was made in its place.
+	// UUID is the uuid of the old OSD, and NewUUID is the uuid of the OSD that was created with its id.
 	UUID, NewUUID string
 	// Namespace, Name and UID identify the Deployment.
 	Namespace, Name string
@@ -98,7 +99,7 @@ func (g Guard) String() string {
 	return fmt.Sprintf("osd.%d (%s) is ready for step %s", g.ID, g.UUID, g.For)
 }
 
-// live is what the checks of one Guard share.
+// live is a Guard together with what its checks have read so far. sameDeployment sets deployment, and readOSDMap sets ceph and osdMap.
 type live struct {
 	Guard
 	access     access.Reader
@@ -129,6 +130,7 @@ func (g Guard) Confirm(ctx context.Context, reader access.Reader, cl *cephv1.Cep
 	return nil, nil
 }
 
+// unmet returns the wait of a check whose requirement does not hold.
 func unmet(format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: "Changed", Message: fmt.Sprintf(format, args...), For: time.Second})
 }

@@ -35,17 +35,17 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 	}
 
 	bootstrapped := childtest.Bootstrapped(t, "ns")
-	id, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
+	clusterIdentity, err := identity.Parse(bootstrapped[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	mem := cephtest.Healthy(t, 3, 1, cephtest.FSID(id.FSID))
-	m, err := cephosd.New(mem).Dump(t.Context())
+	fakeCeph := cephtest.Healthy(t, 3, 1, cephtest.FSID(clusterIdentity.FSID))
+	osdMap, err := cephosd.New(fakeCeph).Dump(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	held, _ := m.Find(1)
+	existing, _ := osdMap.Find(1)
 
 	for _, c := range []struct {
 		name         string
@@ -55,15 +55,14 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		pod          bool
 		wantWait     bool
 	}{
-		{name: "gone", uuid: "u5", confirmation: spec.AbandonConfirmation(5)},
-		{name: "the word is taken back", uuid: "u5", wantWait: true},
-		{name: "the Deployment wants it to run", uuid: "u5", confirmation: spec.AbandonConfirmation(5), replicas: 1, wantWait: true},
+		{name: "purged and abandoned", uuid: "u5", confirmation: spec.AbandonConfirmation(5)},
+		{name: "the abandon annotation is removed", uuid: "u5", wantWait: true},
+		{name: "the Deployment is scaled up", uuid: "u5", confirmation: spec.AbandonConfirmation(5), replicas: 1, wantWait: true},
 		{name: "a pod is there", uuid: "u5", confirmation: spec.AbandonConfirmation(5), pod: true, wantWait: true},
-		{name: "Ceph has it under another id", uuid: held.UUID, confirmation: spec.AbandonConfirmation(5), wantWait: true},
+		{name: "Ceph has the uuid under another id", uuid: existing.UUID, confirmation: spec.AbandonConfirmation(5), wantWait: true},
 	} {
-
 		saved := plan.SavedState{UUID: c.uuid, Node: "n0", Host: "n0", Record: wire.OSD{ID: 5, UUID: c.uuid}}
-		d := &appsv1.Deployment{
+		deployment := &appsv1.Deployment{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace:   "ns",
 				Name:        spec.Name(5),
@@ -71,7 +70,7 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 			},
 			Spec: appsv1.DeploymentSpec{Replicas: &c.replicas},
 		}
-		objects := append(childtest.Bootstrapped(t, "ns"), d)
+		objects := append(childtest.Bootstrapped(t, "ns"), deployment)
 		if c.pod {
 			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "5"}}})
 		}
@@ -80,15 +79,16 @@ func TestVolumesOfExistingOSDAreNotWiped(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d); err != nil {
+		if err := store.Client().Get(t.Context(), client.ObjectKeyFromObject(deployment), deployment); err != nil {
 			t.Fatal(err)
 		}
 
-		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
+		reader := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return fakeCeph }}
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-		w, err := guard.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: d.Name, UID: d.UID}.Confirm(t.Context(), r, cl)
-		if err != nil || (w != nil) != c.wantWait {
-			t.Errorf("%s: Confirm = %+v, %v; want no error, and a wait: %t", c.name, w, err, c.wantWait)
+		zapGuard := guard.Guard{For: plan.StartZapJob, ID: 5, UUID: c.uuid, Namespace: "ns", Name: deployment.Name, UID: deployment.UID}
+		wait, err := zapGuard.Confirm(t.Context(), reader, cl)
+		if err != nil || (wait != nil) != c.wantWait {
+			t.Errorf("%s: Confirm = %+v, %v; want no error, and a wait: %t", c.name, wait, err, c.wantWait)
 		}
 	}
 }

@@ -130,11 +130,11 @@ func deadOrConfirmed(ctx context.Context, target *live) error {
 		return nil
 	}
 
-	// What remains is to show that the disk has left the node, which takes a serial number.
-	mayWork := unmet("osd.%d is not known to be dead", target.ID)
+	// What remains is to show that the disk has left the node. That is possible only for a disk with a serial number.
+	notKnownDead := unmet("osd.%d is not known to be dead", target.ID)
 	serial := saved.PartToPull().Serial
 	if serial == "" || saved.Record.Volumes != nil {
-		return mayWork
+		return notKnownDead
 	}
 
 	report, err := currentReport(ctx, target)
@@ -148,7 +148,7 @@ func deadOrConfirmed(ctx context.Context, target *live) error {
 
 	// An empty list does not show that the disk is gone, because a node always has some device.
 	if len(devices) == 0 || slices.ContainsFunc(devices, func(d wire.Device) bool { return d.Serial == serial }) {
-		return mayWork
+		return notKnownDead
 	}
 	return nil
 }
@@ -163,7 +163,7 @@ func dataElsewhereOrGivenUp(ctx context.Context, target *live) error {
 	// A failure to list the PGs is not returned yet, because an accepted loss does not depend on them.
 	pgs, listErr := pgsLackingCopies(ctx, target)
 
-	// The map is read again after the PGs, so that it has every failure that they might not show.
+	// The OSD map is read again after the PGs, so that it shows every OSD that has failed since the PGs were reported.
 	if err := osdIs(intact, down)(ctx, target); err != nil {
 		return err
 	}
@@ -182,6 +182,7 @@ func dataElsewhereOrGivenUp(ctx context.Context, target *live) error {
 		downAt = max(downAt, member.DownAt)
 	}
 
+	// The first problem stops the step, unless the user has accepted the loss of data.
 	problem := listErr
 	if problem == nil {
 		problem = allServed(target.osdMap, pgs, downAt)
@@ -222,12 +223,12 @@ func pgsLackingCopies(ctx context.Context, target *live) ([]pg.PG, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := 0
+	total := 0
 	for _, pool := range target.osdMap.Pools {
-		all += pool.PGNum
+		total += pool.PGNum
 	}
-	if known < all {
-		return nil, notSafe("the mgr knows only %d of the %d PGs", known, all)
+	if known < total {
+		return nil, notSafe("the mgr knows only %d of the %d PGs", known, total)
 	}
 	return pgs, nil
 }
@@ -260,7 +261,8 @@ func allServed(osdMap cephosd.Map, pgs []pg.PG, downAt int) error {
 	return nil
 }
 
-// noneInconsistent checks that nothing is known against the other copies, before a readable copy is erased.
+// noneInconsistent checks that no PG is inconsistent. It runs before the OSD's own disk is erased, because that disk may have the
+// only good copy of a damaged object.
 func noneInconsistent(pgs []pg.PG) error {
 	for _, group := range pgs {
 		if group.Has("inconsistent") {
@@ -314,8 +316,8 @@ func whyNotServed(group pg.PG, upFrom map[int]int, lastFailure int) string {
 	return ""
 }
 
-// lossAccepted checks that the loss is accepted for every member, and that the node has just found the device lost.
-// The old PVCs of an OSD are kept instead.
+// lossAccepted checks that the user has accepted the loss for every member, and that the node has just found the device lost.
+// An OSD on PVCs needs no such finding, because its old PVCs are kept.
 func lossAccepted(ctx context.Context, target *live, members []cephosd.OSD) error {
 	for _, member := range members {
 		deployment, err := lookup[appsv1.Deployment](ctx, target, spec.Name(member.ID))

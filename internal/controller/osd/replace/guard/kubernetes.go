@@ -19,7 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// sameDeployment reads the Deployment for the other checks.
+// This file has the checks that read only Kubernetes objects. checksOf says which step requires which checks.
+
+// sameDeployment checks that the Deployment has not been deleted or recreated, and keeps it in target for the other checks.
 func sameDeployment(ctx context.Context, target *live) error {
 	deployment, err := lookup[appsv1.Deployment](ctx, target, target.Name)
 	if err != nil {
@@ -118,7 +120,8 @@ func stopped(ctx context.Context, target *live) error {
 	return noPodOf(ctx, target, target.ID)
 }
 
-// noSecondPod checks that a stopped OSD has no pod left, even if it was stopped before the request.
+// noSecondPod checks that an OSD which is scaled down has no pod left, so that scaling it up cannot run the OSD twice. It also
+// applies to an OSD that was stopped before the request.
 func noSecondPod(ctx context.Context, target *live) error {
 	if !scaledDown(target.deployment) {
 		return nil
@@ -211,7 +214,7 @@ func noScan(ctx context.Context, target *live) error {
 	return nil
 }
 
-// noPrepareJob checks that no prepare Job of the OSD is running or has finished unobserved.
+// noPrepareJob checks that the OSD has no prepare Job, or only the ended one that the planner has seen.
 func noPrepareJob(ctx context.Context, target *live) error {
 	job, err := lookup[batchv1.Job](ctx, target, spec.MakeName(target.ID))
 	if err != nil {

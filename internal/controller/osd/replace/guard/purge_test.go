@@ -39,6 +39,8 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 
 	scheme := runtime.NewScheme()
 	must(errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
+
+	// Each key names what changes after the purge was planned, and its value is a part of the resulting wait. "<nil>" means no wait.
 	for change, want := range map[string]string{
 		"nothing":           "<nil>",
 		"cancelled":         "withdrawn",
@@ -51,27 +53,27 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 		"up":                "is up",
 		"degraded":          "not safe",
 	} {
-
+		// osd.0 is drained, stopped and down, and its automatic removal is accepted.
 		objects := childtest.Bootstrapped(t, "ns")
-		id, err := identity.Parse(objects[0].(*corev1.Secret).Data)
+		clusterIdentity, err := identity.Parse(objects[0].(*corev1.Secret).Data)
 		must(err)
-		mem := cephtest.Healthy(t, 4, 1, cephtest.FSID(id.FSID))
-		osds := cephosd.New(mem)
-		must(ceph.Discard(mem.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3))))
-		must(cephosd.Out(0).Do(t.Context(), mem))
-		mem.Settle()
+		fakeCeph := cephtest.Healthy(t, 4, 1, cephtest.FSID(clusterIdentity.FSID))
+		osds := cephosd.New(fakeCeph)
+		must(ceph.Discard(fakeCeph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "data", "pg_num", 8, "pool_type", "replicated", "size", 3))))
+		must(cephosd.Out(0).Do(t.Context(), fakeCeph))
+		fakeCeph.Settle()
 
 		if change != "up" {
-			mem.StopOSD(0)
-			must(cephosd.Down(0).Do(t.Context(), mem))
+			fakeCeph.StopOSD(0)
+			must(cephosd.Down(0).Do(t.Context(), fakeCeph))
 		}
-		m, err := osds.Dump(t.Context())
+		osdMap, err := osds.Dump(t.Context())
 		must(err)
 
-		saved := plan.SavedState{Operation: spec.Remove, UUID: m.OSDs[0].UUID, Node: "n0"}
+		saved := plan.SavedState{Operation: spec.Remove, UUID: osdMap.OSDs[0].UUID, Node: "n0"}
 		cached := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}, Spec: cephv1.ClusterSpec{RemoveOSDsIfOutAndSafeToRemove: true}}
 		live := cached.DeepCopy()
-		d := &appsv1.Deployment{
+		deployment := &appsv1.Deployment{
 			ObjectMeta: metav1.ObjectMeta{
 				Namespace:   "ns",
 				Name:        spec.Name(0),
@@ -82,35 +84,35 @@ func TestPurgeIsConfirmedLive(t *testing.T) {
 
 		switch change {
 		case "cancelled":
-			delete(d.Annotations, names.RemoveAnnotation)
+			delete(deployment.Annotations, names.RemoveAnnotation)
 		case "policy off":
 			live.Spec.RemoveOSDsIfOutAndSafeToRemove = false
 		case "now a replacement":
 			saved.Operation = spec.Replace
 		case "scaled up":
-			*d.Spec.Replicas = 1
+			*deployment.Spec.Replicas = 1
 		case "pod":
 			objects = append(objects, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "p", Labels: map[string]string{names.OSDIDLabel: "0"}}})
 		case "id reused":
 			saved.UUID = "earlier"
 		case "in":
-			must(cephosd.In(0).Do(t.Context(), mem))
+			must(cephosd.In(0).Do(t.Context(), fakeCeph))
 		case "degraded":
-			mem.StopOSD(1)
+			fakeCeph.StopOSD(1)
 		}
-		mem.Tick(30)
+		fakeCeph.Tick(30)
 
 		saved.Record.UUID = saved.UUID
-		d.Annotations[names.ReplacementStateAnnotation] = saved.Encode()
-		store, err := kittest.NewStore(scheme, append(objects, d, live)...)
+		deployment.Annotations[names.ReplacementStateAnnotation] = saved.Encode()
+		store, err := kittest.NewStore(scheme, append(objects, deployment, live)...)
 		must(err)
-		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(d), d))
+		must(store.Client().Get(t.Context(), client.ObjectKeyFromObject(deployment), deployment))
 
-		r := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return mem }}
-		guard := guard.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: d.Name, UID: d.UID}
-		w, err := guard.Confirm(t.Context(), r, cached)
-		if err != nil || !strings.Contains(fmt.Sprint(w), want) {
-			t.Errorf("%s: Confirm = %v, %v; want %q", change, w, err, want)
+		reader := access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return fakeCeph }}
+		purgeGuard := guard.Guard{For: plan.PurgeDrained, Operation: spec.Remove, UUID: saved.UUID, Namespace: "ns", Name: deployment.Name, UID: deployment.UID}
+		wait, err := purgeGuard.Confirm(t.Context(), reader, cached)
+		if err != nil || !strings.Contains(fmt.Sprint(wait), want) {
+			t.Errorf("%s: Confirm = %v, %v; want %q", change, wait, err, want)
 		}
 	}
 }

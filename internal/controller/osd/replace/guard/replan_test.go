@@ -28,11 +28,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// Each row of the table plans a step in one world, and then changes the live state. It expects the step to run, to wait, or to fail.
+func TestStepsArePlannedAgain(t *testing.T) {
+	decisiontest.Run(t, "testdata/replan.txt", decisiontest.Table[race]{Names: tableNames(), Decide: func(r *race) string { return r.run(t) }})
+}
+
 // race is a reconcile that plans in the world "then", while the API server and Ceph go on to "now". The cache
 // stays behind.
 type race struct {
+	// In holds the worlds "then" and "now".
 	In map[string]*world
 
+	// planned is the step of the first plan. Once it is set, live reads see the world "now".
 	planned plan.Kind
 	// listed holds the live lists that are not limited to one OSD or node.
 	listed []string
@@ -40,8 +47,10 @@ type race struct {
 	waits []string
 }
 
+// errEffect ends the reconcile just before its step, and so shows that nothing has stopped that step.
 var errEffect = errors.New("the step would run")
 
+// Planning is called by kit before each plan. It records the step of the first one.
 func (r *race) Planning(_ string, _ kit.Object, observed any) func() {
 	if r.planned == "" {
 		r.planned = plan.Next(observed.(observe.Observed).State).Kind
@@ -49,6 +58,7 @@ func (r *race) Planning(_ string, _ kit.Object, observed any) func() {
 	return func() {}
 }
 
+// Eventf records an event.
 func (r *race) Eventf(_, _ runtime.Object, _, reason, _, note string, args ...any) {
 	r.waits = append(r.waits, reason+": "+strings.TrimPrefix(fmt.Sprintf(note, args...), spec.Name(0)+": "))
 }
@@ -77,6 +87,7 @@ func (s server) Get(ctx context.Context, key client.ObjectKey, obj client.Object
 	return s.reader().Get(ctx, key, obj, opts...)
 }
 
+// List records the lists that grow with the cluster, and then reads like Get.
 func (s server) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	selector := fmt.Sprint((&client.ListOptions{}).ApplyOptions(opts).LabelSelector)
 	_, clusters := list.(*cephv1.CephClusterList)
@@ -86,6 +97,7 @@ func (s server) List(ctx context.Context, list client.ObjectList, opts ...client
 	return s.reader().List(ctx, list, opts...)
 }
 
+// run reconciles osd.0 once, and describes the outcome in the form that the table expects.
 func (r *race) run(t *testing.T) string {
 	cache, cephThen := r.In["then"].open(t)
 	now, cephNow := r.In["now"].open(t)
@@ -113,8 +125,4 @@ func (r *race) run(t *testing.T) string {
 		return fmt.Sprintf("%s fails | %v", r.planned, err)
 	}
 	return fmt.Sprintf("%s waits | %s", r.planned, strings.Join(r.waits, "; "))
-}
-
-func TestStepsArePlannedAgain(t *testing.T) {
-	decisiontest.Run(t, "testdata/replan.txt", decisiontest.Table[race]{Names: tableNames(), Decide: func(r *race) string { return r.run(t) }})
 }
