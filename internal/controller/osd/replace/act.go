@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// This file has the two actions that a step can consist of besides those of kit: a patch of the OSD's Deployment, and a command to Ceph.
+
 // Patch returns the action that changes the Deployment of OSD id. The patch fails if the Deployment has changed since it was read.
 func Patch(deployment *appsv1.Deployment, id int, what string, change func(*appsv1.Deployment)) kit.Patch {
 	return kit.Edit(fmt.Sprintf("patching osd.%d: %s", id, what), deployment, change)
@@ -26,7 +28,7 @@ type Command struct {
 	// ProvenEmpty records that Change skips Ceph's safety check because the OSD cannot hold data. It does
 	// not affect Do.
 	ProvenEmpty bool
-	// Retires names the OSD whose disk leaves the cluster with Change, if any.
+	// Retires names the OSD whose disk leaves the cluster with Change, such as "osd.5", or is "". Its crash reports are archived.
 	Retires string
 }
 

@@ -31,6 +31,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file builds the change that each row of steps.go makes. A function that takes a builder and returns nothing edits the
+// Deployment or the saved state, and its row wraps it in patch or save. A function that returns a kit.Action is a whole effect.
+
 // Effect converts a step into a plan with one effect and its events. A failure to build the effect
 // is returned in the plan's Err.
 func Effect(cl *cephv1.CephCluster, observed observe.Observed, next plan.Action) kit.Plan {
@@ -42,9 +45,9 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, next plan.Action)
 	// The effect edits a copy of the saved state, so that the observed state stays as it was read.
 	b := &builder{State: observed.State, cl: cl, observed: observed, action: next, event: step.event, message: next.Message}
 	if b.Saved != nil {
-		b.saved = *b.Saved
-		if b.saved.Attempt != nil {
-			b.saved.Attempt = new(*b.saved.Attempt)
+		b.toSave = *b.Saved
+		if b.toSave.Attempt != nil {
+			b.toSave.Attempt = new(*b.toSave.Attempt)
 		}
 	}
 
@@ -58,7 +61,7 @@ func Effect(cl *cephv1.CephCluster, observed observe.Observed, next plan.Action)
 	if guard.Guarded(next.Kind) {
 		action = kit.Confirmed{Check: checks, Then: action}
 	}
-	if step.check == replan {
+	if step.staleProtection == byReplanning {
 		action = kit.IfStillPlanned(action)
 	}
 
@@ -79,23 +82,31 @@ type effect func(*builder) kit.Action
 
 // builder builds the effect of one step.
 type builder struct {
+	// State is what was observed. Its fields, such as b.ID and b.Saved, are only read.
 	plan.State
 	cl       *cephv1.CephCluster
 	observed observe.Observed
-	action   plan.Action
+	// action is the planned step.
+	action plan.Action
 
 	// An effect may modify the following fields.
-	saved    plan.SavedState
-	patched  *appsv1.Deployment
+
+	// toSave starts as a copy of b.Saved. The effects that save returns write it to the Deployment.
+	toSave plan.SavedState
+	// patched is the copy of the Deployment that is being edited. It is set only inside patch.
+	patched *appsv1.Deployment
+	// event and message make the step's event. Each of the warnings becomes a further event.
 	event    event
 	message  string
 	warnings []string
-	err      error
+	// err is why the effect could not be built.
+	err error
 }
 
+// guard returns the guard of the step. Call it before the effect, which edits b.toSave.
 func (b *builder) guard() guard.Guard {
 	deployment := b.observed.Deployment
-	saved := b.saved
+	saved := b.toSave
 	checks := guard.Guard{
 		For: b.action.Kind, Operation: saved.Operation, ID: b.ID, UUID: saved.UUID, NewUUID: cmp.Or(saved.Replaced, b.UUID),
 		Namespace: deployment.Namespace, Name: deployment.Name, UID: deployment.UID, Encrypted: saved.NeedsCloseJob(), Set: saved.Set, Node: saved.Node,
@@ -106,6 +117,7 @@ func (b *builder) guard() guard.Guard {
 	return checks
 }
 
+// events returns e twice: once on the CephCluster, and once on the OSD's Deployment.
 func (b *builder) events(e event, message string) []kit.Event {
 	if e.reason == "" {
 		return nil
@@ -116,7 +128,7 @@ func (b *builder) events(e event, message string) []kit.Event {
 	return []kit.Event{onCluster, onDeployment}
 }
 
-// patch returns the effect that updates the Deployment to b.patched.
+// patch returns the effect that lets edit change b.patched, and updates the Deployment to that.
 func patch(edit func(*builder)) effect {
 	return func(b *builder) kit.Action {
 		what := b.action.Message
@@ -130,94 +142,101 @@ func patch(edit func(*builder)) effect {
 	}
 }
 
-// save returns the effect that stores b.saved.
+// save returns the effect that applies edit, and then stores b.toSave on the Deployment.
 func save(edit func(*builder)) effect {
 	return patch(func(b *builder) {
 		edit(b)
-		b.set(names.ReplacementStateAnnotation, b.saved.Encode())
+		b.annotate(names.ReplacementStateAnnotation, b.toSave.Encode())
 	})
 }
 
-func (b *builder) set(annotation, value string) {
+func (b *builder) annotate(annotation, value string) {
 	metav1.SetMetaDataAnnotation(&b.patched.ObjectMeta, annotation, value)
 }
 
-func (b *builder) unset(annotations ...string) {
+func (b *builder) removeAnnotations(annotations ...string) {
 	for _, a := range annotations {
 		delete(b.patched.Annotations, a)
 	}
 }
 
-func unset(annotation string) func(*builder) { return func(b *builder) { b.unset(annotation) } }
+// unset returns the edit that removes an annotation.
+func unset(annotation string) func(*builder) {
+	return func(b *builder) { b.removeAnnotations(annotation) }
+}
 
 func scaleDown(b *builder) { b.patched.Spec.Replicas = new(int32(0)) }
 
-// stop also saves what cannot be observed without the OSD's pod: whether it was dead.
+// stop scales the OSD down, and saves since when it has been dead. That cannot be observed once its pod is gone.
 func stop(b *builder) {
 	scaleDown(b)
-	b.saved.Dead = b.observed.DeadSince
+	b.toSave.Dead = b.observed.DeadSince
 }
 
-// stopWorkingOSD restarts the time of the consent, so that the user has all of it for the swap.
+// stopWorkingOSD stops the OSD and restarts the time limit of the consent, so that the user has the whole time for the swap.
 func stopWorkingOSD(b *builder) {
 	stop(b)
 	recordConsent(b)
 }
 
-// restart also forgets a recorded failure, so that the OSD gets the time to start, and a disk that was claimed meanwhile.
+// restart scales the OSD up again. It forgets that the OSD was dead, so that the OSD gets its full time to start, and drops the
+// claim on any new disk.
 func restart(b *builder) {
-	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
-	b.saved.Dead = nil
-	b.saved.Attempt = nil
+	b.patched.Spec.Replicas = new(b.toSave.Before.Replicas)
+	b.toSave.Dead = nil
+	b.toSave.Attempt = nil
 }
 
+// recordConsent starts the time limit of the consent to one copy fewer, or clears it if the request has no such consent.
 func recordConsent(b *builder) {
-	b.saved.Consented = nil
+	b.toSave.Consented = nil
 	if b.HasOwnConsent() {
-		b.saved.Consented = new(b.observed.Now.UTC())
+		b.toSave.Consented = new(b.observed.Now.UTC())
 	}
 }
 
-// dropConsent leaves the request itself in place. It forgets the time in the same write, because the user may give the
-// consent again at once.
+// dropConsent removes the consent to one copy fewer from the request, and leaves the request itself. It clears the time limit in
+// the same write, because the user may give the consent again at once.
 func dropConsent(b *builder) {
 	for _, annotation := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation} {
 		if request, consented := strings.CutSuffix(b.patched.Annotations[annotation], string(spec.OneCopyFewer)); consented {
-			b.set(annotation, request)
+			b.annotate(annotation, request)
 		}
 	}
 
 	if b.Saved != nil {
-		b.saved.Consented = nil
-		b.set(names.ReplacementStateAnnotation, b.saved.Encode())
+		b.toSave.Consented = nil
+		b.annotate(names.ReplacementStateAnnotation, b.toSave.Encode())
 	}
 }
 
+// endInPlace clears what only a replacement in place needs. The remaining steps are those of any other replacement.
 func endInPlace(b *builder) {
-	b.saved.InPlace = false
-	b.saved.Dead = nil
-	b.saved.Consented = nil
-	b.saved.LastBoot = b.observed.UpFrom
+	b.toSave.InPlace = false
+	b.toSave.Dead = nil
+	b.toSave.Consented = nil
+	b.toSave.LastBoot = b.observed.UpFrom
 
 	// A claimed disk is prepared only after the destroy. An OSD that works again or was purged by hand has no use for it.
 	if !b.Destroyed {
-		b.saved.Attempt = nil
+		b.toSave.Attempt = nil
 	}
 }
 
 // setInProgress sets the annotation and the label that keep other controllers away from the Deployment.
 func setInProgress(b *builder) {
-	b.set(names.ReplaceInProgressAnnotation, "true")
+	b.annotate(names.ReplaceInProgressAnnotation, "true")
 	metav1.SetMetaDataLabel(&b.patched.ObjectMeta, names.DoNotReconcileLabel, "true")
 }
 
 // clearInProgress returns the Deployment to the osd controller, and removes the saved state.
 func clearInProgress(b *builder) {
 	clearRefusal(b)
-	b.unset(names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation)
+	b.removeAnnotations(names.ReplaceInProgressAnnotation, names.ReadyForSwapAnnotation, names.ReplacementStateAnnotation)
 	delete(b.patched.Labels, names.DoNotReconcileLabel)
 }
 
+// refuse stores the refusal on the Deployment.
 func refuse(b *builder) {
 	if b.Refusal.Reason == spec.AwaitingRoom {
 		b.event = event{} // Overview reports the wait
@@ -225,37 +244,39 @@ func refuse(b *builder) {
 
 	// The time and the uuid are those of the first refusal. They keep a request that becomes valid much later, or for a
 	// new OSD with the same id, from being accepted.
-	b.set(names.ReplaceRefusedAnnotation, b.Refusal.Text())
+	b.annotate(names.ReplaceRefusedAnnotation, b.Refusal.Text())
 	if b.RefusedText == "" {
 		record, _ := reports.OnDeployment(b.observed.Deployment)
-		b.set(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Initial.UUID, record.UUID))
+		b.annotate(names.ReplaceRefusedUUIDAnnotation, cmp.Or(b.Initial.UUID, record.UUID))
 	}
 
 	// A partial consent renews the request, and its own time counts from this refusal.
 	if b.RefusedText == "" || b.Consent == plan.PartialConsent {
-		b.set(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
+		b.annotate(names.ReplaceRefusedSinceAnnotation, b.observed.Now.UTC().Format(time.RFC3339))
 	}
 }
 
 func clearRefusal(b *builder) {
-	b.unset(names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation)
+	b.removeAnnotations(names.ReplaceRefusedAnnotation, names.ReplaceRefusedSinceAnnotation, names.ReplaceRefusedUUIDAnnotation)
 }
 
 // forgetRequest removes what is left of a refused request that the user has withdrawn.
 func forgetRequest(b *builder) {
 	clearRefusal(b)
-	b.unset(names.ReplaceWithAnnotation)
+	b.removeAnnotations(names.ReplaceWithAnnotation)
 }
 
+// accept stores the initial saved state, and takes the Deployment over from the osd controller.
 func accept(b *builder) {
 	setInProgress(b)
 	clearRefusal(b)
-	b.unset(names.ReplacedAnnotation)
-	b.set(names.ReplacementStateAnnotation, b.Initial.Encode())
+	b.removeAnnotations(names.ReplacedAnnotation)
+	b.annotate(names.ReplacementStateAnnotation, b.Initial.Encode())
 
 	// Only an accepted replacement can be abandoned, so this confirmation was given for an earlier one.
-	b.unset(names.ReplaceAbandonAnnotation)
+	b.removeAnnotations(names.ReplaceAbandonAnnotation)
 
+	// The event describes a swap, unless the request is for a rebuild on the same disk, a removal or a migration.
 	b.message = "the disk " + b.Initial.DescribeDisk() + " is going to be replaced" + siblingsSuffix(b.Initial.Set, b.ID)
 	if b.Initial.OnSameDisk(b.patched.Annotations) {
 		b.message = "the OSD is going to be erased and rebuilt on its disk " + b.Initial.DescribeDisk()
@@ -269,75 +290,79 @@ func accept(b *builder) {
 }
 
 func drainStart(b *builder) {
-	b.saved.Drain = &plan.Drain{Since: b.observed.Now, PGs: b.PGs, Bytes: b.Bytes}
+	b.toSave.Drain = &plan.Drain{Since: b.observed.Now, PGs: b.PGs, Bytes: b.Bytes}
 
 	// An OSD that was out at first has come back in. A cancellation has to restore that newer state.
-	if b.In && !b.saved.Before.In {
-		b.saved.Before.In = true
-		b.saved.Before.Reweight = b.Weight
+	if b.In && !b.toSave.Before.In {
+		b.toSave.Before.In = true
+		b.toSave.Before.Reweight = b.Weight
 	}
 }
 
+// recordNoRoom runs twice when a drain is taken back. While the OSD is still out, it saves the reason. Once the OSD is in again,
+// it clears Since to show that.
 func recordNoRoom(b *builder) {
-	b.saved.Drain = new(*b.saved.Drain)
+	b.toSave.Drain = new(*b.toSave.Drain) // The observed state shares the pointer.
 	if !b.In {
-		b.saved.Drain.NoRoom = b.NoRoom
-		b.saved.Drain.OSDsUp = b.OSDsUp
+		b.toSave.Drain.NoRoom = b.NoRoom
+		b.toSave.Drain.OSDsUp = b.OSDsUp
 		return
 	}
 
-	b.saved.Drain.Since = time.Time{}
+	b.toSave.Drain.Since = time.Time{}
 	b.event = event{} // the end of the drain has been reported
 }
 
+// release returns the OSD to service, with the replicas that it had before. It is the last step of a cancellation.
 func release(b *builder) {
 	clearInProgress(b)
-	b.patched.Spec.Replicas = new(b.saved.Before.Replicas)
+	b.patched.Spec.Replicas = new(b.toSave.Before.Replicas)
 
-	// A request that still stands has only lost its acceptance.
+	// The user has not cancelled: the device may work, cannot be drained, and lacks consent. The request stays, and is validated again.
 	if b.Requested {
 		b.event = warning("OSDReplaceSuspended")
 		b.message = "the disk may work, and is not given up without consent: the OSD returns to service, and its request is checked again"
 		return
 	}
 
-	b.unset(b.Operation.Annotation(), names.OSDOutSinceAnnotation)
+	b.removeAnnotations(b.Operation.Annotation(), names.OSDOutSinceAnnotation)
 	if b.Operation == spec.Replace {
-		b.unset(names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation) // The disk was named for this request only.
+		b.removeAnnotations(names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation) // The disk was named for this request only.
 	}
 	b.message = "the " + b.Operation.Noun() + " is cancelled and the OSD is restored to its previous state"
 }
 
 func readyForSwap(b *builder) {
 	setInProgress(b)
-	b.set(names.ReadyForSwapAnnotation, "true")
+	b.annotate(names.ReadyForSwapAnnotation, "true")
 }
 
 // claimDisk claims the matched disk, or the last attempt's if the node no longer reports one.
 func claimDisk(b *builder) {
-	last := ptr.Deref(b.saved.Attempt, plan.Attempt{})
+	last := ptr.Deref(b.toSave.Attempt, plan.Attempt{})
 	disk := ptr.Deref(b.Match, wire.Match{
 		Device: last.Device, Serial: last.Serial, Size: last.Size, MetadataDevice: last.MetadataDevice, MetadataSerial: last.MetadataSerial,
 	})
 
-	b.saved.Attempt = &plan.Attempt{
+	b.toSave.Attempt = &plan.Attempt{
 		Number: last.Number + 1, Device: disk.Device, Serial: disk.Serial, Size: disk.Size, Set: b.Shares(),
 		MetadataDevice: disk.MetadataDevice, MetadataSerial: disk.MetadataSerial,
 	}
 	b.warnings = disk.Warnings
 }
 
+// prepareFailure saves why the last attempt has failed, and what it has left behind.
 func prepareFailure(b *builder) {
-	attempt := cmp.Or(b.saved.Attempt, &plan.Attempt{Number: 1})
+	attempt := cmp.Or(b.toSave.Attempt, &plan.Attempt{Number: 1})
 	attempt.Failed = plan.Truncate(b.FailureText(), plan.MaxSavedText)
 	attempt.Final = b.FailureIsFinal
-	b.saved.Attempt = attempt
+	b.toSave.Attempt = attempt
 
 	// What the report says is saved too, because the report can be overwritten.
 	if report := b.observed.Replaced; report != nil {
 		// A volume removed by ceph-volume's rollback was recreated with a new uuid.
-		b.saved.Record.DB = withRecreatedLV(b.saved.Record.DB, report.DB)
-		b.saved.Record.WAL = withRecreatedLV(b.saved.Record.WAL, report.WAL)
+		b.toSave.Record.DB = withRecreatedLV(b.toSave.Record.DB, report.DB)
+		b.toSave.Record.WAL = withRecreatedLV(b.toSave.Record.WAL, report.WAL)
 		if observe.IncompleteUUID(report) == b.UUID {
 			attempt.Incomplete = b.UUID
 		}
@@ -348,24 +373,26 @@ func prepareFailure(b *builder) {
 }
 
 func idLost(b *builder) {
-	b.saved.SlotLost = true
-	b.message += fmt.Sprintf("; its CRUSH weight was %g and its class %q", b.saved.Before.CrushWeight, b.saved.Before.Class)
+	b.toSave.SlotLost = true
+	b.message += fmt.Sprintf("; its CRUSH weight was %g and its class %q", b.toSave.Before.CrushWeight, b.toSave.Before.Class)
 }
 
+// handover returns the Deployment to the osd controller, which rebuilds it for the new OSD. The saved state moves to
+// names.ReplacedAnnotation, where it stays until the new OSD is up and in.
 func handover(b *builder) {
 	clearInProgress(b)
 
 	// Every request was made for the old OSD, and must not apply to the new one.
-	b.unset(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation,
+	b.removeAnnotations(names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation, names.RemoveAnnotation,
 		names.MigrateAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation)
 
-	b.saved.Replaced = b.UUID
-	b.set(names.ReplacedAnnotation, b.saved.Encode())
+	b.toSave.Replaced = b.UUID
+	b.annotate(names.ReplacedAnnotation, b.toSave.Encode())
 
 	// The osd controller rebuilds a Deployment whose recorded uuid differs from the OSD's, so the
 	// old record must be present.
-	if record, err := json.Marshal(b.saved.Record); err == nil {
-		b.set(names.OSDRecordAnnotation, string(record))
+	if record, err := json.Marshal(b.toSave.Record); err == nil {
+		b.annotate(names.OSDRecordAnnotation, string(record))
 	}
 
 	if report := b.observed.Replaced; report != nil && report.Reason == wire.SiblingChanged {
@@ -373,18 +400,19 @@ func handover(b *builder) {
 	}
 }
 
+// complete removes the last trace of the replacement. Its event says whether the OSD is on a new disk or on its own.
 func complete(b *builder) {
-	b.unset(names.ReplacedAnnotation)
+	b.removeAnnotations(names.ReplacedAnnotation)
 
 	disk := "new"
-	attempt := b.saved.Attempt
-	old := b.saved.Record.Data
-	onOwnDisk := attempt != nil && attempt.Serial == old.Serial && attempt.Device == b.saved.OwnDisk() && attempt.Size == old.Size
+	attempt := b.toSave.Attempt
+	old := b.toSave.Record.Data
+	onOwnDisk := attempt != nil && attempt.Serial == old.Serial && attempt.Device == b.toSave.OwnDisk() && attempt.Size == old.Size
 	if onOwnDisk {
 		disk = "own"
 	}
 
-	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.saved.Replaced, b.saved.UUID)
+	b.message = fmt.Sprintf("up and in on its %s disk (uuid %s instead of %s)", disk, b.toSave.Replaced, b.toSave.UUID)
 }
 
 // command returns the effect that sends a command for the OSD.
@@ -398,7 +426,7 @@ func markOut(b *builder) kit.Action {
 }
 
 func restoreOverrideWeight(b *builder) kit.Action {
-	return b.described("restoring the override weight of osd.%d", cephosd.Reweight(b.ID, b.saved.Before.Reweight))
+	return b.described("restoring the override weight of osd.%d", cephosd.Reweight(b.ID, b.toSave.Before.Reweight))
 }
 
 func (b *builder) crushWeight(weight float64) Command {
@@ -407,7 +435,7 @@ func (b *builder) crushWeight(weight float64) Command {
 
 func change(c ceph.Change) Command { return Command{Change: c} }
 
-// described is like change, with another description. format takes the OSD's id.
+// described returns the command for c, with another description. format takes the OSD's id.
 func (b *builder) described(format string, c ceph.Change) Command {
 	c.What = fmt.Sprintf(format, b.ID)
 	return change(c)
@@ -436,7 +464,7 @@ func forceDestroy(b *builder) kit.Action {
 }
 
 func reclaim(b *builder) kit.Action {
-	return b.ofEmptyOSD("destroying the never started osd.%d", cephosd.Destroy(b.ID), cephosd.DestroyUnchecked(b.ID))
+	return b.commandForEmptyOSD("destroying the never started osd.%d", cephosd.Destroy(b.ID), cephosd.DestroyUnchecked(b.ID))
 }
 
 func purgeDrained(b *builder) kit.Action {
@@ -447,14 +475,14 @@ func purgeDestroyed(b *builder) kit.Action {
 	if b.Operation != spec.Remove {
 		b.message = "purged from Ceph, as " + names.ReplaceAbandonAnnotation + " confirms"
 	}
-	cmd := b.ofEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
+	cmd := b.commandForEmptyOSD("purging osd.%d", cephosd.Purge(b.ID), cephosd.PurgeUnchecked(b.ID))
 	cmd.Retires = ceph.OSDName(b.ID)
 	return cmd
 }
 
-// ofEmptyOSD returns the checked command if Ceph reports the OSD safe, and otherwise the unchecked one.
-// The guard of the step must check that the OSD is empty.
-func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Command {
+// commandForEmptyOSD returns the command that destroys or purges an OSD without data. It uses checked, for which Ceph repeats its safety
+// check, if Ceph reports the OSD safe, and otherwise unchecked. The guard of the step must check that the OSD is empty.
+func (b *builder) commandForEmptyOSD(format string, checked, unchecked ceph.Change) Command {
 	if b.Safety == plan.Safe {
 		return b.described(format, checked)
 	}
@@ -463,6 +491,7 @@ func (b *builder) ofEmptyOSD(format string, checked, unchecked ceph.Change) Comm
 	return cmd
 }
 
+// startJob returns the effect that creates the Job which build returns.
 func startJob(build func(*cephv1.CephCluster, jobs.Inputs, plan.State) (*batchv1.Job, error)) effect {
 	return func(b *builder) kit.Action {
 		var start kit.Create

@@ -25,18 +25,18 @@ import (
 )
 
 // savedBy returns the saved state that a plan writes.
-func savedBy(t *testing.T, p kit.Plan) *plan.SavedState {
+func savedBy(t *testing.T, result kit.Plan) *plan.SavedState {
 	t.Helper()
-	n, err := plan.ParseSavedState(p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplacementStateAnnotation], 5)
+	got, err := plan.ParseSavedState(result.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplacementStateAnnotation], 5)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return n
+	return got
 }
 
 // Every event goes to both the Deployment, for the user, and the CephCluster, for monitoring.
 func TestEventsAreOnBothObjects(t *testing.T) {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
+	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5), UID: "uid", ResourceVersion: "1"}}
 	saved := plan.SavedState{
 		UUID:    "u",
 		Node:    "n1",
@@ -44,7 +44,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 		Attempt: &plan.Attempt{Number: 1, Device: "/dev/sdx"},
 	}
 	observed := observe.Observed{
-		Deployment: d,
+		Deployment: deployment,
 		Jobs:       jobs.Found{Close: &batchv1.Job{}, Zap: &batchv1.Job{}},
 		State: plan.State{
 			ID:      5,
@@ -56,7 +56,7 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 	}
 
 	events := 0
-	for _, k := range []plan.Kind{
+	for _, kind := range []plan.Kind{
 		plan.Refuse,
 		plan.ClearRefusal,
 		plan.Accept,
@@ -90,24 +90,28 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 		plan.SetCrushWeight,
 		plan.SetOverrideWeight,
 	} {
-		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: k, Message: "what is done"})
-		if p.Err != nil {
-			t.Errorf("%s: Effect fails with %v, want no error", k, p.Err)
+		result := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: kind, Message: "what is done"})
+		if result.Err != nil {
+			t.Errorf("%s: Effect fails with %v, want no error", kind, result.Err)
 		}
 
-		on := map[bool][]string{}
-		for _, e := range p.Events {
-			if e.Object != nil && e.Object != kit.Object(d) {
-				t.Errorf("%s: an event on %T, want it on the CephCluster or the Deployment", k, e.Object)
+		var onCluster, onDeployment []string
+		for _, e := range result.Events {
+			if e.Object != nil && e.Object != kit.Object(deployment) {
+				t.Errorf("%s: an event on %T, want it on the CephCluster or the Deployment", kind, e.Object)
 			}
 			if !strings.HasPrefix(e.Message, "osd.5: ") {
-				t.Errorf("%s does not name the OSD: %q", k, e.Message)
+				t.Errorf("%s does not name the OSD: %q", kind, e.Message)
 			}
-			on[e.Object != nil] = append(on[e.Object != nil], e.Reason+" "+e.Message)
+			if e.Object == nil {
+				onCluster = append(onCluster, e.Reason+" "+e.Message)
+			} else {
+				onDeployment = append(onDeployment, e.Reason+" "+e.Message)
+			}
 			events++
 		}
-		if diff := cmp.Diff(on[false], on[true]); diff != "" {
-			t.Errorf("%s (-on the CephCluster +on the Deployment):\n%s", k, diff)
+		if diff := cmp.Diff(onCluster, onDeployment); diff != "" {
+			t.Errorf("%s (-on the CephCluster +on the Deployment):\n%s", kind, diff)
 		}
 	}
 
@@ -118,16 +122,16 @@ func TestEventsAreOnBothObjects(t *testing.T) {
 
 // The time of the first refusal is recorded and not updated.
 func TestRefusalTimestamp(t *testing.T) {
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	for before, wantRecorded := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
+	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
+	for earlierRefusal, wantRecorded := range map[string]bool{"": true, "InsufficientCapacity: another": false} {
 		observed := observe.Observed{
-			Deployment: d,
-			State:      plan.State{ID: 5, RefusedText: before, Refusal: &plan.Refusal{Reason: "R"}},
+			Deployment: deployment,
+			State:      plan.State{ID: 5, RefusedText: earlierRefusal, Refusal: &plan.Refusal{Reason: "R"}},
 		}
 
-		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.Refuse})
-		if _, got := p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != wantRecorded {
-			t.Errorf("after the refusal %q, the time is recorded: %t, want %t", before, got, wantRecorded)
+		result := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.Refuse})
+		if _, got := result.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedSinceAnnotation]; got != wantRecorded {
+			t.Errorf("after the refusal %q, the time is recorded: %t, want %t", earlierRefusal, got, wantRecorded)
 		}
 	}
 }
@@ -168,21 +172,23 @@ func TestVerifyJob(t *testing.T) {
 		State:      plan.State{ID: 5, Saved: saved},
 	}
 
-	p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
-	if p.Err != nil {
-		t.Fatal(p.Err)
+	result := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.StartVerifyJob})
+	if result.Err != nil {
+		t.Fatal(result.Err)
 	}
 
-	c := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
-	job := c.Then.(kit.Create).Object.(*batchv1.Job)
+	// The outer Confirmed plans again, and the inner one is the guard.
+	guarded := result.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
+	job := guarded.Then.(kit.Create).Object.(*batchv1.Job)
 	request := job.Spec.Template.Spec.Containers[0].Env[0].Value
-	if job.Name != spec.MakeName(5) || c.Check.(guard.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
+	if job.Name != spec.MakeName(5) || guarded.Check.(guard.Guard).For != plan.StartVerifyJob || !strings.Contains(request, "/dev/disk/by-id/x") {
 		t.Errorf("Job %s has the guard %+v and the environment %v, want %s, guarded for StartVerifyJob, on the same disk",
-			job.Name, c.Check, job.Spec.Template.Spec.Containers[0].Env, spec.MakeName(5))
+			job.Name, guarded.Check, job.Spec.Template.Spec.Containers[0].Env, spec.MakeName(5))
 	}
 }
 
-// Ceph's own check is skipped only for what it cannot judge, and never for an OSD with data.
+// Reclaim and Purge concern an OSD without data, so they skip Ceph's own safety check if Ceph does not report the OSD safe.
+// Destroy concerns an OSD that had data, and never skips it.
 func TestWhenCephsCheckIsSkipped(t *testing.T) {
 	for _, c := range []struct {
 		kind        plan.Kind
@@ -196,16 +202,15 @@ func TestWhenCephsCheckIsSkipped(t *testing.T) {
 		{kind: plan.Destroy, safety: plan.Safe},
 		{kind: plan.Destroy, safety: plan.Unsafe},
 	} {
-
 		observed := observe.Observed{
 			Deployment: &appsv1.Deployment{},
 			State:      plan.State{ID: 5, Safety: c.safety, NoData: true, Saved: &plan.SavedState{UUID: "u5"}},
 		}
 
-		p := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
-		confirmed, ok := p.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
+		result := Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: c.kind})
+		confirmed, ok := result.Do[0].(kit.Confirmed).Then.(kit.Confirmed)
 		if !ok || confirmed.Check == nil || confirmed.Then.(Command).ProvenEmpty != c.wantSkipped {
-			t.Errorf("%s, %v: the effect is %+v, want a guarded command with ProvenEmpty = %t", c.kind, c.safety, p.Do[0], c.wantSkipped)
+			t.Errorf("%s, %v: the effect is %+v, want a guarded command with ProvenEmpty = %t", c.kind, c.safety, result.Do[0], c.wantSkipped)
 		}
 	}
 }
@@ -237,39 +242,39 @@ func TestFailureIsSaved(t *testing.T) {
 			replaced: &wire.Replaced{Result: wire.Failed, Reason: wire.SiblingChanged, Slot: wire.SlotNew, SlotUUID: "v5"},
 		},
 	} {
-
 		saved := &plan.SavedState{UUID: "u5", Node: "n1", Record: wire.OSD{ID: 5, UUID: "u5"}, Attempt: &plan.Attempt{Number: 4, Device: "/dev/sdx"}}
 		observed := observe.Observed{Deployment: &appsv1.Deployment{}, State: plan.State{ID: 5, UUID: "v5", Saved: saved}, Replaced: c.replaced}
 
-		n := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Incomplete != c.wantIncomplete || n.Attempt.Number != 4 {
-			t.Errorf("%s: the saved attempt is %+v, want number 4 with Incomplete = %q", c.name, n.Attempt, c.wantIncomplete)
+		got := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if got.Attempt.Incomplete != c.wantIncomplete || got.Attempt.Number != 4 {
+			t.Errorf("%s: the saved attempt is %+v, want number 4 with Incomplete = %q", c.name, got.Attempt, c.wantIncomplete)
 		}
 	}
 }
 
-// The saved state records whether the failure came from a node report.
+// The saved attempt takes over whether the failure is final, whatever it said before.
 func TestFinalIsSaved(t *testing.T) {
-	for _, reported := range []bool{false, true} {
+	for _, final := range []bool{false, true} {
 		saved := &plan.SavedState{
 			UUID:    "u5",
 			Node:    "n1",
 			Record:  wire.OSD{ID: 5, UUID: "u5"},
-			Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !reported},
+			Attempt: &plan.Attempt{Number: 3, Device: "/dev/sdx", Final: !final},
 		}
 
 		observed := observe.Observed{
 			Deployment: &appsv1.Deployment{},
-			State:      plan.State{ID: 5, Saved: saved, FailureIsFinal: reported},
+			State:      plan.State{ID: 5, Saved: saved, FailureIsFinal: final},
 		}
 
-		n := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
-		if n.Attempt.Final != reported {
-			t.Errorf("the saved attempt is %+v, want Final = %t", n.Attempt, reported)
+		got := savedBy(t, Effect(&cephv1.CephCluster{}, observed, plan.Action{Kind: plan.RecordPrepareFailure}))
+		if got.Attempt.Final != final {
+			t.Errorf("the saved attempt is %+v, want Final = %t", got.Attempt, final)
 		}
 	}
 }
 
+// Every plan.Kind but None and Wait has a row in steps, and steps has no other rows.
 func TestEveryStepHasARow(t *testing.T) {
 	source, err := os.ReadFile(filepath.Join("plan", "next.go"))
 	if err != nil {
@@ -277,12 +282,12 @@ func TestEveryStepHasARow(t *testing.T) {
 	}
 
 	rows := steps()
-	for _, m := range regexp.MustCompile(`Kind = "(\w+)"`).FindAllSubmatch(source, -1) {
-		k := plan.Kind(m[1])
-		if rows[k].effect == nil && k != plan.None && k != plan.Wait {
-			t.Errorf("%s has no effect", k)
+	for _, match := range regexp.MustCompile(`Kind = "(\w+)"`).FindAllSubmatch(source, -1) {
+		kind := plan.Kind(match[1])
+		if rows[kind].effect == nil && kind != plan.None && kind != plan.Wait {
+			t.Errorf("%s has no effect", kind)
 		}
-		delete(rows, k)
+		delete(rows, kind)
 	}
 
 	if len(rows) > 0 {

@@ -64,7 +64,7 @@ type Entry struct {
 	// PGsLeft is the number of PGs still on a draining OSD; it is valid if PGsCounted is true.
 	PGsLeft    int
 	PGsCounted bool
-	// SpecAdvice is the result of View.SpecAdvice.
+	// SpecAdvice says which fields of the spec still name the old disk, or is "".
 	SpecAdvice string
 }
 
@@ -73,7 +73,7 @@ type OverviewState struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Entries []Entry
-	// Watches are the watch Jobs by name.
+	// Watches are the watch Jobs by name. A watch Job waits on a node until its disks change.
 	Watches map[string]*batchv1.Job
 	// Pending are the OSDs that wait for a disk, by node.
 	Pending map[string][]wire.Pending
@@ -221,7 +221,7 @@ func (c *Overview) Plan(cl *cephv1.CephCluster, observed OverviewState) kit.Plan
 }
 
 // replacements returns the entries of status.storage.replacements.
-func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.OSDReplacement {
+func replacements(observed OverviewState, published []cephv1.OSDReplacement) []cephv1.OSDReplacement {
 	var items []cephv1.OSDReplacement
 	for _, entry := range observed.Entries {
 		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
@@ -248,16 +248,17 @@ func replacements(observed OverviewState, old []cephv1.OSDReplacement) []cephv1.
 		}
 
 		// Since is when the phase began, so it is taken from the previous status while the phase lasts.
-		i := slices.IndexFunc(old, func(o cephv1.OSDReplacement) bool { return o.ID == item.ID })
-		before := cephv1.OSDReplacement{}
+		i := slices.IndexFunc(published, func(o cephv1.OSDReplacement) bool { return o.ID == item.ID })
+		previous := cephv1.OSDReplacement{}
 		if i >= 0 {
-			before = old[i]
+			previous = published[i]
 		}
-		if before.Phase == item.Phase {
-			item.Since = before.Since
+		if previous.Phase == item.Phase {
+			item.Since = previous.Since
 		}
 
-		item.Progress = drainProgress(entry, observed.Now, before.Progress)
+		// Only a drain shows progress.
+		item.Progress = drainProgress(entry, observed.Now, previous.Progress)
 		if item.Phase == cephv1.OSDReplacementDraining {
 			// Ceph's PG message changes constantly; fixed text avoids a status write each time.
 			if entry.Action.Reason == "Draining" {
@@ -296,12 +297,13 @@ func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDRepla
 		}
 	}
 
-	room := maxListBytes
+	// The items take up the space in the order of their rank, highest first. The result keeps the order of list.
+	bytesLeft := maxListBytes
 	omitted := map[int]bool{}
 	for _, item := range slices.SortedStableFunc(slices.Values(list), func(a, b cephv1.OSDReplacement) int { return rank[b.ID] - rank[a.ID] }) {
 		text, _ := json.Marshal(item) // plain values always encode
-		room -= len(text)
-		omitted[item.ID] = room < 0
+		bytesLeft -= len(text)
+		omitted[item.ID] = bytesLeft < 0
 	}
 
 	return slices.DeleteFunc(list, func(r cephv1.OSDReplacement) bool { return omitted[r.ID] }),
@@ -311,8 +313,9 @@ func trimToFit(list []cephv1.OSDReplacement, entries []Entry) ([]cephv1.OSDRepla
 // stuck reports whether the user has to correct something. Waiting for the swap is normal.
 func (e Entry) stuck() bool { return e.Action.Blocked && e.Action.Reason != "AwaitingSwap" }
 
-// newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the
-// previous status. The replace controller reports refusals itself, unless it may not modify the Deployment.
+// newlyBlockedEvents returns a warning for each replacement that is blocked for another reason than in the previous status.
+// Controller emits the event of a refusal itself when it stores the refusal. So a refusal is reported here only for a Deployment
+// that is labeled do-not-reconcile, on which none is stored.
 func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Event {
 	var events []kit.Event
 	for _, entry := range entries {
@@ -335,8 +338,8 @@ func newlyBlockedEvents(entries []Entry, old []cephv1.OSDReplacement) []kit.Even
 	return events
 }
 
-// drainProgress formats drain progress. The text changes once per percent, so even a drain of days
-// causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
+// drainProgress formats drain progress. before is the text in the previous status, which is kept until the percentage changes,
+// so even a drain of days causes at most 100 writes. Rate and remaining time are averaged over the whole drain.
 func drainProgress(entry Entry, now time.Time, before string) string {
 	saved := entry.State.Saved
 	if saved == nil || saved.Drain == nil || entry.Action.Phase != cephv1.OSDReplacementDraining {
@@ -359,29 +362,30 @@ func drainProgress(entry Entry, now time.Time, before string) string {
 
 	text := fmt.Sprintf("%s%d of %d PGs left", percent, entry.PGsLeft, total)
 	if saved.Drain.Bytes > 0 {
-		left := float64(saved.Drain.Bytes) * float64(entry.PGsLeft) / float64(total)
-		text += fmt.Sprintf(", about %s of %s", kit.Bytes(left), kit.Bytes(float64(saved.Drain.Bytes)))
+		bytesLeft := float64(saved.Drain.Bytes) * float64(entry.PGsLeft) / float64(total)
+		text += fmt.Sprintf(", about %s of %s", kit.Bytes(bytesLeft), kit.Bytes(float64(saved.Drain.Bytes)))
 
-		took := now.Sub(saved.Drain.Since).Seconds()
-		rateKnown := moved > 0 && took > 0 && !saved.Drain.Since.IsZero()
+		elapsedSeconds := now.Sub(saved.Drain.Since).Seconds()
+		rateKnown := moved > 0 && elapsedSeconds > 0 && !saved.Drain.Since.IsZero()
 		if rateKnown {
-			rate := (float64(saved.Drain.Bytes) - left) / took
-			text += fmt.Sprintf(", %s/s, %s to go", kit.Bytes(rate), time.Duration(math.Ceil(left/math.Max(rate, 1)))*time.Second)
+			rate := (float64(saved.Drain.Bytes) - bytesLeft) / elapsedSeconds
+			text += fmt.Sprintf(", %s/s, %s to go", kit.Bytes(rate), time.Duration(math.Ceil(bytesLeft/math.Max(rate, 1)))*time.Second)
 		}
 	}
 	return text + ")"
 }
 
-// condition summarizes the replacements, most severe first.
-func condition(observed OverviewState, kind string) kit.Condition {
+// condition returns the condition of the given type, which summarizes either the removals or all other operations. Its message
+// lists the refused requests first, then the blocked ones, then those in progress.
+func condition(observed OverviewState, conditionType string) kit.Condition {
 	var refused, blocked, inProgress []string
-	reason := ""
+	blockedReason := ""
 	for _, entry := range observed.Entries {
 		if entry.Action.Kind == plan.None || entry.Action.Phase == "" {
 			continue
 		}
 		isRemoval := entry.State.Operation == spec.Remove
-		if isRemoval != (kind == names.ConditionOSDRemoval) {
+		if isRemoval != (conditionType == names.ConditionOSDRemoval) {
 			continue // the other condition reports it
 		}
 
@@ -391,24 +395,24 @@ func condition(observed OverviewState, kind string) kit.Condition {
 			refused = append(refused, line)
 		case entry.stuck():
 			blocked = append(blocked, line)
-			reason = entry.Action.Reason
+			blockedReason = entry.Action.Reason
 		default:
 			inProgress = append(inProgress, fmt.Sprintf("osd.%d: %s", entry.State.ID, entry.Action.Phase))
 		}
 	}
 
-	result := kit.Condition{Type: kind, Status: metav1.ConditionTrue}
+	result := kit.Condition{Type: conditionType, Status: metav1.ConditionTrue}
 	switch {
 	case len(refused) > 0:
 		result.Status = metav1.ConditionFalse
 		result.Reason = "Refused"
 	case len(blocked) > 0:
 		result.Status = metav1.ConditionFalse
-		result.Reason = reason
+		result.Reason = blockedReason
 	case len(inProgress) > 0:
 		result.Reason = "InProgress"
 	default:
-		return kit.Condition{Type: kind} // removes the condition
+		return kit.Condition{Type: conditionType} // removes the condition
 	}
 	result.Message = kit.FewOf(slices.Concat(refused, blocked, inProgress), "; ")
 	return result

@@ -10,34 +10,35 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/replace/plan"
 )
 
+// A drain of 32 PGs and 3 GiB has 12 PGs left after 20 seconds.
 func TestProgress(t *testing.T) {
 	begun := time.Unix(1790000000, 0)
-	e := Entry{
+	entry := Entry{
 		State:      plan.State{Saved: &plan.SavedState{Drain: &plan.Drain{Since: begun, PGs: 32, Bytes: 3 << 30}}},
 		Action:     plan.Action{Phase: cephv1.OSDReplacementDraining},
 		PGsLeft:    12,
 		PGsCounted: true,
 	}
 
-	at := begun.Add(20 * time.Second)
+	now := begun.Add(20 * time.Second)
 	want := "62% (12 of 32 PGs left, about 1.12 GiB of 3 GiB, 96 MiB/s, 12s to go)"
-	got := drainProgress(e, at, "")
+	got := drainProgress(entry, now, "")
 	if got != want {
-		t.Errorf("got %q, want %q", got, want)
+		t.Errorf("drainProgress = %q, want %q", got, want)
 	}
 
 	// Progress changes once per percent, not with time alone.
-	if again := drainProgress(e, at.Add(time.Minute), got); again != got {
+	if again := drainProgress(entry, now.Add(time.Minute), got); again != got {
 		t.Errorf("a minute later, the progress is %q, want it to stay %q", again, got)
 	}
 
-	e.PGsCounted = false
-	if unknown := drainProgress(e, at, got); unknown != got {
+	entry.PGsCounted = false
+	if unknown := drainProgress(entry, now, got); unknown != got {
 		t.Errorf("while Ceph is unreachable, the progress is %q, want it to stay %q", unknown, got)
 	}
 
-	e.PGsCounted, e.PGsLeft = true, 40
-	if more := drainProgress(e, at, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {
+	entry.PGsCounted, entry.PGsLeft = true, 40
+	if more := drainProgress(entry, now, ""); !strings.HasPrefix(more, "0% (40 of 40 PGs left") {
 		t.Errorf("with more PGs than at the start, the progress is %q, want 0%% of 40 PGs", more)
 	}
 }
@@ -66,6 +67,8 @@ func TestDrainBlockerIsReported(t *testing.T) {
 	}
 }
 
+// The status lists only as many refused requests as fit. The one accepted removal is listed although it has the highest id,
+// because it cannot start until its forecast is published.
 func TestTheStatusOfTenThousandRemovalsFits(t *testing.T) {
 	const osds = 10000
 	var observed OverviewState
@@ -77,15 +80,15 @@ func TestTheStatusOfTenThousandRemovalsFits(t *testing.T) {
 	}
 	observed.Entries[osds-1].State.Saved = &plan.SavedState{Forecast: &cephv1.OSDRemovalForecast{}}
 
-	p := (&Overview{}).Plan(&cephv1.CephCluster{}, observed)
-	list := p.Status.(*cephv1.CephCluster).Status.CephStorage.Replacements
+	result := (&Overview{}).Plan(&cephv1.CephCluster{}, observed)
+	list := result.Status.(*cephv1.CephCluster).Status.CephStorage.Replacements
 	if text, err := json.Marshal(list); err != nil || len(text) > 300<<10 || len(list) < 400 {
 		t.Fatalf("%d entries take %d bytes (%v), want at least 400 in at most 300 KiB", len(list), len(text), err)
 	}
 	if last := list[len(list)-1]; last.ID != osds-1 {
-		t.Errorf("the accepted removal cannot start, because it is not announced; the last entry is %+v", last)
+		t.Errorf("the last entry is %+v, want the accepted removal", last)
 	}
-	if message := p.Conditions[0].Message; !strings.HasSuffix(message, "and 9992 more") {
+	if message := result.Conditions[0].Message; !strings.HasSuffix(message, "and 9992 more") {
 		t.Errorf("the condition's message is %q, want it to end with \"and 9992 more\"", message)
 	}
 }

@@ -37,6 +37,7 @@ import (
 // It only writes annotations, as a user would. Controller validates each request and makes
 // every safety check.
 
+// reasonInherited is the reason of a condition whose setting is ignored because it was made before Castellan managed the cluster.
 const reasonInherited = "ConfirmationInherited"
 
 // autoRemoveAfter is how long an OSD must be down and out before it is removed automatically.
@@ -62,19 +63,21 @@ func PolicyOptions() kit.Options {
 	}
 }
 
-// PolicyOSD is an OSD that has a Deployment.
+// PolicyOSD is what the policies know about an OSD that has a Deployment.
 type PolicyOSD struct {
+	// OSD is the entry in the OSD map. It provides ID, UUID, Up, In and UpFrom.
 	cephosd.OSD
 	Deployment *appsv1.Deployment
 	// Intact is true if the OSD in the map is the one that the Deployment was made for.
 	Intact    bool
 	Encrypted bool
-	// Failure is only read for an OSD that is Intact. Any Excuse prevents automatic removal.
+	// Failure provides Liveness, Why, Excuse, NodeReadySince and Since. Any Excuse prevents automatic removal. It is left empty
+	// if the Deployment was made for another OSD than the one in the map.
 	view.Failure
-	// Safe is true if it is dead, has been out for long enough and is safe to destroy.
+	// Safe is true if the OSD is dead, has been out for autoRemoveAfter, and is safe to destroy.
 	Safe bool
-	// Migrate is true if it differs from the spec and migration is confirmed. Blocker is why it
-	// cannot be migrated, or "".
+	// Migrate is true if the OSD is unencrypted although the spec asks for encryption, and migration is confirmed. Blocker is why
+	// it cannot be migrated, or "".
 	Migrate bool
 	Blocker string
 	// Shrink is the value of names.RemoveAnnotation that a lowered count of its device set calls for, or "".
@@ -100,7 +103,8 @@ func migrationConfirmed(cl *cephv1.CephCluster) bool {
 	return cl.Spec.Storage.Migration.Confirmation == cephv1.MigrationConfirmation
 }
 
-// autoRemovalEnabled ignores a setting that was inherited from Rook: it must have been seen unset once.
+// autoRemovalEnabled reports whether failed OSDs are removed automatically. The setting purges OSDs here and did not in Rook, so
+// an inherited value is ignored: the operator must have seen the field unset once.
 func autoRemovalEnabled(cl *cephv1.CephCluster) bool {
 	return cl.Spec.RemoveOSDsIfOutAndSafeToRemove && cl.Status.SeenUnset.RemoveOSDsIfOutAndSafeToRemove
 }
@@ -159,19 +163,20 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 
 		// Whoever has swapped the disk wants a replacement, or has pulled the wrong disk. A purge would leave the new
 		// disk unused, and end the condition that tells the user what to do.
-		if osd.Swap.Found != nil && osd.idle() {
+		if osd.Swap.Found != nil && osd.availableToPolicy() {
 			remedy := "see the condition " + names.ConditionDiskSwapped + ", or request the removal yourself"
 			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("its disk was swapped", remedy))
 		}
 
-		// An update that is blocked from its start has annotated no Deployment. A recreated Deployment still
-		// gets the update's untried template, which may be why the OSD is down.
-		if osdsUnfinished && osd.idle() {
+		// While the osd controller is not ready, the OSD may be down because of an untried pod template: a recreated Deployment gets
+		// that template even if the update is blocked and has annotated no Deployment yet.
+		if osdsUnfinished && osd.availableToPolicy() {
 			osd.Excuse = cmp.Or(osd.Excuse, cephv1.WithHint("status.components.osd is not Ready", "resolve that, or request the removal yourself"))
 		}
 
-		// Until an update is complete, an OSD may be down only because of the template that it still has.
-		if osd.idle() && rollout.Stopped(osd.Deployment) {
+		// An update has restarted this OSD and is not complete. Any OSD may be down only because of that update's template, so all
+		// automatic removals and migrations wait.
+		if osd.availableToPolicy() && rollout.Stopped(osd.Deployment) {
 			observed.Hold = cmp.Or(observed.Hold, "the update of "+ceph.OSDName(id)+" and the others is not complete "+
 				"(see status.components.osd; if no update is left, remove its annotation "+names.RolloutStoppedAnnotation+")")
 		}
@@ -181,7 +186,7 @@ func (c *Policy) Observe(ctx context.Context, cl *cephv1.CephCluster) (PolicySta
 		// A failed query only leaves Safe false. Returning the error would also delay the withdrawal of other requests.
 		since, outRecorded := osd.OutSince(osd.Deployment, osd.UpFrom)
 		outLongEnough := outRecorded && observed.Now.Sub(since) >= autoRemoveAfter
-		if outLongEnough && osd.idle() && osd.failed() && osd.Liveness == plan.Dead {
+		if outLongEnough && osd.availableToPolicy() && osd.failedOnReadyNode() && osd.Liveness == plan.Dead {
 			safety, err := cephosd.New(snapshot.Cluster.Ceph).Safety(ctx, id)
 			osd.Safe = err == nil && safety.Safe
 		}
@@ -249,15 +254,15 @@ func readPolicyOSD(ctx context.Context, cl *cephv1.CephCluster, snapshot *view.V
 	return osd, err
 }
 
-// failed reports whether the OSD is down and out although its node could run it. The disks of a node
+// failedOnReadyNode reports whether the OSD is down and out although its node could run it. The disks of a node
 // that is merely away are sound, and purging would discard their keys.
-func (o PolicyOSD) failed() bool {
+func (o PolicyOSD) failedOnReadyNode() bool {
 	downAndOut := !bool(o.Up) && !bool(o.In)
 	return o.Intact && downAndOut && o.Liveness != plan.MayWork && o.NodeReadySince != nil && o.Excuse == ""
 }
 
-// idle reports whether the OSD is neither part of an operation nor paused or stopped by the user.
-func (o PolicyOSD) idle() bool {
+// availableToPolicy reports whether the OSD is neither part of an operation nor paused or stopped by the user.
+func (o PolicyOSD) availableToPolicy() bool {
 	return !view.Involved(o.Deployment) && !kube.Skipped(o.Deployment) && ptr.Deref(o.Deployment.Spec.Replicas, 1) > 0
 }
 
@@ -272,8 +277,8 @@ func (o PolicyOSD) annotate(what, annotation string, value *string) kit.Action {
 	})
 }
 
-// shouldWithdraw reports whether an automatic request can and should be withdrawn. A user's request takes
-// precedence.
+// shouldWithdraw reports whether the OSD has the automatic request op with the given value, and that request is to be withdrawn.
+// It is withdrawn if it is no longer wanted, or if the user has requested another operation, unless it is too late to cancel.
 func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) bool {
 	annotations := o.Deployment.Annotations
 	if annotations[op.Annotation()] != value {
@@ -286,11 +291,11 @@ func (o PolicyOSD) shouldWithdraw(op spec.Operation, value string, wanted bool) 
 	return cancellable && unneeded
 }
 
-// nextChange returns the OSD's next change other than a migration request, or nil. hold is
-// PolicyState.Hold.
+// nextChange returns the next change of the OSD's annotations other than a migration request, or nil. hold is why automatic
+// removals are suspended, or "".
 func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string) kit.Action {
 	deployment := o.Deployment
-	remove := autoRemovalEnabled(cl) && o.failed()
+	autoRemovable := autoRemovalEnabled(cl) && o.failedOnReadyNode()
 	_, outRecorded := o.OutSince(deployment, o.UpFrom)
 	shrinkUnrequested := o.Shrink != "" && o.Shrink != deployment.Annotations[names.RemoveAnnotation]
 	otherOperation := view.Involved(deployment) && !spec.Shrinking(deployment)
@@ -299,20 +304,22 @@ func (o PolicyOSD) nextChange(cl *cephv1.CephCluster, now time.Time, hold string
 	switch {
 	case kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations):
 		return nil // the user has set the do-not-reconcile label
-	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, remove && o.Liveness == plan.Dead):
+	case o.shouldWithdraw(spec.Remove, spec.AutoRemove, autoRemovable && o.Liveness == plan.Dead):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 	case o.shouldWithdraw(spec.Migrate, spec.AutoMigrate, o.Migrate):
 		return o.annotate("withdrawing its migration", names.MigrateAnnotation, nil)
 	case spec.Shrinking(deployment) && o.shouldWithdraw(spec.Remove, deployment.Annotations[names.RemoveAnnotation], o.Shrink != ""):
 		return o.annotate("withdrawing its removal", names.RemoveAnnotation, nil)
 
+	// The count of the OSD's device set has been lowered.
 	case shrinkUnrequested && o.Intact && !otherOperation:
 		return o.annotate("requesting its removal", names.RemoveAnnotation, &o.Shrink)
 
-	// The remaining cases remove a failed OSD. Its hour starts again after anything that interrupts it.
-	case remove && deployment.Annotations[names.RemoveAnnotation] == spec.AutoRemove:
+	// The remaining cases remove a failed OSD: they record since when it is out, and request the removal after autoRemoveAfter.
+	// Anything that rules out the removal in between clears that time, so the wait starts again.
+	case autoRemovable && deployment.Annotations[names.RemoveAnnotation] == spec.AutoRemove:
 		return nil // the recorded time stays, because it shows that the OSD is dead
-	case !remove || !o.idle() || hold != "":
+	case !autoRemovable || !o.availableToPolicy() || hold != "":
 		if deployment.Annotations[names.OSDOutSinceAnnotation] != "" {
 			return o.annotate("clearing the time since which it is out", names.OSDOutSinceAnnotation, nil)
 		}
@@ -348,7 +355,7 @@ func (*Policy) Plan(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 		result.Do = []kit.Action{changes}
 	}
 
-	// The end of an OSD's hour causes no event, and Ceph is not watched, so the controller polls.
+	// No event marks the end of autoRemoveAfter, and Ceph is not watched, so the controller polls.
 	policyOn := migrationConfirmed(cl) || cl.Spec.RemoveOSDsIfOutAndSafeToRemove
 	swapped := slices.ContainsFunc(observed.OSDs, func(o PolicyOSD) bool { return o.Swap.Found != nil })
 	if result.Next == 0 && (policyOn || swapped) {
@@ -364,7 +371,7 @@ func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Conditio
 	for _, osd := range observed.OSDs {
 		downAndOut := !bool(osd.Up) && !bool(osd.In)
 		exempt := osd.Excuse != "" || observed.Hold != "" || !autoRemovalEnabled(cl)
-		if osd.Intact && osd.idle() && downAndOut && exempt {
+		if osd.Intact && osd.availableToPolicy() && downAndOut && exempt {
 			kept = append(kept, strings.TrimSuffix(ceph.OSDName(osd.ID)+": "+cmp.Or(observed.Hold, osd.Excuse), ": "))
 		}
 	}
@@ -394,7 +401,8 @@ func removalCondition(cl *cephv1.CephCluster, observed PolicyState) kit.Conditio
 	return condition
 }
 
-// planMigration requests the next migration, lowest id first, and reports the overall progress.
+// planMigration requests the next migration, lowest id first, and reports the overall progress. It also maintains
+// status.seenUnset, for both the migration and the automatic removal.
 func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 	var ready []PolicyOSD
 	var busy, blocked []string
@@ -417,7 +425,7 @@ func planMigration(cl *cephv1.CephCluster, observed PolicyState) kit.Plan {
 			continue // it needs no migration
 		case osd.Blocker != "":
 			blocked = append(blocked, name+": "+osd.Blocker)
-		case !osd.idle() || !bool(osd.Up) || !bool(osd.In):
+		case !osd.availableToPolicy() || !bool(osd.Up) || !bool(osd.In):
 			blocked = append(blocked, name+": it is down, out or labelled "+names.DoNotReconcileLabel)
 		default:
 			ready = append(ready, osd)

@@ -26,12 +26,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// tableNames are the values that the tables in testdata refer to by name. The times are values of names.OSDOutSinceAnnotation,
+// relative to decisiontest.Now.
 var tableNames = map[string]any{
 	"confirmed": cephv1.MigrationConfirmation, "autoRemove": spec.AutoRemove, "autoMigrate": spec.AutoMigrate,
 	"twoHoursAgo": "2026-11-30T10:00:00Z 0", "aMinuteAgo": "2026-11-30T11:59:00Z 0", "shrink": "spec.storage.storageClassDeviceSets.count<3",
 	"autoReplace": spec.AutoReplace, "recordOfSDB": "u0 /dev/sdb", "Dead": plan.Dead, "MayWork": plan.MayWork,
 }
 
+// Each row of the table gives the observed OSDs and the CephCluster, and expects the changes that Policy plans.
 func TestPlanDecisions(t *testing.T) {
 	type facts struct {
 		PolicyState
@@ -41,8 +44,8 @@ func TestPlanDecisions(t *testing.T) {
 		Names: tableNames,
 		Decide: func(f *facts) string {
 			f.Now = decisiontest.Now
-			p := (&Policy{}).Plan(&f.Cluster, f.PolicyState)
-			return fmt.Sprintf("%s%s; next in %v; status written: %t", decisiontest.Plan(p), patchedAnnotations(p), p.Next, p.Status != nil)
+			result := (&Policy{}).Plan(&f.Cluster, f.PolicyState)
+			return fmt.Sprintf("%s%s; next in %v; status written: %t", decisiontest.Plan(result), patchedAnnotations(result), result.Next, result.Status != nil)
 		},
 	})
 }
@@ -57,6 +60,7 @@ func patchedAnnotations(p kit.Plan) string {
 	return ""
 }
 
+// Each row of the table gives Kubernetes objects and Ceph's replies, and expects what Policy concludes about osd.0.
 func TestObserveDecisions(t *testing.T) {
 	// facts is a cluster with osd.0.
 	type facts struct {
@@ -67,25 +71,27 @@ func TestObserveDecisions(t *testing.T) {
 		Pod        *corev1.Pod
 		Node       *corev1.Node
 		Key        *corev1.Secret
-		Failure    *corev1.ConfigMap
-		Map        cephosd.Map
-		Tree       cephosd.Tree
-		Answer     cephosd.SafeAnswer
-		PGs        string
-		// Report is that of the node, and gets Swaps.
+		// Failure is the ConfigMap that records a failed pod template.
+		Failure *corev1.ConfigMap
+		// Map, Tree, Answer and PGs are the replies to osd dump, osd tree, osd safe-to-destroy and pg stat.
+		Map    cephosd.Map
+		Tree   cephosd.Tree
+		Answer cephosd.SafeAnswer
+		PGs    string
+		// Report is the node's status ConfigMap. Swaps is encoded into it.
 		Report *corev1.ConfigMap
 		Swaps  wire.Outcome
 	}
 
 	stored := childtest.Bootstrapped(t, "ns")
-	id, err := identity.Parse(stored[0].(*corev1.Secret).Data)
+	clusterIdentity, err := identity.Parse(stored[0].(*corev1.Secret).Data)
 	if err != nil {
 		t.Fatal(err)
 	}
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
 		Names: tableNames,
 		Decide: func(f *facts) string {
-			f.Map.FSID = cmp.Or(f.Map.FSID, id.FSID)
+			f.Map.FSID = cmp.Or(f.Map.FSID, clusterIdentity.FSID)
 			if f.Record != nil {
 				record, _ := json.Marshal(f.Record)
 				f.Deployment.Annotations[names.OSDRecordAnnotation] = string(record)
@@ -97,8 +103,8 @@ func TestObserveDecisions(t *testing.T) {
 
 			ceph := f.Ceph(map[string]any{"osd dump": f.Map, "osd tree": f.Tree, "osd safe-to-destroy": f.Answer, "pg stat": decisiontest.PGStat(f.PGs)})
 			objects := append([]client.Object{&f.Deployment, f.Pod, f.Node, f.Key, f.Failure, f.Report}, stored...)
-			c := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
-			observed, err := c.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
+			policy := Policy{Reader: childtest.Reader(f.Reader(objects...), ceph, pods.Operator{})}
+			observed, err := policy.Observe(kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now}), &f.Cluster)
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
@@ -106,38 +112,41 @@ func TestObserveDecisions(t *testing.T) {
 			if len(observed.OSDs) == 0 {
 				return "Ceph is not asked"
 			}
-			o := observed.OSDs[0]
+
+			// The summary has a word for each conclusion that applies.
+			osd := observed.OSDs[0]
 			summary := []string{"osd.0"}
 			for _, word := range []struct {
-				text string
-				is   bool
+				text    string
+				applies bool
 			}{
-				{text: "intact", is: o.Intact},
-				{text: "on a ready node", is: o.NodeReadySince != nil},
-				{text: "excused", is: o.Excuse != ""},
-				{text: "safe", is: o.Safe},
-				{text: "to migrate", is: o.Migrate},
-				{text: "blocked", is: o.Blocker != ""},
-				{text: "clean", is: observed.Clean},
-				{text: "held", is: observed.Hold != ""},
-				{text: "matched", is: o.Swap.Matched != ""},
-				{text: "swapped", is: o.Swap.Found != nil},
-				{text: "disk gone", is: o.Liveness == plan.Dead && o.Since == nil},
+				{text: "intact", applies: osd.Intact},
+				{text: "on a ready node", applies: osd.NodeReadySince != nil},
+				{text: "excused", applies: osd.Excuse != ""},
+				{text: "safe", applies: osd.Safe},
+				{text: "to migrate", applies: osd.Migrate},
+				{text: "blocked", applies: osd.Blocker != ""},
+				{text: "clean", applies: observed.Clean},
+				{text: "held", applies: observed.Hold != ""},
+				{text: "matched", applies: osd.Swap.Matched != ""},
+				{text: "swapped", applies: osd.Swap.Found != nil},
+				{text: "disk gone", applies: osd.Liveness == plan.Dead && osd.Since == nil},
 			} {
-				if word.is {
+				if word.applies {
 					summary = append(summary, word.text)
 				}
 			}
 
-			detail := o.Excuse + observed.Hold
-			if found := o.Swap.Found; found != nil {
-				detail += fmt.Sprintf("new disk %q %s", found.Device, o.Swap.SpecAdvice)
+			detail := osd.Excuse + observed.Hold
+			if found := osd.Swap.Found; found != nil {
+				detail += fmt.Sprintf("new disk %q %s", found.Device, osd.Swap.SpecAdvice)
 			}
 			return strings.Join(summary, ", ") + " | " + detail
 		},
 	})
 }
 
+// Each row of the table says whether the swapped disk of osd.0 may have been pulled in place of that of osd.1.
 func TestDoubtsAboutSwaps(t *testing.T) {
 	type facts struct {
 		OSDs []PolicyOSD

@@ -25,7 +25,7 @@ var reasonConstants = map[string]string{
 	"DoNotReconcileReason": plan.DoNotReconcileReason,
 }
 
-// The guide calls the reference's tables the list of all reasons.
+// The tables in docs/reference/osd-replacement.md list exactly the reasons of refusals and waits that occur in the source code.
 func TestReferenceListsAllReasons(t *testing.T) {
 	inCode := reasonsInCode(t)
 	documented := documentedReasons(t)
@@ -84,7 +84,8 @@ func reasonsInCode(t *testing.T) sets.Set[string] {
 	return reasons
 }
 
-// reasonArgument returns the expression by which a node gives a reason, or nil.
+// reasonArgument returns the expression that a syntax node uses as a reason, or nil. That is the value of a field Reason, or an
+// argument of one of the functions that build refusals and waits.
 func reasonArgument(node ast.Node) ast.Expr {
 	switch n := node.(type) {
 	case *ast.KeyValueExpr:

@@ -68,6 +68,7 @@ func Options() kit.Options {
 	}
 }
 
+// toSelf maps an OSD Deployment to its own key, if it is part of an operation.
 func toSelf(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 	if !view.Involved(obj) {
 		return nil
@@ -132,6 +133,7 @@ func involvedKeys(ctx context.Context, cache client.Reader) ([]kit.Key, error) {
 	return keys, err
 }
 
+// ofJob maps a Job that works on a node's disks to all replacements in its namespace.
 func (x *replacementIndex) ofJob(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if !slices.Contains([]string{spec.CloseApp, spec.MakeApp, spec.ZapApp, spec.PrepareApp}, obj.GetLabels()["app"]) {
 		return nil
@@ -139,6 +141,7 @@ func (x *replacementIndex) ofJob(ctx context.Context, cache client.Reader, obj c
 	return x.toAllInNamespace(ctx, cache, obj)
 }
 
+// ofPod maps a pod with an OSD's id to the replacement of that OSD, if there is one.
 func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if obj.GetLabels()[names.OSDIDLabel] == "" {
 		return nil
@@ -153,6 +156,7 @@ func ofPod(ctx context.Context, cache client.Reader, obj client.Object) []kit.Ke
 	return toSelf(ctx, cache, &deployment)
 }
 
+// ofReport maps a node's status ConfigMap to all replacements in its namespace.
 func (x *replacementIndex) ofReport(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	if obj.GetLabels()["app"] != spec.App {
 		return nil
@@ -220,7 +224,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed observe.Observed) kit
 		return kit.Plan{}
 	}
 	if next.Kind == plan.Wait && observed.Recheck {
-		// Overview reports the other waits, but its cache may lack what was just read live.
+		// Overview usually reports the waits. This one follows from live reads that its cache may not show yet, so it is reported here.
 		return kit.Plan{Wait: &kit.Wait{Reason: next.Reason, Message: next.Text(), For: time.Second}}
 	}
 	if next.Kind == plan.Wait {

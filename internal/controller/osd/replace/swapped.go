@@ -34,18 +34,19 @@ import (
 // pinned to that node and are dead, and only while nothing contradicts it. The request carries no consent, and is
 // withdrawn if the OSD may work again.
 
-// Swap is what is known of the slot of an OSD's disk.
+// Swap is what the OSD's node reports about the slot of the OSD's disk.
 type Swap struct {
 	// Runs is true if the OSD is up or has a ready pod.
 	Runs bool
 	// Found is the disk that Node has found in the slot since the OSD's last boot, or nil.
 	Found *wire.Swapped
-	Node  string
+	// Node is the node that the OSD is pinned to, or "" if that is not known.
+	Node string
 	// Wipe is set if the disk of Found could be used after a wipe.
 	Wipe *wire.Wipe
 	// Matched is the disk that the node has matched for a replacement in progress, or "".
 	Matched string
-	// SpecAdvice is the result of View.SpecAdvice.
+	// SpecAdvice says which fields of the spec still name the old disk, or is "".
 	SpecAdvice string
 }
 
@@ -88,10 +89,11 @@ func concernsSwaps(cl *cephv1.CephCluster, deployment *appsv1.Deployment) bool {
 	return replacing || spec.Replace.Automatic(deployment) || deployment.Annotations[names.SwappedDiskAnnotation] != ""
 }
 
+// anySwapReported reports whether any node has found another disk in the slot of an OSD.
 func (c *Policy) anySwapReported(ctx context.Context, namespace string) (bool, error) {
 	all, err := reports.StatusMaps(ctx, c.Cache, namespace)
 	for _, cm := range all {
-		if found, _ := reports.Swaps(cm); len(found.Swapped) > 0 { // the replacements report an unreadable one
+		if found, _ := reports.Swaps(cm); len(found.Swapped) > 0 { // An unreadable report is ignored here; see observe.findNewDisk.
 			return true, nil
 		}
 	}
@@ -105,10 +107,10 @@ func readSwap(cl *cephv1.CephCluster, snapshot *view.View, osd PolicyOSD) Swap {
 		return swap
 	}
 
-	own := snapshot.OSDs[osd.ID].Workload
-	swap.Node = nodeOfHost(snapshot, own.Host)
+	workload := snapshot.OSDs[osd.ID].Workload
+	swap.Node = nodeOfHost(snapshot, workload.Host)
 	report := snapshot.Reports[spec.StatusMap(swap.Node)]
-	if report == nil || own.OnPVC {
+	if report == nil || workload.OnPVC {
 		return swap
 	}
 
@@ -117,10 +119,10 @@ func readSwap(cl *cephv1.CephCluster, snapshot *view.View, osd PolicyOSD) Swap {
 		swap.Matched = matched
 	}
 
-	// An OSD that has booted since the scan has got its disk back.
+	// The finding is outdated if it is about an earlier OSD with this id, or if the OSD has booted since, and so has its disk back.
 	found, reported := outcome.Swapped[osd.ID]
-	current := found.UUID == osd.UUID && (found.UpFrom == 0 || found.UpFrom == osd.UpFrom)
-	if !reported || !current {
+	stillValid := found.UUID == osd.UUID && (found.UpFrom == 0 || found.UpFrom == osd.UpFrom)
+	if !reported || !stillValid {
 		return swap
 	}
 	if !isDevicePath(found.Device) {
@@ -129,28 +131,30 @@ func readSwap(cl *cephv1.CephCluster, snapshot *view.View, osd PolicyOSD) Swap {
 	swap.Found = &found
 	swap.Wipe = outcome.Wipes[osd.ID]
 
-	old := &own.Record.Data
+	old := &workload.Record.Data
 	if found.Metadata {
-		old = own.Record.MetadataPart()
+		old = workload.Record.MetadataPart()
 	}
 	if old != nil {
-		swap.SpecAdvice = snapshot.SpecAdvice(cl, own.Host, *old, found.Device)
+		swap.SpecAdvice = snapshot.SpecAdvice(cl, workload.Host, *old, found.Device)
 	}
 	return swap
 }
 
-// doubtSwaps sets the Doubt of each swapped disk that may not have been dead.
+// doubtSwaps sets Swap.Found.Doubt of each OSD whose disk may have been pulled by mistake. A swap that is in doubt starts no
+// replacement by itself.
 func doubtSwaps(osds []PolicyOSD, snapshot *view.View) {
-	unswapped := slices.DeleteFunc(slices.Clone(osds), func(o PolicyOSD) bool { return !o.awaitsDisk() })
+	awaitingDisk := slices.DeleteFunc(slices.Clone(osds), func(o PolicyOSD) bool { return !o.awaitsDisk() })
 	for _, osd := range osds {
 		found := osd.Swap.Found
 		if found == nil || found.Doubt != "" {
 			continue
 		}
 
-		// The usual mistakes are the wrong slot of the right machine, and the right slot of the wrong machine.
+		// intended is the index of another OSD whose disk the user may have meant to pull. The usual mistakes are the wrong slot of
+		// the right machine, and the right slot of the wrong machine.
 		own := snapshot.OSDs[osd.ID].Workload
-		meant := slices.IndexFunc(unswapped, func(other PolicyOSD) bool {
+		intended := slices.IndexFunc(awaitingDisk, func(other PolicyOSD) bool {
 			workload := snapshot.OSDs[other.ID].Workload
 			sameSlot := own.Record.Data.ByPath != "" && workload.Record.Data.ByPath == own.Record.Data.ByPath
 			return workload.Host == own.Host || (sameSlot && other.Liveness == plan.Dead)
@@ -159,8 +163,8 @@ func doubtSwaps(osds []PolicyOSD, snapshot *view.View) {
 		switch {
 		case osd.Liveness == plan.MayWork:
 			found.Doubt = "the OSD is not known to be dead, because " + osd.Why
-		case meant >= 0:
-			id := unswapped[meant].ID
+		case intended >= 0:
+			id := awaitingDisk[intended].ID
 			found.Doubt = fmt.Sprintf("osd.%d on %s is down or is to be replaced, and has no new disk; if you have pulled the wrong disk, put it back",
 				id, snapshot.OSDs[id].Workload.Host)
 		}
@@ -172,13 +176,14 @@ func (o PolicyOSD) awaitsDisk() bool {
 	annotations := o.Deployment.Annotations
 	due := !o.Swap.Runs || slices.Contains(spec.Requests(annotations), spec.Replace)
 
-	saved, _ := plan.ParseSavedState(annotations[names.ReplacementStateAnnotation], o.ID) // the replacement reports an unreadable one
+	saved, _ := plan.ParseSavedState(annotations[names.ReplacementStateAnnotation], o.ID) // The planner reports an unreadable state.
 	claimed := saved != nil && saved.Attempt != nil
 	inserted := o.Swap.Found != nil || o.Swap.Matched != "" || claimed || annotations[names.ReplacedAnnotation] != ""
 	return due && !inserted
 }
 
-// nodeOfHost returns the name of the one node with a hostname label, or "". A node can set that label itself.
+// nodeOfHost returns the name of the node with a hostname label. It returns "" unless exactly one node has that label, because a
+// node can set the label itself, and so pose as another.
 func nodeOfHost(snapshot *view.View, host string) string {
 	var found []string
 	for name, node := range snapshot.Nodes {
@@ -195,7 +200,7 @@ func nodeOfHost(snapshot *view.View, host string) string {
 // swapRecord returns the value of names.SwappedDiskAnnotation for a new disk.
 func (o PolicyOSD) swapRecord(device string) string { return o.UUID + " " + device }
 
-// startsReplacement reports whether the swap of the OSD's disk is a request that has yet to be written.
+// startsReplacement reports whether the operator is to request the OSD's replacement now, because its disk was swapped.
 func (o PolicyOSD) startsReplacement(cl *cephv1.CephCluster) bool {
 	return o.swapIsRequest(cl) && o.Liveness == plan.Dead
 }
@@ -207,24 +212,29 @@ func (o PolicyOSD) swapIsRequest(cl *cephv1.CephCluster) bool {
 		return false
 	}
 
-	// If this disk is recorded already although there is no request, the user has cancelled its replacement.
 	certain := found.Device != "" && found.Doubt == ""
+
+	// If this disk is recorded already although there is no request, the user has cancelled its replacement.
 	cancelled := o.Deployment.Annotations[names.SwappedDiskAnnotation] == o.swapRecord(found.Device)
-	return certain && !cancelled && o.idle() && o.NodeReadySince != nil
+	return certain && !cancelled && o.availableToPolicy() && o.NodeReadySince != nil
 }
 
 // nextSwapChange returns the next change that follows from spec.storage.replaceSwappedDisks, or nil.
 func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	deployment := o.Deployment
 	annotations := deployment.Annotations
-	request := spec.SwapRequest(annotations)
+
+	// automaticRequest is the name of the annotation with which the operator has requested the replacement, or "". That request
+	// is withdrawn if it is unneeded, unless it is too late to cancel.
+	automaticRequest := spec.SwapRequest(annotations)
 	causeGone := !cl.Spec.Storage.ReplaceSwappedDisks || o.Swap.Runs
 	contradicted := o.Liveness == plan.MayWork
 	superseded := len(spec.Requests(annotations)) > 1
 	unneeded := causeGone || contradicted || superseded
 	cancellable := o.Intact || !spec.Replacing(annotations)
 
-	// The user's own request is recorded too, or the operator would repeat it after a cancellation.
+	// The new disk is recorded even if the user has made the request. Otherwise, after a cancellation, the operator would take the
+	// same swap for a new one, and request the replacement again.
 	newDisk := o.Swap.Matched
 	if o.Swap.Found != nil {
 		newDisk = o.Swap.Found.Device
@@ -235,12 +245,12 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	switch {
 	case kube.Skipped(deployment) && !spec.Replacing(annotations):
 		return nil // the user has set the do-not-reconcile label
-	case request != "" && cancellable && unneeded:
+	case automaticRequest != "" && cancellable && unneeded:
 		return Patch(deployment, o.ID, "withdrawing its replacement", func(deployment *appsv1.Deployment) {
-			delete(deployment.Annotations, request)
+			delete(deployment.Annotations, automaticRequest)
 			delete(deployment.Annotations, names.SwappedDiskAnnotation)
 		})
-	case request == "" && causeGone && annotations[names.SwappedDiskAnnotation] != "":
+	case automaticRequest == "" && causeGone && annotations[names.SwappedDiskAnnotation] != "":
 		return o.annotate("forgetting its swapped disk", names.SwappedDiskAnnotation, nil)
 	case o.startsReplacement(cl):
 		return Patch(deployment, o.ID, "requesting its replacement, because its disk was swapped", o.requestReplacement)
@@ -250,10 +260,11 @@ func (o PolicyOSD) nextSwapChange(cl *cephv1.CephCluster) kit.Action {
 	return nil
 }
 
+// requestReplacement writes the automatic request to deployment, and records the new disk that it was made for.
 func (o PolicyOSD) requestReplacement(deployment *appsv1.Deployment) {
 	found := o.Swap.Found
 
-	// A disk that is named without a request is left over from an earlier one. It is no consent to use that disk now.
+	// This annotation can only be left over from an earlier request. It must not permit the use of the disk that it names.
 	delete(deployment.Annotations, names.ReplaceWithAnnotation)
 
 	annotation := names.ReplaceAnnotation
@@ -315,7 +326,8 @@ func describeSwap(cl *cephv1.CephCluster, osds []PolicyOSD) string {
 		text += "; " + swap.SpecAdvice
 	}
 
-	// A disk that has the serial number of its slot does not show that the old one has left.
+	// The OSD does not count as dead yet. That happens if the serial number belongs to the slot, as the new disk then has the same
+	// one, and the scan cannot show that the old disk has left.
 	if osds[0].swapIsRequest(cl) && osds[0].Liveness == plan.Undecided {
 		return cephv1.WithHint(text+"; "+osds[0].Why, "wait, because the replacement then starts by itself")
 	}

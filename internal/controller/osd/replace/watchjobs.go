@@ -25,6 +25,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// This file runs the watch Jobs. A watch Job sleeps on a node until the node's disks differ from its last report, and then ends.
+// That triggers a device scan, which finds the new disk.
+
 // rescanRefusedAfter is how often a node is scanned while a disk that may be the new one cannot be written.
 const rescanRefusedAfter = 10 * time.Minute
 
@@ -98,6 +101,7 @@ func planWatchJobs(cl *cephv1.CephCluster, observed OverviewState) kit.Plan {
 	return result
 }
 
+// buildWatchJob builds the Job that waits until the disks of a node differ from those in its report.
 func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, report *corev1.ConfigMap) (*batchv1.Job, error) {
 	devices, err := reports.Devices(report)
 	if err != nil {
@@ -107,8 +111,9 @@ func buildWatchJob(cl *cephv1.CephCluster, observed OverviewState, node string, 
 	req := wire.Watch{Namespace: cl.Namespace, Node: node, ConfigMap: report.Name, FSID: observed.Cluster.FSID, Pending: observed.Pending[node]}
 	req.Known = wire.Known(devices)
 
-	// The watch does not see a disk being unlocked or unmounted, or its PersistentVolume being deleted.
-	if found, _ := reports.Swaps(report); found.Refused { // the replacements report an unreadable one
+	// The node has refused a disk that it cannot write to. The watch would not notice that disk being unlocked or unmounted, or its
+	// PersistentVolume being deleted, so it gets a timeout.
+	if found, _ := reports.Swaps(report); found.Refused { // An unreadable report is ignored here; see observe.findNewDisk.
 		req.TimeoutSeconds = int(rescanRefusedAfter.Seconds())
 	}
 
