@@ -26,6 +26,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
+// This file plans a claim that is not being deleted. Each reconcile plans the next step from what it observes.
+
 // Plan implements kit.Controller.
 func (*controller) Plan(obc *bucketClaim, observed state) kit.Plan {
 	plan := kit.Plan{Err: observed.err}
@@ -36,6 +38,7 @@ func (*controller) Plan(obc *bucketClaim, observed state) kit.Plan {
 		}
 	}
 
+	// A new claim that cannot be bound becomes Pending. A claim that has a phase keeps it.
 	if obc.Status.Phase == "" && plan.Err != nil {
 		plan.Phase = string(bucketv1alpha1.ObjectBucketClaimPending)
 	}
@@ -44,8 +47,8 @@ func (*controller) Plan(obc *bucketClaim, observed state) kit.Plan {
 
 // pinToStore ties a plan to the store and to the version of the ObjectBucket that it was made for.
 func (s state) pinToStore(plan kit.Plan) kit.Plan {
-	if s.stored != nil {
-		plan.IfUnchanged = []kit.Object{s.stored}
+	if s.storedOB != nil {
+		plan.IfUnchanged = []kit.Object{s.storedOB}
 	}
 	for i, action := range plan.Do {
 		switch action.(type) {
@@ -56,7 +59,8 @@ func (s state) pinToStore(plan kit.Plan) kit.Plan {
 	return plan
 }
 
-// bind plans the next step: record, create, configure, hand over to a bucketOwner, publish.
+// bind plans the next of these steps: write the ObjectBucket, create the user and the bucket, apply the settings, hand the
+// bucket over to a bucketOwner, and publish the Secret and the ConfigMap.
 func (s state) bind() (plan kit.Plan) {
 	err := s.checkBinding()
 	refusal := s.gatewayRefusal()
@@ -65,7 +69,7 @@ func (s state) bind() (plan kit.Plan) {
 	}
 	if err != nil {
 		plan.Err = err
-		if s.stored != nil && s.neverUsed() {
+		if s.storedOB != nil && s.neverUsed() {
 			plan.Do = s.rollBack()
 		}
 		return plan
@@ -74,12 +78,13 @@ func (s state) bind() (plan kit.Plan) {
 	// The ObjectBucket is written before anything is created in the gateway, so that a deletion finds all of it.
 	plan.Do = s.updateClaim()
 	switch {
-	case s.stored == nil:
+	case s.storedOB == nil:
 		created := s.configuredObjectBucket()
+		// After a takeover, the managed items include those of the earlier claim, so that configure removes them.
 		setManaged(created, s.managedItems().Union(s.config.items())) // a bucket that is taken over may have others
 		plan.Do = append(plan.Do, kit.Create{Object: created})
-	case !reflect.DeepEqual(s.stored, s.ob):
-		plan.Do = append(plan.Do, patch(s.stored, s.ob))
+	case !reflect.DeepEqual(s.storedOB, s.desiredOB):
+		plan.Do = append(plan.Do, patch(s.storedOB, s.desiredOB))
 		return plan
 	}
 
@@ -87,8 +92,9 @@ func (s state) bind() (plan kit.Plan) {
 		plan.Do = append(plan.Do, create...)
 		return plan
 	}
-	if s.stored == nil {
-		plan.Wait = &kit.Wait{Reason: kit.ReasonInProgress, Message: "recreating " + kit.Name(s.ob), For: time.Second}
+	// The user and the bucket exist already, but the ObjectBucket is created only by this plan. The next reconcile goes on.
+	if s.storedOB == nil {
+		plan.Wait = &kit.Wait{Reason: kit.ReasonInProgress, Message: "recreating " + kit.Name(s.desiredOB), For: time.Second}
 		return plan
 	}
 
@@ -100,6 +106,7 @@ func (s state) bind() (plan kit.Plan) {
 	plan.Do = append(plan.Do, configure...)
 
 	if s.changesOwner() {
+		// The settings are applied as the current owner, so the hand-over waits for the next reconcile.
 		if len(configure) > 0 {
 			return plan
 		}
@@ -130,11 +137,12 @@ func (s state) checkBinding() error {
 		}
 	}
 
+	// In the middle of a hand-over, the bucket belongs to the new user while the ObjectBucket still records the previous one.
 	handedOver := s.changesOwner() && s.bucketOwnedBy(s.successor) && s.markerMatches()
 	switch {
-	case spec.StorageClassName != s.ob.Spec.StorageClassName:
+	case spec.StorageClassName != s.desiredOB.Spec.StorageClassName:
 		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
-			"spec.storageClassName: cannot change from %s", s.ob.Spec.StorageClassName)
+			"spec.storageClassName: cannot change from %s", s.desiredOB.Spec.StorageClassName)
 	case !s.Granted && spec.BucketName != "" && spec.BucketName != s.Bucket:
 		return blockedUntil(kit.ReasonInvalidSpec, "restore that value",
 			"spec.bucketName: cannot change from %s", s.Bucket)
@@ -157,7 +165,7 @@ func (s state) checkBinding() error {
 // checkBucketOwner returns why the claim cannot have the user that bucketOwner names, or named earlier.
 func (s state) checkBucketOwner() error {
 	const ownerField = configField + bucketconfig.BucketOwner
-	hasOrHadBucketOwner := s.config.BucketOwner != "" || s.ob.Spec.AdditionalState[stateOwner] != ""
+	hasOrHadBucketOwner := s.config.BucketOwner != "" || s.desiredOB.Spec.AdditionalState[stateOwner] != ""
 	switch {
 	case s.changesOwner() && s.Granted && s.wasBound():
 		return blocked(kit.ReasonInvalidSpec, "%s: cannot change for a bucket that the claim did not create", ownerField)
@@ -200,8 +208,9 @@ func asRefusal(field string, err error) error {
 	return err
 }
 
+// labels returns the labels for the claim, its Secret and its ConfigMap.
 func (s state) labels() map[string]string {
-	return map[string]string{provisionerLabel: cmp.Or(s.ob.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))}
+	return map[string]string{provisionerLabel: cmp.Or(s.desiredOB.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))}
 }
 
 // updateClaim gives the claim its finalizer, its label, and the names of its bucket and ObjectBucket.
@@ -210,19 +219,23 @@ func (s state) updateClaim() []kit.Action {
 		controllerutil.AddFinalizer(obc, bucketv1alpha1.Finalizer)
 		metav1.SetMetaDataLabel(&obc.ObjectMeta, provisionerLabel, s.labels()[provisionerLabel])
 		obc.Spec.BucketName = cmp.Or(obc.Spec.BucketName, s.Bucket)
-		obc.Spec.ObjectBucketName = s.ob.Name
+		obc.Spec.ObjectBucketName = s.desiredOB.Name
 	})
 }
 
+// createUser creates a generated user. It may own one bucket or, for a grant, none.
 func (s state) createUser(id string) kit.Action {
 	maxBuckets := 1
 	if s.Granted {
-		maxBuckets = -1 // 0 would mean any number
+		maxBuckets = -1 // to RGW, a negative limit forbids buckets, and 0 allows any number
 	}
 	return rgwuser.Create(admin.User{ID: id, DisplayName: id, MaxBuckets: &maxBuckets})
 }
 
+// createUserAndBucket returns the actions that create whichever of the two is missing.
 func (s state) createUserAndBucket() (do []kit.Action) {
+	// The generated user creates the bucket even for a bucketOwner. It is not needed if the bucket exists and the claim is
+	// about to get another user.
 	needsUser := s.bucket == nil || !s.changesOwner()
 	if s.user == nil && needsUser {
 		do = append(do, s.createUser(s.User))
@@ -241,17 +254,19 @@ func (s state) createUserAndBucket() (do []kit.Action) {
 	}})
 }
 
+// asOwner returns an S3 client with a key of the bucket's owner.
 func asOwner(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (*s3.Client, error) {
 	key, err := store.OwnerKey(ctx, bucket)
 	return store.S3(key), err
 }
 
-// handOver makes the successor the claim's user. Linking a bucket does not change who owns its
-// objects, so the operator links only empty ones.
+// handOver plans the next step in making the successor the claim's user: first the link of the bucket, then the removal of the
+// generated user. Linking a bucket does not change who owns its objects, so the operator links only empty buckets.
 func (s state) handOver() (plan kit.Plan) {
 	next := s.successorID()
 	if !s.Granted && !s.bucketOwnedBy(s.successor) {
-		plan.Do = edit(s.ob, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
+		// After the link, the owner's name no longer proves that the claim created the bucket. The marker does.
+		plan.Do = edit(s.desiredOB, func(ob *objectBucket) { ob.Spec.AdditionalState[stateMarker] = s.bucket.Marker })
 		if s.objectCount() > 0 {
 			plan.Err = blocked(kit.ReasonInvalidSpec,
 				"%s: the new owner could not read the existing objects; an administrator must run radosgw-admin bucket chown --bucket=%s --uid=%s",
@@ -273,13 +288,14 @@ func (s state) handOver() (plan kit.Plan) {
 	if s.user != nil && s.userIsGenerated() {
 		plan.Do = append(plan.Do, rgwuser.Remove(s.User))
 	}
-	plan.Do = append(plan.Do, edit(s.ob, func(ob *objectBucket) {
+	plan.Do = append(plan.Do, edit(s.desiredOB, func(ob *objectBucket) {
 		ob.Spec.AdditionalState[bucketnames.StateUser] = next
 		ob.Spec.AdditionalState[stateOwner] = next
 	})...)
 	return plan
 }
 
+// setState sets a key of spec.additionalState, or removes it if value is empty.
 func setState(ob *objectBucket, key, value string) {
 	ob.Spec.AdditionalState[key] = value
 	if value == "" {
@@ -287,14 +303,15 @@ func setState(ob *objectBucket, key, value string) {
 	}
 }
 
+// setPhase returns the action, if any is needed, that sets the phase of the ObjectBucket.
 func (s state) setPhase(phase bucketv1alpha1.ObjectBucketPhase) []kit.Action {
-	if s.stored.Status.Phase == phase && s.stored.Status.ObservedGeneration == s.stored.Generation {
+	if s.storedOB.Status.Phase == phase && s.storedOB.Status.ObservedGeneration == s.storedOB.Generation {
 		return nil
 	}
-	to := s.stored.DeepCopy()
+	to := s.storedOB.DeepCopy()
 	to.Status.Phase = phase
 	to.Status.ObservedGeneration = to.Generation
-	return []kit.Action{kit.Patch{From: s.stored, To: to, Status: true, Unconditional: true}}
+	return []kit.Action{kit.Patch{From: s.storedOB, To: to, Status: true, Unconditional: true}}
 }
 
 // publishedObjects returns the Secret and the ConfigMap that have the claim's name.
@@ -329,8 +346,8 @@ func (s state) publish() kit.Plan {
 		"BUCKET_NAME":      s.Bucket,
 		"BUCKET_HOST":      s.endpoint.Host,
 		"BUCKET_PORT":      strconv.Itoa(int(s.endpoint.Port)),
-		"BUCKET_REGION":    s.ob.Spec.Endpoint.Region,
-		"BUCKET_SUBREGION": s.ob.Spec.Endpoint.SubRegion,
+		"BUCKET_REGION":    s.desiredOB.Spec.Endpoint.Region,
+		"BUCKET_SUBREGION": s.desiredOB.Spec.Endpoint.SubRegion,
 	}}
 
 	credentials := rgwuser.Credentials{

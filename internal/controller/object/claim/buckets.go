@@ -23,6 +23,7 @@ func DefineBuckets() kit.Definition {
 	})
 }
 
+// reported reports whether an ObjectBucket still has the condition from a time when it was unreadable.
 func reported(ob *objectBucket) bool {
 	return meta.FindStatusCondition(ob.Status.Conditions, names.ConditionReadable) != nil
 }
@@ -35,7 +36,7 @@ func (buckets) New() *objectBucket { return &objectBucket{} }
 // Observe implements kit.Controller.
 func (buckets) Observe(context.Context, *objectBucket) (struct{}, error) { return struct{}{}, nil }
 
-// Plan implements kit.Controller. It removes the condition.
+// Plan implements kit.Controller. kit plans only readable objects, so Plan removes the condition.
 func (buckets) Plan(*objectBucket, struct{}) kit.Plan {
 	return kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionReadable}}}
 }

@@ -1,8 +1,14 @@
 // Package claim binds ObjectBucketClaims to new or existing buckets.
 //
-// A claim belongs to a tenant, so nothing in it is trusted. The cluster-scoped ObjectBucket is the
-// record: it is written before anything is created, and alone decides what a deletion removes. Every
-// new bucket is created by a user whose name has the claim's UID, which proves whose it is.
+// A claim belongs to a tenant, so nothing in it is trusted. The cluster-scoped ObjectBucket is the record: it is written before
+// anything is created, and alone decides what a deletion removes. Every new bucket is created by a user whose name has the
+// claim's UID, which proves whose it is.
+//
+// The package uses these terms:
+//   - The generated user is the RGW user that is created for one claim.
+//   - A bucketOwner is an existing RGW user that spec.additionalConfig names in place of the generated user.
+//   - A grant is a claim whose StorageClass names an existing bucket. It may use the objects, but does not own the bucket.
+//   - A hand-over gives a claim's bucket to another RGW user. A takeover gives an existing bucket to another claim.
 package claim
 
 import (
@@ -52,7 +58,7 @@ const (
 )
 
 const (
-	// provisionerLabel is on a claim and its three objects.
+	// provisionerLabel is on a claim and on its ObjectBucket, Secret and ConfigMap.
 	provisionerLabel = "bucket-provisioner"
 	resync           = 5 * time.Minute
 	// ownerPoll is the resync of a claim with a bucketOwner, whose key may be rotated. It is shorter than
@@ -110,6 +116,7 @@ func claimKind() schema.GroupVersionKind {
 	return bucketv1alpha1.SchemeGroupVersion.WithKind("ObjectBucketClaim")
 }
 
+// claimOf returns the key of the claim that an ObjectBucket belongs to, or a zero key.
 func claimOf(ob *objectBucket) kit.Key {
 	ref := ptr.Deref(ob.Spec.ClaimRef, corev1.ObjectReference{})
 	return kit.Key{Namespace: ref.Namespace, Name: ref.Name}
@@ -138,7 +145,8 @@ func claimOfBucket(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key
 }
 
 func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (keys []kit.Key) {
-	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy) // the initial sync enqueues every claim
+	// A failed read loses nothing, because the initial sync enqueues every claim.
+	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
 	for i := range list.Items {
 		if ob := &list.Items[i]; objectstore.BindingOf(ob).Store == store {
 			keys = append(keys, claimOf(ob))
@@ -148,7 +156,7 @@ func claimsOfStore(ctx context.Context, cache client.Reader, store kit.Key) (key
 }
 
 func claimsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (keys []kit.Key) {
-	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.UnsafeDisableDeepCopy) // as above
+	list, _ := kube.List(ctx, cache, &bucketv1alpha1.ObjectBucketClaimList{}, client.UnsafeDisableDeepCopy) // see claimsOfStore
 	for i := range list.Items {
 		if obc := &list.Items[i]; obc.Spec.StorageClassName == class.GetName() {
 			keys = append(keys, client.ObjectKeyFromObject(obc))
@@ -174,18 +182,19 @@ func (c *controller) Fetch(ctx context.Context, key kit.Key) (*bucketClaim, erro
 	return obc, err
 }
 
-// source is where a claim's bucket comes from.
+// source is the ObjectBucket, the StorageClass and the store of a claim.
 type source struct {
 	// ours means that this operator serves the claim.
 	ours     bool
 	settings settings.Claims
-	// stored is the ObjectBucket that names the claim. If it is nil, freeName is the name for it.
-	stored   *objectBucket
+	// storedOB is the claim's ObjectBucket as it is in the API server, or nil.
+	storedOB *objectBucket
+	// freeName is the name for a new ObjectBucket. It is valid only if storedOB is nil.
 	freeName string
 	// class is the StorageClass of the stored ObjectBucket, or else of the claim. It is nil if it does not exist.
 	class    *storagev1.StorageClass
 	storeKey kit.Key
-	// address is the parameter endpoint: see objectstore.OpenAt.
+	// address is the host:port of the StorageClass parameter "endpoint", or "". See objectstore.OpenAt.
 	address string
 }
 
@@ -202,6 +211,8 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 
 	key := client.ObjectKeyFromObject(obc)
 	class := obc.Spec.StorageClassName
+	// An ObjectBucket has several possible names, because the first may be taken: the claims team/x-app and team-x/app both map
+	// to obc-team-x-app.
 	for _, name := range bucketnames.ObjectBuckets(key) {
 		ob, err := kube.Lookup[objectBucket](ctx, from, kit.Key{Name: name})
 		if err != nil {
@@ -210,7 +221,7 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 		if ob == nil {
 			src.freeName = cmp.Or(src.freeName, name)
 		} else if claimOf(ob) == key {
-			src.stored = ob
+			src.storedOB = ob
 			class = ob.Spec.StorageClassName
 			break
 		}
@@ -225,12 +236,14 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 		src.storeKey, src.ours = classStore(src.class, src.settings, c.reader.Operator.Namespace)
 		src.address = src.class.Parameters["endpoint"]
 	} else {
+		// Without the class, the provisioner is unknown. This operator serves the claims that it has provisioned, and those
+		// that nobody has, so that it can report the missing class.
 		hasOurLabel := strings.HasSuffix(obc.Labels[provisionerLabel], names.LabelValue(names.BucketProvisioner))
 		unprovisioned := !slices.Contains(obc.Finalizers, bucketv1alpha1.Finalizer)
 		src.ours = hasOurLabel || unprovisioned
 	}
 
-	if src.stored != nil {
+	if src.storedOB != nil {
 		src.preferRecordedStore()
 	}
 	inScope := src.storeKey.Namespace == "" || len(c.namespaces) == 0 || slices.Contains(c.namespaces, src.storeKey.Namespace)
@@ -241,15 +254,17 @@ func (c *controller) resolve(ctx context.Context, from client.Reader, obc *bucke
 // preferRecordedStore overrides what the StorageClass says with what the stored ObjectBucket records. The class may have
 // been recreated for another gateway, where the same names mean other buckets.
 func (s *source) preferRecordedStore() {
-	binding := objectstore.BindingOf(s.stored)
+	binding := objectstore.BindingOf(s.storedOB)
+	// The ObjectBuckets of other provisioners record no Ceph user.
 	s.ours = binding.User != ""
 	recordsStore := binding.Store.Name != "" || binding.Endpoint != "" // early versions of Rook recorded no store
 	if recordsStore && binding.Store.Namespace != "" {
 		s.storeKey = binding.Store
 	}
 
-	writtenByRook := s.stored.Spec.AdditionalState[bucketnames.StateAccess] == ""
-	endpoint := s.stored.Spec.Endpoint
+	// Rook does not record the parameter "endpoint". If the class has one, the address that Rook has published takes its place.
+	writtenByRook := s.storedOB.Spec.AdditionalState[bucketnames.StateAccess] == ""
+	endpoint := s.storedOB.Spec.Endpoint
 	if !writtenByRook {
 		s.address = binding.Endpoint
 	} else if s.address != "" && endpoint != nil && endpoint.BucketHost != "" {

@@ -38,41 +38,60 @@ func (c *counting) List(ctx context.Context, list client.ObjectList, opts ...cli
 	return err
 }
 
+// cost is the work that it takes to reconcile one object.
 type cost struct {
+	// LiveReads and Writes are requests to the API server. Listed counts the objects in all lists, cached or not.
 	Reconciles, LiveReads, Writes, Listed int
-	Gateway                               string
+	// Gateway lists the requests to the gateway, in order.
+	Gateway string
 }
 
 // costOf reconciles obj until its next reconcile is a poll.
 func costOf(t *testing.T, f *objectstoretest.Fixture, define objectstoretest.Define, obj kit.Object) (c cost) {
-	r, env := f.Reader(), f.World.Env
-	cache, live := &counting{Reader: r.Cache}, &counting{Reader: r.Live}
-	r.Cache, r.Live, env.Live, f.Requests = cache, live, live, nil
-	reconciler := define(r, &objectstore.Opener{Cache: cache, Live: live, Transport: f}).Reconciler(env)
+	reader := f.Reader()
+	env := f.World.Env
+	cache := &counting{Reader: reader.Cache}
+	live := &counting{Reader: reader.Live}
+	reader.Cache = cache
+	reader.Live = live
+	env.Live = live
+	f.Requests = nil
+	reconciler := define(reader, &objectstore.Opener{Cache: cache, Live: live, Transport: f}).Reconciler(env)
 	f.Store.ResetWrites()
 	for result := (reconcile.Result{}); result.RequeueAfter != resync; c.Reconciles++ {
 		var err error
 		if result, err = reconciler.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(obj)}); err != nil || c.Reconciles > 9 {
-			t.Fatal(result, err)
+			t.Fatalf("reconcile %d returned %+v, %v, want no error, and a poll within 10 reconciles", c.Reconciles+1, result, err)
 		}
 	}
-	return cost{c.Reconciles, live.gets, len(f.Store.Writes()), cache.listed + live.listed, strings.Join(f.Requests, ", ")}
+	return cost{
+		Reconciles: c.Reconciles,
+		LiveReads:  live.gets,
+		Writes:     len(f.Store.Writes()),
+		Listed:     cache.listed + live.listed,
+		Gateway:    strings.Join(f.Requests, ", "),
+	}
 }
 
-// The baselines of make bench-tenants and of the lab send the same gateway requests, except the last two of a claim.
+// The test pins the requests that one user and one claim cost, with 40 other objects present. The baselines of make
+// bench-tenants and of the lab send the same gateway requests, except the last two of a claim.
 func TestCostOfATenant(t *testing.T) {
-	f, store := fixture(t), objectstoretest.Store()
+	f := fixture(t)
+	store := objectstoretest.Store()
 	if f.Gateway == nil {
 		t.Skip("the counts do not depend on the gateway")
 	}
 	f.Play(t, childtest.Edit(store, func(s *cephv1.CephObjectStore) { s.Spec.AllowUsersInNamespaces = []string{"team"} }))
 	newUser := func(namespace, name string) kit.Object {
 		u := &cephv1.CephObjectStoreUser{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-		u.Spec.Store, u.Spec.ClusterNamespace = store.Name, store.Namespace
+		u.Spec.Store = store.Name
+		u.Spec.ClusterNamespace = store.Namespace
 		return u
 	}
 	claims := func(r access.Reader, stores *objectstore.Opener) kit.Definition { return Define(r, stores, nil) }
-	ann, bob, obc := newUser("team", "ann"), newUser("team", "bob"), newClaim("app", "delete", "photos")
+	ann := newUser("team", "ann")
+	bob := newUser("team", "bob")
+	obc := newClaim("app", "delete", "photos")
 	objs := []kit.Object{ann, bob, obc}
 	for i := range 20 {
 		objs = append(objs, newUser("team", fmt.Sprint("other-", i)), newClaim(fmt.Sprint("other-", i), "delete", ""))
@@ -89,12 +108,14 @@ func TestCostOfATenant(t *testing.T) {
 	}
 	const getUser, getBoth = "GET /admin/user", "GET /admin/user, GET /admin/bucket"
 	// A user's reconciles and actions each list the namespace's one CephCluster.
-	check("a new user", costOf(t, f, objectuser.Define, ann), cost{2, 2, 3, 6, getUser + ", PUT /admin/user, " + getUser})
-	check("the poll of a user", costOf(t, f, objectuser.Define, ann), cost{1, 1, 0, 2, getUser})
-	check("a new claim", costOf(t, f, claims, obc), cost{3, 10, 6, 6, getBoth + ", PUT /admin/user, " + getUser + ", PUT /photos, " + getBoth + ", " + getBoth})
-	check("the poll of a claim", costOf(t, f, claims, obc), cost{1, 2, 0, 1, getBoth})
+	check("a new user", costOf(t, f, objectuser.Define, ann), cost{Reconciles: 2, LiveReads: 2, Writes: 3, Listed: 6, Gateway: getUser + ", PUT /admin/user, " + getUser})
+	check("the poll of a user", costOf(t, f, objectuser.Define, ann), cost{Reconciles: 1, LiveReads: 1, Listed: 2, Gateway: getUser})
+	check("a new claim", costOf(t, f, claims, obc), cost{Reconciles: 3, LiveReads: 10, Writes: 6, Listed: 6,
+		Gateway: getBoth + ", PUT /admin/user, " + getUser + ", PUT /photos, " + getBoth + ", " + getBoth})
+	check("the poll of a claim", costOf(t, f, claims, obc), cost{Reconciles: 1, LiveReads: 2, Listed: 1, Gateway: getBoth})
 
+	// A user from Rook has no email address that marks it as the object's.
 	costOf(t, f, objectuser.Define, bob)
 	f.Gateway.Users["bob"].Email = ""
-	check("the poll of a user from Rook", costOf(t, f, objectuser.Define, bob), cost{1, 1, 0, 3, getUser})
+	check("the poll of a user from Rook", costOf(t, f, objectuser.Define, bob), cost{Reconciles: 1, LiveReads: 1, Listed: 3, Gateway: getUser})
 }

@@ -21,15 +21,19 @@ import (
 type deletedClaim struct {
 	state
 	decisiontest.Fault
-	Ask   string
+	// Ask selects the step to run: "RollBack", "DeleteBucket", "Purge", or "" for Teardown.
+	Ask string
+	// Other is the ObjectBucket of another claim.
 	Other *objectBucket
 	// LiveOnly is a claim that the cache does not have yet.
 	LiveOnly *bucketClaim
 	// Replies is keyed by the names of the requests: see RoundTrip.
 	Replies map[string]string
-	Denied  bool
+	// Denied makes the request that Fails names answer AccessDenied, instead of getting no response.
+	Denied bool
 	// Zone makes the store a multisite one.
 	Zone string
+	// sent are the names of the requests so far.
 	sent []string
 }
 
@@ -45,11 +49,14 @@ func (f *deletedClaim) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch {
 	case name == "bucket" && query.Has("uid") && !query.Has("bucket"):
 		name = "buckets"
+	case req.Method == http.MethodDelete && (name == "bucket" || name == "/photos"):
+		name = "deleteBucket"
 	case req.Method == http.MethodDelete:
-		name = map[bool]string{true: "deleteBucket", false: "deleteObject"}[name == "bucket" || name == "/photos"]
+		name = "deleteObject"
 	}
 	f.sent = append(f.sent, name)
-	w, body := httptest.NewRecorder(), f.Replies[name]
+	w := httptest.NewRecorder()
+	body := f.Replies[name]
 	if err := f.Check(name); err != nil && !f.Denied {
 		return nil, err
 	} else if err != nil {
@@ -63,6 +70,7 @@ func (f *deletedClaim) RoundTrip(req *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
+// decide runs the step that f.Ask selects.
 func (f *deletedClaim) decide(ctx context.Context) (kit.Plan, error) {
 	object := objectstoretest.Store()
 	object.Spec.Zone.Name = f.Zone
@@ -70,38 +78,47 @@ func (f *deletedClaim) decide(ctx context.Context) (kit.Plan, error) {
 	if err != nil {
 		return kit.Plan{}, err
 	}
-	if f.ob != nil {
-		f.Binding, f.stored = objectstore.BindingOf(f.ob), f.ob
+	if f.desiredOB != nil {
+		f.Binding = objectstore.BindingOf(f.desiredOB)
+		f.storedOB = f.desiredOB
 	}
 	switch f.Ask {
 	case "RollBack":
 		return kit.Plan{Do: f.rollBack()}, nil
 	case "DeleteBucket":
-		return kit.Plan{}, f.deleteBucket(false).Run(ctx, store)
+		return kit.Plan{}, f.deleteBucket(keepObjects).Run(ctx, store)
 	case "Purge":
 		return kit.Plan{}, f.purge().Run(ctx, store)
 	}
-	c := &controller{reader: access.Reader{Cache: f.Reader(f.ob, f.Other), Live: f.Reader(f.ob, f.Other, f.LiveOnly)}}
+	c := &controller{reader: access.Reader{Cache: f.Reader(f.desiredOB, f.Other), Live: f.Reader(f.desiredOB, f.Other, f.LiveOnly)}}
 	f.now = decisiontest.Now
-	if f.ob != nil {
+	if f.desiredOB != nil {
 		f.err = c.observeDeletion(ctx, &f.state, store)
 	}
 	return c.Teardown(f.claim, f.state), nil
 }
 
+// Each row of the table sets the fields of a deletedClaim, and names the plan that must follow. Names are the replies that rows
+// can refer to.
 func TestTeardownDecisions(t *testing.T) {
 	version := func(key string) string { return "<Version><Key>" + key + "</Key></Version>" }
 	listing := func(content string) string { return "<ListVersionsResult>" + content + "</ListVersionsResult>" }
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[deletedClaim]{
 		Names: map[string]any{
-			"userWithKey": `{"keys":[{"user":"u","access_key":"a","secret_key":"s"}]}`, "granting": allow("s3:GetObject", "obc-team-app-1"),
-			"noObject": listing(""), "oneObject": listing(version("a")), "firstPage": listing(version("a") + "<IsTruncated>true</IsTruncated>"), "unprintable": listing(version("%01")),
-			"oneDeleted": "<DeleteResult><Deleted/></DeleteResult>", "noneDeleted": "<DeleteResult/>", "locked": "<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>",
+			"userWithKey": `{"keys":[{"user":"u","access_key":"a","secret_key":"s"}]}`,
+			"granting":    allow("s3:GetObject", "obc-team-app-1"),
+			"noObject":    listing(""),
+			"oneObject":   listing(version("a")),
+			"firstPage":   listing(version("a") + "<IsTruncated>true</IsTruncated>"),
+			"unprintable": listing(version("%01")),
+			"oneDeleted":  "<DeleteResult><Deleted/></DeleteResult>",
+			"noneDeleted": "<DeleteResult/>",
+			"locked":      "<DeleteResult><Error><Code>AccessDenied</Code></Error></DeleteResult>",
 		},
 		Decide: func(f *deletedClaim) string {
-			p, err := f.decide(t.Context())
-			p.Err = cmp.Or(p.Err, err)
-			return fmt.Sprint(decisiontest.Plan(p), "; sent ", f.sent)
+			plan, err := f.decide(t.Context())
+			plan.Err = cmp.Or(plan.Err, err)
+			return fmt.Sprint(decisiontest.Plan(plan), "; sent ", f.sent)
 		},
 	})
 }

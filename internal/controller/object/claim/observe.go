@@ -35,37 +35,42 @@ import (
 
 // Keys of an ObjectBucket's spec.additionalState, in addition to those of package bucketnames.
 const (
-	// stateOwner is Rook's. It is set if the user was not generated for the claim.
+	// stateOwner is the key that Rook uses too. It is set if the user was not generated for the claim.
 	stateOwner = "bucketOwner"
 	// stateMarker is RGW's marker of the bucket. It identifies a bucket whose owner was not generated for the claim.
 	// Unlike the bucket's ID, the marker survives resharding.
 	stateMarker = "bucketMarker"
-	// stateAskedFor is the UID of a deleted claim whose bucket another claim has asked for. See others.accident.
-	stateAskedFor = "askedForAfterDeletionOf"
-	// stateManaged lists the settings that come from the claim. See items.
+	// stateHadClaimant is set to the UID of a deleted claim once another claim has named its bucket. See state.hadClaimant.
+	stateHadClaimant = "askedForAfterDeletionOf"
+	// stateManaged lists the quotas, policy statements and lifecycle rules that come from the claim. See config.items.
 	stateManaged = "managed"
 )
 
 // state is the observed state of a claim.
 type state struct {
+	// source has storedOB, class and settings.
 	source
+	// Binding is read from desiredOB. It has Store, Bucket, User, Endpoint and Granted.
 	objectstore.Binding
 	claim *bucketClaim
 	now   time.Time
 	// err ended the observation. It is part of the state so that a new claim becomes Pending.
 	err error
 
+	// secret and configMap are the objects with the claim's name, or nil. They may belong to someone else.
 	secret    *corev1.Secret
 	configMap *corev1.ConfigMap
-	// ob is the desired ObjectBucket: a copy of the stored one, completed with what Rook did not record, or a new one.
-	// It is nil if a deletion has nothing to release.
-	ob     *objectBucket
-	config config
+	// desiredOB is the desired ObjectBucket: a copy of storedOB, completed with what Rook did not record, or a new one. It is
+	// nil if the claim is being deleted and has no ObjectBucket.
+	desiredOB *objectBucket
+	config    config
 
+	// endpoint is the address to publish to applications. Binding.Endpoint is the StorageClass parameter, and usually empty.
 	endpoint objectstore.Endpoint
-	bucket   *admin.Bucket
-	// user is the recorded user, and successor the one that the spec asks for. Usually they are the
-	// same. Either is nil if it does not exist.
+	// bucket is the bucket in RGW that has the name Binding.Bucket, or nil. It may belong to someone else.
+	bucket *admin.Bucket
+	// user is the RGW user that the ObjectBucket records, and successor the one that the spec names. They differ only until a
+	// change of bucketOwner has been applied. Either is nil if it does not exist.
 	user, successor *admin.User
 	// rotatedKey is the new key of a bucketOwner whose previous keys are about to expire.
 	rotatedKey *rgw.Key
@@ -75,8 +80,9 @@ type state struct {
 	policy policy
 	rules  []s3types.LifecycleRule
 
-	// userBuckets are the buckets of the user. They and others are read only during a deletion.
+	// userBuckets are the buckets of the generated user. This field and the next are read only during a deletion.
 	userBuckets []string
+	// others has sharers, heir, takenOver, otherClaimant and accidentSign.
 	others
 }
 
@@ -84,12 +90,12 @@ func (s state) deleting() bool { return !s.claim.DeletionTimestamp.IsZero() }
 
 // wasBound reports whether credentials may have been published.
 func (s state) wasBound() bool {
-	return s.ob.Status.Phase != "" || s.claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound
+	return s.desiredOB.Status.Phase != "" || s.claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound
 }
 
 // userIsGenerated reports whether the recorded user exists only for this claim.
 func (s state) userIsGenerated() bool {
-	hasBucketOwner := s.ob.Spec.AdditionalState[stateOwner] != ""
+	hasBucketOwner := s.desiredOB.Spec.AdditionalState[stateOwner] != ""
 	return !hasBucketOwner && hasGeneratedName(s.User)
 }
 
@@ -108,12 +114,15 @@ func (s state) successorID() string { return cmp.Or(s.config.BucketOwner, s.User
 // changesOwner reports whether the spec asks for another user than the recorded one.
 func (s state) changesOwner() bool { return s.successorID() != s.User }
 
+// bucketOwnedBy reports whether the bucket exists and belongs to u, or to the account of u.
 func (s state) bucketOwnedBy(u *admin.User) bool {
 	return s.bucket != nil && u != nil && s.bucket.Owner == cmp.Or(u.AccountID, u.ID)
 }
 
 // markerMatches reports whether the bucket, which must exist, is the one whose marker the ObjectBucket records.
-func (s state) markerMatches() bool { return s.bucket.Marker == s.ob.Spec.AdditionalState[stateMarker] }
+func (s state) markerMatches() bool {
+	return s.bucket.Marker == s.desiredOB.Spec.AdditionalState[stateMarker]
+}
 
 // createdBucket reports whether the bucket is the one that the claim created, and still its user's.
 func (s state) createdBucket() bool {
@@ -126,12 +135,13 @@ func (s state) objectCount() uint64 { return ptr.Deref(s.bucket.Usage.RgwMain.Nu
 func (c *controller) Observe(ctx context.Context, obc *bucketClaim) (state, error) {
 	observed := state{claim: obc, now: kit.Now(ctx)}
 	observed.err = c.observeObjects(ctx, &observed)
-	if observed.err == nil && observed.ob != nil {
+	if observed.err == nil && observed.desiredOB != nil {
 		observed.err = c.observeGateway(ctx, &observed)
 	}
 	return observed, nil
 }
 
+// blocked returns an error that ends the reconcile with a wait which needs someone to act.
 func blocked(reason, format string, args ...any) error {
 	return blockedUntil(reason, "", format, args...)
 }
@@ -141,7 +151,7 @@ func blockedUntil(reason, hint, format string, args ...any) error {
 	return kit.Waiting(kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true})
 }
 
-// observeObjects reads the claim's Kubernetes objects, and derives observed.ob and observed.Binding from them.
+// observeObjects reads the claim's Kubernetes objects, and derives observed.desiredOB and observed.Binding from them.
 func (c *controller) observeObjects(ctx context.Context, observed *state) (err error) {
 	obc := observed.claim
 	key := client.ObjectKeyFromObject(observed.claim)
@@ -161,8 +171,8 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 		return err
 	}
 
-	_, invalid := objectstore.ParseEndpoint(observed.address)
-	ob := observed.stored
+	_, addressErr := objectstore.ParseEndpoint(observed.address)
+	ob := observed.storedOB
 	ofThisClaim := ob != nil && ob.Spec.ClaimRef.UID == obc.UID
 	ofEarlierClaim := ob != nil && ob.Spec.ClaimRef.UID != "" && !ofThisClaim
 	storeUnknown := observed.storeKey.Name == "" && observed.address == ""
@@ -175,37 +185,37 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 		return blocked(child.ReasonConflict,
 			"metadata.name: %s belongs to an earlier claim of this name; an administrator can remove its spec.claimRef.uid to bind it to this one: "+
 				`kubectl patch objectbucket %s --type=merge -p '{"spec":{"claimRef":{"uid":null}}}'`, kit.Name(ob), ob.Name)
-	case observed.address != "" && invalid != nil:
-		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", invalid)
+	case observed.address != "" && addressErr != nil:
+		return blocked(kit.ReasonInvalidSpec, "spec.storageClassName: parameter endpoint: %v. An administrator must recreate the StorageClass", addressErr)
 	case ob != nil && storeUnknown:
 		return blocked(ReasonNoClass, "%s does not record its store; recreate StorageClass %s with the parameter objectStoreName",
 			kit.Name(ob), ob.Spec.StorageClassName)
 	case ob != nil:
-		observed.ob = ob.DeepCopy()
+		observed.desiredOB = ob.DeepCopy()
 	case observed.class == nil:
 		return blockedUntil(ReasonNoClass, "create it, or correct the field",
 			"spec.storageClassName: StorageClass %q does not exist", obc.Spec.StorageClassName)
 	case storeUnknown:
 		return kit.Terminal("spec.storageClassName", "%s has no parameter objectStoreName", kit.Name(observed.class))
 	default:
-		if observed.ob, err = observed.newObjectBucket(); err != nil {
+		if observed.desiredOB, err = observed.newObjectBucket(); err != nil {
 			return err
 		}
 	}
-	observed.ob.Spec.ClaimRef.UID = obc.UID
+	observed.desiredOB.Spec.ClaimRef.UID = obc.UID
 
 	// If the class and the ObjectBucket disagree, the bucket is kept. The ObjectBucket records that, because a prune
 	// may delete the class together with the claim.
 	if retains(observed.class) {
-		observed.ob.Spec.ReclaimPolicy = observed.class.ReclaimPolicy
+		observed.desiredOB.Spec.ReclaimPolicy = observed.class.ReclaimPolicy
 	}
 
-	observed.ob.Spec.AdditionalState[bucketnames.StateStoreNamespace] = observed.storeKey.Namespace
-	observed.ob.Spec.AdditionalState[bucketnames.StateStoreName] = observed.storeKey.Name
+	observed.desiredOB.Spec.AdditionalState[bucketnames.StateStoreNamespace] = observed.storeKey.Namespace
+	observed.desiredOB.Spec.AdditionalState[bucketnames.StateStoreName] = observed.storeKey.Name
 	if observed.address != "" {
-		observed.ob.Spec.AdditionalState[bucketnames.StateEndpoint] = observed.address
+		observed.desiredOB.Spec.AdditionalState[bucketnames.StateEndpoint] = observed.address
 	}
-	observed.Binding = objectstore.BindingOf(observed.ob)
+	observed.Binding = objectstore.BindingOf(observed.desiredOB)
 	return nil
 }
 
@@ -259,7 +269,7 @@ func (s state) newObjectBucket() (*objectBucket, error) {
 	}, nil
 }
 
-// awaitRestore returns a wait while a restore keeps the cluster in a namespace from creating buckets.
+// awaitRestore returns a wait while the cluster in namespace is restoring volumes. No bucket is created during that time.
 func (c *controller) awaitRestore(ctx context.Context, namespace string) error {
 	active, err := access.Active(ctx, c.reader.Cache, namespace)
 	if err != nil || active == nil || active.Spec.IsExternal() {
@@ -276,9 +286,10 @@ func (c *controller) awaitRestore(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// observeGateway reads the claim's user, bucket and settings from RGW. It needs observed.ob.
+// observeGateway reads the claim's user, bucket and settings from RGW. It also completes observed.desiredOB with what only RGW
+// can tell: for an ObjectBucket from Rook, for a grant, and for a takeover.
 func (c *controller) observeGateway(ctx context.Context, observed *state) error {
-	if observed.stored == nil {
+	if observed.storedOB == nil {
 		if err := c.awaitRestore(ctx, observed.Store.Namespace); err != nil {
 			return err
 		}
@@ -300,7 +311,7 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 		return err
 	}
 
-	writtenByRook := observed.ob.Spec.AdditionalState[bucketnames.StateAccess] == ""
+	writtenByRook := observed.desiredOB.Spec.AdditionalState[bucketnames.StateAccess] == ""
 	if writtenByRook {
 		if err := observed.adoptFromRook(ctx, store); err != nil {
 			return err
@@ -312,18 +323,18 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 
 	// A grant is for the bucket that had the name when it was first seen, not for a later bucket of that name.
 	if observed.Granted && observed.bucket != nil {
-		record := observed.ob.Spec.AdditionalState
+		record := observed.desiredOB.Spec.AdditionalState
 		record[stateMarker] = cmp.Or(record[stateMarker], observed.bucket.Marker)
 	}
 
-	if err := c.observeRotation(ctx, observed); err != nil {
+	if err := c.observeRotatedKey(ctx, observed); err != nil {
 		return err
 	}
 	observed.config, err = parseConfig(observed.claim.Spec.AdditionalConfig, observed.allowedKeys(), observed.Granted, observed.inheritedKeys()...)
 	if err != nil {
 		return err
 	}
-	if err := c.observeRetained(ctx, observed, store); err != nil {
+	if err := c.takeOverIfAllowed(ctx, observed, store); err != nil {
 		return err
 	}
 
@@ -340,8 +351,9 @@ func (c *controller) observeGateway(ctx context.Context, observed *state) error 
 	return observed.observeSettings(ctx, store)
 }
 
-// observeRotation finds the key to which a bucketOwner's CephObjectStoreUser has rotated.
-func (c *controller) observeRotation(ctx context.Context, observed *state) error {
+// observeRotatedKey finds the new key of a bucketOwner whose CephObjectStoreUser is in a key rotation, so that the claim
+// publishes that key before the old one expires.
+func (c *controller) observeRotatedKey(ctx context.Context, observed *state) error {
 	if observed.userIsGenerated() || len(objectstore.Keys(observed.user)) < 2 {
 		return nil
 	}
@@ -363,10 +375,12 @@ func (c *controller) observeRotation(ctx context.Context, observed *state) error
 func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) error {
 	switch {
 	case s.class != nil:
-		s.Granted = s.class.Parameters["bucketName"] != "" // the class may have been recreated for another bucket
+		s.Granted = s.class.Parameters["bucketName"] != "" // any name counts: the class may have been recreated for another bucket
+	// The class is gone. Only a generated user that owns the bucket proves that the claim created it.
 	case s.bucket == nil || s.bucketOwnedBy(s.user):
 		s.Granted = s.bucket != nil && !s.userIsGenerated()
 	default:
+		// The class is gone, and another user owns the bucket. Rook's grant is a policy statement named after the claim's user.
 		current, err := readPolicy(ctx, store, s.bucket)
 		s.Granted = current.has(s.User)
 		if err != nil {
@@ -374,7 +388,7 @@ func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) err
 		}
 	}
 
-	record := s.ob.Spec.AdditionalState
+	record := s.desiredOB.Spec.AdditionalState
 	record[bucketnames.StateAccess] = bucketnames.AccessOwner
 	if s.Granted {
 		record[bucketnames.StateAccess] = bucketnames.AccessGrant
@@ -382,7 +396,7 @@ func (s *state) adoptFromRook(ctx context.Context, store *objectstore.Store) err
 		record[stateMarker] = s.bucket.Marker
 	}
 
-	applied, _ := parseConfig(s.ob.Spec.Endpoint.AdditionalConfig, s.allowedKeys(), s.Granted) // what is invalid or not allowed stays unmanaged
-	setManaged(s.ob, applied.items())
+	applied, _ := parseConfig(s.desiredOB.Spec.Endpoint.AdditionalConfig, s.allowedKeys(), s.Granted) // what is invalid or not allowed stays unmanaged
+	setManaged(s.desiredOB, applied.items())
 	return nil
 }

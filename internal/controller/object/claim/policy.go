@@ -19,6 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
+// This file merges a claim's statements into the policy of its bucket, which may also have statements of users and of other
+// claims.
+
 // policy is a bucket policy. The zero value is none.
 type policy struct {
 	// header holds the members other than Statement.
@@ -28,17 +31,24 @@ type policy struct {
 	text string
 }
 
-// statement keeps its text, so that a statement of someone else is written back as it was.
-type statement struct{ sid, text, canonical string }
+// statement is one entry of a policy's Statement.
+type statement struct {
+	sid string
+	// text is the JSON as it was written, so that a statement of someone else is written back unchanged.
+	text string
+	// canonical is the JSON with sorted keys and without whitespace, for comparisons.
+	canonical string
+}
 
 func newStatement(text []byte) (statement, error) {
 	var members map[string]any
 	err := json.Unmarshal(text, &members)
 	sid, _ := members["Sid"].(string)
 	canonical, _ := json.Marshal(members) // it was just decoded
-	return statement{sid, string(text), string(canonical)}, err
+	return statement{sid: sid, text: string(text), canonical: string(canonical)}, err
 }
 
+// item returns the statement's name among the managed items. A statement without a Sid is identified by its content.
 func (st statement) item() string { return item("statement", cmp.Or(st.sid, st.canonical)) }
 
 func parsePolicy(text string) (parsed policy, err error) {
@@ -75,6 +85,7 @@ func (p policy) has(sid string) bool {
 func (p policy) merge(managed sets.Set[string], want policy) (text string, changed bool) {
 	foreign := slices.DeleteFunc(slices.Clone(p.statements), func(st statement) bool { return managed.Has(st.item()) })
 
+	// Statements are compared in canonical form, so their order and layout do not count as a change.
 	before := sets.New[string]()
 	for _, st := range p.statements {
 		before.Insert(st.canonical)
@@ -89,7 +100,7 @@ func (p policy) merge(managed sets.Set[string], want policy) (text string, chang
 		}
 	}
 
-	// A policy that has nothing of anyone else is stored as it was written.
+	// If no statement of anyone else remains, the claim's document is stored exactly as the user wrote it.
 	wanted := sets.New[string]()
 	for _, st := range want.statements {
 		wanted.Insert(st.canonical)
@@ -123,7 +134,7 @@ func grant(user, bucket string) policy {
 			"s3:ListBucketMultipartUploads", "s3:ListMultipartUploadParts", "s3:AbortMultipartUpload",
 		},
 	})
-	return policy{statements: []statement{{user, string(text), string(text)}}}
+	return policy{statements: []statement{{sid: user, text: string(text), canonical: string(text)}}}
 }
 
 func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Bucket) (current policy, err error) {
@@ -144,11 +155,11 @@ func readPolicy(ctx context.Context, store *objectstore.Store, bucket *admin.Buc
 
 // policyEdited reports whether the claim's bucketPolicy differs from the one that was last applied.
 func (s state) policyEdited() bool {
-	return s.claim.Spec.AdditionalConfig[bucketconfig.BucketPolicy] != s.ob.Spec.Endpoint.AdditionalConfig[bucketconfig.BucketPolicy]
+	return s.claim.Spec.AdditionalConfig[bucketconfig.BucketPolicy] != s.desiredOB.Spec.Endpoint.AdditionalConfig[bucketconfig.BucketPolicy]
 }
 
-// writePolicy returns the action, if any is needed, that merges want into the bucket's policy. S3
-// has no conditional write for policies, so the claims of a bucket take turns and read it again.
+// writePolicy returns the action, if any is needed, that replaces the managed statements of the bucket's policy with those of
+// want. S3 has no conditional write for policies, so the action is exclusive for the bucket, and reads the policy again.
 func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
 	merged, changed := s.policy.merge(managed, want)
 
@@ -176,6 +187,7 @@ func (s state) writePolicy(managed sets.Set[string], want policy) []kit.Action {
 		} else {
 			_, err = api.PutBucketPolicy(ctx, &s3.PutBucketPolicyInput{Bucket: &s.Bucket, Policy: &text})
 		}
+		// The statement of a grant is the operator's own, so a refusal is not the fault of the spec.
 		if s.Granted {
 			return err
 		}

@@ -15,10 +15,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
-// observeRetained gives a claim without an ObjectBucket the existing bucket that it names, if that is safe. There are two
+// This file lets a new claim take over an existing bucket, as after a rename of the claim or a restore of its namespace. The
+// holder of a bucket is the ObjectBucket that records it as its own.
+
+// takeOverIfAllowed records in observed.desiredOB the existing bucket that a new claim names, if that is safe. There are two
 // ways: the bucket's claim is in the same namespace and is being deleted, or an administrator has consented.
-func (c *controller) observeRetained(ctx context.Context, observed *state, store *objectstore.Store) error {
-	if observed.stored != nil || observed.Granted || observed.bucket == nil || observed.bucketOwnedBy(observed.user) {
+func (c *controller) takeOverIfAllowed(ctx context.Context, observed *state, store *objectstore.Store) error {
+	if observed.storedOB != nil || observed.Granted || observed.bucket == nil || observed.bucketOwnedBy(observed.user) {
 		return nil
 	}
 
@@ -54,7 +57,8 @@ func (s state) findHolder(ctx context.Context, from client.Reader) (holder *obje
 		binding := objectstore.BindingOf(ob)
 		ownsBucket := binding.Bucket == s.Bucket && binding.User == s.bucket.Owner && !binding.Granted
 
-		// During a takeover there are two, and the one that is not released counts.
+		// During a takeover, the old and the new ObjectBucket both record the bucket. The one that is not Released is the
+		// holder.
 		if ownsBucket && (holder == nil || holder.Status.Phase == bucketv1alpha1.ObjectBucketReleased) {
 			holder = ob
 		}
@@ -92,12 +96,12 @@ func (s state) mayTakeOver(ctx context.Context, from client.Reader, holder *obje
 
 // takeOver records the existing bucket and its user in the claim's new ObjectBucket. holder may be nil.
 func (s *state) takeOver(holder *objectBucket) {
-	record := s.ob.Spec.AdditionalState
+	record := s.desiredOB.Spec.AdditionalState
 	switch {
 	case holder != nil:
-		// The earlier claim's settings become this one's, so that those which it lacks are undone.
-		setState(s.ob, stateOwner, holder.Spec.AdditionalState[stateOwner])
-		setState(s.ob, stateManaged, holder.Spec.AdditionalState[stateManaged])
+		// The new claim inherits the list of managed settings, so that configure removes those that its spec lacks.
+		setState(s.desiredOB, stateOwner, holder.Spec.AdditionalState[stateOwner])
+		setState(s.desiredOB, stateManaged, holder.Spec.AdditionalState[stateManaged])
 		s.User = s.bucket.Owner
 	case hasGeneratedName(s.bucket.Owner):
 		s.User = s.bucket.Owner
@@ -111,6 +115,6 @@ func (s *state) takeOver(holder *objectBucket) {
 
 	// A bucket without a claim was retained, and stays so whatever the new claim's StorageClass says.
 	if holder == nil || ptr.Deref(holder.Spec.ReclaimPolicy, "") != corev1.PersistentVolumeReclaimDelete {
-		s.ob.Spec.ReclaimPolicy = new(corev1.PersistentVolumeReclaimRetain)
+		s.desiredOB.Spec.ReclaimPolicy = new(corev1.PersistentVolumeReclaimRetain)
 	}
 }

@@ -43,6 +43,7 @@ func parseRules(text string) ([]s3types.LifecycleRule, error) {
 	return parsed.Rules, nil
 }
 
+// ruleItems returns the names of lifecycle rules among the managed items. A rule is identified by its ID.
 func ruleItems(rules ...s3types.LifecycleRule) sets.Set[string] {
 	items := sets.New[string]()
 	for _, r := range rules {
@@ -76,7 +77,8 @@ func (s state) writeRules(managed sets.Set[string]) kit.Action {
 		}
 
 		if len(foreign) > 0 {
-			// The SDK drops Ceph's ArchiveZone filter, after which the rule would apply in every zone.
+			// The SDK drops Ceph's ArchiveZone filter when it reads a rule. Written back without the filter, someone else's
+			// rule would apply in every zone.
 			raw, err := store.Request(ctx, key, http.MethodGet, "/"+s.Bucket+"?lifecycle", nil)
 			if err != nil {
 				return err

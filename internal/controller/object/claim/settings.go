@@ -30,10 +30,12 @@ type config struct {
 	rules  []s3types.LifecycleRule
 	// customGrant means that a claim of an existing bucket has a bucketPolicy, which Rook allowed.
 	customGrant bool
-	ignored     []string
+	// ignored has a message for each key that has no effect.
+	ignored []string
 }
 
-// parseConfig returns the valid settings, and a terminal error if there are others. It ignores the inherited keys.
+// parseConfig returns the valid settings of values, and a terminal error if any is invalid. allowed are the keys that the
+// administrator permits, granted is Binding.Granted, and inherited is the result of inheritedKeys.
 func parseConfig(values map[string]string, allowed []string, granted bool, inherited ...string) (parsed config, err error) {
 	values = maps.Clone(values)
 	ignore := func(why string, keys ...string) {
@@ -79,15 +81,17 @@ func parseConfig(values map[string]string, allowed []string, granted bool, inher
 
 func (s state) allowedKeys() []string { return bucketconfig.ParseAllowed(s.settings.AllowedConfig) }
 
-// inheritedKeys returns the keys that are not allowed, and still have the value that Rook recorded. They are neither
-// removed from the bucket nor applied: an older Rook also recorded keys that it did not know.
+// inheritedKeys returns the keys of an adopted claim that the administrator does not allow, and that still have the value that
+// Rook recorded. Their settings are not removed from the bucket. They are not applied either, because an older Rook also
+// recorded keys that it did not know and so never applied.
 func (s state) inheritedKeys() []string {
 	return slices.DeleteFunc(former.RestrictedClaimKeys(), func(key string) bool {
-		edited := s.claim.Spec.AdditionalConfig[key] != s.ob.Spec.Endpoint.AdditionalConfig[key]
+		edited := s.claim.Spec.AdditionalConfig[key] != s.desiredOB.Spec.Endpoint.AdditionalConfig[key]
 		return edited || slices.Contains(s.allowedKeys(), key) || s.managedItems().Has(key)
 	})
 }
 
+// condition returns SettingsIgnored, which is absent if every key has an effect.
 func (c config) condition() kit.Condition {
 	if len(c.ignored) == 0 {
 		return kit.Condition{Type: names.ConditionSettingsIgnored}
@@ -95,9 +99,12 @@ func (c config) condition() kit.Condition {
 	return kit.Condition{Type: names.ConditionSettingsIgnored, Status: metav1.ConditionTrue, Reason: "NoEffect", Message: kit.FewOf(c.ignored, "; ")}
 }
 
-// itemPending is among the managed items while they are being changed.
+// itemPending is among the managed items while they are being changed. No spec has this item, so an interrupted change is
+// repeated even if the spec is reverted.
 const itemPending = "pending"
 
+// item returns the name of a policy statement or lifecycle rule in the list of managed items. It is hashed, because identity is
+// a tenant's text of any length.
 func item(kind, identity string) string { return kind + ":" + names.Hash(identity)[:16] }
 
 // items names each quota, policy statement and lifecycle rule. An ObjectBucket lists the items that
@@ -105,12 +112,13 @@ func item(kind, identity string) string { return kind + ":" + names.Hash(identit
 func (c config) items() sets.Set[string] {
 	items := sets.New[string]()
 	for key, set := range map[string]bool{
-		bucketconfig.MaxSize:             c.MaxSize != nil,
-		bucketconfig.MaxObjects:          c.MaxObjects != nil,
-		bucketconfig.BucketMaxSize:       c.BucketMaxSize != nil,
-		bucketconfig.BucketMaxObjects:    c.BucketMaxObjects != nil,
-		bucketconfig.BucketPolicy:        c.BucketPolicy != "",
-		bucketconfig.BucketLifecycle:     c.BucketLifecycle != "",
+		bucketconfig.MaxSize:          c.MaxSize != nil,
+		bucketconfig.MaxObjects:       c.MaxObjects != nil,
+		bucketconfig.BucketMaxSize:    c.BucketMaxSize != nil,
+		bucketconfig.BucketMaxObjects: c.BucketMaxObjects != nil,
+		bucketconfig.BucketPolicy:     c.BucketPolicy != "",
+		bucketconfig.BucketLifecycle:  c.BucketLifecycle != "",
+		// This item changes with any edit of the rules, even one that keeps their IDs.
 		item("rules", c.BucketLifecycle): c.BucketLifecycle != "",
 	} {
 		if set {
@@ -124,14 +132,16 @@ func (c config) items() sets.Set[string] {
 	return items.Union(ruleItems(c.rules...))
 }
 
+// managedItems returns the items that the ObjectBucket lists. See config.items.
 func (s state) managedItems() sets.Set[string] {
-	return sets.New(strings.Fields(s.ob.Spec.AdditionalState[stateManaged])...)
+	return sets.New(strings.Fields(s.desiredOB.Spec.AdditionalState[stateManaged])...)
 }
 
 func setManaged(ob *objectBucket, items sets.Set[string]) {
 	setState(ob, stateManaged, strings.Join(sets.List(items), " "))
 }
 
+// needsGrant reports whether the claim's user depends on the operator's policy statement for access to the bucket.
 func (s state) needsGrant() bool {
 	return s.Granted && !s.bucketOwnedBy(s.user) && !s.config.customGrant
 }
@@ -142,13 +152,13 @@ func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (
 		return nil
 	}
 
-	all := s.managedItems().Union(s.config.items())
-	if all.Has(bucketconfig.BucketPolicy) || s.needsGrant() {
+	oldAndNew := s.managedItems().Union(s.config.items())
+	if oldAndNew.Has(bucketconfig.BucketPolicy) || s.needsGrant() {
 		if s.policy, err = readPolicy(ctx, store, s.bucket); err != nil {
 			return err
 		}
 	}
-	if all.Has(bucketconfig.BucketLifecycle) {
+	if oldAndNew.Has(bucketconfig.BucketLifecycle) {
 		s.rules, err = readRules(ctx, store, s.bucket)
 	}
 	return err
@@ -156,7 +166,7 @@ func (s *state) observeSettings(ctx context.Context, store *objectstore.Store) (
 
 // configuredObjectBucket returns the ObjectBucket as it is once the settings are applied.
 func (s state) configuredObjectBucket() *objectBucket {
-	ob := s.ob.DeepCopy()
+	ob := s.desiredOB.DeepCopy()
 	setManaged(ob, s.config.items())
 
 	endpoint := ob.Spec.Endpoint
@@ -172,25 +182,26 @@ func (s state) configuredObjectBucket() *objectBucket {
 // they are removed, so that an interruption leaves none behind.
 func (s state) configure() (do []kit.Action) {
 	desired := s.config
-	ob := s.ob
-	changed := !s.managedItems().Equal(desired.items())
-	all := s.managedItems().Union(desired.items())
+	ob := s.desiredOB
+	itemsChanged := !s.managedItems().Equal(desired.items())
+	oldAndNew := s.managedItems().Union(desired.items())
 
+	// save plans a patch of the ObjectBucket, relative to the result of the previous save.
 	save := func(to *objectBucket) {
 		if !reflect.DeepEqual(ob, to) {
 			do = append(do, patch(ob, to))
 			ob = to
 		}
 	}
-	if changed {
+	if itemsChanged {
 		pending := ob.DeepCopy()
-		setManaged(pending, all.Insert(itemPending))
+		setManaged(pending, oldAndNew.Insert(itemPending))
 		save(pending)
 	}
 
 	// A limit that the claim does not manage stays as it is.
 	limit := func(key string, want *int64, have int64) int64 {
-		if all.Has(key) {
+		if oldAndNew.Has(key) {
 			return ptr.Deref(want, rgwuser.Unlimited)
 		}
 		return have
@@ -212,14 +223,14 @@ func (s state) configure() (do []kit.Action) {
 
 	// The gateway rewrites rules, so only their IDs can be compared.
 	rulesMissing := !ruleItems(s.rules...).IsSuperset(ruleItems(desired.rules...))
-	if all.Has(bucketconfig.BucketLifecycle) && (changed || rulesMissing) {
-		do = append(do, s.writeRules(all))
+	if oldAndNew.Has(bucketconfig.BucketLifecycle) && (itemsChanged || rulesMissing) {
+		do = append(do, s.writeRules(oldAndNew))
 	}
 
 	if s.needsGrant() && !s.policy.has(s.User) { // an existing grant stays: the bucket's owner may have narrowed it
 		desired.policy = grant(s.User, s.Bucket)
 	}
-	do = append(do, s.writePolicy(all, desired.policy)...)
+	do = append(do, s.writePolicy(oldAndNew, desired.policy)...)
 
 	save(s.configuredObjectBucket())
 	return do

@@ -23,6 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file plans the deletion of a claim. File wanted.go decides whether the bucket is deleted with it.
+
 // purgeBatch is the number of objects that one reconcile deletes. An overloaded gateway takes 50 ms
 // for each, and a batch must end within objectstore.RequestTimeout.
 const purgeBatch = 100
@@ -39,6 +41,7 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, store
 		}
 	}
 
+	// Only a grant on the bucket of another user has a policy statement to revoke.
 	if !observed.Granted || observed.bucket == nil || observed.bucketOwnedBy(observed.user) {
 		return nil
 	}
@@ -59,15 +62,15 @@ func (*controller) Teardown(_ *bucketClaim, observed state) kit.Plan {
 	}
 
 	var plan kit.Plan
-	if observed.ob != nil {
+	if observed.desiredOB != nil {
 		plan = observed.reclaim()
 		if len(plan.Do) > 0 || plan.Wait != nil {
 			return observed.pinToStore(plan)
 		}
 
 		plan.Do = observed.deleteObjectBucket()
-		if observed.createdBucket() && observed.keptFor != "" && !observed.takenOver {
-			plan.Events = []kit.Event{{Reason: ReasonKept, Message: "bucket " + observed.Bucket + " is kept, because " + observed.keptFor + " names it"}}
+		if observed.createdBucket() && observed.otherClaimant != "" && !observed.takenOver {
+			plan.Events = []kit.Event{{Reason: ReasonKept, Message: "bucket " + observed.Bucket + " is kept, because " + observed.otherClaimant + " names it"}}
 		}
 	}
 
@@ -86,24 +89,25 @@ func removeFinalizer(obj kit.Object) []kit.Action {
 }
 
 func (s state) deleteObjectBucket() []kit.Action {
-	return append(removeFinalizer(s.stored), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.stored.Name, UID: s.stored.UID}}})
+	return append(removeFinalizer(s.storedOB), kit.Delete{Object: &objectBucket{ObjectMeta: metav1.ObjectMeta{Name: s.storedOB.Name, UID: s.storedOB.UID}}})
 }
 
-// reclaim plans the next step in the gateway, or nothing if none is left.
+// reclaim plans the next step in releasing the claim's bucket, grant and user. It returns an empty plan if none is left.
 func (s state) reclaim() kit.Plan {
 	var plan kit.Plan
 	deletesBucket := s.deletesBucket()
-	wait := s.awaitOthers()
-	request := s.recordRequest()
+	wait := s.deletionWait()
+	recordClaimant := s.recordClaimant()
 
 	// The order matters: each case is reached only when the steps above it are done or do not apply.
 	switch {
-	case s.stored.Status.Phase == bucketv1alpha1.ObjectBucketBound:
+	case s.storedOB.Status.Phase == bucketv1alpha1.ObjectBucketBound:
 		plan.Do = s.setPhase(bucketv1alpha1.ObjectBucketReleased)
 	case s.takenOver:
 		return kit.Plan{} // the bucket, its user and the key are now the other claim's
-	case len(request) > 0:
-		plan.Do = request
+	case len(recordClaimant) > 0:
+		plan.Do = recordClaimant
+	// The bucket of a claim that was never bound is empty, and is deleted whatever the reclaim policy says.
 	case s.createdBucket() && s.neverUsed():
 		plan.Do = append(plan.Do, s.deleteBucket(keepObjects))
 	case wait != nil:
@@ -115,6 +119,7 @@ func (s state) reclaim() kit.Plan {
 	case deletesBucket:
 		plan.Do = append(plan.Do, s.purge())
 		plan.Wait = &kit.Wait{Reason: ReasonPurging, Message: "deleting bucket " + s.Bucket, For: 10 * time.Millisecond}
+	// Claims with the same bucketOwner share one statement, which goes with the last of them.
 	case s.policy.has(s.User) && len(s.sharers) == 0:
 		plan.Do = s.revokeGrant()
 	case s.user == nil || !s.userIsGenerated():
@@ -127,6 +132,7 @@ func (s state) reclaim() kit.Plan {
 	return plan
 }
 
+// revokeGrant returns the action, if any is needed, that removes the statement of the claim's user from the bucket's policy.
 func (s state) revokeGrant() []kit.Action {
 	return s.writePolicy(sets.New(statement{sid: s.User}.item()), policy{})
 }
@@ -134,6 +140,8 @@ func (s state) revokeGrant() []kit.Action {
 // neverUsed reports whether nobody can have used what was created for the claim: it is new, no credentials
 // were published, and the bucket is empty or not the claim's.
 func (s state) neverUsed() bool {
+	// The user's name has another UID if the claim was restored or has taken a bucket over. Its data may be older than the
+	// claim.
 	restored := s.User != generatedUser(s.claim)
 	if s.wasBound() || restored {
 		return false
@@ -226,6 +234,7 @@ func (s state) purge() objectstore.Change {
 	}}
 }
 
+// deleteVersions deletes the object versions and delete markers of one page of a listing, whose keys are URL-encoded.
 func deleteVersions(ctx context.Context, api *s3.Client, bucket string, page *s3.ListObjectVersionsOutput) error {
 	versions := page.Versions
 	for _, marker := range page.DeleteMarkers {

@@ -21,22 +21,33 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
-// renameWindow is how long a deleted claim keeps a bucket with objects for a claim that has not appeared yet. To a GitOps
+// This file decides whether a deleted claim may destroy its bucket and revoke its key. A deletion is not always meant to do
+// that:
+//   - The claim is renamed or moved in Git. A GitOps tool then deletes it and creates another that names the same bucket.
+//   - Other claims use the bucket too.
+//   - The claim is deleted by accident, for example together with its CRD.
+//
+// A claimant is another claim that names the bucket and does not have it yet.
+
+// renameWindow is how long a deleted claim leaves a bucket with objects untouched, in case a claimant appears. To a GitOps
 // tool, a rename is a creation and a deletion, and Argo CD deletes first.
 const renameWindow = time.Minute
 
-// others is what the other objects want of the bucket of a deleted claim.
+// others describes how other objects relate to the bucket of a deleted claim. Claims are named as "ObjectBucketClaim ns/name".
 type others struct {
-	// sharers are the bound claims that depend on the bucket, or on the grant that this claim removes.
+	// sharers are the bound claims that would lose access: grants on the bucket that this claim created, and claims with the
+	// same user.
 	sharers []string
-	// heir is a claim of the same namespace that waits to take the bucket over, or "".
+	// heir is a claimant in the same namespace that has no ObjectBucket yet, or "". It is this claim under a new name, and
+	// takes the bucket over by itself. The deletion waits for that.
 	heir string
 	// takenOver means that another claim now has both the bucket and its user.
 	takenOver bool
-	// keptFor is any other claim that names the bucket, or "". It gets the bucket only with an administrator's consent.
-	keptFor string
-	// accident says what shows that nobody has asked for the deletion of this claim in particular, or is "".
-	accident string
+	// otherClaimant is any other claimant, usually in another namespace, or "". It gets the bucket only with an administrator's
+	// consent, so the deletion does not wait for it, but keeps the bucket.
+	otherClaimant string
+	// accidentSign is the evidence that the deletion is an accident, as the end of a message, or "". See findAccidentSign.
+	accidentSign string
 }
 
 // retains reports whether a StorageClass, which may be nil, keeps the buckets of its claims.
@@ -44,7 +55,7 @@ func retains(class *storagev1.StorageClass) bool {
 	return class != nil && ptr.Deref(class.ReclaimPolicy, "") == corev1.PersistentVolumeReclaimRetain
 }
 
-// observeOthers sets observed.others. It reads the cache, and reads everything again live if the result would destroy objects.
+// observeOthers sets observed.others for a claim that is being deleted.
 func (c *controller) observeOthers(ctx context.Context, observed *state) (err error) {
 	if observed.bucket == nil {
 		return nil
@@ -54,64 +65,70 @@ func (c *controller) observeOthers(ctx context.Context, observed *state) (err er
 	if err != nil {
 		return err
 	}
-	if observed.destroysObjects() && observed.awaitOthers() == nil {
+	// The cache may lack a claim that was just created. That matters only if the objects are about to be destroyed.
+	if observed.destroysObjects() && observed.deletionWait() == nil {
 		if observed.others, err = observed.readOthers(ctx, c.reader.Live); err != nil {
 			return err
 		}
 	}
 
-	observed.accident, err = observed.findAccident(ctx, c.reader.Live)
+	observed.accidentSign, err = observed.findAccidentSign(ctx, c.reader.Live)
 	return err
 }
 
-// readOthers finds the other claims that have the bucket or ask for it.
+// readOthers finds the other claims that use the bucket or name it. It does not set accidentSign.
 func (s state) readOthers(ctx context.Context, from client.Reader) (found others, _ error) {
 	records, err := kube.List(ctx, from, &bucketv1alpha1.ObjectBucketList{}, client.UnsafeDisableDeepCopy)
 	if err != nil {
 		return found, err
 	}
 
-	// A claim is served once it has a bucket of its own, or shares this one.
-	served := map[kit.Key]bool{}
-	recorded := map[kit.Key]bool{}
+	// Both maps are keyed by claim. A claim in hasBucket has another bucket or already shares this one, so it is no claimant.
+	hasBucket := map[kit.Key]bool{}
+	hasObjectBucket := map[kit.Key]bool{}
 	for i := range records.Items {
 		ob := &records.Items[i]
 		binding := objectstore.BindingOf(ob)
 		if binding.Bucket == "" || binding.Bucket == s.Bucket {
 			if err := kube.CheckReadable(ctx, ob); err != nil {
-				return found, err // it may share the bucket
+				return found, err // an ObjectBucket that cannot be read may be a sharer's
 			}
 		}
-		if ob.Name == s.ob.Name {
+		if ob.Name == s.desiredOB.Name {
 			continue
 		}
 
 		claim := claimOf(ob)
-		recorded[claim] = true
+		hasObjectBucket[claim] = true
 		isBound := ob.Status.Phase == bucketv1alpha1.ObjectBucketBound
 		sameUser := binding.User == s.User
-		grantOnOwnBucket := binding.Granted && !s.Granted
+		guestInOurBucket := binding.Granted && !s.Granted
 		switch {
+		// The other claim has a different bucket, even if the name is the same.
 		case !s.isSameBucket(ob):
-			served[claim] = true
+			hasBucket[claim] = true
+		// Both ObjectBuckets record the bucket as their own, which is a takeover. If the other one is Released, its claim is
+		// being deleted too, and keeps nothing.
 		case sameUser && !s.Granted && !binding.Granted:
 			found.takenOver = found.takenOver || ob.Status.Phase != bucketv1alpha1.ObjectBucketReleased
-		case isBound && (sameUser || grantOnOwnBucket):
-			served[claim] = true
+		// The other claim works only as long as this bucket, or the grant of the common user, exists.
+		case isBound && (sameUser || guestInOurBucket):
+			hasBucket[claim] = true
 			found.sharers = append(found.sharers, "ObjectBucketClaim "+claim.String())
 		}
 	}
 	slices.Sort(found.sharers)
 
+	// Of the claims that name the bucket, those that have no bucket yet are the claimants.
 	naming, err := s.claimsNamingBucket(ctx, from)
 	for _, claim := range naming {
 		switch {
-		case served[claim]:
+		case hasBucket[claim]:
 			continue
-		case claim.Namespace == s.claim.Namespace && !recorded[claim]:
+		case claim.Namespace == s.claim.Namespace && !hasObjectBucket[claim]:
 			found.heir = "ObjectBucketClaim " + claim.String()
 		default:
-			found.keptFor = "ObjectBucketClaim " + claim.String()
+			found.otherClaimant = "ObjectBucketClaim " + claim.String()
 		}
 	}
 	return found, err
@@ -123,8 +140,9 @@ func (s state) isSameBucket(ob *objectBucket) bool {
 	if binding.User == "" || binding.Bucket != s.Bucket {
 		return false
 	}
+	// All stores of a realm serve the same buckets, so a recorded marker is better evidence than the store's name.
 	if marker := ob.Spec.AdditionalState[stateMarker]; marker != "" {
-		return marker == s.bucket.Marker // all stores of a realm serve the bucket
+		return marker == s.bucket.Marker
 	}
 	return binding.Store == s.Store || binding.Store.Name == "" // early versions of Rook recorded no store
 }
@@ -155,8 +173,8 @@ func (s state) claimsNamingBucket(ctx context.Context, from client.Reader) (nami
 	return naming, nil
 }
 
-// findAccident returns the value of others.accident.
-func (s state) findAccident(ctx context.Context, live client.Reader) (string, error) {
+// findAccidentSign returns the evidence that nobody meant to delete this claim in particular, or "" if there is none.
+func (s state) findAccidentSign(ctx context.Context, live client.Reader) (string, error) {
 	// Kubernetes deletes every object of a deleted CRD.
 	crd := &unstructured.Unstructured{}
 	crd.SetAPIVersion("apiextensions.k8s.io/v1")
@@ -169,50 +187,55 @@ func (s state) findAccident(ctx context.Context, live client.Reader) (string, er
 	switch {
 	case found && crd.GetDeletionTimestamp() != nil:
 		return kit.Name(crd) + " is being deleted", nil
-	case s.stored.DeletionTimestamp != nil && s.objectCount() > 0:
-		return kit.Name(s.stored) + " is being deleted too", nil
-	case s.wasAskedFor() && s.destroysObjects():
-		// The revert of a rename prunes the new claim, and cannot bring back this one.
+	// Normally only the operator deletes an ObjectBucket, as the last step. Here something is deleting both kinds.
+	case s.storedOB.DeletionTimestamp != nil && s.objectCount() > 0:
+		return kit.Name(s.storedOB) + " is being deleted too", nil
+	case s.hadClaimant() && s.destroysObjects():
+		// The claim was renamed in Git, and the commit was reverted. The revert prunes the new claim, but cannot bring back
+		// this one, which is still being deleted.
 		return "another claim has asked for it, and is gone again", nil
 	}
 	return "", nil
 }
 
-// wasAskedFor reports whether another claim has named the bucket since this claim was deleted. A claim whose deletion
-// is undone has a new UID, which ends that.
-func (s state) wasAskedFor() bool {
-	return s.stored.Spec.AdditionalState[stateAskedFor] == string(s.claim.UID)
+// hadClaimant reports whether the bucket has had a claimant at any time since this claim was deleted. The record holds the
+// claim's UID, so it expires when the deletion is undone, which gives the claim a new UID.
+func (s state) hadClaimant() bool {
+	return s.storedOB.Spec.AdditionalState[stateHadClaimant] == string(s.claim.UID)
 }
 
-// recordRequest returns the action that makes wasAskedFor true, if it should be and is not.
-func (s state) recordRequest() []kit.Action {
-	requested := s.heir != "" || s.keptFor != ""
-	if s.wasAskedFor() || s.takenOver || !s.createdBucket() || !requested {
+// recordClaimant returns the action, if any is needed, that records in the ObjectBucket that there is a claimant. The record
+// protects the bucket if the claimant disappears again.
+func (s state) recordClaimant() []kit.Action {
+	hasClaimant := s.heir != "" || s.otherClaimant != ""
+	if s.hadClaimant() || s.takenOver || !s.createdBucket() || !hasClaimant {
 		return nil
 	}
-	return edit(s.stored, func(ob *objectBucket) { setState(ob, stateAskedFor, string(s.claim.UID)) })
+	return edit(s.storedOB, func(ob *objectBucket) { setState(ob, stateHadClaimant, string(s.claim.UID)) })
 }
 
-// deletesBucket reports whether the bucket goes with the claim, once nothing holds the deletion up.
+// deletesBucket reports whether the bucket is deleted with the claim, once deletionWait returns nil.
 func (s state) deletesBucket() bool {
-	policy := ptr.Deref(s.ob.Spec.ReclaimPolicy, "")
-	return s.createdBucket() && policy == corev1.PersistentVolumeReclaimDelete && s.keptFor == "" && !s.takenOver
+	policy := ptr.Deref(s.desiredOB.Spec.ReclaimPolicy, "")
+	return s.createdBucket() && policy == corev1.PersistentVolumeReclaimDelete && s.otherClaimant == "" && !s.takenOver
 }
 
+// destroysObjects reports whether the deletion would destroy data.
 func (s state) destroysObjects() bool { return s.deletesBucket() && s.objectCount() > 0 }
 
-// awaitOthers returns why the claim must keep its bucket and its key for now, or nil.
-func (s state) awaitOthers() *kit.Wait {
+// deletionWait returns why the claim must keep its bucket and its key for now, or nil.
+func (s state) deletionWait() *kit.Wait {
 	wait := &kit.Wait{Reason: kit.ReasonHasDependents, Blocked: true, For: 10 * time.Second}
-	keep := "to keep the bucket, set spec.reclaimPolicy of " + kit.Name(s.ob) + " to Retain"
+	keep := "to keep the bucket, set spec.reclaimPolicy of " + kit.Name(s.desiredOB) + " to Retain"
 	force := "set the claim's annotation " + names.ForceDeletionAnnotation + "=true"
 	forced := child.Forced(s.claim)
 	windowLeft := s.claim.DeletionTimestamp.Add(renameWindow).Sub(s.now)
 
-	// The reasons that can last come first, so that they are reported at once.
+	// The rename window is the last case, so that a wait that needs someone to act is reported at once, and not a minute later.
 	switch {
 	case s.takenOver:
 		return nil
+	// The claim was renamed. The heir can take the bucket over only while this claim exists.
 	case s.heir != "" && s.createdBucket():
 		wait.Message = fmt.Sprintf("bucket %s is kept for %s, which has not taken it over yet", s.Bucket, s.heir)
 		wait.Hint = "correct what that claim reports"
@@ -220,12 +243,13 @@ func (s state) awaitOthers() *kit.Wait {
 	case s.deletesBucket() && len(s.sharers) > 0:
 		wait.Message = "bucket " + s.Bucket + " is also used by " + kit.Few(s.sharers)
 		wait.Hint = keep + "; to destroy it, delete them"
-	case s.accident != "" && !forced:
-		wait.Message = fmt.Sprintf("bucket %s and its key stay, because %s", s.Bucket, s.accident)
+	case s.accidentSign != "" && !forced:
+		wait.Message = fmt.Sprintf("bucket %s and its key stay, because %s", s.Bucket, s.accidentSign)
 		wait.Hint = "to revoke the key, " + force
 		if s.destroysObjects() {
 			wait.Hint = fmt.Sprintf("%s; to destroy its %d objects, %s", keep, s.objectCount(), force)
 		}
+	// The claim may have been renamed by a tool that deletes before it creates.
 	case s.createdBucket() && s.objectCount() > 0 && windowLeft > 0 && !forced:
 		return &kit.Wait{
 			Reason: ReasonRenameWindow, For: min(windowLeft, 10*time.Second),
