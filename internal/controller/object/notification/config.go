@@ -20,6 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
+// This file reads and writes the notifications of one bucket through the S3 API.
+
 // configuration is the body of the S3 notification API. The AWS SDK lacks Ceph's metadata and tag
 // filters. Unlike in AWS, a PUT keeps the bucket's other entries.
 type configuration struct {
@@ -39,12 +41,14 @@ type entry struct {
 
 type rule struct{ Name, Value string }
 
+// equal compares the topics, events and filters of two entries, in any order.
 func (e entry) equal(other entry) bool {
 	same := func(a, b []rule) bool { return sets.New(a...).Equal(sets.New(b...)) }
 	sameFilters := same(e.Key, other.Key) && same(e.Metadata, other.Metadata) && same(e.Tags, other.Tags)
 	return e.Topic == other.Topic && e.events().Equal(other.events()) && sameFilters
 }
 
+// events returns the entry's events, under the names that a spec uses.
 func (e entry) events() sets.Set[string] {
 	events := sets.New(e.Events...)
 
@@ -66,6 +70,7 @@ func desiredEntry(notification *cephv1.CephBucketNotification, arn string) (want
 		want.Events = []string{"s3:ObjectCreated:*", "s3:ObjectRemoved:*"}
 	}
 
+	// add appends the rule at index i of a field of spec.filter. It sets err if the name is in the list already.
 	add := func(rules *[]rule, field string, i int, r rule) {
 		if slices.ContainsFunc(*rules, func(other rule) bool { return other.Name == r.Name }) {
 			err = kit.Terminal(fmt.Sprintf("spec.filter.%s[%d].name", field, i), "%q is listed twice", r.Name)
@@ -88,12 +93,13 @@ func desiredEntry(notification *cephv1.CephBucketNotification, arn string) (want
 	return want, cmp.Or(child.Refuse(refusal.Notification(notification)), err)
 }
 
-// bucket is a bucket and its notifications of one ID.
+// bucket is a bucket in RGW, as far as one CephBucketNotification is concerned.
 type bucket struct {
 	name string
-	// user owns the bucket, and owner is its key.
-	user    string
-	owner   rgw.Key
+	// user is the RGW user that owns the bucket, and owner is the S3 key of that user.
+	user  string
+	owner rgw.Key
+	// entries are those whose ID is the notification's name. After a change of the topic, there can be several.
 	entries []entry
 }
 
@@ -121,6 +127,7 @@ func readBucket(ctx context.Context, store *objectstore.Store, name, id string) 
 	return found, nil
 }
 
+// put returns the change that adds or replaces an entry.
 func (b bucket) put(e entry) objectstore.Change {
 	return objectstore.Change{What: "attaching the notification to bucket " + b.name, Run: func(ctx context.Context, store *objectstore.Store) error {
 		body, _ := xml.Marshal(configuration{Entries: []entry{e}}) // strings always encode
@@ -132,7 +139,8 @@ func (b bucket) put(e entry) objectstore.Change {
 	}}
 }
 
-// removeFirst removes b.entries[0]. RGW cannot be told which of several with one ID.
+// removeFirst returns the change that removes b.entries[0]. The request has only the ID, and RGW removes the first entry with
+// it.
 func (b bucket) removeFirst() objectstore.Change {
 	return objectstore.Change{What: "detaching the notification from bucket " + b.name, Run: func(ctx context.Context, store *objectstore.Store) error {
 		_, err := store.Request(ctx, b.owner, http.MethodDelete, b.path()+"="+url.QueryEscape(b.entries[0].ID), nil)

@@ -115,26 +115,29 @@ func (c *notifications) Fetch(ctx context.Context, key kit.Key) (*cephv1.CephBuc
 // target is a bucket that has, or should have, the notification.
 type target struct {
 	store kit.Key
-	// users are those of the labelled claims that created a bucket of this name.
+	// users are the RGW users of the claims that have the notification's label and created a bucket of this name. There are
+	// none for a bucket that is only in the annotation.
 	users []string
 	// bucket is nil if it is gone, or if err is set.
 	bucket *bucket
 	err    error
 }
 
-// claimed reports whether a labelled claim owns the bucket, as far as it has been read. Once a bucket
-// is deleted, any tenant can take its name.
+// claimed reports whether the bucket should have the notification: a claim with the label names it and, if the bucket could be
+// read, still owns it. The owner is checked because any tenant can take the name of a deleted bucket.
 func (t target) claimed() bool {
 	return len(t.users) > 0 && (t.bucket == nil || slices.Contains(t.users, t.bucket.user))
 }
 
+// state is the observed state of a notification.
 type state struct {
-	// topic is nil if it does not exist. arns are those of all topics in the namespace, by store.
+	// topic is the one that spec.topic names, or nil if it does not exist.
 	topic *cephv1.CephBucketTopic
-	arns  map[kit.Key][]string
+	// arns are the ARNs of all topics in the notification's namespace, by store.
+	arns map[kit.Key][]string
 	// targets are keyed by "<store namespace>/<store>/<bucket>", as in names.BucketsAnnotation.
 	targets map[string]target
-	// unusable says why labelled claims cannot have the notification.
+	// unusable has a message for each claim that has the label and cannot have the notification.
 	unusable []string
 }
 
@@ -216,7 +219,7 @@ func (c *notifications) observeClaims(ctx context.Context, notification *cephv1.
 		claim := &claims.Items[i]
 		if len(claim.Labels) == 0 && claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound {
 			if err := kube.CheckReadable(ctx, claim); err != nil {
-				return err // its labels were too large to keep
+				return err // the claim may have the label: labels that are too large are dropped when it is read
 			}
 		}
 		value, ok := claim.Labels[LabelPrefix+notification.Name]
@@ -264,11 +267,12 @@ func (*notifications) Plan(notification *cephv1.CephBucketNotification, observed
 	case observed.topic == nil:
 		plan.Wait = child.Blocked(ReasonNoTopic, fmt.Sprintf("spec.topic: CephBucketTopic %q does not exist", notification.Spec.Topic),
 			"create it, or correct the field")
-	case want.Topic == "" || !isBound(topic):
+	case want.Topic == "" || !storeRecorded(topic):
 		plan.Wait = &kit.Wait{Reason: ReasonNoTopic, Message: "spec.topic: CephBucketTopic " + topic.Name + " is not ready",
 			Hint: "run kubectl castellan -n " + notification.Namespace + " why cephbuckettopic/" + topic.Name}
 	}
-	usable := plan.Err == nil && plan.Wait == nil
+	// An invalid spec or a topic that is not ready stops only the attaching. Entries are still removed.
+	mayAttach := plan.Err == nil && plan.Wait == nil
 	if len(observed.unusable) > 0 {
 		plan.Await(child.Blocked(ReasonNoClaim, kit.FewOf(observed.unusable, "; "), ""))
 	}
@@ -276,13 +280,13 @@ func (*notifications) Plan(notification *cephv1.CephBucketNotification, observed
 	// An entry for the previous topic is removed even if the new topic is not usable, because another namespace can now
 	// take the previous topic's name.
 	stale := func(e entry) bool {
-		return !strings.HasSuffix(e.Topic, ":"+notification.Spec.Topic) || (usable && e.Topic != want.Topic)
+		return !strings.HasSuffix(e.Topic, ":"+notification.Spec.Topic) || (mayAttach && e.Topic != want.Topic)
 	}
 	return kit.Join(plan, observed.plan(notification, func(b *bucket) []objectstore.Change {
 		switch {
 		case slices.ContainsFunc(b.entries, stale):
 			return []objectstore.Change{b.removeFirst()}
-		case usable && (len(b.entries) == 0 || !b.entries[0].equal(want)):
+		case mayAttach && (len(b.entries) == 0 || !b.entries[0].equal(want)):
 			return []objectstore.Change{b.put(want)}
 		}
 		return nil
@@ -291,13 +295,17 @@ func (*notifications) Plan(notification *cephv1.CephBucketNotification, observed
 
 // Teardown implements kit.Controller.
 func (*notifications) Teardown(n *cephv1.CephBucketNotification, s state) kit.Plan {
-	return s.plan(n, nil)
+	return s.plan(n, nil) // nil: detach the notification from every bucket
 }
 
-// plan passes the claimed buckets to attach, unless that is nil, and detaches all others. A bucket
-// that fails does not hold up the rest.
+// plan plans the changes of all targets, and keeps their list in names.BucketsAnnotation. attach returns the changes for a
+// claimed bucket. From every other bucket, the notification is detached. During a deletion attach is nil, and all buckets are
+// detached.
+//
+// A bucket that fails does not hold up the rest.
 func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bucket) []objectstore.Change) (plan kit.Plan) {
 	var (
+		// recorded are the targets to list in the annotation, and omitted the buckets for which it has no room.
 		recorded []string
 		changes  kit.Each
 		failures []kit.Plan
@@ -316,6 +324,7 @@ func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bu
 
 		target := s.targets[id]
 		switch {
+		// A bucket that cannot be recorded is not attached, because nothing would detach it later.
 		case !fits && attach != nil:
 			omitted = append(omitted, path.Base(id))
 		case target.err != nil:
@@ -330,7 +339,7 @@ func (s state) plan(notification *cephv1.CephBucketNotification, attach func(*bu
 		case s.hasOwnEntry(target):
 			changes = append(changes, inStore{target.bucket.removeFirst(), target.store})
 		default:
-			continue
+			continue // the bucket has nothing left to remove, so it is dropped from the annotation
 		}
 		if fits {
 			recorded = append(recorded, id)
@@ -363,6 +372,7 @@ func (s state) hasOwnEntry(t target) bool {
 	return t.claimed() || slices.Contains(s.arns[t.store], t.bucket.entries[0].Topic)
 }
 
+// inStore is a change, and the store to run it in. The buckets of one notification can be in several stores.
 type inStore struct {
 	objectstore.Change
 	store kit.Key

@@ -34,21 +34,23 @@ import (
 const (
 	ready   = kit.ReasonSucceeded
 	blocked = "DeletionIsBlocked"
-	hook    = `endpoint: {http: {uri: "http://127.0.0.1:1/a?b=c&d"}}`
+	// hook is the spec of a topic with an HTTP endpoint.
+	hook = `endpoint: {http: {uri: "http://127.0.0.1:1/a?b=c&d"}}`
 )
 
+// newFixture runs both controllers, with a store that allows topics in every namespace.
 func newFixture(t testing.TB) *objectstoretest.Fixture {
 	f := objectstoretest.New(t, DefineTopics, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		return Define(r, stores, []string{childtest.Namespace})
 	})
-	f.Play(t, allow(`"*"`))
+	f.Play(t, allowNamespaces(`"*"`))
 	if f.Gateway != nil {
 		f.Gateway.Extensions = append(f.Gateway.Extensions, (&rgwtest.Topics{Gateway: f.Gateway}).Serve)
 	}
 	return f
 }
 
-// since19 returns words that the gateway of Ceph 18 omits, or nothing if it is that one.
+// since19 returns words, which only a gateway of Ceph 19 or later says, or "" on Ceph 18.
 func since19(f *objectstoretest.Fixture, words string) string {
 	if f.Reef {
 		return ""
@@ -56,7 +58,7 @@ func since19(f *objectstoretest.Fixture, words string) string {
 	return words
 }
 
-func allow(namespaces string) kittest.Act {
+func allowNamespaces(namespaces string) kittest.Act {
 	return objectstoretest.Patch(objectstoretest.Store(), "spec: {allowUsersInNamespaces: ["+namespaces+"]}")
 }
 
@@ -68,6 +70,7 @@ func parse(fields string, into any) {
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "team", Name: name} }
 
+// newTopic returns a topic in the namespace "team". fields are those of its spec, in YAML.
 func newTopic(name, fields string) *cephv1.CephBucketTopic {
 	t := &cephv1.CephBucketTopic{ObjectMeta: named(name), Spec: cephv1.BucketTopicSpec{ObjectStoreName: objectstoretest.StoreName, ObjectStoreNamespace: childtest.Namespace}}
 	parse(fields, &t.Spec)
@@ -78,13 +81,15 @@ func editTopic(name, fields string) kittest.Act {
 	return childtest.Edit(newTopic(name, ""), func(t *cephv1.CephBucketTopic) { t.Spec = newTopic("", fields).Spec })
 }
 
+// newNotification returns the notification "images" in the namespace "team". fields are those of its spec, in YAML.
 func newNotification(fields string) *cephv1.CephBucketNotification {
 	n := &cephv1.CephBucketNotification{ObjectMeta: named("images")}
 	parse(fields, &n.Spec)
 	return n
 }
 
-func edit(fields string) kittest.Act {
+// editNotification replaces the spec of the notification "images".
+func editNotification(fields string) kittest.Act {
 	return childtest.Edit(newNotification(""), func(n *cephv1.CephBucketNotification) { n.Spec = newNotification(fields).Spec })
 }
 
@@ -92,9 +97,11 @@ func claim(name string) *bucketv1alpha1.ObjectBucketClaim {
 	return &bucketv1alpha1.ObjectBucketClaim{ObjectMeta: named(name)}
 }
 
-func label(name, value string) kittest.Act {
+// labelClaim sets the label that attaches the notification "images" to a claim, or removes it if value is empty.
+func labelClaim(name, value string) kittest.Act {
 	return childtest.Edit(claim(name), func(c *bucketv1alpha1.ObjectBucketClaim) {
-		if c.Labels = nil; value != "" {
+		c.Labels = nil
+		if value != "" {
 			c.Labels = map[string]string{LabelPrefix + "images": value}
 		}
 	})
@@ -105,10 +112,10 @@ func bound(name, store, access string) kittest.Act {
 	return objectstoretest.Do("bind "+name, func(ctx context.Context, f *objectstoretest.Fixture) error {
 		_, userErr := f.Call(ctx, "", "PUT /admin/user?display-name=x&uid="+name)
 		_, bucketErr := f.Call(ctx, name, "PUT /"+name)
-		c := claim(name)
-		err := errors.Join(userErr, bucketErr, f.Client.Create(ctx, c))
+		obc := claim(name)
+		err := errors.Join(userErr, bucketErr, f.Client.Create(ctx, obc))
 		ob := &bucketv1alpha1.ObjectBucket{ObjectMeta: metav1.ObjectMeta{Name: "obc-team-" + name}, Spec: bucketv1alpha1.ObjectBucketSpec{
-			ClaimRef: &corev1.ObjectReference{UID: c.UID}, Endpoint: &bucketv1alpha1.Endpoint{BucketName: name},
+			ClaimRef: &corev1.ObjectReference{UID: obc.UID}, Endpoint: &bucketv1alpha1.Endpoint{BucketName: name},
 			AdditionalState: map[string]string{bucketnames.StateStoreName: store, bucketnames.StateStoreNamespace: childtest.Namespace, bucketnames.StateAccess: access, bucketnames.StateUser: name},
 		}}
 		err = errors.Join(err, f.Client.Create(ctx, ob))
@@ -117,19 +124,24 @@ func bound(name, store, access string) kittest.Act {
 	})
 }
 
-func owned(name string) kittest.Act {
+// ownedBucket creates a bound claim that owns its bucket, in the fixture's store.
+func ownedBucket(name string) kittest.Act {
 	return bound(name, objectstoretest.StoreName, bucketnames.AccessOwner)
 }
 
+// bucketHas expects words in a bucket's notifications. A word that begins with "!" must be absent. "::name" is the end of a
+// topic's ARN.
 func bucketHas(name string, words ...string) kittest.Act {
 	return objectstoretest.Call(name, "GET /"+name+"?notification", words...)
 }
 
+// attachByHand gives a bucket a notification with the given ID, without the operator.
 func attachByHand(name, id, topic string) kittest.Act {
 	return objectstoretest.Call(name, fmt.Sprintf("PUT /%s?notification <NotificationConfiguration><TopicConfiguration><Id>%s</Id><Topic>arn:aws:sns:::%s</Topic>"+
 		"<Event>s3:ObjectRemoved:*</Event><Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>", name, id, topic))
 }
 
+// topicHas expects words in a topic's attributes, which are printed as key:value.
 func topicHas(name string, words ...string) kittest.Act {
 	a := objectstoretest.Do("read topic "+name, func(ctx context.Context, f *objectstoretest.Fixture) error {
 		have, err := readTopic(ctx, f.RGW, name)
@@ -139,37 +151,96 @@ func topicHas(name string, words ...string) kittest.Act {
 	return a
 }
 
+// noTopic expects that the gateway has no topic of this name.
+func noTopic(name string) kittest.Act { return topicHas(name, "<nil>") }
+
 func TestLifecycle(t *testing.T) {
-	first, second := newTopic("first", hook+`, persistent: true, opaqueData: "a&b c+"`), newTopic("second", `endpoint: {amqp: {uri: "amqp://127.0.0.1:1", exchange: x, ackLevel: routeable}}`)
-	n := newNotification(`topic: first, events: ["s3:ObjectCreated:Put", "s3:ObjectLifecycle:Expiration:AbortMultipartUpload"], filter: {
+	first := newTopic("first", hook+`, persistent: true, opaqueData: "a&b c+"`)
+	second := newTopic("second", `endpoint: {amqp: {uri: "amqp://127.0.0.1:1", exchange: x, ackLevel: routeable}}`)
+	notification := newNotification(`topic: first, events: ["s3:ObjectCreated:Put", "s3:ObjectLifecycle:Expiration:AbortMultipartUpload"], filter: {
 		keyFilters: [{name: regex, value: '.*\.jpe?g'}, {name: suffix, value: ""}, {name: prefix, value: "<a>"}],
 		metadataFilters: [{name: x-amz-meta-z, value: "1"}, {name: x-amz-meta-a, value: ""}], tagFilters: [{name: colour, value: red}]}`)
-	objectstoretest.Lifecycle(t, newFixture, owned("photos"), owned("retained"), label("photos", n.Name),
-		childtest.Create(n), childtest.Expect(n, "Ready", ReasonNoTopic, "spec.topic"), childtest.Create(second), attachByHand("photos", "theirs", "second"),
-		childtest.Create(first), childtest.Expect(n, "Ready", ready), topicHas("first", "persistent:true", "a&b c+", "a?b=c&d"), topicHas("second", ":routable"),
-		bucketHas("photos", "::first", "jpe?g", "x-amz-meta-z", "colour", "theirs"), bucketHas("retained", "!images"),
-		editTopic("first", `endpoint: {kafka: {uri: "kafka://127.0.0.1:1"}}`), topicHas("first", "kafka://", "persistent:false", "!cloudevents", "!a&b"),
-		edit(`topic: first`), bucketHas("photos", "::first", "!colour"), edit(`topic: second`), bucketHas("photos", "images", "!::first"),
-		label("photos", ""), bucketHas("photos", "!images", "theirs"), label("photos", n.Name),
-		label("retained", n.Name), bucketHas("retained", "images"), childtest.Delete(claim("retained")), bucketHas("retained", "!images"),
+	objectstoretest.Lifecycle(t, newFixture,
+		// The notification waits for its topic, and is then attached only to the claim with the label.
+		ownedBucket("photos"),
+		ownedBucket("retained"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(notification),
+		childtest.Expect(notification, "Ready", ReasonNoTopic, "spec.topic"),
+		childtest.Create(second),
+		attachByHand("photos", "theirs", "second"),
+		childtest.Create(first),
+		childtest.Expect(notification, "Ready", ready),
+		topicHas("first", "persistent:true", "a&b c+", "a?b=c&d"),
+		topicHas("second", ":routable"),
+		bucketHas("photos", "::first", "jpe?g", "x-amz-meta-z", "colour", "theirs"),
+		bucketHas("retained", "!images"),
 
-		childtest.Delete(second), childtest.Expect(second, blocked, kit.ReasonHasDependents, "team/images"),
-		objectstoretest.Reachable(false), childtest.Delete(n), childtest.Delete(first),
-		childtest.Expect(n, blocked, objectstore.ReasonUnreachable), childtest.Expect(first, blocked, objectstore.ReasonUnreachable),
-		objectstoretest.Reachable(true), childtest.Gone(n), childtest.Gone(first), childtest.Gone(second),
-		bucketHas("photos", "!images", "theirs"), topicHas("first", "<nil>"), topicHas("second", "<nil>"))
+		// Edits replace the topic's attributes, the filters and the topic.
+		editTopic("first", `endpoint: {kafka: {uri: "kafka://127.0.0.1:1"}}`),
+		topicHas("first", "kafka://", "persistent:false", "!cloudevents", "!a&b"),
+		editNotification(`topic: first`),
+		bucketHas("photos", "::first", "!colour"),
+		editNotification(`topic: second`),
+		bucketHas("photos", "images", "!::first"),
+
+		// Removing the label or the claim detaches the notification, but not one that was made by hand.
+		labelClaim("photos", ""),
+		bucketHas("photos", "!images", "theirs"),
+		labelClaim("photos", notification.Name),
+		labelClaim("retained", notification.Name),
+		bucketHas("retained", "images"),
+		childtest.Delete(claim("retained")),
+		bucketHas("retained", "!images"),
+
+		// A topic's deletion waits for its notifications, and both wait for the gateway.
+		childtest.Delete(second),
+		childtest.Expect(second, blocked, kit.ReasonHasDependents, "team/images"),
+		objectstoretest.Reachable(false),
+		childtest.Delete(notification),
+		childtest.Delete(first),
+		childtest.Expect(notification, blocked, objectstore.ReasonUnreachable),
+		childtest.Expect(first, blocked, objectstore.ReasonUnreachable),
+		objectstoretest.Reachable(true),
+		childtest.Gone(notification),
+		childtest.Gone(first),
+		childtest.Gone(second),
+		bucketHas("photos", "!images", "theirs"),
+		noTopic("first"),
+		noTopic("second"),
+	)
 }
 
 func TestNamespacesAreIsolated(t *testing.T) {
-	ours, n := newTopic("shared", hook), newNotification(`topic: shared`)
-	rival, own, forged := newTopic("shared", `endpoint: {http: {uri: "http://127.0.0.1:2"}}`), newTopic("own", hook), newNotification(`topic: own`)
-	rival.Namespace, own.Namespace, forged.Namespace = "evil", "evil", "evil"
+	ours := newTopic("shared", hook)
+	notification := newNotification(`topic: shared`)
+	rival := newTopic("shared", `endpoint: {http: {uri: "http://127.0.0.1:2"}}`)
+	own := newTopic("own", hook)
+	forged := newNotification(`topic: own`)
+	rival.Namespace = "evil"
+	own.Namespace = "evil"
+	forged.Namespace = "evil"
 	forged.Annotations = map[string]string{names.BucketsAnnotation: "rook-ceph/my-store/photos nonsense"}
 	f := newFixture(t)
-	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(ours), childtest.Create(n))
+	f.Play(t,
+		ownedBucket("photos"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(ours),
+		childtest.Create(notification),
+	)
+
+	// The namespace "evil" asks for our topic's name, and has a notification whose annotation names our bucket.
 	f.Requests = nil
-	f.Play(t, childtest.Create(rival), childtest.Expect(rival, "Ready", child.ReasonConflict), childtest.Delete(rival), childtest.Gone(rival),
-		childtest.Create(own), childtest.Create(forged), childtest.Delete(forged), childtest.Delete(own))
+	f.Play(t,
+		childtest.Create(rival),
+		childtest.Expect(rival, "Ready", child.ReasonConflict),
+		childtest.Delete(rival),
+		childtest.Gone(rival),
+		childtest.Create(own),
+		childtest.Create(forged),
+		childtest.Delete(forged),
+		childtest.Delete(own),
+	)
 	if slices.Contains(f.Requests, "DELETE /photos") {
 		t.Error("a forged annotation detached the notification")
 	}
@@ -178,75 +249,146 @@ func TestNamespacesAreIsolated(t *testing.T) {
 	if err := late.(objectstore.Change).Run(t.Context(), f.RGW); err != nil {
 		t.Error(err)
 	}
-	f.Play(t, topicHas("shared", "127.0.0.1:1"), editTopic("shared", hook+", objectStoreName: other"), childtest.Expect(ours, "Ready", kit.ReasonInvalidSpec, "cannot move"),
-		childtest.Delete(n), childtest.Delete(ours), topicHas("shared", "<nil>"))
+	f.Play(t,
+		topicHas("shared", "127.0.0.1:1"),
+		editTopic("shared", hook+", objectStoreName: other"),
+		childtest.Expect(ours, "Ready", kit.ReasonInvalidSpec, "cannot move"),
+		childtest.Delete(notification),
+		childtest.Delete(ours),
+		noTopic("shared"),
+	)
 }
 
+// A topic is created only in a namespace that the store allows. Once it exists, it can be edited and deleted even if that is
+// revoked.
 func TestTopicNeedsAnAllowedNamespace(t *testing.T) {
 	topic := newTopic("t", hook)
-	newFixture(t).Play(t, allow("other"), childtest.Create(topic),
-		childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"), topicHas("t", "<nil>"),
-		allow("team"), childtest.Expect(topic, "Ready", ready),
-		allow(""), editTopic("t", hook+", opaqueData: new"), topicHas("t", "OpaqueData:new"), childtest.Delete(topic), topicHas("t", "<nil>"))
+	newFixture(t).Play(t,
+		allowNamespaces("other"),
+		childtest.Create(topic),
+		childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"),
+		noTopic("t"),
+		allowNamespaces("team"),
+		childtest.Expect(topic, "Ready", ready),
+		allowNamespaces(""),
+		editTopic("t", hook+", opaqueData: new"),
+		topicHas("t", "OpaqueData:new"),
+		childtest.Delete(topic),
+		noTopic("t"),
+	)
 }
 
+// The status has an ARN from Rook, but this store has no such topic. The ARN must not exempt the topic from
+// allowUsersInNamespaces.
 func TestTopicFromRookCannotMoveToAnotherStore(t *testing.T) {
-	f, topic := newFixture(t), newTopic("t", hook)
-	f.Play(t, allow("other"), childtest.Create(topic))
+	f := newFixture(t)
+	topic := newTopic("t", hook)
+	f.Play(t, allowNamespaces("other"), childtest.Create(topic))
 	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(topic), topic)
 	topic.Status = &cephv1.BucketTopicStatus{ARN: new("arn:aws:sns:elsewhere::t")}
 	if err := errors.Join(err, f.Client.Status().Update(t.Context(), topic)); err != nil {
 		t.Fatal(err)
 	}
-	f.Play(t, allow("another"), childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"), topicHas("t", "<nil>"))
+	f.Play(t,
+		allowNamespaces("another"),
+		childtest.Expect(topic, "Ready", child.ReasonNotAllowed, "allowUsersInNamespaces"),
+		noTopic("t"),
+	)
 }
 
+// A claim whose labels could not be read must not count as one without the label, which would detach the notification.
 func TestClaimTooLargeToReadKeepsItsNotification(t *testing.T) {
-	f, topic, n := newFixture(t), newTopic("t", hook), newNotification(`topic: t`)
-	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n))
-	c := claim("photos")
-	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(c), c)
-	c.Labels, c.Annotations = nil, map[string]string{names.UnreadableAnnotation: "metadata.labels: must be smaller"}
-	err = errors.Join(err, f.Client.Update(t.Context(), c))
-	c.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
-	if err := errors.Join(err, f.Client.Status().Update(t.Context(), c)); err != nil {
+	f := newFixture(t)
+	topic := newTopic("t", hook)
+	notification := newNotification(`topic: t`)
+	f.Play(t,
+		ownedBucket("photos"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(topic),
+		childtest.Create(notification),
+	)
+	obc := claim("photos")
+	err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(obc), obc)
+	obc.Labels = nil
+	obc.Annotations = map[string]string{names.UnreadableAnnotation: "metadata.labels: must be smaller"}
+	err = errors.Join(err, f.Client.Update(t.Context(), obc))
+	obc.Status.Phase = bucketv1alpha1.ObjectBucketClaimBound
+	if err := errors.Join(err, f.Client.Status().Update(t.Context(), obc)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := (&notifications{reader: f.Reader()}).Observe(t.Context(), n); err == nil || !strings.Contains(err.Error(), "team/photos is invalid") {
-		t.Errorf("the claim counts as unlabelled: %v", err)
+	if _, err := (&notifications{reader: f.Reader()}).Observe(t.Context(), notification); err == nil || !strings.Contains(err.Error(), "team/photos is invalid") {
+		t.Errorf("Observe returned %v, want an error that names the unreadable claim", err)
 	}
 }
 
+// The claim's bucket is deleted, and the user "ann" creates one of the same name. The claim's notification must not get her
+// events.
 func TestBucketNameReusedByAnotherTenant(t *testing.T) {
-	topic, n, call := newTopic("spy", hook), newNotification(`topic: spy`), objectstoretest.Call
-	newFixture(t).Play(t, owned("photos"), call("", "DELETE /admin/bucket?bucket=photos"), call("", "PUT /admin/user?uid=ann&display-name=A"), call("ann", "PUT /photos"),
-		label("photos", n.Name), childtest.Create(topic), childtest.Create(n),
-		call("ann", "GET /photos?notification", "!spy"), childtest.Expect(n, "Ready", ReasonNoClaim, "no longer belongs"),
-		childtest.Delete(n), childtest.Delete(topic), childtest.Gone(topic))
+	topic := newTopic("spy", hook)
+	notification := newNotification(`topic: spy`)
+	call := objectstoretest.Call
+	newFixture(t).Play(t,
+		ownedBucket("photos"),
+		call("", "DELETE /admin/bucket?bucket=photos"),
+		call("", "PUT /admin/user?uid=ann&display-name=A"),
+		call("ann", "PUT /photos"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(topic),
+		childtest.Create(notification),
+		call("ann", "GET /photos?notification", "!spy"),
+		childtest.Expect(notification, "Ready", ReasonNoClaim, "no longer belongs"),
+		childtest.Delete(notification),
+		childtest.Delete(topic),
+		childtest.Gone(topic),
+	)
 }
 
+// The notification moves to a topic that does not exist. Its entry for the old topic must go anyway, because another namespace
+// can now take that name.
 func TestReleasedTopicNameGetsNoEvents(t *testing.T) {
-	topic, n := newTopic("first", hook), newNotification(`topic: first`)
-	newFixture(t).Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic), childtest.Create(n), bucketHas("photos", "::first"),
-		edit(`topic: missing`), childtest.Delete(topic), childtest.Gone(topic), bucketHas("photos", "!::first"))
+	topic := newTopic("first", hook)
+	notification := newNotification(`topic: first`)
+	newFixture(t).Play(t,
+		ownedBucket("photos"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(topic),
+		childtest.Create(notification),
+		bucketHas("photos", "::first"),
+		editNotification(`topic: missing`),
+		childtest.Delete(topic),
+		childtest.Gone(topic),
+		bucketHas("photos", "!::first"),
+	)
 }
 
 func TestTopicOfAnotherUserIsLeftAlone(t *testing.T) {
-	f, topic := newFixture(t), newTopic("private", hook)
+	f := newFixture(t)
+	topic := newTopic("private", hook)
 	f.Play(t, objectstoretest.Call("", "PUT /admin/user?uid=ann&display-name=A&access-key=ANN&secret-key=s"))
 	api := f.RGW.SNS(rgw.Key{Access: ceph.NewSecret("ANN"), Secret: ceph.NewSecret("s")})
 	out, err := api.CreateTopic(t.Context(), &sns.CreateTopicInput{Name: &topic.Name})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.Play(t, childtest.Create(topic), childtest.Expect(topic, "Ready", child.ReasonConflict), childtest.Delete(topic), childtest.Gone(topic), topicHas("private", "!<nil>"))
+	f.Play(t,
+		childtest.Create(topic),
+		childtest.Expect(topic, "Ready", child.ReasonConflict),
+		childtest.Delete(topic),
+		childtest.Gone(topic),
+		topicHas("private", "!<nil>"),
+	)
 	if _, err := api.DeleteTopic(t.Context(), &sns.DeleteTopicInput{TopicArn: out.TopicArn}); err != nil {
 		t.Error(err)
 	}
 }
 
+// Rook has given one topic to two resources of the same name. The older one adopts it without any write. Its first edit then
+// marks the topic's owner, and keeps an attribute that was set by hand.
 func TestAdoptTopicAndNotification(t *testing.T) {
-	f, topic, twin, n := newFixture(t), newTopic("old", hook), newTopic("old", `endpoint: {http: {uri: "http://127.0.0.1:2"}}`), newNotification(`topic: old`)
+	f := newFixture(t)
+	topic := newTopic("old", hook)
+	twin := newTopic("old", `endpoint: {http: {uri: "http://127.0.0.1:2"}}`)
+	notification := newNotification(`topic: old`)
 	twin.Namespace = "younger"
 	out, err := f.RGW.SNS(f.RGW.AdminKey()).CreateTopic(t.Context(), &sns.CreateTopicInput{Name: &topic.Name, Attributes: map[string]string{
 		"push-endpoint": topic.Spec.Endpoint.HTTP.URI, "OpaqueData": "", "persistent": "false", "verify-ssl": "true", "cloudevents": "false", "max_retries": "7",
@@ -261,35 +403,68 @@ func TestAdoptTopicAndNotification(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f.Play(t, owned("photos"), attachByHand("photos", n.Name, "old"), label("photos", n.Name), childtest.Create(n),
-		childtest.Expect(n, "Ready", ready), childtest.Expect(twin, "Ready", child.ReasonConflict), topicHas("old", "!"+ownerAttribute))
+	f.Play(t,
+		ownedBucket("photos"),
+		attachByHand("photos", notification.Name, "old"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(notification),
+		childtest.Expect(notification, "Ready", ready),
+		childtest.Expect(twin, "Ready", child.ReasonConflict),
+		topicHas("old", "!"+ownerAttribute),
+	)
 	if err := objectstoretest.Match(strings.Join(f.Requests, ","), nil, "!PUT", "!DELETE"); err != nil {
 		t.Error(err)
 	}
-	f.Play(t, childtest.Delete(twin), editTopic("old", hook+", opaqueData: new"), topicHas("old", "OpaqueData:new", since19(f, "max_retries:7"), ownerAttribute+":team"),
-		childtest.Delete(n), childtest.Delete(topic), topicHas("old", "<nil>"))
+	f.Play(t,
+		childtest.Delete(twin),
+		editTopic("old", hook+", opaqueData: new"),
+		topicHas("old", "OpaqueData:new", since19(f, "max_retries:7"), ownerAttribute+":team"),
+		childtest.Delete(notification),
+		childtest.Delete(topic),
+		noTopic("old"),
+	)
 }
 
+// login is the spec of a Kafka topic whose user and password are in the Secret "login".
 const login = `endpoint: {kafka: {uri: "kafka://127.0.0.1:1", userSecretRef: {name: login, key: u}, passwordSecretRef: {name: login, key: p}}}`
 
+// The login follows its Secret, unescaped, and the password stays out of the status. An unusable or missing Secret leaves the
+// previous login in place. Passwords contain "canary" so that a leak can be found.
 func TestKafkaLogin(t *testing.T) {
-	f, topic := newFixture(t), newTopic("kafka", login)
+	f := newFixture(t)
+	topic := newTopic("kafka", login)
 	if f.Gateway == nil {
 		t.Skip("the real gateway does not serve HTTPS")
 	}
 	f.Gateway.Extensions[0] = (&rgwtest.Topics{Gateway: f.Gateway, TLS: true}).Serve
 	secret := &corev1.Secret{ObjectMeta: named("login"), Data: map[string][]byte{"u": []byte("ann"), "p": []byte("canary1")}}
-	f.Play(t, childtest.Create(topic), childtest.Create(secret), topicHas("kafka", "//ann:canary1@"),
-		childtest.Edit(secret, func(s *corev1.Secret) { s.Data["p"] = []byte("canary2/+%41:") }), topicHas("kafka", "//ann:canary2/+%41:@127.0.0.1:1"),
+	f.Play(t,
+		childtest.Create(topic),
+		childtest.Create(secret),
+		topicHas("kafka", "//ann:canary1@"),
+		childtest.Edit(secret, func(s *corev1.Secret) { s.Data["p"] = []byte("canary2/+%41:") }),
+		topicHas("kafka", "//ann:canary2/+%41:@127.0.0.1:1"),
 		childtest.Verify(topic, func(t *cephv1.CephBucketTopic) error {
 			return objectstoretest.Match(fmt.Sprint(*t.Status), nil, "login", "!canary")
 		}),
 	)
-	for _, bad := range [][2]string{{"ann", "canary@3"}, {"ann", "canary3\n"}, {"a:nn", "canary3"}} {
-		f.Play(t, briefly(childtest.Edit(secret, func(s *corev1.Secret) { s.Data["u"], s.Data["p"] = []byte(bad[0]), []byte(bad[1]) })),
-			childtest.Expect(topic, "Ready", kit.ReasonInvalidSpec, "passwordSecretRef"), topicHas("kafka", "canary2"))
+	for _, bad := range []struct{ user, password string }{
+		{user: "ann", password: "canary@3"},
+		{user: "ann", password: "canary3\n"},
+		{user: "a:nn", password: "canary3"},
+	} {
+		f.Play(t,
+			briefly(childtest.Edit(secret, func(s *corev1.Secret) { s.Data["u"], s.Data["p"] = []byte(bad.user), []byte(bad.password) })),
+			childtest.Expect(topic, "Ready", kit.ReasonInvalidSpec, "passwordSecretRef"),
+			topicHas("kafka", "canary2"),
+		)
 	}
-	f.Play(t, briefly(childtest.Delete(secret)), topicHas("kafka", "canary2"), childtest.Delete(topic), topicHas("kafka", "<nil>"))
+	f.Play(t,
+		briefly(childtest.Delete(secret)),
+		topicHas("kafka", "canary2"),
+		childtest.Delete(topic),
+		noTopic("kafka"),
+	)
 }
 
 // briefly runs the controllers for a few rounds after act. What the gateway refuses is retried, so
@@ -300,6 +475,7 @@ func briefly(act kittest.Act) kittest.Act {
 	return act
 }
 
+// The table maps the expected message to a topic that must be refused, and must not be created in the gateway.
 func TestBadTopic(t *testing.T) {
 	f := newFixture(t)
 	for message, topic := range map[string]*cephv1.CephBucketTopic{
@@ -310,43 +486,84 @@ func TestBadTopic(t *testing.T) {
 		"spec.endpoint.amqp.exchange":       newTopic("bad", `endpoint: {amqp: {uri: "amqp://127.0.0.1:1", exchange: "x&castellan-namespace=y"}}`),
 		"spec.endpoint: the gateway answers InvalidArgument" + since19(f, ": Topic contains secrets"): newTopic("bad", `endpoint: {kafka: {uri: "kafka://u:p@127.0.0.1:1"}}`),
 	} {
-		f.Play(t, briefly(childtest.Create(topic)), childtest.Expect(topic, "Ready", kit.ReasonInvalidSpec, message), topicHas(topic.Name, "<nil>"), childtest.Delete(topic), childtest.Gone(topic))
+		f.Play(t,
+			briefly(childtest.Create(topic)),
+			childtest.Expect(topic, "Ready", kit.ReasonInvalidSpec, message),
+			noTopic(topic.Name),
+			childtest.Delete(topic),
+			childtest.Gone(topic),
+		)
 	}
 	early := newTopic("early", login)
-	f.Play(t, briefly(childtest.Create(early)), childtest.Expect(early, "Ready", child.ReasonNotFound, "spec.endpoint.kafka.userSecretRef"),
-		topicHas(early.Name, "<nil>"), childtest.Delete(early), childtest.Gone(early))
+	f.Play(t,
+		briefly(childtest.Create(early)),
+		childtest.Expect(early, "Ready", child.ReasonNotFound, "spec.endpoint.kafka.userSecretRef"),
+		noTopic(early.Name),
+		childtest.Delete(early),
+		childtest.Gone(early),
+	)
 	lost := newTopic("lost", hook+", objectStoreName: none")
-	f.Play(t, childtest.Create(lost), childtest.Expect(lost, "Ready", objectstore.ReasonNotFound, "spec.objectStoreName"), childtest.Delete(lost), childtest.Gone(lost))
+	f.Play(t,
+		childtest.Create(lost),
+		childtest.Expect(lost, "Ready", objectstore.ReasonNotFound, "spec.objectStoreName"),
+		childtest.Delete(lost),
+		childtest.Gone(lost),
+	)
 }
 
 func TestBadNotification(t *testing.T) {
-	topic, n := newTopic("t", hook), newNotification(`topic: t, filter: {keyFilters: [{name: regex, value: "*.jpg"}]}`)
+	topic := newTopic("t", hook)
+	notification := newNotification(`topic: t, filter: {keyFilters: [{name: regex, value: "*.jpg"}]}`)
 	f := newFixture(t)
-	f.Play(t, owned("photos"), label("photos", n.Name), childtest.Create(topic),
-		childtest.Create(n), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "keyFilters[0].value"),
-		edit(`topic: t, filter: {tagFilters: [{name: a, value: b}, {name: a, value: c}]}`), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "tagFilters[1].name"),
-		briefly(edit(`topic: t, events: ["s3:ObjectRestore:*"]`)), childtest.Expect(n, "Ready", kit.ReasonInvalidSpec, "spec.events", since19(f, "Unknown Event")), bucketHas("photos", "!images"),
-		edit(`topic: t`), bound("granted", objectstoretest.StoreName, bucketnames.AccessGrant), label("granted", n.Name), bound("far", "other", bucketnames.AccessOwner), label("far", n.Name),
-		owned("typo"), label("typo", "true"), childtest.Create(claim("pending")), label("pending", n.Name),
-		childtest.Expect(n, "Ready", ReasonNoClaim, "granted does not own", "far is in another", "typo needs the label", "pending is not bound"),
-		bucketHas("photos", "images"), bucketHas("granted", "!images"), childtest.Delete(n), childtest.Delete(topic), childtest.Gone(topic))
+	f.Play(t,
+		ownedBucket("photos"),
+		labelClaim("photos", notification.Name),
+		childtest.Create(topic),
+
+		// Invalid filters and events attach nothing.
+		childtest.Create(notification),
+		childtest.Expect(notification, "Ready", kit.ReasonInvalidSpec, "keyFilters[0].value"),
+		editNotification(`topic: t, filter: {tagFilters: [{name: a, value: b}, {name: a, value: c}]}`),
+		childtest.Expect(notification, "Ready", kit.ReasonInvalidSpec, "tagFilters[1].name"),
+		briefly(editNotification(`topic: t, events: ["s3:ObjectRestore:*"]`)),
+		childtest.Expect(notification, "Ready", kit.ReasonInvalidSpec, "spec.events", since19(f, "Unknown Event")),
+		bucketHas("photos", "!images"),
+
+		// Four claims cannot have the notification, each for another reason. They do not hold up the one that can.
+		editNotification(`topic: t`),
+		bound("granted", objectstoretest.StoreName, bucketnames.AccessGrant),
+		labelClaim("granted", notification.Name),
+		bound("far", "other", bucketnames.AccessOwner),
+		labelClaim("far", notification.Name),
+		ownedBucket("typo"),
+		labelClaim("typo", "true"),
+		childtest.Create(claim("pending")),
+		labelClaim("pending", notification.Name),
+		childtest.Expect(notification, "Ready", ReasonNoClaim, "granted does not own", "far is in another", "typo needs the label", "pending is not bound"),
+		bucketHas("photos", "images"),
+		bucketHas("granted", "!images"),
+		childtest.Delete(notification),
+		childtest.Delete(topic),
+		childtest.Gone(topic),
+	)
 }
 
 func TestTenThousandBucketsDoNotOverflowTheAnnotation(t *testing.T) {
-	s := state{targets: map[string]target{}}
+	observed := state{targets: map[string]target{}}
 	for i := range 10000 {
 		name := fmt.Sprintf("bucket-%036d", i)
-		s.targets["rook-ceph/store/"+name] = target{users: []string{"u"}, bucket: &bucket{name: name, user: "u"}}
+		observed.targets["rook-ceph/store/"+name] = target{users: []string{"u"}, bucket: &bucket{name: name, user: "u"}}
 	}
-	n, attached := &cephv1.CephBucketNotification{ObjectMeta: named("n")}, 0
+	notification := &cephv1.CephBucketNotification{ObjectMeta: named("n")}
+	attached := 0
 	attach := func(*bucket) []objectstore.Change { attached++; return nil }
-	p := s.plan(n, attach)
-	n = p.Do[0].(kit.Patch).To.(*cephv1.CephBucketNotification)
-	record := n.Annotations[names.BucketsAnnotation]
+	plan := observed.plan(notification, attach)
+	notification = plan.Do[0].(kit.Patch).To.(*cephv1.CephBucketNotification)
+	record := notification.Annotations[names.BucketsAnnotation]
 	if len(record) > 100<<10 || attached < 1500 || attached != len(strings.Fields(record)) {
-		t.Errorf("%d buckets are attached, and %d are recorded in %d bytes", attached, len(strings.Fields(record)), len(record))
+		t.Errorf("%d buckets are attached, and %d are recorded in %d bytes; want at least 1500, all recorded, in at most 100 KiB", attached, len(strings.Fields(record)), len(record))
 	}
-	if again := s.plan(n, attach); len(again.Do) > 0 || again.Wait == nil || !strings.Contains(again.Wait.Message, "is full") {
-		t.Errorf("the next plan has %v and the wait %v", again.Do, again.Wait)
+	if again := observed.plan(notification, attach); len(again.Do) > 0 || again.Wait == nil || !strings.Contains(again.Wait.Message, "is full") {
+		t.Errorf("the next plan has %v and the wait %v, want no action, and a wait that says that the annotation is full", again.Do, again.Wait)
 	}
 }

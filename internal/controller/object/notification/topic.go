@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	// ownerAttribute is the topic attribute with the resource's namespace. RGW stores it unread.
+	// ownerAttribute is the topic attribute that holds the namespace of the CephBucketTopic. RGW stores it and ignores it.
 	ownerAttribute = "castellan-namespace"
 	// poll is the interval for reading Secrets, which are not watched.
 	poll = 30 * time.Second
@@ -69,14 +69,17 @@ func DefineTopics(reader access.Reader, stores *objectstore.Opener) kit.Definiti
 	})
 }
 
+// specStore returns the store that the spec names now. Unlike storeOf, it ignores the status.
 func specStore(t *cephv1.CephBucketTopic) kit.Key {
 	return kit.Key{Namespace: t.Spec.ObjectStoreNamespace, Name: t.Spec.ObjectStoreName}
 }
 
-func isBound(t *cephv1.CephBucketTopic) bool {
+// storeRecorded reports whether the status names the topic's store. A status from Rook does not.
+func storeRecorded(t *cephv1.CephBucketTopic) bool {
 	return t.Status != nil && t.Status.ObjectStoreName != ""
 }
 
+// storeOf returns the store that the status records, or else the one in the spec.
 func storeOf(t *cephv1.CephBucketTopic) kit.Key {
 	store, _ := child.StoreOfTopic(t)
 	return store
@@ -91,7 +94,7 @@ type topic struct {
 	arn string
 	// attributes are in the form that CreateTopic takes. The endpoint may have a password.
 	attributes map[string]string
-	// foreign means that another RGW user owns it, and nothing else is known.
+	// foreign means that another RGW user owns the topic. The other fields are then empty, because they cannot be read.
 	foreign bool
 }
 
@@ -99,6 +102,7 @@ type topic struct {
 func readTopic(ctx context.Context, store *objectstore.Store, name string) (*topic, error) {
 	// RGW ignores the region, which is the zone group's name.
 	out, err := store.SNS(store.AdminKey()).GetTopicAttributes(ctx, &sns.GetTopicAttributesInput{TopicArn: new("arn:aws:sns:::" + name)})
+	// RGW uses the same code when it refuses to send a password over plain HTTP.
 	if objectstore.HasCode(err, "AuthorizationError") && !strings.Contains(err.Error(), "secure transport") {
 		return &topic{foreign: true}, nil
 	}
@@ -114,6 +118,8 @@ func readTopic(ctx context.Context, store *objectstore.Store, name string) (*top
 		return nil, fmt.Errorf("reading topic %s: %w", name, err)
 	}
 
+	// EndpointArgs has the attributes as key=value&key=value. Those that RGW also reports in fields of their own are taken from
+	// there.
 	found := &topic{arn: out.Attributes["TopicArn"], attributes: map[string]string{}}
 	for arg := range strings.SplitSeq(endpoint.EndpointArgs, "&") {
 		key, value, _ := strings.Cut(arg, "=")
@@ -131,12 +137,15 @@ func readTopic(ctx context.Context, store *objectstore.Store, name string) (*top
 	return found, nil
 }
 
+// topicState is the observed state of a CephBucketTopic.
 type topicState struct {
+	// have is the topic of this name in RGW, or nil.
 	have *topic
 	// conflict is why the resource cannot have the topic of its name.
 	conflict string
-	want     map[string]string
-	secrets  []cephv1.SecretReference
+	// want are the attributes that the spec determines, and secrets the Secrets that they were read from.
+	want    map[string]string
+	secrets []cephv1.SecretReference
 	// invalid is a terminal error about the spec or its Secrets.
 	invalid error
 }
@@ -150,6 +159,7 @@ func (*topics) Standalone(*cephv1.CephBucketTopic) bool { return true }
 // Observe implements child.Controller.
 func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, _ access.Cluster) (observed topicState, err error) {
 	deleting := !resource.DeletionTimestamp.IsZero()
+	// A topic is established once its status has a store or an ARN. Before that, it has nothing in RGW.
 	_, established := child.StoreOfTopic(resource)
 	if deleting && !established {
 		return observed, nil
@@ -187,8 +197,9 @@ func (c *topics) Observe(ctx context.Context, resource *cephv1.CephBucketTopic, 
 		observed.conflict, err = c.findConflict(ctx, resource, observed.have)
 	}
 
-	// Rook allows topics in any namespace, so those that exist keep working. Their status does not say in which store.
-	if err == nil && observed.have == nil && !isBound(resource) && !deleting {
+	// Rook allows topics in any namespace, so an adopted topic keeps working where the store would refuse a new one. Rook's
+	// status does not name the store, so the topic must exist in this one: an edit of the spec must not create it elsewhere.
+	if err == nil && observed.have == nil && !storeRecorded(resource) && !deleting {
 		err = notAllowed
 	}
 	return observed, err
@@ -214,8 +225,8 @@ func openStore(ctx context.Context, reader access.Reader, stores *objectstore.Op
 	return store, nil
 }
 
-// findConflict decides whether an existing topic is the resource's. One without ownerAttribute is from
-// Rook, which gave it to every resource of that name.
+// findConflict returns why an existing topic is not the resource's, or "" if it is. A topic without ownerAttribute is from
+// Rook, which gave it to every resource of that name. The oldest of those resources keeps it.
 func (c *topics) findConflict(ctx context.Context, resource *cephv1.CephBucketTopic, have *topic) (string, error) {
 	owner := have.attributes[ownerAttribute]
 	switch {
@@ -251,7 +262,7 @@ func (c *topics) Plan(resource *cephv1.CephBucketTopic, _ access.Cluster, observ
 	case observed.conflict != "":
 		updated.Status.ARN = nil
 		return kit.Join(plan, child.Conflict("metadata.name", "%s", observed.conflict))
-	case !isBound(resource):
+	case !storeRecorded(resource):
 		store := storeOf(resource)
 		updated.Status.ObjectStoreNamespace = store.Namespace
 		updated.Status.ObjectStoreName = store.Name
@@ -277,7 +288,8 @@ func (s topicState) upToDate() bool {
 	return true
 }
 
-// mergedAttributes adds the attributes that the spec cannot express, because CreateTopic replaces them all.
+// mergedAttributes returns the attributes for CreateTopic, which replaces all of them: the desired ones, the owner, and those
+// of the existing topic that the spec cannot express. RGW reports a limit that is not set as "None".
 func (s topicState) mergedAttributes(namespace string) map[string]string {
 	all := map[string]string{ownerAttribute: namespace}
 	for _, key := range []string{"Policy", "time_to_live", "max_retries", "retry_sleep_duration", "ca-location"} {
