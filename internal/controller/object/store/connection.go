@@ -14,7 +14,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
-// observeGateways probes the store as other controllers will reach it.
+// This file probes a store's gateways, and builds the Secret through which other controllers connect to them.
+
+// observeGateways probes the gateways with the connection that other controllers use, and sets observed.probeWait and
+// observed.keysRejected. It also switches observed.connection to the Service if only the Service answers.
 func (c *controller) observeGateways(ctx context.Context, observed *state) {
 	connection := observed.connection
 	switch {
@@ -77,13 +80,15 @@ func (s state) bypassesService() bool {
 	if advertised == s.serviceEndpoint() {
 		return false
 	}
+	// No connection has been published yet. The store is being adopted if Rook's pods still run.
 	if s.connection.URL == "" {
 		return s.hasFormerPods()
 	}
 	return s.connection.URL == advertised.URL()
 }
 
-// connectionSecret returns the Secret with the connection, once its address and keys are known.
+// connectionSecret returns the Secret with the connection, or nothing until its address and keys are known. trust holds the
+// certificates to accept, service is the desired Service, and settled means that no rollout is under way.
 func (s state) connectionSecret(trust string, service *corev1.Service, settled bool) []kit.Object {
 	connection := s.connection
 	if admin := s.users[objectstore.AdminUser]; admin != nil && len(admin.Keys) > 0 {

@@ -1,10 +1,14 @@
-// Package store reconciles CephObjectStores: their pools, realm, options and gateways, and the
-// connection that package objectstore gives to other controllers. It also reconciles the multisite
-// kinds, CephObjectRealm, CephObjectZoneGroup and CephObjectZone, which take over the pools and the
-// realm from a store with spec.zone.
+// Package store reconciles CephObjectStores: their pools, realm, options and gateways, and the connection that package
+// objectstore gives to other controllers. It also reconciles the multisite kinds, CephObjectRealm, CephObjectZoneGroup and
+// CephObjectZone, which take over the pools and the realm from a store with spec.zone.
 //
-// Reading a realm takes subprocesses. A store's own realm is read only when the record Secret says
-// that the spec has not been applied to it, and before anything is deleted.
+// A store is one of three kinds:
+//   - It has its own realm, zone group and zone, all named after it. This is the usual case.
+//   - It is a zone member: spec.zone names a CephObjectZone, and the store only runs gateways for it.
+//   - It is external: the gateways run elsewhere, and the store only publishes a connection to them.
+//
+// Reading a realm takes subprocesses. A store's own realm is read only when the record Secret says that the spec has not been
+// applied to it, and before anything is deleted.
 package store
 
 import (
@@ -88,11 +92,18 @@ func Define(reader access.Reader, stores *objectstore.Opener) kit.Definition {
 
 // state is the observed state of a store.
 type state struct {
+	// Builder has Store, which is the resource, and Cluster, Zone, Config and Key.
 	spec.Builder
+	// storage has the pools, the realm and the site.
 	storage
+	// membership is empty unless the store has spec.zone.
 	membership
-	record     applied
+	// record is the content of the store's record Secret.
+	record applied
+	// connection is the published connection, with which other controllers reach the gateways. Config.Connection has only the
+	// parts that come from the user's Secrets.
 	connection objectstore.Connection
+	// secrets are the Secrets that the operator has written for the store, sorted by name.
 	secrets    []corev1.Secret
 	deployment *appsv1.Deployment
 	service    *corev1.Service
@@ -108,11 +119,14 @@ type state struct {
 	// now is when the user's Secrets were read.
 	now time.Time
 
+	// entities has the gateways' cephx user if it exists, and nothing else.
 	entities []auth.Entity
-	keys     cephx.Keys
-	// providersUser means that an external cluster has a user of its own with the gateways' name. entities is then empty.
+	// keys are the cluster's daemon keys, from which status.cephx is derived.
+	keys cephx.Keys
+	// providersUser means that the cluster is external, and that its provider already has a cephx user with the gateways' name.
+	// The operator must not change that user, so entities is then empty.
 	providersUser bool
-	// users has an entry for each internal user that was read; it is nil if the user is missing.
+	// users has an entry for each internal RGW user that this reconcile has read. The value is nil if the user does not exist.
 	users map[string]*rgw.User
 	// rollout is nil until gateways can run.
 	rollout *rollout.State
@@ -124,15 +138,19 @@ const storeRecord = record.InSecret[applied]("rook-ceph-rgw-<store>-record")
 type applied struct {
 	// Realm is the realmVersion that was last applied, or realmChanging. It is empty for
 	// a store that is new or not yet adopted.
-	Realm      string         `json:"realmVersion,omitempty"`
-	DomainRoot rgw.Location   `json:"domainRoot,omitempty"`
-	Options    options.Record `json:"options,omitempty"`
+	Realm string `json:"realmVersion,omitempty"`
+	// DomainRoot is the pool and namespace in which the zone lists its buckets. It shows later whether they have been lost.
+	DomainRoot rgw.Location `json:"domainRoot,omitempty"`
+	// Options are the config options that the operator has set, and so may remove.
+	Options options.Record `json:"options,omitempty"`
 	// Zone is the CephObjectZone that the store has joined.
 	Zone string `json:"zone,omitempty"`
 }
 
+// realmChanging is the value of applied.Realm while the realm is being changed or deleted. It matches no realmVersion.
 const realmChanging = "changing"
 
+// save returns the action that writes the store's record Secret.
 func (s state) save(r applied) kit.Action {
 	return kit.Apply{Object: s.Secret(storeRecord.Of(s.Store.Name).Name(), storeRecord.Data(r))}
 }
@@ -206,6 +224,7 @@ func (c *controller) Observe(ctx context.Context, store *cephv1.CephObjectStore,
 
 func (s state) key(name string) kit.Key { return kit.Key{Namespace: s.Store.Namespace, Name: name} }
 
+// observeObjects reads the store's Kubernetes objects, its connection and its record.
 func (c *controller) observeObjects(ctx context.Context, observed *state) (err error) {
 	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
 	if observed.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, observed.key(spec.DeploymentName(observed.Store))); err != nil {
@@ -246,10 +265,12 @@ func (c *controller) observeObjects(ctx context.Context, observed *state) (err e
 	return err
 }
 
+// observeConfig validates the spec and resolves the user's Secrets into observed.Config.
 func (c *controller) observeConfig(ctx context.Context, observed *state) (err error) {
 	observed.now = kit.Now(ctx)
 
-	// Each Secret is read once, so that a certificate and its key are of the same version.
+	// Each Secret is read once, so that a certificate and its key are of the same version. The callback cannot return an error,
+	// so it keeps the first one in err and reads no more.
 	read := map[string]*corev1.Secret{}
 	observed.Config = spec.Resolve(observed.Store, observed.Zone, observed.Version(), func(name string) (map[string][]byte, bool) {
 		_, done := read[name]
@@ -292,7 +313,9 @@ func hasRun(store *cephv1.CephObjectStore) bool {
 	return store.Status != nil && (store.Status.Selector != "" || store.Status.ObservedGeneration > 0)
 }
 
-// storeSharingOptions returns an earlier store whose config section encloses this store's, or lies within it.
+// storeSharingOptions returns the name of a store that has precedence over this new one and would share options with it, or "".
+// Ceph applies the options of a section to all sections below it: those of client.rgw.my.store.a, the user of "my-store", also
+// apply to client.rgw.my.store.a.1.a, the user of "my-store-a-1".
 func (s state) storeSharingOptions() string {
 	for i := range s.stores {
 		other := &s.stores[i]
@@ -355,6 +378,7 @@ func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 		storage = s.planPools()
 		realm = s.planRealm()
 	}
+	// Pools are not created or changed for a layout that the realm cannot take.
 	if refused(realm) {
 		storage.Do = nil
 	}
@@ -376,7 +400,8 @@ func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 		// Reverting the spec must not hide a change that is half done.
 		next.Realm = realmChanging
 	case next.Realm != s.realmVersion() && s.realmReady() && len(users.Do) == 0:
-		if s.Store.Spec.DefaultRealm { // once per change, so that two such stores do not fight
+		// The realm is made the default only once per change, so that two stores with this setting do not take turns forever.
+		if s.Store.Spec.DefaultRealm {
 			makeDefault.Do = append(makeDefault.Do, s.site.Command("realm default"))
 		}
 		next.Realm = s.realmVersion()
@@ -392,7 +417,7 @@ func (s state) planLocalStore(cluster access.Cluster) kit.Plan {
 	return plan
 }
 
-// refused reports whether a plan has an error or a wait.
+// refused reports whether a plan cannot go ahead, because it has an error or a wait.
 func refused(plan kit.Plan) bool { return plan.Err != nil || plan.Wait != nil }
 
 // invalidSpec is a wait and not a terminal error, because the remedy may be in a Secret or in Ceph.

@@ -32,21 +32,26 @@ func realmOf(zones ...string) func() *rgw.State {
 	}
 }
 
-// deleted is a store, zone, zone group or realm that is being deleted. They all have its storage.
+// deleted is a store, zone, zone group or realm that is being deleted. All four use the storage of the embedded state.
 type deleted struct {
 	state
 	decisiontest.Storage
-	Kind     string
-	AsZone   zoneState
-	AsRealm  realmState
+	// Kind selects what is decided: "Zone", "Group", "Realm", "Dependents" for otherDependents, or "" for a store.
+	Kind string
+	// AsZone and AsRealm have the rest of the state for those kinds.
+	AsZone  zoneState
+	AsRealm realmState
+	// Claim and Namesake are the objects that otherDependents finds.
 	Claim    *bucketv1alpha1.ObjectBucket
 	Namesake *cephv1.CephObjectZone
 	// NoCRD makes the request that Fails answer that there is no such kind.
 	NoCRD bool
 }
 
+// teardown observes and plans the deletion of the resource that f.Kind selects.
 func (f *deleted) teardown(t *testing.T) (kit.Plan, error) {
-	ctx, conn := t.Context(), f.Connect(nil)
+	ctx := t.Context()
+	conn := f.Connect(nil)
 	if f.NoCRD {
 		f.With = &apimeta.NoKindMatchError{}
 	}
@@ -61,34 +66,42 @@ func (f *deleted) teardown(t *testing.T) (kit.Plan, error) {
 		err := f.AsRealm.observeDeletion(ctx, conn)
 		return (&realmController{}).Teardown(&cephv1.CephObjectRealm{}, access.Cluster{}, f.AsRealm), err
 	case "Zone":
-		z := &f.AsZone
-		z.storage = f.storage
-		err := observeZoneBuckets(ctx, z, conn)
+		zone := &f.AsZone
+		zone.storage = f.storage
+		err := observeZoneBuckets(ctx, zone, conn)
 		if err == nil {
-			err = observeZoneContents(ctx, z, conn)
+			err = observeZoneContents(ctx, zone, conn)
 		}
-		return (&zoneController{}).Teardown(z.zone, access.Cluster{}, *z), err
+		return (&zoneController{}).Teardown(zone.zone, access.Cluster{}, *zone), err
 	}
 	err := observeContents(ctx, &f.state, access.Cluster{Ceph: conn})
 	return (&controller{}).Teardown(f.Store, access.Cluster{}, f.state), err
 }
 
+// Each row of the table sets the fields of a deleted, and names the plan that must follow. Names are the realms that rows can
+// refer to, by the role of the zone "s" in them.
 func TestTeardownDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[deleted]{
-		Names: map[string]any{"alone": realmOf("s"), "master": realmOf("s", "west"), "secondary": realmOf("west", "s"), "left": realmOf("west"), "noZones": []any{}},
+		Names: map[string]any{
+			"alone":     realmOf("s"),
+			"master":    realmOf("s", "west"),
+			"secondary": realmOf("west", "s"),
+			"left":      realmOf("west"),
+			"noZones":   []any{},
+		},
 		Decide: func(f *deleted) string {
-			p, err := f.teardown(t)
+			plan, err := f.teardown(t)
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
 			var steps []kit.Action
-			for _, action := range p.Do {
+			for _, action := range plan.Do {
 				if c, ok := action.(kit.Confirmed); ok {
 					sequence, _ := c.Then.(kit.Sequence)
 					steps = sequence.Steps
 				}
 			}
-			return fmt.Sprint(decisiontest.Plan(p), "; steps: ", steps)
+			return fmt.Sprint(decisiontest.Plan(plan), "; steps: ", steps)
 		},
 	})
 }

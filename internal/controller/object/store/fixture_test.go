@@ -46,11 +46,13 @@ import (
 )
 
 const (
-	ready     = "ReconcileSucceeded"
-	blocked   = "DeletionIsBlocked"
+	ready   = "ReconcileSucceeded"
+	blocked = "DeletionIsBlocked"
+	// onePool is the spec of a pool, and dedicated that of a store or zone with pools of its own.
 	onePool   = `{failureDomain: osd, replicated: {size: 1, requireSafeReplicaSize: false}}`
 	dedicated = `metadataPool: ` + onePool + `, dataPool: ` + onePool
-	entity    = "client.rgw.my.store.a"
+	// entity is the cephx user of the gateways of "my-store", which most tests use.
+	entity = "client.rgw.my.store.a"
 )
 
 type cephBackend interface {
@@ -77,6 +79,7 @@ type fixture struct {
 	peer *peer
 }
 
+// newFixture runs the store controller, and those that more defines, against a fake Ceph.
 func newFixture(t testing.TB, more ...func(access.Reader, *objectstore.Opener) kit.Definition) *fixture {
 	f := &fixture{t: t}
 	var defines []func(access.Reader) kit.Definition
@@ -90,11 +93,12 @@ func newFixture(t testing.TB, more ...func(access.Reader, *objectstore.Opener) k
 	f.cephBackend = rgwtest.Cluster{Cluster: f.Ceph, T: t}
 	f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
 	f.Ceph.SetOption("global", "mon_allow_pool_size_one", "true")
-	f.World.Step, f.World.KeyReader = f.step, carrier{f.Client, f}
+	f.World.Step = f.step
+	f.World.KeyReader = carrier{f.Client, f}
 	return f
 }
 
-// carrier lets acts find the fixture of a world, whose Data belongs to childtest.
+// carrier lets an act find the fixture of its world. It is stored in World.KeyReader, because childtest uses World.Data.
 type carrier struct {
 	client.Reader
 	f *fixture
@@ -119,6 +123,7 @@ func scenario(world func(testing.TB) *kittest.World, acts []kittest.Act) kittest
 	return kittest.Scenario{World: world, Acts: acts, Settle: 3 * time.Second, QuickRuns: 2}
 }
 
+// play starts a new operator, and runs acts once, without crashes. The controllers run after each act that changes something.
 func (f *fixture) play(acts ...kittest.Act) {
 	f.t.Helper()
 	if _, err := kittest.Play(f.t, scenario(func(testing.TB) *kittest.World { return f.World }, acts), 0, kittest.Before); err != nil {
@@ -136,6 +141,7 @@ func lifecycle(t *testing.T, acts ...kittest.Act) {
 	kittest.Run(t, scenario(func(t testing.TB) *kittest.World { return newFixture(t).World }, acts))
 }
 
+// Run records a radosgw-admin command, and fails the test if a key is among its arguments.
 func (f *fixture) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	f.runs = append(f.runs, strings.Join(call.Args[:2], " "))
 	if strings.Contains(call.String(), "canary") {
@@ -151,6 +157,7 @@ func (f *fixture) ListNamespace(ctx context.Context, pool, namespace string, lim
 	return f.cephBackend.ListNamespace(ctx, pool, namespace, limit, skip)
 }
 
+// RoundTrip plays the gateways. It passes Admin Ops requests to the peer, and answers all others as a ListBuckets.
 func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
 	if f.unreachable != nil && f.unreachable.MatchString(req.URL.Host) {
 		return nil, syscall.ECONNREFUSED
@@ -158,7 +165,8 @@ func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
 	if strings.HasPrefix(req.URL.Path, "/admin/") {
 		return f.peer.RoundTrip(req)
 	}
-	w, body := httptest.NewRecorder(), "<ListAllMyBucketsResult/>"
+	w := httptest.NewRecorder()
+	body := "<ListAllMyBucketsResult/>"
 	if f.errorCode != "" {
 		w.WriteHeader(http.StatusForbidden)
 		body = "<Error><Code>" + f.errorCode + "</Code></Error>"
@@ -167,6 +175,7 @@ func (f *fixture) RoundTrip(req *http.Request) (*http.Response, error) {
 	return w.Result(), err
 }
 
+// step plays the Deployment controller. It makes one Deployment ready, and reports whether there was one.
 func (f *fixture) step(ctx context.Context) (bool, error) {
 	for _, d := range must(kube.List(ctx, f.Client, &appsv1.DeploymentList{})).Items {
 		if n := ptr.Deref(d.Spec.Replicas, 1); d.Status.ObservedGeneration != d.Generation && !f.stuck {
@@ -189,15 +198,18 @@ func named(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: childtest.Namespace, Name: name}
 }
 
+// newStore returns a store. fields are those of its spec, in YAML.
 func newStore(name, fields string) *cephv1.CephObjectStore {
 	s := &cephv1.CephObjectStore{ObjectMeta: named(name)}
 	return must(s, yaml.UnmarshalStrict([]byte("{"+fields+"}"), &s.Spec))
 }
 
-func respec(s *cephv1.CephObjectStore, fields string) kittest.Act {
+// setStoreSpec replaces the whole spec of a store.
+func setStoreSpec(s *cephv1.CephObjectStore, fields string) kittest.Act {
 	return childtest.Edit(newStore(s.Name, ""), func(s *cephv1.CephObjectStore) { s.Spec = newStore("", fields).Spec })
 }
 
+// newSecret returns a Secret. pairs are its keys and values, in turn.
 func newSecret(name string, pairs ...string) *corev1.Secret {
 	s := &corev1.Secret{ObjectMeta: named(name), Data: map[string][]byte{}}
 	for pair := range slices.Chunk(pairs, 2) {
@@ -206,12 +218,15 @@ func newSecret(name string, pairs ...string) *corev1.Secret {
 	return s
 }
 
+// replace overwrites the data of an existing Secret.
 func replace(s *corev1.Secret) kittest.Act {
 	return childtest.Edit(s, func(live *corev1.Secret) { live.Data = s.Data })
 }
 
+// newCertificate returns the Secret "tls" with a new self-signed certificate.
 func newCertificate() *corev1.Secret {
-	key, template := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), &x509.Certificate{NotAfter: kittest.Epoch().AddDate(100, 0, 0)}
+	key := must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	template := &x509.Certificate{NotAfter: kittest.Epoch().AddDate(100, 0, 0)}
 	encode := func(kind string, der []byte) string {
 		return string(pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}))
 	}
@@ -223,7 +238,8 @@ func do(name string, act func(context.Context, *fixture) error) kittest.Act {
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return act(ctx, w.KeyReader.(carrier).f) }}
 }
 
-func change(actions ...kit.Action) kittest.Act {
+// changeCeph runs commands in the local Ceph cluster, as an administrator would.
+func changeCeph(actions ...kit.Action) kittest.Act {
 	return do("change Ceph", func(ctx context.Context, f *fixture) (err error) {
 		for _, a := range actions {
 			err = errors.Join(err, a.(access.Action).Do(ctx, f))
@@ -232,18 +248,23 @@ func change(actions ...kit.Action) kittest.Act {
 	})
 }
 
+// reconcileAgain changes nothing, and only lets the controllers run.
+func reconcileAgain() kittest.Act { return changeCeph() }
+
 func createPools(names ...string) kittest.Act {
 	var all []kit.Action
 	for _, name := range names {
 		all = append(all, ceph.Change{Command: ceph.Cmd("osd pool create", "pool", name, "pg_num", 1, "yes_i_really_mean_it", true)})
 	}
-	return change(all...)
+	return changeCeph(all...)
 }
 
 func deletePool(name string) kittest.Act {
-	return change(ceph.Change{Command: ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true)})
+	return changeCeph(ceph.Change{Command: ceph.Cmd("osd pool rm", "pool", name, "pool2", name, "yes_i_really_really_mean_it", true)})
 }
 
+// write creates a RADOS object. One in a zone's domain_root, such as the namespace "root" of its .rgw.meta pool, counts as a
+// bucket.
 func write(o ceph.Object) kittest.Act {
 	return do("write "+o.Name, func(ctx context.Context, f *fixture) error { return f.WriteObject(ctx, o, []byte("x")) })
 }
@@ -290,17 +311,22 @@ func inventory(ctx context.Context, f *fixture) any {
 
 func site(name string) rgw.Site { return rgw.Site{Realm: name, Group: name, Zone: name} }
 
+// committedGroup is the zone group of "my-store" in the current period.
 func committedGroup(ctx context.Context, f *fixture) any {
 	return must(site("my-store").Read(ctx, f)).Committed()
 }
+
+// zoneOf is the configuration of the zone "my-store".
 func zoneOf(ctx context.Context, f *fixture) any { return must(site("my-store").Read(ctx, f)).Zone }
 
+// objectsOf is the list of RADOS objects in a pool. Each has a field "Name", so the word "!Name" expects an empty pool.
 func objectsOf(pool string) view {
 	return func(ctx context.Context, f *fixture) any {
 		return must(f.ListObjects(ctx, pool, math.MaxInt, func(string) bool { return false }))
 	}
 }
 
+// stored is the current version of a Kubernetes object.
 func stored(obj kit.Object) view {
 	return func(ctx context.Context, f *fixture) any {
 		live := must(kube.NewLike(f.Client.Scheme(), obj))
@@ -308,15 +334,17 @@ func stored(obj kit.Object) view {
 	}
 }
 
+// gateways names the Deployment of "my-store".
 func gateways() *appsv1.Deployment {
 	return &appsv1.Deployment{ObjectMeta: named("rook-ceph-rgw-my-store-a")}
 }
 
+// template returns the pod template of "my-store" as JSON. A change of it restarts the gateways.
 func (f *fixture) template() string {
 	return string(must(json.Marshal(stored(gateways())(f.t.Context(), f).(*appsv1.Deployment).Spec.Template)))
 }
 
-// commits counts the period commits.
+// commits is the number of period commits, in brackets so that the word "[1]" does not match 10.
 func commits(_ context.Context, f *fixture) any {
 	return []int{strings.Count(strings.Join(f.runs, ","), "period update")}
 }

@@ -21,6 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file plans the gateways of a local store: their cephx key, Deployment, Service and PodDisruptionBudget.
+
+// observeKey reads the gateways' cephx user.
 func (c *controller) observeKey(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	observed.keys, err = c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
 	entities := observed.keys.Entities
@@ -30,6 +33,7 @@ func (c *controller) observeKey(ctx context.Context, observed *state, cluster ac
 		return err
 	}
 
+	// In an external cluster, a user for which this store has neither a keyring nor gateways belongs to the provider.
 	hasKeyring := slices.ContainsFunc(observed.secrets, func(secret corev1.Secret) bool { return secret.Name == spec.User(observed.Store).Secret })
 	observed.providersUser = cluster.External() && !hasKeyring && observed.deployment == nil
 	if !observed.providersUser {
@@ -60,6 +64,8 @@ func (s state) hasFormerPods() bool {
 	})
 }
 
+// observeRollout compares the desired Deployment with the live one. It leaves observed.rollout nil until the realm, the cephx
+// key and the options are in place, because a gateway reads them when it starts.
 func (c *controller) observeRollout(ctx context.Context, observed *state, cluster access.Cluster) error {
 	change := observed.compareOptions()
 	optionsPending := len(change.Set)+len(change.Remove) > 0
@@ -109,6 +115,7 @@ func (s state) planGateways(cluster access.Cluster) (plan kit.Plan) {
 		plan.Apply = append(plan.Apply, files)
 	}
 
+	// The rollout has settled once all pods run the desired template. Until then, whatever the old pods need is kept.
 	settled := step.Wait == nil && len(step.Apply) == 0 && s.deployment != nil && !kube.Skipped(s.deployment)
 	trust := s.Config.Connection.Trust
 	for i := range s.secrets {

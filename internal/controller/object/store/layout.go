@@ -12,8 +12,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// readRealm reads the site's configuration. The subprocesses run only if the root pool has changed
-// since the last reconcile, for example by a commit in another cluster.
+// This file reads a zone's configuration, and guards changes of its layout, which is where the zone keeps its data in shared
+// pools. A location is a pool, or a RADOS namespace in a pool.
+
+// readRealm reads the realm, zone group, zone and period into s.realm, unless it is set. The subprocesses run only if the root
+// pool has changed since the last reconcile, for example by a commit in another cluster.
 func (s *storage) readRealm(ctx context.Context, commander ceph.Commander) error {
 	if s.realm != nil {
 		return nil
@@ -71,10 +74,11 @@ func (s storage) nonEmptyLocations(ctx context.Context, commander ceph.Commander
 	return names, nil
 }
 
-// observeDroppedPlacements looks for objects in the placements and storage classes that the spec has dropped.
+// observeDroppedPlacements looks for objects in the placements and storage classes that the spec has dropped. inUse means that
+// the zone may hold data.
 func (s *storage) observeDroppedPlacements(ctx context.Context, commander ceph.Commander, inUse bool) (err error) {
 	_, dropped, _ := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists) // editZone reports the error
-	s.occupied, err = s.nonEmptyLocations(ctx, commander, dropped)
+	s.droppedWithObjects, err = s.nonEmptyLocations(ctx, commander, dropped)
 	if waiting, ok := errors.AsType[*kit.WaitError](err); ok {
 		s.scanWait = &waiting.Wait
 		err = nil
@@ -85,9 +89,9 @@ func (s *storage) observeDroppedPlacements(ctx context.Context, commander ceph.C
 // editZone returns the zone with the desired layout, or a plan that refuses it.
 func (s storage) editZone(inUse bool) (rgw.Document, kit.Plan) {
 	zone, _, err := s.layout().EditZone(s.realm.Zone, inUse, s.poolExists)
-	if len(s.occupied) > 0 {
+	if len(s.droppedWithObjects) > 0 {
 		return nil, invalidSpec("spec.sharedPools.poolPlacements: a removed placement or storage class still has objects in " +
-			kit.Few(s.occupied) + "; restore it until they are deleted")
+			kit.Few(s.droppedWithObjects) + "; restore it until they are deleted")
 	}
 	return zone, kit.Plan{Err: err, Wait: s.scanWait}
 }

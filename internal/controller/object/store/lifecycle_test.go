@@ -29,41 +29,64 @@ import (
 )
 
 func TestLifecycleDedicatedPools(t *testing.T) {
-	s := newStore("my-store", dedicated+`, defaultRealm: true, gateway: {instances: 2, rgwConfig: {rgw_max_put_size: 1G}}, protocols: {swift: {accountInUrl: true}}`)
+	store := newStore("my-store", dedicated+`, defaultRealm: true, gateway: {instances: 2, rgwConfig: {rgw_max_put_size: 1G}}, protocols: {swift: {accountInUrl: true}}`)
 	bucket := ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}
 	lifecycle(t,
 		childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.DisruptionManagement.ManagePodBudgets = true }),
-		childtest.Create(s), childtest.Expect(s, "Ready", ready), shows(commits, "[1]"), shows(objectsOf(rgw.RootPool), "default.realm"),
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", ready),
+		shows(commits, "[1]"),
+		shows(objectsOf(rgw.RootPool), "default.realm"),
 		shows(inventory, "pool my-store.rgw.otp", entity+" rgw_max_put_size", "rgw_swift_account_in_url=true", "PodDisruptionBudget", "!default.rgw"),
-		shows(stored(s), `"endpoint":"http://rook-ceph-rgw-my-store.rook-ceph.svc:80"`, `"replicas":2`, `"keyGeneration":1`,
+		shows(stored(store), `"endpoint":"http://rook-ceph-rgw-my-store.rook-ceph.svc:80"`, `"replicas":2`, `"keyGeneration":1`,
 			"app=rook-ceph-rgw,ceph_daemon_id=my-store,rgw=my-store,rook_cluster=rook-ceph,rook_object_store=my-store"),
 
-		change(config.Set(entity, "rgw_bucket_quota_ttl", "7", false)),
-		respec(s, dedicated+`, gateway: {port: 81}`), childtest.Expect(s, "Ready", ready), shows(commits, "[2]"),
+		// A new spec removes the options that came from the old one, but not one that was set by hand.
+		changeCeph(config.Set(entity, "rgw_bucket_quota_ttl", "7", false)),
+		setStoreSpec(store, dedicated+`, gateway: {port: 81}`),
+		childtest.Expect(store, "Ready", ready),
+		shows(commits, "[2]"),
 		shows(committedGroup, "svc:81", "!svc:80"),
 		shows(inventory, "!rgw_max_put_size", "!rgw_swift_account_in_url", "!PodDisruptionBudget", "rgw_bucket_quota_ttl=7"),
 
-		write(bucket), childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket photos"),
-		childtest.Delete(gateways()), shows(inventory, "Deployment rook-ceph-rgw", "pool my-store.rgw.buckets.data"),
-		change(rgw.Remove{bucket}), childtest.Gone(s), shows(inventory, "!.rgw.", "!my-store"),
+		// A bucket blocks the deletion, and the gateways are kept running meanwhile.
+		write(bucket),
+		childtest.Delete(store),
+		childtest.Expect(store, blocked, kit.ReasonHasDependents, "bucket photos"),
+		childtest.Delete(gateways()),
+		shows(inventory, "Deployment rook-ceph-rgw", "pool my-store.rgw.buckets.data"),
+		changeCeph(rgw.Remove{bucket}),
+		childtest.Gone(store),
+		shows(inventory, "!.rgw.", "!my-store"),
 	)
 }
 
+// The first fixture runs the default Ceph, for comparison. On Ceph 18, the zone group lacks notification_v2, and cipherSuites
+// is reported as ignored.
 func TestStoreOnCeph18(t *testing.T) {
-	s := newStore("my-store", dedicated+`, security: {cipherSuites: [TLS_AES_128_GCM_SHA256]}`)
-	newFixture(t).play(childtest.Create(s), shows(committedGroup, "notification_v2"), shows(stored(s), "!SettingsIgnored"))
+	store := newStore("my-store", dedicated+`, security: {cipherSuites: [TLS_AES_128_GCM_SHA256]}`)
+	newFixture(t).play(
+		childtest.Create(store),
+		shows(committedGroup, "notification_v2"),
+		shows(stored(store), "!SettingsIgnored"),
+	)
 	f := newFixture(t)
 	f.cephBackend = rgwtest.Cluster{Cluster: f.RunRelease(t, "18.2.7").Ceph, T: t}
 	f.Ceph.SetOption("global", "mon_allow_pool_size_one", "true")
-	f.play(childtest.Create(s), childtest.Expect(s, "Ready", ready), shows(committedGroup, "resharding", "!notification_v2"),
-		shows(stored(s), "cipherSuites has no effect"))
+	f.play(
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", ready),
+		shows(committedGroup, "resharding", "!notification_v2"),
+		shows(stored(store), "cipherSuites has no effect"),
+	)
 }
 
 func TestCipherSuitesNeedAPointRelease(t *testing.T) {
 	for version, ignored := range map[string]bool{"19.2.4-0": true, "19.2.5-0": false, "20.2.2-0": true, "20.2.3-0": false} {
-		var s state
-		s.Store, s.Cluster.CephVersion = newStore("my-store", dedicated+`, security: {cipherSuites: [TLS_AES_128_GCM_SHA256]}`), version
-		if got := s.advisories()[0].Message; strings.Contains(got, "cipherSuites") != ignored {
+		var observed state
+		observed.Store = newStore("my-store", dedicated+`, security: {cipherSuites: [TLS_AES_128_GCM_SHA256]}`)
+		observed.Cluster.CephVersion = version
+		if got := observed.advisories()[0].Message; strings.Contains(got, "cipherSuites") != ignored {
 			t.Errorf("%s: SettingsIgnored says %q, want it to name cipherSuites: %t", version, got, ignored)
 		}
 	}
@@ -74,120 +97,186 @@ func TestLifecycleSharedPools(t *testing.T) {
 		return `sharedPools: {metadataPoolName: meta, dataPoolName: data, poolPlacements: [` + placements + `]}`
 	}
 	const fast = `{name: fast, default: true, metadataPoolName: meta, dataPoolName: data, storageClasses: [{name: COLD, dataPoolName: data}]}`
-	s, other := newStore("my-store", layout("")), newStore("other", layout(fast))
+	store := newStore("my-store", layout(""))
+	other := newStore("other", layout(fast))
 	cold := ceph.Object{Pool: "data", Namespace: "my-store.COLD", Name: "tail"}
 	lifecycle(t,
-		childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoPool, "spec.sharedPools.dataPoolName", "pool data"), shows(inventory, "!.rgw."),
-		createPools("meta", "data"), childtest.Expect(s, "Ready", ready), shows(inventory, "!my-store.rgw"),
+		// The store waits for its shared pools, and creates none of its own.
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", ReasonNoPool, "spec.sharedPools.dataPoolName", "pool data"),
+		shows(inventory, "!.rgw."),
+		createPools("meta", "data"),
+		childtest.Expect(store, "Ready", ready),
+		shows(inventory, "!my-store.rgw"),
 		shows(zoneOf, "meta:my-store.meta.root", "data:my-store.buckets.data", `"inline_data":true`, "!my-store.rgw"),
-		respec(s, layout(fast)), childtest.Expect(s, "Ready", ready), shows(commits, "[2]"),
-		shows(committedGroup, `"default_placement":"fast"`, `["COLD","STANDARD"]`), shows(zoneOf, "data:my-store.fast.data", "data:my-store.buckets.data"),
 
-		respec(s, layout(strings.Replace(fast, "dataPoolName: data", "dataPoolName: meta", 1))), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "placement fast"),
-		write(cold), respec(s, layout("")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "data:my-store.COLD"), shows(commits, "[2]"),
-		change(rgw.Remove{cold}), childtest.Expect(s, "Ready", ready), shows(committedGroup, "!fast"),
+		// A placement is added.
+		setStoreSpec(store, layout(fast)),
+		childtest.Expect(store, "Ready", ready),
+		shows(commits, "[2]"),
+		shows(committedGroup, `"default_placement":"fast"`, `["COLD","STANDARD"]`),
+		shows(zoneOf, "data:my-store.fast.data", "data:my-store.buckets.data"),
 
-		childtest.Create(other), childtest.Expect(other, "Ready", ready),
-		childtest.Delete(s), childtest.Gone(s), shows(objectsOf("meta"), "!my-store", "other.meta.users.uid"), shows(objectsOf(rgw.RootPool), "!my-store", "other"),
-		respec(other, layout(fast)+", preservePoolsOnDelete: true"), childtest.Delete(other), childtest.Gone(other),
-		shows(objectsOf("meta"), "other.meta.users.uid"), shows(objectsOf(rgw.RootPool), "!Name"),
-		deletePool("meta"), deletePool("data"), deletePool(rgw.RootPool),
+		// The placement cannot change its pool, and can be dropped only once it is empty.
+		setStoreSpec(store, layout(strings.Replace(fast, "dataPoolName: data", "dataPoolName: meta", 1))),
+		childtest.Expect(store, "Ready", kit.ReasonInvalidSpec, "placement fast"),
+		write(cold),
+		setStoreSpec(store, layout("")),
+		childtest.Expect(store, "Ready", kit.ReasonInvalidSpec, "data:my-store.COLD"),
+		shows(commits, "[2]"),
+		changeCeph(rgw.Remove{cold}),
+		childtest.Expect(store, "Ready", ready),
+		shows(committedGroup, "!fast"),
+
+		// A deletion removes only the store's own namespaces, and none with preservePoolsOnDelete.
+		childtest.Create(other),
+		childtest.Expect(other, "Ready", ready),
+		childtest.Delete(store),
+		childtest.Gone(store),
+		shows(objectsOf("meta"), "!my-store", "other.meta.users.uid"),
+		shows(objectsOf(rgw.RootPool), "!my-store", "other"),
+		setStoreSpec(other, layout(fast)+", preservePoolsOnDelete: true"),
+		childtest.Delete(other),
+		childtest.Gone(other),
+		shows(objectsOf("meta"), "other.meta.users.uid"),
+		shows(objectsOf(rgw.RootPool), "!Name"),
+		deletePool("meta"),
+		deletePool("data"),
+		deletePool(rgw.RootPool),
 	)
 }
 
-// The realm's endpoint and the admin's caps are outdated, because Rook never updates them.
+// A store as Rook leaves it is adopted without a commit or a restart. Its realm's endpoint and its admin's caps are outdated,
+// because Rook never updates them. The caps are completed.
 func TestLifecycleAdoption(t *testing.T) {
-	s, realm, old := newStore("my-store", dedicated), site("my-store"), gateways()
-	old.Spec = appsv1.DeploymentSpec{Replicas: new(int32(1)), Selector: &metav1.LabelSelector{MatchLabels: spec.Selector(s)}, Template: corev1.PodTemplateSpec{
-		ObjectMeta: metav1.ObjectMeta{Labels: spec.Selector(s)},
+	store := newStore("my-store", dedicated)
+	realm := site("my-store")
+	old := gateways()
+	old.Spec = appsv1.DeploymentSpec{Replicas: new(int32(1)), Selector: &metav1.LabelSelector{MatchLabels: spec.Selector(store)}, Template: corev1.PodTemplateSpec{
+		ObjectMeta: metav1.ObjectMeta{Labels: spec.Selector(store)},
 		Spec:       corev1.PodSpec{Containers: []corev1.Container{{Name: "rgw", Image: childtest.Cluster().Spec.CephVersion.Image, Command: []string{"radosgw"}}}},
 	}}
-	metadata, data := cephv1.PoolNames(s.Name)
+	metadata, data := cephv1.PoolNames(store.Name)
 	lifecycle(t,
-		createPools(append(metadata, data, rgw.RootPool)...), childtest.Create(old),
-		change(realm.Command("realm create"), realm.Command("zonegroup create", "--master", "--endpoints=http://127.0.0.1:1"),
+		createPools(append(metadata, data, rgw.RootPool)...),
+		childtest.Create(old),
+		changeCeph(realm.Command("realm create"), realm.Command("zonegroup create", "--master", "--endpoints=http://127.0.0.1:1"),
 			realm.Command("zone create", "--master", "--endpoints=http://127.0.0.1:1"), realm.Command("period update", "--commit"),
-			realm.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=x", "--caps=users=*"), auth.Create(entity, spec.User(s).Caps, "")),
-		childtest.Create(s), childtest.Expect(s, "Ready", ready), shows(commits, "[1]"),
+			realm.Command("user create", "--uid="+objectstore.AdminUser, "--display-name=x", "--caps=users=*"), auth.Create(entity, spec.User(store).Caps, "")),
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", ready),
+		shows(commits, "[1]"),
 		shows(func(_ context.Context, f *fixture) any { return f.template() }, "!castellan", "!annotations"),
 		shows(func(ctx context.Context, f *fixture) any { return must(realm.User(ctx, f, objectstore.AdminUser)) }, "accounts"),
-		respec(s, dedicated+`, gateway: {opsLogSidecar: {}}`), shows(stored(old), "ops-log"), shows(commits, "[1]"),
-		childtest.Delete(s), childtest.Gone(s), shows(inventory, "!.rgw."),
+		setStoreSpec(store, dedicated+`, gateway: {opsLogSidecar: {}}`),
+		shows(stored(old), "ops-log"),
+		shows(commits, "[1]"),
+		childtest.Delete(store),
+		childtest.Gone(store),
+		shows(inventory, "!.rgw."),
 	)
 }
 
-// running returns a fixture with a ready store.
+// running returns a fixture with the ready store "my-store", which has dedicated pools. fields are added to its spec, and begin
+// with a comma. before is played first.
 func running(t *testing.T, fields string, before ...kittest.Act) (*fixture, *cephv1.CephObjectStore) {
 	t.Helper()
-	f, s := newFixture(t), newStore("my-store", dedicated+fields)
-	f.play(append(before, childtest.Create(s), childtest.Expect(s, "Ready", ready))...)
-	return f, s
+	f := newFixture(t)
+	store := newStore("my-store", dedicated+fields)
+	f.play(append(before, childtest.Create(store), childtest.Expect(store, "Ready", ready))...)
+	return f, store
 }
 
 func TestSteadyStateAndReadiness(t *testing.T) {
-	f, s := running(t, "")
+	f, store := running(t, "")
+
+	// A restarted operator changes nothing, and runs no subprocess.
 	f.runs = nil
 	f.World.Check = func(_ context.Context, e kit.Effect) error { return fmt.Errorf("effect in steady state: %v", e) }
-	if f.play(change()); len(f.runs) > 0 {
-		t.Errorf("a restarted operator ran %v", f.runs)
+	f.play(reconcileAgain())
+	if len(f.runs) > 0 {
+		t.Errorf("a restarted operator ran %v, want no radosgw-admin command", f.runs)
 	}
-	f.World.Check, f.errorCode = nil, "InvalidAccessKeyId"
-	f.play(change(site(s.Name).Command("user rm", "--uid="+objectstore.AdminUser)),
-		childtest.Expect(s, "Ready", ReasonGatewayError, f.errorCode), shows(objectsOf("my-store.rgw.meta"), objectstore.AdminUser))
+
+	// When the gateways reject the operator's key, its deleted user is created again.
+	f.World.Check = nil
+	f.errorCode = "InvalidAccessKeyId"
+	f.play(
+		changeCeph(site(store.Name).Command("user rm", "--uid="+objectstore.AdminUser)),
+		childtest.Expect(store, "Ready", ReasonGatewayError, f.errorCode),
+		shows(objectsOf("my-store.rgw.meta"), objectstore.AdminUser),
+	)
+
+	// Neither the number of instances nor an option that applies at run time changes the pod template.
 	f.errorCode = ""
 	before := f.template()
-	f.play(respec(s, dedicated+`, gateway: {instances: 0, rgwConfig: {debug_rgw: "5"}}`), childtest.Expect(s, "Ready", ready))
+	f.play(
+		setStoreSpec(store, dedicated+`, gateway: {instances: 0, rgwConfig: {debug_rgw: "5"}}`),
+		childtest.Expect(store, "Ready", ready),
+	)
 	if f.template() != before {
 		t.Error("scaling or a run-time option replaced the pods")
 	}
 }
 
+// A single gateway is stopped only after its replacement is ready. The exception is on the host network, when the replacement
+// finds no node.
 func TestSingleGatewayWaitsForItsSuccessor(t *testing.T) {
-	for hostNetwork, withoutNode := range map[bool]string{false: `"maxUnavailable":0`, true: `"maxUnavailable":1`} {
+	for hostNetwork, wantWithoutNode := range map[bool]string{false: `"maxUnavailable":0`, true: `"maxUnavailable":1`} {
 		f, _ := running(t, fmt.Sprintf(", gateway: {hostNetwork: %t}", hostNetwork))
 		template := stored(gateways())(t.Context(), f).(*appsv1.Deployment).Spec.Template
 		successor := &corev1.Pod{ObjectMeta: named("successor"), Spec: template.Spec}
-		successor.Labels, successor.Annotations = template.Labels, template.Annotations
+		successor.Labels = template.Labels
+		successor.Annotations = template.Annotations
 		before := f.template()
-		f.play(childtest.Create(successor), shows(stored(gateways()), `"maxUnavailable":0`, "await-idle"),
+		f.play(
+			childtest.Create(successor),
+			shows(stored(gateways()), `"maxUnavailable":0`, "await-idle"),
 			do("find no node", func(ctx context.Context, f *fixture) error {
 				pod := stored(successor)(ctx, f).(*corev1.Pod)
 				pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable}}
 				return f.Client.Status().Update(ctx, pod)
-			}), shows(stored(gateways()), withoutNode))
+			}),
+			shows(stored(gateways()), wantWithoutNode),
+		)
 		if f.template() != before {
 			t.Error("the strategy replaced the pods")
 		}
 	}
 }
 
+// A valid change of a user's Secret restarts the gateways, and a broken or deleted Secret does not. During a rollout, the
+// operator trusts every certificate that a pod may still have.
 func TestSecretChanges(t *testing.T) {
-	f, s := running(t, `, gateway: {securePort: 443, sslCertificateRef: tls, rgwConfigFromSecret: {rgw_sts_key: {name: sts, key: k}}}`,
+	f, store := running(t, `, gateway: {securePort: 443, sslCertificateRef: tls, rgwConfigFromSecret: {rgw_sts_key: {name: sts, key: k}}}`,
 		childtest.Create(newCertificate()), childtest.Create(newSecret("sts", "k", "canary1")))
-	trusted := func(ctx context.Context, f *fixture) any {
-		data := stored(newSecret(objectstore.SecretName(s.Name)))(ctx, f).(*corev1.Secret).Data
+	trustedCertificates := func(ctx context.Context, f *fixture) any {
+		data := stored(newSecret(objectstore.SecretName(store.Name)))(ctx, f).(*corev1.Secret).Data
 		return strings.Count(objectstore.ParseConnection(data).Trust, "BEGIN")
 	}
+	const restartsPods, keepsPods = true, false
 	step := func(restarts bool, acts ...kittest.Act) {
 		t.Helper()
 		before := f.template()
-		if f.play(acts...); (f.template() != before) != restarts {
-			t.Errorf("want restart: %v", restarts)
+		f.play(acts...)
+		if got := f.template() != before; got != restarts {
+			t.Errorf("the gateways restarted = %v, want %v", got, restarts)
 		}
 	}
-	step(false, replace(newSecret("tls", "cert", "broken")), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "sslCertificateRef"))
+	step(keepsPods, replace(newSecret("tls", "cert", "broken")), childtest.Expect(store, "Ready", kit.ReasonInvalidSpec, "sslCertificateRef"))
 	f.stuck = true
-	step(true, replace(newCertificate()), shows(trusted, "2"))
-	step(true, replace(newCertificate()), shows(trusted, "3")) // a stuck rollout can be corrected
+	step(restartsPods, replace(newCertificate()), shows(trustedCertificates, "2"))
+	step(restartsPods, replace(newCertificate()), shows(trustedCertificates, "3")) // a stuck rollout can be corrected
 	f.stuck = false
-	step(false, change(), childtest.Expect(s, "Ready", ready), shows(trusted, "1"))
-	step(true, replace(newSecret("sts", "k", "canary2")), shows(stored(gateways()), "!canary"))
-	step(false, childtest.Delete(newSecret("sts")), childtest.Expect(s, "Ready", "ReferenceNotFound", "rgwConfigFromSecret[rgw_sts_key]"),
+	step(keepsPods, reconcileAgain(), childtest.Expect(store, "Ready", ready), shows(trustedCertificates, "1"))
+	step(restartsPods, replace(newSecret("sts", "k", "canary2")), shows(stored(gateways()), "!canary"))
+	step(keepsPods, childtest.Delete(newSecret("sts")), childtest.Expect(store, "Ready", "ReferenceNotFound", "rgwConfigFromSecret[rgw_sts_key]"),
 		shows(inventory, "rgw_sts_key=canary2"), shows(commits, "[1]"))
 }
 
+// The table maps a word that the status must have to a store that must be refused.
 func TestBadInputCreatesNothing(t *testing.T) {
-	for field, s := range map[string]*cephv1.CephObjectStore{
+	for field, store := range map[string]*cephv1.CephObjectStore{
 		"metadata.name":                  newStore(strings.Repeat("x", 39), dedicated),
 		"no dots":                        newStore("a.b", dedicated),
 		"spec.zone.name":                 newStore("s", `zone: {name: z}`),
@@ -209,16 +298,24 @@ func TestBadInputCreatesNothing(t *testing.T) {
 		"poolPlacements[1].default":      newStore("s", `sharedPools: {poolPlacements: [{name: a, default: true}, {name: b, default: true}]}`),
 	} {
 		t.Run(field, func(t *testing.T) {
-			newFixture(t).play(childtest.Create(s), shows(stored(s), field, `!"phase":"Ready"`), shows(inventory, "!.rgw.root", "!.rgw.meta", "!Deployment", "!Service"),
-				childtest.Delete(s), childtest.Gone(s), shows(inventory, "!.rgw.", "!-rgw-"))
+			newFixture(t).play(
+				childtest.Create(store),
+				shows(stored(store), field, `!"phase":"Ready"`),
+				shows(inventory, "!.rgw.root", "!.rgw.meta", "!Deployment", "!Service"),
+				childtest.Delete(store),
+				childtest.Gone(store),
+				shows(inventory, "!.rgw.", "!-rgw-"),
+			)
 		})
 	}
 }
 
+// One store uses nearly every setting, with all credentials in the Secret "all". They must reach the pod or the config
+// database, the passwords ("canary") must reach neither, and all must go when the spec drops them.
 func TestGatewaySettings(t *testing.T) {
 	const vault = `KMS_PROVIDER: vault, VAULT_ADDR: "https://vault", VAULT_SECRET_ENGINE: `
 	certificate := newCertificate().Data
-	f, s := running(t, `, hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}, protocols: {swift: {urlPrefix: /}},
+	f, store := running(t, `, hosting: {advertiseEndpoint: {dnsName: s3.example.net, port: 443, useTls: true}}, protocols: {swift: {urlPrefix: /}},
 		auth: {keystone: {url: "https://keystone/identity/v3/", acceptedRoles: [a, b], serviceUserSecretName: all, revocationInterval: 5}},
 		security: {sslOptions: {tlsv1_1: true}, ciphers: [A, B], kms: {tokenSecretName: all, connectionDetails: {`+vault+`kv, VAULT_BACKEND_PATH: rgw}},
 			s3: {connectionDetails: {`+vault+`transit, VAULT_AUTH_METHOD: agent, VAULT_CACERT: all}}},
@@ -226,65 +323,123 @@ func TestGatewaySettings(t *testing.T) {
 			rgwCommandFlags: {debug_rgw: "9"}, additionalVolumeMounts: [{subPath: ldap, volumeSource: {secret: {secretName: all}}}]}`,
 		childtest.Create(newSecret("all", "cert", string(certificate["tls.key"])+string(certificate["tls.crt"]), "cabundle", string(certificate["tls.crt"]),
 			"token", "canary", "OS_PASSWORD", "canary", "OS_USERNAME", "u", "OS_PROJECT_NAME", "p", "OS_USER_DOMAIN_NAME", "d")))
-	f.play(shows(stored(gateways()), "!canary", "beast tcp_nodelay=1 port=80 ssl_port=443", "ssl_options=no_sslv2:no_sslv3:no_tlsv1 ssl_ciphers=A:B", "CURL_CA_BUNDLE",
-		"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
-		"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
-		shows(inventory, "rgw_keystone_accepted_roles=a,b", "rgw_keystone_url=https://keystone/identity", "!identity/v3", "!canary"), shows(stored(s), `"endpoint":"https://s3.example.net:443"`),
-		childtest.Expect(s, names.ConditionSettingsIgnored, "NoEffect", "revocationInterval"),
-		respec(s, dedicated), shows(inventory, "!keystone", "!-files-"), shows(stored(s), "!"+names.ConditionSettingsIgnored))
+	f.play(
+		shows(stored(gateways()), "!canary", "beast tcp_nodelay=1 port=80 ssl_port=443", "ssl_options=no_sslv2:no_sslv3:no_tlsv1 ssl_ciphers=A:B", "CURL_CA_BUNDLE",
+			"--rgw-enable-apis=swift,", "127.0.0.1:80/info", "--rgw-dns-name=s3.example.net,", ".svc.cluster.local", "--rgw-crypt-vault-prefix=/v1/rgw/data",
+			"--rgw-crypt-sse-s3-vault-ssl-cacert", "!sse-s3-vault-token", "read-policy=localize", `"--debug-rgw=9"]`, "/var/rgw/ldap", "requiredDuringScheduling"),
+		shows(inventory, "rgw_keystone_accepted_roles=a,b", "rgw_keystone_url=https://keystone/identity", "!identity/v3", "!canary"),
+		shows(stored(store), `"endpoint":"https://s3.example.net:443"`),
+		childtest.Expect(store, names.ConditionSettingsIgnored, "NoEffect", "revocationInterval"),
+		setStoreSpec(store, dedicated),
+		shows(inventory, "!keystone", "!-files-"),
+		shows(stored(store), "!"+names.ConditionSettingsIgnored),
+	)
 }
 
 func TestStoresShareRootPoolAndDashboard(t *testing.T) {
-	f, s := running(t, "", childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.Dashboard.Enabled = true }))
+	f, store := running(t, "", childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.Dashboard.Enabled = true }))
 	safer := newStore("safer", strings.ReplaceAll(dedicated, "size: 1", "size: 3"))
 	rootSize := func(ctx context.Context, f *fixture) any {
 		return must(pool.Recent(ctx, ceph.Recently(f))).Pools[rgw.RootPool].Size
 	}
-	guest, namesake := newStore("guest", `sharedPools: {metadataPoolName: p, dataPoolName: p}`), newStore("my-store-a-1", dedicated)
-	f.play(childtest.Create(namesake), childtest.Expect(namesake, "Ready", child.ReasonConflict, "my-store"), childtest.Delete(namesake),
-		shows(rootSize, "1"), createPools("p"), childtest.Create(guest), shows(rootSize, "3"), childtest.Delete(guest))
-	f.play(childtest.Create(safer), shows(rootSize, "3"), shows(inventory, "my-store-dashboard-admin", "safer-dashboard-admin"),
-		respec(s, dedicated+`, gateway: {dashboardEnabled: false}`), shows(inventory, "!my-store-dashboard-admin", "safer-dashboard-admin"),
+	guest := newStore("guest", `sharedPools: {metadataPoolName: p, dataPoolName: p}`)
+	namesake := newStore("my-store-a-1", dedicated)
+	f.play(
+		// A store whose cephx user would inherit the options of "my-store" is refused.
+		childtest.Create(namesake),
+		childtest.Expect(namesake, "Ready", child.ReasonConflict, "my-store"),
+		childtest.Delete(namesake),
+
+		// A store in a shared pool with three replicas raises the size of the root pool.
+		shows(rootSize, "1"),
+		createPools("p"),
+		childtest.Create(guest),
+		shows(rootSize, "3"),
+		childtest.Delete(guest),
+	)
+
+	// Each store has its own entry in the dashboard's settings. The root pool keeps its size when the safer store goes.
+	f.play(
+		childtest.Create(safer),
+		shows(rootSize, "3"),
+		shows(inventory, "my-store-dashboard-admin", "safer-dashboard-admin"),
+		setStoreSpec(store, dedicated+`, gateway: {dashboardEnabled: false}`),
+		shows(inventory, "!my-store-dashboard-admin", "safer-dashboard-admin"),
 		shows(objectsOf("my-store.rgw.meta"), "!"+objectstore.DashboardUser),
-		childtest.Delete(safer), shows(inventory, "!safer", "!RGW_API", "pool .rgw.root"), shows(rootSize, "3"), childtest.Expect(s, "Ready", ready))
+		childtest.Delete(safer),
+		shows(inventory, "!safer", "!RGW_API", "pool .rgw.root"),
+		shows(rootSize, "3"),
+		childtest.Expect(store, "Ready", ready),
+	)
 }
 
+// An external store needs only the Secret with the admin's keys. The fixture has no Ceph backend, so any use of it would fail.
 func TestExternalStore(t *testing.T) {
-	f, s := newFixture(t), newStore("external", `gateway: {securePort: 443, externalRgwEndpoints: [{hostname: a.example.net}, {ip: "::1"}]}`)
+	f := newFixture(t)
+	store := newStore("external", `gateway: {securePort: 443, externalRgwEndpoints: [{hostname: a.example.net}, {ip: "::1"}]}`)
 	f.cephBackend = nil
-	f.play(childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.External.Enable = true }),
-		childtest.Create(s), childtest.Expect(s, "Ready", "ReferenceNotFound", objectstore.AdminUser),
-		childtest.Create(newSecret(objectstore.AdminUser, "accessKey", "a", "secretKey", "b")), childtest.Expect(s, "Ready", ready),
-		shows(stored(s), "https://[::1]:443"),
+	f.play(
+		childtest.Edit(childtest.Cluster(), func(c *cephv1.CephCluster) { c.Spec.External.Enable = true }),
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", "ReferenceNotFound", objectstore.AdminUser),
+		childtest.Create(newSecret(objectstore.AdminUser, "accessKey", "a", "secretKey", "b")),
+		childtest.Expect(store, "Ready", ready),
+		shows(stored(store), "https://[::1]:443"),
 		shows(func(ctx context.Context, f *fixture) any {
-			return must((&objectstore.Opener{Cache: f.Client, Live: f.Client}).Open(ctx, client.ObjectKeyFromObject(s))).URL
+			return must((&objectstore.Opener{Cache: f.Client, Live: f.Client}).Open(ctx, client.ObjectKeyFromObject(store))).URL
 		}, "https://a.example.net:443"),
-		childtest.Delete(s), childtest.Gone(s), childtest.Gone(newSecret(objectstore.SecretName(s.Name))))
+		childtest.Delete(store),
+		childtest.Gone(store),
+		childtest.Gone(newSecret(objectstore.SecretName(store.Name))),
+	)
 }
 
-// A rejected option is retried, so this world never becomes idle.
+// A rejected option is retried forever, so the test runs two reconciles by hand instead of waiting for the controller to become
+// idle.
 func TestRejectedOptionCreatesNoPool(t *testing.T) {
-	f, s := newFixture(t), newStore("s", dedicated+`, gateway: {rgwConfig: {rgw_typo: x}}`)
+	f := newFixture(t)
+	store := newStore("s", dedicated+`, gateway: {rgwConfig: {rgw_typo: x}}`)
 	once := do("reconcile", func(ctx context.Context, f *fixture) error {
-		_, err := f.World.Drivers[0](f.World.Env).Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(s)})
+		_, err := f.World.Drivers[0](f.World.Env).Reconcile.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(store)})
 		return err
 	})
-	for _, act := range []kittest.Act{childtest.Create(s), once, once, shows(stored(s), "rgwConfig[rgw_typo]: unrecognized"), shows(inventory, "!pool s.rgw"), childtest.Delete(s)} {
+	for _, act := range []kittest.Act{
+		childtest.Create(store),
+		once,
+		once,
+		shows(stored(store), "rgwConfig[rgw_typo]: unrecognized"),
+		shows(inventory, "!pool s.rgw"),
+		childtest.Delete(store),
+	} {
 		if err := act.Do(t.Context(), f.World); err != nil {
 			t.Fatal(err)
 		}
 	}
-	f.play(change(), childtest.Gone(s), shows(inventory, "!rgw."))
+	f.play(
+		reconcileAgain(),
+		childtest.Gone(store),
+		shows(inventory, "!rgw."),
+	)
 }
 
+// The store changes from HTTP to HTTPS. Until the rollout ends, the Service keeps its HTTP port, and the operator keeps using
+// it.
 func TestOldPortsStayDuringRollout(t *testing.T) {
-	f, s := running(t, "", childtest.Create(newCertificate()))
-	service := stored(&corev1.Service{ObjectMeta: named(s.ServiceName())})
+	f, store := running(t, "", childtest.Create(newCertificate()))
+	service := stored(&corev1.Service{ObjectMeta: named(store.ServiceName())})
 	url := func(ctx context.Context, f *fixture) any {
-		return objectstore.ParseConnection(stored(newSecret(objectstore.SecretName(s.Name)))(ctx, f).(*corev1.Secret).Data).URL
+		return objectstore.ParseConnection(stored(newSecret(objectstore.SecretName(store.Name)))(ctx, f).(*corev1.Secret).Data).URL
 	}
 	f.stuck = true
-	f.play(respec(s, dedicated+`, gateway: {securePort: 443, sslCertificateRef: tls}`), shows(service, `"targetPort":"http"`), shows(url, "http://"))
+	f.play(
+		setStoreSpec(store, dedicated+`, gateway: {securePort: 443, sslCertificateRef: tls}`),
+		shows(service, `"targetPort":"http"`),
+		shows(url, "http://"),
+	)
 	f.stuck = false
-	f.play(change(), shows(service, `!"targetPort":"http"`, `"targetPort":"https"`), shows(url, "https://"))
+	f.play(
+		reconcileAgain(),
+		shows(service, `!"targetPort":"http"`, `"targetPort":"https"`),
+		shows(url, "https://"),
+	)
 }

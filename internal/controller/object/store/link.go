@@ -23,6 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file reaches the gateways of other zones with a realm's system key. It ends with helpers that the multisite controllers
+// share.
+
 const (
 	// retry is the interval for waits that a watch does not end.
 	retry = 5 * time.Second
@@ -30,15 +33,16 @@ const (
 	reachTimeout = 5 * time.Second
 )
 
-// link is how the operator authenticates to the gateways of a realm, and they to it.
+// link holds what the operator needs to talk to the gateways of a realm: the system key, and the CAs to trust.
 type link struct {
 	realm string
 	// realmID, if set, is the ID that the gateways' realm must have.
 	realmID string
 	// secret is the realm's Secret, or nil.
 	secret *corev1.Secret
-	key    rgw.Key
-	// previous is the access key that the Secret's key replaces, or zero.
+	// key signs the requests. It is the Secret's key, unless forRealm has replaced it.
+	key rgw.Key
+	// previous is the access key that a rotation replaces with the Secret's key, or zero.
 	previous ceph.Secret
 }
 
@@ -71,7 +75,8 @@ func (l link) problem() string {
 	return ""
 }
 
-// forRealm returns the link of an existing realm. A zone that has joined keeps the key that it has.
+// forRealm returns a copy of l that accepts only gateways of the realm in have. If the local zone is in the period, the copy
+// uses the zone's own system key, which may differ from the Secret's.
 func (l link) forRealm(have rgw.State) link {
 	if key := rgw.SystemKey(have.Zone); !key.IsZero() && have.Committed() != nil {
 		l.key = key
@@ -108,7 +113,8 @@ func (l link) reach(ctx context.Context, stores *objectstore.Opener, endpoints [
 	return nil, nil, errors.New(cmp.Or(kit.FewOf(problems, "; "), "it has no endpoints"))
 }
 
-// authenticatedEndpoints returns the endpoints whose replies come from a verified server. The realm's key signs only requests.
+// authenticatedEndpoints returns the endpoints that use HTTPS with a verified certificate. Only their replies can be trusted,
+// because the realm's key signs requests but not replies.
 func (l link) authenticatedEndpoints(endpoints []string) (verified []string) {
 	if objectstore.ParseConnection(ptr.Deref(l.secret, corev1.Secret{}).Data).InsecureSkipVerify {
 		return nil
@@ -121,18 +127,21 @@ func (l link) authenticatedEndpoints(endpoints []string) (verified []string) {
 	return verified
 }
 
+// noMaster returns the wait for a master zone that cannot be reached.
 func noMaster(have rgw.State, err error) *kit.Wait {
 	return &kit.Wait{Reason: ReasonNoMaster, Blocked: true, For: retry,
 		Message: fmt.Sprintf("cannot reach master zone %s: %v", have.Master().Text("name"), err),
 		Hint:    "it needs a running CephObjectStore and, from another Kubernetes cluster, spec.customEndpoints"}
 }
 
+// missing returns the wait for a resource that field names and that does not exist.
 func missing(reason, field, kind, name string) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf("%s: %s %q does not exist", field, kind, name), Blocked: true,
 		Hint: "create it, or correct the field"}
 }
 
-// lookup reads the resource that a field names, or returns nil.
+// lookup reads the resource of the given name in the namespace of from. It returns nil if there is none, or if the name is
+// invalid.
 func lookup[T any, P interface {
 	*T
 	kit.Object

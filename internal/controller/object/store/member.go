@@ -21,6 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file has what is special to a zone member: a store whose spec.zone names a CephObjectZone.
+
 // membership is the observed state of a store in a CephObjectZone.
 type membership struct {
 	zone *cephv1.CephObjectZone
@@ -30,13 +32,15 @@ type membership struct {
 	zoneWait *kit.Wait
 	// adminWait is set while a secondary zone lacks the operator's user.
 	adminWait *kit.Wait
-	// createAdminAt is a gateway of the master zone if the master zone lacks the user too.
+	// createAdminAt is the gateway of the master zone at which to create the operator's user. It is nil unless the master lacks
+	// it too.
 	createAdminAt rgw.Gateway
 }
 
 // isZoneMember reports whether the store serves a CephObjectZone, and so has no pools or realm of its own.
 func (s state) isZoneMember() bool { return s.Store.Spec.IsMultisite() && !s.Store.Spec.IsExternal() }
 
+// secondary reports whether the store serves a zone that is not the master of its realm.
 func (s state) secondary() bool { return s.isZoneMember() && s.realm != nil && s.realm.Secondary() }
 
 func zoneNotReady(name string) *kit.Wait {
@@ -96,8 +100,10 @@ func observeMembership(ctx context.Context, observed *state, cluster access.Clus
 
 	root := rgw.Location(observed.realm.Zone.Text("domain_root"))
 	switch {
+	// The zone is not in the period under its zone group, or its metadata pool is missing.
 	case observed.realm.Foreign() || observed.realm.Committed().Text("name") != observed.site.Group || !observed.poolExists(root.Pool()):
 		observed.zoneWait = zoneNotReady(observed.site.Zone)
+	// spec.zone.name was edited to name a zone with other buckets. The store's users and claims would lose theirs.
 	case observed.record.DomainRoot != "" && observed.record.DomainRoot != root:
 		observed.zoneWait = invalidSpec(fmt.Sprintf("spec.zone.name: the store serves the buckets in %s, and zone %s has others; "+
 			"restore the setting and create another store", observed.record.DomainRoot, observed.site.Zone)).Wait
@@ -110,8 +116,8 @@ func observeMembership(ctx context.Context, observed *state, cluster access.Clus
 	return nil
 }
 
-// observeLastGateways finds what needs the last store of a zone: the zones that follow it, and
-// buckets that no other zone serves. Deleting the store deletes no data in any case.
+// observeLastGateways adds the blockers for deleting the last store of a zone: the zones whose master it is, and buckets that
+// no other zone serves. Deleting the store deletes no data in any case.
 func (s *state) observeLastGateways(ctx context.Context, commander ceph.Commander) error {
 	neverServed := s.deployment == nil && !hasRun(s.Store)
 	keepsServing := func(other *cephv1.CephObjectStore) bool {
@@ -130,9 +136,9 @@ func (s *state) observeLastGateways(ctx context.Context, commander ceph.Commande
 	return s.addBucketBlockers(ctx, commander, rgw.Location(s.realm.Zone.Text("domain_root")))
 }
 
-// observeServedZones sets spec.zone.name in s.stores to the zone that each store serves. While an edit
-// of that field is refused, the gateways stay where they are.
-func (s *storage) observeServedZones(ctx context.Context, from client.Reader) error {
+// applyRecordedZones overwrites spec.zone.name in the copies in s.stores with the zone that each store really serves. The two
+// differ while an edit of that field is refused, because the gateways stay where they are.
+func (s *storage) applyRecordedZones(ctx context.Context, from client.Reader) error {
 	for i := range s.stores {
 		store := &s.stores[i]
 		recorded, _, err := storeRecord.Of(store.Name).Read(ctx, from, store.Namespace)
@@ -140,6 +146,7 @@ func (s *storage) observeServedZones(ctx context.Context, from client.Reader) er
 			return err
 		}
 
+		// A store with its own realm can join only the CephObjectZone of its own name, which converts that realm to multisite.
 		converting := store.Spec.Zone.Name == store.Name
 		staysInOwnZone := recorded.DomainRoot != "" && !converting
 		if recorded.Zone != "" || staysInOwnZone {
@@ -164,8 +171,8 @@ const adminPath = "/admin/user?uid=" + objectstore.AdminUser
 // observeMasterAdmin asks the master zone for the operator's user while a secondary zone lacks it.
 // Nobody else creates it if the master is not run by an operator.
 func (c *controller) observeMasterAdmin(ctx context.Context, observed *state, _ access.Cluster) error {
-	admin, read := observed.users[objectstore.AdminUser]
-	userMissing := read && admin == nil
+	admin, wasRead := observed.users[objectstore.AdminUser]
+	userMissing := wasRead && admin == nil
 	if !observed.secondary() || !userMissing {
 		return nil
 	}
@@ -197,6 +204,7 @@ func (s state) planMasterAdmin() (plan kit.Plan) {
 	return plan
 }
 
+// createAdmin is the action that creates the operator's RGW user through a gateway of the master zone.
 type createAdmin struct{ master rgw.Gateway }
 
 // String implements kit.Action.

@@ -31,6 +31,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/rgwtest"
 )
 
+// The multisite tests use the realm "world" with the zone group "eu". Its first master is the zone "west", whose gateway
+// is at westURL. The secondary is "east". Keys contain "canary", so that a leak can be found.
 const westURL = "https://127.0.0.1:1"
 
 // peer is the gateway of the master zone, and of the local zone for its sync status.
@@ -55,7 +57,8 @@ func (p *peer) RoundTrip(req *http.Request) (*http.Response, error) {
 	return p.Gateway.RoundTrip(req)
 }
 
-// logs answers as Ceph 20.2.4 does, with one shard.
+// logs answers the requests for sync status and logs as Ceph 20.2.4 does, with one shard. West has applied the data log of east
+// up to marker 3, and east that of west up to marker 7.
 func (p *peer) logs(r rgwtest.Request) *rgwtest.Response {
 	switch data := r.Query.Get("type") == "data"; {
 	case r.Key != "log":
@@ -78,6 +81,7 @@ func (p *peer) logs(r rgwtest.Request) *rgwtest.Response {
 	return rgwtest.OK(`{"marker":"","last_update":"0.000000","truncated":false,"entries":[]}`)
 }
 
+// serveMaster makes the peer answer as the zone "west" of cluster.
 func (f *fixture) serveMaster(cluster rgwtest.Cluster) {
 	f.peer = &peer{Gateway: rgwtest.NewGateway("world-system-user", "canary-access", "canary-secret"), cluster: cluster}
 	f.peer.Extensions = append(f.peer.Extensions, cluster.Periods("world"), cluster.Zone(inZone("west")), f.peer.logs)
@@ -106,7 +110,12 @@ func atMaster(actions ...kit.Action) kittest.Act {
 	})
 }
 
-func masterDown(down bool) kittest.Act {
+// westDown makes the gateway at westURL refuse connections, until westUp.
+func westDown() kittest.Act { return setWestDown(true) }
+
+func westUp() kittest.Act { return setWestDown(false) }
+
+func setWestDown(down bool) kittest.Act {
 	return do("master down", func(_ context.Context, f *fixture) error {
 		f.peer.down = down
 		return nil
@@ -127,6 +136,7 @@ func twoClusters(t testing.TB) *fixture {
 	return must(f, atMaster(byHand()...).Do(t.Context(), f.World))
 }
 
+// withCrashes runs acts on fixtures from build, and repeats them with crashes of the operator.
 func withCrashes(t *testing.T, build func(testing.TB) *fixture, acts ...kittest.Act) {
 	kittest.Run(t, scenario(func(t testing.TB) *kittest.World { return build(t).World }, acts))
 }
@@ -135,6 +145,7 @@ func realmKeys() *corev1.Secret {
 	return newSecret("world-keys", "access-key", "canary-access", "secret-key", "canary-secret\n")
 }
 
+// newRealm returns the realm "world". pull is spec.pull.endpoint, or "" for a realm that is created here.
 func newRealm(pull string) *cephv1.CephObjectRealm {
 	return &cephv1.CephObjectRealm{ObjectMeta: named("world"), Spec: cephv1.ObjectRealmSpec{Pull: cephv1.PullSpec{Endpoint: pull}}}
 }
@@ -143,12 +154,14 @@ func newGroup(name string) *cephv1.CephObjectZoneGroup {
 	return &cephv1.CephObjectZoneGroup{ObjectMeta: named(name), Spec: cephv1.ObjectZoneGroupSpec{Realm: "world"}}
 }
 
+// newZone returns a zone in the group "eu" whose pools are deleted with it. fields override its spec, in YAML.
 func newZone(name, fields string) *cephv1.CephObjectZone {
 	z := &cephv1.CephObjectZone{ObjectMeta: named(name), Spec: cephv1.ObjectZoneSpec{ZoneGroup: "eu", PreservePoolsOnDelete: new(false)}}
 	return must(z, yaml.UnmarshalStrict([]byte("{"+fields+"}"), &z.Spec))
 }
 
-func rezone(z *cephv1.CephObjectZone, fields string) kittest.Act {
+// setZoneSpec replaces the spec of a zone with that of newZone.
+func setZoneSpec(z *cephv1.CephObjectZone, fields string) kittest.Act {
 	return childtest.Edit(newZone(z.Name, ""), func(z *cephv1.CephObjectZone) { z.Spec = newZone("", fields).Spec })
 }
 
@@ -165,44 +178,76 @@ func all(act func(kit.Object) kittest.Act, objs ...kit.Object) kittest.Act {
 
 func isReady(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", ready) }
 
+// localPeriod is the realm's current period in the fixture's cluster. Each commit raises its epoch, and each change of the
+// master its ID.
 func localPeriod(ctx context.Context, f *fixture) any {
 	return must(inZone("west").Get(ctx, f, "period"))
 }
 
+// masterPeriod is the realm's current period in the cluster of "west".
 func masterPeriod(ctx context.Context, f *fixture) any {
 	return must(inZone("west").Get(ctx, f.peer.cluster, "period"))
 }
 
-// adminArrives is the metadata sync of the operator's user.
+// adminArrives creates the operator's user in a zone, as the metadata sync would.
 func adminArrives(zone string) kittest.Act {
-	return change(inZone(zone).Command("user create", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
+	return changeCeph(inZone(zone).Command("user create", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
 }
 
 func TestLifecycleMasterZone(t *testing.T) {
-	realm, group, zone := newRealm(""), newGroup("eu"), newZone("west", dedicated)
+	realm := newRealm("")
+	group := newGroup("eu")
+	zone := newZone("west", dedicated)
 	realm.Spec.DefaultRealm = true
-	s, second := newStore("my-store", `zone: {name: west}, hosting: {dnsNames: [s3.example.net]}`), newStore("second", `zone: {name: west}`)
+	store := newStore("my-store", `zone: {name: west}, hosting: {dnsNames: [s3.example.net]}`)
+	second := newStore("second", `zone: {name: west}`)
 	bucket := ceph.Object{Pool: "west.rgw.meta", Namespace: "root", Name: "photos"}
 	acts := []kittest.Act{
-		childtest.Create(s), childtest.Expect(s, "Ready", ReasonNoZone, "spec.zone.name"),
-		childtest.Create(zone), childtest.Expect(zone, "Ready", ReasonNoGroup, "spec.zoneGroup"),
-		childtest.Create(group), childtest.Expect(group, "Ready", ReasonNoRealm, "spec.realm"), shows(inventory, "!.rgw."),
-		childtest.Create(realm), all(isReady, realm, group, zone, s), shows(stored(zone), "!"+names.ConditionSynced),
-		shows(localPeriod, `"epoch":1,`, "rgw-my-store.rook-ceph.svc:80"), shows(objectsOf(rgw.RootPool), "default.realm"),
-		shows(objectsOf("west.rgw.meta"), "world-system-user", objectstore.AdminUser), shows(inventory, "!my-store.rgw", "!default.rgw", "rgw_zonegroup=eu"),
+		// The resources are created in reverse order, and each waits for its parent.
+		childtest.Create(store),
+		childtest.Expect(store, "Ready", ReasonNoZone, "spec.zone.name"),
+		childtest.Create(zone),
+		childtest.Expect(zone, "Ready", ReasonNoGroup, "spec.zoneGroup"),
+		childtest.Create(group),
+		childtest.Expect(group, "Ready", ReasonNoRealm, "spec.realm"),
+		shows(inventory, "!.rgw."),
+		childtest.Create(realm),
+		all(isReady, realm, group, zone, store),
+		shows(stored(zone), "!"+names.ConditionSynced),
+		shows(localPeriod, `"epoch":1,`, "rgw-my-store.rook-ceph.svc:80"),
+		shows(objectsOf(rgw.RootPool), "default.realm"),
+		shows(objectsOf("west.rgw.meta"), "world-system-user", objectstore.AdminUser),
+		shows(inventory, "!my-store.rgw", "!default.rgw", "rgw_zonegroup=eu"),
 		shows(stored(gateways()), "--rgw-realm=world", "--rgw-zonegroup=eu", "--rgw-zone=west"),
 
-		childtest.Delete(realmKeys()), shows(inventory, "Secret world-keys"), shows(stored(zone), "!"+names.ConditionSettingsIgnored), // the same keys again
-		childtest.Create(second), isReady(second), shows(localPeriod, `"epoch":2,`, "rgw-second", "rgw-my-store"),
-		respec(second, `zone: {name: west}, gateway: {disableMultisiteSyncTraffic: true}`), shows(localPeriod, `"epoch":3,`, "!rgw-second"),
-		rezone(zone, dedicated+`, customEndpoints: ["http://localhost:1"]`), shows(localPeriod, `"epoch":4,`, "localhost:1", "!rgw-my-store"),
+		// A deleted Secret returns with the keys that the zone uses.
+		childtest.Delete(realmKeys()),
+		shows(inventory, "Secret world-keys"),
+		shows(stored(zone), "!"+names.ConditionSettingsIgnored),
+
+		// The zone's endpoints follow its stores, unless it has custom ones.
+		childtest.Create(second),
+		isReady(second),
+		shows(localPeriod, `"epoch":2,`, "rgw-second", "rgw-my-store"),
+		setStoreSpec(second, `zone: {name: west}, gateway: {disableMultisiteSyncTraffic: true}`),
+		shows(localPeriod, `"epoch":3,`, "!rgw-second"),
+		setZoneSpec(zone, dedicated+`, customEndpoints: ["http://localhost:1"]`),
+		shows(localPeriod, `"epoch":4,`, "localhost:1", "!rgw-my-store"),
 		shows(stored(gateways()), ",localhost,"),
 
-		write(bucket), childtest.Delete(second), childtest.Gone(second),
-		all(childtest.Delete, realm, group, zone, s), childtest.Expect(realm, blocked, kit.ReasonHasDependents, "eu"),
-		childtest.Expect(group, blocked, kit.ReasonHasDependents, "west"), childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store", "bucket photos"),
-		childtest.Expect(s, blocked, kit.ReasonHasDependents, "bucket photos"), shows(inventory, "Deployment"),
-		change(rgw.Remove{bucket}), all(childtest.Gone, realm, group, zone, s), shows(inventory, "!.rgw.", "!west", "!world"),
+		// A bucket blocks the deletion of the last store, and through it of everything else.
+		write(bucket),
+		childtest.Delete(second),
+		childtest.Gone(second),
+		all(childtest.Delete, realm, group, zone, store),
+		childtest.Expect(realm, blocked, kit.ReasonHasDependents, "eu"),
+		childtest.Expect(group, blocked, kit.ReasonHasDependents, "west"),
+		childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store", "bucket photos"),
+		childtest.Expect(store, blocked, kit.ReasonHasDependents, "bucket photos"),
+		shows(inventory, "Deployment"),
+		changeCeph(rgw.Remove{bucket}),
+		all(childtest.Gone, realm, group, zone, store),
+		shows(inventory, "!.rgw.", "!west", "!world"),
 	}
 	if f := oneCluster(t); f.useRealCeph() {
 		f.play(acts...)
@@ -212,167 +257,330 @@ func TestLifecycleMasterZone(t *testing.T) {
 }
 
 func TestLifecyclePulledRealm(t *testing.T) {
-	realm, group, zone, s := newRealm(westURL), newGroup("eu"), newZone("east", dedicated), newStore("my-store", `zone: {name: east}`)
+	realm := newRealm(westURL)
+	group := newGroup("eu")
+	zone := newZone("east", dedicated)
+	store := newStore("my-store", `zone: {name: east}`)
 	withCrashes(t, twoClusters,
-		all(childtest.Create, realmKeys(), realm, group, zone, s), all(isReady, realm, group, zone),
+		// East joins. Its store creates the operator's user at the master, and waits for it to be synced.
+		all(childtest.Create, realmKeys(), realm, group, zone, store),
+		all(isReady, realm, group, zone),
 		shows(masterPeriod, `"epoch":2,`, "rgw-my-store", `"log_data":true`, `"master_zone":"zone-west-id-remote"`),
-		childtest.Expect(s, "Ready", ReasonAwaitingSync, "master zone west"),
+		childtest.Expect(store, "Ready", ReasonAwaitingSync, "master zone west"),
 		shows(func(_ context.Context, f *fixture) any { return f.peer.Users }, objectstore.AdminUser, "buckets"),
-		adminArrives("east"), isReady(s), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp, "metadata from zone west", "data from zone west"),
+		adminArrives("east"),
+		isReady(store),
+		childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp, "metadata from zone west", "data from zone west"),
 
 		// This cluster does not hear of the new zone, and must not drop it.
 		atMaster(inZone("north").Command("zone create"), inZone("west").Command("period update", "--commit")),
-		masterDown(true), respec(s, `zone: {name: east}, gateway: {port: 81, instances: 2}`),
-		childtest.Expect(zone, "Ready", ReasonNoMaster, westURL, "refused"), isReady(realm), shows(stored(gateways()), `"replicas":2`),
-		masterDown(false), isReady(zone), shows(masterPeriod, `"epoch":4,`, "north", "svc:81"),
+		westDown(),
+		setStoreSpec(store, `zone: {name: east}, gateway: {port: 81, instances: 2}`),
+		childtest.Expect(zone, "Ready", ReasonNoMaster, westURL, "refused"),
+		isReady(realm),
+		shows(stored(gateways()), `"replicas":2`),
+		westUp(),
+		isReady(zone),
+		shows(masterPeriod, `"epoch":4,`, "north", "svc:81"),
 
-		write(ceph.Object{Pool: "east.rgw.meta", Namespace: "root", Name: "photos"}), all(childtest.Delete, realm, group, zone, s), childtest.Gone(s),
-		childtest.Expect(zone, blocked, kit.ReasonHasDependents, "bucket photos", "in all zones"), masterDown(true),
+		// A bucket blocks the deletion until it is forced. Even then, the pools stay until the zone has left the master's
+		// period.
+		write(ceph.Object{Pool: "east.rgw.meta", Namespace: "root", Name: "photos"}),
+		all(childtest.Delete, realm, group, zone, store),
+		childtest.Gone(store),
+		childtest.Expect(zone, blocked, kit.ReasonHasDependents, "bucket photos", "in all zones"),
+		westDown(),
 		childtest.Edit(zone, func(z *cephv1.CephObjectZone) {
 			z.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"}
 		}),
-		childtest.Expect(zone, blocked, ReasonNoMaster), shows(inventory, "pool east.rgw.buckets.data"),
-		masterDown(false), all(childtest.Gone, realm, group, zone), shows(masterPeriod, "!east", "west", "north"), shows(inventory, "!.rgw.", "Secret world-keys"),
+		childtest.Expect(zone, blocked, ReasonNoMaster),
+		shows(inventory, "pool east.rgw.buckets.data"),
+		westUp(),
+		all(childtest.Gone, realm, group, zone),
+		shows(masterPeriod, "!east", "west", "north"),
+		shows(inventory, "!.rgw.", "Secret world-keys"),
 	)
 }
 
 func TestZonesAndGroupsInOneCluster(t *testing.T) {
 	const shared = `sharedPools: {metadataPoolName: p, dataPoolName: p, poolPlacements: [`
-	a, b, c := newZone("a", shared+`{name: fast, metadataPoolName: p, dataPoolName: p}]}`), newZone("b", shared+`]}`), newZone("c", `zoneGroup: us, `+shared+`]}`)
-	s := newStore("my-store", `zone: {name: a}`)
-	oneCluster(t).play(createPools("p"), all(childtest.Create, realmKeys(), newRealm(""), newGroup("eu"), newGroup("us"), newGroup("empty"), a, b),
-		childtest.Expect(b, "Ready", ReasonNoMaster, "master zone a", "no endpoints"), shows(objectsOf(rgw.RootPool), "!zone-b"),
-		childtest.Create(s), childtest.Create(c), all(isReady, a, b, c), shows(localPeriod, `"epoch":4,`, "fast", `"is_master":false`),
+	zoneA := newZone("a", shared+`{name: fast, metadataPoolName: p, dataPoolName: p}]}`)
+	zoneB := newZone("b", shared+`]}`)
+	zoneC := newZone("c", `zoneGroup: us, `+shared+`]}`)
+	store := newStore("my-store", `zone: {name: a}`)
+	oneCluster(t).play(
+		// Zone a becomes the master. The others can join only once a has a store.
+		createPools("p"),
+		all(childtest.Create, realmKeys(), newRealm(""), newGroup("eu"), newGroup("us"), newGroup("empty"), zoneA, zoneB),
+		childtest.Expect(zoneB, "Ready", ReasonNoMaster, "master zone a", "no endpoints"),
+		shows(objectsOf(rgw.RootPool), "!zone-b"),
+		childtest.Create(store),
+		childtest.Create(zoneC),
+		all(isReady, zoneA, zoneB, zoneC),
+		shows(localPeriod, `"epoch":4,`, "fast", `"is_master":false`),
 		// The group has the target already, but the gateways must reload.
-		rezone(b, shared+`{name: fast, metadataPoolName: p, dataPoolName: p}]}`), shows(localPeriod, `"epoch":5,`),
-		respec(s, `zone: {name: b}`), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "spec.zone.name", "p:a.meta.root"),
-		respec(s, dedicated), childtest.Expect(s, "Ready", kit.ReasonInvalidSpec, "cannot leave"), shows(stored(gateways()), "--rgw-zone=a"),
-		respec(s, `zone: {name: a}`), rezone(b, `zoneGroup: us, `+shared+`]}`), childtest.Expect(b, "Ready", kit.ReasonInvalidSpec, "spec.zoneGroup"),
-		all(childtest.Delete, s, a), childtest.Expect(s, blocked, kit.ReasonHasDependents, "zone b", "zone c"),
-		childtest.Delete(c), childtest.Gone(c), shows(localPeriod, `!"us"`),
-		childtest.Delete(b), all(childtest.Gone, s, a, b), shows(objectsOf("p"), "!Name"),
-		childtest.Create(b), isReady(b), shows(localPeriod, `"master_zone":"zone-b-id"`, "!zone-a"))
+		setZoneSpec(zoneB, shared+`{name: fast, metadataPoolName: p, dataPoolName: p}]}`),
+		shows(localPeriod, `"epoch":5,`),
+
+		// A store cannot change or leave its zone, and a zone cannot change its group.
+		setStoreSpec(store, `zone: {name: b}`),
+		childtest.Expect(store, "Ready", kit.ReasonInvalidSpec, "spec.zone.name", "p:a.meta.root"),
+		setStoreSpec(store, dedicated),
+		childtest.Expect(store, "Ready", kit.ReasonInvalidSpec, "cannot leave"),
+		shows(stored(gateways()), "--rgw-zone=a"),
+		setStoreSpec(store, `zone: {name: a}`),
+		setZoneSpec(zoneB, `zoneGroup: us, `+shared+`]}`),
+		childtest.Expect(zoneB, "Ready", kit.ReasonInvalidSpec, "spec.zoneGroup"),
+
+		// The master's last store stays until the other zones are gone.
+		all(childtest.Delete, store, zoneA),
+		childtest.Expect(store, blocked, kit.ReasonHasDependents, "zone b", "zone c"),
+		childtest.Delete(zoneC),
+		childtest.Gone(zoneC),
+		shows(localPeriod, `!"us"`),
+		childtest.Delete(zoneB),
+		all(childtest.Gone, store, zoneA, zoneB),
+		shows(objectsOf("p"), "!Name"),
+
+		// The next zone of the empty realm becomes its master.
+		childtest.Create(zoneB),
+		isReady(zoneB),
+		shows(localPeriod, `"master_zone":"zone-b-id"`, "!zone-a"),
+	)
 }
 
-// Rook leaves endpoints outdated, and a recreated realm with keys that Ceph does not know.
+// Rook leaves a zone with outdated endpoints and, if the realm's resource was recreated, a Secret with keys that Ceph does not
+// know. The adoption reports both, and changes nothing until the spec changes.
 func TestAdoptMultisite(t *testing.T) {
-	f, west := oneCluster(t), inZone("west")
-	realm, group, zone, s := newRealm(""), newGroup("eu"), newZone("west", dedicated), newStore("my-store", `zone: {name: west}`)
+	f := oneCluster(t)
+	west := inZone("west")
+	realm := newRealm("")
+	group := newGroup("eu")
+	zone := newZone("west", dedicated)
+	store := newStore("my-store", `zone: {name: west}`)
 	key := rgw.Key{Access: ceph.NewSecret("first"), Secret: ceph.NewSecret("key")}
-	f.play(change(byHand()...))
+	f.play(changeCeph(byHand()...))
 	document := must(west.Get(t.Context(), f, "zone"))
 	document["system_key"] = key.Document()
-	f.play(change(west.Set("zone", document), west.PutSystemUser(key), auth.Create(entity, spec.User(s).Caps, "")), adminArrives("west"))
+	f.play(
+		changeCeph(west.Set("zone", document), west.PutSystemUser(key), auth.Create(entity, spec.User(store).Caps, "")),
+		adminArrives("west"),
+	)
 	f.runs = nil
-	f.play(all(childtest.Create, childtest.FormerDeployment(gateways().Name, "rgw", spec.Selector(s)), realmKeys(), realm, group, zone, s),
-		all(isReady, realm, group, zone, s), childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, westURL, "Secret world-keys"))
-	f.play(change()) // with a new process
+	f.play(
+		all(childtest.Create, childtest.FormerDeployment(gateways().Name, "rgw", spec.Selector(store)), realmKeys(), realm, group, zone, store),
+		all(isReady, realm, group, zone, store),
+		childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, westURL, "Secret world-keys"),
+	)
+	f.play(reconcileAgain()) // with a new process
 	if changes := slices.DeleteFunc(f.runs, func(run string) bool { return strings.HasSuffix(run, " get") || run == "user info" }); len(changes) > 0 {
-		t.Errorf("adoption ran %q", changes)
+		t.Errorf("adoption ran %q, want only reads", changes)
 	}
 	if strings.Contains(f.template(), "castellan") {
 		t.Error("adoption replaced the gateways")
 	}
-	f.play(respec(s, `zone: {name: west}, gateway: {port: 81}`), shows(localPeriod, `"epoch":2,`, "svc:81", "!"+westURL))
+	f.play(
+		setStoreSpec(store, `zone: {name: west}, gateway: {port: 81}`),
+		shows(localPeriod, `"epoch":2,`, "svc:81", "!"+westURL),
+	)
 }
 
+// The realm creates the root pool with Ceph's default CRUSH rule. The first zone may replace that rule without
+// enableCrushUpdates.
 func TestFirstZonePlacesTheRootPool(t *testing.T) {
 	zone := newZone("west", `dataPool: `+onePool+`, metadataPool: {failureDomain: osd, replicated: {size: 3}, parameters: {pg_num: "4"}}`)
-	oneCluster(t).play(childtest.Create(newRealm("")), all(childtest.Create, newGroup("eu"), zone),
-		isReady(zone), shows(inventory, "rule .rgw.root"), shows(stored(zone), "!CrushUpdateNotAllowed"))
+	oneCluster(t).play(
+		childtest.Create(newRealm("")),
+		all(childtest.Create, newGroup("eu"), zone),
+		isReady(zone),
+		shows(inventory, "rule .rgw.root"),
+		shows(stored(zone), "!CrushUpdateNotAllowed"),
+	)
 }
 
+// A realm, zone group and zone with the name of a store are refused, and can be deleted without harm. Once the store sets
+// spec.zone.name, they take its realm over, with its buckets and without a restart.
 func TestStoreBecomesMasterZone(t *testing.T) {
-	f, s := oneCluster(t), newStore("my-store", dedicated)
-	realm, group, zone := newRealm(""), newGroup(s.Name), newZone(s.Name, dedicated+`, zoneGroup: my-store, customEndpoints: ["`+westURL+`"]`)
-	realm.Name, group.Spec.Realm = s.Name, s.Name
-	f.play(childtest.Create(s), all(childtest.Create, realm, group, zone), childtest.Expect(zone, "Ready", child.ReasonConflict, "spec.zone.name"),
-		all(childtest.Delete, realm, group, zone), all(childtest.Gone, realm, group, zone), intact(), shows(committedGroup, "svc:80"))
+	f := oneCluster(t)
+	store := newStore("my-store", dedicated)
+	realm := newRealm("")
+	group := newGroup(store.Name)
+	zone := newZone(store.Name, dedicated+`, zoneGroup: my-store, customEndpoints: ["`+westURL+`"]`)
+	realm.Name = store.Name
+	group.Spec.Realm = store.Name
+	f.play(
+		childtest.Create(store),
+		all(childtest.Create, realm, group, zone),
+		childtest.Expect(zone, "Ready", child.ReasonConflict, "spec.zone.name"),
+		all(childtest.Delete, realm, group, zone),
+		all(childtest.Gone, realm, group, zone),
+		intact(),
+		shows(committedGroup, "svc:80"),
+	)
 	before := f.template()
-	f.play(write(ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}), all(childtest.Create, realm, group, zone),
-		respec(s, `zone: {name: my-store}`), all(isReady, zone, s), shows(committedGroup, westURL), shows(objectsOf("my-store.rgw.meta"), "photos", "system-user"))
+	f.play(
+		write(ceph.Object{Pool: "my-store.rgw.meta", Namespace: "root", Name: "photos"}),
+		all(childtest.Create, realm, group, zone),
+		setStoreSpec(store, `zone: {name: my-store}`),
+		all(isReady, zone, store),
+		shows(committedGroup, westURL),
+		shows(objectsOf("my-store.rgw.meta"), "photos", "system-user"),
+	)
 	if f.template() != before {
 		t.Error("the conversion replaced the gateways")
 	}
 }
 
+// runningSecondary returns a fixture in which the zone "east" and its store have joined the master "west" in another cluster.
 func runningSecondary(t *testing.T) (*fixture, *cephv1.CephObjectZone, *cephv1.CephObjectStore) {
-	f, zone, s := twoClusters(t), newZone("east", dedicated+", preservePoolsOnDelete: true"), newStore("my-store", `zone: {name: east}`)
-	f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone, s), adminArrives("east"), isReady(s))
-	return f, zone, s
+	f := twoClusters(t)
+	zone := newZone("east", dedicated+", preservePoolsOnDelete: true")
+	store := newStore("my-store", `zone: {name: east}`)
+	f.play(
+		all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone, store),
+		adminArrives("east"),
+		isReady(store),
+	)
+	return f, zone, store
 }
 
 func TestSyncStatus(t *testing.T) {
-	f, zone, s := runningSecondary(t)
+	f, zone, store := runningSecondary(t)
+
+	// A lag of 20 seconds is normal, and causes no write and no subprocess.
 	f.peer.pending = kittest.Epoch().Add(-20 * time.Second)
 	f.World.Check = func(_ context.Context, e kit.Effect) error { return fmt.Errorf("effect in steady state: %v", e) }
-	f.play(change(), do("forget the first reads", func(context.Context, *fixture) error {
-		f.runs = nil
-		return nil
-	}), shows(func(context.Context, *fixture) any { return f.runs }, "null"))
+	f.play(
+		reconcileAgain(),
+		do("forget the first reads", func(context.Context, *fixture) error {
+			f.runs = nil
+			return nil
+		}),
+		shows(func(context.Context, *fixture) any { return f.runs }, "null"),
+	)
 
-	f.World.Check, f.peer.pending = nil, kittest.Epoch().Add(-5*time.Minute)
-	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "data from zone west: lag 5m on 1 "), isReady(zone))
+	// A lag of 5 minutes is reported, and the zone stays Ready.
+	f.World.Check = nil
+	f.peer.pending = kittest.Epoch().Add(-5 * time.Minute)
+	f.play(
+		reconcileAgain(),
+		childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "data from zone west: lag 5m on 1 "),
+		isReady(zone),
+	)
 	f.peer.pending = time.Time{}
 
 	// This zone has everything, but its own objects are not protected.
 	f.peer.pendingAtMaster = kittest.Epoch().Add(-5 * time.Minute)
-	f.play(change(), childtest.Expect(zone, names.ConditionSynced, copies.ReasonPeerBehind, "data to zone west: lag 5m on 1 "), isReady(zone))
+	f.play(
+		reconcileAgain(),
+		childtest.Expect(zone, names.ConditionSynced, copies.ReasonPeerBehind, "data to zone west: lag 5m on 1 "),
+		isReady(zone),
+	)
 
+	// A bucket shard is waiting for a retry.
 	failed := ceph.Object{Pool: "east.rgw.log", Name: "datalog.sync-status.shard.zone-west-id-remote.0.retry"}
 	must(0, f.SetOmap(t.Context(), failed, map[string][]byte{"photos:1": nil}))
-	f.play(change(), childtest.Expect(zone, names.ConditionSynced, ReasonSyncErrors, "1 bucket shards"))
+	f.play(
+		reconcileAgain(),
+		childtest.Expect(zone, names.ConditionSynced, ReasonSyncErrors, "1 bucket shards"),
+	)
+
+	// The sync cannot be measured without the master, or without a local gateway that syncs.
 	f.peer.down = true
-	f.play(change(), childtest.Expect(zone, names.ConditionSynced, copies.ReasonMasterUnreachable, "master zone west does not answer", "refused"), isReady(zone),
-		respec(s, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`), childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "sync traffic"))
+	f.play(
+		reconcileAgain(),
+		childtest.Expect(zone, names.ConditionSynced, copies.ReasonMasterUnreachable, "master zone west does not answer", "refused"),
+		isReady(zone),
+		setStoreSpec(store, `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`),
+		childtest.Expect(zone, names.ConditionSynced, ReasonSyncUnknown, "sync traffic"),
+	)
 }
 
-// Without a name, the command would restart every Deployment of the namespace.
+// The usual hint is "kubectl rollout restart deployment" with the Deployments that sync. Here there are none, and without a
+// name that command would restart every Deployment of the namespace.
 func TestZoneWithoutSyncTrafficIsNotToldToRestart(t *testing.T) {
-	s := newStore("my-store", `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`)
-	twoClusters(t).play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), newZone("east", dedicated), s),
-		childtest.Expect(s, "Ready", ReasonAwaitingSync, "without spec.gateway.disableMultisiteSyncTraffic"))
+	store := newStore("my-store", `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`)
+	twoClusters(t).play(
+		all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), newZone("east", dedicated), store),
+		childtest.Expect(store, "Ready", ReasonAwaitingSync, "without spec.gateway.disableMultisiteSyncTraffic"),
+	)
 }
 
+// A zone is deleted with its pools preserved, and created again. It must not join, and deleting it again must not destroy those
+// pools.
 func TestZoneDoesNotRejoinWithOldData(t *testing.T) {
-	f, zone, s := runningSecondary(t)
-	f.play(all(childtest.Delete, s, zone), childtest.Gone(zone), childtest.Create(zone), childtest.Expect(zone, "Ready", ReasonStalePools, "east.rgw.meta"),
-		rezone(zone, dedicated), childtest.Delete(zone), childtest.Gone(zone), shows(masterPeriod, "!east"), shows(inventory, "pool east.rgw.buckets.data"))
+	f, zone, store := runningSecondary(t)
+	f.play(
+		all(childtest.Delete, store, zone),
+		childtest.Gone(zone),
+		childtest.Create(zone),
+		childtest.Expect(zone, "Ready", ReasonStalePools, "east.rgw.meta"),
+		setZoneSpec(zone, dedicated),
+		childtest.Delete(zone),
+		childtest.Gone(zone),
+		shows(masterPeriod, "!east"),
+		shows(inventory, "pool east.rgw.buckets.data"),
+	)
 }
 
+// An administrator promotes east with radosgw-admin. The operator's next commit keeps it as the master.
 func TestManualFailoverIsKept(t *testing.T) {
-	f, zone, s := runningSecondary(t)
+	f, zone, store := runningSecondary(t)
 	east := inZone("east")
 	group := must(east.Get(t.Context(), f, "zonegroup"))
 	group["master_zone"] = "zone-east-id"
-	f.play(masterDown(true), change(east.Set("zonegroup", group)), change(east.Command("period update", "--commit", "--yes-i-really-mean-it")),
-		respec(s, `zone: {name: east}, gateway: {port: 81}`), all(isReady, newRealm(""), zone, s), shows(localPeriod, `"master_zone":"zone-east-id"`, "svc:81"),
-		childtest.Delete(s), childtest.Expect(s, blocked, kit.ReasonHasDependents, "zone west"))
+	f.play(
+		westDown(),
+		changeCeph(east.Set("zonegroup", group)),
+		changeCeph(east.Command("period update", "--commit", "--yes-i-really-mean-it")),
+		setStoreSpec(store, `zone: {name: east}, gateway: {port: 81}`),
+		all(isReady, newRealm(""), zone, store),
+		shows(localPeriod, `"master_zone":"zone-east-id"`, "svc:81"),
+		childtest.Delete(store),
+		childtest.Expect(store, blocked, kit.ReasonHasDependents, "zone west"),
+	)
 }
 
 func TestLostPoolsAreNotReplaced(t *testing.T) {
-	f, zone, s := runningSecondary(t)
-	f.play(deletePool("east.rgw.meta"), childtest.Expect(zone, "Ready", ReasonNoPool), childtest.Expect(s, "Ready", ReasonZoneNotReady),
-		deletePool(rgw.RootPool), childtest.Expect(newRealm(""), "Ready", ReasonNoRealm, "east"), shows(inventory, "!pool .rgw.root", "!pool east.rgw.meta"))
+	f, zone, store := runningSecondary(t)
+	f.play(
+		deletePool("east.rgw.meta"),
+		childtest.Expect(zone, "Ready", ReasonNoPool),
+		childtest.Expect(store, "Ready", ReasonZoneNotReady),
+		deletePool(rgw.RootPool),
+		childtest.Expect(newRealm(""), "Ready", ReasonNoRealm, "east"),
+		shows(inventory, "!pool .rgw.root", "!pool east.rgw.meta"),
+	)
 }
 
 func TestCommitKeepsZoneThatJoinedMeanwhile(t *testing.T) {
-	f, zone := oneCluster(t), newZone("west", dedicated)
+	f := oneCluster(t)
+	zone := newZone("west", dedicated)
 	f.play(all(childtest.Create, realmKeys(), newRealm(""), newGroup("eu"), zone))
 	read := must(inZone("west").Read(t.Context(), f))
-	f.play(change(inZone("north").Command("zone create"), inZone("west").Command("period update", "--commit")))
+	f.play(changeCeph(inZone("north").Command("zone create"), inZone("west").Command("period update", "--commit")))
 	if err := (rgw.Commit{Site: inZone("west"), Base: read.Period, Group: read.Committed()}).Run(t.Context(), rgw.Tool(f)); !errors.Is(err, rgw.ErrStalePeriod) {
-		t.Errorf("a commit from an old period returned %v", err)
+		t.Errorf("a commit from an old period returned %v, want %v", err, rgw.ErrStalePeriod)
 	}
-	f.play(rezone(zone, dedicated+`, customEndpoints: ["`+westURL+`"]`), shows(localPeriod, "north", westURL))
+	f.play(
+		setZoneSpec(zone, dedicated+`, customEndpoints: ["`+westURL+`"]`),
+		shows(localPeriod, "north", westURL),
+	)
 }
 
+// A store without spec.zone is named like an existing realm, zone group or zone. It is refused, and neither its creation nor
+// its deletion changes the root pool.
 func TestStoreLeavesRealmOfItsNameAlone(t *testing.T) {
 	refuse := func(f *fixture, name string) {
 		t.Helper()
-		s := newStore(name, dedicated)
+		store := newStore(name, dedicated)
 		before := must(rgw.Version(t.Context(), f))
-		f.play(childtest.Create(s), childtest.Expect(s, "Ready", child.ReasonConflict, "spec.zone.name"), childtest.Delete(s), childtest.Gone(s))
+		f.play(
+			childtest.Create(store),
+			childtest.Expect(store, "Ready", child.ReasonConflict, "spec.zone.name"),
+			childtest.Delete(store),
+			childtest.Gone(store),
+		)
 		if must(rgw.Version(t.Context(), f)) != before {
 			t.Errorf("store %s changed the realm", name)
 		}
@@ -381,22 +589,32 @@ func TestStoreLeavesRealmOfItsNameAlone(t *testing.T) {
 	for _, name := range []string{"world", "eu", "east"} {
 		refuse(f, name)
 	}
-	for _, create := range []kittest.Act{change(byHand()...), childtest.Create(newRealm(""))} {
+	for _, create := range []kittest.Act{changeCeph(byHand()...), childtest.Create(newRealm(""))} {
 		f = oneCluster(t)
 		f.play(create)
 		refuse(f, "world")
 	}
 }
 
+// A refused edit of spec.zone.name neither adds a store to a zone nor removes it from one.
 func TestRefusedZoneChangeKeepsMembership(t *testing.T) {
-	f, zone, s := runningSecondary(t)
+	f, zone, store := runningSecondary(t)
 	other := newStore("other", dedicated)
-	f.play(childtest.Create(other), respec(other, `zone: {name: east}`), childtest.Expect(other, "Ready", kit.ReasonInvalidSpec, "spec.zone.name"),
-		shows(masterPeriod, "!rgw-other"), respec(other, dedicated),
-		respec(s, `zone: {name: typo}`), shows(masterPeriod, `"epoch":2,`, "rgw-my-store"),
-		childtest.Delete(zone), childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store"), shows(masterPeriod, "east"))
+	f.play(
+		childtest.Create(other),
+		setStoreSpec(other, `zone: {name: east}`),
+		childtest.Expect(other, "Ready", kit.ReasonInvalidSpec, "spec.zone.name"),
+		shows(masterPeriod, "!rgw-other"),
+		setStoreSpec(other, dedicated),
+		setStoreSpec(store, `zone: {name: typo}`),
+		shows(masterPeriod, `"epoch":2,`, "rgw-my-store"),
+		childtest.Delete(zone),
+		childtest.Expect(zone, blocked, kit.ReasonHasDependents, "my-store"),
+		shows(masterPeriod, "east"),
+	)
 }
 
+// editWest changes the configuration of the zone "west" in the fixture's own cluster.
 func editWest(edit func(rgw.Document)) kittest.Act {
 	return do("edit the zone", func(ctx context.Context, f *fixture) error {
 		zone := must(inZone("west").Get(ctx, f, "zone"))
@@ -405,21 +623,36 @@ func editWest(edit func(rgw.Document)) kittest.Act {
 	})
 }
 
+// A zone that is older than its realm may lack the realm's ID. Deleting the CephObjectRealm must still leave the realm to that
+// zone.
 func TestRealmStaysForZoneWithoutRealmID(t *testing.T) {
 	realm := newRealm("")
-	oneCluster(t).play(change(byHand()...), editWest(func(zone rgw.Document) { zone["realm_id"] = "" }),
-		childtest.Create(realm), childtest.Delete(realm), childtest.Gone(realm), shows(localPeriod, "west"))
+	oneCluster(t).play(
+		changeCeph(byHand()...),
+		editWest(func(zone rgw.Document) { zone["realm_id"] = "" }),
+		childtest.Create(realm),
+		childtest.Delete(realm),
+		childtest.Gone(realm),
+		shows(localPeriod, "west"),
+	)
 }
 
+// A zone that was renamed still uses the data pool of its old name, so spec.dataPool has no effect on its objects.
 func TestRenamedZoneReportsUnusedPool(t *testing.T) {
 	zone := newZone("west", dedicated)
-	oneCluster(t).play(change(byHand()...), editWest(func(zone rgw.Document) {
-		zone.List("placement_pools")[0].Child("val").Child("storage_classes").Child("STANDARD")["data_pool"] = "old.rgw.buckets.data"
-	}), all(childtest.Create, newRealm(""), newGroup("eu"), zone), childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, "spec.dataPool"))
+	oneCluster(t).play(
+		changeCeph(byHand()...),
+		editWest(func(zone rgw.Document) {
+			zone.List("placement_pools")[0].Child("val").Child("storage_classes").Child("STANDARD")["data_pool"] = "old.rgw.buckets.data"
+		}),
+		all(childtest.Create, newRealm(""), newGroup("eu"), zone),
+		childtest.Expect(zone, names.ConditionSettingsIgnored, ReasonKept, "spec.dataPool"),
+	)
 }
 
 func TestBadRealm(t *testing.T) {
-	realm, other := newRealm(westURL), newRealm(westURL)
+	realm := newRealm(westURL)
+	other := newRealm(westURL)
 	other.Name = "moon"
 	pull := func(endpoint string) kittest.Act {
 		return childtest.Edit(realm, func(r *cephv1.CephObjectRealm) { r.Spec.Pull.Endpoint = endpoint })
@@ -427,17 +660,39 @@ func TestBadRealm(t *testing.T) {
 	keys := func(access string) *corev1.Secret {
 		return newSecret("world-keys", "access-key", access, "secret-key", "x")
 	}
-	twoClusters(t).play(childtest.Create(realm), childtest.Expect(realm, "Ready", child.ReasonNotFound, "spec.pull", "world-keys does not exist"),
-		childtest.Create(keys("a/b")), childtest.Expect(realm, "Ready", kit.ReasonInvalidSpec, "slash"),
-		replace(keys("wrong")), childtest.Expect(realm, "Ready", ReasonNoMaster, "spec.pull.endpoint", "InvalidAccessKeyId"),
-		pull("httpss://127.0.0.1:1"), childtest.Expect(realm, "Ready", kit.ReasonInvalidSpec, "spec.pull.endpoint"),
+	twoClusters(t).play(
+		// The keys are missing, malformed or wrong, and then the endpoint is invalid.
+		childtest.Create(realm),
+		childtest.Expect(realm, "Ready", child.ReasonNotFound, "spec.pull", "world-keys does not exist"),
+		childtest.Create(keys("a/b")),
+		childtest.Expect(realm, "Ready", kit.ReasonInvalidSpec, "slash"),
+		replace(keys("wrong")),
+		childtest.Expect(realm, "Ready", ReasonNoMaster, "spec.pull.endpoint", "InvalidAccessKeyId"),
+		pull("httpss://127.0.0.1:1"),
+		childtest.Expect(realm, "Ready", kit.ReasonInvalidSpec, "spec.pull.endpoint"),
+
+		// The endpoint does not have the realm.
 		all(childtest.Create, other, &corev1.Secret{ObjectMeta: named("moon-keys"), Data: realmKeys().Data}),
-		childtest.Expect(other, "Ready", ReasonNoMaster, "has no realm moon"), shows(inventory, "!.rgw."),
-		childtest.Create(newStore("eu", dedicated)), replace(realmKeys()), pull(westURL), childtest.Expect(realm, "Ready", child.ReasonConflict, "zone group eu"),
-		pull(""), isReady(realm), childtest.Create(newGroup("eu")), childtest.Expect(newGroup("eu"), "Ready", child.ReasonConflict, "spec.realm"),
-		pull(westURL), childtest.Expect(realm, "Ready", ReasonNoMaster, "not the one in this cluster"))
+		childtest.Expect(other, "Ready", ReasonNoMaster, "has no realm moon"),
+		shows(inventory, "!.rgw."),
+
+		// The realm's zone group has the name of a store's own zone group.
+		childtest.Create(newStore("eu", dedicated)),
+		replace(realmKeys()),
+		pull(westURL),
+		childtest.Expect(realm, "Ready", child.ReasonConflict, "zone group eu"),
+
+		// A realm that was created here cannot be pulled from another realm of the same name.
+		pull(""),
+		isReady(realm),
+		childtest.Create(newGroup("eu")),
+		childtest.Expect(newGroup("eu"), "Ready", child.ReasonConflict, "spec.realm"),
+		pull(westURL),
+		childtest.Expect(realm, "Ready", ReasonNoMaster, "not the one in this cluster"),
+	)
 }
 
+// The table maps a word that the status must have to a zone that must be refused.
 func TestBadZoneCreatesNothing(t *testing.T) {
 	f := twoClusters(t)
 	f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu")))
@@ -448,7 +703,14 @@ func TestBadZoneCreatesNothing(t *testing.T) {
 		"spec.dataPool.erasureCoded": newZone("z", `metadataPool: `+onePool+`, dataPool: {erasureCoded: {dataChunks: 8, codingChunks: 3}}`),
 		"spec.sharedPools":           newZone("z", `sharedPools: {dataPoolName: p}`),
 	} {
-		f.play(childtest.Create(zone), shows(stored(zone), field, `!"phase":"Ready"`), shows(inventory, "!.rgw.meta", "!-record"),
-			childtest.Delete(zone), childtest.Gone(zone), shows(masterPeriod, `"epoch":1,`), shows(localPeriod, "west"))
+		f.play(
+			childtest.Create(zone),
+			shows(stored(zone), field, `!"phase":"Ready"`),
+			shows(inventory, "!.rgw.meta", "!-record"),
+			childtest.Delete(zone),
+			childtest.Gone(zone),
+			shows(masterPeriod, `"epoch":1,`),
+			shows(localPeriod, "west"),
+		)
 	}
 }

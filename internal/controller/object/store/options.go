@@ -10,6 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// compareOptions returns how the mon config database differs from the gateways' desired options.
 func (s state) compareOptions() options.Change {
 	want := s.Config.Options
 	if password := s.Config.Files[spec.KeystonePasswordFile]; password != nil && s.hasFormerPods() {

@@ -14,6 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file manages the realm, zone group and zone of a store without spec.zone. All three are named after the store.
+
 // syncEndpoints returns the endpoints of the zone and its group.
 func (s state) syncEndpoints() []string {
 	if s.Store.Spec.Gateway.DisableMultisiteSyncTraffic {
@@ -57,12 +59,13 @@ func (s state) nameTaken() bool {
 	return s.realm.Master() != nil || len(s.realm.Peers(name)) > 0 // Ceph has a realm of this name with other zones
 }
 
-// operable reports whether the spec is valid and its pools can be used.
+// operable reports whether the spec is valid, and the store's pools or its CephObjectZone can be used.
 func (s state) operable() bool {
 	if s.isZoneMember() {
 		return len(s.Config.Problems) == 0 && s.zoneWait == nil
 	}
 
+	// A store that is deleted before its zone is in a period is not set up any further.
 	abandoned := s.deleting() && s.realm != nil && s.realm.Committed() == nil
 	return len(s.Config.Problems) == 0 && s.poolsExist() && !refused(s.unusablePools()) && !abandoned
 }
@@ -97,12 +100,12 @@ func (s state) realmReady() bool {
 	if s.realm == nil {
 		return s.operable() && s.record.Realm == s.realmVersion()
 	}
-	p := s.planRealm()
-	return s.operable() && !s.realm.Foreign() && len(p.Do) == 0 && !refused(p)
+	plan := s.planRealm()
+	return s.operable() && !s.realm.Foreign() && len(plan.Do) == 0 && !refused(plan)
 }
 
-// canServe reports whether gateways can run: on the desired realm, or on the previous one while a
-// change to it is refused.
+// canServe reports whether gateways can run. That needs a realm that matches the spec, or a working realm to which a change of
+// the spec cannot be applied.
 func (s state) canServe() bool {
 	if s.isZoneMember() {
 		return s.operable()
@@ -116,9 +119,11 @@ func (s state) canServe() bool {
 	if !metadataExists || missingFromPeriod || len(s.Config.Problems) > 0 {
 		return false
 	}
+	// A change that is refused may last, so the gateways are managed meanwhile. For one that is being applied, they wait.
 	return refused(s.unusablePools()) || refused(s.planRealm())
 }
 
+// planRealm creates what is missing of the store's own realm or, if nothing is, updates it.
 func (s state) planRealm() kit.Plan {
 	if s.realm == nil || s.isZoneMember() {
 		return kit.Plan{}
@@ -188,20 +193,20 @@ func (s state) updateRealm() (plan kit.Plan) {
 	return plan
 }
 
-// editGroup returns a copy of group with the desired placement targets and endpoints. The endpoints stay
-// as they are during an adoption, and in a realm to which someone has added zones.
+// editGroup returns a copy of group with the desired placement targets and endpoints. During an adoption, and in a realm to
+// which someone has added zones, the endpoints stay as they are. So do the targets, unless the spec has shared pools.
 func (s state) editGroup(group, zone rgw.Document) rgw.Document {
 	group = group.Clone()
 	adopting := s.record.Realm == "" && s.realm.Committed() != nil
 	hasPeers := len(s.realm.Peers(s.Store.Name)) > 0
-	keep := adopting || hasPeers
+	keepAsIs := adopting || hasPeers
 
-	if !keep || s.Store.Spec.SharedPools.IsEnabled() {
+	if !keepAsIs || s.Store.Spec.SharedPools.IsEnabled() {
 		s.layout().EditTargets(group, zone)
 	}
 
 	member := group.Find("zones", "id", zone.Text("id"))
-	if !keep && member != nil {
+	if !keepAsIs && member != nil {
 		group["endpoints"] = s.syncEndpoints()
 		member["endpoints"] = s.syncEndpoints()
 	}

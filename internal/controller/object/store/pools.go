@@ -23,42 +23,52 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// neighbors is what other resources of the cluster ask of pools.
+// This file plans the pools of a zone. Besides its own or shared pools, every zone needs the root pool, .rgw.root. That pool
+// holds the configuration of all realms in the cluster, so several resources may have a say in its settings.
+
+// neighbors is how the other block pools, stores, zones and realms of the cluster limit what this resource may do with pools.
 type neighbors struct {
-	// used are the pools that other resources define or, during a deletion, use.
+	// used are the pools that this resource's deletion must keep, because other resources define or use them.
 	used sets.Set[string]
-	// manageRoot is true if another resource determines the settings of the root pool.
-	manageRoot bool
-	// defineRoot is true if a CephBlockPool defines the root pool.
-	defineRoot bool
+	// otherDecidesRoot means that this resource must not apply its spec.metadataPool to an existing root pool.
+	otherDecidesRoot bool
+	// blockPoolDefinesRoot means that a CephBlockPool defines the root pool. This resource then does not even add replicas.
+	blockPoolDefinesRoot bool
 }
 
-// storage is the observed state of a zone's pools and configuration. It belongs to a CephObjectZone,
-// or to a store that is in none. For other resources, want is empty.
+// storage is the observed state of a zone's pools and configuration. The states of all four controllers embed it.
 type storage struct {
+	// site has the names of the realm, the zone group and the zone.
 	site rgw.Site
+	// want has the desired pools: the spec of a CephObjectZone, or the impliedZone of a store with its own realm. It is empty
+	// for a zone member, a zone group and a realm, which define no pools.
 	want cephv1.ObjectZoneSpec
-	// domainRoot is where the zone is known to list its buckets, or "".
+	// domainRoot is the pool and namespace in which the zone lists its buckets, or "" if the zone has not been set up yet.
 	domainRoot rgw.Location
-	// rootPoolUnused means that no gateway uses the root pool yet. A CephObjectRealm gave it Ceph's default rule.
+	// rootPoolUnused means that no gateway uses the root pool yet. A CephObjectRealm creates the pool with Ceph's default CRUSH
+	// rule, which a zone may then replace without spec.metadataPool.enableCrushUpdates.
 	rootPoolUnused bool
 
+	// pools has the cluster's pools, CRUSH rules and config options.
 	pools     pools.State
 	neighbors neighbors
-	// stores, zones and realms are all those of the cluster, without external stores.
+	// stores, zones and realms are all resources of these kinds in the namespace, including this one. External stores are left
+	// out.
 	stores []cephv1.CephObjectStore
 	zones  []cephv1.CephObjectZone
 	realms []cephv1.CephObjectRealm
-	// realm is nil if it was not read.
+	// realm is the site's configuration in Ceph. It is nil until readRealm is called.
 	realm *rgw.State
-	// occupied are the locations with objects that the spec no longer lists.
-	occupied []string
-	// scanWait is set if a scan for occupied locations has timed out.
+	// droppedWithObjects are the locations of placements and storage classes that the spec has dropped and that still hold
+	// objects.
+	droppedWithObjects []string
+	// scanWait is set if the scan for droppedWithObjects has timed out.
 	scanWait *kit.Wait
+	// contents is what blocks a deletion, and what the deletion has yet to remove.
 	contents contents
 }
 
-// impliedZone returns the zone of a store that is in no CephObjectZone.
+// impliedZone returns the pool settings of a store with its own realm, in the form of a zone's spec.
 func impliedZone(store *cephv1.CephObjectStore) cephv1.ObjectZoneSpec {
 	return cephv1.ObjectZoneSpec{
 		MetadataPool:          store.Spec.MetadataPool,
@@ -68,7 +78,8 @@ func impliedZone(store *cephv1.CephObjectStore) cephv1.ObjectZoneSpec {
 	}
 }
 
-// observePools reads the pools, and what resources other than owner ask of them.
+// observePools reads the pools from Ceph, and the resources that may share them. owner is the resource that is being
+// reconciled.
 func (s *storage) observePools(ctx context.Context, from client.Reader, owner kit.Object, cluster access.Cluster) (err error) {
 	var (
 		blockPools cephv1.CephBlockPoolList
@@ -94,16 +105,17 @@ func (s *storage) observePools(ctx context.Context, from client.Reader, owner ki
 	return err
 }
 
-// findNeighbors returns what the block pools, the realms, and the zones and stores other than owner ask of pools.
+// findNeighbors returns which pools the resources other than owner need, and whether one of them decides the root pool's
+// settings.
 func (s storage) findNeighbors(owner kit.Object, blockPools []cephv1.CephBlockPool) neighbors {
 	found := neighbors{used: sets.New[string]()}
 	for i := range blockPools {
 		found.used.Insert(blockPools[i].PoolName())
 	}
-	found.defineRoot = found.used.Has(rgw.RootPool)
-	found.manageRoot = found.defineRoot
+	found.blockPoolDefinesRoot = found.used.Has(rgw.RootPool)
+	found.otherDecidesRoot = found.blockPoolDefinesRoot
 
-	add := func(other kit.Object, zone cephv1.ObjectZoneSpec) {
+	addZone := func(other kit.Object, zone cephv1.ObjectZoneSpec) {
 		if other.GetUID() == owner.GetUID() {
 			return
 		}
@@ -111,18 +123,21 @@ func (s storage) findNeighbors(owner kit.Object, blockPools []cephv1.CephBlockPo
 			found.used.Insert(rgw.RootPool)
 		}
 
-		// The zone with the most metadata replicas determines the settings of the root pool.
+		// The zone with the most metadata replicas decides the settings of the root pool, and the older one if they are equal.
+		// A zone without spec.metadataPool, such as one in shared pools, has no size to compare, and always counts as deciding.
+		// planPools then only adds replicas to the root pool.
 		theirs := zone.MetadataPool.Replicated.Size
 		ours := s.want.MetadataPool.Replicated.Size
-		found.manageRoot = found.manageRoot || theirs == 0 || child.Precedes(other, owner, theirs > ours, ours > theirs)
+		sizeUnknown := theirs == 0
+		found.otherDecidesRoot = found.otherDecidesRoot || sizeUnknown || child.Precedes(other, owner, theirs > ours, ours > theirs)
 	}
 
 	for i := range s.zones {
-		add(&s.zones[i], s.zones[i].Spec)
+		addZone(&s.zones[i], s.zones[i].Spec)
 	}
 	for i := range s.stores {
 		if other := &s.stores[i]; !other.Spec.IsMultisite() {
-			add(other, impliedZone(other))
+			addZone(other, impliedZone(other))
 		}
 	}
 
@@ -151,7 +166,8 @@ func (s storage) poolExists(name string) bool {
 	return exists
 }
 
-// metadataPool returns a pool that is small unless the spec says otherwise, as with Rook.
+// metadataPool returns the desired state of a metadata pool. As with Rook, a new one gets only 8 PGs, unless the spec sets a
+// number. field is the field to name in messages.
 func (s storage) metadataPool(name, field string, from cephv1.PoolSpec) pools.Desired {
 	desired := pools.Desired{Name: name, Field: field, Application: "rgw", FixedApplication: true, Spec: *from.DeepCopy()}
 
@@ -178,7 +194,8 @@ func (s storage) ownPools() (own []pools.Desired) {
 	return own
 }
 
-// neededPools returns all pools of the zone but the root pool. The first holds metadata.
+// neededPools returns the pools that the zone needs, whether the spec defines them or only names them, except the root pool.
+// The first one holds metadata.
 func (s storage) neededPools() (uses []pools.Use) {
 	if _, shared := s.want.SharedPools.DefaultPlacement(); !shared {
 		metadata, data := cephv1.PoolNames(s.site.Zone)
@@ -197,7 +214,8 @@ func (s storage) poolsExist() bool {
 	return s.poolExists(rgw.RootPool) && !slices.ContainsFunc(s.neededPools(), func(u pools.Use) bool { return !s.poolExists(u.Pool) })
 }
 
-// unusablePools returns a wait for the pools that the zone needs, does not define, and cannot use.
+// unusablePools returns a plan with a wait if the zone's pools are defined inconsistently, are missing and will not be created,
+// or are erasure coded where they must hold metadata. Otherwise the plan is empty.
 func (s storage) unusablePools() kit.Plan {
 	want := &s.want
 	metadataPoolTwice := !want.MetadataPool.IsEmpty() && want.SharedPools.MetadataPoolName != ""
@@ -220,10 +238,12 @@ func (s storage) unusablePools() kit.Plan {
 		}
 	}
 
-	missingInSpec := len(missing)
+	// A zone that has been set up must not get a new pool in place of one with its metadata. The empty replacement would make
+	// the store look as if it had no buckets.
+	metadataLost := false
 	for _, name := range []string{rgw.RootPool, s.domainRoot.Pool()} {
-		// An empty replacement would make the store look as if it had no buckets.
 		if s.domainRoot != "" && !s.poolExists(name) {
+			metadataLost = true
 			missing = append(missing, "pool "+name+", which held the zone's metadata, was deleted or renamed")
 		}
 	}
@@ -233,12 +253,13 @@ func (s storage) unusablePools() kit.Plan {
 
 	wait := &kit.Wait{Reason: ReasonNoPool, Message: kit.FewOf(missing, "; "), Blocked: true, For: 3 * time.Second}
 
-	// A new, empty pool is no remedy for one that held the zone's metadata.
 	wait.Hint = "create a CephBlockPool of that name, or correct the field"
-	if len(missing) > missingInSpec {
+	if metadataLost {
 		wait.Hint = "restore the pool, or its name if it was renamed"
 	}
 
+	// Without a default placement, the zone falls back to dedicated pools. If the spec has only placements, those pools are
+	// reported missing, but the user's mistake is the missing default.
 	_, hasDefault := s.want.SharedPools.DefaultPlacement()
 	onlyPlacements := len(own) == 0 && len(s.want.SharedPools.PoolPlacements) > 0
 	if onlyPlacements && !hasDefault {
@@ -247,40 +268,43 @@ func (s storage) unusablePools() kit.Plan {
 	return kit.Plan{Wait: wait}
 }
 
+// planPools creates and updates the pools that the spec defines, and the root pool.
 func (s storage) planPools() kit.Plan {
 	if unusable := s.unusablePools(); refused(unusable) {
 		return unusable
 	}
 
 	desired := s.ownPools()
-	from := s.want.MetadataPool
-	field := "spec.metadataPool"
-	root, exists := s.pools.Pool(rgw.RootPool)
-	// Without a metadataPool in the spec, the root pool takes after the pool that holds the zone's metadata.
-	use := s.neededPools()[0]
-	model, _ := s.pools.Pool(use.Pool)
+	rootSpec := s.want.MetadataPool
+	root, rootExists := s.pools.Pool(rgw.RootPool)
+	metadataUse := s.neededPools()[0]
+	metadataInCeph, _ := s.pools.Pool(metadataUse.Pool)
 
-	// The root pool holds every realm, so any zone adds replicas to it and none removes them.
-	mayApplySpec := !s.neighbors.manageRoot && int(from.Replicated.Size) >= root.Size
-	needsReplicas := root.Size < model.Size && !s.neighbors.defineRoot
+	// The root pool holds every realm, so any zone may add replicas to it, and none may remove them.
+	mayApplySpec := !s.neighbors.otherDecidesRoot && int(rootSpec.Replicated.Size) >= root.Size
+	needsReplicas := root.Size < metadataInCeph.Size && !s.neighbors.blockPoolDefinesRoot
 	switch {
-	case !from.IsEmpty() && (!exists || mayApplySpec):
-		from.Quotas = cephv1.QuotaSpec{}
+	case !rootSpec.IsEmpty() && (!rootExists || mayApplySpec):
+		// The root pool follows spec.metadataPool, except for the quotas, which would limit the other zones too.
+		rootSpec.Quotas = cephv1.QuotaSpec{}
 		if s.rootPoolUnused {
-			from.EnableCrushUpdates = new(true)
+			rootSpec.EnableCrushUpdates = new(true)
 		}
-		desired = append(desired, s.metadataPool(rgw.RootPool, field, from))
-	case !exists || needsReplicas:
-		desired = append(desired, s.metadataPool(rgw.RootPool, use.Field, s.poolSpecLike(model)))
+		desired = append(desired, s.metadataPool(rgw.RootPool, "spec.metadataPool", rootSpec))
+	case !rootExists || needsReplicas:
+		// There is no spec.metadataPool, or it may not be applied. The root pool gets only the size and the CRUSH rule of the
+		// pool that holds this zone's metadata.
+		desired = append(desired, s.metadataPool(rgw.RootPool, metadataUse.Field, s.poolSpecLike(metadataInCeph)))
 	}
 
 	plan := s.pools.PlanTogether(desired...)
-	if exists && !root.HasApplication("rgw") && !refused(plan) {
+	if rootExists && !root.HasApplication("rgw") && !refused(plan) {
 		plan.Do = append(plan.Do, tagRootPool())
 	}
 	return plan
 }
 
+// tagRootPool returns the action that enables the application "rgw" on the root pool.
 func tagRootPool() kit.Action { return pool.EnableApplication(rgw.RootPool, "rgw", true) }
 
 // poolSpecLike returns the spec of a pool with the size and CRUSH rule of model.

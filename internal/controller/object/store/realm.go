@@ -50,12 +50,14 @@ type realmState struct {
 	newKey rgw.Key
 	// joinedZones are the CephObjectZones that have been created in the realm.
 	joinedZones []string
-	// source is the gateway of spec.pull.endpoint, if it is needed and pullError is nil.
+	// source is the gateway at spec.pull.endpoint, and pullError why it cannot be reached. Both are nil if it was not
+	// contacted.
 	source    rgw.Gateway
 	pullError error
-	// clashingGroup is a zone group of the realm to pull whose name is taken here.
+	// clashingGroup is a zone group of the realm to pull whose name another realm of this cluster uses, or "".
 	clashingGroup string
-	makeDefault   bool
+	// makeDefault means that this reconcile makes the realm the cluster's default realm.
+	makeDefault bool
 	// groups are the realm's zone groups in this cluster. They are read only during a deletion.
 	groups []string
 	// hasLocalZone means that a zone of the realm lives in this cluster. It is read only during a deletion.
@@ -138,8 +140,8 @@ func (s *realmState) observeDeletion(ctx context.Context, commander ceph.Command
 	return err
 }
 
-// localGroups returns the zone groups of a period that this cluster has, and one whose name belongs
-// to another group here. Pulling the period would take that name away.
+// localGroups compares the zone groups of a period with those in this cluster. present are the groups that this cluster has
+// too. clash is a name that a group of another realm has here, or "". Pulling the period would take that name away from it.
 func (s storage) localGroups(ctx context.Context, commander ceph.Commander, period rgw.Document) (present []string, clash string, err error) {
 	if !s.poolExists(rgw.RootPool) {
 		return nil, "", nil

@@ -12,17 +12,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
+// Each row has a statement, the spec that shows it, a function that extracts one value from a store with that spec, and the
+// expected value. The functions come first.
 func TestRookSemantics(t *testing.T) {
-	resolve := func(o *cephv1.CephObjectStore) spec.Config {
-		return spec.Resolve(o, spec.Zone{}, release.V(20, 2, 4), func(string) (map[string][]byte, bool) { return map[string][]byte{"k": []byte("secret")}, true })
+	resolve := func(store *cephv1.CephObjectStore) spec.Config {
+		return spec.Resolve(store, spec.Zone{}, release.V(20, 2, 4), func(string) (map[string][]byte, bool) { return map[string][]byte{"k": []byte("secret")}, true })
 	}
-	problems := func(o *cephv1.CephObjectStore) any { return len(resolve(o).Problems) }
+	problems := func(store *cephv1.CephObjectStore) any { return len(resolve(store).Problems) }
 	option := func(name string) func(*cephv1.CephObjectStore) any {
-		return func(o *cephv1.CephObjectStore) any { return resolve(o).Options[spec.Option(o, name)].Text.Reveal() }
+		return func(store *cephv1.CephObjectStore) any {
+			return resolve(store).Options[spec.Option(store, name)].Text.Reveal()
+		}
 	}
 	flag := func(name string) func(*cephv1.CephObjectStore) any {
-		return func(o *cephv1.CephObjectStore) any {
-			for _, f := range resolve(o).Flags {
+		return func(store *cephv1.CephObjectStore) any {
+			for _, f := range resolve(store).Flags {
 				if value, ok := strings.CutPrefix(f, "--"+name+"="); ok {
 					return value
 				}
@@ -30,20 +34,26 @@ func TestRookSemantics(t *testing.T) {
 			return nil
 		}
 	}
-	instances := func(o *cephv1.CephObjectStore) any { return o.Spec.Gateway.EffectiveInstances() }
-	tls := func(o *cephv1.CephObjectStore) any { return o.Spec.Gateway.HasTLS() }
-	dashboard := func(o *cephv1.CephObjectStore) any { return o.Spec.Gateway.IsDashboardEnabled() }
-	target := func(o *cephv1.CephObjectStore) any {
-		return spec.Builder{Store: o}.Service().Spec.Ports[0].TargetPort.IntVal
+
+	// These look at the gateways' Kubernetes objects.
+	instances := func(store *cephv1.CephObjectStore) any { return store.Spec.Gateway.EffectiveInstances() }
+	tls := func(store *cephv1.CephObjectStore) any { return store.Spec.Gateway.HasTLS() }
+	dashboard := func(store *cephv1.CephObjectStore) any { return store.Spec.Gateway.IsDashboardEnabled() }
+	target := func(store *cephv1.CephObjectStore) any {
+		return spec.Builder{Store: store}.Service().Spec.Ports[0].TargetPort.IntVal
 	}
-	mustStay := func(o *cephv1.CephObjectStore) any { return spec.Builder{Store: o}.Budget().Spec.MinAvailable }
-	tag := func(o *cephv1.CephObjectStore) any { return storage{want: impliedZone(o)}.ownPools()[0].Tag() }
-	parameters := func(o *cephv1.CephObjectStore) any {
-		return storage{want: impliedZone(o)}.ownPools()[0].Spec.Parameters
+	mustStay := func(store *cephv1.CephObjectStore) any { return spec.Builder{Store: store}.Budget().Spec.MinAvailable }
+
+	// These look at the pools and the zone.
+	tag := func(store *cephv1.CephObjectStore) any { return storage{want: impliedZone(store)}.ownPools()[0].Tag() }
+	parameters := func(store *cephv1.CephObjectStore) any {
+		return storage{want: impliedZone(store)}.ownPools()[0].Spec.Parameters
 	}
-	unusable := func(o *cephv1.CephObjectStore) any { return refused(storage{want: impliedZone(o)}.unusablePools()) }
-	indexes := func(o *cephv1.CephObjectStore) any {
-		zone, _, err := spec.Layout{Zone: "z", Shared: &o.Spec.SharedPools}.EditZone(rgw.Document{"name": "z"}, false, nil)
+	unusable := func(store *cephv1.CephObjectStore) any {
+		return refused(storage{want: impliedZone(store)}.unusablePools())
+	}
+	indexes := func(store *cephv1.CephObjectStore) any {
+		zone, _, err := spec.Layout{Zone: "z", Shared: &store.Spec.SharedPools}.EditZone(rgw.Document{"name": "z"}, false, nil)
 		if err != nil {
 			return err
 		}
@@ -54,14 +64,14 @@ func TestRookSemantics(t *testing.T) {
 		return all
 	}
 	refusal := func(part string) func(*cephv1.CephObjectStore) any {
-		return func(o *cephv1.CephObjectStore) any {
-			wait := storage{want: impliedZone(o)}.unusablePools().Wait
+		return func(store *cephv1.CephObjectStore) any {
+			wait := storage{want: impliedZone(store)}.unusablePools().Wait
 			return strings.Contains(wait.Message+wait.Hint, part)
 		}
 	}
 	gatewayHas := func(part string) func(*cephv1.CephObjectStore) any {
-		return func(o *cephv1.CephObjectStore) any {
-			c := spec.Builder{Store: o}.Deployment(nil, "", nil).Spec.Template.Spec.Containers[0]
+		return func(store *cephv1.CephObjectStore) any {
+			c := spec.Builder{Store: store}.Deployment(nil, "", nil).Spec.Template.Spec.Containers[0]
 			return strings.Contains(fmt.Sprint(c.Args, c.VolumeMounts), part)
 		}
 	}

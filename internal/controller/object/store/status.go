@@ -16,6 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// status returns a copy of the store with its replicas, key status and endpoints brought up to date.
 func (s state) status() *cephv1.CephObjectStore {
 	store := s.Store.DeepCopy()
 	store.Status = cmp.Or(store.Status, &cephv1.ObjectStoreStatus{})
@@ -36,16 +37,17 @@ func (s state) status() *cephv1.CephObjectStore {
 		return store
 	}
 
-	urls := func(port int32, secure bool) (list []string) {
+	urls := func(port int32, tls bool) (list []string) {
 		for _, host := range hosts {
 			if port != 0 {
-				list = append(list, objectstore.Endpoint{Host: host, Port: port, TLS: secure}.URL())
+				list = append(list, objectstore.Endpoint{Host: host, Port: port, TLS: tls}.URL())
 			}
 		}
 		return list
 	}
 
-	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(gateway.EffectivePort(), false), Secure: urls(gateway.SecurePort, true)}
+	const overHTTP, overHTTPS = false, true
+	status.Endpoints = cephv1.ObjectEndpoints{Insecure: urls(gateway.EffectivePort(), overHTTP), Secure: urls(gateway.SecurePort, overHTTPS)}
 	status.Info = map[string]string{"endpoint": objectstore.Advertised(store).URL()}
 	hasBothPorts := gateway.Port != 0 && gateway.SecurePort != 0
 	if hasBothPorts && advertisesDirectEndpoint(store) {
@@ -59,9 +61,9 @@ func advertisesDirectEndpoint(store *cephv1.CephObjectStore) bool {
 	return objectstore.Advertised(store) == objectstore.Direct(store)
 }
 
-// advisories returns the conditions that are present only while they apply.
+// advisories returns the conditions SettingsIgnored and Degraded, which are present only while they apply.
 func (s state) advisories() []kit.Condition {
-	var ignored, degraded []string
+	var ignored, shortage []string
 	if s.Store.Spec.Gateway.ReadAffinity != nil && !spec.ReadAffinityWorks(s.Version()) {
 		ignored = append(ignored, "spec.gateway.readAffinity needs Ceph 20.2.1 or later")
 	}
@@ -72,20 +74,21 @@ func (s state) advisories() []kit.Condition {
 	deployment := s.deployment
 	want := s.Store.Spec.Gateway.EffectiveInstances()
 	if deployment != nil && deployment.Status.ReadyReplicas > 0 && deployment.Status.ReadyReplicas < want {
-		degraded = []string{fmt.Sprintf("%d of %d gateways are ready", deployment.Status.ReadyReplicas, want)}
+		shortage = []string{fmt.Sprintf("%d of %d gateways are ready", deployment.Status.ReadyReplicas, want)}
 		if cause := diagnose.Deployment(deployment, s.pods); cause != "" {
-			degraded = append(degraded, cause)
+			shortage = append(shortage, cause)
 		}
 	}
-	lacking := advisory(names.ConditionDegraded, ReasonNoGateway, degraded)
-	lacking.Hint = cephv1.HintOf(lacking.Message)
+	degraded := advisory(names.ConditionDegraded, ReasonNoGateway, shortage)
+	degraded.Hint = cephv1.HintOf(degraded.Message)
 
-	// Only Degraded reports Vault, because the store still serves all other objects. A missing gateway matters less.
+	// A problem with Vault does not make the store unready, because it still serves unencrypted objects. In Degraded, it takes
+	// precedence over a missing gateway.
 	if problem := s.vaultProblem; problem != nil {
-		lacking = advisory(names.ConditionDegraded, problem.Reason, []string{problem.Message})
-		lacking.Hint = problem.Hint
+		degraded = advisory(names.ConditionDegraded, problem.Reason, []string{problem.Message})
+		degraded.Hint = problem.Hint
 	}
-	return []kit.Condition{advisory(names.ConditionSettingsIgnored, ReasonUnsupported, ignored), lacking}
+	return []kit.Condition{advisory(names.ConditionSettingsIgnored, ReasonUnsupported, ignored), degraded}
 }
 
 // advisory returns a condition that is absent without messages.

@@ -25,6 +25,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// This file deletes a store, and has the steps that the deletion of a zone or a realm shares with it. Once nothing blocks the
+// deletion, the order is: stop the gateways, delete the data, delete the zone and the realm, and remove the cephx user and the
+// Secrets.
+
 const (
 	// bucketSample limits the buckets that are counted for a message.
 	bucketSample = 1000
@@ -97,8 +101,9 @@ func (c *controller) otherDependents(ctx context.Context, store *cephv1.CephObje
 
 // contents is what a store or zone that is being deleted still has.
 type contents struct {
+	// blockers are the buckets, zones and resources that must go first.
 	blockers kit.Blockers
-	// unknownData are the locations with objects whose buckets cannot be listed.
+	// unknownData are the locations that hold objects although the zone lists no buckets. They block the deletion too.
 	unknownData []string
 	// purge are the next objects to delete from the store's namespaces of shared pools.
 	purge rgw.Remove
@@ -106,6 +111,7 @@ type contents struct {
 	root rgw.Root
 }
 
+// gatewaysStopped reports whether the Deployment is gone and none of its pods can still run.
 func (s state) gatewaysStopped() bool {
 	return s.deployment == nil && !slices.ContainsFunc(s.pods, func(pod corev1.Pod) bool {
 		return pod.Status.Phase != corev1.PodFailed && pod.Status.Phase != corev1.PodSucceeded

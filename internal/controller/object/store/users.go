@@ -16,6 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file manages two internal RGW users of a store: the operator's own, and that of the Ceph dashboard.
+
 // adminCaps are the capabilities of objectstore.AdminUser, as in Rook.
 const adminCaps = "accounts=*;buckets=*;users=*;usage=read;metadata=read;zone=read"
 
@@ -80,6 +82,7 @@ func (s state) planUsers(cluster access.Cluster) (plan kit.Plan) {
 		plan.Do = append(plan.Do, s.site.Command("caps add", "--uid="+objectstore.AdminUser, "--caps="+adminCaps, "--yes-i-really-mean-it"))
 	}
 
+	// The dashboard's user is removed only from the store's own realm, where no other store can need it.
 	dropsDashboard := !s.wantsDashboard(cluster) && s.realmReady() && !s.isZoneMember() && mayChangeUsers
 	dashboard := s.users[objectstore.DashboardUser]
 	if dashboard != nil && len(dashboard.Keys) > 0 {
@@ -93,7 +96,8 @@ func (s state) planUsers(cluster access.Cluster) (plan kit.Plan) {
 	return plan
 }
 
-// ensureUser lets RGW generate the keys, which keeps them off the command line.
+// ensureUser returns the command that creates a user, or a key for it, if observeUsers has found that it is missing. RGW
+// generates the keys, which keeps them off the command line.
 func (s state) ensureUser(id string, flags ...string) []kit.Action {
 	if s.secondary() {
 		return nil // users come from the master zone
@@ -119,8 +123,8 @@ func hasAdminCaps(user *rgw.User) bool {
 	return true
 }
 
-// dashboardKeys parses a dashboard setting, which may be a Python literal. A single key for all
-// realms, as Rook sets it, counts as none.
+// dashboardKeys returns the keys in one of the dashboard's settings, by realm. The value is JSON or a Python dictionary. A
+// single key for all realms, as Rook sets it, counts as none.
 func (s storage) dashboardKeys(name string) map[string]string {
 	keys := map[string]string{}
 	for _, o := range s.pools.Config {
@@ -131,7 +135,7 @@ func (s storage) dashboardKeys(name string) map[string]string {
 	return keys
 }
 
-// setDashboardKey sets the realm's entries, or removes them for a zero key. If two stores write at
+// setDashboardKey sets the realm's entries in the dashboard's settings, or removes them for a zero key. If two stores write at
 // once, the one that lost its entry restores it at its next poll.
 func (s storage) setDashboardKey(key rgw.Key) (do []kit.Action) {
 	set := func(name, value string) {

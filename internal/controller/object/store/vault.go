@@ -42,6 +42,7 @@ func (c *controller) observeVaults(ctx context.Context, observed *state) *kit.Wa
 	return nil
 }
 
+// tryVault logs in to Vault. It returns the problem if that fails or the credential expires soon, and otherwise nil.
 func tryVault(ctx context.Context, dial kms.Dial, field string, vault kms.Config, now time.Time) *kit.Wait {
 	session, err := dial(ctx, vault)
 	if err != nil {

@@ -57,7 +57,11 @@ func TestVaultOfEncryptedObjectsIsChecked(t *testing.T) {
 			store := newStore("my-store", dedicated+`, gateway: {port: 80`+c.gateway+`}, security: {`+c.security+`}`)
 			f := newFixture(t)
 
-			f.play(childtest.Create(newSecret("vault", "token", c.token)), childtest.Create(store), childtest.Expect(store, "Ready", ready))
+			f.play(
+				childtest.Create(newSecret("vault", "token", c.token)),
+				childtest.Create(store),
+				childtest.Expect(store, "Ready", ready),
+			)
 
 			var got cephv1.Condition
 			if degraded := cephv1.FindCondition(stored(store)(t.Context(), f).(*cephv1.CephObjectStore).Status.Conditions, "Degraded"); degraded != nil {

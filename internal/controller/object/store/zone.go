@@ -43,7 +43,7 @@ func DefineZone(reader access.Reader, stores *objectstore.Opener) kit.Definition
 	})
 }
 
-// zoneRecord is stored before Ceph is changed.
+// zoneRecord is the ConfigMap with a zone's zoneProgress. It is written before Ceph is changed.
 const zoneRecord = record.InConfigMap[zoneProgress]("rook-ceph-zone-<zone>-record")
 
 // zoneProgress is what the operator remembers of a zone.
@@ -53,7 +53,7 @@ type zoneProgress struct {
 	Site rgw.Site  `json:"site"`
 	// ID is the zone's ID in Ceph, once it exists.
 	ID string `json:"id,omitempty"`
-	// State names a change that has begun.
+	// State names a change that has begun and not ended: zoneJoining, zoneReloading or zoneLeaving. It is usually empty.
 	State string `json:"state,omitempty"`
 	// Adopted is the version of the spec with which an existing zone was adopted. Until the spec changes,
 	// the period stays as it is.
@@ -68,11 +68,12 @@ const (
 	zoneJoining = "joining"
 	// zoneReloading means that the gateways need a commit to load the zone again.
 	zoneReloading = "reloading"
-	zoneLeaving   = "leaving"
+	// zoneLeaving means that the zone is being removed, so no store may start to serve it.
+	zoneLeaving = "leaving"
 )
 
-// readZoneRecord returns the stored record, or one with the site that the spec names. In that case the
-// realm is empty if the CephObjectZoneGroup does not exist.
+// readZoneRecord returns the zone's record, and whether it was stored. If it was not, the result has only the site that the
+// spec names, whose realm is empty if the CephObjectZoneGroup does not exist.
 func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephObjectZone) (progress zoneProgress, stored bool, err error) {
 	progress, configMap, err := zoneRecord.Of(zone.Name).Read(ctx, from.Live, zone.Namespace)
 	if err != nil {
@@ -95,31 +96,36 @@ func readZoneRecord(ctx context.Context, from access.Reader, zone *cephv1.CephOb
 // zoneState is the observed state of a zone.
 type zoneState struct {
 	storage
-	zone     *cephv1.CephObjectZone
-	owners   []metav1.OwnerReference
+	// zone is the resource. The zone in Ceph is storage.realm.Zone.
+	zone   *cephv1.CephObjectZone
+	owners []metav1.OwnerReference
+	// record and recorded are the results of readZoneRecord: recorded is false until the ConfigMap has been written.
 	record   zoneProgress
 	recorded bool
-	parent   *cephv1.CephObjectRealm
-	link     link
+	// parent is the zone's CephObjectRealm, or nil.
+	parent *cephv1.CephObjectRealm
+	link   link
 	// joinWait is why a zone that is not in the period cannot join it, or nil.
 	joinWait *kit.Wait
 	// master is a gateway of the master zone. A secondary zone looks for one when it has a change to
 	// commit, and sets masterWait if there is none.
 	master     rgw.Gateway
 	masterWait *kit.Wait
-	// periodOutdated means that the master has a later period. If this zone takes itself for the master, it
-	// has been replaced, and master is a gateway that knows that.
+	// periodOutdated means that another zone has a later period. If the local period calls this zone the master, there has been
+	// a failover, and master is a gateway that has the later period.
 	periodOutdated bool
-	// serving are the Deployments that still have gateways, if this zone is a master that has been replaced.
-	serving []string
+	// runningDeployments are the zone's Deployments that still have gateways. They are read only in a master that has been
+	// replaced.
+	runningDeployments []string
 	// unverifiedSuccessor names a zone whose unauthenticated endpoint says that this master has been replaced.
 	unverifiedSuccessor string
 	now                 time.Time
-	// systemKeyUnknown means that no user of this master zone has the zone's system key. systemUser is read only then.
+	// systemKeyUnknown means that this zone is the master, and that none of its RGW users has the zone's system key.
 	systemKeyUnknown bool
-	systemUser       *rgw.User
-	rotation         rotation
-	sync             syncMeasurement
+	// systemUser is the realm's system user, or nil. It is read only if systemKeyUnknown is true.
+	systemUser *rgw.User
+	rotation   rotation
+	sync       syncMeasurement
 	// contacts are the other zones that this reconcile has tried to reach, by name.
 	contacts map[string]contact
 }
@@ -196,7 +202,7 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 			return observed, err
 		}
 	}
-	if err := observed.observeServedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
+	if err := observed.applyRecordedZones(ctx, kube.CacheFirst(from, c.reader.Live)); err != nil {
 		return observed, err
 	}
 
@@ -219,6 +225,8 @@ func (c *zoneController) Observe(ctx context.Context, zone *cephv1.CephObjectZon
 	}
 	observed.rootPoolUnused = !observed.inUse() && !slices.ContainsFunc(observed.stores, func(store cephv1.CephObjectStore) bool { return hasRun(&store) })
 
+	// A zone that is leaving needs only what its deletion needs. A deleted zone that still has stores is kept up as usual, and
+	// also reports the buckets that will block it.
 	type step func(context.Context, *zoneState, ceph.Commander) error
 	steps := []step{c.observeJoin, observeZone, c.observeMaster, c.observeRotation, c.observeSync}
 	if observed.leaving() {
@@ -241,6 +249,7 @@ func (s zoneState) refuseForeignZone() kit.Plan {
 	}
 
 	member, group := rgw.FindZone(s.realm.Period, "name", s.site.Zone)
+	// A store without spec.zone has a zone of its own name.
 	ownsZone := func(store cephv1.CephObjectStore) bool {
 		return store.Name == s.site.Zone && !store.Spec.IsMultisite() && hasRun(&store)
 	}
@@ -281,9 +290,11 @@ func (c *zoneController) observeJoin(ctx context.Context, observed *zoneState, c
 	return observed.observeStaleData(ctx, commander)
 }
 
-// observeStaleData sets s.joinWait if the zone's pools hold earlier buckets or, in a secondary zone, users. Such buckets
-// name their zone group by ID. A former secondary would resume from logs that have been trimmed since, and silently miss changes.
+// observeStaleData sets s.joinWait if the pools of a joining zone still hold buckets or, in a secondary zone, users from an
+// earlier zone. Such buckets name their former zone group by ID. A former secondary would also resume its sync from logs that
+// have been trimmed since, and silently miss changes.
 func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Commander) error {
+	// locate returns where a kind of metadata is: in the named field of an existing zone, or else where the layout will put it.
 	locate := func(field, kind string) rgw.Location {
 		if s.realm.Zone != nil && s.record.State != zoneJoining {
 			return rgw.Location(s.realm.Zone.Text(field))
@@ -306,7 +317,8 @@ func (s *zoneState) observeStaleData(ctx context.Context, commander ceph.Command
 	return err
 }
 
-// awaitFirstZone lets the oldest zone of a new realm become its master.
+// awaitFirstZone returns a wait if another zone is to become the master of a new realm: one that has begun to join, or else an
+// older one.
 func (c *zoneController) awaitFirstZone(ctx context.Context, observed *zoneState) (*kit.Wait, error) {
 	for i := range observed.zones {
 		other := &observed.zones[i]
@@ -349,7 +361,8 @@ func observeZone(ctx context.Context, observed *zoneState, commander ceph.Comman
 	return err
 }
 
-// observeMaster looks for the master zone if a secondary zone has something to commit, or this one has been replaced.
+// observeMaster sets observed.master and the fields that go with it. A secondary zone contacts the master if it has something
+// to commit. A master asks its peers whether it has been replaced by a failover.
 func (c *zoneController) observeMaster(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
 	var (
 		master rgw.Gateway
@@ -358,7 +371,7 @@ func (c *zoneController) observeMaster(ctx context.Context, observed *zoneState,
 	if !observed.realm.Secondary() {
 		master, period, observed.unverifiedSuccessor = c.findSuccessor(ctx, observed)
 		if master != nil {
-			if observed.serving, err = c.servingDeployments(ctx, observed); err != nil {
+			if observed.runningDeployments, err = c.servingDeployments(ctx, observed); err != nil {
 				return err
 			}
 		}
@@ -379,6 +392,7 @@ func (c *zoneController) observeMaster(ctx context.Context, observed *zoneState,
 		return nil
 	}
 
+	// The later period is about to be pulled, which must not take the name of another realm's zone group.
 	_, clash, err := observed.localGroups(ctx, commander, period)
 	if clash != "" {
 		observed.masterWait = child.Conflict("spec.zoneGroup",
@@ -387,7 +401,7 @@ func (c *zoneController) observeMaster(ctx context.Context, observed *zoneState,
 	return err
 }
 
-// Do implements child.Doer.
+// Do implements child.Doer. It commits a period, for one zone of a realm at a time.
 func (c *zoneController) Do(ctx context.Context, zone *cephv1.CephObjectZone, cluster access.Cluster, action kit.Action) error {
 	commit := action.(rgw.Commit)
 	realm := kit.Key{Namespace: zone.Namespace, Name: commit.Site.Realm}

@@ -17,7 +17,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// ReasonUnverifiedFailover is the reason of a master zone that an unauthenticated peer calls replaced.
+// This file handles the old master's side of a failover, in which another zone, the successor, becomes the master. The old
+// master steps down: an annotation stops its gateways, it pulls the successor's period, and the gateways start again as a
+// secondary's. In a planned failover, kubectl castellan sets that annotation before it promotes the successor.
+
+// ReasonUnverifiedFailover means that a peer reports a failover, but over a connection that does not prove who it is.
 const ReasonUnverifiedFailover = "UnverifiedFailover"
 
 // stepDownInterval is the time between checks while a master's gateways are stopped.
@@ -48,6 +52,7 @@ func (c *zoneController) findSuccessor(ctx context.Context, observed *zoneState)
 			continue
 		}
 
+		// The reply may be forged, so the question is asked again over verified HTTPS only.
 		if !steppingDown(observed.zone, *observed.realm) {
 			gateway, period, _ = observed.link.forRealm(*observed.realm).reach(ctx, c.stores, observed.link.authenticatedEndpoints(zone.Strings("endpoints")))
 		}
@@ -71,13 +76,15 @@ func (s zoneState) awaitConsent() *kit.Wait {
 			s.zone.Namespace, s.zone.Name, names.StepDownAnnotation, s.realm.Period.Text("id"), names.FieldManagerFlag)}
 }
 
+// clearPlannedFailover removes the deadline and the successor of a planned failover from the zone's annotations.
 func clearPlannedFailover(zone *cephv1.CephObjectZone) {
 	delete(zone.Annotations, names.StepDownUntilAnnotation)
 	delete(zone.Annotations, names.SuccessorAnnotation)
 }
 
-// endPlannedFailover returns the action that removes the annotations that a failover command has left behind, or nil.
-// It must not be called if a successor was found.
+// endPlannedFailover returns the action that removes the annotations of a planned failover that is over, or nil. It is over
+// once another period is current, or once its deadline has passed without a promotion. It must not be called if a successor was
+// found.
 func (s zoneState) endPlannedFailover() kit.Action {
 	until, err := time.Parse(time.RFC3339, s.zone.Annotations[names.StepDownUntilAnnotation])
 	if err != nil {
@@ -127,8 +134,8 @@ func (c *zoneController) servingDeployments(ctx context.Context, observed *zoneS
 	return serving, nil
 }
 
-// planStepDown makes a master that has been replaced a secondary. Its gateways stop first, because they
-// would not notice the new period, and remain masters.
+// planStepDown turns a master that has been replaced into a secondary. Its gateways stop before the new period is pulled,
+// because running gateways would not notice it, and would go on acting as the master's.
 func (s zoneState) planStepDown() kit.Plan {
 	switch {
 	case !steppingDown(s.zone, *s.realm):
@@ -136,10 +143,10 @@ func (s zoneState) planStepDown() kit.Plan {
 			metav1.SetMetaDataAnnotation(&zone.ObjectMeta, names.StepDownAnnotation, s.realm.Period.Text("id"))
 			clearPlannedFailover(zone)
 		})}}
-	case len(s.serving) > 0:
+	case len(s.runningDeployments) > 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonSteppingDown, For: stepDownInterval,
-			Hint:    "if this lasts, run kubectl castellan -n " + s.zone.Namespace + " why deployment/" + s.serving[0],
-			Message: "another zone has become the master; waiting for Deployment " + kit.Few(s.serving) + " to stop"}}
+			Hint:    "if this lasts, run kubectl castellan -n " + s.zone.Namespace + " why deployment/" + s.runningDeployments[0],
+			Message: "another zone has become the master; waiting for Deployment " + kit.Few(s.runningDeployments) + " to stop"}}
 	}
 
 	plan, _ := s.prepareCommit()

@@ -25,6 +25,7 @@ func DefineZoneGroup(r access.Reader) kit.Definition {
 
 type groupState struct {
 	storage
+	// parent is the group's CephObjectRealm, or nil.
 	parent *cephv1.CephObjectRealm
 }
 
@@ -47,6 +48,7 @@ func (c *groupController) Observe(ctx context.Context, group *cephv1.CephObjectZ
 	return observed, err
 }
 
+// foreign reports whether Ceph has a zone group of this name in another realm.
 func (s groupState) foreign() bool {
 	return rgw.State{Realm: s.realm.Realm, Group: s.realm.Group}.Foreign()
 }
@@ -77,8 +79,9 @@ func (s storage) periodGroup() rgw.Document {
 	return s.realm.Period.Child("period_map").Find("zonegroups", "name", s.site.Group)
 }
 
-// createGroup creates the zone group. The operator's radosgw-admin enables a format of topics that Ceph 18 lacks. The
-// first upgraded gateway would convert them at once, and the others would stop sending events.
+// createGroup returns the command that creates the zone group. By default, the operator's radosgw-admin enables
+// notification_v2, a format of topics that Ceph 18 lacks. It is disabled on Ceph 18: in a later upgrade, the first new gateway
+// would convert the topics at once, and the others would stop sending events.
 func (s storage) createGroup(flags ...string) rgw.Command {
 	if s.pools.Release == "reef" {
 		flags = append(slices.Clip(flags), "--disable-feature=notification_v2")

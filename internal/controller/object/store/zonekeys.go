@@ -20,7 +20,7 @@ const rotationInterval = 15 * time.Second
 // the system user, each zone switches to it once all others accept it, and the master removes the previous
 // key once all have switched. So every zone always has a key that all others accept.
 type rotation struct {
-	// active means that the Secret names a previous key, which is still valid.
+	// active means that the Secret names a previous key, and that a user of this zone still has that key.
 	active bool
 	// user is the system user, or nil.
 	user rgw.Document
@@ -32,6 +32,7 @@ type rotation struct {
 func (s zoneState) hasKey(ctx context.Context, commander ceph.Commander, access ceph.Secret) (bool, error) {
 	known, err := rgw.Location(s.realm.Zone.Text("user_keys_pool")).Has(ctx, commander, access.Reveal())
 	if err != nil {
+		// The object is named after the access key, so the error may contain it.
 		return false, errors.New(strings.ReplaceAll(err.Error(), access.Reveal(), ceph.Redacted))
 	}
 	return known, nil
@@ -58,6 +59,7 @@ func (c *zoneController) observeRotation(ctx context.Context, observed *zoneStat
 		return err
 	}
 
+	// The peers are tried with the Secret's new key, and not with the key that this zone uses now.
 	link := observed.link.forRealm(*observed.realm)
 	link.key = observed.link.key
 	for _, zone := range rgw.Zones(observed.realm.Period) {
@@ -93,6 +95,8 @@ func (s zoneState) planRotation() (step []kit.Action, awaited string) {
 	progress := s.rotation
 	key := s.link.key
 	master := s.realm.Master().Text("name")
+	// have is the system user's copy of the new key. It is zero until the master has added it and, in a secondary, it has been
+	// synced.
 	have := rgw.UserKey(progress.user, key.Access)
 
 	// The cases are in the order of the rotation's steps.

@@ -17,6 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file plans a CephObjectZone: its pools, its configuration in Ceph, and the commits that publish it in the realm's
+// period.
+
 // Plan implements child.Controller. It also runs while stores block a deletion.
 func (*zoneController) Plan(_ *cephv1.CephObjectZone, _ access.Cluster, observed zoneState) kit.Plan {
 	if observed.leaving() {
@@ -66,7 +69,10 @@ func (s zoneState) refusal() kit.Plan {
 	return kit.Plan{Wait: s.joinWait}
 }
 
+// plan plans the next step of a zone that is this resource's to change.
 func (s zoneState) plan() kit.Plan {
+	// While stores block its deletion, a working zone is kept up. A zone that has not joined, or has begun to leave, is left as
+	// it is.
 	needsUpkeep := s.inUse() && s.record.State != zoneLeaving
 	if s.leaving() || (s.deleting() && !needsUpkeep) {
 		return kit.Plan{}
@@ -103,6 +109,7 @@ func (s zoneState) plan() kit.Plan {
 	var config kit.Plan
 	if s.realm.Zone != nil {
 		_, config = s.editZone(s.inUse())
+		// Pools are not created or changed for a layout that the zone cannot take.
 		if refused(config) {
 			storage.Do = nil
 		}
@@ -118,7 +125,8 @@ func (s zoneState) plan() kit.Plan {
 	return plan
 }
 
-// prepareCommit returns what must happen before a commit, unless it can go ahead.
+// prepareCommit reports whether a commit can go ahead. If it cannot, the plan waits for the master, or pulls the master's later
+// period.
 func (s zoneState) prepareCommit() (plan kit.Plan, ready bool) {
 	plan.Wait = s.masterWait
 	if plan.Wait == nil && s.periodOutdated {
@@ -127,12 +135,15 @@ func (s zoneState) prepareCommit() (plan kit.Plan, ready bool) {
 	return plan, plan.Wait == nil && !s.periodOutdated
 }
 
+// commit returns the action that commits a period with group in place of the zone's current group.
 func (s zoneState) commit(group rgw.Document) kit.Action {
 	return s.withCommitEvent(rgw.Commit{Site: s.site, Base: s.realm.Period, Group: group, Master: s.master})
 }
 
-// planConfig creates the zone, edits it and commits it.
+// planConfig plans the next of three steps: create the zone, edit it, and commit it. state is the zoneProgress.State of this
+// reconcile.
 func (s zoneState) planConfig(state string) (plan kit.Plan) {
+	// Step 1: the zone is added to its group. The local copy of the group is first taken from the period, or created.
 	if s.entryInGroup() == nil {
 		group := s.periodGroup()
 		if group != nil && s.realm.Group.Text("id") != group.Text("id") {
@@ -150,6 +161,7 @@ func (s zoneState) planConfig(state string) (plan kit.Plan) {
 	}
 
 	zone := s.desiredZone()
+	// Step 2: the zone is edited. The gateways load it only at a commit, so the record first notes that one is due.
 	if zone.JSON() != s.realm.Zone.JSON() {
 		if !s.unchangedSinceAdoption() {
 			plan.Do = append(plan.Do, s.save(cmp.Or(state, zoneReloading)))
@@ -158,6 +170,7 @@ func (s zoneState) planConfig(state string) (plan kit.Plan) {
 		return plan
 	}
 
+	// Step 3: the period is committed, and the record's state is cleared.
 	if s.needsCommit() {
 		if first, ready := s.prepareCommit(); !ready {
 			return first
@@ -188,7 +201,7 @@ func (s zoneState) needsCommit() bool {
 	}
 }
 
-// desiredZone returns nil if the layout is refused.
+// desiredZone returns the zone's configuration with the desired layout and system key, or nil if the layout is refused.
 func (s zoneState) desiredZone() rgw.Document {
 	zone, plan := s.editZone(s.inUse())
 	if refused(plan) {
@@ -210,11 +223,13 @@ func (s zoneState) entryInGroup() rgw.Document {
 	return group.Find("zones", "id", s.realm.Zone.Text("id"))
 }
 
-// desiredGroup starts from the period, so that it commits nobody's unfinished edits.
+// desiredGroup returns the zone group to commit, with this zone's entry, placement targets and endpoints. It starts from the
+// group in the period, so that it does not publish edits that someone else has yet to commit.
 func (s zoneState) desiredGroup(zone rgw.Document) rgw.Document {
 	id := zone.Text("id")
 	group := s.periodGroup().Clone()
 	if group == nil {
+		// The group is new. This zone becomes its master, and the group becomes the realm's master if there is none.
 		group = s.realm.Group.Clone()
 		group["zones"] = nil
 		group["master_zone"] = id
@@ -254,7 +269,7 @@ func (s zoneState) endpoints() []string {
 	}
 
 	all := sets.New[string]()
-	proven := sets.New[string]()
+	onceReady := sets.New[string]()
 	for _, store := range s.memberStores() {
 		if store.Spec.Gateway.DisableMultisiteSyncTraffic || !objectstore.Serves(store, "admin") {
 			continue
@@ -264,16 +279,17 @@ func (s zoneState) endpoints() []string {
 		all.Insert(address)
 		hasBeenReady := store.Status != nil && store.Status.ObservedGeneration > 0
 		if hasBeenReady || slices.Contains(s.entryInGroup().Strings("endpoints"), address) {
-			proven.Insert(address)
+			onceReady.Insert(address)
 		}
 	}
 
-	if len(proven) == 0 {
+	if len(onceReady) == 0 {
 		return sets.List(all)
 	}
-	return sets.List(proven)
+	return sets.List(onceReady)
 }
 
+// hasEndpoints reports whether a zone's entry or a group lists exactly the desired endpoints, in any order.
 func (s zoneState) hasEndpoints(entry rgw.Document) bool {
 	return sets.New(entry.Strings("endpoints")...).Equal(sets.New(s.endpoints()...))
 }
@@ -287,8 +303,11 @@ func (s zoneState) specVersion() string {
 	return names.Hash(inputs.JSON())
 }
 
-// unchangedSinceAdoption reports whether the spec is unchanged since the zone was adopted. Custom endpoints that
-// are not in the period count as a change: the resource is new, as when a store is converted.
+// unchangedSinceAdoption reports whether the zone existed before its resource was reconciled, and the spec has not changed
+// since. The period of such a zone is left as it is.
+//
+// At the first reconcile, custom endpoints that are not in the period count as a change. They show that the resource was
+// written for this occasion, as when a store is converted to a zone.
 func (s zoneState) unchangedSinceAdoption() bool {
 	if s.recorded {
 		return s.record.Adopted == s.specVersion()

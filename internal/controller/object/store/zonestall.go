@@ -52,7 +52,8 @@ type syncStall struct {
 	Unresolved bool `json:"unresolved,omitempty"`
 }
 
-// after returns the record that follows from a measurement.
+// after returns the record that follows from a measurement. Once a possible stall has lasted for its timeout, the result has a
+// new RestartedAt, which restarts the gateways.
 func (r syncStall) after(measured metadataState, now time.Time) syncStall {
 	timeout := restartLaggingAfter
 	if measured == metadataEmpty {
@@ -73,6 +74,7 @@ func (r syncStall) after(measured metadataState, now time.Time) syncStall {
 	return r
 }
 
+// nextStall returns the record that follows from this reconcile's measurement.
 func (s zoneState) nextStall() syncStall { return s.record.Stall.after(s.sync.metadata, s.now) }
 
 // withRestartEvent announces the restart that saving the record begins, if there is one.
@@ -104,8 +106,8 @@ func (s zoneState) syncedCondition() kit.Condition {
 	return synced
 }
 
-// measureWithoutGateway tells a new zone that gets no metadata from one whose gateways are down. openErr is the
-// error of localGateway.
+// measureWithoutGateway judges the metadata sync of a zone whose gateways the operator cannot query. It returns metadataEmpty
+// if the gateways run and the master answers, yet the operator's user has not arrived. openErr is the error of localGateway.
 func (c *zoneController) measureWithoutGateway(ctx context.Context, observed *zoneState, openErr error) (metadataState, error) {
 	if !observed.realm.Secondary() || !errors.Is(openErr, errNotConnected) {
 		return metadataUnknown, nil

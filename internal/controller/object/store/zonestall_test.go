@@ -32,12 +32,18 @@ func (f *fixture) restartedAt(store string) string {
 	return stored(d)(f.t.Context(), f).(*appsv1.Deployment).Spec.Template.Annotations[names.SyncRestartAnnotation]
 }
 
+// Arguments of expectRestart.
+const (
+	noRestart  = false
+	oneRestart = true
+)
+
 // expectRestart plays acts, and checks whether they restart the gateways of my-store.
 func (f *fixture) expectRestart(want bool, when string, acts ...kittest.Act) {
 	f.t.Helper()
 	before := f.template()
 	f.play(acts...)
-	f.play(change()) // a store reads the zone's record at its next reconcile
+	f.play(reconcileAgain()) // a store reads the zone's record at its next reconcile
 	if got := f.template() != before; got != want {
 		f.t.Errorf("%s: the gateways restarted = %v, want %v", when, got, want)
 	}
@@ -46,33 +52,33 @@ func (f *fixture) expectRestart(want bool, when string, acts ...kittest.Act) {
 func TestStalledMetadataSyncGetsOneRestart(t *testing.T) {
 	f, zone, _ := runningSecondary(t)
 	f.play(childtest.Create(newStore("clients-only", `zone: {name: east}, gateway: {disableMultisiteSyncTraffic: true}`)))
-	long := kittest.Epoch().Add(-5 * time.Minute)
+	fiveMinutesAgo := kittest.Epoch().Add(-5 * time.Minute)
 
-	f.peer.pending = long
-	f.expectRestart(false, "only objects lag", change(), after(time.Hour), shows(stored(zone), ReasonBehind, "!restart"))
+	f.peer.pending = fiveMinutesAgo
+	f.expectRestart(noRestart, "only objects lag", reconcileAgain(), after(time.Hour), shows(stored(zone), ReasonBehind, "!restart"))
 
-	f.peer.pendingMetadata = long
-	f.expectRestart(false, "metadata lags for 8 minutes", change(), after(8*time.Minute),
+	f.peer.pendingMetadata = fiveMinutesAgo
+	f.expectRestart(noRestart, "metadata lags for 8 minutes", reconcileAgain(), after(8*time.Minute),
 		childtest.Expect(zone, names.ConditionSynced, ReasonBehind, "metadata from zone west: lag", "restarts the gateways once"))
-	f.expectRestart(false, "the master is down", masterDown(true), after(time.Hour))
-	f.expectRestart(false, "the master has just returned", masterDown(false), after(time.Minute))
-	f.expectRestart(true, "metadata lags for 10 minutes", after(restartLaggingAfter))
+	f.expectRestart(noRestart, "the master is down", westDown(), after(time.Hour))
+	f.expectRestart(noRestart, "the master has just returned", westUp(), after(time.Minute))
+	f.expectRestart(oneRestart, "metadata lags for 10 minutes", after(restartLaggingAfter))
 	f.play(childtest.Expect(zone, names.ConditionSynced, ReasonSyncStalled, restartGateways))
 	if at := f.restartedAt("clients-only"); at != "" {
 		t.Errorf("gateways without sync traffic were restarted at %s, want them left alone", at)
 	}
 
-	f.expectRestart(false, "the stall lasts", after(time.Hour), after(24*time.Hour))
-	f.expectRestart(false, "the master comes and goes", masterDown(true), after(time.Hour), masterDown(false), after(time.Hour), after(time.Hour))
+	f.expectRestart(noRestart, "the stall lasts", after(time.Hour), after(24*time.Hour))
+	f.expectRestart(noRestart, "the master comes and goes", westDown(), after(time.Hour), westUp(), after(time.Hour), after(time.Hour))
 
 	f.peer.pending = time.Time{}
 	f.peer.pendingMetadata = time.Time{}
-	f.expectRestart(false, "the zone has caught up", after(time.Minute), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp))
-	f.peer.pendingMetadata = long
-	f.expectRestart(true, "it stalls again", after(time.Minute), after(restartLaggingAfter))
+	f.expectRestart(noRestart, "the zone has caught up", after(time.Minute), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp))
+	f.peer.pendingMetadata = fiveMinutesAgo
+	f.expectRestart(oneRestart, "it stalls again", after(time.Minute), after(restartLaggingAfter))
 
 	f.peer.pendingMetadata = time.Time{}
-	f.expectRestart(false, "the record is lost", childtest.Delete(&corev1.ConfigMap{ObjectMeta: named("rook-ceph-zone-east-record")}))
+	f.expectRestart(noRestart, "the record is lost", childtest.Delete(&corev1.ConfigMap{ObjectMeta: named("rook-ceph-zone-east-record")}))
 }
 
 func TestEachFormOfStallIsRecognized(t *testing.T) {
@@ -84,7 +90,7 @@ func TestEachFormOfStallIsRecognized(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f, zone, _ := runningSecondary(t)
 			f.peer.metadataStatus = status
-			f.expectRestart(true, name, change(), after(restartLaggingAfter))
+			f.expectRestart(oneRestart, name, reconcileAgain(), after(restartLaggingAfter))
 			f.play(childtest.Expect(zone, names.ConditionSynced, ReasonSyncStalled, restartGateways))
 		})
 	}
@@ -93,24 +99,28 @@ func TestEachFormOfStallIsRecognized(t *testing.T) {
 func TestNewZoneWithoutUsersIsRestartedSoon(t *testing.T) {
 	f := twoClusters(t)
 	zone := newZone("east", dedicated)
-	s := newStore("my-store", `zone: {name: east}`)
+	store := newStore("my-store", `zone: {name: east}`)
 	f.stuck = true
-	f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone, s), isReady(zone))
-	f.expectRestart(false, "no gateway runs", after(time.Hour), after(time.Hour))
+	f.play(
+		all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), zone, store),
+		isReady(zone),
+	)
+	f.expectRestart(noRestart, "no gateway runs", after(time.Hour), after(time.Hour))
 
 	f.stuck = false
 	f.peer.down = true
-	f.expectRestart(false, "the master is down", after(time.Hour), after(time.Hour), childtest.Expect(s, "Ready", ReasonNoMaster, "refused"))
-	f.expectRestart(true, "the master answers", masterDown(false), after(restartEmptyAfter), after(restartEmptyAfter))
-	f.expectRestart(false, "the stall lasts", after(time.Hour), childtest.Expect(s, "Ready", ReasonAwaitingSync, restartGateways),
+	f.expectRestart(noRestart, "the master is down", after(time.Hour), after(time.Hour), childtest.Expect(store, "Ready", ReasonNoMaster, "refused"))
+	f.expectRestart(oneRestart, "the master answers", westUp(), after(restartEmptyAfter), after(restartEmptyAfter))
+	f.expectRestart(noRestart, "the stall lasts", after(time.Hour), childtest.Expect(store, "Ready", ReasonAwaitingSync, restartGateways),
 		childtest.Expect(zone, names.ConditionSynced, ReasonSyncStalled))
-	f.expectRestart(false, "the users arrive", adminArrives("east"), isReady(s), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp))
+	f.expectRestart(noRestart, "the users arrive", adminArrives("east"), isReady(store), childtest.Expect(zone, names.ConditionSynced, ReasonCaughtUp))
 }
 
-// Such a store never gets a connection, although its zone may be in sync.
+// The operator can never connect to a store without the admin API. That looks like a zone without users, although it may be in
+// sync.
 func TestZoneWithoutAdminAPIIsNotRestarted(t *testing.T) {
 	f := twoClusters(t)
-	s := newStore("my-store", `zone: {name: east}, protocols: {enableAPIs: [s3]}`)
-	f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), newZone("east", dedicated), s))
-	f.expectRestart(false, "the sync cannot be measured", after(time.Hour), after(time.Hour))
+	store := newStore("my-store", `zone: {name: east}, protocols: {enableAPIs: [s3]}`)
+	f.play(all(childtest.Create, realmKeys(), newRealm(westURL), newGroup("eu"), newZone("east", dedicated), store))
+	f.expectRestart(noRestart, "the sync cannot be measured", after(time.Hour), after(time.Hour))
 }

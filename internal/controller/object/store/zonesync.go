@@ -19,6 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
+// This file measures how far a zone and its peers lag behind each other, for the condition Synced.
+
 // Reasons of names.ConditionSynced, besides the others of package copies.
 const (
 	ReasonCaughtUp    = "CaughtUp"
@@ -30,7 +32,8 @@ const (
 	ReasonSyncStalled = "MetadataSyncStalled"
 )
 
-// syncReasons are ordered from best to worst. A planned failover relies on PeerBehind hiding no other reason.
+// syncReasons are ordered from best to worst, and the condition shows the worst of all flows. PeerBehind must stay next to
+// CaughtUp: a planned failover relies on it to mean that nothing else is wrong.
 var syncReasons = []string{
 	ReasonCaughtUp, copies.ReasonPeerBehind, ReasonInitialSync, copies.ReasonNeverCopied, ReasonBehind, ReasonSyncErrors, ReasonSyncUnknown,
 	copies.ReasonPeerUnreachable, copies.ReasonMasterUnreachable,
@@ -43,11 +46,12 @@ const (
 	syncTimeout = 20 * time.Second
 )
 
-// flow is a log that this zone applies from another zone, or that another zone applies from this one.
+// flow is one direction of the replication of one log between this zone and a peer.
 type flow struct {
 	peer rgw.Document
 	// log is "metadata" or "data".
-	log      string
+	log string
+	// outgoing means that the peer applies this zone's log. Otherwise this zone applies the peer's.
 	outgoing bool
 }
 
@@ -66,7 +70,8 @@ func copiesData(from, to rgw.Document) bool {
 	return wanted && (tier == "" || tier == "rgw") // other tiers export nothing
 }
 
-// flows returns what the zone receives, and what it sends. Its own data is protected only by the latter.
+// flows returns the incoming and the outgoing flows. The outgoing ones matter too, because only they protect this zone's own
+// data.
 func (s zoneState) flows() (all []flow) {
 	if s.realm.Secondary() {
 		all = append(all, flow{peer: s.realm.Master(), log: "metadata"})
@@ -108,6 +113,8 @@ func (m *syncMeasurement) add(reason, message string) {
 	}
 }
 
+// observeSync measures all flows. The result is reused for up to half of syncInterval, unless the period changes, or a local
+// gateway becomes available or unavailable.
 func (c *zoneController) observeSync(ctx context.Context, observed *zoneState, commander ceph.Commander) (err error) {
 	if !observed.inUse() || len(observed.flows()) == 0 {
 		return nil
@@ -160,7 +167,8 @@ var (
 	errNotConnected = errors.New("no CephObjectStore of the zone is ready yet")
 )
 
-// localGateway prefers a store that is Ready. Only gateways that sync can tell their progress.
+// localGateway returns a gateway of this zone to ask for the sync's progress, preferably of a store that is Ready. Gateways
+// without sync traffic cannot tell.
 func (c *zoneController) localGateway(ctx context.Context, observed *zoneState) (gateway rgw.Gateway, _ error) {
 	problem := errNoGateway
 	for _, member := range observed.memberStores() {
@@ -223,7 +231,8 @@ func (c *zoneController) measure(ctx context.Context, observed *zoneState, comma
 	return observed.realm.DataProgress(ctx, commander, local, peer, syncFlow.peer.Text("id"))
 }
 
-// describeProgress judges a flow. It returns the same text for any normal lag, so that a healthy zone causes no writes.
+// describeProgress returns the reason and the message for a flow. err is the error of measure. The text is the same for any
+// normal lag, so that a healthy zone causes no status writes.
 func describeProgress(progress rgw.Progress, err error, now time.Time) (reason, text string) {
 	// A gateway has no status of a log that it does not sync.
 	notStarted := progress.NotStarted || objectstore.HasCode(err, "NoSuchKey")

@@ -34,16 +34,16 @@ type Config struct {
 	Flags []string
 	// Options belong in the mon config database.
 	Options map[options.Option]options.Value
-	// Mounted holds the content of the Secrets of additionalVolumeMounts.
+	// Mounted holds the content of the Secrets of additionalVolumeMounts, so that a change of one replaces the pods.
 	Mounted []map[string][]byte
 	// Connection has the fields that come from the user's Secrets.
 	Connection objectstore.Connection
-	// Certificates are those of the user's Secrets, for their dates.
+	// Certificates are the certificates in the user's Secrets whose expiry is watched.
 	Certificates []certificate.Source
 	// Vaults has the settings with which the operator can try the gateways' access to Vault, by field.
 	Vaults map[string]kms.Config
-	// Problems name each field that is invalid or whose Secret is. If there are any, the rest is
-	// incomplete and must not be used.
+	// Problems has a message for each invalid field or Secret. If there are any, the other fields are incomplete and must not
+	// be used.
 	Problems []string
 	// Missing is the subset of Problems that are Secrets which do not exist yet.
 	Missing sets.Set[string]
@@ -60,6 +60,8 @@ const (
 // Secrets returns the data of a Secret and whether it exists.
 type Secrets func(name string) (map[string][]byte, bool)
 
+// resolver builds a Config. Each method that is named after a part of the spec validates that part, and adds its files, flags,
+// options and problems.
 type resolver struct {
 	Config
 	store   *cephv1.CephObjectStore
@@ -124,6 +126,7 @@ func (r *resolver) missing(field, secret string) {
 
 func (r *resolver) flag(name, value string) { r.Flags = append(r.Flags, "--"+name+"="+value) }
 
+// file adds a file, and the flag that gives its path to radosgw.
 func (r *resolver) file(flag, name string, data []byte) {
 	r.Files[name] = data
 	r.flag(flag, filesDir+"/"+name)
@@ -134,6 +137,8 @@ func Option(store *cephv1.CephObjectStore, name string) options.Option {
 	return options.Option{Who: User(store).Entity, Name: options.Normalize(name)}
 }
 
+// set adds an option. field is the part of the spec that it comes from. A value of type []byte is the content of a Secret, and
+// is marked as such.
 func (r *resolver) set(field, name string, value any) {
 	option := options.Value{Text: ceph.NewSecret(fmt.Sprint(value)), From: field}
 	if data, ok := value.([]byte); ok {
@@ -166,6 +171,7 @@ func (r *resolver) secret(field, name string, keys ...string) []byte {
 	return nil
 }
 
+// external validates an external store, and reads its connection from the Secret named objectstore.AdminUser.
 func (r *resolver) external() {
 	const field = "spec.gateway.externalRgwEndpoints"
 	for i, endpoint := range r.store.Spec.Gateway.ExternalRgwEndpoints {
@@ -189,7 +195,7 @@ func (r *resolver) protocols() {
 	var apis []string
 	all := []cephv1.ObjectStoreAPI{"s3", "s3website", "swift", "swift_auth", "admin", "sts", "iam", "notifications"}
 	for _, api := range all {
-		// RGW takes s3website to imply s3.
+		// RGW turns S3 on if s3website is on. So without S3, s3website is left out too, unless enableAPIs lists it.
 		implied := api == "s3website" && len(r.store.Spec.Protocols.EnableAPIs) == 0 && !objectstore.Serves(r.store, "s3")
 		if objectstore.Serves(r.store, api) && !implied {
 			apis = append(apis, string(api))
@@ -209,7 +215,8 @@ func (r *resolver) protocols() {
 	}
 }
 
-// hosting lists every name of the Service, because RGW takes an unlisted host for a bucket.
+// hosting sets the host names of the gateways. They include every name of the Service, because RGW takes a host that is not
+// listed for the name of a bucket.
 func (r *resolver) hosting() {
 	hosting := r.store.Spec.Hosting
 	if hosting == nil || (hosting.AdvertiseEndpoint == nil && len(hosting.DNSNames) == 0) {
@@ -257,6 +264,7 @@ func (r *resolver) readAffinity() {
 	}
 }
 
+// mounts validates additionalVolumeMounts, and reads their Secrets.
 func (r *resolver) mounts() {
 	used := sets.New(".")
 	for i, mount := range r.store.Spec.Gateway.AdditionalVolumeMounts {
@@ -305,5 +313,5 @@ func (r *resolver) settings() {
 	}
 }
 
-// UserOptionField is how the source of an option from rgwConfig begins.
+// UserOptionField is the prefix of options.Value.From for an option from spec.gateway.rgwConfig.
 const UserOptionField = "spec.gateway.rgwConfig["

@@ -70,26 +70,27 @@ const mimeTypesDir = "/var/lib/ceph/mime"
 
 func opsLog(d podspec.Daemon) string { return d.DataDir() + "/ops.log" }
 
-// strategy keeps a gateway in service during an update. A single gateway waits for its successor,
-// unless anti-affinity leaves no node for that.
+// strategy returns an update strategy that keeps a gateway in service. A single gateway is stopped only once its replacement is
+// ready, unless anti-affinity leaves no node for the replacement.
 func strategy(instances int32, pods []corev1.Pod) appsv1.DeploymentStrategy {
-	var pending, exclusive bool
+	var unscheduled, antiAffinity bool
 	for _, pod := range pods {
 		unschedulable := func(condition corev1.PodCondition) bool { return condition.Reason == corev1.PodReasonUnschedulable }
-		pending = pending || slices.ContainsFunc(pod.Status.Conditions, unschedulable)
+		unscheduled = unscheduled || slices.ContainsFunc(pod.Status.Conditions, unschedulable)
 		if affinity := pod.Spec.Affinity; affinity != nil && affinity.PodAntiAffinity != nil {
-			exclusive = exclusive || len(affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0
+			antiAffinity = antiAffinity || len(affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0
 		}
 	}
 
 	update := &appsv1.RollingUpdateDeployment{MaxSurge: new(intstr.FromInt32(1)), MaxUnavailable: new(intstr.FromInt32(0))}
-	noNodeForSuccessor := pending && exclusive
+	noNodeForSuccessor := unscheduled && antiAffinity
 	if instances > 1 || noNodeForSuccessor {
 		update.MaxUnavailable = new(intstr.FromInt32(1))
 	}
 	return appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: update}
 }
 
+// container returns the radosgw container. mimeTypes means that the ConfigMap with MIME types is mounted.
 func (b Builder) container(daemon podspec.Daemon, user podspec.User, mimeTypes bool) corev1.Container {
 	cluster := b.Cluster
 	gateway := &b.Store.Spec.Gateway
@@ -150,13 +151,14 @@ func (b Builder) container(daemon podspec.Daemon, user podspec.User, mimeTypes b
 	}
 }
 
-// Version returns the accepted Ceph version.
+// Version returns the Ceph version that the cluster's daemons are to run.
 func (b Builder) Version() release.Version {
 	v, _ := release.ParseLabel(b.Cluster.CephVersion) // unknown counts as old
 	return v
 }
 
-// probes returns no liveness probe: restarts only add load when the cluster is the cause.
+// probes returns the startup and readiness probes. There is no liveness probe, because restarts only add load when the cluster
+// is the cause.
 func (b Builder) probes(port corev1.ContainerPort) (startup, readiness *corev1.Probe) {
 	listens := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Port: intstr.FromInt32(port.ContainerPort)}}
 	answers := listens
@@ -205,6 +207,7 @@ func (b Builder) addFiles(pod *corev1.PodSpec) {
 	to := mount(pod, "files", filesDir, corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}})
 	pod.InitContainers = append(pod.InitContainers, b.helper("install-files", []string{"install", from.MountPath, to.MountPath}, from, to))
 
+	// A newer gateway takes the CA bundle from an environment variable. For an older one, it replaces the image's bundle.
 	main := &pod.Containers[0]
 	switch {
 	case b.Config.Files[caBundleFile] == nil:

@@ -22,6 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file resolves a store's TLS, Keystone and Vault settings.
+
 const certificateField = "spec.gateway.sslCertificateRef"
 
 // Certificates returns the valid certificates of a PEM file, without any key.
@@ -35,6 +37,7 @@ func Certificates(file []byte) string {
 	return string(out)
 }
 
+// trust makes the operator's connection accept the certificates in chain, and the CA in the Secret that chain comes from.
 func (r *resolver) trust(secret string, chain []byte) {
 	if chain != nil && Certificates(chain) == "" {
 		r.problem(certificateField, "Secret %q holds no valid PEM certificate", secret)
@@ -52,6 +55,7 @@ func (r *resolver) watchExpiry(field, secret string, content []byte) {
 	})
 }
 
+// certificate resolves the gateways' HTTPS certificate. Its Secret has tls.crt and tls.key, or both in the single key "cert".
 func (r *resolver) certificate() {
 	gateway := &r.store.Spec.Gateway
 	switch {
@@ -181,7 +185,8 @@ func (r *resolver) keystone() {
 	}
 }
 
-// vault configures server-side encryption. prefix is that of the Vault flags.
+// vault configures one kind of server-side encryption from the settings in field. backendFlag is the flag that selects Vault,
+// prefix begins the names of the other flags, and engines are the secret engines that RGW supports for this kind.
 func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyManagementServiceSpec, engines ...string) {
 	if !settings.IsEnabled() {
 		return
@@ -189,6 +194,7 @@ func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyM
 
 	details := settings.ConnectionDetails
 	detailsField := field + ".connectionDetails."
+	// oneOf returns a connection detail, or fallback if it is not set. It reports a problem unless the result is allowed.
 	oneOf := func(key, fallback string, allowed ...string) string {
 		value := cmp.Or(details[key], fallback)
 		if !slices.Contains(allowed, value) {
@@ -231,7 +237,8 @@ func (r *resolver) vault(field, backendFlag, prefix string, settings cephv1.KeyM
 		}
 	}
 
-	// An agent adds a token that the operator does not know, and the user's own options may lead elsewhere than these settings.
+	// The operator can try the gateways' access to Vault only if it knows how they log in. It does not with a Vault agent,
+	// which adds its own token, or if the user overrides Vault options by hand.
 	if method == "token" && !r.overrides(prefix) {
 		r.Vaults[field] = r.vaultAsGateways(prefix, engine, details)
 	}
@@ -260,7 +267,8 @@ func (r *resolver) vaultAsGateways(prefix, engine string, details map[string]str
 			"VAULT_BACKEND_PATH":  details["VAULT_BACKEND_PATH"],
 			"VAULT_SKIP_VERIFY":   details["VAULT_SKIP_VERIFY"],
 		},
-		// The token is not trimmed to nothing, because package kms would then log in with the operator's ServiceAccount.
+		// A token of only whitespace must not become empty, because package kms would then log in with the operator's
+		// ServiceAccount.
 		Token: cmp.Or(strings.TrimSpace(string(r.Files[prefix+"token"])), "blank"),
 		CA:    r.Files[prefix+"ssl-cacert"],
 		Cert:  r.Files[prefix+"ssl-clientcert"],

@@ -25,7 +25,7 @@ import (
 const (
 	// App is the app label of gateways.
 	App = "rook-ceph-rgw"
-	// IDLabel names the store on the objects of its controller, and on no others.
+	// IDLabel has the store's name. Only the objects that the store's controller writes have this label.
 	IDLabel = "rgw"
 	// MIMETypesKey is the key of the ConfigMap that MIMETypesName names.
 	MIMETypesKey = "mime.types"
@@ -88,7 +88,8 @@ type Builder struct {
 	Key ceph.Secret
 }
 
-// fingerprint hashes values with the cephx key, so that it cannot be used to guess a password.
+// fingerprint hashes values together with the cephx key, so that the published hash cannot be used to guess a password among
+// them.
 func (b Builder) fingerprint(values ...any) string {
 	return names.Hash(fmt.Sprintf("%q %q", b.Key.Reveal(), values))
 }

@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
+// This file lays a zone out in shared pools, where each kind of data has a RADOS namespace "<zone>.<kind>". A placement is a
+// set of pools for a bucket's index and objects. The zone defines it, and the zone group lists it as a placement target.
+
 const (
 	// defaultPlacement always exists; RGW does not work without it (Ceph tracker 68775).
 	defaultPlacement = "default-placement"
@@ -72,6 +75,7 @@ func ZoneProblems(zone *cephv1.ObjectZoneSpec) []string {
 	return r.Problems
 }
 
+// placements validates spec.sharedPools.
 func (r *resolver) placements(shared *cephv1.ObjectSharedPoolsSpec) {
 	chosen, hasDefault := shared.DefaultPlacement()
 	onlyOneName := (shared.MetadataPoolName == "") != (shared.DataPoolName == "")
@@ -119,6 +123,7 @@ func (l Layout) Owns(at rgw.Location) bool {
 	return strings.HasPrefix(at.Namespace(), l.Zone+".")
 }
 
+// at returns the location "pool:<zone>.namespace".
 func (l Layout) at(pool, namespace string) string { return pool + ":" + l.Zone + "." + namespace }
 
 // Metadata returns where a new zone keeps one kind of metadata, such as "root" or "users.uid".
@@ -129,6 +134,7 @@ func (l Layout) Metadata(kind string) rgw.Location {
 	return rgw.Location(l.Zone + ".rgw.meta:" + kind)
 }
 
+// placement returns a zone's entry for a placement. extra is the location for the state of multipart uploads.
 func placement(index, extra, data string) rgw.Document {
 	return rgw.Document{
 		"index_pool": index, "data_extra_pool": extra, "storage_classes": rgw.Document{standardClass: rgw.Document{"data_pool": data}},
@@ -165,9 +171,11 @@ func (l Layout) placements() (all map[string]rgw.Document, chosen string) {
 	return all, defaultPlacement
 }
 
-// EditZone returns a copy of zone with the layout applied, and the locations that it no longer
-// reaches by their placement and class. Once the zone is inUse nothing moves, because objects do not
-// follow: a placement with other pools is a terminal error. Placements added by hand are kept.
+// EditZone returns a copy of zone with the layout applied. dropped are the locations of the placements and storage classes that
+// the edit removes. Placements that were added by hand are kept.
+//
+// inUse means that the zone may hold data. No location changes then, because the objects would stay behind: a placement with
+// other pools is a terminal error.
 func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) bool) (edited rgw.Document, dropped []rgw.Location, err error) {
 	edited = zone.Clone()
 	main, shared := l.Shared.DefaultPlacement()
@@ -199,10 +207,12 @@ func (l Layout) EditZone(zone rgw.Document, inUse bool, poolExists func(string) 
 		have := entry.Child("val")
 		want := all[name]
 		switch {
+		// The placement is in the zone's own namespaces, so it came from the spec, which has dropped it.
 		case want == nil && name != defaultPlacement && l.Owns(rgw.Location(have.Text("index_pool"))):
 			dropped = append(dropped, rgw.Locations(have)...)
 		case want == nil: // the default placement, or one added by hand
 			all[name] = have
+		// The placement keeps its locations. Only storage classes can be added and removed.
 		case inUse:
 			classes, err := l.editPlacement(name, have, want)
 			if err != nil {
