@@ -18,13 +18,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/objectstore"
 )
 
+// This file decides which S3 keys a user has, and which of them its Secret publishes. A rotation has three steps: add the new
+// key, publish it, and remove the old keys after the overlap, which gives applications time to switch.
+
 // Credentials is the observed state of a user's keys and of the Secret that publishes one of them.
 type Credentials struct {
 	User *admin.User
-	// Published is read from the API server, and nil if the Secret does not exist. AccessField and SecretField are its keys.
-	Published                *corev1.Secret
+	// Published is the Secret as the API server has it now, or nil if it does not exist.
+	Published *corev1.Secret
+	// AccessField and SecretField are the entries of the Secret that hold the access key and the secret key.
 	AccessField, SecretField string
-	// Supplied, if there are any, replace all other keys.
+	// Supplied are the keys from spec.keys. If there are any, they replace all other keys.
 	Supplied []rgw.Key
 	// Preferred, if set, is the one of the user's keys to publish.
 	Preferred *rgw.Key
@@ -32,9 +36,9 @@ type Credentials struct {
 	Exclusive bool
 	// Generated means that the operator has created all keys of the user, and only for this Secret or its predecessor.
 	Generated bool
-	// Annotations may request a rotation.
+	// Annotations are those of the user's resource or claim. names.RotateKeyAnnotation requests a rotation.
 	Annotations map[string]string
-	// Overlap is spec.keyOverlap.
+	// Overlap is spec.keyOverlap: how long the old keys stay valid after a rotation. It defaults to one hour.
 	Overlap string
 	Now     time.Time
 }
@@ -53,14 +57,15 @@ func (c Credentials) Plan(secret *corev1.Secret) (plan kit.Plan, settled bool) {
 		// The key that Revoke leaves is never published, because it would outlast the next revocation.
 		have = slices.DeleteFunc(have, func(key rgw.Key) bool { return key.Access.Equal(revocationKey(c.User).Access) })
 	}
-	published := string(old.Data[c.AccessField])
+	publishedKey := string(old.Data[c.AccessField])
 
-	// A rotation was under way when its Secret was lost, as in a rename. Nothing says which key was to be revoked.
-	if c.Generated && published == "" && len(have) > 1 && !c.rotating() {
+	// Several keys without a Secret mean that the Secret was lost during a rotation, as when a claim is renamed. Nothing says
+	// which key was to be revoked, so all are, and the next reconcile creates a new one.
+	if c.Generated && publishedKey == "" && len(have) > 1 && !c.rotating() {
 		return kit.Plan{Do: Revoke(c.User)}, false
 	}
 
-	want := c.desiredKeys(have, published)
+	want := c.desiredKeys(have, publishedKey)
 	plan.Do = addKeys(c.User, want)
 	if len(plan.Do) > 0 {
 		return plan, false
@@ -72,20 +77,23 @@ func (c Credentials) Plan(secret *corev1.Secret) (plan kit.Plan, settled bool) {
 	secret.Data[c.SecretField] = []byte(key.Secret.Reveal())
 	plan.Do = []kit.Action{kit.ApplyOver(secret, c.Published)}
 
+	// Surplus keys are removed at once only if the keys are supplied or exclusive. Otherwise they stay until the end of a
+	// rotation, because an administrator may have added them by hand.
 	revoke := len(c.Supplied) > 0 || c.Exclusive
 	since, err := time.Parse(time.RFC3339, old.Annotations[names.KeyRotatedAtAnnotation])
-	overlapBegins := published != key.Access.Reveal()
+	overlapRecorded := err == nil
+	secretChanges := publishedKey != key.Access.Reveal()
 
 	// Once the Secret records the overlap, the rotation is finished even if a sync has removed the request for it.
-	overlapUnderWay := err == nil && !overlapBegins && len(c.Supplied) == 0
-	rotationBegins := c.rotating() && overlapBegins
+	overlapUnderWay := overlapRecorded && !secretChanges && len(c.Supplied) == 0
+	rotationBegins := c.rotating() && secretChanges
 	if len(surplus) > 0 && (overlapUnderWay || rotationBegins) {
-		if overlapBegins {
+		if secretChanges {
 			since = c.Now
 		}
 		secret.Annotations = map[string]string{names.KeyRotatedAtAnnotation: since.UTC().Format(time.RFC3339)}
 		left := overlap - c.Now.Sub(since)
-		overlapOver := !overlapBegins && left <= 0
+		overlapOver := !secretChanges && left <= 0
 		revoke = revoke || overlapOver
 		plan.Next = min(max(left, time.Second), time.Minute)
 	}
@@ -101,10 +109,10 @@ func (c Credentials) rotating() bool {
 	return len(c.Supplied) == 0 && c.Annotations[names.RotateKeyAnnotation] != ""
 }
 
-// desiredKeys returns the keys that the user must have. The first one is to be published. published is the access key
+// desiredKeys returns the keys that the user must have. The first one is to be published. publishedKey is the access key
 // that the Secret has now.
-func (c Credentials) desiredKeys(have []rgw.Key, published string) []rgw.Key {
-	current := cmp.Or(c.Preferred, find(have, published))
+func (c Credentials) desiredKeys(have []rgw.Key, publishedKey string) []rgw.Key {
+	current := cmp.Or(c.Preferred, find(have, publishedKey))
 	switch {
 	case len(c.Supplied) > 0:
 		return c.Supplied
@@ -125,6 +133,7 @@ func Revoke(u *admin.User) []kit.Action {
 	return append(addKeys(u, want), removeKeys(u, want)...)
 }
 
+// revocationKey returns the key that Revoke leaves, without its secret.
 func revocationKey(u *admin.User) rgw.Key { return derivedKey(u.ID, "revoke") }
 
 // RotatedKey returns the key that the annotations of a user's resource request, or nil if the user
@@ -133,11 +142,13 @@ func RotatedKey(u *admin.User, annotations map[string]string) *rgw.Key {
 	return find(objectstore.Keys(u), rotationKey(u, annotations).Access.Reveal())
 }
 
+// rotationKey returns the key that the rotation annotation requests, without its secret. Each value names another key.
 func rotationKey(u *admin.User, annotations map[string]string) rgw.Key {
 	return derivedKey(u.ID, "rotate "+annotations[names.RotateKeyAnnotation])
 }
 
-// derivedKey returns an access key ID that a retry recognizes. The gateway generates its secret.
+// derivedKey returns a key whose access key is a hash of its arguments, so that a retry finds the key and creates no second
+// one. The gateway generates the secret.
 func derivedKey(user, purpose string) rgw.Key {
 	return rgw.Key{Access: ceph.NewSecret(strings.ToUpper(names.Hash(user + " " + purpose)[:20]))}
 }

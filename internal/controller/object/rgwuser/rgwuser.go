@@ -37,7 +37,9 @@ func Create(user admin.User) kit.Action {
 			request := user
 			request.DisplayName = name
 			_, err := store.Admin.CreateUser(ctx, request)
-			return err == nil, err // the next reconcile corrects the name and the key
+			// A user can be created only once, so any success counts as stored. The next reconcile corrects the name and the
+			// key.
+			return err == nil, err
 		})
 	}}
 }
@@ -54,8 +56,9 @@ func Modify(user admin.User) kit.Action {
 	}}
 }
 
-// verbatim stores a value that may contain '+' or '%'. Ceph 20.2.4 decodes the parameters of Admin
-// Ops requests twice, so send first gets the value escaped, and then as it is if that did not work.
+// verbatim gets a value that may contain '+' or '%' stored unchanged. Ceph 20.2.4 decodes the parameters of Admin Ops requests
+// twice, so such a value is first sent escaped. If send reports that the gateway has not stored the intended value, it is sent
+// again as it is.
 func verbatim(value string, send func(string) (stored bool, err error)) error {
 	escaped := strings.NewReplacer("%", "%25", "+", "%2B").Replace(value)
 	if escaped != value {

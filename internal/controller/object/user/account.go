@@ -77,18 +77,23 @@ func DefineAccounts(reader access.Reader, stores *objectstore.Opener) kit.Defini
 	return child.Define(reader, c, options)
 }
 
+// accountState is the observed state of a CephObjectStoreAccount.
 type accountState struct {
-	// login is that of the root user, whose ID is the object's UID as with Rook.
+	// login is the account's root user and its Secret. As with Rook, the user's ID is the object's UID.
 	login
-	account   *admin.Account
+	// account is the account in RGW, or nil.
+	account *admin.Account
+	// nameTaken means that another account has the name that this one is about to get.
 	nameTaken bool
 	// rival is another object that has recorded the same ID.
 	rival *cephv1.CephObjectStoreAccount
-	// earlier is a deleted object whose account this one takes over, and heir the reverse. Either may be nil.
+	// When an object is renamed, the new one takes over the account of the deleted one. In the new object's state, earlier is
+	// the deleted one. In the deleted object's state, heir is the new one. Otherwise they are nil.
 	earlier, heir *cephv1.CephObjectStoreAccount
-	// purgeSite is set for a forced deletion in a local store, which destroys the account with its data.
+	// purgeSite and quotaSite are the realm, zone group and zone for radosgw-admin, which works only for a local store.
+	// purgeSite is set for a forced deletion, which destroys the account with its data.
 	purgeSite *rgw.Site
-	// quotaSite is set for an account with managed quotas in a local store.
+	// quotaSite is set if the account has managed quotas.
 	quotaSite *rgw.Site
 }
 
@@ -129,8 +134,10 @@ func (c accounts) Observe(ctx context.Context, account *cephv1.CephObjectStoreAc
 			observed.earlier = other
 		case inherits(other, account):
 			observed.heir = other
+		// A deletion must leave an account that any other object has recorded.
 		case sameAccount && deleting:
 			observed.rival = other
+		// An object that has recorded the ID wins over one that has not. If both have, the older one wins.
 		case sameAccount && otherStays && child.Precedes(other, account, true, recordedID(account) != ""):
 			observed.rival = other
 		}
@@ -188,7 +195,9 @@ func (accounts) Plan(account *cephv1.CephObjectStoreAccount, _ access.Cluster, o
 	want := admin.Account{ID: accountID(account), Name: account.EffectiveName()}
 	status := ptr.Deref(account.Status, cephv1.ObjectStoreAccountStatus{})
 	status.AccountID = want.ID
-	recorded := status.QuotasManaged == managesQuotas(account) && recordedID(account) != ""
+	// The status records the ID, and that quotas are managed, before RGW is changed. A crash then cannot leave an account or a
+	// quota that the object does not know of.
+	statusUpToDate := status.QuotasManaged == managesQuotas(account) && recordedID(account) != ""
 	status.QuotasManaged = managesQuotas(account)
 	plan.Status = &cephv1.CephObjectStoreAccount{Status: &status}
 
@@ -208,7 +217,7 @@ func (accounts) Plan(account *cephv1.CephObjectStoreAccount, _ access.Cluster, o
 		return child.Conflict("spec.name", "another account is named %q", want.Name)
 	case refusal != nil:
 		return *refusal
-	case !recorded:
+	case !statusUpToDate:
 		return child.Record(plan.Status, "setting up account "+want.ID)
 	case observed.account == nil:
 		plan.Do = append(plan.Do, saveAccount("creating", (*admin.API).CreateAccount, want))
@@ -225,6 +234,7 @@ func (accounts) Plan(account *cephv1.CephObjectStoreAccount, _ access.Cluster, o
 		status.QuotasManaged = account.Spec.Quotas != nil || len(quotas.Do) > 0
 	}
 
+	// The rest of the plan is for the root user and its Secret.
 	root := admin.User{
 		ID:          string(account.UID),
 		DisplayName: cmp.Or(ptr.Deref(account.Spec.RootUser, cephv1.AccountRootUserSpec{}).DisplayName, fmt.Sprintf("%.64s", "root-"+account.Name)),
@@ -275,7 +285,8 @@ func (s accountState) planQuotas(limits cephv1.ObjectUserQuotaSpec) (plan kit.Pl
 	switch {
 	case s.quotaSite != nil:
 		plan.Do = append(plan.Do, s.quotaSite.SetAccountQuota(id, want.Bytes, want.Objects))
-	case want != rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: rgwuser.Unlimited}: // a limit that the spec does not set is left to the provider
+	// The store is external. If the spec sets no limit, the provider's limits stay, and there is nothing to report.
+	case want != rgwuser.Quota{Bytes: rgwuser.Unlimited, Objects: rgwuser.Unlimited}:
 		plan.Wait = &kit.Wait{Reason: kit.ReasonInvalidSpec, Blocked: true, For: time.Minute, Message: fmt.Sprintf(
 			"spec.quotas: the operator cannot limit size or objects in the external store %s. Remove maxSize and maxObjects, "+
 				"or have the provider set the same with \"radosgw-admin quota enable --quota-scope=account --account-id=%s\"", s.store.Name, id)}
@@ -293,6 +304,7 @@ func asStored(quota rgwuser.Quota) rgwuser.Quota {
 	return quota
 }
 
+// saveAccount returns the action that passes account to call, which creates or modifies it. verb begins the description.
 func saveAccount(verb string, call func(*admin.API, context.Context, admin.Account) (admin.Account, error), account admin.Account) kit.Action {
 	return objectstore.Change{What: verb + " account " + account.ID, Run: func(ctx context.Context, store *objectstore.Store) error {
 		_, err := call(store.Admin, ctx, account)

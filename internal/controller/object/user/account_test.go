@@ -2,12 +2,11 @@ package user
 
 import (
 	"context"
+	"net/http"
 	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
-	"net/http"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/access"
@@ -43,52 +42,113 @@ func withAccounts(t testing.TB) *objectstoretest.Fixture {
 	return f
 }
 
+// Ceph 18 has neither accounts nor the capability "accounts". Both are reported as needing a newer Ceph, and can be deleted
+// again.
 func TestWhatCeph18Lacks(t *testing.T) {
-	a, u := newAccount("team", ""), newUser(ns, "ann", "")
-	refused := childtest.Together(patch(u, `spec: {capabilities: {accounts: read}}`), childtest.ReconcileFor(3))
+	account := newAccount("team", "")
+	user := newUser(ns, "ann", "")
+	refused := childtest.Together(patch(user, `spec: {capabilities: {accounts: read}}`), childtest.ReconcileFor(3))
 	refused.ReadOnly = true // it is retried
-	fixture(t).OnReef(t).Play(t, create(a), expect(a, "Ready", kit.ReasonCephTooOld, "needs Ceph 19"), remove(a), gone(a),
-		create(u), ready(u), refused, expect(u, "Ready", kit.ReasonCephTooOld, "spec.capabilities", "19.2.3"), remove(u), gone(u))
+	fixture(t).OnReef(t).Play(t,
+		create(account),
+		expect(account, "Ready", kit.ReasonCephTooOld, "needs Ceph 19"),
+		remove(account),
+		gone(account),
+		create(user),
+		ready(user),
+		refused,
+		expect(user, "Ready", kit.ReasonCephTooOld, "spec.capabilities", "19.2.3"),
+		remove(user),
+		gone(user),
+	)
 }
 
 func TestAccountLifecycle(t *testing.T) {
-	a, u, old := newAccount("team", ""), newUser(ns, "ann", "accountRef: {name: team}, displayName: Ann B"), newSecret(ns, "old")
+	account := newAccount("team", "")
+	user := newUser(ns, "ann", "accountRef: {name: team}, displayName: Ann B")
+	old := newSecret(ns, "old")
 	objectstoretest.Lifecycle(t, withAccounts,
-		create(u), expect(u, "Ready", ReasonNoAccount, "does not exist"),
-		create(a), ready(a), expect(u, "Ready", kit.ReasonInvalidSpec, "spec.displayName"),
-		patch(u, `spec: {displayName: Ann}`), ready(u), call("", getAnn, `"account_id":"RGW`), callAs(rootSecret, "PUT /shared"),
-		patch(a, `spec: {name: Team A, rootUser: {displayName: boss+1}}`), ready(a), call("", "GET /admin/account?name=Team%20A"),
-		objectstoretest.Copy(rootSecret, old), patch(a, `spec: {rootUser: {skipCreate: true}}`), gone(rootSecret), callAs(old, "GET /", "InvalidAccessKeyId"),
-		patch(a, `spec: {rootUser: null}`),
-		patch(a, `spec: {quotas: {maxBuckets: 2}}`), ready(a), call("", "GET /admin/account?name=Team%20A", `"max_buckets":2`),
-		patch(a, `spec: {quotas: null}`), ready(a), call("", "GET /admin/account?name=Team%20A", `"max_buckets":1000`),
+		// A user waits for its account, and needs a display name without spaces to join it.
+		create(user),
+		expect(user, "Ready", ReasonNoAccount, "does not exist"),
+		create(account),
+		ready(account),
+		expect(user, "Ready", kit.ReasonInvalidSpec, "spec.displayName"),
+		patch(user, `spec: {displayName: Ann}`),
+		ready(user),
+		call(asAdmin, getAnn, `"account_id":"RGW`),
+		callAs(rootSecret, "PUT /shared"),
 
-		remove(a), expect(a, blocked, kit.ReasonHasDependents, "CephObjectStoreUser"),
-		remove(u), gone(u), expect(a, blocked, kit.ReasonHasDependents, "shared"), callAs(rootSecret, "PUT /shared/file data"),
-		objectstoretest.Reachable(false), call("", "DELETE /admin/bucket?bucket=shared&purge-objects=true"), expect(a, blocked, objectstore.ReasonUnreachable),
-		objectstoretest.Reachable(true), gone(a), call("", "GET /admin/account?name=Team%20A", "NoSuchKey"),
+		// The account is renamed, and its root user is removed and created again.
+		patch(account, `spec: {name: Team A, rootUser: {displayName: boss+1}}`),
+		ready(account),
+		call(asAdmin, "GET /admin/account?name=Team%20A"),
+		objectstoretest.Copy(rootSecret, old),
+		patch(account, `spec: {rootUser: {skipCreate: true}}`),
+		gone(rootSecret),
+		callAs(old, "GET /", "InvalidAccessKeyId"),
+		patch(account, `spec: {rootUser: null}`),
+
+		// A quota that is removed from the spec returns to its default.
+		patch(account, `spec: {quotas: {maxBuckets: 2}}`),
+		ready(account),
+		call(asAdmin, "GET /admin/account?name=Team%20A", `"max_buckets":2`),
+		patch(account, `spec: {quotas: null}`),
+		ready(account),
+		call(asAdmin, "GET /admin/account?name=Team%20A", `"max_buckets":1000`),
+
+		// The deletion waits for the account's users, its buckets and the gateway.
+		remove(account),
+		expect(account, blocked, kit.ReasonHasDependents, "CephObjectStoreUser"),
+		remove(user),
+		gone(user),
+		expect(account, blocked, kit.ReasonHasDependents, "shared"),
+		callAs(rootSecret, "PUT /shared/file data"),
+		objectstoretest.Reachable(false),
+		call(asAdmin, "DELETE /admin/bucket?bucket=shared&purge-objects=true"),
+		expect(account, blocked, objectstore.ReasonUnreachable),
+		objectstoretest.Reachable(true),
+		gone(account),
+		call(asAdmin, "GET /admin/account?name=Team%20A", "NoSuchKey"),
 	)
 }
 
+// An account that was made by hand is neither adopted nor deleted by an object with its ID or its name, even by force.
 func TestForeignAccount(t *testing.T) {
-	sameID, sameName := newAccount("other", teamID), newAccount("team", "")
+	sameID := newAccount("other", teamID)
+	sameName := newAccount("team", "")
 	sameID.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"}
-	withAccounts(t).Play(t, call("", "POST /admin/account?name=team&id="+teamID),
-		create(sameID), expect(sameID, "Ready", child.ReasonConflict, "spec.accountID"), remove(sameID), gone(sameID),
-		create(sameName), expect(sameName, "Ready", child.ReasonConflict, "spec.name"), remove(sameName), gone(sameName),
-		objectstoretest.Untouched(), call("", getTeam),
+	withAccounts(t).Play(t,
+		call(asAdmin, "POST /admin/account?name=team&id="+teamID),
+		create(sameID),
+		expect(sameID, "Ready", child.ReasonConflict, "spec.accountID"),
+		remove(sameID),
+		gone(sameID),
+		create(sameName),
+		expect(sameName, "Ready", child.ReasonConflict, "spec.name"),
+		remove(sameName),
+		gone(sameName),
+		objectstoretest.Untouched(),
+		call(asAdmin, getTeam),
 	)
 }
 
+// An account from Rook keeps its root user's key, and a limit that was set by hand.
 func TestAdoptAccount(t *testing.T) {
-	f, a := withAccounts(t), newAccount("team", "")
-	f.Play(t, call("", "POST /admin/account?name=team&max-buckets=7&id="+teamID))
-	a.Status = &cephv1.ObjectStoreAccountStatus{Phase: "Ready", AccountID: teamID}
-	root := string(f.Restore(t, a))
+	f := withAccounts(t)
+	account := newAccount("team", "")
+	f.Play(t, call(asAdmin, "POST /admin/account?name=team&max-buckets=7&id="+teamID))
+	account.Status = &cephv1.ObjectStoreAccountStatus{Phase: "Ready", AccountID: teamID}
+	root := string(f.Restore(t, account))
 	if _, err := f.Call(t.Context(), "", "PUT /admin/user?display-name=root-team&account-root=true&access-key=ROOK&secret-key=s&account-id="+teamID+"&uid="+root); err != nil {
 		t.Fatal(err)
 	}
-	f.Play(t, objectstoretest.Reachable(true), ready(a), shows(rootSecret, "AccessKey:ROOK"), objectstoretest.Untouched())
+	f.Play(t,
+		objectstoretest.Reachable(true),
+		ready(account),
+		shows(rootSecret, "AccessKey:ROOK"),
+		objectstoretest.Untouched(),
+	)
 }
 
 // adminTool is a Ceph whose radosgw-admin records its arguments, and acts on the fake gateway's account teamID.
@@ -99,7 +159,8 @@ type adminTool struct {
 }
 
 func (p *adminTool) Run(_ context.Context, c tool.Call) (tool.Output, error) {
-	if p.args = append(p.args, c.Args...); c.Args[0] == "quota" {
+	p.args = append(p.args, c.Args...)
+	if c.Args[0] == "quota" {
 		p.gateway.Accounts[teamID].Quota = rgwtest.AccountQuota(c.Args)
 	} else {
 		delete(p.gateway.Accounts, teamID)
@@ -107,48 +168,88 @@ func (p *adminTool) Run(_ context.Context, c tool.Call) (tool.Output, error) {
 	return tool.Output{}, nil
 }
 
+// withAdminTool runs the account controller with an adminTool.
 func withAdminTool(t *testing.T) (*objectstoretest.Fixture, *adminTool) {
 	p := &adminTool{}
 	f := objectstoretest.New(t, func(r access.Reader, stores *objectstore.Opener) kit.Definition {
 		r.Dial = func(string, conn.Config) ceph.Commander { return p }
 		return DefineAccounts(r, stores)
 	})
-	if p.Cluster.Cluster, p.gateway = f.Ceph, f.Gateway; f.Gateway == nil {
+	p.Cluster.Cluster = f.Ceph
+	p.gateway = f.Gateway
+	if f.Gateway == nil {
 		t.Skip("needs the fake gateway; TestObjectTenants in lab/e2e covers the real one")
 	}
 	return f, p
 }
 
 func TestAccountQuotas(t *testing.T) {
-	a := newAccount("team", teamID)
-	f, p := withAdminTool(t)
-	f.Play(t, create(a), patch(a, `spec: {quotas: {maxSize: 10G}}`), ready(a), call("", getTeam, `"enabled":true`, `"max_size":10000000000,`),
-		patch(a, `spec: {quotas: {maxSize: 1, maxObjects: 5}}`), ready(a), call("", getTeam, `"max_size":1024,`, `"max_objects":5`),
-		patch(a, `spec: {quotas: {maxSize: null}}`), ready(a), call("", getTeam, `"enabled":true`, `"max_size":4611686018427387904,`),
-		patch(a, `spec: {quotas: {maxSize: 100m}}`), expect(a, "Ready", kit.ReasonInvalidSpec, "spec.quotas.maxSize"),
-		patch(a, `spec: {quotas: {maxSize: null, maxBuckets: -1}}`), expect(a, "Ready", kit.ReasonInvalidSpec, "spec.quotas.maxBuckets"),
-		patch(a, `spec: {quotas: null}`), ready(a), call("", getTeam, `"enabled":false`),
-		call("", "PUT /admin/account?max-buckets=7&id="+teamID), patch(a, `spec: {name: other}`), ready(a), call("", getTeam, `"max_buckets":7`),
+	account := newAccount("team", teamID)
+	f, admin := withAdminTool(t)
+	f.Play(t,
+		create(account),
+		patch(account, `spec: {quotas: {maxSize: 10G}}`),
+		ready(account),
+		call(asAdmin, getTeam, `"enabled":true`, `"max_size":10000000000,`),
+
+		// RGW rounds the size up to whole KiB. Without maxSize, the size is set to rgw.NoSizeLimit.
+		patch(account, `spec: {quotas: {maxSize: 1, maxObjects: 5}}`),
+		ready(account),
+		call(asAdmin, getTeam, `"max_size":1024,`, `"max_objects":5`),
+		patch(account, `spec: {quotas: {maxSize: null}}`),
+		ready(account),
+		call(asAdmin, getTeam, `"enabled":true`, `"max_size":4611686018427387904,`),
+
+		// Invalid values are refused.
+		patch(account, `spec: {quotas: {maxSize: 100m}}`),
+		expect(account, "Ready", kit.ReasonInvalidSpec, "spec.quotas.maxSize"),
+		patch(account, `spec: {quotas: {maxSize: null, maxBuckets: -1}}`),
+		expect(account, "Ready", kit.ReasonInvalidSpec, "spec.quotas.maxBuckets"),
+
+		// Removed quotas are reset once. After that, a limit that is set by hand stays.
+		patch(account, `spec: {quotas: null}`),
+		ready(account),
+		call(asAdmin, getTeam, `"enabled":false`),
+		call(asAdmin, "PUT /admin/account?max-buckets=7&id="+teamID),
+		patch(account, `spec: {name: other}`),
+		ready(account),
+		call(asAdmin, getTeam, `"max_buckets":7`),
+
+		// In an external store, only the number of buckets can be limited.
 		patch(store, `spec: {gateway: {port: 81, externalRgwEndpoints: [{ip: 127.0.0.1}]}}`),
-		patch(a, `spec: {quotas: {maxBuckets: 3, maxSize: 1Gi}}`), expect(a, "Ready", kit.ReasonInvalidSpec, "external store"), call("", getTeam, `"max_buckets":3`),
-		patch(a, `spec: {quotas: {maxSize: null}}`), ready(a))
-	if got := strings.Count(strings.Join(p.args, " "), "--quota-scope=account --account-id="+teamID); got != 4 {
-		t.Errorf("ran radosgw-admin %v", p.args)
+		patch(account, `spec: {quotas: {maxBuckets: 3, maxSize: 1Gi}}`),
+		expect(account, "Ready", kit.ReasonInvalidSpec, "external store"),
+		call(asAdmin, getTeam, `"max_buckets":3`),
+		patch(account, `spec: {quotas: {maxSize: null}}`),
+		ready(account),
+	)
+	if got := strings.Count(strings.Join(admin.args, " "), "--quota-scope=account --account-id="+teamID); got != 4 {
+		t.Errorf("set the account's quota %d times, want 4; ran radosgw-admin %v", got, admin.args)
 	}
 }
 
 func TestForcedAccountDeletion(t *testing.T) {
-	a := newAccount("team", teamID)
-	f, p := withAdminTool(t)
-	f.Play(t, create(a), callAs(rootSecret, "PUT /shared"), remove(a), expect(a, blocked, kit.ReasonHasDependents, names.ForceDeletionAnnotation),
-		patch(a, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`), gone(a))
-	if got := strings.Join(p.args, " "); got != "account rm --account-id="+teamID+" --purge-data --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store" {
-		t.Errorf("ran radosgw-admin %s", got)
+	account := newAccount("team", teamID)
+	f, admin := withAdminTool(t)
+	f.Play(t,
+		create(account),
+		callAs(rootSecret, "PUT /shared"),
+		remove(account),
+		expect(account, blocked, kit.ReasonHasDependents, names.ForceDeletionAnnotation),
+		patch(account, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`),
+		gone(account),
+	)
+
+	const want = "account rm --account-id=" + teamID + " --purge-data --rgw-realm=my-store --rgw-zonegroup=my-store --rgw-zone=my-store"
+	if got := strings.Join(admin.args, " "); got != want {
+		t.Errorf("ran radosgw-admin %q, want %q", got, want)
 	}
 }
 
+// Ceph 19 denies the admin user access to accounts. The status names the workaround.
 func TestAccountOnCeph19(t *testing.T) {
-	f, a := fixture(t), newAccount("team", "")
+	f := fixture(t)
+	account := newAccount("team", "")
 	if f.Gateway == nil {
 		t.Skip("needs the fake gateway")
 	}
@@ -158,5 +259,5 @@ func TestAccountOnCeph19(t *testing.T) {
 		}
 		return nil
 	})
-	f.Play(t, create(a), expect(a, "Ready", reasonAccountsDenied, "--system"))
+	f.Play(t, create(account), expect(account, "Ready", reasonAccountsDenied, "--system"))
 }

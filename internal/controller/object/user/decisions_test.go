@@ -18,7 +18,7 @@ import (
 )
 
 func TestTeardownDecisions(t *testing.T) {
-	// facts is a user, or an account if there is one.
+	// facts is what a row of the table sets. The row is about an account if it sets Account, and otherwise about a user.
 	type facts struct {
 		userState
 		Object  cephv1.CephObjectStoreUser
@@ -35,6 +35,7 @@ func TestTeardownDecisions(t *testing.T) {
 	})
 }
 
+// notEmpty is a gateway that answers every request with BucketNotEmpty.
 type notEmpty struct{}
 
 func (notEmpty) RoundTrip(*http.Request) (*http.Response, error) {
@@ -47,8 +48,11 @@ func TestAccountThatIsNotEmptyNamesTheRemedy(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	err = accounts{}.Teardown(nil, access.Cluster{}, accountState{account: &admin.Account{ID: teamID}}).Do[0].(objectstore.Change).Run(t.Context(), gateway)
+
+	plan := accounts{}.Teardown(nil, access.Cluster{}, accountState{account: &admin.Account{ID: teamID}})
+	deleteAccount := plan.Do[0].(objectstore.Change)
+	err = deleteAccount.Run(t.Context(), gateway)
 	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Hint != forceHint {
-		t.Error(err)
+		t.Errorf("the deletion returned %v, want a wait with the hint %q", err, forceHint)
 	}
 }

@@ -28,7 +28,7 @@ const ReasonNoAccount = "AccountNotReady"
 // poll is the interval for reading the Secrets of spec.keys, which are not watched.
 const poll = 30 * time.Second
 
-// base is what the two controllers share.
+// base is what the controllers of users and of accounts share.
 type base[T kit.Object] struct {
 	reader  access.Reader
 	stores  *objectstore.Opener
@@ -63,6 +63,7 @@ func (b base[T]) inStore(ctx context.Context, list client.ObjectList, store kit.
 	return objs, err
 }
 
+// options returns the options that both controllers have. list is an empty list of the kind.
 func (b base[T]) options(list client.ObjectList) kit.Options {
 	return kit.Options{
 		Owns:         []kit.Object{&corev1.Secret{}},
@@ -112,6 +113,7 @@ type login struct {
 	buckets []string
 }
 
+// observeLogin reads the RGW user with the given ID, and the Secret with the given name in the namespace of obj.
 func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Store, id, secret, keyOverlap string) (observed login, err error) {
 	observed = login{store: store.Object, secretName: secret, Credentials: rgwuser.Credentials{
 		AccessField: "AccessKey",
@@ -128,7 +130,7 @@ func (b base[T]) observeLogin(ctx context.Context, obj T, store *objectstore.Sto
 	return observed, err
 }
 
-// checkSecret returns a plan if the Secret cannot be written.
+// checkSecret returns the plan that refuses the object if its Secret cannot be written, or else nil.
 func (l login) checkSecret(owner kit.Object) *kit.Plan {
 	if problems := validation.IsDNS1123Subdomain(l.secretName); len(problems) > 0 {
 		return &kit.Plan{Err: kit.Terminal("metadata.name", "the name of its Secret %s", problems[0])}
@@ -139,7 +141,7 @@ func (l login) checkSecret(owner kit.Object) *kit.Plan {
 	return nil
 }
 
-// secret returns the Secret without the keys, in Rook's format.
+// secret returns the Secret without the keys, in Rook's format. label is the key of the label that names owner.
 func (l login) secret(owner kit.Object, label string) *corev1.Secret {
 	secret := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{

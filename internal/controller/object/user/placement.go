@@ -18,7 +18,7 @@ import (
 // standardClass is the storage class that every placement has. RGW may show it as "".
 const standardClass = "STANDARD"
 
-// placement is where a user's new buckets go. An empty name is the zone group's default.
+// placement is the placement target and storage class of a user's new buckets. An empty name is the zone group's default.
 type placement struct{ name, class string }
 
 func placementOf(u admin.User) placement { return placement{u.DefaultPlacement, u.DefaultStorageClass} }
@@ -50,7 +50,7 @@ func (p placement) addTo(info map[string]string) {
 	}
 }
 
-// zone is the part of a gateway's zone that it validates placements against. The rest includes a secret key.
+// zone is the list of placements in a gateway's zone configuration. The rest is not decoded, because it includes a secret key.
 type zone struct {
 	Placements []struct {
 		Name  string `json:"key"`

@@ -7,6 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/objectstoretest"
 )
 
+// A user's default placement and storage class must exist in the zone. Ceph 18 and 20 take the class in different forms, so
+// both are tested.
 func TestDefaultPlacement(t *testing.T) {
 	for release, reef := range map[string]bool{"Ceph 20": false, "Ceph 18": true} {
 		t.Run(release, func(t *testing.T) {
@@ -20,25 +22,39 @@ func TestDefaultPlacement(t *testing.T) {
 				return f
 			}
 
-			u := newUser(ns, "ann", "defaultPlacement: missing")
+			user := newUser(ns, "ann", "defaultPlacement: missing")
 			const fast, cold = `"default_placement":"fast"`, `"default_storage_class":"COLD"`
 			objectstoretest.Lifecycle(t, withPlacements,
-				create(u), expect(u, "Ready", child.ReasonNotFound, "spec.defaultPlacement", "missing"), call("", getAnn, "NoSuchUser"),
-				patch(u, `spec: {defaultPlacement: fast, defaultStorageClass: COLD}`), ready(u), call("", getAnn, fast, cold),
-				shows(u, `"info":{"defaultPlacement":"fast","defaultStorageClass":"COLD"`),
+				create(user),
+				expect(user, "Ready", child.ReasonNotFound, "spec.defaultPlacement", "missing"),
+				call(asAdmin, getAnn, "NoSuchUser"),
+				patch(user, `spec: {defaultPlacement: fast, defaultStorageClass: COLD}`),
+				ready(user),
+				call(asAdmin, getAnn, fast, cold),
+				shows(user, `"info":{"defaultPlacement":"fast","defaultStorageClass":"COLD"`),
 
 				// A field that is removed leaves the gateway's value, also when something else changes.
-				patch(u, `spec: {defaultStorageClass: null, displayName: Ann}`), ready(u), call("", getAnn, fast, cold),
-				patch(u, `spec: {defaultPlacement: null}`), ready(u), call("", getAnn, fast, cold),
+				patch(user, `spec: {defaultStorageClass: null, displayName: Ann}`),
+				ready(user),
+				call(asAdmin, getAnn, fast, cold),
+				patch(user, `spec: {defaultPlacement: null}`),
+				ready(user),
+				call(asAdmin, getAnn, fast, cold),
 
-				patch(u, `spec: {defaultPlacement: default-placement}`), ready(u), call("", getAnn, `"default_placement":"default-placement"`, "!COLD"),
+				patch(user, `spec: {defaultPlacement: default-placement}`),
+				ready(user),
+				call(asAdmin, getAnn, `"default_placement":"default-placement"`, "!COLD"),
 			)
 
-			u = newUser(ns, "ann", "defaultPlacement: fast, defaultStorageClass: COLD")
+			user = newUser(ns, "ann", "defaultPlacement: fast, defaultStorageClass: COLD")
 			withPlacements(t).Play(t,
-				create(u), patch(u, `spec: {defaultStorageClass: MISSING}`),
-				expect(u, "Ready", child.ReasonNotFound, "spec.defaultStorageClass", "MISSING"), call("", getAnn, fast, cold),
-				patch(u, `spec: {defaultStorageClass: STANDARD}`), ready(u), call("", getAnn, fast, "!COLD"),
+				create(user),
+				patch(user, `spec: {defaultStorageClass: MISSING}`),
+				expect(user, "Ready", child.ReasonNotFound, "spec.defaultStorageClass", "MISSING"),
+				call(asAdmin, getAnn, fast, cold),
+				patch(user, `spec: {defaultStorageClass: STANDARD}`),
+				ready(user),
+				call(asAdmin, getAnn, fast, "!COLD"),
 			)
 		})
 	}

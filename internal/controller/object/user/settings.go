@@ -54,12 +54,14 @@ func (s userState) planSettings(user *cephv1.CephObjectStoreUser) (plan kit.Plan
 	remove := strings.Join(sets.List(haveCaps.Difference(wantCaps)), ";")
 	untrusted := refusal.Capabilities(s.store, user.Namespace)
 
+	// The capabilities and the display name are checked first, so that a user with an invalid spec is not created.
 	switch {
 	case add != "" && untrusted != nil:
 		plan.Err = child.Refuse(untrusted)
 	case s.account != "" && !iamName.MatchString(want.DisplayName):
 		plan.Err = kit.Terminal("spec.displayName", "in an account it must be at most 64 letters, digits and _+=,.@-")
 	case s.User == nil:
+		// The request that creates the user also grants its capabilities, so none are left to add below.
 		want.Email = markerEmail(user)
 		want.AccountID = s.account
 		want.UserCaps = add
@@ -68,7 +70,8 @@ func (s userState) planSettings(user *cephv1.CephObjectStoreUser) (plan kit.Plan
 			want.Keys = []admin.UserKeySpec{{AccessKey: s.Supplied[0].Access.Reveal(), SecretKey: s.Supplied[0].Secret.Reveal()}}
 		}
 
-		// The class follows in a request of its own, whose form depends on the gateway's version.
+		// The request also sets the placement, which have must reflect for setPlacement below. The storage class follows in a
+		// request of its own, whose form depends on the gateway's version.
 		want.DefaultPlacement = user.Spec.DefaultPlacement
 		have.DefaultPlacement = user.Spec.DefaultPlacement
 		plan.Do = append(plan.Do, rgwuser.Create(want))
@@ -105,6 +108,7 @@ func parseQuota(limits cephv1.ObjectUserQuotaSpec) (rgwuser.Quota, error) {
 	return quota, nil
 }
 
+// changeCaps returns the action, if any is needed, that passes caps, such as "users=read;usage=read", to call.
 func changeCaps(verb string, call func(*admin.API, context.Context, string, string) ([]admin.UserCapSpec, error), id, caps string) []kit.Action {
 	if caps == "" {
 		return nil

@@ -68,18 +68,23 @@ func Define(reader access.Reader, stores *objectstore.Opener) kit.Definition {
 	return child.Define(reader, c, options)
 }
 
+// userState is the observed state of a CephObjectStoreUser. Through login, it has User, which is the RGW user, and Published,
+// which is the Secret.
 type userState struct {
 	login
 	// conflict is why the object cannot have the RGW user of its name.
 	conflict string
-	// wanted is true if a resource in another namespace waits for the RGW user, and claims are the bucket claims whose
-	// key is this user's. Both are read only during a deletion.
-	wanted bool
+	// awaitedElsewhere means that an object of the same name in another namespace waits for the RGW user, as after a move. It is read
+	// only during a deletion.
+	awaitedElsewhere bool
+	// claims are the bucket claims that publish this user's key. They are read only during a deletion.
 	claims []string
-	// site is where the store keeps its users. It is set only if the RGW user was created for another namespace.
+	// site is the realm, zone group and zone for the command in conflictHint. It is set only if the RGW user was created for
+	// another namespace.
 	site *rgw.Site
 	// shared means that Rook gave the same RGW user to an object in another namespace.
-	shared  bool
+	shared bool
+	// account is the ID of the account that spec.accountRef names, or "".
 	account string
 	// zone is read only if the user's default placement has to change.
 	zone zone
@@ -155,7 +160,8 @@ func (c users) Observe(ctx context.Context, user *cephv1.CephObjectStoreUser, cl
 	return observed, err
 }
 
-// observeDeletion finds what still needs the RGW user or asks for it.
+// observeDeletion finds what keeps the RGW user from being deleted: its buckets, an object of the same name in another
+// namespace, and bucket claims.
 func (c users) observeDeletion(ctx context.Context, user *cephv1.CephObjectStoreUser, store *objectstore.Store, observed *userState) (err error) {
 	if observed.User == nil {
 		return nil
@@ -175,7 +181,7 @@ func (c users) observeDeletion(ctx context.Context, user *cephv1.CephObjectStore
 		// A namespace that the store does not allow could never get the user.
 		allowed := refusal.Namespace(store.Object, other.Namespace, "") == nil
 		if allowed && other.Namespace != user.Namespace && other.DeletionTimestamp == nil {
-			observed.wanted = true
+			observed.awaitedElsewhere = true
 		}
 	}
 
@@ -289,6 +295,8 @@ func (c users) observeAccount(ctx context.Context, user *cephv1.CephObjectStoreU
 func (c users) observeKeys(ctx context.Context, user *cephv1.CephObjectStoreUser, store *objectstore.Store, observed *userState) error {
 	// Each Secret is read once, so that both halves of a key are of the same version.
 	secrets := map[string]*corev1.Secret{}
+	// read returns the value that ref selects, which must have none of the forbidden characters. It adds each Secret to
+	// observed.sources.
 	read := func(field string, ref *corev1.SecretKeySelector, forbidden string) (ceph.Secret, error) {
 		if ref == nil || len(validation.IsDNS1123Subdomain(ref.Name)) > 0 {
 			return ceph.Secret{}, kit.Terminal(field, "must name a Secret")
@@ -344,13 +352,15 @@ func (c users) observeKeys(ctx context.Context, user *cephv1.CephObjectStoreUser
 	return nil
 }
 
-// Plan implements child.Controller.
+// Plan implements child.Controller. It also runs while a deletion is blocked, and then only keeps the Secret in place.
 func (users) Plan(user *cephv1.CephObjectStoreUser, _ access.Cluster, observed userState) kit.Plan {
 	store := storeOf(user)
 	switch {
 	case user.DeletionTimestamp != nil && observed.Published != nil:
 		return kit.Plan{}
-	case user.DeletionTimestamp != nil: // without an anchor, a foreground deletion has collected the Secret
+	// In a tenant's namespace, no anchor protects the Secret from a foreground deletion. It is written again, so that the
+	// tenant can still empty the buckets that block the deletion.
+	case user.DeletionTimestamp != nil:
 		keys, _ := observed.Plan(observed.secret(user, "user"))
 		return kit.Plan{Do: keys.Do}
 	case user.Spec.Store == "":
@@ -402,7 +412,7 @@ func (users) Teardown(user *cephv1.CephObjectStoreUser, _ access.Cluster, observ
 		var claims kit.Blockers
 		claims.Add("ObjectBucketClaim", observed.claims...)
 		return kit.Plan{Wait: claims.Wait("delete them, because they have this user's key")}
-	case observed.wanted:
+	case observed.awaitedElsewhere:
 		// Policies may name the user, so it stays until an administrator hands it over. Its keys must not, or any tenant
 		// could prevent their revocation.
 		return kit.Plan{Do: rgwuser.Revoke(observed.User)}
