@@ -43,7 +43,8 @@ const (
 	resync = time.Minute
 )
 
-// Define returns the CephCOSIDriver controller. served is kit.Env.Served.
+// Define returns the CephCOSIDriver controller. served reports whether the API server has a kind. If it is nil, the COSI CRDs
+// are taken to exist.
 func Define(reader access.Reader, served func(schema.GroupVersionKind) (bool, error)) kit.Definition {
 	drivers := func(ctx context.Context, cache client.Reader, _ kit.Object) []kit.Key {
 		return kube.KeysIn(ctx, cache, &cephv1.CephCOSIDriverList{}, reader.Operator.Namespace)
@@ -64,14 +65,16 @@ type controller struct {
 	served func(schema.GroupVersionKind) (bool, error)
 }
 
+// state is the observed state of a CephCOSIDriver.
 type state struct {
-	// rival is an older CephCOSIDriver.
+	// rival is the name of an older CephCOSIDriver in the namespace, or "".
 	rival      string
 	deployment *appsv1.Deployment
-	// run is the result of the strategy. The other fields are observed only if it is true.
+	// run means that spec.deploymentStrategy calls for a driver now. The fields below are observed only if it is true.
 	run bool
-	// unmet is a prerequisite of the pod, and diagnosis why it does not run.
-	unmet     *kit.Wait
+	// unmet is the wait for a missing CRD or ServiceAccount, or nil.
+	unmet *kit.Wait
+	// diagnosis says why the Deployment has not rolled out, or is "".
 	diagnosis string
 	settings  settings.Settings
 }
@@ -174,6 +177,7 @@ func (c controller) Plan(driver *cephv1.CephCOSIDriver, observed state) kit.Plan
 	return plan
 }
 
+// stop plans a driver that is not to run: it reports why, and deletes the Deployment.
 func stop(driver *cephv1.CephCOSIDriver, observed state) kit.Plan {
 	plan := kit.Plan{Conditions: available(metav1.ConditionFalse, ReasonNoObjectStore, "the driver starts when there is a CephObjectStore")}
 	if driver.Spec.DeploymentStrategy == cephv1.COSIDeploymentStrategyNever {

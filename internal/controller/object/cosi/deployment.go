@@ -18,15 +18,17 @@ import (
 
 const (
 	// app is the label of the pod and the name of the driver's container.
-	app          = "ceph-cosi-driver"
+	app = "ceph-cosi-driver"
+	// account is the pod's ServiceAccount.
 	account      = "objectstorage-provisioner"
 	driverPrefix = "rook-ceph"
 	driverImage  = release.COSIDriverImage
 	sidecarImage = "registry.k8s.io/sig-storage/objectstorage-sidecar:v0.2.2"
-	// entrypoint is that of the driver's image, and socket the default of both containers.
+	// entrypoint is the command of the driver's image.
 	entrypoint = "/ceph-cosi-driver"
-	socketDir  = "/var/lib/cosi"
-	socket     = socketDir + "/cosi.sock"
+	// socketDir is shared by the driver and its sidecar. Both use socket by default.
+	socketDir = "/var/lib/cosi"
+	socket    = socketDir + "/cosi.sock"
 )
 
 func pod(spec *cephv1.CephCOSIDriverSpec, cluster podspec.Cluster) corev1.PodSpec {
@@ -41,7 +43,7 @@ func pod(spec *cephv1.CephCOSIDriverSpec, cluster podspec.Cluster) corev1.PodSpe
 	}
 
 	driver := container(app, cmp.Or(spec.Image, driverImage))
-	// The driver cannot bind the socket that a killed predecessor has left.
+	// The driver cannot bind a socket that a killed container has left behind, so it is started through "socket serve".
 	driver.Command = []string{podspec.Bin, "socket", "serve", socket, "--", entrypoint}
 	driver.Args = []string{"--driver-prefix=" + driverPrefix}
 	driver.VolumeMounts = append(driver.VolumeMounts, corev1.VolumeMount{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true})
@@ -65,6 +67,7 @@ func pod(spec *cephv1.CephCOSIDriverSpec, cluster podspec.Cluster) corev1.PodSpe
 	return pod
 }
 
+// deployment returns the desired Deployment. The pods of an adopted one are kept as long as they match the spec.
 func deployment(driver *cephv1.CephCOSIDriver, operator pods.Operator, observed state) *appsv1.Deployment {
 	cluster := podspec.Cluster{
 		NodeImage:          operator.Image,
@@ -91,7 +94,8 @@ func deployment(driver *cephv1.CephCOSIDriver, operator pods.Operator, observed 
 	}
 
 	rollout.KeepPods(want, observed.deployment, operator.Image, func(want, live corev1.PodTemplateSpec) bool {
-		sidecar := driver.Spec.ObjectProvisionerImage // the default is published in two registries
+		// Only an image that the spec sets is compared, because the default image is published in two registries.
+		sidecar := driver.Spec.ObjectProvisionerImage
 		hasSidecarImage := func(container corev1.Container) bool { return container.Image == sidecar }
 		sidecarUpToDate := sidecar == "" || slices.ContainsFunc(live.Spec.Containers, hasSidecarImage)
 		return rollout.AdoptionRestart(want.Spec.Containers[0], observed.deployment) == "" && sidecarUpToDate
