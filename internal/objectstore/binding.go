@@ -17,7 +17,8 @@ import (
 type Binding struct {
 	Store        kit.Key
 	Bucket, User string
-	// Endpoint is "" or an argument of OpenAt. With it, Store need not exist or have a name.
+	// Endpoint is the host:port of the StorageClass parameter "endpoint", or "". If it is set, Store may be unnamed or not
+	// exist. See OpenAt.
 	Endpoint string
 	// Granted means that the claim may use the bucket's objects, but not configure it.
 	Granted bool

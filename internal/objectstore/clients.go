@@ -35,6 +35,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file has the Admin Ops, S3 and SNS requests of an opened Store, and their common error type.
+
 // region is accepted by every zone group. With it, a new bucket needs no location constraint.
 const region = "us-east-1"
 
@@ -65,7 +67,7 @@ func Ignore(err error, codes ...string) error {
 	return err
 }
 
-// checked turns error responses into an Error.
+// checked is an HTTP client that turns error responses into an Error.
 type checked struct{ next admin.HTTPClient }
 
 // Do sends a request.
@@ -84,7 +86,7 @@ func (c checked) Do(req *http.Request) (*http.Response, error) {
 	if json.Unmarshal(body, &reply) != nil {
 		_ = xml.Unmarshal(body, &reply)
 	}
-	return nil, &Error{resp.StatusCode, cmp.Or(reply.Code, reply.Error.Code), cmp.Or(reply.Message, reply.Error.Message)}
+	return nil, &Error{Status: resp.StatusCode, Code: cmp.Or(reply.Code, reply.Error.Code), Message: cmp.Or(reply.Message, reply.Error.Message)}
 }
 
 // AdminKey returns the key of AdminUser.
@@ -183,8 +185,8 @@ func (s *Store) User(ctx context.Context, id string) (*admin.User, error) {
 	return &u, nil
 }
 
-// Bucket reads a bucket, or returns nil if there is none. A gateway that takes the Admin Ops path
-// for a bucket name gives the same answer, so read a user too before you rely on it.
+// Bucket reads a bucket, or returns nil if there is none. A gateway that mistakes the Admin Ops path for an S3 request also
+// answers NoSuchBucket. Read a user too before you rely on nil, because that request then fails.
 func (s *Store) Bucket(ctx context.Context, name string) (*admin.Bucket, error) {
 	if name == "" {
 		return nil, errors.New("reading a bucket: no name") // the gateway would list all buckets
@@ -196,7 +198,7 @@ func (s *Store) Bucket(ctx context.Context, name string) (*admin.Bucket, error) 
 	return &b, nil
 }
 
-// Keys returns the S3 keys of a user, which may be nil, without those of its subusers.
+// Keys returns the S3 keys of a user, which may be nil. It omits those of subusers, whose names have the form "user:subuser".
 func Keys(u *admin.User) (keys []rgw.Key) {
 	for _, k := range ptr.Deref(u, admin.User{}).Keys {
 		if !strings.Contains(k.User, ":") {

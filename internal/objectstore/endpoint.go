@@ -71,6 +71,7 @@ func (o *Opener) OpenAt(ctx context.Context, storeName kit.Key, endpoint string)
 	return o.connectAt(storeName, endpoint, address, store.connection)
 }
 
+// openWithoutStore opens a gateway that has no CephObjectStore, with the keys in the Secret named AdminUser.
 func (o *Opener) openWithoutStore(ctx context.Context, storeName kit.Key, endpoint string, address Endpoint) (*Store, Endpoint, error) {
 	credentials, err := o.readAdminCredentials(ctx, storeName.Namespace, endpoint)
 	if err != nil {
@@ -79,9 +80,11 @@ func (o *Opener) openWithoutStore(ctx context.Context, storeName kit.Key, endpoi
 	return o.connectAt(storeName, endpoint, address, credentials)
 }
 
-// connectAt connects to address, which is endpoint parsed, with the credentials of credentials.
+// connectAt connects to address, which is the parsed form of endpoint. It uses the keys and the TLS settings of credentials,
+// but not its URL.
 func (o *Opener) connectAt(storeName kit.Key, endpoint string, address Endpoint, credentials Connection) (*Store, Endpoint, error) {
-	// No object can have this name, so the endpoint gets an HTTP client of its own.
+	// Connect needs a CephObjectStore, and keeps one HTTP client for each name. No real object has "@" in its name, so the
+	// endpoint gets a client of its own.
 	synthetic := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: storeName.Namespace, Name: storeName.Name + "@" + endpoint}}
 	synthetic.Spec.Gateway.ExternalRgwEndpoints = []cephv1.EndpointAddress{{Hostname: address.Host}}
 

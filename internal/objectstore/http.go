@@ -23,6 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// This file has the HTTP client of a store. It verifies the gateway's certificate, and limits the concurrent requests, so that
+// one gateway that hangs cannot occupy all workers of a controller.
+
 const (
 	// MaxRequests limits the concurrent requests to one store, and with that the workers that a
 	// hung gateway can occupy. Give controllers several times as many.
@@ -43,18 +46,26 @@ type httpClient struct {
 	store  kit.Key
 	policy policy
 	client *http.Client
-	slots  chan struct{}
-	// started is when a request last got a slot.
-	started atomic.Pointer[time.Time]
-	// failing means that the last request got no response. While it is set, started is not updated: a slot that was freed
+	// slots is a semaphore with one element for each request in flight.
+	slots chan struct{}
+	// lastProgress is when a request last got a slot.
+	lastProgress atomic.Pointer[time.Time]
+	// failing means that the last request got no response. While it is set, lastProgress is not updated: a slot that was freed
 	// by a failure does not count as progress.
 	failing atomic.Bool
 }
 
-// policy determines a client's transport.
+// policy is the TLS and proxy settings of a client. When they change, the client is replaced.
 type policy struct {
-	trust, serverName        string
-	insecure, external, peer bool
+	// trust and insecure are Connection.Trust and Connection.InsecureSkipVerify.
+	trust    string
+	insecure bool
+	// serverName is the name that the gateway's certificate must have, unless trust has that very certificate.
+	serverName string
+	// external means that the gateway is outside the cluster, so the operator's HTTP proxy applies.
+	external bool
+	// peer means that the gateway belongs to another zone, and has no CephObjectStore here.
+	peer bool
 }
 
 func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient {
@@ -66,12 +77,12 @@ func (o *Opener) client(store *cephv1.CephObjectStore, c Connection) *httpClient
 // Peer returns a gateway of another zone at peer.URL. It needs no CephObjectStore. Errors are those of
 // Store.Request, except that a missing response is not a wait.
 func (o *Opener) Peer(peer Connection) rgw.Gateway {
-	trust := policy{trust: peer.Trust, insecure: peer.InsecureSkipVerify, external: true, peer: true}
+	peerPolicy := policy{trust: peer.Trust, insecure: peer.InsecureSkipVerify, external: true, peer: true}
 	if u, err := url.Parse(peer.URL); err == nil { // otherwise every request fails
-		trust.serverName = u.Hostname()
+		peerPolicy.serverName = u.Hostname()
 	}
 
-	store := &Store{URL: strings.TrimRight(peer.URL, "/"), HTTP: o.clientFor(kit.Key{Name: peer.URL}, trust)}
+	store := &Store{URL: strings.TrimRight(peer.URL, "/"), HTTP: o.clientFor(kit.Key{Name: peer.URL}, peerPolicy)}
 	return store.As(rgw.Key{Access: peer.AccessKey, Secret: peer.SecretKey})
 }
 
@@ -96,7 +107,7 @@ func (o *Opener) clientFor(key kit.Key, transportPolicy policy) *httpClient {
 		Timeout:       RequestTimeout,
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
-	shared.started.Store(new(time.Now()))
+	shared.lastProgress.Store(new(time.Now()))
 	if o.Transport == nil {
 		shared.client.Transport = transportPolicy.transport()
 	}
@@ -129,8 +140,8 @@ func (p policy) transport() *http.Transport {
 	return transport
 }
 
-// verify implements Connection.Trust. Pinning is needed because a certificate from a public CA
-// cannot name the Service.
+// verify accepts a certificate that is itself in p.trust, or one for p.serverName that is signed by p.trust or a system CA. The
+// first way is needed because a certificate from a public CA cannot name the Service.
 func (p policy) verify(state tls.ConnectionState) error {
 	if p.insecure {
 		return nil
@@ -166,7 +177,7 @@ func (h *httpClient) Do(req *http.Request) (*http.Response, error) {
 		return nil, h.unreachable(req, err)
 	}
 	if !h.failing.Load() {
-		h.started.Store(new(time.Now()))
+		h.lastProgress.Store(new(time.Now()))
 	}
 	defer func() { <-h.slots }()
 
@@ -192,7 +203,7 @@ func buffer(resp *http.Response) error {
 	return err
 }
 
-// acquire waits for a slot as long as other requests make progress.
+// acquire waits for a free slot. It gives up once no request has made progress for stallAfter.
 func (h *httpClient) acquire(ctx context.Context) error {
 	for {
 		select {
@@ -201,7 +212,7 @@ func (h *httpClient) acquire(ctx context.Context) error {
 		default:
 		}
 
-		left := stallAfter - time.Since(*h.started.Load())
+		left := stallAfter - time.Since(*h.lastProgress.Load())
 		if left <= 0 {
 			return context.DeadlineExceeded
 		}

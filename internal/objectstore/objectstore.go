@@ -77,7 +77,7 @@ func Direct(store *cephv1.CephObjectStore) Endpoint {
 // Advertised returns the address to give to applications.
 func Advertised(store *cephv1.CephObjectStore) Endpoint {
 	if h := store.Spec.Hosting; h != nil && h.AdvertiseEndpoint != nil {
-		return Endpoint{h.AdvertiseEndpoint.DnsName, h.AdvertiseEndpoint.Port, h.AdvertiseEndpoint.UseTls}
+		return Endpoint{Host: h.AdvertiseEndpoint.DnsName, Port: h.AdvertiseEndpoint.Port, TLS: h.AdvertiseEndpoint.UseTls}
 	}
 	return Direct(store)
 }
@@ -179,7 +179,7 @@ func (o *Opener) Open(ctx context.Context, key kit.Key) (*Store, error) {
 		return nil, waiting(key, ReasonNoAdminAPI, "does not list admin in spec.protocols.enableAPIs", "", true)
 	}
 
-	// A failed read leaves it to the request to find out.
+	// The gateways of a paused cluster are not asked. If the cluster cannot be read, the store is opened anyway.
 	cluster, _ := access.Active(ctx, o.Cache, key.Namespace)
 	if paused := downtime.Paused(cluster); paused != nil && !store.Spec.IsExternal() {
 		return nil, kit.Waiting(*paused)
@@ -210,6 +210,7 @@ func NotFound(err error) bool {
 	return ok && w.Wait.Reason == ReasonNotFound
 }
 
+// waiting returns the wait "CephObjectStore <key> <problem>". blocked means that it does not end unless someone acts.
 func waiting(key kit.Key, reason, problem, hint string, blocked bool) error {
 	name := fmt.Sprintf("CephObjectStore %s", key)
 	return kit.Waiting(kit.Wait{Reason: reason, Message: name + " " + problem, Hint: hint, Object: name, For: retryAfter, Blocked: blocked})
@@ -219,6 +220,7 @@ func waiting(key kit.Key, reason, problem, hint string, blocked bool) error {
 func Serves(store *cephv1.CephObjectStore, api cephv1.ObjectStoreAPI) bool {
 	protocols := &store.Spec.Protocols
 	if api == "s3" {
+		// RGW cannot serve S3 if Swift has the root of the URL space.
 		swiftAtRoot := protocols.Swift != nil && protocols.Swift.UrlPrefix != nil && *protocols.Swift.UrlPrefix == "/"
 		return protocols.IsS3Enabled() && !swiftAtRoot
 	}

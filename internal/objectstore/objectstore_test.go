@@ -21,24 +21,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-func connect(t *testing.T, o *Opener, name string, c Connection) *Store {
+// connect opens a store with the connection c and dummy keys, after a round trip through the format of its Secret.
+func connect(t *testing.T, opener *Opener, name string, c Connection) *Store {
 	t.Helper()
 	store := &cephv1.CephObjectStore{}
-	store.Name, c.AccessKey, c.SecretKey = name, ceph.NewSecret("a"), ceph.NewSecret("s")
-	s, err := o.Connect(store, ParseConnection(c.Data()))
+	store.Name = name
+	c.AccessKey = ceph.NewSecret("a")
+	c.SecretKey = ceph.NewSecret("s")
+	s, err := opener.Connect(store, ParseConnection(c.Data()))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
 
+// A self-signed certificate is accepted if the connection lists it or skips verification. Otherwise the error must not quote
+// the request's URL, which has a secret key.
 func TestTrust(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write([]byte("{}")) }))
 	defer server.Close()
-	o := &Opener{}
+	opener := &Opener{}
 	create := func(c Connection) error {
 		c.URL = server.URL
-		_, err := connect(t, o, "s", c).Admin.CreateUser(t.Context(), admin.User{ID: "u", DisplayName: "u", Keys: []admin.UserKeySpec{{SecretKey: "canary"}}})
+		_, err := connect(t, opener, "s", c).Admin.CreateUser(t.Context(), admin.User{ID: "u", DisplayName: "u", Keys: []admin.UserKeySpec{{SecretKey: "canary"}}})
 		return err
 	}
 	pinned := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}))
@@ -47,7 +52,7 @@ func TestTrust(t *testing.T) {
 	}
 	err := create(Connection{})
 	if w, ok := errors.AsType[*kit.WaitError](err); !ok || !strings.Contains(w.Wait.Message, "x509") || strings.Contains(err.Error(), "canary") {
-		t.Errorf("unknown certificate: %v", err)
+		t.Errorf("with an unknown certificate: got %v, want a wait that names x509 and not the secret key", err)
 	}
 }
 
@@ -66,8 +71,10 @@ func (hanging) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func TestHungGatewayOccupiesFewWorkers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &Opener{Transport: hanging{}}
-		hung := connect(t, o, "hung", Connection{URL: "http://hung"})
+		opener := &Opener{Transport: hanging{}}
+		hung := connect(t, opener, "hung", Connection{URL: "http://hung"})
+
+		// Of 100 requests, only MaxRequests wait for the gateway. The others fail after stallAfter.
 		done := make(chan error, 100)
 		for range cap(done) {
 			go func() {
@@ -79,12 +86,14 @@ func TestHungGatewayOccupiesFewWorkers(t *testing.T) {
 		if stuck := cap(done) - len(done); stuck != MaxRequests {
 			t.Errorf("%d requests are stuck, want %d", stuck, MaxRequests)
 		}
-		if _, err := connect(t, o, "other", Connection{URL: "http://other"}).Admin.ListBuckets(t.Context()); err != nil {
+
+		// Another store is not affected.
+		if _, err := connect(t, opener, "other", Connection{URL: "http://other"}).Admin.ListBuckets(t.Context()); err != nil {
 			t.Error(err)
 		}
 		for range cap(done) {
 			if err := <-done; err == nil || !strings.HasSuffix(err.Error(), "does not answer at hung: timeout") {
-				t.Fatalf("got %v", err)
+				t.Fatalf("a request to the hung gateway returned %v, want a timeout", err)
 			}
 		}
 		// Once requests have timed out, no worker waits for a slot.
@@ -104,13 +113,14 @@ func TestTruncatedResponseIsNoResponse(t *testing.T) {
 	defer server.Close()
 	_, err := connect(t, &Opener{}, "s", Connection{URL: server.URL}).User(t.Context(), "u")
 	if w, ok := errors.AsType[*kit.WaitError](err); !ok || w.Wait.Reason != ReasonUnreachable {
-		t.Errorf("got %v", err)
+		t.Errorf("got %v, want a wait with the reason %s", err, ReasonUnreachable)
 	}
 }
 
 // signatureOf computes Signature Version 4 as a gateway does, for a request without a query or body.
 func signatureOf(r *http.Request, secret string) string {
-	date, payload := r.Header.Get("X-Amz-Date"), r.Header.Get("X-Amz-Content-Sha256")
+	date := r.Header.Get("X-Amz-Date")
+	payload := r.Header.Get("X-Amz-Content-Sha256")
 	canonical := strings.Join([]string{
 		r.Method, r.RequestURI, "", "host:" + r.Host, "x-amz-content-sha256:" + payload, "x-amz-date:" + date, "",
 		"host;x-amz-content-sha256;x-amz-date", payload,
@@ -137,7 +147,7 @@ func TestRequestSignsThePathAsItIsSent(t *testing.T) {
 	key := rgw.Key{Access: ceph.NewSecret("a"), Secret: ceph.NewSecret("s")}
 	for _, path := range []string{"/photos/plain", "/photos/two%20words"} {
 		if _, err := store.Request(t.Context(), key, http.MethodGet, path, nil); err != nil {
-			t.Errorf("%s: %v", path, err)
+			t.Errorf("GET %s: %v, want the signature to be accepted", path, err)
 		}
 	}
 }
