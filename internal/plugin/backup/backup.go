@@ -53,7 +53,7 @@ func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file str
 		return plugin.Outcome{}, errors.New("--recipient must be a public key (age1...): create one with age-keygen -o KEYFILE")
 	}
 
-	// After a loss, the same command would replace the only backup with that of a new, empty cluster.
+	// If the cluster were lost and created again, the same command would overwrite the only backup with one of the empty cluster.
 	if _, err := os.Lstat(file); err == nil {
 		return plugin.Outcome{}, fmt.Errorf("%s exists, and a backup replaces no file: choose another name", file)
 	}
@@ -79,11 +79,13 @@ func Write(ctx context.Context, p *plugin.Plugin, target plugin.Target, file str
 	return plugin.Done("wrote %s: %s, with %s", file, archive, contents(archive)), nil
 }
 
+// contents says how many OSDs, volumes and bucket claims a backup has.
 func contents(a *backup.Archive) string {
 	return fmt.Sprintf("%d OSDs, %d PersistentVolumes and %d bucket claims",
 		len(a.OSDMap.OSDs), len(a.OfKind("PersistentVolume")), len(a.OfKind("ObjectBucketClaim")))
 }
 
+// collectBackup reads a backup of the selected cluster into memory.
 func collectBackup(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*backup.Archive, error) {
 	cluster, err := p.Cluster(ctx, target)
 	if err != nil {

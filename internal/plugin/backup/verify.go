@@ -13,10 +13,12 @@ import (
 
 // Verification is the result of comparing a backup with its cluster.
 type Verification struct {
+	// Backup describes the backup and its contents.
 	Backup string `json:"backup"`
-	// Outdated says what a restore would lack. Omitted is as in backup.Archive.
+	// Outdated says what a restore would lack.
 	Outdated []string `json:"outdated,omitempty"`
-	Omitted  []string `json:"omitted,omitempty"`
+	// Omitted names the objects that the backup left out, because they were oversized or could not be read.
+	Omitted []string `json:"omitted,omitempty"`
 	// Refused names each object that the API server would not accept, and why.
 	Refused []string `json:"refused,omitempty"`
 }
