@@ -22,7 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
-// ConfirmDestroy is the confirmation that Rook's plugin also has.
+// ConfirmDestroy is the word that confirms Destroy. Rook's plugin asks for the same word.
 const ConfirmDestroy = "yes-really-destroy-cluster"
 
 const clusterKind = "CephCluster"
@@ -37,8 +37,9 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confir
 		return none, err
 	}
 
-	// Without -n, Rook's plugin means rook-ceph, kubectl means the context's namespace, and a search may
-	// find another cluster on a second run. They must all agree.
+	// Without -n, a user could mean three namespaces: rook-ceph as in Rook's plugin, the namespace of the kubeconfig's context,
+	// or the one in which the search has found a cluster. On a second run, that search may find another cluster.
+	// So -n may be omitted only if the cluster is in rook-ceph and the context names no other namespace.
 	contextAgrees := target.Namespace == cluster.Namespace || target.Namespace == metav1.NamespaceDefault
 	unambiguous := cluster.Namespace == "rook-ceph" && contextAgrees
 	if !target.Explicit && !unambiguous {
@@ -57,7 +58,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confir
 	}
 
 	what := fmt.Sprintf("CephCluster %s/%s and its %d resources will be deleted, its disks wiped and ALL ITS DATA LOST",
-		cluster.Namespace, cluster.Name, len(resources)-1)
+		cluster.Namespace, cluster.Name, len(resources)-1) // resources includes the CephCluster
 	if err := p.Confirm(what, ConfirmDestroy, confirm); err != nil {
 		return none, err
 	}
@@ -69,7 +70,7 @@ func Destroy(ctx context.Context, p *plugin.Plugin, target plugin.Target, confir
 		return none, err
 	}
 
-	// The CephCluster goes before its resources: the operator then releases those without a teardown in Ceph.
+	// The CephCluster is deleted before its resources, so that the operator drops their finalizers without tearing each down in Ceph.
 	doomed := []client.Object{&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: cluster.Namespace, Name: "rook-ceph-tools"}}, cluster}
 	for _, o := range resources {
 		doomed = append(doomed, o)

@@ -20,8 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
-// Stop stops all daemons. Unless forced, it makes the request only once no pod uses a volume, so that
-// an interrupted command does not leave one that takes effect days later.
+// Stop asks the operator to stop all daemons, and waits until it has. The request is an annotation of the CephCluster.
+// Without force, Stop sets it only once no pod uses a volume. An interrupted command would otherwise leave a request
+// behind that stops the cluster days later, when the last such pod ends.
 func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force bool) (none plugin.Outcome, _ error) {
 	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
@@ -29,6 +30,7 @@ func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force boo
 	}
 	p.WarnOfKeys(cluster)
 
+	// A stop that was forced earlier stays forced. A stop that has already begun does not wait for pods again.
 	request := downtime.Stop
 	if force || cluster.Annotations[names.StopAnnotation] == downtime.Force {
 		request = downtime.Force
@@ -48,6 +50,7 @@ func Stop(ctx context.Context, p *plugin.Plugin, target plugin.Target, force boo
 			return false, fmt.Errorf("the annotation %s has been removed, perhaps by a GitOps tool, so the cluster starts again", names.StopAnnotation)
 		}
 
+		// The operator refuses a stop that is not forced while an encryption key is unavailable.
 		stopped := plugin.ConditionOf(cluster, names.ConditionStopped)
 		if request == downtime.Stop && stopped.Reason == budget.ReasonKey {
 			return false, withdrawStop(ctx, p, cluster, stopped.Message)
