@@ -46,8 +46,8 @@ func Destination(ctx context.Context, p *plugin.Plugin, target plugin.Target, ha
 	return err
 }
 
-// findDriverConfig returns the CSI ConfigMap: the one in the namespace, else the only one, else the only one
-// that mentions the profile.
+// findDriverConfig returns the CSI drivers' ConfigMap from the target's namespace. If that has none and -n was not given,
+// it searches all namespaces. Among several, it takes the only one that mentions profile, the clusterID in the volume's handle.
 func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Target, profile string) (*corev1.ConfigMap, error) {
 	var list corev1.ConfigMapList
 	named := client.MatchingFields{"metadata.name": clusterconfig.ConfigMapName}
@@ -87,7 +87,8 @@ func findDriverConfig(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 	return nil, fmt.Errorf("drivers have configurations in several namespaces: name one with -n: %s", strings.Join(namespaces, ", "))
 }
 
-// poolName finds a pool's name by its CephBlockPool. A pool without one may still exist.
+// poolName returns the Ceph name of the pool with an ID, in the cluster of a ClientProfile. It knows only the pools that
+// have a CephBlockPool, so an error does not mean that the pool is missing in Ceph.
 func poolName(ctx context.Context, p *plugin.Plugin, profile string, pool int64) (string, error) {
 	// The default profile of a CephCluster has the name of its namespace.
 	var list cephv1.CephBlockPoolList
@@ -96,7 +97,8 @@ func poolName(ctx context.Context, p *plugin.Plugin, profile string, pool int64)
 	}
 
 	if len(list.Items) == 0 {
-		// This is the profile of a RADOS namespace. Without the permission to follow it, the pool stays unknown.
+		// The profile may be that of a RADOS namespace, so look up which cluster it connects to. That needs access to all
+		// namespaces. The error is ignored, because without that access the pool merely stays unknown.
 		s, _ := dr.ReadStorage(ctx, p)
 		list.Items = slices.DeleteFunc(s.Pools.Items, func(bp cephv1.CephBlockPool) bool { return bp.Namespace != s.ClusterOf(profile) })
 	}
