@@ -22,70 +22,100 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
+// tokenOf returns the peer token of the cluster with an fsid.
 func tokenOf(fsid string) string {
 	return base64.StdEncoding.EncodeToString([]byte(`{"fsid":"` + fsid + `"}`))
 }
 
-// newSite has a pool p with a token. Its link is reported for the second generation, because pairing
-// must enable mirroring and list the Secret in one edit.
+// newSite returns a cluster with a running operator and a pool p, whose token is in the Secret "own". link is the status of
+// the pool's condition MirroringReady. The condition is for generation 2, so Peer finishes only if it enables mirroring
+// and lists the peer's Secret in a single edit.
 func newSite(t *testing.T, fsid string, link corev1.ConditionStatus) *plugintest.World {
 	w := plugintest.NewWorld(t)
-	p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
-	p.Spec.Replicated.Size = 3
-	w.Add(p)
+	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "p"}}
+	pool.Spec.Replicated.Size = 3
+	w.Add(pool)
 	w.Add(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "own"}, Data: map[string][]byte{"token": []byte(tokenOf(fsid))}})
 	operator := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "operator", Labels: map[string]string{"app": plugin.OperatorName}}}
 	w.Add(operator)
+
 	operator.Status.Phase = corev1.PodRunning
 	w.Cluster.Status.CephStatus = &cephv1.CephStatus{FSID: fsid}
-	p.Status = cephv1.CephBlockPoolStatus{
+	pool.Status = cephv1.CephBlockPoolStatus{
 		Info:            map[string]string{blocknames.InfoToken: "own"},
 		Conditions:      []cephv1.Condition{{Type: "MirroringReady", Status: link, Reason: "PeerUnreachable", Message: "no answer", ObservedGeneration: 2}},
 		MirroringStatus: &cephv1.MirroringStatusSpec{LastSyncedSnapshot: time.Now().Add(-time.Hour).Format(time.RFC3339), LagSeconds: 90},
 	}
-	if err := errors.Join(w.Status().Update(t.Context(), w.Cluster), w.Status().Update(t.Context(), p), w.Status().Update(t.Context(), operator)); err != nil {
-		t.Fatal(err)
+	for _, obj := range []client.Object{w.Cluster, pool, operator} {
+		if err := w.Status().Update(t.Context(), obj); err != nil {
+			t.Fatal(err)
+		}
 	}
 	return w
 }
 
+// The sites east and west are paired and healthy. south cannot be paired with east afterwards, and its link is down.
 func TestPeerAndHealth(t *testing.T) {
-	east, west, south := newSite(t, "east", corev1.ConditionTrue), newSite(t, "west", corev1.ConditionTrue), newSite(t, "south", corev1.ConditionFalse)
+	east := newSite(t, "east", corev1.ConditionTrue)
+	west := newSite(t, "west", corev1.ConditionTrue)
+	south := newSite(t, "south", corev1.ConditionFalse)
+
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	peer := func(a, b *plugintest.World, pool string) error {
-		return Peer(ctx, a.Plugin, a.Target(), b.Plugin, b.Target(), []string{pool})
+	peer := func(local, other *plugintest.World, pool string) error {
+		return Peer(ctx, local.Plugin, local.Target(), other.Plugin, other.Target(), []string{pool})
 	}
+	health := func(w *plugintest.World, format plugin.Format) error {
+		return plugintest.Show(w.Plugin, format)(Health(ctx, w.Plugin, w.Target()))
+	}
+
 	plugintest.Contains(t, peer(east, east, "p"), "same cluster")
 	plugintest.Contains(t, peer(east, west, "q"), "pool q", "not found")
-	if err := errors.Join(peer(east, west, "p"), peer(west, east, "p"), plugintest.Show(east.Plugin, "")(Health(ctx, east.Plugin, east.Target()))); err != nil {
+
+	// Pairing can be repeated, also from the other side.
+	if err := errors.Join(peer(east, west, "p"), peer(west, east, "p"), health(east, "")); err != nil {
 		t.Fatal(err)
 	}
 	plugintest.Contains(t, peer(south, east, "p"), "another cluster")
-	for w, want := range map[*plugintest.World]string{east: "west", west: "east", south: ""} {
-		p, s := &cephv1.CephBlockPool{}, &corev1.Secret{}
-		err := w.Get(ctx, client.ObjectKey{Namespace: w.Namespace, Name: "p"}, p)
-		if m := p.Spec.Mirroring; err != nil || m.Enabled != (want != "") {
-			t.Fatalf("the peer of %q has %+v: %v", want, m, err)
-		} else if want == "" {
+
+	for w, wantPeer := range map[*plugintest.World]string{east: "west", west: "east", south: ""} {
+		var pool cephv1.CephBlockPool
+		if err := w.Get(ctx, client.ObjectKey{Namespace: w.Namespace, Name: "p"}, &pool); err != nil {
+			t.Fatal(err)
+		}
+		wantEnabled := wantPeer != ""
+		if pool.Spec.Mirroring.Enabled != wantEnabled {
+			t.Fatalf("the site with the peer %q has the mirroring %+v, want enabled: %t", wantPeer, pool.Spec.Mirroring, wantEnabled)
+		}
+		if !wantEnabled {
 			continue
 		}
-		err = w.Get(ctx, client.ObjectKey{Namespace: w.Namespace, Name: p.Spec.Mirroring.Peers.SecretNames[0]}, s)
-		if string(s.Data["token"]) != tokenOf(want) || strings.Contains(w.Out.String(), tokenOf(want)) {
-			t.Errorf("the token of %s is missing or was printed: %v", want, err)
+
+		var secret corev1.Secret
+		err := w.Get(ctx, client.ObjectKey{Namespace: w.Namespace, Name: pool.Spec.Mirroring.Peers.SecretNames[0]}, &secret)
+		if string(secret.Data["token"]) != tokenOf(wantPeer) {
+			t.Errorf("the pool's Secret has %q (%v), want the token of %s", secret.Data["token"], err, wantPeer)
+		}
+		if strings.Contains(w.Out.String(), tokenOf(wantPeer)) {
+			t.Errorf("the token of %s was printed", wantPeer)
 		}
 	}
 	plugintest.Contains(t, &east.Out, "pool p is paired", "until it has a CephRBDMirror", "copied only once", "pool/p Ready -", "m ago 1m30s")
-	plugintest.Contains(t, plugintest.Show(south.Plugin, "")(Health(ctx, south.Plugin, south.Target())), "exit code 2")
+
+	plugintest.Contains(t, health(south, ""), "exit code 2")
 	plugintest.Contains(t, &south.Out, "not healthy", "pool/p PeerUnreachable no answer")
-	plugintest.Contains(t, plugintest.Show(south.Plugin, "json")(Health(ctx, south.Plugin, south.Target())), "exit code 2")
+
+	plugintest.Contains(t, health(south, "json"), "exit code 2")
 	plugintest.Contains(t, &south.Out, `"healthy": false`, `"lagSeconds": 90`, `"reason": "PeerUnreachable"`)
 }
 
+// Each case changes a site whose pool is healthy. The check must fail unless everything that the site sends has a recent copy.
 func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 	condition := func(conditionType cephv1.ConditionType, status corev1.ConditionStatus, reason cephv1.ConditionReason) cephv1.Condition {
 		return cephv1.Condition{Type: conditionType, Status: status, Reason: reason}
 	}
+
+	// filesystem and zone return a change that adds such a resource with the conditions.
 	filesystem := func(healthy ...cephv1.Condition) func(*plugintest.World) error {
 		return func(w *plugintest.World) error {
 			f := &cephv1.CephFilesystem{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "f"}}
@@ -106,7 +136,7 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 
 	for name, c := range map[string]struct {
 		change func(*plugintest.World) error
-		// verdict is "" if the check passes.
+		// output and verdict are parts of what is printed. verdict is "" if the check passes.
 		output, verdict string
 	}{
 		"a zone has caught up":       {change: zone(nil, caughtUp), output: "z CaughtUp"},
@@ -161,43 +191,63 @@ func TestHealthFailsWithoutARecentCopy(t *testing.T) {
 	}
 }
 
+// There are two clusters: in "here" the pool p has the ID 2, and in "there" the ID 5. The mapping here/m pairs these IDs
+// between "here" and each of "lost", "here" and "there". Each case has one volume, pv.
 func TestStaleHandles(t *testing.T) {
 	handle := func(profile string, pool int) string {
 		return fmt.Sprintf("0001-%04x-%s-%016x-b0285c97-a0ce-11eb-8c66-0242ac110002", len(profile), profile, pool)
 	}
-	right := handle("here", 2)
-	for name, tt := range map[string]struct{ handle, pool, keyFrom, want string }{
-		"a local handle":                {right, "p", "here", "ClientProfileMapping: 0 Mappings NAME VOLUMES ADVICE here/m 0 not needed"},
-		"a lost cluster":                {handle("lost", 5), "p", "here", "pv - here/m " + right},
-		"the same name, another pool":   {handle("here", 5), "p", "here", "pv - here/m " + right},
-		"a neighbour's own volume":      {handle("there", 5), "p", "there", "ClientProfileMapping: 0"},
-		"a neighbour's handle, our key": {handle("there", 5), "p", "here", "here/m 1 keep"},
-		"an unknown pool":               {right, "manual", "here", "pv - here/m unknown"},
-		"the mapping was deleted":       {handle("lost", 9), "p", "here", "pv - MISSING " + right},
-		"a static volume":               {"image", "p", "here", "ClientProfileMapping: 0"},
+	local := handle("here", 2)
+
+	for name, tt := range map[string]struct {
+		handle, pool string
+		// cluster is the volume's clusterID, and the namespace of its node Secret.
+		cluster string
+		// want is a part of the output. A volume's row has its name, PVC, mapping and local handle.
+		want string
+	}{
+		"a local handle":                {handle: local, pool: "p", cluster: "here", want: "ClientProfileMapping: 0 Mappings NAME VOLUMES ADVICE here/m 0 not needed"},
+		"a lost cluster":                {handle: handle("lost", 5), pool: "p", cluster: "here", want: "pv - here/m " + local},
+		"the same name, another pool":   {handle: handle("here", 5), pool: "p", cluster: "here", want: "pv - here/m " + local},
+		"a neighbour's own volume":      {handle: handle("there", 5), pool: "p", cluster: "there", want: "ClientProfileMapping: 0"},
+		"a neighbour's handle, our key": {handle: handle("there", 5), pool: "p", cluster: "here", want: "here/m 1 keep"},
+		"an unknown pool":               {handle: local, pool: "manual", cluster: "here", want: "pv - here/m unknown"},
+		"the mapping was deleted":       {handle: handle("lost", 9), pool: "p", cluster: "here", want: "pv - MISSING " + local},
+		"a static volume":               {handle: "image", pool: "p", cluster: "here", want: "ClientProfileMapping: 0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, ctx, out := childtest.New(t).Client, t.Context(), &strings.Builder{}
+			api := childtest.New(t).Client
+			ctx := t.Context()
+
 			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
-			m := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
-			pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com", VolumeHandle: tt.handle,
-				VolumeAttributes:   map[string]string{"clusterID": tt.keyFrom, "pool": tt.pool},
-				NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.keyFrom}}
+			pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
+				Driver:             "x.rbd.csi.ceph.com",
+				VolumeHandle:       tt.handle,
+				VolumeAttributes:   map[string]string{"clusterID": tt.cluster, "pool": tt.pool},
+				NodeStageSecretRef: &corev1.SecretReference{Namespace: tt.cluster},
+			}
+			mapping := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: "m"}}
 			for _, remote := range []string{"lost", "here", "there"} {
-				m.Spec.Mappings = append(m.Spec.Mappings,
+				mapping.Spec.Mappings = append(mapping.Spec.Mappings,
 					csiv1.MappingsSpec{LocalClientProfile: "here", RemoteClientProfile: remote, BlockPoolIdMapping: []csiv1.BlockPoolIDPair{{"2", "5"}}})
 			}
-			err := errors.Join(c.Create(ctx, pv), c.Create(ctx, m))
-			for cluster, id := range map[string]int{"here": 2, "there": 5} {
-				p := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}
+			err := errors.Join(api.Create(ctx, pv), api.Create(ctx, mapping))
+
+			for cluster, poolID := range map[string]int{"here": 2, "there": 5} {
+				pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: cluster, Name: "p"}}
 				profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "here", Name: cluster}}
 				profile.Spec.CephConnectionRef.Name = cluster
-				err = errors.Join(err, c.Create(ctx, p), c.Create(ctx, profile))
-				p.Status.PoolID = id
-				err = errors.Join(err, c.Status().Update(ctx, p))
+				err = errors.Join(err, api.Create(ctx, pool), api.Create(ctx, profile))
+				pool.Status.PoolID = poolID
+				err = errors.Join(err, api.Status().Update(ctx, pool))
 			}
-			p := &plugin.Plugin{Client: c, Out: out}
-			if err = errors.Join(err, plugintest.Show(p, "")(StaleHandles(ctx, p))); err != nil {
+			if err != nil {
+				t.Fatal(err)
+			}
+
+			out := &strings.Builder{}
+			p := &plugin.Plugin{Client: api, Out: out}
+			if err := plugintest.Show(p, "")(StaleHandles(ctx, p)); err != nil {
 				t.Fatal(err)
 			}
 			plugintest.Contains(t, out, tt.want)

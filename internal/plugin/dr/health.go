@@ -37,26 +37,31 @@ type Report struct {
 	now time.Time
 }
 
+// drMirrored is a mirrored pool or RADOS namespace.
 type drMirrored struct {
 	Name  string   `json:"name"`
 	Peers []string `json:"peers,omitempty"`
-	Link  string   `json:"link"`
+	// Link is "Ready", or else the reason of the condition MirroringReady.
+	Link string `json:"link"`
 	// Health is the reason of the condition MirroringHealthy.
 	Health string                     `json:"health,omitempty"`
 	Status cephv1.MirroringStatusSpec `json:"status"`
 }
 
+// drZone is an object zone that has peers.
 type drZone struct {
 	Name string `json:"name"`
 	// Sync is the reason of the condition Synced.
 	Sync string `json:"sync"`
 }
 
+// drDirectory is a CephFS directory that this cluster sends to a peer.
 type drDirectory struct {
 	Filesystem string `json:"filesystem"`
 	cephv1.MirroredDirectoryStatus
 }
 
+// drMapping is a ClientProfileReplication or one entry of a ClientProfileMapping. Local and Remote name ClientProfiles.
 type drMapping struct {
 	Object string   `json:"object"`
 	Phase  string   `json:"phase"`
@@ -65,6 +70,7 @@ type drMapping struct {
 	Pools  []string `json:"pools,omitempty"`
 }
 
+// drProblem is a reason why the report is not healthy. Name is the resource, as in "pool/replicapool".
 type drProblem struct {
 	Name    string `json:"name"`
 	Reason  string `json:"reason"`
@@ -82,8 +88,8 @@ func (r *Report) addIfNotTrue(name string, conditions []cephv1.Condition, condit
 	}
 }
 
-// addJudgement adds what keeps the data of a resource from counting as protected.
-func (r *Report) addJudgement(name string, obj client.Object, conditions []cephv1.Condition) {
+// addProtectionProblems adds what keeps the data of a resource from counting as protected.
+func (r *Report) addProtectionProblems(name string, obj client.Object, conditions []cephv1.Condition) {
 	if kube.Skipped(obj) {
 		r.Problems = append(r.Problems, drProblem{name, copies.ReasonNotChecked, "its status is not updated while it has the label " + names.DoNotReconcileLabel})
 	}
@@ -92,21 +98,23 @@ func (r *Report) addJudgement(name string, obj client.Object, conditions []cephv
 	}
 }
 
-// addMirroring adds the problems of a pool, RADOS namespace or filesystem, and returns its condition MirroringReady or nil.
-func (r *Report) addMirroring(name string, obj client.Object, enabled bool, conditions []cephv1.Condition) *cephv1.Condition {
+// addMirroringProblems adds the problems of a pool, RADOS namespace or filesystem, and returns its condition MirroringReady
+// or nil. enabled says whether its spec asks for mirroring, in which case a missing condition is a problem.
+func (r *Report) addMirroringProblems(name string, obj client.Object, enabled bool, conditions []cephv1.Condition) *cephv1.Condition {
 	ready := cephv1.FindCondition(conditions, names.ConditionMirroringReady)
 	if ready != nil {
-		r.addJudgement(name, obj, conditions)
+		r.addProtectionProblems(name, obj, conditions)
 	} else if enabled {
 		r.Problems = append(r.Problems, drProblem{name, "NoStatus", "the operator has not reported on its mirroring"})
 	}
 	return ready
 }
 
-func (r *Report) addMirrored(
+// addPool adds a pool or RADOS namespace and its problems. enabled says whether its spec asks for mirroring.
+func (r *Report) addPool(
 	name string, obj client.Object, enabled bool, conditions []cephv1.Condition, info *cephv1.MirroringInfoSpec, status *cephv1.MirroringStatusSpec,
 ) {
-	ready := r.addMirroring(name, obj, enabled, conditions)
+	ready := r.addMirroringProblems(name, obj, enabled, conditions)
 	if ready == nil {
 		return
 	}
@@ -126,7 +134,9 @@ func (r *Report) addMirrored(
 
 func (r *Report) addFilesystem(f *cephv1.CephFilesystem) {
 	enabled := f.Spec.Mirroring != nil && f.Spec.Mirroring.Enabled
-	ready := r.addMirroring("filesystem/"+f.Name, f, enabled, f.Status.Conditions)
+	ready := r.addMirroringProblems("filesystem/"+f.Name, f, enabled, f.Status.Conditions)
+
+	// Only a filesystem that sends has the condition MirroringHealthy.
 	if ready != nil && cephv1.FindCondition(f.Status.Conditions, names.ConditionMirroringHealthy) == nil {
 		r.Receiving = append(r.Receiving, f.Name)
 	}
@@ -143,9 +153,9 @@ func (r *Report) addZone(zone *cephv1.CephObjectZone) {
 		return // the zone has no peers
 	}
 	r.Zones = append(r.Zones, drZone{Name: zone.Name, Sync: string(synced.Reason)})
-	r.addJudgement("zone/"+zone.Name, zone, conditions)
+	r.addProtectionProblems("zone/"+zone.Name, zone, conditions)
 
-	// A zone that the operator cannot read keeps its last measurement.
+	// If the operator cannot read the zone, Synced keeps its last value. So True counts only while the zone is also Ready.
 	if synced.Status == corev1.ConditionTrue {
 		r.addIfNotTrue("zone/"+zone.Name, conditions, names.ConditionReady)
 	}
@@ -198,12 +208,12 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 	report := &Report{Cluster: cluster.Namespace + "/" + cluster.Name, Mappings: storage.mappingRows(cluster.Namespace), now: p.Now()}
 	for _, o := range storage.Pools.Items {
 		if o.Namespace == cluster.Namespace {
-			report.addMirrored("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			report.addPool("pool/"+o.Name, &o, o.Spec.Mirroring.Enabled, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for _, o := range storage.namespaces.Items {
 		if o.Namespace == cluster.Namespace {
-			report.addMirrored("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
+			report.addPool("namespace/"+o.Name, &o, o.Spec.Mirroring != nil, o.Status.Conditions, o.Status.MirroringInfo, o.Status.MirroringStatus)
 		}
 	}
 	for i := range storage.filesystems.Items {
@@ -230,6 +240,7 @@ func Health(ctx context.Context, p *plugin.Plugin, target plugin.Target) (*Repor
 	return report, nil
 }
 
+// mappingRows returns the mappings whose local profile connects to a cluster, which is given by its namespace.
 func (s Storage) mappingRows(cluster string) (rows []drMapping) {
 	for _, r := range s.replications.Items {
 		var ids []string

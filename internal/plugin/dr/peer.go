@@ -24,8 +24,12 @@ import (
 
 // site is one of two clusters that are being paired.
 type site struct {
+	// Plugin provides Client, Out and PollInterval for this site's Kubernetes cluster.
 	*plugin.Plugin
-	label, namespace, fsid string
+	// label names the site in messages, as in "peer rook-ceph".
+	label string
+	// namespace and fsid are those of its CephCluster.
+	namespace, fsid string
 	// secrets names the Secret for the other site's token, by pool.
 	secrets map[string]string
 }
@@ -58,7 +62,8 @@ func Peer(ctx context.Context, p *plugin.Plugin, target plugin.Target, other *pl
 		return errors.New("both sides are the same cluster: name the other one with --peer-context or --peer-namespace")
 	}
 
-	// Each step is done for all pools on both sites before the next one begins.
+	// Each step is done for all pools on both sites before the next one begins. A step is a method of the site that it acts
+	// on, and gets the other site and the name of a CephBlockPool.
 	steps := []func(site, context.Context, site, string) error{
 		site.chooseSecret, site.enableMirroring, site.importToken, site.awaitLink, site.checkSchedule,
 	}
@@ -122,8 +127,8 @@ func (s site) editMirroring(ctx context.Context, name string, change func(*cephv
 	return s.Client.Patch(ctx, &pool, patch)
 }
 
-// enableMirroring also lists the Secret, in the same edit, so that the operator first checks the peer for copies that
-// rbd-mirror would delete.
+// enableMirroring turns mirroring on for a pool that has it off. It lists the peer's Secret in the same edit, so that the
+// operator knows of the peer from the start, and first checks it for copies that rbd-mirror would delete.
 func (s site) enableMirroring(ctx context.Context, _ site, name string) error {
 	return s.editMirroring(ctx, name, func(m *cephv1.MirroringSpec) {
 		if !m.Enabled {
@@ -134,7 +139,8 @@ func (s site) enableMirroring(ctx context.Context, _ site, name string) error {
 	})
 }
 
-// await polls a pool. Its error includes what the operator last reported.
+// await polls the named pool until done, which also gets the condition MirroringReady, returns true.
+// Its error says what was awaited, and what the operator last reported.
 func (s site) await(ctx context.Context, name, what string, done func(*cephv1.CephBlockPool, cephv1.Condition) bool) error {
 	last := cephv1.Condition{Message: "the operator has not reported on it"}
 	err := wait.PollUntilContextCancel(ctx, cmp.Or(s.PollInterval, 500*time.Millisecond), true, func(ctx context.Context) (bool, error) {
@@ -149,6 +155,7 @@ func (s site) await(ctx context.Context, name, what string, done func(*cephv1.Ce
 	return nil
 }
 
+// importToken waits for the other site's token for a pool, copies it into this site's Secret, and lists that Secret in the pool's spec.
 func (s site) importToken(ctx context.Context, other site, name string) error {
 	var tokenSecret string
 	err := other.await(ctx, name, "the token of "+other.label, func(p *cephv1.CephBlockPool, _ cephv1.Condition) bool {
@@ -178,6 +185,7 @@ func (s site) importToken(ctx context.Context, other site, name string) error {
 	return s.printf("pool %s uses the token in Secret %s", name, s.secrets[name])
 }
 
+// awaitLink waits until the operator reports MirroringReady for the pool's latest spec.
 func (s site) awaitLink(ctx context.Context, _ site, name string) error {
 	linked := func(pool *cephv1.CephBlockPool, ready cephv1.Condition) bool {
 		return ready.Status == corev1.ConditionTrue && ready.ObservedGeneration == pool.Generation
@@ -188,7 +196,8 @@ func (s site) awaitLink(ctx context.Context, _ site, name string) error {
 	return s.printf("pool %s is paired", name)
 }
 
-// checkSchedule warns of a pool whose images get a schedule only if csi-addons or their RADOS namespace adds one.
+// checkSchedule warns if a pool in the mode "image" has no snapshot schedule. It is no error, because csi-addons or a
+// RADOS namespace may give the images one.
 func (s site) checkSchedule(ctx context.Context, _ site, name string) error {
 	var pool cephv1.CephBlockPool
 	if err := s.Client.Get(ctx, s.key(name), &pool); err != nil {
@@ -200,6 +209,7 @@ func (s site) checkSchedule(ctx context.Context, _ site, name string) error {
 	return s.printf("warning: pool %s has no spec.mirroring.snapshotSchedules, so an image without a schedule of its own is copied only once", name)
 }
 
+// checkDaemons warns if the site has no CephRBDMirror.
 func (s site) checkDaemons(ctx context.Context) error {
 	var list cephv1.CephRBDMirrorList
 	if err := s.Client.List(ctx, &list, client.InNamespace(s.namespace)); err != nil {

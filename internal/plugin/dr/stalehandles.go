@@ -28,16 +28,19 @@ type Handles struct {
 	Mappings []mappingUse  `json:"mappings"`
 }
 
+// staleVolume is a PersistentVolume whose handle has, or may have, the clusterID or pool ID of another cluster, as after a
+// failover. Handles cannot be edited, so the CSI driver needs a ClientProfileMapping to translate those IDs.
 type staleVolume struct {
 	Name string `json:"persistentVolume"`
 	// PVC is NAMESPACE/NAME, or "".
 	PVC string `json:"pvc,omitempty"`
 	// Mappings is empty if the mapping that the volume needs is missing.
 	Mappings []string `json:"mappings,omitempty"`
-	// LocalHandle is "" if it is unknown.
+	// LocalHandle is the handle with which the volume would need no mapping, or "" if that is unknown.
 	LocalHandle string `json:"localHandle,omitempty"`
 }
 
+// mappingUse is a ClientProfileMapping and the number of volumes that need it.
 type mappingUse struct {
 	Name    string `json:"name"`
 	Volumes int    `json:"volumes"`
@@ -102,8 +105,8 @@ func (h Handles) Render(out io.Writer) error {
 	return page.Err()
 }
 
-// staleHandle returns the mappings that a volume may need, and its handle in the cluster that it is
-// attached from, if that is known and differs.
+// staleHandle returns the ClientProfileMappings that a volume may need. For a block volume it also returns the handle that
+// the volume would have in the cluster that it is attached from, if that is known. Both are empty if the handle is right.
 func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, local string) {
 	volume, ok := volumes.Of(pv)
 	if !ok || volume.Attributes["staticVolume"] == "true" {
@@ -115,6 +118,8 @@ func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 	}
 
 	isBlock := volume.Driver == volumes.RBD || volume.Driver == volumes.NVMeoF
+
+	// profiles collects the ClientProfiles through which the driver may reach the volume.
 	profiles := []string{volume.ClusterID, current.ClusterID}
 	for _, o := range s.mappings.Items {
 		for _, m := range o.Spec.Mappings {
@@ -130,12 +135,13 @@ func (s Storage) staleHandle(pv *corev1.PersistentVolume) (mappings []string, lo
 		return mappings, ""
 	}
 
-	// The namespace of the node's Secret decides which cluster a volume is attached from.
-	keyFrom := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
-	keyNamesCluster := keyFrom != "" && s.ClusterOf(keyFrom) == keyFrom
+	// Find the first of the profiles whose cluster has the volume's pool, and compute the handle there. If the volume's
+	// node Secret is in the namespace of a cluster, the volume is attached from that cluster, and no other counts.
+	secretNamespace := ptr.Deref(pv.Spec.CSI.NodeStageSecretRef, corev1.SecretReference{}).Namespace
+	secretNamesCluster := secretNamespace != "" && s.ClusterOf(secretNamespace) == secretNamespace
 	for _, profile := range profiles {
 		cluster := s.ClusterOf(profile)
-		if keyNamesCluster && cluster != keyFrom {
+		if secretNamesCluster && cluster != secretNamespace {
 			continue
 		}
 

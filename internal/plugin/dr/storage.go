@@ -32,7 +32,8 @@ func ReadStorage(ctx context.Context, p *plugin.Plugin) (s Storage, err error) {
 	return s, nil
 }
 
-// ClusterOf returns the namespace of the CephCluster that a profile leads to, or "".
+// ClusterOf returns the namespace of the CephCluster that a ClientProfile connects to, or "" if there is no such profile.
+// The operator names a cluster's CephConnection after the cluster's namespace.
 func (s Storage) ClusterOf(profile string) string {
 	if i := slices.IndexFunc(s.profiles.Items, func(p csiv1.ClientProfile) bool { return p.Name == profile }); i >= 0 {
 		return s.profiles.Items[i].Spec.CephConnectionRef.Name
