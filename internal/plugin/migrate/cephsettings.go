@@ -39,12 +39,14 @@ func (in *Installation) checkCephSettings(obj client.Object, f *findings) {
 	}
 }
 
+// checkRatios warns that Castellan resets a full ratio once it is removed from the spec.
 func checkRatios(cl *cephv1.CephCluster, f *findings) {
 	if s := &cl.Spec.Storage; s.FullRatio != nil || s.BackfillFullRatio != nil {
 		f.warn(cl, "spec.storage.fullRatio, backfillFullRatio: unlike in Rook, removing one later restores Ceph's default, which may be below the usage")
 	}
 }
 
+// checkOverrides warns of a faulty ConfigMap rook-config-override, and of the ConfigMaps of single nodes that it would override.
 func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
 	common := objectNamed[*corev1.ConfigMap](in, cl.Namespace, podspec.ConfigOverride)
 	if w := pods.CheckOverride(common); w != nil {
@@ -62,6 +64,7 @@ func (in *Installation) checkOverrides(cl *cephv1.CephCluster, f *findings) {
 	}
 }
 
+// checkMDSCache warns if both the filesystem's resources and the cluster's spec.cephConfig determine the size of the MDS cache.
 func (in *Installation) checkMDSCache(fs *cephv1.CephFilesystem, f *findings) {
 	if fs.Spec.MetadataServer.CacheMemoryLimit() == 0 {
 		return

@@ -22,6 +22,9 @@ import (
 	"github.com/castellan-storage/castellan/deploy"
 )
 
+// This file renders Castellan's embedded Helm charts with Go's templates and stand-ins for Helm's objects and functions,
+// so that the check can tell what a chart would do with the user's values.
+
 // object is a YAML map.
 type object = map[string]any
 
@@ -80,6 +83,7 @@ func (r helmRelease) Has(kind string) (bool, error) {
 	return err == nil, err
 }
 
+// lookup implements Helm's function of that name. An empty name lists the kind, and a missing object is an empty map.
 func (r helmRelease) lookup(ctx context.Context, apiVersion, kind, namespace, name string) (object, error) {
 	if r.client == nil || r.noLookup {
 		return object{}, nil
@@ -105,12 +109,13 @@ type evaluation struct {
 	// values are merged with the defaults, and converted to their types.
 	values object
 
+	// templates has the chart's helpers, and root is the data that they see as ".".
 	templates *template.Template
 	root      object
 }
 
-// into renders a template in the chart's context, and decodes the resulting YAML.
-func (e evaluation) into(target any, text string) error {
+// query renders a template in the chart's context, and decodes the resulting YAML.
+func (e evaluation) query(target any, text string) error {
 	t, err := e.templates.New("query").Parse(text)
 	if err != nil {
 		return err
@@ -125,6 +130,7 @@ func (e evaluation) into(target any, text string) error {
 
 // render returns the objects of the chart c, even if the chart refuses its values. e must be an evaluation of c.
 func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err error) {
+	// Every template fails if there are refusals, so clear them.
 	valueAt[object](e.root, "castellan")["refusals"] = object{}
 	files, err := fs.Glob(deploy.Charts, "charts/"+string(c)+"/templates/*.yaml")
 	if err != nil {
@@ -153,7 +159,8 @@ func (e evaluation) render(c chart) (objects []*unstructured.Unstructured, err e
 	return objects, nil
 }
 
-// check runs the template castellan.check.
+// check evaluates the chart with the values. It runs the chart's own template castellan.check, which validates the values
+// and stores its refusals and warnings below .castellan.
 func (c chart) check(ctx context.Context, release helmRelease, values object) (evaluation, error) {
 	t := template.New("").Option("missingkey=zero")
 	t.Funcs(sprig.HermeticTxtFuncMap()).Funcs(helmFuncs(t)).Funcs(template.FuncMap{
@@ -176,7 +183,7 @@ func (c chart) check(ctx context.Context, release helmRelease, values object) (e
 		"Values": merge(decode[object](c.Get("values.yaml")), values), "Files": c,
 		"Chart":   object{"Name": string(c), "Version": metadata["version"], "AppVersion": metadata["appVersion"], "Sources": metadata["sources"], "IsRoot": true},
 		"Release": object{"Name": release.name, "Namespace": release.namespace, "IsUpgrade": release.client != nil, "Service": "Helm"},
-		// The version of Kubernetes is not a value, so it is left to Helm.
+		// The check is about the values, so it claims a version of Kubernetes that passes any minimum. Helm checks the real one.
 		"Capabilities": object{"APIVersions": release, "KubeVersion": object{"Version": "v2.0.0"}},
 	}
 
@@ -233,7 +240,7 @@ func decode[T object | []any](text string) (v T) {
 	return v
 }
 
-// merge overlays maps as Helm does. A null stays, and the charts then remove it.
+// merge overlays maps as Helm does, except that a null stays in the result. The charts remove such keys themselves.
 func merge(base, over object) object {
 	out := object{}
 	maps.Copy(out, base)

@@ -40,7 +40,7 @@ type Report struct {
 	// Finished is true if those commands have been run too. Finish is then empty.
 	Finished  bool     `json:"finished"`
 	Operators []string `json:"operators"`
-	// Unsupported lists the fields and settings in use that Castellan does not act on.
+	// Unsupported lists the fields, settings and objects that Castellan ignores, refuses or treats differently than Rook.
 	Unsupported findings `json:"unsupported"`
 	// Unfinished lists the operations that Rook or an administrator has to complete first.
 	Unfinished findings `json:"unfinished"`
@@ -114,7 +114,7 @@ func (in *Installation) Check() Report {
 	return r
 }
 
-// findBlockers returns the part of Check that decides Report.Ready.
+// findBlockers returns the part of Check that decides Report.Ready. Its findings include those that do not block.
 func (in *Installation) findBlockers() Report {
 	r := Report{Switched: in.switched(), Operators: []string{}, Next: []string{}, Finish: []string{}}
 	r.Unsupported = findings{}
@@ -231,6 +231,7 @@ func checkPhase(obj client.Object, f *findings) {
 	}
 }
 
+// checkSupport reports the parts of a CephCluster's spec that Castellan ignores, refuses or applies differently.
 func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
 		for _, path := range unhandled.External(&cl.Spec) {
@@ -240,7 +241,7 @@ func (in *Installation) checkSupport(cl *cephv1.CephCluster, f *findings) {
 	}
 
 	for _, field := range unhandled.Fields(&cl.Spec) {
-		if !field.Bootstrapping { // otherwise it is a refusal
+		if !field.Bootstrapping { // checkClusterSpec reports the others as refusals
 			f.warn(cl, "%s", field)
 		}
 	}
@@ -299,6 +300,7 @@ func checkDifferences(obj client.Object, f *findings) {
 	}
 }
 
+// checkIdentity blocks unless the cluster's Secret and its list of mons are complete, and no key rotation or change of the mons is under way.
 func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
 		in.checkImport(cl, f)
@@ -330,6 +332,7 @@ func (in *Installation) checkIdentity(cl *cephv1.CephCluster, f *findings) {
 	}
 }
 
+// checkImport is checkIdentity for an external cluster. It also checks the daemons that run here for that cluster.
 func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	if cl.Status.Phase != cephv1.ConditionConnected {
 		f.block(cl, "spec.external.enable is set and its phase is %q (%s); wait until it is Connected", cl.Status.Phase, cl.Status.Message)
@@ -357,8 +360,9 @@ func (in *Installation) checkImport(cl *cephv1.CephCluster, f *findings) {
 	}
 }
 
+// checkWorkloads blocks while an OSD is being migrated or prepared, a node is being drained, or a daemon is in another operation.
 func (in *Installation) checkWorkloads(cl *cephv1.CephCluster, f *findings) {
-	// Rook keeps the ID of the last migrated OSD after it is back.
+	// Rook's ConfigMap keeps the ID of the last migrated OSD after that OSD is back, so the ID alone proves nothing.
 	id := in.configMapData(cl.Namespace, "osd-migration-config")["osdID"]
 	migrated := objectNamed[*appsv1.Deployment](in, cl.Namespace, osdspec.App+"-"+id)
 	isBack := migrated != nil && migrated.Status.ReadyReplicas != 0
@@ -391,6 +395,7 @@ func checkDeployment(d *appsv1.Deployment, f *findings) {
 	annotations := slices.Sorted(maps.Keys(d.Annotations))
 	replacing := slices.IndexFunc(annotations, isReplaceAnnotation)
 
+	// The order matters: a replacement or a maintenance also scales a Deployment to 0, and is the better explanation.
 	switch {
 	case replacing >= 0:
 		f.block(d, "its disk is being replaced (annotation %s); finish or cancel the replacement", annotations[replacing])
@@ -407,12 +412,14 @@ func checkDeployment(d *appsv1.Deployment, f *findings) {
 	}
 }
 
-// isReplaceAnnotation also matches our own annotations. Rook ignores those, but they would take effect after the migration.
+// isReplaceAnnotation matches the annotations of Rook's disk replacement, and Castellan's own. Rook ignores the latter,
+// but they would take effect after the migration.
 func isReplaceAnnotation(key string) bool {
 	ours := []string{names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation}
 	return strings.HasPrefix(key, names.ReplaceAnnotation) || slices.Contains(ours, key)
 }
 
+// checkStatus blocks unless the cluster's status shows that it is Ready, with no upgrade, OSD migration or key rotation under way.
 func checkStatus(cl *cephv1.CephCluster, f *findings) {
 	if cl.Spec.External.Enable {
 		return

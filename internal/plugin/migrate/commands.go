@@ -20,7 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// These annotations name the Helm release or the Argo CD Application that an object belongs to.
+// This file writes the shell commands that "migrate check" prints for the user to run. It runs none of them.
+
+// These annotations name the Helm release that an object belongs to.
 const (
 	releaseAnnotation          = "meta.helm.sh/release-name"
 	releaseNamespaceAnnotation = "meta.helm.sh/release-namespace"
@@ -54,7 +56,8 @@ func (in *Installation) needsAllNamespaces() bool {
 	return slices.ContainsFunc(in.otherNamespaces("Driver"), func(namespace string) bool { return !slices.Contains(clusters, namespace) })
 }
 
-// The flags with which Helm takes fields back from Rook and kubectl, and those that set Castellan's image.
+// These are parts of the printed commands. helmForce and apply take fields back from Rook and kubectl.
+// helmFiles passes the values and Castellan's image.
 const (
 	helmForce = "--server-side=true --force-conflicts"
 	helmHint  = "# With Helm 3, use 3.18 or newer, and omit --server-side and --force-conflicts."
@@ -76,11 +79,13 @@ const (
 	withManifests tool = iota
 	withHelm
 	withFlux
+	// withUmbrella is one chart of the user's that installs both the operator and its resources.
 	withUmbrella
 	// withArgoCD also stands for any other use of `helm template`, which records no release.
 	withArgoCD
 )
 
+// tool infers how the operator is installed from the labels and annotations of its Deployment.
 func (in *Installation) tool() tool {
 	operator := in.operators[0].Object
 	release := operator.GetAnnotations()[releaseAnnotation]
@@ -151,12 +156,13 @@ func (in *Installation) switchCommands() []string {
 		}
 		s.add(saveValues)
 		s.add("# Set scaleDownOperator: true in the values of Rook's chart, and apply that first.")
-		s.stop(in.operators[1:])
+		s.stop(in.operators[1:]) // only the ceph-csi-operators, because that value stops Rook's
 		s.add("# Change %s, remove scaleDownOperator, and add these values and the image.", change)
 	}
 	return s.lines
 }
 
+// switchManifests adds the commands of the switch for an installation from plain manifests.
 func (in *Installation) switchManifests(s *script) {
 	operator := in.operators[0].Object
 	if _, byFlux := names.Kustomization(operator); byFlux || hasTrackingID(operator) {
@@ -165,7 +171,9 @@ func (in *Installation) switchManifests(s *script) {
 	if in.namespace != "rook-ceph" {
 		s.add("sed -i.orig 's/rook-ceph # namespace:/{ns} # namespace:/' deploy/*.yaml")
 	}
-	if operator.(*appsv1.Deployment).Spec.Strategy.Type == appsv1.RollingUpdateDeploymentStrategyType { // an apply cannot remove its defaults
+
+	// An apply cannot change the strategy to Recreate, because it does not remove the defaulted field rollingUpdate.
+	if operator.(*appsv1.Deployment).Spec.Strategy.Type == appsv1.RollingUpdateDeploymentStrategyType {
 		s.add(`kubectl -n {ns} patch deployment %s --type=merge -p '{"spec":{"strategy":{"type":"Recreate","rollingUpdate":null}}}'`, former.RookDeployment)
 	}
 
@@ -215,6 +223,7 @@ func (in *Installation) finishCommands() []string {
 	return s.lines
 }
 
+// finishDrivers adds the commands that hand the Drivers to the chart ceph-csi-drivers.
 func (in *Installation) finishDrivers(s *script, tool tool) {
 	s.add("kubectl castellan -n {ns} migrate values --chart ceph-csi-drivers > drivers-values.yaml")
 
@@ -253,7 +262,7 @@ func (in *Installation) finishDrivers(s *script, tool tool) {
 	s.add(awaitDrivers)
 }
 
-// removePins removes the temporary values of the operator's chart, which upgrades the drivers.
+// removePins adds the commands that remove the temporary value "migration" of the operator's chart. That upgrades the drivers.
 func (in *Installation) removePins(s *script, tool tool) {
 	hasDrivers := len(in.drivers()) > 0
 	if pinned := in.pinnedImages(); hasDrivers && len(pinned) > 0 {
@@ -293,7 +302,7 @@ func (in *Installation) warnOfSkippedReleases(s *script, setting string) {
 	}
 }
 
-// switchClusterReleases upgrades the Helm releases of the clusters to Castellan's chart.
+// switchClusterReleases adds the commands that upgrade the Helm releases of the clusters to Castellan's chart.
 func (in *Installation) switchClusterReleases(s *script) {
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
 		release := cl.Annotations[releaseAnnotation]

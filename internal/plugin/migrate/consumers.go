@@ -25,7 +25,8 @@ func (c consumer) usesKMS() bool {
 	return c.parameters["encryptionKMSID"] != "" || c.parameters["encrypted"] == "true"
 }
 
-// readConsumers includes the volumes, because a static one has no class, and a class can be deleted or replaced.
+// readConsumers returns the consumers of all drivers. The classes alone would not do, because a static volume has no class,
+// and the class of a volume can be deleted or replaced.
 func readConsumers(ctx context.Context, c client.Reader) (all []consumer, err error) {
 	err = kube.Each(ctx, c, &storagev1.StorageClassList{}, func(class *storagev1.StorageClass) {
 		all = append(all, consumer{class.Provisioner, maps.Clone(class.Parameters)})

@@ -15,11 +15,13 @@ import (
 
 // csiState is what the checks of CSI need besides the installation's objects.
 type csiState struct {
+	// plugins are the CSI drivers whose pods Rook's operator runs itself, without a Driver resource.
 	plugins former.Plugins
 	// successors are the objects that will replace the plugins.
 	successors []client.Object
 	// blockers has, by driver name, the reasons not to replace its node plugin.
-	blockers  map[string][]former.Blocker
+	blockers map[string][]former.Blocker
+	// alphaCRDs are the CRDs that have stored objects as v1alpha1.
 	alphaCRDs []client.Object
 	consumers []consumer
 }
@@ -59,7 +61,7 @@ func (in *Installation) readCSI(ctx context.Context, c client.Reader) (csiState,
 	return state, err
 }
 
-// checkCSI covers what releases before 1.20 have besides Drivers.
+// checkCSI covers what Rook releases before 1.20 may have besides Drivers: old CRDs, and the CSI pods that Rook runs itself.
 func (in *Installation) checkCSI(r *Report) {
 	for _, crd := range in.csi.alphaCRDs {
 		r.Unsupported.block(crd, "it has stored v1alpha1, which Castellan lacks; convert or delete it first ("+names.DocsURL+"reference/csi-takeover.md)")
@@ -75,6 +77,7 @@ func (in *Installation) checkCSI(r *Report) {
 	}
 }
 
+// checkPlugin examines the replacement of a CSI driver that Rook runs itself by a Driver.
 func (in *Installation) checkPlugin(p former.Plugin, r *Report) {
 	const replaced = "a Driver with the same settings replaces it; kernel mounts go on, new ones pause"
 	driver, err := p.Driver()
@@ -106,6 +109,8 @@ func (in *Installation) addBlockers(driver string, r *Report) {
 	}
 }
 
+// checkServiceAccount blocks if a driver's ServiceAccount is missing, or if the upgrade of the operator's Helm release would
+// delete it. Castellan's chart keeps Rook's standard CSI accounts, but knows nothing of others in that release.
 func (in *Installation) checkServiceAccount(d *csiv1.Driver, name string, r *Report) {
 	account := objectNamed[*corev1.ServiceAccount](in, d.Namespace, name)
 	if account == nil {
@@ -128,7 +133,7 @@ func (in *Installation) checkSettings(f *findings) {
 		}
 	}
 
-	// The chart says the same about the values that these settings come from.
+	// If the user has passed the operator chart's values, that chart already warns of the values behind these settings.
 	if ofCSI > 0 && in.givenValues[operatorChart] == nil {
 		f.warn(in.Settings(), "%d CSI_* and ROOK_CSI* keys: no longer read. The Drivers keep what is in effect, "+
 			"and `kubectl castellan migrate values --chart %s` converts that for the chart that now configures them", ofCSI, driversChart)

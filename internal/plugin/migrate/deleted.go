@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file finds the objects that Helm or Argo CD would delete when Castellan's charts replace Rook's.
+
 const rbacVersion = "rbac.authorization.k8s.io/v1"
 
 // chartKinds are the kinds that a chart may have installed, besides Castellan's own and their CRDs, by API version.
@@ -34,6 +36,7 @@ var chartKinds = map[string][]string{
 
 // owner is the Helm release or Argo CD Application that deletes an object when its charts no longer render it.
 type owner struct {
+	// helm is true for a Helm release, and false for an Application.
 	helm bool
 	// namespace is empty for an Application.
 	namespace, name string
@@ -50,7 +53,7 @@ func hasTrackingID(obj client.Object) bool {
 	return application != ""
 }
 
-// ownerOf returns the zero value for an object that has none.
+// ownerOf returns the owner of an object, judging by its labels and annotations, or the zero value if it has none.
 func (in *Installation) ownerOf(obj client.Object) owner {
 	annotations := obj.GetAnnotations()
 	labels := obj.GetLabels()
@@ -66,7 +69,7 @@ func (in *Installation) ownerOf(obj client.Object) owner {
 	case annotations[releaseAnnotation] != "":
 		return owner{helm: true, namespace: annotations[releaseNamespaceAnnotation], name: annotations[releaseAnnotation]}
 	case len(obj.GetOwnerReferences()) > 0:
-		return owner{} // operators use the next label too
+		return owner{} // a controller has created it, and controllers also set the label of the next case
 	case labels["app.kubernetes.io/instance"] != "":
 		return owner{name: labels["app.kubernetes.io/instance"]}
 	case kit.KindOf(obj) == "Driver":
@@ -120,6 +123,8 @@ func (in *Installation) deletedObjects(ctx context.Context, c client.Client, giv
 		// There are many of these, and they concern only users who have bound their own ServiceAccounts to them.
 		if obj.GetAPIVersion() == rbacVersion || obj.GetKind() == "ServiceAccount" {
 			permissions.warn(obj, "the new chart has other RBAC, so %s", fate)
+
+			// The finding is Internal, and so is only counted, if nothing of another owner refers to the object.
 			others := referrers[permissionKey(obj.GetKind(), obj.GetNamespace(), obj.GetName())]
 			permissions[len(permissions)-1].Internal = !slices.ContainsFunc(others, func(other owner) bool { return other != objOwner })
 		} else {
@@ -154,7 +159,8 @@ func permissionKey(kind, namespace, name string) string {
 	return kind + " " + namespace + "/" + name
 }
 
-// renderSuccessors renders each chart whose values are given, for the owner that has installed it.
+// renderSuccessors renders each chart whose values are given, for the owner that has installed it. It leaves out an owner
+// if one of its charts has no values or fails to render, because that chart's objects would all seem to be deleted.
 func (in *Installation) renderSuccessors(ctx context.Context, c client.Client, given map[chart]object) (successors map[owner]*successor, unread findings) {
 	successors = map[owner]*successor{}
 	var incomplete []owner
@@ -165,14 +171,14 @@ func (in *Installation) renderSuccessors(ctx context.Context, c client.Client, g
 			incomplete = append(incomplete, sets.KeySet(installed).UnsortedList()...)
 			continue
 		case len(installed) > 1:
-			unread = append(unread, name.finding(false, "what it would delete, because several releases could be meant"))
+			unread = append(unread, name.warning("what it would delete, because several releases could be meant"))
 			continue
 		}
 
 		for o, namespace := range installed {
 			objects, err := in.renderFor(ctx, name, helmRelease{name: o.name, namespace: namespace, client: c, noLookup: !o.helm}, given[name])
 			if err != nil {
-				unread = append(unread, name.finding(false, "what it would delete: "+err.Error()))
+				unread = append(unread, name.warning("what it would delete: "+err.Error()))
 				incomplete = append(incomplete, o)
 				continue
 			}

@@ -20,10 +20,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// This file finds what changes when the user's existing values are given to Castellan's charts instead of Rook's.
+
 // chartOfKind names the chart that installs the operator's Deployment, CephClusters and Drivers.
 var chartOfKind = map[string]chart{"Deployment": operatorChart, "CephCluster": clusterChart, "Driver": driversChart}
 
-// fromHelmTemplate reports whether obj seems to come from `helm template`, as under Argo CD, where a chart cannot see it.
+// fromHelmTemplate reports whether obj seems to come from `helm template`, as under Argo CD. A chart that is rendered that
+// way cannot look up the live objects, so it cannot keep their settings by itself.
 func (in *Installation) fromHelmTemplate(obj client.Object) bool {
 	if managedByHelm(obj) {
 		return false
@@ -112,14 +115,15 @@ func imageValue(image string) string {
 	return fmt.Sprintf("cephImage: {tag: %q}", tag)
 }
 
-// checkVersion refuses the version of a chart of Rook that cannot be adopted. A range is left to the check of the cluster.
+// checkVersion blocks if text, the version of Rook's chart in a HelmRelease or Application, is a release that cannot be adopted.
+// It ignores a version range, because checkRelease sees which release the cluster runs.
 func (c chart) checkVersion(text string) findings {
 	v, err := version.ParseGeneric(text)
 	if err != nil || c == driversChart || v.Major() != 1 {
 		return nil
 	}
 	if refusal := former.Release(v.Minor()).Refusal(); refusal != "" {
-		return findings{c.finding(true, refusal)}
+		return findings{c.blocker(refusal)}
 	}
 	return nil
 }
@@ -154,7 +158,7 @@ func ignoredByRook(values object) findings {
 	if len(keys) == 0 {
 		return nil
 	}
-	return findings{clusterChart.finding(false, "Rook ignores these values, and Castellan does not; remove them to change nothing: "+strings.Join(keys, ", "))}
+	return findings{clusterChart.warning("Rook ignores these values, and Castellan does not; remove them to change nothing: " + strings.Join(keys, ", "))}
 }
 
 // renderedDrivers is the template for what driverChanges needs from the drivers chart.
@@ -173,7 +177,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 		}
 		Defaults *csiv1.DriverSpec
 	}
-	if err := e.into(&rendered, renderedDrivers); err != nil {
+	if err := e.query(&rendered, renderedDrivers); err != nil {
 		return nil, err
 	}
 
@@ -194,6 +198,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 		before := effectiveSettings(live.Spec, liveDefaults)
 		after := effectiveSettings(d.Spec, rendered.Defaults)
 
+		// A change of fsGroupPolicy touches the users' files, so it blocks unless the values ask for it.
 		chosen := d.Spec.FsGroupPolicy != "" || rendered.Defaults.FsGroupPolicy != ""
 		if policy := before["fsGroupPolicy"]; !chosen && policy != after["fsGroupPolicy"] {
 			found.block(live, "the kubelet would start to change the group and mode of files; set drivers.%s.fsGroupPolicy: %s in the chart %s",
@@ -207,6 +212,7 @@ func (in *Installation) driverChanges(e evaluation, namespace string) (found fin
 	return found, nil
 }
 
+// effectiveSettings returns a Driver's spec, completed with the defaults, as nested maps.
 func effectiveSettings(spec csiv1.DriverSpec, defaults *csiv1.DriverSpec) object {
 	merged := layout.Merge(spec, defaults)
 	if merged.ImageSet == nil {

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
+// valuesFrom reads text as the file of --values.
 func valuesFrom(t *testing.T, text string) ValuesFiles {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "values.yaml")
@@ -54,32 +55,62 @@ func expectScreen(t *testing.T, r plugin.Result, texts ...string) {
 	}
 }
 
+// Without a cluster, the check judges a file of values, a HelmRelease or an Application. want is as for expectScreen.
 func TestCheckOfValuesAlone(t *testing.T) {
-	const flux = "{kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {chart: %s, version: %s}}, %s}}"
-	for values, want := range map[string][]string{
-		fmt.Sprintf(flux, operatorChart, "v1.14.0", "valuesFrom: [{name: b}]"):            {"Blockers: none", "Could not read:\n  HelmRelease a: valuesFrom;", "!Ready"},
-		fmt.Sprintf(flux, operatorChart, "v1.13.10", ""):                                  {"Blockers:\n  chart rook-ceph: Rook 1.13 is too old", "Not ready"},
-		fmt.Sprintf(flux, operatorChart, "0.1.0", `values: {logLevel: "${LEVEL:=INFO}"}`): {"Blockers: none", "variables such as ${LEVEL"},
-		fmt.Sprintf(flux, driversChart, "1.0.1", ""):                                      {"Blockers: none", "Could not read:\n  the cluster"},
+	fluxRelease := func(c chart, version, moreSpec string) string {
+		return fmt.Sprintf("{kind: HelmRelease, metadata: {name: a}, spec: {chart: {spec: {chart: %s, version: %s}}, %s}}", c, version, moreSpec)
+	}
 
-		"{kind: Application, spec: {source: {chart: rook-ceph, targetRevision: v1.12.x, helm: {valueFiles: [a], parameters: [{}]}}}}": {
-			"Rook 1.12 is too old", "valueFiles, parameters;",
+	for name, c := range map[string]struct {
+		file string
+		want []string
+	}{
+		"values from elsewhere": {
+			file: fluxRelease(operatorChart, "v1.14.0", "valuesFrom: [{name: b}]"),
+			want: []string{"Blockers: none", "Could not read:\n  HelmRelease a: valuesFrom;", "!Ready"},
 		},
-		"logLevel: INFO\n---\nmonitoring: {enabled: true}": {"their chart is not known"},
-		"toolbox: {enabled: true}":                         {"warnings: none"},
-		`{monitoring: {metricsDisabled: true}, cephECBlockPools: [{name: a, parameters: {imageFormat: "2", mapOptions: b}, storageClass: {allowVolumeExpansion: false}}]}`: {
-			": monitoring.metricsDisabled, cephECBlockPools[0].storageClass.allowVolumeExpansion, cephECBlockPools[0].parameters.mapOptions\n",
+		"a release of Rook that is too old": {
+			file: fluxRelease(operatorChart, "v1.13.10", ""),
+			want: []string{"Blockers:\n  chart rook-ceph: Rook 1.13 is too old", "Not ready"},
+		},
+		"a variable that Flux substitutes": {
+			file: fluxRelease(operatorChart, "0.1.0", `values: {logLevel: "${LEVEL:=INFO}"}`),
+			want: []string{"Blockers: none", "variables such as ${LEVEL"},
+		},
+		"the version of the drivers chart is not Rook's": {
+			file: fluxRelease(driversChart, "1.0.1", ""),
+			want: []string{"Blockers: none", "Could not read:\n  the cluster"},
+		},
+		"an Application": {
+			file: "{kind: Application, spec: {source: {chart: rook-ceph, targetRevision: v1.12.x, helm: {valueFiles: [a], parameters: [{}]}}}}",
+			want: []string{"Rook 1.12 is too old", "valueFiles, parameters;"},
+		},
+		"a document whose keys do not tell the chart": {
+			file: "logLevel: INFO\n---\nmonitoring: {enabled: true}",
+			want: []string{"their chart is not known"},
+		},
+		"harmless values": {
+			file: "toolbox: {enabled: true}",
+			want: []string{"warnings: none"},
+		},
+		"values that Rook ignores": {
+			file: `{monitoring: {metricsDisabled: true}, ` +
+				`cephECBlockPools: [{name: a, parameters: {imageFormat: "2", mapOptions: b}, storageClass: {allowVolumeExpansion: false}}]}`,
+			want: []string{": monitoring.metricsDisabled, cephECBlockPools[0].storageClass.allowVolumeExpansion, cephECBlockPools[0].parameters.mapOptions\n"},
 		},
 	} {
-		r, err := valuesFrom(t, values).Check(t.Context(), "rook-ceph")
-		if err != nil {
-			t.Fatal(err)
-		}
-		expectScreen(t, r, want...)
+		t.Run(name, func(t *testing.T) {
+			r, err := valuesFrom(t, c.file).Check(t.Context(), "rook-ceph")
+			if err != nil {
+				t.Fatal(err)
+			}
+			expectScreen(t, r, c.want...)
+		})
 	}
 }
 
-// fromCharts has a Driver like those of ceph-csi-drivers 1.0.1, whose empty list masks the default tolerations.
+// fromCharts is an installation of Rook's charts. Its Driver is like those of ceph-csi-drivers 1.0.1: it has the fsGroupPolicy
+// None, and an empty list of tolerations that masks the default ones.
 const fromCharts = `
 - {apiVersion: apps/v1, kind: Deployment, metadata: {name: rook-ceph-operator, labels: {helm.sh/chart: rook-ceph}},
    spec: {template: {spec: {containers: [{image: "rook/ceph:v1.20.6", args: [ceph, operator]}]}}}}
@@ -91,25 +122,29 @@ const fromCharts = `
 - {apiVersion: csi.ceph.io/v1, kind: Driver, metadata: {name: cephfs.csi.ceph.com},
    spec: {fsGroupPolicy: None, grpcTimeout: 30, controllerPlugin: {replicas: 1}, nodePlugin: {tolerations: []}}}`
 
+// The check says what the values would change in the installation fromCharts. Under Helm a chart sees the live objects and
+// keeps their fsGroupPolicy and Ceph version. Under `helm template` it cannot, so the check must ask for those values.
 func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 	s := runtime.NewScheme()
 	if err := errors.Join(scheme.AddToScheme(s), cephv1.AddToScheme(s), csiv1.AddToScheme(s), bucketv1alpha1.AddToScheme(s)); err != nil {
 		t.Fatal(err)
 	}
 	const tolerant = "operatorConfig: {driverSpecDefaults: {nodePlugin: {tolerations: [{operator: Exists}]}}}"
+
 	for _, c := range []struct {
+		// helm means that the objects belong to Helm releases. Otherwise they come from `helm template`.
 		helm   bool
 		values string
 		want   []string
 	}{
-		{true, tolerant, []string{
+		{helm: true, values: tolerant, want: []string{
 			"!fsGroupPolicy", "!rookDefaults", "grpcTimeout from 30 to 150", "controllerPlugin.replicas from 1 to unset",
 			`nodePlugin.tolerations from unset to [{"operator":"Exists"}]`, "the values of rook-ceph, rook-ceph-cluster: pass",
 		}},
-		{true, "drivers: {cephfs: {fsGroupPolicy: File}}", []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
-		{true, "operatorConfig: {driverSpecDefaults: {fsGroupPolicy: File}}", []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
-		{false, tolerant, []string{"Blockers:\n  Driver", "set drivers.cephfs.fsGroupPolicy: None", `{rookDefaults: v1.20, cephImage: {tag: "v19.2.3"}}`}},
-		{false, "{rookDefaults: v1.20, cephImage: {tag: v19.2.3}}", []string{"!rookDefaults", "set fsGroupPolicy: None for this driver"}},
+		{helm: true, values: "drivers: {cephfs: {fsGroupPolicy: File}}", want: []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
+		{helm: true, values: "operatorConfig: {driverSpecDefaults: {fsGroupPolicy: File}}", want: []string{`fsGroupPolicy from "None" to "File"`, "!kubelet"}},
+		{values: tolerant, want: []string{"Blockers:\n  Driver", "set drivers.cephfs.fsGroupPolicy: None", `{rookDefaults: v1.20, cephImage: {tag: "v19.2.3"}}`}},
+		{values: "{rookDefaults: v1.20, cephImage: {tag: v19.2.3}}", want: []string{"!rookDefaults", "set fsGroupPolicy: None for this driver"}},
 	} {
 		builder := fake.NewClientBuilder().WithScheme(s).WithRESTMapper(testrestmapper.TestOnlyStaticRESTMapper(s))
 		builder.WithIndex(&appsv1.Deployment{}, "metadata.name", func(obj client.Object) []string { return []string{obj.GetName()} })
@@ -122,12 +157,15 @@ func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 			builder.WithObjects(u)
 		}
 		api := builder.Build()
-		in, err := Read(t.Context(), api, "rook-ceph", true)
+
+		const explicitNamespace = true
+		in, err := Read(t.Context(), api, "rook-ceph", explicitNamespace)
 		if err != nil {
 			t.Fatal(err)
 		}
 		// Unlike an API server, the fake drops empty lists.
 		objectsOf[*csiv1.Driver](in, "")[0].Spec.NodePlugin.Tolerations = []corev1.Toleration{}
+
 		r, err := valuesFrom(t, c.values).CheckWith(t.Context(), api, in)
 		if err != nil {
 			t.Fatal(err)
@@ -136,6 +174,8 @@ func TestCheckOfChartsAgainstTheCluster(t *testing.T) {
 	}
 }
 
+// A report with 1,000 restarts and 1,000 changes sums up the restarts, but prints the changes to the last. Findings with
+// the same message share a line, advice comes last, and a line break in a finding does not start a new line.
 func TestReportCutsOffNoChange(t *testing.T) {
 	r := Report{Operators: []string{"Rook"}, Unsupported: findings{{Object: "cluster", Message: "Ceph is old", Unchanged: true}}}
 	for i := range 1000 {
@@ -144,6 +184,7 @@ func TestReportCutsOffNoChange(t *testing.T) {
 	}
 	r.Unsupported = append(r.Unsupported, Finding{Object: "store", Message: "change 999"})
 	r.Unfinished = findings{{Object: "mon\na", Message: "it is\ndown", Blocking: true}}
+
 	expectScreen(t, r, "Blockers:\n  mon a: it is down\nRestarts:\n  osd-0 and 999 more: its image differs\nChanges and warnings:\n  pool: change 0\n",
 		"pool, store: change 999\n  cluster: Ceph is old\nCould not read")
 }

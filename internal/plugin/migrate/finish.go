@@ -19,10 +19,12 @@ import (
 
 // checkFinish reports what the last steps would take from running pods, and what they leave behind.
 func (in *Installation) checkFinish(r *Report) {
-	// Helm and Flux look the pods up, and keep their ServiceAccounts. With manifests, nothing deletes a ServiceAccount.
+	// Would removing the value "migration" delete the ServiceAccounts of old CSI pods that still run? Under Helm and Flux it
+	// does not, because the chart looks the pods up and keeps their accounts. With manifests, nothing deletes an account.
 	prunesAccounts := in.tool() != withManifests && in.tool() != withFlux && !managedByHelm(in.operators[0].Object)
 
 	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
+		// The last steps replace the node plugin's pods, unless its update strategy leaves that to the user.
 		node := objectNamed[*appsv1.DaemonSet](in, d.Namespace, d.Name+"-nodeplugin")
 		if node != nil && node.Spec.UpdateStrategy.Type != appsv1.OnDeleteDaemonSetStrategyType {
 			in.addBlockers(d.Name, r)
@@ -74,7 +76,8 @@ func (in *Installation) hasFormerPods(d *csiv1.Driver) bool {
 	return controller != nil && controller.Annotations[names.AdoptedAnnotation] != ""
 }
 
-// checkRemains reports what may be left of a finished migration, and may also be the user's choice.
+// checkRemains gives advice on a finished migration: about drivers with old images, and clusters that may still use Rook's
+// chart. Neither counts as a step that is left, because the user may have chosen it.
 func (in *Installation) checkRemains(f *findings) {
 	newest := layout.BuiltInImages()[layout.ImagePlugin]
 	for _, d := range objectsOf[*csiv1.Driver](in, in.namespace) {
@@ -118,8 +121,8 @@ func (in *Installation) checkFormerAccounts(d *csiv1.Driver, f *findings) {
 	}
 }
 
-// checkOperatorConfig reports an OperatorConfig that is not the drivers chart's, once the Drivers do without it. Adopting
-// it would not help, because an apply leaves the fields that Rook has written.
+// checkOperatorConfig advises deleting an OperatorConfig that does not belong to the drivers chart, once no Driver needs it.
+// Letting the chart take it over would not help, because an apply leaves the fields that Rook has written.
 func (in *Installation) checkOperatorConfig(f *findings) {
 	config := objectNamed[*csiv1.OperatorConfig](in, in.namespace, csiv1.OperatorConfigDefaultName)
 	if config == nil || config.Labels["app.kubernetes.io/name"] == string(driversChart) {

@@ -58,8 +58,10 @@ func (in *Installation) checkFlux(r *Report) {
 		// The order matters, because a release gets only the finding with the worst consequence.
 		switch {
 		case remediates(spec, "upgrade") && replacesRook:
-			// The commit that changes the chart also changes the strategy, so this blocks only while that commit is awaited.
-			r.Unsupported.add(release, valueAt[bool](spec, "suspend"),
+			// The commit that changes the chart is also meant to change the strategy, so until then this is only a warning.
+			// The user suspends the HelmRelease for that commit, and must not resume it with the old strategy, so then it blocks.
+			blocking := valueAt[bool](spec, "suspend")
+			r.Unsupported.add(release, blocking,
 				"spec.upgrade.remediation: a failed upgrade would go back to Rook unprepared; in the commit that changes the chart, %s", remedy)
 		case remediates(spec, "upgrade"):
 			r.Unsupported.warn(release, "spec.upgrade.remediation: a rollout that outlasts the timeout is rolled back, which strands an upgrade of Ceph; %s", remedy)

@@ -21,6 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 )
 
+// This file generates the chart values that "migrate values" prints.
+
 // ValuesOf returns Values for the chart rook-ceph. For ceph-csi-drivers it returns the values that give the drivers in
 // the operator's namespace their current names and settings, and that chart's own ServiceAccounts.
 func (in *Installation) ValuesOf(name string) (map[string]any, error) {
@@ -33,8 +35,8 @@ func (in *Installation) ValuesOf(name string) (map[string]any, error) {
 	return nil, fmt.Errorf("there are no values for the chart %q: name %s or %s", name, operatorChart, driversChart)
 }
 
-// Values returns the values of the chart rook-ceph that keep what its defaults would change. Those under "migration"
-// are temporary. Before and after the switch, they describe the same installation.
+// Values returns the values that keep the chart rook-ceph from changing the installation with its defaults. Those under
+// "migration" are temporary. The result describes the same installation before and after the switch.
 func (in *Installation) Values() map[string]any {
 	values := in.lastingValues()
 	values["migration"] = in.migrationValues()
@@ -44,11 +46,11 @@ func (in *Installation) Values() map[string]any {
 // ErrNotFinal is the error of FinalValues.
 var ErrNotFinal = errors.New("the values still have their temporary part")
 
-// FinalValues returns Values without the temporary ones. The null also clears a copy of them in the user's own file,
-// which `helm get values` makes if it is repeated after the switch.
+// FinalValues returns Values with "migration" set to null. Unlike a missing key, the null also overrides a copy of the
+// temporary values in the user's own file, which `helm get values` puts there if it is repeated after the switch.
 //
-// If it is too early for that, FinalValues returns Values with ErrNotFinal. The shell has already emptied the
-// user's file, and an upgrade with an empty file would remove the pins and the lasting values.
+// If it is too early for that, FinalValues returns the complete Values together with ErrNotFinal. The output is redirected
+// to a file that the shell has already emptied, and an upgrade with an empty file would remove the pins and the lasting values.
 func (in *Installation) FinalValues() (map[string]any, error) {
 	values := in.Values()
 	if !in.switched() {
@@ -62,27 +64,30 @@ func (in *Installation) FinalValues() (map[string]any, error) {
 	return values, nil
 }
 
-// lastingValues keep the COSI driver's RBAC, access to resources outside the namespaces of clusters, and the settings
-// that daemons and buckets depend on, which may have been set with kubectl. They also let Castellan's alerts fire.
+// lastingValues returns the values that stay after the migration. They keep the COSI driver's RBAC, access to resources outside
+// the namespaces of clusters, and the settings that daemons and buckets depend on, which may have been set with kubectl.
+// They also have Prometheus scrape the operator, so that Castellan's alerts can fire.
 func (in *Installation) lastingValues() object {
 	values := object{}
 	live := in.settings()
-	for key, value := range map[string]string{
+
+	// These tables map a setting of the operator to the chart value that sets it: first the booleans, then the strings.
+	for key, valueName := range map[string]string{
 		"ROOK_ENFORCE_HOST_NETWORK": "enforceHostNetwork", "ROOK_HOSTPATH_REQUIRES_PRIVILEGED": "hostpathRequiresPrivileged",
 		"ROOK_CEPH_ALLOW_LOOP_DEVICES": "allowLoopDevices", "ROOK_DELETE_UNUSED_CRUSH_RULES": "deleteUnusedCrushRules",
 		"ROOK_OBC_WATCH_OPERATOR_NAMESPACE": "enableOBCWatchOperatorNamespace",
 	} {
 		if on, err := strconv.ParseBool(live[key]); err == nil {
-			values[value] = on
+			values[valueName] = on
 		}
 	}
 
-	for key, value := range map[string]string{
+	for key, valueName := range map[string]string{
 		"ROOK_CUSTOM_HOSTNAME_LABEL": "customHostnameLabel", "ROOK_OBC_PROVISIONER_NAME_PREFIX": "obcProvisionerNamePrefix",
 		"ROOK_OBC_ALLOW_ADDITIONAL_CONFIG_FIELDS": "obcAllowAdditionalConfigFields",
 	} {
 		if live[key] != "" {
-			values[value] = live[key]
+			values[valueName] = live[key]
 		}
 	}
 
@@ -93,7 +98,8 @@ func (in *Installation) lastingValues() object {
 	if on, err := strconv.ParseBool(live["ROOK_CREATE_CSI_OPERATOR_RESOURCES"]); err == nil {
 		csi["createCsiOperatorResources"] = on
 	}
-	// The ConfigMap of the pods that Rook ran itself outlives their takeover.
+
+	// CSI pods that Rook runs itself are replaced by Drivers. After the switch, only their leftover ConfigMap shows that they existed.
 	takenOver := in.switched() && in.configMapData(in.namespace, former.PluginConfigMap) != nil
 	if len(in.csi.plugins.List) > 0 || takenOver {
 		csi["installCsiOperator"] = true
@@ -117,7 +123,8 @@ func (in *Installation) lastingValues() object {
 // monitored reports whether a ServiceMonitor has Prometheus scrape Ceph.
 func (in *Installation) monitored() bool { return len(in.untyped.monitors) > 0 }
 
-// monitoringValues have the same Prometheus scrape the operator. It selects ServiceMonitors by the labels that the user gave those of Ceph.
+// monitoringValues returns the values with which the Prometheus that scrapes Ceph also scrapes the operator. Prometheus selects
+// ServiceMonitors by label, so the operator's gets the labels that the user gave those of Ceph.
 func (in *Installation) monitoringValues() object {
 	labels := object{}
 	for _, cl := range objectsOf[*cephv1.CephCluster](in, "") {
@@ -127,11 +134,12 @@ func (in *Installation) monitoringValues() object {
 	}
 	values := object{"monitoring": object{"serviceMonitor": object{"enabled": true, "labels": labels}}}
 
-	// Rook's values turn the metrics off with "0". On the host network only the user knows a free port, and the chart asks for one.
+	// Rook's values turn the operator's metrics off with the address "0", and "" restores the chart's default. That is not done
+	// on the host network, where only the user knows a free port, and the chart asks for one.
 	pod := in.operators[0].Object.(*appsv1.Deployment).Spec.Template.Spec
 	needsDefault := in.settings()["ROOK_OPERATOR_METRICS_BIND_ADDRESS"] == "0"
 	if in.switched() {
-		// The chart's default is printed again, because it may be what overrides a "0" in the user's file.
+		// Print the value again if the operator runs with the default, because it may be all that overrides a "0" in the user's file.
 		args := pod.Containers[0].Args
 		needsDefault = slices.Contains(args, "--metrics-bind-address=0") || !slices.Contains(args, "--metrics-secure=false")
 	}
@@ -143,12 +151,13 @@ func (in *Installation) monitoringValues() object {
 
 // migrationValues returns the pinned images, and what the chart rook-ceph cannot look up under Argo CD.
 func (in *Installation) migrationValues() object {
+	// Without "checked", a chart that cannot examine the cluster refuses to replace Rook.
 	values := object{"checked": in.switched() || in.findBlockers().Ready}
 	if pinned := in.pinnedImages(); len(pinned) > 0 {
 		values["csiImages"] = pinned
 	}
 
-	// They are listed even for a Helm release, whose annotations stay when Argo CD takes it over.
+	// The ServiceAccounts are listed even for what looks like a Helm release, whose annotations stay when Argo CD takes it over.
 	var kept []any
 	for _, name := range sets.List(in.usedAccounts("")) {
 		if in.isChartAccount(name) {
@@ -199,7 +208,8 @@ func (in *Installation) pinnedImages() object {
 	pinned := object{}
 	defaults := layout.BuiltInImages()
 	for key, image := range running {
-		// In the switch, the chart keeps what its image set has, so even a default needs a pin to replace that.
+		// During the switch, the chart keeps the images that its image set already has. So a running image that differs from
+		// that set needs a pin even if it is the default.
 		replaces := chartSet[key] != "" && chartSet[key] != image
 		if image != "" && (image != defaults[key] || replaces) {
 			pinned[key] = image
@@ -223,6 +233,7 @@ func (in *Installation) drivers() map[string]*csiv1.Driver {
 	return byName
 }
 
+// driversChartValues returns the values of the chart ceph-csi-drivers that describe the running drivers.
 func (in *Installation) driversChartValues() (object, error) {
 	byName := in.drivers()
 	defaults := &csiv1.DriverSpec{}
@@ -230,7 +241,8 @@ func (in *Installation) driversChartValues() (object, error) {
 		defaults = cmp.Or(config.Spec.DriverSpecDefaults, defaults)
 	}
 
-	// Each driver gets all its settings. The OperatorConfig is needed only for Drivers elsewhere, and for an image set below a Driver's own.
+	// Each driver's values include the defaults that apply to it. So an OperatorConfig is needed only for Drivers in other
+	// namespaces, and if a Driver's own image set is layered over a different one in the defaults.
 	needsDefaults := len(in.otherNamespaces("Driver")) > 0
 	drivers := object{}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
@@ -266,7 +278,7 @@ func (in *Installation) driversChartValues() (object, error) {
 		"operatorConfig": object{"create": needsDefaults, "driverSpecDefaults": defaultValues},
 	}
 	maps.Copy(values, in.accountValues(byName))
-	maps.Copy(values, in.releasedProfiles())
+	maps.Copy(values, in.profileValues())
 	return values, nil
 }
 
@@ -274,8 +286,10 @@ func (in *Installation) driversChartValues() (object, error) {
 func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec) (object, error) {
 	spec := in.driverInput(d).Spec
 	spec.ImageSet = cmp.Or(spec.ImageSet, defaults.ImageSet)
+
+	// An image set that the operator has made during adoption is in none of the user's files, so use the chart's instead.
 	if spec.ImageSet != nil && former.IsKeptImageSet(spec.ImageSet.Name) && in.tool() != withManifests {
-		spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet} // no file has the ConfigMap that the operator made
+		spec.ImageSet = &corev1.LocalObjectReference{Name: former.ChartImageSet}
 	}
 
 	// The chart creates the ServiceAccounts that the values do not name. It replaces Rook's, and leaves the user's own.
@@ -294,7 +308,7 @@ func (in *Installation) driverValues(d *csiv1.Driver, defaults *csiv1.DriverSpec
 	values["name"] = d.Name
 	values["enabled"] = true
 
-	// The chart fills what a driver's log section omits from the defaults.
+	// The chart fills what a driver's log section omits from the defaults. So a verbosity of 0 and a missing rotation are spelled out.
 	log := object{"verbosity": spec.Log.Verbosity}
 	if spec.Log.Rotation == nil && defaults.Log != nil && defaults.Log.Rotation != nil {
 		log["rotation"] = object{"enabled": false}
@@ -323,15 +337,17 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 			rbac["secretsClusterWide"] = true
 			rbac["kmsTenants"] = object{"clusterWide": true}
 		}
+
+		// Collect the names of the Secrets that node plugins read, and the namespaces of all Secrets.
 		for key, value := range c.parameters {
-			ofNodes := strings.Contains(key, "/node-") && strings.HasSuffix(key, "-secret-name")
+			namesNodeSecret := strings.Contains(key, "/node-") && strings.HasSuffix(key, "-secret-name")
 			switch {
-			case !ofNodes && !strings.HasSuffix(key, "-secret-namespace"):
+			case !namesNodeSecret && !strings.HasSuffix(key, "-secret-namespace"):
 				continue
 			case strings.Contains(value, "$"):
 				// A template such as ${pvc.namespace} can stand for any Secret.
 				rbac["secretsClusterWide"] = true
-			case ofNodes:
+			case namesNodeSecret:
 				nodeSecrets.Insert(value)
 			default:
 				namespaces.Insert(value)
@@ -339,6 +355,7 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 		}
 	}
 
+	// The operator's namespace and Rook's standard node Secrets need no entry, and with cluster-wide access nothing does.
 	for value, found := range map[string]sets.Set[string]{
 		"secretNamespaces": namespaces.Delete(in.namespace),
 		"nodeSecrets":      nodeSecrets.Delete("rook-csi-rbd-node", "rook-csi-cephfs-node"),
@@ -375,8 +392,9 @@ func (in *Installation) accountValues(drivers map[string]*csiv1.Driver) object {
 	return values
 }
 
-// releasedProfiles returns the connections and profiles that the drivers chart has installed, which it would otherwise delete.
-func (in *Installation) releasedProfiles() object {
+// profileValues returns the values for the connections and profiles that the installed drivers chart has created.
+// Without them, the upgrade of that chart would delete those objects.
+func (in *Installation) profileValues() object {
 	lists := map[string]string{
 		"CephConnection": "cephConnections", "ClientProfile": "clientProfiles",
 		"ClientProfileMapping": "clientProfileMappings", "ClientProfileReplication": "clientProfileReplications",
@@ -386,8 +404,8 @@ func (in *Installation) releasedProfiles() object {
 	values := object{}
 	for _, u := range in.untyped.resources {
 		list := lists[u.GetKind()]
-		_, released := owners[in.ownerOf(u)]
-		if list != "" && released && u.GetNamespace() == in.namespace {
+		_, fromChart := owners[in.ownerOf(u)]
+		if list != "" && fromChart && u.GetNamespace() == in.namespace {
 			values[list] = append(valueAt[[]any](values, list), object{"name": u.GetName(), "spec": u.Object["spec"]})
 		}
 	}

@@ -45,7 +45,7 @@ func (in *Installation) checkSources(r *Report) {
 	for _, c := range charts {
 		rendered, err := in.renderedNames(c)
 		if err != nil {
-			r.Unread = append(r.Unread, c.finding(false, "which of your own objects it renders: "+err.Error()))
+			r.Unread = append(r.Unread, c.warning("which of your own objects it renders: "+err.Error()))
 			continue
 		}
 
@@ -92,6 +92,8 @@ func (in *Installation) mayBeUsersOwn(obj client.Object, c chart) bool {
 	source := in.appliedBy(obj)
 	fromChart := managedByHelm(obj) || obj.GetLabels()["helm.sh/chart"] != ""
 	fromOperator := len(obj.GetOwnerReferences()) > 0 || obj.GetLabels()[names.OwnedLabel] != ""
+
+	// The first of these that says where the object comes from decides: a chart or an operator, a GitOps tool, kubectl apply.
 	switch {
 	case fromChart || fromOperator:
 		return false
@@ -99,11 +101,12 @@ func (in *Installation) mayBeUsersOwn(obj client.Object, c chart) bool {
 		// Rook's chart does not label all its objects, but they are applied together with the operator.
 		return c != operatorChart || source != in.appliedBy(in.operators[0].Object)
 	case obj.GetAnnotations()[corev1.LastAppliedConfigAnnotation] != "":
+		// Unless Helm has installed the operator, the objects of its chart may have been applied with kubectl too.
 		return c != operatorChart || managedByHelm(in.operators[0].Object)
 	}
 
-	// Nothing marks the objects that Rook has written, and until 1.19 those include the Drivers.
-	// Rook's manifests have them too, which the last steps say.
+	// What remains has no sign of its origin, like the objects that Rook writes. Only a Driver or OperatorConfig may be the user's,
+	// and only if Rook does not write those, as it does until 1.19. With manifests, the last steps already say to remove them.
 	isDriver := slices.Contains([]string{"Driver", "OperatorConfig"}, kit.KindOf(obj))
 	return isDriver && !in.switched() && !in.rookWritesDrivers() && in.tool() != withManifests
 }

@@ -1,5 +1,9 @@
 // Package migrate examines a Rook installation before Castellan replaces it. It only reads, and
 // only from the Kubernetes API: what it says about Ceph comes from the status that Rook wrote.
+//
+// A migration has two stages. In the "switch", Castellan's operator replaces Rook's and adopts the running daemons. The
+// temporary chart value "migration" meanwhile holds the CSI drivers at their running images (the "pins") and keeps their
+// ServiceAccounts. The "finish" hands the drivers to their own chart and removes that value.
 package migrate
 
 import (
@@ -29,19 +33,21 @@ const rotatorSecret = "rook-ceph-admin-rotator-keyring"
 
 // Installation is one Rook operator and everything that it manages.
 type Installation struct {
-	// operators are Deployments; the first is Rook's or, after the switch, Castellan's.
+	// operators are Deployments. The first is Rook's or, after the switch, Castellan's. Any others are ceph-csi-operators.
 	operators []former.Operator
+	// namespace is that of the first operator.
 	namespace string
 	// resources are the custom resources of Ceph and CSI.
 	resources []client.Object
-	// objects are the resources, the bucket claims, and the workloads and other built-in kinds of the installation's namespaces.
+	// objects is everything that objectsOf and objectNamed can find: the resources above, the bucket claims, and the
+	// workloads and other built-in kinds of the installation's namespaces.
 	objects []client.Object
 	nodes   []corev1.Node
 	untyped untyped
 	// givenValues holds the values that the user has passed for each chart.
 	givenValues map[chart]object
 	csi         csiState
-	// unadoptable holds, by namespace, why the operator would refuse its mons, or "".
+	// unadoptable holds, by namespace, why Castellan's operator would refuse to adopt the mons there, or "".
 	unadoptable map[string]string
 }
 
@@ -54,6 +60,8 @@ func Read(ctx context.Context, c client.Client, namespace string, explicit bool)
 	}
 
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return kit.KindOf(o.Object) != "Deployment" })
+
+	// Take Rook's operator. If there is none, the switch may have happened already.
 	in := &Installation{operators: slices.DeleteFunc(slices.Clone(found), func(o former.Operator) bool {
 		inOtherNamespace := explicit && o.Object.GetNamespace() != namespace
 		return o.Product != former.Rook || inOtherNamespace
@@ -182,6 +190,7 @@ func (in *Installation) readResources(ctx context.Context, c client.Client) erro
 	return nil
 }
 
+// readNamespace adds the built-in objects of a namespace to in.objects. Of the Secrets it reads only those that the checks need.
 func (in *Installation) readNamespace(ctx context.Context, c client.Client, namespace string) error {
 	for _, kind := range []client.Object{
 		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &corev1.Pod{}, &corev1.ConfigMap{}, &corev1.ServiceAccount{},
@@ -244,6 +253,7 @@ func (in *Installation) configMapData(namespace, name string) map[string]string 
 	return nil
 }
 
+// settings returns the operator's settings from its ConfigMap and its environment, with those that its Rook release implies.
 func (in *Installation) settings() map[string]string {
 	return in.rookRelease().WithImpliedSettings(settings.Merge(in.configMapData(in.namespace, settings.ConfigMap), in.operators[0].Env))
 }

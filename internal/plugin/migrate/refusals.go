@@ -55,7 +55,7 @@ func (r objectRefusals) addWarning(err error) {
 
 // checkRefusals applies the operator's validators to every resource.
 func (in *Installation) checkRefusals(f *findings) {
-	defined := map[string]client.Object{}
+	defined := map[string]client.Object{} // the first resource for each result of cephObjectOf
 	for _, obj := range in.resources {
 		r := objectRefusals{obj, f}
 		r.addRefusal(refusal.Names(obj))
@@ -155,7 +155,7 @@ func (in *Installation) checkClusterSpec(cl *cephv1.CephCluster, r objectRefusal
 	}
 }
 
-// checkSize measures an object of a kind that tenants write.
+// checkSize blocks if the object is larger than the operator accepts. The limit applies to the kinds that tenants write.
 func (r objectRefusals) checkSize() {
 	obj := r.obj.DeepCopyObject().(client.Object)
 	obj.SetManagedFields(nil)
@@ -167,11 +167,13 @@ func (r objectRefusals) checkSize() {
 	}
 }
 
+// poolField is the spec of a pool, and the path of its field in the resource.
 type poolField struct {
 	field string
 	spec  *cephv1.PoolSpec
 }
 
+// poolsOf returns the pools that a resource defines.
 func poolsOf(obj client.Object) (list []poolField) {
 	switch o := obj.(type) {
 	case *cephv1.CephBlockPool:
@@ -191,7 +193,8 @@ func poolsOf(obj client.Object) (list []poolField) {
 	return list
 }
 
-// cephObjectOf names the thing in Ceph that a resource stands for, if another one could stand for it too.
+// cephObjectOf describes what a resource manages in Ceph, such as "pool rbd of namespace rook-ceph", so that two resources
+// for the same thing can be detected. It returns "" for the kinds in which that cannot happen.
 func cephObjectOf(obj client.Object) string {
 	of := " of namespace " + obj.GetNamespace()
 	switch o := obj.(type) {

@@ -49,8 +49,8 @@ func (in *Installation) rookRelease() former.Release {
 // checkRelease refuses a release that is not adopted, and an upgrade of Rook that is under way.
 func (in *Installation) checkRelease(r *Report) {
 	operator := in.operators[0]
-	running := in.rookRelease()
-	tagged := former.ReleaseOfImage(operator.Image)
+	running := in.rookRelease()                     // of the daemons, or 0 if it is unknown
+	tagged := former.ReleaseOfImage(operator.Image) // of the operator
 	switch {
 	case running == 0:
 		r.Unsupported.warn(operator.Object, "neither the daemons nor its image name a release; make sure that it is Rook %s to %s",
@@ -62,7 +62,7 @@ func (in *Installation) checkRelease(r *Report) {
 	}
 
 	for _, d := range in.versionedDaemons() {
-		// Rook never updates an OSD whose node is gone.
+		// A daemon that is not ready does not block, because Rook never updates an OSD whose node is gone.
 		if own := former.ReleaseOf(d); own.Before(running) && d.Status.ReadyReplicas > 0 {
 			r.Unfinished.block(d, "Rook has not updated it from %s to %s; let Rook finish, or remove its label %s if Rook skips it",
 				own, running, former.VersionLabel)
@@ -70,7 +70,8 @@ func (in *Installation) checkRelease(r *Report) {
 	}
 }
 
-// checkAdoptable adds the operator's own refusals that f lacks, such as that of a cluster which was stopped long ago.
+// checkAdoptable adds the reasons for which Castellan's operator would refuse to adopt the mons, as for a cluster that was
+// stopped long ago. It skips a reason that a blocking finding in f already gives.
 func (in *Installation) checkAdoptable(f *findings) {
 	for _, namespace := range slices.Sorted(maps.Keys(in.unadoptable)) {
 		why := in.unadoptable[namespace]
@@ -81,7 +82,7 @@ func (in *Installation) checkAdoptable(f *findings) {
 	}
 }
 
-// checkKubernetes goes by the newest kubelet, which is never newer than the API server.
+// checkKubernetes blocks if Kubernetes is too old. It goes by the newest kubelet, which is never newer than the API server.
 func (in *Installation) checkKubernetes(f *findings) {
 	var newest *version.Version
 	for i := range in.nodes {

@@ -58,10 +58,10 @@ func (r Report) writeFindings(page display.Page) {
 	}
 
 	writeSection(page, "Blockers", fold(blocks, allNames))
-	if len(r.Operators) > 0 {
+	if len(r.Operators) > 0 { // only a check of a cluster before the switch has operators
 		writeSection(page, "Restarts", fold(r.Restarts, firstName))
 	}
-	writeSection(page, "Changes and warnings", slices.Concat(fold(slices.Concat(changes, unchanged), allNames), fold(internal, count)))
+	writeSection(page, "Changes and warnings", slices.Concat(fold(slices.Concat(changes, unchanged), allNames), fold(internal, countOfRBAC)))
 	writeSection(page, "Could not read", fold(r.Unread, allNames))
 	if len(r.Left) > 0 {
 		writeSection(page, "Steps left", fold(r.Left, allNames))
@@ -138,11 +138,11 @@ func fold(list findings, name func(objects []string) string) (folded findings) {
 
 func allNames(objects []string) string { return strings.Join(objects, ", ") }
 
-func count(objects []string) string {
+func countOfRBAC(objects []string) string {
 	return fmt.Sprintf("%d of Rook's own roles, bindings and ServiceAccounts (-o json lists them)", len(objects))
 }
 
-// firstName suits restarts, where one reason can apply to every OSD.
+// firstName names the first object and counts the others. That suits restarts, where one reason can apply to every OSD.
 func firstName(objects []string) string {
 	if len(objects) == 1 {
 		return objects[0]

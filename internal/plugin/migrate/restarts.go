@@ -40,7 +40,7 @@ func (in *Installation) addRestart(r *Report, workload client.Object, selector *
 	r.Restarts = append(r.Restarts, restart)
 }
 
-// checkDaemons applies the operator's rule for adoption to every daemon of a cluster.
+// checkDaemons adds to r.Restarts the daemons of a cluster that adoption would restart. It uses the operator's own rule.
 func (in *Installation) checkDaemons(cl *cephv1.CephCluster, r *Report) {
 	osds := in.osdResolver(cl)
 	for _, d := range objectsOf[*appsv1.Deployment](in, cl.Namespace) {
@@ -63,6 +63,8 @@ func (in *Installation) desiredContainer(cl *cephv1.CephCluster, osds *selection
 		return corev1.Container{Name: daemon.Container, Resources: osds.Settings(o).Pod.Resources}
 	}
 
+	// A daemon without an owner kind, such as a mon, has its resources in the CephCluster. The others, such as an MDS,
+	// have theirs in the resource that controls the Deployment, at the path daemon.Spec.
 	if daemon.OwnerKind == "" {
 		return corev1.Container{Name: daemon.Container, Resources: cl.Spec.Resources[string(daemon.Type)]}
 	}
@@ -93,12 +95,14 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 		return
 	}
 
+	// ceph-csi-operator ignores some fields. Adoption edits the Driver so that it describes what the pods really do.
 	kept := in.running(d).Keep()
 	if len(kept.Edits) > 0 {
 		r.Unsupported.warn(d, "its pods differ from its spec, which therefore gets {%s}; if your files set these fields, change them there too",
 			strings.Join(kept.Edits, ", "))
 	}
 
+	// The check assumes that each plugin gets the first of its possible ServiceAccounts.
 	input := in.driverInput(d)
 	controllerAccounts, nodeAccounts := layout.AccountCandidates(input,
 		controller.Spec.Template.Spec.ServiceAccountName, node.Spec.Template.Spec.ServiceAccountName)
@@ -134,7 +138,8 @@ func (in *Installation) checkDriver(d *csiv1.Driver, r *Report) {
 	}
 }
 
-// compareWorkload names every difference between a driver's pods and their successors, whenever those start.
+// compareWorkload reports how a driver's desired pods differ from the live ones: as a restart if adoption replaces the
+// pods, or else as a warning about their next update.
 func (in *Installation) compareWorkload(r *Report, workload client.Object, selector *metav1.LabelSelector, want, live corev1.PodTemplateSpec) {
 	if why := layout.Difference(want, live); why != "" {
 		in.addRestart(r, workload, selector, why)

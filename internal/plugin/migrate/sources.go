@@ -20,13 +20,14 @@ type valuesSource struct {
 	chart   chart
 	version string
 	values  object
-	// indirect names the inputs of the release that are not part of values.
+	// indirect names the inputs of the release that the file only refers to, such as valuesFrom. They are missing from values.
 	indirect []string
 }
 
 // fluxVariable matches what Flux substitutes, and not the ${pvc.name} of StorageClass parameters.
 var fluxVariable = regexp.MustCompile(`\$\{\w+([:=][^}]*)?\}`)
 
+// readSources returns the sources in a YAML file. It skips Kubernetes objects other than HelmReleases and Applications.
 func readSources(file string) (sources []valuesSource, err error) {
 	data, err := os.ReadFile(file) //nolint:gosec // named by the user
 	if err != nil {
@@ -94,6 +95,7 @@ func applicationSources(doc object) (sources []valuesSource, err error) {
 			s.indirect = append(s.indirect, "the files in "+path)
 		}
 
+		// Without valuesObject, the values may be YAML text in helm.values.
 		if s.values == nil {
 			text, _, err := unstructured.NestedString(helm, "values")
 			if err != nil && helm["values"] != nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
-// The check cannot see the disks, so it tells their kind from the name.
+// These match the names of partitions and of logical volumes. The check cannot see the disks, so it tells their kind from the name.
 var (
 	partitionName = regexp.MustCompile(`((^|/)(sd|vd|xvd)[a-z]+\d+|\dp\d+|-part\d+)$|/by-part`)
 	volumePath    = regexp.MustCompile(`^/dev/([^/]+/[^/]+|(disk/by-id/)?dm-.+)$`)
@@ -39,7 +39,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	}
 
 	resolver := in.osdResolver(cl)
-	affected := map[string][]string{}
+	affected := map[string][]string{} // the names of the nodes, by message
 	for _, n := range resolver.Nodes().Nodes {
 		messages := slices.Concat(placementDifferences(&cl.Spec, byName[n.Name]), configDifferences(storage, n, byName[n.Name]))
 		if _, warning := resolver.Location(n.Host, resolver.CRUSHHost(n.Host)); warning != "" {
@@ -58,6 +58,7 @@ func (in *Installation) checkStorage(cl *cephv1.CephCluster, f *findings) {
 	}
 }
 
+// placementDifferences describes why Castellan may create OSDs on a node that Rook skips because of its placement.
 func placementDifferences(cluster *cephv1.ClusterSpec, node *corev1.Node) (messages []string) {
 	if selection.Unschedulable(node, osdspec.Placement(cluster, cluster.Placement[cephv1.KeyOSDPrepare])) != "" {
 		messages = append(messages, "only placement.osd tolerates a taint; Rook creates no OSD there, and Castellan does")
@@ -72,9 +73,10 @@ func placementDifferences(cluster *cephv1.ClusterSpec, node *corev1.Node) (messa
 	return messages
 }
 
+// configDifferences describes the settings of a node with which Castellan creates OSDs and Rook does not.
 func configDifferences(storage *cephv1.StorageScopeSpec, n selection.Node, node *corev1.Node) (messages []string) {
 	class := storage.Config[storageconfig.DeviceClass]
-	if n.Index >= 0 {
+	if n.Index >= 0 { // the node is listed in spec.storage.nodes
 		class = cmp.Or(storage.Nodes[n.Index].Config[storageconfig.DeviceClass], class)
 	}
 	if class != "" && class == node.Labels[names.NodeDeviceClassLabel] {
@@ -86,6 +88,7 @@ func configDifferences(storage *cephv1.StorageScopeSpec, n selection.Node, node 
 	return messages
 }
 
+// deviceDifferences describes where Castellan treats a listed device differently than Rook. node is the configuration of its node.
 func deviceDifferences(storage *cephv1.StorageScopeSpec, node wire.Config, device wire.Named) (messages []string) {
 	add := func(applies bool, message string) {
 		if applies {

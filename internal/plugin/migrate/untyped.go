@@ -26,7 +26,8 @@ type untyped struct {
 	monitors []*unstructured.Unstructured
 	// helmReleases are those of Flux that have installed the charts. One that is missing is nil.
 	helmReleases map[kit.Key]*unstructured.Unstructured
-	openShift    bool
+	// openShift is true if the cluster has a CRD of the group security.openshift.io.
+	openShift bool
 }
 
 // ownCRDs returns Castellan's CRDs by name.
@@ -80,6 +81,7 @@ func lookupKind(ctx context.Context, c client.Reader, apiVersion, kind string, k
 }
 
 func (in *Installation) readUntyped(ctx context.Context, c client.Reader) (found untyped, err error) {
+	// The kinds to list are Castellan's own, and any others that the cluster has in the same API groups.
 	var kinds []schema.GroupVersionKind
 	groups := sets.New[string]()
 	for _, name := range sets.List(sets.KeySet(ownCRDs())) {
@@ -143,6 +145,7 @@ func (in *Installation) checkPruned(f *findings) {
 			continue
 		}
 
+		// These three fields are never pruned, so they are blanked.
 		content := merge(u.Object, object{"apiVersion": nil, "kind": nil, "metadata": nil})
 		if pruned := prunedFields("", content, known); len(pruned) > 0 {
 			f.warn(u, "Castellan's CRD lacks these fields, so they are lost: %s", strings.Join(pruned, ", "))
@@ -150,7 +153,8 @@ func (in *Installation) checkPruned(f *findings) {
 	}
 }
 
-// prunedFields returns the paths in value, which is at path, that an OpenAPI schema does not keep. Empty values lose nothing.
+// prunedFields returns the paths of the fields in value that the OpenAPI schema known does not keep. path is that of value
+// itself. Fields with empty values are left out, because nothing is lost with them.
 func prunedFields(path string, value any, known object) (pruned []string) {
 	switch value := value.(type) {
 	case []any:
@@ -197,7 +201,7 @@ func isEmpty(value any) bool {
 	return value == nil || value == ""
 }
 
-// checkServiceMonitors reports the label that Rook 1.18 and older do not give Ceph's metrics.
+// checkServiceMonitors warns that Ceph's metrics get the label "cluster", which Rook 1.18 and older do not give them.
 func (in *Installation) checkServiceMonitors(f *findings) {
 	setsCluster := func(rule any) bool { return valueAt[string](rule, "targetLabel") == "cluster" }
 	lacksCluster := func(endpoint any) bool {

@@ -18,7 +18,8 @@ type ValuesFiles struct {
 	values map[chart]object
 	// versions are those of the charts that HelmReleases and Applications install.
 	versions map[chart]string
-	unread   findings
+	// unread lists what the files refer to but do not contain, and the values whose chart is unknown.
+	unread findings
 }
 
 // ReadValues reads files named as FILE or CHART=FILE. A file holds plain values, those of an umbrella
@@ -50,7 +51,7 @@ func ReadValues(args []string) (ValuesFiles, error) {
 	return files, nil
 }
 
-// add merges the values of a source, and reports whether it could tell their chart.
+// add merges the values of a source, and reports whether it could tell their chart. named is the CHART of CHART=FILE, or "".
 func (v *ValuesFiles) add(source valuesSource, named chart) bool {
 	if slices.Contains(charts, source.chart) {
 		named = source.chart
@@ -72,7 +73,8 @@ func (v *ValuesFiles) add(source valuesSource, named chart) bool {
 	return len(byChart) > 0
 }
 
-// valuesIn returns the values of each chart in doc. If named is empty, their keys decide the chart.
+// valuesIn returns the values of each chart in doc. The values of an umbrella chart have them below the charts' names.
+// Any other doc belongs to the chart named or, if that is "", to the chart that its keys suggest.
 func valuesIn(doc object, named chart) map[chart]object {
 	subcharts := map[chart]object{}
 	for _, c := range charts {
@@ -146,6 +148,8 @@ func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Install
 	withValues := *in
 	withValues.givenValues = v.values
 	cluster := withValues.Check()
+
+	// A blocker in the values blocks the whole migration, so no commands are offered.
 	if r.Err() != nil {
 		cluster.Ready = false
 		cluster.Next = []string{}
@@ -155,6 +159,7 @@ func (v ValuesFiles) CheckWith(ctx context.Context, c client.Client, in *Install
 	return r, nil
 }
 
+// check evaluates each chart that has values. Without a cluster, in is empty.
 func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func(chart) helmRelease) (ValuesReport, error) {
 	report := ValuesReport{Values: findings{}, Effects: findings{}, Unread: append(findings{}, v.unread...)}
 	for _, c := range charts {
@@ -163,7 +168,7 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 		}
 		release := releaseOf(c)
 
-		// The chart would otherwise ask for the values that the check's own commands pass to it.
+		// The printed commands add the output of "migrate values". Without it, the chart would complain that those values are missing.
 		values := v.values[c]
 		if c == operatorChart && len(in.operators) > 0 && !in.switched() {
 			values = merge(values, in.Values())
@@ -173,8 +178,11 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 			return report, err
 		}
 
-		for i, message := range slices.Concat(evaluated.refusals, evaluated.warnings) {
-			report.Values = append(report.Values, c.finding(i < len(evaluated.refusals), message))
+		for _, message := range evaluated.refusals {
+			report.Values = append(report.Values, c.blocker(message))
+		}
+		for _, message := range evaluated.warnings {
+			report.Values = append(report.Values, c.warning(message))
 		}
 		report.Effects = append(report.Effects, c.checkVersion(v.versions[c])...)
 
@@ -184,7 +192,7 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 		case driversChart:
 			changes, err := in.driverChanges(evaluated, release.namespace)
 			if err != nil {
-				report.Unread = append(report.Unread, c.finding(false, "the Drivers' new settings: "+err.Error()))
+				report.Unread = append(report.Unread, c.warning("the Drivers' new settings: "+err.Error()))
 			}
 			report.Effects = append(report.Effects, changes...)
 		}
@@ -192,13 +200,20 @@ func (v ValuesFiles) check(ctx context.Context, in *Installation, releaseOf func
 	return report, nil
 }
 
-func (c chart) finding(blocking bool, message string) Finding {
-	return Finding{Object: "chart " + string(c), Message: message, Blocking: blocking}
+// blocker returns a finding about the chart that prevents the migration.
+func (c chart) blocker(message string) Finding {
+	return Finding{Object: "chart " + string(c), Message: message, Blocking: true}
 }
 
-// releaseOf finds the release that values are for. It has no client if there is none, as under Argo CD,
-// or if several could be meant.
+// warning returns a finding about the chart that does not prevent the migration.
+func (c chart) warning(message string) Finding {
+	return Finding{Object: "chart " + string(c), Message: message}
+}
+
+// releaseOf finds the Helm release of a chart that the values are for. If there is none, as under Argo CD, or if several
+// could be meant, it returns a release without a client, for which the chart sees no cluster.
 func (in *Installation) releaseOf(name chart, values object, c client.Client) helmRelease {
+	// found has all releases of the chart, and named those with the object that the value clusterName names.
 	var found, named []helmRelease
 	for _, obj := range append([]client.Object{in.operators[0].Object}, in.resources...) {
 		annotations := obj.GetAnnotations()
