@@ -46,6 +46,8 @@ func Move(ctx context.Context, p *plugin.Plugin, target plugin.Target, id string
 			return false, fmt.Errorf("mon %s stays: its successor has failed, or the request was cancelled "+
 				"(see the event MonMoveFailed in kubectl -n %s describe cephcluster; to try again, repeat this command)", id, cluster.Namespace)
 		}
+
+		// The move is complete when the old mon's Deployment is gone and the mons are in order again.
 		return deployment == nil && cluster.Status.Components[names.ComponentMon].State == cephv1.ComponentReady, nil
 	})
 
@@ -84,7 +86,7 @@ func readMon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id str
 	return c, d, nil
 }
 
-// RequestMove sets or removes the request on a mon's Deployment.
+// RequestMove sets the annotation on a mon's Deployment that asks the operator to replace the mon. If move is false, it removes it.
 func RequestMove(ctx context.Context, p *plugin.Plugin, d *appsv1.Deployment, move bool) error {
 	before := d.DeepCopy()
 	delete(d.Annotations, names.MoveMonAnnotation)

@@ -13,6 +13,7 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
+// Mon a can be moved. Mon b is paused and is being removed. The steps run in order, and no operator answers them.
 func TestMoveMon(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	w.Add(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Namespace, Name: "rook-ceph-mon-a"}})
@@ -20,28 +21,30 @@ func TestMoveMon(t *testing.T) {
 		Namespace: w.Namespace, Name: "rook-ceph-mon-b",
 		Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: map[string]string{names.MonRemovingAnnotation: "now"},
 	}})
-	for _, c := range []struct {
-		id            string
-		cancel        bool
-		text, request string
+
+	for _, step := range []struct {
+		mon                      string
+		cancel                   bool
+		wantText, wantAnnotation string
 	}{
-		{"a", false, "waiting for the operator", "true"},
-		{"a", true, "is withdrawn", ""},
-		{"b", false, "leaves mon b alone", ""},
-		{"b", true, "already being removed", ""},
-		{"z", false, "there is no mon z", ""},
+		{mon: "a", wantText: "waiting for the operator", wantAnnotation: "true"},
+		{mon: "a", cancel: true, wantText: "is withdrawn"},
+		{mon: "b", wantText: "leaves mon b alone"},
+		{mon: "b", cancel: true, wantText: "already being removed"},
+		{mon: "z", wantText: "there is no mon z"},
 	} {
 		command := Move
-		if c.cancel {
+		if step.cancel {
 			command = CancelMove
 		}
-		got := fmt.Sprint(command(w.UntilWaiting(), w.Plugin, w.Target(), c.id))
+		got := fmt.Sprint(command(w.UntilWaiting(), w.Plugin, w.Target(), step.mon))
+
 		var d appsv1.Deployment
-		if err := w.Get(t.Context(), client.ObjectKey{Namespace: w.Namespace, Name: "rook-ceph-mon-" + c.id}, &d); client.IgnoreNotFound(err) != nil {
+		if err := w.Get(t.Context(), client.ObjectKey{Namespace: w.Namespace, Name: "rook-ceph-mon-" + step.mon}, &d); client.IgnoreNotFound(err) != nil {
 			t.Fatal(err)
 		}
-		if request := d.Annotations[names.MoveMonAnnotation]; request != c.request || !strings.Contains(got, c.text) {
-			t.Errorf("mon %s: annotation %q and %s, want %q and %s", c.id, request, got, c.request, c.text)
+		if annotation := d.Annotations[names.MoveMonAnnotation]; annotation != step.wantAnnotation || !strings.Contains(got, step.wantText) {
+			t.Errorf("mon %s: annotation %q and %s, want %q and %s", step.mon, annotation, got, step.wantAnnotation, step.wantText)
 		}
 	}
 }
