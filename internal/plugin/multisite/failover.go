@@ -21,11 +21,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
+// A planned failover has these steps:
+//
+//  1. The master steps down: annotations on its CephObjectZone make its operator stop its gateways.
+//  2. The successor, which must have all metadata by then, is promoted: it commits a new period, which is the realm's
+//     versioned configuration, with itself as the master.
+//  3. The former master gets the new period, the annotations are removed, and its gateways start again.
+
+// steppingDown reports whether the zone was asked to step down in the current period, and is still its master.
 func (z *zone) steppingDown() bool {
 	return z.MasterOf(z.object.Annotations[names.StepDownAnnotation])
 }
 
-// stepDownLease is how long a master's gateways stay stopped for a command that has died.
+// stepDownLease is how long a request to step down lasts. If the command dies, the master's gateways start again after this time.
 const stepDownLease = 10 * time.Minute
 
 // editAnnotations changes the annotations of the latest CephObjectZone, unless edit fails.
@@ -52,6 +60,7 @@ func (z *zone) editAnnotations(ctx context.Context, edit func(map[string]string)
 	return nil
 }
 
+// leaseEnd returns the value of names.StepDownUntilAnnotation for a lease that begins now.
 func (z *zone) leaseEnd() string { return z.p.Now().Add(stepDownLease).UTC().Format(time.RFC3339) }
 
 // stepDown asks the operator to stop the zone's gateways for as long as the zone is the master of period.
@@ -125,7 +134,8 @@ func (z *zone) promote(ctx context.Context, force bool) error {
 	if err := z.readPeriod(ctx); err != nil {
 		return failed(err)
 	}
-	if z.Secondary() { // the operator has replaced the staging period
+	// A commit goes through the realm's staging period. If the operator has replaced that meanwhile, the commit lacked the promotion.
+	if z.Secondary() {
 		return failed(rgw.ErrStalePeriod)
 	}
 	return nil
@@ -137,16 +147,17 @@ func (z *zone) promotedOutcome(notes ...string) plugin.Outcome {
 
 // ForceFailover makes a zone the master of its realm without the present master.
 func ForceFailover(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, confirmation string) (none plugin.Outcome, _ error) {
-	promoted, err := readZoneToPromote(ctx, p, target, name)
+	successor, err := readZoneToPromote(ctx, p, target, name)
 	if err != nil {
 		return none, err
 	}
 
+	// A zone that already takes itself for the master needs no confirmation: it only commits its period again.
 	note := "It already took itself for the master, so this does not undo a failover. If another zone has been promoted in its absence, " +
 		"that one prevails when they meet, and the changes to users and buckets that were made here are lost"
-	if promoted.Secondary() {
+	if successor.Secondary() {
 		note = "The former master becomes a secondary when it reaches this zone. Keep clients away from it until then"
-		synced, err := promoted.readCondition(ctx, names.ConditionSynced, "none")
+		synced, err := successor.readCondition(ctx, names.ConditionSynced, "none")
 		if err != nil {
 			return none, err
 		}
@@ -154,12 +165,12 @@ func ForceFailover(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 		status, _ := cephv1.SplitHint(synced.Message)
 		what := fmt.Sprintf("Changes to users and buckets that %s has not copied from %s are lost, with the objects of such buckets. "+
 			"Other objects that it has not copied are missing until %[2]s returns. To lose nothing, bring %[2]s back and fail over without --force. "+
-			"Last sync status: %s", name, promoted.Master().Text("name"), status)
+			"Last sync status: %s", name, successor.Master().Text("name"), status)
 		if err := p.Confirm(what, "yes-really-promote-"+name, confirmation); err != nil {
 			return none, err
 		}
 	}
-	return promoted.promotedOutcome(note), promoted.promote(ctx, true)
+	return successor.promotedOutcome(note), successor.promote(ctx, true)
 }
 
 // Failover makes a zone the master of its realm without losing a change. It follows Ceph's procedure, in
@@ -168,28 +179,30 @@ func ForceFailover(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 func Failover(
 	ctx context.Context, p *plugin.Plugin, target plugin.Target, name string, other *plugin.Plugin, otherTarget plugin.Target,
 ) (none plugin.Outcome, _ error) {
-	to, err := readZoneToPromote(ctx, p, target, name)
+	successor, err := readZoneToPromote(ctx, p, target, name)
 	if err != nil {
 		return none, err
 	}
 
-	peers, err := to.readPeers(ctx, other, otherTarget)
+	peers, err := successor.readPeers(ctx, other, otherTarget)
 	if err != nil {
 		return none, fmt.Errorf("peer cluster: %w; if it is lost, use --force", err)
 	}
 
-	hasNewerPeriod := func(z *zone) bool { return z.Period.Int("realm_epoch") > to.Period.Int("realm_epoch") }
+	hasNewerPeriod := func(z *zone) bool { return z.Period.Int("realm_epoch") > successor.Period.Int("realm_epoch") }
 	if slices.ContainsFunc(peers, hasNewerPeriod) {
 		return none, fmt.Errorf("zone %s has not yet learned of an earlier failover; try again in a minute, "+
-			"and if this lasts, run kubectl castellan -n %s why cephobjectzone/%[1]s", name, to.object.Namespace)
+			"and if this lasts, run kubectl castellan -n %s why cephobjectzone/%[1]s", name, successor.object.Namespace)
 	}
 
-	if to.Secondary() {
-		i := slices.IndexFunc(peers, func(z *zone) bool { return z.Zone.Text("id") == to.Period.Text("master_zone") })
+	// If the zone is the master already, an earlier run has promoted it, and this run finishes the remaining steps.
+	if successor.Secondary() {
+		i := slices.IndexFunc(peers, func(z *zone) bool { return z.Zone.Text("id") == successor.Period.Text("master_zone") })
 		if i < 0 {
-			return none, fmt.Errorf("name the cluster of master zone %s with --peer-context or --peer-namespace; if it is lost, use --force", to.Master().Text("name"))
+			return none, fmt.Errorf("name the cluster of master zone %s with --peer-context or --peer-namespace; if it is lost, use --force",
+				successor.Master().Text("name"))
 		}
-		if err := to.prepareTakeover(ctx, peers[i]); err != nil {
+		if err := successor.prepareTakeover(ctx, peers[i]); err != nil {
 			return none, err
 		}
 	} else if len(peers) == 0 {
@@ -199,16 +212,16 @@ func Failover(
 	// The promotion must end well within the lease, after which the gateways of the former master may start again.
 	withinLease, cancel := context.WithTimeout(ctx, stepDownLease/2)
 	defer cancel()
-	if err := to.promote(withinLease, false); err != nil {
+	if err := successor.promote(withinLease, false); err != nil {
 		return none, fmt.Errorf("%w (the gateways of the former master stay stopped for %v)", err, stepDownLease)
 	}
 
 	for _, z := range peers {
-		if err := to.releasePeer(ctx, z); err != nil {
+		if err := successor.releasePeer(ctx, z); err != nil {
 			return none, fmt.Errorf("zone %s is the master now, but: %w", name, err)
 		}
 	}
-	return to.promotedOutcome("The former master's gateways start again, and objects are still copied in both directions"), nil
+	return successor.promotedOutcome("The former master's gateways start again, and objects are still copied in both directions"), nil
 }
 
 // releasePeer waits until a peer has the period in which z is the master, and then lets the peer's gateways run.
@@ -234,12 +247,12 @@ func (z *zone) pendingSync(ctx context.Context, master *zone) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// What the other zones still lack of this one does not matter, because it keeps its gateways.
+	// PeerBehind means that other zones lag behind z. That is harmless, because z's gateways keep running.
 	if synced.Status != corev1.ConditionTrue && synced.Reason != copies.ReasonPeerBehind {
 		return fmt.Sprintf("zone %s to catch up: %s", z.site.Zone, synced.Message), nil
 	}
 
-	// The master's gateways stay stopped until its operator gets the new period from a peer.
+	// The master's gateways stay stopped until its operator gets the new period from a peer, so it must be able to reach one.
 	masterSynced, err := master.readCondition(ctx, names.ConditionSynced, "")
 	if err != nil {
 		return "", err
@@ -292,8 +305,9 @@ func (z *zone) prepareTakeover(ctx context.Context, master *zone) (err error) {
 	return master.nameSuccessor(ctx, period, z.site.Zone)
 }
 
-// checkKeepsGateways fails unless the zone has a store that stays. The deletion of a master's last store waits
-// for the failover, and then nothing would serve the objects that have not been copied.
+// checkKeepsGateways fails unless the zone has a CephObjectStore that is not being deleted. The operator delays the deletion
+// of a master's last store until the zone is no longer the master. The failover would let that deletion finish, and no
+// gateway would be left to serve the objects that the other zones have yet to copy.
 func (z *zone) checkKeepsGateways(ctx context.Context) error {
 	var stores cephv1.CephObjectStoreList
 	if err := z.p.Client.List(ctx, &stores, client.InNamespace(z.object.Namespace)); err != nil {
@@ -318,7 +332,9 @@ func (z *zone) missingMetadata(ctx context.Context, master *zone) (string, error
 	if err := master.readPeriod(ctx); err != nil {
 		return "", err
 	}
-	if z.Period.Text("id") != master.Period.Text("id") || rgw.ComparePeriods(z.Period, master.Period) != 0 || master.Secondary() {
+
+	samePeriod := z.Period.Text("id") == master.Period.Text("id") && rgw.ComparePeriods(z.Period, master.Period) == 0
+	if !samePeriod || master.Secondary() {
 		return fmt.Sprintf("zones %s and %s to agree on the period", z.site.Zone, master.site.Zone), nil
 	}
 

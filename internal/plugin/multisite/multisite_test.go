@@ -45,37 +45,45 @@ type zoneSite struct {
 	plugin *plugin.Plugin
 	ceph   rgwtest.Cluster
 	site   rgw.Site
-	// broken is a radosgw-admin command that fails.
-	broken string
+	// failingCommand makes each radosgw-admin command that contains this text fail, unless it is "".
+	failingCommand string
 }
 
 var (
 	inRookCeph = plugin.Target{Namespace: "rook-ceph", Explicit: true}
-	firstKey   = rgw.Key{Access: ceph.NewSecret("canary-access"), Secret: ceph.NewSecret("canary-secret")}
+	// firstKey is the realm's key at the start. exec looks for "canary" to detect a key on a command line.
+	firstKey = rgw.Key{Access: ceph.NewSecret("canary-access"), Secret: ceph.NewSecret("canary-secret")}
 )
 
+// labelled returns the metadata of an object in rook-ceph with the label app.
 func labelled(name, app string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{"app": app}}
 }
 
+// newZoneSite returns a site with the Kubernetes objects and the pools of a zone, but no realm in Ceph yet. Its gateways are
+// the Deployment "gateways" and the pod "gateway". The objects named "unrelated" belong to another zone.
 func newZoneSite(t *testing.T, name string) *zoneSite {
 	s := &zoneSite{t: t, site: rgw.Site{Realm: "world", Group: "eu", Zone: name}, ceph: rgwtest.Cluster{Cluster: cephtest.Healthy(t, 3, 1), T: t, Salt: "-" + name}}
 	pools, data := cephv1.PoolNames(name)
 	for _, pool := range append(pools, data, rgw.RootPool) {
 		must(s.ceph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", pool, "pg_num", 1, "yes_i_really_mean_it", true)))
 	}
+
 	gateway := func(zone string) corev1.PodSpec {
 		return corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"--rgw-zone=" + zone}}}}
 	}
 	store := func(name, zone string) *cephv1.CephObjectStore {
 		s := &cephv1.CephObjectStore{ObjectMeta: labelled(name, "")}
-		s.Finalizers, s.Spec.Zone.Name = []string{"example.com/blocked"}, zone
+		s.Finalizers = []string{"example.com/blocked"} // a deleted store stays, as it does while the operator delays its deletion
+		s.Spec.Zone.Name = zone
 		return s
 	}
+
 	scheme := runtime.NewScheme()
 	must(0, errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)))
 	secret := &corev1.Secret{ObjectMeta: labelled("world-keys", ""), Data: rgw.RealmKeys{Key: firstKey}.Data()}
-	secret.Data["ca.crt"] = []byte(name)
+	secret.Data["ca.crt"] = []byte(name) // a rotation must leave other keys of the Secret alone
+
 	s.Client = fake.NewClientBuilder().WithScheme(scheme).WithObjects(secret, &cephv1.CephCluster{ObjectMeta: labelled("c", "")},
 		&cephv1.CephObjectZoneGroup{ObjectMeta: labelled("eu", ""), Spec: cephv1.ObjectZoneGroupSpec{Realm: "world"}},
 		&cephv1.CephObjectZone{ObjectMeta: labelled(name, ""), Spec: cephv1.ObjectZoneSpec{ZoneGroup: "eu"}},
@@ -89,17 +97,22 @@ func newZoneSite(t *testing.T, name string) *zoneSite {
 	return s
 }
 
+// exec plays the operator's pod: it runs "castellan plugin run NAMESPACE PROGRAM ARGS..." against the fake Ceph.
 func (s *zoneSite) exec(ctx context.Context, _ *corev1.Pod, _ string, command []string, streams plugin.Streams) error {
 	call := tool.Call{Program: command[4], Args: command[5:]}
 	if strings.Contains(call.String(), "canary") || strings.Contains(call.String(), tool.InputPath) {
-		s.t.Errorf("bad arguments: %s", call)
+		s.t.Errorf("the command is %s, want neither a key nor the path of an input file in it", call)
 	}
-	if ctx.Err() != nil || s.broken != "" && strings.Contains(call.String(), s.broken) {
+
+	fails := s.failingCommand != "" && strings.Contains(call.String(), s.failingCommand)
+	if ctx.Err() != nil || fails {
 		return errors.New("connection lost")
 	}
+
 	call.Input = ceph.NewSecret(string(must(io.ReadAll(httputil.NewChunkedReader(streams.In)))))
 	out, err := s.ceph.Run(ctx, call)
-	if must(streams.Out.Write(out.Stdout)); err != nil {
+	must(streams.Out.Write(out.Stdout))
+	if err != nil {
 		must(fmt.Fprint(streams.Err, err))
 		return plugin.ExitCode(tool.Code(err))
 	}
@@ -114,6 +127,7 @@ func (s *zoneSite) run(commands ...rgw.Command) {
 
 func (s *zoneSite) state() rgw.State { return must(s.site.Read(s.t.Context(), rgw.Tool(s.ceph))) }
 
+// pull gives the site the current period of another one.
 func (s *zoneSite) pull(from *zoneSite) {
 	s.run(s.site.Pull(func(context.Context, string, string, []byte) ([]byte, error) {
 		return []byte(from.state().Period.JSON()), nil
@@ -125,6 +139,7 @@ func (s *zoneSite) zone() *cephv1.CephObjectZone {
 	return must(z, s.Get(s.t.Context(), client.ObjectKey{Namespace: "rook-ceph", Name: s.site.Zone}, z))
 }
 
+// report replaces the conditions of the CephObjectZone with this one.
 func (s *zoneSite) report(kind cephv1.ConditionType, status corev1.ConditionStatus, reason cephv1.ConditionReason, message string) {
 	z := s.zone()
 	z.Status = &cephv1.Status{Conditions: []cephv1.Condition{{Type: kind, Status: status, Reason: reason, Message: message}}}
@@ -142,26 +157,42 @@ func (s *zoneSite) stopGateways() {
 	must(0, client.IgnoreNotFound(s.Delete(s.t.Context(), &corev1.Pod{ObjectMeta: labelled("gateway", "")})))
 }
 
+// These are the values of rgwtest.MetadataSync.State.
+const (
+	fullSync        = 0
+	incrementalSync = 1
+)
+
 // realm is the master zone west and the secondary east, which has caught up.
 type realm struct{ west, east *zoneSite }
 
 func newRealm(t *testing.T) realm {
 	west, east := newZoneSite(t, "west"), newZoneSite(t, "east")
-	west.run(west.site.Command("realm create"), west.site.Command("zonegroup create", "--master"),
-		west.site.Command("zone create", "--master", "--endpoints=http://west"), west.site.Command("period update", "--commit"), west.site.PutSystemUser(firstKey))
+	west.run(
+		west.site.Command("realm create"),
+		west.site.Command("zonegroup create", "--master"),
+		west.site.Command("zone create", "--master", "--endpoints=http://west"),
+		west.site.Command("period update", "--commit"),
+		west.site.PutSystemUser(firstKey),
+	)
+
+	// east joins the realm, whose current period is then "period-2".
 	east.pull(west)
 	east.run(east.site.Command("zone create", "--endpoints=http://east"))
 	zone := west.state().Zone
 	zone["system_key"] = firstKey.Document()
 	west.run(west.site.Set("zone", zone), west.site.Set("zonegroup", east.state().Group), west.site.Command("period update", "--commit"))
 	east.pull(west)
+
+	// The master's metadata log ends at the marker 5, and east has applied all of it.
 	west.ceph.SetMetadataLog(west.site, "5")
-	east.ceph.SetMetadataSync(east.site, rgwtest.MetadataSync{Period: "period-2", RealmEpoch: 2, State: 1, Marker: "5", MarkerEpoch: 2})
+	east.ceph.SetMetadataSync(east.site, rgwtest.MetadataSync{Period: "period-2", RealmEpoch: 2, State: incrementalSync, Marker: "5", MarkerEpoch: 2})
 	east.report(names.ConditionSynced, corev1.ConditionTrue, "", "lag under 1m")
 	return realm{west, east}
 }
 
-// failover plays the operator of west, until the plugin waits for something else.
+// failover fails over to east, and returns the outcome and the error as text. It plays the operator of west: it calls stop when
+// the plugin waits for the gateways to stop, and pulls the new period when the plugin waits for that. Any other wait is interrupted.
 func (r realm) failover(t *testing.T, stop func()) string {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
@@ -178,6 +209,7 @@ func (r realm) failover(t *testing.T, stop func()) string {
 	return fmt.Sprint(Failover(ctx, r.east.plugin, inRookCeph, "east", r.west.plugin, inRookCeph))
 }
 
+// expectMaster checks that both zones agree on the master, and that no annotation of a failover is left.
 func (r realm) expectMaster(t *testing.T, want string) {
 	t.Helper()
 	for _, s := range []*zoneSite{r.west, r.east} {
@@ -187,16 +219,20 @@ func (r realm) expectMaster(t *testing.T, want string) {
 	}
 }
 
+// A planned failover from west to east goes through only if it loses nothing. Otherwise west stays the master, with its gateways.
 func TestFailover(t *testing.T) {
-	synced := func(period string, state int, marker string, epoch int) func(realm) {
-		return func(r realm) {
-			r.east.ceph.SetMetadataSync(r.east.site, rgwtest.MetadataSync{Period: period, RealmEpoch: 2, State: state, Marker: marker, MarkerEpoch: epoch})
-		}
+	// eastIsAt sets how far east has copied the metadata. It would have caught up at the marker 5 of period-2, in epoch 2.
+	eastIsAt := func(sync rgwtest.MetadataSync) func(realm) {
+		sync.RealmEpoch = 2
+		return func(r realm) { r.east.ceph.SetMetadataSync(r.east.site, sync) }
 	}
 	const behind = "log shards behind): context canceled; nothing was changed"
+
 	for name, c := range map[string]struct {
+		// before runs before the command, and whileStopping just after the gateways of west have stopped.
 		before, whileStopping func(realm)
-		master, want          string
+		// master is the master afterwards, if that is not west. want is a part of the outcome or the error.
+		master, want string
 	}{
 		"caught up": {master: "east", want: "zone east is the master of realm world"},
 		"data behind": {want: "east to catch up: lag 5m", before: func(r realm) {
@@ -212,10 +248,10 @@ func TestFailover(t *testing.T) {
 		"master being deleted": {want: "zone west would have no gateways", before: func(r realm) {
 			must(0, r.west.Delete(t.Context(), &cephv1.CephObjectStore{ObjectMeta: labelled("west", "")}))
 		}},
-		"metadata behind":             {before: synced("period-2", 1, "4", 2), want: behind},
-		"full sync":                   {before: synced("period-2", 0, "user:z", 2), want: behind},
-		"earlier period":              {before: synced("period-1", 1, "5", 2), want: behind},
-		"marker of an earlier period": {before: synced("period-2", 1, "5", 1), want: behind},
+		"metadata behind":             {before: eastIsAt(rgwtest.MetadataSync{Period: "period-2", State: incrementalSync, Marker: "4", MarkerEpoch: 2}), want: behind},
+		"full sync":                   {before: eastIsAt(rgwtest.MetadataSync{Period: "period-2", State: fullSync, Marker: "user:z", MarkerEpoch: 2}), want: behind},
+		"earlier period":              {before: eastIsAt(rgwtest.MetadataSync{Period: "period-1", State: incrementalSync, Marker: "5", MarkerEpoch: 2}), want: behind},
+		"marker of an earlier period": {before: eastIsAt(rgwtest.MetadataSync{Period: "period-2", State: incrementalSync, Marker: "5", MarkerEpoch: 1}), want: behind},
 		"change while stopping": {want: "stopped too early for zone east to copy users", whileStopping: func(r realm) {
 			r.west.ceph.SetMetadataLog(r.west.site, "6")
 		}},
@@ -227,12 +263,12 @@ func TestFailover(t *testing.T) {
 			z.Annotations = nil
 			must(0, r.west.Update(t.Context(), z))
 		}},
-		"unreadable log": {want: "connection lost; zone west stays the master", whileStopping: func(r realm) { r.west.broken = "mdlog" }},
+		"unreadable log": {want: "connection lost; zone west stays the master", whileStopping: func(r realm) { r.west.failingCommand = "mdlog" }},
 		"interrupted while a pod runs": {want: "stop pod slow: context canceled; zone west stays the master", whileStopping: func(r realm) {
 			spec := corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"--rgw-zone=west"}}}}
 			must(0, r.west.Create(t.Context(), &corev1.Pod{ObjectMeta: labelled("slow", "rook-ceph-rgw"), Spec: spec}))
 		}},
-		"master unreachable": {want: "connection lost; if it is lost, use --force", before: func(r realm) { r.west.broken = "get" }},
+		"master unreachable": {want: "connection lost; if it is lost, use --force", before: func(r realm) { r.west.failingCommand = "get" }},
 		"wrong peer":         {want: "name the cluster of master zone west", before: func(r realm) { r.west.plugin = r.east.plugin }},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -240,66 +276,94 @@ func TestFailover(t *testing.T) {
 			if c.before != nil {
 				c.before(r)
 			}
-			plugintest.Contains(t, r.failover(t, func() {
-				if r.west.stopGateways(); c.whileStopping != nil {
+
+			got := r.failover(t, func() {
+				r.west.stopGateways()
+				if c.whileStopping != nil {
 					c.whileStopping(r)
 				}
-			}), c.want)
+			})
+
+			plugintest.Contains(t, got, c.want)
 			r.expectMaster(t, cmp.Or(c.master, "west"))
 		})
 	}
 }
 
+// A failover that loses its connection during the commit keeps west stopped, and running it again finishes it.
 func TestFailoverIsRepeated(t *testing.T) {
 	r := newRealm(t)
-	r.east.broken = "period commit"
+	r.east.failingCommand = "period commit"
 	plugintest.Contains(t, r.failover(t, r.west.stopGateways), "run the command again", "gateways of the former master stay stopped")
+
+	// The commit may have happened, so west can neither be promoted nor start its gateways.
 	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.east.plugin, inRookCeph)), "west is stepping down")
 	plugintest.Contains(t, fmt.Sprint(ForceFailover(t.Context(), r.west.plugin, inRookCeph, "west", "")), "west is stepping down", names.StepDownAnnotation)
 	if r.west.zone().Annotations[names.StepDownAnnotation] == "" {
 		t.Error("the gateways start although the commit may have happened")
 	}
 	plugintest.Contains(t, fmt.Sprint(r.west.zone().Annotations), names.SuccessorAnnotation+":east", names.StepDownUntilAnnotation)
-	r.east.broken = ""
+
+	// east cannot sync from the stopped master, which must not hold up the second run. A third run must do no harm.
+	r.east.failingCommand = ""
 	r.east.report(names.ConditionSynced, corev1.ConditionFalse, copies.ReasonMasterUnreachable, "refused")
 	for range 2 {
 		plugintest.Contains(t, r.failover(t, nil), "zone east is the master")
 		r.expectMaster(t, "east")
 	}
 	if have := r.east.state(); have.Period.Int("realm_epoch") != 3 || fmt.Sprint(have.Committed()["endpoints"]) != "[http://east]" {
-		t.Errorf("the period is %v", have.Period)
+		t.Errorf("the period is %v, want the realm epoch 3 and the endpoints [http://east] for the zone group", have.Period)
 	}
 }
 
+// A forced failover promotes east although it is behind, but only with the confirmation.
 func TestForcedFailover(t *testing.T) {
 	r := newRealm(t)
 	r.east.ceph.SetMetadataSync(r.east.site, rgwtest.MetadataSync{Period: "period-1", RealmEpoch: 1})
 	force := func(zone, word string) string {
 		return fmt.Sprint(ForceFailover(t.Context(), r.east.plugin, inRookCeph, zone, word))
 	}
+
 	plugintest.Contains(t, force("west", ""), "no CephObjectZone west")
 	plugintest.Contains(t, force("east", ""), "has not copied from west are lost", "lag under 1m", "--confirm yes-really-promote-east")
 	r.expectMaster(t, "west")
+
 	plugintest.Contains(t, force("east", "yes-really-promote-east"), "zone east is the master", "<nil>")
+
+	// west has not heard of it, and still takes itself for the master. No command there undoes the failover.
 	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.east.plugin, inRookCeph)), "has not yet learned")
 	plugintest.Contains(t, fmt.Sprint(Failover(t.Context(), r.west.plugin, inRookCeph, "west", r.west.plugin, inRookCeph)), "already takes itself for the master")
 	plugintest.Contains(t, fmt.Sprint(ForceFailover(t.Context(), r.west.plugin, inRookCeph, "west", "")), "does not undo a failover")
 	r.west.pull(r.east)
 	r.expectMaster(t, "east")
+}
 
-	r = newRealm(t)
+// A zone cannot be promoted if it is not in the master's zone group.
+func TestForcedFailoverNeedsTheMastersZoneGroup(t *testing.T) {
+	r := newRealm(t)
+
+	// The group lists west and then east. Move east to a group "us" of its own.
 	us := rgw.Site{Realm: "world", Group: "us", Zone: "east"}
 	group := r.east.state().Group
 	own := group.Clone()
-	own["id"], own["name"], own["is_master"], own["master_zone"], own["zones"] = "us", "us", false, r.east.state().Zone["id"], group.List("zones")[1:]
+	own["id"] = "us"
+	own["name"] = "us"
+	own["is_master"] = false
+	own["master_zone"] = r.east.state().Zone["id"]
+	own["zones"] = group.List("zones")[1:]
 	group["zones"] = group.List("zones")[:1]
 	r.west.run(r.west.site.Set("zonegroup", group), us.Set("zonegroup", own), r.west.site.Command("period update", "--commit"))
 	r.east.pull(r.west)
-	plugintest.Contains(t, force("east", "yes-really-promote-east"), "not in the zone group of master zone west")
+
+	got := fmt.Sprint(ForceFailover(t.Context(), r.east.plugin, inRookCeph, "east", "yes-really-promote-east"))
+	plugintest.Contains(t, got, "not in the zone group of master zone west")
 }
 
+// One rotation is interrupted several times. Each run must continue it with the same new key.
 func TestRotateRealmKeys(t *testing.T) {
 	r := newRealm(t)
+
+	// rotate runs the command at site s. It calls operators whenever the command reports a wait.
 	rotate := func(s, peer *zoneSite, operators func(cancel func())) string {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -311,15 +375,18 @@ func TestRotateRealmKeys(t *testing.T) {
 		return fmt.Sprint(RotateRealmKeys(ctx, s.plugin, inRookCeph, "world", peer.plugin, inRookCeph))
 	}
 	interrupt := func(cancel func()) { cancel() }
+
 	plugintest.Contains(t, rotate(r.east, r.west, nil), "does not have the master zone")
 
-	r.east.broken = "get"
+	// The peer is unreachable, so only the master's Secret gets the new key.
+	r.east.failingCommand = "get"
 	plugintest.Contains(t, rotate(r.west, r.east, nil), "connection lost", "previous key stays valid")
 	keys := rgw.ParseRealmKeys(r.west.secret())
 	if keys.Key.IsZero() || keys.Key.Equal(firstKey) || !keys.Previous.Equal(firstKey.Access) {
-		t.Fatalf("the Secret has %q", r.west.secret())
+		t.Fatalf("the Secret has %q, want a new key, and the first one as the previous key", r.west.secret())
 	}
 
+	// The user names the wrong peer, which has another realm of the same name.
 	stranger := newZoneSite(t, "north")
 	stranger.run(stranger.site.Command("realm create"), stranger.site.Command("zonegroup create", "--master"),
 		stranger.site.Command("zone create", "--master"), stranger.site.Command("period update", "--commit"))
@@ -329,17 +396,20 @@ func TestRotateRealmKeys(t *testing.T) {
 		t.Error("another realm of the same name got the keys")
 	}
 
-	r.east.broken = ""
+	// With the right peer, the command waits until the previous key is gone from the system user.
+	r.east.failingCommand = ""
 	r.west.report(names.ConditionSynced, corev1.ConditionTrue, "", "")
 	plugintest.Contains(t, rotate(r.west, r.east, interrupt), "the operator to read the Secret")
 	plugintest.Contains(t, rotate(r.west, r.east, func(func()) {
-		r.west.run(r.west.site.PutSystemUser(rgw.NewKey())) // of a rotation whose Secret was reverted
+		r.west.run(r.west.site.PutSystemUser(rgw.NewKey())) // a stray key, as after a rotation whose Secret was reverted
 		r.west.run(r.west.site.AddSystemKey(must(r.west.site.ReadSystemUser(t.Context(), rgw.Tool(r.west.ceph))), keys.Key))
 	}), "previous one has been removed", "still has 2 keys")
 	for _, s := range []*zoneSite{r.west, r.east} {
 		if got := rgw.ParseRealmKeys(s.secret()); !got.Key.Equal(keys.Key) || !got.Previous.Equal(keys.Previous) || string(s.secret()["ca.crt"]) != s.site.Zone {
-			t.Errorf("the Secret of %s has %q", s.site.Zone, s.secret())
+			t.Errorf("the Secret of %s has %q, want the keys of the first run and its own ca.crt", s.site.Zone, s.secret())
 		}
 	}
+
+	// The test has not updated the zone's system key, so that is no longer one of the user's, and a new rotation is refused.
 	plugintest.Contains(t, rotate(r.west, r.east, nil), "system key is not one of user world-system-user")
 }

@@ -17,8 +17,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// RotateRealmKeys puts a new key into the realm's Secret, unless a rotation is unfinished, and copies it
-// to the other cluster. The operators do the rest, and it waits until the previous key is invalid.
+// RotateRealmKeys puts a new key into the realm's Secret, and copies it to the Secret in the other cluster. The operators
+// then switch their zones to it, and RotateRealmKeys waits until the previous key is invalid. If an earlier rotation is
+// unfinished, it continues that one instead of making another key.
 func RotateRealmKeys(
 	ctx context.Context, p *plugin.Plugin, target plugin.Target, realm string, other *plugin.Plugin, otherTarget plugin.Target,
 ) (none plugin.Outcome, _ error) {
@@ -37,14 +38,15 @@ func RotateRealmKeys(
 	if err != nil {
 		return none, err
 	}
-	current := rgw.SystemKey(master.Zone).Access
-	if rgw.UserKey(user, current).IsZero() {
+	currentAccessKey := rgw.SystemKey(master.Zone).Access
+	if rgw.UserKey(user, currentAccessKey).IsZero() {
 		return none, fmt.Errorf("the zone's system key is not one of user %s; rotate it with radosgw-admin", master.site.SystemUser())
 	}
 
 	keys, err := master.editKeys(ctx, func(have rgw.RealmKeys) rgw.RealmKeys {
+		// A rotation is unfinished for as long as the system user still has the key that the Secret names as the previous one.
 		if rgw.UserKey(user, have.Previous).IsZero() {
-			return rgw.RealmKeys{Key: rgw.NewKey(), Previous: current}
+			return rgw.RealmKeys{Key: rgw.NewKey(), Previous: currentAccessKey}
 		}
 		p.Progress("Continuing the unfinished rotation")
 		return have
@@ -60,6 +62,8 @@ func RotateRealmKeys(
 	if err != nil {
 		return none, unfinished(err)
 	}
+
+	// The zones of one cluster share the realm's Secret, so one edit is enough.
 	if len(peers) > 0 {
 		if _, err := peers[0].editKeys(ctx, func(rgw.RealmKeys) rgw.RealmKeys { return keys }); err != nil {
 			return none, unfinished(err)
@@ -75,6 +79,7 @@ func RotateRealmKeys(
 			return strings.TrimPrefix(rotating.Message, "waiting for "), nil
 		}
 
+		// Without the condition, the operator has either finished or not begun. Only Ceph shows which.
 		user, err = master.site.ReadSystemUser(ctx, master)
 		if err != nil {
 			return "", err

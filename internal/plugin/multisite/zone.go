@@ -16,11 +16,14 @@ import (
 
 // zone is a CephObjectZone that is in its realm's period, and its configuration in Ceph.
 type zone struct {
+	// State provides the documents Realm, Group, Zone and Period as radosgw-admin prints them, and methods such as Master and Secondary.
 	rgw.State
 	tool.Runner
+	// p reaches the Kubernetes cluster of this zone.
 	p      *plugin.Plugin
 	object *cephv1.CephObjectZone
-	site   rgw.Site
+	// site has the names of the realm, the zone group and the zone, and builds radosgw-admin commands for them.
+	site rgw.Site
 }
 
 // readZones returns the zones of a cluster that match and have joined their realm.
@@ -51,6 +54,7 @@ func readZones(ctx context.Context, p *plugin.Plugin, target plugin.Target, matc
 		if err != nil {
 			return nil, err
 		}
+		// A zone has joined once the realm's period lists it.
 		if z.Committed() != nil {
 			found = append(found, z)
 		}
@@ -64,6 +68,7 @@ func (z *zone) readPeers(ctx context.Context, other *plugin.Plugin, target plugi
 	return slices.DeleteFunc(found, func(peer *zone) bool { return peer.Realm.Text("id") != z.Realm.Text("id") }), err
 }
 
+// readPeriod replaces z.Period with the realm's current period, as z's cluster knows it.
 func (z *zone) readPeriod(ctx context.Context) error {
 	period, err := z.site.Get(ctx, z, "period")
 	if err != nil {
