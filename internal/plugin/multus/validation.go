@@ -34,6 +34,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report Ne
 		return nil, errors.New("the network of an external cluster is not checked")
 	}
 
+	// The request is a timestamp in an annotation. The operator repeats it in the results once they are complete.
 	patch := client.MergeFrom(cluster.DeepCopy())
 	request := p.Now().UTC().Format(time.RFC3339Nano)
 	metav1.SetMetaDataAnnotation(&cluster.ObjectMeta, names.CheckNetworkAnnotation, request)
@@ -47,6 +48,8 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report Ne
 		results = network.ResultsOf(cm)
 		return results.Completed == request, cmp.Or(err, p.Client.Get(ctx, client.ObjectKeyFromObject(cluster), cluster))
 	})
+
+	// If there are no results, the operator's own message is the best explanation. The polls have kept cluster current for it.
 	if err != nil || len(results.Checks) == 0 {
 		switch c := cluster.Status.Components[names.ComponentNetwork]; {
 		case c.Unfinished():
@@ -60,7 +63,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target) (report Ne
 
 	for _, name := range slices.Sorted(maps.Keys(results.Checks)) {
 		problem := results.Checks[name].Problem
-		report = append(report, networkCheck{name, problem == "", problem})
+		report = append(report, networkCheck{Name: name, OK: problem == "", Problem: problem})
 	}
 	return report, nil
 }
