@@ -71,7 +71,8 @@ func Fence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, co
 	return plugin.Done("%s", plugin.DescribeLostNode(plugin.LostNode(cluster, name))), nil
 }
 
-// announceVolumes lists the volumes that the fence of a node releases.
+// announceVolumes prints the volumes that the fence of a node releases. fenceable are those from which Ceph cuts the
+// node off. The others are released without that protection.
 func announceVolumes(p *plugin.Plugin, name string, fenceable, others []string) {
 	if len(fenceable) == 0 {
 		p.Progress("No RBD or CephFS volume of this cluster is attached to %s.", name)
@@ -84,12 +85,13 @@ func announceVolumes(p *plugin.Plugin, name string, fenceable, others []string) 
 	}
 }
 
-// statusLagPolls is the number of polls for which the status may lag behind the removal of a request, which is a
-// separate write.
+// statusLagPolls is how many polls a command waits for status.lostNodes to show the result, once the operator has removed
+// the node from the annotation. The annotation and the status are separate writes.
 const statusLagPolls = 10
 
+// awaitFence waits until a node is fenced and its volumes are released. It fails if the operator ends the request without that.
 func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, name string) error {
-	polls := 0
+	lagPolls := 0
 	return p.AwaitCluster(ctx, c, func(ctx context.Context) (string, error) {
 		node, err := kube.Lookup[corev1.Node](ctx, p.Client, client.ObjectKey{Name: name})
 		if err != nil {
@@ -102,6 +104,7 @@ func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, na
 			state = plugin.DescribeLostNode(entry)
 		}
 
+		// The order matters: the cases after the second apply only once the operator has removed the request.
 		switch {
 		case isReleased(entry, node):
 			return "", nil
@@ -111,14 +114,15 @@ func awaitFence(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, na
 			return "", fmt.Errorf("the node is Ready again, so its volumes stay; %s", state)
 		case entry != nil && entry.State == cephv1.NodeFenced:
 			return "the taint " + corev1.TaintNodeOutOfService + ": " + state, nil
-		case polls < statusLagPolls:
-			polls++
+		case lagPolls < statusLagPolls:
+			lagPolls++
 			return "the status: " + state, nil
 		}
 		return "", fmt.Errorf("the request has ended without a fence: %s; see kubectl -n %s events --for cephcluster/%s", state, c.Namespace, c.Name)
 	})
 }
 
+// requestedNodes returns the nodes that the annotation key of the CephCluster lists. Commas or spaces separate them.
 func requestedNodes(c *cephv1.CephCluster, key string) []string {
 	return strings.Fields(strings.ReplaceAll(c.Annotations[key], ",", " "))
 }
@@ -138,7 +142,7 @@ func addRequest(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ke
 	})
 }
 
-// stillRequested adds to the error of a wait that its request can take effect later.
+// stillRequested returns the error of a failed wait. If the annotation still lists the node, it adds that the request can take effect later.
 func stillRequested(err error, c *cephv1.CephCluster, key, node string) error {
 	if !isRequested(c, key, node) {
 		return err
@@ -154,9 +158,9 @@ func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 		return nil, nil, err
 	}
 
-	ours := map[string]bool{}
+	canFence := map[string]bool{} // by the name of the PersistentVolume
 	resolver := consumers.Resolver{Live: p.Client, Namespace: c.Namespace, OperatorNamespace: operator}
-	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, _ consumers.Location) { ours[pv.Name] = plugin.CanFence(pv) })
+	err = resolver.EachVolume(ctx, func(pv *corev1.PersistentVolume, _ consumers.Location) { canFence[pv.Name] = plugin.CanFence(pv) })
 	if err != nil {
 		return nil, nil, plugin.Explain(err, "finding the cluster's volumes")
 	}
@@ -181,7 +185,7 @@ func attachedVolumes(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 		if err != nil {
 			return nil, nil, err
 		}
-		if ours[ptr.Deref(a.Spec.Source.PersistentVolumeName, "")] {
+		if canFence[ptr.Deref(a.Spec.Source.PersistentVolumeName, "")] {
 			fenceable = append(fenceable, text)
 		} else {
 			others = append(others, text+", driver "+a.Spec.Attacher)

@@ -55,6 +55,7 @@ func nodeDeleted(w *plugintest.World) {
 	}
 }
 
+// reported gives n1 an entry with this state in status.lostNodes, and unreported removes it.
 func reported(state cephv1.LostNodeState) change {
 	return func(w *plugintest.World) {
 		mergeStatus(w, w.Cluster, fmt.Sprintf(`{"lostNodes":[{"name":"n1","state":%q,"message":"message","hint":"hint","addresses":["10.0.0.1"]}]}`, state))
@@ -63,6 +64,7 @@ func reported(state cephv1.LostNodeState) change {
 
 func unreported(w *plugintest.World) { mergeStatus(w, w.Cluster, `{"lostNodes":null}`) }
 
+// requests sets the nodes that an annotation of the CephCluster lists.
 func requests(key, nodes string) change {
 	return func(w *plugintest.World) {
 		mergeObject(w, w.Cluster, fmt.Sprintf(`{"metadata":{"annotations":{%q:%q}}}`, key, nodes))
@@ -85,7 +87,9 @@ func play(w *plugintest.World, before change, during []change) {
 	if before != nil {
 		before(w)
 	}
-	w.Plugin.Timeout, w.Plugin.PollInterval = time.Second, time.Millisecond
+
+	w.Plugin.Timeout = time.Second
+	w.Plugin.PollInterval = time.Millisecond
 	w.Plugin.Err = plugintest.OnWrite(func(line string) {
 		w.Out.WriteString(line)
 		if strings.Contains(line, "waiting for") && len(during) > 0 {
@@ -95,81 +99,111 @@ func play(w *plugintest.World, before change, during []change) {
 	})
 }
 
+// scenario is one run of Fence or Unfence for node n1.
+type scenario struct {
+	// before and during are the arguments of play.
+	before change
+	during []change
+	// wantAnnotation is the list of requested nodes afterwards, and want a part of the command's outcome or error.
+	wantAnnotation, want string
+}
+
+// Fence succeeds only once the node is reported as Fenced and is also tainted or deleted. Otherwise its error says what is missing.
 func TestFenceNode(t *testing.T) {
 	const key = names.FenceNodesAnnotation
-	lost, fenced, answered := reported(cephv1.NodeLost), reported(cephv1.NodeFenced), requests(key, "")
-	for name, c := range map[string]struct {
-		before           change
-		during           []change
-		annotation, want string
-	}{
-		"fenced and tainted":   {nil, []change{lost, together(nodeTainted, fenced, answered)}, "", "{n1 is Fenced: message (remedy: hint) [] } <nil>"},
-		"status lags":          {nil, []change{together(lost, nodeTainted, answered), fenced}, "", "{n1 is Fenced: message (remedy: hint) [] } <nil>"},
-		"deleted":              {together(nodeDeleted, lost), []change{together(fenced, answered)}, "", "{n1 is Fenced: message (remedy: hint) [] } <nil>"},
-		"done before":          {together(fenced, nodeTainted), nil, "", "{n1 is Fenced: message (remedy: hint) [] } <nil>"},
-		"Ready":                {nodeReady, nil, "", "node n1 is Ready, so it is not fenced"},
-		"unknown name":         {nodeDeleted, nil, "", "there is no node n1"},
-		"Ready again":          {nil, []change{together(nodeReady, answered)}, "", "Ready again"},
-		"Ready again, fenced":  {nil, []change{together(nodeReady, fenced, answered)}, "", "volumes stay; n1 is Fenced: message (remedy: hint)"},
-		"dropped":              {nil, []change{answered}, "", "without a fence: n1 is not in status.lostNodes; see kubectl -n storage events"},
-		"incomplete":           {lost, []change{answered}, "", "without a fence: n1 is Lost: message (remedy: hint)"},
-		"tainted by hand":      {nil, []change{together(fenced, answered), nodeTainted}, "", "{n1 is Fenced: message (remedy: hint) [] } <nil>"},
-		"never tainted":        {nil, []change{together(fenced, answered)}, "", "the taint node.kubernetes.io/out-of-service: n1 is Fenced: message (remedy: hint): timed out"},
-		"blocked":              {together(lost, requests(key, "n2")), nil, "n2,n1", "n1 is Lost: message (remedy: hint): timed out after 1s; the request stays pending"},
-		"not tainted":          {together(fenced, requests(key, "n2, n1")), nil, "n2,n1", "n1 is Fenced: message (remedy: hint): timed out"},
-		"tainted, not fenced":  {together(lost, nodeTainted), nil, "n1", "timed out"},
-		"blocklisted by other": {together(reported(cephv1.NodeBlocklisted), nodeTainted), nil, "n1", "timed out"},
+	const succeeds = "{n1 is Fenced: message (remedy: hint) [] } <nil>" // the outcome, and no error
+	lost := reported(cephv1.NodeLost)
+	fenced := reported(cephv1.NodeFenced)
+	answered := requests(key, "") // the operator removes a request that it has dealt with
+
+	for name, c := range map[string]scenario{
+		"fenced and tainted": {during: []change{lost, together(nodeTainted, fenced, answered)}, want: succeeds},
+		"status lags":        {during: []change{together(lost, nodeTainted, answered), fenced}, want: succeeds},
+		"deleted":            {before: together(nodeDeleted, lost), during: []change{together(fenced, answered)}, want: succeeds},
+		"done before":        {before: together(fenced, nodeTainted), want: succeeds},
+		"tainted by hand":    {during: []change{together(fenced, answered), nodeTainted}, want: succeeds},
+
+		// The command makes no request.
+		"Ready":        {before: nodeReady, want: "node n1 is Ready, so it is not fenced"},
+		"unknown name": {before: nodeDeleted, want: "there is no node n1"},
+
+		// The operator answers, but the volumes are not released.
+		"Ready again":         {during: []change{together(nodeReady, answered)}, want: "Ready again"},
+		"Ready again, fenced": {during: []change{together(nodeReady, fenced, answered)}, want: "volumes stay; n1 is Fenced: message (remedy: hint)"},
+		"dropped":             {during: []change{answered}, want: "without a fence: n1 is not in status.lostNodes; see kubectl -n storage events"},
+		"incomplete":          {before: lost, during: []change{answered}, want: "without a fence: n1 is Lost: message (remedy: hint)"},
+		"never tainted": {
+			during: []change{together(fenced, answered)},
+			want:   "the taint node.kubernetes.io/out-of-service: n1 is Fenced: message (remedy: hint): timed out",
+		},
+
+		// The operator never answers, so the request stays.
+		"blocked": {
+			before:         together(lost, requests(key, "n2")),
+			wantAnnotation: "n2,n1",
+			want:           "n1 is Lost: message (remedy: hint): timed out after 1s; the request stays pending",
+		},
+		"not tainted":          {before: together(fenced, requests(key, "n2, n1")), wantAnnotation: "n2,n1", want: "n1 is Fenced: message (remedy: hint): timed out"},
+		"tainted, not fenced":  {before: together(lost, nodeTainted), wantAnnotation: "n1", want: "timed out"},
+		"blocklisted by other": {before: together(reported(cephv1.NodeBlocklisted), nodeTainted), wantAnnotation: "n1", want: "timed out"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := plugintest.NewWorld(t)
 			play(w, c.before, c.during)
-			w.ExpectRequest(key, c.annotation, c.want)(Fence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
+			w.ExpectRequest(key, c.wantAnnotation, c.want)(Fence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
 		})
 	}
 }
 
+// Unfence succeeds only once the operator has answered and the node's entry shows that it is no longer blocklisted.
 func TestUnfenceNode(t *testing.T) {
 	const key = names.UnfenceNodesAnnotation
-	fenced, answered := reported(cephv1.NodeFenced), requests(key, "")
+	const succeeds = "{n1 is no longer blocklisted [] } <nil>" // the outcome, and no error
+	fenced := reported(cephv1.NodeFenced)
+	answered := requests(key, "") // the operator removes a request that it has dealt with
 	nameReused := func(w *plugintest.World) {
 		mergeStatus(w, w.Cluster, `{"lostNodes":[{"name":"n1","state":"Lost","reason":"NameReused"}]}`)
 	}
-	for name, c := range map[string]struct {
-		before           change
-		during           []change
-		annotation, want string
-	}{
-		"gone for good":                  {together(fenced, nodeDeleted), []change{together(unreported, answered)}, "", "{n1 is no longer blocklisted [] } <nil>"},
-		"status lags":                    {reported(cephv1.NodeBlocklisted), []change{answered, reported(cephv1.NodeLost)}, "", "{n1 is no longer blocklisted [] } <nil>"},
-		"not listed":                     {nil, nil, "", "neither Fenced nor Blocklisted"},
-		"only lost":                      {reported(cephv1.NodeLost), nil, "", "neither Fenced nor Blocklisted"},
-		"refused":                        {fenced, []change{answered}, "", "did not unfence the node: n1 is Fenced: message (remedy: hint)"},
-		"no answer":                      {fenced, []change{unreported}, "n1", "timed out after 1s; the request stays pending"},
-		"an incomplete fence":            {nameReused, []change{together(unreported, answered)}, "", "{n1 is no longer blocklisted [] } <nil>"},
-		"an incomplete fence is refused": {nameReused, []change{answered}, "", "did not unfence the node: n1 is Lost"},
+
+	for name, c := range map[string]scenario{
+		"gone for good":       {before: together(fenced, nodeDeleted), during: []change{together(unreported, answered)}, want: succeeds},
+		"status lags":         {before: reported(cephv1.NodeBlocklisted), during: []change{answered, reported(cephv1.NodeLost)}, want: succeeds},
+		"an incomplete fence": {before: nameReused, during: []change{together(unreported, answered)}, want: succeeds},
+
+		"not listed": {want: "neither Fenced nor Blocklisted"},
+		"only lost":  {before: reported(cephv1.NodeLost), want: "neither Fenced nor Blocklisted"},
+
+		"refused":                        {before: fenced, during: []change{answered}, want: "did not unfence the node: n1 is Fenced: message (remedy: hint)"},
+		"an incomplete fence is refused": {before: nameReused, during: []change{answered}, want: "did not unfence the node: n1 is Lost"},
+
+		"no answer": {before: fenced, during: []change{unreported}, wantAnnotation: "n1", want: "timed out after 1s; the request stays pending"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := plugintest.NewWorld(t)
 			play(w, c.before, c.during)
-			w.ExpectRequest(key, c.annotation, c.want)(Unfence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
+			w.ExpectRequest(key, c.wantAnnotation, c.want)(Unfence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
 		})
 	}
 }
 
+// Without --confirm, both commands make their request only if the user types the node's name.
 func TestFencingNeedsAConfirmation(t *testing.T) {
-	for _, c := range []struct{ typed, annotation, want string }{
-		{"", "", "confirm it with --confirm n1"},
-		{"yes\n", "", "not confirmed"},
-		{"n1\n", "n1", "context canceled"},
+	for _, c := range []struct{ typed, wantAnnotation, want string }{
+		{typed: "", want: "confirm it with --confirm n1"}, // there is no terminal
+		{typed: "yes\n", want: "not confirmed"},
+		{typed: "n1\n", wantAnnotation: "n1", want: "context canceled"}, // the test interrupts the wait that follows
 	} {
 		w := plugintest.NewWorld(t)
 		play(w, reported(cephv1.NodeFenced), nil)
-		w.Plugin.Interactive, w.Plugin.In = c.typed != "", strings.NewReader(c.typed)
-		w.ExpectRequest(names.FenceNodesAnnotation, c.annotation, c.want)(Fence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
+		w.Plugin.Interactive = c.typed != ""
+
 		w.Plugin.In = strings.NewReader(c.typed)
-		w.ExpectRequest(names.UnfenceNodesAnnotation, c.annotation, c.want)(Unfence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
+		w.ExpectRequest(names.FenceNodesAnnotation, c.wantAnnotation, c.want)(Fence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
+
+		w.Plugin.In = strings.NewReader(c.typed)
+		w.ExpectRequest(names.UnfenceNodesAnnotation, c.wantAnnotation, c.want)(Unfence(w.UntilWaiting(), w.Plugin, w.Target(), "n1", ""))
 	}
 }
 
@@ -198,7 +232,7 @@ func (c podsByNode) List(ctx context.Context, list client.ObjectList, opts ...cl
 	return err
 }
 
-// withoutAttachments may not list VolumeAttachments.
+// withoutAttachments is the client of a user who may not list VolumeAttachments.
 type withoutAttachments struct{ client.Client }
 
 func (c withoutAttachments) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
@@ -208,24 +242,28 @@ func (c withoutAttachments) List(ctx context.Context, list client.ObjectList, op
 	return c.Client.List(ctx, list, opts...)
 }
 
+// Before it asks for the confirmation, Fence lists the volumes of n1. Only the cluster's own RBD and CephFS volumes can be
+// fenced, and all others get a warning.
 func TestFenceShowsWhatMoves(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	play(w, nil, nil)
 	mergeStatus(w, n1(), `{"volumesAttached":[{"name":"kubernetes.io/iscsi/lun0","devicePath":""},{"name":"kubernetes.io/csi/a^b","devicePath":""}]}`)
+
 	attach := func(volume, driver, node string) {
 		w.Add(&storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: volume}, Spec: storagev1.VolumeAttachmentSpec{
 			Attacher: driver, NodeName: node, Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &volume},
 		}})
 	}
-	attach("deleted", "rbd.csi.ceph.com", "n1")
+	attach("deleted", "rbd.csi.ceph.com", "n1") // its PersistentVolume does not exist
+
 	for _, v := range []struct{ name, driver, clusterID, node string }{
-		{"block", "rook-ceph.rbd.csi.ceph.com", w.Namespace, "n1"},
-		{"files", "cephfs.csi.ceph.com", w.Namespace, "n1"},
-		{"elsewhere", "rbd.csi.ceph.com", w.Namespace, "n2"},
-		{"second-cluster", "rbd.csi.ceph.com", "second", "n1"},
-		{"export", "nfs.csi.ceph.com", w.Namespace, "n1"},
-		{"gateway", "nvmeof.csi.ceph.com", w.Namespace, "n1"},
-		{"cloud", "ebs.csi.aws.com", w.Namespace, "n1"},
+		{name: "block", driver: "rook-ceph.rbd.csi.ceph.com", clusterID: w.Namespace, node: "n1"},
+		{name: "files", driver: "cephfs.csi.ceph.com", clusterID: w.Namespace, node: "n1"},
+		{name: "elsewhere", driver: "rbd.csi.ceph.com", clusterID: w.Namespace, node: "n2"},
+		{name: "second-cluster", driver: "rbd.csi.ceph.com", clusterID: "second", node: "n1"},
+		{name: "export", driver: "nfs.csi.ceph.com", clusterID: w.Namespace, node: "n1"},
+		{name: "gateway", driver: "nvmeof.csi.ceph.com", clusterID: w.Namespace, node: "n1"},
+		{name: "cloud", driver: "ebs.csi.aws.com", clusterID: w.Namespace, node: "n1"},
 	} {
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: v.name}}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: v.name}
@@ -233,12 +271,18 @@ func TestFenceShowsWhatMoves(t *testing.T) {
 		w.Add(pv)
 		attach(v.name, v.driver, v.node)
 	}
-	for name, use := range map[string][2]string{"db-0": {"block", "n1"}, "web": {"files", "n2"}, "cache": {"cloud", "n1"}} {
-		pvc := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: use[0]}}
-		w.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: name}, Spec: corev1.PodSpec{
-			NodeName: use[1], Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: pvc}},
+
+	for _, pod := range []struct{ name, pvc, node string }{
+		{name: "db-0", pvc: "block", node: "n1"},
+		{name: "web", pvc: "files", node: "n2"},
+		{name: "cache", pvc: "cloud", node: "n1"},
+	} {
+		pvc := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pod.pvc}}
+		w.Add(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: pod.name}, Spec: corev1.PodSpec{
+			NodeName: pod.node, Containers: []corev1.Container{{Name: "c", Image: "x"}}, Volumes: []corev1.Volume{{Name: "v", VolumeSource: pvc}},
 		}})
 	}
+
 	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.Target(), "n1", ""))
 	const want = `These volumes can move once Ceph has blocklisted n1:
   PVC shop/block (pod db-0)
@@ -252,12 +296,14 @@ WARNING: this cluster cannot fence these volumes, but the taint frees them too. 
   kubernetes.io/iscsi/lun0
 `
 	if diff := cmp.Diff(want, w.Out.String()); diff != "" {
-		t.Error(diff)
+		t.Errorf("output (-want +got):\n%s", diff)
 	}
 
-	nodeDeleted(w) // its attachments show that the name is right
+	// A deleted Node can still be fenced, because its attachments show that the name is right.
+	nodeDeleted(w)
 	w.ExpectRequest(names.FenceNodesAnnotation, "", "--confirm n1")(Fence(t.Context(), w.Plugin, w.Target(), "n1", ""))
 
+	// If the volumes cannot be listed, even a confirmed command makes no request.
 	w.Plugin.Client = withoutAttachments{w.Plugin.Client}
 	w.ExpectRequest(names.FenceNodesAnnotation, "", "listing VolumeAttachments")(Fence(t.Context(), w.Plugin, w.Target(), "n1", "n1"))
 }

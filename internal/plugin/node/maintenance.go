@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// StartMaintenance adds a node to those in maintenance, and waits until its OSDs are kept in.
+// StartMaintenance adds a node to those in maintenance, and waits until the operator keeps its OSDs from being marked out.
 func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Target, node string) (none plugin.Outcome, _ error) {
 	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
@@ -27,13 +27,14 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 	}
 	p.WarnOfKeys(cluster)
 
-	// An annotation has no generation, so only a new message shows that the operator has seen it.
-	outdated := ""
+	// An edit of an annotation does not change the generation, and the condition may already be True for another node.
+	// So only a change of its message shows that the operator has seen this node.
+	messageBefore := ""
 	err = p.Annotate(ctx, cluster, names.NodeMaintenanceAnnotation, func() string {
 		nodes := downtime.Nodes(cluster)
 		if !slices.Contains(nodes, node) {
 			nodes = append(nodes, node)
-			outdated = plugin.ConditionOf(cluster, names.ConditionNodeMaintenance).Message
+			messageBefore = plugin.ConditionOf(cluster, names.ConditionNodeMaintenance).Message
 		}
 		return strings.Join(nodes, ",")
 	})
@@ -43,7 +44,7 @@ func StartMaintenance(ctx context.Context, p *plugin.Plugin, target plugin.Targe
 
 	err = p.AwaitOperator(ctx, cluster, plugin.ConditionProgress(names.ConditionNodeMaintenance), func() (bool, error) {
 		condition := plugin.ConditionOf(cluster, names.ConditionNodeMaintenance)
-		return condition.Status == corev1.ConditionTrue && condition.Message != outdated, nil
+		return condition.Status == corev1.ConditionTrue && condition.Message != messageBefore, nil
 	})
 
 	notes := []string{"Drain it with kubectl drain " + node + " --ignore-daemonsets --delete-emptydir-data"}

@@ -11,20 +11,28 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
+// The commands add nodes to the annotation and remove them. No operator runs, so a start is interrupted when it begins to wait.
 func TestNodeMaintenance(t *testing.T) {
-	w := plugintest.NewWorld(t)
 	const key = names.NodeMaintenanceAnnotation
-	a, b := w.Namespace+"-a", w.Namespace+"-b"
-	w.ExpectRequest(key, "", "not found")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), a))
+	w := plugintest.NewWorld(t)
+	nodeA := w.Namespace + "-a"
+	nodeB := w.Namespace + "-b"
+
+	// A node that does not exist is refused.
+	w.ExpectRequest(key, "", "not found")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
+
+	// A condition that is already True for another node must not pass for the operator's answer.
 	w.Cluster.Status.Conditions = []cephv1.Condition{{Type: names.ConditionNodeMaintenance, Status: corev1.ConditionTrue, Message: "of another node"}}
 	if err := w.Status().Update(t.Context(), w.Cluster); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{a, b} {
+	for _, name := range []string{nodeA, nodeB} {
 		w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}})
 	}
-	w.ExpectRequest(key, a, "the operator to notice")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), a))
-	w.ExpectRequest(key, a+","+b, "managePodBudgets is not set")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), b))
-	w.ExpectRequest(key, b, "no longer")(StopMaintenance(t.Context(), w.Plugin, w.Target(), a))
-	w.ExpectRequest(key, b, "nodes that are: "+b)(StopMaintenance(t.Context(), w.Plugin, w.Target(), a))
+	w.ExpectRequest(key, nodeA, "the operator to notice")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeA))
+	w.ExpectRequest(key, nodeA+","+nodeB, "managePodBudgets is not set")(StartMaintenance(w.UntilWaiting(), w.Plugin, w.Target(), nodeB))
+
+	// Stopping removes only the named node. A second stop names those that remain.
+	w.ExpectRequest(key, nodeB, "no longer")(StopMaintenance(t.Context(), w.Plugin, w.Target(), nodeA))
+	w.ExpectRequest(key, nodeB, "nodes that are: "+nodeB)(StopMaintenance(t.Context(), w.Plugin, w.Target(), nodeA))
 }

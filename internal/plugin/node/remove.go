@@ -29,8 +29,9 @@ type leavingNode struct {
 	name, host string
 	// object is nil if the Node is deleted.
 	object *corev1.Node
-	osds   []int
-	mons   []*appsv1.Deployment
+	// osds and mons are the daemons that must leave it.
+	osds []int
+	mons []*appsv1.Deployment
 }
 
 // unreachable reports whether Kubernetes cannot tell if the machine runs.
@@ -91,19 +92,27 @@ func Remove(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal
 	return followNodeRemoval(ctx, p, cluster, leaving, submitted)
 }
 
-// readLeavingNode finds a node by its hostname label or its name. It fails if the cluster has nothing to remove.
+// readLeavingNode finds the node that the user has typed, and its daemons. It fails if the cluster has nothing to remove.
+// typed can mean, in this order:
+//
+//   - a lost node whose hostname label another Node has taken over, which is returned without daemons;
+//   - the hostname label of a Node;
+//   - the name of a Node;
+//   - a deleted Node, which had that name and hostname.
 func readLeavingNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, typed string) (leavingNode, error) {
 	leaving := leavingNode{name: typed, host: typed}
 	var nodes corev1.NodeList
 	if err := p.Client.List(ctx, &nodes); err != nil {
 		return leaving, plugin.Explain(err, "listing Nodes")
 	}
+
 	byName := slices.IndexFunc(nodes.Items, func(node corev1.Node) bool { return node.Name == typed })
 	if byName >= 0 {
 		leaving.object = &nodes.Items[byName]
 		leaving.host = cmp.Or(leaving.object.Labels[corev1.LabelHostname], typed)
 	}
 
+	// otherWithHostname returns the index of a Node that has this hostname label and is not named typed, or -1.
 	otherWithHostname := func(host string) int {
 		return slices.IndexFunc(nodes.Items, func(node corev1.Node) bool {
 			return node.Name != typed && node.Labels[corev1.LabelHostname] == host
@@ -134,6 +143,7 @@ func readLeavingNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluste
 		return leaving, err
 	}
 
+	// A node without daemons can still be removed, to end the fence that it has or is about to get.
 	listed := plugin.LostNode(c, leaving.name) != nil || isRequested(c, names.GoneNodesAnnotation, leaving.name)
 	mayNeedFence := listed && leaving.unreachable()
 	if len(leaving.osds)+len(leaving.mons) == 0 && !mayNeedFence {
@@ -166,8 +176,8 @@ func monsOn(ctx context.Context, p *plugin.Plugin, namespace string, n leavingNo
 	return mons, nil
 }
 
-// confirmNodeRemoval says what happens to the node. One that does not answer takes another word, because only the user can
-// know that its machine is off.
+// confirmNodeRemoval says what happens to the node, and asks for the confirmation. An unreachable node needs another word,
+// GoneConfirmation, because only the user can know that its machine is off. given is the value of --confirm.
 func confirmNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, leaving leavingNode, given string) error {
 	var effects []string
 	if len(leaving.osds) > 0 {
@@ -244,7 +254,8 @@ func followNodeRemoval(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClus
 	return err
 }
 
-// leftOnNode says what a node's removal waits for once its OSDs have been followed, or returns "".
+// leftOnNode says what a node's removal still waits for after osd.Follow has returned, or returns "". It checks the OSDs,
+// then the mons, and then the node's fence. It fails if an OSD or a mon is going to stay.
 func leftOnNode(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, leaving leavingNode) (string, error) {
 	osds, err := osd.Deployments(ctx, p, c.Namespace)
 	if err != nil {

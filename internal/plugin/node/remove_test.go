@@ -18,13 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
+// Node n1 has only mon c. A watched removal succeeds if the mon's Deployment goes, and fails if only its request does.
 func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 	for name, c := range map[string]struct {
 		monLeaves bool
 		want      string
 	}{
-		"the mon is replaced": {true, "node n1: removed"},
-		"its move fails":      {false, "mon c stays on node n1"},
+		"the mon is replaced": {monLeaves: true, want: "node n1: removed"},
+		"its move fails":      {monLeaves: false, want: "mon c stays on node n1"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := plugintest.NewWorld(t)
@@ -34,6 +35,7 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 			mon.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 			w.Add(mon)
 
+			// The operator answers as soon as the plugin waits for the mon.
 			w.Plugin.Err = plugintest.OnWrite(func(line string) {
 				if !strings.Contains(line, "waiting for mon c to be replaced") {
 					return
@@ -59,6 +61,8 @@ func TestWatchedNodeRemovalEndsWithTheMon(t *testing.T) {
 	}
 }
 
+// Node a is lost, and the new Node a.example.com has the same hostname label and runs mon c. Removing a must declare it gone,
+// and leave that mon alone.
 func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 	for name, c := range map[string]struct {
 		hostname string
@@ -79,11 +83,13 @@ func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
+
 			w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "a.example.com", Labels: hostname}})
 			mon := w.OSD.DeepCopy()
 			mon.ObjectMeta = metav1.ObjectMeta{Namespace: w.Namespace, Name: "rook-ceph-mon-c", Labels: map[string]string{"app": names.Mon.App(), "mon": "c"}}
 			mon.Spec.Template.Spec.NodeSelector = hostname
 			w.Add(mon)
+
 			w.Cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeFenced}}
 			if err := w.Status().Update(t.Context(), w.Cluster); err != nil {
 				t.Fatal(err)
@@ -106,34 +112,39 @@ func TestRemovingALostNodeSparesTheSuccessorWithItsHostname(t *testing.T) {
 	}
 }
 
+// osd.5 is on the Node n1.example.com, whose hostname is n1. The steps run in order, and request its removal by ID or by node.
 func TestRemove(t *testing.T) {
+	const noError = "<nil>"
 	w := plugintest.NewWorld(t)
 	w.OSD.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: "n1"}
 	if err := w.Update(t.Context(), w.OSD); err != nil {
 		t.Fatal(err)
 	}
 	w.Add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1"}}})
-	for _, c := range []struct {
-		r         osd.Removal
-		err, want string
+
+	for _, step := range []struct {
+		removal                 osd.Removal
+		wantErr, wantAnnotation string
 	}{
-		{osd.Removal{IDs: []int{5}}, "--confirm yes-really-remove-osd-5", ""},
-		{osd.Removal{IDs: []int{5, 9}, Confirm: "yes-really-remove-osd-5,9"}, "no osd.9", ""},
-		{osd.Removal{Host: "n2", Confirm: "yes-really-remove-node-n2"}, "hostname=n2", ""},
-		{osd.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}, "<nil>", "yes-really-remove-osd-5"},
-		{osd.Removal{Host: "n1.example.com", Cancel: true}, "<nil>", ""},
-		{osd.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1"}, "<nil>", "yes-really-remove-node-n1"},
+		{removal: osd.Removal{IDs: []int{5}}, wantErr: "--confirm yes-really-remove-osd-5"},
+		{removal: osd.Removal{IDs: []int{5, 9}, Confirm: "yes-really-remove-osd-5,9"}, wantErr: "no osd.9"},
+		{removal: osd.Removal{Host: "n2", Confirm: "yes-really-remove-node-n2"}, wantErr: "hostname=n2"},
+		{removal: osd.Removal{IDs: []int{5}, Confirm: "yes-really-remove-osd-5"}, wantErr: noError, wantAnnotation: "yes-really-remove-osd-5"},
+		{removal: osd.Removal{Host: "n1.example.com", Cancel: true}, wantErr: noError},
+		{removal: osd.Removal{Host: "n1", Confirm: "yes-really-remove-node-n1"}, wantErr: noError, wantAnnotation: "yes-really-remove-node-n1"},
 	} {
 		remove := osd.Remove
-		if c.r.Host != "" {
+		if step.removal.Host != "" {
 			remove = Remove
 		}
-		err := remove(t.Context(), w.Plugin, w.Target(), c.r)
-		if got := w.Annotations()[names.RemoveAnnotation]; got != c.want || !strings.Contains(fmt.Sprint(err), c.err) {
-			t.Errorf("%+v: annotation %q, error %v", c.r, got, err)
+		err := remove(t.Context(), w.Plugin, w.Target(), step.removal)
+
+		if got := w.Annotations()[names.RemoveAnnotation]; got != step.wantAnnotation || !strings.Contains(fmt.Sprint(err), step.wantErr) {
+			t.Errorf("%+v: annotation %q and error %v, want %q and %s", step.removal, got, err, step.wantAnnotation, step.wantErr)
 		}
 	}
+
 	if _, err := osd.RequestReplace(osd.OSD{ID: 5, Deployment: w.OSD}, "", spec.NoConsent); err == nil {
-		t.Error("a replacement is requested during a removal")
+		t.Error("RequestReplace succeeded during a removal, want an error")
 	}
 }

@@ -18,7 +18,7 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 		return none, err
 	}
 	entry := plugin.LostNode(cluster, name)
-	if !mayHaveEntries(entry) {
+	if !mayHaveBlocklistEntries(entry) {
 		return none, fmt.Errorf("node %s is neither Fenced nor Blocklisted; kubectl castellan -n %s status lists the nodes that are", name, cluster.Namespace)
 	}
 
@@ -34,11 +34,13 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 	}
 
 	before := *entry
-	polls := 0
+	lagPolls := 0
 	err = p.AwaitCluster(ctx, cluster, func(context.Context) (string, error) {
 		entry := plugin.LostNode(cluster, name)
 		unchanged := entry != nil && entry.State == before.State && entry.Reason == before.Reason
 
+		// The order matters: the cases after the second apply only once the operator has removed the request.
+		// A node with an incomplete fence was not Blocklisted to begin with, so success also needs a change of its entry.
 		switch {
 		case isRequested(cluster, names.UnfenceNodesAnnotation, name) && entry != nil:
 			return "the operator: " + plugin.DescribeLostNode(entry), nil
@@ -46,8 +48,8 @@ func Unfence(ctx context.Context, p *plugin.Plugin, target plugin.Target, name, 
 			return "the operator to finish", nil
 		case !isBlocklisted(entry) && !unchanged:
 			return "", nil
-		case polls < statusLagPolls:
-			polls++
+		case lagPolls < statusLagPolls:
+			lagPolls++
 			return "the status: " + plugin.DescribeLostNode(entry), nil
 		}
 		return "", fmt.Errorf("the operator did not unfence the node: %s", plugin.DescribeLostNode(entry))
@@ -62,8 +64,9 @@ func isBlocklisted(n *cephv1.LostNode) bool {
 	return n != nil && (n.State == cephv1.NodeFenced || n.State == cephv1.NodeBlocklisted)
 }
 
-// mayHaveEntries is also true for a node whose fence is incomplete. Such a node is Lost, and has one of these reasons.
-func mayHaveEntries(n *cephv1.LostNode) bool {
+// mayHaveBlocklistEntries reports whether Ceph may blocklist an address of the node. Besides a Fenced or Blocklisted node,
+// that is one whose fence is incomplete. Such a node is Lost, and has one of the reasons below.
+func mayHaveBlocklistEntries(n *cephv1.LostNode) bool {
 	incomplete := []string{"NameReused", "AddressShared", "AddressUnknown", "OtherVolumesAttached"}
 	return isBlocklisted(n) || (n != nil && slices.Contains(incomplete, n.Reason))
 }
