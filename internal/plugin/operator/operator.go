@@ -30,6 +30,7 @@ func Restart(ctx context.Context, p *plugin.Plugin, target plugin.Target) (plugi
 
 // Set stores a setting. It refuses one that the operator would not use.
 func Set(ctx context.Context, p *plugin.Plugin, target plugin.Target, key, value string) (plugin.Outcome, error) {
+	// The parser's message is written for the operator, which falls back to the default. That part does not apply here.
 	if _, problems := settings.Parse(map[string]string{key: value}); len(problems) > 0 {
 		return plugin.Outcome{}, fmt.Errorf("%s was not set: %s", key, strings.TrimSuffix(problems[0].Message, "; the default is used"))
 	}
