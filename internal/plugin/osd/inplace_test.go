@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// awaitingSwapInPlace returns an OSD that waits for its new disk, with the consent to one copy fewer, and is not destroyed.
 func awaitingSwapInPlace() OSD {
 	return OSD{
 		ID: 5,
@@ -29,6 +30,7 @@ func TestReplacementInPlaceCanBeCancelledUntilTheDestroy(t *testing.T) {
 		t.Errorf("RequestCancel = %+v, %v, want the request to be withdrawn", r, err)
 	}
 
+	// A watch must not take the end of such a replacement for a success.
 	now := time.Now()
 	waiting := Evaluate(awaitingSwapInPlace(), Progress{}, now, now)
 	restored := OSD{ID: 5, Deployment: deployment()}
@@ -45,6 +47,8 @@ func TestNamingTheDiskKeepsTheConsent(t *testing.T) {
 	}
 }
 
+// Adding a consent to a refused request removes the refusal. A watch then ignores the refusal that is still in the status,
+// unless the operator has written its annotation again.
 func TestConsentOutdatesTheRefusal(t *testing.T) {
 	o := OSD{
 		ID:          5,
@@ -60,20 +64,28 @@ func TestConsentOutdatesTheRefusal(t *testing.T) {
 	if p := Evaluate(o, Progress{amended: true}, now, now); p.Err == nil {
 		t.Errorf("Evaluate = %+v, want a refusal that the operator has stored again to end the command", p)
 	}
+
 	delete(o.Deployment.Annotations, names.ReplaceRefusedAnnotation)
 	if p := Evaluate(o, Progress{amended: true}, now, now); p.Done {
 		t.Errorf("Evaluate = %+v, want it to wait until the operator has checked the new request", p)
 	}
 }
 
+// --one-copy-fewer is refused for OSDs on different disks.
 func TestConsentIsForOneDisk(t *testing.T) {
 	on := func(id int, host, serial string) *appsv1.Deployment {
 		d := deployment(names.OSDRecordAnnotation, fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"path":"/dev/vg/lv%[1]d","disk":"sd%[2]s","serial":%[2]q}}`, id, serial))
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: host}
 		return d
 	}
-	deployments := map[int]*appsv1.Deployment{0: on(0, "n1", "a"), 1: on(1, "n1", "a"), 2: on(2, "n1", "b"), 3: on(3, "n2", "a")}
+	deployments := map[int]*appsv1.Deployment{
+		0: on(0, "n1", "a"),
+		1: on(1, "n1", "a"), // the same disk
+		2: on(2, "n1", "b"), // another disk of the node
+		3: on(3, "n2", "a"), // the same serial on another node
+	}
 
+	// osd.9 does not exist, which another check reports.
 	for other, wantRefused := range map[int]bool{1: false, 2: true, 3: true, 9: false} {
 		if err := onOneDisk(deployments, []int{0, other}); (err != nil) != wantRefused {
 			t.Errorf("osd.0 and osd.%d: the error is %v, want one: %v", other, err, wantRefused)

@@ -73,7 +73,7 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 	}
 
 	rows, problems := new(inventory.Parser).Join(objects, fsid)
-	live, err := osdsInCeph(ctx, p, c.Namespace)
+	live, cephErr := osdsInCeph(ctx, p, c.Namespace) // the error becomes one of the listing's Problems
 	byID := joinOSDs(rows, live)
 
 	for _, r := range plugin.ReplacementsOf(c) {
@@ -88,7 +88,7 @@ func listOf(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (Listi
 		list.OSDs = append(list.OSDs, *byID[id])
 	}
 
-	for _, problem := range append(problems, err) {
+	for _, problem := range append(problems, cephErr) {
 		if problem != nil {
 			list.Problems = append(list.Problems, problem.Error())
 		}
@@ -104,7 +104,8 @@ type cephOSDs struct {
 	usage    cephosd.Usage
 }
 
-// osdsInCeph returns nil if the mons do not answer. The usage needs a mgr too, and is empty without one.
+// osdsInCeph reads Ceph's view. It returns nil if the mons do not answer. If only the metadata or the usage, which needs
+// a mgr, cannot be read, it returns what it has together with the error.
 func osdsInCeph(ctx context.Context, p *plugin.Plugin, namespace string) (*cephOSDs, error) {
 	operator, err := p.Connect(ctx, namespace)
 	if err != nil {
@@ -145,6 +146,7 @@ func joinOSDs(rows inventory.Rows, live *cephOSDs) map[int]*ListedOSD {
 	byID := map[int]*ListedOSD{}
 	for id, row := range rows {
 		if row.Workload.Exists() {
+			// Until Ceph says otherwise below, an OSD is not taken to be up.
 			byID[id] = listedFromRecord(id, row.CurrentDisk(), stateIfAbsent, false)
 		}
 	}
@@ -217,6 +219,7 @@ func currentDiskName(scanned string, m cephosd.Metadata) string {
 		}
 	}
 
+	// Ceph reports sdb for an OSD on sdb2, so a scanned partition of that disk is the more exact name.
 	number, onThatDisk := strings.CutPrefix(scanned, "/dev/"+disk)
 	isPartition := onThatDisk && partitionNumber.MatchString(number)
 	if disk == "" || isPartition || strings.HasPrefix(scanned, "pvc/") {
@@ -225,9 +228,12 @@ func currentDiskName(scanned string, m cephosd.Metadata) string {
 	return "/dev/" + disk
 }
 
+// listedFromRecord returns the row of an OSD whose disk the record describes. up says whether Ceph reports the OSD as up.
 func listedFromRecord(id int, r reports.Record, state string, up bool) *ListedOSD {
 	o := &ListedOSD{ID: id, Node: r.Node, Disk: r.Data.Path, Serial: r.Data.Serial, Class: r.DeviceClass, State: state}
-	if r.Data.Disk != "" { // below a logical volume
+
+	// Path may be that of a logical volume. The user needs the physical disk below it.
+	if r.Data.Disk != "" {
 		o.Disk = path.Join("/dev", path.Base(r.Data.Disk))
 	}
 

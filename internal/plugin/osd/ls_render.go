@@ -85,7 +85,7 @@ func showDisks(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids
 		return false, ctx.Err()
 	}
 
-	// The request needs fewer permissions than the list, and also works without it.
+	// Listing needs more permissions than the request does, so a failure is shown and does not stop the command.
 	if err != nil {
 		list = Listing{Problems: []string{err.Error()}, cluster: c}
 	}

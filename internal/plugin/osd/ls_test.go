@@ -9,29 +9,41 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
+// The Deployment of osd.4 records the UUID "a" on sdb. The node's last scan and Ceph may each say something else, and the list
+// must show the disk that the OSD is on now. The disk with the UUID x has the serial S-x.
 func TestListedDiskAgreesWithCeph(t *testing.T) {
-	old := recordOn("a", "sdb")
+	recorded := recordOn("a", "sdb")
+	up := cephosd.OSD{UUID: "a", Up: true}
+
 	for _, c := range []struct {
 		name     string
 		scanned  reports.Record
-		entry    cephosd.OSD
+		inCeph   cephosd.OSD
 		metadata cephosd.Metadata
-		want     string
+		// want is the disk and its serial.
+		want string
 	}{
-		{"a reboot has renamed the disk", old, cephosd.OSD{UUID: "a", Up: true}, cephosd.Metadata{Devices: "sdc"}, "/dev/sdc S-a"},
-		{"the name from a stopped OSD may be older than the scan", old, cephosd.OSD{UUID: "a"}, cephosd.Metadata{Devices: "sdc"}, "/dev/sdb S-a"},
-		{"a partition keeps its number", recordOn("a", "sdb2"), cephosd.OSD{UUID: "a", Up: true}, cephosd.Metadata{Devices: "sdb"}, "/dev/sdb2 S-a"},
-		{"the metadata device is not listed", old, cephosd.OSD{UUID: "a", Up: true}, cephosd.Metadata{Devices: "sda,sdc", BdevPath: "/dev/sdc"}, "/dev/sdc S-a"},
-		{"the ID went to another disk", recordOn("b", "sdd"), cephosd.OSD{UUID: "b"}, cephosd.Metadata{}, "/dev/sdd S-b"},
-		{"the ID went to a disk that was not scanned", old, cephosd.OSD{UUID: "b"}, cephosd.Metadata{}, " "},
-		{"a destroyed OSD shows the disk to pull", old, cephosd.OSD{State: []string{"destroyed"}}, cephosd.Metadata{}, "/dev/sdb S-a"},
+		{name: "a reboot has renamed the disk", scanned: recorded, inCeph: up, metadata: cephosd.Metadata{Devices: "sdc"}, want: "/dev/sdc S-a"},
+		{
+			name:    "the name from a stopped OSD may be older than the scan",
+			scanned: recorded, inCeph: cephosd.OSD{UUID: "a"}, metadata: cephosd.Metadata{Devices: "sdc"}, want: "/dev/sdb S-a",
+		},
+		{name: "a partition keeps its number", scanned: recordOn("a", "sdb2"), inCeph: up, metadata: cephosd.Metadata{Devices: "sdb"}, want: "/dev/sdb2 S-a"},
+		{
+			name:    "the metadata device is not listed",
+			scanned: recorded, inCeph: up, metadata: cephosd.Metadata{Devices: "sda,sdc", BdevPath: "/dev/sdc"}, want: "/dev/sdc S-a",
+		},
+		{name: "the ID went to another disk", scanned: recordOn("b", "sdd"), inCeph: cephosd.OSD{UUID: "b"}, want: "/dev/sdd S-b"},
+		{name: "the ID went to a disk that was not scanned", scanned: recorded, inCeph: cephosd.OSD{UUID: "b"}, want: " "},
+		{name: "a destroyed OSD shows the disk to pull", scanned: recorded, inCeph: cephosd.OSD{State: []string{"destroyed"}}, want: "/dev/sdb S-a"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			c.entry.ID = 4
-			c.metadata.ID = 4
-			rows := inventory.Rows{4: {Disks: []reports.Record{c.scanned}, Workload: inventory.Workload{Record: old}}}
+			const id = 4
+			c.inCeph.ID = id
+			c.metadata.ID = id
+			rows := inventory.Rows{id: {Disks: []reports.Record{c.scanned}, Workload: inventory.Workload{Record: recorded}}}
 
-			listed := joinOSDs(rows, &cephOSDs{entries: []cephosd.OSD{c.entry}, metadata: []cephosd.Metadata{c.metadata}})[4]
+			listed := joinOSDs(rows, &cephOSDs{entries: []cephosd.OSD{c.inCeph}, metadata: []cephosd.Metadata{c.metadata}})[id]
 
 			if got := listed.Disk + " " + listed.Serial; got != c.want {
 				t.Errorf("disk and serial = %q, want %q", got, c.want)

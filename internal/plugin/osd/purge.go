@@ -21,19 +21,21 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// RemoveStopped removes the OSDs in removal.IDs, which must not be running, and waits. Progress goes to Err.
-// It returns an error unless all are gone or replaced instead, so also if a removal is cancelled or ctx ends.
+// RemoveStopped implements "rook purge-osd". It removes the OSDs in removal.IDs, which must not be running, and waits.
+// With removal.Force, an OSD whose data has nowhere to go is replaced instead; see replaceInstead.
+// It returns an error unless each OSD is gone or being replaced, so also if a removal is cancelled or ctx ends.
 func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, removal Removal) (plugin.Outcome, error) {
 	cluster, err := p.ManagedCluster(ctx, target)
 	if err != nil {
 		return plugin.Outcome{}, err
 	}
 
-	progress := *p
-	progress.Out = cmp.Or(p.Err, io.Discard)
+	// Standard output is for the result, which may be JSON, so Remove prints to standard error.
+	toStderr := *p
+	toStderr.Out = cmp.Or(p.Err, io.Discard)
 	removal.Watch = true
 	removal.OnlyStopped = true
-	removeErr := Remove(ctx, &progress, target, removal)
+	removeErr := Remove(ctx, &toStderr, target, removal)
 	mayReplace := removal.Force && errors.Is(removeErr, errRefused)
 	if removeErr != nil && !mayReplace {
 		return plugin.Outcome{}, removeErr
@@ -43,6 +45,7 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 		return plugin.Outcome{}, err
 	}
 
+	// An OSD that still has a Deployment is a failure, unless its removal can become a replacement.
 	var replaced []string
 	for _, id := range removal.IDs {
 		o, err := readOSD(ctx, p, cluster, id)
@@ -80,16 +83,17 @@ func RemoveStopped(ctx context.Context, p *plugin.Plugin, target plugin.Target, 
 // and patches Deployments.
 func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) error {
 	var errs []error
-	waiting := map[int]types.UID{}
+	requestedOn := map[int]types.UID{}
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
 
 	ids := slices.Compact(slices.Sorted(slices.Values(r.IDs)))
 	for {
+		// Poll each OSD, and drop those that are done or have failed.
 		ids = slices.DeleteFunc(ids, func(id int) bool {
-			message, done, err := purgeStep(ctx, p, namespace, id, r, waiting)
+			message, done, err := purgeStep(ctx, p, namespace, id, r, requestedOn)
 			if apierrors.IsConflict(err) {
-				return false
+				return false // the next poll tries again
 			}
 			if err == nil && message != "" {
 				_, err = fmt.Fprintf(p.Out, "osd.%d: %s\n", id, message)
@@ -110,20 +114,21 @@ func Purge(ctx context.Context, p *plugin.Plugin, namespace string, r Removal) e
 		}
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(waiting)) {
+	for _, id := range slices.Sorted(maps.Keys(requestedOn)) {
 		errs = append(errs, awaitAcceptance(ctx, p, namespace, id))
 	}
 	return errors.Join(errs...)
 }
 
-// purgeStep polls one OSD. waiting holds the Deployment UIDs of the requests made so far.
+// purgeStep polls one OSD. The first call requests its removal, and records the UID of its Deployment in requestedOn.
+// Later calls look for the operator's answer. message is for the user, and may be "".
 func purgeStep(
-	ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, waiting map[int]types.UID,
+	ctx context.Context, p *plugin.Plugin, namespace string, id int, removal Removal, requestedOn map[int]types.UID,
 ) (message string, done bool, err error) {
 	o := OSD{ID: id, Deployment: &appsv1.Deployment{}}
 	deployment := o.Deployment
 	err = p.Client.Get(ctx, types.NamespacedName{Namespace: namespace, Name: spec.Name(id)}, deployment)
-	uid, requested := waiting[id]
+	uid, requested := requestedOn[id]
 	if requested && apierrors.IsNotFound(err) {
 		return "removed", true, nil
 	}
@@ -131,11 +136,12 @@ func purgeStep(
 		return "", true, err
 	}
 
+	// The order matters: with Force, a refusal for lack of room leads to a replacement, and only other refusals fail.
 	switch {
 	case requested && deployment.UID != uid: // a new OSD has taken the id
 		return "removed", true, nil
 	case requested && !o.hasAnnotation(names.RemoveAnnotation):
-		// After a failure, the Job's next pod would request the removal again.
+		// This must not be an error, or the Job would start another pod, which would request the removal again.
 		return "skipped because its removal was cancelled", true, nil
 	case requested && removal.Force && o.lacksRoom():
 		request := replaceInstead(o)
@@ -158,7 +164,7 @@ func purgeStep(
 	if err := patch(ctx, p, deployment, request); err != nil {
 		return "", false, err
 	}
-	waiting[id] = deployment.UID
+	requestedOn[id] = deployment.UID
 	return "removal requested; waiting for the operator, which must be running (see status.storage.replacements of the CephCluster)", false, nil
 }
 
@@ -170,7 +176,7 @@ func (o OSD) lacksRoom() bool {
 
 // replaceInstead turns a removal that lacks room into a replacement in place. Rook's users force a purge to swap such a
 // disk. The replacement does that too, but destroys nothing until the new disk is there and Ceph has all data.
-// The OSD is down already, so it takes no consent, and the purge Job's admission policy allows none.
+// The request has no spec.Consent: the OSD is down already and needs none, and the purge Job's admission policy allows none.
 func replaceInstead(o OSD) Request {
 	return Request{
 		Set:    map[string]string{names.ReplaceAnnotation: spec.Confirmation(o.ID)},
@@ -180,8 +186,8 @@ func replaceInstead(o OSD) Request {
 	}
 }
 
-// acceptancePolls limits the wait for the operator's answer to replaceInstead. An earlier refusal is no answer: it
-// may be that of the removal, or may end when the other OSDs of a shared disk are requested.
+// acceptancePolls limits the wait for the operator to accept replaceInstead. A refusal does not end that wait early, because
+// it may be left from the removal, or may be lifted once the other OSDs of a shared disk have their requests.
 const acceptancePolls = 60
 
 // awaitAcceptance fails unless the operator accepts any replacement that is requested for an OSD. Rook's users wipe

@@ -51,8 +51,9 @@ func cancelRemoval(o OSD) (Request, error) {
 
 // Removal selects OSDs to remove.
 type Removal struct {
-	// IDs lists the OSDs, unless Host, the hostname label or the name of a node, selects that whole node for node.Remove.
-	IDs  []int
+	// IDs lists the OSDs for Remove.
+	IDs []int
+	// Host is set instead of IDs for node.Remove, which removes a whole node. It is the node's hostname label or its name.
 	Host string
 	// Confirm is the value of --confirm.
 	Confirm string
@@ -60,7 +61,7 @@ type Removal struct {
 	Cancel, Watch bool
 	// OnlyStopped refuses a running OSD. PreservePVCs keeps the PVCs of those in IDs.
 	OnlyStopped, PreservePVCs bool
-	// Force is Rook's flag for an OSD whose data has nowhere to go. See replaceInstead.
+	// Force is Rook's flag --force. If an OSD's data has nowhere to go, the OSD is then replaced in place instead of being purged.
 	Force bool
 }
 

@@ -21,7 +21,8 @@ import (
 // ReplaceOptions are the flags of osd replace.
 type ReplaceOptions struct {
 	// With is the new device's path, spec.SameDisk, or "".
-	With    string
+	With string
+	// Consent is set by --one-copy-fewer or --accept-loss.
 	Consent spec.Consent
 	// Metadata selects the metadata device of the first OSD, with all OSDs on it, instead of the OSDs' data disks.
 	Metadata bool
@@ -53,20 +54,21 @@ func Replace(ctx context.Context, p *plugin.Plugin, target plugin.Target, ids []
 		return err
 	}
 
-	// The question is asked from within the request, so that it also covers an OSD whose state has changed since the check.
+	// The user is asked at most once, and only if a request endangers an OSD. The Check below asks before anything is written.
+	// The question is part of building a request, so that Submit asks too if an OSD's state has changed since that Check.
 	confirm := sync.OnceValue(func() error { return confirmReplacement(ctx, p, cluster, ids, opt) })
-	confirmed := func(o OSD) (Request, error) {
+	buildAndConfirm := func(o OSD) (Request, error) {
 		r, err := build(o)
 		if err != nil || !r.endangersOSD() {
 			return r, err
 		}
 		return r, confirm()
 	}
-	if err := Check(ctx, p, cluster, ids, confirmed); err != nil {
+	if err := Check(ctx, p, cluster, ids, buildAndConfirm); err != nil {
 		return err
 	}
 
-	submitted, err := Submit(ctx, p, cluster, ids, confirmed)
+	submitted, err := Submit(ctx, p, cluster, ids, buildAndConfirm)
 	if err != nil {
 		return err
 	}
@@ -93,7 +95,8 @@ func confirmReplacement(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClu
 		}
 	}
 
-	// A mistyped ID is most likely that of a working OSD. A confirmation that is given must be right in any case.
+	// The prompt guards against a mistyped ID, which is most likely that of a working OSD. So OSDs that are all down need
+	// none, unless a loss is accepted. If --confirm is given anyway, it must be right.
 	if !mayWork && opt.Consent != spec.AcceptLoss && opt.Confirm == "" {
 		return nil
 	}
@@ -123,6 +126,7 @@ func (opt ReplaceOptions) effect(osds string) string {
 	return osds + " will be drained and destroyed, and then rebuilt on a new disk"
 }
 
+// checkOneDisk reads the OSDs' Deployments, and returns an error if the OSDs are on several disks.
 func checkOneDisk(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, ids []int) error {
 	deployments, err := Deployments(ctx, p, c.Namespace)
 	if err != nil {
@@ -151,16 +155,19 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 		return Request{}, err
 	}
 
-	// A request without --same-disk is one for a swap. Only the consent to stop a working OSD adds to a rebuild.
-	followsRebuild := with == "" && spec.OnSameDisk(o.Deployment.Annotations)
-	addsToRebuild := followsRebuild && consent == spec.OneCopyFewer && o.replaceRequested()
+	// The user may have asked for a rebuild on the same disk, and now run the command without --same-disk. That turns the
+	// rebuild into a swap, as needed when the disk has failed after all. The exception is --one-copy-fewer, which only adds
+	// that consent to the rebuild.
+	repeatsWithoutSameDisk := with == "" && spec.OnSameDisk(o.Deployment.Annotations)
+	keepsSameDisk := repeatsWithoutSameDisk && consent == spec.OneCopyFewer && o.replaceRequested()
+
 	consequence := consequences[consent]
-	if addsToRebuild || (with == spec.SameDisk && consent == spec.OneCopyFewer) {
+	if keepsSameDisk || (with == spec.SameDisk && consent == spec.OneCopyFewer) {
 		consequence = "; if it cannot be drained, it is stopped and erased without a swap, and its data has one copy fewer until it is filled again"
 	}
 
 	request := Request{Set: map[string]string{}}
-	if !o.replaceRequested() || o.lacks(consent) {
+	if !o.replaceRequested() || o.needsRewrite(consent) {
 		request.Set[names.ReplaceAnnotation] = consent.Added(spec.Confirmation(o.ID))
 		request.Message = fmt.Sprintf("osd.%d: replacement requested%s", o.ID, consequence)
 	} else {
@@ -168,7 +175,7 @@ func RequestReplace(o OSD, with string, consent spec.Consent) (Request, error) {
 	}
 	o.addNewDevice(&request, with)
 
-	if followsRebuild && !addsToRebuild {
+	if repeatsWithoutSameDisk && !keepsSameDisk {
 		request.Remove = append(request.Remove, names.ReplaceWithAnnotation)
 		request.Message += ", and is no longer on the same disk"
 	}
@@ -186,17 +193,19 @@ var consequences = map[spec.Consent]string{
 	spec.AcceptLoss: "; data stored only on it may be lost, if it is dead",
 }
 
-// lacks reports whether the OSD's request has yet to get a consent, or is only the operator's, which it may withdraw.
-// A request without a consent withdraws none.
-func (o OSD) lacks(consent spec.Consent) bool {
+// needsRewrite reports whether the OSD's existing request must be written again. That is so in two cases:
+//
+//   - The operator made the request, after it saw a swapped disk, and may withdraw it. It must become the user's own.
+//   - The user gives a consent that the request does not have. Giving no consent leaves an earlier one in place.
+func (o OSD) needsRewrite(consent spec.Consent) bool {
 	if spec.Replace.Automatic(o.Deployment) {
 		return true
 	}
 	return consent != spec.NoConsent && consent != spec.ConsentOf(o.Deployment.Annotations, o.ID)
 }
 
-// outdatedRefusal returns the annotations to remove when a request changes. It is a new request, which must not
-// expire because the earlier one was refused long ago.
+// outdatedRefusal returns the annotations of an earlier refusal, which must be removed when the request changes.
+// A request expires some time after its refusal, and the changed request must not expire because of the old one.
 func (o OSD) outdatedRefusal() []string {
 	if !o.hasAnnotation(names.ReplaceRefusedAnnotation) {
 		return nil
@@ -215,6 +224,7 @@ func (o OSD) addNewDevice(r *Request, with string) {
 // checkCanRequest returns an error if the OSD cannot accept a request now. repeated is true if the same request
 // is already present.
 func (o OSD) checkCanRequest(repeated bool) error {
+	// The operator is still at work although the request is gone, so the user has cancelled it.
 	withdrawn := !repeated && o.underway()
 	returnsToService := o.phase() == cephv1.OSDReplacementCancelling || !o.destroyed()
 	switch {
@@ -228,6 +238,7 @@ func (o OSD) checkCanRequest(repeated bool) error {
 	return o.checkNotPaused()
 }
 
+// otherOperationError says that the OSD is being removed or migrated, and how to cancel that.
 func (o OSD) otherOperationError() error {
 	return fmt.Errorf("osd.%d has a pending %s: cancel it by removing the annotation %s", o.ID, o.operation().Noun(), o.operation().Annotation())
 }

@@ -17,6 +17,7 @@ func RequestAbandon(o OSD) (Request, error) {
 		return Request{}, err
 	}
 
+	// Only an OSD that is destroyed and is not getting a new disk can be abandoned. The first case that applies says why not.
 	switch {
 	case o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID):
 		return Request{Message: fmt.Sprintf("osd.%d: abandonment was already requested", o.ID)}, nil
@@ -44,6 +45,7 @@ func Abandon(ctx context.Context, p *plugin.Plugin, target plugin.Target, id int
 		return err
 	}
 
+	// Submit builds the request again after a conflict, and the user must be asked only once.
 	confirm := sync.OnceValue(func() error {
 		what := fmt.Sprintf("osd.%d will be permanently purged from Ceph; its disk cannot be replaced afterwards", id)
 		return p.Confirm(what, spec.AbandonConfirmation(id), confirmation)

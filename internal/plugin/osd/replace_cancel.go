@@ -51,11 +51,12 @@ func CancelReplacement(ctx context.Context, p *plugin.Plugin, target plugin.Targ
 	if err != nil {
 		return err
 	}
+	named, others := all[0], all[1:]
 
 	// The others come first, so that they are cancelled even if it is too late for the named OSD.
 	var ids []int
-	for _, o := range all[1:] {
-		if all[0].replacesMetadata() && o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) && !o.destroyed() {
+	for _, o := range others {
+		if named.replacesMetadata() && o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) && !o.destroyed() {
 			ids = append(ids, o.ID)
 		}
 	}

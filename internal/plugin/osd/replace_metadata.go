@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// idsOnMetadataDevice returns the IDs of onMetadataDevice.
+// idsOnMetadataDevice returns id, followed by the IDs of the other OSDs on the same metadata device.
 func idsOnMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, id int) ([]int, error) {
 	all, err := onMetadataDevice(ctx, p, c, id)
 
@@ -61,11 +61,13 @@ func onMetadataDevice(ctx context.Context, p *plugin.Plugin, c *cephv1.CephClust
 func (o OSD) sharesMetadataDevice(other *appsv1.Deployment) bool {
 	mine, _ := reports.OnDeployment(o.Deployment)
 	record, known := reports.OnDeployment(other)
-	// From the handover until the Deployment is rebuilt, its record is still that of the old OSD.
-	outdated := OSD{Deployment: other}.rebuilt() && ptr.Deref(other.Spec.Replicas, 1) == 0
-	if !known || outdated || record.Host != mine.Host {
+	// An OSD that was just rebuilt has the record of the old OSD on its Deployment until that is scaled up again.
+	recordOutdated := OSD{Deployment: other}.rebuilt() && ptr.Deref(other.Spec.Replicas, 1) == 0
+	if !known || recordOutdated || record.Host != mine.Host {
 		return false
 	}
+
+	// A rebuilt OSD has a new UUID, so it no longer matches its entry among the members.
 	if members := o.accepted().OnMetadataDevice; members != nil {
 		return members[record.ID] == record.UUID
 	}
@@ -90,7 +92,7 @@ func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) 
 	}
 
 	request := Request{Set: map[string]string{}}
-	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.lacks(consent) {
+	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.needsRewrite(consent) {
 		request.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
 		request.Remove = o.outdatedRefusal()
 		request.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])

@@ -38,6 +38,7 @@ func (r Replacements) Render(out io.Writer) error {
 		page.Text(fmt.Sprintf("No OSD of %s/%s is being replaced, removed or migrated.", r.cluster.Namespace, r.cluster.Name))
 	}
 
+	// Entries that are alike are listed in the paragraph of the first of them. With -o wide, each has its own.
 	for i, first := range entries {
 		isAlike := func(other cephv1.OSDReplacement) bool { return !page.Wide() && alike(first, other) }
 		if slices.ContainsFunc(entries[:i], isAlike) {
@@ -96,8 +97,9 @@ func writeEntry(page display.Page, c *cephv1.CephCluster, entry cephv1.OSDReplac
 // replaceCommand matches the commands that the operator's refusals offer.
 var replaceCommand = regexp.MustCompile(`(kubectl castellan osd replace(?: \d+)+(?: --(?:metadata|same-disk|one-copy-fewer|accept-loss))*)[,;]? ?`)
 
-// writeRefusal keeps the commands in a refusal from being wrapped. A refusal does not mark its remedy and may quote a
-// node, so only these few commands get a line of their own, and each of them asks before it takes a working OSD out.
+// writeRefusal writes the text of a refusal, with each command on a line of its own so that it can be copied. Unlike other
+// messages, a refusal does not mark its remedy, and it may quote an untrusted node. So only the commands that replaceCommand
+// matches are set apart. A forged one does little harm, because each asks before it takes a working OSD out.
 func writeRefusal(page display.Page, namespace, text string) {
 	for {
 		match := replaceCommand.FindStringSubmatchIndex(text)
@@ -106,8 +108,10 @@ func writeRefusal(page display.Page, namespace, text string) {
 			return
 		}
 
-		page.Text(text[:match[0]])
-		page.Command(plugin.ForUser(text[match[2]:match[3]], namespace))
+		before := text[:match[0]]
+		command := text[match[2]:match[3]] // without the punctuation that follows it
+		page.Text(before)
+		page.Command(plugin.ForUser(command, namespace))
 		text = text[match[1]:]
 	}
 }

@@ -21,125 +21,145 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
-func ask(w *plugintest.World, request func(OSD) (Request, error)) error {
+// submit builds a request for osd.5 and applies it.
+func submit(w *plugintest.World, build func(OSD) (Request, error)) error {
 	w.Helper()
-	_, err := Submit(w.Context(), w.Plugin, w.Cluster, []int{5}, request)
+	_, err := Submit(w.Context(), w.Plugin, w.Cluster, []int{5}, build)
 	return err
 }
 
+// replace returns the builder of a request to replace a disk. with is the new disk, or "".
 func replace(with string) func(OSD) (Request, error) {
 	return func(o OSD) (Request, error) { return RequestReplace(o, with, spec.NoConsent) }
 }
 
 // Requesting, naming a disk, a late cancel and abandoning change only the expected annotations.
+// The annotation "mine" is the user's own, and must stay.
 func TestWrites(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	if err := ask(w, replace("")); err != nil {
+	if err := submit(w, replace("")); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]string{"mine": "stays", "osd.rook.io/replace": "yes-really-replace-osd-5"}, w.Annotations()); diff != "" {
-		t.Errorf("asked (-want +got):\n%s", diff)
+		t.Errorf("annotations after the request (-want +got):\n%s", diff)
 	}
+
 	version := w.OSD.ResourceVersion
-	if err := ask(w, replace("")); err != nil {
+	if err := submit(w, replace("")); err != nil {
 		t.Fatal(err)
 	}
-	if w.Annotations(); w.OSD.ResourceVersion != version {
-		t.Error("asking again has written")
+	w.Annotations() // reads w.OSD again
+	if w.OSD.ResourceVersion != version {
+		t.Error("repeating the request has changed the Deployment, want no write")
 	}
-	if err := ask(w, RequestCancel); err != nil {
+
+	if err := submit(w, RequestCancel); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]string{"mine": "stays"}, w.Annotations()); diff != "" {
-		t.Errorf("cancelled (-want +got):\n%s", diff)
+		t.Errorf("annotations after the cancellation (-want +got):\n%s", diff)
 	}
-	const disk = "/dev/disk/by-id/wwn-0x1"
-	if err := ask(w, replace(disk)); err != nil {
+
+	// The operator destroys the OSD for a new request. It is then too late to cancel.
+	if err := submit(w, replace("/dev/disk/by-id/wwn-0x1")); err != nil {
 		t.Fatal(err)
 	}
-	w.Annotations()
+	w.Annotations() // reads w.OSD again
 	w.Annotate(names.ReplaceInProgressAnnotation, "true", names.ReadyForSwapAnnotation, "true")
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap})
-	if err := ask(w, RequestCancel); err == nil || !strings.Contains(err.Error(), "destroyed already") {
-		t.Errorf("cancelling a destroyed OSD: %v", err)
+	if err := submit(w, RequestCancel); err == nil || !strings.Contains(err.Error(), "destroyed already") {
+		t.Errorf("the error of a late cancellation is %v, want it to say that the OSD is destroyed already", err)
 	}
-	confirm := func(given string) func(OSD) (Request, error) {
+
+	// Abandoning it needs the exact confirmation, as the flag or typed at the prompt.
+	abandon := func(confirmFlag string) func(OSD) (Request, error) {
 		return func(o OSD) (Request, error) {
 			r, err := RequestAbandon(o)
 			if err != nil {
 				return r, err
 			}
-			return r, w.Plugin.Confirm("It is purged.", spec.AbandonConfirmation(5), given)
+			return r, w.Plugin.Confirm("It is purged.", spec.AbandonConfirmation(5), confirmFlag)
 		}
 	}
 	for _, given := range []string{"", "yes", "yes-really-purge-osd-6"} {
-		if err := ask(w, confirm(given)); err == nil || w.Annotations()[names.ReplaceAbandonAnnotation] != "" {
-			t.Errorf("%q: %v, %v", given, err, w.Annotations())
+		if err := submit(w, abandon(given)); err == nil || w.Annotations()[names.ReplaceAbandonAnnotation] != "" {
+			t.Errorf("with --confirm %q the error is %v and the annotations are %v, want an error and no request to abandon", given, err, w.Annotations())
 		}
 	}
+
 	w.Plugin.Interactive = true
 	for _, typed := range []string{"yes\n", ""} {
 		w.Plugin.In = strings.NewReader(typed)
-		if err := ask(w, confirm("")); err == nil || w.Annotations()[names.ReplaceAbandonAnnotation] != "" {
-			t.Errorf("typed %q: %v", typed, err)
+		if err := submit(w, abandon("")); err == nil || w.Annotations()[names.ReplaceAbandonAnnotation] != "" {
+			t.Errorf("after typing %q the error is %v and the annotations are %v, want an error and no request to abandon", typed, err, w.Annotations())
 		}
 	}
+
 	w.Plugin.In = strings.NewReader("yes-really-purge-osd-5\n")
-	if err := ask(w, confirm("")); err != nil {
+	if err := submit(w, abandon("")); err != nil {
 		t.Fatal(err)
 	}
-	if got := w.Annotations()[names.ReplaceAbandonAnnotation]; got != "yes-really-purge-osd-5" {
-		t.Errorf("abandoned: %q", got)
+	if got, want := w.Annotations()[names.ReplaceAbandonAnnotation], "yes-really-purge-osd-5"; got != want {
+		t.Errorf("the request to abandon is %q, want %q", got, want)
 	}
 }
 
-// A concurrent update is not overwritten: the request is validated again.
+// The operator destroys the OSD between the plugin's read and its write of a cancellation. The write must conflict, and
+// the second attempt must see that it is too late.
 func TestRace(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	raced := false
-	err := ask(w, func(o OSD) (Request, error) {
+
+	err := submit(w, func(o OSD) (Request, error) {
 		if !raced {
 			raced = true
-			w.Annotations()
+			w.Annotations() // reads w.OSD again
 			w.Annotate(names.ReplaceInProgressAnnotation, "true", names.ReplaceAnnotation, "yes-really-replace-osd-5", names.ReadyForSwapAnnotation, "true")
 			return Request{Remove: []string{names.ReplaceAnnotation}, Message: "made on an old state"}, nil
 		}
 		return RequestCancel(o)
 	})
+
 	if err == nil || !strings.Contains(err.Error(), "destroyed already") {
-		t.Errorf("%v", err)
+		t.Errorf("the error is %v, want it to say that the OSD is destroyed already", err)
 	}
 	if w.Annotations()[names.ReplaceAnnotation] == "" {
 		t.Error("the request made on an old state was carried out")
 	}
 }
 
+// Replace changes nothing if one of the OSDs, or the cluster, does not exist.
 func TestNoSuchOSD(t *testing.T) {
 	w := plugintest.NewWorld(t)
+
 	err := Replace(t.Context(), w.Plugin, w.Target(), []int{5, 7}, ReplaceOptions{Confirm: "yes-really-replace-osd-5,7"})
 	if err == nil || !strings.Contains(err.Error(), "no osd.7") || !strings.Contains(err.Error(), "OSDs there: 5") {
-		t.Errorf("%v", err)
+		t.Errorf("the error is %v, want it to say that there is no osd.7, and to list osd.5", err)
 	}
 	if got := w.Annotations()[names.ReplaceAnnotation]; got != "" {
 		t.Errorf("osd.5 has the request %q, want none because osd.7 cannot take one", got)
 	}
+
 	err = Replace(t.Context(), w.Plugin, plugin.Target{Namespace: "default", Explicit: true}, []int{5}, ReplaceOptions{})
-	if err == nil || !strings.Contains(err.Error(), "no CephCluster in namespace default") {
-		t.Errorf("%v", err)
+	if want := "no CephCluster in namespace default"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("the error is %v, want one with %q", err, want)
 	}
 }
 
-// A replacement is followed to its end.
+// The test plays the operator through all phases of a replacement, while Follow runs beside it and must print each.
 func TestFollow(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	if err := ask(w, replace("")); err != nil {
+	if err := submit(w, replace("")); err != nil {
 		t.Fatal(err)
 	}
-	w.Annotations()
+	w.Annotations() // reads w.OSD again
+
 	done := make(chan error, 1)
 	observed := make(chan string, 100)
 	w.Plugin.Out = lines(observed)
 	go func() { done <- Follow(t.Context(), w.Plugin, w.Cluster, map[int]Request{5: {}}) }()
+
+	// expect waits until Follow prints a line with this text.
 	expect := func(part string) {
 		t.Helper()
 		for {
@@ -156,32 +176,40 @@ func TestFollow(t *testing.T) {
 		}
 	}
 	expect("waiting for the operator")
+
 	w.Annotate(names.ReplaceInProgressAnnotation, "true")
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "10% (9 of 10 PGs left)", Since: metav1.Now()})
 	expect("osd.5: Draining")
 	expect("osd.5: 10%")
+
 	w.Annotate(names.ReadyForSwapAnnotation, "true")
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementReadyForSwap, WaitingFor: "pull the disk (serial S1)", Since: metav1.Now()})
 	expect("pull the disk (serial S1)")
+
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementProvisioning, Since: metav1.Now()})
 	expect("Provisioning")
+
+	// The operator removes its annotations and the status entry. Follow ends only when the OSD is available.
 	w.Annotate(names.ReplaceInProgressAnnotation, "", names.ReadyForSwapAnnotation, "", names.ReplaceAnnotation, "")
 	w.Report()
 	expect("starting")
+
 	before := w.OSD.DeepCopy()
-	w.OSD.Status.Replicas, w.OSD.Status.ReadyReplicas, w.OSD.Status.AvailableReplicas = 1, 1, 1
+	w.OSD.Status.Replicas = 1
+	w.OSD.Status.ReadyReplicas = 1
+	w.OSD.Status.AvailableReplicas = 1
 	if err := w.Status().Patch(t.Context(), w.OSD, client.MergeFrom(before)); err != nil {
 		t.Fatal(err)
 	}
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
-	expectEnd := <-observed
-	if !strings.Contains(expectEnd, "replaced, and running on its new disk") {
-		t.Errorf("the end is %q", expectEnd)
+	if last, want := <-observed, "replaced, and running on its new disk"; !strings.Contains(last, want) {
+		t.Errorf("the last line is %q, want it to contain %q", last, want)
 	}
 }
 
+// The operator may purge the OSD before the first poll. The submitted request then tells Follow why the Deployment is gone.
 func TestFollowAbandonedBeforeFirstPoll(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	if err := w.Delete(t.Context(), w.OSD); err != nil {
@@ -189,7 +217,7 @@ func TestFollowAbandonedBeforeFirstPoll(t *testing.T) {
 	}
 	err := Follow(t.Context(), w.Plugin, w.Cluster, map[int]Request{5: {Set: map[string]string{names.ReplaceAbandonAnnotation: spec.AbandonConfirmation(5)}}})
 	if err != nil || !strings.Contains(w.Out.String(), "abandoned and purged") {
-		t.Errorf("%q, %v", w.Out.String(), err)
+		t.Errorf("Follow printed %q and returned %v, want it to report the purge without an error", w.Out.String(), err)
 	}
 }
 
@@ -204,7 +232,7 @@ func (l lines) Write(b []byte) (int, error) {
 // An interrupted watch fails, and says that the replacement continues.
 func TestFollowInterrupted(t *testing.T) {
 	w := plugintest.NewWorld(t)
-	if err := ask(w, replace("")); err != nil {
+	if err := submit(w, replace("")); err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
@@ -223,13 +251,21 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 		return fmt.Sprintf(`{"id":%d,"uuid":"u%[1]d","data":{"serial":"HDD%[1]d"},"db":{"serial":%q}}`, id, device)
 	}
 	w.Annotate(names.OSDRecordAnnotation, record(5, "FAST"))
-	for id, o := range map[int]struct{ host, device string }{6: {"", "FAST"}, 7: {"", "OTHER"}, 8: {"elsewhere", "FAST"}} {
+
+	// Only osd.6 shares the device with osd.5, which has no host either.
+	for id, o := range map[int]struct{ host, device string }{
+		6: {device: "FAST"},
+		7: {device: "OTHER"},
+		8: {device: "FAST", host: "elsewhere"},
+	} {
 		d := &appsv1.Deployment{Spec: *w.OSD.Spec.DeepCopy(), ObjectMeta: metav1.ObjectMeta{Name: spec.Name(id), Namespace: w.Namespace,
 			Labels:      map[string]string{"app": spec.App, names.OSDIDLabel: fmt.Sprint(id)},
 			Annotations: map[string]string{names.OSDRecordAnnotation: record(id, o.device)}}}
 		d.Spec.Template.Spec.NodeSelector = map[string]string{corev1.LabelHostname: o.host}
 		w.Add(d)
 	}
+
+	// expect compares the requests on all Deployments with want.
 	expect := func(when string, want ...string) {
 		t.Helper()
 		var list appsv1.DeploymentList
@@ -246,6 +282,7 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 			t.Errorf("%s: requests %v, want %v", when, got, want)
 		}
 	}
+
 	opt := ReplaceOptions{Metadata: true, Consent: spec.AcceptLoss}
 	if err := Replace(t.Context(), w.Plugin, w.Target(), []int{5}, opt); err == nil {
 		t.Error("the loss was accepted without a confirmation")
@@ -261,7 +298,8 @@ func TestRequestForAMetadataDevice(t *testing.T) {
 	expect("confirmed", spec.AcceptLoss.Added(spec.MetadataConfirmation(5)), spec.AcceptLoss.Added(spec.MetadataConfirmation(6)))
 	plugintest.Contains(t, &shown, "HDD5", "HDD6", "metadata device to replace: serial FAST")
 
-	if err := CancelReplacement(t.Context(), w.Plugin, w.Target(), 5, false); err != nil {
+	const follow = false
+	if err := CancelReplacement(t.Context(), w.Plugin, w.Target(), 5, follow); err != nil {
 		t.Fatal(err)
 	}
 	expect("cancelled")
@@ -276,6 +314,8 @@ func TestWatchOutlastsTheRefusalOfOneOfSeveralOSDs(t *testing.T) {
 	accepted := func(id int) cephv1.OSDReplacement {
 		return cephv1.OSDReplacement{ID: id, Phase: cephv1.OSDReplacementAccepted}
 	}
+
+	// The refusal of osd.5 is lifted, which the watch must see. Then both are refused, which ends it.
 	w.Report(refused(5), accepted(6))
 	w.Plugin.Out = plugintest.OnWrite(func(line string) {
 		w.Out.WriteString(line)

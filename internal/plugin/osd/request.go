@@ -1,5 +1,9 @@
 // Package osd implements "kubectl castellan osd", "rook purge-osd" and Rook's purge Job.
-// A request is an annotation on the OSD's Deployment, which the operator checks and carries out.
+//
+// A request is an annotation on the OSD's Deployment. The operator checks it, and then refuses or accepts it. From then
+// until it is finished or undone, an accepted request is "under way". The user withdraws (cancels) a request by removing
+// the annotation. A consent (spec.Consent) is a suffix of the request with which the user accepts a further risk.
+// A replacement "in place" does not destroy the OSD until the new disk is there.
 package osd
 
 import (
@@ -79,6 +83,7 @@ func (o OSD) replacesMetadata() bool {
 	return o.hasAnnotation(names.ReplaceMetadataDeviceAnnotation) || o.accepted().OnMetadataDevice != nil
 }
 
+// replaceRequested reports whether the OSD has a valid request to replace its data disk.
 func (o OSD) replaceRequested() bool {
 	return spec.DiskRequested(o.Deployment.Annotations, o.ID)
 }
@@ -91,6 +96,7 @@ func (o OSD) hasRequest() bool {
 // underway reports whether the operator has accepted a request, and has not finished or undone it.
 func (o OSD) underway() bool { return spec.Replacing(o.Deployment.Annotations) }
 
+// phase returns the phase in the CephCluster's status, or "" if that has no entry for the OSD.
 func (o OSD) phase() cephv1.OSDReplacementPhase {
 	if o.Replacement == nil {
 		return ""
@@ -98,14 +104,15 @@ func (o OSD) phase() cephv1.OSDReplacementPhase {
 	return o.Replacement.Phase
 }
 
-// rebuilt reports whether the OSD has been handed over on its new disk. The operator accepts a new
-// request from then on, since the OSD may never come up.
+// rebuilt reports whether a replacement has released the Deployment to run on the new disk, and the OSD is not up yet.
+// The operator accepts a new request from then on, since the OSD may never come up.
 func (o OSD) rebuilt() bool {
 	return o.hasAnnotation(names.ReplacedAnnotation) && !o.underway()
 }
 
 // destroyed reports whether the OSD is known to be destroyed, so that it is too late to cancel.
 func (o OSD) destroyed() bool {
+	// In these two states the phase looks like that of a destroyed OSD, but the OSD exists: again, or still.
 	if o.rebuilt() || o.accepted().InPlace {
 		return false
 	}
@@ -125,7 +132,8 @@ func (o OSD) checkDeployment() error {
 	return nil
 }
 
-// checkNotPaused returns an error if the user has paused the OSD.
+// checkNotPaused returns an error if the user has paused the OSD with names.DoNotReconcileLabel. While a request is
+// under way, the label is expected, because the operator sets it too.
 func (o OSD) checkNotPaused() error {
 	if o.Deployment.Labels[names.DoNotReconcileLabel] != "" && !o.underway() {
 		return fmt.Errorf("the label %s is set on the Deployment %s, so the operator would not act: remove it with kubectl -n %s label deployment %s %s-",

@@ -2,6 +2,7 @@ package osd
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -38,186 +39,211 @@ func replacement(phase cephv1.OSDReplacementPhase) *cephv1.OSDReplacement {
 
 const byID = "/dev/disk/by-id/wwn-0x5000c500a1b2c3d4"
 
+// These are the annotations of a replacement as it advances, as key-value pairs for deployment.
 var (
-	asked      = []string{names.ReplaceAnnotation, "yes-really-replace-osd-5"}
-	inProgress = append(append([]string{}, asked...), names.ReplaceInProgressAnnotation, "true")
-	ready      = append(append([]string{}, inProgress...), names.ReadyForSwapAnnotation, "true")
+	requested  = []string{names.ReplaceAnnotation, "yes-really-replace-osd-5"}
+	inProgress = append(append([]string{}, requested...), names.ReplaceInProgressAnnotation, "true")
+	destroyed  = append(append([]string{}, inProgress...), names.ReadyForSwapAnnotation, "true")
 )
 
-// rebuilt returns an OSD's Deployment after handover.
+// rebuilt returns the Deployment of an OSD that was released to run on its new disk, and is not up yet.
 func rebuilt(pairs ...string) *appsv1.Deployment {
 	return deployment(append([]string{names.ReplacedAnnotation, "{}"}, pairs...)...)
 }
 
-// attempted is the Deployment of a destroyed OSD for which a disk was tried.
-func attempted(failed string) *appsv1.Deployment {
-	saved := `{"attempt":{"number":1,"failed":"` + failed + `"}}`
-	return deployment(append([]string{names.ReplacementStateAnnotation, saved}, ready...)...)
+// attempted returns the Deployment of a destroyed OSD for which a disk was tried. failure is "" while that attempt runs.
+func attempted(failure string) *appsv1.Deployment {
+	saved := `{"attempt":{"number":1,"failed":"` + failure + `"}}`
+	return deployment(append([]string{names.ReplacementStateAnnotation, saved}, destroyed...)...)
 }
 
-func TestRequests(t *testing.T) {
-	replace := func(with string) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) { return RequestReplace(o, with, spec.NoConsent) }
-	}
-	fenced := deployment()
-	fenced.Labels[names.DoNotReconcileLabel] = "true"
-	clone := deployment()
-	clone.Name += "-maintenance"
-	fencedByUs := deployment(inProgress...)
-	fencedByUs.Labels[names.DoNotReconcileLabel] = "true"
-	for _, c := range []struct {
-		name  string
-		ask   func(OSD) (Request, error)
-		osd   OSD
-		set   map[string]string
-		gone  []string
-		error string
-	}{
-		{"replace", replace(""), OSD{Deployment: deployment()}, map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"replace by a disk", replace(byID), OSD{Deployment: deployment()},
-			map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5", names.ReplaceWithAnnotation: byID}, nil, ""},
-		{"replace again", replace(""), OSD{Deployment: fencedByUs, Replacement: replacement(cephv1.OSDReplacementDraining)}, map[string]string{}, nil, ""},
-		{"name the disk later", replace(byID), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)},
-			map[string]string{names.ReplaceWithAnnotation: byID}, nil, ""},
-		{"a wrong confirmation is put right", replace(""), OSD{Deployment: deployment(names.ReplaceAnnotation, "yes")},
-			map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"a name that can change", replace("/dev/sdb"), OSD{Deployment: deployment()}, nil, nil, "by-id"},
-		{"a path elsewhere", replace("/dev/disk/../../etc/passwd"), OSD{Deployment: deployment()}, nil, nil, "below /dev"},
-		{"a relative path", replace("sdb"), OSD{Deployment: deployment()}, nil, nil, "below /dev"},
-		{"fenced by an administrator", replace(""), OSD{Deployment: fenced}, nil, nil, "label deployment rook-ceph-osd-5 ceph.rook.io/do-not-reconcile-"},
-		{"being cancelled", replace(""),
-			OSD{Deployment: deployment(names.ReplaceInProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil,
-			"cancelled"},
-		{"being abandoned", replace(""), OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementAbandoning)},
-			nil, nil, "being abandoned"},
-		{"another Deployment", replace(""), OSD{Deployment: clone}, nil, nil, "not an OSD Deployment"},
+// requestCase builds one request for osd.5, and says what is expected of it.
+type requestCase struct {
+	name  string
+	build func(OSD) (Request, error)
+	// deployment is that of the OSD, and phase that of its entry in the status, or "" if it has none.
+	deployment *appsv1.Deployment
+	phase      cephv1.OSDReplacementPhase
 
-		{"cancel", RequestCancel, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)},
-			nil, []string{names.ReplaceAnnotation}, ""},
-		{"cancel with a disk", RequestCancel, OSD{Deployment: deployment(append(asked, names.ReplaceWithAnnotation, byID)...)},
-			nil, []string{names.ReplaceAnnotation, names.ReplaceWithAnnotation}, ""},
-		{"cancel what was refused", RequestCancel,
-			OSD{Deployment: deployment(names.ReplaceAnnotation, "yes"), Replacement: replacement(cephv1.OSDReplacementRefused)}, nil,
-			[]string{names.ReplaceAnnotation}, ""},
-		{"cancel twice", RequestCancel,
-			OSD{Deployment: deployment(names.ReplaceInProgressAnnotation, "true"), Replacement: replacement(cephv1.OSDReplacementCancelling)}, nil, nil, ""},
-		{"cancel nothing", RequestCancel, OSD{Deployment: deployment()}, nil, nil, "nothing to cancel"},
-		{"cancel too late, by the mark", RequestCancel, OSD{Deployment: deployment(ready...)}, nil, nil, "replace abandon 5"},
-		{"cancel too late, by the status", RequestCancel,
-			OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "replace abandon 5"},
-
-		{"abandon", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementReadyForSwap)},
-			map[string]string{names.ReplaceAbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
-		{"abandon twice", RequestAbandon, OSD{Deployment: deployment(append(ready, names.ReplaceAbandonAnnotation, "yes-really-purge-osd-5")...)},
-			nil, nil, ""},
-		{"abandon what runs", RequestAbandon, OSD{Deployment: deployment()}, nil, nil, "not being replaced"},
-		{"abandon before the end", RequestAbandon, OSD{Deployment: deployment(inProgress...), Replacement: replacement(cephv1.OSDReplacementDraining)},
-			nil, nil, "replace cancel 5"},
-		{"replace an OSD that does not come up on its new disk", replace(""),
-			OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}, nil, ""},
-		{"the same by its metadata device", func(o OSD) (Request, error) { return RequestMetadata(o, "", spec.NoConsent) },
-			OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.MetadataConfirmation(5)}, nil, ""},
-		{"take that request back at once", RequestCancel, OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			nil, []string{names.ReplaceAnnotation}, ""},
-		{"cancel what starts", RequestCancel, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			nil, nil, "nothing to cancel"},
-		{"abandon what starts", RequestAbandon, OSD{Deployment: rebuilt(), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			nil, nil, "request its replacement again"},
-		{"abandon what starts and was asked for again", RequestAbandon,
-			OSD{Deployment: rebuilt(asked...), Replacement: replacement(cephv1.OSDReplacementProvisioning)}, nil, nil, "request its replacement again"},
-		{"abandon after a disk has failed", RequestAbandon,
-			OSD{Deployment: attempted("mkfs failed"), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			map[string]string{names.ReplaceAbandonAnnotation: "yes-really-purge-osd-5"}, nil, ""},
-		{"abandon while another disk is prepared", RequestAbandon, OSD{Deployment: attempted(""), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			nil, nil, "being prepared"},
-		{"abandon while a disk is prepared", RequestAbandon, OSD{Deployment: deployment(ready...), Replacement: replacement(cephv1.OSDReplacementProvisioning)},
-			nil, nil, "being prepared"},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			c.osd.ID = 5
-			r, err := c.ask(c.osd)
-			if c.error != "" {
-				if err == nil || !strings.Contains(err.Error(), c.error) {
-					t.Fatalf("the error %v is without %q", err, c.error)
-				}
-				return
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(c.set, r.Set); diff != "" && len(c.set)+len(r.Set) > 0 {
-				t.Errorf("set (-want +got):\n%s", diff)
-			}
-			if diff := cmp.Diff(c.gone, r.Remove); diff != "" {
-				t.Errorf("removed (-want +got):\n%s", diff)
-			}
-			if r.Message == "" {
-				t.Error("no message for the user")
-			}
-		})
-	}
+	wantSet    map[string]string
+	wantRemove []string
+	// wantErr is a part of the error, or "" if the request is valid.
+	wantErr string
 }
 
-func TestMetadataDevice(t *testing.T) {
-	saved := `{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`
-	withdrawn := []string{names.ReplacementStateAnnotation, saved, names.ReplaceInProgressAnnotation, "true"}
-	member := append(slices.Clone(withdrawn), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(5))
-	ask := func(loss bool) func(OSD) (Request, error) {
-		return func(o OSD) (Request, error) {
-			return RequestMetadata(o, "", map[bool]spec.Consent{true: spec.AcceptLoss}[loss])
+func (c requestCase) run(t *testing.T) {
+	o := OSD{ID: 5, Deployment: c.deployment}
+	if c.phase != "" {
+		o.Replacement = replacement(c.phase)
+	}
+
+	r, err := c.build(o)
+	if c.wantErr != "" {
+		if err == nil || !strings.Contains(err.Error(), c.wantErr) {
+			t.Fatalf("the error is %v, want one with %q", err, c.wantErr)
 		}
+		return
 	}
-	plain := func(o OSD) (Request, error) { return RequestReplace(o, "", spec.NoConsent) }
-	for _, c := range []struct {
-		name  string
-		pairs []string
-		ask   func(OSD) (Request, error)
-		set   map[string]string
-		gone  []string
-		fails string
-	}{
-		{"new", nil, ask(false), map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5"}, nil, ""},
-		{"new, with loss", nil, ask(true),
-			map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"}, nil, ""},
-		{"loss afterwards", member, ask(true), map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(5))}, nil, ""},
-		{"again", member, ask(false), nil, nil, ""},
-		{"while its disk is replaced", []string{names.ReplaceAnnotation, spec.Confirmation(5)}, ask(false), nil, nil, "on its own"},
-		{"its disk, while its metadata device is replaced", member, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"its disk, while that is being cancelled", withdrawn, plain, nil, nil, "metadata device of osd.5 is being replaced"},
-		{"cancel", member, RequestCancel, nil, []string{names.ReplaceMetadataDeviceAnnotation}, ""},
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	if !maps.Equal(c.wantSet, r.Set) {
+		t.Errorf("the request sets %v, want %v", r.Set, c.wantSet)
+	}
+	if diff := cmp.Diff(c.wantRemove, r.Remove); diff != "" {
+		t.Errorf("removed (-want +got):\n%s", diff)
+	}
+	if r.Message == "" {
+		t.Error("no message for the user")
+	}
+}
+
+// Each state of an OSD allows only some of the requests to replace, cancel and abandon.
+func TestRequests(t *testing.T) {
+	const (
+		refused      = cephv1.OSDReplacementRefused
+		draining     = cephv1.OSDReplacementDraining
+		readyForSwap = cephv1.OSDReplacementReadyForSwap
+		provisioning = cephv1.OSDReplacementProvisioning
+		cancelling   = cephv1.OSDReplacementCancelling
+		abandoning   = cephv1.OSDReplacementAbandoning
+	)
+	replaceRequest := map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5"}
+	abandonRequest := map[string]string{names.ReplaceAbandonAnnotation: "yes-really-purge-osd-5"}
+
+	pausedByUser := deployment()
+	pausedByUser.Labels[names.DoNotReconcileLabel] = "true"
+	pausedByOperator := deployment(inProgress...)
+	pausedByOperator.Labels[names.DoNotReconcileLabel] = "true"
+	maintenanceCopy := deployment()
+	maintenanceCopy.Name += "-maintenance"
+	withdrawn := deployment(names.ReplaceInProgressAnnotation, "true")
+	wronglyConfirmed := deployment(names.ReplaceAnnotation, "yes")
+
+	for _, c := range []requestCase{
+		{name: "replace", build: replace(""), deployment: deployment(), wantSet: replaceRequest},
+		{
+			name: "replace by a disk", build: replace(byID), deployment: deployment(),
+			wantSet: map[string]string{names.ReplaceAnnotation: "yes-really-replace-osd-5", names.ReplaceWithAnnotation: byID},
+		},
+		{name: "replace again", build: replace(""), deployment: pausedByOperator, phase: draining},
+		{
+			name: "name the disk later", build: replace(byID), deployment: deployment(destroyed...), phase: readyForSwap,
+			wantSet: map[string]string{names.ReplaceWithAnnotation: byID},
+		},
+		{name: "a wrong confirmation is put right", build: replace(""), deployment: wronglyConfirmed, wantSet: replaceRequest},
+		{name: "a name that can change", build: replace("/dev/sdb"), deployment: deployment(), wantErr: "by-id"},
+		{name: "a path elsewhere", build: replace("/dev/disk/../../etc/passwd"), deployment: deployment(), wantErr: "below /dev"},
+		{name: "a relative path", build: replace("sdb"), deployment: deployment(), wantErr: "below /dev"},
+		{name: "paused by the user", build: replace(""), deployment: pausedByUser, wantErr: "label deployment rook-ceph-osd-5 ceph.rook.io/do-not-reconcile-"},
+		{name: "being cancelled", build: replace(""), deployment: withdrawn, phase: cancelling, wantErr: "cancelled"},
+		{name: "being abandoned", build: replace(""), deployment: deployment(destroyed...), phase: abandoning, wantErr: "being abandoned"},
+		{name: "another Deployment", build: replace(""), deployment: maintenanceCopy, wantErr: "not an OSD Deployment"},
+
+		{name: "cancel", build: RequestCancel, deployment: deployment(inProgress...), phase: draining, wantRemove: []string{names.ReplaceAnnotation}},
+		{
+			name: "cancel with a disk", build: RequestCancel, deployment: deployment(append(requested, names.ReplaceWithAnnotation, byID)...),
+			wantRemove: []string{names.ReplaceAnnotation, names.ReplaceWithAnnotation},
+		},
+		{name: "cancel what was refused", build: RequestCancel, deployment: wronglyConfirmed, phase: refused, wantRemove: []string{names.ReplaceAnnotation}},
+		{name: "cancel twice", build: RequestCancel, deployment: withdrawn, phase: cancelling},
+		{name: "cancel nothing", build: RequestCancel, deployment: deployment(), wantErr: "nothing to cancel"},
+		{name: "cancel too late, by the annotation", build: RequestCancel, deployment: deployment(destroyed...), wantErr: "replace abandon 5"},
+		{name: "cancel too late, by the status", build: RequestCancel, deployment: deployment(inProgress...), phase: provisioning, wantErr: "replace abandon 5"},
+
+		{name: "abandon", build: RequestAbandon, deployment: deployment(destroyed...), phase: readyForSwap, wantSet: abandonRequest},
+		{name: "abandon twice", build: RequestAbandon, deployment: deployment(append(destroyed, names.ReplaceAbandonAnnotation, "yes-really-purge-osd-5")...)},
+		{name: "abandon a running OSD", build: RequestAbandon, deployment: deployment(), wantErr: "not being replaced"},
+		{name: "abandon before it is destroyed", build: RequestAbandon, deployment: deployment(inProgress...), phase: draining, wantErr: "replace cancel 5"},
+		{name: "abandon after a disk has failed", build: RequestAbandon, deployment: attempted("mkfs failed"), phase: provisioning, wantSet: abandonRequest},
+		{name: "abandon while another disk is prepared", build: RequestAbandon, deployment: attempted(""), phase: provisioning, wantErr: "being prepared"},
+		{name: "abandon while a disk is prepared", build: RequestAbandon, deployment: deployment(destroyed...), phase: provisioning, wantErr: "being prepared"},
+
+		// The OSD is rebuilt on its new disk, but has not come up.
+		{name: "replace a rebuilt OSD", build: replace(""), deployment: rebuilt(), phase: provisioning, wantSet: replaceRequest},
+		{
+			name: "replace the metadata device of a rebuilt OSD", build: replaceMetadata(spec.NoConsent), deployment: rebuilt(), phase: provisioning,
+			wantSet: map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.MetadataConfirmation(5)},
+		},
+		{
+			name: "cancel the new request of a rebuilt OSD", build: RequestCancel, deployment: rebuilt(requested...), phase: provisioning,
+			wantRemove: []string{names.ReplaceAnnotation},
+		},
+		{name: "cancel for a rebuilt OSD", build: RequestCancel, deployment: rebuilt(), phase: provisioning, wantErr: "nothing to cancel"},
+		{name: "abandon a rebuilt OSD", build: RequestAbandon, deployment: rebuilt(), phase: provisioning, wantErr: "request its replacement again"},
+		{
+			name: "abandon a rebuilt OSD that has a new request", build: RequestAbandon, deployment: rebuilt(requested...), phase: provisioning,
+			wantErr: "request its replacement again",
+		},
 	} {
-		t.Run(c.name, func(t *testing.T) {
-			r, err := c.ask(OSD{ID: 5, Deployment: deployment(c.pairs...)})
-			if c.fails != "" {
-				if err == nil || !strings.Contains(err.Error(), c.fails) {
-					t.Fatalf("%+v, %v", r, err)
-				}
-				return
-			}
-			if len(r.Set) == 0 {
-				r.Set = nil
-			}
-			if diff := cmp.Diff(c.set, r.Set); err != nil || diff != "" || !slices.Equal(r.Remove, c.gone) || r.Message == "" {
-				t.Errorf("%v, remove %v, %q\n%s", err, r.Remove, r.Message, diff)
-			}
-		})
+		t.Run(c.name, c.run)
+	}
+}
+
+// replaceMetadata returns the builder of a request to replace a metadata device.
+func replaceMetadata(consent spec.Consent) func(OSD) (Request, error) {
+	return func(o OSD) (Request, error) { return RequestMetadata(o, "", consent) }
+}
+
+// A request to replace the metadata device can be repeated with a consent, and excludes one to replace the data disk.
+func TestMetadataDevice(t *testing.T) {
+	// The operator has accepted the replacement of the metadata device of osd.4 and osd.5.
+	const saved = `{"uuid":"u5","node":"n","record":{"id":5,"uuid":"u5"},"set":{"kind":"metadata","members":[{"id":4,"uuid":"u4"},{"id":5,"uuid":"u5"}]}}`
+	withdrawn := []string{names.ReplacementStateAnnotation, saved, names.ReplaceInProgressAnnotation, "true"}
+	underway := append(slices.Clone(withdrawn), names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(5))
+
+	for _, c := range []requestCase{
+		{
+			name: "new", build: replaceMetadata(spec.NoConsent), deployment: deployment(),
+			wantSet: map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5"},
+		},
+		{
+			name: "new, with loss", build: replaceMetadata(spec.AcceptLoss), deployment: deployment(),
+			wantSet: map[string]string{names.ReplaceMetadataDeviceAnnotation: "yes-really-replace-metadata-of-osd-5-accept-data-on-it-is-lost"},
+		},
+		{
+			name: "loss afterwards", build: replaceMetadata(spec.AcceptLoss), deployment: deployment(underway...),
+			wantSet: map[string]string{names.ReplaceMetadataDeviceAnnotation: spec.AcceptLoss.Added(spec.MetadataConfirmation(5))},
+		},
+		{name: "again", build: replaceMetadata(spec.NoConsent), deployment: deployment(underway...)},
+		{
+			name: "while its disk is replaced", build: replaceMetadata(spec.NoConsent), deployment: deployment(names.ReplaceAnnotation, spec.Confirmation(5)),
+			wantErr: "on its own",
+		},
+		{
+			name: "its disk, while its metadata device is replaced", build: replace(""), deployment: deployment(underway...),
+			wantErr: "metadata device of osd.5 is being replaced",
+		},
+		{
+			name: "its disk, while that is being cancelled", build: replace(""), deployment: deployment(withdrawn...),
+			wantErr: "metadata device of osd.5 is being replaced",
+		},
+		{name: "cancel", build: RequestCancel, deployment: deployment(underway...), wantRemove: []string{names.ReplaceMetadataDeviceAnnotation}},
+	} {
+		t.Run(c.name, c.run)
 	}
 }
 
 // Once a replacement is accepted, an OSD that was rebuilt on a device of the same serial is not requested again.
 func TestAcceptedMembersDecide(t *testing.T) {
-	on := func(id int, uuid string, pairs ...string) *appsv1.Deployment {
+	onSharedDevice := func(id int, uuid string, pairs ...string) *appsv1.Deployment {
 		record := fmt.Sprintf(`{"id":%d,"uuid":%q,"data":{"serial":"HDD%[1]d"},"db":{"serial":"FAST"}}`, id, uuid)
 		return deployment(append(pairs, names.OSDRecordAnnotation, record)...)
 	}
 	const saved = `{"set":{"kind":"metadata","members":[{"id":5,"uuid":"u5"},{"id":6,"uuid":"u6"}]}}`
-	fresh, accepted := OSD{Deployment: on(5, "u5")}, OSD{Deployment: on(5, "u5", names.ReplacementStateAnnotation, saved)}
-	if !fresh.sharesMetadataDevice(on(6, "new")) || !accepted.sharesMetadataDevice(on(6, "u6")) {
-		t.Error("an OSD on the device is left out")
+	notAccepted := OSD{Deployment: onSharedDevice(5, "u5")}
+	accepted := OSD{Deployment: onSharedDevice(5, "u5", names.ReplacementStateAnnotation, saved)}
+	oldOSD6 := onSharedDevice(6, "u6")
+	rebuiltOSD6 := onSharedDevice(6, "new")
+
+	if !notAccepted.sharesMetadataDevice(rebuiltOSD6) {
+		t.Error("before the acceptance, an OSD on the device is left out, want the serial to decide")
 	}
-	if accepted.sharesMetadataDevice(on(6, "new")) {
-		t.Error("a rebuilt OSD is included")
+	if !accepted.sharesMetadataDevice(oldOSD6) {
+		t.Error("after the acceptance, a member is left out")
+	}
+	if accepted.sharesMetadataDevice(rebuiltOSD6) {
+		t.Error("after the acceptance, a rebuilt OSD is included, want only the members")
 	}
 }

@@ -11,7 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// The status tells the user to run osd replace without the flag if the disk has failed, and with --one-copy-fewer if the OSD works.
+// After a request with --same-disk, the status may tell the user to run osd replace again without that flag. That turns the
+// rebuild into a swap, as needed if the disk has failed. Only with --one-copy-fewer does it stay a rebuild, which erases the disk.
 func TestRequestsThatFollowARebuild(t *testing.T) {
 	d := &appsv1.Deployment{}
 	d.Name = spec.Name(2)

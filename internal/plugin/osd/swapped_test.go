@@ -10,7 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// The operator withdraws its own request if the OSD runs again, and must not withdraw the user's.
+// The operator has requested a replacement itself, after it saw a swapped disk. It withdraws such a request if the OSD runs
+// again, so the user's command must overwrite it with a request that stays.
 func TestReplaceTakesOverTheRequestOfASwap(t *testing.T) {
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
 		Name:        spec.Name(2),

@@ -24,7 +24,8 @@ const operatorTimeout = 15 * time.Second
 
 var errRefused = errors.New("the request was refused")
 
-// Progress is the result of polling a replacement once.
+// Progress is the result of polling a replacement or removal once. The operator deletes the status entry when it is done,
+// without saying how it ended. So the unexported fields carry from poll to poll what is needed to infer that.
 type Progress struct {
 	// Phase is the last observed phase, or "".
 	Phase cephv1.OSDReplacementPhase
@@ -36,14 +37,14 @@ type Progress struct {
 	// Done is true when the replacement is over; Err is set if the request failed.
 	Done bool
 	Err  error
-	// abandoned is true if the Deployment had a valid abandon request when it was last seen. The
+	// abandonRequested is true if the Deployment had a valid abandon request when it was last seen. The
 	// Abandoning phase itself may be shorter than the poll interval.
-	abandoned bool
-	// removed is the same for a removal.
+	abandonRequested bool
+	// removed is true if the OSD's operation was a removal when its Deployment was last seen.
 	removed bool
 	// sameDisk is true if the request, when it was last seen, was to rebuild the OSD on its own disk.
 	sameDisk bool
-	// amended is true if the request took the place of a refused one.
+	// amended is true if the user has changed a refused request, for example by adding a consent.
 	amended bool
 	// intact is true if the OSD was last seen waiting for its disk in place, so that it was not destroyed.
 	intact bool
@@ -61,15 +62,18 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 
 	// The status shows the refusal of the earlier request until the operator has checked the new one.
 	if previous.amended && o.Deployment != nil && o.phase() == cephv1.OSDReplacementRefused {
-		current := strings.HasSuffix(o.annotation(names.ReplaceRefusedAnnotation), o.Replacement.WaitingFor)
-		if !current && now.Sub(begun) <= operatorTimeout {
-			o.Replacement = nil
+		// The plugin has removed the annotation of the refusal. If it is back with this text, the operator has refused again.
+		refusedAgain := strings.HasSuffix(o.annotation(names.ReplaceRefusedAnnotation), o.Replacement.WaitingFor)
+		if !refusedAgain && now.Sub(begun) <= operatorTimeout {
+			o.Replacement = nil // evaluate the OSD as if the operator had not answered yet
 		}
 	}
 
+	// An end after ReadyForSwap normally means success. But an OSD that waits in place is not destroyed, so its request can
+	// still be withdrawn in that phase. Such an end must be reported like one after Accepted.
 	last := previous.Phase
 	if previous.intact && last == cephv1.OSDReplacementReadyForSwap {
-		last = cephv1.OSDReplacementAccepted // the replacement can still end without a new disk
+		last = cephv1.OSDReplacementAccepted
 	}
 
 	sameDisk := previous.sameDisk
@@ -78,15 +82,18 @@ func Evaluate(o OSD, previous Progress, begun, now time.Time) Progress {
 	}
 
 	progress := evaluatePresent(name, o, last, sameDisk, begun, now)
+
+	// Carry over what the next poll needs, and update it if the Deployment is there to read it from.
 	progress.sameDisk = sameDisk
 	progress.amended = previous.amended
-	progress.abandoned = previous.abandoned
+	progress.abandonRequested = previous.abandonRequested
 	progress.removed = previous.removed
 	if o.Deployment != nil {
 		progress.removed = o.operation() == spec.Remove
+		// A withdrawn request loses its saved state, and with it InPlace, before the watch ends.
 		stillIntact := previous.intact && !o.underway() && !o.rebuilt()
 		progress.intact = o.accepted().InPlace || stillIntact
-		progress.abandoned = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
+		progress.abandonRequested = o.annotation(names.ReplaceAbandonAnnotation) == spec.AbandonConfirmation(o.ID)
 	}
 	return progress
 }
@@ -99,7 +106,7 @@ func evaluateMissing(name string, previous Progress, now time.Time) Progress {
 	switch {
 	case previous.removed:
 		return Progress{Phase: last, Done: true, Line: name + ": removed"}
-	case previous.abandoned || last == cephv1.OSDReplacementAbandoning:
+	case previous.abandonRequested || last == cephv1.OSDReplacementAbandoning:
 		return Progress{Phase: last, Done: true, Line: name + ": abandoned and purged"}
 	case last == "":
 		return Progress{Done: true, Err: fmt.Errorf("%s: it has no Deployment", name)}
@@ -110,7 +117,9 @@ func evaluateMissing(name string, previous Progress, now time.Time) Progress {
 	return Progress{Phase: last, Line: name + ": waiting for its Deployment to be recreated", missingSince: since}
 }
 
-// evaluatePresent evaluates an OSD that has a Deployment or a status entry. The order of the cases matters.
+// evaluatePresent evaluates an OSD that has a Deployment or a status entry. last is the phase of the previous poll, or "".
+// The order of the cases matters: the status entry decides if there is one. Without one, the operator has either not
+// answered the request yet, or has finished and the OSD is starting, or everything is over.
 func evaluatePresent(name string, o OSD, last cephv1.OSDReplacementPhase, sameDisk bool, begun, now time.Time) Progress {
 	pending := o.Replacement == nil && (o.hasRequest() || o.underway())
 
@@ -157,9 +166,9 @@ func Follow(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster, submit
 	w := watch{p: p, cluster: c, log: display.NewLog(p.Out), begun: p.Now(), unfinished: map[int]Progress{}}
 	for id, r := range submitted {
 		w.unfinished[id] = Progress{
-			abandoned: r.Set[names.ReplaceAbandonAnnotation] != "",
-			removed:   r.Set[names.RemoveAnnotation] != "",
-			amended:   slices.Contains(r.Remove, names.ReplaceRefusedAnnotation),
+			abandonRequested: r.Set[names.ReplaceAbandonAnnotation] != "",
+			removed:          r.Set[names.RemoveAnnotation] != "",
+			amended:          slices.Contains(r.Remove, names.ReplaceRefusedAnnotation),
 		}
 	}
 
@@ -194,6 +203,7 @@ type watch struct {
 
 // poll reads each unfinished OSD once, and prints what has changed.
 func (w *watch) poll(ctx context.Context) {
+	// lines has the current state of each OSD for the progress line, and drains only that of the OSDs that are draining.
 	var lines, drains []string
 
 	for _, id := range slices.Sorted(maps.Keys(w.unfinished)) {
@@ -210,6 +220,8 @@ func (w *watch) poll(ctx context.Context) {
 
 		progress := Evaluate(o, w.unfinished[id], w.begun, w.p.Now())
 		w.show(id, progress)
+
+		// A refused OSD stays among the unfinished ones until endRefusals gives it up.
 		if progress.Done && !errors.Is(progress.Err, errRefused) {
 			delete(w.unfinished, id)
 			w.failures = append(w.failures, progress.Err)

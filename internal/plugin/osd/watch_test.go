@@ -16,88 +16,108 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/plugintest"
 )
 
-// A replacement is followed from the request to its end, by every way it can end.
+// A replacement is followed from the request to its end, by every way it can end. Each case is a series of polls.
 func TestEvaluate(t *testing.T) {
 	type poll struct {
-		osd  OSD
-		line string
+		osd OSD
+		// want is what the watch prints. On the last poll, "done" precedes it, or "failed" and the error follow it.
+		want string
 	}
-	at := func(phase cephv1.OSDReplacementPhase, progress, waits string, pairs ...string) OSD {
-		r := replacement(phase)
-		r.Progress, r.WaitingFor, r.Since = progress, waits, ago(2*time.Minute)
-		return OSD{ID: 5, Deployment: deployment(pairs...), Replacement: r}
+
+	// These return osd.5 with and without an entry in the status. annotations are key-value pairs.
+	inPhase := func(phase cephv1.OSDReplacementPhase, waitingFor string, annotations ...string) OSD {
+		entry := replacement(phase)
+		entry.WaitingFor = waitingFor
+		entry.Since = ago(2 * time.Minute)
+		return OSD{ID: 5, Deployment: deployment(annotations...), Replacement: entry}
 	}
-	plain := func(pairs ...string) OSD { return OSD{ID: 5, Deployment: deployment(pairs...)} }
-	notYet := plain(names.ReplacedAnnotation, "{}")
+	withoutEntry := func(annotations ...string) OSD { return OSD{ID: 5, Deployment: deployment(annotations...)} }
+
+	draining := inPhase(cephv1.OSDReplacementDraining, "its data is being moved to other OSDs", inProgress...)
+	draining.Replacement.Progress = "42% (118 of 281 PGs left)"
+	starting := withoutEntry(names.ReplacedAnnotation, "{}")
+	running := withoutEntry()
+	onlyEntry := OSD{ID: 5, Replacement: inPhase(cephv1.OSDReplacementReadyForSwap, "").Replacement}
+	gone := OSD{ID: 5}
+
 	for name, polls := range map[string][]poll{
 		"replaced": {
-			{plain(asked...), "osd.5: waiting for the operator"},
-			{at(cephv1.OSDReplacementDraining, "42% (118 of 281 PGs left)", "its data is being moved to other OSDs", inProgress...),
-				"osd.5: Draining its data is being moved to other OSDs"},
-			{at(cephv1.OSDReplacementReadyForSwap, "", "pull the disk", ready...), "osd.5: ReadyForSwap pull the disk"},
-			{at(cephv1.OSDReplacementProvisioning, "", "", ready...), "osd.5: Provisioning"},
-			{OSD{ID: 5}, "osd.5: waiting for its Deployment to be recreated"},
-			{notYet, "osd.5: starting"},
-			{plain(), "done osd.5: replaced, and running on its new disk"},
+			{osd: withoutEntry(requested...), want: "osd.5: waiting for the operator"},
+			{osd: draining, want: "osd.5: Draining its data is being moved to other OSDs"},
+			{osd: inPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk", destroyed...), want: "osd.5: ReadyForSwap pull the disk"},
+			{osd: inPhase(cephv1.OSDReplacementProvisioning, "", destroyed...), want: "osd.5: Provisioning"},
+			{osd: gone, want: "osd.5: waiting for its Deployment to be recreated"},
+			{osd: starting, want: "osd.5: starting"},
+			{osd: running, want: "done osd.5: replaced, and running on its new disk"},
 		},
 		"cancelled": {
-			{at(cephv1.OSDReplacementDraining, "", "", inProgress...), "osd.5: Draining"},
-			{at(cephv1.OSDReplacementCancelling, "", "", names.ReplaceInProgressAnnotation, "true"), "osd.5: Cancelling"},
-			{plain(), "done osd.5: cancelled, and running as before"},
+			{osd: inPhase(cephv1.OSDReplacementDraining, "", inProgress...), want: "osd.5: Draining"},
+			{osd: inPhase(cephv1.OSDReplacementCancelling, "", names.ReplaceInProgressAnnotation, "true"), want: "osd.5: Cancelling"},
+			{osd: running, want: "done osd.5: cancelled, and running as before"},
 		},
 		"abandoned": {
-			{at(cephv1.OSDReplacementAbandoning, "", "", ready...), "osd.5: Abandoning"},
-			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
+			{osd: inPhase(cephv1.OSDReplacementAbandoning, "", destroyed...), want: "osd.5: Abandoning"},
+			{osd: gone, want: "done osd.5: abandoned and purged"},
 		},
 		"abandoned between two polls": {
-			{at(cephv1.OSDReplacementReadyForSwap, "", "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), "osd.5: ReadyForSwap"},
-			{OSD{ID: 5, Replacement: at(cephv1.OSDReplacementReadyForSwap, "", "").Replacement}, "osd.5: ReadyForSwap"},
-			{OSD{ID: 5}, "done osd.5: abandoned and purged"},
+			{osd: inPhase(cephv1.OSDReplacementReadyForSwap, "", names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(5)), want: "osd.5: ReadyForSwap"},
+			{osd: onlyEntry, want: "osd.5: ReadyForSwap"},
+			{osd: gone, want: "done osd.5: abandoned and purged"},
 		},
 		"cancelled externally": {
-			{at(cephv1.OSDReplacementAccepted, "", "", asked...), "osd.5: Accepted"},
-			{plain(), "done osd.5: the request was withdrawn"},
+			{osd: inPhase(cephv1.OSDReplacementAccepted, "", requested...), want: "osd.5: Accepted"},
+			{osd: running, want: "done osd.5: the request was withdrawn"},
 		},
 		"refused": {
-			{plain(asked...), "osd.5: waiting for the operator"},
-			{at(cephv1.OSDReplacementRefused, "", "osd.5 is on a PVC", asked...),
-				"osd.5: Refused osd.5 is on a PVC To withdraw the request, run: kubectl castellan -n rook-ceph osd replace cancel 5 " +
-					"failed osd.5: the request was refused"},
+			{osd: withoutEntry(requested...), want: "osd.5: waiting for the operator"},
+			{
+				osd: inPhase(cephv1.OSDReplacementRefused, "osd.5 is on a PVC", requested...),
+				want: "osd.5: Refused osd.5 is on a PVC To withdraw the request, run: kubectl castellan -n rook-ceph osd replace cancel 5 " +
+					"failed osd.5: the request was refused",
+			},
 		},
-		"never there": {{OSD{ID: 5}, "failed osd.5: it has no Deployment"}},
+		"never there": {{osd: gone, want: "failed osd.5: it has no Deployment"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var last Progress
-			for i, l := range polls {
-				v := Evaluate(l.osd, last, now, now)
-				last = v
-				got := shown(v)
+			var progress Progress
+			for i, p := range polls {
+				progress = Evaluate(p.osd, progress, now, now)
+
+				got := shown(progress)
 				switch {
-				case v.Err != nil:
-					got = strings.TrimSpace(got + " failed " + v.Err.Error())
-				case v.Done:
+				case progress.Err != nil:
+					got = strings.TrimSpace(got + " failed " + progress.Err.Error())
+				case progress.Done:
 					got = "done " + got
 				}
-				if got != l.line {
-					t.Errorf("poll %d: %q, not %q", i, got, l.line)
+				if got != p.want {
+					t.Errorf("poll %d: got %q, want %q", i, got, p.want)
 				}
-				if v.Done != (i == len(polls)-1) {
-					t.Errorf("poll %d: done is %t", i, v.Done)
+				if isLast := i == len(polls)-1; progress.Done != isLast {
+					t.Errorf("poll %d: Done = %t, want %t", i, progress.Done, isLast)
 				}
 			}
 		})
 	}
-	if v := Evaluate(plain(asked...), Progress{}, now, now.Add(time.Minute)); !strings.Contains(shown(v), "check that it runs: kubectl -n rook-ceph get pods") {
-		t.Errorf("an unresponsive operator: %q", shown(v))
+}
+
+func TestEvaluateWarnsOfAnOperatorThatDoesNotAnswer(t *testing.T) {
+	progress := Evaluate(OSD{ID: 5, Deployment: deployment(requested...)}, Progress{}, now, now.Add(time.Minute))
+
+	if got, want := shown(progress), "check that it runs: kubectl -n rook-ceph get pods"; !strings.Contains(got, want) {
+		t.Errorf("after a minute without an answer the watch prints %q, want it to contain %q", got, want)
 	}
 }
 
+// If the Deployment disappears and is not recreated, the watch fails, but only once operatorTimeout has passed.
 func TestEvaluateEndsAfterManualPurge(t *testing.T) {
-	v := Progress{Phase: cephv1.OSDReplacementReadyForSwap}
+	begun := now.Add(-time.Hour)
+	progress := Progress{Phase: cephv1.OSDReplacementReadyForSwap}
+
 	for _, after := range []time.Duration{0, operatorTimeout, operatorTimeout + time.Second} {
-		v = Evaluate(OSD{ID: 5}, v, now.Add(-time.Hour), now.Add(after))
-		if want := after > operatorTimeout; v.Done != want || (v.Err != nil) != want {
-			t.Errorf("%s after the Deployment was removed: %+v", after, v)
+		progress = Evaluate(OSD{ID: 5}, progress, begun, now.Add(after))
+		if wantFailed := after > operatorTimeout; progress.Done != wantFailed || (progress.Err != nil) != wantFailed {
+			t.Errorf("%s after the Deployment was removed: got %+v, want done with an error: %t", after, progress, wantFailed)
 		}
 	}
 }
@@ -128,7 +148,7 @@ func TestWatchedReplacement(t *testing.T) {
 		"Destroying":               report(cephv1.OSDReplacementReadyForSwap, pull, ""),
 		"ReadyForSwap":             report(cephv1.OSDReplacementProvisioning, "preparing /dev/disk/by-id/ata-CASTELLAN_LAB_DISK_CL3CFEEB24A5", ""),
 		"Provisioning": func() {
-			w.Annotations()
+			w.Annotations() // reads w.OSD again
 			w.Annotate(names.ReplaceAnnotation, "")
 			w.Report()
 			w.OSD.Status.AvailableReplicas = 1
