@@ -93,6 +93,8 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, objects []
 		return result, errors.New("the manifests hold no object")
 	}
 
+	// edited collects the objects that would change, as the API server would store them. namespace is where to look for
+	// their cluster: that of an edited CephCluster, or else of the first edited object.
 	var edited []json.RawMessage
 	namespace := ""
 	for _, obj := range objects {
@@ -130,7 +132,8 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, objects []
 		return result, nil
 	}
 
-	// A bucket claim is not in its cluster's namespace, and a new cluster does not exist yet.
+	// The operator is found through the cluster. The namespace may have none: a bucket claim is in its tenant's namespace,
+	// so Cluster searches the others, and a new cluster does not exist yet, so its error is ignored.
 	namespace = cmp.Or(namespace, target.Namespace)
 	if cluster, err := p.Cluster(ctx, plugin.Target{Namespace: namespace, Name: target.Name}); err == nil {
 		namespace = cluster.Namespace
@@ -145,7 +148,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, objects []
 	return result, err
 }
 
-// apply replaces obj with what the API server would store.
+// apply applies obj as a dry run, and replaces it with what the API server would store. change is a value of Object.Change.
 func apply(ctx context.Context, c client.Client, target plugin.Target, obj *unstructured.Unstructured, opt Options) (change string, _ error) {
 	c = client.WithFieldValidation(client.NewDryRunClient(c), "Strict")
 
@@ -165,7 +168,7 @@ func apply(ctx context.Context, c client.Client, target plugin.Target, obj *unst
 	switch {
 	case client.IgnoreNotFound(err) != nil:
 		return "", err
-	case err != nil:
+	case err != nil: // it does not exist yet
 		return "created", c.Create(ctx, obj)
 	case opt.ServerSide:
 		err = c.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("kubectl"), client.ForceOwnership)
@@ -173,6 +176,7 @@ func apply(ctx context.Context, c client.Client, target plugin.Target, obj *unst
 		err = merge(ctx, c, obj, live)
 	}
 
+	// The bookkeeping of apply is no change of the object.
 	for _, o := range []*unstructured.Unstructured{obj, live} {
 		o.SetManagedFields(nil)
 		unstructured.RemoveNestedField(o.Object, "metadata", "annotations", corev1.LastAppliedConfigAnnotation)

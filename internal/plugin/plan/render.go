@@ -29,6 +29,7 @@ func (r Result) Render(out io.Writer) error {
 		}
 		conclusion = "Nothing was changed. This includes work that is already pending; steps that depend on these may follow."
 
+		// Lines that differ only in their numbers, such as the same command for many OSDs, are alike.
 		list := page.Section(s.heading)
 		for _, line := range shortened(s.lines, func(i int) string { return number.ReplaceAllString(s.lines[i], "") }) {
 			list.Item(line)
@@ -99,6 +100,7 @@ func (r Result) actionLines() (lines []string) {
 	return lines
 }
 
+// upgradeLines describes a change of the Ceph image. restarts are those of the whole plan, and show whether one is held up.
 func upgradeLines(upgrade remote.Upgrade, restarts []remote.Restart) []string {
 	lines := []string{fmt.Sprintf("Version: %s to %s is allowed, judging by the tag", upgrade.From, upgrade.To)}
 	noReturn := cmp.Or(upgrade.NoReturn, "none; set the old image again to revert")
@@ -107,7 +109,7 @@ func upgradeLines(upgrade remote.Upgrade, restarts []remote.Restart) []string {
 		noReturn = "unknown; it depends on the version"
 	}
 
-	if upgrade.Health == "" { // the mons and OSDs are a provider's
+	if upgrade.Health == "" { // an external cluster, whose mons and OSDs the operator does not upgrade
 		return lines
 	}
 
@@ -122,7 +124,8 @@ func upgradeLines(upgrade remote.Upgrade, restarts []remote.Restart) []string {
 	return lines
 }
 
-// restartLines numbers the groups that take turns. Those with the same number run side by side.
+// restartLines describes the rolling restart of each group of daemons. For a new image the groups restart in a fixed order,
+// so they are numbered. Groups with the same number restart side by side.
 func restartLines(restarts []remote.Restart) (lines []string) {
 	var stages []rollout.Stage
 	for _, group := range restarts {
@@ -158,6 +161,7 @@ func restartLines(restarts []remote.Restart) (lines []string) {
 // batchColumns is the room for daemon names in a line.
 const batchColumns = 60
 
+// firstBatches lists the daemons of a restart as in "0 3 | 1 4 | 2...", with "|" between batches, as far as batchColumns allows.
 func firstBatches(g remote.Restart) string {
 	text := ""
 	for _, batch := range g.Batches {
@@ -178,7 +182,8 @@ const maxLines, examples = 24, 3
 
 var number = regexp.MustCompile(`[0-9]+`)
 
-// shortened returns lines if they are few. sortOf returns the same text for lines that are alike.
+// shortened returns lines unchanged if there are at most maxLines. Otherwise it groups them by the key that sortOf returns for
+// their index, and keeps only a few examples of each group, so that a rare line is never hidden among many others.
 func shortened(lines []string, sortOf func(i int) string) (out []string) {
 	if len(lines) <= maxLines {
 		return lines
@@ -204,15 +209,16 @@ func shortened(lines []string, sortOf func(i int) string) (out []string) {
 	return out
 }
 
-// grouped returns one line per verb and kind.
+// grouped joins writes such as "create Service a" and "create Service b" into one line per verb and kind.
 func grouped(writes []string) (lines []string) {
 	names := map[string][]string{}
 	for _, write := range writes {
-		at := strings.LastIndexByte(write, ' ') + 1
-		if names[write[:at]] == nil {
-			lines = append(lines, write[:at])
+		nameAt := strings.LastIndexByte(write, ' ') + 1
+		verbAndKind, name := write[:nameAt], write[nameAt:]
+		if names[verbAndKind] == nil {
+			lines = append(lines, verbAndKind)
 		}
-		names[write[:at]] = append(names[write[:at]], write[at:])
+		names[verbAndKind] = append(names[verbAndKind], name)
 	}
 
 	for i, prefix := range lines {

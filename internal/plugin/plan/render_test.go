@@ -9,25 +9,35 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
+// A plan with 10,000 similar steps in each section is shortened to one screen, and still shows the two dangerous steps among them.
 func TestThePlanOfTenThousandOSDsFitsAScreen(t *testing.T) {
-	var r Result
-	batches := make([][]string, 30)
-	for id := range 10000 {
+	const osds, batchCount = 10000, 30
+	const screenLines, screenBytes = 30, 2000
+
+	var plan Result
+	batches := make([][]string, batchCount)
+	for id := range osds {
 		osd := fmt.Sprint("osd.", id)
-		batches[id%30] = append(batches[id%30], osd)
-		r.Disks = append(r.Disks, remote.Disk{Node: fmt.Sprintf("%x", id/10), Device: "/dev/sdb", Use: "OSD"})
-		r.Actions = append(r.Actions, remote.Action{Command: "osd crush reweight " + osd})
-		r.DataMoves = append(r.DataMoves, remote.DataMove{Pool: "*", Cause: "reweighting " + osd})
+		batches[id%batchCount] = append(batches[id%batchCount], osd)
+		plan.Disks = append(plan.Disks, remote.Disk{Node: fmt.Sprintf("%x", id/10), Device: "/dev/sdb", Use: "OSD"})
+		plan.Actions = append(plan.Actions, remote.Action{Command: "osd crush reweight " + osd})
+		plan.DataMoves = append(plan.DataMoves, remote.DataMove{Pool: "*", Cause: "reweighting " + osd})
 	}
-	r.Restarts = []remote.Restart{{Stage: rollout.Stage{Type: "osd", Left: 10000}, Batches: batches}}
-	r.Disks[5000].Use, r.Actions[5000].Command = "OSD, after WIPING", "osd pool rm vms"
-	var b strings.Builder
-	if err := r.Render(&b); err != nil || strings.Count(b.String(), "\n") > 30 || b.Len() > 2000 {
-		t.Fatalf("%v:\n%.3000s", err, &b)
+	plan.Restarts = []remote.Restart{{Stage: rollout.Stage{Type: "osd", Left: osds}, Batches: batches}}
+	plan.Disks[osds/2].Use = "OSD, after WIPING"
+	plan.Actions[osds/2].Command = "osd pool rm vms"
+
+	var out strings.Builder
+	if err := plan.Render(&out); err != nil {
+		t.Fatal(err)
+	}
+
+	if lines := strings.Count(out.String(), "\n"); lines > screenLines || out.Len() > screenBytes {
+		t.Fatalf("the output has %d lines and %d bytes, want at most %d and %d:\n%.3000s", lines, out.Len(), screenLines, screenBytes, &out)
 	}
 	for _, want := range []string{"WIPING", "pool rm vms", "and 9996 more like these", "10000 in 30 batch(es)"} {
-		if !strings.Contains(b.String(), want) {
-			t.Errorf("%q is missing:\n%s", want, &b)
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("%q is missing:\n%s", want, &out)
 		}
 	}
 }
