@@ -8,18 +8,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// longestDump is how long AwaitOSDMap waits. A dump of 3,000 OSDs has taken a real mon up to 22 s.
+// longestDump is how long AwaitOSDMap waits at most. A real mon has taken up to 22 s for an "osd dump" of 3,000 OSDs.
 const longestDump = 30 * time.Second
 
-// OSDMap is a cluster's OSD map as the operator holds it. Tree and Map.OSDs are always current.
+// OSDMap is a cluster's OSD map from the operator's cache. In a large cluster "osd dump" blocks a mon for seconds, so the
+// operator does not repeat it for the plugin, and Map may be outdated. Tree and Map.OSDs are cheap to read, and always current.
 type OSDMap struct {
 	Map  osd.Map
 	Tree osd.Tree
-	// Age is 0 if the rest of Map is current too. Otherwise it is the time since then, in whole seconds.
+	// Age is 0 if the rest of Map is current too. Otherwise it is how long ago that was last known to be current, rounded up
+	// to whole seconds.
 	Age time.Duration
 }
 
-// OSDMap returns the replies that the operator's controllers share.
+// OSDMap is the operator's end of Client.OSDMap. It returns Ceph's replies from the cache that the controllers share.
 func (s session) OSDMap(namespace string, result *osd.HeldReplies) error {
 	c, err := s.server.Ceph(s.ctx, namespace)
 	if err != nil {
@@ -48,7 +50,10 @@ func (c *Client) OSDMap(ctx context.Context, namespace string) (OSDMap, error) {
 	}
 
 	if replies.Dump.Outdated {
+		// Adding a second after truncating rounds up, so that an outdated map never has the Age 0, which means current.
 		osdMap.Age = replies.Dump.Age.Truncate(time.Second) + time.Second
+
+		// The OSDs in the dump are outdated too, so the operator has sent their current state separately.
 		osdMap.Map.OSDs, err = ceph.Decode[[]osd.OSD]("osd info", replies.OSDs.Out)
 		if err != nil {
 			return OSDMap{}, err
@@ -57,7 +62,7 @@ func (c *Client) OSDMap(ctx context.Context, namespace string) (OSDMap, error) {
 	return osdMap, nil
 }
 
-// AwaitOSDMap runs ceph.AwaitOSDMap.
+// AwaitOSDMap is the operator's end of Client.AwaitOSDMap. net/rpc requires the second argument, which is unused.
 func (s session) AwaitOSDMap(namespace string, _ *bool) error {
 	c, err := s.server.Ceph(s.ctx, namespace)
 	if err != nil {
@@ -67,8 +72,9 @@ func (s session) AwaitOSDMap(namespace string, _ *bool) error {
 	return nil
 }
 
-// AwaitOSDMap waits while a mon is busy with the operator's dump of the OSD map. Call it before judging the quorum by
-// QuorumTimeout. It returns no error, because the next command meets the same one.
+// AwaitOSDMap waits while a mon is busy with the operator's dump of the OSD map. A busy mon answers nothing else, so call
+// this before a command that takes QuorumTimeout without an answer for a lost quorum. It returns no error, because the
+// next command would fail in the same way.
 func (c *Client) AwaitOSDMap(ctx context.Context, namespace string) {
 	ctx, cancel := context.WithTimeout(ctx, longestDump)
 	defer cancel()

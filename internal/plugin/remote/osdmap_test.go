@@ -13,7 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/osd"
 )
 
-// slowMon has one OSD and one pool, which both show the epoch. It answers nothing else during a dump.
+// slowMon is a mon that answers nothing else during an "osd dump". Its replies carry the epoch of the map as the OSD's up_from,
+// the tree node's ID and the pool's ID, so that a test can tell how old each part is.
 type slowMon struct {
 	dumpTakes time.Duration
 
@@ -58,19 +59,24 @@ func connectTo(t *testing.T, mon *slowMon) (*ceph.Sharing, *Client) {
 	return shared, client
 }
 
+// The plugin gets the operator's cached map, and causes a dump only if that is cheap or nobody else renews the map.
+// The OSDs and the tree are current in every case.
 func TestOSDMapIsTheOperators(t *testing.T) {
 	const slow, fast = 10 * time.Second, time.Millisecond
 	for name, test := range map[string]struct {
 		dumpTakes time.Duration
-		// The operator's controllers read epoch 1, unless it is a standby. They last find it current after confirmed.
-		standby   bool
+		// standby means that no controller has read the map. Otherwise they read epoch 1 at the start.
+		standby bool
+		// confirmed is how much later the controllers read it again, and find it unchanged.
 		confirmed time.Duration
-		// The plugin asks after wait, when the map has this epoch.
+		// The plugin asks after a further wait, when the mon's map has this epoch.
 		wait  time.Duration
 		epoch int
 
+		// wantDumps counts the dumps that two calls of the plugin cause, and wantPoolsOf is the epoch of the pools that it gets.
 		wantDumps, wantPoolsOf int
-		wantAge                time.Duration
+		// wantAge is one second more than the map's real age, because it is rounded up.
+		wantAge time.Duration
 	}{
 		"a current map is reused for ever":          {dumpTakes: slow, wait: time.Hour, epoch: 1, wantPoolsOf: 1},
 		"a slow dump is not repeated in its pause":  {dumpTakes: slow, wait: time.Minute, epoch: 2, wantPoolsOf: 1, wantAge: 61 * time.Second},
@@ -92,6 +98,7 @@ func TestOSDMapIsTheOperators(t *testing.T) {
 						}
 					}
 				}
+
 				time.Sleep(test.wait)
 				mon.epoch = test.epoch
 				mon.dumps = 0

@@ -78,7 +78,7 @@ type Action struct {
 	If string `json:"if,omitempty"`
 }
 
-// Preview runs Server.Preview.
+// Preview is the operator's end of Client.Preview.
 func (s session) Preview(objects []json.RawMessage, result *Preview) (err error) {
 	*result, err = s.server.Preview(s.ctx, objects)
 	return err

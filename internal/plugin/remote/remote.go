@@ -34,11 +34,11 @@ const QuorumTimeout = 5 * time.Second
 // root filesystem is not.
 const Socket = "/dev/shm/castellan.sock"
 
-// CephCall is a command for the cluster in Namespace.
+// CephCall is a ceph.Command on its way to the operator, for the cluster in Namespace.
 type CephCall struct {
 	Namespace, Prefix string
 	To                ceph.Target
-	// Wire is ceph.Command.Wire.
+	// Wire is the command's JSON as Ceph expects it, and In its input data.
 	Wire, In []byte
 	ReadOnly bool
 	Timeout  time.Duration
@@ -88,7 +88,7 @@ func (s Server) Serve(ctx context.Context, in io.Reader, out io.Writer) {
 	server.ServeCodec(jsonrpc.NewServerCodec(stream{in, out, cancel}))
 }
 
-// stream joins two directions, and calls ended when reading fails.
+// stream joins a reader and a writer into the io.ReadWriteCloser that net/rpc needs. It calls ended when reading fails.
 type stream struct {
 	in io.Reader
 	io.Writer
@@ -112,7 +112,8 @@ func (s stream) Close() error {
 	return nil
 }
 
-// session has the methods that the plugin may call.
+// session is the operator's end of one connection. net/rpc offers its exported methods to the plugin, where the method of
+// Client with the same name calls each. By net/rpc's convention, a method stores its result through its second argument.
 type session struct {
 	ctx    context.Context
 	server Server
@@ -129,6 +130,8 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 	if err := decoder.Decode(&cmd.Args); err != nil {
 		return err
 	}
+
+	// Undo what ceph.Command.Wire has added, which asks for JSON unless the command is Plain.
 	delete(cmd.Args, "prefix")
 	cmd.Plain = cmd.Args["format"] == nil
 
@@ -137,6 +140,7 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 		return err
 	}
 
+	// net/rpc sends only the text of an error, so a refusal by Ceph travels in the result.
 	result.Reply, err = ceph.Do(s.ctx, commander, call.To, cmd)
 	if refusal, ok := errors.AsType[*ceph.Error](err); ok {
 		result.Errno = int(refusal.Errno)
@@ -144,7 +148,7 @@ func (s session) Ceph(call CephCall, result *CephResult) error {
 		return nil
 	}
 	if unreachable, ok := errors.AsType[*ceph.UnreachableError](err); ok {
-		return unreachable.Err
+		return unreachable.Err // Client.Ceph wraps it again
 	}
 	return err
 }
@@ -169,7 +173,7 @@ func (s session) Images(namespace string, result *[]images.Usage) error {
 		names[p.ID] = p.Name
 	}
 
-	*result = []images.Usage{} // null is no valid reply
+	*result = []images.Usage{} // the JSON-RPC client takes a null result for an error
 	for _, p := range pools {
 		if p.Type == pool.TypeReplicated && p.HasApplication("rbd") {
 			found, err := images.New(objects).Usage(s.ctx, p.Name, names)
@@ -209,7 +213,7 @@ func (s session) BackingSnapshot(call JournalCall, result *journal.Snapshot) err
 	return err
 }
 
-// BackingSnapshot is journal.BackingSnapshot, run by the operator.
+// BackingSnapshot has the operator look up, in the CSI journal, the snapshot that backs a CephFS volume.
 func (c *Client) BackingSnapshot(ctx context.Context, volume JournalCall) (journal.Snapshot, error) {
 	return call[journal.Snapshot](ctx, c, "BackingSnapshot", volume)
 }
@@ -230,7 +234,7 @@ func (s session) Volumes(call VolumesCall, result *[]provisioned.Volume) error {
 	return err
 }
 
-// Volumes is provisioned.List, run by the operator.
+// Volumes has the operator list the volumes that the CSI drivers have recorded in Ceph; see provisioned.List.
 func (c *Client) Volumes(ctx context.Context, namespace string, q provisioned.Query) ([]provisioned.Volume, error) {
 	return call[[]provisioned.Volume](ctx, c, "Volumes", VolumesCall{namespace, q})
 }
@@ -259,6 +263,7 @@ type Client struct{ rpc *rpc.Client }
 // Connect starts relay, which must lead to a Server, and waits for the first answer. The error is
 // that of relay if it ends before. The connection lasts until Close, or until relay returns.
 func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error) (*Client, error) {
+	// The client writes to requests and reads from replies. relay has the other end of each pipe.
 	in, requests := io.Pipe()
 	replies, out := io.Pipe()
 	go func() {
@@ -273,7 +278,8 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 	c := &Client{jsonrpc.NewClient(stream{replies, requests, func() {}})}
 	_, err := call[bool](ctx, c, "Ping", true)
 	if errors.Is(err, rpc.ErrShutdown) {
-		_, err = replies.Read(nil) // the reason
+		// The relay has already ended. A read from its closed pipe returns the error that says why.
+		_, err = replies.Read(nil)
 	}
 	if err != nil {
 		c.Close()
@@ -285,6 +291,7 @@ func Connect(ctx context.Context, relay func(in io.Reader, out io.Writer) error)
 // Close ends the connection.
 func (c *Client) Close() { _ = c.rpc.Close() }
 
+// call calls a method of the operator's session, and returns early if ctx ends.
 func call[T any](ctx context.Context, c *Client, method string, args any) (zero T, _ error) {
 	var reply T
 	done := make(chan error, 1)
@@ -297,7 +304,7 @@ func call[T any](ctx context.Context, c *Client, method string, args any) (zero 
 	}
 }
 
-// Ceph returns the Commander of the cluster in a namespace. It has no ceph.Objects.
+// Ceph returns the Commander of the cluster in a namespace. It sends commands only, and cannot read RADOS objects.
 func (c *Client) Ceph(namespace string) ceph.Commander {
 	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		wire, err := cmd.Wire()

@@ -27,8 +27,8 @@ func Framed(in io.Reader) io.ReadCloser {
 	return r
 }
 
-// unframe copies Framed input to a program, and returns when the connection ends. It closes to only
-// if the input was complete.
+// unframe copies Framed input to a program's standard input, and returns when the connection ends. It closes the program's
+// input only if that was complete, so that the program never acts on truncated input.
 func unframe(from io.Reader, to io.WriteCloser) {
 	r := bufio.NewReader(from)
 	if _, err := io.Copy(to, httputil.NewChunkedReader(r)); err == nil {

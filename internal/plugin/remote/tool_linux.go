@@ -24,14 +24,14 @@ type Login struct {
 	Options             map[string]string
 }
 
-// RunTool runs one of Tools and returns its exit code, or 128 plus the signal that ended it. in must be
-// Framed; the tool is killed when it ends. The configuration and the key are anonymous files in memory.
+// RunTool runs one of Tools and returns its exit code, or 128 plus the signal that ended it. in must come from Framed.
+// If in ends, the connection is lost, and the tool is killed. The configuration and the key are anonymous files in memory.
 func RunTool(ctx context.Context, login Login, command []string, in io.Reader, out, errs io.Writer) (int, error) {
 	if len(command) == 0 || !slices.Contains(Tools(), command[0]) {
 		return 0, fmt.Errorf("the program must be one of %s", strings.Join(Tools(), ", "))
 	}
 
-	// By default a tool waits five minutes for a quorum.
+	// The tool reads this as descriptor 3, and the keyring as descriptor 4. Without the timeout it would wait five minutes for a quorum.
 	conf := cephconf.Compose("", login.FSID, login.MonHost) + "keyring = /proc/self/fd/4\nclient_mount_timeout = 10\n"
 	for name, value := range login.Options {
 		conf += name + " = " + value + "\n"
