@@ -45,8 +45,8 @@ type undo struct {
 	namespace string
 	// restorations are the resources to restore, in the order in which they are created.
 	restorations []*restoration
-	// finished are those that were gone before they could be saved.
-	finished []*restoration
+	// alreadyGone are the resources whose deletion finished before they could be saved, so that they cannot be restored.
+	alreadyGone []*restoration
 }
 
 // Run replaces resources that are being deleted with copies that have their status, their dependents and
@@ -68,7 +68,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, kindName, 
 	}
 
 	u := &undo{p: p, namespace: namespace}
-	left, err := u.choose(ctx, kind.Kind, name)
+	stillDeleted, err := u.choose(ctx, kind.Kind, name)
 	if err != nil {
 		return none, err
 	}
@@ -81,11 +81,11 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, kindName, 
 			return none, fmt.Errorf("%w; the resources are saved in namespace %s: run this command again with -n %s", err, savedNamespace, namespace)
 		}
 	}
-	return u.outcome(left), nil
+	return u.outcome(stillDeleted), nil
 }
 
-// outcome reports the restored resources. left are those whose deletion goes on.
-func (u *undo) outcome(left []*restoration) plugin.Outcome {
+// outcome reports the restored resources. stillDeleted are those whose deletion goes on.
+func (u *undo) outcome(stillDeleted []*restoration) plugin.Outcome {
 	var lines, notes []string
 	for _, r := range u.restorations {
 		lines = append(lines, u.describe(r.Old)+" is restored.")
@@ -96,11 +96,11 @@ func (u *undo) outcome(left []*restoration) plugin.Outcome {
 			notes = append(notes, "The operator had begun to empty the bucket of "+u.describe(r.Old)+". The objects that it has deleted are lost.")
 		}
 	}
-	if len(u.finished) > 0 {
-		notes = append(notes, "Not restored: "+u.describeFinished()+".")
+	if len(u.alreadyGone) > 0 {
+		notes = append(notes, "Not restored: "+u.describeAlreadyGone()+".")
 	}
-	if len(left) > 0 {
-		notes = append(notes, "Still being deleted: "+kit.Few(u.describeAll(left))+".")
+	if len(stillDeleted) > 0 {
+		notes = append(notes, "Still being deleted: "+kit.Few(u.describeAll(stillDeleted))+".")
 	}
 
 	done := plugin.Done("%s", strings.Join(lines, "\n"))
@@ -108,8 +108,8 @@ func (u *undo) outcome(left []*restoration) plugin.Outcome {
 	return done
 }
 
-func (u *undo) describeFinished() string {
-	return "the deletion of " + kit.Few(u.describeAll(u.finished)) + " has finished"
+func (u *undo) describeAlreadyGone() string {
+	return "the deletion of " + kit.Few(u.describeAll(u.alreadyGone)) + " has finished"
 }
 
 // isPurging reports whether obj is a claim whose bucket is being emptied.
@@ -136,9 +136,10 @@ func (u *undo) describeAll(restorations []*restoration) (names []string) {
 	return names
 }
 
-// choose sets u.restorations, and returns the deletions that it leaves alone. An interrupted run is always finished,
-// because its resources are paused or absent until then.
-func (u *undo) choose(ctx context.Context, kind, name string) (left []*restoration, _ error) {
+// choose sets u.restorations, and returns the resources whose deletion it lets go on. kind and name are the command's
+// arguments, and may be "". The resources of an interrupted run are always included, because they stay paused or absent
+// until a run finishes them.
+func (u *undo) choose(ctx context.Context, kind, name string) (stillDeleted []*restoration, _ error) {
 	unfinished, err := u.readSaved(ctx)
 	if err != nil {
 		return nil, err
@@ -162,21 +163,24 @@ func (u *undo) choose(ctx context.Context, kind, name string) (left []*restorati
 	u.restorations = unfinished
 	losingCRD := deletedKinds(chosen)
 	for _, r := range deleted {
-		// A tenant's resource that cannot be created again, as in a namespace that is being deleted, must not fail the command.
+		// A tenant's resource may be impossible to create again, as in a namespace that is being deleted. It is then left out, so
+		// that it does not fail the command. A resource that the user named, that is in the command's namespace or whose CRD
+		// is being deleted is never left out.
 		required := kind != "" || r.Old.GetNamespace() == u.namespace || losingCRD.Has(r.Old.GetKind())
 		if slices.Contains(chosen, r) && (required || u.tryCreate(ctx, r) == nil) {
 			u.restorations = append(u.restorations, r)
 		} else {
-			left = append(left, r)
+			stillDeleted = append(stillDeleted, r)
 		}
 	}
 
 	// A CRD comes before its objects, an ObjectBucket before its claim, and a CephCluster before what lives in it.
-	first := []string{clusterKind, bucketKind, crdKind}
+	// The sort is by descending index in this list, so CRDs come first, and the kinds that it lacks come last.
+	byRisingPriority := []string{clusterKind, bucketKind, crdKind}
 	slices.SortStableFunc(u.restorations, func(a, b *restoration) int {
-		return cmp.Compare(slices.Index(first, b.Old.GetKind()), slices.Index(first, a.Old.GetKind()))
+		return cmp.Compare(slices.Index(byRisingPriority, b.Old.GetKind()), slices.Index(byRisingPriority, a.Old.GetKind()))
 	})
-	return left, nil
+	return stillDeleted, nil
 }
 
 // chooseOne returns the one candidate with a kind and a name. The name may be "", or have a namespace.
@@ -216,7 +220,8 @@ func (u *undo) readDeleted(ctx context.Context, unfinished []*restoration) (dele
 	}
 
 	for _, obj := range all {
-		// The API server empties five CRDs at a time, and waits a minute for each, so an object may not have been deleted yet.
+		// An object whose CRD is being deleted counts even without a deletion timestamp. The API server works on five such CRDs
+		// at a time, and waits a minute for each, so it may not have reached this object yet.
 		if obj.GetDeletionTimestamp() == nil && !losesCRD(obj, all) {
 			continue
 		}
@@ -258,11 +263,11 @@ func losesCRD(obj *resource, resources []*resource) bool {
 	return slices.ContainsFunc(resources, func(other *resource) bool { return other.GetKind() == crdKind && other.GetName() == name })
 }
 
-// ofCluster returns a function that reports whether a resource is in the command's namespace, or uses its cluster from
-// elsewhere. all are the resources of all namespaces.
+// ofCluster returns a function that reports whether a resource is in the command's namespace, or uses the cluster there from
+// elsewhere, as a tenant's bucket claim does. The argument all must have the resources of all namespaces.
 func (u *undo) ofCluster(all []*resource) func(*resource) bool {
 	hasCluster := false
-	claims := sets.New[string]()
+	claims := sets.New[string]() // those whose buckets are in the cluster
 	for _, obj := range all {
 		hasCluster = hasCluster || (obj.GetKind() == clusterKind && obj.GetNamespace() == u.namespace)
 		if obj.GetKind() == bucketKind && clusterNamespaceOf(obj) == u.namespace {
@@ -299,7 +304,7 @@ func claimOf(ob *resource) string {
 	return claimKind + " " + fieldpath.String(ob, "spec", "claimRef", "namespace") + "/" + fieldpath.String(ob, "spec", "claimRef", "name")
 }
 
-// list is Plugin.Objects, but a CRD may disappear while the command runs.
+// list is like Plugin.Objects, but also ignores a kind whose CRD has disappeared while the command runs.
 func (u *undo) list(ctx context.Context, namespace string, kinds ...schema.GroupVersionKind) (all []*resource, _ error) {
 	for _, kind := range kinds {
 		objects, err := u.p.Objects(ctx, namespace, kind)
@@ -311,28 +316,28 @@ func (u *undo) list(ctx context.Context, namespace string, kinds ...schema.Group
 	return all, nil
 }
 
-// begin checks, confirms and saves the restorations that are new.
+// begin checks, confirms and saves the restorations that no earlier run has saved. confirm is the value of --confirm.
 func (u *undo) begin(ctx context.Context, confirm string) error {
-	fresh, err := u.check(ctx)
-	if err != nil || len(fresh) == 0 {
+	unsaved, err := u.prepare(ctx)
+	if err != nil || len(unsaved) == 0 {
 		return err
 	}
 
 	what := fmt.Sprintf("For namespace %s, these resources will be replaced by copies that are not being deleted:\n  %s\n",
-		u.namespace, strings.Join(u.describeAll(fresh), "\n  "))
+		u.namespace, strings.Join(u.describeAll(unsaved), "\n  "))
 	if err := u.p.Confirm(what+"Nothing restarts", Confirmation, confirm); err != nil {
 		return err
 	}
 
-	// The deletions went on during the prompt.
+	// Without --confirm there was a prompt, during which the deletions went on.
 	if confirm == "" {
-		fresh, err = u.check(ctx)
+		unsaved, err = u.prepare(ctx)
 		if err != nil {
 			return err
 		}
 	}
 
-	for _, r := range fresh {
+	for _, r := range unsaved {
 		if err := u.save(ctx, r); err != nil {
 			return err
 		}
@@ -340,10 +345,11 @@ func (u *undo) begin(ctx context.Context, confirm string) error {
 	return nil
 }
 
-// check returns the restorations that are new, and fails unless each can be finished. It records their dependents.
-func (u *undo) check(ctx context.Context) ([]*restoration, error) {
-	fresh, err := u.refresh(ctx)
-	if err != nil || len(fresh) == 0 {
+// prepare reads the unsaved restorations again, records their dependents, and returns them. It fails unless each can be
+// finished: the user has the permissions, the API server would accept the copy, and no cleanup of the disks has begun.
+func (u *undo) prepare(ctx context.Context) ([]*restoration, error) {
+	unsaved, err := u.refresh(ctx)
+	if err != nil || len(unsaved) == 0 {
 		return nil, err
 	}
 	dependents, err := u.readPossibleDependents(ctx)
@@ -351,8 +357,9 @@ func (u *undo) check(ctx context.Context) ([]*restoration, error) {
 		return nil, err
 	}
 
+	// permissions has, by namespace, the arguments for Plugin.Require.
 	permissions := map[string]sets.Set[string]{savedNamespace: sets.New("create,update,delete configmaps")}
-	for _, r := range fresh {
+	for _, r := range unsaved {
 		namespace := r.Old.GetNamespace()
 		wiping := slices.ContainsFunc(dependents[namespace], func(obj *resource) bool { return describe(obj) == "ConfigMap "+identity.CleanupConfigMap })
 		if r.Old.GetKind() == clusterKind && wiping {
@@ -373,9 +380,10 @@ func (u *undo) check(ctx context.Context) ([]*restoration, error) {
 		}
 	}
 
-	// A quota or a policy would refuse the new object once the old one is gone. No object can be created while its CRD is being deleted.
+	// A quota or a policy that refuses the copy must show up before the old object is gone. The objects of a CRD that is being
+	// deleted cannot be tried, because the API server refuses to create any.
 	losingCRD := deletedKinds(u.restorations)
-	for _, r := range fresh {
+	for _, r := range unsaved {
 		if losingCRD.Has(r.Old.GetKind()) {
 			continue
 		}
@@ -383,7 +391,7 @@ func (u *undo) check(ctx context.Context) ([]*restoration, error) {
 			return nil, fmt.Errorf("%s could not be created again: %w", u.describe(r.Old), err)
 		}
 	}
-	return fresh, nil
+	return unsaved, nil
 }
 
 func describe(obj *resource) string { return obj.GetKind() + " " + obj.GetName() }

@@ -47,7 +47,8 @@ const (
 type restoration struct {
 	// Old is the resource that is being deleted.
 	Old *resource `json:"object"`
-	// Owned holds the flags controller and blockOwnerDeletion of its dependents, by kind and name.
+	// Owned has an entry for each dependent, by "Kind name". The value holds two flags of the dependent's owner reference:
+	// controller and blockOwnerDeletion, in this order.
 	Owned map[string][2]bool `json:"owned"`
 	// HasStatus is true once the new resource has got the old status. The operator may have changed it since.
 	HasStatus bool `json:"hasStatus,omitempty"`
@@ -118,9 +119,9 @@ func (r *restoration) readOld(ctx context.Context, c client.Reader) (*resource, 
 	return live, nil
 }
 
-// refresh reads the resources that are not saved yet again. It gives up those whose deletion has finished, because the
-// others must not wait for the user to try again.
-func (u *undo) refresh(ctx context.Context) (fresh []*restoration, _ error) {
+// refresh reads the unsaved resources again, and returns them. It moves those whose deletion has finished from u.restorations
+// to u.alreadyGone. That is no error while others remain, because those could be gone too by the time the user tries again.
+func (u *undo) refresh(ctx context.Context) (unsaved []*restoration, _ error) {
 	var remaining []*restoration
 	for _, r := range u.restorations {
 		if r.saved == nil {
@@ -129,20 +130,20 @@ func (u *undo) refresh(ctx context.Context) (fresh []*restoration, _ error) {
 				return nil, err
 			}
 			if live == nil {
-				u.finished = append(u.finished, r)
+				u.alreadyGone = append(u.alreadyGone, r)
 				continue
 			}
 			r.Old = live
-			fresh = append(fresh, r)
+			unsaved = append(unsaved, r)
 		}
 		remaining = append(remaining, r)
 	}
 
 	u.restorations = remaining
 	if len(remaining) == 0 {
-		return nil, errors.New(u.describeFinished())
+		return nil, errors.New(u.describeAlreadyGone())
 	}
-	return fresh, nil
+	return unsaved, nil
 }
 
 func (r *restoration) refersToOld(ref metav1.OwnerReference) bool { return ref.UID == r.Old.GetUID() }
@@ -194,8 +195,8 @@ func (u *undo) restores(uid types.UID) bool {
 	return slices.ContainsFunc(u.restorations, func(r *restoration) bool { return r.Old.GetUID() == uid })
 }
 
-// successor returns the resource to create. It is paused until it has its status, which records what it owns in Ceph,
-// and its dependents.
+// successor returns the copy of a resource that is to be created. The copy is paused, because the operator must not reconcile
+// it before it has its dependents and its status, which records what it owns in Ceph.
 func (u *undo) successor(r *restoration) *resource {
 	next := recreate.Successor(r.Old)
 	next.SetLabels(labels.Merge(next.GetLabels(), labels.Set{names.DoNotReconcileLabel: restoring}))
@@ -204,7 +205,8 @@ func (u *undo) successor(r *restoration) *resource {
 	unstructured.RemoveNestedField(next.Object, "spec", "cleanupPolicy", "confirmation")
 	unstructured.RemoveNestedField(next.Object, "metadata", "annotations", names.ForceDeletionAnnotation)
 
-	// The garbage collector would delete it for an owner that is replaced too. reattach adds the new one.
+	// If its owner is being restored too, the old UID will be gone, and the garbage collector would delete the copy.
+	// reattach adds the reference to the new owner.
 	next.SetOwnerReferences(slices.DeleteFunc(next.GetOwnerReferences(), func(ref metav1.OwnerReference) bool { return u.restores(ref.UID) }))
 
 	// Kubernetes adds these finalizers when a deletion begins.
@@ -229,10 +231,12 @@ func removeDeletionFromStatus(obj *resource) {
 	}
 	conditions = slices.DeleteFunc(conditions, func(condition any) bool {
 		fields, _ := condition.(map[string]any)
+
+		// The copy starts at generation 1. The field is reset and not removed, because the operator would not rewrite a missing one.
 		if fields["observedGeneration"] != nil {
-			fields["observedGeneration"] = int64(1) // the operator would not rewrite a missing one
+			fields["observedGeneration"] = int64(1)
 		}
-		return strings.Contains(fmt.Sprint(fields["type"]), "Delet")
+		return strings.Contains(fmt.Sprint(fields["type"]), "Delet") // as in Deleting and DeletionIsBlocked
 	})
 	_ = unstructured.SetNestedSlice(obj.Object, conditions, "status", "conditions") // the path exists
 }
@@ -243,9 +247,11 @@ func (u *undo) tryCreate(ctx context.Context, r *restoration) error {
 	return client.IgnoreAlreadyExists(u.p.Client.Create(ctx, u.successor(r), client.DryRunAll))
 }
 
-// pause stops the operator's work on the resources to restore, and on those that must not see them absent. The latter are
-// the resources for which awaits is true, and all others that are being deleted, because a restored resource may be all
-// that blocks their deletion.
+// pause sets names.DoNotReconcileLabel on the resources to restore. It also pauses two groups that must not see them absent,
+// unless the user has paused those already:
+//
+//   - the resources for which reactsToAbsence is true;
+//   - the cluster's other resources that are being deleted, because a restored resource may be all that blocks their deletion.
 func (u *undo) pause(ctx context.Context) error {
 	all, err := u.listEverywhere(ctx, plugin.OwnKinds(u.p.Client.Scheme()))
 	if err != nil {
@@ -254,21 +260,21 @@ func (u *undo) pause(ctx context.Context) error {
 	ofCluster := u.ofCluster(all)
 
 	return cli.Each(all, func(obj *resource) error {
-		waits := slices.ContainsFunc(u.restorations, func(r *restoration) bool { return awaits(obj, r.Old) })
+		mustWait := slices.ContainsFunc(u.restorations, func(r *restoration) bool { return reactsToAbsence(obj, r.Old) })
 		isDeleted := obj.GetDeletionTimestamp() != nil && ofCluster(obj)
 		switch {
 		case u.restores(obj.GetUID()):
 			return u.setPause(ctx, obj, restoring)
-		case !kube.Skipped(obj) && (isDeleted || waits):
+		case !kube.Skipped(obj) && (isDeleted || mustWait):
 			return u.setPause(ctx, obj, u.waitingValue())
 		}
 		return nil
 	})
 }
 
-// awaits reports whether obj would act on the absence of old. A renamed copy would take over what old has in Ceph,
-// and a claim would lose the record of its bucket.
-func awaits(obj, old *resource) bool {
+// reactsToAbsence reports whether obj could do harm while old is absent. If old is an ObjectBucket, its claim would lose the
+// record of its bucket. Otherwise, a resource of the same kind and namespace may be a renamed copy, which would take over what old has in Ceph.
+func reactsToAbsence(obj, old *resource) bool {
 	if old.GetKind() == bucketKind {
 		return claimOf(old) == kit.Name(obj)
 	}
@@ -290,7 +296,7 @@ func (u *undo) setPause(ctx context.Context, obj *resource, value string) error 
 	}))
 }
 
-// removeOld completes the deletions, but keeps the dependents.
+// removeOld lets the deletions finish, and waits until the old resources are gone. It keeps their dependents.
 func (u *undo) removeOld(ctx context.Context) error {
 	return u.p.Await(ctx, func(ctx context.Context) (pending string, _ error) {
 		var remaining []*restoration
@@ -323,7 +329,8 @@ func (u *undo) removeOld(ctx context.Context) error {
 	})
 }
 
-// releaseDetached removes all finalizers but "orphan" from each old resource that no dependent refers to any more.
+// releaseDetached lets Kubernetes remove each old resource that no dependent refers to any more. For that it removes all
+// finalizers but "orphan", which the garbage collector removes itself.
 func (u *undo) releaseDetached(ctx context.Context, remaining []*restoration) error {
 	dependents, err := u.readPossibleDependents(ctx)
 	if err != nil {
@@ -362,6 +369,7 @@ func (u *undo) createNew(ctx context.Context) error {
 			return fmt.Errorf("creating %s, which you can give up by deleting %s: %w", u.describe(r.Old), kit.Name(r.saved), err)
 		}
 
+		// Keep the status that the copy should have, before Get overwrites the copy with what the API server has stored.
 		r.created = u.successor(r)
 		status := r.created.Object["status"]
 		if err := c.Get(ctx, client.ObjectKeyFromObject(r.created), r.created); err != nil {
@@ -371,7 +379,7 @@ func (u *undo) createNew(ctx context.Context) error {
 			continue
 		}
 
-		// Once the commit is reverted, a GitOps tool may have created the resource first.
+		// If the user has reverted the commit that deleted the resource, a GitOps tool may have created it first, without the label.
 		if err := u.setPause(ctx, r.created, restoring); err != nil {
 			return err
 		}
@@ -416,6 +424,7 @@ func (u *undo) reattach(ctx context.Context) error {
 	}
 
 	for _, r := range u.restorations {
+		// Keep the recorded dependents, and an ObjectBucket whose claimRef has the old UID.
 		referring := slices.DeleteFunc(slices.Concat(dependents[r.Old.GetNamespace()], buckets), func(obj *resource) bool {
 			_, owned := r.Owned[describe(obj)]
 			return !owned && fieldpath.String(obj, "spec", "claimRef", "uid") != string(r.Old.GetUID())
@@ -444,7 +453,7 @@ func (r *restoration) referToNew(obj *resource) error {
 	others := slices.DeleteFunc(obj.GetOwnerReferences(), func(other metav1.OwnerReference) bool { return r.refersToOld(other) || other.UID == ref.UID })
 	obj.SetOwnerReferences(append(others, ref))
 
-	// A record, such as a zone's, is valid only for the owner whose UID it holds.
+	// A ConfigMap in which the operator keeps state for a resource (package record) holds its owner's UID, and is valid only with it.
 	if text := fieldpath.String(obj, "data", record.DataKey); text != "" && obj.GetKind() == "ConfigMap" {
 		text = strings.ReplaceAll(text, strconv.Quote(oldUID), strconv.Quote(newUID))
 		return unstructured.SetNestedField(obj.Object, text, "data", record.DataKey)
