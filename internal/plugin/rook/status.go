@@ -15,7 +15,8 @@ type Statuses []map[string]any
 // Render writes the statuses as YAML.
 func (s Statuses) Render(out io.Writer) error { return plugin.PrintYAML(out, s) }
 
-// Status reads the resources of one of CephKinds, or of "all". Finding none is an error.
+// Status returns the status of each resource of one kind of ceph.rook.io, or of every such kind if resource is "all".
+// Finding none is an error.
 func Status(ctx context.Context, p *plugin.Plugin, target plugin.Target, resource string) (statuses Statuses, _ error) {
 	kinds := p.CephKinds()
 	if resource != "all" {
