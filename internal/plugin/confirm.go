@@ -11,7 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
-// Confirm prompts the user to type word, unless it was given with --confirm.
+// Confirm returns nil once the user has confirmed an action with word. given is the value of --confirm. Without that
+// flag, Confirm prints what, which describes the action, and prompts for the word, or fails if there is no terminal.
 func (p *Plugin) Confirm(what, word, given string) error {
 	if given == word {
 		return nil

@@ -39,7 +39,8 @@ func DiskName(d cephv1.FailingDisk) string {
 	return "disk of " + strings.Join(osds, ", ")
 }
 
-// DescribeFailingDisk says what is wrong with a disk and where to find it, without what is unknown.
+// DescribeFailingDisk says what is wrong with a disk and where to find it, as in "SMART failed; node a, serial S1".
+// It omits the parts of the location that are unknown.
 func DescribeFailingDisk(d cephv1.FailingDisk) string {
 	var where []string
 	if d.Node != "" {

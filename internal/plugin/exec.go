@@ -50,8 +50,9 @@ const CheckFailed ExitCode = 2
 // Error implements error.
 func (e ExitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
-// OperatorNamespaceOf returns the namespace of the operator that manages the cluster in namespace. It
-// never searches all namespaces, where anyone could label a pod as the operator.
+// OperatorNamespaceOf returns the namespace of the operator that manages the cluster in namespace. That is the value of
+// --operator-namespace or else of a label that the operator puts on the cluster's pods. It never searches all
+// namespaces, because anyone could label a pod in their own namespace as the operator.
 func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (string, error) {
 	if p.OperatorNamespace != "" {
 		return p.OperatorNamespace, nil
@@ -59,7 +60,7 @@ func (p *Plugin) OperatorNamespaceOf(ctx context.Context, namespace string) (str
 
 	pods, err := p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel}, client.Limit(1))
 	if err == nil && len(pods) == 0 {
-		// Pods may have filtered out the one pod that the limit allowed.
+		// The one pod that the API server returned may have been an ended pod or a mirror pod, which Pods drops.
 		pods, err = p.Pods(ctx, namespace, client.HasLabels{names.OperatorNamespaceLabel})
 	}
 	if err != nil {
@@ -91,7 +92,8 @@ func (p *Plugin) operatorNamespaceWithoutPods(ctx context.Context, namespace str
 	return namespace, nil
 }
 
-// Pods lists pods in a namespace, without those that kube.FilterPods removes.
+// Pods lists pods in a namespace. It leaves out mirror pods, which any kubelet can forge, and pods that have ended.
+// See kube.FilterPods for the details.
 func (p *Plugin) Pods(ctx context.Context, namespace string, opts ...client.ListOption) ([]corev1.Pod, error) {
 	var list corev1.PodList
 	if err := p.Client.List(ctx, &list, append(opts, client.InNamespace(namespace))...); err != nil {
@@ -125,6 +127,7 @@ func (p *Plugin) DaemonPod(ctx context.Context, namespace, daemon string) (*core
 
 // NoPodError means that the pods could be listed and that none runs.
 type NoPodError struct {
+	// Subject is whose pod is missing, such as "the operator" or "osd.3".
 	Subject, Namespace string
 	// Problem quotes the status of a pod, or is "". Hint is the remedy.
 	Problem, Hint string
@@ -139,7 +142,8 @@ func (e *NoPodError) Error() string {
 	return fmt.Sprintf("%s has no running pod in namespace %s: %s", e.Subject, e.Namespace, detail)
 }
 
-// runningPod prefers a ready pod: one on a lost node still has the phase Running.
+// runningPod returns a running pod with the labels. It prefers a ready pod, because a pod on a lost node still has the
+// phase Running. subject and hint are for the *NoPodError; the diagnosis of a pod replaces hint if it has a remedy.
 func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client.MatchingLabels, subject, hint string) (found *corev1.Pod, _ error) {
 	pods, err := p.Pods(ctx, namespace, labels)
 	if err != nil {
@@ -149,8 +153,8 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 	var problem string
 	for i := range pods {
 		pod := &pods[i]
-		stopped := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
-		running := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !stopped
+		containerWaits := slices.ContainsFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.State.Waiting != nil })
+		running := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning && !containerWaits
 		if running && (found == nil || PodReady(pod)) {
 			found = pod
 		}
@@ -167,7 +171,7 @@ func (p *Plugin) runningPod(ctx context.Context, namespace string, labels client
 	return found, nil
 }
 
-// PodReady is cli.PodReady.
+// PodReady reports whether a pod's Ready condition is true.
 func PodReady(pod *corev1.Pod) bool { return cli.PodReady(pod) }
 
 // PodTroubled reports whether a pod is neither ready nor completed.
@@ -267,7 +271,7 @@ func (p *Plugin) Run(ctx context.Context, pod *corev1.Pod, in io.Reader, out io.
 	return withStderr(p.Exec(ctx, pod, pod.Spec.Containers[0].Name, command, Streams{in, out, &stderr}), &stderr)
 }
 
-// ToolNotFound reports whether ToolOutput failed with ENOENT. rados exits with 1 for every error.
+// ToolNotFound reports whether ToolOutput failed with ENOENT. It goes by the message, because rados exits with 1 for every error.
 func ToolNotFound(err error) bool {
 	_, exited := errors.AsType[ExitCode](err)
 	return exited && strings.HasSuffix(err.Error(), "(2) No such file or directory")

@@ -10,22 +10,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// The plugin sends keys and commands to the operator's pod, and believes its answers.
+// The plugin sends keys and commands to the operator's pod, and believes its answers. Any kubelet can create a mirror pod
+// with any labels, so such a pod must neither redirect the plugin to another namespace nor pass for the operator.
 func TestMirrorPodIsNotTheOperator(t *testing.T) {
-	pod := func(namespace, name string, labels map[string]string, mirror bool) *corev1.Pod {
+	pod := func(namespace, name string, labels map[string]string) *corev1.Pod {
 		p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Labels: labels}}
 		p.Status.Phase = corev1.PodRunning
-		if mirror {
-			p.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "x"}
-		}
 		return p
 	}
+	asMirrorPod := func(p *corev1.Pod) *corev1.Pod {
+		p.Annotations = map[string]string{corev1.MirrorPodAnnotationKey: "x"}
+		return p
+	}
+
+	// The forged pods have names that come first in a list.
 	p := &Plugin{Client: fake.NewClientBuilder().WithObjects(
-		pod("storage", "a-forged", map[string]string{names.OperatorNamespaceLabel: "attacker"}, true),
-		pod("storage", "mon", map[string]string{names.OperatorNamespaceLabel: "system"}, false),
-		pod("attacker", "operator", map[string]string{"app": OperatorName}, false),
-		pod("system", "a-forged", map[string]string{"app": OperatorName}, true),
-		pod("system", "operator", map[string]string{"app": OperatorName}, false),
+		asMirrorPod(pod("storage", "a-forged", map[string]string{names.OperatorNamespaceLabel: "attacker"})),
+		pod("storage", "mon", map[string]string{names.OperatorNamespaceLabel: "system"}),
+		pod("attacker", "operator", map[string]string{"app": OperatorName}),
+		asMirrorPod(pod("system", "a-forged", map[string]string{"app": OperatorName})),
+		pod("system", "operator", map[string]string{"app": OperatorName}),
 	).Build()}
 
 	got, err := p.OperatorPod(t.Context(), "storage")

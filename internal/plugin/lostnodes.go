@@ -27,8 +27,8 @@ func DescribeLostNode(n *cephv1.LostNode) string {
 	return cephv1.WithHint(text, n.Hint)
 }
 
-// CanFence reports whether blocklisting a node cuts it off from a volume. NFS and NVMe-oF clients reach Ceph
-// through a gateway.
+// CanFence reports whether blocklisting a node in Ceph cuts it off from a volume. That is not so for NFS and NVMe-oF,
+// because Ceph sees only the gateway and not the node.
 func CanFence(pv *corev1.PersistentVolume) bool {
 	v, _ := volumes.Of(pv)
 	return v.Driver == volumes.RBD || v.Driver == volumes.CephFS

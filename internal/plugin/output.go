@@ -63,7 +63,8 @@ func (f *Format) Print(out io.Writer, r Result) (err error) {
 	return err
 }
 
-// render writes a result as text. An Outcome cannot wrap its own lines, because its package is below display.
+// render writes a result as text. It wraps the lines of an Outcome, which cannot do that itself because package cli
+// must not import package display.
 func render(out io.Writer, r Result) error {
 	outcome, isOutcome := r.(Outcome)
 	if !isOutcome {
@@ -95,14 +96,14 @@ func (p *Plugin) Progress(format string, args ...any) {
 	}
 }
 
-// Outcome is cli.Outcome.
+// Outcome is the result of a command that changes something.
 type Outcome = cli.Outcome
 
-// Done is cli.Done.
+// Done returns an Outcome with a message and no notes.
 func Done(format string, args ...any) Outcome { return cli.Done(format, args...) }
 
 var (
-	// pluginCommand matches the beginning of a command of the plugin that has no namespace.
+	// pluginCommand matches the beginning of a command of the plugin, unless a flag such as -n follows.
 	pluginCommand = regexp.MustCompile(`kubectl castellan ([^-])`)
 	// guidePath matches the path of a guide in the repository.
 	guidePath = regexp.MustCompile(`(^| )docs/`)
@@ -129,5 +130,5 @@ func WriteMessage(page display.Page, namespace, text string) {
 	}
 }
 
-// OneLine is cli.OneLine.
+// OneLine puts untrusted text on one line, so that it cannot forge a row or column of the output.
 func OneLine(s string) string { return cli.OneLine(s) }

@@ -31,8 +31,9 @@ type Plugin struct {
 	OperatorNamespace string
 	// Interactive is true if In is a terminal.
 	Interactive bool
-	// Now is the clock; PollInterval is the interval used by Follow.
-	Now          func() time.Time
+	// Now is the clock.
+	Now func() time.Time
+	// PollInterval is the time between two polls while a command waits. If it is 0, each wait has its own default.
 	PollInterval time.Duration
 	// Timeout limits each Await; 0 means no limit.
 	Timeout time.Duration
@@ -65,6 +66,8 @@ func (p *Plugin) Cluster(ctx context.Context, target Target) (*cephv1.CephCluste
 
 var errNoCluster = errors.New("there is no CephCluster")
 
+// chooseCluster returns the only cluster in list that has the target's name, if the target has one.
+// Otherwise its error says which clusters there are.
 func chooseCluster(list []cephv1.CephCluster, target Target) (*cephv1.CephCluster, error) {
 	var names []string
 	var found []*cephv1.CephCluster
@@ -89,7 +92,7 @@ func chooseCluster(list []cephv1.CephCluster, target Target) (*cephv1.CephCluste
 	return nil, fmt.Errorf("there are several CephClusters: name one with -n and --ceph-cluster: %s", strings.Join(names, ", "))
 }
 
-// Explain is cli.Explain.
+// Explain wraps err with what the command was doing, and adds a remedy for missing CRDs and permissions.
 func Explain(err error, doing string) error { return cli.Explain(err, doing) }
 
 // ManagedCluster is Cluster, but refuses an external one.
@@ -104,8 +107,8 @@ func (p *Plugin) ManagedCluster(ctx context.Context, target Target) (*cephv1.Cep
 	return c, nil
 }
 
-// Namespace returns the namespace for a command that also works without a CephCluster: that of -n, or
-// else of the only cluster, or else rook-ceph.
+// Namespace returns the namespace for a command that also works without a CephCluster. That is the value of -n,
+// or else the namespace of the cluster that Cluster finds, or rook-ceph if there is no cluster.
 func (p *Plugin) Namespace(ctx context.Context, target Target) (string, error) {
 	if target.Explicit {
 		return target.Namespace, nil

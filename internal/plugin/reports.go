@@ -14,7 +14,7 @@ import (
 type Report struct {
 	// Source is a component or the type of a condition.
 	Source string
-	// Component is false for a condition that sums up the others or describes a special situation.
+	// Component is true if Source is an entry of status.components, and false if it is the type of a condition.
 	Component bool
 	// Object is what it is about, such as osd.5, or "".
 	Object string
@@ -33,7 +33,8 @@ func Reports(c *cephv1.CephCluster) (reports []Report) {
 		if !result.Unfinished() {
 			continue
 		}
-		object, _, _ := strings.Cut(result.Object, ", ")
+
+		object, _, _ := strings.Cut(result.Object, ", ") // the first, if it lists several
 		message, hint := cephv1.SplitHint(result.Text())
 		reports = append(reports, Report{
 			Source: name, Component: true, Object: object,
@@ -69,7 +70,8 @@ func FindReport(c *cephv1.CephCluster, source string) *Report {
 	return nil
 }
 
-// ReclaimAdvice leads to the guide on freeing space if Ceph reports a pool or OSD as full or nearly so, and is otherwise "".
+// ReclaimAdvice returns a pointer to the guide on freeing space if Ceph reports a pool or OSD as full or nearly full.
+// Otherwise it returns "".
 func ReclaimAdvice(c *cephv1.CephCluster) string {
 	if c.Status.CephStatus == nil {
 		return ""

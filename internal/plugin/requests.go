@@ -14,7 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Annotate sets an annotation to what value returns for the latest CephCluster, which it leaves in c. "" removes it.
+// Annotate sets an annotation of the CephCluster to the result of value, or removes it if that is "".
+// It reads the latest CephCluster into c before each call of value, so value can build on c. After a conflict it starts again.
 func (p *Plugin) Annotate(ctx context.Context, c *cephv1.CephCluster, key string, value func() string) error {
 	err := retry.RetryOnConflict(retry.DefaultRetry, func() error {
 		if err := p.refresh(ctx, c); err != nil {
@@ -70,7 +71,8 @@ func ComponentProgress(name string) ProgressFunc {
 	return func(c *cephv1.CephCluster) string { return c.Status.Components[name].Text() }
 }
 
-// AwaitOperator prints the operator's progress until done says so. It outlasts an outage of the API server.
+// AwaitOperator prints the operator's progress until done returns true or an error. It reads the latest CephCluster
+// into c before each call of done, and keeps waiting during an outage of the API server.
 func (p *Plugin) AwaitOperator(ctx context.Context, c *cephv1.CephCluster, progress ProgressFunc, done func() (bool, error)) error {
 	return p.AwaitCluster(ctx, c, func(context.Context) (string, error) {
 		if ok, err := done(); ok || err != nil {
@@ -84,14 +86,16 @@ func (p *Plugin) AwaitOperator(ctx context.Context, c *cephv1.CephCluster, progr
 	})
 }
 
-// WarnOfKeys repeats what the operator reports about the encryption keys, before a step that leads to a reboot.
+// WarnOfKeys prints a warning if the operator reports a problem with the encryption keys. Call it before a step that
+// stops OSDs or leads to a reboot, because an encrypted OSD needs its key to start again.
 func (p *Plugin) WarnOfKeys(c *cephv1.CephCluster) {
 	if keys := c.Status.Components[names.ComponentEncryption]; keys.State == cephv1.ComponentBlocked {
 		p.Progress("Warning: an encrypted OSD cannot start again without its key, and the operator reports: %s", keys.Text())
 	}
 }
 
-// AwaitCluster is Await with the latest CephCluster in c. It outlasts an outage of the API server.
+// AwaitCluster is like Await, but reads the latest CephCluster into c before each call of pending. It keeps waiting
+// during an outage of the API server, and fails if the CephCluster is gone.
 func (p *Plugin) AwaitCluster(ctx context.Context, c *cephv1.CephCluster, pending func(context.Context) (string, error)) error {
 	return p.Await(ctx, func(ctx context.Context) (string, error) {
 		err := p.refresh(ctx, c)

@@ -26,7 +26,7 @@ func (p *Plugin) CephKinds() []schema.GroupVersionKind {
 	return slices.DeleteFunc(OwnKinds(p.Client.Scheme()), func(k schema.GroupVersionKind) bool { return k.Group != cephv1.SchemeGroupVersion.Group })
 }
 
-// Resource is cli.Resource.
+// Resource returns the resource of a kind, such as cephclusters.ceph.rook.io.
 func Resource(kind schema.GroupVersionKind) schema.GroupResource { return cli.Resource(kind) }
 
 // CephKind finds one of CephKinds by its name or plural.
@@ -64,13 +64,14 @@ func (p *Plugin) Objects(ctx context.Context, namespace string, kinds ...schema.
 	return all, nil
 }
 
-// Consumers returns the resolver of the cluster in namespace. It does not read NFS exports.
+// Consumers returns a resolver that finds what uses the cluster in namespace, such as PersistentVolumes.
+// The resolver does not read NFS exports.
 func (p *Plugin) Consumers(ctx context.Context, namespace string) (consumers.Resolver, error) {
 	operator, err := p.OperatorNamespaceOf(ctx, namespace)
 	return consumers.Resolver{Live: p.Client, Namespace: namespace, OperatorNamespace: operator}, err
 }
 
-// ClusterIDs returns the clusterIDs that lead to the cluster in namespace.
+// ClusterIDs returns the values of the CSI parameter clusterID that refer to the cluster in namespace.
 func (p *Plugin) ClusterIDs(ctx context.Context, namespace string) (sets.Set[string], error) {
 	resolver, err := p.Consumers(ctx, namespace)
 	if err != nil {
@@ -91,8 +92,8 @@ func PVCsOf(pod *corev1.Pod) (pvcs []kit.Key) {
 	return pvcs
 }
 
-// ClusterResources lists the CephClusters of a namespace, and the resources there that belong to them. Object users
-// and bucket topics may belong to the cluster of another namespace, and a CephCOSIDriver belongs to the operator.
+// ClusterResources lists the CephClusters of a namespace, and the resources there that belong to them. It leaves out
+// object users and bucket topics that name the cluster of another namespace, and a CephCOSIDriver, which belongs to the operator.
 func (p *Plugin) ClusterResources(ctx context.Context, namespace string) ([]*unstructured.Unstructured, error) {
 	all, err := p.Objects(ctx, namespace, p.CephKinds()...)
 	if err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
-// Await polls until pending returns "" or an error, or p.Timeout has passed. Otherwise pending says
-// what is missing, which is printed as progress when it changes, and every 30 seconds.
+// Await polls pending until it returns "" or an error, or p.Timeout has passed. Any other text completes the sentence
+// "waiting for ...", which is printed when the text changes, and every 30 seconds.
 func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (string, error)) error {
 	if p.Timeout > 0 {
 		var cancel context.CancelFunc
@@ -26,8 +26,9 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 
 	tick := time.NewTicker(cmp.Or(p.PollInterval, time.Second))
 	defer tick.Stop()
-	last := "an answer"
-	shown := time.Time{}
+
+	awaited := "an answer" // until the first poll has returned
+	printedAt := time.Time{}
 
 	for {
 		// A poll that the context has cut short is ignored, so that the error names what was awaited.
@@ -38,16 +39,16 @@ func (p *Plugin) Await(ctx context.Context, pending func(context.Context) (strin
 			}
 
 			what = OneLine(what)
-			if what != last || time.Since(shown) > 30*time.Second {
-				last = what
-				shown = time.Now()
+			if what != awaited || time.Since(printedAt) > 30*time.Second {
+				awaited = what
+				printedAt = time.Now()
 				p.Progress("  waiting for %s", what)
 			}
 		}
 
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s: %w", last, context.Cause(ctx))
+			return fmt.Errorf("waiting for %s: %w", awaited, context.Cause(ctx))
 		case <-tick.C:
 		}
 	}
@@ -86,7 +87,8 @@ func (p *Plugin) Events(ctx context.Context, obj client.Object) ([]corev1.Event,
 	var events corev1.EventList
 	err := p.Client.List(ctx, &events, client.InNamespace(obj.GetNamespace()), client.MatchingFields{"involvedObject.uid": string(obj.GetUID())})
 
-	// Times are in seconds. The list is sorted by name, which ends with the time of creation in nanoseconds.
+	// Event times have a resolution of one second, so ties are common. The API server lists events by name, which ends
+	// with the time of creation in nanoseconds. Reversing the list before the stable sort thus puts the later of a tie first.
 	slices.Reverse(events.Items)
 	slices.SortStableFunc(events.Items, func(a, b corev1.Event) int { return EventTime(&b).Compare(EventTime(&a)) })
 	return events.Items, err
@@ -100,8 +102,8 @@ func EventTime(e *corev1.Event) time.Time {
 	return cmp.Or(e.LastTimestamp.Time, e.CreationTimestamp.Time)
 }
 
-// LastWarning returns the message of the first warning among events, or "". A warning that only follows from an
-// earlier failure is returned only if there is no other.
+// LastWarning returns the message of the latest warning, or "". events must be sorted latest first, as Events returns them.
+// A warning that only repeats that an earlier attempt has not succeeded hides the cause, so it is returned only if there is no other.
 func LastWarning(events []corev1.Event) string {
 	followUp := ""
 	for _, e := range events {
