@@ -71,6 +71,20 @@ func TestConsentOutdatesTheRefusal(t *testing.T) {
 	}
 }
 
+// Naming another device changes a refused request too, so the refusal of the first device must not end the command.
+func TestAnotherMetadataDeviceOutdatesTheRefusal(t *testing.T) {
+	refused := OSD{ID: 5, Deployment: deployment(
+		names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(5),
+		names.ReplaceWithAnnotation, "/dev/disk/by-id/first",
+		names.ReplaceRefusedAnnotation, "DiskInUse: it has a filesystem",
+	)}
+
+	request, err := RequestMetadata(refused, "/dev/disk/by-id/second", spec.NoConsent)
+	if err != nil || !slices.Contains(request.Remove, names.ReplaceRefusedAnnotation) {
+		t.Errorf("RequestMetadata = %+v, %v, want the refusal to be removed", request, err)
+	}
+}
+
 // --one-copy-fewer is refused for OSDs on different disks.
 func TestConsentIsForOneDisk(t *testing.T) {
 	on := func(id int, host, serial string) *appsv1.Deployment {

@@ -94,13 +94,16 @@ func RequestMetadata(o OSD, with string, consent spec.Consent) (Request, error) 
 	request := Request{Set: map[string]string{}}
 	if !spec.MetadataRequested(o.Deployment.Annotations, o.ID) || o.needsRewrite(consent) {
 		request.Set[names.ReplaceMetadataDeviceAnnotation] = consent.Added(spec.MetadataConfirmation(o.ID))
-		request.Remove = o.outdatedRefusal()
 		request.Message = fmt.Sprintf("osd.%d: requested the replacement of its metadata device%s", o.ID, consequences[consent])
 	} else {
 		request.Message = fmt.Sprintf("osd.%d: the replacement of its metadata device was already requested", o.ID)
 	}
 
 	o.addNewDevice(&request, with)
+
+	if !request.Empty() {
+		request.Remove = o.outdatedRefusal()
+	}
 	return request, nil
 }
 
