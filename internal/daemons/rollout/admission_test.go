@@ -40,22 +40,23 @@ type mirrorWebhook struct {
 
 func (h *mirrorWebhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var review admissionv1.AdmissionReview
-	var d appsv1.Deployment
-	if json.NewDecoder(r.Body).Decode(&review) != nil || json.Unmarshal(review.Request.Object.Raw, &d) != nil {
+	var deployment appsv1.Deployment
+	if json.NewDecoder(r.Body).Decode(&review) != nil || json.Unmarshal(review.Request.Object.Raw, &deployment) != nil {
 		w.WriteHeader(http.StatusBadRequest)
 		return
 	}
-	n := h.calls.Add(1)
+	mirror := h.calls.Add(1)
 	if !h.erratic.Load() {
-		n = 0
+		mirror = 0
 	}
 	review.Response = &admissionv1.AdmissionResponse{
 		UID: review.Request.UID, Allowed: true, PatchType: ptr.To(admissionv1.PatchTypeJSONPatch),
-		Patch: fmt.Appendf(nil, `[{"op":"replace","path":"/spec/template/spec/containers/0/image","value":"mirror%d/%s"}]`, n, path.Base(daemonContainer(&d).Image)),
+		Patch: fmt.Appendf(nil, `[{"op":"replace","path":"/spec/template/spec/containers/0/image","value":"mirror%d/%s"}]`, mirror, path.Base(daemonContainer(&deployment).Image)),
 	}
 	_ = json.NewEncoder(w).Encode(review)
 }
 
+// installWebhook registers a mirrorWebhook for the world's namespace, and waits until the API server calls it.
 func installWebhook(w *world) *mirrorWebhook {
 	hook := &mirrorWebhook{}
 	srv := httptest.NewTLSServer(hook)
@@ -79,24 +80,28 @@ func installWebhook(w *world) *mirrorWebhook {
 	return hook
 }
 
+// A mutating webhook changes every template that is written. The restarts that this causes must go batch by batch, and end.
 func TestAdmissionWebhook(t *testing.T) {
 	testlevel.Integration(t)
 	w := worldOn(t, server.Client(t, scheme.Scheme), server.Namespace(t), names.OSD, sixOSDs)
-	operator := func(version string) { w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = version } }
-	operator("one")
+	setVersionLabel := func(version string) { w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = version } }
+	setVersionLabel("one")
 	w.expect("", "")
 
 	// The webhook is newer than the Deployments, so even a label change restarts them.
 	hook := installWebhook(w)
 	w.expect("", "")
-	operator("two")
+	setVersionLabel("two")
 	w.expect(byDomain, "")
 
 	calls := hook.calls.Load()
-	if w.expect("", ""); hook.calls.Load() != calls {
+	w.expect("", "")
+	if hook.calls.Load() != calls {
 		t.Error("the webhook is called in steady state")
 	}
-	operator("three")
+
+	// Now that all templates have passed the webhook, a label change restarts nothing, and a new image rolls out as usual.
+	setVersionLabel("three")
 	w.expect("", "")
 	w.setImage("v2")
 	w.expect(byDomain, "")

@@ -15,6 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file decides whether a former operator's pods keep running. To adopt a Deployment is to take it over with its pod
+// template as it is, so that the migration restarts nothing. The next change of the desired template replaces the pods.
+
 // Foreign reports whether a Deployment is a former operator's and has not been adopted.
 func Foreign(d *appsv1.Deployment) bool { return d.Annotations[names.TemplateHashAnnotation] == "" }
 
@@ -25,17 +28,23 @@ func hasFormerPods(d *appsv1.Deployment) bool {
 
 // adoptable reports whether the daemon's pods are a former operator's and can be kept.
 func (m *member) adoptable(want *appsv1.Deployment) bool {
-	// Pods that were adopted earlier stay until the desired template changes.
+	// This operator has written the Deployment before. If it adopted the pods then, they stay until the desired template
+	// changes.
 	if !Foreign(m.Live) {
-		return m.Live.Annotations[names.AdoptedAnnotation] != "" && pods.UpToDate(m.Live, want) && former.MustReplace(m.Live) == ""
+		adoptedEarlier := m.Live.Annotations[names.AdoptedAnnotation] != ""
+		return adoptedEarlier && pods.UpToDate(m.Live, want) && former.MustReplace(m.Live) == ""
 	}
 
-	if AdoptionRestart(daemonContainer(want), m.Live) != "" {
+	if reasonToRestart := AdoptionRestart(daemonContainer(want), m.Live); reasonToRestart != "" {
 		return false
 	}
 
-	// An edit that the former operator has not applied would be lost if its pods were kept, unless they have those settings already.
-	return !m.formerMissedEdit || hasSettings(want, m.Live)
+	// The user has edited the spec after the former operator last applied it. Keeping the pods would skip that edit, so they
+	// are kept only if they have the desired settings already.
+	if m.formerMissedEdit {
+		return hasSettings(want, m.Live)
+	}
+	return true
 }
 
 // AdoptionRestart returns why adopting live restarts its pods, or "" if it does not. Only the name,
@@ -53,6 +62,7 @@ func AdoptionRestart(want corev1.Container, live *appsv1.Deployment) string {
 	return former.MustReplace(live)
 }
 
+// containerNamed returns the container of that name, or the zero value if there is none.
 func containerNamed(d *appsv1.Deployment, name string) corev1.Container {
 	for _, c := range d.Spec.Template.Spec.Containers {
 		if c.Name == name {
@@ -62,16 +72,18 @@ func containerNamed(d *appsv1.Deployment, name string) corev1.Container {
 	return corev1.Container{}
 }
 
-// hasSettings reports whether live has the user's pod settings of want. Operators derive these settings in slightly
-// different ways, so the comparison could restart pods for nothing. It is therefore made only after an edit that the former
-// operator has missed.
+// hasSettings reports whether the pods of live have the settings that the user's spec gives to want. Operators derive these
+// settings in slightly different ways, so the comparison could restart pods for nothing. It is therefore made only after an
+// edit that the former operator has missed.
+//
+// Only the settings below are compared. Tolerations and annotations that live has in addition do not count as a difference.
 func hasSettings(want, live *appsv1.Deployment) bool {
 	wantPod := &want.Spec.Template
 	livePod := &live.Spec.Template
 
 	for _, toleration := range wantPod.Spec.Tolerations {
 		if toleration == podspec.FenceToleration() {
-			continue // it is not the user's
+			continue // this operator adds it, so a former operator's pod lacks it
 		}
 		if !slices.ContainsFunc(livePod.Spec.Tolerations, func(have corev1.Toleration) bool { return have.MatchToleration(&toleration) }) {
 			return false
@@ -80,7 +92,8 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 
 	hasAnnotations := true
 	for key, value := range wantPod.Annotations {
-		fromUser := want.Annotations[key] == value // the user's annotations are on the Deployment too
+		// The user's annotations are on the Deployment too, which tells them from those that the operator puts on the pod.
+		fromUser := want.Annotations[key] == value
 		if fromUser && livePod.Annotations[key] != value {
 			hasAnnotations = false
 		}
@@ -89,6 +102,7 @@ func hasSettings(want, live *appsv1.Deployment) bool {
 	affinity := func(p *corev1.PodTemplateSpec) *corev1.NodeAffinity {
 		return ptr.Deref(p.Spec.Affinity, corev1.Affinity{}).NodeAffinity
 	}
+	// The node affinity is not compared for a pod with a node selector, and neither is the selector itself.
 	pinned := len(wantPod.Spec.NodeSelector) > 0
 	usesMultus := func(p *corev1.PodTemplateSpec) bool { return p.Annotations[podspec.NetworksAnnotation] != "" }
 

@@ -47,10 +47,10 @@ func (s *State) compareWithDesired(ctx context.Context, daemon *member) error {
 // It sets inPlaceUpdate, and one of unchecked, outdated and applyInPlace.
 func (s *State) previewInPlaceUpdate(ctx context.Context, daemon *member, diff difference) error {
 	daemon.inPlaceUpdate = daemon.newInPlaceUpdate()
+	// An admission policy may change what is written. That would look like drift, and the update would be written again
+	// forever. The annotation prevents that: it names the generation that this update is going to produce, and difference sees
+	// no drift in that generation. A restarted daemon has the annotation already, but for an earlier generation.
 	if diff.drifted || daemon.restarted() {
-		// Whatever an admission policy changes in this update would look like drift, and be written again forever. The
-		// annotation prevents that by naming the generation that the update is going to produce. A restarted daemon has the
-		// annotation already, but for a generation that this update supersedes.
 		daemon.inPlaceUpdate.Annotations[names.AdmittedGenerationAnnotation] = nextGeneration(daemon.Live)
 	}
 
@@ -75,7 +75,8 @@ func (s *State) previewInPlaceUpdate(ctx context.Context, daemon *member, diff d
 type difference struct {
 	// template means that the desired pod template has changed, and image that its image has.
 	template, image bool
-	replicas        bool
+	// replicas means that the number of replicas differs.
+	replicas bool
 	// unapplied means that the rest of the desired Deployment has changed since it was last applied.
 	unapplied bool
 	// drifted means that the desired Deployment is the one last applied, but the live one has been edited since.
@@ -92,6 +93,7 @@ func (m *member) rememberedDifference(ctx context.Context) (difference, error) {
 	return kit.Memo(ctx, live.Name, inputs, m.difference)
 }
 
+// difference compares the live Deployment with the desired one, without asking the API server.
 func (m *member) difference() (difference, error) {
 	want := m.desiredDeployment()
 	diff := difference{replicas: replicas(want) != replicas(m.Live)}

@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file keeps a rollout from stopping a daemon that could not start again because a node is cordoned.
+
 // observeCordons finds the running, outdated daemons whose next pod could not be scheduled because of a cordon. A restart
 // would keep such a daemon down until the node is uncordoned.
 func (s *State) observeCordons(ctx context.Context, group Group) error {
@@ -27,7 +29,8 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 	if err != nil {
 		return err
 	}
-	// The keys are hostname labels, and the names of nodes.
+
+	// A pinned pod names its node by the hostname label, and a running pod by the name of the Node, so both are indexed.
 	cordonedHosts := map[string]bool{}
 	cordonedNodes := map[string]bool{}
 	for i := range nodes.Items {
@@ -46,22 +49,22 @@ func (s *State) observeCordons(ctx context.Context, group Group) error {
 	}
 
 	for _, daemon := range outdated {
-		host := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		current := runningOn(podsOf[daemon])
+		pinnedTo := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		currentNode := runningOn(podsOf[daemon])
 
 		var problem string
 		switch {
 		case daemon.nextPodToleratesCordon():
 			// The cordon does not affect this daemon.
-		case host != "":
-			if cordonedHosts[host] {
-				problem = "node " + host + " is cordoned"
+		case pinnedTo != "":
+			if cordonedHosts[pinnedTo] {
+				problem = "node " + pinnedTo + " is cordoned"
 			}
-		case s.kind == names.Mon && cordonedNodes[current]:
+		case s.kind == names.Mon && cordonedNodes[currentNode]:
 			// A mon on a PVC is not pinned, but the other mons or its volume often leave it no other node.
-			problem = "node " + current + " is cordoned"
+			problem = "node " + currentNode + " is cordoned"
 		default:
-			if node := onlyCordonedFit(daemon, withoutRivals(nodes.Items, daemon, podsOf)); node != "" {
+			if node := onlyCordonedFit(daemon, allowedByAntiAffinity(nodes.Items, daemon, podsOf)); node != "" {
 				problem = "node " + node + " is cordoned, and no other fits"
 			}
 		}
@@ -108,13 +111,14 @@ func (s *State) portable(m *member) bool {
 	return s.kind == names.OSD && pod.NodeSelector[corev1.LabelHostname] == ""
 }
 
-// onlyCordonedFit returns a cordoned node that a daemon's next pod selects. It returns "" if there is none, or if the pod
-// also selects a usable node.
+// onlyCordonedFit returns the name of a cordoned node if all nodes that fit a daemon's next pod are cordoned. It returns "" if
+// the pod can be scheduled, and also if no node fits at all.
 func onlyCordonedFit(m *member, nodes []corev1.Node) string {
 	pod := &corev1.Pod{Spec: m.desiredDeployment().Spec.Template.Spec}
 	affinity := nodeaffinity.GetRequiredNodeAffinity(pod)
 
-	// A control plane node is usually ready and not cordoned, and only its taint keeps the pod away.
+	// Taints must be checked, because a control plane node is usually ready and not cordoned, and only its taint keeps the pod
+	// away. The taint of the cordon itself is left to the loop below.
 	repels := func(taint corev1.Taint) bool {
 		binding := taint.Effect != corev1.TaintEffectPreferNoSchedule
 		return binding && taint.Key != corev1.TaintNodeUnschedulable && !podspec.Tolerates(pod.Spec.Tolerations, taint)
@@ -135,9 +139,9 @@ func onlyCordonedFit(m *member, nodes []corev1.Node) string {
 	return cordoned
 }
 
-// withoutRivals returns the nodes except those from which a required anti-affinity to another daemon of the group keeps a
-// daemon's next pod. It looks no further than the other daemon's own node, even if the term is for a whole zone.
-func withoutRivals(nodes []corev1.Node, daemon *member, podsOf map[*member][]corev1.Pod) []corev1.Node {
+// allowedByAntiAffinity returns the nodes that the required anti-affinity of a daemon's next pod leaves to it, given where the
+// other daemons of the group run. It rules out only those daemons' own nodes, even if the term is for a whole zone.
+func allowedByAntiAffinity(nodes []corev1.Node, daemon *member, podsOf map[*member][]corev1.Pod) []corev1.Node {
 	affinity := daemon.desiredDeployment().Spec.Template.Spec.Affinity
 	if affinity == nil || affinity.PodAntiAffinity == nil {
 		return nodes

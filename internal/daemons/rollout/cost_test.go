@@ -38,41 +38,54 @@ func (c *rendering) Observe(ctx context.Context, _ *corev1.ConfigMap) (State, er
 func (*rendering) Plan(_ *corev1.ConfigMap, s State) kit.Plan { return kit.Plan{Apply: s.Plan().Apply} }
 func (*rendering) Teardown(*corev1.ConfigMap, State) kit.Plan { return kit.Plan{} }
 
+// Building a template is costly, so a reconcile must build only those of the daemons that have changed or are involved in the
+// current batch. After the first reconcile and an edit, the number must not depend on the size of the cluster.
 func TestOnlyChangedDaemonsAreRendered(t *testing.T) {
 	for _, hosts := range []int{3, 20} {
 		var daemons []string
 		for i := range 2 * hosts {
 			daemons = append(daemons, fmt.Sprintf("%c%d", 'a'+i/2, i%2))
 		}
-		c := &rendering{w: newWorld(t, names.OSD, strings.Join(daemons, " "))}
+		controller := &rendering{w: newWorld(t, names.OSD, strings.Join(daemons, " "))}
 		primary := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "primary"}}
-		must(t, c.w.api.Create(t.Context(), primary))
-		r := kit.NewReconciler(kit.Controller[*corev1.ConfigMap, State](c), kit.Env{Client: c.w.api}, kit.Options{Name: "test", Report: kit.Report{None: true}})
-		expect := func(what string, want int) {
+		must(t, controller.w.api.Create(t.Context(), primary))
+		options := kit.Options{Name: "test", Report: kit.Report{None: true}}
+		reconciler := kit.NewReconciler(kit.Controller[*corev1.ConfigMap, State](controller), kit.Env{Client: controller.w.api}, options)
+
+		expectBuilt := func(what string, want int) {
 			t.Helper()
-			c.built = 0
-			_, err := r.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(primary)})
-			if must(t, err); c.built != want {
-				t.Errorf("%d daemons, %s: %d templates are built, want %d", len(daemons), what, c.built, want)
+			controller.built = 0
+			_, err := reconciler.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(primary)})
+			must(t, err)
+			if controller.built != want {
+				t.Errorf("%d daemons, %s: %d templates are built, want %d", len(daemons), what, controller.built, want)
 			}
 		}
-		expect("the first reconcile", len(daemons))
-		c.w.dead["b0"] = true
-		expect("one goes down", 0)
-		c.w.dead["b0"] = false
-		c.w.setImage("v2")
-		expect("an edit, and the canary", len(daemons)+1)
-		expect("the canary is compared, and its sibling restarts", 2)
-		expect("that is compared, and the next host restarts", 3)
-		c.w.starting["b0"], c.w.starting["b1"] = true, true
-		expect("those are compared and diagnosed", 4)
-		c.w.podLists = 0
-		if expect("they are still starting", 2); c.w.podLists != 2 {
-			t.Errorf("pods are listed %d times, want once for the batch and once for those that are back", c.w.podLists)
+
+		expectBuilt("the first reconcile", len(daemons))
+
+		controller.w.dead["b0"] = true
+		expectBuilt("one goes down", 0)
+
+		controller.w.dead["b0"] = false
+		controller.w.setImage("v2")
+		expectBuilt("an edit, and the canary", len(daemons)+1)
+		expectBuilt("the canary is compared, and its sibling restarts", 2)
+		expectBuilt("that is compared, and the next host restarts", 3)
+
+		controller.w.starting["b0"] = true
+		controller.w.starting["b1"] = true
+		expectBuilt("those are compared and diagnosed", 4)
+
+		controller.w.podLists = 0
+		expectBuilt("they are still starting", 2)
+		if controller.w.podLists != 2 {
+			t.Errorf("pods are listed %d times, want once for the batch and once for those that are back", controller.w.podLists)
 		}
 	}
 }
 
+// The canary goes alone, later batches take up to two daemons of one host, and a2 goes last because it is down.
 func TestForecastBatches(t *testing.T) {
 	s := State{limit: 2}
 	for name := range strings.FieldsSeq("a0 b0 a1 a2 b1 a3 c0 a4") {

@@ -25,7 +25,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// daemonOf returns a function that returns a daemon that runs as desired, on the image v1.
+// The cases of these tests are the rows of the files in testdata. A row sets fields of the test's facts struct, and gives the
+// expected result of Decide. Package decisiontest describes the format.
+
+// daemonOf returns a factory for a daemon that is up to date and runs, on the image v1. Each call of it returns a new copy.
 func daemonOf(t *testing.T, name string) func() Daemon {
 	w := &world{Group: Group{Type: names.OSD, Cluster: &cephv1.CephCluster{}}, customize: func(*appsv1.Deployment) {}}
 	w.setImage("v1")
@@ -33,54 +36,59 @@ func daemonOf(t *testing.T, name string) func() Daemon {
 	live := target(Daemon{Desired: desired}, "")
 	applied, err := kube.ToApply(scheme.Scheme, live)
 	must(t, err)
-	live.Annotations, live.Labels, live.Status.ReadyReplicas = applied.GetAnnotations(), applied.GetLabels(), 1
+	live.Annotations = applied.GetAnnotations()
+	live.Labels = applied.GetLabels()
+	live.Status.ReadyReplicas = 1
 	return func() Daemon { return Daemon{Name: name, Desired: desired.DeepCopy(), Live: live.DeepCopy()} }
 }
 
 // outcome summarizes what a State restarts, asks about and waits for.
 func outcome(s State) string {
-	r := s.Plan()
+	result := s.Plan()
 	summary := "complete"
 	switch ask := s.next().ask; {
-	case len(r.Restart) > 0:
-		summary = "restart " + strings.Join(r.Restart, "+")
+	case len(result.Restart) > 0:
+		summary = "restart " + strings.Join(result.Restart, "+")
 	case len(ask) > 0:
 		summary = "ask about"
 		for _, batch := range ask {
 			summary += " " + strings.Join(namesOf(batch), "+")
 		}
-	case r.Wait != nil:
-		summary, _, _ = strings.Cut(decisiontest.Wait(r.Wait, nil), " | ")
+	case result.Wait != nil:
+		summary, _, _ = strings.Cut(decisiontest.Wait(result.Wait, nil), " | ")
 	}
-	shown := []string{
+
+	shownAnnotations := []string{
 		names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.RolloutProvenAnnotation,
 		names.AdmittedGenerationAnnotation, names.AdoptedAnnotation,
 	}
 	var writes []string
-	for _, obj := range r.Apply {
+	for _, obj := range result.Apply {
 		text := "apply " + obj.GetName()
 		if d, ok := obj.(*appsv1.Deployment); ok {
 			text += " on " + daemonContainer(d).Image
 		}
 		for _, key := range slices.Sorted(maps.Keys(obj.GetAnnotations())) {
-			if slices.Contains(shown, key) {
+			if slices.Contains(shownAnnotations, key) {
 				text += " " + strings.TrimPrefix(key, "castellan.ceph.io/")
 			}
 		}
 		writes = append(writes, text)
 	}
-	for _, obj := range r.Delete {
+	for _, obj := range result.Delete {
 		writes = append(writes, "delete "+obj.GetName())
 	}
 	return fmt.Sprintf("%s | writes: [%s]; done: %d; upgrading: %t; in flight: %t; canary failed: %t; %v",
-		summary, strings.Join(writes, ", "), r.Done, r.Upgrading, r.InFlight, r.CanaryFailed, r.Wait)
+		summary, strings.Join(writes, ", "), result.Done, result.Upgrading, result.InFlight, result.CanaryFailed, result.Wait)
 }
 
 func TestPlanDecisions(t *testing.T) {
 	type facts struct {
 		State
+		// Approved makes MayStop approve the first batch that the planner asks about.
 		Approved bool
-		Ask      string
+		// Ask selects what the row checks: "Daemon", "Isolated", "Forecast", or by default the plan.
+		Ask string
 	}
 	a, b, c := daemonOf(t, "a"), daemonOf(t, "b"), daemonOf(t, "c")
 	template := func(d Daemon) string { return (&member{Daemon: d}).templateHash() }
@@ -95,7 +103,8 @@ func TestPlanDecisions(t *testing.T) {
 		Names: map[string]any{"templateOfC": template(c()), "two": func(f *facts) { f.members = f.members[:2] }},
 		Decide: func(f *facts) string {
 			if ask := f.next().ask; f.Approved && len(ask) > 0 {
-				f.approved, f.claim = ask[0], []kit.Object{&corev1.ConfigMap{}}
+				f.approved = ask[0]
+				f.claim = []kit.Object{&corev1.ConfigMap{}}
 				f.claim[0].SetName("claim")
 			}
 			switch f.Ask {
@@ -133,40 +142,53 @@ func TestObserveDecisions(t *testing.T) {
 	type facts struct {
 		Group
 		decisiontest.Fault
-		// Down is Ceph's view, and Refused that of MayStop, which gives Reason. Without AskCeph, Group.Up is nil.
-		Down, Refused     []string
-		Reason            string
-		AskCeph, Forecast bool
-		Pod               *corev1.Pod
-		Node              *corev1.Node
+		// Down names the daemons that Ceph reports as down. That needs AskCeph, without which Group.Up and Group.Domains are nil.
+		Down    []string
+		AskCeph bool
+		// Refused names the daemons that MayStop refuses, with the reason Reason.
+		Refused []string
+		Reason  string
+		// Forecast adds the forecast to the outcome.
+		Forecast bool
+		Pod      *corev1.Pod
+		Node     *corev1.Node
 		// Successor is a second pod.
 		Successor *corev1.Pod
 		// Other is a Deployment of another group.
-		Other        *appsv1.Deployment
+		Other *appsv1.Deployment
+		// Mons is the version of the mons, and Health is the code of Ceph's health error. The defaults block nothing.
 		Mons, Health string
-		NoMgr        bool
+		// NoMgr leaves the mgr out of Ceph's versions.
+		NoMgr bool
 	}
 	a, b := daemonOf(t, "a"), daemonOf(t, "b")
 	decisiontest.Run(t, "testdata/observe.txt", decisiontest.Table[facts]{
 		New: func() *facts { return &facts{Group: Group{Daemons: []Daemon{a(), b()}}} },
 		Names: map[string]any{
 			"asRecipe": func(d *Daemon) { d.Recipe, d.Desired = &Recipe{Build: d.Desired.DeepCopy}, nil },
+			// afterAllDryRuns puts so many relabeled daemons first that they use up the dry runs of the reconcile.
 			"afterAllDryRuns": func(f *facts) {
 				relabeled := b()
-				relabeled.Name, relabeled.Desired.Labels["new"] = "earlier", "label"
+				relabeled.Name = "earlier"
+				relabeled.Desired.Labels["new"] = "label"
 				f.Daemons = append(slices.Repeat([]Daemon{relabeled}, maxDryRuns), f.Daemons...)
 			},
 		},
 		Decide: func(f *facts) string {
-			objects, up := []client.Object{f.Pod, f.Successor, f.Node, f.Other}, map[string]bool{}
+			objects := []client.Object{f.Pod, f.Successor, f.Node, f.Other}
+			up := map[string]bool{}
 			for _, d := range f.Daemons {
-				objects, up[d.Name] = append(objects, d.Live), !slices.Contains(f.Down, d.Name)
+				objects = append(objects, d.Live)
+				up[d.Name] = !slices.Contains(f.Down, d.Name)
 			}
+
+			// asked records a call of one of the callbacks, and fails it if the row says so.
 			var sent []string
 			asked := func(what string) error {
 				sent = append(sent, what)
 				return f.Check(what)
 			}
+
 			g := f.Group
 			g.Cache, g.Live = f.Reader(objects...), f.Reader(objects...)
 			versions := map[string]map[string]int{"mon": {"ceph version " + cmp.Or(f.Mons, "20.2.4"): 3}, "mgr": {"ceph version 20.2.4": 1}}
@@ -187,6 +209,7 @@ func TestObserveDecisions(t *testing.T) {
 				}
 				return budget.Answer{}, asked("MayStop")
 			}
+
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now, DryRunClient: admission{fault: &f.Fault}})
 			var forecast string
 			if f.Forecast {
@@ -195,6 +218,7 @@ func TestObserveDecisions(t *testing.T) {
 					forecast = fmt.Sprintf("; forecast: %s, obstacle [%s]", f.Note, ptr.Deref(f.Obstacle, kit.Wait{}).Reason)
 				})
 			}
+
 			s, err := Observe(ctx, g)
 			if err != nil {
 				return decisiontest.Wait(nil, err)
@@ -207,6 +231,7 @@ func TestObserveDecisions(t *testing.T) {
 func TestAdoptionDecisions(t *testing.T) {
 	type facts struct {
 		member
+		// Ask is "KeepPods" for a row that checks that function, whose callback then returns Compatible.
 		Ask        string
 		Compatible bool
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file builds the three forms in which a daemon's Deployment is written: with the new pod template (restart), with a
+// template that is up to date or adopted (newInPlaceUpdate), and with the old template while the daemon waits (unchanged).
+
 // Stopped reports whether a rollout that is not complete has stopped the Deployment's daemon.
 func Stopped(d *appsv1.Deployment) bool { return d.Annotations[names.RolloutStoppedAnnotation] != "" }
 
@@ -34,6 +37,7 @@ func replicas(d *appsv1.Deployment) int32 { return ptr.Deref(d.Spec.Replicas, 1)
 // nextGeneration returns the generation that a change of the spec or the annotations produces.
 func nextGeneration(d *appsv1.Deployment) string { return strconv.FormatInt(d.Generation+1, 10) }
 
+// daemonContainer returns the first container, which runs the daemon, or the zero value.
 func daemonContainer(d *appsv1.Deployment) corev1.Container {
 	if list := d.Spec.Template.Spec.Containers; len(list) > 0 {
 		return list[0]
@@ -41,11 +45,14 @@ func daemonContainer(d *appsv1.Deployment) corev1.Container {
 	return corev1.Container{}
 }
 
+// imageOf returns the Ceph image that a Deployment was given. The annotation comes first, because an admission webhook may
+// have rewritten the image in the container.
 func imageOf(d *appsv1.Deployment) string {
 	return cmp.Or(d.Annotations[names.ImageAnnotation], daemonContainer(d).Image)
 }
 
-// target returns the Deployment that creates or restarts a daemon.
+// target returns a new copy of the desired Deployment, with the hash of its template and its image in annotations. It
+// creates or restarts the daemon.
 func target(daemon Daemon, nodeImage string) *appsv1.Deployment {
 	want := daemon.Desired.DeepCopy()
 	if daemon.Recipe != nil {
@@ -71,7 +78,7 @@ func target(daemon Daemon, nodeImage string) *appsv1.Deployment {
 	return want
 }
 
-// desiredDeployment returns a new Deployment with the desired template.
+// desiredDeployment returns a new Deployment with the desired template, and with the interim image if the daemon has one.
 func (m *member) desiredDeployment() *appsv1.Deployment {
 	if m.interim != (cephImage{}) {
 		return m.desiredWith(m.interim)
@@ -133,9 +140,9 @@ func (m *member) asInPlaceUpdate(want *appsv1.Deployment) (_ *appsv1.Deployment,
 	if adopt {
 		// The former operator's spec is kept, but with the hash of the desired template. The next change to the desired
 		// template therefore replaces the pods.
-		replicas := want.Spec.Replicas
+		wantReplicas := want.Spec.Replicas
 		update.Spec = *live.Spec.DeepCopy()
-		update.Spec.Replicas = replicas
+		update.Spec.Replicas = wantReplicas
 		update.Annotations[names.AdoptedAnnotation] = "the pods are those of the former operator until their specification changes"
 		return update, true
 	}
@@ -145,6 +152,7 @@ func (m *member) asInPlaceUpdate(want *appsv1.Deployment) (_ *appsv1.Deployment,
 	return update, true
 }
 
+// stateAnnotations are the annotations in which a rollout keeps its state.
 var stateAnnotations = []string{
 	names.RolloutStoppedAnnotation, names.RolloutRepairedAnnotation, names.RolloutProvenAnnotation, names.AdmittedGenerationAnnotation,
 }
@@ -156,7 +164,8 @@ func withState(d, live *appsv1.Deployment) *appsv1.Deployment {
 	return d
 }
 
-// copyKeys makes the given keys of to equal to those of from.
+// copyKeys replaces *to with a copy in which the given keys have the values that they have in from. A key that is missing or
+// empty in from is deleted.
 func copyKeys(to *map[string]string, from map[string]string, keys ...string) {
 	out := map[string]string{}
 	maps.Copy(out, *to)
@@ -203,7 +212,7 @@ func (m *member) unchanged() *appsv1.Deployment {
 func (m *member) restart(step int, now time.Time, stopped bool) *appsv1.Deployment {
 	want := m.desiredDeployment()
 	if m.scaledDown {
-		return want
+		return want // no pod restarts, so there is nothing to record
 	}
 
 	key := names.RolloutRepairedAnnotation

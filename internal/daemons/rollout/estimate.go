@@ -19,6 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
+// This file estimates how long a rollout or an upgrade will take.
+//
 // Estimates come from the records of the batches done so far or, until there are enough, from how long
 // the current pods took to start. They leave out image pulls, and waits for Ceph or for the user.
 
@@ -62,6 +64,7 @@ func (s Stage) Turn() int {
 // TimeLeft returns the duration of all stages. In an upgrade, each core type holds up all later ones.
 // Everything else runs side by side.
 func TimeLeft(stages []Stage) time.Duration {
+	// coreEnd is the time at which the core types so far are done. A stage of an upgrade begins then.
 	var coreEnd time.Duration
 	var total time.Duration
 	for _, stage := range slices.SortedFunc(slices.Values(stages), Stage.Compare) {
@@ -89,7 +92,7 @@ func About(duration time.Duration) string {
 	return fmt.Sprintf("about %.1fh", duration.Hours())
 }
 
-// history holds the batches done so far, by step.
+// history holds the batches that have begun so far, by their number.
 type history map[int]pastBatch
 
 type pastBatch struct {
@@ -97,6 +100,7 @@ type pastBatch struct {
 	size  int
 }
 
+// add counts a Deployment towards its batch, if a rollout has stopped it.
 func (h history) add(d *appsv1.Deployment) {
 	step, _ := strconv.Atoi(d.Labels[names.RolloutStepLabel])
 	if at, err := time.Parse(time.RFC3339, d.Annotations[names.RolloutStoppedAnnotation]); err == nil {
@@ -104,6 +108,7 @@ func (h history) add(d *appsv1.Deployment) {
 	}
 }
 
+// history returns the batches that have rolled out the desired template.
 func (s State) history() history {
 	h := history{}
 	for _, m := range s.where((*member).hasDesiredTemplate) {
@@ -119,6 +124,7 @@ func (h history) pace() (perBatch time.Duration, size int) {
 	steps := slices.Sorted(maps.Keys(h))
 	var gaps []time.Duration
 	var sizes []int
+	// A batch lasts until the next one begins. The first gap, from steps[0] to steps[1], is the canary's.
 	for i := 2; i < len(steps); i++ {
 		gaps = append(gaps, max(h[steps[i]].began.Sub(h[steps[i-1]].began), time.Second))
 		sizes = append(sizes, h[steps[i]].size)
@@ -143,8 +149,10 @@ func (s State) timeLeft() string {
 	return "; " + About(perBatch*time.Duration(1+batchesOf(left, size))) + " left"
 }
 
+// batchesOf returns the number of batches of the given size that the daemons need.
 func batchesOf(daemons, size int) int { return (daemons + size - 1) / size }
 
+// median sorts values and returns the middle one, or the zero value if there are none.
 func median[T cmp.Ordered](values []T) T {
 	slices.Sort(values)
 	var m T
@@ -157,6 +165,7 @@ func median[T cmp.Ordered](values []T) T {
 // estimateFromStartTime estimates the duration of batches from the time that a pod takes to start, and adds the waits of
 // soakWait. canary means that the first of the batches is the canary.
 func estimateFromStartTime(kind names.DaemonType, start, soakTime time.Duration, batches int, canary bool) time.Duration {
+	// Every mon but the last must soak before the next restart. Of the OSDs, only the canary must.
 	soaks := 0
 	if kind == names.Mon {
 		soaks = max(batches-1, 0)
@@ -208,6 +217,7 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		return nil
 	}
 
+	// There is one stage for each daemon type and owner.
 	groups := map[Stage][]*appsv1.Deployment{}
 	for _, deployment := range deployments {
 		row := names.DaemonOfApp(deployment.Labels["app"])
@@ -215,17 +225,17 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		groups[key] = append(groups[key], deployment)
 	}
 
-	starts := map[names.DaemonType]time.Duration{}
+	startTimes := map[names.DaemonType]time.Duration{}
 	var stages []Stage
 	for _, stage := range slices.SortedFunc(maps.Keys(groups), Stage.Compare) {
 		past := history{}
-		hosts := map[string]bool{}
+		assumedBatches := map[string]bool{}
 		latestBegan := time.Time{}
-		list := groups[stage]
-		for _, deployment := range list {
+		members := groups[stage]
+		for _, deployment := range members {
 			if hasOldImage(deployment) {
 				stage.Left++
-				hosts[cmp.Or(deployment.Labels[osdHostLabel], deployment.Name)] = true
+				assumedBatches[cmp.Or(deployment.Labels[osdHostLabel], deployment.Name)] = true
 			} else {
 				stage.Done++
 				past.add(deployment)
@@ -243,18 +253,19 @@ func Upgrade(ctx context.Context, from client.Reader, cl *cephv1.CephCluster, de
 		case len(past) == 0 && stage.Left == 0:
 			stage.Time = 0 // the stage is over
 		case perBatch > 0:
+			// The pace is known: the time is that of the batches to come, and the rest of the one that is under way.
 			stage.Time = perBatch*time.Duration(batchesOf(stage.Left, size)) + max(perBatch-now.Sub(latestBegan), 0)
 		case stage.Type.Row().Core || stage.Type.Row().OwnerKind != "":
 			// Without a pace, each host's OSDs or each other daemon is taken to be one batch. The types that this case
 			// leaves out get no estimate yet, because only their history shows the size of their batches.
-			if starts[stage.Type] == 0 {
-				starts[stage.Type] = startTime(ctx, from, cl, stage.Type)
+			if startTimes[stage.Type] == 0 {
+				startTimes[stage.Type] = startTime(ctx, from, cl, stage.Type)
 			}
-			stage.Time = estimateFromStartTime(stage.Type, starts[stage.Type], settings.DefaultRolloutSoak, len(hosts), len(past) == 0)
+			stage.Time = estimateFromStartTime(stage.Type, startTimes[stage.Type], settings.DefaultRolloutSoak, len(assumedBatches), len(past) == 0)
 
 			// The latest batch may still be under way, and what remains of it is added.
 			if len(past) > 0 {
-				withCurrent := estimateFromStartTime(stage.Type, starts[stage.Type], settings.DefaultRolloutSoak, len(hosts)+1, len(past) == 1)
+				withCurrent := estimateFromStartTime(stage.Type, startTimes[stage.Type], settings.DefaultRolloutSoak, len(assumedBatches)+1, len(past) == 1)
 				stage.Time = max(stage.Time, withCurrent-now.Sub(latestBegan))
 			}
 		}

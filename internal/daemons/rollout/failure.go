@@ -16,14 +16,17 @@ import (
 
 // A daemon that fails with its new template holds the rollout through an annotation on its Deployment.
 // That evidence is lost if the daemon is replaced or removed, or its Deployment is deleted, so the failure
-// is also recorded in a ConfigMap. Every daemon has a template of its own. The record therefore identifies
-// the change by the template that another daemon, the witness, is yet to get.
+// is also recorded in a ConfigMap.
+//
+// The record must end when the user changes the spec again. The failed daemon's template cannot show that, because the
+// daemon may be gone, and every daemon has a template of its own. So the record names another daemon that is still
+// outdated, the witness, with the hash of the template that it is yet to get. Another hash means that the spec has changed.
 
 // Keys of Group.FailureRecord.
 const (
-	failedKey   = "failed"
-	witnessKey  = "witness"
-	templateKey = "template"
+	failedKey   = "failed"   // the name of the daemon that did not come back
+	witnessKey  = "witness"  // the name of the witness
+	templateKey = "template" // the hash of the witness's desired template
 )
 
 // failure is the state of Group.FailureRecord.
@@ -33,6 +36,7 @@ type failure struct {
 	record *corev1.ConfigMap
 }
 
+// observeFailure reads the failure record, if the group keeps one.
 func (s *State) observeFailure(ctx context.Context, group Group) error {
 	if group.FailureRecord == "" {
 		return nil

@@ -11,14 +11,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// failedCanary returns a world whose canary a has failed with the image "bad", and a reference to its failure record.
 func failedCanary(t *testing.T) (*world, *corev1.ConfigMap) {
 	w := newWorld(t, names.OSD, "a b c")
-	w.FailureRecord, w.MayStop = "failure", nil
+	w.FailureRecord = "failure"
+	w.MayStop = nil
 	w.setImage("bad")
 	w.expect("a", ReasonNotRecovered)
 	return w, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: w.FailureRecord}}
 }
 
+// The failed canary's Deployment no longer shows the failure. The record must still hold the bad template back, and only that one.
 func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 	for name, erase := range map[string]func(*world){
 		"its Deployment is deleted": func(w *world) { must(t, w.api.Delete(t.Context(), w.get("a"))) },
@@ -35,22 +38,27 @@ func TestFailedTemplateOutlivesItsCanary(t *testing.T) {
 			w, record := failedCanary(t)
 			erase(w)
 			w.expect("", "a did not come back with the new pod template")
+
 			w.setImage("v2")
-			if w.settle(); imageOf(w.get("c")) != "v2" {
-				t.Errorf("another template is held too: %v", w.batches)
+			w.settle()
+			if imageOf(w.get("c")) != "v2" {
+				t.Errorf("c lacks the corrected image after the restarts %v, want the record to hold only the failed template", w.batches)
 			}
 			if w.api.Get(t.Context(), client.ObjectKeyFromObject(record), record) == nil {
-				t.Error("the record is left")
+				t.Error("the failure record is left, want it deleted")
 			}
 		})
 	}
 }
 
+// There are two ways to let the rollout go on after a failed canary. In both, b is restarted next, and fails too.
 func TestUserOverridesAFailedTemplate(t *testing.T) {
+	// The user excludes the canary.
 	w, _ := failedCanary(t)
 	w.edit("a", func(d *appsv1.Deployment) { d.Labels[names.DoNotReconcileLabel] = "true" })
 	w.expect("b", ReasonNotRecovered)
 
+	// The canary is gone, and the user deletes the record.
 	w, record := failedCanary(t)
 	w.removed = map[string]bool{"a": true}
 	must(t, w.api.Delete(t.Context(), record))

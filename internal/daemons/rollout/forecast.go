@@ -18,7 +18,7 @@ type Forecast struct {
 	// Note is from Group.Note. Obstacle is what would hold the group up if it were its turn now, or nil.
 	Note     string
 	Obstacle *kit.Wait
-	// Deployments has an entry for each existing Deployment, which says whether it is written without a restart.
+	// Deployments has an entry for each existing Deployment, by name. It is true if the Deployment is written without a restart.
 	Deployments map[string]bool
 }
 
@@ -33,6 +33,7 @@ func OnForecast(ctx context.Context, notify func(Forecast)) context.Context {
 // Forecasting reports whether ctx comes from OnForecast.
 func Forecasting(ctx context.Context) bool { return ctx.Value(forecastKey{}) != nil }
 
+// forecast passes the group's Forecast to the function from OnForecast. It does nothing if ctx has no such function.
 func (s State) forecast(ctx context.Context, group Group) error {
 	notify, ok := ctx.Value(forecastKey{}).(func(Forecast))
 	if !ok {
@@ -56,8 +57,9 @@ func (s State) forecast(ctx context.Context, group Group) error {
 	result.Left = len(left)
 	result.NewImage = s.has(func(m *member) bool { return m.newImage })
 
-	// The replicas of a Deployment are assumed to restart one after another, so each replica takes a turn.
 	running := filter(left, (*member).running)
+
+	// The replicas of a Deployment are assumed to restart one after another, so each replica takes a turn.
 	turns := 0
 	for _, batch := range s.allBatches(left) {
 		result.Batches = append(result.Batches, namesOf(batch))
@@ -101,16 +103,16 @@ func (s State) allBatches(left []*member) [][]*member {
 	for _, running := range []bool{true, false} {
 		lastBatchOfDomain := map[string]int{}
 		for _, daemon := range filter(left, func(m *member) bool { return m.running() == running }) {
-			i, ok := lastBatchOfDomain[daemon.domain]
+			last, domainHasBatch := lastBatchOfDomain[daemon.domain]
 
-			// The very first batch is the canary, unless a canary is back already.
+			// The very first batch is the canary and takes no second daemon, unless a canary is back already.
 			limit := s.limit
-			if ok && i == 0 {
+			if domainHasBatch && last == 0 {
 				limit = s.batchLimit()
 			}
 
-			if ok && len(all[i]) < limit {
-				all[i] = append(all[i], daemon)
+			if domainHasBatch && len(all[last]) < limit {
+				all[last] = append(all[last], daemon)
 			} else {
 				lastBatchOfDomain[daemon.domain] = len(all)
 				all = append(all, []*member{daemon})

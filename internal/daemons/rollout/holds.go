@@ -17,6 +17,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
+// This file has two things that hold a rollout: the soak, and a ceph.conf with which no daemon could start. The soak is the
+// time for which an updated mon or OSD must stay up before the next restart, because a bad template may crash it only after
+// a while.
+
 // crashSoakFactor prolongs the soak after a crash, since a daemon in a crash loop is up for a while each time.
 const crashSoakFactor = 10
 

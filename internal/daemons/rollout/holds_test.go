@@ -15,7 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// justStarted gives the named daemons a container that has started now, after last ended.
+// justStarted replaces the world's pods with one for each name, whose container has started just now. last is how the
+// container ended before, or nil if it did not.
 func (w *world) justStarted(last *corev1.ContainerStateTerminated, names ...string) {
 	w.pods = nil
 	for _, name := range names {
@@ -27,6 +28,7 @@ func (w *world) justStarted(last *corev1.ContainerStateTerminated, names ...stri
 	}
 }
 
+// Of the OSDs only the canary must soak, whereas every mon must.
 func TestCanaryMustStayUp(t *testing.T) {
 	for _, kind := range []names.DaemonType{names.Mon, names.OSD} {
 		w := newWorld(t, kind, "a b c")
@@ -34,7 +36,8 @@ func TestCanaryMustStayUp(t *testing.T) {
 		w.justStarted(nil, "a")
 		w.expect("a", "a must stay up for 30s")
 		w.now = w.now.Add(30 * time.Second)
-		if w.justStarted(nil, "b"); kind == names.OSD {
+		w.justStarted(nil, "b")
+		if kind == names.OSD {
 			w.expect("b c", "")
 			continue
 		}
@@ -44,6 +47,7 @@ func TestCanaryMustStayUp(t *testing.T) {
 	}
 }
 
+// With a soak of 10 s, the canary must stay up for 10 s, or for ten times as long after a crash.
 func TestSoakFollowsTheSetting(t *testing.T) {
 	for want, last := range map[time.Duration]*corev1.ContainerStateTerminated{
 		10 * time.Second:  nil,
@@ -60,13 +64,15 @@ func TestSoakFollowsTheSetting(t *testing.T) {
 	}
 }
 
+// A canary that runs again after a crash holds the rollout, until the spec is reverted or it has stayed up for five minutes.
 func TestCrashLoopingCanaryIsNotBack(t *testing.T) {
 	for _, revert := range []bool{false, true} {
 		w := newWorld(t, names.OSD, "a b c")
 		w.setImage("v2")
 		w.justStarted(&corev1.ContainerStateTerminated{Reason: "OOMKilled"}, "a")
 		w.now = w.now.Add(time.Minute)
-		if w.expect("a", "a crashed after the update"); revert {
+		w.expect("a", "a crashed after the update")
+		if revert {
 			w.setImage("v1")
 			w.expect("a", "")
 			continue
@@ -85,6 +91,7 @@ func TestDaemonOnACordonedNodeKeepsRunning(t *testing.T) {
 	w.nodes = nil
 	w.expect("a", "")
 
+	// A daemon that tolerates the cordon can start again, so it is restarted.
 	w.customize = func(d *appsv1.Deployment) {
 		d.Spec.Template.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
@@ -110,9 +117,12 @@ func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
 
 	// Daemon a runs on the cordoned node, and b on the other node.
 	for name, c := range map[string]struct {
-		kind            names.DaemonType
-		other           corev1.NodeSpec
-		onePerNode      bool
+		kind names.DaemonType
+		// other is the spec of the other node.
+		other corev1.NodeSpec
+		// onePerNode makes the anti-affinity between the daemons a required one.
+		onePerNode bool
+		// restarted and wait are expected while the node is cordoned.
 		restarted, wait string
 	}{
 		"a mon stays":                 {kind: names.Mon, restarted: "b", wait: "node own is cordoned"},
@@ -131,6 +141,7 @@ func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
 			w.expect("a b", "")
 
 			w.setImage("v2")
+			// Daemon a has two pods: a failed one that is left over on the other node, and the running one.
 			w.justStarted(nil, "a", "a", "b")
 			w.pods[0].Spec.NodeName = "other"
 			w.pods[0].Status.Phase = corev1.PodFailed
@@ -140,17 +151,21 @@ func TestUnpinnedDaemonOnACordonedNode(t *testing.T) {
 			w.nodes = []corev1.Node{node("own", cordoned), node("other", c.other)}
 			w.expect(c.restarted, c.wait)
 
+			// Once the node is uncordoned, the remaining daemons restart.
 			w.nodes[0].Spec = corev1.NodeSpec{}
 			w.expect(strings.TrimSpace(strings.TrimSuffix("a b", c.restarted)), "")
 		})
 	}
 }
 
+// With a tag such as v20, the mons can have another patch version than the accepted 20.2.4. A new OSD is created anyway.
 func TestFloatingTagDoesNotBlockNewDaemons(t *testing.T) {
 	for _, version := range []string{"20.2.3", "20.2.5"} {
 		w := newWorld(t, names.OSD, "a")
-		w.names, w.Ceph = []string{"a", "b"}, gateCeph{mon: version}
-		if w.expect("", ""); w.get("b") == nil {
+		w.names = []string{"a", "b"}
+		w.Ceph = gateCeph{mon: version}
+		w.expect("", "")
+		if w.get("b") == nil {
 			t.Errorf("b was not created with mons at %s", version)
 		}
 	}

@@ -95,9 +95,9 @@ func TestOnlyALaterWorkingRestartClearsTheRollout(t *testing.T) {
 		later      member
 		wantBroken bool
 	}{
-		"stopped later and back":  {member{stoppedByRollout: true, step: 2, ready: true, up: true}, false},
-		"stopped later, not back": {member{stoppedByRollout: true, step: 2}, true},
-		"only repaired later":     {member{repaired: true, step: 2, ready: true, up: true}, true},
+		"stopped later and back":  {later: member{stoppedByRollout: true, step: 2, ready: true, up: true}, wantBroken: false},
+		"stopped later, not back": {later: member{stoppedByRollout: true, step: 2}, wantBroken: true},
+		"only repaired later":     {later: member{repaired: true, step: 2, ready: true, up: true}, wantBroken: true},
 	} {
 		down := &member{stoppedByRollout: true, step: 1}
 		s := State{members: []*member{down, &c.later}}

@@ -11,10 +11,11 @@ import (
 // member is the observed state of a Daemon.
 type member struct {
 	Daemon
+	// nodeImage is Group.NodeImage.
 	nodeImage string
 	// domain is the daemon's failure domain, or its name if it has none.
 	domain string
-	// managed is false if the daemon is left alone.
+	// managed is false if the daemon is left alone: it has no desired Deployment, or has the do-not-reconcile label.
 	managed bool
 
 	// How Live differs from the desired Deployment. compareWithDesired sets these.
@@ -30,8 +31,8 @@ type member struct {
 	interim cephImage
 	// rescale means that the number of replicas differs.
 	rescale bool
-	// formerMissedEdit means that Live is still a former operator's, and that the user has edited the resource's
-	// spec since an operator last reconciled it.
+	// formerMissedEdit means that Live is still a former operator's, and that the user has edited the spec of the daemon's
+	// resource since that operator last reconciled it. The running pods may then lack the edit.
 	formerMissedEdit bool
 	// inPlaceUpdate is the desired Deployment in a form that is meant to keep the running pods. It is nil if Live
 	// needs no such update.
@@ -42,7 +43,8 @@ type member struct {
 	// Whether the daemon runs.
 
 	// ready means that Kubernetes reports the Deployment as rolled out, and up that Ceph has the daemon in service.
-	ready, up  bool
+	ready, up bool
+	// scaledDown means that Live has no replicas.
 	scaledDown bool
 	// problem is why the pod does not run, or "" if it runs or is just starting.
 	problem string
@@ -85,8 +87,10 @@ type member struct {
 	isolated bool
 }
 
+// missing reports whether the daemon has no Deployment, and is to get one.
 func (m *member) missing() bool { return m.Live == nil && m.managed }
 
+// hasDesiredTemplate reports whether the daemon is known to need no restart.
 func (m *member) hasDesiredTemplate() bool {
 	return m.managed && m.Live != nil && !m.outdated && !m.unchecked
 }
@@ -106,7 +110,8 @@ func (m *member) failing() bool { return !m.running() && m.problem != "" && !m.a
 // updated reports whether the daemon was given the desired template and is back.
 func (m *member) updated() bool { return m.restarted() && m.hasDesiredTemplate() && m.back() }
 
-// awaited reports whether the daemon was given the desired template and is not back.
+// awaited reports whether the rollout has updated the daemon and waits for it to be back. It does not wait for a daemon that
+// is scaled down, or that is excused (see isolated.go).
 func (m *member) awaited() bool {
 	return m.restarted() && !m.outdated && !m.back() && !m.scaledDown && !m.excused()
 }
@@ -139,7 +144,7 @@ func namesOf(list []*member) []string {
 	return out
 }
 
-// describe names daemons, with the problem of the first.
+// describe names daemons for a message, with the problem of the first. The list must not be empty.
 func describe(list []*member) string {
 	daemons := namesOf(list)
 	if problem := list[0].problem; problem != "" {

@@ -23,6 +23,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file builds the State: it compares each Deployment with the desired one, finds out why daemons are down, and asks
+// the disruption budget about the next batch. Nothing here writes to the cluster. Writes are only tried in dry runs.
+
 const (
 	// maxDryRuns limits the running daemons whose writes are previewed in one reconcile.
 	maxDryRuns = 50
@@ -80,6 +83,7 @@ func Observe(ctx context.Context, group Group) (State, error) {
 	return state, state.forecast(ctx, group)
 }
 
+// newMember returns what a daemon's own Deployment shows: whether it is managed and ready, and its restart record.
 func (s *State) newMember(given Daemon, nodeImage string) *member {
 	daemon := &member{Daemon: given, domain: given.Name, nodeImage: nodeImage}
 	hasDesired := given.Desired != nil || given.Recipe != nil
@@ -95,6 +99,7 @@ func (s *State) newMember(given Daemon, nodeImage string) *member {
 	// Readiness stands in for Ceph's view until observeDaemons has asked Group.Up.
 	daemon.up = daemon.ready
 
+	// Of a daemon that is left alone, only the version that it runs matters. unmanagedWait reports an old one.
 	if !daemon.managed {
 		if daemon.ready {
 			daemon.Version = cmp.Or(daemon.Version, VersionOf(given.Live))
@@ -195,10 +200,12 @@ func (s *State) diagnoseAll(ctx context.Context, cache client.Reader, unready []
 		// A pod outlives the reboot of its node, and the time for which the node was down is no failure of the daemon.
 		daemon.justFailed = justBooted[host] || slices.ContainsFunc(podsOf[daemon], s.changedRecently)
 
-		formerHost := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		daemon.moved = s.kind == names.OSD && host != "" && formerHost != "" && host != formerHost
+		// The desired template of an OSD names another host once its disk has been found there.
+		liveHost := daemon.Live.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
+		daemon.moved = s.kind == names.OSD && host != "" && liveHost != "" && host != liveHost
 
-		// A portable OSD is not pinned, but it cannot start elsewhere while its volume is still on a node that is down.
+		// A portable OSD (one on a PVC that may move between nodes) is not pinned. But it cannot start elsewhere while its volume
+		// is still attached to a node that is down, so that node counts as its host.
 		portable := host == "" && s.kind == names.OSD
 		if attachedTo := volumeNode(podsOf[daemon]); portable && attachedTo != "" {
 			host = attachedTo
@@ -288,8 +295,8 @@ func volumeNode(pods []corev1.Pod) string {
 	return ""
 }
 
-// observeCompletion prepares the removal of the restart records once no daemon is outdated. A
-// record stays if removing it would cause another restart.
+// observeCompletion prepares the removal of the restart records once no daemon is outdated. A record stays if the write that
+// removes it would cause another restart, as it can with an admission webhook.
 func (s *State) observeCompletion(ctx context.Context, _ Group) error {
 	if s.has(func(m *member) bool { return m.outdated || m.unchecked }) {
 		return nil
@@ -317,12 +324,13 @@ func (s *State) removeRecord(ctx context.Context, daemon *member) error {
 	}
 
 	update := daemon.unchanged()
+	// Copying keys from nil deletes them.
 	copyKeys(&update.Labels, nil, names.RolloutStepLabel)
 	copyKeys(&update.Annotations, nil, stateAnnotations...)
 	return s.writeUnlessRestarts(ctx, daemon, update)
 }
 
-// writeUnlessRestarts makes update the daemon's next write, if a dry run shows that it keeps the pods.
+// writeUnlessRestarts leaves update for Plan to apply, if a dry run shows that it keeps the daemon's pods.
 func (s *State) writeUnlessRestarts(ctx context.Context, daemon *member, update *appsv1.Deployment) error {
 	restarts, err := s.wouldRestart(ctx, update, daemon.Live)
 	if err != nil {
@@ -337,8 +345,8 @@ func (s *State) writeUnlessRestarts(ctx context.Context, daemon *member, update 
 	return nil
 }
 
-// observeBatch asks MayStop about the planner's candidates and verifies that the cache has seen
-// the previous restart.
+// observeBatch asks MayStop about the batches that the planner proposes, until one is approved. It sets approved and claim,
+// and refusal.
 func (s *State) observeBatch(ctx context.Context, group Group) error {
 	if !s.next().hasCandidates() {
 		return nil
@@ -372,6 +380,7 @@ func (s *State) observeBatch(ctx context.Context, group Group) error {
 // observeLaterBatch sets stale if the API server has a restart of one of the daemons that the cache has not seen. That
 // daemon would otherwise look as if it still ran, and a second batch could be stopped beside it.
 func (s *State) observeLaterBatch(ctx context.Context, group Group) error {
+	// Each restart labels the Deployment with the number of its batch. s.step is the highest number in the cache.
 	later, err := labels.Parse(fmt.Sprintf("%s>%d", names.RolloutStepLabel, s.step))
 	if err != nil {
 		return err
@@ -399,6 +408,7 @@ func (g Group) askToStop(ctx context.Context, batch []*member) (budget.Answer, e
 	return g.MayStop(ctx, budget.Request{Holder: Holder, Daemons: namesOf(batch), AcceptOutage: true, YieldToDrains: true})
 }
 
+// observeDomains sets the failure domain of each daemon.
 func (s *State) observeDomains(ctx context.Context, group Group) error {
 	if group.Domains == nil {
 		return nil
@@ -414,6 +424,7 @@ func (s *State) observeDomains(ctx context.Context, group Group) error {
 	return nil
 }
 
+// unanswered returns the wait for a check that could not be made.
 func unanswered(what string, err error) *kit.Wait {
 	return &kit.Wait{Reason: budget.ReasonCheckFailed, Message: fmt.Sprintf("cannot check %s: %v", what, err), For: pollRestart}
 }

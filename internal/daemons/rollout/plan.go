@@ -20,13 +20,14 @@ const (
 
 // State is the observed state of a Group. The zero State plans nothing.
 type State struct {
+	// gates provides the fields withdrawn, order, health and create. See upgrade.go.
 	gates
 	kind names.DaemonType
 	now  time.Time
 	// soakTime is Group.Soak or its default.
 	soakTime time.Duration
 
-	// image and version are the accepted ones.
+	// image is the accepted image, and version is its Ceph version.
 	image   string
 	version release.Version
 
@@ -38,7 +39,8 @@ type State struct {
 	// limit is the largest size of a batch.
 	limit int
 	// dryRuns counts the dry runs of this reconcile. See maxDryRuns.
-	dryRuns          int
+	dryRuns int
+	// paused is the result of Paused, and noQuorum is Group.NoQuorum.
 	paused, noQuorum bool
 	// cannotStart is set while no new pod can get its networks or read its ceph.conf, or by Group.CannotStart.
 	cannotStart *kit.Wait
@@ -49,6 +51,7 @@ type State struct {
 	claim    []kit.Object
 	refusal  *kit.Wait
 
+	// failure is the ConfigMap that remembers a failed template. See failure.go.
 	failure failure
 }
 
@@ -71,7 +74,8 @@ func (s State) Plan() Result {
 	result := Result{Restart: namesOf(next.batch)}
 	wait := next.wait
 
-	// The claim and the failure record come before the Deployments in Apply, so that no restart is written without them.
+	// The budget's claim and the failure record come before the Deployments in Apply, so that no restart is written without
+	// them. The claim is only for the approved batch: a repair needs none.
 	if slices.Equal(next.batch, s.approved) {
 		for _, obj := range s.claim {
 			result.Apply = append(result.Apply, obj.DeepCopyObject().(kit.Object))
@@ -87,6 +91,7 @@ func (s State) Plan() Result {
 			result.Done++
 		}
 
+		// The order matters: the first two cases hold back a new Deployment, which the fourth would otherwise create.
 		switch {
 		case daemon.missing() && s.create != nil:
 			wait = cmp.Or(wait, s.create)
@@ -95,7 +100,8 @@ func (s State) Plan() Result {
 		case slices.Contains(next.batch, daemon):
 			// The rollout is responsible for a daemon that it stops now, and stays responsible for a daemon that an earlier
 			// template has broken.
-			result.Apply = append(result.Apply, daemon.restart(s.step+1, s.now, daemon.up || s.brokenByRollout(daemon)))
+			responsible := daemon.up || s.brokenByRollout(daemon)
+			result.Apply = append(result.Apply, daemon.restart(s.step+1, s.now, responsible))
 		case daemon.missing(), daemon.applyInPlace, daemon.outdated && daemon.rescale:
 			// These writes replace no pod template, so they wait for no batch.
 			result.Apply = append(result.Apply, daemon.unchanged())
@@ -159,7 +165,8 @@ func (s State) next() decision {
 		return decision{wait: &kit.Wait{Reason: ReasonRestarting, Message: "a restart has just begun", For: time.Second}}
 	}
 
-	// A newer Ceph may convert the daemon's store for good, so it reaches a stuck daemon only in the usual order.
+	// Stuck daemons go first, without a canary (see repair.go). A newer Ceph is the exception: it may convert the daemon's store
+	// for good, so it reaches a stuck daemon only in the usual order.
 	if stuck := filter(outdated, func(m *member) bool { return m.stuck() && !m.newerCeph && s.imageGate(m) == nil }); len(stuck) > 0 {
 		return restart(s.batches(stuck)[0])
 	}
@@ -183,6 +190,7 @@ func (s State) next() decision {
 		return decision{wait: wait}
 	}
 
+	// This is the usual case: running daemons restart batch by batch, as the disruption budget allows.
 	choice := s.nextRunning(filter(eligible, func(m *member) bool { return m.running() && !m.cordoned }))
 	if choice.hasCandidates() {
 		return choice
@@ -311,7 +319,8 @@ func (s State) batchesToAsk(running []*member) [][]*member {
 // holdsBack reports whether the candidate must wait for an awaited daemon before it gets the new template. It usually must,
 // because the template may be what keeps the awaited daemon down.
 func (s State) holdsBack(awaited, candidate *member) bool {
-	// The awaited mon runs, but cannot be in quorum until enough of its peers are repaired too.
+	// Without quorum, an awaited mon with a ready pod cannot be back until enough of its peers run too. If it held back a
+	// failing peer, neither would ever recover.
 	partOfRepair := awaited.repaired || candidate.stoppedByRollout
 	if s.noQuorum && awaited.ready && candidate.failing() && partOfRepair {
 		return false
@@ -324,18 +333,21 @@ func (s State) holdsBack(awaited, candidate *member) bool {
 	return true
 }
 
-// imageGate returns what keeps a daemon from the accepted image, or nil. A broken daemon does not wait for Ceph's health,
-// because it may be the cause of the error. A daemon that is down with a template from the rollout may also go back to an
-// earlier image of its release out of turn.
+// imageGate returns what keeps a daemon from the accepted image, or nil. The worse off the daemon is, the fewer gates apply:
+//
+//   - If it is down with a template from the rollout, and the image is neither a newer Ceph nor an older major release, the
+//     image is a way back from a bad update. Only the gate withdrawn applies.
+//   - Any other broken daemon waits for its turn, but not for Ceph's health, because it may be the cause of the error.
+//   - All other daemons wait for every gate.
 func (s State) imageGate(daemon *member) *kit.Wait {
 	if !daemon.newImage {
 		return nil
 	}
 
 	downWithOurTemplate := daemon.downSinceRestart() || (daemon.repaired && daemon.failing())
-	olderRelease := VersionOf(daemon.Live).Major > s.version.Major
+	majorDowngrade := VersionOf(daemon.Live).Major > s.version.Major
 	switch {
-	case downWithOurTemplate && !daemon.newerCeph && !olderRelease:
+	case downWithOurTemplate && !daemon.newerCeph && !majorDowngrade:
 		return s.withdrawn
 	case daemon.downSinceRestart() || daemon.failing():
 		return cmp.Or(s.withdrawn, s.order)
@@ -383,6 +395,7 @@ func (s State) batchLimit() int {
 	return 1
 }
 
+// restart returns the decision to restart a batch, which must not be empty.
 func restart(batch []*member) decision {
 	wait := &kit.Wait{Reason: ReasonRestarting, Message: "restarting " + kit.Few(namesOf(batch)), Object: batch[0].Name, For: pollRestart}
 	return decision{batch: batch, wait: wait}

@@ -11,19 +11,25 @@ import "context"
 // stuck reports whether a daemon fails and will not recover by itself. A daemon that must leave its node is stuck at once.
 func (m *member) stuck() bool { return m.failing() && (!m.justFailed || m.moved) }
 
-// needsOwnImage reports whether a failing daemon gets the desired template now, but may not have the accepted image yet.
+// needsOwnImage reports whether a failing daemon is to get the desired template now, but must keep its present image because
+// it may not have the accepted image yet.
 func (s State) needsOwnImage(daemon *member) bool {
 	if !daemon.newImage || !daemon.failing() {
 		return false
 	}
 
-	// The user has not confirmed the templates of an upgrade that is withdrawn. That does not hold back the correction of a
-	// template from the rollout itself, nor an OSD whose PGs are offline until it has followed its disk.
-	followsSpec := daemon.restarted() || daemon.moved || (daemon.stuck() && s.withdrawn == nil)
+	// The template is urgent in three cases:
+	//   - The rollout gave the daemon its present template, which the desired one may correct.
+	//   - The daemon must move to another node. An OSD's PGs may be offline until it has followed its disk.
+	//   - The daemon is stuck. This does not count while the gate withdrawn is closed, because the user has not confirmed the
+	//     templates of that upgrade.
+	templateIsUrgent := daemon.restarted() || daemon.moved || (daemon.stuck() && s.withdrawn == nil)
+
+	// A stuck daemon is updated without a canary, which is too risky for a newer Ceph: that may convert its store for good.
 	imageMustWait := s.imageGate(daemon) != nil || (daemon.stuck() && daemon.newerCeph)
 
-	// A restart that would change nothing is left out.
-	return followsSpec && imageMustWait && !daemon.lacksOnlyTheImage()
+	// If only the image differs, a restart with the present image would change nothing.
+	return templateIsUrgent && imageMustWait && !daemon.lacksOnlyTheImage()
 }
 
 // observeRepairs finds the repaired daemons that are still down. Such a daemon loses the record of its repair if its

@@ -7,7 +7,18 @@
 //
 // A controller describes its daemons as a Group, calls Observe at the end of its own Observe, and
 // adds the result of State.Plan, which is pure, to its plan. A daemon type supplies two answers:
-// Group.MayStop and Group.Up. Its state is kept on the Deployments.
+// Group.MayStop and Group.Up. The state of a rollout is kept on the Deployments.
+//
+// The package uses these terms:
+//
+//   - The accepted image is the one in the CephCluster's status.cephVersion. The image in the spec is copied there once it
+//     has passed the version checks. Desired templates are built with the accepted image.
+//   - A batch is a set of daemons that restart together. The canary is the first daemon that gets a new template.
+//   - A daemon is back when its pod is ready and Ceph has it in service. It is awaited from its restart until it is back.
+//   - A mon or OSD soaks while it has to stay up for a set time to show that its new template works. See holds.go.
+//   - A repair is the update of a daemon that was down already.
+//   - A restart record is the annotation and the label on a Deployment that say when, and in which batch, it was updated.
+//   - A former operator is the one that ran the cluster before, such as Rook. See adopt.go.
 package rollout
 
 import (
@@ -69,7 +80,8 @@ type Daemon struct {
 	// Version is the Ceph version that a daemon without Desired runs. It defaults to the
 	// ceph-version label of Live.
 	Version release.Version
-	// Retiring means that Live has the do-not-reconcile label from the operator, and not from the user.
+	// Retiring means that the daemon is being replaced or removed. Live then has the do-not-reconcile label from the operator,
+	// and not from the user.
 	Retiring bool
 }
 
@@ -116,7 +128,7 @@ type Group struct {
 	Soak time.Duration
 	// FailureRecord optionally names the ConfigMap that remembers a failed template: see failure.go.
 	FailureRecord string
-	// Note tells the reader of a Forecast what the controller does besides the restarts. It may be nil.
+	// Note returns a sentence for Forecast.Note, on what the controller does besides the restarts. It may be nil.
 	Note func() string
 }
 
@@ -131,7 +143,8 @@ type Result struct {
 	Restart []string
 	// Wait gives the progress and the blocker. It is nil when the rollout is complete.
 	Wait *kit.Wait
-	// Done of Total daemons have the desired template and are not awaited.
+	// Total counts the managed daemons. Done counts those that have the desired template, unless the rollout has stopped them
+	// and still awaits them.
 	Done, Total int
 	// Upgrading means that daemons need another image and that it is the group's turn. A type that
 	// must prepare for an upgrade does so now, and refuses in MayStop until it is prepared.

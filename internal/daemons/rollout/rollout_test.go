@@ -23,8 +23,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// Most tests here use the simulated cluster in world_test.go, which explains the notation of expect.
+
 const (
-	sixOSDs  = "a0 a1 b0 b1 c0 c1"
+	sixOSDs = "a0 a1 b0 b1 c0 c1"
+	// byDomain is a complete rollout of sixOSDs: the canary, the rest of its host, and then one host at a time.
 	byDomain = "a0 a1 b0+b1 c0+c1"
 )
 
@@ -36,13 +39,14 @@ func TestCanaryThenOneDomainAtATime(t *testing.T) {
 	w.expect("a0", "0 of 6 osd daemons updated; restarting a0; on another image: a1, a2, b0, b1, b2")
 	clear(w.starting)
 	if r := w.expect("a1+a2 b0+b1 b2", ""); r.Done != 6 || r.Total != 6 || r.InFlight {
-		t.Errorf("%+v", r)
+		t.Errorf("result = %+v, want 6 of 6 done and nothing in flight", r)
 	}
 	if d := w.get("a0"); d.Labels[names.RolloutStepLabel]+d.Annotations[names.RolloutStoppedAnnotation] != "" {
-		t.Errorf("rollout state is left: %v", d.ObjectMeta)
+		t.Errorf("a0 has the metadata %v, want no restart record after the rollout", d.ObjectMeta)
 	}
 }
 
+// Someone edits the pod templates by hand. Undoing that restarts the daemons, so it must go batch by batch.
 func TestForeignEditIsUndoneByARollout(t *testing.T) {
 	w := newWorld(t, names.OSD, sixOSDs)
 	for _, name := range w.names {
@@ -51,18 +55,21 @@ func TestForeignEditIsUndoneByARollout(t *testing.T) {
 	w.expect(byDomain, "")
 }
 
+// A new label is written without restarts. One reconcile handles at most maxDryRuns daemons, and later ones do the rest.
 func TestMetadataChangeRestartsNothing(t *testing.T) {
 	var ids []string
 	for i := range maxDryRuns + 5 {
 		ids = append(ids, fmt.Sprint("a", i))
 	}
 	w := newWorld(t, names.OSD, strings.Join(ids, " "))
-	w.writes, w.customize = 0, func(d *appsv1.Deployment) { d.Labels["rook-version"] = "two" }
+	w.writes = 0
+	w.customize = func(d *appsv1.Deployment) { d.Labels["rook-version"] = "two" }
 	if r := w.reconcile(); r.Wait == nil || w.writes != maxDryRuns {
-		t.Errorf("first reconcile: %d writes, wait %v", w.writes, r.Wait)
+		t.Errorf("first reconcile: %d writes and the wait %v, want %d and a wait", w.writes, r.Wait, maxDryRuns)
 	}
-	if w.expect("", ""); w.writes != len(ids) {
-		t.Errorf("%d writes", w.writes)
+	w.expect("", "")
+	if w.writes != len(ids) {
+		t.Errorf("%d writes in all, want %d", w.writes, len(ids))
 	}
 }
 
@@ -74,10 +81,11 @@ func TestOnePlanCreatesALimitedNumber(t *testing.T) {
 		s.members = append(s.members, s.newMember(Daemon{Name: name, Desired: w.desired(name)}, "node"))
 	}
 	if r := s.Plan(); len(r.Apply) != maxCreations || r.Wait == nil {
-		t.Errorf("%d Deployments, wait %v", len(r.Apply), r.Wait)
+		t.Errorf("%d Deployments and the wait %v, want %d and a wait", len(r.Apply), r.Wait, maxCreations)
 	}
 }
 
+// The canary a fails with a bad image. Daemon b must not get that image just because it is down for a reboot.
 func TestRebootDuringABadRollout(t *testing.T) {
 	for _, kind := range []names.DaemonType{names.Mon, names.Mgr, names.OSD} {
 		t.Run(string(kind), func(t *testing.T) {
@@ -85,8 +93,10 @@ func TestRebootDuringABadRollout(t *testing.T) {
 			w.Cluster.Spec.SkipUpgradeChecks = true
 			w.setImage("bad")
 			if r := w.expect("a", "manifest unknown"); !r.CanaryFailed || !r.Wait.Blocked {
-				t.Errorf("%+v", r)
+				t.Errorf("result = %+v, want a failed canary and a blocked wait", r)
 			}
+
+			// A day later, the node of b is off, and then its pod is starting.
 			w.now = w.now.Add(24 * time.Hour)
 			for _, state := range []map[string]bool{w.off, w.starting} {
 				state["b"] = true
@@ -109,6 +119,7 @@ func TestRebootDuringABadRollout(t *testing.T) {
 	}
 }
 
+// While all daemons are starting, none gets the untried template. The rollout begins once they run.
 func TestPowerFailureDuringARollout(t *testing.T) {
 	w := newWorld(t, names.OSD, sixOSDs)
 	w.setImage("v2")
@@ -120,6 +131,7 @@ func TestPowerFailureDuringARollout(t *testing.T) {
 	w.expect(byDomain, "")
 }
 
+// A manual edit has broken every mon. All get the desired template back, although none can be in quorum alone.
 func TestAllMonsAreRepairedWithoutQuorum(t *testing.T) {
 	w := newWorld(t, names.Mon, "a b c")
 	for _, name := range w.names {
@@ -128,12 +140,16 @@ func TestAllMonsAreRepairedWithoutQuorum(t *testing.T) {
 	w.expect("a b c", "")
 }
 
+// Only mon a is left running. It may be in a quorum that the operator cannot see, so it is not restarted.
 func TestReadyMonIsNotRestartedWithoutQuorum(t *testing.T) {
 	w := newWorld(t, names.Mon, "a b c")
-	w.refused["b"], w.refused["c"] = true, true
+	w.refused["b"] = true
+	w.refused["c"] = true
 	w.setImage("v2")
 	w.expect("a", "NotOkToStop")
-	w.off["b"], w.off["c"] = true, true
+
+	w.off["b"] = true
+	w.off["c"] = true
 	w.setImage("v3")
 	w.expect("", "without quorum")
 }
@@ -145,6 +161,7 @@ func TestDaemonsThatHaveJustFailedGoLast(t *testing.T) {
 	w.expect("a1 b1 c0+c1 a0 b0", "")
 }
 
+// OSD a worked with v2 before its disk died. That it does not come back with v3 must not hold the others back.
 func TestDiskThatDiesBetweenTwoRolloutsIsNoCanary(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.refused["c"] = true
@@ -157,6 +174,7 @@ func TestDiskThatDiesBetweenTwoRolloutsIsNoCanary(t *testing.T) {
 	w.expect("a b c", "")
 }
 
+// Two daemons fail. The corrected spec reaches a first. Although a stays down, b gets it too once b counts as stuck.
 func TestFailingDaemonGetsARevertBesideADeadOne(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.kill("a", "b")
@@ -168,7 +186,8 @@ func TestFailingDaemonGetsARevertBesideADeadOne(t *testing.T) {
 	w.expect("b", "because of c")
 }
 
-// The annotation keeps an OSD from counting as dead, so it must stay while the template is untried, and no longer.
+// The record of a repair keeps an OSD from counting as dead, because the new template may be why it is down. The record must
+// therefore stay until another OSD has soaked with that template, and no longer.
 func TestRepairIsRecordedUntilTheTemplateWorks(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.dead["a"] = true
@@ -187,6 +206,8 @@ func TestRepairIsRecordedUntilTheTemplateWorks(t *testing.T) {
 	}
 }
 
+// Two of three updated OSDs fail later, which is more than an isolated failure. The rollout goes on only after the user has
+// excluded one of them.
 func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c d")
 	w.refused["d"] = true
@@ -205,6 +226,7 @@ func TestSeveralFailuresAfterComingBackHoldTheRollout(t *testing.T) {
 	}
 }
 
+// Two nodes fail after their OSDs were updated, so the template is suspect. With only one of them down, the rollout goes on.
 func TestSeveralFailedNodesHoldTheRollout(t *testing.T) {
 	w := newWorld(t, names.OSD, "a0 b0 b1 c0 d0")
 	w.refused["d0"] = true
@@ -219,6 +241,8 @@ func TestSeveralFailedNodesHoldTheRollout(t *testing.T) {
 	w.expect("d0", "")
 }
 
+// The canary has soaked, and dies while the rollout waits for b. That must hold back neither this template (v2) nor the
+// next (v3).
 func TestSoakedCanaryIsDone(t *testing.T) {
 	for _, image := range []string{"v2", "v3"} {
 		w := newWorld(t, names.OSD, "a b")
@@ -236,6 +260,7 @@ func TestSoakedCanaryIsDone(t *testing.T) {
 	}
 }
 
+// The node with all updated OSDs fails. The rollout goes on, because the canary had soaked before.
 func TestSoakedCanaryProvesTheTemplateForItsNode(t *testing.T) {
 	w := newWorld(t, names.OSD, "a0 a1 b0")
 	w.refused["a1"] = true
@@ -250,6 +275,7 @@ func TestSoakedCanaryProvesTheTemplateForItsNode(t *testing.T) {
 	w.expect("b0", "")
 }
 
+// The first canary's node fails, so b becomes the canary. When the node of b fails too, the rollout stops until b is back.
 func TestOneCanaryStandsInForALostNode(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b c")
 	w.MayStop = nil
@@ -284,30 +310,38 @@ func TestRolloutGoesOnIfOneDrainTakesAllUpdatedOSDs(t *testing.T) {
 	}
 }
 
+// The rollout waits while the canary is only up in Ceph, and also while only its pod is ready.
 func TestBackMeansReadyAndUp(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
 	up := map[string]bool{"a": true, "b": true}
-	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return up, nil }
+	w.MayStop = nil
+	w.Up = func(context.Context) (map[string]bool, error) { return up, nil }
 	w.setImage("v2")
 	w.reconcile()
 	w.expect("a", "restarting a") // Ceph has not noticed the stop
-	up["a"], w.starting["a"] = false, false
+
+	up["a"] = false
+	w.starting["a"] = false
 	w.expect("", "restarting a")
 	up["a"] = true
 	w.expect("b", "")
 }
 
+// Only a needs a restart. It must wait while the pod of b is not ready, although Ceph still reports b as up.
 func TestEvictionThatCephHasNotNoticed(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
-	w.MayStop, w.Up = nil, func(context.Context) (map[string]bool, error) { return map[string]bool{"a": true, "b": true}, nil }
+	w.MayStop = nil
+	w.Up = func(context.Context) (map[string]bool, error) { return map[string]bool{"a": true, "b": true}, nil }
 	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.HostNetwork = d.Name == "a" }
 	w.starting["b"] = true
 	w.expect("", "the pod of b")
 }
 
+// The cache has not seen the restart of a. Even if b is now first in the order, it must not be stopped beside a.
 func TestStaleCacheRestartsNoSecondDomain(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
-	w.MayStop, w.frozen = nil, w.deployments()
+	w.MayStop = nil
+	w.frozen = w.deployments()
 	w.setImage("v2")
 	w.reconcile()
 	w.names = []string{"b", "a"}
@@ -332,22 +366,28 @@ func TestPauseAndWithdrawnImage(t *testing.T) {
 	clear(w.starting)
 	w.Cluster.Annotations = map[string]string{names.PauseRolloutAnnotation: "true"}
 	w.expect("a", "RolloutPaused: the rollout is paused; 1 of 3")
-	w.Cluster.Annotations, w.Cluster.Spec.CephVersion.Image = nil, "v1"
+
+	// The pause ends, but the spec names v1 again while v2 is still the accepted image.
+	w.Cluster.Annotations = nil
+	w.Cluster.Spec.CephVersion.Image = "v1"
 	w.expect("", "no further daemon gets v2")
 	w.setImage("v2")
 	w.expect("b c", "")
 }
 
+// While a failed canary holds the rollout, b is scaled up again without getting the bad template.
 func TestScalingKeepsTheTemplate(t *testing.T) {
 	w := newWorld(t, names.Mgr, "a b")
 	w.setImage("bad")
 	w.expect("a", ReasonNotRecovered)
 	w.edit("b", func(d *appsv1.Deployment) { d.Spec.Replicas = ptr.To[int32](0) })
-	if w.expect("", ReasonNotRecovered); replicas(w.get("b")) != 1 {
+	w.expect("", ReasonNotRecovered)
+	if replicas(w.get("b")) != 1 {
 		t.Error("b was not scaled up")
 	}
 }
 
+// In an upgrade, the MDSs get the new image only after all OSDs have it.
 func TestChildrenWaitForOSDs(t *testing.T) {
 	osds := newWorld(t, names.OSD, "a b")
 	mds := worldOn(t, osds.api, "ns", names.MDS, "x y")
@@ -364,7 +404,7 @@ func TestChildrenWaitForOSDs(t *testing.T) {
 	mds.expect("x y", "")
 }
 
-// gateCeph reports the mons' version and one health error.
+// gateCeph is a Ceph whose mons have the version mon, and which reports one health error with the given code.
 type gateCeph struct {
 	ceph.Commander
 	mon, code string
@@ -378,23 +418,26 @@ func (c gateCeph) Mon(_ context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return ceph.Reply{Out: fmt.Appendf(nil, `{"checks":{"OSD_DOWN":{"severity":"HEALTH_WARN"},%q:{"severity":"HEALTH_ERR","muted":%t}}}`, c.code, c.muted)}, nil
 }
 
+// A health error appears after the canary. It stops the upgrade, unless it is muted or the upgrade may cure it.
 func TestHealthGateInTheMiddleOfAnUpgrade(t *testing.T) {
 	for _, c := range []struct {
 		kind          names.DaemonType
 		code          string
 		muted, blocks bool
 	}{
-		{names.OSD, "AUTH_INSECURE_SERVICE_KEY_TYPE", false, false},
-		{names.OSD, "PG_DAMAGED", false, true},
-		{names.OSD, "PG_DAMAGED", true, false},
-		{names.Mgr, "MGR_MODULE_ERROR", false, false},
-		{names.OSD, "MGR_MODULE_ERROR", false, true},
+		{kind: names.OSD, code: "AUTH_INSECURE_SERVICE_KEY_TYPE"},
+		{kind: names.OSD, code: "PG_DAMAGED", blocks: true},
+		{kind: names.OSD, code: "PG_DAMAGED", muted: true},
+		{kind: names.Mgr, code: "MGR_MODULE_ERROR"},
+		{kind: names.OSD, code: "MGR_MODULE_ERROR", blocks: true},
 	} {
 		w := newWorld(t, c.kind, "a b")
 		w.setImage("v2")
 		w.reconcile()
 		clear(w.starting)
-		if w.Ceph = (gateCeph{mon: "20.2.4", code: c.code, muted: c.muted}); c.blocks {
+
+		w.Ceph = gateCeph{mon: "20.2.4", code: c.code, muted: c.muted}
+		if c.blocks {
 			w.expect("a", "blocked by "+c.code)
 		} else {
 			w.expect("a b", "")
@@ -404,17 +447,23 @@ func TestHealthGateInTheMiddleOfAnUpgrade(t *testing.T) {
 
 func TestNewAndDownDaemonsWaitForTheMons(t *testing.T) {
 	w := newWorld(t, names.OSD, "a")
-	w.dead["a"], w.names, w.Ceph = true, []string{"a", "b"}, gateCeph{mon: "19.2.3"}
+	w.dead["a"] = true
+	w.names = []string{"a", "b"} // b is new
+	w.Ceph = gateCeph{mon: "19.2.3"}
 	w.setImage("v2")
-	if w.expect("", "3 mon at 19.2.3"); w.get("b") != nil {
-		t.Error("b was created")
+	w.expect("", "3 mon at 19.2.3")
+	if w.get("b") != nil {
+		t.Error("b was created, want it to wait for the mons")
 	}
 	w.Ceph = gateCeph{mon: "20.2.4"}
-	if w.expect("a", ""); w.get("b") == nil {
+	w.expect("a", "")
+	if w.get("b") == nil {
 		t.Error("b was not created")
 	}
 }
 
+// A bad argument has broken a, and then an upgrade begins that waits for the mons. The revert of the argument must reach a at
+// once, with its former image.
 func TestRevertDoesNotWaitForAnUpgrade(t *testing.T) {
 	w := newWorld(t, names.OSD, "a b")
 	w.Cluster.Status.CephVersion.Version = "19.2.3-0"
@@ -486,16 +535,20 @@ func TestRepairDuringAnUpgradeIsRecordedUntilTheTemplateWorks(t *testing.T) {
 	w.Ceph = gateCeph{mon: "19.2.3"}
 	w.customize = func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Args = []string{"--untried"} }
 	w.setImage("v2")
-	if w.expect("a", "has not worked yet: a"); !Repaired(w.get("a")) {
+	w.expect("a", "has not worked yet: a")
+	if !Repaired(w.get("a")) {
 		t.Error("a has no record of its repair, want one")
 	}
 
 	w.customize = func(*appsv1.Deployment) {}
-	if w.expect("a", "3 mon at 19.2.3"); Repaired(w.get("a")) {
+	w.expect("a", "3 mon at 19.2.3")
+	if Repaired(w.get("a")) {
 		t.Error("a keeps its record although b works with the same template and image, want it removed")
 	}
 }
 
+// Three OSDs fail, and the spec gets a fix, without (v1) or with (v2) an upgrade. Although a stays down with the fix, b and c
+// get it once they count as stuck, and keep their image.
 func TestDeadOSDDoesNotKeepAFixFromAnother(t *testing.T) {
 	for _, image := range []string{"v1", "v2"} {
 		t.Run(image, func(t *testing.T) {
@@ -525,6 +578,7 @@ func TestDeadOSDDoesNotKeepAFixFromAnother(t *testing.T) {
 	}
 }
 
+// A gateway of 20.2.0 must not get a newer template with its own image. The table says whether each version keeps its image.
 func TestGatewayKeepsNoImageThatCorruptsData(t *testing.T) {
 	for version, want := range map[string]bool{"19.2.3-0": true, "20.2.0-0": false, "20.2.1-0": true} {
 		live := &appsv1.Deployment{}
@@ -532,15 +586,16 @@ func TestGatewayKeepsNoImageThatCorruptsData(t *testing.T) {
 		live.Spec.Template.Spec.Containers = []corev1.Container{{Name: "rgw", Image: "own"}}
 		gateway := &member{Daemon: Daemon{Live: live}, newImage: true, newerCeph: true}
 
-		(&State{kind: names.RGW}).keepOwnImage(gateway)
+		(&State{kind: names.RGW}).keepOwnImageIfSafe(gateway)
 		if kept := !gateway.newImage; kept != want {
 			t.Errorf("%s: keeps its image = %t, want %t", version, kept, want)
 		}
 	}
 }
 
+// The disk of b is moved to node c during an upgrade. The OSD must follow at once, with its former image.
 func TestOSDFollowsItsDiskWhileAnUpgradeWaits(t *testing.T) {
-	for name, mons := range map[string]string{"for the mons": "19.2.3", "for a dead OSD": ""} {
+	for name, monVersion := range map[string]string{"for the mons": "19.2.3", "for a dead OSD": ""} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t, names.OSD, "a b c")
 			w.Cluster.Status.CephVersion.Version = "19.2.3-0"
@@ -549,8 +604,8 @@ func TestOSDFollowsItsDiskWhileAnUpgradeWaits(t *testing.T) {
 			w.dead["a"] = true
 			w.dead["b"] = true
 			w.refused["c"] = true
-			if mons != "" {
-				w.Ceph = gateCeph{mon: mons}
+			if monVersion != "" {
+				w.Ceph = gateCeph{mon: monVersion}
 			}
 			w.setImage("v2")
 			w.settle()
@@ -601,7 +656,7 @@ func TestSkippedDaemonOnAnotherVersionIsListed(t *testing.T) {
 	w.expect("", "being replaced or removed, and so not upgraded to Ceph 20.2.5: a (20.2.4)")
 }
 
-// Adoption restarts nothing, unless resources were edited after the former operator stopped.
+// Both Deployments are a former operator's, with other arguments. Only b restarts, because its resources differ from the spec.
 func TestAdoption(t *testing.T) {
 	w := newWorld(t, names.OSD, "")
 	w.names = []string{"a", "b"}
@@ -627,32 +682,41 @@ func TestRandomEditsAndReboots(t *testing.T) {
 	}
 	for seed := range seeds {
 		rnd := rand.New(rand.NewPCG(seed, 1))
-		w := newWorld(t, []names.DaemonType{names.OSD, names.Mon}[seed%2], []string{sixOSDs, "a b c"}[seed%2])
+		kind, daemons := names.OSD, sixOSDs
+		if seed%2 == 1 {
+			kind, daemons = names.Mon, "a b c"
+		}
+		w := newWorld(t, kind, daemons)
+
 		for range 80 {
 			switch rnd.IntN(8) {
-			case 0:
+			case 0: // the user edits the image
 				w.setImage([]string{"v1", "v2", "bad1", "bad2"}[rnd.IntN(4)])
-			case 1:
+			case 1: // a node goes down
 				name := w.names[rnd.IntN(len(w.names))]
-				w.off[name[:1]], w.starting[name] = true, true
-			case 2, 3:
+				w.off[name[:1]] = true
+				w.starting[name] = true
+			case 2, 3: // all nodes come back
 				clear(w.off)
 			case 4:
 				w.now = w.now.Add(time.Hour)
-			default:
+			default: // all pods finish starting
 				clear(w.starting)
 			}
+
 			before, _ := w.damage()
 			w.reconcile()
 			if down, broken := w.damage(); broken > 1 || down > max(before, 1) {
 				t.Fatalf("seed %d: %d domains down, %d daemons broken after %v", seed, down, broken, w.batches)
 			}
 		}
+
+		// From any state, a good spec must complete the rollout.
 		clear(w.off)
 		clear(w.starting)
 		w.setImage("v3")
 		if r := w.settle(); r.Wait != nil {
-			t.Fatalf("seed %d: %v", seed, r.Wait)
+			t.Fatalf("seed %d: the rollout waits for %v, want it complete", seed, r.Wait)
 		}
 	}
 }

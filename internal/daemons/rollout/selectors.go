@@ -9,12 +9,13 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// selectors finds the daemons of a pod without trying every daemon's selector.
+// selectors finds the daemons that a pod belongs to. Trying each daemon's label selector on each pod would be too slow with
+// thousands of OSDs.
 type selectors struct {
-	// common holds the labels that all the selectors have.
+	// common holds the labels that all the selectors have, such as app.
 	common map[string]string
-	// byLabel indexes each daemon by the key and the value of one label that is not in common. A daemon without such a label
-	// is under the key "" and the value "".
+	// byLabel indexes each daemon by the key and the value of one label that is not in common, such as its ID. A daemon without
+	// such a label is under the key "" and the value "".
 	byLabel map[string]map[string][]*member
 }
 
@@ -34,7 +35,7 @@ func selectorsOf(list []*member) selectors {
 		key := ""
 		for k := range daemon.selector() {
 			if _, shared := index.common[k]; !shared {
-				key = max(key, k)
+				key = max(key, k) // max makes the choice independent of the order of the map
 			}
 		}
 

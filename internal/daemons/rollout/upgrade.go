@@ -21,22 +21,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file decides when a daemon may get a new Ceph image. The new image is the accepted image, State.image: the user sets
+// spec.cephVersion.image, and the cluster controller copies it to the status once it has passed the version checks.
+//
+// The daemon types take turns: mons, mgrs, OSDs, and then all others. A gate is a reason for a group to wait. A daemon that
+// needs a new template while a gate is closed can get it with an interim image, which is an image from before the upgrade.
+
 // gates holds what keeps daemons from the accepted image. A nil gate is open.
 type gates struct {
-	// withdrawn is set if the user no longer asks for the image, or has yet to confirm an inherited upgrade.
+	// withdrawn is set if the accepted image lacks the user's consent: the spec names another image by now, or the upgrade was
+	// begun by a former operator and the user has yet to confirm it.
 	withdrawn *kit.Wait
 	// order is set while earlier daemon types have to be upgraded first.
 	order *kit.Wait
 	// health is set while Ceph reports an error.
 	health *kit.Wait
-	// create is the part of order that also keeps new daemons from being created.
+	// create keeps new Deployments from being created. It is set while an earlier daemon type runs an older major release.
 	create *kit.Wait
 }
 
 // observeGates sets the gates that keep daemons from the accepted image.
 func (s *State) observeGates(ctx context.Context, group Group) error {
-	upgrade := s.has(func(m *member) bool { return m.newImage })
-	if upgrade {
+	needsNewImage := s.has(func(m *member) bool { return m.newImage })
+	if needsNewImage {
 		if image := pods.DesiredImage(group.Cluster); image != s.image {
 			s.withdrawn = &kit.Wait{Reason: ReasonPaused, For: pollBlocked,
 				Message: fmt.Sprintf("no further daemon gets %s: spec.cephVersion.image is now %s, which has not been accepted", s.image, image)}
@@ -51,11 +58,11 @@ func (s *State) observeGates(ctx context.Context, group Group) error {
 		return nil
 	}
 
-	// The versions are not checked for the mons, which go first, or for an external cluster, whose mons may be newer than
-	// the image and are never older than an accepted image.
+	// Ceph's versions are checked before a daemon starts with the accepted image, whether it is updated or new. There are two
+	// exceptions: the mons go first, and the mons of an external cluster are never older than an accepted image.
 	followsMons := group.Type != names.Mon && !group.Cluster.Spec.IsExternal()
-	startsImage := upgrade || s.has((*member).missing)
-	if followsMons && startsImage {
+	startsAcceptedImage := needsNewImage || s.has((*member).missing)
+	if followsMons && startsAcceptedImage {
 		if err := s.observeVersions(ctx, group); err != nil {
 			return err
 		}
@@ -63,7 +70,7 @@ func (s *State) observeGates(ctx context.Context, group Group) error {
 
 	// Health is read only when it is the group's turn. A failed read closes the gate and is no error, so that broken
 	// daemons, which skip this gate, can still be repaired.
-	if upgrade && s.order == nil {
+	if needsNewImage && s.order == nil {
 		health, err := status.New(group.Ceph).Health(ctx)
 		if err != nil {
 			s.health = unanswered("Ceph's health", err)
@@ -74,15 +81,15 @@ func (s *State) observeGates(ctx context.Context, group Group) error {
 	return nil
 }
 
-// observeInterimImages finds the daemons that do not run, and that may not get the accepted image yet. An upgrade can
-// be held for days, so they are started with the image from before it, and are upgraded in their turn.
+// observeInterimImages chooses an older image for the failing or missing daemons that may not get the accepted image yet. An
+// upgrade can be held for days, and they must not stay down for so long. They are upgraded later, in their turn.
 func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	for _, daemon := range s.where(s.needsOwnImage) {
-		s.keepOwnImage(daemon)
+		s.keepOwnImageIfSafe(daemon)
 	}
 
-	// A missing OSD gets the mons' older image. But an OSD's store may not go back to an older release, so a missing OSD
-	// waits as soon as any OSD has the new release.
+	// A missing OSD that the gate create holds back can start with the mons' older image instead. But once any OSD has the new
+	// release, the missing OSD may have run it too. Its store must not go back to an older release, so it keeps waiting.
 	hasNewRelease := func(m *member) bool { return m.Live != nil && VersionOf(m.Live).Major >= s.version.Major }
 	if s.kind != names.OSD || s.create == nil || s.has(hasNewRelease) {
 		return nil
@@ -97,23 +104,27 @@ func (s *State) observeInterimImages(ctx context.Context, group Group) error {
 	for _, daemon := range s.where((*member).missing) {
 		daemon.interim = cephImage{name: olderCluster.CephImage, version: olderCluster.CephVersion}
 	}
-	s.create = nil
+	s.create = nil // with the interim image, they may be created now
 	return nil
 }
 
+// ownImage returns the image that the daemon's Deployment has now.
 func (m *member) ownImage() cephImage {
 	return cephImage{name: imageOf(m.Live), version: m.Live.Labels[names.CephVersionLabel]}
 }
 
-// keepOwnImage lets the daemon's next restart change everything but its image.
-func (s *State) keepOwnImage(daemon *member) {
-	// The template is built for the accepted version. It may turn on read affinity, with which a gateway of 20.2.0 corrupts data.
+// keepOwnImageIfSafe makes the daemon's present image its interim image, so that its next restart changes everything else.
+// It does nothing for a gateway that would corrupt data with that combination.
+func (s *State) keepOwnImageIfSafe(daemon *member) {
+	// The desired template is built for the accepted version, and may turn on read affinity. With read affinity, a gateway of
+	// 20.2.0 corrupts data. Such a gateway gets the template only together with the newer image.
 	own := VersionOf(daemon.Live)
 	corruptsData := own.Major == 20 && !own.AtLeast(release.V(20, 2, 1))
 	if s.kind == names.RGW && daemon.newerCeph && corruptsData {
 		return
 	}
 
+	// The restart no longer changes the image, so no gate holds it back.
 	daemon.interim = daemon.ownImage()
 	daemon.newImage = false
 	daemon.newerCeph = false
@@ -145,7 +156,9 @@ func (s *State) observeVersions(ctx context.Context, group Group) error {
 	return nil
 }
 
-// observeInherited holds an upgrade that a former operator has left unfinished, because it may have stopped for a reason.
+// observeInherited sets the gate withdrawn for an upgrade that a former operator has left unfinished, because it may have
+// stopped for a reason. The user opens the gate by setting the pause annotation to "false".
+//
 // Upgrades begin with the mons, so the sign is a mon that runs the accepted version in a pod of the former operator.
 func (s *State) observeInherited(ctx context.Context, group Group) error {
 	behind := s.where(func(m *member) bool { return m.newerCeph && hasFormerPods(m.Live) && !VersionOf(m.Live).IsZero() })
@@ -181,21 +194,7 @@ func (s *State) observeOrder(ctx context.Context, group Group) error {
 
 		var pending []string
 		for i := range list.Items {
-			deployment := &list.Items[i]
-			// A mon that was stopped for its replacement counts, because it starts again with the old image if the
-			// replacement fails.
-			mayStartAgain := earlier == names.Mon && deployment.Annotations[names.MonRemovingAnnotation] == ""
-			staysStopped := replicas(deployment) <= 0 && !mayStartAgain
-			if kube.Skipped(deployment) || staysStopped {
-				continue
-			}
-
-			// An OSD that is down does not hold the later types back, because it may be down for good. A mon or mgr that is
-			// down is replaced or updated in the end.
-			downOSD := earlier == names.OSD && deployment.Status.ReadyReplicas <= 0
-			old := imageOf(deployment) != s.image && !downOSD
-			restarting := Stopped(deployment) && !kube.RolledOut(deployment)
-			if old || restarting {
+			if deployment := &list.Items[i]; s.holdsUpLaterTypes(earlier, deployment) {
 				pending = append(pending, deployment.Name)
 			}
 		}
@@ -207,6 +206,32 @@ func (s *State) observeOrder(ctx context.Context, group Group) error {
 		}
 	}
 	return nil
+}
+
+// holdsUpLaterTypes reports whether the daemon types after kind must wait for this Deployment of a daemon of that kind.
+func (s *State) holdsUpLaterTypes(kind names.DaemonType, deployment *appsv1.Deployment) bool {
+	// A daemon that is left alone, or that is scaled down for good, is not waited for.
+	if kube.Skipped(deployment) || staysScaledDown(kind, deployment) {
+		return false
+	}
+
+	// A daemon that a rollout has stopped must be back first, whichever image it has.
+	if Stopped(deployment) && !kube.RolledOut(deployment) {
+		return true
+	}
+
+	// Any other OSD that is down may be down for good. A mon or mgr that is down is replaced or updated in the end.
+	if kind == names.OSD && deployment.Status.ReadyReplicas <= 0 {
+		return false
+	}
+	return imageOf(deployment) != s.image
+}
+
+// staysScaledDown reports whether a Deployment has no replicas, and will not get any by itself. A mon that was stopped for
+// its replacement starts again with its old image if the replacement fails, unless its removal has begun.
+func staysScaledDown(kind names.DaemonType, deployment *appsv1.Deployment) bool {
+	mayStartAgain := kind == names.Mon && deployment.Annotations[names.MonRemovingAnnotation] == ""
+	return replicas(deployment) <= 0 && !mayStartAgain
 }
 
 // ForNewOSDs returns cluster with the image that creates OSDs. Until every mon is upgraded, that is the old image, for two

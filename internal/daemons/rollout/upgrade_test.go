@@ -17,13 +17,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// The cases are the rows of testdata/upgrade.txt. The outcome is each stage of Upgrade as "type done/total time".
 func TestUpgradeDecisions(t *testing.T) {
 	type facts struct {
 		decisiontest.Fault
 		Cluster cephv1.CephCluster
 		Daemon  map[string]*appsv1.Deployment
 		Pod     *corev1.Pod
-		Ask     string
+		// Ask is "ForNewOSDs" for a row that checks the image which that function chooses.
+		Ask string
 	}
 	decisiontest.Run(t, "testdata/upgrade.txt", decisiontest.Table[facts]{
 		Decide: func(f *facts) string {
@@ -31,7 +33,9 @@ func TestUpgradeDecisions(t *testing.T) {
 			objects := []client.Object{f.Pod}
 			for _, name := range slices.Sorted(maps.Keys(f.Daemon)) {
 				d := f.Daemon[name]
-				d.Name, deployments, objects = name, append(deployments, d), append(objects, d)
+				d.Name = name
+				deployments = append(deployments, d)
+				objects = append(objects, d)
 			}
 			api := f.Reader(objects...)
 			if f.Ask == "ForNewOSDs" {

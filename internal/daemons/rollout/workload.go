@@ -9,32 +9,33 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// KeepPods prepares a workload that is not a Ceph daemon and that Kubernetes rolls by itself, such as
-// a CSI driver. It changes want so that neither a new nodeImage restarts the pods of live, nor the
-// adoption of a former operator's compatible pods. live may be nil and is not modified.
+// KeepPods changes want so that applying it does not restart the pods of live for nothing. It is for a workload that is not
+// a Ceph daemon and that Kubernetes rolls by itself, such as a CSI driver. The pods are kept in two cases: only nodeImage is
+// new, or they are a former operator's and compatible accepts them. live may be nil and is not modified.
 func KeepPods[W *appsv1.Deployment | *appsv1.DaemonSet](want, live W, nodeImage string, compatible func(want, live corev1.PodTemplateSpec) bool) {
-	meta, template := partsOf(want)
-	hash := pods.Hash(*template, nodeImage)
-	metav1.SetMetaDataAnnotation(meta, names.TemplateHashAnnotation, hash)
+	wantMeta, wantTemplate := partsOf(want)
+	hash := pods.Hash(*wantTemplate, nodeImage)
+	metav1.SetMetaDataAnnotation(wantMeta, names.TemplateHashAnnotation, hash)
 	if live == nil {
 		return
 	}
 
-	have, running := partsOf(live)
-	meta.ResourceVersion = have.ResourceVersion
+	liveMeta, liveTemplate := partsOf(live)
+	wantMeta.ResourceVersion = liveMeta.ResourceVersion
 
-	unchanged := have.Annotations[names.TemplateHashAnnotation] == hash
-	foreign := have.Annotations[names.AppliedHashAnnotation] == ""
-	staysAdopted := unchanged && have.Annotations[names.AdoptedAnnotation] != ""
-	adoptable := foreign && compatible(*template, *running)
+	unchanged := liveMeta.Annotations[names.TemplateHashAnnotation] == hash
+	foreign := liveMeta.Annotations[names.AppliedHashAnnotation] == ""
+	staysAdopted := unchanged && liveMeta.Annotations[names.AdoptedAnnotation] != ""
+	adoptable := foreign && compatible(*wantTemplate, *liveTemplate)
 	if staysAdopted || adoptable {
-		*template = *running.DeepCopy()
-		meta.Annotations[names.AdoptedAnnotation] = "true"
+		*wantTemplate = *liveTemplate.DeepCopy()
+		wantMeta.Annotations[names.AdoptedAnnotation] = "true"
 	} else if unchanged {
-		pods.KeepNodeImage(&template.Spec, &running.Spec, nodeImage)
+		pods.KeepNodeImage(&wantTemplate.Spec, &liveTemplate.Spec, nodeImage)
 	}
 }
 
+// partsOf returns the metadata and the pod template of a Deployment or DaemonSet.
 func partsOf(workload any) (*metav1.ObjectMeta, *corev1.PodTemplateSpec) {
 	if d, ok := workload.(*appsv1.Deployment); ok {
 		return &d.ObjectMeta, &d.Spec.Template

@@ -26,22 +26,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// world runs daemons named after their host and slot ("a0") on an API server. Deployment status,
-// pods and nodes are modelled. An image whose name starts with "bad" crashes, and so does the argument --bad.
+// This file has the simulated cluster of the rollout tests. A test creates a world, changes the spec or breaks something, and
+// calls expect with the restarts and the wait that must follow:
+//
+//	w := newWorld(t, names.OSD, "a0 a1 b0 b1") // two OSDs on each of the hosts a and b, running the image v1
+//	w.setImage("v2")
+//	w.expect("a0 a1 b0+b1", "") // three batches, and then no wait
+
+// world runs daemons on an API server, and simulates the status of their Deployments, their pods and their nodes. The first
+// letter of a daemon's name is its host and failure domain. A daemon crashes if its image starts with "bad", or if it has
+// the argument --bad.
 type world struct {
 	Group
-	t     *testing.T
-	api   client.Client
-	now   time.Time
+	t   *testing.T
+	api client.Client
+	now time.Time
+	// names are the daemons of the spec, in restart order.
 	names []string
-	// off holds hosts; dead (crashes with any template), starting and refused (by MayStop) hold
-	// daemons.
-	off, dead, starting, refused map[string]bool
+	// off holds the hosts that are down.
+	off map[string]bool
+	// dead holds the daemons that crash with any template, like an OSD with a failed disk.
+	dead map[string]bool
+	// starting holds the daemons whose pod is not ready yet.
+	starting map[string]bool
+	// refused holds the daemons that MayStop refuses.
+	refused map[string]bool
 	// failedAt is when a daemon's pod was created or became unready. Without an entry, that was long ago.
 	failedAt map[string]time.Time
 	// retiring daemons are being replaced, and removed ones are gone.
 	retiring, removed map[string]bool
-	customize         func(*appsv1.Deployment)
+	// customize changes every desired Deployment, like an edit of the spec.
+	customize func(*appsv1.Deployment)
 	// pods and nodes answer the lists of a whole type and of all nodes.
 	pods  []corev1.Pod
 	nodes []corev1.Node
@@ -49,17 +64,20 @@ type world struct {
 	frozen []appsv1.Deployment
 	// batches lists the template changes of each reconcile, as the API server stored them.
 	batches []string
-	writes  int
+	// writes counts the applied objects.
+	writes int
 	// podLists counts the lists of pods, each of which visits all of a namespace.
 	podLists int
 }
 
+// newWorld returns a world in which the daemons, given as a space-separated list, run with the image v1.
 func newWorld(t *testing.T, kind names.DaemonType, daemons string) *world {
 	store, err := kittest.NewStore(scheme.Scheme)
 	must(t, err)
 	return worldOn(t, store.Client(), "ns", kind, daemons)
 }
 
+// worldOn is newWorld on a given API server and namespace.
 func worldOn(t *testing.T, api client.Client, ns string, kind names.DaemonType, daemons string) *world {
 	w := &world{
 		t: t, api: api, now: time.Unix(1790000010, 0), names: strings.Fields(daemons), customize: func(*appsv1.Deployment) {},
@@ -75,9 +93,12 @@ func worldOn(t *testing.T, api client.Client, ns string, kind names.DaemonType, 
 		return out, nil
 	}
 	w.MayStop = func(_ context.Context, r budget.Request) (budget.Answer, error) {
-		names := r.Daemons
+		batchHost := r.Daemons[0][0]
 		for _, d := range w.deployments() {
-			if w.refused[d.Name] && slices.Contains(names, d.Name) || !kube.RolledOut(&d) && !w.dead[d.Name] && d.Name[0] != names[0][0] {
+			refusedByTest := w.refused[d.Name] && slices.Contains(r.Daemons, d.Name)
+			// A dead daemon does not count, as if Ceph had recovered its data.
+			downOnOtherHost := !kube.RolledOut(&d) && !w.dead[d.Name] && d.Name[0] != batchHost
+			if refusedByTest || downOnOtherHost {
 				return budget.Answer{Refusal: &kit.Wait{Reason: "NotOkToStop", Message: "because of " + d.Name}}, nil
 			}
 		}
@@ -95,22 +116,26 @@ func must(t *testing.T, err error) {
 	}
 }
 
+// setImage makes image both the one in the spec and the accepted one, with the version 20.2.4.
 func (w *world) setImage(image string) {
 	w.Cluster.Spec.CephVersion.Image = image
 	w.Cluster.Status.CephVersion = &cephv1.ClusterVersion{Image: image, Version: "20.2.4-0"}
 }
 
+// desired builds the Deployment of a daemon, pinned to its host.
 func (w *world) desired(name string) *appsv1.Deployment {
 	v := w.Cluster.Status.CephVersion
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: w.Cluster.Namespace, Name: name, Labels: map[string]string{"app": "rook-ceph-" + string(w.Type), names.CephVersionLabel: v.Version}}}
-	d.Spec.Replicas, d.Spec.Selector = ptr.To[int32](1), &metav1.LabelSelector{MatchLabels: map[string]string{"name": name}}
+	d.Spec.Replicas = ptr.To[int32](1)
+	d.Spec.Selector = &metav1.LabelSelector{MatchLabels: map[string]string{"name": name}}
 	d.Spec.Template.Labels = map[string]string{"name": name}
 	d.Spec.Template.Spec = corev1.PodSpec{NodeSelector: map[string]string{corev1.LabelHostname: name[:1]}, Containers: []corev1.Container{{Name: "daemon", Image: v.Image}}}
 	w.customize(d)
 	return d
 }
 
-// kill makes daemons crash with any template, from now on.
+// kill makes daemons crash with any template. They have only just failed, whereas a daemon that a test puts into dead directly
+// has been failing for long.
 func (w *world) kill(names ...string) {
 	for _, name := range names {
 		w.dead[name] = true
@@ -122,12 +147,14 @@ func (w *world) crashes(d *appsv1.Deployment) bool {
 	return w.dead[d.Name] || strings.HasPrefix(daemonContainer(d).Image, "bad") || slices.Contains(daemonContainer(d).Args, "--bad")
 }
 
+// deployments lists the Deployments of the group, with their simulated status.
 func (w *world) deployments() []appsv1.Deployment {
 	list, err := kube.List(w.t.Context(), w.Cache, &appsv1.DeploymentList{}, client.InNamespace(w.Cluster.Namespace), client.MatchingLabels{"app": "rook-ceph-" + string(w.Type)})
 	must(w.t, err)
 	return list.Items
 }
 
+// get returns a Deployment as it is stored, or nil.
 func (w *world) get(name string) *appsv1.Deployment {
 	d, err := kube.Lookup[appsv1.Deployment](w.t.Context(), w.api, client.ObjectKey{Namespace: w.Cluster.Namespace, Name: name})
 	must(w.t, err)
@@ -140,6 +167,7 @@ func (w *world) edit(name string, change func(*appsv1.Deployment)) {
 	must(w.t, w.api.Update(w.t.Context(), d))
 }
 
+// modelCache is the Group.Cache of a world. It makes up nodes, pods and the status of Deployments from the state of the world.
 type modelCache struct {
 	client.Reader
 	w *world
@@ -149,6 +177,7 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 	selector := (&client.ListOptions{}).ApplyOptions(opts).LabelSelector
 	switch l := list.(type) {
 	case *corev1.NodeList:
+		// A list of all nodes gets world.nodes. A list for one host gets a ready node, unless that host is off.
 		if selector == nil {
 			l.Items = c.w.nodes
 		} else if host, _ := selector.RequiresExactMatch(corev1.LabelHostname); !c.w.off[host] {
@@ -157,6 +186,8 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 			l.Items = slices.DeleteFunc(slices.Clone(c.w.nodes), func(n corev1.Node) bool { return n.Labels[corev1.LabelHostname] != host })
 		}
 	case *corev1.PodList:
+		// A list by daemon type gets world.pods. Any other gets those that are on a node, and a failing pod for each daemon that
+		// crashes.
 		c.w.podLists++
 		if _, ofType := selector.RequiresExactMatch("app"); ofType {
 			l.Items = c.w.pods
@@ -189,59 +220,70 @@ func (c modelCache) List(ctx context.Context, list client.ObjectList, opts ...cl
 
 // reconcile observes, plans and applies once. Restarted daemons are left starting.
 func (w *world) reconcile() Result {
-	g, live, up := w.Group, w.frozen, map[string]bool{}
+	group := w.Group
+	up := map[string]bool{}
+	live := w.frozen
 	if live == nil {
 		live = w.deployments()
 	}
 	for _, name := range w.names {
-		d := Daemon{Name: name, Desired: w.desired(name)}
-		if d.Retiring = w.retiring[name]; w.removed[name] {
+		daemon := Daemon{Name: name, Desired: w.desired(name)}
+		daemon.Retiring = w.retiring[name]
+		if w.removed[name] {
 			continue
 		}
-		if i := slices.IndexFunc(live, func(d appsv1.Deployment) bool { return d.Name == name }); i >= 0 {
-			if d.Live = &live[i]; kube.RolledOut(d.Live) {
+		if i := slices.IndexFunc(live, func(daemon appsv1.Deployment) bool { return daemon.Name == name }); i >= 0 {
+			daemon.Live = &live[i]
+			if kube.RolledOut(daemon.Live) {
 				up[name] = true
 			}
 		}
-		g.Daemons = append(g.Daemons, d)
+		group.Daemons = append(group.Daemons, daemon)
 	}
-	if g.NoQuorum = g.Type == names.Mon && 2*len(up) <= len(w.names); g.NoQuorum {
+
+	// Without a majority of the mons, none of them is in service.
+	group.NoQuorum = group.Type == names.Mon && 2*len(up) <= len(w.names)
+	if group.NoQuorum {
 		clear(up)
 	}
-	if g.Up == nil {
-		g.Up = func(context.Context) (map[string]bool, error) { return up, nil }
+	if group.Up == nil {
+		group.Up = func(context.Context) (map[string]bool, error) { return up, nil }
 	}
+
 	ctx := kit.WithRequest(w.t.Context(), kit.Request{Now: w.now, DryRunClient: w.api})
-	s, err := Observe(ctx, g)
+	state, err := Observe(ctx, group)
 	must(w.t, err)
+
 	// Plan is pure: damaging one result must not affect the next.
-	for _, o := range s.Plan().Apply {
-		clear(o.GetAnnotations())
-		clear(o.GetLabels())
+	for _, obj := range state.Plan().Apply {
+		clear(obj.GetAnnotations())
+		clear(obj.GetLabels())
 	}
-	r := s.Plan()
+
+	result := state.Plan()
 	var changed []string
-	for _, o := range r.Apply {
-		before := w.get(o.GetName()) // nil for a ConfigMap
-		u, err := kube.ToApply(scheme.Scheme, o)
+	for _, obj := range result.Apply {
+		before := w.get(obj.GetName()) // nil for a ConfigMap
+		toApply, err := kube.ToApply(scheme.Scheme, obj)
 		must(w.t, err)
-		must(w.t, kube.ServerSideApply(ctx, w.api, u))
+		must(w.t, kube.ServerSideApply(ctx, w.api, toApply))
 		w.writes++
-		if before != nil && pods.Hash(before.Spec.Template, "") != pods.Hash(w.get(o.GetName()).Spec.Template, "") {
-			changed, w.starting[o.GetName()] = append(changed, o.GetName()), true
-			w.failedAt[o.GetName()] = w.now
+		if before != nil && pods.Hash(before.Spec.Template, "") != pods.Hash(w.get(obj.GetName()).Spec.Template, "") {
+			changed = append(changed, obj.GetName())
+			w.starting[obj.GetName()] = true
+			w.failedAt[obj.GetName()] = w.now
 		}
 	}
-	for _, o := range r.Delete {
-		must(w.t, w.api.Delete(ctx, o))
+	for _, obj := range result.Delete {
+		must(w.t, w.api.Delete(ctx, obj))
 	}
 	if len(changed) > 0 {
 		w.batches = append(w.batches, strings.Join(changed, "+"))
 	}
-	return r
+	return result
 }
 
-// settle reconciles until nothing is written.
+// settle reconciles until nothing is written. Each restarted daemon finishes starting before the next reconcile.
 func (w *world) settle() Result {
 	w.t.Helper()
 	for range 40 {
@@ -257,7 +299,8 @@ func (w *world) settle() Result {
 	return Result{}
 }
 
-// expect settles, then checks the batches since the last call and the wait; "" means no wait.
+// expect settles, and then checks the restarts since the last call and the final wait. In batches, spaces separate the batches
+// and "+" joins the daemons of one batch. wait is any part of the wait's reason or message. "" means no restart, or no wait.
 func (w *world) expect(batches, wait string) Result {
 	w.t.Helper()
 	r := w.settle()
