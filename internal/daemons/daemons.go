@@ -56,7 +56,7 @@ type Set struct {
 	IDLabel string
 	// IDs are the daemons of the spec, in restart order. Others are removed.
 	IDs []string
-	// Prefix optionally precedes an ID in the rollout's messages and callbacks: "mgr.".
+	// Prefix is optionally put before an ID in the rollout's messages and callbacks. With "mgr.", the daemon a is "mgr.a".
 	Prefix string
 	// Registered optionally lists the IDs that Ceph knows, so that leftover ones are unregistered.
 	Registered []string
@@ -67,8 +67,8 @@ type Set struct {
 
 	// User returns the daemon's own Ceph user. Its Secret has the name of the Deployment and "-keyring".
 	User func(id string) cephx.User
-	// Deployment must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's pods are
-	// kept if they have a container with the name, image and resources of its first one.
+	// Deployment builds the daemon's Deployment, and must pass keyVersion to podspec.Daemon.KeyringVersion. A former operator's
+	// pods are kept if they have a container with the name, image and resources of the first container here.
 	Deployment func(id, keyVersion string) *appsv1.Deployment
 	// Objects optionally returns further objects, such as a Service.
 	Objects func(id string) []kit.Object
@@ -100,7 +100,9 @@ type State struct {
 
 	set     Set
 	cluster podspec.Cluster
-	keys    cephx.Keys
+	// keys holds the users that exist in Ceph.
+	keys cephx.Keys
+	// secrets holds the IDs of the daemons that have a keyring Secret.
 	secrets sets.Set[string]
 	// external means that the Ceph cluster may have daemons and users of its own with the same names.
 	external bool
@@ -199,6 +201,7 @@ func (s *State) ObserveRollout(ctx context.Context, reader access.Reader, cluste
 	return err
 }
 
+// mayCreate reports whether a daemon may get its Deployment: it is not deferred, and nothing of its registration remains.
 func (s State) mayCreate(id string) bool {
 	deferred := s.set.Deferred != nil && s.set.Deferred(id)
 	return !deferred && len(optional(s.set.Register, id)) == 0
@@ -255,9 +258,13 @@ func (s State) AllPods() (all []corev1.Pod) {
 	return all
 }
 
-// Excess returns the daemons that are not in IDs and of which something may be left.
+// Excess returns the IDs of the daemons to remove: those that are not desired, and that may still have a Deployment, a
+// Secret, a Ceph user or a registration.
 func (s State) Excess() []string {
 	known := sets.KeySet(s.Deployments).Union(s.secrets)
+
+	// In an external cluster, a user or registration with such an ID may be the provider's. Only a Deployment or Secret shows
+	// that the daemon was created here.
 	if !s.external {
 		known.Insert(s.set.IDs...)
 		known.Insert(s.set.Registered...)
@@ -276,6 +283,7 @@ func (s State) ProvidersUser() *kit.Wait {
 	return nil
 }
 
+// usesProvidersName reports whether an external cluster has a user of the daemon's name that this operator did not create.
 func (s State) usesProvidersName(id string) bool {
 	createdHere := s.secrets.Has(id) || s.Deployments[id] != nil
 	return s.external && !createdHere && !s.keyInCeph(id).IsZero()
@@ -289,6 +297,7 @@ func (s State) key(id string) ceph.Secret {
 	return s.keyInCeph(id)
 }
 
+// keyInCeph returns the key of the Ceph user with the daemon's name, whoever created it, or the zero value.
 func (s State) keyInCeph(id string) ceph.Secret {
 	name := s.set.User(id).Entity
 	if i := slices.IndexFunc(s.keys.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
@@ -297,6 +306,7 @@ func (s State) keyInCeph(id string) ceph.Secret {
 	return ceph.Secret{}
 }
 
+// secret builds a daemon's keyring Secret.
 func (s State) secret(id string) *corev1.Secret {
 	secret := cephx.Secret(s.cluster, s.set.User(id), s.key(id))
 	s.own(id, secret)
@@ -350,15 +360,17 @@ func (s State) PlanUpdate() kit.Plan {
 
 	for _, id := range s.IDs {
 		if s.key(id).IsZero() {
-			continue
+			continue // its Ceph user is created first
 		}
 		plan.Do = append(plan.Do, optional(s.set.Register, id)...)
 
+		// While a daemon keeps its old pod, its further objects stay as they are, because a Service or a configuration must match
+		// the running pod.
 		awaitsRestart := s.Outdated(id) && !slices.Contains(step.Restart, s.set.Prefix+id)
 		live := s.Deployments[id]
 		keepsPod := live != nil && (kube.Skipped(live) || awaitsRestart)
 		if keepsPod {
-			continue // its Service and configuration must match the running pod
+			continue
 		}
 		for _, obj := range optional(s.set.Objects, id) {
 			plan.Apply = append(plan.Apply, s.own(id, obj))
@@ -371,6 +383,7 @@ func (s State) PlanUpdate() kit.Plan {
 func (s State) PlanRemoval(ids []string) (plan kit.Plan) {
 	for _, id := range ids {
 		plan = kit.Join(plan, s.planRemoval(id))
+		// An edit of the owner since it was read may have brought the daemon back into the spec.
 		plan.IfUnchanged = []kit.Object{s.set.Owner}
 	}
 	return plan

@@ -44,8 +44,9 @@ type lostPod struct {
 func ObserveLostPods(ctx context.Context, reader access.Reader, pods []corev1.Pod, delay time.Duration) (lost LostPods, err error) {
 	for i := range pods {
 		pod := &pods[i]
-		forced := ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0
-		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || forced {
+		// A pod with a grace period of 0 has been deleted by force already.
+		alreadyForced := ptr.Deref(pod.DeletionGracePeriodSeconds, 1) == 0
+		if pod.DeletionTimestamp == nil || pod.Spec.NodeName == "" || alreadyForced {
 			continue
 		}
 
@@ -98,7 +99,8 @@ func exclusivePVC(ctx context.Context, live client.Reader, cached *corev1.Pod) (
 	return "", nil
 }
 
-// Hint returns the step that ends the first pod, for a caller that must know it to have stopped. It may be "".
+// Hint tells the user how to make sure that the first pod on an unreachable node has stopped. It is for a caller that cannot
+// go on before that. It returns "" if no pod is on such a node.
 func (lost LostPods) Hint() string {
 	for _, entry := range lost {
 		if entry.node != nil {
@@ -118,7 +120,7 @@ func (lost LostPods) PlanInBackground() kit.Plan {
 	return plan
 }
 
-// Plan deletes the pods that are due by force, unless their node has reported since, and waits for the others.
+// Plan force-deletes the pods whose delay has passed, and waits for the others. A pod with an exclusive PVC is never deleted.
 func (lost LostPods) Plan() (plan kit.Plan) {
 	for _, entry := range lost {
 		if entry.pvc != "" {
@@ -135,6 +137,7 @@ func (lost LostPods) Plan() (plan kit.Plan) {
 			continue
 		}
 
+		// The deletion is called off if the node has reported since it was read, because it is then reachable again.
 		if entry.node != nil {
 			plan.IfUnchanged = append(plan.IfUnchanged, entry.node)
 		}

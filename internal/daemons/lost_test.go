@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// observer is a controller that executes the plan for the pods that it returns.
+// observer is a minimal controller. Its Observe calls the function, and its Plan is that of the lost pods which that returns.
 type observer func(context.Context) (LostPods, error)
 
 func (observer) New() *cephv1.CephNFS { return &cephv1.CephNFS{} }
@@ -35,49 +35,56 @@ func (observer) Teardown(*cephv1.CephNFS, access.Cluster, LostPods) kit.Plan { r
 
 func TestPodOnDeadNodeIsForceDeleted(t *testing.T) {
 	for name, c := range map[string]struct {
-		ready corev1.ConditionStatus // "" for no such node
-		since time.Duration          // 0 if the pod is not terminating
-		later corev1.ConditionStatus // right before the deletion
-		want  bool
+		// nodeReady is the node's Ready condition when the pod is observed, and nodeReadyLater right before the deletion. Both
+		// are "" if the node does not exist.
+		nodeReady, nodeReadyLater corev1.ConditionStatus
+		// terminatingFor is 0 if the pod is not terminating.
+		terminatingFor time.Duration
+		wantDeleted    bool
 	}{
-		"the node is unreachable":  {corev1.ConditionUnknown, time.Hour, corev1.ConditionUnknown, true},
-		"the node is gone":         {"", time.Hour, "", true},
-		"the node answers":         {corev1.ConditionTrue, time.Hour, corev1.ConditionTrue, false},
-		"its kubelet is not ready": {corev1.ConditionFalse, time.Hour, corev1.ConditionFalse, false},
-		"it is not terminating":    {corev1.ConditionUnknown, 0, corev1.ConditionUnknown, false},
-		"it has just ended":        {corev1.ConditionUnknown, time.Second, corev1.ConditionUnknown, false},
-		"the node has come back":   {corev1.ConditionUnknown, time.Hour, corev1.ConditionTrue, false},
+		"the node is unreachable":  {nodeReady: corev1.ConditionUnknown, nodeReadyLater: corev1.ConditionUnknown, terminatingFor: time.Hour, wantDeleted: true},
+		"the node is gone":         {terminatingFor: time.Hour, wantDeleted: true},
+		"the node answers":         {nodeReady: corev1.ConditionTrue, nodeReadyLater: corev1.ConditionTrue, terminatingFor: time.Hour},
+		"its kubelet is not ready": {nodeReady: corev1.ConditionFalse, nodeReadyLater: corev1.ConditionFalse, terminatingFor: time.Hour},
+		"it is not terminating":    {nodeReady: corev1.ConditionUnknown, nodeReadyLater: corev1.ConditionUnknown},
+		"it has just ended":        {nodeReady: corev1.ConditionUnknown, nodeReadyLater: corev1.ConditionUnknown, terminatingFor: time.Second},
+		"the node has come back":   {nodeReady: corev1.ConditionUnknown, nodeReadyLater: corev1.ConditionTrue, terminatingFor: time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "p"}, Spec: corev1.PodSpec{NodeName: node.Name}}
-			var f *childtest.Fixture
-			report := func(ready corev1.ConditionStatus) {
+			var fixture *childtest.Fixture
+			setNodeReady := func(ready corev1.ConditionStatus) {
 				node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: ready}}
-				check(t, f.Client.Status().Update(t.Context(), node))
+				check(t, fixture.Client.Status().Update(t.Context(), node))
 			}
-			f = childtest.New(t, func(r access.Reader) kit.Definition {
+			fixture = childtest.New(t, func(r access.Reader) kit.Definition {
 				return child.Define(r, observer(func(ctx context.Context) (LostPods, error) {
 					observed := *pod
-					if c.since > 0 {
-						observed.DeletionTimestamp = &metav1.Time{Time: kit.Now(ctx).Add(-c.since)}
+					if c.terminatingFor > 0 {
+						observed.DeletionTimestamp = &metav1.Time{Time: kit.Now(ctx).Add(-c.terminatingFor)}
 					}
 					lost, err := ObserveLostPods(ctx, r, []corev1.Pod{observed}, time.Minute)
-					if c.later != c.ready {
-						report(c.later)
+					if c.nodeReadyLater != c.nodeReady {
+						setNodeReady(c.nodeReadyLater)
 					}
 					return lost, err
 				}), kit.Options{})
 			})
-			check(t, f.Client.Create(t.Context(), pod))
-			if c.ready != "" {
-				check(t, f.Client.Create(t.Context(), node))
-				report(c.ready)
+
+			check(t, fixture.Client.Create(t.Context(), pod))
+			if c.nodeReady != "" {
+				check(t, fixture.Client.Create(t.Context(), node))
+				setNodeReady(c.nodeReady)
 			}
-			f.Play(t, childtest.Create(&cephv1.CephNFS{ObjectMeta: metav1.ObjectMeta{Name: "my"}}))
-			err := f.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), &corev1.Pod{})
-			if check(t, client.IgnoreNotFound(err)); (err != nil) != c.want {
-				t.Errorf("gone %v, want %v", err != nil, c.want)
+
+			// Creating a resource makes the controller reconcile.
+			fixture.Play(t, childtest.Create(&cephv1.CephNFS{ObjectMeta: metav1.ObjectMeta{Name: "my"}}))
+
+			err := fixture.Client.Get(t.Context(), client.ObjectKeyFromObject(pod), &corev1.Pod{})
+			check(t, client.IgnoreNotFound(err))
+			if (err != nil) != c.wantDeleted {
+				t.Errorf("the pod is deleted: %v, want %v", err != nil, c.wantDeleted)
 			}
 		})
 	}
@@ -90,6 +97,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
+// A lost pod is not deleted by force if only one node may use its PVC. The user is told to taint the node instead.
 func TestPodWithAnExclusiveVolumeStays(t *testing.T) {
 	for mode, stays := range map[corev1.PersistentVolumeAccessMode]bool{
 		corev1.ReadWriteOnce: true, corev1.ReadWriteOncePod: true, corev1.ReadWriteMany: false, corev1.ReadOnlyMany: false,
@@ -103,16 +111,18 @@ func TestPodWithAnExclusiveVolumeStays(t *testing.T) {
 		pod.Spec.Volumes = []corev1.Volume{{VolumeSource: corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: pvc.Name}}}}
 		store, err := kittest.NewStore(scheme.Scheme, node, pvc, pod.DeepCopy())
 		check(t, err)
+
+		// The pod is passed in as the cache has it, without its volumes.
 		cached.Strip(&pod)
 		pod.DeletionTimestamp = &metav1.Time{Time: kittest.Epoch()}
 
 		ctx := kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(time.Hour)})
 		lost, err := ObserveLostPods(ctx, access.Reader{Cache: store.Client(), Live: store.Client()}, []corev1.Pod{pod}, 0)
 		check(t, err)
-		p := lost.PlanInBackground()
-		namesStep := p.Wait != nil && strings.Contains(p.Wait.Hint, "kubectl taint node n1 ")
-		if deleted := len(p.Do) > 0; deleted == stays || namesStep != stays {
-			t.Errorf("%s: deleted: %t, wait: %+v; want it to stay with a hint: %t", mode, deleted, p.Wait, stays)
+		plan := lost.PlanInBackground()
+		hasTaintHint := plan.Wait != nil && strings.Contains(plan.Wait.Hint, "kubectl taint node n1 ")
+		if deleted := len(plan.Do) > 0; deleted == stays || hasTaintHint != stays {
+			t.Errorf("%s: deleted: %t, wait: %+v; want it to stay with a hint: %t", mode, deleted, plan.Wait, stays)
 		}
 	}
 }

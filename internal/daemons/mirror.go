@@ -14,27 +14,31 @@ import (
 // Mirror builds the Deployment of a mirror daemon, which runs program as a client of Ceph and keeps no
 // data. daemon needs Type, ID, Name, KeyringVersion and PartOf.
 func Mirror(cluster access.Cluster, daemon podspec.Daemon, user cephx.User, settings podspec.User, program string, flags ...string) *appsv1.Deployment {
-	pods := cluster.Pods
+	inputs := cluster.Pods
 	daemon.Keyring = user.Secret
 	daemon.Stateless = true
 	daemon.LogName = "ceph-" + user.Entity + ".log"
 
-	commandLine := slices.Concat([]string{program}, podspec.Flags(pods, daemon), []string{"--foreground", "--name=" + user.Entity}, flags)
+	commandLine := slices.Concat([]string{program}, podspec.Flags(inputs, daemon), []string{"--foreground", "--name=" + user.Entity}, flags)
 	command, args := podspec.ChownCommand(daemon, commandLine...)
 	pod := corev1.PodSpec{
-		InitContainers: []corev1.Container{podspec.CopyBin(pods)},
+		InitContainers: []corev1.Container{podspec.CopyBin(inputs)},
 		Containers: []corev1.Container{{
-			Name: daemon.Type.Row().Container, Image: pods.CephImage, ImagePullPolicy: pods.PullPolicy, Command: command, Args: args, Env: podspec.Env(pods),
-			VolumeMounts: podspec.Mounts(daemon), WorkingDir: "/var/log/ceph", Resources: settings.Resources, SecurityContext: podspec.ChownSecurityContext(pods),
+			Name: daemon.Type.Row().Container, Image: inputs.CephImage, ImagePullPolicy: inputs.PullPolicy, Command: command, Args: args,
+			Env:          podspec.Env(inputs),
+			VolumeMounts: podspec.Mounts(daemon), WorkingDir: "/var/log/ceph", Resources: settings.Resources,
+			SecurityContext: podspec.ChownSecurityContext(inputs),
 		}},
-		Volumes: podspec.Volumes(pods, daemon),
+		Volumes: podspec.Volumes(inputs, daemon),
 	}
 
 	podspec.Place(&pod, settings.Placement)
 	podspec.AddAntiAffinity(&pod, map[string]string{"app": daemon.Type.App()}, corev1.LabelHostname, false)
-	podspec.AddUnreachableToleration(&pod, pods)
+	podspec.AddUnreachableToleration(&pod, inputs)
 
-	deployment := podspec.Deployment(pods, daemon, pod, settings)
-	deployment.Spec.Selector.MatchLabels = podspec.Labels(pods, daemon) // as in Rook, but the user's labels stay editable
+	deployment := podspec.Deployment(inputs, daemon, pod, settings)
+
+	// The selector is Rook's, but without the user's labels. A selector is immutable, so those could never be edited.
+	deployment.Spec.Selector.MatchLabels = podspec.Labels(inputs, daemon)
 	return deployment
 }
