@@ -9,8 +9,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// FieldsWithID returns the fields of spec.storage that name a disk by a link in /dev/disk/by-id, which no other disk
-// inherits. host is the kubernetes.io/hostname label of the disk's node.
+// FieldsWithID returns the fields of spec.storage that name a disk by a link in /dev/disk/by-id. Such a link belongs to that
+// one disk, so the field will not match its replacement. host is the kubernetes.io/hostname label of the disk's node.
 func (r *Resolver) FieldsWithID(host string, disk wire.Part) []string {
 	storage := r.cluster.Storage
 	fields := fieldsWithID(storageField, storage.Config, storage.Devices, disk)
@@ -38,7 +38,8 @@ func fieldsWithID(parent string, config map[string]string, devices []cephv1.Devi
 	return fields
 }
 
-// isIDOf reports whether ref is a by-id link of the disk. Only the record of an OSD's data has all links.
+// isIDOf reports whether ref is a by-id link of the disk. The record of a DB or WAL device does not list all links, so a link
+// also matches if it ends with the disk's serial number or WWN.
 func isIDOf(ref string, disk wire.Part) bool {
 	if !strings.HasPrefix(ref, "/dev/disk/by-id/") {
 		return false

@@ -87,6 +87,7 @@ func strongestSelector(cluster, node cephv1.Selection, field string, config wire
 	return selection, problems
 }
 
+// namedDevices converts a list of devices in the spec. Each device gets the inherited config, overridden by its own.
 func namedDevices(devices []cephv1.Device, field string, inherited wire.Config) (named []wire.Named, problems []Problem) {
 	for i, entry := range devices {
 		deviceField := fmt.Sprintf("%s.devices[%d]", field, i)
@@ -122,8 +123,8 @@ func Validate(storage *cephv1.StorageScopeSpec) []Problem {
 	return all
 }
 
-// overlay returns config with overrides applied. field is the path of the object that has the overrides.
-// Invalid values are returned as problems. Keys without effect are left to package unhandled.
+// overlay returns config with overrides applied. field is the path of the object that has the overrides. Invalid values are
+// returned as problems. Unknown keys are ignored here, because package unhandled reports them.
 func overlay(config wire.Config, overrides map[string]string, field string) (wire.Config, []Problem) {
 	given, bad := storageconfig.Parse(overrides)
 

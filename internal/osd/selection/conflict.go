@@ -7,13 +7,13 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
-
-	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// conflict explains why a new host at l would not end up there in a CRUSH map that has other, or
-// returns "". Bucket names are global, so Ceph would attach the host to the existing bucket of that
-// name, wherever it is. Levels that l does not set may have any value.
+// This file finds the nodes whose topology labels contradict each other or the CRUSH map, before they get their first OSD.
+
+// conflict explains why Ceph would not put a new host at the location l, given that another host is at other. It returns ""
+// if there is no conflict. Bucket names are global, so Ceph attaches a host to the existing bucket of a name, wherever that
+// bucket is. Levels that l does not set may have any value in other.
 func (l Location) conflict(other Location) string {
 	above := []string{"root"}
 	for _, level := range levels {
@@ -49,20 +49,21 @@ func (l Location) conflict(other Location) string {
 // those are never refused. If two new hosts contradict each other both are, so that the user can relabel either.
 func (r *Resolver) Refusals(hosts []string, placed map[string]Location) map[string]string {
 	isPlaced := func(host string) bool { return placed[r.CRUSHHost(host)] != nil }
-	fixed := onePerBucket(placed)
+	existing := onePerBucket(placed)
 
-	// A cluster that already runs with a value at two levels must be able to grow.
+	// A node whose labels have one value at two levels, such as region=a and zone=a, is normally refused. But a cluster that
+	// already runs with such labels must be able to grow.
 	repeatsInUse := slices.ContainsFunc(hosts, func(host string) bool {
 		kind, name, why := repeatedValue(r.nodeOf(host))
 		if why == "" {
 			return false
 		}
-		return isPlaced(host) || slices.ContainsFunc(fixed, func(location Location) bool { return location[kind] == name })
+		return isPlaced(host) || slices.ContainsFunc(existing, func(location Location) bool { return location[kind] == name })
 	})
 
 	// Each new host is first compared with the hosts that are in the CRUSH map, which cannot move.
 	refused := map[string]string{}
-	pending := map[string]Location{}
+	candidates := map[string]Location{}
 	for _, host := range hosts {
 		if isPlaced(host) {
 			continue
@@ -71,19 +72,19 @@ func (r *Resolver) Refusals(hosts []string, placed map[string]Location) map[stri
 		if !repeatsInUse {
 			_, _, refused[host] = repeatedValue(r.nodeOf(host))
 		}
-		for _, other := range fixed {
+		for _, other := range existing {
 			refused[host] = cmp.Or(refused[host], location.conflict(other))
 		}
 		if refused[host] == "" {
-			pending[host] = location
+			candidates[host] = location
 		}
 	}
 
 	// The new hosts that remain are then compared with each other. Those that are refused already are left out, so that
 	// they do not block the others.
-	movable := onePerBucket(pending)
-	for host, location := range pending {
-		for _, other := range movable {
+	otherNew := onePerBucket(candidates)
+	for host, location := range candidates {
+		for _, other := range otherNew {
 			refused[host] = cmp.Or(refused[host], location.conflict(other), other.conflict(location))
 		}
 	}
@@ -95,14 +96,14 @@ func (r *Resolver) Refusals(hosts []string, placed map[string]Location) map[stri
 // repeatedValue finds two topology labels of a node that have one value. It returns the type and name of
 // the lower bucket, and a message that is "" if there are no such labels.
 func repeatedValue(node *corev1.Node) (kind, name, why string) {
-	lowest := map[string]string{}
+	levelOfName := map[string]string{}
 	for _, level := range slices.Backward(levels) {
-		name := podspec.HostLabel(node.Labels[level.label])
-		if kind := lowest[name]; kind != "" && name != "" {
+		name := bucketName(node.Labels[level.label])
+		if kind := levelOfName[name]; kind != "" && name != "" {
 			return kind, name, fmt.Sprintf("label %s has the value %q, which is also the %s; a CRUSH bucket cannot be in two places, "+
 				"so change the label, or set ROOK_SKIP_OSD_TOPOLOGY_CHECK to leave it out", level.label, name, kind)
 		}
-		lowest[name] = level.crush
+		levelOfName[name] = level.crush
 	}
 	return "", "", ""
 }

@@ -25,7 +25,8 @@ type DeviceSet struct {
 	// Config holds the CRUSH settings from the annotations of the data template, and the encryption.
 	Config wire.Config
 	// Field is the set's path in the CephCluster, for messages.
-	Field     string
+	Field string
+	// Templates holds the volumeClaimTemplates by role. The data template, device.RoleBlock, is always there.
 	Templates map[device.Role]*cephv1.VolumeClaimTemplate
 }
 
@@ -119,7 +120,7 @@ func (s *DeviceSet) addTemplate(template *cephv1.VolumeClaimTemplate, field stri
 	return nil
 }
 
-// PVCID returns the value of names.DeviceSetPVCIDLabel.
+// PVCID returns the value of names.DeviceSetPVCIDLabel, such as "set1-data-0". The name of the PVC begins with it.
 func (s DeviceSet) PVCID(role device.Role, index int) string {
 	return strings.NewReplacer(".", "-", " ", "-").Replace(fmt.Sprintf("%s-%s-%d", s.Name, cmp.Or(s.Templates[role].Name, "data"), index))
 }

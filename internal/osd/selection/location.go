@@ -12,6 +12,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file derives the CRUSH location of a new OSD from the labels of its node. Two names of a node occur:
+//
+//   - Its hostname is the value of its label kubernetes.io/hostname. Callers identify the node by it.
+//   - Its CRUSH host is the name of its bucket. That comes from Resolver.nameLabel, which is usually the same label.
+
 // levels are the CRUSH bucket types that node labels set, largest first.
 var levels = []struct{ crush, label string }{
 	{"region", corev1.LabelTopologyRegion}, {"zone", corev1.LabelTopologyZone},
@@ -19,7 +24,10 @@ var levels = []struct{ crush, label string }{
 	{"pdu", "topology.rook.io/pdu"}, {"row", "topology.rook.io/row"}, {"rack", "topology.rook.io/rack"}, {"chassis", "topology.rook.io/chassis"},
 }
 
-// LowestLevel returns a node's lowest topology label as label=value, or "" if it has none.
+// bucketName returns the name of the CRUSH bucket for a node's name or a label's value: dots become dashes.
+func bucketName(value string) string { return podspec.HostLabel(value) }
+
+// LowestLevel returns the topology label of a node's smallest failure domain as label=value, or "" if it has none.
 func LowestLevel(labels map[string]string) string {
 	for _, level := range slices.Backward(levels) {
 		if value := labels[level.label]; value != "" {
@@ -29,7 +37,7 @@ func LowestLevel(labels map[string]string) string {
 	return ""
 }
 
-// Location maps CRUSH bucket types to names, including host and root.
+// Location is a place in the CRUSH map. It maps bucket types to bucket names, as in {root: default, host: n1, rack: r1}.
 type Location map[string]string
 
 // ParseLocation parses the result of Location.String.
@@ -58,22 +66,23 @@ func (l Location) String() string {
 	return strings.Join(parts, " ")
 }
 
-// CRUSHHost returns the name of a new CRUSH bucket for the node with a kubernetes.io/hostname label.
-func (r *Resolver) CRUSHHost(host string) string {
-	return podspec.HostLabel(cmp.Or(r.nodeOf(host).Labels[r.hostLabel], host))
+// CRUSHHost returns the name that a new CRUSH host bucket gets for the node with the given hostname.
+func (r *Resolver) CRUSHHost(hostname string) string {
+	return bucketName(cmp.Or(r.nodeOf(hostname).Labels[r.nameLabel], hostname))
 }
 
-// Location returns where the labels of a node put a new CRUSH host named bucket. Bucket names are
-// unique, so a label that repeats the root or a lower level is left out, and named in warning.
-func (r *Resolver) Location(host, bucket string) (location Location, warning string) {
-	node := r.nodeOf(host)
-	location = Location{"root": r.root, "host": podspec.HostLabel(bucket)}
+// Location returns the location of a new CRUSH host bucket named crushHost, from the topology labels of the node with the
+// given hostname. Bucket names must be unique, so a label whose value is also the name of the root, the host or a lower level
+// is left out. warning names such labels.
+func (r *Resolver) Location(hostname, crushHost string) (location Location, warning string) {
+	node := r.nodeOf(hostname)
+	location = Location{"root": r.root, "host": bucketName(crushHost)}
 	used := sets.New(location["root"], location["host"])
 
 	// The levels are visited from the lowest up, so that of two labels with one value the higher is left out.
 	var ignored []string
 	for _, level := range slices.Backward(levels) {
-		name := podspec.HostLabel(node.Labels[level.label])
+		name := bucketName(node.Labels[level.label])
 		if name == "" {
 			continue
 		}

@@ -20,10 +20,13 @@ import (
 
 // Resolver is a cluster's spec and nodes, indexed for one reconcile. It is not safe for concurrent use.
 type Resolver struct {
-	cluster   *cephv1.ClusterSpec
-	nodes     []corev1.Node
-	hostLabel string
-	// byHost is keyed by kubernetes.io/hostname, and bySpecName by what spec.storage.nodes may call a node.
+	cluster *cephv1.ClusterSpec
+	nodes   []corev1.Node
+	// nameLabel is the key of the node label whose value names a node in spec.storage.nodes and in the CRUSH map. It is
+	// kubernetes.io/hostname unless the operator is configured otherwise. Pods are always pinned by kubernetes.io/hostname.
+	nameLabel string
+	// byHost holds the nodes by the value of kubernetes.io/hostname, which several nodes may share by mistake. bySpecName holds
+	// them by each name that spec.storage.nodes may use: the name of the Node, and the value of nameLabel.
 	byHost     map[string][]*corev1.Node
 	bySpecName map[string]*corev1.Node
 	// entries holds the first index of each name in spec.storage.nodes.
@@ -32,18 +35,19 @@ type Resolver struct {
 	config   wire.Config
 	root     string
 	problems []Problem
-	pod      podspec.User
+	// pod holds the cluster-wide pod settings of OSDs.
+	pod podspec.User
 	// resolved remembers the results of resolveNode, by kubernetes.io/hostname.
 	resolved map[string]resolvedNode
 }
 
-// NewResolver indexes a spec and all nodes. hostLabel names a node in spec.storage.nodes and in the
-// CRUSH map; "" means kubernetes.io/hostname.
-func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) *Resolver {
+// NewResolver indexes a spec and all nodes. nameLabel is the key of the node label that names a node in spec.storage.nodes
+// and in the CRUSH map; "" means kubernetes.io/hostname.
+func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, nameLabel string) *Resolver {
 	resolver := &Resolver{
 		cluster:    cluster,
 		nodes:      nodes,
-		hostLabel:  cmp.Or(hostLabel, corev1.LabelHostname),
+		nameLabel:  cmp.Or(nameLabel, corev1.LabelHostname),
 		byHost:     map[string][]*corev1.Node{},
 		bySpecName: map[string]*corev1.Node{},
 		entries:    map[string]int{},
@@ -65,7 +69,7 @@ func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel str
 		node := byName[name]
 		host := node.Labels[corev1.LabelHostname]
 		resolver.byHost[host] = append(resolver.byHost[host], node)
-		if label := node.Labels[resolver.hostLabel]; label != "" {
+		if label := node.Labels[resolver.nameLabel]; label != "" {
 			resolver.bySpecName[label] = node // A label wins over another node's name.
 		}
 	}
@@ -80,12 +84,12 @@ func NewResolver(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel str
 	return resolver
 }
 
-// nodeOf returns the node with a kubernetes.io/hostname label, or a stand-in if it no longer exists.
+// nodeOf returns the node whose kubernetes.io/hostname label has the value host, or a stand-in if it no longer exists.
 func (r *Resolver) nodeOf(host string) *corev1.Node {
 	if nodes := r.byHost[host]; len(nodes) > 0 {
 		return nodes[0]
 	}
-	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{r.hostLabel: host}}}
+	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: host, Labels: map[string]string{r.nameLabel: host}}}
 }
 
 // ListsNode reports whether useAllNodes or spec.storage.nodes covers the node with a kubernetes.io/hostname label.
@@ -96,7 +100,7 @@ func (r *Resolver) ListsNode(host string) bool {
 // entryOf returns the index of a node's first entry in spec.storage.nodes, or -1.
 func (r *Resolver) entryOf(node *corev1.Node) int {
 	var indexes []int
-	label := node.Labels[r.hostLabel]
+	label := node.Labels[r.nameLabel]
 	if i, ok := r.entries[label]; ok && label != "" {
 		indexes = append(indexes, i)
 	}
@@ -121,7 +125,7 @@ type OSD struct {
 	// Class is the device class that it has, if any. New is true if it has never booted, and so may still get one.
 	Class string
 	New   bool
-	// Live is its Deployment, or nil. An OSD whose device set has left the spec keeps those resources.
+	// Live is its Deployment, or nil. An OSD whose device set has left the spec keeps the resources of that Deployment.
 	Live *appsv1.Deployment
 }
 
@@ -219,6 +223,7 @@ func (r *Resolver) onHost(osd OSD) Settings {
 	return settings
 }
 
+// inDeviceSet returns the settings of an OSD on PVCs.
 func (r *Resolver) inDeviceSet(osd OSD) Settings {
 	settings := Settings{Pod: r.pod}
 	settings.Pod.Placement = cephv1.Placement{}

@@ -28,8 +28,9 @@ type Node struct {
 	// Machine is the system UUID and machine ID from the kubelet. It distinguishes installations
 	// with the same node name.
 	Machine string
-	// Index in spec.storage.nodes, -1 with useAllNodes.
-	Index     int
+	// Index is the position of the node's entry in spec.storage.nodes, or -1 with useAllNodes.
+	Index int
+	// Selection says which of its devices get OSDs, and with what settings.
 	Selection wire.Selection
 	// Refused explains why the node is only scanned for existing OSDs, with an empty Selection, or is "".
 	Refused string
@@ -51,7 +52,7 @@ type Problem struct {
 // String returns the field and the message.
 func (p Problem) String() string { return p.Field + ": " + p.Message }
 
-// Result of resolving spec.storage.
+// Result is what Resolve makes of spec.storage.
 type Result struct {
 	Nodes    []Node
 	Problems []Problem
@@ -60,9 +61,9 @@ type Result struct {
 }
 
 // Resolve returns the nodes that run OSDs and the device selection for each. nodes lists all
-// cluster nodes; hostLabel is the label that spec.storage.nodes refers to.
-func Resolve(cluster *cephv1.ClusterSpec, nodes []corev1.Node, hostLabel string) Result {
-	return NewResolver(cluster, nodes, hostLabel).Nodes()
+// cluster nodes; nameLabel is the label that spec.storage.nodes refers to.
+func Resolve(cluster *cephv1.ClusterSpec, nodes []corev1.Node, nameLabel string) Result {
+	return NewResolver(cluster, nodes, nameLabel).Nodes()
 }
 
 // Nodes is Resolve for the Resolver's nodes.
@@ -121,10 +122,11 @@ func (r *Resolver) candidates() (nodes []*corev1.Node, problems []Problem) {
 		node := r.bySpecName[entry.Name]
 		switch {
 		case node == nil:
-			problem.Message = fmt.Sprintf("no node has the label %s=%s, or that name", r.hostLabel, entry.Name)
+			problem.Message = fmt.Sprintf("no node has the label %s=%s, or that name", r.nameLabel, entry.Name)
 		case r.entryOf(node) != i:
 			continue // Only the first entry of a node counts.
-		case len(r.sharedHostname(node)) == 0: // Nodes reports a shared hostname, which matters more.
+		case len(r.sharedHostname(node)) == 0:
+			// A node with a shared hostname skips this check, so that Nodes reports the more serious problem.
 			problem.Message = r.excluded(node)
 		}
 
@@ -158,7 +160,7 @@ func (r *Resolver) sharedHostname(node *corev1.Node) []Problem {
 		strings.Join(same, ", "), corev1.LabelHostname, host, node.Name)}}
 }
 
-// arbiterProblem is set if a stretch cluster does not say which zone must stay without OSDs.
+// arbiterProblem returns a problem if a stretch cluster does not say which zone must stay without OSDs, or else nil.
 func arbiterProblem(cluster *cephv1.ClusterSpec) *Problem {
 	if layout := zones.Of(cluster); layout != nil && layout.Arbiter == "" {
 		return &Problem{Field: zones.Field + ".zones", Message: "no OSD is created, because no zone is the arbiter; set arbiter: true on one"}
@@ -176,7 +178,8 @@ func (r *Resolver) WhyUnselected(node *corev1.Node) string {
 
 // excluded returns why a node's disks get no OSDs, or "". A cordon only delays provisioning.
 func (r *Resolver) excluded(node *corev1.Node) string {
-	// Even with onlyApplyOSDPlacement, placement.all takes part in choosing the nodes.
+	// r.pod.Placement is what the pods get, and lacks placement.all with onlyApplyOSDPlacement. The choice of nodes considers
+	// placement.all even then, and is stricter than the scheduler: a PreferNoSchedule taint excludes a node too.
 	merged := r.cluster.Placement[cephv1.KeyAll].Merge(r.cluster.Placement[cephv1.KeyOSD])
 	why := cmp.Or(
 		unmatched(node, merged),

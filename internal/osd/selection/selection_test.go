@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// node returns a ready node whose hostname label is its name, with the changes applied.
 func node(name string, change ...func(*corev1.Node)) corev1.Node {
 	n := corev1.Node{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}},
@@ -34,12 +35,13 @@ func nodeNames(r Result) []string {
 }
 
 func TestUnknownKeyIsIgnored(t *testing.T) {
-	s, problems := overlay(wire.Config{}, map[string]string{"journalSizeMB": "1024", "osdsPerDevice": "2"}, storageField)
-	if len(problems) > 0 || s.OSDsPerDevice != 2 {
-		t.Errorf("%+v, %v", s, problems)
+	config, problems := overlay(wire.Config{}, map[string]string{"journalSizeMB": "1024", "osdsPerDevice": "2"}, storageField)
+	if len(problems) > 0 || config.OSDsPerDevice != 2 {
+		t.Errorf("overlay = %+v, %v, want two OSDs per device and no problem", config, problems)
 	}
 }
 
+// useAllNodes leaves out a tainted node, and selects a cordoned one, which only waits. A node affinity narrows the choice.
 func TestAllNodesByPlacement(t *testing.T) {
 	nodes := []corev1.Node{
 		node("n1"), node("n2", func(n *corev1.Node) { n.Labels["role"] = "storage" }),
@@ -52,13 +54,15 @@ func TestAllNodesByPlacement(t *testing.T) {
 		}),
 	}
 	spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{UseAllNodes: true, Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}}
+
 	r := Resolve(&spec, nodes, corev1.LabelHostname)
 	if diff := cmp.Diff([]string{"cordoned", "n1", "n2"}, nodeNames(r)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if r.Waiting["cordoned"] == "" || len(r.Waiting) != 1 {
-		t.Errorf("waiting = %v", r.Waiting)
+		t.Errorf("Waiting = %v, want only the cordoned node", r.Waiting)
 	}
+
 	spec.Placement = cephv1.PlacementSpec{"osd": {
 		NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{
 			{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}},
@@ -81,7 +85,7 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 	}}
 	r := Resolve(&spec, []corev1.Node{node("n1")}, corev1.LabelHostname)
 	if len(r.Problems) != 0 || len(r.Nodes) != 1 {
-		t.Fatalf("%+v", r)
+		t.Fatalf("Resolve = %+v, want one node and no problem", r)
 	}
 	sel := r.Nodes[0].Selection
 	if diff := cmp.Diff(wire.Config{OSDsPerDevice: 2, DeviceClass: "ssd"}, sel.Named[0].Config); diff != "" {
@@ -93,21 +97,41 @@ func TestSettingsMergeFromClusterOverNodeToDevice(t *testing.T) {
 }
 
 func TestProblemsNameFieldAndAffectOneNode(t *testing.T) {
-	ok := cephv1.Node{Name: "n1", Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}
+	good := cephv1.Node{Name: "n1", Selection: cephv1.Selection{UseAllDevices: ptr.To(true)}}
 	cases := []struct {
 		name  string
 		bad   cephv1.Node
 		field string
 	}{
-		{"no such node", cephv1.Node{Name: "nowhere"}, "spec.storage.nodes[1].name"},
-		{"bad number", cephv1.Node{Name: "n2", Config: map[string]string{"databaseSizeMB": "10G"}}, "spec.storage.nodes[1].config[databaseSizeMB]"},
-		{"bad pattern", cephv1.Node{Name: "n2", Selection: cephv1.Selection{DeviceFilter: "sd["}}, "spec.storage.nodes[1]"},
-		{"nameless device", cephv1.Node{Name: "n2", Selection: cephv1.Selection{Devices: []cephv1.Device{{}}}}, "spec.storage.nodes[1].devices[0]"},
-		{"class against label", cephv1.Node{Name: "n2", Config: map[string]string{"deviceClass": "hdd"}}, "spec.storage.nodes[1].config[deviceClass]"},
+		{
+			name:  "no such node",
+			bad:   cephv1.Node{Name: "nowhere"},
+			field: "spec.storage.nodes[1].name",
+		},
+		{
+			name:  "bad number",
+			bad:   cephv1.Node{Name: "n2", Config: map[string]string{"databaseSizeMB": "10G"}},
+			field: "spec.storage.nodes[1].config[databaseSizeMB]",
+		},
+		{
+			name:  "bad pattern",
+			bad:   cephv1.Node{Name: "n2", Selection: cephv1.Selection{DeviceFilter: "sd["}},
+			field: "spec.storage.nodes[1]",
+		},
+		{
+			name:  "nameless device",
+			bad:   cephv1.Node{Name: "n2", Selection: cephv1.Selection{Devices: []cephv1.Device{{}}}},
+			field: "spec.storage.nodes[1].devices[0]",
+		},
+		{
+			name:  "class against label",
+			bad:   cephv1.Node{Name: "n2", Config: map[string]string{"deviceClass": "hdd"}},
+			field: "spec.storage.nodes[1].config[deviceClass]",
+		},
 	}
 	nodes := []corev1.Node{node("n1"), node("n2", func(n *corev1.Node) { n.Labels[names.NodeDeviceClassLabel] = "ssd" })}
 	for _, c := range cases {
-		spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{ok, c.bad}}}
+		spec := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{good, c.bad}}}
 		r := Resolve(&spec, nodes, corev1.LabelHostname)
 		if diff := cmp.Diff([]string{"n1"}, nodeNames(r)); diff != "" {
 			t.Errorf("%s: the other node must get its OSDs (-want +got):\n%s", c.name, diff)
@@ -126,7 +150,7 @@ func TestPodsArePinnedByTheHostname(t *testing.T) {
 	}}
 	r := Resolve(&spec, []corev1.Node{n}, "example.com/name")
 	if len(r.Nodes) != 1 || r.Nodes[0].Host != "n1" {
-		t.Errorf("%+v", r)
+		t.Errorf("Resolve = %+v, want one node with the host n1", r)
 	}
 }
 
@@ -139,20 +163,39 @@ func TestNodesWithOneHostnameGetNoOSDs(t *testing.T) {
 	})}
 	for name, c := range map[string]struct {
 		storage cephv1.StorageScopeSpec
-		names   []string
-		field   string
+		// names are the nodes that get OSDs, and field is that of the expected problem, or "" for none.
+		names []string
+		field string
 	}{
-		"all nodes":   {cephv1.StorageScopeSpec{UseAllNodes: true}, []string{"n1"}, "spec.storage.useAllNodes"},
-		"named nodes": {cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "n1"}, {Name: "twin"}}}, []string{"n1"}, "spec.storage.nodes[1].name"},
-		"others":      {cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "n1"}}}, []string{"n1"}, ""},
+		"all nodes": {
+			storage: cephv1.StorageScopeSpec{UseAllNodes: true},
+			names:   []string{"n1"},
+			field:   "spec.storage.useAllNodes",
+		},
+		"named nodes": {
+			storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "n1"}, {Name: "twin"}}},
+			names:   []string{"n1"},
+			field:   "spec.storage.nodes[1].name",
+		},
+		"others": {
+			storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "n1"}}},
+			names:   []string{"n1"},
+			field:   "",
+		},
 	} {
 		c.storage.UseAllDevices = ptr.To(true)
 		r := Resolve(&cephv1.ClusterSpec{Storage: c.storage}, nodes, corev1.LabelHostname)
 		if diff := cmp.Diff(c.names, nodeNames(r)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
-		if (len(r.Problems) > 0) != (c.field != "") || c.field != "" && (r.Problems[0].Field != c.field || !strings.Contains(r.Problems[0].Message, "n2, n3")) {
-			t.Errorf("%s: %+v", name, r.Problems)
+
+		wantProblem := c.field != ""
+		if (len(r.Problems) > 0) != wantProblem {
+			t.Errorf("%s: Problems = %+v, want any: %t", name, r.Problems, wantProblem)
+			continue
+		}
+		if wantProblem && (r.Problems[0].Field != c.field || !strings.Contains(r.Problems[0].Message, "n2, n3")) {
+			t.Errorf("%s: Problems = %+v, want the first to be about %s and to name n2, n3", name, r.Problems, c.field)
 		}
 	}
 }
@@ -160,19 +203,24 @@ func TestNodesWithOneHostnameGetNoOSDs(t *testing.T) {
 func TestNoOSDsInAStretchClusterWithoutArbiter(t *testing.T) {
 	var cluster cephv1.ClusterSpec
 	cluster.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "a"}, {Name: "b"}, {Name: "c"}}}
-	cluster.Storage.UseAllNodes, cluster.Storage.UseAllDevices = true, new(true)
+	cluster.Storage.UseAllNodes = true
+	cluster.Storage.UseAllDevices = new(true)
 	cluster.Storage.StorageClassDeviceSets = []cephv1.StorageClassDeviceSet{{Name: "set"}}
+
 	var witness corev1.Node
-	witness.Name, witness.Labels = "n", map[string]string{corev1.LabelHostname: "n", corev1.LabelTopologyZone: "c"}
+	witness.Name = "n"
+	witness.Labels = map[string]string{corev1.LabelHostname: "n", corev1.LabelTopologyZone: "c"}
 	witness.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+
 	if got := Resolve(&cluster, []corev1.Node{witness}, corev1.LabelHostname); len(got.Nodes) > 0 || len(got.Problems) != 1 {
-		t.Errorf("got %+v", got)
+		t.Errorf("Resolve = %+v, want no node and one problem", got)
 	}
 	if _, err := ResolveDeviceSet(&cluster, "set"); err == nil || !strings.Contains(err.Error(), "arbiter") {
-		t.Errorf("device set: %v", err)
+		t.Errorf("ResolveDeviceSet returns the error %v, want it to name the arbiter", err)
 	}
 }
 
+// The entry "a" could mean two nodes: Node b, whose hostname label is a, and Node a, whose hostname label is c.
 func TestAnEntryNamesOneNode(t *testing.T) {
 	nodes := []corev1.Node{node("a", func(n *corev1.Node) { n.Name = "b" }), node("c", func(n *corev1.Node) { n.Name = "a" })}
 	cluster := cephv1.ClusterSpec{Storage: cephv1.StorageScopeSpec{Nodes: []cephv1.Node{{Name: "a"}}}}

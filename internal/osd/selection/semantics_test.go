@@ -20,6 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file lists what each setting of spec.storage means, as one row per rule. A row gives a spec in YAML, a function that
+// observes one aspect of the result (got), and the text that it must return (want). The rows begin at nodeRows.
+
 // snippets abbreviates the YAML of the tables.
 var snippets = strings.NewReplacer(
 	"$ALL", "useAllNodes: true, useAllDevices: true",
@@ -33,6 +36,7 @@ var snippets = strings.NewReplacer(
 
 const blockSpec = "spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}"
 
+// needs returns the YAML of a node affinity that requires a label.
 func needs(label string) string {
 	return "nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [{key: " + label + ", operator: Exists}]}]}}"
 }
@@ -42,10 +46,13 @@ type row struct {
 	name string
 	// storage is spec.storage, and spec the rest. node and sdb change the node "a" and its first disk.
 	storage, spec, node, sdb string
-	hostLabel                string
-	allowLoop                bool
-	got                      func(world) string
-	want                     string
+	// hostLabel is the label that names nodes, if it is not kubernetes.io/hostname.
+	hostLabel string
+	// allowLoop allows OSDs on loop devices.
+	allowLoop bool
+	// got describes the result, and must return want.
+	got  func(world) string
+	want string
 }
 
 // world is a cluster with one node, which has the blank disks sdb, sdc, sdd, sde and nvme0n1.
@@ -67,6 +74,7 @@ func (r row) run(t *testing.T) {
 			Links: []string{"/dev/disk/by-id/ata-" + name, "/dev/disk/by-id/wwn-" + name},
 		})
 	}
+
 	decode := func(fields string, into any) {
 		w.check(yaml.UnmarshalStrict([]byte("{"+snippets.Replace(fields)+"}"), into))
 	}
@@ -74,6 +82,7 @@ func (r row) run(t *testing.T) {
 	decode(r.storage, &w.cluster.Storage)
 	decode(r.node, w.node)
 	decode(r.sdb, &w.devices[0])
+
 	w.resolver = NewResolver(w.cluster, []corev1.Node{*w.node}, r.hostLabel)
 	if got := r.got(w); got != r.want {
 		t.Errorf("storage {%s} with spec {%s} gives %q, want %q", r.storage, r.spec, got, r.want)
@@ -101,6 +110,7 @@ func (w world) used() (verdicts []choice.Verdict) {
 	return verdicts
 }
 
+// taken returns the names of the disks that would be formatted.
 func taken(w world) string {
 	var disks []string
 	for _, v := range w.used() {
@@ -109,7 +119,7 @@ func taken(w world) string {
 	return strings.Join(disks, " ")
 }
 
-// commands returns the mode and number of OSDs of each command.
+// commands returns the ceph-volume commands that would run, each as mode:number of OSDs, such as "lvm:2".
 func commands(w world) string {
 	var list []string
 	for _, c := range prepare.Commands(w.used(), w.devices) {
@@ -118,6 +128,7 @@ func commands(w world) string {
 	return strings.Join(list, " ")
 }
 
+// describe lists the fields of a config that are set, as sorted key=value pairs.
 func describe(c wire.Config) string {
 	var set []string
 	for key, value := range map[string]any{
@@ -132,7 +143,8 @@ func describe(c wire.Config) string {
 	return strings.Join(set, " ")
 }
 
-// created returns the settings with which the first disk is prepared. Those of the resulting OSD must agree.
+// created returns the settings with which the first disk is prepared. It also checks that Resolver.Settings later returns the
+// same settings for the OSD on that disk.
 func created(w world) string {
 	v := w.used()[0]
 	found := device.Found{OSD: device.OSD{UUID: "u", FSID: "f", Role: device.RoleBlock}, Path: v.Device.Path}
@@ -147,6 +159,7 @@ func created(w world) string {
 	return describe(v.Config)
 }
 
+// location returns the CRUSH location of a new OSD on the node.
 func location(w world) string {
 	l, warning := w.resolver.Location("a", w.resolver.CRUSHHost("a"))
 	if warning != "" {
@@ -167,8 +180,10 @@ func (w world) osd() OSD {
 	return o
 }
 
+// setConfig returns the settings of the device set's OSD.
 func setConfig(w world) string { return describe(w.resolver.Settings(w.osd()).Config) }
 
+// roles returns the roles that the templates of the device set have.
 func roles(w world) string {
 	set, err := ResolveDeviceSet(w.cluster, "s")
 	w.check(err)
@@ -195,11 +210,12 @@ func ofPods(describe func(world, corev1.PodSpec) any) func(world) string {
 }
 
 var (
-	// memory is request/limit.
+	// memory is the memory of each pod, as request/limit.
 	memory = ofPods(func(_ world, p corev1.PodSpec) any {
 		r := p.Containers[0].Resources
 		return r.Requests.Memory().String() + "/" + r.Limits.Memory().String()
 	})
+	// fit is whether each pod can be scheduled on the node.
 	fit = ofPods(func(w world, p corev1.PodSpec) any {
 		return Unschedulable(w.node, cephv1.Placement{NodeAffinity: ptr.Deref(p.Affinity, corev1.Affinity{}).NodeAffinity, Tolerations: p.Tolerations}) == ""
 	})
@@ -207,6 +223,7 @@ var (
 	priority  = ofPods(func(_ world, p corev1.PodSpec) any { return p.PriorityClassName })
 )
 
+// pinnedTo returns the node selector of the OSD's pod.
 func pinnedTo(w world) string { return fmt.Sprint(w.osdPod().NodeSelector) }
 
 // option returns the value of a flag or variable of the OSD.
@@ -241,6 +258,7 @@ func onSDB(node, own string) string {
 	return "nodes: [{name: a, config: {" + node + "}, devices: [{name: sdb, config: {" + own + "}}]}]"
 }
 
+// inSet returns the YAML of one device set, named s, with the given fields.
 func inSet(fields string) string { return "storageClassDeviceSets: [{name: s, " + fields + "}]" }
 
 // TestRookSemantics has one subtest for each rule. A rule is also Rook's unless its name says "unlike in Rook".
@@ -255,6 +273,8 @@ func TestRookSemantics(t *testing.T) {
 // that it does not set, and the strongest field then decides.
 func selectorMatrix() (rows []row) {
 	ofNode := []string{"", "useAllDevices: true", "useAllDevices: false", "devicePathFilter: ata-sdc", "deviceFilter: sdd", "devices: [{name: sde}]"}
+
+	// Each key is the cluster's selector. Its list has the disks that are taken with each selector of ofNode, in that order.
 	for cluster, wants := range map[string][]string{
 		"":                          {"", everyDisk, "", "sdc", "sdd", "sde"},
 		"useAllDevices: true":       {everyDisk, everyDisk, "", "sdc", "sdd", "sde"},
