@@ -6,8 +6,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Accepted is what the plugin reads of an accepted request's saved state. Unlike the CephCluster's status, it
-// changes in the same write as the Deployment's other annotations.
+// Accepted describes a replacement, removal or migration that the operator has accepted. It is the part of the state on the
+// OSD's Deployment that other packages read. Unlike the CephCluster's status, that state changes in the same write as the
+// Deployment's other annotations.
 type Accepted struct {
 	Operation Operation
 	// OnMetadataDevice holds the old UUIDs, by id, of the OSDs whose metadata device is being replaced. It is
@@ -23,6 +24,7 @@ type Accepted struct {
 
 // AcceptedOf reads the annotations of an OSD's Deployment. It returns false if there is no readable state.
 func AcceptedOf(annotations map[string]string) (Accepted, bool) {
+	// These are the needed fields of the JSON that the replacement controller saves.
 	var saved struct {
 		Operation Operation
 		InPlace   bool

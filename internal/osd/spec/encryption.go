@@ -19,6 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file builds the containers and Jobs that handle the LUKS keys of encrypted OSDs on PVCs.
+
 const (
 	// RotationApp is the app label of the Jobs that rotate or check keys, or test KMS settings. It starts their
 	// names and those of Rook's CronJobs.
@@ -26,6 +28,8 @@ const (
 	// RotationDeadline limits a key rotation Job, which takes seconds.
 	RotationDeadline = 10 * time.Minute
 
+	// holdContainer is the sidecar that closes the dm-crypt mappings when the pod stops, and fetchContainer is the init
+	// container that fetches the keys.
 	holdContainer  = "encryption-close"
 	fetchContainer = "encryption-kms-get-kek"
 )
@@ -39,10 +43,11 @@ func luksContainer(cluster podspec.Cluster, name, command string, args []string)
 	}
 }
 
+// cryptLocks mounts the host's directory for the locks of cryptsetup.
 var cryptLocks = corev1.VolumeMount{Name: "crypt-locks", MountPath: wire.CryptLockDir}
 
-// fetchKeys returns the container that fetches the keys of a data PVC, and its volumes. It sees the
-// given fields of the Secret, or else all.
+// fetchKeys returns the container that fetches the keys of a data PVC, and the volumes that it needs. If fields are given,
+// only those fields of the key's Secret are mounted.
 func fetchKeys(cluster podspec.Cluster, pvc string, fields ...corev1.KeyToPath) (corev1.Container, []corev1.Volume) {
 	const secretDir = "/castellan-key-secret"
 	volumes := []corev1.Volume{
@@ -131,8 +136,8 @@ func FetchesKey(deployment *appsv1.Deployment) bool {
 	return slices.ContainsFunc(deployment.Spec.Template.Spec.InitContainers, func(c corev1.Container) bool { return c.Name == fetchContainer })
 }
 
-// RotationJobName names the Job that installs the key with a fingerprint, so that its success
-// cannot be taken for that of another.
+// RotationJobName names the Job that installs a key. The name includes the key's fingerprint, so that the success of an
+// earlier rotation cannot be mistaken for the success of this one.
 func RotationJobName(osd *appsv1.Deployment, fingerprint string) string {
 	return RotationApp + "-" + osd.Labels[names.OSDIDLabel] + "-" + fingerprint
 }
@@ -171,7 +176,8 @@ func luksPod(cluster podspec.Cluster, osd *appsv1.Deployment, container, command
 	return pod
 }
 
-// KMSTestJob builds a Job that only fetches an OSD's key as its pod would with osdkey.ProposedField.
+// KMSTestJob builds a Job that tests new KMS settings. It fetches an OSD's key as the OSD's pod would, but with the record in
+// osdkey.ProposedField, and does nothing else.
 func KMSTestJob(cluster podspec.Cluster, osd *appsv1.Deployment, name string, user podspec.User) *batchv1.Job {
 	fetch, volumes := fetchKeys(cluster, osd.Labels[names.PVCLabel], corev1.KeyToPath{Key: osdkey.ProposedField, Path: osdkey.RecordField})
 	fetch.Resources = user.Resources
@@ -192,5 +198,6 @@ func jobBeside(cluster podspec.Cluster, osd *appsv1.Deployment, name string, pod
 		},
 	})
 
-	return podspec.Job(cluster, name, map[string]string{"app": RotationApp, names.ClusterLabel: cluster.Namespace}, pod, user, 2, RotationDeadline)
+	const retries = 2
+	return podspec.Job(cluster, name, map[string]string{"app": RotationApp, names.ClusterLabel: cluster.Namespace}, pod, user, retries, RotationDeadline)
 }

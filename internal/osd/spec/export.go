@@ -14,6 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// With multiClusterService, an OSD is exported: clients in other Kubernetes clusters reach it through a Service.
+
 const publicAddrFlag = "--public-addr="
 
 // addressFlags makes an exported OSD announce its Service to clients. Replication and heartbeats

@@ -17,8 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// An OSD starts with the keys on its disk. From its first rotation on, it gets them from a Secret
-// instead, so that it does not depend on when the disk is updated.
+// This file is about the cephx keys of an OSD. A new OSD reads them from its disk. From its first key rotation on, it gets
+// them from a Secret instead, so that its start does not depend on whether the disk has the new keys yet.
 
 // KeyringApp labels those Secrets.
 const KeyringApp = App + "-keyring"
@@ -26,7 +26,7 @@ const KeyringApp = App + "-keyring"
 // KeyringName returns the name of an OSD's Secret. Unlike the ID, the uuid is never reused.
 func KeyringName(uuid string) string { return App + "-" + uuid + "-keyring" }
 
-// Keyring builds an OSD's Secret. lockbox may be empty.
+// Keyring builds an OSD's Secret. lockbox is the key of the Ceph user that fetches the OSD's dm-crypt key, and may be empty.
 func Keyring(cluster podspec.Cluster, id int, uuid string, key, lockbox ceph.Secret) *corev1.Secret {
 	file := cephconf.Keyring(ceph.OSDName(id), key.Reveal())
 	if !lockbox.IsZero() {
@@ -40,7 +40,7 @@ func Keyring(cluster podspec.Cluster, id int, uuid string, key, lockbox ceph.Sec
 
 // Keys describes the rotated keys of an OSD. The zero value means that it has none.
 type Keys struct {
-	// Version is the cephx.Version of Secret.
+	// Secret is the name of the OSD's keyring Secret, and Version is the cephx.Version of that Secret.
 	Secret, Version string
 	// Status, if set, replaces CephxAnnotation.
 	Status cephv1.CephxStatus

@@ -11,8 +11,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// mountLinks lets a prepare pod follow the links that local PersistentVolumes name, such as
-// /mnt/disks/a. It returns the mounts of their directories and changes the paths in pvs to match.
+// mountLinks lets a pod follow the symbolic links, such as /mnt/disks/a, by which local PersistentVolumes name their devices.
+// It returns a volume and a mount for each directory of such links, and replaces *pvs with a copy that has the paths inside
+// the pod. Paths under /dev need neither, because the pod mounts /dev.
 func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts []corev1.VolumeMount) {
 	*pvs = slices.Clone(*pvs)
 	for i, pv := range *pvs {
@@ -21,14 +22,14 @@ func mountLinks(pvs *[]wire.PersistentVolume) (volumes []corev1.Volume, mounts [
 		}
 
 		dir := path.Dir(pv.Path)
-		j := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.HostPath.Path == dir })
-		if j < 0 {
-			j = len(volumes)
-			name := "local-volumes-" + strconv.Itoa(j)
+		mountIndex := slices.IndexFunc(volumes, func(v corev1.Volume) bool { return v.HostPath.Path == dir })
+		if mountIndex < 0 {
+			mountIndex = len(volumes)
+			name := "local-volumes-" + strconv.Itoa(mountIndex)
 			volumes = append(volumes, corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: dir}}})
 			mounts = append(mounts, corev1.VolumeMount{Name: name, MountPath: "/" + name, ReadOnly: true})
 		}
-		(*pvs)[i].Path = path.Join(mounts[j].MountPath, path.Base(pv.Path))
+		(*pvs)[i].Path = path.Join(mounts[mountIndex].MountPath, path.Base(pv.Path))
 	}
 	return volumes, mounts
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// Every container that runs LVM commands must mount the host's lock directory, or its commands would not exclude the host's.
 func TestPodsShareTheHostsLVMLocks(t *testing.T) {
 	prepare, prepareErr := Job(podspec.Cluster{}, Prepare{})
 	replace, replaceErr := NodeJobOf(podspec.Cluster{}, NodeJob{Command: "replace"})
@@ -18,15 +19,17 @@ func TestPodsShareTheHostsLVMLocks(t *testing.T) {
 		t.Fatal(err)
 	}
 	osd := Deployment(podspec.Cluster{}, OSD{Record: wire.OSD{Mode: "lvm"}}, podspec.User{})
-	pods := map[string]corev1.PodSpec{"provision": prepare.Spec.Template.Spec, "replace": replace.Spec.Template.Spec, "activate": osd.Spec.Template.Spec}
-	for name, pod := range pods {
+
+	podOfContainer := map[string]corev1.PodSpec{"provision": prepare.Spec.Template.Spec, "replace": replace.Spec.Template.Spec, "activate": osd.Spec.Template.Spec}
+	for name, pod := range podOfContainer {
 		containers := slices.Concat(pod.InitContainers, pod.Containers)
 		container := containers[slices.IndexFunc(containers, func(c corev1.Container) bool { return c.Name == name })]
+
 		shared := false
-		for _, m := range container.VolumeMounts {
-			v := pod.Volumes[slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == m.Name })]
-			if m.MountPath == wire.LVMLockDir {
-				shared = !m.ReadOnly && v.HostPath != nil && v.HostPath.Path == "/run/lock/lvm"
+		for _, mount := range container.VolumeMounts {
+			volume := pod.Volumes[slices.IndexFunc(pod.Volumes, func(volume corev1.Volume) bool { return volume.Name == mount.Name })]
+			if mount.MountPath == wire.LVMLockDir {
+				shared = !mount.ReadOnly && volume.HostPath != nil && volume.HostPath.Path == "/run/lock/lvm"
 			}
 		}
 		if !shared {

@@ -12,6 +12,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// A request is an annotation on an OSD's Deployment that asks to replace, remove or migrate the OSD. A user's request has a
+// confirmation as its value, such as yes-really-remove-osd-3. An automatic request is made by the operator, and has as its
+// value the field of the spec that allows it.
+
 // Values of the requests that the operator makes. Each is valid only while the field it names is set.
 const (
 	AutoRemove  = "spec.removeOSDsIfOutAndSafeToRemove"
@@ -21,8 +25,8 @@ const (
 
 const shrinkPrefix = "spec.storage.storageClassDeviceSets.count<"
 
-// ShrinkRequest returns the names.RemoveAnnotation value that is valid while the count of the OSD's device
-// set is below n.
+// ShrinkRequest returns the value of names.RemoveAnnotation with which the operator removes an OSD because the count of its
+// device set was lowered. The request is valid while that count is below n, so raising the count again revokes it.
 func ShrinkRequest(n int) string { return shrinkPrefix + strconv.Itoa(n) }
 
 // Shrinking reports whether d has a request from ShrinkRequest.
@@ -33,7 +37,7 @@ func Shrinking(d *appsv1.Deployment) bool {
 // Operation is what happens to an OSD after it is drained.
 type Operation string
 
-// The operations.
+// The operations. Replace is the zero value.
 const (
 	Replace Operation = ""
 	Remove  Operation = "Remove"
@@ -65,7 +69,7 @@ func (o Operation) Noun() string {
 	return map[Operation]string{Replace: "replacement", Remove: "removal", Migrate: "migration"}[o]
 }
 
-// EventReason adapts an event reason that starts with OSDReplace to the operation.
+// EventReason adapts an event reason that starts with OSDReplace to the operation: for Remove, it starts with OSDRemove.
 func (o Operation) EventReason(reason string) string {
 	return strings.Replace(reason, "Replace", cmp.Or(string(o), "Replace"), 1)
 }
@@ -87,7 +91,8 @@ func (o Operation) Automatic(d *appsv1.Deployment) bool {
 	return strings.HasPrefix(d.Annotations[o.Annotation()], "spec.")
 }
 
-// SwapRequest returns the name of the annotation that has the value AutoReplace, or "".
+// SwapRequest returns the name of the annotation that has the value AutoReplace, or "". The operator sets that value when it
+// finds that a disk has been swapped for a new one.
 func SwapRequest(annotations map[string]string) string {
 	for _, name := range []string{names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation} {
 		if annotations[name] == AutoReplace {

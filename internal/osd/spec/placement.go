@@ -24,7 +24,8 @@ func Placement(cluster *cephv1.ClusterSpec, own cephv1.Placement) cephv1.Placeme
 	return merged
 }
 
-// PrepareUser returns the user's settings for the pods that work on the disks of OSDs.
+// PrepareUser returns the user's settings for the pods that work on the disks of OSDs. They are those of prepareosd, with the
+// tolerations and the priority class of the OSDs, because the pods must run on the same nodes.
 func PrepareUser(cluster *cephv1.ClusterSpec) podspec.User {
 	user := podspec.UserOf(cluster, cephv1.KeyOSDPrepare, cephv1.ResourcesKeyPrepareOSD)
 	user.Placement = Placement(cluster, cluster.Placement[cephv1.KeyOSDPrepare])
@@ -57,6 +58,7 @@ func bothSelectors(a, b *corev1.NodeSelector) *corev1.NodeSelector {
 	both := &corev1.NodeSelector{}
 	for _, termA := range a.NodeSelectorTerms {
 		for _, termB := range b.NodeSelectorTerms {
+			// An empty term matches no node, so its combination with any other term stays empty.
 			var term corev1.NodeSelectorTerm
 			if !matchesNoNode(termA) && !matchesNoNode(termB) {
 				term.MatchExpressions = slices.Concat(termA.MatchExpressions, termB.MatchExpressions)

@@ -19,6 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file has what differs for the OSDs of storageClassDeviceSets, which keep their data on PVCs. A portable OSD may follow
+// its volumes to another node. Any other is pinned to the node that prepared it.
+
 // Preserved reports whether an OSD's PVCs are to be kept. A mistyped value keeps them too.
 func Preserved(d *appsv1.Deployment) bool {
 	value, set := d.Annotations[names.PreservePVCAnnotation]
@@ -43,8 +46,9 @@ func SetOf(cluster *cephv1.ClusterSpec, name string) *cephv1.StorageClassDeviceS
 type SetPod struct {
 	Placement cephv1.Placement
 	Scheduler string
-	Flags     []string
-	// Sizes lists the capacity of each PVC.
+	// Flags are further arguments of ceph-osd.
+	Flags []string
+	// Sizes lists the capacity of each PVC. It becomes an annotation of the pod, so that the OSD restarts when a PVC has grown.
 	Sizes string
 }
 
@@ -66,11 +70,11 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name string, live *appsv1.Deployment)
 
 	set = cmp.Or(set, &cephv1.StorageClassDeviceSet{Name: name})
 
-	// Prepare pods, including its own, still count when an OSD is scheduled. Without this heavier term
-	// they would keep it off the very node that has no OSD.
-	osds := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
+	// The terms of setPlacement count prepare pods like OSDs, and an OSD's own prepare pod is still there when the OSD is
+	// scheduled. That could keep the OSD off the very node that has no OSD yet. This heavier term counts only real OSDs.
+	avoidOtherOSDs := avoid(100, &metav1.LabelSelector{MatchLabels: map[string]string{"app": App, names.DeviceSetLabel: name}}, corev1.LabelHostname)
 	pod := SetPod{
-		Placement: setPlacement(cluster, name, set.Placement, osds),
+		Placement: setPlacement(cluster, name, set.Placement, avoidOtherOSDs),
 		Scheduler: cmp.Or(set.SchedulerName, corev1.DefaultSchedulerName),
 	}
 
@@ -82,6 +86,7 @@ func SetPodOf(cluster *cephv1.ClusterSpec, name string, live *appsv1.Deployment)
 	return pod
 }
 
+// setPodFrom reads the settings of a device set back from the pod of an existing OSD.
 func setPodFrom(pod *corev1.PodSpec) SetPod {
 	affinity := ptr.Deref(pod.Affinity, corev1.Affinity{})
 	tuning := strings.Fields(slowFlags + " " + fastFlags)
@@ -104,17 +109,18 @@ func setPlacement(cluster *cephv1.ClusterSpec, set string, placement cephv1.Plac
 		return placement
 	}
 
-	own := &metav1.LabelSelector{MatchLabels: map[string]string{names.DeviceSetLabel: set}}
-	all := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: names.DeviceSetLabel, Operator: metav1.LabelSelectorOpExists}}}
+	sameSet := &metav1.LabelSelector{MatchLabels: map[string]string{names.DeviceSetLabel: set}}
+	anySet := &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{{Key: names.DeviceSetLabel, Operator: metav1.LabelSelectorOpExists}}}
 	placement.PodAntiAffinity = &corev1.PodAntiAffinity{PreferredDuringSchedulingIgnoredDuringExecution: append([]corev1.WeightedPodAffinityTerm{
-		avoid(100, own, corev1.LabelTopologyZone),
-		avoid(25, own, corev1.LabelHostname),
-		avoid(4, all, corev1.LabelTopologyZone),
-		avoid(1, all, corev1.LabelHostname),
+		avoid(100, sameSet, corev1.LabelTopologyZone),
+		avoid(25, sameSet, corev1.LabelHostname),
+		avoid(4, anySet, corev1.LabelTopologyZone),
+		avoid(1, anySet, corev1.LabelHostname),
 	}, more...)}
 	return placement
 }
 
+// avoid returns an anti-affinity term against the selected pods. key is the topology key.
 func avoid(weight int32, pods *metav1.LabelSelector, key string) corev1.WeightedPodAffinityTerm {
 	return corev1.WeightedPodAffinityTerm{Weight: weight, PodAffinityTerm: corev1.PodAffinityTerm{LabelSelector: pods, TopologyKey: key}}
 }
@@ -161,8 +167,9 @@ func onPVCs(cluster podspec.Cluster, pod *corev1.PodSpec, osd OSD) {
 	daemon.Env = append(daemon.Env, corev1.EnvVar{Name: "ROOK_PVC_BACKED_OSD", Value: "true"})
 
 	if !volumes.Portable {
-		// A constraint could only keep the pod off its node. Preferences stay, because the scheduler
-		// also applies them to new pods: without them an OSD would count half as much as a prepare pod.
+		// The pod is pinned, so a required constraint could only keep it off its node. The preferred anti-affinity stays, because
+		// the scheduler also applies the terms of running pods when it places new ones. Without those terms, a running OSD would
+		// repel a new prepare pod only half as much as another prepare pod does.
 		placement := cephv1.Placement{Tolerations: osd.Set.Placement.Tolerations}
 		terms := ptr.Deref(osd.Set.Placement.PodAntiAffinity, corev1.PodAntiAffinity{}).PreferredDuringSchedulingIgnoredDuringExecution
 		if len(terms) > 0 {
@@ -220,7 +227,8 @@ func PVCJob(
 	if req.DeviceClass != "" {
 		labels[names.DeviceClassLabel] = req.DeviceClass
 	}
-	job := podspec.Job(podInputs, name, labels, pod, user, 2, PrepareDeadline)
+	const retries = 2
+	job := podspec.Job(podInputs, name, labels, pod, user, retries, PrepareDeadline)
 	job.Spec.PodReplacementPolicy = ptr.To(batchv1.Failed) // two pods must not write at once
 	job.Labels[names.RequestLabel] = pods.Hash(job.Spec.Template, podInputs.NodeImage)
 	return job, nil
@@ -236,19 +244,20 @@ func rookVolumes(deployment *appsv1.Deployment, record *wire.OSD) {
 		Location: LocationOf(deployment),
 	}
 
-	// The name of the init container that attaches a PVC tells the PVC's role.
-	claims := map[string]string{}
+	// The name of the init container that attaches a PVC tells the PVC's role. unassignedPVCs maps the pod's volume names to the
+	// PVCs whose role is not known yet.
+	unassignedPVCs := map[string]string{}
 	for _, volume := range deployment.Spec.Template.Spec.Volumes {
 		if volume.PersistentVolumeClaim != nil {
-			claims[volume.Name] = volume.PersistentVolumeClaim.ClaimName
+			unassignedPVCs[volume.Name] = volume.PersistentVolumeClaim.ClaimName
 		}
 	}
-	roles := map[string]*string{"blkdevmapper": &volumes.Data, "blkdevmapper-metadata": &volumes.DB, "blkdevmapper-wal": &volumes.WAL}
+	fieldOfContainer := map[string]*string{"blkdevmapper": &volumes.Data, "blkdevmapper-metadata": &volumes.DB, "blkdevmapper-wal": &volumes.WAL}
 	for _, container := range deployment.Spec.Template.Spec.InitContainers {
 		record.Encrypted = record.Encrypted || container.Name == "encryption-open"
-		if role := roles[container.Name]; role != nil && len(container.VolumeDevices) == 1 {
-			*role = claims[container.VolumeDevices[0].Name]
-			delete(claims, container.VolumeDevices[0].Name)
+		if field := fieldOfContainer[container.Name]; field != nil && len(container.VolumeDevices) == 1 {
+			*field = unassignedPVCs[container.VolumeDevices[0].Name]
+			delete(unassignedPVCs, container.VolumeDevices[0].Name)
 		}
 	}
 
@@ -256,7 +265,7 @@ func rookVolumes(deployment *appsv1.Deployment, record *wire.OSD) {
 		volumes.Host = HostOf(deployment)
 	}
 
-	allRolesKnown := len(claims) == 0 && volumes.Data == deployment.Labels[names.PVCLabel]
+	allRolesKnown := len(unassignedPVCs) == 0 && volumes.Data == deployment.Labels[names.PVCLabel]
 	placeKnown := volumes.Location != "" && (volumes.Portable || volumes.Host != "")
 	if record.Mode == "raw" && volumes.Set != "" && allRolesKnown && placeKnown {
 		record.Volumes = &volumes

@@ -34,25 +34,36 @@ func penalty(t *testing.T, key string, a, b corev1.PodTemplateSpec) (sum int32) 
 	return sum
 }
 
+// Without a placement from the user, the pods of a device set spread by preferred anti-affinity. This checks its weights.
 func TestDefaultSpread(t *testing.T) {
-	c, cluster := podspec.Cluster{Namespace: "rook-ceph"}, &cephv1.ClusterSpec{}
-	osd := func(portable bool) corev1.PodTemplateSpec {
+	podInputs := podspec.Cluster{Namespace: "rook-ceph"}
+	cluster := &cephv1.ClusterSpec{}
+	osdPod := func(portable bool) corev1.PodTemplateSpec {
 		record := wire.OSD{Volumes: &wire.Volumes{Set: "set1", Portable: portable}}
-		return Deployment(c, OSD{Record: record, Set: SetPodOf(cluster, "set1", nil)}, podspec.User{}).Spec.Template
+		return Deployment(podInputs, OSD{Record: record, Set: SetPodOf(cluster, "set1", nil)}, podspec.User{}).Spec.Template
 	}
-	job, err := PVCJob(c, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
+	job, err := PVCJob(podInputs, cluster, &cephv1.StorageClassDeviceSet{Name: "set1"}, &wire.Volumes{}, wire.PreparePVC{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	prepare := job.Spec.Template
+	preparePod := job.Spec.Template
 
-	if beside, preparing := penalty(t, corev1.LabelHostname, osd(true), osd(true)), penalty(t, corev1.LabelHostname, osd(true), prepare); beside <= 4*preparing {
-		t.Errorf("an OSD avoids another OSD (%d) no more than four prepare pods (%d each)", beside, preparing)
+	// A portable OSD must prefer a node with a few prepare pods to a node with another OSD.
+	portableOSD := osdPod(true)
+	besideOSD := penalty(t, corev1.LabelHostname, portableOSD, portableOSD)
+	besidePreparePod := penalty(t, corev1.LabelHostname, portableOSD, preparePod)
+	if besideOSD <= 4*besidePreparePod {
+		t.Errorf("an OSD avoids another OSD (%d) no more than four prepare pods (%d each)", besideOSD, besidePreparePod)
 	}
+
+	// A prepare pod must avoid an existing OSD exactly as much as one that is being prepared.
 	for _, key := range []string{corev1.LabelHostname, corev1.LabelTopologyZone} {
 		for _, portable := range []bool{true, false} {
-			if existing, future := penalty(t, key, prepare, osd(portable)), penalty(t, key, prepare, prepare); existing != future || future == 0 {
-				t.Errorf("%s, portable %t: an existing OSD counts %d, and one that is being prepared %d", key, portable, existing, future)
+			existing := penalty(t, key, preparePod, osdPod(portable))
+			future := penalty(t, key, preparePod, preparePod)
+			if existing != future || future == 0 {
+				t.Errorf("%s, portable %t: an existing OSD counts %d, and one that is being prepared %d, want the same positive weight",
+					key, portable, existing, future)
 			}
 		}
 	}

@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file has the annotation values with which a user steers the replacement of an OSD, and builds the Jobs that carry it
+// out on the OSD's node.
+
 // Confirmation returns the value names.ReplaceAnnotation must have for OSD id.
 func Confirmation(id int) string { return Replace.Confirmation(id) }
 
@@ -25,8 +28,8 @@ func MetadataConfirmation(id int) string {
 	return "yes-really-replace-metadata-of-osd-" + strconv.Itoa(id)
 }
 
-// Consent is what a user accepts beyond the replacement itself. Its value is the suffix of the confirmation.
-// It has no effect while the OSD can be drained.
+// Consent is a risk that a user accepts beyond the replacement itself. Its value is appended to the confirmation, as in
+// yes-really-replace-osd-3-with-one-copy-fewer. It has no effect while the OSD can be drained.
 type Consent string
 
 // The values of Consent.
@@ -38,7 +41,7 @@ const (
 	AcceptLoss Consent = "-accept-data-on-it-is-lost"
 )
 
-// Added returns a confirmation with the consent.
+// Added returns the confirmation with the consent appended.
 func (c Consent) Added(confirmation string) string { return confirmation + string(c) }
 
 // ParseConsent returns the consent in an annotation's value, and whether the value is the confirmation at all.

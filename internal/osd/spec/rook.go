@@ -55,6 +55,7 @@ func LocationOf(d *appsv1.Deployment) string {
 	return cmp.Or(d.Annotations[names.CrushLocationAnnotation], FlagOf(d, LocationFlag))
 }
 
+// blockPath returns the path of the OSD's data device from either of the variables in which Rook records it, or "".
 func blockPath(d *appsv1.Deployment) string {
 	return cmp.Or(envOf(d, "ROOK_BLOCK_PATH"), envOf(d, "ROOK_LV_PATH"))
 }
@@ -87,16 +88,16 @@ func AddRookRecord(deployment *appsv1.Deployment, osd OSD, live *appsv1.Deployme
 		{Name: "ROOK_LV_BACKED_PV"},
 		{Name: "ROOK_TOPOLOGY_AFFINITY", Value: volumes.Topology},
 	}
-	kind := deviceType(osd.Record.Data)
-	cephx := fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, deployment.Labels["ceph-version"])
+	diskType := deviceType(osd.Record.Data)
+	cephxStatus := fmt.Sprintf(`{"keyGeneration":1,"keyCephVersion":%q}`, deployment.Labels["ceph-version"])
 
 	if live != nil && blockPath(live) != "" {
 		for i := range env {
 			env[i].Value = envOf(live, env[i].Name)
 		}
-		env[0].Value = blockPath(live)
-		kind = live.Labels[typeLabel]
-		cephx = live.Spec.Template.Annotations[CephxAnnotation]
+		env[0].Value = blockPath(live) // ROOK_BLOCK_PATH, which live may have as ROOK_LV_PATH
+		diskType = live.Labels[typeLabel]
+		cephxStatus = live.Spec.Template.Annotations[CephxAnnotation]
 	}
 
 	env = append(env, corev1.EnvVar{Name: "ROOK_NODE_NAME", Value: cmp.Or(osd.Host, volumes.Data)})
@@ -111,15 +112,16 @@ func AddRookRecord(deployment *appsv1.Deployment, osd OSD, live *appsv1.Deployme
 		}
 	}
 
-	if kind != "" {
-		deployment.Labels[typeLabel] = kind
-		pod.Labels[typeLabel] = kind
+	if diskType != "" {
+		deployment.Labels[typeLabel] = diskType
+		pod.Labels[typeLabel] = diskType
 	}
-	if cephx != "" {
-		pod.Annotations[CephxAnnotation] = cephx
+	if cephxStatus != "" {
+		pod.Annotations[CephxAnnotation] = cephxStatus
 	}
 }
 
+// deviceType returns the value of Rook's label device-type for a disk.
 func deviceType(part wire.Part) string {
 	switch {
 	case part.Rotational:

@@ -92,7 +92,7 @@ func StatusMap(node string) string { return App + "-" + node + "-status" }
 // JobName returns the name of a node's prepare Job, leaving room for the pod name suffix.
 func JobName(node string) string { return names.Fit(PrepareApp+"-%s", node, 52) }
 
-// RequestHash identifies a request. A node is rescanned when the hash changes.
+// RequestHash identifies a request. A node is rescanned when the hash changes, so a caller forces a scan by changing reason.
 func RequestHash(req wire.Provision, reason string) string {
 	// Changes to these fields must not trigger a rescan.
 	req.MonHost = ""
@@ -112,6 +112,7 @@ func RequestHash(req wire.Provision, reason string) string {
 
 // Prepare holds the inputs for one node's prepare Job.
 type Prepare struct {
+	// Node is the name of the Node, and Host is its kubernetes.io/hostname label.
 	Node, Host string
 	Request    wire.Provision
 	User       podspec.User
@@ -139,7 +140,8 @@ func Job(cluster podspec.Cluster, prepare Prepare) (*batchv1.Job, error) {
 	pod.NodeSelector = map[string]string{corev1.LabelHostname: prepare.Host}
 	podspec.Place(&pod, cephv1.Placement{Tolerations: prepare.User.Placement.Tolerations})
 
-	job := podspec.Job(cluster, JobName(prepare.Node), labels, pod, prepare.User, 2, prepareDeadline(prepare.Request.Selection))
+	const retries = 2
+	job := podspec.Job(cluster, JobName(prepare.Node), labels, pod, prepare.User, retries, prepareDeadline(prepare.Request.Selection))
 	return podspec.WritesDisks(job), nil
 }
 
@@ -279,7 +281,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 		ServiceAccountName: ServiceAccount, HostIPC: osd.Record.Mode == "lvm",
 		NodeSelector:   map[string]string{corev1.LabelHostname: osd.Host},
 		InitContainers: []corev1.Container{podspec.CopyBin(cluster), activate},
-		Containers:     []corev1.Container{container(cluster, daemon, osd, env, mounts, user)},
+		Containers:     []corev1.Container{osdContainer(cluster, daemon, osd, env, mounts, user)},
 		Volumes:        append(podspec.Volumes(cluster, daemon), DeviceVolumes()...),
 	}
 	pod.TerminationGracePeriodSeconds = ptr.To[int64](stopSeconds)
@@ -289,7 +291,7 @@ func Deployment(cluster podspec.Cluster, osd OSD, user podspec.User) *appsv1.Dep
 	}
 
 	deployment := podspec.Deployment(cluster, daemon, pod, user)
-	labels(deployment, osd)
+	addLabels(deployment, osd)
 	if deployment.Annotations == nil {
 		deployment.Annotations = map[string]string{}
 	}
@@ -311,8 +313,8 @@ func topology(location string) map[string]string {
 	return labels
 }
 
-// labels adds the labels that users and the kubectl plugin select OSDs by.
-func labels(deployment *appsv1.Deployment, osd OSD) {
+// addLabels adds the labels that users and the kubectl plugin select OSDs by, and sets the selector.
+func addLabels(deployment *appsv1.Deployment, osd OSD) {
 	id := strconv.Itoa(osd.Record.ID)
 	added := map[string]string{
 		names.OSDIDLabel: id, "osd": id, names.FailureDomainLabel: osd.Host, "portable": "false", "osd-store": "bluestore",
@@ -337,7 +339,8 @@ func labels(deployment *appsv1.Deployment, osd OSD) {
 	deployment.Spec.Selector.MatchLabels = map[string]string{"app": App, names.ClusterLabel: deployment.Namespace, names.OSDIDLabel: id}
 }
 
-func container(
+// osdContainer builds the container that runs ceph-osd.
+func osdContainer(
 	cluster podspec.Cluster, daemon podspec.Daemon, osd OSD, env []corev1.EnvVar, mounts []corev1.VolumeMount, user podspec.User,
 ) corev1.Container {
 	args := []string{"--foreground", "--id", daemon.ID, "--fsid", cluster.FSID, "--setuser", "ceph", "--setgroup", "ceph", LocationFlag + osd.Location}
@@ -355,13 +358,15 @@ func container(
 	args = append(args, addressFlags(cluster, daemon, osd)...)
 	args = append(args, podspec.BindFlags(cluster)...)
 
-	startup, liveness := podspec.Probes(daemon, 7200)
+	const maxStartupSeconds = 7200
+	startup, liveness := podspec.Probes(daemon, maxStartupSeconds)
 	liveness.TerminationGracePeriodSeconds = ptr.To[int64](hungStopSeconds)
 
 	command := podspec.ExecCommand("ceph-osd")
 	var readiness *corev1.Probe
 	if osd.FlappingHours > 0 {
-		// Disruption budgets count ready pods, and would let a drain stop a second copy.
+		// hold-flapping keeps the container running while it delays the restart of an OSD that has shut itself down. The pod must
+		// be unready meanwhile: a PodDisruptionBudget counts ready pods, and would let a drain stop a second copy of the data.
 		notHeld := &corev1.ExecAction{Command: []string{"test", "!", "-e", wire.HeldMarker}}
 		readiness = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{Exec: notHeld}, PeriodSeconds: 5, TimeoutSeconds: 10, SuccessThreshold: 1, FailureThreshold: 2}
 		command = []string{podspec.Bin, "hold-flapping", strconv.Itoa(min(osd.FlappingHours, 365*24)) + "h", "ceph-osd"}
