@@ -25,34 +25,35 @@ func unadopted(pvc *corev1.PersistentVolumeClaim) bool {
 	return pvc.DeletionTimestamp == nil && !recorded && pvc.Annotations[names.DataPVCAnnotation] == ""
 }
 
-// adopt records the PVCs of a former operator, and returns the sets that have any.
+// adopt plans the patches that give a former operator's PVCs their records. It returns the names of the sets whose adoption
+// is not complete. Those must not be planned yet, because they would seem to lack members.
 func (p *planner) adopt() sets.Set[string] {
-	pending := sets.New[string]()
+	incomplete := sets.New[string]()
 	// The PVCs of one OSD have the same set and index.
 	groups := map[[2]string][]*corev1.PersistentVolumeClaim{}
-	key := func(pvc *corev1.PersistentVolumeClaim) [2]string {
+	groupOf := func(pvc *corev1.PersistentVolumeClaim) [2]string {
 		return [2]string{pvc.Labels[names.DeviceSetLabel], pvc.Labels[names.DeviceSetIndexLabel]}
 	}
-	sorted := slices.Sorted(maps.Keys(p.PVCs))
-	for _, name := range sorted {
-		groups[key(p.PVCs[name])] = append(groups[key(p.PVCs[name])], p.PVCs[name])
+	pvcNames := slices.Sorted(maps.Keys(p.PVCs))
+	for _, name := range pvcNames {
+		groups[groupOf(p.PVCs[name])] = append(groups[groupOf(p.PVCs[name])], p.PVCs[name])
 	}
 
-	for _, name := range sorted {
+	for _, name := range pvcNames {
 		pvc := p.PVCs[name]
 		if !unadopted(pvc) {
 			continue
 		}
 
-		record, err := p.formerRecord(pvc, groups[key(pvc)])
+		record, err := p.formerRecord(pvc, groups[groupOf(pvc)])
 		if err != nil {
-			pending.Insert(pvc.Labels[names.DeviceSetLabel])
+			incomplete.Insert(pvc.Labels[names.DeviceSetLabel])
 			p.Broken = append(p.Broken, fmt.Sprintf("PVC %s cannot be adopted: %v; to have it ignored, remove its label %s", name, err, names.DeviceSetPVCIDLabel))
 			continue
 		}
 
 		if name == record.Volumes.Data {
-			pending.Insert(record.Volumes.Set)
+			incomplete.Insert(record.Volumes.Set)
 		}
 		p.do(patch("adopting", pvc, func(to *claim) {
 			describe(to, record)
@@ -60,17 +61,18 @@ func (p *planner) adopt() sets.Set[string] {
 			to.OwnerReferences = slices.DeleteFunc(to.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.Kind == "CephCluster" })
 		}))
 	}
-	return pending
+	return incomplete
 }
 
-// formerRecord returns the record that includes a PVC. group holds the PVCs of its index, which has
-// several OSDs if a template was renamed. Without a Deployment the record is that of an unprepared
-// member, whose prepare Job finds the OSD if there is one.
-func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1.PersistentVolumeClaim) (Record, error) {
-	setName := of.Labels[names.DeviceSetLabel]
-	taken := sets.New[string]()
+// formerRecord returns the record of the member that a former operator's PVC, wanted, belongs to. group holds the PVCs with
+// the same set and index. Those can belong to several OSDs if a template was renamed.
+//
+// If no OSD is known to use the PVC, the record is that of an unprepared member. Its prepare Job finds the OSD if there is one.
+func (p *planner) formerRecord(wanted *corev1.PersistentVolumeClaim, group []*corev1.PersistentVolumeClaim) (Record, error) {
+	setName := wanted.Labels[names.DeviceSetLabel]
+	usedByOSDs := sets.New[string]()
 
-	index, err := strconv.Atoi(of.Labels[names.DeviceSetIndexLabel])
+	index, err := strconv.Atoi(wanted.Labels[names.DeviceSetIndexLabel])
 	if err != nil {
 		return Record{}, fmt.Errorf("its label %s is not a number", names.DeviceSetIndexLabel)
 	}
@@ -80,24 +82,24 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 		record, ok := RecordOf(pvc)
 		deployment := p.deployments[pvc.Name]
 		if !ok && deployment != nil {
-			own, described := reports.OnDeployment(deployment)
+			onDeployment, described := reports.OnDeployment(deployment)
 			if !described {
-				own.OSD, described = spec.RookRecord(deployment)
+				onDeployment.OSD, described = spec.RookRecord(deployment)
 			}
-			if !described || own.Volumes == nil {
+			if !described || onDeployment.Volumes == nil {
 				return Record{}, fmt.Errorf("the Deployment %s does not describe an OSD in raw mode", deployment.Name)
 			}
-			own.FSID = p.Cluster.FSID
-			own.Volumes.Index = index
-			record = Record{OSD: own.OSD}
+			onDeployment.FSID = p.Cluster.FSID
+			onDeployment.Volumes.Index = index
+			record = Record{OSD: onDeployment.OSD}
 			ok = true
 		}
 
 		if !ok {
 			continue
 		}
-		taken.Insert(record.Volumes.Data, record.Volumes.DB, record.Volumes.WAL)
-		if taken.Has(of.Name) {
+		usedByOSDs.Insert(record.Volumes.Data, record.Volumes.DB, record.Volumes.WAL)
+		if usedByOSDs.Has(wanted.Name) {
 			return record, nil
 		}
 	}
@@ -110,22 +112,24 @@ func (p *planner) formerRecord(of *corev1.PersistentVolumeClaim, group []*corev1
 
 	volumes := &wire.Volumes{Set: setName, Index: index, Portable: set.Portable}
 	for _, pvc := range group {
-		if taken.Has(pvc.Name) || pvc.DeletionTimestamp != nil {
+		if usedByOSDs.Has(pvc.Name) || pvc.DeletionTimestamp != nil {
 			continue
 		}
 
-		into := &volumes.Data
+		// The ID label ends with the name of the template and the index, as in "set1-metadata-0". A PVC that is neither for the DB
+		// nor for the WAL holds the data.
+		roleField := &volumes.Data
 		id := pvc.Labels[names.DeviceSetPVCIDLabel]
 		isData := id == set.PVCID(device.RoleBlock, index)
 		for role, field := range map[device.Role]*string{device.RoleDB: &volumes.DB, device.RoleWAL: &volumes.WAL} {
 			if !isData && strings.HasSuffix(id, fmt.Sprintf("-%s-%d", templateName(role), index)) {
-				into = field
+				roleField = field
 			}
 		}
-		if *into != "" {
-			return Record{}, fmt.Errorf("PVCs %s and %s have the same role and index", *into, pvc.Name)
+		if *roleField != "" {
+			return Record{}, fmt.Errorf("PVCs %s and %s have the same role and index", *roleField, pvc.Name)
 		}
-		*into = pvc.Name
+		*roleField = pvc.Name
 	}
 
 	if volumes.Data == "" {

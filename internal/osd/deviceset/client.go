@@ -15,7 +15,8 @@ import (
 
 // Read lists the Inventory of a namespace.
 func Read(ctx context.Context, from client.Reader, namespace string) (Inventory, error) {
-	// Deployments come first: they outlast the PVCs of a removal, and follow those of a replacement.
+	// The Deployments are listed first. A removal deletes the Deployment after its PVCs, and a replacement changes it after
+	// creating the new PVCs. In this order, the PVCs that are read are never older than the Deployments.
 	deployments, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(namespace), client.HasLabels{names.PVCLabel})
 	if err != nil {
 		return Inventory{}, fmt.Errorf("listing the OSDs on PVCs: %w", err)

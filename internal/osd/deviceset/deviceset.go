@@ -4,6 +4,9 @@
 // An OSD's data PVC holds its Record: what the OSD was created with, and where. Everything that runs,
 // replaces or removes the OSD reads that record and not the set, so an edit never reinterprets a
 // volume. PVCs have no owner, and outlive the CephCluster. A finalizer holds those with data.
+//
+// A member of a set is one OSD with its PVCs: the data PVC, and optionally one each for the DB and the WAL. A member is
+// unprepared until a Job has created its OSD.
 package deviceset
 
 import (
@@ -31,11 +34,12 @@ import (
 type Record struct {
 	// OSD always has Volumes. Its UUID is "" until it is prepared.
 	wire.OSD
-	// Replaces is the data PVC of the destroyed OSD whose id, OSD.ID, it takes.
+	// Replaces is set on the successor in a replacement. It names the data PVC of the old OSD, whose ID the successor takes.
 	Replaces string `json:"replaces,omitempty"`
-	// Template identifies the settings that its PVCs were created with. It is "" if they were adopted.
+	// Template is a hash of the settings that the PVCs were created with. It is "" if they were adopted from a former operator.
 	Template string `json:"template,omitempty"`
-	// CountedBy is the UID of the CephCluster whose count has included it.
+	// CountedBy is the UID of a CephCluster in which the set's count was once high enough to include this member. Lowering the
+	// count removes OSDs only after that, so an adopted set whose count was too low all along loses none. See Surplus.
 	CountedBy types.UID `json:"countedBy,omitempty"`
 }
 
@@ -85,6 +89,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Depl
 	inventory := Inventory{PVCs: map[string]*corev1.PersistentVolumeClaim{}, deployments: map[string]*appsv1.Deployment{}}
 	for i := range deployments {
 		deployment := &deployments[i]
+		// The name is checked too, because a copy of an OSD's Deployment, as for maintenance, can have the same labels.
 		if deployment.Labels[names.PVCLabel] != "" && deployment.Name == spec.App+"-"+deployment.Labels[names.OSDIDLabel] {
 			inventory.deployments[deployment.Labels[names.PVCLabel]] = deployment
 		}
@@ -100,7 +105,7 @@ func NewInventory(pvcs []corev1.PersistentVolumeClaim, deployments []appsv1.Depl
 		record, ok := RecordOf(pvc)
 		remains := pvc.DeletionTimestamp == nil || heldByFinalizer(pvc) || deployment != nil
 		if ok && remains {
-			inventory.Members = append(inventory.Members, Member{record, pvc, deployment})
+			inventory.Members = append(inventory.Members, Member{Record: record, PVC: pvc, Deployment: deployment})
 		}
 	}
 
@@ -138,23 +143,23 @@ func (in Inventory) SuccessorOf(old wire.OSD) (Member, bool) {
 	return in.Members[i], true
 }
 
-// Records adds the prepared OSDs of cluster fsid to those that nodes have reported. A node also finds
-// the volumes that are attached to it; those reports are dropped.
+// Records returns the OSD records that nodes have reported, followed by those of the prepared members of cluster fsid. A node's
+// scan also finds the OSDs on the PVCs that are attached to it. Those reports are dropped, because the record on the PVC counts.
 func (in Inventory) Records(fsid string, reported []reports.Record) []reports.Record {
-	var own []reports.Record
-	uuids := sets.New[string]()
+	var ofMembers []reports.Record
+	memberUUIDs := sets.New[string]()
 	for _, member := range in.Members {
-		uuids.Insert(member.UUID)
+		memberUUIDs.Insert(member.UUID)
 		if member.PVC == nil {
 			continue
 		}
-		uuids.Insert(member.newUUID())
+		memberUUIDs.Insert(member.newUUID())
 		if member.UUID != "" && member.FSID == fsid {
-			own = append(own, reports.OnHost(member.OSD, member.Volumes.Host))
+			ofMembers = append(ofMembers, reports.OnHost(member.OSD, member.Volumes.Host))
 		}
 	}
 
-	return append(slices.DeleteFunc(reported, func(r reports.Record) bool { return uuids.Has(r.UUID) }), own...)
+	return append(slices.DeleteFunc(reported, func(r reports.Record) bool { return memberUUIDs.Has(r.UUID) }), ofMembers...)
 }
 
 // Sizes lists the capacities of an OSD's PVCs. It fails if a new pod could not use them.
@@ -175,8 +180,8 @@ func (in Inventory) Sizes(pvcs wire.PVCs) (string, error) {
 	return strings.Join(sizes, ","), nil
 }
 
-// Remaining returns the PVCs of an OSD that are not deleted, or are still held, data last. It returns none
-// if they are recorded as another OSD's.
+// Remaining returns the PVCs that an OSD still has, with the data PVC last. That includes deleted PVCs that the operator's
+// finalizer keeps. It returns none if the data PVC exists and does not have the record of this OSD.
 func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 	data := in.PVCs[osd.Volumes.Data]
 	record, recorded := RecordOf(data)
@@ -202,7 +207,8 @@ func (in Inventory) Remaining(osd wire.OSD) []*corev1.PersistentVolumeClaim {
 
 type claim = corev1.PersistentVolumeClaim
 
-// patch changes a PVC. PVCs are not applied, because most of their spec is immutable.
+// patch returns the action that changes a PVC. what is a verb for its description, such as "adopting". PVCs are patched and
+// not applied, because most of their spec is immutable.
 func patch(what string, pvc *claim, change func(*claim)) kit.Patch {
 	return kit.Edit(what+" PVC "+pvc.Name, pvc, change)
 }

@@ -25,43 +25,48 @@ import (
 
 const block = `spec: {volumeMode: Block, accessModes: [ReadWriteOnce], resources: {requests: {storage: 10Gi}}}`
 
+// clusterWith returns a cluster with the device sets in a YAML list. $TEMPLATES stands for volumeClaimTemplates, and $BLOCK for
+// the spec of a valid template.
 func clusterWith(t *testing.T, sets string) *cephv1.CephCluster {
 	t.Helper()
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{UID: "cluster"}}
-	sets = strings.NewReplacer("$T", "volumeClaimTemplates", "$B", block).Replace(sets)
+	sets = strings.NewReplacer("$TEMPLATES", "volumeClaimTemplates", "$BLOCK", block).Replace(sets)
 	if err := yaml.UnmarshalStrict([]byte("["+sets+"]"), &cl.Spec.Storage.StorageClassDeviceSets); err != nil {
 		t.Fatal(err)
 	}
 	return cl
 }
 
+// Each invalid set is followed by a valid one. The plan must name the invalid field, and still create the PVC of the valid set.
 func TestInvalidSetDelaysNoOther(t *testing.T) {
-	for sets, want := range map[string]string{
-		`{name: a, $T: [{spec: {volumeMode: Filesystem}}]}`:   "volumeClaimTemplates[0].spec.volumeMode",
-		`{name: a, $T: [{}]}`:                                 "volumeClaimTemplates[0].spec.volumeMode",
-		`{name: a, $T: [{spec: {volumeMode: Block}}]}`:        "volumeClaimTemplates[0].spec.resources",
-		`{name: a, $T: [{$B}]}, {name: a, $T: [{$B}]}`:        "name: several",
-		`{name: A_, $T: [{$B}]}`:                              `name: "A_" cannot`,
-		`{name: ` + strings.Repeat("a", 49) + `, $T: [{$B}]}`: `name: "` + strings.Repeat("a", 49) + `" is too long`,
-		`{name: a}`:                   "volumeClaimTemplates: a template named data",
-		`{name: a, $T: [{$B}, {$B}]}`: "volumeClaimTemplates[1].metadata.name",
-		`{name: a, $T: [{metadata: {annotations: {crushPrimaryAffinity: "2"}}, $B}]}`:          "volumeClaimTemplates[0].metadata.annotations[crushPrimaryAffinity]",
-		`{name: a, portable: true, $T: [{` + strings.Replace(block, "Once", "Many", 1) + `}]}`: "volumeClaimTemplates[0].spec.accessModes",
+	for sets, wantField := range map[string]string{
+		`{name: a, $TEMPLATES: [{spec: {volumeMode: Filesystem}}]}`:            "volumeClaimTemplates[0].spec.volumeMode",
+		`{name: a, $TEMPLATES: [{}]}`:                                          "volumeClaimTemplates[0].spec.volumeMode",
+		`{name: a, $TEMPLATES: [{spec: {volumeMode: Block}}]}`:                 "volumeClaimTemplates[0].spec.resources",
+		`{name: a, $TEMPLATES: [{$BLOCK}]}, {name: a, $TEMPLATES: [{$BLOCK}]}`: "name: several",
+		`{name: A_, $TEMPLATES: [{$BLOCK}]}`:                                   `name: "A_" cannot`,
+		`{name: ` + strings.Repeat("a", 49) + `, $TEMPLATES: [{$BLOCK}]}`:      `name: "` + strings.Repeat("a", 49) + `" is too long`,
+		`{name: a}`: "volumeClaimTemplates: a template named data",
+		`{name: a, $TEMPLATES: [{$BLOCK}, {$BLOCK}]}`:                                                  "volumeClaimTemplates[1].metadata.name",
+		`{name: a, $TEMPLATES: [{metadata: {annotations: {crushPrimaryAffinity: "2"}}, $BLOCK}]}`:      "volumeClaimTemplates[0].metadata.annotations[crushPrimaryAffinity]",
+		`{name: a, portable: true, $TEMPLATES: [{` + strings.Replace(block, "Once", "Many", 1) + `}]}`: "volumeClaimTemplates[0].spec.accessModes",
 	} {
-		cl := clusterWith(t, sets+`, {name: good.one, count: 1, $T: [{metadata: {labels: {ceph.rook.io/DeviceSet: mine, team: red}}, $B}]}`)
+		cl := clusterWith(t, sets+`, {name: good.one, count: 1, $TEMPLATES: [{metadata: {labels: {ceph.rook.io/DeviceSet: mine, team: red}}, $BLOCK}]}`)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Count = 1
-		r := Plan(cl, Observed{})
-		if len(r.Broken) != 1 || !strings.HasPrefix(r.Broken[0], "spec.storage.storageClassDeviceSets[0]."+want) || len(r.Do[0].(kit.Each)) != 1 {
-			t.Fatalf("%s: %v\n%s", sets, r.Broken, r.Plan)
+		result := Plan(cl, Observed{})
+		if len(result.Broken) != 1 || !strings.HasPrefix(result.Broken[0], "spec.storage.storageClassDeviceSets[0]."+wantField) || len(result.Do[0].(kit.Each)) != 1 {
+			t.Fatalf("%s: Broken = %v, want only %s, and one action in the plan:\n%s", sets, result.Broken, wantField, result.Plan)
 		}
-		pvc := r.Do[0].(kit.Each)[0].(kit.Create).Object
-		if l := pvc.GetLabels(); l[names.DeviceSetLabel] != "good.one" || l[names.DeviceSetPVCIDLabel] != "good-one-data-0" || l["team"] != "red" || len(pvc.GetOwnerReferences()) > 0 {
-			t.Errorf("%+v", pvc)
+
+		// The operator's labels override those of the template, whose other labels are kept.
+		pvc := result.Do[0].(kit.Each)[0].(kit.Create).Object
+		if labels := pvc.GetLabels(); labels[names.DeviceSetLabel] != "good.one" || labels[names.DeviceSetPVCIDLabel] != "good-one-data-0" || labels["team"] != "red" || len(pvc.GetOwnerReferences()) > 0 {
+			t.Errorf("PVC = %+v, want the labels of set good.one, the label team, and no owner", pvc)
 		}
 	}
 }
 
-// inventory returns one running OSD of the set "a" for each letter, which names its zone.
+// inventory returns one running OSD of the set "a" for each letter of zones. The letter is its zone, and its position is its ID.
 func inventory(t *testing.T, cl *cephv1.CephCluster, zones string) Inventory {
 	t.Helper()
 	set, err := Resolve(&cl.Spec, "a")
@@ -69,16 +74,21 @@ func inventory(t *testing.T, cl *cephv1.CephCluster, zones string) Inventory {
 		t.Fatal(err)
 	}
 	var pvcs []corev1.PersistentVolumeClaim
-	var deps []appsv1.Deployment
+	var deployments []appsv1.Deployment
 	for i, zone := range zones {
-		r := set.newRecord(i, "")
-		r.ID, r.UUID, r.CountedBy, r.Volumes.Location = i, fmt.Sprint("uuid", i), cl.UID, fmt.Sprintf("root=default host=%d zone=%c", i, zone)
-		pvcs = append(pvcs, *set.pvc(podspec.Cluster{}, r, device.RoleBlock, r.Volumes.Data))
-		deps = append(deps, *spec.Deployment(podspec.Cluster{}, spec.OSD{Record: r.OSD}, podspec.User{}))
+		record := set.newRecord(i, "")
+		record.ID = i
+		record.UUID = fmt.Sprint("uuid", i)
+		record.CountedBy = cl.UID
+		record.Volumes.Location = fmt.Sprintf("root=default host=%d zone=%c", i, zone)
+		pvcs = append(pvcs, *set.pvc(podspec.Cluster{}, record, device.RoleBlock, record.Volumes.Data))
+		deployments = append(deployments, *spec.Deployment(podspec.Cluster{}, spec.OSD{Record: record.OSD}, podspec.User{}))
 	}
-	return NewInventory(pvcs, deps)
+	return NewInventory(pvcs, deployments)
 }
 
+// A set shrinks from six OSDs to three. OSDs 0 and 1 are in zone a, 2 and 3 in b, and 4 and 5 in c. Each key lists the IDs in
+// the order of their removal, after the change that its function makes.
 func TestSurplus(t *testing.T) {
 	for want, change := range map[string]func([]Member){
 		"531": func([]Member) {},
@@ -88,9 +98,11 @@ func TestSurplus(t *testing.T) {
 		"431": func(m []Member) { m[4].Deployment = nil },
 		"":    func(m []Member) { m[0].CountedBy = "an earlier CephCluster" },
 	} {
-		cl := clusterWith(t, `{name: a, count: 3, $T: [{$B}]}`)
-		in, got := inventory(t, cl, "aabbcc"), ""
+		cl := clusterWith(t, `{name: a, count: 3, $TEMPLATES: [{$BLOCK}]}`)
+		in := inventory(t, cl, "aabbcc")
 		change(in.Members)
+
+		got := ""
 		for _, m := range in.Surplus(cl, "a") {
 			got += strconv.Itoa(m.ID)
 		}
@@ -100,9 +112,10 @@ func TestSurplus(t *testing.T) {
 	}
 }
 
-// The live check before each step needs only the request and the spec.
+// Three of six OSDs have a removal request. If the count is raised again, just enough requests must become invalid. That has to
+// follow from the request and the spec alone, because the live check before each step reads nothing else.
 func TestRaisedCountInvalidatesRequests(t *testing.T) {
-	cl := clusterWith(t, `{name: a, count: 3, $T: [{$B}]}`)
+	cl := clusterWith(t, `{name: a, count: 3, $TEMPLATES: [{$BLOCK}]}`)
 	in := inventory(t, cl, "aabbcc")
 	requests := in.Requests(cl)
 	for count := 3; count <= 6; count++ {
@@ -112,65 +125,81 @@ func TestRaisedCountInvalidatesRequests(t *testing.T) {
 			return spec.Remove.Requested(m.Deployment, m.ID, &cl.Spec)
 		})
 		if len(staying) != count {
-			t.Errorf("%d OSDs stay with count %d", len(staying), count)
+			t.Errorf("%d OSDs stay, want the count, %d", len(staying), count)
 		}
 	}
 }
 
+// A node reports a member's OSD, the OSD that a Job would create on the member's PVC, and an OSD on a disk of its own.
 func TestNodesDoNotReportAttachedVolumes(t *testing.T) {
-	in := inventory(t, clusterWith(t, `{name: a, $T: [{$B}]}`), "a")
+	in := inventory(t, clusterWith(t, `{name: a, $TEMPLATES: [{$BLOCK}]}`), "a")
 	var reported []reports.Record
 	for _, uuid := range []string{"uuid0", in.Members[0].newUUID(), "on a disk"} {
 		reported = append(reported, reports.Record{OSD: wire.OSD{UUID: uuid}})
 	}
 	if got := in.Records("", reported); len(got) != 2 || got[0].UUID != "on a disk" || got[1].Volumes == nil {
-		t.Errorf("%+v", got)
+		t.Errorf("Records = %+v, want the OSD on the disk, and then the record from the PVC", got)
 	}
 }
 
 func TestRemainingSparesOtherOSDs(t *testing.T) {
-	in := inventory(t, clusterWith(t, `{name: a, $T: [{$B}]}`), "ab")
+	in := inventory(t, clusterWith(t, `{name: a, $TEMPLATES: [{$BLOCK}]}`), "ab")
 	osd := in.Members[0].OSD
-	if osd.Volumes.DB = in.Members[1].PVC.Name; len(in.Remaining(osd)) != 1 {
+
+	osd.Volumes.DB = in.Members[1].PVC.Name
+	if len(in.Remaining(osd)) != 1 {
 		t.Error("another OSD's PVC counts as its database")
 	}
-	if osd.UUID = "another"; len(in.Remaining(osd)) != 0 {
+
+	osd.UUID = "another"
+	if len(in.Remaining(osd)) != 0 {
 		t.Error("the PVC counts as that of another uuid")
 	}
 }
 
+// Three PVCs of a former operator have the same index, and the first two have a Deployment. Those two must be recorded with
+// their own OSDs, and the third as unprepared.
 func TestAdoptOSDsThatShareAnIndex(t *testing.T) {
-	cl := clusterWith(t, `{name: a, count: 3, $T: [{$B}]}`)
+	cl := clusterWith(t, `{name: a, count: 3, $TEMPLATES: [{$BLOCK}]}`)
 	var pvcs []corev1.PersistentVolumeClaim
 	var deps []appsv1.Deployment
 	for _, m := range inventory(t, cl, "abc").Members {
-		m.PVC.Annotations, m.PVC.Labels[names.DeviceSetIndexLabel] = nil, "0"
-		pvcs, deps = append(pvcs, *m.PVC), append(deps, *m.Deployment)
+		m.PVC.Annotations = nil
+		m.PVC.Labels[names.DeviceSetIndexLabel] = "0"
+		pvcs = append(pvcs, *m.PVC)
+		deps = append(deps, *m.Deployment)
 	}
+
 	actions := Plan(cl, Observed{Inventory: NewInventory(pvcs, deps[:2])}).Do[0].(kit.Each)
 	for i, uuid := range []string{"uuid0", "uuid1", ""} {
 		if r, ok := RecordOf(actions[i].(kit.Patch).To.(*claim)); !ok || r.UUID != uuid {
-			t.Errorf("%s: %+v", actions[i], r)
+			t.Errorf("%s: record = %+v, want the UUID %q", actions[i], r, uuid)
 		}
 	}
 }
 
+// Before their adoption, the cache has the Deployments of a set but not its PVCs. No OSD may be removed for the count then.
 func TestUncachedPVCsAreNotSurplus(t *testing.T) {
-	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+	cl := clusterWith(t, `{name: a, count: 1, $TEMPLATES: [{$BLOCK}]}`)
 	in := inventory(t, cl, "ab")
-	in.Members[0].PVC, in.Members[1].PVC = nil, nil
+	in.Members[0].PVC = nil
+	in.Members[1].PVC = nil
 	if got := in.Requests(cl); len(got) > 0 {
-		t.Error(got)
+		t.Errorf("Requests = %v, want none", got)
 	}
 }
 
+// Release removes the finalizer, except from a PVC that has been deleted, which would then vanish with its data.
 func TestReleaseNeverCompletesADeletion(t *testing.T) {
-	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+	cl := clusterWith(t, `{name: a, count: 1, $TEMPLATES: [{$BLOCK}]}`)
+	// The first action of the plan adds the finalizer.
 	pvc := Plan(cl, Observed{Inventory: inventory(t, cl, "a")}).Do[0].(kit.Each)[0].(kit.Patch).To.(*claim)
 	if len(pvc.Finalizers) != 1 || len(Release(pvc).To.GetFinalizers()) != 0 {
-		t.Errorf("the finalizers %v become %v", pvc.Finalizers, Release(pvc).To.GetFinalizers())
+		t.Errorf("the finalizers %v become %v, want one and then none", pvc.Finalizers, Release(pvc).To.GetFinalizers())
 	}
-	if pvc.DeletionTimestamp = new(metav1.Now()); !heldByFinalizer(Release(pvc).To.(*claim)) {
+
+	pvc.DeletionTimestamp = new(metav1.Now())
+	if !heldByFinalizer(Release(pvc).To.(*claim)) {
 		t.Error("a deleted PVC lost its finalizer")
 	}
 }

@@ -21,8 +21,9 @@ type refusal struct {
 	all bool
 }
 
-// refusedNodes returns the nodes that must not prepare a member. There are none for a replacement, which
-// keeps its location, or for an adopted PVC, which may hold an OSD already.
+// refusedNodes returns the nodes that must not prepare a member, because their topology labels contradict each other or the
+// locations of the other members. There are none for a replacement, which keeps its location, or for an adopted PVC, which may
+// hold an OSD already.
 func (p *planner) refusedNodes(set Set, member Member) refusal {
 	if p.AnyTopology || member.Template == "" || p.deployments[member.Replaces] != nil {
 		return refusal{}
@@ -31,6 +32,7 @@ func (p *planner) refusedNodes(set Set, member Member) refusal {
 		return known
 	}
 
+	// placed holds the locations of the existing members, by CRUSH host.
 	placed := map[string]selection.Location{}
 	for _, other := range p.Members {
 		if location := selection.ParseLocation(other.Volumes.Location); len(location) > 0 {

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// A node whose zone has the name of its region cannot be put into the CRUSH map. No prepare Job may run there.
 func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 	inZone := func(zone string) corev1.Node {
 		labels := map[string]string{corev1.LabelHostname: "in-" + zone, corev1.LabelTopologyRegion: "region", corev1.LabelTopologyZone: zone}
@@ -19,11 +20,13 @@ func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 	}
 	bad := inZone("region")
 	good := inZone("zone")
-	cl := clusterWith(t, `{name: a, count: 1, $T: [{$B}]}`)
+
+	// The first plan creates the data PVC. prepareOn plans again with that PVC, and returns the pod of the Job, if there is one.
+	cl := clusterWith(t, `{name: a, count: 1, $TEMPLATES: [{$BLOCK}]}`)
 	pvc := Plan(cl, Observed{}).Do[0].(kit.Each)[0].(kit.Create).Object.(*claim)
 	prepareOn := func(nodes ...corev1.Node) (pod *corev1.Pod, broken string) {
-		r := Plan(cl, Observed{Inventory: NewInventory([]claim{*pvc}, nil), Nodes: nodes})
-		for _, each := range r.Do {
+		result := Plan(cl, Observed{Inventory: NewInventory([]claim{*pvc}, nil), Nodes: nodes})
+		for _, each := range result.Do {
 			for _, action := range each.(kit.Each) {
 				create, _ := action.(kit.Create)
 				if job, ok := create.Object.(*batchv1.Job); ok {
@@ -31,11 +34,13 @@ func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 				}
 			}
 		}
-		return pod, strings.Join(r.Broken, "; ")
+		return pod, strings.Join(result.Broken, "; ")
 	}
+
 	if pod, broken := prepareOn(bad); pod != nil || !strings.Contains(broken, corev1.LabelTopologyRegion) {
 		t.Errorf("Broken = %q, want it to name the label, and no Job", broken)
 	}
+
 	pod, broken := prepareOn(bad, good)
 	if pod == nil {
 		t.Fatalf("one refused node stops the set: %s", broken)
@@ -45,6 +50,8 @@ func TestRefusalsComeBeforeThePrepareJob(t *testing.T) {
 			t.Errorf("the Job may run on %s: %t, want %t", node.Name, got, want)
 		}
 	}
+
+	// An invalid crushRoot refuses every node.
 	cl.Spec.Storage.Config = map[string]string{"crushRoot": "not valid"}
 	if pod, broken := prepareOn(good); pod != nil || !strings.Contains(broken, "crushRoot") {
 		t.Errorf("Broken = %q, want it to name crushRoot, and no Job", broken)

@@ -34,7 +34,7 @@ type Observed struct {
 	Now     time.Time
 	Cluster podspec.Cluster
 	Nodes   []corev1.Node
-	// HostLabel names a node in the CRUSH map; "" means kubernetes.io/hostname.
+	// HostLabel is the key of the node label that names a node in the CRUSH map; "" means kubernetes.io/hostname.
 	HostLabel string
 	// AnyTopology allows node labels that contradict each other.
 	AnyTopology bool
@@ -44,15 +44,17 @@ type Observed struct {
 	Secrets []corev1.Secret
 	// Expandable holds the names of the StorageClasses that allow volume expansion.
 	Expandable map[string]bool
-	// Refused holds Set.Refusal by the name of the set.
+	// Refused says why a set must get no new OSD, by the name of the set. See Set.Refusal.
 	Refused map[string]string
 	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
 	Unlockable sets.Set[string]
-	// WipeExcept is as in wire.PreparePVC. It is empty if WipeErr has kept it from being read.
+	// WipeExcept lists the fsids of the clusters that still exist, if the OSDs of all others may be wiped from new volumes. If it
+	// is empty, nothing is wiped. WipeErr is the error that has kept the list from being read.
 	WipeExcept []string
 	WipeErr    error
-	// Seed is random. Keys has a new cephx key for each unprepared member, by data PVC.
+	// Seed is a random text from which the names of new PVCs are derived.
 	Seed string
+	// Keys has a new cephx key for each unprepared member, by data PVC.
 	Keys map[string]ceph.Secret
 }
 
@@ -65,13 +67,18 @@ type Result struct {
 	Remedy string
 }
 
+// planner holds the input and the growing result of one call of Plan.
 type planner struct {
+	// Observed provides the input, including the PVCs, Members and deployments of the Inventory.
 	Observed
+	// Result collects the output, including Busy, Pending, Broken and the fields of kit.Plan.
 	Result
-	cl      *cephv1.CephCluster
+	cl *cephv1.CephCluster
+	// actions are independent of each other, and become Result.Do.
 	actions kit.Each
+	// differs describes how the OSDs differ from the spec. It becomes the message of the condition DeviceSetsApplied.
 	differs []string
-	// protecting holds the members, by data PVC, for which a second patch would conflict.
+	// protecting holds the data PVCs of the members that get their finalizer in this plan. A second patch would conflict.
 	protecting sets.Set[string]
 	// refusals remembers the results of refusedNodes, by set.
 	refusals map[string]refusal
@@ -104,6 +111,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		}
 	}
 
+	// A set that has left the spec keeps its OSDs. Only its PVCs that never got a volume are deleted.
 	for _, member := range p.Members {
 		if setNames.Has(member.Volumes.Set) {
 			continue
@@ -115,6 +123,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) Result {
 		}
 	}
 
+	// A DB or WAL PVC whose data PVC is gone is reported, and not deleted.
 	for _, name := range slices.Sorted(maps.Keys(p.PVCs)) {
 		data := p.PVCs[name].Annotations[names.DataPVCAnnotation]
 		if data != "" && p.PVCs[data] == nil && p.PVCs[name].DeletionTimestamp == nil {
@@ -175,6 +184,8 @@ func (p *planner) planSet(set Set) {
 			unprepared++
 		}
 
+		// A member is obsolete if the count no longer includes it, unless it is the successor in a replacement under way, or if the
+		// set's settings have changed since it was created. It is discarded only if it has no volume yet.
 		unwanted := p.deployments[member.Replaces] == nil && slices.ContainsFunc(surplus, func(s Member) bool { return s.PVC == member.PVC })
 		obsolete := unwanted || member.Template != template
 
@@ -190,6 +201,7 @@ func (p *planner) planSet(set Set) {
 		case obsolete && p.discardIfUnbound(member):
 			continue // its PVCs are being deleted
 		case member.CountedBy != p.cl.UID && len(members) <= set.Count:
+			// The count includes all members now. Recording that allows a lower count to remove them later.
 			member.CountedBy = p.cl.UID
 			p.do(patch("counting", member.PVC, func(to *claim) {
 				metav1.SetMetaDataAnnotation(&to.ObjectMeta, names.PVCRecordAnnotation, member.encode())
@@ -277,30 +289,31 @@ func (p *planner) expand(set Set, member Member) (changed bool) {
 
 // reportUnappliedSettings reports the settings of a set that do not apply to an existing OSD.
 func (p *planner) reportUnappliedSettings(set Set, member Member) {
-	var fields []string
+	var needMigration []string
 	if set.Encrypted != member.Encrypted {
-		fields = append(fields, "encrypted")
+		needMigration = append(needMigration, "encrypted")
 	}
 	if set.Portable != member.Volumes.Portable {
-		fields = append(fields, "portable")
+		needMigration = append(needMigration, "portable")
 	}
 
-	pvcs := maps.Collect(member.Volumes.All())
-	same := len(pvcs) == len(set.Templates)
+	pvcOfRole := maps.Collect(member.Volumes.All())
+	matchesTemplates := len(pvcOfRole) == len(set.Templates)
 	for role, template := range set.Templates {
-		pvc := p.PVCs[pvcs[role]]
+		pvc := p.PVCs[pvcOfRole[role]]
 		follows := pvc == nil || pvctemplate.Follows(pvc, template.ToPVC())
-		same = same && pvcs[role] != "" && follows
+		matchesTemplates = matchesTemplates && pvcOfRole[role] != "" && follows
 	}
-	if !same {
-		fields = append(fields, "volumeClaimTemplates")
+	if !matchesTemplates {
+		needMigration = append(needMigration, "volumeClaimTemplates")
 	}
 
-	if len(fields) > 0 {
-		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, member.ID, strings.Join(fields, " and "))
+	if len(needMigration) > 0 {
+		p.reportDifference("%s: osd.%d keeps its earlier %s until it is migrated", set.Field, member.ID, strings.Join(needMigration, " and "))
 		return
 	}
 
+	// The remaining differences, such as labels, need no migration. The user can edit them on the PVC.
 	for role, name := range member.Volumes.All() {
 		pvc := p.PVCs[name]
 		if pvc == nil {
@@ -312,7 +325,8 @@ func (p *planner) reportUnappliedSettings(set Set, member Member) {
 	}
 }
 
-// editableDifferences names what a template sets, its PVC lacks, and the user can change in place.
+// editableDifferences names what a template sets, its PVC lacks, and the user can change in place. It ignores the keys that the
+// operator sets itself, and the crush annotations, which are read from the template and not from the PVC.
 func editableDifferences(pvc, template *corev1.PersistentVolumeClaim) []string {
 	return pvctemplate.Lacking(pvc, template, func(key string) bool {
 		setByOperator := key == "encrypted" || strings.HasPrefix(key, "ceph.rook.io/")

@@ -39,6 +39,7 @@ func (p *planner) prepare(set Set, member Member) {
 		*list = append(*list, "PVC "+name+": "+fmt.Sprintf(format, args...))
 	}
 
+	// While the OSD that this member replaces is not destroyed yet, the Job only checks the new volumes.
 	checkOnly := p.awaitsDestroy(member)
 	if checkOnly && !spec.DiskRequested(p.deployments[member.Replaces].Annotations, member.ID) {
 		return // the replacement is being cancelled, which deletes these PVCs
@@ -49,7 +50,7 @@ func (p *planner) prepare(set Set, member Member) {
 		job = &p.Jobs[i]
 	}
 
-	// A pod's report comes first: once the OSD is recorded, the member needs nothing else.
+	// A prepare pod reports the new OSD when it ends. If one has, recording the OSD is all that is left to do.
 	podActive := false
 	podRunning := false
 	for i := range p.Pods {
@@ -87,6 +88,8 @@ func (p *planner) prepare(set Set, member Member) {
 	// No report was recorded above. A Job that has succeeded has therefore lost its pod, and with it the report.
 	_, succeeded, _ := kube.JobEnd(job)
 	reportLost := succeeded && !podActive && !checkOnly
+
+	// The Job has to be recreated if its report is lost, if one of its PVCs is gone, or if the request has changed.
 	outdated := job != nil && (reportLost || !allPVCsExist || job.Labels[names.RequestLabel] != want.Labels[names.RequestLabel])
 	policy := jobs.Policy{Retry: retryAfter, OtherRequest: outdated}
 	if outdated && !podRunning && wipeWithdrawn(job, p.WipeExcept) {
@@ -135,8 +138,9 @@ func (p *planner) prepare(set Set, member Member) {
 	}
 }
 
-// awaitsDestroy reports whether a member replaces an OSD in place that is not destroyed yet. Its Job then only
-// checks the volumes. It takes a pod to show that they are there, because most volumes are bound for their first pod.
+// awaitsDestroy reports whether a member is the successor of an OSD that is replaced in place, and that is not destroyed yet.
+// The member's Job then only checks the volumes, so that the old OSD is destroyed only when the new volumes are known to work.
+// That takes a pod, because most volumes are bound only when their first pod is scheduled.
 func (p *planner) awaitsDestroy(member Member) bool {
 	old := p.deployments[member.Replaces]
 	if old == nil {
@@ -146,7 +150,8 @@ func (p *planner) awaitsDestroy(member Member) bool {
 	return accepted.InPlace
 }
 
-// wipeWithdrawn reports whether a Job may wipe volumes that the current wire.PreparePVC.WipeExcept spares.
+// wipeWithdrawn reports whether a Job was allowed to wipe the OSDs of other clusters, and that permission has changed since:
+// the user has turned it off, or the list of clusters to spare is now another. wipeExcept is the current list.
 func wipeWithdrawn(job *batchv1.Job, wipeExcept []string) bool {
 	for _, container := range job.Spec.Template.Spec.Containers {
 		for _, env := range container.Env {
@@ -178,13 +183,14 @@ func (p *planner) createVolumes(set Set, member Member) (unbound []string, allPV
 	return unbound, allPVCsExist
 }
 
+// buildPrepareJob builds the desired prepare Job of a member. refused holds the hostname labels of the nodes that it must avoid.
 func (p *planner) buildPrepareJob(set Set, member Member, refused []string) (*batchv1.Job, error) {
 	volumes := *member.Volumes
 	req := wire.PreparePVC{
 		PVCs:        volumes.PVCs,
 		FSID:        p.Cluster.FSID,
 		UUID:        member.newUUID(),
-		ID:          -1,
+		ID:          -1, // the OSD gets a new ID
 		DeviceClass: set.Config.DeviceClass,
 		Encrypted:   member.Encrypted,
 		Adopt:       member.Template == "",
@@ -194,13 +200,15 @@ func (p *planner) buildPrepareJob(set Set, member Member, refused []string) (*ba
 		req.WipeExcept = p.WipeExcept
 	}
 
+	// The successor in a replacement takes the ID, the class and the place of the old OSD. Any other member may be prepared
+	// anywhere, even if it has a place from a replacement that was abandoned.
 	if p.deployments[member.Replaces] != nil {
 		req.ID = member.ID
 		req.CheckOnly = p.awaitsDestroy(member)
 		req.DeviceClass = member.DeviceClass
 	} else {
 		volumes.Host = ""
-		volumes.Topology = "" // the PVC of an abandoned replacement is like any other
+		volumes.Topology = ""
 	}
 
 	// The Job is not pinned to a node that no longer exists.
@@ -229,6 +237,7 @@ func (p *planner) recordOSD(member Member, found wire.OSD, node *corev1.Node) {
 		volumes.Host = node.Labels[corev1.LabelHostname]
 	}
 
+	// A successor has the location of the old OSD already, and keeps it unless it was prepared somewhere else.
 	var warning string
 	movedToOtherHost := volumes.Host != member.Volumes.Host
 	movedToOtherTopology := volumes.Portable && volumes.Topology != member.Volumes.Topology
@@ -242,7 +251,7 @@ func (p *planner) recordOSD(member Member, found wire.OSD, node *corev1.Node) {
 
 	event := kit.Event{Reason: "OSDPrepared", Message: fmt.Sprintf("osd.%d is on PVC %s, at %s", member.ID, volumes.Data, volumes.Location)}
 	if volumes.Portable {
-		event.Warning = volumes.Topology == ""
+		event.Warning = volumes.Topology == "" // without a topology label, there is no failure domain above host
 		event.Message += "; portable OSDs can share a node, so pools need a failure domain above host to survive its loss"
 	}
 	if warning != "" {

@@ -12,14 +12,15 @@ import (
 func TestWipeWithdrawn(t *testing.T) {
 	const wiping = `{"wipeExcept":["ours"]}`
 	for name, c := range map[string]struct {
+		// request is that of the existing Job, and spared is the current list of the clusters that must not be wiped.
 		request string
 		spared  []string
 		want    bool
 	}{
-		"unchanged":             {wiping, []string{"ours"}, false},
-		"the setting is off":    {wiping, nil, true},
-		"a cluster is back":     {wiping, []string{"ours", "restored"}, true},
-		"the Job wipes nothing": {`{}`, []string{"ours"}, false},
+		"unchanged":             {request: wiping, spared: []string{"ours"}, want: false},
+		"the setting is off":    {request: wiping, spared: nil, want: true},
+		"a cluster is back":     {request: wiping, spared: []string{"ours", "restored"}, want: true},
+		"the Job wipes nothing": {request: `{}`, spared: []string{"ours"}, want: false},
 	} {
 		job := &batchv1.Job{}
 		job.Spec.Template.Spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: wire.Env, Value: c.request}}}}

@@ -20,7 +20,8 @@ func heldByFinalizer(pvc *corev1.PersistentVolumeClaim) bool {
 	return pvc.DeletionTimestamp != nil && slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer)
 }
 
-// protect adds the finalizer to the PVCs that may hold data, and reports those that it holds.
+// protect adds the finalizer to the PVCs that may hold data. It reports the PVCs that someone has deleted, and that only the
+// finalizer keeps.
 func (p *planner) protect() {
 	p.protecting = sets.New[string]()
 	leaving := sets.New[string]()
@@ -49,9 +50,9 @@ func (p *planner) protect() {
 	}
 }
 
-// Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions
-// of osdkey.DeletePVC. The finalizer is removed only after the deletion, because the API server then
-// lets nobody add it again.
+// Delete returns the next action that gets rid of one of the PVCs from Remaining, under the conditions of osdkey.DeletePVC.
+// That takes two steps: the deletion, and then the removal of the finalizer. In this order protect cannot put the finalizer
+// back, because the API server lets nobody add one to a deleted object.
 func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	if osdkey.HasKey(pvc) || !heldByFinalizer(pvc) || kube.Skipped(pvc) {
 		return osdkey.DeletePVC(pvc)
@@ -59,8 +60,8 @@ func Delete(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	return patch("removing the finalizer of", pvc, func(to *claim) { controllerutil.RemoveFinalizer(to, names.DisasterProtectionFinalizer) })
 }
 
-// Release returns the patch after which a PVC is no longer the operator's. Its data is to be kept, so a
-// deleted one keeps the finalizer.
+// Release returns the patch after which a PVC is no longer the operator's. Its data is to be kept, so a PVC that has been
+// deleted keeps the finalizer, without which it would vanish.
 func Release(pvc *corev1.PersistentVolumeClaim) kit.Patch {
 	return patch("releasing", pvc, func(to *claim) {
 		delete(to.Labels, names.DeviceSetPVCIDLabel)

@@ -22,6 +22,7 @@ import (
 // Set is a valid storageClassDeviceSet, whose members it builds.
 type Set struct{ selection.DeviceSet }
 
+// templateName returns the name of the volumeClaimTemplate for a role.
 func templateName(role device.Role) string {
 	return map[device.Role]string{device.RoleBlock: "data", device.RoleDB: "metadata", device.RoleWAL: "wal"}[role]
 }
@@ -42,7 +43,7 @@ func (s Set) Refusal(refuse func(*corev1.PersistentVolumeClaim) string) string {
 	return ""
 }
 
-// hash is the value of Record.Template.
+// hash identifies the settings with which new members are created. It is the value of Record.Template.
 func (s Set) hash() string {
 	value, err := wire.Encode([]any{s.Templates, s.Portable, s.Encrypted})
 	if err != nil {
@@ -68,7 +69,7 @@ func (s Set) newRecord(index int, seed string) Record {
 
 // pvc builds one PVC of a member. The operator's labels and annotations override the template's.
 func (s Set) pvc(cluster podspec.Cluster, record Record, role device.Role, name string) *corev1.PersistentVolumeClaim {
-	image := func(name string) string {
+	imageAsLabel := func(name string) string {
 		return names.LabelValue(strings.NewReplacer("/", "_", ":", "_").Replace(name))
 	}
 
@@ -77,8 +78,8 @@ func (s Set) pvc(cluster podspec.Cluster, record Record, role device.Role, name 
 		names.DeviceSetLabel:               s.Name,
 		names.DeviceSetIndexLabel:          strconv.Itoa(record.Volumes.Index),
 		names.DeviceSetPVCIDLabel:          s.PVCID(role, record.Volumes.Index),
-		"ceph.rook.io/cephImageAtCreation": image(cluster.CephImage),
-		"ceph.rook.io/rookImageAtCreation": image(cluster.NodeImage),
+		"ceph.rook.io/cephImageAtCreation": imageAsLabel(cluster.CephImage),
+		"ceph.rook.io/rookImageAtCreation": imageAsLabel(cluster.NodeImage),
 	})}
 
 	describe(pvc, record)

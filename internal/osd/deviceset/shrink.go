@@ -12,12 +12,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Surplus returns the members of a set beyond its count, in the order in which they go: those that are
-// leaving anyway, those without a Deployment, those that are stopped or have names.RemoveFirstAnnotation, then
-// those of the zone and node with the most members, highest index first.
+// This file chooses the OSDs that are removed when the user lowers a set's count.
+
+// Surplus returns the members of a set beyond its count, in the order in which they are removed. That is by removalPriority,
+// then from the zone and the node with the most members, and then by highest index. One member always stays, even with a count
+// of 0.
 //
-// It returns none for an invalid set, or one whose count has not included all members since this
-// CephCluster adopted them.
+// It returns none for an invalid set. It also returns none unless the count of this CephCluster has included every member at
+// some time (see Record.CountedBy), so that adopting a set with a count that is too low removes nothing.
 func (in Inventory) Surplus(cl *cephv1.CephCluster, name string) []Member {
 	set, err := Resolve(&cl.Spec, name)
 	members := in.membersOf(name)
@@ -56,7 +58,7 @@ func allCounted(cl *cephv1.CephCluster, members []Member) bool {
 	return anyPVC && !anyUncounted
 }
 
-// zone returns the CRUSH levels below the root and above the host.
+// zone returns the CRUSH levels between the root and the host: "zone=a rack=r" for "root=default host=n1 zone=a rack=r".
 func (m Member) zone() string {
 	_, rest, _ := strings.Cut(m.Volumes.Location, " host=")
 	_, levels, _ := strings.Cut(rest, " ")
@@ -97,6 +99,8 @@ func (in Inventory) Requests(cl *cephv1.CephCluster) map[string]string {
 		surplus := in.Surplus(cl, set.Name)
 		for i, member := range surplus {
 			if member.Deployment != nil {
+				// Each request has its own limit. If 6 members shrink to 3, the limits are 6, 5 and 4, so raising the count to 4
+				// revokes only the request of the member that would go last.
 				requests[member.Deployment.Name] = spec.ShrinkRequest(set.Count + len(surplus) - i)
 			}
 		}
