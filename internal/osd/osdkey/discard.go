@@ -18,15 +18,16 @@ func Discarded(secret metav1.Object) bool {
 	return secret.GetAnnotations()[names.DiscardKeyAnnotation] == DiscardConfirmation
 }
 
-// HasKey reports whether DeletePVC discards a key with the PVC.
+// HasKey reports whether DeletePVC discards a key with the PVC: it is an encrypted data PVC without the do-not-reconcile label.
 func HasKey(pvc *corev1.PersistentVolumeClaim) bool {
 	return pvc.Labels["encrypted"] == "true" && !kube.Skipped(pvc)
 }
 
-// DeletePVC returns the action that deletes an OSD's PVC, unless that has changed since it was read.
-// Use it only if the data was destroyed with confirmation, or never existed.
+// DeletePVC returns the action that deletes an OSD's PVC, unless the PVC has changed since it was read. Use it only if the
+// data was destroyed with confirmation, or never existed.
 //
-// If the PVC HasKey, the key is first marked for deletion, and a PVC that is deleted already loses its finalizer.
+// If HasKey is true, the action first annotates the key's Secret to permit its deletion. If such a PVC is terminating already,
+// the action then removes its finalizer instead of deleting it again.
 func DeletePVC(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	var remove kit.Action = kit.Delete{Object: pvc}
 	if !HasKey(pvc) {

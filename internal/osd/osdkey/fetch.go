@@ -12,8 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// Keys returns the keys that a Secret's data leads to, by wire.CurrentKey and wire.NextKey. There
-// is at least one. Those of Record.Later are named wire.NextKey with a hyphen and a number.
+// Keys reads the keys that may open an OSD's volumes, given the data of its Secret. They are returned by file name:
+// wire.CurrentKey, wire.NextKey during a rotation, and for those of Record.Later, wire.NextKey with a hyphen and a number.
+// Without an error, there is at least one key.
 func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[string]string, error) {
 	record, err := Parse(data)
 	if err != nil {
@@ -30,6 +31,7 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 	defer store.Close(ctx)
 
 	keys := map[string]string{}
+	// files and the list in the loop correspond by index.
 	files := []string{wire.NextKey, wire.CurrentKey}
 	for i, ref := range []*kms.Ref{record.Next, &record.Current} {
 		if ref == nil {
@@ -51,7 +53,8 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 		return nil, failed(kms.ErrNotFound)
 	}
 
-	later, _, _ := record.Later(ctx, store) // a credential that is limited to the current key must still start the OSD
+	// The error is ignored, because a KMS credential that may read only the current key must still start the OSD.
+	later, _, _ := record.Later(ctx, store)
 	for i, key := range later {
 		keys[fmt.Sprintf("%s-%d", wire.NextKey, i)] = key
 	}
@@ -60,7 +63,8 @@ func Keys(ctx context.Context, dial kms.Dial, data map[string][]byte) (map[strin
 
 // Fetch writes the Keys of a mounted Secret to keyDir.
 func Fetch(ctx context.Context, dial kms.Dial, secretDir, keyDir string) error {
-	// The kubelet updates a mounted Secret by replacing the directory that its files link to.
+	// The kubelet updates a mounted Secret by replacing the directory that its files link to. The link is resolved once, so
+	// that all fields are read from the same version of the Secret.
 	recordPath, err := filepath.EvalSymlinks(filepath.Join(secretDir, RecordField))
 	if err != nil {
 		return fmt.Errorf("the operator has not set up the key's Secret yet: %w", err)

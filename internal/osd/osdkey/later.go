@@ -15,8 +15,8 @@ const maxLaterKeys = 2000
 
 var numberedName = regexp.MustCompile(`^(.+)-key([0-9]{1,9})$`)
 
-// After returns the key that follows another. Rotated keys are numbered without gaps, so that the Secret of any
-// backup, or the name of the PVC alone, leads to all later ones.
+// After returns the name of the key that a rotation introduces after ref: NAME is followed by NAME-key2, NAME-key3 and so on.
+// The numbers have no gaps, so that the Secret from any backup, or the name of the PVC alone, leads to all later keys.
 func After(ref kms.Ref) kms.Ref {
 	match := numberedName.FindStringSubmatch(ref.Name)
 	if match == nil {
@@ -27,8 +27,9 @@ func After(ref kms.Ref) kms.Ref {
 	return kms.Ref{Name: fmt.Sprintf("%s-key%d", match[1], number+1)}
 }
 
-// Later returns the keys that a KMS has after the current one, and the first unused name. Such keys come from
-// rotations that the record has missed, or from those of a clone. With an error, it returns the keys read so far.
+// Later returns the keys that a KMS has after the current one, and the first unused name. Such keys exist if the record was
+// restored from a backup that predates a rotation, or if a clone of the cluster has rotated the key. With an error, Later
+// returns the keys read so far.
 func (r Record) Later(ctx context.Context, store kms.Store) (keys []string, unused kms.Ref, _ error) {
 	ref := After(r.Current)
 	if r.KMS.Provider() == kms.Secrets {

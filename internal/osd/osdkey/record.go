@@ -44,18 +44,18 @@ const (
 
 // Values of names.KeyStateLabel.
 const (
-	Pending  = "Pending"
-	Ready    = "Ready"
-	Rotating = "Rotating"
-	Orphaned = "Orphaned"
+	Pending  = "Pending"  // the key has no record yet, or is still to be generated
+	Ready    = "Ready"    // the key could be read, and its volumes have not rejected it
+	Rotating = "Rotating" // as Ready, with a rotation under way
+	Orphaned = "Orphaned" // nothing uses the key
 )
 
 // SecretName returns the name of the Secret for an OSD's data PVC.
 func SecretName(pvc string) string { return kms.Prefix + pvc }
 
-// Record says where the keys of an OSD are. A key is named here before it is stored,
-// so no crash loses one. Pods keep their operator image across updates, so
-// earlier releases must be able to read it.
+// Record says where the keys of an OSD are. A key's name is recorded here before the key is stored, so that a crash in
+// between loses no key. Earlier releases must be able to read the record, because a pod keeps the operator image with which
+// it fetches the key when the operator is updated.
 type Record struct {
 	KMS     kms.Config `json:"kms,omitzero"`
 	Current kms.Ref    `json:"current"`
@@ -82,7 +82,8 @@ func Parse(data map[string][]byte) (Record, error) {
 	return record, nil
 }
 
-// Open connects to the store of a record's keys. Without a KMS, it reads and modifies data.
+// Open connects to the store of a record's keys. data is the data of the Secret. Without a KMS, the keys are in data itself,
+// and the returned store reads and modifies that map.
 func (r Record) Open(ctx context.Context, dial kms.Dial, data map[string][]byte) (kms.Store, error) {
 	if r.KMS.Provider() == kms.Secrets {
 		return inline{data, r.Current.Name}, nil
@@ -132,8 +133,8 @@ func KMSFailing(cl *cephv1.CephCluster) bool {
 // Unavailable is the message for an OSD that waits for its key.
 const Unavailable = "its encryption key is not available (see status.components.encryption)"
 
-// Available returns the data PVCs whose keys could be read at the latest check, and were not rejected
-// by their volumes. No other may be formatted, or have its OSD restarted.
+// Available returns the data PVCs whose keys could be read at the latest check, and were not rejected by their volumes. An
+// encrypted PVC that is not among them must not be formatted, and its OSD must not be restarted.
 func Available(ctx context.Context, from client.Reader, namespace string) (sets.Set[string], error) {
 	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
@@ -151,8 +152,9 @@ func Available(ctx context.Context, from client.Reader, namespace string) (sets.
 // the previous one replaced, and by then yesterday's backup must no longer need that key.
 const RotationInterval = 48 * time.Hour
 
-// Untested returns the data PVCs whose Secrets may come from a backup so old that rotations have removed
-// their keys since. Their running OSDs must not stop before the next check.
+// Untested returns the data PVCs whose keys were last tested on their volumes at least RotationInterval ago. Their Secrets may
+// come from a backup so old that rotations have removed their keys since, so their running OSDs must not stop before the next
+// check.
 func Untested(ctx context.Context, from client.Reader, namespace string, now time.Time) (sets.Set[string], error) {
 	secrets, err := kube.List(ctx, from, &corev1.SecretList{}, client.InNamespace(namespace), client.HasLabels{names.KeyStateLabel})
 	pvcs := sets.New[string]()
