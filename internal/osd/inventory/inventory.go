@@ -30,7 +30,8 @@ type OSD struct {
 	Workload Workload
 }
 
-// CurrentDisk returns the record of the Deployment's disk. It prefers the node's report, because the disk's name can have changed since.
+// CurrentDisk returns the record of the disk that the OSD's Deployment was made for. It prefers the node's report to the copy
+// on the Deployment, because the disk's name can have changed since.
 func (o OSD) CurrentDisk() reports.Record {
 	own := o.Workload.Record
 	for _, disk := range o.Disks {
@@ -69,7 +70,8 @@ type Workload struct {
 // Exists reports whether the OSD has a Deployment.
 func (w Workload) Exists() bool { return w.Deployment != nil }
 
-// Scanned reports whether Record is the operator's own. Rook's record names no disk.
+// Scanned reports whether Record is one that this operator has written. Otherwise there is none, or it is Rook's, which names
+// no disk.
 func (w Workload) Scanned() bool { return w.Record.UUID != "" && !w.Record.Unscanned }
 
 // Rows holds the OSDs by ID. An ID of which nothing is known has the zero row.
@@ -116,7 +118,8 @@ func keepParts(record, before reports.Record) reports.Record {
 		return record
 	}
 
-	// A disk that has come since then may be the successor of that device.
+	// Neighbors lists the unused disks that were there already, and so are no replacement. The earlier list is kept when a part
+	// is lost, because a disk that has been added since then may be the replacement of the failed device.
 	lostDB := record.DB == nil && before.DB != nil
 	lostWAL := record.WAL == nil && before.WAL != nil
 	if lostDB || lostWAL {

@@ -27,11 +27,13 @@ func encode(v any) string {
 
 func disk(id int, uuid string) wire.OSD { return wire.OSD{ID: id, UUID: uuid, FSID: fsid} }
 
+// report sets the OSDs that a node reports.
 func (o Objects) report(node string, osds ...wire.OSD) {
 	name := spec.StatusMap(node)
 	o.Reports[name] = &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name}, Data: map[string]string{reports.OSDsKey: encode(osds)}}
 }
 
+// deploy adds the Deployment of an OSD, pinned to host, and returns it.
 func (o Objects) deploy(host string, osd wire.OSD) *appsv1.Deployment {
 	d := &appsv1.Deployment{}
 	d.Name = spec.Name(osd.ID)
@@ -54,12 +56,14 @@ func oneOSD() Objects {
 	return o
 }
 
+// A row has every disk of this cluster with its ID, also from a node that is gone. An unreadable report is left out and named.
 func TestDisksOfARow(t *testing.T) {
 	objects := oneOSD()
 	objects.report("n1", disk(0, "b"), disk(0, "a"), wire.OSD{UUID: "c", FSID: "theirs"})
 	objects.report("gone", disk(0, "a"))
 	objects.report("broken")
 	objects.Reports[spec.StatusMap("broken")].Data[reports.OSDsKey] = "{"
+
 	rows, unreadable := new(Parser).Join(objects, fsid)
 	want := []reports.Record{
 		{OSD: disk(0, "a"), Node: "gone", Host: "gone", NodeGone: true},
@@ -92,12 +96,14 @@ func TestLostPartsAreKeptOnlyForTheSameDisk(t *testing.T) {
 	}
 }
 
+// osd.0 has this operator's record, osd.1 has only Rook's, and osd.2 has none.
 func TestRooksRecordIsNotScanned(t *testing.T) {
 	objects := oneOSD()
 	d := objects.deploy("h1", disk(1, "b"))
 	d.Annotations = nil
 	d.Spec.Template.Spec.Containers = []corev1.Container{{Env: []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: "b"}}}}
 	objects.deploy("h1", disk(2, "c")).Annotations = nil
+
 	rows := new(Parser).Workloads(objects.Deployments)
 	var got []string
 	for _, id := range rows.IDs() {
@@ -108,7 +114,8 @@ func TestRooksRecordIsNotScanned(t *testing.T) {
 	}
 }
 
-// No object has a resourceVersion, so only its content can tell the parser of a change.
+// After each change, a parser with a cache must return the same rows as one without, and parse only the texts that are new. No
+// object has a resourceVersion, so only its content can tell the parser of a change.
 func TestRememberedRowsEqualFreshOnes(t *testing.T) {
 	objects := oneOSD()
 	parser := &Parser{}
@@ -117,17 +124,17 @@ func TestRememberedRowsEqualFreshOnes(t *testing.T) {
 		change func()
 		parses int
 	}{
-		{"the first join", func() {}, 2},
-		{"no change", func() {}, 0},
-		{"another key of the report", func() { objects.Reports[spec.StatusMap("n1")].Data["devices"] = "[]" }, 0},
-		{"a new disk", func() { objects.report("n1", disk(0, "b")) }, 1},
-		{"its Deployment", func() { objects.deploy("h1", disk(0, "b")) }, 1},
-		{"another host", func() { objects.deploy("h2", disk(0, "b")) }, 0},
-		{"the same text from another node", func() { objects.report("n2", disk(0, "b")) }, 1},
-		{"a deleted node", func() { delete(objects.Nodes, "n1") }, 0},
-		{"a stale read", func() { objects.report("n1", disk(0, "a")) }, 1},
-		{"a damaged record", func() { objects.Deployments[0].Annotations[names.OSDRecordAnnotation] = "{" }, 1},
-		{"a deleted Deployment", func() { delete(objects.Deployments, 0) }, 0},
+		{name: "the first join", parses: 2, change: func() {}},
+		{name: "no change", parses: 0, change: func() {}},
+		{name: "another key of the report", parses: 0, change: func() { objects.Reports[spec.StatusMap("n1")].Data["devices"] = "[]" }},
+		{name: "a new disk", parses: 1, change: func() { objects.report("n1", disk(0, "b")) }},
+		{name: "its Deployment", parses: 1, change: func() { objects.deploy("h1", disk(0, "b")) }},
+		{name: "another host", parses: 0, change: func() { objects.deploy("h2", disk(0, "b")) }},
+		{name: "the same text from another node", parses: 1, change: func() { objects.report("n2", disk(0, "b")) }},
+		{name: "a deleted node", parses: 0, change: func() { delete(objects.Nodes, "n1") }},
+		{name: "a stale read", parses: 1, change: func() { objects.report("n1", disk(0, "a")) }},
+		{name: "a damaged record", parses: 1, change: func() { objects.Deployments[0].Annotations[names.OSDRecordAnnotation] = "{" }},
+		{name: "a deleted Deployment", parses: 0, change: func() { delete(objects.Deployments, 0) }},
 	} {
 		step.change()
 		before := parser.Parses()
@@ -142,6 +149,7 @@ func TestRememberedRowsEqualFreshOnes(t *testing.T) {
 	}
 }
 
+// The join caches a report and a Deployment. Only the Deployment is looked up during the next two periods, so only it is kept.
 func TestUnusedResultsAreForgotten(t *testing.T) {
 	parser := &Parser{}
 	parser.Join(oneOSD(), fsid)

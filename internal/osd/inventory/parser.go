@@ -12,13 +12,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
-// Parser builds rows, and remembers the records that it has parsed for all controllers of a process.
+// Parser builds rows. It caches the records that it has parsed, for all controllers of a process.
 //
-// It reuses a result only for exactly the same text, so it is never staler than the object that it is given.
-// Unlike kit.Memo, it may therefore serve a live recheck. The zero value is usable, and nil remembers nothing.
+// A cached result is reused only for exactly the same text, so it is never staler than the object that is passed in. Unlike
+// kit.Memo, the cache is therefore safe for the live check before a destructive step. The zero value is usable, and a nil
+// Parser caches nothing.
 type Parser struct {
 	mu sync.Mutex
-	// recent holds the results used since rotated, and older those of the period before.
+	// The cache has two generations. recent holds the results used since the time rotated, and older those of the period
+	// before. Each rotation drops older, so the results of deleted objects go away.
 	recent, older map[source]*parsed
 	rotated       time.Time
 	parses        int
@@ -47,7 +49,7 @@ func (p *Parser) Parses() int {
 	return p.parses
 }
 
-// report is reports.Records.
+// report is reports.Records with the cache.
 func (p *Parser) report(cm *corev1.ConfigMap) ([]reports.Record, error) {
 	from := source{namespace: cm.Namespace, name: cm.Name, isReport: true}
 	return p.parse(from, cm.Data[reports.OSDsKey], func() ([]reports.Record, error) { return reports.Records(cm) })
@@ -81,7 +83,7 @@ func (p *Parser) parse(from source, text string, decode func() ([]reports.Record
 	return records, err
 }
 
-// lookup returns the latest result for an object, or nil. It forgets those of deleted objects as time passes.
+// lookup returns the latest result for an object, or nil, and marks it as used. It also rotates the generations when due.
 func (p *Parser) lookup(from source, now time.Time) *parsed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
