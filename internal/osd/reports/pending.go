@@ -8,8 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// ScanInput returns slots without the saved disk lists. Those lists are scan results, so saving
-// them must not trigger another scan.
+// ScanInput returns a copy of slots, the OSDs that await a new disk, without their lists of the disks that were there before.
+// Those lists are the results of a scan, so saving them must not trigger another scan.
 func ScanInput(slots []wire.Pending) []wire.Pending {
 	input := slices.Clone(slots)
 	for i := range input {
@@ -30,7 +30,8 @@ func PendingHash(slots []wire.Pending) string {
 	return names.Hash(string(encoded))[:16]
 }
 
-// PreservedLabels returns the report labels that the next writer must preserve.
+// PreservedLabels returns the labels of a status ConfigMap that the next Job to write it must keep. Those are all but app and
+// status, which every report has.
 func PreservedLabels(labels map[string]string) map[string]string {
 	preserved := map[string]string{}
 	for key, value := range labels {

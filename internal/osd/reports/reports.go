@@ -96,11 +96,12 @@ func decodeList[T any](cm *corev1.ConfigMap, key string, decode func([]byte) (T,
 		all = append(all, entry)
 	}
 
+	// The closing bracket is read too, so that a truncated list is an error.
 	_, err := decoder.Token()
 	return all, err
 }
 
-// OSD decodes an OSD that a node has reported. It drops the PVCs, which only the operator records,
+// OSD decodes an OSD that a node has reported. It drops any PVCs that the report names. Only the operator may record those,
 // because they decide which volumes and which key a pod on that node gets.
 func OSD(text []byte) (osd wire.OSD, err error) {
 	if len(text) > maxOSDBytes {
@@ -118,6 +119,8 @@ func OSD(text []byte) (osd wire.OSD, err error) {
 // Record is an OSD that a node has found on its disks.
 type Record struct {
 	wire.OSD
+	// Node is the name of the node, and Host is its kubernetes.io/hostname label. If only one of them is known, it stands in
+	// for the other. See OnHost for a portable OSD.
 	Node, Host string
 	// NodeGone is true if the Node no longer exists.
 	NodeGone bool
@@ -211,8 +214,8 @@ func Replaced(cm *corev1.ConfigMap, osd int) []*wire.Replaced {
 	return all
 }
 
-// StatusMapOf returns a node's status ConfigMap for OSDs that a restore has found there. It answers no request, so the
-// node is still scanned.
+// StatusMapOf builds a node's status ConfigMap for OSDs that a restore has found there. It lacks the label with the hash of
+// a request, so the operator still scans the node.
 func StatusMapOf(namespace, node string, osds []wire.OSD) *corev1.ConfigMap {
 	list, _ := json.Marshal(osds) // plain values
 	return &corev1.ConfigMap{
@@ -224,10 +227,11 @@ func StatusMapOf(namespace, node string, osds []wire.OSD) *corev1.ConfigMap {
 	}
 }
 
-// KeepOtherCluster returns the way to keep the data of another cluster, whose fsid a node has reported. It comes before any
+// KeepOtherCluster returns advice on how to keep the data of another cluster, whose fsid a node has reported. Put it before any
 // advice that leads to the wipe of that cluster's disks.
 func KeepOtherCluster(cl *cephv1.CephCluster, fsid string) advice.Text {
-	// A restore gives up the present cluster, so it is offered only while that is empty.
+	// A restore gives up the present cluster, so the command is offered only while that is empty. The fsid comes from an untrusted
+	// node, so it is put into a command only if it is a UUID.
 	hasOSDs := cl.Status.OSD != nil && cl.Status.OSD.Total > 0
 	if hasOSDs || uuid.Validate(fsid) != nil {
 		return "to keep the other cluster's data, leave its disks out of spec.storage, and to restore it, see " +
