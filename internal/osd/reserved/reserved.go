@@ -21,7 +21,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// ReadVolumes reads the PersistentVolumes whose devices the due nodes must leave alone.
+// ReadVolumes returns, by node name, the PersistentVolumes whose devices a Job on that node must leave alone. due names the
+// nodes that are about to get a Job, and only those are in the result.
 func ReadVolumes(ctx context.Context, live client.Reader, due []string, nodes []corev1.Node) (map[string][]wire.PersistentVolume, error) {
 	if len(due) == 0 {
 		return nil, nil
@@ -72,6 +73,7 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 		}
 	}
 
+	// The device of an attached volume has no standard name, so everything that may identify it is collected.
 	for _, attachment := range attachments {
 		name := volumeName(&attachment)
 		metadata := attachment.Status.AttachmentMetadata
@@ -80,7 +82,7 @@ func VolumesOn(node *corev1.Node, pvs []corev1.PersistentVolume, attachments []s
 			volume.IDs = append(volume.IDs, path.Base(handle(&pvs[i].Spec)))
 		}
 
-		// The other entries are the driver's own, and may be credentials.
+		// Only the metadata keys that identify a device are copied. The other entries are the driver's own, and may be credentials.
 		for _, key := range slices.Sorted(maps.Keys(metadata)) {
 			switch strings.ToLower(key) {
 			case "devicepath":

@@ -14,11 +14,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// Node n1 must spare the local, hostPath and iSCSI volumes, and the CSI volume that is attached to it, but no other CSI volume.
 func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 	store, err := kittest.NewStore(scheme.Scheme)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var objects []client.Object
 	for name, source := range map[string]corev1.PersistentVolumeSource{
 		"local":      {Local: &corev1.LocalVolumeSource{Path: "/dev/xb"}},
@@ -41,11 +43,12 @@ func TestEveryVolumeThatMayBeADeviceIsKept(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	got, err := ReadVolumes(t.Context(), store.Client(), []string{"n1"}, []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, {ObjectMeta: metav1.ObjectMeta{Name: "n2"}}})
 	want := map[string][]wire.PersistentVolume{"n1": {
 		{Name: "host", Path: "/dev/xc"}, {Name: "local", Path: "/dev/xb"}, {Name: "san", IDs: []string{"iqn.1"}}, {Name: "here", IDs: []string{"here", "vol-1"}},
 	}}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
-		t.Errorf("%v\n%s", err, diff)
+		t.Errorf("ReadVolumes: error %v, volumes (-want +got):\n%s", err, diff)
 	}
 }
