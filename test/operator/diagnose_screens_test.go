@@ -223,6 +223,19 @@ func TestStatusAndWhyFitAScreen(t *testing.T) {
 	}
 }
 
+// The daemons that are evicted already are down because of the cordon, so the node is both the subject and the cause.
+func TestWhyNodeNamesTheBudgetThatBlocksAHalfFinishedDrain(t *testing.T) {
+	w := newShop(t)
+	w.drainNode()
+	w.settle()
+
+	// The operator's budget now lets the node's other OSD go, but a budget of the user's still holds it.
+	w.create(`{apiVersion: policy/v1, kind: PodDisruptionBudget, metadata: {name: keep, namespace: rook-ceph},
+  spec: {maxUnavailable: 0, selector: {matchLabels: {ceph-osd-id: "3"}}}}`)
+
+	w.contains(w.answerAbout("node/n2"), "Cause: Node n2: cordoned", "PodDisruptionBudget keep: blocks the eviction of pod rook-ceph-osd-3")
+}
+
 // Renaming a pool in a chart's values deletes the old one. Its conditions then stay as they were.
 func TestWarningDoesNotHideThatAPoolIsBeingDeleted(t *testing.T) {
 	w := newShop(t)

@@ -164,8 +164,10 @@ func (f *Finding) affectedBy(root Finding, roots []Finding, above []*Finding) (a
 	if f.State == Warning {
 		above = slices.DeleteFunc(slices.Clone(above), (*Finding).isProblem)
 	}
+
+	// The search goes on below the cause, which can be there again: a cordoned node keeps its OSD down, which blocks its drain.
 	if f.became(root) {
-		return above
+		affected = slices.Clone(above)
 	}
 
 	isTroubled := (f.State == Problem || f.State == Warning) && !f.inherits
