@@ -130,7 +130,12 @@ func notInMaintenance(_ Observed, cl *cephv1.CephCluster, suspect *suspect) *exp
 	if !slices.Contains(downtime.Nodes(cl), suspect.Name) {
 		return nil
 	}
-	return &explanation{"InMaintenance", "it is in maintenance", fenceHint(cl, suspect.Name)}
+
+	if len(suspect.HeldVolumes) == 0 {
+		hint := fmt.Sprintf("start it when the work is done, and then run kubectl castellan -n %s node maintenance stop %s", cl.Namespace, suspect.Name)
+		return &explanation{"InMaintenance", "it is in maintenance", hint}
+	}
+	return &explanation{"InMaintenance", "it is in maintenance and holds volume " + kit.Few(suspect.HeldVolumes), fenceHint(cl, suspect.Name)}
 }
 
 // domainOf returns a node's zone, or else its name.

@@ -31,6 +31,7 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 	})
 	unused := len(suspect.HeldVolumes) == 0 && !hasDaemons
 	timeout := cl.Spec.NodeFencing.Timeout
+	maintenance := notInMaintenance(s, cl, suspect)
 
 	// A release without a fence comes first, because it puts data at risk even if the node is not lost or holds no volume any more.
 	switch {
@@ -48,6 +49,10 @@ func (s Observed) describeUnfenced(cl *cephv1.CephCluster, suspect *suspect) dec
 
 	case !isLost(node) || unused:
 		return decision{}
+
+	// A node in maintenance is expected back, so neither the advice to remove it nor the timeout applies.
+	case maintenance != nil:
+		result.Explanation = *maintenance
 
 	case len(suspect.HeldVolumes) == 0:
 		result.Explanation = explanation{"Unreachable", "it is unreachable; it runs Ceph daemons, but uses no volume of this cluster",
