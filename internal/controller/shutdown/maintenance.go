@@ -170,7 +170,7 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 			Status:  metav1.ConditionTrue,
 			Reason:  "InMaintenance",
 			Message: problem,
-			Hint:    "run kubectl castellan -n " + cl.Namespace + " node maintenance stop NODE to end it",
+			Hint:    "to end it, run kubectl castellan -n " + cl.Namespace + " node maintenance stop NODE",
 		}
 	}
 	return plan

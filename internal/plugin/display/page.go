@@ -161,6 +161,8 @@ type Field struct {
 	Label, Value string
 	// Severity colors the value.
 	Severity Severity
+	// Remedy, if set, is written below the value.
+	Remedy string
 }
 
 // Fields writes each value next to its label. The values are aligned, and wrap within their column.
@@ -171,7 +173,9 @@ func (p Page) Fields(fields ...Field) {
 	}
 
 	for _, field := range fields {
-		p.Labeled(Plain, field.Label, columns).Marked(field.Severity, field.Value)
+		body := p.Labeled(Plain, field.Label, columns)
+		body.Marked(field.Severity, field.Value)
+		body.Remedy(field.Remedy)
 	}
 }
 

@@ -109,12 +109,18 @@ func (v View) healthFields() []display.Field {
 	}
 
 	if stop := cephv1.FindCondition(status.Conditions, names.ConditionStopped); stop != nil {
-		fields = append(fields, display.Field{Label: "Stop", Value: stop.Message, Severity: display.Warning})
+		fields = append(fields, v.conditionField("Stop", stop))
 	}
 	if maintenance := cephv1.FindCondition(status.Conditions, names.ConditionNodeMaintenance); maintenance != nil {
-		fields = append(fields, display.Field{Label: "Maintenance", Value: maintenance.Message, Severity: display.Warning})
+		fields = append(fields, v.conditionField("Maintenance", maintenance))
 	}
 	return fields
+}
+
+// conditionField shows the message of a condition as a warning, and its remedy below that.
+func (v View) conditionField(label string, condition *cephv1.Condition) display.Field {
+	message, hint := cephv1.SplitHint(condition.Message)
+	return display.Field{Label: label, Value: message, Severity: display.Warning, Remedy: plugin.ForUser(hint, v.Cluster.Namespace)}
 }
 
 // healthField names Ceph's health checks only by their codes, because the causes explain them.

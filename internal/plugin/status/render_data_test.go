@@ -1,9 +1,14 @@
 package status
 
 import (
+	"regexp"
+	"strings"
 	"testing"
 
+	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephstatus "github.com/castellan-storage/castellan/internal/ceph/status"
+	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
 // Ceph calls a PG clean even if a scrub has found a bad copy in it.
@@ -13,6 +18,25 @@ func TestDamagedPGsAreNotCalledClean(t *testing.T) {
 		field := dataField([]cephstatus.StateCount{{State: "active+clean", Count: 32}, {State: state, Count: 1}})
 		if field.Value != want {
 			t.Errorf("with a PG that is %s, Data is %q, want %q", state, field.Value, want)
+		}
+	}
+}
+
+func TestCommandsOfStopAndMaintenanceHaveTheirOwnLine(t *testing.T) {
+	message := cephv1.WithHint("it waits", "to go on, run kubectl castellan -n ns cluster stop --force")
+	view := View{Cluster: &cephv1.CephCluster{}}
+	view.Cluster.Status.Conditions = []cephv1.Condition{
+		{Type: names.ConditionStopped, Message: message},
+		{Type: names.ConditionNodeMaintenance, Message: message},
+	}
+
+	var out strings.Builder
+	display.NewPage(&out).Fields(view.healthFields()...)
+
+	for _, label := range []string{"Stop", "Maintenance"} {
+		want := label + ` +it waits\n +to go on, run\n +kubectl castellan -n ns cluster stop --force\n`
+		if !regexp.MustCompile(want).MatchString(out.String()) {
+			t.Errorf("the fields are:\n%s\nwant a match of %q", &out, want)
 		}
 	}
 }
