@@ -14,8 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// readAdoption reads the adoption record of a cluster that another operator has created. If the record is missing or lost,
-// the current spec and nodes count as the adopted ones. selected are the nodes that the current spec selects.
+// readAdoption reads the adoption record of a cluster that another operator has created, and computes which disks the spec
+// selected on each node at the time of the adoption. Such disks need the user's consent if the other operator left them unused.
+//
+// If the record is missing or lost, the current spec and nodes count as the adopted ones.
+// selected are the nodes that the current spec selects.
 func (c *Provisioner) readAdoption(
 	ctx context.Context, cl *cephv1.CephCluster, nodes []corev1.Node, hostLabel string, selected []selection.Node,
 ) (scan.Adoption, error) {
@@ -31,40 +34,42 @@ func (c *Provisioner) readAdoption(
 		adopted = currentStorage(cl, nodes)
 	}
 
-	spec := cl.Spec
-	spec.Storage = adopted.Storage
-	spec.Placement = adopted.Placement
-	original := selection.Resolve(&spec, nodes, hostLabel)
+	adoptedSpec := cl.Spec
+	adoptedSpec.Storage = adopted.Storage
+	adoptedSpec.Placement = adopted.Placement
+	atAdoption := selection.Resolve(&adoptedSpec, nodes, hostLabel)
 
 	selections := map[string]wire.Selection{}
-	machines := map[string]bool{}
+	adoptedMachines := map[string]bool{}
 	for _, node := range adopted.Nodes {
-		machines[node.Machine] = node.Machine != ""
+		adoptedMachines[node.Machine] = node.Machine != ""
 	}
 
 	// A node that has a new name is recognized by its machine.
 	for _, node := range selected {
 		recorded := adopted.Nodes[node.Name]
-		renamed := recorded.Machine == "" && machines[machineHash(node.Machine)]
+		renamed := recorded.Machine == "" && adoptedMachines[machineHash(node.Machine)]
 		if renamed {
 			adopted.Nodes[node.Name] = recorded // adds the new name, so the node counts as adopted
 			selections[node.Name] = node.Selection
 		}
 
-		// An edit that only makes the spec valid selects nothing new.
-		wasInvalid := slices.ContainsFunc(original.Problems, func(p selection.Problem) bool { return p.Node == "" || p.Node == node.Name })
+		// If the spec was invalid at the adoption, it selected nothing. The edit that repairs it is no consent to use more disks,
+		// so the current selection counts as the adopted one.
+		wasInvalid := slices.ContainsFunc(atAdoption.Problems, func(p selection.Problem) bool { return p.Node == "" || p.Node == node.Name })
 		if wasInvalid {
 			selections[node.Name] = node.Selection
 		}
 	}
 
-	for _, node := range original.Nodes {
+	for _, node := range atAdoption.Nodes {
 		selections[node.Name] = node.Selection
 	}
 
 	return scan.Adoption{Record: adopted, Stored: stored, Selections: selections}, nil
 }
 
+// currentStorage returns a new adoption record with the current spec and nodes.
 func currentStorage(cl *cephv1.CephCluster, nodes []corev1.Node) scan.AdoptedStorage {
 	storage := scan.AdoptedStorage{Storage: cl.Spec.Storage, Placement: cl.Spec.Placement, Nodes: map[string]scan.AdoptedNode{}}
 	storage.Storage.StorageClassDeviceSets = nil

@@ -16,7 +16,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// deviceClasses returns the classes in a CRUSH tree by OSD ID. An OSD that has not booted is stray.
+// deviceClasses returns the device classes in a CRUSH tree by OSD ID. Ceph lists an OSD that has not booted under Stray.
 func deviceClasses(tree cephosd.Tree) map[int]string {
 	classes := map[int]string{}
 	for _, nodes := range [][]cephosd.Node{tree.Nodes, tree.Stray} {
@@ -27,8 +27,8 @@ func deviceClasses(tree cephosd.Tree) map[int]string {
 	return classes
 }
 
-// labelledClass returns the class on an OSD's Deployment, unless the Deployment is for an earlier disk. The label counts
-// only while Ceph has no class, as between the two commands that change a class.
+// labelledClass returns the device class in the label of an OSD's Deployment, or "" if the Deployment is for an earlier disk.
+// It is the fallback for an OSD without a class in Ceph, such as between `rm-device-class` and `set-device-class`.
 func (s *DaemonObserved) labelledClass(decision plan.Decision) string {
 	if live := s.Deployments[decision.ID]; live != nil && decision.Action != plan.Rebuild {
 		return live.Labels[names.DeviceClassLabel]
@@ -36,12 +36,14 @@ func (s *DaemonObserved) labelledClass(decision plan.Decision) string {
 	return ""
 }
 
+// hasRookPods reports whether a Deployment still runs the pods that Rook created, before or after its adoption.
 func hasRookPods(live *appsv1.Deployment) bool {
 	return rollout.Foreign(live) || live.Annotations[names.AdoptedAnnotation] != ""
 }
 
-// rookResources returns the resources of the class on Rook's pod, if Ceph has another class that the spec
-// has not asked for. Otherwise it returns nil.
+// rookResources returns the value of daemonInputs.rookResources. The spec sets resources by device class, and Rook's pod may be
+// labeled with another class than the OSD has in Ceph. The result is nil if the classes agree, or if the user has asked for
+// the new class with allowDeviceClassUpdate.
 func rookResources(cl *cephv1.CephCluster, resolver *selection.Resolver, osd selection.OSD, settings selection.Settings) *corev1.ResourceRequirements {
 	if osd.Live == nil || !hasRookPods(osd.Live) {
 		return nil
@@ -73,12 +75,13 @@ func (l podLabels) setOn(d *appsv1.Deployment) {
 	}
 }
 
-// keepPodLabels gives want the podLabels with which the pods of live keep running. If they restart
-// anyway, it leaves the labels alone and returns false.
+// keepPodLabels avoids a restart that would only correct podLabels. It looks for the values with which want leaves the pods
+// of live running, and sets them on want. If the pods have to restart anyway, want keeps its correct labels and the result is false.
 func keepPodLabels(want, live *appsv1.Deployment, nodeImage string) bool {
 	correct := podLabelsOf(want)
 	current := podLabelsOf(live)
 
+	// Rook's Deployment has no template hash to compare with.
 	if rollout.Foreign(live) {
 		if rollout.AdoptionRestart(want.Spec.Template.Spec.Containers[0], live) != "" {
 			return false

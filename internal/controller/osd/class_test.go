@@ -1,6 +1,7 @@
 package osd
 
 import (
+	"slices"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -32,23 +33,35 @@ func treeWith(host string, id int) cephosd.Tree {
 	}}
 }
 
-// singleOSD returns a cluster with one raw-mode OSD whose Deployment is live.
-func singleOSD(booted bool, live *appsv1.Deployment) DaemonObserved {
+// newOSD returns a cluster whose only OSD, osd.0, has just been prepared in raw mode on a spinning disk of node n1.
+// It has never booted, and has no Deployment yet.
+func newOSD() DaemonObserved {
 	record := reports.Record{OSD: wire.OSD{ID: 0, UUID: "u", Mode: "raw", Data: wire.Part{Path: "/dev/sdb", Rotational: true}}, Node: "n1", Host: "n1"}
-	observed := DaemonObserved{
-		Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
-		Desired: map[int]*rollout.Recipe{}, MapRead: true,
+	return DaemonObserved{
+		Cluster:   podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i", NodeImage: "n"},
+		Desired:   map[int]*rollout.Recipe{},
+		MapRead:   true,
 		Decisions: []plan.Decision{{ID: 0, Action: plan.Create, Record: record}},
+		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
 	}
-	observed.OSDs = inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u", Booted: booted}}}
-	if booted {
-		observed.Tree = treeWith("n1", 0)
-	}
+}
+
+// bootedOSD returns the cluster of newOSD after the OSD has booted, and has joined the CRUSH tree of treeWith.
+// live is its Deployment, or nil if that has been deleted.
+func bootedOSD(live *appsv1.Deployment) DaemonObserved {
+	observed := newOSD()
+	observed.setCeph(0, inventory.State{UUID: "u", Booted: true})
+	observed.Tree = treeWith("n1", 0)
 	if live != nil {
 		observed.setDeployment(0, live)
 		observed.Decisions[0].Action = plan.Keep
 	}
 	return observed
+}
+
+// treeNode returns the entry of the CRUSH tree with the given name.
+func (s *DaemonObserved) treeNode(name string) *cephosd.Node {
+	return &s.Tree.Nodes[slices.IndexFunc(s.Tree.Nodes, func(n cephosd.Node) bool { return n.Name == name })]
 }
 
 // setDeployment makes d the only Deployment.
@@ -67,12 +80,12 @@ func (s *DaemonObserved) setCeph(id int, state inventory.State) {
 	s.OSDs[id] = o
 }
 
-// build returns the OSD's desired Deployment and whether it requires a restart.
-func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*appsv1.Deployment, bool) {
+// desiredDeployment returns the desired Deployment of osd.0, and whether applying it restarts the OSD.
+func desiredDeployment(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*appsv1.Deployment, bool) {
 	t.Helper()
 	observed.buildDesired(cl)
 	if observed.Desired[0] == nil {
-		t.Fatal(observed.Problems)
+		t.Fatalf("osd.0 has no desired Deployment: %v", observed.Problems)
 	}
 	want := stamped(observed)
 	return want, observed.Deployments[0] != nil && !pods.UpToDate(observed.Deployments[0], want)
@@ -82,36 +95,40 @@ func build(t *testing.T, cl *cephv1.CephCluster, observed DaemonObserved) (*apps
 // and never causes a restart on its own.
 func TestRawOSDDeviceClass(t *testing.T) {
 	cl := &cephv1.CephCluster{}
-	made, _ := build(t, cl, singleOSD(false, nil))
-	if got := made.Labels[names.DeviceClassLabel]; got != "hdd" {
-		t.Errorf("a new OSD on a spinning disk: %q", got)
+	created, _ := desiredDeployment(t, cl, newOSD())
+	if got := created.Labels[names.DeviceClassLabel]; got != "hdd" {
+		t.Errorf("class of a new OSD on a spinning disk = %q, want hdd", got)
 	}
+
 	// A booted OSD whose Deployment was deleted with a previous CephCluster.
-	if taken, _ := build(t, cl, singleOSD(true, nil)); taken.Labels[names.DeviceClassLabel] != "nvme" {
-		t.Errorf("taken up again: %v", taken.Labels)
+	if recreated, _ := desiredDeployment(t, cl, bootedOSD(nil)); recreated.Labels[names.DeviceClassLabel] != "nvme" {
+		t.Errorf("labels of the recreated Deployment = %v, want Ceph's class nvme", recreated.Labels)
 	}
+
 	// A Deployment created before the class was known.
-	old := made.DeepCopy()
-	delete(old.Labels, names.DeviceClassLabel)
-	delete(old.Spec.Template.Labels, names.DeviceClassLabel)
-	pods.Stamp(old, "n")
-	kept, restarts := build(t, cl, singleOSD(true, old))
+	withoutClass := created.DeepCopy()
+	delete(withoutClass.Labels, names.DeviceClassLabel)
+	delete(withoutClass.Spec.Template.Labels, names.DeviceClassLabel)
+	pods.Stamp(withoutClass, "n")
+	kept, restarts := desiredDeployment(t, cl, bootedOSD(withoutClass))
 	if kept.Labels[names.DeviceClassLabel] != "nvme" || kept.Spec.Template.Labels[names.DeviceClassLabel] != "" || restarts {
-		t.Errorf("labels %v, of pods %v, restarts %v", kept.Labels, kept.Spec.Template.Labels, restarts)
+		t.Errorf("labels = %v, pod labels = %v, restarts = %t; want nvme only on the Deployment, and no restart", kept.Labels, kept.Spec.Template.Labels, restarts)
 	}
-	if again, restarts := build(t, cl, singleOSD(true, kept)); again.Labels[names.DeviceClassLabel] != "nvme" || restarts {
-		t.Errorf("the next reconcile: %v, restarts %v", again.Labels, restarts)
+	if again, restarts := desiredDeployment(t, cl, bootedOSD(kept)); again.Labels[names.DeviceClassLabel] != "nvme" || restarts {
+		t.Errorf("next reconcile: labels = %v, restarts = %t; want nvme and no restart", again.Labels, restarts)
 	}
+
+	// Resources for the class do restart the OSD, and its pod then gets the label too.
 	cl.Spec.Resources = cephv1.ResourceSpec{"osd-nvme": {Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("8Gi")}}}
-	more, restarts := build(t, cl, singleOSD(true, kept))
-	if got := more.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || more.Spec.Template.Labels[names.DeviceClassLabel] != "nvme" {
-		t.Errorf("with resources for the class: %s, restarts %v, labels %v", got, restarts, more.Spec.Template.Labels)
+	withResources, restarts := desiredDeployment(t, cl, bootedOSD(kept))
+	if got := withResources.Spec.Template.Spec.Containers[0].Resources.Limits.Memory().String(); got != "8Gi" || !restarts || withResources.Spec.Template.Labels[names.DeviceClassLabel] != "nvme" {
+		t.Errorf("memory limit = %s, restarts = %t, pod labels = %v; want 8Gi, a restart and nvme", got, restarts, withResources.Spec.Template.Labels)
 	}
 }
 
 // A device's initial weight applies to new OSDs and does not restart existing ones.
 func TestDeviceInitialWeight(t *testing.T) {
-	flag := func(d *appsv1.Deployment) string {
+	weightOf := func(d *appsv1.Deployment) string {
 		for _, a := range d.Spec.Template.Spec.Containers[0].Args {
 			if len(a) > len(spec.WeightFlag) && a[:len(spec.WeightFlag)] == spec.WeightFlag {
 				return a[len(spec.WeightFlag):]
@@ -119,22 +136,25 @@ func TestDeviceInitialWeight(t *testing.T) {
 		}
 		return ""
 	}
-	plain := &cephv1.CephCluster{}
-	cl := plain.DeepCopy()
+
+	withoutWeights := &cephv1.CephCluster{}
+	cl := withoutWeights.DeepCopy()
 	cl.Spec.Storage.UseAllNodes = true
 	cl.Spec.Storage.Config = map[string]string{"initialWeight": "2"}
 	cl.Spec.Storage.Devices = []cephv1.Device{{Name: "sda", Config: map[string]string{"initialWeight": "3"}}, {Name: "sdb", Config: map[string]string{"initialWeight": "0.5"}}}
-	made, _ := build(t, cl, singleOSD(false, nil))
-	if got := flag(made); got != "0.5" {
-		t.Errorf("a new OSD: %q", got)
+	created, _ := desiredDeployment(t, cl, newOSD())
+	if got := weightOf(created); got != "0.5" {
+		t.Errorf("weight of a new OSD = %q, want the 0.5 of its device", got)
 	}
-	if again, restarts := build(t, cl, singleOSD(true, made)); flag(again) != "0.5" || restarts {
-		t.Errorf("the next reconcile: %q, restarts %v", flag(again), restarts)
+	if again, restarts := desiredDeployment(t, cl, bootedOSD(created)); weightOf(again) != "0.5" || restarts {
+		t.Errorf("next reconcile: weight = %q, restarts = %t; want 0.5 and no restart", weightOf(again), restarts)
 	}
-	before, _ := build(t, plain, singleOSD(false, nil))
+
+	// An OSD that was created before its device had a weight does not get one.
+	existing, _ := desiredDeployment(t, withoutWeights, newOSD())
 	cl.Spec.Storage.Config = nil
-	if again, restarts := build(t, cl, singleOSD(true, before)); flag(again) != "" || restarts {
-		t.Errorf("one that was there before: %q, restarts %v", flag(again), restarts)
+	if again, restarts := desiredDeployment(t, cl, bootedOSD(existing)); weightOf(again) != "" || restarts {
+		t.Errorf("existing OSD: weight = %q, restarts = %t; want none and no restart", weightOf(again), restarts)
 	}
 }
 

@@ -52,28 +52,52 @@ func DaemonOptions() kit.Options {
 	}
 }
 
-// DaemonObserved is the input to the daemon controller's plan.
+// DaemonObserved is the input to the daemon controller's plan. Maps with int keys are indexed by OSD ID.
 type DaemonObserved struct {
-	Now         time.Time
-	Cluster     podspec.Cluster
-	Unreachable string
+	// The first group of fields is read from Kubernetes.
+
+	Now     time.Time
+	Cluster podspec.Cluster
+	// HostLabel is the label that spec.storage.nodes refers to; "" means kubernetes.io/hostname.
+	HostLabel string
+	// Soak is the operator setting RolloutSoak.
+	Soak time.Duration
+	// Objects adds the fields Deployments, Nodes, Reports (the results of device scans) and Sets (the PVCs of device sets).
 	inventory.Objects
-	// OSDs has Ceph's state if MapRead is true.
-	OSDs    inventory.Rows
+	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
+	Unlockable sets.Set[string]
+
+	// The second group is read from Ceph.
+
+	// MapRead is true if Map and Tree were read. Ceph is not asked in a cluster without OSDs.
 	MapRead bool
 	Map     cephosd.Map
 	Tree    cephosd.Tree
-	// LeftoverPods names the pods of OSDs that have no Deployment, by OSD ID.
-	LeftoverPods map[int]string
-	// Keys holds the rotated keys by OSD ID, and Keyrings the changes to their Secrets.
-	Keys     map[int]spec.Keys
-	Keyrings kit.Plan
-	// KeyRejected is the set of OSDs that are down because they cannot log in.
-	KeyRejected map[int]bool
+	// Unreachable is why the OSD map could not be read, or "".
+	Unreachable string
+
+	// The third group describes each OSD.
+
+	// OSDs has a row for each OSD, with its reported disks, its Deployment and, if MapRead is true, its state in Ceph.
+	OSDs inventory.Rows
+	// Decisions says for each OSD whether its Deployment is created, kept, rebuilt or left alone.
+	Decisions []plan.Decision
+	// LeftoverPods has the names of pods that have outlived their OSD's Deployment, and leftoverPodNodes the nodes of those pods.
+	LeftoverPods     map[int]string
+	leftoverPodNodes map[int]string
 	// Stranded are OSDs that need a new pod to start again.
 	Stranded []Stranded
-	// HostLabel is the label that spec.storage.nodes refers to; "" means kubernetes.io/hostname.
-	HostLabel string
+	// KeyRejected is the set of OSDs that are down because they cannot log in.
+	KeyRejected map[int]bool
+	// Keys refers to the keyring Secret of each OSD whose key on disk may be outdated. Keyrings is the plan for those Secrets.
+	Keys     map[int]spec.Keys
+	Keyrings kit.Plan
+
+	// The last group holds the desired Deployments and their rollout.
+
+	Desired map[int]*rollout.Recipe
+	// Problems describes the reports that could not be read and the Deployments that could not be built.
+	Problems []string
 	// Warnings name the topology labels that new Deployments leave out.
 	Warnings []string
 	// Moves are the OSDs that are to join another CRUSH host. MovesHeld is why they keep their old hosts for now, or "".
@@ -81,18 +105,9 @@ type DaemonObserved struct {
 	MovesHeld string
 	// SplitNodes are the nodes that have OSDs of several CRUSH hosts.
 	SplitNodes []splitNode
-	// Desired holds the desired Deployments by OSD ID. Problems explains any that could not be
-	// built.
-	Desired   map[int]*rollout.Recipe
-	Problems  []string
-	Decisions []plan.Decision
-	Rollout   rollout.State
-	// Soak is the operator setting RolloutSoak.
-	Soak time.Duration
+	Rollout    rollout.State
 	// OverriddenRefusal is an ok-to-stop refusal that the spec overrides, or "".
 	OverriddenRefusal string
-	// Unlockable holds the data PVCs whose encryption key works (see osdkey.Available).
-	Unlockable sets.Set[string]
 }
 
 // New implements kit.Controller.
@@ -117,11 +132,13 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 		return DaemonObserved{}, err
 	}
 
+	// The rows are built before Ceph is asked, because they show whether the cluster has any OSD.
 	c.joinRows(&observed)
 	if len(observed.OSDs) == 0 && !hadOSDs(cl) {
 		return observed, nil // no need to query Ceph
 	}
 
+	// An unreachable Ceph is no error. Plan reports it as a wait.
 	observed.Map, observed.Unreachable = readOSDMap(ctx, cluster)
 	if observed.Unreachable == "" {
 		observed.MapRead = true
@@ -133,13 +150,13 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	}
 
 	observed.Decisions = plan.Decide(observed.OSDs, observed.MapRead)
-	if observed.startsAnyOSD() {
+	if observed.createsOrRebuildsAny() {
 		if err := c.findLeftoverPods(ctx, cl, &observed); err != nil {
 			return DaemonObserved{}, err
 		}
 	}
 
-	if err := c.findStranded(ctx, cl, &observed); err != nil {
+	if err := c.inspectPodsOfDownOSDs(ctx, cl, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 
@@ -155,7 +172,7 @@ func (c *Daemons) Observe(ctx context.Context, cl *cephv1.CephCluster) (DaemonOb
 	if err != nil {
 		return DaemonObserved{}, err
 	}
-	if err := c.observeKeys(ctx, cl, cluster, &observed); err != nil {
+	if err := c.planKeyrings(ctx, cl, cluster, &observed); err != nil {
 		return DaemonObserved{}, err
 	}
 
@@ -175,7 +192,8 @@ func hadOSDs(cl *cephv1.CephCluster) bool {
 	return inOurStatus || inRookStatus
 }
 
-// joinRows sets the rows from the objects and the OSD map, and starts the list of problems.
+// joinRows builds observed.OSDs from scratch, out of the Kubernetes objects and, once it has been read, the OSD map.
+// It resets observed.Problems to the reports that cannot be read, so that a second call does not list them twice.
 func (c *Daemons) joinRows(observed *DaemonObserved) {
 	rows, unreadable := c.Inventory.Join(observed.Objects, observed.Cluster.FSID)
 	if observed.MapRead {
@@ -189,8 +207,8 @@ func (c *Daemons) joinRows(observed *DaemonObserved) {
 	}
 }
 
-// readUncachedDeployments looks live for the Deployments of OSDs that have run or would be started: the cache may be
-// stale, and it omits those created by another operator.
+// readUncachedDeployments adds to observed the Deployments that the cache lacks: it may be stale, and it omits those
+// created by another operator. Only OSDs that have run before or would be started now are looked up live.
 func (c *Daemons) readUncachedDeployments(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, id := range observed.OSDs.IDs() {
@@ -208,6 +226,8 @@ func (c *Daemons) readUncachedDeployments(ctx context.Context, cl *cephv1.CephCl
 		maps.Copy(observed.Deployments, found)
 		return err
 	})
+
+	// The rows were built without the Deployments that have just been found.
 	if len(observed.Deployments) > cached {
 		c.joinRows(observed)
 	}
@@ -233,6 +253,9 @@ func selectOSDs(ids []string, list func(client.ListOption) error) error {
 
 // findLeftoverPods uses a live read to find pods that outlived their Deployment. While such a pod exists,
 // the OSD may still be running on an unreachable node or on the disk's previous node.
+//
+// An OSD with the action Rebuild is not looked up. Its Deployment still exists, and the strategy Recreate makes
+// Kubernetes stop the old pod before it starts the new one.
 func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
 	var ids []string
 	for _, d := range observed.Decisions {
@@ -242,19 +265,25 @@ func (c *Daemons) findLeftoverPods(ctx context.Context, cl *cephv1.CephCluster, 
 	}
 
 	observed.LeftoverPods = map[int]string{}
+	observed.leftoverPodNodes = map[int]string{}
 	return selectOSDs(ids, func(selected client.ListOption) error {
 		list, err := kube.List(ctx, c.Live, &corev1.PodList{}, client.InNamespace(cl.Namespace), selected)
+		if err != nil {
+			return err
+		}
+
 		for _, pod := range list.Items {
 			if id, err := strconv.Atoi(pod.Labels[names.OSDIDLabel]); err == nil {
-				observed.LeftoverPods[id] = pod.Name + " on node " + pod.Spec.NodeName
+				observed.LeftoverPods[id] = pod.Name
+				observed.leftoverPodNodes[id] = pod.Spec.NodeName
 			}
 		}
-		return err
+		return nil
 	})
 }
 
-// startsAnyOSD reports whether any OSD is about to start for the first time.
-func (s *DaemonObserved) startsAnyOSD() bool {
+// createsOrRebuildsAny reports whether any OSD is to get a new Deployment, or one that is rebuilt for a new disk.
+func (s *DaemonObserved) createsOrRebuildsAny() bool {
 	return slices.ContainsFunc(s.Decisions, func(d plan.Decision) bool { return d.Action == plan.Create || d.Action == plan.Rebuild })
 }
 
@@ -269,13 +298,8 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 	for _, decision := range observed.Decisions {
 		switch decision.Action {
 		case plan.Create, plan.Rebuild:
-			if pod := observed.LeftoverPods[decision.ID]; pod != "" {
-				podName, _, _ := strings.Cut(pod, " ")
-				result.Await(&kit.Wait{
-					Reason: "OldPodExists", Object: ceph.OSDName(decision.ID), For: 2 * time.Second,
-					Message: fmt.Sprintf("%s is not started: its pod %s still exists, and an OSD must not run twice", ceph.OSDName(decision.ID), pod),
-					Hint:    fmt.Sprintf("start the pod's node; only if that is switched off for good, run kubectl -n %s delete pod %s --force", cl.Namespace, podName),
-				})
+			if observed.LeftoverPods[decision.ID] != "" {
+				result.Await(observed.awaitLeftoverPod(cl.Namespace, decision.ID))
 				continue
 			}
 			if decision.Action == plan.Rebuild {
@@ -298,8 +322,21 @@ func (c *Daemons) Plan(cl *cephv1.CephCluster, observed DaemonObserved) kit.Plan
 		result.Await(&kit.Wait{Reason: "OSDProblem", Message: kit.FewOf(problems, "; "), Blocked: true, For: time.Minute})
 	}
 
+	// All Deployments, new ones included, are written by the rollout.
 	addRollout(observed, &result)
 	return kit.Join(observed.Keyrings, result)
+}
+
+// awaitLeftoverPod returns the wait of an OSD that has a leftover pod. It only informs the user: the OSD gets no
+// Deployment because rolloutDaemons leaves it out.
+func (s *DaemonObserved) awaitLeftoverPod(namespace string, id int) *kit.Wait {
+	osd := ceph.OSDName(id)
+	pod := s.LeftoverPods[id]
+	return &kit.Wait{
+		Reason: "OldPodExists", Object: osd, For: 2 * time.Second,
+		Message: fmt.Sprintf("%s is not started: its pod %s on node %s still exists, and an OSD must not run twice", osd, pod, s.leftoverPodNodes[id]),
+		Hint:    fmt.Sprintf("start the pod's node; only if that is switched off for good, run kubectl -n %s delete pod %s --force", namespace, pod),
+	}
 }
 
 // awaitFirstBoot returns a wait for OSDs that have never been up. OSDs that went down later are reported
@@ -323,15 +360,15 @@ func awaitFirstBoot(observed DaemonObserved) *kit.Wait {
 // Replacements set this label too; if their annotations were removed manually, nothing else would
 // report the blocker.
 func (s *DaemonObserved) whyNotReconciled(id int) string {
-	live := s.OSDs[id].Workload
-	known := s.OSDs[id].Ceph
-	if !live.Skipped {
+	workload := s.OSDs[id].Workload
+	inCeph := s.OSDs[id].Ceph
+	if !workload.Skipped {
 		return ""
 	}
 
 	why := fmt.Sprintf("%s is not reconciled because its Deployment has the label %s", ceph.OSDName(id), names.DoNotReconcileLabel)
-	if live.Record.UUID != "" && live.Record.UUID != known.UUID {
-		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", live.Record.UUID, known.UUID)
+	if workload.Record.UUID != "" && workload.Record.UUID != inCeph.UUID {
+		why += fmt.Sprintf(", and is for uuid %s, which is %s now: remove the label to rebuild the Deployment for the new disk", workload.Record.UUID, inCeph.UUID)
 	}
 	return why
 }
@@ -340,15 +377,15 @@ func (s *DaemonObserved) whyNotReconciled(id int) string {
 // those that went down.
 func osdsNotUp(observed DaemonObserved) (neverUp, down []int) {
 	for _, decision := range observed.Decisions {
-		known := observed.OSDs[decision.ID].Ceph
-		live := observed.OSDs[decision.ID].Workload
-		exists := known.Exists && !known.Destroyed
-		excused := decision.Action == plan.Ignore || decision.Action == plan.Conflict || live.Replacing || live.Stopped
-		if excused || !exists || known.Up {
+		inCeph := observed.OSDs[decision.ID].Ceph
+		workload := observed.OSDs[decision.ID].Workload
+		exists := inCeph.Exists && !inCeph.Destroyed
+		mayBeDown := decision.Action == plan.Ignore || decision.Action == plan.Conflict || workload.Replacing || workload.Stopped
+		if mayBeDown || !exists || inCeph.Up {
 			continue
 		}
 
-		if known.Booted {
+		if inCeph.Booted {
 			down = append(down, decision.ID)
 		} else {
 			neverUp = append(neverUp, decision.ID)

@@ -38,6 +38,8 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 			Spec:       corev1.PodSpec{NodeName: "lost"},
 		}
 	}
+
+	// osd.0 runs. osd.1 and osd.2 are to be created, but the old pod of osd.1 still exists.
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "new", Version: "20.2.4-0"}
 	observed := DaemonObserved{
@@ -47,6 +49,7 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 		Desired:   map[int]*rollout.Recipe{1: {Build: deployment(1, "new").DeepCopy}, 2: {Build: deployment(2, "new").DeepCopy}},
 		Decisions: []plan.Decision{{ID: 1, Action: plan.Create}, {ID: 2, Action: plan.Create}},
 	}
+
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
@@ -55,16 +58,18 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &Daemons{Reader: access.Reader{Live: store.Client()}}
 	if err := c.findLeftoverPods(t.Context(), cl, &observed); err != nil {
 		t.Fatal(err)
 	}
+
 	p := planRollout(t, cl, nil, observed)
 	if len(p.Apply) != 1 || p.Apply[0].GetName() != spec.Name(2) {
-		t.Errorf("started: %v", p.Apply)
+		t.Errorf("applied %v, want only the Deployment of osd.2", p.Apply)
 	}
 	if p.Wait == nil || p.Wait.Object != "osd.1" || !strings.Contains(p.Wait.Message, "stuck on node lost") {
-		t.Errorf("wait %+v", p.Wait)
+		t.Errorf("wait = %+v, want one for osd.1 that names pod stuck on node lost", p.Wait)
 	}
 }
 
@@ -72,22 +77,38 @@ func TestLingeringPodBlocksStart(t *testing.T) {
 // name that label.
 func TestSkipLabelReportedAsBlocker(t *testing.T) {
 	madeFor := func(uuid string) reports.Record { return reports.Record{OSD: wire.OSD{UUID: uuid}} }
-	live := inventory.Workload{Record: madeFor("old"), Skipped: true}
+	skipped := inventory.Workload{Record: madeFor("old"), Skipped: true}
 	for _, tc := range []struct {
-		name  string
-		live  inventory.Workload
-		known inventory.State
-		want  string
+		name     string
+		workload inventory.Workload
+		inCeph   inventory.State
+		want     string
 	}{
-		{"left over", live, inventory.State{Exists: true, UUID: "new"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk"},
-		{"of the same disk", live, inventory.State{Exists: true, UUID: "old"}, "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile"},
-		{"none", inventory.Workload{Record: madeFor("new")}, inventory.State{Exists: true, UUID: "new"}, "waiting for osd.0 to come up"},
-		{"has run", live, inventory.State{Exists: true, UUID: "new", Booted: true}, ""},
+		{
+			name:     "the label is on the Deployment of the old disk",
+			workload: skipped,
+			inCeph:   inventory.State{Exists: true, UUID: "new"},
+			want:     "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile, and is for uuid old, which is new now: remove the label to rebuild the Deployment for the new disk",
+		},
+		{
+			name:     "the label is on the Deployment of the current disk",
+			workload: skipped,
+			inCeph:   inventory.State{Exists: true, UUID: "old"},
+			want:     "waiting for osd.0 to come up; osd.0 is not reconciled because its Deployment has the label ceph.rook.io/do-not-reconcile",
+		},
+		{
+			name:     "there is no label",
+			workload: inventory.Workload{Record: madeFor("new")},
+			inCeph:   inventory.State{Exists: true, UUID: "new"},
+			want:     "waiting for osd.0 to come up",
+		},
+		{name: "the OSD has booted before", workload: skipped, inCeph: inventory.State{Exists: true, UUID: "new", Booted: true}, want: ""},
 	} {
 		observed := DaemonObserved{
-			OSDs:      inventory.Rows{0: {Ceph: tc.known, Workload: tc.live}},
+			OSDs:      inventory.Rows{0: {Ceph: tc.inCeph, Workload: tc.workload}},
 			Decisions: []plan.Decision{{ID: 0, Action: plan.Leave}},
 		}
+
 		got := ""
 		if w := awaitFirstBoot(observed); w != nil {
 			got = w.Message

@@ -17,7 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// buildDesired computes the desired Deployments.
+// buildDesired fills s.Desired for the OSDs that the operator manages. It also sets s.SplitNodes, and adds to s.Moves,
+// s.Warnings and s.Problems.
 func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	nodes := make([]corev1.Node, 0, len(s.Nodes))
 	for _, n := range s.Nodes {
@@ -33,7 +34,7 @@ func (s *DaemonObserved) buildDesired(cl *cephv1.CephCluster) {
 	for _, decision := range s.Decisions {
 		managed := decision.Action == plan.Create || decision.Action == plan.Keep || decision.Action == plan.Rebuild
 		if !managed || decision.Record.UUID == "" {
-			continue
+			continue // a Deployment can be built only for a known disk
 		}
 
 		if live := s.OSDs[decision.ID].Workload; decision.Record.NodeGone && live.Host != "" {
@@ -72,10 +73,10 @@ type daemonInputs struct {
 	osd     spec.OSD
 	user    podspec.User
 	keys    spec.Keys
-	// rookResources are the resources of the device class on Rook's pod, or nil. They are used as long as they spare
-	// Rook's pod a restart.
+	// rookResources is set if Rook's pod is labeled with another device class than the OSD has in Ceph. It holds the resources
+	// for the class on that label. They are kept as long as that avoids restarting Rook's pod.
 	rookResources *corev1.ResourceRequirements
-	// unscanned is reports.Record.Unscanned.
+	// unscanned is true if the OSD is known only from Rook's Deployment, and no device scan has reported its disk yet.
 	unscanned bool
 	// heldLocation is the CRUSH location that the OSD belongs in but cannot join yet, or "".
 	heldLocation string
@@ -88,6 +89,7 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 		return in.render(in.user, nil)
 	}
 
+	// Try the resources that Rook's pod has. They are dropped if the pod has to restart anyway.
 	if in.rookResources != nil {
 		user := in.user
 		user.Resources = *in.rookResources
@@ -103,6 +105,7 @@ func (in *daemonInputs) deployment(live *appsv1.Deployment) *appsv1.Deployment {
 	return want
 }
 
+// render builds the Deployment with the given pod settings of the user. live may be nil.
 func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *appsv1.Deployment {
 	want := spec.Deployment(*in.cluster, in.osd, user)
 	spec.AddRookRecord(want, in.osd, live)
@@ -112,7 +115,7 @@ func (in *daemonInputs) render(user podspec.User, live *appsv1.Deployment) *apps
 		want.Annotations[names.CrushLocationAnnotation] = in.heldLocation
 	}
 	if in.unscanned {
-		delete(want.Annotations, names.OSDRecordAnnotation) // a replacement must not rely on it
+		delete(want.Annotations, names.OSDRecordAnnotation) // the record names no disk, so a replacement must not rely on it
 	}
 
 	// An OSD that was scaled to zero stays stopped.

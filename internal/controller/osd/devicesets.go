@@ -95,7 +95,8 @@ func (c *Provisioner) readDeviceSets(
 	return observed, err
 }
 
-// refusedSets returns deviceset.Observed.Refused.
+// refusedSets returns, by the name of a device set, why it must not use its StorageClasses, or "". own are the
+// StorageClasses that this cluster serves itself.
 func refusedSets(cl *cephv1.CephCluster, own volumes.OwnClasses) map[string]string {
 	refused := map[string]string{}
 	for _, s := range cl.Spec.Storage.StorageClassDeviceSets {
@@ -106,7 +107,8 @@ func refusedSets(cl *cephv1.CephCluster, own volumes.OwnClasses) map[string]stri
 	return refused
 }
 
-// hasUncachedPVCs looks for the PVCs of a former operator. Without device sets it does so only once.
+// hasUncachedPVCs reports whether a former operator has left PVCs of device sets. They lack the label that the cache selects,
+// so this takes a live read. The read is repeated from time to time if device sets are in use, and is done only once otherwise.
 func (c *Provisioner) hasUncachedPVCs(ctx context.Context, namespace string, inUse bool) (bool, error) {
 	look := func() (bool, error) {
 		selector, err := labels.Parse(names.DeviceSetPVCIDLabel + ",!" + names.OwnedLabel)
@@ -139,7 +141,8 @@ func readSets(ctx context.Context, from client.Reader, namespace string, observe
 	return cmp.Or(jobErr, podErr, keyErr, err)
 }
 
-// generateRandomInputs adds the random inputs. Keys have the cipher that Ceph chose for the bootstrap key.
+// generateRandomInputs sets the seed for PVC names, and a cephx key for each OSD that has yet to be prepared, so that
+// deviceset.Plan needs no randomness. The keys have the cipher that Ceph chose for the bootstrap key.
 func (c *Provisioner) generateRandomInputs(observed *deviceset.Observed, bootstrap *corev1.Secret) error {
 	random := cmp.Or(c.Random, rand.Reader)
 	seed := make([]byte, 8)
@@ -157,7 +160,7 @@ func (c *Provisioner) generateRandomInputs(observed *deviceset.Observed, bootstr
 
 	for _, member := range observed.Members {
 		if member.UUID != "" {
-			continue
+			continue // already prepared
 		}
 		key, err := identity.NewKey(random, cipher, observed.Now)
 		if err != nil {
@@ -168,7 +171,7 @@ func (c *Provisioner) generateRandomInputs(observed *deviceset.Observed, bootstr
 	return nil
 }
 
-// addPVCInputs completes the inputs of an OSD on PVCs.
+// addPVCInputs adds the sizes of an OSD's PVCs to inputs. It fails if a PVC or the encryption key cannot be used.
 func (s *DaemonObserved) addPVCInputs(inputs *daemonInputs) (err error) {
 	record := inputs.osd.Record
 	if record.Encrypted && !s.Unlockable.Has(record.Volumes.Data) {

@@ -22,8 +22,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// findWipeableClusters finds the clusters whose disks may be wiped. If the lookup fails, no disk is
-// wiped, but blank disks are still provisioned.
+// With spec.cleanupPolicy.wipeDevicesFromOtherClusters, disks that hold an OSD of another Ceph cluster are wiped and reused.
+// This file makes sure that the other cluster no longer exists in any namespace.
+
+// findWipeableClusters sets observed.WipeableFSIDs to the other clusters that nodes have found on disks and that no longer exist.
+// If the lookup fails, it adds a problem. No disk is wiped then, but blank disks are still provisioned.
 func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephCluster, observed *scan.Observed) {
 	if !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
 		return
@@ -44,7 +47,8 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	var err error
 	observed.WipeableFSIDs, err = goneClusters(ctx, c.Live, reported)
 	if err != nil {
-		// A setting that lives in Git does not show that this loss was intended, so the way to keep the data comes first.
+		// The setting may have been left in a Git repository from an earlier installation. It does not prove that the user wants
+		// to lose this data, so the hint first says how to keep it.
 		fsids := slices.Sorted(maps.Keys(reported))
 		var hint advice.Text
 		if len(fsids) == 1 {
@@ -65,7 +69,8 @@ func (c *Provisioner) findWipeableClusters(ctx context.Context, cl *cephv1.CephC
 	}
 }
 
-// clustersToSpare returns deviceset.Observed.WipeExcept, or why it is unknown.
+// clustersToSpare returns the fsids of the clusters whose OSDs must not be wiped from a PVC that is being prepared.
+// It returns nil if no PVC is being prepared, or if the spec asks for no wiping.
 func (c *Provisioner) clustersToSpare(ctx context.Context, cl *cephv1.CephCluster, inventory deviceset.Inventory) ([]string, error) {
 	preparing := slices.ContainsFunc(inventory.Members, func(m deviceset.Member) bool { return m.UUID == "" })
 	if !preparing || !cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters {
@@ -106,7 +111,7 @@ func existingClusters(ctx context.Context, live client.Reader) ([]string, error)
 	fsids := map[string]bool{}
 	hasFSID := map[string]bool{}
 	for i := range secrets.Items {
-		// A Secret that was restored by hand may spell it differently.
+		// In a Secret that was restored by hand, the fsid may have upper-case letters or a trailing newline.
 		fsid := strings.ToLower(strings.TrimSpace(string(secrets.Items[i].Data["fsid"])))
 		hasFSID[secrets.Items[i].Namespace] = fsid != ""
 		fsids[fsid] = true

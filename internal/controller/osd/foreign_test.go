@@ -15,31 +15,49 @@ import (
 	"github.com/castellan-storage/castellan/internal/controller/osd/scan"
 )
 
+// A node reports disks of three other clusters: one that runs, one whose identity was retained, and one that is gone.
 func TestOnlyClustersThatAreGoneAreWiped(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(corev1.AddToScheme(scheme), cephv1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
+
 	for name, tc := range map[string]struct {
-		enabled, readable bool
-		want              []string
-	}{"enabled": {true, true, []string{"gone"}}, "disabled": {false, true, nil}, "failed read": {true, false, nil}, "being restored": {true, false, nil}} {
-		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(
-			&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "a"}, Status: cephv1.ClusterStatus{CephStatus: &cephv1.CephStatus{FSID: "running"}}},
-			&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "rook-ceph-mon"}, Data: map[string][]byte{"fsid": []byte("Retained\n")}})
-		if name == "being restored" {
+		wipeEnabled bool
+		// listFails makes the list of Secrets fail. unknownFSID adds a CephCluster that has no fsid yet.
+		listFails, unknownFSID bool
+		wantWiped              []string
+		wantProblem            bool
+	}{
+		"enabled":        {wipeEnabled: true, wantWiped: []string{"gone"}},
+		"disabled":       {},
+		"failed read":    {wipeEnabled: true, listFails: true, wantProblem: true},
+		"being restored": {wipeEnabled: true, unknownFSID: true, wantProblem: true},
+	} {
+		running := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "a", Name: "a"}}
+		running.Status.CephStatus = &cephv1.CephStatus{FSID: "running"}
+		retained := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "b", Name: "rook-ceph-mon"}, Data: map[string][]byte{"fsid": []byte("Retained\n")}}
+		api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(running, retained)
+		if tc.unknownFSID {
 			api.WithObjects(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "c", Name: "c"}})
 		}
-		if name != "failed read" {
+		if !tc.listFails { // the fake client refuses a field selector without an index
 			api.WithIndex(&corev1.Secret{}, "metadata.name", func(o client.Object) []string { return []string{o.GetName()} })
 		}
-		var c Provisioner
+
+		var provisioner Provisioner
+		provisioner.Live = api.Build()
 		var cl cephv1.CephCluster
-		c.Live, cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters = api.Build(), tc.enabled
+		cl.Spec.CleanupPolicy.WipeDevicesFromOtherClusters = tc.wipeEnabled
 		observed := scan.Observed{Reports: map[string]scan.Report{"n": {Foreign: []string{"running", "retained", "gone"}}}}
-		c.findWipeableClusters(t.Context(), &cl, &observed)
-		if !slices.Equal(observed.WipeableFSIDs, tc.want) || tc.readable != (len(observed.Resolved.Problems) == 0) {
-			t.Errorf("%s: wipes %v, problems %v", name, observed.WipeableFSIDs, observed.Resolved.Problems)
+
+		provisioner.findWipeableClusters(t.Context(), &cl, &observed)
+
+		if !slices.Equal(observed.WipeableFSIDs, tc.wantWiped) {
+			t.Errorf("%s: WipeableFSIDs = %v, want %v", name, observed.WipeableFSIDs, tc.wantWiped)
+		}
+		if hasProblem := len(observed.Resolved.Problems) > 0; hasProblem != tc.wantProblem {
+			t.Errorf("%s: problems = %v, want a problem: %t", name, observed.Resolved.Problems, tc.wantProblem)
 		}
 	}
 }

@@ -24,9 +24,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// observeKeys finds the OSDs with rotated or rejected keys and plans their Secrets. It asks Ceph only in a
-// cluster that may have such OSDs.
-func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *DaemonObserved) error {
+// planKeyrings sets observed.Keys and observed.Keyrings. An OSD normally logs in with the key on its disk. If that key has been
+// rotated, or the mons reject it, the OSD gets its current key from a keyring Secret.
+// Ceph is asked only in a cluster that may have such OSDs.
+func (c *Daemons) planKeyrings(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *DaemonObserved) error {
 	rotation, _, err := cephx.RotationRecord.Read(ctx, c.Cache, cl.Namespace)
 	if err != nil {
 		return err
@@ -36,15 +37,15 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		return err
 	}
 
-	versions := observed.keyringVersions(secrets.Items)
+	versions := observed.pruneKeyrings(secrets.Items)
 	everRotated := cl.Spec.Security.CephX.Daemon.KeyGeneration > 0
-	hasKeyring := func(decision plan.Decision) bool {
+	diskKeyMayBeStale := func(decision plan.Decision) bool {
 		name := spec.KeyringName(decision.Record.UUID)
 		live := observed.Deployments[decision.ID]
 		switch {
-		case versions[name] != "", observed.KeyRejected[decision.ID]:
+		case versions[name] != "", observed.KeyRejected[decision.ID]: // it has a Secret already, or cannot log in
 			return true
-		case live == nil:
+		case live == nil: // no Deployment tells whether this OSD existed during a rotation
 			return everRotated && observed.OSDs[decision.ID].Ceph.Booted
 		case rollout.Foreign(live): // Rook may rotate a key without updating the disk
 			return everRotated || spec.KeyGeneration(live) > 1
@@ -52,7 +53,7 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		return live.Annotations[names.KeyringAnnotation] == name
 	}
 
-	if len(rotation.Verified) == 0 && !slices.ContainsFunc(observed.Decisions, hasKeyring) {
+	if len(rotation.Verified) == 0 && !slices.ContainsFunc(observed.Decisions, diskKeyMayBeStale) {
 		return nil
 	}
 
@@ -69,19 +70,19 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	for _, decision := range observed.Decisions {
 		uuid := decision.Record.UUID
 		verified := keys.Rotation.Verified
-		osd := users[ceph.OSDName(decision.ID)]
-		lockbox := users[cephconf.Lockbox(uuid)]
-		if known := observed.OSDs[decision.ID].Ceph; known.UUID != uuid || known.Destroyed {
-			continue
+		osdUser := users[ceph.OSDName(decision.ID)]
+		lockboxUser := users[cephconf.Lockbox(uuid)]
+		if inCeph := observed.OSDs[decision.ID].Ceph; inCeph.UUID != uuid || inCeph.Destroyed {
+			continue // the disk does not hold the OSD that has this ID now
 		}
 
-		needsSecret := hasKeyring(decision) || verified.Has(osd.Key) || verified.Has(lockbox.Key)
+		needsSecret := diskKeyMayBeStale(decision) || verified.Has(osdUser.Key) || verified.Has(lockboxUser.Key)
 		if !needsSecret {
 			continue
 		}
 
 		// The OSD cannot log in because its user is missing in Ceph, so the user is created again.
-		if osd.Key.IsZero() && observed.KeyRejected[decision.ID] {
+		if osdUser.Key.IsZero() && observed.KeyRejected[decision.ID] {
 			caps := auth.Caps{"mon": "allow profile osd", "mgr": "allow profile osd", "osd": "allow *"} // as `osd new` sets them
 			observed.Keyrings.Do = append(observed.Keyrings.Do, kit.IfStillPlanned(auth.Create(ceph.OSDName(decision.ID), caps, "")))
 		}
@@ -89,15 +90,15 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 		osdKeys := spec.Keys{Secret: spec.KeyringName(uuid)}
 		// If the user was removed from Ceph, the Secret keeps the last good key.
 		osdKeys.Version = versions[osdKeys.Secret]
-		if !osd.Key.IsZero() {
-			secret := spec.Keyring(observed.Cluster, decision.ID, uuid, osd.Key, lockbox.Key)
+		if !osdUser.Key.IsZero() {
+			secret := spec.Keyring(observed.Cluster, decision.ID, uuid, osdUser.Key, lockboxUser.Key)
 			osdKeys.Version = cephx.Version(secret)
 			if osdKeys.Version != versions[osdKeys.Secret] {
 				observed.Keyrings.Apply = append(observed.Keyrings.Apply, secret)
 			}
 		}
 
-		if verified.Has(osd.Key) && !keys.Rotation.Retired.Has(osd.Key) {
+		if verified.Has(osdUser.Key) && !keys.Rotation.Retired.Has(osdUser.Key) {
 			osdKeys.Status = cephv1.CephxStatus{KeyGeneration: keys.Rotation.Generation, KeyCephVersion: keys.Rotation.CephVersion}
 		}
 
@@ -108,8 +109,9 @@ func (c *Daemons) observeKeys(ctx context.Context, cl *cephv1.CephCluster, clust
 	return nil
 }
 
-// keyRejected reports whether ceph-osd has exited because the mons do not know its user or its key. Only the end of its
-// log tells: the key is on its disk, and the exit code is that of any failure. A false match costs a Secret and a new pod.
+// keyRejected reports whether ceph-osd has exited because the mons do not know its user or its key. The only evidence is the end
+// of its log: the operator cannot read the key on the disk, and the exit code is the same for every failure.
+// A false match is harmless, because it only causes a Secret and a new pod.
 func keyRejected(pod *corev1.Pod) bool {
 	for _, status := range pod.Status.ContainerStatuses {
 		for _, exit := range []*corev1.ContainerStateTerminated{status.State.Terminated, status.LastTerminationState.Terminated} {
@@ -121,14 +123,14 @@ func keyRejected(pod *corev1.Pod) bool {
 	return false
 }
 
-// keyringVersions returns the versions of the Secrets by name, and plans to delete those of former OSDs.
-func (s *DaemonObserved) keyringVersions(secrets []corev1.Secret) map[string]string {
+// pruneKeyrings plans to delete the keyring Secrets of former OSDs. It returns the versions of the other Secrets by name.
+func (s *DaemonObserved) pruneKeyrings(secrets []corev1.Secret) map[string]string {
 	versions := map[string]string{}
 	for i := range secrets {
 		secret := &secrets[i]
 		id, err := strconv.Atoi(secret.Labels["osd"])
-		known := s.OSDs[id].Ceph
-		ofFormerOSD := known.Destroyed || spec.KeyringName(known.UUID) != secret.Name
+		inCeph := s.OSDs[id].Ceph
+		ofFormerOSD := inCeph.Destroyed || spec.KeyringName(inCeph.UUID) != secret.Name
 
 		if err == nil && ofFormerOSD {
 			s.Keyrings.Delete = append(s.Keyrings.Delete, secret)

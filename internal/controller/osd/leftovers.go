@@ -21,8 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// findLeftovers finds the reports, and then the prepare Jobs, of nodes that have no OSD any more and were
-// deleted or taken out of spec.storage.nodes. Such a report would block the cluster's cleanup.
+// findLeftovers adds to observed.Leftovers what remains of nodes that have no OSD any more and were deleted or taken out of
+// spec.storage.nodes. A node's report would block the cluster's cleanup, so it is deleted. Its prepare Job follows in a later
+// reconcile, once the report is gone.
 func (c *Provisioner) findLeftovers(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, jobs []batchv1.Job,
 	statusMaps map[string]*corev1.ConfigMap, observed *scan.Observed,
@@ -45,6 +46,7 @@ func (c *Provisioner) findLeftovers(
 			continue
 		}
 
+		// A Job that still runs keeps its report, because it may yet create OSDs.
 		report := scan.RequestOf(job).ConfigMap
 		if _, _, ended := kube.JobEnd(job); !ended {
 			keptMaps.Insert(report)
@@ -55,9 +57,9 @@ func (c *Provisioner) findLeftovers(
 
 	// A reported OSD keeps its report, unless a node in use reports its disk or this cluster's OSD map shows that it is gone.
 	readMap := sync.OnceValues(func() (cephosd.Map, string) { return readOSDMap(ctx, cluster) })
-	moved := sync.OnceValue(func() sets.Set[string] { return reportedUUIDs(statusMaps, keptMaps) })
-	needed := func(record reports.Record) bool {
-		if moved().Has(record.UUID) {
+	onKeptNodes := sync.OnceValue(func() sets.Set[string] { return reportedUUIDs(statusMaps, keptMaps) })
+	mayStillExist := func(record reports.Record) bool {
+		if onKeptNodes().Has(record.UUID) {
 			return false // its disk is in another node now
 		}
 
@@ -74,15 +76,16 @@ func (c *Provisioner) findLeftovers(
 
 		// An unfinished scan may have created OSDs that it has not reported.
 		completed := scan.ReadReport(statusMaps[name]).State == "completed"
-		if completed && !slices.ContainsFunc(records, needed) {
+		if completed && !slices.ContainsFunc(records, mayStillExist) {
 			observed.Leftovers = append(observed.Leftovers, statusMaps[name].DeepCopy())
 		}
 	}
 	return nil
 }
 
-// nodesInUse names the nodes that have OSD Deployments, or that a mere change of taints or placement could
-// select. Without its report such a node would be scanned again, and its wiped disks provisioned.
+// nodesInUse names the nodes whose reports are kept: those that have OSD Deployments, and those that spec.storage covers, even
+// if a taint or the placement excludes them for now. If such a node lost its report and were selected again, it would be
+// scanned, and disks that the user has wiped would become OSDs.
 func (c *Provisioner) nodesInUse(ctx context.Context, cl *cephv1.CephCluster, hostLabel string, observed *scan.Observed) ([]string, error) {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// message is an object that can be sent as protobuf.
 type message interface {
 	metav1.Object
 	Marshal() ([]byte, error)
@@ -23,10 +24,13 @@ type message interface {
 
 // The default memory limit must hold the Deployments and pods of 10,000 OSDs.
 func TestCachedBytesPerOSD(t *testing.T) {
-	const osds, limit = 500, 18 << 10
+	const osds = 500
+	const limit = 18 << 10 // bytes per OSD
 	cluster := &podspec.Cluster{Name: "rook-ceph", Namespace: "rook-ceph", FSID: "6f1c0c0e-51a7-4b0e-9d35-0f6f3a1c2b4d"}
 	transform := cached.Options().DefaultTransform
 	var cache []any
+
+	// add caches an object as an informer does: it is decoded from the wire, and then transformed.
 	add := func(sent, received message) {
 		sent.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: "test"}})
 		data, err := sent.Marshal()
@@ -43,6 +47,7 @@ func TestCachedBytesPerOSD(t *testing.T) {
 		runtime.ReadMemStats(&stats)
 		return int(stats.HeapAlloc)
 	}
+
 	before := heap()
 	for id := range osds {
 		host := fmt.Sprint("node-", id%50)
@@ -51,10 +56,11 @@ func TestCachedBytesPerOSD(t *testing.T) {
 		add(d, &appsv1.Deployment{})
 		add(&corev1.Pod{ObjectMeta: d.Spec.Template.ObjectMeta, Spec: d.Spec.Template.Spec}, &corev1.Pod{})
 	}
+
 	each := (heap() - before) / osds
 	runtime.KeepAlive(cache)
 	t.Logf("%d bytes per OSD", each)
 	if each > limit {
-		t.Errorf("the cache keeps more than %d bytes per OSD", limit)
+		t.Errorf("the cache keeps %d bytes per OSD, want at most %d", each, limit)
 	}
 }

@@ -24,14 +24,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/capacity"
 )
 
-// An OSD puts itself into the CRUSH location of its argument whenever it starts. The annotation of its Deployment says where
-// it belongs. The argument follows the annotation once the data that Ceph then moves has room.
+// This file handles OSDs that change their CRUSH host, usually because their disk was moved to another node.
+//
+// An OSD's location is stored twice on its Deployment. The annotation names.CrushLocationAnnotation says where the OSD belongs.
+// The command-line argument spec.LocationFlag says where it puts itself whenever it starts. A new CRUSH host makes Ceph move
+// data, so the argument keeps the old location until that data is known to fit.
 
 // move is an OSD that is to join another CRUSH host.
 type move struct {
-	id       int
+	id int
+	// from and to are CRUSH locations, such as "root=default host=n1".
 	from, to string
-	inputs   *daemonInputs
+	// inputs is shared with the OSD's entry in DaemonObserved.Desired, so a change here changes the desired Deployment.
+	inputs *daemonInputs
 }
 
 func hostOf(location string) string { return selection.ParseLocation(location)["host"] }
@@ -40,7 +45,8 @@ func hostOf(location string) string { return selection.ParseLocation(location)["
 func (s *DaemonObserved) place(locator locator, decision plan.Decision, inputs *daemonInputs) {
 	live := s.OSDs[decision.ID].Workload
 
-	// Only a CRUSH host that is named after the disk's former node is given up. Any other name may be the user's choice.
+	// An OSD without a location gets one. A moved disk gets a new one only if its CRUSH host is named after its former node,
+	// because any other name may be the user's choice.
 	movedAway := live.Host != "" && live.Host != decision.Record.Host
 	if inputs.osd.Location == "" || (movedAway && locator.isNamedAfter(hostOf(inputs.osd.Location), live.Host)) {
 		location, warning := locator.locate(decision.ID, decision.Record.Host)
@@ -55,7 +61,8 @@ func (s *DaemonObserved) place(locator locator, decision plan.Decision, inputs *
 		return // no data moves
 	}
 
-	// If the OSD has the argument already, it is about to start with it, or the user keeps it from moving.
+	// The move is measured from the Deployment's argument, if there is one. If the argument has the new host already, there is
+	// nothing left to hold back: the OSD is about to start with it, or the user keeps the OSD from moving in Ceph.
 	from := locator.placed[bucket].String()
 	if live.Exists() {
 		from = cmp.Or(spec.FlagOf(live.Deployment, spec.LocationFlag), from)
@@ -116,8 +123,9 @@ type splitNode struct {
 	host string
 	// osds holds the node's OSDs by CRUSH host.
 	osds map[string][]int
-	// own is the location that they should all have, and stray the first OSD that lacks it.
-	own   selection.Location
+	// own is the location that all of the node's OSDs should have.
+	own selection.Location
+	// stray is the ID of an OSD in another location. The remedy uses it as its example.
 	stray int
 }
 
@@ -146,7 +154,8 @@ func (s *DaemonObserved) findSplitNodes(locator locator) []splitNode {
 			continue
 		}
 
-		// The location of an OSD on a PVC cannot be changed, so the others have to join it.
+		// Choose the CRUSH host that the node should keep. One with an OSD on a PVC comes first, because that OSD's location cannot
+		// be changed. Next is the one that is named after the node, and then simply the first.
 		buckets := slices.Sorted(maps.Keys(osds))
 		own := slices.IndexFunc(buckets, func(b string) bool { return s.OSDs[osds[b][0]].Workload.OnPVC })
 		if own < 0 {
@@ -160,7 +169,8 @@ func (s *DaemonObserved) findSplitNodes(locator locator) []splitNode {
 	return split
 }
 
-// mismatchCondition returns the condition CRUSHHostMismatch.
+// mismatchCondition returns the condition CRUSHHostMismatch, which exists while a node has OSDs in several CRUSH hosts or a move
+// waits for free space.
 func mismatchCondition(observed DaemonObserved) kit.Condition {
 	condition := kit.Condition{Type: names.ConditionCRUSHHostMismatch}
 	var parts []string
@@ -172,7 +182,7 @@ func mismatchCondition(observed DaemonObserved) kit.Condition {
 	}
 	message := kit.FewOf(parts, "; ")
 
-	// The operator's own move ends the mismatch as soon as it can, so its obstacle decides the remedy.
+	// The operator carries out a held move by itself once there is room, so the remedy is then to make room.
 	if observed.MovesHeld != "" {
 		first := observed.Moves[0]
 		condition.Reason = cmp.Or(condition.Reason, "MoveHeld")
@@ -204,7 +214,8 @@ func (n splitNode) String() string {
 func (n splitNode) remedy(observed DaemonObserved) string {
 	namespace := observed.Cluster.Namespace
 
-	// An OSD that has the right argument was moved by hand, or osd_crush_update_on_start is off.
+	// If the Deployment names the right host already, the OSD was moved by hand or osd_crush_update_on_start is off.
+	// Only a command to Ceph helps then.
 	if hostOf(spec.LocationOf(observed.OSDs[n.stray].Workload.Deployment)) == n.own["host"] {
 		return fmt.Sprintf("run kubectl castellan -n %s ceph osd crush move %s host=%s", namespace, ceph.OSDName(n.stray), n.own["host"])
 	}

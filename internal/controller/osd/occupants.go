@@ -14,8 +14,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// readOccupants returns the OSDs whose slots the next scans must keep for them, by node name. Those that are up are
-// included, because Ceph may learn of a swap later than the scan does.
+// readOccupants returns the existing OSDs of the nodes that are about to be scanned, by node name. If the user has swapped the
+// disk of such an OSD, the scan must keep the new disk for that OSD, and not turn it into another one.
+//
+// OSDs that are up are included, because Ceph may notice a swap later than the scan does. OSDs that already wait for a
+// replacement disk are left out, because the request lists them as pending.
 func (c *Provisioner) readOccupants(
 	ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed scan.Observed,
 ) (map[string][]wire.Occupant, error) {
@@ -37,7 +40,7 @@ func (c *Provisioner) readOccupants(
 		inCeph, _ := osdMap.Find(id)
 		purged := unreachable == "" && inCeph.UUID != workload.Record.UUID
 
-		// A removal gives up the slot, and may need the new disk as another OSD.
+		// An OSD that is being removed reserves no disk. Its removal may even need the new disk as another OSD.
 		requests := spec.Requests(workload.Deployment.Annotations)
 		removed := slices.Contains(requests, spec.Remove)
 		if !workload.Scanned() || workload.OnPVC || purged || removed {

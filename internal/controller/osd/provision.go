@@ -106,7 +106,7 @@ func NodeChanged() predicate.Predicate {
 // New implements kit.Controller.
 func (*Provisioner) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller.
+// Observe implements kit.Controller. Each step adds to observed, and uses what the earlier ones have set.
 func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan.Observed, error) {
 	observed := scan.Observed{
 		Now:          kit.Now(ctx),
@@ -172,6 +172,7 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 		return scan.Observed{}, err
 	}
 
+	// Prepare Jobs register OSDs with the bootstrap key. If its Secret is missing, the plan needs to know whether Ceph has the user.
 	if observed.HasBootstrapKey {
 		return observed, nil // no need to query Ceph
 	}
@@ -184,16 +185,17 @@ func (c *Provisioner) Observe(ctx context.Context, cl *cephv1.CephCluster) (scan
 	return observed, nil
 }
 
-// readOSDObjects reads the prepare Jobs, status ConfigMaps, replacement slots, device sets and discovered
-// devices. It needs observed.Resolved. readSlots uses the reports, and findLeftovers the slots.
+// readOSDObjects adds the prepare Jobs, status ConfigMaps, replacement slots, device sets and discovered devices to observed.
+// observed.Resolved must be set. The order of the steps matters: readSlots uses the reports, and findLeftovers uses the slots.
 func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
 	jobs, err := kube.List(ctx, c.Cache, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
 	if err != nil {
 		return fmt.Errorf("listing prepare Jobs: %w", err)
 	}
-	byName := map[string]*batchv1.Job{}
+
+	jobsByName := map[string]*batchv1.Job{}
 	for i := range jobs.Items {
-		byName[jobs.Items[i].Name] = &jobs.Items[i]
+		jobsByName[jobs.Items[i].Name] = &jobs.Items[i]
 	}
 
 	statusMaps, err := reports.StatusMaps(ctx, c.Cache, cl.Namespace)
@@ -204,7 +206,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 	// Read live before a node's first scan: the cache does not include a Job of the same name
 	// created by another operator.
 	neverScanned := func(node selection.Node) bool {
-		return byName[spec.JobName(node.Name)] == nil && statusMaps[spec.StatusMap(node.Name)] == nil
+		return jobsByName[spec.JobName(node.Name)] == nil && statusMaps[spec.StatusMap(node.Name)] == nil
 	}
 	if slices.ContainsFunc(observed.Resolved.Nodes, neverScanned) {
 		jobs, err = kube.List(ctx, c.Live, &batchv1.JobList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.PrepareApp})
@@ -212,7 +214,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 			return fmt.Errorf("listing prepare Jobs: %w", err)
 		}
 		for i := range jobs.Items {
-			byName[jobs.Items[i].Name] = &jobs.Items[i]
+			jobsByName[jobs.Items[i].Name] = &jobs.Items[i]
 		}
 	}
 
@@ -222,7 +224,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 	}
 
 	for _, node := range observed.Resolved.Nodes {
-		if job := byName[spec.JobName(node.Name)]; job != nil && job.DeletionTimestamp == nil {
+		if job := jobsByName[spec.JobName(node.Name)]; job != nil && job.DeletionTimestamp == nil {
 			observed.Jobs[node.Name] = job
 			observed.Pods[node.Name] = podsOf[job.UID]
 		}
@@ -248,6 +250,7 @@ func (c *Provisioner) readOSDObjects(ctx context.Context, cl *cephv1.CephCluster
 		return err
 	}
 
+	// With hotplug, a change in the discovery daemon's device list causes a new scan of the node.
 	if !cluster.Settings.EnableDiscovery || cluster.Settings.DisableHotplug {
 		return nil
 	}

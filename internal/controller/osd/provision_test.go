@@ -29,6 +29,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1.example.com", Labels: map[string]string{corev1.LabelHostname: "n1", "example.com/slot": "rack1-slot2"}}}
 	record := reports.Record{Node: "n1.example.com", Host: "n1"}
 	record.ID, record.UUID, record.Mode = 0, "u", "raw"
+
 	observed := DaemonObserved{
 		HostLabel: "example.com/slot", Objects: inventory.Objects{Nodes: nodesOf(node)}, Desired: map[int]*rollout.Recipe{},
 		OSDs:      inventory.Rows{0: {Ceph: inventory.State{Exists: true, UUID: "u"}}},
@@ -36,8 +37,9 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	}
 	observed.buildDesired(cl)
 	if d := observed.Desired[0].Build(); d.Labels[names.DeviceClassLabel] != "fast" || d.Annotations[names.CrushLocationAnnotation] != "root=default host=rack1-slot2" {
-		t.Fatalf("%v %+v", observed.Problems, d)
+		t.Fatalf("Deployment = %+v, problems = %v; want the class fast and the CRUSH host rack1-slot2", d, observed.Problems)
 	}
+
 	// Deleting the Node does not change the pod template.
 	made := stamped(observed)
 	record.Host, record.NodeGone = "n1.example.com", true
@@ -46,7 +48,7 @@ func TestCustomHostLabelAndDeletedNodes(t *testing.T) {
 	observed.Decisions = []plan.Decision{{ID: 0, Action: plan.Keep, Record: record}}
 	observed.buildDesired(cl)
 	if host := observed.Desired[0].Build().Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; host != "n1" || !pods.UpToDate(made, stamped(observed)) {
-		t.Errorf("pinned to %q, or the template changed", host)
+		t.Errorf("the Deployment is pinned to %q, want n1 and an unchanged pod template", host)
 	}
 }
 
@@ -70,6 +72,7 @@ func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	found := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "local-device-n1", Labels: map[string]string{"app": "rook-discover"}}}
 	keys := map[kit.Key]bool{}
 	for _, w := range ProvisionOptions().Watches {
@@ -80,6 +83,7 @@ func TestDiscoveredDevicesReachClustersOfAllNamespaces(t *testing.T) {
 			keys[k] = true
 		}
 	}
+
 	want := map[kit.Key]bool{{Namespace: "rook-ceph", Name: "a"}: true, {Namespace: "elsewhere", Name: "b"}: true}
 	if diff := cmp.Diff(want, keys); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)

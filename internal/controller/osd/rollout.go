@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// observeRollout sets observed.Rollout, which determines the Deployments that are created or updated next.
 func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *DaemonObserved) error {
 	daemons, err := observed.rolloutDaemons(ctx, commander)
 	if err != nil {
@@ -32,7 +33,7 @@ func (c *Daemons) observeRollout(ctx context.Context, cl *cephv1.CephCluster, co
 		up[ceph.OSDName(d.ID)] = observed.OSDs[d.ID].Ceph.Up
 	}
 
-	var state *budget.State // read once for all batches
+	var state *budget.State // read on the first call of MayStop, and reused by later calls
 	observed.Rollout, err = rollout.Observe(ctx, rollout.Group{
 		Type: names.OSD, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Daemons: daemons, Cache: c.Cache, Live: c.Live, Ceph: commander,
 		Limit: cl.Spec.Storage.EffectiveOSDMaxUpdatesInParallel(),
@@ -68,6 +69,8 @@ func (s *DaemonObserved) rolloutDaemons(ctx context.Context, commander ceph.Comm
 		if decision.Action == plan.Rebuild {
 			daemon.Live = nil // it is for the old disk, so nothing runs
 		}
+
+		// An OSD whose old pod still exists is left out, so that it gets no Deployment and cannot run twice.
 		if s.LeftoverPods[decision.ID] == "" {
 			byID[decision.ID] = daemon
 		}
@@ -94,6 +97,7 @@ func (s *DaemonObserved) rolloutDaemons(ctx context.Context, commander ceph.Comm
 	return daemons, nil
 }
 
+// readFailureDomains returns the failure domain of each OSD, by its name such as "osd.0".
 func readFailureDomains(ctx context.Context, commander ceph.Commander, osdMap cephosd.Map) (map[string]string, error) {
 	tree, err := cephosd.New(commander).Tree(ctx)
 	if err != nil {
@@ -106,8 +110,8 @@ func readFailureDomains(ctx context.Context, commander ceph.Commander, osdMap ce
 	return tree.Buckets(cephosd.FailureDomain(osdMap.Pools, rules, tree)), nil
 }
 
-// mayStop adds the spec's upgrade settings to a request. It records in OverriddenRefusal a refusal that
-// they override.
+// mayStop asks the disruption budget whether OSDs may restart, with the spec's upgrade settings. If a single OSD has been refused
+// for so long that the spec says to continue anyway, it asks again without the PG checks, and sets s.OverriddenRefusal.
 func (s *DaemonObserved) mayStop(ctx context.Context, cl *cephv1.CephCluster, state *budget.State, request budget.Request) (budget.Answer, error) {
 	request.IgnorePGs = cl.Spec.SkipUpgradeChecks
 	request.RequireClean = cl.Spec.UpgradeOSDRequiresHealthyPGs
@@ -130,7 +134,8 @@ func continueAfterTimeout(cl *cephv1.CephCluster, now time.Time) bool {
 	return timedOut && cl.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
 }
 
-// addRollout adds the rollout to result. The rollout's wait comes before all others, because continueAfterTimeout depends on its reason.
+// addRollout adds the rollout's effects to result. The rollout's wait takes precedence over any other, because its reason ends up
+// in the status, where continueAfterTimeout reads how long ok-to-stop has been failing.
 func addRollout(observed DaemonObserved, result *kit.Plan) {
 	rolloutPlan := observed.Rollout.Plan()
 	result.Apply = append(result.Apply, rolloutPlan.Apply...)

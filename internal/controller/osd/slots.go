@@ -26,11 +26,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// A slot is the ID of an OSD that waits for a replacement disk. A device scan must know all slots of its node.
+// Otherwise it would take the new disk for a blank one, and create another OSD on it.
+
 // rescanAfterPrepare is how long a successful replacement Job may remain before it is assumed not
 // to have produced an OSD and the node is rescanned.
 const rescanAfterPrepare = 15 * time.Second
 
-// readSlots reads the OSDs waiting for a replacement disk and their nodes' rescan triggers.
+// readSlots sets the fields of observed that concern replacements: the slots, the hosts that have OSDs, the Jobs and pods that
+// write to disks, and the rescan triggers.
 func (c *Provisioner) readSlots(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, observed *scan.Observed) error {
 	deployments, err := inventory.Deployments(ctx, c.Cache, cl.Namespace)
 	if err != nil {
@@ -70,7 +74,8 @@ func rescanTriggers(observed *scan.Observed, jobs []batchv1.Job) (triggers map[s
 	triggers = map[string]scan.Triggers{}
 	preparing = map[string]bool{}
 
-	// These hold the UIDs of ended Jobs: watches by Job name, attempts by host.
+	// A watch Job ends when it sees a node's disks change, and an attempt is a Job that prepares a replacement disk. The end of
+	// either causes a rescan. Both maps hold the UIDs of ended Jobs: watches by Job name, attempts by host.
 	watches := map[string]string{}
 	attempts := map[string][]string{}
 	for i := range jobs {
@@ -143,10 +148,11 @@ func unknownSlots(ctx context.Context, cluster access.Cluster, deployments map[i
 			messages[spec.HostOf(deployment)] = fmt.Sprintf("osd.%d no longer has a disk, and its Deployment does not record which disk should replace it; "+
 				"to replace it manually, remove the annotation %s, or purge the OSD", id, names.ReplaceAnnotation)
 
-			// The own disk of an OSD that is migrated or rebuilt is blank for a moment, so it must not be scanned either.
+			// A migration, a removal or a rebuild on the same disk waits for no new disk, so it gets another message. The node is still
+			// not scanned, because the OSD's own disk can be blank for a moment.
 			operations := spec.Requests(deployment.Annotations)
-			withoutSwap := len(operations) > 0 && (operations[0] != spec.Replace || spec.OnSameDisk(deployment.Annotations))
-			if withoutSwap {
+			keepsItsDisk := len(operations) > 0 && (operations[0] != spec.Replace || spec.OnSameDisk(deployment.Annotations))
+			if keepsItsDisk {
 				messages[spec.HostOf(deployment)] = fmt.Sprintf("the %s of osd.%d has to finish first", operations[0].Noun(), id)
 			}
 		}
@@ -171,7 +177,7 @@ func hasReplacement(annotations map[string]string) bool {
 	return requested || spec.Replacing(annotations)
 }
 
-// Confirm implements kit.Confirmer.
+// Confirm implements kit.Confirmer. Just before a prepare Job is created, it repeats unknownSlots for the Job's host with live Deployments.
 func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check kit.Check) (*kit.Wait, error) {
 	slots, ok := check.(scan.AllSlotsKnown)
 	if !ok {
@@ -183,6 +189,7 @@ func (c *Provisioner) Confirm(ctx context.Context, cl *cephv1.CephCluster, check
 		return nil, err
 	}
 
+	// The label narrows the live read to one host, unless some Deployment on that host has another value in it.
 	selector := client.MatchingLabels{}
 	if !slots.Unlabelled {
 		selector[names.FailureDomainLabel] = slots.Host

@@ -19,12 +19,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// findStranded finds OSDs that can no longer start in their current pod. A briefly disconnected disk
-// may return under a different name. The init container that locates it does not rerun on
-// container restarts, so a new pod is needed.
-// It also finds those whose key the mons reject.
-func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
-	down := map[string]int{}
+// inspectPodsOfDownOSDs sets observed.Stranded and observed.KeyRejected.
+//
+// An OSD is stranded if it can no longer start in its current pod. A briefly disconnected disk may return under a different
+// name. The init container that locates the disk does not rerun when the OSD's container restarts, so a new pod is needed.
+func (c *Daemons) inspectPodsOfDownOSDs(ctx context.Context, cl *cephv1.CephCluster, observed *DaemonObserved) error {
+	downByLabel := map[string]int{}
 	for _, decision := range observed.Decisions {
 		if volumes := decision.Record.Volumes; volumes != nil {
 			if _, err := observed.Sets.Sizes(volumes.PVCs); err != nil {
@@ -32,13 +32,13 @@ func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, obse
 			}
 		}
 
-		known := observed.OSDs[decision.ID].Ceph
-		isDown := known.Exists && !known.Up && !known.Destroyed
+		inCeph := observed.OSDs[decision.ID].Ceph
+		isDown := inCeph.Exists && !inCeph.Up && !inCeph.Destroyed
 		if decision.Action == plan.Keep && isDown {
-			down[strconv.Itoa(decision.ID)] = decision.ID
+			downByLabel[strconv.Itoa(decision.ID)] = decision.ID
 		}
 	}
-	if len(down) == 0 {
+	if len(downByLabel) == 0 {
 		return nil
 	}
 
@@ -50,7 +50,7 @@ func (c *Daemons) findStranded(ctx context.Context, cl *cephv1.CephCluster, obse
 	observed.KeyRejected = map[int]bool{}
 	for i := range list.Items {
 		pod := &list.Items[i]
-		id, isDown := down[pod.Labels[names.OSDIDLabel]]
+		id, isDown := downByLabel[pod.Labels[names.OSDIDLabel]]
 		if !isDown {
 			continue
 		}
@@ -89,6 +89,7 @@ func cannotStart(pod *corev1.Pod) bool {
 		}
 	}
 
+	// A pod that has never been ready has been unready since its creation, which is before its initialization.
 	wasReady := !initializedAt.IsZero() && unreadySince.After(initializedAt.Time)
 	i := slices.IndexFunc(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == "osd" })
 	if pod.DeletionTimestamp != nil || i < 0 || !wasReady {

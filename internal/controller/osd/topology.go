@@ -26,8 +26,8 @@ func readTree(ctx context.Context, commander ceph.Commander) (cephosd.Tree, erro
 	return tree, nil
 }
 
-// refuseMisplaced returns the selected nodes, with no disk selected on those whose topology labels are
-// refused. They are still scanned, so that the OSDs that they already have can start.
+// refuseMisplaced returns the selected nodes. A new node whose topology labels contradict the CRUSH tree or another node gets an empty
+// disk selection and a reason in Refused. Such a node is still scanned, so that the OSDs that it already has can start.
 func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *selection.Resolver, observed scan.Observed) ([]selection.Node, error) {
 	nodes := slices.Clone(observed.Resolved.Nodes)
 	placed := map[string]selection.Location{}
@@ -69,28 +69,30 @@ func refuseMisplaced(ctx context.Context, commander ceph.Commander, resolver *se
 // identified by their kubernetes.io/hostname label.
 type locator struct {
 	resolver *selection.Resolver
-	// placed holds the hosts in the CRUSH tree by name, and namesake the node that each name refers to.
-	placed   map[string]selection.Location
-	namesake map[string]string
+	// placed holds the location of each host in the CRUSH tree, by the name of the CRUSH host.
+	placed map[string]selection.Location
+	// nodeOfBucket maps the name of a CRUSH host to the existing node that it is named after.
+	nodeOfBucket map[string]string
 	// bucketOf holds the CRUSH host of each OSD that has booted.
 	bucketOf map[int]string
-	// formerName holds, by node, a CRUSH host that has OSDs of the node and the name of no other node.
+	// formerName holds, by node, a CRUSH host that has OSDs of that node and is not named after another node.
+	// After a node has been renamed, this is the CRUSH host with its old name.
 	formerName map[string]string
 }
 
 func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
 	result := locator{
-		resolver:   resolver,
-		placed:     hostLocations(s.Tree),
-		namesake:   map[string]string{},
-		bucketOf:   map[int]string{},
-		formerName: map[string]string{},
+		resolver:     resolver,
+		placed:       hostLocations(s.Tree),
+		nodeOfBucket: map[string]string{},
+		bucketOf:     map[int]string{},
+		formerName:   map[string]string{},
 	}
 
 	for _, name := range sortedKeys(s.Nodes) {
 		host := s.Nodes[name].Labels[corev1.LabelHostname]
-		result.namesake[podspec.HostLabel(host)] = cmp.Or(result.namesake[podspec.HostLabel(host)], host)
-		result.namesake[resolver.CRUSHHost(host)] = host
+		result.nodeOfBucket[podspec.HostLabel(host)] = cmp.Or(result.nodeOfBucket[podspec.HostLabel(host)], host)
+		result.nodeOfBucket[resolver.CRUSHHost(host)] = host
 	}
 
 	buckets := s.Tree.Buckets("host")
@@ -101,17 +103,22 @@ func (s *DaemonObserved) newLocator(resolver *selection.Resolver) locator {
 		}
 
 		result.bucketOf[decision.ID] = bucket
-		if other := result.namesake[bucket]; other == "" || other == decision.Record.Host {
+		if other := result.nodeOfBucket[bucket]; other == "" || other == decision.Record.Host {
 			result.formerName[decision.Record.Host] = bucket
 		}
 	}
 	return result
 }
 
-// locate returns where Ceph has the OSD or its node. Labels count only for a node that Ceph does not have.
-// A disk from another machine joins its new node, because two CRUSH hosts can hold two replicas.
+// locate returns the CRUSH location for an OSD on the given node. It takes the first of these that exists:
+//
+//  1. The OSD's current CRUSH host, if that is named after the node.
+//  2. The node's CRUSH host, under its current or its former name.
+//  3. The location that the node's topology labels describe.
+//
+// A disk from another machine thus joins its new node. With two CRUSH hosts, that node could hold two replicas of the same data.
 func (l locator) locate(id int, host string) (_ selection.Location, warning string) {
-	if bucket := l.bucketOf[id]; bucket != "" && l.namesake[bucket] == host {
+	if bucket := l.bucketOf[id]; bucket != "" && l.nodeOfBucket[bucket] == host {
 		return l.placed[bucket], ""
 	}
 	for _, bucket := range []string{l.resolver.CRUSHHost(host), l.formerName[host]} {

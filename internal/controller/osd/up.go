@@ -36,28 +36,29 @@ func upCondition(cl *cephv1.CephCluster, observed DaemonObserved) kit.Condition 
 	const keepDisk = "keep its disk as it is until all PGs are active+clean, because it may have the only copy of some; then "
 	kubectl := "kubectl -n " + observed.Cluster.Namespace
 	for _, id := range observed.OSDs.IDs() {
-		known := observed.OSDs[id].Ceph
-		live := observed.OSDs[id].Workload
-		if live.Replacing || known.Up {
+		inCeph := observed.OSDs[id].Ceph
+		workload := observed.OSDs[id].Workload
+		if workload.Replacing || inCeph.Up {
 			continue
 		}
 
 		name := ceph.OSDName(id)
 		deleteDeployment := kubectl + " delete deployment " + spec.Name(id)
 		switch {
-		case known.Destroyed:
+		case inCeph.Destroyed:
 			add("OSDDestroyed", name+" was destroyed outside a replacement", keepDisk+fmt.Sprintf("wipe or swap the disk, and run "+
 				"`kubectl castellan -n %s ceph osd purge %d --yes-i-really-mean-it`, `%s` and `%s annotate --overwrite cephcluster %s %s=$(date +%%s)`",
 				observed.Cluster.Namespace, id, deleteDeployment, kubectl, observed.Cluster.Name, names.RescanAnnotation))
-		case !known.Exists && live.Exists():
+		case !inCeph.Exists && workload.Exists():
 			add("OSDPurged", name+" no longer exists in Ceph", keepDisk+"run `"+deleteDeployment+"`")
-		case live.Stopped:
+		case workload.Stopped:
 			add("OSDStopped", name+" is scaled to 0", "start it with `"+kubectl+" scale deployment "+spec.Name(id)+" --replicas=1`")
-		case !live.Exists() && known.Booted && observed.Desired[id] == nil:
+		case !workload.Exists() && inCeph.Booted && observed.Desired[id] == nil:
 			add("OSDDown", name+" is down and no node reports its disk", "attach the disk, or see "+names.DocsURL+"operations/troubleshooting.md#an-osd-is-down")
 		}
 	}
 
+	// A purged OSD on PVCs may have lost its Deployment too. Only its PVCs then remain.
 	for _, member := range observed.Sets.Members {
 		preparedForCluster := member.UUID != "" && member.FSID == observed.Cluster.FSID
 		goneFromCeph := observed.MapRead && observed.OSDs[member.ID].Ceph.UUID != member.UUID
