@@ -33,6 +33,7 @@ const (
 type Decision struct {
 	ID     int
 	Action Action
+	// Record is the disk that the OSD runs from. It is zero for Leave and Ignore, and if the disk is not known.
 	Record reports.Record
 	// Why is the user-facing explanation for actions other than Create and Keep.
 	Why string
@@ -50,27 +51,28 @@ func Decide(osds inventory.Rows, mapRead bool) []Decision {
 	return decisions
 }
 
+// decide chooses the action for one OSD. It first handles the OSDs that must not be touched, and then compares the disks with Ceph.
 func decide(id int, osd inventory.OSD, mapRead bool) Decision {
-	live := osd.Workload
-	hasDeployment := live.Exists()
+	workload := osd.Workload
+	hasDeployment := workload.Exists()
 	records := osd.Disks
 	decision := Decision{ID: id}
 
-	if hasDeployment && live.Replacing {
+	if hasDeployment && workload.Replacing {
 		decision.Action = Leave
 		decision.Why = "its disk is being replaced"
 		return decision
 	}
-	if hasDeployment && live.Skipped {
+	if hasDeployment && workload.Skipped {
 		decision.Action = Leave
 		decision.Why = "its Deployment has the label " + names.DoNotReconcileLabel
 		return decision
 	}
 
-	if hasDeployment && live.OnPVC {
-		// A node also finds the volumes that are attached to it.
-		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !r.OnPVC() && r.UUID == live.Record.UUID })
-		adopted := live.Record.OnPVC() && !live.Record.Unscanned
+	if hasDeployment && workload.OnPVC {
+		// A node's device scan also reports the PVCs that are attached to the node, as if they were its own disks. Those records are dropped.
+		records = slices.DeleteFunc(slices.Clone(records), func(r reports.Record) bool { return !r.OnPVC() && r.UUID == workload.Record.UUID })
+		adopted := workload.Record.OnPVC() && !workload.Record.Unscanned
 		reportedOnPVCs := slices.ContainsFunc(records, reports.Record.OnPVC)
 		if !adopted && !reportedOnPVCs {
 			decision.Action = Leave
@@ -81,7 +83,7 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 
 	if !mapRead {
 		decision.Action = Keep
-		decision.Record = live.Record
+		decision.Record = workload.Record
 		decision.Why = "Ceph is unreachable"
 		if !hasDeployment {
 			decision.Action = Ignore
@@ -89,7 +91,8 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 		return decision
 	}
 
-	// The order of the cases matters: from the fourth on, exactly one disk is current.
+	// A disk is current if it has the UUID that Ceph knows for this ID. The order of the cases matters: the first three handle
+	// several current disks and none, so the others can rely on exactly one.
 	current, why := currentDisks(id, osd.Ceph, records)
 	switch {
 	case len(current) > 1:
@@ -97,16 +100,17 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 		decision.Why = fmt.Sprintf("osd.%d (%s) is reported by %s; it will not be started on a new node; "+
 			"if its disk was moved, set the annotation %s of the CephCluster to a new value to rescan all nodes",
 			id, current[0].UUID, nodesOf(current), names.RescanAnnotation)
-		if i := slices.IndexFunc(current, func(r reports.Record) bool { return r.Host == live.Host }); i >= 0 {
+		if i := slices.IndexFunc(current, func(r reports.Record) bool { return r.Host == workload.Host }); i >= 0 {
 			decision.Why += fmt.Sprintf("; if node %s is down or cordoned and so cannot be scanned, delete its outdated report, ConfigMap %s",
 				current[i].Node, spec.StatusMap(current[i].Node))
 		}
 		if hasDeployment {
-			decision.Record = live.Record
+			decision.Record = workload.Record
 		}
 	case len(current) == 0 && hasDeployment:
+		// The disk may be missing or merely unreported. Neither is a reason to change the Deployment.
 		decision.Action = Keep
-		decision.Record = live.Record
+		decision.Record = workload.Record
 		decision.Why = why
 	case len(current) == 0:
 		decision.Action = Ignore
@@ -117,39 +121,40 @@ func decide(id int, osd inventory.OSD, mapRead bool) Decision {
 	case !hasDeployment:
 		decision.Action = Create
 		decision.Record = current[0]
-	case osd.Ceph.Up && movedToOtherHost(live, current[0]):
+	case osd.Ceph.Up && movedToOtherHost(workload, current[0]):
 		// The report is not trusted: any node can learn the UUID, and would get the OSD's keys with its pod.
 		decision.Action = Conflict
-		decision.Record = live.Record
-		decision.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, live.Host)
-	case live.Record.UUID == current[0].UUID || live.Record.UUID == "":
+		decision.Record = workload.Record
+		decision.Why = fmt.Sprintf("osd.%d is reported by node %s but is up on host %s; it moves only when it is down", id, current[0].Node, workload.Host)
+	case workload.Record.UUID == current[0].UUID || workload.Record.UUID == "":
+		// The Deployment is for this disk, or does not record its disk yet.
 		decision.Action = Keep
 		decision.Record = current[0]
 	default:
 		decision.Action = Rebuild
 		decision.Record = current[0]
-		decision.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, live.Record.UUID)
+		decision.Why = fmt.Sprintf("osd.%d has a new disk: uuid %s instead of %s", id, current[0].UUID, workload.Record.UUID)
 	}
 
 	return decision
 }
 
 // movedToOtherHost reports whether record places the Deployment's OSD on another host.
-func movedToOtherHost(live inventory.Workload, record reports.Record) bool {
-	return live.Record.UUID == record.UUID && live.Host != "" && !record.NodeGone && record.Host != live.Host
+func movedToOtherHost(workload inventory.Workload, record reports.Record) bool {
+	return workload.Record.UUID == record.UUID && workload.Host != "" && !record.NodeGone && record.Host != workload.Host
 }
 
 // currentDisks returns the records whose UUID matches the OSD map, and why the others were rejected.
-func currentDisks(id int, known inventory.State, records []reports.Record) (current []reports.Record, why string) {
+func currentDisks(id int, inCeph inventory.State, records []reports.Record) (current []reports.Record, why string) {
 	switch {
-	case !known.Exists:
+	case !inCeph.Exists:
 		return nil, fmt.Sprintf("Ceph has no osd.%d", id)
-	case known.Destroyed:
+	case inCeph.Destroyed:
 		return nil, fmt.Sprintf("osd.%d is destroyed and waits for a new disk", id)
 	}
 
 	for _, record := range records {
-		if record.UUID == known.UUID {
+		if record.UUID == inCeph.UUID {
 			current = append(current, record)
 			continue
 		}
@@ -157,7 +162,7 @@ func currentDisks(id int, known inventory.State, records []reports.Record) (curr
 			continue
 		}
 		why = fmt.Sprintf("the disk %s on %s carries osd.%d with uuid %s, but Ceph knows %s: it is an old disk",
-			record.Data.Path, record.Node, id, record.UUID, known.UUID)
+			record.Data.Path, record.Node, id, record.UUID, inCeph.UUID)
 	}
 
 	// A moved disk is reported by its new node. A deleted node's report is used only if no other

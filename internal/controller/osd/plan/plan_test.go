@@ -12,11 +12,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
-func rec(id int, uuid, node string) reports.Record {
+// disk returns a node's report of a disk that holds an OSD.
+func disk(id int, uuid, node string) reports.Record {
 	return reports.Record{OSD: wire.OSD{ID: id, UUID: uuid, Mode: "raw"}, Node: node, Host: node}
 }
 
-// facts are the parts of a cluster's rows. Every entry of Known and Live exists.
+// facts is the input of a test case. Known is the OSD map, Records has the disks that nodes report, and Live the Deployments.
+// Every entry of Known and Live counts as existing.
 type facts struct {
 	MapRead bool
 	Known   map[int]inventory.State
@@ -38,35 +40,107 @@ func (f facts) decide() []Decision {
 	return Decide(rows, f.MapRead)
 }
 
+// madeFor returns the record on a Deployment that was created for the disk with this UUID.
 func madeFor(uuid string) reports.Record { return reports.Record{OSD: wire.OSD{UUID: uuid}} }
 
+// All cases are about osd.5. Unless a case says otherwise, Ceph knows it by the UUID "new". wantText is a part of Decision.Why.
 func TestDecide(t *testing.T) {
 	up := map[int]inventory.State{5: {UUID: "new", Up: true, In: true}}
 	onN1 := map[int]inventory.Workload{5: {Record: madeFor("new"), Host: "n1"}}
 	cases := []struct {
 		name     string
-		s        facts
+		facts    facts
 		want     Action
 		wantText string
 	}{
-		{"found, known to Ceph, no Deployment", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}}, Create, ""},
-		{"runs", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}}, Keep, ""},
-		{"old disk still plugged in, nothing runs", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "old", "n1")}}, Ignore, "old disk"},
-		{"old disk beside the new one", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "old", "n1"), rec(5, "new", "n1")}}, Create, ""},
-		{"purged", facts{MapRead: true, Known: map[int]inventory.State{}, Records: []reports.Record{rec(5, "new", "n1")}}, Ignore, "no osd.5"},
-		{"destroyed", facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{rec(5, "old", "n1")}}, Ignore, "destroyed"},
-		{"destroyed, Deployment still there", facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{rec(5, "old", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}}, Keep, "destroyed"},
-		{"new disk under the id", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}}, Rebuild, "instead of old"},
-		{"one disk seen by two nodes", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1"), rec(5, "new", "n2")}}, Conflict, "n1 and n2"},
-		{"claimed by another node while up", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n2")}, Live: onN1}, Conflict, "up on host n1"},
-		{"moved to another node", facts{MapRead: true, Known: map[int]inventory.State{5: {UUID: "new"}}, Records: []reports.Record{rec(5, "new", "n2")}, Live: onN1}, Keep, ""},
-		{"fenced", facts{MapRead: true, Known: up, Records: []reports.Record{rec(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old"), Skipped: true}}}, Leave, "do-not-reconcile"},
-		{"no record, runs", facts{MapRead: true, Known: up, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}}, Keep, ""},
-		{"Ceph unreachable, runs", facts{Records: []reports.Record{rec(5, "other", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}}, Keep, "unreachable"},
-		{"Ceph unreachable, nothing runs", facts{Records: []reports.Record{rec(5, "new", "n1")}}, Ignore, "unreachable"},
+		{
+			name:  "found, known to Ceph, no Deployment",
+			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}},
+			want:  Create,
+		},
+		{
+			name:  "runs",
+			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
+			want:  Keep,
+		},
+		{
+			name:     "old disk still plugged in, nothing runs",
+			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "old", "n1")}},
+			want:     Ignore,
+			wantText: "old disk",
+		},
+		{
+			name:  "old disk beside the new one",
+			facts: facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "old", "n1"), disk(5, "new", "n1")}},
+			want:  Create,
+		},
+		{
+			name:     "purged",
+			facts:    facts{MapRead: true, Known: map[int]inventory.State{}, Records: []reports.Record{disk(5, "new", "n1")}},
+			want:     Ignore,
+			wantText: "no osd.5",
+		},
+		{
+			name:     "destroyed",
+			facts:    facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}},
+			want:     Ignore,
+			wantText: "destroyed",
+		},
+		{
+			name:     "destroyed, Deployment still there",
+			facts:    facts{MapRead: true, Known: map[int]inventory.State{5: {Destroyed: true}}, Records: []reports.Record{disk(5, "old", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
+			want:     Keep,
+			wantText: "destroyed",
+		},
+		{
+			name:     "new disk under the id",
+			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old")}}},
+			want:     Rebuild,
+			wantText: "instead of old",
+		},
+		{
+			name:     "one disk seen by two nodes",
+			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1"), disk(5, "new", "n2")}},
+			want:     Conflict,
+			wantText: "n1 and n2",
+		},
+		{
+			name:     "claimed by another node while up",
+			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
+			want:     Conflict,
+			wantText: "up on host n1",
+		},
+		{
+			name:  "moved to another node",
+			facts: facts{MapRead: true, Known: map[int]inventory.State{5: {UUID: "new"}}, Records: []reports.Record{disk(5, "new", "n2")}, Live: onN1},
+			want:  Keep,
+		},
+		{
+			name:     "has the do-not-reconcile label",
+			facts:    facts{MapRead: true, Known: up, Records: []reports.Record{disk(5, "new", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("old"), Skipped: true}}},
+			want:     Leave,
+			wantText: "do-not-reconcile",
+		},
+		{
+			name:  "no record, runs",
+			facts: facts{MapRead: true, Known: up, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
+			want:  Keep,
+		},
+		{
+			name:     "Ceph unreachable, runs",
+			facts:    facts{Records: []reports.Record{disk(5, "other", "n1")}, Live: map[int]inventory.Workload{5: {Record: madeFor("new")}}},
+			want:     Keep,
+			wantText: "unreachable",
+		},
+		{
+			name:     "Ceph unreachable, nothing runs",
+			facts:    facts{Records: []reports.Record{disk(5, "new", "n1")}},
+			want:     Ignore,
+			wantText: "unreachable",
+		},
 	}
 	for _, c := range cases {
-		got := c.s.decide()
+		got := c.facts.decide()
 		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {
 			t.Errorf("%s: %+v, want %s %q", c.name, got, c.want, c.wantText)
 		}
@@ -76,32 +150,32 @@ func TestDecide(t *testing.T) {
 // In any state, an OSD only starts on or moves to a disk whose UUID matches the OSD map, and never
 // while Ceph is unreachable.
 func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
-	uuids := []string{"", "a", "b"}
+	uuids := []string{"", "a", "b"} // "" means that the OSD map entry, the disk or the Deployment does not exist
 	for _, answered := range []bool{true, false} {
-		for _, known := range uuids {
+		for _, inCeph := range uuids {
 			for _, destroyed := range []bool{true, false} {
-				for _, r1 := range uuids {
-					for _, r2 := range uuids {
-						for _, live := range uuids {
+				for _, onN1 := range uuids {
+					for _, onN2 := range uuids {
+						for _, onDeployment := range uuids {
 							for _, skipped := range []bool{true, false} {
-								s := facts{MapRead: answered, Known: map[int]inventory.State{}, Live: map[int]inventory.Workload{}}
-								if known != "" {
-									s.Known[1] = inventory.State{UUID: known, Destroyed: destroyed}
+								state := facts{MapRead: answered, Known: map[int]inventory.State{}, Live: map[int]inventory.Workload{}}
+								if inCeph != "" {
+									state.Known[1] = inventory.State{UUID: inCeph, Destroyed: destroyed}
 								}
-								for i, u := range []string{r1, r2} {
+								for i, u := range []string{onN1, onN2} {
 									if u != "" {
-										s.Records = append(s.Records, rec(1, u, []string{"n1", "n2"}[i]))
+										state.Records = append(state.Records, disk(1, u, []string{"n1", "n2"}[i]))
 									}
 								}
-								if live != "" {
-									s.Live[1] = inventory.Workload{Skipped: skipped, Record: rec(1, live, "n1")}
+								if onDeployment != "" {
+									state.Live[1] = inventory.Workload{Skipped: skipped, Record: disk(1, onDeployment, "n1")}
 								}
-								for _, d := range s.decide() {
-									if d.Action != Create && d.Action != Rebuild {
+								for _, decision := range state.decide() {
+									if decision.Action != Create && decision.Action != Rebuild {
 										continue
 									}
-									if !answered || destroyed || skipped && live != "" || d.Record.UUID != known || known == "" {
-										t.Fatalf("%+v from %+v", d, s)
+									if !answered || destroyed || skipped && onDeployment != "" || decision.Record.UUID != inCeph || inCeph == "" {
+										t.Fatalf("decision = %+v, want no start from the state %+v", decision, state)
 									}
 								}
 							}
@@ -117,7 +191,7 @@ func TestNothingStartsFromAnUnprovenDisk(t *testing.T) {
 // message explains how to trigger a rescan.
 func TestMovedDisks(t *testing.T) {
 	known := map[int]inventory.State{5: {UUID: "u", In: true}}
-	gone := rec(5, "u", "n1")
+	gone := disk(5, "u", "n1")
 	gone.NodeGone = true
 	for _, c := range []struct {
 		name     string
@@ -126,18 +200,33 @@ func TestMovedDisks(t *testing.T) {
 		want     Action
 		wantText string
 	}{
-		{"old node gone", []reports.Record{gone, rec(5, "u", "n2")}, nil, Create, ""},
-		{"old node gone, Deployment there", []reports.Record{gone, rec(5, "u", "n2")}, map[int]inventory.Workload{5: {Record: madeFor("u"), Host: "n1"}}, Keep, ""},
-		{"reported by both nodes", []reports.Record{rec(5, "u", "n1"), rec(5, "u", "n2")}, nil, Conflict, names.RescanAnnotation},
-		{"node gone with its disk", []reports.Record{gone}, nil, Ignore, "n1, which does not exist"},
-		{"node gone, Deployment there", []reports.Record{gone}, map[int]inventory.Workload{5: {Record: madeFor("u"), Host: "n1"}}, Keep, ""},
+		{name: "old node gone", records: []reports.Record{gone, disk(5, "u", "n2")}, want: Create},
+		{
+			name:    "old node gone, Deployment there",
+			records: []reports.Record{gone, disk(5, "u", "n2")},
+			live:    map[int]inventory.Workload{5: {Record: madeFor("u"), Host: "n1"}},
+			want:    Keep,
+		},
+		{
+			name:     "reported by both nodes",
+			records:  []reports.Record{disk(5, "u", "n1"), disk(5, "u", "n2")},
+			want:     Conflict,
+			wantText: names.RescanAnnotation,
+		},
+		{name: "node gone with its disk", records: []reports.Record{gone}, want: Ignore, wantText: "n1, which does not exist"},
+		{
+			name:    "node gone, Deployment there",
+			records: []reports.Record{gone},
+			live:    map[int]inventory.Workload{5: {Record: madeFor("u"), Host: "n1"}},
+			want:    Keep,
+		},
 	} {
 		got := facts{MapRead: true, Known: known, Records: c.records, Live: c.live}.decide()
 		if len(got) != 1 || got[0].Action != c.want || !strings.Contains(got[0].Why, c.wantText) {
-			t.Errorf("%s: %+v", c.name, got)
+			t.Errorf("%s: decisions = %+v, want %s with %q", c.name, got, c.want, c.wantText)
 		}
 		if c.want == Create && got[0].Record.Node != "n2" {
-			t.Errorf("%s: it starts on %s", c.name, got[0].Record.Node)
+			t.Errorf("%s: it starts on %s, want n2", c.name, got[0].Record.Node)
 		}
 	}
 }
