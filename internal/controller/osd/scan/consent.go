@@ -18,8 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// AdoptionRecord remembers the disks that the former operator left alone. Without the record, at least as
-// many disks are withheld as with it, so a prepare Job need not wait for it to be written.
+// When a cluster is adopted, its spec may select disks that the former operator left unused, and that may hold the user's data.
+// Such a disk is withheld: a scan reports it but does not write to it. The user consents to the use of the withheld disks by
+// copying a token from the condition DisksAwaitConsent into an annotation.
+
+// AdoptionRecord remembers the disks that the former operator left alone. A prepare Job need not wait for the record to be
+// written, because a missing record withholds more disks, never fewer.
 const AdoptionRecord = record.InConfigMap[AdoptedStorage]("rook-ceph-osd-adoption-record")
 
 // AdoptedStorage is a cluster's storage at the time of its adoption.
@@ -32,11 +36,13 @@ type AdoptedStorage struct {
 
 // AdoptedNode holds the result of a node's first scan.
 type AdoptedNode struct {
-	// Machine is a hash that recognizes the node under another name. It is "" for that other name, and if unknown.
+	// Machine is a hash of the machine's identity, by which the node is recognized after it has been renamed. It is "" if the
+	// machine is unknown, and in the entry that is added for the new name.
 	Machine string `json:"machine,omitempty"`
-	// Scanned and Unused are as in wire.Adopted.
-	Scanned bool              `json:"scanned,omitempty"`
-	Unused  []wire.UnusedDisk `json:"unused,omitempty"`
+	// Scanned is true once the first scan has been recorded. Until then, every disk of the node counts as unused.
+	Scanned bool `json:"scanned,omitempty"`
+	// Unused are the disks that held no OSD of this cluster in that scan, without those that the user has released since.
+	Unused []wire.UnusedDisk `json:"unused,omitempty"`
 	// Consents counts how often the user has released disks. Each time causes a scan.
 	Consents int `json:"consents,omitempty"`
 }
@@ -64,15 +70,15 @@ func (a Adoption) adoptedFor(n selection.Node) *wire.Adopted {
 // isUnused reports whether a device is neither in use nor about to become an OSD. That includes a device
 // that is not blank or could not be read, because either may change without an edit of the spec.
 func isUnused(disk wire.Device) bool {
-	// A missing device node may appear later. But if nothing shows that the device is one of this node's disks,
-	// its record would only withhold every new disk of its size.
+	// A device without a file in /dev may get one later, so it counts as unused, but only if it is evidently a disk.
+	// Otherwise it could be recorded by its size alone, which would withhold every new disk of that size.
 	isDisk := disk.Serial != "" || disk.WWN != "" || disk.Type == device.LVM || disk.Type == device.Multipath
 	if disk.Reason == wire.NoDeviceNode && !isDisk {
 		return false
 	}
 
-	others := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}
-	return disk.Size > 0 && !slices.Contains(others, disk.Reason)
+	notAvailable := []wire.DeviceReason{wire.Selected, wire.InUse, wire.Mounted, wire.UnsupportedDeviceType}
+	return disk.Size > 0 && !slices.Contains(notAvailable, disk.Reason)
 }
 
 // PlanConsent records the first scan of each adopted node, lists the withheld disks in a condition, and
@@ -86,6 +92,8 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	next.Nodes = maps.Clone(next.Nodes)
 	changed := false
+	// withheld are the disks that the user is asked about. unlisted are withheld too, but hold an OSD of a cluster that may not
+	// be wiped, so a consent must not cover them.
 	var withheld, unlisted withheldDisks
 	for _, node := range observed.Resolved.Nodes {
 		request, hash := requestFor(cl, observed, node)
@@ -138,6 +146,7 @@ func PlanConsent(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
+// firstScan returns a node's entry in the adoption record, from the report of its first scan.
 func firstScan(machine string, report Report) AdoptedNode {
 	node := AdoptedNode{Machine: machine, Scanned: true}
 	for _, unused := range report.Unused {

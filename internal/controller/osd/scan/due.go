@@ -5,8 +5,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// Due returns the nodes that may get a prepare Job which picks devices that the spec does not name: for new
-// OSDs, or as replacements.
+// Due returns the nodes whose next prepare Job may pick devices that the spec does not name, either for new OSDs or as
+// replacements. Only these Jobs need to know which devices belong to PersistentVolumes.
 func Due(cl *cephv1.CephCluster, observed Observed) []string {
 	var due []string
 	for _, node := range Starting(cl, observed) {

@@ -21,6 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// nodeState is how far the provisioning of a node has come.
 type nodeState int
 
 const (
@@ -33,8 +34,10 @@ const (
 	nodeUnavailable
 )
 
-// planNode decides what happens to one node: nothing, a new Job, or a wait. The returned message may contain a remedy, so
-// any text from the node goes through WithHint.
+// planNode adds to plan the creation or deletion of a node's prepare Job, if one is due. It returns the node's state and a message.
+//
+// The caller extracts a remedy from that message. Text that the node has reported is untrusted, so it goes through
+// cephv1.WithHint, which keeps it from passing as a remedy.
 func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, plan *kit.Plan) (nodeState, string, error) {
 	request, hash := requestFor(cl, observed, node)
 	report := observed.Reports[node.Name]
@@ -44,6 +47,7 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 	_, succeeded, ended := kube.JobEnd(job)
 	running := job != nil && !ended
 
+	// The order of the cases matters: after this switch, the node has a Job.
 	switch {
 	case completed && !running:
 		state, why := evaluateCompletedScan(cl, observed, node, request)
@@ -59,8 +63,9 @@ func planNode(cl *cephv1.CephCluster, observed Observed, node selection.Node, pl
 		return nodeBusy, "its prepare Job is being deleted because the disks to wipe have changed", nil
 	}
 
+	// A Job that has succeeded without a report is repeated as soon as a stale cache is ruled out: someone has deleted the report.
 	retry := retryAfter
-	if succeeded && report.State == "" { // someone has deleted the report
+	if succeeded && report.State == "" {
 		retry = reportDelay
 		plan.Next = reportDelay
 	}
@@ -104,6 +109,7 @@ func evaluateCompletedScan(cl *cephv1.CephCluster, observed Observed, node selec
 		return nodeMissingDevices, field + ": the node has no device " + strings.Join(devices, ", ")
 	}
 
+	// The scan is complete and its report still lists the other cluster's disks, so the wipe has not happened.
 	if len(request.Wipe) > 0 {
 		// The wipe is not retried, because a retry could catch the OSDs of a running cluster while they restart.
 		return nodeBroken, fmt.Sprintf("spec.cleanupPolicy.wipeDevicesFromOtherClusters: %s; deselect the disks, "+
@@ -156,31 +162,34 @@ func requestFor(cl *cephv1.CephCluster, observed Observed, node selection.Node) 
 		}
 	}
 
-	// Rescan if the machine was reinstalled or replaced under the same node name, or if the
-	// CephCluster was recreated: the disks may have changed in between.
-	reason := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[node.Name] + node.Machine + "/" + string(cl.UID)
+	// Everything in rescanKey causes a new scan when it changes, although the request is the same. The disks may have changed if the
+	// machine was reinstalled or replaced under the same node name, or if the CephCluster was recreated.
+	rescanKey := cl.Annotations[names.RescanAnnotation] + "/" + observed.DeviceHashes[node.Name] + node.Machine + "/" + string(cl.UID)
 	var triggers Triggers
 	if len(request.Pending) > 0 {
 		triggers = observed.Triggers[node.Name]
-		reason += triggers.String()
+		rescanKey += triggers.String()
 	} else if cl.Spec.Storage.ReplaceSwappedDisks {
 		triggers.After = observed.Triggers[node.Name].After
-		reason += triggers.After
+		rescanKey += triggers.After
 	}
 
 	restart := max(observed.Restarts[node.Name], lastRestart(observed, node))
 	if restart > 0 {
-		reason += "/" + strconv.FormatInt(restart, 10)
+		rescanKey += "/" + strconv.FormatInt(restart, 10)
 	}
 	if consents := observed.Adoption.Record.Nodes[node.Name].Consents; consents > 0 {
-		reason += "/consent " + strconv.Itoa(consents)
+		rescanKey += "/consent " + strconv.Itoa(consents)
 	}
 
+	// Of the slots, only the fields that affect the scan are hashed.
 	hashed := request
 	hashed.Pending = reports.ScanInput(request.Pending)
-	hash := spec.RequestHash(hashed, reason)
+	hash := spec.RequestHash(hashed, rescanKey)
 
-	request.Adopted = observed.Adoption.adoptedFor(node) // not hashed: recording the result of a scan must not cause another
+	// The following fields are not hashed. Adopted changes when the result of a scan is recorded, which must not cause another scan.
+	// The Job copies Labels to its report.
+	request.Adopted = observed.Adoption.adoptedFor(node)
 	request.Labels = map[string]string{
 		names.RequestLabel: hash, names.OwnedLabel: "true", names.ClusterLabel: cl.Namespace, "node": names.LabelValue(node.Name),
 	}

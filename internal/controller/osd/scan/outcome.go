@@ -16,12 +16,16 @@ import (
 
 // outcome groups the messages of unfinished nodes by state.
 type outcome struct {
-	busy, broken, swaps, missingDevices, unavailable []string
+	// These four groups correspond to the values of nodeState.
+	busy, broken, missingDevices, unavailable []string
+	// replacing has the problems of nodes on which a disk is being replaced.
+	replacing []string
 	// nodeOf has the node that each message is about. The messages of PVCs have none.
 	nodeOf map[string]string
 	// lacksDevice means that a node lacks a device that the spec names, and scanFailed that a node's prepare Job has failed.
 	lacksDevice, scanFailed bool
-	// successors has the links of the disks that hold an OSD and are not named, on the nodes that lack a device.
+	// successors has the by-id links of disks that may have replaced a missing device: they are on the same node and hold an OSD,
+	// but the spec does not name them.
 	successors []string
 	// remedy is the remedy of one of the messages, such as for a Job that does not run, or "".
 	remedy string
@@ -52,9 +56,12 @@ func (o outcome) add(group *[]string, node, why string) {
 	o.nodeOf[message] = node
 }
 
-// wait returns a wait with the first few messages, whose object is the node of the first.
-func (o outcome) wait(reason string, messages []string, blocked bool, delay time.Duration, hint string) *kit.Wait {
-	return &kit.Wait{Reason: reason, Message: o.join(messages), Object: o.nodeOf[messages[0]], Blocked: blocked, For: delay, Hint: cmp.Or(hint, o.remedy)}
+// complete returns wait with the first few messages, the node of the first as its object, and o.remedy if it has no hint.
+func (o outcome) complete(wait kit.Wait, messages []string) *kit.Wait {
+	wait.Message = o.join(messages)
+	wait.Object = o.nodeOf[messages[0]]
+	wait.Hint = cmp.Or(wait.Hint, o.remedy)
+	return &wait
 }
 
 // join lists the first few distinct messages, each with the nodes that it is about.
@@ -84,28 +91,28 @@ func (o outcome) join(messages []string) string {
 // else has been provisioned.
 func summarize(cl *cephv1.CephCluster, observed Observed, results outcome, plan *kit.Plan) {
 	hint := results.hint(cl)
-	blocked := len(results.busy) == 0
+	nothingRuns := len(results.busy) == 0
 	missing := slices.Sorted(slices.Values(slices.Concat(results.missingDevices, results.unavailable)))
-	inProgress := len(results.busy) > 0 || len(results.swaps) > 0
+	inProgress := len(results.busy) > 0 || len(results.replacing) > 0
 
 	// The order of the cases matters: the two reasons for missing devices and nodes apply only if nothing is broken or in progress.
 	switch {
 	case len(results.broken) > 0, len(missing) > 0 && inProgress:
-		all := slices.Sorted(slices.Values(slices.Concat(results.broken, missing, results.swaps)))
+		all := slices.Sorted(slices.Values(slices.Concat(results.broken, missing, results.replacing)))
 		if len(results.busy) > 0 {
 			all = append(all, "in progress: "+results.join(results.busy))
 		}
-		plan.Await(results.wait("StorageProblem", all, blocked, time.Minute, hint))
+		plan.Await(results.complete(kit.Wait{Reason: "StorageProblem", Blocked: nothingRuns, For: time.Minute, Hint: hint}, all))
 	case len(results.missingDevices) > 0:
-		plan.Await(results.wait(spec.ReasonDeviceMissing, missing, true, time.Minute, hint))
+		plan.Await(results.complete(kit.Wait{Reason: spec.ReasonDeviceMissing, Blocked: true, For: time.Minute, Hint: hint}, missing))
 	case len(results.unavailable) > 0:
-		plan.Await(results.wait(spec.ReasonNodeUnavailable, missing, true, time.Minute, hint))
-	case len(results.swaps) > 0:
-		slices.Sort(results.swaps)
-		plan.Wait = results.wait("ReplacingDisks", results.swaps, blocked, time.Minute,
-			"run kubectl castellan -n "+cl.Namespace+" osd replace status")
+		plan.Await(results.complete(kit.Wait{Reason: spec.ReasonNodeUnavailable, Blocked: true, For: time.Minute, Hint: hint}, missing))
+	case len(results.replacing) > 0:
+		slices.Sort(results.replacing)
+		showStatus := "run kubectl castellan -n " + cl.Namespace + " osd replace status"
+		plan.Wait = results.complete(kit.Wait{Reason: "ReplacingDisks", Blocked: nothingRuns, For: time.Minute, Hint: showStatus}, results.replacing)
 	case len(results.busy) > 0:
-		plan.Await(results.wait(spec.ReasonPreparing, results.busy, false, 30*time.Second, ""))
+		plan.Await(results.complete(kit.Wait{Reason: spec.ReasonPreparing, For: 30 * time.Second}, results.busy))
 	case len(observed.Resolved.Nodes)+len(observed.Sets.PVCs) == 0:
 		plan.Await(&kit.Wait{Reason: "NoStorageNodes", Message: "spec.storage selects no node", Blocked: true, For: 10 * time.Minute,
 			Hint: "set spec.storage.useAllNodes, or list nodes by their kubernetes.io/hostname label"})

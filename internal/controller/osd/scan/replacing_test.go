@@ -23,61 +23,70 @@ func TestReplacementIsNotProvisioningFailure(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "i", Version: "20.2.4-0"}
-	n := selection.Node{Name: "n1", Host: "n1", Index: -1}
-	old := wire.Pending{OSD: 3, UUID: "u3", Old: wire.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
+	node := selection.Node{Name: "n1", Host: "n1", Index: -1}
+	slot := wire.Pending{OSD: 3, UUID: "u3", Old: wire.Disk{Serial: "S1", ByID: "/dev/disk/by-id/ata-X_S1", ByPath: "/dev/disk/by-path/ata-1"}}
 	observed := Observed{
-		Now: now, HasBootstrapKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{n}},
-		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {old}},
+		Now: now, HasBootstrapKey: true, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Resolved: selection.Result{Nodes: []selection.Node{node}},
+		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{}, Slots: map[string][]wire.Pending{"n1": {slot}},
 	}
-	p := Plan(cl, observed)
-	if len(p.Create) != 1 || p.Wait != nil || p.Next == 0 {
-		t.Fatalf("a scan for a new disk: %s", p)
+	plan := Plan(cl, observed)
+	if len(plan.Create) != 1 || plan.Wait != nil || plan.Next == 0 {
+		t.Fatalf("plan = %s, want a Job that scans for the new disk, a next reconcile and no wait", plan)
 	}
-	job, ok := p.Create[0].(*batchv1.Job)
+	job, ok := plan.Create[0].(*batchv1.Job)
 	if !ok {
-		t.Fatalf("%T", p.Create[0])
+		t.Fatalf("created a %T, want a Job", plan.Create[0])
 	}
+
+	// The scan completes, and reports that devices in the spec are missing.
 	hash := job.Labels[names.RequestLabel]
 	report := func(missing ...string) Report {
 		return Report{State: "completed", Request: hash, Missing: missing}
 	}
-	for _, c2 := range []struct {
-		name    string
-		missing []string
-		message string
+	for _, c := range []struct {
+		name        string
+		missing     []string
+		wantMessage string
 	}{
-		{"the pulled disk by its id", []string{"/dev/disk/by-id/ata-X_S1"}, ""},
-		{"by another link with its serial", []string{"/dev/disk/by-id/scsi-0_S1"}, ""},
-		{"its slot", []string{"/dev/disk/by-path/ata-1"}, ""},
-		{"another one", []string{"/dev/disk/by-path/ata-1", "/dev/disk/by-path/ata-2"}, "has no device /dev/disk/by-path/ata-2"},
+		{name: "the pulled disk by its id", missing: []string{"/dev/disk/by-id/ata-X_S1"}, wantMessage: ""},
+		{name: "by another link with its serial", missing: []string{"/dev/disk/by-id/scsi-0_S1"}, wantMessage: ""},
+		{name: "its slot", missing: []string{"/dev/disk/by-path/ata-1"}, wantMessage: ""},
+		{
+			name:        "another one",
+			missing:     []string{"/dev/disk/by-path/ata-1", "/dev/disk/by-path/ata-2"},
+			wantMessage: "has no device /dev/disk/by-path/ata-2",
+		},
 	} {
-		observed.Reports["n1"] = report(c2.missing...)
-		p := Plan(cl, observed)
-		if c2.message == "" && (p.Wait != nil || len(p.Create) > 0) {
-			t.Errorf("%s: %s", c2.name, p)
+		observed.Reports["n1"] = report(c.missing...)
+		plan := Plan(cl, observed)
+		if c.wantMessage == "" && (plan.Wait != nil || len(plan.Create) > 0) {
+			t.Errorf("%s: plan = %s, want no wait and no Job", c.name, plan)
 		}
-		if c2.message != "" && (p.Wait == nil || p.Wait.Reason != "ReplacingDisks" || !strings.Contains(p.Wait.Message, c2.message) || !strings.Contains(p.Wait.Message, "osd.3")) {
-			t.Errorf("%s: %s", c2.name, p)
+		if c.wantMessage != "" && (plan.Wait == nil || plan.Wait.Reason != "ReplacingDisks" || !strings.Contains(plan.Wait.Message, c.wantMessage) || !strings.Contains(plan.Wait.Message, "osd.3")) {
+			t.Errorf("%s: plan = %s, want the wait ReplacingDisks with osd.3 and %q", c.name, plan, c.wantMessage)
 		}
 	}
+
 	// Without a replacement, these are provisioning problems.
 	observed.Slots = nil
 	observed.Reports["n1"] = Report{}
-	p = Plan(cl, observed)
-	if p.Wait == nil || p.Wait.Reason != "PreparingDisks" {
-		t.Errorf("without a replacement: %s", p)
+	plan = Plan(cl, observed)
+	if plan.Wait == nil || plan.Wait.Reason != "PreparingDisks" {
+		t.Errorf("without a replacement: plan = %s, want the wait PreparingDisks", plan)
 	}
-	job, _ = p.Create[0].(*batchv1.Job)
+
+	job, _ = plan.Create[0].(*batchv1.Job)
 	observed.Reports["n1"] = Report{State: "completed", Request: job.Labels[names.RequestLabel], Missing: []string{"/dev/disk/by-id/ata-X_S1"}}
-	if p = Plan(cl, observed); p.Wait == nil || p.Wait.Reason != spec.ReasonDeviceMissing {
-		t.Fatalf("without a replacement: %s", p)
+	if plan = Plan(cl, observed); plan.Wait == nil || plan.Wait.Reason != spec.ReasonDeviceMissing {
+		t.Fatalf("without a replacement: plan = %s, want the wait DeviceMissing", plan)
 	}
 	rescan := "kubectl -n " + cl.Namespace + " annotate --overwrite cephcluster " + cl.Name + " " + names.RescanAnnotation + "="
-	if !strings.Contains(p.Wait.Hint, rescan) || strings.Contains(p.Wait.Message, names.RescanAnnotation) {
-		t.Errorf("wait = %s, want the command %q in its hint and no remedy in its message", p.Wait, rescan)
+	if !strings.Contains(plan.Wait.Hint, rescan) || strings.Contains(plan.Wait.Message, names.RescanAnnotation) {
+		t.Errorf("wait = %s, want the command %q in its hint and no remedy in its message", plan.Wait, rescan)
 	}
 }
 
+// A replacement waits for a disk on a node that the spec does not select, because of a taint or because it is not listed.
 func TestReplacementOnUnselectedNodeIsReported(t *testing.T) {
 	nodes := []corev1.Node{{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}}
 	nodes[0].Spec.Taints = []corev1.Taint{{Key: "t", Effect: corev1.TaintEffectPreferNoSchedule}}

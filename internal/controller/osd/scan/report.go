@@ -18,6 +18,7 @@ import (
 
 // Report is the parsed content of a node's status ConfigMap.
 type Report struct {
+	// State is the outcome of the scan, such as "completed" or "failed". It is "" if there is no readable report.
 	State, Message string
 	// Missing lists devices named in the spec that do not exist on the node.
 	Missing []string
@@ -39,7 +40,7 @@ type Report struct {
 	Labels map[string]string
 }
 
-// selectable are the verdicts on devices that another selection might take or wipe.
+// selectable are the reasons for skipping a device that another selection in the spec might overcome.
 var selectable = []wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.ForeignOSD}
 
 // ReadReport parses a node's status ConfigMap. Malformed content is described in the result.

@@ -37,7 +37,8 @@ func RequestOf(job *batchv1.Job) wire.Provision {
 	return wire.Provision{}
 }
 
-// wipeWithdrawn reports whether a Job may wipe disks that the current request spares.
+// wipeWithdrawn reports whether a Job may wipe disks that the current request would spare, because the user has turned the wipe
+// off or changed the selection since the Job was created.
 func wipeWithdrawn(job *batchv1.Job, current wire.Provision) bool {
 	request := RequestOf(job)
 	sameRequest := job.Labels[names.RequestLabel] == current.Labels[names.RequestLabel]

@@ -13,18 +13,19 @@ import (
 // maxRestartScans limits the prepare Jobs that run at once because the operator has restarted.
 const maxRestartScans = 10
 
-// Restarts returns the nodes to scan because the operator has a new pod. Each maps to created, the pod's
-// creation time, which becomes part of the node's request. Each pod thus scans each node once, as users of
-// Rook expect. A restarted container keeps its pod, and causes no scan; neither does a replica whose pod
-// is older than the last scan's.
+// Restarts returns the nodes to scan because the operator has a new pod, as users of Rook expect. created is the creation time
+// of that pod. It is the value of every entry and becomes part of the node's request, so each pod scans each node once.
+//
+// A restarted container keeps its pod, and causes no scan. Neither does a replica whose pod is older than the one that
+// caused the last scan.
 func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[string]int64 {
 	restarts := map[string]int64{}
-	room := maxRestartScans
+	scansLeft := maxRestartScans
 	for _, job := range observed.Jobs {
-		// A Job that hangs delays no other node for long.
+		// Running Jobs count against the limit, but a slow one does not, so that a hung node cannot delay the others for long.
 		_, _, ended := kube.JobEnd(job)
 		if !ended && observed.Now.Sub(job.CreationTimestamp.Time) < slowScanThreshold {
-			room--
+			scansLeft--
 		}
 	}
 
@@ -42,10 +43,10 @@ func Restarts(cl *cephv1.CephCluster, observed Observed, created int64) map[stri
 		jobHasRequest := job != nil && job.Labels[names.RequestLabel] == hash
 		scannedAnyway := report.Request != hash && !jobHasRequest
 		if !scannedAnyway {
-			if room <= 0 || !mayRescanOnRestart(observed, node, request) {
+			if scansLeft <= 0 || !mayRescanOnRestart(observed, node, request) {
 				continue
 			}
-			room--
+			scansLeft--
 		}
 		restarts[node.Name] = created
 	}
@@ -60,7 +61,7 @@ func mayRescanOnRestart(observed Observed, node selection.Node, request wire.Pro
 	return len(request.Wipe) == 0 && !replacing && acceptsPods
 }
 
-// lastRestart returns the latest names.AfterRestartLabel of a node's Job and report, or 0.
+// lastRestart returns the creation time of the newest operator pod for which the node has been or is being scanned, or 0.
 func lastRestart(observed Observed, node selection.Node) int64 {
 	last, _ := strconv.ParseInt(observed.Reports[node.Name].Labels[names.AfterRestartLabel], 10, 64)
 	if job := observed.Jobs[node.Name]; job != nil {

@@ -1,5 +1,9 @@
 // Package scan decides which nodes need a prepare Job, which scans their devices and creates OSDs.
 // It is the pure planner of the provisioning controller.
+//
+// The operator gives each Job a request, and the Job writes a report that carries the request's hash. A node is scanned
+// whenever its report does not have the hash of the current request. "Node" means a Node's name, and "host" its
+// kubernetes.io/hostname label. A slot is the ID of an OSD that waits for a replacement disk.
 package scan
 
 import (
@@ -38,19 +42,23 @@ type Observed struct {
 	Cluster   podspec.Cluster
 	MonHost   string
 	AllowLoop bool
-	// HasBootstrapKey is true if the bootstrap key's Secret exists. Otherwise Users holds its Ceph user, or
-	// Unreachable why that could not be read.
+
+	// HasBootstrapKey is true if the Secret exists with which prepare Jobs register OSDs. If it is false, Users holds the
+	// bootstrap user, provided that Ceph has it.
 	HasBootstrapKey bool
 	Users           []auth.Entity
-	Unreachable     string
-	Resolved        selection.Result
+	// Unreachable is why a query to Ceph has failed, or "".
+	Unreachable string
+
+	// Resolved holds the nodes that spec.storage selects, and the problems of the spec.
+	Resolved selection.Result
 	// Sets is the input for OSDs on PVCs.
 	Sets deviceset.Observed
 	// Jobs, their Pods and Reports are keyed by node name.
 	Jobs    map[string]*batchv1.Job
 	Pods    map[string][]corev1.Pod
 	Reports map[string]Report
-	// Volumes holds the result of VolumesOn for the nodes that Due returns.
+	// Volumes holds the PersistentVolumes on the nodes that Due returns, by node. A scan must not take their devices.
 	Volumes map[string][]wire.PersistentVolume
 	// Leftovers are the reports and Jobs of removed nodes.
 	Leftovers []kit.Object
@@ -60,24 +68,28 @@ type Observed struct {
 	DeviceHashes map[string]string
 	// Restarts holds the creation time of the operator's pod for each node that it is to scan (see Restarts).
 	Restarts map[string]int64
-	// Slots lists the OSDs waiting for a replacement disk, by node. Triggers holds the replacement
-	// events that cause a rescan. Preparing is the set of hosts that are preparing a replacement
-	// disk.
-	Slots     map[string][]wire.Pending
-	Triggers  map[string]Triggers
+
+	// Slots lists the OSDs that wait for a replacement disk, by node.
+	Slots map[string][]wire.Pending
+	// Triggers holds the replacement events that cause a rescan, by node.
+	Triggers map[string]Triggers
+	// Preparing is the set of hosts that are preparing a replacement disk.
 	Preparing map[string]bool
-	// Occupants lists the other OSDs of the nodes that Starting returns, by node.
+	// Occupants lists the OSDs that wait for no disk, by node. It covers only the nodes that Starting returns.
 	Occupants map[string][]wire.Occupant
 	// Unscanned explains, by node name, why the spec leaves out a node on which a replacement waits for a disk.
 	Unscanned map[string]string
 	// DiskWriters names the Job or pod that is using a host's disks.
 	DiskWriters map[string]string
-	// OSDHosts is the set of hosts with OSD Deployments. UnknownSlots maps each host with a vacated
-	// but unrecorded slot to a message naming the OSD.
-	OSDHosts     map[string]bool
+	// OSDHosts is the set of hosts with OSD Deployments.
+	OSDHosts map[string]bool
+	// UnknownSlots has a message for each host with an OSD that has lost its disk in a replacement, but is missing from Slots.
+	// Such a host is not scanned.
 	UnknownSlots map[string]string
-	// Unlabelled is the set of hosts with an OSD Deployment that names.FailureDomainLabel does not select.
+	// Unlabelled is the set of hosts with an OSD Deployment whose names.FailureDomainLabel is not the host. A label selector
+	// would miss that Deployment.
 	Unlabelled map[string]bool
+
 	// Adoption is the zero value unless the cluster was adopted.
 	Adoption Adoption
 }
@@ -94,6 +106,8 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return plan
 	}
 
+	// Plan each node, and sort its message into a group. While a disk is being replaced, the node's problems count as part
+	// of the replacement, and not as a provisioning failure.
 	results := outcome{nodeOf: map[string]string{}}
 	for _, node := range observed.Resolved.Nodes {
 		state, why, err := planNode(cl, observed, node, &plan)
@@ -111,7 +125,7 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		case state == nodeBusy:
 			results.add(&results.busy, node.Name, why)
 		case hasProblem && replacing != "":
-			results.add(&results.swaps, node.Name, "while scanning for the new disk of "+replacing+": "+why)
+			results.add(&results.replacing, node.Name, "while scanning for the new disk of "+replacing+": "+why)
 		case state == nodeBroken:
 			results.add(&results.broken, node.Name, why)
 			if _, succeeded, ended := kube.JobEnd(observed.Jobs[node.Name]); ended && !succeeded {
@@ -135,10 +149,11 @@ func Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		results.remedy = cmp.Or(cephv1.HintOf(problem.Message), results.remedy)
 	}
 
+	// Add the OSDs on PVCs. Their actions are independent of those of the nodes.
 	sets := deviceset.Plan(cl, observed.Sets)
 	if len(plan.Do) > 0 && len(sets.Do) > 0 {
 		plan.Do = []kit.Action{kit.Each(append(plan.Do, sets.Do...))}
-		sets.Do = nil // a node that has to wait delays no PVC
+		sets.Do = nil // they are in kit.Each now, so a node that has to wait delays no PVC
 	}
 	plan = kit.Join(plan, sets.Plan)
 

@@ -22,27 +22,27 @@ import (
 func TestStuckPrepareJob(t *testing.T) {
 	now := time.Unix(1790000000, 0)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	n := selection.Node{Name: "n1", Host: "n1"}
+	node := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{
 		Now: now, Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"},
 		Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}, DeviceHashes: map[string]string{},
 	}
-	var p kit.Plan
-	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
-		t.Fatalf("%s %v", p, err)
+	var plan kit.Plan
+	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Create) != 1 {
+		t.Fatalf("plan = %s, %v; want one new Job", plan, err)
 	}
-	job, ok := p.Create[0].(*batchv1.Job)
+	job, ok := plan.Create[0].(*batchv1.Job)
 	if !ok || job.Spec.ActiveDeadlineSeconds == nil || *job.Spec.ActiveDeadlineSeconds != int64(spec.PrepareDeadline.Seconds()) {
-		t.Fatalf("no deadline: %+v", p.Create[0])
+		t.Fatalf("no deadline: %+v", plan.Create[0])
 	}
 	job.CreationTimestamp = metav1.NewTime(now.Add(-time.Minute))
 	observed.Jobs["n1"] = job
-	reconcile := func(want nodeState, message ...string) {
+	expectState := func(want nodeState, message ...string) {
 		t.Helper()
-		var p kit.Plan
-		state, why, err := planNode(cl, observed, n, &p)
-		if err != nil || state != want || len(p.Delete)+len(p.Create) != 0 {
-			t.Errorf("%v %q %v %s", state, why, err, p)
+		var plan kit.Plan
+		state, why, err := planNode(cl, observed, node, &plan)
+		if err != nil || state != want || len(plan.Delete)+len(plan.Create) != 0 {
+			t.Errorf("state = %v (%q, %v), plan = %s; want state %v and no change", state, why, err, plan, want)
 		}
 		for _, s := range message {
 			if !strings.Contains(why, s) {
@@ -50,15 +50,15 @@ func TestStuckPrepareJob(t *testing.T) {
 			}
 		}
 	}
-	reconcile(nodeBusy, "scanning devices")
+	expectState(nodeBusy, "scanning devices")
 	observed.Now = now.Add(10 * time.Minute)
-	reconcile(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
+	expectState(nodeBusy, "since "+job.CreationTimestamp.UTC().Format(time.RFC3339), job.Name, "1h0m0s")
 	// New pod settings recreate a Job whose pod was denied, but never one that runs.
 	cl.Spec.Annotations, job.Status.Active = cephv1.AnnotationsSpec{"all": {"owner": "me"}}, 1
-	reconcile(nodeBusy, "scanning devices")
+	expectState(nodeBusy, "scanning devices")
 	job.Status.Active = 0
-	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != 1 {
-		t.Errorf("%v %s", err, p)
+	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != 1 {
+		t.Errorf("plan = %s, %v; want the Job without a pod to be deleted", plan, err)
 	}
 	cl.Spec.Annotations = nil
 	observed.Pods = map[string][]corev1.Pod{"n1": {{
@@ -67,12 +67,12 @@ func TestStuckPrepareJob(t *testing.T) {
 			{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Reason: corev1.PodReasonUnschedulable, Message: "none"},
 		}},
 	}}}
-	reconcile(nodeBroken, "pod x is unschedulable: none")
+	expectState(nodeBroken, "pod x is unschedulable: none")
 	// When the request changes, a Job that never started is deleted immediately.
 	job.Labels[names.RequestLabel] = "old"
-	p = kit.Plan{}
-	if state, _, err := planNode(cl, observed, n, &p); err != nil || state != nodeBusy || len(p.Delete) != 1 {
-		t.Errorf("%v %v %s", state, err, p)
+	plan = kit.Plan{}
+	if state, _, err := planNode(cl, observed, node, &plan); err != nil || state != nodeBusy || len(plan.Delete) != 1 {
+		t.Errorf("state = %v, %v, plan = %s; want a busy node whose Job is deleted", state, err, plan)
 	}
 }
 
@@ -80,20 +80,20 @@ func TestStuckPrepareJob(t *testing.T) {
 func TestMissingDevice(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cl.Spec.Storage.Nodes = []cephv1.Node{{Name: "n1", Selection: cephv1.Selection{Devices: []cephv1.Device{{Name: "/dev/nowhere"}}}}}
-	n := selection.Node{Name: "n1", Host: "n1"}
+	node := selection.Node{Name: "n1", Host: "n1"}
 	observed := Observed{Cluster: podspec.Cluster{Namespace: "ns", FSID: "f", CephImage: "i"}, Jobs: map[string]*batchv1.Job{}, Reports: map[string]Report{}}
-	var p kit.Plan
-	if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Create) != 1 {
-		t.Fatalf("%s %v", p, err)
+	var plan kit.Plan
+	if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Create) != 1 {
+		t.Fatalf("plan = %s, %v; want one new Job", plan, err)
 	}
 	observed.Reports["n1"] = ReadReport(&corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{names.RequestLabel: p.Create[0].GetLabels()[names.RequestLabel]}},
+		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{names.RequestLabel: plan.Create[0].GetLabels()[names.RequestLabel]}},
 		Data:       map[string]string{"status": `{"status":"completed"}`, "problems": "[]", "devices": `[{"path":"/dev/sdb","reason":"NotSelected"},{"path":"/dev/nowhere","reason":"NoSuchDevice"}]`},
 	})
-	p = kit.Plan{}
-	state, why, err := planNode(cl, observed, n, &p)
+	plan = kit.Plan{}
+	state, why, err := planNode(cl, observed, node, &plan)
 	if err != nil || state != nodeMissingDevices || !strings.Contains(why, "spec.storage.nodes[0].devices: the node has no device /dev/nowhere") {
-		t.Errorf("%v %q %v", state, why, err)
+		t.Errorf("state = %v (%q, %v), want nodeMissingDevices with the field and the device", state, why, err)
 	}
 }
 
@@ -117,17 +117,24 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 	}
 	_, jobs := reconcile("a", false)
 	if len(jobs) != 1 {
-		t.Fatalf("%v", jobs)
+		t.Fatalf("created %v, want one Job", jobs)
 	}
+
+	// Machine a has been scanned. Machine b is the same node after a reinstallation.
 	observed.Reports["n1"] = Report{Request: jobs[0].GetLabels()[names.RequestLabel], State: "completed"}
 	for _, c := range []struct {
 		machine  string
 		cordoned bool
 		want     nodeState
-		jobs     int
-	}{{"a", false, nodeDone, 0}, {"a", true, nodeDone, 0}, {"b", true, nodeUnavailable, 0}, {"b", false, nodeBusy, 1}} {
-		if state, jobs := reconcile(c.machine, c.cordoned); state != c.want || len(jobs) != c.jobs {
-			t.Errorf("%+v: %v, %d Jobs", c, state, len(jobs))
+		wantJobs int
+	}{
+		{machine: "a", want: nodeDone, wantJobs: 0},
+		{machine: "a", cordoned: true, want: nodeDone, wantJobs: 0},
+		{machine: "b", cordoned: true, want: nodeUnavailable, wantJobs: 0},
+		{machine: "b", want: nodeBusy, wantJobs: 1},
+	} {
+		if state, jobs := reconcile(c.machine, c.cordoned); state != c.want || len(jobs) != c.wantJobs {
+			t.Errorf("machine %s, cordoned %t: state %v and %d Jobs, want %v and %d", c.machine, c.cordoned, state, len(jobs), c.want, c.wantJobs)
 		}
 	}
 	job, ok := jobs[0].(*batchv1.Job)
@@ -144,27 +151,62 @@ func TestReinstalledNodeIsRescanned(t *testing.T) {
 // failed may yet get an OSD.
 func TestDeviceMissingReason(t *testing.T) {
 	for _, c := range []struct {
-		name    string
-		o       outcome
-		reason  string
-		message []string
+		name       string
+		results    outcome
+		wantReason string
+		wantParts  []string
 	}{
-		{"missing alone", outcome{missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x"}},
-		{"another node is busy", outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: looking"}},
-		{"another node has failed", outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: mkfs"}},
-		{"another node's disk is replaced", outcome{missingDevices: []string{"n1: no /dev/x"}, swaps: []string{"n2: osd.3"}}, "StorageProblem", []string{"n1: no /dev/x", "n2: osd.3"}},
-		{"a node is away", outcome{unavailable: []string{"n3: cordoned"}}, spec.ReasonNodeUnavailable, []string{"n3: cordoned"}},
-		{"a node is away, and a device missing", outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}}, spec.ReasonDeviceMissing, []string{"n1: no /dev/x", "n3: cordoned"}},
-		{"a node is away, and another busy", outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}}, "StorageProblem", []string{"n3: cordoned", "n2: looking"}},
-		{"busy alone", outcome{busy: []string{"n2: looking"}}, "PreparingDisks", []string{"n2"}},
+		{
+			name:       "missing alone",
+			results:    outcome{missingDevices: []string{"n1: no /dev/x"}},
+			wantReason: spec.ReasonDeviceMissing,
+			wantParts:  []string{"n1: no /dev/x"},
+		},
+		{
+			name:       "another node is busy",
+			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, busy: []string{"n2: looking"}},
+			wantReason: "StorageProblem",
+			wantParts:  []string{"n1: no /dev/x", "n2: looking"},
+		},
+		{
+			name:       "another node has failed",
+			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, broken: []string{"n2: mkfs"}},
+			wantReason: "StorageProblem",
+			wantParts:  []string{"n1: no /dev/x", "n2: mkfs"},
+		},
+		{
+			name:       "another node's disk is replaced",
+			results:    outcome{missingDevices: []string{"n1: no /dev/x"}, replacing: []string{"n2: osd.3"}},
+			wantReason: "StorageProblem",
+			wantParts:  []string{"n1: no /dev/x", "n2: osd.3"},
+		},
+		{
+			name:       "a node is away",
+			results:    outcome{unavailable: []string{"n3: cordoned"}},
+			wantReason: spec.ReasonNodeUnavailable,
+			wantParts:  []string{"n3: cordoned"},
+		},
+		{
+			name:       "a node is away, and a device missing",
+			results:    outcome{unavailable: []string{"n3: cordoned"}, missingDevices: []string{"n1: no /dev/x"}},
+			wantReason: spec.ReasonDeviceMissing,
+			wantParts:  []string{"n1: no /dev/x", "n3: cordoned"},
+		},
+		{
+			name:       "a node is away, and another busy",
+			results:    outcome{unavailable: []string{"n3: cordoned"}, busy: []string{"n2: looking"}},
+			wantReason: "StorageProblem",
+			wantParts:  []string{"n3: cordoned", "n2: looking"},
+		},
+		{name: "busy alone", results: outcome{busy: []string{"n2: looking"}}, wantReason: "PreparingDisks", wantParts: []string{"n2"}},
 	} {
 		var p kit.Plan
-		summarize(&cephv1.CephCluster{}, Observed{}, c.o, &p)
-		if p.Wait == nil || p.Wait.Reason != c.reason {
-			t.Errorf("%s: %+v", c.name, p.Wait)
+		summarize(&cephv1.CephCluster{}, Observed{}, c.results, &p)
+		if p.Wait == nil || p.Wait.Reason != c.wantReason {
+			t.Errorf("%s: wait = %+v, want the reason %s", c.name, p.Wait, c.wantReason)
 			continue
 		}
-		for _, s := range c.message {
+		for _, s := range c.wantParts {
 			if !strings.Contains(p.Wait.Message, s) {
 				t.Errorf("%s: %q does not contain %q", c.name, p.Wait.Message, s)
 			}
@@ -174,14 +216,14 @@ func TestDeviceMissingReason(t *testing.T) {
 
 // A Job that waits for its node must not wipe disks after the user has changed their mind.
 func TestWithdrawnWipe(t *testing.T) {
-	for change, deleted := range map[string]int{"none": 0, "hotplug": 0, "turned off": 1, "deselected": 1, "already wiped": 0} {
-		cl, n, p := &cephv1.CephCluster{}, selection.Node{Name: "n1", Host: "n1"}, kit.Plan{}
-		n.Selection.UseAll = true
+	for change, wantDeleted := range map[string]int{"none": 0, "hotplug": 0, "turned off": 1, "deselected": 1, "already wiped": 0} {
+		cl, node, plan := &cephv1.CephCluster{}, selection.Node{Name: "n1", Host: "n1"}, kit.Plan{}
+		node.Selection.UseAll = true
 		observed := Observed{WipeableFSIDs: []string{"old"}, Reports: map[string]Report{"n1": {Foreign: []string{"old"}}}}
-		if _, _, err := planNode(cl, observed, n, &p); err != nil {
+		if _, _, err := planNode(cl, observed, node, &plan); err != nil {
 			t.Fatal(err)
 		}
-		job := p.Create[0].(*batchv1.Job)
+		job := plan.Create[0].(*batchv1.Job)
 		job.Status.Active = 1
 		observed.Jobs, observed.Resolved.Waiting = map[string]*batchv1.Job{"n1": job}, map[string]string{"n1": "it is cordoned"}
 		switch change {
@@ -190,12 +232,12 @@ func TestWithdrawnWipe(t *testing.T) {
 		case "turned off":
 			observed.WipeableFSIDs = nil
 		case "deselected":
-			n.Selection.UseAll = false
+			node.Selection.UseAll = false
 		case "already wiped":
 			observed.Reports["n1"] = Report{Request: job.Labels[names.RequestLabel]}
 		}
-		if _, _, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != deleted {
-			t.Errorf("%s: %v %s", change, err, p)
+		if _, _, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != wantDeleted {
+			t.Errorf("change %q: plan = %s, %v; want %d deletions", change, plan, err, wantDeleted)
 		}
 	}
 }
@@ -209,22 +251,23 @@ func TestJobThatLingersNamesTheDisk(t *testing.T) {
 	const stalled = "sdc (serial S3): reading /dev/sdc: no answer within 10s"
 	hash := job.Labels[names.RequestLabel]
 	for _, c := range []struct {
-		report Report
-		named  bool
+		report    Report
+		wantNamed bool
 	}{
-		{Report{State: "completed", Request: hash, Problems: []string{stalled}}, true},
-		{Report{State: "failed", Request: hash, Message: stalled}, true},
-		{Report{State: "failed", Request: "earlier", Message: stalled}, false},
-		{Report{State: "completed", Request: hash}, false},
+		{report: Report{State: "completed", Request: hash, Problems: []string{stalled}}, wantNamed: true},
+		{report: Report{State: "failed", Request: hash, Message: stalled}, wantNamed: true},
+		{report: Report{State: "failed", Request: "earlier", Message: stalled}, wantNamed: false},
+		{report: Report{State: "completed", Request: hash}, wantNamed: false},
 	} {
 		observed.Reports = map[string]Report{"n1": c.report}
 		message := Plan(cl, observed).Wait.Message
-		if strings.Contains(message, stalled) != c.named || strings.Contains(message, spec.StalledRemedy) != c.named {
-			t.Errorf("%+v: %s", c.report, message)
+		if strings.Contains(message, stalled) != c.wantNamed || strings.Contains(message, spec.StalledRemedy) != c.wantNamed {
+			t.Errorf("report %+v: message = %q, want it to name the disk and the remedy: %t", c.report, message, c.wantNamed)
 		}
 	}
 }
 
+// A scan that uses only named devices need not know the PersistentVolumes, unless it also looks for a replacement disk.
 func TestVolumesAreReadForAReplacement(t *testing.T) {
 	var observed Observed
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Selection: wire.Selection{Named: []wire.Named{{Ref: "sdb"}}}}}
@@ -238,25 +281,27 @@ func TestVolumesAreReadForAReplacement(t *testing.T) {
 }
 
 func TestSameMessageIsListedOnce(t *testing.T) {
-	o := outcome{nodeOf: map[string]string{}, broken: []string{"spec.storage: invalid", "spec.storage: invalid"}}
-	o.add(&o.broken, "n1", "no /dev/x")
-	o.add(&o.broken, "n2", "mkfs")
-	o.add(&o.broken, "n3", "no /dev/x")
-	if got, want := o.join(o.broken), "spec.storage: invalid; n1, n3: no /dev/x; n2: mkfs"; got != want {
+	results := outcome{nodeOf: map[string]string{}, broken: []string{"spec.storage: invalid", "spec.storage: invalid"}}
+	results.add(&results.broken, "n1", "no /dev/x")
+	results.add(&results.broken, "n2", "mkfs")
+	results.add(&results.broken, "n3", "no /dev/x")
+	if got, want := results.join(results.broken), "spec.storage: invalid; n1, n3: no /dev/x; n2: mkfs"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
 
+// A failed Job is deleted before its retry is due only if its settings have changed. A Job that has done its work is deleted
+// if a sidecar keeps its pod running.
 func TestJobThatHasReportedIsReplaced(t *testing.T) {
 	for change, want := range map[string]int{"nothing": 0, "resources": 1, "image": 1, "a sidecar": 1} {
 		cl := &cephv1.CephCluster{}
-		n := selection.Node{Name: "n1", Host: "n1"}
+		node := selection.Node{Name: "n1", Host: "n1"}
 		observed := Observed{Now: time.Unix(1790000000, 0), Cluster: podspec.Cluster{CephImage: "i"}}
-		var p kit.Plan
-		if _, _, err := planNode(cl, observed, n, &p); err != nil {
+		var plan kit.Plan
+		if _, _, err := planNode(cl, observed, node, &plan); err != nil {
 			t.Fatal(err)
 		}
-		job := p.Create[0].(*batchv1.Job)
+		job := plan.Create[0].(*batchv1.Job)
 		now := metav1.NewTime(observed.Now)
 		job.Status.Conditions = []batchv1.JobCondition{{Type: batchv1.JobFailed, Status: corev1.ConditionTrue, LastTransitionTime: now}}
 		report := Report{Request: job.Labels[names.RequestLabel], State: "failed"}
@@ -276,8 +321,8 @@ func TestJobThatHasReportedIsReplaced(t *testing.T) {
 		}
 		observed.Jobs = map[string]*batchv1.Job{"n1": job}
 		observed.Reports = map[string]Report{"n1": report}
-		if _, why, err := planNode(cl, observed, n, &p); err != nil || len(p.Delete) != want {
-			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(p.Delete), why, err, want)
+		if _, why, err := planNode(cl, observed, node, &plan); err != nil || len(plan.Delete) != want {
+			t.Errorf("%s: %d Jobs are deleted (%s, %v), want %d", change, len(plan.Delete), why, err, want)
 		}
 	}
 }

@@ -60,7 +60,12 @@ func withoutPulledDisks(named []string, slots []wire.Pending) []string {
 // stored as a label on the resulting report so that it fires only once. With spec.storage.replaceSwappedDisks,
 // a watch Job also runs without such a slot.
 type Triggers struct {
-	Slots, After, Attempt string
+	// Slots is a hash of the node's slots.
+	Slots string
+	// After is the UID of the watch Job that has ended.
+	After string
+	// Attempt is a hash of the UIDs of the ended Jobs that have tried to prepare a replacement disk.
+	Attempt string
 }
 
 // String formats the triggers for the request hash.
@@ -87,9 +92,10 @@ func IDs(slots []wire.Pending) []int {
 // AllSlotsKnown checks, against live Deployments and Ceph, that a node's request includes every
 // free slot.
 type AllSlotsKnown struct {
-	Host  string
+	Host string
+	// Known has the OSD IDs of the slots in the request.
 	Known []int
-	// Unlabelled is as in Observed.
+	// Unlabelled is true if names.FailureDomainLabel does not select all OSD Deployments of the host.
 	Unlabelled bool
 }
 
