@@ -7,6 +7,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// A setting counts whether it is on the cluster, a device, a node or a node's device. A spec without any causes no reads.
 func TestAffinityIsFoundAtEveryLevel(t *testing.T) {
 	config := map[string]string{"primaryAffinity": "0"}
 	devices := cephv1.Selection{Devices: []cephv1.Device{{Name: "sdb", Config: config}}}
@@ -14,11 +15,12 @@ func TestAffinityIsFoundAtEveryLevel(t *testing.T) {
 		{Config: config}, {Selection: devices}, {Nodes: []cephv1.Node{{Config: config}}}, {Nodes: []cephv1.Node{{Selection: devices}}},
 	} {
 		if !describesOSDs(&s) {
-			t.Errorf("not found in case %d", i)
+			t.Errorf("case %d: describesOSDs = false, want true", i)
 		}
 	}
+
 	// This controller has no client, so any read would panic.
 	if observed, err := (&Controller{}).Observe(kit.WithRequest(t.Context(), kit.Request{}), &cephv1.CephCluster{}); err != nil {
-		t.Errorf("%+v: %v", observed, err)
+		t.Errorf("Observe = %+v, %v; want no error", observed, err)
 	}
 }

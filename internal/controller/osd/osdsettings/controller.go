@@ -64,6 +64,7 @@ func becameReadyOrChanged() predicate.Predicate {
 	}}
 }
 
+// classChanged filters for Nodes whose device class label has changed.
 func classChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		return e.ObjectOld.GetLabels()[names.NodeDeviceClassLabel] != e.ObjectNew.GetLabels()[names.NodeDeviceClassLabel]
@@ -72,8 +73,10 @@ func classChanged() predicate.Predicate {
 
 // Observed is the input to the plan.
 type Observed struct {
-	Allowed  Allowed
-	Desired  []Desired
+	Allowed Allowed
+	// Desired holds the settings to apply, for the OSDs on selected nodes and in device sets.
+	Desired []Desired
+	// Existing is the input for reporting settings that are not applied. It also has the OSDs of nodes that are not selected.
 	Existing []Existing
 	// Root is the CRUSH root that the spec names, or "".
 	Root string
@@ -81,7 +84,8 @@ type Observed struct {
 	// failed.
 	Queried     bool
 	Unreachable string
-	Have        map[int]Actual
+	// Have holds the settings in Ceph by OSD ID. It lacks the OSDs that are not in the CRUSH tree.
+	Have map[int]Actual
 }
 
 // New implements kit.Controller.
@@ -121,8 +125,9 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 
 // readDesired computes the desired settings of each OSD that has a Deployment.
 func (c *Controller) readDesired(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+	// Most specs have nothing to compare. Returning early saves going through all nodes whenever an OSD becomes ready.
 	if observed.Allowed == (Allowed{}) && !describesOSDs(&cl.Spec.Storage) {
-		return nil // every OSD that becomes ready would otherwise visit all nodes
+		return nil
 	}
 
 	settings, err := c.Settings(ctx)

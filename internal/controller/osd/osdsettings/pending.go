@@ -16,6 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
+// Some settings in spec.storage take effect only when an OSD is created. This file reports the existing OSDs that differ from them.
+
 // Existing is an OSD that has a Deployment, with the settings that the spec would give a new one on its disk.
 type Existing struct {
 	selection.OSD
@@ -24,13 +26,13 @@ type Existing struct {
 	NodeUnlisted bool
 }
 
-// disk identifies the disk below the OSD's data. The slot comes first, because a reboot can give the kernel name of a
-// dead OSD to another disk.
+// disk identifies the disk below the OSD's data. It prefers the by-path link, because a reboot can give the kernel name of a
+// dead OSD's disk to another disk.
 func (o Existing) disk() string {
 	return o.Host + " " + cmp.Or(o.Record.Data.ByPath, o.Record.Data.Disk, o.Record.Data.Path)
 }
 
-// difference is a part of the spec that does not apply to some OSDs by itself.
+// difference is a setting that existing OSDs do not follow. problem is the start of a sentence that ends with the names of the OSDs.
 type difference struct{ problem, remedy string }
 
 const recreate = "revert the edit, or use `kubectl castellan osd remove` on one disk at a time, wipe it and add it again (a partition may not be accepted)"
@@ -74,7 +76,7 @@ func differences(osd Existing, onDisk int, observed Observed) (found []differenc
 	add(!want.Encrypted && osd.Record.Encrypted, "turning encryptedDevice off does not decrypt", recreate)
 
 	otherCount := want.OSDsPerDevice > 0 && want.OSDsPerDevice != onDisk
-	ownVolume := osd.Record.Data.LV != "" && !fromCephVolume(osd.Record.Data) // it is never divided
+	ownVolume := osd.Record.Data.LV != "" && !fromCephVolume(osd.Record.Data) // a logical volume that the user made always holds one OSD
 	add(otherCount && !ownVolume, "osdsPerDevice is not applied to", recreate)
 
 	add(want.MetadataDevice != "" && osd.Record.DB == nil, "metadataDevice is not applied to", recreate)
@@ -95,6 +97,8 @@ func sizesUnused(all []Existing) bool {
 	return slices.ContainsFunc(all, hasSize) && !slices.ContainsFunc(all, mayHaveDevice)
 }
 
+// otherDatabaseSize reports whether ceph-volume has created the OSD's database volume with another size than the spec asks for.
+// The volume may also include the space for the WAL.
 func otherDatabaseSize(want wire.Config, osd wire.OSD) bool {
 	if osd.DB == nil || !fromCephVolume(*osd.DB) {
 		return false

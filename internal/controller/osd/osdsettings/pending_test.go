@@ -7,8 +7,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// Each case changes osd.3 or its spec. want is a part of the condition's message, or "" if there must be none.
 func TestPending(t *testing.T) {
-	database := func(o *Existing, wantMB uint64) {
+	with2GiBDatabase := func(o *Existing, wantMB uint64) {
 		o.Record.DB = &wire.Part{VG: "ceph-1", LV: "osd-db-1", Size: 2048 << 20}
 		o.Spec.Config = wire.Config{MetadataDevice: "sdc", DatabaseSizeMB: wantMB}
 	}
@@ -16,27 +17,36 @@ func TestPending(t *testing.T) {
 		change func(*Existing)
 		want   string
 	}{
-		"as in the spec":     {func(o *Existing) { o.Spec.Config = wire.Config{DeviceClass: "hdd", OSDsPerDevice: 1} }, ""},
-		"a rounded database": {func(o *Existing) { database(o, 2050) }, ""},
-		"a larger database":  {func(o *Existing) { database(o, 4096) }, "databaseSizeMB"},
-		"still encrypted":    {func(o *Existing) { o.Record.Encrypted = true }, "does not decrypt osd.3"},
-		"not scanned yet":    {func(o *Existing) { o.Record = wire.OSD{Encrypted: true} }, ""},
-		"an unlisted node":   {func(o *Existing) { o.NodeUnlisted = true }, "does not stop osd.3"},
-		"an unlisted disk":   {func(o *Existing) { o.Spec.Unlisted = true }, "does not cover osd.3: if you want that, list"},
-		"only a size":        {func(o *Existing) { o.Spec.Config.DatabaseSizeMB = 1024 }, "you can delete these keys"},
-		"an undivided disk":  {func(o *Existing) { o.Spec.Config.OSDsPerDevice = 2 }, "wipe it"},
-		"the user's volume": {func(o *Existing) {
-			o.Spec.Config.OSDsPerDevice = 2
-			o.Record.Data.LV = "mine"
-		}, ""},
-		"a database partition": {func(o *Existing) {
-			database(o, 4096)
-			o.Record.DB.LV = ""
-		}, ""},
-		"links not known yet": {func(o *Existing) {
-			o.Spec.Unlisted = true
-			o.Record.Data.Size = 0
-		}, ""},
+		"as in the spec":     {change: func(o *Existing) { o.Spec.Config = wire.Config{DeviceClass: "hdd", OSDsPerDevice: 1} }, want: ""},
+		"a rounded database": {change: func(o *Existing) { with2GiBDatabase(o, 2050) }, want: ""},
+		"a larger database":  {change: func(o *Existing) { with2GiBDatabase(o, 4096) }, want: "databaseSizeMB"},
+		"still encrypted":    {change: func(o *Existing) { o.Record.Encrypted = true }, want: "does not decrypt osd.3"},
+		"not scanned yet":    {change: func(o *Existing) { o.Record = wire.OSD{Encrypted: true} }, want: ""},
+		"an unlisted node":   {change: func(o *Existing) { o.NodeUnlisted = true }, want: "does not stop osd.3"},
+		"an unlisted disk":   {change: func(o *Existing) { o.Spec.Unlisted = true }, want: "does not cover osd.3: if you want that, list"},
+		"only a size":        {change: func(o *Existing) { o.Spec.Config.DatabaseSizeMB = 1024 }, want: "you can delete these keys"},
+		"an undivided disk":  {change: func(o *Existing) { o.Spec.Config.OSDsPerDevice = 2 }, want: "wipe it"},
+		"the user's volume": {
+			change: func(o *Existing) {
+				o.Spec.Config.OSDsPerDevice = 2
+				o.Record.Data.LV = "mine"
+			},
+			want: "",
+		},
+		"a database partition": {
+			change: func(o *Existing) {
+				with2GiBDatabase(o, 4096)
+				o.Record.DB.LV = ""
+			},
+			want: "",
+		},
+		"links not known yet": {
+			change: func(o *Existing) {
+				o.Spec.Unlisted = true
+				o.Record.Data.Size = 0
+			},
+			want: "",
+		},
 	} {
 		var o Existing
 		o.Class = "hdd"

@@ -46,9 +46,11 @@ type Allowed struct{ Class, Weight bool }
 // Update is one change of one OSD.
 type Update struct {
 	ID int
-	// What is class, no-class, weight or affinity.
-	What   string
-	Class  string
+	// What is SetClass, DropClass, SetWeight or SetAffinity.
+	What string
+	// Class is the value for SetClass.
+	Class string
+	// Number is the value for SetWeight and SetAffinity.
 	Number float64
 }
 
@@ -108,7 +110,8 @@ func Compare(want []Desired, have map[int]Actual, allow Allowed) []Update {
 	return updates
 }
 
-// desiredOf returns an OSD's desired settings, and whether the spec is known to mean them.
+// desiredOf returns an OSD's desired settings. It returns false if the spec is invalid, or if it is unclear which part of the spec
+// applies to the OSD.
 func desiredOf(resolver *selection.Resolver, osd selection.OSD) (Desired, bool) {
 	settings := resolver.Settings(osd)
 	setIsGone := settings.Unlisted && osd.Record.Volumes != nil

@@ -31,28 +31,43 @@ func TestCompare(t *testing.T) {
 	all := Allowed{Class: true, Weight: true}
 	const tib = 1 << 40
 	for name, c := range map[string]struct {
-		want  Desired
-		have  Actual
-		allow Allowed
-		out   []Update
+		desired Desired
+		actual  Actual
+		allow   Allowed
+		want    []Update
 	}{
-		"unset":                      {Desired{}, Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, all, nil},
-		"another class":              {Desired{Class: "nvme"}, Actual{Class: "ssd", Affinity: 1}, all, []Update{{What: DropClass}, {What: SetClass, Class: "nvme"}}},
-		"a crash in between":         {Desired{Class: "nvme"}, Actual{}, all, []Update{{What: SetClass, Class: "nvme"}}},
-		"another class, not allowed": {Desired{Class: "nvme"}, Actual{Class: "ssd"}, Allowed{Weight: true}, nil},
-		"the same class":             {Desired{Class: "ssd"}, Actual{Class: "ssd"}, all, nil},
-		"it has grown":               {Desired{}, Actual{Weight: 1, Size: 2 * tib}, all, []Update{{What: SetWeight, Number: 2}}},
-		"grown, not allowed":         {Desired{}, Actual{Weight: 1, Size: 2 * tib}, Allowed{Class: true}, nil},
-		"grown, with a fixed weight": {Desired{FixedWeight: true}, Actual{Weight: 1, Size: 2 * tib}, all, nil},
-		"rounding":                   {Desired{}, Actual{Weight: 0.995, Size: tib}, all, nil},
-		"weighted up by hand":        {Desired{}, Actual{Weight: 3, Size: tib}, all, nil},
-		"weighted to nothing":        {Desired{}, Actual{Weight: 0, Size: tib}, all, nil},
-		"affinity":                   {Desired{Affinity: &half}, Actual{Affinity: 1}, Allowed{}, []Update{{What: SetAffinity, Number: 0.5}}},
-		"affinity as Ceph keeps it":  {Desired{Affinity: &half}, Actual{Affinity: 0.500015}, Allowed{}, nil},
+		"unset": {actual: Actual{Class: "ssd", Weight: 1, Size: tib, Affinity: 1}, allow: all, want: nil},
+		"another class": {
+			desired: Desired{Class: "nvme"},
+			actual:  Actual{Class: "ssd", Affinity: 1},
+			allow:   all,
+			want:    []Update{{What: DropClass}, {What: SetClass, Class: "nvme"}},
+		},
+		"a crash in between":         {desired: Desired{Class: "nvme"}, actual: Actual{}, allow: all, want: []Update{{What: SetClass, Class: "nvme"}}},
+		"another class, not allowed": {desired: Desired{Class: "nvme"}, actual: Actual{Class: "ssd"}, allow: Allowed{Weight: true}, want: nil},
+		"the same class":             {desired: Desired{Class: "ssd"}, actual: Actual{Class: "ssd"}, allow: all, want: nil},
+		"it has grown": {
+			actual: Actual{Weight: 1, Size: 2 * tib},
+			allow:  all,
+			want:   []Update{{What: SetWeight, Number: 2}},
+		},
+		"grown, not allowed":         {actual: Actual{Weight: 1, Size: 2 * tib}, allow: Allowed{Class: true}, want: nil},
+		"grown, with a fixed weight": {desired: Desired{FixedWeight: true}, actual: Actual{Weight: 1, Size: 2 * tib}, allow: all, want: nil},
+		"rounding":                   {actual: Actual{Weight: 0.995, Size: tib}, allow: all, want: nil},
+		"weighted up by hand":        {actual: Actual{Weight: 3, Size: tib}, allow: all, want: nil},
+		"weighted to nothing":        {actual: Actual{Weight: 0, Size: tib}, allow: all, want: nil},
+		"affinity": {
+			desired: Desired{Affinity: &half},
+			actual:  Actual{Affinity: 1},
+			allow:   Allowed{},
+			want:    []Update{{What: SetAffinity, Number: 0.5}},
+		},
+		"affinity as Ceph keeps it": {desired: Desired{Affinity: &half}, actual: Actual{Affinity: 0.500015}, allow: Allowed{}, want: nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := Compare([]Desired{c.want, {ID: 7, Class: "x"}}, map[int]Actual{0: c.have}, c.allow)
-			if diff := cmp.Diff(c.out, got); diff != "" {
+			// osd.7 is not in the CRUSH tree, and must never get an update.
+			got := Compare([]Desired{c.desired, {ID: 7, Class: "x"}}, map[int]Actual{0: c.actual}, c.allow)
+			if diff := cmp.Diff(c.want, got); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -74,6 +89,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, fake := store.Client(), cephtest.Healthy(t, 2, 1)
 	objs := childtest.Bootstrapped(t, ns)
 	for osd := range 2 {
@@ -91,6 +107,7 @@ func world(t testing.TB) (*kittest.World, *cephtest.Cluster) {
 			t.Fatal(err)
 		}
 	}
+
 	return &kittest.World{
 		Env: kit.Env{Client: c},
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
@@ -124,6 +141,6 @@ func TestLifecycle(t *testing.T) {
 		}}},
 	})
 	if want := "osd.0 fast 0.25\nosd.1 fast 0.25\n"; res.Digest != want {
-		t.Errorf("in the end:\n%s", res.Digest)
+		t.Errorf("classes and affinities = %q, want %q", res.Digest, want)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
+// Each case applies spec.storage, given in YAML, to an OSD on /dev/nvme0n1 of node a. In Ceph, the OSD has the class ssd, the
+// affinity 1, the weight 1 and a size of 2 TiB. A case without want expects no update.
 func TestRookSemantics(t *testing.T) {
 	const (
 		update = "allowDeviceClassUpdate: true, "
@@ -115,11 +117,13 @@ func TestRookSemantics(t *testing.T) {
 			if err := yaml.UnmarshalStrict([]byte("{"+c.storage+"}"), &cluster.Storage); err != nil {
 				t.Fatal(err)
 			}
+
 			record := wire.OSD{Data: wire.Part{Path: "/dev/nvme0n1", ByID: "/dev/disk/by-id/model", Links: []string{"/dev/disk/by-id/eui"}}}
 			have := Actual{Class: "ssd", Affinity: 1, Weight: 1, Size: 2 << 40}
 			if c.change != nil {
 				c.change(&record, &have)
 			}
+
 			allowed := Allowed{Class: cluster.Storage.AllowDeviceClassUpdate, Weight: cluster.Storage.AllowOsdCrushWeightUpdate}
 			var got []Update
 			if want, known := desiredOf(selection.NewResolver(&cluster, nil, ""), selection.OSD{Record: record, Host: "a"}); known {
