@@ -45,7 +45,7 @@ type Observed struct {
 	OSDs inventory.Rows
 	// Devices are the disks that OSDs use.
 	Devices []osd.Device
-	// Verdicts is keyed by device ID. It lacks the disks whose turn has not come yet.
+	// Verdicts holds the SMART verdicts by Ceph's device ID. It lacks the disks whose samples have not been read in this period.
 	Verdicts map[string]verdict
 	// IOErrors holds the crashes from I/O errors by OSD ID, without those of an earlier OSD with the same ID.
 	IOErrors map[int][]status.Crash
@@ -105,7 +105,7 @@ func (c *Controller) read(ctx context.Context, cl *cephv1.CephCluster) (Observed
 	return observed, nil
 }
 
-// readDevices returns the disks of the OSDs in uuids, without their other daemons.
+// readDevices returns the disks that the OSDs in uuids use. Other daemons, such as mons, are removed from each disk's Daemons.
 func readDevices(ctx context.Context, commander ceph.Commander, uuids map[int]string) ([]osd.Device, error) {
 	all, err := osd.New(commander).Devices(ctx)
 	if err != nil {
@@ -162,15 +162,17 @@ func hasInactivePGs(cl *cephv1.CephCluster) bool {
 	return raised
 }
 
-// errDue keeps kit.Memo from remembering anything about a disk that was not read.
-var errDue = errors.New("the disk's samples have not been read in this period")
+// errNotRead keeps kit.Memo from remembering anything about a disk that was not read.
+var errNotRead = errors.New("the disk's samples have not been read in this period")
 
-// readVerdicts returns the verdicts of this period. The disks are read in turn, one in each reconcile if mayRead is true.
+// readVerdicts returns the verdicts that have been read in the current smartPeriod, which kit.Memo keeps between reconciles.
+// If mayRead is true, it reads the samples of one more disk.
 func readVerdicts(ctx context.Context, commander ceph.Commander, devices []osd.Device, mayRead bool) map[string]verdict {
 	now := kit.Now(ctx)
 	period := now.Truncate(smartPeriod).Unix()
 
-	// A large cluster has more disks than a period has reconciles, so each period begins where the last one may have ended.
+	// A large cluster has more disks than a period has reconciles. The starting point therefore advances by the number of
+	// reconciles in a period, so that every disk is read eventually.
 	first := int(period / int64(pollPeriod/time.Second))
 
 	verdicts := map[string]verdict{}
@@ -178,7 +180,7 @@ func readVerdicts(ctx context.Context, commander ceph.Commander, devices []osd.D
 		id := devices[(first+i)%len(devices)].ID
 		result, err := kit.Memo(ctx, id, period, func() (verdict, error) {
 			if !mayRead {
-				return noVerdict, errDue
+				return noVerdict, errNotRead
 			}
 			mayRead = false
 			return readVerdict(ctx, commander, id, now), nil
@@ -188,7 +190,8 @@ func readVerdicts(ctx context.Context, commander ceph.Commander, devices []osd.D
 		}
 		verdicts[id] = result
 
-		// A few hung commands block every other command to the mgr (package conn), so the first ends this period's reads.
+		// A few hung commands block every other command to the mgr (package conn). After one, no further disk is read in this
+		// period: the remembered verdict clears mayRead again in each reconcile.
 		if result == unanswered {
 			mayRead = false
 		}

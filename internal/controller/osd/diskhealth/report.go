@@ -53,7 +53,8 @@ func verdictOf(samples []osd.SMARTSample, now time.Time) verdict {
 	return noVerdict
 }
 
-// report returns status.diskHealth. A disk whose samples were not read keeps its verdict in previous.
+// report returns the new status.diskHealth. previous is the current status: a disk whose samples have not been read yet,
+// such as after a restart of the operator, keeps the verdict that it has there.
 func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 	failedBefore := map[string]bool{}
 	for _, disk := range previous.Failing {
@@ -102,6 +103,7 @@ func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 	}
 	slices.Sort(health.SMARTPassed)
 
+	// A crash from an I/O error marks a disk as failing, whatever SMART says.
 	for _, id := range slices.Sorted(maps.Keys(observed.IOErrors)) {
 		record := observed.OSDs[id].CurrentDisk()
 		for _, crash := range observed.IOErrors[id] {
@@ -113,7 +115,8 @@ func report(observed Observed, previous cephv1.DiskHealth) cephv1.DiskHealth {
 	return health
 }
 
-// partOn returns the part of an OSD that is on a disk, or nil if that is not certain. The OSD has deviceCount disks in Ceph.
+// partOn returns the part of an OSD (its data, DB or WAL) that is on a disk, or nil if that is not certain. metadata is true
+// for a DB or WAL. deviceCount is the number of disks that Ceph lists for the OSD.
 func partOn(disk osd.Device, record reports.Record, deviceCount int) (_ *wire.Part, metadata bool) {
 	for i, part := range []*wire.Part{&record.Data, record.DB, record.WAL} {
 		if part != nil && (hasSerial(disk, *part) || inSlot(disk, *part)) {
@@ -126,10 +129,12 @@ func partOn(disk osd.Device, record reports.Record, deviceCount int) (_ *wire.Pa
 	return nil, false
 }
 
+// hasSerial reports whether Ceph's device ID, which has the form VENDOR_MODEL_SERIAL, ends in the part's serial number.
 func hasSerial(disk osd.Device, part wire.Part) bool {
 	return part.Serial != "" && strings.HasSuffix("_"+disk.ID, "_"+strings.ReplaceAll(part.Serial, " ", "_"))
 }
 
+// inSlot reports whether Ceph has seen the disk under the by-path link of the part's disk.
 func inSlot(disk osd.Device, part wire.Part) bool {
 	for _, at := range disk.Location {
 		if at.Path != "" && at.Path == wholeDisk(part.ByPath) {
@@ -170,8 +175,8 @@ func describe(part *wire.Part) cephv1.OSDDisk {
 	}
 }
 
-// identify describes the disk that Ceph has a verdict on. If the node knows another serial number or none, Ceph's ID
-// takes its place, so that the verdict never names another disk.
+// identify describes the disk that Ceph has a verdict on. If the node has reported another serial number or none, Ceph's device ID
+// is shown as the serial number, so that the user is never sent to pull a different disk.
 func identify(cephDevice osd.Device, part *wire.Part) cephv1.OSDDisk {
 	disk := describe(part)
 	if part == nil || !hasSerial(cephDevice, *part) {
@@ -180,12 +185,12 @@ func identify(cephDevice osd.Device, part *wire.Part) cephv1.OSDDisk {
 	return disk
 }
 
-// failingDisks has one entry for each disk, however many OSDs and signs it has.
+// failingDisks has one entry for each disk, even if several OSDs use it or it shows several signs of failure.
 type failingDisks map[diskKey]*cephv1.FailingDisk
 
 type diskKey struct{ node, disk string }
 
-// add returns the entry of a disk, with the OSD in it.
+// add adds an OSD to the entry of a disk, which it creates if necessary, and returns the entry.
 func (all failingDisks) add(id int, record reports.Record, disk cephv1.OSDDisk, metadata bool) *cephv1.FailingDisk {
 	node := record.Node
 	if record.OnPVC() {

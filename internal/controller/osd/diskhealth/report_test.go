@@ -61,6 +61,9 @@ func TestReport(t *testing.T) {
 	db := func(partition string) *wire.Part {
 		return &wire.Part{Serial: "N", ByPath: "/dev/disk/by-path/nvme-1-part" + partition, Slot: "nvme-1"}
 	}
+
+	// osd.0 is alone on disk A. osd.1 and osd.2 have their databases on partitions of disk N. Ceph's device IDs have the form
+	// MODEL_SERIAL, so M_A is disk A.
 	rows := inventory.Rows{
 		0: row(wire.Part{Serial: "A", Path: "/dev/sda", Slot: "ata-1"}, nil),
 		1: row(wire.Part{Serial: "B", Path: "/dev/sdb"}, db("1")),
@@ -73,6 +76,7 @@ func TestReport(t *testing.T) {
 	const onlyA = `[{"devid":"M_A","daemons":["osd.0"]}]`
 
 	for name, c := range map[string]struct {
+		// devices is the output of `ceph device ls`.
 		devices        string
 		verdicts       map[string]verdict
 		ioErrors       map[int][]status.Crash
