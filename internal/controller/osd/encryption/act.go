@@ -44,7 +44,7 @@ type change struct {
 
 func (a change) String() string { return a.what + " the key of PVC " + a.pvc }
 
-// erase returns the action that runs a change and then deletes the Secret of a discarded key.
+// erase returns the action that deletes the Secret of a discarded key, after saving update.
 func erase(update change) kit.Action {
 	update.what = "deleting"
 
@@ -66,7 +66,9 @@ func (v volumeGone) String() string { return "PVC " + string(v) + " and its Depl
 // operation changes the store, and then the record in memory. It must be idempotent.
 type operation func(ctx context.Context, tx *transaction) error
 
+// transaction is what an operation works on.
 type transaction struct {
+	// change provides the fields secret and record. The operation edits them in memory, and Do saves them if it succeeds.
 	*change
 	store  kms.Store
 	random io.Reader
@@ -86,7 +88,8 @@ func (t *transaction) put(ctx context.Context, ref kms.Ref, key string) (id stri
 	return id, err
 }
 
-// ensure returns a stored key's fingerprint and completes its ref. An existing key is never replaced.
+// ensure returns the fingerprint of the key at ref, and sets ref.ID. If generate is true and there is no such key, it creates
+// one. An existing key is never replaced.
 func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (fingerprint string, err error) {
 	key, id, err := t.store.Get(ctx, *ref)
 
@@ -111,7 +114,8 @@ func (t *transaction) ensure(ctx context.Context, ref *kms.Ref, generate bool) (
 
 // setCurrent records the fingerprint of the current key, and its ID where Rook looks for it.
 func (t *transaction) setCurrent(fingerprint string) {
-	// The result of a check applies to one key. Without the annotation, another key is due for a check at once.
+	// A new key needs no check. If an existing key has changed, its last check no longer applies, and removing the annotation
+	// makes a new one due at once.
 	if t.record.New {
 		setChecked(&t.secret.ObjectMeta, t.now) // the volumes will be formatted with it
 	} else if t.secret.Annotations[names.KeyFingerprintAnnotation] != fingerprint {
@@ -194,7 +198,7 @@ func promote(ctx context.Context, tx *transaction) error {
 		record.Current = *record.Next
 	}
 	tx.setCurrent(record.NextFingerprint)
-	setChecked(&tx.secret.ObjectMeta, record.Since) // by the rotation's Job
+	setChecked(&tx.secret.ObjectMeta, record.Since) // the rotation's Job has opened the volumes with this key
 
 	record.Next = nil
 	record.NextFingerprint = ""

@@ -7,6 +7,13 @@
 //
 // The replaced key opens the volumes until the next rotation, which waits for rotationInterval. So a
 // backup of the Secret works for at least that long.
+//
+// Terms used in this package:
+//   - The record is a field of the Secret that says where the key is stored (osdkey.Record).
+//   - A fingerprint is a hash of a key. It shows whether the store still returns the same key.
+//   - A key is discarded when the operator has marked its Secret for deletion, just before deleting the PVC.
+//   - A key is rejected when a check Job has found that it does not open the volumes.
+//   - A move changes the KMS settings in the record to those in the spec. It copies no key: the user does that.
 package encryption
 
 import (
@@ -60,7 +67,7 @@ func Options() kit.Options {
 		Name: "osd-encryption", When: access.When(), Report: kit.ComponentReport(names.ComponentEncryption),
 		Gate: func(obj kit.Object) *kit.Plan {
 			if !access.Serving(obj) {
-				return nil // the deletion waits for discarded keys
+				return nil // the controller runs on, because the cluster's deletion waits until discarded keys are deleted
 			}
 			return access.IfBootstrapped(obj)
 		},
@@ -74,19 +81,20 @@ func Options() kit.Options {
 
 // key is the observed state of one OSD's key. Any of the objects may be nil.
 type key struct {
+	// PVC is the name of the OSD's data PVC, and Claim that PVC itself.
 	PVC    string
-	Secret *corev1.Secret
 	Claim  *corev1.PersistentVolumeClaim
+	Secret *corev1.Secret
 	OSD    *appsv1.Deployment
 	// Record is nil unless the Secret has a valid one.
 	Record *osdkey.Record
-	// Stored is the result of reading the key as recorded. Moved is the result with the settings in
-	// the spec, or nil if they are the same or invalid.
+	// Stored is the result of reading the key with the KMS settings in Record.
 	Stored reading
-	Moved  *reading
+	// Moved is the result of reading it with the settings in the spec. It is nil unless those are valid and differ from the record's.
+	Moved *reading
 	// Outdated means that the volumes have rejected the recorded key, and that the KMS has a later one.
 	Outdated bool
-	// Proposed is the moved record as JSON if a Job has to test it before pods depend on it.
+	// Proposed is the record with the spec's settings, as JSON. It is set only if a Job has to test them before pods depend on them.
 	Proposed []byte
 }
 
@@ -102,9 +110,10 @@ type Observed struct {
 	Recreate kit.Action
 	// Probe is the result of reading from a KMS that is about to get its first key; otherwise nil.
 	Probe *reading
-	// Jobs and Pods rotate and check keys, and test KMS settings. CronJobs are Rook's.
-	Jobs     []batchv1.Job
-	Pods     []corev1.Pod
+	// Jobs and their Pods rotate and check keys, and test KMS settings.
+	Jobs []batchv1.Job
+	Pods []corev1.Pod
+	// CronJobs are those with which Rook rotates keys. They are deleted.
 	CronJobs []batchv1.CronJob
 	// Hosts describes the keys of the OSDs that are not on PVCs.
 	Hosts hostKeys
@@ -145,7 +154,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 
 	// A KMS is probed before it has a key, so that a migration to encryption can wait instead of destroying an OSD whose
-	// successor would get no key.
+	// successor would get no key. The empty reading tells readKeys to make the probe.
 	if kmsAwaitsFirstKey(cl, observed.Keys) {
 		observed.Probe = &reading{}
 	} else if len(observed.Keys) == 0 {
@@ -217,7 +226,7 @@ type inventory struct {
 	cronJobs    batchv1.CronJobList
 }
 
-// listInventory reads the objects with names.OwnedLabel, or those without.
+// listInventory reads the operator's own objects if owned is true, and otherwise those without names.OwnedLabel, which are Rook's.
 func listInventory(ctx context.Context, from client.Reader, namespace string, owned bool) (found inventory, err error) {
 	ownership := names.OwnedLabel
 	if !owned {
@@ -269,6 +278,7 @@ func (c *Controller) findKeys(ctx context.Context, cl *cephv1.CephCluster, obser
 		return err
 	}
 
+	// A key may be known from its Secret, its PVC or its Deployment. They are joined by the name of the PVC.
 	keys := map[string]*key{}
 	keyOf := func(pvc string) *key {
 		if keys[pvc] == nil {

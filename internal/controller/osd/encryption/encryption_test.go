@@ -25,7 +25,7 @@ import (
 
 var providers = []string{kms.Secrets, kms.Vault, kms.KMIP}
 
-func create(w *world) { w.addPVC("0") }
+func createPVC0(w *world) { w.addPVC("0") }
 
 // idle lets two minutes pass.
 func idle(*world) {}
@@ -36,44 +36,47 @@ func pvc0() *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: meta("0")}
 }
 
-// settled checks that pods get the newest key. A KMS also still has the first one, where Rook would look for it.
-func settled(w *world) {
+// expectSettled checks that pods get the newest key. A KMS also still has the first one, where Rook would look for it.
+func expectSettled(w *world) {
 	w.t.Helper()
-	w.expect(kit.ReasonSucceeded, "")
-	s := w.secret("0")
-	w.want(s.Labels[names.KeyStateLabel] == osdkey.Ready && s.Labels[names.OSDIDLabel] == "0" && len(s.Finalizers) == 1 && len(s.OwnerReferences) == 0, "%+v", s.ObjectMeta)
-	held := string(s.Data[osdkey.KeyField])
-	if s.Labels[names.KMSLabel] == kms.Secrets {
-		w.want(held == w.volumes["0"] && len(s.Data) == 2, "the Secret holds %s", s.Data)
+	w.expectStatus(kit.ReasonSucceeded, "")
+	secret := w.secret("0")
+	w.want(secret.Labels[names.KeyStateLabel] == osdkey.Ready && secret.Labels[names.OSDIDLabel] == "0" && len(secret.Finalizers) == 1 && len(secret.OwnerReferences) == 0,
+		"Secret = %+v, want the state Ready, the OSD's ID, one finalizer and no owner", secret.ObjectMeta)
+	inSecret := string(secret.Data[osdkey.KeyField])
+	if secret.Labels[names.KMSLabel] == kms.Secrets {
+		w.want(inSecret == w.newestKey["0"] && len(secret.Data) == 2, "the Secret holds %s", secret.Data)
 		return
 	}
-	first := w.keys[0]
-	w.want(first.value == w.first["0"] && (held != "" || first.name == "0"), "the KMS holds %v, want the first key in its place", w.keys)
-	newest := w.keys[len(w.keys)-1]
-	w.want(newest.value == w.volumes["0"] && newest.id == held, "the KMS holds %v and the Secret %q, want the newest key", w.keys, held)
+	first := w.kmsKeys[0]
+	w.want(first.value == w.firstKey["0"] && (inSecret != "" || first.name == "0"), "the KMS holds %v, want the first key in its place", w.kmsKeys)
+	newest := w.kmsKeys[len(w.kmsKeys)-1]
+	w.want(newest.value == w.newestKey["0"] && newest.id == inSecret, "the KMS holds %v and the Secret %q, want the newest key", w.kmsKeys, inSecret)
 	key, err := w.fetch("0", wire.CurrentKey)
 	w.want(key == newest.value, "a pod does not get the newest key: %v", err)
 }
 
-func rotated(w *world) {
+// expectRotated checks that a rotation of the key of PVC 0 has finished.
+func expectRotated(w *world) {
 	w.t.Helper()
-	settled(w)
-	w.want(w.volumes["0"] != w.first["0"], "the key was not rotated")
+	expectSettled(w)
+	w.want(w.newestKey["0"] != w.firstKey["0"], "the key was not rotated")
 }
 
+// lifecycle creates an OSD, rotates its key and removes the OSD.
 func lifecycle(provider string) kittest.Scenario {
-	return scenario(provider, create, func(w *world) {
-		settled(w)
+	return scenario(provider, createPVC0, func(w *world) {
+		expectSettled(w)
 		w.rotateSoon()
 	}, func(w *world) {
-		rotated(w)
-		w.discard("0", false) // the Deployment alone keeps the key
+		expectRotated(w)
+		w.discard("0") // the Deployment alone keeps the key
 	}, func(w *world) {
-		delete(w.volumes, "0")
+		delete(w.newestKey, "0")
 		w.remove(osd0())
 	}, func(w *world) {
 		w.want(len(w.store.All()) == 2, "left: %v, want only the cluster and its credential", w.store.All())
-		w.want(provider == kms.Secrets || len(w.keys) == 2, "the KMS holds %v, want both keys", w.keys)
+		w.want(provider == kms.Secrets || len(w.kmsKeys) == 2, "the KMS holds %v, want both keys", w.kmsKeys)
 	})
 }
 
@@ -83,6 +86,7 @@ func TestLifecycle(t *testing.T) {
 	}
 }
 
+// The lifecycle also works if the cache lags up to four writes behind.
 func TestStaleCache(t *testing.T) {
 	for _, seed := range kittest.Seeds(t, 6) {
 		s := lifecycle(providers[seed%3])
@@ -99,112 +103,121 @@ func TestStaleCache(t *testing.T) {
 	}
 }
 
+// A key survives an interrupted discard, the deletion of its PVC, OSD and cluster, and a made-up discard annotation.
+// Only a complete discard deletes the Secret, and even then the key stays in the KMS.
 func TestKeysOutliveEverythingUnlessDiscarded(t *testing.T) {
-	play(t, kms.Vault, create, func(w *world) { w.discard("0", true) }, func(w *world) {
-		w.remove(osd0(), pvc0(), &cephv1.CephCluster{ObjectMeta: meta("c")}, &corev1.Secret{ObjectMeta: meta("credential")})
+	play(t, kms.Vault, createPVC0, func(w *world) { w.discardWhilePVCChanges("0") }, func(w *world) {
+		w.remove(osd0(), pvc0(), &cephv1.CephCluster{ObjectMeta: meta(clusterName)}, &corev1.Secret{ObjectMeta: meta("credential")})
 	}, func(w *world) {
 		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Annotations[names.DiscardKeyAnnotation] = "yes" })
 	}, func(w *world) {
-		w.want(len(w.keys) == 1 && w.secret("0").Labels[names.KeyStateLabel] == osdkey.Orphaned, "%v", w.secret("0"))
-		w.ok(w.c.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
-		w.discard("0", true)
+		w.want(len(w.kmsKeys) == 1 && w.secret("0").Labels[names.KeyStateLabel] == osdkey.Orphaned, "Secret = %v, want it Orphaned, and its key in the KMS", w.secret("0"))
+		w.must(w.client.Create(w.t.Context(), pvc0())) // without labels, as when it was preserved
+		w.discardWhilePVCChanges("0")
 	}, func(w *world) {
 		w.want(w.secret("0") != nil, "the key of an existing PVC was deleted")
-		delete(w.volumes, "0")
-		w.discard("0", false)
+		delete(w.newestKey, "0")
+		w.discard("0")
 	}, func(w *world) {
-		w.want(len(w.keys) == 1 && w.secret("0") == nil, "the KMS holds %v, want the key there and no Secret", w.keys)
+		w.want(len(w.kmsKeys) == 1 && w.secret("0") == nil, "the KMS holds %v, want the key there and no Secret", w.kmsKeys)
 	})
 }
 
+// Each act checks how the previous problem is reported, and causes the next: an unknown provider, a KMS that is down, a token that
+// expires soon and then has expired, a mistyped token, and an invalid schedule.
 func TestKMSProblems(t *testing.T) {
 	play(t, kms.Vault, func(w *world) {
 		w.useKMS("aws")
-		create(w)
+		createPVC0(w)
 	}, func(w *world) {
-		w.expect(kit.ReasonInvalidSpec, "spec.security.kms.connectionDetails.KMS_PROVIDER")
+		w.expectStatus(kit.ReasonInvalidSpec, "spec.security.kms.connectionDetails.KMS_PROVIDER")
 		w.useKMS(kms.KMIP)
-		w.down = true
+		w.kmsDown = true
 	}, func(w *world) {
-		w.expect(reasonUnavailable, "kmip:5696")
-		w.want(len(w.volumes) == 0, "a volume was formatted")
+		w.expectStatus(reasonUnavailable, "kmip:5696")
+		w.want(len(w.newestKey) == 0, "a volume was formatted")
 		w.useKMS(kms.Vault)
-		w.down = false
+		w.kmsDown = false
 	}, func(w *world) {
-		settled(w)
+		expectSettled(w)
 		w.validity = kms.Validity{From: w.now().Add(-24 * time.Hour), Until: w.now().Add(time.Hour)}
 	}, func(w *world) {
-		w.expect(reasonExpiring, "expires at")
+		w.expectStatus(reasonExpiring, "expires at")
 		w.want(!w.blocked("0"), "a warning blocks restarts")
 		w.token, w.validity = "second canary", kms.Validity{}
 		w.rotateSoon()
 	}, func(w *world) {
-		w.expect(reasonUnavailable, "PVC 0: vault https://vault: the token has expired")
+		w.expectStatus(reasonUnavailable, "PVC 0: vault https://vault: the token has expired")
 		w.want(w.blocked("0"), "the OSD may be restarted")
 		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential(w.token) })
 	}, func(w *world) {
-		rotated(w)
+		expectRotated(w)
 		edit(w, "credential", func(s *corev1.Secret) { s.Data = credential("typo") })
 	}, func(w *world) {
-		w.expect(reasonRefused, "expired")
+		w.expectStatus(reasonRefused, "expired")
 		w.want(!w.blocked("0"), "the working token was replaced")
 		w.schedule("TZ=")
 	}, func(w *world) {
-		w.expect(kit.ReasonInvalidSpec, "spec.security.keyRotation.schedule")
+		w.expectStatus(kit.ReasonInvalidSpec, "spec.security.keyRotation.schedule")
 	})
 }
 
+// The KMS loses the key, then returns a wrong one, and then the Secret is lost too. No new key is generated at any point,
+// so the OSD recovers when the original key is put back.
 func TestLostKeyIsNotRegenerated(t *testing.T) {
 	var saved storedKey
-	play(t, kms.Vault, create, func(w *world) {
-		saved, w.keys, w.sabotaged = w.keys[0], nil, true
+	play(t, kms.Vault, createPVC0, func(w *world) {
+		saved, w.kmsKeys, w.sabotaged = w.kmsKeys[0], nil, true
 	}, func(w *world) {
-		w.expect(reasonNotFound, "PVC 0")
-		w.keys = append(w.keys, storedKey{saved.service, "0", "", "another key"})
+		w.expectStatus(reasonNotFound, "PVC 0")
+		w.kmsKeys = append(w.kmsKeys, storedKey{service: saved.service, name: "0", value: "another key"})
 	}, func(w *world) {
-		w.expect(reasonRejected, "PVC 0")
+		w.expectStatus(reasonRejected, "PVC 0")
 		w.want(w.blocked("0"), "the OSD may be restarted")
-		w.keys = []storedKey{saved}
+		w.kmsKeys = []storedKey{saved}
 		w.removeAndHold("0")
 	}, func(w *world) {
-		w.expect(reasonSecret, "finalizer")
-		w.keys = nil
+		w.expectStatus(reasonSecret, "finalizer")
+		w.kmsKeys = nil
 		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { s.Finalizers = nil })
 	}, func(w *world) {
-		w.expect(reasonNotFound, "PVC 0")
-		w.keys = append(w.keys, saved)
-	}, settled)
+		w.expectStatus(reasonNotFound, "PVC 0")
+		w.kmsKeys = append(w.kmsKeys, saved)
+	}, expectSettled)
 }
 
+// The spec's new provider is refused until the user has stored an exact copy of the key there.
 func TestProviderChangeNeedsACopy(t *testing.T) {
 	for provider, id := range map[string]string{kms.Vault: "", kms.KMIP: "17"} {
-		play(t, kms.Secrets, create, func(w *world) { w.useKMS(provider) }, func(w *world) {
-			w.expect(reasonRefused, "does not exist")
-			w.keys = append(w.keys, storedKey{serviceOf(provider), "0", id, w.volumes["0"] + "\n"})
+		play(t, kms.Secrets, createPVC0, func(w *world) { w.useKMS(provider) }, func(w *world) {
+			w.expectStatus(reasonRefused, "does not exist")
+			w.kmsKeys = append(w.kmsKeys, storedKey{service: serviceOf(provider), name: "0", id: id, value: w.newestKey["0"] + "\n"})
 		}, func(w *world) {
-			w.expect(reasonRefused, "not the one")
-			w.keys[0].value = w.volumes["0"]
+			w.expectStatus(reasonRefused, "not the one")
+			w.kmsKeys[0].value = w.newestKey["0"]
 		}, func(w *world) {
-			settled(w)
+			expectSettled(w)
 			w.useKMS(kms.Secrets)
 		}, func(w *world) {
-			w.expect(reasonRefused, "Kubernetes Secrets")
-			w.want(!w.blocked("0") && w.secret("0").Labels[names.KMSLabel] == provider, "%v", w.secret("0").Labels)
+			w.expectStatus(reasonRefused, "Kubernetes Secrets")
+			w.want(!w.blocked("0") && w.secret("0").Labels[names.KMSLabel] == provider, "labels = %v, want a usable key that is still in the KMS", w.secret("0").Labels)
 		})
 	}
 }
 
+// A failed rotation is finished even if rotation has been turned off since.
 func TestFailedRotationIsRetried(t *testing.T) {
-	play(t, kms.Vault, create, func(w *world) {
+	play(t, kms.Vault, createPVC0, func(w *world) {
 		w.jobsFail = true
 		w.rotateSoon()
 	}, func(w *world) {
-		w.expect(reasonRotation, "Job rook-ceph-osd-key-rotation-0-")
+		w.expectStatus(reasonRotation, "Job rook-ceph-osd-key-rotation-0-")
 		w.jobsFail = false
-		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyRotation.Enabled = false })
-	}, idle, idle, rotated)
+		edit(w, clusterName, func(cl *cephv1.CephCluster) { cl.Spec.Security.KeyRotation.Enabled = false })
+	}, idle, idle, expectRotated)
 }
 
+// Each OSD gets keys of its own, an idle controller reads few of them, and an outage is reported once for all.
 func TestManyKeys(t *testing.T) {
 	const n = 8
 	play(t, kms.Vault, func(w *world) {
@@ -212,103 +225,109 @@ func TestManyKeys(t *testing.T) {
 			w.addPVC(strconv.Itoa(i))
 		}
 	}, (*world).rotateSoon, func(w *world) {
-		all := slices.AppendSeq(slices.Collect(maps.Values(w.first)), maps.Values(w.volumes))
+		all := slices.AppendSeq(slices.Collect(maps.Values(w.firstKey)), maps.Values(w.newestKey))
 		slices.Sort(all)
-		w.want(len(slices.Compact(all)) == 2*n && len(w.keys) == 2*n, "not every OSD has had two keys of its own")
+		w.want(len(slices.Compact(all)) == 2*n && len(w.kmsKeys) == 2*n, "not every OSD has had two keys of its own")
 		w.gets = 0
 	}, func(w *world) {
 		w.want(w.gets >= 4 && w.gets < 2*n, "%d reads in two idle minutes", w.gets)
-		w.down = true
+		w.kmsDown = true
 	}, func(w *world) {
-		w.expect(reasonUnavailable, "PVC 0, 1, 2, 3, 4, 5, 6, 7: ")
+		w.expectStatus(reasonUnavailable, "PVC 0, 1, 2, 3, 4, 5, 6, 7: ")
 	})
 }
 
+// Rook's key is adopted from each provider, and Rook's CronJob is deleted. The key is rotated only after Rook's pod has been replaced.
+// inSecret is what Rook keeps in the Secret: the key, nothing, or the key's KMIP ID.
 func TestAdoptFromRook(t *testing.T) {
 	key := strings.Repeat("R", encodedKeySize)
-	for provider, held := range map[string]string{kms.Secrets: key, kms.Vault: "", kms.KMIP: "17"} {
+	for provider, inSecret := range map[string]string{kms.Secrets: key, kms.Vault: "", kms.KMIP: "17"} {
 		t.Run(provider, func(t *testing.T) {
 			kittest.Run(t, scenario(provider, func(w *world) {
 				ctx := w.t.Context()
-				w.addOSD("0", key, true)
-				w.ok(w.c.Create(ctx, pvc0()))
-				w.ok(w.c.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("rook-ceph-osd-key-rotation-0")}))
-				w.ok(w.c.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("backup")}))
-				if w.keys = []storedKey{{serviceOf(provider), "0", held, key}}; held != "" {
-					s := &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{"dmcrypt-key": []byte(held)}}
-					s.Labels, w.keys[0].name = map[string]string{"pvc_name": "0"}, ""
-					edit(w, "c", func(cl *cephv1.CephCluster) {
-						s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "c", UID: cl.UID}}
+				w.addRookOSD("0", key)
+				w.must(w.client.Create(ctx, pvc0()))
+				w.must(w.client.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("rook-ceph-osd-key-rotation-0")}))
+				w.must(w.client.Create(ctx, &batchv1.CronJob{ObjectMeta: meta("backup")}))
+				if w.kmsKeys = []storedKey{{service: serviceOf(provider), name: "0", id: inSecret, value: key}}; inSecret != "" {
+					s := &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{"dmcrypt-key": []byte(inSecret)}}
+					s.Labels, w.kmsKeys[0].name = map[string]string{"pvc_name": "0"}, ""
+					edit(w, clusterName, func(cl *cephv1.CephCluster) {
+						s.OwnerReferences = []metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: clusterName, UID: cl.UID}}
 					})
-					w.ok(w.c.Create(ctx, s))
+					w.must(w.client.Create(ctx, s))
 				}
-				edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
-			}, settled, (*world).rotateSoon, func(w *world) {
-				w.expect(reasonRotation, "Rook's pod")
+				w.noticeRookObjects()
+			}, expectSettled, (*world).rotateSoon, func(w *world) {
+				w.expectStatus(reasonRotation, "Rook's pod")
 				var crons batchv1.CronJobList
-				w.ok(w.c.List(w.t.Context(), &crons))
-				w.want(len(crons.Items) == 1 && crons.Items[0].Name == "backup", "CronJobs %v", crons.Items)
-				w.want(w.volumes["0"] == key, "the key of an OSD with Rook's pod template was rotated")
+				w.must(w.client.List(w.t.Context(), &crons))
+				w.want(len(crons.Items) == 1 && crons.Items[0].Name == "backup", "CronJobs = %v, want only backup", crons.Items)
+				w.want(w.newestKey["0"] == key, "the key of an OSD with Rook's pod template was rotated")
 				w.remove(osd0())
-				w.addOSD("0", key, false)
-			}, rotated))
+				w.addOwnOSD("0", key)
+			}, expectRotated))
 		})
 	}
 }
 
+// The spec moves to Vault while the OSD runs Rook's pod, which reads its key only from the Secret.
 func TestKeyStaysInTheSecretThatRookPodMounts(t *testing.T) {
-	play(t, kms.Secrets, create, func(w *world) {
+	play(t, kms.Secrets, createPVC0, func(w *world) {
 		w.remove(osd0())
-		w.addOSD("0", w.volumes["0"], true)
-		w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}
+		w.addRookOSD("0", w.newestKey["0"])
+		w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: w.newestKey["0"]}}
 		w.useKMS(kms.Vault)
 	}, func(w *world) {
-		w.expect(reasonRefused, "Rook's pod")
-		w.want(string(w.secret("0").Data[osdkey.KeyField]) == w.volumes["0"], "the key has left the Secret")
+		w.expectStatus(reasonRefused, "Rook's pod")
+		w.want(string(w.secret("0").Data[osdkey.KeyField]) == w.newestKey["0"], "the key has left the Secret")
 	})
 }
 
+// Rook's pod gets its key from Vault, while the Secret still has an older key. The one in Vault counts.
 func TestAdoptionUsesTheKeyThatRookPodUses(t *testing.T) {
 	play(t, kms.Vault, func(w *world) {
-		w.addOSD("0", "rotated in Vault", true)
+		w.addRookOSD("0", "rotated in Vault")
 		edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.Spec.Template.Spec.InitContainers[0].Name = "encryption-kms-get-kek" })
-		w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}
+		w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: w.newestKey["0"]}}
 		w.restoreSecret("from before Vault")
-		create(w)
-		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+		createPVC0(w)
+		w.noticeRookObjects()
 	}, func(w *world) {
-		w.expect(kit.ReasonSucceeded, "")
-		w.want(w.secret("0").Labels[names.KMSLabel] == kms.Vault, "%v", w.secret("0").Labels)
+		w.expectStatus(kit.ReasonSucceeded, "")
+		w.want(w.secret("0").Labels[names.KMSLabel] == kms.Vault, "labels = %v, want the key to be in Vault", w.secret("0").Labels)
 	})
 }
 
 func (w *world) restoreSecret(key string) {
-	w.ok(w.c.Create(w.t.Context(), &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{osdkey.KeyField: []byte(key)}}))
+	w.must(w.client.Create(w.t.Context(), &corev1.Secret{ObjectMeta: meta(osdkey.SecretName("0")), Data: map[string][]byte{osdkey.KeyField: []byte(key)}}))
 }
 
+// A restored PVC is bound before its Secret is restored. It must not get a new key in the meantime.
 func TestVolumeRestoredBeforeItsKey(t *testing.T) {
 	play(t, kms.Secrets, func(w *world) {
-		create(w)
+		createPVC0(w)
 		edit(w, "0", func(c *corev1.PersistentVolumeClaim) { c.Spec.VolumeName = "restored" })
 	}, func(w *world) {
-		w.expect(reasonNotFound, "PVC 0")
+		w.expectStatus(reasonNotFound, "PVC 0")
 		w.restoreSecret("from the backup")
-	}, settled)
+	}, expectSettled)
 }
 
+// Rook's CronJob for osd.1 cannot be deleted. That holds up the key of PVC 1, but not that of PVC 0.
 func TestStuckCronJobDelaysOnlyItsOwnKey(t *testing.T) {
 	play(t, kms.Vault, func(w *world) {
 		cron := &batchv1.CronJob{ObjectMeta: meta(spec.RotationApp + "-1")}
 		cron.Finalizers = []string{"example.com/hold"}
-		w.ok(w.c.Create(w.t.Context(), cron))
-		w.addOSD("1", "stored by Rook", true)
-		w.keys = []storedKey{{serviceOf(kms.Vault), "1", "", w.volumes["1"]}}
+		w.must(w.client.Create(w.t.Context(), cron))
+		w.addRookOSD("1", "stored by Rook")
+		w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "1", value: w.newestKey["1"]}}
 		w.addPVC("1")
-		create(w)
-		edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+		createPVC0(w)
+		w.noticeRookObjects()
 	}, func(w *world) {
-		w.expect(kit.ReasonTerminating, spec.RotationApp+"-1")
-		w.want(!w.blocked("0") && w.blocked("1"), "blocked: %t, %t", w.blocked("0"), w.blocked("1"))
+		w.expectStatus(kit.ReasonTerminating, spec.RotationApp+"-1")
+		w.want(!w.blocked("0") && w.blocked("1"), "PVC 0 blocked = %t, PVC 1 blocked = %t; want only PVC 1", w.blocked("0"), w.blocked("1"))
 	})
 }
 
@@ -320,69 +339,72 @@ func (w *world) removeAndHold(pvc string) {
 
 func TestDeletedSecretReturns(t *testing.T) {
 	for _, provider := range []string{kms.Secrets, kms.KMIP} {
-		kittest.Run(t, scenario(provider, create, func(w *world) { w.remove(w.secret("0")) }, func(w *world) {
+		kittest.Run(t, scenario(provider, createPVC0, func(w *world) { w.remove(w.secret("0")) }, func(w *world) {
 			s := w.secret("0")
-			w.want(s.DeletionTimestamp == nil && len(s.Finalizers) == 1 && s.Annotations[names.KeyOwnerAnnotation] == string(s.UID), "got %+v", s.ObjectMeta)
-			w.expect(kit.ReasonSucceeded, "")
+			w.want(s.DeletionTimestamp == nil && len(s.Finalizers) == 1 && s.Annotations[names.KeyOwnerAnnotation] == string(s.UID), "Secret = %+v, want a recreated one that owns its key", s.ObjectMeta)
+			w.expectStatus(kit.ReasonSucceeded, "")
 		}))
 	}
 }
 
 func TestDeletedSecretIsNotRotated(t *testing.T) {
-	play(t, kms.Secrets, create, func(w *world) {
+	play(t, kms.Secrets, createPVC0, func(w *world) {
 		w.removeAndHold("0")
 		w.rotateSoon()
 	}, func(w *world) {
-		w.want(w.volumes["0"] == w.first["0"], "the user's copy of the Secret no longer opens the volume")
+		w.want(w.newestKey["0"] == w.firstKey["0"], "the user's copy of the Secret no longer opens the volume")
 	})
 }
 
 func TestKMSIsCheckedBeforeTheFirstKey(t *testing.T) {
-	play(t, kms.Vault, func(w *world) { w.down = true }, func(w *world) {
-		w.expect(reasonUnavailable, "https://vault")
-		w.down = false
-	}, func(w *world) { w.expect(kit.ReasonSucceeded, "") })
+	play(t, kms.Vault, func(w *world) { w.kmsDown = true }, func(w *world) {
+		w.expectStatus(reasonUnavailable, "https://vault")
+		w.kmsDown = false
+	}, func(w *world) { w.expectStatus(kit.ReasonSucceeded, "") })
 }
 
+// The operator can read Vault, but pods cannot. The test Job fails, so the OSD keeps its old settings until that is repaired.
 func TestSettingsThatOnlyTheOperatorCanUse(t *testing.T) {
-	kittest.Run(t, scenario(kms.Secrets, create, func(w *world) {
-		w.keys, w.operatorOnly = []storedKey{{serviceOf(kms.Vault), "0", "", w.volumes["0"]}}, serviceOf(kms.Vault)
+	kittest.Run(t, scenario(kms.Secrets, createPVC0, func(w *world) {
+		w.kmsKeys, w.operatorOnly = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: w.newestKey["0"]}}, serviceOf(kms.Vault)
 		w.useKMS(kms.Vault)
 	}, func(w *world) {
 		key, err := w.fetch("0", wire.CurrentKey)
-		w.want(key == w.volumes["0"] && !w.blocked("0"), "the OSD cannot restart: %v", err)
-		w.expect(reasonRefused, "Job rook-ceph-osd-key-rotation-0-test-")
+		w.want(key == w.newestKey["0"] && !w.blocked("0"), "the OSD cannot restart: %v", err)
+		w.expectStatus(reasonRefused, "Job rook-ceph-osd-key-rotation-0-test-")
 		w.operatorOnly = ""
 	}, idle, idle, func(w *world) {
-		settled(w)
+		expectSettled(w)
 		var jobs batchv1.JobList
-		w.ok(w.c.List(w.t.Context(), &jobs))
-		w.want(len(w.secret("0").Data) == 1 && len(jobs.Items) == 0, "left: %s, %v", w.secret("0").Data, jobs.Items)
+		w.must(w.client.List(w.t.Context(), &jobs))
+		w.want(len(w.secret("0").Data) == 1 && len(jobs.Items) == 0, "Secret data = %s, Jobs = %v; want only the record, and no Job", w.secret("0").Data, jobs.Items)
 	}))
 }
 
+// A Secret with a new UID is a restored copy. Its key in a KMS is not rotated until the user removes the owner annotation.
+// A key that is stored in the Secret itself is not shared, and is rotated.
 func TestCloneLeavesTheKMSAlone(t *testing.T) {
 	clone := func(w *world) {
 		s := w.secret("0")
 		edit(w, s.Name, func(s *corev1.Secret) { s.Finalizers = nil })
 		w.remove(w.secret("0"))
 		s.UID, s.ResourceVersion, s.ManagedFields = "", "", nil
-		w.ok(w.c.Create(w.t.Context(), s))
+		w.must(w.client.Create(w.t.Context(), s))
 		w.rotateSoon()
 	}
-	play(t, kms.Vault, create, clone, func(w *world) {
-		w.expect(reasonRotation, names.KeyOwnerAnnotation)
+	play(t, kms.Vault, createPVC0, clone, func(w *world) {
+		w.expectStatus(reasonRotation, names.KeyOwnerAnnotation)
 		w.want(!w.blocked("0"), "the OSD cannot start")
-		delete(w.volumes, "0")
-		w.discard("0", false)
+		delete(w.newestKey, "0")
+		w.discard("0")
 		w.remove(osd0())
 	}, func(w *world) {
-		w.want(len(w.keys) == 1 && w.keys[0].value == w.first["0"] && w.secret("0") == nil, "the KMS holds %v; Secret %v", w.keys, w.secret("0"))
+		w.want(len(w.kmsKeys) == 1 && w.kmsKeys[0].value == w.firstKey["0"] && w.secret("0") == nil, "the KMS holds %v; Secret %v", w.kmsKeys, w.secret("0"))
 	})
-	play(t, kms.Vault, create, clone, func(w *world) {
+	play(t, kms.Vault, createPVC0, clone, func(w *world) {
 		edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
-	}, rotated)
-	play(t, kms.Secrets, create, clone, rotated)
+	}, expectRotated)
+	play(t, kms.Secrets, createPVC0, clone, expectRotated)
 }
 
 // A backup without the keys' Secrets, or of a cluster that Rook runs, has no owner annotation.
@@ -397,31 +419,31 @@ func TestCloneWithoutAnOwnerLeavesTheKMSAlone(t *testing.T) {
 			if byRook { // the restored CephCluster has another UID, so backup tools drop the reference
 				edit(w, spec.Name(0), func(d *appsv1.Deployment) { d.OwnerReferences = nil })
 			}
-			w.keys = []storedKey{{serviceOf(kms.Vault), "0", "", key}}
-			create(w)
-			edit(w, "c", func(cl *cephv1.CephCluster) { cl.Spec.Mon.Count = 1 }) // Rook's objects are not watched
+			w.kmsKeys = []storedKey{{service: serviceOf(kms.Vault), name: "0", value: key}}
+			createPVC0(w)
+			w.noticeRookObjects()
 		}, func(w *world) {
-			recovered(w)
+			expectRecovered(w)
 			c := owned(w)
 			w.want(c != nil && c.Status == corev1.ConditionFalse && strings.Contains(c.Message, names.KeyOwnerAnnotation+"-"), "condition %+v", c)
 			w.remove(osd0())
-			w.addOSD("0", key, false)
+			w.addOwnOSD("0", key)
 			w.schedule("* * * * *")
 		}, func(w *world) { w.age("0", rotationInterval) }, func(w *world) {
-			w.expect(reasonRotation, names.KeyOwnerAnnotation)
+			w.expectStatus(reasonRotation, names.KeyOwnerAnnotation)
 		}}
 		t.Run(name, func(t *testing.T) {
 			play(t, kms.Vault, append(restore, func(w *world) {
-				delete(w.volumes, "0")
-				w.discard("0", false)
+				delete(w.newestKey, "0")
+				w.discard("0")
 				w.remove(osd0())
 			}, func(w *world) {
-				w.want(len(w.keys) == 1 && w.keys[0].value == key && w.secret("0") == nil, "the KMS holds %v", w.keys)
+				w.want(len(w.kmsKeys) == 1 && w.kmsKeys[0].value == key && w.secret("0") == nil, "the KMS holds %v", w.kmsKeys)
 			})...)
 			play(t, kms.Vault, append(restore, func(w *world) {
 				edit(w, osdkey.SecretName("0"), func(s *corev1.Secret) { delete(s.Annotations, names.KeyOwnerAnnotation) })
 			}, func(w *world) {
-				rotated(w)
+				expectRotated(w)
 				w.want(owned(w) == nil, "condition %+v", owned(w))
 			})...)
 		})

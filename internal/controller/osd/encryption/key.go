@@ -17,6 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// since returns when the key's record was created or its latest rotation began. It is zero without a record.
 func (k *key) since() time.Time { return cmp.Or(k.Record, &osdkey.Record{}).Since }
 
 // inUse reports whether the key's PVC or its OSD's Deployment exists.
@@ -25,15 +26,15 @@ func (k *key) inUse() bool { return k.Claim != nil || k.OSD != nil }
 // unverified reports whether the Secret has no fingerprint to compare the stored key with.
 func (k *key) unverified() bool { return k.Secret.Annotations[names.KeyFingerprintAnnotation] == "" }
 
-// mayBeShared reports whether the key is in a KMS and its Secret is not the original. The original cluster
-// may then still depend on the key.
+// mayBeShared reports whether another cluster may use the same key in the KMS. That is so if the Secret is a copy, such as one
+// restored from a backup: its owner annotation then differs from its UID, and the original cluster may still run.
 func (k *key) mayBeShared() bool {
 	owner := k.Secret.Annotations[names.KeyOwnerAnnotation]
 	return k.Record.KMS.Provider() != kms.Secrets && owner != "" && owner != string(k.Secret.UID)
 }
 
-// inherited reports whether Rook ran the key's OSD for this very CephCluster. A restored CephCluster has
-// another UID. The Deployment is not adopted before its key is tracked.
+// inherited reports whether Rook ran the key's OSD for this very CephCluster, and not for one that this is a restored copy of,
+// which would have another UID. Rook's Deployment is still there to tell, because it is adopted only after its key has a record.
 func (k *key) inherited(cl *cephv1.CephCluster) bool {
 	return k.hasRookPod() && slices.ContainsFunc(k.OSD.OwnerReferences, func(r metav1.OwnerReference) bool { return r.UID == cl.UID })
 }
@@ -67,6 +68,7 @@ func (k *key) podTriesBothKeys() bool {
 	return deployment.Status.ObservedGeneration >= deployment.Generation && deployment.Status.UpdatedReplicas > 0
 }
 
+// running reports whether the OSD is ready in a pod that tries both keys.
 func (k *key) running() bool { return k.podTriesBothKeys() && k.OSD.Status.ReadyReplicas > 0 }
 
 // readable reports whether the key could be read from its recorded place.
@@ -93,16 +95,15 @@ func (k *key) state() string {
 	return osdkey.Ready
 }
 
-// needsKey reports whether no volume can depend on an earlier key. An adopted volume may hold an OSD
-// although none is recorded.
+// needsKey reports whether a new key is to be generated. That is safe only if no volume can depend on an earlier key.
 func (k *key) needsKey() bool {
 	osd, ok := deviceset.RecordOf(k.Claim)
 	if !ok || k.Secret != nil || k.OSD != nil || osd.UUID != "" {
 		return false
 	}
 
-	// The operator formats no volume before its key is available, and an unbound PVC has no volume. Any other PVC may hold
-	// data that a new key would not open.
+	// The operator formats no volume before its key is available, and an unbound PVC has no volume. Any other PVC, such as
+	// an adopted or restored one, may hold data that a new key would not open, even if no OSD is recorded on it.
 	createdByOperator := osd.Template != ""
 	unbound := k.Claim.Spec.VolumeName == ""
 	return createdByOperator || unbound

@@ -35,8 +35,8 @@ const (
 	reasonTesting     = "TestingKMSChange"
 )
 
-// names.ConditionEncryptionKeysOwned is False, and blocks nothing, while keys in the KMS may belong to another cluster.
-// Otherwise it is absent.
+// reasonRestored is the reason of names.ConditionEncryptionKeysOwned. That condition is False while keys in the KMS may belong to
+// another cluster, and absent otherwise. It blocks nothing.
 const reasonRestored = "RestoredFromBackup"
 
 // bySeverity orders the problems of a reconcile.
@@ -45,13 +45,15 @@ var bySeverity = []string{
 }
 
 // keyRecoveryHint returns the advice for running OSDs that could not start again. restore says how to get their keys back,
-// and comes first because it keeps all data. A replacement needs room, because the OSD cannot be stopped and started again.
+// and comes first because it keeps all data. The alternative needs additional OSDs, because the data must be moved off the
+// affected OSDs while they still run.
 func keyRecoveryHint(restore string) string {
 	return "do not restart these OSDs or their nodes; " + restore + ", or add as many OSDs and then replace these while they run"
 }
 
 var lostKeyHint = keyRecoveryHint("restore the keys from a backup that is older than their loss")
 
+// hints holds the remedy for each reason that has one.
 var hints = map[string]string{
 	reasonUnavailable: "running OSDs stay up, but none of these can start until the KMS and its credential work",
 	reasonNotFound:    lostKeyHint,
@@ -66,8 +68,9 @@ var hints = map[string]string{
 // problem is what the status reports, once for all keys that have it.
 type problem struct{ reason, message string }
 
-// planner takes at most one step per key.
+// planner plans at most one step per key, and collects the problems of all keys.
 type planner struct {
+	// Observed adds the fields Now, Keys, Jobs and others. Its Cluster is the input for pod specs, while cluster is the resource.
 	Observed
 	cluster *cephv1.CephCluster
 	// schedule is nil if rotation is off.
@@ -189,6 +192,7 @@ func (pr problem) wait(pvcs ...string) *kit.Wait {
 	}
 }
 
+// report records that a key has a problem.
 func (p *planner) report(key *key, reason, message string) {
 	p.problems[problem{reason, message}] = append(p.problems[problem{reason, message}], key.PVC)
 }

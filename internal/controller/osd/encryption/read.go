@@ -29,7 +29,8 @@ var errChanged = errors.New("the stored key is not the one that its Secret has r
 // reading is the result of reading an OSD's keys. Reason is empty on success.
 type reading struct {
 	Reason, Message string
-	Validity        kms.Validity
+	// Validity is the period for which the KMS credential is valid.
+	Validity kms.Validity
 	// Current is the fingerprint of the key that pods get as the current one, or "" if that is unknown.
 	Current string
 }
@@ -68,6 +69,7 @@ type session struct {
 	probed, failed bool
 }
 
+// verify connects if necessary, and checks the keys of a record. The first call also reads the validity of the credential.
 func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secret, record osdkey.Record) error {
 	if s.down != nil {
 		return s.down
@@ -83,7 +85,7 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 
 	err := verify(ctx, s.store, secret, record)
 	if _, network := errors.AsType[net.Error](err); network {
-		s.down = err // one timeout is enough
+		s.down = err // the other keys would each wait for the same timeout
 	} else if first {
 		s.validity = s.store.Validity(ctx)
 	}
@@ -93,6 +95,7 @@ func (s *session) verify(ctx context.Context, dial kms.Dial, secret *corev1.Secr
 // read verifies the keys of a record. A result is reused for probePeriod or auditPeriod, unless a read of
 // this session has failed or the key is discarded. purpose is part of the cache key.
 func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secret *corev1.Secret, record osdkey.Record) reading {
+	// The first key of a session shows whether the KMS works, so it is read more often than the others.
 	period := probePeriod
 	if s.probed {
 		period = auditPeriod
@@ -120,7 +123,9 @@ func (s *session) read(ctx context.Context, dial kms.Dial, purpose string, secre
 
 	if err == nil {
 		if s.store == nil && period == probePeriod {
-			s.validity = validity // the latest, so that a renewal clears the warning for all keys
+			// The result was remembered, and that of the first key is the most recent one. Its validity is used for all keys, so
+			// that a renewed credential clears the warning for all of them at once.
+			s.validity = validity
 		}
 
 		result := reading{Validity: s.validity}
@@ -186,13 +191,14 @@ func (c *Controller) readKeys(ctx context.Context, observed *Observed) {
 		key.Record = &record
 		key.Stored = read("stored ", key.Secret, record)
 
-		// A Secret from an old backup names a key that rotations have revoked since. Their keys are still in the KMS.
+		// A Secret from an old backup names a key that later rotations have revoked. The keys of those rotations are still in the KMS,
+		// so the next one is looked for.
 		if record.KMS.Provider() != kms.Secrets && key.recordedKeyRejected() {
 			later := osdkey.Record{KMS: record.KMS, Current: osdkey.After(record.Current), New: true}
 			key.Outdated = read("later "+key.PVC, &corev1.Secret{}, later).Reason == ""
 		}
 
-		// A rotation ends with the provider that it began with.
+		// The key is also read with the spec's settings if those differ. A change of provider waits until a running rotation has ended.
 		rotationPinsProvider := record.Next != nil && record.KMS.Provider() != observed.Desired.Provider()
 		if observed.Invalid == "" && !record.KMS.Equal(observed.Desired) && !rotationPinsProvider {
 			key.Moved = new(read("moved ", key.Secret, key.movedTo(observed.Desired)))
@@ -224,9 +230,10 @@ func (k *key) movedTo(config kms.Config) osdkey.Record {
 	return record
 }
 
-// needsTest reports whether settings that work for the operator could fail for the OSD, which has another
-// ServiceAccount and network. A renewed credential is the same for both, and an OSD that is down for
-// lack of its key has nothing to lose.
+// needsTest reports whether a Job must test new KMS settings on the OSD's node before they are applied. Settings that work for
+// the operator could fail for the OSD, which has another ServiceAccount and network.
+//
+// No test is needed if only the credential was renewed, or if the OSD is down already because it cannot get its key.
 func (k *key) needsTest(config kms.Config) bool {
 	if k.Moved == nil || k.Moved.Reason != "" || k.OSD == nil || config.Provider() == kms.Secrets {
 		return false

@@ -43,9 +43,8 @@ func (p *planner) rotationUnderWay() bool {
 	})
 }
 
-// rotate returns the next step of a rotation, or nil. A rotation names the next key, generates it, installs
-// it on the volumes and promotes it; the cases are in reverse order. One that has begun is finished even if
-// rotation is turned off.
+// rotate returns the next step of a rotation, or nil. A rotation has four steps: it names the next key, generates it, installs
+// it on the volumes, and promotes it to the current key. A rotation that has begun is finished even if rotation is turned off.
 func (p *planner) rotate(key *key) kit.Action {
 	record := *key.Record
 
@@ -58,7 +57,7 @@ func (p *planner) rotate(key *key) kit.Action {
 		return nil
 	}
 
-	// Each step leaves its result in the record, so the latest result must be tested first.
+	// Each step leaves its result in the record, so the cases test for the steps in reverse order.
 	switch {
 	case record.NextInstalled:
 		event := kit.Event{Reason: "KeyRotated", Message: "rotated the key of PVC " + key.PVC}

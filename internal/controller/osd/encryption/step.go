@@ -28,7 +28,8 @@ import (
 // retryAfter is how long a failed Job is kept.
 const retryAfter = 5 * time.Minute
 
-// change returns an action that runs op and saves the record, with the Secret's desired metadata.
+// change returns an action that runs op, which may be nil, and then saves record in the key's Secret. The same write brings the
+// Secret's labels, annotations and finalizer up to date. what describes the action, and is followed by "the key of PVC ...".
 func (p *planner) change(key *key, record osdkey.Record, what string, op operation) change {
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: p.cluster.Namespace, Name: osdkey.SecretName(key.PVC)}, Type: "kubernetes.io/rook"}
 	if key.Secret != nil {
@@ -84,17 +85,18 @@ func (p *planner) nextStep(key *key) kit.Action {
 		return step
 	}
 
-	labelled := p.change(key, *key.Record, "labelling", nil)
-	if step := eraseIfDiscarded(key, labelled); step != nil {
+	// This change has no operation, so it only updates the Secret's metadata.
+	relabel := p.change(key, *key.Record, "labelling", nil)
+	if step := eraseIfDiscarded(key, relabel); step != nil {
 		return step
 	}
 
 	// The Secret is saved before any Job starts. Other controllers read its state label to decide whether the OSD may restart,
 	// and the test Job mounts the proposed settings.
-	metadataCurrent := reflect.DeepEqual(labelled.secret.ObjectMeta, key.Secret.ObjectMeta)
+	metadataCurrent := reflect.DeepEqual(relabel.secret.ObjectMeta, key.Secret.ObjectMeta)
 	proposalSaved := bytes.Equal(key.Proposed, key.Secret.Data[osdkey.ProposedField])
 	if !metadataCurrent || !proposalSaved {
-		return labelled
+		return relabel
 	}
 
 	if osdkey.Discarded(key.Secret) || access.Stopping(p.cluster) {
@@ -135,7 +137,7 @@ func (p *planner) updateRecord(key *key, testPassed bool) kit.Action {
 
 // eraseIfDiscarded returns the step that deletes the Secret of a discarded key that nothing uses, or nil.
 // A key in a KMS is left there.
-func eraseIfDiscarded(key *key, labelled change) kit.Action {
+func eraseIfDiscarded(key *key, relabel change) kit.Action {
 	if !osdkey.Discarded(key.Secret) || key.inUse() {
 		return nil
 	}
@@ -144,7 +146,7 @@ func eraseIfDiscarded(key *key, labelled change) kit.Action {
 	if record.KMS.Provider() != kms.Secrets {
 		message := fmt.Sprintf("left the keys of PVC %s in %s, the last one as %s; delete them there unless a clone of this cluster, or its original, uses them",
 			key.PVC, record.KMS, cmp.Or(record.Current.ID, record.Current.Name))
-		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: message}, Then: erase(labelled)}
+		return kit.WithEvent{Event: kit.Event{Reason: "KeyRetained", Message: message}, Then: erase(relabel)}
 	}
 
 	// Without a KMS, deleting the Secret destroys the key.
@@ -153,7 +155,7 @@ func eraseIfDiscarded(key *key, labelled change) kit.Action {
 	}
 
 	event := kit.Event{Reason: "KeyDeleted", Message: "deleted the key of PVC " + key.PVC + " from " + record.KMS.String()}
-	return kit.WithEvent{Event: event, Then: erase(labelled)}
+	return kit.WithEvent{Event: event, Then: erase(relabel)}
 }
 
 // maintainKey returns the step that generates, checks or rotates a key whose Secret is up to date, or nil.
@@ -194,8 +196,10 @@ func (p *planner) rookRotates(key *key) bool {
 // followsSpec reports whether the key is stored as spec.security.kms says.
 func (p *planner) followsSpec(k *key) bool { return p.Invalid == "" && k.Record.KMS.Equal(p.Desired) }
 
-// nothingToMove reports whether the settings in the spec apply although they do not return the key:
-// it is not generated yet, or only the credential differs and the previous one does no better.
+// nothingToMove reports whether the spec's KMS settings are to be applied without proof that they return the key. That is safe
+// if the recorded settings do not return it either, and one of these holds:
+//   - The key has not been generated yet.
+//   - Only the credential differs, and the KMS accepts the new one.
 func (p *planner) nothingToMove(key *key) bool {
 	if key.Moved == nil || key.readable() {
 		return false
@@ -204,7 +208,8 @@ func (p *planner) nothingToMove(key *key) bool {
 	return key.Record.New || onlyCredentialDiffers
 }
 
-// track creates the record of a new key, or of a key that Rook has created.
+// track returns the step that creates the record of a key that has none, or nil if that has to wait. The key may be new, may
+// come from Rook or a backup, or may have lost its record.
 func (p *planner) track(key *key) kit.Action {
 	data := cmp.Or(key.Secret, &corev1.Secret{}).Data
 	record := osdkey.Record{KMS: p.Desired, Current: kms.Ref{Name: key.PVC}, New: key.needsKey(), Since: p.Now.UTC()}
@@ -212,12 +217,12 @@ func (p *planner) track(key *key) kit.Action {
 		record.Rotated = record.Since // its record was lost, so a rotation may have just ended
 	}
 
-	// Without a record, the key's place must be inferred. Rook's field holds the key, its KMIP ID, or a key that is out of
-	// date.
+	// Without a record, the key's place must be inferred from the Secret's field osdkey.KeyField, which Rook writes too. Usually the
+	// field holds the key. With KMIP it holds the key's ID instead. If Rook's pod fetches the key from a KMS, the field may be outdated.
 	keyInSecret := string(data[osdkey.KeyField])
 	provider := p.Desired.Provider()
 	if provider == kms.KMIP && len(keyInSecret) != encodedKeySize {
-		record.Current.ID = keyInSecret // with KMIP, the field holds the key's ID
+		record.Current.ID = keyInSecret
 		keyInSecret = ""
 	} else if provider != kms.Secrets && key.hasRookPod() && spec.FetchesKey(key.OSD) {
 		keyInSecret = "" // it dates from before the KMS, where Rook may have rotated the key since
@@ -286,7 +291,8 @@ func (p *planner) reportProblems(key *key) {
 	}
 }
 
-// testProposedKMS runs the Job for proposed settings, if there are any, until it succeeds.
+// testProposedKMS returns the next step of the Job that tests key.Proposed, and whether the test has passed. It has passed if
+// there is nothing to test.
 func (p *planner) testProposedKMS(key *key) (step kit.Action, passed bool) {
 	if key.Proposed == nil {
 		return nil, true

@@ -16,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// This file checks stored keys against their volumes. A restored Secret is consistent in itself, and
-// disagrees with a KMS that was not restored, so only the volumes can tell whether a key is right.
+// This file runs Jobs that check whether a stored key opens its volumes. Fingerprints cannot show that: a Secret from an old
+// backup has a key and a fingerprint that match, although the volumes may have been given another key since.
 
 const (
 	// checkPeriod is below rotationInterval, so a Secret that is too old to work is checked as soon as
@@ -39,15 +39,16 @@ func (k *key) recordedKeyRejected() bool {
 }
 
 // advance points an outdated record at the next key in the KMS, which counts as rejected until it is checked.
-// It must not skip a key: the newest may belong to a clone of the cluster, and pods never try a key that is
-// older than the current one.
+//
+// It advances by one key at a time, and never jumps to the newest. That one may belong to a clone of the cluster, and there is
+// no way back, because pods never try a key that is older than the current one.
 func advance(ctx context.Context, tx *transaction) error {
 	tx.record = osdkey.Record{KMS: tx.record.KMS, Current: osdkey.After(tx.record.Current), Since: tx.record.Since, Rotated: tx.now.UTC()}
 	return storeCurrent(ctx, tx)
 }
 
-// checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. Each
-// check has its own, so that no result counts twice.
+// checkJobName returns the name of the Job that checks the stored key, or "" if no check is due. The name depends on the key
+// and on the time of the last check, so the result of an old Job is never taken for that of a new check.
 func (k *key) checkJobName(now time.Time) string {
 	if k.Stored.Current == "" || k.OSD == nil || k.hasRookPod() {
 		return ""
@@ -85,6 +86,7 @@ func (p *planner) checkVolumes(key *key) kit.Action {
 		return kit.Create{Object: spec.KeyCheckJob(p.Cluster, key.OSD, name, key.Stored.Current, p.jobSettings())}
 	}
 
+	// Prepare the change that records a passed check. It is used only if the Job turns out to have ended.
 	endedAt := p.evaluateJob(job).EndedAt
 	result := p.change(key, *key.Record, "recording the check of", nil)
 	setChecked(&result.secret.ObjectMeta, endedAt)
@@ -101,6 +103,7 @@ func (p *planner) checkVolumes(key *key) kit.Action {
 		return step
 	}
 
+	// In the usual case, the key that has passed is the recorded one.
 	if key.Stored.Reason == "" {
 		return result
 	}
@@ -119,7 +122,8 @@ func (k *key) checkable() bool {
 		return kube.RolledOut(k.OSD) // the check changes nothing
 	}
 
-	// An OSD may need a restart to become ready, and gets none before its key is accepted.
+	// A key in doubt is checked even if the OSD is not ready. The OSD may need a restart to become ready, and it is not
+	// restarted until its key has passed the check.
 	doubted := k.Stored.Reason != "" || k.rejected()
 	if k.running() {
 		return true
