@@ -5,6 +5,8 @@ import (
 	"slices"
 )
 
+// Ceph shows a client's address, but not its node. This file works out which node a client is on.
+
 // addressOwners maps an address to the nodes that are known to have it. Behind NAT there can be several.
 type addressOwners map[netip.Addr][]string
 
@@ -96,6 +98,7 @@ func (s snapshot) attribute(owners addressOwners, node string, vol *volume, cand
 	return nil, len(unknown) > 0
 }
 
+// isHostname reports whether any Node has this host name.
 func (s snapshot) isHostname(hostname string) bool {
 	for _, node := range s.Nodes {
 		if hasHostname(node, hostname) {
@@ -125,13 +128,13 @@ func (s snapshot) nodesOf(volume string) []string {
 	return nodes
 }
 
-// othersHaveClients reports whether each of the nodes, other than except, has one of the clients.
-func (s snapshot) othersHaveClients(owners addressOwners, except string, nodes []string, clients []candidate) bool {
+// othersHaveClients reports whether each of the nodes, other than exceptNode, has one of the clients.
+func (s snapshot) othersHaveClients(owners addressOwners, exceptNode string, nodes []string, clients []candidate) bool {
 	for _, name := range nodes {
 		isOnNode := func(c candidate) bool {
 			return slices.Contains(owners[c.IP], name) || hasHostname(s.Nodes[name], c.Hostname)
 		}
-		if name != except && !slices.ContainsFunc(clients, isOnNode) {
+		if name != exceptNode && !slices.ContainsFunc(clients, isOnNode) {
 			return false
 		}
 	}

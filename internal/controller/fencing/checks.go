@@ -39,10 +39,11 @@ const (
 // explanation is what happens next with a node, or what prevents it.
 type explanation struct{ Reason, Message, Hint string }
 
-// A check returns why a node may not be fenced and released now, or nil.
+// A check returns why a node may not be fenced and released now, or nil. Each check is named after what must be true for it
+// to pass, so daemonsAreDown refuses the fence if a daemon is up.
 type check func(observed Observed, cl *cephv1.CephCluster, suspect *suspect) *explanation
 
-// refusal returns why a fence with a cause may not begin now, or nil.
+// refusal runs all checks for the given cause. It returns why the fence may not begin now, or nil.
 func (s Observed) refusal(cl *cephv1.CephCluster, suspect *suspect, why cause) *explanation {
 	return s.firstRefusal(cl, suspect, append(checksBeforeLookup(why), checksAfterLookup(why)...)...)
 }
@@ -115,7 +116,7 @@ func untaintCommand(node string) string {
 func (s Observed) powerOffHint(cl *cephv1.CephCluster, node string) string {
 	const powerOff = "make sure that the machine is off"
 
-	// Nothing shows that a machine without a Node is off, so that alone would never end the report.
+	// Without a Node, the operator can never see that the machine is off or has rebooted. Only `node remove` ends the report then.
 	if s.Nodes[node] == nil {
 		return powerOff + "; " + removeHint(cl, node)
 	}
@@ -245,6 +246,7 @@ func hadTimeToUnmount(observed Observed, cl *cephv1.CephCluster, suspect *suspec
 	return &explanation{"StillConnected", message, "restart its kubelet to register it again, or " + fenceHint(cl, suspect.Name)}
 }
 
+// mayStillUnmount reports whether a Node was deleted so recently that its kubelet may still be unmounting.
 func (s Observed) mayStillUnmount(suspect *suspect) bool {
 	return s.Now.Sub(s.deletedAt(suspect.Name)) < unmountTime
 }
@@ -294,6 +296,8 @@ func (s Observed) unknownWriters(suspect *suspect) (volumes []string, why string
 // suspiciousAddresses returns the addresses of kernel clients that have no known node, and that may therefore be on this node.
 func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 	owners := s.owners()
+	// recorded are the addresses that had no node at the last survey and still have none. connected are the addresses without a
+	// node that have a session now, except for those that lookups have ruled out for this node.
 	recorded := slices.DeleteFunc(slices.Clone(s.currentRecord(node).Unassigned), func(ip netip.Addr) bool { return len(owners[ip]) > 0 })
 	connected := without(s.Sessions.unassigned(owners), s.currentRecord(node).Unrelated)
 
@@ -303,7 +307,7 @@ func (s Observed) suspiciousAddresses(node string) []netip.Addr {
 	}
 
 	// By now, a client that is still connected is alive. If it had mounted one of the node's volumes, the lookup of that
-	// volume would show it.
+	// volume would show it. So only the recorded clients that have gone silent remain suspicious.
 	return without(recorded, connected)
 }
 
@@ -333,7 +337,8 @@ func (s Observed) othersByAddress(node string) map[netip.Addr]string {
 	}
 
 	for name, other := range s.Nodes {
-		// A Node's internal address stays its own, even if another node was seen mounting from it.
+		// If the other node was only seen mounting from this node's internal address, that address stays this node's own.
+		// It counts as shared only if the other Node lists it too.
 		add(name, without(s.addressesOf(name), internalIPs(s.Nodes[node]))...)
 		add(name, internalIPs(other)...)
 	}

@@ -20,6 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// The cases of the tests named ...Decisions are in testdata. Package decisiontest describes their format.
+
 // readyNodes returns the nodes a to d, at 10.1.0.1 to 10.1.0.4. Each is in boot 1 of a machine with the node's name.
 func readyNodes() snapshot {
 	s := snapshot{Now: decisiontest.Now, Nodes: map[string]*corev1.Node{}, Fences: map[string]stored[fence]{}}
@@ -70,7 +72,8 @@ func TestPlanDecisions(t *testing.T) {
 	type facts struct {
 		Observed
 		Cluster cephv1.CephCluster
-		A       suspect
+		// A is node a, the only suspect.
+		A suspect
 	}
 	decisiontest.Run(t, "testdata/plan.txt", decisiontest.Table[facts]{
 		New: func() *facts {
@@ -161,6 +164,7 @@ func TestUnreadableBlocklistIsAnError(t *testing.T) {
 	}
 }
 
+// A volume shows no client on the lost node. Each case checks whether it counts as unseen, and also as untraceable.
 func TestVolumeWithoutAVisibleWriter(t *testing.T) {
 	for name, c := range map[string]struct {
 		volume                      volume

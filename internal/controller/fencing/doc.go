@@ -14,6 +14,15 @@
 // machine inherits an address, or the user has declared the machine gone (gone.go), entries for the old clients
 // replace those for the addresses.
 //
+// Terms used in this package:
+//   - A node is lost if its kubelet is unreachable. A node that is merely NotReady is not lost.
+//   - A client is one connection to Ceph, identified by an address and a nonce. A writer is a client that has a volume mounted.
+//   - An entry is an item in Ceph's blocklist. It covers either all clients at an address, or a single client.
+//   - A node's record is the ConfigMap in which Recorder keeps the node's addresses and clients (type nodeClients).
+//   - A node's fence is the entries for its addresses, together with a ConfigMap that lists them (type fence).
+//   - A lookup asks Ceph which clients have one volume mounted.
+//   - An address is unassigned if a kernel client is connected from it, but no node is known to have it.
+//
 // Nodes are not trusted. What they report about themselves, to Kubernetes or to Ceph, can prevent a fence, but an
 // address that is also known for another node is never blocklisted.
 package fencing

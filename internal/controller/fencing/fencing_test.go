@@ -26,6 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// fenced is status.lostNodes after a complete fence of node a.
 const fenced = "a Fenced AwaitingReboot"
 
 func cutOff(nodes ...string) kittest.Act { return fault(apptest.CutOff, nodes...) }
@@ -34,7 +35,8 @@ func fenceRequest(nodes string) kittest.Act { return annotate(names.FenceNodesAn
 
 func unfenceRequest(nodes string) kittest.Act { return annotate(names.UnfenceNodesAnnotation, nodes) }
 
-func answered(refusal string) kittest.Act {
+// expectAnswered verifies that no request is left in the annotations, and that an event contains refusal.
+func expectAnswered(refusal string) kittest.Act {
 	return verify("requests are answered", func(ctx context.Context, w *world) error {
 		annotations := w.cluster(ctx).Annotations
 		if pending := annotations[names.FenceNodesAnnotation] + annotations[names.UnfenceNodesAnnotation]; pending != "" {
@@ -47,7 +49,7 @@ func answered(refusal string) kittest.Act {
 	})
 }
 
-func untainted(name string) kittest.Act {
+func expectUntainted(name string) kittest.Act {
 	return verify("no taint", func(ctx context.Context, w *world) error {
 		var node corev1.Node
 		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil || len(node.Spec.Taints) > 0 {
@@ -57,7 +59,7 @@ func untainted(name string) kittest.Act {
 	})
 }
 
-func tainted(name string) kittest.Act {
+func expectTainted(name string) kittest.Act {
 	return verify("the operator's taint", func(ctx context.Context, w *world) error {
 		var node corev1.Node
 		if err := w.Client.Get(ctx, kit.Key{Name: name}, &node); err != nil || !hasTaint(&node, isOurs) {
@@ -80,6 +82,7 @@ func create(objects ...kit.Object) kittest.Act {
 	})
 }
 
+// attachOther attaches a volume named "disk" of the given driver to node a.
 func attachOther(driver, clusterID string, mode corev1.PersistentVolumeAccessMode) kittest.Act {
 	source := &corev1.CSIPersistentVolumeSource{Driver: driver, VolumeHandle: "disk", VolumeAttributes: map[string]string{"clusterID": clusterID}}
 	return create(
@@ -92,6 +95,7 @@ func attachOther(driver, clusterID string, mode corev1.PersistentVolumeAccessMod
 	)
 }
 
+// runPod adds a running pod of the Ceph cluster to a node.
 func runPod(node, podIP string, labels map[string]string) kittest.Act {
 	return step("run a pod", func(ctx context.Context, w *world) error {
 		pod := &corev1.Pod{
@@ -122,7 +126,7 @@ var connectStranger = change("connect a stranger", func(w *world) {
 	w.apps.Bystanders = append(w.apps.Bystanders, cephtest.Mount{Client: 99, User: "csi-rbd-node", IP: "10.9.0.1", Kernel: true})
 })
 
-// The model must be able to show the damage.
+// Without a fence, the model must report two writers. Otherwise the other tests could not fail.
 func TestTaintWithoutFenceGivesTwoWriters(t *testing.T) {
 	_, err := kittest.Play(t, scenario(nil, cutOff("a"), taintByHand("a")), 0, kittest.Before)
 	if err == nil || !strings.Contains(err.Error(), "unfenced writers [a b]") {
@@ -130,37 +134,38 @@ func TestTaintWithoutFenceGivesTwoWriters(t *testing.T) {
 	}
 }
 
+// Each scenario takes a fence from its beginning to its end, and is repeated with a crash of the operator at every effect.
 func TestLifecycles(t *testing.T) {
 	withDriverFence := func(w *world) { w.apps.Machine("a").DriverIP = "10.4.0.1" }
 	for name, s := range map[string]kittest.Scenario{
-		"automatic": scenario(nil, automatic(),
-			cutOff("a"), expect(fenced, addressesOfA, "b"),
-			fault(apptest.None, "a"), expect(fenced, addressesOfA, "b", "it has returned", "reboot it"),
-			reboot("a"), expect("", "", "b"), untainted("a")),
+		"automatic": scenario(nil, enableTimeout(),
+			cutOff("a"), expectMoved(),
+			fault(apptest.None, "a"), expectMoved("it has returned", "reboot it"),
+			reboot("a"), expectNoFence("b"), expectUntainted("a")),
 		"on request": scenario(nil,
 			cutOff("a"), expect("a Lost Unreachable", "", "a", "db, files, log", "node fence a"),
-			fenceRequest("a"), expect(fenced, addressesOfA, "b"),
+			fenceRequest("a"), expectMoved(),
 			change("scrap", func(w *world) { w.apps.Scrap("a") }),
-			unfenceRequest("a"), expect("", "", "b"), untainted("a")),
-		"tainted by someone else": scenario(withDriverFence, automatic(),
+			unfenceRequest("a"), expectNoFence("b"), expectUntainted("a")),
+		"tainted by someone else": scenario(withDriverFence, enableTimeout(),
 			together(cutOff("a"), taintByHand("a")), expect(fenced, addressesOfA+" 10.4.0.1", "b"),
 			reboot("a"), expect("a Fenced TaintRemains", addressesOfA+" 10.4.0.1", "b"),
-			editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b")),
-		"deleted": scenario(nil, automatic(),
-			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b", "node remove a"),
-			reboot("a"), expect("", "", "b")),
+			editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expectNoFence("b")),
+		"deleted": scenario(nil, enableTimeout(),
+			together(cutOff("a"), deleteNode("a")), expectMoved("node remove a"),
+			reboot("a"), expectNoFence("b")),
 		// The old machine's mounts still exist, so the model would count them as writers without their own entries.
-		"deleted and inherited": scenario(nil, automatic(),
-			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b"),
-			change("a new machine", func(w *world) { w.apps.Inherit("a", "f") }), expect("", "", "b")),
-		"deleted and registered again": scenario(nil, automatic(),
-			together(cutOff("a"), deleteNode("a")), expect(fenced, addressesOfA, "b"),
-			together(fault(apptest.None, "a"), register("a")), expect(fenced, addressesOfA, "b", "reboot it"), tainted("a"),
-			reboot("a"), expect("", "", "b"), untainted("a")),
-		"deleted while it runs": scenario(nil, automatic(),
-			deleteNode("a"), expect("", "", "b"), register("a"), expect("", "", "b"), untainted("a")),
-		"deleted with a dead kubelet": scenario(nil, automatic(),
-			together(fault(apptest.KubeletDead, "a"), deleteNode("a")), expect(fenced, addressesOfA, "b")),
+		"deleted and inherited": scenario(nil, enableTimeout(),
+			together(cutOff("a"), deleteNode("a")), expectMoved(),
+			change("a new machine", func(w *world) { w.apps.Inherit("a", "f") }), expectNoFence("b")),
+		"deleted and registered again": scenario(nil, enableTimeout(),
+			together(cutOff("a"), deleteNode("a")), expectMoved(),
+			together(fault(apptest.None, "a"), register("a")), expectMoved("reboot it"), expectTainted("a"),
+			reboot("a"), expectNoFence("b"), expectUntainted("a")),
+		"deleted while it runs": scenario(nil, enableTimeout(),
+			deleteNode("a"), expectNoFence("b"), register("a"), expectNoFence("b"), expectUntainted("a")),
+		"deleted with a dead kubelet": scenario(nil, enableTimeout(),
+			together(fault(apptest.KubeletDead, "a"), deleteNode("a")), expectMoved()),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -174,14 +179,15 @@ func TestLifecycles(t *testing.T) {
 }
 
 func TestSteadyState(t *testing.T) {
-	play(t, nil, slices.Concat([]kittest.Act{automatic()}, steady(), []kittest.Act{cutOff("a"), expect(fenced, addressesOfA, "b")}, steady())...)
+	play(t, nil, slices.Concat([]kittest.Act{enableTimeout()}, expectSteady(), []kittest.Act{cutOff("a"), expectMoved()}, expectSteady())...)
 }
 
-// In each case one check alone says no.
+// Automatic fencing is on, and node a is lost. In most cases exactly one check refuses the fence. The others show a similar
+// situation that must not prevent it.
 func TestRefusals(t *testing.T) {
 	const rwo = corev1.ReadWriteOnce
 	lost := func(reason string, words ...string) kittest.Act { return expect("a Lost "+reason, "", "a", words...) }
-	moves := expect(fenced, addressesOfA, "b")
+	moves := expectMoved()
 	failRBD := change("fail rbd", func(w *world) { w.Ceph.Inject(cephtest.Fault{Prefix: "rbd status", Errno: syscall.EIO}) })
 	unattached := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "x.cephfs.csi.ceph.com"}, Spec: storagev1.CSIDriverSpec{AttachRequired: ptr.To(false)}}
 	for name, c := range map[string]struct {
@@ -189,19 +195,19 @@ func TestRefusals(t *testing.T) {
 		acts    []kittest.Act
 	}{
 		"only the kubelet has died": {acts: []kittest.Act{
-			fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db"), fenceRequest("a"), moves, answered("")}},
+			fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db"), fenceRequest("a"), moves, expectAnswered("")}},
 		"only its CephFS client is alive": {
 			prepare: func(w *world) { w.apps.Volumes = []apptest.Volume{{Name: "db", Filesystem: "myfs", First: "a"}} },
 			acts:    []kittest.Act{fault(apptest.KubeletDead, "a"), lost("StillConnected", "still uses volume db")}},
 		"none of its clients can be checked":             {prepare: onlyDB, acts: []kittest.Act{failRBD, cutOff("a"), lost("StillConnected", "cannot tell")}},
 		"a volume that cannot be checked is no obstacle": {acts: []kittest.Act{failRBD, cutOff("a"), moves}},
-		"unless a client without a node may be its writer": {acts: []kittest.Act{
-			failRBD, connectStranger, cutOff("a"), pass(2 * sessionTimeout), lost("AddressUnknown", "db, log")}},
+		"a volume that cannot be checked is an obstacle if a client without a node may write to it": {acts: []kittest.Act{
+			failRBD, connectStranger, cutOff("a"), letPass(2 * sessionTimeout), lost("AddressUnknown", "db, log")}},
 		"a client without a node delays the fence until it proves to be alive": {acts: []kittest.Act{
-			together(cutOff("a"), change("stop recording", func(w *world) { w.blind = true }), connectStranger),
-			lost("AddressUnknown", "db, log", "10.9.0.1"), pass(sessionTimeout), moves}},
-		"but not if it was there when the node's volumes were looked up": {acts: []kittest.Act{connectStranger, cutOff("a"), moves}},
-		"nor does a read-only image at an unknown address of another node": {
+			together(cutOff("a"), change("stop recording", func(w *world) { w.recorderOff = true }), connectStranger),
+			lost("AddressUnknown", "db, log", "10.9.0.1"), letPass(sessionTimeout), moves}},
+		"a client without a node is no obstacle if it was there when the volumes were looked up": {acts: []kittest.Act{connectStranger, cutOff("a"), moves}},
+		"a read-only image at an unknown address of another node is no obstacle": {
 			prepare: func(w *world) {
 				w.apps.Volumes = append(w.apps.Volumes,
 					apptest.Volume{Name: "golden", Pool: "rbd", First: "c", ReadOnly: true}, apptest.Volume{Name: "broken", Pool: "rbd", First: "a", Unmountable: true})
@@ -221,19 +227,19 @@ func TestRefusals(t *testing.T) {
 		"its mon is in quorum": {acts: []kittest.Act{
 			runPod("a", "10.244.1.7", map[string]string{"mon": "a"}), cutOff("a"), lost("StillConnected", "mon.a")}},
 		"maintenance": {acts: []kittest.Act{annotate(names.NodeMaintenanceAnnotation, "a"), cutOff("a"), lost("InMaintenance")}},
-		"three domains": {
+		"three failure domains are lost": {
 			prepare: func(w *world) {
 				w.apps.Machines = append(w.apps.Machines, apptest.Machine{Name: "f", NodeIP: "10.1.0.6"}, apptest.Machine{Name: "g", NodeIP: "10.1.0.7"})
 			},
 			acts: []kittest.Act{cutOff("a", "c", "d"), lost("ManyNodesLost", "a, c, d")}},
-		"most nodes": {
+		"most nodes are lost, all in one zone": {
 			prepare: func(w *world) {
 				for _, name := range []string{"a", "c", "d"} {
 					w.apps.Machine(name).Zone = "one"
 				}
 			},
 			acts: []kittest.Act{cutOff("a", "c", "d"), lost("ManyNodesLost")}},
-		"nodes that have been off for long do not count": {acts: []kittest.Act{cutOff("c", "d"), pass(11 * time.Minute), cutOff("a"), moves}},
+		"nodes that have been off for long do not count": {acts: []kittest.Act{cutOff("c", "d"), letPass(11 * time.Minute), cutOff("a"), moves}},
 		"an address of another node's client": {
 			prepare: func(w *world) { w.apps.Machine("b").ClientIPs = []string{"10.2.0.1"} },
 			acts:    []kittest.Act{cutOff("a"), lost("AddressShared", "10.2.0.1 is also that of node b", "kubectl taint"), fenceRequest("a"), lost("AddressShared")}},
@@ -245,16 +251,16 @@ func TestRefusals(t *testing.T) {
 			prepare: func(w *world) { w.apps.Machine("a").NodeIP = "10.0.1.1" },
 			acts:    []kittest.Act{runPod("c", "10.1.0.3", osd0), cutOff("a"), lost("AddressShared", "node c")}},
 		"its clients were never seen": {
-			prepare: func(w *world) { w.blind = true },
-			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.blind = false }),
+			prepare: func(w *world) { w.recorderOff = true },
+			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.recorderOff = false }),
 				lost("AddressUnknown", "volume db", "kubectl taint"), fenceRequest("a"), lost("AddressUnknown")}},
-		"but their locks remain": {
+		"its clients were never seen, but their locks remain": {
 			prepare: func(w *world) {
-				w.blind = true
+				w.recorderOff = true
 				w.apps.Volumes[0].ExclusiveLock = true
 				w.apps.Volumes[1].ExclusiveLock = true
 			},
-			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.blind = false }), moves}},
+			acts: []kittest.Act{cutOff("a"), change("start recording", func(w *world) { w.recorderOff = false }), moves}},
 		"a driver does not attach": {acts: []kittest.Act{create(unattached), cutOff("a"), lost("AddressUnknown", "attachRequired")}},
 		"another driver's volume": {acts: []kittest.Act{
 			attachOther("ebs.csi.aws.com", "", rwo), cutOff("a"), lost("OtherVolumesAttached", "disk (ebs.csi.aws.com)")}},
@@ -262,7 +268,7 @@ func TestRefusals(t *testing.T) {
 		"a volume behind a gateway": {acts: []kittest.Act{
 			attachOther("x.nvmeof.csi.ceph.com", childtest.Namespace, rwo), cutOff("a"), lost("OtherVolumesAttached")}},
 		"a shared filesystem is no obstacle": {acts: []kittest.Act{
-			attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a"), pass(detachTime), expect("a Fenced DetachStuck", addressesOfA, "b", "disk")}},
+			attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a"), letPass(detachTime), expect("a Fenced DetachStuck", addressesOfA, "b", "disk")}},
 		"a volume that was attached after the loss is no obstacle": {acts: []kittest.Act{
 			together(cutOff("a"), attachOther("x.rbd.csi.ceph.com", childtest.Namespace, rwo)), expect("a Fenced Detaching", addressesOfA, "b")}},
 		"no permission": {
@@ -274,21 +280,21 @@ func TestRefusals(t *testing.T) {
 				w.Ceph.StopMon("a")
 				w.Ceph.StopMon("b")
 			}),
-			cutOff("a"), lost("CephUnreachable"), untainted("a")}},
-		"a request for a Ready node": {acts: []kittest.Act{fenceRequest("a,nobody"), expect("", "", "a"), answered("it is Ready")}},
+			cutOff("a"), lost("CephUnreachable"), expectUntainted("a")}},
+		"a request for a Ready node": {acts: []kittest.Act{fenceRequest("a,nobody"), expectNoFence("a"), expectAnswered("it is Ready")}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			play(t, c.prepare, append([]kittest.Act{automatic()}, c.acts...)...)
+			play(t, c.prepare, append([]kittest.Act{enableTimeout()}, c.acts...)...)
 		})
 	}
 }
 
 func TestOneDomainAtATime(t *testing.T) {
 	// A volume that does not detach delays the next node, but not for good.
-	play(t, nil, automatic(), attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a", "b"),
+	play(t, nil, enableTimeout(), attachOther("nfs.csi.k8s.io", "", corev1.ReadWriteMany), cutOff("a", "b"),
 		expect("a Fenced Detaching, b Lost WaitingForOtherNode", addressesOfA, "c"),
-		pass(detachTime), verify("b is fenced", func(_ context.Context, w *world) error {
+		letPass(detachTime), verify("b is fenced", func(_ context.Context, w *world) error {
 			if got := fmt.Sprint(w.apps.Writers("other")); got != "[c]" {
 				return fmt.Errorf("writers = %s, want [c]", got)
 			}
@@ -296,6 +302,7 @@ func TestOneDomainAtATime(t *testing.T) {
 		}))
 }
 
+// The operator has saved a fence but not completed it, and node a is healthy again.
 func TestNodeReturnsHalfway(t *testing.T) {
 	var restore func()
 	failing := func(prefix string) kittest.Act {
@@ -306,25 +313,27 @@ func TestNodeReturnsHalfway(t *testing.T) {
 	}
 	repaired := change("repair Ceph", func(*world) { restore() })
 	saved := step("save a fence", func(ctx context.Context, w *world) error {
-		f := fence{Node: "a", Boot: boot{"boot-0", "a"}, Cause: causeTimeout, Since: w.apps.Now(), Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
+		f := fence{Node: "a", Boot: boot{BootID: "boot-0", SystemUUID: "a"}, Cause: causeTimeout, Since: w.apps.Now(), Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
 		w.apps.SetFault("a", apptest.KubeletDead)
 		w.apps.SetFault("a", apptest.None)
 		return w.Client.Create(ctx, f.configMap(w.cluster(ctx)))
 	})
 	t.Run("before the first entry, it is left alone", func(t *testing.T) {
-		play(t, nil, automatic(), saved, expect("", "", "a"), untainted("a"))
+		play(t, nil, enableTimeout(), saved, expectNoFence("a"), expectUntainted("a"))
 	})
-	t.Run("after it, its mounts are broken and must move", func(t *testing.T) {
-		play(t, nil, automatic(), together(saved, blocklistByHand("10.1.0.1")), expect(fenced, addressesOfA, "b"))
+	t.Run("after the first entry, its mounts are broken and must move", func(t *testing.T) {
+		play(t, nil, enableTimeout(), together(saved, blocklistByHand("10.1.0.1")), expectMoved())
 	})
 	t.Run("a fence that cannot be confirmed releases nothing", func(t *testing.T) {
-		play(t, nil, automatic(), together(saved, blocklistByHand("10.1.0.1"), failing("osd blocklist ls")), untainted("a"),
-			repaired, expect(fenced, addressesOfA, "b"))
+		play(t, nil, enableTimeout(), together(saved, blocklistByHand("10.1.0.1"), failing("osd blocklist ls")), expectUntainted("a"),
+			repaired, expectMoved())
 	})
 }
 
+// The fence outlasts a shorter entry for one of its addresses, a request to unfence the running machine, and another
+// machine that takes the node's name.
 func TestFenceIsKept(t *testing.T) {
-	shortened := verify("entries outlast the driver's", func(ctx context.Context, w *world) error {
+	lastsTenYears := verify("entries outlast the driver's", func(ctx context.Context, w *world) error {
 		ranges, err := cephosd.New(w.Ceph).BlockedRanges(ctx)
 		if until, _ := entryOf(ranges, netip.MustParseAddr("10.2.0.1")); until.Sub(w.Ceph.Now()) < 9*year {
 			return fmt.Errorf("the entry ends at %v (%w), want ten years", until, err)
@@ -340,9 +349,9 @@ func TestFenceIsKept(t *testing.T) {
 		node.Status.Addresses[0].Address = "10.1.0.9"
 		return w.Client.Status().Update(ctx, &node)
 	})
-	play(t, nil, automatic(), cutOff("a"), blocklistByHand("10.2.0.1"), shortened,
-		fault(apptest.None, "a"), unfenceRequest("a"), answered("has not rebooted"), expect(fenced, addressesOfA, "b"),
-		cutOff("a"), replaced, expect(fenced, addressesOfA, "b", "another machine"))
+	play(t, nil, enableTimeout(), cutOff("a"), blocklistByHand("10.2.0.1"), lastsTenYears,
+		fault(apptest.None, "a"), unfenceRequest("a"), expectAnswered("has not rebooted"), expectMoved(),
+		cutOff("a"), replaced, expectMoved("another machine"))
 }
 
 func TestBlocklistedNodeIsNamed(t *testing.T) {
@@ -352,29 +361,29 @@ func TestBlocklistedNodeIsNamed(t *testing.T) {
 			w.apps.SetFault("f", apptest.KubeletDead) // only so that the model plays on
 			w.apps.SetFault("f", apptest.None)
 		})
-		play(t, nil, automatic(), cutOff("a"), heir,
+		play(t, nil, enableTimeout(), cutOff("a"), heir,
 			expect(fenced+", f Blocklisted Blocklisted", addressesOfA, "b", "10.1.0.1", "node unfence a"),
-			unfenceRequest("f"), answered("blocklisted for node a"),
-			deleteNode("a"), expect("", "", "b"))
+			unfenceRequest("f"), expectAnswered("blocklisted for node a"),
+			deleteNode("a"), expectNoFence("b"))
 	})
 	t.Run("an entry from before the operator", func(t *testing.T) {
 		play(t, nil, together(cutOff("c"), fault(apptest.None, "c"), blocklistByHand("10.1.0.3")), expect("c Blocklisted Blocklisted", "10.1.0.3", "a", "node unfence c"),
-			unfenceRequest("c"), expect("", "", "a"), answered(""))
+			unfenceRequest("c"), expectNoFence("a"), expectAnswered(""))
 	})
 	t.Run("the driver's fence is completed and lifted", func(t *testing.T) {
 		play(t, func(w *world) { w.apps.Machine("a").DriverIP = "10.2.0.1" },
-			cutOff("a"), taintByHand("a"), expect(fenced, addressesOfA, "b"),
-			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b"))
+			cutOff("a"), taintByHand("a"), expectMoved(),
+			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expectNoFence("b"))
 	})
 }
 
 func TestReleaseWithoutFenceIsReported(t *testing.T) {
 	play(t, nil, cutOff("a"), change("scrap", func(w *world) { w.apps.Scrap("a") }), taintByHand("a"),
-		expect("a Lost ReleasedWithoutFence", "", "b", "db, files, log", "node fence a"), fenceRequest("a"), expect(fenced, addressesOfA, "b"), answered(""))
+		expect("a Lost ReleasedWithoutFence", "", "b", "db, files, log", "node fence a"), fenceRequest("a"), expectMoved(), expectAnswered(""))
 }
 
 func TestSharedAddressIsLeftOutOfAForcedFence(t *testing.T) {
-	play(t, func(w *world) { w.apps.Machine("a").NodeIP = "10.1.0.5" }, automatic(), together(cutOff("a"), taintByHand("a")),
+	play(t, func(w *world) { w.apps.Machine("a").NodeIP = "10.1.0.5" }, enableTimeout(), together(cutOff("a"), taintByHand("a")),
 		expect("a Lost AddressShared", "10.2.0.1 10.244.1.1 10.3.0.1", "b", "make sure that the machine is off"))
 }
 
@@ -384,7 +393,7 @@ func TestDaemonsAtFencedAddressesFailOver(t *testing.T) {
 		w.apps.Machine("a").NodeIP = "10.0.0.9"
 		w.Ceph.BootMgr("standby")
 	}
-	play(t, prepare, automatic(), cutOff("a"), verify("mgr fail", func(_ context.Context, w *world) error {
+	play(t, prepare, enableTimeout(), cutOff("a"), verify("mgr fail", func(_ context.Context, w *world) error {
 		sent := slices.DeleteFunc(w.Ceph.Commands(), func(s cephtest.Sent) bool { return s.Prefix != "mgr fail" })
 		if len(sent) != 1 {
 			return fmt.Errorf("sent %v, want one mgr fail", sent)
@@ -393,32 +402,37 @@ func TestDaemonsAtFencedAddressesFailOver(t *testing.T) {
 	}))
 }
 
+// The taint is allowed only if there are addresses, and each of them has an entry that lasts.
 func TestGuardOfTheTaint(t *testing.T) {
-	c := cephtest.Healthy(t, 3, 1)
-	a, b := netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
-	if err := errors.Join(cephosd.Blocklist(a, entryLifetime).Do(t.Context(), c), cephosd.Blocklist(b, time.Hour).Do(t.Context(), c)); err != nil {
+	cluster := cephtest.Healthy(t, 3, 1)
+	lasting, expiring := netip.MustParseAddr("10.1.0.1"), netip.MustParseAddr("10.1.0.2")
+	if err := errors.Join(cephosd.Blocklist(lasting, entryLifetime).Do(t.Context(), cluster), cephosd.Blocklist(expiring, time.Hour).Do(t.Context(), cluster)); err != nil {
 		t.Fatal(err)
 	}
 	for name, test := range map[string]struct {
-		addresses []netip.Addr
-		want      bool
+		addresses   []netip.Addr
+		wantAllowed bool
 	}{
-		"confirmed": {[]netip.Addr{a}, true}, "too short": {[]netip.Addr{a, b}, false}, "missing": {[]netip.Addr{a, b.Next()}, false}, "none": {nil, false},
+		"confirmed": {addresses: []netip.Addr{lasting}, wantAllowed: true},
+		"too short": {addresses: []netip.Addr{lasting, expiring}, wantAllowed: false},
+		"missing":   {addresses: []netip.Addr{lasting, expiring.Next()}, wantAllowed: false},
+		"none":      {wantAllowed: false},
 	} {
-		if wait, err := (blocklisted{test.addresses, c.Now()}).Confirm(t.Context(), c); err != nil || (wait == nil) != test.want {
-			t.Errorf("%s: Confirm = %v, %v; want allowed = %t", name, wait, err, test.want)
+		if wait, err := (blocklisted{test.addresses, cluster.Now()}).Confirm(t.Context(), cluster); err != nil || (wait == nil) != test.wantAllowed {
+			t.Errorf("%s: Confirm = %v, %v; want allowed = %t", name, wait, err, test.wantAllowed)
 		}
 	}
 }
 
-// TestHistories overlaps faults, requests and restarts. Nothing in them tells a lie, such as unfencing a machine that runs.
+// TestHistories plays random faults, fence requests and reboots that overlap. No request is based on a false claim, such as
+// unfencing a machine that still runs. After a final reboot of all nodes, each volume must have one writer and no fence may be left.
 func TestHistories(t *testing.T) {
 	for _, seed := range kittest.Seeds(t, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(uint64(seed), 0))
 			nodes := []string{"a", "b", "c", "d", "e"}
-			acts := []kittest.Act{automatic()}
+			acts := []kittest.Act{enableTimeout()}
 			var events []kittest.Act
 			for range 20 {
 				node := nodes[random.IntN(3)]
@@ -448,7 +462,7 @@ func TestHistories(t *testing.T) {
 			for _, node := range nodes {
 				acts = append(acts, reboot(node))
 			}
-			acts = append(acts, pass(detachTime), verify("all is well", func(ctx context.Context, w *world) error {
+			acts = append(acts, letPass(detachTime), verify("all is well", func(ctx context.Context, w *world) error {
 				for _, v := range w.apps.Volumes {
 					if writers := w.apps.Writers(v.Name); len(writers) != 1 {
 						return fmt.Errorf("writers of %s = %v, want one", v.Name, writers)

@@ -24,17 +24,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// This file is the test fixture. A test is a list of acts, each of which changes or verifies the world. After each act, the
+// controllers and a model of Kubernetes and its applications run until nothing happens any more. The model fails the test by
+// itself if a volume ever has two writers that are not fenced.
+
 // world has the nodes a to e. Node a has two images and a directory, each mounted from another address, and b has an image.
 type world struct {
 	*childtest.Fixture
 	apps     *apptest.World
 	mayTaint bool
-	// blind stops the Recorder.
-	blind bool
+	// recorderOff stops the Recorder, so that new mounts are not recorded.
+	recorderOff bool
 	// busyUntil keeps the world from being idle.
 	busyUntil time.Time
 }
 
+// addressesOfA is the blocklist of a fence of node a: its Node's address, and the three addresses that it mounts from.
 const addressesOfA = "10.1.0.1 10.2.0.1 10.244.1.1 10.3.0.1"
 
 func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
@@ -78,7 +83,7 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 			options := RecorderOptions()
 			gate := options.Gate
 			options.Gate = func(obj kit.Object) *kit.Plan {
-				if w.blind {
+				if w.recorderOff {
 					return &kit.Plan{}
 				}
 				return gate(obj)
@@ -89,11 +94,13 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 			return kittest.RunnerOf(kit.Define(&Controller{Reader: reader(), MayTaint: w.mayTaint}, Options()), env)
 		},
 	}
+
 	w.World.Data = w
 	w.World.Time = func(now func() time.Time) {
 		w.Store.Clock(now)
 		w.apps.Now = now
 	}
+
 	var lastBusy time.Time
 	w.World.Step = func(ctx context.Context) (bool, error) {
 		w.Ceph.Tick(1)
@@ -108,6 +115,7 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 		}
 		return busy, err
 	}
+
 	w.World.Check = func(context.Context, kit.Effect) error { return w.apps.Check() }
 	w.World.Digest = func(ctx context.Context) (string, error) {
 		digest := w.lostNodes(ctx) + w.blocklist(ctx)
@@ -119,6 +127,7 @@ func newWorld(t testing.TB, prepare ...func(*world)) *kittest.World {
 	return w.World
 }
 
+// play runs the acts once, without crashing the operator. prepare, which may be nil, changes the world before anything is mounted.
 func play(t *testing.T, prepare func(*world), acts ...kittest.Act) {
 	t.Helper()
 	if _, err := kittest.Play(t, scenario(prepare, acts...), 0, kittest.Before); err != nil {
@@ -160,7 +169,8 @@ func reboot(node string) kittest.Act {
 	return change("reboot "+node, func(w *world) { w.apps.Reboot(node) })
 }
 
-func pass(d time.Duration) kittest.Act {
+// letPass lets time pass while the controllers run.
+func letPass(d time.Duration) kittest.Act {
 	return change("wait", func(w *world) { w.busyUntil = w.apps.Now().Add(d) })
 }
 
@@ -178,7 +188,8 @@ func editCluster(name string, edit func(*cephv1.CephCluster)) kittest.Act {
 	})
 }
 
-func automatic() kittest.Act {
+// enableTimeout turns on automatic fencing, 30 seconds after a node is lost.
+func enableTimeout() kittest.Act {
 	act := editCluster("set the timeout", func(cl *cephv1.CephCluster) {
 		cl.Spec.NodeFencing.Timeout = &metav1.Duration{Duration: 30 * time.Second}
 	})
@@ -201,6 +212,7 @@ func editNode(name string, edit func(*corev1.Node)) kittest.Act {
 	})
 }
 
+// taintByHand sets the out-of-service taint as a user would, without a fence.
 func taintByHand(name string) kittest.Act {
 	return editNode(name, func(node *corev1.Node) {
 		node.Spec.Taints = []corev1.Taint{{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute}}
@@ -235,8 +247,18 @@ func verify(name string, check func(context.Context, *world) error) kittest.Act 
 	return act
 }
 
-// expect verifies status.lostNodes as "NAME STATE REASON, ...", words in the conditions, the blocklist, and who can
-// write to volume db.
+// expectNoFence verifies that no node is listed, that the blocklist has no entry for an address, and which node can write to volume db.
+func expectNoFence(writer string) kittest.Act { return expect("", "", writer) }
+
+// expectMoved verifies the usual result of a fence: node a is fenced at all its addresses, and volume db has moved to node b.
+// The conditions must contain the words.
+func expectMoved(words ...string) kittest.Act { return expect(fenced, addressesOfA, "b", words...) }
+
+// expect verifies the state of the world. Its arguments are:
+//   - lostNodes: status.lostNodes, as "NAME STATE REASON, ...".
+//   - blocklist: the blocklisted addresses, sorted and separated by spaces.
+//   - writer: the node that can write to volume db, or "".
+//   - words: text that the cluster's conditions must contain.
 func expect(lostNodes, blocklist, writer string, words ...string) kittest.Act {
 	return verify("expect "+lostNodes, func(ctx context.Context, w *world) error {
 		var errs []error
@@ -261,8 +283,8 @@ func expect(lostNodes, blocklist, writer string, words ...string) kittest.Act {
 	})
 }
 
-// steady verifies that nothing is written, changed in Ceph or started for ten minutes.
-func steady() []kittest.Act {
+// expectSteady verifies that nothing is written, changed in Ceph or started for ten minutes.
+func expectSteady() []kittest.Act {
 	count := func(w *world) string {
 		mounts := 0
 		for _, sent := range w.Ceph.Commands() {
@@ -275,7 +297,7 @@ func steady() []kittest.Act {
 	var before string
 	return []kittest.Act{
 		change("count", func(w *world) { before = count(w) }),
-		pass(10 * time.Minute),
+		letPass(10 * time.Minute),
 		verify("steady state", func(_ context.Context, w *world) error {
 			if after := count(w); after != before {
 				return fmt.Errorf("%s, want still %s", after, before)

@@ -75,7 +75,9 @@ func readPinnedDaemons(ctx context.Context, cache client.Reader, namespace, host
 	return sortedUnion(pinned), nil
 }
 
-// retire decides about a node that is declared gone. result is what was decided about its fence without regard to retirement.
+// retire decides about a node that is declared gone. It lets the fence complete, waits for the node's mons and OSDs to be
+// replaced, and then removes the fence, the record and the declaration. result is the decision of decideFence, and is
+// returned unchanged while the fence still has work to do.
 func (s Observed) retire(cl *cephv1.CephCluster, suspect *suspect, result decision) decision {
 	if !s.isGone(cl, suspect.Name) {
 		result.AnsweredAnnotation = names.GoneNodesAnnotation
@@ -145,8 +147,8 @@ func awaitDaemons(cl *cephv1.CephCluster, suspect *suspect) explanation {
 }
 
 // releasePods deletes by force the terminating pods that are pinned to a gone node. Only the node's kubelet could confirm
-// that they have ended, and the removal of an OSD waits for that. A pinned daemon cannot start elsewhere, so it never runs
-// twice.
+// that they have ended, and the removal of an OSD waits for that. This is safe because a pinned daemon cannot start on another
+// node, so it never runs twice.
 func (s Observed) releasePods(cl *cephv1.CephCluster, suspect *suspect) []kit.Action {
 	if !s.isGone(cl, suspect.Name) {
 		return nil

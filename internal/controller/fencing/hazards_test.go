@@ -24,10 +24,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// addressesOfDB is the blocklist of a fence of node a if it has only volume db.
 const addressesOfDB = "10.1.0.1 10.2.0.1"
 
 func onlyDB(w *world) { w.apps.Volumes = w.apps.Volumes[:1] }
 
+// scrap ends a machine's mounts, as if it were switched off for good.
 func scrap(node string) kittest.Act {
 	return change("scrap "+node, func(w *world) { w.apps.Scrap(node) })
 }
@@ -46,7 +48,7 @@ func editNodeStatus(name string, edit func(*corev1.NodeStatus)) kittest.Act {
 // restoreFence creates the complete fence of a machine that is gone, as the restore of a backup does.
 func restoreFence(node string, addresses ...string) kittest.Act {
 	return step("restore a fence", func(ctx context.Context, w *world) error {
-		f := fence{Node: node, Boot: boot{"old", "old"}, Cause: causeRequest, Since: w.apps.Now(), Complete: true}
+		f := fence{Node: node, Boot: boot{BootID: "old", SystemUUID: "old"}, Cause: causeRequest, Since: w.apps.Now(), Complete: true}
 		for _, ip := range addresses {
 			f.Addresses = append(f.Addresses, netip.MustParseAddr(ip))
 		}
@@ -54,7 +56,8 @@ func restoreFence(node string, addresses ...string) kittest.Act {
 	})
 }
 
-// Ceph does not extend an entry that is added again.
+// An address of node a has an entry before the fence begins. Ceph cannot extend an entry, so the operator must either keep it or
+// replace it, which lets its clients write for a moment.
 func TestExistingEntries(t *testing.T) {
 	ip := netip.MustParseAddr("10.2.0.1")
 	lasts := func(want time.Duration) kittest.Act {
@@ -68,12 +71,12 @@ func TestExistingEntries(t *testing.T) {
 	}
 	t.Run("the driver's is never removed, since the volume has moved", func(t *testing.T) {
 		prepare := func(w *world) { w.apps.Machine("a").DriverIP = ip.String() }
-		acts := []kittest.Act{cutOff("a"), taintByHand("a"), expect(fenced, addressesOfA, "b"), lasts(3 * year)}
-		play(t, prepare, append(acts, steady()...)...)
+		acts := []kittest.Act{cutOff("a"), taintByHand("a"), expectMoved(), lasts(3 * year)}
+		play(t, prepare, append(acts, expectSteady()...)...)
 	})
 	t.Run("a short one is replaced", func(t *testing.T) {
 		short := step("blocklist for a month", func(ctx context.Context, w *world) error { return cephosd.Blocklist(ip, year/12).Do(ctx, w.Ceph) })
-		play(t, nil, cutOff("a"), short, fenceRequest("a"), expect(fenced, addressesOfA, "b"), lasts(entryLifetime))
+		play(t, nil, cutOff("a"), short, fenceRequest("a"), expectMoved(), lasts(entryLifetime))
 	})
 }
 
@@ -100,6 +103,9 @@ func TestBystanderIsNotTakenForTheMount(t *testing.T) {
 				w.apps.Staging = false
 				w.apps.Bystanders[0].Image = cephtest.Image{}
 			})
+
+			// stage lets the bystander appear. The real mount follows in round 4 of the model. Unless the case waits for the world to
+			// settle first, the node is cut off in round 6.
 			var rounds int
 			stage := change("stage", func(w *world) {
 				w.apps.Staging = true
@@ -116,9 +122,9 @@ func TestBystanderIsNotTakenForTheMount(t *testing.T) {
 					return busy || rounds < 6, err
 				}
 			})
-			acts := []kittest.Act{automatic(), together(fault(apptest.KubeletDead, "a"), reboot("a"), stage)}
+			acts := []kittest.Act{enableTimeout(), together(fault(apptest.KubeletDead, "a"), reboot("a"), stage)}
 			if c.settle > 0 {
-				acts = append(acts, pass(c.settle), cutOff("a"))
+				acts = append(acts, letPass(c.settle), cutOff("a"))
 			}
 			// The model fails if the volume moves while its mount can write.
 			play(t, onlyDB, append(acts, verify("only the kernel's addresses are fenced", func(ctx context.Context, w *world) error {
@@ -131,40 +137,44 @@ func TestBystanderIsNotTakenForTheMount(t *testing.T) {
 	}
 }
 
+// A request waits because an address is shared. The node then reboots, and must not be fenced for that old request.
 func TestRequestDoesNotOutliveAReboot(t *testing.T) {
 	shared := func(w *world) { w.apps.Machine("b").ClientIPs = []string{"10.2.0.1"} }
 	play(t, shared, cutOff("a"), fenceRequest("a"), expect("a Lost AddressShared", "", "a"),
-		together(reboot("a"), fault(apptest.NotReady, "a")), answered("its kubelet answers"), expect("", "", ""), untainted("a"))
+		together(reboot("a"), fault(apptest.NotReady, "a")), expectAnswered("its kubelet answers"), expectNoFence(""), expectUntainted("a"))
 }
 
 func TestUnfenceIsRefusedWhileTheKubeletAnswers(t *testing.T) {
-	play(t, nil, automatic(), cutOff("a"), fault(apptest.NotReady, "a"), unfenceRequest("a"), answered("has not rebooted"), expect(fenced, addressesOfA, "b"))
+	play(t, nil, enableTimeout(), cutOff("a"), fault(apptest.NotReady, "a"), unfenceRequest("a"), expectAnswered("has not rebooted"), expectMoved())
 }
 
+// A fence from a backup has addresses that other machines use by now. None of those may be blocklisted.
 func TestRestoredFenceSparesItsHeirs(t *testing.T) {
 	t.Run("another node", func(t *testing.T) {
-		play(t, nil, restoreFence("gone", "10.1.0.3", "10.1.0.9"), expect("", "", "a"))
+		play(t, nil, restoreFence("gone", "10.1.0.3", "10.1.0.9"), expectNoFence("a"))
 	})
 	t.Run("another machine with its name", func(t *testing.T) {
-		play(t, nil, restoreFence("a", "10.1.0.1"), expect("", "", "a"))
+		play(t, nil, restoreFence("a", "10.1.0.1"), expectNoFence("a"))
 	})
 	t.Run("another machine with its name that mounts from one of its addresses", func(t *testing.T) {
 		play(t, nil, restoreFence("b", "10.2.0.2", "10.1.0.9"), expect("b Lost AddressShared", "10.1.0.9", "a", "node unfence b"))
 	})
 	t.Run("a node that mounts from one of its addresses", func(t *testing.T) {
 		play(t, nil, restoreFence("gone", "10.2.0.2", "10.1.0.9"), expect("gone Lost AddressShared", "10.1.0.9", "a", "node b", "node unfence gone"),
-			unfenceRequest("gone"), expect("", "", "a"))
+			unfenceRequest("gone"), expectNoFence("a"))
 	})
 }
 
 func TestFenceOfAnEarlierMachineDoesNotCoverItsSuccessor(t *testing.T) {
 	play(t, nil, restoreFence("a", "10.1.0.9"), expect(fenced, "10.1.0.9", "a", "another machine"),
 		cutOff("a"), fenceRequest("a"), expect("a Lost NameReused", "10.1.0.9", "a", "node unfence a"),
-		unfenceRequest("a"), expect(fenced, addressesOfA, "b"))
+		unfenceRequest("a"), expectMoved())
 }
 
+// Someone else taints a node that has mounted from an unrecorded address. The known addresses are blocklisted, but the node
+// is reported as Lost and not as Fenced.
 func TestUnknownClientIsNeverReportedAsFenced(t *testing.T) {
-	blind := change("stop recording", func(w *world) { w.blind = true })
+	blind := change("stop recording", func(w *world) { w.recorderOff = true })
 	added := change("mount another volume from another address", func(w *world) {
 		w.apps.Machine("a").ClientIPs = []string{"10.5.0.1"}
 		w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "new", Pool: "rbd", First: "a"})
@@ -174,15 +184,16 @@ func TestUnknownClientIsNeverReportedAsFenced(t *testing.T) {
 	detached := change("detach", func(w *world) { w.apps.SlowDetach = false })
 	t.Run("one volume", func(t *testing.T) {
 		taint := together(taintByHand("a"), change("delay the detach", func(w *world) { w.apps.SlowDetach = true }))
-		play(t, nil, automatic(), blind, added, cutOff("a"), expect("a Lost AddressUnknown", "", "a", "10.5.0.1"),
+		play(t, nil, enableTimeout(), blind, added, cutOff("a"), expect("a Lost AddressUnknown", "", "a", "10.5.0.1"),
 			taint, together(scrap("a"), detached), expect("a Lost AddressUnknown", addressesOfA, "b", "new"))
 	})
 	t.Run("all volumes", func(t *testing.T) {
-		play(t, func(w *world) { w.blind = true }, automatic(), cutOff("a"), released, detached, expect("a Lost AddressUnknown", "10.1.0.1", "b", "volume db"),
-			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expect("", "", "b"))
+		play(t, func(w *world) { w.recorderOff = true }, enableTimeout(), cutOff("a"), released, detached, expect("a Lost AddressUnknown", "10.1.0.1", "b", "volume db"),
+			reboot("a"), editNode("a", func(node *corev1.Node) { node.Spec.Taints = nil }), expectNoFence("b"))
 	})
 }
 
+// An entry of a complete fence is removed, and Ceph refuses to add it again.
 func TestFenceWithoutItsEntriesIsNotReportedAsFenced(t *testing.T) {
 	removed := step("remove an entry for good", func(ctx context.Context, w *world) error {
 		err := cephosd.Unblocklist(netip.MustParseAddr("10.1.0.1")).Do(ctx, w.Ceph)
@@ -200,7 +211,7 @@ func TestFenceWithoutItsEntriesIsNotReportedAsFenced(t *testing.T) {
 			return advance(ctx)
 		}
 	})
-	_, _ = kittest.Play(t, scenario(nil, automatic(), cutOff("a"), together(removed, watch)), 0, kittest.Before) // it never settles
+	_, _ = kittest.Play(t, scenario(nil, enableTimeout(), cutOff("a"), together(removed, watch)), 0, kittest.Before) // it never settles
 	if !slices.Contains(states, "a Lost Blocklisting") {
 		t.Errorf("lost nodes = %q, want a Lost Blocklisting", slices.Compact(states))
 	}
@@ -212,7 +223,7 @@ func TestVolumeThatWasDetachedByForceStillCounts(t *testing.T) {
 		w.apps.Scrap("a")
 		return w.Client.Delete(ctx, &storagev1.VolumeAttachment{ObjectMeta: metav1.ObjectMeta{Name: "db-a"}})
 	})
-	play(t, onlyDB, cutOff("a"), detach, expect("a Lost ReleasedWithoutFence", "", "b", "volume db"), automatic(), expect(fenced, addressesOfDB, "b"))
+	play(t, onlyDB, cutOff("a"), detach, expect("a Lost ReleasedWithoutFence", "", "b", "volume db"), enableTimeout(), expect(fenced, addressesOfDB, "b"))
 }
 
 // In-tree plugins have no VolumeAttachments.
@@ -220,24 +231,24 @@ func TestInTreeVolumeIsForeign(t *testing.T) {
 	inUse := editNodeStatus("a", func(status *corev1.NodeStatus) {
 		status.VolumesInUse = append(status.VolumesInUse, "kubernetes.io/iscsi/10.9.0.1:iqn.2001-04.com.example:0")
 	})
-	play(t, nil, automatic(), together(cutOff("a"), inUse), expect("a Lost OtherVolumesAttached", "", "a", "iscsi"))
+	play(t, nil, enableTimeout(), together(cutOff("a"), inUse), expect("a Lost OtherVolumesAttached", "", "a", "iscsi"))
 }
 
 // The mons drop a client whose network has failed for five minutes, although its kubelet is Ready.
 func TestDroppedClientIsBlocklistedWhenItsNodeIsDeleted(t *testing.T) {
-	play(t, onlyDB, automatic(), fault(apptest.StorageCutOff, "a"), pass(2*sessionTimeout), deleteNode("a"), expect("", "", "b"))
+	play(t, onlyDB, enableTimeout(), fault(apptest.StorageCutOff, "a"), letPass(2*sessionTimeout), deleteNode("a"), expectNoFence("b"))
 }
 
 // A client takes the address of the pod bridge towards a mon on its own node, and its session is lost with that mon.
 func TestUnseenClientOfTheLocalMonIsFenced(t *testing.T) {
 	mount := change("mount while the operator does not look", func(w *world) {
-		w.blind = true
+		w.recorderOff = true
 		w.apps.Machine("a").HasMon = true
 		w.apps.Machine("a").ClientIPs = []string{"10.244.1.1"}
 		w.apps.Volumes = append(w.apps.Volumes, apptest.Volume{Name: "new", Pool: "rbd", First: "a"})
 	})
 	mon := runPod("a", "10.244.1.7", map[string]string{"app": names.Mon.App()})
-	play(t, onlyDB, automatic(), mon, mount, cutOff("a"), expect(fenced, addressesOfDB+" 10.244.1.1", "b"))
+	play(t, onlyDB, enableTimeout(), mon, mount, cutOff("a"), expect(fenced, addressesOfDB+" 10.244.1.1", "b"))
 }
 
 // The lookup itself starts the timeout of a dead client's watch, if the image's PG has peered.
@@ -260,5 +271,5 @@ func TestWatchesAfterPeeringDoNotDelayTheFence(t *testing.T) {
 		}
 		return nil
 	})
-	play(t, prepare, automatic(), cutOff("a"), pass(5*time.Minute), expect(fenced, addressesOfA, "b"), prompt)
+	play(t, prepare, enableTimeout(), cutOff("a"), letPass(5*time.Minute), expectMoved(), prompt)
 }

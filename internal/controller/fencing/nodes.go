@@ -50,9 +50,11 @@ func isReady(node *corev1.Node) bool { return node != nil && kube.NodeReady(node
 // answers. That kubelet cannot stop pods while its container runtime is down.
 func isLost(node *corev1.Node) bool { return node != nil && kube.NodeUnreachable(node) }
 
-// inService reports whether a node is neither lost, tainted out-of-service nor deleted. Only then is a detached volume
-// taken to be unmounted. That is no proof for a NotReady node, from which Kubernetes also detaches a volume by force, six
-// minutes after its pod was deleted by force.
+// inService reports whether a node is neither lost, tainted out-of-service nor deleted. Only on such a node is a detached
+// volume assumed to be unmounted.
+//
+// The assumption can be wrong for a NotReady node: six minutes after a pod was deleted by force, Kubernetes detaches its
+// volume without waiting for the kubelet.
 func inService(node *corev1.Node) bool { return node != nil && !isLost(node) && !outOfService(node) }
 
 // internalIPs returns the internal addresses of a Node. It leaves out external addresses, because nodes behind one gateway
@@ -79,13 +81,15 @@ func hasHostname(node *corev1.Node, hostname string) bool {
 	return strings.EqualFold(node.Name, hostname) || strings.EqualFold(node.Labels[corev1.LabelHostname], hostname)
 }
 
-// snapshot is what both controllers read from the cache, by the name of the node.
+// snapshot is what both controllers read from the cache. All maps are keyed by node name.
 type snapshot struct {
-	Now         time.Time
+	Now time.Time
+	// Nodes has no entry for a deleted Node, although the other maps may.
 	Nodes       map[string]*corev1.Node
 	Attachments map[string][]*storagev1.VolumeAttachment
-	Clients     map[string]stored[nodeClients]
-	Fences      map[string]stored[fence]
+	// Clients holds the records that Recorder keeps, and Fences the saved fences.
+	Clients map[string]stored[nodeClients]
+	Fences  map[string]stored[fence]
 	// Found has the addresses that this reconcile's lookups have shown.
 	Found map[string][]netip.Addr
 }

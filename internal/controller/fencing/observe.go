@@ -52,16 +52,19 @@ func Options() kit.Options {
 
 // Observed is the input to Plan.
 type Observed struct {
+	// snapshot adds the fields Now, Nodes, Attachments, Clients, Fences and Found.
 	snapshot
+	// MayTaint says that the operator has the optional role for patching Nodes.
 	MayTaint bool
 	// Blocklist is valid unless CephErr is set.
 	Blocklist []cephosd.BlockedRange
-	CephErr   error
+	// CephErr is why Ceph could not be read. No fence begins or completes while it is set.
+	CephErr error
 
 	// The rest is read only if there are suspects. Their Nodes and all Fences are then read live.
 
 	Suspects []*suspect
-	// Pods are those of the cluster.
+	// Pods are the pods of this Ceph cluster, not those of applications.
 	Pods []corev1.Pod
 	// DriversWithoutAttach names the CSI drivers that mount without VolumeAttachments.
 	DriversWithoutAttach []string
@@ -89,6 +92,7 @@ type suspect struct {
 	volumes []*volume
 }
 
+// hold adds a volume to the HeldVolumes.
 func (n *suspect) hold(v *volume) {
 	n.HeldVolumes = append(n.HeldVolumes, v.Name)
 	n.volumes = append(n.volumes, v)
@@ -158,8 +162,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, nil
 }
 
-// needsWriters reports whether the plan for a suspect depends on its writers, which cost a process for each image. untilLive
-// means that the lookups may end at the first live client, because that client alone refuses the fence.
+// needsWriters reports whether the plan for a suspect depends on its writers. Looking them up starts a process for each image.
+// untilLive means that the lookups may end at the first live client, because that client alone prevents the fence.
 func (s Observed) needsWriters(cl *cephv1.CephCluster, suspect *suspect) (needed, untilLive bool) {
 	if s.hasBegun(suspect) {
 		return !s.Fences[suspect.Name].Value.Complete, false
@@ -173,9 +177,12 @@ func (s Observed) needsWriters(cl *cephv1.CephCluster, suspect *suspect) (needed
 		// Kubernetes is already moving the volumes, so the known addresses are blocklisted first.
 		return false, false
 	case causeDeleted:
+		// While the machine may still be unmounting, one live client is enough to postpone the fence.
 		return true, s.mayStillUnmount(suspect)
 	}
 
+	// What remains is a request or the timeout. The writers are needed only if no cheaper check refuses the fence.
+	//
 	// The watch of a dead client may only start to time out when its image is looked up (see isAlmostDue). At first all
 	// images are therefore looked up, so that their watches time out together and not one after another.
 	longOverdue := why == causeTimeout && s.Now.Sub(s.dueAt(cl, suspect)) > 2*watchTime
@@ -257,7 +264,8 @@ func (c *Controller) withSuspects(ctx context.Context, cl *cephv1.CephCluster, f
 	return observed, nil
 }
 
-// observeSuspect reads the volumes of a suspect. It also replaces the cached Node in observed.Nodes with the live Node.
+// observeSuspect sorts the volumes of a suspect into held, detached and foreign ones. It also replaces the cached Node in
+// observed.Nodes with the live Node, or removes it if it has been deleted.
 func (c *Controller) observeSuspect(ctx context.Context, cl *cephv1.CephCluster, finder *finder, observed Observed, name string) (*suspect, error) {
 	suspect := &suspect{Name: name}
 

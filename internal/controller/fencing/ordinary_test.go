@@ -22,14 +22,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// The account rook-ceph-osd may write the ConfigMap local-device-<its node>, with any labels and data.
-// spec.nodeFencing is not set, and node a is healthy.
+// These tests cover everyday situations. A case named "control" lacks the one thing that the test is about, and must pass too.
+
+// The ServiceAccount rook-ceph-osd may write the ConfigMap local-device-<its node>, with any labels and data. Node e uses that
+// to forge a fence of the healthy node a, which must have no effect. spec.nodeFencing is not set.
 func TestNodeReportIsNoFence(t *testing.T) {
 	report := func(label string, complete bool) kittest.Act {
 		return step("node e writes its report", func(ctx context.Context, w *world) error {
 			w.apps.SetFault("a", apptest.KubeletDead) // only so that the model plays on after the first entry
 			w.apps.SetFault("a", apptest.None)
-			forged := fence{Node: "a", Boot: boot{"boot-0", "a"}, Cause: causeRequest, Complete: complete, Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
+			forged := fence{Node: "a", Boot: boot{BootID: "boot-0", SystemUUID: "a"}, Cause: causeRequest, Complete: complete, Addresses: []netip.Addr{netip.MustParseAddr("10.1.0.1")}}
 			cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "local-device-e"}}
 			for _, ip := range strings.Fields(addressesOfA) {
 				forged.Addresses = union(forged.Addresses, []netip.Addr{netip.MustParseAddr(ip)})
@@ -43,8 +45,8 @@ func TestNodeReportIsNoFence(t *testing.T) {
 		})
 	}
 	for name, label := range map[string]string{"control": "example.com/other", "with the label of a fence": names.NodeRecordLabel} {
-		t.Run(name+"/blocklist", func(t *testing.T) { play(t, nil, report(label, true), expect("", "", "a")) })
-		t.Run(name+"/taint", func(t *testing.T) { play(t, nil, report(label, true), report(label, false), untainted("a")) })
+		t.Run(name+"/blocklist", func(t *testing.T) { play(t, nil, report(label, true), expectNoFence("a")) })
+		t.Run(name+"/taint", func(t *testing.T) { play(t, nil, report(label, true), report(label, false), expectUntainted("a")) })
 	}
 }
 
@@ -58,7 +60,7 @@ func TestVolumeWithoutAClientHoldsNoOther(t *testing.T) {
 		})
 		lose := together(cutOff("a"), change("other nodes can mount", func(w *world) { w.apps.Staging = false }))
 		t.Run(name, func(t *testing.T) {
-			play(t, nil, automatic(), added, pass(time.Hour), expect("", "", "a"), lose, pass(time.Hour), fenceRequest("a"), expect(fenced, addressesOfA, "b"))
+			play(t, nil, enableTimeout(), added, letPass(time.Hour), expectNoFence("a"), lose, letPass(time.Hour), fenceRequest("a"), expectMoved())
 		})
 	}
 }
@@ -86,11 +88,11 @@ func TestHeirOfADeletedNodeCanMount(t *testing.T) {
 		w.apps.Volumes = nil
 		return errors.Join(err, w.Client.Update(ctx, &a), w.Client.Delete(ctx, &a))
 	})
-	then := []kittest.Act{pass(time.Hour), heir, pass(time.Hour), mounts}
+	then := []kittest.Act{letPass(time.Hour), heir, letPass(time.Hour), mounts}
 	for name, acts := range map[string][]kittest.Act{
 		"control":   {together(scrap("a"), deleteNode("a"))},
-		"reclaimed": {automatic(), together(scrap("a"), deleteNode("a"))},
-		"drained":   {automatic(), together(scrap("a"), detaching), deleteNode("a")},
+		"reclaimed": {enableTimeout(), together(scrap("a"), deleteNode("a"))},
+		"drained":   {enableTimeout(), together(scrap("a"), detaching), deleteNode("a")},
 	} {
 		t.Run(name, func(t *testing.T) { play(t, onlyDB, slices.Concat(acts, then)...) })
 	}
@@ -99,12 +101,12 @@ func TestHeirOfADeletedNodeCanMount(t *testing.T) {
 // Somebody deletes the Node of a running machine, to register it afresh. Kubernetes moves nothing for six minutes, and the
 // kubelet unmounts cleanly in that time if it can still write.
 func TestDeletedNodeThatCephHearsIsNotCutOffAtOnce(t *testing.T) {
-	seen := errors.New("a minute has passed")
+	errMinutePassed := errors.New("a minute has passed")
 	watch := change("watch for a minute", func(w *world) {
 		advance, end := w.World.Step, w.apps.Now().Add(time.Minute)
 		w.World.Step = func(ctx context.Context) (bool, error) {
 			if w.apps.Now().After(end) {
-				return false, seen
+				return false, errMinutePassed
 			}
 			if list := w.blocklist(ctx); list != "" {
 				return false, fmt.Errorf("%s are blocklisted after %v, although Ceph hears from every mount", list, time.Minute-end.Sub(w.apps.Now()))
@@ -113,9 +115,9 @@ func TestDeletedNodeThatCephHearsIsNotCutOffAtOnce(t *testing.T) {
 		}
 	})
 	deletion := together(deleteNode("a"), deleteNode("b"), deleteNode("c"), watch)
-	for name, acts := range map[string][]kittest.Act{"control": {deletion}, "with a timeout": {automatic(), deletion}} {
+	for name, acts := range map[string][]kittest.Act{"control": {deletion}, "with a timeout": {enableTimeout(), deletion}} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := kittest.Play(t, scenario(nil, acts...), 0, kittest.Before); !errors.Is(err, seen) {
+			if _, err := kittest.Play(t, scenario(nil, acts...), 0, kittest.Before); !errors.Is(err, errMinutePassed) {
 				t.Error(err)
 			}
 		})
@@ -132,7 +134,7 @@ func TestLiveWatcherAtAnotherAddressIsNotReleased(t *testing.T) {
 			w.apps.Machine("a").ClientIPs = []string{address}
 		})
 		t.Run(name, func(t *testing.T) {
-			play(t, onlyDB, automatic(), unmount, pass(15*time.Minute), mount, fault(apptest.KubeletDead, "a"), pass(5*time.Minute))
+			play(t, onlyDB, enableTimeout(), unmount, letPass(15*time.Minute), mount, fault(apptest.KubeletDead, "a"), letPass(5*time.Minute))
 		})
 	}
 }
@@ -154,7 +156,7 @@ func TestRecordsCostLittleForManyVolumes(t *testing.T) {
 			}
 		}
 		t.Run(name, func(t *testing.T) {
-			play(t, prepare, pass(5*time.Minute), verify("count", func(_ context.Context, w *world) error {
+			play(t, prepare, letPass(5*time.Minute), verify("count", func(_ context.Context, w *world) error {
 				sent := map[string]int{}
 				for _, c := range w.Ceph.Commands() {
 					sent[c.Prefix]++
@@ -198,11 +200,11 @@ func TestStorageNetworkCostsOneLookupForEachNode(t *testing.T) {
 			}
 			return err
 		})
-		t.Run(name, func(t *testing.T) { play(t, prepare, pass(5*time.Minute), count, recorded) })
+		t.Run(name, func(t *testing.T) { play(t, prepare, letPass(5*time.Minute), count, recorded) })
 	}
 }
 
 // A client that belongs to no node makes the operator look at each volume, but only once.
 func TestStrangerEndsInASteadyState(t *testing.T) {
-	play(t, nil, append([]kittest.Act{automatic(), connectStranger}, steady()...)...)
+	play(t, nil, append([]kittest.Act{enableTimeout(), connectStranger}, expectSteady()...)...)
 }

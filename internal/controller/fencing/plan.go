@@ -45,11 +45,14 @@ type decision struct {
 	// State is "" if the node is not listed in status.lostNodes.
 	State       cephv1.LostNodeState
 	Explanation explanation
-	Addresses   []netip.Addr
-	Steps       []kit.Action
+	// Addresses are shown in status.lostNodes.
+	Addresses []netip.Addr
+	// Steps run in order, and stop at the first failure.
+	Steps []kit.Action
 	// NewFence is the fence that Steps begin, if any.
 	NewFence *fence
-	// AnsweredAnnotation names the request annotation from which the node is to be removed, or is "".
+	// AnsweredAnnotation is set once the user's request for this node is done or refused. It names the annotation of the
+	// CephCluster that holds the request, from which the node is then removed.
 	AnsweredAnnotation string
 	// Refusal says why the answered request had no effect, or is "".
 	Refusal string
@@ -105,8 +108,8 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-// admitDaemons lets the waiting pods of mons and OSDs tolerate the operator's taint. Most have the toleration from
-// their template, but an adopted daemon keeps the former operator's template until its first update.
+// admitDaemons adds a toleration for the operator's taint to the unscheduled pods of mons and OSDs, so that they can start on
+// a fenced node. Most have it from their template, but an adopted daemon keeps the former operator's template until its first update.
 func (s Observed) admitDaemons() []kit.Action {
 	isTainted := func(n *suspect) bool { return hasTaint(s.Nodes[n.Name], isOurs) }
 	if !slices.ContainsFunc(s.Suspects, isTainted) {
@@ -202,7 +205,8 @@ func (s Observed) withEntries(addresses []netip.Addr) []netip.Addr {
 	})
 }
 
-// isReleased reports whether someone else has let Kubernetes move volumes that a node may still have mounted.
+// isReleased reports whether Kubernetes may move volumes that a node may still have mounted, because the node is tainted
+// out-of-service or its Node is deleted. Before a fence has begun, that means that someone else has released them.
 func (s Observed) isReleased(suspect *suspect) bool {
 	node := s.Nodes[suspect.Name]
 	holdsVolumes := len(suspect.HeldVolumes) > 0
@@ -294,7 +298,7 @@ func (s Observed) beginFence(cl *cephv1.CephCluster, suspect *suspect) decision 
 	addresses := s.ownAddresses(suspect.Name)
 	refused := s.refusal(cl, suspect, fenceCause)
 
-	// The addresses of a deleted Node may be needed again, by the same machine or by its successor.
+	// A deleted Node does not always get a full fence, because the same machine or its successor may need its addresses again.
 	if refused == nil && fenceCause == causeDeleted {
 		if reason := s.whyOnlyClients(suspect); reason != "" {
 			return s.keepOnlyClients(suspect, reason)
@@ -346,8 +350,8 @@ func (s Observed) whyOnlyClients(suspect *suspect) string {
 	return ""
 }
 
-// heirOf returns a Node that has taken over an address of a fence, or "". There can be no heir while the fenced machine
-// still has its Node, because the address is then shared and not inherited.
+// heirOf returns a Node that has taken over an address of a fence from a machine that has left the cluster, or "".
+// While the fenced machine still has its Node, a second Node with that address shares it and is no heir.
 func (s Observed) heirOf(saved fence) string {
 	if node := s.Nodes[saved.Node]; node != nil && !saved.Boot.replacedBy(node) {
 		return ""
@@ -372,8 +376,8 @@ func (s Observed) inheritorOf(saved fence, except string) string {
 	return ""
 }
 
-// keepOnlyClients blocklists each client that a machine has had, and then removes whatever else there is of its fence.
-// The machine's old mounts stay cut off, and new mounts from its addresses work.
+// keepOnlyClients adds a blocklist entry for each client that a machine has had, and then lifts its fence, if it has one,
+// and deletes its record. The machine's old mounts stay cut off, and new mounts from its addresses work.
 func (s Observed) keepOnlyClients(suspect *suspect, why string) decision {
 	saved, fenced := s.Fences[suspect.Name]
 	record := s.Clients[suspect.Name]
@@ -419,8 +423,9 @@ func (s Observed) newFence(suspect *suspect, addresses []netip.Addr, why cause) 
 		Clients: s.knownClients(suspect), Seen: suspect.Writers.Seen,
 	}
 
-	// The fence ends with the boot that it names. That is usually the Node's current boot. It is the recorded boot if the
-	// Node is deleted, or if the CSI driver's fence is adopted after a reboot.
+	// The fence is lifted when the boot that it names has ended. That is usually the Node's current boot. It is the recorded boot
+	// if the Node is deleted, or if the CSI driver's fence is adopted after a reboot. In the latter case, causeOf has found the
+	// driver's entries, but isReleased is false because the current boot has no mounts.
 	fromEarlierBoot := why == causeReleased && !s.isReleased(suspect)
 	if fromEarlierBoot || s.Nodes[suspect.Name] == nil {
 		created.Boot = s.Clients[suspect.Name].Value.Boot
@@ -518,6 +523,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 	missing, shared := s.missingEntries(cl, current)
 	result.Steps = append(result.Steps, s.blocklistSteps(missing)...)
 
+	// A successor is another machine that has registered under the fenced node's name.
 	mayHaveMounts := len(suspect.HeldVolumes) > 0 || s.isReleased(suspect)
 	successorIsLost := !sameBoot && !inService(node) && mayHaveMounts
 
@@ -544,9 +550,9 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		return s.completeFence(cl, suspect, current)
 
 	case node != nil && sameBoot && node.CreationTimestamp.After(current.Since) && s.MayTaint:
-		// The fenced machine has registered again, and its new Node would be given pods that cannot mount. The fence is
-		// reopened so that completeFence taints the Node, and it gets a cause for which completeFence does so. Since is
-		// moved up to the Node's creation or later, so that this happens only once.
+		// The fenced machine has registered a new Node without rebooting. That Node has no taint, so it would be given pods
+		// that cannot mount. The fence is therefore reopened, with a cause for which completeFence sets the taint.
+		// Since is moved up to the Node's creation or later, so that this case matches only once.
 		current.Since = s.Now.UTC().Truncate(time.Second)
 		if node.CreationTimestamp.After(current.Since) {
 			current.Since = node.CreationTimestamp.UTC() // the API server's clock is ahead
@@ -556,6 +562,7 @@ func (s Observed) maintainFence(cl *cephv1.CephCluster, suspect *suspect) decisi
 		result.Steps = []kit.Action{kit.Apply{Object: current.configMap(cl)}}
 	}
 
+	// The node is fenced, so a request to fence it is done.
 	result.AnsweredAnnotation = names.FenceNodesAnnotation
 	result.Explanation = s.describeFenced(cl, suspect, current)
 	if result.Explanation.Reason == reasonAwaitingReboot {
@@ -582,6 +589,7 @@ func (s Observed) findGap(cl *cephv1.CephCluster, suspect *suspect, saved fence)
 		return &explanation{"AddressUnknown", message, s.powerOffHint(cl, suspect.Name)}
 	}
 
+	// Mounts without a VolumeAttachment cannot be found. clientsAreKnown has the message for that.
 	if len(s.DriversWithoutAttach) > 0 {
 		return clientsAreKnown(s, cl, suspect)
 	}
@@ -623,9 +631,9 @@ func (s Observed) completeFence(cl *cephv1.CephCluster, suspect *suspect, curren
 	releasedByOthers := current.Cause == causeReleased || current.Cause == causeDeleted
 	needsTaint := !releasedByOthers && sameBoot && !outOfService(node)
 	if needsTaint && s.MayTaint {
-		// The node may have mounted something since the fence began, so its addresses and writers are checked again. The
-		// checks that spare a running node are not repeated, because its mounts are broken by now. Only a request may
-		// release volumes that the blocklist does not protect.
+		// The node may have mounted something since the fence began, so its addresses and writers are checked again. The checks of
+		// causeRequest are exactly these. The further checks of causeTimeout spare a running node, which is pointless now that its
+		// mounts are broken. The exception is noForeignVolumes: only a request may release volumes that the blocklist does not protect.
 		refused := s.refusal(cl, suspect, causeRequest)
 		if current.Cause == causeTimeout && !s.wantsFence(cl, suspect) {
 			refused = cmp.Or(refused, noForeignVolumes(s, cl, suspect))

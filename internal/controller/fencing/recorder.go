@@ -58,8 +58,9 @@ func RecorderOptions() kit.Options {
 	}
 }
 
-// Survey is the input to Recorder.Plan.
+// Survey is the input to Recorder.Plan: one reading of the mons' sessions, and the results of the lookups that were due.
 type Survey struct {
+	// snapshot adds the fields Now, Nodes, Attachments, Clients, Fences and Found.
 	snapshot
 	// Sessions is nil if the mons were not asked, or have not answered.
 	Sessions *monSessions
@@ -192,10 +193,12 @@ func (s Survey) desiredClients(owners addressOwners, name string) (_ nodeClients
 	case inService(node):
 		return s.recordOfHealthyNode(owners, node), true
 	case !recorded:
-		// A record promises that the node was surveyed while all of its clients were visible, and it is too late for that.
+		// No record is begun now. A fence relies on the record listing all of the node's clients, and those of a node that is
+		// out of service may no longer be visible.
 		return nodeClients{}, false
 	case s.rebooted(name):
-		// While the node is tainted, the old record leads to the entries that the CSI driver has added.
+		// The old record is kept while the node is tainted. Controller needs its addresses to find and remove the entries that
+		// the CSI driver has added.
 		return saved.Value, outOfService(node)
 	case node == nil && len(s.Attachments[name]) == 0:
 		return nodeClients{}, false
@@ -213,8 +216,8 @@ func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nod
 	sessions := s.Sessions.at(s.exclusiveTo(owners, node.Name, after.addresses()))
 	mountIPs := ipsOfClients(kernelClients(sessions))
 	if len(mountIPs) > 0 {
-		// The node mounts from an address of its own, so it is not behind another Node's address after all. If such an
-		// address was recorded, the other Node had only kept one of this node's volumes mapped.
+		// The node mounts from an address of its own, so it is not behind NAT on another Node. If another Node's address was
+		// recorded for it, that was a mistake: the other Node had merely kept one of this node's volumes mapped. It is dropped.
 		after.ClientIPs = slices.DeleteFunc(union(after.ClientIPs, mountIPs), func(ip netip.Addr) bool { return s.isListedByOther(owners, node.Name, ip) })
 	}
 
@@ -229,7 +232,8 @@ func (s Survey) recordOfHealthyNode(owners addressOwners, node *corev1.Node) nod
 	unassigned := s.Sessions.unassigned(owners)
 	switch found := s.Findings[node.Name]; {
 	case s.Searching:
-		// Most addresses are about to be assigned, and each step would rewrite the records of all nodes.
+		// The search will soon assign most addresses. Recording its intermediate results would rewrite the records of all nodes
+		// in every reconcile.
 		after.Unassigned = before.Unassigned
 		after.Unrelated = before.Unrelated
 	case found.MayShare:

@@ -61,7 +61,7 @@ func (b boot) replacedBy(node *corev1.Node) bool {
 	return now.SystemUUID != "" && now.SystemUUID != b.SystemUUID
 }
 
-// nodeClients is what Ceph has shown of a node since its last boot.
+// nodeClients is a node's record: the addresses and clients that Ceph has shown for the node since its last boot.
 type nodeClients struct {
 	Node string `json:"node"`
 	Boot boot   `json:"boot"`
@@ -75,11 +75,11 @@ type nodeClients struct {
 	// usually one. Such a client stays listed after the mons have dropped it, because it can write again when its network
 	// returns. A CephFS client needs no such list, because the MDS evicts it.
 	ImageClients []cephClient `json:"imageClients,omitempty"`
-	// Unassigned and Unrelated are the addresses of kernel clients whose node was not known at the last survey. This node
-	// may write from an Unassigned address. It does not write from an Unrelated address, as the lookups of all its volumes
-	// have shown.
+	// Unassigned are the addresses of kernel clients whose node was not known at the last survey, and from which this node
+	// may therefore write.
 	Unassigned []netip.Addr `json:"unassigned,omitempty"`
-	Unrelated  []netip.Addr `json:"unrelated,omitempty"`
+	// Unrelated are the other addresses without a known node. Lookups of all of this node's volumes have ruled them out.
+	Unrelated []netip.Addr `json:"unrelated,omitempty"`
 	// DeletedAt is when the Node was found to be deleted, or zero.
 	DeletedAt time.Time `json:"deletedAt,omitzero"`
 }
@@ -108,13 +108,16 @@ type fence struct {
 	Complete bool `json:"complete"`
 }
 
+// lacks reports whether any of the addresses is not part of the fence.
 func (f fence) lacks(addresses []netip.Addr) bool { return len(without(addresses, f.Addresses)) > 0 }
 
 // cause is why a node is fenced.
 type cause string
 
 const (
+	// causeRequest means that the user has asked for the fence, or has declared the machine gone.
 	causeRequest cause = "request"
+	// causeTimeout means that the node has been lost for spec.nodeFencing.timeout.
 	causeTimeout cause = "timeout"
 	// causeReleased means that someone else has tainted the node, and causeDeleted that they have deleted its Node.
 	causeReleased cause = "released"

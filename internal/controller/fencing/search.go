@@ -38,13 +38,15 @@ type search struct {
 
 // lookup is the last result for an attachment, and when to try again.
 type lookup struct {
+	// mount adds the fields of the result, such as answered and done.
 	mount
 	// boot is the node's boot at the time of the lookup. An attachment outlasts a reboot, but its mount does not.
 	boot boot
 	// unassigned are the addresses that had no node at the time.
 	unassigned []netip.Addr
-	next       time.Time
-	delay      time.Duration
+	// next is when the lookup may be repeated, and delay the interval that has led to that time.
+	next  time.Time
+	delay time.Duration
 }
 
 // lastLookup returns the last lookup of an attachment. It returns the zero value if an unassigned address has appeared
@@ -72,8 +74,8 @@ func (search *search) run(ctx context.Context, finder *finder, survey Survey, at
 		node := attachment.Spec.NodeName
 		last := search.lastLookup(attachment, unassigned)
 
-		// Without fencing, lookups stop at each node's first client. With fencing, they go on until every client has a node,
-		// and a node without any client is always looked at, because it may be behind another node's address.
+		// In a cluster that does not use fencing, lookups stop at each node's first client. With fencing, they go on until every client
+		// has a node, and a node without any client is always looked at, because it may be behind another node's address.
 		needed := len(unplaced) > 0 && !hasClient[node]
 		if survey.UsesFencing {
 			needed = len(unplaced) > 0 || !hasClient[node]
@@ -124,10 +126,11 @@ func (search *search) run(ctx context.Context, finder *finder, survey Survey, at
 
 // findings is what the lookups of a node's volumes say about the unassigned addresses.
 type findings struct {
-	// Complete means that each volume has shown its client, or has long shown none, since those addresses appeared.
+	// Complete means that, since those addresses appeared, each of the node's volumes has either shown its client or has shown none
+	// for a long time. The node then does not write from any of them.
 	Complete bool
-	// MayShare means that the node has a read-only image, whose client is invisible, and a volume that is still to be
-	// mounted, which would share that client.
+	// MayShare means that the node has a read-only image and a volume that is not mounted yet. The image's client is invisible and
+	// may be at an unassigned address, and the other volume would be mounted through the same client.
 	MayShare bool
 }
 
@@ -211,12 +214,16 @@ func (s Survey) nodesWithClients(owners addressOwners) map[string]bool {
 
 // mount is the result of a lookup.
 type mount struct {
+	// clients are the volume's clients on the attachment's node.
 	clients []cephClient
 	// driverIP is what the CSI driver blocklists when it detaches the volume from a tainted node, if it does.
 	driverIP netip.Addr
-	// answered is false if the lookup failed, and done is false if another one may show more.
-	answered, done bool
-	readOnlyImage  bool
+	// answered is false if the lookup has failed, or has shown only clients whose node is not known.
+	answered bool
+	// done means that repeating the lookup would show nothing new.
+	done bool
+	// readOnlyImage means that the volume is a read-only RBD image, whose clients Ceph never shows.
+	readOnlyImage bool
 }
 
 // lookUpMount returns what Ceph shows of an attachment. The result is valid even with an error.
@@ -229,6 +236,8 @@ func (s snapshot) lookUpMount(ctx context.Context, finder *finder, owners addres
 	if err != nil {
 		return mount{}, err
 	}
+
+	// There is nothing to look up for another cluster's volume, or for a read-only image.
 	if vol == nil || vol.isInvisible() {
 		return mount{answered: true, done: true, readOnlyImage: vol != nil}, nil
 	}

@@ -143,7 +143,7 @@ func kernelClients(sessions []session) []cephClient {
 	return clientsOfSessions(slices.DeleteFunc(slices.Clone(sessions), func(s session) bool { return !s.Kernel }))
 }
 
-// imageClients returns the kernel clients that may have images mapped.
+// imageClients returns the kernel clients that may have RBD images mapped, which are all except those of the CephFS driver.
 func imageClients(sessions []session) []cephClient {
 	return kernelClients(slices.DeleteFunc(slices.Clone(sessions), func(s session) bool { return strings.HasPrefix(s.User, cephfsNodeUser) }))
 }

@@ -40,6 +40,7 @@ func mountsDirectly(driver string) bool {
 
 // volume is an image or a directory of this cluster.
 type volume struct {
+	// Location says where the volume is. Its field Image is set for an RBD volume, and Filesystem for a CephFS volume.
 	consumers.Location
 	// Name is the name of its PersistentVolume.
 	Name   string
@@ -59,6 +60,7 @@ func (v volume) image() images.Image {
 // isInvisible reports whether Ceph never shows the volume's clients. The kernel neither watches nor locks a read-only image.
 func (v volume) isInvisible() bool { return v.ReadOnly && v.Image != "" }
 
+// isMountedAt reports whether a CephFS client that has mounted the directory root has mounted this volume.
 func (v volume) isMountedAt(root string) bool {
 	if v.Root != "" {
 		return path.Clean(root) == path.Clean(v.Root)
@@ -88,6 +90,7 @@ type finder struct {
 	// mons shows which cephx user each client has. If it is empty, only a kernel client counts as a mount of an image.
 	mons monSessions
 
+	// locate finds a PersistentVolume's place in this cluster. It is set on first use.
 	locate func(*corev1.PersistentVolume) (consumers.Location, bool)
 	// filesystems holds, by name, a function that lists the clients of a filesystem once.
 	filesystems sync.Map
@@ -181,6 +184,7 @@ func (f *finder) clientsOf(ctx context.Context, vol *volume, includeDead bool) (
 	return found, nil
 }
 
+// clientsOfDirectory returns the clients of a CephFS volume, from the sessions of the MDSs.
 func (f *finder) clientsOfDirectory(ctx context.Context, vol *volume) ([]candidate, error) {
 	filesystems := ceph.FilesystemsOf(f.cluster.Ceph)
 	if filesystems == nil {

@@ -40,11 +40,15 @@ type writers struct {
 
 // volumeWriters is the result for one volume.
 type volumeWriters struct {
-	own       []candidate
+	// own are the volume's clients that are on the suspect's node.
+	own []candidate
+	// ambiguous means that own is empty, but that the volume has a mount whose node is not known.
 	ambiguous bool
-	answered  bool
-	driverIP  netip.Addr
-	err       error
+	// answered is false if the lookup has failed, or was not made.
+	answered bool
+	// driverIP is the address that the CSI driver has stored for the mount, if any.
+	driverIP netip.Addr
+	err      error
 }
 
 // findWriters looks up the volumes of a suspect. With untilLive, it ends at the first client that Ceph hears from.
@@ -55,17 +59,17 @@ func (s Observed) findWriters(ctx context.Context, finder *finder, suspect *susp
 	owners := s.owners()
 	results := make([]volumeWriters, len(suspect.volumes))
 
-	var enough atomic.Bool
+	var foundLive atomic.Bool
 	var group errgroup.Group
 	group.SetLimit(parallelLookups)
 	for i, vol := range suspect.volumes {
-		if enough.Load() {
+		if foundLive.Load() {
 			break
 		}
 		group.Go(func() error {
 			results[i] = s.findVolumeWriters(ctx, finder, owners, suspect.Name, vol)
 			if untilLive && slices.ContainsFunc(results[i].own, func(c candidate) bool { return c.Alive }) {
-				enough.Store(true)
+				foundLive.Store(true)
 			}
 			return nil
 		})
@@ -76,6 +80,7 @@ func (s Observed) findWriters(ctx context.Context, finder *finder, suspect *susp
 	return summarizeWriters(suspect.volumes, results, len(unassigned) > 0)
 }
 
+// findVolumeWriters looks up one volume's clients on a node, including dead clients that have left a lock behind.
 func (s Observed) findVolumeWriters(ctx context.Context, finder *finder, owners addressOwners, node string, vol *volume) volumeWriters {
 	var result volumeWriters
 	if !vol.isInvisible() {
@@ -136,9 +141,10 @@ func summarizeWriters(volumes []*volume, results []volumeWriters, unassignedConn
 	return summary
 }
 
-// bridgeAddresses returns the usual addresses of a node's pod bridge, if a hidden writer may use them. A mount reaches a mon
-// on its own node's pod network from the bridge's address. That session is lost together with the node, and the last survey
-// may have missed it.
+// bridgeAddresses returns the likely addresses of a node's pod bridge, if a writer that Ceph does not show may be using them.
+//
+// A mount that connects to a mon pod on its own node does so from the bridge's address. Only that mon has the session, so the
+// session is lost together with the node. If the mount is newer than the last survey, its address is in no record.
 func (s Observed) bridgeAddresses(suspect *suspect) []netip.Addr {
 	node := s.Nodes[suspect.Name]
 	hasMon := slices.ContainsFunc(s.Pods, func(pod corev1.Pod) bool {
