@@ -10,7 +10,7 @@ type Log struct {
 	page Page
 	// drawn is true while the terminal's cursor is at the end of the line of progress.
 	drawn bool
-	// written has the last key of each subject.
+	// written holds, for each subject, the key that was last passed to Changed.
 	written map[string]string
 }
 
@@ -22,7 +22,8 @@ func NewLog(out io.Writer) *Log {
 // Err returns the first error of a write.
 func (l *Log) Err() error { return l.page.Err() }
 
-// Changed reports whether the key of a subject differs from the one in the previous call. The first key is "".
+// Changed records a key for a subject, and reports whether it differs from the previous one. A caller uses that to write each
+// state only once. Before the first call, the key of a subject is "".
 func (l *Log) Changed(subject, key string) bool {
 	changed := l.written[subject] != key
 	l.written[subject] = key
@@ -38,8 +39,9 @@ func (l *Log) Page() Page {
 	return l.page
 }
 
-// Progress shows a line that soon goes out of date. A terminal redraws the line, and cuts it to its width. Other
-// output gets the line only if its key has changed, so the key leaves out what changes with the clock.
+// Progress shows a line that soon goes out of date. A terminal redraws the line, and cuts it to its width. A file or pipe
+// gets the line only when key changes. So key should be the line without the parts that change with the clock, such as the
+// time left.
 func (l *Log) Progress(line, key string) {
 	if !l.page.screen.Terminal {
 		if l.Changed("", key) && key != "" {
@@ -61,4 +63,5 @@ func (l *Log) Progress(line, key string) {
 // End erases the line of progress, and returns Err.
 func (l *Log) End() error { return l.Page().Err() }
 
+// eraseLine moves the cursor to the first column, and clears the line.
 const eraseLine = "\r\x1b[K"

@@ -5,10 +5,14 @@ import (
 	"testing"
 )
 
+// A file gets a line of progress only when its key changes. A terminal of 6 columns gets every line, erased before the next
+// and cut to fit.
 func TestLogRedrawsOnlyOnATerminal(t *testing.T) {
+	const erase = "\r\x1b[K"
+
 	for terminal, want := range map[bool]string{
 		false: "a 1s\nb is long\nend\n",
-		true:  "\r\x1b[Ka 1s\r\x1b[Ka 2s\r\x1b[Kb is…\r\x1b[Kend\n",
+		true:  erase + "a 1s" + erase + "a 2s" + erase + "b is…" + erase + "end\n",
 	} {
 		var out strings.Builder
 		log := NewLog(&Screen{Terminal: terminal, Width: 6, raw: &out})

@@ -56,7 +56,8 @@ type sheet struct {
 	err    error
 	// inParagraph is true if the last line was not blank.
 	inParagraph bool
-	// label fills the first labelWidth columns of the next line.
+	// label is what Labeled has prepared for the beginning of the next line. labelWidth is its width in columns, which
+	// excludes the escape sequences for color.
 	label      string
 	labelWidth int
 }
@@ -216,8 +217,8 @@ var commandInText = regexp.MustCompile("`[^`]+`|\\b(?:kubectl|helm|flux) ")
 
 const noBreakSpace = "\u00a0"
 
-// wrap breaks a clean text into lines. A word that is longer than a line stays whole, because it may be a name to copy.
-// So does a command, whose first half may do something else than the whole.
+// wrap breaks a clean text into lines. A word that is longer than a line is not broken, because it may be a name to copy.
+// Neither is a command, because a user who pastes only its first line may run something else than the whole.
 func wrap(text string, columns int) []string {
 	wrapped := wordwrap.WrapString(withUnbreakableCommands(text), uint(max(columns, 1)))
 	return strings.Split(strings.ReplaceAll(wrapped, noBreakSpace, " "), "\n")
@@ -234,7 +235,8 @@ func withUnbreakableCommands(text string) string {
 
 		start, end := match[0], match[1]
 		if text[start] != '`' {
-			end = start + commandLength(text[start:], false)
+			const ownClause = false // the sentence may go on after the command
+			end = start + commandLength(text[start:], ownClause)
 		}
 
 		result.WriteString(text[:start])

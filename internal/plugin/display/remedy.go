@@ -60,7 +60,8 @@ func splitRemedy(remedy string) (parts []remedyPart) {
 		if quoted, isQuoted := strings.CutPrefix(rest, "`"); isQuoted {
 			command, remedy, _ = strings.Cut(quoted, "`")
 		} else {
-			// A command that has a clause of its own runs to the end of that clause, whatever the names in it are.
+			// A command that follows a colon or begins the remedy is a clause of its own. It then runs to the end of that
+			// clause, even if an object in it is named like one of the words in sentenceGoesOn.
 			ownClause := strings.HasSuffix(before, ":") || len(parts) == 0
 			command = rest[:commandLength(rest, ownClause)]
 			remedy = rest[len(command):]
@@ -69,7 +70,9 @@ func splitRemedy(remedy string) (parts []remedyPart) {
 	}
 }
 
-// commandLength returns the length of the command with which a text begins.
+// commandLength returns the length of the command with which a text begins. Outside single quotes, the command ends at
+// punctuation that ends a clause, at a remark in parentheses, or at the parenthesis that closes the remark around it. Unless
+// ownClause is set, it also ends at a word with which the sentence goes on.
 func commandLength(text string, ownClause bool) int {
 	quoted := false
 	parentheses := 0

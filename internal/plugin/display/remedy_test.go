@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// Each remedy is written with its commands in square brackets, and then as the operator stores it.
+// Each value is a remedy as the operator stores it. Its key is the expected result, with the commands in square brackets.
 func TestSplitRemedyFindsWholeCommands(t *testing.T) {
 	for want, remedy := range map[string]string{
 		"add another host":      "add another host",

@@ -75,6 +75,7 @@ func (s *Screen) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
+// printable replaces the control characters of a text, other than newline and tab, with U+FFFD.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || unicode.IsGraphic(r) {

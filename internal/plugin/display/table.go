@@ -38,10 +38,12 @@ func (p Page) Table(columns []Column, rows []Row) {
 		return
 	}
 
+	// While the table is too wide, move its last column below the rows.
 	for !p.Wide() && len(shown[0].Cells) > 1 && leastWidth(shown) > p.screen.Width-p.margin {
 		shown = lastColumnAsNotes(shown)
 	}
 
+	// The last column needs no width, because nothing is aligned after it.
 	last := len(shown[0].Cells) - 1
 	widths := make([]int, last)
 	for _, row := range shown {
@@ -114,7 +116,8 @@ func (p Page) visibleCells(columns []Column, rows []Row) []Row {
 	return shown
 }
 
-// row writes one row. It has one cell more than there are widths.
+// row writes one row. widths has the width of each column but the last. Those cells become labels, so that the last cell can
+// wrap to the right of them.
 func (p Page) row(row Row, widths []int) {
 	severity := row.Severity
 	rest := p
@@ -127,6 +130,8 @@ func (p Page) row(row Row, widths []int) {
 	room := p.screen.Width - rest.margin
 	isOneWord := !strings.Contains(text, " ")
 
+	// The last cell goes on one line if it fits or cannot wrap. Otherwise it wraps within its column or, if that is too
+	// narrow, below the row.
 	switch {
 	case p.Wide(), isOneWord, width(text) <= room:
 		rest.line(p.paint(severity, text))
