@@ -14,7 +14,7 @@ import (
 
 // capacityFields sums up the OSDs and any number of pools in a few lines.
 func (v View) capacityFields() (fields []display.Field) {
-	if reported := v.Cluster.Status.CephStatus; reported != nil && v.current() && reported.Capacity.TotalBytes > 0 {
+	if reported := v.Cluster.Status.CephStatus; reported != nil && v.figuresAreCurrent() && reported.Capacity.TotalBytes > 0 {
 		raw := reported.Capacity
 		text := fmt.Sprintf("%s of %s used, %s free", plugin.Size(raw.UsedBytes), plugin.Size(raw.TotalBytes), plugin.Size(raw.AvailableBytes))
 		if v.Unreported > 0 {
@@ -23,7 +23,8 @@ func (v View) capacityFields() (fields []display.Field) {
 		fields = append(fields, display.Field{Label: "Capacity", Value: text})
 	}
 
-	// Ceph's own pools hold no data of users. They still show what a failure would do while there is no other pool.
+	// Ceph's own pools, such as .mgr, hold no data of users and are left out. Only if there is no other pool are they used to
+	// show what a failure would do.
 	pools := slices.DeleteFunc(slices.Clone(v.Pools), func(p capacity.Pool) bool { return why.IsCephsOwnPool(p.Name) })
 	if len(pools) > 0 {
 		fields = append(fields, display.Field{Label: "Usable", Value: usable(pools, len(v.Pools))})
@@ -34,6 +35,7 @@ func (v View) capacityFields() (fields []display.Field) {
 		return fields
 	}
 
+	// Only the first line has the label.
 	label := "Self-healing"
 	for _, line := range selfHealing(pools) {
 		fields = append(fields, display.Field{Label: label, Value: line})
@@ -56,7 +58,8 @@ func usable(pools []capacity.Pool, total int) string {
 	return text
 }
 
-// selfHealing says what the loss of one failure domain would do. It has a line for each obstacle, the worst first.
+// selfHealing says whether Ceph could restore all copies after the loss of one failure domain. If not, it returns a line for
+// each obstacle, the worst first.
 func selfHealing(pools []capacity.Pool) (lines []string) {
 	worstFirst := slices.SortedStableFunc(slices.Values(pools), func(a, b capacity.Pool) int { return capacity.Worse(a.Recovery, b.Recovery) })
 	if recovery := worstFirst[0].Recovery; recovery.Possible {

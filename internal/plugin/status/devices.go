@@ -27,8 +27,9 @@ type NodeDevices struct {
 	Node    string        `json:"node"`
 	Devices []wire.Device `json:"devices"`
 
-	// osds are those that the node found on its disks at the end of the scan.
-	osds       []reports.Record
+	// osds are the OSDs that the node found on its disks at the end of the scan.
+	osds []reports.Record
+	// scanFailed means that the node's prepare Job has failed.
 	scanFailed bool
 }
 
@@ -43,19 +44,19 @@ func readNodeDevices(cm *corev1.ConfigMap) (NodeDevices, error) {
 		return NodeDevices{}, err
 	}
 
-	// The provisioning controller reports a status that cannot be read.
+	// An error is ignored here, because the provisioning controller reports a status that cannot be read.
 	var scan struct{ Status string }
 	_ = json.Unmarshal([]byte(cm.Data["status"]), &scan)
 
 	return NodeDevices{Node: reports.Node(cm), Devices: devices, osds: osds, scanFailed: scan.Status == "failed"}, nil
 }
 
-// MatchDevices corrects the nodes' device reports by what Ceph knows now. A node is scanned rarely, and reports what
-// it found before it created OSDs. usage may be empty.
+// MatchDevices corrects the nodes' device reports by what Ceph knows now. A report can be out of date: a node is scanned
+// rarely, and lists a disk as blank even if it has created an OSD on it afterwards. usage may be empty.
 func (v *View) MatchDevices(osdMap cephosd.Map, usage cephosd.Usage) {
 	sizes := map[int]uint64{}
 	for _, n := range usage.Nodes {
-		sizes[n.ID] = uint64(max(n.KB, 0)) << 10
+		sizes[n.ID] = uint64(max(n.KB, 0)) << 10 // KiB to bytes
 	}
 
 	for _, node := range v.Nodes {
@@ -67,6 +68,8 @@ func (v *View) MatchDevices(osdMap cephosd.Map, usage cephosd.Usage) {
 	}
 }
 
+// matchDevice returns the device with the OSDs that it holds now or, if Ceph no longer has those, that it held at the last
+// scan. sizes has the OSDs' sizes in bytes, by ID.
 func (n NodeDevices) matchDevice(d wire.Device, osdMap cephosd.Map, sizes map[int]uint64) wire.Device {
 	var current, former []string
 	for _, record := range n.osds {
@@ -92,7 +95,8 @@ func (n NodeDevices) matchDevice(d wire.Device, osdMap cephosd.Map, sizes map[in
 		default:
 			current = append(current, name+" ("+osd.StateOf(entry)+")")
 
-			// An OSD grows with its disk, which causes no scan. Ceph's size includes a separate database.
+			// If a disk grows, its OSD grows too, but the node is not scanned again. So Ceph's size is newer, unless it
+			// includes a separate database device.
 			if holdsData && record.DB == nil {
 				d.Size = max(d.Size, sizes[record.ID])
 			}
@@ -122,13 +126,14 @@ func isOn(part *wire.Part, d wire.Device) bool {
 	return part != nil && (d.Path == part.Path || d.Path == "/dev/"+part.Disk)
 }
 
-// used reports whether a device is, or is about to be, part of an OSD. Use is only for a disk that the last scan found blank.
+// used reports whether a device is part of an OSD, or is about to be. The field Use is set only for a disk that the last scan
+// found blank.
 func used(d wire.Device) bool {
 	return d.Use || d.Reason == wire.InUse || d.Reason == wire.MetadataOnly
 }
 
-// skipped reports whether the spec selects a device that could be an OSD, and is none. That leaves out the devices that
-// nobody expects to become one, such as the system's disk, its partitions and unbound loop devices.
+// skipped reports whether the spec selects a device that has not become an OSD. It is false for the devices that nobody
+// expects to become one, such as the system's disk, its partitions and unbound loop devices.
 func skipped(d wire.Device) bool {
 	isEmpty := d.Size == 0 && d.Reason != wire.NoSuchDevice && d.Reason != wire.DuplicateEntry
 	isStrayPartition := d.Type == device.Partition && !d.Named

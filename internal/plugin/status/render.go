@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/why"
 )
 
-// maxCauses keeps the figures on the screen while many things are wrong.
+// maxCauses limits the causes, so that the figures below them stay on the screen while many things are wrong.
 const maxCauses = 3
 
 // Render writes the verdict and the worst causes, and then the figures. With -o wide, it writes all causes and all lists.
@@ -84,8 +84,9 @@ func writeTable(page display.Page, heading string, cells [][]string, columns ...
 	page.Section(heading).Table(display.Columns(columns...), rows)
 }
 
-// current reports whether the figures about Ceph describe the present.
-func (v View) current() bool {
+// figuresAreCurrent reports whether the figures about Ceph describe the present. They do not if the operator is down, Ceph did not
+// answer, or the cluster is stopped.
+func (v View) figuresAreCurrent() bool {
 	reported := v.Cluster.Status.CephStatus
 	unknown := reported != nil && reported.Health == cephstatus.HealthUnknown
 	return !v.OperatorDown && !unknown && downtime.Paused(v.Cluster) == nil
@@ -126,7 +127,7 @@ func (v View) conditionField(label string, condition *cephv1.Condition) display.
 // healthField names Ceph's health checks only by their codes, because the causes explain them.
 func (v View) healthField(reported *cephv1.CephStatus) display.Field {
 	field := display.Field{Label: "Health", Value: reported.Health, Severity: display.Warning}
-	if !v.current() {
+	if !v.figuresAreCurrent() {
 		field.Value = "unknown"
 		return field
 	}
@@ -138,12 +139,15 @@ func (v View) healthField(reported *cephv1.CephStatus) display.Field {
 		field.Severity = display.Problem
 	}
 
-	// This is the age of the health, and not of the last check, because the operator does not write a timestamp alone.
+	// The age is that of the last change of the health. The time of the last check would mislead, because the operator does
+	// not update the status if only that time has changed.
 	if at, err := time.Parse(time.RFC3339, reported.LastChanged); err == nil {
 		field.Value += " for " + plugin.Age(v.Now, at)
 	}
 
 	codes := slices.Sorted(maps.Keys(reported.Details))
+
+	// The several checks about keys of the type aes are shown as one code, as in the causes.
 	if slices.ContainsFunc(codes, diagnose.AESKeyCheck) {
 		codes = append(slices.DeleteFunc(codes, diagnose.AESKeyCheck), diagnose.AESKeysCode)
 	}
@@ -155,7 +159,7 @@ func (v View) healthField(reported *cephv1.CephStatus) display.Field {
 
 // daemonFields returns the numbers of mons, OSDs and PGs that are in service.
 func (v View) daemonFields() (fields []display.Field) {
-	if !v.current() {
+	if !v.figuresAreCurrent() {
 		return nil
 	}
 

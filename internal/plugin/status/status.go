@@ -39,9 +39,9 @@ type View struct {
 	Pools []capacity.Pool         `json:"pools,omitempty"`
 	// Unreported is the number of OSDs that have not reported their size.
 	Unreported int `json:"unreportedOSDs,omitempty"`
-	// Problems are read errors.
+	// Problems are the errors of reads that have failed. What is wrong with the cluster is in Diagnosis.
 	Problems []string `json:"problems,omitempty"`
-	// OperatorDown means that nothing keeps the status current.
+	// OperatorDown means that the operator has no ready pod, so that the CephCluster's status may be out of date.
 	OperatorDown bool `json:"operatorDown,omitempty"`
 	// AllDevices and AllPools make Render list every device and every pool.
 	AllDevices bool `json:"-"`
@@ -57,7 +57,7 @@ func Read(ctx context.Context, p *plugin.Plugin, target plugin.Target) (View, er
 		return View{}, err
 	}
 
-	// Each half reads thousands of objects in a large cluster.
+	// Reading Kubernetes and diagnosing the cluster each take thousands of objects in a large cluster, so they run at once.
 	var view View
 	var reading sync.WaitGroup
 	reading.Go(func() { view = readKubernetes(ctx, p, cl.DeepCopy()) })

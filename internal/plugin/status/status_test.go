@@ -29,6 +29,9 @@ import (
 
 var update = flag.Bool("update", false, "update the golden files")
 
+var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
+
+// golden compares got with a file in testdata, which -update rewrites.
 func golden(t *testing.T, name, got string) {
 	t.Helper()
 	path := filepath.Join("testdata", name)
@@ -49,8 +52,8 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// diagnosis returns an answer with some OSDs that are down.
-func diagnosis(problems int) why.Answer {
+// answerWithDownOSDs returns an answer with some OSDs that are down.
+func answerWithDownOSDs(problems int) why.Answer {
 	a := why.Answer{State: why.Problem, Chain: &why.Finding{Subject: "CephCluster rook-ceph/rook-ceph", State: why.Problem}}
 	for id := range problems {
 		a.RootCauses = append(a.RootCauses, why.Finding{Subject: fmt.Sprint("osd.", id), Message: "down", Remedy: "start it"})
@@ -58,7 +61,8 @@ func diagnosis(problems int) why.Answer {
 	return a
 }
 
-func view() View {
+// sampleView returns the status of a cluster in the middle of an update, with one mon and one OSD down, and one failed read.
+func sampleView() View {
 	c := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: "rook-ceph", Generation: 4}}
 	c.Status = cephv1.ClusterStatus{
 		Phase: "Progressing", Message: "2 OSDs are being updated", ObservedGeneration: 3,
@@ -73,7 +77,7 @@ func view() View {
 		OSD:         &cephv1.OSDSummary{Up: 5, In: 6, Total: 6},
 	}
 	return View{
-		Cluster: c, Now: now, AllDevices: true, Diagnosis: diagnosis(1),
+		Cluster: c, Now: now, AllDevices: true, Diagnosis: answerWithDownOSDs(1),
 		Nodes: []NodeDevices{
 			{Node: "worker-1", Devices: []wire.Device{
 				{Path: "/dev/sda", Type: "disk", Size: 240 << 30, Reason: "Mounted", Message: "mounted at /"},
@@ -93,91 +97,117 @@ func view() View {
 }
 
 func TestRenderStatus(t *testing.T) {
-	var b bytes.Buffer
-	if err := view().Render(&b); err != nil {
+	var out bytes.Buffer
+	if err := sampleView().Render(&out); err != nil {
 		t.Fatal(err)
 	}
-	golden(t, "status.txt", b.String())
+	golden(t, "status.txt", out.String())
 }
 
+// With 100 nodes and 200 pools, the status only counts the disks and pools, and lists no device.
 func TestStatusOfALargeClusterFitsOneScreen(t *testing.T) {
-	v := view()
-	s := &v.Cluster.Status
+	const screenLines = 24
+
+	v := sampleView()
 	v.Problems = nil
-	v.Nodes = nil
 	v.AllDevices = false
-	s.CephStatus.Details = map[string]cephv1.CephHealthMessage{
+	v.Cluster.Status.CephStatus.Details = map[string]cephv1.CephHealthMessage{
 		"AUTH_INSECURE_CLIENT_KEY_TYPE": {}, "AUTH_INSECURE_KEYS_ALLOWED": {}, "AUTH_INSECURE_KEYS_CREATABLE": {},
 	}
 	v.Drivers = slices.Repeat(v.Drivers, 3)
 	v.Pools = slices.Repeat([]capacity.Pool{{Name: "p", Recovery: capacity.Recovery{Possible: true, Domains: 4, Needed: 3}}}, 200)
-	for range 100 {
+
+	// Each node has one OSD and one spare disk. Only the spare disk of the last node holds data.
+	v.Nodes = nil
+	for i := range 100 {
+		spare := wire.Device{Path: "/dev/sdc", Type: "disk", Size: 1 << 40, Reason: wire.NotSelected}
+		if i == 99 {
+			spare.Reason = wire.HasData
+		}
 		v.Nodes = append(v.Nodes, NodeDevices{Node: "n", Devices: []wire.Device{
-			{Path: "/dev/loop0", Reason: wire.NotSelected}, {Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
-			{Path: "/dev/sdb", Size: 1 << 40, Reason: wire.InUse}, {Path: "/dev/sdc", Type: "disk", Size: 1 << 40, Reason: wire.NotSelected},
+			{Path: "/dev/loop0", Reason: wire.NotSelected},
+			{Path: "/dev/sda", Size: 1 << 40, Reason: wire.Mounted},
+			{Path: "/dev/sdb", Size: 1 << 40, Reason: wire.InUse},
+			spare,
 		}})
 	}
-	v.Nodes[99].Devices[3].Reason = wire.HasData
-	var b strings.Builder
-	if err := v.Render(&b); err != nil {
+
+	var out strings.Builder
+	if err := v.Render(&out); err != nil {
 		t.Fatal(err)
 	}
-	for text, want := range map[string]bool{
-		"lists all 200": true, "restores all copies": true, "100 in use, 1 selected but not used, 99 blank but not selected": true, "/dev/": false,
-	} {
-		if strings.Contains(b.String(), text) != want || strings.Count(b.String(), "\n") > 24 {
-			t.Fatalf("%q is shown: %t, or there are over 24 lines:\n%s", text, !want, &b)
+
+	for _, want := range []string{"lists all 200", "restores all copies", "100 in use, 1 selected but not used, 99 blank but not selected"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("the status lacks %q:\n%s", want, &out)
 		}
+	}
+	if strings.Contains(out.String(), "/dev/") {
+		t.Errorf("the status names a device, want only counts:\n%s", &out)
+	}
+	if lines := strings.Count(out.String(), "\n"); lines > screenLines {
+		t.Errorf("the status has %d lines, want at most %d:\n%s", lines, screenLines, &out)
 	}
 }
 
+// While the operator is down or Ceph does not answer, the last reported figures may be out of date, and are left out.
 func TestStatusHidesWhatIsUnknown(t *testing.T) {
-	down, unreachable := view(), view()
-	down.OperatorDown, unreachable.Cluster.Status.CephStatus.Health = true, "HEALTH_UNKNOWN"
-	for _, v := range []View{down, unreachable} {
-		var b strings.Builder
-		shown := func(text string) bool { return strings.Contains(b.String(), text) }
-		if err := v.Render(&b); err != nil || shown("HEALTH_WARN") || shown("in quorum") || shown("Capacity") {
-			t.Errorf("%v:\n%s", err, &b)
+	operatorDown := sampleView()
+	operatorDown.OperatorDown = true
+
+	cephUnreachable := sampleView()
+	cephUnreachable.Cluster.Status.CephStatus.Health = "HEALTH_UNKNOWN"
+
+	for name, v := range map[string]View{"the operator is down": operatorDown, "Ceph is unreachable": cephUnreachable} {
+		var out strings.Builder
+		if err := v.Render(&out); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+
+		for _, outdated := range []string{"HEALTH_WARN", "in quorum", "Capacity"} {
+			if strings.Contains(out.String(), outdated) {
+				t.Errorf("%s: the status shows %q, want it left out:\n%s", name, outdated, &out)
+			}
 		}
 	}
 }
 
 // A write error is returned instead of truncating the output silently.
 func TestRenderFails(t *testing.T) {
-	for n := range 12 {
-		w := &failing{left: n}
-		if err := view().Render(w); !errors.Is(err, errFull) {
-			t.Errorf("after %d writes: %v", n, err)
+	for writes := range 12 {
+		if err := sampleView().Render(&failingWriter{writesLeft: writes}); !errors.Is(err, errFull) {
+			t.Errorf("with a failure after %d writes, Render returned %v, want %v", writes, err, errFull)
 		}
 	}
 }
 
 var errFull = errors.New("full")
 
-type failing struct{ left int }
+// failingWriter returns errFull once writesLeft writes have succeeded.
+type failingWriter struct{ writesLeft int }
 
-func (f *failing) Write(b []byte) (int, error) {
-	if f.left--; f.left < 0 {
+func (w *failingWriter) Write(text []byte) (int, error) {
+	w.writesLeft--
+	if w.writesLeft < 0 {
 		return 0, errFull
 	}
-	return len(b), nil
+	return len(text), nil
 }
 
 func TestStatusShowsAFewOfManyCauses(t *testing.T) {
-	v := view()
+	v := sampleView()
 	v.AllDevices = false
-	v.Diagnosis = diagnosis(500)
+	v.Diagnosis = answerWithDownOSDs(500)
 	v.Problems = slices.Repeat([]string{"unreadable"}, 1000)
 
-	var b strings.Builder
-	if err := v.Render(&b); err != nil || strings.Count(b.String(), "\n") > 30 || !strings.Contains(b.String(), "worst 3 of 500 causes") {
-		t.Errorf("want three causes and a count of the others in 30 lines: %v\n%.3000s", err, &b)
+	var out strings.Builder
+	if err := v.Render(&out); err != nil || strings.Count(out.String(), "\n") > 30 || !strings.Contains(out.String(), "worst 3 of 500 causes") {
+		t.Errorf("want three causes and a count of the others in 30 lines: %v\n%.3000s", err, &out)
 	}
 }
 
-var now = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
-
+// Read collects a node's device report and a replacement from the API server. "osd replace status" shows the same
+// replacement, as text and as JSON.
 func TestStatus(t *testing.T) {
 	w := plugintest.NewWorld(t)
 	devices, err := json.Marshal([]wire.Device{{Path: "/dev/sdb", Type: "disk", Size: 1 << 40, Reason: "HasData", Message: "it has an ext4 file system"}})
@@ -190,6 +220,7 @@ func TestStatus(t *testing.T) {
 		Data: map[string]string{"devices": string(devices)},
 	})
 	w.Report(cephv1.OSDReplacement{ID: 5, Phase: cephv1.OSDReplacementDraining, Progress: "1%"})
+
 	v, err := Read(t.Context(), w.Plugin, w.Target())
 	v.AllDevices = true
 	if err := plugintest.Show(w.Plugin, "")(v, err); err != nil {
@@ -198,17 +229,19 @@ func TestStatus(t *testing.T) {
 	for _, want := range []string{w.Namespace + "/rook-ceph", "the operator has not reconciled it", "osd.5: its replacement is under way, 1%",
 		"worker-1", "/dev/sdb", "1 TiB", "HasData", "it has an ext4 file system"} {
 		if !strings.Contains(w.Out.String(), want) {
-			t.Errorf("status is without %q:\n%s", want, w.Out.String())
+			t.Errorf("the status lacks %q:\n%s", want, w.Out.String())
 		}
 	}
+
 	w.Out.Reset()
 	if err := plugintest.Show(w.Plugin, "")(osd.ReplaceStatus(t.Context(), w.Plugin, w.Target())); err != nil || !strings.Contains(w.Out.String(), "osd.5") {
-		t.Errorf("%v: %s", err, w.Out.String())
+		t.Errorf("osd replace status returned %v and wrote %q, want it to name osd.5", err, w.Out.String())
 	}
+
 	w.Out.Reset()
 	var list []cephv1.OSDReplacement
 	err = errors.Join(plugintest.Show(w.Plugin, "json")(osd.ReplaceStatus(t.Context(), w.Plugin, w.Target())), json.Unmarshal(w.Out.Bytes(), &list))
 	if err != nil || len(list) != 1 || list[0].ID != 5 || list[0].Phase != cephv1.OSDReplacementDraining {
-		t.Errorf("%v: %s", err, w.Out.String())
+		t.Errorf("osd replace status -o json returned %v and wrote %s, want only osd.5, draining", err, w.Out.String())
 	}
 }

@@ -24,8 +24,8 @@ func settled(c *cephv1.CephCluster) bool {
 		!cephv1.IsConditionTrue(s.Conditions, names.ConditionProgressing)
 }
 
-// daemonMetadata lists the Deployments that may be in a rollout, with only their metadata. Once the
-// cluster is settled, that leaves out its own daemons, of which there may be thousands.
+// daemonMetadata lists the Deployments that may be in a rollout, with only their metadata. Once the CephCluster is settled,
+// it lists only the daemons of other resources, such as MDSs and gateways, because there may be thousands of OSDs.
 func daemonMetadata(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster) (all []*appsv1.Deployment, _ error) {
 	var apps []string
 	for _, d := range names.Daemons() {
@@ -51,7 +51,7 @@ func daemonMetadata(ctx context.Context, p *plugin.Plugin, c *cephv1.CephCluster
 	return all, nil
 }
 
-// firstPendingStage returns the first stage that is not done.
+// firstPendingStage returns the first stage that is not done. There must be one.
 func firstPendingStage(stages []rollout.Stage) rollout.Stage {
 	return stages[slices.IndexFunc(stages, func(s rollout.Stage) bool { return s.Left > 0 })]
 }

@@ -20,12 +20,13 @@ import (
 
 // poll is the state of the rollouts at one moment.
 type poll struct {
+	// done means that the cluster matches its spec, and that no daemon is being restarted.
 	done bool
 	// progress and timeLeft are set during an upgrade.
 	progress, timeLeft string
-	// state says what the operator is at. command, if set, explains a state that lasts.
+	// state says what the operator is doing or waiting for. command, if set, is what the user can run if that state lasts.
 	state, command string
-	// deployments is the number of Deployments that were read.
+	// deployments is the number of Deployments that were read. The interval between polls grows with it.
 	deployments int
 }
 
@@ -40,10 +41,10 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 		return poll{}, err
 	}
 
-	var restarted []string
+	var restarting []string
 	for _, d := range all {
 		if rollout.Stopped(d) && !kube.Skipped(d) {
-			restarted = append(restarted, d.Name)
+			restarting = append(restarting, d.Name)
 		}
 	}
 
@@ -53,24 +54,27 @@ func pollRollouts(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (
 		result.progress, result.timeLeft = upgradeLine(stages)
 	}
 
-	// The order of the cases matters. A settled CephCluster says nothing about the daemons of its other resources.
+	// The order of the cases matters. A settled CephCluster is not enough to be done, because the daemons of other
+	// resources, such as a CephFilesystem, may still be upgraded or restarted.
 	switch {
+	// An upgrade is under way, and only the daemons of another resource are left.
 	case stages != nil && settled(cluster):
 		kind := strings.ToLower(firstPendingStage(stages).Type.Row().OwnerKind)
 		result.state = "waiting for the daemons of a " + kind + "; if this lasts, run:"
 		result.command = "kubectl castellan -n " + cluster.Namespace + " why " + kind + "/NAME"
 	case stages != nil:
-		// The CephCluster's message names the daemon or the obstacle.
-	case settled(cluster) && len(restarted) == 0:
+		// An upgrade is under way. The state stays the CephCluster's message, which names the daemon or the obstacle.
+	case settled(cluster) && len(restarting) == 0:
 		result.done = true
 	case settled(cluster):
-		result.state = "waiting for the rollout of " + kit.Few(restarted) + " to end"
+		result.state = "waiting for the rollout of " + kit.Few(restarting) + " to end"
 	case cluster.Status.ObservedGeneration < cluster.Generation && cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionReady):
 		result.state = "the newest spec is not in effect yet"
 	}
 	return result, nil
 }
 
+// show writes the state if it has changed, and updates the line of progress.
 func (v poll) show(log *display.Log, namespace string) {
 	if log.Changed("state", v.state) {
 		page := log.Page()
@@ -100,6 +104,7 @@ func Watch(ctx context.Context, p *plugin.Plugin, target plugin.Target) error {
 		case latest.done, err != nil && first, apierrors.IsNotFound(err):
 			return cmp.Or(log.End(), err)
 		case err != nil:
+			// An empty hint keeps any part of the error from being shown as a remedy.
 			latest = poll{state: cephv1.WithHint("status unavailable: "+err.Error(), "")}
 		}
 
