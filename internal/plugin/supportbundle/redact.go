@@ -15,7 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// minLiteral is the length from which a secret is removed wherever it occurs. A shorter one would
+// minLiteral is the minimum length of a known secret that is removed wherever it occurs. A shorter one would
 // match ordinary words and numbers.
 const minLiteral = 6
 
@@ -26,13 +26,18 @@ const secretName = `(?i:passw(?:or)?d|passphrase|[_-]pass|[_-]pwd|bindpw|authtok
 
 var (
 	isSecretName = regexp.MustCompile(secretName + `$`)
-	// mayHoldSecret are the words without which no inText pattern matches. The patterns are slow.
+	// mayHoldSecret lists words of which every match of an inText pattern has one. The patterns are slow, so they run only on
+	// the lines with such a word.
 	mayHoldSecret = []string{"pass", "pw", "authtok", "psk", "secret", "token", "credential", "signature", "authorization", "key", "bearer", "://"}
 	// inText patterns match what precedes a secret as their first group, and then the secret.
 	inText = []*regexp.Regexp{
+		// The user and password in a URL.
 		regexp.MustCompile(`(://)[^/\s@"]*(?::[^\s"]*)?@`),
-		regexp.MustCompile(`(` + secretName + `\\*",\s*\\*"val(?:ue)?\\*":).*`), // a command in Ceph's audit log
+		// A command in Ceph's audit log, which has the name and the value of a setting as separate JSON fields.
+		regexp.MustCompile(`(` + secretName + `\\*",\s*\\*"val(?:ue)?\\*":).*`),
+		// name=value, name: value, --name value, and a bearer token.
 		regexp.MustCompile(`((?:` + secretName + `|--key|\.key)\\*["']?[ \t]*[=:]|--[\w-]*` + secretName + ` |(?i:bearer) ).*`),
+		// The commands that store a value in Ceph's key-value store or configuration.
 		regexp.MustCompile(`(config-key (?:set|put)|config set \S+ \S*` + secretName + ` ).*`),
 	}
 	// byShape patterns match cephx keys, base64-encoded JSON (peer tokens, JWTs), NVMe keys, Vault tokens
@@ -47,7 +52,8 @@ var (
 	}
 )
 
-// redactor removes secrets by name, by shape and, once it has learned them, by value.
+// redactor removes secrets in three ways: by the name of their setting, by their shape, and by their value. known holds the
+// values that it has learned from Secrets and from settings with a secret's name.
 type redactor struct{ known sets.Set[string] }
 
 // learnSecret learns a Secret's values, except those that the operator itself publishes.
@@ -108,7 +114,8 @@ func redactText(text string) string {
 	return redacted.String()
 }
 
-// redact removes the secrets from decoded JSON in place, and learns them. name is that of v.
+// redact removes the secrets from decoded JSON in place, learns them, and returns the result. name is the key, setting or
+// flag whose value v is, or "".
 func (r redactor) redact(name string, v any) any {
 	switch v := v.(type) {
 	case map[string]any:
@@ -116,6 +123,7 @@ func (r redactor) redact(name string, v any) any {
 		for key, value := range v {
 			text, _ := value.(string)
 			switch {
+			// The last applied manifest and binary data could hold a secret in a form that is not recognized.
 			case key == "managedFields" || key == "binaryData" || strings.Contains(key, "last-applied"):
 				delete(v, key)
 			case key == "value" && text != "" && r.known.Has(text):

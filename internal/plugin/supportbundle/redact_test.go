@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// PLANTED stands for a secret. The lines of the second list only resemble secrets.
 func TestRedactText(t *testing.T) {
 	for _, line := range []string{
 		"ldap_default_authtok = PLANTED", "DB_PASS=PLANTED", "MYSQL_PWD: PLANTED", "https://PLANTED@hooks/x",
@@ -12,12 +13,13 @@ func TestRedactText(t *testing.T) {
 		"saw DHHC-1:00:PLANTED+/=:", "saw NVMeTLSkey-1:01:PLANTED:", "saw hvs.PLANTED0123456789abcdef",
 	} {
 		if got := redactText(line); strings.Contains(got, "PLANTED") {
-			t.Error(got)
+			t.Errorf("redactText(%q) = %q, want the secret removed", line, got)
 		}
 	}
+
 	for _, line := range []string{"docker://quay.io/ceph/ceph@sha256:00", "ceph config set osd osd_max_scrubs 2", "bypass: true"} {
 		if got := redactText(line); got != line {
-			t.Error(got)
+			t.Errorf("redactText(%q) = %q, want it unchanged", line, got)
 		}
 	}
 }

@@ -43,9 +43,11 @@ const (
 	logTimeout = 20 * time.Second
 )
 
-// Options limits the logs: Tail lines per container, of at most Pods healthy and Pods troubled pods per app.
+// Options limits the logs.
 type Options struct {
+	// Tail is the number of lines per container.
 	Tail int64
+	// Pods is the number of healthy pods per value of the label app. As many troubled pods are included besides.
 	Pods int
 }
 
@@ -63,13 +65,16 @@ func (s Summary) Render(out io.Writer) error {
 	return err
 }
 
+// collector gathers the files of one bundle.
 type collector struct {
 	*plugin.Plugin
 	redactor
-	// documents are held back until all secrets have been learned.
+	// documents holds the JSON files by name. They are written only after all secrets have been learned.
 	documents map[string][]byte
 
-	mu       sync.Mutex
+	// mu guards archive and summary, because logs are collected in parallel.
+	mu sync.Mutex
+	// replacer removes the learned secrets. It is set before the first file is written.
 	replacer *strings.Replacer
 	archive  *tar.Writer
 	summary  Summary
@@ -92,29 +97,30 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 
 	// The Secrets come first, because the bundle must not be written without knowing their values.
 	for _, namespace := range namespaces {
-		if err := c.secrets(ctx, namespace); err != nil {
+		if err := c.learnSecrets(ctx, namespace); err != nil {
 			return Summary{}, plugin.Explain(err, "reading the Secrets of namespace "+namespace+", to keep their values out of the bundle")
 		}
 	}
 
 	p.Progress("Collecting Kubernetes objects")
-	c.objects(ctx, namespaces)
+	c.collectObjects(ctx, namespaces)
 	p.Progress("Collecting Ceph's state")
-	c.ceph(ctx, cl.Namespace)
+	c.collectCeph(ctx, cl.Namespace)
 	answer, err := why.Ask(ctx, p, plugin.Target{Namespace: cl.Namespace, Explicit: true, Name: cl.Name}, "cluster")
-	c.document("why.json", answer, err)
+	c.addDocument("why.json", answer, err)
 
 	// All secrets have been learned by now, so the logs and the documents can go into the archive.
 	c.replacer = c.literals()
 	for _, namespace := range namespaces {
-		if err := c.logs(ctx, namespace, opt); err != nil {
+		if err := c.collectLogs(ctx, namespace, opt); err != nil {
 			return Summary{}, err
 		}
 	}
 
+	// summary.json is among the documents, so they are counted before they are written.
 	c.summary.Files += len(c.documents) + 1
 	summary := c.summary
-	c.document("summary.json", summary, nil)
+	c.addDocument("summary.json", summary, nil)
 
 	for _, name := range slices.Sorted(maps.Keys(c.documents)) {
 		if err := c.write(name, string(c.documents[name])); err != nil {
@@ -124,7 +130,7 @@ func Write(ctx context.Context, p *plugin.Plugin, cl *cephv1.CephCluster, out io
 	return summary, errors.Join(ctx.Err(), c.archive.Close(), compressed.Close())
 }
 
-// write is the only way into the archive.
+// write adds a file to the archive, without the secrets that were learned. No other function writes to the archive.
 func (c *collector) write(name, content string) error {
 	content = c.replacer.Replace(content)
 
@@ -139,14 +145,15 @@ func (c *collector) write(name, content string) error {
 	return err
 }
 
-func (c *collector) missing(name string, err error) {
+// recordMissing records in the summary that a file could not be collected.
+func (c *collector) recordMissing(name string, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.summary.Missing = append(c.summary.Missing, name+": "+err.Error())
 }
 
-// document adds v as redacted JSON, or records err.
-func (c *collector) document(name string, v any, err error) {
+// addDocument adds v as redacted JSON, or records err.
+func (c *collector) addDocument(name string, v any, err error) {
 	var data []byte
 	var decoded any
 	if err == nil {
@@ -161,11 +168,12 @@ func (c *collector) document(name string, v any, err error) {
 		c.documents[name], err = json.MarshalIndent(c.redact("", decoded), "", "  ")
 	}
 	if err != nil {
-		c.missing(name, err)
+		c.recordMissing(name, err)
 	}
 }
 
-func (c *collector) secrets(ctx context.Context, namespace string) error {
+// learnSecrets learns the values of a namespace's Secrets, and adds a document with only their names and keys.
+func (c *collector) learnSecrets(ctx context.Context, namespace string) error {
 	var list corev1.SecretList
 	if err := c.Client.List(ctx, &list, client.InNamespace(namespace)); err != nil {
 		return err
@@ -176,7 +184,7 @@ func (c *collector) secrets(ctx context.Context, namespace string) error {
 		c.learnSecret(&list.Items[i])
 		keys[list.Items[i].Name] = slices.Sorted(maps.Keys(list.Items[i].Data))
 	}
-	c.document(path.Join("objects", namespace, "secret-names.json"), keys, nil)
+	c.addDocument(path.Join("objects", namespace, "secret-names.json"), keys, nil)
 	return nil
 }
 
@@ -187,36 +195,39 @@ func kinds(apiVersion string, names ...string) (all []schema.GroupVersionKind) {
 	return all
 }
 
-func (c *collector) objects(ctx context.Context, namespaces []string) {
+// collectObjects adds the cluster-scoped objects that concern storage, the objects in namespaces, and the buckets and bucket claims
+// of all namespaces.
+func (c *collector) collectObjects(ctx context.Context, namespaces []string) {
 	for _, gvk := range slices.Concat(kinds("v1", "Node", "PersistentVolume"), kinds("storage.k8s.io/v1", "StorageClass", "CSIDriver", "VolumeAttachment")) {
-		c.list(ctx, gvk, "")
+		c.collectKind(ctx, gvk, "")
 	}
 
 	for _, gvk := range slices.Concat(plugin.OwnKinds(c.Client.Scheme()), kinds("v1", "Pod", "Service", "ConfigMap", "PersistentVolumeClaim", "Event"),
 		kinds("apps/v1", "Deployment", "DaemonSet"), kinds("batch/v1", "Job", "CronJob"), kinds("policy/v1", "PodDisruptionBudget"),
 		kinds("discovery.k8s.io/v1", "EndpointSlice"), kinds("networking.k8s.io/v1", "NetworkPolicy")) {
 		if gvk.Group == "objectbucket.io" {
-			c.list(ctx, gvk, "")
+			c.collectKind(ctx, gvk, "")
 			continue
 		}
 		for _, namespace := range namespaces {
-			c.list(ctx, gvk, namespace)
+			c.collectKind(ctx, gvk, namespace)
 		}
 	}
 }
 
-func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, namespace string) {
+// collectKind adds a document for each relevant object of a kind. A namespace of "" stands for all.
+func (c *collector) collectKind(ctx context.Context, gvk schema.GroupVersionKind, namespace string) {
 	for next := ""; ; {
 		page := &unstructured.UnstructuredList{}
 		page.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
 		err := c.Client.List(ctx, page, client.InNamespace(namespace), client.Limit(pageSize), client.Continue(next))
 		if err != nil && !meta.IsNoMatchError(err) {
-			c.missing(path.Join("objects", namespace, gvk.Kind), err)
+			c.recordMissing(path.Join("objects", namespace, gvk.Kind), err)
 		}
 
 		for _, obj := range page.Items {
 			if relevant(gvk.Kind, obj) {
-				c.document(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
+				c.addDocument(path.Join("objects", obj.GetNamespace(), gvk.Kind, obj.GetName()+".json"), obj.Object, nil)
 			}
 		}
 
@@ -227,29 +238,33 @@ func (c *collector) list(ctx context.Context, gvk schema.GroupVersionKind, names
 	}
 }
 
-// relevant leaves out other software's volumes and configuration, whose secrets may have any form.
+// relevant reports whether an object belongs in the bundle. It leaves out other software's volumes and configuration, whose
+// secrets may have any form.
 func relevant(kind string, obj unstructured.Unstructured) bool {
-	field, ok := map[string]string{
+	// For these kinds, one field shows whose object it is.
+	field, filtered := map[string]string{
 		"PersistentVolume": "spec.csi.driver", "VolumeAttachment": "spec.attacher", "StorageClass": "provisioner", "ConfigMap": "metadata.name",
 	}[kind]
 	value := fieldpath.String(&obj, strings.Split(field, ".")...)
-	return !ok || slices.ContainsFunc([]string{"ceph", "rook", "castellan", "local-device-"}, func(word string) bool { return strings.Contains(value, word) })
+	ourWords := []string{"ceph", "rook", "castellan", "local-device-"}
+	return !filtered || slices.ContainsFunc(ourWords, func(word string) bool { return strings.Contains(value, word) })
 }
 
-func (c *collector) ceph(ctx context.Context, namespace string) {
+// collectCeph adds the output of Ceph's diagnostic commands. It stops when a daemon does not answer.
+func (c *collector) collectCeph(ctx context.Context, namespace string) {
 	operator, err := c.Connect(ctx, namespace)
 	if err != nil {
-		c.missing("ceph", err)
+		c.recordMissing("ceph", err)
 		return
 	}
 	defer operator.Close()
 
-	query := func(to ceph.Target, cmd ceph.Command) bool {
+	query := func(to ceph.Target, cmd ceph.Command) (reachable bool) {
 		name := "ceph/" + strings.ReplaceAll(cmd.Prefix, " ", "-") + ".json"
 		reply, err := ceph.Do(ctx, operator.Ceph(namespace), to, cmd)
-		c.document(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err)
+		c.addDocument(name, json.RawMessage(ceph.StandardJSON(reply.Out)), err)
 		if ceph.Unreachable(err) {
-			c.missing("ceph", fmt.Errorf("the remaining commands were skipped because no %s answers", to))
+			c.recordMissing("ceph", fmt.Errorf("the remaining commands were skipped because no %s answers", to))
 			return false
 		}
 		return true
@@ -268,11 +283,11 @@ func (c *collector) ceph(ctx context.Context, namespace string) {
 	}
 }
 
-// logs fails only if the archive cannot be written.
-func (c *collector) logs(ctx context.Context, namespace string, opt Options) error {
+// collectLogs adds the logs of the Ceph pods in a namespace. It fails only if the archive cannot be written.
+func (c *collector) collectLogs(ctx context.Context, namespace string, opt Options) error {
 	var pods corev1.PodList
 	if err := c.Client.List(ctx, &pods, client.InNamespace(namespace)); err != nil {
-		c.missing("logs/"+namespace, err)
+		c.recordMissing("logs/"+namespace, err)
 	}
 
 	c.Progress("Collecting logs in namespace %s", namespace)
@@ -295,24 +310,26 @@ func (c *collector) logs(ctx context.Context, namespace string, opt Options) err
 		seen[app+health]++
 		if seen[app+health] > opt.Pods {
 			if seen[app+health] == opt.Pods+1 {
-				c.missing("logs/"+namespace, fmt.Errorf("only %d %s pods of %s are included; see --pods", opt.Pods, health, app))
+				c.recordMissing("logs/"+namespace, fmt.Errorf("only %d %s pods of %s are included; see --pods", opt.Pods, health, app))
 			}
 			continue
 		}
 
 		for _, s := range containers {
+			const currentRun, previousRun = false, true
 			if s.State.Waiting == nil {
-				group.Go(func() error { return c.log(ctx, pod, s.Name, false, opt.Tail) })
+				group.Go(func() error { return c.collectLog(ctx, pod, s.Name, currentRun, opt.Tail) })
 			}
 			if s.LastTerminationState.Terminated != nil {
-				group.Go(func() error { return c.log(ctx, pod, s.Name, true, opt.Tail) })
+				group.Go(func() error { return c.collectLog(ctx, pod, s.Name, previousRun, opt.Tail) })
 			}
 		}
 	}
 	return group.Wait()
 }
 
-func (c *collector) log(ctx context.Context, pod *corev1.Pod, container string, previous bool, tail int64) error {
+// collectLog adds the log of a container's current or previous run. It fails only if the archive cannot be written.
+func (c *collector) collectLog(ctx context.Context, pod *corev1.Pod, container string, previous bool, tail int64) error {
 	ctx, cancel := context.WithTimeout(ctx, logTimeout)
 	defer cancel()
 
@@ -329,7 +346,7 @@ func (c *collector) log(ctx context.Context, pod *corev1.Pod, container string, 
 		_ = stream.Close()
 	}
 	if err != nil {
-		c.missing(name, err) // a partial log could end within a secret
+		c.recordMissing(name, err) // a partial log could end within a secret
 		return nil
 	}
 	return c.write(name, redactText(c.replacer.Replace(string(text))))
