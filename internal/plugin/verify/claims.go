@@ -30,7 +30,8 @@ const (
 	expandedSize = 2 * initialSize
 )
 
-// await reads obj until done returns true. goal completes "waiting for KIND NAME". subject is what "why" explains on a timeout.
+// await reads obj again and again until done returns true. goal completes the progress message "waiting for KIND NAME", such
+// as "to be bound". subject is what "why" is asked about after a timeout, such as "pvc/data".
 func (r *run) await(ctx context.Context, obj client.Object, goal, subject string, done func() bool) error {
 	what := kit.KindOf(obj) + " " + obj.GetName() + " " + goal
 
@@ -75,6 +76,7 @@ func (r *run) blocker(ctx context.Context, obj client.Object) string {
 	return plugin.LastWarning(events)
 }
 
+// createBucket creates the bucket claim, and waits until it is bound.
 func (c *classRun) createBucket(ctx context.Context) error {
 	claim := &bucketv1alpha1.ObjectBucketClaim{ObjectMeta: c.inNamespace(c.claim)}
 	claim.Spec.StorageClassName = c.temporary.Name
@@ -86,7 +88,8 @@ func (c *classRun) createBucket(ctx context.Context) error {
 	return c.await(ctx, claim, "to be bound", "obc/"+claim.Name, func() bool { return claim.Status.Phase == bucketv1alpha1.ObjectBucketClaimBound })
 }
 
-// createPVC creates a PVC and waits until it is bound, unless that takes a pod. snapshot may be nil.
+// createPVC creates a PVC, which is restored from snapshot unless that is nil. It waits until the PVC is bound, unless the
+// class binds only once a pod uses the PVC.
 func (c *classRun) createPVC(ctx context.Context, name string, class *storagev1.StorageClass, snapshot *unstructured.Unstructured) error {
 	mode := corev1.ReadWriteOnce
 	if driver := volumes.DriverOf(c.class.Provisioner); driver == volumes.CephFS || driver == volumes.NFS {
@@ -181,7 +184,7 @@ func (c *classRun) restoreSnapshot(ctx context.Context, claim string) error {
 	}}
 	class.SetGroupVersionKind(snapshotKind("VolumeSnapshotClass"))
 	class.SetName(c.copyName(c.class.Name))
-	c.own(class)
+	c.markAsCopy(class)
 	if err := c.create(ctx, class); err != nil {
 		return err
 	}

@@ -31,9 +31,9 @@ const (
 type classRun struct {
 	*run
 	class *storagev1.StorageClass
-	// temporary is the copy of class, once it exists.
+	// temporary is the run's copy of class, with the policy Delete. It is nil until createFirstClaim has created it.
 	temporary *storagev1.StorageClass
-	// claim is the name of its first PVC or bucket claim, and begins the names of its other objects.
+	// claim is the name of the first PVC or bucket claim. The names of the pods and of further PVCs begin with it.
 	claim string
 }
 
@@ -43,11 +43,13 @@ func (r *run) newClassRun(index int, class *storagev1.StorageClass) *classRun {
 	return &classRun{run: r, class: class, claim: fmt.Sprintf("%s-%d", short, index)}
 }
 
+// step runs one check of the class, and returns its result.
 func (c *classRun) step(ctx context.Context, name string, do func(*Check) error) Check {
 	return c.measure(ctx, Check{Class: c.class.Name, Name: name}, do)
 }
 
-// check returns the checks of the class. It leaves out those that need an earlier one that has failed.
+// check runs the checks of the class, and returns their results. It leaves out a check if an earlier one that it needs has
+// failed.
 func (c *classRun) check(ctx context.Context) []Check {
 	created := c.step(ctx, "create", func(*Check) error { return c.createFirstClaim(ctx) })
 	if created.Result != Passed {
@@ -67,6 +69,9 @@ func (c *classRun) reasonToSkip() skip {
 	if isBucketClass(c.class) && parameters["bucketName"] != "" {
 		return "the class names an existing bucket, which is not touched"
 	}
+
+	// A Secret whose name or namespace is a template, such as ${pvc.namespace}, does not exist for the run's PVCs. Without
+	// the suffix "space", the key of a Secret's namespace is the key of its name.
 	for _, key := range slices.Sorted(maps.Keys(parameters)) {
 		ofSecret := volumes.NamesSecret(strings.TrimSuffix(key, "space"))
 		if ofSecret && strings.Contains(parameters[key], "${") {
@@ -75,6 +80,7 @@ func (c *classRun) reasonToSkip() skip {
 	}
 
 	switch {
+	// The remaining reasons do not apply to a class that the user has named.
 	case slices.Contains(c.Classes, c.class.Name):
 		return ""
 	case !refersTo(c.class, c.clusterNamespace):
@@ -85,7 +91,7 @@ func (c *classRun) reasonToSkip() skip {
 	return ""
 }
 
-// refersTo reports whether a class is one of the CephCluster in a namespace.
+// refersTo reports whether a class stores its data in the CephCluster of a namespace.
 func refersTo(class *storagev1.StorageClass, namespace string) bool {
 	if isBucketClass(class) {
 		prefix := strings.TrimSuffix(strings.TrimSuffix(class.Provisioner, names.BucketProvisioner), ".")
@@ -94,6 +100,8 @@ func refersTo(class *storagev1.StorageClass, namespace string) bool {
 	return volumes.RefersTo(class.Parameters, namespace)
 }
 
+// copyClass creates a copy of the class that has the policy Delete, and is deleted with the run's namespace. suffix ends its
+// name.
 func (c *classRun) copyClass(ctx context.Context, suffix string, mode *storagev1.VolumeBindingMode) (*storagev1.StorageClass, error) {
 	temporary := &storagev1.StorageClass{
 		Provisioner:          c.class.Provisioner,
@@ -105,7 +113,7 @@ func (c *classRun) copyClass(ctx context.Context, suffix string, mode *storagev1
 		AllowedTopologies:    c.class.AllowedTopologies,
 	}
 	temporary.Name = c.copyName(c.class.Name + suffix)
-	c.own(temporary)
+	c.markAsCopy(temporary)
 	return temporary, c.create(ctx, temporary)
 }
 
@@ -125,7 +133,8 @@ func (c *classRun) createFirstClaim(ctx context.Context) (err error) {
 	return c.createPVC(ctx, c.claim, c.temporary, nil)
 }
 
-// checkData writes to the first claim, and reads the data back in each way.
+// checkData writes to the first claim and reads the data back: on another node and, for a PVC, after an expansion and from a
+// restored snapshot.
 func (c *classRun) checkData(ctx context.Context) []Check {
 	written := c.step(ctx, "write", func(check *Check) error {
 		return c.runPod(ctx, check, job{name: "write", claim: c.claim, flag: "--write"})
@@ -158,15 +167,16 @@ func (c *classRun) checkData(ctx context.Context) []Check {
 	return []Check{written, read, expanded, restored}
 }
 
-// checkAllNodes uses the class on each node. Each gets its own volume, which a broken node cannot keep from the others.
+// checkAllNodes uses the class on each node. Each node gets its own volume, so that a node that fails to release one does not
+// hold up the others.
 func (c *classRun) checkAllNodes(ctx context.Context) []Check {
 	// This mode places each volume in the topology of its node.
 	class, classErr := c.copyClass(ctx, perNodeSuffix, new(storagev1.VolumeBindingWaitForFirstConsumer))
 	var passed, failed atomic.Int32
-	return each(c.nodes, func(i int) []Check {
+	return checkInParallel(c.nodes, func(i int) []Check {
 		n := c.nodes[i]
 		check := c.measure(ctx, Check{Class: c.class.Name, Name: "use on node", Node: n.Name}, func(check *Check) error {
-			switch reason := n.unsuitable(c.class); {
+			switch reason := n.reasonToSkip(c.class); {
 			case reason != "":
 				return reason
 			case passed.Load() == 0 && failed.Load() >= maxFailedNodes:
@@ -187,6 +197,7 @@ func (c *classRun) checkAllNodes(ctx context.Context) []Check {
 	})
 }
 
+// useOnNode runs a job on its node: with the existing bucket, or with a new PVC of class.
 func (c *classRun) useOnNode(ctx context.Context, check *Check, class *storagev1.StorageClass, j job) error {
 	if isBucketClass(class) {
 		j.claim = c.claim

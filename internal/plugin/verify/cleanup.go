@@ -36,6 +36,8 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 			return fmt.Errorf("%w. Run kubectl delete namespace %s", err, r.namespace.Name)
 		}
 
+		// Wait until the namespace is gone or empty, and then until its volumes are gone too. namespace remains set if it is
+		// empty and cannot be removed.
 		var namespace *corev1.Namespace
 		err = r.Await(ctx, func(ctx context.Context) (_ string, err error) {
 			namespace, err = kube.Lookup[corev1.Namespace](ctx, r.Client, client.ObjectKeyFromObject(r.namespace))
@@ -59,7 +61,8 @@ func (r *run) cleanUp(ctx context.Context, interrupted bool) Check {
 	})
 }
 
-// retrying turns an error into something to wait for, because giving up would leave objects behind.
+// retrying adapts a result for Await: it turns an error into something to wait for, because giving up would leave objects
+// behind.
 func retrying(pending string, err error) (string, error) {
 	if err != nil {
 		return "the API server: " + err.Error(), nil
@@ -111,7 +114,8 @@ func discoveryFailure(namespace *corev1.Namespace) string {
 	return failure
 }
 
-// removeRest returns the volumes of the emptied namespace that still exist. Once there are none, it deletes the copies of classes.
+// removeRest names the PersistentVolumes of the emptied namespace that still exist, as something to wait for. Once there are
+// none, it deletes the copies of classes and returns "".
 func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 	var volumes []string
 	err := kube.Each(ctx, r.Client, &corev1.PersistentVolumeList{}, func(pv *corev1.PersistentVolume) {
@@ -125,6 +129,8 @@ func (r *run) removeRest(ctx context.Context) (pending string, _ error) {
 	return "", errors.Join(r.deleteCopies(ctx, &storagev1.StorageClassList{}), r.deleteCopies(ctx, snapshotClassList()))
 }
 
+// deleteCopies deletes this run's copies of the classes of one kind. The copies of other runs have the same label, and
+// another owner.
 func (r *run) deleteCopies(ctx context.Context, list client.ObjectList) error {
 	if err := r.Client.List(ctx, list, client.MatchingLabels{appLabel: app}); err != nil && !meta.IsNoMatchError(err) {
 		return err

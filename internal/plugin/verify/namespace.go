@@ -20,7 +20,7 @@ const (
 	app      = "castellan-verify"
 )
 
-// image is how a pod gets castellan-node.
+// image is the container image with castellan-node, which the pods of the checks run, and what is needed to pull it.
 type image struct {
 	name        string
 	pullPolicy  corev1.PullPolicy
@@ -29,7 +29,8 @@ type image struct {
 
 // readImage returns the image that the operator gives its own pods. The operator need not be running.
 func readImage(ctx context.Context, p *plugin.Plugin, target plugin.Target) (image, error) {
-	// The pod has the pull secrets of its ServiceAccount, which the Deployment lacks.
+	// This reads the operator's pod instead of its Deployment, because only the pod has the pull secrets of its
+	// ServiceAccount.
 	pod, err := p.NewestOperatorPod(ctx, target)
 	if err != nil {
 		return image{}, err
@@ -74,15 +75,15 @@ func (r *run) inNamespace(name string) metav1.ObjectMeta {
 // copyName returns the name of the run's copy of a class.
 func (r *run) copyName(original string) string { return r.namespace.Name + "-" + original }
 
-// own labels a copy of a class, and has Kubernetes delete it with the run's namespace.
-func (r *run) own(class client.Object) {
+// markAsCopy labels a copy of a class, and has Kubernetes delete it with the run's namespace.
+func (r *run) markAsCopy(class client.Object) {
 	class.SetLabels(map[string]string{appLabel: app})
 	class.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "v1", Kind: "Namespace", Name: r.namespace.Name, UID: r.namespace.UID}})
 }
 
 // fillNamespace creates what every pod needs.
 func (r *run) fillNamespace(ctx context.Context) error {
-	// Kubernetes creates this too, but refuses pods until then.
+	// Kubernetes would create the default ServiceAccount by itself, but refuses pods until it has.
 	objects := []client.Object{&corev1.ServiceAccount{ObjectMeta: r.inNamespace("default")}}
 	for _, secret := range r.image.pullSecrets {
 		objects = append(objects, &corev1.Secret{ObjectMeta: r.inNamespace(pullSecretName(secret)), Type: secret.Type, Data: secret.Data})

@@ -53,9 +53,9 @@ func (n node) hasDriver(class *storagev1.StorageClass) bool {
 	return isBucketClass(class) || slices.Contains(n.drivers, class.Provisioner)
 }
 
-// unsuitable returns why a class is not expected to work on the node, or "". An untainted node without the driver
-// is expected to: applications are scheduled there, and never start.
-func (n node) unsuitable(class *storagev1.StorageClass) skip {
+// reasonToSkip returns why a class is not expected to work on the node, or "". An untainted node without the driver is not
+// skipped, so that it fails the check: applications are scheduled there, and then never start.
+func (n node) reasonToSkip(class *storagev1.StorageClass) skip {
 	switch {
 	case cmp.Or(n.Labels[corev1.LabelOSStable], "linux") != "linux":
 		return "the node does not run Linux"
@@ -87,7 +87,7 @@ func usableNodes(nodes []node, class *storagev1.StorageClass) []string {
 	var untainted, tainted, withoutDriver []string
 	for _, n := range nodes {
 		switch {
-		case n.unsuitable(class) != "":
+		case n.reasonToSkip(class) != "":
 			continue
 		case !n.hasDriver(class):
 			withoutDriver = append(withoutDriver, n.Name)

@@ -16,19 +16,22 @@ import (
 
 const (
 	mountPath = "/data"
-	// user is that of Castellan's images.
+	// user is the ID of the user and group in Castellan's images.
 	user int64 = 167
 )
 
 // job is one run of "castellan-node verify".
 type job struct {
+	// name ends the name of the pod.
 	name string
 	// claim is a PVC or a bucket claim.
 	claim string
-	// flag may be "".
+	// flag is an argument of that command, such as --write, or "".
 	flag string
-	// node is the only node to use. If it is "", the scheduler chooses one, if possible other than avoid.
-	node, avoid string
+	// node is the only node to use. If it is "", the scheduler chooses one.
+	node string
+	// avoid is a node that the scheduler should not choose if there is another, or "".
+	avoid string
 }
 
 // runPod runs a job, records its node in check, and returns its error.
@@ -53,7 +56,7 @@ func (c *classRun) runPod(ctx context.Context, check *Check, j job) error {
 	}
 
 	if pod.Status.Phase == corev1.PodSucceeded {
-		// Its PVC cannot be deleted before it is. If this fails, the cleanup deletes it.
+		// The pod is deleted now, because its PVC cannot be deleted while it exists. If this fails, the cleanup deletes it.
 		_ = c.Client.Delete(ctx, pod)
 		return nil
 	}
@@ -65,6 +68,7 @@ func (c *classRun) runPod(ctx context.Context, check *Check, j job) error {
 	return failure{fmt.Errorf("pod %s failed: %s", pod.Name, exitMessage(pod)), subject}
 }
 
+// exitMessage returns why a pod has failed.
 func exitMessage(pod *corev1.Pod) string {
 	for _, status := range pod.Status.ContainerStatuses {
 		if ended := status.State.Terminated; ended != nil {

@@ -41,10 +41,10 @@ type run struct {
 	*plugin.Plugin
 	Options
 	target plugin.Target
-	// clusterNamespace is that of the CephCluster.
+	// clusterNamespace is the namespace of the CephCluster.
 	clusterNamespace string
 
-	// namespace holds all namespaced objects of the run, and owns the others.
+	// namespace is the temporary namespace. It holds the run's PVCs and pods, and owns the copies of classes.
 	namespace *corev1.Namespace
 	image     image
 	nodes     []node
@@ -66,7 +66,8 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, opt Option
 	r.namespace = newNamespace(strings.ToLower(rand.Text()[:5]))
 	p.Progress("Checking %d StorageClass(es) in the temporary namespace %s", len(classes), r.namespace.Name)
 
-	// A request that Ctrl-C cancels could still create the namespace.
+	// Ctrl-C must not cancel this request, because the API server might still create the namespace, and nothing would delete
+	// it.
 	if err := p.Client.Create(context.WithoutCancel(ctx), r.namespace); err != nil {
 		return Report{}, plugin.Explain(err, "creating namespace "+r.namespace.Name)
 	}
@@ -75,7 +76,7 @@ func Run(ctx context.Context, p *plugin.Plugin, target plugin.Target, opt Option
 	if err := r.fillNamespace(ctx); err != nil {
 		report.Checks = []Check{{Name: "set up", Result: Failed, Message: err.Error()}}
 	} else {
-		report.Checks = each(classes, func(i int) []Check { return r.newClassRun(i, &classes[i]).check(ctx) })
+		report.Checks = checkInParallel(classes, func(i int) []Check { return r.newClassRun(i, &classes[i]).check(ctx) })
 	}
 
 	report.Interrupted = ctx.Err() != nil
@@ -116,6 +117,8 @@ func (r *run) prepare(ctx context.Context) ([]storagev1.StorageClass, error) {
 	return classes, r.mentionOtherRuns(ctx)
 }
 
+// selectClasses returns the classes with a provisioner of Ceph that are in names, or all of them if names is empty. It leaves
+// out the copies that a run has made.
 func selectClasses(all []storagev1.StorageClass, names []string) ([]storagev1.StorageClass, error) {
 	var selected []storagev1.StorageClass
 	missing := slices.Clone(names)
@@ -152,8 +155,8 @@ func (r *run) mentionOtherRuns(ctx context.Context) error {
 	return nil
 }
 
-// each runs the checks of several items in parallel, and returns them in the order of the items.
-func each[T any](items []T, check func(i int) []Check) []Check {
+// checkInParallel runs the checks of several items in parallel, and returns them in the order of the items.
+func checkInParallel[T any](items []T, check func(i int) []Check) []Check {
 	checks := make([][]Check, len(items))
 	var group errgroup.Group
 	group.SetLimit(parallel)
@@ -179,7 +182,8 @@ type skip string
 // Error implements error.
 func (s skip) Error() string { return string(s) }
 
-// measure runs one check and adds its result. do may set its Node and, if it passes, a Message.
+// measure runs do, and returns check with the result and the duration. If do fails, it asks "why" for the causes. do may set
+// the Node of the check and, if it passes, a Message.
 func (r *run) measure(ctx context.Context, check Check, do func(*Check) error) Check {
 	if ctx.Err() != nil {
 		check.Result = Skipped
@@ -211,7 +215,8 @@ func (r *run) measure(ctx context.Context, check Check, do func(*Check) error) C
 	return check
 }
 
-// explain returns the root causes outside the run, and the notes. What is wrong with its own objects is in the check's message.
+// explain asks "why" about a subject, and returns the root causes and the notes. It leaves out the causes about the run's own
+// objects, because the check's message says what is wrong with those.
 func (r *run) explain(ctx context.Context, subject string) (causes []why.Finding, notes []string) {
 	r.explaining.Lock()
 	defer r.explaining.Unlock()
@@ -225,6 +230,7 @@ func (r *run) explain(ctx context.Context, subject string) (causes []why.Finding
 		if strings.Contains(cause.Subject, r.namespace.Name+"/") {
 			continue
 		}
+		// A cause names the original of a class, because its copy is about to be deleted.
 		cause.Subject = strings.TrimSuffix(strings.Replace(cause.Subject, r.copyName(""), "", 1), perNodeSuffix)
 		causes = append(causes, cause)
 	}
