@@ -18,17 +18,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
-// journalLayout says how CSI's journal records volumes, or snapshots. Each has an object named prefix+UUID, whose
-// requestKey holds the name under which Kubernetes requested it. The directory object has a key prefix+request for each.
-type journalLayout struct{ prefix, directory, requestKey string }
+// journalLayout says how CSI's journal records volumes, or snapshots. The journal is a set of RADOS objects with omap keys
+// in the filesystem's metadata pool. It maps the name under which Kubernetes has requested a volume, such as pvc-<UID>, to
+// the UUID in the name of its subvolume.
+type journalLayout struct {
+	// prefix, followed by the UUID, is the name of the object that describes one volume.
+	prefix string
+	// directory is the object that lists all volumes. Each key is prefix, followed by the name of a request.
+	directory string
+	// requestKey is the key in a volume's object that holds the name of its request.
+	requestKey string
+}
 
 var (
 	volumeJournal   = journalLayout{prefix: "csi.volume.", directory: "csi.volumes.default", requestKey: "csi.volname"}
 	snapshotJournal = journalLayout{prefix: "csi.snap.", directory: "csi.snaps.default", requestKey: "csi.snapname"}
 )
 
-// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. The journal
-// entry is removed last, so that an interrupted deletion can be repeated.
+// Delete removes a stale subvolume or, if snapshot is not "", an orphaned snapshot of it. confirm is the value of --confirm,
+// or "" to prompt. The journal entry is removed last, so that an interrupted deletion can be repeated.
 func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string) (none plugin.Outcome, _ error) {
 	if len(c.filesystems) > 1 {
 		return none, errors.New("there are several filesystems: name one with --filesystem")
@@ -63,7 +71,7 @@ func (c *CephFS) Delete(ctx context.Context, subvolume, snapshot, confirm string
 		return none, err
 	}
 
-	// The prompt may have been open for long.
+	// The prompt may have been open for long, and something may have begun to use the data meanwhile.
 	if confirm == "" {
 		if err := c.checkUnused(ctx, entry, request); err != nil {
 			return none, err
@@ -106,7 +114,8 @@ func (c *CephFS) checkJournal(ctx context.Context, e Entry, object string) error
 	return nil
 }
 
-// checkGroup fails if e's subvolume is in another group. A wrong group does the same harm as a wrong name; see checkJournal.
+// checkGroup fails if e's subvolume is in another group. Ceph would report success for its removal from the wrong group, and
+// Delete would then remove only the journal entry.
 func (c *CephFS) checkGroup(ctx context.Context, e Entry) error {
 	groups, err := fs.Groups(ctx, c.ceph, e.Filesystem)
 	if err != nil {
@@ -153,7 +162,8 @@ func (c *CephFS) checkUnused(ctx context.Context, entry Entry, request string) e
 	return c.checkUnmounted(ctx, entry)
 }
 
-// checkConsumers fails if the cluster is shared and no other consumer was named.
+// checkConsumers fails if other Kubernetes clusters may use the storage, and the user has named none of them. Their
+// PersistentVolumes could then not be searched.
 func checkConsumers(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Commander, consumers []*plugin.Plugin) error {
 	if len(consumers) > 0 {
 		return nil
@@ -178,12 +188,13 @@ func isExported(ctx context.Context, cluster *cephv1.CephCluster, c ceph.Command
 	if err != nil {
 		return false, err
 	}
+	// An export creates a Ceph user with healthchecker in its name, for the consumer's operator.
 	return slices.ContainsFunc(users, func(u auth.Entity) bool { return strings.Contains(u.Name, "healthchecker") }), nil
 }
 
 // checkUnmounted fails if a client has mounted the subvolume. It asks the MDSs, which also know the clients of consumers that were not named.
 func (c *CephFS) checkUnmounted(ctx context.Context, entry Entry) error {
-	server, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(entry.Subvolume), "csi.nfs.cluster")
+	nfsCluster, err := c.journalValue(ctx, volumeJournal.prefix+uuidOf(entry.Subvolume), "csi.nfs.cluster")
 	if err != nil {
 		return err
 	}
@@ -210,8 +221,9 @@ func (c *CephFS) checkUnmounted(ctx context.Context, entry Entry) error {
 
 		for _, s := range sessions {
 			mountsSubvolume := strings.HasPrefix(s.Client.Root+"/", path.Join("/volumes", entry.Group, entry.Subvolume)+"/")
-			// An NFS server mounts every export, used or not. Only the export that CSI created for this volume is known to be unused.
-			isOwnNFSServer := server != "" && strings.HasPrefix(s.Client.User, "nfs."+server+".")
+			// An NFS server mounts every export, used or not. The mount for the export that CSI created for this volume is
+			// therefore ignored. That of any other server counts as a use.
+			isOwnNFSServer := nfsCluster != "" && strings.HasPrefix(s.Client.User, "nfs."+nfsCluster+".")
 			if mountsSubvolume && !isOwnNFSServer {
 				return fmt.Errorf("%s is mounted on %s", entry.Subvolume, s.Client.Hostname)
 			}

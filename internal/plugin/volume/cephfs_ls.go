@@ -18,12 +18,18 @@ import (
 
 // The states of subvolumes and snapshots.
 const (
-	InUse             = "in-use"
-	Stale             = "stale"
+	// InUse is a subvolume that a Kubernetes object refers to.
+	InUse = "in-use"
+	// Stale is a subvolume of CSI that nothing refers to.
+	Stale = "stale"
+	// StaleWithSnapshot is a stale subvolume that has snapshots.
 	StaleWithSnapshot = "stale-with-snapshot"
-	Cloning           = "cloning"
-	Bound             = "bound"
-	Orphaned          = "orphaned"
+	// Cloning is a subvolume that nothing refers to, and that Ceph is still copying data to.
+	Cloning = "cloning"
+	// Bound is a snapshot that a Kubernetes object refers to.
+	Bound = "bound"
+	// Orphaned is a snapshot of CSI that nothing refers to. In a Row, it is such an image or subvolume.
+	Orphaned = "orphaned"
 	// Unmanaged means that CSI did not choose the name.
 	Unmanaged = "unmanaged"
 	// snapshotRetained is Ceph's state of a deleted subvolume that has snapshots.
@@ -119,19 +125,21 @@ func (c *CephFS) readReferences(ctx context.Context) (*references, error) {
 	return readReferences(ctx, append([]*plugin.Plugin{c.p}, c.Consumers...), "")
 }
 
+// readSubvolumes lists the subvolumes of the group in all filesystems of the scope, without their states. It fails if no
+// filesystem has the group.
 func (c *CephFS) readSubvolumes(ctx context.Context) (all Entries, _ error) {
-	found := false
+	groupExists := false
 	for _, f := range c.filesystems {
 		names, err := fs.Group{FS: f.Name, Name: c.Group}.Subvolumes(ctx, c.ceph)
 		if err != nil && !ceph.NotFound(err) {
 			return nil, err
 		}
-		found = found || err == nil
+		groupExists = groupExists || err == nil
 		for _, name := range names {
 			all = append(all, Entry{Filesystem: f.Name, Group: c.Group, Subvolume: name})
 		}
 	}
-	if !found {
+	if !groupExists {
 		return nil, fmt.Errorf("there is no subvolume group %q", c.Group)
 	}
 	return all, nil
@@ -210,10 +218,12 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 	list := Entries{}
 	for _, e := range all {
 		names, err := e.group().Snapshots(ctx, c.ceph, e.Subvolume)
+		// A subvolume that is still being cloned, or was deleted meanwhile, has no snapshots to list.
 		if err != nil && !ceph.Again(err) && !ceph.NotFound(err) {
 			return nil, err
 		}
-		for _, e.Snapshot = range names {
+		for _, name := range names {
+			e.Snapshot = name
 			list = append(list, e)
 		}
 	}
@@ -241,10 +251,11 @@ func (c *CephFS) Snapshots(ctx context.Context, onlyOrphaned bool) (Entries, err
 	return slices.DeleteFunc(list, func(e Entry) bool { return onlyOrphaned && e.State != Orphaned }), nil
 }
 
-// addBackingSnapshots records the snapshots that read-only volumes are served from. Only the journal
-// of the volume's filesystem names them.
+// addBackingSnapshots records in refs the snapshots that read-only volumes are served from, so that those count as used. No
+// Kubernetes object names such a snapshot. Only the journal of the volume's filesystem does.
 func (c *CephFS) addBackingSnapshots(ctx context.Context, refs *references) error {
 	for i := range c.filesystems {
+		// journalValue reads the first filesystem, so use a copy of c that has only this one.
 		one := *c
 		one.filesystems = c.filesystems[i : i+1]
 		for _, uuid := range refs.readOnly {

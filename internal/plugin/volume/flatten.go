@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// imageOf returns the image of a PVC and the namespace of its cluster.
-func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image Image, cluster string, _ error) {
+// imageOf returns the RBD image of a PVC, and the namespace of its CephCluster.
+func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image Image, clusterNamespace string, _ error) {
 	var pvc corev1.PersistentVolumeClaim
 	var pv corev1.PersistentVolume
 	var clusters cephv1.CephClusterList
@@ -44,12 +44,14 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 		return image, "", fmt.Errorf("PVC %s was not provisioned by the RBD driver", key)
 	}
 
+	// The volume's clusterID is the name of a ClientProfile. The CephConnection of that profile is named after the namespace
+	// of its cluster.
 	for _, c := range clusters.Items {
-		operator, err := p.OperatorNamespaceOf(ctx, c.Namespace)
+		operatorNamespace, err := p.OperatorNamespaceOf(ctx, c.Namespace)
 		if err != nil {
 			return image, "", err
 		}
-		profile, err := kube.Lookup[csiv1.ClientProfile](ctx, p.Client, client.ObjectKey{Namespace: operator, Name: volume.ClusterID})
+		profile, err := kube.Lookup[csiv1.ClientProfile](ctx, p.Client, client.ObjectKey{Namespace: operatorNamespace, Name: volume.ClusterID})
 		if err != nil {
 			return image, "", err
 		}
@@ -66,28 +68,30 @@ func imageOf(ctx context.Context, p *plugin.Plugin, key client.ObjectKey) (image
 // Flatten detaches the image of a PVC from its parent, and then removes the intermediate image that CSI
 // creates for a clone. The mgr does the copying, which continues if the plugin ends.
 func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowInUse bool) (none plugin.Outcome, _ error) {
-	image, cluster, err := imageOf(ctx, p, pvc)
+	image, clusterNamespace, err := imageOf(ctx, p, pvc)
 	if err != nil {
 		return none, err
 	}
 
-	spec := path.Join(image.Pool, image.Namespace, image.Name)
-	isClone, err := hasParent(ctx, p, cluster, spec)
+	imageSpec := path.Join(image.Pool, image.Namespace, image.Name)
+	isClone, err := hasParent(ctx, p, clusterNamespace, imageSpec)
 	if err != nil {
 		return none, err
 	}
-	siblings, err := rbd[[]string](ctx, p, cluster, "ls", path.Dir(spec))
+	siblings, err := rbd[[]string](ctx, p, clusterNamespace, "ls", path.Dir(imageSpec))
 	if err != nil {
 		return none, err
 	}
 
+	// CSI clones an image in two steps, through an intermediate image NAME-temp. An interrupted run may have flattened the
+	// image and left that one behind.
 	hasIntermediate := slices.Contains(siblings, image.Name+"-temp")
 	if !isClone && !hasIntermediate {
 		return none, fmt.Errorf("PVC %s is not a clone, or is already flat", pvc)
 	}
 
 	if isClone {
-		status, err := rbd[imageStatus](ctx, p, cluster, "status", spec)
+		status, err := rbd[imageStatus](ctx, p, clusterNamespace, "status", imageSpec)
 		if err != nil {
 			return none, err
 		}
@@ -95,51 +99,51 @@ func Flatten(ctx context.Context, p *plugin.Plugin, pvc client.ObjectKey, allowI
 			return none, fmt.Errorf("PVC %s is in use by %s, and flattening slows it down: stop its pod, or pass --allow-in-use",
 				pvc, status.Watchers[0].Address)
 		}
-		if err := flattenImage(ctx, p, cluster, spec); err != nil {
+		if err := flattenImage(ctx, p, clusterNamespace, imageSpec); err != nil {
 			return none, err
 		}
 	}
 
 	if hasIntermediate {
-		if err := removeIntermediate(ctx, p, cluster, spec); err != nil {
+		if err := removeIntermediate(ctx, p, clusterNamespace, imageSpec); err != nil {
 			return none, err
 		}
 	}
 	return plugin.Done("PVC %s is flat.", pvc), nil
 }
 
-func hasParent(ctx context.Context, p *plugin.Plugin, cluster, spec string) (bool, error) {
-	info, err := rbd[struct{ Parent *struct{} }](ctx, p, cluster, "info", spec)
+func hasParent(ctx context.Context, p *plugin.Plugin, clusterNamespace, imageSpec string) (bool, error) {
+	info, err := rbd[struct{ Parent *struct{} }](ctx, p, clusterNamespace, "info", imageSpec)
 	return info.Parent != nil, err
 }
 
 // flattenImage starts the mgr's task, and waits until the image has no parent.
-func flattenImage(ctx context.Context, p *plugin.Plugin, cluster, spec string) error {
-	if _, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "add", "flatten", spec); err != nil {
+func flattenImage(ctx context.Context, p *plugin.Plugin, clusterNamespace, imageSpec string) error {
+	if _, err := p.ToolOutput(ctx, clusterNamespace, "ceph", "rbd", "task", "add", "flatten", imageSpec); err != nil {
 		return err
 	}
 
 	return p.Await(ctx, func(ctx context.Context) (string, error) {
-		isClone, err := hasParent(ctx, p, cluster, spec)
+		isClone, err := hasParent(ctx, p, clusterNamespace, imageSpec)
 		if err != nil {
 			return "", err
 		}
 		if isClone {
-			return "the mgr to flatten " + spec + " (see ceph rbd task list)", nil
+			return "the mgr to flatten " + imageSpec + " (see ceph rbd task list)", nil
 		}
 		return "", nil
 	})
 }
 
 // removeIntermediate removes the former parent of a flattened image. Ceph refuses that while anything depends on the parent.
-func removeIntermediate(ctx context.Context, p *plugin.Plugin, cluster, spec string) error {
+func removeIntermediate(ctx context.Context, p *plugin.Plugin, clusterNamespace, imageSpec string) error {
 	// The mgr's task still cleans up the parent after the image has been detached from it.
 	err := p.Await(ctx, func(ctx context.Context) (string, error) {
-		tasks, err := p.ToolOutput(ctx, cluster, "ceph", "rbd", "task", "list")
+		tasks, err := p.ToolOutput(ctx, clusterNamespace, "ceph", "rbd", "task", "list")
 		if err != nil {
 			return "", err
 		}
-		if bytes.Contains(tasks, []byte(spec+`"`)) {
+		if bytes.Contains(tasks, []byte(imageSpec+`"`)) {
 			return "the mgr's task to end", nil
 		}
 		return "", nil
@@ -148,7 +152,7 @@ func removeIntermediate(ctx context.Context, p *plugin.Plugin, cluster, spec str
 		return err
 	}
 
-	p.Progress("Removing %s-temp", spec)
-	_, err = p.ToolOutput(ctx, cluster, "rbd", "rm", "--no-progress", spec+"-temp")
+	p.Progress("Removing %s-temp", imageSpec)
+	_, err = p.ToolOutput(ctx, clusterNamespace, "rbd", "rm", "--no-progress", imageSpec+"-temp")
 	return err
 }

@@ -27,7 +27,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// The states of a Row, besides the phases of a PersistentVolume, Orphaned and Unmanaged.
+// The states of a Row. It can also be Orphaned or Unmanaged, or have the phase of its PersistentVolume in lower case.
 const (
 	// Deleted means that the PVC is gone, and can be undeleted.
 	Deleted = "deleted"
@@ -81,7 +81,7 @@ type Query struct {
 }
 
 const (
-	// cephTimeout lets deleted volumes be listed while Ceph is down.
+	// cephTimeout limits a read of Ceph, so that deleted volumes can be listed and undeleted while Ceph is down.
 	cephTimeout = 20 * time.Second
 	// subvolumeTimeout limits the queries for the use of subvolumes, which Ceph answers only one by one.
 	subvolumeTimeout = 3 * time.Second
@@ -97,6 +97,7 @@ type cephVolume struct {
 	group fs.Group
 }
 
+// lister holds the state of one call of List.
 type lister struct {
 	Query
 	p       *plugin.Plugin
@@ -181,6 +182,8 @@ func List(ctx context.Context, p *plugin.Plugin, q Query) (Listing, error) {
 	return listing, nil
 }
 
+// awaitLoads returns the I/O rates of the busy images, by Row.StoredAs. Ceph needs a while to collect the first rates, so it
+// waits up to loadTimeout for any.
 func (l *lister) awaitLoads(ctx context.Context) (loads map[string]images.Load, err error) {
 	limit := time.Now().Add(loadTimeout)
 	err = l.p.Await(ctx, func(ctx context.Context) (_ string, err error) {
@@ -193,6 +196,7 @@ func (l *lister) awaitLoads(ctx context.Context) (loads map[string]images.Load, 
 	return loads, err
 }
 
+// withLoads returns only the rows that have I/O, each with its load.
 func withLoads(rows []Row, loads map[string]images.Load) (busy []Row) {
 	for _, r := range rows {
 		if load, ok := loads[r.StoredAs]; ok {
@@ -205,6 +209,7 @@ func withLoads(rows []Row, loads map[string]images.Load) (busy []Row) {
 
 func subvolumePath(g fs.Group, name string) string { return g.FS + ":" + path.Join(g.Name, name) }
 
+// readCeph lists the images and, except for Top, the subvolumes. It keeps what it could read even if it returns an error.
 func (l *lister) readCeph(ctx context.Context, operator *remote.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
@@ -281,6 +286,7 @@ func (l *lister) readRows(ctx context.Context) (rows []Row, _ error) {
 	return append(rows, others...), nil
 }
 
+// selects reports whether a row is in the namespace of the query and, with OnlyDeleted, can be undeleted.
 func (q Query) selects(r Row) bool {
 	if q.Namespace != "" && q.Namespace != r.Namespace {
 		return false
@@ -293,15 +299,16 @@ func (r Row) isUnclaimed() bool {
 	return slices.Contains([]string{Deleted, Undeleting, Reserved, Orphaned, Unknown}, r.State)
 }
 
-// addRecords adds to the rows of unclaimed volumes what a person needs to tell them apart.
+// addRecords adds what Ceph has recorded about the volumes that no PVC uses: when they were created and written, and the
+// former PVC of an orphan. A user needs that to choose which one to undelete.
 func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 	unclaimed := map[string]*Row{}
-	var others []string
+	var uuidsToSkip []string
 	for i := range rows {
 		if row := &rows[i]; row.isUnclaimed() {
 			unclaimed[row.StoredAs] = row
 		} else {
-			others = append(others, provisioned.UUIDOf(row.StoredAs))
+			uuidsToSkip = append(uuidsToSkip, provisioned.UUIDOf(row.StoredAs))
 		}
 	}
 	if len(unclaimed) == 0 || l.Top {
@@ -310,7 +317,7 @@ func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
-	records, err := readRecords(ctx, l.p, l.cluster.Namespace, others)
+	records, err := readRecords(ctx, l.p, l.cluster.Namespace, uuidsToSkip)
 	if err != nil {
 		return err
 	}
@@ -331,6 +338,8 @@ func (l *lister) addRecords(ctx context.Context, rows []Row) error {
 	return nil
 }
 
+// readRowsWithoutPV returns the rows of the images and subvolumes that have no PersistentVolume of this Ceph cluster. It
+// searches all named Kubernetes clusters for other objects that use them.
 func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cephVolume) (rows []Row, _ error) {
 	refs, err := readReferences(ctx, append([]*plugin.Plugin{l.p}, l.Consumers...), "")
 	if err != nil {
@@ -357,6 +366,7 @@ func (l *lister) readRowsWithoutPV(ctx context.Context, withoutPV map[string]cep
 	return rows, nil
 }
 
+// rowOf returns the row of a PersistentVolume that is stored at a location.
 func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	row := Row{Volume: pv.Name, State: strings.ToLower(string(pv.Status.Phase)), Size: uint64(max(pv.Spec.Capacity.Storage().Value(), 0))}
 	row.Namespace, row.PVC, _ = strings.Cut(volumes.Claim(pv), "/")
@@ -377,6 +387,7 @@ func rowOf(pv *corev1.PersistentVolume, at consumers.Location) Row {
 	return row
 }
 
+// storedAs formats a location for Row.StoredAs.
 func storedAs(at consumers.Location) string {
 	if at.Filesystem != "" {
 		return subvolumePath(fs.Group{FS: at.Filesystem, Name: at.Group}, at.Subvolume)
@@ -408,6 +419,7 @@ func (v cephVolume) state(refs *references, searchedAll bool) string {
 	clone, hasTempSuffix := strings.CutSuffix(v.name, "-temp")
 	isIntermediate := hasTempSuffix && uuidOf(clone) != ""
 
+	// Orphaned invites a purge, so it comes last, after every other explanation.
 	switch {
 	case isImage && (isSnapshot || isIntermediate):
 		return ""
@@ -433,7 +445,8 @@ func (l *lister) mayBeSnapshotBacked(pv *corev1.PersistentVolume, at consumers.L
 	return filesystemRead && !exists && slices.Contains(pv.Spec.AccessModes, corev1.ReadOnlyMany)
 }
 
-// nameBackingSnapshots shows the snapshot of each row that is served from one. Such a volume stores nothing itself.
+// nameBackingSnapshots sets StoredAs to the snapshot, in each row of a volume that is served from one. Such a volume stores
+// nothing itself, so its use is 0.
 func (l *lister) nameBackingSnapshots(ctx context.Context, operator *remote.Client, rows []Row) error {
 	ctx, cancel := context.WithTimeout(ctx, subvolumeTimeout)
 	defer cancel()
@@ -502,23 +515,25 @@ func (l *lister) addSubvolumeUse(ctx context.Context, rows []Row) []Row {
 
 // setRows sums and sorts the rows, and explains what they lack.
 func (l *Listing) setRows(rows []Row) {
-	note := func(match func(Row) bool, text string) {
+	// noteCount adds a note if any row matches. text has a %d for their number.
+	noteCount := func(match func(Row) bool, text string) {
 		if n := len(rows) - len(slices.DeleteFunc(slices.Clone(rows), match)); n > 0 {
 			l.Notes = append(l.Notes, fmt.Sprintf(text, n))
 		}
 	}
 
+	// If there is a note already, such as about a failed read, these guesses would only distract.
 	if len(l.Notes) == 0 {
-		note(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
+		noteCount(func(r Row) bool { return r.Used == nil }, "the use of %d volume(s) is unknown: an image lacks the feature object-map "+
 			"(see rbd du), there are too many subvolumes (choose a namespace with -n), the volume is static, or Ceph has no such volume")
 	}
-	note(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
+	noteCount(func(r Row) bool { return r.State == Unknown }, "%d volume(s) may belong to other Kubernetes clusters: name every one with --consumer-context")
 
 	if l.query.ByNamespace {
 		rows = sumByNamespace(rows)
 	}
 	slices.SortFunc(rows, func(a, b Row) int {
-		// Rows without a namespace go last.
+		// The busiest rows come first. Rows without a namespace go last, because "~" sorts after every name.
 		return cmp.Or(cmp.Compare(b.operations(), a.operations()), cmp.Compare(cmp.Or(a.Namespace, "~"), cmp.Or(b.Namespace, "~")),
 			cmp.Compare(a.PVC, b.PVC), cmp.Compare(a.StoredAs, b.StoredAs))
 	})
@@ -550,6 +565,7 @@ func sumByNamespace(rows []Row) []Row {
 	return slices.Collect(maps.Values(sums))
 }
 
+// addLoads sums two loads. Their latencies are averaged, weighted by the number of operations.
 func addLoads(a, b images.Load) *images.Load {
 	mean := func(x, weightX, y, weightY float64) float64 {
 		return (x*weightX + y*weightY) / cmp.Or(weightX+weightY, 1)

@@ -49,6 +49,7 @@ func (l Listing) Render(out io.Writer) error {
 // column is a column of the table, with the cell that a row has in it.
 type column struct {
 	name string
+	// wide means that only -o wide shows the column.
 	wide bool
 	cell func(Row) string
 }
@@ -140,7 +141,8 @@ func (r Row) usedText() string {
 
 func (r Row) hasTimes() bool { return !r.Created.IsZero() || !r.Written.IsZero() }
 
-// identity returns what tells a volume apart if no PVC does. The commands undelete and purge take its name in Ceph.
+// identity returns the notes below a row that identify a volume without a PVC in use: its name in Ceph, which the commands
+// undelete and purge take, and its times.
 func (r Row) identity() (notes []string) {
 	hasPVC := r.PVC != "" && !r.isUnclaimed()
 	if !hasPVC && r.StoredAs != "" {

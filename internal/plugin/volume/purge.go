@@ -21,9 +21,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// confirmPurge is the word with which the user confirms the deletion of data.
 const confirmPurge = "yes-really-delete"
 
 // Purge makes the CSI driver remove the data of a volume that no PVC uses. It refuses while anything else uses that data.
+// confirm is the value of --confirm, or "" to prompt.
 func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (none plugin.Outcome, _ error) {
 	found, err := d.find(ctx, p)
 	if err != nil {
@@ -33,6 +35,8 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 		return none, d.notFound()
 	}
 
+	// The driver removes only what a PersistentVolume names. So an orphan gets a new one, which is created after the
+	// confirmation.
 	pv := found.pv
 	isOrphan := pv == nil
 	if isOrphan {
@@ -45,15 +49,15 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 		return none, fmt.Errorf("PersistentVolume %s is static, so the CSI driver does not remove its data: delete both yourself", pv.Name)
 	}
 
-	use, err := d.useOf(ctx, p, pv, isOrphan)
+	usage, err := d.newUsageCheck(ctx, p, pv, isOrphan)
 	if err != nil {
 		return none, err
 	}
 	checkUnused := func() error {
-		if err := use.checkNoObject(ctx); err != nil {
+		if err := usage.checkNoObject(ctx); err != nil {
 			return err
 		}
-		return use.checkNoClient(ctx)
+		return usage.checkNoClient(ctx)
 	}
 
 	if err := checkUnused(); err != nil {
@@ -61,12 +65,12 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 	}
 
 	claim := attach.DescribeClaim(found.claim())
-	what := fmt.Sprintf("%s, the data of the former PVC %s, will be removed; to look inside first, undelete it", use.storedAs(), claim)
+	what := fmt.Sprintf("%s, the data of the former PVC %s, will be removed; to look inside first, undelete it", usage.storedAs(), claim)
 	if err := p.Confirm(plugin.OneLine(what), confirmPurge, confirm); err != nil {
 		return none, err
 	}
 
-	// The prompt may have been open for long.
+	// The prompt may have been open for long, and something may have begun to use the data meanwhile.
 	if confirm == "" {
 		if err := checkUnused(); err != nil {
 			return none, err
@@ -76,7 +80,7 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 	if isOrphan {
 		err = p.Client.Create(ctx, pv)
 	} else {
-		err = release(ctx, p.Client, pv)
+		err = setPolicyDelete(ctx, p.Client, pv)
 	}
 	if err != nil {
 		return none, err
@@ -84,12 +88,13 @@ func Purge(ctx context.Context, p *plugin.Plugin, d Deletion, confirm string) (n
 	return plugin.Done("The CSI driver removes PersistentVolume %s.", pv.Name), nil
 }
 
-// release gives a volume that no PVC uses the policy Delete. It fails if the volume has changed since it was checked.
-func release(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
+// setPolicyDelete gives a volume that no PVC uses the policy Delete. It fails if the volume has changed since it was checked.
+func setPolicyDelete(ctx context.Context, c client.Client, pv *corev1.PersistentVolume) error {
 	err := patchVolume(ctx, c, pv, func(pv *corev1.PersistentVolume) {
 		volumes.EndRetention(pv)
 
-		// Kubernetes releases a reserved volume only if its claimRef has a UID, and no PVC has the volume's own.
+		// Kubernetes releases a volume only if its claimRef has the UID of a PVC that does not exist. A reserved volume has
+		// no UID there, so it gets the volume's own, which no PVC can have.
 		pv.Spec.ClaimRef.UID = cmp.Or(pv.Spec.ClaimRef.UID, pv.UID)
 	})
 	if apierrors.IsConflict(err) {
@@ -125,6 +130,8 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string) (none plugi
 	if err != nil {
 		return none, err
 	}
+
+	// A deleted PVC that only the operator's finalizer holds loses its data too.
 	for _, pvc := range protected {
 		if pvc.DeletionTimestamp != nil {
 			deleted = append(deleted, client.ObjectKeyFromObject(pvc).String())
@@ -138,7 +145,7 @@ func PurgeAll(ctx context.Context, p *plugin.Plugin, confirm string) (none plugi
 	}
 
 	for _, pv := range chosen {
-		if err := release(ctx, p.Client, pv); err != nil {
+		if err := setPolicyDelete(ctx, p.Client, pv); err != nil {
 			return none, err
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/blocknames"
 )
 
-// rbd runs the rbd tool, and decodes its JSON output.
+// rbd runs the rbd tool for the cluster in a namespace, and decodes its JSON output into a T.
 func rbd[T any](ctx context.Context, p *plugin.Plugin, namespace string, args ...string) (v T, _ error) {
 	out, err := p.ToolOutput(ctx, namespace, append(append([]string{"rbd"}, args...), "--format=json")...)
 	if err != nil {
@@ -73,7 +73,7 @@ func ListImages(ctx context.Context, p *plugin.Plugin, target plugin.Target) (Im
 
 		namespaces, err := rbd[[]struct{ Name string }](ctx, p, cluster.Namespace, "namespace", "ls", "--pool", pool)
 		if plugin.ToolNotFound(err) {
-			continue
+			continue // the pool does not exist in Ceph
 		}
 		if err != nil {
 			return nil, err

@@ -22,8 +22,8 @@ import (
 // uuidOf returns the UUID that ends every name and handle that CSI makes, or "".
 func uuidOf(name string) string { return strings.Join(volumes.UUIDs(name[max(len(name)-36, 0):]), "") }
 
-// references records what Kubernetes objects refer to. It ignores drivers and clusterIDs, which differ
-// between consumers: a UUID is unique anyway.
+// references records which images, subvolumes and snapshots the objects in Kubernetes refer to. Those count as used. It
+// ignores drivers and clusterIDs, which differ between Kubernetes clusters, because the UUID in a name is unique anyway.
 type references struct {
 	// byUUID names the object that mentions a UUID.
 	byUUID map[string]string
@@ -43,6 +43,8 @@ func (r *references) add(object string, texts ...any) {
 	}
 }
 
+// addVolume records the UUIDs anywhere in the source of a PersistentVolume and, for a file volume, the directory or snapshot
+// that it may use.
 func (r *references) addVolume(pv *corev1.PersistentVolume) {
 	name := "PersistentVolume " + pv.Name
 	r.add(name, pv.Spec.PersistentVolumeSource.String())
@@ -59,7 +61,8 @@ func (r *references) addVolume(pv *corev1.PersistentVolume) {
 func readReferences(ctx context.Context, consumers []*plugin.Plugin, ignored types.UID) (*references, error) {
 	refs := &references{byUUID: map[string]string{}, byPath: map[directory]string{}}
 	for _, p := range consumers {
-		// Until a volume or snapshot has a handle, only the name of the request in the journal leads to it.
+		// While a volume or snapshot is being created, it has no handle yet. Its request in CSI's journal is named after the
+		// UID of its PVC or VolumeSnapshot, so those UIDs are recorded too.
 		objects, err := p.Objects(ctx, "", corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"),
 			schema.GroupVersionKind{Group: names.SnapshotGroup, Version: "v1", Kind: "VolumeSnapshotContent"})
 		if err != nil {
@@ -83,7 +86,8 @@ func readReferences(ctx context.Context, consumers []*plugin.Plugin, ignored typ
 	return refs, nil
 }
 
-// userOf names an object that uses a subvolume, or returns "".
+// userOf names an object that uses a subvolume, or returns "". A static volume counts if its directory is within the
+// subvolume or above it.
 func (r *references) userOf(g fs.Group, subvolume string) string {
 	user := r.byUUID[uuidOf(subvolume)]
 	for at, name := range r.byPath {

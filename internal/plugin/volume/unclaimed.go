@@ -23,15 +23,15 @@ import (
 // Deletion selects a volume that no PVC uses: that of a deleted PVC, one that is reserved for a PVC, or an orphan, which has
 // no PersistentVolume. A volume that a restore has found is an orphan.
 type Deletion struct {
-	// PVC is the former PVC. Its name may instead be the volume's in Ceph, as in Row.StoredAs.
+	// PVC is the former PVC. In place of its name, the user may give the volume's name in Ceph, as in Row.StoredAs.
 	PVC client.ObjectKey
-	// Volume names the PersistentVolume, or the volume in Ceph. It may be "" unless several had a PVC of this name.
+	// Volume names the PersistentVolume, or the volume in Ceph. It is needed only if several volumes had a PVC of this name.
 	Volume string
 	// Cluster is the name of the CephCluster whose orphans are searched, or "" for all.
 	Cluster string
 	// Consumers are further Kubernetes clusters that use the storage.
 	Consumers []*plugin.Plugin
-	// intoPending lets an undelete take a PVC that exists and has no volume yet.
+	// intoPending lets an undelete give the volume to a PVC that exists and has no volume yet. --to sets it.
 	intoPending bool
 }
 
@@ -42,6 +42,7 @@ func (d Deletion) selects(claim, pv, uuid string) bool {
 	return chosen && (claim == d.PVC.String() || hasUUID(d.PVC.Name))
 }
 
+// matches reports whether d selects a PersistentVolume: one of Ceph that has no PVC now, and fits the names in d.
 func (d Deletion) matches(pv *corev1.PersistentVolume) bool {
 	_, ours := volumes.Of(pv)
 	unclaimed := volumes.Deleted(pv) || volumes.Reserved(pv)
@@ -56,11 +57,11 @@ func (d Deletion) notFound() error {
 type unclaimed struct {
 	pv     *corev1.PersistentVolume
 	orphan provisioned.Volume
-	// inputs plan a PersistentVolume for the orphan.
+	// inputs has what package attach needs to build a PersistentVolume for the orphan.
 	inputs attach.Volumes
 }
 
-// claim returns the former PVC. Of an orphan's, a part may be "".
+// claim returns the former PVC. For an orphan, its namespace or name is "" if Ceph has not recorded it.
 func (u unclaimed) claim() client.ObjectKey {
 	if u.pv == nil {
 		return u.orphan.Claim()
@@ -91,7 +92,8 @@ func (d Deletion) find(ctx context.Context, p *plugin.Plugin) (*unclaimed, error
 		return nil, err
 	}
 
-	// The volume of a deleted PVC can be undeleted while Ceph is down.
+	// A failure to search Ceph is fatal only if no PersistentVolume was found, so that a deleted PVC can be undeleted while
+	// Ceph is down.
 	orphans, err := d.findOrphans(ctx, p, withPV)
 	if err != nil && len(found) == 0 {
 		return nil, fmt.Errorf("no PersistentVolume is kept for a deleted PVC %s, and Ceph could not be searched for an orphan: %w", d.PVC, err)
@@ -169,46 +171,48 @@ func readRecords(ctx context.Context, p *plugin.Plugin, namespace string, except
 	return in.Volumes, err
 }
 
-// use checks whether anything uses the data of a PersistentVolume, which need not exist yet.
-type use struct {
+// usageCheck checks whether anything uses the data of a PersistentVolume, which need not exist yet.
+type usageCheck struct {
 	Deletion
 	p  *plugin.Plugin
 	pv *corev1.PersistentVolume
 	// orphan is true if the PersistentVolume does not exist, so that the volume may be another Kubernetes cluster's.
 	orphan  bool
 	cluster *cephv1.CephCluster
-	at      consumers.Location
+	// at is where in Ceph the data is stored.
+	at consumers.Location
 }
 
-// useOf finds where a PersistentVolume is stored.
-func (d Deletion) useOf(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, orphan bool) (use, error) {
+// newUsageCheck finds the cluster and the location of a PersistentVolume, and returns the check for it. orphan is as in usageCheck.
+func (d Deletion) newUsageCheck(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, orphan bool) (usageCheck, error) {
 	clusters, err := d.clusters(ctx, p)
 	if err != nil {
-		return use{}, err
+		return usageCheck{}, err
 	}
 
 	for i := range clusters {
 		cluster := &clusters[i]
 		operatorNamespace, err := p.OperatorNamespaceOf(ctx, cluster.Namespace)
 		if err != nil {
-			return use{}, err
+			return usageCheck{}, err
 		}
 		locate, err := consumers.Resolver{Live: p.Client, Namespace: cluster.Namespace, OperatorNamespace: operatorNamespace}.Locator(ctx)
 		if err != nil {
-			return use{}, err
+			return usageCheck{}, err
 		}
 		if at, ours := locate(pv); ours {
-			return use{Deletion: d, p: p, pv: pv, orphan: orphan, cluster: cluster, at: at}, nil
+			return usageCheck{Deletion: d, p: p, pv: pv, orphan: orphan, cluster: cluster, at: at}, nil
 		}
 	}
-	return use{}, fmt.Errorf("PersistentVolume %s leads to no CephCluster, so nothing shows that it is unused", pv.Name)
+	return usageCheck{}, fmt.Errorf("PersistentVolume %s leads to no CephCluster, so nothing shows that it is unused", pv.Name)
 }
 
-// storedAs is Row.StoredAs.
-func (u use) storedAs() string { return storedAs(u.at) }
+// storedAs returns the volume's name in Ceph, as in Row.StoredAs.
+func (u usageCheck) storedAs() string { return storedAs(u.at) }
 
-// checkNoObject fails if an object in Kubernetes uses the volume, or one in a Kubernetes cluster that was not searched may.
-func (u use) checkNoObject(ctx context.Context) error {
+// checkNoObject fails if an object in Kubernetes uses the volume. For an orphan, it also fails if a Kubernetes cluster that
+// was not searched may use it.
+func (u usageCheck) checkNoObject(ctx context.Context) error {
 	refs, err := readReferences(ctx, append([]*plugin.Plugin{u.p}, u.Consumers...), u.pv.UID)
 	if err != nil {
 		return err
@@ -251,8 +255,9 @@ func checkNotAwaited(ctx context.Context, c client.Reader, pv *corev1.Persistent
 	return nil
 }
 
-// checkNoClient fails if a client has the volume open. Ceph also knows the clients outside Kubernetes.
-func (u use) checkNoClient(ctx context.Context) error {
+// checkNoClient fails if a client has the volume open. It asks Ceph, which also knows the clients outside Kubernetes. It also
+// fails for an orphaned image that is mirrored, because the other site may use it.
+func (u usageCheck) checkNoClient(ctx context.Context) error {
 	if u.at.Filesystem != "" {
 		scope := Scope{Filesystem: u.at.Filesystem, Group: u.at.Group, RadosNamespace: u.at.JournalNamespace}
 		c, err := OpenCephFS(ctx, u.p, plugin.Target{Namespace: u.cluster.Namespace, Name: u.cluster.Name, Explicit: true}, scope)
@@ -263,7 +268,8 @@ func (u use) checkNoClient(ctx context.Context) error {
 		return c.checkUnmounted(ctx, Entry{Filesystem: u.at.Filesystem, Group: u.at.Group, Subvolume: u.at.Subvolume})
 	}
 
-	// A node can name an image as it likes, so the name must not be taken for a flag. rbd refuses a flag with an empty value.
+	// A node can name an image as it likes, so each value is joined to its flag, and cannot be taken for a flag itself.
+	// --namespace is left out if it is empty, which rbd refuses.
 	image := []string{"--pool=" + u.at.Pool, "--image=" + u.at.Image}
 	if u.at.RadosNamespace != "" {
 		image = append(image, "--namespace="+u.at.RadosNamespace)
@@ -272,7 +278,7 @@ func (u use) checkNoClient(ctx context.Context) error {
 	status, err := rbd[imageStatus](ctx, u.p, u.cluster.Namespace, append([]string{"status"}, image...)...)
 	switch {
 	case plugin.ToolNotFound(err) && !u.orphan:
-		return nil // only the PersistentVolume is left
+		return nil // the image is gone, and only the PersistentVolume is left
 	case err != nil:
 		return err
 	case len(status.Watchers) > 0:
@@ -281,7 +287,7 @@ func (u use) checkNoClient(ctx context.Context) error {
 		return nil
 	}
 
-	// rbd also shows the state "disabled" for an image with journaling.
+	// An image that is not mirrored has no state or, if it has the feature journaling, the state "disabled".
 	info, err := rbd[struct{ Mirroring struct{ State string } }](ctx, u.p, u.cluster.Namespace, append([]string{"info"}, image...)...)
 	if err == nil && info.Mirroring.State != "" && info.Mirroring.State != "disabled" {
 		return fmt.Errorf("%s is mirrored, so a PVC of the other site may use it; to keep the data there, fail over to that site. "+

@@ -33,7 +33,7 @@ type site struct {
 	p     *plugin.Plugin
 	store *kittest.Store
 	ceph  *cephtest.Cluster
-	// tools has the output of the tools by a part of their command line.
+	// tools maps a part of a command line, such as "rbd status", to the output of that tool.
 	tools map[string]string
 }
 
@@ -55,6 +55,7 @@ func newSite(t *testing.T, objects ...client.Object) *site {
 	s.p, s.store = newPlugin(t, append(objects, operator, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "c"}},
 		class("block", "x.rbd.csi.ceph.com", "pool", "p"), class("files", "x.cephfs.csi.ceph.com", "fsName", "fs"))...)
 
+	// A command in the operator's pod is either one of the tools, or the connection to Ceph.
 	s.p.Exec = func(ctx context.Context, _ *corev1.Pod, _ string, command []string, streams plugin.Streams) error {
 		if slices.ContainsFunc(command, func(arg string) bool { return strings.HasSuffix(arg, "=") }) {
 			return errors.New("rbd: the argument for an option should follow immediately after the equal sign")
@@ -73,7 +74,8 @@ func newSite(t *testing.T, objects ...client.Object) *site {
 
 const orphanName = "csi-vol-" + uuid + "1"
 
-// addOrphan adds the image or subvolume orphanName as the driver has created it for the PVC shop/NAME. name may be "".
+// addOrphan adds an image or subvolume named orphanName, as the driver would have created it for the PVC shop/NAME. kind is
+// "image" or "subvolume". name is "" if the PVC's name was not recorded.
 func (s *site) addOrphan(kind, name string) {
 	ctx := s.t.Context()
 	journal := ceph.Object{Pool: "p", Name: "csi.volume." + uuid + "1"}
@@ -103,7 +105,7 @@ func (s *site) addOrphan(kind, name string) {
 	must(s.t, s.ceph.SetOmap(ctx, journal, map[string][]byte{"csi.imagename": []byte(orphanName), "csi.volname": []byte("pvc-old")}))
 }
 
-// undelete runs the command until it waits for Kubernetes to bind the PVC, and returns an earlier error.
+// undelete runs the command. Nothing binds a PVC here, so the timeout of that last wait counts as success.
 func (s *site) undelete(namespace, name, to string) error {
 	s.p.Timeout = 10 * time.Millisecond
 	_, err := Undelete(s.t.Context(), s.p, Deletion{PVC: kit.Key{Namespace: namespace, Name: name}}, to)
@@ -118,7 +120,7 @@ func (s *site) checkBound(pvName string, key kit.Key) *corev1.PersistentVolume {
 	s.t.Helper()
 	var pvc corev1.PersistentVolumeClaim
 	must(s.t, s.p.Client.Get(s.t.Context(), key, &pvc))
-	pv := read(s.t, s.store, pvName)
+	pv := readVolume(s.t, s.store, pvName)
 	if pvc.Spec.VolumeName != pvName || pv.Spec.ClaimRef.UID != pvc.UID || pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
 		s.t.Errorf("PVC %s names the volume %q, and %s has %+v; want them to name each other, with the policy Retain", key, pvc.Spec.VolumeName, pvName, pv.Spec)
 	}
@@ -148,25 +150,32 @@ func TestOrphanIsListedWithItsFormerPVC(t *testing.T) {
 	}
 }
 
+// An orphan is undeleted by its former PVC or its name in Ceph. The cluster also has the pending PVC shop/pending, and a
+// PersistentVolume of the deleted PVC shop/kept.
 func TestOrphanIsAttached(t *testing.T) {
 	for _, kind := range []string{"image", "subvolume"} {
 		for name, tc := range map[string]struct {
-			recorded, namespace, arg, to string
-			// want is the PVC, or else a part of the error.
-			want, refusal string
+			// recorded is the name of the PVC in namespace shop that Ceph has recorded for the orphan.
+			recorded string
+			// The command is: volume undelete -n NAMESPACE ARG --to TO
+			namespace, arg, to string
+			// want is the PVC that gets the volume.
+			want string
+			// refusal is a part of the error, if the command must fail.
+			refusal string
 		}{
-			"by its former PVC":        {recorded: "data", namespace: "shop", arg: "data", want: "shop/data"},
-			"by its name in Ceph":      {recorded: "data", namespace: "shop", arg: "p/" + orphanName, want: "shop/data"},
-			"without a recorded name":  {namespace: "rook-ceph", arg: orphanName, to: "web/peek", want: "web/peek"},
-			"to a pending PVC":         {namespace: "shop", arg: orphanName, to: "pending", want: "shop/pending"},
-			"not without a name":       {namespace: "shop", arg: orphanName, refusal: "--to NAMESPACE/NAME"},
-			"not across namespaces":    {recorded: "data", namespace: "web", arg: orphanName, to: "data", refusal: "--to NAMESPACE/NAME"},
-			"not to an unnamed PVC":    {recorded: "pending", namespace: "shop", arg: "pending", refusal: "there is a PVC shop/pending again"},
-			"not beside a deleted PVC": {recorded: "kept", namespace: "shop", arg: "kept", refusal: "choose one with --volume: pv (created"},
+			"by its former PVC":                     {recorded: "data", namespace: "shop", arg: "data", want: "shop/data"},
+			"by its name in Ceph":                   {recorded: "data", namespace: "shop", arg: "p/" + orphanName, want: "shop/data"},
+			"without a recorded name":               {namespace: "rook-ceph", arg: orphanName, to: "web/peek", want: "web/peek"},
+			"to a pending PVC":                      {namespace: "shop", arg: orphanName, to: "pending", want: "shop/pending"},
+			"not without a recorded name or --to":   {namespace: "shop", arg: orphanName, refusal: "--to NAMESPACE/NAME"},
+			"not across namespaces":                 {recorded: "data", namespace: "web", arg: orphanName, to: "data", refusal: "--to NAMESPACE/NAME"},
+			"not to a pending PVC without --to":     {recorded: "pending", namespace: "shop", arg: "pending", refusal: "there is a PVC shop/pending again"},
+			"not if a PersistentVolume matches too": {recorded: "kept", namespace: "shop", arg: "kept", refusal: "choose one with --volume: pv (created"},
 		} {
 			t.Run(kind+" "+name, func(t *testing.T) {
 				ofKept := func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.Name = "kept" }
-				s := newSite(t, pendingPVC("pending", corev1.PersistentVolumeFilesystem), kept("pv", ofKept))
+				s := newSite(t, pendingPVC("pending", corev1.PersistentVolumeFilesystem), keptVolume("pv", ofKept))
 				s.addOrphan(kind, tc.recorded)
 				before := s.store.Revision()
 
@@ -189,20 +198,25 @@ func TestOrphanIsAttached(t *testing.T) {
 }
 
 func TestDeletedVolumeIsAttachedToAPendingPVC(t *testing.T) {
-	s := newSite(t, kept("pv"), pendingPVC("wiki", corev1.PersistentVolumeBlock))
+	s := newSite(t, keptVolume("pv"), pendingPVC("wiki", corev1.PersistentVolumeBlock))
 	must(t, s.undelete("shop", "data", "wiki"))
 	if _, expires := volumes.Expiry(s.checkBound("pv", kit.Key{Namespace: "shop", Name: "wiki"})); expires {
-		t.Error("the volume still expires")
+		t.Error("the volume still expires, want its expiry stopped")
 	}
 }
 
+// Each case ends with a PersistentVolume that the driver will remove. A case without a PersistentVolume is an orphan of that
+// kind.
 func TestEveryUnclaimedVolumeCanBePurged(t *testing.T) {
 	reserved := func(pv *corev1.PersistentVolume) {
 		pv.Spec.ClaimRef.UID = ""
 		pv.Status.Phase = corev1.VolumeAvailable
 	}
 	for name, pv := range map[string]client.Object{
-		"image": nil, "subvolume": nil, "retained for good": kept("pvc-old", volumes.Disown), "reserved": kept("pvc-old", volumes.Disown, reserved),
+		"image":             nil,
+		"subvolume":         nil,
+		"retained for good": keptVolume("pvc-old", volumes.Disown),
+		"reserved":          keptVolume("pvc-old", volumes.Disown, reserved),
 	} {
 		var s *site
 		if pv != nil {
@@ -212,24 +226,27 @@ func TestEveryUnclaimedVolumeCanBePurged(t *testing.T) {
 			s.addOrphan(name, "data")
 		}
 
-		_, err := Purge(t.Context(), s.p, data, confirmPurge)
+		_, err := Purge(t.Context(), s.p, shopData, confirmPurge)
 		must(t, err)
-		if spec := read(t, s.store, "pvc-old").Spec; spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete || spec.ClaimRef.UID == "" {
+		if spec := readVolume(t, s.store, "pvc-old").Spec; spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimDelete || spec.ClaimRef.UID == "" {
 			t.Errorf("%s: the PersistentVolume has %+v, want the policy Delete and the UID of no PVC", name, spec)
 		}
 	}
 }
 
+// In each case something uses the orphan, either from the start or from the moment at which the user is asked to confirm. The
+// purge must refuse, and create no PersistentVolume.
 func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 	addStatic := func(attributes map[string]string) func(*site) {
 		return func(s *site) {
-			must(t, s.p.Client.Create(t.Context(), kept("static", func(pv *corev1.PersistentVolume) {
+			must(t, s.p.Client.Create(t.Context(), keptVolume("static", func(pv *corev1.PersistentVolume) {
 				pv.Spec.ClaimRef = nil
 				pv.Spec.CSI.Driver = "x.cephfs.csi.ceph.com"
 				pv.Spec.CSI.VolumeAttributes = attributes
 			})))
 		}
 	}
+	// The user healthchecker shows that the cluster is exported to other Kubernetes clusters.
 	export := func(s *site) {
 		_, err := s.ceph.Mon(t.Context(), ceph.Cmd("auth get-or-create", "entity", "client.healthchecker", "caps", []string{"mon", "allow r"}))
 		must(t, err)
@@ -257,12 +274,12 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 				confirm = ""
 				s.p.Interactive = true
 				s.p.Out = io.Discard
-				s.p.In = typing(func() { tc.use(s) })
+				s.p.In = confirmAfter(func() { tc.use(s) })
 			} else {
 				tc.use(s)
 			}
 
-			_, err := Purge(t.Context(), s.p, data, confirm)
+			_, err := Purge(t.Context(), s.p, shopData, confirm)
 			created := s.p.Client.Get(t.Context(), kit.Key{Name: "pvc-old"}, &corev1.PersistentVolume{}) == nil
 			if err == nil || !strings.Contains(err.Error(), tc.want) || created {
 				t.Errorf("%s (during the prompt: %t): got %v, want %q and no PersistentVolume", tc.kind, duringThePrompt, err, tc.want)
@@ -270,7 +287,7 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 		}
 	}
 
-	// Two Kubernetes clusters could mount the image at once.
+	// An undelete in an exported cluster is refused too, because two Kubernetes clusters could mount the image at once.
 	s := newSite(t)
 	s.addOrphan("image", "data")
 	export(s)
@@ -279,10 +296,10 @@ func TestOrphanThatIsUsedIsNotPurged(t *testing.T) {
 	}
 }
 
-// typing is a user who does something before they confirm.
-type typing func()
+// confirmAfter is the standard input of a user who first calls the function, and then types the confirmation.
+type confirmAfter func()
 
-func (first typing) Read(p []byte) (int, error) {
+func (first confirmAfter) Read(p []byte) (int, error) {
 	first()
 	return copy(p, confirmPurge+"\n"), io.EOF
 }

@@ -81,14 +81,17 @@ func Undelete(ctx context.Context, p *plugin.Plugin, d Deletion, to string) (non
 	return plugin.Done("PVC %s is back, with PersistentVolume %s and the reclaim policy %s.", key, pvc.Spec.VolumeName, policy), err
 }
 
-// target returns the PVC that is to get a volume, which is nil if none was found.
+// target returns the PVC that is to get the volume. to is the value of --to. found is nil if no volume was found, as when an
+// earlier run has bound it already.
 func (d Deletion) target(found *unclaimed, to string) (client.ObjectKey, error) {
 	key := client.ObjectKey{Namespace: d.PVC.Namespace, Name: cmp.Or(to, d.PVC.Name)}
 	if namespace, name, ok := strings.Cut(to, "/"); ok {
 		key = client.ObjectKey{Namespace: namespace, Name: name}
 	}
 
-	// The user has named the volume in Ceph. A node can write an orphan's record, so that never chooses the namespace.
+	// The user has given the volume's name in Ceph, so the PVC's name may come from the volume's record. Its namespace must
+	// not, because a node can forge the record of an orphan. The record must agree with the user's namespace, unless --to
+	// names one.
 	if found != nil && found.claim() != d.PVC && !strings.Contains(to, "/") {
 		key.Name = cmp.Or(to, found.claim().Name)
 		if found.claim().Namespace != key.Namespace || key.Name == "" {
@@ -105,7 +108,7 @@ func (d Deletion) target(found *unclaimed, to string) (client.ObjectKey, error) 
 	return key, fmt.Errorf("%q is not a valid namespace and name of a PVC", key)
 }
 
-// reserveOrphan creates the PersistentVolume of an orphan, as a restore does.
+// reserveOrphan creates the PersistentVolume of an orphan, reserved for the PVC to, as a restore does.
 func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unclaimed, to client.ObjectKey) (*corev1.PersistentVolume, error) {
 	inputs := found.inputs
 	inputs.Found = []provisioned.Volume{found.orphan}
@@ -123,14 +126,16 @@ func (d Deletion) reserveOrphan(ctx context.Context, p *plugin.Plugin, found unc
 	}
 
 	pv := plan.Create[0].(*corev1.PersistentVolume)
-	use, err := d.useOf(ctx, p, pv, true)
+	const isOrphan = true
+	usage, err := d.newUsageCheck(ctx, p, pv, isOrphan)
 	if err != nil {
 		return nil, err
 	}
 
-	// Two PersistentVolumes of one image could be mounted at once. A subvolume can be shared.
-	if use.at.Filesystem == "" {
-		if err := use.checkNoObject(ctx); err != nil {
+	// An image must have no other user, because two PersistentVolumes of it could be mounted at once. A subvolume may be
+	// shared.
+	if usage.at.Filesystem == "" {
+		if err := usage.checkNoObject(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -161,6 +166,7 @@ func Finish(ctx context.Context, c client.Client, volume string) (corev1.Persist
 		}
 
 		return patchVolume(ctx, c, &pv, func(pv *corev1.PersistentVolume) {
+			// Both labels together show that the operator, and not the owner, has set the policy Retain.
 			if metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel) && metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) {
 				pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimDelete
 			}
@@ -189,6 +195,8 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 	if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain || pv.DeletionTimestamp != nil {
 		return fmt.Errorf("the volume of PVC %s is already being removed", d.PVC)
 	}
+
+	// A volume that is reserved for one PVC must not go to another while the first is about to bind it.
 	if d.PVC != to {
 		if err := checkNotAwaited(ctx, p.Client, pv); err != nil {
 			return err
@@ -207,13 +215,17 @@ func Rebind(ctx context.Context, p *plugin.Plugin, d Deletion, to client.ObjectK
 
 	return patchVolume(ctx, p.Client, pv, func(pv *corev1.PersistentVolume) {
 		if !volumes.Temporary(pv) {
-			delete(pv.Labels, names.DeletedPVCLabel) // so that Finish leaves it retained
+			delete(pv.Labels, names.DeletedPVCLabel) // Retain is the owner's choice, so Finish must keep it
 		}
 		pv.Spec.ClaimRef = &corev1.ObjectReference{APIVersion: "v1", Kind: "PersistentVolumeClaim", Namespace: to.Namespace, Name: to.Name, UID: pvc.UID}
 	})
 }
 
-// findVolume returns the volume to undelete, unless an earlier run has already bound it to pvc. pvc is the PVC named to, or nil.
+// findVolume returns the volume to bind to the PVC named to. pvc is that PVC, or nil if it does not exist. There are three
+// cases:
+//   - An earlier run has created the PVC and was interrupted. The result is the volume of that run.
+//   - An earlier run has written the PVC into the volume's claimRef. The result is only alreadyRebound.
+//   - Otherwise exactly one volume must match d, and the PVC must not exist, or be a pending one that --to names.
 func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.ObjectKey, pvc *corev1.PersistentVolumeClaim,
 ) (_ *corev1.PersistentVolume, alreadyRebound bool, _ error) {
 	createdByUndelete := pvc != nil && pvc.DeletionTimestamp == nil && pvc.Annotations[names.UndeletedFromAnnotation] == d.PVC.String()
@@ -256,6 +268,7 @@ func findVolume(ctx context.Context, c client.Reader, d Deletion, to client.Obje
 	return pv, false, nil
 }
 
+// newPVCFor returns a PVC that names a volume, and asks for exactly what the volume has.
 func newPVCFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{Namespace: key.Namespace, Name: key.Name, Annotations: map[string]string{names.UndeletedFromAnnotation: volumes.Claim(pv)}},
@@ -271,7 +284,7 @@ func newPVCFor(pv *corev1.PersistentVolume, key client.ObjectKey) *corev1.Persis
 func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
 	create := []client.Object{pvc}
 	err := p.Client.Create(ctx, pvc.DeepCopy(), client.DryRunAll)
-	if apierrors.IsNotFound(err) {
+	if apierrors.IsNotFound(err) { // the namespace does not exist
 		create = []client.Object{&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: pvc.Namespace}}, pvc}
 		err = p.Client.Create(ctx, create[0].DeepCopyObject().(client.Object), client.DryRunAll)
 	}
@@ -293,7 +306,8 @@ func stopExpiryAndCreatePVC(ctx context.Context, p *plugin.Plugin, pv *corev1.Pe
 
 // stopExpiryAndPinPVC annotates the volume as undeleting, and makes a pending PVC wait for it.
 func stopExpiryAndPinPVC(ctx context.Context, p *plugin.Plugin, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
-	// Kubernetes does not compare a PVC and a volume that name each other, and mounting a block volume could format it.
+	// Kubernetes does not check the volumeMode of a PVC and a volume that name each other. If a raw block volume were then
+	// mounted as a filesystem, it could be formatted.
 	const defaultMode = corev1.PersistentVolumeFilesystem
 	if mode := ptr.Deref(pv.Spec.VolumeMode, defaultMode); mode != ptr.Deref(pvc.Spec.VolumeMode, defaultMode) {
 		return fmt.Errorf("%s needs the volumeMode %s for this volume", kit.Name(pvc), mode)
@@ -308,6 +322,7 @@ func stopExpiryAndPinPVC(ctx context.Context, p *plugin.Plugin, pv *corev1.Persi
 	return attach.Pin(ctx, p.Client, client.ObjectKeyFromObject(pvc), pv.Name)
 }
 
+// stopExpiry annotates a volume with the PVC that is to get it. The operator lets no volume with that annotation expire.
 func stopExpiry(ctx context.Context, c client.Client, pv *corev1.PersistentVolume, pvc *corev1.PersistentVolumeClaim) error {
 	to := client.ObjectKeyFromObject(pvc).String()
 	if pv.Annotations[names.UndeletingAnnotation] == to {

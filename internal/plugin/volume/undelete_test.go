@@ -33,10 +33,12 @@ func must(t *testing.T, err error) {
 	}
 }
 
-var data = Deletion{PVC: kit.Key{Namespace: "shop", Name: "data"}}
+// shopData selects the volume of the deleted PVC shop/data.
+var shopData = Deletion{PVC: kit.Key{Namespace: "shop", Name: "data"}}
 
-// kept returns a volume of the deleted PVC shop/data that expires two days after the epoch.
-func kept(name string, changes ...func(*corev1.PersistentVolume)) *corev1.PersistentVolume {
+// keptVolume returns a PersistentVolume of the deleted PVC shop/data, which expires two days after the epoch. changes are applied
+// to it.
+func keptVolume(name string, changes ...func(*corev1.PersistentVolume)) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{}
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, `
 metadata: {name: %s, labels: {%s: 2d, %s: old}, annotations: {%s: "2026-01-03T00:00:00Z"}}
@@ -57,8 +59,10 @@ status: {phase: Released}`, name, names.RetentionLabel, names.DeletedPVCLabel, n
 	return pv
 }
 
+// bound is a change for keptVolume that makes the volume Bound.
 func bound(pv *corev1.PersistentVolume) { pv.Status.Phase = corev1.VolumeBound }
 
+// newPlugin returns a plugin without access to Ceph, and its fake API server with these objects.
 func newPlugin(t *testing.T, objects ...client.Object) (*plugin.Plugin, *kittest.Store) {
 	scheme := runtime.NewScheme()
 	must(t, errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme), bucketv1alpha1.AddToScheme(scheme)))
@@ -67,35 +71,52 @@ func newPlugin(t *testing.T, objects ...client.Object) (*plugin.Plugin, *kittest
 	return &plugin.Plugin{Client: store.Client(), Now: kittest.Epoch, OperatorNamespace: "rook-ceph", Timeout: time.Second, PollInterval: time.Millisecond}, store
 }
 
-func read(t *testing.T, store *kittest.Store, name string) *corev1.PersistentVolume {
+func readVolume(t *testing.T, store *kittest.Store, name string) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{}
 	must(t, store.Client().Get(t.Context(), kit.Key{Name: name}, pv))
 	return pv
 }
 
+// An undelete is interrupted at each of its writes in turn. The volume must not expire once the command has annotated it,
+// and must never be available to another PVC. Running the command again completes it.
 func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
+	// The writes of Rebind, in order.
+	const (
+		dryRunWrite = iota + 1
+		stopExpiryWrite
+		_ // creates the PVC
+		_ // sets the volume's claimRef
+		noWrite
+	)
 	to := kit.Key{Namespace: "other", Name: "copy"}
-	// The writes are a dry run, the hold, the PVC and the binding.
-	for failing := 1; failing <= 5; failing++ {
-		p, store := newPlugin(t, kept("pv"))
+
+	for failing := dryRunWrite; failing <= noWrite; failing++ {
+		p, store := newPlugin(t, keptVolume("pv"))
 		writes := 0
 		p.Client = store.Failing(func(verb, _ string, _ kit.Key) error {
-			if verb != "get" && verb != "list" {
-				if writes++; writes == failing {
-					return errors.New("interrupted")
-				}
+			if verb == "get" || verb == "list" {
+				return nil
+			}
+			writes++
+			if writes == failing {
+				return errors.New("interrupted")
 			}
 			return nil
 		})
-		if err := Rebind(t.Context(), p, data, to); (err == nil) != (failing == 5) {
-			t.Fatalf("failing write %d: %v", failing, err)
+
+		wantSuccess := failing == noWrite
+		if err := Rebind(t.Context(), p, shopData, to); (err == nil) != wantSuccess {
+			t.Fatalf("failing write %d: Rebind returned %v, want success=%t", failing, err, wantSuccess)
 		}
-		pv := read(t, store, "pv")
-		if _, expires := volumes.Expiry(pv); expires != (failing <= 2) || pv.Spec.ClaimRef.UID == "" {
-			t.Errorf("failing write %d: %+v", failing, pv)
+		pv := readVolume(t, store, "pv")
+		wantExpiry := failing <= stopExpiryWrite
+		if _, expires := volumes.Expiry(pv); expires != wantExpiry || pv.Spec.ClaimRef.UID == "" {
+			t.Errorf("failing write %d: the volume is %+v, want expires=%t and a UID in claimRef", failing, pv, wantExpiry)
 		}
+
+		// The second run succeeds. While only the PVC is Bound and the volume is not, Finish must refuse.
 		p.Client = store.Client()
-		must(t, Rebind(t.Context(), p, data, to))
+		must(t, Rebind(t.Context(), p, shopData, to))
 		var pvc corev1.PersistentVolumeClaim
 		must(t, store.Client().Get(t.Context(), to, &pvc))
 		pvc.Status.Phase = corev1.ClaimBound
@@ -103,110 +124,224 @@ func TestInterruptedUndeleteNeitherExpiresNorOpensTheVolume(t *testing.T) {
 		if policy, err := Finish(t.Context(), p.Client, "pv"); err == nil {
 			t.Errorf("a released volume got the policy %s, want an error", policy)
 		}
+
+		// Once the volume is bound too, the whole command succeeds.
 		bind(t, store, "pv")
-		_, err := Undelete(t.Context(), p, data, "other/copy")
+		_, err := Undelete(t.Context(), p, shopData, "other/copy")
 		must(t, err)
-		pv, s := read(t, store, "pv"), pvc.Spec
-		if got := fmt.Sprintln(s.VolumeName, *s.StorageClassName, s.AccessModes, *s.VolumeMode, s.Resources.Requests.Storage()); got != "pv fast [ReadWriteOnce] Block 1Gi\n" {
-			t.Errorf("the PVC has %s", got)
+
+		const wantSpec = "pv fast [ReadWriteOnce] Block 1Gi\n"
+		spec := pvc.Spec
+		if got := fmt.Sprintln(spec.VolumeName, *spec.StorageClassName, spec.AccessModes, *spec.VolumeMode, spec.Resources.Requests.Storage()); got != wantSpec {
+			t.Errorf("the PVC has %q, want %q", got, wantSpec)
 		}
+		pv = readVolume(t, store, "pv")
 		if pv.Spec.ClaimRef.UID != pvc.UID || volumes.Claim(pv) != "other/copy" || len(pv.Annotations) > 0 {
-			t.Errorf("failing write %d: %+v", failing, pv)
+			t.Errorf("failing write %d: the volume is %+v, want it bound to other/copy and without annotations", failing, pv)
 		}
 	}
 }
 
-// overtaken changes the volume just before the first patch.
-type overtaken struct {
+// racingClient is a client that calls first just before its first patch, to simulate a concurrent change.
+type racingClient struct {
 	client.Client
 	first func()
 }
 
-func (c *overtaken) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
+func (c *racingClient) Patch(ctx context.Context, obj client.Object, patch client.Patch, opts ...client.PatchOption) error {
 	c.first()
 	c.first = func() {}
 	return c.Client.Patch(ctx, obj, patch, opts...)
 }
 
+// The volume expires between the command's read and its first patch. The command must fail, and create no PVC.
 func TestUndeleteLosesToAnExpiry(t *testing.T) {
-	p, store := newPlugin(t, kept("pv"))
-	p.Client = &overtaken{p.Client, func() { must(t, patchVolume(t.Context(), store.Client(), read(t, store, "pv"), volumes.EndRetention)) }}
-	if _, err := Undelete(t.Context(), p, data, ""); err == nil || !strings.Contains(err.Error(), "already being removed") || len(store.All()) != 1 {
-		t.Errorf("got %v and %d objects", err, len(store.All()))
+	p, store := newPlugin(t, keptVolume("pv"))
+	expire := func() {
+		must(t, patchVolume(t.Context(), store.Client(), readVolume(t, store, "pv"), volumes.EndRetention))
+	}
+	p.Client = &racingClient{Client: p.Client, first: expire}
+
+	_, err := Undelete(t.Context(), p, shopData, "")
+
+	if err == nil || !strings.Contains(err.Error(), "already being removed") || len(store.All()) != 1 {
+		t.Errorf("got %v and %d objects, want a refusal and only the volume", err, len(store.All()))
 	}
 }
 
+// Each case is a reason to refuse an undelete or a purge. The error must be one line, and nothing may be written.
 func TestRefusalsChangeNothing(t *testing.T) {
-	taken := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
+	newPVC := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data", UID: "new"}}
 	protecting := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast", Annotations: map[string]string{names.KeepDeletedAnnotation: "1d"}}}
-	forged := newPVCFor(kept("pv"), data.PVC)
-	rebinding := kept("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
+	// forged is a PVC that a tenant has made to look like the work of an interrupted undelete.
+	forged := newPVCFor(keptVolume("pv"), shopData.PVC)
+	reserved := keptVolume("pv", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "" })
+
+	// These are changes for keptVolume. Two volumes with shared have the same image.
 	shared := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeHandle = "csi-vol-" + uuid + "1" }
 	static := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["staticVolume"] = "true" }
 	foreign := func(pv *corev1.PersistentVolume) { pv.Spec.CSI.VolumeAttributes["clusterID"] = "theirs" }
+
 	undelete := func(to string) func(*plugin.Plugin) (plugin.Outcome, error) {
-		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Undelete(t.Context(), p, data, to) }
+		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Undelete(t.Context(), p, shopData, to) }
 	}
-	purge := func(d *Deletion, confirm string) func(*plugin.Plugin) (plugin.Outcome, error) {
-		return func(p *plugin.Plugin) (plugin.Outcome, error) { return purgeOneOrAll(t.Context(), p, d, confirm) }
+	purge := func(confirm string) func(*plugin.Plugin) (plugin.Outcome, error) {
+		return func(p *plugin.Plugin) (plugin.Outcome, error) { return Purge(t.Context(), p, shopData, confirm) }
 	}
+	purgeAll := func(confirm string) func(*plugin.Plugin) (plugin.Outcome, error) {
+		return func(p *plugin.Plugin) (plugin.Outcome, error) { return PurgeAll(t.Context(), p, confirm) }
+	}
+
 	for _, c := range []struct {
-		want    string
-		run     func(*plugin.Plugin) (plugin.Outcome, error)
+		name    string
 		objects []client.Object
+		run     func(*plugin.Plugin) (plugin.Outcome, error)
+		// want is a part of the error.
+		want string
 	}{
-		{"there is a PVC shop/data again", undelete(""), []client.Object{kept("pv"), taken}},
-		{"there is a PVC shop/data again", undelete(""), []client.Object{kept("pv"), forged}},
-		{"no volume is kept", undelete("copy"), []client.Object{kept("pv", bound)}},
-		{"choose one with --volume: a (", undelete(""), []client.Object{kept("a"), kept("b")}},
-		{"not a valid namespace and name", undelete("a/b/c"), []client.Object{kept("pv")}},
-		{"confirm it with", purge(&data, ""), []client.Object{kept("pv")}},
-		{"confirm it with", purge(nil, ""), []client.Object{kept("pv")}},
-		{"confirm it with", purge(&data, ""), []client.Object{kept("pv", volumes.Disown)}},
-		{"is static", purge(&data, "yes-really-delete"), []client.Object{kept("pv", static)}},
-		{"leads to no CephCluster", purge(&data, "yes-really-delete"), []client.Object{kept("pv", foreign)}},
-		{"needs the volumeMode Block", undelete("data"), []client.Object{kept("pv"), taken}},
-		{"is about to bind", undelete("copy"), []client.Object{rebinding, taken}},
-		{"no volume is kept", purge(&data, "yes-really-delete"), []client.Object{kept("pv", bound)}},
-		{"choose one with --volume", purge(&data, "yes-really-delete"), []client.Object{kept("a"), kept("b")}},
-		{"is used by PersistentVolume static", purge(&data, "yes-really-delete"), []client.Object{kept("pv", shared), kept("static", shared, bound, volumes.Disown)}},
-		{"static uses the data of pv", purge(nil, "yes-really-delete"), []client.Object{kept("pv", shared), kept("static", shared, bound, volumes.Disown)}},
-		{"is about to bind", purge(&data, "yes-really-delete"), []client.Object{rebinding, taken}},
-		{"still protects its volumes", purge(nil, "yes-really-delete"), []client.Object{kept("pv"), protecting}},
+		{
+			name:    "the PVC's name is taken",
+			objects: []client.Object{keptVolume("pv"), newPVC},
+			run:     undelete(""),
+			want:    "there is a PVC shop/data again",
+		},
+		{
+			name:    "a forged PVC has the name",
+			objects: []client.Object{keptVolume("pv"), forged},
+			run:     undelete(""),
+			want:    "there is a PVC shop/data again",
+		},
+		{
+			name:    "undelete of a volume in use",
+			objects: []client.Object{keptVolume("pv", bound)},
+			run:     undelete("copy"),
+			want:    "no volume is kept",
+		},
+		{
+			name:    "undelete with two candidates",
+			objects: []client.Object{keptVolume("a"), keptVolume("b")},
+			run:     undelete(""),
+			want:    "choose one with --volume: a (",
+		},
+		{
+			name:    "an invalid target",
+			objects: []client.Object{keptVolume("pv")},
+			run:     undelete("a/b/c"),
+			want:    "not a valid namespace and name",
+		},
+		{
+			name:    "purge without confirmation",
+			objects: []client.Object{keptVolume("pv")},
+			run:     purge(""),
+			want:    "confirm it with",
+		},
+		{
+			name:    "purge of all without confirmation",
+			objects: []client.Object{keptVolume("pv")},
+			run:     purgeAll(""),
+			want:    "confirm it with",
+		},
+		{
+			name:    "purge of a retained volume without confirmation",
+			objects: []client.Object{keptVolume("pv", volumes.Disown)},
+			run:     purge(""),
+			want:    "confirm it with",
+		},
+		{
+			name:    "purge of a static volume",
+			objects: []client.Object{keptVolume("pv", static)},
+			run:     purge("yes-really-delete"),
+			want:    "is static",
+		},
+		{
+			name:    "purge of another cluster's volume",
+			objects: []client.Object{keptVolume("pv", foreign)},
+			run:     purge("yes-really-delete"),
+			want:    "leads to no CephCluster",
+		},
+		{
+			name:    "the pending PVC has another volumeMode",
+			objects: []client.Object{keptVolume("pv"), newPVC},
+			run:     undelete("data"),
+			want:    "needs the volumeMode Block",
+		},
+		{
+			name:    "undelete of a volume that a PVC awaits",
+			objects: []client.Object{reserved, newPVC},
+			run:     undelete("copy"),
+			want:    "is about to bind",
+		},
+		{
+			name:    "purge of a volume in use",
+			objects: []client.Object{keptVolume("pv", bound)},
+			run:     purge("yes-really-delete"),
+			want:    "no volume is kept",
+		},
+		{
+			name:    "purge with two candidates",
+			objects: []client.Object{keptVolume("a"), keptVolume("b")},
+			run:     purge("yes-really-delete"),
+			want:    "choose one with --volume",
+		},
+		{
+			name:    "purge of an image that a static volume uses",
+			objects: []client.Object{keptVolume("pv", shared), keptVolume("static", shared, bound, volumes.Disown)},
+			run:     purge("yes-really-delete"),
+			want:    "is used by PersistentVolume static",
+		},
+		{
+			name:    "purge of all with an image that a static volume uses",
+			objects: []client.Object{keptVolume("pv", shared), keptVolume("static", shared, bound, volumes.Disown)},
+			run:     purgeAll("yes-really-delete"),
+			want:    "static uses the data of pv",
+		},
+		{
+			name:    "purge of a volume that a PVC awaits",
+			objects: []client.Object{reserved, newPVC},
+			run:     purge("yes-really-delete"),
+			want:    "is about to bind",
+		},
+		{
+			name:    "purge of all while a class protects its volumes",
+			objects: []client.Object{keptVolume("pv"), protecting},
+			run:     purgeAll("yes-really-delete"),
+			want:    "still protects its volumes",
+		},
 	} {
 		s := newSite(t, c.objects...)
 		p, store := s.p, s.store
 		before := store.Revision()
 		if _, err := c.run(p); err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "\n") || store.Revision() != before {
-			t.Errorf("got %v after %d writes, want %q", err, store.Revision()-before, c.want)
+			t.Errorf("%s: got %v after %d writes, want %q and no write", c.name, err, store.Revision()-before, c.want)
 		}
 	}
 }
 
-func purgeOneOrAll(ctx context.Context, p *plugin.Plugin, d *Deletion, confirm string) (plugin.Outcome, error) {
-	if d == nil {
-		return PurgeAll(ctx, p, confirm)
-	}
-	return Purge(ctx, p, *d, confirm)
-}
-
+// A purge gives the chosen volume the policy Delete, and a purge of all does so for every volume that would expire.
+// Neither changes the policy of a volume that is in use or retained for good.
 func TestPurge(t *testing.T) {
-	s := newSite(t, kept("a"), kept("b"), kept("bound", bound, volumes.ClearDeletion), protectedPVC(), kept("retained", volumes.Disown))
+	s := newSite(t, keptVolume("a"), keptVolume("b"), keptVolume("bound", bound, volumes.ClearDeletion), protectedPVC(), keptVolume("retained", volumes.Disown))
 	p, store := s.p, s.store
-	for _, step := range []struct {
-		d    *Deletion
-		want string
-	}{{&Deletion{PVC: data.PVC, Volume: "b"}, "Retain Delete Retain Retain "}, {nil, "Delete Delete Retain Retain "}} {
-		_, err := purgeOneOrAll(t.Context(), p, step.d, "yes-really-delete")
-		must(t, err)
-		got := ""
+	checkPolicies := func(want string) {
+		t.Helper()
+		var policies []string
 		for _, name := range []string{"a", "b", "bound", "retained"} {
-			got += string(read(t, store, name).Spec.PersistentVolumeReclaimPolicy) + " "
+			policies = append(policies, name+"="+string(readVolume(t, store, name).Spec.PersistentVolumeReclaimPolicy))
 		}
-		if got != step.want {
-			t.Errorf("%v: got %s, want %s", step.d, got, step.want)
+		if got := strings.Join(policies, " "); got != want {
+			t.Errorf("the policies are %s, want %s", got, want)
 		}
 	}
+
+	_, err := Purge(t.Context(), p, Deletion{PVC: shopData.PVC, Volume: "b"}, "yes-really-delete")
+	must(t, err)
+	checkPolicies("a=Retain b=Delete bound=Retain retained=Retain")
+
+	_, err = PurgeAll(t.Context(), p, "yes-really-delete")
+	must(t, err)
+	checkPolicies("a=Delete b=Delete bound=Retain retained=Retain")
+
+	// The purge of all has also removed the protection. The operator's pod has a label of its own.
 	for _, obj := range store.All() {
 		if obj.GetKind() != "Pod" && len(obj.GetLabels())+len(obj.GetFinalizers()) > 0 {
 			t.Errorf("%s has %v and %v, want no label or finalizer", obj.GetName(), obj.GetLabels(), obj.GetFinalizers())
@@ -222,24 +357,28 @@ func TestPurgeAsksBeforeItReleasesADeletedPVC(t *testing.T) {
 	}
 }
 
+// protectedPVC returns the PVC shop/live, with the operator's finalizer.
 func protectedPVC() *corev1.PersistentVolumeClaim {
 	return &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "live", Finalizers: []string{names.UndeleteFinalizer}}}
 }
 
+// bind makes a PersistentVolume Bound, as Kubernetes would.
 func bind(t *testing.T, store *kittest.Store, name string) {
-	pv := read(t, store, name)
+	pv := readVolume(t, store, name)
 	bound(pv)
 	must(t, store.Client().Status().Update(t.Context(), pv))
 }
 
+// An undeleted volume gets Delete back only if the operator had set Retain for this very PVC. It stays retained if its owner
+// has chosen that, or if it has had another PVC since.
 func TestUndeleteRestoresTheOwnersPolicy(t *testing.T) {
 	for pv, want := range map[*corev1.PersistentVolume]corev1.PersistentVolumeReclaimPolicy{
-		kept("temporary"):                corev1.PersistentVolumeReclaimDelete,
-		kept("retained", volumes.Disown): corev1.PersistentVolumeReclaimRetain,
-		kept("bound-since", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "later" }): corev1.PersistentVolumeReclaimRetain,
+		keptVolume("temporary"):                corev1.PersistentVolumeReclaimDelete,
+		keptVolume("retained", volumes.Disown): corev1.PersistentVolumeReclaimRetain,
+		keptVolume("bound-since", func(pv *corev1.PersistentVolume) { pv.Spec.ClaimRef.UID = "later" }): corev1.PersistentVolumeReclaimRetain,
 	} {
 		p, store := newPlugin(t, pv)
-		must(t, Rebind(t.Context(), p, data, data.PVC))
+		must(t, Rebind(t.Context(), p, shopData, shopData.PVC))
 		bind(t, store, pv.Name)
 		if got, err := Finish(t.Context(), p.Client, pv.Name); err != nil || got != want {
 			t.Errorf("%s: got %s, %v, want %s", pv.Name, got, err, want)
