@@ -20,31 +20,33 @@ type Answer struct {
 	Notes []string `json:"notes,omitempty"`
 }
 
+// answer finds the root causes in a chain, and derives the verdict from them.
 func answer(f *Finding) Answer {
-	problems := f.roots(false)
-	warnings := f.roots(true)
-	a := Answer{Chain: f.inherited(), Notes: f.notes()}
+	problems := f.rootProblems()
+	warnings := f.rootProblemsAndWarnings()
+	a := Answer{Chain: f.withInheritedStates(), Notes: f.notes()}
 
 	if len(problems) > 0 {
 		a.State = Problem
-		a.RootCauses = f.explained(problems)
+		a.RootCauses = f.rankedCauses(problems)
 
-		// A tolerated problem is a fault of its own, so a problem above it does not make it irrelevant, as it does a warning.
+		// The search for root causes ignores the warnings below a problem. But a problem that was turned into a warning is a
+		// fault of its own, so it is listed wherever it is in the chain.
 		f.walk(func(d *Finding) {
-			if d.lowered {
-				warnings = append(warnings, d.roots(true)...)
+			if d.wasProblem {
+				warnings = append(warnings, d.rootProblemsAndWarnings()...)
 			}
 		})
-		a.OtherWarnings = f.explained(slices.DeleteFunc(warnings, func(w Finding) bool { return slices.ContainsFunc(problems, w.sameCause) }))
+		a.OtherWarnings = f.rankedCauses(slices.DeleteFunc(warnings, func(w Finding) bool { return slices.ContainsFunc(problems, w.sameCause) }))
 		return a
 	}
 
 	// The empty slice makes the JSON output a list instead of null.
-	a.RootCauses = append([]Finding{}, f.explained(warnings)...)
+	a.RootCauses = append([]Finding{}, f.rankedCauses(warnings)...)
 
 	// What could not be checked may hide a problem, so Unknown comes before Warning and OK.
 	switch {
-	case !f.complete():
+	case !f.fullyChecked():
 		a.State = Unknown
 	case len(a.RootCauses) > 0:
 		a.State = Warning
@@ -57,7 +59,7 @@ func answer(f *Finding) Answer {
 // notes returns the notes of a chain, each once.
 func (f *Finding) notes() (notes []string) {
 	f.walk(func(d *Finding) {
-		if d.note && !slices.Contains(notes, d.statement()) {
+		if d.isNote && !slices.Contains(notes, d.statement()) {
 			notes = append(notes, d.statement())
 		}
 	})
@@ -75,13 +77,14 @@ func (f *Finding) statementWithReason() string {
 	return f.statement() + " (" + f.Reason + ")"
 }
 
-// sameCause reports whether two root causes are one: they share their fact, or else their subject.
+// sameCause reports whether two root causes are one: they share their causeKey, or else their subject.
 func (f *Finding) sameCause(other Finding) bool {
-	return f.sameSubject(other) || (f.fact != "" && f.fact == other.fact)
+	return f.sameSubject(other) || (f.causeKey != "" && f.causeKey == other.causeKey)
 }
 
-// explained merges the root causes of a chain that are one, adds what each affects, and puts the worst first.
-func (f *Finding) explained(roots []Finding) (causes []Finding) {
+// rankedCauses merges the root causes of a chain that are the same fault, adds what each affects, and puts the most urgent
+// first.
+func (f *Finding) rankedCauses(roots []Finding) (causes []Finding) {
 	byUrgency := map[urgency][]Finding{}
 	for i, root := range roots {
 		if slices.ContainsFunc(roots[:i], root.sameCause) {
@@ -90,7 +93,7 @@ func (f *Finding) explained(roots []Finding) (causes []Finding) {
 
 		affected := f.affectedBy(root, roots, nil)
 		root.Affects = describeEffects(affected)
-		if others := f.othersWith(root); len(others) > 0 {
+		if others := f.otherSubjectsOf(root); len(others) > 0 {
 			root.Affects = slices.Insert(root.Affects, 0, kit.Few(others)+": likewise")
 		}
 		for _, other := range affected {
@@ -119,6 +122,7 @@ const (
 	deletesData
 	breaksSomething
 	onlyWarns
+	// urgencies is the number of ranks.
 	urgencies
 )
 
@@ -129,7 +133,7 @@ func urgencyOf(cause *Finding, affected []*Finding) urgency {
 	switch {
 	case stops(cause), slices.ContainsFunc(affected, stops):
 		return stopsStorage
-	case cause.deletion:
+	case cause.deletionBlocked:
 		return deletesData
 	case cause.isProblem():
 		return breaksSomething
@@ -137,11 +141,11 @@ func urgencyOf(cause *Finding, affected []*Finding) urgency {
 	return onlyWarns
 }
 
-// othersWith returns the other subjects of a chain that report the fact of a root cause.
-func (f *Finding) othersWith(root Finding) (subjects []string) {
+// otherSubjectsOf returns the other subjects of a chain that have the causeKey of a root cause.
+func (f *Finding) otherSubjectsOf(root Finding) (subjects []string) {
 	f.walk(func(d *Finding) {
 		subject := cmp.Or(d.title, d.Subject)
-		isOther := root.fact != "" && d.fact == root.fact && subject != root.Subject
+		isOther := root.causeKey != "" && d.causeKey == root.causeKey && subject != root.Subject
 		if isOther && !d.effect.hidden && !slices.Contains(subjects, subject) {
 			subjects = append(subjects, subject)
 		}
@@ -149,10 +153,10 @@ func (f *Finding) othersWith(root Finding) (subjects []string) {
 	return subjects
 }
 
-// became reports whether a finding of the chain is a root cause, or one that was merged into it.
-func (f *Finding) became(root Finding) bool {
-	if root.fact != "" {
-		return f.fact == root.fact
+// belongsToCause reports whether f, a finding of the chain, is the root cause root or was merged into it.
+func (f *Finding) belongsToCause(root Finding) bool {
+	if root.causeKey != "" {
+		return f.causeKey == root.causeKey
 	}
 	return cmp.Or(f.title, f.Subject) == root.Subject && f.Message == root.Message
 }
@@ -166,12 +170,12 @@ func (f *Finding) affectedBy(root Finding, roots []Finding, above []*Finding) (a
 	}
 
 	// The search goes on below the cause, which can be there again: a cordoned node keeps its OSD down, which blocks its drain.
-	if f.became(root) {
+	if f.belongsToCause(root) {
 		affected = slices.Clone(above)
 	}
 
-	isTroubled := (f.State == Problem || f.State == Warning) && !f.inherits
-	if isTroubled && !slices.ContainsFunc(roots, f.became) {
+	isTroubled := (f.State == Problem || f.State == Warning) && !f.stateInherited
+	if isTroubled && !slices.ContainsFunc(roots, f.belongsToCause) {
 		above = append(slices.Clone(above), f)
 	}
 	for _, d := range f.DependsOn {
@@ -186,8 +190,9 @@ type effect struct {
 	hidden bool
 	// subject and message, if set, replace those of the finding.
 	subject, message string
-	// covers, if set, begins the subjects of the other effects that this one includes.
-	covers string
+	// supersedesPrefix, if set, hides the effects whose subjects begin with it. With "mon.", a report about the quorum
+	// replaces the line of each mon.
+	supersedesPrefix string
 	// tip, if set, is a remedy that becomes the Tip of the cause.
 	tip string
 }
@@ -201,7 +206,7 @@ func describeEffects(affected []*Finding) (lines []string) {
 	subjects := map[string][]string{}
 	for _, f := range slices.Concat(checks, affected) {
 		isCovered := slices.ContainsFunc(affected, func(other *Finding) bool {
-			return other.effect.covers != "" && strings.HasPrefix(f.Subject, other.effect.covers)
+			return other.effect.supersedesPrefix != "" && strings.HasPrefix(f.Subject, other.effect.supersedesPrefix)
 		})
 		subject := cmp.Or(f.effect.subject, f.Subject)
 		message := cmp.Or(f.effect.message, f.Message)

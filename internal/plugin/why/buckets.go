@@ -9,9 +9,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/bucketnames"
 )
 
-// objectBucket returns the record of a claim's bucket, or nil. Unlike the claim's own fields, a tenant cannot write it.
-// The finding is nil unless a read has failed.
-func (q *inquiry) objectBucket(claim client.ObjectKey) (_ *bucketv1alpha1.ObjectBucket, unread *Finding) {
+// objectBucket returns the ObjectBucket of a claim, or nil. Unlike the claim's own fields, a tenant cannot write it. The
+// finding is nil unless a read has failed.
+func (q *inquiry) objectBucket(claim client.ObjectKey) (_ *bucketv1alpha1.ObjectBucket, readFailure *Finding) {
 	for _, name := range bucketnames.ObjectBuckets(claim) {
 		ob, read := getOnce[bucketv1alpha1.ObjectBucket](q, "ObjectBucket", name)
 		if read.absent {
@@ -35,18 +35,18 @@ func storeOf(ob *bucketv1alpha1.ObjectBucket) client.ObjectKey {
 	return client.ObjectKey{Namespace: record[bucketnames.StateStoreNamespace], Name: record[bucketnames.StateStoreName]}
 }
 
-// sourceOfBucket explains a claim's StorageClass. A claim that has its bucket needs the class no longer, and recreating
-// such a claim would delete its objects, so without the class this explains the bucket's store.
+// sourceOfBucket explains a claim's StorageClass or, if that was deleted after the claim got its bucket, the bucket's store.
+// Such a claim no longer needs the class, and the usual remedy, to recreate the claim, would delete its objects.
 func (q *inquiry) sourceOfBucket(claim client.ObjectKey, className string) *Finding {
 	class := q.class(className)
 	if !class.absent {
 		return class
 	}
 
-	ob, unread := q.objectBucket(claim)
+	ob, readFailure := q.objectBucket(claim)
 	switch {
-	case unread != nil:
-		return unread
+	case readFailure != nil:
+		return readFailure
 	case ob == nil:
 		return class
 	case storeOf(ob).Name == "":

@@ -29,29 +29,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
-// tags is the application metadata of a pool.
-type tags = map[string]map[string]string
+// poolApplications is the application metadata of a pool, such as {"cephfs": {"data": "myfs"}}.
+type poolApplications = map[string]map[string]string
 
 // cephState is what one cluster says about itself.
 type cephState struct {
-	// failure, if set, explains why the other fields are empty. noQuorum means that Ceph itself is why.
-	failure  *Finding
+	// failure, if set, explains why Ceph could not be asked. The fields below noQuorum are then empty or incomplete.
+	failure *Finding
+	// noQuorum means that the failure is in Ceph: its mons are stopped, or do not answer the operator.
 	noQuorum bool
 
 	// commander has no timeout.
 	commander ceph.Commander
 	status    status.Status
 	checks    []health.Check
-	// logError means that checks lacks those of the recent past.
+	// logError is set if Ceph's log could not be read. checks then lacks the slow requests of the last hour.
 	logError  error
 	crushTree osd.Tree
+	// locations returns the CRUSH buckets above each OSD, by OSD ID and bucket type.
 	locations func() map[int]map[string]string
 	osdMap    osd.Map
-	// osdMapAge is 0 if osdMap is current. Its list of OSDs always is.
+	// osdMapAge is the age of the operator's copy of the map, or 0 if that is current. Its list of OSDs is always current.
 	osdMapAge time.Duration
 	rules     []crush.Rule
-	tree      map[string]osd.Node
-	byID      map[int]osd.Node
+	// nodeByName and nodeByID index the buckets and OSDs of crushTree, including the stray OSDs.
+	nodeByName map[string]osd.Node
+	nodeByID   map[int]osd.Node
 	// pgs returns at least the PGs that are not clean, or laggy.
 	pgs   func() ([]pg.PG, error)
 	fsmap func() (fs.Map, error)
@@ -59,14 +62,15 @@ type cephState struct {
 
 // ceph returns what the Ceph cluster of a namespace says about itself. It asks once per inquiry, through the operator.
 func (q *inquiry) ceph(namespace string) *cephState {
-	if state, ok := q.memo["ceph "+namespace]; ok {
+	if state, ok := q.cache["ceph "+namespace]; ok {
 		return state.(*cephState)
 	}
 
-	f := about("Ceph")
-	// Explaining a failure comes back here, and must not make that failure depend on itself.
-	state := &cephState{failure: about("Ceph").is(Unknown, "unreachable")}
-	q.memo["ceph "+namespace] = state
+	f := newFinding("Ceph")
+	// The state is cached before it is complete, because explaining a failure, such as the mons that are down, calls this
+	// function again. Those calls get a placeholder, so that the real failure does not depend on itself.
+	state := &cephState{failure: newFinding("Ceph").is(Unknown, "unreachable")}
+	q.cache["ceph "+namespace] = state
 
 	// The mons of a cluster that is stopped on purpose would only time out.
 	if cl := q.cephCluster(namespace); downtime.Paused(cl) != nil {
@@ -78,10 +82,10 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	// Without the operator, Ceph cannot be asked, but Kubernetes still shows which daemons are down.
 	operator, err := q.Connect(q.ctx, namespace)
 	if err != nil {
-		state.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.down(namespace, "mon"), q.down(namespace, "osd"))...)
+		state.failure = f.is(Unknown, "%v", err).needs(slices.Concat(q.downDaemons(namespace, "mon"), q.downDaemons(namespace, "osd"))...)
 		return state
 	}
-	q.close = append(q.close, operator.Close)
+	q.closers = append(q.closers, operator.Close)
 
 	commander := ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		ctx, cancel := context.WithTimeout(ctx, remote.QuorumTimeout+time.Second)
@@ -92,27 +96,28 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	operator.AwaitOSDMap(q.ctx, namespace)
 	state.status, err = status.New(commander).Status(q.ctx)
 	state.noQuorum = ceph.Unreachable(err)
-	if state.noQuorum && q.external(namespace) {
+	if state.noQuorum && q.isExternal(namespace) {
 		state.failure = unreachableProvider(q.cephCluster(namespace), err)
 		return state
 	}
 	if state.noQuorum {
 		state.failure = f.is(Problem, "the mons do not answer the operator").
-			do("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies").
-			needs(q.down(namespace, "mon")...)
+			suggest("open " + health.MonPorts + " between the mons' nodes and from the operator's pod to them, in firewalls and NetworkPolicies").
+			needs(q.downDaemons(namespace, "mon")...)
 
 		// The usual remedies for a mon or a node that is gone, such as its removal, need a quorum.
 		if len(q.outage(namespace, "mon").ids) > 1 {
 			f.effect.tip = "if most mons are gone for good, first restore the quorum: " + names.DocsURL + "operations/mons.md"
 		}
 
-		// A cause that the operator has identified replaces the list of mons that are down.
-		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // after a reboot, their pods may still look ready
+		// A cause that the operator has identified replaces the list of mons that are down: a repair, changed addresses or a
+		// rejected key. If there is no cause and no mon is down, the message gets the best detail that is known.
+		if known := cmp.Or(q.monRepair(namespace), q.movedMons(namespace)); known != nil { // the pods of moved mons may still look ready
 			f.DependsOn = []*Finding{known}
 			f.effect.tip = ""
-		} else if cl := q.cephCluster(namespace); cl != nil && lockedOut(cl) {
+		} else if cl := q.cephCluster(namespace); cl != nil && adminKeyRejected(cl) {
 			f.is(Problem, "the mons reject the operator's key, as after restoring an old backup")
-			f.doInstead("kubectl castellan -n %s mons recover-keys", namespace)
+			f.replaceRemedy("kubectl castellan -n %s mons recover-keys", namespace)
 			f.DependsOn = nil
 		} else if cl != nil && len(f.DependsOn) == 0 && cl.Status.Phase != cephv1.ConditionReady && cl.Status.Phase != cephv1.ConditionConnected {
 			f.Message += ": " + cl.Status.Message
@@ -138,11 +143,13 @@ func (q *inquiry) ceph(namespace string) *cephState {
 	return state
 }
 
-func lockedOut(cl *cephv1.CephCluster) bool {
+// adminKeyRejected reports whether the mons reject the operator's admin key.
+func adminKeyRejected(cl *cephv1.CephCluster) bool {
 	r := plugin.FindReport(cl, names.ConditionReady)
 	return r != nil && r.Reason == "AdminKeyRejected"
 }
 
+// read fills in the health checks, the OSD map and the CRUSH map. s.status must be set.
 func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator *remote.Client, namespace string) (err error) {
 	// Only the details of the health checks say what they are about.
 	if len(s.status.Health.Checks) > 0 {
@@ -169,11 +176,11 @@ func (s *cephState) read(ctx context.Context, commander ceph.Commander, operator
 	tree := held.Tree
 	s.crushTree = tree
 	s.locations = sync.OnceValue(tree.Locations)
-	s.tree = map[string]osd.Node{}
-	s.byID = map[int]osd.Node{}
+	s.nodeByName = map[string]osd.Node{}
+	s.nodeByID = map[int]osd.Node{}
 	for _, n := range slices.Concat(tree.Nodes, tree.Stray) {
-		s.tree[n.Name] = n
-		s.byID[n.ID] = n
+		s.nodeByName[n.Name] = n
+		s.nodeByID[n.ID] = n
 	}
 
 	// Only some subjects need these, so they are read on first use.
@@ -197,7 +204,7 @@ func (s *cephState) outdatedMap() *Finding {
 	if s.osdMapAge == 0 {
 		return nil
 	}
-	return noting("OSD map", "pools, flags and the OSDs' history are as of %s ago, because a dump keeps a mon busy", s.osdMapAge)
+	return newNote("OSD map", "pools, flags and the OSDs' history are as of %s ago, because a dump keeps a mon busy", s.osdMapAge)
 }
 
 // osdsOf returns the IDs of the OSDs that a pool's rule can choose.
@@ -209,7 +216,7 @@ func (s *cephState) osdsOf(pool osd.Pool) map[string]bool {
 			ids[strconv.Itoa(n.ID)] = true
 		}
 		for _, child := range n.Children {
-			walk(s.byID[child], class)
+			walk(s.nodeByID[child], class)
 		}
 	}
 
@@ -218,7 +225,7 @@ func (s *cephState) osdsOf(pool osd.Pool) map[string]bool {
 		for _, step := range rule.Steps {
 			root, class, _ := strings.Cut(step.ItemName, "~")
 			if rule.ID == pool.CrushRule && step.Op == "take" {
-				walk(s.tree[root], class)
+				walk(s.nodeByName[root], class)
 			}
 		}
 	}
@@ -244,20 +251,21 @@ func (s *cephState) upOSDs(match func(osd.Node) bool) (ids []string) {
 	return ids
 }
 
-// outage lists the daemons of one type that are down or flapping, by ID. unread holds a failed read.
+// outage lists the daemons of one type that are down or flapping, by ID. readFailure collects the failed reads.
 type outage struct {
-	ids    []string
-	unread Finding
+	ids         []string
+	readFailure Finding
 }
 
-// outage asks both Kubernetes and Ceph: with too few peers left, Ceph takes 15 minutes to notice a dead OSD.
-// In a large cluster, that happens only if nearly all OSDs fail, so a list of the first Deployments is enough.
+// outage finds the daemons of a type that are down. It asks both Kubernetes and Ceph, because an OSD with too few peers left
+// is marked down only after 15 minutes. In a large cluster that needs nearly all OSDs to fail, so the first maxListed
+// Deployments are enough to show it.
 func (q *inquiry) outage(namespace, kind string) outage {
-	return once(q, "outage "+namespace+"/"+kind, func() (o outage) {
+	return memoized(q, "outage "+namespace+"/"+kind, func() (o outage) {
 		var list appsv1.DeploymentList
-		q.list(&o.unread, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
+		q.list(&o.readFailure, &list, client.InNamespace(namespace), client.MatchingLabels{"app": "rook-ceph-" + kind}, client.Limit(maxListed))
 		if list.Continue != "" && q.ceph(namespace).failure != nil {
-			o.unread.needs(about(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.Items)))
+			o.readFailure.needs(newFinding(kind+" daemons").is(Unknown, "only the first %d were checked", len(list.Items)))
 		}
 
 		for _, d := range list.Items {
@@ -268,7 +276,7 @@ func (q *inquiry) outage(namespace, kind string) outage {
 		}
 
 		// An OSD that Ceph reports as down may have no Deployment, or one beyond the end of the list.
-		for _, n := range q.ceph(namespace).tree {
+		for _, n := range q.ceph(namespace).nodeByName {
 			if kind == "osd" && n.Status == "down" {
 				o.ids = append(o.ids, strconv.Itoa(n.ID))
 			}
@@ -283,24 +291,25 @@ func (q *inquiry) outage(namespace, kind string) outage {
 	})
 }
 
-// down explains the daemons of a type that are down.
-func (q *inquiry) down(namespace, kind string) []*Finding {
+// downDaemons explains the daemons of a type that are down.
+func (q *inquiry) downDaemons(namespace, kind string) []*Finding {
 	o := q.outage(namespace, kind)
-	return append(q.daemons(namespace, kind, o.ids), o.unread.DependsOn...)
+	return append(q.daemons(namespace, kind, o.ids), o.readFailure.DependsOn...)
 }
 
 func (q *inquiry) daemons(namespace, kind string, ids []string) []*Finding {
-	return follow(ids, func(id string) *Finding { return q.daemon(namespace, kind, id) })
+	return explainFew(ids, func(id string) *Finding { return q.daemon(namespace, kind, id) })
 }
 
-// downInCeph returns a daemon's state if Ceph is known to consider it out of service.
+// downInCeph returns a state such as "down" or "out of quorum" if Ceph considers a mon or OSD out of service. It returns ""
+// if the daemon is in service, or Ceph does not answer.
 func (q *inquiry) downInCeph(namespace, kind, id string) string {
 	inCeph := q.ceph(namespace)
 	switch {
 	case inCeph.failure != nil:
 		return ""
-	case kind == "osd" && inCeph.tree["osd."+id].Status != "up":
-		return cmp.Or(inCeph.tree["osd."+id].Status, "not in the OSD map")
+	case kind == "osd" && inCeph.nodeByName["osd."+id].Status != "up":
+		return cmp.Or(inCeph.nodeByName["osd."+id].Status, "not in the OSD map")
 	case kind == "mon" && !slices.Contains(inCeph.status.QuorumNames, id):
 		return "out of quorum"
 	}
@@ -327,15 +336,15 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	}
 
 	// An earlier restart is not the cause of a present warning, and must not hide it.
-	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.pods)+len(pods.unread.DependsOn) > 0 {
-		f.needs(q.lastHour("it has not crashed or flapped", pods))
+	if pods := q.daemonPods(namespace, kind, id); f.State == OK && len(pods.pods)+len(pods.readFailure.DependsOn) > 0 {
+		f.needs(q.recentIncidents("it has not crashed or flapped", pods))
 	}
 	if inCeph.failure != nil {
 		return f
 	}
 
-	if kind == "osd" && q.mgr(namespace) != nil {
-		f.needs(about("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
+	if kind == "osd" && q.mgrProblem(namespace) != nil {
+		f.needs(newFinding("health checks of OSDs").is(Unknown, "only a mgr knows them, and none answers"))
 	}
 	if kind == "osd" {
 		f.needs(inCeph.outdatedMap(), q.crushMismatchOfOSD(namespace, id))
@@ -343,7 +352,7 @@ func (q *inquiry) daemon(namespace, kind, id string) *Finding {
 	return q.withChecks(f, namespace, inCeph.daemonSubject(kind, id))
 }
 
-// withDaemon adds what else is wrong with the daemon of a pod or Deployment that is OK.
+// withDaemon adds, to the finding of a pod or Deployment that is OK, what Ceph and the operator report about its daemon.
 func (q *inquiry) withDaemon(f *Finding, workload client.Object) *Finding {
 	if f.State != OK {
 		return f
@@ -361,16 +370,16 @@ func (q *inquiry) troubledDaemon(workload client.Object) *Finding {
 	if !ok || id == "" || !slices.Contains(daemonTypes(), kind) {
 		return nil
 	}
-	return q.daemon(workload.GetNamespace(), kind, id).unlessOK()
+	return q.daemon(workload.GetNamespace(), kind, id).nilIfOK()
 }
 
 // daemonState explains whether a daemon runs and is in service.
 func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	name := "rook-ceph-" + kind + "-" + id
-	f := about(kind + "." + id)
+	f := newFinding(kind + "." + id)
 	deployment := q.deployment(namespace, name)
 	inCeph := q.ceph(namespace)
-	f.ofProvider = deployment.absent && q.external(namespace)
+	f.providerOwned = deployment.absent && q.isExternal(namespace)
 
 	// A replacement stops its OSD on purpose, so the remedies below, which would bring the OSD back, must not be given.
 	for _, r := range plugin.ReplacementsOf(q.cephCluster(namespace)) {
@@ -384,12 +393,12 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		f.title = podTitle(pod)
 
 		// This comes before the present state, which changes every few seconds while an OSD is flapping.
-		if flap := q.flapping(pod); flap != nil && flap.State == Problem && q.node(nodeOf(pod), false).State == OK {
-			return f.is(Problem, "%s", flap.Message).do(flap.remedy())
+		if flap := q.flapping(pod); flap != nil && flap.State == Problem && q.node(nodeOf(pod), ignoreCordon).State == OK {
+			return f.is(Problem, "%s", flap.Message).suggest(flap.remedy())
 		}
 	}
 
-	node, inTree := inCeph.tree[f.Subject]
+	node, inTree := inCeph.nodeByName[f.Subject]
 
 	// The order matters. Kubernetes comes first, because a daemon that does not run explains whatever Ceph says about it. The
 	// cases for each type of daemon come last, because they need an answer from Ceph.
@@ -400,17 +409,22 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	case deployment.absent && state == "":
 		return f.is(OK, "up, and not run by the operator")
 	case deployment.absent:
-		return f.is(Problem, "%s, and it has no Deployment", state).do(withoutDeployment(namespace, kind, id))
-	case kind == "mon" && deployment.State == Problem && q.movedMons(namespace) != nil: // its log says only that it cannot bind
+		return f.is(Problem, "%s, and it has no Deployment", state).suggest(withoutDeployment(namespace, kind, id))
+
+	// The pod does not run. The operator may know more than its log, which says only that a mon cannot bind its old
+	// address, or that the disk of an OSD is missing.
+	case kind == "mon" && deployment.State == Problem && q.movedMons(namespace) != nil:
 		return f.is(Problem, "not running").needs(q.movedMons(namespace))
-	case kind == "osd" && deployment.State == Problem && q.swappedDisk(namespace, id, pod) != nil: // its log says only that the disk is missing
+	case kind == "osd" && deployment.State == Problem && q.swappedDisk(namespace, id, pod) != nil:
 		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.swappedDisk(namespace, id, pod))
 	case deployment.State == Problem && q.reportedCause(namespace, f.Subject) != nil:
 		return f.is(Problem, "%s", cmp.Or(state, "not running")).needs(q.reportedCause(namespace, f.Subject))
 	case deployment.State == Problem:
 		f.is(Problem, "%s", cmp.Or(state, "not running"))
+
+	// The pod runs, so the rest is about what Ceph says.
 	case state != "":
-		f.is(Problem, "%s, although its pod runs", state).do(q.unreachableRemedy(namespace, kind, pod))
+		f.is(Problem, "%s, although its pod runs", state).suggest(q.unreachableRemedy(namespace, kind, pod))
 	case inCeph.noQuorum:
 		f.needs(inCeph.failure)
 	case inCeph.failure != nil:
@@ -419,7 +433,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		if fsmap, err := inCeph.fsmap(); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !fsmap.Daemons()[id].Up() {
-			f.is(Problem, "runs, but does not report to the mons").do(q.unreachableRemedy(namespace, kind, pod))
+			f.is(Problem, "runs, but does not report to the mons").suggest(q.unreachableRemedy(namespace, kind, pod))
 		} else {
 			f.is(OK, "reports to the mons")
 		}
@@ -427,7 +441,7 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 		if mgrs, err := mgr.New(inCeph.commander).Dump(q.ctx); err != nil {
 			f.is(Unknown, "%v", err)
 		} else if !mgrs.Runs(id) {
-			f.is(Problem, "runs, but is neither active nor a standby").do(q.unreachableRemedy(namespace, kind, pod))
+			f.is(Problem, "runs, but is neither active nor a standby").suggest(q.unreachableRemedy(namespace, kind, pod))
 		} else {
 			f.is(OK, "is active or a standby")
 		}
@@ -435,13 +449,14 @@ func (q *inquiry) daemonState(namespace, kind, id string) *Finding {
 	case kind == "mon":
 		f.is(OK, "in quorum")
 	case inTree && node.Reweight == 0:
-		f.is(Warning, "up but out, so it gets no data").do("unless that is intended, mark it in: kubectl castellan -n %s ceph osd in %s", namespace, id)
+		f.is(Warning, "up but out, so it gets no data").suggest("unless that is intended, mark it in: kubectl castellan -n %s ceph osd in %s", namespace, id)
 	case inTree && node.CrushWeight == 0:
-		q.weightless(f, namespace, node.ID)
+		q.markWeightless(f, namespace, node.ID)
 	}
 	return f.needs(deployment)
 }
 
+// withoutDeployment returns the remedy for a daemon that Ceph knows, and that has no Deployment.
 func withoutDeployment(namespace, kind, id string) advice.Text {
 	if kind != "osd" {
 		return advice.Format("the operator creates it, or says why not: kubectl castellan -n %s status", namespace)
@@ -449,7 +464,7 @@ func withoutDeployment(namespace, kind, id string) advice.Text {
 	return advice.Format("attach its disk to a storage node; if the disk is gone for good, remove the OSD: kubectl castellan -n %s osd remove %s", namespace, id)
 }
 
-// unreachableRemedy is for a daemon that runs, and that Ceph does not count on. pod may be nil.
+// unreachableRemedy returns the remedy for a daemon whose pod runs, although Ceph considers it down. pod may be nil.
 func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) advice.Text {
 	if kind == "osd" && slices.Contains(q.ceph(namespace).osdMap.FlagsSet, "noup") {
 		return advice.Format("the flag noup keeps it down: kubectl castellan -n %s ceph osd unset noup", namespace)
@@ -472,20 +487,20 @@ func (q *inquiry) unreachableRemedy(namespace, kind string, pod *corev1.Pod) adv
 	return remedy
 }
 
-// weightless explains an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.
-func (q *inquiry) weightless(f *Finding, namespace string, id int) {
+// markWeightless completes f for an OSD whose CRUSH weight is 0. The usual weight is the size in TiB.
+func (q *inquiry) markWeightless(f *Finding, namespace string, id int) {
 	f.is(Warning, "has the CRUSH weight 0, so it gets no data")
-	usage := once(q, "osd df "+namespace, func() []osd.NodeUsage {
+	usage := memoized(q, "osd df "+namespace, func() []osd.NodeUsage {
 		df, err := osd.New(q.ceph(namespace).commander).DF(q.ctx)
 		if err != nil {
-			f.needs(about("sizes of the OSDs").is(Unknown, "%v", err))
+			f.needs(newFinding("sizes of the OSDs").is(Unknown, "%v", err))
 		}
 		return df.Nodes
 	})
 
 	for _, n := range usage {
 		if n.ID == id && n.KB > 0 {
-			f.do("unless that is intended, give it its size in TiB: kubectl castellan -n %s ceph osd crush reweight osd.%d %.4f",
+			f.suggest("unless that is intended, give it its size in TiB: kubectl castellan -n %s ceph osd crush reweight osd.%d %.4f",
 				namespace, id, float64(n.KB)/(1<<30))
 		}
 	}
@@ -493,7 +508,7 @@ func (q *inquiry) weightless(f *Finding, namespace string, id int) {
 
 // movedMons returns the operator's report of mons whose nodes have new addresses, or nil.
 func (q *inquiry) movedMons(namespace string) *Finding {
-	return once(q, "moved mons "+namespace, func() *Finding {
+	return memoized(q, "moved mons "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
 		if r := plugin.FindReport(cl, names.ComponentMon); r != nil && r.Reason == "MonAddressChanged" {
 			return reportedProblem(cl, *r)
@@ -511,21 +526,22 @@ func (q *inquiry) unresponsiveMgr(namespace string) *Finding {
 	return nil
 }
 
-// mgr returns a problem if no mgr is active and answers, or else nil.
-func (q *inquiry) mgr(namespace string) *Finding {
+// mgrProblem returns a problem if no mgr is active and answers, or else nil.
+func (q *inquiry) mgrProblem(namespace string) *Finding {
 	if f := q.unresponsiveMgr(namespace); f != nil {
 		return f
 	}
 	if c := q.ceph(namespace); c.failure != nil || c.status.MgrMap.Available {
 		return nil
 	}
-	return q.aboutCeph(namespace, "mgr").is(Problem, "none is active").
-		do("a standby takes over within a minute; if none does, restart the mgrs: kubectl -n %s delete pod -l app=rook-ceph-mgr", namespace).
-		needs(q.down(namespace, "mgr")...)
+	return q.newCephFinding(namespace, "mgr").is(Problem, "none is active").
+		suggest("a standby takes over within a minute; if none does, restart the mgrs: kubectl -n %s delete pod -l app=rook-ceph-mgr", namespace).
+		needs(q.downDaemons(namespace, "mgr")...)
 }
 
-// offlineFilesystems returns a problem for each filesystem but own that has no MDS. The mgr's volumes module
-// runs one command at a time, and one for such a filesystem hangs for minutes.
+// offlineFilesystems returns a problem for each filesystem that has no MDS, except the one named own. Those matter to all
+// filesystems: the mgr's volumes module runs one command at a time, and a command for an offline filesystem hangs for
+// minutes.
 func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding) {
 	inCeph := q.ceph(namespace)
 	if inCeph.failure != nil {
@@ -534,7 +550,7 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 
 	fsmap, err := inCeph.fsmap()
 	if err != nil {
-		return []*Finding{about("filesystems").is(Unknown, "%v", err)}
+		return []*Finding{newFinding("filesystems").is(Unknown, "%v", err)}
 	}
 
 	for _, other := range fsmap.Filesystems {
@@ -543,11 +559,12 @@ func (q *inquiry) offlineFilesystems(namespace, own string) (findings []*Finding
 			continue
 		}
 
-		f := q.aboutCeph(namespace, "filesystem "+mdsMap.FSName).is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
+		f := q.newCephFinding(namespace, "filesystem "+mdsMap.FSName).
+			is(Problem, "is offline; requests for its volumes hang the mgr's volumes module for all filesystems")
 		if _, found := q.get("CephFilesystem", namespace, mdsMap.FSName, &cephv1.CephFilesystem{}); found {
-			f.do("kubectl castellan -n %s why cephfilesystem/%s", namespace, mdsMap.FSName)
+			f.suggest("kubectl castellan -n %s why cephfilesystem/%s", namespace, mdsMap.FSName)
 		}
-		findings = append(findings, f.do("apply CephFilesystem %s again, and delete its volumes before you delete it", mdsMap.FSName))
+		findings = append(findings, f.suggest("apply CephFilesystem %s again, and delete its volumes before you delete it", mdsMap.FSName))
 	}
 	return findings
 }

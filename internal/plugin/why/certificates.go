@@ -23,5 +23,5 @@ func expiringCertificate(obj client.Object) *Finding {
 	if c.Reason == certificate.ReasonExpired {
 		state = Problem
 	}
-	return about("certificate of "+kit.Name(obj)).reports(state, obj.GetNamespace(), c.Message)
+	return newFinding("certificate of "+kit.Name(obj)).setFromOperator(state, obj.GetNamespace(), c.Message)
 }

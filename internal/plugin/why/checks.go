@@ -20,9 +20,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
+// This file turns Ceph's health checks into findings, and connects them to the pools, filesystems and daemons that they
+// concern.
+
 // checkFinding states one of Ceph's health checks, without its causes.
 func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
-	f := q.aboutCeph(namespace, check.Code)
+	f := q.newCephFinding(namespace, check.Code)
 	f.healthCheck = true
 	f.cleared = check.Cleared
 	if check.Muted {
@@ -36,29 +39,30 @@ func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 	}
 	f.effect = q.effectOfCheck(namespace, check)
 
-	remedy := forUser(builtRemedy(check.Remedy), namespace)
+	remedy := runnableIn(trustedRemedy(check.Remedy), namespace)
 	if check.Cleared {
-		return f.do(ifItReturns(remedy))
+		return f.suggest(ifItReturns(remedy))
 	}
 
 	page := advice.Format("rados/operations/health-checks/#%s", strings.ReplaceAll(strings.ToLower(check.Code), "_", "-"))
 	if strings.HasPrefix(check.Code, "MDS_") || strings.HasPrefix(check.Code, "FS_") {
 		page = "cephfs/health-messages/"
 	}
-	f.do(cmp.Or(remedy, "see https://docs.ceph.com/en/latest/"+page))
+	f.suggest(cmp.Or(remedy, "see https://docs.ceph.com/en/latest/"+page))
 
 	if slices.Contains(curedByADisk, check.Code) {
-		q.namingSpares(f, namespace, anyNode)
+		q.addSpareDisksTip(f, namespace, anyNode)
 	}
 	return f
 }
 
-// curedByADisk are the health checks that another OSD ends.
+// curedByADisk lists the health checks that go away if an OSD is added.
 var curedByADisk = []string{
 	"TOO_FEW_OSDS", "OSD_NEARFULL", "OSD_BACKFILLFULL", "POOL_NEARFULL", "POOL_BACKFILLFULL", "PG_BACKFILL_FULL", "PG_RECOVERY_FULL",
 }
 
-// followsFrom has, for some health checks, the checks that have the same cause and say more about it, the worst first.
+// followsFrom maps a health check to the checks that have the same cause and say more about it, the worst first. If one of
+// those is raised too, it is shown as the cause.
 var followsFrom = map[string][]string{
 	"OSD_NEARFULL":      {"OSD_FULL", "OSD_BACKFILLFULL"},
 	"OSD_BACKFILLFULL":  {"OSD_FULL"},
@@ -129,8 +133,8 @@ func (q *inquiry) describe(namespace string, check health.Check) string {
 
 	// Some details only repeat the summary, or explain one of Ceph's commands.
 	details := slices.DeleteFunc(slices.Clone(check.Details), func(d string) bool { return d == check.Message || strings.HasPrefix(d, "use 'ceph ") })
-	if more := len(details) - examples; more > 0 {
-		details = append(details[:examples], fmt.Sprint("and ", more, " more"))
+	if more := len(details) - maxExamples; more > 0 {
+		details = append(details[:maxExamples], fmt.Sprint("and ", more, " more"))
 	}
 	text := strings.TrimSuffix(check.Message+": "+strings.Join(details, "; "), ": ")
 
@@ -159,10 +163,11 @@ func (q *inquiry) health(cl *cephv1.CephCluster) *Finding {
 		return &f
 	}
 
-	f := about("Ceph").is(OK, "%s", inCeph.status.Health.Status).needs(q.allChecks(cl, inCeph.checks)...)
-	return f.needs(q.unraised(cl.Namespace)...).needs(q.clusterLastHour(cl.Namespace), inCeph.outdatedMap()).problemsFirst()
+	f := newFinding("Ceph").is(OK, "%s", inCeph.status.Health.Status).needs(q.allChecks(cl, inCeph.checks)...)
+	return f.needs(q.troublesWithoutCheck(cl.Namespace)...).needs(q.clusterIncidents(cl.Namespace), inCeph.outdatedMap()).problemsFirst()
 }
 
+// lastReported returns the health checks in the status of a CephCluster.
 func lastReported(s *cephv1.CephStatus) (checks []health.Check) {
 	for _, code := range slices.Sorted(maps.Keys(s.Details)) {
 		d := s.Details[code]
@@ -171,7 +176,7 @@ func lastReported(s *cephv1.CephStatus) (checks []health.Check) {
 	return checks
 }
 
-// allChecks explains each check, and those for the default key type as one.
+// allChecks explains each check. The warnings about keys of the default type aes are merged into one finding.
 func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (findings []*Finding) {
 	aesKeys := false
 	for _, check := range checks {
@@ -187,7 +192,7 @@ func (q *inquiry) allChecks(cl *cephv1.CephCluster, checks []health.Check) (find
 	}
 
 	if aesKeys {
-		f := about(diagnose.AESKeysCode).is(Warning, diagnose.AESKeys).do(diagnose.AESKeysRemedy)
+		f := newFinding(diagnose.AESKeysCode).is(Warning, diagnose.AESKeys).suggest(diagnose.AESKeysRemedy)
 		f.healthCheck = true
 		findings = append(findings, f)
 	}
@@ -202,7 +207,7 @@ func (q *inquiry) clusterCauses(namespace string, check health.Check) []*Finding
 
 	var causes []*Finding
 	if check.Down != "" {
-		causes = q.down(namespace, check.Down)
+		causes = q.downDaemons(namespace, check.Down)
 	}
 	if len(causes) > 0 {
 		return causes
@@ -215,7 +220,7 @@ func (q *inquiry) clusterCauses(namespace string, check health.Check) []*Finding
 		// The operator sets noout for OSDs that are down during a drain, a maintenance or a replacement.
 		return q.daemons(namespace, "osd", q.downOSDsNamedBy(namespace, check))
 	case "TOO_FEW_OSDS":
-		return q.wastedDisks(namespace)
+		return q.unusedSelectedDisks(namespace)
 	case "POOL_FULL":
 		for _, p := range q.ceph(namespace).osdMap.Pools {
 			causes = append(causes, q.fullPool(namespace, p))
@@ -231,18 +236,19 @@ func (q *inquiry) downOSDsNamedBy(namespace string, c health.Check) []string {
 	})
 }
 
-// unraised explains what Ceph's status shows to be wrong, and for which it raises a check late or never.
-func (q *inquiry) unraised(namespace string) (findings []*Finding) {
+// troublesWithoutCheck explains the OSDs and PGs that Ceph's status shows to be in trouble, and for which Ceph raises a health check late
+// or never.
+func (q *inquiry) troublesWithoutCheck(namespace string) (findings []*Finding) {
 	s := q.ceph(namespace).status
-	if m := s.OSDMap; min(m.NumUp, m.NumIn) < m.NumOSDs && !raised(s, "OSD_DOWN") {
-		f := about("OSDs").is(Warning, "%d up, %d in, of %d", m.NumUp, m.NumIn, m.NumOSDs)
+	if m := s.OSDMap; min(m.NumUp, m.NumIn) < m.NumOSDs && !hasCheck(s, "OSD_DOWN") {
+		f := newFinding("OSDs").is(Warning, "%d up, %d in, of %d", m.NumUp, m.NumIn, m.NumOSDs)
 		f.effect.hidden = true // the OSDs are listed themselves
-		findings = append(findings, f.needs(q.down(namespace, "osd")...).needs(q.daemons(namespace, "osd", q.ceph(namespace).outOSDs())...))
+		findings = append(findings, f.needs(q.downDaemons(namespace, "osd")...).needs(q.daemons(namespace, "osd", q.ceph(namespace).outOSDs())...))
 	}
 	findings = append(findings, q.daemons(namespace, "osd", q.ceph(namespace).weightlessOSDs())...)
 
-	if mgr := q.mgr(namespace); mgr != nil {
-		return append(findings, about("PGs").is(Unknown, "only a mgr knows their state").needs(mgr))
+	if mgr := q.mgrProblem(namespace); mgr != nil {
+		return append(findings, newFinding("PGs").is(Unknown, "only a mgr knows their state").needs(mgr))
 	}
 	if f := troubledPGs(s); f != nil {
 		findings = append(findings, f.needs(q.uncleanPools(namespace)...))
@@ -250,31 +256,33 @@ func (q *inquiry) unraised(namespace string) (findings []*Finding) {
 	return findings
 }
 
-func raised(s status.Status, code string) bool {
+func hasCheck(s status.Status, code string) bool {
 	_, ok := s.Health.Checks[code]
 	return ok
 }
 
-// troubledPGs states the PGs that are not clean, unless a check does. Peering takes a moment, unless OSDs are missing.
+// troubledPGs returns a finding about the PGs that are not clean, or nil if a health check says that already. PGs that serve
+// no I/O are a problem only while OSDs are down, because otherwise they are usually peering for a moment.
 func troubledPGs(s status.Status) *Finding {
 	inactive, _ := s.PGMap.Except(func(state string) bool { return pg.HasState(state, "active") && !pg.HasState(state, "stale") })
 	unclean, clean := s.PGMap.Except(pg.Clean)
 	switch {
-	case clean || raised(s, "PG_AVAILABILITY"):
+	case clean || hasCheck(s, "PG_AVAILABILITY"):
 		return nil
 	case inactive != "" && s.OSDMap.NumUp < s.OSDMap.NumIn:
-		return about("PGs").is(Problem, "some serve no I/O: %s", inactive)
-	case raised(s, "PG_DEGRADED"):
+		return newFinding("PGs").is(Problem, "some serve no I/O: %s", inactive)
+	case hasCheck(s, "PG_DEGRADED"):
 		return nil
 	}
-	return about("PGs").is(Warning, "not all are active and clean: %s", cmp.Or(unclean, "some are not reported yet"))
+	return newFinding("PGs").is(Warning, "not all are active and clean: %s", cmp.Or(unclean, "some are not reported yet"))
 }
 
-// withChecks adds the health checks that concern the subject of f. It omits those that only repeat that daemons are down.
+// withChecks adds the health checks that concern the subject of f, and raises a warning of f to a problem if a check is one.
+// It omits a check about daemons that are down if f is as severe as that check already.
 func (q *inquiry) withChecks(f *Finding, namespace string, subject health.Subject) *Finding {
 	for _, check := range health.About(q.ceph(namespace).checks, subject) {
-		explained := f.State == Problem || (f.State == Warning && !check.Problem)
-		if check.Down != "" && explained {
+		alreadyAsSevere := f.State == Problem || (f.State == Warning && !check.Problem)
+		if check.Down != "" && alreadyAsSevere {
 			continue
 		}
 
@@ -286,7 +294,8 @@ func (q *inquiry) withChecks(f *Finding, namespace string, subject health.Subjec
 	return f
 }
 
-// causesOf explains the check that another follows from, or the daemons that a pool or filesystem misses.
+// causesOf explains why a check concerns a pool or filesystem: by the check that it follows from, or else by the subject's
+// daemons that are down.
 func (q *inquiry) causesOf(namespace string, check health.Check, subject health.Subject) []*Finding {
 	if subject.Kind&(health.Pool|health.Filesystem) == 0 {
 		return nil // a daemon would depend on itself
@@ -302,6 +311,8 @@ func (q *inquiry) causesOf(namespace string, check health.Check, subject health.
 	return q.daemons(namespace, check.Down, own)
 }
 
+// daemonSubject returns the names by which a health check can refer to a daemon. For an OSD, those include its device class
+// and its CRUSH buckets.
 func (s *cephState) daemonSubject(kind, id string) health.Subject {
 	name := kind + "." + id
 	subject := health.Subject{Names: map[string]bool{name: true}}
@@ -315,8 +326,8 @@ func (s *cephState) daemonSubject(kind, id string) health.Subject {
 		subject.Kind = health.MDS
 	case "osd":
 		subject.Kind = health.OSD
-		subject.Names["class '"+s.tree[name].DeviceClass+"'"] = true
-		if node, ok := s.tree[name]; ok {
+		subject.Names["class '"+s.nodeByName[name].DeviceClass+"'"] = true
+		if node, ok := s.nodeByName[name]; ok {
 			for bucketType, bucket := range s.locations()[node.ID] {
 				subject.Names[bucketType+" "+bucket] = true
 			}
@@ -325,6 +336,7 @@ func (s *cephState) daemonSubject(kind, id string) health.Subject {
 	return subject
 }
 
+// poolSubject returns the names by which a health check can refer to a pool: its own, and those of its PGs and OSDs.
 func (s *cephState) poolSubject(p osd.Pool) health.Subject {
 	names := map[string]bool{"pool " + p.Name: true, fmt.Sprint("pg ", p.ID): true}
 	for id := range s.osdsOf(p) {
@@ -342,12 +354,14 @@ func (q *inquiry) withFilesystemChecks(f *Finding, namespace, name string) *Find
 
 	fsmap, err := inCeph.fsmap()
 	if err != nil {
-		return f.needs(about("MDSs").is(Unknown, "%v", err))
+		return f.needs(newFinding("MDSs").is(Unknown, "%v", err))
 	}
 
 	names := map[string]bool{"fs " + name: true, "module volumes": true}
+
+	// An MDS that is down is not in the map, so every name that the operator may have given it counts.
 	for letter := 'a'; letter <= 'z'; letter++ {
-		names[fmt.Sprintf("mds.%s-%c", name, letter)] = true // those that are down are not in the map
+		names[fmt.Sprintf("mds.%s-%c", name, letter)] = true
 	}
 	for id, d := range fsmap.Daemons() {
 		if d.FS == name {

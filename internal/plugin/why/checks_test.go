@@ -12,14 +12,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
+// A PG that is peering is only a warning while all OSDs are up. With OSDs down it is a problem, even if Ceph reports only
+// PG_DEGRADED.
 func TestPeeringIsAProblemUnlessRoutine(t *testing.T) {
+	const (
+		onePeeringPG = `"pgmap":{"num_pgs":1,"pgs_by_state":[{"state_name":"peering","count":1}]}`
+		noChecks     = `"health":{}`
+		twoOSDsDown  = `"osdmap":{"num_up_osds":1,"num_in_osds":3}`
+		degraded     = `"health":{"checks":{"PG_DEGRADED":{}}}`
+	)
+
 	for rest, want := range map[string]State{
-		`"health":{}`: Warning,
-		`"osdmap":{"num_up_osds":1,"num_in_osds":3}`:                                        Problem,
-		`"osdmap":{"num_up_osds":1,"num_in_osds":3},"health":{"checks":{"PG_DEGRADED":{}}}`: Problem,
+		noChecks:                     Warning,
+		twoOSDsDown:                  Problem,
+		twoOSDsDown + "," + degraded: Problem,
 	} {
 		var s status.Status
-		if err := json.Unmarshal([]byte(`{"pgmap":{"num_pgs":1,"pgs_by_state":[{"state_name":"peering","count":1}]},`+rest+`}`), &s); err != nil {
+		if err := json.Unmarshal([]byte("{"+onePeeringPG+","+rest+"}"), &s); err != nil {
 			t.Fatal(err)
 		}
 		if got := troubledPGs(s); got == nil || got.State != want {
@@ -28,6 +37,7 @@ func TestPeeringIsAProblemUnlessRoutine(t *testing.T) {
 	}
 }
 
+// A command in a hint gets the namespace of the cluster, and a hint to run "why" is dropped.
 func TestHintOfTheOperatorBecomesTheRemedy(t *testing.T) {
 	for hint, want := range map[string]string{
 		"either rename it, or create it":                "either rename it, or create it",
@@ -35,7 +45,9 @@ func TestHintOfTheOperatorBecomesTheRemedy(t *testing.T) {
 		"run kubectl castellan why osd.1 if this lasts": "",
 		"run kubectl castellan -n ceph why cluster":     "",
 	} {
-		if got := about("x").reports(Problem, "ceph", cephv1.WithHint("broken", hint)); got.Message != "broken" || got.Remedy != want {
+		const namespace = "ceph"
+		got := newFinding("x").setFromOperator(Problem, namespace, cephv1.WithHint("broken", hint))
+		if got.Message != "broken" || got.Remedy != want {
 			t.Errorf("%s: the message is %q and the remedy %q, want %q and %q", hint, got.Message, got.Remedy, "broken", want)
 		}
 	}

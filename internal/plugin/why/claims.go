@@ -30,7 +30,7 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
 	f, found := q.get("PersistentVolumeClaim", namespace, name, &pvc)
 	if f.absent {
-		f.doInstead("if it was deleted by mistake, see " + names.DocsURL + deletedByMistake + "; otherwise create it, or correct the name that refers to it")
+		f.replaceRemedy("if it was deleted by mistake, see " + names.DocsURL + deletedByMistake + "; otherwise create it, or correct the name that refers to it")
 	}
 	if !found {
 		return f
@@ -44,7 +44,7 @@ func (q *inquiry) pvc(namespace, name, node string) *Finding {
 			q.deletedPVC(f, &pvc, v)
 		case pvc.Status.Phase == corev1.ClaimLost:
 			f.is(Problem, "Lost: its PersistentVolume %s was deleted, or belongs to another PVC", pvc.Spec.VolumeName).
-				do("keep the PVC, because the data may still be in Ceph, and create the PersistentVolume again as in " +
+				suggest("keep the PVC, because the data may still be in Ceph, and create the PersistentVolume again as in " +
 					names.DocsURL + "operations/troubleshooting.md#a-pvc-is-lost")
 		case pvc.Status.Phase == corev1.ClaimBound:
 			q.boundPVC(f, &pvc, v)
@@ -68,8 +68,8 @@ func (q *inquiry) pvcAndPods(namespace, name string) *Finding {
 		return f
 	}
 
-	// Each pod has the PVC again, as its own node sees it.
-	return about(f.Subject).is(Problem, "%s, and a pod that uses it does not start", f.Message).needs(follow(stuck, q.pod)...)
+	// The dependencies of f are left out, because each pod explains the PVC again for its own node.
+	return newFinding(f.Subject).is(Problem, "%s, and a pod that uses it does not start", f.Message).needs(explainFew(stuck, q.pod)...)
 }
 
 // stuckStarting reports whether a pod has waited unusually long for its first container.
@@ -79,16 +79,16 @@ func (q *inquiry) stuckStarting(p *corev1.Pod) bool {
 
 // podsUsing returns the pods that name a PVC, including those that have ended.
 func (q *inquiry) podsUsing(f *Finding, namespace, pvc string) (users []*corev1.Pod) {
-	all := once(q, "all pods "+namespace, func() (found podList) {
+	all := memoized(q, "all pods "+namespace, func() (found podList) {
 		var list corev1.PodList
-		q.list(&found.unread, &list, client.InNamespace(namespace), kube.WithEndedPods{})
+		q.list(&found.readFailure, &list, client.InNamespace(namespace), kube.WithEndedPods{})
 		for i := range list.Items {
 			found.pods = append(found.pods, &list.Items[i])
 		}
 		return found
 	})
 
-	f.needs(all.unread.DependsOn...)
+	f.needs(all.readFailure.DependsOn...)
 	return slices.DeleteFunc(slices.Clone(all.pods), func(p *corev1.Pod) bool { return !slices.Contains(pvcsOf(p), pvc) })
 }
 
@@ -120,7 +120,7 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 			remedy = "make a StorageClass the default, or give the PVC one: kubectl -n {namespace} patch pvc {pvc} -p " +
 				`'{"spec":{"storageClassName":"` + advice.NameOr(q.classFor(f, pvc), "CLASS") + `"}}'`
 		}
-		f.is(Problem, "Pending: it has no StorageClass").do(v.forUser(remedy))
+		f.is(Problem, "Pending: it has no StorageClass").suggest(v.expandRemedy(remedy))
 		return
 	}
 
@@ -132,13 +132,13 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 		if other := q.classFor(f, pvc); other != "" {
 			remedy = "recreate the PVC, which has no data yet, with storageClassName " + advice.Name(other)
 		}
-		f.is(Problem, "Pending: %s, and StorageClass %s has the driver %s", why, v.Class, v.Driver).do(v.forUser(remedy))
+		f.is(Problem, "Pending: %s, and StorageClass %s has the driver %s", why, v.Class, v.Driver).suggest(v.expandRemedy(remedy))
 		return
 	}
 
-	f.needs(q.class(v.Class), q.source(pvc))
+	f.needs(q.class(v.Class), q.dataSource(pvc))
 	if q.awaitsConsumer(pvc) {
-		f.is(Warning, "Pending until a pod that uses it is scheduled").do("create that pod, without setting its nodeName").blockedByDependencies()
+		f.is(Warning, "Pending until a pod that uses it is scheduled").suggest("create that pod, without setting its nodeName").blockedByDependencies()
 		return
 	}
 
@@ -151,7 +151,7 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	case v.Driver == "":
 		fallback = "the provisioner of StorageClass {class} is not one of Ceph's; start it, or correct its name {where}"
 	case message != "":
-		// The first fallback applies.
+		// The provisioner has reported an error. If that is not a known one, the general remedy above applies.
 	case q.Now().Sub(pvc.CreationTimestamp.Time) < usualDelay:
 		fallback = "wait a few seconds while its volume is created"
 	case len(withReason(events, "Provisioning")) > 0: // a provisioner that hangs says no more until its timeout of 150 s
@@ -160,9 +160,10 @@ func (q *inquiry) pendingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 		message = "the provisioner has not begun to work on it"
 		fallback = "let the driver's controller pods reach the API server, with the RBAC of the chart ceph-csi-drivers; then restart them: {restart controller}"
 	}
-	f.quotes(Problem, "Pending", message, v, fallback)
+	f.setFromMessage(Problem, "Pending", message, v, fallback)
 }
 
+// awaitsConsumer reports whether a PVC is not provisioned until a pod that uses it has been scheduled.
 func (q *inquiry) awaitsConsumer(pvc *corev1.PersistentVolumeClaim) bool {
 	class, _ := q.storageClass(classOf(pvc))
 	return class != nil && ptr.Deref(class.VolumeBindingMode, "") == storagev1.VolumeBindingWaitForFirstConsumer &&
@@ -193,8 +194,8 @@ func (q *inquiry) classFor(f *Finding, pvc *corev1.PersistentVolumeClaim) string
 	return ""
 }
 
-// source explains the snapshot or PVC that a new volume is copied from. It returns nil if there is none.
-func (q *inquiry) source(pvc *corev1.PersistentVolumeClaim) *Finding {
+// dataSource explains the snapshot or PVC that a new volume is copied from. It returns nil if there is none.
+func (q *inquiry) dataSource(pvc *corev1.PersistentVolumeClaim) *Finding {
 	switch source := ptr.Deref(pvc.Spec.DataSource, corev1.TypedLocalObjectReference{}); source.Kind {
 	case "VolumeSnapshot":
 		return q.snapshot(pvc.Namespace, source.Name)
@@ -215,30 +216,30 @@ func (q *inquiry) unboundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	owner := ptr.Deref(pv.Spec.ClaimRef, corev1.ObjectReference{})
 	sameName := owner.Namespace == pvc.Namespace && owner.Name == pvc.Name
 	reservedForOther := !sameName || (owner.UID != "" && owner.UID != pvc.UID)
-	taken := owner.Name != "" && reservedForOther
+	claimedByOther := owner.Name != "" && reservedForOther
 
 	switch field, value := mismatch(pvc, pv); {
-	case taken && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
+	case claimedByOther && pv.Status.Phase == corev1.VolumeBound && v.kind == csiv1.CephFSDriver && owner.Namespace != pvc.Namespace:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			do("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume, as in "+
+			suggest("delete this PVC; if the owner of namespace %s shares its files, they need a second PersistentVolume, as in "+
 				names.DocsURL+"guides/file-storage.md#use-the-same-files-in-another-namespace", owner.Namespace)
-	case taken && pv.Status.Phase == corev1.VolumeBound:
+	case claimedByOther && pv.Status.Phase == corev1.VolumeBound:
 		f.is(Problem, "Pending: PersistentVolume %s belongs to PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			do("use that PVC, or recreate this one without spec.volumeName to get a new volume")
-	case taken && owner.Namespace != pvc.Namespace:
+			suggest("use that PVC, or recreate this one without spec.volumeName to get a new volume")
+	case claimedByOther && owner.Namespace != pvc.Namespace:
 		// Anyone can name a volume in a PVC, so that shows no right to the data. There is no command to paste.
 		f.is(Problem, "Pending: PersistentVolume %s has the data of PVC %s/%s, of another namespace", pv.Name, owner.Namespace, owner.Name).
-			do("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
+			suggest("recreate this PVC without spec.volumeName to get a new volume; only if the owner of namespace %s gives its data away, "+
 				"name the new PVC in spec.claimRef of the PersistentVolume", owner.Namespace)
-	case taken:
+	case claimedByOther:
 		f.is(Problem, "Pending: PersistentVolume %s is still reserved for the earlier PVC %s/%s", pv.Name, owner.Namespace, owner.Name).
-			do(`to give this PVC the data of that one: kubectl patch pv %s -p `+
+			suggest(`to give this PVC the data of that one: kubectl patch pv %s -p `+
 				`'{"spec":{"claimRef":{"namespace":"%s","name":"%s","uid":null,"resourceVersion":null}}}'`, pv.Name, pvc.Namespace, pvc.Name)
 	case field != "":
 		f.is(Problem, "Pending: its %s does not fit PersistentVolume %s", field, pv.Name).
-			do("recreate the PVC, which is not bound yet, with the %s %s", field, value)
+			suggest("recreate the PVC, which is not bound yet, with the %s %s", field, value)
 	default:
-		f.is(Warning, "Pending").do("wait a few seconds while Kubernetes binds it").needs(q.pv(pv.Name, v)).blockedByDependencies()
+		f.is(Warning, "Pending").suggest("wait a few seconds while Kubernetes binds it").needs(q.pv(pv.Name, v)).blockedByDependencies()
 	}
 }
 
@@ -267,10 +268,11 @@ func (q *inquiry) boundPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volu
 		q.growingPVC(f, pvc, v)
 	} else if modify := pvc.Status.ModifyVolumeStatus; modify != nil {
 		message := plugin.LastWarning(withReason(q.events(f, pvc), "VolumeModifyFailed"))
-		f.quotes(Warning, "Bound, but lacks the VolumeAttributesClass "+modify.TargetVolumeAttributesClassName, message, v,
+		f.setFromMessage(Warning, "Bound, but lacks the VolumeAttributesClass "+modify.TargetVolumeAttributesClassName, message, v,
 			"create that class with parameters that the driver knows, or set spec.volumeAttributesClassName back")
 	} else if message := q.currentWarning(f, pvc, time.Time{}); message != "" {
-		f.quotes(Warning, "Bound, with a current warning", message, v, "if applications have errors, restart the pods that use the PVC, which mounts it again")
+		f.setFromMessage(Warning, "Bound, with a current warning", message, v,
+			"if applications have errors, restart the pods that use the PVC, which mounts it again")
 	}
 }
 
@@ -293,11 +295,11 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 		message := cmp.Or(conditions[corev1.PersistentVolumeClaimControllerResizeError], plugin.LastWarning(withReason(q.events(f, pvc), "VolumeResizeFailed")))
 		switch {
 		case v.Driver == "":
-			f.quotes(Problem, what, message, v, "start or repair the resizer of the volume's driver, which is not one of Ceph's")
+			f.setFromMessage(Problem, what, message, v, "start or repair the resizer of the volume's driver, which is not one of Ceph's")
 		case message == "":
-			f.is(Warning, "%s", what).do(v.forUser("wait a minute while it grows; if it does not, " + diagnose.ControllerHangsRemedy)).blockedByDependencies()
+			f.is(Warning, "%s", what).suggest(v.expandRemedy("wait a minute while it grows; if it does not, " + diagnose.ControllerHangsRemedy)).blockedByDependencies()
 		default:
-			f.quotes(Problem, what, message, v, "lower the request to a size just above the present one; the driver's log has details: {controller log}")
+			f.setFromMessage(Problem, what, message, v, "lower the request to a size just above the present one; the driver's log has details: {controller log}")
 		}
 		return
 	}
@@ -305,7 +307,7 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	what += ", because its filesystem has not grown yet"
 	running := slices.DeleteFunc(q.podsUsing(f, pvc.Namespace, pvc.Name), kube.PodEnded)
 	if len(running) == 0 {
-		f.is(Warning, "%s", what).do("start a pod that uses the PVC: the filesystem grows when it is mounted")
+		f.is(Warning, "%s", what).suggest("start a pod that uses the PVC: the filesystem grows when it is mounted")
 		return
 	}
 
@@ -313,16 +315,16 @@ func (q *inquiry) growingPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 	const remount advice.Text = "stop the pods that use the PVC, and start them again: the filesystem also grows when it is mounted"
 	failures := withReason(q.events(f, running[0]), "VolumeResizeFailed", "FileSystemResizeFailed")
 	if message := cmp.Or(conditions[corev1.PersistentVolumeClaimNodeResizeError], plugin.LastWarning(failures)); message != "" {
-		f.quotes(Problem, what, message, v, remount)
+		f.setFromMessage(Problem, what, message, v, remount)
 	} else {
-		f.is(Warning, "%s", what).do("wait two minutes for the kubelet; if it does not grow, %s", remount)
+		f.is(Warning, "%s", what).suggest("wait two minutes for the kubelet; if it does not grow, %s", remount)
 	}
 }
 
 // deletedByMistake is the guide to keeping the data of a deleted PVC.
 const deletedByMistake = "operations/troubleshooting.md#a-pvc-was-deleted-by-mistake"
 
-// keepData begins the remedy for a deletion that is yet to destroy a volume's data. It is for volume.forUser.
+// keepData begins the remedy for a deletion that is yet to destroy a volume's data. volume.expandRemedy fills in {pv}.
 const keepData = `if the PVC was deleted by mistake, first keep its data with ` +
 	`kubectl patch pv {pv} -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}', ` +
 	"and see docs/" + deletedByMistake + "; otherwise "
@@ -330,7 +332,7 @@ const keepData = `if the PVC was deleted by mistake, first keep its data with ` 
 // deletedPVC explains what holds a PVC that is being deleted.
 func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v volume) {
 	if slices.Contains(pvc.Finalizers, names.DisasterProtectionFinalizer) {
-		f.is(Problem, "deleted, and held for its data").do("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
+		f.is(Problem, "deleted, and held for its data").suggest("recreate it, or replace its OSD: see " + names.DocsURL + "guides/osds-on-pvcs.md")
 		return
 	}
 
@@ -355,18 +357,18 @@ func (q *inquiry) deletedPVC(f *Finding, pvc *corev1.PersistentVolumeClaim, v vo
 		holder = "a clone of it that is not bound"
 		remedy = "let that clone finish, or delete it; to find it: kubectl -n {namespace} get pvc"
 	case slices.Contains(pvc.Finalizers, names.UndeleteFinalizer):
-		f.needs(q.operator(q.home(cmp.Or(v.cluster, pvc.Namespace))).unlessOK())
+		f.needs(q.operator(q.clusterNamespaceFor(cmp.Or(v.cluster, pvc.Namespace))).nilIfOK())
 		remedy = "give the operator its permissions for volumes again, as in docs/guides/undelete.md#what-can-go-wrong"
 	}
 	if v.PV != "" {
 		remedy = keepData + remedy
 	}
-	f.is(Problem, "deleted, and held by %s", holder).do(v.forUser(remedy))
+	f.is(Problem, "deleted, and held by %s", holder).suggest(v.expandRemedy(remedy))
 }
 
-// otherUser explains the pod that holds a PVC which only one node or pod may use, for a pod that has not started. It returns
+// conflictingPod explains the pod that holds a PVC which only one node or pod may use, for a pod that has not started. It returns
 // nil if there is none. The event about this is sent only once, and expires.
-func (q *inquiry) otherUser(f *Finding, pod *corev1.Pod, name string) *Finding {
+func (q *inquiry) conflictingPod(f *Finding, pod *corev1.Pod, name string) *Finding {
 	var pvc corev1.PersistentVolumeClaim
 	if _, found := q.get("PersistentVolumeClaim", pod.Namespace, name, &pvc); !found {
 		return nil // the PVC's own finding says so
@@ -387,22 +389,23 @@ func (q *inquiry) otherUser(f *Finding, pod *corev1.Pod, name string) *Finding {
 		// A pod that is stuck on its way out, or on a node that is down, has a cause of its own.
 		var node corev1.Node
 		_, found := q.get("Node", "", other.Spec.NodeName, &node)
-		held := about("PersistentVolume "+pv.Name).is(Problem, "is %s, and pod %s uses it on node %s", pv.Spec.AccessModes[0], other.Name, other.Spec.NodeName)
+		held := newFinding("PersistentVolume "+pv.Name).is(Problem, "is %s, and pod %s uses it on node %s", pv.Spec.AccessModes[0], other.Name, other.Spec.NodeName)
 		held.title = "PVC " + pod.Namespace + "/" + name
 		switch {
 		case found && !kube.NodeReady(&node):
-			return nil // see attachments
+			return nil // the finding about the VolumeAttachment covers a node that is down
 		case other.DeletionTimestamp != nil:
 			return held.needs(q.pod(other))
 		case found:
 			held.Message += ", which is healthy"
 		}
-		return held.do(q.sharingRemedy(pod, other, onePod))
+		return held.suggest(q.sharingRemedy(pod, other, onePod))
 	}
 	return nil
 }
 
-// sharingRemedy is for two pods that want a volume which only one of them can have.
+// sharingRemedy returns the remedy for two pods that want a volume which only one of them can have. onePod means that the PVC
+// is ReadWriteOncePod, so that it would not help to put both on one node.
 func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Text {
 	const shared advice.Text = "for a volume that several nodes share, use a ReadWriteMany PVC of a CephFS class"
 	d := q.deploymentOf(pod)
@@ -422,10 +425,18 @@ func (q *inquiry) sharingRemedy(pod, other *corev1.Pod, onePod bool) advice.Text
 	return advice.Format("run this pod on node %s too, or stop pod %s first; %s", other.Spec.NodeName, other.Name, shared)
 }
 
+// The values of explain in stuckPVCs.
+const (
+	explainEach = true
+	onlyName    = false
+)
+
 // stuckPVCs warns of the PVCs of a cluster that do not get, mount, grow or release their volume. It explains them only
 // if explain is set.
 func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
-	f := about("PVCs")
+	f := newFinding("PVCs")
+
+	// A PVC that does not mount looks fine itself, and is found through the pod that waits for it.
 	var starting corev1.PodList
 	err := q.Client.List(q.ctx, &starting, client.MatchingFields{"status.phase": string(corev1.PodPending)}, client.Limit(maxListed))
 	awaited := map[client.ObjectKey]bool{}
@@ -455,10 +466,10 @@ func (q *inquiry) stuckPVCs(namespace string, explain bool) *Finding {
 
 	f.is(Warning, "%d stuck: %s", len(stuck), kit.Few(stuck))
 	if !explain {
-		first, name, _ := strings.Cut(stuck[0], "/")
-		return f.do("if that outlasts the cluster's problem, run kubectl castellan -n %s why pvc/%s", first, name)
+		pvcNamespace, name, _ := strings.Cut(stuck[0], "/")
+		return f.suggest("if that outlasts the cluster's problem, run kubectl castellan -n %s why pvc/%s", pvcNamespace, name)
 	}
-	return f.needs(follow(stuck, func(key string) *Finding {
+	return f.needs(explainFew(stuck, func(key string) *Finding {
 		namespace, name, _ := strings.Cut(key, "/")
 		return q.pvcAndPods(namespace, name)
 	})...)

@@ -24,18 +24,18 @@ import (
 
 // cluster explains the CephCluster of a namespace: the operator's reports and Ceph's health checks.
 func (q *inquiry) cluster(namespace string) *Finding {
-	return once(q, "cluster "+namespace, func() *Finding {
+	return memoized(q, "cluster "+namespace, func() *Finding {
 		cl := q.cephCluster(namespace)
 		if cl == nil {
-			return about("CephCluster").is(Unknown, "found none in namespace %s", namespace)
+			return newFinding("CephCluster").is(Unknown, "found none in namespace %s", namespace)
 		}
 
-		f := about(kit.Name(cl)).is(OK, "%s", cl.Status.Phase)
+		f := newFinding(kit.Name(cl)).is(OK, "%s", cl.Status.Phase)
 		if deleted := q.deletedNamespace(cl); deleted != nil {
 			return f.is(Problem, "is being deleted").needs(deleted)
 		}
-		if !q.unattended(f, cl) {
-			f.needs(q.operator(namespace).unlessOK())
+		if !q.markIfUnreconciled(f, cl) {
+			f.needs(q.operator(namespace).nilIfOK())
 			f.settingUp = cl.Status.ObservedGeneration == 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
 		}
 
@@ -52,7 +52,7 @@ func (q *inquiry) cluster(namespace string) *Finding {
 		deletion := blockedDeletion(cl)
 		f.needs(deletion).needs(q.lostNodes(cl)...)
 
-		health := about("Ceph").is(Unknown, "the operator has not reached it yet")
+		health := newFinding("Ceph").is(Unknown, "the operator has not reached it yet")
 		if s := cl.Status.CephStatus; s != nil && s.FSID != "" {
 			health = q.health(cl)
 			if q.ceph(namespace).noQuorum {
@@ -60,37 +60,40 @@ func (q *inquiry) cluster(namespace string) *Finding {
 			}
 		}
 
+		// The chain lists the reports of the operator's components first, then Ceph's health, and then the other reports.
 		var summaries, components, others []*Finding
 		for _, report := range plugin.Reports(cl) {
 			switch {
 			case report.Source == names.ConditionReady, report.Source == names.ConditionDegraded:
-				summaries = append(summaries, q.report(cl, report))
+				summaries = append(summaries, q.explainReport(cl, report))
 			case awaitsCluster(report.Reason), report.Reason == "ImageNotAccepted", report.Source == names.ConditionNodeLost && len(cl.Status.LostNodes) > 0:
-				continue // the cause is listed
+				continue // the report only repeats another finding
 			case deletion != nil && report.Reason == plugin.FindReport(cl, names.ConditionDeletionIsBlocked).Reason:
-				continue // the deletion is listed
+				continue // the report only repeats the blocked deletion
 			case report.Source == names.ConditionCertificateExpiring:
-				others = append(others, expiringCertificate(cl).tolerated()) // Ceph works without its dashboard
+				others = append(others, expiringCertificate(cl).problemAsWarning()) // Ceph works without its dashboard
 			case report.Component:
-				components = append(components, q.report(cl, report))
+				components = append(components, q.explainReport(cl, report))
 			default:
-				others = append(others, q.report(cl, report))
+				others = append(others, q.explainReport(cl, report))
 			}
 		}
 		f.needs(components...).needs(health).needs(others...)
 
-		// Ready and Degraded only sum up the other reports. The first is shown only if nothing more specific explains it.
-		inProgress := routine(cl) && len(components) > 0
+		// The conditions Ready and Degraded only sum up the other reports. One of them is shown only if nothing more specific
+		// explains it.
+		inProgress := needsNoHelp(cl) && len(components) > 0
 		if len(summaries) > 0 && !inProgress && !degradedByNodeDaemons(cl) && !f.dependsOnProblem() {
 			f.needs(summaries[0])
 		}
 
-		return f.needs(q.replacements(cl, (*Finding).tolerated)...).needs(failingDisks(cl)...).problemsFirst()
+		return f.needs(q.replacements(cl, (*Finding).problemAsWarning)...).needs(failingDisks(cl)...).problemsFirst()
 	})
 }
 
-// wholeCluster explains a cluster, its resources that report a problem, and its PVCs that are stuck. Those are only
-// warnings of the cluster, and are not followed while they may result from a problem of its own.
+// wholeCluster explains a cluster, and adds as warnings its resources that report a problem and its PVCs that are stuck.
+// While the cluster itself has a problem, their troubles may only result from it, so only users' mistakes and the names of
+// the PVCs are added.
 func (q *inquiry) wholeCluster(namespace string) *Finding {
 	// The cluster's finding is shared with every subject that depends on it, so the additions go to a copy.
 	f := *q.cluster(namespace)
@@ -99,16 +102,16 @@ func (q *inquiry) wholeCluster(namespace string) *Finding {
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
 	f.needs(q.knownDefects(namespace)...)
-	if len(f.roots(false)) > 0 {
-		return f.needs(q.mistakesInResources(namespace)...).needs(q.stuckPVCs(namespace, false).unlessOK())
+	if len(f.rootProblems()) > 0 {
+		return f.needs(q.mistakesInResources(namespace)...).needs(q.stuckPVCs(namespace, onlyName).nilIfOK())
 	}
 
 	// A pool's resource reports a lack of failure domains only after some minutes, and not every pool has a resource.
 	resources := q.troubledResources(namespace)
-	if len(resources.roots(false)) == 0 {
+	if len(resources.rootProblems()) == 0 {
 		f.needs(q.hiddenShortages(namespace)...)
 	}
-	return f.needs(q.unappliedSpec(namespace)...).needs(q.namedDisks(namespace)...).needs(resources, q.stuckPVCs(namespace, true))
+	return f.needs(q.unappliedSpec(namespace)...).needs(q.namedDisksWithData(namespace)...).needs(resources, q.stuckPVCs(namespace, explainEach))
 }
 
 // unappliedSpec warns of the parts of a cluster's spec that have no effect. They leave the cluster Ready.
@@ -120,26 +123,26 @@ func (q *inquiry) unappliedSpec(namespace string) (findings []*Finding) {
 			names.ConditionOSDSettingsPending: "revert the edit, or apply it to the existing OSDs as in docs/guides/osd-provisioning.md#edits-and-existing-osds",
 		}[c.Type]
 		if applies && c.Status == metav1.ConditionTrue {
-			findings = append(findings, conditionFinding(cl, c, Warning, namespace).advises(namespace, remedy))
+			findings = append(findings, conditionFinding(cl, c, Warning, namespace).suggestHint(namespace, remedy))
 		}
 	}
 	return findings
 }
 
-// resourceList holds resources of the operator's kinds. unread holds a failed read.
+// resourceList holds resources of the operator's kinds. readFailure collects the failed reads.
 type resourceList struct {
-	items  []*unstructured.Unstructured
-	unread Finding
+	items       []*unstructured.Unstructured
+	readFailure Finding
 }
 
 // resourcesOf lists the resources of some kinds in a namespace.
 func (q *inquiry) resourcesOf(namespace string, kinds ...string) (all resourceList) {
 	for _, kind := range kinds {
-		ofKind := once(q, "resources "+namespace+"/"+kind, func() (found resourceList) {
+		ofKind := memoized(q, "resources "+namespace+"/"+kind, func() (found resourceList) {
 			gvk, _ := kindOf(q.Plugin, kind)
 			var list unstructured.UnstructuredList
 			list.SetGroupVersionKind(gvk.GroupVersion().WithKind(kind + "List"))
-			q.list(&found.unread, &list, client.InNamespace(namespace))
+			q.list(&found.readFailure, &list, client.InNamespace(namespace))
 
 			for i := range list.Items {
 				found.items = append(found.items, &list.Items[i])
@@ -148,7 +151,7 @@ func (q *inquiry) resourcesOf(namespace string, kinds ...string) (all resourceLi
 		})
 
 		all.items = append(all.items, ofKind.items...)
-		all.unread.needs(ofKind.unread.DependsOn...)
+		all.readFailure.needs(ofKind.readFailure.DependsOn...)
 	}
 	return all
 }
@@ -163,7 +166,7 @@ var clusterKinds = []string{
 // troubledResources explains the resources in a cluster's namespace that report a problem, or that the operator has not seen.
 func (q *inquiry) troubledResources(namespace string) *Finding {
 	all := q.resourcesOf(namespace, clusterKinds...)
-	f := about("pools, filesystems, gateways and drivers").needs(all.unread.DependsOn...)
+	f := newFinding("pools, filesystems, gateways and drivers").needs(all.readFailure.DependsOn...)
 
 	var deleted, others []*unstructured.Unstructured
 	for _, obj := range all.items {
@@ -182,8 +185,8 @@ func (q *inquiry) troubledResources(namespace string) *Finding {
 	}
 
 	// Of many resources only the first are followed, and a deletion must be among them.
-	return f.needs(follow(slices.Concat(deleted, others), func(obj *unstructured.Unstructured) *Finding {
-		return q.resource(obj.GetKind(), namespace, obj.GetName()).asWarning()
+	return f.needs(explainFew(slices.Concat(deleted, others), func(obj *unstructured.Unstructured) *Finding {
+		return q.resource(obj.GetKind(), namespace, obj.GetName()).anyProblemAsWarning()
 	})...)
 }
 
@@ -200,10 +203,10 @@ func (q *inquiry) mistakesInResources(namespace string) []*Finding {
 		if deletion := blockedDeletion(obj); deletion != nil {
 			deleted = append(deleted, deletion)
 		} else if isInvalid {
-			invalid = append(invalid, about(kit.Name(obj)).invalidSpec(obj, namespace, ready.Message))
+			invalid = append(invalid, newFinding(kit.Name(obj)).invalidSpec(obj, namespace, ready.Message))
 		}
 	}
-	return append(follow(slices.Concat(deleted, invalid), (*Finding).tolerated), all.unread.DependsOn...)
+	return append(explainFew(slices.Concat(deleted, invalid), (*Finding).problemAsWarning), all.readFailure.DependsOn...)
 }
 
 // knownDefects notes the defects of the Ceph releases in use. Those of S3 matter only to a cluster with an object store.
@@ -218,13 +221,13 @@ func (q *inquiry) knownDefects(namespace string) []*Finding {
 // defectsOf notes the defects that a cluster's releases of Ceph have in one area.
 func (q *inquiry) defectsOf(namespace string, area release.Area) (notes []*Finding) {
 	for _, defect := range release.DefectsOf(area, pods.VersionsInUse(q.cephCluster(namespace))...) {
-		notes = append(notes, noting("known defect", "%s", defect))
+		notes = append(notes, newNote("known defect", "%s", defect))
 	}
 	return notes
 }
 
-// degradedByNodeDaemons reports whether a cluster is ready, and degraded by its node daemons. Their finding
-// is a warning with a remedy, which the summary lacks and would hide.
+// degradedByNodeDaemons reports whether a cluster is ready, and Degraded only repeats the report about its node daemons. That
+// report is a warning with a remedy. Degraded has no remedy, and would hide the report.
 func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
 	degraded := plugin.FindReport(cl, names.ConditionDegraded)
 	component := plugin.FindReport(cl, names.ComponentNodeDaemons)
@@ -234,33 +237,34 @@ func degradedByNodeDaemons(cl *cephv1.CephCluster) bool {
 // deniedDaemons explains the daemons that have no pod to look at, because the API server refuses to create it.
 // Ceph reports such OSDs as down, so they need not be listed.
 func (q *inquiry) deniedDaemons(f *Finding, namespace string) []*Finding {
-	denied := slices.DeleteFunc(q.fewDeployments(f, namespace), func(d appsv1.Deployment) bool {
+	denied := slices.DeleteFunc(q.deploymentsExceptPerNode(f, namespace), func(d appsv1.Deployment) bool {
 		return d.Labels[names.ClusterLabel] == "" || diagnose.Deployment(&d, nil) == ""
 	})
-	return follow(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
+	return explainFew(denied, func(d appsv1.Deployment) *Finding { return q.deployment(namespace, d.Name) })
 }
 
 // stoppedCluster explains a cluster that is stopping, stopped or starting.
 func stoppedCluster(cl *cephv1.CephCluster) *Finding {
-	f := about("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
+	f := newFinding("Ceph").is(Problem, "%s", downtime.Paused(cl).Message)
 	if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionStopped); c != nil {
-		f.reports(Problem, cl.Namespace, c.Message)
+		f.setFromOperator(Problem, cl.Namespace, c.Message)
 	}
 	if downtime.Requested(cl) {
-		return f.do(builtRemedy(downtime.StartHint(cl)))
+		return f.suggest(trustedRemedy(downtime.StartHint(cl)))
 	}
-	return f.do("wait until the cluster has started")
+	return f.suggest("wait until the cluster has started")
 }
 
-// troubledDaemons explains the daemons' pods that do not run. Among many OSDs, Ceph knows which to look at.
+// troubledDaemons explains the daemons' pods that do not run. If there are too many pods to list, it lists only those of the
+// other daemons, and asks Ceph which OSDs are down.
 func (q *inquiry) troubledDaemons(f *Finding, namespace string) []*Finding {
 	const daemonType = "ceph_daemon_type"
 	var list corev1.PodList
 	q.list(f, &list, client.InNamespace(namespace), client.HasLabels{daemonType}, client.Limit(maxListed))
 	if list.Continue == "" {
-		return follow(unready(list.Items), q.pod)
+		return explainFew(unready(list.Items), q.pod)
 	}
 
 	others, _ := labels.Parse(daemonType + "," + daemonType + "!=osd") // a constant
-	return append(q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: others}), q.down(namespace, "osd")...)
+	return append(q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: others}), q.downDaemons(namespace, "osd")...)
 }

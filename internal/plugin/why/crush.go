@@ -19,10 +19,11 @@ func (q *inquiry) crushMismatch(namespace string) *Finding {
 	if r == nil {
 		return nil
 	}
-	return reportFinding(cl, *r).asWarning()
+	return reportFinding(cl, *r).anyProblemAsWarning()
 }
 
-// crushMismatchOfOSD is crushMismatch if an OSD shares its node with OSDs of another CRUSH host.
+// crushMismatchOfOSD returns the result of crushMismatch if it concerns an OSD, and otherwise nil. It does if the OSD shares
+// its node with OSDs of another CRUSH host.
 func (q *inquiry) crushMismatchOfOSD(namespace, id string) *Finding {
 	f := q.crushMismatch(namespace)
 	if f == nil {

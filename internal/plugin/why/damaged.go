@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file searches containers' logs for the reasons of crashes, such as a damaged OSD store.
+
 // After a crash, Ceph dumps up to 10,000 recent events, and may do so twice. These limits reach back beyond that.
 const (
 	crashLogLines = 30000
@@ -32,6 +34,8 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 	container := statuses[slices.IndexFunc(statuses, func(s corev1.ContainerStatus) bool { return s.Name == name })]
 	end := cmp.Or(container.State.Terminated, container.LastTerminationState.Terminated)
 
+	// The log of a Ceph daemon is searched for the reason of its crash. That of an application with PVCs is searched only for
+	// the known causes of an exit.
 	var reason string
 	var damaged bool
 	switch {
@@ -40,21 +44,22 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 	case !isCephDaemon(pod) && len(pvcsOf(pod)) > 0:
 		if cause, remedy := diagnose.Exit(pod, name, q.crashLog(pod, container, applicationLogLines)); cause != "" {
 			f.Message = "crashes, because " + cause
-			f.doInstead(builtRemedy(remedy))
+			f.replaceRemedy(trustedRemedy(remedy))
 		}
 	}
 	if reason == "" {
 		return
 	}
 
+	// Unless the store of an OSD is damaged, the reason only improves the message.
 	if !damaged || name != "osd" {
-		// A failed assertion says less than a cause that the pod's status has shown.
+		// A failed assertion in the log says less than a cause that the pod's status has shown.
 		if !diagnosis.Explained {
 			f.Message = "crashes: " + reason
 		}
 		if cause, remedy := diagnose.Exit(pod, name, reason); cause != "" {
 			f.Message = "crashes, because " + cause
-			f.doInstead(forUser(builtRemedy(remedy), pod.Namespace))
+			f.replaceRemedy(runnableIn(trustedRemedy(remedy), pod.Namespace))
 		}
 		return
 	}
@@ -65,28 +70,29 @@ func (q *inquiry) explainCrash(f *Finding, pod *corev1.Pod, diagnosis diagnose.D
 	command := advice.Format("kubectl castellan osd replace %s", id)
 	switch {
 	case !q.servedWithout(pod.Namespace, id):
-		f.doInstead("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again")
+		f.replaceRemedy("keep its disk as it is, because Ceph is not known to have all data without it: start the other OSDs and the mgr, and ask again")
 	case q.hasInconsistentPG(pod.Namespace):
 		const keep = "keep its disk or PVCs as they are, because they may have the only good copy of an inconsistent PG"
-		f.doInstead(forUser(keep+", and replace them: "+command, pod.Namespace))
+		f.replaceRemedy(runnableIn(keep+", and replace them: "+command, pod.Namespace))
 	case pod.Labels[names.PVCLabel] != "":
-		f.doInstead(forUser("Ceph has all data without it, so rebuild it on new PVCs: "+command, pod.Namespace))
+		f.replaceRemedy(runnableIn("Ceph has all data without it, so rebuild it on new PVCs: "+command, pod.Namespace))
 	default:
-		f.doInstead(forUser("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", pod.Namespace))
+		f.replaceRemedy(runnableIn("Ceph has all data without it, so rebuild it on its own disk: "+command+" --same-disk", pod.Namespace))
 	}
 }
 
-// explainListener replaces the verdict on a daemon that runs and is not ready, if it could not bind its port on the
-// host network. A gateway does not exit then, and its probe reaches the other program.
+// explainListener replaces the message and the remedy of a daemon that runs and is not ready, if it could not bind its port
+// on the host network. A gateway does not exit in that case, and its probe reaches the program that has the port.
 func (q *inquiry) explainListener(f *Finding, pod *corev1.Pod) {
 	if !isCephDaemon(pod) || !pod.Spec.HostNetwork || !diagnose.Started(pod) {
 		return
 	}
 
 	name := mainContainer(pod).Name
-	if problem, remedy := diagnose.BindFailure(pod, name, q.log(pod, name, false, crashLogLines)); problem != "" {
+	const previousRun = false
+	if problem, remedy := diagnose.BindFailure(pod, name, q.log(pod, name, previousRun, crashLogLines)); problem != "" {
 		f.Message = problem
-		f.doInstead(builtRemedy(remedy))
+		f.replaceRemedy(trustedRemedy(remedy))
 	}
 }
 
@@ -101,7 +107,7 @@ func (q *inquiry) log(pod *corev1.Pod, container string, previous bool, lines in
 		return ""
 	}
 
-	return once(q, fmt.Sprintln("log", pod.Namespace, pod.Name, container, previous, lines), func() string {
+	return memoized(q, fmt.Sprintln("log", pod.Namespace, pod.Name, container, previous, lines), func() string {
 		stream, err := q.Logs(q.ctx, pod, &corev1.PodLogOptions{
 			Container:  container,
 			Previous:   previous,
@@ -129,7 +135,7 @@ func (q *inquiry) hasInconsistentPG(namespace string) bool {
 // more strictly, before it destroys the OSD.
 func (q *inquiry) servedWithout(namespace, id string) bool {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgr(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
+	if inCeph.failure != nil || q.mgrProblem(namespace) != nil || q.downInCeph(namespace, "osd", id) == "" {
 		return false
 	}
 

@@ -11,54 +11,62 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// blockedDeletion states that a resource was deleted while something still needs it, or returns nil.
-// No other finding may hide that, because the data goes as soon as its last user does.
+// blockedDeletion returns a problem if a resource was deleted while something still needs it, and otherwise nil. No other
+// finding may hide that problem, because the data is removed as soon as its last user is gone.
 func blockedDeletion(obj client.Object) *Finding {
 	blocked := meta.FindStatusCondition(kube.Conditions(obj), names.ConditionDeletionIsBlocked)
 	if blocked == nil || blocked.Status != metav1.ConditionTrue {
 		return nil
 	}
 
-	f := about(kit.Name(obj)).reports(Problem, obj.GetNamespace(), "is being deleted: "+blocked.Message).withReason(blocked.Reason)
-	f.deletion = true
+	f := newFinding(kit.Name(obj)).setFromOperator(Problem, obj.GetNamespace(), "is being deleted: "+blocked.Message).withReason(blocked.Reason)
+	f.deletionBlocked = true
 	if blocked.Reason != kit.ReasonHasDependents {
 		return f
 	}
 
-	// A prune deletes several resources that are in use, and one command restores them all.
-	f.fact = "deleted while in use"
+	// A prune by Flux or Argo CD deletes several resources that are in use, and one command restores them all. The common key
+	// merges them into one root cause.
+	f.causeKey = "deleted while in use"
 	return f
 }
 
 // deletedBlockPool warns of the blocked deletion of a pool's CephBlockPool, or returns nil.
 func (q *inquiry) deletedBlockPool(namespace, pool string) *Finding {
 	for _, obj := range q.resourcesOf(namespace, "CephBlockPool").items {
-		if deletion := blockedDeletion(obj); deletion != nil && poolsOf(obj)(pool, nil) {
-			return deletion.tolerated()
+		if deletion := blockedDeletion(obj); deletion != nil && definesPool(obj, pool) {
+			return deletion.problemAsWarning()
 		}
 	}
 	return nil
 }
 
-// deletionsUnder warns of the blocked deletions of what a volume is stored in. The volume keeps working meanwhile.
-// A CephFilesystem or CephNFS is left out, because the volume has a finding about it anyway.
-func (q *inquiry) deletionsUnder(v volume) (findings []*Finding) {
+// definesPool reports whether a CephBlockPool is the resource of the Ceph pool with this name.
+func definesPool(blockPool *unstructured.Unstructured, pool string) bool {
+	matches := poolFilterFor(blockPool)
+	return matches(pool, nil) // the filter of a CephBlockPool needs no application metadata
+}
+
+// deletionsOfStorage warns if the cluster, pool, RADOS namespace or subvolume group of a volume is being deleted. That is only a
+// warning, because the volume keeps working meanwhile. A CephFilesystem or CephNFS is left out, because the volume has a
+// finding about it anyway.
+func (q *inquiry) deletionsOfStorage(v volume) (findings []*Finding) {
 	holdsVolume := func(obj *unstructured.Unstructured) bool {
 		if obj.GetKind() == "CephBlockPool" {
-			return poolsOf(obj)(v.parameters["pool"], nil) || poolsOf(obj)(v.parameters["dataPool"], nil)
+			return definesPool(obj, v.parameters["pool"]) || definesPool(obj, v.parameters["dataPool"])
 		}
-		return text(obj, "status.info.clusterID") == v.parameters["clusterID"]
+		return stringField(obj, "status.info.clusterID") == v.parameters["clusterID"]
 	}
 
 	if deletion := blockedDeletion(q.cephCluster(v.cluster)); deletion != nil {
-		findings = append(findings, deletion.tolerated())
+		findings = append(findings, deletion.problemAsWarning())
 	}
 
 	places := q.resourcesOf(v.cluster, "CephBlockPool", "CephBlockPoolRadosNamespace", "CephFilesystemSubVolumeGroup")
 	for _, obj := range places.items {
 		if deletion := blockedDeletion(obj); deletion != nil && holdsVolume(obj) {
-			findings = append(findings, deletion.tolerated())
+			findings = append(findings, deletion.problemAsWarning())
 		}
 	}
-	return append(findings, places.unread.DependsOn...)
+	return append(findings, places.readFailure.DependsOn...)
 }

@@ -23,13 +23,14 @@ import (
 
 // failingDisks explains the disks in a cluster's status.diskHealth.failing.
 func failingDisks(cl *cephv1.CephCluster) []*Finding {
-	return follow(cl.Status.DiskHealth.Failing, func(d cephv1.FailingDisk) *Finding { return failingDisk(cl, d) })
+	return explainFew(cl.Status.DiskHealth.Failing, func(d cephv1.FailingDisk) *Finding { return failingDisk(cl, d) })
 }
 
+// failingDisk warns of one failing disk, and says whether to replace it.
 func failingDisk(cl *cephv1.CephCluster, disk cephv1.FailingDisk) *Finding {
-	f := about(plugin.DiskName(disk)).is(Warning, "%s", plugin.DescribeFailingDisk(disk))
+	f := newFinding(plugin.DiskName(disk)).is(Warning, "%s", plugin.DescribeFailingDisk(disk))
 	if beingReplaced(cl, disk) {
-		return f.do("finish its replacement")
+		return f.suggest("finish its replacement")
 	}
 
 	args := advice.List(disk.OSDs, " ")
@@ -38,11 +39,11 @@ func failingDisk(cl *cephv1.CephCluster, disk cephv1.FailingDisk) *Finding {
 	}
 	replace := advice.Format("kubectl castellan -n %s osd replace %s", cl.Namespace, args)
 	if disk.SMARTFailed || disk.WearPercent >= cephv1.WornOutPercent {
-		return f.do(replace)
+		return f.suggest(replace)
 	}
 
 	// A cable or controller causes I/O errors too.
-	return f.do("check the node's kernel log; if a cable or controller was at fault, archive the reports in kubectl castellan -n %s ceph crash ls-new; "+
+	return f.suggest("check the node's kernel log; if a cable or controller was at fault, archive the reports in kubectl castellan -n %s ceph crash ls-new; "+
 		"if the disk is, replace it: %s", cl.Namespace, replace)
 }
 
@@ -76,26 +77,28 @@ func withDisks(f *Finding, cl *cephv1.CephCluster, osd string) *Finding {
 type nodeDisks struct {
 	node    string
 	devices []wire.Device
-	// unread, if set, explains why there are no devices.
-	unread *Finding
+	// readFailure, if set, explains why there are no devices.
+	readFailure *Finding
 }
 
+// hasOSD reports whether a disk of the node has an OSD, or is about to get one.
 func (n nodeDisks) hasOSD() bool {
 	return slices.ContainsFunc(n.devices, func(d wire.Device) bool { return d.Use || d.Reason == wire.InUse })
 }
 
+// deviceReports returns what each node has reported about its disks, ordered by the names of the reports.
 func (q *inquiry) deviceReports(namespace string) []nodeDisks {
-	return once(q, "device reports "+namespace, func() (all []nodeDisks) {
+	return memoized(q, "device reports "+namespace, func() (all []nodeDisks) {
 		byName, err := reports.StatusMaps(q.ctx, q.Client, namespace)
 		if err != nil {
-			return []nodeDisks{{unread: about("device reports").is(Unknown, "%v", err)}}
+			return []nodeDisks{{readFailure: newFinding("device reports").is(Unknown, "%v", err)}}
 		}
 
 		for _, name := range slices.Sorted(maps.Keys(byName)) {
 			n := nodeDisks{node: reports.Node(byName[name])}
 			n.devices, err = reports.Devices(byName[name])
 			if err != nil {
-				n.unread = about("disks of "+n.node).is(Unknown, "%v", err)
+				n.readFailure = newFinding("disks of "+n.node).is(Unknown, "%v", err)
 			}
 			all = append(all, n)
 		}
@@ -103,22 +106,22 @@ func (q *inquiry) deviceReports(namespace string) []nodeDisks {
 	})
 }
 
-// wastedDisks explains the selected disks that serve no OSD, for a cluster that lacks OSDs. Another OSD on a node
+// unusedSelectedDisks explains the selected disks that serve no OSD, for a cluster that lacks OSDs. Another OSD on a node
 // that has one adds no failure domain, so such nodes count only if Ceph has too few OSDs in all.
-func (q *inquiry) wastedDisks(namespace string) []*Finding {
-	tooFew := raised(q.ceph(namespace).status, "TOO_FEW_OSDS")
+func (q *inquiry) unusedSelectedDisks(namespace string) []*Finding {
+	tooFew := hasCheck(q.ceph(namespace).status, "TOO_FEW_OSDS")
 	var found []*Finding
 	for _, n := range q.deviceReports(namespace) {
 		if tooFew || !n.hasOSD() {
 			found = append(found, q.skippedDisks(namespace, n)...)
 		}
 	}
-	return follow(found, func(f *Finding) *Finding { return f })
+	return explainFew(found, func(f *Finding) *Finding { return f })
 }
 
-// namedDisks warns of the disks that spec.storage lists by name and that hold data. The cluster is Ready without them, but
+// namedDisksWithData warns of the disks that spec.storage lists by name and that hold data. The cluster is Ready without them, but
 // unlike a disk that a filter has skipped, the user expects each to become an OSD.
-func (q *inquiry) namedDisks(namespace string) (found []*Finding) {
+func (q *inquiry) namedDisksWithData(namespace string) (found []*Finding) {
 	storage := q.cephCluster(namespace).Spec.Storage
 	if len(storage.Devices) == 0 && !slices.ContainsFunc(storage.Nodes, func(n cephv1.Node) bool { return len(n.Devices) > 0 }) {
 		return nil // the reports of a large cluster take a while to read
@@ -130,7 +133,7 @@ func (q *inquiry) namedDisks(namespace string) (found []*Finding) {
 			found = append(found, q.skippedDisks(namespace, n)...)
 		}
 	}
-	return follow(found, (*Finding).tolerated)
+	return explainFew(found, (*Finding).problemAsWarning)
 }
 
 // holdsData reports whether a selected device is skipped for what is on it. A disk with partitions counts only if they are
@@ -139,8 +142,8 @@ func holdsData(d wire.Device) bool { return d.Reason == wire.HasData || d.Wipe !
 
 // skippedDisks explains the disks of a node that spec.storage selects and that serve no OSD.
 func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding) {
-	if n.unread != nil {
-		return []*Finding{n.unread}
+	if n.readFailure != nil {
+		return []*Finding{n.readFailure}
 	}
 	cl := q.cephCluster(namespace)
 	if cl == nil {
@@ -151,22 +154,22 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 	rescan := advice.Format("request a scan: kubectl -n %s annotate --overwrite cephcluster %s %s=%d", namespace, cl.Name, names.RescanAnnotation, q.Now().Unix())
 	cannotBeUsed := []wire.DeviceReason{wire.TooSmall, wire.Unavailable, wire.NotInspected, wire.NoMetadata}
 	for _, disk := range n.devices {
-		f := about(strings.TrimSuffix("disk "+disk.Path+" of node "+n.node+", serial "+disk.Serial, ", serial ")).is(Problem, "is not used: %s", disk.Message)
+		f := newFinding(strings.TrimSuffix("disk "+disk.Path+" of node "+n.node+", serial "+disk.Serial, ", serial ")).is(Problem, "is not used: %s", disk.Message)
 
 		// A filter also matches the system disk and its partitions, which nobody expects to become OSDs.
 		expected := disk.Named || disk.Type != device.Partition
 		switch {
 		case disk.Wipe != nil:
-			f.do("%s, and %s", disk.Wipe.Advice(n.node, "leave it out of spec.storage"), rescan)
+			f.suggest("%s, and %s", disk.Wipe.Advice(n.node, "leave it out of spec.storage"), rescan)
 		case disk.Reason == wire.ForeignOSD && disk.Foreign != "":
-			f.do("%s; only if that data is not needed, see "+guide+"#reuse-the-disks-of-another-cluster", reports.KeepOtherCluster(cl, disk.Foreign))
+			f.suggest("%s; only if that data is not needed, see "+guide+"#reuse-the-disks-of-another-cluster", reports.KeepOtherCluster(cl, disk.Foreign))
 		case disk.Reason == wire.NoSuchDevice:
-			f.do("correct the name in spec.storage, or attach the disk and %s", rescan)
+			f.suggest("correct the name in spec.storage, or attach the disk and %s", rescan)
 		case disk.Reason == wire.HasData && disk.Named:
-			f.do("it may be in use, so check that the name in spec.storage is right; " + guide + "#a-disk-is-skipped explains the rest")
+			f.suggest("it may be in use, so check that the name in spec.storage is right; " + guide + "#a-disk-is-skipped explains the rest")
 		case slices.Contains(cannotBeUsed, disk.Reason) && expected:
-			f.do("remove that reason, which "+guide+"#a-disk-is-skipped explains, and %s", rescan)
-		case disk.Reason != wire.AwaitsConsent: // whose message has the remedy
+			f.suggest("remove that reason, which "+guide+"#a-disk-is-skipped explains, and %s", rescan)
+		case disk.Reason != wire.AwaitsConsent: // a disk that awaits consent is listed, and its message has the remedy
 			continue
 		}
 		found = append(found, f)
@@ -174,13 +177,13 @@ func (q *inquiry) skippedDisks(namespace string, n nodeDisks) (found []*Finding)
 	return found
 }
 
-// namingSpares names the blank disks that spec.storage does not select, for a remedy that asks for a disk. Only the nodes
-// for which helps is true count.
-func (q *inquiry) namingSpares(f *Finding, namespace string, helps func(nodeDisks) bool) {
+// addSpareDisksTip adds a tip to f, whose remedy asks for a disk. The tip names a few blank disks that spec.storage does not
+// select, on the nodes for which helps returns true.
+func (q *inquiry) addSpareDisksTip(f *Finding, namespace string, helps func(nodeDisks) bool) {
 	var spares []advice.Text
 	for _, n := range q.deviceReports(namespace) {
 		for _, d := range n.devices {
-			if d.Spare() && len(spares) < examples && helps(n) {
+			if d.Spare() && len(spares) < maxExamples && helps(n) {
 				spares = append(spares, advice.Format("%s on node %s", cmp.Or(d.ByID, d.Path), n.node))
 			}
 		}
@@ -193,7 +196,7 @@ func (q *inquiry) namingSpares(f *Finding, namespace string, helps func(nodeDisk
 
 func anyNode(nodeDisks) bool { return true }
 
-// swappedDisk explains the new disk that an OSD's own node has found for it, or returns nil. pod may be nil.
+// swappedDisk returns the operator's report that a new disk has taken the place of an OSD's disk, or nil. pod may be nil.
 func (q *inquiry) swappedDisk(namespace, id string, pod *corev1.Pod) *Finding {
 	cl := q.cephCluster(namespace)
 	report := plugin.FindReport(cl, names.ConditionDiskSwapped)
@@ -213,14 +216,15 @@ func (q *inquiry) swappedDisk(namespace, id string, pod *corev1.Pod) *Finding {
 
 // nodesWithoutDisks explains the nodes on which spec.storage selects no usable disk.
 func (q *inquiry) nodesWithoutDisks(namespace string) []*Finding {
-	return follow(slices.DeleteFunc(slices.Clone(q.deviceReports(namespace)), nodeDisks.hasOSD), func(n nodeDisks) *Finding {
+	return explainFew(slices.DeleteFunc(slices.Clone(q.deviceReports(namespace)), nodeDisks.hasOSD), func(n nodeDisks) *Finding {
 		reasons := []string{"none is used"}
 		for _, d := range n.devices {
 			if d.Reason != wire.UnsupportedDeviceType && d.Reason != wire.NoDeviceNode {
 				reasons = append(reasons, d.Path+": "+d.Message)
 			}
 		}
-		return cmp.Or(n.unread, about("disks of "+n.node).is(Problem, "%s", kit.FewOf(reasons, "; ")).do("attach a blank disk, or select one in spec.storage"))
+		return cmp.Or(n.readFailure, newFinding("disks of "+n.node).is(Problem, "%s", kit.FewOf(reasons, "; ")).
+			suggest("attach a blank disk, or select one in spec.storage"))
 	})
 }
 

@@ -25,7 +25,7 @@ const (
 func (q *inquiry) events(f *Finding, obj client.Object) []corev1.Event {
 	events, err := q.Events(q.ctx, obj)
 	if err != nil {
-		f.needs(about("Kubernetes").is(Unknown, "%v", err))
+		f.needs(newFinding("Kubernetes").is(Unknown, "%v", err))
 	}
 	return events
 }
@@ -38,9 +38,10 @@ func withoutReason(events []corev1.Event, reasons ...string) []corev1.Event {
 	return slices.DeleteFunc(slices.Clone(events), func(e corev1.Event) bool { return slices.Contains(reasons, e.Reason) })
 }
 
-// currentWarning returns the latest warning about an object that has looked sound since a time, or "".
+// currentWarning returns the message of the latest warning event about an object that looks sound, or "". It ignores the
+// events before since, and those older than currentWarningAge.
 func (q *inquiry) currentWarning(f *Finding, obj client.Object, since time.Time) string {
-	// The status shows whether these steps have succeeded since.
+	// These events remain after their step has succeeded. The object's status shows whether it has.
 	events := withoutReason(q.events(f, obj), "ProvisioningFailed", "FailedBinding", "VolumeMismatch", "ClaimLost", "ClaimMisbound",
 		"ExternalExpanding", "VolumeResizeFailed", "FileSystemResizeFailed", "VolumeModifyFailed", "FailedScheduling")
 
@@ -50,12 +51,12 @@ func (q *inquiry) currentWarning(f *Finding, obj client.Object, since time.Time)
 	}))
 }
 
-// quotes sets the verdict from a message of Kubernetes or of a driver, which may be "". The remedy is that of the
-// message's cause, or fallback if the message is unknown.
-func (f *Finding) quotes(state State, what, message string, v volume, fallback advice.Text) *Finding {
+// setFromMessage sets the state, and the message "<what>: <message>". message comes from Kubernetes or a CSI driver, and may be "".
+// If it is a known error, its cause is added and its remedy is suggested. Otherwise fallback is.
+func (f *Finding) setFromMessage(state State, what, message string, v volume, fallback advice.Text) *Finding {
 	cause, remedy := v.Explain(message)
 	if cause != "" {
 		message = cause + "; the message is: " + message
 	}
-	return f.is(state, "%s", strings.TrimSuffix(what+": "+message, ": ")).do(v.forUser(cmp.Or(builtRemedy(remedy), fallback)))
+	return f.is(state, "%s", strings.TrimSuffix(what+": "+message, ": ")).suggest(v.expandRemedy(cmp.Or(trustedRemedy(remedy), fallback)))
 }

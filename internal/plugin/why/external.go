@@ -16,8 +16,8 @@ import (
 // askProvider replaces the remedy for anything that only the provider of an external cluster can change.
 const askProvider = "report this to the provider's administrator, because the Ceph cluster is external"
 
-// external reports whether the cluster of a namespace is known to be external.
-func (q *inquiry) external(namespace string) bool {
+// isExternal reports whether the cluster of a namespace is known to be external.
+func (q *inquiry) isExternal(namespace string) bool {
 	if namespace == "" {
 		return false
 	}
@@ -25,10 +25,11 @@ func (q *inquiry) external(namespace string) bool {
 	return cl != nil && cl.Spec.IsExternal()
 }
 
-// aboutCeph is about for a subject within the Ceph cluster of a namespace, such as a pool or a health check.
-func (q *inquiry) aboutCeph(namespace, subject string) *Finding {
-	f := about(subject)
-	f.ofProvider = q.external(namespace)
+// newCephFinding starts the finding about a subject within the Ceph cluster of a namespace, such as a pool or a health check. If
+// that cluster is external, the remedy will be to ask its provider.
+func (q *inquiry) newCephFinding(namespace, subject string) *Finding {
+	f := newFinding(subject)
+	f.providerOwned = q.isExternal(namespace)
 	return f
 }
 
@@ -43,14 +44,14 @@ func (v volume) toCreate(remedy advice.Text) advice.Text {
 // unreachableProvider explains why an external cluster has failed with err. Only the operator can tell a bad import
 // from a provider that is down.
 func unreachableProvider(cl *cephv1.CephCluster, err error) *Finding {
-	f := about("Ceph")
+	f := newFinding("Ceph")
 	if r := plugin.FindReport(cl, names.ComponentLifecycle); r != nil {
 		switch r.Reason {
 		case access.ReasonImportMissing, access.ReasonImportInvalid, access.ReasonNoProvider, access.ReasonPermissions:
-			return f.is(Problem, "%s", r.Message).withReason(r.Reason).advises(cl.Namespace, r.Hint)
+			return f.is(Problem, "%s", r.Message).withReason(r.Reason).suggestHint(cl.Namespace, r.Hint)
 		}
 	}
-	return f.is(Problem, "the external cluster does not answer the operator: %v", err).do("ask again in a minute, when the operator has found the cause")
+	return f.is(Problem, "the external cluster does not answer the operator: %v", err).suggest("ask again in a minute, when the operator has found the cause")
 }
 
 // deletedNamespace explains an external cluster whose namespace is being deleted, or returns nil. The operator's Role
@@ -66,5 +67,5 @@ func (q *inquiry) deletedNamespace(cl *cephv1.CephCluster) *Finding {
 		return nil
 	}
 	return f.is(Problem, "is being deleted, and with it the import and the operator's permissions there").
-		do("remove the finalizers, which changes nothing in the provider, as in " + names.DocsURL + "guides/external-cluster.md#a-deleted-namespace")
+		suggest("remove the finalizers, which changes nothing in the provider, as in " + names.DocsURL + "guides/external-cluster.md#a-deleted-namespace")
 }

@@ -11,6 +11,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
+// A finding is built with chained calls, each of which changes the finding and returns it:
+//
+//	newFinding("osd.3").is(Problem, "down").suggest("start node %s", node).needs(nodeFinding)
+//
+// The first remedy that is suggested stays, so code suggests the most specific remedy first.
+
 // State is the verdict on one subject.
 type State string
 
@@ -38,18 +44,20 @@ type Finding struct {
 
 	// title, if set, replaces Subject in a root cause. It says where the subject is.
 	title string
-	// fact, if set, identifies what is wrong, whichever subject reports it. The root causes with one fact become one.
-	fact string
+	// causeKey, if set, identifies the fault independently of the subject. Root causes with the same key are merged into one,
+	// such as several pools that all lack one more host.
+	causeKey string
 	// effect says how the finding appears among the effects of a deeper cause.
 	effect effect
-	// deletion means that the subject's deletion is blocked. That is a root cause, whatever else is wrong with its dependencies.
-	deletion bool
-	// lowered means that the subject has a problem, which is only a warning for what depends on it.
-	lowered bool
-	// inherits means that the subject is OK by itself, and has the state of a dependency.
-	inherits bool
-	// note means that the message could matter, but that nothing in this cluster shows a fault.
-	note bool
+	// deletionBlocked means that the subject was deleted and cannot go yet. That is a root cause, even if its dependencies
+	// have problems too.
+	deletionBlocked bool
+	// wasProblem means that problemAsWarning has turned the Problem of the subject into a Warning.
+	wasProblem bool
+	// stateInherited means that the subject is OK by itself, and that State was copied from a dependency.
+	stateInherited bool
+	// isNote means that the message could matter, but that nothing in this cluster shows a fault.
+	isNote bool
 	// absent means that the subject does not exist.
 	absent bool
 	// settingUp means that the subject is a cluster that has never been ready, and needs nobody's help to get there.
@@ -60,52 +68,58 @@ type Finding struct {
 	healthCheck bool
 	// cleared means that this health check is no longer raised.
 	cleared bool
-	// skipped means that the subject was left out for brevity, and not because a read failed.
+	// skipped means that the subject is Unknown because it was left out on purpose, such as for brevity. Unlike a failed
+	// read, that does not make the answer Unknown.
 	skipped bool
-	// ofProvider means that only the provider of an external cluster can change the subject.
-	ofProvider bool
+	// providerOwned means that only the provider of an external cluster can change the subject. Its remedy is then
+	// askProvider.
+	providerOwned bool
 }
 
-func about(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
+// newFinding returns a finding that is OK and has no message yet.
+func newFinding(subject string) *Finding { return &Finding{Subject: subject, State: OK} }
 
-// noting returns a note. It never changes a verdict.
-func noting(subject, format string, args ...any) *Finding {
-	f := about(subject).is(OK, format, args...)
-	f.note = true
+// newNote returns a finding that is printed as a note, below the answer. It never changes a verdict.
+func newNote(subject, format string, args ...any) *Finding {
+	f := newFinding(subject).is(OK, format, args...)
+	f.isNote = true
 	return f
 }
 
 // adviceToAsk matches a hint that only points at this command.
 var adviceToAsk = regexp.MustCompile(`^run kubectl castellan (-n \S+ )?why `)
 
-// forUser is plugin.ForUser for a remedy.
-func forUser(remedy advice.Text, namespace string) advice.Text {
+// runnableIn makes a remedy usable as it is printed: the plugin's commands get -n with the cluster's namespace, and the
+// paths of guides become links.
+func runnableIn(remedy advice.Text, namespace string) advice.Text {
 	return advice.Text(plugin.ForUser(string(remedy), namespace))
 }
 
-// forUser is like advice.Format, also fills in the volume's names in braces, and makes the remedy usable as it is printed.
-func (v volume) forUser(format advice.Text, args ...any) advice.Text {
-	return forUser(advice.Text(v.Expand(string(advice.Format(format, args...)))), v.cluster)
+// expandRemedy formats a remedy as advice.Format does, fills in placeholders such as {pvc} and {where}, and applies
+// runnableIn. diagnose.Volume.Expand lists the placeholders.
+func (v volume) expandRemedy(format advice.Text, args ...any) advice.Text {
+	return runnableIn(advice.Text(v.Expand(string(advice.Format(format, args...)))), v.cluster)
 }
 
-// builtRemedy accepts a remedy that the operator, or one of the packages diagnose, health and release, has built.
-// They follow the rule of package advice. Never pass it the value of a field.
-func builtRemedy(remedy string) advice.Text { return advice.Text(remedy) }
+// trustedRemedy converts a remedy that the operator, or one of the packages diagnose, health and release, has built. Those
+// consist only of our own words and validated names, as package advice requires. Never pass it the value of a field.
+func trustedRemedy(remedy string) advice.Text { return advice.Text(remedy) }
 
-// is sets the verdict.
+// is sets the state and the message.
 func (f *Finding) is(state State, format string, args ...any) *Finding {
 	f.State = state
 	f.Message = fmt.Sprintf(format, args...)
 	return f
 }
 
-// reports is like is, for a text of the operator of a namespace, which may include a remedy. Do not use it for
-// events and logs: others write those, and must not be able to put a command into a remedy.
-func (f *Finding) reports(state State, namespace, text string) *Finding {
+// setFromOperator sets the state, the message and the remedy from a text of the operator, which may end with a hint. namespace is
+// that of the cluster. Do not use it for events and logs: others write those, and must not be able to put a command into a
+// remedy.
+func (f *Finding) setFromOperator(state State, namespace, text string) *Finding {
 	f.State = state
 	message, hint := cephv1.SplitHint(text)
 	f.Message = message
-	return f.advises(namespace, hint)
+	return f.suggestHint(namespace, hint)
 }
 
 // withReason records the operator's code for the message. It stands in for a message that is empty.
@@ -115,27 +129,28 @@ func (f *Finding) withReason(reason string) *Finding {
 	return f
 }
 
-// advises is like do, for a hint of the operator of a namespace. It drops the advice to run the command that prints it.
-func (f *Finding) advises(namespace, hint string) *Finding {
+// suggestHint suggests a hint of the operator as the remedy. namespace is that of the cluster. A hint to run "why" is dropped,
+// because the user is running it.
+func (f *Finding) suggestHint(namespace, hint string) *Finding {
 	if adviceToAsk.MatchString(hint) {
 		return f
 	}
-	return f.do(forUser(builtRemedy(hint), namespace))
+	return f.suggest(runnableIn(trustedRemedy(hint), namespace))
 }
 
-// do sets the remedy, unless there is one. The arguments are those of advice.Format.
-func (f *Finding) do(format advice.Text, args ...any) *Finding {
+// suggest sets the remedy, unless the finding has one already. The arguments are those of advice.Format.
+func (f *Finding) suggest(format advice.Text, args ...any) *Finding {
 	if f.Remedy != "" {
 		return f
 	}
-	if f.ofProvider {
-		return f.doInstead(askProvider)
+	if f.providerOwned {
+		return f.replaceRemedy(askProvider)
 	}
-	return f.doInstead(format, args...)
+	return f.replaceRemedy(format, args...)
 }
 
-// doInstead replaces the remedy. Nothing else assigns one.
-func (f *Finding) doInstead(format advice.Text, args ...any) *Finding {
+// replaceRemedy sets the remedy, even if the finding has one. No other function assigns the field.
+func (f *Finding) replaceRemedy(format advice.Text, args ...any) *Finding {
 	f.Remedy = string(advice.Format(format, args...))
 	return f
 }
@@ -143,7 +158,7 @@ func (f *Finding) doInstead(format advice.Text, args ...any) *Finding {
 // remedy returns the remedy, for use in another.
 func (f *Finding) remedy() advice.Text { return advice.Text(f.Remedy) }
 
-// needs adds dependencies, except nil.
+// needs adds findings to the dependencies of f. It ignores those that are nil.
 func (f *Finding) needs(others ...*Finding) *Finding {
 	f.DependsOn = append(f.DependsOn, slices.DeleteFunc(slices.Clone(others), func(o *Finding) bool { return o == nil })...)
 	return f
@@ -161,43 +176,46 @@ func (f *Finding) problemsFirst() *Finding {
 	return f
 }
 
-// unlessOK returns nil if there is nothing to report.
-func (f *Finding) unlessOK() *Finding {
-	if f.State == OK && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.unlessOK() != nil }) {
+// nilIfOK returns nil if the subject and all its dependencies are OK, and otherwise f. Since needs ignores nil, that keeps a
+// healthy dependency out of the chain.
+func (f *Finding) nilIfOK() *Finding {
+	if f.State == OK && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return d.nilIfOK() != nil }) {
 		return nil
 	}
 	return f
 }
 
-// tolerated returns a copy that is at most a warning, for a subject that has working peers.
-func (f *Finding) tolerated() *Finding {
+// problemAsWarning returns a copy in which a Problem is only a Warning. It is for a fault that does not stop the subject above it,
+// such as one failed pod of several.
+func (f *Finding) problemAsWarning() *Finding {
 	copied := *f
 	if copied.State == Problem {
 		copied.State = Warning
-		copied.lowered = true
+		copied.wasProblem = true
 	}
 	return &copied
 }
 
-// asWarning is like tolerated, but also covers a subject that is OK by itself and depends on a problem.
-func (f *Finding) asWarning() *Finding {
-	copied := f.tolerated()
-	if copied.State != Warning && len(f.roots(false)) > 0 {
+// anyProblemAsWarning is like problemAsWarning, but also makes a warning of a subject whose problem is in one of its dependencies.
+func (f *Finding) anyProblemAsWarning() *Finding {
+	copied := f.problemAsWarning()
+	if copied.State != Warning && len(f.rootProblems()) > 0 {
 		copied.State = Warning
-		copied.inherits = true
+		copied.stateInherited = true
 	}
 	return copied
 }
 
-// isProblem reports whether the subject itself has a problem, even if that is tolerated.
-func (f *Finding) isProblem() bool { return f.State == Problem || f.lowered }
+// isProblem reports whether the subject itself has a problem, even if that was turned into a warning.
+func (f *Finding) isProblem() bool { return f.State == Problem || f.wasProblem }
 
 // dependsOnProblem reports whether the dependencies lead to a problem, whatever the state of the subject itself is.
 func (f *Finding) dependsOnProblem() bool {
-	return len(about("").needs(f.DependsOn...).roots(false)) > 0
+	return len(newFinding("").needs(f.DependsOn...).rootProblems()) > 0
 }
 
-// blockedByDependencies makes a wait that is harmless by itself a problem, if something that it needs has one.
+// blockedByDependencies sets the state to Problem if a dependency has one. It is for a subject that only waits, such as a
+// pending PVC, which would then wait forever.
 func (f *Finding) blockedByDependencies() *Finding {
 	if f.dependsOnProblem() {
 		f.State = Problem
@@ -205,14 +223,21 @@ func (f *Finding) blockedByDependencies() *Finding {
 	return f
 }
 
-// roots returns the deepest problems. It passes through warnings, and includes them, only if asked to.
-func (f *Finding) roots(warnings bool) (roots []Finding) {
-	if f.State == Warning && !warnings {
+// rootProblems returns the deepest problems of a chain. It does not look below a warning.
+func (f *Finding) rootProblems() []Finding { return f.roots(false) }
+
+// rootProblemsAndWarnings returns the deepest problems and warnings of a chain.
+func (f *Finding) rootProblemsAndWarnings() []Finding { return f.roots(true) }
+
+// roots returns the problems, and with includeWarnings the warnings, that no deeper finding explains. They are copies
+// without dependencies.
+func (f *Finding) roots(includeWarnings bool) (roots []Finding) {
+	if f.State == Warning && !includeWarnings {
 		return nil
 	}
 	for _, d := range f.DependsOn {
 		// A warning is not the cause of a problem, and must not hide it.
-		for _, r := range d.roots(warnings && !f.isProblem()) {
+		for _, r := range d.roots(includeWarnings && !f.isProblem()) {
 			if !slices.ContainsFunc(roots, r.sameSubject) {
 				roots = append(roots, r)
 			}
@@ -222,12 +247,15 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 	self := *f
 	self.Subject = cmp.Or(f.title, f.Subject)
 	self.DependsOn = nil
+
+	// The subject is a root cause itself if no dependency explains its trouble. A blocked deletion always is one.
 	isTroubled := f.State == Problem || f.State == Warning
-	if isTroubled && (len(roots) == 0 || f.deletion) {
+	if isTroubled && (len(roots) == 0 || f.deletionBlocked) {
 		return slices.Insert(roots, 0, self)
 	}
 
 	// A health check that concerns a subject, such as a nearly full disk, need not be what causes the subject's own warning.
+	// So a warning with a remedy of its own stays a root cause if only health checks are below it.
 	onlyChecks := !slices.ContainsFunc(roots, func(r Finding) bool { return !r.healthCheck })
 	if f.State == Warning && f.Remedy != "" && !f.healthCheck && onlyChecks {
 		return slices.Insert(roots, 0, self)
@@ -235,9 +263,9 @@ func (f *Finding) roots(warnings bool) (roots []Finding) {
 	return roots
 }
 
-// sameSubject reports whether two root causes are about the same thing. One resource can report several facts.
+// sameSubject reports whether two root causes have the same subject and fault. One resource can report several faults.
 func (f *Finding) sameSubject(other Finding) bool {
-	return f.Subject == other.Subject && f.fact == other.fact
+	return f.Subject == other.Subject && f.causeKey == other.causeKey
 }
 
 // walk visits a finding and all that it depends on, each before its dependencies.
@@ -248,22 +276,23 @@ func (f *Finding) walk(visit func(*Finding)) {
 	}
 }
 
-func (f *Finding) complete() bool {
+// fullyChecked reports whether every read for the finding and its dependencies has succeeded.
+func (f *Finding) fullyChecked() bool {
 	checked := f.State != Unknown || f.skipped
-	return checked && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.complete() })
+	return checked && !slices.ContainsFunc(f.DependsOn, func(d *Finding) bool { return !d.fullyChecked() })
 }
 
-// inherited returns a copy in which a subject that is OK by itself has the worst state of what it depends on.
-func (f *Finding) inherited() *Finding {
+// withInheritedStates returns a copy in which a subject that is OK by itself has the worst state of what it depends on.
+func (f *Finding) withInheritedStates() *Finding {
 	copied := *f
 	copied.DependsOn = nil
 
 	for _, d := range f.DependsOn {
-		d = d.inherited()
+		d = d.withInheritedStates()
 		copied.DependsOn = append(copied.DependsOn, d)
 		if f.State == OK && !d.skipped && worseFirst(d.State, copied.State) < 0 {
 			copied.State = d.State
-			copied.inherits = true
+			copied.stateInherited = true
 		}
 	}
 	return &copied

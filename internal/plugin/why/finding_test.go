@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The compiler keeps a string out of a remedy, unless the code assigns the field or converts the string.
+// A remedy must not contain text from tenants or nodes. The type advice.Text enforces that, unless code assigns the field
+// Remedy or converts a string. Only finding.go may do either.
 func TestRemediesAreBuiltInOneFile(t *testing.T) {
 	bypass := regexp.MustCompile(`\.Remedy \+?= |Remedy: |advice\.Text\(`)
 	files, err := filepath.Glob("*.go")
@@ -25,7 +26,7 @@ func TestRemediesAreBuiltInOneFile(t *testing.T) {
 			t.Fatal(err)
 		}
 		if found := bypass.Find(source); found != nil {
-			t.Errorf("%s has %q, want do or doInstead with a constant format", file, found)
+			t.Errorf("%s has %q, want suggest or replaceRemedy with a constant format", file, found)
 		}
 	}
 }

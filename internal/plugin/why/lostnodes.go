@@ -27,22 +27,22 @@ func (q *inquiry) lostEntry(cl *cephv1.CephCluster, entry *cephv1.LostNode) *Fin
 	}
 
 	f := &Finding{Subject: "Node " + entry.Name, State: Problem, Message: strings.TrimSuffix(state+": "+entry.Message, ": ")}
-	f.do(builtRemedy(entry.Hint))
+	f.suggest(trustedRemedy(entry.Hint))
 	if entry.State == cephv1.NodeLost {
-		f.do("start the machine, or move its volumes: %s", fenceCommand(cl, entry.Name))
+		f.suggest("start the machine, or move its volumes: %s", fenceCommand(cl, entry.Name))
 	}
 	return f
 }
 
 // lostNodes explains the nodes in a cluster's status.lostNodes.
 func (q *inquiry) lostNodes(cl *cephv1.CephCluster) []*Finding {
-	return follow(cl.Status.LostNodes, func(n cephv1.LostNode) *Finding { return q.lostEntry(cl, &n) })
+	return explainFew(cl.Status.LostNodes, func(n cephv1.LostNode) *Finding { return q.lostEntry(cl, &n) })
 }
 
 // lostNode explains a node that is in the status.lostNodes of a cluster, or returns nil. If the caller may not
 // list all clusters, it looks only at that of the selected namespace.
 func (q *inquiry) lostNode(name string) *Finding {
-	clusters := once(q, "cephclusters", func() []cephv1.CephCluster {
+	clusters := memoized(q, "cephclusters", func() []cephv1.CephCluster {
 		var all cephv1.CephClusterList
 		if q.Client.List(q.ctx, &all) == nil {
 			return all.Items
@@ -67,7 +67,7 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 		byVolume map[string][]*storagev1.VolumeAttachment
 		err      error
 	}
-	attached := once(q, "attachments", func() index {
+	attached := memoized(q, "attachments", func() index {
 		byVolume := map[string][]*storagev1.VolumeAttachment{}
 		err := kube.Each(q.ctx, q.Client, &storagev1.VolumeAttachmentList{}, func(a *storagev1.VolumeAttachment) {
 			name := ptr.Deref(a.Spec.Source.PersistentVolumeName, "")
@@ -76,53 +76,54 @@ func (q *inquiry) attachments(v volume, pv *corev1.PersistentVolume) []*Finding 
 		return index{byVolume, err}
 	})
 	if attached.err != nil {
-		return []*Finding{about("VolumeAttachments").is(Unknown, "%v", attached.err)}
+		return []*Finding{newFinding("VolumeAttachments").is(Unknown, "%v", attached.err)}
 	}
 
 	var found []*Finding
 	for _, a := range attached.byVolume[pv.Name] {
 		f := q.attachment(q.cephCluster(v.cluster), pv, a.Spec.NodeName)
 		if failure := a.Status.DetachError; f == nil && failure != nil { // no event reports this
-			f = about("attachment to node "+a.Spec.NodeName).quotes(Problem, "is not released", failure.Message, v,
+			f = newFinding("attachment to node "+a.Spec.NodeName).setFromMessage(Problem, "is not released", failure.Message, v,
 				"keep the VolumeAttachment, and restart the driver's controller: {restart controller}")
 		}
 		if f != nil {
 			found = append(found, f)
 		}
 	}
-	return follow(found, func(f *Finding) *Finding { return f })
+	return explainFew(found, func(f *Finding) *Finding { return f })
 }
 
-// attachment explains a volume's attachment to a node, or returns nil if that is Ready and not in status.lostNodes.
+// attachment explains the attachment of a volume to the node with this name. It returns nil if that node is Ready and not in
+// status.lostNodes.
 func (q *inquiry) attachment(cl *cephv1.CephCluster, pv *corev1.PersistentVolume, name string) *Finding {
-	f := about("attachment to node " + name)
+	f := newFinding("attachment to node " + name)
 	if n := plugin.LostNode(cl, name); n != nil {
 		entry := q.lostEntry(cl, n)
 		f.State = Problem
 		f.Message = "the node is " + entry.Message
-		f.do(entry.remedy())
+		f.suggest(entry.remedy())
 	} else {
 		var node corev1.Node
 		read, found := q.get("Node", "", name, &node)
 		switch {
 		case read.absent:
-			f.is(Problem, "the node is deleted, and the machine may still write").do(fenceCommand(cl, name))
+			f.is(Problem, "the node is deleted, and the machine may still write").suggest(fenceCommand(cl, name))
 		case !found:
 			return read
 		case kube.NodeReady(&node):
 			return nil
 		default:
-			f.is(Problem, "the node is not ready").do("start the machine, or move its volumes: %s", fenceCommand(cl, name))
+			f.is(Problem, "the node is not ready").suggest("start the machine, or move its volumes: %s", fenceCommand(cl, name))
 		}
 	}
 
 	// Moving a volume that the old node can still write to corrupts it. Where fencing cannot prevent that, the machine must be
 	// off first.
 	if cl.Spec.IsExternal() {
-		f.doInstead("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService)
+		f.replaceRemedy("the operator cannot fence for an external cluster: start the machine, or switch it off and then taint it " + corev1.TaintNodeOutOfService)
 	} else if !plugin.CanFence(pv) {
-		f.do("see " + names.DocsURL + "operations/lost-node.md")
-		f.doInstead(f.remedy() + "; Ceph cannot fence this volume, so switch the machine off before it moves")
+		f.suggest("see " + names.DocsURL + "operations/lost-node.md")
+		f.replaceRemedy(f.remedy() + "; Ceph cannot fence this volume, so switch the machine off before it moves")
 	}
 	return f
 }

@@ -56,13 +56,13 @@ func Survey(ctx context.Context, p *plugin.Plugin, target plugin.Target, cl *cep
 	return overview
 }
 
-// startReadingCapacity returns what Ceph has said so far. The capacity in it is complete once reading is done.
-// With thousands of OSDs that takes as long as the diagnosis, so both run at once.
+// startReadingCapacity returns Ceph's status at once, and fills in the capacity in the background. The caller must wait for
+// reading before it uses the capacity. With thousands of OSDs that takes as long as the diagnosis, so both run at once.
 func (q *inquiry) startReadingCapacity(cl *cephv1.CephCluster, reading *sync.WaitGroup) *Live {
 	inCeph := q.ceph(cl.Namespace)
 	live := &Live{
 		Status: inCeph.status,
-		HasMgr: q.mgr(cl.Namespace) == nil,
+		HasMgr: q.mgrProblem(cl.Namespace) == nil,
 		Model:  capacity.Model{Map: inCeph.osdMap, Tree: inCeph.crushTree, Rules: inCeph.rules},
 	}
 

@@ -21,9 +21,9 @@ import (
 )
 
 // poolFilter selects pools by their name and their application metadata.
-type poolFilter func(name string, t tags) bool
+type poolFilter func(name string, t poolApplications) bool
 
-func anyPool(string, tags) bool { return true }
+func anyPool(string, poolApplications) bool { return true }
 
 // pools explains the matching pools that exist and have something to report.
 func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding) {
@@ -37,7 +37,7 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 
 	for _, p := range inCeph.osdMap.Pools {
 		if match(p.Name, p.Applications) {
-			findings = append(findings, q.pool(namespace, p.Name).unlessOK())
+			findings = append(findings, q.pool(namespace, p.Name).nilIfOK())
 		}
 	}
 	if outdated := inCeph.outdatedMap(); outdated != nil {
@@ -48,7 +48,7 @@ func (q *inquiry) pools(namespace string, match poolFilter) (findings []*Finding
 
 // pool explains a pool, with the health checks that concern it.
 func (q *inquiry) pool(namespace, name string) *Finding {
-	f := q.aboutCeph(namespace, "pool "+name)
+	f := q.newCephFinding(namespace, "pool "+name)
 	inCeph := q.ceph(namespace)
 	f.needs(inCeph.outdatedMap())
 
@@ -67,7 +67,7 @@ func (q *inquiry) pool(namespace, name string) *Finding {
 		}
 		f.absent = true
 		return f.is(Problem, "does not exist; Ceph has %s", cmp.Or(kit.Few(names), "no pools")).
-			do("create the pool, for example as a CephBlockPool in namespace %s", namespace).
+			suggest("create the pool, for example as a CephBlockPool in namespace %s", namespace).
 			needs(q.blockPool(f, namespace, name))
 	}
 
@@ -84,26 +84,26 @@ func (q *inquiry) poolAndOwner(namespace, name string) *Finding {
 	if f.State != OK {
 		// The deletion goes beside the pool's own trouble, because neither is the cause of the other.
 		if deletion := q.deletedBlockPool(namespace, name); deletion != nil {
-			return about(f.Subject).needs(deletion, f)
+			return newFinding(f.Subject).needs(deletion, f)
 		}
 		return f
 	}
 	if owner := q.blockPool(f, namespace, name); owner != nil {
-		f.needs(owner.asWarning().unlessOK())
+		f.needs(owner.anyProblemAsWarning().nilIfOK())
 	}
 	return f
 }
 
-// aboutPool starts the finding about a pool that exists.
-func (q *inquiry) aboutPool(namespace string, p osd.Pool) *Finding {
-	f := q.aboutCeph(namespace, "pool "+p.Name)
+// newPoolFinding starts the finding about a pool that exists.
+func (q *inquiry) newPoolFinding(namespace string, p osd.Pool) *Finding {
+	f := q.newCephFinding(namespace, "pool "+p.Name)
 	f.effect.hidden = IsCephsOwnPool(p.Name)
 	return f
 }
 
 // fullPool explains a pool that takes no more writes, or returns nil.
 func (q *inquiry) fullPool(namespace string, pool osd.Pool) *Finding {
-	f := q.aboutPool(namespace, pool)
+	f := q.newPoolFinding(namespace, pool)
 	flags := strings.Split(pool.FlagsNames, ",")
 
 	// A pool at its quota has both flags.
@@ -112,17 +112,17 @@ func (q *inquiry) fullPool(namespace string, pool osd.Pool) *Finding {
 		remove := advice.Format("kubectl castellan -n %s ceph osd pool set-quota %s", namespace, pool.Name)
 		remove = remove + " max_bytes 0 && " + remove + " max_objects 0"
 		if owner := q.ownerOf(f, namespace, pool); owner != "" {
-			return f.do("raise the pool's quotas in the spec of %s; if that has none, they were set by hand, so remove them: %s", owner, remove)
+			return f.suggest("raise the pool's quotas in the spec of %s; if that has none, they were set by hand, so remove them: %s", owner, remove)
 		}
-		return f.do("remove the quota: %s", remove)
+		return f.suggest("remove the quota: %s", remove)
 	}
 
 	if !slices.Contains(flags, "full") {
 		return nil
 	}
-	f.is(Problem, "has a full OSD, so writes block").do(forUser(health.FullRemedy, namespace))
+	f.is(Problem, "has a full OSD, so writes block").suggest(runnableIn(health.FullRemedy, namespace))
 	for _, check := range q.ceph(namespace).checks {
-		if check.Code == "OSD_FULL" { // which names the OSDs
+		if check.Code == "OSD_FULL" { // that check names the full OSDs
 			f.needs(q.checkFinding(namespace, check))
 		}
 	}
@@ -165,18 +165,18 @@ func (q *inquiry) blockPool(f *Finding, namespace, pool string) *Finding {
 
 // placementGroups explains whether a pool's PGs serve I/O, and which OSDs they miss.
 func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
-	f := q.aboutPool(namespace, pool)
+	f := q.newPoolFinding(namespace, pool)
 	inCeph := q.ceph(namespace)
 	osds := inCeph.osdsOf(pool)
-	own := func(ids []string) []string {
+	ofThisPool := func(ids []string) []string {
 		return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return !osds[id] })
 	}
 
 	outage := q.outage(namespace, "osd")
-	down := own(outage.ids)
-	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.unread.DependsOn...)
-	if mgr := q.mgr(namespace); mgr != nil {
-		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.tolerated())
+	down := ofThisPool(outage.ids)
+	f.needs(q.daemons(namespace, "osd", down)...).needs(outage.readFailure.DependsOn...)
+	if mgr := q.mgrProblem(namespace); mgr != nil {
+		return f.is(Unknown, "only a mgr knows the state of its PGs").needs(mgr.problemAsWarning())
 	}
 
 	pgs, err := inCeph.pgs()
@@ -189,10 +189,10 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 	switch {
 	case len(osds) == 0:
 		return f.is(Problem, "its CRUSH rule matches no OSD").
-			do("add OSDs, or correct the pool's deviceClass and crushRoot").needs(q.wastedDisks(namespace)...)
+			suggest("add OSDs, or correct the pool's deviceClass and crushRoot").needs(q.unusedSelectedDisks(namespace)...)
 	case count.inactive > 0:
 		f.is(Problem, "%d of %d PGs serve no I/O: %s", count.inactive, pool.PGNum, kit.Few(slices.Sorted(maps.Keys(count.inactiveStates))))
-	case len(own(q.flappingOSDs(namespace))) > 0:
+	case len(ofThisPool(q.flappingOSDs(namespace))) > 0:
 		return f.is(Problem, "I/O may block: an OSD is flapping")
 	case slices.ContainsFunc(down, func(id string) bool { return q.downInCeph(namespace, "osd", id) == "" }):
 		return f.is(Problem, "I/O may block: Ceph still counts on OSDs whose pods are not ready")
@@ -200,27 +200,30 @@ func (q *inquiry) placementGroups(namespace string, pool osd.Pool) *Finding {
 		f.is(Warning, "serves I/O; %d of %d PGs are degraded or moving", count.unclean, pool.PGNum)
 	default:
 		// An OSD that has lost its weight or has moved to another host keeps the copies that have nowhere to go, so the PGs look clean.
-		return cmp.Or(q.shortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
+		return cmp.Or(q.domainShortage(namespace, pool, Warning), f.is(OK, "all PGs are active and clean"))
 	}
 
+	// Some PGs are not clean. The cause is the first that applies of: OSDs that are down, too few failure domains, and OSDs
+	// that are out. Without any of them, the states of the PGs decide the remedy.
 	if len(down) > 0 {
 		return f
 	}
-	if shortage := q.shortage(namespace, pool, f.State); shortage != nil {
+	if shortage := q.domainShortage(namespace, pool, f.State); shortage != nil {
 		return shortage
 	}
-	if out := own(inCeph.outOSDs()); len(out) > 0 {
+	if out := ofThisPool(inCeph.outOSDs()); len(out) > 0 {
 		return f.needs(asCausesOf(f.State, q.daemons(namespace, "osd", out))...)
 	}
 
 	// Pools share their OSDs, so they usually recover together.
 	if f.State == Warning && count.remedy() == health.RecoveryRemedy {
-		f.fact = "recovery"
+		f.causeKey = "recovery"
 	}
-	return f.do(forUser(count.remedy(), namespace))
+	return f.suggest(runnableIn(count.remedy(), namespace))
 }
 
-// asCausesOf returns copies of findings in which warnings have the state of what they cause.
+// asCausesOf returns copies of causes in which each warning has the given state, which is that of their effect. An OSD that
+// is out is a warning by itself, but a problem if it makes a pool block I/O.
 func asCausesOf(state State, causes []*Finding) (copies []*Finding) {
 	for _, cause := range causes {
 		c := *cause
@@ -232,30 +235,33 @@ func asCausesOf(state State, causes []*Finding) (copies []*Finding) {
 	return copies
 }
 
-// shortage explains a pool that has fewer failure domains than it needs, or returns nil.
-func (q *inquiry) shortage(namespace string, pool osd.Pool, state State) *Finding {
+// domainShortage explains a pool that has fewer failure domains than it needs, or returns nil.
+func (q *inquiry) domainShortage(namespace string, pool osd.Pool, state State) *Finding {
 	inCeph := q.ceph(namespace)
 	s, lacking := capacity.Model{Map: inCeph.osdMap, Tree: inCeph.crushTree, Rules: inCeph.rules}.Shortage(pool)
 	if !lacking {
 		return nil
 	}
 
-	f := q.aboutPool(namespace, pool)
+	f := q.newPoolFinding(namespace, pool)
 	f.is(state, "cannot become clean: it needs %d failure domains of type %s, and %d have OSDs", s.Needed, s.Domain, s.Have)
 	add := advice.Format("add another %s with a blank disk", s.Domain)
-	const replicated, safeSize = 1, 3
+
+	// A smaller size is offered only to a replicated pool that would still have safeSize copies.
+	const replicated = 1 // Ceph's number for this type of pool
+	const safeSize = 3
 	switch owner := q.ownerOf(f, namespace, pool); {
 	case pool.Type != replicated || s.Have < safeSize: // an erasure-coded pool cannot be resized
-		f.do(add)
-		f.fact = fmt.Sprint("shortage ", s) // one step cures all such pools
+		f.suggest(add)
+		f.causeKey = fmt.Sprint("shortage ", s) // one step cures all such pools
 	case owner != "":
-		f.do("%s, or set the pool's replicated.size to %d in the spec of %s", add, s.Have, owner)
+		f.suggest("%s, or set the pool's replicated.size to %d in the spec of %s", add, s.Have, owner)
 	default:
-		f.do("%s, or keep fewer copies: kubectl castellan -n %s ceph osd pool set %s size %d", add, namespace, pool.Name, s.Have)
+		f.suggest("%s, or keep fewer copies: kubectl castellan -n %s ceph osd pool set %s size %d", add, namespace, pool.Name, s.Have)
 	}
 
-	q.namingSpares(f, namespace, func(n nodeDisks) bool { return s.Domain == "osd" || !n.hasOSD() })
-	return f.needs(q.wastedDisks(namespace)...).needs(asCausesOf(state, q.daemons(namespace, "osd", inCeph.weightlessOSDs()))...)
+	q.addSpareDisksTip(f, namespace, func(n nodeDisks) bool { return s.Domain == "osd" || !n.hasOSD() })
+	return f.needs(q.unusedSelectedDisks(namespace)...).needs(asCausesOf(state, q.daemons(namespace, "osd", inCeph.weightlessOSDs()))...)
 }
 
 // hiddenShortages explains the pools that lack failure domains although Ceph is healthy. Their PGs keep the copies that have
@@ -265,16 +271,16 @@ func (q *inquiry) hiddenShortages(namespace string) []*Finding {
 	if remapped == "" {
 		return nil
 	}
-	return q.shortages(namespace, anyPool)
+	return q.domainShortages(namespace, anyPool)
 }
 
-// shortages warns of the matching pools that lack failure domains.
-func (q *inquiry) shortages(namespace string, match poolFilter) (findings []*Finding) {
+// domainShortages warns of the matching pools that lack failure domains.
+func (q *inquiry) domainShortages(namespace string, match poolFilter) (findings []*Finding) {
 	for _, p := range q.ceph(namespace).usersPoolsFirst() {
 		if !match(p.Name, p.Applications) {
 			continue
 		}
-		if f := q.shortage(namespace, p, Warning); f != nil {
+		if f := q.domainShortage(namespace, p, Warning); f != nil {
 			findings = append(findings, f)
 		}
 	}
@@ -305,7 +311,8 @@ type pgCount struct {
 	states sets.Set[string]
 }
 
-// remedy is for PGs whose OSDs are all up and in. The state that waiting helps least comes first.
+// remedy returns the remedy for PGs whose OSDs are all up and in. The cases begin with the states that waiting is least
+// likely to end.
 func (c pgCount) remedy() advice.Text {
 	words := sets.New[string]()
 	for state := range c.states {
@@ -341,15 +348,16 @@ func countPGs(pgs []pg.PG, p osd.Pool) pgCount {
 	return count
 }
 
-// uncleanPools explains the pools that have PGs which are not clean. The largest sizes come first, since they lack failure domains first.
+// uncleanPools explains the pools that have PGs which are not clean. The pools with the most copies or chunks come first,
+// because they are the first to lack failure domains.
 func (q *inquiry) uncleanPools(namespace string) []*Finding {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgr(namespace) != nil {
+	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
 		return nil
 	}
 	pgs, err := inCeph.pgs()
 	if err != nil {
-		return []*Finding{about("pools").is(Unknown, "%v", err)}
+		return []*Finding{newFinding("pools").is(Unknown, "%v", err)}
 	}
 
 	unclean := slices.DeleteFunc(inCeph.usersPoolsFirst(), func(p osd.Pool) bool {
@@ -357,5 +365,5 @@ func (q *inquiry) uncleanPools(namespace string) []*Finding {
 		return count.inactive+count.unclean == 0
 	})
 	slices.SortStableFunc(unclean, func(a, b osd.Pool) int { return b.Size - a.Size })
-	return follow(unclean, func(p osd.Pool) *Finding { return q.placementGroups(namespace, p) })
+	return explainFew(unclean, func(p osd.Pool) *Finding { return q.placementGroups(namespace, p) })
 }

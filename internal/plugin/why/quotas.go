@@ -26,9 +26,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/bucketconfig"
 )
 
+// This file checks the quotas of CephFS volumes, subvolume groups, buckets and S3 users.
+
 const (
-	// nearlyFull is the share of a quota from which there is a warning. A write that does not fit fails, so the use may
-	// never reach the quota.
+	// nearlyFull is the share of a quota at which the warning begins. A write that does not fit fails, so applications can
+	// have errors although the use never reaches the quota.
 	nearlyFull = 0.9
 	// gatewayTimeout limits the runs of radosgw-admin for one subject.
 	gatewayTimeout = 20 * time.Second
@@ -37,21 +39,22 @@ const (
 // quota explains the use of a limit. Ceph raises no health check for the quotas of directories, buckets and users.
 // format writes an amount with its unit.
 func quota(subject string, used, limit int64, format func(float64) string, remedy advice.Text) *Finding {
-	f := about(subject)
+	f := newFinding(subject)
 	use := format(float64(used)) + " of " + format(float64(limit))
 
 	switch {
 	case used >= limit:
-		return f.is(Problem, "is used up, so writes fail: %s", use).do(remedy)
+		return f.is(Problem, "is used up, so writes fail: %s", use).suggest(remedy)
 	case float64(used) >= nearlyFull*float64(limit):
-		return f.is(Warning, "is nearly used up, and a write that does not fit fails: %s", use).do(remedy)
+		return f.is(Warning, "is nearly used up, and a write that does not fit fails: %s", use).suggest(remedy)
 	}
 	return f.is(OK, "%s are in use", use)
 }
 
 func countObjects(n float64) string { return fmt.Sprintf("%.0f", n) }
 
-// doubled returns a limit to propose for one that is used up, as a Kubernetes quantity.
+// doubled returns a higher limit to propose, as a Kubernetes quantity. It doubles the limit until that is a quarter above the
+// use.
 func doubled(used, limit int64, format resource.Format) advice.Text {
 	proposed := max(2*limit, 1)
 	for proposed < used+used/4 {
@@ -88,7 +91,7 @@ func (q *inquiry) quotasOf(kind, namespace, name string) []*Finding {
 // findings about the filesystems and the mgr say why.
 func (q *inquiry) volumesModule(namespace string) ceph.Commander {
 	inCeph := q.ceph(namespace)
-	if inCeph.failure != nil || q.mgr(namespace) != nil {
+	if inCeph.failure != nil || q.mgrProblem(namespace) != nil {
 		return nil
 	}
 	fsmap, err := inCeph.fsmap()
@@ -103,7 +106,7 @@ func (q *inquiry) volumesModule(namespace string) ceph.Commander {
 	})
 }
 
-// notChecked is the finding about a quota that was not read, for a reason which is no fault of its own.
+// notChecked returns the finding about a quota that was left out on purpose. It does not make the answer Unknown.
 func notChecked(subject, reason string) *Finding {
 	return &Finding{Subject: subject, State: Unknown, Message: "not checked, because " + reason, skipped: true}
 }
@@ -118,14 +121,14 @@ func (q *inquiry) groupQuota(namespace string, group fs.Group) *Finding {
 
 	info, err := group.Info(q.ctx, mgr)
 	if err != nil {
-		return about(subject).is(Unknown, "%v", err)
+		return newFinding(subject).is(Unknown, "%v", err)
 	}
 	if info == nil || info.Quota == 0 {
 		return nil
 	}
 
 	remedy := advice.Format("delete files in the group's volumes, or raise spec.quota of the CephFilesystemSubVolumeGroup of %s", group.Name)
-	if q.external(namespace) {
+	if q.isExternal(namespace) {
 		remedy = "delete files in the group's volumes, or ask the provider's administrator to raise the quota"
 	}
 	return quota(subject, info.Used, int64(info.Quota), kit.Bytes, remedy)
@@ -142,10 +145,10 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 
 	info, err := group.Subvolume(q.ctx, mgr, subvolume)
 	if ceph.NotFound(err) {
-		return about(subject).is(Unknown, "not checked, because filesystem %s has no subvolume %s in group %s", group.FS, subvolume, group.Name)
+		return newFinding(subject).is(Unknown, "not checked, because filesystem %s has no subvolume %s in group %s", group.FS, subvolume, group.Name)
 	}
 	if err != nil {
-		return about(subject).is(Unknown, "%v", err)
+		return newFinding(subject).is(Unknown, "%v", err)
 	}
 	if info.Quota == 0 {
 		return nil
@@ -158,11 +161,12 @@ func (q *inquiry) subvolumeQuota(namespace string, group fs.Group, subvolume str
 	return quota(subject, used, limit, kit.Bytes, remedy)
 }
 
-// claimQuotas explains the quotas of a claim's bucket, and those of the bucket's owner, which count whoever uploads.
+// claimQuotas explains the quotas of a claim's bucket, and those of the bucket's owner. The owner's quotas apply no matter
+// which user uploads.
 func (q *inquiry) claimQuotas(claim client.ObjectKey) []*Finding {
-	ob, unread := q.objectBucket(claim)
+	ob, readFailure := q.objectBucket(claim)
 	if ob == nil {
-		return []*Finding{unread}
+		return []*Finding{readFailure}
 	}
 	return q.askGateway(storeOf(ob), func(ctx context.Context, g gateway) ([]*Finding, error) {
 		return g.bucketQuotas(ctx, ob.Spec.Endpoint.BucketName)
@@ -177,12 +181,12 @@ type gateway struct {
 	claimOf func(user string) (client.ObjectKey, bool)
 }
 
-// askGateway returns what ask finds out about the quotas in a store.
+// askGateway calls ask with a gateway for the CephObjectStore key, and returns its findings. An error becomes a finding too.
 func (q *inquiry) askGateway(key client.ObjectKey, ask func(context.Context, gateway) ([]*Finding, error)) []*Finding {
 	const subject = "S3 quotas"
 	var store cephv1.CephObjectStore
 	f, found := q.get("CephObjectStore", key.Namespace, key.Name, &store)
-	if f.absent || store.Spec.IsExternal() || q.external(key.Namespace) {
+	if f.absent || store.Spec.IsExternal() || q.isExternal(key.Namespace) {
 		return []*Finding{notChecked(subject, "the object store is external")}
 	}
 	if !found {
@@ -191,20 +195,20 @@ func (q *inquiry) askGateway(key client.ObjectKey, ask func(context.Context, gat
 
 	site, err := bucketnames.SiteOf(q.ctx, q.Client, &store)
 	if err != nil {
-		return []*Finding{about(subject).is(Unknown, "%v", err)}
+		return []*Finding{newFinding(subject).is(Unknown, "%v", err)}
 	}
 
 	ctx, cancel := context.WithTimeout(q.ctx, gatewayTimeout)
 	defer cancel()
 	findings, err := ask(ctx, gateway{site: *site, runner: q.ToolRunner(key.Namespace), claimOf: q.claimOfUser})
 	if err != nil {
-		return append(findings, about(subject).is(Unknown, "%v", err))
+		return append(findings, newFinding(subject).is(Unknown, "%v", err))
 	}
 	return findings
 }
 
-// claimOfUser returns the claim that has a generated user now. That need not be the claim in the user's name, because
-// a bucket keeps its user when it gets another claim.
+// claimOfUser returns the bucket claim to which a generated S3 user belongs now. That need not be the claim in the user's
+// name, because a bucket keeps its user when it gets another claim.
 func (q *inquiry) claimOfUser(user string) (client.ObjectKey, bool) {
 	var records bucketv1alpha1.ObjectBucketList
 	if q.Client.List(q.ctx, &records) != nil {
@@ -221,7 +225,8 @@ func (q *inquiry) claimOfUser(user string) (client.ObjectKey, bool) {
 	return client.ObjectKey{}, false
 }
 
-// s3Quota returns a finding for each limit. raise says how to set the limit of a key of package bucketconfig to a value.
+// s3Quota returns a finding for the size limit and one for the object limit, if they are set. The use is the sum over
+// buckets. raise returns the remedy that sets a limit, named by its key in package bucketconfig, to a value.
 func s3Quota(whose string, limits rgw.Quota, buckets []rgw.BucketStats, raise func(key string, value advice.Text) advice.Text) (findings []*Finding) {
 	var size, objects int64
 	for _, b := range buckets {

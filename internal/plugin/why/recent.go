@@ -37,22 +37,23 @@ func (q *inquiry) ago(t time.Time) string {
 	return duration.HumanDuration(max(q.Now().Sub(t), 0)) + " ago"
 }
 
-// podList holds pods that are not being deleted. unread holds a failed read.
+// podList is a cached list of pods. readFailure collects the failed reads.
 type podList struct {
-	pods   []*corev1.Pod
-	unread Finding
+	pods        []*corev1.Pod
+	readFailure Finding
 }
 
-// livePods lists the pods that match a label selector. A selector with an invalid name matches none.
+// livePods lists the pods that match a label selector and are not being deleted. A selector with an invalid name matches
+// none.
 func (q *inquiry) livePods(namespace, selector string) podList {
-	return once(q, "pods "+namespace+" "+selector, func() (found podList) {
+	return memoized(q, "pods "+namespace+" "+selector, func() (found podList) {
 		parsed, err := labels.Parse(selector)
 		if err != nil {
 			return found
 		}
 
 		var list corev1.PodList
-		q.list(&found.unread, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
+		q.list(&found.readFailure, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: parsed}, client.Limit(maxListed))
 		for i := range list.Items {
 			if pod := &list.Items[i]; pod.DeletionTimestamp == nil {
 				found.pods = append(found.pods, pod)
@@ -107,12 +108,13 @@ func mainContainer(pod *corev1.Pod) corev1.ContainerStatus {
 	return corev1.ContainerStatus{}
 }
 
-// lastHour explains what has happened lately to the pods that run now. what says for which pods that was checked.
-func (q *inquiry) lastHour(what string, lists ...podList) *Finding {
-	f := about("last hour")
+// recentIncidents explains the restarts and flaps that the pods in lists have had lately. okMessage is the message if there were
+// none.
+func (q *inquiry) recentIncidents(okMessage string, lists ...podList) *Finding {
+	f := newFinding("last hour")
 	var found []*Finding
 	for _, list := range lists {
-		f.needs(list.unread.DependsOn...)
+		f.needs(list.readFailure.DependsOn...)
 		for _, pod := range list.pods {
 			// A flapping OSD restarts too, as a consequence.
 			if trouble := cmp.Or(q.flapping(pod), q.restarted(pod)); trouble != nil {
@@ -122,17 +124,19 @@ func (q *inquiry) lastHour(what string, lists ...podList) *Finding {
 	}
 
 	if len(found) == 0 && len(f.DependsOn) == 0 {
-		return f.is(OK, "%s", what)
+		return f.is(OK, "%s", okMessage)
 	}
-	return f.needs(follow(about("").needs(found...).problemsFirst().DependsOn, func(f *Finding) *Finding { return f })...)
+
+	worstFirst := newFinding("").needs(found...).problemsFirst().DependsOn
+	return f.needs(explainFew(worstFirst, func(f *Finding) *Finding { return f })...)
 }
 
-// clusterLastHour is lastHour for all daemons of a cluster whose Ceph answers.
-func (q *inquiry) clusterLastHour(namespace string) *Finding {
+// clusterIncidents explains the recent restarts and flaps of all daemons. Ceph must have answered.
+func (q *inquiry) clusterIncidents(namespace string) *Finding {
 	others := q.livePods(namespace, "ceph_daemon_type,ceph_daemon_type!=osd")
-	f := q.lastHour("no daemon has crashed or flapped", others, q.recentOSDPods(namespace))
+	f := q.recentIncidents("no daemon has crashed or flapped", others, q.recentOSDPods(namespace))
 	if err := q.ceph(namespace).logError; err != nil {
-		f.needs(about("slow requests").is(Unknown, "%v", err))
+		f.needs(newFinding("slow requests").is(Unknown, "%v", err))
 	}
 	return f
 }
@@ -144,10 +148,10 @@ func (q *inquiry) restarted(pod *corev1.Pod) *Finding {
 		return nil
 	}
 
-	f := about(podTitle(pod))
+	f := newFinding(podTitle(pod))
 	f.State = Warning
 	f.Message = "runs again, but " + q.ago(at) + " it " + diagnosis.Problem
-	return f.do(ifItReturns(forUser(builtRemedy(diagnosis.Remedy), pod.Namespace)))
+	return f.suggest(ifItReturns(runnableIn(trustedRemedy(diagnosis.Remedy), pod.Namespace)))
 }
 
 // ifItReturns words a remedy, which may be "", for a fault that is over.
@@ -161,10 +165,12 @@ func ifItReturns(remedy advice.Text) advice.Text {
 // recentOSDPods returns the pods of the OSDs that were marked down lately. Every restart of an OSD does that.
 func (q *inquiry) recentOSDPods(namespace string) podList {
 	// Every pool asks for this, and a large cluster has thousands of histories.
-	return once(q, "recent OSD pods "+namespace, func() podList {
+	return memoized(q, "recent OSD pods "+namespace, func() podList {
 		recent := slices.DeleteFunc(slices.Clone(q.ceph(namespace).osdMap.Histories), func(h osd.History) bool {
 			return q.Now().Sub(h.MarkedDown()) > recentPast
 		})
+
+		// Only maxRecentOSDs are read, so those that are most likely to flap come first.
 		slices.SortFunc(recent, func(a, b osd.History) int {
 			return cmp.Or(cmp.Compare(b.LaggyProbability, a.LaggyProbability), b.MarkedDown().Compare(a.MarkedDown()))
 		})
@@ -200,7 +206,8 @@ func (q *inquiry) flapping(pod *corev1.Pod) *Finding {
 		return nil
 	}
 
-	// Ceph may notice the end of one process only after the next has started, and the clocks differ a little.
+	// A normal restart also marks an OSD down, so it flaps only if it was running by then. The margin is needed because Ceph
+	// may notice the end of one process only after the next has started, and the clocks differ a little.
 	const margin = 10 * time.Second
 	container := mainContainer(pod)
 	running := container.State.Running
@@ -213,12 +220,12 @@ func (q *inquiry) flapping(pod *corev1.Pod) *Finding {
 		return nil
 	}
 
-	f := about(podTitle(pod))
+	f := newFinding(podTitle(pod))
 	remedy := networkRemedy(nodeOf(pod), health.OSDPorts)
 	if age > flapInterval && running != nil {
-		return f.is(Warning, "was marked down %s while it ran, and not since", q.ago(markedDown)).do(ifItReturns(remedy))
+		return f.is(Warning, "was marked down %s while it ran, and not since", q.ago(markedDown)).suggest(ifItReturns(remedy))
 	}
-	return f.is(Problem, "is flapping: its peers did not reach it, so it was marked down %s while it ran", q.ago(markedDown)).do(remedy)
+	return f.is(Problem, "is flapping: its peers did not reach it, so it was marked down %s while it ran", q.ago(markedDown)).suggest(remedy)
 }
 
 // networkRemedy is for a daemon that runs on a node, and that the other daemons do not reach.
@@ -231,7 +238,7 @@ var slowRequestsLogged = regexp.MustCompile(`^Health check (?:failed|update): (.
 
 // pastSlowRequests returns the latest SLOW_OPS of the last hour, unless that check is still raised.
 func (q *inquiry) pastSlowRequests(ctx context.Context, c ceph.Commander, s status.Status) ([]health.Check, error) {
-	if raised(s, "SLOW_OPS") {
+	if hasCheck(s, "SLOW_OPS") {
 		return nil, nil
 	}
 	entries, err := status.New(c).Warnings(ctx)

@@ -166,13 +166,13 @@ func (a Answer) writeChain(page display.Page) {
 	written := map[string]bool{}
 	var write func(f *Finding, depth int)
 	write = func(f *Finding, depth int) {
-		if f.note {
+		if f.isNote {
 			return
 		}
 
 		// A subject that is fine by itself is not marked with the state of its dependencies.
 		label := string(f.State)
-		if f.inherits {
+		if f.stateInherited {
 			label = ""
 		}
 		line := page.Labeled(f.State.severity(), label, stateColumns+2*depth)
@@ -196,7 +196,7 @@ func (a Answer) WriteUnchecked(page display.Page) {
 	var messages []string
 	subjects := map[string][]string{}
 	a.Chain.walk(func(f *Finding) {
-		if f.State != Unknown || f.inherits || slices.Contains(subjects[f.Message], f.Subject) {
+		if f.State != Unknown || f.stateInherited || slices.Contains(subjects[f.Message], f.Subject) {
 			return
 		}
 

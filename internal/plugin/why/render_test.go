@@ -7,6 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/display"
 )
 
+// osd.1 and osd.2 are written above their common remedy, with the tip that only osd.2 has. osd.3 does not repeat that tip,
+// and shows its reason because it has no remedy.
 func TestCausesThatShareARemedyKeepTheirTips(t *testing.T) {
 	var out strings.Builder
 	WriteCauses(display.NewPage(&out), Problem, []Finding{

@@ -18,6 +18,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin"
 )
 
+// This file turns the operator's reports into findings. A report is a component in the status of a CephCluster that is not
+// done, or a condition that is a problem.
+
 // componentSubjects names what each of the operator's components looks after, because users do not know the components.
 // The reports of the others, and all conditions, are about the CephCluster itself.
 var componentSubjects = map[string]string{
@@ -36,22 +39,24 @@ var componentSubjects = map[string]string{
 	names.ComponentCephx:        "cephx keys",
 }
 
-// routine reports whether unfinished work is only a warning: the cluster has been ready, and needs nobody's help.
-func routine(cl *cephv1.CephCluster) bool {
+// needsNoHelp reports whether the cluster has been ready before, and needs nobody's help now. Work that is unfinished is then
+// only a warning.
+func needsNoHelp(cl *cephv1.CephCluster) bool {
 	return cl.Status.ObservedGeneration > 0 && plugin.FindReport(cl, names.ConditionDegraded) == nil
 }
 
 // reportedProblem states one of the operator's reports as a problem.
 func reportedProblem(cl *cephv1.CephCluster, report plugin.Report) *Finding {
-	f := about(cmp.Or(componentSubjects[report.Source], kit.Name(cl)))
-	f.is(Problem, "%s", report.Message).withReason(cmp.Or(report.Reason, report.Source)).advises(cl.Namespace, report.Hint)
+	f := newFinding(cmp.Or(componentSubjects[report.Source], kit.Name(cl)))
+	f.is(Problem, "%s", report.Message).withReason(cmp.Or(report.Reason, report.Source)).suggestHint(cl.Namespace, report.Hint)
 	f.effect = effectOfReport(report)
 
-	// A repair of the mons pauses every component, and each reports that.
-	f.fact = "report " + report.Source
+	// Each source is one cause. A repair of the mons is the exception: it pauses every component, and their reports are
+	// merged.
+	f.causeKey = "report " + report.Source
 	if report.Reason == access.ReasonMonRepair {
 		f.Subject = kit.Name(cl)
-		f.fact = "report " + report.Reason
+		f.causeKey = "report " + report.Reason
 	}
 	return f
 }
@@ -68,7 +73,7 @@ func effectOfReport(report plugin.Report) effect {
 	case report.Reason == rollout.ReasonNotRecovered:
 		return effect{message: "their update has stopped, because " + report.Object + " has not come back from it"}
 	case report.Reason == "MonOutOfQuorum":
-		return effect{message: report.Message, covers: "mon."}
+		return effect{message: report.Message, supersedesPrefix: "mon."}
 	case report.Source == names.ComponentDisruption:
 		// The message ends with the reason for the refusal, which would retell the cause.
 		const refusal = "may be evicted"
@@ -79,39 +84,40 @@ func effectOfReport(report plugin.Report) effect {
 	return effect{message: report.Message}
 }
 
-// reportFinding states one of the operator's reports, without its causes.
+// reportFinding states one of the operator's reports, without its causes. Unlike reportedProblem, it makes a warning of a
+// report that does no harm, and adds the remedies that the operator does not give.
 func reportFinding(cl *cephv1.CephCluster, report plugin.Report) *Finding {
 	f := reportedProblem(cl, report)
 
 	waiting := report.Waiting || report.Reason == "SpecChanged"
 	stopsNothing := report.Source == names.ComponentNodeDaemons || report.Source == names.ConditionCephReleaseOld
-	if (waiting && routine(cl)) || stopsNothing {
+	if (waiting && needsNoHelp(cl)) || stopsNothing {
 		f.State = Warning
 	}
 
 	switch {
 	case report.Source == names.ConditionCephReleaseOld && cl.Spec.IsExternal():
-		f.doInstead(askProvider)
+		f.replaceRemedy(askProvider)
 	case report.Source == names.ConditionCephReleaseOld:
-		f.do("change the image as in " + names.DocsURL + "operations/upgrading.md")
+		f.suggest("change the image as in " + names.DocsURL + "operations/upgrading.md")
 	case report.Reason == kit.ReasonInvalidSpec:
 		f.State = Problem
-		f.do("correct that field%s", whereToEdit(cl, "CephCluster"))
+		f.suggest("correct that field%s", whereToEdit(cl, "CephCluster"))
 	case report.Reason == rollout.ReasonRestarting:
-		f.do("wait while the operator restarts them; to follow that: kubectl castellan -n %s status --watch", cl.Namespace)
+		f.suggest("wait while the operator restarts them; to follow that: kubectl castellan -n %s status --watch", cl.Namespace)
 	}
 	return f
 }
 
-// report explains one of the operator's reports.
-func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
+// explainReport explains one of the operator's reports, with the daemons, disks or other reports that cause it.
+func (q *inquiry) explainReport(cl *cephv1.CephCluster, r plugin.Report) *Finding {
 	f := reportFinding(cl, r)
 	namespace := cl.Namespace
 
 	// The cases for a reason come first, because they are more specific than those for a source.
 	switch {
 	case r.Reason == "NoOSDs":
-		f.needs(q.wastedDisks(namespace)...)
+		f.needs(q.unusedSelectedDisks(namespace)...)
 		if len(f.DependsOn) == 0 {
 			f.needs(q.nodesWithoutDisks(namespace)...)
 		}
@@ -121,18 +127,18 @@ func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
 		// The daemon's pod says what fails, and only the report knows that an edit has caused it.
 		f.effect.tip = f.Remedy
 		if kind, id, _ := strings.Cut(r.Object, "."); slices.Contains(daemonTypes(), kind) {
-			f.needs(q.daemon(namespace, kind, id).unlessOK())
+			f.needs(q.daemon(namespace, kind, id).nilIfOK())
 		}
 	case r.Reason == rollout.ReasonOrder:
 		f.needs(asCausesOf(f.State, q.earlierRollouts(cl, r.Source))...)
 	case r.Source == names.ComponentMon:
-		f.needs(q.down(namespace, "mon")...)
+		f.needs(q.downDaemons(namespace, "mon")...)
 	case r.Source == names.ComponentMgr, r.Source == names.ConditionMgrUnschedulable:
-		f.needs(q.down(namespace, "mgr")...)
+		f.needs(q.downDaemons(namespace, "mgr")...)
 	case r.Source == names.ComponentOSD, r.Source == names.ConditionOSDsUp:
-		f.needs(q.down(namespace, "osd")...)
+		f.needs(q.downDaemons(namespace, "osd")...)
 	case r.Source == names.ComponentDisruption:
-		f.needs(q.closedBudget(cl, r, f.State)...)
+		f.needs(q.causesOfClosedBudget(cl, r, f.State)...)
 	case r.Source == names.ConditionOSDReplacement, r.Source == names.ConditionOSDRemoval:
 		f.needs(q.replacements(cl, func(f *Finding) *Finding { return f })...)
 	case r.Reason == "PodNotRunning" && r.Source != names.ComponentNodeDaemons:
@@ -141,6 +147,8 @@ func (q *inquiry) report(cl *cephv1.CephCluster, r plugin.Report) *Finding {
 	return f
 }
 
+// saysMoreThanThePod reports whether a report with this reason explains a daemon that does not run better than its pod's
+// status and log do.
 func saysMoreThanThePod(reason string) bool {
 	return strings.HasPrefix(reason, "MonStore") ||
 		slices.Contains([]string{kit.ReasonInvalidSpec, access.ReasonMonRepair, "MonAddressChanged", "OSDDestroyed", "OSDPurged"}, reason)
@@ -186,19 +194,19 @@ func (q *inquiry) earlierRollouts(cl *cephv1.CephCluster, component string) (fin
 			break
 		}
 		if r := plugin.FindReport(cl, earlier); r != nil {
-			findings = append(findings, q.report(cl, *r))
+			findings = append(findings, q.explainReport(cl, *r))
 		}
 	}
 	return findings
 }
 
-// closedBudget explains why the disruption budget lets no OSD stop. state is that of the budget's report.
-func (q *inquiry) closedBudget(cl *cephv1.CephCluster, r plugin.Report, state State) (causes []*Finding) {
+// causesOfClosedBudget explains why the disruption budget lets no OSD stop. state is that of the budget's report.
+func (q *inquiry) causesOfClosedBudget(cl *cephv1.CephCluster, r plugin.Report, state State) (causes []*Finding) {
 	// A lost key keeps the budget closed, even after the OSDs that are down have returned.
 	if keys := plugin.FindReport(cl, names.ComponentEncryption); keys != nil && r.Reason == budget.ReasonKey {
-		return asCausesOf(state, []*Finding{q.report(cl, *keys)})
+		return asCausesOf(state, []*Finding{q.explainReport(cl, *keys)})
 	}
-	if down := q.down(cl.Namespace, "osd"); len(down) > 0 {
+	if down := q.downDaemons(cl.Namespace, "osd"); len(down) > 0 {
 		return down
 	}
 
@@ -206,23 +214,24 @@ func (q *inquiry) closedBudget(cl *cephv1.CephCluster, r plugin.Report, state St
 	case budget.ReasonOSD, budget.ReasonNotClean:
 		causes = q.uncleanPools(cl.Namespace)
 	case budget.ReasonCheckFailed:
-		if mgr := q.mgr(cl.Namespace); mgr != nil {
+		if mgr := q.mgrProblem(cl.Namespace); mgr != nil {
 			causes = append(causes, mgr)
 		}
 	case budget.ReasonHeld:
 		holding := []string{rollout.ReasonRestarting, rollout.ReasonNotRecovered}
 		for _, component := range rolloutOrder {
 			if holder := plugin.FindReport(cl, component); holder != nil && slices.Contains(holding, holder.Reason) {
-				causes = append(causes, q.report(cl, *holder))
+				causes = append(causes, q.explainReport(cl, *holder))
 			}
 		}
 	}
 	return asCausesOf(state, causes)
 }
 
-// replacements explains the replacements, removals and migrations of a cluster. Each finding passes through judge.
-func (q *inquiry) replacements(cl *cephv1.CephCluster, judge func(*Finding) *Finding) []*Finding {
-	return follow(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return judge(q.replacement(cl.Namespace, r)) })
+// replacements explains the replacements, removals and migrations of a cluster. adjust is applied to each finding, for
+// example to make a warning of it.
+func (q *inquiry) replacements(cl *cephv1.CephCluster, adjust func(*Finding) *Finding) []*Finding {
+	return explainFew(plugin.ReplacementsOf(cl), func(r cephv1.OSDReplacement) *Finding { return adjust(q.replacement(cl.Namespace, r)) })
 }
 
 // phaseWords describes the phases in which an operation is not simply under way.
@@ -236,7 +245,7 @@ var phaseWords = map[cephv1.OSDReplacementPhase]string{
 
 // replacement explains an OSD that is being replaced, removed or migrated.
 func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Finding {
-	f := about(fmt.Sprint("osd.", entry.ID))
+	f := newFinding(fmt.Sprint("osd.", entry.ID))
 	if entry.Node != "" {
 		f.title = f.Subject + " on node " + entry.Node
 	}
@@ -254,12 +263,12 @@ func (q *inquiry) replacement(namespace string, entry cephv1.OSDReplacement) *Fi
 	f.is(Problem, "its %s %s: %s", operation.Noun(), progress, waitingFor).withReason(string(entry.Phase))
 
 	// A hint of the operator comes first, because it knows more.
-	f.advises(namespace, hint)
+	f.suggestHint(namespace, hint)
 	switch {
 	case entry.Phase == cephv1.OSDReplacementRefused:
-		return f.do("withdraw the request: kubectl castellan -n %s osd %s cancel %d", namespace, operation.Verb(), entry.ID)
+		return f.suggest("withdraw the request: kubectl castellan -n %s osd %s cancel %d", namespace, operation.Verb(), entry.ID)
 	case entry.Reason == "AwaitingSwap":
-		return f.do("insert the blank disk, and the rebuild starts by itself")
+		return f.suggest("insert the blank disk, and the rebuild starts by itself")
 	}
-	return f.do("once that is over, the operator continues by itself")
+	return f.suggest("once that is over, the operator continues by itself")
 }

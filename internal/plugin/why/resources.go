@@ -32,24 +32,25 @@ func awaitsCluster(reason string) bool {
 
 // cephCluster returns the cluster of a namespace, or nil if there is none or it is unreadable.
 func (q *inquiry) cephCluster(namespace string) *cephv1.CephCluster {
-	return once(q, "cephcluster "+namespace, func() *cephv1.CephCluster {
+	return memoized(q, "cephcluster "+namespace, func() *cephv1.CephCluster {
 		cluster, _ := q.Cluster(q.ctx, plugin.Target{Namespace: namespace, Explicit: true, Name: q.target.Name})
 		return cluster
 	})
 }
 
-// home returns namespace if it has a CephCluster, and otherwise that of the only one.
-func (q *inquiry) home(namespace string) string {
+// clusterNamespaceFor returns the namespace of the CephCluster that an object in namespace uses: namespace itself if it has one, and
+// otherwise that of the only CephCluster.
+func (q *inquiry) clusterNamespaceFor(namespace string) string {
 	if cluster, err := q.Cluster(q.ctx, plugin.Target{Namespace: namespace, Name: q.target.Name}); err == nil {
 		return cluster.Namespace
 	}
 	return namespace
 }
 
-// unattended reports whether the operator has not seen an object's current spec, and says so in f.
-func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
+// markIfUnreconciled makes f a problem and returns true if the operator has not reconciled an object's current spec.
+func (q *inquiry) markIfUnreconciled(f *Finding, obj client.Object) bool {
 	if kube.Skipped(obj) {
-		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).do("remove the label to let the operator reconcile it")
+		f.is(Problem, "is labeled %s", names.DoNotReconcileLabel).suggest("remove the label to let the operator reconcile it")
 		return true
 	}
 
@@ -63,29 +64,29 @@ func (q *inquiry) unattended(f *Finding, obj client.Object) bool {
 		remedy = "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests, " +
 			"and check that the StorageClass's provisioner is <cluster namespace>." + names.BucketProvisioner
 	}
-	f.is(Problem, "the operator has not reconciled it").do(remedy).needs(q.operator(q.home(obj.GetNamespace())))
+	f.is(Problem, "the operator has not reconciled it").suggest(remedy).needs(q.operator(q.clusterNamespaceFor(obj.GetNamespace())))
 	return true
 }
 
-// misplaced reports whether an object that the operator has never seen looks for its cluster in the wrong namespace,
-// and says so in f. home is where the object looks.
-func (q *inquiry) misplaced(f *Finding, obj *unstructured.Unstructured, home string) bool {
+// markIfWrongNamespace makes f a problem and returns true if a new object looks for its CephCluster in the wrong namespace. expectedIn
+// is the namespace in which it looks.
+func (q *inquiry) markIfWrongNamespace(f *Finding, obj *unstructured.Unstructured, expectedIn string) bool {
 	needsCluster := obj.GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group && obj.GetKind() != "CephCOSIDriver"
 	isNew := len(kube.Conditions(obj)) == 0 && obj.GetDeletionTimestamp() == nil
 	if !needsCluster || !isNew || kube.Skipped(obj) {
 		return false
 	}
-	cluster := q.home(home)
-	if cluster == home {
+	cluster := q.clusterNamespaceFor(expectedIn)
+	if cluster == expectedIn {
 		return false
 	}
 
-	f.is(Problem, "looks for its CephCluster in namespace %s, but that is in %s", home, cluster)
+	f.is(Problem, "looks for its CephCluster in namespace %s, but that is in %s", expectedIn, cluster)
 	f.DependsOn = nil
-	f.doInstead("delete it, and create it in namespace %s", cluster)
+	f.replaceRemedy("delete it, and create it in namespace %s", cluster)
 	field := map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"}[obj.GetKind()]
 	if field != "" {
-		f.doInstead("set spec.%s to %s, and list %s in spec.allowUsersInNamespaces of the CephObjectStore", field, cluster, obj.GetNamespace())
+		f.replaceRemedy("set spec.%s to %s, and list %s in spec.allowUsersInNamespaces of the CephObjectStore", field, cluster, obj.GetNamespace())
 	}
 	return true
 }
@@ -98,27 +99,27 @@ func (q *inquiry) bucketProvisioner(className string) *Finding {
 		return nil
 	}
 
-	usual := q.home(cmp.Or(class.Parameters["objectStoreNamespace"], q.target.Namespace)) + "." + names.BucketProvisioner
+	usual := q.clusterNamespaceFor(cmp.Or(class.Parameters["objectStoreNamespace"], q.target.Namespace)) + "." + names.BucketProvisioner
 	if class.Provisioner == usual {
 		return nil
 	}
-	return about("provisioner of StorageClass "+className).is(Problem, "is %s, which does not fit the namespace of the CephCluster", class.Provisioner).
-		do("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className)
+	return newFinding("provisioner of StorageClass "+className).is(Problem, "is %s, which does not fit the namespace of the CephCluster", class.Provisioner).
+		suggest("unless the chart rook-ceph sets obcProvisionerNamePrefix, set it to %s in a new StorageClass %s that replaces the present one", usual, className)
 }
 
 // missingOSDs explains why a cluster may have fewer OSDs than it should. Once it has some, its other problems are not
 // the reason, and would hide that a pool asks for too much.
 func (q *inquiry) missingOSDs(namespace string) []*Finding {
 	cl := q.cephCluster(namespace)
-	found := q.wastedDisks(namespace)
+	found := q.unusedSelectedDisks(namespace)
 	if cl.Status.OSD == nil || cl.Status.OSD.Total == 0 {
 		return append(found, q.cluster(namespace))
 	}
 
-	found = append(found, q.operator(namespace).unlessOK())
+	found = append(found, q.operator(namespace).nilIfOK())
 	for _, component := range []string{names.ComponentProvisioning, names.ComponentOSD} {
 		if r := plugin.FindReport(cl, component); r != nil {
-			found = append(found, q.report(cl, *r))
+			found = append(found, q.explainReport(cl, *r))
 		}
 	}
 	return found
@@ -134,8 +135,8 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		return f
 	}
 
-	field := func(path string) string { return text(obj, path) }
-	home := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
+	field := func(path string) string { return stringField(obj, path) }
+	clusterNamespace := cmp.Or(field("spec.clusterNamespace"), field("spec.objectStoreNamespace"), namespace)
 
 	// For an object whose deletion is blocked, the blocker is what the user asks about, even if the object is still ready.
 	conditions := kube.Conditions(obj)
@@ -149,21 +150,21 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 	var offline []*Finding
 	usesVolumesModule := kind == "CephFilesystem" || kind == "CephFilesystemSubVolumeGroup"
 	if usesVolumesModule && state != nil && slices.Contains([]string{"CheckFailed", "CephUnreachable"}, state.Reason) {
-		offline = q.offlineFilesystems(home, cmp.Or(field("spec.filesystemName"), name))
+		offline = q.offlineFilesystems(clusterNamespace, cmp.Or(field("spec.filesystemName"), name))
 	}
 	f.needs(offline...)
 
 	// The conditions of an object that the operator has not seen describe an earlier spec, so they do not decide its state.
-	unattended := q.unattended(f, obj)
-	if unattended && q.misplaced(f, obj, home) {
+	unreconciled := q.markIfUnreconciled(f, obj)
+	if unreconciled && q.markIfWrongNamespace(f, obj, clusterNamespace) {
 		return f
 	}
-	if unattended && obj.GetDeletionTimestamp() != nil {
+	if unreconciled && obj.GetDeletionTimestamp() != nil {
 		f.Message = "is being deleted, and " + f.Message
-		f.doInstead(builtRemedy(kit.UndoDeletion(obj, gvk, f.Remedy)))
+		f.replaceRemedy(trustedRemedy(kit.UndoDeletion(obj, gvk, f.Remedy)))
 	}
 
-	if !unattended {
+	if !unreconciled {
 		// The cases that return have found the cause in the spec or in the cluster. The resource's pools and pods would only
 		// repeat it.
 		switch {
@@ -172,64 +173,67 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 		case !names.IsProblem(state.Type, state.Status):
 			f.is(OK, "ready")
 		case state.Reason == kit.ReasonInvalidSpec:
-			return f.invalidSpec(obj, home, state.Message)
-		case state.Reason == "WaitingForOSDs" && q.cephCluster(home) != nil:
-			return f.reports(Problem, home, state.Message).withReason(state.Reason).needs(q.missingOSDs(home)...)
-		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(home) != nil:
-			return f.reports(Problem, home, state.Message).withReason(state.Reason).needs(q.cluster(home))
+			return f.invalidSpec(obj, clusterNamespace, state.Message)
+		case state.Reason == "WaitingForOSDs" && q.cephCluster(clusterNamespace) != nil:
+			return f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason).needs(q.missingOSDs(clusterNamespace)...)
+		case awaitsCluster(state.Reason) && len(offline) == 0 && q.cephCluster(clusterNamespace) != nil:
+			return f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason).needs(q.cluster(clusterNamespace))
 		case state.Type == names.ConditionDeletionIsBlocked:
 			f = blockedDeletion(obj).needs(f.DependsOn...)
 		default:
-			f.reports(Problem, home, state.Message).withReason(state.Reason)
+			f.setFromOperator(Problem, clusterNamespace, state.Message).withReason(state.Reason)
 		}
 	}
 
 	// The operator no longer updates the other conditions of a resource that is being deleted.
 	if obj.GetDeletionTimestamp() == nil {
-		f.needs(q.otherConditions(obj, home, f.State)...)
+		f.needs(q.otherConditions(obj, clusterNamespace, f.State)...)
 	}
 
-	for _, parent := range [][2]string{
+	// Add the resources that the spec refers to.
+	for _, parent := range []struct{ path, kind string }{
 		{"spec.blockPoolName", "CephBlockPool"}, {"spec.filesystemName", "CephFilesystem"},
 		{"spec.store", "CephObjectStore"}, {"spec.objectStoreName", "CephObjectStore"},
 		{"spec.zone.name", "CephObjectZone"}, {"spec.zoneGroup", "CephObjectZoneGroup"}, {"spec.realm", "CephObjectRealm"}, {"spec.topic", "CephBucketTopic"},
 	} {
 		// In an external cluster, a parent may exist only in Ceph.
-		if name := field(parent[0]); name != "" {
-			if p := q.resource(parent[1], home, name); !p.absent || f.State != OK {
+		if name := field(parent.path); name != "" {
+			if p := q.resource(parent.kind, clusterNamespace, name); !p.absent || f.State != OK {
 				f.needs(p)
 			}
 		}
 	}
 
+	// Add the pools and pods that the resource consists of.
 	switch kind {
 	case "ObjectBucketClaim":
 		f.needs(q.sourceOfBucket(client.ObjectKeyFromObject(obj), field("spec.storageClassName")))
-		if unattended && !kube.Skipped(obj) {
+		if unreconciled && !kube.Skipped(obj) {
 			f.needs(q.bucketProvisioner(field("spec.storageClassName")))
 		}
 	case "CephBlockPool":
-		f.needs(q.pools(home, poolsOf(obj))...)
+		f.needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
 	case "CephFilesystem":
-		q.workloads(f, obj).needs(q.pools(home, poolsOf(obj))...)
-		q.withFilesystemChecks(f, home, name)
+		q.withDeployments(f, obj).needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
+		q.withFilesystemChecks(f, clusterNamespace, name)
 	case "CephObjectStore", "CephObjectZone":
-		q.workloads(f, obj).needs(q.pools(home, poolsOf(obj))...)
+		q.withDeployments(f, obj).needs(q.pools(clusterNamespace, poolFilterFor(obj))...)
 	case "Driver":
 		nodePlugins := q.troubledPods(f, client.InNamespace(namespace), client.MatchingLabels{"app": name + "-nodeplugin"})
-		q.workloads(f, obj).needs(nodePlugins...)
+		q.withDeployments(f, obj).needs(nodePlugins...)
 	default:
 		if kind == "CephCOSIDriver" || names.DaemonOfOwner(kind).Type != "" {
-			q.workloads(f, obj)
+			q.withDeployments(f, obj)
 		}
 	}
 
-	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(home) != nil {
-		q.withChecks(f, home, subject)
+	// Add Ceph's health checks about the resource's daemons or, if Ceph does not answer, that failure.
+	if subject, ok := clientSubject(kind, name); ok && q.cephCluster(clusterNamespace) != nil {
+		q.withChecks(f, clusterNamespace, subject)
 		if kind == "CephObjectStore" {
-			f.needs(q.defectsOf(home, release.S3)...)
+			f.needs(q.defectsOf(clusterNamespace, release.S3)...)
 		}
-		if failure := q.ceph(home).failure; !slices.Contains(f.DependsOn, failure) {
+		if failure := q.ceph(clusterNamespace).failure; !slices.Contains(f.DependsOn, failure) {
 			f.needs(failure)
 		}
 	}
@@ -239,37 +243,38 @@ func (q *inquiry) resource(kind, namespace, name string) *Finding {
 // invalidSpec sets the verdict on a resource whose spec the operator refuses with a message.
 func (f *Finding) invalidSpec(obj client.Object, namespace, message string) *Finding {
 	// A field can also be refused because an administrator has not allowed it. The message then names that setting.
-	return f.reports(Problem, namespace, message).
-		do("change what the cause names; if that is this resource's field, correct it%s", whereToEdit(obj, kit.KindOf(obj)))
+	return f.setFromOperator(Problem, namespace, message).
+		suggest("change what the cause names; if that is this resource's field, correct it%s", whereToEdit(obj, kit.KindOf(obj)))
 }
 
 // conditionFinding states a condition of a resource. namespace is that of its cluster.
 func conditionFinding(obj client.Object, c metav1.Condition, state State, namespace string) *Finding {
-	f := about(kit.Name(obj)).reports(state, namespace, c.Type+": "+c.Message)
+	f := newFinding(kit.Name(obj)).setFromOperator(state, namespace, c.Type+": "+c.Message)
 
-	// One reason covers several faults. Two resources have the same fault only if one step cures both, or they say the same.
-	f.fact = "condition " + c.Type + " " + c.Reason + " " + cmp.Or(f.Remedy, f.Message)
+	// One reason covers several faults. So two resources are merged only if they also have the same remedy or, without one,
+	// the same message.
+	f.causeKey = "condition " + c.Type + " " + c.Reason + " " + cmp.Or(f.Remedy, f.Message)
 	return f
 }
 
 // otherConditions explains the conditions of a resource that are problems, apart from those that decide its own state.
-func (q *inquiry) otherConditions(obj *unstructured.Unstructured, home string, own State) (findings []*Finding) {
+func (q *inquiry) otherConditions(obj *unstructured.Unstructured, clusterNamespace string, own State) (findings []*Finding) {
 	for _, condition := range kube.Conditions(obj) {
 		if condition.Type == names.ConditionReady || condition.Type == names.ConditionDeletionIsBlocked || !names.IsProblem(condition.Type, condition.Status) {
 			continue
 		}
 
-		f := conditionFinding(obj, condition, Warning, home)
+		f := conditionFinding(obj, condition, Warning, clusterNamespace)
 		switch {
 		case condition.Type == names.ConditionCertificateExpiring && own == OK: // otherwise it would hide the resource's own problem
 			f = expiringCertificate(obj)
 		case condition.Type == names.ConditionSynced && condition.Reason == copies.ReasonMasterUnreachable: // it is why a new user or bucket fails
 			f.State = Problem
-		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(home) != nil:
+		case condition.Type == names.ConditionRedundancyReduced && q.cephCluster(clusterNamespace) != nil:
 			// Without a shortage, the condition is about the spec, such as a pool that writes with one copy.
-			if shortages := q.shortages(home, poolsOf(obj)); len(shortages) > 0 {
+			if shortages := q.domainShortages(clusterNamespace, poolFilterFor(obj)); len(shortages) > 0 {
 				f.effect.hidden = true // the pools say the same
-				f.needs(shortages...).needs(q.daemons(home, "osd", q.ceph(home).weightlessOSDs())...)
+				f.needs(shortages...).needs(q.daemons(clusterNamespace, "osd", q.ceph(clusterNamespace).weightlessOSDs())...)
 			}
 		}
 		findings = append(findings, f)
@@ -277,38 +282,40 @@ func (q *inquiry) otherConditions(obj *unstructured.Unstructured, home string, o
 	return findings
 }
 
-// poolsOf matches the pools of a CephBlockPool, CephFilesystem, CephObjectStore or CephObjectZone.
-func poolsOf(obj *unstructured.Unstructured) poolFilter {
+// poolFilterFor returns the filter for the pools of a CephBlockPool, CephFilesystem, CephObjectStore or CephObjectZone.
+func poolFilterFor(obj *unstructured.Unstructured) poolFilter {
 	name := obj.GetName()
 	switch obj.GetKind() {
 	case "CephBlockPool":
-		own := cmp.Or(text(obj, "status.info.poolName"), text(obj, "spec.name"), name)
-		return func(pool string, _ tags) bool { return pool == own }
+		own := cmp.Or(stringField(obj, "status.info.poolName"), stringField(obj, "spec.name"), name)
+		return func(pool string, _ poolApplications) bool { return pool == own }
 	case "CephFilesystem":
 		return poolsOfFilesystem(name)
 	}
 
-	shared := []string{text(obj, "spec.sharedPools.metadataPoolName"), text(obj, "spec.sharedPools.dataPoolName")}
-	return func(pool string, _ tags) bool {
+	shared := []string{stringField(obj, "spec.sharedPools.metadataPoolName"), stringField(obj, "spec.sharedPools.dataPoolName")}
+	return func(pool string, _ poolApplications) bool {
 		return strings.HasPrefix(pool, name+".rgw.") || slices.Contains(shared, pool)
 	}
 }
 
 func poolsOfFilesystem(name string) poolFilter {
-	return func(_ string, t tags) bool { return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name }
+	return func(_ string, t poolApplications) bool {
+		return t["cephfs"]["data"] == name || t["cephfs"]["metadata"] == name
+	}
 }
 
-// fewDeployments returns the Deployments of a namespace, without those of which there is one for each disk or node.
-func (q *inquiry) fewDeployments(f *Finding, namespace string) []appsv1.Deployment {
+// deploymentsExceptPerNode returns the Deployments of a namespace, without those of which there is one for each disk or node.
+func (q *inquiry) deploymentsExceptPerNode(f *Finding, namespace string) []appsv1.Deployment {
 	var list appsv1.DeploymentList
 	few, _ := labels.Parse("app notin (rook-ceph-osd, rook-ceph-crashcollector, rook-ceph-exporter)") // a constant
 	q.list(f, &list, client.InNamespace(namespace), client.MatchingLabelsSelector{Selector: few})
 	return list.Items
 }
 
-// workloads adds the Deployments of a resource.
-func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
-	owned := slices.DeleteFunc(q.fewDeployments(f, owner.GetNamespace()), func(d appsv1.Deployment) bool {
+// withDeployments adds the Deployments of a resource, and the recent restarts of their pods, to the dependencies of f.
+func (q *inquiry) withDeployments(f *Finding, owner client.Object) *Finding {
+	owned := slices.DeleteFunc(q.deploymentsExceptPerNode(f, owner.GetNamespace()), func(d appsv1.Deployment) bool {
 		return !names.OwnedBy(&d, kit.KindOf(owner), owner)
 	})
 
@@ -317,14 +324,14 @@ func (q *inquiry) workloads(f *Finding, owner client.Object) *Finding {
 	for _, d := range owned {
 		switch finding := *q.deployment(d.Namespace, d.Name); {
 		case serving:
-			f.needs(finding.tolerated())
+			f.needs(finding.problemAsWarning())
 		case f.State == Problem: // a new pod that fails holds up the resource, although an old pod is ready
 			f.needs(finding.blockedByDependencies())
 		default:
 			f.needs(&finding)
 		}
 		if d.Spec.Selector != nil {
-			f.needs(q.lastHour("", q.livePods(d.Namespace, labels.Set(d.Spec.Selector.MatchLabels).String())).unlessOK())
+			f.needs(q.recentIncidents("", q.livePods(d.Namespace, labels.Set(d.Spec.Selector.MatchLabels).String())).nilIfOK())
 		}
 	}
 	return f

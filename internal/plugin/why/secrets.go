@@ -20,6 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// This file checks the Secrets with which a CSI driver logs in to Ceph. A driver uses one for each step, such as provisioning
+// or mounting.
+
 // login is the Secret with which a driver logs in to Ceph for one step.
 type login struct {
 	// step is the word in a class's parameter, such as node-stage.
@@ -27,10 +30,11 @@ type login struct {
 	ref  corev1.SecretReference
 	// required means that the step fails without a Secret. It fails in any case with a Secret that does not exist.
 	required bool
-	// minor means that volumes work without the step.
-	minor bool
-	// rename, for volume.forUser, says how to make the object name another Secret. It is "" if that needs a new object.
-	rename advice.Text
+	// forExpansion means that only the expansion of a volume needs the step, so a problem with it is only a warning.
+	forExpansion bool
+	// renameRemedy says how to make the object name another Secret, and may have the placeholders of volume.expandRemedy. It
+	// is "" if the object cannot be edited, and must be replaced.
+	renameRemedy advice.Text
 }
 
 // classLogin returns the Secret that the parameters of a class name for a step.
@@ -44,15 +48,16 @@ func classLogins(v volume, expandable bool) (logins []login) {
 		l := classLogin(v.parameters, step)
 		stagesWithSecret := step == "node-stage" && v.kind != csiv1.NFSDriver
 		l.required = step == "provisioner" || step == "controller-expand" || stagesWithSecret
-		l.minor = strings.HasSuffix(step, "-expand")
-		if expandable || !l.minor {
+		l.forExpansion = strings.HasSuffix(step, "-expand")
+		if expandable || !l.forExpansion {
 			logins = append(logins, l)
 		}
 	}
 	return logins
 }
 
-// volumeLogins returns the logins that a PersistentVolume needs now. It has its own copy of each Secret's name.
+// volumeLogins returns the logins that a PersistentVolume needs in its present state. The volume has its own copy of each
+// Secret's name, so its StorageClass no longer matters.
 func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 	csi := pv.Spec.CSI
 	of := func(step string, ref *corev1.SecretReference) login {
@@ -60,9 +65,10 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 	}
 
 	if awaitsDeletion(pv) {
+		// The annotation for the namespace has the same name with "space" appended.
 		const annotation = "volume.kubernetes.io/provisioner-deletion-secret-name"
 		l := of("provisioner", &corev1.SecretReference{Name: pv.Annotations[annotation], Namespace: pv.Annotations[annotation+"space"]})
-		l.rename = keepData + v.annotateWithSecret("pv {pv}", annotation)
+		l.renameRemedy = keepData + v.annotateWithSecret("pv {pv}", annotation)
 		return []login{l}
 	}
 
@@ -78,7 +84,7 @@ func volumeLogins(v volume, pv *corev1.PersistentVolume) []login {
 	expand.required = true
 	if csi.ControllerExpandSecretRef == nil {
 		own := v.ownSecret(expand.step)
-		expand.rename = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
+		expand.renameRemedy = "name the Secret in the StorageClass for future volumes, and in this volume, which then grows within five minutes: " +
 			advice.Format(`kubectl patch pv {pv} -p '{"spec":{"csi":{"controllerExpandSecretRef":{"namespace":"%s","name":"%s"}}}}'`, own.Namespace, own.Name)
 	}
 	return append(logins, expand, of("node-expand", csi.NodeExpandSecretRef))
@@ -100,21 +106,23 @@ func (v volume) ownSecret(step string) corev1.SecretReference {
 	return ref
 }
 
-// annotateWithSecret returns the remedy for an object that names its Secret in an annotation, and the namespace in a second one.
+// annotateWithSecret returns the remedy for an object that names its Secret in an annotation. The name of that annotation
+// ends with "-name", and "space" is appended for the one with the Secret's namespace.
 func (v volume) annotateWithSecret(object, annotation advice.Text) advice.Text {
 	own := v.ownSecret("provisioner")
 	return advice.Format("name the operator's Secret: kubectl annotate --overwrite %s %s=%s %[2]sspace=%[4]s", object, annotation, own.Name, own.Namespace)
 }
 
-// logins explains the Secrets of a class or volume, each of them once.
+// logins explains the Secrets of a class or volume. Several steps can share a Secret, which is listed again only if it has a
+// worse state.
 func (q *inquiry) logins(v volume, logins []login) (findings []*Finding) {
 	for _, l := range logins {
 		f := q.login(v, l)
 		if f == nil || slices.ContainsFunc(findings, func(o *Finding) bool { return o.Subject == f.Subject && worseFirst(o.State, f.State) <= 0 }) {
 			continue
 		}
-		if l.minor {
-			f = f.tolerated()
+		if l.forExpansion {
+			f = f.problemAsWarning()
 		}
 		findings = append(findings, f)
 	}
@@ -124,13 +132,13 @@ func (q *inquiry) logins(v volume, logins []login) (findings []*Finding) {
 // login explains a Secret. It returns nil if there is none to check.
 func (q *inquiry) login(v volume, l login) *Finding {
 	own := v.ownSecret(l.step)
-	rename := v.forUser(cmp.Or(l.rename, advice.Format("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
+	rename := v.expandRemedy(cmp.Or(l.renameRemedy, advice.Format("name the Secret %s of namespace %s for %s {where}", own.Name, own.Namespace, l.step)))
 	switch {
 	case l.ref == corev1.SecretReference{} && !l.required:
 		return nil
 	case l.ref.Name == "" || l.ref.Namespace == "":
-		return about("Secret for "+l.step).is(Problem, "is not named with both its name and its namespace, so the driver cannot log in for that step").
-			do(rename)
+		return newFinding("Secret for "+l.step).is(Problem, "is not named with both its name and its namespace, so the driver cannot log in for that step").
+			suggest(rename)
 	case strings.Contains(l.ref.Name+l.ref.Namespace, "${"):
 		return &Finding{Subject: "Secret for " + l.step, State: Unknown, Message: "not checked, because each PVC has its own", skipped: true}
 	}
@@ -138,8 +146,8 @@ func (q *inquiry) login(v volume, l login) *Finding {
 	var secret corev1.Secret
 	f, found := q.get("Secret", l.ref.Namespace, l.ref.Name, &secret)
 	user := "client." + former.UserID(&secret)
-	if found && !fits(user, v, l.step) {
-		return f.is(Problem, "has the user %s, which lacks the permissions for %s of this driver", user, l.step).do(rename)
+	if found && !mayDoStep(user, v, l.step) {
+		return f.is(Problem, "has the user %s, which lacks the permissions for %s of this driver", user, l.step).suggest(rename)
 	}
 	if found {
 		q.checkKey(f, &secret, v.cluster)
@@ -148,21 +156,24 @@ func (q *inquiry) login(v volume, l login) *Finding {
 		return f
 	}
 
-	f.doInstead(rename)
+	// The Secret is missing or has a wrong key. The usual remedy is to name the operator's Secret instead. That is not
+	// possible for the import of an external cluster, for the operator's Secret itself, or for a PersistentVolume that cannot
+	// be edited.
+	f.replaceRemedy(rename)
 	switch {
 	case v.External && l.ref.Namespace == v.cluster:
-		f.doInstead("ask the provider's administrator for a current export, and import it as in " + names.DocsURL + "guides/external-cluster.md")
+		f.replaceRemedy("ask the provider's administrator for a current export, and import it as in " + names.DocsURL + "guides/external-cluster.md")
 	case l.ref == own:
-		f.doInstead("the operator keeps this Secret; for an external cluster, import it as in " + names.DocsURL + "guides/external-cluster.md")
+		f.replaceRemedy("the operator keeps this Secret; for an external cluster, import it as in " + names.DocsURL + "guides/external-cluster.md")
 		f.needs(q.setupOfCSI(v.cluster))
-	case v.PV != "" && l.rename == "" && v.cluster != "":
-		f.doInstead(copySecret(own, l.ref))
+	case v.PV != "" && l.renameRemedy == "" && v.cluster != "":
+		f.replaceRemedy(copySecret(own, l.ref))
 	}
 	return f
 }
 
-// fits reports whether a Ceph user may do a step. Only the permissions of the operator's own users are known.
-func fits(user string, v volume, step string) bool {
+// mayDoStep reports whether a Ceph user may do a step. Only the permissions of the operator's own users are known.
+func mayDoStep(user string, v volume, step string) bool {
 	switch {
 	case strings.HasPrefix(user, "client.csi-rbd-"):
 		return v.isBlockDriver()
@@ -186,7 +197,8 @@ func copySecret(from, to corev1.SecretReference) advice.Text {
 		"kubectl apply --server-side --force-conflicts -f -", remedy, from.Namespace, from.Name, patch)
 }
 
-// checkKey compares a Secret with the user in the cluster of a namespace, which may be "".
+// checkKey sets the state of f by comparing the key in a Secret with the one that Ceph has for its user. namespace is that of
+// the cluster, or "" if that is unknown.
 func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) {
 	user := "client." + former.UserID(secret)
 	key := strings.TrimSpace(cmp.Or(string(secret.Data["userKey"]), string(secret.Data["adminKey"])))
@@ -205,7 +217,7 @@ func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) 
 	switch {
 	case ceph.NotFound(err):
 		f.is(Problem, "names the user %s, which does not exist in Ceph", user)
-	case ceph.Errno(err) == syscall.EACCES && q.external(namespace):
+	case ceph.Errno(err) == syscall.EACCES && q.isExternal(namespace):
 		f.is(Unknown, "has a key for %s, which the provider does not let the operator check; kubectl castellan verify tries it", user)
 	case err != nil:
 		f.is(Unknown, "its key was not checked: %v", err)
@@ -216,7 +228,8 @@ func (q *inquiry) checkKey(f *Finding, secret *corev1.Secret, namespace string) 
 	}
 }
 
-// setupOfCSI explains the cluster of a namespace if the operator has yet to create its Secrets and profile, or returns nil.
+// setupOfCSI explains why a Secret or ClientProfile that the operator creates may be missing: by the cluster if CSI is not
+// set up yet, and otherwise by the operator. It returns nil if neither is the cause.
 func (q *inquiry) setupOfCSI(namespace string) *Finding {
 	if namespace == "" {
 		return nil
@@ -224,5 +237,5 @@ func (q *inquiry) setupOfCSI(namespace string) *Finding {
 	if cl := q.cephCluster(namespace); cl.Status.ObservedGeneration == 0 || plugin.FindReport(cl, names.ComponentCSI) != nil {
 		return q.cluster(namespace)
 	}
-	return q.operator(namespace).unlessOK()
+	return q.operator(namespace).nilIfOK()
 }

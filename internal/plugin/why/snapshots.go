@@ -21,12 +21,12 @@ var snapshotAPI = schema.GroupVersion{Group: names.SnapshotGroup, Version: "v1"}
 
 const startSnapshotController = "install or start the snapshot controller of https://github.com/kubernetes-csi/external-snapshotter, which no chart includes"
 
-// text returns the string at a path such as "status.error.message", or "".
-func text(obj *unstructured.Unstructured, path string) string {
+// stringField returns the string at a path such as "status.error.message", or "".
+func stringField(obj *unstructured.Unstructured, path string) string {
 	return fieldpath.String(obj, strings.Split(path, ".")...)
 }
 
-// getSnapshotObject is get for a kind of the snapshot API.
+// getSnapshotObject reads an object of the snapshot API. The finding and the bool are those of inquiry.get.
 func (q *inquiry) getSnapshotObject(kind, namespace, name string) (*unstructured.Unstructured, *Finding, bool) {
 	obj := &unstructured.Unstructured{}
 	obj.SetGroupVersionKind(snapshotAPI.WithKind(kind))
@@ -47,20 +47,21 @@ func (q *inquiry) snapshot(namespace, name string) *Finding {
 	return q.unlessCircular(f, func() { q.unfinishedSnapshot(f, snapshot) })
 }
 
-// contentOfReadySnapshot explains whether a PVC can be restored from the VolumeSnapshotContent of a ready snapshot.
-// Only the snapshot controller would take readyToUse back, and it need not be running.
+// contentOfReadySnapshot explains whether a PVC can be restored from the VolumeSnapshotContent of a ready snapshot. The
+// snapshot's readyToUse does not prove that: only the snapshot controller would reset it, and that may not be running.
 func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *Finding {
-	content, f, found := q.getSnapshotObject("VolumeSnapshotContent", "", text(snapshot, "status.boundVolumeSnapshotContentName"))
+	content, f, found := q.getSnapshotObject("VolumeSnapshotContent", "", stringField(snapshot, "status.boundVolumeSnapshotContentName"))
 	if f.absent {
-		f.doInstead("Ceph may still have the data, so apply it again from a backup, with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
+		f.replaceRemedy("Ceph may still have the data, so apply it again from a backup, " +
+			"with this snapshot's name and namespace and no uid in spec.volumeSnapshotRef; " +
 			"without a backup, take a new snapshot")
 	}
 	if !found {
 		return f
 	}
 
-	owner := text(content, "spec.volumeSnapshotRef.namespace") + "/" + text(content, "spec.volumeSnapshotRef.name")
-	uid := text(content, "spec.volumeSnapshotRef.uid")
+	owner := stringField(content, "spec.volumeSnapshotRef.namespace") + "/" + stringField(content, "spec.volumeSnapshotRef.name")
+	uid := stringField(content, "spec.volumeSnapshotRef.uid")
 	sameName := owner == snapshot.GetNamespace()+"/"+snapshot.GetName()
 	sameUID := uid == "" || uid == string(snapshot.GetUID())
 	ready, _, _ := unstructured.NestedBool(content.Object, "status", "readyToUse")
@@ -70,17 +71,18 @@ func (q *inquiry) contentOfReadySnapshot(snapshot *unstructured.Unstructured) *F
 	case !sameName || !sameUID:
 		f.DependsOn = nil
 		return f.is(Problem, "belongs to another VolumeSnapshot, which was created as %s", owner).
-			do("keep it, because it has the data of that snapshot, and take a new snapshot")
+			suggest("keep it, because it has the data of that snapshot, and take a new snapshot")
 	case !ready:
-		return f.quotes(Problem, "not ready", text(content, "status.error.message"), v, "take a new snapshot, and keep this one until that is ready")
+		return f.setFromMessage(Problem, "not ready", stringField(content, "status.error.message"), v, "take a new snapshot, and keep this one until that is ready")
 	case content.GetDeletionTimestamp() != nil:
 		f.is(Warning, "deleted, and goes with its VolumeSnapshot").
-			do("if it was deleted by mistake, keep its data: "+
+			suggest("if it was deleted by mistake, keep its data: "+
 				`kubectl patch volumesnapshotcontent %s --type=merge -p '{"spec":{"deletionPolicy":"Retain"}}'`, content.GetName())
 	}
 
-	// A restore logs in with the Secret of the new PVC's class, which also has the driver among its own dependencies.
-	return f.asWarning()
+	// A problem with the content's Secret or driver is only a warning here. A restore logs in with the Secret of the new
+	// PVC's class, and the finding about that class checks the driver too.
+	return f.anyProblemAsWarning()
 }
 
 // unfinishedSnapshot explains a VolumeSnapshot that is not ready, or is being deleted. The snapshot controller creates
@@ -90,7 +92,7 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 	v := volume{Volume: diagnose.Volume{Namespace: snapshot.GetNamespace()}}
 
 	var pvc corev1.PersistentVolumeClaim
-	if name := text(snapshot, "spec.source.persistentVolumeClaimName"); name != "" && !deleted {
+	if name := stringField(snapshot, "spec.source.persistentVolumeClaimName"); name != "" && !deleted {
 		if _, found := q.get("PersistentVolumeClaim", v.Namespace, name, &pvc); found {
 			v = q.volumeOfPVC(&pvc)
 		}
@@ -98,21 +100,21 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 	}
 
 	// The content has its own copy of the class's Secret, so the class matters only until the content exists.
-	message := cmp.Or(text(snapshot, "status.error.message"), plugin.LastWarning(q.events(f, snapshot)))
-	contentName := text(snapshot, "status.boundVolumeSnapshotContentName")
+	message := cmp.Or(stringField(snapshot, "status.error.message"), plugin.LastWarning(q.events(f, snapshot)))
+	contentName := stringField(snapshot, "status.boundVolumeSnapshotContentName")
 	if contentName != "" {
 		content, read, found := q.getSnapshotObject("VolumeSnapshotContent", "", contentName)
 		if found {
 			v = q.snapshotContent(read, content, v)
-			message = cmp.Or(text(content, "status.error.message"), message, plugin.LastWarning(q.events(f, content)))
+			message = cmp.Or(stringField(content, "status.error.message"), message, plugin.LastWarning(q.events(f, content)))
 		}
 		if !read.absent || !deleted {
 			f.needs(read)
 		}
-	} else if class := text(snapshot, "spec.volumeSnapshotClassName"); class != "" {
+	} else if class := stringField(snapshot, "spec.volumeSnapshotClassName"); class != "" {
 		_, read, _ := q.getSnapshotObject("VolumeSnapshotClass", "", class)
 		if read.absent {
-			read.doInstead("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
+			read.replaceRemedy("create the class, which the cluster chart does with cephBlockPoolsVolumeSnapshotClass.enabled or " +
 				"cephFileSystemVolumeSnapshotClass.enabled, or take a new snapshot with a class that exists: kubectl get volumesnapshotclasses")
 		}
 		f.needs(read)
@@ -123,14 +125,14 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 		if contentName != "" {
 			remedy = "if it was deleted by mistake, first set deletionPolicy of VolumeSnapshotContent " + advice.Name(contentName) + " to Retain; otherwise " + remedy
 		}
-		f.quotes(Problem, "deleted, and held by "+kit.Few(snapshot.GetFinalizers()), message, v, remedy)
+		f.setFromMessage(Problem, "deleted, and held by "+kit.Few(snapshot.GetFinalizers()), message, v, remedy)
 		return
 	}
 
 	var fallback advice.Text = "take a new snapshot with a class like that of docs/guides/block-storage.md#take-and-restore-a-snapshot"
 	switch {
 	case message != "":
-		// The first fallback applies.
+		// An error was reported. If that is not a known one, the general remedy above applies.
 	case q.Now().Sub(snapshot.GetCreationTimestamp().Time) < usualDelay:
 		fallback = "wait a few seconds while it is taken"
 	case contentName == "":
@@ -139,21 +141,21 @@ func (q *inquiry) unfinishedSnapshot(f *Finding, snapshot *unstructured.Unstruct
 	case v.Driver != "":
 		fallback = diagnose.ControllerHangsRemedy
 	}
-	f.quotes(Problem, "not ready", message, v, fallback)
+	f.setFromMessage(Problem, "not ready", message, v, fallback)
 }
 
-// snapshotContent explains the driver and the Secret of a VolumeSnapshotContent. source is the volume that it was taken
-// of, as far as that is known. The result is source, or else what the content says about the driver.
+// snapshotContent adds the driver and the Secret of a VolumeSnapshotContent to f. source is the volume that the snapshot was
+// taken of, and may be empty. The result is source or, if that has no driver, a volume with the content's driver.
 func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured, source volume) volume {
 	const annotation = "snapshot.storage.kubernetes.io/deletion-secret-name" // also used to create the snapshot
 	ref := corev1.SecretReference{Name: content.GetAnnotations()[annotation], Namespace: content.GetAnnotations()[annotation+"space"]}
-	driver := text(content, "spec.driver")
-	className := text(content, "spec.volumeSnapshotClassName")
+	driver := stringField(content, "spec.driver")
+	className := stringField(content, "spec.volumeSnapshotClassName")
 	f.is(OK, "of driver %s", driver)
 
 	if source.Driver != "" && driver != source.Driver {
 		f.is(Problem, "its VolumeSnapshotClass %s has the driver %s, but the volume has %s", className, driver, source.Driver).
-			do("take a new snapshot with a class whose driver is %s", source.Driver)
+			suggest("take a new snapshot with a class whose driver is %s", source.Driver)
 		return source
 	}
 
@@ -166,14 +168,14 @@ func (q *inquiry) snapshotContent(f *Finding, content *unstructured.Unstructured
 	}
 
 	if d := q.driverNamed(v.Driver); d != nil && d.Spec.SnapshotPolicy == csiv1.NoneSnapshotPolicy {
-		f.needs(about(kit.Name(d)).is(Problem, "takes no snapshots, because its snapshotPolicy is none").
-			do(`change that, also in the chart's values: `+
+		f.needs(newFinding(kit.Name(d)).is(Problem, "takes no snapshots, because its snapshotPolicy is none").
+			suggest(`change that, also in the chart's values: `+
 				`kubectl -n %s patch drivers.csi.ceph.io %s --type=merge -p '{"spec":{"snapshotPolicy":"%s"}}' `+names.FieldManagerFlag,
 				d.Namespace, d.Name, csiv1.VolumeSnapshotPolicy))
 	}
 
 	rename := advice.Format("correct VolumeSnapshotClass %s for future snapshots, and %s",
 		className, v.annotateWithSecret("volumesnapshotcontent "+advice.Name(content.GetName()), annotation))
-	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, rename: rename}})...)
+	f.needs(q.driver(v)).needs(q.logins(v, []login{{step: "snapshotter", ref: ref, required: true, renameRemedy: rename}})...)
 	return v
 }

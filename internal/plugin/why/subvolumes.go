@@ -21,14 +21,16 @@ func (q *inquiry) subvolume(v volume, pv *corev1.PersistentVolume) (findings []*
 		return nil
 	}
 
+	// A static volume mounts a path in a subvolume that was provisioned for another PersistentVolume, its owner.
 	owner := pv
 	if v.parameters[volumes.RootPath] != "" {
-		var unread *Finding
-		owner, unread = q.provisionedVolume(group, name)
-		findings = append(findings, unread, sharedFiles(owner, pv))
+		var readFailure *Finding
+		owner, readFailure = q.provisionedVolume(group, name)
+		findings = append(findings, readFailure, sharedFiles(owner, pv))
 	}
 
-	// Quotas limit only writes, and the subvolume of a growing PVC is about to get another.
+	// Quotas limit only writes. The subvolume's own quota is also left out while its PVC grows, because it is about to be
+	// raised.
 	readOnly := !slices.ContainsFunc(pv.Spec.AccessModes, func(m corev1.PersistentVolumeAccessMode) bool { return m != corev1.ReadOnlyMany })
 	if readOnly {
 		return findings
@@ -50,7 +52,7 @@ func subvolumeOf(attributes map[string]string) (_ fs.Group, name string, found b
 
 // provisionedVolume returns the PersistentVolume for which a driver has created a subvolume, or nil. The finding is nil
 // unless the volumes could not be read.
-func (q *inquiry) provisionedVolume(group fs.Group, name string) (owner *corev1.PersistentVolume, unread *Finding) {
+func (q *inquiry) provisionedVolume(group fs.Group, name string) (owner *corev1.PersistentVolume, readFailure *Finding) {
 	err := volumes.Each(q.ctx, q.Client, func(pv *corev1.PersistentVolume) {
 		v, ours := volumes.Of(pv)
 		otherGroup, otherName, _ := subvolumeOf(v.Attributes)
@@ -59,18 +61,18 @@ func (q *inquiry) provisionedVolume(group fs.Group, name string) (owner *corev1.
 		}
 	})
 	if err != nil {
-		return nil, about("Kubernetes").is(Unknown, "%v", err)
+		return nil, newFinding("Kubernetes").is(Unknown, "%v", err)
 	}
 	return owner, nil
 }
 
-// sharedFiles warns if deleting the PVC of owner, which may be nil, would delete the files of a static volume. The static
-// volume's own policy Retain does not prevent that.
+// sharedFiles warns that the files of a static volume are deleted with the PVC of owner, for which their subvolume was
+// provisioned. The static volume's own policy Retain does not prevent that. It returns nil if owner is nil or retained.
 func sharedFiles(owner, static *corev1.PersistentVolume) *Finding {
 	if owner == nil || owner.Spec.PersistentVolumeReclaimPolicy == corev1.PersistentVolumeReclaimRetain {
 		return nil
 	}
-	return about("PVC "+volumes.Claim(owner)).
+	return newFinding("PVC "+volumes.Claim(owner)).
 		is(Warning, "owns the files of %s, and deleting it deletes them for both", cmp.Or(volumes.Claim(static), static.Name)).
-		do(`to keep the files in that case: kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, owner.Name)
+		suggest(`to keep the files in that case: kubectl patch pv %s -p '{"spec":{"persistentVolumeReclaimPolicy":"Retain"}}'`, owner.Name)
 }

@@ -26,7 +26,9 @@ import (
 // Ceph's, it has only the names of the objects.
 type volume struct {
 	diagnose.Volume
-	kind       csiv1.DriverType
+	// kind is the type of its driver, or "" for a driver that is not one of Ceph's.
+	kind csiv1.DriverType
+	// parameters are those of the class, or the attributes of the PersistentVolume.
 	parameters map[string]string
 	// cluster is the namespace of its CephCluster, or "" if none was found.
 	cluster string
@@ -59,7 +61,7 @@ func (q *inquiry) newVolume(driver string, parameters map[string]string, secretN
 			v.cluster = namespace
 		}
 	}
-	v.External = q.external(v.cluster)
+	v.External = q.isExternal(v.cluster)
 	return v
 }
 
@@ -78,8 +80,8 @@ func (q *inquiry) volumeOfPV(pv *corev1.PersistentVolume) (v volume) {
 	return v
 }
 
-// volumeOfPVC describes the PVC's volume, or else the one that its class would create. The findings of those objects
-// report a failed read.
+// volumeOfPVC describes the PVC's volume, or else the one that its class would create. It ignores failed reads, because the
+// findings about the PersistentVolume and the StorageClass report them.
 func (q *inquiry) volumeOfPVC(pvc *corev1.PersistentVolumeClaim) (v volume) {
 	if pv, _ := q.persistentVolume(pvc.Spec.VolumeName); pv != nil {
 		v = q.volumeOfPV(pv)
@@ -92,7 +94,8 @@ func (q *inquiry) volumeOfPVC(pvc *corev1.PersistentVolumeClaim) (v volume) {
 	return v
 }
 
-// getOnce is get for a cluster-scoped object that several findings need. The object is nil unless it was found.
+// getOnce is inquiry.get with a cache, for a cluster-scoped object that several findings need. The object is nil unless it
+// was found. Each call returns its own copy of the finding.
 func getOnce[T any, P interface {
 	*T
 	client.Object
@@ -102,10 +105,10 @@ func getOnce[T any, P interface {
 		read   Finding
 	}
 	if name == "" {
-		return nil, about(kind).is(Unknown, "none is named")
+		return nil, newFinding(kind).is(Unknown, "none is named")
 	}
 
-	r := once(q, kind+" "+name, func() result {
+	r := memoized(q, kind+" "+name, func() result {
 		object := P(new(T))
 		f, found := q.get(kind, "", name, object)
 		if !found {
@@ -124,6 +127,7 @@ func (q *inquiry) storageClass(name string) (*storagev1.StorageClass, *Finding) 
 	return getOnce[storagev1.StorageClass](q, "StorageClass", name)
 }
 
+// awaitsDeletion reports whether a volume's PVC is gone, and the driver is yet to delete its data.
 func awaitsDeletion(pv *corev1.PersistentVolume) bool {
 	released := pv.Status.Phase == corev1.VolumeReleased || pv.Status.Phase == corev1.VolumeFailed
 	return released && pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain
@@ -148,18 +152,18 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 
 	switch released := pv.Status.Phase == corev1.VolumeReleased; {
 	case awaitsDeletion(pv):
-		f.quotes(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v,
+		f.setFromMessage(Problem, "released, and its data is yet to be deleted", plugin.LastWarning(q.events(f, pv)), v,
 			"wait a minute; if it stays, restart its provisioner")
-		f.doInstead(v.forUser(keepData) + f.remedy())
+		f.replaceRemedy(v.expandRemedy(keepData) + f.remedy())
 	case released && pv.Labels[names.RetentionLabel] != "":
 		return f.is(Warning, "its PVC %s/%s was deleted, and the volume is kept for %s", owner.Namespace, owner.Name, pv.Labels[names.RetentionLabel]).
-			do("to bring the PVC back: kubectl castellan -n %s volume undelete %s", owner.Namespace, owner.Name)
+			suggest("to bring the PVC back: kubectl castellan -n %s volume undelete %s", owner.Namespace, owner.Name)
 	case released:
 		return f.is(Warning, "its PVC %s/%s was deleted, and no other can be bound to it yet", owner.Namespace, owner.Name).
-			do(`to let a new PVC of that name have its data: kubectl patch pv %s -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, name)
+			suggest(`to let a new PVC of that name have its data: kubectl patch pv %s -p '{"spec":{"claimRef":{"uid":null,"resourceVersion":null}}}'`, name)
 	case pv.DeletionTimestamp != nil:
 		f.is(Problem, "deleted, so it cannot be attached again, and goes with its PVC").
-			do(v.forUser("to keep it, replace the object with an unchanged copy as in " + diagnose.ChangeVolume))
+			suggest(v.expandRemedy("to keep it, replace the object with an unchanged copy as in " + diagnose.ChangeVolume))
 	default:
 		f.is(OK, "%s", pv.Status.Phase)
 	}
@@ -172,16 +176,17 @@ func (q *inquiry) pv(name string, use volume) *Finding {
 		f.needs(q.attachments(v, pv)...)
 	}
 	if v.parameters["clusterID"] == "" {
-		return f.is(Problem, "has no attribute clusterID").do(v.forUser("set it to the namespace of the CephCluster {where}"))
+		return f.is(Problem, "has no attribute clusterID").suggest(v.expandRemedy("set it to the namespace of the CephCluster {where}"))
 	}
 	return f.needs(q.driver(v), q.profile(v)).needs(q.logins(v, volumeLogins(v, pv))...).needs(q.storage(v)...).needs(q.subvolume(v, pv)...)
 }
 
+// class explains a StorageClass: its parameters, its driver, its Secrets and the storage that it names.
 func (q *inquiry) class(name string) *Finding {
-	return once(q, "class "+name, func() *Finding {
+	return memoized(q, "class "+name, func() *Finding {
 		sc, f := q.storageClass(name)
 		if f.absent {
-			f.doInstead("create the StorageClass, or recreate the claim with one that exists: kubectl get storageclasses")
+			f.replaceRemedy("create the StorageClass, or recreate the claim with one that exists: kubectl get storageclasses")
 		}
 		if sc == nil {
 			return f
@@ -191,9 +196,9 @@ func (q *inquiry) class(name string) *Finding {
 		v := q.volumeOfClass(sc)
 		switch prefix, buckets := strings.CutSuffix(sc.Provisioner, names.BucketProvisioner); {
 		case buckets && sc.Parameters["objectStoreName"] == "":
-			return f.is(Problem, "has no parameter objectStoreName").do("recreate it with that parameter")
+			return f.is(Problem, "has no parameter objectStoreName").suggest("recreate it with that parameter")
 		case buckets:
-			namespace := cmp.Or(sc.Parameters["objectStoreNamespace"], strings.TrimSuffix(prefix, "."), q.home(q.target.Namespace))
+			namespace := cmp.Or(sc.Parameters["objectStoreNamespace"], strings.TrimSuffix(prefix, "."), q.clusterNamespaceFor(q.target.Namespace))
 			return f.needs(q.resource("CephObjectStore", namespace, sc.Parameters["objectStoreName"]))
 		case v.Driver == "":
 			return f.is(Unknown, "its provisioner %s is not one of Ceph's", sc.Provisioner)
@@ -201,7 +206,7 @@ func (q *inquiry) class(name string) *Finding {
 
 		f.needs(q.driver(v))
 		for _, bad := range diagnose.Parameters(v.kind, sc.Parameters) {
-			f.needs(v.parameter(bad.Name).is(Problem, "%s", bad.Problem).do(v.forUser(builtRemedy(bad.Remedy))))
+			f.needs(v.newParameterFinding(bad.Name).is(Problem, "%s", bad.Problem).suggest(v.expandRemedy(trustedRemedy(bad.Remedy))))
 		}
 		if v.kind == "" || sc.Parameters["clusterID"] == "" {
 			return f // the other checks need both
@@ -210,22 +215,22 @@ func (q *inquiry) class(name string) *Finding {
 	})
 }
 
-// parameter starts the finding about a parameter of the volume's class.
-func (v volume) parameter(name string) *Finding {
-	return about("parameter " + name + " of StorageClass " + v.Class)
+// newParameterFinding starts the finding about a parameter of the volume's class.
+func (v volume) newParameterFinding(name string) *Finding {
+	return newFinding("parameter " + name + " of StorageClass " + v.Class)
 }
 
-// namedBy fits the remedy for something that does not exist to the parameter that names it. The name in an existing
-// volume was right once, so what it names has been deleted since.
-func (f *Finding) namedBy(v volume, parameter string, create advice.Text) *Finding {
+// suggestIfAbsent replaces the remedy of f if its subject, such as a pool, does not exist although a parameter of v names it. create
+// says how to create the subject. If the volume exists, the name was right once, so the subject was probably deleted.
+func (f *Finding) suggestIfAbsent(v volume, parameter string, create advice.Text) *Finding {
 	switch {
 	case !f.absent:
 		return f
 	case v.PV != "":
-		f.doInstead(v.forUser("if it was deleted, %s again, and restore a backup if its data went with it; "+
+		f.replaceRemedy(v.expandRemedy("if it was deleted, %s again, and restore a backup if its data went with it; "+
 			"for a volume that was written by hand, correct %s as in "+diagnose.ChangeVolume, create, parameter))
 	default:
-		f.doInstead(v.forUser("%s, or correct %s {where}", create, parameter))
+		f.replaceRemedy(v.expandRemedy("%s, or correct %s {where}", create, parameter))
 	}
 	return f
 }
@@ -233,21 +238,21 @@ func (f *Finding) namedBy(v volume, parameter string, create advice.Text) *Findi
 // storage explains the filesystem, the NFS server and the pools of a volume.
 func (q *inquiry) storage(v volume) (findings []*Finding) {
 	if v.cluster == "" {
-		return []*Finding{about("Ceph").is(Unknown, "found no CephCluster for clusterID %s", v.parameters["clusterID"])}
+		return []*Finding{newFinding("Ceph").is(Unknown, "found no CephCluster for clusterID %s", v.parameters["clusterID"])}
 	}
 
 	if name := v.parameters["fsName"]; name != "" {
-		findings = append(findings, q.filesystem(v.cluster, name).namedBy(v, "fsName", v.toCreate("apply the CephFilesystem")), q.mgr(v.cluster))
+		findings = append(findings, q.filesystem(v.cluster, name).suggestIfAbsent(v, "fsName", v.toCreate("apply the CephFilesystem")), q.mgrProblem(v.cluster))
 		for _, other := range q.offlineFilesystems(v.cluster, name) {
-			findings = append(findings, other.tolerated()) // mounted volumes keep working
+			findings = append(findings, other.problemAsWarning()) // mounted volumes keep working
 		}
 	}
 	if name := v.parameters["nfsCluster"]; name != "" {
 		server := q.resource("CephNFS", v.cluster, name)
 		if server.absent && v.External {
-			server = about("NFS cluster "+name).is(Unknown, "has no CephNFS, and the provider's NFS servers were not checked")
+			server = newFinding("NFS cluster "+name).is(Unknown, "has no CephNFS, and the provider's NFS servers were not checked")
 		}
-		findings = append(findings, server.namedBy(v, "nfsCluster", "apply the CephNFS"), q.nfsService(v))
+		findings = append(findings, server.suggestIfAbsent(v, "nfsCluster", "apply the CephNFS"), q.nfsService(v))
 	}
 
 	for _, parameter := range []string{"pool", "dataPool"} {
@@ -260,16 +265,16 @@ func (q *inquiry) storage(v volume) (findings []*Finding) {
 			findings = append(findings, q.volumePool(v, "topologyConstrainedPools", name))
 		}
 	}
-	return append(findings, q.deletionsUnder(v)...)
+	return append(findings, q.deletionsOfStorage(v)...)
 }
 
 // filesystem explains a filesystem. That of an external cluster has no CephFilesystem.
 func (q *inquiry) filesystem(namespace, name string) *Finding {
-	if !q.external(namespace) {
+	if !q.isExternal(namespace) {
 		return q.resource("CephFilesystem", namespace, name)
 	}
 
-	f := about("filesystem " + name)
+	f := newFinding("filesystem " + name)
 	inCeph := q.ceph(namespace)
 	if inCeph.failure != nil {
 		return f.is(Unknown, "not checked").needs(inCeph.failure)
@@ -302,7 +307,7 @@ func (q *inquiry) nfsService(v volume) *Finding {
 	// The node plugin resolves a short name in its own namespace.
 	f, _ := q.get("Service", cmp.Or(namespace, v.DriverNamespace), name, &corev1.Service{})
 	if f.absent {
-		f.doInstead(v.forUser("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.cluster))
+		f.replaceRemedy(v.expandRemedy("set server to rook-ceph-nfs-%s-a.%s.svc {where}", v.parameters["nfsCluster"], v.cluster))
 	}
 	return f
 }
@@ -311,30 +316,30 @@ func (q *inquiry) nfsService(v volume) *Finding {
 func (q *inquiry) volumePool(v volume, parameter, name string) *Finding {
 	inCeph := q.ceph(v.cluster)
 	i := slices.IndexFunc(inCeph.osdMap.Pools, func(p osd.Pool) bool { return p.Name == name })
-	const erasureCoded = 3
+	const erasureCoded = 3 // Ceph's number for this type of pool
 	isErasureCoded := i >= 0 && inCeph.osdMap.Pools[i].Type == erasureCoded
 	dataPools := inCeph.filesystemPools(v.parameters["fsName"], "data")
 
-	switch wrong := v.parameter(parameter); {
+	switch wrong := v.newParameterFinding(parameter); {
 	case v.PV != "":
 		// The other cases are about the parameters of a class, and this volume exists already.
 	case !v.isBlockDriver() && v.parameters["fsName"] != "" && len(dataPools) > 0 && !slices.Contains(dataPools, name):
 		return wrong.is(Problem, "names %s, which is not a data pool of filesystem %s", name, v.parameters["fsName"]).
-			do(v.forUser("set it to %s {where}", advice.List(dataPools, " or ")))
+			suggest(v.expandRemedy("set it to %s {where}", advice.List(dataPools, " or ")))
 	case v.isBlockDriver() && isErasureCoded && parameter != "dataPool":
 		return wrong.is(Problem, "names the erasure-coded pool %s, which cannot hold the metadata of images", name).
-			do(v.forUser("name a replicated pool there, and %s in dataPool, {where}", name))
+			suggest(v.expandRemedy("name a replicated pool there, and %s in dataPool, {where}", name))
 	case isErasureCoded && !strings.Contains(inCeph.osdMap.Pools[i].FlagsNames, "ec_overwrites"):
-		wrong.ofProvider = v.External
+		wrong.providerOwned = v.External
 		return wrong.is(Problem, "names the erasure-coded pool %s, which does not allow overwrites", name).
-			do("allow them: kubectl castellan -n %s ceph osd pool set %s allow_ec_overwrites true", v.cluster, name)
+			suggest("allow them: kubectl castellan -n %s ceph osd pool set %s allow_ec_overwrites true", v.cluster, name)
 	}
 
 	create := advice.Format("apply a CephBlockPool of that name in namespace %s", v.cluster)
 	if !v.isBlockDriver() {
 		create = "list the pool in spec.dataPools of the CephFilesystem"
 	}
-	return q.pool(v.cluster, name).namedBy(v, parameter, v.toCreate(create))
+	return q.pool(v.cluster, name).suggestIfAbsent(v, parameter, v.toCreate(create))
 }
 
 // profile explains the configuration that a driver has for a clusterID. It returns nil if the driver is unknown.
@@ -348,25 +353,26 @@ func (q *inquiry) profile(v volume) *Finding {
 		return f
 	}
 
+	// Without a ClientProfile, the driver still knows the clusterID if its ConfigMap has an entry for it.
 	var cm corev1.ConfigMap
 	config, found := q.get("ConfigMap", v.DriverNamespace, clusterconfig.ConfigMapName, &cm)
 	if found && strings.Contains(cm.Data[clusterconfig.ConfigKey], `"`+id+`"`) {
 		return config.is(OK, "has clusterID %s", id)
 	}
-	f.namedBy(v, "clusterID", "apply the CephCluster, CephBlockPoolRadosNamespace or CephFilesystemSubVolumeGroup that has this clusterID")
-	f.doInstead("%s; to list the clusterIDs: kubectl -n %s get clientprofiles", f.remedy(), v.DriverNamespace)
+	f.suggestIfAbsent(v, "clusterID", "apply the CephCluster, CephBlockPoolRadosNamespace or CephFilesystemSubVolumeGroup that has this clusterID")
+	f.replaceRemedy("%s; to list the clusterIDs: kubectl -n %s get clientprofiles", f.remedy(), v.DriverNamespace)
 	return f.needs(q.setupOfCSI(v.cluster))
 }
 
-// driverList holds the Drivers of all namespaces. unread holds a failed read.
+// driverList holds the Drivers of all namespaces. readFailure collects the failed reads.
 type driverList struct {
 	csiv1.DriverList
-	unread Finding
+	readFailure Finding
 }
 
 func (q *inquiry) drivers() driverList {
-	return once(q, "drivers", func() (all driverList) {
-		q.list(&all.unread, &all.DriverList)
+	return memoized(q, "drivers", func() (all driverList) {
+		q.list(&all.readFailure, &all.DriverList)
 		return all
 	})
 }
@@ -382,7 +388,7 @@ func (q *inquiry) driverNamed(name string) *csiv1.Driver {
 
 // driver explains the pods of a driver that a volume needs.
 func (q *inquiry) driver(v volume) *Finding {
-	f := about("CSI driver " + v.Driver).needs(q.drivers().unread.DependsOn...)
+	f := newFinding("CSI driver " + v.Driver).needs(q.drivers().readFailure.DependsOn...)
 	if len(f.DependsOn) > 0 {
 		return f.is(Unknown, "not checked")
 	}
@@ -401,14 +407,14 @@ func (q *inquiry) driver(v volume) *Finding {
 		if v.PV == "" {
 			remedy += ", or correct the provisioner {where}"
 		}
-		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).do(v.forUser(remedy))
+		return f.is(Problem, "is not installed; installed are: %s", cmp.Or(kit.Few(names), "none")).suggest(v.expandRemedy(remedy))
 	}
 
 	controller := q.deployment(driver.Namespace, driver.Name+"-ctrlplugin")
 	if controller.absent {
 		return f.is(Problem, "has no controller plugin").needs(q.resource("Driver", driver.Namespace, driver.Name))
 	}
-	return q.withNodePlugins(f.needs(controller.unlessOK()), driver, v.Node)
+	return q.withNodePlugins(f.needs(controller.nilIfOK()), driver, v.Node)
 }
 
 // withNodePlugins adds the node plugin that a volume needs on node. If node is "", any node plugin will do.
@@ -425,7 +431,7 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 	if len(pods.Items) == 0 {
 		f.absent = true
 		return f.is(Problem, "has no node plugin on %s", cmp.Or(node, "any node")).
-			do("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
+			suggest("let its tolerations and affinity include %s: set them in operatorConfig.driverSpecDefaults.nodePlugin of the chart ceph-csi-drivers, "+
 				"or without that chart in spec.nodePlugin of Driver %s/%s", advice.NameOr(node, "the applications' nodes"), driver.Namespace, driver.Name)
 	}
 
@@ -435,18 +441,18 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 		return f.is(OK, "its node plugin is ready on %s", cmp.Or(node, fmt.Sprintf("%d nodes", len(pods.Items))))
 	}
 
-	plugins := about("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items))
-	plugins.needs(follow(failing, func(p *corev1.Pod) *Finding {
+	plugins := newFinding("node plugins").is(Problem, "%d of %d are not ready", len(failing), len(pods.Items))
+	plugins.needs(explainFew(failing, func(p *corev1.Pod) *Finding {
 		if !plugin.PodReady(p) {
 			return q.pod(p)
 		}
-		return about(podTitle(p)).is(Problem, "runs, but has not registered the driver with the kubelet").
-			do(builtRemedy(diagnose.Volume{Driver: driver.Name}.Expand(diagnose.RegisterRemedy)))
+		return newFinding(podTitle(p)).is(Problem, "runs, but has not registered the driver with the kubelet").
+			suggest(trustedRemedy(diagnose.Volume{Driver: driver.Name}.Expand(diagnose.RegisterRemedy)))
 	})...)
 
 	// The volume can still be mounted on the other nodes.
 	if len(failing) < len(pods.Items) {
-		plugins = plugins.tolerated()
+		plugins = plugins.problemAsWarning()
 	}
 	return f.needs(plugins)
 }
@@ -454,13 +460,13 @@ func (q *inquiry) withNodePlugins(f *Finding, driver *csiv1.Driver, node string)
 // registered reports whether a node's kubelet knows a driver. If that cannot be read, it says so in f and returns true.
 func (q *inquiry) registered(f *Finding, driver, node string) bool {
 	type index struct {
-		drivers map[[2]string]bool
-		unread  Finding
+		drivers     map[[2]string]bool
+		readFailure Finding
 	}
-	all := once(q, "csinodes", func() index {
+	all := memoized(q, "csinodes", func() index {
 		found := index{drivers: map[[2]string]bool{}}
 		var list storagev1.CSINodeList
-		q.list(&found.unread, &list)
+		q.list(&found.readFailure, &list)
 		for _, n := range list.Items {
 			for _, d := range n.Spec.Drivers {
 				found.drivers[[2]string{n.Name, d.Name}] = true
@@ -469,9 +475,9 @@ func (q *inquiry) registered(f *Finding, driver, node string) bool {
 		return found
 	})
 
-	if unread := all.unread.DependsOn; len(unread) > 0 {
-		if !slices.Contains(f.DependsOn, unread[0]) {
-			f.needs(unread...)
+	if readFailure := all.readFailure.DependsOn; len(readFailure) > 0 {
+		if !slices.Contains(f.DependsOn, readFailure[0]) {
+			f.needs(readFailure...)
 		}
 		return true
 	}

@@ -1,6 +1,10 @@
 // Package why implements "kubectl castellan why", and the same diagnosis for "health" and "status". It follows an
 // object's dependencies through Kubernetes and Ceph to the deepest problems. It only reads, and goes on without what
 // the caller may not read.
+//
+// To "explain" a subject, such as a PVC, a pool or a daemon, means to return a Finding: the subject's state, with the
+// findings of its dependencies below it. Most methods of inquiry explain one kind of subject, and are named after it.
+// That tree is called the chain. Its deepest problems are the root causes, which answer.go merges and orders.
 package why
 
 import (
@@ -25,9 +29,10 @@ import (
 )
 
 const (
-	// Up to maxFollowed daemons or pods are followed from one subject. Of more, which usually share
-	// their cause, only a few examples are.
-	maxFollowed, examples = 8, 3
+	// maxFollowed is the length up to which every item of a list, such as the OSDs that are down, is explained.
+	maxFollowed = 8
+	// maxExamples is how many items of a longer list are explained. So many failures usually share their cause.
+	maxExamples = 3
 	// maxListed limits a list of OSDs' Deployments or pods, each of which has about 10 KB.
 	maxListed = 500
 )
@@ -37,27 +42,29 @@ type inquiry struct {
 	ctx context.Context
 	*plugin.Plugin
 	target plugin.Target
-	memo   map[string]any
-	close  []func()
+	// cache holds the results of memoized, so that subjects which share a dependency read it only once.
+	cache map[string]any
+	// closers end the connections to the operator.
+	closers []func()
 }
 
 func newInquiry(ctx context.Context, p *plugin.Plugin, target plugin.Target) *inquiry {
-	return &inquiry{ctx: ctx, Plugin: p, target: target, memo: map[string]any{}}
+	return &inquiry{ctx: ctx, Plugin: p, target: target, cache: map[string]any{}}
 }
 
 // end closes the connections to the operator.
 func (q *inquiry) end() {
-	for _, done := range q.close {
+	for _, done := range q.closers {
 		done()
 	}
 }
 
-// once returns compute's result from the first call with this key.
-func once[T any](q *inquiry, key string, compute func() T) T {
-	if _, ok := q.memo[key]; !ok {
-		q.memo[key] = compute()
+// memoized calls compute only the first time that an inquiry uses this key, and returns that result ever after.
+func memoized[T any](q *inquiry, key string, compute func() T) T {
+	if _, ok := q.cache[key]; !ok {
+		q.cache[key] = compute()
 	}
-	return q.memo[key].(T)
+	return q.cache[key].(T)
 }
 
 func daemonTypes() []string { return []string{"mon", "mgr", "osd", "mds"} }
@@ -65,6 +72,7 @@ func daemonTypes() []string { return []string{"mon", "mgr", "osd", "mds"} }
 // kindOf resolves a kind, its plural or its short name.
 func kindOf(p *plugin.Plugin, word string) (schema.GroupVersionKind, bool) {
 	word, _, _ = strings.Cut(strings.ToLower(word), ".")
+	// Expand the short names.
 	word = cmp.Or(map[string]string{
 		"pvc": "persistentvolumeclaim", "pv": "persistentvolume", "sc": "storageclass", "obc": "objectbucketclaim",
 		"vs": "volumesnapshot", "po": "pod", "no": "node", "deploy": "deployment", "sts": "statefulset",
@@ -177,65 +185,72 @@ func (q *inquiry) start(subject string) (*Finding, error) {
 		return q.withDaemon(q.pod(&pod), &pod), nil
 	}
 
-	// A resource that is OK is only as the operator last reported it, so a problem of the operator is worth a warning.
+	// The state of a resource is only what the operator last reported. If the operator has a problem, an OK may be out of
+	// date, so that problem is added as a warning.
 	f := q.resource(gvk.Kind, namespace, name)
 	if f.State == OK {
-		f.needs(q.operator(q.home(namespace)).tolerated().unlessOK())
+		f.needs(q.operator(q.clusterNamespaceFor(namespace)).problemAsWarning().nilIfOK())
 	}
 
-	// Reading quotas takes seconds, and would hang where Ceph has a problem, so only a resource that is asked about has them checked.
-	if f.State == OK && len(f.roots(false)) == 0 && f.complete() {
+	// Reading quotas takes seconds, and would hang while Ceph has a problem. So they are checked only for the resource that
+	// the user has asked about, and only if nothing else is wrong with it.
+	if f.State == OK && len(f.rootProblems()) == 0 && f.fullyChecked() {
 		f.needs(q.quotasOf(gvk.Kind, namespace, name)...)
 	}
 	return f, nil
 }
 
-// get reads an object and starts its finding, which is final unless the object was found.
+// get reads an object, and returns a new finding about it. If the object was found, the finding is OK and the caller
+// completes it. Otherwise it already says that the object is absent or unreadable.
 func (q *inquiry) get(kind, namespace, name string, into client.Object) (f *Finding, found bool) {
-	f = about(kind + " " + strings.TrimPrefix(namespace+"/"+name, "/"))
+	f = newFinding(kind + " " + strings.TrimPrefix(namespace+"/"+name, "/"))
 	err := q.Client.Get(q.ctx, client.ObjectKey{Namespace: namespace, Name: name}, into)
 
 	// A kind whose CRD is not installed has no objects. Any other failure says nothing about the object, and leaves it
 	// unknown.
 	f.absent = apierrors.IsNotFound(err) || meta.IsNoMatchError(err)
 	if f.absent {
-		f.is(Problem, "does not exist").do("create the %s, or correct its name in the object above that refers to it", kind)
+		f.is(Problem, "does not exist").suggest("create the %s, or correct its name in the object above that refers to it", kind)
 	} else if err != nil {
 		f.is(Unknown, "%v", err)
 	}
 	return f, err == nil
 }
 
-// unlessCircular runs explain, unless the subject of f is being explained already. A daemon can have a volume of its
-// own cluster, and a PVC can be its own source.
+// unlessCircular runs explain, which completes f, unless the subject of f is being explained already further up the chain.
+// That happens if a daemon has a volume of its own cluster, or if a PVC is its own data source.
 func (q *inquiry) unlessCircular(f *Finding, explain func()) *Finding {
 	key := "explaining " + f.Subject
-	if q.memo[key] == true {
+	if q.cache[key] == true {
 		return f.is(Unknown, "depends on itself")
 	}
 
-	q.memo[key] = true
-	defer delete(q.memo, key)
+	q.cache[key] = true
+	defer delete(q.cache, key)
 	explain()
 	return f
 }
 
-// list fills a list, or marks f as incomplete and returns false.
+// list fills a list. If the read fails, it adds that failure to the dependencies of f, and returns false.
+//
+// A cached list has no single finding to report to. It passes an empty Finding, usually named readFailure, and each user of
+// the list copies the DependsOn of that Finding.
 func (q *inquiry) list(f *Finding, into client.ObjectList, opts ...client.ListOption) bool {
 	err := q.Client.List(q.ctx, into, opts...)
 	if err != nil && !meta.IsNoMatchError(err) {
-		f.needs(about("Kubernetes").is(Unknown, "%v", err))
+		f.needs(newFinding("Kubernetes").is(Unknown, "%v", err))
 		return false
 	}
 	kube.FilterPods(into, opts...)
 	return true
 }
 
-// follow explains the first few items, and counts the others.
-func follow[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
+// explainFew explains each item of a short list. Of more than maxFollowed items it explains only the first few, and adds a
+// finding that counts the others.
+func explainFew[T any](items []T, explain func(T) *Finding) (findings []*Finding) {
 	followed := items
 	if len(items) > maxFollowed {
-		followed = items[:examples]
+		followed = items[:maxExamples]
 	}
 
 	for _, item := range followed {
@@ -277,7 +292,8 @@ func Complete(ctx context.Context, p *plugin.Plugin, target plugin.Target, prefi
 
 		list := &metav1.PartialObjectMetadataList{}
 		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
-		all = nil
+
+		all = nil // the names replace the kinds
 		if ok && p.Client.List(ctx, list, client.InNamespace(namespace), selector) == nil {
 			for _, item := range list.Items {
 				all = append(all, prefix[:at+1]+strings.TrimPrefix(item.Name, trim))

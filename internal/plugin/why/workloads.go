@@ -31,6 +31,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// The values of scheduling in inquiry.node.
+const (
+	reportCordon = true
+	ignoreCordon = false
+)
+
 // node explains a node. A cordon matters only to a pod that has yet to be scheduled.
 func (q *inquiry) node(name string, scheduling bool) *Finding {
 	// The operator's report comes first, because it also says whether the node's volumes have been fenced.
@@ -41,21 +47,21 @@ func (q *inquiry) node(name string, scheduling bool) *Finding {
 	var n corev1.Node
 	f, found := q.get("Node", "", name, &n)
 	if f.absent {
-		f.doInstead("add it again; if it is gone for good: kubectl castellan node remove %s", name)
+		f.replaceRemedy("add it again; if it is gone for good: kubectl castellan node remove %s", name)
 	}
 	if !found {
 		return f
 	}
 
 	if !kube.NodeReady(&n) {
-		return f.is(Problem, "not ready").do("start the machine; if it runs, restart its kubelet, and check that it reaches the API server")
+		return f.is(Problem, "not ready").suggest("start the machine; if it runs, restart its kubelet, and check that it reaches the API server")
 	}
 	if pressure := plugin.NodePressure(&n); pressure != "" {
-		return f.is(Problem, "has %s", pressure).do(pressureRemedy(pressure))
+		return f.is(Problem, "has %s", pressure).suggest(pressureRemedy(pressure))
 	}
 	if scheduling && n.Spec.Unschedulable {
 		f.cordoned = true
-		return f.is(Problem, "cordoned").do("when its maintenance is over: kubectl uncordon %s", name)
+		return f.is(Problem, "cordoned").suggest("when its maintenance is over: kubectl uncordon %s", name)
 	}
 
 	return f.is(OK, "ready")
@@ -73,7 +79,7 @@ func pressureRemedy(conditions string) advice.Text {
 
 // nodeAndPods explains a node's Ceph pods or, if it is cordoned, what keeps them from being evicted.
 func (q *inquiry) nodeAndPods(name string) *Finding {
-	f := q.node(name, true)
+	f := q.node(name, reportCordon)
 
 	// A node that is down or under pressure is itself the cause, so its pods are not followed.
 	var pods corev1.PodList
@@ -89,7 +95,7 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 
 	// The node is cordoned, so the question is what holds up its drain.
 	for _, pod := range pods.Items {
-		budgets := once(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
+		budgets := memoized(q, "budgets "+pod.Namespace, func() (list policyv1.PodDisruptionBudgetList) {
 			q.list(f, &list, client.InNamespace(pod.Namespace))
 			return list
 		})
@@ -102,8 +108,8 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 				if pdb.Name == budget.OSDPDB {
 					use = q.budgetUse(pod.Namespace)
 				}
-				f.needs(about("PodDisruptionBudget "+pdb.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
-					do("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
+				f.needs(newFinding("PodDisruptionBudget "+pdb.Name).is(Problem, "blocks the eviction of pod %s%s", pod.Name, use).
+					suggest("wait until Ceph has recovered from the previous disruption").needs(q.cluster(pod.Namespace)))
 			}
 		}
 	}
@@ -113,18 +119,19 @@ func (q *inquiry) nodeAndPods(name string) *Finding {
 // driversOfNode explains the node plugins on a node that have something to report. A node need not have any.
 func (q *inquiry) driversOfNode(node string) []*Finding {
 	all := q.drivers()
-	found := slices.Clone(all.unread.DependsOn)
+	found := slices.Clone(all.readFailure.DependsOn)
 	for i := range all.Items {
-		if f := q.withNodePlugins(about("CSI driver "+all.Items[i].Name), &all.Items[i], node); !f.absent {
-			found = append(found, f.unlessOK())
+		if f := q.withNodePlugins(newFinding("CSI driver "+all.Items[i].Name), &all.Items[i], node); !f.absent {
+			found = append(found, f.nilIfOK())
 		}
 	}
 	return found
 }
 
-// unreadyPods explains the pods that are not ready. A flapping OSD's own pod would only hide the cause.
+// unreadyPods explains the pods that are not ready. For a flapping OSD it reports the flapping instead, because the pod's
+// restarts only result from that.
 func (q *inquiry) unreadyPods(pods []corev1.Pod) []*Finding {
-	return follow(unready(pods), func(pod *corev1.Pod) *Finding {
+	return explainFew(unready(pods), func(pod *corev1.Pod) *Finding {
 		if flap := q.flapping(pod); flap != nil && flap.State == Problem {
 			return flap
 		}
@@ -141,7 +148,7 @@ func (q *inquiry) podsAwaiting(f *Finding, name string) []*Finding {
 		return nil
 	}
 
-	return follow(slices.DeleteFunc(unready(pods.Items), func(pod *corev1.Pod) bool {
+	return explainFew(slices.DeleteFunc(unready(pods.Items), func(pod *corev1.Pod) bool {
 		host := pod.Spec.NodeSelector[corev1.LabelHostname]
 		return host == "" || host != node.Labels[corev1.LabelHostname]
 	}), q.pod)
@@ -149,7 +156,7 @@ func (q *inquiry) podsAwaiting(f *Finding, name string) []*Finding {
 
 // disksOfNode warns of the disks of a node that spec.storage selects and that serve no OSD.
 func (q *inquiry) disksOfNode(node string) (found []*Finding) {
-	namespace := q.home(q.target.Namespace)
+	namespace := q.clusterNamespaceFor(q.target.Namespace)
 	if q.cephCluster(namespace) == nil {
 		return nil
 	}
@@ -159,7 +166,7 @@ func (q *inquiry) disksOfNode(node string) (found []*Finding) {
 			continue
 		}
 		for _, disk := range q.skippedDisks(namespace, n) {
-			found = append(found, disk.tolerated())
+			found = append(found, disk.problemAsWarning())
 		}
 	}
 	return found
@@ -167,13 +174,13 @@ func (q *inquiry) disksOfNode(node string) (found []*Finding) {
 
 // runningDaemons explains the daemons whose pods are ready, and of which there is something to report.
 func (q *inquiry) runningDaemons(pods []corev1.Pod) []*Finding {
-	troubled := about("")
+	troubled := newFinding("")
 	for i := range pods {
 		if plugin.PodReady(&pods[i]) {
 			troubled.needs(q.troubledDaemon(&pods[i]))
 		}
 	}
-	return follow(troubled.inherited().problemsFirst().DependsOn, func(f *Finding) *Finding { return f })
+	return explainFew(troubled.withInheritedStates().problemsFirst().DependsOn, func(f *Finding) *Finding { return f })
 }
 
 // budgetUse returns who holds a cluster's disruption budget and who waits for it, after a colon, or "".
@@ -188,7 +195,7 @@ func (q *inquiry) budgetUse(namespace string) string {
 func (q *inquiry) troubledPods(f *Finding, opts ...client.ListOption) []*Finding {
 	var pods corev1.PodList
 	q.list(f, &pods, opts...)
-	return follow(unready(pods.Items), q.pod)
+	return explainFew(unready(pods.Items), q.pod)
 }
 
 func unready(pods []corev1.Pod) (found []*corev1.Pod) {
@@ -200,8 +207,9 @@ func unready(pods []corev1.Pod) (found []*corev1.Pod) {
 	return found
 }
 
+// pod explains a pod, its node and its PVCs.
 func (q *inquiry) pod(p *corev1.Pod) *Finding {
-	f := about("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
+	f := newFinding("Pod "+p.Namespace+"/"+p.Name).is(OK, "%s", p.Status.Phase)
 	f.title = podTitle(p)
 	f.effect.hidden = isCephDaemon(p) // its daemon or its Deployment says the same
 	if p.Status.Phase == corev1.PodSucceeded {
@@ -216,7 +224,7 @@ func (q *inquiry) pod(p *corev1.Pod) *Finding {
 		}
 		for _, name := range pvcsOf(p) {
 			if !diagnose.Started(p) && !kube.PodEnded(p) {
-				f.needs(q.otherUser(f, p, name))
+				f.needs(q.conflictingPod(f, p, name))
 			}
 			f.needs(q.pvc(p.Namespace, name, p.Spec.NodeName))
 		}
@@ -250,8 +258,8 @@ func (q *inquiry) kernelLacksKeyType(f *Finding, pod *corev1.Pod) *Finding {
 	if err != nil || kernel.Major() >= 7 {
 		return nil
 	}
-	return about("kernel of node "+node.Name).is(Problem, "Linux %s cannot read the drivers' keys, which are of the type aes256k", kernel).
-		do("set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade the node to Linux 7.0")
+	return newFinding("kernel of node "+node.Name).is(Problem, "Linux %s cannot read the drivers' keys, which are of the type aes256k", kernel).
+		suggest("set spec.security.cephx.csi.keyType of the CephCluster to aes, or upgrade the node to Linux 7.0")
 }
 
 // readyPod adds what is wrong with a pod although it is ready.
@@ -263,7 +271,7 @@ func (q *inquiry) readyPod(f *Finding, pod *corev1.Pod) {
 
 	i := slices.IndexFunc(pod.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady })
 	if message := q.currentWarning(f, pod, pod.Status.Conditions[i].LastTransitionTime.Time); message != "" {
-		f.quotes(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), "if the application has errors, replace the pod")
+		f.setFromMessage(Warning, "Running, with a current warning", message, q.volumeOfPod(pod, message), "if the application has errors, replace the pod")
 	}
 }
 
@@ -307,7 +315,8 @@ func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
 	switch {
 	case message == "" && q.Now().Sub(pod.CreationTimestamp.Time) < time.Minute:
 		fallback = "wait a minute while it starts"
-	case diagnose.Started(pod): // its log comes next
+	case diagnose.Started(pod):
+		// There is no fallback, so that podProblem suggests reading its log.
 	case pod.Spec.NodeName == "":
 		fallback = "start the scheduler that the pod names, or remove its schedulingGates"
 	case message == "":
@@ -318,7 +327,7 @@ func (q *inquiry) startingPod(f *Finding, pod *corev1.Pod) {
 	default:
 		fallback = "try another node, by cordoning {node} and deleting the pod"
 	}
-	f.quotes(Problem, "created "+q.ago(pod.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
+	f.setFromMessage(Problem, "created "+q.ago(pod.CreationTimestamp.Time)+" and not ready", cmp.Or(message, "no failure is reported"), v, fallback)
 }
 
 // terminatingPod explains a pod that is being deleted. Its deletion timestamp is the end of its grace period.
@@ -326,12 +335,12 @@ func (q *inquiry) terminatingPod(f *Finding, pod *corev1.Pod) {
 	f.is(Problem, "terminating")
 	switch {
 	case q.Now().Sub(pod.DeletionTimestamp.Time) < usualDelay:
-		f.do("wait for the end of its grace period")
+		f.suggest("wait for the end of its grace period")
 	case len(pod.Finalizers) > 0:
-		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).do("start the program that has set that finalizer")
+		f.is(Problem, "terminating, held by %s", kit.Few(pod.Finalizers)).suggest("start the program that has set that finalizer")
 	default:
 		f.is(Problem, "terminating, but node %s does not stop it or does not unmount its volumes", pod.Spec.NodeName).
-			do("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
+			suggest("let the node reach Ceph, so that it can write what is left; otherwise reboot it; " +
 				"do not delete the pod with --force, because it may still write")
 	}
 }
@@ -346,14 +355,15 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 		q.startingPod(f, pod)
 		q.explainListener(f, pod)
 	case pod.Spec.NodeName == "": // the scheduler's message may be about a volume
-		f.quotes(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "), q.volumeOfPod(pod, ""), builtRemedy(diagnosis.Remedy))
+		f.setFromMessage(Problem, "is unschedulable", strings.TrimPrefix(diagnosis.Problem, "is unschedulable: "),
+			q.volumeOfPod(pod, ""), trustedRemedy(diagnosis.Remedy))
 	default:
-		f.is(Problem, "%s", diagnosis.Problem).advises(pod.Namespace, diagnosis.Remedy)
+		f.is(Problem, "%s", diagnosis.Problem).suggestHint(pod.Namespace, diagnosis.Remedy)
 	}
 
-	// A finding keeps its first remedy, so this one applies only if the cases above had none.
+	// A finding keeps its first remedy, so this one applies only if the cases above had noPod.
 	if diagnose.Started(pod) {
-		f.do("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", pod.Namespace, pod.Name)
+		f.suggest("read its log: kubectl -n %s logs %s --all-containers --ignore-errors", pod.Namespace, pod.Name)
 	}
 
 	if diagnosis.Crashed != "" {
@@ -364,23 +374,24 @@ func (q *inquiry) podProblem(f *Finding, pod *corev1.Pod) {
 			f.title += ", disk with " + disk
 		}
 		if diagnosis.Crashed == "activate" {
-			q.namingSpares(f, pod.Namespace, func(n nodeDisks) bool { return n.node == pod.Spec.NodeName })
+			q.addSpareDisksTip(f, pod.Namespace, func(n nodeDisks) bool { return n.node == pod.Spec.NodeName })
 		}
 	}
 
+	// Add the pod's node. A pod that is not scheduled has one only if its nodeSelector names a host.
 	var nodes corev1.NodeList
 	switch host := pod.Spec.NodeSelector[corev1.LabelHostname]; {
 	case pod.Spec.NodeName != "":
-		f.needs(q.node(pod.Spec.NodeName, false).unlessOK())
+		f.needs(q.node(pod.Spec.NodeName, ignoreCordon).nilIfOK())
 	case host == "" || !q.list(f, &nodes, client.MatchingLabels{corev1.LabelHostname: host}):
 		return
 	case len(nodes.Items) == 0 && pod.Labels[names.ClusterLabel] == "":
-		f.needs(about("Node "+host).is(Problem, "does not exist").do("add it again, or change the nodeSelector in the pod's template"))
+		f.needs(newFinding("Node "+host).is(Problem, "does not exist").suggest("add it again, or change the nodeSelector in the pod's template"))
 	case len(nodes.Items) == 0:
-		f.needs(about("Node "+host).is(Problem, "does not exist").
-			do("add it again; if it is gone for good: kubectl castellan node remove %s", host))
+		f.needs(newFinding("Node "+host).is(Problem, "does not exist").
+			suggest("add it again; if it is gone for good: kubectl castellan node remove %s", host))
 	default:
-		f.needs(cmp.Or(q.node(nodes.Items[0].Name, true).unlessOK(), untoleratedTaint(&nodes.Items[0], pod)))
+		f.needs(cmp.Or(q.node(nodes.Items[0].Name, reportCordon).nilIfOK(), untoleratedTaint(&nodes.Items[0], pod)))
 	}
 }
 
@@ -396,15 +407,15 @@ func untoleratedTaint(node *corev1.Node, pod *corev1.Pod) *Finding {
 		if pod.Labels[names.ClusterLabel] != "" {
 			where = "spec.placement.all of the CephCluster"
 		}
-		return about("Node "+node.Name).is(Problem, "has the taint %s, which the pod does not tolerate", taint.ToString()).
-			do("tolerate it in %s, or remove it: kubectl taint node %s %s:%s-", where, node.Name, taint.Key, taint.Effect)
+		return newFinding("Node "+node.Name).is(Problem, "has the taint %s, which the pod does not tolerate", taint.ToString()).
+			suggest("tolerate it in %s, or remove it: kubectl taint node %s %s:%s-", where, node.Name, taint.Key, taint.Effect)
 	}
 	return nil
 }
 
 // deployment explains whether a Deployment has all its pods, and whether they have its latest template.
 func (q *inquiry) deployment(namespace, name string) *Finding {
-	return once(q, "deployment "+namespace+"/"+name, func() *Finding {
+	return memoized(q, "deployment "+namespace+"/"+name, func() *Finding {
 		var d appsv1.Deployment
 		f, found := q.get("Deployment", namespace, name, &d)
 		want := ptr.Deref(d.Spec.Replicas, 1)
@@ -418,11 +429,11 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 		case !found:
 			return f
 		case want == 0:
-			return q.stopped(f, &d)
+			return q.scaledToZero(f, &d)
 		case d.Status.ObservedGeneration < d.Generation && ready >= want && outdated <= 0:
 			// These counts are those of an earlier spec.
 			return f.is(Warning, "%d of %d pods ready, but Kubernetes has not acted on its latest spec", ready, want).
-				do("wait a few seconds; if this lasts, start Kubernetes' controller manager")
+				suggest("wait a few seconds; if this lasts, start Kubernetes' controller manager")
 		case ready >= want && outdated <= 0:
 			return f.is(OK, "%d of %d pods ready", ready, want)
 		}
@@ -432,19 +443,21 @@ func (q *inquiry) deployment(namespace, name string) *Finding {
 			f.is(Problem, "its rollout has not finished, and %d pods have the old template", outdated)
 		}
 		if denied := diagnose.Deployment(&d, nil); denied != "" {
-			f.reports(Problem, namespace, denied)
+			f.setFromOperator(Problem, namespace, denied)
 		} else if d.Spec.Paused {
-			f.do("its rollout is paused: kubectl -n %s rollout resume deployment %s", namespace, name)
+			f.suggest("its rollout is paused: kubectl -n %s rollout resume deployment %s", namespace, name)
 		} else {
+			// Explain the newest of the troubled pods, as many as are missing.
 			list := q.podsOf(f, d.Namespace, d.Spec.Selector)
 			list = slices.DeleteFunc(list, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) && p.DeletionTimestamp == nil })
 			slices.SortFunc(list, func(a, b *corev1.Pod) int { return b.CreationTimestamp.Compare(a.CreationTimestamp.Time) })
 			list = list[:min(len(list), max(int(want-ready), 1))] // a pod that is terminating may have been replaced
-			f.do("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(follow(list, q.pod)...)
+			f.suggest("wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager").needs(explainFew(list, q.pod)...)
 		}
 
+		// A Deployment with a ready pod still serves.
 		if ready > 0 {
-			return f.tolerated()
+			return f.problemAsWarning()
 		}
 		return f
 	})
@@ -468,7 +481,7 @@ func (q *inquiry) deploymentAndVolumes(d *appsv1.Deployment) *Finding {
 	}
 	f.DependsOn = slices.Clone(f.DependsOn)
 	pods := q.podsOf(&f, d.Namespace, d.Spec.Selector)
-	return f.needs(follow(slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodReady(p) || len(pvcsOf(p)) == 0 }), q.pod)...)
+	return f.needs(explainFew(slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodReady(p) || len(pvcsOf(p)) == 0 }), q.pod)...)
 }
 
 // statefulSet explains a StatefulSet and its pods. If its PVC is refused, it has no pod, and only its own events have the cause.
@@ -483,12 +496,12 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 	pods := q.podsOf(f, namespace, set.Spec.Selector)
 	summary := fmt.Sprintf("%d of %d pods ready", set.Status.ReadyReplicas, want)
 	if set.Status.ReadyReplicas >= want {
-		return f.is(OK, "%s", summary).needs(follow(pods, q.pod)...)
+		return f.is(OK, "%s", summary).needs(explainFew(pods, q.pod)...)
 	}
 
 	// By default, a StatefulSet creates its next pod only when the earlier ones are ready.
 	if troubled := slices.DeleteFunc(pods, func(p *corev1.Pod) bool { return !plugin.PodTroubled(p) }); len(troubled) > 0 {
-		return f.is(Problem, "%s", summary).needs(follow(troubled, q.pod)...)
+		return f.is(Problem, "%s", summary).needs(explainFew(troubled, q.pod)...)
 	}
 
 	refusal := plugin.LastWarning(withReason(q.events(f, &set), "FailedCreate"))
@@ -496,7 +509,7 @@ func (q *inquiry) statefulSet(namespace, name string) *Finding {
 	if refusal == "" {
 		fallback = "wait a few seconds for its new pods; if none appears, start Kubernetes' controller manager"
 	}
-	return f.quotes(Problem, summary, refusal, volume{Volume: diagnose.Volume{Namespace: namespace}}, fallback)
+	return f.setFromMessage(Problem, summary, refusal, volume{Volume: diagnose.Volume{Namespace: namespace}}, fallback)
 }
 
 // deploymentOf returns the Deployment of a pod, or nil if there is none or it is unreadable.
@@ -514,36 +527,38 @@ func (q *inquiry) deploymentOf(pod *corev1.Pod) *appsv1.Deployment {
 	return &d
 }
 
-// stopped advises starting a Deployment only if nothing else explains why it was stopped.
-func (q *inquiry) stopped(f *Finding, d *appsv1.Deployment) *Finding {
+// scaledToZero completes f for a Deployment with 0 replicas. It advises starting the Deployment only if nothing explains why it
+// was stopped.
+func (q *inquiry) scaledToZero(f *Finding, d *appsv1.Deployment) *Finding {
 	maintenance, found := q.get("Deployment", d.Namespace, d.Name+"-maintenance", &appsv1.Deployment{})
 
 	// A Deployment that was stopped on purpose must not be started by hand. If the read of the maintenance Deployment has
 	// failed, a repair may be under way too.
 	switch {
 	case found:
-		return f.is(Problem, "stopped for maintenance").do("when the work is done: kubectl castellan -n %s maintenance stop %s", d.Namespace, d.Name)
+		return f.is(Problem, "stopped for maintenance").suggest("when the work is done: kubectl castellan -n %s maintenance stop %s", d.Namespace, d.Name)
 	case metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation) && downtime.Paused(q.cephCluster(d.Namespace)) != nil:
 		return f.is(Problem, "stopped with its cluster").needs(stoppedCluster(q.cephCluster(d.Namespace)))
 	case osdspec.Replacing(d.Annotations):
-		return f.is(Problem, "stopped for a replacement or removal").do("kubectl castellan -n %s osd replace status", d.Namespace)
+		return f.is(Problem, "stopped for a replacement or removal").suggest("kubectl castellan -n %s osd replace status", d.Namespace)
 	case d.Annotations[names.MonRemovingAnnotation] != "":
 		return f.is(Problem, "stopped for a mon failover").
-			do("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
+			suggest("wait while the operator replaces the mon; for the progress: kubectl castellan -n %s status", d.Namespace)
 	case kube.Skipped(d) || !maintenance.absent:
-		return f.is(Problem, "scaled to 0, possibly for a repair").do("finish the repair before you start it")
+		return f.is(Problem, "scaled to 0, possibly for a repair").suggest("finish the repair before you start it")
 	}
 
-	return f.is(Problem, "scaled to 0").do("kubectl -n %s scale deployment %s --replicas=1", d.Namespace, d.Name)
+	return f.is(Problem, "scaled to 0").suggest("kubectl -n %s scale deployment %s --replicas=1", d.Namespace, d.Name)
 }
 
 // operator explains the operator of the cluster in namespace.
 func (q *inquiry) operator(namespace string) *Finding {
 	pod, err := q.OperatorPod(q.ctx, namespace)
-	none, ok := errors.AsType[*plugin.NoPodError](err)
-	switch f := about("operator"); {
-	case ok && !q.deployment(none.Namespace, plugin.OperatorName).absent:
-		return f.is(Problem, "not running, so every status may be out of date").do(builtRemedy(none.Hint)).needs(q.deployment(none.Namespace, plugin.OperatorName))
+	noPod, hasNoPod := errors.AsType[*plugin.NoPodError](err)
+	switch f := newFinding("operator"); {
+	case hasNoPod && !q.deployment(noPod.Namespace, plugin.OperatorName).absent:
+		return f.is(Problem, "not running, so every status may be out of date").suggest(trustedRemedy(noPod.Hint)).
+			needs(q.deployment(noPod.Namespace, plugin.OperatorName))
 	case err != nil:
 		return f.is(Unknown, "%v", err)
 	case !plugin.PodReady(pod) && len(q.deployment(pod.Namespace, plugin.OperatorName).DependsOn) > 0:
