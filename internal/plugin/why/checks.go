@@ -27,7 +27,6 @@ import (
 func (q *inquiry) checkFinding(namespace string, check health.Check) *Finding {
 	f := q.newCephFinding(namespace, check.Code)
 	f.healthCheck = true
-	f.cleared = check.Cleared
 	if check.Muted {
 		return f.is(OK, "muted: %s", check.Message)
 	}

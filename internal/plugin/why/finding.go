@@ -66,8 +66,6 @@ type Finding struct {
 	cordoned bool
 	// healthCheck means that the subject is one of Ceph's health checks.
 	healthCheck bool
-	// cleared means that this health check is no longer raised.
-	cleared bool
 	// skipped means that the subject is Unknown because it was left out on purpose, such as for brevity. Unlike a failed
 	// read, that does not make the answer Unknown.
 	skipped bool
