@@ -14,8 +14,9 @@ import (
 // ReasonSettingsKept is the reason of the event that lists what a Driver has taken from its pods.
 const ReasonSettingsKept = "SettingsKept"
 
-// planAdoption writes into the Driver what the pods of ceph-csi-operator do although its spec says otherwise. The plan
-// has no actions if there is nothing to write. It has to be complete before the workloads are adopted, which ends it.
+// planAdoption edits the Driver so that its spec describes the running pods of ceph-csi-operator, which may differ from
+// it. The plan has no actions if the spec needs no edit. Carry it out before applying the workloads: once those are
+// adopted, their pods are no longer compared with the spec.
 func (s driverState) planAdoption(driver *csiv1.Driver) kit.Plan {
 	running := former.Running{Driver: driver, Defaults: s.defaults, Images: layout.Overlay(s.imageSets...), Controller: s.deployment, Node: s.daemonSet}
 	kept := running.Keep()
@@ -32,7 +33,8 @@ func (s driverState) planAdoption(driver *csiv1.Driver) kit.Plan {
 	return plan
 }
 
-// imageSetWarnings reports an image set that no upgrade changes, and that the user has not asked for.
+// imageSetWarnings warns if the Driver uses an image set that the operator created at the migration. That set pins the
+// old versions, so the user would get no driver updates without knowing it.
 func imageSetWarnings(d *csiv1.Driver) []string {
 	if d.Spec.ImageSet == nil || !former.IsKeptImageSet(d.Spec.ImageSet.Name) {
 		return nil

@@ -51,14 +51,18 @@ type configWriter struct {
 type configState struct {
 	namespace plan.Namespace
 	files     store.Files
-	mappings  int
+	// mappings is the number of ClientProfileMappings.
+	mappings int
 	// onlyOurs is true if the ConfigMap has our label, and no data but the two files.
 	onlyOurs bool
-	disown   []kit.Action
-	// plugins are the pods that Rook runs itself. They get the same config.json.
+	// disownActions must be done before anything else: see disown.
+	disownActions []kit.Action
+	// plugins are the CSI plugins that Rook runs itself. Until the takeover, their ConfigMap gets the same config.json.
 	plugins former.Plugins
 }
 
+// configParts returns the arguments of kit.Define for configWriter. The other ...Parts functions do so for their
+// controllers.
 func configParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*corev1.ConfigMap, configState], kit.Options) {
 	w := &configWriter{client: env.Client, live: env.Live, files: files, opt: opt}
 	return w, kit.Options{
@@ -91,6 +95,7 @@ func (w *configWriter) Fetch(ctx context.Context, key kit.Key) (*corev1.ConfigMa
 	return fetchFiles(ctx, w.files, key)
 }
 
+// fetchFiles returns the ConfigMap ceph-csi-config of the key's namespace, or an empty one if there is none.
 func fetchFiles(ctx context.Context, files *store.Store, key kit.Key) (*corev1.ConfigMap, error) {
 	cm, found, err := files.Get(ctx, key.Namespace)
 	if err != nil {
@@ -134,7 +139,7 @@ func (w *configWriter) Observe(ctx context.Context, configMap *corev1.ConfigMap)
 	}
 
 	state.namespace = plan.Namespace{Profiles: profiles.Items, Connections: connections.Items, Replications: replications.Items, Drivers: len(drivers.Items)}
-	state.namespace.Frozen = withUnreadableParts(state.namespace)
+	state.namespace.Frozen = profilesWithUnreadableInput(state.namespace)
 	state.namespace.InUse, err = w.profilesInUse(ctx, configMap.Namespace, profiles.Items, state.files)
 	if err != nil {
 		return state, err
@@ -149,13 +154,15 @@ func (w *configWriter) Observe(ctx context.Context, configMap *corev1.ConfigMap)
 		}
 	}
 
-	state.disown, err = observeOwners(ctx, w.client, w.files, configMap.Namespace)
+	state.disownActions, err = findDisownActions(ctx, w.client, w.files, configMap.Namespace)
 	return state, err
 }
 
-// profilesInUse returns the value of plan.Namespace.InUse.
+// profilesInUse returns the profiles that are being deleted or edited while volumes still need their published record.
+// See plan.Namespace.InUse.
 func (w *configWriter) profilesInUse(ctx context.Context, namespace string, profiles []csiv1.ClientProfile, files store.Files) (inUse []string, _ error) {
-	// A profile whose finalizer was removed counts as deleted. That also happens for a moment while its deletion is undone.
+	// A profile whose finalizer was removed is gone although its record remains. That also happens for a moment while its
+	// deletion is undone. A terminating stand-in is checked in its place.
 	gone := sets.New(files.Ours...)
 	for i := range profiles {
 		gone.Delete(profiles[i].Name)
@@ -166,19 +173,20 @@ func (w *configWriter) profilesInUse(ctx context.Context, namespace string, prof
 	}
 
 	for i := range profiles {
-		needing, err := volumeFinder{w.client, w.live}.ofProfile(ctx, &profiles[i], files)
+		blockingVolumes, err := volumeFinder{w.client, w.live}.ofProfile(ctx, &profiles[i], files)
 		if err != nil {
 			return nil, err
 		}
-		if len(needing) > 0 {
+		if len(blockingVolumes) > 0 {
 			inUse = append(inUse, profiles[i].Name)
 		}
 	}
 	return inUse, nil
 }
 
-// withUnreadableParts names the profiles whose records would be built from an object that lacks fields.
-func withUnreadableParts(ns plan.Namespace) (names []string) {
+// profilesWithUnreadableInput names the profiles whose records would be built from a kube.Unreadable profile, connection
+// or replication. Such an object lacks fields, which the record would lose.
+func profilesWithUnreadableInput(ns plan.Namespace) (names []string) {
 	unreadableConnections := map[string]bool{}
 	for i := range ns.Connections {
 		unreadableConnections[ns.Connections[i].Name] = kube.Unreadable(&ns.Connections[i])
@@ -197,6 +205,7 @@ func withUnreadableParts(ns plan.Namespace) (names []string) {
 	return names
 }
 
+// holdsOnlyOurFiles returns the value of configState.onlyOurs.
 func holdsOnlyOurFiles(cm *corev1.ConfigMap) bool {
 	if cm.Labels[names.OwnedLabel] != "true" || len(cm.BinaryData) > 0 {
 		return false
@@ -209,10 +218,12 @@ func holdsOnlyOurFiles(cm *corev1.ConfigMap) bool {
 	return true
 }
 
-// writeConfig writes config.json.
+// writeConfig is the action that writes config.json.
 type writeConfig struct {
+	// Version is the resourceVersion that the ConfigMap must still have, or "" if it must not exist.
 	Namespace, Version, Text string
-	Ours, Orphans            []string
+	// Ours and Orphans are as in plan.Config.
+	Ours, Orphans []string
 }
 
 // String implements kit.Action.
@@ -232,9 +243,10 @@ func (*configWriter) Plan(cm *corev1.ConfigMap, s configState) kit.Plan {
 	return p
 }
 
+// planFile writes config.json if it is out of date, and deletes the ConfigMap once the namespace no longer uses it.
 func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
-	if len(s.disown) > 0 {
-		return kit.Plan{Do: s.disown}
+	if len(s.disownActions) > 0 {
+		return kit.Plan{Do: s.disownActions}
 	}
 
 	want, err := s.desired()
@@ -247,25 +259,30 @@ func (s configState) planFile(cm *corev1.ConfigMap) kit.Plan {
 	}
 
 	unused := s.namespace.Drivers == 0 && len(s.namespace.Profiles) == 0 && want.Text == "[]"
+	upToDate := s.files.Exists && want.Text == s.files.Text && slices.Equal(want.Ours, s.files.Ours)
 	switch {
 	// The ConfigMap is deleted only if nothing in it belongs to anyone else.
 	case unused && s.mappings == 0 && s.files.Exists && s.onlyOurs:
 		gone := store.Empty(cm.Namespace)
 		gone.ResourceVersion = s.files.Version
 		return kit.Plan{Delete: []kit.Object{gone}}
+	// The ConfigMap is not created for a namespace that does not use it.
 	case unused:
 		return kit.Plan{}
-	case s.files.Exists && want.Text == s.files.Text && slices.Equal(want.Ours, s.files.Ours):
+	case upToDate:
 		const imported = true // the Drivers have this file, which allows the takeover
 		return kit.Plan{Do: s.plugins.Publish(want.Text, imported)}
 	}
 
 	write := writeConfig{Namespace: cm.Namespace, Version: s.files.Version, Text: want.Text, Ours: want.Ours, Orphans: want.Orphans}
-	const imported = false
-	// Rook's file comes first, or a record that is removed could be imported again.
+	const imported = false // the Drivers do not have this file yet
+
+	// Rook's ConfigMap is written first. Otherwise the next reconcile could import a removed record from there again.
 	return kit.Plan{Do: append(s.plugins.Publish(want.Text, imported), write)}
 }
 
+// desired returns the desired config.json. It imports the records of Rook's plugins, applies the ClientProfiles, and
+// updates the mons in the records that Rook used to maintain.
 func (s configState) desired() (plan.Config, error) {
 	text, err := s.plugins.Records(s.files.Text, s.files.Ours)
 	if err != nil {
@@ -311,7 +328,8 @@ func (w *configWriter) Do(ctx context.Context, _ *corev1.ConfigMap, action kit.A
 	return nil
 }
 
-// waitIfTerminating converts a namespace-terminating error into a wait.
+// waitIfTerminating converts the error of a write to a terminating namespace into a wait. It returns other errors
+// unchanged.
 func waitIfTerminating(err error) error {
 	if err != nil && (store.IsNamespaceTerminating(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)) {
 		return kit.Waiting(kit.Wait{Reason: ReasonTerminating, Message: "the namespace is being deleted", For: time.Minute})

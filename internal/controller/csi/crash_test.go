@@ -30,9 +30,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// This file has the fixture that the tests of this package share, followed by the crash tests. The fixture runs all
+// controllers on an in-memory API server.
+
+// testNS is the operator's namespace, which holds all objects.
 const testNS = "drivers"
 
-func crashOptions() Options {
+func testOptions() Options {
 	return Options{OperatorNamespace: testNS, ServiceAccountPrefix: "csi-", OperatorImage: "castellan:test"}
 }
 
@@ -40,25 +44,25 @@ func crashOptions() Options {
 type indexed struct{ client.Client }
 
 func (c indexed) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
-	lo := client.ListOptions{}
-	lo.ApplyOptions(opts)
-	if lo.FieldSelector == nil {
+	options := client.ListOptions{}
+	options.ApplyOptions(opts)
+	if options.FieldSelector == nil {
 		return c.Client.List(ctx, list, opts...)
 	}
-	want := lo.FieldSelector
-	lo.FieldSelector = nil
-	if err := c.Client.List(ctx, list, &lo); err != nil {
+	selector := options.FieldSelector
+	options.FieldSelector = nil
+	if err := c.Client.List(ctx, list, &options); err != nil {
 		return err
 	}
 
 	switch l := list.(type) {
 	case *csiv1.ClientProfileReplicationList:
 		l.Items = slices.DeleteFunc(l.Items, func(r csiv1.ClientProfileReplication) bool {
-			return !want.Matches(fields.Set{store.IndexLocalProfile: r.Spec.LocalClientProfile})
+			return !selector.Matches(fields.Set{store.IndexLocalProfile: r.Spec.LocalClientProfile})
 		})
 	case *csiv1.ClientProfileList:
 		l.Items = slices.DeleteFunc(l.Items, func(p csiv1.ClientProfile) bool {
-			return !want.Matches(fields.Set{store.IndexConnection: p.Spec.CephConnectionRef.Name})
+			return !selector.Matches(fields.Set{store.IndexConnection: p.Spec.CephConnectionRef.Name})
 		})
 	default:
 		return fmt.Errorf("no index of %T", list)
@@ -66,10 +70,11 @@ func (c indexed) List(ctx context.Context, list client.ObjectList, opts ...clien
 	return nil
 }
 
-// drive runs a controller of this package on the in-memory API server.
+// drive runs a controller of this package on the in-memory API server. list is the kind that it reconciles, or nil for a
+// controller that is keyed on the ConfigMap.
 func drive[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.Controller[T, S], kit.Options), list client.ObjectList) kittest.Driver {
 	return func(env kit.Env) kittest.Runner {
-		ctl, o := parts(env, store.Direct(env.Client, env.Live), crashOptions())
+		ctl, o := parts(env, store.Direct(env.Client, env.Live), testOptions())
 		keys := kittest.KeysOf(list, testNS)
 		if _, keyed := any(ctl).(kit.Keyed[T]); keyed {
 			keys = func(context.Context, client.Reader) ([]kit.Key, error) { return []kit.Key{filesKey(testNS)}, nil }
@@ -78,6 +83,7 @@ func drive[T kit.Object, S any](parts func(kit.Env, *store.Store, Options) (kit.
 	}
 }
 
+// fixture is an in-memory API server with two nodes.
 type fixture struct {
 	store  *kittest.Store
 	client client.Client
@@ -85,19 +91,20 @@ type fixture struct {
 
 func newFixture(t testing.TB) *fixture {
 	t.Helper()
-	s := runtime.NewScheme()
+	scheme := runtime.NewScheme()
 	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, csiv1.AddToScheme} {
-		if err := add(s); err != nil {
+		if err := add(scheme); err != nil {
 			t.Fatal(err)
 		}
 	}
-	st, err := kittest.NewStore(s, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
+	api, err := kittest.NewStore(scheme, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1"}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &fixture{store: st, client: indexed{st.Client()}}
+	return &fixture{store: api, client: indexed{api.Client()}}
 }
 
+// world runs all controllers but the converter, and lets pods start at once.
 func (f *fixture) world() *kittest.World {
 	return &kittest.World{
 		Env: kit.Env{Client: f.client, Live: f.client},
@@ -114,7 +121,7 @@ func (f *fixture) world() *kittest.World {
 			}, &csiv1.ClientProfileReplicationList{}),
 		},
 		Step:  f.rollOut,
-		Check: f.check,
+		Check: f.checkConfig,
 		Digest: func(ctx context.Context) (string, error) {
 			text, err := kittest.Digest(ctx, f.client, "", &csiv1.DriverList{}, &csiv1.OperatorConfigList{}, &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{},
 				&csiv1.ClientProfileMappingList{}, &csiv1.ClientProfileReplicationList{}, &appsv1.DeploymentList{}, &appsv1.DaemonSetList{}, &corev1.ServiceList{},
@@ -131,7 +138,8 @@ func (f *fixture) world() *kittest.World {
 	}
 }
 
-// rollOut makes the pods of one Deployment or DaemonSet run.
+// rollOut stands in for Kubernetes: it makes the pods of one Deployment or DaemonSet run, and reports whether there was
+// one to do.
 func (f *fixture) rollOut(ctx context.Context) (bool, error) {
 	var deployments appsv1.DeploymentList
 	if err := f.client.List(ctx, &deployments); err != nil {
@@ -139,20 +147,20 @@ func (f *fixture) rollOut(ctx context.Context) (bool, error) {
 	}
 	for i := range deployments.Items {
 		d := &deployments.Items[i]
-		n := ptr.Deref(d.Spec.Replicas, 1)
-		if d.Status.ObservedGeneration == d.Generation && d.Status.AvailableReplicas == n {
+		replicas := ptr.Deref(d.Spec.Replicas, 1)
+		if d.Status.ObservedGeneration == d.Generation && d.Status.AvailableReplicas == replicas {
 			continue
 		}
-		d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: n, UpdatedReplicas: n, ReadyReplicas: n, AvailableReplicas: n}
+		d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: replicas, UpdatedReplicas: replicas, ReadyReplicas: replicas, AvailableReplicas: replicas}
 		return true, f.client.Status().Update(ctx, d)
 	}
 
-	var sets appsv1.DaemonSetList
-	if err := f.client.List(ctx, &sets); err != nil {
+	var daemonSets appsv1.DaemonSetList
+	if err := f.client.List(ctx, &daemonSets); err != nil {
 		return false, err
 	}
-	for i := range sets.Items {
-		d := &sets.Items[i]
+	for i := range daemonSets.Items {
+		d := &daemonSets.Items[i]
 		if d.Status.ObservedGeneration == d.Generation {
 			continue
 		}
@@ -169,9 +177,9 @@ func (f *fixture) rollOut(ctx context.Context) (bool, error) {
 	return false, nil
 }
 
-// check asserts after every effect that config.json parses, keeps the foreign record, and has no
-// unrequested destination.
-func (f *fixture) check(ctx context.Context, _ kit.Effect) error {
+// checkConfig runs after every effect. config.json must parse, keep the hand-written record, and have no destination that
+// nobody asked for.
+func (f *fixture) checkConfig(ctx context.Context, _ kit.Effect) error {
 	cm := &corev1.ConfigMap{}
 	err := f.client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: clusterconfig.ConfigMapName}, cm)
 	if apierrors.IsNotFound(err) {
@@ -186,17 +194,18 @@ func (f *fixture) check(ctx context.Context, _ kit.Effect) error {
 		return err
 	}
 
+	// TestCrashConfig sets this annotation when it adds the hand-written record.
 	if strings.Contains(cm.Data[clusterconfig.ConfigKey], "clusterID") && cm.Annotations["foreign"] == "kept" {
 		if _, there, err := file.Get("by-hand"); err != nil || !there {
 			return errors.Join(err, errors.New("the record that a person wrote is gone: "+cm.Data[clusterconfig.ConfigKey]))
 		}
 	}
-	return f.destination(ctx, file)
+	return f.checkDestinations(ctx, file)
 }
 
-// destination checks that each destination in the file matches a replication's current or previous
-// spec. Records may lag, but must not be invented.
-func (f *fixture) destination(ctx context.Context, file clusterconfig.File) error {
+// checkDestinations checks that each destination in the file is one that TestCrashConfig has specified at some time.
+// Records may lag, but must not be invented.
+func (f *fixture) checkDestinations(ctx context.Context, file clusterconfig.File) error {
 	for _, id := range file.IDs() {
 		record, _, err := file.Get(id)
 		if err != nil {
@@ -216,6 +225,7 @@ func (f *fixture) destination(ctx context.Context, file clusterconfig.File) erro
 	return nil
 }
 
+// create returns a step that creates copies of the objects in testNS.
 func create(objs ...client.Object) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		for _, o := range objs {
@@ -232,6 +242,7 @@ func create(objs ...client.Object) func(context.Context, *kittest.World) error {
 	}
 }
 
+// remove returns a step that deletes the objects from testNS.
 func remove(objs ...client.Object) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		for _, o := range objs {
@@ -248,7 +259,8 @@ func remove(objs ...client.Object) func(context.Context, *kittest.World) error {
 	}
 }
 
-func update[T client.Object](obj T, f func(T)) func(context.Context, *kittest.World) error {
+// update returns a step that reads the object with obj's name from testNS, edits it and writes it back.
+func update[T client.Object](obj T, edit func(T)) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		fresh, ok := obj.DeepCopyObject().(T)
 		if !ok {
@@ -257,21 +269,22 @@ func update[T client.Object](obj T, f func(T)) func(context.Context, *kittest.Wo
 		if err := w.Env.Client.Get(ctx, types.NamespacedName{Namespace: testNS, Name: obj.GetName()}, fresh); err != nil {
 			return err
 		}
-		f(fresh)
+		edit(fresh)
 		return w.Env.Client.Update(ctx, fresh)
 	}
 }
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name} }
 
-func profileOf(name, connection string) *csiv1.ClientProfile {
+func newProfile(name, connection string) *csiv1.ClientProfile {
 	p := &csiv1.ClientProfile{ObjectMeta: named(name)}
 	p.Spec.CephConnectionRef.Name = connection
 	p.Spec.Rbd = &csiv1.RbdConfigSpec{}
 	return p
 }
 
-func replicationOf(name, local, remote string) *csiv1.ClientProfileReplication {
+// newReplication returns a replication from the profile local to remote, which maps the pool "rbd" to the ID 5.
+func newReplication(name, local, remote string) *csiv1.ClientProfileReplication {
 	return &csiv1.ClientProfileReplication{
 		ObjectMeta: named(name),
 		Spec: csiv1.ClientProfileReplicationSpec{
@@ -293,18 +306,18 @@ func TestCrashConfig(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newFixture(t).world() },
 		Acts: []kittest.Act{
-			{Name: "profiles", Do: create(profileOf("one", "conn"), profileOf("two", "conn"), connection)},
-			{Name: "by hand", Do: update(files, func(cm *corev1.ConfigMap) {
+			{Name: "profiles", Do: create(newProfile("one", "conn"), newProfile("two", "conn"), connection)},
+			{Name: "the user adds a record by hand", Do: update(files, func(cm *corev1.ConfigMap) {
 				cm.Data[clusterconfig.ConfigKey] = strings.Replace(cm.Data[clusterconfig.ConfigKey], "[", `[{"clusterID":"by-hand","monitors":["m"]},`, 1)
 				cm.Annotations["foreign"] = "kept"
 			})},
-			{Name: "replications and a mapping", Do: create(replicationOf("a", "one", "far"), replicationOf("b", "one", "farther"), mapping)},
-			{Name: "the winner goes", Do: remove(replicationOf("a", "one", "far"))},
+			{Name: "replications and a mapping", Do: create(newReplication("a", "one", "far"), newReplication("b", "one", "farther"), mapping)},
+			{Name: "the active replication is deleted", Do: remove(newReplication("a", "one", "far"))},
 			{Name: "monitors change", Do: update(connection, func(c *csiv1.CephConnection) { c.Spec.Monitors = []string{"10.0.0.1:3300", "10.0.0.2:3300"} })},
-			{Name: "the profile goes, and is held", Do: remove(profileOf("one", "conn"))},
-			{Name: "the connection goes", Do: remove(connection)},
-			{Name: "the replication goes", Do: remove(replicationOf("b", "one", "farther"))},
-			{Name: "all else goes", Do: remove(mapping, profileOf("two", "conn"))},
+			{Name: "the profile is deleted, which the other replication blocks", Do: remove(newProfile("one", "conn"))},
+			{Name: "the connection is deleted", Do: remove(connection)},
+			{Name: "the other replication is deleted", Do: remove(newReplication("b", "one", "farther"))},
+			{Name: "everything else is deleted", Do: remove(mapping, newProfile("two", "conn"))},
 		},
 		Settle: 11 * time.Minute,
 	})
@@ -335,7 +348,7 @@ func TestCrashDriver(t *testing.T) {
 				d.Spec.DeployCsiAddons = ptr.To(false)
 				d.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 8080}
 			})},
-			{Name: "the driver goes", Do: remove(driver)},
+			{Name: "the driver is deleted", Do: remove(driver)},
 		},
 		Settle: 11 * time.Minute,
 	})

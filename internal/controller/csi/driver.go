@@ -37,7 +37,7 @@ const (
 	ReasonPodsFailing            = "PodsFailing"
 )
 
-// prerequisitePoll is how often a missing prerequisite of the pods is looked for. It is not watched.
+// prerequisitePoll is how often a missing ServiceAccount or KMS ConfigMap is read again. They are not watched.
 const prerequisitePoll = 5 * time.Second
 
 // driverController reconciles Drivers.
@@ -50,41 +50,52 @@ type driverController struct {
 
 // driverState is the observed state for the objects of a Driver.
 type driverState struct {
-	opt      Options
+	opt Options
+
+	// defaults come from the OperatorConfig, and may be nil.
 	defaults *csiv1.DriverSpec
 	// imageSets are ordered by precedence, lowest first. missingImageSets names those that do not exist.
 	imageSets        []map[string]string
 	missingImageSets []string
 	nodeCount        int
+
 	// missingServiceAccounts are needed by the pods, but do not exist.
 	missingServiceAccounts []string
 	// controllerAccount and nodeAccount are the ServiceAccounts to use.
 	controllerAccount, nodeAccount string
-	// missingKMS is the KMS ConfigMap if it cannot be mounted.
+	// missingKMS names the KMS ConfigMap if it does not exist or lacks the key that the pods mount.
 	missingKMS string
-	disown     []kit.Action
-	csiDriver  *storagev1.CSIDriver // nil: there is none
-	// otherOwner is the other Driver that owns the CSIDriver, if it exists.
+
+	// csiDriver is the CSIDriver object with the Driver's name, or nil.
+	csiDriver *storagev1.CSIDriver
+	// otherOwner is "namespace/name" of another existing Driver that owns csiDriver, or "".
 	otherOwner string
+
+	// deployment runs the controller plugin, daemonSet the node plugin, and addons the nodes' csi-addons sidecar. Each is
+	// nil if it does not exist.
 	deployment *appsv1.Deployment
 	daemonSet  *appsv1.DaemonSet
 	addons     *appsv1.DaemonSet
-	// diagnoses explain the first pod of each workload that does not run.
+
+	// diagnoses explain, for a stuck workload, why its first failing pod does not run.
 	diagnoses []string
-	// podsFailing is true if one of those pods needs a person, so that this is no rollout that will end by itself.
+	// podsFailing is true if one of those pods needs the user's help, so that waiting for the rollout is not enough.
 	podsFailing bool
 	// lostPods are the controller plugin's pods on lost nodes. They are looked for only while its Deployment is stuck.
 	lostPods daemons.LostPods
 	// oldPod names a pod of a deleted node plugin DaemonSet that may still run.
 	oldPod string
-	// abandonedLeases are held by none of the controller plugin's pods.
+	// abandonedLeases are leader election Leases whose holder is none of the controller plugin's present pods.
 	abandonedLeases []*coordinationv1.Lease
 	// policies are the NetworkPolicies of the workloads.
 	policies []*networkingv1.NetworkPolicy
 	// takeover is nil unless the Driver is replacing pods that Rook runs itself.
 	takeover *former.Takeover
-	// needing are the volumes that hold back the Driver's deletion, or the removal of its KMS configuration.
-	needing consumers.List
+
+	// blockingVolumes block the Driver's deletion, or the removal of its KMS configuration.
+	blockingVolumes consumers.List
+	// disownActions are set only while the Driver is being deleted: see disown.
+	disownActions []kit.Action
 }
 
 func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*csiv1.Driver, driverState], kit.Options) {
@@ -103,7 +114,7 @@ func driverParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*
 		Watches: []kit.Watch{
 			{Object: &csiv1.OperatorConfig{}, Map: allDrivers, When: kube.SpecChanged()},
 			{Object: &storagev1.CSIDriver{}, Map: driverOfCSIDriver},
-			{Object: node, Map: allDrivers, When: nodesChanged(), MetadataOnly: true},
+			{Object: node, Map: allDrivers, When: nodeAddedOrRemoved(), MetadataOnly: true},
 		},
 		Sources: []source.Source{files.Source(func(ctx context.Context, cm *corev1.ConfigMap) []types.NamespacedName {
 			return driversOfConfigMap(ctx, env.Client, cm, opt)
@@ -148,15 +159,16 @@ func driversOfConfigMap(ctx context.Context, cache client.Reader, cm *corev1.Con
 	for i := range list.Items {
 		driver := &list.Items[i]
 		isOwnImageSet := driver.Namespace == cm.Namespace && driver.Spec.ImageSet != nil && driver.Spec.ImageSet.Name == cm.Name
-		if isOwnImageSet || (cm.Namespace == opt.OperatorNamespace && imageSetOf(ctx, cache, opt) == cm.Name) {
+		// The OperatorConfig's image set applies to every Driver.
+		if isOwnImageSet || (cm.Namespace == opt.OperatorNamespace && defaultImageSetName(ctx, cache, opt) == cm.Name) {
 			keys = append(keys, client.ObjectKeyFromObject(driver))
 		}
 	}
 	return keys
 }
 
-// imageSetOf returns the name of the OperatorConfig's default image set, or "" if that is unset or cannot be read.
-func imageSetOf(ctx context.Context, cache client.Reader, opt Options) string {
+// defaultImageSetName returns the name of the OperatorConfig's default image set, or "" if that is unset or cannot be read.
+func defaultImageSetName(ctx context.Context, cache client.Reader, opt Options) string {
 	config := &csiv1.OperatorConfig{}
 	found, err := kube.Get(ctx, cache, opt.operatorConfig(), config)
 	if err != nil || !found {
@@ -170,8 +182,8 @@ func imageSetOf(ctx context.Context, cache client.Reader, opt Options) string {
 	return defaults.ImageSet.Name
 }
 
-// nodesChanged matches node creation and deletion, but not heartbeats.
-func nodesChanged() predicate.Predicate {
+// nodeAddedOrRemoved matches node creation and deletion, but not heartbeats.
+func nodeAddedOrRemoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(event.UpdateEvent) bool { return false }}
 }
 

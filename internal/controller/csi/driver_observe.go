@@ -30,7 +30,7 @@ func (c *driverController) Observe(ctx context.Context, driver *csiv1.Driver) (d
 	state := driverState{opt: c.opt}
 	if !driver.DeletionTimestamp.IsZero() {
 		var err error
-		state.disown, err = observeOwners(ctx, c.client, c.files, driver.Namespace)
+		state.disownActions, err = findDisownActions(ctx, c.client, c.files, driver.Namespace)
 		if err != nil {
 			return state, err
 		}
@@ -48,7 +48,7 @@ func (c *driverController) Observe(ctx context.Context, driver *csiv1.Driver) (d
 		c.observeOldPods,
 		c.observePolicies,
 		c.observeLeases,
-		c.observeTakeover, // must be last
+		c.observeTakeover, // last, because Rook's pods are deleted on the basis of what it reads
 	}
 	for _, read := range steps {
 		if err := read(ctx, driver, &state); err != nil {
@@ -61,27 +61,30 @@ func (c *driverController) Observe(ctx context.Context, driver *csiv1.Driver) (d
 // observeVolumes finds the volumes that a deletion or an edit of the Driver would make unusable.
 func (c *driverController) observeVolumes(ctx context.Context, driver *csiv1.Driver, state *driverState) (err error) {
 	finder := volumeFinder{c.client, c.live}
-	hasName := state.csiDriver == nil || state.ownsCSIDriver(driver) // a Driver that was refused its name serves no volume
+
+	// If the CSIDriver belongs to someone else, so do the volumes with this driver name.
+	servesVolumes := state.csiDriver == nil || state.ownsCSIDriver(driver)
 	dropsKMS := state.daemonSet != nil && layout.MountsKMS(state.daemonSet.Spec.Template.Spec) && state.layoutInput(driver).Spec.Encryption == nil
 
 	switch {
-	case driver.DeletionTimestamp != nil && hasName:
-		state.needing, err = finder.ofDriver(ctx, driver, func(volumes.Volume) bool { return true })
+	case driver.DeletionTimestamp != nil && servesVolumes:
+		state.blockingVolumes, err = finder.ofDriver(ctx, driver, func(volumes.Volume) bool { return true })
 	case driver.DeletionTimestamp == nil && dropsKMS:
-		state.needing, err = finder.ofDriver(ctx, driver, func(v volumes.Volume) bool { return v.Attributes["encryptionKMSID"] != "" })
+		state.blockingVolumes, err = finder.ofDriver(ctx, driver, func(v volumes.Volume) bool { return v.Attributes["encryptionKMSID"] != "" })
 	}
 	return err
 }
 
-// observePods diagnoses the workloads that have not advanced since the last reconcile. Driver pods are
-// not cached, so they are not listed at every step of a rollout.
+// observePods diagnoses the stuck workloads, which are incomplete and whose pod counts have not changed since the last
+// reconcile. Driver pods are not cached, so they are not listed while a rollout advances.
 func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
-	// A crashing pod counts as available for a moment after each start, so changed counts are no progress then.
+	// A crashing pod counts as available for a moment after each start. So once pods are failing, changed counts do not mean
+	// progress.
 	ready := meta.FindStatusCondition(driver.Status.Conditions, names.ConditionReady)
 	wasFailing := ready != nil && ready.Reason == ReasonPodsFailing
-	stuck := func(now, was *csiv1.PodCount) bool {
-		unchanged := now != nil && was != nil && *now == *was
-		return now != nil && !now.Complete() && (unchanged || wasFailing)
+	stuck := func(current, reported *csiv1.PodCount) bool {
+		unchanged := current != nil && reported != nil && *current == *reported
+		return current != nil && !current.Complete() && (unchanged || wasFailing)
 	}
 
 	if stuck(countDeployment(state.deployment), driver.Status.ControllerPlugin) {
@@ -90,6 +93,7 @@ func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver
 		}
 	}
 
+	// Only one DaemonSet is diagnosed, and the node plugin comes first.
 	var selector *metav1.LabelSelector
 	switch {
 	case stuck(countDaemonSet(state.daemonSet), driver.Status.NodePlugin):
@@ -111,14 +115,15 @@ func (c *driverController) observePods(ctx context.Context, driver *csiv1.Driver
 	return nil
 }
 
+// observeControllerPods diagnoses the stuck controller plugin, and finds its pods on lost nodes.
 func (c *driverController) observeControllerPods(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	pods, err := c.listPods(ctx, driver.Namespace, state.deployment.Spec.Selector.MatchLabels)
 	if err != nil {
 		return err
 	}
 
-	if denied := diagnose.Deployment(state.deployment, nil); denied != "" {
-		state.diagnoses = append(state.diagnoses, denied)
+	if problem := diagnose.Deployment(state.deployment, nil); problem != "" {
+		state.diagnoses = append(state.diagnoses, problem)
 		state.podsFailing = true
 	} else if diagnosis, pod := firstDiagnosis(pods); diagnosis != "" {
 		// A standby finds no node while one of two nodes is drained. Volumes work without it.
@@ -127,7 +132,8 @@ func (c *driverController) observeControllerPods(ctx context.Context, driver *cs
 		state.podsFailing = !standbyWithoutNode
 	}
 
-	// Its sidecars act only while they hold their leases. The cache has only the metadata of nodes.
+	// A pod on a lost node may be deleted without delay even if it still runs, because its sidecars act only while they hold
+	// their Leases. Nodes are read live, because the cache has only their metadata.
 	state.lostPods, err = daemons.ObserveLostPods(ctx, access.Reader{Cache: c.live, Live: c.live}, pods, 0)
 	return err
 }
@@ -164,18 +170,21 @@ func (c *driverController) observeOldPods(ctx context.Context, driver *csiv1.Dri
 		return err
 	}
 	for _, pod := range pods {
-		if stopping(&pod, kit.Now(ctx)) { // the new DaemonSet adopts an orphan
+		if endsSoon(&pod, kit.Now(ctx)) {
 			state.oldPod = pod.Name
 		}
 	}
 	return nil
 }
 
-// stopping reports whether a pod of a deleted workload is about to end. One that outlasts its grace period is on a lost node.
-func stopping(pod *corev1.Pod, now time.Time) bool {
+// endsSoon reports whether a pod of a deleted workload is worth waiting for.
+func endsSoon(pod *corev1.Pod, now time.Time) bool {
 	if pod.DeletionTimestamp == nil {
+		// The garbage collector is about to delete a pod that has an owner. An orphan stays, and a new DaemonSet adopts it.
 		return len(pod.OwnerReferences) > 0
 	}
+
+	// DeletionTimestamp is the end of the grace period. A pod that outlasts it is on a lost node, and may never end.
 	return now.Before(pod.DeletionTimestamp.Add(10 * time.Second))
 }
 
@@ -191,6 +200,7 @@ func (c *driverController) observeDefaults(ctx context.Context, _ *csiv1.Driver,
 	return nil
 }
 
+// observeImages reads the OperatorConfig's image set and then the Driver's, which takes precedence.
 func (c *driverController) observeImages(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	var keys []types.NamespacedName
 	if state.defaults != nil && state.defaults.ImageSet != nil {
@@ -223,27 +233,29 @@ func (c *driverController) observeNodes(ctx context.Context, _ *csiv1.Driver, st
 	return nil
 }
 
+// observeObjects reads the Driver's workloads and its CSIDriver, and finds out whether another Driver owns that
+// CSIDriver.
 func (c *driverController) observeObjects(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	key := func(suffix string) types.NamespacedName {
 		return types.NamespacedName{Namespace: driver.Namespace, Name: driver.Name + suffix}
 	}
 
-	from := kube.CacheFirst(c.client, c.live) // the cache lacks a former operator's workloads
+	reader := kube.CacheFirst(c.client, c.live) // the cache lacks a former operator's workloads
 	var err error
-	state.deployment, err = kube.Lookup[appsv1.Deployment](ctx, from, key("-ctrlplugin"))
+	state.deployment, err = kube.Lookup[appsv1.Deployment](ctx, reader, key("-ctrlplugin"))
 	if err != nil {
 		return err
 	}
-	state.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin"))
+	state.daemonSet, err = kube.Lookup[appsv1.DaemonSet](ctx, reader, key("-nodeplugin"))
 	if err != nil {
 		return err
 	}
 
 	// Without csi-addons the DaemonSet is normally absent, so only the cache is asked. Each miss would otherwise be a request.
 	if !*state.layoutInput(driver).Spec.DeployCsiAddons {
-		from = c.client
+		reader = c.client
 	}
-	state.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, from, key("-nodeplugin-csi-addons"))
+	state.addons, err = kube.Lookup[appsv1.DaemonSet](ctx, reader, key("-nodeplugin-csi-addons"))
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,7 @@ func (s driverState) layoutInput(d *csiv1.Driver) layout.Input {
 		OperatorImage:        s.opt.OperatorImage,
 		OperatorPullPolicy:   s.opt.OperatorPullPolicy,
 	}
+	// The accounts are known only after observePrerequisites.
 	if s.controllerAccount != "" {
 		in.Spec.ControllerPlugin.ServiceAccountName = &s.controllerAccount
 		in.Spec.NodePlugin.ServiceAccountName = &s.nodeAccount
@@ -46,17 +47,19 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	switch {
 	case len(state.missingImageSets) > 0:
 		message := "image set ConfigMap " + strings.Join(state.missingImageSets, " and ") + " not found"
-		return blocked(plan, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
+		return blockDriver(plan, status, ReasonImageSetNotFound, message, "create it, or change spec.imageSet")
 	case state.otherOwner != "":
-		return blocked(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" belongs to Driver "+state.otherOwner,
+		return blockDriver(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" belongs to Driver "+state.otherOwner,
 			"use another name; to move the driver here, delete that Driver with the annotation "+names.ForceDeletionAnnotation+
 				"=true, after which its volumes cannot be mounted until this one runs")
+	// The CSIDriver of Rook's own plugin has no owner either, but the takeover claims it.
 	case state.csiDriver != nil && !state.csiDriverHasOwner() && state.takeover == nil:
-		return blocked(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" exists but is not owned by a Driver",
+		return blockDriver(plan, status, ReasonNameTaken, "invalid driver name: CSIDriver "+driver.Name+" exists but is not owned by a Driver",
 			fmt.Sprintf(`use another name; to take over its volumes instead, delete the workloads that serve it, which breaks FUSE and nbd mounts, `+
 				`then annotate it with %s={"Namespace":%q,"Name":%q}`, layout.OwnerRefAnnotation, driver.Namespace, driver.Name))
 	}
 
+	// The spec must describe the pods of ceph-csi-operator before any workload is built from it.
 	if adoption := state.planAdoption(driver); len(adoption.Do) > 0 {
 		return adoption
 	}
@@ -69,9 +72,10 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 		return plan
 	}
 
+	// The workloads stay as they are while the new pods could not start, or could not open the encrypted volumes.
 	plan.Wait = state.missingPrerequisite(driver.Namespace)
 	if plan.Wait == nil && driver.DeletionTimestamp == nil {
-		plan.Wait = awaitEdit(state.needing, "spec.encryption", "remove the KMS configuration")
+		plan.Wait = awaitEdit(state.blockingVolumes, "spec.encryption", "remove the KMS configuration")
 	}
 	if plan.Wait != nil {
 		state.setPodCounts(&status.Status)
@@ -80,12 +84,14 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 		return plan
 	}
 
+	// Rook's pods must be gone before ours start, because both use the same sockets on each node.
 	plan.Do, plan.Wait = state.planTakeover()
 	if plan.Wait != nil {
 		status.Status.Message = plan.Wait.Message
 		return plan
 	}
 
+	// These calls edit the desired objects, so that they keep parts of the existing ones.
 	state.keepPods(objects)
 	state.keepEgress(objects.ControllerPolicy)
 	state.keepEgress(objects.AddonsPolicy)
@@ -97,18 +103,18 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 		plan.Await(&kit.Wait{Reason: kit.ReasonTerminating, Message: "pod " + state.oldPod + " of the deleted node plugin is still stopping", For: time.Second})
 	}
 
-	for _, gone := range objects.Absent(input) {
-		if obj, ok := gone.(kit.Object); ok {
+	for _, unwanted := range objects.Absent(input) {
+		if obj, ok := unwanted.(kit.Object); ok {
 			plan.Delete = append(plan.Delete, obj)
 		}
 	}
 
-	if state.strategyChanges(objects) {
-		plan.Apply = plan.Apply[1:] // the Deployment is applied by the next reconcile
+	if state.needsRecreatePatch(objects) {
+		plan.Apply = plan.Apply[1:] // drops the Deployment, which the next reconcile applies
 		plan.Do = append(plan.Do, recreateStrategy(state.deployment))
 	}
 
-	if state.attachChanges(objects) {
+	if state.attachRequiredChanges(objects) {
 		old := &storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name}}
 		plan.Do = append(plan.Do, kit.Delete{Object: old}, kit.Apply{Object: objects.CSIDriver})
 	} else {
@@ -116,12 +122,12 @@ func (*driverController) Plan(driver *csiv1.Driver, state driverState) kit.Plan 
 	}
 
 	plan.Do = append(plan.Do, state.releaseLeases()...)
-	plan.Conditions = []kit.Condition{warning(append(imageSetWarnings(driver), objects.Warnings...))}
+	plan.Conditions = []kit.Condition{warningsCondition(append(imageSetWarnings(driver), objects.Warnings...))}
 	state.report(&plan, status)
 	return kit.Join(plan, state.lostPods.Plan())
 }
 
-// build returns the objects; errors name the invalid field.
+// build returns the Driver's objects, after it has set in.VolumeCondition. An error names the invalid field.
 func (s driverState) build(d *csiv1.Driver, in *layout.Input) (*layout.Objects, error) {
 	var err error
 	in.VolumeCondition, err = layout.VolumeCondition(d.Annotations)
@@ -153,23 +159,24 @@ func (s driverState) keepMountSettings(objects *layout.Objects) {
 	want := &objects.CSIDriver.Spec
 	want.SELinuxMount = cmp.Or(have.SELinuxMount, want.SELinuxMount)
 
-	// Rook leaves podInfoOnMount off, and the switch itself must change nothing. It cannot stay off for good, because
-	// ceph-csi then lets any ServiceAccount mount a volume that is restricted to some.
+	// Rook leaves podInfoOnMount off. It keeps its value while the node pods are the adopted ones, so that the migration
+	// itself changes nothing. It cannot stay off for good, because ceph-csi then lets any ServiceAccount mount a volume that
+	// is restricted to certain accounts.
 	if objects.DaemonSet.Annotations[names.AdoptedAnnotation] != "" {
 		want.PodInfoOnMount = cmp.Or(have.PodInfoOnMount, want.PodInfoOnMount)
 	}
 }
 
-// attachChanges reports whether the immutable attachRequired field changes, in which case the
+// attachRequiredChanges reports whether the immutable attachRequired field changes, in which case the
 // CSIDriver is recreated. Mounted volumes are not affected.
-func (s driverState) attachChanges(o *layout.Objects) bool {
+func (s driverState) attachRequiredChanges(o *layout.Objects) bool {
 	return s.csiDriver != nil && s.csiDriver.Spec.AttachRequired != nil && *s.csiDriver.Spec.AttachRequired != *o.CSIDriver.Spec.AttachRequired
 }
 
-// strategyChanges reports whether the Deployment needs a patch to switch to Recreate. The API
+// needsRecreatePatch reports whether the Deployment needs a patch to switch to Recreate. The API
 // server rejects Recreate while the defaulted rollingUpdate field is set, and an apply cannot
 // remove a field it does not own.
-func (s driverState) strategyChanges(o *layout.Objects) bool {
+func (s driverState) needsRecreatePatch(o *layout.Objects) bool {
 	return s.deployment != nil && s.deployment.Spec.Strategy.RollingUpdate != nil && o.Deployment.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType
 }
 
@@ -197,15 +204,15 @@ func objectsToApply(objects *layout.Objects) []kit.Object {
 	return list
 }
 
-func warning(texts []string) kit.Condition {
+func warningsCondition(texts []string) kit.Condition {
 	if len(texts) == 0 {
 		return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse, Reason: "NoWarnings", Message: "no warnings"}
 	}
 	return kit.Condition{Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionTrue, Reason: "SpecHasWarnings", Message: strings.Join(texts, "; ")}
 }
 
-// blocked completes the plan of a Driver that needs user action.
-func blocked(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
+// blockDriver completes the plan of a Driver that needs user action.
+func blockDriver(p kit.Plan, status *csiv1.Driver, reason, message, hint string) kit.Plan {
 	p.Phase = "Failed"
 	status.Status.Message = message
 	p.Await(&kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: time.Minute})
@@ -224,11 +231,13 @@ func (s driverState) ownsCSIDriver(d *csiv1.Driver) bool {
 // Teardown implements kit.Controller. It waits for the driver's volumes. All objects except the CSIDriver are then
 // garbage-collected.
 func (*driverController) Teardown(driver *csiv1.Driver, state driverState) kit.Plan {
-	if wait := awaitDeletion(state.needing); wait != nil {
+	if wait := awaitDeletion(state.blockingVolumes); wait != nil {
 		return kit.Plan{Wait: wait}
 	}
-	if len(state.disown) > 0 || !state.ownsCSIDriver(driver) {
-		return kit.Plan{Do: state.disown}
+
+	// The CSIDriver is deleted last, and only if it belongs to this Driver.
+	if len(state.disownActions) > 0 || !state.ownsCSIDriver(driver) {
+		return kit.Plan{Do: state.disownActions}
 	}
 	return kit.Plan{Delete: []kit.Object{&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: driver.Name, UID: state.csiDriver.UID}}}}
 }

@@ -18,23 +18,24 @@ func (s driverState) setPodCounts(st *csiv1.DriverStatus) {
 	st.NodePluginAddons = countDaemonSet(s.addons)
 }
 
-// report sets the pod counts and describes what is not ready.
+// report writes the pod counts and a message into the driver's status. If a workload is incomplete, it adds a wait to the
+// plan.
 func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
 	status := &driver.Status
 	s.setPodCounts(status)
 
 	var pending []string
-	check := func(name string, count *csiv1.PodCount) {
+	addIfPending := func(name string, count *csiv1.PodCount) {
 		if count == nil {
 			pending = append(pending, name+" is being created")
 		} else if !count.Complete() {
 			pending = append(pending, fmt.Sprintf("%s: %d of %d pods available, %d up to date", name, count.Available, count.Desired, count.Updated))
 		}
 	}
-	check("controller", status.ControllerPlugin)
-	check("node plugin", status.NodePlugin)
+	addIfPending("controller", status.ControllerPlugin)
+	addIfPending("node plugin", status.NodePlugin)
 	if s.addons != nil {
-		check("node plugin csi-addons", status.NodePluginAddons)
+		addIfPending("node plugin csi-addons", status.NodePluginAddons)
 	}
 
 	if len(pending) == 0 {
@@ -51,7 +52,8 @@ func (s driverState) report(plan *kit.Plan, driver *csiv1.Driver) {
 	plan.Await(wait)
 }
 
-// countDeployment returns nil while the Deployment's controller has not seen its current spec.
+// countDeployment returns the pod counts. It returns nil if d is nil, or if Kubernetes has not processed its current spec
+// yet.
 func countDeployment(d *appsv1.Deployment) *csiv1.PodCount {
 	if d == nil || d.Status.ObservedGeneration < d.Generation {
 		return nil
@@ -63,8 +65,8 @@ func countDeployment(d *appsv1.Deployment) *csiv1.PodCount {
 	return c
 }
 
-// countDaemonSet is countDeployment for a DaemonSet. Outdated pods are expected with the OnDelete
-// strategy.
+// countDaemonSet is countDeployment for a DaemonSet. With the strategy OnDelete, all pods count as up to date, because
+// only the user replaces them.
 func countDaemonSet(d *appsv1.DaemonSet) *csiv1.PodCount {
 	if d == nil || d.Status.ObservedGeneration < d.Generation {
 		return nil

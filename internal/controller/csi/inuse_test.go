@@ -18,11 +18,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// An edit that would make a volume unmountable is not applied, and the status names the volume's PVC. The force
+// annotation then applies the edit.
 func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 	driver := &csiv1.Driver{ObjectMeta: named("rbd.csi.ceph.com")}
 	driver.Spec.Encryption = &csiv1.EncryptionSpec{ConfigMapName: corev1.LocalObjectReference{Name: "kms"}}
 	connection := &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"127.0.0.1:1"}}}
-	profile := profileOf("west", "conn")
+	profile := newProfile("west", "conn")
 	profile.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("tenant")}
 
 	pv := &corev1.PersistentVolume{}
@@ -30,24 +32,25 @@ func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: "u"}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: driver.Name, VolumeAttributes: map[string]string{"clusterID": "west", "encryptionKMSID": "vault"}}
 
-	for name, c := range map[string]struct {
+	for name, tc := range map[string]struct {
 		edited client.Object
 		edit   string
-		// served has the text needed for as long as the volume can be mounted.
-		served client.Object
-		needed string
+		// dependent is the object that the operator derives from edited. The volume can be mounted as long as it contains
+		// neededText.
+		dependent  client.Object
+		neededText string
 	}{
 		"a Driver drops its KMS": {
-			edited: driver,
-			edit:   "spec: {encryption: null}",
-			served: &appsv1.DaemonSet{ObjectMeta: named(driver.Name + "-nodeplugin")},
-			needed: "name: kms",
+			edited:     driver,
+			edit:       "spec: {encryption: null}",
+			dependent:  &appsv1.DaemonSet{ObjectMeta: named(driver.Name + "-nodeplugin")},
+			neededText: "name: kms",
 		},
 		"a profile changes its RADOS namespace": {
-			edited: profile,
-			edit:   "spec: {rbd: {radosNamespace: other}}",
-			served: &corev1.ConfigMap{ObjectMeta: named(filesKey(testNS).Name)},
-			needed: "tenant",
+			edited:     profile,
+			edit:       "spec: {rbd: {radosNamespace: other}}",
+			dependent:  &corev1.ConfigMap{ObjectMeta: named(filesKey(testNS).Name)},
+			neededText: "tenant",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,11 +70,11 @@ func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 						),
 					},
 					{Name: "add a volume", Do: func(ctx context.Context, w *kittest.World) error { return w.Env.Client.Create(ctx, pv.DeepCopy()) }},
-					mergePatch(c.edited, c.edit),
-					mentions(c.edited, "PVC shop/data", true),
-					mentions(c.served, c.needed, true),
-					mergePatch(c.edited, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`),
-					mentions(c.served, c.needed, false),
+					mergePatch(tc.edited, tc.edit),
+					wantText(tc.edited, "PVC shop/data"),
+					wantText(tc.dependent, tc.neededText),
+					mergePatch(tc.edited, `metadata: {annotations: {`+names.ForceDeletionAnnotation+`: "true"}}`),
+					wantNoText(tc.dependent, tc.neededText),
 				},
 			}, 0, kittest.Before)
 			if err != nil {
@@ -81,26 +84,30 @@ func TestEditWaitsForTheVolumesThatItWouldBreak(t *testing.T) {
 	}
 }
 
-func inTestNamespace(obj client.Object) client.Object {
+func copyInTestNamespace(obj client.Object) client.Object {
 	copied := obj.DeepCopyObject().(client.Object)
 	copied.SetNamespace(testNS)
 	return copied
 }
 
+// mergePatch applies a merge patch, given as YAML, to the object in testNS.
 func mergePatch(obj client.Object, patch string) kittest.Act {
 	return kittest.Act{Name: patch, Do: func(ctx context.Context, w *kittest.World) error {
 		data, err := yaml.YAMLToJSON([]byte(patch))
 		if err != nil {
 			return err
 		}
-		return w.Env.Client.Patch(ctx, inTestNamespace(obj), client.RawPatch(types.MergePatchType, data))
+		return w.Env.Client.Patch(ctx, copyInTestNamespace(obj), client.RawPatch(types.MergePatchType, data))
 	}}
 }
+
+func wantText(obj client.Object, text string) kittest.Act   { return mentions(obj, text, true) }
+func wantNoText(obj client.Object, text string) kittest.Act { return mentions(obj, text, false) }
 
 // mentions checks whether the live object, as YAML on one line, contains a text.
 func mentions(obj client.Object, text string, want bool) kittest.Act {
 	return kittest.Act{Name: "look for " + text, ReadOnly: true, Do: func(ctx context.Context, w *kittest.World) error {
-		live := inTestNamespace(obj)
+		live := copyInTestNamespace(obj)
 		if err := w.Env.Live.Get(ctx, client.ObjectKeyFromObject(live), live); err != nil {
 			return err
 		}

@@ -24,7 +24,8 @@ var leaseFormats = [...]string{"%s", "external-attacher-leader-%s", "external-re
 // observeLeases finds the Leases that former controller pods have left. A sidecar keeps its Lease when it stops, so
 // nothing would be provisioned or attached until that expires, which takes 137 seconds after ceph-csi-operator or Rook.
 func (c *driverController) observeLeases(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
-	// The previous status counts too, because the old pod may have ended only just before the new one became available.
+	// In the steady state, no Lease is read. The previous status must be complete too, because the old pod may have ended
+	// only just before the new one became available.
 	complete := func(count *csiv1.PodCount) bool { return count != nil && count.Complete() }
 	settled := complete(countDeployment(state.deployment)) && complete(driver.Status.ControllerPlugin)
 	app := driver.Name + "-ctrlplugin"
@@ -60,18 +61,20 @@ func (c *driverController) observeLeases(ctx context.Context, driver *csiv1.Driv
 	return nil
 }
 
-// mayHold reports whether a pod can be the holder of a Lease. The holder's identity does not tell, because the provisioner's
-// is random. So it compares two of the API server's own times: a pod that was created after the last write has not made it.
+// mayHold reports whether a pod can be the holder of a Lease. The holder's identity does not tell, because the
+// provisioner's is random. Instead, a pod that was created after the Lease's last write cannot hold it. Both times come
+// from the API server's clock. If the time of the write is unknown, any pod that has not ended may be the holder.
 func mayHold(pod *corev1.Pod, lease *coordinationv1.Lease) bool {
 	if kube.PodEnded(pod) {
 		return false
 	}
 
-	sinceCreation := func(write metav1.ManagedFieldsEntry) bool { return !write.Time.Before(&pod.CreationTimestamp) }
-	return len(lease.ManagedFields) == 0 || slices.ContainsFunc(lease.ManagedFields, sinceCreation)
+	afterPodCreation := func(write metav1.ManagedFieldsEntry) bool { return !write.Time.Before(&pod.CreationTimestamp) }
+	return len(lease.ManagedFields) == 0 || slices.ContainsFunc(lease.ManagedFields, afterPodCreation)
 }
 
-// releaseLeases returns patches that fail if a Lease was renewed after it was read.
+// releaseLeases returns patches that clear the holder of each abandoned Lease. A patch fails if the Lease was renewed
+// after it was read.
 func (s driverState) releaseLeases() (actions []kit.Action) {
 	for _, lease := range s.abandonedLeases {
 		actions = append(actions, kit.Edit("releasing "+kit.Name(lease), lease, func(l *coordinationv1.Lease) { l.Spec.HolderIdentity = nil }))

@@ -40,40 +40,42 @@ func (r leaseAndPods) List(_ context.Context, list client.ObjectList, _ ...clien
 	return nil
 }
 
+// The attacher's Lease has a holder, and was last renewed at a fixed time. It must be released exactly if no present pod
+// can be that holder, and the controller plugin is not in its steady state.
 func TestLeasesOfFormerControllerPodsAreReleased(t *testing.T) {
 	renewed := kittest.Epoch()
-	pod := func(created time.Duration, phase corev1.PodPhase) corev1.Pod {
-		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(renewed.Add(created))}, Status: corev1.PodStatus{Phase: phase}}
+	pod := func(createdAfterRenewal time.Duration, phase corev1.PodPhase) corev1.Pod {
+		return corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(renewed.Add(createdAfterRenewal))}, Status: corev1.PodStatus{Phase: phase}}
 	}
 	older := pod(-time.Hour, corev1.PodRunning)
 	newer := pod(time.Second, corev1.PodPending)
 	available := &appsv1.Deployment{Status: appsv1.DeploymentStatus{UpdatedReplicas: 1, AvailableReplicas: 1}}
-	reported := func(d *csiv1.Driver) { d.Status.ControllerPlugin = countDeployment(available) }
+	reportAvailable := func(d *csiv1.Driver) { d.Status.ControllerPlugin = countDeployment(available) }
 
 	type world struct {
 		driver *csiv1.Driver
 		state  *driverState
 		lease  *coordinationv1.Lease
 	}
-	for name, c := range map[string]struct {
-		pods     []corev1.Pod
-		change   func(world)
-		released bool
+	for name, tc := range map[string]struct {
+		pods         []corev1.Pod
+		change       func(world)
+		wantReleased bool
 	}{
-		"all pods are newer than the last renewal":  {pods: []corev1.Pod{newer, newer}, released: true},
-		"there is no pod":                           {released: true},
-		"the older pod was evicted":                 {pods: []corev1.Pod{pod(-time.Hour, corev1.PodFailed), newer}, released: true},
-		"the rollout has only begun":                {change: func(w world) { reported(w.driver) }, released: true},
-		"the rollout has ended since the last look": {change: func(w world) { w.state.deployment = available.DeepCopy() }, released: true},
+		"all pods are newer than the last renewal": {pods: []corev1.Pod{newer, newer}, wantReleased: true},
+		"there is no pod":                          {wantReleased: true},
+		"the older pod was evicted":                {pods: []corev1.Pod{pod(-time.Hour, corev1.PodFailed), newer}, wantReleased: true},
+		"the rollout has only begun":               {change: func(w world) { reportAvailable(w.driver) }, wantReleased: true},
+		"the rollout has only just ended":          {change: func(w world) { w.state.deployment = available.DeepCopy() }, wantReleased: true},
 
-		"an older pod may be the holder":    {pods: []corev1.Pod{newer, older}},
-		"a pod of the same second may be":   {pods: []corev1.Pod{pod(0, corev1.PodRunning)}},
-		"the time of the renewal is absent": {pods: []corev1.Pod{newer}, change: func(w world) { w.lease.ManagedFields = nil }},
-		"nobody holds the Lease":            {change: func(w world) { w.lease.Spec.HolderIdentity = nil }},
-		"Rook's pods still run":             {change: func(w world) { w.state.takeover = &former.Takeover{} }},
-		"another namespace is not read":     {change: func(w world) { w.state.opt.OperatorNamespace = "other" }},
+		"an older pod may be the holder":          {pods: []corev1.Pod{newer, older}},
+		"a pod as old as the renewal may hold it": {pods: []corev1.Pod{pod(0, corev1.PodRunning)}},
+		"the time of the renewal is absent":       {pods: []corev1.Pod{newer}, change: func(w world) { w.lease.ManagedFields = nil }},
+		"nobody holds the Lease":                  {change: func(w world) { w.lease.Spec.HolderIdentity = nil }},
+		"Rook's pods still run":                   {change: func(w world) { w.state.takeover = &former.Takeover{} }},
+		"another namespace is not read":           {change: func(w world) { w.state.opt.OperatorNamespace = "other" }},
 		"the steady state is not read": {change: func(w world) {
-			reported(w.driver)
+			reportAvailable(w.driver)
 			w.state.deployment = available.DeepCopy()
 		}},
 	} {
@@ -88,20 +90,20 @@ func TestLeasesOfFormerControllerPodsAreReleased(t *testing.T) {
 				Spec: coordinationv1.LeaseSpec{HolderIdentity: new("old")},
 			},
 		}
-		if c.change != nil {
-			c.change(w)
+		if tc.change != nil {
+			tc.change(w)
 		}
 
-		ctl := &driverController{live: leaseAndPods{lease: w.lease, pods: c.pods}, opt: w.state.opt}
+		ctl := &driverController{live: leaseAndPods{lease: w.lease, pods: tc.pods}, opt: w.state.opt}
 		if err := ctl.observeLeases(t.Context(), w.driver, w.state); err != nil {
 			t.Fatal(err)
 		}
 		w.state.deployment = nil // it has no template to adopt
-		p := ctl.Plan(w.driver, *w.state)
+		plan := ctl.Plan(w.driver, *w.state)
 
-		released := slices.ContainsFunc(p.Do, func(a kit.Action) bool { return strings.HasPrefix(a.String(), "releasing Lease") })
-		if released != c.released {
-			t.Errorf("%s: released = %t, want %t: %s", name, released, c.released, p)
+		released := slices.ContainsFunc(plan.Do, func(a kit.Action) bool { return strings.HasPrefix(a.String(), "releasing Lease") })
+		if released != tc.wantReleased {
+			t.Errorf("%s: released = %t, want %t: %s", name, released, tc.wantReleased, plan)
 		}
 	}
 }

@@ -29,20 +29,21 @@ type mappingWriter struct {
 	files  *store.Store
 }
 
-// mappingState is the observed state of a namespace.
+// mappingState is the observed state of a namespace. A pair is one entry of cluster-mapping.json: see plan.Pair.
 type mappingState struct {
 	// mappings are those that are not being deleted.
 	mappings []csiv1.ClientProfileMapping
 	files    store.Files
-	// kept are the pairs that no mapping has any more, and that stay in the file for their volumes.
+	// kept are the pairs that were removed from the mappings, but stay in the file because volumes need them.
 	kept []keptPair
-	// ofDeleted are the pairs of the mappings that are being deleted.
-	ofDeleted []plan.Pair
+	// terminatingPairs are the pairs of the mappings that are being deleted.
+	terminatingPairs []plan.Pair
 }
 
+// keptPair is a removed pair, with the volumes that could not be found without it.
 type keptPair struct {
 	plan.Pair
-	needing consumers.List
+	blockingVolumes consumers.List
 }
 
 func mappingParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*corev1.ConfigMap, mappingState], kit.Options) {
@@ -68,6 +69,7 @@ func (w *mappingWriter) Observe(ctx context.Context, cm *corev1.ConfigMap) (mapp
 	return observeMappings(ctx, w.finder, w.files, cm.Namespace)
 }
 
+// observeMappings is the Observe of both mappingWriter and mappingReporter, so that they agree on the file's content.
 func observeMappings(ctx context.Context, finder volumeFinder, files *store.Store, namespace string) (mappingState, error) {
 	published, err := files.Files(ctx, namespace)
 	if err != nil {
@@ -89,18 +91,18 @@ func observeMappings(ctx context.Context, finder volumeFinder, files *store.Stor
 		if mapping.DeletionTimestamp == nil {
 			state.mappings = append(state.mappings, mapping)
 		} else {
-			state.ofDeleted = append(state.ofDeleted, pairsOf(mapping)...)
+			state.terminatingPairs = append(state.terminatingPairs, pairsOf(mapping)...)
 		}
 	}
 
 	hasRecord := func(clusterID string) bool { return slices.Contains(published.Config.IDs(), clusterID) }
 	for _, pair := range state.droppedPairs() {
-		needing, err := finder.inNamespace(ctx, namespace, func(v plan.Volume) bool { return v.Needs(pair, hasRecord) })
+		blockingVolumes, err := finder.inNamespace(ctx, namespace, func(v plan.Volume) bool { return v.Needs(pair, hasRecord) })
 		if err != nil {
 			return mappingState{}, err
 		}
-		if len(needing) > 0 {
-			state.kept = append(state.kept, keptPair{pair, needing})
+		if len(blockingVolumes) > 0 {
+			state.kept = append(state.kept, keptPair{pair, blockingVolumes})
 		}
 	}
 	return state, nil
@@ -111,30 +113,30 @@ func pairsOf(mappings ...csiv1.ClientProfileMapping) []plan.Pair {
 	return plan.Pairs(records)
 }
 
-// droppedPairs returns the pairs of the file that no mapping has. A pair of pools does not count if a mapping gives the
-// remote pool another local one, because that corrects it.
+// droppedPairs returns the pairs in the file that no mapping has any more. It leaves out a pair whose remote pool is now
+// mapped to another local pool: the user has corrected that pair, so it need not be kept.
 func (s mappingState) droppedPairs() []plan.Pair {
 	published, _ := clusterconfig.ParseMappings(s.files.Mapping) // an unreadable file serves no volume
 	desired := pairsOf(s.mappings...)
 
 	return slices.DeleteFunc(plan.Pairs(published), func(pair plan.Pair) bool {
 		return slices.ContainsFunc(desired, func(other plan.Pair) bool {
-			other.LocalPool = pair.LocalPool
+			other.LocalPool = pair.LocalPool // compare all but the local pool
 			return other == pair
 		})
 	})
 }
 
-// desired returns the desired content of cluster-mapping.json.
-func (s mappingState) desired() (text string, bad []clusterconfig.Contradiction, err error) {
+// desired returns the desired content of cluster-mapping.json, which includes the kept pairs.
+func (s mappingState) desired() (text string, contradictions []clusterconfig.Contradiction, err error) {
 	var kept []plan.Pair
 	for _, pair := range s.kept {
 		kept = append(kept, pair.Pair)
 	}
 
-	records, bad := clusterconfig.BuildMappings(s.mappings)
+	records, contradictions := clusterconfig.BuildMappings(s.mappings)
 	text, err = clusterconfig.EncodeMappings(plan.WithPairs(records, kept))
-	return text, bad, err
+	return text, contradictions, err
 }
 
 // writeMapping is the one action of mappingWriter.
@@ -220,13 +222,14 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, state mappingState
 	}
 
 	status := obj.DeepCopy()
-	plan := kit.Plan{Status: status, Conditions: []kit.Condition{consistent(obj.Name, contradictions)}}
+	plan := kit.Plan{Status: status, Conditions: []kit.Condition{consistencyCondition(obj.Name, contradictions)}}
 
-	// Nothing records which mapping an edit has taken a pair from, so all of them report it.
+	// A kept pair that no terminating mapping has was removed by an edit. Nothing records which mapping was edited, so every
+	// mapping reports it.
 	for _, pair := range state.kept {
-		if !slices.Contains(state.ofDeleted, pair.Pair) {
+		if !slices.Contains(state.terminatingPairs, pair.Pair) {
 			plan.Phase = "Failed"
-			plan.Wait = pair.needing.WaitToEdit("spec.mappings", "remove "+pair.String())
+			plan.Wait = pair.blockingVolumes.WaitToEdit("spec.mappings", "remove "+pair.String())
 			status.Status.Message = plan.Wait.Message
 			return plan
 		}
@@ -249,7 +252,8 @@ func (*mappingReporter) Plan(obj *csiv1.ClientProfileMapping, state mappingState
 	return plan
 }
 
-func consistent(name string, contradictions []clusterconfig.Contradiction) kit.Condition {
+// consistencyCondition reports the contradictions in which the ClientProfileMapping with this name takes part.
+func consistencyCondition(name string, contradictions []clusterconfig.Contradiction) kit.Condition {
 	var texts []string
 	for _, contradiction := range contradictions {
 		for _, object := range contradiction.Objects {
@@ -268,14 +272,14 @@ func consistent(name string, contradictions []clusterconfig.Contradiction) kit.C
 
 // Teardown implements kit.Controller. It waits for the volumes that need a pair which no other mapping has.
 func (*mappingReporter) Teardown(obj *csiv1.ClientProfileMapping, state mappingState) kit.Plan {
-	// The operator writes its own mapping again, with the pairs of the pools that are still mirrored.
+	// A generated mapping need not wait: the operator creates it again, with the pairs of the pools that are still mirrored.
 	if isGenerated(obj) {
 		return kit.Plan{}
 	}
 
 	for _, pair := range state.kept {
 		if slices.Contains(pairsOf(*obj), pair.Pair) {
-			return kit.Plan{Wait: pair.needing.Wait()}
+			return kit.Plan{Wait: pair.blockingVolumes.Wait()}
 		}
 	}
 	return kit.Plan{}

@@ -14,12 +14,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// The node plugin's DaemonSet is gone, but one of its pods remains. The new DaemonSet waits only if that pod will end
+// soon.
 func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
-	d := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rbd.csi.ceph.com"}}
-	for name, c := range map[string]struct {
+	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rbd.csi.ceph.com"}}
+	for name, tc := range map[string]struct {
+		// owned gives the pod an owner reference, and deleted makes it terminating.
 		owned, deleted bool
-		after          time.Duration
-		wantWait       bool
+		// after is the time between the pod's deletion and the reconcile.
+		after    time.Duration
+		wantWait bool
 	}{
 		"not collected yet": {owned: true, wantWait: true},
 		"terminating":       {deleted: true, wantWait: true},
@@ -27,14 +31,14 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 		"orphaned":          {},
 	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
-			Namespace: "ns", Name: "old", Labels: map[string]string{"app": d.Name + "-nodeplugin"}, Finalizers: []string{"example.com/hold"},
+			Namespace: "ns", Name: "old", Labels: map[string]string{"app": driver.Name + "-nodeplugin"}, Finalizers: []string{"example.com/hold"},
 		}}
-		if c.owned {
+		if tc.owned {
 			pod.OwnerReferences = []metav1.OwnerReference{{Kind: "DaemonSet", Name: "deleted", UID: "u"}}
 		}
 		api, err := kittest.NewStore(scheme.Scheme, pod)
 		api.Clock(kittest.Epoch)
-		if err == nil && c.deleted {
+		if err == nil && tc.deleted {
 			err = api.Client().Delete(t.Context(), pod)
 		}
 		if err != nil {
@@ -42,12 +46,15 @@ func TestNodePluginWaitsForThePodsOfADeletedOne(t *testing.T) {
 		}
 
 		ctl := &driverController{live: api.Client()}
-		s := driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
-		if err := ctl.observeOldPods(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(c.after)}), d, &s); err != nil {
+		state := driverState{nodeCount: 3, opt: Options{OperatorImage: "castellan"}}
+		if err := ctl.observeOldPods(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch().Add(tc.after)}), driver, &state); err != nil {
 			t.Fatal(err)
 		}
-		if p := ctl.Plan(d, s); c.wantWait == slices.ContainsFunc(p.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "DaemonSet" }) {
-			t.Errorf("%s: the plan is %s, want it to wait before applying the DaemonSet: %t", name, p, c.wantWait)
+
+		plan := ctl.Plan(driver, state)
+		waits := !slices.ContainsFunc(plan.Apply, func(o kit.Object) bool { return kit.KindOf(o) == "DaemonSet" })
+		if waits != tc.wantWait {
+			t.Errorf("%s: the plan is %s, want it to wait before applying the DaemonSet: %t", name, plan, tc.wantWait)
 		}
 	}
 }

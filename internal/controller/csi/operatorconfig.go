@@ -32,11 +32,13 @@ type operatorConfigController struct {
 
 // operatorConfigState is the observed state for an OperatorConfig.
 type operatorConfigState struct {
+	// inUse names the one OperatorConfig that the operator reads. Any other is ignored.
 	inUse          types.NamespacedName
 	imageSetExists bool // also true if the OperatorConfig names no image set
-	drivers        int
-	// needing are the volumes of the Drivers that take a setting from it. They are read only during a deletion.
-	needing consumers.List
+	drivers        int  // the number of Drivers in all namespaces
+	// blockingVolumes belong to the Drivers that depend on the defaults. They are read only while the OperatorConfig is
+	// being deleted.
+	blockingVolumes consumers.List
 }
 
 func operatorConfigParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*csiv1.OperatorConfig, operatorConfigState], kit.Options) {
@@ -77,9 +79,9 @@ func (c *operatorConfigController) Observe(ctx context.Context, obj *csiv1.Opera
 		}
 	}
 
-	isDeleted := obj.DeletionTimestamp != nil && client.ObjectKeyFromObject(obj) == state.inUse
-	if isDeleted && !child.Forced(obj) {
-		state.needing, err = c.findVolumes(ctx, obj.Spec.DriverSpecDefaults, images, list.Items)
+	deletesDefaults := obj.DeletionTimestamp != nil && client.ObjectKeyFromObject(obj) == state.inUse
+	if deletesDefaults && !child.Forced(obj) {
+		state.blockingVolumes, err = c.findVolumes(ctx, obj.Spec.DriverSpecDefaults, images, list.Items)
 	}
 	return state, err
 }
@@ -155,5 +157,5 @@ func (*operatorConfigController) Plan(obj *csiv1.OperatorConfig, state operatorC
 // Teardown implements kit.Controller. The defaults stay in effect while it waits.
 func (*operatorConfigController) Teardown(_ *csiv1.OperatorConfig, s operatorConfigState) kit.Plan {
 	remedy := "put its settings into the Drivers, or set the annotation " + names.ForceDeletionAnnotation + "=true to do without them"
-	return kit.Plan{Wait: s.needing.Blockers().Wait(remedy)}
+	return kit.Plan{Wait: s.blockingVolumes.Blockers().Wait(remedy)}
 }

@@ -56,6 +56,7 @@ func filesKey(namespace string) kit.Key {
 	return kit.Key{Namespace: namespace, Name: clusterconfig.ConfigMapName}
 }
 
+// toFiles maps an object to the ConfigMap ceph-csi-config of its namespace.
 func toFiles(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
 	return []kit.Key{filesKey(obj.GetNamespace())}
 }

@@ -29,9 +29,9 @@ func isCSIOwner(r metav1.OwnerReference) bool {
 	return strings.HasPrefix(r.APIVersion, csiv1.SchemeGroupVersion.Group+"/")
 }
 
-// observeOwners returns a disown for each shared object of a namespace that needs one. A stale cache
-// is safe, since such references are only ever removed.
-func observeOwners(ctx context.Context, cache client.Reader, files *store.Store, namespace string) ([]kit.Action, error) {
+// findDisownActions returns a disown patch for each CephConnection and ceph-csi-config of a namespace that still has such
+// an owner. A stale cache is safe, since these references are only ever removed.
+func findDisownActions(ctx context.Context, cache client.Reader, files *store.Store, namespace string) ([]kit.Action, error) {
 	cm, err := fetchFiles(ctx, files, filesKey(namespace))
 	if err != nil {
 		return nil, err

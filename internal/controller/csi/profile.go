@@ -39,13 +39,15 @@ type profileController struct {
 
 // profileState is the observed state for a profile.
 type profileState struct {
-	connection   *csiv1.CephConnection // nil: there is none
+	connection *csiv1.CephConnection // nil: there is none
+	// replications include those that refer to the profile. During a deletion, they may include others of the namespace.
 	replications []csiv1.ClientProfileReplication
 	files        store.Files
 	now          time.Time
-	disown       []kit.Action
-	// needing are the volumes that hold back the profile's deletion, or an edit of it.
-	needing consumers.List
+	// disownActions are set only while the profile is being deleted: see disown.
+	disownActions []kit.Action
+	// blockingVolumes block the profile's deletion, or an edit of its subvolume group or RADOS namespaces.
+	blockingVolumes consumers.List
 }
 
 func profileParts(env kit.Env, files *store.Store, _ Options) (kit.Controller[*csiv1.ClientProfile, profileState], kit.Options) {
@@ -116,14 +118,14 @@ func (c *profileController) Observe(ctx context.Context, profile *csiv1.ClientPr
 	}
 	state.replications = list.Items
 	if !profile.DeletionTimestamp.IsZero() && len(list.Items) == 0 {
-		// Deletion is irreversible, so read live instead of from the cache.
+		// A replication blocks the deletion, which is irreversible. So the API server must confirm that there is none.
 		list, err = kube.List(ctx, c.live, &csiv1.ClientProfileReplicationList{}, client.InNamespace(profile.Namespace))
 		if err != nil {
 			return state, err
 		}
 		state.replications = list.Items
 	}
-	state.needing, err = volumeFinder{c.client, c.live}.ofProfile(ctx, profile, state.files)
+	state.blockingVolumes, err = volumeFinder{c.client, c.live}.ofProfile(ctx, profile, state.files)
 	if err != nil {
 		return state, err
 	}
@@ -138,7 +140,7 @@ func (c *profileController) Observe(ctx context.Context, profile *csiv1.ClientPr
 	}
 
 	if !profile.DeletionTimestamp.IsZero() {
-		state.disown, err = observeOwners(ctx, c.client, c.files, profile.Namespace)
+		state.disownActions, err = findDisownActions(ctx, c.client, c.files, profile.Namespace)
 	}
 	return state, err
 }
@@ -155,16 +157,16 @@ func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState)
 	out := kit.Plan{Status: status}
 	switch {
 	case state.files.Broken != nil:
-		return failed(out, status, ReasonConfigInvalid, prefixConfigMap+state.files.Broken.Error(),
+		return failProfile(out, status, ReasonConfigInvalid, prefixConfigMap+state.files.Broken.Error(),
 			"fix the file, or delete the key "+clusterconfig.ConfigKey+" of ConfigMap "+clusterconfig.ConfigMapName+
 				" to regenerate it, which drops the entries that others have added")
 	case state.connection == nil:
-		return failed(out, status, ReasonConnectionNotFound,
+		return failProfile(out, status, ReasonConnectionNotFound,
 			fmt.Sprintf("%sCephConnection '%s' not found", prefixConnection, profile.Spec.CephConnectionRef.Name),
 			"create it, or change spec.cephConnectionRef")
 	}
-	if wait := awaitEdit(state.needing, "spec", "change the subvolume group or a RADOS namespace"); wait != nil {
-		out = failed(out, status, wait.Reason, wait.Message, wait.Hint)
+	if wait := awaitEdit(state.blockingVolumes, "spec", "change the subvolume group or a RADOS namespace"); wait != nil {
+		out = failProfile(out, status, wait.Reason, wait.Message, wait.Hint)
 		out.Wait.For = wait.For
 		return out
 	}
@@ -187,8 +189,8 @@ func (*profileController) Plan(profile *csiv1.ClientProfile, state profileState)
 	return out
 }
 
-// failed completes the plan of a profile that cannot be published.
-func failed(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint string) kit.Plan {
+// failProfile completes the plan of a profile that needs user action.
+func failProfile(out kit.Plan, status *csiv1.ClientProfile, reason, message, hint string) kit.Plan {
 	out.Phase = csiv1.ClientProfilePhaseFailed
 	status.Status.Message = message
 	out.Wait = &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: 10 * time.Minute}
@@ -202,15 +204,17 @@ func (*profileController) Teardown(profile *csiv1.ClientProfile, state profileSt
 	status := profile.DeepCopy()
 	out := kit.Plan{Status: status}
 
-	// A generated profile is let go, so that the operator can create it again. Meanwhile its record stays for the volumes.
-	inUse := len(state.needing) > 0
+	// A generated profile does not wait for its volumes, so that the operator can create it again. Meanwhile configWriter
+	// keeps its record.
+	inUse := len(state.blockingVolumes) > 0
 	if inUse && !isGenerated(profile) {
-		return kit.Plan{Wait: awaitDeletion(state.needing)}
+		return kit.Plan{Wait: awaitDeletion(state.blockingVolumes)}
 	}
-	if names := plan.Referrers(profile.Name, state.replications); len(names) > 0 {
-		return failed(out, status, ReasonReferenced, plan.BlockedMessage(names), "delete them first")
+	if referrers := plan.Referrers(profile.Name, state.replications); len(referrers) > 0 {
+		return failProfile(out, status, ReasonReferenced, plan.BlockedMessage(referrers), "delete them first")
 	}
 
+	// The finalizer stays until configWriter has removed the record.
 	_, found, err := state.files.Config.Get(profile.Name)
 	hasRecord := found || err != nil // an error means that the record exists, but is unreadable
 	if hasRecord && !inUse {
@@ -220,5 +224,5 @@ func (*profileController) Teardown(profile *csiv1.ClientProfile, state profileSt
 		out.Conditions = []kit.Condition{{Type: names.ConditionReady, Status: metav1.ConditionFalse, Reason: ReasonRemoving, Message: messageRemovingEntry}}
 		return out
 	}
-	return kit.Plan{Do: state.disown}
+	return kit.Plan{Do: state.disownActions}
 }

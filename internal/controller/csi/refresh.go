@@ -19,9 +19,9 @@ import (
 // refreshLimit caps the pods that are refreshed per workload, to bound the writes in large clusters.
 const refreshLimit = 32
 
-// refreshPods makes driver pods see a new config.json at once. The kubelet updates a ConfigMap
-// volume when the pod changes, and otherwise only every minute or so. That periodic update covers
-// any pod that is missed here, so the caller need not retry.
+// refreshPods makes driver pods see a new config.json at once, by annotating them with its hash. The kubelet updates a
+// ConfigMap volume when the pod changes, and otherwise only every minute or so. That periodic update covers any pod that
+// is missed here, so the caller need not retry.
 func (w *configWriter) refreshPods(ctx context.Context, namespace, config string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()

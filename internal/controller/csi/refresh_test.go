@@ -10,25 +10,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// Each new profile changes config.json, and with it the hash annotation of the driver's pods. Other pods are not touched.
 func TestNewConfigRefreshesDriverPods(t *testing.T) {
-	w := newFixture(t).world()
-	d := rotatingDriver()
-	play(t, w, create(d, &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}))
+	world := newFixture(t).world()
+	driver := rotatingDriver()
+	play(t, world, create(driver, &csiv1.CephConnection{ObjectMeta: named("conn"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}))
 
-	refreshed := map[string]bool{d.Name + "-ctrlplugin": true, d.Name + "-nodeplugin": true, "other": false}
-	for app := range refreshed {
-		play(t, w, create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: app, Labels: map[string]string{"app": app}}}))
+	wantRefreshed := map[string]bool{driver.Name + "-ctrlplugin": true, driver.Name + "-nodeplugin": true, "other": false}
+	for app := range wantRefreshed {
+		play(t, world, create(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: app, Labels: map[string]string{"app": app}}}))
 	}
 
-	hashes := map[string]string{}
+	lastHash := map[string]string{}
 	for _, profile := range []string{"first", "second"} {
-		play(t, w, create(profileOf(profile, "conn")))
-		for app, want := range refreshed {
-			hash := stored(t, w, app, &corev1.Pod{}).Annotations[names.ConfigHashAnnotation]
-			if (hash != hashes[app]) != want {
-				t.Errorf("%s profile: the annotation of pod %s went from %q to %q, want it to change: %t", profile, app, hashes[app], hash, want)
+		play(t, world, create(newProfile(profile, "conn")))
+		for app, want := range wantRefreshed {
+			hash := stored(t, world, app, &corev1.Pod{}).Annotations[names.ConfigHashAnnotation]
+			if (hash != lastHash[app]) != want {
+				t.Errorf("%s profile: the annotation of pod %s went from %q to %q, want it to change: %t", profile, app, lastHash[app], hash, want)
 			}
-			hashes[app] = hash
+			lastHash[app] = hash
 		}
 	}
 }

@@ -28,8 +28,8 @@ const (
 	ReasonTakingOver      = "TakingOver"
 )
 
-// converter creates a Driver for each CSI plugin that Rook runs itself, and never changes one. It is keyed like
-// configWriter, on the operator's namespace only.
+// converter creates a Driver for each CSI plugin that Rook runs itself. It never changes an existing Driver. Its only key
+// is the ConfigMap ceph-csi-config of the operator's namespace, and its observed state is the list of objects to create.
 type converter struct{ live client.Reader }
 
 func converterParts(env kit.Env, files *store.Store, opt Options) (kit.Controller[*corev1.ConfigMap, []kit.Object], kit.Options) {
@@ -77,15 +77,16 @@ func (converter) Plan(_ *corev1.ConfigMap, successors []kit.Object) kit.Plan {
 // Teardown implements kit.Controller.
 func (converter) Teardown(*corev1.ConfigMap, []kit.Object) kit.Plan { return kit.Plan{} }
 
-// observeTakeover reads Rook's pods live. It is the last step of Observe, because their deletion follows at once.
+// observeTakeover reads what is left of the plugin of Rook that the Driver replaces. It reads live, and is the last step
+// of Observe, because Rook's pods may be deleted right afterwards.
 func (c *driverController) observeTakeover(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	if driver.Namespace != c.opt.OperatorNamespace {
 		return nil
 	}
 
-	running := state.daemonSet != nil && state.csiDriverHasOwner()
+	driverRuns := state.daemonSet != nil && state.csiDriverHasOwner()
 	var err error
-	state.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(driver), running)
+	state.takeover, err = former.ReadTakeover(ctx, c.live, client.ObjectKeyFromObject(driver), driverRuns)
 	if err != nil {
 		return err
 	}
@@ -93,7 +94,7 @@ func (c *driverController) observeTakeover(ctx context.Context, driver *csiv1.Dr
 		return nil
 	}
 
-	notAwaited := func(pod corev1.Pod) bool { return !stopping(&pod, kit.Now(ctx)) }
+	notAwaited := func(pod corev1.Pod) bool { return !endsSoon(&pod, kit.Now(ctx)) }
 	state.takeover.NodePods = slices.DeleteFunc(state.takeover.NodePods, notAwaited)
 	state.takeover.ControllerPods = slices.DeleteFunc(state.takeover.ControllerPods, notAwaited)
 	return nil
@@ -117,9 +118,11 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 	pods := slices.Concat(takeover.NodePods, takeover.ControllerPods)
 	var actions []kit.Action
 
+	// The cases are the steps of the takeover, in order.
 	switch {
 	case len(takeover.Blockers) > 0:
 		return nil, takeoverBlocked(takeover.Blockers)
+	// Our pods could not reach the clusters yet, so Rook's pods keep running.
 	case !takeover.Imported:
 		wait := step("waiting until ConfigMap " + clusterconfig.ConfigMapName + " has the clusters of Rook's pods")
 		wait.Hint = "if this lasts, run kubectl castellan why clientprofile/NAME for each in kubectl get clientprofiles --all-namespaces"
@@ -129,8 +132,9 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		// Rook's registrars remove the shared socket when they stop, so ours have to start after that.
 		return []kit.Action{kit.Delete{Object: s.daemonSet}}, step("stopping the node plugin, because Rook has started its own again")
 	case len(takeover.Objects) > 0:
-		// The kubelet keeps to the grace period of a pod's first deletion, so ours has to precede the garbage collector's.
-		// A DaemonSet replaces a pod only when it is gone, but a Deployment does so at once.
+		// The kubelet keeps to the grace period of a pod's first deletion, so we delete the pods before the garbage collector
+		// does. A Deployment would replace a deleted pod at once, so it goes before its pods. A DaemonSet replaces a pod only
+		// when that pod is gone, so its pods can go first.
 		for _, obj := range takeover.Objects {
 			remove := []kit.Action{kit.Delete{Object: obj}}
 			switch obj.(type) {
@@ -143,7 +147,7 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 		}
 		return actions, step("stopping Rook's pods")
 	case len(pods) > 0:
-		// If the garbage collector was first, a shorter grace period still ends the wait sooner.
+		// If the garbage collector has deleted a pod first, shortening its grace period still ends the wait sooner.
 		return stopPods(pods), step("Rook's pod " + pods[0].Name + " is still stopping")
 	}
 	return nil, nil
@@ -153,7 +157,8 @@ func (s driverState) planTakeover() ([]kit.Action, *kit.Wait) {
 // collector ignores it, and would hold up every new mount for 30 seconds.
 const takeoverGrace = 2
 
-// stopPods returns an action for each pod that does not have takeoverGrace yet.
+// stopPods deletes pods with takeoverGrace. It skips those that are already terminating with a grace period that is no
+// longer.
 func stopPods(pods []corev1.Pod) (actions []kit.Action) {
 	for _, pod := range pods {
 		if pod.DeletionTimestamp == nil || ptr.Deref(pod.DeletionGracePeriodSeconds, 0) > takeoverGrace {

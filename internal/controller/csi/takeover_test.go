@@ -13,9 +13,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// The takeover deletes Rook's pods itself, with takeoverGrace, in an order in which their workloads start no
+// replacements.
 func TestRooksPodsGetAShortGracePeriod(t *testing.T) {
 	running := func(name string) []corev1.Pod { return []corev1.Pod{{ObjectMeta: named(name)}} }
-	deleted := func(grace int64) []corev1.Pod {
+	terminatingWithGrace := func(grace int64) []corev1.Pod {
 		pods := running("old")
 		pods[0].DeletionTimestamp = &metav1.Time{}
 		pods[0].DeletionGracePeriodSeconds = &grace
@@ -25,24 +27,27 @@ func TestRooksPodsGetAShortGracePeriod(t *testing.T) {
 	node := &appsv1.DaemonSet{ObjectMeta: named("node")}
 	stop := func(name string) kit.Action { return kit.Delete{Object: &running(name)[0]} }
 
-	for name, c := range map[string]struct {
+	for name, tc := range map[string]struct {
 		takeover former.Takeover
 		want     []kit.Action
 	}{
-		"before the garbage collector, and without replacements": {
-			takeover: former.Takeover{Objects: []kit.Object{controller, node}, NodePods: running("n"), ControllerPods: running("c")},
-			want:     []kit.Action{kit.Delete{Object: controller}, stop("c"), stop("n"), kit.Delete{Object: node}},
+		"controller pods go after their Deployment, node pods before their DaemonSet": {
+			takeover: former.Takeover{Objects: []kit.Object{controller, node}, NodePods: running("node-pod"), ControllerPods: running("controller-pod")},
+			want:     []kit.Action{kit.Delete{Object: controller}, stop("controller-pod"), stop("node-pod"), kit.Delete{Object: node}},
 		},
-		"after the garbage collector": {takeover: former.Takeover{ControllerPods: deleted(30)}, want: []kit.Action{stop("old")}},
-		"only once":                   {takeover: former.Takeover{NodePods: deleted(takeoverGrace)}},
-		"not while blocked": {
-			takeover: former.Takeover{Blockers: []former.Blocker{{Object: node}}, Objects: []kit.Object{node}, NodePods: running("n")},
+		"a pod with a longer grace period is deleted again": {
+			takeover: former.Takeover{ControllerPods: terminatingWithGrace(30)},
+			want:     []kit.Action{stop("old")},
+		},
+		"a pod with the short grace period is left alone": {takeover: former.Takeover{NodePods: terminatingWithGrace(takeoverGrace)}},
+		"nothing is deleted while there is a blocker": {
+			takeover: former.Takeover{Blockers: []former.Blocker{{Object: node}}, Objects: []kit.Object{node}, NodePods: running("node-pod")},
 		},
 	} {
-		c.takeover.Imported = true
-		got, wait := driverState{takeover: &c.takeover}.planTakeover()
-		if fmt.Sprint(got) != fmt.Sprint(c.want) || wait == nil {
-			t.Errorf("%s: the actions are %v and the wait is %v, want %v and a wait", name, got, wait, c.want)
+		tc.takeover.Imported = true
+		got, wait := driverState{takeover: &tc.takeover}.planTakeover()
+		if fmt.Sprint(got) != fmt.Sprint(tc.want) || wait == nil {
+			t.Errorf("%s: the actions are %v and the wait is %v, want %v and a wait", name, got, wait, tc.want)
 		}
 
 		for _, action := range got {

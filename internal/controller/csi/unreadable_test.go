@@ -19,24 +19,26 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// An object that does not decode reaches the controllers without the bad field, and with names.UnreadableAnnotation.
+// config.json and cluster-mapping.json must not lose what that field held.
 func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 	scheme := runtime.NewScheme()
 	utilruntime.Must(clientgoscheme.AddToScheme(scheme))
 	utilruntime.Must(csiv1.AddToScheme(scheme))
 
-	named := metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{csiv1.ClientProfileFinalizer}}
-	connection := &csiv1.CephConnection{ObjectMeta: named, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}
-	profile := &csiv1.ClientProfile{ObjectMeta: named}
+	objectMeta := metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{csiv1.ClientProfileFinalizer}}
+	connection := &csiv1.CephConnection{ObjectMeta: objectMeta, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}
+	profile := &csiv1.ClientProfile{ObjectMeta: objectMeta}
 	profile.Spec.CephConnectionRef.Name = "a"
 	profile.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("tenant")}
 	replication := &csiv1.ClientProfileReplication{
-		ObjectMeta: named,
+		ObjectMeta: objectMeta,
 		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: "a", RemoteClientProfile: "b"},
 	}
-	mapping := &csiv1.ClientProfileMapping{ObjectMeta: named}
+	mapping := &csiv1.ClientProfileMapping{ObjectMeta: objectMeta}
 	mapping.Spec.Mappings = []csiv1.MappingsSpec{{LocalClientProfile: "a", RemoteClientProfile: "b"}}
 
-	for obj, lost := range map[client.Object]string{connection: "monitors", profile: "rbd", replication: "remoteClientProfile", mapping: "mappings"} {
+	for obj, lostField := range map[client.Object]string{connection: "monitors", profile: "rbd", replication: "remoteClientProfile", mapping: "mappings"} {
 		t.Run(kit.KindOf(obj), func(t *testing.T) {
 			api, err := kittest.NewStore(scheme, connection.DeepCopy(), profile.DeepCopy(), replication.DeepCopy(), mapping.DeepCopy())
 			if err != nil {
@@ -46,10 +48,10 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 			env := kit.Env{Client: c, Live: c}
 			files := store.Direct(c, c)
 
-			write := func(ctx context.Context) string {
+			reconcileFiles := func(ctx context.Context) string {
 				for _, d := range Definitions(env, files, Options{}) {
 					if kit.KindOf(d.Primary) == "ConfigMap" {
-						// The mapping's writer fails, and is retried.
+						// The error is ignored, because mappingWriter is expected to fail on an unreadable mapping.
 						_, _ = d.Reconciler(env).Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Namespace: "ns", Name: clusterconfig.ConfigMapName}})
 					}
 				}
@@ -60,12 +62,12 @@ func TestUnreadableObjectsLeaveTheFilesAlone(t *testing.T) {
 				return f.Text + f.Mapping
 			}
 
-			before := write(t.Context())
-			damage := `{"metadata":{"annotations":{"` + names.UnreadableAnnotation + `":"x"}},"spec":{"` + lost + `":null}}`
+			before := reconcileFiles(t.Context())
+			damage := `{"metadata":{"annotations":{"` + names.UnreadableAnnotation + `":"x"}},"spec":{"` + lostField + `":null}}`
 			if err := c.Patch(t.Context(), obj.DeepCopyObject().(client.Object), client.RawPatch(client.Merge.Type(), []byte(damage))); err != nil {
 				t.Fatal(err)
 			}
-			if after := write(t.Context()); after != before {
+			if after := reconcileFiles(t.Context()); after != before {
 				t.Errorf("the files changed from\n%s\nto\n%s\nwant them unchanged", before, after)
 			}
 		})

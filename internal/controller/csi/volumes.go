@@ -31,8 +31,8 @@ const forceHint = "or set the annotation " + names.ForceDeletionAnnotation + "=t
 // live, and only while there is such a change.
 type volumeFinder struct{ cache, live client.Reader }
 
-// inNamespace returns the matching volumes that depend on the configuration of a namespace. Those of a Driver in another
-// namespace use that namespace's.
+// inNamespace returns the matching volumes that depend on the ceph-csi-config of a namespace. That excludes only the
+// volumes whose Driver is known to be in another namespace.
 func (f volumeFinder) inNamespace(ctx context.Context, namespace string, match func(plan.Volume) bool) (consumers.List, error) {
 	drivers, err := kube.List(ctx, f.cache, &csiv1.DriverList{})
 	if err != nil {
@@ -55,20 +55,23 @@ func (f volumeFinder) inNamespace(ctx context.Context, namespace string, match f
 	})
 }
 
-// ofProfile returns the volumes that need the record of a profile as it is published: all of its volumes if the profile
-// is deleted, and otherwise those that an edit would send to another place in Ceph.
+// ofProfile returns the volumes that need a profile's record to stay as it is published:
+//   - If the profile is being deleted, these are all of its volumes.
+//   - If the user has changed its subvolume group or a RADOS namespace, these are the volumes of the affected drivers,
+//     which would be looked up in the wrong place.
+//   - Otherwise, or if the user forces the change, there are none.
 func (f volumeFinder) ofProfile(ctx context.Context, profile *csiv1.ClientProfile, files store.Files) (consumers.List, error) {
 	published, found, _ := files.Config.Get(profile.Name) // an unreadable record serves no volume
-	moved := plan.MovedDrivers(published, profile)
+	movedDrivers := plan.MovedDrivers(published, profile)
 	deleted := profile.DeletionTimestamp != nil
-	editedByUser := len(moved) > 0 && !isGenerated(profile)
+	editedByUser := len(movedDrivers) > 0 && !isGenerated(profile)
 	if !found || child.Forced(profile) || (!deleted && !editedByUser) {
 		return nil, nil
 	}
 
 	mappings, _ := clusterconfig.ParseMappings(files.Mapping) // the drivers cannot use an unreadable file either
 	return f.inNamespace(ctx, profile.Namespace, func(volume plan.Volume) bool {
-		return volume.Reaches(profile.Name, mappings) && (deleted || slices.Contains(moved, volume.Driver))
+		return volume.Reaches(profile.Name, mappings) && (deleted || slices.Contains(movedDrivers, volume.Driver))
 	})
 }
 
@@ -87,20 +90,20 @@ func (f volumeFinder) ofDriver(ctx context.Context, driver *csiv1.Driver, match 
 }
 
 // awaitDeletion returns the wait of a Driver or profile that is being deleted, or nil if no volume needs it.
-func awaitDeletion(needing consumers.List) *kit.Wait {
-	return needing.Blockers().Wait("delete them, " + forceHint)
+func awaitDeletion(blockingVolumes consumers.List) *kit.Wait {
+	return blockingVolumes.Blockers().Wait("delete them, " + forceHint)
 }
 
 // awaitEdit returns the wait of an edit of a Driver or profile, or nil if no volume needs what the edit takes away.
-func awaitEdit(needing consumers.List, field, change string) *kit.Wait {
-	wait := needing.WaitToEdit(field, change)
+func awaitEdit(blockingVolumes consumers.List, field, change string) *kit.Wait {
+	wait := blockingVolumes.WaitToEdit(field, change)
 	if wait != nil {
 		wait.Hint = "revert the edit, " + forceHint
 	}
 	return wait
 }
 
-// reportWithDeletion is the report of the kinds whose deletion waits for volumes.
+// reportWithDeletion makes kit report the status during a deletion too, so that the user sees which volumes block it.
 func reportWithDeletion() kit.Report {
 	report := kit.DefaultReport()
 	report.Teardown = true

@@ -16,24 +16,25 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// observePrerequisites finds the objects without which the driver's pods cannot start.
+// observePrerequisites chooses the pods' ServiceAccounts, and records which of those and of the KMS ConfigMap are
+// missing.
 func (c *driverController) observePrerequisites(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
-	var liveController, liveNode string
+	var liveControllerAccount, liveNodeAccount string
 	if state.deployment != nil {
-		liveController = state.deployment.Spec.Template.Spec.ServiceAccountName
+		liveControllerAccount = state.deployment.Spec.Template.Spec.ServiceAccountName
 	}
 	if state.daemonSet != nil {
-		liveNode = state.daemonSet.Spec.Template.Spec.ServiceAccountName
+		liveNodeAccount = state.daemonSet.Spec.Template.Spec.ServiceAccountName
 	}
 
 	input := state.layoutInput(driver)
-	controller, node := layout.AccountCandidates(input, liveController, liveNode)
+	controllerCandidates, nodeCandidates := layout.AccountCandidates(input, liveControllerAccount, liveNodeAccount)
 	var err error
-	state.controllerAccount, err = c.findAccount(ctx, driver.Namespace, controller, state)
+	state.controllerAccount, err = c.findAccount(ctx, driver.Namespace, controllerCandidates, state)
 	if err != nil {
 		return err
 	}
-	state.nodeAccount, err = c.findAccount(ctx, driver.Namespace, node, state)
+	state.nodeAccount, err = c.findAccount(ctx, driver.Namespace, nodeCandidates, state)
 	if err != nil {
 		return err
 	}
@@ -52,7 +53,8 @@ func (c *driverController) observePrerequisites(ctx context.Context, driver *csi
 	return nil
 }
 
-// findAccount returns the first candidate that exists. If none does, it records the first as missing.
+// findAccount returns the first candidate that exists. If none does, it returns the first, and adds it to
+// state.missingServiceAccounts.
 func (c *driverController) findAccount(ctx context.Context, namespace string, candidates []string, state *driverState) (string, error) {
 	for _, name := range candidates {
 		found, err := kube.Get(ctx, c.live, types.NamespacedName{Namespace: namespace, Name: name}, &corev1.ServiceAccount{})
@@ -83,6 +85,7 @@ func (s driverState) missingPrerequisite(namespace string) *kit.Wait {
 	return wait
 }
 
+// observePolicies reads the workloads' NetworkPolicies for keepEgress. A policy has the name of its workload.
 func (c *driverController) observePolicies(ctx context.Context, driver *csiv1.Driver, state *driverState) error {
 	var workloads []string
 	if state.deployment != nil {
