@@ -20,11 +20,12 @@ type Namespace struct {
 	Profiles     []csiv1.ClientProfile
 	Connections  []csiv1.CephConnection
 	Replications []csiv1.ClientProfileReplication
-	// Frozen names the profiles whose records must stay as they are.
+	// Frozen names the profiles whose records must stay as they are, because an object that they are built from is
+	// unreadable.
 	Frozen []string
 	// InUse names the profiles whose volumes block a deletion, or a change of the subvolume group or a RADOS namespace.
 	InUse []string
-	// Drivers is the number of Drivers, which mount the files.
+	// Drivers is the number of Drivers. Their pods mount the ConfigMap, so it must exist while there is one.
 	Drivers int
 }
 
@@ -56,9 +57,9 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	for _, r := range ns.Replications {
 		replications[r.Spec.LocalClientProfile] = append(replications[r.Spec.LocalClientProfile], r)
 	}
-	recorded := map[string]bool{}
+	hasRecord := map[string]bool{}
 	for _, id := range file.IDs() {
-		recorded[id] = true
+		hasRecord[id] = true
 	}
 	connections := make(map[string]*csiv1.CephConnection, len(ns.Connections))
 	for i := range ns.Connections {
@@ -66,19 +67,20 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	}
 
 	var config Config
-	present := map[string]bool{}
-	for _, profile := range inOrder(ns.Profiles) {
-		present[profile.Name] = true
+	profileExists := map[string]bool{}
+	for _, profile := range oldestFirst(ns.Profiles) {
+		profileExists[profile.Name] = true
 		inUse := slices.Contains(ns.InUse, profile.Name)
 		switch {
 		case !slices.Contains(profile.Finalizers, csiv1.ClientProfileFinalizer):
-			continue
+			continue // without the finalizer, the profile could disappear before its record is removed
 		case slices.Contains(ns.Frozen, profile.Name):
-			if recorded[profile.Name] {
+			if hasRecord[profile.Name] {
 				config.Ours = append(config.Ours, profile.Name)
 			}
 			continue
 		case profile.DeletionTimestamp != nil && !inUse && len(Referrers(profile.Name, replications[profile.Name])) == 0:
+			// The profile is being deleted, and neither a volume nor a replication needs its record.
 			file.Remove(profile.Name)
 			continue
 		}
@@ -88,13 +90,15 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 		case connection != nil:
 			record := Record(&profile, connection, replications[profile.Name])
 			published, readable, _ := file.Get(profile.Name)
+			// An edit must not redirect existing volumes to another subvolume group or RADOS namespace.
 			if readable && inUse {
 				keepPlaces(&record, published)
 			}
 			if err := file.Set(record); err != nil {
 				return Config{}, fmt.Errorf("writing the record of client profile %q: %w", profile.Name, err)
 			}
-		case recorded[profile.Name]:
+		case hasRecord[profile.Name]:
+			// The connection is missing, so the record keeps its mons.
 			if err := setDestination(&file, &profile, replications[profile.Name]); err != nil {
 				return Config{}, err
 			}
@@ -107,7 +111,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	// A record whose profile is gone stays for as long as volumes need it.
 	for _, id := range ours {
 		switch {
-		case present[id] || !recorded[id]:
+		case profileExists[id] || !hasRecord[id]:
 			continue
 		case slices.Contains(ns.InUse, id):
 			config.Ours = append(config.Ours, id)
@@ -122,6 +126,7 @@ func Decide(ns Namespace, text string, ours []string) (Config, error) {
 	return config, nil
 }
 
+// setDestination updates only the replication destination in a profile's existing record.
 func setDestination(file *clusterconfig.File, p *csiv1.ClientProfile, replications []csiv1.ClientProfileReplication) error {
 	record, readable, _ := file.Get(p.Name) // an unreadable record must not block the other profiles
 	want := Record(p, &csiv1.CephConnection{}, replications).ReplicationDestination
@@ -137,8 +142,8 @@ func Record(p *csiv1.ClientProfile, connection *csiv1.CephConnection, replicatio
 	return clusterconfig.Build(p, connection, DecideReplication(p.Name, p, replications).Winner)
 }
 
-// inOrder returns profiles by age, so that new records are appended to the file.
-func inOrder(profiles []csiv1.ClientProfile) []csiv1.ClientProfile {
+// oldestFirst returns profiles by age, so that new records are appended to the file.
+func oldestFirst(profiles []csiv1.ClientProfile) []csiv1.ClientProfile {
 	sorted := slices.Clone(profiles)
 	slices.SortFunc(sorted, func(a, b csiv1.ClientProfile) int {
 		return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))

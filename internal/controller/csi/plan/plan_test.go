@@ -13,9 +13,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
 
-func profile(name string, second int64, mods ...func(*csiv1.ClientProfile)) csiv1.ClientProfile {
+// profile returns a profile that has its finalizer and uses the connection "c". createdAt is in seconds.
+func profile(name string, createdAt int64, mods ...func(*csiv1.ClientProfile)) csiv1.ClientProfile {
 	p := csiv1.ClientProfile{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(second, 0), Finalizers: []string{csiv1.ClientProfileFinalizer}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(createdAt, 0), Finalizers: []string{csiv1.ClientProfileFinalizer}},
 	}
 	p.Spec.CephConnectionRef.Name = "c"
 	for _, m := range mods {
@@ -31,19 +32,20 @@ func deleting(p *csiv1.ClientProfile) {
 
 func withoutFinalizer(p *csiv1.ClientProfile) { p.Finalizers = nil }
 
-func to(connection string) func(*csiv1.ClientProfile) {
+func withConnection(connection string) func(*csiv1.ClientProfile) {
 	return func(p *csiv1.ClientProfile) { p.Spec.CephConnectionRef.Name = connection }
 }
 
-func replication(name, local, remote string, second int64) csiv1.ClientProfileReplication {
+func replication(name, local, remote string, createdAt int64) csiv1.ClientProfileReplication {
 	return csiv1.ClientProfileReplication{
-		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(second, 0)},
+		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: metav1.Unix(createdAt, 0)},
 		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote},
 	}
 }
 
-// brief returns a file as "id@monitor>remote ...".
-func brief(t *testing.T, text string) string {
+// summary returns the records of a config.json, each as "clusterID@firstMonitor>remoteClusterID". A part that a record
+// lacks is left out.
+func summary(t *testing.T, text string) string {
 	t.Helper()
 	f, err := clusterconfig.Parse(text)
 	if err != nil {
@@ -67,6 +69,7 @@ func brief(t *testing.T, text string) string {
 	return strings.Join(parts, " ")
 }
 
+// The namespace has one connection, "c", with the monitor "m". The record "hand" was written by the user.
 func TestDecide(t *testing.T) {
 	conn := []csiv1.CephConnection{{ObjectMeta: metav1.ObjectMeta{Name: "c"}, Spec: csiv1.CephConnectionSpec{Monitors: []string{"m"}}}}
 
@@ -74,17 +77,19 @@ func TestDecide(t *testing.T) {
 		name         string
 		profiles     []csiv1.ClientProfile
 		replications []csiv1.ClientProfileReplication
-		text         string
-		ours         []string
-		want         string
-		wantOurs     []string
-		wantOrphans  []string
+		// text and ours are the current config.json and the records in it that belong to profiles.
+		text string
+		ours []string
+		// want is the summary of the new file.
+		want        string
+		wantOurs    []string
+		wantOrphans []string
 	}{
 		{name: "nothing"},
-		{name: "by age", profiles: []csiv1.ClientProfile{profile("a", 2), profile("b", 1)}, want: "b@m a@m", wantOurs: []string{"a", "b"}},
-		{name: "not before the finalizer is there", profiles: []csiv1.ClientProfile{profile("a", 1, withoutFinalizer)}},
+		{name: "records are added oldest first", profiles: []csiv1.ClientProfile{profile("a", 2), profile("b", 1)}, want: "b@m a@m", wantOurs: []string{"a", "b"}},
+		{name: "no record before the finalizer is there", profiles: []csiv1.ClientProfile{profile("a", 1, withoutFinalizer)}},
 		{
-			name:         "winner",
+			name:         "the oldest replication gives the destination",
 			profiles:     []csiv1.ClientProfile{profile("a", 1)},
 			replications: []csiv1.ClientProfileReplication{replication("x", "a", "late", 9), replication("y", "a", "early", 3)},
 			want:         "a@m>early",
@@ -107,13 +112,13 @@ func TestDecide(t *testing.T) {
 		},
 		{
 			name:     "deletion without a connection",
-			profiles: []csiv1.ClientProfile{profile("a", 1, deleting, to("gone"))},
+			profiles: []csiv1.ClientProfile{profile("a", 1, deleting, withConnection("gone"))},
 			text:     `[{"clusterID":"a"}]`,
 			ours:     []string{"a"},
 		},
 		{
 			name:     "connection is missing: the record stays",
-			profiles: []csiv1.ClientProfile{profile("a", 1, to("gone"))},
+			profiles: []csiv1.ClientProfile{profile("a", 1, withConnection("gone"))},
 			text:     `[{"clusterID":"a","monitors":["old"]}]`,
 			ours:     []string{"a"},
 			want:     "a@old",
@@ -121,7 +126,7 @@ func TestDecide(t *testing.T) {
 		},
 		{
 			name:         "connection is missing: the destination changes",
-			profiles:     []csiv1.ClientProfile{profile("a", 1, to("gone"))},
+			profiles:     []csiv1.ClientProfile{profile("a", 1, withConnection("gone"))},
 			replications: []csiv1.ClientProfileReplication{replication("x", "a", "new", 3)},
 			text:         `[{"clusterID":"a","monitors":["old"],"replicationDestination":{"remoteClusterID":"r"}}]`,
 			want:         "a@old>new",
@@ -129,13 +134,19 @@ func TestDecide(t *testing.T) {
 		},
 		{
 			name:     "connection is missing: the destination is removed",
-			profiles: []csiv1.ClientProfile{profile("a", 1, to("gone"))},
+			profiles: []csiv1.ClientProfile{profile("a", 1, withConnection("gone"))},
 			text:     `[{"clusterID":"a","monitors":["old"],"replicationDestination":{"remoteClusterID":"r"}}]`,
 			want:     "a@old",
 			wantOurs: []string{"a"},
 		},
-		{name: "connection is missing from the start", profiles: []csiv1.ClientProfile{profile("a", 1, to("gone"))}},
-		{name: "orphan", text: `[{"clusterID":"a"},{"clusterID":"hand"}]`, ours: []string{"a", "never"}, want: "hand", wantOrphans: []string{"a"}},
+		{name: "connection is missing from the start", profiles: []csiv1.ClientProfile{profile("a", 1, withConnection("gone"))}},
+		{
+			name:        "our record is removed once its profile is gone",
+			text:        `[{"clusterID":"a"},{"clusterID":"hand"}]`,
+			ours:        []string{"a", "never"},
+			want:        "hand",
+			wantOrphans: []string{"a"},
+		},
 		{
 			name:     "takes over a record that was there",
 			profiles: []csiv1.ClientProfile{profile("a", 1)},
@@ -149,7 +160,7 @@ func TestDecide(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d := cmp.Diff(tt.want, brief(t, got.Text)); d != "" {
+			if d := cmp.Diff(tt.want, summary(t, got.Text)); d != "" {
 				t.Errorf("file (-want +got):\n%s", d)
 			}
 			if d := cmp.Diff(tt.wantOurs, got.Ours); d != "" {

@@ -46,7 +46,7 @@ type Verdict struct {
 // Accepted reports whether this is the one in effect.
 func (v Verdict) Accepted() bool { return v.Reason == ReasonAccepted }
 
-// Decision is the answer for one profile.
+// Decision says which replication of one profile is in effect, and why the others are not.
 type Decision struct {
 	// Winner is the replication in effect, or nil.
 	Winner *csiv1.ClientProfileReplication
@@ -104,7 +104,7 @@ func checkEligible(replication *csiv1.ClientProfileReplication, name string, pro
 		return rejected(ReasonProfileNotFound, "ClientProfile '%s' not found", name), false
 	case !replication.DeletionTimestamp.IsZero():
 		return rejected(ReasonDeleting, "this ClientProfileReplication is being deleted"), false
-	case begunBefore(profile.DeletionTimestamp, replication.CreationTimestamp):
+	case deletedBefore(profile.DeletionTimestamp, replication.CreationTimestamp):
 		return rejected(ReasonProfileDeleting, "ClientProfile '%s' is being deleted", name), false
 	}
 
@@ -116,8 +116,8 @@ func checkEligible(replication *csiv1.ClientProfileReplication, name string, pro
 	return Verdict{}, true
 }
 
-// begunBefore reports whether a deletion began before something was created.
-func begunBefore(deletion *metav1.Time, created metav1.Time) bool {
+// deletedBefore reports whether one object's deletion began before another object was created. deletion may be nil.
+func deletedBefore(deletion *metav1.Time, created metav1.Time) bool {
 	return !deletion.IsZero() && deletion.Time.Before(created.Time)
 }
 
@@ -173,16 +173,16 @@ func Warnings(spec *csiv1.ClientProfileReplicationSpec) []string {
 	if spec.RBD == nil {
 		return nil
 	}
-	var list []string
-	first := map[string]string{}
+	var warnings []string
+	firstPoolByRemoteID := map[string]string{}
 	for _, p := range spec.RBD.PoolMapping {
-		if other, shared := first[p.RemoteID]; shared {
-			list = append(list, fmt.Sprintf("pools '%s' and '%s' both map to remote pool %s", other, p.Name, p.RemoteID))
+		if other, shared := firstPoolByRemoteID[p.RemoteID]; shared {
+			warnings = append(warnings, fmt.Sprintf("pools '%s' and '%s' both map to remote pool %s", other, p.Name, p.RemoteID))
 			continue
 		}
-		first[p.RemoteID] = p.Name
+		firstPoolByRemoteID[p.RemoteID] = p.Name
 	}
-	return list
+	return warnings
 }
 
 // AbsentPools returns a warning for each mapped pool for which exists returns false.

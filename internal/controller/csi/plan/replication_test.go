@@ -17,7 +17,8 @@ func at(second int) metav1.Time { return metav1.Unix(1_700_000_000+int64(second)
 
 type option func(*csiv1.ClientProfileReplication)
 
-func cpr(name string, second int, options ...option) csiv1.ClientProfileReplication {
+// newReplication returns a replication of the profile "p" that was created at the given second.
+func newReplication(name string, second int, options ...option) csiv1.ClientProfileReplication {
 	r := csiv1.ClientProfileReplication{
 		ObjectMeta: metav1.ObjectMeta{Name: name, CreationTimestamp: at(second)},
 		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: "p", RemoteClientProfile: "remote-of-" + name},
@@ -33,19 +34,20 @@ func deletedReplication(r *csiv1.ClientProfileReplication) {
 	r.DeletionTimestamp = &t
 }
 
-func stored(phase string) option {
+func withPhase(phase string) option {
 	return func(r *csiv1.ClientProfileReplication) { r.Status.Phase = phase }
 }
 
-func local(name string) option {
+func withLocal(name string) option {
 	return func(r *csiv1.ClientProfileReplication) { r.Spec.LocalClientProfile = name }
 }
 
-func remote(name string) option {
+func withRemote(name string) option {
 	return func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = name }
 }
 
-func pools(pairs ...string) option {
+// withPools takes pool names and their remote IDs in turn.
+func withPools(pairs ...string) option {
 	return func(r *csiv1.ClientProfileReplication) {
 		r.Spec.RBD = &csiv1.RBDReplicationSpec{}
 		for i := 0; i < len(pairs); i += 2 {
@@ -54,19 +56,21 @@ func pools(pairs ...string) option {
 	}
 }
 
-func replicatedProfile(deletedAt int) *csiv1.ClientProfile {
-	p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
-	if deletedAt > 0 {
-		t := at(deletedAt)
-		p.DeletionTimestamp = &t
-	}
+func liveProfile() *csiv1.ClientProfile {
+	return &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p"}}
+}
+
+func profileDeletedAt(second int) *csiv1.ClientProfile {
+	p := liveProfile()
+	p.DeletionTimestamp = new(at(second))
 	return p
 }
 
+// Expected verdicts, as "Phase/Reason/Message".
 const (
-	accepted = "Ready/Accepted/accepted"
-	notFound = "Rejected/ClientProfileNotFound/rejected: ClientProfile 'p' not found"
-	goes     = "Rejected/Deleting/rejected: this ClientProfileReplication is being deleted"
+	accepted     = "Ready/Accepted/accepted"
+	notFound     = "Rejected/ClientProfileNotFound/rejected: ClientProfile 'p' not found"
+	beingDeleted = "Rejected/Deleting/rejected: this ClientProfileReplication is being deleted"
 )
 
 func lostTo(winner string) string {
@@ -77,7 +81,7 @@ func invalid(text string) string { return "Rejected/InvalidSpec/rejected: " + te
 
 func TestDecideReplication(t *testing.T) {
 	type list []csiv1.ClientProfileReplication
-	const number = "write a decimal number from 1 to 9223372036854775807, as `ceph osd pool ls detail` prints it"
+	const poolIDHint = "write a decimal number from 1 to 9223372036854775807, as `ceph osd pool ls detail` prints it"
 
 	for _, tt := range []struct {
 		name       string
@@ -86,62 +90,62 @@ func TestDecideReplication(t *testing.T) {
 		wantWinner string
 		want       map[string]string
 	}{
-		{name: "none", profile: replicatedProfile(0), want: map[string]string{}},
-		{name: "one", profile: replicatedProfile(0), all: list{cpr("a", 1)}, wantWinner: "a", want: map[string]string{"a": accepted}},
-		{name: "no profile", all: list{cpr("a", 1), cpr("b", 2)}, want: map[string]string{"a": notFound, "b": notFound}},
+		{name: "none", profile: liveProfile(), want: map[string]string{}},
+		{name: "one", profile: liveProfile(), all: list{newReplication("a", 1)}, wantWinner: "a", want: map[string]string{"a": accepted}},
+		{name: "no profile", all: list{newReplication("a", 1), newReplication("b", 2)}, want: map[string]string{"a": notFound, "b": notFound}},
 		{
 			name:       "oldest wins",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 3), cpr("b", 1), cpr("c", 2)},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 3), newReplication("b", 1), newReplication("c", 2)},
 			wantWinner: "b",
 			want:       map[string]string{"a": lostTo("b"), "b": accepted, "c": lostTo("b")},
 		},
 		{
 			name:       "same second: by name",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("b", 1), cpr("a", 1)},
+			profile:    liveProfile(),
+			all:        list{newReplication("b", 1), newReplication("a", 1)},
 			wantWinner: "a",
 			want:       map[string]string{"a": accepted, "b": lostTo("a")},
 		},
 		{
 			name:       "a stored phase is not trusted",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, stored("Rejected")), cpr("b", 2, stored("Ready"))},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, withPhase("Rejected")), newReplication("b", 2, withPhase("Ready"))},
 			wantWinner: "a",
 			want:       map[string]string{"a": accepted, "b": lostTo("a")},
 		},
 		{
 			name:       "a terminating one does not win",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, deletedReplication), cpr("b", 2)},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, deletedReplication), newReplication("b", 2)},
 			wantWinner: "b",
-			want:       map[string]string{"a": goes, "b": accepted},
+			want:       map[string]string{"a": beingDeleted, "b": accepted},
 		},
 		{
 			name:       "other profiles are not looked at",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, local("q")), cpr("b", 2)},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, withLocal("q")), newReplication("b", 2)},
 			wantWinner: "b",
 			want:       map[string]string{"b": accepted},
 		},
 		{
-			name:       "to itself",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, remote("p"), pools("rbd", "2"))},
+			name:       "a profile may be its own destination",
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, withRemote("p"), withPools("rbd", "2"))},
 			wantWinner: "a",
 			want:       map[string]string{"a": accepted},
 		},
 		{
-			name:       "profile is being deleted",
-			profile:    replicatedProfile(10),
-			all:        list{cpr("a", 11), cpr("b", 9)},
+			name:       "one created after the profile's deletion began is rejected",
+			profile:    profileDeletedAt(10),
+			all:        list{newReplication("a", 11), newReplication("b", 9)},
 			wantWinner: "b",
 			want:       map[string]string{"a": "Rejected/ClientProfileDeleting/rejected: ClientProfile 'p' is being deleted", "b": accepted},
 		},
 		{
 			name:       "an invalid one makes way",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, remote("")), cpr("b", 2)},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, withRemote("")), newReplication("b", 2)},
 			wantWinner: "b",
 			want: map[string]string{
 				"a": invalid("spec.remoteClientProfile: must not be empty; write the name of the client profile in the destination cluster"),
@@ -150,8 +154,8 @@ func TestDecideReplication(t *testing.T) {
 		},
 		{
 			name:       "remote too long",
-			profile:    replicatedProfile(0),
-			all:        list{cpr("a", 1, remote(strings.Repeat("x", 65))), cpr("b", 2, remote(strings.Repeat("x", 64)))},
+			profile:    liveProfile(),
+			all:        list{newReplication("a", 1, withRemote(strings.Repeat("x", 65))), newReplication("b", 2, withRemote(strings.Repeat("x", 64)))},
 			wantWinner: "b",
 			want: map[string]string{
 				"a": invalid("spec.remoteClientProfile: has 65 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster"),
@@ -160,29 +164,29 @@ func TestDecideReplication(t *testing.T) {
 		},
 		{
 			name:    "remote too long in bytes",
-			profile: replicatedProfile(0),
-			all:     list{cpr("a", 1, remote(strings.Repeat("é", 33)))},
+			profile: liveProfile(),
+			all:     list{newReplication("a", 1, withRemote(strings.Repeat("é", 33)))},
 			want: map[string]string{
 				"a": invalid("spec.remoteClientProfile: has 66 bytes, a volume handle can hold 64; use a shorter profile name in the destination cluster"),
 			},
 		},
 		{
 			name:    "pool twice",
-			profile: replicatedProfile(0),
-			all:     list{cpr("a", 1, pools("x", "1", "y", "2", "x", "3"))},
+			profile: liveProfile(),
+			all:     list{newReplication("a", 1, withPools("x", "1", "y", "2", "x", "3"))},
 			want:    map[string]string{"a": invalid("spec.rbd.poolMapping[2].name: pool 'x' is listed twice, first as poolMapping[0]; list it once")},
 		},
 		{
 			name:    "pool without a name",
-			profile: replicatedProfile(0),
-			all:     list{cpr("a", 1, pools("", "1"))},
+			profile: liveProfile(),
+			all:     list{newReplication("a", 1, withPools("", "1"))},
 			want:    map[string]string{"a": invalid("spec.rbd.poolMapping[0].name: must not be empty; write the name of the mirrored pool")},
 		},
 		{
 			name:    "remote id no number",
-			profile: replicatedProfile(0),
-			all:     list{cpr("a", 1, pools("x", "five"))},
-			want:    map[string]string{"a": invalid("spec.rbd.poolMapping[0].remoteID: 'five' is not a valid pool ID; " + number)},
+			profile: liveProfile(),
+			all:     list{newReplication("a", 1, withPools("x", "five"))},
+			want:    map[string]string{"a": invalid("spec.rbd.poolMapping[0].remoteID: 'five' is not a valid pool ID; " + poolIDHint)},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -220,12 +224,12 @@ func TestIsPoolID(t *testing.T) {
 }
 
 func TestWarnings(t *testing.T) {
-	r := cpr("a", 1, pools("x", "1", "y", "2", "z", "1"))
+	r := newReplication("a", 1, withPools("x", "1", "y", "2", "z", "1"))
 	if d := cmp.Diff([]string{"pools 'x' and 'z' both map to remote pool 1"}, plan.Warnings(&r.Spec)); d != "" {
 		t.Errorf("warnings (-want +got):\n%s", d)
 	}
 
-	r = cpr("a", 1)
+	r = newReplication("a", 1)
 	if w := plan.Warnings(&r.Spec); w != nil {
 		t.Errorf("without pools, Warnings = %v, want none", w)
 	}
@@ -233,7 +237,7 @@ func TestWarnings(t *testing.T) {
 
 // TestReferrers: every replication protects its profile, in any state.
 func TestReferrers(t *testing.T) {
-	got := plan.Referrers("p", []csiv1.ClientProfileReplication{cpr("c", 1, deletedReplication), cpr("a", 2, stored("Rejected")), cpr("b", 3, local("q"))})
+	got := plan.Referrers("p", []csiv1.ClientProfileReplication{newReplication("c", 1, deletedReplication), newReplication("a", 2, withPhase("Rejected")), newReplication("b", 3, withLocal("q"))})
 	if d := cmp.Diff([]string{"a", "c"}, got); d != "" {
 		t.Errorf("referrers (-want +got):\n%s", d)
 	}
@@ -249,7 +253,7 @@ func TestReferrers(t *testing.T) {
 // the others.
 func TestDecideAlways(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
-	options := []option{deletedReplication, stored("Ready"), local("q"), remote(""), pools("x", "0"), pools("x", "7")}
+	options := []option{deletedReplication, withPhase("Ready"), withLocal("q"), withRemote(""), withPools("x", "0"), withPools("x", "7")}
 	for range 3000 {
 		var all []csiv1.ClientProfileReplication
 		for i := range random.IntN(6) {
@@ -259,48 +263,50 @@ func TestDecideAlways(t *testing.T) {
 					chosen = append(chosen, o)
 				}
 			}
-			all = append(all, cpr(fmt.Sprintf("r%d", i), random.IntN(3), chosen...))
+			all = append(all, newReplication(fmt.Sprintf("r%d", i), random.IntN(3), chosen...))
 		}
 
-		p := []*csiv1.ClientProfile{nil, replicatedProfile(0), replicatedProfile(1)}[random.IntN(3)]
-		d := plan.DecideReplication("p", p, all)
-		checkOne(t, d, p, all)
+		profile := []*csiv1.ClientProfile{nil, liveProfile(), profileDeletedAt(1)}[random.IntN(3)]
+		decision := plan.DecideReplication("p", profile, all)
+		checkInvariants(t, decision, profile, all)
 		random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if diff := cmp.Diff(d, plan.DecideReplication("p", p, all)); diff != "" {
+		if diff := cmp.Diff(decision, plan.DecideReplication("p", profile, all)); diff != "" {
 			t.Fatalf("the order of the list matters:\n%s", diff)
 		}
 	}
 }
 
-func checkOne(t *testing.T, d plan.Decision, p *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) {
+func checkInvariants(t *testing.T, decision plan.Decision, profile *csiv1.ClientProfile, all []csiv1.ClientProfileReplication) {
 	t.Helper()
 	ready := 0
-	for name, v := range d.Verdicts {
+	for name, v := range decision.Verdicts {
 		if v.Accepted() != (v.Phase == csiv1.ClientProfileReplicationPhaseReady) {
 			t.Fatalf("%s has the verdict %+v, want it accepted exactly if its phase is Ready", name, v)
 		}
 		if v.Accepted() {
 			ready++
-			if d.Winner == nil || d.Winner.Name != name {
-				t.Fatalf("%s is accepted, the winner is %v; want them to be the same", name, d.Winner)
+			if decision.Winner == nil || decision.Winner.Name != name {
+				t.Fatalf("%s is accepted, the winner is %v; want them to be the same", name, decision.Winner)
 			}
 		}
 	}
-	if ready > 1 || (ready == 1) != (d.Winner != nil) {
-		t.Fatalf("%d accepted, winner %v; want at most one accepted, and a winner exactly then", ready, d.Winner)
+	if ready > 1 || (ready == 1) != (decision.Winner != nil) {
+		t.Fatalf("%d accepted, winner %v; want at most one accepted, and a winner exactly then", ready, decision.Winner)
 	}
 
 	for i := range all {
 		r := &all[i]
-		if _, judged := d.Verdicts[r.Name]; judged != (r.Spec.LocalClientProfile == "p") {
+		if _, judged := decision.Verdicts[r.Name]; judged != (r.Spec.LocalClientProfile == "p") {
 			t.Fatalf("%s has a verdict: %t, want one exactly if its local profile is p", r.Name, judged)
 		}
-		if d.Winner == nil || r.Name == d.Winner.Name {
+		if decision.Winner == nil || r.Name == decision.Winner.Name {
 			continue
 		}
+
+		// Removing a replication that has not won must not change the winner.
 		fewer := append(append([]csiv1.ClientProfileReplication{}, all[:i]...), all[i+1:]...)
-		if again := plan.DecideReplication("p", p, fewer); again.Winner == nil || again.Winner.Name != d.Winner.Name {
-			t.Fatalf("without the loser %s the winner changes from %s to %v", r.Name, d.Winner.Name, again.Winner)
+		if again := plan.DecideReplication("p", profile, fewer); again.Winner == nil || again.Winner.Name != decision.Winner.Name {
+			t.Fatalf("without the loser %s the winner changes from %s to %v", r.Name, decision.Winner.Name, again.Winner)
 		}
 	}
 }

@@ -18,7 +18,8 @@ import (
 type Volume struct {
 	// Driver is one of the constants of package volumes.
 	Driver string
-	// ClusterIDs are those of the handle and of the attributes. They can differ after a failover.
+	// ClusterIDs has the clusterID of the volume attributes and, if the handle parses, that of the handle. They can differ
+	// after a failover.
 	ClusterIDs []string
 	// Pool is the decimal pool ID in the handle of an RBD volume, or "".
 	Pool string
@@ -41,30 +42,34 @@ func VolumeOf(pv *corev1.PersistentVolume) (Volume, bool) {
 	return volume, true
 }
 
-func (v Volume) names(clusterID string) bool { return slices.Contains(v.ClusterIDs, clusterID) }
+func (v Volume) hasClusterID(clusterID string) bool { return slices.Contains(v.ClusterIDs, clusterID) }
 
-// Reaches reports whether the volume gets to a profile, directly or through a mapping.
+// Reaches reports whether a driver may use the profile's record to find the volume: the volume has that clusterID, or a
+// mapping pairs its clusterID with it, in either direction.
 func (v Volume) Reaches(profile string, mappings []clusterconfig.Mapping) bool {
-	return v.names(profile) || slices.ContainsFunc(Pairs(mappings), func(pair Pair) bool {
-		return (pair.Local == profile && v.names(pair.Remote)) || (pair.Remote == profile && v.names(pair.Local))
+	return v.hasClusterID(profile) || slices.ContainsFunc(Pairs(mappings), func(pair Pair) bool {
+		return (pair.Local == profile && v.hasClusterID(pair.Remote)) || (pair.Remote == profile && v.hasClusterID(pair.Local))
 	})
 }
 
 // Needs reports whether the volume cannot be found without a pair. hasRecord reports whether config.json has a clusterID.
 func (v Volume) Needs(pair Pair, hasRecord func(clusterID string) bool) bool {
 	if pair.Local == pair.Remote && pair.LocalPool == pair.RemotePool {
-		return false
+		return false // the pair translates nothing
 	}
+
+	// A pair without pools applies to every pool.
 	inPool := func(pool string) bool { return pool == "" || pool == v.Pool }
 
 	// A volume that has failed over keeps the peer's IDs. The drivers also read a pair backwards, which matters where
 	// both sites share one file, so that the "local" profile is the peer's.
-	cameFromRemote := v.names(pair.Remote) && inPool(pair.RemotePool)
-	cameFromLocal := v.names(pair.Local) && inPool(pair.LocalPool) && !hasRecord(pair.Local)
+	cameFromRemote := v.hasClusterID(pair.Remote) && inPool(pair.RemotePool)
+	cameFromLocal := v.hasClusterID(pair.Local) && inPool(pair.LocalPool) && !hasRecord(pair.Local)
 	return (cameFromRemote && hasRecord(pair.Local)) || (cameFromLocal && hasRecord(pair.Remote))
 }
 
-// MovedDrivers returns the drivers whose volumes profile places elsewhere in Ceph than its published record does.
+// MovedDrivers returns the drivers for which the profile's subvolume group or RADOS namespace differs from the published
+// record. With the new record, those drivers would not find their existing volumes.
 func MovedDrivers(published clusterconfig.Record, profile *csiv1.ClientProfile) (moved []string) {
 	desired := clusterconfig.Build(profile, &csiv1.CephConnection{}, nil)
 	same := func(a, b, fallback string) bool { return cmp.Or(a, fallback) == cmp.Or(b, fallback) }
@@ -84,7 +89,8 @@ func MovedDrivers(published clusterconfig.Record, profile *csiv1.ClientProfile) 
 	return moved
 }
 
-// keepPlaces gives a record the places in Ceph of the published one. Everything else, such as the mons, stays current.
+// keepPlaces copies the subvolume group and the RADOS namespaces from the published record. Everything else, such as the
+// mons, stays current.
 func keepPlaces(record *clusterconfig.Record, published clusterconfig.Record) {
 	record.CephFS.SubvolumeGroup = published.CephFS.SubvolumeGroup
 	record.CephFS.RadosNamespace = published.CephFS.RadosNamespace
@@ -92,7 +98,8 @@ func keepPlaces(record *clusterconfig.Record, published clusterconfig.Record) {
 	record.NVMeoF.RadosNamespace = published.NVMeoF.RadosNamespace
 }
 
-// Pair is one entry of cluster-mapping.json: two profiles and, unless it stands for those alone, two pool IDs.
+// Pair is one entry of cluster-mapping.json. Local and Remote name two profiles. LocalPool and RemotePool are decimal
+// pool IDs, and are both "" in the entry that pairs only the profiles.
 type Pair struct{ Local, Remote, LocalPool, RemotePool string }
 
 // String returns the pair for a message.
@@ -119,7 +126,8 @@ func Pairs(mappings []clusterconfig.Mapping) (pairs []Pair) {
 	return pairs
 }
 
-// WithPairs returns mappings with the pairs added, which it must lack.
+// WithPairs returns a copy of mappings with the pairs added. It does not check for duplicates, so pass only pairs that
+// mappings lacks.
 func WithPairs(mappings []clusterconfig.Mapping, pairs []Pair) []clusterconfig.Mapping {
 	mappings = slices.Clone(mappings)
 	for _, pair := range pairs {
