@@ -44,11 +44,12 @@ func Define(reader access.Reader) kit.Definition {
 
 type controller struct{ reader access.Reader }
 
-// state shares its objects with the cache.
+// state is the observed state for a CephCluster. It shares its objects with the cache, so copy one before changing it.
 type state struct {
 	// Cluster is the CephCluster's namespace, and Drivers that of the CSI objects.
 	Cluster, Drivers string
-	Links            []link
+	// Links has an entry for each mirrored pool and RADOS namespace.
+	Links []link
 	// NoCRDs is true if the kinds of csi.ceph.io are not installed.
 	NoCRDs       bool
 	Mappings     csiv1.ClientProfileMappingList
@@ -73,7 +74,8 @@ func (c controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (state,
 		return observed, nil
 	}
 
-	// A replication blocks the deletion of its profile, which the deletion of a namespace waits for.
+	// The deletion of a RADOS namespace waits for its profile, and a replication blocks the profile's deletion. To avoid a
+	// deadlock, the link is dropped once both are terminating, which deletes the replication.
 	for i := range observed.Profiles.Items {
 		profile := &observed.Profiles.Items[i]
 		if profile.DeletionTimestamp != nil {
@@ -94,7 +96,7 @@ func (c controller) list(ctx context.Context, namespace string, lists ...client.
 
 func (controller) Plan(cl *cephv1.CephCluster, s state) kit.Plan { return s.plan(cl) }
 
-// Teardown removes each replication with its last pool. The mapping stays.
+// Teardown deletes each generated replication once its last pool is gone. The mapping stays, because volumes may need it.
 func (controller) Teardown(cl *cephv1.CephCluster, s state) kit.Plan {
 	return kit.Plan{Delete: s.plan(cl).Delete}
 }

@@ -31,24 +31,32 @@ const (
 	ReasonNameTaken    = "NameTaken"
 )
 
-// maxPairs limits how often a peer can add to the mapping, which all clusters share, by recreating a pool.
+// maxPairs limits the remote pool IDs that one local pool is mapped to. Each time the peer recreates its pool, it adds a
+// pair to cluster-mapping.json, which all clusters share.
 const maxPairs = 8
 
-// link connects the volumes of one profile and pool with their copies. Unknown values are zero.
+// link describes a mirrored pool or RADOS namespace, and its counterpart at the peer. Unknown values are zero.
 type link struct {
 	// Object names the pool or namespace in messages.
-	Object                     string
-	Mirrored, Paired, Deleting bool
-	Pool                       string
-	Profile, RemoteProfile     string
-	ID, RemoteID               int
+	Object string
+	// Mirrored means that mirroring is on, or still in effect. Paired means that the pool has a peer, or a Secret for one.
+	Mirrored, Paired bool
+	// Deleting means that the object is terminating.
+	Deleting bool
+	// Pool is the name of the pool in Ceph.
+	Pool string
+	// Profile and RemoteProfile are the clusterIDs in the handles of the volumes, here and at the peer.
+	Profile, RemoteProfile string
+	// ID and RemoteID are the IDs of the pool, here and at the peer.
+	ID, RemoteID int
 	// ChosenByUser means that the user chose RemoteProfile, and not the peer.
 	ChosenByUser bool
 	// Refusal is why the peer's values are not used, or "".
 	Refusal string
 }
 
-// linkOf returns all that an object contributes to the plan. A namespace lacks the values of its pool.
+// linkOf returns the link of a CephBlockPool or CephBlockPoolRadosNamespace. For a RADOS namespace, Pool, ID and Paired
+// are left for links to fill in.
 func linkOf(obj kit.Object) link {
 	result := link{Object: kit.Name(obj), Deleting: obj.GetDeletionTimestamp() != nil}
 	var info cephv1.MirroringInfoSpec
@@ -72,7 +80,7 @@ func linkOf(obj kit.Object) link {
 		result.Mirrored = typed.Spec.Mirroring != nil
 	}
 
-	// Mirroring outlasts the spec while images use it.
+	// Ceph keeps mirroring while images use it, even if the spec has turned it off.
 	if info.Remote != nil && info.Mode != images.ModeDisabled {
 		result.Mirrored = true
 		result.RemoteID = info.Remote.PoolID
@@ -122,17 +130,19 @@ func (l link) problem() *kit.Wait {
 
 const profileHint = "set spec.peerClientProfile to the clusterID of its counterpart"
 
-// refusal returns why the values that a link has from its peer are not added to the mapping, or "".
-// Drivers follow a mapping in both directions, and nothing is ever removed from it.
+// refusal returns why the profile and pool ID that the peer reports are not added to the mapping, or "". The peer is not
+// trusted: drivers follow a mapping in both directions, and a pair stays in it for good.
 func (s state) refusal(candidate link) string {
-	var pairs int // those that the local pool already has
-	var formerProfile string
-	var profileIsKnown bool
+	// First see what the local pool is already mapped to.
+	var pairs int
+	var formerProfile string // a remote profile other than the candidate's
+	var profileIsKnown bool  // the candidate's remote profile is there, with another pool ID
 	for _, mapping := range s.generatedMappings() {
 		if mapping.LocalClientProfile != candidate.Profile {
 			continue
 		}
 		for _, pair := range mapping.BlockPoolIdMapping {
+			// A pair is [local pool ID, remote pool ID].
 			if len(pair) != 2 || pair[0] != strconv.Itoa(candidate.ID) {
 				continue
 			}
@@ -155,7 +165,7 @@ func (s state) refusal(candidate link) string {
 		return fmt.Sprintf("the pool is already mapped to %d pools of its peer; remove the pairs that no volume needs from ClientProfileMapping %s",
 			pairs, nameFor(s.Cluster))
 	case candidate.ChosenByUser || profileIsKnown:
-		return ""
+		return "" // the remaining cases doubt only a profile name that is new, and that comes from the peer
 	case namesAnotherLocalProfile:
 		return fmt.Sprintf("the peer names the profile %s, which is another one in this Kubernetes cluster; %s", candidate.RemoteProfile, profileHint)
 	case formerProfile != "":
@@ -174,6 +184,8 @@ func (s state) generatedMappings() []csiv1.MappingsSpec {
 	return nil
 }
 
+// nameFor returns the name of a profile's generated ClientProfileReplication. The generated ClientProfileMapping is named
+// after the cluster's default profile, which has the name of the cluster's namespace.
 func nameFor(profile string) string { return profile + "-mirrored-pools" }
 
 func (s state) meta(profile string) metav1.ObjectMeta {
@@ -186,7 +198,8 @@ func nameTaken(obj kit.Object) kit.Plan {
 	return kit.Plan{Wait: &kit.Wait{Reason: ReasonNameTaken, Message: kit.Name(obj) + " is not managed by the operator; rename it"}}
 }
 
-// plan collects problems as waits and reports them in Condition, so that they do not block the cluster.
+// plan maintains the generated mapping and replications. It collects problems as waits, and then moves them into the
+// condition CSIPoolsMapped, so that they do not block the cluster.
 func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	s.Links = slices.Clone(s.Links)
 	for i, l := range s.Links {
@@ -214,7 +227,7 @@ func (s state) plan(cl *cephv1.CephCluster) kit.Plan {
 	condition := kit.Condition{Type: names.ConditionCSIPoolsMapped, Status: metav1.ConditionFalse}
 	switch {
 	case len(s.Links) == 0:
-		condition.Status = ""
+		condition.Status = "" // removes the condition
 	case s.NoCRDs:
 		plan = kit.Plan{}
 		condition.Reason = ReasonCRDsMissing
@@ -262,6 +275,7 @@ func (s state) planMapping() (plan kit.Plan) {
 		}
 	}
 
+	// A pair that the user has overridden is removed.
 	for i, mapping := range entries {
 		isOverridden := func(pair csiv1.BlockPoolIDPair) bool { return overridden(userMappings, mapping, pair) }
 		entries[i].BlockPoolIdMapping = slices.DeleteFunc(mapping.BlockPoolIdMapping, isOverridden)
@@ -280,6 +294,7 @@ func (s state) planMapping() (plan kit.Plan) {
 	return plan
 }
 
+// withPair adds the link's pair of pool IDs to the entry of its two profiles, unless it is there already.
 func withPair(list []csiv1.MappingsSpec, mirrored link) []csiv1.MappingsSpec {
 	pair := csiv1.BlockPoolIDPair{strconv.Itoa(mirrored.ID), strconv.Itoa(mirrored.RemoteID)}
 	i := slices.IndexFunc(list, func(m csiv1.MappingsSpec) bool {
@@ -298,14 +313,18 @@ func withPair(list []csiv1.MappingsSpec, mirrored link) []csiv1.MappingsSpec {
 
 // overridden reports whether the user maps the remote pool of a pair to another local pool.
 func overridden(userMappings []csiv1.MappingsSpec, m csiv1.MappingsSpec, pair csiv1.BlockPoolIDPair) bool {
-	remaps := func(own csiv1.BlockPoolIDPair) bool { return own[1] == pair[1] && own[0] != pair[0] }
+	const local, remote = 0, 1 // the positions in a pair
+	remaps := func(userPair csiv1.BlockPoolIDPair) bool {
+		return userPair[remote] == pair[remote] && userPair[local] != pair[local]
+	}
 	return slices.ContainsFunc(userMappings, func(user csiv1.MappingsSpec) bool {
 		sameProfiles := user.LocalClientProfile == m.LocalClientProfile && user.RemoteClientProfile == m.RemoteClientProfile
 		return sameProfiles && slices.ContainsFunc(user.BlockPoolIdMapping, remaps)
 	})
 }
 
-// planReplication maintains the destination of one profile, unless the user does.
+// planReplication maintains the generated ClientProfileReplication of one profile. It deletes that object if the profile
+// has no links, or if the user has written a replication for the profile.
 func (s state) planReplication(profile string, links []link, owner *metav1.OwnerReference) (plan kit.Plan) {
 	var current *csiv1.ClientProfileReplication
 	for i := range s.Replications.Items {
@@ -314,7 +333,7 @@ func (s state) planReplication(profile string, links []link, owner *metav1.Owner
 		case replication.Name == nameFor(profile) && isGenerated(replication):
 			current = replication
 		case replication.Spec.LocalClientProfile == profile:
-			links = nil // the user has written a ClientProfileReplication
+			links = nil // the user's own replication takes over, so go on as if nothing were mirrored
 		case replication.Name == nameFor(profile):
 			return nameTaken(replication)
 		}
@@ -366,6 +385,7 @@ func destinationPools(links []link, remote string, current *csiv1.ClientProfileR
 		case !published:
 			return nil, false
 		default:
+			// The ID is not usable now, so the pool keeps its published ID, if it has one.
 			if i := slices.IndexFunc(current.Spec.RBD.PoolMapping, samePool); i >= 0 {
 				pools = append(pools, current.Spec.RBD.PoolMapping[i])
 			}
