@@ -20,6 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// This file computes the condition DriverSupported: whether the RBD driver's images are recent enough to use a
+// replication destination.
+
 // Reasons of the condition DriverSupported.
 const (
 	ReasonDriverRecent         = "DriverRecent"
@@ -31,7 +34,8 @@ const (
 // controllerSuffix follows the Driver's name in the name of its Deployment.
 const controllerSuffix = "-ctrlplugin"
 
-// requirement is the first release of a container's program that takes part in GetReplicationDestinationInfo.
+// requirement is the first release of a container's program that supports GetReplicationDestinationInfo, the csi-addons
+// call that returns a volume's handle at the destination.
 type requirement struct {
 	container, program string
 	major, minor       int
@@ -63,7 +67,7 @@ func (r requirement) metBy(image string) metav1.ConditionStatus {
 
 // driverSupport returns the DriverSupported condition for the controller Deployments of RBD drivers.
 func driverSupport(controllers []*appsv1.Deployment) kit.Condition {
-	images := map[metav1.ConditionStatus][]string{}
+	byStatus := map[metav1.ConditionStatus][]string{}
 	for _, deployment := range controllers {
 		for _, container := range deployment.Spec.Template.Spec.Containers {
 			i := slices.IndexFunc(requirements, func(r requirement) bool { return r.container == container.Name })
@@ -74,21 +78,23 @@ func driverSupport(controllers []*appsv1.Deployment) kit.Condition {
 			driver := strings.TrimSuffix(deployment.Name, controllerSuffix)
 			met := required.metBy(container.Image)
 			description := fmt.Sprintf("%s runs %s and needs %s v%d.%d or newer", driver, container.Image, required.program, required.major, required.minor)
-			images[met] = append(images[met], description)
+			byStatus[met] = append(byStatus[met], description)
 		}
 	}
 
 	condition := func(status metav1.ConditionStatus, reason, message string) kit.Condition {
 		return kit.Condition{Type: names.ConditionDriverSupported, Status: status, Reason: reason, Message: message}
 	}
-	if old := images[metav1.ConditionFalse]; len(old) > 0 {
+
+	// One old image outweighs unknown ones, and one unknown image outweighs recent ones.
+	if old := byStatus[metav1.ConditionFalse]; len(old) > 0 {
 		return condition(metav1.ConditionFalse, ReasonDriverTooOld, "VolumeReplications get no destination: "+kit.FewOf(old, "; ")+
 			". Change the image set, or look up handles with kubectl castellan csi destination")
 	}
-	if unknown := images[metav1.ConditionUnknown]; len(unknown) > 0 {
+	if unknown := byStatus[metav1.ConditionUnknown]; len(unknown) > 0 {
 		return condition(metav1.ConditionUnknown, ReasonDriverVersionUnknown, "cannot tell the release from the image tag: "+kit.FewOf(unknown, "; "))
 	}
-	if len(images) == 0 {
+	if len(byStatus) == 0 {
 		return condition(metav1.ConditionUnknown, ReasonNoDriver, "no RBD driver is deployed in this namespace")
 	}
 	return condition(metav1.ConditionTrue, ReasonDriverRecent, "the RBD driver's images are recent enough; "+
@@ -123,8 +129,8 @@ func rbdControllers(ctx context.Context, cache client.Reader, namespace string) 
 	return controllers, nil
 }
 
-// ofRBDController maps the controller Deployment of an RBD driver to all replications of its namespace.
-func ofRBDController(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+// replicationsOfRBDController maps the controller Deployment of an RBD driver to all replications of its namespace.
+func replicationsOfRBDController(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	driver, ok := strings.CutSuffix(obj.GetName(), controllerSuffix)
 	if !ok || !isRBD(driver) {
 		return nil

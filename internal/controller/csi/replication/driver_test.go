@@ -10,13 +10,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/layout"
 )
 
+// The condition DriverSupported follows from the tags of the ceph-csi image and, if there is one, of the csi-addons
+// image.
 func TestDriverSupport(t *testing.T) {
 	// driver builds the Deployment as the Driver controller does. Without an addons image, there is no such sidecar.
-	driver := func(plugin, addons string) *appsv1.Deployment {
+	driver := func(pluginImage, addonsImage string) *appsv1.Deployment {
 		objects, err := layout.Build(layout.Input{
 			Name: "rbd.csi.ceph.com", Namespace: "ns", Nodes: 1,
-			Spec:   layout.Merge(csiv1.DriverSpec{DeployCsiAddons: new(addons != "")}, nil),
-			Images: layout.Overlay(map[string]string{layout.ImagePlugin: plugin, layout.ImageAddons: addons}),
+			Spec:   layout.Merge(csiv1.DriverSpec{DeployCsiAddons: new(addonsImage != "")}, nil),
+			Images: layout.Overlay(map[string]string{layout.ImagePlugin: pluginImage, layout.ImageAddons: addonsImage}),
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -57,9 +59,9 @@ func TestDriverSupport(t *testing.T) {
 			wantText: "v3.17.0",
 		},
 	} {
-		c := driverSupport(tt.drivers)
-		if got := string(c.Status) + " " + c.Reason; got != tt.want || !strings.Contains(c.Message, tt.wantText) {
-			t.Errorf("%s: got %s: %s; want %s with %q", name, got, c.Message, tt.want, tt.wantText)
+		condition := driverSupport(tt.drivers)
+		if got := string(condition.Status) + " " + condition.Reason; got != tt.want || !strings.Contains(condition.Message, tt.wantText) {
+			t.Errorf("%s: got %s: %s; want %s with %q", name, got, condition.Message, tt.want, tt.wantText)
 		}
 	}
 }

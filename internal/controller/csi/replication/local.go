@@ -22,7 +22,7 @@ import (
 // listTimeout limits a query to one cluster.
 const listTimeout = 3 * time.Second
 
-// LocalPools lists pools.
+// LocalPools implements PoolLister for the CephClusters that the operator manages.
 type LocalPools struct {
 	Access access.Reader
 	// Namespace is the operator namespace, which holds all connections to managed clusters.
@@ -32,6 +32,8 @@ type LocalPools struct {
 // Pools returns the pool names of the connection's cluster. ours is false if the operator does not
 // manage it; pools is nil if it is unreachable.
 func (l LocalPools) Pools(ctx context.Context, connection *csiv1.CephConnection) (pools sets.Set[string], ours bool) {
+	// The operator's own connections are in its namespace, are named after the cluster's namespace, and are annotated with
+	// the cluster's "namespace/name".
 	namespace, _, ok := strings.Cut(connection.Annotations[names.CephClusterAnnotation], "/")
 	if !ok || connection.Namespace != l.Namespace || namespace != connection.Name {
 		return nil, false

@@ -24,13 +24,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// The operator runs in "operators" and manages the cluster storage/main. Only its own connection to that cluster leads to
+// the pools.
 func TestPools(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := clientgoscheme.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	c := cephtest.Healthy(t, 3, 1)
-	if _, err := c.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
+	cluster := cephtest.Healthy(t, 3, 1)
+	if _, err := cluster.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
 		t.Fatal(err)
 	}
 
@@ -38,7 +40,7 @@ func TestPools(t *testing.T) {
 		&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: "storage"},
 			Data: map[string][]byte{
-				"fsid":          []byte(c.FSID()),
+				"fsid":          []byte(cluster.FSID()),
 				"mon-secret":    []byte("m"),
 				"ceph-username": []byte("client.admin"),
 				"ceph-secret":   []byte("k"),
@@ -53,47 +55,47 @@ func TestPools(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	l := replication.LocalPools{
+	lister := replication.LocalPools{
 		Namespace: "operators",
-		Access:    access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return c }},
+		Access:    access.Reader{Live: store.Client(), Dial: func(string, conn.Config) ceph.Commander { return cluster }},
 	}
-	connection := func(namespace, name, cluster string) *csiv1.CephConnection {
+	connection := func(namespace, name, annotation string) *csiv1.CephConnection {
 		return &csiv1.CephConnection{
-			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: cluster}},
+			ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name, Annotations: map[string]string{names.CephClusterAnnotation: annotation}},
 		}
 	}
 
 	for name, tt := range map[string]struct {
 		connection *csiv1.CephConnection
 		want       sets.Set[string]
-		ours       bool
+		wantOurs   bool
 	}{
-		"ours":                      {connection: connection("operators", "storage", "storage/main"), want: sets.New(".mgr", "rbd"), ours: true},
-		"no annotation":             {connection: connection("operators", "storage", "")},
-		"in another namespace":      {connection: connection("storage", "storage", "storage/main")},
-		"another cluster's name":    {connection: connection("operators", "mine", "storage/main")},
-		"a cluster that is not one": {connection: connection("operators", "gone", "gone/main")},
+		"ours":                       {connection: connection("operators", "storage", "storage/main"), want: sets.New(".mgr", "rbd"), wantOurs: true},
+		"no annotation":              {connection: connection("operators", "storage", "")},
+		"in another namespace":       {connection: connection("storage", "storage", "storage/main")},
+		"another cluster's name":     {connection: connection("operators", "mine", "storage/main")},
+		"the cluster does not exist": {connection: connection("operators", "gone", "gone/main")},
 	} {
-		got, ours := l.Pools(t.Context(), tt.connection)
-		if d := cmp.Diff(tt.want, got); d != "" || ours != tt.ours {
-			t.Errorf("%s: the cluster is ours: %t, want %t; its pools (-want +got):\n%s", name, ours, tt.ours, d)
+		got, ours := lister.Pools(t.Context(), tt.connection)
+		if d := cmp.Diff(tt.want, got); d != "" || ours != tt.wantOurs {
+			t.Errorf("%s: the cluster is ours: %t, want %t; its pools (-want +got):\n%s", name, ours, tt.wantOurs, d)
 		}
 	}
 
 	// Unreachable must not be reported as "no pools".
-	ours := connection("operators", "storage", "storage/main")
+	ownConnection := connection("operators", "storage", "storage/main")
 	store.Fail(func(string, string, types.NamespacedName) error {
 		return apierrors.NewServerTimeout(corev1.Resource("secrets"), "get", 1)
 	})
-	if got, is := l.Pools(t.Context(), ours); got != nil || !is {
-		t.Errorf("without an answer of the API server, Pools = %v, %t; want nil and true", got, is)
+	if got, managed := lister.Pools(t.Context(), ownConnection); got != nil || !managed {
+		t.Errorf("without an answer of the API server, Pools = %v, %t; want nil and true", got, managed)
 	}
 
 	store.Fail(nil)
 	for _, m := range []string{"a", "b", "c"} {
-		c.StopMon(m)
+		cluster.StopMon(m)
 	}
-	if got, is := l.Pools(t.Context(), ours); got != nil || !is {
-		t.Errorf("without an answer of Ceph, Pools = %v, %t; want nil and true", got, is)
+	if got, managed := lister.Pools(t.Context(), ownConnection); got != nil || !managed {
+		t.Errorf("without an answer of Ceph, Pools = %v, %t; want nil and true", got, managed)
 	}
 }

@@ -34,7 +34,7 @@ const ReasonPublishing = "Publishing"
 // ReasonPublished is the Ready reason once the destination is in config.json.
 const ReasonPublished = "Published"
 
-// ReasonSharedPool and ReasonPoolNotFound are reasons of the condition Warning.
+// ReasonSharedPool and ReasonPoolNotFound are reasons of the condition SpecHasWarnings.
 const (
 	ReasonSharedPool   = "SharedRemotePool"
 	ReasonPoolNotFound = "PoolNotFound"
@@ -89,10 +89,10 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 		Watches: []kit.Watch{
 			// A change affects all replications of the same profile. If the local profile changes,
 			// both the old and the new one are mapped.
-			{Object: &csiv1.ClientProfileReplication{}, Map: ofSameProfile, When: kube.SpecChanged()},
-			{Object: &csiv1.ClientProfile{}, Map: ofProfile, When: kube.SpecChanged()},
+			{Object: &csiv1.ClientProfileReplication{}, Map: replicationsOfSameProfile, When: kube.SpecChanged()},
+			{Object: &csiv1.ClientProfile{}, Map: replicationsOfProfile, When: kube.SpecChanged()},
 			{Object: &csiv1.Driver{}, Map: kube.ToAll(&csiv1.ClientProfileReplicationList{}), When: kube.SpecChanged()},
-			{Object: &appsv1.Deployment{}, Map: ofRBDController, When: kube.SpecChanged()},
+			{Object: &appsv1.Deployment{}, Map: replicationsOfRBDController, When: kube.SpecChanged()},
 		},
 		Sources: []source.Source{files.RecordSource(func(ctx context.Context, namespace string, ids []string, all bool) []types.NamespacedName {
 			if all {
@@ -100,27 +100,28 @@ func Parts(env kit.Env, files *store.Store, pools PoolLister) (kit.Controller[*c
 			}
 			var keys []types.NamespacedName
 			for _, id := range ids {
-				keys = append(keys, keysOf(ctx, env.Client, namespace, id)...)
+				keys = append(keys, replicationKeys(ctx, env.Client, namespace, id)...)
 			}
 			return keys
 		})},
 	}
 }
 
-func ofSameProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+func replicationsOfSameProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
 	r, ok := obj.(*csiv1.ClientProfileReplication)
 	if !ok {
 		return nil
 	}
-	return keysOf(ctx, cache, r.Namespace, r.Spec.LocalClientProfile)
+	return replicationKeys(ctx, cache, r.Namespace, r.Spec.LocalClientProfile)
 }
 
-func ofProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
-	return keysOf(ctx, cache, obj.GetNamespace(), obj.GetName())
+func replicationsOfProfile(ctx context.Context, cache client.Reader, obj client.Object) []kit.Key {
+	return replicationKeys(ctx, cache, obj.GetNamespace(), obj.GetName())
 }
 
-func keysOf(ctx context.Context, cache client.Reader, namespace, profile string) []kit.Key {
-	list, err := byProfile(ctx, cache, namespace, profile)
+// replicationKeys returns the keys of the replications of a local profile.
+func replicationKeys(ctx context.Context, cache client.Reader, namespace, profile string) []kit.Key {
+	list, err := listReplications(ctx, cache, namespace, profile)
 	if err != nil {
 		return nil // the cache has not synced yet; every object is reconciled once it has
 	}
@@ -131,8 +132,8 @@ func keysOf(ctx context.Context, cache client.Reader, namespace, profile string)
 	return keys
 }
 
-// byProfile lists by the index that store.AddIndexes creates.
-func byProfile(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
+// listReplications returns the replications of a local profile, from the index that store.AddIndexes creates.
+func listReplications(ctx context.Context, cache client.Reader, namespace, profile string) ([]csiv1.ClientProfileReplication, error) {
 	list, err := kube.List(ctx, cache, &csiv1.ClientProfileReplicationList{}, client.InNamespace(namespace),
 		client.MatchingFields{store.IndexLocalProfile: profile})
 	if err != nil {
@@ -153,7 +154,7 @@ func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfi
 	if err != nil {
 		return state, err
 	}
-	state.SameProfile, err = byProfile(ctx, c.client, replication.Namespace, replication.Spec.LocalClientProfile)
+	state.SameProfile, err = listReplications(ctx, c.client, replication.Namespace, replication.Spec.LocalClientProfile)
 	if err != nil {
 		return state, err
 	}
@@ -211,6 +212,7 @@ func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State
 		return out
 	}
 
+	// An accepted replication is ready only once the configuration writer has put its destination into config.json.
 	if !store.Same(state.Published, clusterconfig.BuildDestination(replication)) {
 		ready.Reason = ReasonPublishing
 		ready.Message = "accepted; the destination is being written to config.json"
@@ -229,8 +231,7 @@ func (*Controller) Plan(replication *csiv1.ClientProfileReplication, state State
 	return out
 }
 
-// warning returns the Warning condition. An existing pool warning is kept while the cluster
-// is unreachable.
+// warning returns the condition SpecHasWarnings, which reports pools that share a remote ID and pools that do not exist.
 func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condition {
 	cond := kit.Condition{
 		Type: names.ConditionSpecHasWarnings, Status: metav1.ConditionFalse,
@@ -242,7 +243,7 @@ func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condi
 		cond.Reason = ReasonSharedPool
 	}
 
-	was := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionSpecHasWarnings)
+	previous := meta.FindStatusCondition(replication.Status.Conditions, names.ConditionSpecHasWarnings)
 	switch {
 	case state.Pools != nil:
 		if absent := plan.AbsentPools(&replication.Spec, state.Pools.Has); len(absent) > 0 {
@@ -250,10 +251,11 @@ func warning(replication *csiv1.ClientProfileReplication, state State) kit.Condi
 			cond.Reason = ReasonPoolNotFound
 			texts = append(absent, texts...)
 		}
-	case state.HasClusterAccess && was != nil && was.Reason == ReasonPoolNotFound && was.ObservedGeneration == replication.Generation:
-		cond.Status = was.Status
-		cond.Reason = was.Reason
-		texts = []string{was.Message}
+	case state.HasClusterAccess && previous != nil && previous.Reason == ReasonPoolNotFound && previous.ObservedGeneration == replication.Generation:
+		// The cluster is unreachable, so the last warning about missing pools stays, unless the spec has changed since.
+		cond.Status = previous.Status
+		cond.Reason = previous.Reason
+		texts = []string{previous.Message}
 	}
 
 	if len(texts) > 0 {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestWarning(t *testing.T) {
+	// mapping returns a replication from pool names and their remote IDs, given in turn.
 	mapping := func(pairs ...string) *csiv1.ClientProfileReplication {
 		r := &csiv1.ClientProfileReplication{
 			ObjectMeta: metav1.ObjectMeta{Generation: 2},
@@ -24,12 +25,13 @@ func TestWarning(t *testing.T) {
 		return r
 	}
 
-	known := mapping("gone", "7")
-	known.Status.Conditions = []metav1.Condition{
+	// warned already has a warning about a missing pool. A state with access but without Pools is an unreachable cluster.
+	warned := mapping("gone", "7")
+	warned.Status.Conditions = []metav1.Condition{
 		{Type: names.ConditionSpecHasWarnings, Status: "True", Reason: ReasonPoolNotFound, Message: "as it was", ObservedGeneration: 2},
 	}
-	stale := known.DeepCopy()
-	stale.Generation = 3
+	editedSinceWarning := warned.DeepCopy()
+	editedSinceWarning.Generation = 3
 	const gone = "pool 'gone' does not exist in the local cluster; if it was renamed, its volumes are looked up under their local pool id in the destination"
 
 	for name, tt := range map[string]struct {
@@ -46,16 +48,16 @@ func TestWarning(t *testing.T) {
 			replication: mapping("gone", "1"),
 			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
 		},
-		"two to one": {
+		"two pools share a remote ID": {
 			replication: mapping("a", "1", "b", "1"),
 			want:        kit.Condition{Status: "True", Reason: ReasonSharedPool, Message: "pools 'a' and 'b' both map to remote pool 1"},
 		},
-		"a pool that is not": {
+		"a pool does not exist": {
 			replication: mapping("a", "1", "gone", "2"),
 			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
 			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone},
 		},
-		"both": {
+		"a shared ID and a missing pool": {
 			replication: mapping("a", "1", "gone", "1"),
 			state:       State{HasClusterAccess: true, Pools: sets.New("a")},
 			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone + "; pools 'a' and 'gone' both map to remote pool 1"},
@@ -65,18 +67,18 @@ func TestWarning(t *testing.T) {
 			state:       State{HasClusterAccess: true, Pools: sets.New[string]()},
 			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: gone},
 		},
-		"silence keeps it": {
-			replication: known,
+		"the warning stays while the cluster is unreachable": {
+			replication: warned,
 			state:       State{HasClusterAccess: true},
 			want:        kit.Condition{Status: "True", Reason: ReasonPoolNotFound, Message: "as it was"},
 		},
-		"but not of an old spec": {
-			replication: stale,
+		"a warning about an older spec does not stay": {
+			replication: editedSinceWarning,
 			state:       State{HasClusterAccess: true},
 			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
 		},
-		"nor of another's": {
-			replication: known,
+		"the warning does not stay without access to the cluster": {
+			replication: warned,
 			want:        kit.Condition{Status: "False", Reason: "NoWarnings", Message: "every pool maps to a distinct remote pool"},
 		},
 		"nothing mapped": {
