@@ -40,6 +40,7 @@ func AddIndexes(ctx context.Context, indexer client.FieldIndexer) error {
 	if err := indexer.IndexField(ctx, &csiv1.ClientProfileReplication{}, IndexLocalProfile, localProfile); err != nil {
 		return fmt.Errorf("indexing ClientProfileReplications by local profile: %w", err)
 	}
+
 	connection := func(obj client.Object) []string {
 		profile, ok := obj.(*csiv1.ClientProfile)
 		if !ok {

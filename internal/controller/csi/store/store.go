@@ -37,18 +37,19 @@ const (
 	mappingOwner = kube.FieldOwner + "-csi-mapping"
 )
 
-// Store is the ConfigMap ceph-csi-config of every namespace.
+// Store gives access to the ConfigMap ceph-csi-config of every namespace.
 type Store struct {
 	cache  cache.Cache // for events; nil if made by Direct
 	reader client.Reader
 	live   client.Reader
 
 	mu     sync.Mutex
-	parsed map[string]parsed // by namespace; a memo of the cache, not state
+	parsed map[string]parsed // the last result of Files by namespace, which only saves parsing again
 }
 
+// parsed is the result of Read for one version of a ConfigMap.
 type parsed struct {
-	version string
+	version string // "UID/resourceVersion"
 	files   Files
 	err     error
 }
@@ -66,7 +67,8 @@ type Files struct {
 	// Mapping is the raw cluster-mapping.json; HasMapping is true if the key exists.
 	Mapping    string
 	HasMapping bool
-	// Ours are the names in names.ClientProfilesAnnotation.
+	// Ours are the cluster IDs of the records that belong to ClientProfiles, from names.ClientProfilesAnnotation. Other
+	// records belong to the user or to Rook.
 	Ours []string
 }
 
@@ -129,36 +131,36 @@ func (s *Store) Source(keys func(ctx context.Context, cm *corev1.ConfigMap) []ty
 // changed records, or all=true if the ConfigMap was created or deleted, or the file is or was
 // unparsable. This avoids reconciling every profile of a namespace on each write.
 func (s *Store) RecordSource(keys func(ctx context.Context, namespace string, ids []string, all bool) []types.NamespacedName) source.Source {
-	add := func(ctx context.Context, namespace string, ids []string, all bool, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
+	enqueue := func(ctx context.Context, namespace string, ids []string, all bool, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 		for _, key := range keys(ctx, namespace, ids, all) {
 			q.Add(reconcile.Request{NamespacedName: key})
 		}
 	}
-	everything := func(ctx context.Context, cm *corev1.ConfigMap, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
+	enqueueAll := func(ctx context.Context, cm *corev1.ConfigMap, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 		if cm.Name == clusterconfig.ConfigMapName {
-			add(ctx, cm.Namespace, nil, true, q)
+			enqueue(ctx, cm.Namespace, nil, true, q)
 		}
 	}
 
 	return source.Kind(s.cache, &corev1.ConfigMap{}, handler.TypedFuncs[*corev1.ConfigMap, reconcile.Request]{
 		CreateFunc: func(ctx context.Context, e event.TypedCreateEvent[*corev1.ConfigMap], q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
-			everything(ctx, e.Object, q)
+			enqueueAll(ctx, e.Object, q)
 		},
 		DeleteFunc: func(ctx context.Context, e event.TypedDeleteEvent[*corev1.ConfigMap], q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
-			everything(ctx, e.Object, q)
+			enqueueAll(ctx, e.Object, q)
 		},
 		UpdateFunc: func(ctx context.Context, e event.TypedUpdateEvent[*corev1.ConfigMap], q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 			if e.ObjectNew.Name != clusterconfig.ConfigMapName {
 				return
 			}
 
-			was, wasErr := clusterconfig.Parse(e.ObjectOld.Data[clusterconfig.ConfigKey])
-			now, err := clusterconfig.Parse(e.ObjectNew.Data[clusterconfig.ConfigKey])
-			if wasErr != nil || err != nil {
-				everything(ctx, e.ObjectNew, q)
+			before, beforeErr := clusterconfig.Parse(e.ObjectOld.Data[clusterconfig.ConfigKey])
+			after, err := clusterconfig.Parse(e.ObjectNew.Data[clusterconfig.ConfigKey])
+			if beforeErr != nil || err != nil {
+				enqueueAll(ctx, e.ObjectNew, q)
 				return
 			}
-			add(ctx, e.ObjectNew.Namespace, clusterconfig.Differing(was, now), false, q)
+			enqueue(ctx, e.ObjectNew.Namespace, clusterconfig.Differing(before, after), false, q)
 		},
 	})
 }
@@ -207,10 +209,9 @@ func Read(cm *corev1.ConfigMap) (Files, error) {
 	return files, nil
 }
 
-// WriteConfig writes config.json on the condition that the ConfigMap still is the
-// version that was read; "" means that there is none yet. A ConfigMap that has
-// changed, or has appeared, is a Conflict or AlreadyExists error: read again,
-// decide again. It must be called from an action.
+// WriteConfig writes config.json and the list Files.Ours. version is the resourceVersion that was read, or "" if there
+// was no ConfigMap. If the ConfigMap has changed or appeared since, the error is Conflict or AlreadyExists, and the
+// caller must read and decide again. It must be called from an action.
 func WriteConfig(ctx context.Context, namespace, version, text string, ours []string) error {
 	if ours == nil {
 		ours = []string{}
@@ -238,7 +239,7 @@ func write(ctx context.Context, namespace, version, key, text, owner string, ann
 	})
 	patch.FieldOwner = owner
 	if version == "" {
-		patch.From = nil
+		patch.From = nil // creates the ConfigMap
 	}
 
 	if err := kit.Write(ctx, patch); err != nil {
@@ -261,7 +262,8 @@ func Empty(namespace string) *corev1.ConfigMap {
 	return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: clusterconfig.ConfigMapName, Namespace: namespace}}
 }
 
-// Live reads a ConfigMap of users (an image set) from the API server.
+// Live reads the data of any ConfigMap, such as an image set, from the API server, and reports whether it exists. The
+// cache has no data of such ConfigMaps.
 func (s *Store) Live(ctx context.Context, key types.NamespacedName) (map[string]string, bool, error) {
 	cm := &corev1.ConfigMap{}
 	found, err := kube.Get(ctx, s.live, key, cm)
