@@ -55,7 +55,8 @@ const (
 // watched.
 const resyncInterval = 10 * time.Minute
 
-// Controller reconciles the CSI users, connection and profile of CephClusters.
+// Controller reconciles the CSI users, connection and profile of CephClusters. Its fields Cache, Live and Operator come
+// from access.Reader.
 type Controller struct{ access.Reader }
 
 // Options returns the controller's options for kit.Register.
@@ -98,28 +99,30 @@ func onlyMons(ctx context.Context, cache client.Reader, obj client.Object) []kit
 type Observed struct {
 	Cluster podspec.Cluster
 	Mons    endpoints.List
-	// Unreachable is the reason Ceph could not be reached. Entities is valid only if it is empty.
+	// Unreachable is the reason Ceph could not be reached. Entities and Monmap are valid only if it is empty.
 	Unreachable string
 	Entities    []auth.Entity
 	Monmap      cephmon.Map
-	// Mounted is as in Keys.
+	// Mounted says, by entity, why a mount may still depend on an expired key.
 	Mounted map[string]string
-	// Secrets of the users that exist.
+	// Secrets are those of the users' Secrets that exist.
 	Secrets []corev1.Secret
 	// MissingKind names the kind of csi.ceph.io that is not installed, "" if all are.
 	MissingKind string
 	// MirrorDaemons is the number of rbd-mirror daemons, 0 for none.
 	MirrorDaemons int
 	Drivers       Drivers
-	// KernelMountOptions and SkipResources are operator settings.
+	// KernelMountOptions is the operator's default for CephFS mounts.
 	KernelMountOptions string
-	SkipResources      bool
+	// SkipResources is true if ROOK_CREATE_CSI_OPERATOR_RESOURCES is false, so that no connection or profile is written.
+	SkipResources bool
 	// Abandoned is true if SkipResources is set, and the CephConnection that the operator wrote earlier still exists.
 	Abandoned bool
 	// Restoring is the wait for an unfinished restore, or nil.
 	Restoring *kit.Wait
-	// Imported and ProviderFailure are set only for an external cluster.
-	Imported        clientprofile.Secrets
+	// Imported has the Secrets in the namespace of an external cluster.
+	Imported clientprofile.Secrets
+	// ProviderFailure is set if an external cluster cannot be queried.
 	ProviderFailure *kit.Wait
 }
 
@@ -184,6 +187,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return observed, nil
 	}
 
+	// Mounts are looked for only if a key is due for removal.
 	if expired := Decide(observed.keys(cl)).Expired; len(expired) > 0 {
 		for i := range expired {
 			expired[i].Plugins = c.Operator.Namespace
@@ -244,6 +248,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if cl.Spec.IsExternal() && pods.Bootstrapped(cl) {
 		return c.planExternal(cl, observed)
 	}
+	// The cluster is about to be destroyed.
 	if cl.Spec.CleanupPolicy.HasDataDirCleanPolicy() {
 		return kit.Plan{}
 	}
@@ -251,7 +256,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
 
-	// With the Secrets and the connection, the drivers would give each pending PVC an empty volume.
+	// During a restore, the drivers must not get the Secrets and the connection yet. They would give each pending PVC an
+	// empty volume.
 	if observed.Restoring != nil {
 		return kit.Plan{Wait: observed.Restoring}
 	}
@@ -292,6 +298,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
+// keys returns the input of Decide, except for NewKeyType, which planUsers sets.
 func (o Observed) keys(cl *cephv1.CephCluster) Keys {
 	keys := Keys{Cluster: o.Cluster, Entities: o.Entities, Mounted: o.Mounted, InUse: map[string]string{}, Spec: cl.Spec.Security.CephX.CSI}
 	keys.Secrets = map[string]*corev1.Secret{}
@@ -301,18 +308,20 @@ func (o Observed) keys(cl *cephv1.CephCluster) Keys {
 		keys.InUse[secret.Name] = former.UserID(secret)
 	}
 
+	// Until every daemon knows key types, keys must be requested without a type.
 	if !cephx.Selectable(cl) {
 		keys.Spec.KeyType = ""
 	}
 	return keys
 }
 
-// planUsers adds the changes to users and Secrets to the plan.
+// planUsers adds the changes to users and Secrets to the plan and, once all users exist, status.cephx.csi.
 func planUsers(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	keys := observed.keys(cl)
 	spec := cl.Spec.Security.CephX
 	switch {
 	case !cephx.Selectable(cl):
+		// Ceph is too old for key types. The users are still planned, with Ceph's default type.
 		if spec.CSI.KeyType == cephv1.CephxKeyTypeAES256K {
 			plan.Await(&kit.Wait{
 				Reason:  ReasonCipherNotAllowed,
@@ -365,14 +374,15 @@ func (o Observed) allows(t cephv1.CephxKeyType) bool {
 	return slices.Contains(o.Monmap.AllowedCiphers, cephmon.Cipher{Name: string(t)})
 }
 
-// cipherWait waits for the config controller, which owns the allowed ciphers.
+// cipherWait returns the wait until the config controller, which owns the allowed ciphers, has allowed keyType.
 func cipherWait(keyType string) *kit.Wait {
 	return &kit.Wait{Reason: ReasonCipherNotAllowed, For: time.Second,
 		Message: "the mons do not allow " + keyType + " keys yet, which CSI needs; the operator changes that setting",
 		Hint:    "see status.components.config if this lasts"}
 }
 
-// planConnection adds the connection and profile to the plan and returns their condition.
+// planConnection adds the connection and profile to the plan, and returns the condition CSIConnected. That condition
+// exists only while there is a problem: one without a status removes it.
 func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, version release.Version, plan *kit.Plan) kit.Condition {
 	cond := kit.Condition{Type: names.ConditionCSIConnected, Status: metav1.ConditionFalse}
 	switch {
@@ -394,13 +404,13 @@ func (c *Controller) planConnection(cl *cephv1.CephCluster, observed Observed, v
 		return kit.Condition{Type: names.ConditionCSIConnected} // status.components.mon reports it
 	}
 
-	ref := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
+	builder := clientprofile.Of(clientprofile.WithDefaults(cl, observed.KernelMountOptions), observed.Mons, c.Operator.Namespace)
 	if cl.Spec.IsExternal() {
-		ref = ref.Imported(observed.Mons, observed.Imported)
+		builder = builder.Imported(observed.Mons, observed.Imported)
 	}
 	affinity, withheld := clientprofile.ReadAffinity(cl.Spec.CSI.ReadAffinity, version)
 	msgr2 := clientprofile.RequiresMsgr2(&cl.Spec, observed.Mons)
-	plan.Apply = append(plan.Apply, ref.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), ref.Default())
+	plan.Apply = append(plan.Apply, builder.Connection(clientprofile.Monitors(observed.Mons, msgr2), affinity, observed.MirrorDaemons), builder.Default())
 
 	if problems := observed.Drivers.Problems; len(problems) > 0 {
 		cond.Reason = ReasonDriverUnavailable
@@ -423,6 +433,8 @@ func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit
 // Do implements kit.Doer.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
 	err := c.Reader.Do(ctx, cl, action)
+
+	// Ceph refuses aes keys for a few more seconds after that cipher was allowed.
 	if cephx.NotAllowed(err) {
 		return kit.Waiting(*cipherWait("aes"))
 	}

@@ -69,24 +69,25 @@ func cephCluster(ns string) *cephv1.CephCluster {
 	}
 }
 
+// newFixture creates the CephCluster "main" in namespace ns, with three mons that allow both key types.
 func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *fixture {
 	t.Helper()
-	b := &fixture{t: t, ceph: cephtest.Healthy(t, 3, 1), missing: map[string]bool{}}
+	f := &fixture{t: t, ceph: cephtest.Healthy(t, 3, 1), missing: map[string]bool{}}
 	cl := cephCluster(ns)
-	for _, f := range change {
-		f(cl)
+	for _, edit := range change {
+		edit(cl)
 	}
 
-	err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), b.ceph)
+	err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), f.ceph)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.ceph.Tick(10) // clients have reconnected since the election
-	b.store, err = kittest.NewStore(testScheme(t), cl,
+	f.ceph.Tick(10) // clients have reconnected since the election
+	f.store, err = kittest.NewStore(testScheme(t), cl,
 		&corev1.Secret{
 			ObjectMeta: metav1.ObjectMeta{Name: identity.Secret, Namespace: ns},
 			Data: map[string][]byte{
-				"fsid":          []byte(b.ceph.FSID()),
+				"fsid":          []byte(f.ceph.FSID()),
 				"mon-secret":    []byte("m"),
 				"ceph-username": []byte("client.admin"),
 				"ceph-secret":   []byte("k"),
@@ -101,36 +102,36 @@ func newFixture(t testing.TB, ns string, change ...func(*cephv1.CephCluster)) *f
 		t.Fatal(err)
 	}
 
-	b.store.Fail(func(_, kind string, _ types.NamespacedName) error {
+	f.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 		kind = strings.TrimSuffix(kind, "List")
-		if b.missing[kind] {
+		if f.missing[kind] {
 			return &meta.NoKindMatchError{GroupKind: schema.GroupKind{Group: "csi.ceph.io", Kind: kind}}
 		}
 		return nil
 	})
-	return b
+	return f
 }
 
-func (b *fixture) driver(ns string) kittest.Driver {
+func (f *fixture) driver(ns string) kittest.Driver {
 	return kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
-		return &Controller{Reader: childtest.Reader(env.Client, b.ceph, pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"})}
+		return &Controller{Reader: childtest.Reader(env.Client, f.ceph, pods.Operator{Namespace: operatorNS, Image: "castellan:test", Version: "test"})}
 	}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))
 }
 
-func (b *fixture) change(ctx context.Context, ns string, f func(*cephv1.CephCluster)) error {
+func (f *fixture) editCluster(ctx context.Context, ns string, edit func(*cephv1.CephCluster)) error {
 	cl := &cephv1.CephCluster{}
-	if err := b.store.Client().Get(ctx, types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
+	if err := f.store.Client().Get(ctx, types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
 		return err
 	}
-	f(cl)
-	return b.store.Client().Update(ctx, cl)
+	edit(cl)
+	return f.store.Client().Update(ctx, cl)
 }
 
-// users returns the drivers' entities with their caps.
-func (b *fixture) users() string {
-	list, err := auth.New(b.ceph).List(context.Background())
+// users returns the drivers' entities with their caps, one per line.
+func (f *fixture) users() string {
+	list, err := auth.New(f.ceph).List(context.Background())
 	if err != nil {
-		b.t.Fatal(err)
+		f.t.Fatal(err)
 	}
 	var out strings.Builder
 	for _, e := range list {
@@ -142,27 +143,28 @@ func (b *fixture) users() string {
 }
 
 // secretsWork is the invariant: whatever a Secret names exists in Ceph, with that key.
-func (b *fixture) secretsWork(ctx context.Context, ns string) error {
+func (f *fixture) secretsWork(ctx context.Context, ns string) error {
 	list := &corev1.SecretList{}
-	if err := b.store.Client().List(ctx, list, client.InNamespace(ns)); err != nil {
+	if err := f.store.Client().List(ctx, list, client.InNamespace(ns)); err != nil {
 		return err
 	}
 	for _, s := range list.Items {
 		id := string(s.Data["userID"])
 		key := string(s.Data["userKey"])
-		if id != "" && b.ceph.Key("client."+id) != key {
+		if id != "" && f.ceph.Key("client."+id) != key {
 			return fmt.Errorf("Secret %s names %s with a key that does not work", s.Name, id)
 		}
 	}
 	return nil
 }
 
-func (b *fixture) world(ns string) *kittest.World {
-	c := b.store.Client()
+// world runs the controller for the cluster in ns, and checks secretsWork after every effect.
+func (f *fixture) world(ns string) *kittest.World {
+	c := f.store.Client()
 	return &kittest.World{
 		Env:     kit.Env{Client: c},
-		Drivers: []kittest.Driver{b.driver(ns)},
-		Check:   func(ctx context.Context, _ kit.Effect) error { return b.secretsWork(ctx, ns) },
+		Drivers: []kittest.Driver{f.driver(ns)},
+		Check:   func(ctx context.Context, _ kit.Effect) error { return f.secretsWork(ctx, ns) },
 		Digest: func(ctx context.Context) (string, error) {
 			text, err := kittest.Digest(ctx, c, "", &csiv1.CephConnectionList{}, &csiv1.ClientProfileList{}, &corev1.SecretList{})
 			if err != nil {
@@ -180,7 +182,7 @@ func (b *fixture) world(ns string) *kittest.World {
 			}
 			slices.Sort(lines)
 			keys, err := json.Marshal(cl.Status.Cephx)
-			return text + b.users() + strings.Join(lines, "\n") + string(keys), err
+			return text + f.users() + strings.Join(lines, "\n") + string(keys), err
 		},
 	}
 }
@@ -188,14 +190,14 @@ func (b *fixture) world(ns string) *kittest.World {
 // The full lifecycle, with a crash at every effect: user creation, mon changes, mount options, two
 // rotations, manually changed caps, and a switch to externally managed users.
 func TestLifecycle(t *testing.T) {
-	var b *fixture
+	var f *fixture
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World {
-			b = newFixture(t, clusterNS)
-			return b.world(clusterNS)
+			f = newFixture(t, clusterNS)
+			return f.world(clusterNS)
 		},
 		Acts: []kittest.Act{
-			{Name: "found", Do: func(context.Context, *kittest.World) error { return nil }},
+			{Name: "first reconcile", Do: func(context.Context, *kittest.World) error { return nil }},
 			{Name: "a mon moves", Do: func(ctx context.Context, w *kittest.World) error {
 				cm := &corev1.ConfigMap{}
 				if err := w.Env.Client.Get(ctx, types.NamespacedName{Namespace: clusterNS, Name: "rook-ceph-mon-endpoints"}, cm); err != nil {
@@ -210,22 +212,24 @@ func TestLifecycle(t *testing.T) {
 				if err := w.Env.Client.Create(ctx, mirror); err != nil {
 					return err
 				}
-				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) {
+				return f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) {
 					cl.Spec.CSI.CephFS.KernelMountOptions = "noatime,recover_session=clean"
 					cl.Spec.CSI.ReadAffinity.Enabled = true
 				})
 			}},
 			{Name: "rotate", Do: func(ctx context.Context, _ *kittest.World) error {
-				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 3, 1) })
+				return f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) {
+					cl.Spec.Security.CephX.CSI = rotation{generation: 3, keepPrior: 1}.enabled()
+				})
 			}},
 			{Name: "rotate again", Do: func(ctx context.Context, _ *kittest.World) error {
-				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI.KeyGeneration = 4 })
+				return f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI.KeyGeneration = 4 })
 			}},
 			{Name: "caps by hand", Do: func(ctx context.Context, _ *kittest.World) error {
-				return auth.SetCaps("client.csi-rbd-node.4", auth.Caps{"mon": "allow *"}).Do(ctx, b.ceph)
+				return auth.SetCaps("client.csi-rbd-node.4", auth.Caps{"mon": "allow *"}).Do(ctx, f.ceph)
 			}},
-			{Name: "hand over", Do: func(ctx context.Context, _ *kittest.World) error {
-				return b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.CSI.SkipUserCreation = true })
+			{Name: "skipUserCreation is set", Do: func(ctx context.Context, _ *kittest.World) error {
+				return f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.CSI.SkipUserCreation = true })
 			}},
 		},
 		Settle: 20 * time.Minute, // longer than the controller's own interval
@@ -238,21 +242,21 @@ func TestLifecycle(t *testing.T) {
 }
 
 // settle runs the controller alone until nothing happens.
-func (b *fixture) settle(ns string) *cephv1.CephCluster {
-	b.t.Helper()
-	world := b.world(ns)
+func (f *fixture) settle(ns string) *cephv1.CephCluster {
+	f.t.Helper()
+	world := f.world(ns)
 	world.Digest = nil
 	scenario := kittest.Scenario{
 		World: func(testing.TB) *kittest.World { return world },
 		Acts:  []kittest.Act{{Name: "settle", Do: func(context.Context, *kittest.World) error { return nil }}},
 	}
-	if _, err := kittest.Play(b.t, scenario, 0, kittest.Before); err != nil {
-		b.t.Fatal(err)
+	if _, err := kittest.Play(f.t, scenario, 0, kittest.Before); err != nil {
+		f.t.Fatal(err)
 	}
 
 	cl := &cephv1.CephCluster{}
-	if err := b.store.Client().Get(context.Background(), types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
-		b.t.Fatal(err)
+	if err := f.store.Client().Get(context.Background(), types.NamespacedName{Namespace: ns, Name: "main"}, cl); err != nil {
+		f.t.Fatal(err)
 	}
 	return cl
 }
@@ -266,11 +270,13 @@ func pretty(t *testing.T, v any) string {
 	return string(raw)
 }
 
-// The objects as drivers get them.
+// The CephConnection and ClientProfile follow the CephCluster's spec. They have it as their owner only if it is in the
+// operator's namespace.
 func TestObjects(t *testing.T) {
 	for name, tt := range map[string]struct {
-		ns         string
-		change     func(*cephv1.CephCluster)
+		ns     string
+		change func(*cephv1.CephCluster)
+		// connection and profile are the expected specs, as JSON.
 		connection string
 		profile    string
 	}{
@@ -314,14 +320,14 @@ func TestObjects(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b := newFixture(t, tt.ns, tt.change)
-			cl := b.settle(tt.ns)
+			f := newFixture(t, tt.ns, tt.change)
+			cl := f.settle(tt.ns)
 
 			conn := &csiv1.CephConnection{}
 			profile := &csiv1.ClientProfile{}
 			key := types.NamespacedName{Namespace: operatorNS, Name: tt.ns}
 			for _, obj := range []client.Object{conn, profile} {
-				if err := b.store.Client().Get(t.Context(), key, obj); err != nil {
+				if err := f.store.Client().Get(t.Context(), key, obj); err != nil {
 					t.Fatal(err)
 				}
 				owned := len(obj.GetOwnerReferences()) == 1 && obj.GetOwnerReferences()[0].UID == cl.UID && obj.GetOwnerReferences()[0].Controller == nil
@@ -361,9 +367,9 @@ func compact(t *testing.T, v any) string {
 func TestMissingCRDs(t *testing.T) {
 	for _, kind := range []string{"CephConnection", "ClientProfile"} {
 		t.Run(kind, func(t *testing.T) {
-			b := newFixture(t, operatorNS)
-			b.missing[kind] = true
-			cl := b.settle(operatorNS)
+			f := newFixture(t, operatorNS)
+			f.missing[kind] = true
+			cl := f.settle(operatorNS)
 
 			connected := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
 			if connected == nil || connected.Status != "False" || connected.Reason != ReasonCRDsMissing || !strings.Contains(connected.Message, kind) {
@@ -372,12 +378,12 @@ func TestMissingCRDs(t *testing.T) {
 			if c := statustest.Find(cl, "csi"); c == nil || c.Status != "True" {
 				t.Errorf("status.components.csi is %v, want True", c)
 			}
-			if strings.Count(b.users(), "\n") != 4 {
-				t.Errorf("want four users, got:\n%s", b.users())
+			if strings.Count(f.users(), "\n") != 4 {
+				t.Errorf("want four users, got:\n%s", f.users())
 			}
 
-			b.missing[kind] = false
-			cl = b.settle(operatorNS)
+			f.missing[kind] = false
+			cl = f.settle(operatorNS)
 			if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
 				t.Errorf("with the CRDs installed, the condition is %v, want none", c)
 			}
@@ -387,10 +393,10 @@ func TestMissingCRDs(t *testing.T) {
 
 // Users created by Rook are adopted with their keys.
 func TestAdoption(t *testing.T) {
-	b := newFixture(t, operatorNS)
+	f := newFixture(t, operatorNS)
 	ctx := t.Context()
 	for _, u := range Users() {
-		e, err := cephtest.NewUser(ctx, b.ceph, u.Entity(2), u.Caps)
+		e, err := cephtest.NewUser(ctx, f.ceph, u.Entity(2), u.Caps)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -399,15 +405,15 @@ func TestAdoption(t *testing.T) {
 			Type:       identity.SecretType,
 			Data:       map[string][]byte{"userID": []byte(u.Entity(2)[len("client."):]), "userKey": []byte(e.Key.Reveal())},
 		}
-		if err := b.store.Client().Create(ctx, secret); err != nil {
+		if err := f.store.Client().Create(ctx, secret); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	b.ceph.Reset()
-	cl := b.settle(operatorNS)
-	if n := b.ceph.Counters().Mutations; n != 0 {
-		t.Errorf("there were %d changes in Ceph, want none: %v", n, b.ceph.Commands())
+	f.ceph.Reset()
+	cl := f.settle(operatorNS)
+	if n := f.ceph.Counters().Mutations; n != 0 {
+		t.Errorf("there were %d changes in Ceph, want none: %v", n, f.ceph.Commands())
 	}
 	if cl.Status.Cephx.CSI.KeyGeneration != 2 {
 		t.Errorf("generation %d, want 2", cl.Status.Cephx.CSI.KeyGeneration)
@@ -416,13 +422,13 @@ func TestAdoption(t *testing.T) {
 
 // An older Ceph is not asked for a cipher that it does not know of.
 func TestOldCeph(t *testing.T) {
-	b := newFixture(t, operatorNS, func(cl *cephv1.CephCluster) {
+	f := newFixture(t, operatorNS, func(cl *cephv1.CephCluster) {
 		cl.Status.CephVersion.Version = "19.2.3-0"
 		cl.Spec.Security.CephX.CSI.KeyType = "aes"
 	})
-	b.settle(operatorNS)
+	f.settle(operatorNS)
 
-	for _, s := range b.ceph.Commands() {
+	for _, s := range f.ceph.Commands() {
 		if strings.Contains(s.Command, "key_type") {
 			t.Errorf("the operator has sent %s, want no key_type", s.Command)
 		}
@@ -431,22 +437,22 @@ func TestOldCeph(t *testing.T) {
 
 // The controller waits for an unreachable cluster and deletes nothing.
 func TestUnreachable(t *testing.T) {
-	b := newFixture(t, operatorNS)
-	b.settle(operatorNS)
+	f := newFixture(t, operatorNS)
+	f.settle(operatorNS)
 
-	b.store.ResetWrites()
+	f.store.ResetWrites()
 	for _, m := range []string{"a", "b", "c"} {
-		b.ceph.StopMon(m)
+		f.ceph.StopMon(m)
 	}
 
-	cl := b.settle(operatorNS)
+	cl := f.settle(operatorNS)
 	if c := statustest.Find(cl, "csi"); c == nil || c.Reason != ReasonMonsNotReady {
 		t.Errorf("status.components.csi is %v, want the reason %s", c, ReasonMonsNotReady)
 	}
 	if cl.Status.Cephx == nil || cl.Status.Cephx.CSI == nil {
 		t.Error("status.cephx.csi is gone, want it kept")
 	}
-	for _, w := range b.store.Writes() {
+	for _, w := range f.store.Writes() {
 		if !strings.Contains(w, "CephCluster") {
 			t.Errorf("the operator has written %q, want only writes to the CephCluster", w)
 		}
@@ -456,9 +462,11 @@ func TestUnreachable(t *testing.T) {
 // A new key type is a new generation. The old keys keep working until the spec names that
 // generation.
 func TestKeyTypeChange(t *testing.T) {
-	b := newFixture(t, operatorNS)
+	f := newFixture(t, operatorNS)
 	for _, step := range []struct {
-		keyType    cephv1.CephxKeyType
+		keyType cephv1.CephxKeyType
+		// generation is keyGeneration in the spec. want has the key type and generation of the status, and the number of users
+		// in Ceph.
 		generation uint32
 		want       string
 	}{
@@ -468,30 +476,34 @@ func TestKeyTypeChange(t *testing.T) {
 		{generation: 3, want: "aes256k 3, 4 users"},
 		{keyType: "aes", generation: 3, want: "aes 4, 8 users"},
 	} {
-		err := b.change(t.Context(), operatorNS, func(cl *cephv1.CephCluster) {
-			cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", step.generation, 0)
+		err := f.editCluster(t.Context(), operatorNS, func(cl *cephv1.CephCluster) {
+			cl.Spec.Security.CephX.CSI = rotation{generation: step.generation}.enabled()
 			cl.Spec.Security.CephX.CSI.KeyType = step.keyType
 		})
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		s := b.settle(operatorNS).Status.Cephx.CSI
-		if got := fmt.Sprintf("%s %d, %d users", s.KeyType, s.KeyGeneration, strings.Count(b.users(), "\n")); got != step.want {
+		s := f.settle(operatorNS).Status.Cephx.CSI
+		if got := fmt.Sprintf("%s %d, %d users", s.KeyType, s.KeyGeneration, strings.Count(f.users(), "\n")); got != step.want {
 			t.Fatalf("with the key type %q and generation %d, the result is %q, want %q", step.keyType, step.generation, got, step.want)
 		}
 	}
 }
 
+// An attached static volume uses a copy of the RBD provisioner's key. A rotation must keep that key, and remove the
+// unused one of the CephFS provisioner.
 func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 	const old = "client.csi-rbd-provisioner.1"
-	b := newFixture(t, clusterNS)
-	c := b.store.Client()
+	f := newFixture(t, clusterNS)
+	c := f.store.Client()
 	ctx := t.Context()
+
+	// play reconciles until nothing happens. It takes the errors of the preceding changes, and fails on any.
 	play := func(errs ...error) {
 		t.Helper()
 		scenario := kittest.Scenario{
-			World: func(testing.TB) *kittest.World { return b.world(clusterNS) },
+			World: func(testing.TB) *kittest.World { return f.world(clusterNS) },
 			Acts:  []kittest.Act{{Name: "change", Do: func(context.Context, *kittest.World) error { return errors.Join(errs...) }}},
 		}
 		if _, err := kittest.Play(t, scenario, 0, kittest.Before); err != nil {
@@ -499,8 +511,9 @@ func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 		}
 	}
 
-	play()
-	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: clusterNS, Name: "copy"}, Data: map[string][]byte{"userKey": []byte(b.ceph.Key(old))}}
+	play() // creates the users of generation 1
+
+	copied := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: clusterNS, Name: "copy"}, Data: map[string][]byte{"userKey": []byte(f.ceph.Key(old))}}
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "static"}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
 		Driver:             "rbd.csi.ceph.com",
@@ -515,61 +528,69 @@ func TestCopyOfAProvisionersKeyIsKept(t *testing.T) {
 		c.Create(ctx, copied),
 		c.Create(ctx, pv),
 		c.Create(ctx, attachment),
-		b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0) }),
+		f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) { cl.Spec.Security.CephX.CSI = rotation{generation: 2}.enabled() }),
 	)
-	if b.ceph.Key(old) == "" || b.ceph.Key("client.csi-cephfs-provisioner.1") != "" {
-		t.Errorf("only the copied key must stay:\n%s", b.users())
+	if f.ceph.Key(old) == "" || f.ceph.Key("client.csi-cephfs-provisioner.1") != "" {
+		t.Errorf("want only the copied key of generation 1 to stay, got these users:\n%s", f.users())
 	}
 }
 
+// After a rotation, the old key of the RBD node plugin stays while anything may still use it, or while that cannot be
+// checked. Each paragraph gives one reason to keep it. The key goes when none is left.
 func TestMountedKeysAreKept(t *testing.T) {
-	const old = "client.csi-rbd-node.1"
-	b := newFixture(t, clusterNS)
-	c := b.store.Client()
+	const oldUser = "client.csi-rbd-node.1"
+	f := newFixture(t, clusterNS)
+	c := f.store.Client()
 	ctx := t.Context()
 
-	// after reconciles, and expects the text in the state. The old key must be gone exactly if that text is empty.
-	after := func(want string, errs ...error) {
+	// reconcileAndExpect reconciles, and expects the text want in the users, objects or conditions. The old key must be gone
+	// exactly if want is empty. errs are the errors of the preceding changes.
+	reconcileAndExpect := func(want string, errs ...error) {
 		t.Helper()
 		_, err := kittest.Play(t, kittest.Scenario{
-			World: func(testing.TB) *kittest.World { return b.world(clusterNS) },
+			World: func(testing.TB) *kittest.World { return f.world(clusterNS) },
 			Acts:  []kittest.Act{{Name: "change", Do: func(context.Context, *kittest.World) error { return errors.Join(errs...) }}},
 		}, 0, kittest.Before)
-		state, digestErr := b.world(clusterNS).Digest(ctx)
-		if gone := b.ceph.Key(old) == ""; errors.Join(err, digestErr) != nil || gone != (want == "") || !strings.Contains(state, want) {
+		state, digestErr := f.world(clusterNS).Digest(ctx)
+		if gone := f.ceph.Key(oldUser) == ""; errors.Join(err, digestErr) != nil || gone != (want == "") || !strings.Contains(state, want) {
 			t.Fatalf("want %q, got %v, %v:\n%s", want, err, digestErr, state)
 		}
 	}
 
-	after(old)
-	b.ceph.Connect(old, "mon.c")
-	b.ceph.Connect("client.csi-rbd-provisioner.1", "mon.c")
-	b.ceph.Connect("client.csi-cephfs-provisioner.1", "mon.c")
+	// Before the rotation, the node plugin and both provisioners connect.
+	reconcileAndExpect(oldUser)
+	f.ceph.Connect(oldUser, "mon.c")
+	f.ceph.Connect("client.csi-rbd-provisioner.1", "mon.c")
+	f.ceph.Connect("client.csi-cephfs-provisioner.1", "mon.c")
 
-	unusual := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "unusual"}}
-	unusual.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-cephfs-provisioner"}}
+	// One volume is mounted with the CephFS provisioner's Secret. The plugin pod has the address of the connections.
+	provisionerVolume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "unusual"}}
+	provisionerVolume.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-cephfs-provisioner"}}
 	plugin := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: operatorNS, Name: "plugin", Labels: map[string]string{"app": "x.rbd.csi.ceph.com-nodeplugin"}},
 		Spec:       corev1.PodSpec{NodeName: "n1", Containers: []corev1.Container{{Name: "c"}}},
 	}
-	created := errors.Join(c.Create(ctx, unusual), c.Create(ctx, plugin))
+	created := errors.Join(c.Create(ctx, provisionerVolume), c.Create(ctx, plugin))
 	plugin.Status.PodIP = "192.0.2.9"
-	after(old, created, c.Status().Update(ctx, plugin))
+	reconcileAndExpect(oldUser, created, c.Status().Update(ctx, plugin))
 
-	after(old+" is connected from 192.0.2.9 (pod plugin on n1)", b.change(ctx, clusterNS, func(cl *cephv1.CephCluster) {
-		cl.Spec.Security.CephX.CSI = rotation("KeyGeneration", 2, 0)
+	// The rotation keeps the key because of the node plugin's connection.
+	reconcileAndExpect(oldUser+" is connected from 192.0.2.9 (pod plugin on n1)", f.editCluster(ctx, clusterNS, func(cl *cephv1.CephCluster) {
+		cl.Spec.Security.CephX.CSI = rotation{generation: 2}.enabled()
 	}))
-	if b.ceph.Key("client.csi-cephfs-node.1") != "" {
+	if f.ceph.Key("client.csi-cephfs-node.1") != "" {
 		t.Error("the unused key client.csi-cephfs-node.1 is kept, want it removed")
 	}
-	if b.ceph.Key("client.csi-rbd-provisioner.1") != "" || b.ceph.Key("client.csi-cephfs-provisioner.1") == "" {
+	if f.ceph.Key("client.csi-rbd-provisioner.1") != "" || f.ceph.Key("client.csi-cephfs-provisioner.1") == "" {
 		t.Error("a provisioner's connection must hold its key only if a volume is mounted with its Secret")
 	}
 
+	// A connection from a controller pod is named as such.
 	plugin.Labels["app"] = "x.rbd.csi.ceph.com-ctrlplugin"
-	after(old+" is connected from 192.0.2.9 (controller pod plugin on n1)", c.Update(ctx, plugin))
+	reconcileAndExpect(oldUser+" is connected from 192.0.2.9 (controller pod plugin on n1)", c.Update(ctx, plugin))
 
-	b.ceph.Connect(old, "")
+	// The connection ends, but a volume is still attached.
+	f.ceph.Connect(oldUser, "")
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{NodeStageSecretRef: &corev1.SecretReference{Namespace: clusterNS, Name: "rook-csi-rbd-node"}}
 	attachment := func() *storagev1.VolumeAttachment {
@@ -578,18 +599,21 @@ func TestMountedKeysAreKept(t *testing.T) {
 			Spec:       storagev1.VolumeAttachmentSpec{NodeName: "n1", Source: storagev1.VolumeAttachmentSource{PersistentVolumeName: &pv.Name}},
 		}
 	}
-	after("pv on n1", c.Create(ctx, pv), c.Create(ctx, attachment()))
+	reconcileAndExpect("pv on n1", c.Create(ctx, pv), c.Create(ctx, attachment()))
 
-	remove := b.ceph.Inject(cephtest.Fault{Prefix: "sessions", Errno: syscall.EIO})
-	after("cannot tell", c.Delete(ctx, attachment()))
-	remove()
+	// The volume is detached, but the mons' sessions cannot be read.
+	clearFault := f.ceph.Inject(cephtest.Fault{Prefix: "sessions", Errno: syscall.EIO})
+	reconcileAndExpect("cannot tell", c.Delete(ctx, attachment()))
+	clearFault()
 
-	b.ceph.StopMon("c")
-	after("mon.c is out of quorum")
+	// A mon that is down may have had the session.
+	f.ceph.StopMon("c")
+	reconcileAndExpect("mon.c is out of quorum")
 
-	b.ceph.BootMon("c", cephtest.MonAddrs("10.0.0.3", true))
-	after("reconnecting")
+	// Just after an election, clients may not have reconnected yet.
+	f.ceph.BootMon("c", cephtest.MonAddrs("10.0.0.3", true))
+	reconcileAndExpect("reconnecting")
 
-	b.ceph.Tick(10)
-	after("")
+	f.ceph.Tick(10)
+	reconcileAndExpect("")
 }

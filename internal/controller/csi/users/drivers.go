@@ -54,6 +54,8 @@ func failure(obj client.Object) string {
 
 func isCephDriver(name string) bool { return strings.HasSuffix(name, ".csi.ceph.com") }
 
+// observeDrivers checks that the StorageClasses of the cluster in namespace have a working driver, and collects the
+// Secrets that they name.
 func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Drivers, error) {
 	registered, err := kube.List(ctx, c.Cache, &storagev1.CSIDriverList{})
 	if err != nil {
@@ -69,7 +71,8 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 		return Drivers{}, fmt.Errorf("listing the CSI drivers: %w", err)
 	}
 
-	failures := map[string]string{} // has a key for each installed driver
+	// failures has an entry for each installed driver, which is "" unless its Driver has failed.
+	failures := map[string]string{}
 	for _, d := range registered.Items {
 		if isCephDriver(d.Name) {
 			failures[d.Name] = ""
@@ -81,11 +84,11 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 
 	state := Drivers{None: len(failures) == 0}
 	for _, class := range classes.Items {
-		ours := volumes.RefersTo(class.Parameters, namespace)
+		usesThisCluster := volumes.RefersTo(class.Parameters, namespace)
 		for key, name := range class.Parameters {
 			// The key of a Secret's namespace ends in "-secret-namespace", and that of its name in "-secret-name".
 			ourSecret := volumes.NamesSecret(key) && class.Parameters[key+"space"] == namespace
-			templated := strings.Contains(name, "$")
+			templated := strings.Contains(name, "$") // such as ${pvc.name}, which names no single Secret
 			if ourSecret && !templated && !slices.Contains(state.Secrets, name) {
 				state.Secrets = append(state.Secrets, name)
 			}
@@ -95,7 +98,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 		if !installed {
 			problem = "is not installed"
 		}
-		if ours && isCephDriver(class.Provisioner) && problem != "" {
+		if usesThisCluster && isCephDriver(class.Provisioner) && problem != "" {
 			state.Problems = append(state.Problems, fmt.Sprintf("driver %s of StorageClass %s %s", class.Provisioner, class.Name, problem))
 		}
 	}
@@ -105,6 +108,7 @@ func (c *Controller) observeDrivers(ctx context.Context, namespace string) (Driv
 	return state, nil
 }
 
+// condition returns CSIDriversInstalled. If a driver is installed, it has no status, which removes the condition.
 func (d Drivers) condition() kit.Condition {
 	if !d.None {
 		return kit.Condition{Type: names.ConditionCSIDriversInstalled}

@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// CSIDriversInstalled reports that there is no Ceph driver at all. CSIConnected reports a StorageClass of this cluster
+// whose driver is missing or has failed.
 func TestMissingDriversAreReported(t *testing.T) {
 	const name = "rbd.csi.ceph.com"
 	class := func(clusterID string) client.Object {
@@ -48,6 +50,7 @@ func TestMissingDriversAreReported(t *testing.T) {
 					if err := c.Create(ctx, obj); err != nil {
 						return err
 					}
+					// The only case with a Driver is the one in which it has failed.
 					if d, ok := obj.(*csiv1.Driver); ok {
 						d.Status.Phase = "Failed"
 						d.Status.Message = "no ServiceAccount"
@@ -66,10 +69,12 @@ func TestMissingDriversAreReported(t *testing.T) {
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 				t.Fatal(err)
 			}
-			noDrivers := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIDriversInstalled)
-			problem := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
-			wrongText := problem != nil && !strings.Contains(problem.Message, tc.wantProblem)
-			if (noDrivers != nil) != tc.wantNoDrivers || (problem != nil) != (tc.wantProblem != "") || wrongText {
+			installedCondition := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIDriversInstalled)
+			connectedCondition := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected)
+			wrongText := connectedCondition != nil && !strings.Contains(connectedCondition.Message, tc.wantProblem)
+			reportsNoDrivers := installedCondition != nil
+			reportsProblem := connectedCondition != nil
+			if reportsNoDrivers != tc.wantNoDrivers || reportsProblem != (tc.wantProblem != "") || wrongText {
 				t.Errorf("the conditions are %+v, want one about missing drivers: %t, and the problem %q",
 					cl.Status.Conditions, tc.wantNoDrivers, tc.wantProblem)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// observeImport completes observed for an external cluster: which Secrets were imported, and whether its mons answer.
 func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, observed Observed) (_ Observed, err error) {
 	observed.Imported, err = c.SecretNames(ctx, cluster)
 	if err != nil {
@@ -25,8 +26,8 @@ func (c *Controller) observeImport(ctx context.Context, cluster access.Cluster, 
 	return observed, nil
 }
 
-// planExternal publishes only mons that have answered as the right cluster, so that a bad import does
-// not cut the drivers off. The users come with the import.
+// planExternal plans the connection and profile of an external cluster, whose users are imported and not created. It
+// publishes only mons that have answered as the right cluster, so that a bad import does not cut the drivers off.
 func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.ProviderFailure != nil {
 		return kit.Plan{Wait: &kit.Wait{
@@ -38,7 +39,7 @@ func (c *Controller) planExternal(cl *cephv1.CephCluster, observed Observed) kit
 	}
 
 	plan := kit.Plan{Next: access.ImportPoll}
-	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version withholds nothing
+	version, _ := release.ParseLabel(cl.Status.CephVersion.Version) // an unknown version does not disable read affinity
 	connected := c.planConnection(cl, observed, version, &plan)
 	if missing := slices.DeleteFunc(slices.Clone(observed.Drivers.Secrets), observed.Imported.Has); len(missing) > 0 {
 		connected.Status = metav1.ConditionFalse

@@ -74,7 +74,8 @@ type Keys struct {
 	Spec  cephv1.CSICephxConfig
 	// NewKeyType is the type of new keys; "" is Ceph's default.
 	NewKeyType cephv1.CephxKeyType
-	// Mounted is the result of volumes.KeysInUse for Decision.Expired.
+	// Mounted says, by entity, why a mount may still depend on an expired key. It is the result of volumes.KeysInUse for
+	// Decision.Expired.
 	Mounted map[string]string
 }
 
@@ -84,9 +85,9 @@ type Decision struct {
 	Do    []kit.Action
 	// Generation is the lowest key generation in the desired Secrets.
 	Generation uint32
-	// Expired are the keys beyond keepPriorKeyCountMax.
+	// Expired are the keys of prior generations beyond keepPriorKeyCountMax. Do removes those that no mount uses.
 	Expired []volumes.Key
-	// Prior counts the previous generations that stay valid.
+	// Prior counts the previous generations that stay valid, for the user that has the most.
 	Prior uint8
 	// KeyType is the cipher of the keys in use, "" if they differ in it.
 	KeyType string
@@ -100,16 +101,16 @@ type Decision struct {
 // from Ceph, not recreated.
 func Decide(keys Keys) Decision {
 	decision := Decision{Complete: true}
-	byName := map[string]auth.Entity{}
+	entities := map[string]auth.Entity{}
 	for _, e := range keys.Entities {
-		byName[e.Name] = e
+		entities[e.Name] = e
 	}
 
 	keyTypes := map[string]bool{}
 	for i, user := range Users() {
 		// Keys never change, so another key type needs another generation.
 		generation := user.desiredGeneration(keys)
-		for keys.wrongType(byName[user.Entity(generation)]) {
+		for keys.wrongType(entities[user.Entity(generation)]) {
 			generation++
 		}
 
@@ -117,7 +118,8 @@ func Decide(keys Keys) Decision {
 			decision.Generation = generation
 		}
 
-		entity, exists := byName[user.Entity(generation)]
+		// A new user's Secret is written by a later reconcile, which reads the key from Ceph.
+		entity, exists := entities[user.Entity(generation)]
 		switch {
 		case !exists:
 			decision.Complete = false
@@ -135,11 +137,12 @@ func Decide(keys Keys) Decision {
 		prior := user.generationsBelow(keys.Entities, generation)
 		priorCount := len(prior)
 
-		// A change of type alone revokes nothing: mounted volumes still use the old keys.
+		// Old keys are revoked only if the spec asks for this generation. A generation that a change of key type has caused
+		// revokes nothing, because mounted volumes still use the old keys.
 		rotationRequested := keys.rotates() && keys.Spec.KeyGeneration >= generation
 		secretHasNewUser := keys.InUse[user.Secret] == strings.TrimPrefix(entity.Name, "client.")
 		if rotationRequested && secretHasNewUser {
-			for _, key := range user.expiredKeys(keys, byName, prior, generation) {
+			for _, key := range user.expiredKeys(keys, entities, prior, generation) {
 				decision.Expired = append(decision.Expired, key)
 				if keys.Mounted[key.Entity] == "" {
 					decision.Do = append(decision.Do, auth.Remove(key.Entity))
@@ -196,11 +199,11 @@ func (u User) desiredGeneration(keys Keys) uint32 {
 	existing := u.generationsBelow(keys.Entities, math.MaxUint32)
 	switch {
 	case !inSecret && len(existing) == 0:
-		generation = 1
+		generation = 1 // a new cluster
 	case !inSecret:
-		generation = slices.Max(existing)
+		generation = slices.Max(existing) // the Secret is lost, or names an unrelated user
 	case !slices.Contains(existing, generation):
-		generation = slices.Max(append(existing, generation))
+		generation = slices.Max(append(existing, generation)) // the Secret names a user that is gone
 	}
 
 	if keys.rotates() {
@@ -221,15 +224,14 @@ func (u User) generationsBelow(entities []auth.Entity, below uint32) []uint32 {
 	return list
 }
 
-// ownedSecrets returns the Secrets owned by the CephCluster, which are deleted when users are
-// managed externally.
+// ownedSecrets returns the Secrets that the CephCluster owns. They are deleted when spec.csi.skipUserCreation is set.
 func ownedSecrets(secrets []corev1.Secret, owner metav1.OwnerReference) []kit.Object {
-	var gone []kit.Object
+	var owned []kit.Object
 	for i := range secrets {
 		s := &secrets[i]
 		if names.OwnedBy(s, owner.Kind, &metav1.ObjectMeta{Name: owner.Name, UID: owner.UID}) {
-			gone = append(gone, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.Name, Namespace: s.Namespace, UID: s.UID}})
+			owned = append(owned, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: s.Name, Namespace: s.Namespace, UID: s.UID}})
 		}
 	}
-	return gone
+	return owned
 }

@@ -31,8 +31,11 @@ func TestUsers(t *testing.T) {
 	}
 }
 
+func rbdProvisioner() User { return Users()[0] }
+func rbdNode() User        { return Users()[1] }
+
 func TestGenerations(t *testing.T) {
-	u := Users()[1]
+	u := rbdNode()
 	for entity, want := range map[string]uint32{"client.csi-rbd-node": 0, "client.csi-rbd-node.1": 1, "client.csi-rbd-node.4294967295": 4294967295} {
 		if got, ok := u.generation(entity); !ok || got != want || u.Entity(want) != entity {
 			t.Errorf("generation(%q) = %d, %t and Entity(%d) = %q, want each to be the inverse of the other", entity, got, ok, want, u.Entity(want))
@@ -47,7 +50,7 @@ func TestGenerations(t *testing.T) {
 
 const aes256kKey = "AgAAAAAAAAAAACAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA="
 
-// entities are those of all users, of the generations given.
+// entities returns Ceph's entities for all four users, in each of the given generations.
 func entities(generations ...uint32) []auth.Entity {
 	var list []auth.Entity
 	for _, u := range Users() {
@@ -58,8 +61,8 @@ func entities(generations ...uint32) []auth.Entity {
 	return list
 }
 
-// inUse are the Secrets with the users of one generation.
-func inUse(generation uint32) map[string]string {
+// secretsAt returns Keys.InUse for Secrets that all name the users of one generation.
+func secretsAt(generation uint32) map[string]string {
 	m := map[string]string{}
 	for _, u := range Users() {
 		m[u.Secret] = u.Entity(generation)[len("client."):]
@@ -67,15 +70,28 @@ func inUse(generation uint32) map[string]string {
 	return m
 }
 
-func rotation(policy cephv1.CephxKeyRotationPolicy, generation uint32, keep uint8) cephv1.CSICephxConfig {
-	c := cephv1.CSICephxConfig{KeepPriorKeyCountMax: keep}
+// rotation builds spec.security.cephx.csi from its keyGeneration and keepPriorKeyCountMax.
+type rotation struct {
+	generation uint32
+	keepPrior  uint8
+}
+
+func (r rotation) enabled() cephv1.CSICephxConfig {
+	return r.withPolicy(cephv1.KeyGenerationCephxKeyRotationPolicy)
+}
+
+func (r rotation) disabled() cephv1.CSICephxConfig {
+	return r.withPolicy(cephv1.DisabledCephxKeyRotationPolicy)
+}
+
+func (r rotation) withPolicy(policy cephv1.CephxKeyRotationPolicy) cephv1.CSICephxConfig {
+	c := cephv1.CSICephxConfig{KeepPriorKeyCountMax: r.keepPrior}
 	c.KeyRotationPolicy = policy
-	c.KeyGeneration = generation
+	c.KeyGeneration = r.generation
 	return c
 }
 
 func TestDecide(t *testing.T) {
-	const by, off = cephv1.KeyGenerationCephxKeyRotationPolicy, cephv1.DisabledCephxKeyRotationPolicy
 	for _, tt := range []struct {
 		name           string
 		keys           Keys
@@ -87,26 +103,26 @@ func TestDecide(t *testing.T) {
 	}{
 		{name: "nothing there", wantDo: []string{"creating user client.csi-rbd-node.1"}, wantGeneration: 1},
 		{name: "users without Secrets", keys: Keys{Entities: entities(1)}, wantSecrets: true, wantGeneration: 1, wantComplete: true},
-		{name: "users that predate rotation", keys: Keys{Entities: entities(0), InUse: inUse(0)}, wantSecrets: true, wantComplete: true},
-		{name: "those without their Secrets", keys: Keys{Entities: entities(0)}, wantSecrets: true, wantComplete: true},
+		{name: "users that predate rotation", keys: Keys{Entities: entities(0), InUse: secretsAt(0)}, wantSecrets: true, wantComplete: true},
+		{name: "such users without Secrets", keys: Keys{Entities: entities(0)}, wantSecrets: true, wantComplete: true},
 		{
-			name:           "their first rotation",
-			keys:           Keys{Entities: entities(0, 1), InUse: inUse(1), Spec: rotation(by, 1, 1)},
+			name:           "the first rotation of such users",
+			keys:           Keys{Entities: entities(0, 1), InUse: secretsAt(1), Spec: rotation{generation: 1, keepPrior: 1}.enabled()},
 			wantSecrets:    true,
 			wantGeneration: 1,
 			wantPrior:      1,
 			wantComplete:   true,
 		},
-		{name: "all there", keys: Keys{Entities: entities(1), InUse: inUse(1)}, wantSecrets: true, wantGeneration: 1, wantComplete: true},
+		{name: "all there", keys: Keys{Entities: entities(1), InUse: secretsAt(1)}, wantSecrets: true, wantGeneration: 1, wantComplete: true},
 		{
 			name:           "a Secret of a user that is gone",
-			keys:           Keys{InUse: inUse(1)},
+			keys:           Keys{InUse: secretsAt(1)},
 			wantDo:         []string{"creating user client.csi-rbd-node.1"},
 			wantGeneration: 1,
 		},
 		{
 			name:           "a Secret from before a rotation",
-			keys:           Keys{Entities: entities(3), InUse: inUse(1)},
+			keys:           Keys{Entities: entities(3), InUse: secretsAt(1)},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantComplete:   true,
@@ -119,45 +135,45 @@ func TestDecide(t *testing.T) {
 			wantComplete:   true,
 		},
 		{
-			name:           "no rotation by the number alone",
-			keys:           Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(off, 5, 0)},
+			name:           "keyGeneration is ignored while rotation is disabled",
+			keys:           Keys{Entities: entities(1), InUse: secretsAt(1), Spec: rotation{generation: 5}.disabled()},
 			wantSecrets:    true,
 			wantGeneration: 1,
 			wantComplete:   true,
 		},
 		{
 			name:           "rotation begins",
-			keys:           Keys{Entities: entities(1), InUse: inUse(1), Spec: rotation(by, 3, 0)},
+			keys:           Keys{Entities: entities(1), InUse: secretsAt(1), Spec: rotation{generation: 3}.enabled()},
 			wantDo:         []string{"creating user client.csi-rbd-node.3"},
 			wantGeneration: 3,
 		},
 		{
-			name:           "new user, old Secret: the old one stays",
-			keys:           Keys{Entities: entities(1, 3), InUse: inUse(1), Spec: rotation(by, 3, 0)},
+			name:           "the old user stays while the Secret names it",
+			keys:           Keys{Entities: entities(1, 3), InUse: secretsAt(1), Spec: rotation{generation: 3}.enabled()},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantPrior:      1,
 			wantComplete:   true,
 		},
 		{
-			name:           "new Secret: the old one goes",
-			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 0)},
+			name:           "the old user is removed once the Secret names the new one",
+			keys:           Keys{Entities: entities(1, 3), InUse: secretsAt(3), Spec: rotation{generation: 3}.enabled()},
 			wantDo:         []string{"removing user client.csi-rbd-node.1"},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantComplete:   true,
 		},
 		{
-			name:           "one is kept",
-			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 3, 1)},
+			name:           "keepPriorKeyCountMax keeps the old user",
+			keys:           Keys{Entities: entities(1, 3), InUse: secretsAt(3), Spec: rotation{generation: 3, keepPrior: 1}.enabled()},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantPrior:      1,
 			wantComplete:   true,
 		},
 		{
-			name:           "the lowest goes first",
-			keys:           Keys{Entities: entities(2, 1, 7), InUse: inUse(7), Spec: rotation(by, 7, 1)},
+			name:           "the lowest generation is removed first",
+			keys:           Keys{Entities: entities(2, 1, 7), InUse: secretsAt(7), Spec: rotation{generation: 7, keepPrior: 1}.enabled()},
 			wantDo:         []string{"removing user client.csi-rbd-node.1"},
 			wantSecrets:    true,
 			wantGeneration: 7,
@@ -165,8 +181,8 @@ func TestDecide(t *testing.T) {
 			wantComplete:   true,
 		},
 		{
-			name:           "switched off, nothing goes",
-			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(off, 3, 0)},
+			name:           "no user is removed while rotation is disabled",
+			keys:           Keys{Entities: entities(1, 3), InUse: secretsAt(3), Spec: rotation{generation: 3}.disabled()},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantPrior:      1,
@@ -174,7 +190,7 @@ func TestDecide(t *testing.T) {
 		},
 		{
 			name:           "the generation never goes down",
-			keys:           Keys{Entities: entities(1, 3), InUse: inUse(3), Spec: rotation(by, 2, 5)},
+			keys:           Keys{Entities: entities(1, 3), InUse: secretsAt(3), Spec: rotation{generation: 2, keepPrior: 5}.enabled()},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantPrior:      1,
@@ -189,19 +205,19 @@ func TestDecide(t *testing.T) {
 			wantComplete:   true,
 		},
 		{
-			name:           "the key in use is not taken for a former one",
-			keys:           Keys{Entities: entities(3, 4), InUse: inUse(3), Spec: rotation(by, 3, 0)},
+			name:           "a newer user in Ceph does not expire the key in use",
+			keys:           Keys{Entities: entities(3, 4), InUse: secretsAt(3), Spec: rotation{generation: 3}.enabled()},
 			wantSecrets:    true,
 			wantGeneration: 3,
 			wantComplete:   true,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			d := Decide(tt.keys)
+			decision := Decide(tt.keys)
 
 			var do []string
-			for _, a := range d.Do {
-				if _, ok := Users()[1].generation(a.(ceph.Change).Command.Args["entity"].(string)); ok {
+			for _, a := range decision.Do {
+				if _, ok := rbdNode().generation(a.(ceph.Change).Command.Args["entity"].(string)); ok {
 					do = append(do, a.String())
 				}
 			}
@@ -209,14 +225,14 @@ func TestDecide(t *testing.T) {
 				t.Errorf("actions (-want +got):\n%s", diff)
 			}
 
-			if tt.wantSecrets != (len(d.Apply) == 4) || d.Generation != tt.wantGeneration || d.Prior != tt.wantPrior || d.Complete != tt.wantComplete {
+			if tt.wantSecrets != (len(decision.Apply) == 4) || decision.Generation != tt.wantGeneration || decision.Prior != tt.wantPrior || decision.Complete != tt.wantComplete {
 				t.Errorf("%d Secrets are applied, with generation %d, prior %d and complete %t; want all four: %t, and %d, %d, %t",
-					len(d.Apply), d.Generation, d.Prior, d.Complete, tt.wantSecrets, tt.wantGeneration, tt.wantPrior, tt.wantComplete)
+					len(decision.Apply), decision.Generation, decision.Prior, decision.Complete, tt.wantSecrets, tt.wantGeneration, tt.wantPrior, tt.wantComplete)
 			}
-			if d.Complete && d.KeyType != "aes256k" {
-				t.Errorf("KeyType = %q, want aes256k", d.KeyType)
+			if decision.Complete && decision.KeyType != "aes256k" {
+				t.Errorf("KeyType = %q, want aes256k", decision.KeyType)
 			}
-			if len(Decide(tt.keys).Do) != len(d.Do) {
+			if len(Decide(tt.keys).Do) != len(decision.Do) {
 				t.Error("a second call gives another number of actions, want the same")
 			}
 		})
@@ -226,9 +242,9 @@ func TestDecide(t *testing.T) {
 // Modified caps are restored; unrelated users are untouched.
 func TestCapsAreRestored(t *testing.T) {
 	have := append(entities(1), auth.Entity{Name: "client.csi-rbd-node-of-mine", Key: ceph.NewSecret("x"), Caps: auth.Caps{"mon": "allow r"}})
-	have[0].Caps = auth.Caps{"mon": "allow *"}
-	d := Decide(Keys{Entities: have, InUse: inUse(1)})
-	want := []kit.Action{auth.SetCaps("client.csi-rbd-provisioner.1", Users()[0].Caps)}
+	have[0].Caps = auth.Caps{"mon": "allow *"} // of the RBD provisioner
+	d := Decide(Keys{Entities: have, InUse: secretsAt(1)})
+	want := []kit.Action{auth.SetCaps("client.csi-rbd-provisioner.1", rbdProvisioner().Caps)}
 	if diff := cmp.Diff(want, d.Do); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
