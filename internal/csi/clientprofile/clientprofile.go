@@ -45,10 +45,11 @@ type Cluster struct {
 	// profile are in another namespace.
 	Owner *metav1.OwnerReference
 
+	// imported are the Secrets of an external cluster: see Imported.
 	imported Secrets
 }
 
-// Of takes what is needed from a CephCluster and its mons. drivers is the operator's namespace.
+// Of returns the settings of a CephCluster with these mons. drivers is the operator's namespace.
 func Of(cl *cephv1.CephCluster, mons endpoints.List, drivers string) Cluster {
 	return Cluster{
 		Namespace: cl.Namespace,
@@ -107,20 +108,21 @@ func RequiresMsgr2(spec *cephv1.ClusterSpec, mons endpoints.List) bool {
 func Kernel(spec *cephv1.ClusterSpec, mons endpoints.List) map[string]string {
 	const mode = "ms_mode"
 	options := Options(spec.CSI.CephFS.KernelMountOptions)
-	set := func(value string) {
+	setMode := func(value string) {
 		if options == nil {
 			options = map[string]string{}
 		}
 		options[mode] = value
 	}
+
 	connections := spec.Network.Connections
 	encrypted := connections != nil && connections.Encryption != nil && connections.Encryption.Enabled
-	_, chosen := options[mode]
+	_, userChoseMode := options[mode]
 	switch {
 	case encrypted:
-		set("secure") // the daemons refuse all others
-	case !chosen && RequiresMsgr2(spec, mons):
-		set("prefer-crc")
+		setMode("secure") // the daemons refuse any other mode, even one that the user chose
+	case !userChoseMode && RequiresMsgr2(spec, mons):
+		setMode("prefer-crc")
 	}
 	return options
 }
@@ -173,9 +175,8 @@ func (c Cluster) meta(name string) metav1.ObjectMeta {
 	return m
 }
 
-// Connection builds the CephConnection. mirrors is the number of rbd-mirror daemons, 0
-// for none. The mount options are for profiles of the cluster that
-// have none of their own.
+// Connection builds the CephConnection. mirrors is the number of rbd-mirror daemons, 0 for none. The connection carries
+// the cluster's mount options, which apply to each profile that has none of its own.
 func (c Cluster) Connection(monitors []string, affinity *csiv1.ReadAffinitySpec, mirrors int) *csiv1.CephConnection {
 	obj := &csiv1.CephConnection{
 		TypeMeta:   metav1.TypeMeta{APIVersion: csiv1.SchemeGroupVersion.String(), Kind: "CephConnection"},
@@ -214,9 +215,8 @@ func (c Cluster) Default() *csiv1.ClientProfile {
 	return profile
 }
 
-// RadosNamespace builds the profile of a RADOS namespace of RBD. id is its clusterID;
-// provisioner and node name Secrets in the CephCluster's namespace, the cluster's own
-// where they are empty.
+// RadosNamespace builds the profile of a RADOS namespace of RBD. id is its clusterID. provisioner and node name Secrets
+// in the CephCluster's namespace; "" selects the cluster's default Secret.
 func (c Cluster) RadosNamespace(id, namespace, provisioner, node string) *csiv1.ClientProfile {
 	p := c.profile(id)
 	p.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: ptr.To(namespace), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{
@@ -239,6 +239,7 @@ func (c Cluster) SubVolumeGroup(id, group, radosNamespace, provisioner string) *
 	return profile
 }
 
+// or returns a, or b if a is empty.
 func or(a, b string) string {
 	if a != "" {
 		return a

@@ -30,39 +30,46 @@ func TestOptions(t *testing.T) {
 	}
 }
 
-func spec(kernel string, connections *cephv1.ConnectionsSpec, external bool) *cephv1.ClusterSpec {
+func managedSpec(kernelMountOptions string, connections *cephv1.ConnectionsSpec) *cephv1.ClusterSpec {
 	s := &cephv1.ClusterSpec{}
-	s.CSI.CephFS.KernelMountOptions = kernel
+	s.CSI.CephFS.KernelMountOptions = kernelMountOptions
 	s.Network.Connections = connections
-	s.External.Enable = external
 	return s
 }
 
+func externalSpec(connections *cephv1.ConnectionsSpec) *cephv1.ClusterSpec {
+	s := managedSpec("", connections)
+	s.External.Enable = true
+	return s
+}
+
+// Kernel adds ms_mode to the user's mount options if the cluster needs msgr2. Only encryption overrides the user's own
+// mode.
 func TestKernel(t *testing.T) {
 	encrypted := &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}
 	for name, tt := range map[string]struct {
 		spec *cephv1.ClusterSpec
 		want map[string]string
 	}{
-		"by default": {spec: spec("", nil, false)},
+		"by default": {spec: managedSpec("", nil)},
 		"required": {
-			spec: spec("a", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false),
+			spec: managedSpec("a", &cephv1.ConnectionsSpec{RequireMsgr2: true}),
 			want: map[string]string{"a": "", "ms_mode": "prefer-crc"},
 		},
 		"compressed": {
-			spec: spec("", &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, false),
+			spec: managedSpec("", &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}),
 			want: map[string]string{"ms_mode": "prefer-crc"},
 		},
 		"the user's mode": {
-			spec: spec("ms_mode=crc", &cephv1.ConnectionsSpec{RequireMsgr2: true}, false),
+			spec: managedSpec("ms_mode=crc", &cephv1.ConnectionsSpec{RequireMsgr2: true}),
 			want: map[string]string{"ms_mode": "crc"},
 		},
-		"encrypted":                {spec: spec("", encrypted, false), want: map[string]string{"ms_mode": "secure"}},
-		"encrypted, another mode":  {spec: spec("ms_mode=crc", encrypted, false), want: map[string]string{"ms_mode": "secure"}},
-		"messenger v1 is allowed":  {spec: spec("a=b", &cephv1.ConnectionsSpec{}, false), want: map[string]string{"a": "b"}},
-		"external: who knows":      {spec: spec("", nil, true)},
-		"external, but encrypted":  {spec: spec("", encrypted, true), want: map[string]string{"ms_mode": "secure"}},
-		"nothing at all to be set": {spec: spec("", &cephv1.ConnectionsSpec{}, false)},
+		"encrypted":                {spec: managedSpec("", encrypted), want: map[string]string{"ms_mode": "secure"}},
+		"encrypted, another mode":  {spec: managedSpec("ms_mode=crc", encrypted), want: map[string]string{"ms_mode": "secure"}},
+		"messenger v1 is allowed":  {spec: managedSpec("a=b", &cephv1.ConnectionsSpec{}), want: map[string]string{"a": "b"}},
+		"external gets no mode":    {spec: externalSpec(nil)},
+		"external, but encrypted":  {spec: externalSpec(encrypted), want: map[string]string{"ms_mode": "secure"}},
+		"nothing at all to be set": {spec: managedSpec("", &cephv1.ConnectionsSpec{})},
 	} {
 		if d := cmp.Diff(tt.want, clientprofile.Kernel(tt.spec, endpoints.List{})); d != "" {
 			t.Errorf("%s (-want +got):\n%s", name, d)
@@ -82,12 +89,15 @@ func TestMsgr2StaysRequiredWhileAMonSpeaksNothingElse(t *testing.T) {
 
 	mons.External = []string{"b"}
 	if clientprofile.RequiresMsgr2(&cl.Spec, mons) {
-		t.Error("an external mon changes the protocol of all clients")
+		t.Error("RequiresMsgr2 = true because of an external mon, want false")
 	}
 }
 
 // Mons stay in creation order, regardless of map order or removals.
 func TestMonitors(t *testing.T) {
+	const withMsgr2, withoutMsgr2 = true, false
+
+	// With more than 26 mons, creation order differs from the alphabetical order of their IDs.
 	list := endpoints.Empty()
 	for i := range 30 {
 		addr := netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, byte(i + 1)}), 6789)
@@ -98,58 +108,58 @@ func TestMonitors(t *testing.T) {
 		}
 	}
 
-	first := clientprofile.Monitors(list, true)
+	first := clientprofile.Monitors(list, withMsgr2)
 	if first[0] != "10.0.0.1:3300" || first[25] != "10.0.0.26:3300" || first[26] != "10.0.0.27:3300" {
 		t.Errorf("Monitors = %v, want them in creation order on port 3300", first)
 	}
 	for range 20 {
-		if d := cmp.Diff(first, clientprofile.Monitors(list, true)); d != "" {
+		if d := cmp.Diff(first, clientprofile.Monitors(list, withMsgr2)); d != "" {
 			t.Fatalf("another order:\n%s", d)
 		}
 	}
 
-	less, err := list.Without("b")
+	withoutB, err := list.Without("b")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := clientprofile.Monitors(less, false); got[0] != "10.0.0.1:6789" || got[1] != "10.0.0.3:6789" || len(got) != 29 {
+	if got := clientprofile.Monitors(withoutB, withoutMsgr2); got[0] != "10.0.0.1:6789" || got[1] != "10.0.0.3:6789" || len(got) != 29 {
 		t.Errorf("without mon b, Monitors = %v, want the other 29 in the same order on port 6789", got)
 	}
 
-	six, err := endpoints.Empty().With(endpoints.Mon{ID: "a", Addr: netip.MustParseAddrPort("[fd00::1]:6789")})
+	ipv6, err := endpoints.Empty().With(endpoints.Mon{ID: "a", Addr: netip.MustParseAddrPort("[fd00::1]:6789")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff([]string{"[fd00::1]:3300"}, clientprofile.Monitors(six, true)); d != "" {
+	if d := cmp.Diff([]string{"[fd00::1]:3300"}, clientprofile.Monitors(ipv6, withMsgr2)); d != "" {
 		t.Errorf("Monitors on IPv6 (-want +got):\n%s", d)
 	}
 }
 
 func TestReadAffinity(t *testing.T) {
 	on := cephv1.ReadAffinitySpec{Enabled: true}
-	if a, held := clientprofile.ReadAffinity(cephv1.ReadAffinitySpec{CrushLocationLabels: []string{"x"}}, release.V(20, 2, 4)); a != nil || held {
-		t.Errorf("when it is off, ReadAffinity = %v, %t; want nil and false", a, held)
+	if affinity, withheld := clientprofile.ReadAffinity(cephv1.ReadAffinitySpec{CrushLocationLabels: []string{"x"}}, release.V(20, 2, 4)); affinity != nil || withheld {
+		t.Errorf("when it is off, ReadAffinity = %v, %t; want nil and false", affinity, withheld)
 	}
-	if a, held := clientprofile.ReadAffinity(on, release.V(20, 2, 0)); a != nil || !held {
-		t.Errorf("on Ceph 20.2.0, ReadAffinity = %v, %t; want nil and true", a, held)
+	if affinity, withheld := clientprofile.ReadAffinity(on, release.V(20, 2, 0)); affinity != nil || !withheld {
+		t.Errorf("on Ceph 20.2.0, ReadAffinity = %v, %t; want nil and true", affinity, withheld)
 	}
 
-	a, held := clientprofile.ReadAffinity(on, release.V(20, 2, 4))
+	affinity, withheld := clientprofile.ReadAffinity(on, release.V(20, 2, 4))
 	want := []string{
 		"kubernetes.io/hostname", "topology.kubernetes.io/region", "topology.kubernetes.io/zone", "topology.rook.io/chassis", "topology.rook.io/rack",
 		"topology.rook.io/row", "topology.rook.io/pdu", "topology.rook.io/pod", "topology.rook.io/room", "topology.rook.io/datacenter",
 	}
-	if d := cmp.Diff(&csiv1.ReadAffinitySpec{CrushLocationLabels: want}, a); d != "" || held {
-		t.Errorf("on Ceph 20.2.4, held = %t, want false; ReadAffinity (-want +got):\n%s", held, d)
+	if d := cmp.Diff(&csiv1.ReadAffinitySpec{CrushLocationLabels: want}, affinity); d != "" || withheld {
+		t.Errorf("on Ceph 20.2.4, withheld = %t, want false; ReadAffinity (-want +got):\n%s", withheld, d)
 	}
 }
 
 // The default profile's config.json matches ceph-csi-operator's byte for byte, except for
 // mirrorDaemonCount. The cluster's mount options also apply to user-created profiles.
 func TestRecord(t *testing.T) {
-	c := clientprofile.Cluster{Namespace: "rook-ceph", Name: "rook-ceph", Drivers: "rook-ceph"}
-	conn := c.Connection([]string{"10.0.0.1:3300", "10.0.0.2:3300"}, &csiv1.ReadAffinitySpec{CrushLocationLabels: []string{"kubernetes.io/hostname"}}, 1)
-	check := func(p *csiv1.ClientProfile, conn *csiv1.CephConnection, want string) {
+	cluster := clientprofile.Cluster{Namespace: "rook-ceph", Name: "rook-ceph", Drivers: "rook-ceph"}
+	conn := cluster.Connection([]string{"10.0.0.1:3300", "10.0.0.2:3300"}, &csiv1.ReadAffinitySpec{CrushLocationLabels: []string{"kubernetes.io/hostname"}}, 1)
+	wantRecord := func(p *csiv1.ClientProfile, conn *csiv1.CephConnection, want string) {
 		t.Helper()
 		raw, err := json.Marshal(clusterconfig.Build(p, conn, nil))
 		if err != nil {
@@ -160,8 +170,8 @@ func TestRecord(t *testing.T) {
 		}
 	}
 
-	check(
-		c.Default(),
+	wantRecord(
+		cluster.Default(),
 		conn,
 		`{"clusterID":"rook-ceph","monitors":["10.0.0.1:3300","10.0.0.2:3300"],`+
 			`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"",`+
@@ -172,20 +182,21 @@ func TestRecord(t *testing.T) {
 			`"readAffinity":{"enabled":true,"crushLocationLabels":["kubernetes.io/hostname"]}}`,
 	)
 
-	c.Kernel = map[string]string{"ms_mode": "secure", "noatime": ""}
-	c.Fuse = map[string]string{"debug": ""}
-	conn = c.Connection([]string{"m"}, nil, 0)
+	// The cluster's mount options reach the profile of a subvolume group, but not that of a RADOS namespace.
+	cluster.Kernel = map[string]string{"ms_mode": "secure", "noatime": ""}
+	cluster.Fuse = map[string]string{"debug": ""}
+	conn = cluster.Connection([]string{"m"}, nil, 0)
 	const rest = `"nfs":{},"nvmeof":{"controllerPublishSecretRef":{}},"readAffinity":{}}`
 	const options = `"kernelMountOptions":"ms_mode=secure,noatime","fuseMountOptions":"debug"`
-	check(
-		c.SubVolumeGroup("svg", "group", "csi", ""),
+	wantRecord(
+		cluster.SubVolumeGroup("svg", "group", "csi", ""),
 		conn,
 		`{"clusterID":"svg","monitors":["m"],"cephFS":{"subvolumeGroup":"group",`+options+`,"radosNamespace":"csi",`+
 			`"controllerPublishSecretRef":{"name":"rook-csi-cephfs-provisioner","namespace":"rook-ceph"}},`+
 			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest,
 	)
-	check(
-		c.RadosNamespace("rns", "ns1", "mine", ""),
+	wantRecord(
+		cluster.RadosNamespace("rns", "ns1", "mine", ""),
 		conn,
 		`{"clusterID":"rns","monitors":["m"],`+
 			`"cephFS":{"kernelMountOptions":"","fuseMountOptions":"","controllerPublishSecretRef":{}},`+
@@ -193,16 +204,18 @@ func TestRecord(t *testing.T) {
 			`"nodePublishSecretRef":{"name":"rook-csi-rbd-node","namespace":"rook-ceph"}},`+rest,
 	)
 
-	mine := &csiv1.ClientProfile{
+	// A user's profile gets them through the connection.
+	userProfile := &csiv1.ClientProfile{
 		ObjectMeta: metav1.ObjectMeta{Name: "mine"},
 		Spec:       csiv1.ClientProfileSpec{CephFs: &csiv1.CephFsConfigSpec{SubVolumeGroup: "g"}},
 	}
-	check(mine, conn,
+	wantRecord(userProfile, conn,
 		`{"clusterID":"mine","monitors":["m"],"cephFS":{"subvolumeGroup":"g",`+options+`,"controllerPublishSecretRef":{}},`+
 			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)
 
-	mine.Spec.CephFs.KernelMountOptions = map[string]string{"own": ""}
-	check(mine, conn,
+	// Its own kernel options replace the cluster's.
+	userProfile.Spec.CephFs.KernelMountOptions = map[string]string{"own": ""}
+	wantRecord(userProfile, conn,
 		`{"clusterID":"mine","monitors":["m"],`+
 			`"cephFS":{"subvolumeGroup":"g","kernelMountOptions":"own","fuseMountOptions":"debug","controllerPublishSecretRef":{}},`+
 			`"rbd":{"controllerPublishSecretRef":{},"nodePublishSecretRef":{}},`+rest)

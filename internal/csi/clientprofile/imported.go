@@ -12,7 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
-// Annotations, with the value "true", by which a Secret offers itself in place of a default one.
+// Annotations of imported Secrets. With the value "true", they mark a Secret that can be used in place of the default
+// one.
 const (
 	RBDProvisionerAnnotation    = "csi.rook.io/RBDProvisionerSecret"
 	RBDNodeAnnotation           = "csi.rook.io/RBDNodeSecret"
@@ -27,8 +28,9 @@ func (s Secrets) Has(name string) bool {
 	return slices.ContainsFunc(s, func(m metav1.PartialObjectMetadata) bool { return m.Name == name })
 }
 
-// Annotated returns the name of a Secret with the annotation, or "". Rook's import ends the name of a
-// restricted user with its RADOS namespace or filesystem, so one that ends in scope is preferred.
+// Annotated returns the name of a Secret with the annotation, or "". If there are several, it prefers the one whose name
+// ends in "-" and scope, and otherwise takes the first. Rook's import ends the name of a restricted user with its RADOS
+// namespace or filesystem.
 func (s Secrets) Annotated(annotation, scope string) (name string) {
 	for i := range s {
 		if s[i].Annotations[annotation] != "true" {
@@ -45,6 +47,8 @@ func (s Secrets) Annotated(annotation, scope string) (name string) {
 // Imported adapts the settings to the mons and Secrets of an external cluster.
 func (c Cluster) Imported(mons endpoints.List, secrets Secrets) Cluster {
 	c.imported = secrets
+
+	// The kernel defaults to messenger v1, which that port does not speak. A mode that is already set wins.
 	if mons.OnPortV2() {
 		kernel := map[string]string{"ms_mode": "prefer-crc"}
 		maps.Copy(kernel, c.Kernel)
@@ -53,7 +57,7 @@ func (c Cluster) Imported(mons endpoints.List, secrets Secrets) Cluster {
 	return c
 }
 
-// defaultSecret refers to name, unless the import has only an annotated Secret of another name.
+// defaultSecret refers to the Secret with this name. If an import lacks it, a Secret with the annotation takes its place.
 func (c Cluster) defaultSecret(name, annotation string) corev1.SecretReference {
 	if !c.imported.Has(name) {
 		name = cmp.Or(c.imported.Annotated(annotation, ""), name)
