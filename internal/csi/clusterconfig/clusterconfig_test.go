@@ -75,8 +75,8 @@ func TestBuild(t *testing.T) {
 	full.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: ptr.To("rbdns")}
 	full.Spec.Nvmeof = &csiv1.NvmeofConfigSpec{RadosNamespace: ptr.To("nvns"), CephCsiSecrets: &csiv1.CephCsiSecretsSpec{ControllerPublishSecret: secret("s")}}
 
-	noRBD := connection("m")
-	noRBD.Spec.RbdMirrorDaemonCount = 3
+	connWithMirrors := connection("m")
+	connWithMirrors.Spec.RbdMirrorDaemonCount = 3
 
 	for _, tt := range []struct {
 		name        string
@@ -90,7 +90,7 @@ func TestBuild(t *testing.T) {
 		{
 			name:       "mirror count without rbd",
 			profile:    profile("p1"),
-			connection: noRBD,
+			connection: connWithMirrors,
 			want:       strings.Replace(goldenMinimal, "10.0.0.1:3300", "m", 1),
 		},
 		{
@@ -132,80 +132,84 @@ func TestBuild(t *testing.T) {
 				t.Errorf("file (-want +got):\n%s", d)
 			}
 
-			back, err := clusterconfig.Parse(f.String())
+			reparsed, err := clusterconfig.Parse(f.String())
 			if err != nil {
 				t.Fatal(err)
 			}
-			if !back.Holds(record) {
-				t.Error("the file does not hold the record that was set")
+			if !reparsed.Holds(record) {
+				t.Error("Holds = false for the record that was set, want true")
 			}
 		})
 	}
 }
 
-// TestForeign: what others wrote survives, whatever we do beside it.
+// Setting and removing our record keeps what others wrote: their records, entries that are no records, and unknown keys
+// within our record.
 func TestForeign(t *testing.T) {
-	const hand = `{ "clusterID": "hand-made", "monitors": ["m"], "big": 12345678901234567890, "replicationDestination": {"remoteClusterID":"x","new":true} }`
-	const odd = `{"note":"no cluster id"}`
-	const old = `{"clusterID":"p1","future":{"a":1},"rbd":{"netNamespaceFilePath":"/ns","mirrorCount":7},"replicationDestination":{"remoteClusterID":"gone"}}`
-	f, err := clusterconfig.Parse("[" + hand + ", " + old + ",\n" + odd + ", 7]")
+	const handWritten = `{ "clusterID": "hand-made", "monitors": ["m"], "big": 12345678901234567890, "replicationDestination": {"remoteClusterID":"x","new":true} }`
+	const withoutID = `{"note":"no cluster id"}`
+	const ourOldRecord = `{"clusterID":"p1","future":{"a":1},"rbd":{"netNamespaceFilePath":"/ns","mirrorCount":7},"replicationDestination":{"remoteClusterID":"gone"}}`
+	file, err := clusterconfig.Parse("[" + handWritten + ", " + ourOldRecord + ",\n" + withoutID + ", 7]")
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	if err := f.Set(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)); err != nil {
+	if err := file.Set(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)); err != nil {
 		t.Fatal(err)
 	}
-	own := strings.Replace(strings.Trim(goldenMinimal, "[]"), `"nodePublishSecretRef":{}}`, `"nodePublishSecretRef":{},"netNamespaceFilePath":"/ns"}`, 1)
-	own = strings.TrimSuffix(own, "}") + `,"future":{"a":1}}`
-	if d := cmp.Diff("["+hand+","+own+","+odd+",7]", f.String()); d != "" {
+	// The unknown keys netNamespaceFilePath and future stay. Our own keys mirrorCount and replicationDestination are
+	// dropped.
+	ourNewRecord := strings.Replace(strings.Trim(goldenMinimal, "[]"), `"nodePublishSecretRef":{}}`, `"nodePublishSecretRef":{},"netNamespaceFilePath":"/ns"}`, 1)
+	ourNewRecord = strings.TrimSuffix(ourNewRecord, "}") + `,"future":{"a":1}}`
+	if d := cmp.Diff("["+handWritten+","+ourNewRecord+","+withoutID+",7]", file.String()); d != "" {
 		t.Errorf("after setting (-want +got):\n%s", d)
 	}
-	if !f.Holds(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)) {
-		t.Error("unknown keys make the record look different")
+	if !file.Holds(clusterconfig.Build(profile("p1"), connection("10.0.0.1:3300"), nil)) {
+		t.Error("Holds = false for a record that differs only by unknown keys, want true")
 	}
 
-	f.Remove("p1")
-	if d := cmp.Diff("["+hand+","+odd+",7]", f.String()); d != "" {
+	file.Remove("p1")
+	if d := cmp.Diff("["+handWritten+","+withoutID+",7]", file.String()); d != "" {
 		t.Errorf("after removing (-want +got):\n%s", d)
 	}
 
-	f.Remove("")
-	if f.Len() != 3 {
-		t.Errorf("removing nothing left %d records, want 3", f.Len())
+	file.Remove("")
+	if file.Len() != 3 {
+		t.Errorf("removing nothing left %d records, want 3", file.Len())
 	}
 }
 
 func TestOrderAndDuplicates(t *testing.T) {
-	var f clusterconfig.File
+	var file clusterconfig.File
 	for _, name := range []string{"c", "a", "b"} {
-		if err := f.Set(clusterconfig.Build(profile(name), connection("m"), nil)); err != nil {
+		if err := file.Set(clusterconfig.Build(profile(name), connection("m"), nil)); err != nil {
 			t.Fatal(err)
 		}
 	}
 
-	f.Remove("a")
-	if d := cmp.Diff([]string{"c", "b"}, f.IDs()); d != "" {
+	file.Remove("a")
+	if d := cmp.Diff([]string{"c", "b"}, file.IDs()); d != "" {
 		t.Errorf("ids (-want +got):\n%s", d)
 	}
 
-	f, err := clusterconfig.Parse(`[{"clusterID":"x"},{"clusterID":"y"},{"clusterID":"x"},{"clusterID":"z"}]`)
+	// Set replaces the first record with a cluster id, and drops its duplicates.
+	file, err := clusterconfig.Parse(`[{"clusterID":"x"},{"clusterID":"y"},{"clusterID":"x"},{"clusterID":"z"}]`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before := f.Clone()
-	if err := f.Set(clusterconfig.Build(profile("x"), connection("m"), nil)); err != nil {
+	before := file.Clone()
+	if err := file.Set(clusterconfig.Build(profile("x"), connection("m"), nil)); err != nil {
 		t.Fatal(err)
 	}
-	if d := cmp.Diff([]string{"x", "y", "z"}, f.IDs()); d != "" {
+	if d := cmp.Diff([]string{"x", "y", "z"}, file.IDs()); d != "" {
 		t.Errorf("ids (-want +got):\n%s", d)
 	}
 	if d := cmp.Diff([]string{"x", "y", "x", "z"}, before.IDs()); d != "" {
 		t.Errorf("the clone changed with the original (-want +got):\n%s", d)
 	}
 
-	if err := f.Set(clusterconfig.Record{}); err == nil {
-		t.Error("a record without cluster id was accepted")
+	if err := file.Set(clusterconfig.Record{}); err == nil {
+		t.Error("a record without cluster id was accepted, want an error")
 	}
 }
 
@@ -217,15 +221,17 @@ func TestDiffering(t *testing.T) {
 		}
 		return f
 	}
-	a := parse(`[{"clusterID":"same"},{"clusterID":"changed","x":1},{"clusterID":"gone"},{"clusterID":"same","later":1},7]`)
-	b := parse(`[{"clusterID":"new"},{"clusterID":"changed","x":2},{"clusterID":"same"},8]`)
-	got := clusterconfig.Differing(a, b)
+
+	// Only the first record of a cluster id counts, and entries that are no records are ignored.
+	before := parse(`[{"clusterID":"same"},{"clusterID":"changed","x":1},{"clusterID":"gone"},{"clusterID":"same","later":1},7]`)
+	after := parse(`[{"clusterID":"new"},{"clusterID":"changed","x":2},{"clusterID":"same"},8]`)
+	got := clusterconfig.Differing(before, after)
 	slices.Sort(got)
 	if d := cmp.Diff([]string{"changed", "gone", "new"}, got); d != "" {
 		t.Errorf("differing (-want +got):\n%s", d)
 	}
-	if got := clusterconfig.Differing(a, a); len(got) > 0 {
-		t.Errorf("a file differs from itself: %v", got)
+	if got := clusterconfig.Differing(before, before); len(got) > 0 {
+		t.Errorf("a file differs from itself in %v, want no difference", got)
 	}
 }
 
@@ -262,10 +268,10 @@ func pair(local, remote string, pools ...csiv1.BlockPoolIDPair) csiv1.MappingsSp
 
 func TestMappings(t *testing.T) {
 	for _, tt := range []struct {
-		name    string
-		in      []csiv1.ClientProfileMapping
-		want    string
-		wantBad []clusterconfig.Contradiction
+		name               string
+		in                 []csiv1.ClientProfileMapping
+		want               string
+		wantContradictions []clusterconfig.Contradiction
 	}{
 		{name: "none", want: `[]`},
 		{
@@ -289,14 +295,14 @@ func TestMappings(t *testing.T) {
 				mapping("b", pair("l", "r", csiv1.BlockPoolIDPair{"1", "3"})),
 			},
 			want: `[{"clusterIdMapping":{"l":"r"},"RBDPoolIDMapping":[{"1":"2"},{"1":"3"}]}]`,
-			wantBad: []clusterconfig.Contradiction{{
+			wantContradictions: []clusterconfig.Contradiction{{
 				Objects: []string{"a", "b"},
 				Text:    "between profiles 'l' and 'r' pool pair [1, 3] contradicts [1, 2]",
 			}},
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			records, bad := clusterconfig.BuildMappings(tt.in)
+			records, contradictions := clusterconfig.BuildMappings(tt.in)
 			got, err := clusterconfig.EncodeMappings(records)
 			if err != nil {
 				t.Fatal(err)
@@ -304,15 +310,15 @@ func TestMappings(t *testing.T) {
 			if d := cmp.Diff(tt.want, got); d != "" {
 				t.Errorf("file (-want +got):\n%s", d)
 			}
-			if d := cmp.Diff(tt.wantBad, bad); d != "" {
+			if d := cmp.Diff(tt.wantContradictions, contradictions); d != "" {
 				t.Errorf("contradictions (-want +got):\n%s", d)
 			}
 
-			back, err := clusterconfig.ParseMappings(got)
+			reparsed, err := clusterconfig.ParseMappings(got)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if d := cmp.Diff(records, back); d != "" {
+			if d := cmp.Diff(records, reparsed); d != "" {
 				t.Errorf("read again (-want +got):\n%s", d)
 			}
 		})

@@ -14,7 +14,7 @@ import (
 // overwriting it could lose records.
 var ErrBroken = errors.New("not a valid JSON list of records")
 
-// File is config.json: a list of records, of which some belong to others.
+// File is config.json: a list of records, one per cluster ID. Some may have been written by hand or by other programs.
 type File struct {
 	entries []entry
 }
@@ -55,7 +55,7 @@ func clusterIDOf(raw json.RawMessage) string {
 	return r.ClusterID
 }
 
-// String formats the file. The records that were not set are as they were read.
+// String formats the file. A record that was not changed keeps the bytes that were read.
 func (f File) String() string {
 	var b bytes.Buffer
 	b.WriteByte('[')
@@ -118,6 +118,8 @@ func Differing(before, after File) []string {
 		}
 		delete(previous, e.id)
 	}
+
+	// The records that are left in previous were removed.
 	return slices.AppendSeq(ids, maps.Keys(previous))
 }
 
@@ -138,15 +140,18 @@ func (f *File) Set(record Record) error {
 		f.entries = append(f.entries, entry{record.ClusterID, raw})
 		return nil
 	}
+
 	sameCluster := func(e entry) bool { return e.id == record.ClusterID }
 	if bytes.Equal(raw, f.entries[i].raw) && !slices.ContainsFunc(f.entries[i+1:], sameCluster) {
 		return nil
 	}
-	raw, err = merge(f.entries[i].raw, raw, managed())
+	raw, err = merge(f.entries[i].raw, raw, managedKeys())
 	if err != nil {
 		return fmt.Errorf("merging the record of cluster %q: %w", record.ClusterID, err)
 	}
 	f.entries[i].raw = raw
+
+	// Drop the later records with the same cluster id.
 	tail := slices.DeleteFunc(slices.Clone(f.entries[i+1:]), sameCluster)
 	f.entries = append(f.entries[:i+1], tail...)
 	return nil
@@ -190,7 +195,8 @@ func (f File) Holds(record Record) bool {
 		return true
 	}
 
-	merged, err := merge(f.entries[i].raw, raw, managed())
+	// The stored record may differ only by keys of others, which Set would keep.
+	merged, err := merge(f.entries[i].raw, raw, managedKeys())
 	return err == nil && bytes.Equal(merged, f.entries[i].raw)
 }
 

@@ -7,15 +7,17 @@ import (
 	"strings"
 )
 
+// This file merges a new record into a stored one. It works on raw JSON, so that the keys which others have added keep
+// their bytes and their order.
+
 // member is one key of a JSON object, in the order in which it appears.
 type member struct {
 	key string
 	raw json.RawMessage
 }
 
-// members reads a JSON object and keeps its order. ok is false if raw is valid JSON but not an
-// object.
-func members(raw json.RawMessage) (list []member, ok bool, err error) {
+// parseObject returns the members of a JSON object in order. ok is false if raw is valid JSON but not an object.
+func parseObject(raw json.RawMessage) (list []member, ok bool, err error) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	start, err := dec.Token()
 	if err != nil {
@@ -40,8 +42,8 @@ func members(raw json.RawMessage) (list []member, ok bool, err error) {
 	return list, true, nil
 }
 
-// object writes members as a JSON object.
-func object(list []member) (json.RawMessage, error) {
+// encodeObject writes members as a JSON object.
+func encodeObject(list []member) (json.RawMessage, error) {
 	var b bytes.Buffer
 	b.WriteByte('{')
 	for i, m := range list {
@@ -74,8 +76,8 @@ func (k keys) find(name string) (keys, bool) {
 	return nil, false
 }
 
-// managed returns the keys of a Record.
-func managed() keys {
+// managedKeys returns the keys of a Record.
+func managedKeys() keys {
 	return keys{
 		"clusterID": nil, "monitors": nil,
 		"cephFS": {"subvolumeGroup": nil, "kernelMountOptions": nil, "fuseMountOptions": nil,
@@ -92,11 +94,11 @@ func managed() keys {
 
 // merge returns fresh followed by the unmanaged keys of old, in their original order.
 func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
-	oldMembers, oldIsObject, err := members(old)
+	oldMembers, oldIsObject, err := parseObject(old)
 	if err != nil {
 		return nil, err
 	}
-	merged, freshIsObject, err := members(fresh)
+	merged, freshIsObject, err := parseObject(fresh)
 	if err != nil {
 		return nil, err
 	}
@@ -110,18 +112,20 @@ func merge(old, fresh json.RawMessage, ours keys) (json.RawMessage, error) {
 	}
 
 	for _, m := range oldMembers {
-		i, present := indexOf[strings.ToLower(m.key)]
-		children, known := ours.find(m.key)
+		i, inFresh := indexOf[strings.ToLower(m.key)]
+		children, isManaged := ours.find(m.key)
 		switch {
-		case present && children != nil:
+		case inFresh && children != nil:
+			// A nested object, such as "rbd", may have keys of others too.
 			merged[i].raw, err = merge(m.raw, merged[i].raw, children)
 			if err != nil {
 				return nil, err
 			}
-		case !present && !known:
+		case !inFresh && !isManaged:
+			// A key of others is kept. A managed key that fresh lacks is dropped.
 			indexOf[strings.ToLower(m.key)] = len(merged)
 			merged = append(merged, m)
 		}
 	}
-	return object(merged)
+	return encodeObject(merged)
 }

@@ -72,7 +72,7 @@ type ReplicationDestination struct {
 	RBD             *RBDDestination `json:"rbd,omitempty"`
 }
 
-// RBDDestination returns the remote pool of each local pool, by the local name.
+// RBDDestination holds the remote pool of each local pool, by the local name.
 type RBDDestination struct {
 	RemotePoolMapping map[string]RemotePool `json:"remotePoolMapping,omitempty"`
 }
