@@ -80,7 +80,7 @@ func (c Config) Locations(parsed handle.Handle) ([]Location, error) {
 	var locations []Location
 	add := func(next Location) {
 		same := func(earlier Location) bool { return earlier.Profile == next.Profile && earlier.Pool == next.Pool }
-		if c.knows(next.Profile) && !slices.ContainsFunc(locations, same) {
+		if c.hasRecord(next.Profile) && !slices.ContainsFunc(locations, same) {
 			locations = append(locations, next)
 		}
 	}
@@ -88,12 +88,12 @@ func (c Config) Locations(parsed handle.Handle) ([]Location, error) {
 
 	pool := strconv.FormatInt(parsed.Pool, 10)
 	for _, mapping := range c.Mappings {
-		profile, ok := across(mapping.ClusterIDMapping, parsed.ClusterID)
+		profile, ok := counterpart(mapping.ClusterIDMapping, parsed.ClusterID)
 		if !ok {
 			continue
 		}
 		for _, pair := range mapping.RBDPoolIDMapping {
-			other, ok := across(pair, pool)
+			other, ok := counterpart(pair, pool)
 			if !ok {
 				continue
 			}
@@ -111,8 +111,8 @@ func (c Config) Locations(parsed handle.Handle) ([]Location, error) {
 	return locations, nil
 }
 
-// across returns the counterpart of one in a pair, in either direction.
-func across(pair map[string]string, one string) (string, bool) {
+// counterpart returns the other side of a pair, whether one is its key or its value.
+func counterpart(pair map[string]string, one string) (string, bool) {
 	if other, ok := pair[one]; ok {
 		return other, true
 	}
@@ -124,7 +124,8 @@ func across(pair map[string]string, one string) (string, bool) {
 	return "", false
 }
 
-func (c Config) knows(profile string) bool {
+// hasRecord reports whether config.json has a readable record of the profile.
+func (c Config) hasRecord(profile string) bool {
 	_, ok, err := c.Clusters.Get(profile)
 	return ok && err == nil
 }
@@ -143,9 +144,8 @@ func (c Config) Destination(profile string) (clusterconfig.ReplicationDestinatio
 	return *record.ReplicationDestination, nil
 }
 
-// Volume returns the handle of a volume in the cluster that it is replicated to. The handle of a
-// volume whose profile has no destination is ErrNotReplicated; drivers answer such a request with
-// the handle that they were given.
+// Volume returns the handle of a volume in the cluster that it is replicated to. If the volume's profile has no
+// destination, the error is ErrNotReplicated; drivers answer such a request with the handle that they were given.
 func (c Config) Volume(s Source) (string, error) {
 	d, err := c.Destination(s.Location.Profile)
 	if err != nil {

@@ -11,23 +11,24 @@ import (
 )
 
 const (
-	u  = "b0285c97-a0ce-11eb-8c66-0242ac110002"
-	c1 = `[{"clusterID":"primary-cluster","monitors":["m"],` +
+	uuid          = "b0285c97-a0ce-11eb-8c66-0242ac110002"
+	primaryConfig = `[{"clusterID":"primary-cluster","monitors":["m"],` +
 		`"replicationDestination":{"remoteClusterID":"secondary-cluster",` +
 		`"rbd":{"remotePoolMapping":{"rbd":{"poolID":"5"},"replicapool":{"poolID":"6"}}}}}]`
 
-	primary   = "0001-000f-primary-cluster-0000000000000001-" + u
-	secondary = "0001-0011-secondary-cluster-0000000000000005-" + u
+	// These are the handles of one volume of the pool "rbd", which has the ID 1 at the primary and 5 at the secondary.
+	primaryHandle   = "0001-000f-primary-cluster-0000000000000001-" + uuid
+	secondaryHandle = "0001-0011-secondary-cluster-0000000000000005-" + uuid
 )
 
-// cluster returns a config.json with one record and the pool "rbd" mapped to an id.
-func cluster(id, remote, poolID string) string {
+// configWith returns a config.json with the one record id. Its destination is the profile remote, where the pool "rbd"
+// has poolID.
+func configWith(id, remote, poolID string) string {
 	return `[{"clusterID":"` + id + `","replicationDestination":{"remoteClusterID":"` + remote + `",` +
 		`"rbd":{"remotePoolMapping":{"rbd":{"poolID":"` + poolID + `"}}}}}]`
 }
 
-// pools answers for Ceph: the names of the pools by profile and id. A pool that
-// is not listed does not exist.
+// pools stands in for Ceph: it has the pool names by profile and pool ID. A pool that is not listed does not exist.
 type pools map[string]map[int64]string
 
 // translate does what a driver does with a request: read the handle, try each
@@ -44,6 +45,7 @@ func translate(config, mappings, id string, known pools) (string, error) {
 	return to, err
 }
 
+// find returns the first candidate location of the handle whose pool exists.
 func find(config, mappings, id string, known pools) (destination.Config, destination.Source, error) {
 	cfg, err := destination.Parse(config, mappings)
 	if err != nil {
@@ -66,10 +68,13 @@ func find(config, mappings, id string, known pools) (destination.Config, destina
 }
 
 func TestHandleTranslation(t *testing.T) {
-	local := pools{"primary-cluster": {1: "rbd", 2: "replicapool", 3: "other", 10: "rbd"}}
+	defaultPools := pools{"primary-cluster": {1: "rbd", 2: "replicapool", 3: "other", 10: "rbd"}}
+
+	// This volume was created in pool 1 of cluster-a, and has failed over to pool 3 of cluster-d.
 	mapping := `[{"clusterIdMapping":{"cluster-a":"cluster-d"},"RBDPoolIDMapping":[{"1":"3"}]}]`
-	stale := "0001-0009-cluster-a-0000000000000001-" + u
-	atD := pools{"cluster-d": {3: "rbd"}}
+	failedOverHandle := "0001-0009-cluster-a-0000000000000001-" + uuid
+	poolsOfClusterD := pools{"cluster-d": {3: "rbd"}}
+
 	for _, tt := range []struct {
 		name, in, config, mappings string
 		pools                      pools
@@ -77,163 +82,163 @@ func TestHandleTranslation(t *testing.T) {
 		wantErr                    error
 		wantText                   string
 	}{
-		{name: "a mapped pool gets the remote ID", in: primary, config: c1, want: secondary},
+		{name: "a mapped pool gets the remote ID", in: primaryHandle, config: primaryConfig, want: secondaryHandle},
 		{
 			name:   "a pool that is not mapped keeps its ID",
-			in:     "0001-000f-primary-cluster-0000000000000003-" + u,
-			config: c1,
-			want:   "0001-0011-secondary-cluster-0000000000000003-" + u,
+			in:     "0001-000f-primary-cluster-0000000000000003-" + uuid,
+			config: primaryConfig,
+			want:   "0001-0011-secondary-cluster-0000000000000003-" + uuid,
 		},
-		{name: "a profile without a destination keeps the handle", in: primary, config: `[{"clusterID":"primary-cluster"}]`, want: primary},
+		{name: "a profile without a destination keeps the handle", in: primaryHandle, config: `[{"clusterID":"primary-cluster"}]`, want: primaryHandle},
 		{
 			name:   "a destination without pools keeps the pool ID",
-			in:     primary,
+			in:     primaryHandle,
 			config: `[{"clusterID":"primary-cluster","replicationDestination":{"remoteClusterID":"secondary-cluster"}}]`,
-			want:   "0001-0011-secondary-cluster-0000000000000001-" + u,
+			want:   "0001-0011-secondary-cluster-0000000000000001-" + uuid,
 		},
 		{
 			name:     "an empty remote cluster ID is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "", "5"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "", "5"),
 			wantErr:  destination.ErrConfig,
 			wantText: "remoteClusterID is empty",
 		},
 		{
 			name:     "a pool ID in words is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "s", "five"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "s", "five"),
 			wantErr:  destination.ErrConfig,
 			wantText: "invalid syntax",
 		},
 		{
 			name:     "an empty pool ID is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "s", ""),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "s", ""),
 			wantErr:  destination.ErrConfig,
 			wantText: "invalid syntax",
 		},
 		{
 			name:     "a pool ID with a space is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "s", " 5"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "s", " 5"),
 			wantErr:  destination.ErrConfig,
 			wantText: "invalid syntax",
 		},
 		{
 			name:     "a hexadecimal pool ID is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "s", "0x10"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "s", "0x10"),
 			wantErr:  destination.ErrConfig,
 			wantText: "invalid syntax",
 		},
 		{
 			name:     "a pool ID that is out of range is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", "s", "9223372036854775808"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", "s", "9223372036854775808"),
 			wantErr:  destination.ErrConfig,
 			wantText: "value out of range",
 		},
 		{
 			name:   "the decimal pool ID 10 becomes hexadecimal",
-			in:     primary,
-			config: cluster("primary-cluster", "secondary-cluster", "10"),
-			want:   "0001-0011-secondary-cluster-000000000000000a-" + u,
+			in:     primaryHandle,
+			config: configWith("primary-cluster", "secondary-cluster", "10"),
+			want:   "0001-0011-secondary-cluster-000000000000000a-" + uuid,
 		},
 		{
 			name:   "the decimal pool ID 4096 becomes hexadecimal",
-			in:     primary,
-			config: cluster("primary-cluster", "secondary-cluster", "4096"),
-			want:   "0001-0011-secondary-cluster-0000000000001000-" + u,
+			in:     primaryHandle,
+			config: configWith("primary-cluster", "secondary-cluster", "4096"),
+			want:   "0001-0011-secondary-cluster-0000000000001000-" + uuid,
 		},
-		{name: "a pool ID may have leading zeros", in: primary, config: cluster("primary-cluster", "secondary-cluster", "0005"), want: secondary},
-		{name: "a pool ID may have a plus sign", in: primary, config: cluster("primary-cluster", "secondary-cluster", "+5"), want: secondary},
+		{name: "a pool ID may have leading zeros", in: primaryHandle, config: configWith("primary-cluster", "secondary-cluster", "0005"), want: secondaryHandle},
+		{name: "a pool ID may have a plus sign", in: primaryHandle, config: configWith("primary-cluster", "secondary-cluster", "+5"), want: secondaryHandle},
 		{
 			name:   "a negative pool ID is written as two's complement",
-			in:     primary,
-			config: cluster("primary-cluster", "secondary-cluster", "-1"),
-			want:   "0001-0011-secondary-cluster-ffffffffffffffff-" + u,
+			in:     primaryHandle,
+			config: configWith("primary-cluster", "secondary-cluster", "-1"),
+			want:   "0001-0011-secondary-cluster-ffffffffffffffff-" + uuid,
 		},
 		{
 			name: "a profile may be its own destination",
-			in:   "0001-0011-openshift-storage-0000000000000003-" + u,
+			in:   "0001-0011-openshift-storage-0000000000000003-" + uuid,
 			config: `[{"clusterID":"openshift-storage",` +
 				`"replicationDestination":{"remoteClusterID":"openshift-storage","rbd":{"remotePoolMapping":{"p":{"poolID":"2"}}}}}]`,
 			pools: pools{"openshift-storage": {3: "p"}},
-			want:  "0001-0011-openshift-storage-0000000000000002-" + u,
+			want:  "0001-0011-openshift-storage-0000000000000002-" + uuid,
 		},
 		{
 			name: "cluster IDs may be fsids",
-			in:   "0001-0024-42ceda1d-b18d-4d63-95ad-708fc0c61744-0000000000000006-" + u,
+			in:   "0001-0024-42ceda1d-b18d-4d63-95ad-708fc0c61744-0000000000000006-" + uuid,
 			config: `[{"clusterID":"42ceda1d-b18d-4d63-95ad-708fc0c61744",` +
 				`"replicationDestination":{"remoteClusterID":"447af91f-794b-400d-a972-b6c5275c3113",` +
 				`"rbd":{"remotePoolMapping":{"pool-2":{"poolID":"5"}}}}}]`,
 			pools: pools{"42ceda1d-b18d-4d63-95ad-708fc0c61744": {6: "pool-2"}},
-			want:  "0001-0024-447af91f-794b-400d-a972-b6c5275c3113-0000000000000005-" + u,
+			want:  "0001-0024-447af91f-794b-400d-a972-b6c5275c3113-0000000000000005-" + uuid,
 		},
 		{
 			name:     "a handle with a wrong length field is an error",
-			in:       "0001-0010-primary-cluster-0000000000000001-" + u,
-			config:   c1,
+			in:       "0001-0010-primary-cluster-0000000000000001-" + uuid,
+			config:   primaryConfig,
 			wantErr:  destination.ErrHandle,
 			wantText: "'-'",
 		},
 		{
 			name:    "a handle with a short UUID is an error",
 			in:      "0001-000f-primary-cluster-0000000000000001-vol-abc123",
-			config:  c1,
+			config:  primaryConfig,
 			wantErr: destination.ErrHandle,
 		},
 		{
 			name:     "a handle whose pool is not hexadecimal is an error",
-			in:       "0001-000f-primary-cluster-000000000000000g-" + u,
-			config:   c1,
+			in:       "0001-000f-primary-cluster-000000000000000g-" + uuid,
+			config:   primaryConfig,
 			wantErr:  destination.ErrHandle,
 			wantText: "'g'",
 		},
-		{name: "a handle with a trailing byte is an error", in: primary + "x", config: c1, wantErr: destination.ErrHandle},
-		{name: "the handle of a static volume is an error", in: "my-static-volume", config: c1, wantErr: destination.ErrHandle},
-		{name: "a handle may have upper-case digits", in: "0001-000F-primary-cluster-000000000000000A-" + u, config: c1, want: secondary},
+		{name: "a handle with a trailing byte is an error", in: primaryHandle + "x", config: primaryConfig, wantErr: destination.ErrHandle},
+		{name: "the handle of a static volume is an error", in: "my-static-volume", config: primaryConfig, wantErr: destination.ErrHandle},
+		{name: "a handle may have upper-case digits", in: "0001-000F-primary-cluster-000000000000000A-" + uuid, config: primaryConfig, want: secondaryHandle},
 		{
 			name:   "a handle keeps its version",
-			in:     "ffff-000f-primary-cluster-0000000000000001-" + u,
-			config: c1,
-			want:   "ffff-0011-secondary-cluster-0000000000000005-" + u,
+			in:     "ffff-000f-primary-cluster-0000000000000001-" + uuid,
+			config: primaryConfig,
+			want:   "ffff-0011-secondary-cluster-0000000000000005-" + uuid,
 		},
 		{
 			name:     "a remote cluster ID that is too long for a handle is an error",
-			in:       primary,
-			config:   cluster("primary-cluster", strings.Repeat("s", 66), "5"),
+			in:       primaryHandle,
+			config:   configWith("primary-cluster", strings.Repeat("s", 66), "5"),
 			wantErr:  destination.ErrHandle,
 			wantText: "longer",
 		},
 		{
 			name:     "a stale cluster ID is found through the mapping",
-			in:       stale,
-			config:   cluster("cluster-d", "cluster-b", "5"),
+			in:       failedOverHandle,
+			config:   configWith("cluster-d", "cluster-b", "5"),
 			mappings: mapping,
-			pools:    atD,
-			want:     "0001-0009-cluster-b-0000000000000005-" + u,
+			pools:    poolsOfClusterD,
+			want:     "0001-0009-cluster-b-0000000000000005-" + uuid,
 		},
 		{
 			name:     "a mapping without a pair of pools finds no volume",
-			in:       stale,
-			config:   cluster("cluster-d", "cluster-b", "5"),
+			in:       failedOverHandle,
+			config:   configWith("cluster-d", "cluster-b", "5"),
 			mappings: `[{"clusterIdMapping":{"cluster-a":"cluster-d"}}]`,
-			pools:    atD,
+			pools:    poolsOfClusterD,
 			wantErr:  destination.ErrNotFound,
 		},
 		{
 			name:     "a mapped profile without a destination keeps the handle",
-			in:       stale,
+			in:       failedOverHandle,
 			config:   `[{"clusterID":"cluster-d"}]`,
 			mappings: mapping,
-			pools:    atD,
-			want:     stale,
+			pools:    poolsOfClusterD,
+			want:     failedOverHandle,
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			if tt.pools == nil {
-				tt.pools = local
+				tt.pools = defaultPools
 			}
 			got, err := translate(tt.config, tt.mappings, tt.in, tt.pools)
 			if !errors.Is(err, tt.wantErr) {
@@ -251,13 +256,14 @@ func TestHandleTranslation(t *testing.T) {
 
 // TestPlaces: a handle is tried as it is, then along every mapping, both ways.
 func TestPlaces(t *testing.T) {
+	// The pool ID "x" is no number and the profile "gone" has no record, so neither gives a location.
 	cfg, err := destination.Parse(`[{"clusterID":"a"},{"clusterID":"b"}]`,
 		`[{"clusterIdMapping":{"a":"b"},"RBDPoolIDMapping":[{"1":"2"},{"3":"1"},{"1":"4"},{"1":"x"}]},`+
 			`{"clusterIdMapping":{"b":"a"},"RBDPoolIDMapping":[{"1":"1"}]},{"clusterIdMapping":{"a":"gone"},"RBDPoolIDMapping":[{"1":"9"}]}]`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	h, err := destination.Read("0001-0001-a-0000000000000001-" + u)
+	h, err := destination.Read("0001-0001-a-0000000000000001-" + uuid)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -46,6 +46,7 @@ func Explain(cfg Config, id string, poolName PoolNamer) (string, error) {
 	return out.String(), nil
 }
 
+// explainPlace writes the lines for one candidate location: its pool, its destination and the resulting handle.
 func explainPlace(out *strings.Builder, cfg Config, source Source, poolName PoolNamer) {
 	var nameErr error
 	source.PoolName, nameErr = poolName(source.Location)
@@ -65,19 +66,20 @@ func explainPlace(out *strings.Builder, cfg Config, source Source, poolName Pool
 
 	fmt.Fprintf(out, "remote    client profile %q\n", destination.RemoteClusterID)
 	if destination.RBD == nil || len(destination.RBD.RemotePoolMapping) == 0 {
-		result(out, cfg, source, fmt.Sprintf("no pool is mapped, so pool id %d is kept", source.Location.Pool))
+		explainResult(out, cfg, source, fmt.Sprintf("no pool is mapped, so pool id %d is kept", source.Location.Pool))
 		return
 	}
 
+	// The mapping goes by the pool's name. Without the name, every possible result is shown.
 	if nameErr != nil {
 		fmt.Fprintf(out, "pool      %v\n", nameErr)
 		for _, name := range slices.Sorted(maps.Keys(destination.RBD.RemotePoolMapping)) {
 			source.PoolName = name
 			remoteID := destination.RBD.RemotePoolMapping[name].PoolID
-			result(out, cfg, source, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", source.Location.Pool, name, remoteID))
+			explainResult(out, cfg, source, fmt.Sprintf("if pool %d is %q: mapped to remote pool id %s", source.Location.Pool, name, remoteID))
 		}
 		source.PoolName = ""
-		result(out, cfg, source, fmt.Sprintf("if it is any other: the id %d is kept", source.Location.Pool))
+		explainResult(out, cfg, source, fmt.Sprintf("if it is any other: the id %d is kept", source.Location.Pool))
 		return
 	}
 
@@ -85,10 +87,11 @@ func explainPlace(out *strings.Builder, cfg Config, source Source, poolName Pool
 	if remote, ok := destination.RBD.RemotePoolMapping[source.PoolName]; ok {
 		why = fmt.Sprintf("pool %q is mapped to remote pool id %s", source.PoolName, remote.PoolID)
 	}
-	result(out, cfg, source, why)
+	explainResult(out, cfg, source, why)
 }
 
-func result(out *strings.Builder, cfg Config, source Source, why string) {
+// explainResult writes the handle at the destination with the reason why, or the error if there is no such handle.
+func explainResult(out *strings.Builder, cfg Config, source Source, why string) {
 	to, err := cfg.Volume(source)
 	if err != nil {
 		fmt.Fprintf(out, "result    none: %v\n", err)
