@@ -31,10 +31,10 @@ const (
 	// UUIDLen is the length of the last part.
 	UUIDLen = 36
 
-	// header is VVVV-LLLL-, location is -PPPPPPPPPPPPPPPP, both as they appear around the cluster
-	// id; one more separator is before the UUID.
-	header   = 10
-	location = 17
+	// headerLen is the length of "VVVV-LLLL-" before the cluster id, and poolLen that of "-PPPPPPPPPPPPPPPP" after it. One
+	// more separator precedes the UUID.
+	headerLen = 10
+	poolLen   = 17
 )
 
 // ValidClusterID reports whether id fits in a handle and could be the name of a client profile. Use it
@@ -76,29 +76,29 @@ func Parse(id string) (Handle, error) {
 		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes: %w (%d)", id, len(id), ErrTooShort, FixedLen)
 	}
 
-	version, err := number(id[0:4])
+	version, err := parseHex(id[0:4])
 	if err != nil {
 		return Handle{}, fmt.Errorf("parsing handle %q: version: %w", id, err)
 	}
-	length, err := number(id[5:9])
+	length, err := parseHex(id[5:9])
 	if err != nil {
 		return Handle{}, fmt.Errorf("parsing handle %q: length of the cluster id: %w", id, err)
 	}
 
 	clusterLen := int(length)
-	rest := id[header:]
-	if len(rest) < clusterLen+location {
+	rest := id[headerLen:]
+	if len(rest) < clusterLen+poolLen {
 		return Handle{}, fmt.Errorf("parsing handle %q: a cluster id of %d bytes: %w", id, clusterLen, ErrSize)
 	}
 	cluster := rest[:clusterLen]
 	rest = rest[clusterLen:]
 
-	pool, err := number(rest[1:location])
+	pool, err := parseHex(rest[1:poolLen])
 	if err != nil {
 		return Handle{}, fmt.Errorf("parsing handle %q: pool id: %w", id, err)
 	}
 
-	rest = rest[location:]
+	rest = rest[poolLen:]
 	if len(rest) != 1+UUIDLen {
 		return Handle{}, fmt.Errorf("parsing handle %q: %d bytes after the pool id: %w", id, len(rest), ErrSize)
 	}
@@ -110,8 +110,8 @@ func Parse(id string) (Handle, error) {
 	}, nil
 }
 
-// number reads up to 16 hexadecimal digits.
-func number(s string) (uint64, error) {
+// parseHex reads an even number of hexadecimal digits, at most 16.
+func parseHex(s string) (uint64, error) {
 	raw, err := hex.DecodeString(s)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", ErrHex, err)

@@ -17,7 +17,7 @@ func TestParse(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     handle.Handle
-		err      error
+		wantErr  error
 	}{
 		{
 			name: "plain",
@@ -64,21 +64,21 @@ func TestParse(t *testing.T) {
 			in:   "0001-0041-" + strings.Repeat("c", 65) + "-0000000000000001-" + uuid,
 			want: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid},
 		},
-		{name: "length one too big", in: "0001-0010-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
-		{name: "length one too small", in: "0001-000e-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
-		{name: "length far too big", in: "0001-ffff-primary-cluster-0000000000000001-" + uuid, err: handle.ErrSize},
-		{name: "short uuid", in: "0001-000f-primary-cluster-0000000000000001-vol-abc123", err: handle.ErrTooShort},
-		{name: "pool not hexadecimal", in: "0001-000f-primary-cluster-000000000000000g-" + uuid, err: handle.ErrHex},
-		{name: "version not hexadecimal", in: "v001-000f-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
-		{name: "length not hexadecimal", in: "0001-00zz-primary-cluster-0000000000000001-" + uuid, err: handle.ErrHex},
-		{name: "one byte more", in: "0001-000f-primary-cluster-0000000000000001-" + uuid + "x", err: handle.ErrSize},
-		{name: "static volume", in: "my-static-volume", err: handle.ErrTooShort},
-		{name: "empty", in: "", err: handle.ErrTooShort},
+		{name: "length one too big", in: "0001-0010-primary-cluster-0000000000000001-" + uuid, wantErr: handle.ErrHex},
+		{name: "length one too small", in: "0001-000e-primary-cluster-0000000000000001-" + uuid, wantErr: handle.ErrHex},
+		{name: "length far too big", in: "0001-ffff-primary-cluster-0000000000000001-" + uuid, wantErr: handle.ErrSize},
+		{name: "short uuid", in: "0001-000f-primary-cluster-0000000000000001-vol-abc123", wantErr: handle.ErrTooShort},
+		{name: "pool not hexadecimal", in: "0001-000f-primary-cluster-000000000000000g-" + uuid, wantErr: handle.ErrHex},
+		{name: "version not hexadecimal", in: "v001-000f-primary-cluster-0000000000000001-" + uuid, wantErr: handle.ErrHex},
+		{name: "length not hexadecimal", in: "0001-00zz-primary-cluster-0000000000000001-" + uuid, wantErr: handle.ErrHex},
+		{name: "one byte more", in: "0001-000f-primary-cluster-0000000000000001-" + uuid + "x", wantErr: handle.ErrSize},
+		{name: "static volume", in: "my-static-volume", wantErr: handle.ErrTooShort},
+		{name: "empty", in: "", wantErr: handle.ErrTooShort},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := handle.Parse(tt.in)
-			if !errors.Is(err, tt.err) {
-				t.Fatalf("got error %v, want %v", err, tt.err)
+			if !errors.Is(err, tt.wantErr) {
+				t.Fatalf("got error %v, want %v", err, tt.wantErr)
 			}
 			if d := cmp.Diff(tt.want, got); d != "" {
 				t.Errorf("handle (-want +got):\n%s", d)
@@ -89,10 +89,10 @@ func TestParse(t *testing.T) {
 
 func TestCompose(t *testing.T) {
 	for _, tt := range []struct {
-		name string
-		in   handle.Handle
-		want string
-		err  error
+		name    string
+		in      handle.Handle
+		want    string
+		wantErr error
 	}{
 		{
 			name: "plain",
@@ -104,19 +104,19 @@ func TestCompose(t *testing.T) {
 			in:   handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 64), Pool: 1, UUID: uuid},
 			want: "0001-0040-" + strings.Repeat("c", 64) + "-0000000000000001-" + uuid,
 		},
-		{name: "too long", in: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid}, err: handle.ErrTooLong},
+		{name: "too long", in: handle.Handle{Version: 1, ClusterID: strings.Repeat("c", 65), Pool: 1, UUID: uuid}, wantErr: handle.ErrTooLong},
 		{
 			name: "negative pool",
 			in:   handle.Handle{Version: 1, ClusterID: "a", Pool: -1, UUID: uuid},
 			want: "0001-0001-a-ffffffffffffffff-" + uuid,
 		},
-		{name: "short uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: "abc"}, err: handle.ErrUUID},
-		{name: "long uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: uuid + "0"}, err: handle.ErrUUID},
+		{name: "short uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: "abc"}, wantErr: handle.ErrUUID},
+		{name: "long uuid", in: handle.Handle{Version: 1, ClusterID: "a", Pool: 1, UUID: uuid + "0"}, wantErr: handle.ErrUUID},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.in.Compose()
-			if !errors.Is(err, tt.err) {
-				t.Fatalf("got error %v, want %v", err, tt.err)
+			if !errors.Is(err, tt.wantErr) {
+				t.Fatalf("got error %v, want %v", err, tt.wantErr)
 			}
 			if got != tt.want {
 				t.Errorf("got %q, want %q", got, tt.want)
@@ -128,8 +128,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-// FuzzParse: no input panics, and what can be read and written again means the
-// same.
+// FuzzParse checks that no input panics, and that a parsed handle survives Compose and Parse unchanged.
 func FuzzParse(f *testing.F) {
 	f.Add("0001-000f-primary-cluster-0000000000000001-" + uuid)
 	f.Add("0001-0010-primary-cluster-0000000000000001-" + uuid)
