@@ -13,14 +13,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// tlsVolume is the name of the user's volume with the certificate of the snapshot
-// metadata service; the service runs where there is one.
+// This file builds the Deployment of the controller plugin: the driver's own container and its sidecars.
+
+// tlsVolume names the volume with the certificate of the snapshot metadata service. The user turns that service on by
+// adding such a volume to the controller plugin.
 const tlsVolume = "tls-key"
 
-// controllerLiveness reports whether controller pods serve liveness metrics. With host networking
+// hasControllerLiveness reports whether controller pods serve liveness metrics. With host networking
 // the node plugin already uses the port.
-func (d driver) controllerLiveness() bool {
-	return d.liveness() && !*d.Spec.ControllerPlugin.HostNetwork
+func (d driver) hasControllerLiveness() bool {
+	return d.hasLiveness() && !*d.Spec.ControllerPlugin.HostNetwork
 }
 
 // snapshotMetadata reports whether the snapshot metadata service runs, and returns the mount of
@@ -47,7 +49,7 @@ func (d driver) deployment() *appsv1.Deployment {
 	name := d.controllerName()
 	volumes, mounts := d.controllerVolumes()
 	extraLabels := map[string]string{}
-	if d.controllerLiveness() {
+	if d.hasControllerLiveness() {
 		extraLabels[names.CSIMetricsLabel] = d.Name
 	}
 
@@ -62,7 +64,7 @@ func (d driver) deployment() *appsv1.Deployment {
 		HostNetwork:        *plugin.HostNetwork,
 		DNSPolicy:          corev1.DNSClusterFirst,
 		Affinity:           d.controllerAffinity(),
-		Tolerations:        withUnreachable(plugin.Tolerations),
+		Tolerations:        withUnreachableToleration(plugin.Tolerations),
 		InitContainers:     d.copyBin(plugin.ImagePullPolicy),
 		Containers:         d.controllerContainers(mounts),
 		Volumes:            volumes,
@@ -82,9 +84,9 @@ func (d driver) deployment() *appsv1.Deployment {
 	}
 }
 
-// withUnreachable adds the toleration that evicts a controller pod from an unreachable node after five seconds
+// withUnreachableToleration adds the toleration that evicts a controller pod from an unreachable node after five seconds
 // instead of five minutes, unless the user's tolerations cover that taint.
-func withUnreachable(user []corev1.Toleration) []corev1.Toleration {
+func withUnreachableToleration(user []corev1.Toleration) []corev1.Toleration {
 	covers := func(t corev1.Toleration) bool {
 		key := t.Key == corev1.TaintNodeUnreachable || t.Key == ""
 		effect := t.Effect == corev1.TaintEffectNoExecute || t.Effect == ""
@@ -127,7 +129,7 @@ func (d driver) controllerAffinity() *corev1.Affinity {
 
 // controllerVolumes returns the volumes of the pod and the mounts of the driver's own container.
 func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
-	volumes := slices.Concat([]corev1.Volume{memory("socket-dir")}, hostVolumes(), []corev1.Volume{memory("keys-tmp-dir"), clusterConfigVolume()})
+	volumes := slices.Concat([]corev1.Volume{memoryVolume("socket-dir")}, hostVolumes(), []corev1.Volume{memoryVolume("keys-tmp-dir"), clusterConfigVolume()})
 	mounts := []corev1.VolumeMount{
 		mount("socket-dir", "/csi"), mount("host-dev", "/dev"), mount("host-sys", "/sys"), readOnly("lib-modules", "/lib/modules"),
 		mount("keys-tmp-dir", "/tmp/csi/keys"), mount("ceph-csi-config", "/etc/ceph-csi-config"),
@@ -140,19 +142,19 @@ func (d driver) controllerVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		volumes = append(volumes, oidcToken())
 		mounts = append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
 	}
-	if d.rotates() {
+	if d.rotatesLogs() {
 		volumes = append(volumes, d.rotateVolumes(d.controllerName())...)
 		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
 
-	return withUser(volumes, mounts, d.Spec.ControllerPlugin.Volumes)
+	return withUserVolumes(volumes, mounts, d.Spec.ControllerPlugin.Volumes)
 }
 
-// fileWriter is the security context of controller containers that write log
-// files to the host: some hosts allow that to privileged containers only.
-func (d driver) fileWriter() *corev1.SecurityContext {
+// logWriterSecurity is the security context of controller containers that write log files to the host, which some hosts
+// allow only to privileged containers. It is nil unless logs are rotated and spec.controllerPlugin.privileged is set.
+func (d driver) logWriterSecurity() *corev1.SecurityContext {
 	p := d.Spec.ControllerPlugin.Privileged
-	if p == nil || !d.rotates() {
+	if p == nil || !d.rotatesLogs() {
 		return nil
 	}
 	s := privileged()
@@ -170,17 +172,17 @@ func (d driver) controllerContainers(mounts []corev1.VolumeMount) []corev1.Conta
 		}
 	}
 
-	if d.addons() {
+	if d.hasAddons() {
 		list = append(list, d.controllerAddons())
 	}
 	if *d.Spec.GenerateOMapInfo && d.is(csiv1.RBDDriver, csiv1.CephFSDriver) {
 		list = append(list, d.omapGenerator())
 	}
-	if d.controllerLiveness() {
+	if d.hasControllerLiveness() {
 		list = append(list, d.livenessContainer(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.Liveness, nil, "socket-dir"))
 	}
 
-	list = append(list, d.rotator(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.LogRotator, d.fileWriter())...)
+	list = append(list, d.rotator(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.LogRotator, d.logWriterSecurity())...)
 	if certificate, ok := d.snapshotMetadata(); ok {
 		list = append(list, d.snapshotMetadataContainer(certificate))
 	}
@@ -192,24 +194,24 @@ func (d driver) controllerPlugin(mounts []corev1.VolumeMount) corev1.Container {
 	name := d.pluginName()
 	clusterName := ptr.Deref(d.Spec.ClusterName, "")
 	flags := []string{
-		"--type=" + string(d.kind), d.verbosity(), "--endpoint=" + csiSocket, "--nodeid=$(NODE_ID)", "--controllerserver=true",
-		"--drivername=" + d.Name, "--pidlimit=-1", d.fencing(), when(clusterName != "", "--clustername="+clusterName),
-		when(d.kernelClient(), "--forcecephkernelclient=true"), when(d.addons(), "--csi-addons-endpoint="+addonsSocket),
+		"--type=" + string(d.kind), d.verbosityFlag(), "--endpoint=" + csiSocket, "--nodeid=$(NODE_ID)", "--controllerserver=true",
+		"--drivername=" + d.Name, "--pidlimit=-1", d.fencingFlag(), when(clusterName != "", "--clustername="+clusterName),
+		when(d.forcesKernelClient(), "--forcecephkernelclient=true"), when(d.hasAddons(), "--csi-addons-endpoint="+addonsSocket),
 	}
 
 	return corev1.Container{
 		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: plugin.ImagePullPolicy,
-		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFile(name)...)...),
+		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFileFlags(name)...)...),
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP"), fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_NAMESPACE", "metadata.namespace")},
-		Resources: resources(plugin.Resources.Plugin), SecurityContext: d.fileWriter(), VolumeMounts: mounts,
+		Resources: resources(plugin.Resources.Plugin), SecurityContext: d.logWriterSecurity(), VolumeMounts: mounts,
 	}
 }
 
-// fencing returns the flag only if enabled: drivers default to false, and images that do not know
+// fencingFlag returns the flag only if enabled: drivers default to false, and images that do not know
 // the flag would fail to start.
-func (d driver) fencing() string { return when(*d.Spec.EnableFencing, "--enable-fencing=true") }
+func (d driver) fencingFlag() string { return when(*d.Spec.EnableFencing, "--enable-fencing=true") }
 
-func (d driver) election() []string {
+func (d driver) leaderElectionFlags() []string {
 	return append([]string{"--leader-election-namespace=" + d.Namespace}, electionFlags(*d.Spec.LeaderElection)...)
 }
 
@@ -221,9 +223,9 @@ func electionFlags(e csiv1.LeaderElectionSpec) []string {
 	}
 }
 
-func (d driver) timeout() string { return "--timeout=" + strconv.Itoa(d.Spec.GRpcTimeout) + "s" }
+func (d driver) timeoutFlag() string { return "--timeout=" + strconv.Itoa(d.Spec.GRpcTimeout) + "s" }
 
-// sidecar is a container that talks to the driver through its socket.
+// sidecar builds a container that talks to the driver through its socket. image is a key of d.Images.
 func (d driver) sidecar(name, image string, requirements *corev1.ResourceRequirements, flags ...string) corev1.Container {
 	plugin := d.Spec.ControllerPlugin
 	return corev1.Container{
@@ -233,13 +235,13 @@ func (d driver) sidecar(name, image string, requirements *corev1.ResourceRequire
 	}
 }
 
-// elected returns the arguments common to all leader-elected sidecars.
-func (d driver) elected() []string {
-	return append(d.election(), "--leader-election=true", d.verbosity(), "--csi-address="+csiSocket, d.timeout())
+// electedSidecarFlags returns the arguments common to all leader-elected sidecars.
+func (d driver) electedSidecarFlags() []string {
+	return append(d.leaderElectionFlags(), "--leader-election=true", d.verbosityFlag(), "--csi-address="+csiSocket, d.timeoutFlag())
 }
 
 func (d driver) provisioner() corev1.Container {
-	flags := append(d.elected(),
+	flags := append(d.electedSidecarFlags(),
 		"--retry-interval-start=500ms", "--default-fstype=ext4", "--prevent-volume-mode-conversion=true",
 		fmt.Sprintf("--feature-gates=Topology=%t", d.domainLabels() != ""), when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"))
 	return d.sidecar("csi-provisioner", ImageProvisioner, d.Spec.ControllerPlugin.Resources.Provisioner, flags...)
@@ -248,17 +250,17 @@ func (d driver) provisioner() corev1.Container {
 // resizer omits the feature gate RecoverVolumeExpansionFailure: it is on by default since
 // external-resizer 1.13, and 2.3 exits if it is set.
 func (d driver) resizer() corev1.Container {
-	flags := append(d.elected(), "--handle-volume-inuse-error=false")
+	flags := append(d.electedSidecarFlags(), "--handle-volume-inuse-error=false")
 	return d.sidecar("csi-resizer", ImageResizer, d.Spec.ControllerPlugin.Resources.Resizer, flags...)
 }
 
 func (d driver) attacher() corev1.Container {
-	flags := append(d.elected(), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), "--default-fstype=ext4"))
+	flags := append(d.electedSidecarFlags(), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), "--default-fstype=ext4"))
 	return d.sidecar("csi-attacher", ImageAttacher, d.Spec.ControllerPlugin.Resources.Attacher, flags...)
 }
 
 func (d driver) snapshotter() corev1.Container {
-	flags := append(d.elected(),
+	flags := append(d.electedSidecarFlags(),
 		when(d.kind != csiv1.NFSDriver, "--extra-create-metadata=true"),
 		when(d.Spec.SnapshotPolicy == csiv1.VolumeGroupSnapshotPolicy, "--feature-gates=CSIVolumeGroupSnapshot=true"))
 	return d.sidecar("csi-snapshotter", ImageSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, flags...)
@@ -267,7 +269,7 @@ func (d driver) snapshotter() corev1.Container {
 // extSnapshotter serves the group snapshots of another API group, for
 // distributions that have one.
 func (d driver) extSnapshotter() corev1.Container {
-	flags := append(d.elected(), "--extra-create-metadata=true", "--feature-gates=CSIVolumeGroupSnapshot=true")
+	flags := append(d.electedSidecarFlags(), "--extra-create-metadata=true", "--feature-gates=CSIVolumeGroupSnapshot=true")
 	container := d.sidecar("ex-csi-snapshotter", ImageExtSnapshotter, d.Spec.ControllerPlugin.Resources.Snapshotter, flags...)
 	container.SecurityContext = privileged()
 	return container
@@ -288,16 +290,16 @@ func addonsEnv() []corev1.EnvVar {
 }
 
 func (d driver) controllerAddons() corev1.Container {
-	flags := append(d.election(),
-		d.addonsVerbosity(), "--node-id=$(NODE_ID)", "--pod=$(POD_NAME)", "--pod-uid=$(POD_UID)", "--csi-addons-address="+addonsSocket,
+	flags := append(d.leaderElectionFlags(),
+		d.addonsVerbosityFlag(), "--node-id=$(NODE_ID)", "--pod=$(POD_NAME)", "--pod-uid=$(POD_UID)", "--csi-addons-address="+addonsSocket,
 		fmt.Sprintf("--controller-port=%d", d.addonsPort()), "--namespace=$(POD_NAMESPACE)",
-		when(d.rotates(), "--log_file=csi-logs/csi-addons.log"))
+		when(d.rotatesLogs(), "--log_file=csi-logs/csi-addons.log"))
 
 	container := d.sidecar("csi-addons", ImageAddons, d.Spec.ControllerPlugin.Resources.Addons, flags...)
 	container.Env = addonsEnv()
 	container.Ports = []corev1.ContainerPort{{ContainerPort: d.addonsPort(), Protocol: corev1.ProtocolTCP}}
-	container.SecurityContext = d.fileWriter()
-	if d.rotates() {
+	container.SecurityContext = d.logWriterSecurity()
+	if d.rotatesLogs() {
 		container.VolumeMounts = append(container.VolumeMounts, mount("logs-dir", "/csi-logs"))
 	}
 	return container
@@ -306,7 +308,7 @@ func (d driver) controllerAddons() corev1.Container {
 func (d driver) omapGenerator() corev1.Container {
 	clusterName := ptr.Deref(d.Spec.ClusterName, "")
 	c := d.sidecar("csi-omap-generator", ImagePlugin, d.Spec.ControllerPlugin.Resources.OMapGenerator,
-		d.verbosity(), "--type=controller", "--drivernamespace=$(DRIVER_NAMESPACE)", "--drivername="+d.Name,
+		d.verbosityFlag(), "--type=controller", "--drivernamespace=$(DRIVER_NAMESPACE)", "--drivername="+d.Name,
 		when(clusterName != "", "--clustername="+clusterName))
 	c.Env = []corev1.EnvVar{fieldEnv("DRIVER_NAMESPACE", "metadata.namespace")}
 	c.VolumeMounts = []corev1.VolumeMount{mount("ceph-csi-config", "/etc/ceph-csi-config"), mount("keys-tmp-dir", "/tmp/csi/keys")}
@@ -315,7 +317,7 @@ func (d driver) omapGenerator() corev1.Container {
 
 func (d driver) snapshotMetadataContainer(tls corev1.VolumeMount) corev1.Container {
 	c := d.sidecar("csi-snapshot-metadata", ImageSnapshotMetadata, nil,
-		d.verbosity(), d.timeout(), fmt.Sprintf("--port=%d", snapshotMetadataPort), "--csi-address="+csiSocket,
+		d.verbosityFlag(), d.timeoutFlag(), fmt.Sprintf("--port=%d", snapshotMetadataPort), "--csi-address="+csiSocket,
 		"--tls-cert=/tmp/certificates/tls.crt", "--tls-key=/tmp/certificates/tls.key", "--audience="+d.Name)
 	c.Ports = []corev1.ContainerPort{{Name: "http-endpoint", ContainerPort: snapshotMetadataPort, Protocol: corev1.ProtocolTCP}}
 	c.VolumeMounts = append(c.VolumeMounts, tls)

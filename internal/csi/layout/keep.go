@@ -18,6 +18,9 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
+// This file compares the pods of a former operator with those that Build would create, to decide whether the pods can be
+// adopted without a restart. Both templates are flattened into named settings, which are then compared as text.
+
 // Change is one difference between the pods of a former operator and those that would replace them.
 type Change struct {
 	// Container is "" for a setting of the pod.
@@ -28,16 +31,21 @@ type Change struct {
 	From, To string
 }
 
-// Restarts reports whether the change is made at adoption. The others wait until the pods restart anyway,
-// because they are usually what operators and their versions render differently.
+// Restarts reports whether the change is reason enough to restart the pods at adoption. Other changes wait until the pods
+// restart anyway, because they usually come from how operators and their versions render the same spec.
 func (c Change) Restarts() bool {
+	// A flag counts only if its value changes, not if it is added or removed.
 	if strings.HasPrefix(c.Setting, "flag ") {
 		return c.From != "" && c.To != ""
 	}
+
+	// A removed container, or a setting removed from a container, can wait. Removed resources cannot.
 	removedFromContainer := c.Container != "" && c.To == ""
 	if removedFromContainer && c.Setting != "resources" {
 		return false
 	}
+
+	// The setting "" stands for an added container here.
 	return slices.Contains([]string{"", "serviceAccountName", "priorityClassName", "tolerations", "nodeAffinity", "image", "resources"}, c.Setting)
 }
 
@@ -59,17 +67,17 @@ func (c Change) String() string {
 	return fmt.Sprintf("%s changes from %s to %s", subject, c.From, c.To)
 }
 
-// Changes lists the differences between two pod templates. It leaves out the API server's defaults, how logs are
-// rotated, and the defaults for leaving a lost node. A container that only one of them has is one change.
+// Changes lists the differences between two pod templates. It leaves out the API server's defaults, how logs are rotated,
+// and the defaults that withFailoverDefaults covers. A container that only one template has is one change.
 func Changes(want, live corev1.PodTemplateSpec) []Change {
 	all := changedSettings(want, live)
-	whole := sets.New[string]()
+	addedOrRemoved := sets.New[string]()
 	for _, c := range all {
 		if c.Setting == "" {
-			whole.Insert(c.Container)
+			addedOrRemoved.Insert(c.Container)
 		}
 	}
-	return slices.DeleteFunc(all, func(c Change) bool { return c.Setting != "" && whole.Has(c.Container) })
+	return slices.DeleteFunc(all, func(c Change) bool { return c.Setting != "" && addedOrRemoved.Has(c.Container) })
 }
 
 // Distance counts the settings in which two pod templates differ, including those of added and removed containers.
@@ -99,7 +107,7 @@ type setting struct{ container, name string }
 
 func changedSettings(want, live corev1.PodTemplateSpec) []Change {
 	desired := settingsOf(want)
-	observed := settingsOf(withNewDefaults(live, want))
+	observed := settingsOf(withFailoverDefaults(live, want))
 	keys := sets.KeySet(desired).Union(sets.KeySet(observed)).UnsortedList()
 	slices.SortFunc(keys, func(a, b setting) int {
 		return cmp.Or(strings.Compare(a.container, b.container), strings.Compare(a.name, b.name))
@@ -114,16 +122,19 @@ func changedSettings(want, live corev1.PodTemplateSpec) []Change {
 	return changes
 }
 
-// withNewDefaults gives live the defaults for leaving a lost node, where want has them in place of the former ones.
-func withNewDefaults(live, want corev1.PodTemplateSpec) corev1.PodTemplateSpec {
+// withFailoverDefaults returns a copy of live with the two defaults that move the controller off a lost node sooner than
+// ceph-csi-operator's: the toleration of unreachable nodes and the timing of leader election. Each is added only if want
+// has it and live has the former default, so that these defaults alone restart no pod.
+func withFailoverDefaults(live, want corev1.PodTemplateSpec) corev1.PodTemplateSpec {
 	live = *live.DeepCopy()
-	if tolerations := withUnreachable(live.Spec.Tolerations); equality.Semantic.DeepEqual(tolerations, want.Spec.Tolerations) {
+	if tolerations := withUnreachableToleration(live.Spec.Tolerations); equality.Semantic.DeepEqual(tolerations, want.Spec.Tolerations) {
 		live.Spec.Tolerations = tolerations
 	}
 
-	faster := slices.ContainsFunc(want.Spec.Containers, func(c corev1.Container) bool { return hasElection(c.Args, defaultElection) })
+	wantsDefaultElection := slices.ContainsFunc(want.Spec.Containers, func(c corev1.Container) bool { return hasElection(c.Args, defaultElection) })
 	for i, c := range live.Spec.Containers {
-		if faster && hasElection(c.Args, formerElection) {
+		if wantsDefaultElection && hasElection(c.Args, formerElection) {
+			// The appended flags override the former ones, because flagSettings takes the last value.
 			live.Spec.Containers[i].Args = append(c.Args, electionFlags(defaultElection)...)
 		}
 	}
@@ -134,12 +145,13 @@ func hasElection(args []string, e csiv1.LeaderElectionSpec) bool {
 	return sets.New(args...).HasAll(electionFlags(e)...)
 }
 
-// settingsOf flattens a pod template. Fields that are not named here count too, so that none is overlooked.
+// settingsOf flattens a pod template. Every field counts unless it is excluded by name, so that none is overlooked.
 func settingsOf(template corev1.PodTemplateSpec) map[setting]string {
 	pod := template.Spec
 	ofPod := fieldsOf(&pod, "containers", "initContainers", "volumes", "affinity", "serviceAccount", "dnsPolicy", "restartPolicy")
 	maps.Copy(ofPod, fieldsOf(orEmpty(pod.Affinity)))
 
+	// A field with the API server's default counts as absent.
 	for name, serverDefault := range map[string]string{"schedulerName": corev1.DefaultSchedulerName, "terminationGracePeriodSeconds": "30"} {
 		if ofPod[name] == serverDefault {
 			delete(ofPod, name)
@@ -164,6 +176,7 @@ func settingsOf(template corev1.PodTemplateSpec) map[setting]string {
 	return all
 }
 
+// containerSettings flattens a container. The setting "" marks that the container exists.
 func containerSettings(container corev1.Container, volumes []corev1.Volume) map[string]string {
 	if container.Name == RotatorContainer { // each operator rotates in its own way
 		return map[string]string{"": "present", "image": container.Image, "resources": fieldsOf(&container)["resources"]}
@@ -241,7 +254,8 @@ func sourceOf(v corev1.Volume) string {
 	return cmp.Or(strings.Join(slices.Sorted(maps.Keys(fields)), ","), "emptyDir")
 }
 
-// fieldsOf returns the fields of a pointer to an API struct that are not empty, as text or JSON.
+// fieldsOf returns the non-empty fields of an API struct by JSON name, without those in except. value must be a pointer.
+// Strings are returned as they are, and other values as JSON.
 func fieldsOf(value any, except ...string) map[string]string {
 	fields, _ := runtime.DefaultUnstructuredConverter.ToUnstructured(value) // API types always convert
 	all := map[string]string{}

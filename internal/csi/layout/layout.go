@@ -81,7 +81,8 @@ func VolumeCondition(annotations map[string]string) (bool, error) {
 	return on, nil
 }
 
-// driver is an Input with derived values.
+// driver is a validated Input, whose methods build the objects. Name, Spec, Images and so on are fields of Input. Merge
+// has filled in Spec, so the pointers that have a built-in default are never nil.
 type driver struct {
 	Input
 	kind csiv1.DriverType
@@ -93,7 +94,8 @@ func (d driver) controllerName() string { return d.Name + "-ctrlplugin" }
 func (d driver) nodeName() string       { return d.Name + "-nodeplugin" }
 func (d driver) addonsName() string     { return d.Name + "-nodeplugin-csi-addons" }
 
-// livenessName is a DNS label, which a driver's name with its dots is not.
+// livenessName returns the name of the metrics Service. It must be a DNS label, so the dots of the driver's name become
+// hyphens.
 func (d driver) livenessName() string {
 	return strings.Map(func(r rune) rune {
 		if (r >= 'a' && r <= 'z') || (r >= '0' && r <= '9') || r == '-' {
@@ -112,14 +114,14 @@ func (d driver) is(kinds ...csiv1.DriverType) bool {
 	return false
 }
 
-// addons reports whether csi-addons sidecars run. The NFS driver has nothing to offer to them.
-func (d driver) addons() bool { return *d.Spec.DeployCsiAddons && d.kind != csiv1.NFSDriver }
+// hasAddons reports whether csi-addons sidecars run. The NFS driver has nothing to offer to them.
+func (d driver) hasAddons() bool { return *d.Spec.DeployCsiAddons && d.kind != csiv1.NFSDriver }
 
-func (d driver) rotates() bool { return d.Spec.Log.Rotation != nil }
+func (d driver) rotatesLogs() bool { return d.Spec.Log.Rotation != nil }
 
-func (d driver) liveness() bool { return d.Spec.Liveness != nil }
+func (d driver) hasLiveness() bool { return d.Spec.Liveness != nil }
 
-// newDriver checks an Input.
+// newDriver validates an Input. An invalid setting is a *FieldError.
 func newDriver(in Input) (driver, error) {
 	kind, err := TypeOf(in.Name)
 	if err != nil {
@@ -137,18 +139,18 @@ func newDriver(in Input) (driver, error) {
 
 // checkName refuses names that do not fit into the labels of pods.
 func (d driver) checkName() error {
-	longest := len("-ctrlplugin")
+	longestSuffix := len("-ctrlplugin")
 	why := ""
-	if d.liveness() {
-		longest = len("-nodeplugin-metrics")
+	if d.hasLiveness() {
+		longestSuffix = len("-nodeplugin-metrics")
 		why = " with liveness"
 	}
-	if d.addons() {
-		longest = len("-nodeplugin-csi-addons")
+	if d.hasAddons() {
+		longestSuffix = len("-nodeplugin-csi-addons")
 		why = " with deployCsiAddons"
 	}
 
-	if limit := maxLabel - longest; len(d.Name) > limit {
+	if limit := maxLabel - longestSuffix; len(d.Name) > limit {
 		return fieldError("metadata.name", "%q has %d characters; it becomes part of pod labels, which leaves %d%s: use a shorter prefix",
 			d.Name, len(d.Name), limit, why)
 	}
@@ -180,7 +182,7 @@ func (d driver) checkPaths() error {
 	if p := d.Spec.NodePlugin.KubeletDirPath; !strings.HasPrefix(p, "/") || strings.Contains(p, "..") {
 		return fieldError("spec.nodePlugin.kubeletDirPath", "%q must be an absolute path", p)
 	}
-	if d.rotates() {
+	if d.rotatesLogs() {
 		if p := d.Spec.Log.Rotation.LogHostPath; !strings.HasPrefix(p, "/") || strings.Contains(p, "..") {
 			return fieldError("spec.log.rotation.logHostPath", "%q must be an absolute path", p)
 		}
@@ -188,10 +190,12 @@ func (d driver) checkPaths() error {
 	return nil
 }
 
-// AccountCandidates returns the ServiceAccounts that a driver's pods may use, in order of preference
-// and at least one each. The operator does not create them. Unless the spec names an account, any
-// prefix of the default name will do: that of the running pods, the configured one, then those of the
-// manifests and charts of Rook and ceph-csi-operator.
+// AccountCandidates returns the ServiceAccounts that a driver's pods may use, in order of preference and at least one
+// each. The operator does not create them. liveController and liveNode are the accounts of the running pods, or "".
+//
+// If the spec names an account, that is the only candidate. Otherwise the candidates are the default name with several
+// prefixes: that of the running pods, the configured one, then those of the manifests and charts of Rook and
+// ceph-csi-operator.
 func AccountCandidates(in Input, liveController, liveNode string) (controller, node []string) {
 	kind, _ := TypeOf(in.Name) // Build reports an invalid name
 	candidates := func(named *string, live, base string) []string {
@@ -241,7 +245,8 @@ func OwnerOf(annotations map[string]string) (namespace, name string, ok bool) {
 	return o.Namespace, o.Name, true
 }
 
-// args drops empty arguments and adds those of the user for a container.
+// args returns a container's arguments: list without its empty strings, followed by the user's containerExtraArgs for
+// that container.
 func args(container string, extra map[string][]string, list ...string) []string {
 	out := make([]string, 0, len(list))
 	for _, a := range list {
@@ -252,7 +257,7 @@ func args(container string, extra map[string][]string, list ...string) []string 
 	return append(out, extra[container]...)
 }
 
-// when returns an argument if a condition holds.
+// when returns arg if cond holds, and otherwise "", which args drops.
 func when(cond bool, arg string) string {
 	if cond {
 		return arg

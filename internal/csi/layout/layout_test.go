@@ -31,25 +31,29 @@ import (
 
 var update = flag.Bool("update", false, "write the golden files")
 
-func types() []csiv1.DriverType {
+func driverTypes() []csiv1.DriverType {
 	return []csiv1.DriverType{csiv1.RBDDriver, csiv1.CephFSDriver, csiv1.NFSDriver, csiv1.NVMeoFDriver}
 }
 
-func need(cpu, memory string) *corev1.ResourceRequirements {
+// requirements returns a CPU request and a memory limit.
+func requirements(cpu, memory string) *corev1.ResourceRequirements {
 	return &corev1.ResourceRequirements{
 		Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(cpu)},
 		Limits:   corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(memory)},
 	}
 }
 
-// option is one thing that a user may ask for.
+// option is one thing that a user may ask for. Its name is that of its golden files.
 type option struct {
-	name   string
+	name string
+	// spec edits the Driver's spec before Merge, and input edits the finished Input. images is an image set. All are
+	// optional.
 	spec   func(*csiv1.DriverSpec)
 	input  func(*layout.Input)
 	images map[string]string
 }
 
+// options returns the cases of the golden tests. "base" must come first, because TestGolden compares the others with it.
 func options() []option {
 	node := func(s *csiv1.DriverSpec) *csiv1.NodePluginSpec {
 		if s.NodePlugin == nil {
@@ -119,22 +123,22 @@ func options() []option {
 				s.Liveness = &csiv1.LivenessSpec{MetricsPort: 9080}
 				s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "weekly"}}
 				node(s).Resources = csiv1.NodePluginResourcesSpec{
-					Registrar:  need("1m", "1Mi"),
-					Liveness:   need("2m", "2Mi"),
-					Addons:     need("3m", "3Mi"),
-					LogRotator: need("4m", "4Mi"),
-					Plugin:     need("5m", "5Mi"),
+					Registrar:  requirements("1m", "1Mi"),
+					Liveness:   requirements("2m", "2Mi"),
+					Addons:     requirements("3m", "3Mi"),
+					LogRotator: requirements("4m", "4Mi"),
+					Plugin:     requirements("5m", "5Mi"),
 				}
 				ctrl(s).Resources = csiv1.ControllerPluginResourcesSpec{
-					Attacher:      need("1m", "1Mi"),
-					Snapshotter:   need("2m", "2Mi"),
-					Resizer:       need("3m", "3Mi"),
-					Provisioner:   need("4m", "4Mi"),
-					OMapGenerator: need("5m", "5Mi"),
-					Liveness:      need("6m", "6Mi"),
-					Addons:        need("7m", "7Mi"),
-					LogRotator:    need("8m", "8Mi"),
-					Plugin:        need("9m", "9Mi"),
+					Attacher:      requirements("1m", "1Mi"),
+					Snapshotter:   requirements("2m", "2Mi"),
+					Resizer:       requirements("3m", "3Mi"),
+					Provisioner:   requirements("4m", "4Mi"),
+					OMapGenerator: requirements("5m", "5Mi"),
+					Liveness:      requirements("6m", "6Mi"),
+					Addons:        requirements("7m", "7Mi"),
+					LogRotator:    requirements("8m", "8Mi"),
+					Plugin:        requirements("9m", "9Mi"),
 				}
 			},
 		},
@@ -216,6 +220,7 @@ func options() []option {
 	}
 }
 
+// input returns the Input of a driver of this type with one option, on three nodes.
 func input(kind csiv1.DriverType, o option) layout.Input {
 	var spec csiv1.DriverSpec
 	if o.spec != nil {
@@ -244,7 +249,7 @@ func input(kind csiv1.DriverType, o option) layout.Input {
 	return in
 }
 
-// render returns every object by file name part, as YAML.
+// render returns every object as YAML, by the name of its field in Objects.
 func render(t *testing.T, o *layout.Objects) map[string]string {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -280,7 +285,7 @@ func render(t *testing.T, o *layout.Objects) map[string]string {
 // file of an option holds only the objects that differ from those of "base", and
 // names those that are not there any more.
 func TestGolden(t *testing.T) {
-	for _, kind := range types() {
+	for _, kind := range driverTypes() {
 		base := map[string]string{}
 		for _, opt := range options() {
 			t.Run(string(kind)+"/"+opt.name, func(t *testing.T) {
@@ -293,31 +298,31 @@ func TestGolden(t *testing.T) {
 					base = all
 				}
 
-				var b bytes.Buffer
+				var golden bytes.Buffer
 				for _, name := range slices.Sorted(maps.Keys(all)) {
 					if opt.name == "base" || all[name] != base[name] {
-						b.WriteString("--- # " + name + "\n" + all[name])
+						golden.WriteString("--- # " + name + "\n" + all[name])
 					}
 				}
 				for _, name := range slices.Sorted(maps.Keys(base)) {
 					if _, there := all[name]; !there {
-						b.WriteString("--- # " + name + " is not made\n")
+						golden.WriteString("--- # " + name + " is not made\n")
 					}
 				}
 				for _, w := range objects.Warnings {
-					b.WriteString("--- # warning: " + w + "\n")
+					golden.WriteString("--- # warning: " + w + "\n")
 				}
-				if b.Len() == 0 {
-					b.WriteString("# as base\n")
+				if golden.Len() == 0 {
+					golden.WriteString("# as base\n")
 				}
 
-				compare(t, filepath.Join("testdata", string(kind), opt.name+".yaml"), b.String())
+				compareGolden(t, filepath.Join("testdata", string(kind), opt.name+".yaml"), golden.String())
 			})
 		}
 	}
 }
 
-func compare(t *testing.T, file, got string) {
+func compareGolden(t *testing.T, file, got string) {
 	t.Helper()
 	if *update {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
@@ -339,7 +344,7 @@ func compare(t *testing.T, file, got string) {
 
 // TestDeterministic builds everything often: maps must not decide an order.
 func TestDeterministic(t *testing.T) {
-	for _, kind := range types() {
+	for _, kind := range driverTypes() {
 		for _, opt := range options() {
 			first, err := layout.Build(input(kind, opt))
 			if err != nil {
@@ -362,58 +367,58 @@ func TestDeterministic(t *testing.T) {
 // TestPodsAreSound checks the invariants of every pod, whatever the options: no shell, no mount
 // without a volume, no name twice, selectors that select.
 func TestPodsAreSound(t *testing.T) {
-	for _, kind := range types() {
+	for _, kind := range driverTypes() {
 		for _, opt := range options() {
-			o, err := layout.Build(input(kind, opt))
+			objects, err := layout.Build(input(kind, opt))
 			if err != nil {
 				t.Fatal(err)
 			}
-			check := func(name string, s *metav1.LabelSelector, p corev1.PodTemplateSpec) {
-				at := string(kind) + "/" + opt.name + "/" + name
-				for k, v := range s.MatchLabels {
-					if p.Labels[k] != v || len(v) > 63 {
-						t.Errorf("%s: the selector has %s=%s and the pod's label is %q, want them equal and at most 63 bytes long", at, k, v, p.Labels[k])
+			checkPod := func(name string, selector *metav1.LabelSelector, template corev1.PodTemplateSpec) {
+				where := string(kind) + "/" + opt.name + "/" + name
+				for k, v := range selector.MatchLabels {
+					if template.Labels[k] != v || len(v) > 63 {
+						t.Errorf("%s: the selector has %s=%s and the pod's label is %q, want them equal and at most 63 bytes long", where, k, v, template.Labels[k])
 					}
 				}
 
 				volumes := map[string]bool{}
-				for _, v := range p.Spec.Volumes {
+				for _, v := range template.Spec.Volumes {
 					if volumes[v.Name] {
-						t.Errorf("%s: volume %s is there twice, want it once", at, v.Name)
+						t.Errorf("%s: volume %s is there twice, want it once", where, v.Name)
 					}
 					volumes[v.Name] = true
 				}
 
 				names := map[string]bool{}
-				for _, c := range slices.Concat(p.Spec.InitContainers, p.Spec.Containers) {
+				for _, c := range slices.Concat(template.Spec.InitContainers, template.Spec.Containers) {
 					if names[c.Name] || c.Image == "" {
-						t.Errorf("%s: container %s is there twice or has no image, want it once with an image", at, c.Name)
+						t.Errorf("%s: container %s is there twice or has no image, want it once with an image", where, c.Name)
 					}
 					names[c.Name] = true
 					for _, word := range slices.Concat(c.Command, c.Args) {
 						if strings.Contains(word, "bash") || strings.HasSuffix(word, "/sh") || word == "-c" || word == "" {
-							t.Errorf("%s: container %s runs %q, want no shell and no empty argument", at, c.Name, word)
+							t.Errorf("%s: container %s runs %q, want no shell and no empty argument", where, c.Name, word)
 						}
 					}
 					paths := map[string]bool{}
 					for _, m := range c.VolumeMounts {
 						if !volumes[m.Name] || paths[m.MountPath] {
-							t.Errorf("%s: container %s mounts %s at %s, want an existing volume at a path of its own", at, c.Name, m.Name, m.MountPath)
+							t.Errorf("%s: container %s mounts %s at %s, want an existing volume at a path of its own", where, c.Name, m.Name, m.MountPath)
 						}
 						paths[m.MountPath] = true
 					}
 				}
 			}
 
-			check("controller", o.Deployment.Spec.Selector, o.Deployment.Spec.Template)
-			check("node", o.DaemonSet.Spec.Selector, o.DaemonSet.Spec.Template)
-			if o.AddonsDaemonSet != nil {
-				check("addons", o.AddonsDaemonSet.Spec.Selector, o.AddonsDaemonSet.Spec.Template)
+			checkPod("controller", objects.Deployment.Spec.Selector, objects.Deployment.Spec.Template)
+			checkPod("node", objects.DaemonSet.Spec.Selector, objects.DaemonSet.Spec.Template)
+			if objects.AddonsDaemonSet != nil {
+				checkPod("addons", objects.AddonsDaemonSet.Spec.Selector, objects.AddonsDaemonSet.Spec.Template)
 			}
-			if o.Liveness != nil {
-				for k, v := range o.Liveness.Spec.Selector {
-					if o.DaemonSet.Spec.Template.Labels[k] != v {
-						t.Errorf("%s/%s: the metrics service selects nothing", kind, opt.name)
+			if objects.Liveness != nil {
+				for k, v := range objects.Liveness.Spec.Selector {
+					if objects.DaemonSet.Spec.Template.Labels[k] != v {
+						t.Errorf("%s/%s: the metrics Service does not select the node pods, want it to", kind, opt.name)
 					}
 				}
 			}
@@ -424,9 +429,11 @@ func TestPodsAreSound(t *testing.T) {
 // TestMerge: each field comes from the Driver, else from the defaults, else it is
 // built in. It goes through all fields, so that a new one cannot be forgotten.
 func TestMerge(t *testing.T) {
+	// full sets every field: texts to tag, numbers to n, and booleans to whether n is 1. So the two specs below differ in
+	// each value.
 	full := func(tag string, n int) csiv1.DriverSpec {
-		r := need("1m", "1Mi")
-		r.Limits[corev1.ResourceCPU] = *resource.NewQuantity(int64(n), resource.DecimalSI)
+		resources := requirements("1m", "1Mi")
+		resources.Limits[corev1.ResourceCPU] = *resource.NewQuantity(int64(n), resource.DecimalSI)
 		common := csiv1.PodCommonSpec{
 			ServiceAccountName: ptr.To(tag),
 			PriorityClassName:  ptr.To(tag),
@@ -465,7 +472,7 @@ func TestMerge(t *testing.T) {
 			NodePlugin: &csiv1.NodePluginSpec{
 				PodCommonSpec:          common,
 				UpdateStrategy:         &appsv1.DaemonSetUpdateStrategy{Type: appsv1.DaemonSetUpdateStrategyType(tag)},
-				Resources:              csiv1.NodePluginResourcesSpec{Registrar: r, Liveness: r, Addons: r, LogRotator: r, Plugin: r},
+				Resources:              csiv1.NodePluginResourcesSpec{Registrar: resources, Liveness: resources, Addons: resources, LogRotator: resources, Plugin: resources},
 				KubeletDirPath:         tag,
 				EnableSeLinuxHostMount: ptr.To(n == 1),
 				Topology:               &csiv1.TopologySpec{DomainLabels: []string{tag}},
@@ -475,15 +482,15 @@ func TestMerge(t *testing.T) {
 				DeploymentStrategy: &appsv1.DeploymentStrategy{Type: appsv1.DeploymentStrategyType(tag)},
 				Replicas:           ptr.To(int32(n)),
 				Resources: csiv1.ControllerPluginResourcesSpec{
-					Attacher:      r,
-					Snapshotter:   r,
-					Resizer:       r,
-					Provisioner:   r,
-					OMapGenerator: r,
-					Liveness:      r,
-					Addons:        r,
-					LogRotator:    r,
-					Plugin:        r,
+					Attacher:      resources,
+					Snapshotter:   resources,
+					Resizer:       resources,
+					Provisioner:   resources,
+					OMapGenerator: resources,
+					Liveness:      resources,
+					Addons:        resources,
+					LogRotator:    resources,
+					Plugin:        resources,
 				},
 				Privileged:  ptr.To(n == 1),
 				HostNetwork: ptr.To(n == 1),
@@ -510,17 +517,18 @@ func TestMerge(t *testing.T) {
 		t.Errorf("the log settings are %+v, want the Driver's to turn rotation off", got)
 	}
 
-	off := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(false)}}
-	m := layout.Merge(off, &csiv1.DriverSpec{
+	// An empty map and an explicit false are values, and not the same as unset.
+	overriding := csiv1.DriverSpec{KernelMountOptions: map[string]string{}, ControllerPlugin: &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(false)}}
+	merged := layout.Merge(overriding, &csiv1.DriverSpec{
 		KernelMountOptions: map[string]string{"a": ""},
 		ControllerPlugin:   &csiv1.ControllerPluginSpec{HostNetwork: ptr.To(true)},
 	})
-	if len(m.KernelMountOptions) != 0 || *m.ControllerPlugin.HostNetwork {
+	if len(merged.KernelMountOptions) != 0 || *merged.ControllerPlugin.HostNetwork {
 		t.Error("the merged spec keeps a default, want an empty map and false to override it")
 	}
 
 	// The two full specs must really fill every field, or the test proves nothing.
-	for _, at := range []any{
+	for _, section := range []any{
 		driver,
 		*driver.NodePlugin,
 		*driver.ControllerPlugin,
@@ -530,40 +538,41 @@ func TestMerge(t *testing.T) {
 		*driver.Log,
 		*driver.Log.Rotation,
 	} {
-		v := reflect.ValueOf(at)
+		v := reflect.ValueOf(section)
 		for i := range v.NumField() {
 			if name := v.Type().Field(i).Name; v.Field(i).IsZero() && name != "ImageSet" && name != "EnableMetadata" {
-				t.Errorf("%T.%s is not set by the test", at, name)
+				t.Errorf("%T.%s is not set by the test", section, name)
 			}
 		}
 	}
 }
 
+// Build refuses each invalid setting with a FieldError that names its field.
 func TestRefused(t *testing.T) {
 	long := strings.Repeat("x", 30)
 
 	for _, tt := range []struct {
 		name      string
-		in        func(*layout.Input)
+		edit      func(*layout.Input)
 		wantField string
 		wantText  string
 	}{
 		{
 			name:      "unknown type",
-			in:        func(in *layout.Input) { in.Name = "zfs.csi.ceph.com" },
+			edit:      func(in *layout.Input) { in.Name = "zfs.csi.ceph.com" },
 			wantField: "metadata.name",
 			wantText:  "invalid driver name",
 		},
-		{name: "no type", in: func(in *layout.Input) { in.Name = ".csi.ceph.com" }, wantField: "metadata.name", wantText: "invalid driver name"},
+		{name: "no type", edit: func(in *layout.Input) { in.Name = ".csi.ceph.com" }, wantField: "metadata.name", wantText: "invalid driver name"},
 		{
 			name:      "name too long",
-			in:        func(in *layout.Input) { in.Name = long + long + ".rbd.csi.ceph.com" },
+			edit:      func(in *layout.Input) { in.Name = long + long + ".rbd.csi.ceph.com" },
 			wantField: "metadata.name",
 			wantText:  "leaves 52",
 		},
 		{
 			name: "name too long with addons",
-			in: func(in *layout.Input) {
+			edit: func(in *layout.Input) {
 				in.Name = long + ".rbd.csi.ceph.com"
 				in.Spec.DeployCsiAddons = ptr.To(true)
 			},
@@ -572,23 +581,23 @@ func TestRefused(t *testing.T) {
 		},
 		{
 			name: "name too long with liveness",
-			in: func(in *layout.Input) {
+			edit: func(in *layout.Input) {
 				in.Name = long + ".rbd.csi.ceph.com"
 				in.Spec.Liveness = &csiv1.LivenessSpec{MetricsPort: 9000}
 			},
 			wantField: "metadata.name",
 			wantText:  "leaves 44 with liveness",
 		},
-		{name: "no image", in: func(in *layout.Input) { delete(in.Images, "resizer") }, wantField: "spec.imageSet", wantText: `"resizer"`},
+		{name: "no image", edit: func(in *layout.Input) { delete(in.Images, "resizer") }, wantField: "spec.imageSet", wantText: `"resizer"`},
 		{
 			name:      "rotation without a limit",
-			in:        func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} },
+			edit:      func(in *layout.Input) { in.Spec.Log.Rotation = &csiv1.LogRotationSpec{LogHostPath: "/x"} },
 			wantField: "spec.log.rotation",
 			wantText:  "never be rotated",
 		},
 		{
 			name: "election",
-			in: func(in *layout.Input) {
+			edit: func(in *layout.Input) {
 				in.Spec = layout.Merge(csiv1.DriverSpec{LeaderElection: &csiv1.LeaderElectionSpec{RenewDeadline: 200}}, nil)
 			},
 			wantField: "spec.leaderElection",
@@ -596,13 +605,13 @@ func TestRefused(t *testing.T) {
 		},
 		{
 			name:      "kubelet path",
-			in:        func(in *layout.Input) { in.Spec.NodePlugin.KubeletDirPath = "var/lib" },
+			edit:      func(in *layout.Input) { in.Spec.NodePlugin.KubeletDirPath = "var/lib" },
 			wantField: "spec.nodePlugin.kubeletDirPath",
 			wantText:  "absolute",
 		},
 		{
 			name: "log path",
-			in: func(in *layout.Input) {
+			edit: func(in *layout.Input) {
 				in.Spec.Log.Rotation = &csiv1.LogRotationSpec{Periodicity: "daily", LogHostPath: "/var/../etc"}
 			},
 			wantField: "spec.log.rotation.logHostPath",
@@ -611,10 +620,10 @@ func TestRefused(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			in := input(csiv1.RBDDriver, option{})
-			tt.in(&in)
+			tt.edit(&in)
 			_, err := layout.Build(in)
-			var f *layout.FieldError
-			if !errors.As(err, &f) || f.Field != tt.wantField || !strings.Contains(f.Message, tt.wantText) {
+			var fieldErr *layout.FieldError
+			if !errors.As(err, &fieldErr) || fieldErr.Field != tt.wantField || !strings.Contains(fieldErr.Message, tt.wantText) {
 				t.Errorf("got %v, want %s: ...%s...", err, tt.wantField, tt.wantText)
 			}
 		})
@@ -629,14 +638,14 @@ func TestRefused(t *testing.T) {
 
 // No ConfigMap may reach the privileged rotator.
 func TestRotatorIsConfiguredByArguments(t *testing.T) {
-	o, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) {
+	objects, err := layout.Build(input(csiv1.RBDDriver, option{spec: func(s *csiv1.DriverSpec) {
 		s.Log = &csiv1.LogSpec{Rotation: &csiv1.LogRotationSpec{Periodicity: "daily", MaxLogSize: ptr.To(resource.MustParse("1Mi"))}}
 	}}))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	pod := o.DaemonSet.Spec.Template.Spec
+	pod := objects.DaemonSet.Spec.Template.Spec
 	rotator := pod.Containers[len(pod.Containers)-1]
 	const wantArgs = "rotate-csi-logs --max-files=7 --period=daily --max-bytes=1048576"
 	if got := strings.Join(rotator.Args, " "); got != wantArgs {
@@ -649,24 +658,26 @@ func TestRotatorIsConfiguredByArguments(t *testing.T) {
 	}
 }
 
+// Each key is the expected description of the changes. restarts says whether they replace the pods at adoption. The first
+// case differs only in spelling and defaults, which is no change.
 func TestChanges(t *testing.T) {
 	live := corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"--options=b=1,a="}}}}}
-	args := func(list ...string) func(*corev1.PodSpec) {
+	setArgs := func(list ...string) func(*corev1.PodSpec) {
 		return func(p *corev1.PodSpec) { p.Containers[0].Args = list }
 	}
 
-	for want, c := range map[string]struct {
+	for want, tc := range map[string]struct {
 		edit     func(*corev1.PodSpec)
 		restarts bool
 	}{
 		"": {edit: func(p *corev1.PodSpec) {
-			args("--options=a,b=1", "--enable-fencing=false", "--feature-gates=Topology=false")(p)
+			setArgs("--options=a,b=1", "--enable-fencing=false", "--feature-gates=Topology=false")(p)
 			p.TerminationGracePeriodSeconds = new(int64(30))
 			p.Containers[0].ImagePullPolicy = corev1.PullIfNotPresent
 		}},
-		"flag --options of container c changes from a,b=1 to a,b=2": {edit: args("--options=a,b=2"), restarts: true},
-		"flag --options of container c is removed":                  {edit: args()},
-		"feature gate X of container c is set to true":              {edit: args("--options=a,b=1", "--feature-gates=X=true")},
+		"flag --options of container c changes from a,b=1 to a,b=2": {edit: setArgs("--options=a,b=2"), restarts: true},
+		"flag --options of container c is removed":                  {edit: setArgs()},
+		"feature gate X of container c is set to true":              {edit: setArgs("--options=a,b=1", "--feature-gates=X=true")},
 		"serviceAccountName is set to x":                            {edit: func(p *corev1.PodSpec) { p.ServiceAccountName = "x" }, restarts: true},
 		"priorityClassName is set to x":                             {edit: func(p *corev1.PodSpec) { p.PriorityClassName = "x" }, restarts: true},
 		`tolerations is set to [{"key":"x"}]`: {
@@ -678,7 +689,7 @@ func TestChanges(t *testing.T) {
 		"container c is removed; container x is added": {edit: func(p *corev1.PodSpec) { p.Containers[0].Name = "x" }, restarts: true},
 		"image of container c changes from i to x":     {edit: func(p *corev1.PodSpec) { p.Containers[0].Image = "x" }, restarts: true},
 		`resources of container c is set to {"limits":{"memory":"1Mi"},"requests":{"cpu":"1m"}}`: {
-			edit:     func(p *corev1.PodSpec) { p.Containers[0].Resources = *need("1m", "1Mi") },
+			edit:     func(p *corev1.PodSpec) { p.Containers[0].Resources = *requirements("1m", "1Mi") },
 			restarts: true,
 		},
 		"mount /a of container c is set to hostPath /b": {edit: func(p *corev1.PodSpec) {
@@ -687,18 +698,20 @@ func TestChanges(t *testing.T) {
 		}},
 	} {
 		desired := live.DeepCopy()
-		c.edit(&desired.Spec)
+		tc.edit(&desired.Spec)
 		if got := layout.Describe(layout.Changes(*desired, live)); got != want {
 			t.Errorf("the changes are %q, want %q", got, want)
 		}
-		if restarts := layout.Difference(*desired, live) != ""; restarts != c.restarts {
-			t.Errorf("%s: the pods restart: %t, want %t", want, restarts, c.restarts)
+		if restarts := layout.Difference(*desired, live) != ""; restarts != tc.restarts {
+			t.Errorf("%s: the pods restart: %t, want %t", want, restarts, tc.restarts)
 		}
 	}
 }
 
+// A retired flag in containerExtraArgs is dropped, with a warning, only if the image's tag shows that the program no
+// longer takes it.
 func TestNewerImagesGetNoRetiredFlags(t *testing.T) {
-	extra := map[string][]string{
+	retiredFlags := map[string][]string{
 		"csi-rbdplugin":   {"--setmetadata=true"},
 		"csi-provisioner": {"--feature-gates=HonorPVReclaimPolicy=true"},
 		"csi-snapshotter": {"--enable-volume-group-snapshots=true"},
@@ -706,41 +719,42 @@ func TestNewerImagesGetNoRetiredFlags(t *testing.T) {
 	}
 	spec := func(s *csiv1.DriverSpec) {
 		s.DeployCsiAddons = new(true)
-		s.ControllerPlugin = &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ContainerExtraArgs: extra}}
+		s.ControllerPlugin = &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{ContainerExtraArgs: retiredFlags}}
 	}
 
-	for name, c := range map[string]struct {
-		images   map[string]string
-		passed   bool
-		warnings int
+	for name, tc := range map[string]struct {
+		images       map[string]string
+		wantPassed   bool
+		wantWarnings int
 	}{
-		"default images": {warnings: len(extra)},
+		"default images": {wantWarnings: len(retiredFlags)},
 		"old images": {
-			images:   map[string]string{"plugin": "a:v3.16.2", "provisioner": "b:v4.0.1", "snapshotter": "c:v7.0.2", "addons": "d:v0.8.0"},
-			passed:   true,
-			warnings: 1,
+			images:       map[string]string{"plugin": "a:v3.16.2", "provisioner": "b:v4.0.1", "snapshotter": "c:v7.0.2", "addons": "d:v0.8.0"},
+			wantPassed:   true,
+			wantWarnings: 1, // that ceph-csi is outdated
 		},
 		"unknown versions": {
-			images: map[string]string{"plugin": "a:canary", "provisioner": "b@sha256:12", "snapshotter": "c", "addons": "d:main"},
-			passed: true,
+			images:     map[string]string{"plugin": "a:canary", "provisioner": "b@sha256:12", "snapshotter": "c", "addons": "d:main"},
+			wantPassed: true,
 		},
 	} {
-		o, err := layout.Build(input(csiv1.RBDDriver, option{spec: spec, images: c.images}))
+		objects, err := layout.Build(input(csiv1.RBDDriver, option{spec: spec, images: tc.images}))
 		if err != nil {
 			t.Fatal(err)
 		}
 
-		for _, container := range o.Deployment.Spec.Template.Spec.Containers {
-			if args := extra[container.Name]; args != nil && slices.Contains(container.Args, args[0]) != c.passed {
-				t.Errorf("%s: %s has %v, want %s passed: %t", name, container.Name, container.Args, args[0], c.passed)
+		for _, container := range objects.Deployment.Spec.Template.Spec.Containers {
+			if args := retiredFlags[container.Name]; args != nil && slices.Contains(container.Args, args[0]) != tc.wantPassed {
+				t.Errorf("%s: %s has %v, want %s passed: %t", name, container.Name, container.Args, args[0], tc.wantPassed)
 			}
 		}
-		if len(o.Warnings) != c.warnings {
-			t.Errorf("%s: the warnings are %q, want %d", name, o.Warnings, c.warnings)
+		if len(objects.Warnings) != tc.wantWarnings {
+			t.Errorf("%s: the warnings are %q, want %d", name, objects.Warnings, tc.wantWarnings)
 		}
 	}
 }
 
+// Leaving out --v is the same as --v=0, so it restarts no pod.
 func TestDifferenceOfOmittedVerbosity(t *testing.T) {
 	sidecar := func(args string) corev1.PodTemplateSpec {
 		return corev1.PodTemplateSpec{Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "csi-addons", Args: strings.Fields(args)}}}}
@@ -752,6 +766,8 @@ func TestDifferenceOfOmittedVerbosity(t *testing.T) {
 	}
 }
 
+// By default, controller pods tolerate an unreachable node only briefly and have a short lease. These two defaults alone
+// do not replace the pods of ceph-csi-operator.
 func TestControllerLeavesALostNode(t *testing.T) {
 	build := func(spec csiv1.DriverSpec) corev1.PodTemplateSpec {
 		in := input(csiv1.RBDDriver, option{})
@@ -766,34 +782,35 @@ func TestControllerLeavesALostNode(t *testing.T) {
 		return csiv1.DriverSpec{ControllerPlugin: &csiv1.ControllerPluginSpec{PodCommonSpec: csiv1.PodCommonSpec{Tolerations: list}}}
 	}
 	timed := func(e csiv1.LeaderElectionSpec) csiv1.DriverSpec { return csiv1.DriverSpec{LeaderElection: &e} }
-	brief := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: "Exists", Effect: "NoExecute", TolerationSeconds: new(int64(5))}
-	all := corev1.Toleration{Operator: "Exists"}
-	other := corev1.Toleration{Key: "storage"}
+	fiveSeconds := corev1.Toleration{Key: corev1.TaintNodeUnreachable, Operator: "Exists", Effect: "NoExecute", TolerationSeconds: new(int64(5))}
+	everyTaint := corev1.Toleration{Operator: "Exists"}
+	otherTaint := corev1.Toleration{Key: "storage"}
 	type list = []corev1.Toleration
 
+	// These are the pods of ceph-csi-operator.
 	former := build(timed(csiv1.LeaderElectionSpec{LeaseDuration: 137, RenewDeadline: 107, RetryPeriod: 26}))
 	former.Spec.Tolerations = nil
-	for name, c := range map[string]struct {
-		spec        csiv1.DriverSpec
-		tolerations list
-		lease       string
-		keepsFormer bool
+	for name, tc := range map[string]struct {
+		spec            csiv1.DriverSpec
+		wantTolerations list
+		wantLease       string
+		wantFormerKept  bool
 	}{
-		"defaults":          {spec: csiv1.DriverSpec{}, tolerations: list{brief}, lease: "40s", keepsFormer: true},
-		"empty timing":      {spec: timed(csiv1.LeaderElectionSpec{}), tolerations: list{brief}, lease: "40s", keepsFormer: true},
-		"partial timing":    {spec: timed(csiv1.LeaderElectionSpec{RenewDeadline: 100}), tolerations: list{brief}, lease: "137s"},
-		"another taint":     {spec: tolerating(other), tolerations: list{other, brief}, lease: "40s"},
-		"all are tolerated": {spec: tolerating(all), tolerations: list{all}, lease: "40s"},
+		"defaults":          {spec: csiv1.DriverSpec{}, wantTolerations: list{fiveSeconds}, wantLease: "40s", wantFormerKept: true},
+		"empty timing":      {spec: timed(csiv1.LeaderElectionSpec{}), wantTolerations: list{fiveSeconds}, wantLease: "40s", wantFormerKept: true},
+		"partial timing":    {spec: timed(csiv1.LeaderElectionSpec{RenewDeadline: 100}), wantTolerations: list{fiveSeconds}, wantLease: "137s"},
+		"another taint":     {spec: tolerating(otherTaint), wantTolerations: list{otherTaint, fiveSeconds}, wantLease: "40s"},
+		"all are tolerated": {spec: tolerating(everyTaint), wantTolerations: list{everyTaint}, wantLease: "40s"},
 	} {
-		got := build(c.spec)
-		if d := cmp.Diff(c.tolerations, got.Spec.Tolerations); d != "" {
+		got := build(tc.spec)
+		if d := cmp.Diff(tc.wantTolerations, got.Spec.Tolerations); d != "" {
 			t.Errorf("%s: tolerations (-want +got):\n%s", name, d)
 		}
-		if !strings.Contains(got.String(), "--leader-election-lease-duration="+c.lease) {
-			t.Errorf("%s: want a lease of %s", name, c.lease)
+		if !strings.Contains(got.String(), "--leader-election-lease-duration="+tc.wantLease) {
+			t.Errorf("%s: no container has the lease duration %s, want it in the sidecars' arguments", name, tc.wantLease)
 		}
-		if d := layout.Difference(got, former); (d == "") != c.keepsFormer {
-			t.Errorf("%s: the difference to ceph-csi-operator's pods is %q, want them kept: %t", name, d, c.keepsFormer)
+		if d := layout.Difference(got, former); (d == "") != tc.wantFormerKept {
+			t.Errorf("%s: the difference to ceph-csi-operator's pods is %q, want them kept: %t", name, d, tc.wantFormerKept)
 		}
 	}
 	if layout.Difference(build(csiv1.DriverSpec{}), build(timed(csiv1.LeaderElectionSpec{LeaseDuration: 200}))) == "" {
@@ -804,13 +821,13 @@ func TestControllerLeavesALostNode(t *testing.T) {
 // TestAbsent: what an option made is named for deletion when the option is gone.
 func TestAbsent(t *testing.T) {
 	in := input(csiv1.RBDDriver, option{})
-	o, err := layout.Build(in)
+	objects, err := layout.Build(in)
 	if err != nil {
 		t.Fatal(err)
 	}
 
 	var got []string
-	for _, obj := range o.Absent(in) {
+	for _, obj := range objects.Absent(in) {
 		got = append(got, strings.TrimPrefix(reflect.TypeOf(obj).String(), "*")+" "+obj.GetName())
 	}
 	want := []string{
@@ -822,11 +839,12 @@ func TestAbsent(t *testing.T) {
 		t.Errorf("absent (-want +got):\n%s", d)
 	}
 
-	ns, name, ok := layout.OwnerOf(o.CSIDriver.Annotations)
+	// The CSIDriver names its Driver in the format of ceph-csi-operator.
+	ns, name, ok := layout.OwnerOf(objects.CSIDriver.Annotations)
 	if !ok || ns != "rook-ceph" || name != in.Name {
 		t.Errorf("OwnerOf = %s/%s, %t; want rook-ceph/%s", ns, name, ok, in.Name)
 	}
-	if want := `{"Namespace":"rook-ceph","Name":"rook-ceph.rbd.csi.ceph.com"}`; o.CSIDriver.Annotations[layout.OwnerRefAnnotation] != want {
-		t.Errorf("annotation %s, want %s", o.CSIDriver.Annotations[layout.OwnerRefAnnotation], want)
+	if want := `{"Namespace":"rook-ceph","Name":"rook-ceph.rbd.csi.ceph.com"}`; objects.CSIDriver.Annotations[layout.OwnerRefAnnotation] != want {
+		t.Errorf("annotation %s, want %s", objects.CSIDriver.Annotations[layout.OwnerRefAnnotation], want)
 	}
 }

@@ -21,7 +21,8 @@ const (
 var (
 	// defaultElection lets a standby attach volumes about a minute after the leader's node was lost.
 	defaultElection = csiv1.LeaderElectionSpec{LeaseDuration: 40, RenewDeadline: 30, RetryPeriod: 5}
-	// formerElection is ceph-csi-operator's default. It completes a user's partial timing, which was chosen to fit it.
+	// formerElection is ceph-csi-operator's default. If the user sets only some timings, it supplies the others, because the
+	// user's values were chosen to fit it.
 	formerElection = csiv1.LeaderElectionSpec{LeaseDuration: 137, RenewDeadline: 107, RetryPeriod: 26}
 )
 
@@ -188,8 +189,9 @@ func orEmpty[T any](p *T) *T {
 	return p
 }
 
-// NeedsDefaults reports whether a driver's objects would change without the OperatorConfig, or cannot be built.
-// in includes the defaults. own and ownImages are the Driver's own spec and the content of its own image set, if it has one.
+// NeedsDefaults reports whether a driver's objects would change without the OperatorConfig. It also returns true if they
+// cannot be built, with or without it. in includes the defaults. own and ownImages are the Driver's own spec and the
+// content of its own image set, if it has one.
 func NeedsDefaults(in Input, own csiv1.DriverSpec, ownImages map[string]string) bool {
 	with, err := Build(in)
 	if err != nil {

@@ -15,17 +15,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// kubelet returns a path below the kubelet's directory.
-func (d driver) kubelet(path string) string {
+// This file builds the DaemonSets that run on every node: the node plugin and the csi-addons sidecar.
+
+// kubeletPath returns a path below the kubelet's directory.
+func (d driver) kubeletPath(path string) string {
 	return strings.TrimSuffix(d.Spec.NodePlugin.KubeletDirPath, "/") + path
 }
 
-// stagingPath returns the directory in which the kubelet stages CSI volumes.
-func (d driver) stagingPath() string {
-	return "--stagingpath=" + d.kubelet("/plugins/kubernetes.io/csi/")
+// stagingPathFlag returns the flag with the directory in which the kubelet stages CSI volumes.
+func (d driver) stagingPathFlag() string {
+	return "--stagingpath=" + d.kubeletPath("/plugins/kubernetes.io/csi/")
 }
 
-// domainLabels returns the labels of the topology, joined by commas. An empty list turns a default topology off.
+// domainLabels returns the labels of the topology, joined by commas. It returns "", which turns topology off, if there
+// are none or the driver is not RBD.
 func (d driver) domainLabels() string {
 	return when(d.kind == csiv1.RBDDriver, strings.Join(orEmpty(d.Spec.NodePlugin.Topology).DomainLabels, ","))
 }
@@ -47,13 +50,13 @@ func (d driver) daemonSet() *appsv1.DaemonSet {
 	volumes, mounts := d.nodeVolumes()
 
 	extraLabels := map[string]string{}
-	if d.liveness() {
+	if d.hasLiveness() {
 		extraLabels["contains"] = name + "-metrics"
 		extraLabels[names.CSIMetricsLabel] = d.Name
 	}
 
 	containers := []corev1.Container{d.nodePlugin(mounts), d.registrar()}
-	if d.liveness() {
+	if d.hasLiveness() {
 		liveness := d.livenessContainer(plugin.ImagePullPolicy, plugin.ContainerExtraArgs, plugin.Resources.Liveness, privileged(), "plugin-dir")
 		containers = append(containers, liveness)
 	}
@@ -81,21 +84,22 @@ func (d driver) daemonSet() *appsv1.DaemonSet {
 	}
 }
 
+// nodeVolumes returns the volumes of the pod and the mounts of the driver's own container.
 func (d driver) nodeVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
-	plugin := d.kubelet("/plugins/" + d.Name)
+	pluginDir := d.kubeletPath("/plugins/" + d.Name)
 	volumes := slices.Concat(hostVolumes(), []corev1.Volume{
-		hostPath("host-run-mount", "/run/mount", ""), memory("keys-tmp-dir"),
-		hostPath("plugin-dir", plugin, corev1.HostPathDirectoryOrCreate),
-		hostPath("plugin-mount-dir", d.kubelet("/plugins"), corev1.HostPathDirectory),
-		hostPath("pods-mount-dir", d.kubelet("/pods"), corev1.HostPathDirectory),
-		hostPath("registration-dir", d.kubelet("/plugins_registry"), corev1.HostPathDirectory),
+		hostPath("host-run-mount", "/run/mount", ""), memoryVolume("keys-tmp-dir"),
+		hostPath("plugin-dir", pluginDir, corev1.HostPathDirectoryOrCreate),
+		hostPath("plugin-mount-dir", d.kubeletPath("/plugins"), corev1.HostPathDirectory),
+		hostPath("pods-mount-dir", d.kubeletPath("/pods"), corev1.HostPathDirectory),
+		hostPath("registration-dir", d.kubeletPath("/plugins_registry"), corev1.HostPathDirectory),
 		clusterConfigVolume(),
 	})
 
 	mounts := []corev1.VolumeMount{
 		mount("host-dev", "/dev"), mount("host-sys", "/sys"), mount("host-run-mount", "/run/mount"), readOnly("lib-modules", "/lib/modules"),
 		mount("keys-tmp-dir", "/tmp/csi/keys"), mount("plugin-dir", "/csi"), mount("ceph-csi-config", "/etc/ceph-csi-config"),
-		bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")),
+		bidirectional("plugin-mount-dir", d.kubeletPath("/plugins")), bidirectional("pods-mount-dir", d.kubeletPath("/pods")),
 	}
 
 	if *d.Spec.NodePlugin.EnableSeLinuxHostMount {
@@ -107,27 +111,27 @@ func (d driver) nodeVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 	volumes = append(volumes, kmsVolumes...)
 	mounts = append(mounts, kmsMounts...)
 	if d.kind == csiv1.CephFSDriver {
-		volumes = append(volumes, hostPath("ceph-csi-mountinfo", plugin+"/mountinfo", corev1.HostPathDirectoryOrCreate))
+		volumes = append(volumes, hostPath("ceph-csi-mountinfo", pluginDir+"/mountinfo", corev1.HostPathDirectoryOrCreate))
 		mounts = append(mounts, mount("ceph-csi-mountinfo", "/csi/mountinfo"))
 	}
 	if d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver) {
 		volumes = append(volumes, oidcToken())
 		mounts = append(mounts, readOnly("oidc-token", "/run/secrets/tokens"))
 	}
-	if d.rotates() {
+	if d.rotatesLogs() {
 		volumes = append(volumes, d.rotateVolumes(d.nodeName())...)
 		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
-	return withUser(volumes, mounts, d.Spec.NodePlugin.Volumes)
+	return withUserVolumes(volumes, mounts, d.Spec.NodePlugin.Volumes)
 }
 
 func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 	plugin := d.Spec.NodePlugin
 	name := d.pluginName()
 	flags := []string{
-		d.verbosity(), "--type=" + string(d.kind), "--nodeserver=true", "--nodeid=$(NODE_ID)", "--drivername=" + d.Name, d.fencing(),
-		"--endpoint=" + csiSocket, "--pidlimit=-1", when(d.kernelClient(), "--forcecephkernelclient=true"),
-		when(d.addons(), "--csi-addons-endpoint="+addonsSocket), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), d.stagingPath()),
+		d.verbosityFlag(), "--type=" + string(d.kind), "--nodeserver=true", "--nodeid=$(NODE_ID)", "--drivername=" + d.Name, d.fencingFlag(),
+		"--endpoint=" + csiSocket, "--pidlimit=-1", when(d.forcesKernelClient(), "--forcecephkernelclient=true"),
+		when(d.hasAddons(), "--csi-addons-endpoint="+addonsSocket), when(d.is(csiv1.RBDDriver, csiv1.NVMeoFDriver), d.stagingPathFlag()),
 	}
 	if d.kind == csiv1.CephFSDriver {
 		kernel := clusterconfig.MountOptions(d.Spec.KernelMountOptions)
@@ -138,7 +142,7 @@ func (d driver) nodePlugin(mounts []corev1.VolumeMount) corev1.Container {
 
 	return corev1.Container{
 		Name: name, Image: d.Images[ImagePlugin], ImagePullPolicy: plugin.ImagePullPolicy,
-		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFile(name)...)...),
+		Args:      args(name, plugin.ContainerExtraArgs, append(flags, d.logFileFlags(name)...)...),
 		Env:       []corev1.EnvVar{fieldEnv("POD_IP", "status.podIP"), fieldEnv("NODE_ID", "spec.nodeName"), fieldEnv("POD_NAMESPACE", "metadata.namespace")},
 		Resources: resources(plugin.Resources.Plugin),
 		SecurityContext: &corev1.SecurityContext{
@@ -154,8 +158,8 @@ func (d driver) registrar() corev1.Container {
 	const name = "driver-registrar"
 	return corev1.Container{
 		Name: name, Image: d.Images[ImageRegistrar], ImagePullPolicy: plugin.ImagePullPolicy,
-		Args: args(name, plugin.ContainerExtraArgs, d.verbosity(),
-			"--kubelet-registration-path="+d.kubelet("/plugins/"+d.Name+"/csi.sock"), "--csi-address=/csi/csi.sock"),
+		Args: args(name, plugin.ContainerExtraArgs, d.verbosityFlag(),
+			"--kubelet-registration-path="+d.kubeletPath("/plugins/"+d.Name+"/csi.sock"), "--csi-address=/csi/csi.sock"),
 		Resources: resources(plugin.Resources.Registrar), SecurityContext: privileged(),
 		VolumeMounts: []corev1.VolumeMount{mount("plugin-dir", "/csi"), mount("registration-dir", "/registration")},
 	}
@@ -167,14 +171,14 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 	plugin := d.Spec.NodePlugin
 	name := d.addonsName()
 
-	volumes := []corev1.Volume{hostPath("plugin-dir", d.kubelet("/plugins/"+d.Name), corev1.HostPathDirectoryOrCreate)}
+	volumes := []corev1.Volume{hostPath("plugin-dir", d.kubeletPath("/plugins/"+d.Name), corev1.HostPathDirectoryOrCreate)}
 	mounts := []corev1.VolumeMount{mount("plugin-dir", "/csi")}
 	if d.VolumeCondition {
-		volumes = append(volumes, hostPath("plugin-mount-dir", d.kubelet("/plugins"), corev1.HostPathDirectory),
-			hostPath("pods-mount-dir", d.kubelet("/pods"), corev1.HostPathDirectory))
-		mounts = append(mounts, bidirectional("plugin-mount-dir", d.kubelet("/plugins")), bidirectional("pods-mount-dir", d.kubelet("/pods")))
+		volumes = append(volumes, hostPath("plugin-mount-dir", d.kubeletPath("/plugins"), corev1.HostPathDirectory),
+			hostPath("pods-mount-dir", d.kubeletPath("/pods"), corev1.HostPathDirectory))
+		mounts = append(mounts, bidirectional("plugin-mount-dir", d.kubeletPath("/plugins")), bidirectional("pods-mount-dir", d.kubeletPath("/pods")))
 	}
-	if d.rotates() {
+	if d.rotatesLogs() {
 		volumes = append(volumes, d.rotateVolumes(name)...)
 		mounts = append(mounts, mount("logs-dir", "/csi-logs"))
 	}
@@ -182,9 +186,9 @@ func (d driver) addonsDaemonSet() *appsv1.DaemonSet {
 	const container = "csi-addons"
 	sidecar := corev1.Container{
 		Name: container, Image: d.Images[ImageAddons], ImagePullPolicy: plugin.ImagePullPolicy,
-		Args: args(container, plugin.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.addonsVerbosity(), "--csi-addons-address="+addonsSocket,
+		Args: args(container, plugin.ContainerExtraArgs, "--node-id=$(NODE_ID)", d.addonsVerbosityFlag(), "--csi-addons-address="+addonsSocket,
 			fmt.Sprintf("--controller-port=%d", addonsPortNode), "--pod=$(POD_NAME)", "--namespace=$(POD_NAMESPACE)", "--pod-uid=$(POD_UID)",
-			d.stagingPath(), when(d.rotates(), "--log_file=csi-logs/csi-addons.log"), when(d.VolumeCondition, "--enable-volume-condition=true")),
+			d.stagingPathFlag(), when(d.rotatesLogs(), "--log_file=csi-logs/csi-addons.log"), when(d.VolumeCondition, "--enable-volume-condition=true")),
 		Env: addonsEnv(), Ports: []corev1.ContainerPort{{ContainerPort: addonsPortNode, Protocol: corev1.ProtocolTCP}},
 		Resources: resources(plugin.Resources.Addons), SecurityContext: privileged(), VolumeMounts: mounts,
 	}

@@ -46,12 +46,12 @@ func Build(in Input) (*Objects, error) {
 	if !*d.Spec.ControllerPlugin.HostNetwork {
 		objects.ControllerPolicy = d.controllerPolicy()
 	}
-	if d.liveness() {
+	if d.hasLiveness() {
 		objects.Liveness = d.livenessService()
 	}
 
 	pods := []*corev1.PodSpec{&objects.Deployment.Spec.Template.Spec, &objects.DaemonSet.Spec.Template.Spec}
-	if d.addons() {
+	if d.hasAddons() {
 		objects.AddonsDaemonSet = d.addonsDaemonSet()
 		objects.AddonsPolicy = d.addonsPolicy()
 		pods = append(pods, &objects.AddonsDaemonSet.Spec.Template.Spec)
@@ -64,8 +64,8 @@ func Build(in Input) (*Objects, error) {
 	return objects, nil
 }
 
-// keepLastLogLines makes the kubelet copy the end of a failed container's log into the pod's status. A driver says
-// only there why it cannot start.
+// keepLastLogLines makes the kubelet copy the end of a failed container's log into the pod's status. The log is the only
+// place where a driver says why it cannot start.
 func keepLastLogLines(pod *corev1.PodSpec) {
 	for _, containers := range [][]corev1.Container{pod.InitContainers, pod.Containers} {
 		for i := range containers {
@@ -97,10 +97,10 @@ func (d driver) warnings() []string {
 	if d.outdated() {
 		list = append(list, d.Images[ImagePlugin]+" is older than ceph-csi v3.17: update the image set, or unpin it in the values of the chart rook-ceph")
 	}
-	if d.rotates() && d.OperatorImage == "" {
+	if d.rotatesLogs() && d.OperatorImage == "" {
 		list = append(list, "log files are not rotated because the operator image is unknown: set OPERATOR_IMAGE")
 	}
-	if d.liveness() && !d.controllerLiveness() {
+	if d.hasLiveness() && !d.hasControllerLiveness() {
 		list = append(list, "the controller pods serve no liveness metrics, since they share the host's network with the node pods, which use the port")
 	}
 	return list
@@ -123,7 +123,7 @@ func (d driver) csiDriver() (*storagev1.CSIDriver, error) {
 	}, nil
 }
 
-// livenessService is where metrics of all pods of the driver are found.
+// livenessService builds the Service through which the liveness metrics of the driver's pods are scraped.
 func (d driver) livenessService() *corev1.Service {
 	labels := map[string]string{names.CSIMetricsLabel: d.Name}
 	m := d.meta(d.livenessName())
@@ -148,7 +148,8 @@ func tcp(port int) []networkingv1.NetworkPolicyPort {
 	return []networkingv1.NetworkPolicyPort{{Protocol: ptr.To(corev1.ProtocolTCP), Port: ptr.To(intstr.FromInt(port))}}
 }
 
-// policy builds a NetworkPolicy that allows the given ingress. An egress rule would undo a namespace's default denial.
+// policy builds a NetworkPolicy that allows the given ingress. It has no egress rule, which would override a namespace's
+// default denial of egress.
 func (d driver) policy(name string, rules []networkingv1.NetworkPolicyIngressRule) *networkingv1.NetworkPolicy {
 	return &networkingv1.NetworkPolicy{ObjectMeta: d.meta(name), Spec: networkingv1.NetworkPolicySpec{
 		PodSelector: *selector(name),
@@ -159,13 +160,13 @@ func (d driver) policy(name string, rules []networkingv1.NetworkPolicyIngressRul
 
 func (d driver) controllerPolicy() *networkingv1.NetworkPolicy {
 	var rules []networkingv1.NetworkPolicyIngressRule
-	if d.addons() {
+	if d.hasAddons() {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{From: fromAddons(), Ports: tcp(int(d.addonsPort()))})
 	}
 	if _, ok := d.snapshotMetadata(); ok {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: tcp(snapshotMetadataPort)})
 	}
-	if d.controllerLiveness() {
+	if d.hasControllerLiveness() {
 		rules = append(rules, networkingv1.NetworkPolicyIngressRule{Ports: tcp(d.Spec.Liveness.MetricsPort)})
 	}
 	return d.policy(d.controllerName(), rules)

@@ -13,13 +13,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/clusterconfig"
 )
 
+// This file has the flags, containers, volumes and security contexts that the controller and node pods share.
+
 // Addresses of the sockets of a driver, within its pods.
 const (
 	csiSocket    = "unix:///csi/csi.sock"
 	addonsSocket = "unix:///csi/csi-addons.sock"
 )
 
-// Ports of the csi-addons sidecars.
+// Ports of the csi-addons sidecars and of the snapshot metadata service.
 const (
 	addonsPortController = 9070
 	addonsPortCephFS     = 9080
@@ -27,15 +29,17 @@ const (
 	snapshotMetadataPort = 50051
 )
 
-func (d driver) verbosity() string { return "--v=" + strconv.Itoa(d.Spec.Log.Verbosity) }
+func (d driver) verbosityFlag() string { return "--v=" + strconv.Itoa(d.Spec.Log.Verbosity) }
 
-// addonsVerbosity omits the default, because csi-addons sidecars after v0.14 exit on --v=0.
-func (d driver) addonsVerbosity() string { return when(d.Spec.Log.Verbosity > 0, d.verbosity()) }
+// addonsVerbosityFlag omits the default, because csi-addons sidecars after v0.14 exit on --v=0.
+func (d driver) addonsVerbosityFlag() string {
+	return when(d.Spec.Log.Verbosity > 0, d.verbosityFlag())
+}
 
 // pluginName is the name of the driver's own container.
 func (d driver) pluginName() string { return "csi-" + string(d.kind) + "plugin" }
 
-func (d driver) kernelClient() bool {
+func (d driver) forcesKernelClient() bool {
 	return d.kind == csiv1.CephFSDriver && d.Spec.CephFsClientType == csiv1.KernelCephFsClient
 }
 
@@ -54,7 +58,7 @@ func (d driver) livenessContainer(
 	}
 }
 
-// podMeta is the metadata of a pod: the user's labels, then ours.
+// podMeta returns the metadata of a pod. The labels in more and the label "app" override those of the user.
 func podMeta(app string, common csiv1.PodCommonSpec, more map[string]string) metav1.ObjectMeta {
 	labels := map[string]string{}
 	maps.Copy(labels, common.Labels)
@@ -67,21 +71,20 @@ func selector(app string) *metav1.LabelSelector {
 	return &metav1.LabelSelector{MatchLabels: map[string]string{"app": app}}
 }
 
-// withUser adds the user's volumes and mounts: one whose name is taken replaces
-// ours.
-func withUser(volumes []corev1.Volume, mounts []corev1.VolumeMount, user []csiv1.VolumeSpec) ([]corev1.Volume, []corev1.VolumeMount) {
+// withUserVolumes adds the user's volumes and mounts. One that has the name of one of ours replaces it.
+func withUserVolumes(volumes []corev1.Volume, mounts []corev1.VolumeMount, user []csiv1.VolumeSpec) ([]corev1.Volume, []corev1.VolumeMount) {
 	for _, u := range user {
 		if u.Volume.Name != "" {
-			volumes = replace(volumes, u.Volume, func(v corev1.Volume) string { return v.Name })
+			volumes = replaceOrAppend(volumes, u.Volume, func(v corev1.Volume) string { return v.Name })
 		}
 		if u.Mount.Name != "" {
-			mounts = replace(mounts, u.Mount, func(m corev1.VolumeMount) string { return m.Name })
+			mounts = replaceOrAppend(mounts, u.Mount, func(m corev1.VolumeMount) string { return m.Name })
 		}
 	}
 	return volumes, mounts
 }
 
-func replace[T any](list []T, item T, name func(T) string) []T {
+func replaceOrAppend[T any](list []T, item T, name func(T) string) []T {
 	if i := slices.IndexFunc(list, func(have T) bool { return name(have) == name(item) }); i >= 0 {
 		list[i] = item
 		return list
@@ -144,7 +147,7 @@ func clusterConfigVolume() corev1.Volume {
 	return configMap("ceph-csi-config", clusterconfig.ConfigMapName)
 }
 
-func memory(name string) corev1.Volume {
+func memoryVolume(name string) corev1.Volume {
 	return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{Medium: corev1.StorageMediumMemory}}}
 }
 

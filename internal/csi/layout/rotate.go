@@ -10,7 +10,7 @@ import (
 const RotatorContainer = "log-rotator"
 
 func (d driver) checkRotation() error {
-	if !d.rotates() {
+	if !d.rotatesLogs() {
 		return nil
 	}
 
@@ -36,20 +36,21 @@ func (d driver) rotateArgs() []string {
 	}
 }
 
-// logFile returns the arguments by which a driver writes a log file as well.
-func (d driver) logFile(container string) []string {
-	if !d.rotates() {
+// logFileFlags returns the arguments by which a driver writes a log file as well.
+func (d driver) logFileFlags(container string) []string {
+	if !d.rotatesLogs() {
 		return nil
 	}
 	return []string{"--logtostderr=false", "--alsologtostderr=true", "--log_file=csi-logs/" + container + ".log"}
 }
 
-// rotator is the container that rotates log files. It runs castellan-node, which copyBin copies in, and nothing from
-// the driver's image. It has that image only so that an update of the operator does not restart the driver.
+// rotator returns the container that rotates log files, or none if logs are not rotated. It runs castellan-node, which
+// copyBin copies in, and nothing from the driver's image. It uses that image only so that an update of the operator does
+// not restart the driver.
 func (d driver) rotator(
 	pull corev1.PullPolicy, extra map[string][]string, requirements *corev1.ResourceRequirements, security *corev1.SecurityContext,
 ) []corev1.Container {
-	if !d.rotates() || d.OperatorImage == "" {
+	if !d.rotatesLogs() || d.OperatorImage == "" {
 		return nil
 	}
 	return []corev1.Container{{
@@ -69,7 +70,7 @@ const binDir = "/castellan"
 
 // copyBin is the init container that puts castellan-node into the pod.
 func (d driver) copyBin(pull corev1.PullPolicy) []corev1.Container {
-	if !d.rotates() || d.OperatorImage == "" {
+	if !d.rotatesLogs() || d.OperatorImage == "" {
 		return nil
 	}
 	return []corev1.Container{{
@@ -80,13 +81,13 @@ func (d driver) copyBin(pull corev1.PullPolicy) []corev1.Container {
 	}}
 }
 
-// rotateVolumes are the volumes of a pod whose logs go to files.
-func (d driver) rotateVolumes(object string) []corev1.Volume {
-	if !d.rotates() {
+// rotateVolumes returns the volumes of a pod whose logs go to files. Each workload has its own directory on the host.
+func (d driver) rotateVolumes(workload string) []corev1.Volume {
+	if !d.rotatesLogs() {
 		return nil
 	}
 	vols := []corev1.Volume{
-		hostPath("logs-dir", d.Spec.Log.Rotation.LogHostPath+"/"+object, corev1.HostPathDirectoryOrCreate),
+		hostPath("logs-dir", d.Spec.Log.Rotation.LogHostPath+"/"+workload, corev1.HostPathDirectoryOrCreate),
 	}
 	if d.OperatorImage != "" {
 		vols = append(vols, corev1.Volume{Name: "castellan-bin", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}})

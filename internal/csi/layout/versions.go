@@ -49,16 +49,17 @@ type retiredFlag struct {
 	image, since string
 	// prefix is how the argument begins.
 	prefix string
+	// advice tells the user, in the warning, why the flag is not needed.
 	advice string
 }
 
 // retiredFlags follow from the programs' release notes. An adopted Driver has them in containerExtraArgs, where they
 // would stop its containers once it gets newer images.
 var retiredFlags = []retiredFlag{
-	{ImagePlugin, "3.17", "--setmetadata", "metadata is always written"},
-	{ImageProvisioner, "6.2", "--feature-gates=HonorPVReclaimPolicy=true", "the feature is always on"},
-	{ImageSnapshotter, "8.2", "--enable-volume-group-snapshots", "for group snapshots, set snapshotPolicy"},
-	{ImageAddons, "0.15", "--v=0", "it is the default"},
+	{image: ImagePlugin, since: "3.17", prefix: "--setmetadata", advice: "metadata is always written"},
+	{image: ImageProvisioner, since: "6.2", prefix: "--feature-gates=HonorPVReclaimPolicy=true", advice: "the feature is always on"},
+	{image: ImageSnapshotter, since: "8.2", prefix: "--enable-volume-group-snapshots", advice: "for group snapshots, set snapshotPolicy"},
+	{image: ImageAddons, since: "0.15", prefix: "--v=0", advice: "it is the default"},
 }
 
 // dropRetiredFlags removes the arguments that the pods' images no longer take, and returns a warning for each.
