@@ -53,7 +53,8 @@ func (p Place) String() string {
 	return path.Join(p.Pool, p.RadosNamespace)
 }
 
-// Volume is an RBD image or a CephFS subvolume that has an entry in the journal.
+// Volume is an RBD image or a CephFS subvolume that has an entry in the journal. The embedded journal.Volume supplies
+// Request, the name of the PersistentVolume, and Namespace, that of the PVC.
 type Volume struct {
 	Place
 	journal.Volume
@@ -86,6 +87,8 @@ func (v Volume) Claim() types.NamespacedName {
 	if names.ValidKey(claim) && !primeName.MatchString(v.PVC) {
 		return claim
 	}
+
+	// The name "any" is a placeholder, so that only the namespace is validated.
 	if names.ValidKey(types.NamespacedName{Namespace: v.Namespace, Name: "any"}) {
 		return types.NamespacedName{Namespace: v.Namespace}
 	}
@@ -99,8 +102,8 @@ func (v Volume) IsAt(text string) bool {
 
 // Query selects volumes.
 type Query struct {
-	// Skip has the pools and filesystems that are not read, and the images and subvolumes that are left out if they cannot
-	// be read.
+	// Skip names pools and filesystems that are not read at all. It may also name images and subvolumes: those are still
+	// read, but an error leaves them out instead of failing the listing.
 	Skip []string
 	// Except has the UUIDs of the volumes that are not read.
 	Except []string
@@ -139,6 +142,8 @@ func List(ctx context.Context, commander ceph.Commander, query Query) ([]Volume,
 	return volumes.readAll(ctx)
 }
 
+// lister works in two phases. addImages and addSubvolumes list the names and queue a read for each, and readAll runs
+// those reads in parallel.
 type lister struct {
 	Query
 	ceph    ceph.Commander
@@ -150,7 +155,7 @@ type lister struct {
 	reads []func(context.Context) (*Volume, error)
 }
 
-// add plans to read the image or subvolume with this name, as far as the query selects it.
+// add queues the read of the image or subvolume with this name, honoring Query.Except and Query.Skip.
 func (l *lister) add(name string, read func(context.Context) (*Volume, error)) {
 	if l.except.Has(UUIDOf(name)) {
 		return
@@ -202,7 +207,7 @@ func (l *lister) addImages(ctx context.Context, detail pool.Detail) error {
 		return err
 	}
 
-	for _, namespace := range append(namespaces, "") {
+	for _, namespace := range append(namespaces, "") { // "" is the default namespace
 		list, err := reader.List(ctx, images.Location{Pool: detail.Name, Namespace: namespace})
 		if err != nil {
 			return err
@@ -216,6 +221,7 @@ func (l *lister) addImages(ctx context.Context, detail pool.Detail) error {
 	return nil
 }
 
+// readImage returns nil if the image has no journal entry, or is gone.
 func (l *lister) readImage(ctx context.Context, poolID int, image images.Image) (*Volume, error) {
 	entry, found, err := journal.ReadVolume(ctx, l.objects, journal.Location(image.Location), image.Name)
 	if err != nil || !found {
@@ -262,7 +268,7 @@ func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 		if slices.Contains(l.Skip, name) || filesystem.MDSMap.NeverServed() {
 			continue
 		}
-		// A request for such a filesystem would hang, and delay those for all others.
+		// A request to a filesystem without an active MDS would hang, and delay the requests to all others.
 		if !filesystem.MDSMap.Serving() {
 			return fmt.Errorf("filesystem %s has no active MDS", name)
 		}
@@ -285,6 +291,7 @@ func (l *lister) addSubvolumes(ctx context.Context, pools []pool.Detail) error {
 	return nil
 }
 
+// readSubvolume returns nil if the subvolume has no journal entry, or is not complete.
 func (l *lister) readSubvolume(ctx context.Context, filesystem fs.Filesystem, group fs.Group, name string) (*Volume, error) {
 	entry, found, err := l.findEntry(ctx, l.pools[filesystem.MDSMap.MetadataPool], name)
 	if err != nil || !found {
@@ -315,6 +322,7 @@ func (l *lister) readSubvolume(ctx context.Context, filesystem fs.Filesystem, gr
 	return volume, nil
 }
 
+// findEntry looks for a subvolume's journal entry in each RADOS namespace that may hold the journal.
 func (l *lister) findEntry(ctx context.Context, metadataPool, subvolume string) (journal.Volume, bool, error) {
 	for _, namespace := range append([]string{journal.DefaultCephFSNamespace}, l.JournalNamespaces...) {
 		entry, found, err := journal.ReadVolume(ctx, l.objects, journal.Location{Pool: metadataPool, Namespace: namespace}, subvolume)

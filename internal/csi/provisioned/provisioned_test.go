@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
-// uuid starts a UUID that one more digit ends.
-const uuid = "b0285c97-a0ce-11eb-8c66-0242ac11000"
+// uuidPrefix lacks the last digit of a UUID. The tests number their volumes by that digit.
+const uuidPrefix = "b0285c97-a0ce-11eb-8c66-0242ac11000"
 
 type fixture struct {
 	*cephtest.Cluster
@@ -27,21 +27,23 @@ func (f fixture) must(_ ceph.Reply, err error) {
 	}
 }
 
-func (f fixture) record(pool, namespace, n string) {
-	keys := map[string][]byte{"csi.imagename": []byte("csi-vol-" + uuid + n), "csi.volname": []byte("pv" + n), "csi.volume.owner": []byte("shop")}
-	f.must(ceph.Reply{}, f.SetOmap(f.t.Context(), ceph.Object{Pool: pool, Namespace: namespace, Name: "csi.volume." + uuid + n}, keys))
+// addJournalEntry records volume number n in the journal, with the PersistentVolume "pv<n>" and the namespace "shop".
+func (f fixture) addJournalEntry(pool, namespace, n string) {
+	keys := map[string][]byte{"csi.imagename": []byte("csi-vol-" + uuidPrefix + n), "csi.volname": []byte("pv" + n), "csi.volume.owner": []byte("shop")}
+	f.must(ceph.Reply{}, f.SetOmap(f.t.Context(), ceph.Object{Pool: pool, Namespace: namespace, Name: "csi.volume." + uuidPrefix + n}, keys))
 }
 
+// metadata returns what the driver writes on the image or subvolume of a PersistentVolume.
 func metadata(pv string) map[string]string {
 	return map[string]string{keyPV: pv, keyNamespace: "shop", keyPVC: "claim-of-" + pv}
 }
 
-// addImage adds a volume whose metadata names pv, unless that is "".
+// addImage adds volume number n as an image that begins with content. Its metadata names pv; if that is "", it has none.
 func (f fixture) addImage(n, pv, content string) {
-	image := cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuid + n, Size: 1024}
+	image := cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuidPrefix + n, Size: 1024}
 	first := ceph.Object{Pool: "rbd", Name: "rbd_data." + f.PutImage(image) + ".0000000000000000"}
 	f.must(ceph.Reply{}, f.WriteObject(f.t.Context(), first, []byte(content)))
-	f.record("rbd", "", n)
+	f.addJournalEntry("rbd", "", n)
 	for key, value := range metadata(pv) {
 		if pv != "" {
 			f.SetImageMetadata(image, key, value)
@@ -49,6 +51,8 @@ func (f fixture) addImage(n, pv, content string) {
 	}
 }
 
+// newFixture has the volumes 1 to 4 in the pool "rbd", the volume 5 in the filesystem "fs", and two images that are no
+// volumes.
 func newFixture(t *testing.T) fixture {
 	f := fixture{Cluster: cephtest.Healthy(t, 3, 1), t: t}
 	ctx := t.Context()
@@ -60,20 +64,23 @@ func newFixture(t *testing.T) fixture {
 	f.BootMDS("a", "fs")
 	f.Tick(10)
 
+	// The contents are the magic numbers of ext4 and XFS, no known format, and the magic number of LUKS.
 	f.addImage("1", "pv1", strings.Repeat("\x00", 0x438)+"\x53\xef")
 	f.addImage("2", "", "XFSB")
 	f.addImage("3", "pv1", "a partition table") // a clone by a driver that writes no metadata
 	f.addImage("4", "pv4", "LUKS\xba\xbe")
+
+	// The journal has no entry with the name of either image.
 	f.PutImage(cephtest.Image{Pool: "rbd", Name: "by-hand"})
-	f.PutImage(cephtest.Image{Pool: "rbd", Name: "copy-of-" + uuid + "1"})
+	f.PutImage(cephtest.Image{Pool: "rbd", Name: "copy-of-" + uuidPrefix + "1"})
 
 	f.must(f.Mgr(ctx, ceph.Cmd("fs subvolumegroup create", "vol_name", "fs", "group_name", "csi")))
-	at := []any{"vol_name", "fs", "group_name", "csi", "sub_name", "csi-vol-" + uuid + "5"}
-	f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume create", at...)))
+	subvolume := []any{"vol_name", "fs", "group_name", "csi", "sub_name", "csi-vol-" + uuidPrefix + "5"}
+	f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume create", subvolume...)))
 	for key, value := range metadata("pv5") {
-		f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume metadata set", append(at, "key_name", key, "value", value)...)))
+		f.must(f.Mgr(ctx, ceph.Cmd("fs subvolume metadata set", append(subvolume, "key_name", key, "value", value)...)))
 	}
-	f.record("meta", "csi", "5")
+	f.addJournalEntry("meta", "csi", "5")
 	return f
 }
 
@@ -82,9 +89,10 @@ func TestList(t *testing.T) {
 	var got []string
 	for _, v := range found {
 		line := fmt.Sprintf("%s %s %s/%s %d %s%s", v, v.Request, v.Namespace, v.PVC, v.Size, v.Content, v.Path)
-		got = append(got, strings.ReplaceAll(line, "csi-vol-"+uuid, ""))
+		got = append(got, strings.ReplaceAll(line, "csi-vol-"+uuidPrefix, ""))
 	}
 
+	// Each line has the place and number, the PersistentVolume, the PVC, the size, and the content or path.
 	want := []string{
 		"fs:csi/5 pv5 shop/claim-of-pv5 0 /volumes/csi/5/data",
 		"rbd/1 pv1 shop/claim-of-pv1 1024 ext4",
@@ -112,11 +120,12 @@ func TestFilesystemWithoutAnMDSIsNotEmpty(t *testing.T) {
 // One volume with an unreadable object must not keep the others from being listed.
 func TestSkippedVolumesNeedNotBeReadable(t *testing.T) {
 	f := newFixture(t)
-	skip := Query{Skip: []string{"csi-vol-" + uuid + "5"}}
+	skip := Query{Skip: []string{"csi-vol-" + uuidPrefix + "5"}}
 	if found, err := List(t.Context(), f.Cluster, skip); err != nil || len(found) != 5 {
 		t.Errorf("got %v, %v; want the skipped volume too, because it may have had the PVC of another", found, err)
 	}
 
+	// The subvolume becomes unreadable for the next two listings.
 	f.Inject(cephtest.Fault{Prefix: "fs subvolume info", Errno: syscall.EIO, Times: 2})
 	if found, err := List(t.Context(), f.Cluster, skip); err != nil || len(found) != 4 {
 		t.Errorf("got %v, %v; want the four images", found, err)
@@ -127,26 +136,28 @@ func TestSkippedVolumesNeedNotBeReadable(t *testing.T) {
 }
 
 func TestExceptedVolumesAreNotRead(t *testing.T) {
-	if found, err := List(t.Context(), newFixture(t).Cluster, Query{Except: []string{uuid + "1", uuid + "5"}}); err != nil || len(found) != 3 {
+	if found, err := List(t.Context(), newFixture(t).Cluster, Query{Except: []string{uuidPrefix + "1", uuidPrefix + "5"}}); err != nil || len(found) != 3 {
 		t.Errorf("got %v, %v; want the other three images", found, err)
 	}
 }
 
-// The kernel's client leaves no trace of its writes in the image's header.
+// Used and Written come from the image's data objects, because the kernel's client leaves no trace of its writes in the
+// image's header.
 func TestUseAndTimesComeFromTheObjects(t *testing.T) {
-	const object = 4 << 20
+	const objectSize = 4 << 20
 	for name, tc := range map[string]struct {
-		size    uint64
-		objects []int
-		used    uint64
+		size uint64
+		// objects are the numbers of the image's objects that are written.
+		objects  []int
+		wantUsed uint64
 	}{
-		"a small image is read in full": {size: 1 << 30, objects: []int{0, 7, 255}, used: 3 * object},
-		"a large image is sampled":      {size: 4 << 30, objects: []int{0, 1, 2, 3, 4, 5, 6, 7}, used: 8 * object},
+		"a small image is read in full": {size: 1 << 30, objects: []int{0, 7, 255}, wantUsed: 3 * objectSize},
+		"a large image is sampled":      {size: 4 << 30, objects: []int{0, 1, 2, 3, 4, 5, 6, 7}, wantUsed: 8 * objectSize},
 	} {
 		f := newFixture(t)
 		created := f.Now()
-		id := f.PutImage(cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuid + "9", Size: tc.size})
-		f.record("rbd", "", "9")
+		id := f.PutImage(cephtest.Image{Pool: "rbd", Name: "csi-vol-" + uuidPrefix + "9", Size: tc.size})
+		f.addJournalEntry("rbd", "", "9")
 		f.Tick(100)
 		for _, n := range tc.objects {
 			f.must(ceph.Reply{}, f.WriteObject(t.Context(), ceph.Object{Pool: "rbd", Name: fmt.Sprintf("rbd_data.%s.%016x", id, n)}, []byte("x")))
@@ -154,8 +165,8 @@ func TestUseAndTimesComeFromTheObjects(t *testing.T) {
 
 		found, err := List(t.Context(), f.Cluster, Query{})
 		f.must(ceph.Reply{}, err)
-		if got := found[len(found)-1]; got.Used != tc.used || got.Created.Unix() != created.Unix() || !got.Written.Equal(f.Now()) {
-			t.Errorf("%s: got %d bytes, created %v, written %v; want %d, %v, %v", name, got.Used, got.Created, got.Written, tc.used, created, f.Now())
+		if got := found[len(found)-1]; got.Used != tc.wantUsed || got.Created.Unix() != created.Unix() || !got.Written.Equal(f.Now()) {
+			t.Errorf("%s: got %d bytes, created %v, written %v; want %d, %v, %v", name, got.Used, got.Created, got.Written, tc.wantUsed, created, f.Now())
 		}
 	}
 }
