@@ -28,11 +28,11 @@ func Step(ctx context.Context, kind, what string, fn func(ctx context.Context) e
 
 // effect runs one mutation with numbering, fencing, hooks, logging and metrics.
 func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context.Context) error) error {
-	p.effects++
-	current := Effect{N: p.effects, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
+	p.effectCount++
+	current := Effect{N: p.effectCount, Controller: p.opt.Name, Key: p.key, Kind: kind, What: what}
 
-	if p.dry != nil {
-		*p.dry = append(*p.dry, current)
+	if p.isDryRun() {
+		*p.dryRunEffects = append(*p.dryRunEffects, current)
 		return nil
 	}
 
@@ -83,7 +83,7 @@ func (p *run) effect(ctx context.Context, kind, what string, fn func(ctx context
 	return nil
 }
 
-// cancelWhenFenced ends an effect that is still running when the fence closes.
+// cancelWhenFenced polls Env.Fence while an effect runs, and cancels the effect once the leader lease is lost.
 func (p *run) cancelWhenFenced(ctx context.Context, cancel context.CancelFunc) {
 	defer cancel()
 	for p.env.Fence(ctx) == nil {
@@ -95,20 +95,22 @@ func (p *run) cancelWhenFenced(ctx context.Context, cancel context.CancelFunc) {
 	}
 }
 
-// act executes a plan and stops at the first failed effect. An EndpointSlice that is refused, as
-// OpenShift's admission can, fails the plan only at its end, because no other effect depends on it.
+// act executes a plan and stops at the first failed effect.
+//
+// The exception is an EndpointSlice that the API server denies, as OpenShift's admission can. No other effect depends on it,
+// so the rest of the plan runs, and the denial is returned at the end.
 func (p *run) act(ctx context.Context, plan Plan) error {
 	started := time.Now()
 	defer func() { p.env.Metrics.took(p.opt.Name, "act", time.Since(started)) }()
 
 	// The inputs are compared only before the first effect, because the plan's own effects may change them.
-	unchanged := sync.OnceValue(func() error { return p.confirmUnchanged(ctx, plan.IfUnchanged) })
+	confirmInputsOnce := sync.OnceValue(func() error { return p.confirmUnchanged(ctx, plan.IfUnchanged) })
 	beforeEffect := func(context.Context) error {
 		if time.Since(started) > p.opt.Timeout/2 {
 			// Continue from a fresh observation rather than run into the timeout.
 			return Waiting(Wait{Reason: ReasonInProgress, Message: "many objects are being updated", For: requeueMin})
 		}
-		return unchanged()
+		return confirmInputsOnce()
 	}
 
 	for _, obj := range plan.Create {
@@ -117,11 +119,11 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 		}
 	}
 
-	var refused error
+	var endpointSliceErr error
 	for _, obj := range inOrder(plan.Apply) {
 		err := p.apply(ctx, Apply{Object: obj}, beforeEffect)
 		if isDenied(err) && KindOf(obj) == "EndpointSlice" {
-			refused = err
+			endpointSliceErr = err
 			continue
 		}
 		if err != nil {
@@ -140,7 +142,7 @@ func (p *run) act(ctx context.Context, plan Plan) error {
 			return err
 		}
 	}
-	return refused
+	return endpointSliceErr
 }
 
 // isDenied reports whether authorization, admission or validation has rejected a write.
@@ -175,9 +177,9 @@ func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) erro
 	case Confirmed:
 		return p.do(ctx, a.Then, p.withCheck(a, beforeEffect))
 	case WithEvent:
-		before := p.effects
+		effectsBefore := p.effectCount
 		err := p.do(ctx, a.Then, beforeEffect)
-		if err == nil && p.effects > before {
+		if err == nil && p.effectCount > effectsBefore {
 			p.actionEvents = append(p.actionEvents, a.Event)
 		}
 		return err
@@ -214,9 +216,9 @@ func (p *run) do(ctx context.Context, action Action, beforeEffect precheck) erro
 
 // sequence executes steps until one fails. They share one check.
 func (p *run) sequence(ctx context.Context, s Sequence, beforeEffect precheck) error {
-	once := sync.OnceValue(func() error { return p.runPrecheck(ctx, beforeEffect) })
+	precheckOnce := sync.OnceValue(func() error { return p.runPrecheck(ctx, beforeEffect) })
 	for _, step := range s.Steps {
-		if err := p.do(ctx, step, func(context.Context) error { return once() }); err != nil {
+		if err := p.do(ctx, step, func(context.Context) error { return precheckOnce() }); err != nil {
 			return err
 		}
 	}
@@ -225,15 +227,15 @@ func (p *run) sequence(ctx context.Context, s Sequence, beforeEffect precheck) e
 
 // each executes all actions, even if some fail.
 func (p *run) each(ctx context.Context, actions Each, beforeEffect precheck) error {
-	var all []error
+	var errs []error
 	for _, action := range actions {
 		err := p.do(ctx, action, beforeEffect)
 		if _, crashed := errors.AsType[*CrashError](err); crashed {
 			return err // a crashed process runs no more actions
 		}
-		all = append(all, err)
+		errs = append(errs, err)
 	}
-	return joinErrors(all)
+	return joinErrors(errs)
 }
 
 // withCheck returns a precheck that runs outer and then the check of c.
@@ -265,9 +267,10 @@ func (p *run) askController(ctx context.Context, check Check) (*Wait, error) {
 	return p.ctl.Confirm(ctx, p.obj, check)
 }
 
-// runPrecheck runs the check, except in a dry run, where its result would be meaningless.
+// runPrecheck runs the check, except in a dry run: earlier effects have not happened there, so its result would be
+// meaningless.
 func (p *run) runPrecheck(ctx context.Context, beforeEffect precheck) error {
-	if beforeEffect == nil || p.dry != nil {
+	if beforeEffect == nil || p.isDryRun() {
 		return nil
 	}
 	return beforeEffect(ctx)

@@ -28,12 +28,14 @@ import (
 
 // Anchors configures the anchoring of a controller's objects. The zero value suits most.
 type Anchors struct {
-	// Existing lists kinds to search, once per process, in the namespace of each primary resource. What
-	// any resource owns there is anchored, even if no plan applies it, as with a former operator's objects.
+	// Existing lists kinds whose objects need an anchor even if no plan applies them, such as those that a former operator
+	// created. kit searches the namespace of each primary resource for them once per process, and gives each object the
+	// anchor of its owner, whichever resource that is.
 	Existing []Object
 	// Except exempts objects from that search.
 	Except func(obj Object) bool
-	// Off returns true for a primary resource in a namespace where the operator may not delete.
+	// Off turns anchoring off for a primary resource. Use it in a namespace where the operator may not delete, and so could
+	// not remove the anchor.
 	Off func(primary Object) bool
 }
 
@@ -89,7 +91,8 @@ func hasOwnerUID(refs []metav1.OwnerReference, uid types.UID) bool {
 	return slices.ContainsFunc(refs, func(r metav1.OwnerReference) bool { return r.UID == uid })
 }
 
-// setOwners leaves the applied hash as it is, so that others can compute it from the plan alone.
+// setOwners replaces the owner references of an object that is about to be written. It does not update
+// names.AppliedHashAnnotation, so that other code can compute that hash from the planned object, which has no anchor.
 func setOwners(u *unstructured.Unstructured, owners []metav1.OwnerReference) {
 	if len(owners) > 0 {
 		u.SetOwnerReferences(owners)
@@ -125,8 +128,8 @@ func (p *run) resolveOwner(ctx context.Context, namespace string, ref metav1.Own
 
 func isDeleting(obj Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
-// isDetaching reports whether owner is being deleted in such a way that the garbage collector would remove a
-// reference to it.
+// isDetaching reports whether objects must no longer refer to owner, but only to its anchor. During a foreground or orphan
+// deletion, the garbage collector would remove such a reference again.
 func isDetaching(owner Object) bool {
 	if !isDeleting(owner) {
 		return false
@@ -155,6 +158,7 @@ func (p *run) readOwnerToAnchor(ctx context.Context, namespace string, ref metav
 		return nil, nil // the operator may not be allowed to read a third party's kind
 	}
 
+	// The owner is usually the primary resource, but a controller may also write objects that another resource owns.
 	owner := p.obj
 	if ref.UID != p.obj.GetUID() {
 		owner, err = p.readCachedOwner(ctx, namespace, ownerKind, ref)
@@ -221,7 +225,7 @@ func (p *run) ensureAnchor(ctx context.Context, kind string, owner Object) (*met
 		if err != nil {
 			return nil, err
 		}
-		if p.dry != nil {
+		if p.isDryRun() {
 			return nil, nil // a dry run has created nothing to refer to
 		}
 	}
@@ -249,8 +253,8 @@ func (p *run) createAnchor(ctx context.Context, want, owner Object) (Object, err
 
 // releaseAnchor deletes the anchor of the primary resource, or gives it to heir if that is not nil.
 func (p *run) releaseAnchor(ctx context.Context, heir *metav1.OwnerReference) error {
-	// Only the controller whose finalizer is named after the kind releases the anchor. This tests the controller's
-	// option, where hasKindFinalizer tests an object.
+	// Several controllers may share the primary resource. Only the one that manages the finalizer "<kind>.<group>" releases
+	// the anchor.
 	managesKindFinalizer := strings.HasPrefix(p.opt.Finalizer, strings.ToLower(KindOf(p.obj))+".")
 	if !managesKindFinalizer {
 		return nil
@@ -297,24 +301,25 @@ func (p *run) patchOwners(ctx context.Context, verb string, obj Object, at strin
 	})
 }
 
-// anchorExisting implements Anchors.Existing. It searches again if the anchor was replaced.
+// anchorExisting implements Anchors.Existing.
 func (p *run) anchorExisting(ctx context.Context) error {
 	if len(p.opt.Anchors.Existing) == 0 {
 		return nil
 	}
 
-	own := anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName())
-	if _, err := kube.Get(ctx, p.env.Client, client.ObjectKeyFromObject(own), own); err != nil {
+	anchor := anchorConfigMap(p.obj.GetNamespace(), KindOf(p.obj), p.obj.GetName())
+	if _, err := kube.Get(ctx, p.env.Client, client.ObjectKeyFromObject(anchor), anchor); err != nil {
 		return err
 	}
 
-	_, err := Memo(ctx, "anchors", own.UID, func() (done struct{}, _ error) {
+	// Memo serves as "once" here. The search runs again only if the anchor's UID changes, as when someone has deleted it.
+	_, err := Memo(ctx, "anchors", anchor.UID, func() (nothing struct{}, _ error) {
 		for _, kind := range p.opt.Anchors.Existing {
 			if err := p.anchorExistingOfKind(ctx, kind); err != nil {
-				return done, fmt.Errorf("anchoring objects of kind %s: %w", KindOf(kind), err)
+				return nothing, fmt.Errorf("anchoring objects of kind %s: %w", KindOf(kind), err)
 			}
 		}
-		return done, nil
+		return nothing, nil
 	})
 	return err
 }
@@ -323,7 +328,7 @@ func (p *run) anchorExisting(ctx context.Context) error {
 func (p *run) anchorExistingOfKind(ctx context.Context, kind Object) error {
 	candidates, err := p.listToAnchor(ctx, kind)
 	if meta.IsNoMatchError(err) || runtime.IsNotRegisteredError(err) || p.uninstalled(kind, err) {
-		return nil
+		return nil // the kind is not installed, so it has no objects
 	}
 	if err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 
 const (
 	blockersIntro = "deletion waits for "
-	// namedBlockers is the number of names per kind in a message, which must have room for every kind.
-	namedBlockers = 5
+	// maxNamesPerKind limits how many blockers of one kind a message names, so that it has room for the other kinds.
+	maxNamesPerKind = 5
 
 	// deleteThem is the usual hint for blockers, or its beginning.
 	deleteThem = "delete them"
@@ -27,7 +27,8 @@ const (
 // kindsWithData are the kinds of blockers whose deletion destroys data.
 var kindsWithData = []string{"PVC", "deleted PVC", "ObjectBucketClaim", "bucket"}
 
-// Blockers collects what prevents a deletion, with one entry per kind. An entry that Add has made begins with its kind.
+// Blockers collects what prevents a deletion. It has one entry per kind, such as "PVC shop/a, PVC shop/b". An entry must
+// begin with its kind, as those from Add do, to be recognized as one of kindsWithData.
 type Blockers []string
 
 // Add adds the named blockers of one kind, such as "PersistentVolume" or "bucket".
@@ -35,8 +36,8 @@ func (b *Blockers) Add(kind string, names ...string) {
 	if len(names) == 0 {
 		return
 	}
-	entry := kind + " " + strings.Join(names[:min(len(names), namedBlockers)], ", "+kind+" ")
-	if more := len(names) - namedBlockers; more > 0 {
+	entry := kind + " " + strings.Join(names[:min(len(names), maxNamesPerKind)], ", "+kind+" ")
+	if more := len(names) - maxNamesPerKind; more > 0 {
 		entry += fmt.Sprintf(" and %d more", more)
 	}
 	*b = append(*b, entry)
@@ -66,7 +67,7 @@ func (b Blockers) Wait(hint string) *Wait {
 	return new(keepDataFirst(wait))
 }
 
-// keepDataFirst returns the wait with a hint that does not begin by destroying the data of its blockers.
+// keepDataFirst puts the advice to copy the data out before a hint to delete blockers that hold data.
 func keepDataFirst(wait Wait) Wait {
 	if wait.HoldsData && strings.HasPrefix(wait.Hint, deleteThem) {
 		wait.Hint = copyOutFirst + wait.Hint
@@ -74,8 +75,10 @@ func keepDataFirst(wait Wait) Wait {
 	return wait
 }
 
-// UndoDeletion puts the way back before the hint for a deletion that has not finished, because following that hint
-// may destroy data. The command is the same for every resource of a namespace, since a prune usually deletes several.
+// UndoDeletion returns the hint for an unfinished deletion, preceded by the command that cancels the deletion. That command
+// comes first because following the hint may destroy data. It names only the namespace, because a GitOps prune usually
+// deletes several resources at once.
+//
 // UndoDeletion returns the hint unchanged for a kind that the kubectl plugin cannot restore.
 func UndoDeletion(obj Object, kind schema.GroupVersionKind, hint string) string {
 	restorable := []string{cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketv1alpha1.SchemeGroupVersion.Group}

@@ -11,6 +11,7 @@ import (
 // setComponent stores the outcome in status.components, and reports whether its state or reason changed.
 func (p *run) setComponent(status map[string]any, result runResult) (transitioned bool) {
 	name := p.opt.Report.Component
+	// A reconcile that is about to be repeated has no outcome to report yet.
 	if name == "" || result.outcome == again {
 		return false
 	}
@@ -26,13 +27,15 @@ func (p *run) setComponent(status map[string]any, result runResult) (transitione
 	next["observedGeneration"] = p.obj.GetGeneration()
 	transitioned = old["state"] != next["state"] || old["reason"] != next["reason"]
 
-	before := maps.Clone(old)
-	delete(before, "since")
-	delete(before, "updated")
-	if reflect.DeepEqual(before, next) {
+	// If only the timestamps would change, the component stays as it is, to avoid a status write.
+	oldWithoutTimes := maps.Clone(old)
+	delete(oldWithoutTimes, "since")
+	delete(oldWithoutTimes, "updated")
+	if reflect.DeepEqual(oldWithoutTimes, next) {
 		return false
 	}
 
+	// "since" is when the state or the reason last changed. "updated" is when anything last changed, such as the message.
 	now := p.now.UTC().Format(time.RFC3339)
 	next["since"] = now
 	if since, ok := old["since"].(string); ok && !transitioned {
@@ -59,12 +62,14 @@ func outcomeComponent(result runResult) map[string]any {
 	wait := result.wait
 	text := cephv1.WithHint(wait.Message, wait.Hint)
 	if result.outcome != waiting {
+		// An error is shown like a wait, with the reason and the message that the condition Ready would have.
 		ready, _ := outcomeConditions(result)
 		wait = Wait{Reason: ready.Reason, Blocked: result.outcome == terminal}
 		text = ready.Message
 	}
 
-	// Only the field for the hint has a remedy, whatever the others quote.
+	// Messages may quote a tenant's text that imitates a remedy. WithHint rewords such text, so that only the field "hint"
+	// holds a remedy.
 	wait.Message, wait.Hint = cephv1.SplitHint(text)
 	wait.Also = cephv1.WithHint(wait.Also, "")
 

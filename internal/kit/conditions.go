@@ -47,11 +47,14 @@ func (p *run) readyAndProgressing(result runResult, old []any) []Condition {
 		out = append(out, ready)
 	}
 
-	_, oldReady := findCondition(old, ready.Type)
-	readyUnchanged := oldReady["message"] == ready.Message && oldReady["observedGeneration"] == p.obj.GetGeneration()
+	// Ready already describes the problem, so Progressing only refers to it.
 	if ready.Type != "" && ready.Status != metav1.ConditionTrue {
 		progressing.Message = SeeCondition(ready.Type)
 	}
+
+	// If Ready has had the same message for too long, Progressing turns False with the reason Stalled.
+	_, oldReady := findCondition(old, ready.Type)
+	readyUnchanged := oldReady["message"] == ready.Message && oldReady["observedGeneration"] == p.obj.GetGeneration()
 	if progressing.Status == metav1.ConditionTrue && readyUnchanged {
 		// lastHeartbeatTime moves only when the condition changes, so it is the time of the last progress.
 		since, err := time.Parse(time.RFC3339, fmt.Sprint(oldReady["lastHeartbeatTime"]))
@@ -70,6 +73,8 @@ func (p *run) readyAndProgressing(result runResult, old []any) []Condition {
 // deletionCondition returns DeletionIsBlocked. result.deletion must be set.
 func (p *run) deletionCondition(result runResult) Condition {
 	condition := result.deletion.condition()
+
+	// With Report.Teardown, any wait or error counts as blocking the deletion, even if no dependent remains.
 	waitsOrFailed := result.outcome != done && result.outcome != again
 	if p.opt.Report.Teardown && result.deletion.blocker == nil && waitsOrFailed {
 		ready, _ := outcomeConditions(result)
@@ -136,9 +141,10 @@ func (w Wait) text() string {
 	return cephv1.ComponentStatus{Object: w.Object, Message: clipFor(w.Message, w.Object+w.Hint), Hint: w.Hint, Also: w.Also}.Text()
 }
 
-// clipFor shortens a message so that a condition has room for the rest. A long quotation must not push out the remedy.
+// clipFor shortens message so that it fits in a condition together with rest, which is the hint and other text that must not
+// be cut off. It leaves the message at least maxNote bytes.
 func clipFor(message, rest string) string {
-	const punctuation = 16
+	const punctuation = 16 // room for what joins the parts, such as " (remedy: )"
 	if rest == "" {
 		return message
 	}
@@ -153,6 +159,7 @@ func (p *run) setConditions(status map[string]any, result runResult) (transition
 	for _, condition := range p.conditions(result, list) {
 		i, old := findCondition(list, condition.Type)
 		if condition.Status == "" {
+			// The condition is to be removed.
 			if old != nil {
 				list = append(list[:i:i], list[i+1:]...)
 				transitioned = true
@@ -198,9 +205,10 @@ func (p *run) setConditions(status map[string]any, result runResult) (transition
 	return transitioned
 }
 
-func findCondition(list []any, kind string) (int, map[string]any) {
+// findCondition returns the index and the fields of the condition with the given type, or -1 and nil.
+func findCondition(list []any, conditionType string) (int, map[string]any) {
 	for i, c := range list {
-		if m, ok := c.(map[string]any); ok && m["type"] == kind {
+		if m, ok := c.(map[string]any); ok && m["type"] == conditionType {
 			return i, m
 		}
 	}

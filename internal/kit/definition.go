@@ -30,8 +30,8 @@ type Definition struct {
 
 // Define pairs a controller with its options.
 func Define[T Object, S any](ctl Controller[T, S], opt Options) Definition {
-	u := withoutTypes(ctl)
-	return Definition{Options: opt, Primary: ctl.New(), Keyed: u.Fetch != nil, ctl: u}
+	wrapped := withoutTypes(ctl)
+	return Definition{Options: opt, Primary: ctl.New(), Keyed: wrapped.Fetch != nil, ctl: wrapped}
 }
 
 // Reconciler returns a reconciler without a manager, as NewReconciler does.
@@ -43,7 +43,8 @@ func (d Definition) Reconciler(env Env) reconcile.Reconciler {
 func (d Definition) Register(mgr ctrl.Manager, env Env, missing ...schema.GroupVersionKind) error {
 	return register(mgr, env, d.ctl, d.Options, func(obj Object) bool {
 		gvk, err := apiutil.GVKForObject(obj, mgr.GetScheme())
-		return err != nil || !slices.Contains(missing, gvk) // the builder reports an unknown type
+		// A type that the scheme does not know counts as installed, so that the controller's builder reports the error.
+		return err != nil || !slices.Contains(missing, gvk)
 	})
 }
 
@@ -54,6 +55,8 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	opt := d.Options
 	primary := d.ctl.New()
 
+	// A controller that is not Keyed watches its primary resource and what that owns. An owned object leads to its primary
+	// resource through an owner reference, through the resource's anchor, or through Options.OwnsNamed.
 	if d.ctl.Fetch == nil {
 		gvk, err := apiutil.GVKForObject(primary, scheme)
 		if err != nil {
@@ -84,6 +87,7 @@ func (d Definition) Watches(scheme *runtime.Scheme) ([]Watch, error) {
 	for _, dep := range opt.Dependents {
 		all = append(all, Watch{Object: dep.Object, Map: dep.Parents, When: kube.Gone(), Optional: true})
 	}
+
 	for _, watch := range opt.Watches {
 		if watch.When == nil {
 			watch.When = predicate.Funcs{}

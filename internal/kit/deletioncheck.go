@@ -6,19 +6,19 @@ import (
 	"time"
 )
 
-// deletionCheckPeriod is how long one live read of the primary resource covers the creation of further
-// Deployments and pods. During that time confirmNoMissedDeletion reads the cache instead.
+// deletionCheckPeriod is how long confirmNoMissedDeletion relies on its last live read of the primary resource before it
+// creates a Deployment or pod. During that time it reads the cache instead.
 const deletionCheckPeriod = time.Second
 
-// confirmNoMissedDeletion runs before obj is created. If obj runs pods, it reads the primary resource again, and
-// returns a conflict if the plan has missed that resource's deletion or the annotation that starts its teardown.
-// A daemon must not come back then.
+// confirmNoMissedDeletion keeps a controller with a stale cache from recreating a daemon that a teardown has just deleted.
+// It runs before obj is created. If obj runs pods, it reads the primary resource again, and returns a conflict if the
+// resource's deletion or teardown has begun since it was observed.
 //
-// Deployments and pods share a live read, because a reconcile may create one for each node. A Job may format disks, so
-// it always gets its own.
+// Deployments and pods share a live read, because a reconcile may create one for each node. Other kinds always get their own
+// live read, because a Job may format disks.
 func (p *run) confirmNoMissedDeletion(ctx context.Context, obj Object) error {
 	runsPods := rank(obj) >= rankWorkloads
-	if !runsPods || p.dry != nil || len(p.obj.GetFinalizers()) == 0 {
+	if !runsPods || p.isDryRun() || len(p.obj.GetFinalizers()) == 0 {
 		return nil
 	}
 

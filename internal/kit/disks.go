@@ -13,9 +13,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// creatingDiskJob makes the check for other writers and the creation of a Job one step for all
-// controllers of the process. Only the leader acts, and the Job itself holds the node afterwards, so a
-// crash leaves nothing to release.
+// creatingDiskJob is a mutex for all controllers of the process; it is a channel so that waiting can be canceled. It is held
+// from the check for other disk writers until the Job is created. A lock in memory is enough: only the leader acts, and once
+// the Job exists, it is the Job that keeps others off the node.
 var creatingDiskJob = make(chan struct{}, 1)
 
 // createIfDisksIdle runs create unless the API server has a Job or pod that writes to the host's disks.

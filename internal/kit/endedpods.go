@@ -18,24 +18,25 @@ import (
 // Kubernetes starts the new pod when the Deployment's last pod has been deleted, and counts evicted pods too. With such a
 // pod, the daemon would stay down until the Deployment's progress deadline, which is ten minutes by default.
 func (p *run) deleteEndedPods(ctx context.Context, live Object) error {
-	d, ok := live.(*appsv1.Deployment)
-	if !ok || d.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType || d.Spec.Selector == nil || p.dry != nil {
+	deployment, ok := live.(*appsv1.Deployment)
+	if !ok || deployment.Spec.Strategy.Type != appsv1.RecreateDeploymentStrategyType || deployment.Spec.Selector == nil || p.isDryRun() {
 		return nil
 	}
 
-	// The cache has only the pods of Ceph clusters.
+	// The cache has only pods with names.ClusterLabel, so other pods are listed from the API server.
 	from := p.env.Live
-	if d.Spec.Template.Labels[names.ClusterLabel] != "" {
+	if deployment.Spec.Template.Labels[names.ClusterLabel] != "" {
 		from = p.env.Client
 	}
-	pods, err := kube.List(ctx, from, &corev1.PodList{}, client.InNamespace(d.Namespace), client.MatchingLabels(d.Spec.Selector.MatchLabels), kube.WithEndedPods{})
+	pods, err := kube.List(ctx, from, &corev1.PodList{},
+		client.InNamespace(deployment.Namespace), client.MatchingLabels(deployment.Spec.Selector.MatchLabels), kube.WithEndedPods{})
 	if err != nil {
 		return err
 	}
 
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		if !kube.PodEnded(pod) || pod.DeletionTimestamp != nil || !kube.BelongsTo(pod, d) {
+		if !kube.PodEnded(pod) || pod.DeletionTimestamp != nil || !kube.BelongsTo(pod, deployment) {
 			continue
 		}
 		ref := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name}}

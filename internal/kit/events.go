@@ -33,34 +33,35 @@ func (s *sentEvents) recordIfNew(key, text string) bool {
 	return true
 }
 
-// sendEvents emits the outcome if a condition transitioned (with Report.None, if the reason
-// changed), and the plan's events if the reconcile changed something.
+// sendEvents emits an event for the outcome if that is news, and the plan's events if the reconcile changed something.
+// transitioned is true if a condition or the component has changed its state or reason.
 func (p *run) sendEvents(result runResult, transitioned bool) {
-	if p.env.Recorder == nil || p.dry != nil {
+	if p.env.Recorder == nil || p.isDryRun() {
 		return
 	}
 
 	if result.outcome != again {
 		ready, _ := outcomeConditions(result)
-		isNew := p.sent.recordIfNew(p.key.String(), string(result.outcome)+" "+ready.Reason)
-		// A first reconcile with nothing to do needs no event.
-		idle := result.outcome == done && p.effects == 0
-		replacesCondition := p.opt.Report.None && isNew && !idle
-		if transitioned || replacesCondition {
+		isNew := p.sentEvents.recordIfNew(p.key.String(), string(result.outcome)+" "+ready.Reason)
+		// With Report.None there is no condition that could transition, so a new outcome or reason counts instead. A success
+		// without effects is not worth an event.
+		idle := result.outcome == done && p.effectCount == 0
+		newsWithoutCondition := p.opt.Report.None && isNew && !idle
+		if transitioned || newsWithoutCondition {
 			hasFailed := result.outcome == terminal || result.outcome == failed || result.outcome == panicked
 			blocked := result.outcome == waiting && result.wait.Blocked
-			p.send(Event{Warning: hasFailed || blocked, Reason: ready.Reason, Message: p.subject() + ready.Message})
+			p.sendEvent(Event{Warning: hasFailed || blocked, Reason: ready.Reason, Message: p.subject() + ready.Message})
 		}
 	}
 
 	if result.err != nil {
 		return // the plan's events may describe effects that have not run
 	}
-	if !transitioned && p.effects == 0 {
+	if !transitioned && p.effectCount == 0 {
 		return // nothing has changed
 	}
 	for _, ev := range result.plan.Events {
-		p.send(ev)
+		p.sendEvent(ev)
 	}
 }
 
@@ -72,7 +73,7 @@ func (p *run) subject() string {
 	return p.key.Name + ": "
 }
 
-func (p *run) send(event Event) {
+func (p *run) sendEvent(event Event) {
 	if p.env.Recorder == nil {
 		return
 	}
@@ -91,7 +92,7 @@ func (p *run) send(event Event) {
 
 // sendSkippedEvent emits one event for an object with the skip label, without modifying it.
 func (p *run) sendSkippedEvent() {
-	if p.env.Recorder != nil && p.sent.recordIfNew(p.key.String(), ReasonSkipped) {
-		p.send(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
+	if p.env.Recorder != nil && p.sentEvents.recordIfNew(p.key.String(), ReasonSkipped) {
+		p.sendEvent(Event{Reason: ReasonSkipped, Message: "reconciliation is paused; to resume, remove the label " + names.DoNotReconcileLabel})
 	}
 }

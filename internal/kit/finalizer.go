@@ -85,8 +85,8 @@ func (d *deletion) condition() Condition {
 // checkDependents finds the objects that depend on the primary resource. It returns nil if the
 // controller does not report DeletionIsBlocked.
 func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
-	finds := p.ctl.FindDependents != nil
-	if len(p.opt.Dependents) == 0 && !finds && !p.opt.Report.Teardown {
+	hasFinder := p.ctl.FindDependents != nil
+	if len(p.opt.Dependents) == 0 && !hasFinder && !p.opt.Report.Teardown {
 		return nil, nil
 	}
 
@@ -99,7 +99,7 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 		found.Add(KindOf(dep.Object), names...)
 	}
 
-	if finds {
+	if hasFinder {
 		more, err := p.ctl.FindDependents(ctx, p.obj)
 		if err != nil {
 			return nil, err
@@ -110,13 +110,16 @@ func (p *run) checkDependents(ctx context.Context) (*deletion, error) {
 	return &deletion{found.Wait(deleteThem)}, nil
 }
 
-// workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It never
-// runs the effects of teardown. With PlanWhileBlocked it runs those of Plan. plan is nil if observeErr is set.
-func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, plan planner, observeErr error) runResult {
+// workBlocked is work for an object whose deletion is blocked by dependents or by a wait of Teardown. It reports the
+// blockers, also in deletionState, and never runs the effects of teardown. With Options.PlanWhileBlocked, it runs the
+// effects of Plan instead.
+//
+// deletionState is nil if the controller does not report DeletionIsBlocked. planWith is nil if observeErr is set.
+func (p *run) workBlocked(ctx context.Context, deletionState *deletion, teardown Plan, planWith planner, observeErr error) runResult {
 	// All that holds up the deletion is reported at once, so that the user does not discover the blockers one by one.
 	var report Plan
-	if del != nil {
-		report.Await(del.blocker)
+	if deletionState != nil {
+		report.Await(deletionState.blocker)
 	}
 	if wait := teardown.Wait; wait != nil && wait.Blocked {
 		report.Await(wait)
@@ -125,17 +128,17 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	if observeErr != nil {
 		report.Await(&Wait{Message: "cannot check for other blockers: " + observeErr.Error()})
 	}
-	if del != nil {
-		del.blocker = report.Wait
+	if deletionState != nil {
+		deletionState.blocker = report.Wait
 	}
 
 	// A deletion may stay blocked for weeks, and its dependents need the daemons meanwhile.
 	err := observeErr
 	if !p.opt.PlanWhileBlocked {
-		err = nil // the dependents are the reason, and the wait retries
+		err = nil // a failed Observe is already in the wait's message, and the wait's requeue retries it
 	} else if err == nil {
-		upkeep := plan(p.ctl.Plan)
-		upkeep.Phase = ""
+		upkeep := planWith(p.ctl.Plan)
+		upkeep.Phase = "" // the phase stays Deleting
 		if invalid, ok := AsTerminal(upkeep.Err); ok {
 			// A terminal error is not requeued, so the blockers would not be polled again. Report it as a wait.
 			upkeep.Err = nil
@@ -146,11 +149,12 @@ func (p *run) workBlocked(ctx context.Context, del *deletion, teardown Plan, pla
 	}
 
 	result := p.classify(report, err)
-	result.deletion = del
+	result.deletion = deletionState
 	return result
 }
 
-// offerUndo begins the remedy of a blocked deletion with the way back, unless a cluster's teardown has begun.
+// offerUndo adds the command that cancels the deletion to the hints of a blocked deletion; see UndoDeletion. It adds nothing
+// once names.TeardownAnnotation shows that the teardown of a cluster has begun.
 func (p *run) offerUndo(result runResult) runResult {
 	kind, err := apiutil.GVKForObject(p.obj, p.env.Client.Scheme())
 	if err != nil || p.obj.GetAnnotations()[names.TeardownAnnotation] == string(p.obj.GetUID()) {
@@ -206,13 +210,16 @@ func (p *run) dependentsOf(ctx context.Context, dep Dependent) ([]string, error)
 	return names, cache.err
 }
 
-type runKey struct{}
+// deletionRunKey holds the run in the context while it reconciles a deletion, for Uninstalled.
+type deletionRunKey struct{}
 
-// Uninstalled reports whether a list failed because its kind does not exist. A CRD that was deleted
-// after its first use yields NotFound, but so can a proxy, so discovery must agree. Discovery is asked
-// only while kit reconciles a deletion.
+// Uninstalled reports whether a list failed because its kind does not exist.
+//
+// A kind that was never installed yields a NoMatch error. A CRD that was deleted after its first use yields NotFound, but a
+// proxy can return that too, so NotFound counts only if API discovery agrees. Discovery is asked only while kit reconciles a
+// deletion; at other times, NotFound does not count.
 func Uninstalled(ctx context.Context, kind Object, listErr error) bool {
-	if p, ok := ctx.Value(runKey{}).(*run); ok {
+	if p, ok := ctx.Value(deletionRunKey{}).(*run); ok {
 		return p.uninstalled(kind, listErr)
 	}
 	return meta.IsNoMatchError(listErr)

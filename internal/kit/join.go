@@ -37,13 +37,14 @@ func (p *Plan) Await(w *Wait) {
 	kept.For = delay
 	kept.Refused = kept.Refused || other.refused()
 
+	// The other wait is mentioned unless the main one already says the same.
 	if text := other.text(); !strings.Contains(kept.text(), text) {
 		kept.Also = Clip(strings.TrimPrefix(kept.Also+"; "+text, "; "), maxNote)
 	}
 	p.Wait = &kept
 }
 
-// outranks reports whether a gives the reason instead of b, which was added earlier.
+// outranks reports whether a, and not b, is the main wait, whose reason and message are shown. b wins a tie.
 func outranks(a, b Wait) bool {
 	if a.BlocksDeletion != b.BlocksDeletion {
 		return a.BlocksDeletion
@@ -51,7 +52,8 @@ func outranks(a, b Wait) bool {
 	if a.Blocked != b.Blocked {
 		return a.Blocked
 	}
-	return sooner(a.For, b.For) != b.For
+	aIsDueFirst := sooner(a.For, b.For) != b.For
+	return aIsDueFirst
 }
 
 // sooner returns the shorter delay. Zero means that there is none.
@@ -91,7 +93,7 @@ func Join(parts ...Plan) Plan {
 // joinErrors combines errors so that none hides a more urgent one. The outcome is decided by a
 // failure, then a lost write race, then an invalid spec, then a wait. The others add only their text.
 func joinErrors(errs []error) error {
-	var waits Plan
+	var waits Plan // only its Wait is used, to combine waits with Await
 	var failures, races, invalid []error
 	for _, err := range errs {
 		wait, isWait := errors.AsType[*WaitError](err)
@@ -115,7 +117,7 @@ func joinErrors(errs []error) error {
 		all = append(all, Waiting(*waits.Wait))
 	}
 	if len(all) <= 1 {
-		return cmp.Or(all...)
+		return cmp.Or(all...) // the only error, or nil
 	}
 
 	// Only the most urgent error is wrapped. classify would otherwise find a wait behind a failure, and report only the wait.
@@ -126,6 +128,7 @@ func joinErrors(errs []error) error {
 	return fmt.Errorf("%w; %s", all[0], FewOf(others, "; "))
 }
 
+// lostRace reports whether someone else has changed or created the object first.
 func lostRace(err error) bool { return apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) }
 
 // fewNames is the number of items that Few spells out.

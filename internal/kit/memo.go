@@ -19,7 +19,9 @@ import (
 // Use it in Observe for work that is repeated per OSD or node. Errors are not remembered.
 func Memo[T any](ctx context.Context, name string, inputs any, compute func() (T, error)) (T, error) {
 	id := memoID{name, reflect.TypeFor[T]()}
-	if borrowed, ok := ctx.Value(borrowedKey{}).(*memo); ok {
+
+	// A dry run may reuse a value of the running controller.
+	if borrowed, ok := ctx.Value(dryRunMemoKey{}).(*memo); ok {
 		if entry := borrowed.peek(id); entry.value != nil && reflect.DeepEqual(entry.inputs, inputs) {
 			return *entry.value.(*T), nil
 		}
@@ -59,14 +61,19 @@ func Unwatched[T any](ctx context.Context, name string, read func() (T, error)) 
 	if !ok {
 		return read()
 	}
-	return Memo(ctx, name, [3]int64{m.generation, m.changes, Now(ctx).Truncate(pollPeriod).Unix()}, read)
+
+	// The read is repeated when one of these three numbers changes.
+	period := Now(ctx).Truncate(pollPeriod).Unix()
+	return Memo(ctx, name, [3]int64{m.generation, m.reconcilesWithEffects, period}, read)
 }
 
-// A reconcile has its memo under memoKey. A dry run has the running controller's under borrowedKey, and
-// only reads it; Unwatched does not, because the dry run may see other objects.
+// Context keys for a *memo.
 type (
-	memoKey     struct{}
-	borrowedKey struct{}
+	// memoKey holds the memo of a reconcile.
+	memoKey struct{}
+	// dryRunMemoKey holds the running controller's memo during a dry run. Memo reuses its values, but stores none.
+	// Unwatched ignores it and reads again, because the dry run may see other objects.
+	dryRunMemoKey struct{}
 )
 
 // Memos holds what the controllers of one process remember with Memo. The zero value is usable.
@@ -87,12 +94,15 @@ func (m *Memos) Computed() int { return int(m.computed.Load()) }
 // memo holds the remembered values of one key.
 type memo struct {
 	// mu guards changes to entries against dry runs. Reconciles of a key never overlap.
-	mu  sync.Mutex
-	uid types.UID
-	// generation is that of the primary resource; changes counts the reconciles with effects.
-	generation, changes int64
-	entries             map[memoID]*memoEntry
-	// computed is that of the process.
+	mu      sync.Mutex
+	entries map[memoID]*memoEntry
+
+	// uid and generation are the primary resource's. A resource that is created again gets a new memo.
+	uid        types.UID
+	generation int64
+	// reconcilesWithEffects lets Unwatched notice that the controller has changed something.
+	reconcilesWithEffects int64
+	// computed points to Memos.computed, which all memos share.
 	computed *atomic.Int64
 }
 
@@ -102,6 +112,7 @@ func (m *memo) peek(id memoID) memoEntry {
 	return ptr.Deref(m.entries[id], memoEntry{})
 }
 
+// memoID identifies a value by the name and the result type of its Memo call.
 type memoID struct {
 	name string
 	of   reflect.Type
@@ -109,7 +120,7 @@ type memoID struct {
 
 type memoEntry struct {
 	inputs, value any
-	used          bool
+	used          bool // by the current reconcile
 }
 
 // workWithMemo is work with the key's memo. Afterwards it drops the values that were not used.
@@ -123,8 +134,8 @@ func (p *run) workWithMemo(ctx context.Context) runResult {
 	own.generation = p.obj.GetGeneration()
 
 	result := p.work(context.WithValue(ctx, memoKey{}, own))
-	if p.effects > 0 {
-		own.changes++
+	if p.effectCount > 0 {
+		own.reconcilesWithEffects++
 	}
 
 	own.mu.Lock()

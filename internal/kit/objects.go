@@ -47,12 +47,15 @@ func (p *run) create(ctx context.Context, want Object, beforeEffect precheck) er
 		return nil
 	}
 
-	if host := desired.GetLabels()[names.WritesDisksLabel]; host != "" && p.dry == nil {
+	// Only one Job at a time may write to the disks of a node.
+	if host := desired.GetLabels()[names.WritesDisksLabel]; host != "" && !p.isDryRun() {
 		return p.createIfDisksIdle(ctx, desired.GetNamespace(), host, func() error { return p.createNow(ctx, want, desired, beforeEffect) })
 	}
 	return p.createNow(ctx, want, desired, beforeEffect)
 }
 
+// createNow creates an object that was found missing. want is the object from the plan, and desired its converted form,
+// which is sent.
 func (p *run) createNow(ctx context.Context, want Object, desired *unstructured.Unstructured, beforeEffect precheck) error {
 	if err := p.runPrecheck(ctx, beforeEffect); err != nil {
 		return err
@@ -108,6 +111,7 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 	setOwners(desired, owners)
 	name := Name(desired)
 
+	// difference names a field in which the live object differs. It is empty if there is none, or no live object.
 	difference := ""
 	live, err := p.readForApply(ctx, a, desired)
 	if err != nil {
@@ -123,7 +127,7 @@ func (p *run) apply(ctx context.Context, a Apply, beforeEffect precheck) error {
 		}
 		if isDeleting(live) && !heldByOwnFinalizers(desired, live) {
 			// Deletion cannot be undone; recreate the object once it is gone.
-			p.terminating = name
+			p.terminatingObject = name
 			return nil
 		}
 	}
@@ -178,12 +182,12 @@ func hasResourceVersion(live Object, resourceVersion string) bool {
 	return live.GetResourceVersion() == resourceVersion
 }
 
-// readForApply returns the live object that an apply would change, or nil. It does not use the cache, which may
-// be stale and omits objects that lack the owned label.
-func (p *run) readForApply(ctx context.Context, a Apply, u Object) (Object, error) {
+// readForApply returns the live object that an apply would change, or nil. That is what Observe has found if the Apply is
+// Known, and otherwise comes from the API server. The cache may be stale, and omits objects without names.OwnedLabel.
+func (p *run) readForApply(ctx context.Context, a Apply, desired Object) (Object, error) {
 	switch {
 	case !a.Known:
-		return p.read(ctx, p.env.Live, u)
+		return p.read(ctx, p.env.Live, desired)
 	case a.Live == nil:
 		return nil, nil
 	}
@@ -197,11 +201,15 @@ func (p *run) beforeWrite(ctx context.Context, want *unstructured.Unstructured, 
 	return p.env.BeforeWrite(ctx, want, live)
 }
 
-// heldByOwnFinalizers reports whether want's finalizers block the deletion of live. Such an object
-// is still in use and must be kept up to date.
+// heldByOwnFinalizers reports whether want has finalizers, and live still has all of them. Such an object is still in use
+// while it is terminating, and must be kept up to date.
 func heldByOwnFinalizers(want, live Object) bool {
-	mine := want.GetFinalizers()
-	return len(mine) > 0 && !slices.ContainsFunc(mine, func(f string) bool { return !slices.Contains(live.GetFinalizers(), f) })
+	for _, finalizer := range want.GetFinalizers() {
+		if !slices.Contains(live.GetFinalizers(), finalizer) {
+			return false
+		}
+	}
+	return len(want.GetFinalizers()) > 0
 }
 
 // adopt takes field ownership from a previous operator.
@@ -239,7 +247,7 @@ func (p *run) delete(ctx context.Context, action Delete, beforeEffect precheck) 
 	gracePeriod := live.GetDeletionGracePeriodSeconds()
 	shortensGracePeriod := action.GraceSeconds != nil && (gracePeriod == nil || *gracePeriod > *action.GraceSeconds)
 	if isDeleting(live) && !shortensGracePeriod {
-		p.terminating = name
+		p.terminatingObject = name
 		return nil
 	}
 
@@ -249,11 +257,11 @@ func (p *run) delete(ctx context.Context, action Delete, beforeEffect precheck) 
 
 	// The UID keeps the request from deleting an object that has replaced the one that was just checked.
 	uid := live.GetUID()
-	pre := metav1.Preconditions{UID: &uid}
+	preconditions := metav1.Preconditions{UID: &uid}
 	if rv := want.GetResourceVersion(); rv != "" {
-		pre.ResourceVersion = &rv
+		preconditions.ResourceVersion = &rv
 	}
-	opts := []client.DeleteOption{client.Preconditions(pre), client.PropagationPolicy(cmp.Or(action.Propagation, metav1.DeletePropagationBackground))}
+	opts := []client.DeleteOption{client.Preconditions(preconditions), client.PropagationPolicy(cmp.Or(action.Propagation, metav1.DeletePropagationBackground))}
 	if action.GraceSeconds != nil {
 		opts = append(opts, client.GracePeriodSeconds(*action.GraceSeconds))
 	}
@@ -290,7 +298,8 @@ func inOrder(objs []Object) []Object {
 // rankWorkloads is the lowest rank of the kinds that run pods.
 const rankWorkloads = 6
 
-// rank follows the order in which Helm installs kinds, where it matters here.
+// rank orders kinds so that an object is applied after what it needs. It follows the order in which Helm installs kinds.
+// Kinds that are not listed come just before the workloads.
 func rank(obj Object) int {
 	switch KindOf(obj) {
 	case "Namespace", "CustomResourceDefinition":
@@ -311,8 +320,8 @@ func rank(obj Object) int {
 	return 5
 }
 
-// satisfiedInCache reports whether the cached object already has the fields of want. The comparison is
-// repeated only when either has changed.
+// satisfiedInCache reports whether the cache shows that want needs no apply: the object already has its fields, or has the
+// do-not-reconcile label. The comparison is repeated only when want or the cached object has changed.
 func (p *run) satisfiedInCache(ctx context.Context, want Object, owners []metav1.OwnerReference) (bool, error) {
 	scheme := p.env.Client.Scheme()
 	cached, err := p.read(ctx, p.env.Client, want)
@@ -321,12 +330,12 @@ func (p *run) satisfiedInCache(ctx context.Context, want Object, owners []metav1
 	}
 
 	return Memo(ctx, "apply "+Name(want), []any{cached.GetUID(), cached.GetResourceVersion(), want, owners}, func() (bool, error) {
-		u, err := kube.ToApply(scheme, want)
+		desired, err := kube.ToApply(scheme, want)
 		if err != nil {
 			return false, err
 		}
-		setOwners(u, owners)
-		difference, err := kube.Changes(scheme, cached, u)
+		setOwners(desired, owners)
+		difference, err := kube.Changes(scheme, cached, desired)
 		return difference == "" || kube.Skipped(cached), err
 	})
 }

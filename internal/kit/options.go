@@ -58,10 +58,12 @@ type Options struct {
 	// Finalizer blocks deletion until Teardown has no more effects. If empty, kit adds none and
 	// calls Teardown for as long as other finalizers keep the object.
 	Finalizer string
-	// Gate, if it returns a plan, replaces Observe, Plan and Teardown for that reconcile. It is pure.
+	// Gate, if it returns a plan, replaces Observe, Plan and Teardown for that reconcile. Use it to do nothing, or to wait,
+	// while a precondition such as a bootstrapped cluster is missing. It is pure.
 	Gate func(obj Object) *Plan
-	// WhileSkipped is for a condition that would become untrue while the object has names.DoNotReconcileLabel. The wait
-	// and the conditions of its plan are reported, and nothing else is done. It is pure.
+	// WhileSkipped supplies a status for an object with names.DoNotReconcileLabel, which kit otherwise leaves untouched. Set
+	// it if a condition would become untrue during the pause. The wait and the conditions of its plan are reported, and no
+	// effect runs. It is pure.
 	WhileSkipped func(obj Object) Plan
 	// Keys lists all keys of a Keyed controller, for Definition.Keys.
 	Keys func(ctx context.Context, cache client.Reader) ([]Key, error)
@@ -70,8 +72,8 @@ type Options struct {
 	// PlanWhileBlocked keeps running Plan while dependents or the Blockers of Teardown block the
 	// deletion, for objects whose daemons must keep serving them.
 	PlanWhileBlocked bool
-	// Serving is for a controller without a Finalizer. While it returns true for an object that is being
-	// deleted, Plan runs instead of Teardown. It is pure.
+	// Serving keeps a controller without a Finalizer at work during a deletion, as long as the object's daemons are still
+	// needed. While it returns true for an object that is being deleted, Plan runs instead of Teardown. It is pure.
 	Serving func(obj Object) bool
 	// Anchors keep owned objects from garbage collection until Teardown is complete.
 	Anchors Anchors
@@ -99,8 +101,9 @@ type Options struct {
 	// PerNamespace limits the workers one namespace may use; 4 if zero. This keeps an unreachable
 	// cluster with hundreds of OSDs from starving the others. Namespaces also take turns in the queue.
 	PerNamespace int
-	// PollGap, if set, limits the load of a kind with thousands of objects. Requeues with a delay of 30 s or
-	// more start at least this far apart, and so do those of five minutes or more. Events are not delayed.
+	// PollGap, if set, limits the load from a kind with thousands of objects. Requeues with a delay of 30 s or more start at
+	// least PollGap apart. Those with a delay of five minutes or more are spaced in the same way, but separately from the
+	// shorter ones. Reconciles after an event are not delayed.
 	PollGap time.Duration
 	// IndexByName lets the cache list the primary resources of all namespaces by the field metadata.name.
 	IndexByName bool
@@ -139,7 +142,8 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 		return nil, err
 	}
 	return kube.OnlyUnowned(func(ctx context.Context, cache client.Reader, obj Object) []Key {
-		// Listing in the object's namespace would fail if that has only CSI drivers.
+		// All namespaces are listed and then filtered. A list in the object's namespace would fail if the cache does not
+		// cover the primary kind there, as in a namespace that has only CSI drivers.
 		return slices.DeleteFunc(kube.KeysIn(ctx, cache, list, ""), func(k Key) bool { return k.Namespace != obj.GetNamespace() })
 	}), nil
 }
@@ -157,7 +161,7 @@ func (o Options) unownedMapper(scheme *runtime.Scheme, primary Object) (kube.Map
 // blocker has lasted.
 //
 // GitOps tools take an object for healthy if Ready is True and status.observedGeneration is current. The CRDs
-// default the latter to 0, so that also holds before the first status write.
+// default observedGeneration to 0, so a new object does not look healthy before its first status write.
 type Report struct {
 	Ready       string
 	Progressing string

@@ -40,9 +40,11 @@ func (p *paced) Reconcile(ctx context.Context, req reconcile.Request) (reconcile
 
 	var pause time.Duration
 	ctx = kube.OnSharedList(ctx, func(list client.ObjectList) { pause += time.Duration(meta.LenList(list)) * pausePerObject })
+
 	result, err := p.next.Reconcile(ctx, req)
 
-	// After an error, a requeue would reset the queue's backoff.
+	// No pause follows an error. The retry would fall into the pause and be answered with a RequeueAfter, which resets the
+	// queue's backoff.
 	if err == nil && pause >= minPause {
 		p.notBefore.Store(req.NamespacedName, p.clock.Now().Add(min(pause, maxPause)))
 	}

@@ -69,8 +69,9 @@ func (p *run) patch(ctx context.Context, patch Patch) error {
 		err = p.env.Client.Patch(ctx, to, patch.diff(), owner)
 	}
 
+	// After a patch of the primary resource, the response replaces p.obj. That is safe only if the patch required the
+	// observed resourceVersion: otherwise the response may include someone else's changes, which the plan has not seen.
 	isPrimary := reflect.TypeOf(to) == reflect.TypeOf(p.obj) && client.ObjectKeyFromObject(to) == client.ObjectKeyFromObject(p.obj)
-	// With this precondition, the response differs from p.obj by nothing but the patch.
 	requiresObservedVersion := !patch.Unconditional && patch.From.GetResourceVersion() == p.obj.GetResourceVersion()
 	if err == nil && isPrimary && requiresObservedVersion {
 		p.obj = to
@@ -82,7 +83,8 @@ func (p *run) patch(ctx context.Context, patch Patch) error {
 	return err
 }
 
-// diff returns the request of a Patch with a From.
+// diff returns the merge patch to send, with the resourceVersion precondition unless the Patch is Unconditional. From must
+// be set.
 func (a Patch) diff() client.Patch {
 	if a.Unconditional {
 		return client.MergeFrom(a.From)

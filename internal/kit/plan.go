@@ -41,8 +41,8 @@ type Plan struct {
 	// reads them live and requeues if any has another resourceVersion.
 	IfUnchanged []Object
 
-	// Heir, in the last plan of Teardown, keeps the objects that the primary resource still owns until
-	// this other owner is gone.
+	// Heir takes over the objects that the primary resource still owns when its finalizer is removed, so that they are
+	// garbage collected only with the heir. It is read from the last plan of Teardown, the one without effects.
 	Heir *metav1.OwnerReference
 
 	// Status is a copy of the primary resource with the desired status, or nil for no change. kit
@@ -51,7 +51,8 @@ type Plan struct {
 	// Conditions to set on the primary resource. An empty Status removes the
 	// condition of that type.
 	Conditions []Condition
-	// NotApplicable says that the controller has no part in this object. It removes what Options.Report names.
+	// NotApplicable says that the controller has nothing to do for this object, as when its feature is turned off. kit then
+	// removes the conditions and the component that Options.Report names from the status.
 	NotApplicable bool
 	// Phase overrides the phase derived from the outcome. It requires Options.Phases.
 	Phase string
@@ -140,10 +141,10 @@ func (t WithEvent) String() string { return t.Then.String() }
 // Apply is Plan.Apply as an Action, for plans whose order matters.
 type Apply struct {
 	Object Object
-	// Known means that Observe has read the object from the API server, so that kit need not. Live is
-	// what it found, or nil.
+	// Known means that Observe has already read the object from the API server, so kit does not read it again.
 	Known bool
-	Live  Object
+	// Live is the object that Observe found, or nil if there was none. It counts only if Known is set.
+	Live Object
 }
 
 // ApplyOver returns the Apply of an object that Observe has read from the API server, not from the cache.
@@ -250,7 +251,7 @@ type Wait struct {
 	// BlocksDeletion marks a wait of Teardown that names what prevents the deletion; see Blockers. kit
 	// then runs none of that plan's effects, and adds the dependents to the message.
 	BlocksDeletion bool
-	// HoldsData is true if deleting one of those blockers destroys data. Blockers.Wait sets it.
+	// HoldsData is true if deleting one of the blockers destroys data. Blockers.Wait sets it.
 	HoldsData bool
 	// Also describes the other waits of the same reconcile. Plan.Await sets it.
 	Also string

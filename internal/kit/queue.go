@@ -13,8 +13,9 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 )
 
-// Delays from slowPoll up are limited by Options.PollGap. Those from driftCheck up have a limit of their own, so
-// that thousands of them do not hold up an object that is waiting for something.
+// A requeue with a delay of at least slowPoll is a poll, and Options.PollGap limits the rate of polls. One with a
+// delay of at least driftCheck is a routine check of a healthy object. These checks are limited separately, so that
+// thousands of them do not hold up the poll of an object that is waiting for something.
 const (
 	slowPoll   = 30 * time.Second
 	driftCheck = 5 * time.Minute
@@ -22,14 +23,18 @@ const (
 
 // fairQueue is a work queue in which namespaces take turns, each with a limited number of workers.
 // Within a namespace, changed objects go before those that were only listed at startup, or are polled.
+// "Changed" in this file means that a request has the default priority, and not handler.LowPriority.
 type fairQueue struct {
+	// TypedInterface is client-go's queue, which deduplicates requests. It supplies Get, Len and ShuttingDown.
 	workqueue.TypedInterface[reconcile.Request]
+	// TypedRateLimiter is the backoff after errors. It supplies When, Forget and NumRequeues.
 	workqueue.TypedRateLimiter[reconcile.Request]
+	// turns stores the requests of TypedInterface, and decides their order.
 	turns *turns
 	// slowPolls and driftChecks hold the polls that are due. They are nil if polls are not limited.
 	slowPolls, driftChecks workqueue.TypedInterface[reconcile.Request]
 
-	mu      sync.Mutex
+	mu      sync.Mutex // guards delayed
 	delayed map[reconcile.Request]*delay
 }
 
@@ -57,16 +62,17 @@ func (q *fairQueue) newPolls(gap time.Duration) workqueue.TypedInterface[reconci
 	polls := workqueue.NewTypedWithConfig(workqueue.TypedQueueConfig[reconcile.Request]{Queue: storage})
 	go func() {
 		for req, shutdown := polls.Get(); !shutdown && !q.ShuttingDown(); req, shutdown = polls.Get() {
-			storage.takeChanged(req)
+			storage.takeChanged(req) // only to drop the request's state
 			storage.release(req.Namespace)
 			polls.Done(req)
-			q.add(req, false)
+			q.TypedInterface.Add(req) // not marked as changed
 			<-time.After(gap)
 		}
 	}()
 	return polls
 }
 
+// add queues a request now. A changed request goes before the unchanged ones of its namespace.
 func (q *fairQueue) add(req reconcile.Request, changed bool) {
 	if changed {
 		q.turns.markChanged(req)
@@ -100,17 +106,17 @@ func (q *fairQueue) AddWithOpts(opts priorityqueue.AddOpts, reqs ...reconcile.Re
 		case after <= 0:
 			q.add(req, changed)
 		case after < slowPoll || q.slowPolls == nil:
-			q.after(req, after, func() { q.add(req, changed) })
+			q.addLater(req, after, func() { q.add(req, changed) })
 		case after < driftCheck:
-			q.after(req, after, func() { q.slowPolls.Add(req) })
+			q.addLater(req, after, func() { q.slowPolls.Add(req) })
 		default:
-			q.after(req, after, func() { q.driftChecks.Add(req) })
+			q.addLater(req, after, func() { q.driftChecks.Add(req) })
 		}
 	}
 }
 
-// after calls add after a delay, unless the request is due sooner.
-func (q *fairQueue) after(req reconcile.Request, after time.Duration, add func()) {
+// addLater calls add after a delay. A request has one pending requeue at most, and the earlier one wins.
+func (q *fairQueue) addLater(req reconcile.Request, after time.Duration, add func()) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	now := time.Now()
@@ -121,14 +127,14 @@ func (q *fairQueue) after(req reconcile.Request, after time.Duration, add func()
 		pending.timer.Stop()
 	}
 
-	q.delayed[req] = &delay{time.AfterFunc(after, add), now.Add(after)}
+	q.delayed[req] = &delay{timer: time.AfterFunc(after, add), due: now.Add(after)}
 }
 
 // GetWithPriority implements priorityqueue.PriorityQueue. It cancels a pending requeue, because the result of
 // this reconcile replaces that of the last.
 func (q *fairQueue) GetWithPriority() (req reconcile.Request, priority int, shutdown bool) {
 	req, shutdown = q.Get()
-	if shutdown || q.ShuttingDown() { // Get would hand out the whole backlog first
+	if shutdown || q.ShuttingDown() { // Get itself reports a shutdown only once the queue is empty
 		return req, 0, true
 	}
 	if !q.turns.takeChanged(req) {
@@ -144,8 +150,8 @@ func (q *fairQueue) GetWithPriority() (req reconcile.Request, priority int, shut
 	return req, priority, false
 }
 
-// Done implements workqueue.TypedInterface. The calling worker then gets the namespace's next request,
-// so no other needs waking.
+// Done implements workqueue.TypedInterface. Freeing the worker may let the namespace's next request start. No idle worker is
+// woken for it, because the calling worker asks for its next request at once.
 func (q *fairQueue) Done(req reconcile.Request) {
 	q.turns.release(req.Namespace)
 	q.TypedInterface.Done(req)
@@ -166,10 +172,10 @@ func (q *fairQueue) ShutDown() {
 	}
 }
 
-// turns is the storage of a fairQueue. It implements workqueue.Queue.
+// turns is the storage of a fairQueue. It implements workqueue.Queue, and hands out requests round-robin by namespace.
 type turns struct {
 	mu    sync.Mutex
-	limit int
+	limit int // workers per namespace
 	// due are the namespaces that have a request and may use another worker, in the order of their turns.
 	due        []*backlog
 	namespaces map[string]*backlog
@@ -182,19 +188,21 @@ func newTurns(limit int) *turns {
 
 // backlog holds the requests of one namespace.
 type backlog struct {
-	changed, unchanged list.List
-	running            int
-	isDue              bool
+	changed, unchanged list.List // of reconcile.Request, oldest first
+	running            int       // requests that workers are reconciling
+	isDue              bool      // the backlog is in turns.due
 }
 
 func (b *backlog) len() int { return b.changed.Len() + b.unchanged.Len() }
 
-// queued is the state of a request that has changed, or that is in its backlog's list of unchanged ones.
+// queued is the state of a request from when it is added until a worker takes it.
 type queued struct {
 	changed bool
+	// element is the request's place in backlog.unchanged, or nil. Touch needs it to move the request.
 	element *list.Element
 }
 
+// markChanged gives a request priority. The Push or Touch that follows puts it in the list of changed requests.
 func (t *turns) markChanged(req reconcile.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -204,6 +212,7 @@ func (t *turns) markChanged(req reconcile.Request) {
 	t.requests[req].changed = true
 }
 
+// takeChanged drops the state of a request that a worker has taken, and reports whether the request was marked as changed.
 func (t *turns) takeChanged(req reconcile.Request) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -230,7 +239,8 @@ func (t *turns) Push(req reconcile.Request) {
 	t.schedule(pending)
 }
 
-// Touch implements workqueue.Queue. It is called when a waiting request is added again.
+// Touch implements workqueue.Queue. It is called when a waiting request is added again. If the request has been marked as
+// changed meanwhile, it moves to the list of changed requests.
 func (t *turns) Touch(req reconcile.Request) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -242,7 +252,8 @@ func (t *turns) Touch(req reconcile.Request) {
 	}
 }
 
-// Len implements workqueue.Queue. It is zero while no request may start.
+// Len implements workqueue.Queue. It counts namespaces that are due, not requests. So it is zero, and workers wait, while
+// every namespace with requests is at its limit.
 func (t *turns) Len() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -268,6 +279,7 @@ func (t *turns) Pop() reconcile.Request {
 	return req
 }
 
+// release records that a worker has finished a request of the namespace.
 func (t *turns) release(namespace string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -279,6 +291,7 @@ func (t *turns) release(namespace string) {
 	t.schedule(b)
 }
 
+// schedule puts a namespace at the end of the line if it has a request and may use another worker. The caller holds t.mu.
 func (t *turns) schedule(b *backlog) {
 	if !b.isDue && b.len() > 0 && b.running < t.limit {
 		t.due = append(t.due, b)

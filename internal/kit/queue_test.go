@@ -176,8 +176,8 @@ func TestWhatChangedDuringARestartGoesFirst(t *testing.T) {
 
 func TestEventHandlersSurviveAPanic(t *testing.T) {
 	q, created := newTestQueue(t, 1), event.CreateEvent{Object: &corev1.ConfigMap{}}
-	mapped(nil, func(context.Context, client.Reader, Object) []Key { panic("mapping") }).Create(t.Context(), created, q)
-	if !surviving(predicate.NewPredicateFuncs(func(Object) bool { panic("filtering") })).Create(created) {
+	enqueueMapped(nil, func(context.Context, client.Reader, Object) []Key { panic("mapping") }).Create(t.Context(), created, q)
+	if !acceptOnPanic(predicate.NewPredicateFuncs(func(Object) bool { panic("filtering") })).Create(created) {
 		t.Error("the event is lost")
 	}
 }

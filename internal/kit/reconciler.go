@@ -40,15 +40,17 @@ const reportTimeout = 15 * time.Second
 
 // Reconciler implements reconcile.Reconciler for any Controller.
 type Reconciler struct {
-	ctl  untyped
-	env  Env
-	opt  Options
-	sent *sentEvents
-	// again is the backoff after a change, and attempts that after a failed action. They are separate so that
-	// the first success after an outage is neither delayed nor reported as NotConverging.
-	again, attempts workqueue.TypedRateLimiter[Key]
-	// written maps a Key to the resourceVersion of its last status write, until the cache shows it.
-	written sync.Map
+	ctl untyped
+	env Env
+	opt Options
+
+	sentEvents *sentEvents
+	// changeBackoff delays the requeue after a reconcile that made a change or lost a write race. failureBackoff
+	// delays it after a failed action. They are separate so that the first success after an outage is neither
+	// delayed nor reported as NotConverging.
+	changeBackoff, failureBackoff workqueue.TypedRateLimiter[Key]
+	// lastStatusVersion maps a Key to the resourceVersion of its last status write, until the cache shows that write.
+	lastStatusVersion sync.Map
 	// loggedWaits maps a Key to the reason of the wait that was last logged at the normal level.
 	loggedWaits sync.Map
 }
@@ -91,9 +93,9 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 
 	return &Reconciler{
 		ctl: ctl, env: env, opt: opt,
-		again:    workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
-		attempts: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
-		sent:     newSentEvents(),
+		changeBackoff:  workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		failureBackoff: workqueue.NewTypedItemExponentialFailureRateLimiter[Key](requeueMin, requeueMax),
+		sentEvents:     newSentEvents(),
 	}
 }
 
@@ -101,45 +103,59 @@ func newReconciler(ctl untyped, env Env, opt Options) *Reconciler {
 type outcome string
 
 const (
-	done     outcome = "done"
-	waiting  outcome = "wait"
-	terminal outcome = "terminal"
-	failed   outcome = "error"
-	panicked outcome = "panic"
-	again    outcome = "again" // requeue after a conflict or a change
-	gone     outcome = "gone"  // teardown is complete
+	done     outcome = "done"     // nothing is left to do
+	waiting  outcome = "wait"     // a prerequisite is missing; see runResult.wait
+	terminal outcome = "terminal" // the spec is invalid, so there is no retry
+	failed   outcome = "error"    // retry with backoff
+	panicked outcome = "panic"    // retry with backoff
+	again    outcome = "again"    // requeue after a conflict or a change
+	gone     outcome = "gone"     // teardown is complete
 )
 
 // runResult is the result of one reconcile.
 type runResult struct {
 	outcome outcome
-	wait    Wait
-	err     error
+	wait    Wait  // set if the outcome is waiting
+	err     error // nil if the outcome is done, waiting or gone
 	plan    Plan
-	// deletion is set if dependents were checked.
+	// deletion is the source of the condition DeletionIsBlocked. If it is nil, kit leaves that condition as it is.
 	deletion *deletion
 }
 
-// run holds the state of one reconcile.
+// run holds the state of one reconcile. Its methods are spread over the package, with the receiver p.
 type run struct {
+	// Reconciler supplies what outlives the reconcile, above all p.ctl, p.env and p.opt.
 	*Reconciler
-	key          Key
-	obj          Object
-	lock         *statusLock
-	now          time.Time
-	effects      int // numbered so far
-	actionsRun   int // of Plan.Do
+
+	key Key
+	// obj is the primary resource. A write of the finalizer or a Patch of the resource updates it.
+	obj Object
+	// statusLock orders the status writes of all controllers of obj. It is nil without Env.Writers.
+	statusLock *statusLock
+	// now is the start of the reconcile, by Env.Clock.
+	now time.Time
+
+	// effectCount counts the effects that were attempted so far.
+	effectCount int
+	// actionsRun counts the Patches and Doer actions among them. kit cannot tell whether such an action has
+	// achieved its aim, so another reconcile follows.
+	actionsRun int
+	// actionFailed is true if one of those actions has returned an error, which may be a wait.
 	actionFailed bool
+	// actionEvents holds the events of the WithEvent actions that have taken effect.
 	actionEvents []Event
-	// terminating names an object whose deletion the plan is waiting for.
-	terminating string
-	// dry collects effects instead of executing them.
-	dry *[]Effect
-	// resolvedOwners holds the owners that were looked up.
+
+	// terminatingObject names an object whose deletion the plan is waiting for.
+	terminatingObject string
+	// dryRunEffects is nil except in Explain, where effects are collected in it instead of being executed.
+	dryRunEffects *[]Effect
+	// resolvedOwners caches the results of resolveOwner, by the owner's UID.
 	resolvedOwners map[types.UID]resolvedOwner
 	// deletionCheckedAt is the time of the last live read by confirmNoMissedDeletion, or zero after a failed check.
 	deletionCheckedAt time.Time
 }
+
+func (p *run) isDryRun() bool { return p.dryRunEffects != nil }
 
 // Reconcile implements reconcile.Reconciler.
 func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
@@ -164,16 +180,17 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 	}
 
 	if kube.Unreadable(p.obj) && r.opt.Report.Shared {
-		// The object's main controller reports it. This one's predicate may not notice the fix.
+		// Some of the object's fields do not decode, and the controller that owns its phase reports that. This
+		// controller polls, because its event filter may drop the edit that corrects the object.
 		return reconcile.Result{RequeueAfter: r.opt.Resync}, nil
 	}
 
 	// Several controllers may write one object's status. They take turns, so that their writes do not conflict.
-	p.lock = r.env.Writers.join(p.obj.GetUID())
+	p.statusLock = r.env.Writers.join(p.obj.GetUID())
 	defer r.env.Writers.leave(p.obj.GetUID())
 
 	// This is decided before the work, which may replace p.obj with a newer version.
-	stale := p.lacksOwnStatus()
+	staleStatus := p.predatesOwnStatusWrite()
 	result := p.workWithMemo(reconcileCtx)
 
 	// A crash that a test injects stands for the end of the process, so nothing is reported.
@@ -188,16 +205,18 @@ func (r *Reconciler) Reconcile(ctx context.Context, req reconcile.Request) (reco
 
 	// A reconcile that saw an outdated status may have skipped a write, so it is repeated once the cache has caught up.
 	requeuesSoon := requeue.RequeueAfter != 0 && requeue.RequeueAfter <= cacheDelay
-	if stale && err == nil && result.outcome != gone && !requeuesSoon {
+	if staleStatus && err == nil && result.outcome != gone && !requeuesSoon {
 		requeue.RequeueAfter = cacheDelay
 	}
 	return requeue, err
 }
 
-// lacksOwnStatus reports whether the object is older than this controller's last status write. Its status
-// may then only seem to be up to date, and no watch reports the write when the cache receives it.
-func (p *run) lacksOwnStatus() bool {
-	written, ok := p.written.Load(p.key)
+// predatesOwnStatusWrite reports whether the cached object is older than this controller's last status write.
+//
+// Suppose that one reconcile writes "waiting", and the next succeeds while the cache still shows the earlier "ready". It
+// sees nothing to write, and "waiting" would stay, because status changes trigger no reconcile.
+func (p *run) predatesOwnStatusWrite() bool {
+	written, ok := p.lastStatusVersion.Load(p.key)
 	if !ok {
 		return false
 	}
@@ -206,15 +225,17 @@ func (p *run) lacksOwnStatus() bool {
 	if err == nil && order < 0 {
 		return true
 	}
-	p.written.Delete(p.key)
+
+	// The cache has caught up.
+	p.lastStatusVersion.Delete(p.key)
 	return false
 }
 
-// forget drops the backoff state and the memo of a key.
+// forget drops all that is remembered about a key, and returns the result that does not requeue it.
 func (r *Reconciler) forget(key Key) reconcile.Result {
-	r.again.Forget(key)
-	r.attempts.Forget(key)
-	r.written.Delete(key)
+	r.changeBackoff.Forget(key)
+	r.failureBackoff.Forget(key)
+	r.lastStatusVersion.Delete(key)
 	r.loggedWaits.Delete(key)
 	r.env.Memos.all.Delete(memoOwner{r.opt.Name, key})
 	return reconcile.Result{}
@@ -292,8 +313,8 @@ func (p *run) tearingDown() bool {
 	return isDeleting(p.obj) && (p.opt.Serving == nil || !p.opt.Serving(p.obj))
 }
 
-// planUnreadable replaces the controller for an object that lacks fields. Even its teardown waits,
-// because any of them might have prevented a deletion.
+// planUnreadable returns the plan for an object with fields that do not decode (see kube.Unreadable). It only reports the
+// problem. Even the teardown waits, because one of those fields might forbid deleting data.
 func (p *run) planUnreadable() Plan {
 	problem := p.obj.GetAnnotations()[names.UnreadableAnnotation]
 	remedy := "nothing is changed until this is corrected"
@@ -313,13 +334,14 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		return runResult{outcome: gone}
 	}
 
-	ctx = context.WithValue(ctx, runKey{}, p)
-	del, err := p.checkDependents(ctx)
+	ctx = context.WithValue(ctx, deletionRunKey{}, p)
+	deletionState, err := p.checkDependents(ctx)
 	if err != nil {
 		return p.classify(Plan{Err: err}, nil)
 	}
 
-	// A sibling with missing fields may be what still uses the thing to be destroyed.
+	// From here on, a list fails if it has an unreadable object of this namespace. The fields that did not decode might show
+	// that the object still uses what the teardown would destroy.
 	ctx = kube.RequireReadable(ctx, p.obj.GetNamespace())
 	var plan Plan
 	planWith, observeErr := p.observe(ctx)
@@ -328,28 +350,29 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 	}
 
 	// Dependents are reported even if Observe has failed.
-	hasDependents := del != nil && del.blocker != nil
+	hasDependents := deletionState != nil && deletionState.blocker != nil
 	teardownBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
 	if hasDependents || teardownBlocked {
-		return p.workBlocked(ctx, del, plan, planWith, observeErr)
+		return p.workBlocked(ctx, deletionState, plan, planWith, observeErr)
 	}
 	if observeErr != nil {
 		result := p.classify(Plan{}, observeErr)
 		if p.opt.Report.Teardown {
-			result.deletion = del
+			result.deletion = deletionState
 		}
 		return result
 	}
 
 	result := p.classify(plan, p.act(ctx, plan))
-	result.deletion = del
+	result.deletion = deletionState
 
-	dryRunHasEffects := p.dry != nil && len(*p.dry) > 0
+	// The finalizer stays while the teardown has work left. A dry run has executed nothing, so its effects are still to do.
+	dryRunHasEffects := p.isDryRun() && len(*p.dryRunEffects) > 0
 	if result.outcome != done || p.opt.Finalizer == "" || dryRunHasEffects {
 		return result
 	}
 
-	if p.effects > 0 {
+	if p.effectCount > 0 {
 		// Only a new observation shows whether these effects were the last, so the finalizer stays until a reconcile has none.
 		result.outcome = again
 		return result
@@ -359,22 +382,23 @@ func (p *run) workDeleting(ctx context.Context) runResult {
 		return p.classify(Plan{Err: err}, nil)
 	}
 
-	if p.dry == nil {
+	if !p.isDryRun() {
 		for _, event := range plan.FinalEvents {
-			p.send(event)
+			p.sendEvent(event)
 		}
 	}
 	return runResult{outcome: gone}
 }
 
-// planner calls Plan or Teardown with the observed state.
+// planner calls the given function, Plan or Teardown, with the primary resource and the state that Observe returned.
 type planner func(plan func(Object, any) Plan) Plan
 
-// observe calls Observe, unless the gate replaces it.
+// observe calls Observe, and returns a planner for its result. If Options.Gate returns a plan, Observe is not called, and
+// the planner returns the gate's plan whichever function it is given.
 func (p *run) observe(ctx context.Context) (planner, error) {
 	if p.opt.Gate != nil {
-		if instead := p.opt.Gate(p.obj); instead != nil {
-			return func(func(Object, any) Plan) Plan { return *instead }, nil
+		if gatePlan := p.opt.Gate(p.obj); gatePlan != nil {
+			return func(func(Object, any) Plan) Plan { return *gatePlan }, nil
 		}
 	}
 
@@ -393,7 +417,8 @@ func (p *run) observe(ctx context.Context) (planner, error) {
 		started := time.Now()
 		defer func() { p.env.Metrics.took(p.opt.Name, "plan", time.Since(started)) }()
 		if h, ok := p.env.Hook.(PlanHook); ok {
-			defer h.Planning(p.opt.Name, p.obj, observed)()
+			planned := h.Planning(p.opt.Name, p.obj, observed)
+			defer planned()
 		}
 		return plan(p.obj, observed)
 	}, nil
@@ -435,15 +460,16 @@ func (p *run) classify(plan Plan, err error) runResult {
 	case plan.Wait != nil:
 		result.outcome = waiting
 		result.wait = *plan.Wait
-	case p.terminating != "":
+	case p.terminatingObject != "":
 		result.outcome = waiting
 		result.wait = Wait{
 			Reason:  ReasonTerminating,
-			Message: p.terminating + " is still terminating",
-			Object:  p.terminating,
+			Message: p.terminatingObject + " is still terminating",
+			Object:  p.terminatingObject,
 			For:     5 * time.Second,
 		}
 	case p.actionsRun > 0:
+		// Only a new observation shows what the actions have achieved.
 		result.outcome = again
 	}
 	return result
@@ -463,15 +489,15 @@ func (p *run) finish(ctx context.Context, result runResult) (reconcile.Result, e
 	pause := time.Duration(0)
 	switch {
 	case p.actionFailed && result.outcome != again:
-		pause = p.attempts.When(p.key)
+		pause = p.failureBackoff.When(p.key)
 	case result.outcome == again || p.actionsRun > 0:
-		if p.again.NumRequeues(p.key) >= notConvergingAfter && result.outcome == again {
+		if p.changeBackoff.NumRequeues(p.key) >= notConvergingAfter && result.outcome == again {
 			result = p.notConverging(result)
 		}
-		pause = p.again.When(p.key)
+		pause = p.changeBackoff.When(p.key)
 	default:
-		p.again.Forget(p.key)
-		p.attempts.Forget(p.key)
+		p.changeBackoff.Forget(p.key)
+		p.failureBackoff.Forget(p.key)
 	}
 
 	transitioned, err := p.report(ctx, result)
@@ -482,13 +508,13 @@ func (p *run) finish(ctx context.Context, result runResult) (reconcile.Result, e
 
 	// These actions will not run again, so their events must not depend on the status write.
 	for _, ev := range p.actionEvents {
-		p.send(ev)
+		p.sendEvent(ev)
 	}
 	if err == nil {
 		p.sendEvents(result, transitioned)
 	}
 
-	return p.next(result, pause, err)
+	return p.requeue(result, pause, err)
 }
 
 // notConverging turns a result into a NotConverging wait.
@@ -506,8 +532,9 @@ func (p *run) notConverging(result runResult) runResult {
 	return result
 }
 
-// next computes the requeue. pause is nonzero after a reconcile that made a change.
-func (p *run) next(result runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
+// requeue decides when the next reconcile runs. pause is the backoff that finish has chosen: it is zero unless the
+// reconcile ran an action or lost a write race, or is a teardown that had effects. reportErr is from the status write.
+func (p *run) requeue(result runResult, pause time.Duration, reportErr error) (reconcile.Result, error) {
 	// A status that was not written must be retried, whatever the outcome was. A conflict is no failure, and is retried soon.
 	if reportErr != nil {
 		if apierrors.IsConflict(reportErr) {
@@ -562,6 +589,7 @@ func (p *run) log(ctx context.Context, result runResult) {
 			logger.Info("panic", "value", fmt.Sprint(cause.Value), "stack", cause.Stack)
 		}
 	case waiting:
+		// A wait is logged at the normal level once, and at debug level while its reason stays the same.
 		previous, _ := p.loggedWaits.Swap(p.key, result.wait.Reason)
 		if previous == result.wait.Reason {
 			logger = logger.V(1)
@@ -574,7 +602,7 @@ func (p *run) log(ctx context.Context, result runResult) {
 		}
 		fallthrough
 	default:
-		logger.V(1).Info("reconciled", "outcome", string(result.outcome), "effects", p.effects)
+		logger.V(1).Info("reconciled", "outcome", string(result.outcome), "effects", p.effectCount)
 	}
 }
 
@@ -582,7 +610,7 @@ func (p *run) log(ctx context.Context, result runResult) {
 // them. Later reconciles may have more. The outcome is in the plan's Wait and Err.
 func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]Effect, Plan, error) {
 	effects := []Effect{}
-	p := &run{Reconciler: r, key: key, now: r.env.Clock.Now(), dry: &effects}
+	p := &run{Reconciler: r, key: key, now: r.env.Clock.Now(), dryRunEffects: &effects}
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, Request{Controller: r.opt.Name, Key: key, Now: p.now, DryRunClient: r.env.Client}), r.opt.Timeout)
 	defer cancel()
 
@@ -594,11 +622,14 @@ func (r *Reconciler) Explain(ctx context.Context, key types.NamespacedName) ([]E
 		return nil, Plan{}, nil
 	}
 
+	// The dry run may reuse what the running controller has computed for this object.
 	if m, ok := r.env.Memos.all.Load(memoOwner{r.opt.Name, key}); ok && m.(*memo).uid == p.obj.GetUID() {
-		ctx = context.WithValue(ctx, borrowedKey{}, m)
+		ctx = context.WithValue(ctx, dryRunMemoKey{}, m)
 	}
 
 	result := p.work(ctx)
+
+	// A wait or an error that is not the plan's own, such as one from Observe, reaches the caller in the plan too.
 	if result.outcome == waiting && result.plan.Wait == nil {
 		result.plan.Wait = &result.wait
 	}

@@ -84,11 +84,11 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 			continue
 		}
 
-		opts := []builder.WatchesOption{builder.WithPredicates(surviving(watch.When))}
+		opts := []builder.WatchesOption{builder.WithPredicates(acceptOnPanic(watch.When))}
 		if watch.MetadataOnly {
 			opts = append(opts, builder.OnlyMetadata)
 		}
-		enqueue := mapped(env.Client, watch.Map)
+		enqueue := enqueueMapped(env.Client, watch.Map)
 		if KindOf(watch.Object) == KindOf(ctl.New()) {
 			enqueue = pendingFirst{enqueue}
 		}
@@ -104,18 +104,19 @@ func register(mgr ctrl.Manager, env Env, ctl untyped, opt Options, installed fun
 	return nil
 }
 
-// survive logs the panic of an event handler, which would otherwise end the process. Defer it.
-func survive(obj Object) {
+// logPanic recovers from and logs the panic of an event handler, which would otherwise end the process. Defer it.
+func logPanic(obj Object) {
 	if v := recover(); v != nil {
 		log.Log.Error(&PanicError{Value: v}, "handling an event", "object", Name(obj), "stack", string(debug.Stack()))
 	}
 }
 
-// surviving returns a predicate that accepts the events on which when panics.
-func surviving(when predicate.Predicate) predicate.Predicate {
+// acceptOnPanic wraps a predicate so that a panic is logged and the event is accepted. A needless reconcile is harmless, but
+// a lost event is not.
+func acceptOnPanic(when predicate.Predicate) predicate.Predicate {
 	try := func(obj Object, filter func() bool) (accepted bool) {
-		accepted = true
-		defer survive(obj)
+		accepted = true // the result if filter panics
+		defer logPanic(obj)
 		return filter()
 	}
 	return predicate.Funcs{
@@ -126,22 +127,25 @@ func surviving(when predicate.Predicate) predicate.Predicate {
 	}
 }
 
-// pendingFirst treats an object of the first list as changed if it was created, edited or deleted while the
-// operator was down. Otherwise it would wait until all others have been checked.
+// pendingFirst sets the order of reconciles after a restart. controller-runtime gives every object of the initial list a low
+// priority. pendingFirst gives the normal priority to those that were created, edited or deleted while the operator was
+// down, so that they do not wait until all others have been checked.
 type pendingFirst struct{ handler.EventHandler }
 
 // Create implements handler.EventHandler.
 func (h pendingFirst) Create(ctx context.Context, e event.CreateEvent, q workqueue.TypedRateLimitingInterface[reconcile.Request]) {
 	if e.IsInInitialList {
 		status, _ := statusOf(e.Object) // an unreadable status has no generation
-		e.IsInInitialList = status["observedGeneration"] == e.Object.GetGeneration() && !isDeleting(e.Object)
+		upToDate := status["observedGeneration"] == e.Object.GetGeneration() && !isDeleting(e.Object)
+		e.IsInInitialList = upToDate // the wrapped handler derives the priority from this field
 	}
 	h.EventHandler.Create(ctx, e, q)
 }
 
-func mapped(cache client.Reader, keys func(context.Context, client.Reader, Object) []Key) handler.EventHandler {
+// enqueueMapped returns the event handler that enqueues the keys from a Watch.Map function, and survives its panics.
+func enqueueMapped(cache client.Reader, keys func(context.Context, client.Reader, Object) []Key) handler.EventHandler {
 	return handler.EnqueueRequestsFromMapFunc(func(ctx context.Context, obj client.Object) (reqs []reconcile.Request) {
-		defer survive(obj)
+		defer logPanic(obj)
 		for _, key := range keys(kube.AcceptUnreadable(ctx), cache, obj) {
 			reqs = append(reqs, reconcile.Request{NamespacedName: key})
 		}

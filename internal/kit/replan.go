@@ -17,11 +17,13 @@ import (
 // plan has an equal guarded action. Otherwise the reconcile ends with a wait.
 //
 // During that Observe, a reader from kube.Bypassable goes to the API server, ceph.Shared asks Ceph, and
-// Memo and Unwatched remember nothing. The action must be a value without functions, or it equals nothing.
+// Memo and Unwatched remember nothing. Actions are compared with reflect.DeepEqual, so one that contains a
+// function never runs.
 //
 // Planning again repeats a planner's mistakes. Put a Confirmed inside if a mistake would lose data.
 func IfStillPlanned(action Action) Action { return Confirmed{Check: stillPlanned{}, Then: action} }
 
+// stillPlanned is the Check of IfStillPlanned. kit evaluates it itself, instead of asking the controller.
 type stillPlanned struct{}
 
 func (stillPlanned) String() string { return "it is still needed and safe" }
@@ -51,39 +53,41 @@ func (p *run) replan(ctx context.Context, action Confirmed) (*Wait, error) {
 	ctx = ceph.Unshared(ctx)
 
 	// An object that was replaced, has been given the skip label, or has become unreadable would get no such plan at all.
-	changed := &Wait{Reason: ReasonStateChanged, Message: "the state changed during the reconcile", For: time.Second}
-	live := &run{Reconciler: p.Reconciler, key: p.key, now: p.now}
-	found, err := live.fetch(ctx, p.env.Live)
+	stateChanged := &Wait{Reason: ReasonStateChanged, Message: "the state changed during the reconcile", For: time.Second}
+	fresh := &run{Reconciler: p.Reconciler, key: p.key, now: p.now}
+	found, err := fresh.fetch(ctx, p.env.Live)
 	if err != nil {
 		return nil, err
 	}
-	if !found || live.obj.GetUID() != p.obj.GetUID() || kube.Skipped(live.obj) || kube.Unreadable(live.obj) {
-		return changed, nil
+	if !found || fresh.obj.GetUID() != p.obj.GetUID() || kube.Skipped(fresh.obj) || kube.Unreadable(fresh.obj) {
+		return stateChanged, nil
 	}
 
-	planWith, err := live.observe(ctx)
+	planWith, err := fresh.observe(ctx)
 	if err != nil {
 		return nil, err
 	}
 
 	// The deletion may have begun since the first plan, so the choice between Plan and Teardown is made again.
-	planner := p.ctl.Plan
-	if live.tearingDown() {
-		planner = p.ctl.Teardown
+	planFunc := p.ctl.Plan
+	if fresh.tearingDown() {
+		planFunc = p.ctl.Teardown
 	}
-	plan := planWith(planner)
+	plan := planWith(planFunc)
 
 	// kit runs no effect of a plan that blocks the deletion, even if that plan still has the action.
 	deletionBlocked := plan.Wait != nil && plan.Wait.BlocksDeletion
-	if deletionBlocked || !containsEssence(plan.Do, essence(action)) {
-		return cmp.Or(plan.Wait, changed), nil
+	if deletionBlocked || !containsAction(plan.Do, comparableForm(action)) {
+		return cmp.Or(plan.Wait, stateChanged), nil
 	}
 	return nil, nil
 }
 
-// containsEssence reports whether an action with this essence is among actions, at any depth.
-func containsEssence(actions []Action, want any) bool {
-	return slices.ContainsFunc(actions, func(a Action) bool { return reflect.DeepEqual(essence(a), want) || containsEssence(parts(a), want) })
+// containsAction reports whether actions, at any depth, include one whose comparableForm is want.
+func containsAction(actions []Action, want any) bool {
+	return slices.ContainsFunc(actions, func(a Action) bool {
+		return reflect.DeepEqual(comparableForm(a), want) || containsAction(parts(a), want)
+	})
 }
 
 // parts returns the actions inside one of kit's wrappers.
@@ -101,13 +105,13 @@ func parts(action Action) []Action {
 	return nil
 }
 
-// essence reduces an action to a value that is deeply equal for two actions with the same checks and requests.
+// comparableForm reduces an action to a value that is deeply equal for two actions with the same checks and requests.
 // It omits the descriptions and events of kit's wrappers. Of an object to patch or delete it keeps only what the
 // request contains, because a cached copy lacks fields that a live one has.
-func essence(action Action) any {
+func comparableForm(action Action) any {
 	var inside []any
 	for _, part := range parts(action) {
-		inside = append(inside, essence(part))
+		inside = append(inside, comparableForm(part))
 	}
 
 	switch a := action.(type) {

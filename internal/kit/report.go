@@ -47,13 +47,14 @@ const statusWriteAttempts = 4
 
 // report writes the status if it changed, and reports whether a condition transitioned.
 func (p *run) report(ctx context.Context, result runResult) (transitioned bool, err error) {
-	if err := p.lock.acquire(ctx); err != nil {
+	if err := p.statusLock.acquire(ctx); err != nil {
 		return false, fmt.Errorf("writing the status: waiting for other controllers that write it: %w", err)
 	}
 	var written Object
-	defer func() { p.lock.release(written) }()
+	defer func() { p.statusLock.release(written) }()
 
-	base := newest(p.lock, p.obj)
+	// The patch is based on the newest known version, which may be another controller's status write that the cache lacks.
+	base := newest(p.statusLock, p.obj)
 	for try := range statusWriteAttempts {
 		body, changed, err := p.statusPatch(base, result)
 		if err != nil {
@@ -63,6 +64,7 @@ func (p *run) report(ctx context.Context, result runResult) (transitioned bool, 
 			return false, nil // the status is up to date
 		}
 
+		// target only addresses the patch, and receives the response.
 		target := p.ctl.New()
 		target.SetNamespace(p.obj.GetNamespace())
 		target.SetName(p.obj.GetName())
@@ -72,9 +74,9 @@ func (p *run) report(ctx context.Context, result runResult) (transitioned bool, 
 
 		switch {
 		case err == nil:
-			if p.dry == nil {
+			if !p.isDryRun() {
 				written = target
-				p.written.Store(p.key, target.GetResourceVersion())
+				p.lastStatusVersion.Store(p.key, target.GetResourceVersion())
 			}
 			return changed, nil
 		case apierrors.IsNotFound(err):
@@ -97,9 +99,9 @@ func (p *run) report(ctx context.Context, result runResult) (transitioned bool, 
 	return false, nil
 }
 
-// statusPatch returns the merge patch from base's status to the desired status, or nil. The plan's
-// status is diffed against the observed object (p.obj), which preserves concurrent writes by other
-// controllers.
+// statusPatch returns the merge patch from base's status to the desired status, or nil if they are equal. base may be newer
+// than p.obj. Only the fields that the plan has changed relative to p.obj are carried over to it, which preserves what other
+// controllers have written meanwhile.
 func (p *run) statusPatch(base Object, result runResult) (body []byte, transitioned bool, err error) {
 	if p.statusIsCurrent(base, result) {
 		return nil, false, nil
@@ -118,6 +120,7 @@ func (p *run) statusPatch(base Object, result runResult) (body []byte, transitio
 		return nil, false, nil
 	}
 
+	// The difference may be only in fields that this kind's status does not have, so compare again without them.
 	if err := p.dropUnknownFields(base, &want); err != nil {
 		return nil, false, err
 	}
@@ -136,8 +139,8 @@ func (p *run) statusPatch(base Object, result runResult) (body []byte, transitio
 	return body, transitioned, err
 }
 
-// statusIsCurrent reports whether base certainly needs no patch. It spares most reconciles the
-// conversion of the whole status. After false, the full comparison decides.
+// statusIsCurrent is a shortcut for the usual reconcile, which changes nothing. It compares only the fields that kit sets,
+// to avoid converting the whole status. True means that base needs no patch. False means that it may need one.
 func (p *run) statusIsCurrent(base Object, result runResult) bool {
 	if p.planChangesStatus(result) {
 		return false
@@ -167,22 +170,22 @@ func reportedFields(obj Object, reported []Condition) (map[string]any, bool) {
 		return nil, false
 	}
 
-	part := reflect.New(status.Type()).Elem()
+	partialStatus := reflect.New(status.Type()).Elem()
 	for _, name := range []string{"Phase", "ObservedGeneration", "Components"} {
 		if field := status.FieldByName(name); field.IsValid() {
-			part.FieldByName(name).Set(field)
+			partialStatus.FieldByName(name).Set(field)
 		}
 	}
 
-	kept := part.FieldByName("Conditions")
+	kept := partialStatus.FieldByName("Conditions")
 	for i := range conditions.Len() {
-		kind := conditions.Index(i).FieldByName("Type").String()
-		if slices.ContainsFunc(reported, func(c Condition) bool { return c.Type == kind }) {
+		conditionType := conditions.Index(i).FieldByName("Type").String()
+		if slices.ContainsFunc(reported, func(c Condition) bool { return c.Type == conditionType }) {
 			kept.Set(reflect.Append(kept, conditions.Index(i)))
 		}
 	}
 
-	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(part.Addr().Interface())
+	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(partialStatus.Addr().Interface())
 	return fields, err == nil
 }
 
@@ -219,14 +222,16 @@ func (p *run) desiredStatus(was map[string]any, result runResult) (map[string]an
 		want["phase"] = phase
 	}
 
+	// A success always advances observedGeneration. A wait or an error does so unless the kind has Phases.OnlyWhenComplete.
 	onlyWhenComplete := p.opt.Phases != nil && p.opt.Phases.OnlyWhenComplete
-	reportsIncomplete := !onlyWhenComplete && result.outcome != again
-	if result.outcome == done || reportsIncomplete {
+	advancesWithoutSuccess := !onlyWhenComplete && result.outcome != again
+	if result.outcome == done || advancesWithoutSuccess {
 		want["observedGeneration"] = p.obj.GetGeneration()
 	}
 	return want, nil
 }
 
+// phase returns the value for status.phase, or "" to leave it as it is.
 func (p *run) phase(result runResult) string {
 	switch {
 	case p.opt.Phases == nil:
@@ -254,9 +259,9 @@ func (p *run) phase(result runResult) string {
 // setOutcome merges the conditions and the component of this reconcile into status, and reports whether any of them
 // changed its state or reason.
 func (p *run) setOutcome(status map[string]any, result runResult) bool {
-	conditions := p.setConditions(status, result)
-	component := p.setComponent(status, result)
-	return conditions || component
+	conditionTransitioned := p.setConditions(status, result)
+	componentTransitioned := p.setComponent(status, result)
+	return conditionTransitioned || componentTransitioned
 }
 
 // dropUnknownFields round-trips status through its Go type to drop unknown fields. This supports kinds
@@ -318,7 +323,7 @@ func mergePatch(from, to map[string]any) (json.RawMessage, error) {
 	return jsonpatch.CreateMergePatch(original, modified)
 }
 
-// withChanges returns a copy of base with the changes from one value to another.
+// withChanges is a three-way merge: it returns a copy of base, with the changes that lead from "from" to "to".
 func withChanges(base, from, to map[string]any) (map[string]any, error) {
 	patch, patchErr := mergePatch(from, to)
 	doc, docErr := json.Marshal(base)
@@ -336,6 +341,7 @@ func withChanges(base, from, to map[string]any) (map[string]any, error) {
 	return changed, err
 }
 
+// isNil reports whether obj holds a nil pointer, which a comparison of the interface with nil does not detect.
 func isNil(obj Object) bool {
 	v := reflect.ValueOf(obj)
 	return v.Kind() == reflect.Pointer && v.IsNil()

@@ -61,6 +61,7 @@ func DryRunCreate(ctx context.Context, obj Object) error {
 	return RequestOf(ctx).DryRunClient.Create(ctx, obj, client.DryRunAll)
 }
 
+// primaryKey holds the primary resource in the context of Observe, for Edited.
 type primaryKey struct{}
 
 // Edited reports whether the primary resource's spec has changed since status.observedGeneration.
@@ -76,7 +77,7 @@ func Unreconciled(obj Object) bool {
 	observed, _ := status["observedGeneration"].(int64)
 	generation := obj.GetGeneration()
 	if isDeleting(obj) {
-		generation-- // a deletion counts as one, but is no edit
+		generation-- // a deletion increments the generation, but is no edit
 	}
 	return observed > 0 && observed < generation
 }

@@ -5,6 +5,7 @@ import "context"
 // untyped is a Controller without type parameters, so that the reconciler is compiled once instead
 // of once per controller. The functions of optional interfaces that it does not implement are nil.
 type untyped struct {
+	// typed is the wrapped controller. Error messages name its type.
 	typed any
 
 	New            func() Object

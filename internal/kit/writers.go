@@ -17,20 +17,22 @@ import (
 // It is only an optimization. Every write still carries a resourceVersion, and other processes may
 // write at any time. An object's entry is dropped when its last running reconcile ends.
 type Writers struct {
-	mu   sync.Mutex
-	open map[types.UID]*statusLock
+	mu    sync.Mutex
+	locks map[types.UID]*statusLock
 }
 
 // statusLock serializes the status writes of one object.
 type statusLock struct {
+	// reconciles counts the running reconciles of the object. Writers.mu guards it.
 	reconciles int
-	turn       chan struct{}
+	// turn is the lock, which is held while the channel is full. Unlike a mutex, it lets a waiter give up.
+	turn chan struct{}
 	// latest is the result of the last write. Only the lock holder may use it.
 	latest Object
 }
 
 // NewWriters creates a Writers for the controllers of one process.
-func NewWriters() *Writers { return &Writers{open: map[types.UID]*statusLock{}} }
+func NewWriters() *Writers { return &Writers{locks: map[types.UID]*statusLock{}} }
 
 // join registers a reconcile of the object and must be paired with leave. A nil Writers returns a
 // nil lock, which never blocks.
@@ -41,10 +43,10 @@ func (w *Writers) join(uid types.UID) *statusLock {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	lock := w.open[uid]
+	lock := w.locks[uid]
 	if lock == nil {
 		lock = &statusLock{turn: make(chan struct{}, 1)}
-		w.open[uid] = lock
+		w.locks[uid] = lock
 	}
 	lock.reconciles++
 	return lock
@@ -58,20 +60,20 @@ func (w *Writers) leave(uid types.UID) {
 
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	lock := w.open[uid]
+	lock := w.locks[uid]
 	lock.reconciles--
 	if lock.reconciles == 0 {
-		delete(w.open, uid)
+		delete(w.locks, uid)
 	}
 }
 
 // acquire waits for the lock or returns ctx's error. On success, call release.
-func (o *statusLock) acquire(ctx context.Context) error {
-	if o == nil {
+func (l *statusLock) acquire(ctx context.Context) error {
+	if l == nil {
 		return nil
 	}
 	select {
-	case o.turn <- struct{}{}:
+	case l.turn <- struct{}{}:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
@@ -79,14 +81,14 @@ func (o *statusLock) acquire(ctx context.Context) error {
 }
 
 // release unlocks. written is the updated object, or nil if unknown.
-func (o *statusLock) release(written Object) {
-	if o == nil {
+func (l *statusLock) release(written Object) {
+	if l == nil {
 		return
 	}
 	if written != nil {
-		o.latest = written
+		l.latest = written
 	}
-	<-o.turn
+	<-l.turn
 }
 
 // newest returns the newer of obj and the last written object. The caller must hold the lock.

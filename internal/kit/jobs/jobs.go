@@ -49,7 +49,8 @@ const (
 	ReadOnly
 )
 
-// Policy holds what only a Job's controller knows.
+// Policy holds what only a Job's controller knows. A request is the work that the Job was created to do, such as preparing
+// certain disks, as opposed to the settings of its pod.
 type Policy struct {
 	Access Access
 	// Retry is how long a failed Job is kept; 0 keeps it until it is outdated or the user deletes it.
@@ -99,22 +100,25 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		return Status{State: Terminating}
 	}
 
-	status, active, lostSandbox := summarize(live, pods)
+	status, hasActivePod, lostSandbox := summarize(live, pods)
 	endedAt, succeeded, ended := kube.JobEnd(live)
-	work := findOutlived(live, pods)
-	if !ended && work.sidecar != "" {
-		status.Sidecar = work.sidecar
+
+	// An injected sidecar, such as a service mesh's proxy, keeps Kubernetes from ending the Job. The result of the Job's own
+	// container then counts as the Job's.
+	ownResult := resultBesideSidecar(live, pods)
+	if !ended && ownResult.sidecar != "" {
+		status.Sidecar = ownResult.sidecar
 		hint := "exclude the pod from sidecar injection"
 		status.Problem = cmp.Or(status.Problem, cephv1.WithHint("container "+status.Sidecar+" keeps Job "+name+" from ending", hint))
 		if !policy.AwaitPod {
-			endedAt = work.endedAt
-			succeeded = work.succeeded
+			endedAt = ownResult.endedAt
+			succeeded = ownResult.succeeded
 			ended = true
 		}
 	}
 
 	status.EndedAt = endedAt
-	suspended := !ended && !active && ptr.Deref(live.Spec.Suspend, false)
+	suspended := !ended && !hasActivePod && ptr.Deref(live.Spec.Suspend, false)
 	if suspended {
 		status.Problem = cephv1.WithHint("Job "+name+" is suspended", "set its spec.suspend to false, and exclude it from any queueing system")
 		status.Stuck = true
@@ -123,28 +127,35 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		status.RetryAt = endedAt.Add(policy.Retry)
 	}
 
-	podsDeniedOrFailed := !active && live.Status.Active+live.Status.Succeeded == 0
+	// The Job's own counters are checked too, because a new pod may not be in the cache yet.
+	podsDeniedOrFailed := !hasActivePod && live.Status.Active+live.Status.Succeeded == 0
 	notWorking := status.Stuck || podsDeniedOrFailed
 	mayInterrupt := policy.Access != Writes
 	settingsMayFixProblem := policy.OtherSettings && status.Problem != ""
 
-	// The order matters. A result is of no use for another request, but it stays valid after a change of the settings.
+	// The order matters. The first five cases are for a Job that has ended, and the others for one that has not.
 	switch {
 	case ended && policy.OtherRequest:
+		// Even a good result is of no use for another request.
 		status.State = Outdated
 	case succeeded && !policy.NoResult:
+		// A good result stays valid after a change of the settings.
 		status.State = Succeeded
 	case ended && policy.OtherSettings:
+		// The Job has failed, and the new settings may fix that, so the retry does not wait.
 		status.State = Outdated
 	case ended && policy.Retry > 0 && !now.Before(status.RetryAt):
 		status.State = Due
 	case ended:
 		status.State = Failed
 	case suspended && pastDeadline(live, now):
+		// Nothing else would ever end this Job.
 		status.State = Outdated
 	case notWorking && (policy.OtherRequest || policy.OtherSettings || lostSandbox):
+		// No pod is at work, so even a Job that writes to disks can be replaced. A pod that has lost its sandbox stays pending forever.
 		status.State = Outdated
 	case mayInterrupt && (policy.OtherRequest || settingsMayFixProblem):
+		// A pod may be at work, but Policy.Access allows stopping it.
 		status.State = Outdated
 	default:
 		status.State = Running
@@ -154,27 +165,30 @@ func Evaluate(name string, live *batchv1.Job, pods []corev1.Pod, now time.Time, 
 		status.Delete = Ref(live)
 		unfinished := !ended || status.Sidecar != ""
 		if unfinished && policy.Access == Writes {
-			status.Delete.SetResourceVersion(live.ResourceVersion) // spares a Job whose pod has started since
+			// A pod may have started since the Job was read. That changes the Job's status, and so fails this precondition.
+			status.Delete.SetResourceVersion(live.ResourceVersion)
 		}
 	}
 	return status
 }
 
-// pastDeadline is needed because Kubernetes does not apply the deadline to a suspended Job.
+// pastDeadline reports whether a Job is older than its activeDeadlineSeconds. Kubernetes does not apply that deadline to a
+// suspended Job.
 func pastDeadline(j *batchv1.Job, now time.Time) bool {
 	seconds := j.Spec.ActiveDeadlineSeconds
 	return seconds != nil && now.Sub(j.CreationTimestamp.Time) >= time.Duration(*seconds)*time.Second
 }
 
-// outlived is the result of a Job's container, in a pod that a sidecar keeps running.
-type outlived struct {
+// containerResult is how a Job's own container has ended, in a pod that a sidecar keeps running.
+type containerResult struct {
 	sidecar   string
 	endedAt   time.Time
 	succeeded bool
 }
 
-// findOutlived returns the zero value unless the Job has one active pod, in which only a sidecar still runs.
-func findOutlived(job *batchv1.Job, pods []corev1.Pod) outlived {
+// resultBesideSidecar returns the result of the Job's own container. It returns the zero value unless the Job has exactly
+// one active pod, in which that container has ended for good.
+func resultBesideSidecar(job *batchv1.Job, pods []corev1.Pod) containerResult {
 	var active []*corev1.Pod
 	for i := range pods {
 		if p := &pods[i]; belongsTo(p, job) && !kube.PodEnded(p) {
@@ -182,7 +196,7 @@ func findOutlived(job *batchv1.Job, pods []corev1.Pod) outlived {
 		}
 	}
 	if len(active) != 1 {
-		return outlived{}
+		return containerResult{}
 	}
 
 	var end *corev1.ContainerStateTerminated
@@ -196,12 +210,12 @@ func findOutlived(job *batchv1.Job, pods []corev1.Pod) outlived {
 	}
 
 	if end == nil {
-		return outlived{}
+		return containerResult{}
 	}
 	if end.ExitCode != 0 && active[0].Spec.RestartPolicy == corev1.RestartPolicyOnFailure {
-		return outlived{} // the kubelet starts it again
+		return containerResult{} // the kubelet starts it again
 	}
-	return outlived{sidecar: sidecar, endedAt: end.FinishedAt.Time, succeeded: end.ExitCode == 0}
+	return containerResult{sidecar: sidecar, endedAt: end.FinishedAt.Time, succeeded: end.ExitCode == 0}
 }
 
 // ownContainer names the one container that the operator gives a Job, or returns "" if it cannot tell.
@@ -233,7 +247,8 @@ func (s Status) Plan(want *batchv1.Job, now time.Time) (p kit.Plan) {
 	return p
 }
 
-// Ref returns the object that deletes this very Job, whatever it is doing.
+// Ref returns an object for Plan.Delete that matches the Job by name and UID. It has no resourceVersion, so the Job is
+// deleted whatever it is doing.
 func Ref(j *batchv1.Job) *batchv1.Job {
 	return &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: j.Namespace, Name: j.Name, UID: j.UID}}
 }
@@ -248,7 +263,8 @@ func Output(p *corev1.Pod) (message string) {
 	return message
 }
 
-// summarize collects what a Job and its pods report. active is true if a pod has not ended.
+// summarize collects what a Job and its pods report. active is true if a pod has not ended. lostSandbox is true if a pod
+// will stay pending forever; see diagnose.LostSandbox.
 func summarize(job *batchv1.Job, pods []corev1.Pod) (status Status, active, lostSandbox bool) {
 	var errorAt time.Time
 	running := false
@@ -265,7 +281,8 @@ func summarize(job *batchv1.Job, pods []corev1.Pod) (status Status, active, lost
 		lostSandbox = lostSandbox || diagnose.LostSandbox(pod)
 		status.Output = cmp.Or(Output(pod), status.Output)
 
-		// The last pod may have been killed by the deadline without a message.
+		// The error is from the newest pod that has one. The very last pod may have been killed by the deadline without a
+		// message.
 		if message := errorOf(pod); message != "" && !pod.CreationTimestamp.Time.Before(errorAt) {
 			status.Error = message
 			errorAt = pod.CreationTimestamp.Time

@@ -24,8 +24,9 @@ func ReadKeys(ctx context.Context, r ceph.Recent) (Keys, error) {
 	return config.RecentKeys(ctx, r, Prefix)
 }
 
-// InCeph is the key of a record in the config-key store, which the mons hold. It outlives the Kubernetes
-// objects. Keys have the form castellan/<kind in plural>/<name>, which may repeat for parts of a resource.
+// InCeph is the key of a record in the config-key store, which the mons hold. It outlives the Kubernetes objects. Keys have
+// the form castellan/<kind in plural>/<name>. The record of a part of a resource appends another /<kind in plural>/<name> to
+// the resource's key.
 type InCeph[T any] string
 
 // Of fills in the placeholders of the key.
@@ -48,7 +49,7 @@ func (r InCeph[T]) Read(keys Keys) (value T, err error) {
 // Save returns the change that stores the record.
 func (r InCeph[T]) Save(value T) ceph.Change { return config.SetKey(string(r), ascii(encode(value))) }
 
-// ascii escapes the other characters of JSON, because `config-key dump` omits a value that has any.
+// ascii replaces the non-ASCII characters in JSON with \u escapes, because `config-key dump` omits a value that has any.
 func ascii(data []byte) (escaped []byte) {
 	for _, unit := range utf16.Encode([]rune(string(data))) {
 		if unit <= '~' {
@@ -93,7 +94,7 @@ type InOmap[T any] string
 
 // At returns the record with the given key in a pool and namespace.
 func (r InOmap[T]) At(pool, namespace, key string) OmapEntry[T] {
-	return OmapEntry[T]{ceph.Object{Pool: pool, Namespace: namespace, Name: string(r)}, key}
+	return OmapEntry[T]{Object: ceph.Object{Pool: pool, Namespace: namespace, Name: string(r)}, Key: key}
 }
 
 // OmapEntry is one record of an InOmap. It is removed with its object.

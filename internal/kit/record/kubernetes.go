@@ -41,7 +41,7 @@ func (r InSecret[T]) Data(value T) map[string][]byte {
 	return map[string][]byte{DataKey: encode(value)}
 }
 
-// InConfigMap is like InSecret, for a record from which no secret can be derived.
+// InConfigMap is like InSecret, but uses a ConfigMap. Use it only for a record that reveals nothing about a secret.
 type InConfigMap[T any] string
 
 // Of fills in the placeholders of the name.
@@ -74,9 +74,10 @@ func (r InConfigMap[T]) Data(value T) map[string]string {
 // A record that would not fit a ConfigMap is stored as packedPrefix and the base64 of its gzip form.
 const (
 	packedPrefix = "gzip:"
-	maxUnpacked  = 32 << 20
+	maxUnpacked  = 32 << 20 // bytes that unpack reads at most
 )
 
+// pack returns data as it is if that fits a ConfigMap, and compressed otherwise.
 func pack(data []byte) string {
 	if len(data) <= corev1.MaxSecretSize { // which is also the limit of a ConfigMap
 		return string(data)
@@ -89,7 +90,8 @@ func pack(data []byte) string {
 	return packedPrefix + base64.StdEncoding.EncodeToString(packed.Bytes())
 }
 
-// unpack returns text itself unless it is a whole packed record, so damage is found when that is decoded.
+// unpack reverses pack. It returns text unchanged if that is not packed or cannot be unpacked. Decoding the JSON then
+// reports the damage.
 func unpack(text string) []byte {
 	packed, ok := strings.CutPrefix(text, packedPrefix)
 	if !ok {

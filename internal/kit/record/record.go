@@ -24,7 +24,7 @@ func fill(pattern string, values []string) string {
 	})
 }
 
-// encode panics for a type that JSON cannot hold, which no input can cause.
+// encode returns value as JSON. It panics for a type that JSON cannot hold, which is a programming error.
 func encode(value any) []byte {
 	data, err := json.Marshal(value)
 	if err != nil {
@@ -33,7 +33,8 @@ func encode(value any) []byte {
 	return data
 }
 
-// decode returns no partial value with an error. where names the record in it.
+// decode parses a record. On an error it returns the zero value, never a partly decoded one. where names the record in the
+// error.
 func decode[T any](where string, data []byte) (value T, err error) {
 	if err := json.Unmarshal(data, &value); err != nil {
 		var zero T

@@ -1,8 +1,13 @@
 // Package recreate undoes the deletion of a Secret or ConfigMap that cannot be generated again, and that
 // only names.DisasterProtectionFinalizer still keeps.
 //
-// Kubernetes cannot cancel a deletion, so the object is saved in a protected Secret, released, and created
-// from that copy. After every write, the object or its copy exists.
+// Kubernetes cannot cancel a deletion, so the object is recreated in three steps:
+//
+//  1. Save: the object is stored in a protected Secret, called the copy.
+//  2. Release: its finalizer is removed, so that the deletion completes.
+//  3. Restore: it is created from the copy, and the copy is deleted.
+//
+// After every write, the object or its copy exists.
 //
 // Successor and ReturnFields say what a recreated object of any kind looks like. The kubectl plugin uses them too.
 package recreate
@@ -29,11 +34,11 @@ import (
 // copyDataKey holds the object in its copy, as JSON.
 const copyDataKey = "object.json"
 
-// Objects are those of one controller in one namespace.
+// Objects recreates the deleted objects of one controller in one namespace.
 type Objects struct {
 	Cache, Live client.Reader
 	Namespace   string
-	// Controller is the value of names.RecreatingLabel.
+	// Controller is the value of names.RecreatingLabel on the copies, so that each controller resumes only its own.
 	Controller string
 }
 
@@ -43,6 +48,7 @@ type Objects struct {
 // Call it in Observe after reading objs, and plan nothing but that action: an object that seems to be
 // absent may be about to return.
 func (o Objects) Next(ctx context.Context, objs ...kit.Object) (kit.Action, error) {
+	// A copy that still exists belongs to an interrupted recreation.
 	copies, err := kube.List(ctx, o.Cache, &corev1.SecretList{}, client.InNamespace(o.Namespace), client.MatchingLabels{names.RecreatingLabel: o.Controller})
 	if err != nil {
 		return nil, fmt.Errorf("listing the copies of deleted objects: %w", err)
@@ -99,6 +105,7 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 		return nil, nil
 	}
 
+	// The copy is created, or updated if an interrupted attempt has left one.
 	save := kit.Patch{What: "saving " + kit.Name(live), To: saved}
 	earlier, err := kube.Lookup[corev1.Secret](ctx, o.Live, client.ObjectKeyFromObject(saved))
 	if err != nil {
@@ -118,7 +125,7 @@ func (o Objects) begin(ctx context.Context, obj kit.Object) (kit.Action, error) 
 		})
 	}
 
-	// This fails if the object has changed since it was saved.
+	// The patch has a resourceVersion precondition, so an object that has changed since it was saved is not released.
 	release := kit.Edit("releasing "+kit.Name(live), live, func(u *unstructured.Unstructured) { u.SetFinalizers(nil) })
 	return kit.Sequence{What: "recreating " + kit.Name(live), Steps: []kit.Action{save, release, restore(live, saved)}}, nil
 }
@@ -134,22 +141,22 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 		return nil, nil
 	}
 
-	was := &unstructured.Unstructured{}
-	if json.Unmarshal(saved.Data[copyDataKey], was) != nil || was.GetNamespace() != o.Namespace || !isSecretOrConfigMap(was) {
+	original := &unstructured.Unstructured{}
+	if json.Unmarshal(saved.Data[copyDataKey], original) != nil || original.GetNamespace() != o.Namespace || !isSecretOrConfigMap(original) {
 		return nil, fmt.Errorf("%s does not hold a Secret or ConfigMap of its namespace; remove its label %s", kit.Name(saved), names.RecreatingLabel)
 	}
 
-	live, err := o.read(ctx, was.GetKind(), was.GetName())
+	live, err := o.read(ctx, original.GetKind(), original.GetName())
 	if err != nil {
 		return nil, err
 	}
 	switch {
 	case live == nil: // released, but not created again
-		return restore(was, saved), nil
-	case live.GetUID() == was.GetUID(): // saved, but not released
+		return restore(original, saved), nil
+	case live.GetUID() == original.GetUID(): // saved, but not released
 		return o.begin(ctx, live)
-	case reflect.DeepEqual(live.Object["data"], was.Object["data"]): // created again
-		return finish(was, saved), nil
+	case reflect.DeepEqual(live.Object["data"], original.Object["data"]): // created again
+		return finish(original, saved), nil
 	}
 
 	// Someone else has created the object again with other data, so the copy is left to the user.
@@ -158,7 +165,7 @@ func (o Objects) resume(ctx context.Context, key kit.Key) (kit.Action, error) {
 		s.Finalizers = nil
 	})
 	message := fmt.Sprintf("%s has other data than before its deletion. Secret %s has the previous version; delete it if you do not need it",
-		kit.Name(was), saved.Name)
+		kit.Name(original), saved.Name)
 	return kit.WithEvent{Then: keep, Event: kit.Event{Warning: true, Reason: "CopyKept", Message: message}}, nil
 }
 
@@ -183,7 +190,8 @@ func (o Objects) read(ctx context.Context, kind, name string) (*unstructured.Uns
 	return u, err
 }
 
-// Successor returns the object to create in place of was. Once it exists, ReturnFields must be applied to it.
+// Successor returns the object to create in place of was, the deleted object. Once it exists, ReturnFields must be applied
+// to it.
 func Successor(was *unstructured.Unstructured) *unstructured.Unstructured {
 	next := was.DeepCopy()
 	for _, name := range []string{"uid", "resourceVersion", "generation", "creationTimestamp",
@@ -191,7 +199,8 @@ func Successor(was *unstructured.Unstructured) *unstructured.Unstructured {
 		unstructured.RemoveNestedField(next.Object, "metadata", name)
 	}
 	if was.GetAnnotations()[names.KeyOwnerAnnotation] == string(was.GetUID()) {
-		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", names.KeyOwnerAnnotation) // the successor becomes the owner
+		// The annotation holds the old object's UID, which the successor will not have. Without it, the successor becomes the owner.
+		unstructured.RemoveNestedField(next.Object, "metadata", "annotations", names.KeyOwnerAnnotation)
 	}
 	return next
 }
@@ -203,18 +212,19 @@ func ReturnFields(created, was *unstructured.Unstructured) {
 	created.SetManagedFields(was.GetManagedFields())
 }
 
-func restore(was *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
+// restore returns the action that creates the successor of original, and then finishes the recreation.
+func restore(original *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
 	create := kit.WithEvent{
-		Then:  kit.Patch{What: "creating " + kit.Name(was), To: Successor(was)},
-		Event: kit.Event{Warning: true, Reason: "Recreated", Message: kit.Name(was) + " was deleted, and has been recreated because the cluster needs it"},
+		Then:  kit.Patch{What: "creating " + kit.Name(original), To: Successor(original)},
+		Event: kit.Event{Warning: true, Reason: "Recreated", Message: kit.Name(original) + " was deleted, and has been recreated because the cluster needs it"},
 	}
-	return kit.Sequence{What: "restoring " + kit.Name(was), Steps: []kit.Action{create, finish(was, saved)}}
+	return kit.Sequence{What: "restoring " + kit.Name(original), Steps: []kit.Action{create, finish(original, saved)}}
 }
 
 // finish returns each field to its previous manager, and deletes the copy.
-func finish(was *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
-	managers := kit.Edit("restoring the field managers of "+kit.Name(was), Successor(was), func(u *unstructured.Unstructured) {
-		ReturnFields(u, was)
+func finish(original *unstructured.Unstructured, saved *corev1.Secret) kit.Action {
+	managers := kit.Edit("restoring the field managers of "+kit.Name(original), Successor(original), func(u *unstructured.Unstructured) {
+		ReturnFields(u, original)
 	})
 	release := kit.Edit("releasing "+kit.Name(saved), saved, func(s *corev1.Secret) { s.Finalizers = nil })
 	managers.Unconditional = true
