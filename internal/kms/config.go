@@ -38,7 +38,8 @@ func (c Config) String() string {
 	return c.Provider() + " " + c.Details[address]
 }
 
-// localAddress differs in every network error, and would cause a status write each time.
+// localAddress matches the source in a network error, as in "read tcp 10.0.0.1:54321->10.0.0.2:8200". Its port differs in
+// every error, and would cause a status write each time.
 var localAddress = regexp.MustCompile(`\S+:\d+->`)
 
 // Failure describes an error of the service for a status.
@@ -62,7 +63,7 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 	}
 
 	checker := resolver{details: config.Details, secret: secret}
-	credential := func(key string) []byte { return checker.read("tokenSecretName", tokenSecret, key) }
+	fromTokenSecret := func(key string) []byte { return checker.readSecret("tokenSecretName", tokenSecret, key) }
 	checker.require("KMS_PROVIDER")
 	checker.oneOf("KMS_PROVIDER", Vault, KMIP, Azure, IBM)
 
@@ -76,32 +77,33 @@ func Resolve(details map[string]string, tokenSecret string, secret func(name str
 		checker.check("VAULT_CAPATH", "is not supported; use VAULT_CACERT", func(string) bool { return false })
 		checker.check("VAULT_SKIP_VERIFY", "must be true or false", isBool)
 
+		// A token Secret takes precedence over the Kubernetes auth method.
 		if config.Details["VAULT_AUTH_METHOD"] == "kubernetes" && tokenSecret == "" {
 			checker.require("VAULT_AUTH_KUBERNETES_ROLE")
 		} else {
-			config.Token = strings.TrimSpace(string(credential("token")))
+			config.Token = strings.TrimSpace(string(fromTokenSecret("token")))
 		}
-		config.CA = checker.named("VAULT_CACERT", "cert")
-		config.Cert = checker.named("VAULT_CLIENT_CERT", "cert")
-		config.Key = checker.named("VAULT_CLIENT_KEY", "key")
+		config.CA = checker.readOptionalSecret("VAULT_CACERT", "cert")
+		config.Cert = checker.readOptionalSecret("VAULT_CLIENT_CERT", "cert")
+		config.Key = checker.readOptionalSecret("VAULT_CLIENT_KEY", "key")
 	case KMIP:
 		checker.require("KMIP_ENDPOINT")
 		checker.check("KMIP_ENDPOINT", "must be host:port", isHostPort)
 		for _, key := range []string{"READ_TIMEOUT", "WRITE_TIMEOUT"} {
 			checker.check(key, "must be 1 to 255 seconds", isTimeout)
 		}
-		config.CA = credential("CA_CERT")
-		config.Cert = credential("CLIENT_CERT")
-		config.Key = credential("CLIENT_KEY")
+		config.CA = fromTokenSecret("CA_CERT")
+		config.Cert = fromTokenSecret("CLIENT_CERT")
+		config.Key = fromTokenSecret("CLIENT_KEY")
 	case Azure:
 		checker.require("AZURE_VAULT_URL", "AZURE_CLIENT_ID", "AZURE_TENANT_ID", "AZURE_CERT_SECRET_NAME")
 		checker.url("AZURE_VAULT_URL")
-		config.Cert = checker.named("AZURE_CERT_SECRET_NAME", "CLIENT_CERT")
+		config.Cert = checker.readOptionalSecret("AZURE_CERT_SECRET_NAME", "CLIENT_CERT")
 	case IBM:
 		checker.require("IBM_KP_SERVICE_INSTANCE_ID")
 		checker.url("IBM_KP_BASE_URL")
 		checker.url("IBM_KP_TOKEN_URL")
-		config.Token = strings.TrimSpace(string(credential("IBM_KP_SERVICE_API_KEY")))
+		config.Token = strings.TrimSpace(string(fromTokenSecret("IBM_KP_SERVICE_API_KEY")))
 	}
 	return config, checker.err
 }
@@ -116,12 +118,14 @@ func isHostPort(value string) bool {
 	return err == nil
 }
 
+// isTimeout reports whether value is a number of seconds from 1 to 255.
 func isTimeout(value string) bool {
 	seconds, err := strconv.ParseUint(value, 10, 8)
 	return err == nil && seconds > 0
 }
 
-// resolver keeps the first error.
+// resolver validates settings and reads Secrets. It keeps the first error in err, so that its callers need not check each
+// step.
 type resolver struct {
 	details map[string]string
 	secret  func(string) (map[string][]byte, error)
@@ -158,15 +162,16 @@ func (r *resolver) url(key string) {
 	})
 }
 
-// named reads the Secret that an optional setting names.
-func (r *resolver) named(setting, key string) []byte {
+// readOptionalSecret returns a key of the Secret that a setting names, or nil if the setting is absent.
+func (r *resolver) readOptionalSecret(setting, key string) []byte {
 	if r.details[setting] == "" {
 		return nil
 	}
-	return r.read("connectionDetails."+setting, r.details[setting], key)
+	return r.readSecret("connectionDetails."+setting, r.details[setting], key)
 }
 
-func (r *resolver) read(field, name, key string) []byte {
+// readSecret returns a key of the Secret with the given name. field is where the spec names that Secret, for errors.
+func (r *resolver) readSecret(field, name, key string) []byte {
 	if name == "" {
 		r.fail(field, "is required")
 		return nil

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Values of KMS_PROVIDER. Secrets stands for none.
+// Values of KMS_PROVIDER. Secrets means that no service is configured, and keys are in Kubernetes Secrets.
 const (
 	Secrets = "secrets"
 	Vault   = "vault"
@@ -36,7 +36,8 @@ type Ref struct {
 // Store is a session with a service. A key is base64 text, and that text is the LUKS passphrase.
 // Every request has a timeout. A Store is not safe for concurrent use.
 //
-// Keys are only added. A clone from an etcd snapshot cannot be told from its original, so any key may be in use.
+// A Store cannot delete keys. A cluster that was restored from an etcd snapshot looks the same as its original, and
+// both may exist, so a key that one of them no longer needs may still be in use by the other.
 type Store interface {
 	// Get returns a key and its ID, or ErrNotFound.
 	Get(ctx context.Context, ref Ref) (key, id string, err error)
@@ -53,8 +54,8 @@ type Dial func(ctx context.Context, c Config) (Store, error)
 // Validity is the lifetime of a token or certificate.
 type Validity struct{ From, Until time.Time }
 
-// EndsSoon reports whether less than two weeks and less than a quarter of the lifetime are left.
-// Tools that renew short-lived credentials do so earlier.
+// EndsSoon reports whether less than two weeks and less than a quarter of the lifetime are left. The quarter avoids a false
+// alarm for short-lived credentials, which their tools renew before that point.
 func (v Validity) EndsSoon(now time.Time) bool {
 	return !v.Until.IsZero() && v.Until.Sub(now) < min(14*24*time.Hour, v.Until.Sub(v.From)/4)
 }

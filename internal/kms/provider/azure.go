@@ -44,10 +44,12 @@ func dialAzure(config kms.Config, transport *http.Client) (kms.Store, error) {
 	return &azure{client: client, certificate: kms.Validity{From: certs[0].NotBefore, Until: certs[0].NotAfter}}, nil
 }
 
+// entraCode matches the code and the first sentence of a Microsoft Entra login error: "AADSTS700016: Application not found".
 var entraCode = regexp.MustCompile(`AADSTS\d+[^."]*`)
 
-// shorten drops the response bodies, which have timestamps and trace IDs, from the library's errors.
-func (a *azure) shorten(err error) error {
+// translateError maps a missing secret to kms.ErrNotFound, and records a failed login in loginErr. It drops the response
+// bodies from the library's errors, because their timestamps and trace IDs differ each time.
+func (a *azure) translateError(err error) error {
 	if response, ok := errors.AsType[*azcore.ResponseError](err); ok {
 		if response.ErrorCode == "SecretNotFound" {
 			return kms.ErrNotFound
@@ -71,13 +73,14 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 
 	got, err := a.client.GetSecret(ctx, kms.Prefix+ref.Name, "", nil)
 	if err != nil {
-		return "", "", a.shorten(err)
+		return "", "", a.translateError(err)
 	}
 	if got.Value != nil {
 		key = *got.Value
 	}
 
-	// The provider azure-kv of libopenstorage/secrets reads plain text, but writes a JSON object.
+	// The secret is either the key itself, or a JSON object with the key in a field of the secret's name. The provider
+	// azure-kv of libopenstorage/secrets writes the JSON form, and also reads the plain one.
 	var fields map[string]any
 	if json.Unmarshal([]byte(key), &fields) == nil {
 		key, _ = fields[kms.Prefix+ref.Name].(string)
@@ -90,7 +93,7 @@ func (a *azure) Get(ctx context.Context, ref kms.Ref) (key, id string, err error
 
 func (a *azure) Put(ctx context.Context, name, key string) error {
 	_, err := a.client.SetSecret(ctx, kms.Prefix+name, azsecrets.SetSecretParameters{Value: &key}, nil)
-	return a.shorten(err)
+	return a.translateError(err)
 }
 
 func (a *azure) Validity(context.Context) kms.Validity { return a.certificate }

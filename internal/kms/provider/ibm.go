@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kms"
 )
 
-// ibm imports standard keys, with their name as the alias, through the REST API:
-// https://cloud.ibm.com/apidocs/key-protect.
+// ibm stores each key in IBM Key Protect as a "standard key", which can be read back, with the key's name as its alias. It
+// uses the REST API: https://cloud.ibm.com/apidocs/key-protect.
 type ibm struct {
 	client        *http.Client
 	token         *oauth2.Token
@@ -52,9 +52,11 @@ func dialIBM(ctx context.Context, config kms.Config, client *http.Client) (kms.S
 	}
 
 	base := strings.TrimSuffix(cmp.Or(config.Details["IBM_KP_BASE_URL"], "https://us-south.kms.cloud.ibm.com"), "/")
-	return &ibm{client, token, base + "/api/v2/keys", config.Details["IBM_KP_SERVICE_INSTANCE_ID"]}, nil
+	return &ibm{client: client, token: token, url: base + "/api/v2/keys", instance: config.Details["IBM_KP_SERVICE_INSTANCE_ID"]}, nil
 }
 
+// call sends a request and returns the body of the reply. path is "/<alias>" for one key, or "" for the collection of keys.
+// Only a request for one key can return kms.ErrNotFound.
 func (k *ibm) call(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, k.url+path, bytes.NewReader(body))
 	if err != nil {

@@ -31,10 +31,12 @@ func dialKMIP(ctx context.Context, settings kms.Config) (kms.Store, error) {
 	// A request is one write and one read, and the library has one deadline for both.
 	var limit time.Duration
 	for _, key := range []string{"WRITE_TIMEOUT", "READ_TIMEOUT"} {
-		part, _ := time.ParseDuration(settings.Details[key] + "s")
+		part, _ := time.ParseDuration(settings.Details[key] + "s") // zero if the setting is absent
 		limit += cmp.Or(part, timeout)
 	}
-	exchange := func(next kmipclient.Next, ctx context.Context, req *kmip.RequestMessage) (*kmip.ResponseMessage, error) {
+
+	// This middleware applies the limit to every request, and maps the server's "item not found" to kms.ErrNotFound.
+	middleware := func(next kmipclient.Next, ctx context.Context, req *kmip.RequestMessage) (*kmip.ResponseMessage, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
 		resp, err := next(ctx, req)
@@ -47,15 +49,15 @@ func dialKMIP(ctx context.Context, settings kms.Config) (kms.Store, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	client, err := kmipclient.DialContext(ctx, settings.Details["KMIP_ENDPOINT"],
-		kmipclient.WithTlsConfig(config), kmipclient.EnforceVersion(kmip.V1_4), kmipclient.WithMiddlewares(exchange))
+		kmipclient.WithTlsConfig(config), kmipclient.EnforceVersion(kmip.V1_4), kmipclient.WithMiddlewares(middleware))
 	if err != nil {
 		return nil, err
 	}
-	return &kmipStore{client, certificate}, nil
+	return &kmipStore{client: client, certificate: certificate}, nil
 }
 
-// locate returns the IDs of the keys with a name. The library repeats a request whose connection
-// broke, so there may be duplicates.
+// locate returns the IDs of the keys with a name. There may be several, because the library repeats a Put whose connection
+// broke. They are sorted, so that Get always picks the same one.
 func (k *kmipStore) locate(ctx context.Context, name string) ([]string, error) {
 	found, err := k.client.Locate().WithName(kms.Prefix + name).ExecContext(ctx)
 	if err != nil {

@@ -39,12 +39,13 @@ func httpClient(config *tls.Config) *http.Client {
 	return &http.Client{
 		Timeout:   timeout,
 		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, IdleConnTimeout: timeout},
-		// Vault's client follows a standby's redirect itself, and refuses a downgrade to HTTP.
+		// Redirects are not followed here. Vault's client follows a standby's redirect itself, and refuses a downgrade to HTTP.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
 
-// tlsConfig also returns the validity of the client certificate.
+// tlsConfig builds a TLS configuration from the CA and the client certificate in settings, which are both optional. It also
+// returns the validity of the client certificate.
 func tlsConfig(settings kms.Config, serverName string) (*tls.Config, kms.Validity, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: serverName}
 	if settings.CA != nil {

@@ -21,9 +21,13 @@ import (
 type vault struct {
 	client *api.Client
 	// mount and dir together are VAULT_BACKEND_PATH.
-	mount, dir   string
-	v2, loggedIn bool
-	certificate  kms.Validity
+	mount, dir string
+	// v2 is true for version 2 of the KV secrets engine.
+	v2 bool
+	// loggedIn is true if the token is from this session's own login, and not the user's. Close revokes such a token.
+	loggedIn bool
+	// certificate is the validity of the TLS client certificate, or zero if there is none.
+	certificate kms.Validity
 }
 
 func dialVault(ctx context.Context, settings kms.Config, jwtFile string) (kms.Store, error) {
@@ -46,7 +50,7 @@ func dialVault(ctx context.Context, settings kms.Config, jwtFile string) (kms.St
 		return nil, err
 	}
 
-	// NewClient has taken a token and a namespace from the environment.
+	// NewClient has taken a token and a namespace from the environment. Both are replaced, even with empty values.
 	client.SetToken(settings.Token)
 	client = client.WithNamespace(details["VAULT_NAMESPACE"])
 	session := &vault{
@@ -61,7 +65,7 @@ func dialVault(ctx context.Context, settings kms.Config, jwtFile string) (kms.St
 		}
 	}
 
-	// The transit engine is only for the gateways of object stores. The operator connects to it to try their token.
+	// Only the gateways of object stores use the transit engine. The operator connects just to check that their token works.
 	if details["VAULT_SECRET_ENGINE"] == "transit" {
 		if _, err := session.lookUpMount(ctx, "transit"); err != nil {
 			session.Close(ctx)
@@ -102,14 +106,14 @@ func (v *vault) lookUpMount(ctx context.Context, mount string) (*api.Secret, err
 	return s, err
 }
 
-// findMount detects the KV version.
+// findMount asks Vault which engine serves VAULT_BACKEND_PATH. It sets v2, and splits the path into mount and dir.
 func (v *vault) findMount(ctx context.Context) error {
 	engine, err := v.lookUpMount(ctx, v.mount)
 	if err != nil {
 		return err
 	}
 
-	// A cubbyhole would accept keys, and lose them with the token.
+	// Other engines are refused: a cubbyhole, for one, would accept keys and lose them when the token expires.
 	if engine.Data["type"] != "kv" && engine.Data["type"] != "generic" {
 		return errors.New("it is not in a KV secrets engine")
 	}
@@ -173,9 +177,10 @@ func (v *vault) Put(ctx context.Context, name, key string) error {
 	return vaultError(err)
 }
 
+// Validity returns the lifetime of the token or of the client certificate, whichever ends first.
 func (v *vault) Validity(ctx context.Context) kms.Validity {
 	if v.loggedIn {
-		return v.certificate
+		return v.certificate // each session logs in again, so the token's lifetime does not matter
 	}
 
 	token, err := v.client.Auth().Token().LookupSelfWithContext(ctx)
@@ -184,7 +189,7 @@ func (v *vault) Validity(ctx context.Context) kms.Validity {
 	}
 	until, err := time.Parse(time.RFC3339, fmt.Sprint(token.Data["expire_time"]))
 	if err != nil {
-		return v.certificate
+		return v.certificate // the token does not expire
 	}
 	certificateEndsFirst := !v.certificate.Until.IsZero() && v.certificate.Until.Before(until)
 	if certificateEndsFirst {
