@@ -30,7 +30,8 @@ func BindFlags(cluster Cluster) []string {
 	flags := encryptionFlags(cluster)
 	switch {
 	case cluster.DualStack && cluster.Network.SelectPodIP && !cluster.IPv6:
-		// Peers use only a daemon's first address. By default that is the IPv6 one, even if it is "::".
+		// This is a dual-stack cluster whose main family is IPv4. Peers use only a daemon's first address, and by default
+		// that is the IPv6 one, even if it is "::".
 		return append(flags, "--ms-bind-ipv4=true", "--ms-bind-ipv6=true", "--ms-bind-prefer-ipv4=true")
 	case cluster.DualStack:
 		return append(flags, "--ms-bind-ipv4=true", "--ms-bind-ipv6=true")
@@ -54,9 +55,10 @@ func Env(cluster Cluster) []corev1.EnvVar {
 		{Name: "CEPH_USE_RANDOM_NONCE", Value: "true"},
 	}
 	if modes := cluster.Connections; modes != nil {
+		// With the modes in the pod template, a change of them restarts the pod.
 		env = append(env, corev1.EnvVar{
 			Name:  "ROOK_MSGR2",
-			Value: "msgr2_" + word(modes.Msgr2) + "_encryption_" + word(modes.Encryption) + "_compression_" + word(modes.Compression),
+			Value: "msgr2_" + formatBool(modes.Msgr2) + "_encryption_" + formatBool(modes.Encryption) + "_compression_" + formatBool(modes.Compression),
 		})
 	}
 	return append(env, MonEnv()...)
@@ -70,7 +72,7 @@ func MonEnv() []corev1.EnvVar {
 	}
 }
 
-func word(b bool) string {
+func formatBool(b bool) string {
 	if b {
 		return "true"
 	}
@@ -105,8 +107,7 @@ func CopyBin(c Cluster) corev1.Container {
 	}
 }
 
-// SharedDirs are the directories that a node's daemons share and that belong to Ceph's
-// user.
+// SharedDirs returns the directories in a pod that the daemons of a node share, and that must belong to the ceph user.
 func SharedDirs() []string { return []string{logDir, "/var/lib/ceph/crash", "/run/ceph"} }
 
 // ExecCommand returns the command of a daemon that needs no preparation. Every daemon starts through

@@ -21,12 +21,14 @@ type User struct {
 	Labels        cephv1.Labels
 	Annotations   cephv1.Annotations
 	PriorityClass string
-	// Startup, Liveness and Readiness are for Override. Jobs have none, so they are not in the hash.
+	// Startup, Liveness and Readiness are the user's probe settings, to pass to Override. Jobs have no probes, so the JSON
+	// tag keeps them out of User.hash.
 	Startup, Liveness, Readiness *cephv1.ProbeSpec `json:"-"`
 }
 
-// UserOf returns the spec's pod settings for a daemon type. Helper pods also tolerate the taints
-// of the daemons they serve, so that they run wherever those do.
+// UserOf returns the spec's pod settings for a daemon type; resources is its key in spec.resources.
+// Helper pods, such as the Jobs that prepare OSDs, also tolerate the taints of the daemons they serve, so that they
+// run wherever those do.
 func UserOf(spec *cephv1.ClusterSpec, key cephv1.KeyType, resources string) User {
 	user := User{
 		Placement:     spec.Placement.ForDaemon(key),
@@ -118,6 +120,7 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 		addLogCollector(&pod, cluster, daemon)
 	}
 
+	// The Deployment gets only the user's annotations, so they are copied before the pod's own are added.
 	template := Template(Labels(cluster, daemon), pod, user)
 	userAnnotations := maps.Clone(template.Annotations)
 	connect(cluster, daemon, &template)
@@ -125,6 +128,7 @@ func Deployment(cluster Cluster, daemon Daemon, pod corev1.PodSpec, user User) *
 		template.Annotations[KeyAnnotation] = daemon.KeyringVersion
 	}
 
+	// The versions are labels of the Deployment only. On the pods, they would cause a restart at every operator upgrade.
 	labels := maps.Clone(template.Labels)
 	for k, v := range map[string]string{"rook-version": cluster.OperatorVersion, "ceph-version": cluster.CephVersion} {
 		if v != "" {
@@ -155,14 +159,15 @@ func owners(c Cluster) []metav1.OwnerReference {
 	return []metav1.OwnerReference{c.Owner}
 }
 
-// ChildOwners returns the owners of what a child resource of the given kind runs.
+// ChildOwners returns the owner references for the objects of a child resource, such as a CephFilesystem. kind is the
+// child's.
 func ChildOwners(kind string, child metav1.Object) []metav1.OwnerReference {
 	return []metav1.OwnerReference{{
 		APIVersion: cephv1.SchemeGroupVersion.String(), Kind: kind, Name: child.GetName(), UID: child.GetUID(), Controller: ptr.To(true),
 	}}
 }
 
-// addAbsent adds the user's labels that do not contradict ours.
+// addAbsent copies the entries whose keys are not yet in to, so that a user's label cannot override one of the operator.
 func addAbsent(to map[string]string, from map[string]string) {
 	for k, v := range from {
 		if _, ours := to[k]; !ours {

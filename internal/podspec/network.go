@@ -14,16 +14,19 @@ import (
 // NetworksAnnotation lists the networks that Multus attaches to a pod.
 const NetworksAnnotation = "k8s.v1.cni.cncf.io/networks"
 
+// podIP is replaced by Kubernetes with the container's environment variable. The constants netcheck.PodIP, PublicIP and
+// ClusterIP are placeholders too, but castellan-node replaces those; see connect.
 const podIP = "$(ROOK_POD_IP)"
 
 // Network describes where daemons get their addresses. The zero value means the pod's first IP.
 type Network struct {
 	// Public is for all daemons, and Cluster only for OSDs.
 	Public, Cluster Link
-	// SelectPodIP means that the cluster's IP family may not be that of status.podIP.
+	// SelectPodIP is true if status.podIP may be of another IP family than the cluster uses. castellan-node then picks the
+	// address from status.podIPs when the daemon starts.
 	SelectPodIP bool
-	// Flags repeats the ranges and the encryption as daemon flags. Ceph reads these options only at
-	// startup, and a daemon may start before they are in the config database.
+	// Flags is true if the address ranges and the encryption are also passed as daemon flags. Ceph reads these options only
+	// at startup, and a daemon may start before they are in the config database.
 	Flags bool
 }
 
@@ -39,6 +42,8 @@ type Link struct {
 func AddressFlags(cluster Cluster, daemon Daemon) (flags []string) {
 	network := cluster.Network
 	isOSD := daemon.Type == names.OSD
+
+	// On the host network, Ceph picks the addresses itself, from the configured ranges.
 	if cluster.HostNetwork {
 		if network.Flags && network.Public.Attachment == "" && len(network.Public.Ranges) > 0 {
 			flags = append(flags, "--public-network="+strings.Join(network.Public.Ranges, ","))
@@ -48,10 +53,14 @@ func AddressFlags(cluster Cluster, daemon Daemon) (flags []string) {
 		}
 		return flags
 	}
+
+	// On the pod network, an OSD or MDS with a Multus attachment uses its address there, and other daemons use the pod's IP.
 	attachedMDS := daemon.Type == names.MDS && network.Public.Attachment != ""
 	switch {
 	case cluster.DualStack && !network.SelectPodIP && (isOSD || attachedMDS):
-		return nil // as under Rook: the family of the mons, or Multus' ranges, may not be that of cluster.IPv6
+		// Ceph picks the addresses, as under Rook. The mons or the Multus ranges may use another IP family than
+		// cluster.IPv6 says, so a fixed address could be of the wrong one.
+		return nil
 	case isOSD && network.Public.Attachment+network.Cluster.Attachment != "":
 		return []string{"--public-addr=" + netcheck.PublicIP, "--cluster-addr=" + netcheck.ClusterIP}
 	case attachedMDS:
@@ -65,7 +74,8 @@ func SecureModes() []string {
 	return []string{"ms_cluster_mode", "ms_service_mode", "ms_client_mode", "ms_mon_cluster_mode", "ms_mon_service_mode", "ms_mon_client_mode"}
 }
 
-// encryptionFlags sets defaults, which yield to spec.cephConfig.
+// encryptionFlags returns the flags that turn on encryption. They are --default-* flags, so that spec.cephConfig can
+// override them.
 func encryptionFlags(c Cluster) (flags []string) {
 	if c.Network.Flags && c.Connections != nil && c.Connections.Encryption {
 		for _, option := range SecureModes() {
@@ -79,19 +89,21 @@ func encryptionFlags(c Cluster) (flags []string) {
 // the request that finds the pod's addresses on them.
 func Attach(cluster Cluster, template *corev1.PodTemplateSpec, osd bool) netcheck.Request {
 	var attachments []string
-	source := func(link Link) netcheck.Source {
-		if template.Spec.HostNetwork == (link.Attachment != "") {
-			return netcheck.Source{} // the pod is not on the cluster's kind of network
+	attachLink := func(link Link) netcheck.Source {
+		// A link with a Multus attachment is for pods on the pod network, and one without is for pods on the host network.
+		usesMultus := link.Attachment != ""
+		if template.Spec.HostNetwork == usesMultus {
+			return netcheck.Source{}
 		}
-		if link.Attachment != "" {
+		if usesMultus {
 			attachments = append(attachments, link.Attachment)
 		}
 		return link.Source
 	}
 
-	req := netcheck.Request{IPv6: cluster.IPv6, Public: source(cluster.Network.Public)}
+	req := netcheck.Request{IPv6: cluster.IPv6, Public: attachLink(cluster.Network.Public)}
 	if osd {
-		req.Cluster = source(cluster.Network.Cluster)
+		req.Cluster = attachLink(cluster.Network.Cluster)
 	}
 	if len(attachments) > 0 {
 		template.Annotations[NetworksAnnotation] = "[" + strings.Join(attachments, ",") + "]"

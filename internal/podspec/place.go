@@ -55,8 +55,9 @@ func FenceTaint() corev1.Taint {
 	return corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "castellan", Effect: corev1.TaintEffectNoExecute}
 }
 
-// FenceToleration returns the toleration of FenceTaint that mons, OSDs and their node daemons have. A fence lasts
-// until the machine reboots, and it concerns only clients: Ceph's blocklist stops neither a mon nor an OSD.
+// FenceToleration returns the toleration of FenceTaint. Mons, OSDs, exporters and crash collectors have it, so that fencing
+// does not evict them. A fence lasts until the machine reboots, and it concerns only clients: Ceph's blocklist stops neither
+// a mon nor an OSD.
 func FenceToleration() corev1.Toleration {
 	taint := FenceTaint()
 	return corev1.Toleration{Key: taint.Key, Operator: corev1.TolerationOpEqual, Value: taint.Value, Effect: taint.Effect}

@@ -47,7 +47,7 @@ type Cluster struct {
 	// Connections is set if the spec configures connections. It is put in the environment so that
 	// pods restart when it changes.
 	Connections *Connections
-	// Privileged containers where host paths need them (OpenShift, SELinux).
+	// Privileged makes containers privileged, which they need to use host paths on OpenShift or under SELinux.
 	Privileged bool
 	// CephUID is the UID of the ceph user in CephImage (167 for quay.io/ceph). Daemons start as
 	// that user with no capabilities. If 0 (unknown), they start as root and drop to the ceph user
@@ -61,7 +61,8 @@ type Cluster struct {
 	LogCollector *LogCollector
 	// Metadata holds the annotations for the mon endpoints and the mon and admin Secrets.
 	Metadata cephv1.Annotations
-	Owner    metav1.OwnerReference
+	// Owner becomes the owner of Deployments and Jobs. The zero value means none.
+	Owner metav1.OwnerReference
 }
 
 // Connections are the messenger settings that pods restart for.
@@ -86,7 +87,7 @@ type Daemon struct {
 	Name string
 	// Key selects placement, resources, labels, annotations and priority class.
 	Key cephv1.KeyType
-	// Keyring is the Secret with the daemon's key; its version restarts the pod.
+	// Keyring names the Secret with the daemon's key. A change of KeyringVersion restarts the pod; see KeyAnnotation.
 	Keyring, KeyringVersion string
 	// Data is where the daemon keeps its state; nil gives an emptyDir.
 	Data *corev1.VolumeSource

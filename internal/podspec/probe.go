@@ -9,25 +9,28 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Probes returns the default probes, which query the daemon's admin socket. Each exec costs at
-// least 0.1 CPU seconds just when the node is busy starting daemons. Probing therefore begins when
-// the daemon can first respond, and is frequent only if something waits for it; for OSDs and mgrs,
-// Ceph itself reports when they are up. startup is the maximum startup time in seconds.
+// Probes returns the default probes, which query the daemon's admin socket. startup is the maximum startup time in seconds.
+//
+// Each probe costs at least 0.1 CPU seconds, just when the node is busy starting daemons. So probing begins only when the
+// daemon can first respond. OSDs and mgrs are probed less often, because nothing waits for their probes: Ceph itself reports
+// when they are up.
 func Probes(d Daemon, startup int32) (startupProbe, liveness *corev1.Probe) {
 	check := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", d.Type.Label(), d.ID}}}
-	first := int32(1)
-	every := int32(2)
+	initialDelay := int32(1)
+	period := int32(2)
 	if d.Type == names.OSD || d.Type == names.Mgr {
-		first = 4
-		every = 4
+		initialDelay = 4
+		period = 4
 	}
 
-	startupProbe = &corev1.Probe{ProbeHandler: check, InitialDelaySeconds: first, PeriodSeconds: every, TimeoutSeconds: 5, FailureThreshold: max(startup/every, 1)}
+	startupProbe = &corev1.Probe{
+		ProbeHandler: check, InitialDelaySeconds: initialDelay, PeriodSeconds: period, TimeoutSeconds: 5, FailureThreshold: max(startup/period, 1),
+	}
 	liveness = &corev1.Probe{ProbeHandler: check, PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3}
 	return startupProbe, liveness
 }
 
-// usualPeriod is the period of Rook's probes and Kubernetes' default, in seconds. Users choose thresholds for it.
+// usualPeriod is the period of Rook's probes and Kubernetes' default, in seconds.
 const usualPeriod = 10
 
 // Override applies the user's timings and thresholds to a default probe, or returns nil if it is disabled.
@@ -45,6 +48,9 @@ func Override(probe *corev1.Probe, spec *cephv1.ProbeSpec) *corev1.Probe {
 
 	merged := spec.Probe.DeepCopy()
 	merged.ProbeHandler = probe.ProbeHandler
+
+	// A user who sets only the threshold expects the usual period. Our shorter one would give the daemon less time than
+	// intended.
 	if merged.FailureThreshold > 0 && merged.PeriodSeconds == 0 {
 		merged.PeriodSeconds = max(probe.PeriodSeconds, usualPeriod)
 	}

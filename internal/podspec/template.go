@@ -39,20 +39,21 @@ func Template(labels map[string]string, pod corev1.PodSpec, user User) corev1.Po
 		if !hasResources && container.RestartPolicy == nil {
 			container.Resources = *user.Resources.DeepCopy()
 		}
-		complete(container)
+		completeContainer(container)
 	}
 	for i := range pod.Containers {
-		complete(&pod.Containers[i])
+		completeContainer(&pod.Containers[i])
 	}
 
 	meta := metav1.ObjectMeta{Labels: maps.Clone(labels), Annotations: map[string]string{}}
 	addAbsent(meta.Labels, user.Labels)
 	maps.Copy(meta.Annotations, user.Annotations)
-	delete(meta.Annotations, KeyAnnotation)
+	delete(meta.Annotations, KeyAnnotation) // only the operator may set it
 	return corev1.PodTemplateSpec{ObjectMeta: meta, Spec: pod}
 }
 
-func complete(c *corev1.Container) {
+// completeContainer applies the settings that every container has.
+func completeContainer(c *corev1.Container) {
 	// Package diagnose finds the cause of a crash in the termination message.
 	c.TerminationMessagePolicy = corev1.TerminationMessageFallbackToLogsOnError
 	if c.Resources.Limits.Memory().IsZero() {
@@ -102,6 +103,7 @@ func (u User) ChangedSince(c Cluster, live *batchv1.Job) bool {
 	return was != "" && was != u.hash(c)
 }
 
+// hash returns the value of names.PodSettingsAnnotation: a hash of the user's pod settings and the images.
 func (u User) hash(c Cluster) string {
 	settings, err := json.Marshal([]any{u, c.CephImage, c.NodeImage})
 	if err != nil {

@@ -7,8 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// GatewaySockets is the host directory with a directory of admin sockets for each object store. Gateways
-// serve untrusted clients, and an admin socket gives control of its daemon without a key.
+// GatewaySockets is the host directory with a directory of admin sockets for each object store. It is apart from the sockets
+// of other daemons, because gateways serve untrusted clients, and an admin socket gives control of its daemon without a key.
 func (c Cluster) GatewaySockets() string { return c.DataDir + "/" + c.Namespace + "/gateway-sockets" }
 
 // Volumes returns the volumes common to all daemons.
