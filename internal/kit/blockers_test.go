@@ -41,6 +41,7 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 		blockers.Add(kind, "shop/bucket")
 		return blockers.Wait(hint)
 	}
+
 	pool := wait("CephBlockPool", "delete them")
 	pvc := wait("PVC", "delete them")
 
@@ -66,44 +67,51 @@ func TestBlockersAdviseToKeepDataFirst(t *testing.T) {
 	}
 }
 
+// DeletionIsBlocked names the dependents and the blockers of Teardown together. The effects of Teardown never run, and
+// those of Plan run only with PlanWhileBlocked.
 func TestBlockedDeletion(t *testing.T) {
 	const rooms = "room 1, room 2, room 3, room 4, room 5 and 2 more (remedy: delete them, or move out)"
+
 	for name, c := range map[string]struct {
-		dependent, upkeep bool
-		observeErr        error
-		want              string
+		hasDependent, planWhileBlocked bool
+		observeErr                     error
+		wantBlockers                   string
 	}{
-		"teardown":    {want: rooms},
-		"both":        {dependent: true, want: "ConfigMap ns/guest; " + rooms},
-		"with upkeep": {dependent: true, upkeep: true, want: "ConfigMap ns/guest; " + rooms},
-		"failed read": {dependent: true, observeErr: errors.New("timeout"),
-			want: "ConfigMap ns/guest (remedy: delete them); also: cannot check for other blockers: timeout"},
+		"only Teardown has blockers": {wantBlockers: rooms},
+		"a dependent and Teardown":   {hasDependent: true, wantBlockers: "ConfigMap ns/guest; " + rooms},
+		"with PlanWhileBlocked":      {hasDependent: true, planWhileBlocked: true, wantBlockers: "ConfigMap ns/guest; " + rooms},
+		"Observe fails": {hasDependent: true, observeErr: errors.New("timeout"),
+			wantBlockers: "ConfigMap ns/guest (remedy: delete them); also: cannot check for other blockers: timeout"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			opt, keep, guest := keepOptions(), newKeep("ns", "a", 1), emptyConfigMap("guest")
-			opt.PlanWhileBlocked, keep.Finalizers = c.upkeep, []string{opt.Finalizer}
-			if c.dependent {
-				guest.Annotations = map[string]string{"needs-keep": "a"}
+			opt := keepOptions()
+			keep := newKeep("ns", "a", 1)
+			guest := emptyConfigMap("guest")
+			opt.PlanWhileBlocked = c.planWhileBlocked
+			keep.Finalizers = []string{opt.Finalizer}
+			if c.hasDependent {
+				guest.Annotations = map[string]string{needsKeep: "a"}
 			}
-			b := newBench(t, opt, keep, guest)
-			b.r = kit.NewReconciler(blockedKeeper{func(map[string]int) kit.Plan {
+			bench := newBench(t, opt, keep, guest)
+
+			// Plan's phase and error must neither replace the phase Deleting nor stop the polling.
+			plan := func(map[string]int) kit.Plan {
 				return kit.Plan{Create: []kit.Object{emptyConfigMap("upkeep")}, Phase: "Failure", Err: kit.Terminal("spec.x", "is invalid")}
-			}, c.observeErr}, b.env(), opt)
-			if err := b.c.Delete(t.Context(), keep); err != nil {
-				t.Fatal(err)
 			}
-			if res, err := b.reconcile(); err != nil || res.RequeueAfter != 10*time.Second {
-				t.Errorf("the blockers are not polled: %v, %v", res, err)
+			bench.reconciler = kit.NewReconciler(blockedKeeper{scripted: plan, observeErr: c.observeErr}, bench.env(), opt)
+			must(t, bench.client.Delete(t.Context(), keep))
+			if res, err := bench.reconcile(); err != nil || res.RequeueAfter != 10*time.Second {
+				t.Errorf("Reconcile = %+v, %v; want a requeue after 10s to poll the blockers", res, err)
 			}
-			got := b.condition("DeletionIsBlocked")
-			if got.Reason != kit.ReasonHasDependents || got.Message != "deletion waits for "+c.want || b.keep().Status.Phase != "Deleting" {
-				t.Errorf("phase %s, condition %+v", b.keep().Status.Phase, got)
+			got := bench.condition("DeletionIsBlocked")
+			if got.Reason != kit.ReasonHasDependents || got.Message != "deletion waits for "+c.wantBlockers || bench.keep().Status.Phase != "Deleting" {
+				t.Errorf("phase = %s and condition = %+v, want Deleting and the blockers %q", bench.keep().Status.Phase, got, c.wantBlockers)
 			}
 			created := func(name string) bool {
-				return slices.ContainsFunc(b.store.All(), func(o *unstructured.Unstructured) bool { return o.GetName() == name })
+				return slices.ContainsFunc(bench.store.All(), func(o *unstructured.Unstructured) bool { return o.GetName() == name })
 			}
-			if created("teardown") || created("upkeep") != c.upkeep {
-				t.Errorf("writes: %v", b.store.Writes())
+			if created("teardown") || created("upkeep") != c.planWhileBlocked {
+				t.Errorf("writes = %v, want none from Teardown, and from Plan: %t", bench.store.Writes(), c.planWhileBlocked)
 			}
 		})
 	}

@@ -12,8 +12,9 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
+// The steps are successive reconciles of one object. Step n runs at second n, so at(n) is the time of that step.
 func TestComponentFollowsTheOutcome(t *testing.T) {
-	type result = cephv1.ComponentStatus
+	type component = cephv1.ComponentStatus
 	at := func(second int64) metav1.Time { return metav1.Unix(second, 0) }
 	wait := func(w Wait) runResult { return runResult{outcome: waiting, wait: w} }
 	const waits, blocked = cephv1.ComponentWaiting, cephv1.ComponentBlocked
@@ -23,28 +24,58 @@ func TestComponentFollowsTheOutcome(t *testing.T) {
 		name         string
 		outcome      runResult
 		transitioned bool
-		want         result
+		want         component
 	}{
-		{"a wait", wait(Wait{Reason: "A", Message: "one"}), true, result{State: waits, Reason: "A", Message: "one", Since: at(0), Updated: at(0)}},
-		{"the same wait", wait(Wait{Reason: "A", Message: "one"}), false, result{State: waits, Reason: "A", Message: "one", Since: at(0), Updated: at(0)}},
-		{"progress", wait(Wait{Reason: "A", Message: "two"}), false, result{State: waits, Reason: "A", Message: "two", Since: at(0), Updated: at(2)}},
-		{"a change is under way", runResult{outcome: again}, false, result{State: waits, Reason: "A", Message: "two", Since: at(0), Updated: at(2)}},
 		{
-			"blocked", wait(Wait{Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Blocked: true}), true,
-			result{State: blocked, Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Since: at(4), Updated: at(4)},
+			name:         "a wait",
+			outcome:      wait(Wait{Reason: "A", Message: "one"}),
+			transitioned: true,
+			want:         component{State: waits, Reason: "A", Message: "one", Since: at(0), Updated: at(0)},
 		},
-		{"an error", runResult{outcome: failed, err: errors.New("no")}, true, result{State: waits, Reason: ReasonFailed, Message: "no", Since: at(5), Updated: at(5)}},
 		{
-			"an invalid spec", runResult{outcome: terminal, err: errors.New("bad")}, true,
-			result{State: blocked, Reason: ReasonInvalidSpec, Message: "bad", Since: at(6), Updated: at(6)},
+			name:         "the same wait",
+			outcome:      wait(Wait{Reason: "A", Message: "one"}),
+			transitioned: false,
+			want:         component{State: waits, Reason: "A", Message: "one", Since: at(0), Updated: at(0)},
 		},
-		{"done", runResult{outcome: done}, true, result{State: cephv1.ComponentReady, Since: at(7)}},
-		{"not applicable", runResult{outcome: done, plan: Plan{NotApplicable: true}}, true, result{}},
+		{
+			name:         "progress",
+			outcome:      wait(Wait{Reason: "A", Message: "two"}),
+			transitioned: false,
+			want:         component{State: waits, Reason: "A", Message: "two", Since: at(0), Updated: at(2)},
+		},
+		{
+			name:         "a change is under way",
+			outcome:      runResult{outcome: again},
+			transitioned: false,
+			want:         component{State: waits, Reason: "A", Message: "two", Since: at(0), Updated: at(2)},
+		},
+		{
+			name:         "blocked",
+			outcome:      wait(Wait{Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Blocked: true}),
+			transitioned: true,
+			want:         component{State: blocked, Reason: "B", Object: "osd.1", Hint: "start it", Also: "more", Since: at(4), Updated: at(4)},
+		},
+		{
+			name:         "an error",
+			outcome:      runResult{outcome: failed, err: errors.New("no")},
+			transitioned: true,
+			want:         component{State: waits, Reason: ReasonFailed, Message: "no", Since: at(5), Updated: at(5)},
+		},
+		{
+			name:         "an invalid spec",
+			outcome:      runResult{outcome: terminal, err: errors.New("bad")},
+			transitioned: true,
+			want:         component{State: blocked, Reason: ReasonInvalidSpec, Message: "bad", Since: at(6), Updated: at(6)},
+		},
+		{name: "done", outcome: runResult{outcome: done}, transitioned: true, want: component{State: cephv1.ComponentReady, Since: at(7)}},
+		{name: "not applicable", outcome: runResult{outcome: done, plan: Plan{NotApplicable: true}}, transitioned: true, want: component{}},
 	} {
 		p.now = time.Unix(int64(second), 0)
 		if got := p.setComponent(status, step.outcome); got != step.transitioned {
 			t.Errorf("%s: transitioned = %v, want %v", step.name, got, step.transitioned)
 		}
+
 		var typed cephv1.ClusterStatus
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructured(status, &typed); err != nil {
 			t.Fatal(err)

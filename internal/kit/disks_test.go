@@ -40,27 +40,34 @@ func (c slowCreate) Create(ctx context.Context, obj client.Object, opts ...clien
 	return c.Client.Create(ctx, obj, opts...)
 }
 
+// Four controllers each try to create a Job on node n1 at the same time. One succeeds if the node's disks are idle, and
+// none otherwise.
 func TestOneJobWritesToANodesDisks(t *testing.T) {
 	complete := batchv1.JobStatus{Conditions: []batchv1.JobCondition{{Type: batchv1.JobComplete, Status: corev1.ConditionTrue}}}
+
 	for name, c := range map[string]struct {
-		other   client.Object
-		created int
+		existing    client.Object
+		wantCreated int
 	}{
-		"a running Job":            {&batchv1.Job{ObjectMeta: onDisksOf("n1", "other")}, 0},
-		"a Job on another node":    {&batchv1.Job{ObjectMeta: onDisksOf("n2", "other")}, 1},
-		"a finished Job":           {&batchv1.Job{ObjectMeta: onDisksOf("n1", "other"), Status: complete}, 1},
-		"the pod of a deleted Job": {&corev1.Pod{ObjectMeta: onDisksOf("n1", "other")}, 0},
-		"a pod that has failed":    {&corev1.Pod{ObjectMeta: onDisksOf("n1", "other"), Status: corev1.PodStatus{Phase: corev1.PodFailed}}, 1},
+		"a running Job":            {existing: &batchv1.Job{ObjectMeta: onDisksOf("n1", "other")}, wantCreated: 0},
+		"a Job on another node":    {existing: &batchv1.Job{ObjectMeta: onDisksOf("n2", "other")}, wantCreated: 1},
+		"a finished Job":           {existing: &batchv1.Job{ObjectMeta: onDisksOf("n1", "other"), Status: complete}, wantCreated: 1},
+		"the pod of a deleted Job": {existing: &corev1.Pod{ObjectMeta: onDisksOf("n1", "other")}, wantCreated: 0},
+		"a pod that has failed": {
+			existing:    &corev1.Pod{ObjectMeta: onDisksOf("n1", "other"), Status: corev1.PodStatus{Phase: corev1.PodFailed}},
+			wantCreated: 1,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}, c.other)
+			store, err := kittest.NewStore(scheme.Scheme, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}, c.existing)
 			if err != nil {
 				t.Fatal(err)
 			}
 			var wg sync.WaitGroup
 			for i := range 4 {
-				env, opt := kit.Env{Client: slowCreate{store.Client()}}, kit.Options{Name: "writer", Report: kit.Report{None: true}}
-				r := kit.NewReconciler(kit.Controller[*corev1.ConfigMap, int](diskWriter{fmt.Sprint("job-", i)}), env, opt)
+				env := kit.Env{Client: slowCreate{store.Client()}}
+				opt := kit.Options{Name: "writer", Report: kit.Report{None: true}}
+				r := kit.NewReconciler(diskWriter{fmt.Sprint("job-", i)}, env, opt)
 				wg.Go(func() {
 					if _, err := r.Reconcile(t.Context(), request("ns", "a")); err != nil {
 						t.Error(err)
@@ -69,17 +76,15 @@ func TestOneJobWritesToANodesDisks(t *testing.T) {
 			}
 			wg.Wait()
 			var jobs batchv1.JobList
-			if err := store.Client().List(t.Context(), &jobs); err != nil {
-				t.Fatal(err)
-			}
+			must(t, store.Client().List(t.Context(), &jobs))
 			created := 0
 			for _, j := range jobs.Items {
 				if j.Name != "other" {
 					created++
 				}
 			}
-			if created != c.created {
-				t.Errorf("four controllers created %d Jobs, want %d", created, c.created)
+			if created != c.wantCreated {
+				t.Errorf("four controllers created %d Jobs, want %d", created, c.wantCreated)
 			}
 		})
 	}

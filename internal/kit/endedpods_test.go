@@ -31,49 +31,51 @@ func TestEndedPodsAreDeletedBeforeARecreate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := store.Client()
+
+	apiClient := store.Client()
 	want := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "daemon"}}
 	want.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
 	want.Spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
 
+	// reconcile applies the Deployment with this minReadySeconds, and returns the names of the remaining pods.
 	reconcile := func(minReady int32) (left []string) {
 		t.Helper()
 		want.Spec.MinReadySeconds = minReady
-		r := kit.NewReconciler(kit.Controller[*corev1.ConfigMap, int](deployer{want}), kit.Env{Client: c}, kit.Options{Name: "deployer", Report: kit.Report{None: true}})
+		r := kit.NewReconciler(deployer{want}, kit.Env{Client: apiClient}, kit.Options{Name: "deployer", Report: kit.Report{None: true}})
 		if _, err := r.Reconcile(t.Context(), request("ns", "a")); err != nil {
 			t.Fatal(err)
 		}
 
 		var pods corev1.PodList
-		if err := c.List(t.Context(), &pods); err != nil {
-			t.Fatal(err)
-		}
+		must(t, apiClient.List(t.Context(), &pods))
 		for _, p := range pods.Items {
 			left = append(left, p.Name)
 		}
 		return left
 	}
+
 	reconcile(1)
 
+	// The ReplicaSet daemon-abc is the Deployment's. Only its failed pod may be deleted.
 	for _, p := range []struct {
 		owner string
 		phase corev1.PodPhase
-	}{{"daemon-abc", corev1.PodFailed}, {"daemon-abc", corev1.PodRunning}, {"other", corev1.PodFailed}} {
+	}{
+		{owner: "daemon-abc", phase: corev1.PodFailed},
+		{owner: "daemon-abc", phase: corev1.PodRunning},
+		{owner: "other", phase: corev1.PodFailed},
+	} {
 		owner := &appsv1.ReplicaSet{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: p.owner}}
-		_ = c.Create(t.Context(), owner) // it may exist
-		_ = c.Get(t.Context(), kit.Key{Namespace: "ns", Name: p.owner}, owner)
+		_ = apiClient.Create(t.Context(), owner) // it may exist
+		_ = apiClient.Get(t.Context(), kit.Key{Namespace: "ns", Name: p.owner}, owner)
 
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{
 			Namespace: "ns", Name: fmt.Sprint(p.owner, "-", p.phase), Labels: map[string]string{"app": "daemon", "pod-template-hash": "abc"},
 			OwnerReferences: []metav1.OwnerReference{{APIVersion: "apps/v1", Kind: "ReplicaSet", Name: p.owner, UID: owner.UID}},
 		}}
-		if err := c.Create(t.Context(), pod); err != nil {
-			t.Fatal(err)
-		}
+		must(t, apiClient.Create(t.Context(), pod))
 		pod.Status.Phase = p.phase
-		if err := c.Status().Update(t.Context(), pod); err != nil {
-			t.Fatal(err)
-		}
+		must(t, apiClient.Status().Update(t.Context(), pod))
 	}
 
 	if left := reconcile(1); len(left) != 3 {

@@ -38,12 +38,13 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &server))
 }
 
-// release takes the finalizers off what a test has left.
-func release(t testing.TB, c client.Client, ns string) {
+// removeKeepFinalizers lets the Keeps that a test has left be deleted.
+func removeKeepFinalizers(t testing.TB, c client.Client, ns string) {
 	list := &KeepList{}
 	if err := c.List(context.Background(), list, client.InNamespace(ns)); err != nil {
 		t.Log(err)
 	}
+
 	for i := range list.Items {
 		list.Items[i].Finalizers = nil
 		if err := c.Update(context.Background(), &list.Items[i]); client.IgnoreNotFound(err) != nil {
@@ -56,50 +57,52 @@ func release(t testing.TB, c client.Client, ns string) {
 type realBench struct {
 	*testing.T
 	ns         string
-	c          client.Client // of the test: not counted
-	writes     *envtestx.Writes
+	client     client.Client    // the test's own; its writes are not recorded
+	writes     *envtestx.Writes // the manager's
 	depot      *depot
 	keeper     *keeper
-	reconciles atomic.Int64
+	reconciles atomic.Int64 // calls of Observe
 }
 
-func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
+func newRealBench(t *testing.T, changeOptions func(*kit.Options)) *realBench {
 	t.Helper()
 	scheme := keepScheme(t)
-	b := &realBench{T: t, ns: server.Namespace(t), c: server.Client(t, scheme), depot: newDepot()}
+	bench := &realBench{T: t, ns: server.Namespace(t), client: server.Client(t, scheme), depot: newDepot()}
 	cfg, writes := envtestx.CountWrites(server.Config(t))
-	b.writes = writes
-	skip := true
+	bench.writes = writes
+	skipNameValidation := true
 	mgr, err := ctrl.NewManager(cfg, ctrl.Options{
 		Scheme:     scheme,
 		Metrics:    metricsserver.Options{BindAddress: "0"},
-		Controller: config.Controller{SkipNameValidation: &skip},
+		Controller: config.Controller{SkipNameValidation: &skipNameValidation},
 		Cache: kube.CacheOptions(kube.CacheConfig{
-			Namespaces: []string{b.ns},
+			Namespaces: []string{bench.ns},
 			OwnedOnly:  []client.Object{&corev1.Secret{}, &appsv1.Deployment{}},
 		}),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		t.Fatal(err)
 	}
-	b.keeper = &keeper{client: mgr.GetClient(), depot: b.depot}
-	b.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
-		b.reconciles.Add(1)
-		plain := keeper{client: mgr.GetClient(), depot: b.depot}
+
+	bench.keeper = &keeper{client: mgr.GetClient(), depot: bench.depot}
+	bench.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
+		bench.reconciles.Add(1)
+		plain := keeper{client: mgr.GetClient(), depot: bench.depot}
 		return plain.Observe(ctx, k)
 	}
+
 	opt := keepOptions()
 	opt.Owns = []kit.Object{&appsv1.Deployment{}}
-	if tune != nil {
-		tune(&opt)
+	if changeOptions != nil {
+		changeOptions(&opt)
 	}
-	if err := kit.Register(mgr, env, kit.Controller[*Keep, keepState](b.keeper), opt); err != nil {
-		t.Fatal(err)
-	}
+
+	must(t, kit.Register(mgr, env, bench.keeper, opt))
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan error, 1)
 	go func() { stopped <- mgr.Start(ctx) }()
@@ -108,17 +111,19 @@ func newRealBench(t *testing.T, tune func(*kit.Options)) *realBench {
 		if err := <-stopped; err != nil {
 			t.Errorf("the manager: %v", err)
 		}
-		release(t, b.c, b.ns)
+
+		removeKeepFinalizers(t, bench.client, bench.ns)
 	})
-	return b
+	return bench
 }
 
-// until waits for a condition to hold, moving the world meanwhile.
-func (b *realBench) until(what string, ok func() bool) {
+// waitUntil polls ok, and makes Deployments ready meanwhile.
+func (b *realBench) waitUntil(what string, ok func() bool) {
 	b.Helper()
 	deadline := time.Now().Add(60 * time.Second)
+
 	for time.Now().Before(deadline) {
-		if _, err := servePods(b.Context(), b.c, b.ns); err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
+		if _, err := servePods(b.Context(), b.client, b.ns); err != nil && !apierrors.IsConflict(err) && !apierrors.IsNotFound(err) {
 			b.Fatal(err)
 		}
 		if ok() {
@@ -126,13 +131,15 @@ func (b *realBench) until(what string, ok func() bool) {
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	b.Fatalf("in 60 s it did not come to this: %s; status %+v, writes %v", what, b.get().Status, b.writes.Lines())
+
+	b.Fatalf("timed out after 60 s waiting for %q; status %+v, writes %v", what, b.get().Status, b.writes.Lines())
 }
 
+// get returns the Keep "a", or an empty one if it does not exist.
 func (b *realBench) get() *Keep {
 	b.Helper()
 	k := &Keep{}
-	if err := b.c.Get(b.Context(), key(b.ns, "a"), k); client.IgnoreNotFound(err) != nil {
+	if err := b.client.Get(b.Context(), key(b.ns, "a"), k); client.IgnoreNotFound(err) != nil {
 		b.Fatal(err)
 	}
 	return k
@@ -140,12 +147,11 @@ func (b *realBench) get() *Keep {
 
 func (b *realBench) create(k *Keep) {
 	b.Helper()
-	if err := b.c.Create(b.Context(), k); err != nil {
-		b.Fatal(err)
-	}
+	must(b.T, b.client.Create(b.Context(), k))
 }
 
-func (b *realBench) is(kind string, status metav1.ConditionStatus, reason string) func() bool {
+// hasCondition returns a test for waitUntil. An empty reason matches any.
+func (b *realBench) hasCondition(kind string, status metav1.ConditionStatus, reason string) func() bool {
 	return func() bool {
 		for _, c := range b.get().Status.Conditions {
 			if c.Type == kind {
@@ -156,9 +162,10 @@ func (b *realBench) is(kind string, status metav1.ConditionStatus, reason string
 	}
 }
 
-// calm waits until no reconcile has run for a while.
-func (b *realBench) calm() {
+// waitUntilIdle waits until no reconcile has run for a while.
+func (b *realBench) waitUntilIdle() {
 	b.Helper()
+
 	for last := int64(-1); last != b.reconciles.Load(); {
 		last = b.reconciles.Load()
 		time.Sleep(500 * time.Millisecond)
@@ -167,47 +174,40 @@ func (b *realBench) calm() {
 
 func TestManagerLifecycle(t *testing.T) {
 	testlevel.Integration(t)
-	b := newRealBench(t, nil)
-	b.create(newKeep(b.ns, "a", 2))
-	b.until("Ready", b.is("Ready", metav1.ConditionTrue, kit.ReasonSucceeded))
-	b.calm()
+	bench := newRealBench(t, nil)
+	bench.create(newKeep(bench.ns, "a", 2))
+	bench.waitUntil("Ready", bench.hasCondition("Ready", metav1.ConditionTrue, kit.ReasonSucceeded))
+	bench.waitUntilIdle()
 
-	t.Run("a steady pass writes nothing", func(t *testing.T) {
-		b.writes.Reset()
-		before := b.reconciles.Load()
+	t.Run("a reconcile in steady state writes nothing", func(t *testing.T) {
+		bench.writes.Reset()
+		before := bench.reconciles.Load()
 		for i := range 5 {
 			// A user's label triggers a reconcile but no write.
-			k := b.get()
+			k := bench.get()
 			k.Labels = map[string]string{"touched": string(rune('a' + i))}
-			if err := b.c.Update(t.Context(), k); err != nil {
-				t.Fatal(err)
-			}
+			must(t, bench.client.Update(t.Context(), k))
 			time.Sleep(200 * time.Millisecond)
 		}
-		b.calm()
-		if b.reconciles.Load() == before {
-			t.Fatal("no pass was made")
+		bench.waitUntilIdle()
+		if bench.reconciles.Load() == before {
+			t.Fatal("the label changes triggered no reconcile")
 		}
-		if w := b.writes.Lines(); len(w) > 0 {
-			t.Errorf("%d passes wrote: %v", b.reconciles.Load()-before, w)
+		if w := bench.writes.Lines(); len(w) > 0 {
+			t.Errorf("%d reconciles wrote %v, want no writes", bench.reconciles.Load()-before, w)
 		}
 	})
 
-	t.Run("what users set stays, what we set comes back", func(t *testing.T) {
+	t.Run("the user's fields stay, and the controller's are restored", func(t *testing.T) {
 		d := &appsv1.Deployment{}
-		if err := b.c.Get(t.Context(), key(b.ns, "a"), d); err != nil {
-			t.Fatal(err)
-		}
-		d.Labels["users"], d.Annotations["users"] = "label", "annotation"
+		must(t, bench.client.Get(t.Context(), key(bench.ns, "a"), d))
+		d.Labels["users"] = "label"
+		d.Annotations["users"] = "annotation"
 		d.Spec.Template.Spec.Containers[0].Image = "wrong"
 		d.Spec.Template.Spec.NodeSelector = map[string]string{"users": "node"}
-		if err := b.c.Update(t.Context(), d); err != nil {
-			t.Fatal(err)
-		}
-		b.until("the image is right again", func() bool {
-			if err := b.c.Get(t.Context(), key(b.ns, "a"), d); err != nil {
-				t.Fatal(err)
-			}
+		must(t, bench.client.Update(t.Context(), d))
+		bench.waitUntil("the image is right again", func() bool {
+			must(t, bench.client.Get(t.Context(), key(bench.ns, "a"), d))
 			return d.Spec.Template.Spec.Containers[0].Image == "image:1"
 		})
 		if d.Labels["users"] != "label" || d.Annotations["users"] != "annotation" || d.Spec.Template.Spec.NodeSelector["users"] != "node" {
@@ -216,41 +216,34 @@ func TestManagerLifecycle(t *testing.T) {
 	})
 
 	t.Run("an edit is acted on at once", func(t *testing.T) {
-		k := b.get()
+		k := bench.get()
 		k.Spec.Rooms = 4
-		if err := b.c.Update(t.Context(), k); err != nil {
-			t.Fatal(err)
-		}
-		b.until("4 rooms", func() bool { n, _, _ := b.depot.get("a"); return n == 4 })
-		b.until("Ready", func() bool { return b.get().Status.Rooms == 4 })
+		must(t, bench.client.Update(t.Context(), k))
+		bench.waitUntil("4 rooms", func() bool { n, _, _ := bench.depot.get("a"); return n == 4 })
+		bench.waitUntil("Ready", func() bool { return bench.get().Status.Rooms == 4 })
 	})
 
-	t.Run("a dependent blocks the deletion, and its end lets go", func(t *testing.T) {
-		guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: "guest", Annotations: map[string]string{"needs-keep": "a"}}}
-		if err := b.c.Create(t.Context(), guest); err != nil {
-			t.Fatal(err)
-		}
-		if err := b.c.Delete(t.Context(), newKeep(b.ns, "a", 0)); err != nil {
-			t.Fatal(err)
-		}
-		b.until("blocked", b.is("DeletionIsBlocked", metav1.ConditionTrue, kit.ReasonHasDependents))
-		if n, there, _ := b.depot.get("a"); !there || n != 4 {
+	t.Run("a dependent blocks the deletion until it is deleted", func(t *testing.T) {
+		guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: bench.ns, Name: "guest", Annotations: map[string]string{needsKeep: "a"}}}
+		must(t, bench.client.Create(t.Context(), guest))
+		must(t, bench.client.Delete(t.Context(), newKeep(bench.ns, "a", 0)))
+		bench.waitUntil("blocked", bench.hasCondition("DeletionIsBlocked", metav1.ConditionTrue, kit.ReasonHasDependents))
+		if n, there, _ := bench.depot.get("a"); !there || n != 4 {
 			t.Fatal("the rooms are gone although somebody needs them")
 		}
-		b.calm()
+		bench.waitUntilIdle()
 		gone := time.Now()
-		if err := b.c.Delete(t.Context(), guest); err != nil {
-			t.Fatal(err)
-		}
-		b.until("gone", func() bool { return b.get().Name == "" })
+		must(t, bench.client.Delete(t.Context(), guest))
+		bench.waitUntil("gone", func() bool { return bench.get().Name == "" })
 		if d := time.Since(gone); d > 9*time.Second {
-			t.Errorf("it took %s: the watch of the dependent did not lead to a pass", d)
+			t.Errorf("the deletion took %s, want the dependent's watch to trigger a reconcile before the poll at 10s", d)
 		}
-		if _, there, _ := b.depot.get("a"); there {
+		if _, there, _ := bench.depot.get("a"); there {
 			t.Error("the finalizer went before the rooms")
 		}
+
 		for _, obj := range []client.Object{&appsv1.Deployment{}, &corev1.ConfigMap{}} {
-			if err := b.c.Get(t.Context(), key(b.ns, "a"), obj); !apierrors.IsNotFound(err) {
+			if err := bench.client.Get(t.Context(), key(bench.ns, "a"), obj); !apierrors.IsNotFound(err) {
 				t.Errorf("%T is left behind: %v", obj, err)
 			}
 		}
@@ -264,18 +257,20 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
-	skip := true
+	skipNameValidation := true
 	mgr, err := ctrl.NewManager(server.Config(t), ctrl.Options{
-		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &skip},
+		Scheme: scheme, Metrics: metricsserver.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: &skipNameValidation},
 		Cache: kube.CacheOptions(kube.CacheConfig{Namespaces: []string{ns}}),
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	var seen sync.Map
 	rooms := &roomKeeper{keeper: keeper{client: env.Client}, busy: func(ctx context.Context, k kit.Key) (bool, error) {
 		cm, err := kube.Lookup[corev1.ConfigMap](ctx, env.Client, k)
@@ -283,13 +278,14 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 		seen.Store(k.Name, busy)
 		return busy, err
 	}}
-	err = kit.Register(mgr, env, kit.Controller[*Keep, keepState](rooms), kit.Options{
+	err = kit.Register(mgr, env, rooms, kit.Options{
 		Name: "room", Report: kit.Report{None: true},
 		Watches: []kit.Watch{{Object: &corev1.ConfigMap{}, Map: kube.ToSelf()}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	ctx, cancel := context.WithCancel(context.Background())
 	stopped := make(chan error, 1)
 	go func() { stopped <- mgr.Start(ctx) }()
@@ -299,17 +295,15 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 			t.Errorf("the manager: %v", err)
 		}
 	})
-	if err := c.Create(t.Context(), newKeep(ns, "a", 1)); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Create(t.Context(), newKeep(ns, "a", 1)))
 	room := func(name, busy string) *corev1.ConfigMap {
 		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: name}, Data: map[string]string{"busy": busy}}
 	}
+
 	for _, r := range []*corev1.ConfigMap{room("a-room-1", "yes"), room("a-room-2", "no"), room("a-room-3", "yes")} {
-		if err := c.Create(t.Context(), r); err != nil {
-			t.Fatal(err)
-		}
+		must(t, c.Create(t.Context(), r))
 	}
+
 	observed := func(name string, want bool) {
 		t.Helper()
 		for deadline := time.Now().Add(60 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
@@ -319,53 +313,52 @@ func TestManagerDrivesAKeyedController(t *testing.T) {
 		}
 		t.Fatalf("%s was never observed with busy=%v", name, want)
 	}
+
 	observed("a-room-1", true)
 	observed("a-room-2", false)
 	observed("a-room-3", true)
-	if err := c.Update(t.Context(), room("a-room-1", "no")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Update(t.Context(), room("a-room-1", "no")))
 	observed("a-room-1", false)
 }
 
 func TestManagerOutcomes(t *testing.T) {
 	testlevel.Integration(t)
 	t.Run("terminal", func(t *testing.T) {
-		b := newRealBench(t, nil)
-		b.create(newKeep(b.ns, "a", -1))
-		b.until("InvalidSpec", b.is("Ready", metav1.ConditionFalse, kit.ReasonInvalidSpec))
-		b.calm()
-		before := b.reconciles.Load()
+		bench := newRealBench(t, nil)
+		bench.create(newKeep(bench.ns, "a", -1))
+		bench.waitUntil("InvalidSpec", bench.hasCondition("Ready", metav1.ConditionFalse, kit.ReasonInvalidSpec))
+		bench.waitUntilIdle()
+		before := bench.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if after := b.reconciles.Load(); after != before {
-			t.Errorf("retried %d times in 3 s", after-before)
+		if after := bench.reconciles.Load(); after != before {
+			t.Errorf("retried %d times in 3 s, want no retry", after-before)
 		}
 	})
 	t.Run("panic", func(t *testing.T) {
-		b := newRealBench(t, nil)
+		bench := newRealBench(t, nil)
 		var panics atomic.Int64
-		b.keeper.plan = func(*Keep, keepState) kit.Plan { panics.Add(1); panic("boom") }
-		b.create(newKeep(b.ns, "a", 1))
-		b.until("InternalError", b.is("Ready", metav1.ConditionFalse, kit.ReasonPanic))
-		b.until("retried", func() bool { return panics.Load() >= 3 })
+		bench.keeper.plan = func(*Keep, keepState) kit.Plan { panics.Add(1); panic("boom") }
+		bench.create(newKeep(bench.ns, "a", 1))
+		bench.waitUntil("InternalError", bench.hasCondition("Ready", metav1.ConditionFalse, kit.ReasonPanic))
+		bench.waitUntil("retried", func() bool { return panics.Load() >= 3 })
 	})
 	t.Run("wait", func(t *testing.T) {
-		b := newRealBench(t, nil)
-		b.keeper.plan = func(*Keep, keepState) kit.Plan {
+		bench := newRealBench(t, nil)
+		bench.keeper.plan = func(*Keep, keepState) kit.Plan {
 			return kit.Plan{Wait: &kit.Wait{Reason: "ForGodot", Message: "he does not come", For: 300 * time.Millisecond}}
 		}
-		b.create(newKeep(b.ns, "a", 1))
-		b.until("waiting", b.is("Progressing", metav1.ConditionTrue, "ForGodot"))
-		before := b.reconciles.Load()
+		bench.create(newKeep(bench.ns, "a", 1))
+		bench.waitUntil("waiting", bench.hasCondition("Progressing", metav1.ConditionTrue, "ForGodot"))
+		before := bench.reconciles.Load()
 		time.Sleep(3 * time.Second)
-		if n := b.reconciles.Load() - before; n < 3 || n > 12 {
-			t.Errorf("%d passes in 3 s at 300 ms each", n)
+		if n := bench.reconciles.Load() - before; n < 3 || n > 12 {
+			t.Errorf("%d reconciles in 3 s, want 3 to 12 with a requeue after 300 ms", n)
 		}
 	})
-	t.Run("one that hangs does not hold up others", func(t *testing.T) {
-		b := newRealBench(t, func(o *kit.Options) { o.Timeout = 30 * time.Second })
-		observe := b.keeper.observe
-		b.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
+	t.Run("a reconcile that hangs does not hold up others", func(t *testing.T) {
+		bench := newRealBench(t, func(o *kit.Options) { o.Timeout = 30 * time.Second })
+		observe := bench.keeper.observe
+		bench.keeper.observe = func(ctx context.Context, k *Keep) (keepState, error) {
 			if strings.HasPrefix(k.Name, "hang") {
 				<-ctx.Done()
 				return keepState{}, ctx.Err()
@@ -373,14 +366,14 @@ func TestManagerOutcomes(t *testing.T) {
 			return observe(ctx, k)
 		}
 		for _, name := range []string{"hang-1", "hang-2", "hang-3"} {
-			b.create(newKeep(b.ns, name, 1))
+			bench.create(newKeep(bench.ns, name, 1))
 		}
 		time.Sleep(500 * time.Millisecond)
 		started := time.Now()
-		b.create(newKeep(b.ns, "a", 1))
-		b.until("Ready", b.is("Ready", metav1.ConditionTrue, ""))
+		bench.create(newKeep(bench.ns, "a", 1))
+		bench.waitUntil("Ready", bench.hasCondition("Ready", metav1.ConditionTrue, ""))
 		if d := time.Since(started); d > 25*time.Second {
-			t.Errorf("it took %s", d)
+			t.Errorf("Ready took %s, want it well before the hung reconciles time out at 30s", d)
 		}
 	})
 }
@@ -389,49 +382,53 @@ func TestManagerOutcomes(t *testing.T) {
 // must converge without extra effects.
 func TestManagerUnderAPIFaults(t *testing.T) {
 	testlevel.Integration(t)
-	b := newRealBench(t, nil)
-	b.create(newKeep(b.ns, "a", 2))
-	b.until("Ready", b.is("Ready", metav1.ConditionTrue, ""))
-	b.calm()
-	for _, code := range []int{http.StatusInternalServerError, http.StatusTooManyRequests, http.StatusServiceUnavailable, 0} {
-		b.writes.Reset()
-		var n atomic.Int64
-		b.writes.Fail(func(req *http.Request) (int, error) {
+	bench := newRealBench(t, nil)
+	bench.create(newKeep(bench.ns, "a", 2))
+	bench.waitUntil("Ready", bench.hasCondition("Ready", metav1.ConditionTrue, ""))
+	bench.waitUntilIdle()
+	const connectionReset = 0 // in place of an HTTP status
+
+	for _, code := range []int{http.StatusInternalServerError, http.StatusTooManyRequests, http.StatusServiceUnavailable, connectionReset} {
+		bench.writes.Reset()
+
+		// The next ten requests fail, not counting watches and events.
+		var requests atomic.Int64
+		bench.writes.Fail(func(req *http.Request) (int, error) {
 			if req.URL.Query().Get("watch") != "" || strings.Contains(req.URL.Path, "/events") {
 				return 0, nil
 			}
-			if n.Add(1) > 10 {
+			if requests.Add(1) > 10 {
 				return 0, nil
 			}
-			if code == 0 {
+			if code == connectionReset {
 				return 0, errors.New("connection reset by peer")
 			}
 			return code, nil
 		})
-		k := b.get()
+		k := bench.get()
 		k.Spec.Rooms++
-		if err := b.c.Update(t.Context(), k); err != nil {
-			t.Fatal(err)
-		}
-		b.until("converged", func() bool { s := b.get(); return s.Status.Rooms == s.Spec.Rooms })
-		b.writes.Fail(nil)
-		b.calm()
-		if n.Load() == 0 {
+		must(t, bench.client.Update(t.Context(), k))
+		bench.waitUntil("converged", func() bool { s := bench.get(); return s.Status.Rooms == s.Spec.Rooms })
+		bench.writes.Fail(nil)
+		bench.waitUntilIdle()
+		if requests.Load() == 0 {
 			t.Errorf("%d: no request was failed", code)
 		}
-		for _, w := range b.writes.Lines() {
+
+		for _, w := range bench.writes.Lines() {
 			if strings.HasPrefix(w, "DELETE") || strings.HasPrefix(w, "POST") {
-				t.Errorf("%d: an effect because of an error: %s", code, w)
+				t.Errorf("%d: got the write %q, want no creation or deletion because of an error", code, w)
 			}
 		}
 	}
-	if b.depot.made["a"] != 1 {
-		t.Errorf("made %d times", b.depot.made["a"])
+	if bench.depot.creations["a"] != 1 {
+		t.Errorf("the rooms were created %d times, want once", bench.depot.creations["a"])
 	}
 }
 
 func TestServerSideApplyTakesOverFields(t *testing.T) {
 	testlevel.Integration(t)
+
 	for name, patch := range map[string]string{
 		"edited by hand":        `[{"op": "add", "path": "/spec/template/spec/containers/0/env/-", "value": {"name": "BY_HAND"}}]`,
 		"duplicate variable":    `[{"op": "add", "path": "/spec/template/spec/containers/0/env/-", "value": {"name": "OLD"}}]`,
@@ -441,44 +438,38 @@ func TestServerSideApplyTakesOverFields(t *testing.T) {
 	}
 }
 
+// takeOverFields creates a Deployment as Rook would, and changes it with edit as kubectl would. The controller's apply must
+// then leave only the environment variables of its plan.
 func takeOverFields(t *testing.T, edit client.Patch) {
 	scheme := keepScheme(t)
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
 	k := newKeep(ns, "a", 1)
-	if err := c.Create(t.Context(), k); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Create(t.Context(), k))
+
 	// A Deployment written by another operator through Update, with a field that is no longer
 	// desired.
 	old := keepDeployment(k)
 	old.Spec.Template.Spec.Containers[0].Env = append(old.Spec.Template.Spec.Containers[0].Env, corev1.EnvVar{Name: "OLD", Value: "1"})
 	old.Labels["users"] = "label"
-	if err := c.Create(t.Context(), old, client.FieldOwner("rook")); err != nil {
-		t.Fatal(err)
-	}
-	if err := c.Patch(t.Context(), old, edit, client.FieldOwner("kubectl")); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Create(t.Context(), old, client.FieldOwner("rook")))
+	must(t, c.Patch(t.Context(), old, edit, client.FieldOwner("kubectl")))
 	opt := keepOptions()
 	opt.AdoptFrom = sets.New("rook")
 	ctl := &keeper{client: c, depot: newDepot()}
-	pass := func() error {
-		_, err := kit.NewReconciler(kit.Controller[*Keep, keepState](ctl), kit.Env{Client: c}, opt).Reconcile(t.Context(), request(ns, "a"))
+	reconcileOnce := func() error {
+		_, err := kit.NewReconciler(ctl, kit.Env{Client: c}, opt).Reconcile(t.Context(), request(ns, "a"))
 		return err
 	}
-	if err := pass(); err != nil {
-		t.Fatal(err)
-	}
-	d := &appsv1.Deployment{}
-	if err := c.Get(t.Context(), key(ns, "a"), d); err != nil {
-		t.Fatal(err)
-	}
-	if diff := cmp.Diff([]corev1.EnvVar{{Name: "ROOMS", Value: "1"}}, d.Spec.Template.Spec.Containers[0].Env); diff != "" {
+
+	must(t, reconcileOnce())
+	deployment := &appsv1.Deployment{}
+	must(t, c.Get(t.Context(), key(ns, "a"), deployment))
+	if diff := cmp.Diff([]corev1.EnvVar{{Name: "ROOMS", Value: "1"}}, deployment.Spec.Template.Spec.Containers[0].Env); diff != "" {
 		t.Errorf("env after the takeover (-want +got):\n%s", diff)
 	}
 
-	// A previously applied field is removed; a user's field is kept.
+	// A previously applied field is removed once the plan omits it.
 	full := ctl.Plan(k, keepState{})
 	ctl.plan = func(*Keep, keepState) kit.Plan {
 		p := full
@@ -488,33 +479,33 @@ func takeOverFields(t *testing.T, edit client.Patch) {
 		p.Do = nil
 		return p
 	}
-	if err := pass(); err != nil {
-		t.Fatal(err)
+
+	must(t, reconcileOnce())
+	must(t, c.Get(t.Context(), key(ns, "a"), deployment))
+	if len(deployment.Spec.Template.Spec.Containers[0].Env) != 0 {
+		t.Errorf("env = %v, want none", deployment.Spec.Template.Spec.Containers[0].Env)
 	}
-	if err := c.Get(t.Context(), key(ns, "a"), d); err != nil {
-		t.Fatal(err)
-	}
-	if len(d.Spec.Template.Spec.Containers[0].Env) != 0 {
-		t.Errorf("env is %v", d.Spec.Template.Spec.Containers[0].Env)
-	}
-	for _, entry := range d.ManagedFields {
+
+	for _, entry := range deployment.ManagedFields {
 		if entry.Manager == "rook" {
 			t.Errorf("the former manager still owns fields: %+v", entry)
 		}
 	}
 
-	// A selector cannot be changed: the error says so by its type.
+	// A selector cannot be changed, which gives an ImmutableError.
 	ctl.plan = func(*Keep, keepState) kit.Plan {
 		dep := keepDeployment(k)
 		dep.Spec.Selector.MatchLabels["more"] = "x"
 		dep.Spec.Template.Labels["more"] = "x"
 		return kit.Plan{Apply: []kit.Object{dep}}
 	}
-	err := pass()
+
+	err := reconcileOnce()
 	if im, ok := errors.AsType[*kit.ImmutableError](err); !ok || im.Field != "spec.selector" {
 		t.Errorf("want an ImmutableError for spec.selector, got %v", err)
 	}
-	release(t, c, ns)
+
+	removeKeepFinalizers(t, c, ns)
 }
 
 // TestLateWritesLose checks that preconditions reject writes based on stale reads.
@@ -524,43 +515,37 @@ func TestLateWritesLose(t *testing.T) {
 	ns := server.Namespace(t)
 	c := server.Client(t, scheme)
 	k := newKeep(ns, "a", 1)
-	if err := c.Create(t.Context(), k); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Create(t.Context(), k))
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "victim"}}
-	if err := c.Create(t.Context(), cm); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Create(t.Context(), cm))
+
+	// The plan deletes a ConfigMap that has since been replaced by another of the same name.
 	observed := cm.DeepCopy()
-	if err := c.Delete(t.Context(), cm); err != nil {
-		t.Fatal(err)
-	}
-	again := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "victim"}}
-	if err := c.Create(t.Context(), again); err != nil {
-		t.Fatal(err)
-	}
+	must(t, c.Delete(t.Context(), cm))
+	replacement := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "victim"}}
+	must(t, c.Create(t.Context(), replacement))
 	ctl := &keeper{client: c, depot: newDepot()}
 	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{observed}} }
-	r := kit.NewReconciler(kit.Controller[*Keep, keepState](ctl), kit.Env{Client: c}, keepOptions())
+	r := kit.NewReconciler(ctl, kit.Env{Client: c}, keepOptions())
 	if _, err := r.Reconcile(t.Context(), request(ns, "a")); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Get(t.Context(), key(ns, "victim"), again); err != nil {
+	if err := c.Get(t.Context(), key(ns, "victim"), replacement); err != nil {
 		t.Errorf("another object of the same name was deleted: %v", err)
 	}
+
 	// With a resourceVersion precondition, a concurrent change causes a 409 and a requeue.
-	stale := again.DeepCopy()
-	again.Data = map[string]string{"x": "y"}
-	if err := c.Update(t.Context(), again); err != nil {
-		t.Fatal(err)
-	}
+	stale := replacement.DeepCopy()
+	replacement.Data = map[string]string{"x": "y"}
+	must(t, c.Update(t.Context(), replacement))
 	ctl.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Delete: []kit.Object{stale}} }
-	res, err := r.Reconcile(t.Context(), request(ns, "a"))
-	if err != nil || res.RequeueAfter == 0 {
-		t.Errorf("want another look, got %v %v", res, err)
+	result, err := r.Reconcile(t.Context(), request(ns, "a"))
+	if err != nil || result.RequeueAfter == 0 {
+		t.Errorf("Reconcile = %+v, %v; want a requeue and no error", result, err)
 	}
-	if err := c.Get(t.Context(), key(ns, "victim"), again); err != nil {
+	if err := c.Get(t.Context(), key(ns, "victim"), replacement); err != nil {
 		t.Errorf("deleted in spite of the precondition: %v", err)
 	}
-	release(t, c, ns)
+
+	removeKeepFinalizers(t, c, ns)
 }

@@ -19,11 +19,10 @@ import (
 // quotas stands for Ceph: what the controller changes outside Kubernetes.
 type quotas map[string]int
 
-// quotaState is all that a plan needs to know.
+// quotaState is the observed state: all that a plan needs to know.
 type quotaState struct {
-	Have   int
-	There  bool
-	InUse  bool
+	Have   int  // the current quota
+	There  bool // a quota exists
 	Target *corev1.ConfigMap
 }
 
@@ -42,8 +41,8 @@ type unused struct{ Name string }
 
 func (c unused) String() string { return c.Name + " is not in use" }
 
-// quotaController keeps the quota that a ConfigMap asks for. The primary resource is the
-// ConfigMap, so as to need no kind of its own here.
+// quotaController sets the quota that a ConfigMap asks for. The ConfigMap is the primary resource, so that the example
+// needs no CRD.
 type quotaController struct {
 	reader client.Reader
 	quotas quotas
@@ -103,7 +102,7 @@ func (c *quotaController) Do(_ context.Context, _ *corev1.ConfigMap, action kit.
 	return fmt.Errorf("unknown action %T", action)
 }
 
-// Confirm creates the read that must hold at the moment of the effect.
+// Confirm evaluates a check against live state, just before the effect.
 func (c *quotaController) Confirm(_ context.Context, obj *corev1.ConfigMap, _ kit.Check) (*kit.Wait, error) {
 	if c.quotas[obj.Name] > 1000 {
 		return &kit.Wait{Reason: "QuotaInUse", Message: obj.Name + " is in use", Blocked: true}, nil
@@ -129,7 +128,7 @@ func registerQuota(mgr ctrl.Manager, env kit.Env) error {
 
 // Example shows a complete controller, with a dry run and two reconciles.
 func Example() {
-	_ = registerQuota
+	_ = registerQuota // the operator would call this; the example runs without a manager
 
 	scheme := runtime.NewScheme()
 	if err := corev1.AddToScheme(scheme); err != nil {

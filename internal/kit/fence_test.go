@@ -8,6 +8,7 @@ import (
 	"time"
 )
 
+// The leader lease expires 10 s into an effect that would take a minute.
 func TestFenceEndsARunningEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		expiry := time.Now().Add(10 * time.Second)
@@ -26,7 +27,7 @@ func TestFenceEndsARunningEffect(t *testing.T) {
 			}
 		})
 		if late := time.Since(expiry); !errors.Is(err, context.Canceled) || late < 0 || late > time.Second {
-			t.Errorf("the effect ended %s after the lease, with %v", late, err)
+			t.Errorf("the effect ended %s after the lease, with %v; want it canceled within a second", late, err)
 		}
 	})
 }

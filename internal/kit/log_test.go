@@ -12,7 +12,7 @@ import (
 )
 
 func TestWaitIsLoggedWhenItsReasonChanges(t *testing.T) {
-	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
+	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2))
 	var lines []string
 	ctx := log.IntoContext(t.Context(), funcr.New(func(_, line string) { lines = append(lines, line) }, funcr.Options{}))
 
@@ -23,8 +23,8 @@ func TestWaitIsLoggedWhenItsReasonChanges(t *testing.T) {
 		nil, nil,
 		{Reason: "Full", Message: "again"},
 	} {
-		b.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Wait: wait} }
-		if _, err := b.r.Reconcile(ctx, request("ns", "a")); err != nil {
+		bench.keeper.plan = func(*Keep, keepState) kit.Plan { return kit.Plan{Wait: wait} }
+		if _, err := bench.reconciler.Reconcile(ctx, request("ns", "a")); err != nil {
 			t.Fatal(err)
 		}
 	}

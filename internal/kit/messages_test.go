@@ -11,7 +11,13 @@ import (
 
 func TestBytes(t *testing.T) {
 	for n, want := range map[float64]string{
-		0.00001: "0 B", 1023: "1023 B", 999.7 * 1024: "1000 KiB", 1010 << 10: "1010 KiB", 1.65 * (1 << 20): "1.65 MiB", 6 << 40: "6 TiB", 1 << 61: "2048 PiB",
+		0.00001:          "0 B",
+		1023:             "1023 B",
+		999.7 * 1024:     "1000 KiB",
+		1010 << 10:       "1010 KiB",
+		1.65 * (1 << 20): "1.65 MiB",
+		6 << 40:          "6 TiB",
+		1 << 61:          "2048 PiB",
 	} {
 		if got := Bytes(n); got != want {
 			t.Errorf("Bytes(%v) = %q, want %q", n, got, want)
@@ -19,11 +25,16 @@ func TestBytes(t *testing.T) {
 	}
 }
 
+// Just after a CRD is installed, admission may forbid an owner reference to its kind. That is a wait, unlike other
+// refusals.
 func TestUndiscoveredOwnerKindIsAWait(t *testing.T) {
-	for refusal, want := range map[string]outcome{"cannot set blockOwnerDeletion in this case because cannot find RESTMapping": waiting, "denied": failed} {
+	for refusal, want := range map[string]outcome{
+		"cannot set blockOwnerDeletion in this case because cannot find RESTMapping": waiting,
+		"denied": failed,
+	} {
 		err := fmt.Errorf("creating Job j: %w", apierrors.NewForbidden(schema.GroupResource{Resource: "jobs"}, "j", errors.New(refusal)))
 		if got := (&run{}).classify(Plan{}, err).outcome; got != want {
-			t.Errorf("%s: %s, want %s", refusal, got, want)
+			t.Errorf("Forbidden with %q: outcome = %s, want %s", refusal, got, want)
 		}
 	}
 }

@@ -24,20 +24,26 @@ func (m manyNodes) List(_ context.Context, list client.ObjectList, _ ...client.L
 	return nil
 }
 
+// An event arrives every 100 ms for 10 s. The more nodes a reconcile lists, the fewer reconciles run.
 func TestEventsOfLargeClustersAreBatched(t *testing.T) {
-	for nodes, want := range map[int]int{10: 100, 1000: 10, 10000: 2} {
-		now, runs := clocktesting.NewFakeClock(time.Unix(1790000000, 0)), 0
-		p := &paced{clock: now, next: reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
+	reconcilesByNodes := map[int]int{10: 100, 1000: 10, 10000: 2}
+	for nodes, want := range reconcilesByNodes {
+		clock := clocktesting.NewFakeClock(time.Unix(1790000000, 0))
+		runs := 0
+		p := &paced{clock: clock, next: reconcile.Func(func(ctx context.Context, _ reconcile.Request) (reconcile.Result, error) {
 			runs++
 			_, err := kube.List(ctx, manyNodes{n: nodes}, &corev1.NodeList{})
 			return reconcile.Result{}, err
 		})}
 		for range 100 {
 			before := runs
-			if res, err := p.Reconcile(t.Context(), reconcile.Request{}); err != nil || runs == before && res.RequeueAfter == 0 {
-				t.Fatalf("an event was dropped: %v", err)
+			res, err := p.Reconcile(t.Context(), reconcile.Request{})
+			dropped := runs == before && res.RequeueAfter == 0
+			if err != nil || dropped {
+				t.Fatalf("an event was neither reconciled nor requeued (error %v)", err)
 			}
-			now.Step(100 * time.Millisecond)
+
+			clock.Step(100 * time.Millisecond)
 		}
 		if runs != want {
 			t.Errorf("%d nodes: %d reconciles for 100 events in 10 s, want %d", nodes, runs, want)

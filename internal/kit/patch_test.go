@@ -29,43 +29,55 @@ func stored(t *testing.T, obj client.Object) client.Client {
 	return store.Client()
 }
 
+// A Patch changes the ConfigMap's "key" from "old" to "new". Between planning and execution, someone else may edit or
+// delete the ConfigMap.
 func TestPatch(t *testing.T) {
 	leave := func(context.Context, client.Client, *corev1.ConfigMap) error { return nil }
 	edit := func(ctx context.Context, c client.Client, cm *corev1.ConfigMap) error {
 		cm.Data["other"] = "kept"
 		return c.Update(ctx, cm)
 	}
+
 	remove := func(ctx context.Context, c client.Client, cm *corev1.ConfigMap) error { return c.Delete(ctx, cm) }
+	defaults := func(*kit.Patch) {}
+	asCreation := func(p *kit.Patch) {
+		p.From = nil
+		p.To.SetResourceVersion("")
+	}
 	succeeds := func(err error) bool { return err == nil }
 	for name, tc := range map[string]struct {
-		meanwhile func(context.Context, client.Client, *corev1.ConfigMap) error
-		option    func(*kit.Patch)
-		result    func(error) bool
-		key, rest string
+		meanwhile          func(context.Context, client.Client, *corev1.ConfigMap) error
+		option             func(*kit.Patch)
+		isWantedErr        func(error) bool
+		wantKey, wantOther string // the values of "key" and "other" afterwards
 	}{
-		"unchanged":             {leave, func(*kit.Patch) {}, succeeds, "new", ""},
-		"changed":               {edit, func(*kit.Patch) {}, apierrors.IsConflict, "old", "kept"},
-		"changed, no lock":      {edit, func(p *kit.Patch) { p.Unconditional = true }, succeeds, "new", "kept"},
-		"gone":                  {remove, func(*kit.Patch) {}, apierrors.IsNotFound, "", ""},
-		"gone, if it exists":    {remove, func(p *kit.Patch) { p.IfExists = true }, succeeds, "", ""},
-		"created":               {remove, func(p *kit.Patch) { p.From = nil; p.To.SetResourceVersion("") }, succeeds, "new", ""},
-		"created by a stranger": {leave, func(p *kit.Patch) { p.From = nil; p.To.SetResourceVersion("") }, apierrors.IsAlreadyExists, "old", ""},
+		"unchanged": {meanwhile: leave, option: defaults, isWantedErr: succeeds, wantKey: "new"},
+		"changed":   {meanwhile: edit, option: defaults, isWantedErr: apierrors.IsConflict, wantKey: "old", wantOther: "kept"},
+		"changed, with Unconditional": {
+			meanwhile:   edit,
+			option:      func(p *kit.Patch) { p.Unconditional = true },
+			isWantedErr: succeeds,
+			wantKey:     "new",
+			wantOther:   "kept",
+		},
+		"gone":                  {meanwhile: remove, option: defaults, isWantedErr: apierrors.IsNotFound},
+		"gone, with IfExists":   {meanwhile: remove, option: func(p *kit.Patch) { p.IfExists = true }, isWantedErr: succeeds},
+		"created":               {meanwhile: remove, option: asCreation, isWantedErr: succeeds, wantKey: "new"},
+		"created by a stranger": {meanwhile: leave, option: asCreation, isWantedErr: apierrors.IsAlreadyExists, wantKey: "old"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}, Data: map[string]string{"key": "old"}}
 			c := stored(t, cm)
 			patch := kit.Edit("", cm, func(cm *corev1.ConfigMap) { cm.Data["key"] = "new" })
 			tc.option(&patch)
-			if err := tc.meanwhile(t.Context(), c, cm.DeepCopy()); err != nil {
-				t.Fatal(err)
-			}
-			if err := kittest.Execute(t.Context(), c, patch, nil); !tc.result(err) {
-				t.Errorf("result: %v", err)
+			must(t, tc.meanwhile(t.Context(), c, cm.DeepCopy()))
+			if err := kittest.Execute(t.Context(), c, patch, nil); !tc.isWantedErr(err) {
+				t.Errorf("Execute = %v, which is not the result that this case expects", err)
 			}
 			var live corev1.ConfigMap
 			err := c.Get(t.Context(), key("ns", "a"), &live)
-			if client.IgnoreNotFound(err) != nil || live.Data["key"] != tc.key || live.Data["other"] != tc.rest {
-				t.Errorf("%v, %v", live.Data, err)
+			if client.IgnoreNotFound(err) != nil || live.Data["key"] != tc.wantKey || live.Data["other"] != tc.wantOther {
+				t.Errorf("data = %v (error %v), want key=%q and other=%q", live.Data, err, tc.wantKey, tc.wantOther)
 			}
 		})
 	}
@@ -96,18 +108,16 @@ func TestOnlyAGracePeriodDeletesATerminatingPod(t *testing.T) {
 		want  []int64
 	}{
 		"without one, it is left alone": {},
-		"by force":                      {new(int64(0)), []int64{0}},
-		"with a short one":              {new(int64(2)), []int64{2}},
+		"by force":                      {grace: new(int64(0)), want: []int64{0}},
+		"with a short one":              {grace: new(int64(2)), want: []int64{2}},
 	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Finalizers: []string{"test/hold"}}}
 		api := stored(t, pod)
-		if err := api.Delete(t.Context(), pod); err != nil {
-			t.Fatal(err)
-		}
+		must(t, api.Delete(t.Context(), pod))
 
 		var seen []int64
 		pod.ResourceVersion = ""
-		err := kittest.Execute(t.Context(), gracePeriods{api, &seen}, kit.Delete{Object: pod, GraceSeconds: c.grace}, nil)
+		err := kittest.Execute(t.Context(), gracePeriods{Client: api, seen: &seen}, kit.Delete{Object: pod, GraceSeconds: c.grace}, nil)
 		if err != nil || !slices.Equal(seen, c.want) {
 			t.Errorf("%s: deleted with the grace periods %v and the error %v, want %v", name, seen, err, c.want)
 		}
@@ -121,15 +131,16 @@ func (w word) String() string { return string(w) }
 
 // diary is a controller that logs its checks and actions, and fails those named "bad".
 type diary struct {
-	diskWriter
-	action kit.Action
-	log    []string
+	diskWriter // only for its empty New, Observe and Teardown
+	action     kit.Action
+	log        []string
 }
 
 func (d *diary) Plan(*corev1.ConfigMap, int) kit.Plan { return kit.Plan{Do: []kit.Action{d.action}} }
 
 func (d *diary) Do(_ context.Context, _ *corev1.ConfigMap, a kit.Action) error {
-	if d.log = append(d.log, a.String()); a == word("bad") {
+	d.log = append(d.log, a.String())
+	if a == word("bad") {
 		return errors.New("failed")
 	}
 	return nil
@@ -141,12 +152,16 @@ func (d *diary) Confirm(ctx context.Context, cm *corev1.ConfigMap, c kit.Check) 
 
 func TestSequenceIsCheckedOnceAndStopsAtAFailure(t *testing.T) {
 	steps := kit.Sequence{Steps: []kit.Action{word("first"), word("second"), word("bad"), word("last")}}
-	for check, want := range map[word][]string{"check": {"check", "first", "second", "bad"}, "bad": {"bad"}} {
+
+	for check, want := range map[word][]string{
+		"check": {"check", "first", "second", "bad"}, // the check passes
+		"bad":   {"bad"},                             // the check fails
+	} {
 		d := &diary{action: kit.Confirmed{Check: check, Then: steps}}
 		env := kit.Env{Client: stored(t, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}})}
 		_, err := kit.NewReconciler(d, env, kit.Options{Report: kit.Report{None: true}}).Reconcile(t.Context(), request("ns", "a"))
 		if err == nil || !slices.Equal(d.log, want) {
-			t.Errorf("%v, %v; want %v", d.log, err, want)
+			t.Errorf("ran %v with the error %v, want %v and an error", d.log, err, want)
 		}
 	}
 }

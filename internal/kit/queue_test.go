@@ -22,152 +22,179 @@ func requestFor(namespace string, n int) reconcile.Request {
 	return reconcile.Request{NamespacedName: Key{Namespace: namespace, Name: fmt.Sprint(n)}}
 }
 
+// newTestQueue returns a queue without backoff, and with a PollGap of 200 ms.
 func newTestQueue(t *testing.T, perNamespace int) *fairQueue {
-	q := newFairQueue("", workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](0, 0), perNamespace, 200*time.Millisecond)
-	t.Cleanup(q.ShutDown)
-	return q
+	queue := newFairQueue("", workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](0, 0), perNamespace, 200*time.Millisecond)
+	t.Cleanup(queue.ShutDown)
+	return queue
 }
 
+// Two namespaces have 10,000 requests each, which all fail and are retried at once. A request of a third namespace must
+// wait for at most one of each.
 func TestFailingTenantsDoNotStarveAnother(t *testing.T) {
-	q, flooding := newTestQueue(t, 4), []string{"a", "b"}
+	queue := newTestQueue(t, 4)
+	flooding := []string{"a", "b"}
 	for _, namespace := range flooding {
 		for n := range 10000 {
-			q.Add(requestFor(namespace, n))
+			queue.Add(requestFor(namespace, n))
 		}
 	}
+
 	for step := range 100 {
-		q.Add(requestFor("quiet", step))
+		queue.Add(requestFor("quiet", step))
 		for ahead := 0; ; ahead++ {
-			req, _, _ := q.GetWithPriority()
+			req, _, _ := queue.GetWithPriority()
 			if req.Namespace == "quiet" {
-				q.Done(req)
+				queue.Done(req)
 				break
 			}
 			if ahead == len(flooding) {
 				t.Fatalf("request %d waits for more than one request of each other namespace", step)
 			}
-			q.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, req)
-			q.Done(req)
+
+			queue.AddWithOpts(priorityqueue.AddOpts{RateLimited: true}, req)
+			queue.Done(req)
 		}
 	}
 }
 
 func TestANamespaceThatHangsLeavesRoomForOthers(t *testing.T) {
-	q := newTestQueue(t, 2)
+	queue := newTestQueue(t, 2)
+
 	for n := range 3 {
-		q.Add(requestFor("hangs", n))
+		queue.Add(requestFor("hangs", n))
 	}
-	first, _, _ := q.GetWithPriority()
-	q.GetWithPriority()
-	if q.Len() != 0 {
-		t.Fatal("the namespace may use a third worker")
+
+	first, _, _ := queue.GetWithPriority()
+	queue.GetWithPriority()
+	if queue.Len() != 0 {
+		t.Fatal("a third request may start, want the limit of two workers per namespace")
 	}
-	q.Add(requestFor("other", 0))
-	if req, _, _ := q.GetWithPriority(); req.Namespace != "other" {
-		t.Errorf("got %s", req)
+
+	queue.Add(requestFor("other", 0))
+	if req, _, _ := queue.GetWithPriority(); req.Namespace != "other" {
+		t.Errorf("got %s, want the request of the other namespace", req)
 	}
-	q.Done(first)
-	if req, _, _ := q.GetWithPriority(); req != requestFor("hangs", 2) {
-		t.Errorf("got %s", req)
+
+	queue.Done(first)
+	if req, _, _ := queue.GetWithPriority(); req != requestFor("hangs", 2) {
+		t.Errorf("got %s, want the third request of the namespace once one of its workers is free", req)
 	}
 }
 
 func TestChangedObjectsGoFirst(t *testing.T) {
-	q := newTestQueue(t, 1)
+	queue := newTestQueue(t, 1)
+
+	// Objects 0 to 2 are only listed. Then 2 changes, and 3 is created.
 	for n := range 3 {
-		q.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, requestFor("a", n))
+		queue.AddWithOpts(priorityqueue.AddOpts{Priority: new(handler.LowPriority)}, requestFor("a", n))
 	}
-	q.Add(requestFor("a", 2))
-	q.Add(requestFor("a", 3))
+
+	queue.Add(requestFor("a", 2))
+	queue.Add(requestFor("a", 3))
 	var got string
-	for q.Len() > 0 {
-		req, priority, _ := q.GetWithPriority()
+	for queue.Len() > 0 {
+		req, priority, _ := queue.GetWithPriority()
 		got += fmt.Sprint(req.Name, ":", priority, " ")
-		q.Done(req)
+		queue.Done(req)
 	}
 	if want := "2:0 3:0 0:-100 1:-100 "; got != want {
-		t.Errorf("got %s, want %s", got, want)
+		t.Errorf("the order of name:priority is %s, want %s", got, want)
 	}
-	if left := len(q.turns.requests) + len(q.turns.namespaces); left > 0 {
-		t.Errorf("%d entries remain", left)
+	if left := len(queue.turns.requests) + len(queue.turns.namespaces); left > 0 {
+		t.Errorf("the empty queue still has %d map entries, want none", left)
 	}
-	q.Add(requestFor("a", 0))
-	q.ShutDown()
-	if _, _, shutdown := q.GetWithPriority(); !shutdown {
-		t.Error("the backlog is worked off after the shutdown")
+
+	queue.Add(requestFor("a", 0))
+	queue.ShutDown()
+	if _, _, shutdown := queue.GetWithPriority(); !shutdown {
+		t.Error("got a request after ShutDown, want the shutdown signal")
 	}
 }
 
-// work runs a worker that requeues each request after the delay that next returns, if that is not 0.
-func work(q *fairQueue, next func(reconcile.Request) time.Duration) {
-	for req, _, shutdown := q.GetWithPriority(); !shutdown; req, _, shutdown = q.GetWithPriority() {
+// runWorker takes requests until the shutdown. It requeues each request after the delay that next returns, if that is not 0.
+func runWorker(queue *fairQueue, next func(reconcile.Request) time.Duration) {
+	for req, _, shutdown := queue.GetWithPriority(); !shutdown; req, _, shutdown = queue.GetWithPriority() {
 		if after := next(req); after > 0 {
-			q.AddAfter(req, after)
+			queue.AddAfter(req, after)
 		}
-		q.Done(req)
+		queue.Done(req)
 	}
 }
 
+// Two namespaces poll 10,000 objects each for 40 minutes. The rate stays limited, every object gets its turn, and the one
+// object of a third namespace is still polled every minute.
 func TestPollsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, began := newTestQueue(t, 4), time.Now()
+		queue := newTestQueue(t, 4)
+		began := time.Now()
 		delays := map[string]time.Duration{"many": driftCheck, "flood": slowPoll, "few": time.Minute}
-		perMinute, perRequest := map[int]int{}, map[reconcile.Request]int{}
+		perMinute := map[int]int{}
+		perRequest := map[reconcile.Request]int{}
 		for n := range 10000 {
-			q.AddAfter(requestFor("many", n), driftCheck)
-			q.AddAfter(requestFor("flood", n), slowPoll)
+			queue.AddAfter(requestFor("many", n), driftCheck)
+			queue.AddAfter(requestFor("flood", n), slowPoll)
 		}
-		q.AddAfter(requestFor("few", 0), time.Minute)
-		go work(q, func(req reconcile.Request) time.Duration {
+		queue.AddAfter(requestFor("few", 0), time.Minute)
+		go runWorker(queue, func(req reconcile.Request) time.Duration {
 			perMinute[int(time.Since(began).Minutes())]++
 			perRequest[req]++
 			return delays[req.Namespace]
 		})
 		time.Sleep(40 * time.Minute)
-		q.ShutDown()
+		queue.ShutDown()
 		time.Sleep(time.Second)
 		synctest.Wait()
 		for minute, n := range perMinute {
-			if n > 600 {
-				t.Errorf("%d polls in minute %d", n, minute)
+			if n > 600 { // slow polls and drift checks each start at most every 200 ms
+				t.Errorf("%d polls in minute %d, want at most 600", n, minute)
 			}
 		}
 		if few := perRequest[requestFor("few", 0)]; len(perRequest) != 20001 || few < 39 {
-			t.Errorf("%d objects were polled, and that of the quiet namespace %d times", len(perRequest), few)
+			t.Errorf("%d objects were polled, and that of the quiet namespace %d times; want all 20001, and at least 39 times", len(perRequest), few)
 		}
 	})
 }
 
 func TestAReconcileCancelsThePendingRequeue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, reconciles := newTestQueue(t, 1), 0
-		q.AddAfter(requestFor("a", 0), time.Second)
-		q.Add(requestFor("a", 0))
-		go work(q, func(reconcile.Request) time.Duration { reconciles++; return 0 })
+		queue := newTestQueue(t, 1)
+		reconciles := 0
+		queue.AddAfter(requestFor("a", 0), time.Second)
+		queue.Add(requestFor("a", 0))
+		go runWorker(queue, func(reconcile.Request) time.Duration { reconciles++; return 0 })
 		time.Sleep(time.Minute)
 		synctest.Wait()
 		if reconciles != 1 {
-			t.Errorf("%d reconciles", reconciles)
+			t.Errorf("%d reconciles, want 1", reconciles)
 		}
 	})
 }
 
 func TestWhatChangedDuringARestartGoesFirst(t *testing.T) {
-	q, enqueue := newTestQueue(t, 1), pendingFirst{&handler.EnqueueRequestForObject{}}
+	queue := newTestQueue(t, 1)
+	enqueue := pendingFirst{&handler.EnqueueRequestForObject{}}
+
 	for _, o := range []struct {
 		name                 string
 		generation, observed int64
 		deleted              *metav1.Time
-	}{{"same", 1, 1, nil}, {"new", 1, 0, nil}, {"edited", 2, 1, nil}, {"deleted", 2, 2, new(metav1.Now())}} {
+	}{
+		{name: "same", generation: 1, observed: 1},
+		{name: "new", generation: 1, observed: 0},
+		{name: "edited", generation: 2, observed: 1},
+		{name: "deleted", generation: 2, observed: 2, deleted: new(metav1.Now())},
+	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: o.name, Generation: o.generation, DeletionTimestamp: o.deleted}}
 		pod.Status.ObservedGeneration = o.observed
-		enqueue.Create(t.Context(), event.CreateEvent{Object: pod, IsInInitialList: true}, q)
+		enqueue.Create(t.Context(), event.CreateEvent{Object: pod, IsInInitialList: true}, queue)
 	}
+
 	var got string
-	for q.Len() > 0 {
-		req, _, _ := q.GetWithPriority()
+	for queue.Len() > 0 {
+		req, _, _ := queue.GetWithPriority()
 		got += req.Name + " "
-		q.Done(req)
+		queue.Done(req)
 	}
 	if want := "new edited deleted same "; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -175,9 +202,10 @@ func TestWhatChangedDuringARestartGoesFirst(t *testing.T) {
 }
 
 func TestEventHandlersSurviveAPanic(t *testing.T) {
-	q, created := newTestQueue(t, 1), event.CreateEvent{Object: &corev1.ConfigMap{}}
-	enqueueMapped(nil, func(context.Context, client.Reader, Object) []Key { panic("mapping") }).Create(t.Context(), created, q)
+	queue := newTestQueue(t, 1)
+	created := event.CreateEvent{Object: &corev1.ConfigMap{}}
+	enqueueMapped(nil, func(context.Context, client.Reader, Object) []Key { panic("mapping") }).Create(t.Context(), created, queue)
 	if !acceptOnPanic(predicate.NewPredicateFuncs(func(Object) bool { panic("filtering") })).Create(created) {
-		t.Error("the event is lost")
+		t.Error("a predicate that panics rejected the event, want it accepted")
 	}
 }

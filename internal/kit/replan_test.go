@@ -16,29 +16,37 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// sweeper plans its action while nothing says "in use": not its primary resource, a Secret, Ceph or a
-// remembered read. meanwhile runs after its first observation.
+// sweeper is a controller that plans its action, inside IfStillPlanned, unless something says "in use". That can be its
+// primary resource, the Secret ns/user, a shared read of Ceph, or a read through kit.Unwatched.
 type sweeper struct {
+	// diary holds the action, and logs what has run.
 	diary
-	cache              client.Reader
-	ceph               ceph.Recent
-	inCeph, remembered bool
-	// later changes the controller before its second plan.
-	later     func(*sweeper)
-	plans     int
-	blocked   bool
-	failure   error
+	cache client.Reader
+	ceph  ceph.Recent
+
+	// These fields are what the reads return. Tests change them between the two plans.
+	usedInCeph, usedInMemo bool
+	observeErr             error
+	// blocksDeletion adds a wait with BlocksDeletion to the plan.
+	blocksDeletion bool
+
+	// meanwhile runs once, at the end of the first Observe.
 	meanwhile func()
+	// beforeReplan, if set, changes the controller at the start of its second Plan.
+	beforeReplan func(*sweeper)
+	// plans counts the calls of Plan.
+	plans int
 }
 
 func (s *sweeper) Observe(ctx context.Context, _ *corev1.ConfigMap) (users int, err error) {
-	if s.failure != nil {
-		return 0, s.failure
+	if s.observeErr != nil {
+		return 0, s.observeErr
 	}
+
 	inSecret, getErr := kube.Get(ctx, s.cache, key("ns", "user"), &corev1.Secret{})
-	inCeph, cephErr := ceph.Shared(ctx, s.ceph, "in use", func(context.Context, ceph.Commander) (bool, error) { return s.inCeph, nil })
-	remembered, memoErr := kit.Unwatched(ctx, "in use", func() (bool, error) { return s.remembered, nil })
-	if inSecret || inCeph || remembered {
+	usedInCeph, cephErr := ceph.Shared(ctx, s.ceph, "in use", func(context.Context, ceph.Commander) (bool, error) { return s.usedInCeph, nil })
+	usedInMemo, memoErr := kit.Unwatched(ctx, "in use", func() (bool, error) { return s.usedInMemo, nil })
+	if inSecret || usedInCeph || usedInMemo {
 		users++
 	}
 	if change := s.meanwhile; change != nil {
@@ -49,49 +57,54 @@ func (s *sweeper) Observe(ctx context.Context, _ *corev1.ConfigMap) (users int, 
 }
 
 func (s *sweeper) Plan(cm *corev1.ConfigMap, users int) kit.Plan {
-	if s.plans++; s.plans == 2 && s.later != nil {
-		s.later(s)
+	s.plans++
+	if s.plans == 2 && s.beforeReplan != nil {
+		s.beforeReplan(s)
 	}
 	if users > 0 || cm.Data["in use"] != "" {
 		return kit.Plan{}
 	}
+
 	p := kit.Plan{Do: []kit.Action{kit.Each{kit.WithEvent{Then: kit.IfStillPlanned(s.action)}}}}
-	if s.blocked {
+	if s.blocksDeletion {
 		p.Wait = &kit.Wait{BlocksDeletion: true}
 	}
 	return p
 }
 
-// behind is a client whose cache never changes.
-type behind struct {
+// frozenCache is a client whose cache never changes.
+type frozenCache struct {
 	client.Client
 	cache client.Reader
 }
 
-func (b behind) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
+func (b frozenCache) Get(ctx context.Context, key client.ObjectKey, obj client.Object, opts ...client.GetOption) error {
 	return b.cache.Get(ctx, key, obj, opts...)
 }
 
+// sweep is what a test can change after the first observation: the controller, and the API server through live.
 type sweep struct {
 	*sweeper
 	live    client.Client
 	primary *corev1.ConfigMap
 }
 
-// runSweep reconciles once, and returns the actions that ran.
+// runSweep reconciles once, calls meanwhile after the first observation, and returns the actions that ran.
 func runSweep(t *testing.T, action kit.Action, meanwhile func(sweep) error) []string {
 	t.Helper()
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
-	cache, live := stored(t, cm.DeepCopy()), stored(t, cm)
+	cache := stored(t, cm.DeepCopy())
+	live := stored(t, cm)
 	s := &sweeper{diary: diary{action: action}, cache: kube.Bypassable(cache, live), ceph: ceph.Recently(ceph.NewSharing(nil))}
 	s.meanwhile = func() {
-		if err := meanwhile(sweep{s, live, cm}); err != nil {
+		if err := meanwhile(sweep{sweeper: s, live: live, primary: cm}); err != nil {
 			t.Error(err)
 		}
 	}
-	r := kit.NewReconciler(s, kit.Env{Client: behind{live, cache}, Live: live}, kit.Options{Report: kit.Report{None: true}})
-	if _, err := r.Reconcile(t.Context(), request("ns", "a")); !errors.Is(err, s.failure) {
-		t.Errorf("the reconcile ended with %v, want %v", err, s.failure)
+
+	r := kit.NewReconciler(s, kit.Env{Client: frozenCache{Client: live, cache: cache}, Live: live}, kit.Options{Report: kit.Report{None: true}})
+	if _, err := r.Reconcile(t.Context(), request("ns", "a")); !errors.Is(err, s.observeErr) {
+		t.Errorf("the reconcile ended with %v, want %v", err, s.observeErr)
 	}
 	return s.log
 }
@@ -99,8 +112,9 @@ func runSweep(t *testing.T, action kit.Action, meanwhile func(sweep) error) []st
 func TestIfStillPlannedSeesEveryChange(t *testing.T) {
 	ctx := t.Context()
 	if ran := runSweep(t, word("sweep"), func(sweep) error { return nil }); len(ran) != 1 {
-		t.Fatalf("without a change, %v ran", ran)
+		t.Fatalf("without a change, %v ran; want the action", ran)
 	}
+
 	for name, change := range map[string]func(sweep) error{
 		"the primary resource is edited": func(s sweep) error {
 			s.primary.Data = map[string]string{"in use": "yes"}
@@ -122,47 +136,60 @@ func TestIfStillPlannedSeesEveryChange(t *testing.T) {
 		"the cache is behind": func(s sweep) error {
 			return s.live.Create(ctx, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "user"}})
 		},
-		"a shared read of Ceph is behind": func(s sweep) error { s.inCeph = true; return nil },
-		"a remembered read is behind":     func(s sweep) error { s.remembered = true; return nil },
-		"a read fails":                    func(s sweep) error { s.failure = errors.New("no answer"); return nil },
+		"a shared read of Ceph is behind": func(s sweep) error { s.usedInCeph = true; return nil },
+		"a remembered read is behind":     func(s sweep) error { s.usedInMemo = true; return nil },
+		"a read fails":                    func(s sweep) error { s.observeErr = errors.New("no answer"); return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
 			if ran := runSweep(t, word("sweep"), change); len(ran) > 0 {
-				t.Errorf("%v ran", ran)
+				t.Errorf("%v ran, want nothing", ran)
 			}
 		})
 	}
 }
 
+// Each case gives the action of the first plan and of the second. The action runs only if both would send the same
+// requests. The action "start" goes before it, so that the log shows whether the guard has passed.
 func TestIfStillPlannedComparesRequests(t *testing.T) {
-	target := func(version, rest string) *corev1.Secret {
-		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "absent", ResourceVersion: version}, Type: corev1.SecretType(rest)}
+	// The Secret's type stands for a field that the cache strips: it is "" in a cached copy, and "full" in a live one.
+	target := func(version, secretType string) *corev1.Secret {
+		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "absent", ResourceVersion: version}, Type: corev1.SecretType(secretType)}
 	}
+
 	label := func(s *corev1.Secret, value string) kit.Action {
 		p := kit.Edit("labelling "+string(s.Type), s, func(s *corev1.Secret) { s.Labels = map[string]string{"key": value} })
 		p.IfExists = true
 		return p
 	}
+
 	for name, c := range map[string]struct {
 		first, second kit.Action
-		runs          bool
+		wantRun       bool
 	}{
-		"another action":                 {word("a"), word("b"), false},
-		"another check":                  {kit.Confirmed{Check: word("x"), Then: word("a")}, kit.Confirmed{Check: word("y"), Then: word("a")}, false},
-		"one step less":                  {kit.Sequence{Steps: []kit.Action{word("a"), word("b")}}, kit.Sequence{Steps: []kit.Action{word("a")}}, false},
-		"a patch of a stripped object":   {label(target("1", ""), "v"), label(target("1", "full"), "v"), true},
-		"a patch with another value":     {label(target("1", ""), "v"), label(target("1", ""), "w"), false},
-		"a patch of another version":     {label(target("1", ""), "v"), label(target("2", ""), "v"), false},
-		"deleting a stripped object":     {kit.Delete{Object: target("1", "")}, kit.Delete{Object: target("1", "full")}, true},
-		"deleting another version of it": {kit.Delete{Object: target("1", "")}, kit.Delete{Object: target("2", "")}, false},
+		"another action": {first: word("a"), second: word("b"), wantRun: false},
+		"another check": {
+			first:   kit.Confirmed{Check: word("x"), Then: word("a")},
+			second:  kit.Confirmed{Check: word("y"), Then: word("a")},
+			wantRun: false,
+		},
+		"one step less": {
+			first:   kit.Sequence{Steps: []kit.Action{word("a"), word("b")}},
+			second:  kit.Sequence{Steps: []kit.Action{word("a")}},
+			wantRun: false,
+		},
+		"a patch of a stripped object":   {first: label(target("1", ""), "v"), second: label(target("1", "full"), "v"), wantRun: true},
+		"a patch with another value":     {first: label(target("1", ""), "v"), second: label(target("1", ""), "w"), wantRun: false},
+		"a patch of another version":     {first: label(target("1", ""), "v"), second: label(target("2", ""), "v"), wantRun: false},
+		"deleting a stripped object":     {first: kit.Delete{Object: target("1", "")}, second: kit.Delete{Object: target("1", "full")}, wantRun: true},
+		"deleting another version of it": {first: kit.Delete{Object: target("1", "")}, second: kit.Delete{Object: target("2", "")}, wantRun: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ran := runSweep(t, kit.Each{word("start"), c.first}, func(s sweep) error {
-				s.later = func(s *sweeper) { s.action = kit.Each{word("start"), c.second} }
+				s.beforeReplan = func(s *sweeper) { s.action = kit.Each{word("start"), c.second} }
 				return nil
 			})
-			if slices.Contains(ran, "start") != c.runs {
-				t.Errorf("%v ran", ran)
+			if slices.Contains(ran, "start") != c.wantRun {
+				t.Errorf("%v ran, want the action to run: %t", ran, c.wantRun)
 			}
 		})
 	}
@@ -170,11 +197,11 @@ func TestIfStillPlannedComparesRequests(t *testing.T) {
 
 func TestIfStillPlannedRespectsABlocker(t *testing.T) {
 	ran := runSweep(t, word("sweep"), func(s sweep) error {
-		s.later = func(s *sweeper) { s.blocked = true }
+		s.beforeReplan = func(s *sweeper) { s.blocksDeletion = true }
 		return nil
 	})
 	if len(ran) > 0 {
-		t.Errorf("%v ran", ran)
+		t.Errorf("%v ran, want nothing", ran)
 	}
 }
 
@@ -182,6 +209,6 @@ func TestIfStillPlannedPlansOnceForAllParts(t *testing.T) {
 	var ctl *sweeper
 	ran := runSweep(t, kit.Each{word("a"), word("b")}, func(s sweep) error { ctl = s.sweeper; return nil })
 	if len(ran) != 2 || ctl.plans != 2 {
-		t.Errorf("%v ran after %d plans", ran, ctl.plans)
+		t.Errorf("%v ran after %d plans, want both actions after 2 plans", ran, ctl.plans)
 	}
 }

@@ -23,8 +23,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Keep is a sample CRD. It requests a number of rooms in an external system, the depot, and a
-// Deployment that serves them.
+// This file holds the sample controller that most of kit's tests run. It has no tests of its own.
+//
+//	Keep    the primary resource, like a CephBlockPool
+//	depot   the system outside Kubernetes, like Ceph
+//	rooms   what a Keep asks of the depot; taking rooms away is destructive, and needs the check nobodyIn
+//	keeper  the controller
+//
+// For each Keep, the keeper also creates a Secret and applies a ConfigMap and a Deployment.
+
+// Keep is a sample CRD. It requests a number of rooms in the depot, and a Deployment that serves them.
 type Keep struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata,omitempty"`
@@ -71,6 +79,7 @@ func (k *Keep) DeepCopyObject() runtime.Object {
 func (l *KeepList) DeepCopyObject() runtime.Object {
 	out := *l
 	out.Items = nil
+
 	for i := range l.Items {
 		if k, ok := l.Items[i].DeepCopyObject().(*Keep); ok {
 			out.Items = append(out.Items, *k)
@@ -86,11 +95,13 @@ func keepGV() schema.GroupVersion {
 func keepScheme(t testing.TB) *runtime.Scheme {
 	t.Helper()
 	s := runtime.NewScheme()
+
 	for _, add := range []func(*runtime.Scheme) error{corev1.AddToScheme, appsv1.AddToScheme} {
 		if err := add(s); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	s.AddKnownTypes(keepGV(), &Keep{}, &KeepList{})
 	metav1.AddToGroupVersion(s, keepGV())
 	return s
@@ -125,17 +136,18 @@ func newKeep(ns, name string, rooms int) *Keep {
 
 // depot is what is outside Kubernetes: the Ceph of this sample.
 type depot struct {
-	mu    sync.Mutex
-	rooms map[string]int
-	busy  map[string]bool // rooms cannot be taken away
-	made  map[string]int  // how often a name was made
-	// broken is true if the depot answers with an error.
+	mu        sync.Mutex
+	rooms     map[string]int  // by the name of the Keep
+	busy      map[string]bool // the check nobodyIn fails for these names
+	creations map[string]int  // how often each name was added to rooms
+	// broken, if set, is the error of every request.
 	broken error
-	calls  []string
+	// calls logs the changes: "set a 2", "remove a".
+	calls []string
 }
 
 func newDepot() *depot {
-	return &depot{rooms: map[string]int{}, busy: map[string]bool{}, made: map[string]int{}}
+	return &depot{rooms: map[string]int{}, busy: map[string]bool{}, creations: map[string]int{}}
 }
 
 func (d *depot) get(name string) (int, bool, error) {
@@ -152,8 +164,9 @@ func (d *depot) set(name string, rooms int) error {
 		return d.broken
 	}
 	if _, ok := d.rooms[name]; !ok {
-		d.made[name]++
+		d.creations[name]++
 	}
+
 	d.rooms[name] = rooms
 	d.calls = append(d.calls, fmt.Sprintf("set %s %d", name, rooms))
 	return nil
@@ -165,6 +178,7 @@ func (d *depot) remove(name string) error {
 	if d.broken != nil {
 		return d.broken
 	}
+
 	delete(d.rooms, name)
 	d.calls = append(d.calls, "remove "+name)
 	return nil
@@ -195,19 +209,19 @@ func (c nobodyIn) String() string { return "nobody is in " + c.Name }
 
 // keepState is what Observe sees.
 type keepState struct {
-	Rooms  int
-	There  bool
-	Ready  bool
-	Live   bool
-	Secret bool
-	Now    time.Time
+	Rooms           int
+	InDepot         bool
+	DeploymentReady bool
+	HasDeployment   bool
+	RoomBusy        bool // only for roomKeeper
+	Now             time.Time
 }
 
 // keeper is the sample controller.
 type keeper struct {
 	client client.Client
 	depot  *depot
-	// observe and plan, if set, take the place of the sample's own.
+	// observe, plan and confirm, if set, replace the methods of the same name.
 	observe func(ctx context.Context, k *Keep) (keepState, error)
 	plan    func(k *Keep, s keepState) kit.Plan
 	confirm func() (*kit.Wait, error)
@@ -221,62 +235,66 @@ var (
 
 func (c *keeper) New() *Keep { return &Keep{} }
 
-func (c *keeper) Observe(ctx context.Context, k *Keep) (keepState, error) {
+func (c *keeper) Observe(ctx context.Context, keep *Keep) (keepState, error) {
 	if c.observe != nil {
-		return c.observe(ctx, k)
+		return c.observe(ctx, keep)
 	}
-	s := keepState{Now: kit.Now(ctx)}
+
+	observed := keepState{Now: kit.Now(ctx)}
 	var err error
-	if s.Rooms, s.There, err = c.depot.get(k.Name); err != nil {
-		return s, fmt.Errorf("asking the depot: %w", err)
+	if observed.Rooms, observed.InDepot, err = c.depot.get(keep.Name); err != nil {
+		return observed, fmt.Errorf("asking the depot: %w", err)
 	}
-	d, err := kube.Lookup[appsv1.Deployment](ctx, c.client, client.ObjectKeyFromObject(k))
+
+	deployment, err := kube.Lookup[appsv1.Deployment](ctx, c.client, client.ObjectKeyFromObject(keep))
 	if err != nil {
-		return s, err
+		return observed, err
 	}
-	if d != nil {
-		s.Live = true
-		s.Ready = d.Status.ReadyReplicas > 0
+	if deployment != nil {
+		observed.HasDeployment = true
+		observed.DeploymentReady = deployment.Status.ReadyReplicas > 0
 	}
-	return s, nil
+	return observed, nil
 }
 
-func (c *keeper) Plan(k *Keep, s keepState) kit.Plan {
+func (c *keeper) Plan(keep *Keep, observed keepState) kit.Plan {
 	if c.plan != nil {
-		return c.plan(k, s)
+		return c.plan(keep, observed)
 	}
-	if k.Spec.Rooms < 0 {
-		return kit.Plan{Err: kit.Terminal("spec.rooms", "%d is not a number of rooms", k.Spec.Rooms)}
+	if keep.Spec.Rooms < 0 {
+		return kit.Plan{Err: kit.Terminal("spec.rooms", "%d is not a number of rooms", keep.Spec.Rooms)}
 	}
-	p := kit.Plan{
-		Create: []kit.Object{keepSecret(k)},
-		Apply:  []kit.Object{keepDeployment(k), keepConfig(k)},
+
+	plan := kit.Plan{
+		Create: []kit.Object{keepSecret(keep)},
+		Apply:  []kit.Object{keepDeployment(keep), keepConfig(keep)},
 	}
-	if !s.There || s.Rooms < k.Spec.Rooms {
-		p.Do = append(p.Do, setRooms{k.Name, k.Spec.Rooms})
-	} else if s.Rooms > k.Spec.Rooms {
-		p.Do = append(p.Do, kit.Confirmed{Check: nobodyIn{k.Name}, Then: setRooms{k.Name, k.Spec.Rooms}})
+	if !observed.InDepot || observed.Rooms < keep.Spec.Rooms {
+		plan.Do = append(plan.Do, setRooms{keep.Name, keep.Spec.Rooms})
+	} else if observed.Rooms > keep.Spec.Rooms {
+		plan.Do = append(plan.Do, kit.Confirmed{Check: nobodyIn{keep.Name}, Then: setRooms{keep.Name, keep.Spec.Rooms}})
 	}
-	if len(p.Do) > 0 {
-		p.Events = append(p.Events, kit.Event{Object: keepDeployment(k), Reason: "Moved", Message: "the rooms were changed"})
+	if len(plan.Do) > 0 {
+		plan.Events = append(plan.Events, kit.Event{Object: keepDeployment(keep), Reason: "Moved", Message: "the rooms were changed"})
 	}
-	if !s.Ready {
-		p.Wait = &kit.Wait{Reason: "DeploymentNotReady", Object: "Deployment " + k.Name, Message: "no pod is ready", For: 10 * time.Second}
+	if !observed.DeploymentReady {
+		plan.Wait = &kit.Wait{Reason: "DeploymentNotReady", Object: "Deployment " + keep.Name, Message: "no pod is ready", For: 10 * time.Second}
 	}
-	want := k.DeepCopyObject().(*Keep)
-	want.Status.Rooms = s.Rooms
-	p.Status = want
-	return p
+
+	want := keep.DeepCopyObject().(*Keep)
+	want.Status.Rooms = observed.Rooms
+	plan.Status = want
+	return plan
 }
 
-func (c *keeper) Teardown(k *Keep, s keepState) kit.Plan {
-	p := kit.Plan{Delete: []kit.Object{keepDeployment(k), keepConfig(k), keepSecret(k)}}
-	if s.There && !s.Live {
-		p.Do = append(p.Do, kit.Confirmed{Check: nobodyIn{k.Name}, Then: removeRooms{k.Name}})
-	} else if s.There {
-		p.Wait = &kit.Wait{Reason: "DeploymentStillThere", Message: "waiting for the Deployment to go", For: time.Second}
+func (c *keeper) Teardown(keep *Keep, observed keepState) kit.Plan {
+	plan := kit.Plan{Delete: []kit.Object{keepDeployment(keep), keepConfig(keep), keepSecret(keep)}}
+	if observed.InDepot && !observed.HasDeployment {
+		plan.Do = append(plan.Do, kit.Confirmed{Check: nobodyIn{keep.Name}, Then: removeRooms{keep.Name}})
+	} else if observed.InDepot {
+		plan.Wait = &kit.Wait{Reason: "DeploymentStillThere", Message: "waiting for the Deployment to go", For: time.Second}
 	}
-	return p
+	return plan
 }
 
 func (c *keeper) Do(_ context.Context, _ *Keep, action kit.Action) error {
@@ -293,6 +311,7 @@ func (c *keeper) Confirm(_ context.Context, k *Keep, check kit.Check) (*kit.Wait
 	if c.confirm != nil {
 		return c.confirm()
 	}
+
 	busy, err := c.depot.isBusy(k.Name)
 	if err != nil {
 		return nil, err
@@ -336,13 +355,16 @@ func keepDeployment(k *Keep) *appsv1.Deployment {
 	}
 }
 
+// needsKeep is the annotation that makes a ConfigMap a dependent of the Keep that it names.
+const needsKeep = "needs-keep"
+
 func keepOptions() kit.Options {
 	return kit.Options{
 		Name:      "keep",
 		Finalizer: "test.castellan.io/keep",
-		Phases:    kit.RookPhases(&corev1.ConfigMap{}),
+		Phases:    kit.RookPhases(&corev1.ConfigMap{}), // any kind without phases of its own gives the defaults
 		Dependents: []kit.Dependent{{Object: &corev1.ConfigMap{}, Parents: func(_ context.Context, _ client.Reader, o kit.Object) []kit.Key {
-			if name := o.GetAnnotations()["needs-keep"]; name != "" {
+			if name := o.GetAnnotations()[needsKeep]; name != "" {
 				return []kit.Key{{Namespace: o.GetNamespace(), Name: name}}
 			}
 			return nil
@@ -356,9 +378,11 @@ func servePods(ctx context.Context, c client.Client, namespace string) (changed 
 	if err := c.List(ctx, list, client.InNamespace(namespace)); err != nil {
 		return false, err
 	}
+
 	for i := range list.Items {
 		d := &list.Items[i]
-		if d.Status.ReadyReplicas == 1 && d.Status.ObservedGeneration == d.Generation || d.DeletionTimestamp != nil {
+		ready := d.Status.ReadyReplicas == 1 && d.Status.ObservedGeneration == d.Generation
+		if ready || d.DeletionTimestamp != nil {
 			continue
 		}
 		d.Status = appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, ReadyReplicas: 1, UpdatedReplicas: 1, AvailableReplicas: 1}

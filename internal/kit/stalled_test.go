@@ -7,16 +7,23 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
+// The steps are reconciles ten minutes apart. Progressing gets the reason Stalled once the wait's message has been the
+// same for 15 minutes, and loses it when the message changes.
 func TestStalledWait(t *testing.T) {
 	p := &run{Reconciler: &Reconciler{opt: Options{Report: DefaultReport()}}, obj: &corev1.Pod{}, now: time.Unix(1790000000, 0)}
 	status := map[string]any{}
-	for i, step := range []struct{ message, reason string }{
-		{"1 of 3", "R"}, {"2 of 3", "R"}, {"2 of 3", "R"}, {"2 of 3", ReasonStalled}, {"2 of 3", ReasonStalled}, {"3 of 3", "R"},
+	for i, step := range []struct{ message, wantReason string }{
+		{message: "1 of 3", wantReason: "Moving"},
+		{message: "2 of 3", wantReason: "Moving"},
+		{message: "2 of 3", wantReason: "Moving"},
+		{message: "2 of 3", wantReason: ReasonStalled},
+		{message: "2 of 3", wantReason: ReasonStalled},
+		{message: "3 of 3", wantReason: "Moving"},
 	} {
 		p.now = p.now.Add(10 * time.Minute)
-		p.setConditions(status, runResult{outcome: waiting, wait: Wait{Reason: "R", Message: step.message}})
-		if _, c := findCondition(status["conditions"].([]any), "Progressing"); c["reason"] != step.reason {
-			t.Errorf("step %d: %v", i, c)
+		p.setConditions(status, runResult{outcome: waiting, wait: Wait{Reason: "Moving", Message: step.message}})
+		if _, c := findCondition(status["conditions"].([]any), "Progressing"); c["reason"] != step.wantReason {
+			t.Errorf("step %d: Progressing = %v, want the reason %s", i, c, step.wantReason)
 		}
 	}
 }

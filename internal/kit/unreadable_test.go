@@ -14,77 +14,76 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// unreadable returns the annotations that mark an object as having a field that does not decode.
 func unreadable() map[string]string {
 	return map[string]string{names.UnreadableAnnotation: "spec.size: must be a number"}
 }
 
 func TestUnreadableObjectIsNotTornDown(t *testing.T) {
-	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
-	b.settle()
+	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2))
+	bench.settle()
+
 	annotate := func(annotations map[string]string) {
-		k := b.keep()
+		k := bench.keep()
 		k.Annotations = annotations
-		if err := b.c.Update(t.Context(), k); err != nil {
-			t.Fatal(err)
-		}
+		must(t, bench.client.Update(t.Context(), k))
 	}
+
 	annotate(unreadable())
-	if err := b.c.Delete(t.Context(), b.keep()); err != nil {
-		t.Fatal(err)
+	must(t, bench.client.Delete(t.Context(), bench.keep()))
+	objects := len(bench.store.All())
+	calls := slices.Clone(bench.depot.calls)
+	bench.settle()
+	if len(bench.store.All()) != objects || !slices.Equal(calls, bench.depot.calls) {
+		t.Fatalf("the teardown ran: %v %v", bench.store.Writes(), bench.depot.calls)
 	}
-	objects, calls := len(b.store.All()), slices.Clone(b.depot.calls)
-	b.settle()
-	if len(b.store.All()) != objects || !slices.Equal(calls, b.depot.calls) {
-		t.Fatalf("the teardown ran: %v %v", b.store.Writes(), b.depot.calls)
+	if got := fmt.Sprint(bench.keep().Status.Conditions); !strings.Contains(got, "spec.size: must be a number; the deletion waits") {
+		t.Errorf("conditions = %s, want them to name the field and say that the deletion waits", got)
 	}
-	if got := fmt.Sprint(b.keep().Status.Conditions); !strings.Contains(got, "spec.size: must be a number; the deletion waits") {
-		t.Errorf("the conditions are %s", got)
-	}
+
 	annotate(nil)
 	for range 3 { // settle does not notice changes in the depot
-		b.settle()
+		bench.settle()
 	}
-	if found, err := kube.Get(t.Context(), b.c, key("ns", "a"), &Keep{}); found || err != nil {
+	if found, err := kube.Get(t.Context(), bench.client, key("ns", "a"), &Keep{}); found || err != nil {
 		t.Errorf("it still exists after the fix: %v", err)
 	}
 }
 
+// An unreadable ConfigMap might name the Keep as its parent, so it blocks the deletion, but only from the Keep's
+// namespace.
 func TestUnreadableObjectMayBeADependent(t *testing.T) {
-	b := newBench(t, keepOptions(), newKeep("ns", "a", 2))
-	b.settle()
+	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2))
+	bench.settle()
+
 	for _, namespace := range []string{"ns", "tenant"} {
 		guest := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "guest", Annotations: unreadable()}}
-		if err := b.c.Create(t.Context(), guest); err != nil {
-			t.Fatal(err)
-		}
+		must(t, bench.client.Create(t.Context(), guest))
 	}
-	if err := b.c.Delete(t.Context(), b.keep()); err != nil {
-		t.Fatal(err)
-	}
+
+	must(t, bench.client.Delete(t.Context(), bench.keep()))
+
 	for range 5 {
-		if _, err := b.reconcile(); err != nil {
-			t.Fatal(err)
-		}
+		bench.mustReconcile()
 	}
-	if got := fmt.Sprint(b.keep().Status.Conditions); !strings.Contains(got, "ns/guest (invalid") || strings.Contains(got, "tenant") {
-		t.Errorf("the conditions are %s", got)
+	if got := fmt.Sprint(bench.keep().Status.Conditions); !strings.Contains(got, "ns/guest (invalid") || strings.Contains(got, "tenant") {
+		t.Errorf("conditions = %s, want ns/guest as a blocker, and nothing from the other namespace", got)
 	}
 }
 
 func TestTeardownCannotListAnUnreadableSibling(t *testing.T) {
 	sibling := newKeep("ns", "sibling", 1)
 	sibling.Annotations = unreadable()
-	b := newBench(t, keepOptions(), newKeep("ns", "a", 2), sibling)
-	b.keeper.observe = func(ctx context.Context, _ *Keep) (keepState, error) {
-		return keepState{}, kube.GuardedClient(b.c).List(ctx, &KeepList{})
+	bench := newBench(t, keepOptions(), newKeep("ns", "a", 2), sibling)
+	bench.keeper.observe = func(ctx context.Context, _ *Keep) (keepState, error) {
+		return keepState{}, kube.GuardedClient(bench.client).List(ctx, &KeepList{})
 	}
-	if _, err := b.reconcile(); err != nil {
+	if _, err := bench.reconcile(); err != nil {
 		t.Fatalf("the sibling stops an object that is not being deleted: %v", err)
 	}
-	if err := b.c.Delete(t.Context(), b.keep()); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := b.reconcile(); err == nil || !strings.Contains(err.Error(), "Keep ns/sibling is invalid: spec.size") {
-		t.Errorf("got %v", err)
+
+	must(t, bench.client.Delete(t.Context(), bench.keep()))
+	if _, err := bench.reconcile(); err == nil || !strings.Contains(err.Error(), "Keep ns/sibling is invalid: spec.size") {
+		t.Errorf("error = %v, want it to name the invalid sibling", err)
 	}
 }

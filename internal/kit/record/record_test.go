@@ -22,7 +22,7 @@ type counts struct {
 	B int `json:"b"`
 }
 
-// damaged decodes in part.
+// damaged is a counts whose first field decodes and whose second does not.
 const damaged = `{"a":1,"b":"x"}`
 
 func must(t *testing.T, errs ...error) {
@@ -34,7 +34,7 @@ func must(t *testing.T, errs ...error) {
 
 func TestPlaceholdersInNamesAreNotFilled(t *testing.T) {
 	if got := InCeph[int]("x/<a>/y/<b-c>").Of("<b-c>", "2"); got != "x/<b-c>/y/2" {
-		t.Error(got)
+		t.Errorf("Of = %q, want x/<b-c>/y/2", got)
 	}
 }
 
@@ -45,46 +45,56 @@ func TestInCephWithOtherAlphabets(t *testing.T) {
 	keys, err := ReadKeys(t.Context(), ceph.Recently(c))
 	must(t, err)
 	if got, err := path.Read(keys); err != nil || got != value || len(path.Update(keys, value)) > 0 {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Read = %q, %v; want %q, and no action from Update", got, err, value)
 	}
 }
 
 func TestInCeph(t *testing.T) {
 	const thing = InCeph[counts]("castellan/things/<name>")
-	ctx, c := t.Context(), cephtest.Healthy(t, 0, 0)
+	ctx := t.Context()
+	cluster := cephtest.Healthy(t, 0, 0)
 	read := func() Keys {
-		keys, err := ReadKeys(ctx, ceph.Recently(c))
+		keys, err := ReadKeys(ctx, ceph.Recently(cluster))
 		must(t, err)
 		return keys
 	}
-	a := thing.Of("a")
-	if got, err := a.Read(read()); err != nil || got != (counts{}) || a.In(read()) {
-		t.Errorf("absent: %v, %v", got, err)
+
+	recordA := thing.Of("a")
+	if got, err := recordA.Read(read()); err != nil || got != (counts{}) || recordA.In(read()) {
+		t.Errorf("Read of an absent record = %v, %v; want the zero value, and In to be false", got, err)
 	}
-	must(t, a.Save(counts{1, 2}).Do(ctx, c), thing.Of("a/parts/x").Save(counts{}).Do(ctx, c), thing.Of("ab").Save(counts{}).Do(ctx, c))
-	if got, err := a.Read(read()); err != nil || got != (counts{1, 2}) {
-		t.Errorf("saved: %v, %v", got, err)
+
+	// Save the record, a part of it, and an unrelated record whose name has the same beginning.
+	must(t, recordA.Save(counts{1, 2}).Do(ctx, cluster))
+	must(t, thing.Of("a/parts/x").Save(counts{}).Do(ctx, cluster))
+	must(t, thing.Of("ab").Save(counts{}).Do(ctx, cluster))
+	if got, err := recordA.Read(read()); err != nil || got != (counts{1, 2}) {
+		t.Errorf("Read after Save = %v, %v; want {1 2}", got, err)
 	}
-	if same, other := a.Update(read(), counts{1, 2}), a.Update(read(), counts{}); len(same) != 0 || len(other) != 1 {
-		t.Errorf("updates: %v and %v", same, other)
+	if same, other := recordA.Update(read(), counts{1, 2}), recordA.Update(read(), counts{}); len(same) != 0 || len(other) != 1 {
+		t.Errorf("Update = %v for the same value and %v for another, want no action and one", same, other)
 	}
-	if got := fmt.Sprint(a.RemoveAll(read())); got != "[removing config key castellan/things/a removing config key castellan/things/a/parts/x]" {
-		t.Error(got)
+	if got := fmt.Sprint(recordA.RemoveAll(read())); got != "[removing config key castellan/things/a removing config key castellan/things/a/parts/x]" {
+		t.Errorf("RemoveAll = %s, want the removal of a and its part, but not of ab", got)
 	}
-	must(t, config.SetKey(string(a), []byte(damaged)).Do(ctx, c))
-	if got, err := a.Read(read()); err == nil || !strings.Contains(err.Error(), string(a)) || got != (counts{}) || !a.In(read()) {
-		t.Errorf("damaged: %v, %v", got, err)
+
+	must(t, config.SetKey(string(recordA), []byte(damaged)).Do(ctx, cluster))
+	if got, err := recordA.Read(read()); err == nil || !strings.Contains(err.Error(), string(recordA)) || got != (counts{}) || !recordA.In(read()) {
+		t.Errorf("Read of a damaged record = %v, %v; want the zero value, an error with the key, and In to be true", got, err)
 	}
-	must(t, a.Remove().Do(ctx, c))
-	if keys := read(); a.In(keys) || len(keys) != 2 {
-		t.Errorf("removed: %v", keys)
+
+	must(t, recordA.Remove().Do(ctx, cluster))
+	if keys := read(); recordA.In(keys) || len(keys) != 2 {
+		t.Errorf("keys after Remove = %v, want only the other two", keys)
 	}
-	c.Inject(cephtest.Fault{Prefix: "config-key dump", Errno: syscall.ENOENT})
-	if _, err := ReadKeys(ctx, ceph.Recently(c)); err == nil {
-		t.Error("a failed read is no error")
+
+	cluster.Inject(cephtest.Fault{Prefix: "config-key dump", Errno: syscall.ENOENT})
+	if _, err := ReadKeys(ctx, ceph.Recently(cluster)); err == nil {
+		t.Error("ReadKeys succeeded although the command failed with ENOENT, want an error")
 	}
 }
 
+// unreachableObjects fails to connect with ENOENT, the errno that otherwise means a missing object.
 type unreachableObjects struct{ ceph.Objects }
 
 func (unreachableObjects) Omap(context.Context, ceph.Object) (map[string][]byte, error) {
@@ -93,20 +103,28 @@ func (unreachableObjects) Omap(context.Context, ceph.Object) (map[string][]byte,
 
 func TestInOmap(t *testing.T) {
 	const things = InOmap[counts]("things")
-	ctx, c := t.Context(), cephtest.Healthy(t, 3, 1)
-	a := things.At(".mgr", "ns", "a")
-	must(t, a.Save(counts{1, 2}).Do(ctx, c))
+	ctx := t.Context()
+	cluster := cephtest.Healthy(t, 3, 1)
+	entryA := things.At(".mgr", "ns", "a")
+	must(t, entryA.Save(counts{1, 2}).Do(ctx, cluster))
+
 	for entry, want := range map[OmapEntry[counts]]counts{
-		a: {1, 2}, things.At(".mgr", "ns", "b"): {}, things.At(".mgr", "", "a"): {}, things.At("none", "ns", "a"): {},
+		entryA:                       {1, 2},
+		things.At(".mgr", "ns", "b"): {}, // no such key
+		things.At(".mgr", "", "a"):   {}, // no such object
+		things.At("none", "ns", "a"): {}, // no such pool
 	} {
-		if got, err := entry.Read(ctx, c); err != nil || got != want {
-			t.Errorf("%#v: %v, %v", entry, got, err)
+		if got, err := entry.Read(ctx, cluster); err != nil || got != want {
+			t.Errorf("Read of %#v = %v, %v; want %v", entry, got, err, want)
 		}
 	}
-	must(t, c.SetOmap(ctx, a.Object, map[string][]byte{a.Key: []byte(damaged)}))
-	for _, objects := range []ceph.Objects{c, unreachableObjects{}} {
-		if got, err := a.Read(ctx, objects); err == nil || got != (counts{}) {
-			t.Errorf("%T: %v, %v", objects, got, err)
+
+	// Neither a damaged record nor an unreachable cluster may count as "no record".
+	must(t, cluster.SetOmap(ctx, entryA.Object, map[string][]byte{entryA.Key: []byte(damaged)}))
+
+	for _, objects := range []ceph.Objects{cluster, unreachableObjects{}} {
+		if got, err := entryA.Read(ctx, objects); err == nil || got != (counts{}) {
+			t.Errorf("Read from %T = %v, %v; want the zero value and an error", objects, got, err)
 		}
 	}
 }
@@ -132,15 +150,19 @@ func (s apiServer) Get(_ context.Context, _ client.ObjectKey, obj client.Object,
 func TestInKubernetes(t *testing.T) {
 	const inSecret, inConfigMap = InSecret[counts]("s"), InConfigMap[counts]("c")
 	saved := counts{1, 2}
+
 	for name, c := range map[string]struct {
 		server apiServer
 		want   string
 	}{
-		"saved":   {apiServer{secret: inSecret.Data(saved), configMap: inConfigMap.Data(saved)}, "{1 2}"},
-		"absent":  {apiServer{err: apierrors.NewNotFound(corev1.Resource("x"), "x")}, "absent"},
-		"failed":  {apiServer{err: errors.New("timeout")}, "error"},
-		"emptied": {apiServer{}, "error"},
-		"damaged": {apiServer{secret: map[string][]byte{DataKey: []byte(damaged)}, configMap: map[string]string{DataKey: damaged}}, "error"},
+		"saved":   {server: apiServer{secret: inSecret.Data(saved), configMap: inConfigMap.Data(saved)}, want: "{1 2}"},
+		"absent":  {server: apiServer{err: apierrors.NewNotFound(corev1.Resource("x"), "x")}, want: "absent"},
+		"failed":  {server: apiServer{err: errors.New("timeout")}, want: "error"},
+		"emptied": {server: apiServer{}, want: "error"},
+		"damaged": {
+			server: apiServer{secret: map[string][]byte{DataKey: []byte(damaged)}, configMap: map[string]string{DataKey: damaged}},
+			want:   "error",
+		},
 	} {
 		check := func(value counts, absent bool, err error) {
 			got := fmt.Sprint(value)

@@ -14,10 +14,12 @@ import (
 
 const repository = "../../.."
 
-var store = regexp.MustCompile(`^record\.(In[A-Za-z]+)\[`)
+// declaration matches the conversion that declares a record, and captures its store: record.InCeph[T](...).
+var declaration = regexp.MustCompile(`^record\.(In[A-Za-z]+)\[`)
 
 // declared returns the file of each record of the product, by its store and name: "InCeph castellan/pools/<pool>".
 func declared(t *testing.T) contract.Uses {
+	// A record's name may be another package's constant, so constants are collected first.
 	constants := map[string]string{}
 	contract.FindUses(t, repository, func(file string, n ast.Node) []string {
 		if spec, ok := n.(*ast.ValueSpec); ok && len(spec.Values) == 1 {
@@ -30,10 +32,12 @@ func declared(t *testing.T) contract.Uses {
 		if !ok || len(call.Args) != 1 {
 			return nil
 		}
-		match := store.FindStringSubmatch(types.ExprString(call.Fun))
+		match := declaration.FindStringSubmatch(types.ExprString(call.Fun))
 		if match == nil {
 			return nil
 		}
+
+		// At most one of the two is not empty.
 		name := contract.Literal(call.Args[0]) + constants[types.ExprString(call.Args[0])]
 		if name == "" {
 			t.Errorf("%s: the name in %s must be a literal or another package's constant", file, types.ExprString(call))
@@ -45,7 +49,8 @@ func declared(t *testing.T) contract.Uses {
 func TestEveryRecordIsDocumented(t *testing.T) {
 	page, err := os.ReadFile(repository + "/docs/development/records.md")
 	must(t, err)
-	records, stores := declared(t), map[string]bool{}
+	records := declared(t)
+	stores := map[string]bool{}
 	for record, file := range records {
 		store, name, _ := strings.Cut(record, " ")
 		stores[store] = true
@@ -57,8 +62,10 @@ func TestEveryRecordIsDocumented(t *testing.T) {
 		}
 	}
 	if len(stores) != 4 {
-		t.Errorf("found records only in %v", stores)
+		t.Errorf("found records only in %v, want some in each of the four stores", stores)
 	}
+
+	// The page must not list a config key that no longer exists either.
 	for _, match := range regexp.MustCompile("`("+Prefix+"[^`]+)`").FindAllStringSubmatch(string(page), -1) {
 		if records["InCeph "+match[1]] == "" {
 			t.Errorf("docs/development/records.md lists %s, which is not declared", match[1])
