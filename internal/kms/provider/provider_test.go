@@ -51,6 +51,7 @@ func newKey(size int) string {
 	return base64.StdEncoding.EncodeToString(b)
 }
 
+// wantError expects an error of one line that contains part. It must not be ErrNotFound, which would claim that the key is gone.
 func wantError(t *testing.T, err error, part string) {
 	t.Helper()
 	if err == nil || errors.Is(err, kms.ErrNotFound) || !strings.Contains(err.Error(), part) || strings.Contains(err.Error(), "\n") {
@@ -58,10 +59,13 @@ func wantError(t *testing.T, err error, part string) {
 	}
 }
 
-// contract checks what kms.Store promises. It leaves the key "kept" and returns it.
-func contract(t *testing.T, s kms.Store) string {
+// checkStoreContract checks what kms.Store promises. It leaves two keys in the store, and returns the one named "kept".
+func checkStoreContract(t *testing.T, s kms.Store) string {
 	t.Helper()
-	ctx, ref := t.Context(), kms.Ref{Name: "set1-data-0abcde"}
+	ctx := t.Context()
+	ref := kms.Ref{Name: "set1-data-0abcde"}
+
+	// expect gets a key and returns its ID. An empty want means ErrNotFound.
 	expect := func(ref kms.Ref, want string) string {
 		t.Helper()
 		got, id, err := s.Get(ctx, ref)
@@ -70,7 +74,9 @@ func contract(t *testing.T, s kms.Store) string {
 		}
 		return id
 	}
-	key, kept := newKey(32), newKey(32)
+
+	key := newKey(32)
+	kept := newKey(32)
 	check(s.Put(ctx, "kept", kept))
 	expect(ref, "")
 	check(s.Put(ctx, ref.Name, key))
@@ -92,14 +98,17 @@ func certificateFor(t *testing.T, key crypto.Signer) (c kms.Config, dir string) 
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(48 * time.Hour),
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth},
 	}
+
 	c.Cert = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: must(x509.CreateCertificate(rand.Reader, template, template, key.Public(), key))})
-	c.CA, c.Key, dir = c.Cert, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))}), t.TempDir()
-	write(dir, "cert", string(c.Cert))
-	write(dir, "key", string(c.Key))
+	c.CA = c.Cert
+	c.Key = pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: must(x509.MarshalPKCS8PrivateKey(key))})
+	dir = t.TempDir()
+	writeFile(dir, "cert", string(c.Cert))
+	writeFile(dir, "key", string(c.Key))
 	return c, dir
 }
 
-func write(dir, name, content string) string {
+func writeFile(dir, name, content string) string {
 	check(os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600))
 	return filepath.Join(dir, name)
 }
@@ -114,11 +123,14 @@ func freeAddress() string {
 func serve(t *testing.T, argv ...string) {
 	cmd := exec.CommandContext(t.Context(), argv[0], argv[1:]...)
 	var log strings.Builder
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &log, &log, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Stdout = &log
+	cmd.Stderr = &log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	check(cmd.Start())
 	t.Cleanup(func() {
-		if _ = cmd.Wait(); t.Failed() {
+		_ = cmd.Wait()
+		if t.Failed() {
 			t.Log(log.String())
 		}
 	})
@@ -126,6 +138,7 @@ func serve(t *testing.T, argv ...string) {
 
 func eventually(t *testing.T, f func() error) {
 	t.Helper()
+
 	for end := time.Now().Add(90 * time.Second); ; time.Sleep(200 * time.Millisecond) {
 		if err := f(); err == nil {
 			return
@@ -137,18 +150,22 @@ func eventually(t *testing.T, f func() error) {
 
 func TestRealVault(t *testing.T) {
 	testlevel.Slow(t)
-	ctx, plain, secure := t.Context(), freeAddress(), freeAddress()
+	ctx := t.Context()
+	httpAddress := freeAddress()
+	tlsAddress := freeAddress()
 	base, dir := certificate(t)
 	bin := needs.Download(t, "Vault", "../../../hack/conda-env", "vault=1.21.4")
-	serve(t, bin+"/vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", "-log-level=error", "-dev-listen-address="+plain, "-config="+write(dir, "config.hcl", fmt.Sprintf(`
+	serve(t, bin+"/vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root", "-log-level=error", "-dev-listen-address="+httpAddress, "-config="+writeFile(dir, "config.hcl", fmt.Sprintf(`
 listener "tcp" {
   address = %q
   tls_cert_file = "%[2]s/cert"
   tls_key_file = "%[2]s/key"
   tls_client_ca_file = "%[2]s/cert"
   tls_require_and_verify_client_cert = true
-}`, secure, dir)))
-	root := must(api.NewClient(&api.Config{Address: "http://" + plain}))
+}`, tlsAddress, dir)))
+
+	// The operator's tokens may only create and read keys, in the KV v2 engine "secret" and the KV v1 engine "rook".
+	root := must(api.NewClient(&api.Config{Address: "http://" + httpAddress}))
 	root.SetToken("root")
 	eventually(t, func() error {
 		_, err := root.Logical().Write("secret/config", map[string]any{"cas_required": true})
@@ -161,35 +178,46 @@ path "secret/data/*" { capabilities = ["create", "read"] }`))
 	issue := func(ttl string) string {
 		return must(root.Auth().Token().Create(&api.TokenCreateRequest{Policies: []string{"osd"}, TTL: ttl})).Auth.ClientToken
 	}
-	token, shortLived := issue("1h"), issue("1s")
+
+	token := issue("1h")
+	shortLived := issue("1s")
 	t.Setenv("VAULT_TOKEN", "root") // must never be used
+
+	// dial connects over TLS. details are pairs of a setting and its value.
 	dial := func(token string, details ...string) (kms.Store, error) {
 		c := base
-		c.Token, c.Details = token, map[string]string{"VAULT_ADDR": "https://" + secure, "VAULT_TLS_SERVER_NAME": "kms"}
+		c.Token = token
+		c.Details = map[string]string{"VAULT_ADDR": "https://" + tlsAddress, "VAULT_TLS_SERVER_NAME": "kms"}
 		for pair := range slices.Chunk(details, 2) {
 			c.Details[pair[0]] = pair[1]
 		}
 		return dialVault(ctx, c, filepath.Join(dir, "jwt"))
 	}
 
+	// Each VAULT_BACKEND_PATH and VAULT_BACKEND must put the key at the expected API path.
 	const name = "rook-ceph-osd-encryption-key-kept"
-	for _, c := range []struct{ path, version, stored string }{
-		{"", "", "secret/data/"}, {"secret/", "v2", "secret/data/"}, {"secret/a/b", "", "secret/data/a/b/"}, {"rook", "", "rook/"}, {"rook/a", "v1", "rook/a/"},
+
+	for _, c := range []struct{ path, version, wantPrefix string }{
+		{path: "", wantPrefix: "secret/data/"},
+		{path: "secret/", version: "v2", wantPrefix: "secret/data/"},
+		{path: "secret/a/b", wantPrefix: "secret/data/a/b/"},
+		{path: "rook", wantPrefix: "rook/"},
+		{path: "rook/a", version: "v1", wantPrefix: "rook/a/"},
 	} {
 		if c.version == "v2" { // the previous case has used these names
 			must(root.Logical().Delete("secret/metadata/" + name))
 			must(root.Logical().Delete("secret/metadata/" + kms.Prefix + "set1-data-0abcde"))
 		}
-		key := contract(t, must(dial(token, "VAULT_BACKEND_PATH", c.path, "VAULT_BACKEND", c.version)))
-		if got := fmt.Sprint(must(root.Logical().Read(c.stored + name)).Data); !strings.Contains(got, "map["+name+":"+key+"]") {
-			t.Errorf("%+v: Vault holds %s", c, got)
+		key := checkStoreContract(t, must(dial(token, "VAULT_BACKEND_PATH", c.path, "VAULT_BACKEND", c.version)))
+		if got := fmt.Sprint(must(root.Logical().Read(c.wantPrefix + name)).Data); !strings.Contains(got, "map["+name+":"+key+"]") {
+			t.Errorf("%+v: Vault holds %s, want the key in a field of the secret's name", c, got)
 		}
 	}
 	if v := must(dial(token)).Validity(ctx); v.EndsSoon(time.Now()) || !v.EndsSoon(time.Now().Add(50*time.Minute)) {
-		t.Errorf("a token for one hour is valid %+v", v)
+		t.Errorf("a token for one hour is valid %+v, want EndsSoon in 50 minutes but not now", v)
 	}
 
-	// Vault is real; the API server that reviews the token is not.
+	// Log in with the Kubernetes auth method. Vault is real; the API server that reviews the token is not.
 	reviews := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write([]byte(`{"status":{"authenticated":true,"user":{"username":"system:serviceaccount:ns:rook-ceph-osd","uid":"1"}}}`))
 	}))
@@ -198,21 +226,23 @@ path "secret/data/*" { capabilities = ["create", "read"] }`))
 	must(root.Logical().Write("auth/k8s/config", map[string]any{"kubernetes_host": reviews.URL, "kubernetes_ca_cert": string(base.CA), "disable_local_ca_jwt": true}))
 	must(root.Logical().Write("auth/k8s/role/osd", map[string]any{"bound_service_account_names": "rook-ceph-osd", "bound_service_account_namespaces": "ns", "policies": "osd"}))
 	encode := func(s string) string { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
-	write(dir, "jwt", encode(`{"alg":"RS256"}`)+"."+encode(fmt.Sprintf(`{"iat":%d,"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"rook-ceph-osd","uid":"1"}}}`, time.Now().Unix()))+"."+encode("signature"))
+	writeFile(dir, "jwt", encode(`{"alg":"RS256"}`)+"."+encode(fmt.Sprintf(`{"iat":%d,"kubernetes.io":{"namespace":"ns","serviceaccount":{"name":"rook-ceph-osd","uid":"1"}}}`, time.Now().Unix()))+"."+encode("signature"))
 	session := must(dial("", "VAULT_BACKEND_PATH", "secret/d", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "osd"))
-	contract(t, session)
+	checkStoreContract(t, session)
 	session.Close(ctx)
 
-	get := func(s kms.Store, err error) error {
+	// readKeptKey takes the results of dial, and returns the error of dialing or of reading a key.
+	readKeptKey := func(s kms.Store, err error) error {
 		if err == nil {
 			_, _, err = s.Get(ctx, kms.Ref{Name: "kept"})
 		}
 		return err
 	}
-	wantError(t, get(session, nil), "permission denied")
-	wantError(t, get(dial("", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "other")), `role "other"`)
+
+	wantError(t, readKeptKey(session, nil), "permission denied") // Close has revoked the token
+	wantError(t, readKeptKey(dial("", "VAULT_AUTH_MOUNT_PATH", "k8s", "VAULT_AUTH_KUBERNETES_ROLE", "other")), `role "other"`)
 	time.Sleep(2 * time.Second)
-	wantError(t, get(dial(shortLived)), "expired")
+	wantError(t, readKeptKey(dial(shortLived)), "expired")
 
 	// For the transit engine of an object store, the connection itself is the test. It needs only the guide's policy.
 	check(root.Sys().PutPolicy("gateways", string(must(os.ReadFile("../../../deploy/examples/object-store-vault.hcl")))))
@@ -221,32 +251,36 @@ path "secret/data/*" { capabilities = ["create", "read"] }`))
 		_, err := dial(token, "VAULT_SECRET_ENGINE", "transit")
 		return err
 	}
+
 	wantError(t, transit(gateways), "transit engine") // it is not enabled
 	check(root.Sys().Mount("transit", &api.MountInput{Type: "transit"}))
 	check(transit(gateways))
 	wantError(t, transit(token), "lacks the policy")
 	check(root.Auth().Token().RevokeTree(gateways))
 	wantError(t, transit(gateways), "permission denied")
-	wantError(t, get(dial(shortLived, "VAULT_BACKEND", "v2")), "expired")
-	wantError(t, get(dial(token, "VAULT_ADDR", "https://"+freeAddress())), "connection refused")
-	wantError(t, get(dial(token, "VAULT_TLS_SERVER_NAME", "other")), "certificate")
-	check(get(dial(token, "VAULT_TLS_SERVER_NAME", "other", "VAULT_SKIP_VERIFY", "true")))
-	wantError(t, get(dial(token, "VAULT_BACKEND_PATH", "cubbyhole")), "not in a KV")
-	wantError(t, get(dial("root", "VAULT_BACKEND", "v1")), "VAULT_BACKEND is wrong")
+
+	// Each wrong setting, and each state of Vault, gives an error that names the cause.
+	wantError(t, readKeptKey(dial(shortLived, "VAULT_BACKEND", "v2")), "expired")
+	wantError(t, readKeptKey(dial(token, "VAULT_ADDR", "https://"+freeAddress())), "connection refused")
+	wantError(t, readKeptKey(dial(token, "VAULT_TLS_SERVER_NAME", "other")), "certificate")
+	check(readKeptKey(dial(token, "VAULT_TLS_SERVER_NAME", "other", "VAULT_SKIP_VERIFY", "true")))
+	wantError(t, readKeptKey(dial(token, "VAULT_BACKEND_PATH", "cubbyhole")), "not in a KV")
+	wantError(t, readKeptKey(dial("root", "VAULT_BACKEND", "v1")), "VAULT_BACKEND is wrong")
 	must(root.Logical().Delete("secret/data/" + name))
-	wantError(t, get(dial(token)), "latest version is deleted")
+	wantError(t, readKeptKey(dial(token)), "latest version is deleted")
 	check(root.Sys().Seal())
-	wantError(t, get(dial(token)), "sealed")
+	wantError(t, readKeptKey(dial(token)), "sealed")
 }
 
 func TestRealKMIP(t *testing.T) {
 	testlevel.Slow(t)
 	needs.Program(t, "pykmip-server")
 
-	c, dir := certificate(t)
-	ctx, address := t.Context(), freeAddress()
-	c.Details = map[string]string{"KMS_PROVIDER": kms.KMIP, "KMIP_ENDPOINT": address, "TLS_SERVER_NAME": "kms"}
-	serve(t, "pykmip-server", "-l", dir+"/log", "-f", write(dir, "server.conf", fmt.Sprintf(`[server]
+	config, dir := certificate(t)
+	ctx := t.Context()
+	address := freeAddress()
+	config.Details = map[string]string{"KMS_PROVIDER": kms.KMIP, "KMIP_ENDPOINT": address, "TLS_SERVER_NAME": "kms"}
+	serve(t, "pykmip-server", "-l", dir+"/log", "-f", writeFile(dir, "server.conf", fmt.Sprintf(`[server]
 hostname=127.0.0.1
 port=%s
 certificate_path=%[2]s/cert
@@ -256,44 +290,50 @@ auth_suite=TLS1.2
 policy_path=%[2]s
 database_path=%[2]s/db
 `, strings.TrimPrefix(address, "127.0.0.1:"), dir)))
-	var s kms.Store
-	eventually(t, func() (err error) { s, err = Dial(ctx, c); return err })
-	defer s.Close(ctx)
-	key := contract(t, s)
-	_, id, err := s.Get(ctx, kms.Ref{Name: "kept"})
+	var store kms.Store
+	eventually(t, func() (err error) { store, err = Dial(ctx, config); return err })
+	defer store.Close(ctx)
+	key := checkStoreContract(t, store)
+	_, id, err := store.Get(ctx, kms.Ref{Name: "kept"})
 	check(err)
-	if got, _, err := s.Get(ctx, kms.Ref{Name: "unnamed", ID: id}); got != key {
-		t.Errorf("by ID alone, as for Rook's keys: %q, %v", got, err)
+	if got, _, err := store.Get(ctx, kms.Ref{Name: "unnamed", ID: id}); got != key {
+		t.Errorf("Get by ID alone, as for Rook's keys = %q, %v; want %q", got, err, key)
 	}
-	must(s.(*kmipStore).client.Destroy(id).Exec())
-	if _, _, err := s.Get(ctx, kms.Ref{ID: id}); !errors.Is(err, kms.ErrNotFound) {
+
+	must(store.(*kmipStore).client.Destroy(id).Exec())
+	if _, _, err := store.Get(ctx, kms.Ref{ID: id}); !errors.Is(err, kms.ErrNotFound) {
 		t.Errorf("a destroyed key gives %v, want ErrNotFound", err)
 	}
 }
 
 func TestKMIPServerHangs(t *testing.T) {
-	c, _ := certificate(t)
-	l := must(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(c.Cert, c.Key))}}))
-	defer func() { _ = l.Close() }()
+	config, _ := certificate(t)
+	listener := must(tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: []tls.Certificate{must(tls.X509KeyPair(config.Cert, config.Key))}}))
+	defer func() { _ = listener.Close() }()
+
+	// The server completes the handshake, and then reads nothing.
 	go func() {
-		if conn, err := l.Accept(); err == nil {
+		if conn, err := listener.Accept(); err == nil {
 			_ = conn.(*tls.Conn).Handshake()
 			<-t.Context().Done()
 			_ = conn.Close()
 		}
 	}()
-	c.Details = map[string]string{"KMIP_ENDPOINT": l.Addr().String(), "TLS_SERVER_NAME": "kms", "READ_TIMEOUT": "1", "WRITE_TIMEOUT": "1"}
-	s := must(dialKMIP(t.Context(), c))
-	defer s.Close(t.Context())
+	config.Details = map[string]string{"KMIP_ENDPOINT": listener.Addr().String(), "TLS_SERVER_NAME": "kms", "READ_TIMEOUT": "1", "WRITE_TIMEOUT": "1"}
+	store := must(dialKMIP(t.Context(), config))
+	defer store.Close(t.Context())
+
 	// The request is too large for the socket buffers, so its write blocks.
-	wantError(t, s.Put(t.Context(), "a", newKey(16<<20)), "deadline")
+	wantError(t, store.Put(t.Context(), "a", newKey(16<<20)), "deadline")
 }
 
+// A service may return one of Rook's keys as its base64 text or as the decoded bytes. Both must give the same passphrase.
 func TestPassphraseOfRookKey(t *testing.T) {
 	key := newKey(128)
+
 	for _, material := range [][]byte{[]byte(key), must(base64.StdEncoding.DecodeString(key))} {
 		if got := passphrase(material); got != key {
-			t.Errorf("%d bytes give %q", len(material), got)
+			t.Errorf("passphrase of %d bytes = %q, want %q", len(material), got, key)
 		}
 	}
 }
@@ -308,6 +348,7 @@ func (f fakeService) RoundTrip(r *http.Request) (*http.Response, error) {
 	if status == http.StatusUnauthorized {
 		w.Header().Set("WWW-Authenticate", `Bearer authorization="https://login.microsoftonline.com/tenant", resource="https://vault.azure.net"`)
 	}
+
 	w.WriteHeader(status)
 	_, _ = w.WriteString(body)
 	resp := w.Result()
@@ -319,6 +360,8 @@ const accessToken = `{"access_token":"access","token_type":"Bearer","expires_in"
 
 func TestFakeAzure(t *testing.T) {
 	secrets := map[string]string{}
+
+	// The fake plays both the login service and the key service.
 	client := &http.Client{Transport: fakeService(func(r *http.Request) (int, string) {
 		name := strings.Trim(strings.TrimPrefix(r.URL.Path, "/secrets/"), "/")
 		switch login := r.URL.Host == "login.microsoftonline.com"; {
@@ -340,25 +383,34 @@ func TestFakeAzure(t *testing.T) {
 		}
 		return 200, fmt.Sprintf(`{"value":%q}`, secrets[name])
 	})}
-	c, _ := certificateFor(t, must(rsa.GenerateKey(rand.Reader, 2048)))
-	c.Cert, c.Details = slices.Concat(c.Cert, c.Key), map[string]string{"AZURE_VAULT_URL": "https://ceph.vault.azure.net", "AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "app"}
-	if key := contract(t, must(dialAzure(c, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 2 {
-		t.Errorf("the vault holds %v", secrets)
+	config, _ := certificateFor(t, must(rsa.GenerateKey(rand.Reader, 2048)))
+	config.Cert = slices.Concat(config.Cert, config.Key)
+	config.Details = map[string]string{"AZURE_VAULT_URL": "https://ceph.vault.azure.net", "AZURE_TENANT_ID": "tenant", "AZURE_CLIENT_ID": "app"}
+	if key := checkStoreContract(t, must(dialAzure(config, client))); secrets["rook-ceph-osd-encryption-key-kept"] != key || len(secrets) != 2 {
+		t.Errorf("the vault holds %v, want two secrets, with the kept key under its prefixed name", secrets)
 	}
+
+	// A secret may be a JSON object. The key is then in the field of the secret's own name.
 	wrapped := `{"rook-ceph-osd-encryption-key-rook":"a+b/c="}`
-	secrets[kms.Prefix+"rook"], secrets[kms.Prefix+"misnamed"] = wrapped, wrapped
-	if key, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "rook"}); key != "a+b/c=" {
-		t.Errorf("a key in JSON is %q, %v", key, err)
+	secrets[kms.Prefix+"rook"] = wrapped
+	secrets[kms.Prefix+"misnamed"] = wrapped
+	if key, _, err := must(dialAzure(config, client)).Get(t.Context(), kms.Ref{Name: "rook"}); key != "a+b/c=" {
+		t.Errorf("Get of a key in JSON = %q, %v; want a+b/c=", key, err)
 	}
-	_, _, err := must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "misnamed"})
+
+	_, _, err := must(dialAzure(config, client)).Get(t.Context(), kms.Ref{Name: "misnamed"})
 	wantError(t, err, "its own name")
-	c.Details["AZURE_CLIENT_ID"] = "other"
-	_, _, err = must(dialAzure(c, client)).Get(t.Context(), kms.Ref{Name: "kept"})
+
+	// A failed login reports Entra's error code.
+	config.Details["AZURE_CLIENT_ID"] = "other"
+	_, _, err = must(dialAzure(config, client)).Get(t.Context(), kms.Ref{Name: "kept"})
 	wantError(t, err, "AADSTS700016")
 }
 
 func TestFakeIBM(t *testing.T) {
 	payloads := map[string]string{}
+
+	// The fake plays both the login service and the key service.
 	client := &http.Client{Transport: fakeService(func(r *http.Request) (int, string) {
 		name := strings.TrimPrefix(r.URL.Path, "/api/v2/keys/")
 		switch {
@@ -386,13 +438,15 @@ func TestFakeIBM(t *testing.T) {
 		}
 		return 200, fmt.Sprintf(`{"resources":[{"id":"id-%s","state":1,"payload":%q}]}`, name, payloads[name])
 	})}
-	c := kms.Config{Token: "sesame", Details: map[string]string{"IBM_KP_SERVICE_INSTANCE_ID": "instance"}}
-	if key := contract(t, must(dialIBM(t.Context(), c, client))); payloads["kept"] != key || len(payloads) != 2 {
-		t.Errorf("the instance holds %v", payloads)
+	config := kms.Config{Token: "sesame", Details: map[string]string{"IBM_KP_SERVICE_INSTANCE_ID": "instance"}}
+	if key := checkStoreContract(t, must(dialIBM(t.Context(), config, client))); payloads["kept"] != key || len(payloads) != 2 {
+		t.Errorf("the instance holds %v, want two keys, with the kept key under its plain name", payloads)
 	}
-	c.Details["IBM_KP_SERVICE_INSTANCE_ID"] = "other"
-	wantError(t, must(dialIBM(t.Context(), c, client)).Put(t.Context(), "new", newKey(32)), "401")
-	c.Token = "wrong"
-	_, err := dialIBM(t.Context(), c, client)
+
+	// A wrong instance fails the request, and a wrong API key fails the login.
+	config.Details["IBM_KP_SERVICE_INSTANCE_ID"] = "other"
+	wantError(t, must(dialIBM(t.Context(), config, client)).Put(t.Context(), "new", newKey(32)), "401")
+	config.Token = "wrong"
+	_, err := dialIBM(t.Context(), config, client)
 	wantError(t, err, "IBM_KP_SERVICE_API_KEY")
 }
