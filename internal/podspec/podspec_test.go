@@ -26,12 +26,14 @@ func golden(t *testing.T, name string, got any) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join("testdata", name+".yaml")
 	if *update {
 		if err := os.WriteFile(file, out, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	want, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatalf("%v (run with -update to write it)", err)
@@ -70,6 +72,7 @@ func pod(c Cluster, d Daemon, u User) corev1.PodSpec {
 		}},
 		Volumes: Volumes(c, d),
 	}
+
 	Place(&p, u.Placement)
 	AddUnreachableToleration(&p, c)
 	return p
@@ -77,7 +80,9 @@ func pod(c Cluster, d Daemon, u User) corev1.PodSpec {
 
 func TestDeploymentGolden(t *testing.T) {
 	full := cluster()
-	full.HostNetwork, full.IPv6, full.CephUID = true, true, 167
+	full.HostNetwork = true
+	full.IPv6 = true
+	full.CephUID = 167
 	full.Connections = &Connections{Msgr2: true, Encryption: true}
 	full.RevisionHistoryLimit = ptr.To[int32](3)
 	full.LogCollector = &LogCollector{Periodicity: "daily", MaxSize: "500M", Resources: corev1.ResourceRequirements{
@@ -88,19 +93,19 @@ func TestDeploymentGolden(t *testing.T) {
 	privileged.LogCollector = &LogCollector{Periodicity: "hourly"}
 
 	for _, tc := range []struct {
-		name string
-		c    Cluster
-		d    Daemon
-		u    User
+		name    string
+		cluster Cluster
+		daemon  Daemon
+		user    User
 	}{
-		{name: "plain", c: cluster(), d: mgr()},
+		{name: "plain", cluster: cluster(), daemon: mgr()},
 		{
-			name: "full", c: full,
-			d: Daemon{
+			name: "full", cluster: full,
+			daemon: Daemon{
 				Type: names.MDS, ID: "myfs-a", Name: "rook-ceph-mds-myfs-a", Keyring: "rook-ceph-mds-myfs-a-keyring", KeyringVersion: "7",
 				PartOf: "myfs", Labels: map[string]string{"rook_file_system": "myfs", "app": "no"},
 			},
-			u: User{
+			user: User{
 				Placement: cephv1.Placement{
 					NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
 						MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}},
@@ -115,31 +120,33 @@ func TestDeploymentGolden(t *testing.T) {
 			},
 		},
 		{
-			name: "privileged", c: privileged,
-			d: Daemon{
+			name: "privileged", cluster: privileged,
+			daemon: Daemon{
 				Type: names.Mon, ID: "b", Name: "rook-ceph-mon-b", Keyring: "rook-ceph-mons-keyring", DataSubPath: "data",
 				Data: &corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: "rook-ceph-mon-b"}},
 			},
 		},
 		{
-			name: "stateless", c: cluster(),
-			d: Daemon{
+			name: "stateless", cluster: cluster(),
+			daemon: Daemon{
 				Type: names.RGW, ID: "my-store", Name: "rook-ceph-rgw-my-store-a", Keyring: "rook-ceph-rgw-my-store-a-keyring",
 				Stateless: true, LogName: "ceph-client.rgw.my.store.a.log",
 			},
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			golden(t, tc.name, Deployment(tc.c, tc.d, pod(tc.c, tc.d, tc.u), tc.u))
+			golden(t, tc.name, Deployment(tc.cluster, tc.daemon, pod(tc.cluster, tc.daemon, tc.user), tc.user))
 		})
 	}
 }
 
 // The same values give the same object: a difference would restart daemons.
 func TestDeploymentIsStable(t *testing.T) {
-	c, d := cluster(), mgr()
+	c := cluster()
+	d := mgr()
 	u := User{Labels: cephv1.Labels{"a": "1", "b": "2", "c": "3"}, Annotations: cephv1.Annotations{"d": "4", "e": "5"}}
 	first := Deployment(c, d, pod(c, d, u), u)
+
 	for range 20 {
 		if diff := cmp.Diff(first, Deployment(c, d, pod(c, d, u), u)); diff != "" {
 			t.Fatalf("two builds differ:\n%s", diff)
@@ -150,21 +157,27 @@ func TestDeploymentIsStable(t *testing.T) {
 // A selector cannot be changed, so nothing that a user or an upgrade may change
 // has a place in it.
 func TestSelectorHasOnlyImmutableLabels(t *testing.T) {
-	c, d := cluster(), mgr()
+	c := cluster()
+	d := mgr()
 	want := map[string]string{"app": "rook-ceph-mgr", "rook_cluster": "rook-ceph", "mgr": "a", "ceph_daemon_id": "a"}
 	changed := c
-	changed.CephVersion, changed.OperatorVersion, changed.OperatorNamespace, changed.Name = "21.2.0-0", "v2", "elsewhere", "other"
+	changed.CephVersion = "21.2.0-0"
+	changed.OperatorVersion = "v2"
+	changed.OperatorNamespace = "elsewhere"
+	changed.Name = "other"
 	d.Labels = map[string]string{"more": "labels"}
 	u := User{Labels: cephv1.Labels{"app": "mine", "ceph_daemon_id": "z", "new": "label"}}
 	dep := Deployment(changed, d, pod(changed, d, u), u)
 	if diff := cmp.Diff(want, dep.Spec.Selector.MatchLabels); diff != "" {
 		t.Errorf("selector (-want +got):\n%s", diff)
 	}
+
 	for k, v := range want {
 		if got := dep.Spec.Template.Labels[k]; got != v {
 			t.Errorf("pods have %s=%q, the selector wants %q", k, got, v)
 		}
 	}
+
 	for _, k := range []string{"rook-version", "ceph-version"} {
 		if _, ok := dep.Spec.Template.Labels[k]; ok {
 			t.Errorf("label %s on pods would restart them at every upgrade of the operator", k)
@@ -179,6 +192,7 @@ func TestSelectorHasOnlyImmutableLabels(t *testing.T) {
 func TestLeastPrivilege(t *testing.T) {
 	c := cluster()
 	c.LogCollector = &LogCollector{Periodicity: "daily"}
+
 	for _, uid := range []int64{0, 167} {
 		c.CephUID = uid
 		dep := Deployment(c, mgr(), pod(c, mgr(), User{}), User{})
@@ -186,35 +200,40 @@ func TestLeastPrivilege(t *testing.T) {
 		if spec.AutomountServiceAccountToken == nil || *spec.AutomountServiceAccountToken {
 			t.Error("the pod gets an API token")
 		}
+
 		allowed := map[corev1.Capability]bool{"CHOWN": true, "DAC_OVERRIDE": true, "FOWNER": true, "SETGID": true, "SETUID": true}
-		for _, k := range append(spec.InitContainers, spec.Containers...) {
-			runs := [][]string{k.Command, k.Args}
-			for _, p := range []*corev1.Probe{k.StartupProbe, k.LivenessProbe, k.ReadinessProbe} {
+		for _, container := range append(spec.InitContainers, spec.Containers...) {
+			commandLines := [][]string{container.Command, container.Args}
+			for _, p := range []*corev1.Probe{container.StartupProbe, container.LivenessProbe, container.ReadinessProbe} {
 				if p != nil && p.Exec != nil {
-					runs = append(runs, p.Exec.Command)
+					commandLines = append(commandLines, p.Exec.Command)
 				}
 			}
-			for _, words := range runs {
-				for i, w := range words {
-					shell := w == "sh" || w == "bash" || w == "ceph" || w == "-c" || strings.ContainsAny(w, ";|&`\n")
-					if program := filepath.Base(w); shell || i == 0 && (program == "sh" || program == "bash" || program == "ceph" || program == "env") {
-						t.Errorf("%s: word %q of %q", k.Name, w, words)
+			for _, words := range commandLines {
+				for i, word := range words {
+					// The ceph command is a Python program.
+					shell := word == "sh" || word == "bash" || word == "ceph" || word == "-c" || strings.ContainsAny(word, ";|&`\n")
+					program := filepath.Base(word)
+					startsInterpreter := i == 0 && (program == "sh" || program == "bash" || program == "ceph" || program == "env")
+					if shell || startsInterpreter {
+						t.Errorf("%s: found %q in %q, want no shell and no Python", container.Name, word, words)
 					}
 				}
 			}
-			s := k.SecurityContext
-			if s == nil || s.Capabilities == nil || !cmp.Equal(s.Capabilities.Drop, []corev1.Capability{"ALL"}) ||
-				s.AllowPrivilegeEscalation == nil || *s.AllowPrivilegeEscalation || s.SeccompProfile == nil {
-				t.Errorf("%s: security context %+v", k.Name, s)
+			security := container.SecurityContext
+			if security == nil || security.Capabilities == nil || !cmp.Equal(security.Capabilities.Drop, []corev1.Capability{"ALL"}) ||
+				security.AllowPrivilegeEscalation == nil || *security.AllowPrivilegeEscalation || security.SeccompProfile == nil {
+				t.Errorf("%s: security context = %+v, want all capabilities dropped, no privilege escalation and a seccomp profile", container.Name, security)
 				continue
 			}
-			for _, capability := range s.Capabilities.Add {
+			for _, capability := range security.Capabilities.Add {
 				if !allowed[capability] {
-					t.Errorf("%s: capability %s", k.Name, capability)
+					t.Errorf("%s: has the capability %s, which is not allowed", container.Name, capability)
 				}
 			}
-			if ofCeph := k.Name == "mgr" || k.Name == "log-collector"; uid != 0 && ofCeph && (s.RunAsNonRoot == nil || !*s.RunAsNonRoot || *s.RunAsUser != uid || len(s.Capabilities.Add) > 0) {
-				t.Errorf("%s: should run as user %d without capabilities, got %+v", k.Name, uid, s)
+			runsAsCeph := uid != 0 && (container.Name == "mgr" || container.Name == "log-collector")
+			if runsAsCeph && (security.RunAsNonRoot == nil || !*security.RunAsNonRoot || *security.RunAsUser != uid || len(security.Capabilities.Add) > 0) {
+				t.Errorf("%s: should run as user %d without capabilities, got %+v", container.Name, uid, security)
 			}
 		}
 	}
@@ -222,49 +241,55 @@ func TestLeastPrivilege(t *testing.T) {
 
 func TestBindFlags(t *testing.T) {
 	for _, tc := range []struct {
-		v6, dual bool
-		want     []string
+		ipv6, dualStack bool
+		want            []string
 	}{
 		{},
-		{v6: true, want: []string{"--ms-bind-ipv4=false", "--ms-bind-ipv6=true"}},
-		{dual: true, want: []string{"--ms-bind-ipv4=true", "--ms-bind-ipv6=true"}},
-		{v6: true, dual: true, want: []string{"--ms-bind-ipv4=true", "--ms-bind-ipv6=true"}},
+		{ipv6: true, want: []string{"--ms-bind-ipv4=false", "--ms-bind-ipv6=true"}},
+		{dualStack: true, want: []string{"--ms-bind-ipv4=true", "--ms-bind-ipv6=true"}},
+		{ipv6: true, dualStack: true, want: []string{"--ms-bind-ipv4=true", "--ms-bind-ipv6=true"}},
 	} {
-		c := Cluster{IPv6: tc.v6, DualStack: tc.dual}
+		c := Cluster{IPv6: tc.ipv6, DualStack: tc.dualStack}
 		if diff := cmp.Diff(tc.want, BindFlags(c)); diff != "" {
-			t.Errorf("IPv6 %v, dual stack %v (-want +got):\n%s", tc.v6, tc.dual, diff)
+			t.Errorf("IPv6 %v, dual stack %v (-want +got):\n%s", tc.ipv6, tc.dualStack, diff)
 		}
 	}
 }
 
 func TestOverride(t *testing.T) {
-	own := &corev1.Probe{
+	defaultProbe := &corev1.Probe{
 		ProbeHandler:  corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: []string{Bin, "probe", "mgr", "a"}}},
 		PeriodSeconds: 10, TimeoutSeconds: 5, FailureThreshold: 3,
 	}
+
 	tcp := corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}}
+
 	for _, tc := range []struct {
-		title string
-		own   *corev1.Probe
-		spec  *cephv1.ProbeSpec
-		want  *corev1.Probe
+		name         string
+		defaultProbe *corev1.Probe
+		spec         *cephv1.ProbeSpec
+		want         *corev1.Probe
 	}{
-		{"unset", own, nil, own},
-		{"an empty word", own, &cephv1.ProbeSpec{}, own},
-		{"disabled", own, &cephv1.ProbeSpec{Disabled: true}, nil},
-		{"disabled goes before numbers", own, &cephv1.ProbeSpec{Disabled: true, Probe: &corev1.Probe{PeriodSeconds: 1}}, nil},
+		{name: "unset", defaultProbe: defaultProbe, want: defaultProbe},
+		{name: "an empty spec", defaultProbe: defaultProbe, spec: &cephv1.ProbeSpec{}, want: defaultProbe},
+		{name: "disabled", defaultProbe: defaultProbe, spec: &cephv1.ProbeSpec{Disabled: true}, want: nil},
 		{
-			"numbers of the user", own, &cephv1.ProbeSpec{Probe: &corev1.Probe{PeriodSeconds: 30, InitialDelaySeconds: 9}},
-			&corev1.Probe{ProbeHandler: own.ProbeHandler, PeriodSeconds: 30, TimeoutSeconds: 5, FailureThreshold: 3, InitialDelaySeconds: 9},
+			name:         "disabled wins over timings",
+			defaultProbe: defaultProbe,
+			spec:         &cephv1.ProbeSpec{Disabled: true, Probe: &corev1.Probe{PeriodSeconds: 1}},
+			want:         nil,
 		},
 		{
-			"check of the user", own, &cephv1.ProbeSpec{Probe: &corev1.Probe{ProbeHandler: tcp}},
-			own,
+			name:         "the user's timings apply",
+			defaultProbe: defaultProbe,
+			spec:         &cephv1.ProbeSpec{Probe: &corev1.Probe{PeriodSeconds: 30, InitialDelaySeconds: 9}},
+			want:         &corev1.Probe{ProbeHandler: defaultProbe.ProbeHandler, PeriodSeconds: 30, TimeoutSeconds: 5, FailureThreshold: 3, InitialDelaySeconds: 9},
 		},
+		{name: "the user's handler is ignored", defaultProbe: defaultProbe, spec: &cephv1.ProbeSpec{Probe: &corev1.Probe{ProbeHandler: tcp}}, want: defaultProbe},
 	} {
-		t.Run(tc.title, func(t *testing.T) {
+		t.Run(tc.name, func(t *testing.T) {
 			before := tc.spec.DeepCopy()
-			if diff := cmp.Diff(tc.want, Override(tc.own, tc.spec)); diff != "" {
+			if diff := cmp.Diff(tc.want, Override(tc.defaultProbe, tc.spec)); diff != "" {
 				t.Errorf("Override (-want +got):\n%s", diff)
 			}
 			if diff := cmp.Diff(before, tc.spec); diff != "" {
@@ -277,15 +302,16 @@ func TestOverride(t *testing.T) {
 func TestProbesAllowTheStartupAskedFor(t *testing.T) {
 	for _, seconds := range []int32{1, 60, 7200} {
 		startup, liveness := Probes(mgr(), seconds)
+
 		// Otherwise the kubelet probes immediately, before any daemon can be up.
 		if startup.InitialDelaySeconds < 1 {
-			t.Error("a probe that runs before there is anything to find")
+			t.Error("the startup probe has no initial delay, want at least a second")
 		}
 		if got := startup.PeriodSeconds * startup.FailureThreshold; got < min(seconds, 2) || (seconds > 2 && got != seconds) {
-			t.Errorf("%d s asked for, %d s allowed", seconds, got)
+			t.Errorf("the startup probe allows %d s, want %d s", got, seconds)
 		}
 		if startup.TimeoutSeconds < 1 || liveness.TimeoutSeconds < 1 {
-			t.Error("a probe without a timeout")
+			t.Error("a probe has no timeout, want one on both")
 		}
 	}
 }
@@ -297,18 +323,19 @@ func TestAddUnreachableToleration(t *testing.T) {
 	other := corev1.Toleration{Key: "storage", Operator: corev1.TolerationOpExists}
 	onlySchedule := corev1.Toleration{Key: key, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule}
 	everything := corev1.Toleration{Operator: corev1.TolerationOpExists}
+
 	for _, tc := range []struct {
-		title    string
-		in, want []corev1.Toleration
+		name           string
+		existing, want []corev1.Toleration
 	}{
-		{"none", nil, []corev1.Toleration{ours}},
-		{"another taint", []corev1.Toleration{other}, []corev1.Toleration{other, ours}},
-		{"the user's own time", []corev1.Toleration{longer}, []corev1.Toleration{longer}},
-		{"another effect", []corev1.Toleration{onlySchedule}, []corev1.Toleration{onlySchedule, ours}},
-		{"everything for ever", []corev1.Toleration{everything}, []corev1.Toleration{everything}},
+		{name: "none", want: []corev1.Toleration{ours}},
+		{name: "another taint", existing: []corev1.Toleration{other}, want: []corev1.Toleration{other, ours}},
+		{name: "the user's own time", existing: []corev1.Toleration{longer}, want: []corev1.Toleration{longer}},
+		{name: "another effect", existing: []corev1.Toleration{onlySchedule}, want: []corev1.Toleration{onlySchedule, ours}},
+		{name: "a toleration of every taint", existing: []corev1.Toleration{everything}, want: []corev1.Toleration{everything}},
 	} {
-		t.Run(tc.title, func(t *testing.T) {
-			p := corev1.PodSpec{Tolerations: tc.in}
+		t.Run(tc.name, func(t *testing.T) {
+			p := corev1.PodSpec{Tolerations: tc.existing}
 			AddUnreachableToleration(&p, cluster())
 			if diff := cmp.Diff(tc.want, p.Tolerations); diff != "" {
 				t.Errorf("tolerations (-want +got):\n%s", diff)
@@ -328,6 +355,7 @@ func TestPlaceDoesNotShare(t *testing.T) {
 	if diff := cmp.Diff(cephv1.Placement{PodAntiAffinity: &corev1.PodAntiAffinity{}, Tolerations: make([]corev1.Toleration, 1)}, spec); diff != "" {
 		t.Errorf("the spec was changed:\n%s", diff)
 	}
+
 	anti := p.Affinity.PodAntiAffinity
 	if len(anti.RequiredDuringSchedulingIgnoredDuringExecution) != 1 || len(anti.PreferredDuringSchedulingIgnoredDuringExecution) != 1 {
 		t.Errorf("anti-affinity = %+v, want one required and one preferred term", anti)
@@ -339,6 +367,7 @@ func TestUsers(t *testing.T) {
 	memory := func(s string) corev1.ResourceRequirements {
 		return corev1.ResourceRequirements{Limits: corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(s)}}
 	}
+
 	spec := &cephv1.ClusterSpec{
 		Placement:          cephv1.PlacementSpec{cephv1.KeyAll: {Tolerations: tolerate("all")}, cephv1.KeyMgr: {Tolerations: tolerate("mgr")}},
 		Resources:          cephv1.ResourceSpec{"mgr": memory("1Gi")},
@@ -356,6 +385,6 @@ func TestUsers(t *testing.T) {
 
 func TestHostLabel(t *testing.T) {
 	if got := HostLabel("node1.example.com"); got != "node1-example-com" {
-		t.Errorf("HostLabel = %q", got)
+		t.Errorf("HostLabel = %q, want node1-example-com", got)
 	}
 }
