@@ -77,17 +77,19 @@ type Deps struct {
 	PVCs           retention.PVCs
 	// TaintsNodes says that the operator may patch Nodes.
 	TaintsNodes bool
-	// MemoryWarning is as in status.Controller.
+	// MemoryWarning, if set, returns a warning that the operator's memory limit is too low, or "".
 	MemoryWarning func() string
 }
 
-// Ceph returns the controllers of the ceph.rook.io kinds. To add one, add a line.
+// Ceph returns the controllers of the ceph.rook.io kinds. A new controller needs only a line in this list.
 func Ceph(d Deps) []kit.Definition {
 	r := d.Access
-	r.Cache = kube.Bypassable(r.Cache, r.Live) // for kit.IfStillPlanned
+	r.Cache = kube.Bypassable(r.Cache, r.Live) // kit.IfStillPlanned plans again, with live reads in place of cached ones
+
 	peers := &rbdmirror.Peers{Dial: d.Peers}
 	stores := &objectstore.Opener{Cache: r.Cache, Live: r.Live, Transport: d.Gateways, Wrap: d.WrapGateways, KMS: d.KMS}
 	retained := retention.Report{Reader: r, Permitted: d.RetainsVolumes}
+
 	all := []kit.Definition{
 		kit.Define(&lifecycle.Controller{Reader: r, Random: d.Random}, lifecycle.Options()),
 		networks.Define(r, d.Net),
@@ -141,17 +143,20 @@ func Ceph(d Deps) []kit.Definition {
 		rgwstore.DefineZone(r, stores),
 		rgwstore.Define(r, stores),
 	}
+
 	if d.RetainsVolumes {
 		all = append(all, retention.Define(r), retention.DefineProtection(r, d.PVCs))
 	}
 	return keepServing(fenceProviders(all))
 }
 
-// WokenBy returns the changes in Ceph that concern a controller.
+// WokenBy returns the changes in Ceph that trigger a reconcile of a controller, or 0 for none.
+// Only controllers that reconcile a CephCluster as a whole are triggered.
 func WokenBy(d kit.Definition) cephwatch.Change {
 	if kit.KindOf(d.Primary) != "CephCluster" || d.Keyed {
 		return 0
 	}
+
 	switch d.Options.Name {
 	case "status":
 		return cephwatch.Mons | cephwatch.Mgr | cephwatch.OSDs | cephwatch.Health
@@ -177,8 +182,8 @@ func keepServing(all []kit.Definition) []kit.Definition {
 	return all
 }
 
-// fenceProviders keeps every controller of CephClusters away from external ones, except those listed
-// here. These can only query a provider: see access.Reader.ReadingProviders.
+// fenceProviders keeps the controllers from managing an external CephCluster, whose Ceph belongs to someone else,
+// the provider. The controllers named here do run for such a cluster, but can only query it: see access.Reader.ReadingProviders.
 func fenceProviders(all []kit.Definition) []kit.Definition {
 	for i, d := range all {
 		if !slices.Contains([]string{"cluster", "status", "csi-users", "csi-pool-mapping"}, d.Options.Name) {
