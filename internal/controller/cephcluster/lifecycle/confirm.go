@@ -32,14 +32,15 @@ func (c *Controller) Confirm(ctx context.Context, cl *cephv1.CephCluster, check 
 	}
 }
 
-// confirmKeysOpenOSDs returns a wait if the teardown would end the last readable copy of data that is meant to stay.
+// confirmKeysOpenOSDs returns a wait if the data is to be kept, but an encrypted OSD might not open its volume again
+// because its key is missing or untested. Such an OSD's data is readable only until the teardown stops the OSD.
 func (c *Controller) confirmKeysOpenOSDs(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
 	if destroys(cl) || cl.Spec.IsExternal() {
 		return nil, nil
 	}
 
-	// A broken cluster must stay deletable, so only keys that are known to be in doubt hold up the teardown. That includes a
-	// cluster that cannot be opened, such as a stopped one.
+	// A broken cluster must stay deletable, so only keys that are known to be in doubt hold up the teardown. If the cluster
+	// cannot be opened (a stopped one, for example) or Ceph is unreachable, the teardown proceeds.
 	cluster, err := c.Open(ctx, cl)
 	if err != nil {
 		return nil, nil //nolint:nilerr // see above

@@ -1,14 +1,15 @@
 // Package lifecycle bootstraps and deletes a CephCluster and manages what the other controllers
 // depend on: identity, keys, the configuration override and the accepted Ceph version.
 //
-// It runs no daemons. A version is accepted only after it is detected from the image and passes
-// the upgrade checks; until then the other controllers use the previous version.
+// It runs no daemons. To accept a version is to write it to status.version, which the other controllers
+// follow. That happens only after it is detected from the image and passes the upgrade checks.
 //
 // Objects that cannot be recreated (identity, mon endpoints, mon Services and PVCs) have no owner.
 // They outlive the CephCluster unless its data is destroyed, and the next one adopts them. If the
 // identity's fsid differs from the recorded one, no key is distributed and no host is wiped.
 //
-// For an external cluster it validates the import instead, and follows the provider's mons and mgrs.
+// An external cluster is run by someone else, the provider. For such a cluster, this package validates the import
+// (the Secret and mon endpoints that the user has supplied) instead, and follows the provider's mons and mgrs.
 package lifecycle
 
 import (
@@ -71,7 +72,7 @@ func Options() kit.Options {
 		OwnsNamed:        func(name string) bool { return !kube.Named("rook-ceph-osd-", "local-device-")(name) },
 		Watches: []kit.Watch{
 			{Object: &corev1.Pod{}, Map: jobPods, When: kube.Changed()},
-			// These have no owner.
+			// The identity, the mon endpoints and the PVCs have no owner, so Owns does not cover them.
 			{Object: &corev1.Secret{}, Map: kube.OnlyNamed(identity.Secret, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
 			{Object: &corev1.ConfigMap{}, Map: kube.OnlyNamed(endpoints.ConfigMap, kube.ToAll(&cephv1.CephClusterList{})), When: kube.Changed()},
 			{Object: &corev1.PersistentVolumeClaim{}, Map: kube.ToAll(&cephv1.CephClusterList{}), When: kube.Changed()},
@@ -81,7 +82,7 @@ func Options() kit.Options {
 	}
 }
 
-// ownedKinds returns the kinds that the resources in a cluster's namespace own. PVCs are retained.
+// ownedKinds returns the kinds that the resources in a cluster's namespace own. PVCs are left out because they are retained.
 func ownedKinds() []kit.Object {
 	return []kit.Object{
 		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &batchv1.CronJob{}, &corev1.Secret{}, &corev1.ConfigMap{},
@@ -101,20 +102,24 @@ func jobPods(ctx context.Context, cache client.Reader, obj client.Object) []kit.
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now     time.Time
+	Now time.Time
+	// Cluster holds the settings of the pods that this controller starts: the version Job and the cleanup Jobs.
 	Cluster podspec.Cluster
-	Stored  access.Cluster
+	// Stored is what Kubernetes holds about the cluster: its identity and its mon endpoints.
+	Stored access.Cluster
 	// Traces is the evidence of an earlier cluster, which forbids bootstrapping a new one.
 	Traces identity.Evidence
-	// Stores is the search for an earlier cluster on the nodes, which lasts until the first mons are listed.
+	// Stores is the search of the nodes for an earlier cluster's mon stores. It lasts until the first mons are listed.
 	Stores earlier.Check
 	// OlderCluster names an older CephCluster in the same namespace, if any.
 	OlderCluster string
 	// DataDirConflict describes another CephCluster that uses the same data directory on a node,
 	// or is "".
 	DataDirConflict string
+
 	// JobOutput is the version Job's output for the desired image.
 	JobOutput string
+	// Job is the version Job, or nil, and JobStatus is its state.
 	Job       *batchv1.Job
 	JobStatus jobs.Status
 	// RookJobs lists the version Jobs that Rook has left.
@@ -125,10 +130,12 @@ type Observed struct {
 	Health  status.Health
 	// MonVersions holds the Ceph version of each mon Deployment while the image is changing.
 	MonVersions []release.Version
+
 	// StillOwned lists retained objects that still have an owner reference from a previous operator.
 	StillOwned []Retain
 	// MonPVCs lists the PVCs of mons whose finalizer is to be added or removed.
 	MonPVCs []Retain
+
 	// Deletion is set once the teardown has started; the fields used only by Plan are then empty.
 	Deletion *Deletion
 	// Unreadable is why a cluster whose teardown has not started could not be observed. It fails Plan,
@@ -136,7 +143,8 @@ type Observed struct {
 	Unreadable error
 	// NewIdentity is a newly generated identity, used only if bootstrap is allowed.
 	NewIdentity *identity.Identity
-	// Recreate brings back the identity or the mon endpoints. If it is set, nothing else is.
+	// Recreate is the next step in recreating a deleted identity Secret or mon endpoints ConfigMap.
+	// If it is set, no other field is.
 	Recreate kit.Action
 	// Provider is set for an external cluster.
 	Provider Provider
@@ -147,7 +155,7 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
 // Observe implements kit.Controller.
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
-	recreate, err := c.findDeleted(ctx, cl)
+	recreate, err := c.findObjectToRecreate(ctx, cl)
 	if err != nil {
 		return Observed{Recreate: recreate}, err
 	}
@@ -164,13 +172,14 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		observed.RookJobs, err = c.rookVersionJobs(ctx, cl)
 	}
 
-	// The error is left to Plan, so that it cannot prevent the deletion.
+	// For a cluster that is being deleted, Plan returns the error instead. An error from Observe would keep the teardown from starting.
 	if err != nil && !cl.DeletionTimestamp.IsZero() {
 		return Observed{Unreadable: err}, nil
 	}
 	return observed, err
 }
 
+// observeRunning observes a cluster whose teardown has not started.
 func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx)}
 	if cl.Spec.IsExternal() {
@@ -180,7 +189,8 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	var err error
 	open := c.Open
 	if imageChanged(cl) {
-		open = c.OpenLive // accepting a version is a status write, which IfUnchanged does not guard
+		// A version must not be accepted from stale data. Accepting is a status write, which IfUnchanged does not guard.
+		open = c.OpenLive
 	}
 	observed.Stored, err = open(ctx, cl)
 	if err != nil {
@@ -192,6 +202,7 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 
+	// Each of these fills in its own fields of observed. findEarlierStores needs the result of findEarlierCluster.
 	reads := []func(context.Context, *cephv1.CephCluster, *Observed) error{
 		c.findOlderCluster, c.findDataDirConflict, c.findEarlierCluster, c.findEarlierStores,
 		c.readVersionJob, c.readUpgradeState, c.findStillOwned, c.findMonPVCChanges,
@@ -235,10 +246,13 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
+// planCluster first rules out each reason to leave the cluster alone, and then plans its version and its identity.
 func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if observed.Recreate != nil {
 		return kit.Plan{Do: []kit.Action{observed.Recreate}}
 	}
+
+	// Either the teardown has started, which Teardown plans, or the cluster could not be observed.
 	if observed.Deletion != nil || observed.Unreadable != nil {
 		return kit.Plan{Err: observed.Unreadable}
 	}
@@ -301,10 +315,10 @@ func planCluster(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		Conditions:  []kit.Condition{imagePinnedCondition(cl)},
 	}
 	version, canContinue := planVersion(cl, observed, &plan)
-	plan.Conditions = append(plan.Conditions, releaseOld(version))
+	plan.Conditions = append(plan.Conditions, releaseOldCondition(version))
 
-	// The version is not accepted either while only a restore may start the cluster. That would start the other
-	// controllers, and would forbid going back to the release that the earlier cluster has run.
+	// While an earlier cluster awaits its restore, the acceptance that planVersion may have planned is dropped. An accepted
+	// version would start the other controllers, and would forbid going back to the release that the earlier cluster has run.
 	if wait := awaitRestore(cl, observed); wait != nil {
 		plan.Status = nil
 		plan.Events = nil
@@ -324,7 +338,7 @@ func awaitRestore(cl *cephv1.CephCluster, observed Observed) *kit.Wait {
 		return nil
 	}
 
-	// The mon's store may be older than the OSDs' maps, or only partly rebuilt.
+	// A restore has begun but not finished, so the mon's store may be older than the OSDs' maps, or only partly rebuilt.
 	return &kit.Wait{
 		Reason: "RestoreUnfinished", Blocked: true, For: time.Minute,
 		Message: fmt.Sprintf("Ceph cluster %s is not started, because its restore has not brought the mons back", observed.Stored.Identity.FSID),

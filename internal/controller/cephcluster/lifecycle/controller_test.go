@@ -31,119 +31,155 @@ func TestOneDirectoryForTwoClusters(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	on := func(zone string) cephv1.PlacementSpec {
+
+	inZone := func(zone string) cephv1.PlacementSpec {
 		return cephv1.PlacementSpec{cephv1.KeyAll: {NodeAffinity: &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
 			NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "zone", Operator: corev1.NodeSelectorOpIn, Values: []string{zone}}}}},
 		}}}}
 	}
+
 	for _, c := range []struct {
-		name     string
-		change   func(a, b *cephv1.CephCluster)
+		name string
+		// change edits two clusters that begin with the same directory, of which ours is the younger.
+		change func(other, ours *cephv1.CephCluster)
+		// wantText is part of the reported conflict, or "" if there must be none.
 		wantText string
-		// kept means that this CephCluster adopts a retained cluster.
-		kept bool
+		// hasIdentity means that our namespace already holds an identity and mon endpoints.
+		hasIdentity bool
 	}{
-		{"same directory", func(*cephv1.CephCluster, *cephv1.CephCluster) {}, "spec.dataDirHostPath", false},
-		{"written in another way", func(_, b *cephv1.CephCluster) { b.Spec.DataDirHostPath = "/var/lib/rook/" }, "CephCluster one/rook-ceph, which may run on node n1", false},
-		{"another directory", func(_, b *cephv1.CephCluster) { b.Spec.DataDirHostPath = "/var/lib/rook2" }, "", false},
-		{"on other nodes", func(a, b *cephv1.CephCluster) { a.Spec.Placement, b.Spec.Placement = on("a"), on("b") }, "", false},
-		{"mons apart, OSDs on one node", func(a, b *cephv1.CephCluster) {
-			a.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: on("a")[cephv1.KeyAll], cephv1.KeyMgr: on("a")[cephv1.KeyAll]}
-			b.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: on("b")[cephv1.KeyAll], cephv1.KeyMgr: on("b")[cephv1.KeyAll]}
-			a.Spec.Storage.Nodes = []cephv1.Node{{Name: "n2"}}
-		}, "n2", false},
-		{"the other is external", func(a, _ *cephv1.CephCluster) { a.Spec.External.Enable = true }, "", false},
-		{"ours runs already", func(_, b *cephv1.CephCluster) {
-			b.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
-		}, "", true},
-		{"ours adopts a retained cluster", func(a, _ *cephv1.CephCluster) {
-			a.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
-		}, "CephCluster one/rook-ceph, which may run on node n1", true},
-		{"ours is older", func(a, b *cephv1.CephCluster) {
-			a.CreationTimestamp, b.CreationTimestamp = b.CreationTimestamp, a.CreationTimestamp
-		}, "", false},
+		{name: "same directory", change: func(*cephv1.CephCluster, *cephv1.CephCluster) {}, wantText: "spec.dataDirHostPath"},
+		{
+			name:     "same directory with a trailing slash",
+			change:   func(_, ours *cephv1.CephCluster) { ours.Spec.DataDirHostPath = "/var/lib/rook/" },
+			wantText: "CephCluster one/rook-ceph, which may run on node n1",
+		},
+		{name: "another directory", change: func(_, ours *cephv1.CephCluster) { ours.Spec.DataDirHostPath = "/var/lib/rook2" }},
+		{
+			name: "on other nodes",
+			change: func(other, ours *cephv1.CephCluster) {
+				other.Spec.Placement, ours.Spec.Placement = inZone("a"), inZone("b")
+			},
+		},
+		{
+			name: "mons apart, OSDs on one node",
+			change: func(other, ours *cephv1.CephCluster) {
+				other.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: inZone("a")[cephv1.KeyAll], cephv1.KeyMgr: inZone("a")[cephv1.KeyAll]}
+				ours.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: inZone("b")[cephv1.KeyAll], cephv1.KeyMgr: inZone("b")[cephv1.KeyAll]}
+				other.Spec.Storage.Nodes = []cephv1.Node{{Name: "n2"}}
+			},
+			wantText: "n2",
+		},
+		{name: "the other is external", change: func(other, _ *cephv1.CephCluster) { other.Spec.External.Enable = true }},
+		{
+			name: "ours runs already",
+			change: func(_, ours *cephv1.CephCluster) {
+				ours.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
+			},
+			hasIdentity: true,
+		},
+		{
+			name: "ours adopts a retained cluster",
+			change: func(other, _ *cephv1.CephCluster) {
+				other.Status.CephVersion = &cephv1.ClusterVersion{Image: "x", Version: "20.2.4-0"}
+			},
+			wantText:    "CephCluster one/rook-ceph, which may run on node n1",
+			hasIdentity: true,
+		},
+		{
+			name: "ours is older",
+			change: func(other, ours *cephv1.CephCluster) {
+				other.CreationTimestamp, ours.CreationTimestamp = ours.CreationTimestamp, other.CreationTimestamp
+			},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			store, err := kittest.NewStore(scheme)
 			if err != nil {
 				t.Fatal(err)
 			}
-			k := store.Client()
-			made := func(ns string, at time.Time) *cephv1.CephCluster {
+			api := store.Client()
+
+			newCluster := func(ns string, at time.Time) *cephv1.CephCluster {
 				cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "rook-ceph", CreationTimestamp: metav1.NewTime(at)}}
 				cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
 				return cl
 			}
-			a, b := made("one", kittest.Epoch()), made("two", kittest.Epoch().Add(time.Hour))
-			c.change(a, b)
+			other, ours := newCluster("one", kittest.Epoch()), newCluster("two", kittest.Epoch().Add(time.Hour))
+			c.change(other, ours)
+
 			for _, o := range []client.Object{
 				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1", "zone": "a"}}},
 				&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2", Labels: map[string]string{corev1.LabelHostname: "n2", "zone": "b"}}},
 			} {
-				if err := k.Create(t.Context(), o); err != nil {
+				if err := api.Create(t.Context(), o); err != nil {
 					t.Fatal(err)
 				}
 			}
-			if c.kept {
+			if c.hasIdentity {
 				for _, o := range childtest.Bootstrapped(t, "two") {
-					if err := k.Create(t.Context(), o); err != nil {
+					if err := api.Create(t.Context(), o); err != nil {
 						t.Fatal(err)
 					}
 				}
 			}
-			for _, cl := range []*cephv1.CephCluster{a, b} {
-				at, st := cl.CreationTimestamp.Time, cl.Status
+
+			for _, cl := range []*cephv1.CephCluster{other, ours} {
+				at, savedStatus := cl.CreationTimestamp.Time, cl.Status
 				store.Clock(func() time.Time { return at })
-				if err := k.Create(t.Context(), cl); err != nil {
+				if err := api.Create(t.Context(), cl); err != nil {
 					t.Fatal(err)
 				}
-				cl.Status = st
-				if err := k.Status().Update(t.Context(), cl); err != nil {
+				cl.Status = savedStatus
+				if err := api.Status().Update(t.Context(), cl); err != nil {
 					t.Fatal(err)
 				}
 			}
-			ctl := &Controller{Reader: childtest.Reader(k, cephtest.New(t), pods.Operator{}), Random: strings.NewReader(strings.Repeat("x", 500))}
-			observed, err := ctl.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), b)
+
+			controller := &Controller{Reader: childtest.Reader(api, cephtest.New(t), pods.Operator{}), Random: strings.NewReader(strings.Repeat("x", 500))}
+			observed, err := controller.Observe(kit.WithRequest(t.Context(), kit.Request{Now: kittest.Epoch()}), ours)
 			if err != nil {
 				t.Fatal(err)
 			}
-			plan := ctl.Plan(b, observed)
+			plan := controller.Plan(ours, observed)
+
 			if c.wantText == "" {
 				if observed.DataDirConflict != "" {
-					t.Fatalf("it shares with %s", observed.DataDirConflict)
+					t.Fatalf("DataDirConflict = %q, want none", observed.DataDirConflict)
 				}
 				return
 			}
 			if plan.Wait == nil || !strings.Contains(plan.Wait.Message, c.wantText) || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
-				t.Errorf("%s", plan)
+				t.Errorf("plan = %s, want only a wait that mentions %q", plan, c.wantText)
 			}
 		})
 	}
 }
 
-// A Deployment fenced by an OSD replacement is deleted with the cluster. One fenced by the user is
-// kept and reported.
+// A Deployment that has the do-not-reconcile label from an OSD replacement is deleted with the cluster. One that the user
+// has labeled is kept and reported.
 func TestReplacementDoesNotBlockDeletion(t *testing.T) {
 	fenced := func(name string, annotations map[string]string) *appsv1.Deployment {
 		return &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: name, Labels: map[string]string{names.DoNotReconcileLabel: "true"}, Annotations: annotations}}
 	}
-	ours := fenced("rook-ceph-osd-0", map[string]string{names.ReplaceInProgressAnnotation: "true"})
-	users := fenced("rook-ceph-osd-1", nil)
-	p := stopDaemons(&Deletion{Workloads: []kit.Object{ours, users}}, []remainingPod{{name: "rook-ceph-osd-0-x"}})
-	got := map[string]bool{}
-	for _, a := range p.Do {
-		c, ok := a.(kit.Confirmed)
-		d, isDelete := c.Then.(kit.Delete)
+	byReplacement := fenced("rook-ceph-osd-0", map[string]string{names.ReplaceInProgressAnnotation: "true"})
+	byUser := fenced("rook-ceph-osd-1", nil)
+
+	plan := stopDaemons(&Deletion{Workloads: []kit.Object{byReplacement, byUser}}, []remainingPod{{name: "rook-ceph-osd-0-x"}})
+
+	ignoresLabel := map[string]bool{}
+	for _, action := range plan.Do {
+		guarded, ok := action.(kit.Confirmed)
+		deletion, isDelete := guarded.Then.(kit.Delete)
 		if !ok || !isDelete {
-			t.Fatalf("%s is no deletion that the user has confirmed", a)
+			t.Fatalf("%s is no deletion that the user has confirmed", action)
 		}
-		got[d.Object.GetName()] = d.IgnoreSkipLabel
+		ignoresLabel[deletion.Object.GetName()] = deletion.IgnoreSkipLabel
 	}
-	if diff := cmp.Diff(map[string]bool{"rook-ceph-osd-0": true, "rook-ceph-osd-1": false}, got); diff != "" {
-		t.Errorf("past the label (-want +got):\n%s", diff)
+	if diff := cmp.Diff(map[string]bool{"rook-ceph-osd-0": true, "rook-ceph-osd-1": false}, ignoresLabel); diff != "" {
+		t.Errorf("deletions that ignore the label (-want +got):\n%s", diff)
 	}
-	if p.Wait == nil || !strings.Contains(p.Wait.Message, "rook-ceph-osd-1 (has label") || !strings.Contains(p.Wait.Hint, "remove the label") || strings.Contains(p.Wait.Message, "rook-ceph-osd-0 (") {
-		t.Errorf("it waits: %+v", p.Wait)
+	if plan.Wait == nil || !strings.Contains(plan.Wait.Message, "rook-ceph-osd-1 (has label") || !strings.Contains(plan.Wait.Hint, "remove the label") || strings.Contains(plan.Wait.Message, "rook-ceph-osd-0 (") {
+		t.Errorf("wait = %+v, want it to ask for the removal of the label from osd-1 only", plan.Wait)
 	}
 }
 
@@ -155,11 +191,12 @@ func TestUnsupportedFieldBlocksBootstrap(t *testing.T) {
 	cl.Spec.Mon.FloatingMon = &cephv1.FloatingMonSpec{Name: "c", ConfigMapName: "drbd"}
 	plan := (&Controller{}).Plan(cl, Observed{})
 	if plan.Err == nil || !strings.Contains(plan.Err.Error(), "spec.mon.floatingMon") || len(plan.Create)+len(plan.Apply)+len(plan.Do) > 0 {
-		t.Errorf("unexpected bootstrap: %s", plan)
+		t.Errorf("new cluster: plan = %s, want only an error about spec.mon.floatingMon", plan)
 	}
+
 	var observed Observed
 	observed.Stored.Bootstrapped = true
 	if plan := (&Controller{}).Plan(cl, observed); plan.Err != nil {
-		t.Errorf("a cluster that runs is stopped: %v", plan.Err)
+		t.Errorf("running cluster: error %v, want none", plan.Err)
 	}
 }

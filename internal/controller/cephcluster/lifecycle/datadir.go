@@ -17,10 +17,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/selection"
 )
 
-// findDataDirConflict looks for a CephCluster in another namespace that uses the same data
-// directory on the same node, where both would share mon a's store. Bootstrapped CephClusters are
-// exempt. One that adopts a retained cluster is not, because the other may have started using the
-// directory since.
+// findDataDirConflict looks for a CephCluster in another namespace that may use the same data directory on the same
+// node, where both would share mon a's store. Only the later of the two reports the conflict.
+//
+// A CephCluster that is already bootstrapped is not checked. A new one that adopts a retained cluster is, because the
+// other cluster may have started using the directory in the meantime.
 func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if pods.Bootstrapped(cl) {
 		return nil
@@ -66,7 +67,7 @@ func (c *Controller) findDataDirConflict(ctx context.Context, cl *cephv1.CephClu
 
 // candidateNodes returns the nodes that may run the cluster's mons, mgrs and OSDs.
 func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool {
-	out := map[string]bool{}
+	candidates := map[string]bool{}
 	for _, key := range []cephv1.KeyType{cephv1.KeyMon, cephv1.KeyMgr} {
 		affinity := cl.Spec.Placement.ForDaemon(key).NodeAffinity
 		var selector *nodeaffinity.NodeSelector
@@ -80,13 +81,13 @@ func candidateNodes(cl *cephv1.CephCluster, nodes []corev1.Node) map[string]bool
 
 		for i := range nodes {
 			if selector == nil || selector.Match(&nodes[i]) {
-				out[nodes[i].Name] = true
+				candidates[nodes[i].Name] = true
 			}
 		}
 	}
 
 	for _, node := range selection.Resolve(&cl.Spec, nodes, corev1.LabelHostname).Nodes {
-		out[node.Name] = true
+		candidates[node.Name] = true
 	}
-	return out
+	return candidates
 }

@@ -24,6 +24,8 @@ import (
 // deletedCluster is a CephCluster that is being deleted, and the objects that exist beside it.
 type deletedCluster struct {
 	decisiontest.Fault
+	// Ask selects the decision: "Start" (the teardown has not started), "Recreate" (the identity is being recreated) or
+	// "Dependents". By default, the deletion is observed and its next step is planned.
 	Ask                          string
 	Cluster                      cephv1.CephCluster
 	Older                        *cephv1.CephCluster
@@ -43,16 +45,19 @@ type deletedCluster struct {
 	Cleaning map[string]batchv1.JobStatus
 }
 
+// decide runs the controller against the objects, and describes its decision in the notation of the table.
 func (f *deletedCluster) decide(t *testing.T) string {
-	var list *corev1.ConfigMap
+	var hostList *corev1.ConfigMap
 	if f.Hosts != nil {
-		list = &corev1.ConfigMap{Data: f.Hosts.Data(f.HostsFSID)}
-		list.Name = identity.CleanupConfigMap
+		hostList = &corev1.ConfigMap{Data: f.Hosts.Data(f.HostsFSID)}
+		hostList.Name = identity.CleanupConfigMap
 	}
-	live := f.Reader(&f.Cluster, f.Older, f.Identity, f.Key, f.Endpoints, f.Report, f.ConfigMap, list, f.PDB, f.Deployment, f.Job, f.Pod, f.Service, f.PVC, f.Node)
+
+	live := f.Reader(&f.Cluster, f.Older, f.Identity, f.Key, f.Endpoints, f.Report, f.ConfigMap, hostList, f.PDB, f.Deployment, f.Job, f.Pod, f.Service, f.PVC, f.Node)
 	c := &Controller{Reader: childtest.Reader(live, nil, pods.Operator{})}
 	c.Settings = func(context.Context) (settings.Settings, error) { return settings.Default(), f.Check("Settings") }
 	ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
+
 	switch f.Ask {
 	case "Start":
 		return decisiontest.Plan(c.Teardown(&f.Cluster, Observed{}))
@@ -62,21 +67,25 @@ func (f *deletedCluster) decide(t *testing.T) string {
 		_, err := c.FindDependents(ctx, &f.Cluster)
 		return decisiontest.Wait(nil, err)
 	}
+
 	observed, err := c.observeDeletion(ctx, &f.Cluster)
 	if err != nil {
 		return decisiontest.Wait(nil, err)
 	}
+
 	for name, status := range f.Cleaning {
-		h := f.Hosts[name]
-		job, err := cleanup.Job(observed.Cluster, h, cleanup.Request(observed.Cluster, h, f.Cluster.Spec.CleanupPolicy.SanitizeDisks), &f.Cluster.Spec)
+		host := f.Hosts[name]
+		job, err := cleanup.Job(observed.Cluster, host, cleanup.Request(observed.Cluster, host, f.Cluster.Spec.CleanupPolicy.SanitizeDisks), &f.Cluster.Spec)
 		if err != nil {
 			t.Fatal(err)
 		}
 		job.Status, observed.Deletion.Jobs[job.Name] = status, job
 	}
+
 	return decisiontest.Plan(c.Teardown(&f.Cluster, observed)) + "; image " + observed.Cluster.CephImage
 }
 
+// The cases are in testdata/teardown.txt. Each sets fields of a deletedCluster and gives the expected plan.
 func TestTeardownDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[deletedCluster]{
 		Names: map[string]any{

@@ -38,7 +38,7 @@ const providerPoll = 15 * time.Second
 
 // Provider is the observed state of an external cluster.
 type Provider struct {
-	// Local names the objects that show that the namespace holds a cluster that is not external.
+	// Local names the objects, such as mon Deployments, that show that the namespace holds a cluster that is not external.
 	Local []string
 	// Failure is why the provider could not be read. The remaining fields are valid only if it is nil.
 	Failure *kit.Wait
@@ -49,11 +49,13 @@ type Provider struct {
 	Mgrs mgr.Map
 	// Slice is the EndpointSlice named metricsService, or nil.
 	Slice *discoveryv1.EndpointSlice
-	// Monitor describes the ServiceMonitor, unless MonitorErr is set.
+	// Monitor describes Prometheus's ServiceMonitor for the mgrs, unless MonitorErr is set.
 	Monitor    access.Optional
 	MonitorErr error
 }
 
+// observeExternal observes an external cluster. It stops at the first finding that rules out a connection:
+// an older CephCluster, an unusable import, or a local cluster in the namespace.
 func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster) (observed Observed, err error) {
 	if err := c.findOlderCluster(ctx, cl, &observed); err != nil {
 		return observed, err
@@ -71,6 +73,7 @@ func (c *Controller) observeExternal(ctx context.Context, cl *cephv1.CephCluster
 		return observed, nil
 	}
 
+	// The version Job runs the desired image, not the accepted one.
 	observed.Cluster.CephImage = pods.DesiredImage(cl)
 	observed.Cluster.CephVersion = ""
 
@@ -113,7 +116,8 @@ func (p *Provider) query(ctx context.Context, commander ceph.Commander, withMgrs
 	return err
 }
 
-// findLocalCluster looks for a managed or retained cluster before the Secret is first used as an import.
+// findLocalCluster names the objects that show a managed or retained cluster in the Secret's namespace. Its identity must
+// not be mistaken for an import. Once the Secret is marked as imported, the search is over.
 func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret) (local []string, err error) {
 	if secret.Annotations[names.ImportedAnnotation] != "" {
 		return nil, nil
@@ -126,6 +130,8 @@ func (c *Controller) findLocalCluster(ctx context.Context, secret *corev1.Secret
 	if err != nil {
 		return nil, err
 	}
+
+	// An import has an identity Secret and mon endpoints too, so the objects that carry the finalizer are not counted.
 	for _, obj := range slices.DeleteFunc(retained, needsFinalizer) {
 		local = append(local, kit.Name(obj))
 	}
@@ -143,6 +149,7 @@ func runsDaemons(c access.Cluster) bool {
 	return c.Identity.User == identity.AdminUser && c.Object.Spec.CephVersion.Image != ""
 }
 
+// planExternal marks the import and then, while the provider answers, follows its mons, mgrs and version.
 func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	imported := observed.Stored.Import
 	provider := observed.Provider
@@ -151,7 +158,7 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			"this namespace holds a cluster that is not external (%s); unset the field, or use another namespace", kit.Few(provider.Local)))
 	}
 
-	// The record exists before the provider has answered, because the plugin needs its label to explain a bad import.
+	// The provider record is created before the provider has answered, because the kubectl plugin needs its label to explain a bad import.
 	var plan kit.Plan
 	if !imported.Recorded {
 		plan.Create = []kit.Object{providerRecord(observed.Cluster, access.ProviderMons{})}
@@ -172,6 +179,7 @@ func planExternal(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return kit.Join(kit.Plan{Next: plan.Next}, followMons(cl, observed), planMetrics(cl, observed), planImage(cl, observed))
 }
 
+// providerRecord builds the ConfigMap that records the provider's mons as they were last read from its monmap.
 func providerRecord(cluster podspec.Cluster, mons access.ProviderMons) *corev1.ConfigMap {
 	return &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{
@@ -199,9 +207,10 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	list := observed.Stored.Import.Mons
 	followed := access.ProviderMons{FSID: observed.Stored.Identity.FSID}
 	monmap := observed.Provider.Monmap
-	live := observed.Stored.Import.Endpoints
-	data := maps.Clone(live.Data)
+	importedMap := observed.Stored.Import.Endpoints
+	data := maps.Clone(importedMap.Data)
 
+	// With the mon health check disabled, the imported list stays as the user wrote it.
 	if !cl.Spec.HealthCheck.DaemonHealth.Monitor.Disabled {
 		usesV2 := cl.Spec.Network.RequiresMsgr2() || list.OnPortV2() || slices.ContainsFunc(monmap.Mons, func(m mon.Mon) bool {
 			return m.PublicAddrs.Of("v2") == list.Mons[m.Name].Addr.String()
@@ -213,6 +222,7 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		followed.Pairs = list.Pairs()
 	}
 
+	// Import.Mons is what the imported ConfigMap lists, and Stored.List is what the operator has connected to.
 	pairs := list.Pairs()
 	if pairs != observed.Stored.Import.Mons.Pairs() {
 		data["data"] = pairs
@@ -224,9 +234,14 @@ func followMons(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	// The record comes first, because other controllers read it when the imported ConfigMap changes.
 	plan.Apply = []kit.Object{
 		providerRecord(observed.Cluster, followed),
-		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: live.Namespace, Name: live.Name, ResourceVersion: live.ResourceVersion}, Data: data},
+		&corev1.ConfigMap{
+			ObjectMeta: metav1.ObjectMeta{Namespace: importedMap.Namespace, Name: importedMap.Name, ResourceVersion: importedMap.ResourceVersion},
+			Data:       data,
+		},
 	}
-	// Daemons that were started with the admin key keep running after it is withdrawn.
+
+	// This does not depend on runsDaemons: daemons that were started with the admin key keep running, and need the mons'
+	// addresses, after the import has changed to another user.
 	if cl.Spec.CephVersion.Image != "" {
 		plan.Apply = append(plan.Apply, cephx.Opaque(observed.Cluster, endpoints.Secret, map[string][]byte{
 			"mon_host": []byte(list.MonHost()), "mon_initial_members": []byte(list.Members()),
@@ -247,7 +262,7 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	}
 	plan.Status = next
 
-	plan.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOld(provider)}
+	plan.Conditions = []kit.Condition{{Type: names.ConditionCephImageAccepted}, releaseOldCondition(provider)}
 	refuse := func(reason, message string) {
 		accepted := &plan.Conditions[0]
 		accepted.Status = metav1.ConditionFalse
@@ -263,13 +278,14 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	verdict := release.Supported(detected, cl.Spec.CephVersion.AllowUnsupported)
 	specErr := validateSpec(cl)
 
+	// The first case has no image to check. The others are the checks of a new image, in order, and the default accepts it.
 	switch {
 	case !runsDaemons(observed.Stored) || !imageChanged(cl):
 		plan.Delete = append(plan.Delete, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: names.VersionJob, Namespace: cl.Namespace}})
 	case specErr != nil:
 		refuse(kit.ReasonInvalidSpec, specErr.Error())
 
-	case parseErr != nil:
+	case parseErr != nil: // the version Job has no result yet
 		// The wait for the version Job is reported in the condition instead, so that it does not block the connection.
 		detectVersion(cl, observed, &plan)
 		refuse(plan.Wait.Reason, plan.Wait.Message)
@@ -289,17 +305,19 @@ func planImage(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 }
 
 // imported reports whether the namespace's identity is that of an external cluster.
-func (l *Deletion) imported() bool {
-	return slices.ContainsFunc(l.Retained, func(obj kit.Object) bool {
+func (d *Deletion) imported() bool {
+	return slices.ContainsFunc(d.Retained, func(obj kit.Object) bool {
 		s, ok := obj.(*corev1.Secret)
 		return ok && identity.Imported(s.Annotations, s.Data)
 	})
 }
 
-// disconnect deletes the import, and touches neither Ceph nor hosts. It keeps everything if any of it
-// may belong to a cluster that is not external.
+// disconnect plans the teardown of an external cluster. It deletes the import, and touches neither Ceph nor hosts.
+// It keeps all retained objects if any of them may belong to a cluster that is not external.
 func disconnect(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	deletion := observed.Deletion
+
+	// An import has no mon Services, PVCs or node reports (the objects without the finalizer), and no key of the mons.
 	mayBeLocal := func(obj kit.Object) bool {
 		secret, isSecret := obj.(*corev1.Secret)
 		hasMonKey := isSecret && identity.HasMonKey(secret.Data)

@@ -28,6 +28,7 @@ const (
 	metricsPort    = "http-external-metrics"
 )
 
+// observeMetrics reads the ServiceMonitor and the EndpointSlice into provider.
 func (c *Controller) observeMetrics(ctx context.Context, cl *cephv1.CephCluster, provider *Provider) (err error) {
 	provider.Monitor, provider.MonitorErr = c.LookupOptional(ctx, daemonspec.MonitorRef(cl.Namespace, daemonspec.MgrMonitor), cl.Spec.Monitoring.Enabled)
 	if cl.Spec.Monitoring.Enabled {
@@ -36,7 +37,8 @@ func (c *Controller) observeMetrics(ctx context.Context, cl *cephv1.CephCluster,
 	return err
 }
 
-// activeMgr returns where the active mgr serves metrics, or the zero Addr.
+// activeMgr returns where the active mgr serves metrics, or the zero Addr. It prefers the address in the prometheus
+// module's URL to the mgr's own.
 func activeMgr(mgrs mgr.Map) netip.Addr {
 	if u, err := url.Parse(mgrs.Services["prometheus"]); err == nil {
 		if addr, _ := netip.ParseAddr(u.Hostname()); addr.IsGlobalUnicast() {
@@ -55,11 +57,12 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		return metav1.ObjectMeta{Namespace: cl.Namespace, Name: name, OwnerReferences: []metav1.OwnerReference{observed.Cluster.Owner},
 			Labels: map[string]string{"app": "rook-ceph-mgr", names.ClusterLabel: cl.Namespace}}
 	}
-	applyOrDelete := func(obj kit.Object, needed bool) {
-		if spec.Enabled && needed {
+	remove := func(obj kit.Object) { plan.Delete = append(plan.Delete, obj) }
+	applyIfEnabled := func(obj kit.Object) {
+		if spec.Enabled {
 			plan.Apply = append(plan.Apply, obj)
 		} else {
-			plan.Delete = append(plan.Delete, obj)
+			remove(obj)
 		}
 	}
 
@@ -73,9 +76,9 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 		configured.Reason = "NoServiceMonitors"
 		missingCRD := cephv1.WithHint("the ServiceMonitor CRD is not installed", "install the Prometheus operator, or set the field to false")
 		configured.Message = "spec.monitoring.enabled: " + cmp.Or(err, errors.New(missingCRD)).Error()
-	case spec.Enabled || monitor.Ours:
+	case spec.Enabled || monitor.Ours: // with monitoring disabled, only the operator's own ServiceMonitor is deleted
 		monitorLabels := cl.Spec.Labels.ForDaemon(cephv1.KeyMonitoring)
-		applyOrDelete(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, monitorLabels), true)
+		applyIfEnabled(daemonspec.ServiceMonitor(observed.Cluster, daemonspec.MgrMonitor, metricsPort, spec.Interval, monitorLabels))
 	}
 
 	addrs := []netip.Addr{activeMgr(observed.Provider.Mgrs)}
@@ -92,14 +95,15 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 	}
 	plan.Conditions = []kit.Condition{configured}
 
-	applyOrDelete(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
+	applyIfEnabled(&corev1.Service{ObjectMeta: meta(metricsService), Spec: corev1.ServiceSpec{
 		Ports: []corev1.ServicePort{{Name: metricsPort, Port: cephv1.DefaultMetricsPort, Protocol: corev1.ProtocolTCP}},
-	}}, true)
+	}})
 
-	// The family of a slice is immutable, and Rook's may be either.
-	first := discoveryv1.AddressTypeIPv4
+	// The slice of one family is named like the Service, and the other has its family as a suffix. An existing slice
+	// decides which is which, because a slice's family is immutable and Rook's may have either.
+	unsuffixedFamily := discoveryv1.AddressTypeIPv4
 	if s := observed.Provider.Slice; s != nil {
-		first = s.AddressType
+		unsuffixedFamily = s.AddressType
 	}
 
 	for _, family := range []discoveryv1.AddressType{discoveryv1.AddressTypeIPv4, discoveryv1.AddressTypeIPv6} {
@@ -107,9 +111,9 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 			Ports: []discoveryv1.EndpointPort{{Name: new(metricsPort), Port: new(int32(spec.EffectiveExternalPort())), Protocol: new(corev1.ProtocolTCP)}}}
 		slice.Labels[discoveryv1.LabelServiceName] = metricsService
 
-		// The slice of the first family has no suffix, so one with the suffix must not remain.
-		if family == first {
-			applyOrDelete(slice.DeepCopy(), false)
+		// A suffixed slice of this family would be a duplicate.
+		if family == unsuffixedFamily {
+			remove(slice.DeepCopy())
 			slice.Name = metricsService
 		}
 
@@ -120,7 +124,11 @@ func planMetrics(cl *cephv1.CephCluster, observed Observed) (plan kit.Plan) {
 				})
 			}
 		}
-		applyOrDelete(slice, len(slice.Endpoints) > 0)
+		if len(slice.Endpoints) > 0 {
+			applyIfEnabled(slice)
+		} else {
+			remove(slice)
+		}
 	}
 	return plan
 }

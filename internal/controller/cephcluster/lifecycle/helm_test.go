@@ -12,41 +12,57 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// The spec always names ceph:20. If that is only the Helm chart's default, a running cluster stays pinned to its image,
+// and a restored cluster of an older major release is refused.
 func TestChartDefaultNeverUpgradesCeph(t *testing.T) {
 	squid := &cephv1.ClusterVersion{Image: "ceph:19", Version: "19.2.3-0"}
 	for name, c := range map[string]struct {
-		annotation, recorded string
-		status               *cephv1.ClusterVersion
-		accepted, refused    bool
+		// chartDefault is the image that the chart has annotated as its default.
+		chartDefault string
+		// recorded is the version in the mon endpoints, and status the accepted one.
+		recorded string
+		status   *cephv1.ClusterVersion
+		// With neither of these, the cluster must keep its image.
+		wantAccepted, wantRefused bool
 	}{
-		"new cluster":                  {annotation: "ceph:20", accepted: true},
-		"running cluster":              {annotation: "ceph:20", status: squid},
-		"tag set in the values":        {status: squid, accepted: true},
-		"image edited by hand":         {annotation: "ceph:19", status: squid, accepted: true},
-		"restored with an older major": {annotation: "ceph:20", recorded: "19.2.3-0", refused: true},
-		"restored with the same major": {annotation: "ceph:20", recorded: "20.2.3-0", accepted: true},
+		"new cluster":                  {chartDefault: "ceph:20", wantAccepted: true},
+		"running cluster":              {chartDefault: "ceph:20", status: squid},
+		"tag set in the values":        {status: squid, wantAccepted: true},
+		"image edited by hand":         {chartDefault: "ceph:19", status: squid, wantAccepted: true},
+		"restored with an older major": {chartDefault: "ceph:20", recorded: "19.2.3-0", wantRefused: true},
+		"restored with the same major": {chartDefault: "ceph:20", recorded: "20.2.3-0", wantAccepted: true},
 	} {
 		cl := &cephv1.CephCluster{}
-		cl.Annotations = map[string]string{names.DefaultImageAnnotation: c.annotation}
-		cl.Spec.CephVersion.Image, cl.Status.CephVersion = "ceph:20", c.status
+		cl.Annotations = map[string]string{names.DefaultImageAnnotation: c.chartDefault}
+		cl.Spec.CephVersion.Image = "ceph:20"
+		cl.Status.CephVersion = c.status
 		observed := Observed{JobOutput: "ceph version 20.2.4"}
 		observed.Stored.List.CephVersion = c.recorded
-		var p kit.Plan
-		_, ok := planVersion(cl, observed, &p)
-		if (p.Status != nil) != c.accepted || ok == c.refused || c.refused && !strings.Contains(p.Err.Error(), "cephImage.tag") {
-			t.Errorf("%s: %s", name, p)
+
+		var plan kit.Plan
+		_, canContinue := planVersion(cl, observed, &plan)
+
+		accepted := plan.Status != nil
+		refused := !canContinue
+		if accepted != c.wantAccepted || refused != c.wantRefused {
+			t.Errorf("%s: plan = %s, want accepted=%t, refused=%t", name, plan, c.wantAccepted, c.wantRefused)
+		} else if refused && !strings.Contains(plan.Err.Error(), "cephImage.tag") {
+			t.Errorf("%s: error %q, want it to name cephImage.tag", name, plan.Err)
 		}
-		if held := imagePinnedCondition(cl).Status != ""; held != (!c.accepted && !c.refused) {
-			t.Errorf("%s: reported as held: %v", name, held)
+
+		wantPinned := !c.wantAccepted && !c.wantRefused
+		if pinned := imagePinnedCondition(cl).Status != ""; pinned != wantPinned {
+			t.Errorf("%s: reported as pinned: %t, want %t", name, pinned, wantPinned)
 		}
 	}
 }
 
+// Helm adopts an existing ConfigMap only if it has the release's label and annotations.
 func TestHelmCanAdoptTheOverride(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Labels = map[string]string{"app.kubernetes.io/managed-by": "Helm"}
 	cl.Annotations = map[string]string{"meta.helm.sh/release-name": "r", "meta.helm.sh/release-namespace": "n"}
 	if cm := emptyOverride(cl, podspec.Cluster{}); !cmp.Equal(cm.Labels, cl.Labels) || !cmp.Equal(cm.Annotations, cl.Annotations) {
-		t.Errorf("labels %v, annotations %v", cm.Labels, cm.Annotations)
+		t.Errorf("labels %v and annotations %v, want %v and %v", cm.Labels, cm.Annotations, cl.Labels, cl.Annotations)
 	}
 }

@@ -86,11 +86,12 @@ func (c *Controller) findEarlierCluster(ctx context.Context, cl *cephv1.CephClus
 	return nil
 }
 
-// findEarlierStores reads the check of the nodes while a new cluster has no mons.
+// findEarlierStores reads the search of the nodes for an earlier cluster's mon stores. The search runs before the
+// identity is created, and goes on until the new cluster lists its first mon.
 func (c *Controller) findEarlierStores(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
-	noIdentity, _ := observed.Traces.CanBootstrap()
-	noMons := observed.Stored.BootstrappedFor == cl.UID && len(observed.Stored.List.Mons) == 0 && access.NeverRan(cl)
-	if noIdentity || noMons {
+	mayBootstrap, _ := observed.Traces.CanBootstrap()
+	awaitsFirstMon := observed.Stored.BootstrappedFor == cl.UID && len(observed.Stored.List.Mons) == 0 && access.NeverRan(cl)
+	if mayBootstrap || awaitsFirstMon {
 		observed.Stores, err = earlier.Observe(ctx, c.Cache, cl, observed.Cluster)
 	} else {
 		observed.Stores, err = earlier.Finished(ctx, c.Cache, cl)
@@ -114,16 +115,17 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 		return
 	}
 
-	mons := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
-	admin := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
-	admin.Annotations = maps.Clone(observed.Cluster.Metadata)
-	plan.Apply = append(plan.Apply, mons, admin)
+	monsKeyring := cephx.Opaque(observed.Cluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(id.MonsKeyringFile())})
+	adminKeyring := cephx.Opaque(observed.Cluster, identity.AdminKeyring, map[string][]byte{"keyring": []byte(id.AdminKeyringFile())})
+	adminKeyring.Annotations = maps.Clone(observed.Cluster.Metadata)
+	plan.Apply = append(plan.Apply, monsKeyring, adminKeyring)
 
 	for _, retain := range observed.StillOwned {
 		plan.Do = append(plan.Do, retain)
 	}
 
-	// A mon's PVC is released only while the namespace is not being deleted: see findMonPVCChanges.
+	// A mon's PVC loses its finalizer only while the namespace is not being deleted, because protected OSDs would be
+	// useless without the mons' stores.
 	for _, retain := range observed.MonPVCs {
 		if retain.Protected {
 			plan.Do = append(plan.Do, retain)
@@ -132,6 +134,7 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 		}
 	}
 
+	// A condition without a status is removed.
 	deleted := kit.Condition{Type: names.ConditionIdentityDeleted}
 	if observed.Stored.Deleted {
 		deleted.Status = metav1.ConditionTrue
@@ -141,11 +144,13 @@ func planIdentity(cl *cephv1.CephCluster, observed Observed, version release.Ver
 	}
 	plan.Conditions = append(plan.Conditions, deleted)
 
+	// An adopted Secret lacks the finalizer. Kubernetes would refuse to add it to a Secret that is being deleted.
 	if !observed.Stored.Protected && !observed.Stored.Deleted {
 		plan.Do = append(plan.Do, Retain{Object: &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}, Protected: true})
 	}
 	plan.Do = append(plan.Do, annotateIdentity(observed.Stored.Sources, observed.Cluster.Metadata)...)
 
+	// Mon endpoints that exist before this CephCluster has ever run were left by a previous one.
 	firstSeen := !observed.Stored.Protected || !pods.Bootstrapped(cl)
 	neverRan := cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
 	if firstSeen && neverRan && observed.Stored.HasEndpoints {

@@ -17,12 +17,12 @@ import (
 )
 
 const (
-	oneFSID   = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
+	ownFSID   = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
 	otherFSID = "aaaaaaaa-5c80-4051-8f99-2b3d36e8fb05"
 )
 
-// ran returns a CephCluster with an fsid in its status.
-func ran(fsid string) *cephv1.CephCluster {
+// clusterThatRanWith returns a CephCluster whose cleanup is confirmed and whose status has the fsid. With "", it has never run.
+func clusterThatRanWith(fsid string) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{}
 	cl.Namespace, cl.Name = "rook-ceph", "rook-ceph"
 	cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
@@ -37,28 +37,33 @@ func ran(fsid string) *cephv1.CephCluster {
 func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 	hosts := cleanup.Hosts{"n1": {Name: "n1", Node: "n1", Mons: []string{"a"}}}
 	for name, c := range map[string]struct {
-		ran, secret, stored string
-		blocked             bool
+		// These are the fsids in the three places that record one, or "".
+		inStatus, inSecret, inHostList string
+		wantBlocked                    bool
 	}{
-		"its own":                       {oneFSID, oneFSID, oneFSID, false},
-		"never seen to run":             {"", oneFSID, oneFSID, false},
-		"the Secret is gone":            {oneFSID, "", oneFSID, false},
-		"another one's":                 {oneFSID, otherFSID, "", true},
-		"another one's, stored already": {oneFSID, otherFSID, otherFSID, true},
-		"changed while it is cleaned":   {"", otherFSID, oneFSID, true},
+		"its own Secret":                           {inStatus: ownFSID, inSecret: ownFSID, inHostList: ownFSID, wantBlocked: false},
+		"never seen to run":                        {inSecret: ownFSID, inHostList: ownFSID, wantBlocked: false},
+		"the Secret is gone":                       {inStatus: ownFSID, inHostList: ownFSID, wantBlocked: false},
+		"another cluster's Secret":                 {inStatus: ownFSID, inSecret: otherFSID, wantBlocked: true},
+		"another cluster's Secret, stored already": {inStatus: ownFSID, inSecret: otherFSID, inHostList: otherFSID, wantBlocked: true},
+		"Secret replaced during the cleanup":       {inSecret: otherFSID, inHostList: ownFSID, wantBlocked: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			fsid := c.secret
+			fsid := c.inSecret
 			if fsid == "" {
-				fsid = c.stored
+				fsid = c.inHostList
 			}
-			observed := Observed{Cluster: podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"}, Deletion: &Deletion{HostsStored: c.stored != "", Stored: hosts, Found: hosts, StoredFSID: c.stored}}
-			p := destroy(ran(c.ran), observed)
-			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked {
-				t.Errorf("%s", p)
+			observed := Observed{
+				Cluster:  podspec.Cluster{Namespace: "rook-ceph", FSID: fsid, CephImage: "ceph"},
+				Deletion: &Deletion{HostsStored: c.inHostList != "", Stored: hosts, Found: hosts, StoredFSID: c.inHostList},
 			}
-			if c.blocked && (len(p.Apply)+len(p.Do)+len(p.Create)+len(p.Delete) > 0 || !p.Wait.Blocked || !strings.Contains(p.Wait.Message, otherFSID)) {
-				t.Errorf("%s", p)
+
+			plan := destroy(clusterThatRanWith(c.inStatus), observed)
+			if got := plan.Wait != nil && plan.Wait.Reason == "IdentityMismatch"; got != c.wantBlocked {
+				t.Errorf("plan = %s, want IdentityMismatch: %t", plan, c.wantBlocked)
+			}
+			if c.wantBlocked && (len(plan.Apply)+len(plan.Do)+len(plan.Create)+len(plan.Delete) > 0 || !plan.Wait.Blocked || !strings.Contains(plan.Wait.Message, otherFSID)) {
+				t.Errorf("plan = %s, want only a blocked wait that names %s", plan, otherFSID)
 			}
 		})
 	}
@@ -68,18 +73,22 @@ func TestIdentityMismatchBlocksCleanup(t *testing.T) {
 // garbage-collected.
 func TestSecretOwnedByPreviousClusterIsNotUsed(t *testing.T) {
 	for name, c := range map[string]struct {
-		owners []types.UID
-		waits  bool
+		owners   []types.UID
+		wantWait bool
 	}{
-		"its own": {[]types.UID{"now"}, false}, "restored without an owner": {nil, false}, "of the one before": {[]types.UID{"before"}, true}, "of both": {[]types.UID{"before", "now"}, false},
+		"its own Secret":                {owners: []types.UID{"now"}, wantWait: false},
+		"restored without an owner":     {wantWait: false},
+		"owned by the previous cluster": {owners: []types.UID{"before"}, wantWait: true},
+		"owned by both":                 {owners: []types.UID{"before", "now"}, wantWait: false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cl := ran("")
+			cl := clusterThatRanWith("")
 			cl.UID, cl.Spec.CleanupPolicy.Confirmation = "now", ""
 			cl.Spec.DataDirHostPath, cl.Spec.CephVersion.Image = "/var/lib/rook", "quay.io/ceph/ceph:v20.2.4"
-			p := (&Controller{}).Plan(cl, Observed{Stored: access.Cluster{Bootstrapped: true, Owners: c.owners, Identity: identity.Identity{FSID: oneFSID}}})
-			if got := p.Wait != nil && p.Wait.Reason == "PreviousClusterTerminating"; got != c.waits || c.waits && len(p.Create)+len(p.Apply)+len(p.Do)+len(p.Delete) > 0 {
-				t.Errorf("%s", p)
+
+			plan := (&Controller{}).Plan(cl, Observed{Stored: access.Cluster{Bootstrapped: true, Owners: c.owners, Identity: identity.Identity{FSID: ownFSID}}})
+			if got := plan.Wait != nil && plan.Wait.Reason == "PreviousClusterTerminating"; got != c.wantWait || c.wantWait && len(plan.Create)+len(plan.Apply)+len(plan.Do)+len(plan.Delete) > 0 {
+				t.Errorf("plan = %s, want only a wait for the previous cluster: %t", plan, c.wantWait)
 			}
 		})
 	}
@@ -88,15 +97,20 @@ func TestSecretOwnedByPreviousClusterIsNotUsed(t *testing.T) {
 // The keys of another cluster are not handed to the daemons of this one.
 func TestTheKeysOfAnotherClusterAreNotHandedOut(t *testing.T) {
 	for name, c := range map[string]struct {
-		ran     string
-		blocked bool
-	}{"its own": {oneFSID, false}, "another one's": {otherFSID, true}, "never seen to run": {"", false}} {
+		inStatus    string
+		wantBlocked bool
+	}{
+		"its own Secret":           {inStatus: ownFSID, wantBlocked: false},
+		"another cluster's Secret": {inStatus: otherFSID, wantBlocked: true},
+		"never seen to run":        {wantBlocked: false},
+	} {
 		t.Run(name, func(t *testing.T) {
-			observed := Observed{Stored: access.Cluster{Bootstrapped: true, Identity: identity.Identity{FSID: oneFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
-			p := kit.Plan{}
-			planIdentity(ran(c.ran), observed, release.Version{}, &p)
-			if got := p.Wait != nil && p.Wait.Reason == "IdentityMismatch"; got != c.blocked || (len(p.Apply) == 0) != c.blocked {
-				t.Errorf("%s", p)
+			observed := Observed{Stored: access.Cluster{Bootstrapped: true, Identity: identity.Identity{FSID: ownFSID, Mon: ceph.NewSecret("m"), User: identity.AdminUser, Key: ceph.NewSecret("k")}}}
+
+			plan := kit.Plan{}
+			planIdentity(clusterThatRanWith(c.inStatus), observed, release.Version{}, &plan)
+			if got := plan.Wait != nil && plan.Wait.Reason == "IdentityMismatch"; got != c.wantBlocked || (len(plan.Apply) == 0) != c.wantBlocked {
+				t.Errorf("plan = %s, want IdentityMismatch in place of the keyrings: %t", plan, c.wantBlocked)
 			}
 		})
 	}

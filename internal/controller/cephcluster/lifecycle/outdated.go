@@ -8,8 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// releaseOld returns the condition that warns of a release without maintenance.
-func releaseOld(v release.Version) kit.Condition {
+// releaseOldCondition returns the condition that warns of a release without maintenance.
+func releaseOldCondition(v release.Version) kit.Condition {
 	c := kit.Condition{Type: names.ConditionCephReleaseOld, Message: release.Outdated(v)}
 	if c.Message != "" {
 		c.Status = metav1.ConditionTrue

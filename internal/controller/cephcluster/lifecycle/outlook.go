@@ -20,11 +20,12 @@ type Outlook struct {
 	// Unused means that the cluster is external and runs no daemons, so that its image has no effect.
 	Unused bool
 	// Refusal is set if the image would not be accepted.
-	Refusal  error
+	Refusal error
+	// Warnings are the warning events that accepting the image would cause.
 	Warnings []string
 	// Health describes the result of the health check. It is "" for an external cluster.
 	Health string
-	// NoReturn says from when the change cannot be reverted, or is "" if it always can.
+	// NoReturn describes the step after which the change cannot be reverted, or is "" if it always can.
 	NoReturn string
 }
 
@@ -39,8 +40,9 @@ func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, version
 
 	if cl.Spec.IsExternal() {
 		outlook.Unused = !runsDaemons(observed.Stored)
-		if c := planImage(cl, observed).Conditions[0]; c.Status == metav1.ConditionFalse {
-			outlook.Refusal = errors.New(c.Message)
+		imageAccepted := planImage(cl, observed).Conditions[0]
+		if imageAccepted.Status == metav1.ConditionFalse {
+			outlook.Refusal = errors.New(imageAccepted.Message)
 		}
 		return outlook, nil
 	}
@@ -62,6 +64,7 @@ func (c *Controller) Assume(ctx context.Context, cl *cephv1.CephCluster, version
 		outlook.Health = wait.String()
 	}
 
+	// The change has a point of no return if the current version could not start on the stores that the new one leaves.
 	if from := observed.Running.Oldest(names.Mon); !from.IsZero() && !from.CanFollow(version) {
 		outlook.NoReturn = fmt.Sprintf("the restart of the last mon; after that, Ceph %s is refused", from)
 	}

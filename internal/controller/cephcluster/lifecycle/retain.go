@@ -62,6 +62,7 @@ func (r Retain) desiredMetadata(live client.Object) (owners []metav1.OwnerRefere
 		finalizers = append(finalizers, names.DisasterProtectionFinalizer)
 	}
 
+	// Comparing lengths is enough, because owners are only removed and only one finalizer comes or goes.
 	upToDate = len(owners) == len(live.GetOwnerReferences()) && len(finalizers) == len(live.GetFinalizers())
 	return owners, finalizers, upToDate
 }
@@ -111,9 +112,10 @@ func (c *Controller) retain(ctx context.Context, action Retain) error {
 	}))
 }
 
-// findDeleted returns the action that recreates the identity or the mon endpoints, or nil. For a cluster that is
-// being deleted or repaired, it only finishes a recreation that has begun.
-func (c *Controller) findDeleted(ctx context.Context, cl *cephv1.CephCluster) (kit.Action, error) {
+// findObjectToRecreate returns the next step in recreating the identity Secret or the mon endpoints after someone has
+// deleted them, or nil. For a cluster that is external, or is being deleted or repaired, it only finishes a recreation
+// that has begun.
+func (c *Controller) findObjectToRecreate(ctx context.Context, cl *cephv1.CephCluster) (kit.Action, error) {
 	var objs []kit.Object
 	beingRepaired := cl.Annotations[names.MonRepairAnnotation] != ""
 	if cl.DeletionTimestamp == nil && !cl.Spec.IsExternal() && !beingRepaired {
@@ -206,7 +208,7 @@ func (c *Controller) listRetained(ctx context.Context, namespace string) ([]kit.
 
 	all = slices.DeleteFunc(all, func(obj kit.Object) bool { return !isRetained(obj) })
 	for _, obj := range all {
-		obj.SetResourceVersion("") // releasing the object changes it
+		obj.SetResourceVersion("") // removing its finalizer changes the version, which must not make its deletion conflict
 	}
 
 	// The identity Secret is handled last, so that it still marks the work as unfinished after an interruption.
@@ -281,8 +283,8 @@ func (c *Controller) findMonPVCChanges(ctx context.Context, cl *cephv1.CephClust
 	return nil
 }
 
-// observeRetained reads the retained objects and determines whether the cluster may hold data. It
-// cannot if the identity was generated for this CephCluster and no mon was ever listed.
+// observeRetained sets deletion.Retained and deletion.Ran, and returns the identity's fsid, or "" if there is no identity.
+// A cluster holds no data only if the identity was generated for this CephCluster and no mon was ever listed.
 func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster, deletion *Deletion) (fsid string, err error) {
 	deletion.Retained, err = c.listRetained(ctx, cl.Namespace)
 	if err != nil {
@@ -316,8 +318,8 @@ func (c *Controller) observeRetained(ctx context.Context, cl *cephv1.CephCluster
 	// This cluster creates the PVC of a mon only after its identity. Any other may hold the store of an earlier cluster,
 	// as when only the PVCs of a namespace were restored.
 	for _, obj := range deletion.Retained {
-		earlier := fsid == "" || obj.GetCreationTimestamp().Time.Before(cl.CreationTimestamp.Time)
-		deletion.Ran = deletion.Ran || (isMonVolume(obj) && earlier)
+		predatesCluster := fsid == "" || obj.GetCreationTimestamp().Time.Before(cl.CreationTimestamp.Time)
+		deletion.Ran = deletion.Ran || (isMonVolume(obj) && predatesCluster)
 	}
 
 	return fsid, nil
@@ -395,6 +397,8 @@ func probeNamespace(ctx context.Context, name string) error {
 	return kit.DryRunCreate(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: name, GenerateName: "rook-ceph-probe-"}})
 }
 
+// confirmNamespaceTerminating returns nil if the namespace is being deleted, and otherwise a wait that tells the user
+// how to save the object.
 func confirmNamespaceTerminating(ctx context.Context, check NamespaceTerminating) (*kit.Wait, error) {
 	err := probeNamespace(ctx, check.Object.GetNamespace())
 	switch {
@@ -456,23 +460,23 @@ func disposableVolumes(sets deviceset.Inventory, wiped cleanup.Hosts) []*corev1.
 // keysToDelete returns the Secrets of the keys that are discarded, or will be with the given PVCs. The
 // encryption controller deletes them, and needs the CephCluster for that.
 func keysToDelete(deletion *Deletion, pvcs []*corev1.PersistentVolumeClaim) []string {
-	var names []string
+	var secretNames []string
 	for _, pvc := range pvcs {
 		if osdkey.HasKey(pvc) {
-			names = append(names, osdkey.SecretName(pvc.Name))
+			secretNames = append(secretNames, osdkey.SecretName(pvc.Name))
 		}
 	}
 
 	// Once a PVC is gone, only the annotation on its key's Secret shows that the key is still to be deleted.
 	for _, o := range deletion.Retained {
-		if isOSDKey(o) && osdkey.Discarded(o) && !slices.Contains(names, o.GetName()) {
-			names = append(names, o.GetName())
+		if isOSDKey(o) && osdkey.Discarded(o) && !slices.Contains(secretNames, o.GetName()) {
+			secretNames = append(secretNames, o.GetName())
 		}
 	}
-	return names
+	return secretNames
 }
 
-// Do implements kit.Doer for Retain.
+// Do implements kit.Doer. Retain is this controller's only action of its own.
 func (c *Controller) Do(ctx context.Context, _ *cephv1.CephCluster, action kit.Action) error {
 	return c.retain(ctx, action.(Retain))
 }

@@ -29,11 +29,13 @@ import (
 // retainedFixture is a bootstrapped cluster with a PVC-backed mon at the time its CephCluster is
 // deleted.
 type retainedFixture struct {
-	t *testing.T
-	c client.Client
-	r *Controller
+	t          *testing.T
+	api        client.Client
+	controller *Controller
 }
 
+// newRetainedFixture stores five retained objects, each edited by change: the identity Secret, the mon endpoints,
+// the Service and the PVC of mon a, and a node report.
 func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixture {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -42,27 +44,29 @@ func newRetainedFixture(t *testing.T, change func(client.Object)) retainedFixtur
 			t.Fatal(err)
 		}
 	}
+
 	mon := metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a", Labels: map[string]string{"app": "rook-ceph-mon", "mon": "a"}}
 	objs := append(childtest.Bootstrapped(t, "ns"), &corev1.Service{ObjectMeta: mon}, &corev1.PersistentVolumeClaim{ObjectMeta: mon},
 		&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-osd-n1-status", Labels: map[string]string{"app": "rook-ceph-osd", "status": "provisioning"}}})
 	for _, o := range objs {
 		change(o)
 	}
+
 	store, err := kittest.NewStore(scheme, objs...)
 	if err != nil {
 		t.Fatal(err)
 	}
 	c := store.Client()
-	return retainedFixture{t, c, &Controller{Reader: childtest.Reader(c, cephtest.New(t), pods.Operator{})}}
+	return retainedFixture{t: t, api: c, controller: &Controller{Reader: childtest.Reader(c, cephtest.New(t), pods.Operator{})}}
 }
 
-func (l retainedFixture) do(action kit.Action) error {
-	return kittest.Execute(l.t.Context(), l.c, action, func(ctx context.Context, a kit.Action) error { return l.r.Do(ctx, nil, a) })
+func (f retainedFixture) do(action kit.Action) error {
+	return kittest.Execute(f.t.Context(), f.api, action, func(ctx context.Context, a kit.Action) error { return f.controller.Do(ctx, nil, a) })
 }
 
 // probing returns a context in which the probe of the namespace ends with err.
-func (l retainedFixture) probing(err error) context.Context {
-	return kit.WithRequest(l.t.Context(), kit.Request{DryRunClient: writer{l.c, err}})
+func (f retainedFixture) probing(err error) context.Context {
+	return kit.WithRequest(f.t.Context(), kit.Request{DryRunClient: dryRunClient{f.api, err}})
 }
 
 func cluster(uid types.UID) *cephv1.CephCluster {
@@ -71,37 +75,41 @@ func cluster(uid types.UID) *cephv1.CephCluster {
 
 // A previous operator set owner references on objects that must outlive the CephCluster.
 func TestRetainedObjectsLoseOwnerReferences(t *testing.T) {
-	l := newRetainedFixture(t, func(o client.Object) {
+	f := newRetainedFixture(t, func(o client.Object) {
 		o.SetOwnerReferences([]metav1.OwnerReference{{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "rook-ceph", UID: "u"}, {APIVersion: "v1", Kind: "ConfigMap", Name: "users", UID: "x"}})
 	})
-	read := func() []Retain {
+
+	stillOwned := func() []Retain {
 		var observed Observed
 		var err error
-		if observed.Stored, err = l.r.Read(t.Context(), "ns"); err != nil {
+		if observed.Stored, err = f.controller.Read(t.Context(), "ns"); err != nil {
 			t.Fatal(err)
 		}
-		if err := l.r.findStillOwned(t.Context(), cluster("u"), &observed); err != nil {
+		if err := f.controller.findStillOwned(t.Context(), cluster("u"), &observed); err != nil {
 			t.Fatal(err)
 		}
 		return observed.StillOwned
 	}
-	held := read()
-	if len(held) != 5 || held[4].Object.GetName() != identity.Secret {
-		t.Fatalf("%v: all five, and the Secret last", held)
+
+	actions := stillOwned()
+	if len(actions) != 5 || actions[4].Object.GetName() != identity.Secret {
+		t.Fatalf("actions = %v, want all five objects, with the Secret last", actions)
 	}
-	for i, h := range held {
-		if n := len(read()); n != 5-i {
-			t.Errorf("a crash before %s: %d are left to do, not %d", h, n, 5-i)
+
+	// Observing again before each action shows that an operator which crashes there would find the rest.
+	for i, action := range actions {
+		if n := len(stillOwned()); n != 5-i {
+			t.Errorf("a crash before %s: %d are left to do, not %d", action, n, 5-i)
 		}
-		if err := l.do(h); err != nil {
+		if err := f.do(action); err != nil {
 			t.Fatal(err)
 		}
-		o := h.Object.DeepCopyObject().(client.Object)
-		if err := l.c.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
+		o := action.Object.DeepCopyObject().(client.Object)
+		if err := f.api.Get(t.Context(), client.ObjectKeyFromObject(o), o); err != nil {
 			t.Fatal(err)
 		}
 		if refs := o.GetOwnerReferences(); len(refs) != 1 || refs[0].Name != "users" || (len(o.GetFinalizers()) > 0) != needsFinalizer(o) {
-			t.Errorf("%s: owners %v, finalizers %v", h, refs, o.GetFinalizers())
+			t.Errorf("%s: owners %v, finalizers %v; want only the owner users, and a finalizer: %t", action, refs, o.GetFinalizers(), needsFinalizer(o))
 		}
 	}
 }
@@ -116,7 +124,7 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 			}
 		}
 	}
-	list := func(data map[string]string) func(client.Object) {
+	withEndpoints := func(data map[string]string) func(client.Object) {
 		return func(o client.Object) {
 			bootstrappedFor("u")(o)
 			if cm, ok := o.(*corev1.ConfigMap); ok && cm.Name == endpoints.ConfigMap {
@@ -125,127 +133,146 @@ func TestWhetherACephClusterMayHaveData(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		change func(client.Object)
-		fsid   string
-		want   bool
+		change     func(client.Object)
+		statusFSID string
+		wantData   bool
 	}{
-		"mons are listed":                           {bootstrappedFor("u"), "", true},
-		"only the identity was made":                {list(nil), "", false},
-		"the status has an fsid":                    {list(nil), "f", true},
-		"the identity is of an earlier CephCluster": {func(o client.Object) { list(nil)(o); bootstrappedFor("before")(o) }, "", true},
-		"the list cannot be read":                   {list(map[string]string{"data": "garbage"}), "", true},
+		"mons are listed":            {change: bootstrappedFor("u"), wantData: true},
+		"only the identity was made": {change: withEndpoints(nil), wantData: false},
+		"the status has an fsid":     {change: withEndpoints(nil), statusFSID: "f", wantData: true},
+		"the identity is of an earlier CephCluster": {
+			change:   func(o client.Object) { withEndpoints(nil)(o); bootstrappedFor("before")(o) },
+			wantData: true,
+		},
+		"the list cannot be read": {change: withEndpoints(map[string]string{"data": "garbage"}), wantData: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, leaving := newRetainedFixture(t, c.change), Deletion{}
+			f, deletionState := newRetainedFixture(t, c.change), Deletion{}
 			cl := cluster("u")
-			if c.fsid != "" {
-				cl.Status.CephStatus = &cephv1.CephStatus{FSID: c.fsid}
+			if c.statusFSID != "" {
+				cl.Status.CephStatus = &cephv1.CephStatus{FSID: c.statusFSID}
 			}
-			if fsid, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil || fsid == "" || leaving.Ran != c.want || len(leaving.Retained) != 5 {
-				t.Fatalf("fsid %q, %v: %+v", fsid, err, leaving)
+			if fsid, err := f.controller.observeRetained(t.Context(), cl, &deletionState); err != nil || fsid == "" || deletionState.Ran != c.wantData || len(deletionState.Retained) != 5 {
+				t.Fatalf("fsid %q, error %v, deletion %+v; want an fsid, five objects and Ran=%t", fsid, err, deletionState, c.wantData)
 			}
+
 			deletes := 0
-			for _, a := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
+			for _, a := range finishDeletion(cl, Observed{Deletion: &deletionState}).Do {
 				if _, is := a.(kit.Delete); is {
 					deletes++
 				}
 			}
-			if (deletes == 0) != c.want {
-				t.Errorf("%d objects are deleted", deletes)
+			if (deletes == 0) != c.wantData {
+				t.Errorf("%d objects are deleted, want all kept: %t", deletes, c.wantData)
 			}
 		})
 	}
 }
 
-// writer fakes the dry-run create that detects a terminating namespace.
-type writer struct {
+// dryRunClient fakes the dry-run create that detects a terminating namespace.
+type dryRunClient struct {
 	client.Client
 	err error
 }
 
-func (w writer) Create(_ context.Context, _ client.Object, opts ...client.CreateOption) error {
+func (w dryRunClient) Create(_ context.Context, _ client.Object, opts ...client.CreateOption) error {
 	var o client.CreateOptions
 	if o.ApplyOptions(opts); len(o.DryRun) == 0 {
-		panic("something is made")
+		panic("the probe of the namespace is not a dry run")
 	}
 	return w.err
 }
 
 // A deleted Secret keeps its finalizer unless its namespace is terminating.
 func TestADeletedIdentityIsNotReleased(t *testing.T) {
-	l := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{names.DisasterProtectionFinalizer}) })
+	f := newRetainedFixture(t, func(o client.Object) { o.SetFinalizers([]string{names.DisasterProtectionFinalizer}) })
 	cl := cluster("u")
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: identity.Secret}}
-	if err := l.c.Delete(t.Context(), secret); err != nil {
+	if err := f.api.Delete(t.Context(), secret); err != nil {
 		t.Fatal(err)
 	}
-	var leaving Deletion
-	if _, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil {
+	var deletionState Deletion
+	if _, err := f.controller.observeRetained(t.Context(), cl, &deletionState); err != nil {
 		t.Fatal(err)
 	}
+
 	checks := map[string]kit.Check{}
-	for _, a := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
+	for _, a := range finishDeletion(cl, Observed{Deletion: &deletionState}).Do {
 		if c, is := a.(kit.Confirmed); is {
 			checks[c.Then.(Retain).Object.GetName()] = c.Check
 		}
 	}
 	if len(checks) != 1 || checks[identity.Secret] == nil {
-		t.Fatalf("asked about: %v", checks)
+		t.Fatalf("checks = %v, want one, for the identity Secret", checks)
 	}
-	leaves := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil)
-	leaves.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
+
+	terminating := apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil)
+	terminating.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
 	for name, c := range map[string]struct {
-		err         error
-		waits, fail bool
-	}{"the namespace stays": {nil, true, false}, "it goes too": {leaves, false, false}, "the read fails": {apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), false, true}} {
-		w, err := l.r.Confirm(l.probing(c.err), cl, checks[identity.Secret])
-		if diff := cmp.Diff([2]bool{c.waits, c.fail}, [2]bool{w != nil, err != nil}); diff != "" {
-			t.Errorf("%s: %+v, %v", name, w, err)
+		probeErr          error
+		wantWait, wantErr bool
+	}{
+		"the namespace stays":          {wantWait: true, wantErr: false},
+		"the namespace is terminating": {probeErr: terminating, wantWait: false, wantErr: false},
+		"the probe fails":              {probeErr: apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), wantWait: false, wantErr: true},
+	} {
+		wait, err := f.controller.Confirm(f.probing(c.probeErr), cl, checks[identity.Secret])
+		if diff := cmp.Diff([2]bool{c.wantWait, c.wantErr}, [2]bool{wait != nil, err != nil}); diff != "" {
+			t.Errorf("%s: wait %+v, error %v; want a wait: %t, an error: %t", name, wait, err, c.wantWait, c.wantErr)
 		}
 	}
 }
 
+// A mon's PVC gets the finalizer once an OSD's PVC is protected. After its deletion, it keeps the finalizer unless the
+// probe shows that the namespace stays.
 func TestMonPVCIsKeptOnlyInADeletedNamespace(t *testing.T) {
-	l, ctx, cl := newRetainedFixture(t, func(client.Object) {}), t.Context(), cluster("u")
+	f, ctx, cl := newRetainedFixture(t, func(client.Object) {}), t.Context(), cluster("u")
 	ok := func(err error) {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	mon := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a"}}
-	expect := func(when string, probe error, held bool) {
+	monPVC := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "rook-ceph-mon-a"}}
+
+	// expect reconciles once, with a probe of the namespace that returns probeErr, and checks the PVC's finalizer.
+	expect := func(when string, probeErr error, wantFinalizer bool) {
 		t.Helper()
 		var observed Observed
-		var p kit.Plan
+		var plan kit.Plan
 		observed.Stored.Bootstrapped = true
-		ok(l.r.findMonPVCChanges(ctx, cl, &observed))
-		planIdentity(cl, observed, release.Version{}, &p)
-		for _, a := range p.Do {
-			if c, is := a.(kit.Confirmed); !is {
-				ok(l.do(a))
-			} else if w, err := l.r.Confirm(l.probing(probe), cl, c.Check); w == nil && err == nil {
-				ok(l.do(c.Then))
+		ok(f.controller.findMonPVCChanges(ctx, cl, &observed))
+		planIdentity(cl, observed, release.Version{}, &plan)
+		for _, action := range plan.Do {
+			if c, is := action.(kit.Confirmed); !is {
+				ok(f.do(action))
+			} else if w, err := f.controller.Confirm(f.probing(probeErr), cl, c.Check); w == nil && err == nil {
+				ok(f.do(c.Then))
 			}
 		}
 		var live corev1.PersistentVolumeClaim
-		ok(client.IgnoreNotFound(l.c.Get(ctx, client.ObjectKeyFromObject(mon), &live)))
-		if (len(live.Finalizers) > 0) != held {
-			t.Fatalf("%s: finalizers %v", when, live.Finalizers)
+		ok(client.IgnoreNotFound(f.api.Get(ctx, client.ObjectKeyFromObject(monPVC), &live)))
+		if (len(live.Finalizers) > 0) != wantFinalizer {
+			t.Fatalf("%s: finalizers %v, want one: %t", when, live.Finalizers, wantFinalizer)
 		}
 	}
-	expect("with host OSDs", nil, false)
-	ok(l.c.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
+
+	const protected, released = true, false
+	expect("with host OSDs", nil, released)
+
+	ok(f.api.Create(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{
 		Namespace: "ns", Name: "data", Labels: map[string]string{names.DeviceSetPVCIDLabel: "set"}, Finalizers: []string{names.DisasterProtectionFinalizer},
 	}}))
-	expect("with an OSD on a PVC", nil, true)
-	ok(l.c.Delete(ctx, mon))
-	expect("deleted with its namespace", apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), true)
-	expect("deleted by itself", nil, false)
+	expect("with an OSD on a PVC", nil, protected)
+
+	ok(f.api.Delete(ctx, monPVC))
+	expect("deleted with its namespace", apierrors.NewForbidden(corev1.Resource("configmaps"), "x", nil), protected)
+	expect("deleted by itself", nil, released)
 }
 
+// This cluster never ran, but a mon's PVC that is older than the CephCluster may hold an earlier cluster's store.
 func TestMonPVCOfAnEarlierClusterIsKept(t *testing.T) {
-	l := newRetainedFixture(t, func(o client.Object) {
+	f := newRetainedFixture(t, func(o client.Object) {
 		o.SetAnnotations(map[string]string{names.BootstrappedForAnnotation: "u"})
 		if cm, ok := o.(*corev1.ConfigMap); ok {
 			cm.Data = nil // no mon is listed
@@ -254,11 +281,11 @@ func TestMonPVCOfAnEarlierClusterIsKept(t *testing.T) {
 	cl := cluster("u")
 	cl.CreationTimestamp = metav1.NewTime(time.Now().AddDate(100, 0, 0))
 
-	var leaving Deletion
-	if _, err := l.r.observeRetained(t.Context(), cl, &leaving); err != nil {
+	var deletionState Deletion
+	if _, err := f.controller.observeRetained(t.Context(), cl, &deletionState); err != nil {
 		t.Fatal(err)
 	}
-	for _, action := range finishDeletion(cl, Observed{Deletion: &leaving}).Do {
+	for _, action := range finishDeletion(cl, Observed{Deletion: &deletionState}).Do {
 		if deletion, ok := action.(kit.Delete); ok {
 			t.Errorf("%s is deleted, want everything kept without a confirmation", kit.Name(deletion.Object))
 		}

@@ -44,10 +44,10 @@ const blockedRequeue = 10 * time.Second
 type Deletion struct {
 	// OlderCluster names an older CephCluster, which owns everything in the namespace.
 	OlderCluster string
-	// Retained are the objects that cannot be recreated. Ran reports whether a mon may ever have
-	// started.
+	// Retained are the objects that cannot be recreated.
 	Retained []kit.Object
-	Ran      bool
+	// Ran reports whether a mon may ever have started, so that the cluster may hold data.
+	Ran bool
 	// Leftovers are the cluster's objects that garbage collection would miss.
 	Leftovers []kit.Object
 	// Jobs are the cleanup Jobs by name, and Pods their pods.
@@ -56,17 +56,19 @@ type Deletion struct {
 
 	// The remaining fields are set only if data is to be destroyed.
 
-	// HostsStored reports whether the host list is persisted. Stored is that list; Found are the hosts
-	// observed now.
-	HostsStored   bool
-	Stored, Found cleanup.Hosts
-	// StoredFSID is the fsid that was stored with the list.
-	StoredFSID string
+	// Found are the hosts that hold data according to the objects that exist now.
+	Found cleanup.Hosts
+	// Stored is the host list that an earlier reconcile has saved in a ConfigMap, and StoredFSID the fsid saved with it.
+	// HostsStored reports whether that ConfigMap exists.
+	Stored      cleanup.Hosts
+	StoredFSID  string
+	HostsStored bool
 	// Workloads are the resources that run daemons; Daemons are their remaining pods.
 	Workloads []kit.Object
 	Daemons   []corev1.Pod
 	Nodes     []corev1.Node
-	Sets      deviceset.Inventory
+	// Sets describes the OSDs on PVCs.
+	Sets deviceset.Inventory
 }
 
 // observeDeletion reads the Deletion state. A failed read is an error, never absence.
@@ -303,6 +305,8 @@ func ownedBy(obj client.Object, cl *cephv1.CephCluster) bool {
 // maintenance copy of either.
 func isDaemon(obj client.Object, cl *cephv1.CephCluster) bool {
 	labels := obj.GetLabels()
+
+	// Without the cluster's label, only an owner reference ties an object to this cluster.
 	if labels[names.ClusterLabel] != cl.Namespace {
 		return ownedBy(obj, cl)
 	}
@@ -359,7 +363,7 @@ func (c *Controller) Teardown(cl *cephv1.CephCluster, observed Observed) kit.Pla
 	case observed.Recreate != nil:
 		return c.Plan(cl, observed)
 
-	// The other controllers are stopped before anything is deleted, because they would recreate the objects.
+	// The teardown has not started. The other controllers are stopped before anything is deleted, because they would recreate the objects.
 	case deletion == nil:
 		start := kit.Confirmed{Check: KeysOpenOSDs{}, Then: startTeardown(cl)}
 		return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: NoRetainedObjectDeleted{}, Then: start}}}
@@ -404,11 +408,11 @@ type KeysOpenOSDs struct{}
 // String implements kit.Check.
 func (KeysOpenOSDs) String() string { return "the encrypted OSDs could start again" }
 
-// blocked returns a plan that waits and sets the DeletionIsBlocked condition. stuck means that the user must act.
-func blocked(reason, message, hint string, after time.Duration, stuck bool) kit.Plan {
+// delayDeletion returns a plan that waits and sets the DeletionIsBlocked condition. wait.Blocked means that the user must act.
+func delayDeletion(wait kit.Wait) kit.Plan {
 	return kit.Plan{
-		Wait:       &kit.Wait{Reason: reason, Message: message, Hint: hint, For: after, Blocked: stuck},
-		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: reason, Message: message}},
+		Wait:       &wait,
+		Conditions: []kit.Condition{{Type: names.ConditionDeletionIsBlocked, Status: metav1.ConditionTrue, Reason: wait.Reason, Message: wait.Message}},
 	}
 }
 
@@ -443,7 +447,7 @@ type CleanupConfirmed struct{}
 // String implements kit.Check.
 func (CleanupConfirmed) String() string { return "the destruction of data is confirmed" }
 
-// confirmed makes an action depend on the confirmation.
+// confirmed makes an action depend on a live check that spec.cleanupPolicy.confirmation is still set.
 func confirmed(a kit.Action) kit.Action { return kit.Confirmed{Check: CleanupConfirmed{}, Then: a} }
 
 // destroy takes one step per reconcile, in this order: persist the host list, stop all daemons,
@@ -462,7 +466,10 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		data := hosts.Data(observed.Cluster.FSID)
 		persisted := deletion.HostsStored && maps.Equal(data, deletion.Stored.Data(deletion.StoredFSID))
 		if !persisted {
-			plan := blocked("CleanupPreparing", "preparing to wipe the cluster's data on "+kit.Few(hosts.Names()), "", time.Second, false)
+			plan := delayDeletion(kit.Wait{
+				Reason: "CleanupPreparing", For: time.Second,
+				Message: "preparing to wipe the cluster's data on " + kit.Few(hosts.Names()),
+			})
 			plan.Apply = []kit.Object{hostsMap(observed.Cluster, data)}
 			return plan
 		}
@@ -482,19 +489,30 @@ func destroy(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 func checkFSID(cl *cephv1.CephCluster, observed Observed, hosts cleanup.Hosts) (refusal kit.Plan, refused bool) {
 	fsid := observed.Cluster.FSID
 	if fsid == "" {
-		return blocked("IdentityLost", "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: "+kit.Few(hosts.Names()),
-			"restore Secret "+identity.Secret+" from a backup, or remove spec.cleanupPolicy.confirmation", blockedRequeue, true), true
+		return delayDeletion(kit.Wait{
+			Reason: "IdentityLost", Blocked: true, For: blockedRequeue,
+			Message: "the cluster's fsid is unknown, so disk ownership cannot be verified on these hosts: " + kit.Few(hosts.Names()),
+			Hint:    "restore Secret " + identity.Secret + " from a backup, or remove spec.cleanupPolicy.confirmation",
+		}), true
 	}
 
 	// The Secret may have been replaced with that of another cluster, so its fsid is compared with the status and the stored host list.
 	hint := "restore the correct Secret " + identity.Secret + ", or remove spec.cleanupPolicy.confirmation"
 	if mismatch := identityMismatch(cl, fsid); mismatch != "" {
-		return blocked("IdentityMismatch", mismatch+": refusing to wipe disks that may belong to another cluster", hint, blockedRequeue, true), true
+		return delayDeletion(kit.Wait{
+			Reason: "IdentityMismatch", Blocked: true, For: blockedRequeue,
+			Message: mismatch + ": refusing to wipe disks that may belong to another cluster",
+			Hint:    hint,
+		}), true
 	}
 	if stored := observed.Deletion.StoredFSID; stored != "" && stored != fsid {
 		message := fmt.Sprintf("Secret %s names the cluster %s, and when the cleanup began it was %s: "+
 			"refusing to wipe disks that may belong to another cluster", identity.Secret, fsid, stored)
-		return blocked("IdentityMismatch", message, hint, blockedRequeue, true), true
+		return delayDeletion(kit.Wait{
+			Reason: "IdentityMismatch", Blocked: true, For: blockedRequeue,
+			Message: message,
+			Hint:    hint,
+		}), true
 	}
 
 	return kit.Plan{}, false
@@ -514,7 +532,8 @@ func hostsMap(c podspec.Cluster, data map[string]string) *corev1.ConfigMap {
 
 // remainingPod is a daemon pod that may still be running.
 type remainingPod struct {
-	name    string
+	name string
+	// gateway marks the pod of an object gateway (RGW).
 	gateway bool
 	// obstacle is what keeps the pod from ending without intervention, or "".
 	obstacle string
@@ -529,7 +548,7 @@ func (p remainingPod) String() string {
 }
 
 // remainingPods returns the daemon pods that may still be running, except on hosts that the user
-// has skipped.
+// has skipped. Those are the hosts that are in all but not in toClean.
 func remainingPods(deletion *Deletion, all, toClean cleanup.Hosts) []remainingPod {
 	ready := map[string]bool{}
 	skipped := map[string]bool{}
@@ -579,7 +598,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	// The do-not-reconcile label keeps the operator from deleting a workload, so the user has to remove it.
 	var fenced []string
 	for _, workload := range deletion.Workloads {
-		if kube.Skipped(workload) && !fencedByUs(workload) {
+		if kube.Skipped(workload) && !fencedByReplacement(workload) {
 			fenced = append(fenced, kit.Name(workload)+" (has label "+names.DoNotReconcileLabel+")")
 		}
 	}
@@ -597,7 +616,11 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 		message += "; remaining: " + kit.Few(remaining)
 	}
 
-	plan := blocked("StoppingDaemons", message, strings.Join(hints, "; "), 2*time.Second, stuck)
+	plan := delayDeletion(kit.Wait{
+		Reason: "StoppingDaemons", Blocked: stuck, For: 2 * time.Second,
+		Message: message,
+		Hint:    strings.Join(hints, "; "),
+	})
 	for _, name := range slices.Sorted(maps.Keys(deletion.Jobs)) {
 		plan.Delete = append(plan.Delete, jobs.Ref(deletion.Jobs[name]))
 	}
@@ -607,7 +630,7 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 	for _, workload := range deletion.Workloads {
 		waitsForGateways := gatewaysFirst && !isGateway(workload)
 		if workload.GetDeletionTimestamp() == nil && !waitsForGateways {
-			plan.Do = append(plan.Do, confirmed(kit.Delete{Object: workload, IgnoreSkipLabel: fencedByUs(workload)}))
+			plan.Do = append(plan.Do, confirmed(kit.Delete{Object: workload, IgnoreSkipLabel: fencedByReplacement(workload)}))
 		}
 	}
 	return plan
@@ -615,9 +638,9 @@ func stopDaemons(deletion *Deletion, running []remainingPod) kit.Plan {
 
 func isGateway(obj client.Object) bool { return obj.GetLabels()["app"] == "rook-ceph-rgw" }
 
-// fencedByUs reports whether an OSD replacement, not the user, set the do-not-reconcile label.
+// fencedByReplacement reports whether an OSD replacement, not the user, set the do-not-reconcile label.
 // Deleting the cluster ends the replacement.
-func fencedByUs(workload kit.Object) bool {
+func fencedByReplacement(workload kit.Object) bool {
 	_, ok := workload.(*appsv1.Deployment)
 	return ok && osdspec.Replacing(workload.GetAnnotations())
 }
@@ -712,9 +735,12 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 	// The encryption controller needs the CephCluster to delete the keys, so the finalizer stays until they are gone.
 	var plan kit.Plan
 	if keys := keysToDelete(deletion, pvcs); len(keys) > 0 {
-		plan = blocked("DeletingKeys", "the encryption keys are being deleted: "+kit.Few(keys),
-			"see status.components.encryption; to leave a key behind, remove the annotation "+
-				names.DiscardKeyAnnotation+" from its Secret", 2*time.Second, false)
+		plan = delayDeletion(kit.Wait{
+			Reason: "DeletingKeys", For: 2 * time.Second,
+			Message: "the encryption keys are being deleted: " + kit.Few(keys),
+			Hint: "see status.components.encryption; to leave a key behind, remove the annotation " +
+				names.DiscardKeyAnnotation + " from its Secret",
+		})
 	} else {
 		plan = finishDeletion(cl, observed)
 		if len(progress.done) > 0 {
@@ -735,14 +761,20 @@ func finishCleanup(cl *cephv1.CephCluster, observed Observed, wiped cleanup.Host
 // reportCleanup returns a plan that reports cleanup progress, failures first.
 func reportCleanup(busy, failing []string, hosts int) kit.Plan {
 	if len(failing) == 0 {
-		return blocked("CleaningHosts", fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, kit.Few(busy)), "", blockedRequeue, false)
+		return delayDeletion(kit.Wait{
+			Reason: "CleaningHosts", For: blockedRequeue,
+			Message: fmt.Sprintf("%d of %d hosts are being cleaned: %s", len(busy), hosts, kit.Few(busy)),
+		})
 	}
 
 	message := fmt.Sprintf("%d of %d hosts could not be cleaned: %s", len(failing), hosts, strings.Join(failing, "; "))
 	if len(busy) > 0 {
 		message += fmt.Sprintf("; %d are being cleaned: %s", len(busy), kit.Few(busy))
 	}
-	return blocked("HostCleanupFailed", message, "cleanup will be retried; to skip a permanently lost host, list it in the annotation "+
-		names.SkipCleanupAnnotation+" of this object, which leaves its data in place",
-		blockedRequeue, true)
+	return delayDeletion(kit.Wait{
+		Reason: "HostCleanupFailed", Blocked: true, For: blockedRequeue,
+		Message: message,
+		Hint: "cleanup will be retried; to skip a permanently lost host, list it in the annotation " +
+			names.SkipCleanupAnnotation + " of this object, which leaves its data in place",
+	})
 }

@@ -26,14 +26,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// planVersion updates the accepted version. It returns the version to use, and false if planning
-// should stop here.
+// planVersion decides whether to accept the desired image, and adds the outcome to plan: a new status.version, a wait
+// or an error. It returns the version to use, and whether the caller may go on to plan the identity and the keyrings.
+//
+// Three versions are involved: accepted is the one in status.version, detected is the desired image's, and from is
+// the one that an upgrade would start from.
 func planVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (release.Version, bool) {
 	accepted := release.Version{}
 	if v := cl.Status.CephVersion; v != nil {
 		accepted, _ = release.ParseLabel(v.Version)
 	}
 
+	// The desired image is the accepted one, so the version Job has done its work.
 	if !imageChanged(cl) && !accepted.IsZero() {
 		if observed.Job != nil {
 			plan.Delete = append(plan.Delete, jobs.Ref(observed.Job))
@@ -55,8 +59,9 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (rel
 		return accepted, false
 	}
 
+	// A downgrade that safely reverts an unfinished upgrade is judged as no change of version.
 	if !detected.CanFollow(from) && isSafeRevert(observed, detected) {
-		from = detected // judge a revert as no change of version
+		from = detected
 	}
 
 	// A new default of the Helm chart must not start an upgrade to another major release.
@@ -88,11 +93,13 @@ func planVersion(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (rel
 		return accepted, true
 	}
 
+	// The first accepted version starts all other controllers, so a new cluster's network has to pass its checks first.
 	if wait := network.AwaitFirst(cl); wait != nil && accepted.IsZero() {
-		plan.Await(wait) // the first accepted version starts all other controllers
+		plan.Await(wait)
 		return accepted, false
 	}
 
+	// Every check has passed, so the image is accepted.
 	next := cl.DeepCopy()
 	next.Status.CephVersion = &cephv1.ClusterVersion{Image: pods.DesiredImage(cl), Version: detected.Label()}
 	plan.Status = next
@@ -164,15 +171,18 @@ func isSafeRevert(observed Observed, target release.Version) bool {
 		return len(slices.DeleteFunc(slices.Clone(mons), notUpgraded)) <= 1
 	}
 
-	others := maps.Clone(observed.Running)
-	delete(others, names.Mon)
-	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && target.CanFollow(others.Newest())
+	// Ceph must report a mon that is not upgraded, and no other daemon may be too new for target.
+	otherDaemons := maps.Clone(observed.Running)
+	delete(otherDaemons, names.Mon)
+	return slices.ContainsFunc(observed.Running.Versions(names.Mon), notUpgraded) && target.CanFollow(otherDaemons.Newest())
 }
 
 // refuseVersion reports why a version is refused, and how to revert if that is still possible. Mons often miss a
 // query during their upgrade, so a downgrade that is refused without their answer is a wait, not a terminal error.
 func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.Version, refusal string, plan *kit.Plan) {
-	isDowngrade := !to.CanFollow(from) && release.Change(from, to, true).OK()
+	// isDowngrade means that the change goes back, and that spec.cephVersion.allowUnsupported would permit it.
+	const allowUnsupported = true
+	isDowngrade := !to.CanFollow(from) && release.Change(from, to, allowUnsupported).OK()
 	if isDowngrade && len(observed.Running) == 0 && len(observed.MonVersions) > 0 {
 		plan.Await(&kit.Wait{
 			Reason: rollout.ReasonHealth, Blocked: true, For: 15 * time.Second,
@@ -188,15 +198,16 @@ func refuseVersion(cl *cephv1.CephCluster, observed Observed, from, to release.V
 		refusal = fmt.Sprintf("Ceph cannot go to %s during the upgrade to %s; revert to Ceph %s first, or finish the upgrade", to, from, old)
 	}
 
-	// After a rollback, Git still has the new image, so the usual remedy would not help.
+	// Flux may cause the downgrade itself, by rolling a release back. Git then still has the new image, so the advice
+	// to restore that image would not help.
 	if helmRelease, byFlux := names.HelmRelease(cl); byFlux && isDowngrade {
 		refusal += fmt.Sprintf("; if HelmRelease %s has rolled back after its timeout, commit spec.upgrade.strategy.name: RetryOnFailure to it", helmRelease)
 	}
 	plan.Err = kit.Terminal("spec.cephVersion.image", "%s", refusal)
 }
 
-// healthGate returns why Ceph's health blocks accepting a version, or nil. Going back needs no
-// health, because the current image may be the cause; the rollout still protects running daemons.
+// healthGate returns why Ceph's health blocks accepting a version, or nil. A return to an earlier version is not
+// gated, because the current image may be the cause of the bad health; the rollout still protects running daemons.
 func healthGate(cl *cephv1.CephCluster, observed Observed, accepted, detected release.Version) *kit.Wait {
 	goesBack := accepted.AtLeast(detected) || slices.ContainsFunc(observed.MonVersions, detected.Same)
 	if goesBack || accepted.IsZero() || !observed.Stored.Bootstrapped || cl.Spec.SkipUpgradeChecks {

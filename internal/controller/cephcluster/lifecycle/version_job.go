@@ -57,7 +57,9 @@ func NewVersionJob(cl *cephv1.CephCluster, cluster podspec.Cluster) *batchv1.Job
 	}
 	podspec.Place(&pod, user.Placement)
 
-	job := podspec.Job(cluster, names.VersionJob, map[string]string{"app": names.VersionJob, names.ClusterLabel: cluster.Namespace}, pod, user, 3, 15*time.Minute)
+	const retries, deadline = 3, 15 * time.Minute
+	jobLabels := map[string]string{"app": names.VersionJob, names.ClusterLabel: cluster.Namespace}
+	job := podspec.Job(cluster, names.VersionJob, jobLabels, pod, user, retries, deadline)
 	job.Annotations[names.ImageAnnotation] = cluster.CephImage
 	return job
 }
@@ -90,7 +92,8 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 	}
 	run := jobs.Evaluate(names.VersionJob, &job, list.Items, observed.Now, policy)
 	if policy.OtherRequest {
-		run = jobs.Status{State: run.State, Delete: run.Delete} // the rest is about another image
+		// The Job ran another image, so its output and its problems say nothing about the desired one.
+		run = jobs.Status{State: run.State, Delete: run.Delete}
 	}
 
 	observed.Job = &job
@@ -100,7 +103,8 @@ func (c *Controller) readVersionJob(ctx context.Context, cl *cephv1.CephCluster,
 }
 
 // rookVersionJobs finds the version Jobs that Rook's controllers were running when it stopped. Without
-// their Role they would restart forever. The cache omits them, so the search ends once the cluster is adopted.
+// their Role they would restart forever. The cache omits them, so the search needs a live read,
+// and ends once the lifecycle component is ready.
 func (c *Controller) rookVersionJobs(ctx context.Context, cl *cephv1.CephCluster) (found []kit.Object, err error) {
 	if cl.Status.Components[names.ComponentLifecycle].State == cephv1.ComponentReady {
 		return nil, nil
