@@ -23,7 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// verify logs in with a key.
+// verify is the action that proves a new key by logging in with it.
 type verify struct {
 	Entity string
 	Key    ceph.Secret
@@ -44,8 +44,9 @@ func (a saveIdentity) String() string {
 // storeOnDisk makes a running OSD write its key to its BlueStore label, so that the disk remains
 // usable without the Secret.
 type storeOnDisk struct {
-	OSD             string
-	Key             ceph.Secret
+	OSD string
+	Key ceph.Secret
+	// Secret names the OSD's keyring Secret, and Version is the version of it that holds Key.
 	Secret, Version string
 }
 
@@ -75,9 +76,9 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		}
 
 		// The write requires the version of the Secret that id was read from, so that it cannot undo a change to the other key.
-		read := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}
-		read.ResourceVersion = cluster.Sources[0].GetResourceVersion()
-		return kit.Write(ctx, kit.Edit("", read, func(s *corev1.Secret) { s.Data = id.Data() }))
+		secretAsRead := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: identity.Secret}}
+		secretAsRead.ResourceVersion = cluster.Sources[0].GetResourceVersion()
+		return kit.Write(ctx, kit.Edit("", secretAsRead, func(s *corev1.Secret) { s.Data = id.Data() }))
 
 	case storeOnDisk:
 		if err := checkKeyIsCurrent(ctx, cluster.Ceph, action.OSD, action.Key); err != nil {
@@ -96,6 +97,8 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 		annotate.Unconditional = true
 		return kit.Step(ctx, annotate.Kind(), annotate.What, func(ctx context.Context) error { return kit.Write(ctx, annotate) })
 	}
+
+	// Any other action is a plain Ceph command.
 	return action.(access.Action).Do(ctx, cluster.Ceph)
 }
 
@@ -113,6 +116,7 @@ func checkKeyIsCurrent(ctx context.Context, commander ceph.Commander, entity str
 	return nil
 }
 
+// verify logs in with the new key, and returns a blocked wait if that fails.
 func (c *Controller) verify(ctx context.Context, cluster access.Cluster, action verify) error {
 	// A login as the key's own user would revoke the old key, so the probe user borrows the new one.
 	probe := auth.Entity{Name: probeUser, Key: action.Key, Caps: auth.Caps{"mon": "allow r"}}
@@ -148,7 +152,7 @@ func (fullQuorum) Confirm(ctx context.Context, commander ceph.Commander) (*kit.W
 	return awaitMons(q), err
 }
 
-// delivered is the check that a Secret has a key.
+// delivered is the check that a keyring Secret holds an entity's new key.
 type delivered struct {
 	Secret, Entity string
 	Key            ceph.Secret

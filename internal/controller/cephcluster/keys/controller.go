@@ -7,6 +7,9 @@
 // Ceph revoke the old key. A rotation can therefore stop anywhere, for any time.
 //
 // The admin key goes first, then the mons, then all others at once.
+//
+// In this package, a key is "retired" if it existed when the rotation began, and so has to be replaced. It may
+// still be valid. A key is "verified" once the operator has logged in with it. cephx.Rotation records both sets.
 package keys
 
 import (
@@ -38,7 +41,7 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// Reasons of Condition.
+// Reasons of names.ConditionCephxKeysRotated.
 const (
 	ReasonRotating = "RotatingKeys"
 	ReasonHeld     = "RotationDeferred"
@@ -79,22 +82,25 @@ func isKeyring(name string) bool {
 // Observed is the input to Plan.
 type Observed struct {
 	cluster access.Cluster
-	// status has a value for every group but CSI. The plan changes a copy.
-	status   map[group]cephv1.CephxStatus
+	// status is status.cephx without the CSI keys, which another controller reports. The plan changes a copy.
+	status map[group]cephv1.CephxStatus
+	// rotation is the saved state of the latest rotation, and record is the ConfigMap that holds it, or nil.
 	rotation cephx.Rotation
 	record   *corev1.ConfigMap
 
 	// users and the fields below are empty in a cluster that has nothing to rotate and has never rotated a key.
-	users       map[string]auth.Entity
-	quorum      cephmon.Quorum
-	osds        []cephosd.OSD
+	// users holds Ceph's users by name.
+	users  map[string]auth.Entity
+	quorum cephmon.Quorum
+	osds   []cephosd.OSD
+	// secrets holds the keyring Secrets, and deployments the namespace's Deployments, both by name.
 	secrets     map[string]*corev1.Secret
 	deployments map[string]*appsv1.Deployment
 	// pods are keyed by the Secrets that they mount.
 	pods map[string][]*corev1.Pod
 	// unadopted names the daemon Deployments that are still Rook's. It is read only if a rotation is due.
 	unadopted []string
-	// gatewayStops holds the budget's answers for the NVMe-oF users whose key is retired.
+	// gatewayStops says, for each NVMe-oF user whose key is retired, whether the disruption budget lets its gateway stop.
 	gatewayStops map[string]budget.Answer
 }
 
@@ -127,7 +133,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 	// Until the first rotation, the Secrets are trusted and Ceph is not asked. The record may have been deleted,
 	// so the keyring Secret of an OSD counts as a sign of a rotation too.
 	neverRotated := observed.record == nil && len(osdKeyrings.Items) == 0
-	nothingToRotate := neverRotated && !observed.due() && !cephx.Enabled(observed.spec().RBDMirrorPeer)
+	nothingToRotate := neverRotated && !observed.rotationDue() && !cephx.Enabled(observed.spec().RBDMirrorPeer)
 	if nothingToRotate || isNew(observed.cluster) {
 		return observed, nil
 	}
@@ -145,7 +151,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (obser
 		err = observed.readPods(ctx, c.Live)
 	}
 	if err == nil {
-		observed.askForGateways(ctx, c.Budget(ctx, cl, observed.cluster.Ceph))
+		observed.askBudgetAboutGateways(ctx, c.Budget(ctx, cl, observed.cluster.Ceph))
 	}
 
 	// Mons that do not answer are a reason to wait, and no failure of this controller.
@@ -160,7 +166,8 @@ func (observed *Observed) spec() cephv1.ClusterCephxConfig {
 }
 
 func (observed *Observed) readCeph(ctx context.Context) error {
-	// The shared reply is the one that the daemons' controllers see when the plan wakes them.
+	// The users come from the reply that is shared between controllers, so the daemons' controllers see the same keys
+	// when this plan triggers them.
 	list, err := auth.RecentExport(ctx, observed.cluster.Recent())
 	if err != nil {
 		return err
@@ -210,15 +217,15 @@ func (observed *Observed) readObjects(ctx context.Context, cache client.Reader) 
 	return nil
 }
 
-// readUnadopted finds the daemons that the cache lacks. A rotation would revoke the admin and mon keys
-// without restarting them, and would report their own keys as rotated.
+// readUnadopted finds the daemon Deployments that still lack this operator's label, and so are not in the cache. A rotation
+// would revoke the admin and mon keys without restarting those daemons, and would report their own keys as rotated.
 func (observed *Observed) readUnadopted(ctx context.Context, live client.Reader) error {
 	selector, err := labels.Parse("rook_cluster,ceph_daemon_id,!" + names.OwnedLabel)
 	if err != nil {
 		return err
 	}
 
-	if !observed.due() {
+	if !observed.rotationDue() {
 		return nil
 	}
 
@@ -237,7 +244,7 @@ func (observed *Observed) readUnadopted(ctx context.Context, live client.Reader)
 // read must be live and must come after the read of the Secrets. Cached pods also lack their volumes.
 func (observed *Observed) readPods(ctx context.Context, live client.Reader) error {
 	// Listing pods live is expensive, so it is done only while a key waits for them.
-	active := sets.New[group]()
+	waitingGroups := sets.New[group]()
 	for name, secret := range observed.secretsByUser() {
 		if secret == nil {
 			continue
@@ -245,18 +252,18 @@ func (observed *Observed) readPods(ctx context.Context, live client.Reader) erro
 		user := observed.users[name]
 		bootstrapKeyRetired := secret.Name == osdspec.BootstrapSecret && observed.rotation.Retired.Has(user.Key)
 		if !user.PendingKey.IsZero() || bootstrapKeyRetired {
-			active.Insert(groupOf(name))
+			waitingGroups.Insert(groupOf(name))
 		}
 	}
 
-	if len(active) == 0 {
+	if len(waitingGroups) == 0 {
 		return nil
 	}
 
 	// The OSDs are judged by their Deployments instead. Crash collectors and exporters run on every node, so their pods
 	// are read only when their own keys change.
 	query := "rook_cluster,app!=" + osdspec.App
-	if !active.HasAny(crashCollectors, exporters) {
+	if !waitingGroups.HasAny(crashCollectors, exporters) {
 		query += ",app!=" + nodespec.CrashApp + ",app!=" + nodespec.ExporterApp
 	}
 	selector, err := labels.Parse(query)
@@ -277,6 +284,7 @@ func (observed *Observed) readPods(ctx context.Context, live client.Reader) erro
 	return nil
 }
 
+// mountedSecrets names the Secrets that a pod mounts, directly or in a projected volume.
 func mountedSecrets(pod *corev1.Pod) (names []string) {
 	for _, v := range pod.Spec.Volumes {
 		if v.Secret != nil {

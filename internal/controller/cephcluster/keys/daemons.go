@@ -23,16 +23,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// gatewayPrefix and the name of its Deployment form the user of an NVMe-oF gateway.
+// gatewayPrefix, followed by the name of an NVMe-oF gateway's Deployment, is the gateway's Ceph user.
 const gatewayPrefix = "client.nvmeof."
 
 // planDaemons advances the keys of the OSDs, those in the operator's keyring Secrets, and Ceph's
-// unused bootstrap keys. All other users are somebody else's.
+// unused bootstrap keys. The operator does not own any other user, and leaves its key alone.
 func (p *planner) planDaemons() {
 	var waits []*kit.Wait
 	unfinished := map[group]bool{}
-	sample := map[group]ceph.Secret{}
-	add := func(keyGroup group, user auth.Entity, planStep func() *kit.Wait) {
+	sampleKey := map[group]ceph.Secret{} // any one key of each group, for the key type in the status
+
+	// advance plans the next step of one user, and notes what the user waits for.
+	advance := func(keyGroup group, user auth.Entity, planStep func() *kit.Wait) {
 		// Ceph does not have this user, so there is no key to rotate.
 		if user.Name == "" {
 			return
@@ -45,9 +47,9 @@ func (p *planner) planDaemons() {
 			waits = append(waits, wait)
 			unfinished[keyGroup] = true
 		}
-		sample[keyGroup] = user.Key
+		sampleKey[keyGroup] = user.Key
 
-		// Once the batch is full, a step only supplies its wait, and its actions are dropped.
+		// If this reconcile already had its maximum of actions, the step's actions are undone. Its wait still counts.
 		if len(changesBefore)+len(verificationsBefore) >= maxChangesPerReconcile {
 			p.changes = changesBefore
 			p.verifications = verificationsBefore
@@ -57,16 +59,16 @@ func (p *planner) planDaemons() {
 
 	secrets := p.secretsByUser()
 	for _, name := range slices.Sorted(maps.Keys(secrets)) {
-		add(groupOf(name), p.users[name], func() *kit.Wait { return p.planUser(p.users[name], secrets[name]) })
+		advance(groupOf(name), p.users[name], func() *kit.Wait { return p.planUser(p.users[name], secrets[name]) })
 	}
 	for _, osd := range p.osds {
-		add(osds, p.users[ceph.OSDName(osd.ID)], func() *kit.Wait { return p.planOSD(osd) })
+		advance(osds, p.users[ceph.OSDName(osd.ID)], func() *kit.Wait { return p.planOSD(osd) })
 	}
 
 	// A group reports the new generation only when all of its old keys are revoked.
 	for _, g := range []group{mgrs, osds, crashCollectors, exporters} {
 		if !unfinished[g] {
-			p.markRotated(g, sample[g])
+			p.markRotated(g, sampleKey[g])
 		}
 	}
 
@@ -122,7 +124,8 @@ func groupOf(user string) group {
 	return ungrouped
 }
 
-// planUser returns what a user's key waits for, or nil if it is done.
+// planUser plans the next step for a user's key. It returns what the key waits for, or nil if it is done.
+// secret is the user's keyring Secret, or nil for an unused bootstrap user.
 func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 	// No daemon uses this key, so it needs no pending stage.
 	if secret == nil {
@@ -135,7 +138,8 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 	desired := p.rotation.Key(user)
 	pods := slices.Clone(p.pods[secret.Name])
 
-	// These users log in only now and then, and their controllers write the Secret only once.
+	// These users log in only now and then, and their controllers write the Secret only once. The rotation cannot wait for
+	// their login, so it waits only for the running pods that have started with an older version of the Secret.
 	logsInRarely := slices.Contains([]string{nodespec.CrashSecret, nodespec.ExporterSecret, osdspec.BootstrapSecret}, secret.Name)
 	if logsInRarely {
 		version := cephx.Version(secret)
@@ -153,7 +157,7 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 		return rotating("%s waits for pod %s to finish", user.Name, pods[0].Name)
 
 	case p.needsKey(user) && strings.HasPrefix(user.Name, "client.nfs-ganesha.") && p.mdsKeysLeft():
-		// Their restart must not coincide with an MDS failover: see awaitMDSs in package nfs.
+		// The restart of an NFS server must not coincide with an MDS failover: see awaitMDSs in package nfs.
 		return rotating("%s waits for the keys of the MDSs", user.Name)
 
 	// A pending key can have only the default type, so a gateway that needs another type loses its old key at once.
@@ -163,7 +167,7 @@ func (p *planner) planUser(user auth.Entity, secret *corev1.Secret) *kit.Wait {
 	case p.needsKey(user):
 		return p.issueKey(user)
 
-	// No other controller updates the Secret of such a user.
+	// No other controller updates the Secret of a user that logs in rarely.
 	case logsInRarely && !secretHasKey(secret, user.Name, desired):
 		return p.addChange(kit.Apply{Object: cephx.Secret(p.cluster.Pods, cephx.User{Entity: user.Name, Secret: secret.Name}, desired)})
 	case !secretHasKey(secret, user.Name, desired):
@@ -229,6 +233,7 @@ func (p *planner) replaceGateway(entity string) *kit.Wait {
 	return wait
 }
 
+// rotateAtOnceUnlessHeld is rotateAtOnce, unless p.hold forbids new keys.
 func (p *planner) rotateAtOnceUnlessHeld(entity string, keyType cephv1.CephxKeyType) *kit.Wait {
 	if p.hold != nil {
 		return p.hold
@@ -244,21 +249,22 @@ func (p *planner) typeFor(user string) cephv1.CephxKeyType {
 	return p.defaultType()
 }
 
-// planOSD returns what an OSD's keys wait for, or nil if they are done.
+// planOSD plans the next step for an OSD's keys. It returns what they wait for, or nil if they are done. Besides its own
+// user, an encrypted OSD has a lockbox user, with which it fetches the key that unlocks its disk.
 func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
 	user := p.users[ceph.OSDName(osd.ID)]
 	lockbox := p.users[cephconf.Lockbox(osd.UUID)]
 	deployment := p.deployments[osdspec.Name(osd.ID)]
 	secret := p.secrets[osdspec.KeyringName(osd.UUID)]
 	verified := p.rotation.Verified
-	unissued := slices.DeleteFunc([]auth.Entity{lockbox, user}, func(e auth.Entity) bool { return !p.needsKey(e) })
-	pending := verified.Has(user.PendingKey) || verified.Has(lockbox.PendingKey)
+	needKey := slices.DeleteFunc([]auth.Entity{lockbox, user}, func(e auth.Entity) bool { return !p.needsKey(e) })
+	hasVerifiedPending := verified.Has(user.PendingKey) || verified.Has(lockbox.PendingKey)
 
 	diskIsCurrent := secret == nil || secret.Annotations[names.KeyVersionOnDiskAnnotation] == cephx.Version(secret)
 
 	// The order of the cases matters: an OSD that is done must not hold the rotation, even if it is unmanaged or down.
 	switch {
-	case len(unissued) == 0 && !pending && diskIsCurrent:
+	case len(needKey) == 0 && !hasVerifiedPending && diskIsCurrent:
 		return nil
 
 	// The operator cannot restart this OSD, so the OSD could not get a new key.
@@ -268,13 +274,13 @@ func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
 		return held("remove the label "+names.DoNotReconcileLabel+" if it is set, or attach the OSD's disk; only if that is gone for good, remove the OSD",
 			"%s is not managed by the operator", user.Name)
 
-	case len(unissued) > 0 && !pending:
+	case len(needKey) > 0 && !hasVerifiedPending:
 		// Both keys are published together, so that the OSD restarts once.
-		if i := slices.IndexFunc(unissued, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
-			return p.issueKey(unissued[i])
+		if i := slices.IndexFunc(needKey, func(e auth.Entity) bool { return e.PendingKey.IsZero() }); i >= 0 {
+			return p.issueKey(needKey[i])
 		}
 		var wait *kit.Wait
-		for _, entity := range unissued {
+		for _, entity := range needKey {
 			wait = p.issueKey(entity)
 		}
 		return wait
@@ -284,13 +290,14 @@ func (p *planner) planOSD(osd cephosd.OSD) *kit.Wait {
 		return rotating("waiting for %s to be up", user.Name)
 	}
 
+	// The OSD's login makes its pending key the current one. The lockbox's new key stays pending until it is committed below.
 	loggedInWithNewKey := secretHasKey(secret, user.Name, user.Key) && !verified.Has(user.PendingKey)
 	hasNewLockboxKey := secretHasKey(secret, lockbox.Name, lockbox.PendingKey) && runsWithSecret(deployment, secret)
 
 	switch {
-	case !loggedInWithNewKey, pending && !hasNewLockboxKey:
+	case !loggedInWithNewKey, hasVerifiedPending && !hasNewLockboxKey:
 		return rotating("waiting for %s to restart and log in with the new key", user.Name)
-	case pending:
+	case hasVerifiedPending:
 		// The lockbox user logs in only to unlock the disk, so its key must be committed explicitly.
 		check := delivered{Secret: secret.Name, Entity: lockbox.Name, Key: lockbox.PendingKey}
 		return p.addChange(kit.Confirmed{Check: check, Then: auth.CommitPending(lockbox.Name)})

@@ -14,8 +14,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// askForGateways asks the budget about each deployed NVMe-oF gateway whose key is retired.
-func (observed *Observed) askForGateways(ctx context.Context, stopBudget budget.Budget) {
+// askBudgetAboutGateways asks the disruption budget whether each deployed NVMe-oF gateway with a retired key may stop,
+// because revoking its key stops it. The answers go to gatewayStops.
+func (observed *Observed) askBudgetAboutGateways(ctx context.Context, stopBudget budget.Budget) {
 	observed.gatewayStops = map[string]budget.Answer{}
 	for user, entity := range observed.users {
 		deployment, isGateway := strings.CutPrefix(user, gatewayPrefix)
@@ -38,7 +39,7 @@ func (observed *Observed) askForGateways(ctx context.Context, stopBudget budget.
 	}
 }
 
-// groupOfGateway finds the group in which a gateway is registered.
+// groupOfGateway finds the NVMe-oF gateway group in which a gateway is registered.
 func groupOfGateway(ctx context.Context, stopBudget budget.Budget, deployment string) (nvmegw.Group, error) {
 	list, err := kube.List(ctx, stopBudget.Live, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(stopBudget.Cluster.Namespace))
 	if err != nil {

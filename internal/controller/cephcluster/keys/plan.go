@@ -28,21 +28,24 @@ import (
 )
 
 const (
-	// Ceph sends no event when a key is used.
-	poll     = 3 * time.Second
+	// poll is the requeue interval during a rotation. Ceph sends no event when a key is used.
+	poll = 3 * time.Second
+	// pollHeld is the requeue interval while a rotation waits for the user or for an upgrade.
 	pollHeld = 30 * time.Second
-	resync   = 10 * time.Minute
+	// resync is the requeue interval when no key waits for anything.
+	resync = 10 * time.Minute
 	// maxChangesPerReconcile limits the keys per reconcile. Each change to a key takes the mons up to a second.
 	maxChangesPerReconcile = 10
 )
 
 // planner builds the plan of one reconcile.
 type planner struct {
+	// Observed supplies p.cluster, p.status, p.rotation, p.users, p.secrets and the other inputs.
 	Observed
 	plan kit.Plan
-	// next is the rotation as it is saved after the verifications.
+	// next is p.rotation with this plan's updates. It is saved after the verifications have succeeded.
 	next cephx.Rotation
-	// changes are independent of each other and of the verifications.
+	// changes alter keys or their copies, and verifications log in with new keys. No change depends on another action.
 	changes, verifications []kit.Action
 	// hold is why no new daemon key may be issued, or nil.
 	hold *kit.Wait
@@ -57,13 +60,14 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	// Observe leaves users nil if there is nothing to rotate. Only the status is written then.
 	if p.users != nil {
-		p.hold = p.checkMayRotateDaemons()
+		p.hold = p.whyNotRotateDaemons()
 		p.planPeers()
-		if p.due() {
+		if p.rotationDue() {
 			p.beginRotation()
 		}
 
-		// A new generation is saved before any key changes. Then each group waits for the previous one.
+		// A new generation is saved before any key changes. Then the admin, the mons and the other daemons follow in turn:
+		// planAdmin and planMons return true once their key is done.
 		justBegun := p.next.Generation != p.rotation.Generation
 		if !justBegun && p.planAdmin() && p.planMons() {
 			p.planDaemons()
@@ -124,8 +128,8 @@ func held(hint, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: ReasonHeld, Message: fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: pollHeld}
 }
 
-// checkMayRotate returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
-func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wait {
+// whyNotRotate returns why the keys of a field of spec.security.cephx cannot be rotated now, or nil.
+func (p *planner) whyNotRotate(field string, spec cephv1.CephxConfig) *kit.Wait {
 	field = "spec.security.cephx." + field
 	version, _ := release.ParseLabel(p.cluster.Pods.CephVersion)
 	keyType := spec.KeyType
@@ -151,8 +155,9 @@ func (p *planner) checkMayRotate(field string, spec cephv1.CephxConfig) *kit.Wai
 	return nil
 }
 
-func (p *planner) checkMayRotateDaemons() *kit.Wait {
-	if w := p.checkMayRotate("daemon", p.spec().Daemon); w != nil {
+// whyNotRotateDaemons returns why no new key may be issued to the admin or a daemon now, or nil.
+func (p *planner) whyNotRotateDaemons() *kit.Wait {
+	if w := p.whyNotRotate("daemon", p.spec().Daemon); w != nil {
 		return w
 	}
 
@@ -215,13 +220,15 @@ func (p *planner) markRotated(g group, key ceph.Secret) {
 	}
 }
 
+// addChange plans an action, and returns a wait that describes it.
 func (p *planner) addChange(a kit.Action) *kit.Wait {
 	p.changes = append(p.changes, a)
 	return rotating("%s", a)
 }
 
+// addVerification plans a login with a key, and returns a wait that describes it.
 func (p *planner) addVerification(entity string, key ceph.Secret) *kit.Wait {
-	a := verify{entity, key}
+	a := verify{Entity: entity, Key: key}
 	p.verifications = append(p.verifications, a)
 	p.next.Verified = p.next.Verified.With(key)
 	return rotating("%s", a)
@@ -232,7 +239,7 @@ func (p *planner) needsKey(user auth.Entity) bool {
 	return p.rotation.Retired.Has(user.Key) && !p.rotation.Verified.Has(user.PendingKey)
 }
 
-// issueKey plans the next step for a user that needsKey.
+// issueKey plans the next step for a user that needsKey: it creates a pending key, or verifies the one that exists.
 func (p *planner) issueKey(user auth.Entity) *kit.Wait {
 	switch {
 	case p.hold != nil:
@@ -260,13 +267,13 @@ func (p *planner) planAdmin() bool {
 	// 1. Create a pending key and verify it. Volumes and gateways that use the admin key would lose their access, so they
 	// hold the rotation before it changes anything.
 	case p.needsKey(user) && p.hold == nil && user.PendingKey.IsZero():
-		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{user.Key}, Then: auth.CreatePending(user.Name)}))
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{Key: user.Key}, Then: auth.CreatePending(user.Name)}))
 	case p.needsKey(user):
 		p.plan.Await(p.issueKey(user))
 
 	// 2. Save the new key while the old one is still valid. A crash then cannot lock the operator out.
 	case p.rotation.Verified.Has(desired) && !desired.Equal(inSecret):
-		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{inSecret}, Then: saveIdentity{user.Name, desired}}))
+		p.plan.Await(p.addChange(kit.Confirmed{Check: adminUnused{Key: inSecret}, Then: saveIdentity{Entity: user.Name, Key: desired}}))
 
 	// 3. Only now revoke the old key.
 	case !desired.Equal(user.Key):
@@ -308,7 +315,7 @@ func (p *planner) planMons() bool {
 
 	// 2. Save the new key at once, because the mons' keyring Secret is derived from the identity.
 	case !identityIsCurrent:
-		wait = p.addChange(saveIdentity{monUser, key})
+		wait = p.addChange(saveIdentity{Entity: monUser, Key: key})
 
 	// 3. Verify the key before any mon restarts with it.
 	case !p.rotation.Verified.Has(key):
@@ -347,6 +354,7 @@ func secretHasKey(secret *corev1.Secret, entity string, key ceph.Secret) bool {
 	return secret != nil && key.Equal(ceph.NewSecret(cephconf.Keys(string(secret.Data["keyring"]))[entity]))
 }
 
+// runsWithSecret reports whether a Deployment has rolled out with the current version of a keyring Secret.
 func runsWithSecret(d *appsv1.Deployment, secret *corev1.Secret) bool {
 	return d.Spec.Template.Annotations[podspec.KeyAnnotation] == cephx.Version(secret) && kube.RolledOut(d)
 }
@@ -358,14 +366,16 @@ func (p *planner) planPeers() {
 	key := p.users[peerUser].Key
 	status := p.status[peers]
 	begun := p.rotation.PeerGeneration > status.KeyGeneration
-	hold := p.checkMayRotate("rbdMirrorPeer", spec)
+	hold := p.whyNotRotate("rbdMirrorPeer", spec)
 
 	keyType := cmp.Or(spec.KeyType, cephx.TypeOf(key))
+
+	// A Ceph that knows only one key type must not be asked for a type.
 	if p.defaultType() == "" {
 		keyType = ""
 	}
 
-	// The order of the cases matters.
+	// The first case finishes a rotation. The others start one: the old key is recorded in one reconcile and replaced in the next.
 	switch {
 	// The key has been replaced. That is reported even if the spec has changed since, because it cannot be undone.
 	case begun && !p.rotation.PeerRetired.Has(key):

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/cluster/cephx"
 )
 
-// group is a field of status.cephx.
+// group is a set of keys that are reported together, in one field of status.cephx. The ungrouped keys have no field.
 type group int
 
 const (
@@ -24,6 +24,7 @@ const (
 	peers
 )
 
+// fields returns the address of each group's field, so that the field can be read or set.
 func fields(s *cephv1.ClusterCephxStatus) map[group]**cephv1.CephxStatus {
 	return map[group]**cephv1.CephxStatus{
 		admin: &s.Admin, mons: &s.Mon, mgrs: &s.Mgr, osds: &s.OSD, crashCollectors: &s.CrashCollector, exporters: &s.CephExporter, peers: &s.RBDMirrorPeer,
@@ -48,6 +49,7 @@ func currentStatus(cluster access.Cluster) map[group]cephv1.CephxStatus {
 			continue
 		}
 
+		// This CephCluster has created the keys, so they are of the first generation.
 		first := cephv1.CephxStatus{KeyGeneration: 1, KeyCephVersion: cluster.Pods.CephVersion}
 		spec := cephxSpec.Daemon
 		switch keyGroup {
@@ -65,6 +67,7 @@ func currentStatus(cluster access.Cluster) map[group]cephv1.CephxStatus {
 	return status
 }
 
+// withStatus returns a copy of cl with status.cephx set. Groups at generation 0 are left out.
 func withStatus(cl *cephv1.CephCluster, status map[group]cephv1.CephxStatus) *cephv1.CephCluster {
 	cl = cl.DeepCopy()
 	for g, value := range status {
@@ -76,8 +79,8 @@ func withStatus(cl *cephv1.CephCluster, status map[group]cephv1.CephxStatus) *ce
 	return cl
 }
 
-// due reports whether the spec asks for a rotation of the daemon keys that has not begun.
-func (observed *Observed) due() bool {
+// rotationDue reports whether the spec asks for a rotation of the daemon keys that has not begun.
+func (observed *Observed) rotationDue() bool {
 	// The recorded generation counts too, so that a rotation in progress does not begin again.
 	reached := min(observed.status[admin].KeyGeneration, observed.status[mgrs].KeyGeneration, observed.status[osds].KeyGeneration)
 	return observed.spec().Daemon.RotationWanted(cephv1.CephxStatus{KeyGeneration: max(reached, observed.rotation.Generation)})
