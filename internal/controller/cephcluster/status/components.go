@@ -25,8 +25,9 @@ const (
 	optional
 )
 
-// component is an entry of status.components.
+// component is an entry of status.components: the latest result that one of the other controllers has reported.
 type component struct {
+	// ComponentStatus supplies State, Reason, Object, Since, Updated and Text.
 	cephv1.ComponentStatus
 	name string
 	role role
@@ -76,6 +77,7 @@ func components(cl *cephv1.CephCluster) []component {
 
 		entry.ComponentStatus = result
 		entry.current = reported && result.ObservedGeneration >= cl.Generation
+		// If the cluster has already been ready at this generation, no edit can have caused the preparation of disks.
 		entry.routine = result.Reason == spec.ReasonPreparing && cl.Status.ObservedGeneration == cl.Generation
 		all = append(all, entry)
 	}
@@ -84,9 +86,9 @@ func components(cl *cephv1.CephCluster) []component {
 
 func (c component) ready() bool { return c.State == cephv1.ComponentReady }
 
-// tolerated reports whether the component's problem leaves the cluster ready, though degraded. A
+// onlyDegrades reports whether the component's problem leaves the cluster ready, though degraded. A
 // dead disk, a cordoned node or a broken dashboard must not make the cluster look as if it never came up.
-func (c component) tolerated() bool {
+func (c component) onlyDegrades() bool {
 	switch c.name {
 	case names.ComponentNetwork:
 		return c.Reason == network.ReasonUnreachable || c.Reason == network.ReasonNoAttachment || c.Reason == "PodDenied"
@@ -96,6 +98,7 @@ func (c component) tolerated() bool {
 	return c.Reason == mgrspec.ReasonModuleFailed
 }
 
+// finding describes the component's result for the summary conditions.
 func (c component) finding() finding {
 	return finding{reason: c.Reason, message: c.Text(), brief: c.Problem() + " (see status.components." + c.name + ")"}
 }
@@ -109,7 +112,7 @@ func (c component) problem(now time.Time) (finding, bool) {
 
 	found := c.finding()
 	needsPerson := c.State == cephv1.ComponentBlocked || c.Reason == "RolloutPaused" || c.Reason == kit.ReasonInvalidSpec
-	if needsPerson || c.tolerated() {
+	if needsPerson || c.onlyDegrades() {
 		return found, true
 	}
 
@@ -125,18 +128,19 @@ func (c component) problem(now time.Time) (finding, bool) {
 // so until it has seen the latest spec, and if it rejects that spec.
 func firstBlocking(all []component) (component, bool) {
 	for _, entry := range all {
-		needed := entry.role != optional && !entry.routine && !entry.tolerated()
+		mustBeReady := entry.role != optional && !entry.routine && !entry.onlyDegrades()
 		rejectsSpec := entry.Reason == kit.ReasonInvalidSpec
-		missing := needed && !entry.ready()
-		if !entry.current || rejectsSpec || missing {
+		neededButUnready := mustBeReady && !entry.ready()
+		if !entry.current || rejectsSpec || neededButUnready {
 			return entry, true
 		}
 	}
 	return component{}, false
 }
 
-// blockers lists each unready component under the name of what it waits for, or under its own name if that
-// is already taken.
+// blockers returns status.blockedBy: an entry for each unready component that is neither optional nor doing routine work.
+// Its subject is the first object that the component waits for, such as osd.5. Subjects must be unique, so a component
+// falls back to its own name if that subject is taken or if it names no object.
 func blockers(cl *cephv1.CephCluster, all []component) []cephv1.BlockedBy {
 	var out []cephv1.BlockedBy
 	taken := map[string]bool{}

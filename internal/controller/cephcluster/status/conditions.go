@@ -18,8 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// isObsoleteCondition reports whether a condition is one of Rook's, and is to be removed. For an external
-// cluster, reportConnection overrides the removal.
+// isObsoleteCondition reports whether a condition is one of Rook's, and is to be removed. An external
+// cluster keeps Connecting and Connected, because reportConnection sets them afterwards.
 func isObsoleteCondition(t cephv1.ConditionType) bool {
 	return t == cephv1.ConditionFailure || t == names.ConditionConnecting || t == names.ConditionConnected
 }
@@ -86,9 +86,9 @@ func headline(list []finding, summary string) string {
 	return fmt.Sprintf("%s; %d more in condition %s", list[0].message, len(list)-1, summary)
 }
 
-// assess sorts the differences into work in progress and problems that need a person.
-func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, problems []finding) {
-	for _, entry := range all {
+// assess sorts the differences between the cluster and its spec into work in progress and problems that need a person.
+func assess(cl *cephv1.CephCluster, allComponents []component, observed Observed) (work, problems []finding) {
+	for _, entry := range allComponents {
 		// A repair of the mons pauses many components, and is listed only once.
 		repeated := entry.Reason == access.ReasonMonRepair && slices.ContainsFunc(problems, func(f finding) bool { return f.reason == entry.Reason })
 		if entry.ready() || repeated {
@@ -124,6 +124,7 @@ func assess(cl *cephv1.CephCluster, all []component, observed Observed) (work, p
 		})
 	}
 
+	// Unreachable mons are normal while a cluster is being created, that is, until its status has an observedGeneration.
 	switch {
 	case !observed.Reachable && cl.Status.ObservedGeneration > 0:
 		problems = append(problems, finding{reason: "MonsNotReady", message: "the mons do not answer, so Ceph's health is unknown"})
@@ -156,8 +157,8 @@ func conditionProblems(cl *cephv1.CephCluster) []finding {
 
 // summarize returns status.message and the conditions that describe the whole cluster. wait is the
 // reason why the cluster is not ready, or nil. Only Ready repeats a remedy: the first finding's.
-func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
-	work, problems := assess(cl, all, observed)
+func summarize(cl *cephv1.CephCluster, allComponents []component, observed Observed, wait *kit.Wait) (string, []kit.Condition) {
+	work, problems := assess(cl, allComponents, observed)
 
 	ready := kit.Condition{Type: names.ConditionReady, Status: metav1.ConditionTrue, Reason: kit.ReasonSucceeded, Message: "the cluster matches the spec"}
 	progressing := kit.Condition{Type: names.ConditionProgressing, Status: metav1.ConditionFalse, Reason: kit.ReasonSucceeded, Message: "nothing is in progress"}
@@ -203,7 +204,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		return message, append(conditions, ready, progressing, degraded)
 	}
 
-	// The first blocker decides, because later components usually just wait for it.
+	// The cluster is not ready. wait comes from the first blocker, because later components usually just wait for that one.
 	message = wait.Message
 	ready.Status = metav1.ConditionFalse
 	ready.Reason = wait.Reason
@@ -217,7 +218,8 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		progressing.Status = metav1.ConditionFalse
 	}
 
-	if blocker, found := firstBlocking(all); found && observed.LockedOut == nil {
+	// Nothing is progressing if the blocker needs a person or has stalled.
+	if blocker, found := firstBlocking(allComponents); found && observed.LockedOut == nil {
 		if problem, isProblem := blocker.problem(observed.Now); isProblem {
 			progressing.Status = metav1.ConditionFalse
 			progressing.Reason = problem.reason
@@ -227,6 +229,7 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 		}
 	}
 
+	// A pod that does not run is often the cause of the wait, so the first one is mentioned.
 	if len(observed.PodProblems) > 0 && !strings.Contains(wait.Message, observed.PodProblems[0]) {
 		message += "; " + observed.PodProblems[0]
 		ready.Message = message
@@ -235,7 +238,8 @@ func summarize(cl *cephv1.CephCluster, all []component, observed Observed, wait 
 	return message, append(conditions, ready, progressing, degraded)
 }
 
-// healthNote mentions Ceph's warnings, and explains them if the default key type causes them all.
+// healthNote returns a suffix for status.message that lists Ceph's warnings, or "". The warnings about aes keys, which the
+// default key type causes, are explained if they are the only ones, and are otherwise left out.
 func healthNote(health cephstatus.Health, external bool) string {
 	if health.Status != cephstatus.HealthWarn {
 		return ""

@@ -32,70 +32,123 @@ func report(cl *cephv1.CephCluster, name string, result cephv1.ComponentStatus) 
 	})
 }
 
+// Each case changes a ready cluster. want lists the planned conditions, followed by the reason of Degraded. A condition
+// with nothing after "=" is removed.
 func TestSummaryConditions(t *testing.T) {
-	set := func(kind, reason string, age time.Duration) func(*cephv1.CephCluster, *Observed) {
+	// unready reports a component or condition with the message "why". The reason "Blocked" also makes it blocked.
+	unready := func(name, reason string, unchangedFor time.Duration) func(*cephv1.CephCluster, *Observed) {
 		return func(cl *cephv1.CephCluster, o *Observed) {
 			c := waiting(reason, "why")
-			c.Updated = metav1.NewTime(o.Now.Add(-age))
+			c.Updated = metav1.NewTime(o.Now.Add(-unchangedFor))
 			if reason == "Blocked" {
 				c.State = cephv1.ComponentBlocked
 			}
-			report(cl, kind, c)
+			report(cl, name, c)
 		}
 	}
 	for name, c := range map[string]struct {
 		change func(*cephv1.CephCluster, *Observed)
 		want   string
 	}{
-		"healthy":                    {func(*cephv1.CephCluster, *Observed) {}, "Ready=True Progressing=False Degraded=False NoProblems"},
-		"waiting":                    {set("mon", "R", time.Minute), "Ready=False Progressing=True Degraded=False NoProblems"},
-		"stalled":                    {set("mon", "R", time.Hour), "Ready=False Progressing=False Degraded=True Stalled"},
-		"blocked":                    {set("mon", "Blocked", 0), "Ready=False Progressing=False Degraded=True Blocked"},
-		"optional component starts":  {set("nodeDaemons", "R", 0), "Ready=True Progressing=True Degraded=False NoProblems"},
-		"optional component fails":   {set("nodeDaemons", "Blocked", 0), "Ready=True Progressing=False Degraded=True Blocked"},
-		"optional component refuses": {set("encryption", "InvalidSpec", 0), "Ready=False Progressing=False Degraded=True InvalidSpec"},
-		"scan for a new spec":        {set("provisioning", "PreparingDisks", 0), "Ready=False Progressing=True Degraded=False NoProblems"},
-		"routine scan": {func(cl *cephv1.CephCluster, o *Observed) {
-			set("provisioning", "PreparingDisks", 0)(cl, o)
-			cl.Status.ObservedGeneration = cl.Generation
-		}, "Ready=True Progressing=True Degraded=False NoProblems"},
-		"optional component lags": {func(cl *cephv1.CephCluster, o *Observed) {
-			set("encryption", "R", 0)(cl, o)
-			outdate(cl, "encryption")
-		}, "Ready=False Progressing=True Degraded=False NoProblems"},
-		"module fails":          {set("mgr", "MgrModuleFailed", 0), "Ready=True Progressing=False Degraded=True MgrModuleFailed"},
-		"OSD destroyed":         {set("OSDsUp", "OSDDestroyed", 0), "Ready=True Progressing=False Degraded=True OSDDestroyed"},
-		"pod crashes":           {func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = []string{"why"} }, "Ready=True Progressing=False Degraded=True PodNotRunning"},
-		"left by Rook":          {set("Failure", "R", 0), "Failure= Ready=True Progressing=False Degraded=False NoProblems"},
-		"ignored field removed": {set("SettingsIgnored", "R", 0), "SettingsIgnored= Ready=True Progressing=False Degraded=False NoProblems"},
+		"healthy": {
+			change: func(*cephv1.CephCluster, *Observed) {},
+			want:   "Ready=True Progressing=False Degraded=False NoProblems",
+		},
+		"waiting": {
+			change: unready("mon", "AnyReason", time.Minute),
+			want:   "Ready=False Progressing=True Degraded=False NoProblems",
+		},
+		"stalled": {
+			change: unready("mon", "AnyReason", time.Hour),
+			want:   "Ready=False Progressing=False Degraded=True Stalled",
+		},
+		"blocked": {
+			change: unready("mon", "Blocked", 0),
+			want:   "Ready=False Progressing=False Degraded=True Blocked",
+		},
+		"optional component starts": {
+			change: unready("nodeDaemons", "AnyReason", 0),
+			want:   "Ready=True Progressing=True Degraded=False NoProblems",
+		},
+		"optional component fails": {
+			change: unready("nodeDaemons", "Blocked", 0),
+			want:   "Ready=True Progressing=False Degraded=True Blocked",
+		},
+		"optional component refuses": {
+			change: unready("encryption", "InvalidSpec", 0),
+			want:   "Ready=False Progressing=False Degraded=True InvalidSpec",
+		},
+		"scan for a new spec": {
+			change: unready("provisioning", "PreparingDisks", 0),
+			want:   "Ready=False Progressing=True Degraded=False NoProblems",
+		},
+		"routine scan": {
+			change: func(cl *cephv1.CephCluster, o *Observed) {
+				unready("provisioning", "PreparingDisks", 0)(cl, o)
+				cl.Status.ObservedGeneration = cl.Generation
+			},
+			want: "Ready=True Progressing=True Degraded=False NoProblems",
+		},
+		"optional component lags": {
+			change: func(cl *cephv1.CephCluster, o *Observed) {
+				unready("encryption", "AnyReason", 0)(cl, o)
+				outdate(cl, "encryption")
+			},
+			want: "Ready=False Progressing=True Degraded=False NoProblems",
+		},
+		"module fails": {
+			change: unready("mgr", "MgrModuleFailed", 0),
+			want:   "Ready=True Progressing=False Degraded=True MgrModuleFailed",
+		},
+		"OSD destroyed": {
+			change: unready("OSDsUp", "OSDDestroyed", 0),
+			want:   "Ready=True Progressing=False Degraded=True OSDDestroyed",
+		},
+		"pod crashes": {
+			change: func(_ *cephv1.CephCluster, o *Observed) { o.PodProblems = []string{"why"} },
+			want:   "Ready=True Progressing=False Degraded=True PodNotRunning",
+		},
+		"left by Rook": {
+			change: unready("Failure", "AnyReason", 0),
+			want:   "Failure= Ready=True Progressing=False Degraded=False NoProblems",
+		},
+		"ignored field removed": {
+			change: unready("SettingsIgnored", "AnyReason", 0),
+			want:   "SettingsIgnored= Ready=True Progressing=False Degraded=False NoProblems",
+		},
 	} {
-		cl, observed := all(t)
+		cl, observed := readyCluster(t)
 		c.change(cl, &observed)
-		conditions, got := (&Controller{}).Plan(cl, observed).Conditions, ""
-		for _, x := range conditions {
-			got += fmt.Sprintf("%s=%s ", x.Type, x.Status)
+
+		conditions := (&Controller{}).Plan(cl, observed).Conditions
+		got := ""
+		for _, condition := range conditions {
+			got += fmt.Sprintf("%s=%s ", condition.Type, condition.Status)
 		}
-		if got += conditions[len(conditions)-1].Reason; got != c.want {
+		got += conditions[len(conditions)-1].Reason
+		if got != c.want {
 			t.Errorf("%s: %s, want %s", name, got, c.want)
 		}
+
 		message := planned(t, cl, observed).Status.Message
-		if clean := strings.Contains(c.want, "Progressing=False Degraded=False"); clean != strings.Contains(message, "matches the spec") || clean == strings.Contains(message, "why") {
-			t.Errorf("%s: message %q", name, message)
+		clean := strings.Contains(c.want, "Progressing=False Degraded=False")
+		if clean != strings.Contains(message, "matches the spec") || clean == strings.Contains(message, "why") {
+			t.Errorf("%s: message %q, want \"matches the spec\" for a clean cluster and the cause otherwise", name, message)
 		}
 	}
 }
 
 func TestInsecureKeyWarningsAreExplained(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	if err := json.Unmarshal([]byte(`{"status":"HEALTH_WARN","checks":{"AUTH_INSECURE_KEYS_ALLOWED":{}}}`), &observed.Health); err != nil {
 		t.Fatal(err)
 	}
 	if got := planned(t, cl, observed).Status.Message; !strings.Contains(got, "Linux 7.0") {
-		t.Error(got)
+		t.Errorf("message = %q, want it to mention Linux 7.0", got)
 	}
 }
 
-// A Job whose pod is denied shows nothing in its status.
+// A Job whose pod is denied at admission shows nothing in its status, so the reason must come from its event.
 func TestDeniedJobIsDiagnosed(t *testing.T) {
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "j", Labels: map[string]string{"app": "rook-ceph-osd-prepare", "rook_cluster": "ns"}}}
 	store, err := kittest.NewStore(scheme.Scheme)
@@ -109,20 +162,21 @@ func TestDeniedJobIsDiagnosed(t *testing.T) {
 	if err := api.Create(t.Context(), &corev1.Event{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "e"}, InvolvedObject: corev1.ObjectReference{UID: job.UID}, Reason: "FailedCreate", Message: "needs an owner"}); err != nil {
 		t.Fatal(err)
 	}
+
 	c, observed := &Controller{}, Observed{Now: job.CreationTimestamp.Add(time.Minute)}
 	c.Cache, c.Live = api, api
 	if err := c.observePods(t.Context(), "ns", &observed); err != nil {
 		t.Fatal(err)
 	}
 	if got := fmt.Sprint(observed.PodProblems); !strings.Contains(got, "needs an owner (remedy: check the key prepareosd") {
-		t.Error(got)
+		t.Errorf("PodProblems = %s, want the event's message and a remedy", got)
 	}
 }
 
 func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 	const cause, remedy = "three mons need three nodes", "lower spec.mon.count"
 	for kind, reference := range map[string]string{"mon": "status.components.mon", "nodeDaemons": "status.components.nodeDaemons", "OSDsUp": "condition OSDsUp"} {
-		cl, observed := all(t)
+		cl, observed := readyCluster(t)
 		result := waiting(kit.ReasonInvalidSpec, cause)
 		result.Hint = remedy
 		report(cl, kind, result)
@@ -140,41 +194,46 @@ func TestOnlyReadyRepeatsTheRemedy(t *testing.T) {
 	}
 }
 
+// A cluster that was healthy must not stay so in its status once Ceph cannot be asked.
 func TestUnreadableHealthIsUnknown(t *testing.T) {
 	for name, fail := range map[string]func(*Observed){
 		"no answer":     func(o *Observed) { o.Unreachable, o.Mons = "timeout", "a=10.0.0.1:3300" },
 		"no connection": func(o *Observed) { o.Failure = errors.New("reading the Secret: timeout") },
 	} {
-		cl, observed := all(t)
+		cl, observed := readyCluster(t)
 		cl = planned(t, cl, observed)
 		observed.Reachable = false
 		fail(&observed)
-		p, st := (&Controller{}).Plan(cl, observed), planned(t, cl, observed).Status
-		if st.CephStatus.Health != "HEALTH_UNKNOWN" || st.CephStatus.PreviousHealth != "HEALTH_OK" || st.Mon.Summary != "unknown" || st.OSD.Summary != "unknown" {
-			t.Errorf("%s: %+v, mons %s, OSDs %s", name, st.CephStatus, st.Mon.Summary, st.OSD.Summary)
+
+		plan := (&Controller{}).Plan(cl, observed)
+		status := planned(t, cl, observed).Status
+
+		if status.CephStatus.Health != "HEALTH_UNKNOWN" || status.CephStatus.PreviousHealth != "HEALTH_OK" || status.Mon.Summary != "unknown" || status.OSD.Summary != "unknown" {
+			t.Errorf("%s: %+v, mons %s, OSDs %s; want all unknown, after HEALTH_OK", name, status.CephStatus, status.Mon.Summary, status.OSD.Summary)
 		}
-		if p.Err == nil && (p.Wait == nil || !strings.Contains(p.Wait.Message, "10.0.0.1:3300")) {
-			t.Errorf("%s: the cluster is ready, or the address is not named: %v", name, p.Wait)
+		if plan.Err == nil && (plan.Wait == nil || !strings.Contains(plan.Wait.Message, "10.0.0.1:3300")) {
+			t.Errorf("%s: the cluster is ready, or the address is not named: %v", name, plan.Wait)
 		}
 	}
 }
 
 func TestDegradedStaysShort(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	observed.PodProblems, observed.SkippedDeployments = []string{"p1", "p2"}, []string{"d1", "d2", "d3"}
 	_, problems := assess(cl, components(cl), observed)
 	if got := listFindings(problems); !strings.HasSuffix(got, "Deployment d1, d2, d3 (remedy: remove it to resume)") {
-		t.Error(got)
+		t.Errorf("three findings are listed as %q, want all paused Deployments in the last one", got)
 	}
+
 	observed.PodProblems = append(observed.PodProblems, "p3", "p4")
 	_, problems = assess(cl, components(cl), observed)
 	if got := listFindings(problems); !strings.HasPrefix(got, "p1; p2; p3; 2 more") {
-		t.Error(got)
+		t.Errorf("five findings are listed as %q, want the first three and a count", got)
 	}
 }
 
 func TestMutedCheckIsListedIfSomethingHasStopped(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	const muted = `{"status":"HEALTH_OK","checks":{"PG_AVAILABILITY":{"muted":true},"MON_DISK_LOW":{"muted":true}}}`
 	if err := json.Unmarshal([]byte(muted), &observed.Health); err != nil {
 		t.Fatal(err)
@@ -186,7 +245,7 @@ func TestMutedCheckIsListedIfSomethingHasStopped(t *testing.T) {
 }
 
 func TestRetentionConditionsAreWritten(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: "True"}
 	observed.Retention = []kit.Condition{failing}
 	if got := (&Controller{}).Plan(cl, observed).Conditions; !slices.Contains(got, failing) {

@@ -18,9 +18,10 @@ func (*Controller) Teardown(cl *cephv1.CephCluster, _ Observed) kit.Plan {
 	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionDegraded}}}
 }
 
-// planBlocked reports on a cluster whose teardown has not started as on any other cluster, but puts the
-// deletion first. A blocked deletion does not make the cluster unready.
-func planBlocked(cl *cephv1.CephCluster, observed Observed) kit.Plan {
+// planBeforeTeardown reports on a cluster that is being deleted, but still serves because its teardown has not started.
+// The deletion comes first in the message and the blockers. The lifecycle component reports that deletion, so it is left
+// out of the readiness: a blocked deletion does not make the cluster unready.
+func planBeforeTeardown(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	serving := slices.DeleteFunc(components(cl), func(c component) bool { return c.name == names.ComponentLifecycle })
 	plan := planRunning(cl, serving, observed)
 	reportDeletion(cl, &plan.Status.(*cephv1.CephCluster).Status)

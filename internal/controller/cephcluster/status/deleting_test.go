@@ -14,25 +14,35 @@ import (
 func TestDeletionReportsBlockers(t *testing.T) {
 	since := metav1.NewTime(time.Unix(1790000000, 0))
 	const cleaning = "2 of 3 hosts are being cleaned: node1, node2"
-	held := cephv1.Condition{Type: "DeletionIsBlocked", Status: "True", Reason: "CleaningHosts", Message: cleaning, LastTransitionTime: since}
-	free := cephv1.Condition{Type: "DeletionIsBlocked", Status: "False", Reason: "NoDependents", Message: "nothing holds it back"}
+	deletionBlocked := cephv1.Condition{Type: "DeletionIsBlocked", Status: "True", Reason: "CleaningHosts", Message: cleaning, LastTransitionTime: since}
+	deletionUnblocked := cephv1.Condition{Type: "DeletionIsBlocked", Status: "False", Reason: "NoDependents", Message: "nothing holds it back"}
 	type results = map[string]cephv1.ComponentStatus
+
 	for _, tc := range []struct {
-		name       string
-		components results
-		conditions []cephv1.Condition
-		message    string
-		blocked    []cephv1.BlockedBy
+		name          string
+		components    results
+		conditions    []cephv1.Condition
+		wantMessage   string
+		wantBlockedBy []cephv1.BlockedBy
 	}{
-		{"nothing reported", nil, nil, "the cluster is being deleted", nil},
+		{name: "nothing reported", wantMessage: "the cluster is being deleted"},
 		{
-			"a host is cleaned", results{"lifecycle": waiting("CleaningHosts", cleaning)}, []cephv1.Condition{held}, cleaning,
-			[]cephv1.BlockedBy{{Subject: "deletion", Reason: "CleaningHosts", Message: cleaning, Since: since}},
+			name:          "a host is cleaned",
+			components:    results{"lifecycle": waiting("CleaningHosts", cleaning)},
+			conditions:    []cephv1.Condition{deletionBlocked},
+			wantMessage:   cleaning,
+			wantBlockedBy: []cephv1.BlockedBy{{Subject: "deletion", Reason: "CleaningHosts", Message: cleaning, Since: since}},
 		},
-		{"all are cleaned", results{"lifecycle": waiting("Deleting", "letting go")}, []cephv1.Condition{free}, "letting go", nil},
 		{
-			"other components do not count", results{"lifecycle": {State: cephv1.ComponentReady}, "osd": waiting("OSDsNotUp", "osd.1 is not up yet")},
-			nil, "the cluster is being deleted", nil,
+			name:        "all are cleaned",
+			components:  results{"lifecycle": waiting("Deleting", "letting go")},
+			conditions:  []cephv1.Condition{deletionUnblocked},
+			wantMessage: "letting go",
+		},
+		{
+			name:        "other components do not count",
+			components:  results{"lifecycle": {State: cephv1.ComponentReady}, "osd": waiting("OSDsNotUp", "osd.1 is not up yet")},
+			wantMessage: "the cluster is being deleted",
 		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
@@ -41,14 +51,15 @@ func TestDeletionReportsBlockers(t *testing.T) {
 			cl.Status.Conditions = tc.conditions
 			cl.Status.Message = "spec.cleanupPolicy.confirmation is set: reconciliation is paused, and deleting the CephCluster wipes its data"
 			cl.Status.BlockedBy = []cephv1.BlockedBy{{Subject: "lifecycle", Message: "old"}}
+
 			next, ok := (&Controller{}).Teardown(cl, Observed{}).Status.(*cephv1.CephCluster)
 			if !ok {
 				t.Fatal("no status")
 			}
-			if next.Status.Message != tc.message {
-				t.Errorf("message %q, want %q", next.Status.Message, tc.message)
+			if next.Status.Message != tc.wantMessage {
+				t.Errorf("message %q, want %q", next.Status.Message, tc.wantMessage)
 			}
-			if diff := cmp.Diff(tc.blocked, next.Status.BlockedBy); diff != "" {
+			if diff := cmp.Diff(tc.wantBlockedBy, next.Status.BlockedBy); diff != "" {
 				t.Errorf("blockedBy (-want +got):\n%s", diff)
 			}
 		})

@@ -51,7 +51,8 @@ func diagnosisChanged() predicate.Predicate {
 	return matches
 }
 
-// observePods diagnoses all pods of the cluster, whichever controller created them.
+// observePods diagnoses all pods of the cluster, whichever controller created them. It sets observed.PodProblems and
+// observed.SkippedDeployments.
 func (c *Controller) observePods(ctx context.Context, namespace string, observed *Observed) error {
 	pods := &corev1.PodList{}
 	deployments := &appsv1.DeploymentList{}
@@ -63,9 +64,9 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		}
 	}
 
-	found := sets.New[string]()
+	problems := sets.New[string]()
 	podsOfJob := map[string][]corev1.Pod{}
-	var unexplained []client.Object
+	var unexplained []client.Object // not started, and only their events can say why
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		if jobName := pod.Labels[batchv1.JobNameLabel]; jobName != "" {
@@ -76,9 +77,9 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		case pod.Status.Phase == corev1.PodFailed:
 			continue // it has been replaced, or is reported with its Job
 		case pod.Labels["app"] == earlier.App && pod.Status.Phase == corev1.PodRunning:
-			continue // it fails while it finds a store, which the lifecycle controller explains
+			continue // this search fails on purpose if it finds an earlier cluster, which the lifecycle controller reports
 		case why != "":
-			found.Insert(why)
+			problems.Insert(why)
 		case withoutSandbox(pod):
 			unexplained = append(unexplained, pod)
 		}
@@ -86,7 +87,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 
 	for i := range deployments.Items {
 		deployment := &deployments.Items[i]
-		found.Insert(diagnose.Deployment(deployment, nil))
+		problems.Insert(diagnose.Deployment(deployment, nil))
 		// An OSD replacement sets the label too, which is no problem.
 		if kube.Skipped(deployment) && !spec.Replacing(deployment.Annotations) {
 			observed.SkippedDeployments = append(observed.SkippedDeployments, deployment.Name)
@@ -103,7 +104,7 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		case len(podsOfJob[job.Name]) == 0:
 			unexplained = append(unexplained, job)
 		default:
-			found.Insert(diagnose.Job(job, podsOfJob[job.Name]).String())
+			problems.Insert(diagnose.Job(job, podsOfJob[job.Name]).String())
 		}
 	}
 
@@ -112,8 +113,9 @@ func (c *Controller) observePods(ctx context.Context, namespace string, observed
 		return err
 	}
 
-	found.Insert(c.fromEvents(ctx, unexplained, observed.Now)...)
-	observed.PodProblems = slices.Concat(stuck, sets.List(found.Delete("")))
+	// A diagnosis of "" means that there is no problem.
+	problems.Insert(c.explainFromEvents(ctx, unexplained, observed.Now)...)
+	observed.PodProblems = slices.Concat(stuck, sets.List(problems.Delete("")))
 	slices.Sort(observed.SkippedDeployments)
 	return nil
 }
@@ -127,8 +129,8 @@ func withoutSandbox(pod *corev1.Pod) bool {
 	})
 }
 
-// fromEvents looks for the latest warning that explains why a Job or pod has not started.
-func (c *Controller) fromEvents(ctx context.Context, objects []client.Object, now time.Time) []string {
+// explainFromEvents returns, for the first few Jobs or pods, the latest warning that explains why each has not started, or "".
+func (c *Controller) explainFromEvents(ctx context.Context, objects []client.Object, now time.Time) []string {
 	objects = slices.DeleteFunc(objects, func(obj client.Object) bool {
 		return now.Sub(obj.GetCreationTimestamp().Time) < startGrace || obj.GetDeletionTimestamp() != nil
 	})

@@ -79,15 +79,16 @@ type Observed struct {
 	Now time.Time
 	// PodProblems explains each pod that does not run. SkippedDeployments names those with the skip label.
 	PodProblems, SkippedDeployments []string
-	// Reachable reports whether Ceph responded; otherwise Unreachable holds the reason.
-	Reachable   bool
+	// Reachable reports whether Ceph responded.
+	Reachable bool
+	// Unreachable is the error if Ceph was asked and did not respond. Mons then lists the addresses that were tried.
 	Unreachable string
-	// Mons lists the addresses that were tried.
-	Mons string
+	Mons        string
 	// Failure is set if the connection's settings could not be read.
 	Failure error
 	// LockedOut is set if the mons of a local cluster reject the operator's key.
-	LockedOut     *kit.Wait
+	LockedOut *kit.Wait
+	// These are Ceph's answers. They are valid only if Reachable is set.
 	Ceph          cephstatus.Status
 	Health        cephstatus.Health
 	Versions      cephstatus.Versions
@@ -134,7 +135,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	cluster, err := c.ReadingProviders().IgnoringPause().Open(ctx, cl)
 	if err != nil {
 		observed.Failure = err
-		return observed, nil //nolint:nilerr // Plan returns it, once it has made the health unknown
+		return observed, nil //nolint:nilerr // Plan returns the error, together with a status whose health is unknown
 	}
 	if every := cluster.Settings.StatusInterval; every != nil && *every > 0 {
 		observed.Interval = *every
@@ -176,7 +177,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	retention := kit.Plan{Conditions: observed.Retention}
 	if cl.DeletionTimestamp != nil {
-		return kit.Join(retention, planBlocked(cl, observed))
+		return kit.Join(retention, planBeforeTeardown(cl, observed))
 	}
 	return kit.Join(retention, planRunning(cl, components(cl), observed))
 }
@@ -193,6 +194,7 @@ func planStopped(cl *cephv1.CephCluster, observed Observed, wait kit.Wait) kit.P
 
 	wait.Message = cmp.Or(stopMessage(cl), wait.Message)
 	wait.Hint = ""
+	// Stopping and starting end by themselves. A stopped cluster waits for the user.
 	wait.Blocked = cephv1.IsConditionTrue(cl.Status.Conditions, names.ConditionStopped)
 	next.Status.Message = wait.Message
 	next.Status.BlockedBy = nil
@@ -206,6 +208,7 @@ func planStopped(cl *cephv1.CephCluster, observed Observed, wait kit.Wait) kit.P
 	return plan
 }
 
+// planRunning computes the status and the conditions from the given components and from Ceph's answers.
 func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit.Plan {
 	if wait := downtime.Paused(cl); wait != nil {
 		return planStopped(cl, observed, *wait)
@@ -245,7 +248,8 @@ func planRunning(cl *cephv1.CephCluster, all []component, observed Observed) kit
 	return plan
 }
 
-// backoffDivisor divides the age of the current health state to get the polling interval.
+// backoffDivisor divides the age of the current health state to get the polling interval. For example, a warning
+// that is four minutes old is polled every 15 seconds.
 const backoffDivisor = 16
 
 // pollInterval returns when to poll a reconciled cluster next. Ceph sends no notification when a
@@ -272,6 +276,7 @@ func notReadyReason(all []component, observed Observed) *kit.Wait {
 
 	if blocker, found := firstBlocking(all); found {
 		wait := &kit.Wait{Reason: blocker.Reason, Message: blocker.Text(), Object: blocker.name, For: fastRequeue, Blocked: blocker.Reason == kit.ReasonInvalidSpec}
+		// A ready component blocks only if its result is about an earlier generation.
 		if blocker.ready() {
 			wait.Reason = "SpecChanged"
 			wait.Message = "the spec has changed, and the component " + blocker.name + " has not seen it yet"
@@ -358,6 +363,7 @@ func setCephStatus(cl *cephv1.CephCluster, observed Observed, status *cephv1.Clu
 // osdStoreType is the only OSD backend in supported releases.
 const osdStoreType = "bluestore"
 
+// setStorageStatus fills in the OSDs' store type and device classes, once the cluster has had an OSD.
 func setStorageStatus(observed Observed, status *cephv1.ClusterStatus) {
 	osds := observed.Ceph.OSDMap.NumOSDs
 	if osds == 0 && status.CephStorage == nil {
@@ -385,7 +391,7 @@ func setStorageStatus(observed Observed, status *cephv1.ClusterStatus) {
 	status.CephStorage = storage
 }
 
-// healthDetails returns the checks that count: those that are not muted, and those that mean that something has stopped.
+// healthDetails returns the health checks to report. A muted check is left out, unless it means that I/O has stopped.
 func healthDetails(health cephstatus.Health) map[string]cephv1.CephHealthMessage {
 	out := map[string]cephv1.CephHealthMessage{}
 	for code, check := range health.Checks {

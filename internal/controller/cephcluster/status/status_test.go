@@ -20,14 +20,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-var expected = []string{"lifecycle", "mon", "mgr", "provisioning", "osd"}
+// essentialComponents are those that must have reported before a cluster is ready.
+var essentialComponents = []string{"lifecycle", "mon", "mgr", "provisioning", "osd"}
 
-// all returns a cluster whose components are all ready, and its observed state.
-func all(t *testing.T) (*cephv1.CephCluster, Observed) {
+// readyCluster returns a cluster whose components are all ready, and its observed state.
+func readyCluster(t *testing.T) (*cephv1.CephCluster, Observed) {
 	t.Helper()
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Generation: 2}}
 	cl.Status.Components = map[string]cephv1.ComponentStatus{}
-	for _, name := range expected {
+	for _, name := range essentialComponents {
 		cl.Status.Components[name] = cephv1.ComponentStatus{State: cephv1.ComponentReady, ObservedGeneration: 2}
 	}
 	observed := Observed{Now: time.Unix(1790000000, 0), Reachable: true, Interval: time.Minute}
@@ -38,7 +39,7 @@ func all(t *testing.T) (*cephv1.CephCluster, Observed) {
 	return cl, observed
 }
 
-// waiting returns the result of a component that waits at the generation of all.
+// waiting returns the result of a component that waits at the generation of readyCluster.
 func waiting(reason, message string) cephv1.ComponentStatus {
 	return cephv1.ComponentStatus{State: cephv1.ComponentWaiting, ObservedGeneration: 2, Reason: reason, Message: message}
 }
@@ -60,103 +61,121 @@ func planned(t *testing.T, cl *cephv1.CephCluster, observed Observed) *cephv1.Ce
 	return next
 }
 
+// If the mons reject the operator's key, the message names the command that recovers it. A timeout must not suggest that command.
 func TestRejectedKeyNamesTheRemedy(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	cl.Status.Components["mon"] = waiting("NoQuorum", "")
 	observed.Reachable = false
 	for cause, want := range map[error]bool{conn.ErrKeyRejected: true, context.DeadlineExceeded: false} {
 		observed.LockedOut = access.Cluster{Object: cl}.LockedOut(&ceph.UnreachableError{Err: cause})
 		if message := planned(t, cl, observed).Status.Message; strings.Contains(message, "mons recover-keys") != want {
-			t.Errorf("%v: %s", cause, message)
+			t.Errorf("%v: message %q, want the recovery command in it: %t", cause, message, want)
 		}
 	}
 }
 
+// The warning sets a condition without making the cluster unready. No warning removes the condition, by an empty status.
 func TestMemoryWarningComesAndGoes(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	cl.Status.Conditions = append(cl.Status.Conditions, cephv1.Condition{Type: "OperatorMemoryLow", Status: "True"})
 	for warning, status := range map[string]metav1.ConditionStatus{"set it to 768Mi": metav1.ConditionTrue, "": ""} {
 		observed.MemoryWarning = warning
-		p := (&Controller{}).Plan(cl, observed)
-		if p.Wait != nil || !slices.ContainsFunc(p.Conditions, func(c kit.Condition) bool {
+		plan := (&Controller{}).Plan(cl, observed)
+		if plan.Wait != nil || !slices.ContainsFunc(plan.Conditions, func(c kit.Condition) bool {
 			return c.Type == "OperatorMemoryLow" && c.Status == status && c.Message == warning
 		}) {
-			t.Errorf("%q: wait %v, conditions %+v", warning, p.Wait, p.Conditions)
+			t.Errorf("%q: wait %v, conditions %+v; want no wait and OperatorMemoryLow=%q", warning, plan.Wait, plan.Conditions, status)
 		}
 	}
 }
 
+// The status is unchanged by time and by a usage change below 1%, but a larger change is recorded.
 func TestTimestampAloneCausesNoWrite(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	first := planned(t, cl, observed)
+
 	observed.Now = observed.Now.Add(time.Hour)
-	observed.Ceph.PGMap.BytesUsed += 5 // below a hundredth
+	observed.Ceph.PGMap.BytesUsed += 5 // below 1% of the 1000 bytes
 	second := planned(t, first, observed)
 	if diff := cmp.Diff(first.Status, second.Status); diff != "" {
 		t.Errorf("nothing has happened, and the status changes:\n%s", diff)
 	}
+
 	observed.Ceph.PGMap.BytesUsed += 50
 	if third := planned(t, second, observed); third.Status.CephStatus.LastChecked == second.Status.CephStatus.LastChecked || third.Status.CephStatus.Capacity.UsedBytes != 155 {
-		t.Errorf("usage has moved: %+v", third.Status.CephStatus)
+		t.Errorf("status = %+v, want 155 used bytes and a new lastChecked", third.Status.CephStatus)
 	}
 }
 
 // Ceph does not signal that a warning has cleared. With a fixed interval, a new cluster would show
 // as degraded for a minute after it was clean.
 func TestUnhealthyClusterIsPolledSooner(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	next := func() time.Duration { return (&Controller{}).Plan(cl, observed).Next }
 	if got := next(); got != time.Minute {
-		t.Errorf("HEALTH_OK is looked at again after %s", got)
+		t.Errorf("HEALTH_OK is polled after %s, want a minute", got)
 	}
+
 	observed.Interval = 3 * time.Minute // the operator's settings
 	if got := next(); got != observed.Interval {
-		t.Errorf("HEALTH_OK is looked at again after %s, and %s is set", got, observed.Interval)
+		t.Errorf("HEALTH_OK is polled after %s, want the configured %s", got, observed.Interval)
 	}
+
 	observed.Interval = time.Minute
 	observed.Health.Status = cephstatus.HealthWarn
 	cl = planned(t, cl, observed)
 	since := observed.Now
 	for _, c := range []struct{ age, want time.Duration }{
-		{0, 2 * time.Second}, {32 * time.Second, 2 * time.Second}, {4 * time.Minute, 15 * time.Second}, {time.Hour, time.Minute}, {30 * 24 * time.Hour, time.Minute},
+		{age: 0, want: 2 * time.Second},
+		{age: 32 * time.Second, want: 2 * time.Second},
+		{age: 4 * time.Minute, want: 15 * time.Second},
+		{age: time.Hour, want: time.Minute},
+		{age: 30 * 24 * time.Hour, want: time.Minute},
 	} {
 		observed.Now = since.Add(c.age)
 		if got := next(); got != c.want {
-			t.Errorf("HEALTH_WARN for %s is looked at again after %s, not %s", c.age, got, c.want)
+			t.Errorf("HEALTH_WARN for %s is polled after %s, want %s", c.age, got, c.want)
 		}
 	}
+
 	cl.Spec.HealthCheck.DaemonHealth.Status.Interval = &metav1.Duration{Duration: 10 * time.Second}
 	if got := next(); got != 10*time.Second {
 		t.Errorf("requeued after %s, want the spec's 10 s", got)
 	}
+
 	cl.Status.CephStatus.LastChanged = "yesterday"
 	if got := next(); got != 10*time.Second {
-		t.Errorf("with an invalid timestamp, requeued after %s", got)
+		t.Errorf("with an invalid timestamp, requeued after %s, want 10 s", got)
 	}
 }
 
+// The cluster is ready only if every essential component is ready at the current generation, Ceph answers, and an OSD is up.
 func TestReadyRequiresAllSubjects(t *testing.T) {
-	cl, observed := all(t)
-	if p := (&Controller{}).Plan(cl, observed); p.Wait != nil {
-		t.Errorf("all is well: %+v", p.Wait)
+	cl, observed := readyCluster(t)
+	if plan := (&Controller{}).Plan(cl, observed); plan.Wait != nil {
+		t.Errorf("wait = %+v, want none for a healthy cluster", plan.Wait)
 	}
-	for _, name := range expected {
+
+	for _, name := range essentialComponents {
 		late := cl.DeepCopy()
 		outdate(late, name)
-		if p := (&Controller{}).Plan(late, observed); p.Wait == nil {
-			t.Errorf("%s speaks of an older spec, and the cluster is ready", name)
+		if plan := (&Controller{}).Plan(late, observed); plan.Wait == nil {
+			t.Errorf("%s reports an older generation, and the cluster is ready", name)
 		}
+
 		delete(late.Status.Components, name)
-		if p := (&Controller{}).Plan(late, observed); p.Wait == nil {
+		if plan := (&Controller{}).Plan(late, observed); plan.Wait == nil {
 			t.Errorf("%s has not reported, and the cluster is ready", name)
 		}
+
 		late.Status.Components[name] = waiting("R", "osd.3 is in the way")
-		p := (&Controller{}).Plan(late, observed)
+		plan := (&Controller{}).Plan(late, observed)
 		next := planned(t, late, observed)
-		if p.Wait == nil || p.Wait.Message != "osd.3 is in the way" || len(next.Status.BlockedBy) != 1 {
-			t.Errorf("%s is not ready: %+v %+v", name, p.Wait, next.Status.BlockedBy)
+		if plan.Wait == nil || plan.Wait.Message != "osd.3 is in the way" || len(next.Status.BlockedBy) != 1 {
+			t.Errorf("with %s unready: wait %+v, blockedBy %+v; want its message and one blocker", name, plan.Wait, next.Status.BlockedBy)
 		}
 	}
+
 	for _, change := range []func(*Observed){
 		func(s *Observed) { s.Reachable, s.Unreachable = false, "timeout" },
 		func(s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
@@ -164,8 +183,8 @@ func TestReadyRequiresAllSubjects(t *testing.T) {
 	} {
 		bad := observed
 		change(&bad)
-		if p := (&Controller{}).Plan(cl, bad); p.Wait == nil {
-			t.Errorf("ready with %+v", bad.Ceph.OSDMap)
+		if plan := (&Controller{}).Plan(cl, bad); plan.Wait == nil {
+			t.Errorf("ready with reachable=%t and OSDs %+v, want a wait", bad.Reachable, bad.Ceph.OSDMap)
 		}
 	}
 }
@@ -176,7 +195,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 		"{}": {},
 		"storage: {store: {type: bluestore-rdr}}": {ignored: "spec.storage.store.type: "},
 		"placement: {osds: {}}":                   {ignored: "spec.placement[osds]"},
-		"mon: {floatingMon: {name: c}}":           {"spec.mon.floatingMon", "spec.mon.floatingMon"},
+		"mon: {floatingMon: {name: c}}":           {ignored: "spec.mon.floatingMon", degraded: "spec.mon.floatingMon"},
 		// These have been in the values of Rook's chart or in its cluster.yaml.
 		"mgr: {modules: [{name: pg_autoscaler, enabled: true}, {name: rook, enabled: true}]}": {ignored: "spec.mgr.modules[1]"},
 		"storage: {config: {journalSizeMB: '1024'}}":                                          {ignored: "spec.storage.config[journalSizeMB]"},
@@ -184,7 +203,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 		"{mgr: {modules: [{name: rook, settings: {}}]}, resources: {mgr-sidecar: {}, cleanup: {}, exporter: {}, logcollector: {}}, " +
 			"security: {keyRotation: {enabled: false}, kms: {}}, storage: {store: {}, migration: {}}, network: {multiClusterService: {}}}": {},
 	} {
-		cl, observed := all(t)
+		cl, observed := readyCluster(t)
 		if err := yaml.UnmarshalStrict([]byte(spec), &cl.Spec); err != nil {
 			t.Fatal(err)
 		}
@@ -205,7 +224,7 @@ func TestUnsupportedFieldsAreReported(t *testing.T) {
 // Store types are counted even if the mgr reports no device classes, which keep their previous
 // value.
 func TestStorage(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	observed.DeviceClasses = []string{"hdd", "ssd"}
 	want := &cephv1.CephStorage{
 		DeviceClasses: []cephv1.DeviceClasses{{Name: "hdd"}, {Name: "ssd"}}, OSD: cephv1.OSDStatus{StoreType: map[string]int{"bluestore": 3}},
@@ -214,6 +233,7 @@ func TestStorage(t *testing.T) {
 	if diff := cmp.Diff(want, cl.Status.CephStorage); diff != "" {
 		t.Error(diff)
 	}
+
 	observed.DeviceClasses, observed.Ceph.OSDMap.NumOSDs = nil, 4
 	want.OSD.StoreType["bluestore"] = 4
 	if diff := cmp.Diff(want, planned(t, cl, observed).Status.CephStorage); diff != "" {
@@ -223,12 +243,13 @@ func TestStorage(t *testing.T) {
 
 // kubectl shows the first entry, so it should name the blocking component.
 func TestBlockedByNamesComponent(t *testing.T) {
-	cl, _ := all(t)
+	cl, _ := readyCluster(t)
 	for name, object := range map[string]string{"mon": "", "osd": "osd.5, osd.7", "csi": "osd", "config": "osd.5"} {
 		c := waiting("R", "")
 		c.Object = object
 		cl.Status.Components[name] = c
 	}
+
 	var got []string
 	for _, b := range blockers(cl, components(cl)) {
 		got = append(got, b.Subject)
@@ -241,28 +262,30 @@ func TestBlockedByNamesComponent(t *testing.T) {
 
 // A missing device is reported but does not block readiness; pending OSDs do.
 func TestAMissingDeviceIsNamedAndTheClusterReady(t *testing.T) {
-	cl, observed := all(t)
+	cl, observed := readyCluster(t)
 	const wantText = "n1: spec.storage.nodes[0].devices: the node has no device /dev/nowhere"
 	for _, reason := range []string{spec.ReasonNodeUnavailable, spec.ReasonDeviceMissing} {
 		cl.Status.Components["provisioning"] = waiting(reason, wantText)
-		p := (&Controller{}).Plan(cl, observed)
+		plan := (&Controller{}).Plan(cl, observed)
 		next := planned(t, cl, observed)
-		if p.Wait != nil || !strings.Contains(next.Status.Message, wantText) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != wantText {
-			t.Errorf("%s: %+v %q %+v", reason, p.Wait, next.Status.Message, next.Status.BlockedBy)
+		if plan.Wait != nil || !strings.Contains(next.Status.Message, wantText) || len(next.Status.BlockedBy) != 1 || next.Status.BlockedBy[0].Message != wantText {
+			t.Errorf("%s: wait %+v, message %q, blockedBy %+v; want no wait, and the device named in both", reason, plan.Wait, next.Status.Message, next.Status.BlockedBy)
 		}
 	}
+
+	// Any further problem makes the cluster unready.
 	type cluster = cephv1.CephCluster
 	for what, change := range map[string]func(*cluster, *Observed){
-		"no OSD exists":       func(_ *cluster, s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
-		"of an older spec":    func(cl *cluster, _ *Observed) { outdate(cl, "provisioning") },
-		"more than that":      func(cl *cluster, _ *Observed) { cl.Status.Components["provisioning"] = waiting("StorageProblem", "") },
-		"another is not up":   func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting("OSDsNotUp", "") },
-		"not of provisioning": func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting(spec.ReasonDeviceMissing, "") },
+		"no OSD exists":                      func(_ *cluster, s *Observed) { s.Ceph.OSDMap.NumOSDs = 0 },
+		"the report is about an older spec":  func(cl *cluster, _ *Observed) { outdate(cl, "provisioning") },
+		"provisioning has another problem":   func(cl *cluster, _ *Observed) { cl.Status.Components["provisioning"] = waiting("StorageProblem", "") },
+		"an OSD is not up":                   func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting("OSDsNotUp", "") },
+		"another component gives the reason": func(cl *cluster, _ *Observed) { cl.Status.Components["osd"] = waiting(spec.ReasonDeviceMissing, "") },
 	} {
 		changed, bad := cl.DeepCopy(), observed
 		change(changed, &bad)
-		if p := (&Controller{}).Plan(changed, bad); p.Wait == nil {
-			t.Errorf("%s: ready", what)
+		if plan := (&Controller{}).Plan(changed, bad); plan.Wait == nil {
+			t.Errorf("%s: the cluster is ready, want a wait", what)
 		}
 	}
 }

@@ -21,20 +21,22 @@ import (
 )
 
 // stuckOnLostNodes returns a message for each unreachable node that keeps the volumes of portable OSDs or mons.
-// The operator never releases those: it cannot stop the node from writing to another driver's volume.
+// The operator never detaches those volumes itself: they belong to another CSI driver, so it cannot stop the node
+// from writing to them.
 func (c *Controller) stuckOnLostNodes(ctx context.Context, deployments []appsv1.Deployment, pods []corev1.Pod) ([]string, error) {
-	down := sets.New[string]()
+	downPortableDaemons := sets.New[string]()
 	for i := range deployments {
 		deployment := &deployments[i]
-		if portable(&deployment.Spec.Template) && ptr.Deref(deployment.Spec.Replicas, 1) > 0 && deployment.Status.ReadyReplicas == 0 {
-			down.Insert(daemonName(deployment.Spec.Template.Labels))
+		isDown := ptr.Deref(deployment.Spec.Replicas, 1) > 0 && deployment.Status.ReadyReplicas == 0
+		if portable(&deployment.Spec.Template) && isDown {
+			downPortableDaemons.Insert(daemonName(deployment.Spec.Template.Labels))
 		}
 	}
 
 	byNode := map[string][]*corev1.Pod{}
 	for i := range pods {
 		pod := &pods[i]
-		if down.Has(daemonName(pod.Labels)) && pod.Spec.NodeName != "" && !kube.PodEnded(pod) {
+		if downPortableDaemons.Has(daemonName(pod.Labels)) && pod.Spec.NodeName != "" && !kube.PodEnded(pod) {
 			byNode[pod.Spec.NodeName] = append(byNode[pod.Spec.NodeName], pod)
 		}
 	}
@@ -69,6 +71,7 @@ func portable(template *corev1.PodTemplateSpec) bool {
 func stuckMessage(node *corev1.Node, pods []*corev1.Pod) string {
 	taint := corev1.Taint{Key: corev1.TaintNodeOutOfService, Value: "nodeshutdown", Effect: corev1.TaintEffectNoExecute}
 
+	// The out-of-service taint evicts pods and detaches their volumes. A pod that tolerates it has to be deleted by hand.
 	daemons := sets.New[string]()
 	tolerating := sets.New[string]()
 	for _, pod := range pods {
