@@ -36,24 +36,25 @@ func bootstrapOption() fallback {
 }
 
 // inProgress reports whether the option is set and bootstrapTimeout has not expired.
-func (f Bootstrapping) inProgress(record options.Record) bool {
-	return f.Age < bootstrapTimeout && bootstrapOption().setByOperator(record)
+func (b Bootstrapping) inProgress(record options.Record) bool {
+	return b.Age < bootstrapTimeout && bootstrapOption().setByOperator(record)
 }
 
-// needsOption reports whether the option should be set, assuming no one else has set it.
-func (f Bootstrapping) needsOption(begun bool) bool {
+// needsOption reports whether the option should be set, assuming no one else has set it. Only a cluster without pools
+// gets the option. If the operator has already set it, it stays until the first pool's PGs are clean.
+func (b Bootstrapping) needsOption(alreadySet bool) bool {
 	switch {
-	case f.Age >= bootstrapTimeout:
+	case b.Age >= bootstrapTimeout:
 		return false
-	case begun:
-		return f.Pools == 0 || !f.AllClean
+	case alreadySet:
+		return b.Pools == 0 || !b.AllClean
 	}
-	return f.Pools == 0
+	return b.Pools == 0
 }
 
-// add is fallback.add for the bootstrap option.
-func (f Bootstrapping) add(
+// add returns want with the bootstrap option if that is needed, and the record to pass to Compare. See fallback.add.
+func (b Bootstrapping) add(
 	want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
-	return bootstrapOption().add(f.needsOption(bootstrapOption().setByOperator(record)), want, have, record)
+	return bootstrapOption().add(b.needsOption(bootstrapOption().setByOperator(record)), want, have, record)
 }

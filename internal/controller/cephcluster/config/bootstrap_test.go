@@ -12,67 +12,75 @@ import (
 )
 
 var (
-	foundingOpt = options.Option{Who: "mgr", Name: "mgr_stats_period"}
-	brandNew    = Bootstrapping{Age: time.Minute}
-	unclean     = Bootstrapping{Age: time.Minute, Pools: 1}
-	cleaned     = Bootstrapping{Age: time.Minute, Pools: 1, AllClean: true}
+	statsPeriod = options.Option{Who: "mgr", Name: "mgr_stats_period"}
+
+	// These are the stages of bootstrap: no pool yet, a first pool with unclean PGs, and all PGs clean.
+	brandNew = Bootstrapping{Age: time.Minute}
+	unclean  = Bootstrapping{Age: time.Minute, Pools: 1}
+	cleaned  = Bootstrapping{Age: time.Minute, Pools: 1, AllClean: true}
 )
 
-// reconcileOnce reconciles a database, simulating a crash after the given number of writes, and
-// reports whether it completed.
-func reconcileOnce(d database, f Bootstrapping, users map[options.Option]options.Value, rec options.Record, writes int) (options.Record, bool) {
-	want, compared := f.add(users, d.dump(), rec)
-	c := options.Compare(want, d.dump(), compared)
-	step := func() bool { writes--; return writes >= 0 }
-	if !maps.Equal(c.Record, rec) {
-		if !step() {
-			return rec, false
-		}
-		rec = c.Record
+// reconcileOnce reconciles a database, and simulates a crash once writesLeft is used up. It returns the stored record, and
+// whether the reconcile completed. With no writes left, it completes only if there is nothing to do.
+func reconcileOnce(db database, stage Bootstrapping, fromSpec map[options.Option]options.Value, record options.Record, writesLeft int) (options.Record, bool) {
+	want, compared := stage.add(fromSpec, db.dump(), record)
+	change := options.Compare(want, db.dump(), compared)
+
+	mayWrite := func() bool {
+		writesLeft--
+		return writesLeft >= 0
 	}
-	for _, s := range c.Set {
-		if !step() {
-			return rec, false
+	if !maps.Equal(change.Record, record) {
+		if !mayWrite() {
+			return record, false
 		}
-		d[s.Option] = s.Value.Text.Reveal()
+		record = change.Record
 	}
-	for _, r := range c.Remove {
-		if !step() {
-			return rec, false
+	for _, s := range change.Set {
+		if !mayWrite() {
+			return record, false
 		}
-		delete(d, r.Option)
+		db[s.Option] = s.Value.Text.Reveal()
 	}
-	return rec, true
+	for _, r := range change.Remove {
+		if !mayWrite() {
+			return record, false
+		}
+		delete(db, r.Option)
+	}
+	return record, true
 }
 
 // converge reconciles until there are no more writes.
-func converge(t *testing.T, d database, f Bootstrapping, users map[options.Option]options.Value, rec options.Record) options.Record {
+func converge(t *testing.T, db database, stage Bootstrapping, fromSpec map[options.Option]options.Value, record options.Record) options.Record {
 	t.Helper()
+	const enoughWrites = 9
 	for range 5 {
-		if _, idle := reconcileOnce(d, f, users, rec, 0); idle {
-			return rec
+		if _, idle := reconcileOnce(db, stage, fromSpec, record, 0); idle {
+			return record
 		}
-		rec, _ = reconcileOnce(d, f, users, rec, 9)
+		record, _ = reconcileOnce(db, stage, fromSpec, record, enoughWrites)
 	}
-	t.Fatalf("does not come to rest: %v, record %v", d, rec)
+	t.Fatalf("does not come to rest: %v, record %v", db, record)
 	return nil
 }
 
+// The option is set for a new cluster, and removed when its PGs are clean or the time is up.
 func TestBootstrapOptionIsRemoved(t *testing.T) {
 	for _, end := range []Bootstrapping{cleaned, {Age: bootstrapTimeout}, {Age: time.Hour, Pools: 3}} {
-		d, users := database{}, map[options.Option]options.Value{}
-		rec := converge(t, d, brandNew, users, options.Record{})
-		if d[foundingOpt] != "1" {
-			t.Fatal("a new cluster reports as seldom as an old one")
+		db, fromSpec := database{}, map[options.Option]options.Value{}
+		record := converge(t, db, brandNew, fromSpec, options.Record{})
+		if db[statsPeriod] != "1" {
+			t.Fatal("a new cluster lacks the option, want it set to 1")
 		}
-		if rec = converge(t, d, unclean, users, rec); d[foundingOpt] != "1" {
-			t.Error("it is gone before the PGs are clean")
+		if record = converge(t, db, unclean, fromSpec, record); db[statsPeriod] != "1" {
+			t.Error("the option is gone before the PGs are clean")
 		}
-		rec = converge(t, d, end, users, rec)
+		record = converge(t, db, end, fromSpec, record)
 		// Bootstrap does not resume when PGs become unclean.
-		rec = converge(t, d, Bootstrapping{Age: end.Age, Pools: 1}, users, rec)
-		if len(d)+len(rec) != 0 {
-			t.Errorf("%+v: left over: %v, record %v", end, d, rec)
+		record = converge(t, db, Bootstrapping{Age: end.Age, Pools: 1}, fromSpec, record)
+		if len(db)+len(record) != 0 {
+			t.Errorf("%+v: left over: %v, record %v", end, db, record)
 		}
 	}
 }
@@ -80,54 +88,55 @@ func TestBootstrapOptionIsRemoved(t *testing.T) {
 // The operator crashes after each write of each reconcile, once or twice.
 func TestBootstrapSurvivesCrashes(t *testing.T) {
 	stages := []Bootstrapping{brandNew, unclean, cleaned}
-	for first := range 4 {
-		for second := range 4 {
-			for at, f := range stages {
-				d, users, rec := database{}, map[options.Option]options.Value{}, options.Record{}
+	for firstWrites := range 4 {
+		for secondWrites := range 4 {
+			for at, stage := range stages {
+				db, fromSpec, record := database{}, map[options.Option]options.Value{}, options.Record{}
 				for _, before := range stages[:at] {
-					rec = converge(t, d, before, users, rec)
+					record = converge(t, db, before, fromSpec, record)
 				}
-				rec, _ = reconcileOnce(d, f, users, rec, first)
-				rec, _ = reconcileOnce(d, f, users, rec, second)
+				record, _ = reconcileOnce(db, stage, fromSpec, record, firstWrites)
+				record, _ = reconcileOnce(db, stage, fromSpec, record, secondWrites)
 				for _, after := range stages[at:] {
-					rec = converge(t, d, after, users, rec)
+					record = converge(t, db, after, fromSpec, record)
 				}
-				if len(d)+len(rec) != 0 {
-					t.Errorf("dead after %d and %d writes in stage %d: left over: %v, record %v", first, second, at, d, rec)
+				if len(db)+len(record) != 0 {
+					t.Errorf("crashes after %d and %d writes in stage %d: left over: %v, record %v", firstWrites, secondWrites, at, db, record)
 				}
 			}
 		}
 	}
 }
 
+// A value that the user sets, in any section and at any time, is what remains after bootstrap.
 func TestBootstrapKeepsUserValue(t *testing.T) {
-	other := options.Option{Who: "global", Name: "mgr_stats_period"}
+	globalStatsPeriod := options.Option{Who: "global", Name: "mgr_stats_period"}
 	for _, tc := range []struct {
-		name  string
-		begin database                         // before the cluster is looked at
-		users map[options.Option]options.Value // by the spec
-		then  func(d database)                 // once the option is set
-		want  database
+		name      string
+		inCeph    database // before the first reconcile
+		fromSpec  map[options.Option]options.Value
+		meanwhile func(db database) // the user's change after the operator has set the option
+		want      database
 	}{
-		{name: "set at the same place", begin: database{foundingOpt: "10"}, want: database{foundingOpt: "10"}},
-		{name: "set to the same value", begin: database{foundingOpt: "1"}, want: database{foundingOpt: "1"}},
-		{name: "set for all daemons", begin: database{other: "10"}, want: database{other: "10"}},
-		{name: "set by the spec", users: map[options.Option]options.Value{foundingOpt: options.Plain("7")}, want: database{foundingOpt: "7"}},
-		{name: "set to the same value by the spec", users: map[options.Option]options.Value{foundingOpt: options.Plain("1")}, want: database{foundingOpt: "1"}},
-		{name: "changed meanwhile", then: func(d database) { d[foundingOpt] = "3" }, want: database{foundingOpt: "3"}},
-		{name: "removed meanwhile", then: func(d database) { delete(d, foundingOpt) }, want: database{}},
-		{name: "set for all daemons meanwhile", then: func(d database) { d[other] = "3" }, want: database{other: "3"}},
+		{name: "set at the same place", inCeph: database{statsPeriod: "10"}, want: database{statsPeriod: "10"}},
+		{name: "set to the same value", inCeph: database{statsPeriod: "1"}, want: database{statsPeriod: "1"}},
+		{name: "set for all daemons", inCeph: database{globalStatsPeriod: "10"}, want: database{globalStatsPeriod: "10"}},
+		{name: "set by the spec", fromSpec: map[options.Option]options.Value{statsPeriod: options.Plain("7")}, want: database{statsPeriod: "7"}},
+		{name: "set to the same value by the spec", fromSpec: map[options.Option]options.Value{statsPeriod: options.Plain("1")}, want: database{statsPeriod: "1"}},
+		{name: "changed meanwhile", meanwhile: func(db database) { db[statsPeriod] = "3" }, want: database{statsPeriod: "3"}},
+		{name: "removed meanwhile", meanwhile: func(db database) { delete(db, statsPeriod) }, want: database{}},
+		{name: "set for all daemons meanwhile", meanwhile: func(db database) { db[globalStatsPeriod] = "3" }, want: database{globalStatsPeriod: "3"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			d := database{}
-			maps.Copy(d, tc.begin)
-			rec := converge(t, d, brandNew, tc.users, options.Record{})
-			if tc.then != nil {
-				tc.then(d)
+			db := database{}
+			maps.Copy(db, tc.inCeph)
+			record := converge(t, db, brandNew, tc.fromSpec, options.Record{})
+			if tc.meanwhile != nil {
+				tc.meanwhile(db)
 			}
-			for i, f := range []Bootstrapping{unclean, cleaned, {Age: time.Hour, Pools: 1}} {
-				if rec = converge(t, d, f, tc.users, rec); i > 0 {
-					if diff := cmp.Diff(tc.want, d); diff != "" {
+			for i, stage := range []Bootstrapping{unclean, cleaned, {Age: time.Hour, Pools: 1}} {
+				if record = converge(t, db, stage, tc.fromSpec, record); i > 0 {
+					if diff := cmp.Diff(tc.want, db); diff != "" {
 						t.Errorf("stage %d (-want +got):\n%s", i, diff)
 					}
 				}
@@ -138,9 +147,9 @@ func TestBootstrapKeepsUserValue(t *testing.T) {
 
 // An old cluster never gets the option, whatever its state.
 func TestBootstrapSkipsOldClusters(t *testing.T) {
-	for _, f := range []Bootstrapping{unclean, cleaned, {Age: bootstrapTimeout}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
-		if rec, idle := reconcileOnce(database{}, f, map[options.Option]options.Value{}, options.Record{}, 0); !idle || len(rec) != 0 {
-			t.Errorf("%+v: %s", f, fmt.Sprint(rec))
+	for _, stage := range []Bootstrapping{unclean, cleaned, {Age: bootstrapTimeout}, {Age: 24 * time.Hour}, {Age: time.Hour, Pools: 2}} {
+		if record, idle := reconcileOnce(database{}, stage, map[options.Option]options.Value{}, options.Record{}, 0); !idle || len(record) != 0 {
+			t.Errorf("%+v: record %s, want no write and an empty record", stage, fmt.Sprint(record))
 		}
 	}
 }
@@ -148,11 +157,11 @@ func TestBootstrapSkipsOldClusters(t *testing.T) {
 // An option removed from the spec is removed from Ceph, even if it had the bootstrap value.
 func TestBootstrapOptionRemovedFromSpec(t *testing.T) {
 	for _, v := range []string{"1", "10"} {
-		d := database{}
-		rec := converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{foundingOpt: options.Plain(v)}, options.Record{})
-		rec = converge(t, d, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{}, rec)
-		if len(d)+len(rec) != 0 {
-			t.Errorf("%s: left over: %v, record %v", v, d, rec)
+		db := database{}
+		record := converge(t, db, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{statsPeriod: options.Plain(v)}, options.Record{})
+		record = converge(t, db, Bootstrapping{Age: time.Hour, Pools: 1}, map[options.Option]options.Value{}, record)
+		if len(db)+len(record) != 0 {
+			t.Errorf("%s: left over: %v, record %v", v, db, record)
 		}
 	}
 }

@@ -21,7 +21,7 @@ import (
 // Ciphers is the state that decides which cephx ciphers the mons accept.
 type Ciphers struct {
 	Monmap cephmon.Map
-	// Entities includes mon. if the spec restricts the ciphers.
+	// Entities are Ceph's users with their keys. The user "mon." is sure to be among them only if the spec restricts the ciphers.
 	Entities []auth.Entity
 }
 
@@ -45,7 +45,8 @@ func readCiphers(ctx context.Context, commander ceph.Commander, restricted bool)
 		return Ciphers{}, err
 	}
 
-	mons, err := auth.New(commander).Get(ctx, "mon.") // listed only after its first rotation
+	// The export lists the mons' own key only after its first rotation, so that key is read separately.
+	mons, err := auth.New(commander).Get(ctx, "mon.")
 	ciphers.Entities = append(slices.DeleteFunc(ciphers.Entities, func(e auth.Entity) bool { return e.Name == mons.Name }), mons)
 	return ciphers, err
 }
@@ -137,7 +138,7 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 
 	// Ciphers are added first, so that the later steps can rely on them.
 	if !have.IsSuperset(want) {
-		return []kit.Action{SetCiphers{cephmon.AllowedCiphers, sets.List(have.Union(want))}}, problems
+		return []kit.Action{SetCiphers{Setting: cephmon.AllowedCiphers, Ciphers: sets.List(have.Union(want))}}, problems
 	}
 
 	// Removing a cipher that is in use would lock its users out.
@@ -148,23 +149,24 @@ func (c Ciphers) plan(spec *cephv1.ClusterSpec) (do []kit.Action, problems []str
 		}
 	}
 
+	// The preferred cipher is the type of new keys. It follows the daemons' key type, and must in any case stay allowed.
 	preferred := c.Monmap.PreferredCipher.Name
 	daemonType := keyTypes["daemon"]
 	switch {
 	case want.Has(string(daemonType)) && cephx.Permitted(settings, daemonType):
 		preferred = string(daemonType)
 	case !want.Has(preferred):
-		preferred = slices.Max(sets.List(want))
+		preferred = slices.Max(sets.List(want)) // aes256k sorts after aes
 	}
 
 	// The order matters: a cipher is removed only after the settings have moved away from it.
 	switch {
 	case preferred != c.Monmap.PreferredCipher.Name:
-		do = append(do, SetCiphers{cephmon.PreferredCipher, []string{preferred}})
+		do = append(do, SetCiphers{Setting: cephmon.PreferredCipher, Ciphers: []string{preferred}})
 	case daemonType == cephv1.CephxKeyTypeAES256K && c.weakTickets():
-		do = append(do, SetCiphers{cephmon.ServiceCipher, []string{string(cephv1.CephxKeyTypeAES256K)}})
+		do = append(do, SetCiphers{Setting: cephmon.ServiceCipher, Ciphers: []string{string(cephv1.CephxKeyTypeAES256K)}})
 	case !have.Equal(want):
-		do = append(do, SetCiphers{cephmon.AllowedCiphers, sets.List(want)})
+		do = append(do, SetCiphers{Setting: cephmon.AllowedCiphers, Ciphers: sets.List(want)})
 	}
 	return do, problems
 }
@@ -183,7 +185,8 @@ func (s SetCiphers) String() string {
 // Do sends the command, after a live check that it locks nobody out.
 func (s SetCiphers) Do(ctx context.Context, commander ceph.Commander) error {
 	if s.Setting == cephmon.AllowedCiphers {
-		live, err := readCiphers(ctx, commander, true)
+		const restricted = true // this command may remove a cipher
+		live, err := readCiphers(ctx, commander, restricted)
 		if err != nil {
 			return err
 		}

@@ -53,19 +53,25 @@ func Options() kit.Options {
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now         time.Time
-	Cluster     podspec.Cluster
+	Now     time.Time
+	Cluster podspec.Cluster
+	// Ready reports whether Ceph's options could be read. Otherwise, Unreachable is the error.
 	Ready       bool
 	Unreachable string
-	Desired     map[options.Option]options.Value
+
+	// Desired holds the operator's defaults and the user's settings.
+	Desired map[options.Option]options.Value
 	// Problems describes settings whose value cannot be resolved.
 	Problems []string
-	Current  []cephconfig.Option
-	Record   options.Record
-	OSDMap   cephosd.Map
-	// Sources identifies the version of Record.
+	// Current holds the options in the mon config database.
+	Current []cephconfig.Option
+	// Record holds the options that the operator has set, and so may remove again.
+	Record options.Record
+	// Sources holds the Secret that Record was read from, so that a plan from a stale read is not carried out.
 	Sources []kit.Object
-	// HasOSDMap reports whether the OSD map was read.
+
+	// OSDMap is valid only if HasOSDMap is set.
+	OSDMap    cephosd.Map
 	HasOSDMap bool
 	// Bootstrapping is valid only if HasOSDMap is set.
 	Bootstrapping Bootstrapping
@@ -73,8 +79,7 @@ type Observed struct {
 	Ciphers Ciphers
 	// Mutes are the muted health codes, read only if the spec configures any.
 	Mutes []cephstatus.Mute
-	// Release is the minimum release of all running OSDs, or "" if it is unknown or
-	// require-osd-release needs no change.
+	// Release is the release to raise require-osd-release to, or "" if it needs no change or cannot be raised yet.
 	Release string
 	// OutdatedOSDs names the OSDs that are down and keep require-osd-release from being raised.
 	OutdatedOSDs []string
@@ -93,8 +98,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	if err != nil {
 		return Observed{}, fmt.Errorf("reading the configuration override: %w", err)
 	}
+
 	observed, err := c.observeSettings(ctx, cl, override)
-	// The newline is added even if nothing else can be read: the mons of a stopped cluster could not start without it.
+
+	// Ceph rejects a ceph.conf without a final newline. Plan adds it to the override even if nothing else can be read,
+	// because the mons of a stopped cluster could not start without it.
 	if err != nil && needsNewline(override) {
 		return Observed{Override: override, Unreachable: err.Error()}, nil
 	}
@@ -146,15 +154,15 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 		return observed, nil
 	}
 
-	if err := c.adoptRanges(ctx, cl, &observed); err != nil {
+	if err := c.keepRookRanges(ctx, cl, &observed); err != nil {
 		return Observed{}, err
 	}
-	observed.Desired, err = spareOldClients(ctx, cluster.Ceph, observed.Desired, observed.Current)
+	observed.Desired, err = withoutLockoutOfOldClients(ctx, cluster.Ceph, observed.Desired, observed.Current)
 	if err != nil {
 		return Observed{}, err
 	}
 
-	observed.Mutes, err = muted(ctx, cl, cluster.Ceph)
+	observed.Mutes, err = readMutes(ctx, cl, cluster.Ceph)
 	if err != nil {
 		return Observed{}, err
 	}
@@ -229,8 +237,8 @@ func (c *Controller) readNodeOptions(
 	return opts, problems, nil
 }
 
-// readOSDState reads the full ratios and required release from the OSD map. It queries daemon versions
-// only while the required release differs from the accepted one.
+// readOSDState reads the OSD map, and what depends on it: the pending CRUSH root, the progress of bootstrap, and the
+// release for require-osd-release. It queries daemon versions only while that setting differs from the accepted release.
 func (c *Controller) readOSDState(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander, observed *Observed) error {
 	var err error
 	observed.OSDMap, err = cephosd.Recent(ctx, ceph.Recently(commander))
@@ -274,6 +282,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
+// planSettings plans the changes in Ceph: the CRUSH root, the full ratios, require-osd-release, mutes, ciphers and options.
 func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if !observed.Ready {
 		return kit.Plan{Wait: &kit.Wait{Reason: "MonsNotReady", Message: "settings wait for the mons: " + observed.Unreachable, For: time.Second}}
@@ -324,7 +333,7 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			Message: "require-osd-release cannot be raised: " + kit.Few(observed.OutdatedOSDs) + " last ran an older release"})
 	}
 
-	plan.Do = append(plan.Do, mutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
+	plan.Do = append(plan.Do, planMutes(cl.Spec.HealthCheck.MuteHealthWarning, observed.Mutes)...)
 	ciphers, problems := observed.Ciphers.plan(&cl.Spec)
 	plan.Do = append(plan.Do, ciphers...)
 	problems = append(problems, observed.Problems...)
@@ -333,6 +342,9 @@ func planSettings(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	if len(change.Set)+len(change.Remove) > 0 {
 		plan.Do = append(plan.Do, options.Apply{Set: change.Set, Remove: change.Remove})
 	}
+
+	// The record is written a second time once the options are set. Until then, a value that Ceph has normalized
+	// cannot be told from one that was never set.
 	if change.After != nil {
 		after := maps.Clone(change.Record) // keep the entries of the ratios
 		maps.Copy(after, change.After)

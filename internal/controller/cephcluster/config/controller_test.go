@@ -20,30 +20,36 @@ func TestOptionsSettle(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c, cl := &Controller{}, &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns"}}
 	c.Live = store.Client()
 	cl.Spec.CephConfig = map[string]map[string]string{"osd": {"osd_memory_target": "10G"}}
 	cl.Spec.CephConfigFromSecret = map[string]map[string]corev1.SecretKeySelector{"global": {"password": {LocalObjectReference: corev1.LocalObjectReference{Name: "s"}, Key: "k"}}}
-	d, record := database{}, options.Record{}
+
+	db, record := database{}, options.Record{}
 	reconcile := func() (changes int) {
 		values, _, err := c.readSecretOptions(t.Context(), cl)
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := c.Plan(cl, Observed{Ready: true, Desired: desiredOptions(cl, endpoints.List{}, values), Current: d.dump(), Record: record})
-		record, changes = carryOut(t, p, d, record)
+		plan := c.Plan(cl, Observed{Ready: true, Desired: desiredOptions(cl, endpoints.List{}, values), Current: db.dump(), Record: record})
+		record, changes = carryOut(t, plan, db, record)
 		return changes
 	}
+
 	if first, later := reconcile(), reconcile()+reconcile(); first == 0 || later != 0 {
-		t.Errorf("%d changes, then %d more", first, later)
+		t.Errorf("%d changes, then %d more; want some, then none", first, later)
 	}
+
 	if err := store.Client().Delete(t.Context(), secret); err != nil {
 		t.Fatal(err)
 	}
 	if reconcile() != 0 {
-		t.Errorf("a missing Secret changed Ceph: %v", d)
+		t.Errorf("a missing Secret changed Ceph: %v", db)
 	}
-	if cl.Spec.CephConfigFromSecret = nil; reconcile() != 1 {
-		t.Errorf("the option outlives its field: %v", d)
+
+	cl.Spec.CephConfigFromSecret = nil
+	if reconcile() != 1 {
+		t.Errorf("the option outlives its field: %v", db)
 	}
 }

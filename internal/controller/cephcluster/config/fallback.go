@@ -24,8 +24,9 @@ func (f fallback) matches(o cephconfig.Option) bool {
 	return o.Name == f.Name && o.Who() == f.Who && options.Equal(o.Value, f.value)
 }
 
-// add returns the desired options and the record to pass to Compare. want has the desired options so far,
-// and have those in Ceph. The option is added if it is needed and nobody else has set it.
+// add returns the desired options and the record to pass to Compare. want has the desired options so far, and have those
+// in Ceph. The option is added if it is needed and nobody else has set it. Otherwise it is left out of want, and Compare
+// removes it from Ceph if it is still in the record.
 func (f fallback) add(
 	needed bool, want map[options.Option]options.Value, have []cephconfig.Option, record options.Record,
 ) (map[options.Option]options.Value, options.Record) {
@@ -42,7 +43,7 @@ func (f fallback) add(
 
 	changedByUser := slices.ContainsFunc(inCeph, func(o cephconfig.Option) bool { return o.Who() == f.Who && !options.Equal(o.Value, f.value) })
 	if changedByUser {
-		// Compare leaves an option alone that is not in the record.
+		// The user has changed the operator's value. Without its entry in the record, Compare leaves the option alone.
 		record = maps.Clone(record)
 		delete(record, f.String())
 		return want, record
@@ -68,9 +69,10 @@ func addShutdownTimeouts(
 	noLimit := fallback{Option: options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, value: "0"}
 	longerWait := fallback{Option: options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}, value: "20"}
 
-	// Equal values count as the operator's, so that a lost record is rebuilt.
+	// An option that already has the operator's value counts as set by the operator, so that a lost record is rebuilt.
 	setByOthers := slices.DeleteFunc(slices.Clone(have), func(o cephconfig.Option) bool { return noLimit.matches(o) || longerWait.matches(o) })
-	withNoLimit, record := noLimit.add(true, want, setByOthers, record)
-	limitLifted := len(withNoLimit) > len(want)
+	const alwaysNeeded = true
+	withNoLimit, record := noLimit.add(alwaysNeeded, want, setByOthers, record)
+	limitLifted := len(withNoLimit) > len(want) // noLimit was added, so the user has no limit of their own
 	return longerWait.add(limitLifted, withNoLimit, setByOthers, record)
 }

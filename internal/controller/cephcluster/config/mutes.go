@@ -12,9 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// mutes returns the changes required by spec.healthCheck.muteHealthWarning. Unlisted codes are
+// planMutes returns the changes required by spec.healthCheck.muteHealthWarning. Unlisted codes are
 // left alone because they may have been muted manually; the unmute policy removes a mute.
-func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute) []kit.Action {
+func planMutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute) []kit.Action {
 	muted := map[string]cephstatus.Mute{}
 	for _, m := range have {
 		muted[m.Code] = m
@@ -23,6 +23,7 @@ func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute)
 	var out []kit.Action
 	for _, code := range slices.Sorted(maps.Keys(want)) {
 		mute, isMuted := muted[code]
+		// Ceph drops a mute that is not sticky once the warning clears or gets worse, so such a mute is set again.
 		isSticky := isMuted && mute.Sticky
 		switch policy := want[code].Policy; {
 		case policy == cephv1.HealthWarningMute && !isSticky:
@@ -34,8 +35,8 @@ func mutes(want map[string]cephv1.HealthWarningMuteSpec, have []cephstatus.Mute)
 	return out
 }
 
-// muted reads the current mutes if the spec configures any.
-func muted(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) ([]cephstatus.Mute, error) {
+// readMutes reads the current mutes if the spec configures any.
+func readMutes(ctx context.Context, cl *cephv1.CephCluster, commander ceph.Commander) ([]cephstatus.Mute, error) {
 	if len(cl.Spec.HealthCheck.MuteHealthWarning) == 0 {
 		return nil, nil
 	}

@@ -19,9 +19,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// networkOptions adds the options of spec.network. The options for clients follow the spec, so that volumes
-// can be remounted before encryption is accepted.
-func networkOptions(cl *cephv1.CephCluster, mons endpoints.List, opts map[options.Option]options.Value) {
+// addNetworkOptions adds the options of spec.network to opts. The options for daemons follow the effective network, which
+// changes only after the network controller has checked the change. Those for clients follow the spec at once, so that
+// volumes can be remounted before the daemons require encryption.
+func addNetworkOptions(cl *cephv1.CephCluster, mons endpoints.List, opts map[options.Option]options.Value) {
 	set := func(name, value string) {
 		opts[options.Option{Who: "global", Name: name}] = options.Value{Text: ceph.NewSecret(value), From: "spec.network"}
 	}
@@ -52,9 +53,10 @@ func networkOptions(cl *cephv1.CephCluster, mons endpoints.List, opts map[option
 	}
 }
 
-// adoptRanges keeps the ranges that Rook set for Multus while its pods may need them. That also
-// records them, so they are removed once they would be wrong.
-func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
+// keepRookRanges adds the public_network and cluster_network that Rook has set for Multus to the desired options, for
+// as long as a pod may choose its address by them. That also puts them into the record, so they are removed once they
+// are no longer desired.
+func (c *Controller) keepRookRanges(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if !network.Effective(cl).IsMultus() {
 		return nil
 	}
@@ -64,19 +66,19 @@ func (c *Controller) adoptRanges(ctx context.Context, cl *cephv1.CephCluster, ob
 		return err
 	}
 
-	adopted := func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }
+	isAdopted := func(d appsv1.Deployment) bool { return d.Annotations[names.AdoptedAnnotation] != "" }
 	// OSDs of an adopted dual-stack cluster get no address flags: see podspec.AddressFlags.
-	byRange := network.Inherited(cl) || (network.Effective(cl).DualStack && !cl.Status.Network.SelectPodIP)
-	if !byRange && !slices.ContainsFunc(list.Items, adopted) {
+	choosesByRange := network.Inherited(cl) || (network.Effective(cl).DualStack && !cl.Status.Network.SelectPodIP)
+	if !choosesByRange && !slices.ContainsFunc(list.Items, isAdopted) {
 		return nil
 	}
 
 	for _, have := range observed.Current {
-		o := options.Option{Who: have.Who(), Name: have.Name}
-		isRange := o.Who == "global" && (o.Name == "public_network" || o.Name == "cluster_network")
-		_, isDesired := observed.Desired[o]
+		option := options.Option{Who: have.Who(), Name: have.Name}
+		isRange := option.Who == "global" && (option.Name == "public_network" || option.Name == "cluster_network")
+		_, isDesired := observed.Desired[option]
 		if isRange && !isDesired {
-			observed.Desired[o] = options.Plain(have.Value)
+			observed.Desired[option] = options.Plain(have.Value)
 		}
 	}
 	return nil

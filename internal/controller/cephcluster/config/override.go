@@ -51,7 +51,7 @@ func needsNewline(cm *corev1.ConfigMap) bool {
 }
 
 // withNewline adds an edit of the user's ConfigMap to plan, because pods, also adopted ones, mount it directly.
-// The edit may be denied or reverted, so the other settings do not depend on it.
+// The edit may be denied or reverted, so it goes into a kit.Each, where its failure does not stop the other actions.
 func withNewline(plan kit.Plan, cm *corev1.ConfigMap) kit.Plan {
 	what := "adding the final newline that Ceph needs to ConfigMap " + cm.Name
 	each := kit.Each{kit.WithEvent{
@@ -109,7 +109,7 @@ func parseConf(conf string) (out []setting, bad []int) {
 		if isQuoted {
 			value = value[1:last]
 		}
-		out = append(out, setting{section, key, value})
+		out = append(out, setting{section: section, name: key, value: value})
 	}
 	return out, bad
 }
@@ -132,11 +132,11 @@ func joinContinuedLines(conf string) []string {
 // names the ConfigMap and key.
 func nodeSettings(nodes []Override, common Override) (opts map[options.Option]options.Value, problems []string) {
 	opts = map[options.Option]options.Value{}
-	inFile := map[string]bool{}
-	all, _ := parseConf(common.Conf) // pods.CheckOverride reports its errors
-	for _, entry := range all {
+	inCommonConf := map[string]bool{}
+	commonSettings, _ := parseConf(common.Conf) // pods.CheckOverride reports its errors
+	for _, entry := range commonSettings {
 		if entry.section == "global" || entry.section == "osd" {
-			inFile[entry.name] = true
+			inCommonConf[entry.name] = true
 		}
 	}
 
@@ -156,6 +156,7 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 		}
 
 		for _, entry := range list {
+			// [global] and [osd] become the OSDs of this host, and [osd.<id>] stays as it is.
 			who := entry.section
 			switch {
 			case who == "global" || who == "osd":
@@ -165,7 +166,7 @@ func nodeSettings(nodes []Override, common Override) (opts map[options.Option]op
 				continue
 			}
 
-			if inFile[entry.name] {
+			if inCommonConf[entry.name] {
 				problems = append(problems, fmt.Sprintf("ConfigMap %s: %s is also in ConfigMap %s, which takes precedence", cm.Name, entry.name, common.Name))
 				continue
 			}

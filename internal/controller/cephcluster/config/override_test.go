@@ -18,8 +18,25 @@ import (
 )
 
 func TestParseConf(t *testing.T) {
-	got, bad := parseConf("# a comment\nosd memory target = 4G ; why\n[osd]\nbluestore-cache-size=\"1 2\"\nlong = a \\\n b\nnonsense\n[osd.3]\ndebug_osd = 5#6\n[\n")
-	want := []setting{{"global", "osd_memory_target", "4G"}, {"osd", "bluestore_cache_size", "1 2"}, {"osd", "long", "a   b"}, {"osd.3", "debug_osd", "5#6"}}
+	const conf = `# a comment
+osd memory target = 4G ; why
+[osd]
+bluestore-cache-size="1 2"
+long = a \
+ b
+nonsense
+[osd.3]
+debug_osd = 5#6
+[
+`
+	got, bad := parseConf(conf)
+
+	want := []setting{
+		{section: "global", name: "osd_memory_target", value: "4G"},
+		{section: "osd", name: "bluestore_cache_size", value: "1 2"},
+		{section: "osd", name: "long", value: "a   b"},
+		{section: "osd.3", name: "debug_osd", value: "5#6"},
+	}
 	if diff := cmp.Diff(want, got, cmp.AllowUnexported(setting{})); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -35,13 +52,19 @@ func TestBadLinesAreNumberedAsInTheFile(t *testing.T) {
 	}
 }
 
+// Per-node ConfigMaps become options for that host's OSDs. Mistakes in them are reported, but a ConfigMap that a node
+// has written (local-device-node1) is ignored.
 func TestNodeSettings(t *testing.T) {
 	opts, problems := nodeSettings([]Override{
-		{"rook-config-override-node1.example.com", "[global]\nosd_memory_target = 4G\n[osd]\nosd_max_backfills = 2\nosd_recovery_sleep = 1\n[osd.3]\ndebug_osd = 5\n[mon]\ndebug_mon = 5\n"},
-		{"something-else", ""},
-		{"local-device-node1", "[osd.3]\ndebug_osd = 20\n"},
-		{"rook-config-override-node2", "what\n"},
-	}, Override{"rook-config-override", "[osd]\nosd recovery sleep = 0\n"})
+		{
+			Name: "rook-config-override-node1.example.com",
+			Conf: "[global]\nosd_memory_target = 4G\n[osd]\nosd_max_backfills = 2\nosd_recovery_sleep = 1\n[osd.3]\ndebug_osd = 5\n[mon]\ndebug_mon = 5\n",
+		},
+		{Name: "something-else"},
+		{Name: "local-device-node1", Conf: "[osd.3]\ndebug_osd = 20\n"},
+		{Name: "rook-config-override-node2", Conf: "what\n"},
+	}, Override{Name: "rook-config-override", Conf: "[osd]\nosd recovery sleep = 0\n"})
+
 	got := map[options.Option]string{}
 	for o, v := range opts {
 		got[o] = v.Text.Reveal() + " from " + v.From
@@ -55,6 +78,7 @@ func TestNodeSettings(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	wantProblems := []string{
 		"ConfigMap rook-config-override-node1.example.com: osd_recovery_sleep is also in ConfigMap rook-config-override, which takes precedence",
 		"ConfigMap rook-config-override-node1.example.com: section [mon] does not apply to OSDs; use [global], [osd] or [osd.<id>]",
@@ -70,14 +94,14 @@ func TestNodeSettings(t *testing.T) {
 func TestMerge(t *testing.T) {
 	o := options.Option{Who: "osd.3", Name: "debug_osd"}
 	if got := merge(map[options.Option]options.Value{o: options.Plain("1")}, map[options.Option]options.Value{o: options.Plain("2")}); got[o].Text.Reveal() != "1" {
-		t.Errorf("got %q", got[o].Text.Reveal())
+		t.Errorf("got %q, want the spec's 1", got[o].Text.Reveal())
 	}
 }
 
-// mons refuse some options and quote the value, as the real ones do.
-type mons struct{ set []string }
+// fakeMons refuse the options whose names begin with "bad" and quote the value, as real mons do. set lists the others.
+type fakeMons struct{ set []string }
 
-func (m *mons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
+func (m *fakeMons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 	value := fmt.Sprint(cmd.Args["value"])
 	if s, ok := cmd.Args["value"].(ceph.Secret); ok {
 		value = s.Reveal()
@@ -92,17 +116,18 @@ func (m *mons) do(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Repl
 // A rejected setting is reported with its source, values from Secrets are redacted, and later
 // settings are still applied.
 func TestRefusedSettings(t *testing.T) {
-	m := &mons{}
-	s := options.Apply{Set: []options.Set{
+	mons := &fakeMons{}
+	apply := options.Apply{Set: []options.Set{
 		{Option: options.Option{Who: "global", Name: "bad_secret"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true, From: "spec.cephConfigFromSecret[global][bad secret]"}},
 		{Option: options.Option{Who: "osd", Name: "bad_plain"}, Value: options.Value{Text: ceph.NewSecret("many"), From: "spec.cephConfig[osd][bad_plain]"}},
 		{Option: options.Option{Who: "osd/host:n1", Name: "bad_node"}, Value: options.Value{Text: ceph.NewSecret("few"), From: "ConfigMap rook-config-override-n1"}},
 		{Option: options.Option{Who: "global", Name: "good"}, Value: options.Plain("1")},
 	}}
-	err := s.Do(t.Context(), ceph.Func(m.do))
+
+	err := apply.Do(t.Context(), ceph.Func(mons.do))
 	wait, ok := err.(*kit.WaitError) //nolint:errorlint // the very error
 	if !ok {
-		t.Fatalf("got %v", err)
+		t.Fatalf("error = %v, want a wait", err)
 	}
 	want := "spec.cephConfigFromSecret[global][bad secret]: global bad_secret: Ceph rejected the option or the value in the Secret; " +
 		"spec.cephConfig[osd][bad_plain]: error parsing value: expected integer, got: 'many'; " +
@@ -110,25 +135,26 @@ func TestRefusedSettings(t *testing.T) {
 	if diff := cmp.Diff(want, wait.Wait.Message); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if !wait.Wait.Blocked || strings.Contains(fmt.Sprintf("%v %+v", err, s), "canary") {
-		t.Errorf("%v", err)
+	if !wait.Wait.Blocked || strings.Contains(fmt.Sprintf("%v %+v", err, apply), "canary") {
+		t.Errorf("error = %v, want a blocked wait that does not reveal the Secret's value", err)
 	}
-	if diff := cmp.Diff([]string{"good"}, m.set); diff != "" {
+	if diff := cmp.Diff([]string{"good"}, mons.set); diff != "" {
 		t.Errorf("set (-want +got):\n%s", diff)
 	}
 }
 
 // An unreachable Ceph has not rejected the option.
 func TestUnreachableIsNotRejection(t *testing.T) {
-	s := options.Apply{Set: []options.Set{{Option: options.Option{Who: "global", Name: "x"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
-	err := s.Do(t.Context(), ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
+	apply := options.Apply{Set: []options.Set{{Option: options.Option{Who: "global", Name: "x"}, Value: options.Value{Text: ceph.NewSecret("canary"), FromSecret: true}}}}
+	err := apply.Do(t.Context(), ceph.Func(func(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: "config set", Err: context.DeadlineExceeded}
 	}))
 	if _, ok := err.(*kit.WaitError); ok || err == nil { //nolint:errorlint // the very error
-		t.Errorf("got %v", err)
+		t.Errorf("error = %v, want a plain error and no wait", err)
 	}
 }
 
+// An override that Ceph cannot read, and that the operator cannot or may not repair, is reported even if the mons are down.
 func TestUnusableOverrideIsReportedWithoutMons(t *testing.T) {
 	unterminated := map[string]string{"config": "[global]\na = b"}
 	for name, cm := range map[string]*corev1.ConfigMap{

@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// requiredRelease returns the release to raise require-osd-release to, or "". If only OSDs that
-// are down prevent that, it names them: raising it could keep them from rejoining.
+// requiredRelease returns the release to raise require-osd-release to, or "". If OSDs that are down have
+// last run an older release, it returns "" and names them in behind, because raising it could keep them from rejoining.
 func requiredRelease(ctx context.Context, commander ceph.Commander, osdMap cephosd.Map) (name string, behind []string, err error) {
 	running, err := rollout.Running(ctx, commander)
 	if err != nil {

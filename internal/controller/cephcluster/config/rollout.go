@@ -12,8 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// fastPeering is set while a rollout restarts OSDs. Each time an OSD stops or starts, its PGs serve no I/O
-// until the mons have committed another OSD map (up_thru), which by default they do once a second.
+// fastPeering returns the option that makes the mons commit maps sooner while a rollout restarts OSDs. Each time an OSD
+// stops or starts, its PGs serve no I/O until the mons have committed another OSD map (up_thru), which by default they
+// do once a second.
 func fastPeering() fallback {
 	return fallback{options.Option{Who: "mon", Name: rollout.ProposeInterval}, rollout.FastProposeInterval}
 }
@@ -26,7 +27,7 @@ const (
 )
 
 // fastPeeringLeft returns how much longer fastPeering is needed, which may be negative. The rollout does not
-// wait for it.
+// wait for the option to be set.
 func fastPeeringLeft(cl *cephv1.CephCluster, record options.Record, now time.Time) time.Duration {
 	osds, reported := cl.Status.Components[names.ComponentOSD]
 	if !reported {
@@ -36,9 +37,9 @@ func fastPeeringLeft(cl *cephv1.CephCluster, record options.Record, now time.Tim
 	// The ages are absolute values, because an earlier operator's clock may have been ahead.
 	switch {
 	case restartingOSDs(cl):
-		return fastPeeringTimeout - now.Sub(osds.Updated.Time).Abs() // the message changes with each batch
+		return fastPeeringTimeout - now.Sub(osds.Updated.Time).Abs() // each batch changes the message, and so Updated
 	case fastPeering().setByOperator(record):
-		return fastPeeringDelay - now.Sub(osds.Since.Time).Abs()
+		return fastPeeringDelay - now.Sub(osds.Since.Time).Abs() // the restarts have ended or paused
 	}
 	return 0
 }
@@ -47,6 +48,7 @@ func restartingOSDs(cl *cephv1.CephCluster) bool {
 	return cl.Status.Components[names.ComponentOSD].Reason == rollout.ReasonRestarting
 }
 
+// restartingChanged matches a CephCluster whose OSDs begin or stop being restarted.
 func restartingChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)

@@ -18,14 +18,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// The mons' proposal interval is shortened while OSDs are being restarted, and for 30 seconds afterwards. A value of the
+// user's is never changed or removed.
 func TestFastPeeringFollowsTheRollout(t *testing.T) {
 	const done, restarting = "ReconcileSucceeded", rollout.ReasonRestarting
 	mon, global := options.Option{Who: "mon", Name: "paxos_propose_interval"}, options.Option{Who: "global", Name: "paxos_propose_interval"}
 	type step struct {
+		// reason is that of the osd component. age is the time since its Since, and idle the time since its last update.
 		reason    string
 		age, idle time.Duration
+		// set is what the user writes to Ceph before the step, and want is what Ceph must have after it.
 		set, want database
-		next      time.Duration
+		// next, if set, is the expected requeue interval.
+		next time.Duration
 	}
 	fast, none := database{mon: "0.1"}, database{}
 	begin := step{reason: restarting, want: fast}
@@ -43,52 +48,58 @@ func TestFastPeeringFollowsTheRollout(t *testing.T) {
 		"changed in the middle": {begin, {reason: restarting, set: database{mon: "2"}, want: database{mon: "2"}}, {reason: done, age: time.Minute, want: database{mon: "2"}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			now, d, record := time.Unix(1e9, 0), database{}, options.Record{}
+			now, db, record := time.Unix(1e9, 0), database{}, options.Record{}
 			for i, s := range steps {
 				for o, v := range s.set {
-					d[o] = v
+					db[o] = v
 				}
 				cl := &cephv1.CephCluster{}
 				cl.Status.Components = map[string]cephv1.ComponentStatus{
 					names.ComponentOSD: {Reason: s.reason, Since: metav1.NewTime(now.Add(-s.age)), Updated: metav1.NewTime(now.Add(-s.idle))},
 				}
-				var p kit.Plan
+
+				var plan kit.Plan
 				for range 3 {
-					p = (&Controller{}).Plan(cl, Observed{Now: now, Ready: true, Bootstrapping: cleaned, Current: d.dump(), Record: record})
-					record, _ = carryOut(t, p, d, record)
+					plan = (&Controller{}).Plan(cl, Observed{Now: now, Ready: true, Bootstrapping: cleaned, Current: db.dump(), Record: record})
+					record, _ = carryOut(t, plan, db, record)
 				}
-				got := maps.Clone(d)
+
+				got := maps.Clone(db)
 				maps.DeleteFunc(got, func(o options.Option, _ string) bool { return o.Name != mon.Name })
-				if diff := cmp.Diff(s.want, got); diff != "" || len(p.Do)+len(p.Apply) > 0 || s.next > 0 && p.Next != s.next {
-					t.Fatalf("step %d: next in %v, still to do: %v %v, (-want +got):\n%s", i, p.Next, p.Do, p.Apply, diff)
+				if diff := cmp.Diff(s.want, got); diff != "" || len(plan.Do)+len(plan.Apply) > 0 || s.next > 0 && plan.Next != s.next {
+					t.Fatalf("step %d: next in %v, still to do: %v %v, (-want +got):\n%s", i, plan.Next, plan.Do, plan.Apply, diff)
 				}
 			}
 		})
 	}
 }
 
+// The operator lifts the limit of an OSD's shutdown and lengthens its wait for the mons. A value of the user's wins,
+// whether it was there first, is set by hand later, or is added to the spec.
 func TestShutdownTimeoutsYieldToTheUser(t *testing.T) {
 	limit, wait := options.Option{Who: "osd", Name: "osd_fast_shutdown_timeout"}, options.Option{Who: "osd", Name: "osd_mon_shutdown_timeout"}
 	globalWait := options.Option{Who: "global", Name: wait.Name}
 	for name, tc := range map[string]struct{ set, want database }{
-		"no value":      {nil, database{limit: "0", wait: "20"}},
-		"a wait":        {database{wait: "3"}, database{limit: "0", wait: "3"}},
-		"a global wait": {database{globalWait: "3"}, database{limit: "0", globalWait: "3"}},
-		"a limit, which the longer wait would exceed": {database{limit: "15"}, database{limit: "15"}},
+		"no value":      {want: database{limit: "0", wait: "20"}},
+		"a wait":        {set: database{wait: "3"}, want: database{limit: "0", wait: "3"}},
+		"a global wait": {set: database{globalWait: "3"}, want: database{limit: "0", globalWait: "3"}},
+		"a limit, which the longer wait would exceed": {set: database{limit: "15"}, want: database{limit: "15"}},
 	} {
 		for _, how := range []string{"before adoption", "by hand", "in the spec"} {
-			d, record, spec := database{}, options.Record{}, map[options.Option]options.Value{}
-			for i := range 8 {
+			db, record, spec := database{}, options.Record{}, map[options.Option]options.Value{}
+			const reconciles, midway = 8, 4
+			for i := range reconciles {
 				for o, v := range tc.set {
-					if how == "in the spec" && i == 4 {
+					if how == "in the spec" && i == midway {
 						spec[o] = options.Plain(v)
-					} else if how == "by hand" && i == 4 || how == "before adoption" && i == 0 {
-						d[o] = v
+					} else if how == "by hand" && i == midway || how == "before adoption" && i == 0 {
+						db[o] = v
 					}
 				}
-				p := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{Ready: true, Bootstrapping: cleaned, Desired: spec, Current: d.dump(), Record: record})
-				if record, _ = carryOut(t, p, d, record); i == 7 && (len(p.Do)+len(p.Apply) > 0 || !maps.Equal(d, tc.want)) {
-					t.Errorf("%s %s: Ceph has %v, want %v; still to do: %v %v", name, how, d, tc.want, p.Do, p.Apply)
+				plan := (&Controller{}).Plan(&cephv1.CephCluster{}, Observed{Ready: true, Bootstrapping: cleaned, Desired: spec, Current: db.dump(), Record: record})
+				record, _ = carryOut(t, plan, db, record)
+				if i == reconciles-1 && (len(plan.Do)+len(plan.Apply) > 0 || !maps.Equal(db, tc.want)) {
+					t.Errorf("%s %s: Ceph has %v, want %v; still to do: %v %v", name, how, db, tc.want, plan.Do, plan.Apply)
 				}
 			}
 		}
@@ -96,17 +107,17 @@ func TestShutdownTimeoutsYieldToTheUser(t *testing.T) {
 }
 
 // carryOut applies a plan to the database. It returns the stored record and the number of changed options.
-func carryOut(t *testing.T, p kit.Plan, d database, record options.Record) (_ options.Record, changes int) {
+func carryOut(t *testing.T, plan kit.Plan, db database, record options.Record) (_ options.Record, changes int) {
 	t.Helper()
-	for _, action := range p.Do {
+	for _, action := range plan.Do {
 		switch a := action.(type) {
 		case options.Apply:
-			changes += d.apply(options.Change{Set: a.Set, Remove: a.Remove})
+			changes += db.apply(options.Change{Set: a.Set, Remove: a.Remove})
 		case kit.Apply:
-			p.Apply = append(p.Apply, a.Object)
+			plan.Apply = append(plan.Apply, a.Object)
 		}
 	}
-	for _, o := range p.Apply {
+	for _, o := range plan.Apply {
 		record = nil
 		if err := json.Unmarshal(o.(*corev1.Secret).Data["record"], &record); err != nil {
 			t.Fatal(err)
@@ -115,12 +126,13 @@ func carryOut(t *testing.T, p kit.Plan, d database, record options.Record) (_ op
 	return record, changes
 }
 
+// An outdated OSD that is down is reported, unless the rollout is restarting OSDs at that moment.
 func TestLastBatchIsNotReportedAsLeftBehind(t *testing.T) {
 	for reason, reported := range map[string]bool{rollout.ReasonRestarting: false, rollout.ReasonNotRecovered: true} {
 		cl := &cephv1.CephCluster{}
 		cl.Status.Components = map[string]cephv1.ComponentStatus{names.ComponentOSD: {Reason: reason}}
-		if p := (&Controller{}).Plan(cl, Observed{Ready: true, Bootstrapping: cleaned, OutdatedOSDs: []string{"osd.2"}}); (p.Wait != nil) != reported {
-			t.Errorf("%s: %s", reason, p)
+		if plan := (&Controller{}).Plan(cl, Observed{Ready: true, Bootstrapping: cleaned, OutdatedOSDs: []string{"osd.2"}}); (plan.Wait != nil) != reported {
+			t.Errorf("%s: plan = %s, want a wait: %t", reason, plan, reported)
 		}
 	}
 }

@@ -15,10 +15,11 @@ import (
 // defaultRoot is the CRUSH root that a new cluster has, and that its rule replicated_rule takes.
 const defaultRoot = "default"
 
-// pendingRoot returns the spec's crushRoot if defaultRoot is to be renamed to it, or "". Otherwise the pools that
-// Ceph creates, such as .mgr, would have no OSDs. Only the empty root of a cluster without pools is renamed.
+// pendingRoot returns the spec's crushRoot if defaultRoot is to be renamed to it, or "". Without the renaming, the OSDs
+// would go under the new root, and the pools that Ceph creates, such as .mgr, would have none. Only the empty root of a
+// cluster without pools is renamed.
 func pendingRoot(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent, pools int) (string, error) {
-	root, _, _ := strings.Cut(cl.Spec.Storage.Config[storageconfig.CrushRoot], "~")
+	root, _, _ := strings.Cut(cl.Spec.Storage.Config[storageconfig.CrushRoot], "~") // ROOT~CLASS names a device class of a root
 	if root == "" || root == defaultRoot || pools > 0 {
 		return "", nil
 	}

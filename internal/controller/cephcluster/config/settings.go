@@ -25,9 +25,10 @@ import (
 
 const insecureReclaim = "auth_allow_insecure_global_id_reclaim"
 
-// spareOldClients returns want without the default that would lock out clients which reclaim their global
-// IDs insecurely, while Ceph warns of such clients. Once the option has a value, Ceph is not asked.
-func spareOldClients(
+// withoutLockoutOfOldClients returns want without the operator's default for insecureReclaim while Ceph warns of clients
+// that reclaim their global IDs insecurely, because that default would lock them out. If the user has chosen a value, or
+// the option is already set in Ceph, want is returned as it is.
+func withoutLockoutOfOldClients(
 	ctx context.Context, commander ceph.Commander, want map[options.Option]options.Value, have []cephconfig.Option,
 ) (map[options.Option]options.Value, error) {
 	option := options.Option{Who: "mon", Name: insecureReclaim}
@@ -61,7 +62,7 @@ func defaultOptions(cl *cephv1.CephCluster, mons endpoints.List) map[options.Opt
 		// Otherwise the session of a dead client looks alive for five minutes.
 		opts[options.Option{Who: "mds", Name: "mds_defer_session_stale"}] = options.Value{Text: ceph.NewSecret("false"), From: "spec.nodeFencing.timeout"}
 	}
-	networkOptions(cl, mons, opts)
+	addNetworkOptions(cl, mons, opts)
 	return opts
 }
 
@@ -123,8 +124,10 @@ func ratioKey(name string) string { return "ratio " + name }
 // Ceph's default only if it still has the value the spec last set.
 func planRatios(storage cephv1.StorageScopeSpec, osdMap cephosd.Map, record options.Record) (out []Ratio, entries options.Record) {
 	steps := []struct {
-		name                  string
-		requested             *float64
+		name string
+		// requested is the spec's value, or nil.
+		requested *float64
+		// have is the value in Ceph, byDefault is Ceph's default, and next is the value to set.
 		have, byDefault, next float64
 	}{
 		{name: "full", requested: storage.FullRatio, have: osdMap.FullRatio, byDefault: defaultFull},
@@ -145,6 +148,7 @@ func planRatios(storage cephv1.StorageScopeSpec, osdMap cephosd.Map, record opti
 			ratio.next = *ratio.requested
 			entries[ratioKey(ratio.name)] = options.Entry{Want: strconv.FormatFloat(*ratio.requested, 'f', -1, 64)}
 		case stillAsLastSet && ratiosDiffer(ratio.have, ratio.byDefault):
+			// The ratio has left the spec. Its entry stays until the reset has taken effect.
 			ratio.next = ratio.byDefault
 			entries[ratioKey(ratio.name)] = entry
 		}
@@ -153,12 +157,12 @@ func planRatios(storage cephv1.StorageScopeSpec, osdMap cephosd.Map, record opti
 	// Raising starts with the highest ratio, and lowering with the lowest.
 	for _, ratio := range steps {
 		if ratiosDiffer(ratio.next, ratio.have) && ratio.next > ratio.have {
-			out = append(out, Ratio{ratio.name, ratio.next})
+			out = append(out, Ratio{Name: ratio.name, Value: ratio.next})
 		}
 	}
 	for _, ratio := range slices.Backward(steps) {
 		if ratiosDiffer(ratio.next, ratio.have) && ratio.next < ratio.have {
-			out = append(out, Ratio{ratio.name, ratio.next})
+			out = append(out, Ratio{Name: ratio.name, Value: ratio.next})
 		}
 	}
 	return out, entries

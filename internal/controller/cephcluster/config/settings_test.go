@@ -18,25 +18,25 @@ import (
 // database fakes the mon config database, including value normalization.
 type database map[options.Option]string
 
-func (d database) apply(c options.Change) (mutations int) {
+func (db database) apply(c options.Change) (mutations int) {
 	for _, s := range c.Set {
 		v := s.Value.Text.Reveal()
 		if v == "10G" {
 			v = "10737418240"
 		}
-		d[s.Option] = v
+		db[s.Option] = v
 		mutations++
 	}
 	for _, r := range c.Remove {
-		delete(d, r.Option)
+		delete(db, r.Option)
 		mutations++
 	}
 	return mutations
 }
 
-func (d database) dump() []cephconfig.Option {
+func (db database) dump() []cephconfig.Option {
 	var out []cephconfig.Option
-	for o, v := range d {
+	for o, v := range db {
 		x := cephconfig.Option{Section: o.Who, Name: o.Name, Value: v}
 		if s, mask, ok := strings.Cut(o.Who, "/"); ok {
 			x.Section, x.Mask = s, mask
@@ -46,89 +46,97 @@ func (d database) dump() []cephconfig.Option {
 	return out
 }
 
-// settle reconciles until nothing changes, and fails after three attempts.
-func settle(t *testing.T, d database, want map[options.Option]options.Value, rec options.Record) options.Record {
+// settle reconciles until nothing changes, and fails if the fourth reconcile still changes something.
+func settle(t *testing.T, db database, want map[options.Option]options.Value, record options.Record) options.Record {
 	t.Helper()
 	for range 4 {
-		c := options.Compare(want, d.dump(), rec)
-		same := len(c.Record) == len(rec)
-		for k, e := range c.Record {
-			same = same && rec[k] == e
+		change := options.Compare(want, db.dump(), record)
+		sameRecord := len(change.Record) == len(record)
+		for k, e := range change.Record {
+			sameRecord = sameRecord && record[k] == e
 		}
-		rec = c.Record
-		changed := d.apply(c)
-		if c.After != nil {
-			rec = c.After
+		record = change.Record
+		changed := db.apply(change)
+		if change.After != nil {
+			record = change.After
 		}
-		if changed == 0 && same {
-			return rec
+		if changed == 0 && sameRecord {
+			return record
 		}
 	}
-	t.Fatalf("does not settle: %v", d)
+	t.Fatalf("does not settle: %v", db)
 	return nil
 }
 
 func TestSettingsAreSetOnceAndRemovedAgain(t *testing.T) {
-	d := database{{Who: "osd", Name: "users_own"}: "1"}
+	db := database{{Who: "osd", Name: "users_own"}: "1"}
 	want := map[options.Option]options.Value{
 		{Who: "global", Name: "osd_pool_default_size"}:  options.Plain("2"),
 		{Who: "osd/class:ssd", Name: "bluestore_cache"}: options.Plain("10G"),
 		{Who: "mgr", Name: "mgr/balancer/mode"}:         options.Plain("upmap"),
 		{Who: "global", Name: "mon_cluster_log_file"}:   options.Plain(""),
 	}
-	rec := settle(t, d, want, options.Record{})
-	if got := d[options.Option{Who: "osd/class:ssd", Name: "bluestore_cache"}]; got != "10737418240" {
-		t.Errorf("value %q", got)
+	record := settle(t, db, want, options.Record{})
+	if got := db[options.Option{Who: "osd/class:ssd", Name: "bluestore_cache"}]; got != "10737418240" {
+		t.Errorf("value %q, want 10G in bytes", got)
 	}
-	if c := options.Compare(want, d.dump(), rec); len(c.Set)+len(c.Remove) != 0 {
+	if c := options.Compare(want, db.dump(), record); len(c.Set)+len(c.Remove) != 0 {
 		t.Errorf("a settled database is changed again: %+v", c)
 	}
+
 	// A manual change is reverted.
-	d[options.Option{Who: "global", Name: "osd_pool_default_size"}] = "3"
-	rec = settle(t, d, want, rec)
-	if d[options.Option{Who: "global", Name: "osd_pool_default_size"}] != "2" {
+	db[options.Option{Who: "global", Name: "osd_pool_default_size"}] = "3"
+	record = settle(t, db, want, record)
+	if db[options.Option{Who: "global", Name: "osd_pool_default_size"}] != "2" {
 		t.Error("a changed value stays")
 	}
+
 	// With an empty spec, only options that the operator set are removed.
-	settle(t, d, map[options.Option]options.Value{}, rec)
-	if diff := cmp.Diff(database{{Who: "osd", Name: "users_own"}: "1"}, d); diff != "" {
+	settle(t, db, map[options.Option]options.Value{}, record)
+	if diff := cmp.Diff(database{{Who: "osd", Name: "users_own"}: "1"}, db); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
 
 func TestACrashBetweenRecordAndSetLosesNothing(t *testing.T) {
-	d := database{}
+	db := database{}
 	want := map[options.Option]options.Value{{Who: "global", Name: "debug_ms"}: options.Plain("1")}
-	c := options.Compare(want, d.dump(), options.Record{})
-	rec := c.Record // stored; the process dies before the option is set
-	rec = settle(t, d, want, rec)
-	if d[options.Option{Who: "global", Name: "debug_ms"}] != "1" {
+	c := options.Compare(want, db.dump(), options.Record{})
+	record := c.Record // stored; the process dies before the option is set
+	record = settle(t, db, want, record)
+	if db[options.Option{Who: "global", Name: "debug_ms"}] != "1" {
 		t.Error("the option was never set")
 	}
+
 	// Crash after setting the option but before reading it back.
-	d2 := database{{Who: "global", Name: "debug_ms"}: "1"}
-	settle(t, d2, map[options.Option]options.Value{}, rec)
-	if len(d2) != 0 {
-		t.Errorf("left over: %v", d2)
+	afterSet := database{{Who: "global", Name: "debug_ms"}: "1"}
+	settle(t, afterSet, map[options.Option]options.Value{}, record)
+	if len(afterSet) != 0 {
+		t.Errorf("left over: %v", afterSet)
 	}
 }
 
-// A crash between the record and the option, where Ceph shows an older value, or shows
-// nothing for an empty one.
+// The operator crashes after it has stored the record, but before it has set the option. Ceph still shows the old value, or
+// none, which must not be mistaken for Ceph's way of writing the desired value.
 func TestACrashBeforeTheOptionIsSet(t *testing.T) {
-	for _, c := range []struct{ old, want string }{{"1", "2"}, {"10", "10Gi"}, {"x", ""}, {"", ""}} {
+	for _, c := range []struct{ old, want string }{
+		{old: "1", want: "2"},
+		{old: "10", want: "10Gi"},
+		{old: "x"},
+		{},
+	} {
 		o := options.Option{Who: "global", Name: "bluestore_cache"}
-		d := database{}
+		db := database{}
 		if c.old != "" {
-			d[o] = c.old
+			db[o] = c.old
 		}
 		want := map[options.Option]options.Value{o: options.Plain(c.want)}
-		rec := settle(t, d, want, options.Compare(want, d.dump(), options.Record{}).Record)
-		if options.Compare(want, d.dump(), rec).Set != nil {
+		record := settle(t, db, want, options.Compare(want, db.dump(), options.Record{}).Record)
+		if options.Compare(want, db.dump(), record).Set != nil {
 			t.Errorf("%q to %q: not steady", c.old, c.want)
 		}
-		if d[o] == c.old && c.old != "" || len(d) != 1 {
-			t.Errorf("%q to %q: never set: %v", c.old, c.want, d)
+		if db[o] == c.old && c.old != "" || len(db) != 1 {
+			t.Errorf("%q to %q: never set: %v", c.old, c.want, db)
 		}
 	}
 }
@@ -144,19 +152,37 @@ func TestNoValueIsPrinted(t *testing.T) {
 	}
 }
 
+// nearfull <= backfillfull <= full must hold after each step, whether the ratios are lowered, reset, or moved apart.
 func TestRatiosNeverCross(t *testing.T) {
-	f := func(v float64) *float64 { return &v }
+	ratio := func(v float64) *float64 { return &v }
 	for _, c := range []struct {
-		want             cephv1.StorageScopeSpec
-		record           options.Record
+		spec   cephv1.StorageScopeSpec
+		record options.Record
+		// These are the ratios in Ceph at the start.
 		full, back, near float64
 	}{
-		{cephv1.StorageScopeSpec{FullRatio: f(0.8), BackfillFullRatio: f(0.75), NearFullRatio: f(0.7)}, nil, 0.95, 0.9, 0.85},
-		{cephv1.StorageScopeSpec{}, options.Record{"ratio full": {Want: "0.8"}, "ratio backfillfull": {Want: "0.75"}, "ratio nearfull": {Want: "0.7"}}, 0.8, 0.75, 0.7},
-		{cephv1.StorageScopeSpec{FullRatio: f(0.99), BackfillFullRatio: f(0.5), NearFullRatio: f(0.4)}, nil, 0.95, 0.9, 0.85},
+		{
+			spec: cephv1.StorageScopeSpec{FullRatio: ratio(0.8), BackfillFullRatio: ratio(0.75), NearFullRatio: ratio(0.7)},
+			full: 0.95,
+			back: 0.9,
+			near: 0.85,
+		},
+		{
+			spec:   cephv1.StorageScopeSpec{},
+			record: options.Record{"ratio full": {Want: "0.8"}, "ratio backfillfull": {Want: "0.75"}, "ratio nearfull": {Want: "0.7"}},
+			full:   0.8,
+			back:   0.75,
+			near:   0.7,
+		},
+		{
+			spec: cephv1.StorageScopeSpec{FullRatio: ratio(0.99), BackfillFullRatio: ratio(0.5), NearFullRatio: ratio(0.4)},
+			full: 0.95,
+			back: 0.9,
+			near: 0.85,
+		},
 	} {
 		now := map[string]float64{"full": c.full, "backfillfull": c.back, "nearfull": c.near}
-		steps, entries := planRatios(c.want, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
+		steps, entries := planRatios(c.spec, cephosd.Map{FullRatio: c.full, BackfillfullRatio: c.back, NearfullRatio: c.near}, c.record)
 		if len(steps) != 3 {
 			t.Errorf("%v, want three steps", steps)
 		}
@@ -166,8 +192,8 @@ func TestRatiosNeverCross(t *testing.T) {
 				t.Errorf("%v crosses: %v", r, now)
 			}
 		}
-		if left, _ := planRatios(c.want, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {
-			t.Errorf("left: %v", left)
+		if left, _ := planRatios(c.spec, cephosd.Map{FullRatio: now["full"], BackfillfullRatio: now["backfillfull"], NearfullRatio: now["nearfull"]}, entries); len(left) != 0 {
+			t.Errorf("steps after the first plan = %v, want none", left)
 		}
 	}
 }
@@ -175,30 +201,50 @@ func TestRatiosNeverCross(t *testing.T) {
 // A manually set ratio is kept; a ratio set by the spec is reset when removed from it.
 func TestRatioOwnership(t *testing.T) {
 	full := func(v float64) cephv1.StorageScopeSpec { return cephv1.StorageScopeSpec{FullRatio: &v} }
-	noted := func(v string) options.Record { return options.Record{"ratio full": {Want: v}} }
+	recorded := func(v string) options.Record { return options.Record{"ratio full": {Want: v}} }
 	for _, c := range []struct {
-		name    string
-		spec    cephv1.StorageScopeSpec
-		record  options.Record
-		now     float64
-		want    []Ratio
-		entries options.Record
+		name        string
+		spec        cephv1.StorageScopeSpec
+		record      options.Record
+		inCeph      float64
+		want        []Ratio
+		wantEntries options.Record
 	}{
-		{"nobody's", cephv1.StorageScopeSpec{}, nil, 0.95, nil, options.Record{}},
-		{"set by hand", cephv1.StorageScopeSpec{}, nil, 0.97, nil, options.Record{}},
-		{"the spec's", full(0.97), nil, 0.95, []Ratio{{"full", 0.97}}, noted("0.97")},
-		{"the spec's, and so it is", full(0.97), noted("0.97"), 0.9700000286102295, nil, noted("0.97")},
-		{"no longer the spec's", cephv1.StorageScopeSpec{}, noted("0.97"), 0.9700000286102295, []Ratio{{"full", 0.95}}, noted("0.97")},
-		{"taken back", cephv1.StorageScopeSpec{}, noted("0.97"), 0.95, nil, options.Record{}},
-		{"no longer the spec's, and set by hand since", cephv1.StorageScopeSpec{}, noted("0.97"), 0.98, nil, options.Record{}},
+		{name: "never set", spec: cephv1.StorageScopeSpec{}, inCeph: 0.95, wantEntries: options.Record{}},
+		{name: "set by hand", spec: cephv1.StorageScopeSpec{}, inCeph: 0.97, wantEntries: options.Record{}},
+		{name: "new in the spec", spec: full(0.97), inCeph: 0.95, want: []Ratio{{"full", 0.97}}, wantEntries: recorded("0.97")},
+		{
+			name:        "in the spec and already applied",
+			spec:        full(0.97),
+			record:      recorded("0.97"),
+			inCeph:      0.9700000286102295,
+			wantEntries: recorded("0.97"),
+		},
+		{
+			name:        "removed from the spec",
+			spec:        cephv1.StorageScopeSpec{},
+			record:      recorded("0.97"),
+			inCeph:      0.9700000286102295,
+			want:        []Ratio{{"full", 0.95}},
+			wantEntries: recorded("0.97"),
+		},
+		{name: "removed from the spec and already reset", spec: cephv1.StorageScopeSpec{}, record: recorded("0.97"), inCeph: 0.95, wantEntries: options.Record{}},
+		{
+			name:        "removed from the spec, and set by hand since",
+			spec:        cephv1.StorageScopeSpec{},
+			record:      recorded("0.97"),
+			inCeph:      0.98,
+			wantEntries: options.Record{},
+		},
 	} {
-		got, entries := planRatios(c.spec, cephosd.Map{FullRatio: c.now, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
-		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.entries, entries); diff != "" {
+		got, entries := planRatios(c.spec, cephosd.Map{FullRatio: c.inCeph, BackfillfullRatio: 0.9, NearfullRatio: 0.85}, c.record)
+		if diff := cmp.Diff(c.want, got) + cmp.Diff(c.wantEntries, entries); diff != "" {
 			t.Errorf("%s: %s", c.name, diff)
 		}
 	}
 }
 
+// spec.cephConfig overrides a default and has its option names normalized, and encryption sets the secure modes.
 func TestBase(t *testing.T) {
 	spec := cephv1.ClusterSpec{
 		CephConfig: map[string]map[string]string{"global": {"mon allow pool delete": "false"}, "osd.3": {"debug-osd": "10"}},
@@ -219,19 +265,22 @@ func TestBase(t *testing.T) {
 // kernels before 5.11 reject the option.
 func TestKernelClientMessengerMode(t *testing.T) {
 	for name, c := range map[string]struct {
-		k    *cephv1.ConnectionsSpec
-		want string
+		connections *cephv1.ConnectionsSpec
+		want        string
 	}{
-		"by default":    {nil, ""},
-		"required":      {&cephv1.ConnectionsSpec{RequireMsgr2: true}, "ms_mode=prefer-crc"},
-		"both versions": {&cephv1.ConnectionsSpec{}, ""},
-		"compressed":    {&cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}}, "ms_mode=prefer-crc"},
-		"encrypted":     {&cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}, "ms_mode=secure"},
+		"by default":    {},
+		"required":      {connections: &cephv1.ConnectionsSpec{RequireMsgr2: true}, want: "ms_mode=prefer-crc"},
+		"both versions": {connections: &cephv1.ConnectionsSpec{}},
+		"compressed": {
+			connections: &cephv1.ConnectionsSpec{Compression: &cephv1.CompressionSpec{Enabled: true}},
+			want:        "ms_mode=prefer-crc",
+		},
+		"encrypted": {connections: &cephv1.ConnectionsSpec{Encryption: &cephv1.EncryptionSpec{Enabled: true}}, want: "ms_mode=secure"},
 	} {
-		spec := cephv1.ClusterSpec{Network: cephv1.NetworkSpec{Connections: c.k}}
+		spec := cephv1.ClusterSpec{Network: cephv1.NetworkSpec{Connections: c.connections}}
 		v, set := defaultOptions(&cephv1.CephCluster{Spec: spec}, endpoints.List{})[options.Option{Who: "global", Name: "rbd_default_map_options"}]
 		if set != (c.want != "") || set && v.Text.Reveal() != c.want {
-			t.Errorf("%s: rbd_default_map_options is %q", name, v.Text.Reveal())
+			t.Errorf("%s: rbd_default_map_options is %q, want %q", name, v.Text.Reveal(), c.want)
 		}
 	}
 }
@@ -244,10 +293,16 @@ func TestAddressRangesCountOnTheHostNetwork(t *testing.T) {
 		net  cephv1.NetworkSpec
 		want map[string]string
 	}{
-		{cephv1.NetworkSpec{AddressRanges: ranges}, map[string]string{}},
-		{cephv1.NetworkSpec{Provider: "host"}, map[string]string{}},
-		{cephv1.NetworkSpec{Provider: "host", AddressRanges: ranges}, map[string]string{"public_network": "192.0.2.0/24,198.51.100.0/24", "cluster_network": "203.0.113.0/24"}},
-		{cephv1.NetworkSpec{HostNetwork: true, AddressRanges: &cephv1.AddressRangesSpec{Public: ranges.Public[:1]}}, map[string]string{"public_network": "192.0.2.0/24"}},
+		{net: cephv1.NetworkSpec{AddressRanges: ranges}, want: map[string]string{}},
+		{net: cephv1.NetworkSpec{Provider: "host"}, want: map[string]string{}},
+		{
+			net:  cephv1.NetworkSpec{Provider: "host", AddressRanges: ranges},
+			want: map[string]string{"public_network": "192.0.2.0/24,198.51.100.0/24", "cluster_network": "203.0.113.0/24"},
+		},
+		{
+			net:  cephv1.NetworkSpec{HostNetwork: true, AddressRanges: &cephv1.AddressRangesSpec{Public: ranges.Public[:1]}},
+			want: map[string]string{"public_network": "192.0.2.0/24"},
+		},
 	} {
 		got := map[string]string{}
 		for o, v := range desiredOptions(&cephv1.CephCluster{Spec: cephv1.ClusterSpec{Network: c.net}}, endpoints.List{}, nil) {
