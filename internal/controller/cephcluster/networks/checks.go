@@ -36,38 +36,48 @@ const (
 	checkContainer = "check"
 )
 
-// check is one test in one pod.
+// check is one network test, which runs in a pod of its own: the pod must get its addresses and reach its targets.
 type check struct {
 	// name is unique, and is the subject of the problem in messages.
 	name string
 	// node is "" to let the scheduler choose among the nodes for OSDs.
 	node string
-	// from holds the network settings of the pod, and osd adds the cluster network.
+	// from holds the network settings of the pod.
 	from podspec.Cluster
-	osd  bool
+	// osd attaches the pod to the cluster network too, like an OSD.
+	osd bool
 	// hold makes the pod report its addresses and keep them, as targets for later checks.
-	hold    bool
+	hold bool
+	// targets are the addresses that the pod has to reach.
 	targets []netcheck.Target
-	// input invalidates the result when it changes. Other targets alone do not, or every restart
-	// of an OSD would repeat the checks.
+	// input invalidates the stored result when it changes. A change of the targets' addresses alone does not, or every
+	// restart of an OSD would repeat the checks.
 	input string
 }
 
 // checks evaluates checks against their pods and stored results. It does no I/O.
 type checks struct {
-	now  time.Time
+	now time.Time
+	// user holds the user's settings for the check pods, such as placement and resources.
 	user podspec.User
-	// request is the value of names.CheckNetworkAnnotation, and input is part of every check's input.
-	request, input string
-	stored         network.Results
+	// request is the value of names.CheckNetworkAnnotation, which the user changes to repeat all checks.
+	request string
+	// input is part of every check's input, so a change of it invalidates all results.
+	input string
+	// stored holds the results of earlier reconciles.
+	stored network.Results
 	// pods are the existing check pods, and stuck says why some have not started, both by name.
 	pods  map[string]*corev1.Pod
 	stuck map[string]string
 
+	// The calls of run fill in the remaining fields.
+
+	// results holds the outcomes by check name, and problems describes those that have failed.
 	results  map[string]network.Result
-	keep     map[string]bool
-	create   []kit.Object
 	problems []string
+	// keep says which of the existing pods are still needed, and create lists the pods to start.
+	keep   map[string]bool
+	create []kit.Object
 	// running counts the checks without an outcome, and starting the pods that will soon have one.
 	running, starting int
 }
@@ -79,21 +89,23 @@ func (c *checks) run(test check) (found netcheck.Addresses) {
 	podName := network.CheckApp + "-" + input
 
 	result := c.stored.Checks[test.name]
-	// Addresses are valid only while their pod exists.
+	// A hold check's addresses are valid only while its pod exists, so only its failure can be reused.
 	resultIsReusable := !test.hold || result.Problem != ""
-	known := result.Input == input && resultIsReusable
+	hasResult := result.Input == input && resultIsReusable
 
 	pod := c.pods[podName]
 	switch {
+	// Without a pod, the stored result stands. A pod is started if that result is missing, incomplete, or a failure to retry.
 	case pod == nil:
 		hasMoreTargets := len(test.targets) > result.Targets
 		retryIsDue := result.Problem != "" && c.now.Sub(result.Started).Abs() >= retryAfter
-		due := !known || hasMoreTargets || retryIsDue
+		due := !hasResult || hasMoreTargets || retryIsDue
 		hasWork := test.hold || len(test.targets) > 0
 		if due && hasWork && len(c.create) < maxStarting {
 			c.create = append(c.create, c.buildPod(podName, test))
 		}
 
+	// A pod's outcome replaces the stored result. A terminating pod matches neither case, and is waited for.
 	case pod.DeletionTimestamp == nil:
 		outcome, ended := podResult(pod)
 		age := c.now.Sub(pod.CreationTimestamp.Time)
@@ -110,7 +122,7 @@ func (c *checks) run(test check) (found netcheck.Addresses) {
 			outcome.Problem = "cannot be checked: " + cmp.Or(diagnose.Pod(pod), c.stuck[podName], "pod "+podName+" has not started")
 		}
 
-		known = true
+		hasResult = true
 		found = outcome.Addresses
 		result = network.Result{Input: input, Problem: kit.Clip(outcome.Problem, maxProblem)}
 		result.Targets, _ = strconv.Atoi(pod.Annotations[names.CheckTargetsAnnotation])
@@ -119,7 +131,7 @@ func (c *checks) run(test check) (found netcheck.Addresses) {
 		}
 	}
 
-	if known {
+	if hasResult {
 		c.record(test.name, result)
 	} else {
 		c.running++

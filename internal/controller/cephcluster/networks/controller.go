@@ -2,7 +2,7 @@
 // cannot reach the public network, and exports Services to a cluster set.
 //
 // A change is tried in check pods and then copied to status.network, which the other controllers
-// follow (see package network). A cluster on the default network runs no check.
+// follow (see package network). The change is then called accepted. A cluster on the default network runs no check.
 package networks
 
 import (
@@ -54,6 +54,7 @@ type Net interface {
 	LookupNetIP(ctx context.Context, family, host string) ([]netip.Addr, error)
 }
 
+// system is the real Net.
 type system struct{ *net.Resolver }
 
 func (system) Reach(ctx context.Context, targets []netcheck.Target) string {
@@ -108,8 +109,10 @@ type state struct {
 	// inactive marks a second CephCluster in the namespace.
 	inactive bool
 	cluster  access.Cluster
-	// changing means that the spec is not accepted yet, and skipChecks that the user has waived the checks.
-	changing, skipChecks bool
+	// changing means that spec.network is not accepted yet.
+	changing bool
+	// skipChecks means that the user has waived the checks for this generation, with names.SkipNetworkCheckAnnotation.
+	skipChecks bool
 	// ipv6First means that a node's primary address, and so that of its pods, is IPv6.
 	ipv6First bool
 	// specErr is the terminal error of the spec, and blockers are other reasons not to accept it.
@@ -149,8 +152,9 @@ func (c *controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (*stat
 		observed.specErr = network.Validate(cl, observed.cluster.List, observed.cluster.Settings.EnforceHostNetwork)
 	}
 
+	// Each step adds its checks and blockers to observed. Only Plan acts on them.
 	for _, observe := range []func(context.Context, *cephv1.CephCluster, *state) error{
-		c.observeChecks, c.observeExports, c.observeClients, c.observeKernelMounts,
+		c.evaluateChecks, c.observeExports, c.blockEncryptionForMsgr1Clients, c.blockDualStackForKernelMounts,
 	} {
 		if err := observe(ctx, cl, observed); err != nil {
 			return nil, err
@@ -189,15 +193,17 @@ func (*controller) Plan(cl *cephv1.CephCluster, observed *state) kit.Plan {
 	handover := &kit.Wait{Reason: "NetworkAccepted", Message: "spec.network is accepted and is being rolled out", For: handoverTime}
 
 	switch {
+	// No change is pending.
 	case !observed.changing:
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
 
-		// The wait lasts for handoverTime, although the change is already accepted.
+		// If a change has just been accepted, its wait goes on until handoverTime has passed.
 		last := cl.Status.Components[names.ComponentNetwork]
 		if last.Reason == handover.Reason && observed.checks.now.Sub(last.Since.Time).Abs() < handoverTime {
 			plan.Wait = handover
 		}
 
+	// The change is valid, and has passed its checks or the user has waived them. It is accepted now.
 	case plan.Err == nil && (plan.Wait == nil || observed.skipChecks):
 		status.Accepted = cephv1.AcceptedNetwork(*desired)
 		status.Inherited = false
@@ -208,8 +214,9 @@ func (*controller) Plan(cl *cephv1.CephCluster, observed *state) kit.Plan {
 			plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: "DualStack", Message: network.DualStackWarning})
 		}
 
+	// The change is held back. A new cluster gets no status.network until it is accepted, and any other keeps its network.
 	case cl.Status.Network == nil:
-		return plan // a new cluster has no status.network until its network is accepted
+		return plan
 	}
 
 	next.Status.Network = &status
@@ -217,7 +224,8 @@ func (*controller) Plan(cl *cephv1.CephCluster, observed *state) kit.Plan {
 	return plan
 }
 
-// checkWait reports the outcome of the checks. The checks of an accepted network hold nothing back.
+// checkWait returns the wait for checks that have failed or are still running, or nil. For a network that is already
+// accepted, only failures are reported.
 func (s *state) checkWait(cl *cephv1.CephCluster) *kit.Wait {
 	problems := kit.FewOf(s.checks.problems, "; ")
 	switch {

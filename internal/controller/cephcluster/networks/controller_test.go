@@ -68,7 +68,7 @@ func (f *fixture) command(ctx context.Context, to ceph.Target, cmd ceph.Command)
 	return ceph.Do(ctx, f.Ceph, to, cmd)
 }
 
-func definition() *unstructured.Unstructured {
+func attachmentDefinition() *unstructured.Unstructured {
 	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "k8s.cni.cncf.io/v1", "kind": "NetworkAttachmentDefinition", "metadata": map[string]any{"name": "net"}}}
 }
 
@@ -79,7 +79,7 @@ func (f *fixture) play(t *testing.T, acts ...kittest.Act) {
 	clock := clocktesting.NewFakePassiveClock(kittest.Epoch())
 	f.World.Env.Clock = clock
 	f.Store.Clock(clock.Now)
-	for i, a := range append([]kittest.Act{ct.Create(definition())}, acts...) {
+	for i, a := range append([]kittest.Act{ct.Create(attachmentDefinition())}, acts...) {
 		err := a.Do(t.Context(), f.World)
 		for round := 0; round < 12 && !a.ReadOnly; round++ {
 			err = cmp.Or(err, ct.ReconcileFor(1).Do(t.Context(), f.World))
@@ -95,11 +95,17 @@ func do(change func()) kittest.Act {
 	return ct.Step("change the world", func(context.Context, *ct.Fixture) error { change(); return nil })
 }
 
+// broken turns a simulated fault, such as "host routes n2", on or off.
 func (f *fixture) broken(what string, broken bool) kittest.Act {
 	return do(func() { f.nodes.Break(what, broken) })
 }
 
-func set(spec string) kittest.Act {
+func (f *fixture) breaks(what string) kittest.Act { return f.broken(what, true) }
+
+func (f *fixture) repairs(what string) kittest.Act { return f.broken(what, false) }
+
+// setNetwork replaces spec.network with the given YAML fields. "" is the default network.
+func setNetwork(spec string) kittest.Act {
 	return ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
 		cl.Spec.Network = cephv1.NetworkSpec{}
 		if err := yaml.UnmarshalStrict([]byte("{"+spec+"}"), &cl.Spec.Network); err != nil {
@@ -108,12 +114,14 @@ func set(spec string) kittest.Act {
 	})
 }
 
+// reports expects the network component to have the reason, and the words in its message.
 func reports(reason string, words ...string) kittest.Act {
 	return ct.Expect(ct.Cluster(), names.ComponentNetwork, reason, words...)
 }
 
-// has expects words in the effective network, status.network and the number of check pods.
-func has(words ...string) kittest.Act {
+// shows expects the words in a text of the form `[EFFECTIVE,STATUS] <N pods>`. It has the effective network and
+// status.network as JSON, and the number of check pods.
+func shows(words ...string) kittest.Act {
 	return ct.Shows(func(ctx context.Context, f *ct.Fixture) string {
 		cl := ct.Cluster()
 		err := f.Client.Get(ctx, client.ObjectKeyFromObject(cl), cl)
@@ -124,52 +132,82 @@ func has(words ...string) kittest.Act {
 }
 
 const (
-	multus    = "provider: multus, selectors: {public: net, cluster: net}"
-	unchanged = `[{"ipFamily":"IPv4"},`
-	attached  = `[{"provider":"multus"`
-	failed    = "NetworkCheckFailed"
+	multus = "provider: multus, selectors: {public: net, cluster: net}"
+	// These are what shows begins with if the effective network is the default one, or Multus.
+	defaultNetwork = `[{"ipFamily":"IPv4"},`
+	multusNetwork  = `[{"provider":"multus"`
+	checkFailed    = "NetworkCheckFailed"
 )
 
+// A change to Multus is accepted and then undone. Neither leaves check pods behind, and the results are deleted in the end.
 func TestLifecycle(t *testing.T) {
 	kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Settle: 10 * time.Second,
 		Acts: []kittest.Act{
-			ct.Create(definition()), set(multus), has(attached, "<0 pods>"), reports(kit.ReasonSucceeded),
-			set(""), has(unchanged, "<0 pods>"), ct.Gone(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: network.CheckApp}}),
+			ct.Create(attachmentDefinition()), setNetwork(multus), shows(multusNetwork, "<0 pods>"), reports(kit.ReasonSucceeded),
+			setNetwork(""), shows(defaultNetwork, "<0 pods>"), ct.Gone(&corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: network.CheckApp}}),
 		},
 	})
 }
 
+// Each change fails, through a mistake in the spec or through the fault in broken. The cluster keeps its network until
+// the spec is reverted or the fault is repaired.
 func TestBadChangesAreNotApplied(t *testing.T) {
 	for _, c := range []struct{ spec, broken, reason, message string }{
-		{"provider: multus, selectors: {public: typo}", "", network.ReasonNoAttachment, "selectors.public: NetworkAttachmentDefinition rook-ceph/typo"},
-		{"provider: host, addressRanges: {public: [10.9.0.0/16]}", "", failed, "node n0 provides no address in 10.9.0.0/16"},
-		{"provider: host, addressRanges: {cluster: [192.0.2.1/32]}", "", failed, "applied: storage node n1 provides no address"},
-		{multus + ", addressRanges: {cluster: [10.20.0.0/16]}", "", failed, "addressRanges.cluster"},
-		{"ipFamily: IPv6", "", kit.ReasonInvalidSpec, "mon a has the address 192.0.2.1"},
-		{multus, "multus n1", failed, "storage node n1 cannot be checked"},
-		{multus, "host routes n2", failed, "node n2 cannot reach a test pod on n0"},
-		{multus, "pod routes n0", failed, "an OSD that is not updated yet cannot reach"},
-		{multus, "operator routes", failed, "useOperatorHostNetwork"},
+		{
+			spec:    "provider: multus, selectors: {public: typo}",
+			reason:  network.ReasonNoAttachment,
+			message: "selectors.public: NetworkAttachmentDefinition rook-ceph/typo",
+		},
+		{
+			spec:    "provider: host, addressRanges: {public: [10.9.0.0/16]}",
+			reason:  checkFailed,
+			message: "node n0 provides no address in 10.9.0.0/16",
+		},
+		{
+			spec:    "provider: host, addressRanges: {cluster: [192.0.2.1/32]}",
+			reason:  checkFailed,
+			message: "applied: storage node n1 provides no address",
+		},
+		{spec: multus + ", addressRanges: {cluster: [10.20.0.0/16]}", reason: checkFailed, message: "addressRanges.cluster"},
+		{spec: "ipFamily: IPv6", reason: kit.ReasonInvalidSpec, message: "mon a has the address 192.0.2.1"},
+		{spec: multus, broken: "multus n1", reason: checkFailed, message: "storage node n1 cannot be checked"},
+		{spec: multus, broken: "host routes n2", reason: checkFailed, message: "node n2 cannot reach a test pod on n0"},
+		{spec: multus, broken: "pod routes n0", reason: checkFailed, message: "an OSD that is not updated yet cannot reach"},
+		{spec: multus, broken: "operator routes", reason: checkFailed, message: "useOperatorHostNetwork"},
 	} {
 		t.Run(c.message, func(t *testing.T) {
 			f := newFixture(t)
-			repair, want := set(""), unchanged
+			repair, want := setNetwork(""), defaultNetwork
 			if c.broken != "" {
-				repair, want = f.broken(c.broken, false), attached
+				repair, want = f.repairs(c.broken), multusNetwork
 			}
-			f.play(t, ct.Together(f.broken(c.broken, c.broken != ""), set(c.spec)), reports(c.reason, c.message), has(unchanged),
-				repair, has(want, "<0 pods>"), reports(kit.ReasonSucceeded), ct.Steady())
+			f.play(t,
+				ct.Together(f.broken(c.broken, c.broken != ""), setNetwork(c.spec)),
+				reports(c.reason, c.message),
+				shows(defaultNetwork),
+				repair,
+				shows(want, "<0 pods>"),
+				reports(kit.ReasonSucceeded),
+				ct.Steady(),
+			)
 		})
 	}
 }
 
 func TestDualStackIsAcceptedWithAWarning(t *testing.T) {
 	f := newFixture(t)
-	f.play(t, set(""), set("dualStack: true"), has(`[{"ipFamily":"IPv4","dualStack":true}`, `"selectPodIP":true`, "<0 pods>"), reports(kit.ReasonSucceeded),
-		ct.Shows(func(context.Context, *ct.Fixture) string { return fmt.Sprint(f.Events.Take()) }, "kernel's RBD and CephFS clients"), ct.Steady())
+	f.play(t,
+		setNetwork(""),
+		setNetwork("dualStack: true"),
+		shows(`[{"ipFamily":"IPv4","dualStack":true}`, `"selectPodIP":true`, "<0 pods>"),
+		reports(kit.ReasonSucceeded),
+		ct.Shows(func(context.Context, *ct.Fixture) string { return fmt.Sprint(f.Events.Take()) }, "kernel's RBD and CephFS clients"),
+		ct.Steady(),
+	)
 }
 
+// Only the volumes d and e block dualStack: a and b use no kernel client, and c belongs to another cluster.
 func TestDualStackWaitsForKernelMounts(t *testing.T) {
 	volume := func(name, driver, mounter, namespace string) kittest.Act {
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}}
@@ -178,35 +216,68 @@ func TestDualStackWaitsForKernelMounts(t *testing.T) {
 		}
 		return ct.Step("create "+name, func(ctx context.Context, f *ct.Fixture) error { return f.Client.Create(ctx, pv) })
 	}
-	newFixture(t).play(t, set(""), ct.Together(volume("a", "rbd", "rbd-nbd", ct.Namespace), volume("b", "cephfs", "fuse", ct.Namespace), volume("c", "rbd", "", "other"),
-		volume("d", "rbd", "", ct.Namespace), volume("e", "cephfs", "", ct.Namespace)),
-		set("dualStack: true"), reports("KernelMounts", "PersistentVolumes: d, e"), has(unchanged), set(""), reports(kit.ReasonSucceeded))
+	newFixture(t).play(t,
+		setNetwork(""),
+		ct.Together(
+			volume("a", "rbd", "rbd-nbd", ct.Namespace),
+			volume("b", "cephfs", "fuse", ct.Namespace),
+			volume("c", "rbd", "", "other"),
+			volume("d", "rbd", "", ct.Namespace),
+			volume("e", "cephfs", "", ct.Namespace),
+		),
+		setNetwork("dualStack: true"),
+		reports("KernelMounts", "PersistentVolumes: d, e"),
+		shows(defaultNetwork),
+		setNetwork(""),
+		reports(kit.ReasonSucceeded),
+	)
 }
 
+// While Ceph does not answer, a change is refused. The skip annotation applies that change, but not the next one.
 func TestSkippingCoversOneChange(t *testing.T) {
 	f := newFixture(t)
 	f.intercept = func(string) (string, error) { return "", errors.New("timed out") }
-	f.play(t, set(multus), reports("MonsNotReady", names.SkipNetworkCheckAnnotation+"=2"), has(unchanged),
+	f.play(t,
+		setNetwork(multus),
+		reports("MonsNotReady", names.SkipNetworkCheckAnnotation+"=2"),
+		shows(defaultNetwork),
 		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
 			cl.Annotations = map[string]string{names.SkipNetworkCheckAnnotation: strconv.FormatInt(cl.Generation, 10)}
-		}), has(attached), set(""), has(attached))
+		}),
+		shows(multusNetwork),
+		setNetwork(""),
+		shows(multusNetwork),
+	)
 }
 
+// On an accepted network, a node is checked when it joins and when it reboots. A node that is down is not reported.
 func TestUnconnectedNodesAreNamed(t *testing.T) {
 	f := newFixture(t)
-	f.play(t, set(multus), reports(kit.ReasonSucceeded),
-		f.broken("host routes n3", true), do(func() { f.nodes.AddNode("n3") }), reports(network.ReasonUnreachable, "node n3 cannot reach osd.0 on n0"),
-		f.broken("host routes n3", false), reports(kit.ReasonSucceeded),
-		f.broken("host routes n1", true), ct.Step("reboot", func(ctx context.Context, _ *ct.Fixture) error {
+	f.play(t,
+		setNetwork(multus),
+		reports(kit.ReasonSucceeded),
+		f.breaks("host routes n3"),
+		do(func() { f.nodes.AddNode("n3") }),
+		reports(network.ReasonUnreachable, "node n3 cannot reach osd.0 on n0"),
+		f.repairs("host routes n3"),
+		reports(kit.ReasonSucceeded),
+		f.breaks("host routes n1"),
+		ct.Step("reboot", func(ctx context.Context, _ *ct.Fixture) error {
 			n := &corev1.Node{}
 			err := f.Client.Get(ctx, client.ObjectKey{Name: "n1"}, n)
 			n.Status.NodeInfo.BootID = "second"
 			return cmp.Or(err, f.Client.Status().Update(ctx, n))
-		}), reports(network.ReasonUnreachable, "node n1 cannot reach osd.1 on n1"),
-		do(func() { f.nodes.Kill("n1") }), reports(kit.ReasonSucceeded),
-		ct.Delete(definition()), reports(network.ReasonNoAttachment), has(attached))
+		}),
+		reports(network.ReasonUnreachable, "node n1 cannot reach osd.1 on n1"),
+		do(func() { f.nodes.Kill("n1") }),
+		reports(kit.ReasonSucceeded),
+		ct.Delete(attachmentDefinition()),
+		reports(network.ReasonNoAttachment),
+		shows(multusNetwork),
+	)
 }
 
+// Encryption is accepted only once the mon's sessions show no client that uses msgr1.
 func TestEncryptionWaitsForMsgr1Clients(t *testing.T) {
 	f, protocol := newFixture(t), "v1"
 	f.intercept = func(prefix string) (string, error) {
@@ -216,20 +287,31 @@ func TestEncryptionWaitsForMsgr1Clients(t *testing.T) {
 {"entity_name":"client.csi-rbd-node","con_type":"client","socket_addr":{"type":"` + protocol + `","addr":"192.0.2.3:0","nonce":3376684179}}]`,
 		}[prefix], nil
 	}
-	f.play(t, set("connections: {encryption: {enabled: true}}"), reports("ClientsUseMsgr1", "client.csi-rbd-node at 192.0.2.3"), has(unchanged),
-		do(func() { protocol = "any" }), reports(kit.ReasonSucceeded), has(`[{"connections":{"encryption"`))
+	f.play(t,
+		setNetwork("connections: {encryption: {enabled: true}}"),
+		reports("ClientsUseMsgr1", "client.csi-rbd-node at 192.0.2.3"),
+		shows(defaultNetwork),
+		do(func() { protocol = "any" }),
+		reports(kit.ReasonSucceeded),
+		shows(`[{"connections":{"encryption"`),
+	)
 }
 
-// Such a cluster runs on IPv6 through its Ceph options, and its daemons would find no IPv4 address.
+// Turning on encryption must not change how daemons choose their addresses. A cluster on IPv6-only nodes whose spec says
+// IPv4 runs on IPv6 through its Ceph options, and its daemons would find no IPv4 address.
 func TestEncryptionKeepsTheAddresses(t *testing.T) {
 	f := newFixture(t)
-	f.play(t, ct.Step("IPv6 only", func(ctx context.Context, _ *ct.Fixture) error {
-		n := &corev1.Node{}
-		err := f.Client.Get(ctx, client.ObjectKey{Name: "n1"}, n)
-		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "fd00::1"}}
-		f.intercept = func(prefix string) (string, error) { return map[string]string{"sessions": "[]"}[prefix], nil }
-		return cmp.Or(err, f.Client.Status().Update(ctx, n))
-	}), set("connections: {encryption: {enabled: true}}"), has(`,{"accepted":{"connections":{"encryption":{"enabled":true}},"ipFamily":"IPv4"}}]`))
+	f.play(t,
+		ct.Step("IPv6 only", func(ctx context.Context, _ *ct.Fixture) error {
+			n := &corev1.Node{}
+			err := f.Client.Get(ctx, client.ObjectKey{Name: "n1"}, n)
+			n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: "fd00::1"}}
+			f.intercept = func(prefix string) (string, error) { return map[string]string{"sessions": "[]"}[prefix], nil }
+			return cmp.Or(err, f.Client.Status().Update(ctx, n))
+		}),
+		setNetwork("connections: {encryption: {enabled: true}}"),
+		shows(`,{"accepted":{"connections":{"encryption":{"enabled":true}},"ipFamily":"IPv4"}}]`),
+	)
 }
 
 // monService is the Service of mon a, whose address in the monmap is 192.0.2.1.
@@ -237,42 +319,74 @@ func monService(ip string) *corev1.Service {
 	return &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-a", Labels: map[string]string{"mon": "a"}}, Spec: corev1.ServiceSpec{ClusterIP: ip}}
 }
 
+// An export is accepted only once every client node reaches the exported mon.
 func TestExportWaitsForClientNodes(t *testing.T) {
 	f := newFixture(t)
-	f.play(t, ct.Create(monService("192.0.2.1")), f.broken("host routes n2", true),
-		set("multiClusterService: {enabled: true, clusterID: east}"), reports(failed, "node n2 cannot reach the export of mon a"), has(unchanged),
-		f.broken("host routes n2", false), reports(kit.ReasonSucceeded), has("<0 pods>"))
+	f.play(t,
+		ct.Create(monService("192.0.2.1")),
+		f.breaks("host routes n2"),
+		setNetwork("multiClusterService: {enabled: true, clusterID: east}"),
+		reports(checkFailed, "node n2 cannot reach the export of mon a"),
+		shows(defaultNetwork),
+		f.repairs("host routes n2"),
+		reports(kit.ReasonSucceeded),
+		shows("<0 pods>"),
+	)
 }
 
-// Correcting the clusterID of an adopted cluster means turning the export off first.
+// Correcting the clusterID of an adopted cluster means turning the export off first. The export of a mon that uses its
+// exported address must survive that, even though its DNS record never resolved.
 func TestUnresolvedExportOfAMonIsKept(t *testing.T) {
 	export := &unstructured.Unstructured{Object: map[string]any{"apiVersion": exportAPI, "kind": "ServiceExport", "metadata": map[string]any{"name": "rook-ceph-mon-a"}}}
 	kept := ct.Verify(export, func(*unstructured.Unstructured) error { return nil })
-	newFixture(t).play(t, ct.Create(monService("10.96.0.1")), ct.Create(export),
-		set("multiClusterService: {enabled: true, clusterID: typo}"),
+	newFixture(t).play(t,
+		ct.Create(monService("10.96.0.1")),
+		ct.Create(export),
+		setNetwork("multiClusterService: {enabled: true, clusterID: typo}"),
 		ct.Edit(ct.Cluster(), func(cl *cephv1.CephCluster) {
 			cl.Annotations = map[string]string{names.SkipNetworkCheckAnnotation: "2"}
 		}),
-		set(""), has(unchanged, `"rook-ceph-mon-a":"192.0.2.1"`), kept,
-		ct.Edit(monService(""), func(s *corev1.Service) { s.Labels = nil }), kept)
+		setNetwork(""),
+		shows(defaultNetwork, `"rook-ceph-mon-a":"192.0.2.1"`),
+		kept,
+		ct.Edit(monService(""), func(s *corev1.Service) { s.Labels = nil }),
+		kept,
+	)
 }
 
+// A clusterID whose DNS records do not resolve is not accepted, and an accepted one cannot be changed.
 func TestWrongClusterIDIsNotApplied(t *testing.T) {
-	newFixture(t).play(t, ct.Create(monService("192.0.2.1")),
-		set("multiClusterService: {enabled: true, clusterID: typo}"), reports("ExportNotResolved", "typo.rook-ceph-mon-a.rook-ceph.svc.clusterset.local"), has(unchanged),
-		set("multiClusterService: {enabled: true, clusterID: east}"), reports(kit.ReasonSucceeded), has(`"rook-ceph-mon-a":"242.0.0.97"`), ct.Steady(),
-		set("multiClusterService: {enabled: true, clusterID: west}"), reports(kit.ReasonInvalidSpec, "clusterID"), has("242.0.0.97"),
-		set(""), has(unchanged+`{"accepted":{"ipFamily":"IPv4"}}]`))
+	newFixture(t).play(t,
+		ct.Create(monService("192.0.2.1")),
+		setNetwork("multiClusterService: {enabled: true, clusterID: typo}"),
+		reports("ExportNotResolved", "typo.rook-ceph-mon-a.rook-ceph.svc.clusterset.local"),
+		shows(defaultNetwork),
+		setNetwork("multiClusterService: {enabled: true, clusterID: east}"),
+		reports(kit.ReasonSucceeded),
+		shows(`"rook-ceph-mon-a":"242.0.0.97"`),
+		ct.Steady(),
+		setNetwork("multiClusterService: {enabled: true, clusterID: west}"),
+		reports(kit.ReasonInvalidSpec, "clusterID"),
+		shows("242.0.0.97"),
+		setNetwork(""),
+		shows(defaultNetwork+`{"accepted":{"ipFamily":"IPv4"}}]`),
+	)
 }
 
+// When more than maxStarting nodes join and no check pod ever starts, the first 20 pods are created at once and the rest later.
 func TestChecksStartInBatches(t *testing.T) {
 	f := newFixture(t)
-	f.play(t, set(multus), do(func() {
-		f.World.Step = func(context.Context) (bool, error) { return false, nil }
-	}), ct.Step("add nodes", func(ctx context.Context, _ *ct.Fixture) error {
-		for i := range maxStarting + 5 {
-			f.nodes.AddNode(fmt.Sprint("new", i))
-		}
-		return ct.Together(ct.ReconcileFor(2), has("<20 pods>")).Do(ctx, f.World)
-	}), has("<25 pods>")) // pods that never start do not hold up the others
+	f.play(t,
+		setNetwork(multus),
+		do(func() {
+			f.World.Step = func(context.Context) (bool, error) { return false, nil }
+		}),
+		ct.Step("add nodes", func(ctx context.Context, _ *ct.Fixture) error {
+			for i := range maxStarting + 5 {
+				f.nodes.AddNode(fmt.Sprint("new", i))
+			}
+			return ct.Together(ct.ReconcileFor(2), shows("<20 pods>")).Do(ctx, f.World)
+		}),
+		shows("<25 pods>"),
+	) // pods that never start do not hold up the others
 }

@@ -37,13 +37,15 @@ const exportAPI = "multicluster.x-k8s.io/v1alpha1"
 // exports is the state of the exported Services. All maps are keyed by Service name.
 type exports struct {
 	// desired holds the Services to export, with the OSD's Deployment, or nil for a mon.
-	desired  map[string]*appsv1.Deployment
+	desired map[string]*appsv1.Deployment
+	// services holds all Services in the namespace.
 	services map[string]*corev1.Service
-	// mons holds the addresses of the mons that are not known to use their Service's own.
+	// mons holds the addresses of the exported mons, except those that are known to use their Service's ClusterIP.
 	mons map[string]netip.Addr
-	// existing holds the ServiceExports in the namespace.
+	// existing holds the UIDs of the ServiceExports in the namespace. It is nil if that kind is not installed.
 	existing map[string]types.UID
-	// addresses is the new status. It has a key for every export that may need to be removed later.
+	// addresses is the new status.network.exportedAddresses. It has a key for every export that may need to be removed
+	// later, with "" if the address is unknown.
 	addresses map[string]string
 }
 
@@ -62,7 +64,8 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 		return nil
 	}
 
-	// An export in use continues until it is turned off. A new one is tried before it is accepted.
+	// An accepted export keeps its accepted settings until turning it off is accepted too. Otherwise, a valid spec applies
+	// at once, so that a new export is created and tried before it is accepted: it is on trial.
 	exported := &observed.exports
 	spec := network.Accepted(cl)
 	trial := !spec.MultiClusterService.Enabled && observed.changing
@@ -85,6 +88,7 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 		return err
 	}
 
+	// Start from the recorded addresses. An export that exists but keeps no address gets "", so that it is not forgotten.
 	exported.addresses = map[string]string{}
 	for name, addr := range recordedAddresses(cl) {
 		_, isDesired := exported.desired[name]
@@ -109,7 +113,8 @@ func (c *controller) observeExports(ctx context.Context, cl *cephv1.CephCluster,
 	}
 	unresolved := c.resolveExports(ctx, cl.Namespace, spec, exported)
 
-	// Before bootstrap, no pod backs a retained Service. Other changes do not depend on the addresses.
+	// Unresolved records block nothing in two cases. Before bootstrap, no pod backs a retained Service, so no record can
+	// exist. And a change that does not turn the export on does not depend on the addresses.
 	if !pods.Bootstrapped(cl) || (observed.changing && !trial) {
 		return nil
 	}
@@ -205,7 +210,7 @@ func (c *controller) findServicesToExport(ctx context.Context, cl *cephv1.CephCl
 func exportInUse(cl *cephv1.CephCluster, observed *state, name string) bool {
 	exported := network.Exported(cl, name)
 	osd := observed.exports.desired[name]
-	if osd == nil {
+	if osd == nil { // a mon
 		return observed.exports.mons[name].IsValid()
 	}
 
@@ -224,7 +229,8 @@ func (c *controller) resolveExports(ctx context.Context, namespace string, spec 
 		return fmt.Sprintf("%s.%s.%s.svc.clusterset.local", spec.MultiClusterService.ClusterID, service, namespace)
 	}
 
-	// Known addresses are resolved again only as often as kit repeats the reads of unwatched objects.
+	// Known addresses are resolved again only as often as kit repeats the reads of unwatched objects. kit.Unwatched serves
+	// as the timer: it calls the function only when such a read is due.
 	refresh := false
 	_, _ = kit.Unwatched(ctx, "refresh", func() (bool, error) {
 		refresh = true

@@ -40,8 +40,9 @@ func (s *state) changesAddresses(cl *cephv1.CephCluster) bool {
 	return network.Readdresses(network.Accepted(cl), network.Desired(cl)) || (cl.Status.Network == nil && s.ipv6First)
 }
 
-// observeChecks evaluates the checks of new addresses, or else those of the network in use.
-func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
+// evaluateChecks evaluates the checks of a change that gives daemons new addresses, or else those of a dedicated network
+// that is in use. The outcomes, and the pods to start, collect in observed.checks.
+func (c *controller) evaluateChecks(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
 	run := &observed.checks
 	desired := network.Desired(cl)
 	if err := c.loadChecks(ctx, cl, run); err != nil {
@@ -65,6 +66,7 @@ func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, 
 		return nil // there is no public network for clients to reach
 	}
 
+	// A change of any of these invalidates the stored results.
 	input, err := json.Marshal([]any{triesChange, desired, configs, run.user})
 	if err != nil {
 		return err
@@ -75,6 +77,8 @@ func (c *controller) observeChecks(ctx context.Context, cl *cephv1.CephCluster, 
 	if err != nil {
 		return err
 	}
+
+	// public lists the endpoints that the operator has to reach: the test pods for a change, and otherwise the running OSDs.
 	public := nodes.osds
 	if triesChange {
 		public = run.tryChange(cl, observed.cluster.Pods, observed.cluster.Settings.EnforceHostNetwork, nodes)
@@ -95,7 +99,7 @@ func (c *controller) tryOperator(ctx context.Context, run *checks, targets []net
 	if len(targets) == 0 {
 		return
 	}
-	// A failure takes seconds, so a burst of events must not repeat it.
+	// An unreachable target takes seconds to time out, so the result is reused for up to startTimeout.
 	problem, _ := kit.Memo(ctx, "operator", []any{targets, run.request, run.now.Truncate(startTimeout)}, func() (string, error) {
 		return c.net.Reach(ctx, targets), nil
 	})
@@ -162,7 +166,8 @@ func (c *controller) sandboxError(ctx context.Context, pod *corev1.Pod) string {
 	return ""
 }
 
-// readAttachmentDefinitions returns the specs of the selected NetworkAttachmentDefinitions, and reports missing ones.
+// readAttachmentDefinitions returns the specs of the selected NetworkAttachmentDefinitions. It adds a blocker for each
+// missing one, and sets observed.specErr to the error of the selectors, if any.
 func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.CephCluster, observed *state) (configs []any, _ error) {
 	var attachments map[cephv1.CephNetworkType]network.Attachment
 	attachments, observed.specErr = network.Attachments(network.Desired(cl), cl.Namespace)
@@ -194,6 +199,7 @@ func (c *controller) readAttachmentDefinitions(ctx context.Context, cl *cephv1.C
 	return configs, nil
 }
 
+// anyNodeIPv6First reports whether the first internal address of any node is IPv6.
 func (c *controller) anyNodeIPv6First(ctx context.Context) (bool, error) {
 	nodes, err := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	return slices.ContainsFunc(nodes.Items, func(n corev1.Node) bool {
@@ -219,6 +225,7 @@ func clientNodes(ready map[string]*corev1.Node) []*corev1.Node {
 }
 
 // readTopology finds the ready nodes that run daemons or mount volumes, and one running OSD on each node.
+// It adds a blocker if a change is pending and the OSDs' addresses cannot be read.
 func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, observed *state) (topology, error) {
 	nodes, nodeErr := kube.List(ctx, c.Cache, &corev1.NodeList{})
 	daemons, podErr := kube.List(ctx, c.Cache, &corev1.PodList{}, client.InNamespace(cl.Namespace), client.HasLabels{"ceph_daemon_type"})
@@ -257,7 +264,7 @@ func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, o
 		// On the host network, only these daemons need an address in the ranges.
 		usesRanges := kind == "osd" || kind == "mds" || kind == "mgr"
 		if usesRanges || !cl.Spec.Network.IsHost() {
-			found.daemons[node] = found.daemons[node] || kind == "osd"
+			found.daemons[node] = found.daemons[node] || kind == "osd" // true marks a node with OSDs
 		}
 
 		isRunning := pod.Status.Phase == corev1.PodRunning && pod.DeletionTimestamp == nil
@@ -267,7 +274,7 @@ func (c *controller) readTopology(ctx context.Context, cl *cephv1.CephCluster, o
 	}
 	maps.DeleteFunc(found.daemons, func(node string, _ bool) bool { return ready[node] == nil })
 
-	// The status controller reports an unreachable Ceph. The last results stand meanwhile.
+	// Without a pending change, an unreachable Ceph is left to the status controller, and the last results stand.
 	found.osds, err = runningOSDs(ctx, observed.cluster.Ceph, osdNodes)
 	if err != nil && observed.changing {
 		observed.blockers = append(observed.blockers, *refusal(cl, "MonsNotReady", "the addresses of the OSDs cannot be read: "+err.Error(), "restore the quorum"))
@@ -298,9 +305,9 @@ func addrOf(hostPort string) netip.Addr {
 	return addr.Addr()
 }
 
-// observeClients holds back encryption while clients use msgr1. That protocol is never encrypted, and
+// blockEncryptionForMsgr1Clients holds back encryption while clients use msgr1. That protocol is never encrypted, and
 // such clients hang once the mons that serve it have been replaced.
-func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
+func (c *controller) blockEncryptionForMsgr1Clients(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
 	enablesEncryption := cl.Spec.Network.IsEncrypted() && !network.Accepted(cl).IsEncrypted()
 	if !observed.verifying() || !enablesEncryption || !observed.cluster.HasMons() || !pods.Bootstrapped(cl) {
 		return nil
@@ -319,8 +326,8 @@ func (c *controller) observeClients(ctx context.Context, cl *cephv1.CephCluster,
 	return nil
 }
 
-// observeKernelMounts holds dualStack back while the kernel mounts volumes, whose I/O would hang.
-func (c *controller) observeKernelMounts(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
+// blockDualStackForKernelMounts holds dualStack back while the kernel mounts volumes, whose I/O would hang.
+func (c *controller) blockDualStackForKernelMounts(ctx context.Context, cl *cephv1.CephCluster, observed *state) error {
 	if !observed.verifying() || !cl.Spec.Network.DualStack || network.Accepted(cl).DualStack || !pods.Bootstrapped(cl) {
 		return nil
 	}

@@ -31,7 +31,8 @@ type topology struct {
 	provisionersOnPodNetwork bool
 }
 
-// endpoint is an OSD, or a pod that stands in for a daemon. cluster may be invalid.
+// endpoint is an OSD, or a test pod that stands in for a daemon. public and cluster are its addresses on the two
+// networks. cluster is invalid if it has none there.
 type endpoint struct {
 	name, node      string
 	public, cluster netip.Addr
@@ -53,8 +54,9 @@ func allTargets(list []endpoint) (out []netcheck.Target) {
 	return out
 }
 
-// clientTargets returns a public address on node and one on the next node. The two fail for
-// different reasons: a host cannot reach the macvlan interfaces of its own pods through their parent.
+// clientTargets returns the public address of the endpoint on node, if there is one, and of the endpoint on the next node.
+// list is sorted by node. The two fail for different reasons: a host cannot reach the macvlan interfaces of its own pods
+// through their parent.
 func clientTargets(list []endpoint, node string) (out []netcheck.Target) {
 	i, local := slices.BinarySearchFunc(list, node, func(e endpoint, node string) int { return strings.Compare(e.node, node) })
 	count := 1
@@ -78,53 +80,59 @@ func (c *checks) tryChange(cl *cephv1.CephCluster, current podspec.Cluster, enfo
 	next.IPv6 = desired.IPFamily == cephv1.IPv6
 	next.Network.Public, next.Network.Cluster = network.Links(desired, cl.Namespace)
 
+	// No storage node is known yet, so the scheduler picks one for a single test pod.
 	if len(nodes.daemons) == 0 {
 		c.run(check{name: "a node for OSDs", from: next, osd: true, hold: true})
 		return nil
 	}
 
-	var held []endpoint
-	origin := "" // the first node with OSDs, or else the last node
+	// Stage 1: a test pod on each node with daemons gets the new addresses, and holds them.
+	var testPods []endpoint
+	origin := "" // where stage 2 runs: the first node with OSDs, or else the last node
 	for _, node := range slices.Sorted(maps.Keys(nodes.daemons)) {
 		osd := nodes.daemons[node]
 		found := c.run(check{name: "storage node " + node, node: node, from: next, osd: osd, hold: true, input: fmt.Sprint(osd)})
-		held = append(held, endpoint{name: "a test pod on " + node, node: node, public: found.Public, cluster: found.Cluster})
+		testPods = append(testPods, endpoint{name: "a test pod on " + node, node: node, public: found.Public, cluster: found.Cluster})
 		if !nodes.daemons[origin] {
 			origin = node
 		}
 	}
 
+	// Routes need checking only if the old or the new network is one that Kubernetes does not manage.
 	involvesDedicated := network.Dedicated(desired) || network.Dedicated(network.Accepted(cl))
 	if !c.passed() || !involvesDedicated {
 		return nil
 	}
 
 	// The results of the later stages are valid only for these addresses.
-	for _, target := range allTargets(held) {
+	for _, target := range allTargets(testPods) {
 		c.input += target.Addr.String()
 	}
+
+	// Stage 2: a pod on the new network reaches the test pods and the running OSDs.
 	c.runInParts(check{
-		name: "an updated daemon on " + origin, node: origin, from: next, osd: nodes.daemons[origin], targets: allTargets(slices.Concat(held, nodes.osds)),
+		name: "an updated daemon on " + origin, node: origin, from: next, osd: nodes.daemons[origin], targets: allTargets(slices.Concat(testPods, nodes.osds)),
 	})
 
 	if len(nodes.osds) == 0 {
 		return nil // nothing is in use yet, so clients are checked once OSDs run
 	}
 
-	// During the rollout, old and new OSDs replicate to each other.
-	c.runInParts(check{name: "an OSD that is not updated yet", node: nodes.osds[0].node, from: current, osd: true, targets: allTargets(held)})
-	c.tryClients(current, nodes, held)
-	return held
+	// Stage 3: the test pods are reached from the old network, because old and new OSDs replicate to each other during
+	// the rollout, and from the clients.
+	c.runInParts(check{name: "an OSD that is not updated yet", node: nodes.osds[0].node, from: current, osd: true, targets: allTargets(testPods)})
+	c.tryClients(current, nodes, testPods)
+	return testPods
 }
 
 // maxTargets keeps a check's request below the 128 KiB that Linux allows for one argument, even with the
 // longest node names.
 const maxTargets = 300
 
-// runInParts runs a check whose targets grow with the cluster.
-func (c *checks) runInParts(k check) {
-	for i, targets := range slices.Collect(slices.Chunk(k.targets, maxTargets)) {
-		part := k
+// runInParts runs a check whose targets grow with the cluster, as several checks of at most maxTargets each.
+func (c *checks) runInParts(whole check) {
+	for i, targets := range slices.Collect(slices.Chunk(whole.targets, maxTargets)) {
+		part := whole
 		part.targets = targets
 		if i > 0 {
 			part.name += fmt.Sprintf(" (part %d)", i+1)
