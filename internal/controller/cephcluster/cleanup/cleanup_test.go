@@ -36,6 +36,7 @@ func node(name, host string) corev1.Node {
 	return corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: host}}}
 }
 
+// deployment returns a Deployment that is pinned to host, unless that is "". uuid is that of its OSD, if any.
 func deployment(app, host string, labels map[string]string, uuid string) appsv1.Deployment {
 	d := appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"app": app}}}
 	for k, v := range labels {
@@ -48,6 +49,7 @@ func deployment(app, host string, labels map[string]string, uuid string) appsv1.
 	return d
 }
 
+// report returns a node's status ConfigMap. state is that of its device scan.
 func report(t *testing.T, node, state string, osds ...wire.OSD) corev1.ConfigMap {
 	t.Helper()
 	var list []map[string]any
@@ -65,24 +67,25 @@ func report(t *testing.T, node, state string, osds ...wire.OSD) corev1.ConfigMap
 	return corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-" + node + "-status"}, Data: map[string]string{"status": string(status), "osds": string(b)}}
 }
 
+// mons returns mon endpoints with the given places, keyed by mon ID.
 func mons(t *testing.T, places map[string]*endpoints.Place) endpoints.List {
 	t.Helper()
-	l := endpoints.Empty()
+	list := endpoints.Empty()
 	i := byte(1)
 	for id, p := range places {
 		var err error
-		if l, err = l.With(endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 3300), Place: p}); err != nil {
+		if list, err = list.With(endpoints.Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, i}), 3300), Place: p}); err != nil {
 			t.Fatal(err)
 		}
 		i++
 	}
-	return l
+	return list
 }
 
 // A mon's pod selects its node by hostname, so that is where its store is, whichever node now has the recorded name.
 func TestFindPrefersTheHostnameOfAMon(t *testing.T) {
-	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}})
-	got, err := Find(Facts{FSID: fsid, Mons: l, Nodes: []corev1.Node{node("renamed", "h1"), node("n1", "h2")}})
+	list := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}})
+	got, err := Find(Facts{FSID: fsid, Mons: list, Nodes: []corev1.Node{node("renamed", "h1"), node("n1", "h2")}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,14 +98,14 @@ func TestFindPrefersTheHostnameOfAMon(t *testing.T) {
 
 // A mon that has moved has left its store behind, with the cluster's keys.
 func TestFindIncludesFormerMonHosts(t *testing.T) {
-	l := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}, "b": {Name: "n2", Hostname: "h2"}, "c": {Name: "n3", Hostname: "h3"}})
+	list := mons(t, map[string]*endpoints.Place{"a": {Name: "n1", Hostname: "h1"}, "b": {Name: "n2", Hostname: "h2"}, "c": {Name: "n3", Hostname: "h3"}})
 	for _, id := range []string{"a", "b"} {
 		var err error
-		if l, err = l.Without(id); err != nil {
+		if list, err = list.Without(id); err != nil {
 			t.Fatal(err)
 		}
 	}
-	got, err := Find(Facts{FSID: fsid, Mons: l, Nodes: []corev1.Node{node("n1", "h1"), node("n3", "h3")}})
+	got, err := Find(Facts{FSID: fsid, Mons: list, Nodes: []corev1.Node{node("n1", "h1"), node("n3", "h3")}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -112,6 +115,8 @@ func TestFindIncludesFormerMonHosts(t *testing.T) {
 	}
 }
 
+// The hosts are the union of what the mon endpoints, the Deployments, the PVCs and the node reports show. OSDs of other
+// clusters, OSDs without a UUID, deleted PVCs and nodes without data are left out.
 func TestFindUsesAllSources(t *testing.T) {
 	onPVC := func(uuid, fsid string, pvc *corev1.PersistentVolumeClaim) deviceset.Member {
 		return deviceset.Member{Record: deviceset.Record{OSD: wire.OSD{UUID: uuid, FSID: fsid, Volumes: &wire.Volumes{}}}, PVC: pvc}
@@ -151,6 +156,7 @@ func TestFindUsesAllSources(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	want := Hosts{
 		"n1":   {Name: "n1", Node: "n1.example.com", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}}},
 		"gone": {Name: "gone", Node: "gone", Mons: []string{"b"}},
@@ -170,7 +176,7 @@ func TestAReportThatCannotBeReadIsAnError(t *testing.T) {
 		"status": {"status": "{", "osds": "[]"}, "no status": {}, "osds": {"status": "{}", "osds": "["},
 	} {
 		if got, err := Find(Facts{FSID: fsid, Reports: []corev1.ConfigMap{{Data: data}}}); err == nil {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: hosts = %v, want an error", name, got)
 		}
 	}
 }
@@ -186,23 +192,26 @@ func (c configMapWith) Get(_ context.Context, _ client.ObjectKey, obj client.Obj
 	return nil
 }
 
+// Two lists are merged, the result survives being stored and read, and the skip annotation removes hosts from it.
 func TestListsAreStoredAndAdded(t *testing.T) {
-	a := Hosts{"n1": {Name: "n1", Node: "x1", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}}}}
-	b := Hosts{"n1": {Name: "n1", Mons: []string{"b", "a"}, OSDs: []task.OSD{{ID: 1, UUID: "u2"}, {ID: 1, UUID: "u1"}}}, "n2": {Name: "n2"}}
+	stored := Hosts{"n1": {Name: "n1", Node: "x1", Mons: []string{"a"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}}}}
+	found := Hosts{"n1": {Name: "n1", Mons: []string{"b", "a"}, OSDs: []task.OSD{{ID: 1, UUID: "u2"}, {ID: 1, UUID: "u1"}}}, "n2": {Name: "n2"}}
 	want := Hosts{"n1": {Name: "n1", Node: "x1", Mons: []string{"a", "b"}, OSDs: []task.OSD{{ID: 1, UUID: "u1"}, {ID: 1, UUID: "u2"}}}, "n2": {Name: "n2"}}
-	if diff := cmp.Diff(want, a.With(b)); diff != "" {
+	if diff := cmp.Diff(want, stored.With(found)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	back, f, err := Read(t.Context(), configMapWith{data: want.Data(fsid)}, "ns")
-	if err != nil || f != fsid {
-		t.Fatalf("%s, %v", f, err)
+
+	readBack, readFSID, err := Read(t.Context(), configMapWith{data: want.Data(fsid)}, "ns")
+	if err != nil || readFSID != fsid {
+		t.Fatalf("Read returns fsid %s and error %v, want %s", readFSID, err, fsid)
 	}
-	if diff := cmp.Diff(want, back); diff != "" {
+	if diff := cmp.Diff(want, readBack); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if _, _, err := Read(t.Context(), configMapWith{}, "ns"); err == nil {
 		t.Error("an empty ConfigMap is taken for an empty list")
 	}
+
 	for annotation, left := range map[string]string{"": "n1,n2", "n2": "n1", " x1 , n2": "", "n": "n1,n2", ",": "n1,n2"} {
 		if got := strings.Join(want.Without(annotation).Names(), ","); got != left {
 			t.Errorf("%q leaves %s, want %s", annotation, got, left)
@@ -210,7 +219,8 @@ func TestListsAreStoredAndAdded(t *testing.T) {
 	}
 }
 
-func build(t *testing.T, change ...func(*cephv1.ClusterSpec)) *batchv1.Job {
+// buildJob returns the cleanup Job of host n1, which has one mon and one OSD.
+func buildJob(t *testing.T, change ...func(*cephv1.ClusterSpec)) *batchv1.Job {
 	t.Helper()
 	c := podspec.Cluster{
 		Namespace: "rook-ceph", Name: "my-cluster", FSID: fsid, DataDir: "/var/lib/rook", CephImage: "quay.io/ceph/ceph:v20.2.4", NodeImage: "castellan:test",
@@ -231,11 +241,13 @@ func build(t *testing.T, change ...func(*cephv1.ClusterSpec)) *batchv1.Job {
 	return j
 }
 
+// The Job matches the golden file, uses no key and no shell, and has a name that fits even for a long host name.
 func TestJob(t *testing.T) {
-	got, err := yaml.Marshal(build(t))
+	got, err := yaml.Marshal(buildJob(t))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	file := filepath.Join("testdata", "job.yaml")
 	if *update {
 		if err := os.MkdirAll("testdata", 0o755); err != nil {
@@ -252,66 +264,109 @@ func TestJob(t *testing.T) {
 	if diff := cmp.Diff(string(want), string(got)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	for _, word := range []string{"secret", "keyring", "/bin/sh"} {
 		if strings.Contains(strings.ToLower(string(got)), word) {
-			t.Errorf("the Job has to do with %q", word)
+			t.Errorf("the Job contains %q, want no such word", word)
 		}
 	}
 	if name := JobName(strings.Repeat("x", 200)); len(name) > 52 {
-		t.Errorf("%s", name)
+		t.Errorf("Job name %s has %d characters, want at most 52", name, len(name))
 	}
 }
 
 func TestProgress(t *testing.T) {
 	now := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
-	want := build(t)
+	desired := buildJob(t)
+	const jobUID = "j"
 	job := func(change ...func(*batchv1.Job)) *batchv1.Job {
-		j := want.DeepCopy()
-		j.UID = "j"
+		j := desired.DeepCopy()
+		j.UID = jobUID
 		for _, f := range change {
 			f(j)
 		}
 		return j
 	}
-	cond := func(c batchv1.JobConditionType, ago time.Duration) func(*batchv1.Job) {
+	endedWith := func(c batchv1.JobConditionType, ago time.Duration) func(*batchv1.Job) {
 		return func(j *batchv1.Job) {
 			j.Status.Conditions = []batchv1.JobCondition{{Type: c, Status: corev1.ConditionTrue, LastTransitionTime: metav1.NewTime(now.Add(-ago))}}
 		}
 	}
 	pod := func(owner types.UID, s corev1.ContainerStatus) corev1.Pod {
-		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{batchv1.JobNameLabel: want.Name}, OwnerReferences: []metav1.OwnerReference{{UID: owner}}}}
-		p.Spec.RestartPolicy = want.Spec.Template.Spec.RestartPolicy
+		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "p", Labels: map[string]string{batchv1.JobNameLabel: desired.Name}, OwnerReferences: []metav1.OwnerReference{{UID: owner}}}}
+		p.Spec.RestartPolicy = desired.Spec.Template.Spec.RestartPolicy
 		p.Status.ContainerStatuses = []corev1.ContainerStatus{s}
 		return p
 	}
+
 	failed := corev1.ContainerStatus{LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Message: "osd.1: failed"}}}
-	ok := corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: "osd.1: cleaned"}}, LastTerminationState: failed.LastTerminationState}
-	silent := corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137}}}
+	succeededOnRetry := corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: "osd.1: cleaned"}}, LastTerminationState: failed.LastTerminationState}
+	killed := corev1.ContainerStatus{State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 137}}}
 	pulling := corev1.ContainerStatus{State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "ErrImagePull", Message: "no such image"}}}
-	changed := build(t, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.SanitizeDisks.Method = cephv1.SanitizeMethodComplete })
+	otherRequest := buildJob(t, func(s *cephv1.ClusterSpec) { s.CleanupPolicy.SanitizeDisks.Method = cephv1.SanitizeMethodComplete })
+
 	for name, c := range map[string]struct {
 		job      *batchv1.Job
 		pods     []corev1.Pod
 		want     State
 		wantText string
 	}{
-		"none":                         {nil, nil, Missing, ""},
-		"pod of an earlier one":        {nil, []corev1.Pod{pod("old", failed)}, Running, "earlier Job"},
-		"runs":                         {job(), nil, Running, ""},
-		"cannot start":                 {job(), []corev1.Pod{pod("j", pulling)}, Running, "no such image"},
-		"has failed once":              {job(), []corev1.Pod{pod("j", failed)}, Failing, "osd.1: failed"},
-		"was killed":                   {job(), []corev1.Pod{pod("j", silent)}, Failing, "exit code 137"},
-		"another Job's pod":            {job(), []corev1.Pod{pod("k", failed)}, Running, ""},
-		"done after a failure":         {job(cond(batchv1.JobComplete, 0)), []corev1.Pod{pod("j", ok)}, Done, "osd.1: cleaned"},
-		"Job failed just now":          {job(cond(batchv1.JobFailed, time.Minute)), nil, Failing, "03:13:05"},
-		"Job failed":                   {job(cond(batchv1.JobFailed, RetryAfter)), nil, Stale, "failed and is being recreated"},
-		"another request":              {job(func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "the request changed"},
-		"done for another":             {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = changed.Annotations }), nil, Stale, "changed"},
-		"foreign, without annotations": {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }), nil, Stale, "changed"},
-		"terminating":                  {job(cond(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }), nil, Running, "terminating"},
+		"no Job":                {want: Missing},
+		"pod of an earlier Job": {pods: []corev1.Pod{pod("old", failed)}, want: Running, wantText: "earlier Job"},
+		"runs":                  {job: job(), want: Running},
+		"cannot start": {
+			job:      job(),
+			pods:     []corev1.Pod{pod(jobUID, pulling)},
+			want:     Running,
+			wantText: "no such image",
+		},
+		"has failed once": {
+			job:      job(),
+			pods:     []corev1.Pod{pod(jobUID, failed)},
+			want:     Failing,
+			wantText: "osd.1: failed",
+		},
+		"was killed":        {job: job(), pods: []corev1.Pod{pod(jobUID, killed)}, want: Failing, wantText: "exit code 137"},
+		"another Job's pod": {job: job(), pods: []corev1.Pod{pod("another", failed)}, want: Running},
+		"done after a failure": {
+			job:      job(endedWith(batchv1.JobComplete, 0)),
+			pods:     []corev1.Pod{pod(jobUID, succeededOnRetry)},
+			want:     Done,
+			wantText: "osd.1: cleaned",
+		},
+		"Job failed just now": {
+			job:      job(endedWith(batchv1.JobFailed, time.Minute)),
+			want:     Failing,
+			wantText: "03:13:05",
+		},
+		"Job failed": {
+			job:      job(endedWith(batchv1.JobFailed, RetryAfter)),
+			want:     Stale,
+			wantText: "failed and is being recreated",
+		},
+		"another request": {
+			job:      job(func(j *batchv1.Job) { j.Annotations = otherRequest.Annotations }),
+			want:     Stale,
+			wantText: "the request changed",
+		},
+		"done for another request": {
+			job:      job(endedWith(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = otherRequest.Annotations }),
+			want:     Stale,
+			wantText: "changed",
+		},
+		"foreign, without annotations": {
+			job:      job(endedWith(batchv1.JobComplete, 0), func(j *batchv1.Job) { j.Annotations = nil }),
+			want:     Stale,
+			wantText: "changed",
+		},
+		"terminating": {
+			job:      job(endedWith(batchv1.JobComplete, 0), func(j *batchv1.Job) { t := metav1.NewTime(now); j.DeletionTimestamp = &t }),
+			want:     Running,
+			wantText: "terminating",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			state, why := Progress(want, c.job, c.pods, now)
+			state, why := Progress(desired, c.job, c.pods, now)
 			if state != c.want || !strings.Contains(why, c.wantText) {
 				t.Errorf("%s: %q, want %s: %q", state, why, c.want, c.wantText)
 			}
@@ -319,11 +374,12 @@ func TestProgress(t *testing.T) {
 	}
 }
 
+// Skipping a host, by its hostname or its node name, also skips the PVCs that are pinned to it, but not portable ones.
 func TestSkippedHostKeepsItsPVCs(t *testing.T) {
 	all := Hosts{"host": {Name: "host", Node: "node"}, "pinned": {Name: "pinned", Volumes: &wire.Volumes{Host: "host"}}, "portable": {Name: "portable", Volumes: &wire.Volumes{}}}
 	for annotation, want := range map[string]string{"": "host pinned portable", "host": "portable", "node": "portable", "pinned": "host portable"} {
 		if got := strings.Join(all.Without(annotation).Names(), " "); got != want {
-			t.Errorf("skipping %q cleans %s", annotation, got)
+			t.Errorf("skipping %q cleans %s, want %s", annotation, got, want)
 		}
 	}
 }
@@ -334,10 +390,11 @@ func TestJobOfPVCs(t *testing.T) {
 	req := Request(podspec.Cluster{}, h, cephv1.SanitizeDisksSpec{})
 	job, err := Job(podspec.Cluster{}, h, req, &cephv1.ClusterSpec{})
 	if err != nil || req.PVCs == nil || job.Spec.Template.Spec.NodeSelector != nil {
-		t.Errorf("request %+v, error %v", req, err)
+		t.Errorf("request %+v, error %v; want a request for PVCs and a Job without a node selector", req, err)
 	}
 }
 
+// The mon's place has the hostname h1, which no node has. The node's name leads to the right host.
 func TestMonWithACustomHostLabel(t *testing.T) {
 	f := Facts{Nodes: []corev1.Node{node("n1", "a")}}
 	f.Mons.Mons = map[string]endpoints.Mon{"a": {Place: &endpoints.Place{Name: "n1", Hostname: "h1"}}}

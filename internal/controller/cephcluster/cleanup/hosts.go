@@ -1,7 +1,8 @@
 // Package cleanup determines which hosts hold data of a deleted CephCluster and builds the Jobs
 // that remove it.
 //
-// It is pure. A failed read or a down node never drops a host from the list: only a successful Job
+// It changes nothing itself: the lifecycle controller stores the list and creates the Jobs.
+// A failed read or a down node never drops a host from the list: only a successful Job
 // or names.SkipCleanupAnnotation does.
 package cleanup
 
@@ -36,12 +37,13 @@ type hostList struct {
 	Hosts []Host `json:"hosts"`
 }
 
-// Host is a machine that holds cluster data.
+// Host is a place that holds cluster data, and gets one cleanup Job: a machine, or the PVCs of one OSD.
 type Host struct {
 	// Name is the value of the node's label kubernetes.io/hostname.
 	Name string `json:"name"`
 	// Node is the name of the node, where it is known.
-	Node string     `json:"node,omitempty"`
+	Node string `json:"node,omitempty"`
+	// Mons are the IDs of the mons that have, or once had, a store here.
 	Mons []string   `json:"mons,omitempty"`
 	OSDs []task.OSD `json:"osds,omitempty"`
 	// Volumes is set if this is not a machine but the PVCs of one OSD. Name is then the data PVC.
@@ -60,7 +62,8 @@ type Facts struct {
 	Deployments []appsv1.Deployment
 	// Reports are the nodes' status ConfigMaps.
 	Reports []corev1.ConfigMap
-	Sets    deviceset.Inventory
+	// Sets describes the OSDs on PVCs.
+	Sets deviceset.Inventory
 }
 
 // nodeIndex maps between node names and hostname labels.
@@ -98,11 +101,13 @@ func hostsOfMons(mons endpoints.List, nodes nodeIndex) []Host {
 	for _, id := range mons.IDs() {
 		place := mons.Mons[id].Place
 		if place == nil {
-			continue
+			continue // its store is on a PVC
 		}
 
 		host := cmp.Or(place.Hostname, nodes.hostOfNode[place.Name], place.Name)
-		if nodes.nodeOfHost[host] == "" { // Rook may have stored the value of a custom label
+
+		// If no node has this hostname, Rook may have stored the value of a custom label. The node's name then decides.
+		if nodes.nodeOfHost[host] == "" {
 			host = cmp.Or(nodes.hostOfNode[place.Name], host)
 		}
 		hosts = append(hosts, Host{Name: host, Node: cmp.Or(nodes.nodeOfHost[host], place.Name), Mons: []string{id}})

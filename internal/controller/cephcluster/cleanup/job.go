@@ -99,10 +99,12 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 		{Key: corev1.TaintNodeUnschedulable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoSchedule},
 	}, user.Placement.Tolerations...)
 
+	// A Job for PVCs is placed like its OSD. A Job for a machine tolerates the taints of all device sets, because their
+	// OSDs may have run there.
 	if v := host.Volumes; v != nil {
 		osdspec.AttachPVCs(&pod, v.PVCs)
 		placement := osdspec.SetPodOf(spec, v.Set, nil).Placement
-		pod.NodeSelector = nil // the volumes decide
+		pod.NodeSelector = nil // the volumes' node affinity selects the node
 		podspec.Place(&pod, cephv1.Placement{NodeAffinity: placement.NodeAffinity, Tolerations: placement.Tolerations})
 	} else {
 		for _, set := range spec.Storage.StorageClassDeviceSets {
@@ -110,7 +112,10 @@ func Job(cluster podspec.Cluster, host Host, req task.Request, spec *cephv1.Clus
 		}
 	}
 
-	job := podspec.Job(cluster, JobName(host.Name), map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, pod, user, retries, 0)
+	const noDeadline = 0
+	job := podspec.Job(cluster, JobName(host.Name), map[string]string{"app": App, names.ClusterLabel: cluster.Namespace}, pod, user, retries, noDeadline)
+
+	// The hash of the request lets Progress recognize a Job that was created for another request.
 	sum := sha256.Sum256([]byte(value))
 	job.Annotations[names.RequestAnnotation] = hex.EncodeToString(sum[:8])
 	return podspec.WritesDisks(job), nil
@@ -139,7 +144,7 @@ const (
 // Progress returns a host's cleanup state and a message. job is the existing Job or nil; pods are
 // the pods of all cleanup Jobs in the namespace.
 func Progress(desired, job *batchv1.Job, pods []corev1.Pod, now time.Time) (State, string) {
-	// Wiping can take days and is simply repeated, so a changed request does not wait for it.
+	// Wiping can take days and is simply repeated, so a Job with an outdated request is interrupted.
 	policy := jobs.Policy{Access: jobs.Interruptible, Retry: RetryAfter}
 	if job != nil {
 		policy.OtherRequest = job.Annotations[names.RequestAnnotation] != desired.Annotations[names.RequestAnnotation]
