@@ -1,7 +1,8 @@
 // Package backups writes the backups of a CephCluster to S3: on a schedule, and after its keys, mons, OSDs or specs
 // have changed.
 //
-// It only ever adds objects to the bucket, and has only the public key. It polls instead of watching, so that the
+// It only ever adds objects to the bucket, and cannot read them: it has only the public key that encrypts them.
+// It polls instead of watching, so that the
 // many changes of a key rotation cause few backups.
 package backups
 
@@ -48,7 +49,8 @@ const poll = 30 * time.Second
 type latest struct {
 	Time time.Time `json:"time"`
 	// URL is s3://bucket/key.
-	URL         string `json:"url"`
+	URL string `json:"url"`
+	// Fingerprint is that of the state which the backup holds: see Controller.fingerprint.
 	Fingerprint string `json:"fingerprint"`
 }
 
@@ -69,10 +71,11 @@ func Options() kit.Options {
 	}
 }
 
-// whileSkipped keeps the condition, and with it the alert, from vouching for backups that are no longer written.
+// whileSkipped is the plan for a CephCluster with the do-not-reconcile label. No backups are written then, so the
+// condition, and the alert that follows it, must not go on saying that the backup is current.
 func whileSkipped(obj kit.Object) kit.Plan {
-	if off := gate(obj); off != nil {
-		return *off
+	if backupsOff := gate(obj); backupsOff != nil {
+		return *backupsOff
 	}
 	return kit.Plan{Wait: &kit.Wait{
 		Reason:  kit.ReasonSkipped,
@@ -93,12 +96,14 @@ func gate(obj kit.Object) *kit.Plan {
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now         time.Time
-	FSID        string
+	Now  time.Time
+	FSID string
+	// Fingerprint is that of the current state. A backup is due if it differs from Latest.Fingerprint.
 	Fingerprint string
 	Target      target
-	// Latest is zero if there has been no backup. Sources identifies its version.
-	Latest  latest
+	// Latest is zero if there has been no backup.
+	Latest latest
+	// Sources holds the ConfigMap that Latest was read from, so that a plan from a stale read is not carried out.
 	Sources []kit.Object
 }
 
@@ -196,7 +201,8 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 		}
 	}
 
-	// A new mon is in the endpoints before it is in the monmap, which the backup also holds.
+	// A new mon is in the endpoints before it is in the monmap. The backup holds the monmap too, so the mon's joining
+	// has to change the fingerprint once more.
 	mons := []any{cluster.List.MonHost(), cluster.List.Joined}
 	hash := sha256.New()
 	err := json.NewEncoder(hash).Encode([]any{settings.Data, cluster.Identity.Data(), mons, uuids, keys, rotation, specs})
@@ -207,6 +213,7 @@ func (c *Controller) fingerprint(ctx context.Context, cluster access.Cluster, se
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	age := observed.Now.Sub(observed.Latest.Time).Abs() // a clock that was wrong must not postpone the next backup
 	isCurrent := age < observed.Target.Interval && observed.Fingerprint == observed.Latest.Fingerprint
+	// Even an outdated backup is not replaced before poll has passed, so that a burst of changes causes few backups.
 	if age < poll || isCurrent {
 		return kit.Plan{Next: poll, Conditions: []kit.Condition{{
 			Type: names.ConditionBackupCurrent, Status: metav1.ConditionTrue, Reason: ReasonWritten,

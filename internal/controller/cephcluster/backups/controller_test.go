@@ -20,6 +20,7 @@ func TestFingerprintChangesWhenAMonJoins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	c := &Controller{Reader: access.Reader{Cache: store.Client()}}
 	fingerprint := func(joined ...string) string {
 		cluster := access.Cluster{Object: &cephv1.CephCluster{}}
@@ -30,6 +31,7 @@ func TestFingerprintChangesWhenAMonJoins(t *testing.T) {
 		}
 		return sum
 	}
+
 	if fingerprint("a", "b") == fingerprint("a", "b", "c") {
 		t.Error("a backup whose monmap lacks mon c counts as current")
 	}

@@ -21,13 +21,17 @@ import (
 
 // target holds the settings in the Secret that spec.backup.secretName names.
 type target struct {
-	Endpoint, Host, Region, Bucket, Prefix string
-	Key                                    rgw.Key
+	// Endpoint is the URL of the S3 service, and Host is its host name in lower case.
+	Endpoint, Host         string
+	Region, Bucket, Prefix string
+	// Key holds the S3 credentials.
+	Key rgw.Key
 	// CA is in PEM format, and replaces the system's roots.
 	CA string
-	// Recipients are public keys, one on each line.
+	// Recipients are the age public keys that backups are encrypted to, one on each line.
 	Recipients string
-	Interval   time.Duration
+	// Interval is the longest time between two backups.
+	Interval time.Duration
 }
 
 // parseTarget reads a Secret, which is nil if it does not exist. An error's text is meant to follow "Secret NAME", and quotes no value.
@@ -50,7 +54,7 @@ func parseTarget(secret *corev1.Secret) (parsed target, err error) {
 	}
 
 	endpoint, err := url.Parse(parsed.Endpoint)
-	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") || endpoint.Hostname() == "" || endpoint.User != nil || endpoint.RawQuery != "" {
+	if err != nil || !isPlainHTTPURL(endpoint) {
 		return target{}, errors.New("must have an endpoint such as https://s3.example.com")
 	}
 	parsed.Host = strings.ToLower(strings.TrimSuffix(endpoint.Hostname(), "."))
@@ -67,6 +71,12 @@ func parseTarget(secret *corev1.Secret) (parsed target, err error) {
 		return target{}, errors.New("has no PEM certificate in ca.crt")
 	}
 	return parsed, nil
+}
+
+// isPlainHTTPURL reports whether u is an http or https URL with a host, and with neither credentials nor a query.
+func isPlainHTTPURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Hostname() != "" && u.User == nil && u.RawQuery == ""
 }
 
 // servedBy reports whether the endpoint is a known address of a store whose data is in this cluster. An Ingress in
@@ -90,7 +100,7 @@ func (t target) servedBy(store *cephv1.CephObjectStore, services []corev1.Servic
 		}
 	}
 
-	isShortName := strings.HasPrefix(service+".", t.Host+".")
-	isQualifiedName := strings.HasPrefix(t.Host, service+".")
+	isShortName := strings.HasPrefix(service+".", t.Host+".") // NAME, NAME.NAMESPACE or NAME.NAMESPACE.svc
+	isQualifiedName := strings.HasPrefix(t.Host, service+".") // followed by the cluster's domain
 	return slices.Contains(hosts, t.Host) || isShortName || isQualifiedName
 }

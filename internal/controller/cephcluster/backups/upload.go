@@ -27,7 +27,8 @@ import (
 // timeout bounds one backup. It occupies only a worker of this controller.
 const timeout = 5 * time.Minute
 
-// upload collects a backup and stores it under Key. Previous is the time of the latest backup, or zero.
+// upload is the action that collects a backup and stores it as the S3 object Key. Previous is the time of the latest
+// backup, or zero.
 type upload struct {
 	Target   target
 	Key      string
@@ -59,7 +60,8 @@ func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.
 	return nil
 }
 
-// failed reports a failure as a wait. After an error, the first retries would read every volume again within milliseconds.
+// failed reports a failure as a wait, which is retried after poll. A plain error would be retried within milliseconds,
+// and each attempt reads every volume again.
 func (u upload) failed(what string, err error, hint string) error {
 	previous := "there is no backup yet"
 	if !u.Previous.IsZero() {
@@ -83,7 +85,7 @@ func stableCause(err error) error {
 	return err
 }
 
-// collect returns the encrypted file.
+// collect gathers a backup from Kubernetes and Ceph, and returns it as an encrypted file.
 func (c *Controller) collect(ctx context.Context, cl *cephv1.CephCluster, t target) ([]byte, error) {
 	recipients, err := age.ParseRecipients(strings.NewReader(t.Recipients))
 	if err != nil {
