@@ -20,6 +20,7 @@ func bootstrap(state State) Action {
 			withGuide("the-secret-or-configmap-was-deleted")
 	}
 
+	// A node may still have the store of an earlier cluster. EarlierStores waits for that search, or reports what it has found.
 	if state.EarlierStores != nil {
 		return *state.EarlierStores
 	}
@@ -67,12 +68,11 @@ func grow(state State) (Action, bool) {
 	return addMons(state, []string{id}), true
 }
 
-// addMons gives unlisted mons a node and an address, then lists them. Ceph is unaffected until the
-// endpoints are stored.
+// addMons returns the next step that prepares the unlisted mons ids: Place gets them nodes, Expose gets them addresses, and
+// Record lists them. Ceph is unaffected until they are listed.
 func addMons(state State, ids []string) Action {
-	var stale []string
-
 	// A canary that was made for an earlier spec may have chosen a node that the current spec excludes, so it starts over.
+	var stale []string
 	for _, id := range ids {
 		if state.Mons[id].Canary.Stale {
 			stale = append(stale, id)
@@ -133,7 +133,7 @@ func abandonPrepared(state State) (Action, bool) {
 	// new mon's canary may have taken its node, so the growth starts over.
 	next, _ := state.newID()
 	_, short := state.shortZone()
-	_, someMonIsOut := state.joining("")
+	_, someMonIsOut := state.awaitedMon("")
 	growing := short && !someMonIsOut && !state.Restarting
 
 	ids := slices.DeleteFunc(state.prepared(), func(id string) bool { return growing && id == next })
@@ -173,6 +173,7 @@ func (s State) canaryAbandoned(id string) bool {
 		return false
 	}
 
+	// With a quorum, only the canary of the reserved ID belongs to a mon that is about to be added.
 	if s.Quorum {
 		return id != s.List.Placing
 	}

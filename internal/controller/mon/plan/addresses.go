@@ -8,17 +8,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// A mon on the host network has its node's address, and cannot start once the node has another one, as after a new DHCP lease.
+// This file detects such mons. They are replaced by a failover as long as the other mons have a quorum.
+
 // ReasonAddressChanged is the wait reason while a mon's node has another address than the mon.
 const ReasonAddressChanged = "MonAddressChanged"
 
-// moved returns the mons that are out of quorum on a node whose address has changed.
-func (s State) moved() []string {
+// readdressed returns the mons that are out of quorum on a node whose address has changed.
+func (s State) readdressed() []string {
 	return slices.DeleteFunc(s.ownIDs(), func(id string) bool { return !s.Mons[id].NewNodeAddress.IsValid() || s.Mons[id].InQuorum })
 }
 
-// movedFrom returns the mon that is still listed with addr although its node has another address now, or "".
-func (s State) movedFrom(addr netip.Addr) string {
-	for _, id := range s.moved() {
+// holderOfOldAddress returns the readdressed mon that is still listed with addr, or "". No new mon can have addr until that mon is removed.
+func (s State) holderOfOldAddress(addr netip.Addr) string {
+	for _, id := range s.readdressed() {
 		if m := s.Mons[id]; addr.IsValid() && m.Addr.Addr() == addr && !m.Skipped {
 			return id
 		}
@@ -36,23 +39,23 @@ func (s State) addressInherited(old string, replacement Mon) bool {
 	return s.Spec.HostNetwork && onOtherNode && sameAddress && !oldMon.InQuorum && !oldMon.NodeFit
 }
 
-// Moves describes the changed addresses, or returns "".
+// Moves describes the nodes of mons whose addresses have changed, or returns "". It is unrelated to the moves of mons in moves.go.
 func (s State) Moves() string {
 	var parts []string
-	for _, id := range s.moved() {
+	for _, id := range s.readdressed() {
 		m := s.Mons[id]
 		parts = append(parts, fmt.Sprintf("node %s of mon %s has changed its address from %s to %s", m.Place.Name, id, m.Addr.Addr(), m.NewNodeAddress))
 	}
 	return kit.FewOf(parts, ", ")
 }
 
-// reportMovedMajority reports that the mons which still have their addresses are too few for a quorum. The
+// reportReaddressedMajority reports that the mons which still have their addresses are too few for a quorum. The
 // repair discards mons, so it is left to the user.
-func reportMovedMajority(state State) (Action, bool) {
-	moved := len(state.moved())
-	all := len(state.List.Mons) + len(state.External)
-	restIsMajority := 2*(all-moved) > all
-	if moved == 0 || restIsMajority {
+func reportReaddressedMajority(state State) (Action, bool) {
+	readdressed := len(state.readdressed())
+	total := len(state.List.Mons) + len(state.External)
+	restIsMajority := 2*(total-readdressed) > total
+	if readdressed == 0 || restIsMajority {
 		return Action{}, false
 	}
 

@@ -11,11 +11,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
-// facts is a State whose endpoints follow from its mons. Ask names another question than Next.
+// facts is the input of one row of testdata/decisions.txt. The endpoints in State are derived from its mons.
 type facts struct {
 	State
+	// NeverJoined names the listed mons that are left out of the joined list.
 	NeverJoined []string
-	Ask         string
+	// Ask names the function that the row tests, if that is not Next. Such a function is mostly asked about mon b.
+	Ask string
 }
 
 func TestDecisions(t *testing.T) {
@@ -26,9 +28,10 @@ func TestDecisions(t *testing.T) {
 			return &facts{State: s}
 		},
 		Decide: func(f *facts) string {
+			// Complete the state: without a quorum the monmap is unknown, and each listed mon needs an entry in the endpoints.
 			s := f.State
 			for _, id := range s.ids() {
-				change(&s, id, func(m *Mon) {
+				changeMon(&s, id, func(m *Mon) {
 					m.InMap = m.InMap && s.Quorum
 					m.InQuorum = m.InQuorum && m.InMap
 				})
@@ -43,6 +46,7 @@ func TestDecisions(t *testing.T) {
 					s.List.Joined = append(s.List.Joined, id)
 				}
 			}
+
 			switch f.Ask {
 			case "MembershipChange":
 				return fmt.Sprintf("%q", s.MembershipChange())
@@ -66,17 +70,17 @@ func TestDecisions(t *testing.T) {
 				return fmt.Sprintf("%q", s.ZoneFor("b"))
 			}
 
-			if alone := map[string]step{"giveUpMove": giveUpMove, "dropRival": dropRival}[f.Ask]; alone != nil {
-				a, _ := alone(s)
-				return fmt.Sprint(a.IDs)
+			if singleStep := map[string]step{"giveUpMove": giveUpMove, "dropRival": dropRival}[f.Ask]; singleStep != nil {
+				action, _ := singleStep(s)
+				return fmt.Sprint(action.IDs)
 			}
 
-			a := Next(s)
-			summary := slices.Concat([]string{string(a.Kind)}, a.IDs, strings.Fields(a.Reason))
-			if a.List != nil {
-				a.Message += fmt.Sprintf("listed %s, joined %v", a.List.Members(), a.List.Joined)
+			action := Next(s)
+			summary := slices.Concat([]string{string(action.Kind)}, action.IDs, strings.Fields(action.Reason))
+			if action.List != nil {
+				action.Message += fmt.Sprintf("listed %s, joined %v", action.List.Members(), action.List.Joined)
 			}
-			return strings.Join(summary, " ") + " | " + strings.TrimSuffix(a.Message+" ("+a.Hint+")", " ()")
+			return strings.Join(summary, " ") + " | " + strings.TrimSuffix(action.Message+" ("+action.Hint+")", " ()")
 		},
 	})
 }

@@ -52,7 +52,9 @@ func (s State) Replaced() string {
 	return id
 }
 
-// startReplacement reserves an ID for the replacement of mon old, finds it a node, and lists it.
+// startReplacement returns the next step towards a replacement for mon old. Usually that is to reserve an ID, and then to
+// prepare and list the new mon with addMons. The steps between those two deal with a replacement that gets no node, or that
+// needs the address of a listed mon.
 func startReplacement(state State, old string) Action {
 	oldMon := state.Mons[old]
 	if state.TemplateFailed {
@@ -96,7 +98,7 @@ func startReplacement(state State, old string) Action {
 
 	// Two mons cannot have one address, so a mon that is listed with the replacement's address has to leave first. That
 	// happens when nodes have exchanged their addresses, or when a new node has inherited the address of a dead one.
-	holder := state.movedFrom(newMon.Address)
+	holder := state.holderOfOldAddress(newMon.Address)
 	if holder == "" && state.addressInherited(old, newMon) {
 		holder = old
 	}
@@ -141,9 +143,10 @@ func vacate(state State, old string) Action {
 	return Action{Kind: Vacate, IDs: []string{old}, Message: "no other node can take its replacement"}
 }
 
-// finishReplacement removes mon old once its replacement is in quorum. A replacement that never
-// joins is removed instead, because old still has a store and may come back.
+// finishReplacement removes one mon from a zone that has both mon old and a replacement. Usually it removes old, once the
+// replacement is in quorum. A replacement that never joins is removed instead, because old still has a store and may come back.
 func finishReplacement(state State, old string) Action {
+	// The replacement is the newest mon of the zone. The IDs are in creation order, so the last match wins.
 	newest := old
 	for _, id := range state.ownIDs() {
 		if state.Mons[id].Zone == state.Mons[old].Zone {
@@ -151,7 +154,8 @@ func finishReplacement(state State, old string) Action {
 		}
 	}
 
-	// The failed mon may itself be a replacement, for a mon that has to move. It is then treated as a failed attempt below.
+	// The failed mon may itself be a replacement that has never joined, for a mon that has to move. The mon that has to move is
+	// then the old mon, and the next block treats the failed mon as a failed attempt.
 	newestHasJoined := state.List.HasJoined(newest)
 	if old == newest && !newestHasJoined {
 		old = cmp.Or(state.predecessor(newest), old)
@@ -183,7 +187,7 @@ func finishReplacement(state State, old string) Action {
 
 	// The removal waits while another mon may still join the quorum. A failed attempt has never been in quorum, and need not wait.
 	removesFailedAttempt := toRemove == newest && !newestHasJoined
-	if id, joining := state.joining(toRemove); joining && !removesFailedAttempt {
+	if id, joining := state.awaitedMon(toRemove); joining && !removesFailedAttempt {
 		return await("MonJoining", "mon %s replaces mon %s and is joining the quorum", id, toRemove)
 	}
 

@@ -14,7 +14,8 @@ const ReasonSoaking = "MonSoaking"
 // Misfit reports whether the spec asks for a replacement of the mon.
 func (m Mon) Misfit() bool { return m.WrongNetwork || m.WrongVolume || m.WrongNode }
 
-// mustMove reports whether the mon needs a replacement even if it is healthy. A request overrides MoveHeld.
+// mustMove reports whether the mon needs a replacement even if it is healthy: the user has requested a move, or the mon does
+// not fit the spec and may move unasked (see MoveHeld).
 func (m Mon) mustMove() bool { return m.MoveRequested || (m.Misfit() && !m.MoveHeld) }
 
 // movesInPlace reports whether the spec asks for a replacement that may run on the mon's node.
@@ -37,9 +38,10 @@ func (s State) ToMove() []string {
 
 // nextToMove returns the mon to move, or "". A move starts only from a full, settled quorum.
 func (s State) nextToMove() string {
+	// A mon that was stopped to free its node has a move in progress, which is finished first.
 	ids := s.ToMove()
 	if i := slices.IndexFunc(ids, s.vacated); i >= 0 {
-		return ids[i] // finish the move in progress first
+		return ids[i]
 	}
 
 	// A pause does not interrupt a move whose replacement is already listed.
@@ -59,12 +61,14 @@ func (s State) moveRequested(id string) bool { return s.Mons[id].MoveRequested }
 // giveUpMove ends the moves once a replacement has not reached the quorum in time. That includes the replacement of
 // a failed mon, because it was made from the same spec. The other steps then remove the replacement.
 func giveUpMove(state State) (Action, bool) {
+	// Several mons may have to move. The preferences pick those whose move is most likely to be the one under way.
 	isStopped := func(id string) bool { return state.Mons[id].Stopped }
 	for _, id := range prefer(state.ToMove(), state.zoneHasSurplus, isStopped, state.moveRequested) {
 		newest := state.newestInZoneOf(id)
 		replacement := state.Mons[newest]
 
-		// A replacement that must move itself was made for an earlier spec, and says nothing about this one.
+		// Only a listed replacement that is out of quorum can have failed. A replacement that must move itself was made for an
+		// earlier spec, and says nothing about the current spec.
 		if !state.zoneHasSurplus(id) || replacement.InQuorum || replacement.Skipped || replacement.mustMove() {
 			continue
 		}
@@ -74,7 +78,7 @@ func giveUpMove(state State) (Action, bool) {
 			continue
 		}
 
-		if state.timedOut(replacement) || state.overdue(newest) {
+		if state.missedVacateTimeout(replacement) || state.overdue(newest) {
 			return state.failedMove(id), true
 		}
 	}
@@ -131,8 +135,8 @@ func (s State) soaking(id string) bool {
 	return !mon.Ready || uptime < s.Spec.Soak
 }
 
-// blocksAddress reports whether a replacement on the mon's node would need the mon's address. Stopping the mon does not help
-// then, because its address stays in the monmap.
+// blocksAddress reports whether a replacement on the mon's node would need the mon's address. That is so if both mons are on the
+// host network, and the node has kept its address. Stopping the mon does not help then, because its address stays in the monmap.
 func (s State) blocksAddress(mon Mon) bool {
 	return s.Spec.HostNetwork && !mon.WrongNetwork && !mon.NewNodeAddress.IsValid()
 }

@@ -1,5 +1,5 @@
 // Package plan decides the next step in bootstrapping, adding, replacing or removing mons. Package
-// rollout updates them. A mon is "listed" if it is in the mon endpoints ConfigMap.
+// rollout updates them.
 //
 // It is pure: its only input is State, which can be rebuilt from Kubernetes and Ceph. It never
 // takes a step that could break quorum and never guesses Ceph's state: without quorum, it starts
@@ -7,7 +7,16 @@
 // which would replace the cluster with an empty one (see stores.go).
 //
 // Next, in this file, puts the steps in order. The steps are in add.go, start.go, failover.go, moves.go, rivals.go,
-// remove.go and wait.go.
+// remove.go and wait.go. They use these terms:
+//
+//   - A mon is listed if it is in the mon endpoints ConfigMap.
+//   - A mon has joined if it has ever been in quorum, and therefore has a store. The joined list in that ConfigMap records this.
+//   - A canary is a pod that lets the scheduler choose a node for a new mon.
+//   - A failover replaces a mon that is overdue, that is, out of quorum for longer than its timeout.
+//   - A move replaces a mon that may be healthy, because it does not fit the spec or the user has requested it.
+//   - A mon vacates its node if the operator stops it so that another mon can have that node.
+//   - A replacement soaks: it must stay up for Spec.Soak before a healthy mon is given up for it.
+//   - A zone has a surplus if it has more listed mons than it should. A cluster that is not stretched is one zone.
 package plan
 
 import (
@@ -142,7 +151,7 @@ func Next(state State) Action {
 		reportUnknownMon,
 	}
 
-	// While the spec contradicts the mons' zones, only the steps that leave the monmap alone are taken.
+	// While the spec contradicts the mons' zones (State.Frozen), only the steps that leave the monmap alone are taken.
 	if state.Frozen {
 		steps = []step{recordJoined, trackQuorum, rebuildStore}
 	}

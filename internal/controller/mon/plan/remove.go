@@ -28,6 +28,7 @@ func shrink(state State) (Action, bool) {
 func dropUnneeded(state State) (Action, bool) {
 	for _, id := range slices.Backward(state.ownIDs()) {
 		mon := state.Mons[id]
+		// Only a deployed mon that has never entered the monmap is a candidate.
 		if mon.InMap || mon.Skipped || !mon.Deployed || state.List.HasJoined(id) {
 			continue
 		}
@@ -70,8 +71,8 @@ func continueRemoval(state State) (Action, bool) {
 			continue
 		}
 
-		// Each case is one stage of the removal. The Deployment goes last, because it carries the annotation that marks the
-		// mon as leaving.
+		// Each case is one stage of the removal, so the order matters. The Deployment goes last, because it carries the annotation
+		// that marks the mon as leaving.
 		switch {
 		case mon.Leaving && mon.InMap && mon.Listed && state.removalBlocker(id) != "":
 			// The mon has become necessary for quorum since it was marked.
@@ -91,7 +92,7 @@ func continueRemoval(state State) (Action, bool) {
 	return Action{}, false
 }
 
-// removeFromMonmap removes a mon from the monmap if the others keep quorum.
+// removeFromMonmap returns the step that removes mon id from the monmap, or a wait if the cluster cannot spare the mon.
 func removeFromMonmap(state State, id string) Action {
 	if why := state.removalBlocker(id); why != "" {
 		return blocked("MonRemovalBlocked", "mon %s cannot be removed: %s", id, why).withHint("start the mons that are out of quorum")

@@ -3,10 +3,12 @@ package plan
 import "time"
 
 // The anti-affinity lets each node run one mon. Without a spare node, a mon can therefore find its node taken by another
-// mon, its rival. One rule keeps that from costing the quorum:
+// mon, its rival. For example, a replacement gets the node of a mon whose pod is being recreated. One rule keeps that from
+// costing the quorum:
 //
-// Without a quorum, a mon whose last node works and has another mon's pod is bound to that node. It is released once the
-// other mons are a majority, and a node is free.
+// Without a quorum, a mon whose last node works and has another mon's pod is bound to that node: its pod gets a nodeName, which
+// bypasses the scheduler and the anti-affinity. The mon is released, that is, left to the scheduler again, once the other mons
+// are a majority, and a node is free.
 //
 // TestEveryHistory checks the rule. Run it with three events after any change of this file.
 
@@ -87,6 +89,7 @@ func (s State) rival(id string) string {
 // That is always the mon's last node, because without the scheduler nothing checks that a node can mount the mon's volume.
 func (s State) NodeToShare(id string) string {
 	mon := s.Mons[id]
+	// A mon that is bound already stays bound until it must be released.
 	if mon.SharedNode != "" {
 		if s.mustRelease(id) {
 			return ""
@@ -94,6 +97,7 @@ func (s State) NodeToShare(id string) string {
 		return mon.SharedNode
 	}
 
+	// A mon is bound only to bring back a lost quorum.
 	rival := s.rival(id)
 	if rival == "" || !s.quorumIsLost() {
 		return ""
@@ -108,14 +112,15 @@ func (s State) NodeToShare(id string) string {
 
 // mustRelease reports whether the bound mon id is to be left to the scheduler again.
 func (s State) mustRelease(id string) bool {
-	// While the mon could only wait for a node, a release would stop it for nothing.
+	// While every node has a mon, a released mon would only be pending, so the release would stop it for nothing.
 	hasNowhereToGo := s.rival(id) != "" && s.allNodesAreTaken(s.Mons[id].Zone)
 	if s.Quorum && HasMajorityWithout(s.members(), id) && !hasNowhereToGo {
 		return true
 	}
 
-	// A mon that does not start on the shared node gains nothing from it, and the scheduler may have another node by now.
-	// A node that is down would only collect pods, because Kubernetes replaces each one that it evicts from there.
+	// A mon that does not run is released in two more cases. If it has had time to start on the shared node, it gains nothing
+	// from that node, and the scheduler may have another node by now. If the node is down, it would only collect pods, because
+	// Kubernetes replaces each pod that it evicts from there.
 	mon := s.Mons[id]
 	hadTimeToStart := mon.PodNode != "" && s.scheduledFor(mon) >= startTime
 	mayStartElsewhere := !mon.Pinned && hadTimeToStart
@@ -188,20 +193,21 @@ func (s State) isIdle(mon Mon) bool {
 // running, so the surplus must not be resolved by removing a third mon that has failed meanwhile.
 func dropRival(state State) (Action, bool) {
 	for _, id := range state.ownIDs() {
-		holder := state.rival(id)
+		rival := state.rival(id)
 		replacement := state.newestInZoneOf(id)
-		involvesReplacement := state.zoneHasSurplus(id) && (id == replacement || holder == replacement)
-		if holder == "" || !involvesReplacement {
+		involvesReplacement := state.zoneHasSurplus(id) && (id == replacement || rival == replacement)
+		if rival == "" || !involvesReplacement {
 			continue
 		}
 
-		// A mon that works keeps the node. A replacement that has failed to join gives it back to the mon that has a store.
+		// The rival keeps the node if it is in quorum and has soaked. If the rival is a replacement that has failed to join, it
+		// gives the node back to mon id, which has a store. In any other case it is too early to decide.
 		var loser string
 		switch {
-		case state.Mons[holder].InQuorum && !state.soaking(holder):
+		case state.Mons[rival].InQuorum && !state.soaking(rival):
 			loser = id
-		case holder == replacement && !state.Mons[holder].InMap && !state.superseded(id):
-			loser = holder
+		case rival == replacement && !state.Mons[rival].InMap && !state.superseded(id):
+			loser = rival
 		default:
 			continue
 		}

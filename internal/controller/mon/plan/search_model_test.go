@@ -84,7 +84,8 @@ type modelMon struct {
 	hasService, deployed bool
 	stopped, leaving     bool
 	boundTo              node
-	// outBeforeVacated keeps the order of the clocks out and vacated, which both stop at their last limits.
+	// outBeforeVacated records that the mon left the quorum before it was stopped. The clocks out and vacated cannot show that
+	// once both have stopped at their last limits.
 	outBeforeVacated bool
 
 	// The nodes of the pod and of a local volume. stuckOn is a dead node with a terminating pod, which keeps the volume.
@@ -143,6 +144,12 @@ type model struct {
 	noQuorum clock
 }
 
+// The values of healthyModel's parameter hostNetwork.
+const (
+	onPodNetwork  = false
+	onHostNetwork = true
+)
+
 // healthyModel returns a cluster whose three mons have run on the first three nodes for long.
 func healthyModel(nodes node, store storage, hostNetwork bool) model {
 	m := model{count: 3, maxIndex: 2, nodes: nodes, storage: store, hostNetwork: hostNetwork}
@@ -166,7 +173,7 @@ func healthyModel(nodes node, store storage, hostNetwork bool) model {
 
 // modelAfterFailedMove returns a healthy cluster in which only one mon has moved from its host path to a network PVC.
 func modelAfterFailedMove(nodes node) model {
-	m := healthyModel(nodes, onHostPath, false)
+	m := healthyModel(nodes, onHostPath, onPodNetwork)
 	m.storage = onNetworkPVC
 	m.slots[2].storage = onNetworkPVC
 	m.failedMove = true
@@ -224,10 +231,13 @@ func (m *model) faults() int {
 	return count
 }
 
-// passTime goes to the next limit of any clock. The limits are those of the planner and of Kubernetes, in minutes.
+// passTime advances all clocks until the next of them reaches a limit. The limits are the minutes at which the planner or
+// Kubernetes decides differently, so the states in between need no visit.
 func (m *model) passTime() {
 	var running []*clock
 	jump := clock(80)
+
+	// watch adds a clock to the running ones, and shortens the jump so that it passes none of the clock's limits.
 	watch := func(c *clock, limits ...clock) {
 		if *c == notSet || *c == longAgo {
 			return
@@ -299,7 +309,7 @@ func (m *model) renameMons() {
 	m.maxIndex = newPrevious + min(m.maxIndex-oldPrevious, widestGap)
 }
 
-// normalize stops the mon's clocks at their last limits. longestOut is the earliest clock out of any mon.
+// normalize stops the mon's clocks at their last limits. longestOut is the highest value of the clock out among all mons.
 func (m *modelMon) normalize(isSurplus bool, longestOut clock) {
 	if m.running {
 		m.place = m.pod // as Observed.updatePlaces does

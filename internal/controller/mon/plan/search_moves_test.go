@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// A move names a transition, with the mon and the node that it concerns. It is an event or a step.
+// A move names a transition of the model, and is unrelated to the move of a mon. It is a step of the operator, Kubernetes or
+// Ceph, or else an event, whose name is in capitals. mon and node are those that it concerns.
 type move struct {
 	what, mon string
 	node      node
@@ -222,7 +223,7 @@ func (m *model) boot(n node) {
 			mon.stuckOn = 0
 		}
 		if mon.pod == n {
-			mon.scheduled = justNow // as readySince has it
+			mon.scheduled = justNow // as Observed.locateMon does
 		}
 	}
 }

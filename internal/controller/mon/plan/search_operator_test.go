@@ -58,6 +58,7 @@ func (m *model) observe() State {
 	return s
 }
 
+// observeMon returns what the controller would observe of one mon.
 func (m *model) observeMon(mon *modelMon, quorum bool) Mon {
 	// A terminating pod counts as the mon's pod until there is another one.
 	podNode := cmp.Or(mon.pod, mon.stuckOn)
@@ -119,7 +120,7 @@ func (m *modelMon) annotationTimes() (outSince, vacatedAt time.Time) {
 	return m.out.time(), earlier
 }
 
-// address returns that of the mon's Service, or on the host network that of its node.
+// address returns the address of the mon's Service or, on the host network, of its node.
 func (m *modelMon) address() netip.Addr {
 	if m.hostNetwork {
 		return netip.AddrFrom4([4]byte{192, 0, 2, byte(cmp.Or(m.place, m.canaryOn))})
@@ -195,6 +196,7 @@ func (m *model) rebind(s State) string {
 	return ""
 }
 
+// findOrAdd returns the mon with an ID, and gives it the next slot if it is new.
 func (m *model) findOrAdd(id string) *modelMon {
 	i := slices.IndexFunc(m.mons(), func(mon modelMon) bool { return mon.name() == id })
 	if i < 0 {
@@ -205,7 +207,7 @@ func (m *model) findOrAdd(id string) *modelMon {
 	return &m.slots[i]
 }
 
-// apply follows planStep for one mon. The steps that it lacks only store the mon endpoints, or wait.
+// apply follows planStep for one mon. The kinds of steps that have no case here only store the mon endpoints, or wait.
 func (m *model) apply(kind Kind, mon *modelMon, observed Mon) {
 	switch kind {
 	case Place:

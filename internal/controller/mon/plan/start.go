@@ -27,9 +27,9 @@ func startMons(state State, ids []string) Action {
 	return Action{Kind: Start, IDs: ids}
 }
 
-// unlistedRunning returns an unlisted mon that is deployed while the listed mons are unreachable
-// and one of ids has no Deployment. The endpoints are then stale, and mons started from them could
-// form a separate quorum.
+// unlistedRunning detects stale endpoints, such as those from an old backup, and returns the mon that gives them away. The signs
+// are that the listed mons are unreachable, that one of ids has no Deployment, and that an unlisted mon has one. Mons that are
+// started from stale endpoints could form a separate quorum.
 func (s State) unlistedRunning(ids []string) (string, bool) {
 	someNotDeployed := slices.ContainsFunc(ids, func(id string) bool { return !s.Mons[id].Deployed })
 	if s.Quorum || !someNotDeployed {
@@ -97,6 +97,8 @@ func (s State) vacated(id string) bool {
 		// The move was given up or withdrawn, so the healthy mon returns unless its replacement is in quorum already.
 		return s.superseded(id) && s.Mons[s.newestInZoneOf(id)].InQuorum
 	}
+
+	// The mon gets its node back after the timeout, unless its replacement is starting or in quorum.
 	return stoppedFor < s.vacateTimeout() || s.superseded(id)
 }
 
@@ -120,11 +122,12 @@ func (s State) superseded(id string) bool {
 	// healthy mon is not kept stopped for that long.
 	replacement := s.Mons[newest]
 	copying := replacement.runs() && !s.Mons[id].stoppedWhileHealthy() && s.outFor(replacement) < s.joinTimeout(newest)
-	return replacement.InQuorum || !s.timedOut(replacement) || copying
+	return replacement.InQuorum || !s.missedVacateTimeout(replacement) || copying
 }
 
-// timedOut reports whether a new mon has been out of quorum for vacateTimeout, which is how long an old mon stays stopped for it.
-func (s State) timedOut(mon Mon) bool {
+// missedVacateTimeout reports whether a new mon has been out of quorum for vacateTimeout, which is how long an old mon stays
+// stopped for it.
+func (s State) missedVacateTimeout(mon Mon) bool {
 	return !mon.OutSince.IsZero() && s.outFor(mon) >= s.vacateTimeout()
 }
 

@@ -40,10 +40,10 @@ type Mon struct {
 
 	// InMap and InQuorum come from Ceph; both are false without State.Quorum.
 	InMap, InQuorum bool
-	// MapAddr is the address in the monmap.
+	// MapAddr is the address in the monmap, whereas Addr is the address in the endpoints.
 	MapAddr netip.AddrPort
 	// Address is the address a new mon would have: its Service's, or the node's on
-	// the host network. Invalid while unknown.
+	// the host network. It is invalid while unknown, and becomes Addr when the mon is listed.
 	Address netip.Addr
 
 	// Deployed means that the Deployment exists; Stopped, that it is scaled to zero.
@@ -55,9 +55,9 @@ type Mon struct {
 	// WrongVolume means that the spec asks for another kind of storage, and WrongNode that it excludes the mon's node,
 	// or that the mon has outlived its Node.
 	WrongVolume, WrongNode bool
-	// MoveRequested is set by the user's annotation.
+	// MoveRequested means that the user has annotated the Deployment to have the mon replaced.
 	MoveRequested bool
-	// MoveHeld means that the mon stays although it does not fit the spec: it was adopted like this, or a move has failed.
+	// MoveHeld means that the mon is not replaced although it does not fit the spec: it was adopted like this, or a move has failed.
 	MoveHeld bool
 	// NewNodeAddress is the new address of the mon's node if the mon is on the host network and the node no
 	// longer has Addr. The mon cannot start then.
@@ -65,7 +65,8 @@ type Mon struct {
 
 	// Created is the Deployment's creation time.
 	Created time.Time
-	// Skipped is set by the label ceph.rook.io/do-not-reconcile on the Deployment or a copy of it.
+	// Skipped means that the operator must leave the mon alone, because the Deployment or a copy of it has the label
+	// ceph.rook.io/do-not-reconcile.
 	Skipped bool
 	// Leaving means that the Deployment is annotated for removal.
 	Leaving bool
@@ -102,7 +103,8 @@ type Mon struct {
 
 	// NodeGone means that the node the mon is pinned to no longer exists.
 	NodeGone bool
-	// NodeFit means that the node the mon is pinned to is ready and schedulable.
+	// NodeFit means that the mon's node is ready and schedulable. That is the node of Place or, if the mon is not pinned
+	// and has a pod, the node of that pod.
 	NodeFit bool
 	// Maintenance means that the mon's node is, or may be, in maintenance.
 	Maintenance bool
@@ -144,12 +146,13 @@ type State struct {
 	Mons map[string]Mon
 	// External lists the IDs of externally managed mons, which are never touched.
 	External []string
-	// Ran describes other evidence that the cluster has had mons, or is "".
+	// Ran describes evidence that the cluster has had mons, from outside the endpoints and the Deployments, or is "".
 	Ran string
-	// EarlierStores is the wait for the search for an earlier cluster's stores, or nil. FirstID is the index of the first
-	// initial mon, which is above those of such stores. Both matter only while no mon is listed.
+	// EarlierStores is the wait for the search for an earlier cluster's stores, or nil. It matters only while no mon is listed.
 	EarlierStores *Action
-	FirstID       int
+	// FirstID is the index of the first initial mon (0 is "a"). It is above the IDs of an earlier cluster's stores, so that
+	// no new mon finds an old store in its place.
+	FirstID int
 	// Inherited means that the identity is an earlier CephCluster's, and that its mons have never answered this one.
 	Inherited bool
 	// Restarting means that a mon's restart is under way, and TemplateFailed that the first mon with the new pod template

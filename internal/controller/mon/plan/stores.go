@@ -9,6 +9,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
+// A mon whose store is lost must not simply start with an empty one: a majority of such mons would form a new, empty cluster.
+// The joined list prevents that. It names the mons that have had a store, and a mon's pod refuses to create a store while the
+// mon is in the list. This file maintains the list, and takes a mon out of it when a rebuild is safe.
+
 // ReasonStoreMissing is the wait reason for a mon that has lost its store.
 const ReasonStoreMissing = "MonStoreMissing"
 

@@ -1,18 +1,17 @@
 package plan
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
-// lose deletes mon stores, as reinstalling a node would.
-func (w *world) lose(ids ...string) {
+// loseStores deletes mon stores, as reinstalling a node would.
+func (w *world) loseStores(ids ...string) {
 	for _, id := range ids {
-		w.deployments[id].lost = true
+		w.deployments[id].storeLost = true
 	}
 }
 
@@ -25,7 +24,7 @@ func (w *world) wantJoined(want string) {
 
 // A mon is recorded as joined when it reaches quorum, and dropped once fully removed.
 func TestJoinedMonsAreRecorded(t *testing.T) {
-	w := newWorld(t, 3, 5)
+	w := newWorld(t, size{mons: 3, nodes: 5})
 	w.settle()
 	w.wantJoined("a,b,c")
 
@@ -44,14 +43,14 @@ func TestJoinedMonsAreRecorded(t *testing.T) {
 
 // A single lost store is rebuilt from the quorum well before failover, and the mon keeps its ID.
 func TestLostStoreIsRebuilt(t *testing.T) {
-	w := newWorld(t, 3, 4)
+	w := newWorld(t, size{mons: 3, nodes: 4})
 	w.settle()
 	w.wait(time.Minute)
 
 	w.log = nil
-	w.lose("b")
+	w.loseStores("b")
 	w.wait(90 * time.Second)
-	w.want("a,b,c")
+	w.wantSettled("a,b,c")
 	w.wantJoined("a,b,c")
 
 	var kinds []string
@@ -66,24 +65,24 @@ func TestLostStoreIsRebuilt(t *testing.T) {
 
 // Two of five mons lose their stores, which are rebuilt one at a time.
 func TestStoresAreRebuiltOneAtATime(t *testing.T) {
-	w := newWorld(t, 5, 5)
+	w := newWorld(t, size{mons: 5, nodes: 5})
 	w.settle()
 	w.wait(time.Minute)
 
-	w.lose("b", "d")
+	w.loseStores("b", "d")
 	w.join()
 	mostAtOnce := 0
 	for range 40 {
-		a := Next(w.state())
-		if a.Kind == Await || a.Kind == Nothing {
+		next := Next(w.state())
+		if next.Kind == Await || next.Kind == Nothing {
 			w.now = w.now.Add(15 * time.Second)
 			continue
 		}
-		w.do(a)
+		w.do(next)
 		mostAtOnce = max(mostAtOnce, len(w.list.Mons)-len(w.list.Joined))
 	}
 
-	w.want("a,b,c,d,e")
+	w.wantSettled("a,b,c,d,e")
 	if mostAtOnce != 1 {
 		t.Errorf("%d stores were recreated at once, want 1", mostAtOnce)
 	}
@@ -92,46 +91,46 @@ func TestStoresAreRebuiltOneAtATime(t *testing.T) {
 // With most stores lost, nothing is ever rebuilt and the remedy is reported. Restoring one
 // recovers quorum, and the other is then rebuilt.
 func TestMostStoresAreLost(t *testing.T) {
-	w := newWorld(t, 3, 5)
+	w := newWorld(t, size{mons: 3, nodes: 5})
 	w.settle()
 	w.wait(time.Minute)
 
 	steps := len(w.log)
-	w.lose("b", "c")
-	a := w.wait(3 * time.Hour)
+	w.loseStores("b", "c")
+	next := w.wait(3 * time.Hour)
 
 	if len(w.log) != steps {
 		t.Errorf("the steps without a quorum are %v, want none", w.log[steps:])
 	}
-	if a.Reason != ReasonStoreMissing || !a.Blocked {
-		t.Errorf("the next step is %+v, want it blocked by %s", a, ReasonStoreMissing)
+	if next.Reason != ReasonStoreMissing || !next.Blocked {
+		t.Errorf("the next step is %+v, want it blocked by %s", next, ReasonStoreMissing)
 	}
 	for _, word := range []string{
 		"store of mon b on node " + w.deployments["b"].node,
 		"store of mon c on node " + w.deployments["c"].node,
 		"mons.md#a-mon-has-lost-its-store",
 	} {
-		if text := a.Message + " " + a.Hint; !strings.Contains(text, word) {
+		if text := next.Message + " " + next.Hint; !strings.Contains(text, word) {
 			t.Errorf("%q is not in %q", word, text)
 		}
 	}
 
-	w.deployments["c"].lost = false
-	w.deployments["c"].refused = false
+	w.deployments["c"].storeLost = false
+	w.deployments["c"].refusesToStart = false
 	w.wait(3 * time.Minute)
-	w.want("a,b,c")
+	w.wantSettled("a,b,c")
 }
 
 // The only mon's store is never rebuilt.
 func TestTheStoreOfTheOnlyMonIsLost(t *testing.T) {
-	w := newWorld(t, 1, 3)
+	w := newWorld(t, size{mons: 1, nodes: 3})
 	w.settle()
 	w.wait(time.Minute)
 
 	steps := len(w.log)
-	w.lose("a")
-	if a := w.wait(3 * time.Hour); a.Reason != ReasonStoreMissing || !a.Blocked || len(w.log) != steps {
-		t.Errorf("the next step is %+v after the steps %v, want no steps, and to be blocked by %s", a, w.log[steps:], ReasonStoreMissing)
+	w.loseStores("a")
+	if next := w.wait(3 * time.Hour); next.Reason != ReasonStoreMissing || !next.Blocked || len(w.log) != steps {
+		t.Errorf("the next step is %+v after the steps %v, want no steps, and to be blocked by %s", next, w.log[steps:], ReasonStoreMissing)
 	}
 	w.wantJoined("a")
 }
@@ -143,62 +142,65 @@ func TestStoreRebuildPreconditions(t *testing.T) {
 		change func(s *State)
 		want   Kind
 	}{
-		"others have a majority": {change: func(*State) {}, want: RebuildStore},
-		"it would be needed": {
+		"the other mons have a majority": {change: func(*State) {}, want: RebuildStore},
+		"the other mons have no majority": {
 			change: func(s *State) {
-				out(s, "d")
-				out(s, "e")
+				leaveQuorum(s, "d")
+				leaveQuorum(s, "e")
 			},
 			want: Await,
 		},
-		"another has not joined": {
+		"another mon is not in the joined list": {
 			change: func(s *State) {
 				s.List = s.List.RecordJoined(nil, []string{"d"})
-				out(s, "d")
+				leaveQuorum(s, "d")
 			},
 			want: Await,
 		},
-		"it leaves":         {change: func(s *State) { change(s, "b", func(m *Mon) { m.Leaving = true }) }, want: RemoveFromMonmap},
-		"it is left alone":  {change: func(s *State) { change(s, "b", func(m *Mon) { m.Skipped = true }) }, want: Nothing},
-		"no quorum answers": {change: func(s *State) { s.Quorum = false }, want: Await},
-		"its pod is old":    {change: func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) }, want: RestartPod},
-		"its pod is young": {
+		"the mon is leaving": {change: func(s *State) { changeMon(s, "b", func(m *Mon) { m.Leaving = true }) }, want: RemoveFromMonmap},
+		"the mon is skipped": {change: func(s *State) { changeMon(s, "b", func(m *Mon) { m.Skipped = true }) }, want: Nothing},
+		"there is no quorum": {change: func(s *State) { s.Quorum = false }, want: Await},
+		"the rebuild is allowed, and the pod is old": {
+			change: func(s *State) { s.List = s.List.RecordJoined(nil, []string{"b"}) },
+			want:   RestartPod,
+		},
+		"the rebuild is allowed, and the pod is new": {
 			change: func(s *State) {
 				s.List = s.List.RecordJoined(nil, []string{"b"})
-				change(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
+				changeMon(s, "b", func(m *Mon) { m.PodCreated = s.Now.Add(-time.Second) })
 			},
 			want: Await,
 		},
-		"not reported by its pod": {change: func(s *State) { change(s, "b", func(m *Mon) { m.StoreGone = false }) }, want: Await},
+		"the pod reports no lost store": {change: func(s *State) { changeMon(s, "b", func(m *Mon) { m.StoreGone = false }) }, want: Await},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, 5, 5)
+			w := newWorld(t, size{mons: 5, nodes: 5})
 			w.settle()
 			w.wait(time.Minute)
 
-			w.lose("b")
+			w.loseStores("b")
 			w.join()
 			s := w.state()
-			out(&s, "b")
+			leaveQuorum(&s, "b")
 			c.change(&s)
 
-			if a := Next(s); a.Kind != c.want {
-				t.Errorf("the next step is %s, want %s", a, c.want)
+			if next := Next(s); next.Kind != c.want {
+				t.Errorf("the next step is %s, want %s", next, c.want)
 			}
 		})
 	}
 }
 
-// out takes a mon out of quorum and records the time.
-func out(s *State, id string) {
-	change(s, id, func(m *Mon) {
+// leaveQuorum takes a mon out of quorum and records the time.
+func leaveQuorum(s *State, id string) {
+	changeMon(s, id, func(m *Mon) {
 		m.InQuorum = false
 		m.Ready = false
 		m.OutSince = s.Now.Add(-time.Second)
 	})
 }
 
-func change(s *State, id string, f func(*Mon)) {
+func changeMon(s *State, id string, f func(*Mon)) {
 	m := s.Mons[id]
 	f(&m)
 	s.Mons[id] = m
@@ -206,6 +208,7 @@ func change(s *State, id string, f func(*Mon)) {
 
 func TestHasMajorityWithout(t *testing.T) {
 	for _, c := range []struct {
+		// in and out have one letter for each mon of the monmap that is in quorum, and that is not.
 		in, out string
 		id      string
 		want    bool
@@ -242,11 +245,11 @@ func TestJoinedListIsInitialized(t *testing.T) {
 		ran          string
 		wantRecorded bool
 	}{
-		"it answers":            {quorum: true, wantRecorded: true},
-		"it has run":            {ran: "it has run", wantRecorded: true},
-		"it may never have run": {},
+		"the mons answer":                {quorum: true, wantRecorded: true},
+		"the cluster has run":            {ran: "it has run", wantRecorded: true},
+		"the cluster may never have run": {},
 	} {
-		w := newWorld(t, 3, 3)
+		w := newWorld(t, size{mons: 3, nodes: 3})
 		w.settle()
 		for _, d := range w.deployments {
 			d.broken = true
@@ -257,9 +260,10 @@ func TestJoinedListIsInitialized(t *testing.T) {
 		s.Quorum = c.quorum
 		s.Ran = c.ran
 
-		a := Next(s)
-		if (a.Kind == RecordJoined && slices.Equal(a.List.Joined, []string{"a", "b", "c"})) != c.wantRecorded {
-			t.Errorf("%s: the next step is %s with %+v, want a, b and c recorded as joined: %t", name, a, a.List, c.wantRecorded)
+		next := Next(s)
+		recorded := next.Kind == RecordJoined && slices.Equal(next.List.Joined, []string{"a", "b", "c"})
+		if recorded != c.wantRecorded {
+			t.Errorf("%s: the next step is %s with %+v, want a, b and c recorded as joined: %t", name, next, next.List, c.wantRecorded)
 		}
 	}
 }
@@ -268,47 +272,47 @@ func TestJoinedListIsInitialized(t *testing.T) {
 // before any object is created.
 func TestNewIDExceedsObservedIDs(t *testing.T) {
 	for name, c := range map[string]struct {
-		change    func(s *State)
-		want      string
-		wantGiven bool
+		change       func(s *State)
+		want         string
+		wantReserved bool
 	}{
 		"the list alone":              {change: func(*State) {}, want: "d"},
-		"the list has given out more": {change: func(s *State) { s.List.MaxID = 6 }, want: "h"},
+		"a higher ID was allocated":   {change: func(s *State) { s.List.MaxID = 6 }, want: "h"},
 		"the monmap has more":         {change: func(s *State) { s.Mons["e"] = Mon{InMap: true} }, want: "f"},
 		"a Deployment is there":       {change: func(s *State) { s.Mons["g"] = Mon{Deployed: true} }, want: "h"},
 		"a Service or claim is there": {change: func(s *State) { s.Mons["d"] = Mon{} }, want: "e"},
 		"after z comes aa":            {change: func(s *State) { s.Mons["z"] = Mon{InMap: true} }, want: "aa"},
-		"a name that was never given out": {
+		"objects that others have named": {
 			change: func(s *State) {
 				s.Mons["zzzzzz"] = Mon{}
 				s.Mons["metrics"] = Mon{}
 			},
 			want: "d",
 		},
-		"given out": {
+		"d is reserved": {
 			change: func(s *State) {
 				s.List, _ = s.List.Allocate("d")
 				s.Mons["d"] = Mon{}
 			},
-			want:      "d",
-			wantGiven: true,
+			want:         "d",
+			wantReserved: true,
 		},
-		"given out, then more seen": {
+		"d is reserved, and a higher ID is observed": {
 			change: func(s *State) {
 				s.List, _ = s.List.Allocate("d")
 				s.Mons["f"] = Mon{}
 			},
-			want:      "d",
-			wantGiven: true,
+			want:         "d",
+			wantReserved: true,
 		},
-		"given out, and runs by now": {
+		"d is reserved, and runs by now": {
 			change: func(s *State) {
 				s.List, _ = s.List.Allocate("d")
 				s.Mons["d"] = Mon{Deployed: true}
 			},
 			want: "e",
 		},
-		"given out, and is in the monmap": {
+		"d is reserved, and is in the monmap": {
 			change: func(s *State) {
 				s.List, _ = s.List.Allocate("d")
 				s.Mons["d"] = Mon{InMap: true}
@@ -316,30 +320,23 @@ func TestNewIDExceedsObservedIDs(t *testing.T) {
 			want: "e",
 		},
 	} {
-		w := newWorld(t, 3, 3)
+		w := newWorld(t, size{mons: 3, nodes: 3})
 		w.settle()
 
 		s := w.state()
-		s.List.Mons = mapsClone(s.List.Mons)
+		s.List.Mons = maps.Clone(s.List.Mons)
 		c.change(&s)
-		if id, given := s.newID(); id != c.want || given != c.wantGiven {
-			t.Errorf("%s: newID = %s, %t; want %s, %t", name, id, given, c.want, c.wantGiven)
+		if id, reserved := s.newID(); id != c.want || reserved != c.wantReserved {
+			t.Errorf("%s: newID = %s, %t; want %s, %t", name, id, reserved, c.want, c.wantReserved)
 		}
 	}
 
-	w := newWorld(t, 3, 5)
+	// The first step of adding a mon stores its ID.
+	w := newWorld(t, size{mons: 3, nodes: 5})
 	w.settle()
 	w.spec.Count = 5
-	a := Next(w.state())
-	if a.Kind != Reserve || a.List.Placing != "d" || a.List.MaxID != 3 {
-		t.Errorf("the next step is %s, want to reserve d with the highest ID 3", a)
+	next := Next(w.state())
+	if next.Kind != Reserve || next.List.Placing != "d" || next.List.MaxID != 3 {
+		t.Errorf("the next step is %s, want to reserve d with the highest ID 3", next)
 	}
-}
-
-func mapsClone(m map[string]endpoints.Mon) map[string]endpoints.Mon {
-	c := map[string]endpoints.Mon{}
-	for k, v := range m {
-		c[k] = v
-	}
-	return c
 }

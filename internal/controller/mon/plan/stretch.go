@@ -99,14 +99,15 @@ func (s State) siblingInQuorum(id string) string {
 	return ""
 }
 
-// hasRoom reports whether the zone of mon id may have a node for its replacement. Only the scheduler
-// knows for certain.
+// hasRoom reports whether the zone of mon id may have a node for its replacement. It is an estimate that only orders the
+// replacements of a stretch cluster; the scheduler has the last word.
 func (s State) hasRoom(id string) bool {
 	monsShareNodes := s.Spec.AllowMultiplePerNode && !s.Spec.HostNetwork
 	if s.Spec.Stretch == nil || monsShareNodes {
 		return true
 	}
 
+	// Each sibling in quorum occupies one of the zone's usable nodes.
 	free := s.UsableNodes[s.Mons[id].Zone]
 	for _, other := range s.Siblings(id) {
 		if s.Mons[other].InQuorum {
@@ -121,7 +122,7 @@ func (s State) hasRoom(id string) bool {
 	return free > 0
 }
 
-// failoverHold returns why no replacement may be started for mon id, or "".
+// failoverHold returns why no replacement may be started for the failed mon id of a stretch cluster, or "".
 //
 // When the data zones are split, a new mon in the losing zone can still enter the monmap through
 // the arbiter. It could not join the quorum, and the others would no longer be a majority.
@@ -134,9 +135,9 @@ func (s State) failoverHold(id string) string {
 		return "the zone has no ready, schedulable node, and mons never move to another zone"
 	}
 
-	// A replacement is safe if the zone is not merely cut off, or if the quorum would survive a new mon that cannot vote.
-	// One deleted Node says nothing about the rest of the zone, so the zone counts as retired only when the Nodes of all its
-	// mons are deleted.
+	// A replacement is safe if the zone is not merely cut off. That is known if the Nodes of all its mons are deleted (one
+	// deleted Node says nothing about the rest), if another mon of the zone is in quorum, or if the pod of its only mon is down.
+	// A replacement is also safe if the quorum would survive a new mon that cannot vote.
 	retired := !slices.ContainsFunc(s.inZone(mon.Zone), func(other string) bool { return !s.Mons[other].NodeGone })
 	zoneIsReachable := s.siblingInQuorum(id) != ""
 	onlyMonIsDown := !mon.Ready && s.quota(mon.Zone) == 1

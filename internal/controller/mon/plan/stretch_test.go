@@ -10,9 +10,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
-// stretchState parses mons a, b, ... Each is its zone (W, E or the arbiter A) and flags: * is the
-// tiebreaker, - long out of quorum, r running nonetheless, x on a deleted node, n never joined and
-// l leaving.
+// stretchState builds a stretch cluster from a text such as "W E- A*", which has one word for each of the mons a, b, c and so on.
+// A word begins with the mon's zone: W or E for the data zones, or A for the arbiter. These flags may follow:
+//
+//	'*'  the mon is the tiebreaker
+//	'-'  it has been out of quorum for an hour
+//	'r'  its pod is ready nonetheless
+//	'x'  its Node was deleted
+//	'n'  it has never joined
+//	'l'  it is leaving
 func stretchState(count int, mons string) State {
 	s := State{
 		Now:         time.Unix(1790000000, 0),
@@ -56,8 +62,14 @@ func stretchState(count int, mons string) State {
 
 func TestStretchSteps(t *testing.T) {
 	for _, c := range []struct {
-		name, mons, want, unusable, oneNode string
-		count                               int
+		name string
+		// mons is the text for stretchState. count is spec.mon.count, and defaults to 5.
+		mons  string
+		count int
+		// unusable names a zone without a usable node, and oneNode a zone with only one. The other zones have two.
+		unusable, oneNode string
+		// want is the beginning of the next step, followed by the zone that a new mon would get.
+		want string
 	}{
 		{name: "steady", mons: "W E A* W E", want: "Nothing"},
 		{name: "failover stays in the zone", mons: "W E- A* W E", want: "Reserve f in E"},
@@ -83,7 +95,6 @@ func TestStretchSteps(t *testing.T) {
 		{name: "unless it is lost", mons: "W A*", unusable: "E", want: "Reserve c in W"},
 		{name: "uneven zones", mons: "W W W E A*", want: "Reserve f in E"},
 	} {
-
 		s := stretchState(cmp.Or(c.count, 5), c.mons)
 		delete(s.UsableNodes, c.unusable)
 		s.UsableNodes[c.oneNode] = 1
@@ -98,6 +109,7 @@ func TestStretchSteps(t *testing.T) {
 	}
 }
 
+// A repair has removed the tiebreaker from the monmap. The role goes to a mon of the arbiter zone as soon as one is in quorum.
 func TestTiebreakerAfterARepair(t *testing.T) {
 	for mons, want := range map[string]string{"W": "Reserve", "W A": "SetTiebreaker b", "W E A-": "Reserve"} {
 		s := stretchState(5, mons)
@@ -108,22 +120,24 @@ func TestTiebreakerAfterARepair(t *testing.T) {
 	}
 }
 
+// Zone E returns after an hour. Its first mon, b, has just started, so its second mon, e, is not replaced yet.
 func TestReturningZoneGetsAFullTimeout(t *testing.T) {
 	s := stretchState(5, "W E A* W E-")
-	first := s.Mons["b"]
-	first.Started = s.Now.Add(-time.Second)
-	s.Mons["b"] = first
-	if a := Next(s); a.Kind != Await {
-		t.Errorf("the next step is %s, want Await", a)
+	changeMon(&s, "b", func(m *Mon) { m.Started = s.Now.Add(-time.Second) })
+
+	if next := Next(s); next.Kind != Await {
+		t.Errorf("the next step is %s, want Await", next)
 	}
 }
 
+// An unscheduled mon gets twice the timeout of one minute, and the message must say so.
 func TestTimeoutOfUnscheduledMonIsReported(t *testing.T) {
 	s := stretchState(5, "W E- A* W E")
-	m := s.Mons["b"]
-	m.Scheduled = false
-	m.OutSince = s.Now.Add(-90 * time.Second)
-	s.Mons["b"] = m
+	changeMon(&s, "b", func(m *Mon) {
+		m.Scheduled = false
+		m.OutSince = s.Now.Add(-90 * time.Second)
+	})
+
 	if got := Next(s).Message; !strings.HasSuffix(got, "the operator tries to replace it after 2m0s out of quorum") {
 		t.Errorf("the message is %q, want it to announce a replacement after 2m0s", got)
 	}

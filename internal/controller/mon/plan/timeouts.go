@@ -11,7 +11,7 @@ const registerTime = 5 * time.Minute
 // trackQuorum maintains the out-since annotations, from which the failover timeout counts. A mon that is excused by a node
 // maintenance has no annotation, so that its timeout begins when the maintenance ends.
 func trackQuorum(state State) (Action, bool) {
-	var out, in []string
+	var markOut, markIn []string
 	for _, id := range state.List.IDs() {
 		mon := state.Mons[id]
 		annotated := !mon.OutSince.IsZero() || !mon.VacatedAt.IsZero()
@@ -21,34 +21,36 @@ func trackQuorum(state State) (Action, bool) {
 		case mon.Skipped || mon.Leaving || state.isExternal(id):
 			continue // never failed over
 		case !mon.InQuorum && state.excusedByMaintenance(id):
+			// The timeout does not run during the maintenance, so an annotation from before is removed.
 			if !mon.OutSince.IsZero() {
-				in = append(in, id)
+				markIn = append(markIn, id)
 			}
 		case !mon.InQuorum && mon.OutSince.IsZero() && hadTimeToStart:
-			out = append(out, id)
+			markOut = append(markOut, id)
 		case mon.InQuorum && !mon.Stopped && annotated:
 			// A stopped mon keeps its annotations, because Ceph reports it as in quorum for a few more seconds.
-			in = append(in, id)
+			markIn = append(markIn, id)
 		}
 	}
 
 	switch {
-	case len(in) > 0:
-		return Action{Kind: MarkIn, IDs: in}, true
-	case len(out) > 0:
-		return Action{Kind: MarkOut, IDs: out}, true
+	case len(markIn) > 0:
+		return Action{Kind: MarkIn, IDs: markIn}, true
+	case len(markOut) > 0:
+		return Action{Kind: MarkOut, IDs: markOut}, true
 	}
 	return Action{}, false
 }
 
-// excusedByMaintenance reports whether mon id may be out of quorum for any time. A failover that has begun is finished.
-// A mon that is scaled to 0 is not down because of its node, and needs its out-since annotation to be started again.
+// excusedByMaintenance reports whether mon id is not replaced, however long it is out of quorum, because its node is in
+// maintenance. There are two exceptions. A failover whose replacement is listed is finished. A mon that is scaled to 0 is not
+// down because of its node, and needs its out-since annotation to be started again.
 func (s State) excusedByMaintenance(id string) bool {
 	mon := s.Mons[id]
 	return mon.Maintenance && !mon.Stopped && !s.zoneHasSurplus(id)
 }
 
-// overdue reports whether mon id has exceeded its out-of-quorum timeout. See timeout.
+// overdue reports whether mon id is due for a failover, because it has been out of quorum for longer than its timeout.
 func (s State) overdue(id string) bool {
 	mon := s.Mons[id]
 	if mon.Skipped || mon.Leaving || s.isExternal(id) {
@@ -78,8 +80,10 @@ func (s State) timeout(id string) time.Duration {
 	mon := s.Mons[id]
 	switch {
 	case mon.MoveRequested:
+		// The user has asked for the replacement, so only a restart is waited out.
 		return s.Spec.CheckInterval
 	case mon.NodeGone:
+		// The machine may register again under the same name, but only soon.
 		return min(s.Spec.OutTimeout, registerTime)
 	case mon.NewNodeAddress.IsValid() && mon.NodeFit:
 		// The node must be ready and schedulable, because a drain or a reboot is no evidence that the old address is gone.
@@ -94,6 +98,7 @@ func (s State) timeout(id string) time.Duration {
 // outFor returns how long a mon has been missing from a working quorum. The time for which the whole cluster was powered off
 // does not count, or a mon that boots a little later than the others would be replaced at once.
 func (s State) outFor(mon Mon) time.Duration {
+	// Collect the start times of the mons in quorum.
 	var started []time.Time
 	members := 0
 	for _, other := range s.Mons {

@@ -8,12 +8,12 @@ import (
 // A deployed mon that is neither in the monmap nor listed may hold unique data. It is reported,
 // left alone and blocks nothing.
 func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
-	known := func() State {
-		w := newWorld(t, 3, 3)
+	healthyState := func() State {
+		w := newWorld(t, size{mons: 3, nodes: 3})
 		w.settle()
 		return w.state()
 	}
-	before := Next(known())
+	before := Next(healthyState())
 	if before.Kind == Await && before.Reason == "MonUnknown" {
 		t.Fatalf("without an unknown mon, the next step is %s, want no wait MonUnknown", before)
 	}
@@ -29,7 +29,7 @@ func TestAnUnknownMonIsNamedAndKept(t *testing.T) {
 		"left alone by the user": {mon: Mon{Deployed: true, Skipped: true}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := known()
+			s := healthyState()
 			s.Mons["x"] = c.mon
 			got := Next(s)
 			if reported := got.Kind == Await && got.Reason == "MonUnknown"; reported != c.wantReported {

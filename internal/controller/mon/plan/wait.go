@@ -21,7 +21,7 @@ func awaitQuorum(state State) Action {
 		return blocked(ReasonStoreMissing, "%s, so the mons have no quorum", lost).withGuide("a-mon-has-lost-its-store")
 	}
 
-	if action, ok := reportMovedMajority(state); ok {
+	if action, ok := reportReaddressedMajority(state); ok {
 		return action
 	}
 	if foreign := state.describeForeignStores(); foreign != "" {
@@ -65,7 +65,7 @@ func (s State) describeNotRunning() string {
 
 // awaitFullQuorum defers planned changes until all mons are in quorum.
 func awaitFullQuorum(state State) (Action, bool) {
-	id, ok := state.joining("")
+	id, ok := state.awaitedMon("")
 	if !ok {
 		return Action{}, false
 	}
@@ -99,9 +99,9 @@ func awaitFullQuorum(state State) (Action, bool) {
 	return Action{Kind: Await, IDs: []string{id}, Reason: reason, Message: message, Hint: cephv1.HintOf(outlook)}, true
 }
 
-// joining returns a listed mon, other than except, that is not in quorum and may still get there. An overdue mon does not
+// awaitedMon returns a listed mon, other than except, that is not in quorum and may still get there. An overdue mon does not
 // count, because nothing should wait for a mon that is due to be replaced.
-func (s State) joining(except string) (string, bool) {
+func (s State) awaitedMon(except string) (string, bool) {
 	for _, id := range s.List.IDs() {
 		mon := s.Mons[id]
 		if id == except || mon.Leaving || mon.Skipped {
@@ -114,9 +114,11 @@ func (s State) joining(except string) (string, bool) {
 	return "", false
 }
 
-// describeOutlook says what happens if mon id stays out of quorum, or returns "".
+// describeOutlook says what happens if mon id stays out of quorum, or returns "". The first case that applies is reported.
 func (s State) describeOutlook(id string) string {
 	mon := s.Mons[id]
+
+	// The operator starts a mon that the user has stopped after the check interval, unless its failover is due before that.
 	replacedFirst := s.failsOver(mon) && s.timeout(id) < s.Spec.CheckInterval
 
 	switch {
