@@ -21,15 +21,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// readPVCs reads the PVCs of mons that have a canary or are unschedulable. It finds those that are missing
-// and can safely be recreated, and those that cannot hold a store. A PVC is immutable, so a wrong
-// StorageClass can only be corrected by deleting it.
+// readPVCs reads the PVCs of the mons that are being placed or are unschedulable. It sets observed.MissingPVCs to those that are
+// missing and can safely be recreated, and observed.EmptyPVCs to those that cannot hold a store yet. It also marks a mon whose
+// empty PVC was made from an earlier template: a PVC is immutable, so a wrong StorageClass can only be corrected by deleting it.
 func (c *Controller) readPVCs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, id := range slices.Sorted(maps.Keys(observed.State.Mons)) {
-
 		mon := observed.State.Mons[id]
 		placing := mon.Canary.Exists && !mon.Listed && !mon.Deployed && !mon.InMap
 		pending := mon.Listed && mon.Unschedulable && !mon.Skipped && !mon.Leaving
+
+		// A listed mon may get a new, empty PVC only if the cluster does not need its store, and its pod checks the joined list.
 		mayGetNewPVC := pending && observed.State.MayStartEmpty(id) && guardsEmptyPVC(observed.Deployments[id])
 		if !placing && !mayGetNewPVC {
 			continue
@@ -76,7 +77,8 @@ func desiredPVC(cluster podspec.Cluster, mon spec.Mon, user podspec.User) *corev
 	return pvc
 }
 
-// claimVersion returns the value of names.MonClaimAnnotation. template may be nil.
+// claimVersion returns the value of names.MonClaimAnnotation, which says for which CephCluster and from which template a PVC
+// was created. template may be nil.
 func claimVersion(cluster podspec.Cluster, template *cephv1.VolumeClaimTemplate) string {
 	text, _ := json.Marshal(template) //nolint:errchkjson // it was decoded from JSON
 	return string(cluster.Owner.UID) + "/" + names.Hash(string(text))

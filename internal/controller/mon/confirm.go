@@ -16,6 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// Observe may be seconds old when a step runs. The checks in this file repeat the decisive reads just before a step that
+// cannot be undone.
+
 // KeepsQuorum checks that a mon can be removed from the monmap.
 type KeepsQuorum struct {
 	Mon string
@@ -27,11 +30,12 @@ type KeepsQuorum struct {
 // String implements kit.Check.
 func (k KeepsQuorum) String() string { return "the other mons keep a quorum without mon " + k.Mon }
 
-// StoreGone checks that a mon's pod still reports a lost store and, if Rebuild is set, that the
-// other mons have a majority.
+// StoreGone checks that a mon's pod still reports a lost store.
 type StoreGone struct {
 	Mon, Pod string
-	Rebuild  bool
+	// Rebuild is set if the mon is about to be allowed a new store, and not if its pod is merely restarted. The check then also
+	// requires that the other mons have a majority.
+	Rebuild bool
 }
 
 // String implements kit.Check.

@@ -72,16 +72,20 @@ func Options() kit.Options {
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// Cluster holds the inputs of the pods. Stored holds the identity, the mon endpoints and the connection to Ceph.
+	// Cluster holds the inputs of the pods.
 	Cluster podspec.Cluster
-	Stored  access.Cluster
+	// Stored holds the identity, the mon endpoints as they were read, and the connection to Ceph.
+	Stored access.Cluster
 	// Version is the accepted Ceph version, or "" if there is none yet.
 	Version string
-	State   plan.State
+	// State is the planner's input. State.List starts as Stored.List, and gets the updates that this reconcile will store.
+	State plan.State
+
 	// Deployments holds the mons' Deployments by ID.
 	Deployments map[string]*appsv1.Deployment
-	Rollout     rollout.State
-	// Evictions updates the PDB.
+	// Rollout is the state of the update of those Deployments.
+	Rollout rollout.State
+	// Evictions is the routine update of the mons' PDB.
 	Evictions kit.Plan
 	// StopAnswer is the disruption budget's answer if the next step stops a mon that is in quorum.
 	StopAnswer budget.Answer
@@ -91,13 +95,14 @@ type Observed struct {
 	Canaries map[string]string
 	// Services holds the mons' Services by ID.
 	Services map[string]*corev1.Service
-	// NodeSelectors holds spec.Mon.NodeSelector by mon ID.
+	// NodeSelectors holds, by mon ID, the node selector of each mon that is pinned by a custom hostname label.
 	NodeSelectors map[string]map[string]string
 	// Nodes holds, by mon ID, the node that the mon is pinned to or runs on, if it exists.
 	Nodes map[string]*corev1.Node
 	// Misfits holds, by mon ID, what the spec asks for that the mon cannot satisfy.
 	Misfits map[string]misfit
-	// OwnClasses is read only if spec.mon has a volumeClaimTemplate.
+	// OwnClasses identifies the StorageClasses that this cluster itself serves, on which no mon may be stored. It is read only
+	// if spec.mon has a volumeClaimTemplate, or a move has failed.
 	OwnClasses volumes.OwnClasses
 	// Fallbacks holds, by zone, the storage of new mons where the spec's is refused or has failed. Nil is a host path.
 	Fallbacks map[string]*cephv1.VolumeClaimTemplate
@@ -107,7 +112,7 @@ type Observed struct {
 	MissingPVCs []string
 	// EmptyPVCs holds, by mon ID, the PVCs that were created for a new mon and cannot hold a store.
 	EmptyPVCs map[string]*corev1.PersistentVolumeClaim
-	// KeptPVCs holds, by mon ID, the PVCs that follow their volumeClaimTemplate without a move.
+	// KeptPVCs holds, by mon ID, the PVCs on which mons stay. They are expanded and compared with their volumeClaimTemplate.
 	KeptPVCs map[string]*corev1.PersistentVolumeClaim
 	// Expandable holds the StorageClasses that allow expansion. It is read only if spec.mon has a volumeClaimTemplate.
 	Expandable map[string]bool
@@ -124,7 +129,7 @@ type Observed struct {
 	External []endpoints.Mon
 	// ZoneError is set if the stretch settings are invalid or contradict the existing mons.
 	ZoneError error
-	// KeyVersion is the version of the mons' keyring in the key rotation record. See spec.Mon.
+	// KeyVersion is the version of the mons' keyring in the key rotation record. A new version restarts the mons.
 	KeyVersion string
 }
 
@@ -215,8 +220,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		}
 	}
 
+	// The remaining steps derive state from what was read, and each may use the results of those before it. In particular,
+	// the zones decide which volumeClaimTemplate applies, and the misfits decide which zones need fallback storage.
 	observed.updatePlaces()
-	observed.followExports(cl)
+	observed.useExportedAddresses(cl)
 	observed.ZoneError = observed.assignZones(cl)
 	observed.State.Frozen = observed.ZoneError != nil
 
@@ -243,7 +250,7 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return Observed{}, err
 	}
 
-	// IDs are never reused, so check the API server before allocating one.
+	// IDs are never reused, and the cache may lack an object that has one. So the API server is asked before an ID is allocated.
 	if plan.Next(observed.State).Kind == plan.Reserve {
 		if err := c.readUsedIDs(ctx, cl, &observed); err != nil {
 			return Observed{}, err
@@ -296,7 +303,7 @@ func (c *Controller) hasKeyring(ctx context.Context, namespace string) (bool, er
 	return found, nil
 }
 
-// readUsedIDs adds an empty entry for each mon ID that a live object uses.
+// readUsedIDs adds an empty entry to State.Mons for each mon ID that a live object uses, so that the planner allocates a higher ID.
 func (c *Controller) readUsedIDs(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	for _, list := range []client.ObjectList{&appsv1.DeploymentList{}, &corev1.ServiceList{}, &corev1.PersistentVolumeClaimList{}} {
 		err := kube.Each(ctx, c.Live, list, func(obj client.Object) {

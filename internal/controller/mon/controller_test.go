@@ -24,8 +24,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// stores are the two views that the controller has of Kubernetes: its cache, and the API server.
 type stores struct{ cache, live client.Client }
 
+// newStores returns an API server with the given objects, and an empty cache.
 func newStores(t *testing.T, live ...client.Object) stores {
 	t.Helper()
 	scheme := runtime.NewScheme()
@@ -46,8 +48,8 @@ func newStores(t *testing.T, live ...client.Object) stores {
 	return stores{cache: cache.Client(), live: server.Client()}
 }
 
-// cluster returns a bootstrapped cluster with its identity and keyring Secrets.
-func cluster() (*cephv1.CephCluster, []client.Object) {
+// bootstrappedCluster returns a CephCluster with its identity and keyring Secrets, but without mons.
+func bootstrappedCluster() (*cephv1.CephCluster, []client.Object) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph", UID: "u"}}
 	cl.Spec.DataDirHostPath = "/var/lib/rook"
 	cl.Spec.Mon.Count = 3
@@ -55,15 +57,15 @@ func cluster() (*cephv1.CephCluster, []client.Object) {
 	cl.Spec.CephVersion.Image = cl.Status.CephVersion.Image
 	cl.Spec.DisruptionManagement.ManagePodBudgets = true
 
-	in := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
-	bootstrapped := in("rook-ceph-mon")
+	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: "rook-ceph", Name: name} }
+	bootstrapped := named("rook-ceph-mon")
 	bootstrapped.Annotations = map[string]string{names.BootstrappedForAnnotation: "u"}
 	return cl, []client.Object{
 		&corev1.Secret{
 			ObjectMeta: bootstrapped,
 			Data:       map[string][]byte{"fsid": []byte("f"), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")},
 		},
-		&corev1.Secret{ObjectMeta: in("rook-ceph-mons-keyring")},
+		&corev1.Secret{ObjectMeta: named("rook-ceph-mons-keyring")},
 	}
 }
 
@@ -78,11 +80,42 @@ func monDeployment(id string, spec corev1.PodSpec) *appsv1.Deployment {
 	}
 }
 
+// The ports with which a mon can be listed.
+const (
+	msgr1Port = "6789"
+	msgr2Port = "3300"
+)
+
+// runningCluster returns a cluster whose mons are deployed, listed with a port, and in quorum. The endpoints are the last object.
+func runningCluster(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []client.Object, *cephtest.Cluster) {
+	t.Helper()
+	cl, objs := bootstrappedCluster()
+	fake := cephtest.New(t)
+
+	var pairs []string
+	for i, id := range ids {
+		ip := "10.96.0." + string(rune('1'+i))
+		fake.BootMon(id, cephtest.MonAddrs(ip, port == msgr2Port))
+		pairs = append(pairs, id+"="+ip+":"+port)
+		objs = append(objs, monDeployment(id, corev1.PodSpec{}), monService(id, ip))
+	}
+
+	objs = append(objs, &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
+		Data: map[string]string{
+			"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
+		},
+	})
+	return cl, objs, fake
+}
+
+// observe runs Observe and Plan against a Ceph without mons, so there is no quorum.
 func observe(t *testing.T, s stores, cl *cephv1.CephCluster) (Observed, kit.Plan) {
 	t.Helper()
 	return observeWith(t, s, cl, cephtest.New(t))
 }
 
+// observeWith runs Observe and Plan against the given Ceph.
 func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.Commander) (Observed, kit.Plan) {
 	t.Helper()
 	ctl := &Controller{Reader: access.Reader{
@@ -102,29 +135,29 @@ func observeWith(t *testing.T, s stores, cl *cephv1.CephCluster, commander ceph.
 // The cache is empty, as for another operator's objects or just after startup. A live read finds
 // the existing mon and prevents bootstrap.
 func TestLiveReadBeforeBootstrap(t *testing.T) {
-	cl, objs := cluster()
-	_, p := observe(t, newStores(t, objs...), cl)
-	if len(p.Create) != 3 {
-		t.Fatalf("the plan for a new cluster is %s, want three objects to be created", p)
+	cl, objs := bootstrappedCluster()
+	_, result := observe(t, newStores(t, objs...), cl)
+	if len(result.Create) != 3 {
+		t.Fatalf("the plan for a new cluster is %s, want three objects to be created", result)
 	}
 
-	_, p = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
-	if p.Wait == nil ||
-		p.Wait.Reason != "MonEndpointsLost" ||
-		!strings.Contains(p.Wait.Message, "mon b has a Deployment") ||
-		len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
-		t.Errorf("with an existing mon, the plan is %s, want only the wait MonEndpointsLost that names mon b", p)
+	_, result = observe(t, newStores(t, append(objs, monDeployment("b", corev1.PodSpec{}))...), cl)
+	if result.Wait == nil ||
+		result.Wait.Reason != "MonEndpointsLost" ||
+		!strings.Contains(result.Wait.Message, "mon b has a Deployment") ||
+		len(result.Create)+len(result.Apply)+len(result.Do) > 0 {
+		t.Errorf("with an existing mon, the plan is %s, want only the wait MonEndpointsLost that names mon b", result)
 	}
 
 	// No bootstrap either if the identity was restored without the endpoints.
-	again := cl.DeepCopy()
-	again.UID = "v"
-	_, p = observe(t, newStores(t, objs...), again)
-	if p.Wait == nil ||
-		p.Wait.Reason != "MonEndpointsLost" ||
-		!strings.Contains(p.Wait.Message, "Secret rook-ceph-mon") ||
-		len(p.Create)+len(p.Apply)+len(p.Do) > 0 {
-		t.Errorf("with the identity of another cluster, the plan is %s, want only the wait MonEndpointsLost that names the Secret", p)
+	recreated := cl.DeepCopy()
+	recreated.UID = "v"
+	_, result = observe(t, newStores(t, objs...), recreated)
+	if result.Wait == nil ||
+		result.Wait.Reason != "MonEndpointsLost" ||
+		!strings.Contains(result.Wait.Message, "Secret rook-ceph-mon") ||
+		len(result.Create)+len(result.Apply)+len(result.Do) > 0 {
+		t.Errorf("with the identity of another cluster, the plan is %s, want only the wait MonEndpointsLost that names the Secret", result)
 	}
 
 	// Listed mons missing from the cache are also read live.
@@ -137,12 +170,12 @@ func TestLiveReadBeforeBootstrap(t *testing.T) {
 	}
 
 	observed, _ := observe(t, newStores(t, all...), cl)
-	if a := plan.Next(observed.State); a.Kind == plan.Start || len(observed.Deployments) != 3 {
-		t.Errorf("the next step is %s with %d Deployments observed, want all three and no start", a, len(observed.Deployments))
+	if next := plan.Next(observed.State); next.Kind == plan.Start || len(observed.Deployments) != 3 {
+		t.Errorf("the next step is %s with %d Deployments observed, want all three and no start", next, len(observed.Deployments))
 	}
 }
 
-// A PVC-backed mon can move to another node; a host-path mon cannot.
+// The mon's node n9 is deleted. That matters for a mon on a host path, which is pinned, and not for a mon on a PVC, which can move.
 func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 	for _, c := range []struct {
 		name     string
@@ -158,7 +191,7 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 			}}},
 		},
 	} {
-		cl, objs := cluster()
+		cl, objs := bootstrappedCluster()
 		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n9","Hostname":"n9","Address":"192.0.2.9"}}}`,
 		}}
@@ -177,15 +210,15 @@ func TestANodeThatIsGoneCountsForPinnedMonsOnly(t *testing.T) {
 
 // The endpoints are updated with optimistic locking, and created only if absent.
 func TestEndpointsUseOptimisticLock(t *testing.T) {
-	cl, objs := cluster()
+	cl, objs := bootstrappedCluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
 	s := newStores(t, append(objs, list, monDeployment("a", corev1.PodSpec{}))...)
 
-	observed, p := observe(t, s, cl)
+	observed, result := observe(t, s, cl)
 	found := false
-	for _, o := range p.Apply {
+	for _, o := range result.Apply {
 		if o.GetName() == list.Name {
 			found = true
 			if _, isMap := o.(*corev1.ConfigMap); isMap && (o.GetResourceVersion() == "" || o.GetResourceVersion() != observed.Stored.ListVersion) {
@@ -194,14 +227,14 @@ func TestEndpointsUseOptimisticLock(t *testing.T) {
 		}
 	}
 	if !found {
-		t.Errorf("the plan is %s, want it to apply the endpoints", p)
+		t.Errorf("the plan is %s, want it to apply the endpoints", result)
 	}
 }
 
 // Deployments are applied with the observed resourceVersion, so a stale cache cannot drop a newer
 // annotation.
 func TestAnnotationsUseOptimisticLock(t *testing.T) {
-	cl, objs := cluster()
+	cl, objs := bootstrappedCluster()
 	list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}, Data: map[string]string{
 		"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": "{}",
 	}}
@@ -215,12 +248,12 @@ func TestAnnotationsUseOptimisticLock(t *testing.T) {
 	}
 
 	for _, kind := range []plan.Kind{plan.MarkOut, plan.MarkIn, plan.Start} {
-		var p kit.Plan
-		if err := planStep(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &p); err != nil {
+		var result kit.Plan
+		if err := planStep(cl, observed, plan.Action{Kind: kind, IDs: []string{"a"}}, &result); err != nil {
 			t.Fatal(err)
 		}
-		if len(p.Apply) != 1 || p.Apply[0].GetResourceVersion() != live.ResourceVersion {
-			t.Errorf("%s: the plan is %s, want one Deployment applied at version %s", kind, p, live.ResourceVersion)
+		if len(result.Apply) != 1 || result.Apply[0].GetResourceVersion() != live.ResourceVersion {
+			t.Errorf("%s: the plan is %s, want one Deployment applied at version %s", kind, result, live.ResourceVersion)
 		}
 	}
 }

@@ -18,10 +18,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// TestDecisions runs the table in testdata/decisions.txt. A row changes the facts, and states what must happen to mon b.
 func TestDecisions(t *testing.T) {
 	type facts struct {
 		Observed
 		decisiontest.Fault
+		// Ask names what the row tests: one of the two live checks, readPVCs, planAbandon or planDeletion.
 		Ask         string
 		CephCluster cephv1.CephCluster
 		PVC         *corev1.PersistentVolumeClaim
@@ -33,39 +35,39 @@ func TestDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
 		Names: map[string]any{
 			"dataVolume": podspec.VolumeData,
-			"storeGone":  func() *corev1.Pod { return monPod("b", ended(monmap.ExitStoreGone), nil) },
+			"storeGone":  func() *corev1.Pod { return monPodWithInit("b", initStates{current: exited(monmap.ExitStoreGone)}) },
 		},
-		Decide: func(f *facts) string {
-			cl := &f.CephCluster
-			c := &Controller{
-				Reader: childtest.Reader(f.Reader(stored[0], stored[1], f.PVC, f.Pod), f.Ceph(map[string]any{"quorum_status": f.Quorum}), pods.Operator{}),
+		Decide: func(given *facts) string {
+			cl := &given.CephCluster
+			controller := &Controller{
+				Reader: childtest.Reader(given.Reader(stored[0], stored[1], given.PVC, given.Pod), given.Ceph(map[string]any{"quorum_status": given.Quorum}), pods.Operator{}),
 			}
 			step := plan.Action{IDs: []string{"b"}}
 
-			var p kit.Plan
-			switch f.Ask {
+			var result kit.Plan
+			switch given.Ask {
 			case "Remove":
-				return decisiontest.Wait(c.Confirm(t.Context(), cl, KeepsQuorum{Mon: "b", Siblings: f.Siblings}))
+				return decisiontest.Wait(controller.Confirm(t.Context(), cl, KeepsQuorum{Mon: "b", Siblings: given.Siblings}))
 			case "Rebuild":
-				return decisiontest.Wait(c.Confirm(t.Context(), cl, StoreGone{Mon: "b", Pod: "rook-ceph-mon-b-1", Rebuild: true}))
+				return decisiontest.Wait(controller.Confirm(t.Context(), cl, StoreGone{Mon: "b", Pod: "rook-ceph-mon-b-1", Rebuild: true}))
 			case "Empty":
-				if err := c.readPVCs(t.Context(), cl, &f.Observed); err != nil {
+				if err := controller.readPVCs(t.Context(), cl, &given.Observed); err != nil {
 					return decisiontest.Wait(nil, err)
 				}
-				return fmt.Sprint(f.EmptyPVCs["b"] != nil)
+				return fmt.Sprint(given.EmptyPVCs["b"] != nil)
 			case "Abandon":
-				if err := planAbandon(cl, f.Observed, step, &p); err != nil {
+				if err := planAbandon(cl, given.Observed, step, &result); err != nil {
 					return decisiontest.Wait(nil, err)
 				}
 			case "Delete":
-				planDeletion(cl, f.Observed, step, &p)
+				planDeletion(cl, given.Observed, step, &result)
 			}
 
 			summary := "deletes"
-			for _, o := range p.Delete {
+			for _, o := range result.Delete {
 				summary += " " + reflect.TypeOf(o).Elem().Name()
 			}
-			if len(p.Apply) > 0 {
+			if len(result.Apply) > 0 {
 				summary += ", gives up the ID"
 			}
 			return summary

@@ -17,7 +17,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// readDeploymentsAndServices reads Deployments and Services.
+// readDeploymentsAndServices reads the mons' Deployments and Services from the cache, and live where a stale answer would do harm.
 func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	if err := c.readDeployments(ctx, cl, c.Cache, observed); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c *Controller) readDeploymentsAndServices(ctx context.Context, cl *cephv1.
 	return c.readServices(ctx, cl, observed)
 }
 
-// readDeployments reads the mons' Deployments.
+// readDeployments adds the mons' Deployments to observed, with the state that their labels and annotations hold.
 func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster, from client.Reader, observed *Observed) error {
 	list, err := kube.List(ctx, from, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {

@@ -17,7 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// monSpec returns the spec.Mon for a mon.
+// monSpec returns the input from which package spec builds the objects of mon id. A new mon follows the spec. An existing
+// mon keeps the network, the storage and the placement that it depends on.
 func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	mon := s.State.Mons[id]
 	place := mon.Place
@@ -37,11 +38,12 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 	desired.Exported = exportsServices(cl)
 	desired.KeyVersion = s.KeyVersion
 
-	// An existing mon keeps its kind of storage, whatever the spec asks of new mons.
-	onHostPath := desired.Claim == nil
+	// An existing mon keeps its kind of storage, whatever the spec asks of new mons. Preserve takes it from the Deployment.
+	// For a mon without a Deployment, OnPVC has it.
+	specWantsHostPath := desired.Claim == nil
 	desired.Preserve(s.Deployments[id])
 	onPVC, known := s.OnPVC[id]
-	differsFromSpec := known && onPVC == onHostPath
+	differsFromSpec := known && onPVC == specWantsHostPath
 	if differsFromSpec {
 		desired.Claim = nil
 		if onPVC {
@@ -51,7 +53,7 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 
 	if !mon.Listed {
 		desired.Avoid = s.reservedNodes()
-	} else if len(s.neighbours(id)) > 0 {
+	} else if len(s.monsOnSameNode(id)) > 0 {
 		desired.AllowMultiplePerNode = true // a mon that shares its node could not restart with the anti-affinity
 	}
 	if mon.Listed {
@@ -64,10 +66,11 @@ func (s *Observed) monSpec(cl *cephv1.CephCluster, id string) spec.Mon {
 
 	// A mon that has no store to preserve follows the spec to a host path.
 	hasNoStore := s.neverJoined(id) && slices.Contains(s.MissingPVCs, id)
-	if onHostPath && place != nil && hasNoStore {
+	if specWantsHostPath && place != nil && hasNoStore {
 		desired.Claim = nil
 	}
 
+	// A mon that is not listed has no address yet, but its canary needs the port.
 	if !desired.Addr.IsValid() {
 		desired.Addr = placeholderAddr(s.State.Spec.Port)
 	}
@@ -88,6 +91,8 @@ func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 	if len(zones) == 0 {
 		return ""
 	}
+
+	// A mon that has a zone or a node stays where it is, even if that node is in no zone.
 	if zone := s.currentZone(cl, id); zone != "" || s.Nodes[id] != nil {
 		return zone
 	}
@@ -106,6 +111,7 @@ func (s *Observed) zoneOf(cl *cephv1.CephCluster, id string) string {
 		return zones[i%len(zones)].Name
 	}
 
+	// The zone with the fewest mons wins. An arbiter zone gets only one mon.
 	best := ""
 	for _, candidate := range zones {
 		if candidate.Arbiter && count[candidate.Name] > 0 {
@@ -129,12 +135,13 @@ func canaryPod(cluster podspec.Cluster, mon spec.Mon, user podspec.User) *corev1
 // of a stretch cluster.
 func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	for id, m := range s.State.Mons {
-		at := m.Canary.Place
-		if s.State.Spec.Stretch != nil && at != nil && at.Zone != s.zoneOf(cl, id) {
+		place := m.Canary.Place
+		if s.State.Spec.Stretch != nil && place != nil && place.Zone != s.zoneOf(cl, id) {
 			s.updateMon(id, func(m *plan.Mon) { m.Canary.Stale = true })
 		}
 	}
 
+	// The canary of an unlisted mon is also stale if its PVC is outdated or missing, or if it would be built differently now.
 	for id, hash := range s.Canaries {
 		if s.State.Mons[id].Listed || hash == "" {
 			continue
@@ -148,7 +155,8 @@ func (s *Observed) markStaleCanaries(cl *cephv1.CephCluster) {
 	}
 }
 
-// steadyObjects returns the steady-state objects other than Deployments.
+// steadyObjects returns the objects that every reconcile applies: the mons' existing Services, their missing PVCs, and the
+// objects that publish the endpoints. The rollout provides the Deployments.
 func steadyObjects(cl *cephv1.CephCluster, observed Observed) []kit.Object {
 	var objs []kit.Object
 	for _, id := range observed.State.List.IDs() {

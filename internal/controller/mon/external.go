@@ -24,8 +24,8 @@ func splitExternal(list endpoints.List) (own endpoints.List, external []endpoint
 	return list, external
 }
 
-// learnExternal takes the external mons from the monmap.
-func (s *Observed) learnExternal(quorum cephmon.Quorum) {
+// takeExternalFromMonmap replaces s.External with the external mons that are in the monmap.
+func (s *Observed) takeExternalFromMonmap(quorum cephmon.Quorum) {
 	s.External = nil
 	for _, mon := range quorum.Monmap.Mons {
 		addr := mapAddr(mon.PublicAddrs)

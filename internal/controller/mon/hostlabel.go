@@ -13,7 +13,8 @@ import (
 // With ROOK_CUSTOM_HOSTNAME_LABEL, Rook pins a mon by that label and stores its value as the mon's hostname.
 
 // customHostLabel returns the label that place.Hostname is a value of, or "" for kubernetes.io/hostname.
-// The Deployment decides before the setting, so that a change of the setting cannot part a mon from its store.
+// The Deployment's node selector takes precedence over setting, which is ROOK_CUSTOM_HOSTNAME_LABEL, so that a change of the
+// setting cannot part a mon from its store.
 // node is the Node named place.Name. Both live and node may be nil.
 func customHostLabel(place endpoints.Place, live *appsv1.Deployment, node *corev1.Node, setting string) string {
 	if live != nil {

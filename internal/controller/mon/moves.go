@@ -28,17 +28,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// A mon cannot change its node, its volume or its address. If the spec asks for such a change, the mon moves: the planner
+// replaces it with a new mon. This file finds the mons that must move, and reports on their moves.
+
 // misfit says why a mon does not match the spec and must be replaced by a new mon.
 type misfit struct {
-	// Each of these is a reason for the user, or "".
+	// node, volume and network each describe one kind of mismatch for the user, or are "".
 	node, volume, network string
-	// adopted means that a former operator or admission caused the mismatch. Such a mon moves only on request.
+	// adopted means that the mismatch does not come from an edit of the spec: a former operator has created the mon like this, or
+	// an admission webhook has let it onto its node. Such a mon moves only on request.
 	adopted bool
 }
 
+// cause returns the first of the mismatches, or "" if the mon fits the spec.
 func (m misfit) cause() string { return cmp.Or(m.node, m.volume, m.network) }
 
-// observeMisfits compares each mon with the spec, and tells the planner which ones to move.
+// observeMisfits compares each mon with the spec. It stores the result in observed.Misfits, and in the fields of
+// observed.State.Mons that make the planner move a mon. It first drops the record of a failed move that no longer applies.
 func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	observed.expireFailedMove(cl)
 
@@ -49,6 +55,8 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 		}
 
 		wasAdopted := live.Annotations[names.MonAdoptedAnnotation] != ""
+
+		// While the spec's zones are invalid, nothing is compared with the spec, and the mon keeps its annotation.
 		if observed.State.Frozen {
 			observed.Misfits[id] = misfit{adopted: wasAdopted}
 			continue
@@ -61,7 +69,8 @@ func (c *Controller) observeMisfits(ctx context.Context, cl *cephv1.CephCluster,
 
 		found := misfit{node: observed.wrongNode(cl, id), volume: volume, network: observed.wrongNetwork(cl, id)}
 
-		// A mon that has come to fit the spec follows later edits like any other. Without its node, that is unknown.
+		// An adopted mon loses that status once it fits the spec, and then follows later edits like any other mon. While its
+		// Node is missing, it is not known to fit.
 		fits := found.cause() == "" && (observed.Nodes[id] != nil || !wasAdopted)
 		found.adopted = (wasAdopted || rollout.Foreign(live)) && !fits
 		observed.Misfits[id] = found
@@ -93,7 +102,8 @@ func (s *Observed) expireFailedMove(cl *cephv1.CephCluster) {
 
 	requested := slices.ContainsFunc(s.State.List.IDs(), func(id string) bool {
 		m := s.State.Mons[id]
-		// The request for a mon that is down asks for a repair, which needs storage that works.
+		// A request for a mon that is down asks for a repair, and not for another attempt. The record stays then, so that
+		// the replacement gets the fallback storage, which is known to work.
 		return m.MoveRequested && !m.Skipped && m.InQuorum && !m.Crashed
 	})
 
@@ -121,7 +131,9 @@ func (s *Observed) wrongNetwork(cl *cephv1.CephCluster, id string) string {
 func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, observed *Observed, id string) (string, error) {
 	zone := observed.zoneOf(cl, id)
 	volume := dataVolume(observed.Deployments[id])
-	if volume == nil || observed.refusal(cl, zone) != "" {
+
+	// No mon moves to a volumeClaimTemplate that is refused.
+	if volume == nil || observed.templateRefusal(cl, zone) != "" {
 		return "", nil
 	}
 
@@ -133,7 +145,7 @@ func (c *Controller) wrongVolume(ctx context.Context, cl *cephv1.CephCluster, ob
 	case livePVC != nil && template == nil:
 		return "it is on a PVC, and spec.mon has no volumeClaimTemplate", nil
 	case livePVC == nil, template.Spec.StorageClassName == nil:
-		return "", nil
+		return "", nil // both are host paths, or the template accepts any class
 	}
 
 	pvc, err := c.readDataPVC(ctx, observed.Deployments[id])
@@ -164,8 +176,8 @@ func (s *Observed) wrongNode(cl *cephv1.CephCluster, id string) string {
 	return cmp.Or(s.excludedNode(cl, id), s.sharedNode(id), s.sharedDomain(cl, id), s.wrongZone(cl, id), s.excessiveRequest(cl, id))
 }
 
-// excludedNode returns why spec.placement excludes a mon's node, or "". It ignores a taint that the mon has
-// never tolerated: there the node has changed, not the spec.
+// excludedNode returns why spec.placement excludes a mon's node, or "". A taint counts only if the mon tolerates it and the
+// spec no longer does. A taint that was added to the node later is no change of the spec, and moves no mon.
 func (s *Observed) excludedNode(cl *cephv1.CephCluster, id string) string {
 	node := s.Nodes[id]
 	placement := s.podSettings(cl, id).Placement
@@ -189,7 +201,7 @@ func (s *Observed) sharedNode(id string) string {
 		return ""
 	}
 	for _, other := range s.newerMons(id) {
-		if slices.Contains(s.neighbours(id), other) {
+		if slices.Contains(s.monsOnSameNode(id), other) {
 			return "it shares node " + s.Nodes[id].Name + " with mon " + other
 		}
 	}
@@ -210,7 +222,7 @@ func (s *Observed) sharedDomain(cl *cephv1.CephCluster, id string) string {
 	return ""
 }
 
-// wrongZone checks spec.mon.zones. The mons of a stretch cluster never change zones.
+// wrongZone returns why a mon must leave its zone according to spec.mon.zones, or "". The mons of a stretch cluster never change zones.
 func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 	zones := cl.Spec.Mon.Zones
 	if len(zones) == 0 || s.State.Spec.Stretch != nil {
@@ -229,7 +241,7 @@ func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 		}
 	}
 
-	// The newest mons of a zone stay. A mon moves if the newer ones alone fill the zone's share.
+	// The newest mons of a zone stay. A mon moves if the newer ones alone fill the zone's share, which is Count / len(dataZones).
 	newer := slices.DeleteFunc(s.newerMons(id), func(other string) bool { return s.currentZone(cl, other) != zone })
 	if len(newer)*len(dataZones) >= s.State.Spec.Count {
 		return "zone " + zone + " has more than its share of the mons"
@@ -237,7 +249,7 @@ func (s *Observed) wrongZone(cl *cephv1.CephCluster, id string) string {
 	return ""
 }
 
-// excessiveRequest finds a request that the mon's node could not meet even if it were empty.
+// excessiveRequest describes a resource request that the mon's node could not meet even if it were empty, or returns "".
 func (s *Observed) excessiveRequest(cl *cephv1.CephCluster, id string) string {
 	node := s.Nodes[id]
 	if node == nil || s.Deployments[id] == nil {
@@ -271,6 +283,7 @@ func liveResources(d *appsv1.Deployment, fallback corev1.ResourceRequirements) c
 
 // currentZone returns the zone of a mon outside a stretch cluster, or "". The mon may predate spec.mon.zones.
 func (s *Observed) currentZone(cl *cephv1.CephCluster, id string) string {
+	// The zone is taken from the endpoints, else from the CRUSH location of a mon that is not pinned, else from the node's label.
 	if place := s.State.Mons[id].Place; place != nil && place.Zone != "" {
 		return place.Zone
 	}
@@ -298,8 +311,8 @@ func (s *Observed) newerMons(id string) []string {
 	return slices.DeleteFunc(ids[slices.Index(ids, id)+1:], func(other string) bool { return s.Deployments[other] == nil || !s.occupiesNode(other) })
 }
 
-// neighbours returns the other mons that can run on the node of mon id at the same time.
-func (s *Observed) neighbours(id string) []string {
+// monsOnSameNode returns the other mons on the node of mon id. It leaves out those whose anti-affinity lets only one of them run there.
+func (s *Observed) monsOnSameNode(id string) []string {
 	canShare := func(mon string) bool { return s.occupiesNode(mon) && !repelsMons(s.Deployments[mon]) }
 	if !canShare(id) {
 		return nil
@@ -368,8 +381,9 @@ func (s *Observed) explainMoves(step *kit.Wait) *kit.Wait {
 	return &wait
 }
 
-// heldMoves returns the condition that names the mons whose move waits for the user.
-func (s *Observed) heldMoves() kit.Condition {
+// heldMovesCondition returns the condition that names the mons whose move waits for the user: because rollouts are paused,
+// because a move has failed, or because the mon was adopted as it is.
+func (s *Observed) heldMovesCondition() kit.Condition {
 	held := func(reason string, ids []string, remedy string) kit.Condition {
 		return kit.Condition{Type: names.ConditionMonMoveHeld, Status: metav1.ConditionTrue, Reason: reason, Message: s.describeMoves(ids), Hint: remedy}
 	}
@@ -396,15 +410,15 @@ func (s *Observed) heldMoves() kit.Condition {
 
 const reasonMoveFailed = "MonMoveFailed"
 
-// planGiveUp records a failed move, and withdraws the request for it.
+// planGiveUp plans the step GiveUpMove. It records the failed move in the endpoints, and removes the user's request for the move.
 func planGiveUp(cl *cephv1.CephCluster, observed Observed, step plan.Action, result *kit.Plan) error {
 	id := step.IDs[0]
 	result.Events = append(result.Events, kit.Event{
 		Warning: true, Reason: reasonMoveFailed, Message: step.Message + "; to try again, run kubectl castellan mons move " + id,
 	})
 
-	// Only the moves that the spec asks for would start again by themselves, so only those need a record. Any
-	// request that stays would erase the record.
+	// Only the moves that the spec asks for would start again by themselves, so only those need a record. With a record, the
+	// requests on all mons are removed, because expireFailedMove would take any request for a wish to try again.
 	list := observed.State.List
 	needsRecord := slices.ContainsFunc(list.IDs(), func(id string) bool { return observed.State.Mons[id].Misfit() })
 	for _, other := range list.IDs() {

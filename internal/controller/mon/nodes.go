@@ -42,6 +42,7 @@ func indexNodes(nodes []corev1.Node) nodeIndex {
 	return index
 }
 
+// nodeUsable reports whether a node is ready and not cordoned.
 func nodeUsable(n *corev1.Node) bool { return !n.Spec.Unschedulable && kube.NodeReady(n) }
 
 // readNodes finds the node of each mon and canary, and detects deleted nodes.
@@ -93,10 +94,11 @@ func (s *Observed) locateCanary(cl *cephv1.CephCluster, mon *plan.Mon, nodes nod
 		mon.Address = spec.HostAddress(node, s.Cluster.IPv6)
 	}
 
-	// With an ambiguous label, a mon on a host path could land on another node and start with an empty store.
+	// A mon on a host path is pinned by the hostname label. If that label is missing or not unique, the mon could land on
+	// another node and start with an empty store. A host path may also be the fallback for a refused or failed template.
 	sameHostname := nodes.namesByHostname[place.Hostname]
 	ambiguous := len(sameHostname) > 1 || place.Hostname == ""
-	mayUseHostPath := cl.Spec.Mon.ClaimFor(place.Zone) == nil || s.refusal(cl, place.Zone) != "" || s.State.List.FailedMove != ""
+	mayUseHostPath := cl.Spec.Mon.ClaimFor(place.Zone) == nil || s.templateRefusal(cl, place.Zone) != "" || s.State.List.FailedMove != ""
 	if ambiguous && mayUseHostPath {
 		slices.Sort(sameHostname)
 		mon.Canary.Place = nil
@@ -116,6 +118,7 @@ func (s *Observed) locateMon(id string, mon *plan.Mon, nodes nodeIndex) {
 	pinned := isPinnedToHost(s.Deployments[id], cmp.Or(customLabel, corev1.LabelHostname))
 	mon.Pinned = pinned
 
+	// First, the node that the endpoints record for the mon.
 	if hasHostname {
 		node := nodes.byHostname[mon.Place.Hostname]
 		if customLabel != "" {
@@ -132,6 +135,7 @@ func (s *Observed) locateMon(id string, mon *plan.Mon, nodes nodeIndex) {
 		}
 	}
 
+	// For a mon that is not pinned, the node of its pod takes precedence.
 	if node := nodes.byName[mon.PodNode]; node != nil && !pinned {
 		s.Nodes[id] = node
 		mon.NodeFit = nodeUsable(node)

@@ -25,15 +25,16 @@ import (
 // node without its store.
 func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 	for name, c := range map[string]struct {
+		// labels are the hostname labels of the nodes n1 and n2. The canary is on n1.
 		labels      [2]string
 		wantRefused string
 	}{
-		"each its own":  {labels: [2]string{"n1", "n2"}},
-		"both the same": {labels: [2]string{"n", "n"}, wantRefused: "n1, n2"},
-		"none":          {labels: [2]string{"", "n2"}, wantRefused: "n1"},
+		"unique labels":   {labels: [2]string{"n1", "n2"}},
+		"the same label":  {labels: [2]string{"n", "n"}, wantRefused: "n1, n2"},
+		"a missing label": {labels: [2]string{"", "n2"}, wantRefused: "n1"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cl, objs := cluster()
+			cl, objs := bootstrappedCluster()
 			s := newStores(t, objs...)
 
 			for i, n := range []string{"n1", "n2"} {
@@ -63,8 +64,8 @@ func TestAMonIsNotPinnedByALabelThatTwoNodesHave(t *testing.T) {
 			if (got.Place == nil) != (c.wantRefused != "") || !strings.Contains(got.Refused, c.wantRefused) {
 				t.Errorf("the canary is %+v, want either a place or a refusal that names %q", got, c.wantRefused)
 			}
-			if a := plan.Next(observed.State); c.wantRefused != "" && a.Kind == plan.Record {
-				t.Errorf("the next step is %s, want a refused place not to be recorded", a)
+			if next := plan.Next(observed.State); c.wantRefused != "" && next.Kind == plan.Record {
+				t.Errorf("the next step is %s, want a refused place not to be recorded", next)
 			}
 		})
 	}
@@ -77,30 +78,30 @@ func TestInvalidTimestampIsRewritten(t *testing.T) {
 		value string
 		want  time.Time
 	}{
-		"none":             {want: time.Time{}},
-		"a time":           {value: now.Add(-time.Hour).UTC().Format(time.RFC3339), want: now.Add(-time.Hour).UTC().Truncate(time.Second)},
-		"a bit ahead":      {value: now.Add(10 * time.Second).UTC().Format(time.RFC3339), want: now.Add(10 * time.Second).UTC().Truncate(time.Second)},
-		"of a wrong clock": {value: now.AddDate(1, 0, 0).UTC().Format(time.RFC3339), want: time.Time{}},
-		"no time":          {value: "yesterday", want: time.Time{}},
+		"no annotation": {want: time.Time{}},
+		"an hour ago":   {value: now.Add(-time.Hour).UTC().Format(time.RFC3339), want: now.Add(-time.Hour).UTC().Truncate(time.Second)},
+		"a bit ahead":   {value: now.Add(10 * time.Second).UTC().Format(time.RFC3339), want: now.Add(10 * time.Second).UTC().Truncate(time.Second)},
+		"a year ahead":  {value: now.AddDate(1, 0, 0).UTC().Format(time.RFC3339), want: time.Time{}},
+		"not a time":    {value: "yesterday", want: time.Time{}},
 	} {
-		d := monDeployment("a", corev1.PodSpec{})
-		d.Annotations = map[string]string{names.MonOutSinceAnnotation: c.value}
-		got := annotationTime(d, names.MonOutSinceAnnotation, now)
+		deployment := monDeployment("a", corev1.PodSpec{})
+		deployment.Annotations = map[string]string{names.MonOutSinceAnnotation: c.value}
+		got := annotationTime(deployment, names.MonOutSinceAnnotation, now)
 		if !got.Equal(c.want) {
 			t.Errorf("%s: annotationTime = %v, want %v", name, got, c.want)
 		}
 
-		s := plan.State{
+		state := plan.State{
 			Now:    now,
 			Spec:   plan.Spec{Count: 1, OutTimeout: 10 * time.Minute, CheckInterval: time.Second},
 			Quorum: true,
 			Mons:   map[string]plan.Mon{},
 		}
-		s.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Created: now.Add(-time.Hour), OutSince: got, Scheduled: true}
-		s.List.Mons = map[string]endpoints.Mon{"a": {ID: "a"}}
-		s.List.Joined = []string{"a"}
-		if a := plan.Next(s); (a.Kind == plan.MarkOut) != c.want.IsZero() {
-			t.Errorf("%s: the next step is %s, want MarkOut: %t", name, a, c.want.IsZero())
+		state.Mons["a"] = plan.Mon{Listed: true, Deployed: true, InMap: true, Created: now.Add(-time.Hour), OutSince: got, Scheduled: true}
+		state.List.Mons = map[string]endpoints.Mon{"a": {ID: "a"}}
+		state.List.Joined = []string{"a"}
+		if next := plan.Next(state); (next.Kind == plan.MarkOut) != c.want.IsZero() {
+			t.Errorf("%s: the next step is %s, want MarkOut: %t", name, next, c.want.IsZero())
 		}
 	}
 }
@@ -108,22 +109,22 @@ func TestInvalidTimestampIsRewritten(t *testing.T) {
 // On a dead node the old pod stays terminating and the new one pending. The mon must still count
 // as scheduled.
 func TestMonOnDeadNodeCountsAsScheduled(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 	s := newStores(t, objs...)
 
-	old := monPod("b", nil, nil)
-	next := monPod("b", nil, nil)
-	old.Finalizers = []string{"a.b/c"} // it stays, as for a kubelet that is gone
-	next.Name = "rook-ceph-mon-b-2"
-	next.Spec.NodeName = ""
-	never := monPod("c", nil, nil)
-	never.Spec.NodeName = ""
-	for _, p := range []*corev1.Pod{old, next, never} {
-		if err := s.cache.Create(t.Context(), p); err != nil {
+	terminating := monPod("b")
+	pending := monPod("b")
+	terminating.Finalizers = []string{"a.b/c"} // it stays, as for a kubelet that is gone
+	pending.Name = "rook-ceph-mon-b-2"
+	pending.Spec.NodeName = ""
+	neverScheduled := monPod("c")
+	neverScheduled.Spec.NodeName = ""
+	for _, pod := range []*corev1.Pod{terminating, pending, neverScheduled} {
+		if err := s.cache.Create(t.Context(), pod); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if err := s.cache.Delete(t.Context(), old); err != nil {
+	if err := s.cache.Delete(t.Context(), terminating); err != nil {
 		t.Fatal(err)
 	}
 
@@ -150,7 +151,7 @@ func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 		},
 		"it is leaving": func(m *plan.Mon) { m.Leaving = true },
 	} {
-		s := Observed{
+		observed := Observed{
 			State: plan.State{
 				Now:    now,
 				Quorum: true,
@@ -164,11 +165,11 @@ func TestAReplacementTakesTheZoneThatIsLeft(t *testing.T) {
 			if id == "c" {
 				change(&m)
 			}
-			s.State.Mons[id] = m
-			s.State.List.Mons[id] = endpoints.Mon{ID: id}
+			observed.State.Mons[id] = m
+			observed.State.List.Mons[id] = endpoints.Mon{ID: id}
 		}
 
-		if got := s.zoneOf(cl, "d"); got != "z3" {
+		if got := observed.zoneOf(cl, "d"); got != "z3" {
 			t.Errorf("%s: mon d gets the zone %s, want z3", name, got)
 		}
 	}
@@ -209,7 +210,7 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 		"for long":    {since: 5 * time.Minute, want: true},
 		"it restarts": {since: 5 * time.Second},
 	} {
-		cl, objs, ceph := running(t, "3300", "a", "b", "c")
+		cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 		ceph.StopMon("b")
 		for _, o := range objs {
 			if o.GetName() == "rook-ceph-mon-b" && len(o.GetAnnotations()) == 0 {
@@ -217,23 +218,23 @@ func TestEndpointsReportOutOfQuorumMons(t *testing.T) {
 			}
 		}
 
-		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
-		out := ""
-		for _, o := range p.Apply {
+		_, result := observeWith(t, newStores(t, objs...), cl, ceph)
+		outOfQuorum := ""
+		for _, o := range result.Apply {
 			if cm, ok := o.(*corev1.ConfigMap); ok {
-				out = cm.Data["outOfQuorum"]
+				outOfQuorum = cm.Data["outOfQuorum"]
 			}
 		}
 
-		if (out == "b") != c.want {
-			t.Errorf("%s: outOfQuorum = %q, want mon b in it: %t; the plan is %s", name, out, c.want, p)
+		if (outOfQuorum == "b") != c.want {
+			t.Errorf("%s: outOfQuorum = %q, want mon b in it: %t; the plan is %s", name, outOfQuorum, c.want, result)
 		}
 	}
 }
 
 // A mon is restarted to drop placement constraints only if they make it unschedulable.
 func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a")
 	cl.Spec.Mon.Count = 1
 	cl.Spec.Placement = cephv1.PlacementSpec{cephv1.KeyMon: {TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{TopologyKey: "x"}}}}
 	for _, o := range objs {
@@ -245,21 +246,21 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	placed := observed.monSpec(cl, "a")
 	placed.AsPlaced = true
-	d := pods.Stamp(spec.Deployment(observed.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), observed.Cluster.NodeImage)
-	if pods.UpToDate(d, observed.desiredDeployment(cl, "a")) {
-		t.Fatal("the placement makes no difference")
+	deployment := pods.Stamp(spec.Deployment(observed.Cluster, placed, podspec.UserOf(&cl.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)), observed.Cluster.NodeImage)
+	if pods.UpToDate(deployment, observed.desiredDeployment(cl, "a")) {
+		t.Fatal("the Deployment with the full placement is up to date, want it to differ, or the test shows nothing")
 	}
 
 	for i, o := range objs {
 		if _, ok := o.(*appsv1.Deployment); ok {
-			objs[i] = d
+			objs[i] = deployment
 		}
 	}
 
 	for _, unschedulable := range []bool{false, true} {
-		d.ResourceVersion = ""
+		deployment.ResourceVersion = ""
 		s := newStores(t, objs...)
-		pod := monPod("a", nil, nil)
+		pod := monPod("a")
 		if unschedulable {
 			pod.Spec.NodeName = ""
 		}
@@ -276,20 +277,22 @@ func TestAMonIsNotRestartedForAPlacement(t *testing.T) {
 		}
 
 		observed, _ := observeWith(t, s, cl, ceph)
-		if got := !pods.UpToDate(d, observed.desiredDeployment(cl, "a")); got != unschedulable {
+		if got := !pods.UpToDate(deployment, observed.desiredDeployment(cl, "a")); got != unschedulable {
 			t.Errorf("the Deployment is outdated: %t, want that only if the pod is unschedulable, which is %t", got, unschedulable)
 		}
 	}
 }
 
+// The mon has the address 192.0.2.1. Each case gives its node an InternalIP, and perhaps the annotation with the mon's address.
 func TestMovedTo(t *testing.T) {
+	const notMoved = "invalid IP" // the text of the zero netip.Addr
 	for _, c := range []struct{ internal, annotation, want string }{
-		{internal: "192.0.2.1", want: "invalid IP"},
+		{internal: "192.0.2.1", want: notMoved},
 		{internal: "192.0.2.2", want: "192.0.2.2"},
-		{internal: "192.0.2.1", annotation: "192.0.2.3", want: "invalid IP"}, // the node still has the old one
-		{internal: "192.0.2.2", annotation: "192.0.2.1", want: "invalid IP"},
+		{internal: "192.0.2.1", annotation: "192.0.2.3", want: notMoved}, // the node still has the old one
+		{internal: "192.0.2.2", annotation: "192.0.2.1", want: notMoved},
 		{internal: "192.0.2.2", annotation: "192.0.2.3", want: "192.0.2.3"},
-		{internal: "2001:db8::1", want: "invalid IP"},
+		{internal: "2001:db8::1", want: notMoved},
 	} {
 		n := &corev1.Node{Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: c.internal}}}}
 		n.Annotations = map[string]string{names.MonIPAnnotation: c.annotation}
@@ -299,8 +302,9 @@ func TestMovedTo(t *testing.T) {
 	}
 }
 
+// A mon whose node has a new address is about to leave the quorum, and the controller must notice that soon.
 func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a")
 	observed, before := observeWith(t, newStores(t, objs...), cl, ceph)
 	observed.updateMon("a", func(m *plan.Mon) { m.NewNodeAddress = netip.MustParseAddr("192.0.2.9") })
 	if after := new(Controller).Plan(cl, observed); after.Next != 5*time.Second || before.Next <= after.Next {
@@ -308,8 +312,9 @@ func TestAMovedMonIsWatchedUntilItLeavesTheQuorum(t *testing.T) {
 	}
 }
 
+// Mons b and c are abandoned together, and the spec has no volumeClaimTemplate. Only the PVC of mon b is known to be empty.
 func TestOneEmptyPVCDoesNotJustifyDeletingAnother(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a")
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	abandon := plan.Action{Kind: plan.Abandon, IDs: []string{"b", "c"}}
 	for _, id := range abandon.IDs {
@@ -318,12 +323,12 @@ func TestOneEmptyPVCDoesNotJustifyDeletingAnother(t *testing.T) {
 	observed.State.Quorum = true
 	observed.EmptyPVCs["b"] = &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: spec.Name("b")}}
 
-	var p kit.Plan
-	if err := planStep(cl, observed, abandon, &p); err != nil {
+	var result kit.Plan
+	if err := planStep(cl, observed, abandon, &result); err != nil {
 		t.Fatal(err)
 	}
 	var deleted []string
-	for _, obj := range p.Delete {
+	for _, obj := range result.Delete {
 		if _, isPVC := obj.(*corev1.PersistentVolumeClaim); isPVC {
 			deleted = append(deleted, obj.GetName())
 		}

@@ -11,18 +11,20 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// Plan implements kit.Controller.
+// Plan implements kit.Controller. It combines the steady objects, the rollout of the Deployments, and the planner's next step.
 func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	// An invalid spec is terminal only while there are no mons. Existing mons are still managed.
 	specErr := observed.ZoneError
 	if specErr != nil && len(observed.State.List.Mons) == 0 {
 		return kit.Plan{Err: specErr}
 	}
+
 	if !observed.Stored.Bootstrapped || !observed.HasKeyring || observed.Version == "" {
 		return kit.Plan{Wait: pods.NotBootstrapped()}
 	}
 
-	if refusal := observed.firstRefusal(cl); refusal != "" && len(observed.State.List.Mons) == 0 {
+	// The first mons are not created from a volumeClaimTemplate that is refused. Later mons get fallback storage instead.
+	if refusal := observed.firstTemplateRefusal(cl); refusal != "" && len(observed.State.List.Mons) == 0 {
 		// This is no terminal error, because a change of the StorageClasses ends it too.
 		wait := &kit.Wait{Reason: kit.ReasonInvalidSpec, Message: refusal, Blocked: true, For: time.Minute}
 		return kit.Plan{Wait: wait, Conditions: advisoryConditions(cl, observed)}
@@ -43,19 +45,22 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 
+	// While the spec contradicts the mons' zones, nothing is rolled out, because a restart would change a mon's CRUSH location.
 	rolloutPlan := observed.Rollout.Plan()
 	if observed.State.Frozen {
 		rolloutPlan.Apply = nil
 		rolloutPlan.Restart = nil
-		rolloutPlan.Wait = nil // a restart would change the mon's location
+		rolloutPlan.Wait = nil
 	}
 
-	// Only the Start step creates Deployments.
+	// Only the Start step creates Deployments, so the rollout's objects that do not exist yet are dropped.
 	result.Apply = append(result.Apply, slices.DeleteFunc(rolloutPlan.Apply, func(o kit.Object) bool { return o.GetResourceVersion() == "" })...)
 
-	// A restart excludes all steps but RecordJoined: the new pod needs the list of the mons that have joined.
+	// While the rollout restarts a mon, the planner's step is put off. RecordJoined is the exception, because the new pod needs
+	// the current joined list.
 	next := plan.Next(observed.State)
 	if len(rolloutPlan.Restart) == 0 || next.Kind == plan.RecordJoined {
+		// A step that stops a mon in quorum needs the consent of the disruption budget, and its claim on that budget.
 		result.Await(observed.StopAnswer.Refusal)
 		if observed.StopAnswer.Refusal == nil {
 			result.Apply = append(result.Apply, observed.StopAnswer.Claim...)
@@ -68,7 +73,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		}
 	}
 
-	// If a stop has closed the PDB in this plan, the routine update must not reopen it.
+	// A stop in this plan may have changed the PDB to forbid evictions. The routine update must not overwrite that.
 	closesPDB := slices.ContainsFunc(result.Apply, func(o kit.Object) bool { return o.GetName() == budget.MonPDB })
 	if !closesPDB {
 		result.Apply = append(result.Apply, observed.Evictions.Apply...)
@@ -81,9 +86,10 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		result.Await(&kit.Wait{Reason: "ImageNotAccepted", Message: "the mons wait for " + image + " to be accepted", For: result.Next})
 	}
 
+	// The wait so far describes the current step. Its cause, a move or a node's new address, is put in front of it.
 	result.Wait = observed.explainMoves(result.Wait)
-	if moves := observed.State.Moves(); moves != "" && result.Wait != nil && result.Wait.Reason != plan.ReasonAddressChanged {
-		result.Wait = movedWait(observed, moves, *result.Wait)
+	if changes := observed.State.Moves(); changes != "" && result.Wait != nil && result.Wait.Reason != plan.ReasonAddressChanged {
+		result.Wait = addressChangedWait(observed, changes, *result.Wait)
 	}
 
 	// Without a quorum, a mon with an outdated PVC cannot be replaced, so the PVC is deleted instead.
@@ -123,18 +129,18 @@ func changingWait(observed Observed, step plan.Action) *kit.Wait {
 	return wait
 }
 
-// movedWait returns the wait for the current step, preceded by its cause. moves describes the mons
+// addressChangedWait returns the wait for the current step, preceded by its cause. changes describes the mons
 // whose nodes have changed their addresses.
-func movedWait(observed Observed, moves string, wait kit.Wait) *kit.Wait {
+func addressChangedWait(observed Observed, changes string, wait kit.Wait) *kit.Wait {
 	switch {
 	case wait.Blocked || !observed.State.Quorum:
-		wait.Message = moves + "; " + wait.Message
+		wait.Message = changes + "; " + wait.Message
 	case observed.State.Spec.OutTimeout == 0:
-		wait.Message = moves
+		wait.Message = changes
 		wait.Hint = "restore the address, or enable failover in spec.healthCheck.daemonHealth.mon"
 		wait.Blocked = true
 	default:
-		wait.Message = moves + ", so the mon is being replaced"
+		wait.Message = changes + ", so the mon is being replaced"
 	}
 	wait.Reason = plan.ReasonAddressChanged
 	return &wait

@@ -107,7 +107,8 @@ func (s *Observed) addMonPod(cl *cephv1.CephCluster, pod *corev1.Pod) {
 	})
 }
 
-// storeGone reports whether the pod's last init attempt refused to recreate a lost store, or its mon found a corrupt one.
+// storeGone reports whether the pod has no usable store: its init container has refused to recreate a lost store, or its mon has
+// found a corrupt one.
 func storeGone(pod *corev1.Pod) bool {
 	end := lastStoreInitExit(pod)
 	missing := end != nil && end.ExitCode == monmap.ExitStoreGone

@@ -19,6 +19,7 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 	}
 
 	quorum, err := cephmon.New(observed.Stored.Ceph).QuorumStatus(ctx)
+	// Memo computes its value again whenever its input, err == nil, changes. So since is when the mons began or ceased to answer.
 	// A restart of the operator forgets this time, which only delays the steps that depend on it.
 	since, _ := kit.Memo(ctx, "when the mons began or ceased to answer", err == nil, func() (time.Time, error) { return observed.Now, nil })
 	if err != nil {
@@ -32,7 +33,7 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 	if quorum.Monmap.StretchMode {
 		observed.State.Tiebreaker = quorum.Monmap.TiebreakerMon
 	}
-	observed.learnExternal(quorum)
+	observed.takeExternalFromMonmap(quorum)
 
 	for _, member := range quorum.Monmap.Mons {
 		observed.updateMon(member.Name, func(mon *plan.Mon) {
@@ -42,7 +43,7 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 		})
 	}
 
-	var missing []string
+	var publishedAsOut []string
 	for _, id := range observed.Stored.List.IDs() {
 		mon := observed.State.Mons[id]
 		if mon.InQuorum {
@@ -55,10 +56,10 @@ func (c *Controller) readQuorum(ctx context.Context, _ *cephv1.CephCluster, obse
 		stoppedByUser := mon.Skipped && mon.Stopped
 		outForLong := !mon.OutSince.IsZero() && observed.Now.Sub(mon.OutSince) >= observed.State.Spec.CheckInterval
 		if stoppedByUser || mon.Maintenance || outForLong {
-			missing = append(missing, id)
+			publishedAsOut = append(publishedAsOut, id)
 		}
 	}
-	observed.State.List = observed.State.List.WithOutOfQuorum(missing)
+	observed.State.List = observed.State.List.WithOutOfQuorum(publishedAsOut)
 	return nil
 }
 

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// namePrefix turns a mon's ID into its name in Ceph, such as "mon.a", which the rollout and the disruption budget use.
 const namePrefix = "mon."
 
 // observeRollout observes the update of the mons' Deployments, and tells the planner whether a mon is restarting.
@@ -32,6 +33,7 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 		Type: names.Mon, Cluster: cl, NodeImage: observed.Cluster.NodeImage, Cache: c.Cache, Live: c.Live,
 		Ceph: observed.Stored.Ceph, NoQuorum: !observed.State.Quorum, Soak: observed.Stored.Settings.RolloutSoak,
 		CannotStart: observed.refuseDowngrade(),
+		// The rollout calls MayStop before it restarts a mon.
 		MayStop: func(ctx context.Context, request budget.Request) (budget.Answer, error) {
 			// A restart during a change of the monmap could cost the quorum.
 			if why := observed.State.MembershipChange(); why != "" {
@@ -64,8 +66,8 @@ func (c *Controller) observeRollout(ctx context.Context, cl *cephv1.CephCluster,
 }
 
 // outageUnavoidable reports whether mon id must restart although that ends the quorum, as it does with fewer than three mons.
-// Waiting for a third mon is pointless if the spec asks for none, or if the third finds no node, possibly
-// because of the anti-affinity that this restart changes.
+// Usually the restart waits for a third mon. That is pointless in two cases: the spec asks for fewer than three, or the new
+// mon finds no node and this restart changes the anti-affinity that may be the cause.
 func (s *Observed) outageUnavoidable(cl *cephv1.CephCluster, id string) bool {
 	if s.State.Spec.Count < 3 {
 		return true
@@ -100,15 +102,15 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	mon := s.monSpec(cl, id)
 	live := s.Deployments[id]
 
-	// The mon keeps its present resources, because its node could never meet the new request.
+	// If the mon's node could never meet the spec's request, the mon keeps its present resources until it has moved.
 	if s.excessiveRequest(cl, id) != "" {
 		user.Resources = liveResources(live, user.Resources)
 	}
 
 	desired := pods.Stamp(spec.Deployment(s.Cluster, mon, user), s.Cluster.NodeImage)
 	if live == nil {
-		// The canary got this tainted node through a toleration that admission added. Accept the node, because
-		// a replacement mon would get the same toleration.
+		// If the spec does not tolerate the node's taints, the canary got there through a toleration that admission added. The mon
+		// is marked as adopted so that it does not move, because a replacement would get the same toleration.
 		if node := s.Nodes[id]; node != nil && !selection.Tolerates(node, user.Placement) {
 			desired.Annotations[names.MonAdoptedAnnotation] = "true"
 		}
@@ -116,14 +118,15 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	}
 
 	if !pods.UpToDate(live, desired) && !s.State.Mons[id].Unschedulable {
-		// Do not restart a scheduled mon only to drop placement constraints.
+		// A pinned mon may still have the full placement of its canary (see spec.Mon.AsPlaced). If that is the only difference,
+		// the mon is not restarted for it, unless the placement keeps its pod from being scheduled.
 		mon.AsPlaced = true
 		if placed := pods.Stamp(spec.Deployment(s.Cluster, mon, user), s.Cluster.NodeImage); pods.UpToDate(live, placed) {
 			desired = placed
 		}
 	}
 
-	// Only steps change the state annotations and the replicas.
+	// The state annotations and the replicas are carried over, because only the planner's steps change them.
 	for _, key := range stateAnnotations {
 		if value := live.Annotations[key]; value != "" {
 			desired.Annotations[key] = value
@@ -139,7 +142,8 @@ func (s *Observed) desiredDeployment(cl *cephv1.CephCluster, id string) *appsv1.
 	return desired
 }
 
-// observeBudget plans the PDB, and asks the budget if the next step stops a mon that is in quorum.
+// observeBudget sets observed.Evictions, the update of the PDB. If the planner's next step stops a mon that is in quorum, it also
+// asks the disruption budget for permission, and sets observed.StopAnswer.
 func (c *Controller) observeBudget(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	stopBudget := c.Budget(ctx, cl, observed.Stored.Ceph)
 

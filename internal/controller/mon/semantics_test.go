@@ -19,34 +19,36 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
+// TestRookSemantics checks what fields of the spec mean, in comparison with Rook. Each row has a statement, the fields as YAML,
+// one of the functions below, which derives a value from them, and the expected value.
 func TestRookSemantics(t *testing.T) {
-	count := func(o *cephv1.CephCluster) any { return planSpec(o, settings.Default(), false).Count }
-	port := func(o *cephv1.CephCluster) any { return planSpec(o, settings.Default(), false).Port }
-	timing := func(o *cephv1.CephCluster) any {
-		s := planSpec(o, settings.Default(), false)
+	count := func(cl *cephv1.CephCluster) any { return planSpec(cl, settings.Default(), false).Count }
+	port := func(cl *cephv1.CephCluster) any { return planSpec(cl, settings.Default(), false).Port }
+	timing := func(cl *cephv1.CephCluster) any {
+		s := planSpec(cl, settings.Default(), false)
 		return fmt.Sprint(s.CheckInterval, s.OutTimeout)
 	}
-	pvc := func(o *cephv1.CephCluster) *corev1.PersistentVolumeClaim {
-		return desiredPVC(podspec.Cluster{}, spec.Mon{ID: "a", Claim: o.Spec.Mon.ClaimFor("z")}, (&Observed{}).podSettings(o, "a"))
+	pvc := func(cl *cephv1.CephCluster) *corev1.PersistentVolumeClaim {
+		return desiredPVC(podspec.Cluster{}, spec.Mon{ID: "a", Claim: cl.Spec.Mon.ClaimFor("z")}, (&Observed{}).podSettings(cl, "a"))
 	}
-	pvcAnnotations := func(o *cephv1.CephCluster) any { return pvc(o).Annotations["a"] + pvc(o).Annotations["b"] }
-	pvcSize := func(o *cephv1.CephCluster) any { return pvc(o).Spec.Resources.Requests.Storage() }
-	pvcModes := func(o *cephv1.CephCluster) any { return pvc(o).Spec.AccessModes }
-	affinity := func(o *cephv1.CephCluster) *corev1.Affinity {
+	pvcAnnotations := func(cl *cephv1.CephCluster) any { return pvc(cl).Annotations["a"] + pvc(cl).Annotations["b"] }
+	pvcSize := func(cl *cephv1.CephCluster) any { return pvc(cl).Spec.Resources.Requests.Storage() }
+	pvcModes := func(cl *cephv1.CephCluster) any { return pvc(cl).Spec.AccessModes }
+	affinity := func(cl *cephv1.CephCluster) *corev1.Affinity {
 		m := spec.Mon{
 			ID:                   "a",
 			Place:                &endpoints.Place{Hostname: "a"},
-			HostNetwork:          o.Spec.Network.IsHost(),
-			AllowMultiplePerNode: o.Spec.Mon.AllowMultiplePerNode,
+			HostNetwork:          cl.Spec.Network.IsHost(),
+			AllowMultiplePerNode: cl.Spec.Mon.AllowMultiplePerNode,
 		}
-		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).podSettings(o, "a")).Spec.Template.Spec.Affinity
+		return spec.Deployment(podspec.Cluster{Namespace: "ns"}, m, (&Observed{}).podSettings(cl, "a")).Spec.Template.Spec.Affinity
 	}
-	hasNodeAffinity := func(o *cephv1.CephCluster) any { return affinity(o).NodeAffinity != nil }
-	avoids := func(o *cephv1.CephCluster) any {
-		return affinity(o).PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels
+	hasNodeAffinity := func(cl *cephv1.CephCluster) any { return affinity(cl).NodeAffinity != nil }
+	avoidedPods := func(cl *cephv1.CephCluster) any {
+		return affinity(cl).PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels
 	}
-	binds := func(o *cephv1.CephCluster) any {
-		return podspec.BindFlags(pods.Cluster(o, pods.Operator{}, settings.Default(), "", ""))
+	bindFlags := func(cl *cephv1.CephCluster) any {
+		return podspec.BindFlags(pods.Cluster(cl, pods.Operator{}, settings.Default(), "", ""))
 	}
 	external := corev1.NodeAddress{Type: corev1.NodeExternalIP, Address: "192.0.2.1"}
 	internal := corev1.NodeAddress{Type: corev1.NodeInternalIP, Address: "10.0.0.1"}
@@ -56,12 +58,12 @@ func TestRookSemantics(t *testing.T) {
 			return fmt.Sprint(spec.HostAddress(n, false), ", moved: ", spec.MovedTo(n, netip.MustParseAddr(internal.Address)).IsValid())
 		}
 	}
-	arbiterTolerates := func(o *cephv1.CephCluster) any {
+	arbiterTolerates := func(cl *cephv1.CephCluster) any {
 		var observed Observed
-		observed.State.Spec = planSpec(o, settings.Default(), false)
+		observed.State.Spec = planSpec(cl, settings.Default(), false)
 		observed.State.Mons = map[string]plan.Mon{"a": {Listed: true, Zone: "a"}}
 		var keys []string
-		for _, toleration := range observed.podSettings(o, "a").Placement.Tolerations {
+		for _, toleration := range observed.podSettings(cl, "a").Placement.Tolerations {
 			keys = append(keys, toleration.Key)
 		}
 		return keys
@@ -76,9 +78,9 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "requireMsgr2 puts mons on the port of msgr2",
 		`network: {connections: {requireMsgr2: true}}`, port, "3300")
 	spectest.Row(t, "the IP family IPv6 binds no IPv4 address",
-		`network: {ipFamily: IPv6}`, binds, "[--ms-bind-ipv4=false --ms-bind-ipv6=true]")
+		`network: {ipFamily: IPv6}`, bindFlags, "[--ms-bind-ipv4=false --ms-bind-ipv6=true]")
 	spectest.Row(t, "dualStack binds both IP families",
-		`network: {dualStack: true}`, binds, "[--ms-bind-ipv4=true --ms-bind-ipv6=true]")
+		`network: {dualStack: true}`, bindFlags, "[--ms-bind-ipv4=true --ms-bind-ipv6=true]")
 	spectest.Row(t, "a mon on the host network prefers the node's InternalIP",
 		``, address(external, internal), "10.0.0.1, moved: false")
 	spectest.Row(t, "a mon on the host network falls back to the node's ExternalIP, which does not count as a move",
@@ -86,9 +88,9 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "there are three mons by default",
 		``, count, "3")
 	spectest.Row(t, "mons on the host network avoid each other despite allowMultiplePerNode",
-		`network: {provider: host}, mon: {allowMultiplePerNode: true}`, avoids, "map[app:rook-ceph-mon rook_cluster:ns]")
+		`network: {provider: host}, mon: {allowMultiplePerNode: true}`, avoidedPods, "map[app:rook-ceph-mon rook_cluster:ns]")
 	spectest.Row(t, "mons avoid only the mons of their own cluster",
-		``, avoids, "map[app:rook-ceph-mon rook_cluster:ns]")
+		``, avoidedPods, "map[app:rook-ceph-mon rook_cluster:ns]")
 	spectest.Row(t, "a zone's claim template replaces the common one, and its default size is 10Gi",
 		`mon: {volumeClaimTemplate: {spec: {resources: {requests: {storage: 1Gi}}}}, zones: [{name: z, volumeClaimTemplate: {}}]}`, pvcSize, "10Gi")
 	spectest.Row(t, "the accessModes of a mon's claim template are copied, unlike in Rook",
@@ -105,6 +107,8 @@ func TestRookSemantics(t *testing.T) {
 			`placement: {mon: {tolerations: [{key: mon}]}}`, arbiterTolerates, "[mon]")
 }
 
+// The endpoints record mon a on the node n1 with the hostname h1, which is a value of the label "slot".
+//
 // Rook pins a mon by ROOK_CUSTOM_HOSTNAME_LABEL, and stores that label's value as the mon's hostname.
 func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 	node := func(name, host, slot string) *corev1.Node {
@@ -120,7 +124,7 @@ func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 		"the node was renamed":                       {nodes: []client.Object{node("n2", "b", "h1")}, wantHost: "b"},
 		"the node was deleted":                       {nodes: []client.Object{node("n0", "h1", "h0")}},
 	} {
-		cl, objs := cluster()
+		cl, objs := bootstrappedCluster()
 
 		list := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: cl.Namespace, Name: endpoints.ConfigMap}, Data: map[string]string{
 			"data": "a=10.0.0.1:3300", "maxMonId": "0", "mapping": `{"node":{"a":{"Name":"n1","Hostname":"h1"}}}`,
@@ -136,6 +140,7 @@ func TestAdoptedMonStaysPinnedByCustomHostLabel(t *testing.T) {
 		}
 	}
 
+	// Without a Deployment, the setting and the node's labels decide.
 	for stored, want := range map[string]string{"h1": "slot", "a": ""} {
 		if got := customHostLabel(endpoints.Place{Hostname: stored}, nil, node("n1", "a", "h1"), "slot"); got != want {
 			t.Errorf("without a Deployment, %s is taken for a value of %q, want %q", stored, got, want)

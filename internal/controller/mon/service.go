@@ -37,8 +37,9 @@ func exportsServices(cl *cephv1.CephCluster) bool {
 	return network.Effective(cl).MultiClusterService.Enabled
 }
 
-// followExports gives new mons their exported address.
-func (s *Observed) followExports(cl *cephv1.CephCluster) {
+// useExportedAddresses replaces Mon.Address, so far the ClusterIP, with the Service's exported address if the
+// cluster exports its Services. That address is invalid until the export has one.
+func (s *Observed) useExportedAddresses(cl *cephv1.CephCluster) {
 	for id, svc := range s.Services {
 		exported := network.Exported(cl, svc.Name)
 		s.updateMon(id, func(m *plan.Mon) {
@@ -49,6 +50,7 @@ func (s *Observed) followExports(cl *cephv1.CephCluster) {
 	}
 }
 
+// readServicesFrom adds the mons' Services to observed, and sets Mon.Address to their ClusterIPs.
 func readServicesFrom(ctx context.Context, from client.Reader, namespace string, observed *Observed) error {
 	services, err := kube.List(ctx, from, &corev1.ServiceList{}, client.InNamespace(namespace), client.MatchingLabels{"app": spec.App})
 	if err != nil {
@@ -94,8 +96,8 @@ func (s *Observed) onHostNetwork(id string) bool {
 	return s.State.Spec.HostNetwork
 }
 
-// deleteMisaddressed deletes Services whose address is not their mon's, as after a restore that
-// drops clusterIP. recreateServices then creates them with the right one.
+// deleteMisaddressed deletes the Services whose ClusterIP is not their mon's address, as after a restore from a backup that
+// omits clusterIP. recreateServices creates them with the right address in a later reconcile.
 func deleteMisaddressed(cl *cephv1.CephCluster, observed Observed, result *kit.Plan) {
 	if exportsServices(cl) {
 		return // mons have the exported addresses
@@ -139,7 +141,9 @@ func recreateServices(observed Observed) []kit.Action {
 	return []kit.Action{all}
 }
 
+// desiredService builds the Service of mon id, without a ClusterIP.
 func desiredService(observed Observed, id string) *corev1.Service {
+	// With nil, Kubernetes chooses the IP family.
 	var families []corev1.IPFamily
 	switch {
 	case observed.Cluster.IPv6:

@@ -24,25 +24,26 @@ func monService(id, ip string) *corev1.Service {
 // A recreated Service must reuse the ClusterIP in the monmap.
 func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 	for name, c := range map[string]struct {
-		there  []string
-		change func(*cephv1.CephCluster, *corev1.PodSpec)
-		want   map[string]string
+		// existing names the mons that have a Service, and want has the ClusterIP of each Service that must be created.
+		existing []string
+		change   func(*cephv1.CephCluster, *corev1.PodSpec)
+		want     map[string]string
 	}{
-		"one is missing":              {there: []string{"b"}, want: map[string]string{"a": "10.96.0.1"}},
-		"none is":                     {there: []string{"a", "b"}, want: map[string]string{}},
-		"the mons are on their nodes": {change: func(_ *cephv1.CephCluster, p *corev1.PodSpec) { p.HostNetwork = true }, want: map[string]string{}},
-		"new ones would be, these are not": {
+		"one is missing":           {existing: []string{"b"}, want: map[string]string{"a": "10.96.0.1"}},
+		"none is missing":          {existing: []string{"a", "b"}, want: map[string]string{}},
+		"mons on the host network": {change: func(_ *cephv1.CephCluster, p *corev1.PodSpec) { p.HostNetwork = true }, want: map[string]string{}},
+		"only new mons get the host network": {
 			change: func(cl *cephv1.CephCluster, _ *corev1.PodSpec) { cl.Spec.Network.Provider = "host" },
 			want:   map[string]string{"a": "10.96.0.1", "b": "10.96.0.2"},
 		},
-		"the family of new ones is another": {
-			there:  []string{"b"},
-			change: func(cl *cephv1.CephCluster, _ *corev1.PodSpec) { cl.Spec.Network.IPFamily = cephv1.IPv6 },
-			want:   map[string]string{"a": "10.96.0.1"},
+		"only new mons get IPv6": {
+			existing: []string{"b"},
+			change:   func(cl *cephv1.CephCluster, _ *corev1.PodSpec) { cl.Spec.Network.IPFamily = cephv1.IPv6 },
+			want:     map[string]string{"a": "10.96.0.1"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			cl, objs := cluster()
+			cl, objs := bootstrappedCluster()
 			pod := corev1.PodSpec{}
 			if c.change != nil {
 				c.change(cl, &pod)
@@ -55,24 +56,25 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 				},
 			}, monDeployment("a", pod), monDeployment("b", pod))
 			ips := map[string]string{"a": "10.96.0.1", "b": "10.96.0.2"}
-			for _, id := range c.there {
+			for _, id := range c.existing {
 				objs = append(objs, client.Object(monService(id, ips[id])))
 			}
 
-			_, p := observe(t, newStores(t, objs...), cl)
+			_, result := observe(t, newStores(t, objs...), cl)
 			got := map[string]string{}
-			for i, a := range p.Do {
+			for i, action := range result.Do {
 				// A rejected ClusterIP ends the reconcile, so the Services are created
 				// independently and last.
-				all, ok := a.(kit.Each)
-				if ok != (i == len(p.Do)-1 && len(c.want) > 0) {
-					t.Errorf("the plan is %s, want the Services to be created together and last", p)
+				all, isGroup := action.(kit.Each)
+				wantGroup := i == len(result.Do)-1 && len(c.want) > 0
+				if isGroup != wantGroup {
+					t.Errorf("the plan is %s, want the Services to be created together and last", result)
 				}
-				for _, a := range all {
-					s := a.(kit.Create).Object.(*corev1.Service)
-					got[s.Labels["mon"]] = s.Spec.ClusterIP
-					if f := s.Spec.IPFamilies; len(f) > 0 && f[0] != corev1.IPv4Protocol {
-						t.Errorf("the Service of mon %s has the IP families %v, want IPv4", s.Labels["mon"], f)
+				for _, action := range all {
+					service := action.(kit.Create).Object.(*corev1.Service)
+					got[service.Labels["mon"]] = service.Spec.ClusterIP
+					if families := service.Spec.IPFamilies; len(families) > 0 && families[0] != corev1.IPv4Protocol {
+						t.Errorf("the Service of mon %s has the IP families %v, want IPv4", service.Labels["mon"], families)
 					}
 				}
 			}
@@ -85,10 +87,10 @@ func TestAServiceComesBackWithTheMonsAddress(t *testing.T) {
 			if len(got) != len(c.want) {
 				t.Errorf("the created Services are %v, want %v", got, c.want)
 			}
-			for _, o := range p.Apply {
-				if s, ok := o.(*corev1.Service); ok && s.Labels["mon"] != "" && (s.Spec.ClusterIP != "" || c.want[s.Labels["mon"]] != "") {
+			for _, o := range result.Apply {
+				if service, ok := o.(*corev1.Service); ok && service.Labels["mon"] != "" && (service.Spec.ClusterIP != "" || c.want[service.Labels["mon"]] != "") {
 					t.Errorf("Service %s is applied with the address %q, want only existing Services to be applied, and without an address",
-						s.Name, s.Spec.ClusterIP)
+						service.Name, service.Spec.ClusterIP)
 				}
 			}
 		})
@@ -102,20 +104,20 @@ func TestAMonKeepsTheNetworkOfItsAddress(t *testing.T) {
 		mon                                plan.Mon
 		hasService, specOnHost, wantOnHost bool
 	}{
-		"a new one, on nodes":        {mon: plan.Mon{}, specOnHost: true, wantOnHost: true},
-		"a new one, behind Services": {mon: plan.Mon{}},
-		"it has its node's address":  {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.1"}}, wantOnHost: true},
-		"it has its Service's": {
+		"a new mon, host network":   {mon: plan.Mon{}, specOnHost: true, wantOnHost: true},
+		"a new mon, pod network":    {mon: plan.Mon{}},
+		"it has its node's address": {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.1"}}, wantOnHost: true},
+		"it has its Service's address": {
 			mon:        plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}},
 			hasService: true,
 			specOnHost: true,
 		},
-		"it has an address of the user": {
+		"it has another address and no Service, host network": {
 			mon:        plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}},
 			specOnHost: true,
 			wantOnHost: true,
 		},
-		"its Service is gone, and no more": {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}},
+		"it has another address and no Service, pod network": {mon: plan.Mon{Listed: true, Addr: addr, Place: &endpoints.Place{Address: "192.0.2.9"}}},
 	} {
 		s := Observed{State: plan.State{Mons: map[string]plan.Mon{"a": c.mon}, Spec: plan.Spec{HostNetwork: c.specOnHost}}}
 		if c.hasService {

@@ -110,8 +110,8 @@ func planCanaries(cl *cephv1.CephCluster, observed Observed, step plan.Action, r
 	result.Await(&kit.Wait{Reason: "PlacingMon", Message: "finding nodes for mon " + joinIDs(step.IDs), For: pollInterval(observed)})
 }
 
-// planAbandon deletes canaries, and what else was prepared for mons that never started. A PVC or an
-// exported address can outlast its deletion, so the next mon must not get the same name.
+// planAbandon deletes canaries, and the Services and PVCs that were prepared for mons that never started. It may also give up the
+// reserved ID: a PVC or an exported address can outlast its deletion, so the next mon must not get the same name.
 func planAbandon(cl *cephv1.CephCluster, observed Observed, step plan.Action, result *kit.Plan) error {
 	list := observed.State.List
 	deletesEmptyPVC := false
@@ -119,7 +119,8 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, step plan.Action, re
 		mon := observed.State.Mons[id]
 		meta := metav1.ObjectMeta{Name: spec.Name(id), Namespace: cl.Namespace}
 
-		// A canary shows that the mon was only being placed, and the quorum that the list of mons is current.
+		// A PVC is deleted only if it cannot hold a store. Either readPVCs has found it empty, or the mon has never started: its
+		// canary shows that it was only being placed, and the quorum shows that the endpoints, which do not list it, are current.
 		// A mon of which only the Service is left may have a store on its PVC.
 		neverStarted := !mon.Listed && mon.Canary.Exists && observed.State.Quorum
 		if pvc := observed.EmptyPVCs[id]; !mon.Listed && pvc != nil {
@@ -145,7 +146,7 @@ func planAbandon(cl *cephv1.CephCluster, observed Observed, step plan.Action, re
 	return planEndpoints(observed, step, result)
 }
 
-// planEndpoints plans writing a step's mon endpoints.
+// planEndpoints plans writing step.List to the endpoints ConfigMap and Secret, in place of the versions that steadyObjects has built.
 func planEndpoints(observed Observed, step plan.Action, result *kit.Plan) error {
 	cm, secret, err := spec.EndpointObjects(observed.Cluster, observed.withExternalMons(*step.List), observed.Stored.CSI)
 	if err != nil {
@@ -159,6 +160,7 @@ func planEndpoints(observed Observed, step plan.Action, result *kit.Plan) error 
 
 	switch {
 	case step.Kind == plan.RebuildStore:
+		// This write allows a mon to start with an empty store, so it runs only after a live check.
 		id := step.IDs[0]
 		result.Do = append(result.Do,
 			kit.Confirmed{Check: StoreGone{Mon: id, Pod: observed.LostStorePods[id].Name, Rebuild: true}, Then: kit.Apply{Object: cm}})
@@ -237,8 +239,8 @@ func planAnnotations(observed Observed, step plan.Action, result *kit.Plan) {
 		}
 		result.Apply = append(withoutObjects(result.Apply, deployment.Name), deployment)
 
-		// An apply removes only what the operator owns. After a restore by another tool, that tool owns the annotation, and
-		// this step would be repeated forever instead of any other.
+		// Server-side apply removes only the fields that the operator owns. After a restore by another tool, that tool owns the
+		// annotation, and this step would be repeated forever instead of any other. So a patch removes the annotation too.
 		if step.Kind == plan.MarkIn || step.Kind == plan.CancelRemoval {
 			patch := kit.Edit("clearing the state of mon "+id, observed.Deployments[id], func(to *appsv1.Deployment) {
 				maps.DeleteFunc(to.Annotations, func(key, _ string) bool {

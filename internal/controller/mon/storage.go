@@ -31,6 +31,7 @@ func specZones(cl *cephv1.CephCluster) []string {
 	return zones
 }
 
+// specUsesPVCs reports whether the spec has a volumeClaimTemplate for any mon.
 func specUsesPVCs(cl *cephv1.CephCluster) bool {
 	return slices.ContainsFunc(specZones(cl), func(zone string) bool { return cl.Spec.Mon.ClaimFor(zone) != nil })
 }
@@ -54,7 +55,7 @@ func (c *Controller) readStorage(ctx context.Context, cl *cephv1.CephCluster, ob
 			return fmt.Errorf("looking for the volume of mon %s: %w", id, err)
 		}
 
-		// A mon that has no store yet, or no node that could have one, follows the spec.
+		// If neither case applies, the mon has no store yet, or no node that could have one, and follows the spec.
 		place := observed.State.Mons[id].Place
 		switch {
 		case pvc != nil:
@@ -92,8 +93,9 @@ func (s *Observed) updatePlaces() {
 	}
 }
 
-// refusal returns why no mon may get the volumeClaimTemplate of a zone, or "". It names the field.
-func (s *Observed) refusal(cl *cephv1.CephCluster, zone string) string {
+// templateRefusal returns why no mon may get the volumeClaimTemplate of a zone, or "". A template is refused if this cluster
+// itself serves its StorageClass. The text begins with the template's field.
+func (s *Observed) templateRefusal(cl *cephv1.CephCluster, zone string) string {
 	why := s.OwnClasses.Refusal(cl.Spec.Mon.ClaimFor(zone).ToPVC())
 	if why == "" {
 		return ""
@@ -114,19 +116,19 @@ func templateField(cl *cephv1.CephCluster, zone string) string {
 	return fmt.Sprintf("%s[%d].volumeClaimTemplate", field, slices.Index(specZones(cl), zone))
 }
 
-// firstRefusal returns the refusal of any zone, or "".
-func (s *Observed) firstRefusal(cl *cephv1.CephCluster) string {
+// firstTemplateRefusal returns the templateRefusal of the first zone that has one, or "".
+func (s *Observed) firstTemplateRefusal(cl *cephv1.CephCluster) string {
 	for _, zone := range specZones(cl) {
-		if why := s.refusal(cl, zone); why != "" {
+		if why := s.templateRefusal(cl, zone); why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// refusedVolumes returns the condition for a refused volumeClaimTemplate.
-func (s *Observed) refusedVolumes(cl *cephv1.CephCluster) kit.Condition {
-	condition := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstRefusal(cl)}
+// refusedVolumesCondition returns the condition for a refused volumeClaimTemplate.
+func (s *Observed) refusedVolumesCondition(cl *cephv1.CephCluster) kit.Condition {
+	condition := kit.Condition{Type: names.ConditionMonVolumeRefused, Message: s.firstTemplateRefusal(cl)}
 	if condition.Message != "" {
 		condition.Status = metav1.ConditionTrue
 		condition.Reason = "OwnStorageClass"
@@ -142,8 +144,8 @@ func (s *Observed) claimFor(cl *cephv1.CephCluster, zone string) *cephv1.VolumeC
 	return cl.Spec.Mon.ClaimFor(zone)
 }
 
-// readFallbacks lets a failover go on while the spec's storage is refused or has failed: a new mon then gets
-// the same kind of storage as an existing mon.
+// readFallbacks sets observed.Fallbacks for the zones whose volumeClaimTemplate is refused, or to whose storage a move has
+// failed. A failover can then go on, because the new mon gets the same kind of storage as an existing mon.
 func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) error {
 	zones := specZones(cl)
 	for _, id := range observed.State.List.IDs() {
@@ -152,13 +154,13 @@ func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, 
 	slices.Sort(zones)
 
 	for _, zone := range slices.Compact(zones) {
-		model := observed.storageModel(cl, zone)
-		hasFailed := observed.State.List.FailedMove != "" && observed.Misfits[model].volume != ""
-		if !hasFailed && observed.refusal(cl, zone) == "" {
+		example := observed.storageExample(cl, zone)
+		hasFailed := observed.State.List.FailedMove != "" && observed.Misfits[example].volume != ""
+		if !hasFailed && observed.templateRefusal(cl, zone) == "" {
 			continue
 		}
 
-		pvc, err := c.readDataPVC(ctx, observed.Deployments[model])
+		pvc, err := c.readDataPVC(ctx, observed.Deployments[example])
 		if err != nil {
 			return err
 		}
@@ -174,8 +176,9 @@ func (c *Controller) readFallbacks(ctx context.Context, cl *cephv1.CephCluster, 
 	return nil
 }
 
-// storageModel returns the oldest deployed mon of a zone or, if the zone has none, of the cluster. It may be "".
-func (s *Observed) storageModel(cl *cephv1.CephCluster, zone string) string {
+// storageExample returns the mon whose kind of storage a fallback copies: the oldest deployed mon of a zone or, if the zone
+// has none, of the cluster. It returns "" if no mon is deployed.
+func (s *Observed) storageExample(cl *cephv1.CephCluster, zone string) string {
 	ids := slices.DeleteFunc(s.State.List.IDs(), func(id string) bool { return s.Deployments[id] == nil })
 	if len(ids) == 0 {
 		return ""

@@ -57,7 +57,7 @@ func (s *Observed) assignZones(cl *cephv1.CephCluster) error {
 		}
 	}
 
-	// See replaceMon in package plan for why no mon is removed without a replacement.
+	// A lower count would remove mons without replacing them, which can crash the other mons. replaceMon in package plan has the details.
 	if err == nil && s.State.Spec.Count < 5 && members[layout.Data[0]] > 1 && members[layout.Data[1]] > 1 {
 		return kit.Terminal("spec.mon.count",
 			"it cannot be lowered in a stretch cluster, because removing mons can make the remaining ones crash (Ceph 20.2.4); set it to 5")

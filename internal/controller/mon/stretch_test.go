@@ -23,7 +23,7 @@ import (
 // observeStretched observes five mons in stretch mode after an edit of the spec.
 func observeStretched(t *testing.T, edit func(*cephv1.ClusterSpec)) (*cephv1.CephCluster, Observed, kit.Plan) {
 	t.Helper()
-	cl, objs, fake := running(t, "3300", "a", "b", "c", "d", "e")
+	cl, objs, fake := runningCluster(t, msgr2Port, "a", "b", "c", "d", "e")
 	for id, zone := range map[string]string{"a": "eu-west", "b": "east", "c": "arbiter", "d": "eu-west", "e": "east"} {
 		fake.BootMon(id, ceph.Addrs{}, cephtest.At(map[string]string{"zone": zone}))
 	}
@@ -48,10 +48,11 @@ func observeStretched(t *testing.T, edit func(*cephv1.ClusterSpec)) (*cephv1.Cep
 	cl.Spec.Mon.Count = 5
 	cl.Spec.Mon.StretchCluster = &cephv1.StretchClusterSpec{Zones: []cephv1.MonZoneSpec{{Name: "arbiter", Arbiter: true}, {Name: "eu.west"}, {Name: "east"}}}
 	edit(&cl.Spec)
-	observed, p := observeWith(t, newStores(t, objs...), cl, fake)
-	return cl, observed, p
+	observed, result := observeWith(t, newStores(t, objs...), cl, fake)
+	return cl, observed, result
 }
 
+// Each edit contradicts the running stretch cluster, and must change nothing. The key of a case is part of the expected message.
 func TestStretchEditsAreRefused(t *testing.T) {
 	for want, edit := range map[string]func(*cephv1.ClusterSpec){
 		"Ceph is in stretch mode": func(s *cephv1.ClusterSpec) { s.Mon.StretchCluster, s.Mon.Count = nil, 3 },
@@ -62,21 +63,24 @@ func TestStretchEditsAreRefused(t *testing.T) {
 			s.Mon.StretchCluster.Zones[2].Arbiter = true
 		},
 	} {
-		_, _, p := observeStretched(t, edit)
-		touched := slices.ContainsFunc(p.Apply, func(o kit.Object) bool {
+		_, _, result := observeStretched(t, edit)
+		touched := slices.ContainsFunc(result.Apply, func(o kit.Object) bool {
 			_, is := o.(*appsv1.Deployment)
 			return is
 		})
-		if p.Wait == nil || p.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(p.Wait.Message, want) || touched || len(p.Do)+len(p.Create) > 0 {
-			t.Errorf("want %q and no change, got %s", want, p)
+		if result.Wait == nil || result.Wait.Reason != kit.ReasonInvalidSpec || !strings.Contains(result.Wait.Message, want) || touched || len(result.Do)+len(result.Create) > 0 {
+			t.Errorf("the plan is %s, want no change, and a wait for an invalid spec that says %q", result, want)
 		}
 	}
 }
 
+// A mon has its zone as its CRUSH location and in its node affinity. The arbiter's placement replaces placement.all.
 func TestStretchPods(t *testing.T) {
 	cl, observed, _ := observeStretched(t, func(s *cephv1.ClusterSpec) {
 		s.Placement = cephv1.PlacementSpec{"all": {Tolerations: []corev1.Toleration{{Key: "all"}}}, "arbiter": {Tolerations: []corev1.Toleration{{Key: "own"}}}}
 	})
+
+	// want has the location, the zones of the node affinity, the number of tolerations, and the key of the first toleration.
 	for id, want := range map[string]string{"a": "zone=eu-west [eu.west] 2 all", "c": "zone=arbiter [arbiter] 2 own"} {
 		pod := observed.desiredDeployment(cl, id).Spec.Template.Spec
 		args := pod.Containers[0].Args
@@ -92,7 +96,8 @@ func TestStretchPods(t *testing.T) {
 	}
 }
 
-// Mon f was being placed for another zone when mon a failed.
+// Mon f was being placed for another zone when mon a failed. Its PVC, Service and canary are deleted, and its ID is given up, so
+// that the replacement of mon a inherits nothing from it.
 func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 	// An empty reservation is the state after a crash in the middle of the step.
 	for _, reserved := range []string{"f", ""} {
@@ -109,24 +114,25 @@ func TestAbandonedMonLeavesNothingToTheNext(t *testing.T) {
 		})
 		observed.updateMon("f", func(m *plan.Mon) { m.Canary = plan.Canary{Exists: true, Stale: true} })
 
-		var p kit.Plan
-		if err := planStep(cl, observed, plan.Next(*s), &p); err != nil {
+		var result kit.Plan
+		if err := planStep(cl, observed, plan.Next(*s), &result); err != nil {
 			t.Fatal(err)
 		}
-		for _, o := range p.Apply {
+		for _, o := range result.Apply {
 			if cm, ok := o.(*corev1.ConfigMap); ok {
 				reserved = cm.Data[endpoints.PlacingKey]
 			}
 		}
-		if reserved != "" || len(p.Delete) != 3 || kit.KindOf(p.Delete[0]) != "PersistentVolumeClaim" {
-			t.Errorf("%q stays reserved after %s, want no reservation, and three deletions with the PVC first", reserved, p)
+		if reserved != "" || len(result.Delete) != 3 || kit.KindOf(result.Delete[0]) != "PersistentVolumeClaim" {
+			t.Errorf("%q stays reserved after %s, want no reservation, and three deletions with the PVC first", reserved, result)
 		}
 
-		p = kit.Plan{}
+		// The PVCs of the listed mon b, and of a mon f that has no canary, may hold stores.
+		result = kit.Plan{}
 		observed.updateMon("b", func(m *plan.Mon) { m.Canary.Exists = true })
 		observed.updateMon("f", func(m *plan.Mon) { m.Canary.Exists = false })
-		if err := planAbandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &p); err != nil || strings.Contains(p.String(), "PersistentVolumeClaim") {
-			t.Errorf("planAbandon = %s, %v; want it to keep a PVC that may hold a store", p, err)
+		if err := planAbandon(cl, observed, plan.Action{IDs: []string{"b", "f"}}, &result); err != nil || strings.Contains(result.String(), "PersistentVolumeClaim") {
+			t.Errorf("planAbandon = %s, %v; want it to keep a PVC that may hold a store", result, err)
 		}
 	}
 }

@@ -48,16 +48,15 @@ func advisoryConditions(cl *cephv1.CephCluster, observed Observed) []kit.Conditi
 		deleted.Message = "ConfigMap " + endpoints.ConfigMap + " has been deleted and is not recreated yet. " +
 			"If this lasts, back it up, because the mons cannot be located without it; see " + names.DocsURL + "operations/mons.md"
 	}
-
-	v1 := kit.Condition{Type: names.ConditionMonMessengerV1}
+	msgr1 := kit.Condition{Type: names.ConditionMonMessengerV1}
 	if old := msgr1Mons(cl, observed.State.List); len(old) > 0 {
-		v1.Status = metav1.ConditionTrue
-		v1.Reason = "MonsPredateSetting"
-		v1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
+		msgr1.Status = metav1.ConditionTrue
+		msgr1.Reason = "MonsPredateSetting"
+		msgr1.Message = fmt.Sprintf("spec.network.connections began to require msgr2 after the creation of mon %s, so port %d still accepts "+
 			"unencrypted msgr1 connections there. Only new mons use msgr2 alone: run kubectl castellan mons move for each", joinIDs(old), endpoints.PortV1)
 	}
 
-	return []kit.Condition{deleted, v1, observed.heldMoves(), observed.refusedVolumes(cl)}
+	return []kit.Condition{deleted, msgr1, observed.heldMovesCondition(), observed.refusedVolumesCondition(cl)}
 }
 
 // msgr1Mons returns the mons that accept msgr1 although the spec requires msgr2.

@@ -3,7 +3,6 @@ package mon
 import (
 	"reflect"
 	"slices"
-	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,70 +17,49 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/mon/spec"
 	"github.com/castellan-storage/castellan/internal/podspec"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
-
-// running is a cluster whose mons are listed and in quorum at these ports.
-func running(t *testing.T, port string, ids ...string) (*cephv1.CephCluster, []client.Object, *cephtest.Cluster) {
-	t.Helper()
-	cl, objs := cluster()
-	ceph := cephtest.New(t)
-	var pairs []string
-	for i, id := range ids {
-		ip := "10.96.0." + string(rune('1'+i))
-		ceph.BootMon(id, cephtest.MonAddrs(ip, port == "3300"))
-		pairs = append(pairs, id+"="+ip+":"+port)
-		objs = append(objs, monDeployment(id, corev1.PodSpec{}), monService(id, ip))
-	}
-	objs = append(objs, &corev1.ConfigMap{
-		ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"},
-		Data: map[string]string{
-			"data": strings.Join(pairs, ","), "maxMonId": "4", "mapping": "{}", "joinedMons": strings.Join(ids, ","),
-		},
-	})
-	return cl, objs, ceph
-}
 
 // As with Rook, an even count is followed, and a timeout that is no duration means the default.
 func TestQuestionableSpecIsApplied(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 	usual, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 
 	cl.Spec.Mon.Count = 4
 	cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = "soon"
-	observed, p := observeWith(t, newStores(t, objs...), cl, ceph)
+	observed, result := observeWith(t, newStores(t, objs...), cl, ceph)
 	usual.State.Spec.Count = 4
-	if p.Err != nil || p.Wait != nil && p.Wait.Blocked || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
-		t.Errorf("the settings are %+v with the plan %s, want %+v and no error or block", observed.State.Spec, p, usual.State.Spec)
+	if result.Err != nil || result.Wait != nil && result.Wait.Blocked || !reflect.DeepEqual(observed.State.Spec, usual.State.Spec) {
+		t.Errorf("the settings are %+v with the plan %s, want %+v and no error or block", observed.State.Spec, result, usual.State.Spec)
 	}
 
-	cl, objs = cluster()
+	cl, objs = bootstrappedCluster()
 	cl.Spec.Mon.Count = 2
-	if _, p := observe(t, newStores(t, objs...), cl); p.Err != nil || len(p.Create)+len(p.Apply)+len(p.Do) == 0 {
-		t.Errorf("the plan is %s, want it to bootstrap two mons", p)
+	if _, result := observe(t, newStores(t, objs...), cl); result.Err != nil || len(result.Create)+len(result.Apply)+len(result.Do) == 0 {
+		t.Errorf("the plan is %s, want it to bootstrap two mons", result)
 	}
 }
 
 // A PDB left over from three mons would block eviction of the last mon forever.
 func TestPDBIsDeletedOnScaleDown(t *testing.T) {
 	for _, ids := range [][]string{{"a"}, {"a", "b", "c"}} {
-		cl, objs, ceph := running(t, "3300", ids...)
+		cl, objs, ceph := runningCluster(t, msgr2Port, ids...)
 		cl.Spec.Mon.Count = len(ids)
-		_, p := observeWith(t, newStores(t, objs...), cl, ceph)
+		_, result := observeWith(t, newStores(t, objs...), cl, ceph)
 
 		isPDB := func(o kit.Object) bool {
 			_, budget := o.(*policyv1.PodDisruptionBudget)
 			return budget && o.GetName() == "rook-ceph-mon-pdb"
 		}
-		if one := len(ids) == 1; slices.ContainsFunc(p.Delete, isPDB) != one || slices.ContainsFunc(p.Apply, isPDB) == one {
-			t.Errorf("with %d mons, the plan is %s, want the PDB deleted for one mon, and applied for more", len(ids), p)
+		wantDeleted := len(ids) == 1
+		if slices.ContainsFunc(result.Delete, isPDB) != wantDeleted || slices.ContainsFunc(result.Apply, isPDB) == wantDeleted {
+			t.Errorf("with %d mons, the plan is %s, want the PDB deleted for one mon, and applied for more", len(ids), result)
 		}
 	}
 }
 
 // Kubernetes denies all evictions under a PDB that selects a pod without a scalable controller.
 func TestPDBExcludesCanaries(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 	observed, _ := observeWith(t, newStores(t, objs...), cl, ceph)
 	selector, err := metav1.LabelSelectorAsSelector(observed.Evictions.Apply[0].(*policyv1.PodDisruptionBudget).Spec.Selector)
 	if err != nil {
@@ -97,7 +75,7 @@ func TestPDBExcludesCanaries(t *testing.T) {
 
 // The Deployment tracks that a removal is incomplete.
 func TestDeploymentIsDeletedLast(t *testing.T) {
-	cl, objs, ceph := running(t, "3300", "a", "b", "c")
+	cl, objs, ceph := runningCluster(t, msgr2Port, "a", "b", "c")
 	cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 	d := monDeployment("d", corev1.PodSpec{Volumes: []corev1.Volume{{
 		Name:         "ceph-daemon-data",
@@ -105,21 +83,21 @@ func TestDeploymentIsDeletedLast(t *testing.T) {
 	}}})
 	observed, _ := observeWith(t, newStores(t, append(objs, d)...), cl, ceph)
 
-	var p kit.Plan
-	if err := planStep(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &p); err != nil {
+	var result kit.Plan
+	if err := planStep(cl, observed, plan.Action{Kind: plan.Delete, IDs: []string{"d"}}, &result); err != nil {
 		t.Fatal(err)
 	}
-	if len(p.Delete) != 3 {
-		t.Fatalf("the plan is %s, want three deletions", p)
+	if len(result.Delete) != 3 {
+		t.Fatalf("the plan is %s, want three deletions", result)
 	}
-	if _, last := p.Delete[2].(*appsv1.Deployment); !last {
-		t.Errorf("the plan is %s, want the Deployment to be deleted last", p)
+	if _, last := result.Delete[2].(*appsv1.Deployment); !last {
+		t.Errorf("the plan is %s, want the Deployment to be deleted last", result)
 	}
 }
 
 func TestAdvisoryConditions(t *testing.T) {
-	status := func(p kit.Plan, kind string) metav1.ConditionStatus {
-		for _, c := range p.Conditions {
+	status := func(result kit.Plan, kind string) metav1.ConditionStatus {
+		for _, c := range result.Conditions {
 			if c.Type == kind {
 				return c.Status
 			}
@@ -134,14 +112,15 @@ func TestAdvisoryConditions(t *testing.T) {
 		deleted bool
 		wantV1  metav1.ConditionStatus
 	}{
-		"all is well":                     {port: "3300", desired: v2},
-		"made with v1, nothing is asked":  {port: "6789"},
-		"made with v1, v2 alone is asked": {port: "6789", desired: v2, wantV1: metav1.ConditionTrue},
-		"the list is deleted":             {port: "3300", deleted: true},
+		"all is well":                   {port: msgr2Port, desired: v2},
+		"msgr1 mons, msgr2 is optional": {port: msgr1Port},
+		"msgr1 mons, msgr2 is required": {port: msgr1Port, desired: v2, wantV1: metav1.ConditionTrue},
+		"the endpoints are deleted":     {port: msgr2Port, deleted: true},
 	} {
-		cl, objs, ceph := running(t, c.port, "a", "b", "c")
+		cl, objs, ceph := runningCluster(t, c.port, "a", "b", "c")
 		cl.Spec.Network.Connections = c.desired
 
+		// The cache gets a copy of the endpoints with a finalizer, so that a deletion leaves them terminating.
 		s := newStores(t, objs...)
 		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "rook-ceph", Name: "rook-ceph-mon-endpoints"}}
 		if err := s.live.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil {
@@ -160,11 +139,11 @@ func TestAdvisoryConditions(t *testing.T) {
 			}
 		}
 
-		_, p := observeWith(t, s, cl, ceph)
-		if got := status(p, "MonEndpointsDeleted"); got != want {
+		_, result := observeWith(t, s, cl, ceph)
+		if got := status(result, "MonEndpointsDeleted"); got != want {
 			t.Errorf("%s: MonEndpointsDeleted is %q, want %q", name, got, want)
 		}
-		if got := status(p, "MonMessengerV1"); got != c.wantV1 {
+		if got := status(result, "MonMessengerV1"); got != c.wantV1 {
 			t.Errorf("%s: MonMessengerV1 is %q, want %q", name, got, c.wantV1)
 		}
 	}

@@ -33,7 +33,7 @@ func (c *Controller) readKeptPVCs(ctx context.Context, cl *cephv1.CephCluster, o
 
 		// Other conditions report a mon that needs another kind of volume, and a template that is refused.
 		zone := observed.zoneOf(cl, id)
-		if mon.WrongVolume || cl.Spec.Mon.ClaimFor(zone) == nil || observed.refusal(cl, zone) != "" {
+		if mon.WrongVolume || cl.Spec.Mon.ClaimFor(zone) == nil || observed.templateRefusal(cl, zone) != "" {
 			continue
 		}
 
@@ -71,16 +71,17 @@ func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, con
 		zone := s.zoneOf(cl, id)
 		claim := cl.Spec.Mon.ClaimFor(zone)
 		template := claim.ToPVC()
-		move := "run kubectl castellan mons move " + id
+		moveHint := "run kubectl castellan mons move " + id
 
-		grow, difference := pvctemplate.Resize(pvc, template, s.Expandable, move)
+		grow, difference := pvctemplate.Resize(pvc, template, s.Expandable, moveHint)
 		if grow {
 			expansions = append(expansions, kit.Edit("expanding PVC "+pvc.Name, pvc, func(to *corev1.PersistentVolumeClaim) { pvctemplate.Grow(to, template) }))
 		}
 
-		// If a PVC was made from the current template, admission has made any other difference, and would make it again.
+		// A PVC that was made from the current template can differ from it only through an admission webhook. That is not
+		// reported, because a new PVC would differ in the same way.
 		if difference == "" && pvc.Annotations[names.MonClaimAnnotation] != claimVersion(s.Cluster, claim) {
-			difference = s.otherDifference(id, pvc, template, move)
+			difference = s.otherDifference(id, pvc, template, moveHint)
 		}
 		if difference != "" {
 			differences = append(differences, templateField(cl, zone)+": "+difference)
@@ -97,9 +98,9 @@ func (s *Observed) planVolumes(cl *cephv1.CephCluster) (expansions kit.Each, con
 }
 
 // otherDifference says how a mon's PVC differs from its template apart from the size, or returns "".
-func (s *Observed) otherDifference(id string, pvc, template *corev1.PersistentVolumeClaim, move string) string {
+func (s *Observed) otherDifference(id string, pvc, template *corev1.PersistentVolumeClaim, moveHint string) string {
 	if !pvctemplate.Follows(pvc, template) {
-		return "PVC " + pvc.Name + " keeps its earlier accessModes or selector; " + move
+		return "PVC " + pvc.Name + " keeps its earlier accessModes or selector; " + moveHint
 	}
 
 	own := podspec.Labels(s.Cluster, spec.Daemon(s.Cluster, spec.Mon{ID: id}))

@@ -11,56 +11,60 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// The mons were created on PVCs of 10Gi in a class, and the template is then edited. Only the class "fast" can expand its volumes.
 func TestPVCsFollowTheirTemplate(t *testing.T) {
-	template := func(class, size, metadata, more string) string {
+	// detailedTemplate also takes the fields of the template's metadata, and more fields of its spec.
+	detailedTemplate := func(class, size, metadata, more string) string {
 		return "mon: {volumeClaimTemplate: {metadata: {" + metadata + "}, spec: {storageClassName: " + class +
 			", resources: {requests: {storage: " + size + "}}, " + more + "}}}"
 	}
+	template := func(class, size string) string { return detailedTemplate(class, size, "", "") }
+
 	for name, c := range map[string]struct {
 		class, after   string
 		wantExpansions int
 		wantMessage    string
 	}{
-		"no edit": {class: "fast", after: template("fast", "10Gi", "", "")},
-		"larger":  {class: "fast", after: template("fast", "50Gi", "", ""), wantExpansions: 3},
+		"no edit": {class: "fast", after: template("fast", "10Gi")},
+		"larger":  {class: "fast", after: template("fast", "50Gi"), wantExpansions: 3},
 		"a class that cannot grow": {
 			class:       "fixed",
-			after:       template("fixed", "50Gi", "", ""),
+			after:       template("fixed", "50Gi"),
 			wantMessage: "spec.mon.volumeClaimTemplate: PVC rook-ceph-mon-a cannot grow to 50Gi",
 		},
 		"smaller": {
 			class:       "fast",
-			after:       template("fast", "5Gi", "", ""),
+			after:       template("fast", "5Gi"),
 			wantMessage: "cannot shrink from 10Gi to 5Gi; restore the size, or run kubectl castellan mons move a",
 		},
 		"no size":                   {class: "fast", after: onPVCs},
-		"larger, but the mons move": {class: "fast", after: template("fixed", "50Gi", "", "")},
+		"larger, but the mons move": {class: "fast", after: template("fixed", "50Gi")},
 		"a label": {
 			class:       "fast",
-			after:       template("fast", "10Gi", "labels: {team: a, app: other}", ""),
+			after:       detailedTemplate("fast", "10Gi", "labels: {team: a, app: other}", ""),
 			wantMessage: "lacks the template's label team;",
 		},
 		"an access mode": {
 			class:       "fast",
-			after:       template("fast", "10Gi", "", "accessModes: [ReadWriteOncePod]"),
+			after:       detailedTemplate("fast", "10Gi", "", "accessModes: [ReadWriteOncePod]"),
 			wantMessage: "keeps its earlier accessModes",
 		},
 	} {
-		f := placeMons(t, template(c.class, "10Gi", "", ""), "123")
-		for _, o := range f.objs {
+		fixture := placeMons(t, template(c.class, "10Gi"), "n1 n2 n3")
+		for _, o := range fixture.objs {
 			if pvc, ok := o.(*corev1.PersistentVolumeClaim); ok {
 				pvc.Status = corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound, Capacity: pvc.Spec.Resources.Requests.DeepCopy()}
 			}
 		}
-		f.objs = append(f.objs, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+		fixture.objs = append(fixture.objs, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
 
-		expansions, condition := f.observe(c.after).planVolumes(f.cl)
+		expansions, condition := fixture.observe(c.after).planVolumes(fixture.cl)
 		if len(expansions) != c.wantExpansions {
 			t.Errorf("%s: the actions are %q, want %d expansions", name, expansions, c.wantExpansions)
 		}
-		for _, a := range expansions {
-			if got := a.(kit.Patch).To.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests.Storage(); got.String() != "50Gi" {
-				t.Errorf("%s: %s requests %s, want 50Gi", name, a, got)
+		for _, expansion := range expansions {
+			if got := expansion.(kit.Patch).To.(*corev1.PersistentVolumeClaim).Spec.Resources.Requests.Storage(); got.String() != "50Gi" {
+				t.Errorf("%s: %s requests %s, want 50Gi", name, expansion, got)
 			}
 		}
 		if (condition.Message == "") != (c.wantMessage == "") || !strings.Contains(condition.Message, c.wantMessage) {
