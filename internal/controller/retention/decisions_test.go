@@ -11,43 +11,45 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// TestDecisions runs the table in testdata/decisions.txt. A row changes the facts, and states the plan that must follow.
 func TestDecisions(t *testing.T) {
 	type facts struct {
 		decisiontest.Fault
+		// Ask is "Expiry" for the controller of volumes, and empty for the controller of PVCs.
 		Ask   string
 		PVC   corev1.PersistentVolumeClaim
 		Class *storagev1.StorageClass
-		// PV is the volume of the PVC. Uncached hides it from the cache.
+		// PV is the volume of the PVC, and Other is another volume. Uncached hides both from the cache.
 		PV, Other *volume
 		Uncached  bool
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		New: func() *facts { return &facts{PV: parse("Bound Delete"), Class: classWith("1h")} },
+		New: func() *facts { return &facts{PV: parseVolume("Bound Delete"), Class: classWith("1h")} },
 		Names: map[string]any{
 			"pvcUID": pvcUID,
-			"kept":   func() *volume { return parse("Released Retain label=1h for=a") },
+			"kept":   func() *volume { return parseVolume("Released Retain label=1h for=a") },
 		},
-		Decide: func(f *facts) string {
+		Decide: func(given *facts) string {
 			ctx := kit.WithRequest(t.Context(), kit.Request{Now: decisiontest.Now})
-			live := f.Reader(f.PV, f.Other, f.Class)
-			r := access.Reader{Cache: live, Live: live}
-			if f.Uncached {
-				r.Cache = f.Reader(f.Class)
+			live := given.Reader(given.PV, given.Other, given.Class)
+			reader := access.Reader{Cache: live, Live: live}
+			if given.Uncached {
+				reader.Cache = given.Reader(given.Class)
 			}
 
-			if f.Ask == "Expiry" {
-				s, err := controller{r}.Observe(ctx, f.PV)
+			if given.Ask == "Expiry" {
+				state, err := controller{reader}.Observe(ctx, given.PV)
 				if err != nil {
 					return decisiontest.Wait(nil, err)
 				}
-				return decisiontest.Plan(controller{}.Plan(f.PV, s))
+				return decisiontest.Plan(controller{}.Plan(given.PV, state))
 			}
 
-			s, err := protector{Reader: r}.Observe(ctx, &f.PVC)
+			state, err := protector{Reader: reader}.Observe(ctx, &given.PVC)
 			if err != nil {
 				return decisiontest.Wait(nil, err)
 			}
-			return decisiontest.Plan(protector{}.Plan(&f.PVC, s))
+			return decisiontest.Plan(protector{}.Plan(&given.PVC, state))
 		},
 	})
 }

@@ -15,12 +15,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// The limit decides whether a volume gets protected, and never ends a protection. So a namespace's deleted
-// volumes exceed it by at most what the namespace had in use at one time, which its quota bounds.
+// A StorageClass limits the total size of the deleted volumes that one namespace may keep. Once the limit is reached, further
+// volumes get no protection, but no protection ends. So a namespace's deleted volumes exceed the limit by at most what the
+// namespace had in use at one time, which its ResourceQuota bounds.
 
 const (
-	defaultLimit = 100 << 30
-	// minCapacity is the least that a volume counts as, which also limits their number.
+	defaultLimit = 100 << 30 // 100Gi
+	// minCapacity is the least size, 1Gi, that a volume counts as. This also limits the number of volumes.
 	minCapacity = 1 << 30
 
 	limitHint = "raise " + names.KeepDeletedLimitAnnotation + " on the StorageClass, wait for an expiry, or run kubectl castellan volume purge"
@@ -32,6 +33,7 @@ func limitOf(class *storagev1.StorageClass) (float64, error) {
 	if !set {
 		return defaultLimit, nil
 	}
+
 	limit, err := resource.ParseQuantity(text)
 	if err != nil || limit.AsApproximateFloat64() < minCapacity {
 		return defaultLimit, fmt.Errorf("%.20q is not a size of at least 1Gi", text)
@@ -46,14 +48,17 @@ func namespacesAtLimit(ctx context.Context, cache client.Reader, class *storagev
 		return nil, err
 	}
 
-	limit, _ := limitOf(class)   // the reporter shows the error
-	kept := map[string]float64{} // tenants choose the sizes, and could make integers overflow
+	limit, _ := limitOf(class) // Report shows an invalid limit
+
+	// The sums are floats, because tenants choose the sizes, and could make integers overflow.
+	kept := map[string]float64{}
 	full := sets.New[string]()
 	for i := range deleted.Items {
 		pv := &deleted.Items[i]
 		if pv.Spec.StorageClassName != class.Name || !volumes.Temporary(pv) {
 			continue
 		}
+
 		namespace := pv.Spec.ClaimRef.Namespace
 		kept[namespace] += max(pv.Spec.Capacity.Storage().AsApproximateFloat64(), minCapacity)
 		if kept[namespace] >= limit {

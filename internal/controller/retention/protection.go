@@ -20,6 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// This file has the controller of PVCs. It protects a PVC in use by giving it a finalizer, and its volume a label with the
+// retention time. When a protected PVC is deleted, it sets the volume to Retain and then removes the finalizer.
+
 // PVCs is a cache of the PVCs of all namespaces. The manager's cache has only the operator's own PVCs.
 type PVCs struct {
 	Reader client.Reader
@@ -64,7 +67,7 @@ func pvcOfVolume(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 
 func pvcsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (keys []kit.Key) {
 	var list corev1.PersistentVolumeList
-	_ = cache.List(ctx, &list, client.UnsafeDisableDeepCopy) // fails only before the first list, which enqueues all
+	_ = cache.List(ctx, &list, client.UnsafeDisableDeepCopy) // fails only until the cache has synced, and then every PVC is enqueued anyway
 	for i := range list.Items {
 		if pv := &list.Items[i]; pv.Spec.StorageClassName == class.GetName() {
 			keys = append(keys, pvcOfVolume(ctx, cache, pv)...)
@@ -73,6 +76,7 @@ func pvcsOfClass(ctx context.Context, cache client.Reader, class kit.Object) (ke
 	return keys
 }
 
+// protector is the controller that DefineProtection returns.
 type protector struct {
 	access.Reader
 	pvcs client.Reader
@@ -88,7 +92,7 @@ type protection struct {
 	overLimit bool
 	// temporaryFor is how much longer the volume is not protected, because it seems to be a temporary copy.
 	temporaryFor time.Duration
-	// inputs are the cached objects from which this state was derived.
+	// inputs are the cached objects from which this state was derived. No protection ends if one of them has changed since.
 	inputs []kit.Object
 }
 
@@ -110,13 +114,13 @@ func deletedWith(pv *volume, pvc *corev1.PersistentVolumeClaim) bool {
 	return ours && bound && pv.DeletionTimestamp == nil && deletesData
 }
 
-// Observe implements kit.Controller.
+// Observe implements kit.Controller. It decides whether the PVC is to be protected, and returns an empty retention if not.
 func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClaim) (state protection, _ error) {
 	if pvc.Spec.VolumeName == "" {
 		return state, nil
 	}
 
-	// Before a protection ends, a volume that the cache lacks is read live.
+	// A missing volume would end the protection, so for a protected PVC, a volume that the cache lacks is read live.
 	from := c.Cache
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		from = kube.CacheFirst(c.Cache, c.Live)
@@ -142,18 +146,23 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 	if err != nil {
 		return state, err
 	}
-	promised := pv.Labels[names.RetentionLabel]
-	if class == nil { // the class may be in the middle of being replaced, or have been deleted by the same mistake
-		state.retention = promised
+
+	// A protected volume keeps the retention time on its label if the class is missing. The class may be in the middle of being
+	// replaced, or have been deleted by the same mistake as the PVC.
+	labeledRetention := pv.Labels[names.RetentionLabel]
+	if class == nil {
+		state.retention = labeledRetention
 		return state, nil
 	}
+
 	state.inputs = append(state.inputs, class)
 	if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
 		return state, nil
 	}
 
-	// A volume that has the label stays protected, which is also how a user overrules these exceptions.
-	if promised == "" {
+	// Three kinds of volumes get no protection: ephemeral ones, temporary copies, and those over the namespace's limit. A volume
+	// that has the label already stays protected, so a user can overrule these exceptions by setting the label.
+	if labeledRetention == "" {
 		if isEphemeral(pvc) {
 			return state, nil
 		}
@@ -168,8 +177,10 @@ func (c protector) Observe(ctx context.Context, pvc *corev1.PersistentVolumeClai
 		}
 		state.overLimit = full.Has(pvc.Namespace)
 	}
+
+	// If the class's time is invalid, the volume keeps the time that it has.
 	if !state.overLimit {
-		state.retention = cmp.Or(validRetention(class), promised)
+		state.retention = cmp.Or(validRetention(class), labeledRetention)
 	}
 	return state, nil
 }
@@ -216,17 +227,21 @@ func (protector) Plan(pvc *corev1.PersistentVolumeClaim, state protection) (plan
 			controllerutil.AddFinalizer(pvc, names.UndeleteFinalizer)
 		}))
 	}
+
+	// A volume in use that still has the label of a deleted PVC is left over from an undelete.
 	if state.volume.Labels[names.RetentionLabel] != state.retention || metav1.HasLabel(state.volume.ObjectMeta, names.DeletedPVCLabel) {
 		plan.Do = append(plan.Do, kit.Edit("setting the retention time of "+kit.Name(state.volume), state.volume, state.setRetentionLabel))
 	}
 	return plan
 }
 
+// setRetentionLabel labels pv with the retention time, and removes the traces of an earlier deletion.
 func (s protection) setRetentionLabel(pv *volume) {
 	volumes.ClearDeletion(pv)
 	metav1.SetMetaDataLabel(&pv.ObjectMeta, names.RetentionLabel, s.retention)
 }
 
+// unprotect removes the volume's label and the PVC's finalizer. For a temporary copy, and at the limit, it also tells the user why.
 func (s protection) unprotect(pvc *corev1.PersistentVolumeClaim) kit.Plan {
 	plan := kit.Plan{IfUnchanged: s.inputs}
 	if s.volume != nil && metav1.HasLabel(s.volume.ObjectMeta, names.RetentionLabel) {
@@ -259,7 +274,7 @@ func removeFinalizer(pvc *corev1.PersistentVolumeClaim) kit.Action {
 	return patch
 }
 
-// Teardown implements kit.Controller.
+// Teardown implements kit.Controller. It sets the volume of a deleted, protected PVC to Retain, and then lets the PVC go.
 func (protector) Teardown(pvc *corev1.PersistentVolumeClaim, state protection) kit.Plan {
 	if state.retention == "" || !controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) {
 		return state.unprotect(pvc)

@@ -26,12 +26,13 @@ const (
 // reasonLimit is the reason of names.ConditionVolumeRetentionLimited, and of the event on a PVC.
 const reasonLimit = "RetentionLimitReached"
 
+// grant is the remedy for missing permissions.
 const grant = "set enableUndelete in the chart rook-ceph or apply undelete.yaml from the release's manifests"
 
 // Report finds what keeps the other controllers from retaining volumes, for the status of every CephCluster.
 type Report struct {
 	access.Reader
-	// Permitted says whether those controllers run.
+	// Permitted says whether the operator may change PersistentVolumes and PVCs. Those controllers run only then.
 	Permitted bool
 }
 
@@ -45,9 +46,12 @@ func (r Report) Conditions(ctx context.Context) ([]kit.Condition, error) {
 	return r.describe(found), nil
 }
 
+// problems is what a Report has found.
 type problems struct {
-	// asking names the classes with the annotation, and invalid describes their errors.
-	asking, invalid []string
+	// retaining names the StorageClasses that have names.KeepDeletedAnnotation.
+	retaining []string
+	// invalid describes the errors in the annotations of those classes.
+	invalid []string
 	// limited describes the namespaces that have reached the limit of a class.
 	limited []string
 	// stranded counts the protected volumes that the operator may no longer change.
@@ -64,11 +68,13 @@ func (r Report) findProblems(ctx context.Context) (found problems, err error) {
 		if !metav1.HasAnnotation(class.ObjectMeta, names.KeepDeletedAnnotation) {
 			continue
 		}
-		found.asking = append(found.asking, class.Name)
+
+		found.retaining = append(found.retaining, class.Name)
 		found.invalid = append(found.invalid, checkClass(&class)...)
 		if !r.Permitted {
 			continue
 		}
+
 		full, err := namespacesAtLimit(ctx, r.Cache, &class)
 		if err != nil {
 			return found, err
@@ -79,10 +85,12 @@ func (r Report) findProblems(ctx context.Context) (found problems, err error) {
 	}
 
 	slices.Sort(found.limited)
-	slices.Sort(found.asking)
+	slices.Sort(found.retaining)
 	slices.Sort(found.invalid)
 
-	if r.Permitted || len(found.asking) > 0 {
+	// Without the permissions, volumes that were protected earlier are stranded. They are counted only if no class has the
+	// annotation, because the missing permissions are reported anyway then.
+	if r.Permitted || len(found.retaining) > 0 {
 		return found, nil
 	}
 	found.stranded, err = kit.Unwatched(ctx, "protected volumes", func() (count int, err error) {
@@ -97,6 +105,7 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	if volumes.DriverOf(class.Provisioner) == "" {
 		return []string{fmt.Sprintf("StorageClass %s has %s, but its provisioner is not a Ceph CSI driver", class.Name, names.KeepDeletedAnnotation)}
 	}
+
 	if _, err := volumes.ParseRetention(class.Annotations[names.KeepDeletedAnnotation]); err != nil {
 		problems = append(problems, fmt.Sprintf("%s of StorageClass %s: %v, so new volumes are not protected", names.KeepDeletedAnnotation, class.Name, err))
 	}
@@ -106,12 +115,13 @@ func checkClass(class *storagev1.StorageClass) (problems []string) {
 	return problems
 }
 
+// describe turns the problems into the two conditions. Of several failures, a missing permission is reported first.
 func (r Report) describe(found problems) []kit.Condition {
 	failing := kit.Condition{Type: names.ConditionVolumeRetentionFailing, Status: metav1.ConditionTrue, Reason: reasonPermission}
 	switch {
-	case !r.Permitted && len(found.asking) > 0:
+	case !r.Permitted && len(found.retaining) > 0:
 		failing.Message = fmt.Sprintf("StorageClass %s has %s, but the operator may not change PersistentVolumes and PVCs, so new volumes are not protected, "+
-			"protected PVCs cannot be deleted and deleted ones do not expire", kit.Few(found.asking), names.KeepDeletedAnnotation)
+			"protected PVCs cannot be deleted and deleted ones do not expire", kit.Few(found.retaining), names.KeepDeletedAnnotation)
 		failing.Hint = grant
 	case found.stranded > 0:
 		failing.Message = fmt.Sprintf("the operator may no longer change the %d PersistentVolume(s) with the label %s, so their PVCs cannot be deleted "+

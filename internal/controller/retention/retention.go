@@ -26,8 +26,8 @@ import (
 
 type volume = corev1.PersistentVolume
 
-// maxOverdue is how late an expiry may be. Beyond it, the operator was down or etcd was restored, and the volume may have
-// been undeleted in the lost time. Its retention then starts again.
+// maxOverdue is how long after its expiry time a volume may still expire. A longer delay means that the operator was down or
+// that etcd was restored, and the volume may have been undeleted in the lost time. Its retention then starts again.
 const maxOverdue = time.Hour
 
 // Define returns the controller that lets PersistentVolumes expire. It needs the permissions in deploy/undelete.yaml.
@@ -59,8 +59,10 @@ func Cached(pv *volume) bool {
 	return true
 }
 
+// controller is the controller that Define returns.
 type controller struct{ access.Reader }
 
+// observed is the input to controller.Plan.
 type observed struct {
 	now time.Time
 	// sharedWith names another volume with the same data. It is read only if the retention is about to end.
@@ -86,6 +88,7 @@ func (c controller) Observe(ctx context.Context, pv *volume) (observed, error) {
 	return state, nil
 }
 
+// edit returns a plan that only patches pv. what begins the description of the patch, which the volume's name completes.
 func edit(what string, pv *volume, change func(*volume)) kit.Plan {
 	return kit.Plan{Do: []kit.Action{kit.Edit(what+" "+kit.Name(pv), pv, change)}}
 }
@@ -93,14 +96,18 @@ func edit(what string, pv *volume, change func(*volume)) kit.Plan {
 // Plan implements kit.Controller.
 func (controller) Plan(pv *volume, state observed) kit.Plan {
 	labeled := metav1.HasLabel(pv.ObjectMeta, names.RetentionLabel) || metav1.HasLabel(pv.ObjectMeta, names.DeletedPVCLabel)
+
+	// The order matters: every reason to keep the data comes before the case that lets a volume expire.
 	switch {
 	case !labeled, pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain:
 		return kit.Plan{}
 	case pv.Annotations[names.UndeletingAnnotation] != "":
 		return kit.Plan{} // the plugin finishes the undelete
 	case !volumes.Temporary(pv):
+		// The policy Retain is the owner's choice and not the operator's, so the volume loses our labels and never expires.
 		return edit("accepting the reclaim policy of", pv, volumes.Disown)
 	case state.sharedWith != "":
+		// Another PersistentVolume uses the same data, so the volume is retained for good.
 		return edit("retaining the data that "+state.sharedWith+" shares with", pv, volumes.Disown)
 	case volumes.Deleted(pv):
 		return planDeleted(pv, state.now)
@@ -124,6 +131,7 @@ func planDeleted(pv *volume, now time.Time) kit.Plan {
 		return kit.Plan{} // it was edited by hand; volume ls shows it
 	}
 
+	// The volume has no expiry time yet, or has missed it by more than maxOverdue.
 	return edit("setting the expiry time of", pv, func(pv *volume) {
 		// Rounded up, since the format has whole seconds.
 		metav1.SetMetaDataAnnotation(&pv.ObjectMeta, names.ExpiresAtAnnotation, now.Add(retention+time.Second-1).UTC().Format(time.RFC3339))

@@ -33,18 +33,31 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// pvcUID is what a store gives its first object. In the text of parse, it is "a".
+// pvcUID is the UID that a store gives its first object, which is the PVC in these tests.
 const pvcUID = "uid-1"
 
-var shortKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "hold": names.UndeletingAnnotation}
+// annotationKeys maps fields of parseVolume's text to annotations.
+var annotationKeys = map[string]string{"expires": names.ExpiresAtAnnotation, "hold": names.UndeletingAnnotation}
 
-// parse reads "PHASE POLICY [label=|expires=|for=|hold=|uid=|driver=VALUE]...". An expiry time may be a duration from the epoch.
-func parse(text string) *volume {
-	f := strings.Fields(text)
-	pv := &volume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}, Status: corev1.PersistentVolumeStatus{Phase: corev1.PersistentVolumePhase(f[0])}}
-	pv.Spec.PersistentVolumeReclaimPolicy, pv.Spec.StorageClassName = corev1.PersistentVolumeReclaimPolicy(f[1]), "class"
-	pv.Spec.CSI, pv.Spec.ClaimRef = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com"}, &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: pvcUID}
-	for _, field := range f[2:] {
+// parseVolume builds a volume from a text such as "Released Retain label=1h for=a expires=1s". The text has the phase, the
+// reclaim policy, and any of these fields:
+//
+//	label=TIME    the label with the retention time
+//	for=a         the label that says that the volume is retained for its deleted PVC; for=b names an earlier PVC
+//	expires=TIME  the expiry time, which may be a duration from the test's epoch
+//	hold=NS/NAME  the annotation of an undelete in progress
+//	uid=          a claimRef without a UID
+//	driver=NAME   another CSI driver
+func parseVolume(text string) *volume {
+	fields := strings.Fields(text)
+	pv := &volume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
+	pv.Status.Phase = corev1.PersistentVolumePhase(fields[0])
+	pv.Spec.PersistentVolumeReclaimPolicy = corev1.PersistentVolumeReclaimPolicy(fields[1])
+	pv.Spec.StorageClassName = "class"
+	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.rbd.csi.ceph.com"}
+	pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "shop", Name: "data", UID: pvcUID}
+
+	for _, field := range fields[2:] {
 		key, value, _ := strings.Cut(field, "=")
 		if d, err := time.ParseDuration(value); err == nil && key == "expires" {
 			value = kittest.Epoch().Add(d).Format(time.RFC3339)
@@ -59,17 +72,18 @@ func parse(text string) *volume {
 		case "driver":
 			pv.Spec.CSI.Driver = value
 		default:
-			metav1.SetMetaDataAnnotation(&pv.ObjectMeta, shortKeys[key], value)
+			metav1.SetMetaDataAnnotation(&pv.ObjectMeta, annotationKeys[key], value)
 		}
 	}
 	return pv
 }
 
+// describe formats what the controllers change in a volume, for a comparison.
 func describe(pv *volume) string {
 	return fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, pv.Labels, pv.Annotations)
 }
 
-// classWith returns a class with a retention time, without one for "off", and none for "deleted".
+// classWith returns a StorageClass with the given retention time. For "off" the class has no such time, and for "deleted" the result is nil.
 func classWith(retention string) *storagev1.StorageClass {
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "class"}, Provisioner: "x.rbd.csi.ceph.com"}
 	if retention == "deleted" {
@@ -80,36 +94,42 @@ func classWith(retention string) *storagev1.StorageClass {
 	return class
 }
 
+// Each case plans one volume. want is the volume after the plan's patch, and is empty if the plan must change nothing.
 func TestPlan(t *testing.T) {
-	const kept, due = "Released Retain label=1h for=a expires=1s", "Released Retain label=1h for=a expires=0s"
+	const (
+		kept = "Released Retain label=1h for=a expires=1s"
+		due  = "Released Retain label=1h for=a expires=0s"
+	)
 	for name, c := range map[string]struct{ have, want string }{
-		"a protected volume":                  {"Bound Delete label=1h", ""},
-		"its owner sets Retain":               {"Bound Retain label=1h", "Bound Retain"},
-		"and deletes the PVC at once":         {"Released Retain label=1h", "Released Retain"},
-		"retained by a development build":     {"Released Retain label=1h expires=0s", "Released Retain"},
-		"the label is removed":                {"Released Retain for=a expires=0s", "Released Retain"},
-		"the PVC is about to go":              {"Bound Retain label=1h for=a", ""},
-		"the PVC is deleted":                  {"Released Retain label=1h for=a", "Released Retain label=1h for=a expires=1h"},
-		"with an invalid label":               {"Released Retain label=x for=a", ""},
-		"not yet":                             {kept, ""},
-		"expiry":                              {due, "Released Delete"},
-		"not long after its time":             {"Released Retain label=1h for=a expires=-61m", "Released Retain label=1h for=a expires=1h"},
-		"not during an undelete":              {due + " hold=a/b", ""},
-		"not while it waits for a PVC":        {due + " uid=", "Released Retain"},
-		"not by the time of an earlier PVC":   {"Released Retain label=1h for=b expires=0s", "Released Retain"},
-		"not by a time that cannot be parsed": {"Released Retain label=1h for=a expires=2040", ""},
-		"bound again by hand":                 {"Bound Retain label=1h for=b expires=0s", "Bound Retain"},
-		"bound again by the plugin":           {"Bound Retain label=1h for=b expires=0s hold=a/b", ""},
+		"a protected volume in use":                 {have: "Bound Delete label=1h"},
+		"the owner sets Retain":                     {have: "Bound Retain label=1h", want: "Bound Retain"},
+		"the owner sets Retain and deletes the PVC": {have: "Released Retain label=1h", want: "Released Retain"},
+		"an expiry time without the PVC's label":    {have: "Released Retain label=1h expires=0s", want: "Released Retain"},
+		"the retention label is removed":            {have: "Released Retain for=a expires=0s", want: "Released Retain"},
+		"the PVC is about to go":                    {have: "Bound Retain label=1h for=a"},
+		"the PVC is deleted":                        {have: "Released Retain label=1h for=a", want: "Released Retain label=1h for=a expires=1h"},
+		"the retention label is invalid":            {have: "Released Retain label=x for=a"},
+		"no expiry before the time":                 {have: kept},
+		"expiry at the time":                        {have: due, want: "Released Delete"},
+		"a long-missed expiry starts over":          {have: "Released Retain label=1h for=a expires=-61m", want: "Released Retain label=1h for=a expires=1h"},
+		"no expiry during an undelete":              {have: due + " hold=a/b"},
+		"no expiry while it waits for a PVC":        {have: due + " uid=", want: "Released Retain"},
+		"no expiry by the time of an earlier PVC":   {have: "Released Retain label=1h for=b expires=0s", want: "Released Retain"},
+		"no expiry by an invalid time":              {have: "Released Retain label=1h for=a expires=2040"},
+		"bound again by hand":                       {have: "Bound Retain label=1h for=b expires=0s", want: "Bound Retain"},
+		"bound again by the plugin":                 {have: "Bound Retain label=1h for=b expires=0s hold=a/b"},
 	} {
-		pv := parse(c.have)
-		plan, got, want := controller{}.Plan(pv, observed{now: kittest.Epoch()}), "", ""
+		plan := controller{}.Plan(parseVolume(c.have), observed{now: kittest.Epoch()})
+
+		var got, want string
 		if len(plan.Do) > 0 {
 			got = describe(plan.Do[0].(kit.Patch).To.(*volume))
 		}
 		if c.want != "" {
-			want = describe(parse(c.want))
+			want = describe(parseVolume(c.want))
 		}
-		if got != want || c.have == kept && plan.Next != time.Second {
+		missesExpiry := c.have == kept && plan.Next != time.Second
+		if got != want || missesExpiry {
 			t.Errorf("%s: got %q and a requeue after %v, want %q", name, got, plan.Next, want)
 		}
 	}
@@ -123,29 +143,38 @@ func newStore(t *testing.T, objects ...client.Object) *kittest.Store {
 	return store
 }
 
+// overdue is a volume that has just reached its expiry time.
 const overdue = "Released Retain label=1h for=a expires=-1m"
 
-// policyAfter reconciles the volume once.
+// policyAfter reconciles the volume once, and returns its reclaim policy and its retention label, separated by a space.
 func policyAfter(t *testing.T, cache client.Client, live client.Reader, store *kittest.Store) string {
-	_, _ = Define(access.Reader{Cache: cache, Live: live}).Reconciler(kit.Env{Client: cache, Live: live, Clock: clocktesting.NewFakeClock(kittest.Epoch())}).
-		Reconcile(t.Context(), reconcile.Request{NamespacedName: kit.Key{Name: "pv"}}) // the outcome is checked
+	env := kit.Env{Client: cache, Live: live, Clock: clocktesting.NewFakeClock(kittest.Epoch())}
+	operator := Define(access.Reader{Cache: cache, Live: live}).Reconciler(env)
+	_, _ = operator.Reconcile(t.Context(), reconcile.Request{NamespacedName: kit.Key{Name: "pv"}}) // the outcome is checked
+
 	var pv volume
 	must(t, store.Client().Get(t.Context(), kit.Key{Name: "pv"}, &pv))
 	return fmt.Sprint(pv.Spec.PersistentVolumeReclaimPolicy, " ", pv.Labels[names.RetentionLabel])
 }
 
+// An overdue volume must not expire while another volume refers to its data, by its handle or by its root path.
 func TestSharedDataIsKept(t *testing.T) {
 	const uuid = "11111111-2222-3333-4444-555555555555"
 	const handle = "0001-0009-rook-ceph-0000000000000002-" + uuid
 	for _, c := range []struct{ handle, rootPath, want string }{
-		{handle, "", "Retain "},
-		{"csi-vol-" + uuid, "", "Retain "},
-		{"static", "/volumes/csi/csi-vol-" + uuid + "/x", "Retain "},
-		{strings.ReplaceAll(handle, "5", "6"), "", "Delete "},
+		{handle: handle, want: "Retain "},
+		{handle: "csi-vol-" + uuid, want: "Retain "},
+		{handle: "static", rootPath: "/volumes/csi/csi-vol-" + uuid + "/x", want: "Retain "},
+		{handle: strings.ReplaceAll(handle, "5", "6"), want: "Delete "}, // another UUID
 	} {
-		pv, other := parse(overdue), parse("Bound Retain")
-		pv.Spec.CSI.VolumeHandle, other.Name, other.Spec.CSI.VolumeHandle = handle, "other", c.handle
+		pv := parseVolume(overdue)
+		pv.Spec.CSI.VolumeHandle = handle
+
+		other := parseVolume("Bound Retain")
+		other.Name = "other"
+		other.Spec.CSI.VolumeHandle = c.handle
 		other.Spec.CSI.VolumeAttributes = map[string]string{"rootPath": c.rootPath}
+
 		Cached(pv)
 		Cached(other)
 		store := newStore(t, pv, other, classWith("off"))
@@ -156,18 +185,23 @@ func TestSharedDataIsKept(t *testing.T) {
 }
 
 func TestStaleOrFailedReadsEndNoRetention(t *testing.T) {
-	store := newStore(t, parse(overdue))
+	store := newStore(t, parseVolume(overdue))
+
+	// The volumes cannot be listed, so another volume might share the data.
 	failing := store.Failing(func(verb, _ string, _ kit.Key) error { return map[string]error{"list": errors.New("injected")}[verb] })
 	if got := policyAfter(t, failing, failing, store); got != "Retain 1h" {
 		t.Errorf("without the other volumes: got %q, want it retained", got)
 	}
-	must(t, store.Client().Update(t.Context(), parse(overdue+" hold=a/b")))
+
+	// An undelete has begun, and the cache does not show it yet.
+	must(t, store.Client().Update(t.Context(), parseVolume(overdue+" hold=a/b")))
 	if got := policyAfter(t, store.Lagging(1), store.Client(), store); got != "Retain 1h" {
 		t.Errorf("with a stale volume: got %q, want it retained", got)
 	}
 }
 
-// storeWithPVC adds the PVC of parse's volume. Its state has any of the words "protected", "mounted" and "deleted".
+// storeWithPVC returns a store with objects, and with the PVC of parseVolume's volume. state describes that PVC with any of the words
+// "protected" (it has our finalizer), "mounted" (it has the finalizer of Kubernetes) and "deleted".
 func storeWithPVC(t *testing.T, state string, objects ...client.Object) *kittest.Store {
 	pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "data"}}
 	pvc.Spec.VolumeName = "pv"
@@ -184,25 +218,36 @@ func storeWithPVC(t *testing.T, state string, objects ...client.Object) *kittest
 	return store
 }
 
-// expectProtection reconciles the PVC once, and checks its volume and whether it has the finalizer.
-func expectProtection(t *testing.T, store *kittest.Store, cache client.Client, want string, finalizer bool) {
+// outcome is the state that expectProtection checks.
+type outcome struct {
+	// volume is a text for parseVolume.
+	volume string
+	// finalizer says whether the PVC has our finalizer.
+	finalizer bool
+}
+
+// expectProtection reconciles the PVC once, with cache as the operator's client, and checks the outcome.
+func expectProtection(t *testing.T, store *kittest.Store, cache client.Client, want outcome) {
 	t.Helper()
 	live := store.Client()
 	key := kit.Key{Namespace: "shop", Name: "data"}
 	operator := DefineProtection(access.Reader{Cache: cache, Live: live}, PVCs{Reader: cache}).Reconciler(kit.Env{Client: cache, Live: live})
 	_, _ = operator.Reconcile(t.Context(), reconcile.Request{NamespacedName: key}) // the outcome is checked
+
 	var pv volume
 	must(t, live.Get(t.Context(), kit.Key{Name: "pv"}, &pv))
-	if got := describe(&pv); got != describe(parse(want)) {
-		t.Errorf("the volume has %s, want %s", got, want)
+	if got := describe(&pv); got != describe(parseVolume(want.volume)) {
+		t.Errorf("the volume has %s, want %s", got, want.volume)
 	}
+
 	var pvc corev1.PersistentVolumeClaim
 	must(t, client.IgnoreNotFound(live.Get(t.Context(), key, &pvc)))
-	if slices.Contains(pvc.Finalizers, names.UndeleteFinalizer) != finalizer {
-		t.Errorf("the PVC has the finalizers %v, want ours: %t", pvc.Finalizers, finalizer)
+	if slices.Contains(pvc.Finalizers, names.UndeleteFinalizer) != want.finalizer {
+		t.Errorf("the PVC has the finalizers %v, want ours: %t", pvc.Finalizers, want.finalizer)
 	}
 }
 
+// The states of a volume, as texts for parseVolume: without a protection, protected, and retained after the deletion of its PVC.
 const (
 	unprotected = "Bound Delete"
 	protected   = "Bound Delete label=1h"
@@ -211,33 +256,36 @@ const (
 
 func TestProtection(t *testing.T) {
 	for name, c := range map[string]struct {
-		class, pvc, have, want string
-		finalizer              bool
+		// class is the argument of classWith, and pvc the state for storeWithPVC.
+		class, pvc string
+		// have and want are the volume before and after the reconcile, and finalizer says whether the PVC then has our finalizer.
+		have, want string
+		finalizer  bool
 	}{
-		"a bound volume keeps its policy":     {"1h", "", unprotected, protected, true},
-		"another driver":                      {"1h", "", "Bound Delete driver=ebs.csi.aws.com", unprotected, false},
-		"an invalid time":                     {"0h", "", unprotected, unprotected, false},
-		"a retained volume":                   {"1h", "protected", "Bound Retain", "Bound Retain", false},
-		"a new time":                          {"2d", "protected", protected, "Bound Delete label=2d", true},
-		"an invalid time keeps the old":       {"1 week", "protected", protected, protected, true},
-		"Delete after an unfinished undelete": {"1h", "", protected + " for=b hold=a/b", protected, true},
-		"turned off":                          {"off", "protected", protected, unprotected, false},
-		"turned off during the deletion":      {"off", "protected mounted deleted", protected, unprotected, false},
-		"deleted":                             {"1h", "protected deleted", protected + " expires=0s", retained, false},
-		"deleted with its class":              {"deleted", "protected deleted", protected, retained, false},
-		"deleted while mounted":               {"1h", "protected mounted deleted", protected, protected, true},
-		"deleted before it was protected":     {"1h", "mounted deleted", unprotected, unprotected, false},
-		"deleted after its owner set Retain":  {"1h", "protected deleted", "Bound Retain label=1h", "Bound Retain label=1h", false},
-		"after a crash":                       {"1h", "protected deleted", retained, retained, false},
-		"the volume of another PVC":           {"1h", "protected deleted", protected + " uid=", protected, false},
-		"the driver removes it":               {"1h", "protected deleted", "Released Delete", "Released Delete", false},
+		"a bound volume keeps its policy":     {class: "1h", have: unprotected, want: protected, finalizer: true},
+		"another driver":                      {class: "1h", have: "Bound Delete driver=ebs.csi.aws.com", want: unprotected},
+		"an invalid time":                     {class: "0h", have: unprotected, want: unprotected},
+		"a retained volume":                   {class: "1h", pvc: "protected", have: "Bound Retain", want: "Bound Retain"},
+		"a new time":                          {class: "2d", pvc: "protected", have: protected, want: "Bound Delete label=2d", finalizer: true},
+		"an invalid time keeps the old":       {class: "1 week", pvc: "protected", have: protected, want: protected, finalizer: true},
+		"Delete after an unfinished undelete": {class: "1h", have: protected + " for=b hold=a/b", want: protected, finalizer: true},
+		"turned off":                          {class: "off", pvc: "protected", have: protected, want: unprotected},
+		"turned off during the deletion":      {class: "off", pvc: "protected mounted deleted", have: protected, want: unprotected},
+		"deleted":                             {class: "1h", pvc: "protected deleted", have: protected + " expires=0s", want: retained},
+		"deleted with its class":              {class: "deleted", pvc: "protected deleted", have: protected, want: retained},
+		"deleted while mounted":               {class: "1h", pvc: "protected mounted deleted", have: protected, want: protected, finalizer: true},
+		"deleted before it was protected":     {class: "1h", pvc: "mounted deleted", have: unprotected, want: unprotected},
+		"deleted after its owner set Retain":  {class: "1h", pvc: "protected deleted", have: "Bound Retain label=1h", want: "Bound Retain label=1h"},
+		"after a crash":                       {class: "1h", pvc: "protected deleted", have: retained, want: retained},
+		"the volume of another PVC":           {class: "1h", pvc: "protected deleted", have: protected + " uid=", want: protected},
+		"the driver removes it":               {class: "1h", pvc: "protected deleted", have: "Released Delete", want: "Released Delete"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store := storeWithPVC(t, c.pvc, parse(c.have))
+			store := storeWithPVC(t, c.pvc, parseVolume(c.have))
 			if class := classWith(c.class); class != nil {
 				must(t, store.Client().Create(t.Context(), class))
 			}
-			expectProtection(t, store, store.Client(), c.want, c.finalizer)
+			expectProtection(t, store, store.Client(), outcome{volume: c.want, finalizer: c.finalizer})
 		})
 	}
 }
@@ -256,6 +304,7 @@ func (c editedPVCs) Get(ctx context.Context, key client.ObjectKey, obj client.Ob
 	return err
 }
 
+// A PVC with both a data source and a controller looks like a backup tool's copy, and is not protected during its first day.
 func TestTemporaryCopies(t *testing.T) {
 	source := &corev1.TypedObjectReference{Kind: "VolumeSnapshot", Name: "hourly"}
 	controller := []metav1.OwnerReference{{APIVersion: "volsync.backube/v1alpha1", Kind: "ReplicationSource", Name: "data", UID: "b", Controller: new(true)}}
@@ -265,14 +314,14 @@ func TestTemporaryCopies(t *testing.T) {
 		age        time.Duration
 		have, want string
 	}{
-		"a backup tool's copy":             {source, controller, time.Minute, unprotected, unprotected},
-		"a restored database after a day":  {source, controller, 25 * time.Hour, unprotected, protected},
-		"the user overrules":               {source, controller, time.Minute, "Bound Delete label=1d", protected},
-		"a volume that a user restores":    {source, nil, time.Minute, unprotected, protected},
-		"a database's volume from nothing": {nil, controller, time.Minute, unprotected, protected},
+		"a backup tool's copy":            {source: source, owners: controller, age: time.Minute, have: unprotected, want: unprotected},
+		"a restored database after a day": {source: source, owners: controller, age: 25 * time.Hour, have: unprotected, want: protected},
+		"the user labels a copy":          {source: source, owners: controller, age: time.Minute, have: "Bound Delete label=1d", want: protected},
+		"a volume that a user restores":   {source: source, age: time.Minute, have: unprotected, want: protected},
+		"a database's new, empty volume":  {owners: controller, age: time.Minute, have: unprotected, want: protected},
 	} {
 		t.Run(name, func(t *testing.T) {
-			store := storeWithPVC(t, "", parse(c.have), classWith("1h"))
+			store := storeWithPVC(t, "", parseVolume(c.have), classWith("1h"))
 
 			cache := editedPVCs{store.Client(), func(pvc *corev1.PersistentVolumeClaim) {
 				pvc.Spec.DataSourceRef = c.source
@@ -280,38 +329,42 @@ func TestTemporaryCopies(t *testing.T) {
 				pvc.CreationTimestamp = metav1.NewTime(time.Now().Add(-c.age))
 				StripPVC(pvc) // as the operator's cache does
 			}}
-			expectProtection(t, store, cache, c.want, c.want == protected)
+			expectProtection(t, store, cache, outcome{volume: c.want, finalizer: c.want == protected})
 		})
 	}
 }
 
+// A PersistentVolume that is itself being deleted keeps the policy Delete. With Retain, it would leave its data in Ceph.
 func TestDeletedVolumeObjectIsNotRetained(t *testing.T) {
-	pv := parse(protected)
+	pv := parseVolume(protected)
 	pv.Finalizers = []string{"kubernetes.io/pv-protection"}
 	store := storeWithPVC(t, "protected deleted", pv, classWith("1h"))
 	must(t, store.Client().Delete(t.Context(), pv))
-	expectProtection(t, store, store.Client(), protected, false)
+	expectProtection(t, store, store.Client(), outcome{volume: protected, finalizer: false})
 }
 
+// A deleted PVC must keep its finalizer if a request fails, or if the cache is behind.
 func TestStaleOrFailedRequestsReleaseNoPVC(t *testing.T) {
 	for _, request := range []string{"get StorageClass", "get PersistentVolume", "patch PersistentVolume"} {
-		store := storeWithPVC(t, "protected deleted", parse(protected), classWith("1h"))
+		store := storeWithPVC(t, "protected deleted", parseVolume(protected), classWith("1h"))
 		failing := store.Failing(func(verb, kind string, _ kit.Key) error {
 			return map[string]error{request: errors.New("injected")}[verb+" "+kind]
 		})
-		expectProtection(t, store, failing, protected, true)
+		expectProtection(t, store, failing, outcome{volume: protected, finalizer: true})
 	}
+
+	// The cache misses the last write, which is edit.
 	for _, c := range []struct {
 		class, have, want string
 		edit              client.Object
 	}{
-		{"off", protected, protected, classWith("1h")},
-		{"1h", "Bound Retain", unprotected, parse(unprotected)},
-		{"1h", protected, "Bound Retain", parse("Bound Retain")},
+		{class: "off", have: protected, edit: classWith("1h"), want: protected},
+		{class: "1h", have: "Bound Retain", edit: parseVolume(unprotected), want: unprotected},
+		{class: "1h", have: protected, edit: parseVolume("Bound Retain"), want: "Bound Retain"},
 	} {
-		store := storeWithPVC(t, "protected deleted", parse(c.have), classWith(c.class))
+		store := storeWithPVC(t, "protected deleted", parseVolume(c.have), classWith(c.class))
 		must(t, store.Client().Update(t.Context(), c.edit))
-		expectProtection(t, store, store.Lagging(1), c.want, true)
+		expectProtection(t, store, store.Lagging(1), outcome{volume: c.want, finalizer: true})
 	}
 }
 
@@ -326,39 +379,51 @@ func TestLimitAffectsOnlyNewVolumesOfItsNamespace(t *testing.T) {
 		class *storagev1.StorageClass
 		// Two deleted volumes of this size are in this namespace.
 		namespace, size string
+		// pvc is the state for storeWithPVC. That PVC is in the namespace shop, and have and want are its volume.
 		pvc, have, want string
-		reported        bool
+		// reported says whether the condition names the namespace of the deleted volumes.
+		reported bool
 	}{
-		"below the default":  {classWith("1h"), "shop", "49Gi", "", unprotected, protected, false},
-		"at the default":     {classWith("1h"), "shop", "50Gi", "", unprotected, unprotected, true},
-		"raised":             {limitedClass("1Ti"), "shop", "50Gi", "", unprotected, protected, false},
-		"tiny volumes":       {limitedClass("2Gi"), "shop", "1Mi", "", unprotected, unprotected, true},
-		"another namespace":  {classWith("1h"), "web", "50Gi", "", unprotected, protected, true},
-		"protected before":   {classWith("1h"), "shop", "50Gi", "protected deleted", protected, retained, true},
-		"a forged finalizer": {classWith("1h"), "shop", "50Gi", "protected deleted", unprotected, unprotected, true},
+		"below the default": {class: classWith("1h"), namespace: "shop", size: "49Gi", have: unprotected, want: protected},
+		"at the default":    {class: classWith("1h"), namespace: "shop", size: "50Gi", have: unprotected, want: unprotected, reported: true},
+		"raised":            {class: limitedClass("1Ti"), namespace: "shop", size: "50Gi", have: unprotected, want: protected},
+		"tiny volumes":      {class: limitedClass("2Gi"), namespace: "shop", size: "1Mi", have: unprotected, want: unprotected, reported: true},
+		"another namespace": {class: classWith("1h"), namespace: "web", size: "50Gi", have: unprotected, want: protected, reported: true},
+		"protected before": {
+			class: classWith("1h"), namespace: "shop", size: "50Gi",
+			pvc: "protected deleted", have: protected, want: retained, reported: true,
+		},
+		"a forged finalizer": {
+			class: classWith("1h"), namespace: "shop", size: "50Gi",
+			pvc: "protected deleted", have: unprotected, want: unprotected, reported: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			objects := []client.Object{c.class, parse(c.have)}
+			objects := []client.Object{c.class, parseVolume(c.have)}
 			for _, name := range []string{"first", "second"} {
-				pv := parse(overdue)
+				pv := parseVolume(overdue)
 				pv.Name = name
 				pv.Spec.ClaimRef.Namespace = c.namespace
 				pv.Spec.Capacity = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse(c.size)}
 				Cached(pv)
 				objects = append(objects, pv)
 			}
+
 			store := storeWithPVC(t, c.pvc, objects...)
-			expectProtection(t, store, store.Client(), c.want, c.want == protected)
-			r := Report{access.Reader{Cache: store.Client()}, true}
-			got, err := r.Conditions(t.Context())
+			expectProtection(t, store, store.Client(), outcome{volume: c.want, finalizer: c.want == protected})
+
+			report := Report{Reader: access.Reader{Cache: store.Client()}, Permitted: true}
+			got, err := report.Conditions(t.Context())
 			must(t, err)
-			if got[0].Status != "" || strings.Contains(got[1].Message, "namespace "+c.namespace) != c.reported {
+			failing, limited := got[0], got[1]
+			if failing.Status != "" || strings.Contains(limited.Message, "namespace "+c.namespace) != c.reported {
 				t.Errorf("got %+v, want no failure, and the namespace named: %t", got, c.reported)
 			}
 		})
 	}
 }
 
+// Each case has one object in the cluster. want is part of the text of the condition VolumeRetentionFailing, or empty for no condition.
 func TestReport(t *testing.T) {
 	foreign := classWith("1h")
 	foreign.Provisioner = "ebs.csi.aws.com"
@@ -367,19 +432,19 @@ func TestReport(t *testing.T) {
 		object    client.Object
 		want      string
 	}{
-		{true, classWith("1h"), ""},
-		{true, parse(overdue), ""},
-		{true, classWith("1w"), `StorageClass class: "1w" is not a number`},
-		{true, limitedClass("100"), `"100" is not a size`},
-		{true, foreign, "not a Ceph CSI driver"},
-		{false, classWith("off"), ""},
-		{false, parse("Released Retain"), ""},
-		{false, classWith("1h"), "set enableUndelete"},
-		{false, parse("Bound Delete label=1h"), "volume purge --all"},
+		{permitted: true, object: classWith("1h")},
+		{permitted: true, object: parseVolume(overdue)},
+		{permitted: true, object: classWith("1w"), want: `StorageClass class: "1w" is not a number`},
+		{permitted: true, object: limitedClass("100"), want: `"100" is not a size`},
+		{permitted: true, object: foreign, want: "not a Ceph CSI driver"},
+		{permitted: false, object: classWith("off")},
+		{permitted: false, object: parseVolume("Released Retain")},
+		{permitted: false, object: classWith("1h"), want: "set enableUndelete"},
+		{permitted: false, object: parseVolume("Bound Delete label=1h"), want: "volume purge --all"},
 	} {
 		reader := newStore(t, c.object).Client()
-		r := Report{access.Reader{Cache: reader, Live: reader}, c.permitted}
-		found, err := r.Conditions(t.Context())
+		report := Report{Reader: access.Reader{Cache: reader, Live: reader}, Permitted: c.permitted}
+		found, err := report.Conditions(t.Context())
 		must(t, err)
 		if got := found[0]; !strings.Contains(got.Text(), c.want) || (got.Status == "") != (c.want == "") {
 			t.Errorf("permitted: %t, %s: got %+v, want %q", c.permitted, kit.Name(c.object), got, c.want)
