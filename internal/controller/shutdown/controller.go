@@ -1,9 +1,14 @@
-// Package shutdown carries out planned downtime: it stops and starts a whole cluster, and keeps the OSDs of
-// nodes in maintenance in.
+// Package shutdown carries out planned downtime. Controller stops and starts a whole cluster. Maintenance keeps Ceph from
+// marking the OSDs of nodes in maintenance out.
 //
-// A stop is the one exception to the disruption budget. It waits until no volume is attached or mounted and no
-// encryption key is in doubt, pauses all other controllers with names.StopStateAnnotation, lets the stops in flight end, and scales the daemons to zero in
-// stages. Each step follows from the Deployments, so either direction can be interrupted or reversed at any point.
+// A stop is the one exception to the disruption budget. It has these steps:
+//
+//  1. Wait until no volume is attached or mounted, and no encrypted OSD might fail to get its key again.
+//  2. Pause all other controllers with names.StopStateAnnotation.
+//  3. Let the restarts and the Jobs that are in flight end.
+//  4. Scale the daemons to zero in stages.
+//
+// Each step follows from the Deployments, so either direction can be interrupted or reversed at any point.
 // Once the other controllers are paused, every wait for Ceph has a time limit.
 package shutdown
 
@@ -33,6 +38,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
+// stopRecord is where Controller records what it has changed in Ceph.
 const stopRecord = record.InCeph[cephChanges]("castellan/stop")
 
 // Controller stops and starts CephClusters.
@@ -66,8 +72,10 @@ type Observed struct {
 	Now time.Time
 	// Forced means that the stop was requested with force.
 	Forced bool
-	// Attached describes the attached volumes, and InFlight the work that a stop lets finish.
-	Attached, InFlight []string
+	// Attached describes the attached volumes.
+	Attached []string
+	// InFlight describes the work that a stop lets finish: holders of the disruption budget, and Jobs that write to disks.
+	InFlight []string
 	// KeyRefusal keeps an unforced stop from beginning while an encrypted OSD might not start again. It is otherwise nil.
 	KeyRefusal *kit.Wait
 	// Daemons has all Deployments of daemons, without their templates. Copies names the maintenance Deployments,
@@ -76,9 +84,10 @@ type Observed struct {
 	Copies  []string
 	// Terminating has the metadata of the daemons' pods that are being deleted.
 	Terminating []metav1.ObjectMeta
-	// NoEvictions closes the PDBs while the other controllers are paused. Once the pods are gone, they block no drain.
+	// NoEvictions makes the PDBs refuse all evictions while the other controllers are paused. Once the pods are gone, the PDBs
+	// block no drain.
 	NoEvictions kit.Plan
-	// Ceph is nil if it was not read, or has failed with CephErr.
+	// Ceph is nil if it was not read, or if the read has failed with CephErr.
 	Ceph        *cephState
 	CephErr     error
 	Filesystems fs.Map
@@ -95,6 +104,8 @@ func (*Controller) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Observed, error) {
 	observed := Observed{Now: kit.Now(ctx), Forced: cl.Annotations[names.StopAnnotation] == downtime.Force}
 	phase := downtime.StateOf(cl).Phase
+
+	// A repair starts and stops daemons itself, so a stop or a start waits for it.
 	repair := access.UnderRepair(cl)
 	if repair != nil && (phase != downtime.Running || downtime.Requested(cl)) {
 		return observed, kit.Waiting(*repair)
@@ -104,6 +115,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 		return observed, fmt.Errorf("reading the daemons: %w", err)
 	}
 
+	// Before an unforced stop begins, read what would keep it from beginning. Once it has begun, and until the first daemon is
+	// scaled down, read what it has to wait for.
 	var err error
 	unforced := cl.Annotations[names.StopAnnotation] == downtime.Stop
 	switch {
@@ -128,9 +141,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	}
 
 	if observed.needsCeph(phase) {
+		// Asking the MDSs for their clients is pointless if the stop is forced, or if attached volumes already block it.
 		withClients := unforced && len(observed.Attached) == 0
 		observed.CephErr = c.readCeph(ctx, cl, paused, withClients, &observed)
 	}
+
 	if phase == downtime.Stopping && unforced && observed.flushIsNext() {
 		observed.Attached, err = c.readAttachedVolumes(ctx, cl) // a pod may have started since the stop began
 	}
@@ -181,6 +196,7 @@ func (c *Controller) readAttachedVolumes(ctx context.Context, cl *cephv1.CephClu
 	return consumers.Resolver{Live: c.Live, Namespace: cl.Namespace, OperatorNamespace: c.Operator.Namespace}.Attached(ctx)
 }
 
+// checkKeys returns Observed.KeyRefusal.
 func (c *Controller) checkKeys(ctx context.Context, cl *cephv1.CephCluster) (*kit.Wait, error) {
 	cluster, err := c.IgnoringPause().Open(ctx, cl)
 	if err != nil {
@@ -189,6 +205,7 @@ func (c *Controller) checkKeys(ctx context.Context, cl *cephv1.CephCluster) (*ki
 	return c.Budget(ctx, cl, cluster.Ceph).KeyRefusal(ctx), nil
 }
 
+// readWorkInFlight returns Observed.InFlight.
 func (c *Controller) readWorkInFlight(ctx context.Context, cl *cephv1.CephCluster) ([]string, error) {
 	grants, err := c.Budget(ctx, cl, nil).Grants(ctx)
 	if err != nil {
@@ -201,7 +218,8 @@ func (c *Controller) readWorkInFlight(ctx context.Context, cl *cephv1.CephCluste
 	return append(grants.Holders(), slices.Sorted(maps.Values(kube.DiskWriters(jobs.Items, nil)))...), nil
 }
 
-// readCeph sets observed.Ceph and Filesystems and, if withClients is set and they still matter, the mounts.
+// readCeph sets observed.Ceph and Filesystems. With withClients, it also sets Mounted and NFSMounted if they still matter.
+// paused says whether the other controllers are paused.
 func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, paused, withClients bool, observed *Observed) error {
 	reader := c.Reader
 	if paused {
@@ -224,6 +242,7 @@ func (c *Controller) readCeph(ctx context.Context, cl *cephv1.CephCluster, pause
 	}
 	observed.Ceph = &state
 
+	// The clients matter until the first daemon is scaled down, and again just before the filesystems are taken down.
 	underWay := downtime.StateOf(cl).Phase == downtime.Stopping && observed.anyScaledDown()
 	clientsMatter := !underWay || observed.flushIsNext()
 	if withClients && clientsMatter {
@@ -258,5 +277,5 @@ func readClients(ctx context.Context, cluster access.Cluster, filesystems fs.Map
 	return mounted, byNFS, nil
 }
 
-// Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.
+// Teardown implements kit.Controller. It undoes nothing: if the cluster's data is retained, the next CephCluster finds the record in Ceph.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }

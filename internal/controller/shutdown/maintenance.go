@@ -25,12 +25,14 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
+// maintenanceRecord is where Maintenance records the flags that it has set.
 const maintenanceRecord = record.InCeph[cephChanges]("castellan/node-maintenance")
 
-// Maintenance sets noout on the OSDs of the nodes in maintenance. It stops nothing; a drain does, with the disruption
+// Maintenance sets noout on the OSDs of the nodes in maintenance. It stops no daemon; a drain does that, within the disruption
 // budget. It flags each OSD and not the host, because the host's flag belongs to the disruption controller and expires.
-// It also flags the OSDs that are slow to start after an update, and those that a replacement stops without a drain, so
-// that an OSD's flag has one owner.
+//
+// So that only one controller owns the flags of single OSDs, it also flags the OSDs that are slow to start after an update
+// (slowstart.go), and those that a replacement stops without a drain (replaced.go).
 type Maintenance struct{ access.Reader }
 
 // MaintenanceOptions returns the controller's options for kit.Register.
@@ -56,7 +58,7 @@ func MaintenanceOptions() kit.Options {
 // MaintenanceState is the input to Maintenance.Plan.
 type MaintenanceState struct {
 	Now time.Time
-	// Ceph is nil if it could not be read, and no node is in maintenance.
+	// Ceph is nil if it could not be read. That is an error only while a node is in maintenance.
 	Ceph *cephState
 	// OSDs holds the OSDs that need noout, keyed like "osd.3": those pinned to a node in maintenance, those slow to start,
 	// and those that are replaced in place.
@@ -74,6 +76,7 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 	if err != nil {
 		return MaintenanceState{}, err
 	}
+
 	slow, restarting, err := c.findSlowStarts(ctx, cl, list.Items)
 	if err != nil {
 		return MaintenanceState{}, err
@@ -82,12 +85,14 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 
 	nodes := downtime.Nodes(cl)
 	replacing := slices.DeleteFunc(slices.Clone(list.Items), func(d appsv1.Deployment) bool { return !inReplacement(&d) })
-	observed.Ceph, err = c.readCeph(ctx, cl, len(nodes)+len(slow)+len(replacing) > 0)
+	needsOSDs := len(nodes)+len(slow)+len(replacing) > 0
+	observed.Ceph, err = c.readCeph(ctx, cl, needsOSDs)
 	if err == nil {
 		for _, name := range observed.Ceph.undrainedOSDs(replacing) {
 			observed.OSDs[name] = nooutHold{}
 		}
 	}
+
 	if len(nodes) == 0 {
 		return observed, nil // other conditions report a cluster that does not answer
 	}
@@ -95,17 +100,18 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 		return observed, fmt.Errorf("cannot keep the OSDs of %s in: %w", kit.Few(nodes), err)
 	}
 
-	byHostname := map[string]string{}
+	// An OSD's Deployment is pinned by the hostname label, which may differ from the name of the node.
+	nodeByHostname := map[string]string{}
 	for _, name := range nodes {
-		object, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: name})
+		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: name})
 		if err != nil {
 			return observed, err
 		}
 		hostname := name
-		if object != nil {
-			hostname = cmp.Or(object.Labels[corev1.LabelHostname], name)
+		if node != nil {
+			hostname = cmp.Or(node.Labels[corev1.LabelHostname], name)
 		}
-		byHostname[hostname] = name
+		nodeByHostname[hostname] = name
 	}
 
 	// Keep the recorded flags: a node that is being reinstalled may have no Node, and so no hostname label to find its OSDs by.
@@ -116,7 +122,7 @@ func (c *Maintenance) Observe(ctx context.Context, cl *cephv1.CephCluster) (Main
 	}
 
 	for i := range list.Items {
-		node := byHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
+		node := nodeByHostname[list.Items[i].Spec.Template.Spec.NodeSelector[corev1.LabelHostname]]
 		id, err := osdspec.IDOf(&list.Items[i])
 		if err == nil && node != "" {
 			observed.OSDs[ceph.OSDName(id)] = nooutHold{Node: node}
@@ -146,18 +152,21 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 		return plan
 	}
 
+	// The record is saved before the flags are set, so that no flag is forgotten after a crash.
 	flags := observed.Ceph.planFlags(cl, observed.OSDs, observed.Now)
 	plan.Do = append(observed.Ceph.save(maintenanceRecord, cephChanges{NoOut: flags.Holds}), flags.Do...)
 	plan.Wait = flags.Wait
-	// Nothing else wakes the controller when such an OSD is back.
+	// No event tells the controller that a restarted or flagged OSD is up again, so it polls.
 	if observed.Restarting || len(flags.Holds) > 0 {
 		plan.Next = pollIdle
 	}
 
+	// The condition is only about nodes: those in maintenance, and those whose flags are still recorded.
 	forNode := func(h nooutHold) bool { return h.Node != "" }
 	if len(nodes) == 0 && !slices.ContainsFunc(slices.Collect(maps.Values(observed.Ceph.Changes.NoOut)), forNode) {
 		return plan // the rollout and the replacements report their OSDs
 	}
+
 	ending := len(nodes) == 0 && plan.Wait != nil
 	if len(plan.Do) > 0 || ending {
 		plan.Conditions = nil // kit reports the wait or a failure
@@ -176,5 +185,5 @@ func (*Maintenance) Plan(cl *cephv1.CephCluster, observed MaintenanceState) kit.
 	return plan
 }
 
-// Teardown implements kit.Controller. The next CephCluster of a retained cluster finds the record.
+// Teardown implements kit.Controller. It undoes nothing: if the cluster's data is retained, the next CephCluster finds the record in Ceph.
 func (*Maintenance) Teardown(*cephv1.CephCluster, MaintenanceState) kit.Plan { return kit.Plan{} }

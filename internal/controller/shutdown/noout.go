@@ -23,7 +23,7 @@ const (
 	noOut = "noout"
 	// wholeCluster is the key of the cluster-wide noout flag in maps whose other keys name OSDs.
 	wholeCluster = "cluster"
-	// pollIdle is how soon a record is read again if Ceph has not answered, and a flag is set again.
+	// pollIdle is how often Ceph is read while no daemon is stopping or starting, to retry a failed read or to restore a flag.
 	pollIdle = 30 * time.Second
 	// pollBusy is how often daemons are checked while they stop or start.
 	pollBusy = time.Second
@@ -32,9 +32,9 @@ const (
 // cephChanges is what a controller has changed in Ceph and must undo. It is written before the change, and is in
 // Ceph so that it stays true when Kubernetes is restored or the CephCluster is recreated.
 type cephChanges struct {
-	// NoOut is keyed by "osd.3" or wholeCluster. It omits the flags that were set already.
+	// NoOut is keyed by "osd.3" or wholeCluster. It omits the flags that someone else had set before, so that those are never unset.
 	NoOut map[string]nooutHold `json:"noout,omitempty"`
-	// Filesystems were taken down.
+	// Filesystems names the filesystems that a stop has taken down.
 	Filesystems []string `json:"filesystems,omitempty"`
 }
 
@@ -42,17 +42,19 @@ type cephChanges struct {
 type nooutHold struct {
 	// Node is the node in maintenance, if any.
 	Node string `json:"node,omitempty"`
-	// Released is when the flag was no longer needed, but stayed set because its OSDs were down.
+	// Released is when the controller ceased to need the flag, but left it set because its OSDs were still down. Otherwise it is zero.
 	Released time.Time `json:"released,omitzero"`
 }
 
 func (c cephChanges) empty() bool { return len(c.NoOut)+len(c.Filesystems) == 0 }
 
-// cephState is one controller's record with the OSD map.
+// cephState is what one of the two controllers has read from Ceph.
 type cephState struct {
+	// Keys holds the records as they are stored, and Changes is this controller's record among them.
 	Keys    record.Keys
 	Changes cephChanges
-	OSDs    cephosd.Map
+	// OSDs is empty if readCephState had no need for it.
+	OSDs cephosd.Map
 }
 
 // readCephState reads a controller's record. It also reads the OSD map if needsOSDs is set or the record has changes to undo.
@@ -77,7 +79,7 @@ func (s cephState) save(key record.InCeph[cephChanges], next cephChanges) []kit.
 	return key.Update(s.Keys, next)
 }
 
-// flagPlan is the next step for the noout flags. Holds must be saved before Do runs.
+// flagPlan is the next step for the noout flags. Holds is the new value of cephChanges.NoOut, which must be saved before Do runs.
 type flagPlan struct {
 	Holds map[string]nooutHold
 	Do    []kit.Action
@@ -85,7 +87,8 @@ type flagPlan struct {
 	Wait *kit.Wait
 }
 
-// planFlags plans the desired and the recorded flags. osdMaintenanceTimeout counts from when a flag is no longer desired.
+// planFlags sets the desired flags, and unsets the recorded flags that are no longer desired. Such a flag stays set while its
+// OSDs are down, for at most osdMaintenanceTimeout from when it ceased to be desired.
 func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHold, now time.Time) flagPlan {
 	plan := flagPlan{Holds: map[string]nooutHold{}}
 	timeout := cl.Spec.DisruptionManagement.EffectiveOSDMaintenanceTimeout()
@@ -95,8 +98,9 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHol
 	for _, who := range sets.List(sets.KeySet(desired).Union(sets.KeySet(s.Changes.NoOut))) {
 		isSet, exists := flagged[who]
 		if !exists {
-			continue
+			continue // the OSD is not in the OSD map
 		}
+
 		recorded, isRecorded := s.Changes.NoOut[who]
 		_, isDesired := desired[who]
 		timedOut := !recorded.Released.IsZero() && now.Sub(recorded.Released).Abs() >= timeout
@@ -104,6 +108,7 @@ func (s cephState) planFlags(cl *cephv1.CephCluster, desired map[string]nooutHol
 	}
 	next := noout.Plan(flags)
 
+	// Build the new record. A flag that is neither desired nor about to be unset is waiting for its OSDs.
 	var awaited []string
 	for _, who := range next.Record {
 		hold, isDesired := desired[who]
@@ -148,14 +153,15 @@ func (s cephState) flagsAndDownOSDs() (flagged map[string]bool, down map[string]
 }
 
 // flagCommands returns the command that changes noout for who, which holds either wholeCluster alone or only OSDs.
-func flagCommands(who []string, ofCluster func(string) ceph.Change, ofOSDs func(string, ...string) ceph.Change) []kit.Action {
+// forCluster and forOSDs build the command for each of the two cases.
+func flagCommands(who []string, forCluster func(string) ceph.Change, forOSDs func(string, ...string) ceph.Change) []kit.Action {
 	switch {
 	case len(who) == 0:
 		return nil
 	case who[0] == wholeCluster:
-		return []kit.Action{ofCluster(noOut)}
+		return []kit.Action{forCluster(noOut)}
 	}
-	return []kit.Action{ofOSDs(noOut, who...)}
+	return []kit.Action{forOSDs(noOut, who...)}
 }
 
 // withoutCondition is the plan of a controller with nothing to report.

@@ -57,6 +57,7 @@ func (s stage) String() string {
 	return [...]string{"gateways and mirror daemons", "MDSs", "OSDs", "mgrs and node daemons", "mons"}[s]
 }
 
+// typeOf returns the type of daemon that a Deployment or pod runs, or "" if it runs no Ceph daemon.
 func typeOf(obj metav1.Object) names.DaemonType {
 	return names.DaemonOfApp(obj.GetLabels()["app"]).Type
 }
@@ -83,7 +84,7 @@ func scaledDownByStop(d *appsv1.Deployment) bool {
 	return metav1.HasAnnotation(d.ObjectMeta, names.StoppedReplicasAnnotation)
 }
 
-// needsCeph reports whether the next step queries Ceph, which requires that the mons have not been scaled down.
+// needsCeph reports whether the next step queries Ceph. It does not while the mons are scaled down, or once a stop is past the OSDs.
 func (o Observed) needsCeph(phase downtime.Phase) bool {
 	monsStopped := slices.ContainsFunc(o.Daemons, func(d *appsv1.Deployment) bool { return stageOf(d) == mons && scaledDownByStop(d) })
 	current, _ := o.firstRunningStage()
@@ -109,11 +110,12 @@ func (o Observed) flushIsNext() bool {
 // firstRunningStage returns the first stage that has not stopped, with the names of its running Deployments or,
 // once those are at zero, of its terminating pods.
 func (o Observed) firstRunningStage() (stage, []string) {
-	left := map[stage][]string{}
+	deployments := map[stage][]string{}
 	pods := map[stage][]string{}
 	for _, deployment := range o.Daemons {
+		// A Deployment counts as running until its status confirms that it has no replicas.
 		if replicas(deployment) > 0 || deployment.Status.Replicas > 0 || deployment.Status.ObservedGeneration < deployment.Generation {
-			left[stageOf(deployment)] = append(left[stageOf(deployment)], deployment.Name)
+			deployments[stageOf(deployment)] = append(deployments[stageOf(deployment)], deployment.Name)
 		}
 	}
 	for _, pod := range o.Terminating {
@@ -123,8 +125,8 @@ func (o Observed) firstRunningStage() (stage, []string) {
 	}
 
 	for current := range finished {
-		if len(left[current]) > 0 {
-			return current, left[current]
+		if len(deployments[current]) > 0 {
+			return current, deployments[current]
 		}
 		if len(pods[current]) > 0 {
 			return current, pods[current]
@@ -135,6 +137,7 @@ func (o Observed) firstRunningStage() (stage, []string) {
 
 // terminationOverdue reports whether a stop no longer waits for a terminating pod.
 func (o Observed) terminationOverdue(pod metav1.ObjectMeta) bool {
+	// The deletionTimestamp is the end of the grace period. A forced stop counts as if that period were only forcedGrace.
 	graceEnd := pod.DeletionTimestamp.Time
 	grace := time.Duration(ptr.Deref(pod.DeletionGracePeriodSeconds, 0)) * time.Second
 	if o.Forced && grace > forcedGrace {
@@ -156,13 +159,22 @@ func (o Observed) planPhase(cl *cephv1.CephCluster) kit.Plan {
 	state := downtime.StateOf(cl)
 	requested := downtime.Requested(cl)
 	elapsed := o.Now.Sub(state.Since).Abs()
-	interrupted := state.Phase != downtime.Running || o.anyScaledDown()
+
+	// The cluster is down, or partly down. A CephCluster that was replaced with a manifest has no phase, but its daemons may
+	// still be scaled down.
+	isDown := state.Phase != downtime.Running || o.anyScaledDown()
 
 	// Volumes in use and keys in doubt keep a stop from beginning, but not from continuing.
-	stopHasBegun := interrupted && state.Phase != downtime.Starting
+	stopHasBegun := isDown && state.Phase != downtime.Starting
 	mayBegin := !o.volumesInUse() && o.KeyRefusal == nil
 	mayStop := mayBegin || stopHasBegun
 
+	// The first case that applies wins:
+	//  1. A client has mounted a filesystem just as the stop began. No daemon is stopped yet, so the stop is called off for now.
+	//  2. A stop continues.
+	//  3. A stop begins, or a start turns back into a stop.
+	//  4. A start continues.
+	//  5. A start begins, because the cluster is down and no stop is requested.
 	switch {
 	case state.Phase == downtime.Stopping && len(o.Mounted) > 0 && !o.anyScaledDown():
 		return o.enterPhase(cl, downtime.Starting, "Starting", "postponing the stop, because a filesystem is mounted")
@@ -172,7 +184,7 @@ func (o Observed) planPhase(cl *cephv1.CephCluster) kit.Plan {
 		return o.enterPhase(cl, downtime.Stopping, "Stopping", "stopping all daemons")
 	case state.Phase == downtime.Starting:
 		return o.planStart(cl, elapsed >= startTimeout)
-	case interrupted:
+	case isDown:
 		return o.enterPhase(cl, downtime.Starting, "Starting", "starting all daemons")
 	}
 	return o.planRunning(cl)
@@ -196,6 +208,7 @@ func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
 			For:     10 * time.Second,
 			Hint:    "unmount them, or run kubectl castellan -n " + cl.Namespace + " cluster stop --force",
 		}
+		// The stop is requested and has not begun, so attached volumes are the only cause left.
 	case value == downtime.Stop:
 		plan.Wait = &kit.Wait{
 			Reason:  "VolumesInUse",
@@ -220,6 +233,7 @@ func (o Observed) planRunning(cl *cephv1.CephCluster) kit.Plan {
 	return plan
 }
 
+// enterPhase records a new phase on the CephCluster, with an event.
 func (o Observed) enterPhase(cl *cephv1.CephCluster, phase downtime.Phase, reason, message string) kit.Plan {
 	patch := kit.Edit("recording that the cluster is "+string(phase), cl, func(cl *cephv1.CephCluster) {
 		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.StopStateAnnotation, downtime.State{Phase: phase, Since: o.Now}.String())
@@ -238,6 +252,7 @@ func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force 
 	current, left := o.firstRunningStage()
 	waitsForCeph := !force && elapsed < stopTimeout
 
+	// The current stage is scaled down only after the work in flight has ended, and Ceph is prepared. Force or a timeout ends the waits.
 	switch {
 	case current == finished:
 		return o.reportStopped(cl)
@@ -266,22 +281,22 @@ func (o Observed) planStop(cl *cephv1.CephCluster, elapsed time.Duration, force 
 // down, which flushes their journals, and flushing names those that are down but still have an active rank.
 func (o Observed) prepareCeph(cl *cephv1.CephCluster, flush bool) (do []kit.Action, flushing []string) {
 	flags := o.Ceph.planFlags(cl, map[string]nooutHold{wholeCluster: {}}, o.Now)
-	ours := sets.New(o.Ceph.Changes.Filesystems...)
+	takenDown := sets.New(o.Ceph.Changes.Filesystems...)
 	do = flags.Do
 	if flush {
 		for _, filesystem := range o.Filesystems.Filesystems {
 			mdsMap := filesystem.MDSMap
 			switch {
 			case mdsMap.Serving() && !mdsMap.Offline():
-				ours.Insert(mdsMap.FSName)
+				takenDown.Insert(mdsMap.FSName)
 				do = append(do, fs.Set(mdsMap.FSName, "down", true))
-			case ours.Has(mdsMap.FSName) && mdsMap.MaxMDS == 0 && len(mdsMap.Up) > 0:
+			case takenDown.Has(mdsMap.FSName) && mdsMap.MaxMDS == 0 && len(mdsMap.Up) > 0:
 				flushing = append(flushing, mdsMap.FSName)
 			}
 		}
 	}
 
-	return append(o.Ceph.save(stopRecord, cephChanges{NoOut: flags.Holds, Filesystems: sets.List(ours)}), do...), flushing
+	return append(o.Ceph.save(stopRecord, cephChanges{NoOut: flags.Holds, Filesystems: sets.List(takenDown)}), do...), flushing
 }
 
 func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
@@ -303,7 +318,9 @@ func (o Observed) reportStopped(cl *cephv1.CephCluster) kit.Plan {
 	return plan
 }
 
-// planStart plans the next step of a start. Once it has timed out, it waits for no daemon.
+// planStart plans the next step of a start. It goes through the stages in reverse order. It scales a stage up, and waits for it
+// to work before the next stage: for the mons to answer, the OSDs to be up, and the filesystems to serve. Once the start has
+// timed out, it waits for no daemon.
 func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 	const reason = "Starting"
 	var cephActions []kit.Action
@@ -324,6 +341,7 @@ func (o Observed) planStart(cl *cephv1.CephCluster, timedOut bool) kit.Plan {
 				cephActions, _ = o.prepareCeph(cl, false) // keep noout set while the OSDs start
 			}
 		case current == metadataServers:
+			// The filesystems that the stop took down are brought up again, and noout is released.
 			cephActions = o.undoCephChanges(cl).Do
 			if len(o.resumingFilesystems()) > 0 {
 				awaited = "filesystem " + kit.Few(o.resumingFilesystems())
@@ -362,6 +380,7 @@ func (o Observed) missingOSDs() (missing []string) {
 
 // resumingFilesystems names the filesystems that the stop has taken down, and that do not serve yet.
 func (o Observed) resumingFilesystems() []string {
+	// A filesystem is left out if it was deleted, if it serves again, or if someone else has failed it since.
 	return slices.DeleteFunc(slices.Clone(o.Ceph.Changes.Filesystems), func(name string) bool {
 		filesystem := o.Filesystems.Find(name)
 		if filesystem == nil {
@@ -410,7 +429,8 @@ func (o Observed) patchStage(current stage, change func(*appsv1.Deployment) kit.
 	return []kit.Action{all}
 }
 
-// scaleDown also resets the timers of mon failover and OSD removal, so that the time spent stopped does not count.
+// scaleDown scales a daemon to zero, and records its replicas in an annotation. It also resets the timers of mon failover and
+// OSD removal, so that the time spent stopped does not count.
 func scaleDown(deployment *appsv1.Deployment) kit.Action {
 	if replicas(deployment) == 0 {
 		return nil

@@ -21,13 +21,14 @@ import (
 // minutes, and begin a backfill.
 const slowStart = time.Minute
 
+// inRollout reports whether an unfinished rollout has stopped the daemon of a Deployment.
 func inRollout(obj client.Object) bool {
 	d, ok := obj.(*appsv1.Deployment)
 	return ok && rollout.Stopped(d)
 }
 
-// findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start. restarting means
-// that any is not back yet.
+// findSlowStarts returns the OSDs that a rollout has restarted and that are slow to start, keyed like "osd.3". restarting means
+// that some restarted OSD, slow or not, is not back yet.
 func (c *Maintenance) findSlowStarts(
 	ctx context.Context, cl *cephv1.CephCluster, osds []appsv1.Deployment,
 ) (slow map[string]nooutHold, restarting bool, _ error) {
@@ -49,7 +50,7 @@ func (c *Maintenance) findSlowStarts(
 			continue
 		}
 
-		// The pods of a lost node keep their last status.
+		// The pod of a lost node keeps its last status, and only seems to be starting. Its OSD gets no flag.
 		node, err := kube.Lookup[corev1.Node](ctx, c.Cache, client.ObjectKey{Name: pods.Items[0].Spec.NodeName})
 		if err != nil {
 			return nil, false, err
