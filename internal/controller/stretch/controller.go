@@ -32,6 +32,7 @@ func Options() kit.Options {
 	return kit.Options{Name: "stretch", Gate: gate, When: access.When(), Report: kit.ComponentReport(names.ComponentStretch)}
 }
 
+// gate lets the controller run only for a bootstrapped stretch cluster with a valid spec.
 func gate(obj kit.Object) *kit.Plan {
 	cl, ok := obj.(*cephv1.CephCluster)
 	if !ok || !cl.Spec.IsStretchCluster() || cl.Spec.External.Enable {
@@ -45,6 +46,8 @@ func gate(obj kit.Object) *kit.Plan {
 
 // Observed is the input to Plan.
 type Observed struct {
+	// Layout is the stretch configuration of the spec. It provides the fields Data and Arbiter, which name the zones, Label,
+	// which is the nodes' zone label, and Type and SubType, which are the CRUSH types of a zone and of a failure domain in it.
 	*zones.Layout
 	Version release.Version
 	Quorum  cephmon.Quorum
@@ -103,6 +106,7 @@ func (c *Controller) readNodeZones(ctx context.Context, namespace, label string)
 	return zoneOfDaemon, nil
 }
 
+// read fills in the fields that come from Ceph.
 func (s *Observed) read(ctx context.Context, commander ceph.Commander) (err error) {
 	if s.Quorum, err = cephmon.New(commander).QuorumStatus(ctx); err != nil {
 		return err

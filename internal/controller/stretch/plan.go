@@ -24,13 +24,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/storageconfig"
 )
 
-// Ceph sends no event when its maps change.
+// The controller polls, because Ceph sends no event when its maps change.
 const (
 	pollWaiting = 3 * time.Second
 	pollSteady  = 30 * time.Second
 )
 
-// Plan implements kit.Controller.
+// Plan implements kit.Controller. It creates the CRUSH rule, then turns stretch mode on, and from then on only reports problems.
+//
+// Each check in this file returns its problem as a wait, or nil. cmp.Or picks the first problem of a list of checks.
 func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	plan := kit.Plan{Next: pollSteady, Conditions: []kit.Condition{{Type: names.ConditionStretchDegraded}}}
 	dataZones := observed.dataZones()
@@ -49,7 +51,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		problem := cmp.Or(
 			observed.outage(dataZones),
 			badTopology,
-			observed.inOtherZone(),
+			observed.zoneMismatch(),
 			observed.unprotectedPool(),
 			observed.externalMon(cl),
 			observed.quorumNeedsOneZone(),
@@ -64,16 +66,17 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 			plan.Conditions[0].Hint = problem.Hint
 		}
 	default:
-		allowed := 0.0
+		// Stretch mode is turned on once nothing stands in its way. Older releases of Ceph demand equal weights for that.
+		tolerance := 0.0
 		if observed.Version.Has(release.StretchWeightTolerance) {
-			allowed = weightTolerance
+			tolerance = weightTolerance
 		}
 		plan.Wait = cmp.Or(
 			observed.externalMon(cl),
 			observed.monsMissing(),
 			badTopology,
 			zoneDown(dataZones),
-			observed.unbalanced(dataZones, allowed),
+			observed.unbalanced(dataZones, tolerance),
 			observed.poolBlocker(),
 		)
 		if plan.Wait != nil {
@@ -85,7 +88,7 @@ func (*Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-// zoneDown reports a data zone without an OSD that is up. Enabling stretch mode makes every PG need it.
+// zoneDown reports a data zone without an OSD that is up. In stretch mode, every PG needs an OSD in each data zone.
 func zoneDown(dataZones []dataZone) *kit.Wait {
 	for _, z := range dataZones {
 		if z.up == 0 {
@@ -118,6 +121,8 @@ func (s Observed) monsInQuorum(zone string) []string {
 	return s.Quorum.InBucket(s.Type, zones.Bucket(zone))
 }
 
+// monsMissing reports mons that are not ready for stretch mode: all must be in quorum, one in the arbiter zone, and the same
+// number in each data zone.
 func (s Observed) monsMissing() *kit.Wait {
 	first := len(s.monsInQuorum(s.Data[0]))
 	second := len(s.monsInQuorum(s.Data[1]))
@@ -146,7 +151,8 @@ func (s Observed) externalMon(cl *cephv1.CephCluster) *kit.Wait {
 
 // dataZone summarizes the OSDs of a data zone.
 type dataZone struct {
-	name     string
+	name string
+	// osds counts the zone's OSDs, and up those of them that are up.
 	osds, up int
 	// domains are the buckets of the sub failure domain that have an OSD which is in and has weight.
 	domains map[string]bool
@@ -154,6 +160,7 @@ type dataZone struct {
 	weight float64
 }
 
+// dataZones summarizes the two data zones, in the order of s.Data.
 func (s Observed) dataZones() (dataZones []dataZone) {
 	zoneOf := s.Tree.Buckets(s.Type)
 	domainOf := s.Tree.Buckets(s.SubType)
@@ -188,7 +195,6 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	zoneOf := s.Tree.Buckets(s.Type)
 	hostOf := s.Tree.Buckets("host")
 	for _, node := range s.Tree.Nodes {
-
 		switch {
 		case node.Type == "osd" && !slices.Contains(s.Data, s.Zone(zoneOf[node.Name])):
 			osds = append(osds, fmt.Sprintf("%s (host %s, %s %s)", node.Name, hostOf[node.Name], s.Type, cmp.Or(zoneOf[node.Name], "not set")))
@@ -196,6 +202,7 @@ func (s Observed) outsideDataZones() *kit.Wait {
 			buckets = append(buckets, node.Name)
 		}
 	}
+
 	switch {
 	case len(osds) > 0:
 		return blocked("OSDOutsideDataZones",
@@ -207,6 +214,7 @@ func (s Observed) outsideDataZones() *kit.Wait {
 	return nil
 }
 
+// tooFewDomains reports a data zone that has too few failure domains, usually hosts, to keep its replicas apart.
 func (s Observed) tooFewDomains(dataZones []dataZone) *kit.Wait {
 	first := dataZones[0]
 	second := dataZones[1]
@@ -221,16 +229,17 @@ func (s Observed) tooFewDomains(dataZones []dataZone) *kit.Wait {
 // weightTolerance is the default of mon_stretch_max_bucket_weight_delta, a fraction of the lighter zone.
 const weightTolerance = 0.1
 
-func (s Observed) unbalanced(dataZones []dataZone, allowed float64) *kit.Wait {
+// unbalanced reports data zones whose CRUSH weights differ by more than tolerance, a fraction of the lighter zone's weight.
+func (s Observed) unbalanced(dataZones []dataZone, tolerance float64) *kit.Wait {
 	const resolution = 1.0 / (1 << 16) // of CRUSH weights
 	first := dataZones[0]
 	second := dataZones[1]
-	if math.Abs(first.weight-second.weight) < allowed*min(first.weight, second.weight)+resolution/2 {
+	if math.Abs(first.weight-second.weight) < tolerance*min(first.weight, second.weight)+resolution/2 {
 		return nil
 	}
 	return waiting("ZonesUnbalanced",
 		"%s has a CRUSH weight of %.5f (%d OSDs) and %s of %.5f (%d OSDs), which may differ by %.0f%%; add OSDs to the smaller zone",
-		first.name, first.weight, first.osds, second.name, second.weight, second.osds, 100*allowed)
+		first.name, first.weight, first.osds, second.name, second.weight, second.osds, 100*tolerance)
 }
 
 func (s Observed) stretchRule() (crush.Rule, bool) {
@@ -242,6 +251,7 @@ func (s Observed) stretchRule() (crush.Rule, bool) {
 	return crush.Rule{}, false
 }
 
+// newRule returns the CRUSH rule that puts zones.ReplicasPerZone replicas into each zone below root, each in its own failure domain.
 func (s Observed) newRule(root string) crush.Rule {
 	return crush.Rule{Name: zones.Rule, Type: crush.TypeReplicated, Steps: []crush.Step{
 		{Op: "take", ItemName: root},
@@ -251,6 +261,7 @@ func (s Observed) newRule(root string) crush.Rule {
 	}}
 }
 
+// ruleDiffers reports a subFailureDomain that the existing CRUSH rule does not use.
 func (s Observed) ruleDiffers() *kit.Wait {
 	rule, exists := s.stretchRule()
 	if !exists || slices.ContainsFunc(rule.Steps, func(step crush.Step) bool { return step.Type == s.SubType }) {
@@ -262,6 +273,7 @@ func (s Observed) ruleDiffers() *kit.Wait {
 		"restore the value, or edit the rule")
 }
 
+// copyErasureCoded is the remedy for an erasure coded pool.
 const copyErasureCoded = "copy its data into a replicated pool, and only then delete it"
 
 func useStretchRule(pool string) advice.Text {
@@ -281,6 +293,7 @@ func (s Observed) poolBlocker() *kit.Wait {
 		case detail.Type == pool.TypeErasure:
 			return blocked("PoolNotStretched", "pool "+detail.Name+" is erasure coded, which stretch mode does not support", copyErasureCoded)
 		case detail.CrushRule != rule.ID && !strings.HasPrefix(detail.Name, "."):
+			// Ceph's own pools, such as .mgr, are exempt.
 			return blocked("PoolNotStretched", fmt.Sprintf("pool %s would be moved and get %d replicas", detail.Name, zones.Replicas),
 				"if there is room, "+useStretchRule(detail.Name))
 		}
@@ -288,6 +301,7 @@ func (s Observed) poolBlocker() *kit.Wait {
 	return nil
 }
 
+// unprotectedPool reports a pool that would not survive the loss of a zone, because of its size or its CRUSH rule.
 func (s Observed) unprotectedPool() *kit.Wait {
 	for _, detail := range s.OSDMap.Pools {
 		if detail.Size < zones.Replicas {
@@ -314,7 +328,7 @@ func (s Observed) unprotectedPool() *kit.Wait {
 // spansDataZones reports whether a rule places replicas in both data zones: by choosing among zones, or by taking each of them.
 func (s Observed) spansDataZones(rule crush.Rule) bool {
 	taken := sets.New[string]()
-	withinZone := false
+	withinZone := false // whether the last "take" step has taken a data zone
 	for _, step := range rule.Steps {
 		if step.Op == "take" {
 			bucket, _, _ := strings.Cut(step.ItemName, "~") // a device class follows the tilde
@@ -323,6 +337,8 @@ func (s Observed) spansDataZones(rule crush.Rule) bool {
 				taken.Insert(bucket)
 			}
 		}
+
+		// A step that chooses several zones spans them. Num 0 means as many as there are replicas.
 		if step.Type == s.Type && step.Num != 1 && !withinZone {
 			return true
 		}
@@ -330,9 +346,9 @@ func (s Observed) spansDataZones(rule crush.Rule) bool {
 	return taken.Len() == len(s.Data)
 }
 
-// inOtherZone reports the mons and OSDs that run in another zone than Ceph counts them in, as after a node was moved and
+// zoneMismatch reports the mons and OSDs that run in another zone than Ceph counts them in, as after a node was moved and
 // labelled again. They would fail together with the wrong zone.
-func (s Observed) inOtherZone() *kit.Wait {
+func (s Observed) zoneMismatch() *kit.Wait {
 	inCeph := s.Tree.Buckets(s.Type)
 	var daemons []string
 	check := func(name, bucket string) {
@@ -380,7 +396,8 @@ func (s Observed) otherElectionStrategy() *kit.Wait {
 		"run `ceph mon set election_strategy connectivity`")
 }
 
-// outage describes a lost zone. Ceph continues without one only if its mons and OSDs are all down.
+// outage reports a zone that is wholly or partly down, or is recovering. Ceph goes on without a zone, in degraded stretch mode,
+// only if the zone's mons and OSDs are all down.
 func (s Observed) outage(dataZones []dataZone) *kit.Wait {
 	mode := s.OSDMap.StretchMode
 
