@@ -16,6 +16,7 @@ func NodeIP(node *corev1.Node, v6 bool) string {
 	return cmp.Or(addressOfType(node, corev1.NodeInternalIP, v6), addressOfType(node, corev1.NodeExternalIP, v6))
 }
 
+// addressOfType returns a node's first address of a type in the preferred IP family, else its first of that type, else "".
 func addressOfType(node *corev1.Node, kind corev1.NodeAddressType, v6 bool) string {
 	first := ""
 	for _, address := range node.Status.Addresses {
@@ -37,8 +38,8 @@ func HostAddress(node *corev1.Node, v6 bool) netip.Addr {
 	return addr
 }
 
-// MovedTo returns the address that has replaced a mon's address on its node. It is invalid if the node
-// still reports the old one, or none of its family.
+// MovedTo returns the address that has replaced old, a mon's address, on the mon's node. The result is invalid if the node
+// still reports the old address, or has no address of that IP family.
 func MovedTo(node *corev1.Node, old netip.Addr) netip.Addr {
 	// A node that omits its internal IP for a while must not send its mon to a public address.
 	current, _ := netip.ParseAddr(cmp.Or(node.Annotations[names.MonIPAnnotation], addressOfType(node, corev1.NodeInternalIP, old.Is6())))

@@ -1,5 +1,5 @@
 // Package spec builds the Kubernetes objects for mons: Deployment, Service, canary pod, PVC,
-// PodDisruptionBudget, and the objects that publish the mon endpoints.
+// and the objects that publish the mon endpoints.
 //
 // It is pure. Package plan decides which mons exist.
 package spec
@@ -69,14 +69,14 @@ type Mon struct {
 	Claim *cephv1.VolumeClaimTemplate
 	// AllowMultiplePerNode makes anti-affinity between mons preferred instead of required.
 	AllowMultiplePerNode bool
-	// Tolerations are those the mon was scheduled with.
+	// Tolerations are those of the mon's live Deployment. A pinned mon keeps them, because it may need them on its node.
 	Tolerations []corev1.Toleration
-	// AsPlaced applies the canary's full placement to a pinned mon.
+	// AsPlaced gives a pinned mon the spec's full placement, as its canary had it. Without it, a pinned mon gets only the tolerations.
 	AsPlaced bool
 	// PlacedLike, if set, is the pod whose placement a mon that is not pinned keeps instead of the spec's.
 	PlacedLike *corev1.PodSpec
-	// NodeName, if set, binds the pod to a node without the scheduler, whose anti-affinity would keep it off. Such a pod
-	// requests no resources.
+	// NodeName, if set, binds the pod to a node without the scheduler, so that the anti-affinity cannot keep it off a node
+	// with another mon. Such a pod requests no resources.
 	NodeName string
 	// Avoid names the nodes that the canary must leave to other mons.
 	Avoid []string
@@ -135,7 +135,7 @@ func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Dep
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{
 			podspec.CopyBin(cluster),
-			podspec.Prepare(cluster, daemon, StoreContainer, store(cluster, daemon, mon)...),
+			podspec.Prepare(cluster, daemon, StoreContainer, initStoreCommand(cluster, daemon, mon)...),
 		},
 		Containers: []corev1.Container{container(cluster, daemon, mon, user)},
 		Volumes:    append(podspec.Volumes(cluster, daemon), joinedListVolume()),
@@ -144,7 +144,8 @@ func Deployment(cluster podspec.Cluster, mon Mon, user podspec.User) *appsv1.Dep
 	initStore := &pod.InitContainers[1]
 	initStore.VolumeMounts = append(initStore.VolumeMounts, corev1.VolumeMount{Name: joinedVolume, MountPath: joinedDir, ReadOnly: true})
 
-	if mon.Place != nil && mon.bound() {
+	// A mon is pinned to its node, or keeps its old placement until it has moved, or follows the spec.
+	if mon.Place != nil && mon.tiedToNode() {
 		pod.NodeSelector = map[string]string{corev1.LabelHostname: mon.Place.Hostname}
 		if mon.NodeSelector != nil {
 			pod.NodeSelector = mon.NodeSelector
@@ -185,8 +186,8 @@ func requestNothing(pod *corev1.PodSpec) {
 	}
 }
 
-// bound reports whether a mon's data or address ties it to its node.
-func (m Mon) bound() bool { return m.Claim == nil || m.HostNetwork }
+// tiedToNode reports whether a mon's data or address ties it to its node.
+func (m Mon) tiedToNode() bool { return m.Claim == nil || m.HostNetwork }
 
 // joinedListVolume projects only the joined list from the endpoints ConfigMap. It is optional: the
 // key is absent during bootstrap and in another operator's ConfigMap.
@@ -197,12 +198,13 @@ func joinedListVolume() corev1.Volume {
 	}}}
 }
 
-// store returns the command that creates a store for a mon that has never had one.
-func store(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon) []string {
+// initStoreCommand returns the command that creates a store for a mon that has never had one.
+func initStoreCommand(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon) []string {
 	command := []string{podspec.Bin, "make-mon", "--id=" + daemon.ID, "--fsid=" + cluster.FSID, JoinedFlag + joinedDir + "/" + joinedFile, "--", "ceph-mon"}
 	return append(append(command, flags(cluster, daemon, mon)...), "--mkfs")
 }
 
+// flags returns the flags that ceph-mon gets both to create its store and to run.
 func flags(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon) []string {
 	return append(podspec.Flags(cluster, daemon), addressFlag+mon.Addr.Addr().String())
 }
@@ -216,6 +218,7 @@ const (
 	stopDelaySeconds = 10
 )
 
+// container builds the container that runs the mon.
 func container(cluster podspec.Cluster, daemon podspec.Daemon, mon Mon, user podspec.User) corev1.Container {
 	// Keep Ceph's default election timeout. With a shorter one, a new cluster's majority proceeds
 	// without a mon that starts a second late, using a map that lacks its address; mons have
@@ -295,12 +298,14 @@ func place(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.U
 	}
 }
 
-// placePinned is place for a pinned mon. The canary has already chosen the node, and later placement
-// edits must not separate the mon from its store. If they exclude its node, the mon is replaced.
+// placePinned applies the scheduling constraints of a pinned mon, which are normally only the anti-affinity and the tolerations.
+// The canary has already chosen the node, and later placement edits must not separate the mon from its store. If they exclude
+// its node, the mon is replaced.
 func placePinned(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user podspec.User) {
 	if !mon.AsPlaced {
 		mon.Zone = ""
 
+		// The mon keeps its tolerations in addition to the spec's, apart from those with a time limit.
 		tolerations := slices.Clone(user.Placement.Tolerations)
 		for _, t := range mon.Tolerations {
 			isListed := slices.ContainsFunc(tolerations, func(o corev1.Toleration) bool { return o.MatchToleration(&t) })
@@ -317,8 +322,8 @@ func placePinned(cluster podspec.Cluster, pod *corev1.PodSpec, mon Mon, user pod
 // only the scheduling decision is needed, and starting a canary costs as much as starting a mon.
 const NonexistentConfigMap = "rook-ceph-mon-canary-is-placed-but-never-started"
 
-// Canary builds a pod with a mon's placement and requests that is scheduled but never started. The
-// mon is pinned to its node. A deadline keeps a leaked canary from reserving resources forever.
+// Canary builds a pod with a mon's placement and requests that is scheduled but never started. The node that the
+// scheduler gives it becomes the mon's node. A deadline keeps a leaked canary from reserving resources forever.
 func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 	labels := podspec.Labels(cluster, Daemon(cluster, mon))
 	labels[names.MonCanaryLabel] = "true"
@@ -345,7 +350,8 @@ func Canary(cluster podspec.Cluster, mon Mon, user podspec.User) *corev1.Pod {
 		pod.Containers[0].VolumeMounts = nil
 		pod.ActiveDeadlineSeconds = nil
 	}
-	if mon.Claim != nil && mon.bound() {
+
+	if mon.Claim != nil && mon.tiedToNode() {
 		// The mon is pinned to the canary's node, so the volume must be reachable there. The
 		// kubelet ignores it because no container mounts it.
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: podspec.VolumeData, VolumeSource: *Daemon(cluster, mon).Data})

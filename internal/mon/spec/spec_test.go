@@ -15,80 +15,88 @@ import (
 
 // Adding or removing volumeClaimTemplate must not move an existing mon to empty storage.
 func TestAMonStaysWhereItsDataIs(t *testing.T) {
-	on := func(v corev1.VolumeSource, host bool) *appsv1.Deployment {
+	// deployed returns the Deployment of a mon on the pod network whose store is on the given volume.
+	deployed := func(store corev1.VolumeSource) *appsv1.Deployment {
 		d := &appsv1.Deployment{}
-		d.Spec.Template.Spec.HostNetwork = host
 		d.Spec.Template.Spec.Volumes = []corev1.Volume{
 			{Name: "other", VolumeSource: corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}},
-			{Name: podspec.VolumeData, VolumeSource: v},
+			{Name: podspec.VolumeData, VolumeSource: store},
 		}
 		return d
 	}
-	node := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}
-	volume := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
+	hostPath := corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{}}
+	pvc := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{}}
+	onHostNetwork := deployed(hostPath)
+	onHostNetwork.Spec.Template.Spec.HostNetwork = true
 
 	for _, tc := range []struct {
-		name                string
-		live                *appsv1.Deployment
-		claim, host         bool
+		name string
+		live *appsv1.Deployment
+		// specClaim and specHost say whether the spec asks for a PVC, and for the host network.
+		specClaim, specHost bool
 		wantClaim, wantHost bool
 	}{
-		{name: "new, on a volume", claim: true, wantClaim: true},
-		{name: "new, on the node and its network", host: true, wantHost: true},
-		{name: "on the node, a template comes", live: on(node, false), claim: true},
-		{name: "on a volume, the template goes", live: on(volume, false), wantClaim: true},
-		{name: "on a volume, the template stays", live: on(volume, false), claim: true, wantClaim: true},
-		{name: "behind a Service, the provider becomes host", live: on(node, false), host: true},
-		{name: "on the host's network, the provider goes", live: on(node, true), wantHost: true},
+		{name: "a new mon follows the spec to a PVC", specClaim: true, wantClaim: true},
+		{name: "a new mon follows the spec to the host network", specHost: true, wantHost: true},
+		{name: "on a host path, a template is added", live: deployed(hostPath), specClaim: true},
+		{name: "on a PVC, the template is removed", live: deployed(pvc), wantClaim: true},
+		{name: "on a PVC, the template stays", live: deployed(pvc), specClaim: true, wantClaim: true},
+		{name: "on the pod network, the spec asks for the host network", live: deployed(hostPath), specHost: true},
+		{name: "on the host network, the spec asks for the pod network", live: onHostNetwork, wantHost: true},
 	} {
-		m := Mon{ID: "a", HostNetwork: tc.host}
-		if tc.claim {
-			m.Claim = &cephv1.VolumeClaimTemplate{}
+		mon := Mon{ID: "a", HostNetwork: tc.specHost}
+		if tc.specClaim {
+			mon.Claim = &cephv1.VolumeClaimTemplate{}
 		}
 
-		m.Preserve(tc.live)
-		if (m.Claim != nil) != tc.wantClaim || m.HostNetwork != tc.wantHost {
-			t.Errorf("%s: on a volume: %t, on the host network: %t; want %t and %t", tc.name, m.Claim != nil, m.HostNetwork, tc.wantClaim, tc.wantHost)
+		mon.Preserve(tc.live)
+		if (mon.Claim != nil) != tc.wantClaim || mon.HostNetwork != tc.wantHost {
+			t.Errorf("%s: on a volume: %t, on the host network: %t; want %t and %t", tc.name, mon.Claim != nil, mon.HostNetwork, tc.wantClaim, tc.wantHost)
 		}
 	}
 }
 
 // A host-network mon is pinned even on a PVC, because it cannot bind its address on another node.
 func TestAMonStaysWhereItsAddressIs(t *testing.T) {
-	c := podspec.Cluster{Name: "c", Namespace: "ns"}
+	cluster := podspec.Cluster{Name: "c", Namespace: "ns"}
 	for _, tc := range []struct {
 		name        string
-		claim, host bool
+		claim, host bool // whether the mon has a PVC, and is on the host network
 		wantPinned  bool
 	}{
-		{name: "on the node, behind a Service", wantPinned: true},
-		{name: "on the node and its network", host: true, wantPinned: true},
-		{name: "on a volume, behind a Service", claim: true},
-		{name: "on a volume and its node's network", claim: true, host: true, wantPinned: true},
+		{name: "host path, pod network", wantPinned: true},
+		{name: "host path, host network", host: true, wantPinned: true},
+		{name: "PVC, pod network", claim: true},
+		{name: "PVC, host network", claim: true, host: true, wantPinned: true},
 	} {
-		m := Mon{ID: "a", HostNetwork: tc.host, Place: &endpoints.Place{Name: "n1", Hostname: "h1"}}
+		mon := Mon{ID: "a", HostNetwork: tc.host, Place: &endpoints.Place{Name: "n1", Hostname: "h1"}}
 		if tc.claim {
-			m.Claim = &cephv1.VolumeClaimTemplate{}
+			mon.Claim = &cephv1.VolumeClaimTemplate{}
 		}
-		got := Deployment(c, m, podspec.User{}).Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
-		if want := map[bool]string{true: "h1"}[tc.wantPinned]; got != want {
+
+		want := ""
+		if tc.wantPinned {
+			want = "h1"
+		}
+		if got := Deployment(cluster, mon, podspec.User{}).Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; got != want {
 			t.Errorf("%s: pinned to %q, want %q", tc.name, got, want)
 		}
 
 		// If the mon is pinned to the canary's node, the canary must reference the PVC.
-		binds := slices.ContainsFunc(Canary(c, m, podspec.User{}).Spec.Volumes, func(v corev1.Volume) bool {
+		hasPVC := slices.ContainsFunc(Canary(cluster, mon, podspec.User{}).Spec.Volumes, func(v corev1.Volume) bool {
 			return v.PersistentVolumeClaim != nil && v.PersistentVolumeClaim.ClaimName == Name("a")
 		})
-		if binds != (tc.claim && tc.wantPinned) {
-			t.Errorf("%s: the canary has the PVC: %t, want %t", tc.name, binds, tc.claim && tc.wantPinned)
+		if hasPVC != (tc.claim && tc.wantPinned) {
+			t.Errorf("%s: the canary has the PVC: %t, want %t", tc.name, hasPVC, tc.claim && tc.wantPinned)
 		}
 	}
 }
 
 // A canary only needs scheduling; starting it would cost as much as starting a mon.
 func TestACanaryIsNotStarted(t *testing.T) {
-	c := podspec.Cluster{Name: "c", Namespace: "ns"}
-	pod := Canary(c, Mon{ID: "a"}, podspec.User{})
+	cluster := podspec.Cluster{Name: "c", Namespace: "ns"}
+	pod := Canary(cluster, Mon{ID: "a"}, podspec.User{})
+
 	waits := false
 	for _, v := range pod.Spec.Volumes {
 		// The kubelet waits for what a container mounts, and for nothing else.
@@ -109,29 +117,29 @@ func TestCanaryToleratesAFence(t *testing.T) {
 
 // Placement selects nodes for new mons. Later edits must not exclude a pinned mon from its node.
 func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
-	c := podspec.Cluster{Name: "c", Namespace: "ns"}
+	cluster := podspec.Cluster{Name: "c", Namespace: "ns"}
 	elsewhere := &corev1.NodeSelector{
 		NodeSelectorTerms: []corev1.NodeSelectorTerm{
 			{MatchExpressions: []corev1.NodeSelectorRequirement{{Key: "role", Operator: corev1.NodeSelectorOpIn, Values: []string{"storage"}}}},
 		},
 	}
-	others := []corev1.PodAffinityTerm{{TopologyKey: "x"}}
-	old := corev1.Toleration{Key: "control-plane", Operator: corev1.TolerationOpExists}
-	added := corev1.Toleration{Key: "storage"}
-	u := podspec.User{Placement: cephv1.Placement{
+	terms := []corev1.PodAffinityTerm{{TopologyKey: "x"}}
+	oldToleration := corev1.Toleration{Key: "control-plane", Operator: corev1.TolerationOpExists}
+	addedToleration := corev1.Toleration{Key: "storage"}
+	user := podspec.User{Placement: cephv1.Placement{
 		NodeAffinity:              &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: elsewhere},
-		PodAffinity:               &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
-		PodAntiAffinity:           &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: others},
-		Tolerations:               []corev1.Toleration{added},
+		PodAffinity:               &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: terms},
+		PodAntiAffinity:           &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: terms},
+		Tolerations:               []corev1.Toleration{addedToleration},
 		TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{TopologyKey: "x"}},
 	}}
 	live := &appsv1.Deployment{}
-	live.Spec.Template.Spec.Tolerations = []corev1.Toleration{old, added}
+	live.Spec.Template.Spec.Tolerations = []corev1.Toleration{oldToleration, addedToleration}
 
 	for _, tc := range []struct {
 		name string
 		mon  Mon
-		free bool
+		free bool // the mon is not pinned
 	}{
 		{name: "on its node", mon: Mon{}},
 		{name: "on a volume", mon: Mon{Claim: &cephv1.VolumeClaimTemplate{}}, free: true},
@@ -144,7 +152,7 @@ func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
 			tc.mon.Preserve(live)
 		}
 
-		pod := Deployment(c, tc.mon, u).Spec.Template.Spec
+		pod := Deployment(cluster, tc.mon, user).Spec.Template.Spec
 		if got := pod.Affinity.NodeAffinity != nil && pod.Affinity.PodAffinity != nil && len(pod.TopologySpreadConstraints) > 0; got != tc.free {
 			t.Errorf("%s: the pod follows the spec's placement: %t, want %t; its affinity is %+v", tc.name, got, tc.free, pod.Affinity)
 		}
@@ -153,20 +161,25 @@ func TestPinnedMonFitsItsNodeDespitePlacement(t *testing.T) {
 		}
 
 		// Anti-affinity between mons always applies.
-		if n := len(pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution); n != map[bool]int{true: 2, false: 1}[tc.free] {
+		wantTerms := 1
+		if tc.free {
+			wantTerms = 2
+		}
+		if n := len(pod.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution); n != wantTerms {
 			t.Errorf("%s: the pod has %d anti-affinity terms, want ours, and the spec's only if the mon is not pinned", tc.name, n)
 		}
-		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{added, old, podspec.FenceToleration()}) {
+		if !tc.free && !slices.Equal(pod.Tolerations, []corev1.Toleration{addedToleration, oldToleration, podspec.FenceToleration()}) {
 			t.Errorf("%s: the pod tolerates %v, want the added toleration, the old one and the fence", tc.name, pod.Tolerations)
 		}
 
 		// The canary follows the spec's placement.
-		if pod := Canary(c, tc.mon, u).Spec; pod.Affinity.NodeAffinity == nil {
+		if pod := Canary(cluster, tc.mon, user).Spec; pod.Affinity.NodeAffinity == nil {
 			t.Errorf("%s: the canary has the affinity %+v, want the spec's node affinity", tc.name, pod.Affinity)
 		}
 	}
 }
 
+// No scheduler makes room for a pod with a nodeName, so that pod must request nothing. It keeps its limits.
 func TestABoundMonFitsOnAFullNode(t *testing.T) {
 	memory := func(quantity string) corev1.ResourceList {
 		return corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(quantity)}
