@@ -20,7 +20,7 @@ import (
 const (
 	ConfigMap = "rook-ceph-mon-endpoints"
 	Secret    = "rook-ceph-config"
-	// Slices of the headless service rook-ceph-active-mons.
+	// Service is the name of the headless Service whose EndpointSlices have the mons' addresses.
 	Service = "rook-ceph-active-mons"
 )
 
@@ -44,9 +44,10 @@ const (
 	PortV2 = 3300
 )
 
-// Place is where a mon runs. An empty Node means that the scheduler decides
-// each time (mons on volumes).
+// Place is the node of a mon. A mon on a host path or on the host network is pinned to it. For any other mon, it is the node on
+// which the mon has last run.
 type Place struct {
+	// Name is the name of the Node, Hostname is the value of its hostname label, and Address is its IP address.
 	Name     string `json:"Name"`
 	Hostname string `json:"Hostname"`
 	Address  string `json:"Address"`
@@ -55,13 +56,13 @@ type Place struct {
 	OnPVC bool `json:"pvc,omitempty"`
 }
 
-// Mon is one entry.
+// Mon is one mon in a List.
 type Mon struct {
 	ID string
 	// Addr is the mon's address and the port in the list: 3300 where only
 	// messenger v2 is used, else 6789.
 	Addr netip.AddrPort
-	// Place is nil when nothing is pinned.
+	// Place is nil if no node is recorded for the mon.
 	Place *Place
 	// OutOfQuorum is set while the mon has been missing from the quorum.
 	OutOfQuorum bool
@@ -69,7 +70,7 @@ type Mon struct {
 
 // List is the parsed mon endpoints ConfigMap.
 type List struct {
-	// Mons by id.
+	// Mons holds the mons by ID.
 	Mons map[string]Mon
 	// MaxID is the index of the highest ID ever allocated (a is 0), initially -1. It only grows,
 	// so IDs are never reused.
@@ -112,6 +113,7 @@ func Index(id string) (int, error) {
 		return 0, fmt.Errorf("mon id %q is invalid: expected a to z, then aa, ab and so on", id)
 	}
 
+	// An ID is a number in base 26 without a zero digit: a is 1, z is 26, and aa is 27.
 	n := 0
 	for _, c := range id {
 		if c < 'a' || c > 'z' {
@@ -197,6 +199,8 @@ func (l List) Without(id string) (List, error) {
 	}
 
 	l = l.clone()
+
+	// The mon's store stays on its node, so the node is remembered for the cluster's cleanup.
 	if p := l.Mons[id].Place; p != nil && p.Name != "" {
 		if l.Former == nil {
 			l.Former = map[string]Place{}
@@ -208,7 +212,7 @@ func (l List) Without(id string) (List, error) {
 	return l, nil
 }
 
-// IDs in their order of creation.
+// IDs returns the IDs of the mons, oldest first.
 func (l List) IDs() []string {
 	ids := slices.Collect(maps.Keys(l.Mons))
 	slices.SortFunc(ids, byAge)
@@ -223,6 +227,7 @@ func byAge(a, b string) int {
 	return strings.Compare(a, b)
 }
 
+// clone returns a copy of l whose Mons, Joined and Former can be changed without affecting l.
 func (l List) clone() List {
 	l.Mons = maps.Clone(l.Mons)
 	if l.Mons == nil {
@@ -233,7 +238,8 @@ func (l List) clone() List {
 	return l
 }
 
-// MonHost is the value of Ceph's mon_host.
+// MonHost returns the value of Ceph's mon_host. A mon that is listed with the port of v2 gets only that protocol. An external
+// mon on a custom port gets its bare address. Any other mon gets both protocols.
 func (l List) MonHost() string {
 	var hosts []string
 	for _, id := range l.IDs() {
@@ -253,8 +259,7 @@ func (l List) MonHost() string {
 // Members is the value of Ceph's mon_initial_members.
 func (l List) Members() string { return strings.Join(l.IDs(), ",") }
 
-// Data is the ConfigMap's data. csi is the legacy CSI configuration, kept as it
-// is.
+// Data returns the ConfigMap's data. csi is the legacy CSI configuration, which is stored as it is.
 func (l List) Data(csi string) (map[string]string, error) {
 	if len(l.Mons) == 0 {
 		return nil, fmt.Errorf("refusing to write empty mon endpoints")
@@ -311,7 +316,7 @@ func (l List) Data(csi string) (map[string]string, error) {
 // partly parsed list could cause a new mon to be created.
 func Parse(data map[string]string) (List, error) {
 	list := Empty()
-	list.Joined = nil
+	list.Joined = nil // not recorded, unless the key exists
 	if joined, recorded := data[JoinedKey]; recorded {
 		ids, err := ParseJoined(joined)
 		if err != nil {
@@ -360,6 +365,7 @@ func Parse(data map[string]string) (List, error) {
 			return List{}, fmt.Errorf("data: %q is not of the form id=address:port", pair)
 		}
 
+		// An external mon may have any name.
 		i, err := Index(id)
 		if err != nil && !slices.Contains(list.External, id) {
 			return List{}, fmt.Errorf("data: %w", err)
@@ -396,6 +402,7 @@ func ParseJoined(s string) ([]string, error) {
 	return ids, nil
 }
 
+// split returns the items of a comma-separated list, without surrounding spaces and without empty items.
 func split(s string) []string {
 	var parts []string
 	for p := range strings.SplitSeq(s, ",") {

@@ -9,34 +9,38 @@ import (
 
 // A removed mon's placement is kept, because its store is still on disk.
 func TestFormerMonPlacements(t *testing.T) {
-	l := Empty()
+	list := Empty()
 	for i, id := range []string{"a", "b", "c"} {
-		m := Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), PortV2), Place: &Place{Name: "node-" + id, Hostname: id}}
+		entry := Mon{ID: id, Addr: netip.AddrPortFrom(netip.AddrFrom4([4]byte{192, 0, 2, byte(i + 1)}), PortV2), Place: &Place{Name: "node-" + id, Hostname: id}}
 		if id == "c" {
-			m.Place = nil // on a volume
+			entry.Place = nil // on a volume
 		}
 		var err error
-		if l, err = l.With(m); err != nil {
+		if list, err = list.With(entry); err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// Remove mons a and c, and store and parse the list each time. Only mon a has a node to remember.
 	for _, id := range []string{"a", "c"} {
-		left, err := l.Without(id)
+		rest, err := list.Without(id)
 		if err != nil {
 			t.Fatal(err)
 		}
-		data, err := left.Data("")
+		data, err := rest.Data("")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if l, err = Parse(data); err != nil {
+		if list, err = Parse(data); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff(map[string]Place{"a": {Name: "node-a", Hostname: "a"}}, l.Former); diff != "" {
-		t.Error(diff)
+
+	if diff := cmp.Diff(map[string]Place{"a": {Name: "node-a", Hostname: "a"}}, list.Former); diff != "" {
+		t.Errorf("Former (-want +got):\n%s", diff)
 	}
+
 	if _, err := Parse(map[string]string{FormerKey: "x"}); err == nil {
-		t.Error("a note that cannot be read is passed over")
+		t.Errorf("an invalid %s was accepted, want an error", FormerKey)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	cephmon "github.com/castellan-storage/castellan/internal/ceph/mon"
 )
 
-// maxImported limits a list of mons, in bytes. It comes from a provider and ends up in the CSI
-// configuration that all clusters share. Fifteen mons with long names and IPv6 addresses need half.
+// maxImported limits the text of an imported list of mons, in bytes. The list comes from the provider of an external cluster, and
+// ends up in the CSI configuration that all clusters share. Fifteen mons with long names and IPv6 addresses need half the limit.
 const maxImported = 4096
 
 // ParseImported parses "name=address:port,..." for mons that the operator does not manage, which may
@@ -33,7 +33,7 @@ func ParseImported(pairs string) (List, error) {
 	return Parse(map[string]string{"data": pairs, "externalMons": strings.Join(names, ",")})
 }
 
-// Pairs is the inverse of ParseImported.
+// Pairs formats the mons as "name=address:port,...". It is the inverse of ParseImported.
 func (l List) Pairs() string {
 	var pairs []string
 	for _, id := range l.IDs() {
@@ -47,8 +47,8 @@ func (l List) OnPortV2() bool {
 	return slices.ContainsFunc(l.IDs(), func(id string) bool { return l.Mons[id].Addr.Port() == PortV2 })
 }
 
-// FromMonmap lists the mons of an external cluster. All get the same protocol, because a kernel client
-// cannot mix them: v2 if that is preferred and offered, or reaches more mons, and otherwise v1.
+// FromMonmap lists the mons of an external cluster. All get the same protocol, because a kernel client cannot mix them. That is v2
+// if more mons offer v2 than v1, or if preferV2 is set and any mon offers it. Otherwise it is v1. The result v2 says which was chosen.
 func FromMonmap(monmap cephmon.Map, preferV2 bool) (l List, v2 bool, err error) {
 	pairs := map[string][]string{}
 	for _, m := range monmap.Mons {
