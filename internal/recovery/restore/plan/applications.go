@@ -48,6 +48,8 @@ func (p *Plan) Split() (ofCluster, ofApplications Groups, _ error) {
 	return ofCluster, ofApplications, nil
 }
 
+// partOfCluster reports whether an object belongs to the Ceph cluster, and not to an application. daemonPVCs has the PVCs of the
+// mons and OSDs, by Describe.
 func (p *Plan) partOfCluster(obj object, daemonPVCs sets.Set[string]) bool {
 	switch obj.GetKind() {
 	case "Namespace":

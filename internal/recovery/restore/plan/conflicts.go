@@ -47,7 +47,7 @@ func Conflict(want, live *unstructured.Unstructured) error {
 	return fmt.Errorf("%s %s: the restore needs its name, so %s", Describe(live), why, remedy)
 }
 
-// Conflicts returns why existing objects keep some of want from being created, by Describe.
+// Conflicts returns why live objects keep some of the backup's objects in want from being created. Its keys are from Describe.
 func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 	inBackup := sets.New[string]()
 	for _, obj := range want {
@@ -58,6 +58,7 @@ func Conflicts(want, live []*unstructured.Unstructured) map[string]error {
 		return fieldpath.String(obj, "spec", "csi", "driver") + fieldpath.String(obj, "spec", "csi", "volumeHandle")
 	}
 	byName := map[string]object{}
+	// byHandle has the live PersistentVolumes whose names are not in the backup, by their driver and volume handle.
 	byHandle := map[string]object{}
 	for _, obj := range live {
 		byName[Describe(obj)] = obj

@@ -6,7 +6,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 )
 
-// With the record, a renamed node would count as new, and its withheld disks would be formatted.
+// The adoption record lists, by node, the disks that the operator must not format without consent. If it were restored, a renamed
+// node would count as new, and those disks would be formatted.
 func TestAdoptionRecordIsNotRestored(t *testing.T) {
 	saved := &unstructured.Unstructured{}
 	saved.SetKind("ConfigMap")

@@ -35,7 +35,8 @@ func (p *Plan) convert(obj object, hosts, claimUIDs map[string]string) bool {
 		p.convertPVC(obj, hosts)
 	case bucketKind:
 		remove(obj, "spec claimRef resourceVersion")
-		// A saved claim with the same name but another UID was refused this bucket, and must not get it now.
+		// The restored claim gets a new UID, so the old one is removed from claimRef. But if the saved claim is not the one in
+		// claimRef, it is a later claim of the same name that was refused this bucket. The UID then stays, and keeps it refused.
 		if claimUIDs[ClaimOf(obj)] == fieldpath.String(obj, "spec", "claimRef", "uid") {
 			remove(obj, "spec claimRef uid")
 		}
@@ -79,6 +80,7 @@ func (p *Plan) isLeftOut(obj object) bool {
 	return false
 }
 
+// convertPVC removes the finalizer of undelete, and updates the host in the record of an OSD's PVC.
 func (p *Plan) convertPVC(pvc object, hosts map[string]string) {
 	if controllerutil.ContainsFinalizer(pvc, names.UndeleteFinalizer) { // the operator adds it again if undelete is on
 		controllerutil.RemoveFinalizer(pvc, names.UndeleteFinalizer)
@@ -149,13 +151,17 @@ func convertVolume(pv object, savedPVCUID string) {
 	remove(pv, "spec claimRef uid")
 }
 
+// convertCluster removes the consent to wipe data, renames the nodes, and keeps only the parts of the status that the operator
+// needs.
 func (p *Plan) convertCluster(cluster object, hosts map[string]string) {
+	// Invalid values that the operator ignores are repaired, because the repair of the mons decodes the CephCluster into its Go
+	// type.
 	var readable unstructured.Unstructured
 	if backup.Decode(cluster, &readable) == nil && readable.GetAnnotations()[names.UnreadableAnnotation] == "" {
-		cluster.Object = readable.Object // the repair of the mons reads it with its Go type
+		cluster.Object = readable.Object
 	}
 
-	// Other clusters on these nodes are not restored yet, so their disks would count as abandoned.
+	// Other clusters on these nodes may not be restored yet, so wipeDevicesFromOtherClusters would wipe their disks.
 	remove(cluster, "spec cleanupPolicy confirmation", "spec cleanupPolicy wipeDevicesFromOtherClusters")
 
 	nodes, _, _ := unstructured.NestedFieldNoCopy(cluster.Object, "spec", "storage", "nodes")
@@ -166,8 +172,8 @@ func (p *Plan) convertCluster(cluster object, hosts map[string]string) {
 		}
 	}
 
-	// The accepted version and network settings and the key generations are kept, because the operator compares the spec
-	// with them. With the fsid, it can tell if the identity is another cluster's.
+	// The status keeps the Ceph version, the network settings and the key generations that are in effect, because the operator
+	// compares the spec with them. It also gets the fsid, by which the operator can tell if the identity is another cluster's.
 	status, _, _ := unstructured.NestedMap(cluster.Object, "status")
 	maps.DeleteFunc(status, func(field string, _ any) bool {
 		return !slices.Contains([]string{"version", "network", "cephx"}, field)
@@ -179,13 +185,14 @@ func (p *Plan) convertCluster(cluster object, hosts map[string]string) {
 	}
 	set(cluster, p.Archive.FSID, "status", "ceph", "fsid")
 
-	// The accepted version belongs to the backup's image, so it must not stay with another image.
+	// status.version describes the backup's image, so it must not stay with another image.
 	if p.Image != "" {
 		set(cluster, p.Image, "spec", "cephVersion", "image")
 		remove(cluster, "status version")
 	}
 }
 
+// renamed returns the new name of a host in decoded JSON, or the value itself if there is none.
 func renamed(host any, hosts map[string]string) any {
 	if old, _ := host.(string); hosts[old] != "" {
 		return hosts[old]

@@ -9,13 +9,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/decisiontest"
 )
 
+// Each row of testdata/decisions.txt changes renamedCluster, and expects the cluster, store and OSDs that a restore starts from.
 func TestDecisions(t *testing.T) {
 	type facts struct {
 		*Plan
 		InUse map[string]string
 	}
 	decisiontest.Run(t, "testdata/decisions.txt", decisiontest.Table[facts]{
-		New: func() *facts { return &facts{Plan: found()} },
+		New: func() *facts { return &facts{Plan: renamedCluster()} },
 		Names: map[string]any{
 			"osdPVC":        objects(t, osdPVC, claim),
 			"foreignPVC":    objects(t, strings.Replace(osdPVC, `"fsid":"f"`, `"fsid":"g"`, 1)),

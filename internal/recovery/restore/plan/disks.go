@@ -16,8 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/reports"
 )
 
-// ChooseCluster returns the fsid of the cluster to restore without a backup. inUse has the namespace of each cluster that
-// this Kubernetes knows, by fsid. If the CephCluster runs one of them, the choice is left to the user.
+// ChooseCluster returns the fsid of the cluster to restore without a backup. inUse has the namespace of each cluster that is not
+// lost, by fsid. Without --fsid, it chooses only if exactly one lost cluster was found and this namespace runs no other.
 func (p *Plan) ChooseCluster(inUse map[string]string) (string, error) {
 	found := p.describeClusters(inUse)
 	all := strings.Join(slices.Sorted(maps.Values(found)), "; ")
@@ -33,7 +33,8 @@ func (p *Plan) ChooseCluster(inUse map[string]string) (string, error) {
 		return p.FSID, nil
 	}
 
-	// No cluster is preferred: after a reset of the nodes, an empty second cluster has the stores, and the first has the disks.
+	// Neither stores nor disks make a cluster the better candidate. After a reset of the nodes, an empty cluster that was started
+	// since has the only stores, and the lost one has the disks.
 	candidates := slices.Collect(maps.Keys(found))
 
 	// The restore stops a cluster that runs in this namespace. That takes --fsid even if there is only one candidate.

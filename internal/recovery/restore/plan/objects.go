@@ -32,13 +32,13 @@ const (
 // its volume or bucket. StorageClasses, which could provision an empty one instead, also come after the volumes and buckets.
 const (
 	namespaceWave = iota
-	identityWave
+	identityWave  // the identity Secret and the mon endpoints
 	clusterWave
-	volumeWave
-	pvcWave
-	unownedWave
-	ownedResourceWave
-	ownedDataWave
+	volumeWave        // PersistentVolumes, ObjectBuckets and VolumeSnapshotContents
+	pvcWave           // the last wave whose objects lose their owners and cannot be skipped, because data depends on them
+	unownedWave       // all other objects without an owner, such as StorageClasses and most custom resources
+	ownedResourceWave // custom resources with an owner
+	ownedDataWave     // Secrets and ConfigMaps with an owner
 	waveCount
 )
 
@@ -91,7 +91,7 @@ func (p *Plan) Objects() ([][]*unstructured.Unstructured, error) {
 		if create {
 			wave := p.waveOf(obj)
 			if wave <= pvcWave {
-				obj.SetOwnerReferences(nil) // they must outlive every owner
+				obj.SetOwnerReferences(nil) // the deletion of an owner must not take the cluster or a volume with it
 			}
 			groups[wave] = append(groups[wave], obj)
 		}
@@ -104,11 +104,15 @@ func (p *Plan) checkScope(obj object) error {
 	archive := p.Archive
 	kind := obj.GetKind()
 	secondCluster := kind == clusterKind && obj != archive.Find(kind, archive.Namespace, archive.Cluster)
+
+	// In kube-system, a bootstrap token lets a machine join Kubernetes.
 	token := kind == "Secret" && obj.GetNamespace() == metav1.NamespaceSystem && fieldpath.String(obj, "type") == string(corev1.SecretTypeBootstrapToken)
-	// In kube-system, a bootstrap token lets a machine join Kubernetes. A PersistentVolume without a CSI driver can mount a path of a node.
 	foreignToken := token && !p.inOwnNamespace(obj)
+
+	// A PersistentVolume without a CSI driver can mount a path of a node. Only the cluster's own mons and OSDs have such volumes.
 	isNonCSIVolume := kind == pvKind && fieldpath.String(obj, "spec", "csi", "driver") == ""
 	hostAccess := isNonCSIVolume && fieldpath.String(obj, "spec", "claimRef", "namespace") != archive.Namespace
+
 	if secondCluster || foreignToken || hostAccess {
 		return fmt.Errorf("the file was not written by Castellan: it holds %s", Describe(obj))
 	}

@@ -41,7 +41,8 @@ type Options struct {
 	// Minority accepts the newest mon store even if the stores of a majority were not found.
 	Minority bool
 	// Image replaces the backup's Ceph image.
-	Image   string
+	Image string
+	// Confirm is the word that was given with --confirm.
 	Confirm string
 
 	// FSID chooses the cluster if there is no backup.
@@ -83,10 +84,10 @@ type Plan struct {
 	Disks  []reports.Record
 }
 
-// Skipped reports whether the user has given up a node or daemon.
+// Skipped reports whether --skip names a node, a daemon or anything else that Options.Skip may list.
 func (p *Plan) Skipped(name string) bool { return slices.Contains(p.Skip, name) }
 
-// CheckStopped fails if the old cluster is alive.
+// CheckStopped fails if a running mon has a store of the cluster open. A store whose fsid is unknown may be the cluster's.
 func (p *Plan) CheckStopped() error {
 	for _, s := range p.Stores {
 		if s.InUse && (s.FSID == p.Archive.FSID || s.FSID == "") {
@@ -139,7 +140,8 @@ func (p *Plan) ChooseStore() (*Store, error) {
 	return &newest, nil
 }
 
-// byAge orders stores, the oldest first.
+// byAge orders stores, the oldest first. The OSD map counts before the Paxos version, which a rebuild resets. Of equal stores, the
+// one whose ID sorts first counts as the newest.
 func byAge(a, b Store) int {
 	return cmp.Or(cmp.Compare(a.Epoch, b.Epoch), cmp.Compare(a.Version, b.Version), cmp.Compare(b.ID, a.ID))
 }
@@ -150,7 +152,8 @@ func (p *Plan) isOutdated(s Store) bool {
 	return removed || int64(s.Epoch) < int64(p.Archive.OSDMap.Epoch) // an epoch has 32 bits
 }
 
-// unknownMons is more mons than a cluster is likely to have used up in failovers.
+// unknownMons is how many mon IDs a rebuild without a backup leaves out. Each failover uses up one ID, and few clusters have had
+// this many.
 const unknownMons = 100
 
 // MaxMonIndex returns the index of the highest mon ID that may have a store on some node. New mons need higher IDs,
@@ -206,6 +209,7 @@ func (p *Plan) OSDs() ([]reports.Record, error) {
 		}
 
 		record := found[0]
+		// The dm-crypt key of an OSD on a node's disk is in the mons' config-key store. An OSD on PVCs has its key elsewhere.
 		keyInMons := record.Encrypted && record.Volumes == nil
 		keyInBackup := p.Archive.ConfigKeys["dm-crypt/osd/"+record.UUID+"/luks"] != nil
 
@@ -284,8 +288,8 @@ func (p *Plan) RenamedHosts() map[string]string {
 	return hosts
 }
 
-// BucketRenames returns the renames, as old and new name and in the order to run them, that give CRUSH host buckets the
-// names of their OSDs' current hosts. A renamed bucket keeps its ID, so no data moves.
+// BucketRenames returns the renames, as old and new name and in the order to run them, that give CRUSH host buckets the names of
+// their OSDs' current hosts. hostOf has those hosts by OSD ID. A renamed bucket keeps its ID, so no data moves.
 func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 	taken := sets.New[string]()
 	for _, bucket := range tree.Nodes {
@@ -296,7 +300,9 @@ func BucketRenames(tree osd.Tree, hostOf map[int]string) (renames [][2]string) {
 	for len(pending) > 0 {
 		from := slices.Min(slices.Collect(maps.Keys(pending)))
 		to := pending[from]
-		if taken.Has(to) { // by a bucket that is renamed later, or by that of a lost node
+
+		// The new name may belong to a bucket that is renamed later, or to that of a lost node. That bucket is moved aside first.
+		if taken.Has(to) {
 			aside := to + "-old"
 			for taken.Has(aside) {
 				aside += "-old"

@@ -24,6 +24,7 @@ type definedPool struct {
 	fields map[string]any
 }
 
+// poolsOf returns the pools that a resource defines. Their fields are part of obj, so a change to them edits the resource.
 func poolsOf(obj object) (all []definedPool, err error) {
 	spec, _ := obj.Object["spec"].(map[string]any)
 	add := func(name, field string, typed cephv1.PoolSpec, value any) {

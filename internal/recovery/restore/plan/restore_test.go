@@ -21,23 +21,29 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// found returns a plan in which mons a to c and OSDs 0 to 2 were on old0 to old2, and are now on new0 to new2.
-func found() *Plan {
+// renamedCluster returns a plan in which mons a to c and OSDs 0 to 2 were on old0 to old2, and are now on new0 to new2.
+func renamedCluster() *Plan {
 	p := &Plan{
 		Archive: &backup.Archive{FSID: "f", Namespace: "ns", Cluster: "c", CephVersion: "19.2.3-0", OSDMap: osd.Map{Epoch: 50}, OSDHosts: map[string]string{}},
 		Mons:    endpoints.List{Mons: map[string]endpoints.Mon{}, MaxID: 2},
 	}
 	for i := range 3 {
-		id, old, now, uuid := endpoints.ID(i), fmt.Sprint("old", i), fmt.Sprint("new", i), fmt.Sprint("u", i)
-		p.Mons.Mons[id], p.Archive.OSDHosts[uuid] = endpoints.Mon{ID: id, Place: &endpoints.Place{Hostname: old}}, old
+		id, uuid := endpoints.ID(i), fmt.Sprint("u", i)
+		old, now := fmt.Sprint("old", i), fmt.Sprint("new", i)
+
+		// What the backup says.
+		p.Mons.Mons[id] = endpoints.Mon{ID: id, Place: &endpoints.Place{Hostname: old}}
+		p.Archive.OSDHosts[uuid] = old
 		p.Archive.OSDMap.OSDs = append(p.Archive.OSDMap.OSDs, osd.OSD{ID: i, UUID: uuid, UpFrom: 1})
+
+		// What the nodes have.
 		p.Disks = append(p.Disks, reports.OnHost(wire.OSD{ID: i, UUID: uuid}, now))
 		p.Stores = append(p.Stores, Store{Host: now, FoundStore: wire.FoundStore{ID: id, FSID: "f", Members: []string{"a", "b", "c"}, Release: 19, Epoch: 60, Version: 900}})
 	}
 	return p
 }
 
-// expect checks that got has the parts, and none of those that begin with "!".
+// expect checks that the text of got contains each part. A part that begins with "!" must be absent instead.
 func expect(t *testing.T, name string, got any, parts ...string) {
 	t.Helper()
 	for _, part := range parts {
@@ -47,6 +53,8 @@ func expect(t *testing.T, name string, got any, parts ...string) {
 	}
 }
 
+// Each case changes renamedCluster, whose Stores[0] to Stores[2] are those of the mons a to c. want is a part of "STORE ERROR" as
+// ChooseStore returns them, so "<nil> <nil>" is a rebuild.
 func TestStore(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(*Plan)
@@ -69,34 +77,39 @@ func TestStore(t *testing.T) {
 		"upgraded since":             {func(p *Plan) { p.Stores[0].Release = 20 }, "the backup is too old"},
 		"upgraded, with an image":    {func(p *Plan) { p.Stores[0].Release, p.Image = 20, "new" }, "mon a on new0 <nil>"},
 	} {
-		p := found()
+		p := renamedCluster()
 		c.change(p)
 		store, err := p.ChooseStore()
 		expect(t, name, fmt.Sprint(store, " ", err), c.want)
 	}
-	p := found()
+
+	// One store knows of a mon e, which has the index 4. Another is in use by a running mon d of an unknown cluster.
+	p := renamedCluster()
 	p.Stores[0].Members = []string{"a", "e"}
 	p.Stores[1].FoundStore = wire.FoundStore{ID: "d", InUse: true}
 	expect(t, "the last mon", p.MaxMonIndex(), "4")
 	expect(t, "alive", p.CheckStopped(), "mon d on new1 is running")
 }
 
+// Each case changes renamedCluster, whose Disks[0] to Disks[2] are those of osd.0 to osd.2. want is a part of "[ID@HOST ...]
+// ERROR" for the OSDs to start.
 func TestOSDs(t *testing.T) {
-	second := reports.OnHost(wire.OSD{ID: 1, UUID: "other"}, "new2")
+	withoutOSD2 := func(p *Plan) []reports.Record { return p.Disks[:2] }
+	secondDiskOfOSD1 := reports.OnHost(wire.OSD{ID: 1, UUID: "other"}, "new2")
 	for name, c := range map[string]struct {
 		change func(*Plan)
 		want   string
 	}{
 		"all":             {func(*Plan) {}, "[0@new0 1@new1 2@new2] <nil>"},
 		"added since":     {func(p *Plan) { p.Archive.OSDMap.OSDs = p.Archive.OSDMap.OSDs[:1] }, "[0@new0 1@new1 2@new2] <nil>"},
-		"missing":         {func(p *Plan) { p.Disks = p.Disks[:2] }, "no node has osd.2"},
-		"booted since":    {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].UpFrom = p.Disks[:2], 0 }, "no node has osd.2"},
-		"never deployed":  {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2] = p.Disks[:2], osd.OSD{ID: 2, UUID: "x"} }, "[0@new0 1@new1] <nil>"},
-		"skipped":         {func(p *Plan) { p.Disks, p.Skip = p.Disks[:2], []string{"osd.2", "osd.0"} }, "[1@new1] <nil>"},
-		"destroyed":       {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].State = p.Disks[:2], []string{"destroyed"} }, "[0@new0 1@new1] <nil>"},
+		"missing":         {func(p *Plan) { p.Disks = withoutOSD2(p) }, "no node has osd.2"},
+		"booted since":    {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].UpFrom = withoutOSD2(p), 0 }, "no node has osd.2"},
+		"never deployed":  {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2] = withoutOSD2(p), osd.OSD{ID: 2, UUID: "x"} }, "[0@new0 1@new1] <nil>"},
+		"skipped":         {func(p *Plan) { p.Disks, p.Skip = withoutOSD2(p), []string{"osd.2", "osd.0"} }, "[1@new1] <nil>"},
+		"destroyed":       {func(p *Plan) { p.Disks, p.Archive.OSDMap.OSDs[2].State = withoutOSD2(p), []string{"destroyed"} }, "[0@new0 1@new1] <nil>"},
 		"another cluster": {func(p *Plan) { p.Disks, p.Archive.FSID = nil, "g" }, "the backup is of another cluster"},
-		"twice":           {func(p *Plan) { p.Disks = append(p.Disks, second) }, "[0@new0 2@new2] <nil>"},
-		"twice, rebuild":  {func(p *Plan) { p.Disks, p.Rebuild = append(p.Disks, second), true }, "osd.1 is both on new1 and on new2"},
+		"twice":           {func(p *Plan) { p.Disks = append(p.Disks, secondDiskOfOSD1) }, "[0@new0 2@new2] <nil>"},
+		"twice, rebuild":  {func(p *Plan) { p.Disks, p.Rebuild = append(p.Disks, secondDiskOfOSD1), true }, "osd.1 is both on new1 and on new2"},
 		"key in the mons": {func(p *Plan) { p.Disks[1].Encrypted = true }, "[0@new0 1@new1 2@new2] <nil>"},
 		"key nowhere":     {func(p *Plan) { p.Disks[1].Encrypted, p.Rebuild = true, true }, "lacks the dm-crypt key of osd.1"},
 		"key in the backup": {func(p *Plan) {
@@ -104,12 +117,13 @@ func TestOSDs(t *testing.T) {
 		}, "[0@new0 1@new1 2@new2] <nil>"},
 		"on a PVC": {func(p *Plan) { p.Archive.Objects = objects(t, osdPVC) }, "[0@new0 1@new1 2@new2 root=default host=new2 zone=z] <nil>"},
 	} {
-		p := found()
+		p := renamedCluster()
 		c.change(p)
 		osds, err := p.OSDs()
 		var got []string
 		for _, o := range osds {
-			if got = append(got, fmt.Sprint(o.ID, "@", o.Host)); o.Volumes != nil {
+			got = append(got, fmt.Sprint(o.ID, "@", o.Host))
+			if o.Volumes != nil {
 				got = append(got, o.Volumes.Location)
 			}
 		}
@@ -118,16 +132,24 @@ func TestOSDs(t *testing.T) {
 }
 
 func TestHosts(t *testing.T) {
-	p := found()
-	p.Disks[1].Host = "new2" // while its mon's store has stayed
+	p := renamedCluster()
+
+	// Node old0 has kept its name. The disk of old1 is now on another node than its mon store. So only old2 counts as renamed.
+	p.Disks[1].Host = "new2"
 	p.Disks[0].Host, p.Stores[0].Host = "old0", "old0"
 	expect(t, "inferred", p.RenamedHosts(), "map[old2:new2]")
+
+	// The node affinity of a local volume follows the rename.
 	p.Archive.Objects = objects(t, osdPVC, `kind: PersistentVolume, metadata: {name: local}, spec: {nodeAffinity: [{key: kubernetes.io/hostname, values: [old2]}]}`)
 	expect(t, "a local volume", p.HostsOf("set-0"), "[new2]")
+
+	// --node takes precedence over what the disks show.
 	p.Nodes = map[string]string{"old1": "new1", "old2": "x"}
 	expect(t, "given", p.RenamedHosts(), "map[old1:new1 old2:x]")
 }
 
+// The CRUSH host a has osd.0 and osd.1, and host b has osd.2. Each key lists the present hosts of these three OSDs, and each value
+// the renames as [old new].
 func TestRenames(t *testing.T) {
 	tree := osd.Tree{Nodes: []osd.Node{
 		{Name: "default", Type: "root", Children: []int{-2, -3}}, {Name: "a", Type: "host", Children: []int{0, 1}}, {Name: "b", Type: "host", Children: []int{2}},
@@ -151,6 +173,7 @@ func TestRenames(t *testing.T) {
 	}
 }
 
+// objects parses objects from the inside of YAML flow mappings. The apiVersion is v1 unless a text has one.
 func objects(t *testing.T, texts ...string) (all []*unstructured.Unstructured) {
 	for _, text := range texts {
 		u := &unstructured.Unstructured{}
@@ -166,6 +189,7 @@ func objects(t *testing.T, texts ...string) (all []*unstructured.Unstructured) {
 }
 
 const (
+	// osdPVC is the data PVC of osd.2 on old2. volume and claim are bound to each other, and bucket to a claim app/data.
 	osdPVC = `kind: PersistentVolumeClaim, spec: {volumeName: local}, metadata: {namespace: ns, name: set-0, annotations: {castellan.ceph.io/pvc-record:
 		'{"id":2,"uuid":"u2","fsid":"f","template":"t","volumes":{"data":"set-0","host":"old2","location":"root=default host=old2 zone=z"}}'}}`
 	volume = `kind: PersistentVolume, metadata: {name: pv, labels: {castellan.ceph.io/retention: 1d}, annotations: {castellan.ceph.io/expires-at: x}},
@@ -181,6 +205,7 @@ const (
 	identitySecret = `kind: Secret, metadata: {namespace: ns, name: rook-ceph-mon}, data: {fsid: Zg==}`
 )
 
+// Each key is the only object in a backup. Its value lists what the restored object, or the error, must contain, as in expect.
 func TestObjects(t *testing.T) {
 	for text, want := range map[string][]string{
 		volume + ", status: {phase: Bound}":    {"name:data", "Delete", "!retention", "!old-uid", "!expires-at", "!Bound"},
@@ -208,7 +233,7 @@ func TestObjects(t *testing.T) {
 		snapshots + `kind: VolumeSnapshot, status: {boundVolumeSnapshotContentName: c}`: {"source:map[volumeSnapshotContentName:c]"},
 		snapshots + `kind: VolumeSnapshot`:                                              {"!VolumeSnapshot"},
 	} {
-		p := found()
+		p := renamedCluster()
 		p.Archive.Objects = objects(t, text)
 		groups, err := p.Objects()
 		got := fmt.Sprint(err)
@@ -220,7 +245,7 @@ func TestObjects(t *testing.T) {
 }
 
 func TestOrder(t *testing.T) {
-	p := found()
+	p := renamedCluster()
 	p.Archive.Objects = objects(t, `kind: Secret, metadata: {name: s, ownerReferences: [{uid: x}]}`, `apiVersion: storage.k8s.io/v1, kind: StorageClass`,
 		claim, volume, bucket, cephCluster, identitySecret, `kind: Namespace`)
 	groups, _ := p.Objects()
@@ -231,9 +256,10 @@ func TestOrder(t *testing.T) {
 	expect(t, "order", got, "[Namespace Secret CephCluster PersistentVolume ObjectBucket PersistentVolumeClaim StorageClass Secret]")
 }
 
+// Each key is a live object, and its value a part of the conflict with the backup's objects, or "<nil>" for no conflict.
 func TestConflicts(t *testing.T) {
 	edited := func(text, from, to string) string { return strings.Replace(text, from, to, 1) }
-	want := objects(t, volume, claim, bucket, identitySecret)
+	saved := objects(t, volume, claim, bucket, identitySecret)
 	for live, message := range map[string]string{
 		volume: "<nil>", claim: "<nil>", bucket: "<nil>", identitySecret: "<nil>",
 
@@ -252,10 +278,11 @@ func TestConflicts(t *testing.T) {
 		edited(bucket, "bucketName: b", "bucketName: empty"):                                 "exists for another bucket",
 		edited(identitySecret, "Zg==", "Zw=="):                                               "belongs to another Ceph cluster",
 	} {
-		expect(t, live, errors.Join(slices.Collect(maps.Values(Conflicts(want, objects(t, live))))...), message)
+		expect(t, live, errors.Join(slices.Collect(maps.Values(Conflicts(saved, objects(t, live))))...), message)
 	}
 }
 
+// The backup has a PVC and two PersistentVolumes with one handle. blocked lists those that a live object keeps from being created.
 func TestConflictsBetweenVolumesAndClaims(t *testing.T) {
 	want := objects(t, volume, claim, strings.Replace(volume, "name: pv", "name: shared", 1))
 	blocked := func(live string) []string { return slices.Sorted(maps.Keys(Conflicts(want, objects(t, live)))) }
@@ -264,21 +291,24 @@ func TestConflictsBetweenVolumesAndClaims(t *testing.T) {
 	expect(t, "two saved volumes with one handle", blocked(volume), "[]")
 }
 
+// The live object is the saved one with the text from replaced by to. "map[]" stands for no conflict.
 func TestConflictsOfSingleObjects(t *testing.T) {
 	unbound := strings.NewReplacer(", uid: old-uid", "")
 	for _, c := range []struct{ saved, from, to, want string }{
-		{unbound.Replace(volume) + ", status: {phase: Bound}", "Bound", "Available", "map[]"},
-		{unbound.Replace(volume) + ", status: {phase: Bound}", "Bound", "Released", "has been deleted: the restore needs its name, so set its reclaim policy to Retain"},
-		{unbound.Replace(bucket), "Bound", "Released", "map[]"},
-		{volume, "volumeHandle: h", "volumeHandle: i", "!PersistentVolumeClaim"},
-		{strings.Replace(identitySecret, "rook-ceph-mon", "other", 1), "Zg==", "Zw==", "map[]"},
-		{strings.Replace(identitySecret, "Secret", "ConfigMap", 1), "Zg==", "Zw==", "map[]"},
+		{saved: unbound.Replace(volume) + ", status: {phase: Bound}", from: "Bound", to: "Available", want: "map[]"},
+		{saved: unbound.Replace(volume) + ", status: {phase: Bound}", from: "Bound", to: "Released", want: "has been deleted: the restore needs its name, so set its reclaim policy to Retain"},
+		{saved: unbound.Replace(bucket), from: "Bound", to: "Released", want: "map[]"},
+		{saved: volume, from: "volumeHandle: h", to: "volumeHandle: i", want: "!PersistentVolumeClaim"},
+		{saved: strings.Replace(identitySecret, "rook-ceph-mon", "other", 1), from: "Zg==", to: "Zw==", want: "map[]"},
+		{saved: strings.Replace(identitySecret, "Secret", "ConfigMap", 1), from: "Zg==", to: "Zw==", want: "map[]"},
 	} {
 		live := strings.Replace(c.saved, c.from, c.to, 1)
 		expect(t, live, Conflicts(objects(t, c.saved), objects(t, live)), c.want)
 	}
 }
 
+// Each key is a saved object, and its value says whether an abort may delete the live one. That is equal to the saved one, except
+// that an "outdated" key has been rotated since.
 func TestAbortRemovesOnlyWhatTheBackupCanRecreate(t *testing.T) {
 	const owned = `metadata: {namespace: ns, name: x, labels: {castellan.ceph.io/owned: "true"}}, `
 	const key = `kind: Secret, metadata: {namespace: ns, name: rook-ceph-osd-encryption-key-x}, `
@@ -293,22 +323,27 @@ func TestAbortRemovesOnlyWhatTheBackupCanRecreate(t *testing.T) {
 		`kind: Secret, metadata: {namespace: ns, name: of-the-user}`: false,
 		strings.Replace(key, "ns", "other", 1):                       false,
 	} {
-		both := objects(t, saved, strings.Replace(saved, "outdated", "rotated", 1))
-		expect(t, saved, found().Removable(both[0], both[1]), fmt.Sprint(want))
+		inBackup := objects(t, saved)[0]
+		live := objects(t, strings.Replace(saved, "outdated", "rotated", 1))[0]
+		expect(t, saved, renamedCluster().Removable(inBackup, live), fmt.Sprint(want))
 	}
 }
 
+// A volume or bucket was bound to the claim with the UID old-uid. If the backup has that claim, the UID is removed, so that the
+// restored claim binds. If the backup has a later claim of the same name, the UID stays, and the data is retained.
 func TestOnlyTheSavedClaimIsBound(t *testing.T) {
-	for kind, held := range map[string]string{pvcKind: volume, bucketClaimKind: bucket} {
+	for kind, volumeOrBucket := range map[string]string{pvcKind: volume, bucketClaimKind: bucket} {
 		for uid, want := range map[string][]string{"old-uid": {"!old-uid"}, "later": {"old-uid", "!Delete"}} {
-			p := found()
-			p.Archive.Objects = objects(t, held, "kind: "+kind+", metadata: {namespace: app, name: data, uid: "+uid+"}")
+			p := renamedCluster()
+			p.Archive.Objects = objects(t, volumeOrBucket, "kind: "+kind+", metadata: {namespace: app, name: data, uid: "+uid+"}")
 			groups, _ := p.Objects()
 			expect(t, kind+" "+uid, groups[volumeWave][0], want...)
 		}
 	}
 }
 
+// The pools in Ceph have at least 3 replicas, a min_size of 2, and a rule that spreads them over zones. Each case is a resource x
+// from the backup, with the edits that keep the operator from lowering any of that.
 func TestKeepRedundancy(t *testing.T) {
 	var state pools.State
 	state.Root = "default"
@@ -319,22 +354,24 @@ func TestKeepRedundancy(t *testing.T) {
 	for name, size := range map[string]int{"x": 3, "x-data1": 3, "x.rgw.control": 4, "x.rgw.meta": 3, "x.rgw.buckets.data": 3} {
 		state.Pools[name] = pool.Detail{Name: name, Size: size, MinSize: 2}
 	}
-	const two = "{replicated: {size: 2}}"
-	for _, c := range [][3]string{
-		{"CephBlockPool", two, "[spec.replicated.size: 3]"},
-		{"CephBlockPool", "{replicated: {size: 4}}", "[]"},
-		{"CephBlockPool", "{replicated: {size: 3}, parameters: {min_size: 1}}", "[spec.parameters.min_size: 2]"},
-		{"CephBlockPool", "{replicated: {size: 3}, parameters: {crush_rule: hosts}}", "[spec.parameters.crush_rule: zones]"},
-		{"CephBlockPool", "{replicated: {size: 3}, failureDomain: host, enableCrushUpdates: true}", "[spec.enableCrushUpdates: false]"},
-		{"CephBlockPool", "{replicated: {size: 3}, failureDomain: zone, enableCrushUpdates: true}", "[]"},
-		{"CephFilesystem", "{dataPools: [" + two + ", " + two + "]}", "[spec.dataPools[1].replicated.size: 3]"},
-		{"CephObjectStore", "{metadataPool: " + two + "}", "spec.metadataPool.replicated.size: 4"},
-		{"CephObjectZone", "{dataPool: " + two + "}", "[spec.dataPool.replicated.size: 3]"},
+	const twoReplicas = "{replicated: {size: 2}}"
+	for _, c := range []struct{ kind, spec, wantEdits string }{
+		{kind: "CephBlockPool", spec: twoReplicas, wantEdits: "[spec.replicated.size: 3]"},
+		{kind: "CephBlockPool", spec: "{replicated: {size: 4}}", wantEdits: "[]"},
+		{kind: "CephBlockPool", spec: "{replicated: {size: 3}, parameters: {min_size: 1}}", wantEdits: "[spec.parameters.min_size: 2]"},
+		{kind: "CephBlockPool", spec: "{replicated: {size: 3}, parameters: {crush_rule: hosts}}", wantEdits: "[spec.parameters.crush_rule: zones]"},
+		{kind: "CephBlockPool", spec: "{replicated: {size: 3}, failureDomain: host, enableCrushUpdates: true}", wantEdits: "[spec.enableCrushUpdates: false]"},
+		{kind: "CephBlockPool", spec: "{replicated: {size: 3}, failureDomain: zone, enableCrushUpdates: true}", wantEdits: "[]"},
+		{kind: "CephFilesystem", spec: "{dataPools: [" + twoReplicas + ", " + twoReplicas + "]}", wantEdits: "[spec.dataPools[1].replicated.size: 3]"},
+		{kind: "CephObjectStore", spec: "{metadataPool: " + twoReplicas + "}", wantEdits: "spec.metadataPool.replicated.size: 4"},
+		{kind: "CephObjectZone", spec: "{dataPool: " + twoReplicas + "}", wantEdits: "[spec.dataPool.replicated.size: 3]"},
 	} {
-		o := objects(t, "apiVersion: ceph.rook.io/v1, metadata: {name: x}, kind: "+c[0]+", spec: "+c[1])[0]
-		for _, want := range []string{c[2], "[]"} {
+		o := objects(t, "apiVersion: ceph.rook.io/v1, metadata: {name: x}, kind: "+c.kind+", spec: "+c.spec)[0]
+
+		// A second call finds nothing left to edit.
+		for _, want := range []string{c.wantEdits, "[]"} {
 			edits, err := KeepRedundancy(o, state)
-			expect(t, c[0]+" "+c[1], fmt.Sprint(edits, err), want, "<nil>")
+			expect(t, c.kind+" "+c.spec, fmt.Sprint(edits, err), want, "<nil>")
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/backup"
 )
 
-// The new cluster may lack the permissions for undelete.
+// The finalizer and the labels of undelete are not restored, because the new operator may lack the permissions for undelete.
 func TestRestoredVolumesAreNotProtectedYet(t *testing.T) {
 	pvc := &unstructured.Unstructured{Object: map[string]any{"kind": pvcKind, "spec": map[string]any{"volumeName": "pv"}}}
 	pvc.SetFinalizers([]string{names.UndeleteFinalizer})
@@ -18,11 +18,13 @@ func TestRestoredVolumesAreNotProtectedYet(t *testing.T) {
 	pv.SetLabels(map[string]string{names.RetentionLabel: "1d", names.DeletedPVCLabel: "a"})
 	pv.SetAPIVersion("v1")
 	pvc.SetAPIVersion("v1")
+
 	groups, err := (&Plan{Archive: &backup.Archive{Objects: []*unstructured.Unstructured{pv, pvc}}}).Objects()
 	restored := slices.Concat(groups...)
 	if err != nil || len(restored) != 2 {
 		t.Fatalf("got %v, %v, want both objects", restored, err)
 	}
+
 	for _, o := range restored {
 		labels := o.GetLabels()
 		if len(o.GetFinalizers()) > 0 || labels[names.RetentionLabel]+labels[names.DeletedPVCLabel] != "" {
