@@ -21,12 +21,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 )
 
-// Abort implements "restore cancel", which ends an unfinished restore.
-// Once Ceph is back, it resumes the operator. Before that, it stops the daemons
-// and removes the CephCluster with its resources, so that any backup can be restored. It changes no disk, and needs the
-// backup as proof that the keys which it removes exist elsewhere.
+// Abort implements "restore cancel", which ends an unfinished restore. It changes no disk.
 //
-// archive is nil for a restore without a backup. The user's resources then stay, and the identity goes, since the stores have it.
+// Once Ceph is back, it only resumes the operator. Before that, it stops the daemons and removes the CephCluster with its
+// resources, so that any backup can be restored. It needs the backup as proof that the keys which it removes exist elsewhere.
+//
+// archive is nil for a restore without a backup. The user's resources then stay. The identity is removed, because the next restore
+// can read it from the mons' stores again.
 func Abort(ctx context.Context, env recovery.Env, archive *backup.Archive) (none cli.Outcome, _ error) {
 	restore, err := load(ctx, env, archive, plan.Options{})
 	if err != nil {
@@ -81,8 +82,8 @@ func (r *run) undo(ctx context.Context) error {
 		return err
 	}
 
-	// A cluster that the restore was to replace goes on if it still has its identity.
-	hasOtherIdentity := r.fsid != "" && r.fsid != r.FSID
+	// The restore was to replace a running cluster, but has not got as far as removing its identity. That cluster keeps running.
+	hasOtherIdentity := r.identityFSID != "" && r.identityFSID != r.RestoringFSID
 	if r.plan.FromDisks && r.AbortedAt == stepObjects && hasOtherIdentity {
 		return nil
 	}
@@ -113,6 +114,7 @@ func (r *run) undo(ctx context.Context) error {
 	})
 }
 
+// stopDaemons stops the mons and OSDs, waits for their pods to end, and deletes their Deployments.
 func (r *run) stopDaemons(ctx context.Context) error {
 	daemons, err := r.Daemons(ctx, monspec.App, osdspec.App)
 	if err != nil {
@@ -129,8 +131,8 @@ func (r *run) stopDaemons(ctx context.Context) error {
 	return r.deleteDaemons(ctx)
 }
 
-// removeIf deletes only a version of an object that has no finalizer, so that the operator never sees a deletion and
-// tears nothing down.
+// removeIf deletes the live object with the name of saved, if removable agrees. It removes the finalizers first, and deletes only
+// that version of the object. So the operator never sees a pending deletion, for which it would tear down pools or data.
 func (r *run) removeIf(ctx context.Context, saved *unstructured.Unstructured, removable func(live *unstructured.Unstructured) bool) error {
 	err := retry.RetryOnConflict(retry.DefaultBackoff, func() error {
 		live := reference(saved)

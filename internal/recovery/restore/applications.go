@@ -22,6 +22,7 @@ const maxMissing = 3000
 // createApplications creates the objects of applications, and records those that it could not create. A later run tries
 // only the recorded objects, so it does not bring back one that the user has deleted in the meantime.
 func (r *run) createApplications(ctx context.Context) error {
+	// A continued restore has not read the disks, so the hosts' new names come from the saved state.
 	r.plan.Nodes = r.Hosts
 	_, groups, err := r.plan.Split()
 	if err != nil {

@@ -56,8 +56,8 @@ func (r *run) deleteDaemons(ctx context.Context) error {
 	return cli.Each(earlier, func(d *appsv1.Deployment) error { return client.IgnoreNotFound(r.Client.Delete(ctx, d)) })
 }
 
-// createDaemons creates the stopped Deployments of one mon and the OSDs. They are built from the disks and not saved in the
-// backup, where they would be outdated, and could ask for an OSD's removal. store is nil for a rebuild.
+// createDaemons creates the stopped Deployments of one mon and the OSDs. store is nil for a rebuild. The Deployments are built
+// from what is on the disks. A backup does not have them: they would be outdated, and could carry a request to remove an OSD.
 //
 // Only a rebuild starts the OSDs from these Deployments. Any other restore needs them just to read the OSDs' disks.
 func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []reports.Record) error {
@@ -73,10 +73,10 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 	}
 	operatorSettings, _ := settings.Parse(config.Data) // the operator reports problems
 
-	// The daemons start with the image that the cluster has run. The spec may name one that was never accepted.
-	accepted := cmp.Or(r.Version, ptr.Deref(r.Object.Status.CephVersion, cephv1.ClusterVersion{}))
-	podCluster := pods.Cluster(r.Object, r.operator, operatorSettings, clusterIdentity.FSID, accepted.Version)
-	podCluster.CephImage = cmp.Or(r.plan.Image, accepted.Image, podCluster.CephImage)
+	// The daemons start with the image that the cluster has last run. The spec may name an upgrade that the operator has refused.
+	lastRun := cmp.Or(r.Version, ptr.Deref(r.Object.Status.CephVersion, cephv1.ClusterVersion{}))
+	podCluster := pods.Cluster(r.Object, r.operator, operatorSettings, clusterIdentity.FSID, lastRun.Version)
+	podCluster.CephImage = cmp.Or(r.plan.Image, lastRun.Image, podCluster.CephImage)
 
 	keptMon, err := r.placeMon(ctx, podCluster, store)
 	if err != nil {
@@ -127,7 +127,7 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 	objects := []client.Object{
 		secret,
 		cephx.Opaque(podCluster, identity.MonsKeyring, map[string][]byte{"keyring": []byte(clusterIdentity.MonsKeyringFile())}),
-		monspec.Deployment(podCluster, keptMon, r.monUser()),
+		monspec.Deployment(podCluster, keptMon, r.monPodSettings()),
 	}
 	for _, found := range osds {
 		objects = append(objects, r.osdDeployment(podCluster, resolver, found))
@@ -142,7 +142,8 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 			pods.Stamp(d, podCluster.NodeImage).Spec.Replicas = new(int32(0))
 		}
 
-		desired, err := kube.ToApply(r.Client.Scheme(), o) // as the operator, whose next apply then removes what it does not want
+		// The objects are applied as the operator's field manager, so that its next apply removes the fields that it does not set.
+		desired, err := kube.ToApply(r.Client.Scheme(), o)
 		if err != nil {
 			return err
 		}
@@ -153,34 +154,37 @@ func (r *run) createDaemons(ctx context.Context, store *plan.Store, osds []repor
 	})
 }
 
-func (r *run) monUser() podspec.User {
-	user := podspec.UserOf(&r.saved.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
+// monPodSettings returns what the user has set for the mons' pods, such as placement and resources. It adds the arbiter's
+// tolerations, because the chosen mon may be the arbiter.
+func (r *run) monPodSettings() podspec.User {
+	user := podspec.UserOf(&r.sourceCluster.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	if r.Object != nil { // it has the nodes' new names
 		user = podspec.UserOf(&r.Object.Spec, cephv1.KeyMon, cephv1.ResourcesKeyMon)
 	}
-	user.Placement.Tolerations = slices.Concat(user.Placement.Tolerations, r.saved.Spec.Placement[cephv1.KeyMonArbiter].Tolerations)
+	user.Placement.Tolerations = slices.Concat(user.Placement.Tolerations, r.sourceCluster.Spec.Placement[cephv1.KeyMonArbiter].Tolerations)
 	return user
 }
 
 // monHost returns the node for a rebuilt mon: one that had a mon, or else any that may run it.
 func (r *run) monHost() (string, error) {
-	var candidates []string
+	var formerMonHosts []string
 	hosts := r.plan.RenamedHosts()
 	for _, id := range r.plan.Mons.IDs() {
 		if place := r.plan.Mons.Mons[id].Place; place != nil {
-			candidates = append(candidates, cmp.Or(hosts[place.Hostname], place.Hostname))
+			formerMonHosts = append(formerMonHosts, cmp.Or(hosts[place.Hostname], place.Hostname))
 		}
 	}
 
-	// A node that had a mon is taken under any name. Any other must match the placement, because it gets the cluster's keys.
-	placement := r.monUser().Placement
+	// A node that had a mon need not match the node affinity, which may have its old name. Any other node must match the whole
+	// placement, because it gets the cluster's keys.
+	placement := r.monPodSettings().Placement
 	tolerating := cephv1.Placement{Tolerations: placement.Tolerations}
-	for _, host := range slices.Concat(candidates, slices.Sorted(maps.Keys(r.nodes))) {
+	for _, host := range slices.Concat(formerMonHosts, slices.Sorted(maps.Keys(r.nodes))) {
 		node := r.nodes[host]
 		if node == nil || node.Spec.Unschedulable {
 			continue
 		}
-		hadMon := slices.Contains(candidates, host)
+		hadMon := slices.Contains(formerMonHosts, host)
 		if earlier.Admits(placement, node) || (hadMon && earlier.Admits(tolerating, node)) {
 			return host, nil
 		}
@@ -203,7 +207,7 @@ func (r *run) placeMon(ctx context.Context, cluster podspec.Cluster, store *plan
 	}
 
 	node := r.nodes[store.Host]
-	old := r.plan.Mons.Mons[store.ID].Addr
+	oldAddr := r.plan.Mons.Mons[store.ID].Addr
 	keptMon = monspec.Mon{
 		ID: store.ID, HostNetwork: cluster.HostNetwork, AllowMultiplePerNode: spec.Mon.AllowMultiplePerNode, ZoneLabel: spec.Mon.EffectiveFailureDomainLabel(),
 		Place: &endpoints.Place{Name: node.Name, Hostname: store.Host, Address: monspec.NodeIP(node, cluster.IPv6)},
@@ -229,15 +233,15 @@ func (r *run) placeMon(ctx context.Context, cluster podspec.Cluster, store *plan
 
 	// A mon keeps its old port. The spec decides only for a mon without a known address.
 	port := uint16(endpoints.PortV1)
-	wasV2 := old.Port() == endpoints.PortV2
-	newAndV2 := !old.IsValid() && network.Effective(r.Object).RequiresMsgr2()
+	wasV2 := oldAddr.Port() == endpoints.PortV2
+	newAndV2 := !oldAddr.IsValid() && network.Effective(r.Object).RequiresMsgr2()
 	if wasV2 || newAndV2 {
 		port = endpoints.PortV2
 	}
 
 	addr := monspec.HostAddress(node, cluster.IPv6)
 	if !keptMon.HostNetwork {
-		addr, err = r.createService(ctx, cluster, keptMon.ID, netip.AddrPortFrom(old.Addr(), port))
+		addr, err = r.createService(ctx, cluster, keptMon.ID, netip.AddrPortFrom(oldAddr.Addr(), port))
 	}
 	keptMon.Addr = netip.AddrPortFrom(addr, port)
 	return keptMon, err
@@ -305,7 +309,8 @@ func (r *run) reportOSDs(ctx context.Context, osds []reports.Record) error {
 	})
 }
 
-// steps are those of the repair, except that no other daemon runs yet, and then the restore's own.
+// steps returns the steps of the repair of the mons, adapted to a cluster in which no other daemon runs yet. The restore's own
+// steps follow them.
 func (r *run) steps(ctx context.Context) (steps []recovery.Step, _ error) {
 	repair, err := monrepair.New(ctx, r.Cluster, r.ceph, &r.Repair, func(ctx context.Context) error { return r.save(ctx, r.Step) })
 	if err != nil {
@@ -375,7 +380,8 @@ func (r *run) checkStoreIsCurrent(ctx context.Context, repair *monrepair.Repair)
 		"or add --rebuild-mons --skip %s", r.Repair.Mon, r.Repair.Epoch, id, epoch, stores)
 }
 
-// keepRedundancy runs before the operator sees the backup's specs, which may be older than the pools.
+// keepRedundancy edits the restored resources whose pools have gained redundancy since the backup. It must run before the operator
+// resumes, which would otherwise apply the old specs and drop replicas.
 func (r *run) keepRedundancy(ctx context.Context) error {
 	state, err := pools.ObserveLayout(ctx, r.ceph, &r.Object.Spec)
 	if err != nil {
@@ -403,8 +409,8 @@ func (r *run) keepRedundancy(ctx context.Context) error {
 	return nil
 }
 
-// renameHosts keeps the OSDs from moving to new CRUSH buckets, and so their data from moving, when they start. First it
-// drops the disks that Ceph has given up.
+// renameHosts gives the CRUSH buckets of renamed nodes their new names. The OSDs would otherwise move to new buckets when they
+// start, and their data with them. First it deletes the Deployments of OSDs that Ceph no longer has.
 func (r *run) renameHosts(ctx context.Context, repair *monrepair.Repair) error {
 	osdMap, err := osd.New(r.ceph).Dump(ctx)
 	if err != nil {

@@ -48,6 +48,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
+// This file has what only a restore without a backup needs: choosing the cluster on the disks, creating its identity, and removing
+// a cluster that the CephCluster has started in its place.
+
 // fromDisks is progress.Restoring in a restore without a backup.
 const fromDisks = "disks"
 
@@ -56,7 +59,7 @@ const ConfirmReplace = "yes-really-replace-cluster"
 
 const disksGuide = names.DocsURL + "operations/restore-without-backup.md"
 
-// checkFlags refuses the flags that belong to the other source.
+// checkFlags refuses the flags that apply only with a backup if there is none, and the other way round.
 func checkFlags(opt plan.Options, hasBackup bool) error {
 	switch {
 	case hasBackup && opt.FSID != "":
@@ -69,7 +72,7 @@ func checkFlags(opt plan.Options, hasBackup bool) error {
 
 // chooseCluster settles which of the clusters on the nodes is restored, and whether it replaces another.
 func (r *run) chooseCluster(ctx context.Context) error {
-	if len(r.saved.Spec.Storage.StorageClassDeviceSets) > 0 {
+	if len(r.sourceCluster.Spec.Storage.StorageClassDeviceSets) > 0 {
 		return errors.New("spec.storage.storageClassDeviceSets: only a backup knows the volumes and keys of OSDs on PVCs: see " + disksGuide + "#what-can-go-wrong")
 	}
 
@@ -79,9 +82,9 @@ func (r *run) chooseCluster(ctx context.Context) error {
 	}
 
 	// A run that continues a restore stays with the cluster that it began with, also in a new CephCluster.
-	r.plan.FSID = cmp.Or(r.plan.FSID, r.FSID)
+	r.plan.FSID = cmp.Or(r.plan.FSID, r.RestoringFSID)
 	if r.unfinished.Ceph {
-		r.plan.FSID = cmp.Or(r.plan.FSID, r.fsid)
+		r.plan.FSID = cmp.Or(r.plan.FSID, r.identityFSID)
 	}
 	fsid, err := r.plan.ChooseCluster(inUse)
 	if err != nil {
@@ -89,9 +92,9 @@ func (r *run) chooseCluster(ctx context.Context) error {
 	}
 
 	// The OSDs of the replaced cluster are listed first, because UseCluster drops the disks of all other clusters.
-	r.replaced = r.runningCluster(inUse)
+	r.replacedFSID = r.runningCluster(inUse)
 	for _, disk := range r.plan.Disks {
-		if disk.FSID == r.replaced {
+		if disk.FSID == r.replacedFSID {
 			r.replacedOSDs = append(r.replacedOSDs, ceph.OSDName(disk.ID)+" on "+disk.Host)
 		}
 	}
@@ -110,7 +113,8 @@ func (r *run) runningCluster(inUse map[string]string) string {
 	return ""
 }
 
-// checkUnchanged fails if the CephCluster that the plan takes over has started a cluster since, or that cluster has got users.
+// checkUnchanged repeats the checks of chooseCluster after the prompt. It fails if the CephCluster has started a cluster in the
+// meantime, or if applications have got volumes or buckets in the cluster that is to be replaced.
 func (r *run) checkUnchanged(ctx context.Context) error {
 	// A CephCluster that does not exist starts nothing, and one with an unfinished restore is paused.
 	if r.Object == nil || r.Step != "" {
@@ -120,7 +124,7 @@ func (r *run) checkUnchanged(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if fsid := r.runningCluster(inUse); fsid != r.replaced {
+	if fsid := r.runningCluster(inUse); fsid != r.replacedFSID {
 		return fmt.Errorf("the CephCluster has just started cluster %s, and nothing was changed: run the command again", fsid)
 	}
 	return r.checkReplaceable(ctx)
@@ -135,7 +139,7 @@ func (r *run) clustersInUse(ctx context.Context) (map[string]string, error) {
 		return nil, cli.Explain(err, "listing the identities of all clusters")
 	}
 
-	list, err := kube.Lookup[corev1.ConfigMap](ctx, r.Client, r.Key(endpoints.ConfigMap))
+	monEndpoints, err := kube.Lookup[corev1.ConfigMap](ctx, r.Client, r.Key(endpoints.ConfigMap))
 	if err != nil {
 		return nil, cli.Explain(err, "reading the mon endpoints")
 	}
@@ -148,12 +152,13 @@ func (r *run) clustersInUse(ctx context.Context) (map[string]string, error) {
 	inUse := map[string]string{}
 	for _, secret := range secrets.Items {
 		fsid := fsidOf(&secret)
-		imported := identity.Imported(secret.Annotations, secret.Data) // it has the fsid of its provider
-		vacant := !slices.ContainsFunc(clusters.Items, func(c cephv1.CephCluster) bool { return c.Namespace == secret.Namespace })
+		imported := identity.Imported(secret.Annotations, secret.Data) // an external cluster, whose Secret has the fsid of its provider
+		counts := slices.ContainsFunc(clusters.Items, func(c cephv1.CephCluster) bool { return c.Namespace == secret.Namespace })
 		if secret.Namespace == r.Namespace {
-			vacant = list == nil || fsid == r.FSID || identity.RestoreOf(secret.Annotations).Ceph
+			beingRestored := fsid == r.RestoringFSID || identity.RestoreOf(secret.Annotations).Ceph
+			counts = monEndpoints != nil && !beingRestored
 		}
-		if !imported && !vacant {
+		if !imported && counts {
 			inUse[fsid] = secret.Namespace
 		}
 	}
@@ -162,7 +167,7 @@ func (r *run) clustersInUse(ctx context.Context) (map[string]string, error) {
 
 // checkReplaceable fails while applications have volumes or buckets in the cluster that is to be replaced.
 func (r *run) checkReplaceable(ctx context.Context) error {
-	if r.replaced == "" {
+	if r.replacedFSID == "" {
 		return nil
 	}
 
@@ -196,7 +201,7 @@ func (r *run) checkReplaceable(ctx context.Context) error {
 		return nil
 	}
 	return fmt.Errorf("cluster %s, which the CephCluster runs now, may hold new data in %s: copy what you need, or set their reclaim policy to Retain; "+
-		"then delete them with their claims, and run this again: see %s#a-second-cluster-has-started", r.replaced, kit.Few(users), disksGuide)
+		"then delete them with their claims, and run this again: see %s#a-second-cluster-has-started", r.replacedFSID, kit.Few(users), disksGuide)
 }
 
 // readVersion returns the version of the CephCluster's image, which the operator detects. store may be nil. Another major
@@ -204,7 +209,8 @@ func (r *run) checkReplaceable(ctx context.Context) error {
 func (r *run) readVersion(ctx context.Context, store *plan.Store) (version release.Version, _ error) {
 	image := pods.DesiredImage(r.Object)
 	err := r.Await(ctx, func(ctx context.Context) (string, error) {
-		// The operator is paused during a restore, so a later run relies on the version that the first one has saved.
+		// There are three sources, and a later one takes precedence: the status, the saved progress, and the pod of the operator's
+		// version Job. The progress is needed because the operator is paused, and detects nothing, during a restore.
 		if v := r.Object.Status.CephVersion; v != nil && v.Image == image {
 			version, _ = release.ParseLabel(v.Version)
 		}
@@ -245,7 +251,7 @@ func (r *run) readVersion(ctx context.Context, store *plan.Store) (version relea
 // The key of the admin is a random one for now. The repair reads the real key once the mon runs, and a rebuild
 // puts the random one into its new store.
 func (r *run) createIdentity(ctx context.Context, store *plan.Store, version release.Version) error {
-	// After an abort, this consent would start yet another cluster.
+	// This annotation lets the operator start an empty cluster. After an abort of the restore, it would start yet another one.
 	if metav1.HasAnnotation(r.Object.ObjectMeta, names.StartEmptyAnnotation) {
 		if err := cli.Edit(ctx, r.Client, r.Object, func(c *cephv1.CephCluster) error {
 			delete(c.Annotations, names.StartEmptyAnnotation)
@@ -289,7 +295,7 @@ func (r *run) createIdentity(ctx context.Context, store *plan.Store, version rel
 
 	// Without BootstrappedForAnnotation, the cluster counts as adopted: no disk is formatted or wiped without consent.
 	secret := &corev1.Secret{ObjectMeta: r.Meta(identity.Secret), Type: identity.SecretType, Data: id.Data()}
-	secret.Annotations = justBegun.Annotate(nil)
+	secret.Annotations = nothingRestoredYet.Annotate(nil)
 	return r.Client.Create(ctx, secret)
 }
 
@@ -330,8 +336,8 @@ func (r *run) awaitFilesystemResources(ctx context.Context) error {
 }
 
 // forgetCluster stops the daemons of the paused CephCluster, and removes what the operator keeps in Kubernetes about their
-// Ceph cluster. It changes no disk, so a restore can bring that cluster back. The identity goes last, because it marks the
-// work as unfinished.
+// Ceph cluster. It changes no disk, so a restore can bring that cluster back. The identity goes last, because
+// createIdentity repeats an interrupted call only while the identity exists.
 func (r *run) forgetCluster(ctx context.Context) error {
 	// A reconcile that began before the pause may create an object again, so they are deleted until none is left.
 	if err := r.Await(ctx, func(ctx context.Context) (string, error) {
@@ -359,10 +365,10 @@ func (r *run) forgetCluster(ctx context.Context) error {
 		return err
 	}
 
-	for _, ref := range [][2]string{{"ConfigMap", endpoints.ConfigMap}, {"Secret", identity.Secret}} {
-		obj := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref[0]}}
+	for _, ref := range []struct{ kind, name string }{{"ConfigMap", endpoints.ConfigMap}, {"Secret", identity.Secret}} {
+		obj := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": ref.kind}}
 		obj.SetNamespace(r.Namespace)
-		obj.SetName(ref[1])
+		obj.SetName(ref.name)
 		if err := r.removeIf(ctx, obj, func(*unstructured.Unstructured) bool { return true }); err != nil {
 			return err
 		}
@@ -387,18 +393,21 @@ func (r *run) derivedObjects(ctx context.Context) (derived []client.Object, _ er
 	return derived, nil
 }
 
+// isDerived reports whether an object belongs to one particular Ceph cluster, and the operator creates it again for another. These
+// are the mons' Services, the nodes' reports of their OSDs, and most of what a Ceph resource owns.
 func isDerived(obj client.Object) bool {
 	name := obj.GetName()
 	switch obj.(type) {
 	case *corev1.Service:
-		return obj.GetLabels()["app"] == monspec.App // clients outside Kubernetes may know the addresses of the others
+		return obj.GetLabels()["app"] == monspec.App // clients outside Kubernetes may know the addresses of the other Services
 	case *corev1.ConfigMap:
 		if reports.WrittenByNode(name) {
 			return obj.GetLabels()["app"] == osdspec.App
 		}
 	}
 
-	// The operator protects what it cannot derive again with a finalizer. The override holds the user's settings.
+	// Three things must stay: what the operator has protected with a finalizer because it cannot derive it again, the user's
+	// settings in the override, and the OSDs' encryption keys.
 	irreplaceable := len(obj.GetFinalizers()) > 0 || name == podspec.ConfigOverride || strings.HasPrefix(name, kms.Prefix)
 	ofResource := slices.ContainsFunc(obj.GetOwnerReferences(), func(ref metav1.OwnerReference) bool {
 		return ref.APIVersion == cephv1.SchemeGroupVersion.String() && ref.Kind != "CephCOSIDriver"
@@ -406,8 +415,8 @@ func isDerived(obj client.Object) bool {
 	return ofResource && !irreplaceable
 }
 
-// clearStatuses removes what the Ceph resources remember of their cluster, such as its fsid and the IDs of pools. The
-// accepted network settings stay.
+// clearStatuses removes what the Ceph resources remember of their cluster, such as its fsid and the IDs of pools. Only
+// status.network stays, which records the network settings that the operator has put into effect.
 func (r *run) clearStatuses(ctx context.Context) error {
 	for _, kind := range backup.CephKinds() {
 		list := &unstructured.UnstructuredList{}

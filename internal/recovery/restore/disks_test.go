@@ -22,17 +22,21 @@ type readOnly struct {
 	unimplemented
 }
 
+// unimplemented embeds a nil client one level deeper than readOnly's Reader, so that the Reader's Get and List take precedence.
 type unimplemented struct{ client.Client }
 
 func (readOnly) GroupVersionKindFor(runtime.Object) (schema.GroupVersionKind, error) {
 	return schema.GroupVersionKind{}, nil
 }
 
+// The rows of testdata/replace.txt set the facts. By default, a row expects the result of checkUnchanged.
 func TestReplacingACluster(t *testing.T) {
 	type facts struct {
 		decisiontest.Fault
-		Ask       string
-		Run       run
+		// Ask selects another question: "InUse" for clustersInUse, and "Deleted" for the number of derivedObjects.
+		Ask string
+		Run run
+		// These are the objects in the API server. One that is nil does not exist.
 		Secret    *corev1.Secret
 		Cluster   *cephv1.CephCluster
 		ConfigMap *corev1.ConfigMap

@@ -51,8 +51,8 @@ func kindsOf(objects []*unstructured.Unstructured) []schema.GroupVersionKind {
 	return kinds.UnsortedList()
 }
 
-// checkObjects returns the cluster's own objects if their kinds are installed, their names free, and the caller may
-// create everything in the backup.
+// checkObjects returns the backup's objects of the cluster itself, as opposed to those of applications. It fails if one of their
+// kinds is not installed, if a live object conflicts with one, or if the user may not create every kind in the backup.
 func (r *run) checkObjects(ctx context.Context) (plan.Groups, error) {
 	groups, _, err := r.plan.Split()
 	if err != nil {
@@ -85,7 +85,7 @@ func (r *run) checkObjects(ctx context.Context) (plan.Groups, error) {
 	return nil, err
 }
 
-// readExisting returns the live objects of the wanted kinds, and why some of want cannot be created, by plan.Describe.
+// readExisting lists the live objects of the kinds in want. The map says, by plan.Describe, why some of want cannot be created.
 func (r *run) readExisting(ctx context.Context, want []*unstructured.Unstructured) (live []*unstructured.Unstructured, _ map[string]error, _ error) {
 	notInstalled := map[string]error{}
 	for _, kind := range kindsOf(want) {
@@ -125,7 +125,7 @@ func (r *run) createObjects(ctx context.Context, groups plan.Groups) error {
 				}))
 			}
 			if obj.GetKind() == "Secret" && client.ObjectKeyFromObject(obj) == r.Key(identity.Secret) {
-				obj.SetAnnotations(justBegun.Annotate(obj.GetAnnotations()))
+				obj.SetAnnotations(nothingRestoredYet.Annotate(obj.GetAnnotations()))
 			}
 		}
 
@@ -146,8 +146,8 @@ func (r *run) createObjects(ctx context.Context, groups plan.Groups) error {
 	return nil
 }
 
-// createGroup returns its failures by plan.Describe. uids maps the saved UIDs of possible owners to their new ones,
-// and gains those of the group.
+// createGroup creates objects in parallel, and returns the failures by plan.Describe. uids maps the UIDs in the backup to those of
+// the restored objects. It is used to rewrite owner references, and createGroup adds the objects that it creates.
 func (r *run) createGroup(ctx context.Context, group []*unstructured.Unstructured, uids map[types.UID]types.UID) map[string]error {
 	var mu sync.Mutex
 	// The goroutines read a copy, because they add to uids meanwhile.
@@ -167,8 +167,8 @@ func (r *run) createGroup(ctx context.Context, group []*unstructured.Unstructure
 	return refused
 }
 
-// withOwners returns a copy of a saved object that has no UID, and only the owners whose new UIDs are in uids. A missing
-// owner would have the object deleted.
+// withOwners returns a copy of a saved object without its UID, whose owner references have the new UIDs from uids. A reference to
+// any other owner is dropped, because the garbage collector would delete the object for it.
 func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) *unstructured.Unstructured {
 	obj := saved.DeepCopy()
 	var refs []metav1.OwnerReference
@@ -196,11 +196,13 @@ func withOwners(saved *unstructured.Unstructured, uids map[types.UID]types.UID) 
 // creator is the field manager by which an abort tells the objects of a restore from those that existed before it.
 const creator = "castellan-restore"
 
-// createObject creates an object unless one can stand in for it, and returns its UID.
+// createObject creates an object with its status, and returns its UID. A live object of the same name is used instead, unless
+// plan.Conflict objects.
 func (r *run) createObject(ctx context.Context, want *unstructured.Unstructured) (types.UID, error) {
 	live := want.DeepCopy()
 	if err := r.Client.Create(ctx, live, client.FieldOwner(creator)); err != nil {
-		// Validation, policies and quotas also refuse an object whose name is taken.
+		// The object is looked up after any error, not only AlreadyExists: validation, policies and quotas run before the API
+		// server notices that the name is taken.
 		live = reference(want)
 		if r.Client.Get(ctx, client.ObjectKeyFromObject(want), live) != nil {
 			return "", err
@@ -223,9 +225,11 @@ func (r *run) createObject(ctx context.Context, want *unstructured.Unstructured)
 	return live.GetUID(), r.Client.Status().Patch(ctx, live, client.RawPatch(types.MergePatchType, patch))
 }
 
-// takeOver deals with an object that a GitOps tool or an earlier run has created.
+// takeOver adapts a live object that a GitOps tool or an earlier run has created. Only a CephCluster and a PVC need that.
 func (r *run) takeOver(ctx context.Context, want, live *unstructured.Unstructured) error {
 	switch want.GetKind() {
+	// The CephCluster gets the backup's spec and the annotations that pause the operator. That is refused if the object has
+	// appeared, or its progress has changed, since this run read it.
 	case clusterKind:
 		return cli.Edit(ctx, r.Client, live, func(live *unstructured.Unstructured) error {
 			if r.Object == nil || live.GetAnnotations()[names.MonRepairProgressAnnotation] != r.Object.Annotations[names.MonRepairProgressAnnotation] {
@@ -266,17 +270,19 @@ func TryObjects(ctx context.Context, kubeClient client.Client, archive *backup.A
 	return describeRefusals(refused, "would be refused"), ctx.Err()
 }
 
+// tryObject creates an object as a dry run. The cluster is still alive, so the errors that only come from that are ignored.
 func tryObject(ctx context.Context, kubeClient client.Client, obj *unstructured.Unstructured) error {
 	err := kubeClient.Create(ctx, withOwners(obj, nil), client.DryRunAll)
 	namespaceGone := apierrors.IsNotFound(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
-	// The API server checks the name last, and before that the quota, whose refusal has no cause to test for.
+	// The API server checks the name last, so AlreadyExists means that all other checks have passed.
 	if err == nil || apierrors.IsAlreadyExists(err) || namespaceGone {
 		return nil
 	}
 
+	// The quota is checked before the name, so it counts an existing object twice. Only the text identifies its refusal.
 	overQuota := apierrors.IsForbidden(err) && strings.Contains(err.Error(), "exceeded quota")
 	if overQuota && kubeClient.Get(ctx, client.ObjectKeyFromObject(obj), reference(obj)) == nil {
-		return nil // the quota has counted it twice
+		return nil
 	}
 	return err
 }

@@ -18,7 +18,7 @@ type restoreRecord struct {
 	// Unusable has the mons, such as "mon.d", whose stores a restore must not start from.
 	Unusable []string `json:"unusable,omitempty"`
 
-	// Source and Hosts are copied from the progress once Ceph is back.
+	// Source and Hosts are the progress's Restoring and Hosts. They are set once Ceph is back, when the progress is removed.
 	Source string            `json:"source,omitempty"`
 	Hosts  map[string]string `json:"hosts,omitempty"`
 	// Incomplete means that objects of applications from the backup were not created. Missing has those, by plan.Describe.

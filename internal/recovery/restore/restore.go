@@ -5,6 +5,9 @@
 // A GitOps tool may delete the CephCluster at any time, and the restore's progress with it. What must outlive that is on
 // the identity's Secret (identity.Restore) and in a record that is tied to the fsid (record.go).
 //
+// "Ceph is back" means that the mons have a quorum and the operator has resumed. From then on, the claims are "held": no PVC
+// or bucket claim gets new storage until the user has attached or skipped each old volume and bucket.
+//
 // This package reads and writes. The decisions are in the packages plan and attach.
 package restore
 
@@ -37,22 +40,25 @@ import (
 
 // The steps that a restore adds to those of the repair of the mons.
 const (
-	// stepObjects comes first. Until monrepair.StepCommit no disk has changed, so a second run makes a new plan.
+	// stepObjects comes first, and creates the cluster's Kubernetes objects. Until monrepair.StepCommit no disk has changed, so a
+	// second run makes a new plan.
 	stepObjects = "objects"
-	stepHosts   = "hosts"
-	stepPools   = "pools"
+	// stepHosts renames the hosts in the CRUSH map, and stepPools keeps the backup's specs from lowering the pools' redundancy.
+	stepHosts = "hosts"
+	stepPools = "pools"
 )
 
 const clusterKind = "CephCluster"
 
-// progress is the saved state of an unfinished restore.
+// progress is the state of an unfinished restore. It is saved in an annotation of the CephCluster until Ceph is back.
 type progress struct {
 	// Restoring names the backup, or is fromDisks. Step is the name of the step to run.
 	Restoring string `json:"restoring"`
 	Step      string `json:"step"`
-	// FSID and Version are those of the cluster and of its image in a restore without a backup.
-	FSID    string                `json:"fsid,omitempty"`
-	Version cephv1.ClusterVersion `json:"version,omitzero"`
+	// RestoringFSID is the cluster that a restore without a backup has chosen, and Version the version of its Ceph image.
+	// Both are empty with a backup, which names them itself.
+	RestoringFSID string                `json:"fsid,omitempty"`
+	Version       cephv1.ClusterVersion `json:"version,omitzero"`
 	// Hosts maps the old hostname labels to the new ones.
 	Hosts map[string]string `json:"hosts,omitempty"`
 	// Older has the mons, such as "mon.a", whose stores were found and not chosen.
@@ -63,32 +69,45 @@ type progress struct {
 	Repair    monrepair.State `json:"repair"`
 }
 
-// run is a running restore.
+// run is one invocation of `restore` or `restore cancel`. It deals with several fsids, which need not agree:
+//   - plan.FSID is the flag --fsid. Without a backup, chooseCluster fills it in from an unfinished restore.
+//   - plan.Archive.FSID is the cluster to restore: the backup's, or the one that chooseCluster has chosen on the disks.
+//   - RestoringFSID is the choice that the saved progress records.
+//   - identityFSID is the cluster whose identity Secret is in the namespace now.
+//   - replacedFSID is a running cluster that the restore will stop.
+//   - record.FSID is the cluster that the record is about.
 type run struct {
+	// Cluster provides Client, Namespace and Object, which is the live CephCluster or nil.
 	recovery.Cluster
+	// progress provides Step, Restoring, Repair and the other saved fields. Step is "" if there is no saved progress.
 	progress
 	// ceph is set once the identity exists.
 	ceph ceph.Commander
+	// plan has the flags, the backup, and what was found on the nodes.
 	plan plan.Plan
-	// saved is the CephCluster in the backup, or else the one that the user has applied.
-	saved    cephv1.CephCluster
+	// sourceCluster is the CephCluster in the backup, or else the one that the user has applied.
+	sourceCluster cephv1.CephCluster
+	// operator has the operator's namespace and image. The pods that read the disks run that image.
 	operator pods.Operator
-	// replaced is the fsid of a cluster that the CephCluster has started in place of the lost one, or "", and
-	// replacedOSDs are the OSDs of that cluster.
-	replaced     string
+	// nodes are the ready nodes that may have a part of the cluster, by their hostname label.
+	nodes map[string]*corev1.Node
+
+	// replacedFSID is that of a cluster that the CephCluster has started in place of the lost one, or "".
+	// replacedOSDs describes the OSDs of that cluster for the user.
+	replacedFSID string
 	replacedOSDs []string
-	// uid is that of the CephCluster, once it exists.
-	uid types.UID
-	// fsid and unfinished are those of the identity in the namespace. fsid is "" if there is none.
-	fsid       string
+	// clusterUID is that of the CephCluster when this run first saw it. Another UID means that it was deleted and applied again.
+	clusterUID types.UID
+	// identityFSID is the fsid in the namespace's identity Secret, or "" if there is no such Secret.
+	identityFSID string
+	// unfinished is what a restore has yet to do, according to the annotations of that Secret.
 	unfinished identity.Restore
 	record     restoreRecord
+
 	// undecided counts the volumes and buckets that keep this run from finishing the restore.
 	undecided int
 	// refused has the objects that this run could not create, by plan.Describe.
 	refused map[string]error
-	// nodes are keyed by their hostname label.
-	nodes map[string]*corev1.Node
 }
 
 // source identifies the restore in its progress and its record.
@@ -110,11 +129,11 @@ func Run(ctx context.Context, env recovery.Env, archive *backup.Archive, opt pla
 		return none, err
 	}
 
-	// The remaining steps would stop or discard mons that the operator may have added since.
 	switch {
 	case restore.Object != nil && restore.Object.DeletionTimestamp != nil:
 		return none, errDeleted
 	case restore.resumedByHand():
+		// The remaining steps would stop or discard mons that the operator may have added since.
 		return none, fmt.Errorf("the annotation %s was removed from the CephCluster, so the operator has taken over: "+
 			"end the restore with `restore cancel`, which then stops nothing", names.MonRepairAnnotation)
 	case restore.Step == monrepair.StepAbort:
@@ -172,8 +191,9 @@ func (r *run) runSteps(ctx context.Context, archive *backup.Archive) error {
 
 // finish does what an earlier run has left undone in a cluster that is back.
 func (r *run) finish(ctx context.Context) error {
-	if r.record.FSID != r.fsid {
-		r.record = restoreRecord{FSID: r.fsid}
+	// A record that an earlier cluster has left in this namespace does not apply.
+	if r.record.FSID != r.identityFSID {
+		r.record = restoreRecord{FSID: r.identityFSID}
 	}
 
 	if !r.plan.FromDisks && r.record.Incomplete {
@@ -207,18 +227,25 @@ func (r *run) outcome(ctx context.Context) (cli.Outcome, error) {
 
 // cephIsBack reports whether the namespace runs the cluster that this run is about, so that the mons must not be touched.
 func (r *run) cephIsBack() bool {
-	chosen := cmp.Or(r.plan.Archive.FSID, r.plan.FSID, r.fsid)
-	if r.Object == nil || r.Step != "" || r.fsid == "" || r.fsid != chosen || r.unfinished.Ceph {
+	// The namespace must have the identity of the cluster to restore, and no restore may still be working on its mons.
+	wantedFSID := cmp.Or(r.plan.Archive.FSID, r.plan.FSID, r.identityFSID)
+	hasWantedIdentity := r.identityFSID != "" && r.identityFSID == wantedFSID
+	monsUnfinished := r.Step != "" || r.unfinished.Ceph
+	if r.Object == nil || !hasWantedIdentity || monsUnfinished {
 		return false
 	}
 
-	restored := r.record.FSID == r.fsid && r.record.Source != ""
+	// resumeOperator sets the record's Source, so it shows that a restore has brought this cluster back.
+	restored := r.record.FSID == r.identityFSID && r.record.Source != ""
+
+	// A backup continues only its own restore, and only while objects or volumes are missing.
 	if !r.plan.FromDisks {
 		workLeft := r.record.Incomplete || r.unfinished.Volumes
 		return restored && r.record.Source == r.source() && workLeft
 	}
 
-	// A cluster that was never restored may be a second one, which the user wants to replace. Only --attach says otherwise.
+	// A cluster that was never restored may be an empty one that the CephCluster has started in place of the lost one, and that
+	// the user wants to replace. Only --attach shows that the user means the running cluster.
 	attachesInRunningCluster := len(r.plan.Attach) > 0 && r.Object.Status.CephStatus != nil
 	return restored || r.unfinished.Volumes || attachesInRunningCluster
 }
@@ -239,7 +266,7 @@ func (r *run) checkClusterExists(ctx context.Context) error {
 	if err != nil {
 		return cli.Explain(err, "reading the CephCluster")
 	}
-	if live == nil || live.UID != r.uid || live.DeletionTimestamp != nil {
+	if live == nil || live.UID != r.clusterUID || live.DeletionTimestamp != nil {
 		return errDeleted
 	}
 	return nil
@@ -253,7 +280,7 @@ func (r *run) command() string {
 	return downtime.RestoreCommand
 }
 
-// save records the next step.
+// save records the step that is about to run. Before stepVolumes it instead removes the progress and resumes the operator.
 func (r *run) save(ctx context.Context, next string) error {
 	if err := r.checkClusterExists(ctx); err != nil {
 		return err
@@ -271,8 +298,10 @@ func (r *run) save(ctx context.Context, next string) error {
 		return nil
 	}
 
-	// Until the rebuild is complete, its store looks like the newest but may lack users, keys and filesystems. The OSDs are
-	// about to get maps that the other stores lack. This is recorded before the step, because the progress may be lost.
+	// A rebuild is about to install its store, and no later restore may start from that store or from the older ones. Until the
+	// rebuild is complete, its store looks like the newest but may lack users, keys and filesystems. And the OSDs are about to get
+	// maps that the older stores lack. This goes into the record before the step, because the progress is lost if the CephCluster
+	// is deleted.
 	r.record.Unusable = sets.List(sets.New(r.record.Unusable...).Insert(r.Older...).Insert("mon." + r.Repair.Mon))
 	return r.saveRecord(ctx)
 }
@@ -282,6 +311,7 @@ func (r *run) resumeOperator(ctx context.Context) error {
 	r.record.Source = r.source()
 	r.record.Hosts = r.Hosts
 	r.record.Notes = slices.Concat(r.Notes, r.Repair.Notes)
+	// The store of the running mon is complete now, even if it was rebuilt.
 	r.record.Unusable = slices.DeleteFunc(r.record.Unusable, func(name string) bool { return name == "mon."+r.Repair.Mon })
 	if err := r.saveRecord(ctx); err != nil {
 		return err
@@ -303,13 +333,13 @@ func (r *run) markIdentity(ctx context.Context, unfinished identity.Restore) err
 	})
 }
 
-// justBegun is what a new restore has yet to do. The identity has it from its creation on.
-var justBegun = identity.Restore{Ceph: true, Volumes: true}
+// nothingRestoredYet is what a new restore has yet to do. The identity has it from its creation on.
+var nothingRestoredYet = identity.Restore{Ceph: true, Volumes: true}
 
 // withResumeHint adds to the error of an unfinished restore how to go on.
 func (r *run) withResumeHint(ctx context.Context, err error) error {
 	// A step fails in many ways once the CephCluster's daemons are gone, and the deletion is the cause of them all.
-	if r.uid != "" && errors.Is(r.checkClusterExists(ctx), errDeleted) {
+	if r.clusterUID != "" && errors.Is(r.checkClusterExists(ctx), errDeleted) {
 		return errDeleted
 	}
 
@@ -322,13 +352,15 @@ func (r *run) withResumeHint(ctx context.Context, err error) error {
 	return err
 }
 
-// needsNewPlan reports whether this run makes a plan instead of continuing one. Until an OSD has seen the chosen mon, the
-// user can give its store up for another, which is still unchanged.
+// needsNewPlan reports whether this run makes a plan instead of continuing one.
 func (r *run) needsNewPlan() bool {
 	switch r.Step {
 	case "", stepObjects, monrepair.StepStage:
+		// No store has changed yet.
 		return true
 	case monrepair.StepCommit, monrepair.StepDiscard, monrepair.StepQuorum:
+		// The chosen mon may turn out not to start. No OSD has seen it yet, so the user can still give it up with --skip, and
+		// start from the unchanged store of another mon.
 		return r.plan.Skipped("mon." + r.Repair.Mon)
 	}
 	return false

@@ -26,10 +26,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
-// start shows the plan and, once that is confirmed, creates everything that the repair of the mons needs.
+// start makes a new plan, in three phases. It reads the nodes, and asks the user to confirm the plan. It then creates the
+// cluster's objects with the operator paused. Last, it creates the stopped Deployments that the repair of the mons needs. It
+// changes no mon store.
 func (r *run) start(ctx context.Context) error {
-	// The objects are checked before the slow survey, so that a conflict is reported at once. The nodes' new names are not
-	// known yet, and do not matter here.
+	// The objects are checked before the slow survey of the nodes, so that a conflict is reported at once. The nodes' new names
+	// are not known yet, and do not matter here.
 	if _, err := r.checkObjects(ctx); err != nil {
 		return err
 	}
@@ -99,14 +101,15 @@ func (r *run) start(ctx context.Context) error {
 
 	r.Progress("Creating the cluster's objects")
 
-	// The stamp identifies a staged store. If an earlier run may have installed its store, the new plan needs another stamp.
+	// The stamp identifies the store that the repair prepares beside the old one. An earlier run that has installed no store yet
+	// passes its stamp on. If it may have installed one, the new plan needs another stamp.
 	stamp := r.Now().UnixMilli()
 	if r.Step == stepObjects || r.Step == monrepair.StepStage {
 		stamp = r.Repair.Stamp
 	}
 	r.progress = progress{Restoring: r.source(), Step: stepObjects, Hosts: r.plan.RenamedHosts(), Repair: monrepair.State{Stamp: stamp}}
 	if r.plan.FromDisks {
-		r.FSID = r.plan.Archive.FSID
+		r.RestoringFSID = r.plan.Archive.FSID
 		r.Version = cephv1.ClusterVersion{Image: pods.DesiredImage(r.Object), Version: version.Label()}
 	}
 
@@ -126,21 +129,22 @@ func (r *run) start(ctx context.Context) error {
 		return err
 	}
 
-	r.fsid = r.plan.Archive.FSID
+	r.identityFSID = r.plan.Archive.FSID
 
-	// An identity that existed already lacks the annotations.
-	if err := r.markIdentity(ctx, justBegun); err != nil {
+	// An identity that this run has created has these annotations from the start. One that existed before gets them here.
+	if err := r.markIdentity(ctx, nothingRestoredYet); err != nil {
 		return err
 	}
 	if err := r.saveRecord(ctx); err != nil {
 		return err
 	}
 
+	// The CephCluster exists now, also if it came from the backup.
 	r.Cluster, err = recovery.Open(ctx, r.Env)
 	if err != nil {
 		return err
 	}
-	r.uid = cmp.Or(r.uid, r.Object.UID)
+	r.clusterUID = cmp.Or(r.clusterUID, r.Object.UID)
 	if err := r.save(ctx, stepObjects); err != nil {
 		return err
 	}
@@ -166,6 +170,7 @@ func (r *run) start(ctx context.Context) error {
 		return err
 	}
 
+	// The cluster's other stores are remembered, because a rebuild must rule them out too; see checkStoreIsCurrent and save.
 	for _, s := range r.plan.Stores {
 		if name := "mon." + s.ID; s.ID != r.Repair.Mon && s.FSID == r.plan.Archive.FSID && !r.plan.Skipped(name) {
 			r.Older = append(r.Older, name)
@@ -212,9 +217,9 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 	}
 
 	// A plan that loses more needs another word, so that a --confirm that was meant for a plain restore does not cover it.
-	word := monrepair.ConfirmRestore
+	confirmWord := monrepair.ConfirmRestore
 	if r.plan.Rebuild {
-		word = monrepair.ConfirmRebuild
+		confirmWord = monrepair.ConfirmRebuild
 		mons, err = r.describeRebuild()
 		if err != nil {
 			return err
@@ -231,8 +236,8 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 	}
 	slices.Sort(outdated)
 
-	image := r.saved.Spec.CephVersion.Image
-	if v := r.saved.Status.CephVersion; v != nil && v.Image != image {
+	image := r.sourceCluster.Spec.CephVersion.Image
+	if v := r.sourceCluster.Status.CephVersion; v != nil && v.Image != image {
 		image += " and " + v.Image
 	}
 
@@ -246,12 +251,12 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 	}
 
 	replaced := ""
-	if r.replaced != "" {
-		replaced = fmt.Sprintf("cluster %s, with %s; its stores and disks stay as they are", r.replaced, cmp.Or(kit.Few(r.replacedOSDs), "no OSD"))
-		word = ConfirmReplace
+	if r.replacedFSID != "" {
+		replaced = fmt.Sprintf("cluster %s, with %s; its stores and disks stay as they are", r.replacedFSID, cmp.Or(kit.Few(r.replacedOSDs), "no OSD"))
+		confirmWord = ConfirmReplace
 	}
 
-	for _, line := range [][2]string{
+	for _, line := range []struct{ label, text string }{
 		{"Source", source},
 		{"STOPS", replaced},
 		{"Image", cmp.Or(r.plan.Image, image)},
@@ -263,11 +268,11 @@ func (r *run) confirmPlan(osds []reports.Record, store *plan.Store) error {
 		{"Omitted", kit.Few(archive.Omitted)},
 		{"Objects", objects},
 	} {
-		if line[1] != "" {
-			r.Progress("%-8s %s", line[0]+":", line[1])
+		if line.text != "" {
+			r.Progress("%-8s %s", line.label+":", line.text)
 		}
 	}
-	return r.askConsent(question, word)
+	return r.askConsent(question, confirmWord)
 }
 
 // describeRebuild names the node of the rebuilt mon, which gets the keys of the whole cluster, and says what is lost.
@@ -279,8 +284,8 @@ func (r *run) describeRebuild() (string, error) {
 	return "REBUILD on " + host + " from the OSDs and the backup; users and settings that are newer than the backup are lost", err
 }
 
-// askConsent asks for one of the words that confirm a restore. ConfirmReplace includes the others, and the word for a rebuild
-// includes the plain one, so that the same flags also do for the later steps and runs.
+// askConsent asks for one of the three words that confirm a restore. They are ordered by what the user accepts to lose, and a
+// stronger word in --confirm also counts as a weaker one. So the flags that began a restore also confirm its later steps and runs.
 func (r *run) askConsent(question, word string) error {
 	words := []string{monrepair.ConfirmRestore, monrepair.ConfirmRebuild, ConfirmReplace}
 	if slices.Index(words, r.plan.Confirm) > slices.Index(words, word) {
@@ -289,6 +294,7 @@ func (r *run) askConsent(question, word string) error {
 	return r.Confirm(question, word, r.plan.Confirm)
 }
 
+// addNotes tells the user what the restore does not bring back, and what it leaves behind. store is nil for a rebuild.
 func (r *run) addNotes(store *plan.Store) {
 	archive := r.plan.Archive
 	if r.plan.FromDisks {

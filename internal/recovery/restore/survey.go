@@ -35,13 +35,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/earlier"
 )
 
+// A survey looks for mon stores and OSDs. It runs `castellan-node survey` in a short-lived pod on each node, and on each mon's
+// PVC.
+
 const (
 	surveyApp = "castellan-survey"
 	surveyDir = "/survey"
 )
 
-// readNodes finds the nodes that may have a part of the cluster. A backup has their old names, so that is all of them.
-// Without a backup, it is those that the spec gives a mon or an OSD: any other must not get the keys, or offer a store.
+// readNodes sets r.nodes to the nodes that may have a part of the cluster. With a backup, any node may: the backup's spec has the
+// nodes' old names, and so rules none out. Without a backup, only the nodes count where the spec allows a mon or an OSD. Any other
+// node must not get the cluster's keys, or offer a forged store.
 func (r *run) readNodes(ctx context.Context) error {
 	var list corev1.NodeList
 	if err := r.Client.List(ctx, &list); err != nil {
@@ -49,7 +53,7 @@ func (r *run) readNodes(ctx context.Context) error {
 	}
 
 	allowed := sets.New[string]()
-	for _, node := range earlier.Nodes(&r.saved, list.Items) {
+	for _, node := range earlier.Nodes(&r.sourceCluster, list.Items) {
 		allowed.Insert(node.Name)
 	}
 
@@ -114,14 +118,16 @@ func (r *run) surveyPod(subject, mountPath string, source corev1.VolumeSource) *
 func (r *run) surveyNodes(ctx context.Context) error {
 	pods := map[string]*corev1.Pod{}
 	for _, node := range r.nodes {
-		pod := r.surveyPod(node.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.saved.Spec.DataDirHostPath}})
+		pod := r.surveyPod(node.Name, surveyDir, corev1.VolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: r.sourceCluster.Spec.DataDirHostPath}})
 		pod.Spec.NodeName = node.Name
 		pod.Spec.HostIPC = true
 		pods[node.Name] = pod
 		pod.Spec.Volumes = append(pod.Spec.Volumes, osdspec.DeviceVolumes()...)
 		pod.Spec.Containers[0].VolumeMounts = append(pod.Spec.Containers[0].VolumeMounts, osdspec.DeviceMounts()...)
 	}
-	return r.survey(ctx, pods, false, cmp.Or(r.plan.Archive.FSID, wire.AllClusters))
+
+	const onPVC = false
+	return r.survey(ctx, pods, onPVC, cmp.Or(r.plan.Archive.FSID, wire.AllClusters))
 }
 
 // monPVCs returns the mons whose PVCs are in the backup.
@@ -137,13 +143,16 @@ func (r *run) surveyPVCs(ctx context.Context) error {
 	for _, id := range r.monPVCs() {
 		source := corev1.VolumeSource{PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: monspec.Name(id)}}
 		pod := r.surveyPod(id, surveyDir+"/mon-"+id, source)
-		pod.Spec.Tolerations = r.monUser().Placement.Tolerations
+		pod.Spec.Tolerations = r.monPodSettings().Placement.Tolerations
 		pods["mon."+id] = pod
 	}
-	return r.survey(ctx, pods, true)
+
+	const onPVC = true
+	return r.survey(ctx, pods, onPVC)
 }
 
-// survey runs pods, which are keyed by the name that --skip takes, and adds what they find to the plan.
+// survey runs pods, and adds what they find to the plan. The pods are keyed by their subject, which is a node or a mon such as
+// "mon.a", as --skip takes it. onPVC means that they read PVCs instead of nodes. args go to castellan-node.
 func (r *run) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC bool, args ...string) (err error) {
 	var mu sync.Mutex
 
@@ -196,7 +205,8 @@ func (r *run) survey(ctx context.Context, pods map[string]*corev1.Pod, onPVC boo
 	})
 }
 
-// addFound checks the parts of a node's answer that become names and paths.
+// addFound adds a node's stores and OSDs to the plan. A node is not trusted, so the parts of its answer that become names and
+// paths are validated first.
 func (r *run) addFound(node string, found wire.Survey, onPVC bool) error {
 	host := ""
 	for label, n := range r.nodes {
@@ -228,7 +238,7 @@ func (r *run) addFound(node string, found wire.Survey, onPVC bool) error {
 	return nil
 }
 
-// isFSID accepts "", which stands for an unknown one.
+// isFSID reports whether text is a UUID in its canonical form, or is "", which stands for an unknown fsid.
 func isFSID(text string) bool {
 	parsed, err := uuid.Parse(text)
 	return text == "" || (err == nil && parsed.String() == text)

@@ -25,7 +25,7 @@ import (
 // left nothing undecided, however many runs that takes.
 const stepVolumes = "volumes"
 
-// inCeph is what Ceph has for claims.
+// inCeph has the volumes and buckets that were found in Ceph.
 type inCeph struct {
 	volumes []provisioned.Volume
 	buckets []attach.Bucket
@@ -62,6 +62,8 @@ func (r *run) attachVolumes(ctx context.Context) error {
 	}
 
 	r.explainAttachments(attachments)
+
+	// The hold on the claims ends once nothing is undecided, or the user has passed --decide-later.
 	if !r.unfinished.Volumes {
 		return nil
 	}
@@ -99,7 +101,7 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 				return "", err
 			}
 
-			query := provisioned.Query{Skip: r.skipped(), Except: inputs.Volumes.Settled(), JournalNamespaces: inputs.JournalNamespaces}
+			query := provisioned.Query{Skip: r.skippedInAnyRun(), Except: inputs.Volumes.Settled(), JournalNamespaces: inputs.JournalNamespaces}
 			found.volumes, err = r.Volumes(ctx, r.Namespace, query)
 			if err != nil {
 				return fmt.Sprintf("the volumes: %v (each filesystem needs its CephFilesystem; "+skipHint+")", err, "volume, pool or filesystem"), nil
@@ -118,11 +120,12 @@ func (r *run) awaitCeph(ctx context.Context) (found inCeph, _ error) {
 }
 
 // skipped returns what the user has skipped in this run and, of the volumes and buckets, in earlier ones.
-func (r *run) skipped() []string { return slices.Concat(r.plan.Skip, r.record.Skipped) }
+func (r *run) skippedInAnyRun() []string { return slices.Concat(r.plan.Skip, r.record.Skipped) }
 
 // readBuckets lists the buckets of all zones. It asks Ceph for the zones, because a GitOps tool may still hold back the
 // resources of a store.
 func (r *run) readBuckets(ctx context.Context) ([]attach.Bucket, error) {
+	// Each zone is deleted from this set when its store is found. Those that remain have no CephObjectStore yet.
 	zones, err := r.readZones(ctx)
 	if err != nil {
 		return nil, err
@@ -210,7 +213,7 @@ func (r *run) confirmAttachments(ctx context.Context, found inCeph) (attach.Plan
 
 	for {
 		r.showAttachments(shown)
-		if err := r.checkAttachments(shown); err != nil {
+		if err := r.askConsentToAttachments(shown); err != nil {
 			return attach.Plan{}, err
 		}
 
@@ -223,21 +226,23 @@ func (r *run) confirmAttachments(ctx context.Context, found inCeph) (attach.Plan
 	}
 }
 
-// checkAttachments asks for consent to a plan that writes something, or that lets claims get empty storage.
-func (r *run) checkAttachments(attachments attach.Plan) error {
+// askConsentToAttachments asks for consent to a plan that writes something, or that lets claims get empty storage.
+func (r *run) askConsentToAttachments(attachments attach.Plan) error {
 	undecided := attachments.Has(attach.Undecided)
 	leavesUndecided := undecided && r.plan.DecideLater && r.unfinished.Volumes
 
-	// The drivers cannot mount one volume without also provisioning others.
+	// --decide-later starts the CSI drivers, so that the user can look inside the undecided volumes. The drivers would then also
+	// provision an empty volume for every claim that waits for one of those.
 	if held := attachments.Claims(attach.Hold); leavesUndecided && len(held) > 0 {
 		return fmt.Errorf("--decide-later: these claims would get EMPTY storage: %s; suspend your GitOps tool, and delete them with their pods", kit.Few(held))
 	}
 
 	writes := len(attachments.Pins)+len(attachments.Create) > 0
+	releasesEmptyClaims := attachments.Has(attach.Empty) && !undecided // with anything undecided, all claims stay held
 	switch {
 	case leavesUndecided:
 		return r.askConsent("a claim that is applied before you have attached its data gets EMPTY storage", monrepair.ConfirmRestore)
-	case writes, attachments.Has(attach.Empty) && !undecided:
+	case writes, releasesEmptyClaims:
 		return r.askConsent("this plan gives these volumes and buckets to these claims", monrepair.ConfirmRestore)
 	}
 	return nil
@@ -259,7 +264,7 @@ func (r *run) planAttachments(ctx context.Context, found inCeph) (attach.Plan, e
 		return attach.Plan{}, err
 	}
 
-	choices := attach.Choices{Attach: r.plan.Attach, Skip: r.skipped(), AsRecorded: r.plan.AsRecorded}
+	choices := attach.Choices{Attach: r.plan.Attach, Skip: r.skippedInAnyRun(), AsRecorded: r.plan.AsRecorded}
 	inputs.Volumes.Choices = choices
 	inputs.Volumes.Found = found.volumes
 	inputs.Volumes.Provisioning = !r.unfinished.Volumes
