@@ -11,8 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 )
 
-// Abort implements "mons cancel", which ends an unfinished repair. Once the new store may be in place, the other mons
-// are discarded all the same, because they would form a second quorum.
+// Abort implements "mons cancel", which ends an unfinished repair. If the kept mon may already have its new store, Abort still
+// discards the other mons, because they would form a second quorum.
 func Abort(ctx context.Context, env recovery.Env) (none cli.Outcome, _ error) {
 	repair, err := load(ctx, env)
 	if err != nil {
@@ -72,15 +72,16 @@ func (r *Repair) abort(ctx context.Context) error {
 		return err
 	}
 
-	// An OSD that the user has skipped stays stopped, because it may have a newer map than the rebuilt store.
-	paused := slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !maintenance.IsPaused(d) || !r.repairStops(d) })
+	// Only the daemons that this repair has paused are resumed. Of these, one that was already stopped stays stopped. So does an
+	// OSD that the user has skipped, because it may have a newer map than the rebuilt store.
+	paused := slices.DeleteFunc(daemons, func(d *appsv1.Deployment) bool { return !maintenance.IsPaused(d) || !r.stopsDaemon(d) })
 	start := func(d *appsv1.Deployment) bool { return maintenance.RanUntilPaused(d) && r.takesPart(d) }
 	return maintenance.Resume(ctx, r.Cluster, start, paused...)
 }
 
-// repairStops reports whether this kind of repair stops a mon or OSD. restore-quorum stops no OSD, so a paused one
+// stopsDaemon reports whether this kind of repair stops a mon or OSD. restore-quorum stops no OSD, so a paused one
 // is in a maintenance of its own.
-func (r *Repair) repairStops(d *appsv1.Deployment) bool {
+func (r *Repair) stopsDaemon(d *appsv1.Deployment) bool {
 	isMon := recovery.OSDID(d) < 0
 	return isMon || r.Rebuild
 }

@@ -22,7 +22,9 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// recordOf returns the OSD that a Deployment of either operator runs.
+// This file gives a rebuilt mon what only a backup has: Ceph's users, its settings, and the OSDs' dm-crypt keys.
+
+// recordOf returns the OSD that a Deployment runs, whether Castellan or Rook has created that Deployment.
 func recordOf(d *appsv1.Deployment) wire.OSD {
 	if r, ok := reports.OnDeployment(d); ok {
 		return r.OSD
@@ -31,7 +33,7 @@ func recordOf(d *appsv1.Deployment) wire.OSD {
 	return r
 }
 
-// keyInMons reports whether only the mons had an OSD's dm-crypt key.
+// keyInMons reports whether an OSD is encrypted with a key from the mons' config-key store. An OSD on a PVC has its key elsewhere.
 func keyInMons(d *appsv1.Deployment) bool {
 	return d.Labels["encrypted"] == "true" && d.Labels[names.PVCLabel] == ""
 }
@@ -71,7 +73,8 @@ func (r *Repair) restoreBackup(ctx context.Context) error {
 		return err
 	}
 
-	// A filesystem's record may tell of a deletion, after which another filesystem has got its name.
+	// The operator's records of filesystems are left out. An old record may say that a filesystem is being deleted, and a new
+	// filesystem may have got that name since.
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(r.Backup.ConfigKeys)), func(key string) bool { return strings.HasPrefix(key, "castellan/filesystems/") })
 
 	// Some values may be larger than the default limit, and the setting that raises it is among them.
@@ -87,11 +90,13 @@ func (r *Repair) restoreBackup(ctx context.Context) error {
 	r.Notes.Add("Users and settings are as of %s. Repeat any later changes that were made by hand, such as the removal of a user.",
 		r.Backup.Created.UTC().Format(time.RFC3339))
 
-	// The mon reads the settings from the config-key store only when one changes.
+	// Removing the raised limit also makes the mon load the restored settings: it reads them from the config-key store only when a
+	// setting changes.
 	return config.Remove("mon."+r.Mon, limit).Do(ctx, r.ceph)
 }
 
-// restoreUsers keeps the keys in the store, which are from Secrets and disks, and so at least as new as the backup's.
+// restoreUsers imports the backup's users. It never replaces a key that the rebuilt store has, because those are from Secrets and
+// disks, and so at least as new as the backup's.
 func (r *Repair) restoreUsers(ctx context.Context) error {
 	live, err := auth.New(r.ceph).List(ctx)
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/volumes"
 )
 
-// filesystem is one that a rebuild recovers.
+// filesystem is the saved description of a filesystem that a rebuild recovers.
 type filesystem struct {
 	ID int64 `json:"id"`
 	wire.Ranks
@@ -29,7 +29,8 @@ type filesystem struct {
 	DataPools map[int]string `json:"dataPools"`
 }
 
-// unsafeRecovery is a reason to leave a filesystem to an expert.
+// unsafeRecovery is an error that says why a filesystem cannot be recovered safely. The rebuild notes it, and goes on without that
+// filesystem.
 type unsafeRecovery string
 
 // Error implements error.
@@ -58,17 +59,18 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 
 	// Only a filesystem that has a CephFilesystem or is in the backup is recovered. The ID in the volumes' handles takes
 	// precedence over the backup's, because the volumes cannot be mounted with another.
-	wanted := map[string]bool{}
+	recoverable := map[string]bool{}
 	for _, resource := range resources.Items {
-		wanted[resource.Name] = true
+		recoverable[resource.Name] = true
 	}
 	if r.Backup != nil {
 		for _, saved := range r.Backup.FSMap.Filesystems {
-			// Pool IDs are never reused, so this is not an earlier filesystem of the same name.
+			// The backup may have an earlier filesystem of the same name. Pool IDs are never reused, so the metadata pool tells
+			// them apart.
 			if slices.ContainsFunc(pools, func(p pool.Detail) bool { return p.ID == saved.MDSMap.MetadataPool }) {
 				name := saved.MDSMap.FSName
 				fsIDs[name] = cmp.Or(fsIDs[name], int64(saved.ID))
-				wanted[name] = true
+				recoverable[name] = true
 			}
 		}
 	}
@@ -84,15 +86,17 @@ func (r *Repair) recoverFilesystems(ctx context.Context) error {
 			continue
 		}
 
-		if fsIDs[name] == 0 { // Ceph numbers filesystems in their order of creation
+		// Neither a volume nor the backup has the ID. It is guessed, since Ceph numbers filesystems in their order of creation.
+		if fsIDs[name] == 0 {
 			fsIDs[name] = lowestFreeID(takenIDs)
 			takenIDs[fsIDs[name]] = true
 		}
 
-		err = unsafeRecovery("it has no CephFilesystem")
-		if wanted[name] {
+		if recoverable[name] {
 			data := slices.DeleteFunc(slices.Clone(pools), func(p pool.Detail) bool { return p.Applications[fs.Application]["data"] != name })
 			err = r.recoverFilesystem(ctx, name, fsIDs[name], metadata.Name, data)
+		} else {
+			err = unsafeRecovery("it has no CephFilesystem")
 		}
 
 		// A filesystem that cannot be recovered safely does not keep the others, or the rest of the cluster, from starting.
@@ -114,7 +118,7 @@ func lowestFreeID(taken map[int64]bool) int64 {
 	return id
 }
 
-// filesystemIDs returns the IDs by which the handles of CSI volumes refer to filesystems.
+// filesystemIDs returns the ID of each filesystem, by name, as the handle of its newest PersistentVolume has it.
 func (r *Repair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
 	ids := map[string]int64{}
 	newest := map[string]time.Time{}
@@ -134,14 +138,15 @@ func (r *Repair) filesystemIDs(ctx context.Context) (map[string]int64, error) {
 			return // it may belong to an earlier filesystem of that name
 		}
 		if parsed, err := handle.Parse(pv.Spec.CSI.VolumeHandle); err == nil {
-			ids[name] = parsed.Pool
+			ids[name] = parsed.Pool // for CephFS, this part of a handle is the filesystem's ID
 			newest[name] = pv.CreationTimestamp.Time
 		}
 	})
 	return ids, err
 }
 
-// rados reads an object of a pool whose PGs may still be peering.
+// rados runs a rados command that reads an object. found is false if the object does not exist. It retries after any other error,
+// because the pool's PGs may still be peering.
 func (r *Repair) rados(ctx context.Context, pool string, args ...string) (out []byte, found bool, _ error) {
 	err := r.Await(ctx, func(ctx context.Context) (_ string, err error) {
 		out, err = r.ToolOutput(ctx, r.Namespace, append([]string{"rados", "--rados-osd-op-timeout=15", "--pool", pool}, args...)...)
@@ -154,8 +159,8 @@ func (r *Repair) rados(ctx context.Context, pool string, args ...string) (out []
 	return out, found, err
 }
 
-// checkFilesystem returns an unsafeRecovery unless Ceph's procedure applies, with data[0] as the default
-// data pool.
+// checkFilesystem returns an unsafeRecovery unless the root directory confirms that data[0], the oldest data pool, is the default
+// data pool. The filesystem is created again with that pool as its default.
 func (r *Repair) checkFilesystem(ctx context.Context, metadata string, data []pool.Detail) error {
 	const poolOffset = 18 // in the root directory's file_layout_t
 	layout, _, err := r.rados(ctx, metadata, "getxattr", "1.00000000", "layout")
@@ -171,8 +176,11 @@ func (r *Repair) checkFilesystem(ctx context.Context, metadata string, data []po
 	return nil
 }
 
+// recoverFilesystem creates a filesystem again from its pools, without letting an MDS join. data has its data pools, the oldest
+// first.
 func (r *Repair) recoverFilesystem(ctx context.Context, name string, id int64, metadata string, data []pool.Detail) error {
-	// Attaching a pool requires removing its tag, so remember the pools first.
+	// The data pools are found by their tags, and attaching a pool requires removing its tag. So the pools are saved before any
+	// change, or an interrupted run could lose one.
 	recovered, begun := r.Filesystems[name]
 	if !begun {
 		recovered = filesystem{ID: id, DataPools: map[int]string{}}

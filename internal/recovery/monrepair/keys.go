@@ -63,6 +63,7 @@ func RecoverKeys(ctx context.Context, env recovery.Env) (none cli.Outcome, _ err
 	return done, nil
 }
 
+// saveKeys writes the keys of id into the identity Secret.
 func saveKeys(ctx context.Context, cluster recovery.Cluster, secret *corev1.Secret, id identity.Identity) error {
 	// Without a rotation record, the operator assumes that no key was ever rotated and trusts some Secrets.
 	// A backup from before the first rotation has no such record, so create one.

@@ -24,7 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 )
 
-// begin checks that a new repair is needed, possible and confirmed. It changes nothing.
+// begin sets up the State of a new repair, and checks that the repair is needed, possible and confirmed. It changes nothing in the
+// cluster.
 func (r *Repair) begin(ctx context.Context, want Options) error {
 	r.State = &State{Options: want, Stamp: r.Now().UnixMilli(), NeedsBackup: want.Backup != nil}
 	r.step = StepStage
@@ -38,7 +39,7 @@ func (r *Repair) begin(ctx context.Context, want Options) error {
 
 	// The repair would take over the maintenance pod, in which somebody may be working on the store.
 	for _, daemon := range slices.Concat(r.otherMons, r.osds) {
-		if !r.repairStops(daemon) || !recovery.Stopped(daemon) {
+		if !r.stopsDaemon(daemon) || !recovery.Stopped(daemon) {
 			continue
 		}
 		inMaintenance, err := maintenance.HasCopy(ctx, r.Cluster, daemon)
@@ -83,7 +84,7 @@ func (r *Repair) begin(ctx context.Context, want Options) error {
 
 // missedQuorum reports whether the operator has seen a quorum without this mon, and none with it since.
 func (r *Repair) missedQuorum(d *appsv1.Deployment) bool {
-	return d.Annotations[names.MonOutSinceAnnotation] != "" || r.list.Mons[d.Labels["mon"]].OutOfQuorum
+	return d.Annotations[names.MonOutSinceAnnotation] != "" || r.monList.Mons[d.Labels["mon"]].OutOfQuorum
 }
 
 // usableNodes returns the ready, schedulable nodes by their hostname label.
@@ -118,7 +119,7 @@ func (r *Repair) chooseMon(ctx context.Context) error {
 	// A rebuild needs none of the old stores, so any mon will do whose pod can run.
 	if r.Rebuild && r.Mon == "" {
 		i := slices.IndexFunc(r.otherMons, func(d *appsv1.Deployment) bool {
-			_, listed := r.list.Mons[d.Labels["mon"]]
+			_, listed := r.monList.Mons[d.Labels["mon"]]
 			hasNode := r.Node != "" || usable(pinnedHost(d))
 			return listed && hasNode
 		})
@@ -132,8 +133,8 @@ func (r *Repair) chooseMon(ctx context.Context) error {
 		return err
 	}
 
-	// A mon's address must survive the move, which it does not on the host network. A mon that is not pinned has a PVC,
-	// and goes where its volume is.
+	// --node can move only a mon that keeps its address, which on the host network it does not. Nor can it move a mon that is not
+	// pinned to a node: such a mon has a PVC, and goes where its volume is.
 	host := pinnedHost(r.keptMon)
 	hostNetwork := r.keptMon.Spec.Template.Spec.HostNetwork
 	movable := !hostNetwork && host != ""
@@ -145,14 +146,14 @@ func (r *Repair) chooseMon(ctx context.Context) error {
 	}
 
 	// On the host network, the mon can only bind an address that its node still has.
-	if endpoint := r.list.Mons[r.Mon]; hostNetwork && endpoint.Place != nil && host != "" {
+	if endpoint := r.monList.Mons[r.Mon]; hostNetwork && endpoint.Place != nil && host != "" {
 		r.Address = monspec.MovedTo(nodes[host], endpoint.Addr.Addr())
 	}
 	return nil
 }
 
-// checkNeeded refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. It also
-// asks the mons themselves, because the operator may merely be cut off from them.
+// checkNeeded refuses a cluster that has quorum, and a rebuild while a mon has an up-to-date store. If Ceph does not answer, it
+// asks each mon in its own pod, because the operator may merely be cut off from them.
 func (r *Repair) checkNeeded(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, recovery.QuorumTimeout)
 	defer cancel()
@@ -163,7 +164,7 @@ func (r *Repair) checkNeeded(ctx context.Context) error {
 		return cli.Each(append(slices.Clone(r.otherMons), r.keptMon), func(d *appsv1.Deployment) error { return r.checkMonState(ctx, d) })
 	case err != nil:
 		return err
-	// Rook's pods replace lost stores with empty ones. Those mons have quorum, but know no OSD.
+	// A quorum does not always rule out a rebuild: Rook's pods replace lost stores with empty ones, whose mons know no OSD.
 	case r.Rebuild && len(osdMap.OSDs) == 0:
 		return nil
 	}
@@ -209,11 +210,11 @@ func (r *Repair) checkMonState(ctx context.Context, daemon *appsv1.Deployment) e
 
 // confirm tells the user what the repair will lose, and asks for the word that accepts it.
 func (r *Repair) confirm() error {
-	discarded := slices.DeleteFunc(r.list.IDs(), func(id string) bool { return id == r.Mon })
+	discarded := slices.DeleteFunc(r.monList.IDs(), func(id string) bool { return id == r.Mon })
 	consequences := fmt.Sprintf("in namespace %s, mon %s will be kept and the others (%s) permanently removed; their nodes must be reachable or powered off",
 		r.Namespace, r.Mon, cmp.Or(strings.Join(discarded, ", "), "none"))
 	if r.Address.IsValid() {
-		consequences += fmt.Sprintf("; its address changes from %s to %s, and all daemons restart", r.list.Mons[r.Mon].Addr.Addr(), r.Address)
+		consequences += fmt.Sprintf("; its address changes from %s to %s, and all daemons restart", r.monList.Mons[r.Mon].Addr.Addr(), r.Address)
 	}
 
 	if !r.Rebuild {

@@ -17,8 +17,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// readRanks finds a filesystem's ranks in its metadata pool, which unlike a backup cannot be outdated. Each rank
-// that has ever been active has a table of inodes.
+// Ceph's procedure for a lost mon store recovers a filesystem with only MDS rank 0. This file finds the other ranks that the
+// filesystem had, and puts them back before any MDS starts.
+
+// readRanks counts a filesystem's active and stopped ranks in its metadata pool, which unlike a backup cannot be outdated. Each
+// rank that has ever been active has an object mdsN_inotable there. Rank 0 is always active.
 func (r *Repair) readRanks(ctx context.Context, metadata string) (wire.Ranks, error) {
 	ranks := wire.Ranks{Active: 1}
 	for rank := 1; ; rank++ {
@@ -50,9 +53,13 @@ func (r *Repair) readRanks(ctx context.Context, metadata string) (wire.Ranks, er
 // journalEmpty reports whether a rank has stopped. Its journal then has at most one tiny event, whereas that of an
 // active rank always begins with the map of its subtrees.
 func (r *Repair) journalEmpty(ctx context.Context, metadata string, rank int) (bool, error) {
-	const tiny = 128
+	const tiny = 128 // bytes
+
+	// The journal of a rank is the file with the inode 0x200+rank. Object 0 has its header, and the others have its events.
 	object := func(n uint64) string { return fmt.Sprintf("%x.%08x", 0x200+rank, n) }
 	var header struct {
+		// The header begins with its encoding's versions and length, and a magic string. Trimmed, Expired and To are byte offsets
+		// in the journal, and the live events lie between Expired and To. The file layout follows.
 		_                       [6 + 4 + len("ceph fs volume v011")]byte
 		Trimmed, Expired, _, To uint64
 		_, Stripes, ObjectSize  uint32
@@ -75,7 +82,7 @@ func (r *Repair) journalEmpty(ctx context.Context, metadata string, rank int) (b
 		return false, nil
 	}
 
-	// The header lags behind the events.
+	// The header is written later than the events. So the journal is empty only if its last object has no bytes beyond To.
 	data, _, err = r.rados(ctx, metadata, "get", object(header.To/size), "-")
 	return uint64(len(data)) <= header.To%size, err
 }
@@ -116,6 +123,7 @@ func (r *Repair) restoreRanks(ctx context.Context) error {
 	return nil
 }
 
+// startFilesystems lets the MDSs join the recovered filesystems.
 func (r *Repair) startFilesystems(ctx context.Context) error {
 	for name := range r.Filesystems {
 		if err := fs.Set(name, "joinable", true).Do(ctx, r.ceph); err != nil {

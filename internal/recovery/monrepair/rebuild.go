@@ -42,8 +42,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 )
 
-// takesPart reports whether an OSD takes part in the rebuild. One that a replacement has stopped is empty or
-// dead.
+// takesPart reports whether the rebuild reads an OSD's disk and starts the OSD afterwards. It does neither for an OSD that the
+// user has skipped, or that the operator has stopped to replace it: that disk is empty or dead.
 func (r *Repair) takesPart(d *appsv1.Deployment) bool {
 	stoppedByReplacement := osdspec.Replacing(d.Annotations) && recovery.Stopped(d) && !maintenance.RanUntilPaused(d)
 	skipped := slices.Contains(r.Skip, recovery.OSDID(d))
@@ -55,8 +55,8 @@ func (r *Repair) sourceOSDs() []*appsv1.Deployment {
 	return slices.DeleteFunc(slices.Clone(r.osds), func(d *appsv1.Deployment) bool { return !r.takesPart(d) })
 }
 
-// stageRebuilt builds a store from the keys of all OSDs and the maps of the most recent one. Ceph's
-// procedure carries the store to each OSD in turn, where it gains only the key and any newer maps.
+// stageRebuilt builds a mon store from the keys of all OSDs and the maps of the most recent one. Ceph's documented procedure
+// instead carries the store to each OSD in turn. The result is the same, because each OSD adds only its key and any newer maps.
 func (r *Repair) stageRebuilt(ctx context.Context) error {
 	const skipHint = "list OSDs that are lost for good with --skip osd.ID"
 
@@ -103,14 +103,14 @@ func (r *Repair) buildStore(ctx context.Context, osdPod, monPod *corev1.Pod, key
 	reader, writer := io.Pipe()
 	group, ctx := errgroup.WithContext(ctx)
 	context.AfterFunc(ctx, func() { _ = writer.Close() })
-	group.Go(func() error { return r.stream(ctx, osdPod, "export", r.request(), &bytes.Buffer{}, writer) })
+	group.Go(func() error { return r.stream(ctx, osdPod, "export", r.storeRequest(), &bytes.Buffer{}, writer) })
 	group.Go(func() error { return r.stream(ctx, monPod, "rebuild", r.rebuildRequest(keys), reader, nil) })
 	return group.Wait()
 }
 
 // recreatePVC gives the mon an empty volume if its own was deleted.
 func (r *Repair) recreatePVC(ctx context.Context) error {
-	zone := ptr.Deref(r.list.Mons[r.Mon].Place, endpoints.Place{}).Zone
+	zone := ptr.Deref(r.monList.Mons[r.Mon].Place, endpoints.Place{}).Zone
 	keptMon := monspec.Mon{ID: r.Mon, Claim: r.Object.Spec.Mon.ClaimFor(zone)}
 	keptMon.Preserve(r.keptMon)
 	if keptMon.Claim == nil {
@@ -165,7 +165,7 @@ func (r *Repair) inspectOSDs(ctx context.Context, pods map[string]*corev1.Pod, k
 
 // inspectOSD returns the cephx keys on one OSD's disk, by entity, and the epoch of its newest map.
 func (r *Repair) inspectOSD(ctx context.Context, daemon *appsv1.Deployment, pod *corev1.Pod, keyring string) (map[string]string, int, error) {
-	req := r.request()
+	req := r.storeRequest()
 	record := recordOf(daemon)
 
 	// No mon can hand out the dm-crypt key, so the maintenance pod unlocks the disk with the key from the backup.
@@ -201,7 +201,7 @@ func isCephxKey(key string) bool { return cephx.TypeOf(ceph.NewSecret(key)) != "
 // checkNewestMap compares the OSDs that take part with the map that the cluster is to continue from.
 func (r *Repair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
 	var osdMap osd.Map
-	if err := r.call(ctx, newest, "osdmap", r.request(), &osdMap); err != nil {
+	if err := r.call(ctx, newest, "osdmap", r.storeRequest(), &osdMap); err != nil {
 		return err
 	}
 
@@ -236,8 +236,8 @@ func (r *Repair) checkNewestMap(ctx context.Context, newest *corev1.Pod) error {
 	return nil
 }
 
-// secretKeys returns the cephx keys in the operator's Secrets by entity, and the keyrings by Secret. Other
-// Secrets may hold the keys of a peer cluster.
+// secretKeys returns the cephx keys in the operator's Secrets by entity, and the keyrings of all Secrets by their name. The keys
+// of other Secrets are left out, because they may be those of a peer cluster.
 func (r *Repair) secretKeys(ctx context.Context) (keys, keyrings map[string]string, _ error) {
 	var secrets corev1.SecretList
 	if err := r.Client.List(ctx, &secrets, client.InNamespace(r.Namespace)); err != nil {
@@ -289,7 +289,7 @@ func (r *Repair) caps(entity string) auth.Caps {
 
 // rebuildRequest returns the request for a store with these cephx keys, by entity, and the ciphers that they need.
 func (r *Repair) rebuildRequest(keys map[string]string) wire.MonStore {
-	req := r.request()
+	req := r.storeRequest()
 	allowedCiphers := sets.New[string]()
 	serviceCipher := cephv1.CephxKeyTypeAES256K
 
@@ -339,7 +339,7 @@ func (r *Repair) restartPods(ctx context.Context, match func(app string) bool) e
 		if !match(pod.Labels["app"]) {
 			return nil
 		}
-		// It cannot reach the OSDs, so it has nothing to finish.
+		// The daemon cannot reach the OSDs, so a longer grace period would let it finish nothing.
 		return client.IgnoreNotFound(r.Client.Delete(ctx, &pod, client.GracePeriodSeconds(1)))
 	})
 }
@@ -383,8 +383,8 @@ func (r *Repair) unsetNoOut(ctx context.Context) error {
 	return osd.UnsetFlag("noout").Do(ctx, r.ceph)
 }
 
-// restoreNetworkSettings sets the ranges of a cluster on the host network. Daemons read them only when they start,
-// which is before the operator restores the settings.
+// restoreNetworkSettings sets public_network and cluster_network for a cluster on the host network. The operator would restore
+// them too late, because the daemons read them only when they start.
 func (r *Repair) restoreNetworkSettings(ctx context.Context) error {
 	networkSpec := network.Effective(r.Object)
 	if !networkSpec.IsHost() {

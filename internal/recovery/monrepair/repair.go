@@ -1,6 +1,9 @@
 // Package monrepair gives the mons a quorum again: from the store of one mon, or from a store that it rebuilds from the
 // OSDs. It also recovers the admin key from the mons' stores.
 //
+// Either way, one mon remains, which is called the kept mon. Its new store is first staged, that is, prepared beside the old
+// one, and then committed, that is, put in its place. All work on a store runs in a maintenance pod; see package maintenance.
+//
 // Run and Abort are the plugin's commands. A restore calls New, and runs the Steps among its own.
 package monrepair
 
@@ -39,9 +42,10 @@ import (
 // Options holds the arguments of restore-quorum and rebuild.
 type Options struct {
 	// Mon is the mon to keep. A rebuild chooses one if it is "".
-	Mon     string `json:"mon"`
-	Rebuild bool   `json:"rebuild,omitempty"`
-	// Node moves the rebuilt mon. Skip lists the OSDs that a rebuild does without.
+	Mon string `json:"mon"`
+	// Rebuild selects `mons rebuild` instead of `mons restore-quorum`.
+	Rebuild bool `json:"rebuild,omitempty"`
+	// Node is the hostname of the node to move the rebuilt mon to, or "". Skip lists the OSDs that a rebuild does without.
 	Node    string `json:"node,omitempty"`
 	Skip    []int  `json:"skip,omitempty"`
 	Confirm string `json:"-"`
@@ -52,9 +56,9 @@ type Options struct {
 // State is what a repair must remember if it is interrupted, apart from its step.
 type State struct {
 	Options
-	// Stamp is the start in Unix milliseconds.
+	// Stamp is the start of the repair in Unix milliseconds. It identifies the staged store.
 	Stamp int64 `json:"stamp"`
-	// Address is set if the node of a mon on the host network has got a new one.
+	// Address is the kept mon's new address. It is set if the mon uses the host network, and its node's address has changed.
 	Address netip.Addr `json:"address,omitzero"`
 	// Epoch is that of the OSD map that a rebuild or restore starts from.
 	Epoch int            `json:"epoch,omitempty"`
@@ -91,14 +95,17 @@ var errRestoring = errors.New("a restore is unfinished: run `restore` again, or 
 
 // Repair is a running repair. Both kinds leave one mon, to which the operator then adds new ones.
 type Repair struct {
+	// Cluster provides Client, Namespace and Object, which is the CephCluster.
 	recovery.Cluster
+	// State provides Mon, Rebuild, Backup and the other options, and the saved results of earlier steps.
 	*State
 	// step is the step to run in Run or Abort, and "" if no repair is unfinished.
 	step string
 	// checkpoint saves the State in the middle of a step.
 	checkpoint func(context.Context) error
 
-	list     endpoints.List
+	// monList is the content of the mon endpoints ConfigMap.
+	monList  endpoints.List
 	identity identity.Identity
 	// keptMon is the Deployment of Mon. Until separateKeptMon has run, it is nil and otherMons has all mons.
 	keptMon   *appsv1.Deployment
@@ -201,7 +208,7 @@ func (r *Repair) read(ctx context.Context) (err error) {
 		return err
 	}
 
-	r.list, err = recovery.ReadEndpoints(ctx, r.Env, r.Object)
+	r.monList, err = recovery.ReadEndpoints(ctx, r.Env, r.Object)
 	if err != nil {
 		return err
 	}
@@ -214,7 +221,7 @@ func (r *Repair) read(ctx context.Context) (err error) {
 	return err
 }
 
-// save records the next step, or with "" the end.
+// save records the step that is about to run, or with "" the end of the repair. The operator stays paused until StepDaemons.
 func (r *Repair) save(ctx context.Context, next string) error {
 	r.step = next
 	saved := progress{State: r.State, Step: next}
@@ -231,8 +238,8 @@ func (r *Repair) save(ctx context.Context, next string) error {
 // separateKeptMon moves the Deployment of Mon from otherMons to keptMon.
 func (r *Repair) separateKeptMon() error {
 	i := slices.Index(recovery.DeploymentNames(r.otherMons), monspec.Name(r.Mon))
-	if _, listed := r.list.Mons[r.Mon]; !listed || i < 0 {
-		return fmt.Errorf("there is no mon %q with a Deployment; the mons are %s", r.Mon, r.list.Members())
+	if _, listed := r.monList.Mons[r.Mon]; !listed || i < 0 {
+		return fmt.Errorf("there is no mon %q with a Deployment; the mons are %s", r.Mon, r.monList.Members())
 	}
 
 	r.keptMon = r.otherMons[i]
@@ -304,11 +311,12 @@ func (r *Repair) findTools(ctx context.Context) error {
 	return nil
 }
 
-// resume checks that the arguments fit the unfinished repair, and that the repair is still needed.
+// resume continues an unfinished repair. It checks that the arguments fit, takes over new --skip and --backup flags, and checks
+// that the repair is still needed.
 func (r *Repair) resume(ctx context.Context, want Options) error {
-	otherMon := want.Mon != "" && want.Mon != r.Mon
-	otherNode := want.Node != "" && want.Node != r.Node
-	if want.Rebuild != r.Rebuild || otherMon || otherNode {
+	wantsOtherMon := want.Mon != "" && want.Mon != r.Mon
+	wantsOtherNode := want.Node != "" && want.Node != r.Node
+	if want.Rebuild != r.Rebuild || wantsOtherMon || wantsOtherNode {
 		return fmt.Errorf("the repair `mons %s` of mon %s is unfinished: run it again, or run `mons cancel`", r.command(), r.Mon)
 	}
 
@@ -342,7 +350,7 @@ func (r *Repair) resume(ctx context.Context, want Options) error {
 
 const toolsDir = "/castellan-repair"
 
-// addTools gives a maintenance pod the operator's castellan-node.
+// addTools gives a maintenance pod the operator's castellan-node, and lets the pod start while the mons are down.
 func (r *Repair) addTools(daemon *appsv1.Deployment, pod *corev1.PodSpec) {
 	if r.luksKey(daemon) != "" {
 		pod.InitContainers = nil // they would ask the mons for the key; see inspectOSD
@@ -366,7 +374,8 @@ func (r *Repair) addTools(daemon *appsv1.Deployment, pod *corev1.PodSpec) {
 	if main.Name == "mon" {
 		r.pinToNewNode(pod)
 		if pod.Affinity != nil {
-			pod.Affinity.PodAntiAffinity = nil // against other mons, whose pods may linger on lost nodes
+			// The anti-affinity is against other mons, whose pods may linger on lost nodes.
+			pod.Affinity.PodAntiAffinity = nil
 		}
 	}
 }
@@ -378,8 +387,9 @@ func (r *Repair) pinToNewNode(pod *corev1.PodSpec) {
 	}
 }
 
-func (r *Repair) request() wire.MonStore {
-	only := endpoints.List{Mons: map[string]endpoints.Mon{r.Mon: r.readdressed(r.list.Mons[r.Mon])}}
+// storeRequest returns the input for castellan-node mon-store, which describes a cluster with only the kept mon.
+func (r *Repair) storeRequest() wire.MonStore {
+	only := endpoints.List{Mons: map[string]endpoints.Mon{r.Mon: r.readdressed(r.monList.Mons[r.Mon])}}
 	req := wire.MonStore{ID: r.Mon, FSID: r.identity.FSID, Stamp: r.Stamp, Addrs: only.MonHost(), Ranks: map[int64]wire.Ranks{}}
 
 	for _, f := range r.Filesystems {
@@ -399,7 +409,8 @@ func (r *Repair) readdressed(endpoint endpoints.Mon) endpoints.Mon {
 	return endpoint
 }
 
-// stream runs a step of castellan-node mon-store in a maintenance pod.
+// stream runs `castellan-node mon-store VERB` on the store in a maintenance pod. Its standard input is req as JSON, followed by
+// in.
 func (r *Repair) stream(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, in io.Reader, out io.Writer) error {
 	kind := strings.TrimPrefix(pod.Labels["app"], "rook-ceph-")
 	id := pod.Labels["ceph_daemon_id"]
@@ -417,7 +428,7 @@ func (r *Repair) stream(ctx context.Context, pod *corev1.Pod, verb string, req w
 	return nil
 }
 
-// call is stream for a step with a JSON result, or with none if result is nil.
+// call runs stream without further input, and decodes the JSON output into result, unless that is nil.
 func (r *Repair) call(ctx context.Context, pod *corev1.Pod, verb string, req wire.MonStore, result any) error {
 	var out bytes.Buffer
 	if err := r.stream(ctx, pod, verb, req, &bytes.Buffer{}, &out); err != nil {
@@ -430,7 +441,7 @@ func (r *Repair) call(ctx context.Context, pod *corev1.Pod, verb string, req wir
 	return json.Unmarshal(out.Bytes(), result)
 }
 
-// callInKeptMon stops all mons and calls a step on the store of the kept one.
+// callInKeptMon stops all mons, and runs `castellan-node mon-store VERB` on the store of the kept one. result is as in call.
 func (r *Repair) callInKeptMon(ctx context.Context, verb string, result any) error {
 	if err := maintenance.Pause(ctx, r.Cluster, append(slices.Clone(r.otherMons), r.keptMon)...); err != nil {
 		return err
@@ -440,7 +451,7 @@ func (r *Repair) callInKeptMon(ctx context.Context, verb string, result any) err
 	if err != nil {
 		return err
 	}
-	return r.call(ctx, pods[r.keptMon.Name], verb, r.request(), result)
+	return r.call(ctx, pods[r.keptMon.Name], verb, r.storeRequest(), result)
 }
 
 // stageIsolated prepares a store in which the kept mon is the only one.
@@ -464,11 +475,13 @@ func (r *Repair) keepNewestMon(ctx context.Context) error {
 	}
 
 	all := append([]*appsv1.Deployment{r.keptMon}, r.otherMons...)
+	// The candidates are the kept mon, and each other mon that is listed, can run, and is not known to be outdated. The kept mon
+	// comes first, so it wins a tie.
 	candidates := slices.DeleteFunc(slices.Clone(all), func(d *appsv1.Deployment) bool {
 		if d == r.keptMon {
 			return false
 		}
-		_, listed := r.list.Mons[d.Labels["mon"]]
+		_, listed := r.monList.Mons[d.Labels["mon"]]
 		return !listed || usable[pinnedHost(d)] == nil || r.missedQuorum(d)
 	})
 
@@ -485,6 +498,8 @@ func (r *Repair) keepNewestMon(ctx context.Context) error {
 	if best != r.Mon {
 		r.Notes.Add("Mon %s was kept instead of mon %s, because its store is newer.", best, r.Mon)
 		r.Mon = best
+
+		// chooseMon separates the new kept mon from all mons again, and finds its address.
 		r.otherMons = all
 		if err := r.chooseMon(ctx); err != nil {
 			return err
@@ -505,7 +520,7 @@ func (r *Repair) monWithNewestStore(ctx context.Context, mons []*appsv1.Deployme
 	var newest uint64
 	for _, daemon := range mons {
 		var version uint64
-		if err := r.call(ctx, pods[daemon.Name], "version", r.request(), &version); err != nil {
+		if err := r.call(ctx, pods[daemon.Name], "version", r.storeRequest(), &version); err != nil {
 			return "", err
 		}
 		if version > newest {
@@ -518,11 +533,11 @@ func (r *Repair) monWithNewestStore(ctx context.Context, mons []*appsv1.Deployme
 
 // commit replaces the kept mon's store with the staged one.
 func (r *Repair) commit(ctx context.Context) error {
-	var backup string
-	err := r.callInKeptMon(ctx, "commit", &backup)
+	var oldStoreDir string
+	err := r.callInKeptMon(ctx, "commit", &oldStoreDir)
 
-	if backup != "" {
-		r.Notes.Add("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, backup)
+	if oldStoreDir != "" {
+		r.Notes.Add("The old store of mon %s is in /var/lib/ceph/mon/ceph-%[1]s/%s of its pod.", r.Mon, oldStoreDir)
 	}
 
 	if len(r.otherMons) > 0 {
@@ -560,7 +575,7 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 		list.Mons[r.Mon] = kept
 		list.Joined = []string{r.Mon}
 		list.External = nil
-		r.list = list
+		r.monList = list
 
 		// The annotation makes the operator open a new connection, because an existing one would ignore the maps of a rebuilt store.
 		metav1.SetMetaDataAnnotation(&configMap.ObjectMeta, names.MonStoreAnnotation, strconv.FormatInt(r.Stamp, 10))
@@ -573,7 +588,7 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 
 	// The daemons read the mons' addresses from this Secret, and the paused operator does not update it.
 	if err := cli.Edit(ctx, r.Client, &corev1.Secret{ObjectMeta: r.Meta(endpoints.Secret)}, func(s *corev1.Secret) error {
-		s.Data = map[string][]byte{"mon_host": []byte(r.list.MonHost()), "mon_initial_members": []byte(r.Mon)}
+		s.Data = map[string][]byte{"mon_host": []byte(r.monList.MonHost()), "mon_initial_members": []byte(r.Mon)}
 		return nil
 	}); err != nil {
 		return err
@@ -608,10 +623,11 @@ func (r *Repair) discardOtherMons(ctx context.Context) error {
 // readdress restarts the daemons, which know only the old addresses and would try them for minutes.
 func (r *Repair) readdress(ctx context.Context) error {
 	r.Notes.Add("Mon %s now has the address %s. Restart the pods whose volumes hang, and update clients outside this Kubernetes cluster.",
-		r.Mon, r.list.Mons[r.Mon].Addr.Addr())
+		r.Mon, r.monList.Mons[r.Mon].Addr.Addr())
 	return r.restartPods(ctx, func(app string) bool { return app != monspec.App })
 }
 
+// startMon starts the kept mon, and waits until it is in quorum.
 func (r *Repair) startMon(ctx context.Context) error {
 	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
 		return err

@@ -15,6 +15,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/maintenance"
 )
 
+// This file has the parts of a repair that only package restore calls.
+
 // FindNewerOSD returns an OSD whose newest map is newer than State.Epoch, and that map's epoch. The epoch is 0 if there is
 // no such OSD. Encrypted OSDs are left out, because they need the mon to be unlocked.
 func (r *Repair) FindNewerOSD(ctx context.Context) (id, epoch int, _ error) {
@@ -73,8 +75,9 @@ func (r *Repair) HandOverOSDs(ctx context.Context) error {
 	return cli.Each(up, func(o osd.OSD) error { return osd.Down(o.ID).Do(ctx, r.ceph) })
 }
 
-// StartMonAndRecoverKeys starts the mon, whose store has other keys than the backup if they were rotated since.
-// Without a backup, the admin's key is not known before.
+// StartMonAndRecoverKeys starts the kept mon, and waits for its quorum. If the identity Secret has the wrong keys, it reads the
+// right ones from the mon's store. That happens if the keys were rotated after the backup, and in a restore without a backup,
+// which begins with a random admin key.
 func (r *Repair) StartMonAndRecoverKeys(ctx context.Context) error {
 	if err := maintenance.Resume(ctx, r.Cluster, maintenance.All, r.keptMon); err != nil {
 		return err
