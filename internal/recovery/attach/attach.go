@@ -1,9 +1,12 @@
 // Package attach gives the volumes and buckets that Ceph has, and Kubernetes has forgotten, back to claims. The restore and
 // the plugin's volume commands both use it. Only kubernetes.go reads and writes; the plans are pure.
 //
-// What Ceph records about a claim is a hint. It may name an earlier claim, and a node can write it. So two rules apply:
-//   - Data is attached without the user's choice only if its claim exists, and nothing else could be that claim's.
-//   - What the user decides about one volume or bucket never settles another.
+// A claim is a PVC or a bucket claim. The "recorded claim" of a volume is the PVC that the CSI driver has noted in Ceph, and
+// that of a bucket follows from its user's name. This is only a hint: the data may have been bound to another claim since, and
+// a node can forge a volume's record. So two rules apply:
+//   - Data is attached without the user's choice only if its recorded claim exists, and no other data could be that claim's.
+//   - The user's decision about one volume or bucket never settles another. If two volumes could be a PVC's and the user
+//     skips one, the other stays undecided.
 package attach
 
 import (
@@ -26,7 +29,8 @@ type Choices struct {
 	Attach map[string]types.NamespacedName
 	// Skip has what is to get no claim: images, subvolumes, buckets, and the places of volumes as in provisioned.Place.
 	Skip []string
-	// AsRecorded says that the recorded claims are the present ones. It does not decide between data with the same record.
+	// AsRecorded is --attach-as-recorded: the user vouches that the recorded claims are right. If several volumes or buckets have
+	// the same recorded claim, they stay undecided all the same.
 	AsRecorded bool
 }
 
@@ -122,8 +126,8 @@ func (p Plan) Table() []string {
 	return lines
 }
 
-// mayOwn reports whether data with a recorded claim, in which unknown parts are "", may belong to a claim. Data is bound
-// anew within its namespace, or moves to another namespace under its name.
+// mayOwn reports whether data may belong to a claim, given its recorded claim, in which unknown parts are "". It allows for the
+// two usual ways in which data changes its claim: to any name in the same namespace, or to the same name in another namespace.
 func mayOwn(claim, recorded types.NamespacedName) bool {
 	return recorded.Namespace == "" || recorded.Namespace == claim.Namespace || recorded.Name == claim.Name
 }

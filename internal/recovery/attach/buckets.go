@@ -45,14 +45,14 @@ func (b Bucket) hasGeneratedUser() bool {
 	return strings.HasPrefix(b.Owner, "obc-") || strings.HasPrefix(b.Owner, "ceph-user-")
 }
 
-// wasClaimed reports whether a claim may have created the bucket. A claim with a bucketOwner leaves only the UUID that ends
-// a generated name.
+// wasClaimed reports whether a claim may have created the bucket. Usually its generated user shows that. A claim with a
+// bucketOwner has no such user, and the only sign is then the UUID at the end of a generated bucket name.
 func (b Bucket) wasClaimed() bool {
 	return b.hasGeneratedUser() || uuid.Validate(b.Name[max(len(b.Name)-handle.UUIDLen, 0):]) == nil
 }
 
-// recordedClaims returns the claims that the bucket's user may have been created for. The user of shop-prod/files has the
-// same name as that of shop/prod-files.
+// recordedClaims returns the claims that the bucket's user may have been created for. There may be several, because the user's
+// name joins namespace and name with a dash: shop-prod/files gives the same name as shop/prod-files.
 func (b Bucket) recordedClaims() []types.NamespacedName {
 	claims, uid := bucketnames.ClaimsOf(b.Owner)
 	if uid == "" { // some releases of Rook have left the UID out
@@ -61,7 +61,8 @@ func (b Bucket) recordedClaims() []types.NamespacedName {
 	return claims
 }
 
-// mayBelongTo reports whether the bucket could be a claim's, whatever its record says.
+// mayBelongTo reports whether the bucket could be a claim's. A claim that names its bucket can have no other. Otherwise mayOwn
+// decides, and a bucket without a recorded claim could be anyone's.
 func (b Bucket) mayBelongTo(claim *bucketv1alpha1.ObjectBucketClaim) bool {
 	if claim.Spec.BucketName != "" {
 		return claim.Spec.BucketName == b.Name
@@ -88,19 +89,21 @@ type bucketPlanner struct {
 	Buckets
 	plan   Plan
 	claims map[types.NamespacedName]*bucketv1alpha1.ObjectBucketClaim
-	// served has the claims that have or get an ObjectBucket, and objectNames the names of those.
-	served      sets.Set[types.NamespacedName]
+	// withBucket has the claims that have or get an ObjectBucket, and objectNames the names of those ObjectBuckets.
+	withBucket  sets.Set[types.NamespacedName]
 	objectNames sets.Set[string]
-	// candidates are the buckets of claims that had no ObjectBucket before the restore, and undecided those that get none.
-	candidates, undecided []Bucket
+	// candidates are the buckets with a generated user that had no ObjectBucket before the restore. They compete for the claims.
+	candidates []Bucket
+	// undecided are the buckets that wait for the user's choice.
+	undecided []Bucket
 }
 
-// Plan fails if Choices.Attach asks for something impossible.
+// Plan decides which claim gets each bucket that has no ObjectBucket. It fails if Choices.Attach asks for something impossible.
 func (b Buckets) Plan() (Plan, error) {
 	planner := b.newPlanner()
 
 	// The user's choices come first, because they take claims that other buckets are recorded for.
-	var others []Bucket
+	var unchosen []Bucket
 	for _, bucket := range slices.SortedFunc(slices.Values(b.Found), func(a, b Bucket) int { return strings.Compare(a.Name, b.Name) }) {
 		claim, chosen := b.Attach[bucket.Name]
 		skipped := slices.Contains(b.Skip, bucket.Name) || slices.Contains(b.Skip, bucket.String())
@@ -111,18 +114,18 @@ func (b Buckets) Plan() (Plan, error) {
 			return Plan{}, fmt.Errorf("the bucket %s already has the ObjectBucket %s", bucket.Name, objectBucket.Name)
 		case objectBucket != nil:
 			continue
-		case chosen && planner.obstacle(bucket, claim) != "":
-			return Plan{}, fmt.Errorf("the claim %s cannot get the bucket %s: %s", claim, bucket.Name, planner.obstacle(bucket, claim))
+		case chosen && planner.whyImpossible(bucket, claim) != "":
+			return Plan{}, fmt.Errorf("the claim %s cannot get the bucket %s: %s", claim, bucket.Name, planner.whyImpossible(bucket, claim))
 		case chosen:
 			planner.attach(bucket, claim)
 		case bucket.wasClaimed() && !skipped && !planner.isNamedWithItsOwner(bucket):
-			others = append(others, bucket)
+			unchosen = append(unchosen, bucket)
 		}
 	}
 
-	for _, bucket := range others {
+	for _, bucket := range unchosen {
 		recorded := bucket.recordedClaims()
-		why := planner.doubt(bucket, recorded)
+		why := planner.whyUndecided(bucket, recorded)
 		if why == "" {
 			planner.attach(bucket, recorded[0])
 			continue
@@ -143,17 +146,18 @@ func (b Buckets) Plan() (Plan, error) {
 func (b Buckets) newPlanner() *bucketPlanner {
 	planner := &bucketPlanner{
 		Buckets: b, claims: map[types.NamespacedName]*bucketv1alpha1.ObjectBucketClaim{},
-		served: sets.New[types.NamespacedName](), objectNames: sets.New[string](),
+		withBucket: sets.New[types.NamespacedName](), objectNames: sets.New[string](),
 	}
 	for i := range b.Claims {
 		planner.claims[client.ObjectKeyFromObject(&b.Claims[i])] = &b.Claims[i]
 	}
 	for i := range b.ObjectBuckets {
-		planner.served.Insert(claimOf(&b.ObjectBuckets[i]))
+		planner.withBucket.Insert(claimOf(&b.ObjectBuckets[i]))
 		planner.objectNames.Insert(b.ObjectBuckets[i].Name)
 	}
 
-	// A bucket that the user has attached or skipped stays a candidate, so that this decides about no other.
+	// A bucket that the user has attached or skipped stays a candidate. Otherwise that decision would leave another bucket as the
+	// only one for a claim, and it would be attached unasked.
 	for _, bucket := range b.Found {
 		objectBucket := b.objectBucketOf(bucket)
 		if bucket.hasGeneratedUser() && (objectBucket == nil || objectBucket.Labels[names.RestoredLabel] != "") {
@@ -189,19 +193,20 @@ func (p *bucketPlanner) isNamedWithItsOwner(bucket Bucket) bool {
 	})
 }
 
+// classesOf returns the sorted names of the StorageClasses that lead to a bucket's store.
 func (b Buckets) classesOf(bucket Bucket) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(b.Stores)), func(class string) bool { return b.Stores[class] != bucket.Store })
 }
 
-// obstacle returns why a claim, which need not exist, cannot get a bucket even by the user's choice, or "".
-func (p *bucketPlanner) obstacle(bucket Bucket, key types.NamespacedName) string {
+// whyImpossible returns why a claim, which need not exist, cannot get a bucket even by the user's choice, or "".
+func (p *bucketPlanner) whyImpossible(bucket Bucket, key types.NamespacedName) string {
 	claim := p.claims[key]
 	switch {
 	case !bucket.hasGeneratedUser():
 		return "its user was not created for a claim, so set spec.bucketName and the bucketOwner of its claim"
 	case len(p.classesOf(bucket)) == 0:
 		return "no StorageClass leads to its store, so apply the old one"
-	case p.served.Has(key):
+	case p.withBucket.Has(key):
 		return "the claim has another bucket"
 	case claim != nil && p.Stores[claim.Spec.StorageClassName] != bucket.Store:
 		return "the claim's StorageClass leads to another store"
@@ -211,11 +216,11 @@ func (p *bucketPlanner) obstacle(bucket Bucket, key types.NamespacedName) string
 	return ""
 }
 
-// doubt returns why a bucket is not attached to its recorded claim without the user's choice, or "".
-func (p *bucketPlanner) doubt(bucket Bucket, recorded []types.NamespacedName) string {
+// whyUndecided returns why a bucket is not attached to its recorded claim without the user's choice, or "".
+func (p *bucketPlanner) whyUndecided(bucket Bucket, recorded []types.NamespacedName) string {
 	switch {
 	case len(recorded) == 0:
-		return cmp.Or(p.obstacle(bucket, types.NamespacedName{}), "its claim is not recorded")
+		return cmp.Or(p.whyImpossible(bucket, types.NamespacedName{}), "its claim is not recorded")
 	case len(recorded) > 1:
 		// That one of these claims or namespaces exists proves nothing: a tenant may have created it, and the right one may be late.
 		return "its user's name fits several namespaces"
@@ -226,6 +231,7 @@ func (p *bucketPlanner) doubt(bucket Bucket, recorded []types.NamespacedName) st
 	sameRecord := func(other Bucket) bool {
 		return other.Name != bucket.Name && slices.Contains(other.recordedClaims(), key)
 	}
+	// A rival is another bucket that has lost its own claim, and could have been bound to this one.
 	isRival := func(other Bucket) bool {
 		return other.Name != bucket.Name && other.mayBelongTo(claim) && !p.isAccountedFor(other)
 	}
@@ -234,8 +240,8 @@ func (p *bucketPlanner) doubt(bucket Bucket, recorded []types.NamespacedName) st
 	switch {
 	case slices.ContainsFunc(p.candidates, sameRecord):
 		return "several buckets have had this claim"
-	case p.obstacle(bucket, key) != "":
-		return p.obstacle(bucket, key)
+	case p.whyImpossible(bucket, key) != "":
+		return p.whyImpossible(bucket, key)
 	case p.AsRecorded:
 		return ""
 
@@ -264,9 +270,9 @@ func (p *bucketPlanner) attach(bucket Bucket, key types.NamespacedName) {
 		p.addRow(Reserve, key.String(), bucket, "for a claim with the StorageClass "+class)
 	}
 
-	candidates := bucketnames.ObjectBuckets(key)
-	firstFree := slices.IndexFunc(candidates, func(name string) bool { return !p.objectNames.Has(name) })
-	name := candidates[max(firstFree, 0)]
+	possibleNames := bucketnames.ObjectBuckets(key)
+	firstFree := slices.IndexFunc(possibleNames, func(name string) bool { return !p.objectNames.Has(name) })
+	name := possibleNames[max(firstFree, 0)]
 	objectBucket := &bucketv1alpha1.ObjectBucket{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{names.RestoredLabel: "true"}, Finalizers: []string{bucketv1alpha1.Finalizer}},
 		Spec: bucketv1alpha1.ObjectBucketSpec{
@@ -282,7 +288,7 @@ func (p *bucketPlanner) attach(bucket Bucket, key types.NamespacedName) {
 		},
 	}
 
-	p.served.Insert(key)
+	p.withBucket.Insert(key)
 	p.objectNames.Insert(name)
 	p.plan.Create = append(p.plan.Create, objectBucket)
 }
@@ -295,11 +301,12 @@ func (p *bucketPlanner) planOtherClaims() {
 
 	for _, key := range slices.SortedFunc(maps.Keys(p.claims), compareKeys) {
 		claim := p.claims[key]
-		if p.served.Has(key) {
+		if p.withBucket.Has(key) {
 			continue
 		}
 
-		// A claim whose class is late may turn out to be the cluster's. One that names a bucket gets no empty one in its place.
+		// A claim is held whatever its StorageClass, because a class that is not applied yet may turn out to be the cluster's. A
+		// claim that names an existing bucket gets no empty one, and so needs no row.
 		_, ours := p.Stores[claim.Spec.StorageClassName]
 		namesBucket := slices.ContainsFunc(p.Found, func(b Bucket) bool { return b.Name == claim.Spec.BucketName })
 		row := Row{Claim: key.String(), Detail: "a bucket claim"}

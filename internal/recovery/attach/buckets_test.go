@@ -15,12 +15,15 @@ func bucketClaim(key string) (c bucketv1alpha1.ObjectBucketClaim) {
 	return c
 }
 
+// Each case starts from the bucket b1 in store s and its pending claim shop/files, and expects the outline of the plan.
 func TestPlanBuckets(t *testing.T) {
 	store := keyOf("ceph/s")
+	// addBucket adds a bucket whose user was generated for a claim, which is given as "namespace-name".
 	addBucket := func(b *Buckets, name, claim string) {
 		b.Found = append(b.Found, Bucket{Name: name, Owner: "obc-" + claim + "-" + uuidStem + "1", Store: store})
 	}
 	chooseBucket := func(b *Buckets, name, claim string) { b.Attach = map[string]types.NamespacedName{name: keyOf(claim)} }
+	// apply creates the planned ObjectBucket, as an earlier run would have.
 	apply := func(b *Buckets) {
 		plan, _ := b.Plan()
 		b.ObjectBuckets = append(b.ObjectBuckets, *plan.Create[0].(*bucketv1alpha1.ObjectBucket))
@@ -54,7 +57,7 @@ func TestPlanBuckets(t *testing.T) {
 			name: "a claim with a bucketOwner", change: func(b *Buckets) { b.Found[0].Name = generatedName; b.Found[0].Owner = "alice" },
 			want: "undecided ?/? s/" + generatedName + "; hold shop/files",
 		},
-		{name: "that names its bucket", want: "", change: func(b *Buckets) {
+		{name: "a claim with a bucketOwner that names its bucket", want: "", change: func(b *Buckets) {
 			b.Found[0] = Bucket{Name: generatedName, Owner: "alice", Store: store}
 			b.Claims[0].Spec.BucketName = generatedName
 			b.Claims[0].Spec.AdditionalConfig = map[string]string{"bucketOwner": "alice"}

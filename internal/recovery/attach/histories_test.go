@@ -15,16 +15,17 @@ func fillFromVolSync(v *Volumes) {
 	v.PVCs[0].Spec.DataSourceRef = &corev1.TypedObjectReference{APIGroup: new("volsync.backube"), Kind: "ReplicationDestination", Name: "db-dst"}
 }
 
-// Volume 1 belonged to an earlier PVC shop/db, and was retained. The application has last used volume 2.
+// Volume 1 belonged to an earlier PVC shop/db, and was retained. The application has last used volume 2, whose record names
+// another PVC in most cases. Volume 1 must not be attached, although its record fits best.
 func TestDiscardedVolumeIsNotAttached(t *testing.T) {
 	for name, tc := range map[string]struct {
 		recordOfCurrent string
 		populated       bool
 	}{
-		"control with the same record":                       {"shop/db", false},
-		"the PVC was deleted and filled from a backup":       {primePVC, true},
-		"a volume from Rook was undeleted over an empty one": {"shop/", false},
-		"a copy in another PVC was bound under the old name": {"shop/db-new", false},
+		"control with the same record":                       {recordOfCurrent: "shop/db"},
+		"the PVC was deleted and filled from a backup":       {recordOfCurrent: primePVC, populated: true},
+		"a volume from Rook was undeleted over an empty one": {recordOfCurrent: "shop/"},
+		"a copy in another PVC was bound under the old name": {recordOfCurrent: "shop/db-new"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			v := oneVolume()
@@ -42,13 +43,16 @@ func TestDiscardedVolumeIsNotAttached(t *testing.T) {
 	}
 }
 
-// The user confirms the plan, and then attaches the volume to the held PVC as the guide says.
+// The volume's record does not name its PVC. The user confirms the first plan, and then uses --attach as the guide says. The first
+// plan must have left nothing behind that makes the second fail.
 func TestPopulatedVolumeCanBeAttached(t *testing.T) {
 	for name, record := range map[string]string{"control without a name": "shop/", "filled by VolSync": primePVC} {
 		t.Run(name, func(t *testing.T) {
 			v := oneVolume()
 			v.Found[0] = foundImage("1", record)
 			fillFromVolSync(&v)
+
+			// The first plan is applied.
 			first, err := v.Plan()
 			if err != nil {
 				t.Fatal(err)

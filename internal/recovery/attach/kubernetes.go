@@ -77,7 +77,7 @@ func Read(ctx context.Context, kubeClient client.Client, namespace, operatorName
 			inputs.Buckets.Stores[class.Name] = types.NamespacedName{Namespace: namespace, Name: store}
 		}
 
-		// A class leads to the place where a volume with its parameters would be.
+		// The locator takes a PersistentVolume, so the class is presented as a volume with its parameters.
 		source := corev1.PersistentVolumeSource{CSI: &corev1.CSIPersistentVolumeSource{Driver: class.Provisioner, VolumeAttributes: class.Parameters}}
 		location, ours := locate(&corev1.PersistentVolume{Spec: corev1.PersistentVolumeSpec{PersistentVolumeSource: source}})
 		if !ours {

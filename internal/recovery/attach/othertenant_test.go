@@ -8,7 +8,8 @@ import (
 	bucketv1alpha1 "github.com/castellan-storage/castellan/api/objectbucket/v1alpha1"
 )
 
-// The user of the claim shop-prod/files has the same name as that of a claim shop/prod-files.
+// The user of the claim shop-prod/files has the same name as that of a claim shop/prod-files. The other tenant must not get the
+// bucket, even with --attach-as-recorded.
 func TestBucketIsNotGivenToAnotherNamespace(t *testing.T) {
 	own := bucketClaim("shop-prod/files")
 	other := bucketClaim("shop/prod-files")
@@ -30,7 +31,7 @@ func TestBucketIsNotGivenToAnotherNamespace(t *testing.T) {
 			// Without a UID in claimRef, a claim of that name binds without anyone's consent.
 			for _, o := range plan.Create {
 				if ref := o.(*bucketv1alpha1.ObjectBucket).Spec.ClaimRef; ref.Namespace != "shop-prod" && ref.UID == "" {
-					t.Error(outline(plan, nil))
+					t.Errorf("got the plan %q, want no ObjectBucket for a claim outside shop-prod", outline(plan, nil))
 				}
 			}
 		})

@@ -24,17 +24,18 @@ const csiPrefix = "csi.storage.k8s.io/"
 // ProvisionedBy is the annotation of a PersistentVolume that names the driver which has created it, and may delete it.
 const ProvisionedBy = "pv.kubernetes.io/provisioned-by"
 
-// defaultFSType is the provisioner's. It also sets that for CephFS, where it decides whether fsGroup applies.
+// defaultFSType is the default of the CSI provisioner. The provisioner sets it for CephFS too, where it decides whether fsGroup
+// applies.
 const defaultFSType = "ext4"
 
 // unlimited is the capacity of a subvolume without a quota. It satisfies any PVC.
 const unlimited = 1 << 50
 
-// newPV builds the PersistentVolume that the provisioner has once created for a volume, and reserves it for owner. The modes
-// are those of the PVC like, which may be nil.
+// newPV builds the PersistentVolume that the provisioner has once created for a volume, and reserves it for owner. Its modes and
+// class are those of modelPVC. If that is nil, the modes are guessed.
 //
 // Its reclaim policy is Retain, because the policy that it had is not recorded.
-func newPV(name string, volume provisioned.Volume, class Class, owner types.NamespacedName, like *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
+func newPV(name string, volume provisioned.Volume, class Class, owner types.NamespacedName, modelPVC *corev1.PersistentVolumeClaim) *corev1.PersistentVolume {
 	secret := func(use string) *corev1.SecretReference { return secretOf(class.Parameters, use, name, owner) }
 
 	// Only a clusterID that is too long fails, and with that the class could not have created the volume.
@@ -66,11 +67,11 @@ func newPV(name string, volume provisioned.Volume, class Class, owner types.Name
 	}
 
 	pv.Spec.VolumeMode, pv.Spec.AccessModes = likelyModes(volume)
-	if like != nil {
-		pv.Spec.VolumeMode = cmp.Or(like.Spec.VolumeMode, new(corev1.PersistentVolumeFilesystem))
-		pv.Spec.AccessModes = like.Spec.AccessModes
-		pv.Spec.StorageClassName = ptr.Deref(volumes.ClassOf(like), class.Name)
-		pv.Spec.VolumeAttributesClassName = like.Spec.VolumeAttributesClassName
+	if modelPVC != nil {
+		pv.Spec.VolumeMode = cmp.Or(modelPVC.Spec.VolumeMode, new(corev1.PersistentVolumeFilesystem))
+		pv.Spec.AccessModes = modelPVC.Spec.AccessModes
+		pv.Spec.StorageClassName = ptr.Deref(volumes.ClassOf(modelPVC), class.Name)
+		pv.Spec.VolumeAttributesClassName = modelPVC.Spec.VolumeAttributesClassName
 	}
 
 	if *pv.Spec.VolumeMode == corev1.PersistentVolumeFilesystem {

@@ -38,7 +38,8 @@ type Volumes struct {
 	// PVs and PVCs are those of all drivers and namespaces.
 	PVs  []corev1.PersistentVolume
 	PVCs []corev1.PersistentVolumeClaim
-	// Provisioning is true if the CSI drivers are at work. No PVC is held then, and only the user attaches a volume.
+	// Provisioning is true if the CSI drivers create volumes as usual, because no restore holds the claims. The plan then holds no
+	// PVC, and attaches a volume only by the user's choice.
 	Provisioning bool
 }
 
@@ -51,16 +52,16 @@ type volumePlanner struct {
 	pvNames sets.Set[string]
 	// pvByUUID has the existing PersistentVolumes by the UUID in their volume's name.
 	pvByUUID map[string]*corev1.PersistentVolume
-	// recorded counts the found volumes by their recorded PVC.
-	recorded map[types.NamespacedName]int
+	// volumesPerPVC counts the found volumes by their recorded PVC.
+	volumesPerPVC map[types.NamespacedName]int
 	// strays are the found volumes that may belong to another PVC than the recorded one.
 	strays []provisioned.Volume
-	// served has the PVCs that get an old volume, and undecided the recorded PVCs of the volumes that get none.
-	served    sets.Set[types.NamespacedName]
-	undecided []types.NamespacedName
+	// withOldData has the PVCs that get an old volume, and undecided the recorded PVCs of the volumes that get none.
+	withOldData sets.Set[types.NamespacedName]
+	undecided   []types.NamespacedName
 }
 
-// Plan fails if Choices.Attach asks for something impossible.
+// Plan decides which PVC gets each volume that has no PersistentVolume. It fails if Choices.Attach asks for something impossible.
 func (v Volumes) Plan() (Plan, error) {
 	planner := v.newPlanner()
 	if err := planner.planReserved(); err != nil {
@@ -68,28 +69,28 @@ func (v Volumes) Plan() (Plan, error) {
 	}
 
 	// The user's choices come first, because they take PVCs that other volumes are recorded for.
-	var others []provisioned.Volume
+	var unchosen []provisioned.Volume
 	for _, volume := range planner.volumesWithoutPV() {
 		owner, chosen := v.Attach[volume.Name]
 		if !chosen {
-			others = append(others, volume)
+			unchosen = append(unchosen, volume)
 			continue
 		}
-		if why := planner.obstacle(volume, owner); why != "" {
+		if why := planner.whyImpossible(volume, owner); why != "" {
 			return Plan{}, fmt.Errorf("PVC %s cannot get %s: %s", owner, volume.Name, why)
 		}
 		planner.attach(volume, owner)
 	}
 
 	// The volumes of one PVC are shown together, the oldest first.
-	slices.SortStableFunc(others, func(a, b provisioned.Volume) int {
+	slices.SortStableFunc(unchosen, func(a, b provisioned.Volume) int {
 		return cmp.Or(compareKeys(a.Claim(), b.Claim()), a.Created.Compare(b.Created))
 	})
-	for _, volume := range others {
+	for _, volume := range unchosen {
 		if slices.ContainsFunc(planner.Skip, volume.IsAt) {
 			continue
 		}
-		if why := planner.doubt(volume); why != "" {
+		if why := planner.whyUndecided(volume); why != "" {
 			planner.undecided = append(planner.undecided, volume.Claim())
 			planner.addRow(Undecided, volume.Claim(), volume, why)
 			continue
@@ -101,8 +102,8 @@ func (v Volumes) Plan() (Plan, error) {
 	return planner.plan, nil
 }
 
-// ForRemoval returns a PersistentVolume that makes the CSI driver remove a volume, which must have no other. Kubernetes
-// releases that PersistentVolume at once, because no PVC has the UID in its claimRef.
+// ForRemoval returns a PersistentVolume that makes the CSI driver delete a volume. The volume must have no other PersistentVolume.
+// Kubernetes releases the new one at once, because no PVC has the UID in its claimRef, and its reclaim policy is Delete.
 func (v Volumes) ForRemoval(volume provisioned.Volume) (*corev1.PersistentVolume, error) {
 	if len(v.classesFor(volume)) == 0 {
 		return nil, fmt.Errorf("%s cannot be removed: %s", volume, noClass)
@@ -121,8 +122,8 @@ func (v Volumes) ForRemoval(volume provisioned.Volume) (*corev1.PersistentVolume
 // WithoutPV returns the found volumes that have no PersistentVolume, and are not being provisioned.
 func (v Volumes) WithoutPV() []provisioned.Volume { return v.newPlanner().volumesWithoutPV() }
 
-// Settled returns the UUIDs of the volumes whose PersistentVolumes the drivers or a backup have created. A plan needs no
-// record of these.
+// Settled returns the UUIDs of the volumes whose PersistentVolumes the drivers or a backup have created. Their PVCs are known, so
+// the caller need not read their records from Ceph.
 func (v Volumes) Settled() (uuids []string) {
 	for i := range v.PVs {
 		pv := &v.PVs[i]
@@ -137,7 +138,7 @@ func (v Volumes) newPlanner() *volumePlanner {
 	planner := &volumePlanner{
 		Volumes: v, plan: Plan{Pins: map[types.NamespacedName]string{}},
 		pvcs: map[types.NamespacedName]*corev1.PersistentVolumeClaim{}, pvByUUID: map[string]*corev1.PersistentVolume{},
-		pvNames: sets.New[string](), recorded: map[types.NamespacedName]int{}, served: sets.New[types.NamespacedName](),
+		pvNames: sets.New[string](), volumesPerPVC: map[types.NamespacedName]int{}, withOldData: sets.New[types.NamespacedName](),
 	}
 	for i := range v.PVCs {
 		planner.pvcs[client.ObjectKeyFromObject(&v.PVCs[i])] = &v.PVCs[i]
@@ -146,7 +147,7 @@ func (v Volumes) newPlanner() *volumePlanner {
 	found := map[string]provisioned.Volume{}
 	for _, volume := range v.Found {
 		found[uuidOf(volume)] = volume
-		planner.recorded[volume.Claim()]++
+		planner.volumesPerPVC[volume.Claim()]++
 	}
 
 	for i := range v.PVs {
@@ -164,16 +165,17 @@ func (v Volumes) newPlanner() *volumePlanner {
 	return planner
 }
 
-// isAccountedFor reports whether it is clear which PVC has had a volume. What the user has done with the volume since does
-// not count: they may have attached it to some PVC only to look inside.
+// isAccountedFor reports whether it is clear which PVC a volume belongs to, so that it cannot be another PVC's. A PersistentVolume
+// that this package has created is no proof: the user may have attached the volume to some PVC only to look inside.
 func (p *volumePlanner) isAccountedFor(volume provisioned.Volume) bool {
 	pv := p.pvByUUID[uuidOf(volume)]
 	if pv != nil && pv.Labels[names.RestoredLabel] == "" {
 		return true
 	}
 
+	// Otherwise the record must lead to a PVC that no other volume is recorded for, and that an undelete has not created.
 	pvc := p.pvcs[volume.Claim()]
-	if pvc == nil || pvc.Annotations[names.UndeletedFromAnnotation] != "" || p.recorded[volume.Claim()] > 1 {
+	if pvc == nil || pvc.Annotations[names.UndeletedFromAnnotation] != "" || p.volumesPerPVC[volume.Claim()] > 1 {
 		return false
 	}
 	hasThisVolume := pv != nil && pvc.Spec.VolumeName == pv.Name
@@ -187,7 +189,8 @@ func IsStatic(pv *corev1.PersistentVolume) bool {
 
 func uuidOf(volume provisioned.Volume) string { return provisioned.UUIDOf(volume.Name) }
 
-// volumesWithoutPV leaves out the volumes that are being provisioned.
+// volumesWithoutPV returns the found volumes that have no PersistentVolume. It leaves out those that the driver is provisioning
+// right now, whose requested name has the UID of an existing PVC.
 func (p *volumePlanner) volumesWithoutPV() []provisioned.Volume {
 	requests := sets.New[string]()
 	for _, pvc := range p.pvcs {
@@ -198,7 +201,8 @@ func (p *volumePlanner) volumesWithoutPV() []provisioned.Volume {
 	})
 }
 
-// planReserved follows up on the PersistentVolumes that are reserved for a PVC, and not bound.
+// planReserved adds a row for each PersistentVolume that is reserved for a PVC and not bound yet, as after an earlier run. It pins
+// the PVC if that is pending. It fails if the user wants another PVC for a volume that has a PersistentVolume.
 func (p *volumePlanner) planReserved() error {
 	for _, volume := range p.Found {
 		pv := p.pvByUUID[uuidOf(volume)]
@@ -217,7 +221,7 @@ func (p *volumePlanner) planReserved() error {
 		}
 
 		pvc := p.pvcs[owner]
-		p.served.Insert(owner)
+		p.withOldData.Insert(owner)
 		switch {
 		case pvc == nil:
 			p.addRow(Reserve, owner, volume, forModes(pv))
@@ -236,17 +240,18 @@ const (
 	hasOtherVolume = "the PVC has another volume, and gets this one if it is deleted and applied again"
 )
 
+// forModes tells the user which volume mode and access modes a PVC needs to bind a reserved PersistentVolume.
 func forModes(pv *corev1.PersistentVolume) string {
 	return fmt.Sprintf("for a PVC with %s and %s", ptr.Deref(pv.Spec.VolumeMode, corev1.PersistentVolumeFilesystem), pv.Spec.AccessModes)
 }
 
-// obstacle returns why a PVC, which need not exist, cannot get a volume even by the user's choice, or "".
-func (p *volumePlanner) obstacle(volume provisioned.Volume, owner types.NamespacedName) string {
+// whyImpossible returns why a PVC, which need not exist, cannot get a volume even by the user's choice, or "".
+func (p *volumePlanner) whyImpossible(volume provisioned.Volume, owner types.NamespacedName) string {
 	pvc := p.pvcs[owner]
 	switch {
 	case len(p.classesFor(volume)) == 0:
 		return noClass
-	case p.served.Has(owner):
+	case p.withOldData.Has(owner):
 		return "the PVC gets another old volume"
 	case pvc == nil:
 		return ""
@@ -273,9 +278,9 @@ func misfit(volume provisioned.Volume, pvc *corev1.PersistentVolumeClaim) string
 	return ""
 }
 
-// doubt returns why a volume is not attached to its recorded PVC without the user's choice, or "". A wrong guess would give
+// whyUndecided returns why a volume is not attached to its recorded PVC without the user's choice, or "". A wrong guess would give
 // an application other data.
-func (p *volumePlanner) doubt(volume provisioned.Volume) string {
+func (p *volumePlanner) whyUndecided(volume provisioned.Volume) string {
 	owner := volume.Claim()
 	pvc := p.pvcs[owner]
 
@@ -283,13 +288,13 @@ func (p *volumePlanner) doubt(volume provisioned.Volume) string {
 	switch {
 	case owner.Name == "":
 		return "its PVC is not recorded"
-	case p.recorded[owner] > 1:
+	case p.volumesPerPVC[owner] > 1:
 		// The newest is not always the right one: an older volume may have been undeleted.
-		return fmt.Sprintf("%d volumes have had this PVC", p.recorded[owner])
+		return fmt.Sprintf("%d volumes have had this PVC", p.volumesPerPVC[owner])
 	case pvc != nil && !p.isPending(pvc):
 		return "the PVC has another volume or driver"
-	case p.obstacle(volume, owner) != "":
-		return p.obstacle(volume, owner)
+	case p.whyImpossible(volume, owner) != "":
+		return p.whyImpossible(volume, owner)
 	case p.AsRecorded:
 		return ""
 
@@ -318,8 +323,8 @@ func (p *volumePlanner) hasRival(pvc *corev1.PersistentVolumeClaim, volume provi
 	})
 }
 
-// hasKindOf is false if a PVC's class is known to make subvolumes and the volume is an image, or the other way round. The
-// pool is not compared, because a class may have been created again with another.
+// hasKindOf reports whether a PVC's class makes the same kind of volume, RBD image or CephFS subvolume. An unknown class may make
+// either. The pool is not compared, because a class may have been created again with another.
 func (p *volumePlanner) hasKindOf(pvc *corev1.PersistentVolumeClaim, volume provisioned.Volume) bool {
 	i := slices.IndexFunc(p.Classes, func(c Class) bool { return c.Name == ptr.Deref(volumes.ClassOf(pvc), "") })
 	return i < 0 || (p.Classes[i].Place.Filesystem == "") == (volume.Filesystem == "")
@@ -345,6 +350,7 @@ func (p *volumePlanner) attach(volume provisioned.Volume, owner types.Namespaced
 		name = pvc.Spec.VolumeName
 	}
 
+	// If the PVC does not exist yet, a sibling in its StatefulSet shows which modes it will ask for.
 	pv := newPV(name, volume, p.chooseClass(volume, pvc), owner, cmp.Or(pvc, p.siblingOf(volume, owner)))
 
 	switch {
@@ -357,7 +363,7 @@ func (p *volumePlanner) attach(volume provisioned.Volume, owner types.Namespaced
 		p.addRow(Reserve, owner, volume, forModes(pv))
 	}
 
-	p.served.Insert(owner)
+	p.withOldData.Insert(owner)
 	p.pvNames.Insert(name)
 	p.plan.Create = append(p.plan.Create, pv)
 }
@@ -370,7 +376,7 @@ func (p *volumePlanner) planOtherPVCs() {
 
 	for _, key := range slices.SortedFunc(maps.Keys(p.pvcs), compareKeys) {
 		pvc := p.pvcs[key]
-		if p.served.Has(key) || !p.isPending(pvc) || pvc.Spec.VolumeName != "" {
+		if p.withOldData.Has(key) || !p.isPending(pvc) || pvc.Spec.VolumeName != "" {
 			continue
 		}
 

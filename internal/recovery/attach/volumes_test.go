@@ -26,11 +26,13 @@ import (
 // uuidStem starts a UUID that one more digit ends.
 const uuidStem = "b0285c97-a0ce-11eb-8c66-0242ac11000"
 
+// keyOf parses "namespace/name". Either part may be empty.
 func keyOf(text string) types.NamespacedName {
 	namespace, name, _ := strings.Cut(text, "/")
 	return types.NamespacedName{Namespace: namespace, Name: name}
 }
 
+// foundImage returns image number n, a single digit. Its record names the PersistentVolume "pv"+n and the PVC owner.
 func foundImage(n, owner string) provisioned.Volume {
 	return provisioned.Volume{
 		Place: provisioned.Place{Pool: "pool"}, Volume: journal.Volume{Request: "pv" + n, Namespace: keyOf(owner).Namespace}, PVC: keyOf(owner).Name,
@@ -45,7 +47,7 @@ func pendingPVC(key string) corev1.PersistentVolumeClaim {
 	}
 }
 
-// oneVolume has an image and its pending PVC shop/db.
+// oneVolume returns the inputs that all tests start from: image 1, its pending PVC shop/db, and their StorageClass.
 func oneVolume() Volumes {
 	class := &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "block"}, Provisioner: "x.rbd.csi.ceph.com", Parameters: map[string]string{
 		"clusterID": "c", "pool": "pool", csiPrefix + "fstype": "ext4",
@@ -57,6 +59,8 @@ func oneVolume() Volumes {
 	}
 }
 
+// outline returns the error, or else a plan in one line: each row as "ACTION CLAIM STORED", then the objects to create and the
+// pins. An image in the default pool appears as its number.
 func outline(plan Plan, err error) string {
 	if err != nil {
 		return err.Error()
@@ -74,19 +78,23 @@ func outline(plan Plan, err error) string {
 	return strings.Join(parts, "; ")
 }
 
-// existingPV adds the PersistentVolume that an earlier run has reserved for a claim.
+// existingPV adds a PersistentVolume for image number n that an earlier run has reserved for a claim.
 func existingPV(v *Volumes, name, n, claim string) *corev1.PersistentVolume {
 	v.PVs = append(v.PVs, *newPV(name, foundImage(n, ""), v.Classes[0], keyOf(claim), nil))
 	return &v.PVs[len(v.PVs)-1]
 }
 
+// choose is --attach for image number n.
 func choose(v *Volumes, n, claim string) {
 	v.Attach = map[string]types.NamespacedName{"csi-vol-" + uuidStem + n: keyOf(claim)}
 }
 
+// addImage adds image number n with a recorded claim.
 func addImage(v *Volumes, n, claim string) { v.Found = append(v.Found, foundImage(n, claim)) }
 
+// Each case changes oneVolume, and expects the outline of the plan.
 func TestPlanVolumes(t *testing.T) {
+	// shareSubvolume turns image 1 into a subvolume, and binds a static PersistentVolume for it to the PVC db in a namespace.
 	shareSubvolume := func(v *Volumes, namespace string) {
 		v.Found[0].Place = provisioned.Place{Filesystem: "fs", Group: "csi"}
 		v.Classes[0].Place = v.Found[0].Place
@@ -235,6 +243,8 @@ func TestOneDecisionSettlesNoOtherVolume(t *testing.T) {
 	}
 }
 
+// Two volumes have the same recorded PVC. The table lists the older first, with its size and times, and without control
+// characters.
 func TestTableShowsWhatTellsVolumesApart(t *testing.T) {
 	v := oneVolume()
 	addImage(&v, "2", "shop/db")
@@ -266,6 +276,7 @@ func TestTableShowsWhatTellsVolumesApart(t *testing.T) {
 	}
 }
 
+// The new PersistentVolume is as the provisioner would write it. Its fsType is the one found in the image, not that of the class.
 func TestRestoredVolume(t *testing.T) {
 	plan, err := oneVolume().Plan()
 	if err != nil {
