@@ -22,14 +22,16 @@ import (
 )
 
 const (
-	// wasStopped and wasLabeled record in StoppedForRepairAnnotation how Pause has found a Deployment.
+	// wasStopped and wasLabeled are the values in StoppedForRepairAnnotation. They record that, before Pause, a Deployment was
+	// already scaled to zero, or already had DoNotReconcileLabel.
 	wasStopped = "stopped"
 	wasLabeled = "labeled"
 	// copySuffix ends the name of a maintenance Deployment, as with Rook's plugin.
 	copySuffix = "-maintenance"
 )
 
-// PodsByDeployment returns the unfinished pods of Ceph daemons by the name of their Deployment.
+// PodsByDeployment returns the pods of Ceph daemons that have not ended, by the name of their Deployment. A maintenance pod has
+// its daemon's labels, so its name tells it apart. The mons' canary pods are left out.
 func PodsByDeployment(ctx context.Context, c recovery.Cluster) (map[string][]corev1.Pod, error) {
 	list, err := c.Pods(ctx, c.Namespace, client.HasLabels{"ceph_daemon_id"})
 	pods := map[string][]corev1.Pod{}
@@ -80,7 +82,8 @@ func RanUntilPaused(d *appsv1.Deployment) bool {
 	return IsPaused(d) && !strings.Contains(d.Annotations[names.StoppedForRepairAnnotation], wasStopped)
 }
 
-// Resume undoes Pause, and starts the daemons that start selects once their maintenance pods are gone.
+// Resume undoes Pause, and deletes the maintenance Deployments. Only the daemons for which start returns true are scaled up, once
+// their maintenance pods are gone.
 func Resume(ctx context.Context, cluster recovery.Cluster, start func(*appsv1.Deployment) bool, daemons ...*appsv1.Deployment) error {
 	// A daemon and its maintenance pod must never have the store open at the same time.
 	if err := DeleteCopies(ctx, cluster, daemons...); err != nil {

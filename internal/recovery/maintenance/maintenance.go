@@ -1,5 +1,8 @@
 // Package maintenance stops mons and OSDs, keeps the operator away from them, and gives each an idle pod with its store.
 //
+// That "maintenance pod" belongs to a copy of the daemon's Deployment. A daemon is "paused" while its own Deployment is scaled
+// to zero and has the label that keeps the operator away.
+//
 // Start and Stop are the plugin's commands. The repair of the mons and the restore use the functions in daemons.go.
 package maintenance
 
@@ -29,8 +32,10 @@ import (
 
 // Options holds the flags of maintenance start.
 type Options struct {
+	// Image replaces the daemon's image in the maintenance pod. Confirm is the word that was given with --confirm.
 	Image, Confirm string
-	SkipInit       bool
+	// SkipInit leaves out the init containers, for a store that they cannot activate.
+	SkipInit bool
 }
 
 // Daemons returns the names of the mons' and OSDs' Deployments.
@@ -49,7 +54,8 @@ type maintained struct {
 	daemon, copied *appsv1.Deployment
 }
 
-// find accepts the name of a Deployment, or one such as osd.3.
+// find reads a mon or OSD by the name of its Deployment, or by one such as osd.3. It fails during a repair of the mons, and if the
+// user lacks the permissions for a maintenance.
 func find(ctx context.Context, env recovery.Env, name string) (target maintained, err error) {
 	target.Cluster, err = recovery.Open(ctx, env)
 	if err != nil {
@@ -150,7 +156,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 
 	commander, disconnect, err := m.Connect(ctx, m.Namespace)
 	if err != nil {
-		return m.unlessUnready(err)
+		return m.errorIfReady(err)
 	}
 	defer disconnect()
 
@@ -170,7 +176,7 @@ func (m maintained) claimBudget(ctx context.Context) error {
 
 		answer, err := ask(ctx, budget.Request{Holder: "the maintenance of " + name, Daemons: []string{name}, ScaleDown: true})
 		if err != nil {
-			return m.unlessUnready(err)
+			return m.errorIfReady(err)
 		}
 		if answer.Refusal != nil {
 			return errors.New(answer.Refusal.Message)
@@ -185,7 +191,8 @@ func (m maintained) claimBudget(ctx context.Context) error {
 	})
 }
 
-// apply writes an object of the operator. It keeps the owners, to which the operator adds an anchor.
+// apply writes an object that records the claim on the disruption budget. The operator writes that object too and adds an owner to
+// it, so the live object's owners are kept.
 func (m maintained) apply(ctx context.Context, obj kit.Object) error {
 	desired, err := kube.ToApply(m.Client.Scheme(), obj)
 	if err != nil {
@@ -201,9 +208,9 @@ func (m maintained) apply(ctx context.Context, obj kit.Object) error {
 	return kube.ServerSideApply(ctx, m.Client, desired)
 }
 
-// unlessUnready drops the error of asking Ceph if the daemon has no ready pod either. A cluster that does
-// not answer is what maintenance is for.
-func (m maintained) unlessUnready(err error) error {
+// errorIfReady returns err, an error from asking Ceph, only if the daemon has a ready pod. Otherwise the maintenance goes ahead
+// without a confirmation: a broken daemon in a cluster that does not answer is what maintenance is for.
+func (m maintained) errorIfReady(err error) error {
 	if m.daemon.Status.ReadyReplicas == 0 {
 		return nil
 	}
