@@ -112,7 +112,7 @@ func Write(w io.Writer, a *Archive, recipients ...age.Recipient) error {
 	return encrypt(w, a, maxSize, recipients)
 }
 
-// encrypt fails for an archive that decrypt would refuse with the same limit.
+// encrypt writes an archive whose JSON has at most limit bytes. It fails for a larger one, which decrypt would refuse.
 func encrypt(w io.Writer, archive *Archive, limit int, recipients []age.Recipient) error {
 	encrypted, err := age.Encrypt(w, recipients...)
 	if err != nil {
@@ -125,6 +125,7 @@ func encrypt(w io.Writer, archive *Archive, limit int, recipients []age.Recipien
 
 var errTooLarge = errors.New("the backup would be too large to restore: look for a namespace with very many large PVCs or other objects")
 
+// limitedWriter fails with errTooLarge once more than left bytes have been written.
 type limitedWriter struct {
 	to   io.Writer
 	left int

@@ -20,6 +20,7 @@ func newObject(apiVersion, kind string) *object {
 	return &object{Object: map[string]any{"apiVersion": apiVersion, "kind": kind, "metadata": map[string]any{"namespace": "ns", "name": "c"}}}
 }
 
+// sample returns a small, valid archive. Its admin key is the word "canary", which no output may contain.
 func sample() *Archive {
 	return &Archive{
 		Format: Format, FSID: "f", Namespace: "ns", Cluster: "c", Objects: []*object{newObject("ceph.rook.io/v1", "CephCluster")},
@@ -39,7 +40,8 @@ func newKey(t *testing.T) *age.X25519Identity {
 	return key
 }
 
-func written(t *testing.T, a *Archive, recipients ...age.Recipient) []byte {
+// encrypted returns the file that Write makes of an archive.
+func encrypted(t *testing.T, a *Archive, recipients ...age.Recipient) []byte {
 	t.Helper()
 	var file bytes.Buffer
 	if err := Write(&file, a, recipients...); err != nil {
@@ -50,64 +52,71 @@ func written(t *testing.T, a *Archive, recipients ...age.Recipient) []byte {
 
 func TestEachRecipientReadsTheWholeArchive(t *testing.T) {
 	first, second := newKey(t), newKey(t)
-	file := written(t, sample(), first.Recipient(), second.Recipient())
+	file := encrypted(t, sample(), first.Recipient(), second.Recipient())
 	for _, key := range []age.Identity{first, second} {
 		got, err := Read(bytes.NewReader(file), key)
 		if d := cmp.Diff(sample(), got); err != nil || d != "" {
 			t.Errorf("%v (-want +got):\n%s", err, d)
 		}
 	}
+
 	if _, err := Read(bytes.NewReader(file), newKey(t)); !errors.Is(err, ErrWrongKey) {
-		t.Errorf("with another key: %v", err)
+		t.Errorf("with another key: got %v, want %v", err, ErrWrongKey)
 	}
+
 	if text := fmt.Sprintf("%v %+v", sample(), *sample()); strings.Contains(text, "canary") {
 		t.Errorf("a key is printed: %s", text)
 	}
 }
 
+// The file is cut off at each byte in turn, and has a bit of that byte flipped. Read must refuse every such file.
 func TestEveryDamageIsFound(t *testing.T) {
 	key := newKey(t)
-	file := written(t, sample(), key.Recipient())
+	file := encrypted(t, sample(), key.Recipient())
 	for i := range file {
 		flipped := bytes.Clone(file)
 		flipped[i] ^= 1
 		for _, damaged := range [][]byte{file[:i], flipped} {
 			if _, err := Read(bytes.NewReader(damaged), key); !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrWrongKey) {
-				t.Fatalf("at byte %d: %v", i, err)
+				t.Fatalf("at byte %d: got %v, want ErrDamaged or ErrWrongKey", i, err)
 			}
 		}
 	}
+
 	if _, err := decrypt(bytes.NewReader(file), 100, []age.Identity{key}); !errors.Is(err, ErrDamaged) {
-		t.Errorf("above the limit: %v", err)
+		t.Errorf("above the limit: got %v, want %v", err, ErrDamaged)
 	}
 }
 
+// Anyone with the public key can write a file, so Read must refuse content that Collect never produces.
 func TestForgedFiles(t *testing.T) {
-	key, token := newKey(t), newObject("v1", "Secret")
+	key := newKey(t)
+	token := newObject("v1", "Secret")
 	token.Object["type"] = "kubernetes.io/service-account-token"
 	with := func(u *object) func(*Archive) { return func(a *Archive) { a.Objects = append(a.Objects, u) } }
 	for i, c := range []struct {
 		change func(*Archive)
 		want   string
 	}{
-		{func(a *Archive) { a.Format++ }, "update the plugin"},
-		{func(a *Archive) { a.Format = 0 }, "damaged"},
-		{func(a *Archive) { a.FSID = "" }, "damaged"},
-		{func(a *Archive) { a.Objects = nil }, "damaged"},
-		{with(nil), "damaged"},
-		{with(token), `it holds "Secret"`},
-		{with(newObject("v1", "Pod")), `it holds "Pod"`},
-		{with(newObject("rbac.authorization.k8s.io/v1", "ClusterRoleBinding")), `it holds "ClusterRoleBinding"`},
-		{with(newObject("example.com/v1", "StorageClass")), `it holds "StorageClass"`},
+		{change: func(a *Archive) { a.Format++ }, want: "update the plugin"},
+		{change: func(a *Archive) { a.Format = 0 }, want: "damaged"},
+		{change: func(a *Archive) { a.FSID = "" }, want: "damaged"},
+		{change: func(a *Archive) { a.Objects = nil }, want: "damaged"},
+		{change: with(nil), want: "damaged"},
+		{change: with(token), want: `it holds "Secret"`},
+		{change: with(newObject("v1", "Pod")), want: `it holds "Pod"`},
+		{change: with(newObject("rbac.authorization.k8s.io/v1", "ClusterRoleBinding")), want: `it holds "ClusterRoleBinding"`},
+		{change: with(newObject("example.com/v1", "StorageClass")), want: `it holds "StorageClass"`},
 	} {
 		a := sample()
 		c.change(a)
-		if _, err := Read(bytes.NewReader(written(t, a, key.Recipient())), key); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := Read(bytes.NewReader(encrypted(t, a, key.Recipient())), key); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("case %d: got %v, want %q", i, err, c.want)
 		}
 	}
 }
 
+// Each case changes the cluster after the backup. Its key is what Outdated must report, which for a removal is nothing.
 func TestOutdated(t *testing.T) {
 	for want, change := range map[string]func(*Archive){
 		"":                  func(a *Archive) { a.OSDMap.OSDs, a.Auth = nil, "" },

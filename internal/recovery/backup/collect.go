@@ -38,9 +38,9 @@ type Source struct {
 	Ceph              ceph.Commander
 	Cluster           *cephv1.CephCluster
 	OperatorNamespace string
-	// Scheduled means that Live has the operator's RBAC, while the owner of the cluster's namespace chooses who gets the file.
-	// A scheduled backup therefore reads no Secret of another namespace. Archive.Omitted names these Secrets, and the
-	// kinds that the operator may not list in all namespaces.
+	// Scheduled means that the operator takes the backup, with its own RBAC. Whoever can edit the CephCluster chooses who can
+	// decrypt the file, and must not get other namespaces' Secrets that way. A scheduled backup therefore reads no Secret of
+	// another namespace. Archive.Omitted names these Secrets, and the kinds that the operator may not list in all namespaces.
 	Scheduled bool
 }
 
@@ -73,7 +73,9 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 	}
 
 	for _, id := range []objectID{
-		{"CephCluster", cluster.Namespace, cluster.Name}, {"Secret", cluster.Namespace, identity.Secret}, {"ConfigMap", cluster.Namespace, endpoints.ConfigMap},
+		{"CephCluster", cluster.Namespace, cluster.Name},
+		{"Secret", cluster.Namespace, identity.Secret},
+		{"ConfigMap", cluster.Namespace, endpoints.ConfigMap},
 	} {
 		if c.objects[id] == nil {
 			return nil, fmt.Errorf("%s does not exist, and a backup without it is useless: see kubectl castellan -n %s status", id, cluster.Namespace)
@@ -97,6 +99,7 @@ func Collect(ctx context.Context, source Source, now time.Time) (*Archive, error
 	return archive, nil
 }
 
+// readOSDHosts fills in OSDHosts from the OSDs' Deployments, whether Castellan or Rook has created them.
 func (a *Archive) readOSDHosts(ctx context.Context, live client.Reader) error {
 	a.OSDHosts = map[string]string{}
 	return kube.Each(ctx, live, &appsv1.DeploymentList{}, func(d *appsv1.Deployment) {

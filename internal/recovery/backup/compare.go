@@ -16,7 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
-// facets are the parts of a backup that a restore depends on. Each maps names to values, which may be secret keys.
+// facets are the parts of a backup that Outdated compares, because a restore depends on them. what names a part for the user, and
+// of returns its items as values by name. Only the names may be shown, because a value may be a secret key.
 var facets = []struct {
 	what string
 	of   func(*Archive) map[string]string

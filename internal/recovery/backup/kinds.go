@@ -63,8 +63,8 @@ var CephKinds = sync.OnceValue(func() (kinds []string) {
 	return kinds
 })
 
-// Generations returns the generation of each ceph.rook.io resource of the cluster in a namespace, by its UID. It changes
-// whenever a spec that a backup holds from there does.
+// Generations returns the generation of each ceph.rook.io resource of the cluster in a namespace, by its UID. The result changes
+// whenever one of their specs does, and so shows that a backup has become outdated.
 func Generations(ctx context.Context, cache client.Reader, namespace string) (map[types.UID]int64, error) {
 	generations := map[types.UID]int64{}
 	for _, kind := range CephKinds() {

@@ -147,17 +147,19 @@ func (c *collector) addClusterObjects(ctx context.Context) error {
 	}
 
 	for _, kind := range CephKinds() {
-		active := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
-		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, active); err != nil {
+		notAnotherCluster := func(u *object) bool { return kind != "CephCluster" || u.GetName() == c.Cluster.Name }
+		if err := c.addMatching(ctx, cephv1.SchemeGroupVersion.String(), kind, c.namespace, notAnotherCluster); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keepSecret keeps the user's Secrets too: the CSI drivers find some by convention, so no reference leads to them.
+// keepSecret selects the Secrets of the cluster's namespace. It keeps the user's Secrets too, because the CSI drivers find some by
+// their names alone, so no reference leads to them.
 func keepSecret(secret *object) bool {
-	// The operator derives its connection to a store again. In a clone, the saved address could lead to the original's gateways.
+	// This is the operator's connection to an object store, which it derives again. If the backup were restored as a clone of the
+	// cluster, the saved address could lead to the original's gateways.
 	if secret.GetName() == "rook-ceph-rgw-"+secret.GetLabels()[names.ObjectStoreLabel]+"-admin-ops" {
 		return false
 	}
@@ -176,9 +178,12 @@ func keepConfigMap(configMap *object) bool {
 	}
 
 	if reports.WrittenByNode(configMap.GetName()) {
-		return false // it could pose as a record, or as the KMS settings that choose the Secrets to back up
+		// A node is not trusted. Its report could pose as a record of the operator, or as the KMS settings that choose the Secrets
+		// to back up.
+		return false
 	}
 
+	// Of the operator's own ConfigMaps, only the records hold something that it cannot derive again.
 	labels := configMap.GetLabels()
 	derived := labels[names.OwnedLabel] != "" || strings.HasPrefix(labels["app"], "rook-")
 	return !derived || fieldpath.String(configMap, "data", record.DataKey) != ""
@@ -191,15 +196,15 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 		return err
 	}
 
-	local := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
+	hasOurLocalProfile := func(spec any) bool { return c.clusterIDs.Has(field(spec, "localClientProfile")) }
 	for kind, keep := range map[string]filter{
 		"Driver": keepAll, "OperatorConfig": keepAll,
 		"CephConnection":           func(u *object) bool { return u.GetName() == c.namespace },
 		"ClientProfile":            func(u *object) bool { return fieldpath.String(u, "spec", "cephConnectionRef", "name") == c.namespace },
-		"ClientProfileReplication": func(u *object) bool { return local(u.Object["spec"]) },
+		"ClientProfileReplication": func(u *object) bool { return hasOurLocalProfile(u.Object["spec"]) },
 		"ClientProfileMapping": func(u *object) bool {
 			mappings, _, _ := unstructured.NestedSlice(u.Object, "spec", "mappings")
-			return slices.ContainsFunc(mappings, local)
+			return slices.ContainsFunc(mappings, hasOurLocalProfile)
 		},
 	} {
 		if err := c.addMatching(ctx, csiv1.SchemeGroupVersion.String(), kind, c.OperatorNamespace, keep); err != nil {
@@ -207,6 +212,7 @@ func (c *collector) addDrivers(ctx context.Context) (err error) {
 		}
 	}
 
+	// The drivers' specs may name further ConfigMaps, with their images and their KMS settings.
 	configMaps := []string{settings.ConfigMap, kmsDetails}
 	for _, u := range slices.Concat(c.addedOfKind("Driver"), c.addedOfKind("OperatorConfig")) {
 		for _, spec := range []any{u.Object["spec"], nested(u.Object, "spec", "driverSpecDefaults")} {
@@ -296,8 +302,8 @@ func (c *collector) addBuckets(ctx context.Context) error {
 	}
 
 	cephAPI := cephv1.SchemeGroupVersion.String()
-	for kind, name := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
-		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return fieldpath.String(u, "spec", name) == c.namespace }); err != nil {
+	for kind, namespaceField := range map[string]string{"CephObjectStoreUser": "clusterNamespace", "CephBucketTopic": "objectStoreNamespace"} {
+		if err := c.addMatchingIfGranted(ctx, cephAPI, kind, func(u *object) bool { return fieldpath.String(u, "spec", namespaceField) == c.namespace }); err != nil {
 			return err
 		}
 	}
@@ -331,7 +337,7 @@ func field(value any, path ...string) string {
 	return s
 }
 
-// referenceAt returns the object that a field of the spec refers to.
+// referenceAt returns the object of a kind that the field spec.NAME of u refers to, such as spec.claimRef.
 func referenceAt(u *object, kind, name string) objectID {
 	return objectID{kind, fieldpath.String(u, "spec", name, "namespace"), fieldpath.String(u, "spec", name, "name")}
 }

@@ -54,6 +54,7 @@ func (c *collector) addReferenced(ctx context.Context) error {
 func classSecrets(class *object) (ids []objectID) {
 	parameters, _ := class.Object["parameters"].(map[string]any)
 	for key := range parameters {
+		// A parameter that ends in secret-name has its namespace in the one that ends in secret-namespace.
 		id := objectID{"Secret", field(parameters, key+"space"), field(parameters, key)}
 		if volumes.NamesSecret(key) && !strings.Contains(id.String(), "${") {
 			ids = append(ids, id)
