@@ -82,7 +82,7 @@ func (c Cluster) Daemons(ctx context.Context, apps ...string) (found []*appsv1.D
 // Stopped reports whether a Deployment is scaled to zero.
 func Stopped(d *appsv1.Deployment) bool { return ptr.Deref(d.Spec.Replicas, 1) == 0 }
 
-// Pending formats the answer to Await.
+// Pending formats what User.Await still waits for, such as "pods to stop: a, b". Without names it returns "", which ends the wait.
 func Pending(what string, names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -107,7 +107,7 @@ func OSDID(d *appsv1.Deployment) int {
 	return id
 }
 
-// NoRepair fails while a repair of the mons is unfinished.
+// NoRepair returns an error if the CephCluster is paused for an unfinished repair of the mons or an unfinished restore.
 func NoRepair(c *cephv1.CephCluster) error {
 	if command := c.Annotations[names.MonRepairAnnotation]; command != "" {
 		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons cancel`", command)

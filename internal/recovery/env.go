@@ -22,10 +22,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/csi/provisioned"
 )
 
-// QuorumTimeout is how long a question waits for the mons. It covers one election.
+// QuorumTimeout is how long a command waits for the mons to answer a request. It covers one election.
 const QuorumTimeout = 5 * time.Second
 
-// Env is all that a command can reach.
+// Env holds the dependencies of a command: the user, the API server, the pods and Ceph.
 type Env struct {
 	User
 	Containers
@@ -34,7 +34,8 @@ type Env struct {
 	Now    func() time.Time
 	// Timeout is the limit of each Await, or 0.
 	Timeout time.Duration
-	// SelectedCluster reads the CephCluster. SelectedNamespace returns its namespace, which may have none.
+	// SelectedCluster reads the CephCluster that the user has selected. SelectedNamespace returns the selected namespace, which
+	// need not have a CephCluster.
 	SelectedCluster   func(context.Context) (*cephv1.CephCluster, error)
 	SelectedNamespace func(context.Context) (string, error)
 	// Connect reaches Ceph with the operator's credentials.
@@ -49,12 +50,13 @@ type Env struct {
 
 // User is whoever runs a command.
 type User interface {
+	// Progress prints a line about what the command is doing.
 	Progress(format string, args ...any)
-	// Confirm fails unless word was given or is typed.
+	// Confirm asks for consent to what. It fails unless given, the value of --confirm, is word, or the user types word.
 	Confirm(what, word, given string) error
 	// Require fails unless the user has all permissions, each as "VERB,VERB RESOURCE[.GROUP][/SUBRESOURCE]".
 	Require(ctx context.Context, namespace string, permissions ...string) error
-	// Await lets time pass until pending returns "" or an error.
+	// Await polls pending until that returns "" or an error. Any other text says what is still being waited for.
 	Await(ctx context.Context, pending func(context.Context) (string, error)) error
 }
 
