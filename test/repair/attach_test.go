@@ -20,154 +20,159 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 )
 
-// endsUnfinished runs the restore, and expects it to leave the claims held.
-func (l *lost) endsUnfinished() string {
-	l.t.Helper()
+// endsUnfinished runs the restore, and expects it to leave the claims held. It returns the output and the notes.
+func (lost *lostCluster) endsUnfinished() string {
+	lost.t.Helper()
 	var out strings.Builder
-	l.p.Err = &out
-	done := l.succeeds(l.restore)
-	l.contains(done.Err(), "the restore is unfinished")
-	l.contains(done.Message, "!is restored")
-	if !l.claimsAreHeld() {
-		l.t.Errorf("the drivers may now create empty volumes:\n%s", &out)
+	lost.plugin.Err = &out
+	done := lost.succeeds(lost.restore)
+	lost.contains(done.Err(), "the restore is unfinished")
+	lost.contains(done.Message, "!is restored")
+	if !lost.claimsAreHeld() {
+		lost.t.Errorf("the drivers may now create empty volumes:\n%s", &out)
 	}
 	return out.String() + fmt.Sprint(done.Notes)
 }
 
-func (l *lost) attach(volume int, claim string) {
-	l.options.Attach = map[string]types.NamespacedName{l.volumes[volume].Name: {Namespace: ns, Name: claim}}
+// attach sets --attach for the volume with an index in volumes.
+func (lost *lostCluster) attach(volume int, claim string) {
+	lost.options.Attach = map[string]types.NamespacedName{lost.volumes[volume].Name: {Namespace: ns, Name: claim}}
 }
 
-// addPredecessor adds a retained volume of an earlier PVC data.
-func (l *lost) addPredecessor() {
-	older := l.volumes[0]
+// addPredecessor adds volumes[1], the retained volume of an earlier PVC that was also named data.
+func (lost *lostCluster) addPredecessor() {
+	older := lost.volumes[0]
 	older.Name = "csi-vol-" + snapUUID
 	older.Request = "older"
-	l.volumes = append(l.volumes, older)
+	lost.volumes = append(lost.volumes, older)
 }
 
+// The claims stay held, also after `restore cancel`, until the user attaches the volume by its right name.
 func TestVolumeWithoutARecordedOwner(t *testing.T) {
-	l := withoutBackup(t)
-	l.volumes[0].PVC = ""
-	l.contains(l.endsUnfinished(), "undecided", "hold", "restore --attach STORED_AS=NAMESPACE/CLAIM")
-	l.contains(l.succeeds(l.abort), "All claims stay pending")
-	l.checkNothingEmpty()
+	lost := withoutBackup(t)
+	lost.volumes[0].PVC = ""
+	lost.contains(lost.endsUnfinished(), "undecided", "hold", "restore --attach STORED_AS=NAMESPACE/CLAIM")
+	lost.contains(lost.succeeds(lost.abort), "All claims stay pending")
+	lost.checkNothingEmpty()
 
-	l.options.Attach = map[string]types.NamespacedName{"typo": {Namespace: ns, Name: "data"}}
-	l.refuses("Ceph has no volume or bucket typo", l.restore)
+	lost.options.Attach = map[string]types.NamespacedName{"typo": {Namespace: ns, Name: "data"}}
+	lost.refuses("Ceph has no volume or bucket typo", lost.restore)
 
-	before := len(l.changes)
-	l.attach(0, "data")
-	l.must(l.succeeds(l.restore).Err())
-	if len(l.changes) > before {
-		t.Errorf("want no change in Ceph, got %v", l.changes[before:])
+	before := len(lost.changes)
+	lost.attach(0, "data")
+	lost.must(lost.succeeds(lost.restore).Err())
+	if len(lost.changes) > before {
+		t.Errorf("want no change in Ceph, got %v", lost.changes[before:])
 	}
-	l.checkRestored()
+	lost.checkRestored()
 }
 
 func TestRestoreFromDisksWaitsForTheStorageClass(t *testing.T) {
-	l := withoutBackup(t)
+	lost := withoutBackup(t)
 	class := &storagev1.StorageClass{}
-	l.must(l.Get(t.Context(), client.ObjectKey{Name: "block"}, class))
-	l.must(l.Delete(t.Context(), class))
-	l.contains(l.endsUnfinished(), "no StorageClass fits")
+	lost.must(lost.Get(t.Context(), client.ObjectKey{Name: "block"}, class))
+	lost.must(lost.Delete(t.Context(), class))
+	lost.contains(lost.endsUnfinished(), "no StorageClass fits")
 
-	l.add(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: class.Name}, Provisioner: class.Provisioner, Parameters: class.Parameters})
-	l.succeeds(l.restore)
-	l.checkRestored()
+	lost.add(&storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: class.Name}, Provisioner: class.Provisioner, Parameters: class.Parameters})
+	lost.succeeds(lost.restore)
+	lost.checkRestored()
 }
 
+// Two volumes have had the PVC data. One run skips the older, and the next attaches the other without repeating --skip.
 func TestSkippedVolumeStaysSkipped(t *testing.T) {
-	l := withoutBackup(t)
-	l.addPredecessor()
-	l.options.Skip = []string{l.volumes[1].String()}
-	l.endsUnfinished()
+	lost := withoutBackup(t)
+	lost.addPredecessor()
+	lost.options.Skip = []string{lost.volumes[1].String()}
+	lost.endsUnfinished()
 
-	l.options.Skip = nil
-	l.attach(0, "data")
-	l.succeeds(l.restore)
-	l.checkRestored()
+	lost.options.Skip = nil
+	lost.attach(0, "data")
+	lost.succeeds(lost.restore)
+	lost.checkRestored()
 }
 
-// The drivers must run before the user can look inside a volume.
+// The drivers must run before the user can look inside a volume, and --decide-later starts them. It is refused while a pending PVC
+// may belong to an undecided volume, and needs a confirmation even after that PVC is deleted.
 func TestDecidingLaterGivesNoPendingPVCAnEmptyVolume(t *testing.T) {
-	l := withoutBackup(t)
-	l.addPredecessor()
-	l.attach(0, "peek")
-	l.endsUnfinished()
+	lost := withoutBackup(t)
+	lost.addPredecessor()
+	lost.attach(0, "peek")
+	lost.endsUnfinished()
 
-	l.options.Attach = nil
-	l.options.DecideLater = true
-	l.refuses("these claims would get EMPTY storage: rook-ceph/data", l.restore)
+	lost.options.Attach = nil
+	lost.options.DecideLater = true
+	lost.refuses("these claims would get EMPTY storage: rook-ceph/data", lost.restore)
 
-	l.must(l.Client.Delete(t.Context(), get[corev1.PersistentVolumeClaim](l.world, "data")))
-	l.options.Confirm = ""
-	l.refuses("gets EMPTY storage: confirm it", l.restore)
+	lost.must(lost.Client.Delete(t.Context(), get[corev1.PersistentVolumeClaim](lost.world, "data")))
+	lost.options.Confirm = ""
+	lost.refuses("gets EMPTY storage: confirm it", lost.restore)
 
-	l.options.Confirm = monrepair.ConfirmRestore
-	l.must(l.succeeds(l.restore).Err())
-	if l.claimsAreHeld() || l.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "older"}}) {
+	lost.options.Confirm = monrepair.ConfirmRestore
+	lost.must(lost.succeeds(lost.restore).Err())
+	if lost.claimsAreHeld() || lost.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "older"}}) {
 		t.Error("want the drivers to start, and the other volume to stay undecided")
 	}
 }
 
 // A GitOps tool may hold back a store with its StorageClass and claims.
 func TestBucketsOfALateStoreHoldTheClaims(t *testing.T) {
-	l := withoutBackup(t)
-	l.answers["osd pool ls"] = `[{"pool_id":4,"pool_name":".rgw.root"}]`
-	l.answers["zone list"] = `{"zones":["default","store"]}`
-	l.answers["--rgw-zone=store"] = `[{"bucket":"b","owner":"ceph-user-AbCdEfGh"}]`
-	l.stopAt("volumes")
+	lost := withoutBackup(t)
+	lost.answers["osd pool ls"] = `[{"pool_id":4,"pool_name":".rgw.root"}]`
+	lost.answers["zone list"] = `{"zones":["default","store"]}`
+	lost.answers["--rgw-zone=store"] = `[{"bucket":"b","owner":"ceph-user-AbCdEfGh"}]`
+	lost.stopAt("volumes")
 
-	l.p.Timeout = 50 * time.Millisecond
-	_, err := l.restore(l.world)
-	l.contains(err, "apply the CephObjectStore of the zone store")
+	lost.plugin.Timeout = 50 * time.Millisecond
+	_, err := lost.restore(lost.world)
+	lost.contains(err, "apply the CephObjectStore of the zone store")
 
-	l.p.Timeout = time.Minute
-	l.add(&cephv1.CephObjectStore{ObjectMeta: named("store")})
-	l.contains(l.endsUnfinished(), "store/b")
+	lost.plugin.Timeout = time.Minute
+	lost.add(&cephv1.CephObjectStore{ObjectMeta: named("store")})
+	lost.contains(lost.endsUnfinished(), "store/b")
 
-	l.options.Skip = []string{"store/b"}
-	l.succeeds(l.restore)
-	l.checkRestored()
+	lost.options.Skip = []string{"store/b"}
+	lost.succeeds(lost.restore)
+	lost.checkRestored()
 }
 
 func TestVolumeThatIsNewerThanTheBackupHoldsTheClaims(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.save(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block},
+	lost := withoutKubernetes(t)
+	lost.save(`{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: block},
 		provisioner: rook-ceph.rbd.csi.ceph.com, parameters: {clusterID: rook-ceph, pool: pool}}`)
-	l.volumes = []provisioned.Volume{{
+	lost.volumes = []provisioned.Volume{{
 		Place: provisioned.Place{Pool: "pool"}, Volume: journal.Volume{Request: "new", Namespace: "shop"}, Name: "csi-vol-" + snapUUID, PVC: "db",
 	}}
-	l.contains(l.endsUnfinished(), "shop/db")
+	lost.contains(lost.endsUnfinished(), "shop/db")
 
-	l.options.AsRecorded = true
-	l.must(l.succeeds(l.restore).Err())
-	if l.claimsAreHeld() || !l.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "new"}}) {
+	lost.options.AsRecorded = true
+	lost.must(lost.succeeds(lost.restore).Err())
+	if lost.claimsAreHeld() || !lost.exists(&corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "new"}}) {
 		t.Error("want the volume to be reserved, and the drivers to start")
 	}
 }
 
 func TestRestoreStopsWhileTheCephClusterIsBeingDeleted(t *testing.T) {
 	for _, step := range []string{"commit", "volumes"} {
-		l := withoutBackup(t)
-		l.stopAt(step)
-		l.patch(l.cluster(), `{"metadata":{"finalizers":["blocked"]}}`)
-		l.must(l.Client.Delete(t.Context(), l.cluster()))
-		l.refuses("the CephCluster is being deleted", l.restore)
-		l.checkNothingEmpty()
+		lost := withoutBackup(t)
+		lost.stopAt(step)
+		lost.patch(lost.cluster(), `{"metadata":{"finalizers":["blocked"]}}`)
+		lost.must(lost.Client.Delete(t.Context(), lost.cluster()))
+		lost.refuses("the CephCluster is being deleted", lost.restore)
+		lost.checkNothingEmpty()
 	}
 }
 
+// The CephCluster is deleted when the restore prints the title of step 4, or the header of the table of volumes.
 func TestRestoreNoticesADeletionBetweenItsSteps(t *testing.T) {
 	for _, line := range []string{"[4/", "ACTION"} {
-		l := withoutBackup(t)
-		l.patch(l.cluster(), `{"metadata":{"finalizers":["blocked"]}}`)
-		l.p.Err = onLine{line, func() { l.must(l.Client.Delete(t.Context(), l.cluster())) }}
+		lost := withoutBackup(t)
+		lost.patch(lost.cluster(), `{"metadata":{"finalizers":["blocked"]}}`)
+		lost.plugin.Err = onLine{line, func() { lost.must(lost.Client.Delete(t.Context(), lost.cluster())) }}
 
-		_, err := l.restore(l.world)
-		l.contains(err, "the CephCluster is being deleted")
-		if !l.claimsAreHeld() {
+		_, err := lost.restore(lost.world)
+		lost.contains(err, "the CephCluster is being deleted")
+		if !lost.claimsAreHeld() {
 			t.Errorf("at %s: the claims are no longer held", line)
 		}
 	}
@@ -186,28 +191,29 @@ func (o onLine) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// The half-built store is the newest, and only the lost CephCluster knew that the rebuild was unfinished.
+// A rebuild has installed its store as mon cw when the CephCluster, and the progress with it, is deleted and applied again. That
+// incomplete store is the newest, and a withoutRebuild restore must still not start from it.
 func TestLostCephClusterLeavesNoHalfRebuiltStoreToStartFrom(t *testing.T) {
-	l := withoutBackup(t)
-	plain := l.options
-	l.loseStores()
-	l.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
-	l.stopAt("discard")
+	lost := withoutBackup(t)
+	withoutRebuild := lost.options
+	lost.loseStores()
+	lost.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
+	lost.stopAt("discard")
 
-	applied := &cephv1.CephCluster{ObjectMeta: named("c"), Spec: l.cluster().Spec}
-	l.must(l.Client.Delete(t.Context(), l.cluster()))
-	l.add(applied)
-	l.found["new0"].Stores = []wire.FoundStore{{ID: "cw", FSID: l.id.FSID, Members: []string{"cw"}, Epoch: 99}}
-	l.options = plain
-	l.refuses("add --rebuild-mons", l.restore)
+	applied := &cephv1.CephCluster{ObjectMeta: named("c"), Spec: lost.cluster().Spec}
+	lost.must(lost.Client.Delete(t.Context(), lost.cluster()))
+	lost.add(applied)
+	lost.found["new0"].Stores = []wire.FoundStore{{ID: "cw", FSID: lost.id.FSID, Members: []string{"cw"}, Epoch: 99}}
+	lost.options = withoutRebuild
+	lost.refuses("add --rebuild-mons", lost.restore)
 }
 
-// cluster stop sets noout, and the record that would have it cleared was in the lost stores.
+// `cluster stop` has set noout, and the record by which the operator would clear it was in the lost stores.
 func TestRebuildClearsNoOut(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.loseStores()
-	l.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
-	l.answers["osd dump"] = strings.Replace(l.answers["osd dump"], "{", `{"flags_set":["noout"],`, 1)
-	l.contains(l.succeeds(l.restore).Notes, "noout was set")
-	l.contains(l.changes, `"key":"noout","prefix":"osd unset"`)
+	lost := withoutKubernetes(t)
+	lost.loseStores()
+	lost.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
+	lost.answers["osd dump"] = strings.Replace(lost.answers["osd dump"], "{", `{"flags_set":["noout"],`, 1)
+	lost.contains(lost.succeeds(lost.restore).Notes, "noout was set")
+	lost.contains(lost.changes, `"key":"noout","prefix":"osd unset"`)
 }

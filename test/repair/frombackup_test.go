@@ -38,62 +38,75 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/restore/plan"
 )
 
-// lost is a Kubernetes cluster with only the operator, and the nodes new0 and new1. As old0 and old1 they had the mons a
+// lostCluster is a Kubernetes cluster with only the operator, and the nodes new0 and new1. As old0 and old1 they had the mons a
 // and b, of which b is newer, and the OSDs 0 and 1. Node new1 also has the replaced disk of osd.2.
-type lost struct {
+type lostCluster struct {
 	*world
+	// archive and options are the arguments of the restore. archive is nil for a restore without a backup.
 	archive *backup.Archive
 	options plan.Options
-	// found is what each node answers. Its survey pod is ready at once, and no write to it counts.
-	found  map[string]*wire.Survey
-	survey []corev1.Pod
+	// found is what the survey finds, by the name of a node or of a mon's PVC.
+	found map[string]*wire.Survey
+	// surveyPods are kept apart from the API server, so that they run at once and do not count as writes.
+	surveyPods []corev1.Pod
 	// volumes is what the CSI drivers have recorded in Ceph.
 	volumes []provisioned.Volume
 }
 
-func withoutKubernetes(t *testing.T) *lost {
-	l := &lost{world: newWorld(t), found: map[string]*wire.Survey{}, options: plan.Options{Confirm: "yes-really-restore"}}
-	l.p.Client, l.p.Exec = l, l.exec
-	admin := auth.Entity{Name: l.id.User, Key: l.id.Key, Caps: auth.Caps{"mon": "allow *"}}
-	l.archive = &backup.Archive{
-		Created: time.Now(), FSID: l.id.FSID, Namespace: ns, Cluster: "c", OperatorNamespace: ns, Auth: admin.Keyring().Reveal(),
+// withoutKubernetes returns a lostCluster with a backup, and the options of a confirmed restore.
+func withoutKubernetes(t *testing.T) *lostCluster {
+	lost := &lostCluster{world: newWorld(t), found: map[string]*wire.Survey{}, options: plan.Options{Confirm: "yes-really-restore"}}
+	lost.plugin.Client = lost
+	lost.plugin.Exec = lost.exec
+	admin := auth.Entity{Name: lost.id.User, Key: lost.id.Key, Caps: auth.Caps{"mon": "allow *"}}
+	lost.archive = &backup.Archive{
+		Created: time.Now(), FSID: lost.id.FSID, Namespace: ns, Cluster: "c", OperatorNamespace: ns, Auth: admin.Keyring().Reveal(),
 		OSDMap: osd.Map{Epoch: 5, OSDs: []osd.OSD{{ID: 0, UpFrom: 1}, {ID: 1, UpFrom: 1}}}, OSDHosts: map[string]string{"u0": "old0", "u1": "old1"},
 	}
-	l.patch(get[cephv1.CephCluster](l.world, "c"), `{"spec":{"dataDirHostPath":"/d","network":{"provider":"host"},"storage":{"nodes":[{"name":"old0"}]}}}`)
+
+	// The old cluster has a pool with 2 replicas, a Secret that the pool owns, and the PVC data with its volume old.
+	lost.patch(get[cephv1.CephCluster](lost.world, "c"), `{"spec":{"dataDirHostPath":"/d","network":{"provider":"host"},"storage":{"nodes":[{"name":"old0"}]}}}`)
 	pool := &cephv1.CephBlockPool{ObjectMeta: named("pool"), Status: cephv1.CephBlockPoolStatus{PoolID: 3}}
 	pool.Spec.Replicated.Size = 2
 	pool.Finalizers = []string{"cephblockpool.ceph.rook.io"}
-	l.add(pool)
+	lost.add(pool)
 	owned := &corev1.Secret{ObjectMeta: named("owned")}
 	owned.OwnerReferences = []metav1.OwnerReference{names.Owner(pool, cephv1.SchemeGroupVersion.WithKind("CephBlockPool")), {Name: "anchor", UID: "gone"}}
 	claim := &corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "old"}}
-	l.add(claim)
+	lost.add(claim)
 	volume := pv(uuid, nil)
-	volume.Name, volume.Spec.ClaimRef = "old", &corev1.ObjectReference{Namespace: ns, Name: "data", UID: claim.UID}
-	l.add(owned, volume)
-	for _, o := range l.store.All() {
+	volume.Name = "old"
+	volume.Spec.ClaimRef = &corev1.ObjectReference{Namespace: ns, Name: "data", UID: claim.UID}
+	lost.add(owned, volume)
+
+	// Everything but the operator is lost. The backup has all of it except Deployments and pods.
+	for _, o := range lost.store.All() {
 		if strings.HasPrefix(o.GetName(), plugin.OperatorName) {
 			continue
 		}
 		if o.GetKind() != "Deployment" && o.GetKind() != "Pod" {
-			l.archive.Objects = append(l.archive.Objects, o.DeepCopy())
+			lost.archive.Objects = append(lost.archive.Objects, o.DeepCopy())
 		}
-		l.patch(o, `{"metadata":{"finalizers":null}}`)
-		l.must(l.Client.Delete(t.Context(), o.DeepCopy()))
+		lost.patch(o, `{"metadata":{"finalizers":null}}`)
+		lost.must(lost.Client.Delete(t.Context(), o.DeepCopy()))
 	}
+
+	// The nodes come back under new names.
 	for i := range 2 {
 		name := fmt.Sprint("new", i)
-		l.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{
+		lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}, Status: corev1.NodeStatus{
 			Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}},
 			Addresses:  []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: fmt.Sprint("127.0.1.", i+1)}},
 		}})
-		l.found[name] = &wire.Survey{
-			Stores: []wire.FoundStore{{ID: endpoints.ID(i), FSID: l.id.FSID, Members: []string{"a", "b"}, Epoch: 9, Version: uint64(i)}},
+		lost.found[name] = &wire.Survey{
+			Stores: []wire.FoundStore{{ID: endpoints.ID(i), FSID: lost.id.FSID, Members: []string{"a", "b"}, Epoch: 9, Version: uint64(i)}},
 			OSDs:   []wire.OSD{{ID: i, UUID: fmt.Sprint("u", i), Mode: "raw"}},
 		}
 	}
-	l.found["new1"].OSDs = append(l.found["new1"].OSDs, wire.OSD{ID: 2, UUID: "replaced", Mode: "raw"})
-	l.answers = map[string]string{
+	lost.found["new1"].OSDs = append(lost.found["new1"].OSDs, wire.OSD{ID: 2, UUID: "replaced", Mode: "raw"})
+
+	// This is what Ceph answers once mon b runs. The pool has got a third replica since the backup, and osd.2 another disk.
+	lost.answers = map[string]string{
 		"quorum_status":  `{"quorum":[0],"quorum_names":["b"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"b"}]}}`,
 		"osd dump":       `{"epoch":99,"fsid":"x","pools":[{"pool":3,"pool_name":"pool","size":3}],"osds":[{"osd":0,"uuid":"u0","up":1,"up_from":99},{"osd":1,"uuid":"u1","up":1,"up_from":99},{"osd":2,"uuid":"u2"}]}`,
 		"osdmap":         `{"osds":[{"osd":0,"uuid":"u0","up":1},{"osd":1,"uuid":"u1","up":1}]}`,
@@ -101,54 +114,56 @@ func withoutKubernetes(t *testing.T) *lost {
 		"osd crush dump": `{"types":[{"name":"osd"}],"devices":[],"buckets":[],"rules":[]}`, "config dump": `[]`,
 		"osd pool ls": `[]`, "fs dump": `{"epoch":1,"filesystems":[]}`,
 	}
-	return l
+	return lost
 }
 
-func (l *lost) Create(ctx context.Context, o client.Object, opts ...client.CreateOption) error {
+func (lost *lostCluster) Create(ctx context.Context, o client.Object, opts ...client.CreateOption) error {
 	pod, ok := o.(*corev1.Pod)
 	if !ok {
-		return l.world.Create(ctx, o, opts...)
+		return lost.world.Create(ctx, o, opts...)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	pod.Status.Phase, pod.Spec.NodeName = corev1.PodRunning, cmp.Or(pod.Spec.NodeName, "new0")
-	l.survey = append(l.survey, *pod)
+	lost.mu.Lock()
+	defer lost.mu.Unlock()
+	pod.Status.Phase = corev1.PodRunning
+	pod.Spec.NodeName = cmp.Or(pod.Spec.NodeName, "new0")
+	lost.surveyPods = append(lost.surveyPods, *pod)
 	return nil
 }
 
-func (l *lost) Delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
+func (lost *lostCluster) Delete(ctx context.Context, o client.Object, opts ...client.DeleteOption) error {
 	if o.GetLabels()["app"] != "castellan-survey" {
-		return l.world.Delete(ctx, o, opts...)
+		return lost.world.Delete(ctx, o, opts...)
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.survey = nil
+	lost.mu.Lock()
+	defer lost.mu.Unlock()
+	lost.surveyPods = nil
 	return nil
 }
 
-func (l *lost) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
+func (lost *lostCluster) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	if pods, ok := list.(*corev1.PodList); ok && strings.Contains(fmt.Sprint(opts), "castellan-survey") {
-		pods.Items = append(pods.Items, l.survey...)
+		pods.Items = append(pods.Items, lost.surveyPods...)
 		return nil
 	}
-	return l.world.List(ctx, list, opts...)
+	return lost.world.List(ctx, list, opts...)
 }
 
-func (l *lost) Apply(ctx context.Context, o runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
-	return l.write(func() error { return l.Client.Apply(ctx, o, opts...) })
+func (lost *lostCluster) Apply(ctx context.Context, o runtime.ApplyConfiguration, opts ...client.ApplyOption) error {
+	return lost.write(func() error { return lost.Client.Apply(ctx, o, opts...) })
 }
 
-func (l *lost) exec(ctx context.Context, pod *corev1.Pod, container string, command []string, s plugin.Streams) error {
+func (lost *lostCluster) exec(ctx context.Context, pod *corev1.Pod, container string, command []string, s plugin.Streams) error {
 	switch {
 	case command[1] == "plugin" && command[2] == "connect":
-		remote.Server{Ceph: l.logIn}.Serve(ctx, s.In, s.Out)
+		remote.Server{Ceph: lost.logIn}.Serve(ctx, s.In, s.Out)
 		return nil
 	case command[1] == "survey" && pod.Spec.Volumes[0].PersistentVolumeClaim != nil:
-		return json.NewEncoder(s.Out).Encode(l.found[pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName])
+		return json.NewEncoder(s.Out).Encode(lost.found[pod.Spec.Volumes[0].PersistentVolumeClaim.ClaimName])
 	case command[1] == "survey":
-		return json.NewEncoder(s.Out).Encode(l.found[pod.Spec.NodeName])
+		return json.NewEncoder(s.Out).Encode(lost.found[pod.Spec.NodeName])
 	case command[1] == "mon-store" && command[2] == "commit":
-		for _, found := range l.found {
+		// A later survey finds that the committed store has only its own mon in the monmap.
+		for _, found := range lost.found {
 			for i, store := range found.Stores {
 				if store.ID == pod.Labels["ceph_daemon_id"] {
 					found.Stores[i].Members = []string{store.ID}
@@ -156,74 +171,83 @@ func (l *lost) exec(ctx context.Context, pod *corev1.Pod, container string, comm
 			}
 		}
 		_, _ = io.WriteString(s.Out, `""`)
-		return l.change("commit")
+		return lost.change("commit")
 	}
-	return l.world.exec(ctx, pod, container, command, s)
+	return lost.world.exec(ctx, pod, container, command, s)
 }
 
 // logIn fails while the Secret has another key than the mon, whose pod is ready all the same.
-func (l *lost) logIn(context.Context, string) (ceph.Commander, error) {
-	if id, _ := identity.Parse(get[corev1.Secret](l.world, identity.Secret).Data); !id.Key.Equal(l.id.Key) {
-		l.patch(get[corev1.Pod](l.world, "rook-ceph-mon-b-x"), `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
+func (lost *lostCluster) logIn(context.Context, string) (ceph.Commander, error) {
+	if id, _ := identity.Parse(get[corev1.Secret](lost.world, identity.Secret).Data); !id.Key.Equal(lost.id.Key) {
+		lost.patch(get[corev1.Pod](lost.world, "rook-ceph-mon-b-x"), `{"status":{"conditions":[{"type":"Ready","status":"True"}]}}`)
 		return nil, errors.New("authentication failed")
 	}
-	return ceph.Func(l.ceph), nil
+	return ceph.Func(lost.ceph), nil
 }
 
-func (l *lost) restore(*world) (plugin.Outcome, error) {
-	env := l.p.RecoveryEnv(target)
-	env.Volumes = func(context.Context, string, provisioned.Query) ([]provisioned.Volume, error) { return l.volumes, nil }
-	return restore.Run(l.t.Context(), env, l.archive, l.options)
+// restore is the command `restore`.
+func (lost *lostCluster) restore(*world) (plugin.Outcome, error) {
+	env := lost.plugin.RecoveryEnv(target)
+	env.Volumes = func(context.Context, string, provisioned.Query) ([]provisioned.Volume, error) {
+		return lost.volumes, nil
+	}
+	return restore.Run(lost.t.Context(), env, lost.archive, lost.options)
 }
 
-func (l *lost) loseStores() {
-	l.found["new0"].Stores, l.found["new1"].Stores = nil, nil
+func (lost *lostCluster) loseStores() {
+	lost.found["new0"].Stores, lost.found["new1"].Stores = nil, nil
 }
 
-// checkHarmless fails if the operator or a provisioner would now create something empty.
-func (l *lost) checkHarmless() {
-	if get[cephv1.CephCluster](l.world, "c") != nil {
-		if list := get[corev1.ConfigMap](l.world, endpoints.ConfigMap); get[corev1.Secret](l.world, identity.Secret) == nil || list == nil || list.Data[endpoints.JoinedKey] == "" {
-			l.t.Error("the CephCluster lacks its identity")
+// checkHarmless fails if the operator or a provisioner would do harm in the present state: start an empty cluster, run before the
+// hosts are renamed, drop a replica of the pool, or give the PVC an empty volume.
+func (lost *lostCluster) checkHarmless() {
+	if get[cephv1.CephCluster](lost.world, "c") != nil {
+		if list := get[corev1.ConfigMap](lost.world, endpoints.ConfigMap); get[corev1.Secret](lost.world, identity.Secret) == nil || list == nil || list.Data[endpoints.JoinedKey] == "" {
+			lost.t.Error("the CephCluster lacks its identity")
 		}
-		if !l.repairing() && !strings.Contains(fmt.Sprint(l.changes), "rename-bucket") {
-			l.t.Error("the operator is not paused")
+		if !lost.repairing() && !strings.Contains(fmt.Sprint(lost.changes), "rename-bucket") {
+			lost.t.Error("the operator is not paused")
 		}
-		if !l.repairing() && get[cephv1.CephBlockPool](l.world, "pool").Spec.Replicated.Size != 3 {
-			l.t.Error("the operator would take a replica from the pool, which has 3")
+		if !lost.repairing() && get[cephv1.CephBlockPool](lost.world, "pool").Spec.Replicated.Size != 3 {
+			lost.t.Error("the operator would take a replica from the pool, which has 3")
 		}
 	}
-	if get[corev1.PersistentVolumeClaim](l.world, "data") != nil {
-		l.must(l.Get(l.t.Context(), client.ObjectKey{Name: "old"}, &corev1.PersistentVolume{}))
+	if get[corev1.PersistentVolumeClaim](lost.world, "data") != nil {
+		lost.must(lost.Get(lost.t.Context(), client.ObjectKey{Name: "old"}, &corev1.PersistentVolume{}))
 	}
 }
 
 // checkOSDsHandedOver fails unless the operator can start the OSDs, and has none of their Deployments to keep.
-func (l *lost) checkOSDsHandedOver() {
-	l.t.Helper()
-	l.contains(l.deployments(), "!osd")
+func (lost *lostCluster) checkOSDsHandedOver() {
+	lost.t.Helper()
+	lost.contains(lost.deployments(), "!osd")
 	for id, node := range []string{"new0", "new1"} {
-		found, err := reports.Records(get[corev1.ConfigMap](l.world, osdspec.StatusMap(node)))
+		found, err := reports.Records(get[corev1.ConfigMap](lost.world, osdspec.StatusMap(node)))
 		if err != nil || len(found) == 0 || found[0].ID != id {
-			l.t.Errorf("the report of %s has %v, %v; want osd.%d", node, found, err, id)
+			lost.t.Errorf("the report of %s has %v, %v; want osd.%d", node, found, err, id)
 		}
-		l.contains(l.changes, fmt.Sprintf(`"ids":["%d"],"prefix":"osd down"`, id))
+		lost.contains(lost.changes, fmt.Sprintf(`"ids":["%d"],"prefix":"osd down"`, id))
 	}
 }
 
+// A restore is killed after each write and run again. It starts from the store of mon b or, with all stores lost, rebuilds mon c.
 func TestRestoreResumes(t *testing.T) {
 	for mon, address := range map[string]string{"b": "127.0.1.2", "c": "127.0.1.1"} {
-		var l *lost
+		var lost *lostCluster
 		interrupted(t, func(t *testing.T) *world {
-			if l = withoutKubernetes(t); mon == "c" {
-				l.loseStores()
-				l.options = plan.Options{Rebuild: true, Confirm: "yes-really-rebuild"}
+			lost = withoutKubernetes(t)
+			if mon == "c" {
+				lost.loseStores()
+				lost.options = plan.Options{Rebuild: true, Confirm: "yes-really-rebuild"}
 			}
-			return l.world
-		}, func(w *world) (plugin.Outcome, error) { return l.restore(w) }, func(w *world) {
-			if l.checkHarmless(); get[cephv1.CephCluster](w, "c") == nil || w.repairing() || l.claimsAreHeld() {
-				w.succeeds(l.restore)
+			return lost.world
+		}, func(w *world) (plugin.Outcome, error) { return lost.restore(w) }, func(w *world) {
+			lost.checkHarmless()
+			if get[cephv1.CephCluster](w, "c") == nil || w.repairing() || lost.claimsAreHeld() {
+				w.succeeds(lost.restore)
 			}
+
+			// Each Deployment is described as "NAME=REPLICAS", its node, and "true" if it is still paused.
 			var running []string
 			var list appsv1.DeploymentList
 			w.must(w.List(t.Context(), &list))
@@ -231,69 +255,79 @@ func TestRestoreResumes(t *testing.T) {
 				running = append(running, fmt.Sprint(d.Name, "=", *d.Spec.Replicas, d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname], d.Labels[names.DoNotReconcileLabel], ";"))
 			}
 			w.contains(running, "mon-"+mon+"=1new", "!osd-2", "!mon-a", "!maintenance", "!true")
-			if l.options.Rebuild {
+			if lost.options.Rebuild {
 				w.contains(running, "osd-0=1new0;", "osd-1=1new1;")
 			} else {
-				l.checkOSDsHandedOver()
+				lost.checkOSDsHandedOver()
 			}
+
+			// The mon has its node's new address, and the CRUSH host its new name.
 			w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:"+mon+"="+address+":6789 ", "joinedMons:"+mon+" ")
 			w.contains(w.rebuilt.Addrs, address)
 			w.contains(w.changes, `"dstname":"new0"`, `"srcname":"old0"`)
+
+			// The CephCluster has no annotations left and names the new node. The statuses and the owner reference are restored.
 			c, pool := get[cephv1.CephCluster](w, "c"), get[cephv1.CephBlockPool](w, "pool")
 			w.contains(fmt.Sprint(c.Annotations, c.Spec.Storage.Nodes[0].Name, " ", c.Status.CephStatus.FSID, " ", pool.Status.PoolID), "map[]new0 "+w.id.FSID+" 3")
 			if owners := get[corev1.Secret](w, "owned").OwnerReferences; len(owners) != 1 || owners[0].UID != pool.UID {
-				t.Errorf("the Secret's owners are %v", owners)
+				t.Errorf("the Secret's owners are %v, want only the restored pool", owners)
 			}
 		})
 	}
 }
 
 func TestRestoreGivesAPendingPVCItsVolume(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data")})
-	l.succeeds(l.restore)
-	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
+	lost := withoutKubernetes(t)
+	lost.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data")})
+	lost.succeeds(lost.restore)
+	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "old")
 }
 
-// The operator has not bootstrapped it, because of the stores on the nodes.
+// A GitOps tool has applied the CephCluster. The operator has started no cluster for it, because of the stores on the nodes.
 func TestRestoreTakesOverAWaitingCephCluster(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.add(&cephv1.CephCluster{ObjectMeta: named("c")})
-	l.succeeds(l.restore)
-	l.checkHarmless()
+	lost := withoutKubernetes(t)
+	lost.add(&cephv1.CephCluster{ObjectMeta: named("c")})
+	lost.succeeds(lost.restore)
+	lost.checkHarmless()
 }
 
 func TestRestoreAfterKeyRotation(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.id.Key, _ = identity.NewKey(rand.Reader, identity.AES, time.Now())
-	l.answers["store of b"] = adminEntry(l.id.Key)
-	l.contains(l.succeeds(l.restore), "keys were rotated")
+	lost := withoutKubernetes(t)
+	lost.id.Key, _ = identity.NewKey(rand.Reader, identity.AES, time.Now())
+	lost.answers["store of b"] = adminEntry(lost.id.Key)
+	lost.contains(lost.succeeds(lost.restore), "keys were rotated")
 }
 
+// The store of mon b is on a PVC. The first run finds nothing there and fails. The second finds the store, and starts from it.
 func TestRestoreFromAMonOnAPVC(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.archive.Objects = append(l.archive.Objects, &unstructured.Unstructured{Object: map[string]any{
+	lost := withoutKubernetes(t)
+	lost.archive.Objects = append(lost.archive.Objects, &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": map[string]any{"namespace": ns, "name": "rook-ceph-mon-b"}, "spec": map[string]any{"volumeName": "v"},
 	}})
-	stores := l.found["new1"].Stores
-	l.found["new1"].Stores = nil
-	_, err := l.restore(l.world)
-	l.contains(err, "the stores of the mons b were not found", "run `restore` again")
-	l.found["rook-ceph-mon-b"] = &wire.Survey{Stores: stores}
-	l.succeeds(l.restore)
-	l.contains(get[appsv1.Deployment](l.world, "rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
+	stores := lost.found["new1"].Stores
+	lost.found["new1"].Stores = nil
+	_, err := lost.restore(lost.world)
+	lost.contains(err, "the stores of the mons b were not found", "run `restore` again")
+
+	lost.found["rook-ceph-mon-b"] = &wire.Survey{Stores: stores}
+	lost.succeeds(lost.restore)
+	lost.contains(get[appsv1.Deployment](lost.world, "rook-ceph-mon-b").Spec.Template.String(), "ClaimName:rook-ceph-mon-b")
 }
 
 func TestRestoreSparesAClusterThatAppearsDuringThePrompt(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.options.Confirm, l.p.Interactive = "", true
+	lost := withoutKubernetes(t)
+	lost.options.Confirm = ""
+	lost.plugin.Interactive = true
+
+	// When the prompt appears, a CephCluster is applied, and only then does the user answer.
 	answer, typed := io.Pipe()
-	l.p.In, l.p.Out = answer, writerFunc(sync.OnceFunc(func() {
-		l.add(&cephv1.CephCluster{ObjectMeta: named("c")})
+	lost.plugin.In = answer
+	lost.plugin.Out = writerFunc(sync.OnceFunc(func() {
+		lost.add(&cephv1.CephCluster{ObjectMeta: named("c")})
 		go func() { _, _ = io.WriteString(typed, "yes-really-restore\n") }()
 	}))
-	_, err := l.restore(l.world)
-	l.contains(fmt.Sprint(err, l.repairing()), "has just written it", "false")
+	_, err := lost.restore(lost.world)
+	lost.contains(fmt.Sprint(err, lost.repairing()), "has just written it", "false")
 }
 
 // writerFunc is called for each write.
@@ -304,44 +338,47 @@ func (f writerFunc) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
+// Each key is a part of the refusal that its change causes. A refused restore writes nothing, and leaves no survey pod.
 func TestRestoreRefuses(t *testing.T) {
-	for want, change := range map[string]func(*lost){
-		"confirm it with --confirm yes-really-restore": func(l *lost) { l.options.Confirm = "" },
-		"expected yes-really-rebuild":                  func(l *lost) { l.loseStores(); l.options.Rebuild = true },
-		"add --rebuild-mons":                           func(l *lost) { l.loseStores() },
-		"is of another cluster":                        func(l *lost) { l.found = nil },
-		"mon a on new0 is running":                     func(l *lost) { l.found["new0"].Stores[0].InUse = true },
-		"is no OSD on a disk":                          func(l *lost) { l.found["new0"].OSDs[0].UUID = "../.." },
-		"a restore never replaces one": func(l *lost) {
-			l.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: l.id.Data()})
+	for want, change := range map[string]func(*lostCluster){
+		"confirm it with --confirm yes-really-restore": func(lost *lostCluster) { lost.options.Confirm = "" },
+		"expected yes-really-rebuild":                  func(lost *lostCluster) { lost.loseStores(); lost.options.Rebuild = true },
+		"add --rebuild-mons":                           func(lost *lostCluster) { lost.loseStores() },
+		"is of another cluster":                        func(lost *lostCluster) { lost.found = nil },
+		"mon a on new0 is running":                     func(lost *lostCluster) { lost.found["new0"].Stores[0].InUse = true },
+		"is no OSD on a disk":                          func(lost *lostCluster) { lost.found["new0"].OSDs[0].UUID = "../.." },
+		"a restore never replaces one": func(lost *lostCluster) {
+			lost.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: lost.id.Data()})
 		},
-		"applies only to a restore without a backup":  func(l *lost) { l.options.FSID = l.id.FSID },
-		"not ready, and may have disks or mons: late": func(l *lost) { l.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
-		"--node: no ready node":                       func(l *lost) { l.options.Nodes = map[string]string{"old0": "typo"} },
-		"add -n tenant":                               func(l *lost) { l.archive.Namespace = "tenant" },
-		"need it in other":                            func(l *lost) { l.archive.OperatorNamespace = "other" },
-		"damaged":                                     func(l *lost) { l.archive.FSID = "other" },
-		"must create persistentvolumes":               func(l *lost) { l.denied = "persistentvolumes" },
-		"belongs to another Ceph cluster":             func(l *lost) { l.add(&corev1.Secret{ObjectMeta: named(identity.Secret)}) },
-		"not written by Castellan": func(l *lost) {
-			l.archive.Objects = append(l.archive.Objects, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "PersistentVolume"}})
+		"applies only to a restore without a backup":  func(lost *lostCluster) { lost.options.FSID = lost.id.FSID },
+		"not ready, and may have disks or mons: late": func(lost *lostCluster) { lost.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "late"}}) },
+		"--node: no ready node":                       func(lost *lostCluster) { lost.options.Nodes = map[string]string{"old0": "typo"} },
+		"add -n tenant":                               func(lost *lostCluster) { lost.archive.Namespace = "tenant" },
+		"need it in other":                            func(lost *lostCluster) { lost.archive.OperatorNamespace = "other" },
+		"damaged":                                     func(lost *lostCluster) { lost.archive.FSID = "other" },
+		"must create persistentvolumes":               func(lost *lostCluster) { lost.denied = "persistentvolumes" },
+		"belongs to another Ceph cluster":             func(lost *lostCluster) { lost.add(&corev1.Secret{ObjectMeta: named(identity.Secret)}) },
+		"not written by Castellan": func(lost *lostCluster) {
+			lost.archive.Objects = append(lost.archive.Objects, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "PersistentVolume"}})
 		},
 	} {
-		l := withoutKubernetes(t)
-		change(l)
-		if l.refuses(want, l.restore); len(l.survey) > 0 {
-			t.Errorf("%s: pods are left", want)
+		lost := withoutKubernetes(t)
+		change(lost)
+		lost.refuses(want, lost.restore)
+		if len(lost.surveyPods) > 0 {
+			t.Errorf("%s: survey pods are left, want none", want)
 		}
 	}
 }
 
+// An unfinished restore refuses `mons cancel`, `mons rebuild`, and a restore from another backup.
 func TestUnfinishedRestoreExcludesOthers(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.budget = 6
-	_, _ = l.restore(l.world)
-	l.budget = -1
-	l.refuses("a restore is unfinished", abort)
-	l.refuses("a restore is unfinished", rebuild)
-	l.archive.Created = l.archive.Created.Add(time.Hour)
-	l.refuses("pass that file to `restore`", l.restore)
+	lost := withoutKubernetes(t)
+	lost.writesLeft = 6 // enough to create the CephCluster
+	_, _ = lost.restore(lost.world)
+	lost.writesLeft = unlimitedWrites
+	lost.refuses("a restore is unfinished", abort)
+	lost.refuses("a restore is unfinished", rebuild)
+	lost.archive.Created = lost.archive.Created.Add(time.Hour)
+	lost.refuses("pass that file to `restore`", lost.restore)
 }

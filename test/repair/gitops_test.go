@@ -15,18 +15,18 @@ import (
 func TestUndecidedVolumesKeepTheDriversWaiting(t *testing.T) {
 	for name, applied := range map[string]bool{"control with the PVC applied": true, "the PVC is held back": false} {
 		t.Run(name, func(t *testing.T) {
-			l := withoutBackup(t)
-			l.volumes[0].PVC = ""
+			lost := withoutBackup(t)
+			lost.volumes[0].PVC = ""
 			if !applied {
-				l.must(l.Client.Delete(t.Context(), get[corev1.PersistentVolumeClaim](l.world, "data")))
+				lost.must(lost.Client.Delete(t.Context(), get[corev1.PersistentVolumeClaim](lost.world, "data")))
 			}
-			l.stopAt("volumes")
+			lost.stopAt("volumes")
 
 			var out strings.Builder
-			l.p.Err = &out
-			l.options.Confirm = ""
-			_, err := l.restore(l.world)
-			if !l.claimsAreHeld() {
+			lost.plugin.Err = &out
+			lost.options.Confirm = ""
+			_, err := lost.restore(lost.world)
+			if !lost.claimsAreHeld() {
 				t.Errorf("nobody was asked, no volume is attached, and the drivers may now create empty ones (error: %v):\n%s", err, &out)
 			}
 		})
@@ -36,15 +36,15 @@ func TestUndecidedVolumesKeepTheDriversWaiting(t *testing.T) {
 // The nodes were reset, and the same manifests have started a second cluster, which has got no disk. That cluster was then
 // stopped by an aborted restore, or by another installation of Kubernetes. Only it has stores, and only the first has OSDs.
 func TestRestoreDoesNotChooseTheClusterWithoutOSDs(t *testing.T) {
-	l := withoutBackup(t)
-	for _, found := range l.found {
+	lost := withoutBackup(t)
+	for _, found := range lost.found {
 		found.Stores = []wire.FoundStore{{ID: found.Stores[0].ID, FSID: otherFSID, Members: []string{"a", "b"}, Epoch: 3, Version: found.Stores[0].Version, Release: 20}}
 	}
 
 	var out strings.Builder
-	l.p.Err = &out
-	_, err := l.restore(l.world)
-	if secret := get[corev1.Secret](l.world, identity.Secret); secret != nil && string(secret.Data["fsid"]) == otherFSID {
-		t.Errorf("the empty cluster was chosen, although the disks belong to %s (error: %v):\n%s", l.id.FSID, err, &out)
+	lost.plugin.Err = &out
+	_, err := lost.restore(lost.world)
+	if secret := get[corev1.Secret](lost.world, identity.Secret); secret != nil && string(secret.Data["fsid"]) == otherFSID {
+		t.Errorf("the empty cluster was chosen, although the disks belong to %s (error: %v):\n%s", lost.id.FSID, err, &out)
 	}
 }

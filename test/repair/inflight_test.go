@@ -17,8 +17,8 @@ func TestMaintenanceWaitsForARestartingMon(t *testing.T) {
 	w.quorum = true
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"metadata":{"annotations":{"castellan.ceph.io/rollout-stopped-at":"2026-01-01T00:00:00Z"}}}`)
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
-	if done, err := maintain("mon.b", "")(w); err == nil {
-		t.Errorf("without a confirmation, while mon a is being restarted and has no ready pod: %s", done.Message)
+	if done, err := maintain("mon.b", unconfirmed)(w); err == nil {
+		t.Errorf("got %q, want a request for confirmation while mon a is being restarted and has no ready pod", done.Message)
 	}
 }
 
@@ -30,15 +30,16 @@ func (w *world) ready(names ...string) {
 	}
 }
 
-// The same with a quorum that Ceph reports as complete. The plugin also tells other callers of its own stop.
+// Ceph reports a complete quorum, but mon b may stop only once mon a has a ready pod. Its maintenance is then recorded in the
+// disruption budget, and keeps mon a from being stopped too.
 func TestMaintenanceTakesTheBudget(t *testing.T) {
 	w := newWorld(t)
 	w.quorum = true
 	w.answers["quorum_status"] = `{"quorum_names":["a","b","c"],"monmap":{"mons":[{"name":"a"},{"name":"b"},{"name":"c"}]}}`
 	w.ready("mon-b")
-	w.refuses("Ceph still counts on mon.a", maintain("mon.b", ""))
+	w.refuses("Ceph still counts on mon.a", maintain("mon.b", unconfirmed))
 	w.ready("mon-a")
-	w.succeeds(maintain("mon.b", ""))
+	w.succeeds(maintain("mon.b", unconfirmed))
 	w.contains(get[corev1.ConfigMap](w, budget.Ledger), "the maintenance of mon.b")
-	w.refuses("mon.b (stopped by the maintenance of mon.b)", maintain("mon.a", ""))
+	w.refuses("mon.b (stopped by the maintenance of mon.b)", maintain("mon.a", unconfirmed))
 }

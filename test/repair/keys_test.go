@@ -16,7 +16,7 @@ import (
 )
 
 func recoverKeys(w *world) (plugin.Outcome, error) {
-	return monrepair.RecoverKeys(w.t.Context(), w.p.RecoveryEnv(target))
+	return monrepair.RecoverKeys(w.t.Context(), w.plugin.RecoveryEnv(target))
 }
 
 // adminEntry encodes client.admin as the auth database does.
@@ -29,14 +29,18 @@ func adminEntry(key ceph.Secret) string {
 // of mon b also has many earlier keys, and a later one that was reverted.
 func rotatedSinceBackup(t *testing.T) *world {
 	w := newWorld(t)
-	w.quorum, w.answers["store of a"] = true, adminEntry(w.id.Key)
+	w.quorum = true
+	w.answers["store of a"] = adminEntry(w.id.Key)
 	for name, ready := range map[string]string{"rook-ceph-osd-0-x": "true", "rook-ceph-osd-1-x": "false"} {
 		w.patch(get[corev1.Pod](w, name), `{"status":{"containerStatuses":[{"name":"osd","ready":`+ready+`}]}}`)
 	}
+
+	// Of ten keys that were created an hour apart, the last but one is the valid one.
 	for hours := range 10 {
 		id, err := identity.New(rand.Reader, identity.AES, time.Now().Add(time.Duration(hours)*time.Hour))
 		w.must(err)
-		if w.answers["store of b"] += adminEntry(id.Key); hours == 8 {
+		w.answers["store of b"] += adminEntry(id.Key)
+		if hours == 8 {
 			w.id.Key, w.id.Mon = id.Key, id.Mon
 		}
 	}
@@ -53,7 +57,7 @@ func TestRecoverKeys(t *testing.T) {
 		if get[corev1.ConfigMap](w, cephx.RotationRecord.Name()) == nil {
 			t.Error("the operator would not repair the Secrets that it writes only once")
 		}
-		w.contains(w.changes, "ceph osd down 1", "! 0")
+		w.contains(w.changes, "ceph osd down 1", "! 0") // only the stopped OSD is marked down
 		w.contains(w.succeeds(recoverKeys), "already")
 	})
 }

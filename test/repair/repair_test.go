@@ -31,9 +31,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 )
 
+// mons returns `mons restore-quorum` or `mons rebuild`.
 func mons(opt monrepair.Options) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return monrepair.Run(w.t.Context(), w.p.RecoveryEnv(target), opt)
+		return monrepair.Run(w.t.Context(), w.plugin.RecoveryEnv(target), opt)
 	}
 }
 
@@ -42,20 +43,25 @@ var (
 	rebuild       = mons(monrepair.Options{Rebuild: true, Confirm: "yes-really-rebuild"})
 )
 
+// abort is `mons cancel`.
 func abort(w *world) (plugin.Outcome, error) {
-	return monrepair.Abort(w.t.Context(), w.p.RecoveryEnv(target))
+	return monrepair.Abort(w.t.Context(), w.plugin.RecoveryEnv(target))
 }
 
-// withoutQuorum has a filesystem with two data pools, a CSI user and a peer's key.
+// withoutQuorum returns a world that is ready for a repair, with the answers that Ceph gives once mon a runs again. It has the
+// filesystem f with the ID 7, whose data pools are d (the default) and d2. Its Secrets have the key of a CSI user and that of a
+// peer cluster.
 func withoutQuorum(t *testing.T) *world {
 	w := newWorld(t)
 	w.answers = map[string]string{
-		"quorum_status": `{"quorum":[0],"quorum_names":["a"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"a"}]}}`, "osd dump": `{"epoch":99,"fsid":"x","osds":[{"osd":0,"up":1,"up_from":99},{"osd":1,"up":1,"up_from":99}]}`,
+		"quorum_status": `{"quorum":[0],"quorum_names":["a"],"monmap":{"epoch":1,"fsid":"x","mons":[{"name":"a"}]}}`,
+		"osd dump":      `{"epoch":99,"fsid":"x","osds":[{"osd":0,"up":1,"up_from":99},{"osd":1,"up":1,"up_from":99}]}`,
 		"osd pool ls": `[{"pool_id":3,"pool_name":"m","application_metadata":{"cephfs":{"metadata":"f"}}},
 			{"pool_id":5,"pool_name":"d2","application_metadata":{"cephfs":{"data":"f"}}},{"pool_id":4,"pool_name":"d","application_metadata":{"cephfs":{"data":"f"}}}]`,
 		"fs dump":           `{"epoch":1,"filesystems":[]}`,
-		"1.00000000 layout": strings.Repeat("\x00", 18) + "\x04" + strings.Repeat("\x00", 11),
+		"1.00000000 layout": strings.Repeat("\x00", 18) + "\x04" + strings.Repeat("\x00", 11), // the root directory is in pool 4
 	}
+
 	c := podspec.Cluster{Namespace: ns, Owner: names.Owner(get[cephv1.CephCluster](w, "c"), cephv1.SchemeGroupVersion.WithKind("CephCluster"))}
 	peer := cephx.Secret(c, cephx.User{Entity: "client.peer", Secret: "peer"}, w.id.Key)
 	peer.OwnerReferences = nil
@@ -63,23 +69,27 @@ func withoutQuorum(t *testing.T) *world {
 	return w
 }
 
-// expectDaemons checks the replicas of all daemons, and that no trace of a repair is left.
+// expectDaemons checks the replicas of all Deployments, given as sorted "NAME=REPLICAS", and that no trace of a repair is left.
 func (w *world) expectDaemons(want string) {
 	w.t.Helper()
 	var list appsv1.DeploymentList
 	var got []string
 	w.must(w.List(w.t.Context(), &list))
 	for _, d := range list.Items {
-		if got = append(got, fmt.Sprint(strings.TrimPrefix(d.Name, "rook-ceph-"), "=", *d.Spec.Replicas)); kube.Skipped(&d) || len(d.Annotations) > 0 {
-			w.t.Errorf("%s is still held", d.Name)
+		got = append(got, fmt.Sprint(strings.TrimPrefix(d.Name, "rook-ceph-"), "=", *d.Spec.Replicas))
+		if kube.Skipped(&d) || len(d.Annotations) > 0 {
+			w.t.Errorf("%s still has a label or annotation of the repair, want none", d.Name)
 		}
 	}
-	if slices.Sort(got); strings.Join(got, " ") != want || w.repairing() {
+
+	slices.Sort(got)
+	if strings.Join(got, " ") != want || w.repairing() {
 		w.t.Errorf("want %s, got %v; repairing: %v", want, got, w.repairing())
 	}
 	w.runPods()
 }
 
+// repairing reports whether the CephCluster records an unfinished repair or restore. It has no other annotations in these tests.
 func (w *world) repairing() bool { return len(get[cephv1.CephCluster](w, "c").Annotations) > 0 }
 
 const (
@@ -87,8 +97,11 @@ const (
 	oneMon     = "mon-a=1 operator=1 osd-0=1 osd-1=1"
 )
 
+// Both repairs are killed after each write and run again. They must end with mon a alone, and stage its store before they commit
+// it.
 func TestMonRepairsResume(t *testing.T) {
-	for name, run := range map[string]command{"isolate": restoreQuorum, "maps of osd.1": rebuild} {
+	// The keys are how world.changes records the staging of the store.
+	for stagingChange, run := range map[string]command{"isolate": restoreQuorum, "maps of osd.1": rebuild} {
 		interrupted(t, withoutQuorum, run, func(w *world) {
 			if w.repairing() {
 				w.contains(w.succeeds(run), "backup-1")
@@ -96,11 +109,13 @@ func TestMonRepairsResume(t *testing.T) {
 			w.expectDaemons(oneMon)
 			w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:a=127.0.0.1:6789 ", "joinedMons:a ", "maxMonId:1")
 			w.contains(string(get[corev1.Secret](w, endpoints.Secret).Data["mon_host"]), "127.0.0.1", "!127.0.0.2")
-			w.contains(w.changes, name+" commit", "!commit "+name)
+			w.contains(w.changes, stagingChange+" commit", "!commit "+stagingChange)
 			if get[corev1.Service](w, "rook-ceph-mon-b") != nil {
 				t.Error("mon b still has its address")
 			}
-			if name != "isolate" {
+
+			// A rebuild also collects the cluster's own keys, and recovers the filesystem.
+			if stagingChange != "isolate" {
 				w.contains(w.rebuilt.Keyring, "[mon.]", "[client.admin]", "[osd.0]", "[osd.1]", "[client.csi]", "![client.peer]", "![client.]")
 				w.contains(w.changes, `"data":"d"`, `"fscid":7`, `"recover":true`, `"pool":"d2","prefix":"fs add_data_pool"`, "ranks map[7:{1 0}]", "joinable")
 			}
@@ -108,8 +123,8 @@ func TestMonRepairsResume(t *testing.T) {
 	}
 }
 
-// moved puts the mons a and b on the host network, on nodes that now have the addresses 127.0.0.9 and 127.0.0.10.
-func moved(t *testing.T) *world {
+// withMovedMons puts the mons a and b on the host network, on nodes that now have the addresses 127.0.0.9 and 127.0.0.10.
+func withMovedMons(t *testing.T) *world {
 	w := withoutQuorum(t)
 	for i, id := range []string{"a", "b"} {
 		w.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: id, Labels: map[string]string{corev1.LabelHostname: id}}, Status: corev1.NodeStatus{
@@ -124,9 +139,10 @@ func moved(t *testing.T) *world {
 	return w
 }
 
+// The user chooses mon a, but the store of mon b is newer, so mon b is kept.
 func TestRestoreQuorumKeepsTheNewestOfMovedMons(t *testing.T) {
 	newerB := func(t *testing.T) *world {
-		w := moved(t)
+		w := withMovedMons(t)
 		w.answers["version of mon.b"] = "8"
 		w.answers["quorum_status"] = strings.ReplaceAll(w.answers["quorum_status"], `"a"`, `"b"`)
 		return w
@@ -139,10 +155,11 @@ func TestRestoreQuorumKeepsTheNewestOfMovedMons(t *testing.T) {
 		w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, "data:b=127.0.0.10:6789 ")
 	})
 
-	w := moved(t)
+	// If the store of mon b cannot be read, the repair fails until the user cordons its node.
+	w := withMovedMons(t)
 	w.answers["version of mon.b"] = "damaged"
 	if _, err := restoreQuorum(w); err == nil || !strings.Contains(err.Error(), "cordon") {
-		t.Fatalf("with an unreadable store: %v", err)
+		t.Fatalf("with an unreadable store: got %v, want the advice to cordon the node", err)
 	}
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "b"}}
 	w.patch(node, `{"spec":{"unschedulable":true}}`)
@@ -150,9 +167,10 @@ func TestRestoreQuorumKeepsTheNewestOfMovedMons(t *testing.T) {
 	w.expectDaemons(oneMon)
 }
 
+// The prompt names the mon's new address, which then reaches its store, the endpoints, the Secret and its Deployment.
 func TestRestoreQuorumAtANewAddress(t *testing.T) {
-	moved(t).refuses("from 127.0.0.1 to 127.0.0.9", mons(monrepair.Options{Mon: "a"}))
-	interrupted(t, moved, restoreQuorum, func(w *world) {
+	withMovedMons(t).refuses("from 127.0.0.1 to 127.0.0.9", mons(monrepair.Options{Mon: "a"}))
+	interrupted(t, withMovedMons, restoreQuorum, func(w *world) {
 		if w.repairing() {
 			w.succeeds(restoreQuorum)
 		}
@@ -164,9 +182,11 @@ func TestRestoreQuorumAtANewAddress(t *testing.T) {
 	})
 }
 
+// A rebuild is killed after each write and then cancelled. Once the new store is committed, mon b must not start again.
 func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
 	interrupted(t, withoutQuorum, rebuild, func(w *world) {
-		switch w.succeeds(abort); {
+		w.succeeds(abort)
+		switch {
 		case slices.Contains(w.changes, "commit"):
 			w.expectDaemons(oneMon)
 		case len(w.changes) == 0:
@@ -175,106 +195,146 @@ func TestAbortNeverLeavesTwoQuorums(t *testing.T) {
 	})
 }
 
+// A rebuild of mon a is cancelled at its last step, when the operator has already added mon b to the new quorum.
 func TestAbortKeepsTheOperatorsNewMons(t *testing.T) {
-	w := newWorld(t) // mon b was added after the rebuild of mon a
+	w := newWorld(t)
 	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`-progress":"{\"mon\":\"a\",\"rebuild\":true,\"step\":\"daemons\"}"}}}`)
 	w.succeeds(abort)
 	w.expectDaemons(allDaemons)
 }
 
+// Each paragraph adds an obstacle to the same world.
 func TestMonRepairRefusals(t *testing.T) {
 	w := withoutQuorum(t)
+
+	// Wrong arguments.
 	w.refuses("confirm it with", mons(monrepair.Options{Mon: "a"}))
 	w.refuses("is incorrect", mons(monrepair.Options{Rebuild: true, Confirm: "yes-really-restore"}))
 	w.refuses("the mons are a,b", mons(monrepair.Options{Mon: "z"}))
 	w.refuses("osd.9 has no Deployment", mons(monrepair.Options{Rebuild: true, Skip: []int{9}}))
+
+	// A rebuild would lose the key of an encrypted OSD.
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-osd-0"), `{"metadata":{"labels":{"encrypted":"true"}}}`)
 	w.refuses("DO NOT REBOOT the nodes of rook-ceph-osd-0", mons(monrepair.Options{Rebuild: true}))
 	w.refuses("lose-dmcrypt-keys", rebuild)
+
+	// Mon b runs. It first does not answer, then has a store, and then is in a quorum.
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-b"), `{"status":{"readyReplicas":1}}`)
 	w.refuses("state is unknown", rebuild)
 	w.answers["mon_status"] = `{"state":"probing","monmap":{"epoch":2}}`
 	w.refuses("mon b still has its store", rebuild)
 	w.answers["mon_status"] = `{"state":"peon"}`
 	w.refuses("have quorum", restoreQuorum)
-	w.quorum, w.answers["mon_status"] = true, ""
+
+	// Ceph itself answers.
+	w.quorum = true
+	w.answers["mon_status"] = ""
 	w.refuses("have quorum", rebuild)
+
+	// The operator has seen a quorum without mon a.
 	w.patch(get[corev1.ConfigMap](w, endpoints.ConfigMap), `{"data":{"outOfQuorum":"a"}}`)
 	w.refuses("its store is outdated", restoreQuorum)
+
+	// The user lacks a permission.
 	w.denied = "services"
 	w.refuses("must delete services", restoreQuorum)
 }
 
+// Three things are wrong at once: the node of mon a is lost, the disk of osd.1 is another cluster's, and the filesystem has a
+// second rank without a journal. The rebuild completes with --node and --skip, and leaves the filesystem alone.
 func TestRebuildWithoutANodeAnOSDAndAFilesystem(t *testing.T) {
 	w := withoutQuorum(t)
-	w.answers["fsid of osd.1"], w.answers["stat mds1_inotable"] = "other", "size 34"
+	w.answers["fsid of osd.1"] = "other"
+	w.answers["stat mds1_inotable"] = "size 34"
 	w.add(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "new", Labels: map[string]string{corev1.LabelHostname: "new"}},
 		Status: corev1.NodeStatus{Conditions: []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}}})
 	w.patch(get[appsv1.Deployment](w, "rook-ceph-mon-a"), `{"spec":{"template":{"spec":{"nodeSelector":{"kubernetes.io/hostname":"lost"}}}}}`)
 	w.refuses("needs node lost", restoreQuorum)
+
+	// The rebuild stops at osd.1. While it is unfinished, other commands and the operator are refused.
 	_, err := mons(monrepair.Options{Rebuild: true, Node: "new", Confirm: "yes-really-rebuild"})(w)
 	w.contains(err, "osd.1", "--skip osd.ID")
 	w.refuses("is unfinished", restoreQuorum)
-	w.refuses("is unfinished", maintain("osd.0", ""))
+	w.refuses("is unfinished", maintain("osd.0", unconfirmed))
 
 	var dialed conn.Config
 	operator := access.Reader{Cache: w, Live: w, Dial: func(_ string, c conn.Config) ceph.Commander { dialed = c; return ceph.Func(w.ceph) }}
 	_, err = operator.OpenFor(t.Context(), ns)
 	w.contains(err, "mons are being repaired")
 
+	// It completes without that OSD.
 	w.contains(w.succeeds(mons(monrepair.Options{Rebuild: true, Skip: []int{1}})), "took no part: osd.1", "f (fscid 7) was NOT recovered")
 	w.contains(w.changes, "maps of osd.0", "!fs new")
 	w.expectDaemons("mon-a=1 operator=1 osd-0=1 osd-1=0")
 	w.contains(get[appsv1.Deployment](w, "rook-ceph-mon-a").Spec.Template.Spec.NodeSelector, "hostname:new")
 	w.contains(get[corev1.ConfigMap](w, endpoints.ConfigMap).Data, `"Hostname":"new"`)
+
+	// The operator's connection settings now name the new store, so it does not reuse its old connection.
 	_, err = operator.Read(t.Context(), ns)
 	old := dialed
-	if old.Store = ""; err != nil || old.Equal(dialed) {
+	old.Store = ""
+	if err != nil || old.Equal(dialed) {
 		t.Errorf("the operator keeps its connection to the old store: %v", err)
 	}
 }
 
+// maintain returns `maintenance start` with the image "debug".
 func maintain(daemon, confirm string) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return maintenance.Start(w.t.Context(), w.p.RecoveryEnv(target), daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
+		return maintenance.Start(w.t.Context(), w.plugin.RecoveryEnv(target), daemon, maintenance.Options{Confirm: confirm, Image: "debug"})
 	}
 }
 
 func TestMaintenance(t *testing.T) {
 	stop := func(w *world) (plugin.Outcome, error) {
-		return maintenance.Stop(w.t.Context(), w.p.RecoveryEnv(target), "rook-ceph-osd-1")
+		return maintenance.Stop(w.t.Context(), w.plugin.RecoveryEnv(target), "rook-ceph-osd-1")
 	}
-	interrupted(t, newWorld, maintain("osd.1", ""), func(w *world) {
-		w.succeeds(maintain("osd.1", ""))
+
+	// The start and the stop can each be repeated after any interruption.
+	interrupted(t, newWorld, maintain("osd.1", unconfirmed), func(w *world) {
+		w.succeeds(maintain("osd.1", unconfirmed))
 		w.contains(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), "sleep infinity", "Image:debug")
 		w.refuses("is in maintenance", rebuild)
 	})
-	interrupted(t, func(t *testing.T) *world { w := newWorld(t); w.succeeds(maintain("osd.1", "")); return w }, stop, func(w *world) {
+	inMaintenance := func(t *testing.T) *world {
+		w := newWorld(t)
+		w.succeeds(maintain("osd.1", unconfirmed))
+		return w
+	}
+	interrupted(t, inMaintenance, stop, func(w *world) {
 		w.succeeds(stop)
 		w.expectDaemons(allDaemons)
 	})
+
 	w := newWorld(t)
-	w.refuses("no mon or OSD", maintain("rook-ceph-operator", ""))
+	w.refuses("no mon or OSD", maintain("rook-ceph-operator", unconfirmed))
+
+	// A ready OSD needs a confirmation while Ceph does not answer.
 	w.ready("osd-0", "osd-1")
-	w.refuses("may interrupt I/O", maintain("osd.1", ""))
-	w.quorum, w.answers = true, map[string]string{
+	w.refuses("may interrupt I/O", maintain("osd.1", unconfirmed))
+
+	// It also needs one as the only OSD of its zone in a stretch cluster, although ok-to-stop agrees.
+	w.quorum = true
+	w.answers = map[string]string{
 		"osd ok-to-stop": `{"ok_to_stop":true,"osds":[1]}`, "pg dump": `{"pg_ready":true,"pg_stats":[{"pgid":"1.0","acting":[0,1]}]}`,
 		"pg stat": `{"pg_ready":true}`, "osd crush rule dump": `[]`,
 		"osd dump": `{"epoch":1,"fsid":"x","osds":[{"osd":0,"up":1,"in":1},{"osd":1,"up":1,"in":1}],"stretch_mode":{"stretch_mode_enabled":true,"stretch_mode_bucket":9}}`,
 		"osd tree": `{"nodes":[{"id":-1,"name":"west","type":"zone","type_id":9,"children":[0]},{"id":-2,"name":"east","type":"zone","type_id":9,"children":[1]},
 			{"id":0,"name":"osd.0","type":"osd","status":"up"},{"id":1,"name":"osd.1","type":"osd","status":"up"}]}`,
 	}
-	w.refuses("PGs of pool 1 would be inactive", maintain("osd.1", ""))
+	w.refuses("PGs of pool 1 would be inactive", maintain("osd.1", unconfirmed))
 	w.succeeds(maintain("osd.1", "yes-really-stop"))
+
+	// An init container that keeps failing ends the wait.
 	w.patch(get[corev1.Pod](w, "rook-ceph-osd-1-maintenance-x"), `{"status":{"phase":"Pending","initContainerStatuses":[{"name":"activate","restartCount":1,"state":{"waiting":{}}}]}}`)
-	_, err := maintain("osd.1", "")(w)
+	_, err := maintain("osd.1", unconfirmed)(w)
 	w.contains(err, "cannot start", "--skip-init")
 }
 
+// restore-deleted is killed after each write and run again. It must replace the deleted CephCluster with a copy that keeps its
+// status and its dependents, but not the consent to destroy data.
 func TestRestoreDeleted(t *testing.T) {
-	restore := func(w *world) (plugin.Outcome, error) {
-		return restoredeleted.Run(t.Context(), w.p, target, "cephclusters", "", "yes")
-	}
+	restore := restoreDeleted("cephclusters", "yes")
 	deleted := func(t *testing.T) *world {
 		w := newWorld(t)
 		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
@@ -291,9 +351,11 @@ func TestRestoreDeleted(t *testing.T) {
 			w.succeeds(restore)
 		}
 		c, mon := get[cephv1.CephCluster](w, "c"), get[appsv1.Deployment](w, "rook-ceph-mon-a")
-		if c.DeletionTimestamp != nil || kube.Skipped(c) || len(c.Finalizers) != 1 || c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
-			c.Status.CephStatus == nil || len(c.Status.Conditions) != 1 || c.Status.Conditions[0].ObservedGeneration != 1 || mon == nil || !metav1.IsControlledBy(mon, c) {
-			t.Errorf("%+v owns %+v", c, mon)
+		restored := c.DeletionTimestamp == nil && !kube.Skipped(c) && len(c.Finalizers) == 1 && !c.Spec.CleanupPolicy.HasDataDirCleanPolicy()
+		keptStatus := c.Status.CephStatus != nil && len(c.Status.Conditions) == 1 && c.Status.Conditions[0].ObservedGeneration == 1
+		ownsMon := mon != nil && metav1.IsControlledBy(mon, c)
+		if !restored || !keptStatus || !ownsMon {
+			t.Errorf("restored: %v, kept its status: %v, owns the mon: %v; want all three of %+v and %+v", restored, keptStatus, ownsMon, c, mon)
 		}
 	})
 }
@@ -306,9 +368,7 @@ func (w *world) isRestoring() bool {
 }
 
 func TestOneCommandRestoresAllDeletions(t *testing.T) {
-	restoreAll := func(w *world) (plugin.Outcome, error) {
-		return restoredeleted.Run(t.Context(), w.p, target, "", "", "yes")
-	}
+	restoreAll := restoreDeleted(allKinds, "yes")
 	interrupted(t, withDeletedPool, restoreAll, func(w *world) {
 		if w.isRestoring() {
 			w.succeeds(restoreAll)
@@ -332,11 +392,12 @@ func TestRestoreDeletedIncludesObjectsThatTheirCRDWillTake(t *testing.T) {
 	w.add(crd, &cephv1.CephBlockPool{ObjectMeta: named("p")})
 	w.must(w.Delete(t.Context(), crd))
 
-	_, question := restoredeleted.Run(t.Context(), w.p, target, "", "", "")
+	_, question := restoreDeleted(allKinds, unconfirmed)(w)
 	w.contains(question, "CustomResourceDefinition cephblockpools.ceph.rook.io", "CephBlockPool p")
 }
 
-// Resuming a restoration asks for no confirmation, and creates the saved resource with the administrator's rights.
+// restore-deleted continues from a labeled ConfigMap without a confirmation, and creates the resource in it with the
+// administrator's permissions. A node can write its report, so a report must never count as such a ConfigMap.
 func TestNodeReportIsNoRestoration(t *testing.T) {
 	for name, content := range map[string]string{
 		"it cannot create a resource": `{"object":{"apiVersion":"ceph.rook.io/v1","kind":"CephBlockPool","metadata":{"name":"forged","namespace":"` + ns + `"}}}`,
@@ -352,28 +413,31 @@ func TestNodeReportIsNoRestoration(t *testing.T) {
 	}
 }
 
+// A zone's record is valid only with the zone's UID, so the record must get the UID of the restored copy.
 func TestRestoredZoneKeepsItsRecord(t *testing.T) {
 	const progress = record.InConfigMap[map[string]string]("rook-ceph-zone-z-record")
-	w, zone := newWorld(t), &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}}
+	w := newWorld(t)
+	zone := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "z", Finalizers: []string{"a/b"}}}
 	w.add(zone)
 	cm := &corev1.ConfigMap{ObjectMeta: named(progress.Name()), Data: progress.Data(map[string]string{"uid": string(zone.UID), "id": "kept"})}
 	cm.OwnerReferences = []metav1.OwnerReference{*metav1.NewControllerRef(zone, cephv1.SchemeGroupVersion.WithKind("CephObjectZone"))}
 	w.add(cm)
 	w.must(w.Delete(t.Context(), zone))
-	w.succeeds(func(w *world) (plugin.Outcome, error) {
-		return restoredeleted.Run(t.Context(), w.p, target, "cephobjectzones", "", "yes")
-	})
+
+	w.succeeds(restoreDeleted("cephobjectzones", "yes"))
+
 	restored := get[cephv1.CephObjectZone](w, "z")
-	got, _, err := progress.Read(t.Context(), w.p.Client, ns)
+	got, _, err := progress.Read(t.Context(), w.plugin.Client, ns)
 	if err != nil || restored.UID == zone.UID || got["uid"] != string(restored.UID) || got["id"] != "kept" {
-		t.Errorf("the zone has the UID %s, and its record is %v: %v", restored.UID, got, err)
+		t.Errorf("the zone has the UID %s, and its record is %v: %v; want a new UID in both, and the id kept", restored.UID, got, err)
 	}
 }
 
 // withDeletedPool has a deleted cluster that only its deleted pool blocks.
 func withDeletedPool(t *testing.T) *world {
 	w := newWorld(t)
-	c, pool := get[cephv1.CephCluster](w, "c"), &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}}
+	c := get[cephv1.CephCluster](w, "c")
+	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "p", Finalizers: []string{"a/b"}}}
 	w.add(pool)
 	w.patch(c, `{"metadata":{"finalizers":["a/b"]}}`)
 	w.must(w.Delete(t.Context(), pool))
@@ -381,12 +445,22 @@ func withDeletedPool(t *testing.T) *world {
 	return w
 }
 
-func restorePool(confirm string) command {
+// Arguments of the commands.
+const (
+	allKinds    = ""
+	unconfirmed = ""
+)
+
+// restoreDeleted returns `restore-deleted KIND` without a name.
+func restoreDeleted(kind, confirm string) command {
 	return func(w *world) (plugin.Outcome, error) {
-		return restoredeleted.Run(w.t.Context(), w.p, target, "cephblockpools", "", confirm)
+		return restoredeleted.Run(w.t.Context(), w.plugin, target, kind, "", confirm)
 	}
 }
 
+func restorePool(confirm string) command { return restoreDeleted("cephblockpools", confirm) }
+
+// The pool is briefly absent while it is replaced. The cluster must be paused meanwhile, or its deletion would go on.
 func TestRestoringAChildDoesNotReleaseItsCluster(t *testing.T) {
 	interrupted(t, withDeletedPool, restorePool("yes"), func(w *world) {
 		if get[cephv1.CephBlockPool](w, "p") == nil && !kube.Skipped(get[cephv1.CephCluster](w, "c")) {
@@ -411,38 +485,48 @@ func (meanwhile slowYes) Read(p []byte) (int, error) {
 
 func TestDeletionFinishesDuringThePrompt(t *testing.T) {
 	w := withDeletedPool(t)
-	w.p.Interactive, w.p.In = true, slowYes(func() { w.patch(get[cephv1.CephBlockPool](w, "p"), `{"metadata":{"finalizers":null}}`) })
-	w.refuses("has finished", restorePool(""))
+	w.plugin.Interactive = true
+	w.plugin.In = slowYes(func() { w.patch(get[cephv1.CephBlockPool](w, "p"), `{"metadata":{"finalizers":null}}`) })
+	w.refuses("has finished", restorePool(unconfirmed))
 }
 
+// Without -n, destroy gets as far as its prompt only from the namespace default, and only while there is one cluster.
 func TestDestroyNeverGuessesTheCluster(t *testing.T) {
 	w := newWorld(t)
-	from := func(namespace string) command {
+	destroyFromContext := func(namespace string) command {
 		return func(w *world) (plugin.Outcome, error) {
-			return clustercmd.Destroy(t.Context(), w.p, plugin.Target{Namespace: namespace}, "")
+			return clustercmd.Destroy(t.Context(), w.plugin, plugin.Target{Namespace: namespace}, "")
 		}
 	}
-	w.refuses("confirm it with", from("default"))
-	w.refuses("with -n", from("staging"))
+	w.refuses("confirm it with", destroyFromContext("default"))
+	w.refuses("with -n", destroyFromContext("staging"))
 	w.add(&cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "staging", Name: "c"}})
-	w.refuses("with -n", from("staging"))
-	w.refuses("with -n", from("default"))
+	w.refuses("with -n", destroyFromContext("staging"))
+	w.refuses("with -n", destroyFromContext("default"))
 }
 
+// No operator runs here to remove the CephCluster's finalizer, so destroy times out after it has requested the deletions.
 func TestDestroyWaitsForTheOperator(t *testing.T) {
-	w, volume, confirm := newWorld(t), pv(uuid, nil), ""
-	destroy := func(w *world) (plugin.Outcome, error) { return clustercmd.Destroy(t.Context(), w.p, target, confirm) }
+	w := newWorld(t)
+	volume := pv(uuid, nil)
+	confirm := unconfirmed
+	destroy := func(w *world) (plugin.Outcome, error) {
+		return clustercmd.Destroy(t.Context(), w.plugin, target, confirm)
+	}
 	w.add(volume, &cephv1.CephNVMeOFGateway{ObjectMeta: named("own")}, &cephv1.CephObjectStoreUser{ObjectMeta: named("guest")})
 	w.patch(get[cephv1.CephObjectStoreUser](w, "guest"), `{"spec":{"clusterNamespace":"other"}}`)
 	w.patch(get[cephv1.CephCluster](w, "c"), `{"metadata":{"finalizers":["a/b"]}}`)
+
 	w.refuses("still has PersistentVolumes", destroy)
 	w.must(w.Delete(t.Context(), volume))
 	w.refuses("confirm it with", destroy)
-	confirm, w.p.Timeout = clustercmd.ConfirmDestroy, 10*time.Millisecond
+
+	confirm = clustercmd.ConfirmDestroy
+	w.plugin.Timeout = 10 * time.Millisecond
 	_, err := destroy(w)
 	w.contains(err, "timed out")
 	if c := get[cephv1.CephCluster](w, "c"); c.DeletionTimestamp == nil || !c.Spec.CleanupPolicy.HasDataDirCleanPolicy() ||
 		get[cephv1.CephNVMeOFGateway](w, "own") != nil || get[cephv1.CephObjectStoreUser](w, "guest") == nil {
-		t.Error(w.store.Writes())
+		t.Errorf("want the cluster deleted with its cleanup policy, its gateway gone, and the other cluster's user kept; got the writes %v", w.store.Writes())
 	}
 }

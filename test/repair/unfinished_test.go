@@ -31,21 +31,22 @@ import (
 )
 
 // save adds an object to the backup, and returns a copy.
-func (l *lost) save(manifest string) *unstructured.Unstructured {
+func (lost *lostCluster) save(manifest string) *unstructured.Unstructured {
 	o := &unstructured.Unstructured{}
-	l.must(yaml.Unmarshal([]byte(manifest), o))
-	l.archive.Objects = append(l.archive.Objects, o)
+	lost.must(yaml.Unmarshal([]byte(manifest), o))
+	lost.archive.Objects = append(lost.archive.Objects, o)
 	return o.DeepCopy()
 }
 
-// exists reads an object.
-func (l *lost) exists(o client.Object) bool {
-	return l.Get(l.t.Context(), client.ObjectKeyFromObject(o), o) == nil
+// exists reports whether an object exists, and reads it into o.
+func (lost *lostCluster) exists(o client.Object) bool {
+	return lost.Get(lost.t.Context(), client.ObjectKeyFromObject(o), o) == nil
 }
 
-// forbid refuses to create objects of the kinds, also if they exist, as admission does.
-func (l *lost) forbid(kinds ...string) {
-	l.store.Fail(func(verb, kind string, key types.NamespacedName) error {
+// forbid makes the API server refuse to create objects of the kinds, even those that exist, as admission does. Each call replaces
+// the last, so a call without kinds allows everything again.
+func (lost *lostCluster) forbid(kinds ...string) {
+	lost.store.Fail(func(verb, kind string, key types.NamespacedName) error {
 		if verb == "create" && slices.Contains(kinds, kind) {
 			return apierrors.NewForbidden(schema.GroupResource{Resource: kind}, key.Name, errors.New("exceeded quota"))
 		}
@@ -53,129 +54,143 @@ func (l *lost) forbid(kinds ...string) {
 	})
 }
 
-func (l *lost) abort(*world) (plugin.Outcome, error) {
-	return restore.Abort(l.t.Context(), l.p.RecoveryEnv(target), l.archive)
+// abort is the command `restore cancel`.
+func (lost *lostCluster) abort(*world) (plugin.Outcome, error) {
+	return restore.Abort(lost.t.Context(), lost.plugin.RecoveryEnv(target), lost.archive)
 }
 
 // stopAt kills a restore at the beginning of a step.
-func (l *lost) stopAt(step string) {
-	l.p.Client = stopping{l, step}
-	_, err := l.restore(l.world)
-	l.contains(err, errKilled.Error())
-	l.p.Client = l
+func (lost *lostCluster) stopAt(step string) {
+	lost.plugin.Client = killedAtStep{lostCluster: lost, step: step}
+	_, err := lost.restore(lost.world)
+	lost.contains(err, errKilled.Error())
+	lost.plugin.Client = lost
 }
 
-type stopping struct {
-	*lost
+// killedAtStep is a client that kills the restore as soon as it has saved a step.
+type killedAtStep struct {
+	*lostCluster
 	step string
 }
 
-func (s stopping) Patch(ctx context.Context, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
-	err := s.lost.Patch(ctx, o, patch, opts...)
+func (s killedAtStep) Patch(ctx context.Context, o client.Object, patch client.Patch, opts ...client.PatchOption) error {
+	err := s.lostCluster.Patch(ctx, o, patch, opts...)
 	progress := o.GetAnnotations()[names.MonRepairProgressAnnotation]
 	_, isCluster := o.(*cephv1.CephCluster)
-	resumed := isCluster && progress == "" // the last step is not saved
+	resumed := isCluster && progress == "" // before the step "volumes", the progress is removed instead
 	if strings.Contains(progress, `"step":"`+s.step+`"`) || (resumed && s.step == "volumes") {
 		return errKilled
 	}
 	return err
 }
 
+// A quota refuses the PVC and an ObjectBucket. Ceph is restored without them, and without the bucket's claim and keys. Once the
+// quota is lifted, a run with the same backup creates just those four objects.
 func TestSecondRestoreCreatesWhatWasRefused(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.save(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: ob}, spec: {claimRef: {namespace: app, name: b, uid: claim}}}`)
-	claim := l.save(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {namespace: app, name: b, uid: claim}}`)
-	keys := l.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: app, name: b,
+	lost := withoutKubernetes(t)
+	lost.save(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucket, metadata: {name: ob}, spec: {claimRef: {namespace: app, name: b, uid: claim}}}`)
+	claim := lost.save(`{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, metadata: {namespace: app, name: b, uid: claim}}`)
+	keys := lost.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: app, name: b,
 		ownerReferences: [{apiVersion: objectbucket.io/v1alpha1, kind: ObjectBucketClaim, name: b, uid: claim}]}}`)
-	other := l.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: app, name: other}}`)
-	l.forbid("PersistentVolumeClaim", "ObjectBucket")
+	other := lost.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: app, name: other}}`)
+
+	lost.forbid("PersistentVolumeClaim", "ObjectBucket")
 	for range 2 {
-		done := l.succeeds(l.restore)
-		l.contains(done.Notes, "PersistentVolumeClaim rook-ceph/data was not created", "exceeded quota", "it needs ObjectBucket ob", "it needs ObjectBucketClaim app/b")
-		l.contains(done.Err(), "4 of the applications' objects")
+		done := lost.succeeds(lost.restore)
+		lost.contains(done.Notes, "PersistentVolumeClaim rook-ceph/data was not created", "exceeded quota", "it needs ObjectBucket ob", "it needs ObjectBucketClaim app/b")
+		lost.contains(done.Err(), "4 of the applications' objects")
 	}
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
-	if !l.exists(volume) || volume.Spec.ClaimRef.Name != "data" || volume.Spec.ClaimRef.UID != "" {
+	if !lost.exists(volume) || volume.Spec.ClaimRef.Name != "data" || volume.Spec.ClaimRef.UID != "" {
 		t.Errorf("claimRef = %v, want the volume reserved by name", volume.Spec.ClaimRef)
 	}
-	if l.repairing() || l.exists(claim) || l.exists(keys) {
+	if lost.repairing() || lost.exists(claim) || lost.exists(keys) {
 		t.Error("want a running operator, and no claim or keys without the bucket")
 	}
 
-	l.forbid()
-	l.must(l.Delete(t.Context(), other))
-	l.archive.Created = l.archive.Created.Add(time.Hour)
-	l.refuses("a restore never replaces one", l.restore)
-	l.archive.Created = l.archive.Created.Add(-time.Hour)
-	l.changes = nil
-	l.must(l.succeeds(l.restore).Err())
-	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
-	if !l.exists(claim) || !l.exists(keys) || keys.GetOwnerReferences()[0].UID != claim.GetUID() {
+	lost.forbid()
+	lost.must(lost.Delete(t.Context(), other))
+
+	// Another backup cannot finish the restore.
+	lost.archive.Created = lost.archive.Created.Add(time.Hour)
+	lost.refuses("a restore never replaces one", lost.restore)
+	lost.archive.Created = lost.archive.Created.Add(-time.Hour)
+
+	lost.changes = nil
+	lost.must(lost.succeeds(lost.restore).Err())
+	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "old")
+	if !lost.exists(claim) || !lost.exists(keys) || keys.GetOwnerReferences()[0].UID != claim.GetUID() {
 		t.Errorf("the keys have the owners %v, want the new claim", keys.GetOwnerReferences())
 	}
-	if l.exists(other) || len(l.changes) > 0 {
-		t.Errorf("want the deleted Secret to stay deleted, and no change in Ceph: %v", l.changes)
+	if lost.exists(other) || len(lost.changes) > 0 {
+		t.Errorf("want the deleted Secret to stay deleted, and no change in Ceph: %v", lost.changes)
 	}
-	l.refuses("a restore never replaces one", l.restore)
+
+	// Nothing is left to do, so the same backup is now refused too.
+	lost.refuses("a restore never replaces one", lost.restore)
 }
 
 func TestRestoreSparesAPVCWithAnotherVolume(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "empty"}})
-	l.contains(l.succeeds(l.restore), "rook-ceph/data exists with another volume")
-	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "empty")
+	lost := withoutKubernetes(t)
+	lost.add(&corev1.PersistentVolumeClaim{ObjectMeta: named("data"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "empty"}})
+	lost.contains(lost.succeeds(lost.restore), "rook-ceph/data exists with another volume")
+	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "empty")
 }
 
+// The API server refuses the backup's pool. Both remedies in the error work: --skip, and creating the pool by hand.
 func TestRefusedResourceOfTheCluster(t *testing.T) {
 	for _, skip := range []bool{true, false} {
-		l := withoutKubernetes(t)
-		l.forbid("CephBlockPool")
-		_, err := l.restore(l.world)
-		l.contains(err, "create a corrected one", "--skip CephBlockPool/rook-ceph/pool")
+		lost := withoutKubernetes(t)
+		lost.forbid("CephBlockPool")
+		_, err := lost.restore(lost.world)
+		lost.contains(err, "create a corrected one", "--skip CephBlockPool/rook-ceph/pool")
 		if skip {
-			l.options.Skip = []string{"CephBlockPool/rook-ceph/pool"}
+			lost.options.Skip = []string{"CephBlockPool/rook-ceph/pool"}
 		} else {
-			l.forbid()
-			l.add(&cephv1.CephBlockPool{ObjectMeta: named("pool")})
-			l.forbid("CephBlockPool")
+			lost.forbid()
+			lost.add(&cephv1.CephBlockPool{ObjectMeta: named("pool")})
+			lost.forbid("CephBlockPool")
 		}
-		l.succeeds(l.restore)
+		lost.succeeds(lost.restore)
 	}
 }
 
+// The saved CephCluster has a duration without a unit. The operator tolerates that, so the restore must too.
 func TestRestoreToleratesWhatTheOperatorDoes(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.must(unstructured.SetNestedField(l.archive.Find("CephCluster", ns, "c").Object, "60", "spec", "monitoring", "interval"))
-	l.succeeds(l.restore)
+	lost := withoutKubernetes(t)
+	lost.must(unstructured.SetNestedField(lost.archive.Find("CephCluster", ns, "c").Object, "60", "spec", "monitoring", "interval"))
+	lost.succeeds(lost.restore)
 }
 
+// A restore stops at a step, and its cancellation is killed after each write. A second cancellation must remove what the restore
+// has created. It keeps the identity, the OSD's PVC, and the keys that existed before or have changed since.
 func TestAbortRestore(t *testing.T) {
 	for _, step := range []string{"objects", "commit", "pools"} {
-		var l *lost
+		var lost *lostCluster
 		var kept, removed []*unstructured.Unstructured
 		interrupted(t, func(t *testing.T) *world {
-			l = withoutKubernetes(t)
+			lost = withoutKubernetes(t)
 			key := func(name string) *unstructured.Unstructured {
-				return l.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: rook-ceph, name: ` + kms.Prefix + name + `}, data: {key: YQ==}}`)
+				return lost.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: rook-ceph, name: ` + kms.Prefix + name + `}, data: {key: YQ==}}`)
 			}
 			existing := key("existing")
 			changed := key("changed")
-			disk := l.save(`{apiVersion: v1, kind: PersistentVolumeClaim, spec: {volumeName: disk},
+			disk := lost.save(`{apiVersion: v1, kind: PersistentVolumeClaim, spec: {volumeName: disk},
 				metadata: {namespace: rook-ceph, name: set-0, labels: {ceph.rook.io/DeviceSet: set, ` + names.OwnedLabel + `: "true"}}}`)
-			kept = []*unstructured.Unstructured{existing, changed, disk, l.archive.Find("Secret", ns, identity.Secret)}
-			removed = []*unstructured.Unstructured{key("restored"), l.archive.Find("CephBlockPool", ns, "pool"), l.archive.Find("CephCluster", ns, "c")}
-			l.add(existing)
-			l.stopAt(step)
-			l.patch(changed, `{"data":{"key":"Yg=="}}`)
-			return l.world
-		}, func(w *world) (plugin.Outcome, error) { return l.abort(w) }, func(w *world) {
-			l.checkHarmless()
+			kept = []*unstructured.Unstructured{existing, changed, disk, lost.archive.Find("Secret", ns, identity.Secret)}
+			removed = []*unstructured.Unstructured{key("restored"), lost.archive.Find("CephBlockPool", ns, "pool"), lost.archive.Find("CephCluster", ns, "c")}
+			lost.add(existing)
+			lost.stopAt(step)
+			lost.patch(changed, `{"data":{"key":"Yg=="}}`)
+			return lost.world
+		}, func(w *world) (plugin.Outcome, error) { return lost.abort(w) }, func(w *world) {
+			lost.checkHarmless()
 			if get[cephv1.CephCluster](w, "c") != nil {
-				w.refuses("is being cancelled", l.restore)
+				w.refuses("is being cancelled", lost.restore)
 			}
-			w.succeeds(l.abort)
+			w.succeeds(lost.abort)
 			for _, o := range slices.Concat(kept, removed) {
-				if want := slices.Contains(kept, o); l.exists(o.DeepCopy()) != want {
+				if want := slices.Contains(kept, o); lost.exists(o.DeepCopy()) != want {
 					t.Errorf("at %s: %s exists: %v, want %v", step, o.GetName(), !want, want)
 				}
 			}
@@ -185,108 +200,113 @@ func TestAbortRestore(t *testing.T) {
 				}
 			}
 		})
-		l.archive.Created = l.archive.Created.Add(time.Hour)
-		l.succeeds(l.restore)
-		l.refuses("a restore never replaces one", l.abort)
+
+		// Another backup can now be restored, and a finished restore cannot be cancelled.
+		lost.archive.Created = lost.archive.Created.Add(time.Hour)
+		lost.succeeds(lost.restore)
+		lost.refuses("a restore never replaces one", lost.abort)
 	}
 }
 
 func TestAbortOnceCephIsBack(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.stopAt("applications")
-	l.contains(l.succeeds(l.abort), "the operator takes over", "spec.replicated.size: 3")
-	if l.repairing() || !l.claimsAreHeld() {
+	lost := withoutKubernetes(t)
+	lost.stopAt("applications")
+	lost.contains(lost.succeeds(lost.abort), "the operator takes over", "spec.replicated.size: 3")
+	if lost.repairing() || !lost.claimsAreHeld() {
 		t.Error("want the operator to run, and the claims to be held")
 	}
-	l.checkOSDsHandedOver()
-	l.succeeds(l.restore)
-	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
+	lost.checkOSDsHandedOver()
+	lost.succeeds(lost.restore)
+	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "old")
 }
 
+// A rebuild is cancelled after it has installed its store as mon c. A plain restore must not start from that incomplete store.
 func TestAbortedRebuildLeavesNoStoreToStartFrom(t *testing.T) {
-	l := withoutKubernetes(t)
-	plain := l.options
-	l.loseStores()
-	l.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
-	l.stopAt("osds")
-	l.succeeds(l.abort)
-	l.found["new0"].Stores = []wire.FoundStore{{ID: "c", FSID: l.id.FSID, Members: []string{"c"}, Epoch: 99}}
-	l.options = plain
-	l.refuses("add --rebuild-mons", l.restore)
+	lost := withoutKubernetes(t)
+	withoutRebuild := lost.options
+	lost.loseStores()
+	lost.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
+	lost.stopAt("osds")
+	lost.succeeds(lost.abort)
+	lost.found["new0"].Stores = []wire.FoundStore{{ID: "c", FSID: lost.id.FSID, Members: []string{"c"}, Epoch: 99}}
+	lost.options = withoutRebuild
+	lost.refuses("add --rebuild-mons", lost.restore)
 }
 
-// A late node has the real mon c, which is newer than the backup.
+// A rebuild as mon c is cancelled before it has installed a store. A late node then brings the store of a real mon c, which the
+// next restore must use.
 func TestEarlyAbortOfARebuildHidesNoStore(t *testing.T) {
-	l := withoutKubernetes(t)
-	plain := l.options
-	l.loseStores()
-	l.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
-	l.stopAt("stage")
-	l.succeeds(l.abort)
-	l.found["new1"].Stores = []wire.FoundStore{{ID: "c", FSID: l.id.FSID, Members: []string{"c"}, Epoch: 99}}
-	l.options = plain
-	l.succeeds(l.restore)
+	lost := withoutKubernetes(t)
+	withoutRebuild := lost.options
+	lost.loseStores()
+	lost.options = plan.Options{Rebuild: true, Confirm: monrepair.ConfirmRebuild}
+	lost.stopAt("stage")
+	lost.succeeds(lost.abort)
+	lost.found["new1"].Stores = []wire.FoundStore{{ID: "c", FSID: lost.id.FSID, Members: []string{"c"}, Epoch: 99}}
+	lost.options = withoutRebuild
+	lost.succeeds(lost.restore)
 }
 
-// The operator starts the OSDs, so an abort comes before any OSD has a map that the other stores lack.
+// A restore without a rebuild starts no OSD, so no OSD gets a map that the other stores lack. After a cancellation, the store of
+// mon a is therefore still usable, and the next restore gets as far as its prompt.
 func TestAbortLeavesNoStoreThatIsBehindTheOSDs(t *testing.T) {
 	for _, step := range []string{"quorum", "pools"} {
-		l := withoutKubernetes(t)
-		l.stopAt(step)
-		l.contains(l.deployments(), "!osd-0=1", "!osd-1=1")
-		l.succeeds(l.abort)
+		lost := withoutKubernetes(t)
+		lost.stopAt(step)
+		lost.contains(lost.deployments(), "!osd-0=1", "!osd-1=1")
+		lost.succeeds(lost.abort)
 
-		l.found["new1"].Stores = nil
-		l.options = plan.Options{Minority: true}
-		l.refuses("confirm it with", l.restore)
+		lost.found["new1"].Stores = nil
+		lost.options = plan.Options{Minority: true}
+		lost.refuses("confirm it with", lost.restore)
 	}
 }
 
 func TestAbortSparesAClusterThatWasResumedByHand(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.stopAt("pools")
-	l.patch(get[cephv1.CephCluster](l.world, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`":null}}}`)
-	l.refuses("the operator has taken over", l.restore)
-	l.succeeds(l.abort)
-	if mon := get[appsv1.Deployment](l.world, "rook-ceph-mon-b"); mon == nil || *mon.Spec.Replicas != 1 {
+	lost := withoutKubernetes(t)
+	lost.stopAt("pools")
+	lost.patch(get[cephv1.CephCluster](lost.world, "c"), `{"metadata":{"annotations":{"`+names.MonRepairAnnotation+`":null}}}`)
+	lost.refuses("the operator has taken over", lost.restore)
+	lost.succeeds(lost.abort)
+	if mon := get[appsv1.Deployment](lost.world, "rook-ceph-mon-b"); mon == nil || *mon.Spec.Replicas != 1 {
 		t.Fatal("want the mon to keep running")
 	}
-	l.succeeds(l.restore)
-	l.contains(get[corev1.PersistentVolumeClaim](l.world, "data").Spec.VolumeName, "old")
+	lost.succeeds(lost.restore)
+	lost.contains(get[corev1.PersistentVolumeClaim](lost.world, "data").Spec.VolumeName, "old")
 }
 
 func TestAbortWithAKindThatIsNotInstalled(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.options.Skip = []string{"CephBlockPool/rook-ceph/pool"}
-	l.store.Fail(func(_, kind string, _ types.NamespacedName) error {
+	lost := withoutKubernetes(t)
+	lost.options.Skip = []string{"CephBlockPool/rook-ceph/pool"}
+	lost.store.Fail(func(_, kind string, _ types.NamespacedName) error {
 		if kind == "CephBlockPool" {
 			return &meta.NoKindMatchError{}
 		}
 		return nil
 	})
-	l.stopAt("commit")
-	l.succeeds(l.abort)
+	lost.stopAt("commit")
+	lost.succeeds(lost.abort)
 }
 
-// Newer backups would lack the key too.
+// --skip does not apply to an OSD's encryption key, because all later backups would lack the key too.
 func TestRestoreSkipsNoKeyOfAnOSD(t *testing.T) {
-	l := withoutKubernetes(t)
-	key := l.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: rook-ceph, name: ` + kms.Prefix + `set-0}}`)
-	l.options.Skip = []string{"Secret/rook-ceph/" + key.GetName()}
-	l.succeeds(l.restore)
-	if !l.exists(key) {
+	lost := withoutKubernetes(t)
+	key := lost.save(`{apiVersion: v1, kind: Secret, metadata: {namespace: rook-ceph, name: ` + kms.Prefix + `set-0}}`)
+	lost.options.Skip = []string{"Secret/rook-ceph/" + key.GetName()}
+	lost.succeeds(lost.restore)
+	if !lost.exists(key) {
 		t.Error("want the key to be restored")
 	}
 }
 
 // Another PVC has bound the reserved volume and was deleted. Undelete keeps the volume, but only for a while.
 func TestSecondRestoreReportsAReleasedVolume(t *testing.T) {
-	l := withoutKubernetes(t)
-	l.forbid("PersistentVolumeClaim")
-	l.succeeds(l.restore)
-	l.forbid()
+	lost := withoutKubernetes(t)
+	lost.forbid("PersistentVolumeClaim")
+	lost.succeeds(lost.restore)
+	lost.forbid()
 	volume := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "old"}}
-	l.patch(volume, `{"spec":{"claimRef":{"uid":"other"}}}`)
-	l.must(l.Status().Patch(t.Context(), volume, client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`))))
-	l.contains(l.succeeds(l.restore).Notes, "rook-ceph/data was not created", "was released", "reclaim policy to Retain")
+	lost.patch(volume, `{"spec":{"claimRef":{"uid":"other"}}}`)
+	lost.must(lost.Status().Patch(t.Context(), volume, client.RawPatch(types.MergePatchType, []byte(`{"status":{"phase":"Released"}}`))))
+	lost.contains(lost.succeeds(lost.restore).Notes, "rook-ceph/data was not created", "was released", "reclaim policy to Retain")
 }

@@ -21,6 +21,7 @@ const (
 	snapshot  = "csi-snap-" + snapUUID
 )
 
+// pv returns the CephFS PersistentVolume "pv" of a subvolume in filesystem f, whose ID is 7. attributes are added to its own.
 func pv(uuid string, attributes map[string]string) *corev1.PersistentVolume {
 	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv"}}
 	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.cephfs.csi.ceph.com", VolumeHandle: "0001-0009-rook-ceph-0000000000000007-" + uuid,
@@ -32,18 +33,34 @@ func pv(uuid string, attributes map[string]string) *corev1.PersistentVolume {
 // withLeftovers has a stale NFS subvolume with an orphaned snapshot.
 func withLeftovers(t *testing.T) *world {
 	w := newWorld(t)
-	w.quorum, w.answers = true, map[string]string{
-		"fs ls": `[{"name":"f","metadata_pool":"m"}]`, "fs get": `{"mdsmap":{"in":[0]}}`, "session ls": "[]", "fs subvolumegroup ls": `[{"name":"csi"}]`,
-		"fs subvolume ls": `[{"name":"` + subvolume + `"},{"name":"mine"}]`, "fs subvolume snapshot ls": `[{"name":"` + snapshot + `"}]`,
-		"csi.volume." + uuid: "csi.volname csi.imagename csi.nfs.cluster csi.volume.backingsnapshotid", "csi.volname -": "pvc-1", "csi.volume." + uuid + " csi.imagename -": subvolume,
-		"csi.nfs.cluster -": "n", "nfs export ls": `["/other","/0001-` + uuid + `"]`, "csi.volume.backingsnapshotid -": "0001-" + snapUUID,
-		"csi.snap." + snapUUID: "csi.snapname csi.imagename csi.source", "csi.snapname -": "snapshot-1", "csi.snap." + snapUUID + " csi.imagename -": snapshot, "csi.source -": subvolume,
+	w.quorum = true
+	w.answers = map[string]string{
+		"fs ls":                    `[{"name":"f","metadata_pool":"m"}]`,
+		"fs get":                   `{"mdsmap":{"in":[0]}}`,
+		"session ls":               "[]",
+		"fs subvolumegroup ls":     `[{"name":"csi"}]`,
+		"fs subvolume ls":          `[{"name":"` + subvolume + `"},{"name":"mine"}]`,
+		"fs subvolume snapshot ls": `[{"name":"` + snapshot + `"}]`,
+
+		// The CSI journal's entry of the subvolume: its keys, and then their values.
+		"csi.volume." + uuid:                      "csi.volname csi.imagename csi.nfs.cluster csi.volume.backingsnapshotid",
+		"csi.volname -":                           "pvc-1",
+		"csi.volume." + uuid + " csi.imagename -": subvolume,
+		"csi.nfs.cluster -":                       "n",
+		"nfs export ls":                           `["/other","/0001-` + uuid + `"]`,
+		"csi.volume.backingsnapshotid -":          "0001-" + snapUUID,
+
+		// The entry of the snapshot.
+		"csi.snap." + snapUUID:                      "csi.snapname csi.imagename csi.source",
+		"csi.snapname -":                            "snapshot-1",
+		"csi.snap." + snapUUID + " csi.imagename -": snapshot,
+		"csi.source -":                              subvolume,
 	}
 	return w
 }
 
 func (w *world) cephFS(consumers ...*plugin.Plugin) *volume.CephFS {
-	fs, err := volume.OpenCephFS(w.t.Context(), w.p, target, volume.Scope{Group: "csi", RadosNamespace: "csi", Consumers: consumers})
+	fs, err := volume.OpenCephFS(w.t.Context(), w.plugin, target, volume.Scope{Group: "csi", RadosNamespace: "csi", Consumers: consumers})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -51,6 +68,8 @@ func (w *world) cephFS(consumers ...*plugin.Plugin) *volume.CephFS {
 	return fs
 }
 
+// remove returns the confirmed deletion of a subvolume or, unless snapshot is "", of its snapshot. consumers are other Kubernetes
+// clusters that use this Ceph cluster.
 func remove(subvolume, snapshot string, consumers ...*plugin.Plugin) command {
 	return func(w *world) (plugin.Outcome, error) {
 		return w.cephFS(consumers...).Delete(w.t.Context(), subvolume, snapshot, "yes-really-delete")
@@ -58,20 +77,23 @@ func remove(subvolume, snapshot string, consumers ...*plugin.Plugin) command {
 }
 
 func TestListingNeverWrites(t *testing.T) {
+	const all, onlyLeftovers = false, true
 	w := withLeftovers(t)
-	list := func(l volume.Entries, err error) volume.Entries { w.must(err); return l }
-	w.contains(list(w.cephFS().Subvolumes(t.Context(), false)), "stale-with-snapshot", "mine  unmanaged")
-	w.contains(list(w.cephFS().Snapshots(t.Context(), true)), snapshot+" orphaned")
+	list := func(entries volume.Entries, err error) volume.Entries { w.must(err); return entries }
+
+	w.contains(list(w.cephFS().Subvolumes(t.Context(), all)), "stale-with-snapshot", "mine  unmanaged")
+	w.contains(list(w.cephFS().Snapshots(t.Context(), onlyLeftovers)), snapshot+" orphaned")
 	w.add(pv(uuid, nil))
-	w.contains(list(w.cephFS().Subvolumes(t.Context(), true)), "[]")
-	if w.budget != -1 {
-		t.Error(w.changes)
+	w.contains(list(w.cephFS().Subvolumes(t.Context(), onlyLeftovers)), "[]")
+	if w.writesLeft != unlimitedWrites {
+		t.Errorf("want no write, got %v", w.changes)
 	}
 }
 
 // A ReadOnlyMany restore keeps its snapshot after the VolumeSnapshot is deleted.
 func TestBackingSnapshotIsNotOrphaned(t *testing.T) {
-	w, backed := withLeftovers(t), pv(uuid, nil)
+	w := withLeftovers(t)
+	backed := pv(uuid, nil)
 	backed.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
 	w.add(backed)
 	list, err := w.cephFS().Snapshots(t.Context(), false)
@@ -79,6 +101,7 @@ func TestBackingSnapshotIsNotOrphaned(t *testing.T) {
 	w.contains(list, snapshot+" bound PersistentVolume pv")
 }
 
+// A deletion is refused while anything may use the subvolume, or if that cannot be checked. Each key is a part of the refusal.
 func TestDeletionKnowsEveryUser(t *testing.T) {
 	for want, arrange := range map[string]func(*world){
 		"is used by PersistentVolume pv": func(w *world) { w.add(pv(uuid, nil)) },
@@ -98,13 +121,19 @@ func TestDeletionKnowsEveryUser(t *testing.T) {
 		arrange(w)
 		w.refuses(want, remove(subvolume, ""))
 	}
-	w, consumer, backed := withLeftovers(t), newWorld(t), pv(uuid, nil)
+
+	w := withLeftovers(t)
 	w.refuses("not in CSI's journal", remove("typo-"+uuid, snapshot))
 	w.refuses("confirm it with", func(w *world) (plugin.Outcome, error) { return w.cephFS().Delete(t.Context(), subvolume, "", "") })
+
+	// Another Kubernetes cluster has a volume that the snapshot backs.
+	consumer := newWorld(t)
+	backed := pv(uuid, nil)
 	backed.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadOnlyMany}
 	consumer.add(backed)
-	w.refuses("used by PersistentVolume", remove(subvolume, "", consumer.p))
-	w.refuses("used by PersistentVolume", remove(subvolume, snapshot, consumer.p))
+	w.refuses("used by PersistentVolume", remove(subvolume, "", consumer.plugin))
+	w.refuses("used by PersistentVolume", remove(subvolume, snapshot, consumer.plugin))
+
 	w.answers["VolumeSnapshotContentList"] = `{"kind":"VolumeSnapshotContentList","items":[{"spec":{"source":{"snapshotHandle":"0001-` + snapUUID + `"}}}]}`
 	w.refuses("used by VolumeSnapshotContent", remove(subvolume, snapshot))
 }
@@ -117,30 +146,40 @@ func TestDeletionRemovesTheJournalEntryLast(t *testing.T) {
 	want := []string{`"pseudo_path":"/0001-` + uuid, `"retain_snapshots":true`, "csi.volumes.default csi.volume.pvc-1", "rm csi.volume." + uuid,
 		"snapshot rm", "csi.snaps.default csi.snap.snapshot-1", "rm csi.snap." + snapUUID}
 	if len(w.changes) != len(want) {
-		t.Fatal(w.changes)
+		t.Fatalf("got the changes %v, want %v", w.changes, want)
 	}
 	for i := range want {
 		w.contains(w.changes[i], want[i])
 	}
 }
 
+// The PVC has the image i in pool p and RADOS namespace n. Each paragraph removes the last obstacle to flattening it.
 func TestFlatten(t *testing.T) {
-	w, v, profile := newWorld(t), pv(uuid, map[string]string{"pool": "p", "imageName": "i"}), &csiv1.ClientProfile{ObjectMeta: named(ns)}
+	w := newWorld(t)
+	v := pv(uuid, map[string]string{"pool": "p", "imageName": "i"})
+	profile := &csiv1.ClientProfile{ObjectMeta: named(ns)}
 	flatten := func(w *world) (plugin.Outcome, error) {
-		return volume.Flatten(t.Context(), w.p, client.ObjectKey{Namespace: ns, Name: "pvc"}, false)
+		return volume.Flatten(t.Context(), w.plugin, client.ObjectKey{Namespace: ns, Name: "pvc"}, false)
 	}
 	w.add(v, profile, &corev1.PersistentVolumeClaim{ObjectMeta: named("pvc"), Spec: corev1.PersistentVolumeClaimSpec{VolumeName: "pv"}, Status: corev1.PersistentVolumeClaimStatus{Phase: corev1.ClaimBound}})
 	w.refuses("not provisioned by the RBD driver", flatten)
+
 	w.patch(v, `{"spec":{"csi":{"driver":"rbd.csi.ceph.com"}}}`)
 	w.patch(profile, `{"spec":{"cephConnectionRef":{"name":"rook-ceph"},"rbd":{"radosNamespace":"n"}}}`)
 	w.answers = map[string]string{"info p/n/i": `{"parent":{}}`, "ls p/n": `["i"]`, "status p/n/i": `{"watchers":[{"address":"node"}]}`}
 	w.refuses("in use by node", flatten)
+
 	w.answers["info p/n/i"] = "{}"
 	w.refuses("not a clone", flatten)
-	w.answers["ls p/n"] = `["i","i-temp"]` // after an interruption
-	w.answers["task list"], w.p.Timeout = `[{"message": "Flattening image p/n/i"}]`, 10*time.Millisecond
+
+	// An interrupted run has left the intermediate image, and the mgr is still copying.
+	w.answers["ls p/n"] = `["i","i-temp"]`
+	w.answers["task list"] = `[{"message": "Flattening image p/n/i"}]`
+	w.plugin.Timeout = 10 * time.Millisecond
 	w.refuses("timed out", flatten)
-	w.answers["task list"], w.p.Timeout = "[]", time.Minute
+
+	w.answers["task list"] = "[]"
+	w.plugin.Timeout = time.Minute
 	w.succeeds(flatten)
 	w.contains(w.changes, "rm --no-progress p/n/i-temp", "!task")
 }

@@ -1,5 +1,8 @@
 // Package repair tests the plugin's repairs against an in-memory API server and scripted pods, with an
 // interruption after every write. TestRepairs in lab/e2e runs them on Ceph.
+//
+// This file has the fixture, world, and the helpers that all tests use: interrupted, refuses, succeeds and contains. The tests
+// of a restore extend it with lostCluster, in frombackup_test.go.
 package repair
 
 import (
@@ -50,24 +53,33 @@ var (
 	})
 )
 
+// unlimitedWrites is the value of world.writesLeft with which the plugin is never killed.
+const unlimitedWrites = -1
+
 // world is the plugin's client. It also plays the kubelet, the garbage collector and Ceph.
 type world struct {
+	// Client is the API server itself. A write through w.Client is the test's own, and does not count towards writesLeft.
 	client.Client
-	t     *testing.T
-	store *kittest.Store
-	p     *plugin.Plugin
-	id    identity.Identity
+	t      *testing.T
+	store  *kittest.Store
+	plugin *plugin.Plugin
+	// id has the fsid and the keys that Ceph really has.
+	id identity.Identity
 
 	mu sync.Mutex
-	// budget is the number of writes until the plugin is killed. The last one takes effect.
-	budget int
-	// denied is a resource that the caller has no permission for. quorum says whether Ceph answers.
+	// writesLeft is the number of writes, to Kubernetes or Ceph, until the plugin is killed. The last one takes effect.
+	// Each write counts it down, also below zero.
+	writesLeft int
+	// denied is a resource, or for lists a kind, that the caller has no permission for.
 	denied string
+	// quorum says whether Ceph answers. The commit of a mon's store sets it.
 	quorum bool
-	// answers maps the end of a tool's command line, or a Ceph prefix, to its output. Other rados reads
-	// find nothing. changes records what was changed in Ceph or a mon's store.
+	// answers has scripted output, by the prefix of a Ceph command or the end of a tool's command line. A tool without an answer
+	// fails with ENOENT. Further keys script the stores: "store of a", "version of mon.a", "fsid of osd.0" and "osdmap".
 	answers map[string]string
+	// changes records, in order, what was changed in Ceph or in a mon's store.
 	changes []string
+	// rebuilt is the request with which a mon's store was last rebuilt or isolated.
 	rebuilt wire.MonStore
 	// stopping holds the pods that have been seen once without a Deployment.
 	stopping map[string]bool
@@ -75,14 +87,20 @@ type world struct {
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 
+// newWorld returns the CephCluster c with the operator, the mons a and b, and the OSDs 0 and 1. All have pods, but Ceph does not
+// answer.
 func newWorld(t *testing.T) *world {
-	w := &world{t: t, budget: -1, answers: map[string]string{}, stopping: map[string]bool{}}
+	w := &world{t: t, writesLeft: unlimitedWrites, answers: map[string]string{}, stopping: map[string]bool{}}
 	w.store, _ = kittest.NewStore(scheme())
 	w.id, _ = identity.New(rand.Reader, identity.AES256K, time.Now())
 	w.Client = w.store.Client()
-	w.p = &plugin.Plugin{Client: w, Exec: w.exec, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond, Timeout: 20 * time.Second, OperatorNamespace: ns}
-	w.add(&cephv1.CephCluster{ObjectMeta: named("c")}, &corev1.Secret{ObjectMeta: named(identity.Secret), Data: w.id.Data()}, &corev1.Secret{ObjectMeta: named(endpoints.Secret)},
+	w.plugin = &plugin.Plugin{Client: w, Exec: w.exec, Out: io.Discard, Now: time.Now, PollInterval: time.Millisecond, Timeout: 20 * time.Second, OperatorNamespace: ns}
+
+	w.add(&cephv1.CephCluster{ObjectMeta: named("c")},
+		&corev1.Secret{ObjectMeta: named(identity.Secret), Data: w.id.Data()},
+		&corev1.Secret{ObjectMeta: named(endpoints.Secret)},
 		&corev1.ConfigMap{ObjectMeta: named(endpoints.ConfigMap), Data: map[string]string{"data": "a=127.0.0.1:6789,b=127.0.0.2:6789", "joinedMons": "a,b"}})
+
 	for _, name := range []string{"operator", "mon-a", "mon-b", "osd-0", "osd-1"} {
 		kind, id, _ := strings.Cut(name, "-")
 		d := &appsv1.Deployment{ObjectMeta: named("rook-ceph-" + name), Spec: appsv1.DeploymentSpec{Replicas: new(int32(1))}}
@@ -90,7 +108,8 @@ func newWorld(t *testing.T) *world {
 		if kind == "operator" {
 			delete(d.Labels, "ceph_daemon_id")
 		}
-		d.Spec.Template.Labels, d.Spec.Template.Spec.Containers = d.Labels, []corev1.Container{{Name: kind}}
+		d.Spec.Template.Labels = d.Labels
+		d.Spec.Template.Spec.Containers = []corev1.Container{{Name: kind}}
 		d.Spec.Template.Spec.Containers[0].Env = []corev1.EnvVar{{Name: "ROOK_OSD_UUID", Value: "uuid-" + id}}
 		w.add(d, &corev1.Service{ObjectMeta: named(d.Name)})
 	}
@@ -115,6 +134,7 @@ func (w *world) add(objects ...client.Object) {
 	}
 }
 
+// get returns an object of the cluster's namespace, or nil.
 func get[T any, P interface {
 	*T
 	client.Object
@@ -126,6 +146,7 @@ func get[T any, P interface {
 	return o
 }
 
+// patch applies a merge patch, to the status if it begins with that field.
 func (w *world) patch(o client.Object, patch string) {
 	if raw := client.RawPatch("application/merge-patch+json", []byte(patch)); strings.HasPrefix(patch, `{"status"`) {
 		w.must(w.Client.Status().Patch(w.t.Context(), o, raw))
@@ -134,21 +155,26 @@ func (w *world) patch(o client.Object, patch string) {
 	}
 }
 
-// runPods starts pods at once, stops them slowly, and checks that no two share a store.
+// runPods plays the kubelet, and runs whenever pods are listed. The pod of a Deployment is named NAME-x. It starts at once, but
+// takes two calls to stop. The test fails if a daemon and its maintenance pod exist at the same time.
 func (w *world) runPods() {
 	var deployments appsv1.DeploymentList
 	var pods corev1.PodList
 	w.must(cmp.Or(w.Client.List(w.t.Context(), &deployments), w.Client.List(w.t.Context(), &pods)))
+
 	wanted := map[string]bool{}
 	for _, d := range deployments.Items {
 		pod := &corev1.Pod{ObjectMeta: named(d.Name + "-x"), Spec: d.Spec.Template.Spec, Status: corev1.PodStatus{Phase: corev1.PodRunning}}
-		if pod.Labels, wanted[pod.Name] = d.Spec.Template.Labels, *d.Spec.Replicas > 0; wanted[pod.Name] && get[corev1.Pod](w, pod.Name) == nil {
+		pod.Labels = d.Spec.Template.Labels
+		wanted[pod.Name] = *d.Spec.Replicas > 0
+		if wanted[pod.Name] && get[corev1.Pod](w, pod.Name) == nil {
 			w.add(pod)
 		}
 		if get[corev1.Pod](w, pod.Name) != nil && get[corev1.Pod](w, d.Name+"-maintenance-x") != nil {
 			w.t.Errorf("two pods have the store of %s", d.Name)
 		}
 	}
+
 	for _, pod := range pods.Items {
 		if w.stopping[pod.Name] {
 			w.must(w.Client.Delete(w.t.Context(), &pod))
@@ -174,22 +200,26 @@ func (w *world) List(ctx context.Context, list client.ObjectList, opts ...client
 	return w.Client.List(ctx, list, opts...)
 }
 
+// write runs a write of the plugin, unless that has been killed.
 func (w *world) write(do func() error) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.budget == 0 {
+	if w.writesLeft == 0 {
 		return errKilled
 	}
 	err := do()
-	if w.budget--; w.budget == 0 {
+	w.writesLeft--
+	if w.writesLeft == 0 {
 		return errKilled
 	}
 	return err
 }
 
+// change records a write to Ceph or to a mon's store.
 func (w *world) change(what string) error {
 	return w.write(func() error {
-		w.changes, w.quorum = append(w.changes, what), w.quorum || what == "commit"
+		w.changes = append(w.changes, what)
+		w.quorum = w.quorum || what == "commit"
 		return nil
 	})
 }
@@ -219,6 +249,7 @@ func (w *world) Delete(ctx context.Context, o client.Object, opts ...client.Dele
 	})
 }
 
+// ceph answers a command to the mons.
 func (w *world) ceph(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 	if !w.quorum {
 		return ceph.Reply{}, errors.New("timed out")
@@ -229,6 +260,7 @@ func (w *world) ceph(_ context.Context, _ ceph.Target, cmd ceph.Command) (ceph.R
 	return ceph.Reply{Out: []byte(cmp.Or(w.answers[cmd.Prefix], "{}"))}, nil
 }
 
+// exec plays the programs that the plugin runs in pods.
 func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []string, s plugin.Streams) error {
 	line := strings.TrimSuffix(strings.Join(command, " "), " --format=json")
 	switch {
@@ -236,6 +268,7 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 		remote.Server{Ceph: func(context.Context, string) (ceph.Commander, error) { return ceph.Func(w.ceph), nil }}.Serve(ctx, s.In, s.Out)
 		return nil
 	case command[0] == "tar":
+		// The store arrives in small pieces, so that a key spans several writes.
 		for part := range slices.Chunk([]byte(w.answers["store of "+pod.Labels["mon"]]), 7) {
 			_, _ = s.Out.Write(part)
 		}
@@ -261,9 +294,10 @@ func (w *world) exec(ctx context.Context, pod *corev1.Pod, _ string, command []s
 	return plugin.ExitCode(1)
 }
 
+// monStore plays `castellan-node mon-store VERB` in a maintenance pod.
 func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
-	b := get[appsv1.Deployment](w, "rook-ceph-mon-b")
-	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || b != nil && *b.Spec.Replicas > 0 {
+	monB := get[appsv1.Deployment](w, "rook-ceph-mon-b")
+	if get[cephv1.CephCluster](w, "c").Annotations[names.MonRepairAnnotation] == "" || monB != nil && *monB.Spec.Replicas > 0 {
 		w.t.Errorf("%s runs while the operator or mon b does", verb)
 	}
 	switch id := pod.Labels["osd"]; verb {
@@ -277,16 +311,23 @@ func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
 	case "inspect":
 		var req wire.MonStore
 		lockbox := ""
-		if w.must(json.NewDecoder(s.In).Decode(&req)); req.Unlock != nil && req.Unlock.Key == "luks-"+id && len(pod.Spec.InitContainers) == 1 {
+		w.must(json.NewDecoder(s.In).Decode(&req))
+		// The lockbox key can be read only with the right dm-crypt key, in a pod without the OSD's own init containers.
+		if req.Unlock != nil && req.Unlock.Key == "luks-"+id && len(pod.Spec.InitContainers) == 1 {
 			lockbox = "\n[client.osd-lockbox.uuid-" + id + "]\nkey = " + w.id.Mon.Reveal()
 		}
-		return json.NewEncoder(s.Out).Encode(wire.StoppedOSD{FSID: cmp.Or(w.answers["fsid of osd."+id], w.id.FSID), Epoch: int(id[0]), Keyring: "[osd." + id + "]\nkey = " + w.id.Key.Reveal() + lockbox})
+		return json.NewEncoder(s.Out).Encode(wire.StoppedOSD{
+			FSID:    cmp.Or(w.answers["fsid of osd."+id], w.id.FSID),
+			Epoch:   int(id[0]), // 48 for osd.0, 49 for osd.1, and so on
+			Keyring: "[osd." + id + "]\nkey = " + w.id.Key.Reveal() + lockbox,
+		})
 	case "version":
 		_, err := io.WriteString(s.Out, cmp.Or(w.answers["version of mon."+pod.Labels["mon"]], "7"))
 		return err
 	case "export":
 		return json.NewEncoder(s.Out).Encode("maps of osd." + id)
 	case "rebuild":
+		// The output of "export" follows the request. It is recorded as the change, and shows whose maps were used.
 		in := json.NewDecoder(s.In)
 		w.must(cmp.Or(in.Decode(&w.rebuilt), in.Decode(&verb)))
 	case "isolate":
@@ -297,29 +338,36 @@ func (w *world) monStore(pod *corev1.Pod, verb string, s plugin.Streams) error {
 	return w.change(verb)
 }
 
+// command runs one command of the plugin.
 type command func(*world) (plugin.Outcome, error)
 
-// interrupted kills a command after each of its writes in turn, and calls finish.
+// interrupted runs a command again and again, each time in a new world from setUp. It kills the first run after one write, the
+// second after two, and so on, until a run completes. After each run it calls finish, which continues the command and checks the
+// result.
 func interrupted(t *testing.T, setUp func(*testing.T) *world, run command, finish func(*world)) {
 	for n, killed := 1, true; killed && !t.Failed(); n++ {
 		w := setUp(t)
-		w.budget = n
+		w.writesLeft = n
 		_, err := run(w)
-		if killed, w.budget = w.budget == 0, -1; !killed && (err != nil || n == 1) {
+		killed = w.writesLeft == 0
+		w.writesLeft = unlimitedWrites
+		if !killed && (err != nil || n == 1) {
 			t.Fatalf("after %d writes: %v", n-1, err)
 		}
-		if finish(w); t.Failed() {
+
+		finish(w)
+		if t.Failed() {
 			t.Logf("killed after write %d: %v", n, err)
 		}
 	}
 }
 
-// refuses checks that a command fails with one line and writes nothing.
+// refuses checks that a command fails with a one-line error that contains want, and writes nothing.
 func (w *world) refuses(want string, run command) {
 	w.t.Helper()
-	before := w.budget
-	if _, err := run(w); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") || w.budget != before {
-		w.t.Errorf("want %q, got %v after %d writes", want, err, before-w.budget)
+	before := w.writesLeft
+	if _, err := run(w); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "\n") || w.writesLeft != before {
+		w.t.Errorf("want %q, got %v after %d writes", want, err, before-w.writesLeft)
 	}
 }
 
@@ -330,6 +378,7 @@ func (w *world) succeeds(run command) plugin.Outcome {
 	return done
 }
 
+// contains checks that the text of got contains each part. A part that begins with "!" must be absent instead.
 func (w *world) contains(got any, parts ...string) {
 	w.t.Helper()
 	for _, part := range parts {
