@@ -109,12 +109,9 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 // UnderRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
 // existence of users and filesystems.
 func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
-	command := cl.Annotations[names.MonRepairAnnotation]
+	command := downtime.RepairCommand(cl)
 	if command == "" {
 		return nil
-	}
-	if command != downtime.RestoreCommand && command != downtime.RestoreFromDisksCommand {
-		command = "mons " + command
 	}
 	return &kit.Wait{Reason: ReasonMonRepair, Message: "paused while the mons are being repaired", Blocked: true, For: 15 * time.Second,
 		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " " + command}

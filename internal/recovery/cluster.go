@@ -13,11 +13,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
+	"github.com/castellan-storage/castellan/internal/cluster/downtime"
 	"github.com/castellan-storage/castellan/internal/cluster/identity"
 	"github.com/castellan-storage/castellan/internal/endpoints"
 	"github.com/castellan-storage/castellan/internal/kit"
 	"github.com/castellan-storage/castellan/internal/kube/cli"
-	"github.com/castellan-storage/castellan/internal/names"
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
@@ -109,10 +109,14 @@ func OSDID(d *appsv1.Deployment) int {
 
 // NoRepair returns an error if the CephCluster is paused for an unfinished repair of the mons or an unfinished restore.
 func NoRepair(c *cephv1.CephCluster) error {
-	if command := c.Annotations[names.MonRepairAnnotation]; command != "" {
-		return fmt.Errorf("the repair `mons %s` is unfinished: run it again, or run `mons cancel`", command)
+	command := downtime.RepairCommand(c)
+	if command == "" {
+		return nil
 	}
-	return nil
+
+	// Both "mons" and "restore" have a subcommand "cancel".
+	group, _, _ := strings.Cut(command, " ")
+	return fmt.Errorf("the repair `%s` is unfinished: run it again, or run `%s cancel`", command, group)
 }
 
 // ReadEndpoints reads the list of mons, also that of an external cluster.

@@ -24,6 +24,17 @@ const (
 	RestoreFromDisksCommand = "restore"
 )
 
+// RepairCommand returns the plugin's command that has paused a cluster and is unfinished, such as "mons rebuild" or
+// "restore FILE". It returns "" if there is none.
+func RepairCommand(cl *cephv1.CephCluster) string {
+	switch command := cl.Annotations[names.MonRepairAnnotation]; command {
+	case "", RestoreCommand, RestoreFromDisksCommand:
+		return command
+	default:
+		return "mons " + command
+	}
+}
+
 // Requested reports whether the user wants the cluster stopped.
 func Requested(cl *cephv1.CephCluster) bool {
 	value := cl.Annotations[names.StopAnnotation]
