@@ -21,12 +21,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// AdoptPatch returns a patch that makes FieldOwner the owner of fields of an object that it has never applied, so
-// that an apply can remove them: those that managers own through Update, and the whole pod template and strategy of
-// a workload. It returns nil if there are none. live must be read with its managedFields. The patch has a
-// resourceVersion precondition.
+// AdoptPatch returns a patch of managedFields for an object that another operator has created. An apply can only remove
+// fields that FieldOwner owns, so the patch transfers these fields to FieldOwner:
+//
+//   - the fields that the given field managers own through Update
+//   - the whole pod template and strategy of a Deployment or DaemonSet
+//
+// It returns nil if there is nothing to transfer, or if FieldOwner has applied the object before. live must be read with
+// its managedFields. The patch has a resourceVersion precondition.
 func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, error) {
-	if _, ours := live.GetAnnotations()[names.AppliedHashAnnotation]; ours || managers.Len() == 0 {
+	if _, appliedBefore := live.GetAnnotations()[names.AppliedHashAnnotation]; appliedBefore || managers.Len() == 0 {
 		return nil, nil
 	}
 
@@ -38,7 +42,8 @@ func AdoptPatch(live client.Object, managers sets.Set[string]) (client.Patch, er
 		return nil, nil
 	}
 
-	// A stale resourceVersion gives a conflict, where a failed "test" would give an invalid request.
+	// The precondition is a "replace" of resourceVersion, which fails with a conflict if the object has changed.
+	// A "test" operation would fail as an invalid request instead.
 	data, err := json.Marshal([]map[string]any{
 		{"op": "add", "path": "/metadata/managedFields", "value": entries},
 		{"op": "replace", "path": "/metadata/resourceVersion", "value": live.GetResourceVersion()},
@@ -54,16 +59,16 @@ func adoptedEntries(obj client.Object, managers sets.Set[string]) ([]metav1.Mana
 
 	switch obj.(type) {
 	case *appsv1.Deployment:
-		return withOwnTemplate(obj, appsv1.SchemeGroupVersion.WithKind("Deployment"))
+		return takeOverTemplate(obj, appsv1.SchemeGroupVersion.WithKind("Deployment"))
 	case *appsv1.DaemonSet:
-		return withOwnTemplate(obj, appsv1.SchemeGroupVersion.WithKind("DaemonSet"))
+		return takeOverTemplate(obj, appsv1.SchemeGroupVersion.WithKind("DaemonSet"))
 	}
 	return obj.GetManagedFields(), nil
 }
 
-// withOwnTemplate returns managedFields in which FieldOwner alone owns the pod template and the strategy. It takes their
+// takeOverTemplate returns managedFields in which FieldOwner alone owns the pod template and the strategy. It takes their
 // fields from the object, because they may belong to a backup tool, to kubectl or, since before Kubernetes 1.18, to nobody.
-func withOwnTemplate(workload client.Object, kind schema.GroupVersionKind) ([]metav1.ManagedFieldsEntry, error) {
+func takeOverTemplate(workload client.Object, kind schema.GroupVersionKind) ([]metav1.ManagedFieldsEntry, error) {
 	workload.GetObjectKind().SetGroupVersionKind(kind)
 	value, err := applyconfigurations.NewTypeConverter(scheme.Scheme).ObjectToTyped(workload, typed.AllowDuplicates)
 	if err != nil {
@@ -78,6 +83,7 @@ func withOwnTemplate(workload client.Object, kind schema.GroupVersionKind) ([]me
 	for _, name := range []string{"template", "strategy", "updateStrategy"} {
 		roots.Insert(fieldpath.MakePathOrDie("spec", name))
 	}
+	// The set has no method to keep the fields below roots, so this subtracts all the others.
 	taken := all.Difference(all.RecursiveDifference(roots))
 
 	entries := workload.GetManagedFields()

@@ -76,9 +76,9 @@ func toDesired(scheme *runtime.Scheme, obj client.Object) (*unstructured.Unstruc
 // toMap returns a value as it is in JSON: quantities, durations and times in their
 // canonical form, integers as int64.
 func toMap(v any) (map[string]any, error) {
-	_, object := v.(runtime.Object)
-	_, untyped := v.(runtime.Unstructured)
-	if object && !untyped {
+	_, isObject := v.(runtime.Object)
+	_, isUnstructured := v.(runtime.Unstructured)
+	if isObject && !isUnstructured {
 		// Skip JSON encoding, which would dominate the cost of a comparison.
 		return runtime.DefaultUnstructuredConverter.ToUnstructured(v)
 	}
@@ -109,26 +109,27 @@ func clean(obj map[string]any) {
 			delete(annotations, names.AppliedHashAnnotation)
 		}
 	}
-	dropNoise(obj)
+	dropUnsetFields(obj)
 }
 
-// dropNoise removes nulls everywhere, and empty structs where a typed object has one
-// though nobody has set it. Elsewhere an empty struct can mean something
-// (emptyDir: {}, podSelector: {}).
-func dropNoise(v any) {
+// dropUnsetFields removes, at any depth, what a Go type emits for a field that nobody has set: nulls, a targetPort of 0,
+// and a few empty structs. Other empty structs stay, because they can mean something (emptyDir: {}, podSelector: {}).
+func dropUnsetFields(v any) {
 	switch v := v.(type) {
 	case map[string]any:
 		for key, val := range v {
-			dropNoise(val)
+			dropUnsetFields(val)
 			if val == nil {
 				delete(v, key)
 				continue
 			}
+
 			n, isNumber := number(val)
 			if isNumber && n == 0 && key == "targetPort" {
-				delete(v, key) // a Service's, which defaults to port
+				delete(v, key) // a Service's targetPort defaults to its port
 				continue
 			}
+
 			if sub, ok := val.(map[string]any); ok && len(sub) == 0 {
 				switch key {
 				case "metadata", "resources", "strategy", "updateStrategy", "labels", "annotations":
@@ -138,7 +139,7 @@ func dropNoise(v any) {
 		}
 	case []any:
 		for _, e := range v {
-			dropNoise(e)
+			dropUnsetFields(e)
 		}
 	}
 }
@@ -180,7 +181,7 @@ func hashOf(m map[string]any) (string, error) {
 func Changes(scheme *runtime.Scheme, live client.Object, want *unstructured.Unstructured) (string, error) {
 	hash := want.GetAnnotations()[names.AppliedHashAnnotation]
 	if hash != "" && hash != live.GetAnnotations()[names.AppliedHashAnnotation] {
-		return "metadata.annotations." + names.AppliedHashAnnotation, nil // which saves converting live
+		return "metadata.annotations." + names.AppliedHashAnnotation, nil // this shortcut saves converting live
 	}
 
 	fields, err := toMap(live)

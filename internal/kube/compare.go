@@ -10,8 +10,8 @@ import (
 	"k8s.io/apimachinery/pkg/api/resource"
 )
 
-// difference returns the path of the first desired field that live does not have, in
-// the order of the field names, or "".
+// difference compares two JSON values. It returns the path of the first field, in alphabetical order, that want sets and
+// that live lacks or has another value for. It returns "" if there is none. path is where the two values are in the object.
 func difference(path string, live, want any) string {
 	switch want := want.(type) {
 	case map[string]any:
@@ -51,10 +51,11 @@ func difference(path string, live, want any) string {
 	}
 }
 
-// listDifference compares lists the way server-side apply merges them: by key where
-// the schema says so, as a whole otherwise. The order of keyed lists is not
-// compared, since others may have added elements; when the order desired changes,
-// names.AppliedHashAnnotation does.
+// listDifference compares lists the way server-side apply merges them: by key where the schema says so, and otherwise
+// element by element.
+//
+// It ignores the order of keyed lists, because others may have added elements. A new desired order is still applied,
+// because it changes names.AppliedHashAnnotation.
 func listDifference(path string, live, want []any) string {
 	keys := MergeKeys(path)
 	if keys == nil || !canMergeByKey(want, keys) {
@@ -87,10 +88,10 @@ func listDifference(path string, live, want []any) string {
 	return ""
 }
 
-// MergeKeys returns the keys by which server-side apply merges the list at a path
-// ("spec.template.spec.containers"), from the OpenAPI schema of Kubernetes
-// (x-kubernetes-list-map-keys). The element itself is the key for "". nil means an
-// atomic list.
+// MergeKeys returns the fields that identify an element when server-side apply merges the list at a path, such as
+// "spec.template.spec.containers". They are x-kubernetes-list-map-keys in the OpenAPI schema of Kubernetes.
+//
+// The single key "" means that each element is its own key. nil means an atomic list, which is replaced as a whole.
 func MergeKeys(path string) []string {
 	field := path[strings.LastIndexByte(path, '.')+1:]
 	switch field {

@@ -14,7 +14,7 @@ import (
 
 // JobEnd returns when a Job finished, whether it succeeded, and whether it has finished at all. A
 // failed pod does not count, because the Job may retry. A nil Job has not finished.
-func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
+func JobEnd(j *batchv1.Job) (at time.Time, succeeded, ended bool) {
 	if j == nil {
 		return time.Time{}, false, false
 	}
@@ -26,14 +26,15 @@ func JobEnd(j *batchv1.Job) (at time.Time, ok, ended bool) {
 	return time.Time{}, false, false
 }
 
-// DiskWriters names, by hostname label, the Job that may be writing to a node's disks, or the pod that
-// has outlived such a Job. Of several on one node it names the last in alphabetical order, for a stable message.
+// DiskWriters returns what may be writing to the disks of each node, such as "Job x" or "pod y", by the node's hostname
+// label. A writer is an unfinished Job with names.WritesDisksLabel, or a pod that has outlived such a Job.
+// If a node has several, the last in alphabetical order is named, so that a message stays the same.
 func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 	writers := map[string]string{}
-	exists := map[types.UID]bool{}
+	jobExists := map[types.UID]bool{}
 	for i := range jobs {
 		job := &jobs[i]
-		exists[job.UID] = true
+		jobExists[job.UID] = true
 		host := job.Labels[names.WritesDisksLabel]
 		_, _, ended := JobEnd(job)
 		if host != "" && !ended {
@@ -47,8 +48,9 @@ func DiskWriters(jobs []batchv1.Job, pods []corev1.Pod) map[string]string {
 		if host == "" || PodEnded(pod) {
 			continue
 		}
-		owned := slices.ContainsFunc(pod.OwnerReferences, func(r metav1.OwnerReference) bool { return exists[r.UID] })
-		if !owned || pod.DeletionTimestamp != nil {
+
+		hasJob := slices.ContainsFunc(pod.OwnerReferences, func(r metav1.OwnerReference) bool { return jobExists[r.UID] })
+		if !hasJob || pod.DeletionTimestamp != nil {
 			writers[host] = max(writers[host], "pod "+pod.Name)
 		}
 	}

@@ -3,6 +3,7 @@ package kube_test
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -60,22 +61,27 @@ func deployment() *appsv1.Deployment {
 }
 
 func TestToApplyHoldsOnlyWhatIsSet(t *testing.T) {
-	d := deployment()
-	d.ResourceVersion, d.UID, d.Generation = "7", "u", 3
-	d.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "x"}}
-	d.Status.Replicas = 4
-	u, err := kube.ToApply(scheme(t), d)
+	original := deployment()
+	// The API server sets these fields, so they must not be applied.
+	original.ResourceVersion = "7"
+	original.UID = "u"
+	original.Generation = 3
+	original.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "x"}}
+	original.Status.Replicas = 4
+
+	applied, err := kube.ToApply(scheme(t), original)
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := `
+
+	wantYAML := `
 apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: a
   namespace: ns
   labels: {app: a, castellan.ceph.io/owned: "true"}
-  annotations: {castellan.ceph.io/applied-hash: ` + u.GetAnnotations()[names.AppliedHashAnnotation] + `}
+  annotations: {castellan.ceph.io/applied-hash: ` + applied.GetAnnotations()[names.AppliedHashAnnotation] + `}
 spec:
   replicas: 1
   selector: {matchLabels: {app: a}}
@@ -89,19 +95,19 @@ spec:
         resources: {limits: {cpu: "1"}}
       volumes: [{name: tmp, emptyDir: {}}]
 `
-	var m map[string]any
-	if err := yaml.Unmarshal([]byte(want), &m); err != nil {
+	var wantFields map[string]any
+	if err := yaml.Unmarshal([]byte(wantYAML), &wantFields); err != nil {
 		t.Fatal(err)
 	}
-	m["spec"].(map[string]any)["replicas"] = int64(1)
-	if diff := cmp.Diff(m, u.Object); diff != "" {
+	wantFields["spec"].(map[string]any)["replicas"] = int64(1) // YAML decodes numbers as float64
+	if diff := cmp.Diff(wantFields, applied.Object); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if d.Labels[names.OwnedLabel] != "" || d.ResourceVersion != "7" {
-		t.Error("the object handed in was changed")
+	if original.Labels[names.OwnedLabel] != "" || original.ResourceVersion != "7" {
+		t.Error("ToApply changed its argument, want it left alone")
 	}
-	if u.GetAnnotations()[names.AppliedHashAnnotation] == "" {
-		t.Error("no hash")
+	if applied.GetAnnotations()[names.AppliedHashAnnotation] == "" {
+		t.Error("the hash annotation is empty, want a hash")
 	}
 }
 
@@ -114,71 +120,93 @@ func TestHashTracksDesiredState(t *testing.T) {
 		return u.GetAnnotations()[names.AppliedHashAnnotation]
 	}
 	base := hash(deployment())
+
 	same := deployment()
 	same.UID, same.ResourceVersion = "other", "9"
 	same.Annotations = map[string]string{names.AppliedHashAnnotation: "something old"}
 	if hash(same) != base {
 		t.Error("the hash depends on what the server sets")
 	}
-	less := deployment()
-	less.Spec.Template.Spec.Containers[0].Env = less.Spec.Template.Spec.Containers[0].Env[:1]
-	order := deployment()
-	env := order.Spec.Template.Spec.Containers[0].Env
+
+	fewerVariables := deployment()
+	fewerVariables.Spec.Template.Spec.Containers[0].Env = fewerVariables.Spec.Template.Spec.Containers[0].Env[:1]
+
+	reordered := deployment()
+	env := reordered.Spec.Template.Spec.Containers[0].Env
 	env[0], env[1] = env[1], env[0]
-	for name, d := range map[string]*appsv1.Deployment{"a field less": less, "another order": order} {
+
+	for name, d := range map[string]*appsv1.Deployment{"one env variable fewer": fewerVariables, "another order of env variables": reordered} {
 		if hash(d) == base {
-			t.Errorf("%s has the same hash", name)
+			t.Errorf("%s has the same hash, want another", name)
 		}
 	}
 }
 
+// Each case edits the live copy of an applied Deployment. Changes must name the field that another apply would restore,
+// and ignore what others have added.
 func TestChanges(t *testing.T) {
 	tests := map[string]struct {
-		live func(d *appsv1.Deployment)
-		want string
+		edit func(d *appsv1.Deployment)
+		// wantField is "" if no apply is needed.
+		wantField string
 	}{
-		"the same":               {func(*appsv1.Deployment) {}, ""},
-		"defaults of the server": {func(d *appsv1.Deployment) { d.Spec.RevisionHistoryLimit = new(int32) }, ""},
-		"a label of a user":      {func(d *appsv1.Deployment) { d.Labels["users"] = "x" }, ""},
-		"a sidecar": {func(d *appsv1.Deployment) {
+		"the same":               {edit: func(*appsv1.Deployment) {}},
+		"defaults of the server": {edit: func(d *appsv1.Deployment) { d.Spec.RevisionHistoryLimit = new(int32) }},
+		"a label of a user":      {edit: func(d *appsv1.Deployment) { d.Labels["users"] = "x" }},
+		"a sidecar": {edit: func(d *appsv1.Deployment) {
 			c := &d.Spec.Template.Spec
 			c.Containers = append([]corev1.Container{{Name: "0"}}, c.Containers...)
-		}, ""},
-		"an env variable of others": {func(d *appsv1.Deployment) {
+		}},
+		"an env variable of others": {edit: func(d *appsv1.Deployment) {
 			c := &d.Spec.Template.Spec.Containers[0]
 			c.Env = append(c.Env, corev1.EnvVar{Name: "C"})
-		}, ""},
-		"a quantity spelt otherwise": {func(d *appsv1.Deployment) {
+		}},
+		"a quantity spelled differently": {edit: func(d *appsv1.Deployment) {
 			d.Spec.Template.Spec.Containers[0].Resources.Limits["cpu"] = resource.MustParse("1")
-		}, ""},
-		"status":           {func(d *appsv1.Deployment) { d.Status.Replicas = 9 }, ""},
-		"another image":    {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "x" }, "spec.template.spec.containers[a].image"},
-		"replicas":         {func(d *appsv1.Deployment) { *d.Spec.Replicas = 0 }, "spec.replicas"},
-		"a label gone":     {func(d *appsv1.Deployment) { delete(d.Labels, "app") }, "metadata.labels.app"},
-		"owned label gone": {func(d *appsv1.Deployment) { delete(d.Labels, names.OwnedLabel) }, "metadata.labels.castellan.ceph.io/owned"},
-		"a container gone": {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers = nil }, "spec.template.spec.containers"},
-		"more cpu": {func(d *appsv1.Deployment) {
+		}},
+		"status": {edit: func(d *appsv1.Deployment) { d.Status.Replicas = 9 }},
+		"another image": {
+			edit:      func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Image = "x" },
+			wantField: "spec.template.spec.containers[a].image",
+		},
+		"replicas":     {edit: func(d *appsv1.Deployment) { *d.Spec.Replicas = 0 }, wantField: "spec.replicas"},
+		"a label gone": {edit: func(d *appsv1.Deployment) { delete(d.Labels, "app") }, wantField: "metadata.labels.app"},
+		"owned label gone": {
+			edit:      func(d *appsv1.Deployment) { delete(d.Labels, names.OwnedLabel) },
+			wantField: "metadata.labels.castellan.ceph.io/owned",
+		},
+		"a container gone": {edit: func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers = nil }, wantField: "spec.template.spec.containers"},
+		"more cpu": {edit: func(d *appsv1.Deployment) {
 			d.Spec.Template.Spec.Containers[0].Resources.Limits["cpu"] = resource.MustParse("2")
-		}, "spec.template.spec.containers[a].resources.limits.cpu"},
-		"an env variable changed": {func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Env[1].Value = "3" }, "spec.template.spec.containers[a].env[B].value"},
-		"another hash":            {func(d *appsv1.Deployment) { d.Annotations[names.AppliedHashAnnotation] = "x" }, "metadata.annotations.castellan.ceph.io/applied-hash"},
+		}, wantField: "spec.template.spec.containers[a].resources.limits.cpu"},
+		"an env variable changed": {
+			edit:      func(d *appsv1.Deployment) { d.Spec.Template.Spec.Containers[0].Env[1].Value = "3" },
+			wantField: "spec.template.spec.containers[a].env[B].value",
+		},
+		"another hash": {
+			edit:      func(d *appsv1.Deployment) { d.Annotations[names.AppliedHashAnnotation] = "x" },
+			wantField: "metadata.annotations.castellan.ceph.io/applied-hash",
+		},
 	}
+
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			u, err := kube.ToApply(scheme(t), deployment())
+			applied, err := kube.ToApply(scheme(t), deployment())
 			if err != nil {
 				t.Fatal(err)
 			}
+
 			live := deployment()
 			live.Labels[names.OwnedLabel] = "true"
-			live.Annotations = map[string]string{names.AppliedHashAnnotation: u.GetAnnotations()[names.AppliedHashAnnotation]}
-			tt.live(live)
-			got, err := kube.Changes(scheme(t), live, u)
+			live.Annotations = map[string]string{names.AppliedHashAnnotation: applied.GetAnnotations()[names.AppliedHashAnnotation]}
+			tt.edit(live)
+
+			got, err := kube.Changes(scheme(t), live, applied)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got != tt.want {
-				t.Errorf("got %q, want %q", got, tt.want)
+			if got != tt.wantField {
+				t.Errorf("got %q, want %q", got, tt.wantField)
 			}
 		})
 	}
@@ -191,48 +219,51 @@ func TestSecretsAreComparedAsData(t *testing.T) {
 		t.Fatal(err)
 	}
 	if _, ok := want.Object["stringData"]; ok {
-		t.Error("stringData is applied")
+		t.Error("the apply configuration has stringData, want it moved to data")
 	}
+
 	live := &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a", Labels: want.GetLabels(), Annotations: want.GetAnnotations()},
 		Data:       map[string][]byte{"key": []byte("value")}, Type: corev1.SecretTypeOpaque,
 	}
-	if d, err := kube.Changes(s, live, want); d != "" || err != nil {
-		t.Errorf("differs in %q, %v", d, err)
+	if changed, err := kube.Changes(s, live, want); changed != "" || err != nil {
+		t.Errorf("with equal data, Changes = %q, %v, want no change", changed, err)
 	}
+
 	live.Data["key"] = []byte("other")
-	if d, _ := kube.Changes(s, live, want); d != "data.key" {
-		t.Errorf("differs in %q", d)
+	if changed, _ := kube.Changes(s, live, want); changed != "data.key" {
+		t.Errorf("with other data, Changes = %q, want data.key", changed)
 	}
 }
 
-type failing struct {
+// failingReader fails every Get with err.
+type failingReader struct {
 	client.Reader
 	err error
 }
 
-func (f failing) Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error {
+func (f failingReader) Get(context.Context, client.ObjectKey, client.Object, ...client.GetOption) error {
 	return f.err
 }
 
 func TestAnErrorIsNeverAbsent(t *testing.T) {
-	gr := schema.GroupResource{Resource: "secrets"}
+	secrets := schema.GroupResource{Resource: "secrets"}
 	tests := map[string]struct {
-		err    error
-		absent bool
+		err        error
+		wantAbsent bool
 	}{
-		"not found":     {apierrors.NewNotFound(gr, "a"), true},
-		"forbidden":     {apierrors.NewForbidden(gr, "a", errors.New("no")), false},
-		"gone":          {apierrors.NewResourceExpired("a"), false},
-		"server error":  {apierrors.NewInternalError(errors.New("no")), false},
-		"timeout":       {context.DeadlineExceeded, false},
-		"any other one": {errors.New("not found"), false},
+		"not found":                              {err: apierrors.NewNotFound(secrets, "a"), wantAbsent: true},
+		"forbidden":                              {err: apierrors.NewForbidden(secrets, "a", errors.New("no"))},
+		"gone":                                   {err: apierrors.NewResourceExpired("a")},
+		"server error":                           {err: apierrors.NewInternalError(errors.New("no"))},
+		"timeout":                                {err: context.DeadlineExceeded},
+		"an error that only says so in its text": {err: errors.New("not found")},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			s, err := kube.Lookup[corev1.Secret](t.Context(), failing{err: tt.err}, types.NamespacedName{Name: "a"})
-			if s != nil || (err == nil) != tt.absent {
-				t.Errorf("got %v, %v", s, err)
+			secret, err := kube.Lookup[corev1.Secret](t.Context(), failingReader{err: tt.err}, types.NamespacedName{Name: "a"})
+			if secret != nil || (err == nil) != tt.wantAbsent {
+				t.Errorf("Lookup = %v, %v, want no Secret, and an error unless it is absent (%t)", secret, err, tt.wantAbsent)
 			}
 			if err != nil && !errors.Is(err, tt.err) {
 				t.Errorf("the cause is lost: %v", err)
@@ -247,60 +278,64 @@ func TestImmutableField(t *testing.T) {
 		return apierrors.NewInvalid(gk, "a", field.ErrorList{field.Invalid(path, "x", "any text")})
 	}
 	tests := map[string]struct {
-		err   error
-		kind  string
-		field string
+		err       error
+		kind      string
+		wantField string
 	}{
-		"selector":         {invalid(field.NewPath("spec", "selector")), "Deployment", "spec.selector"},
-		"below":            {invalid(field.NewPath("spec", "template", "spec")), "Job", "spec.template.spec"},
-		"a wrong value":    {invalid(field.NewPath("spec", "replicas")), "Deployment", ""},
-		"not a prefix":     {invalid(field.NewPath("spec", "selectors")), "Deployment", ""},
-		"another kind":     {invalid(field.NewPath("spec", "selector")), "Keep", ""},
-		"no answer at all": {errors.New("spec.selector: field is immutable"), "Deployment", ""},
-		"nothing":          {nil, "Deployment", ""},
+		"selector":                         {err: invalid(field.NewPath("spec", "selector")), kind: "Deployment", wantField: "spec.selector"},
+		"a field below an immutable one":   {err: invalid(field.NewPath("spec", "template", "spec")), kind: "Job", wantField: "spec.template.spec"},
+		"a wrong value in a mutable field": {err: invalid(field.NewPath("spec", "replicas")), kind: "Deployment"},
+		"a field with a similar name":      {err: invalid(field.NewPath("spec", "selectors")), kind: "Deployment"},
+		"another kind":                     {err: invalid(field.NewPath("spec", "selector")), kind: "Keep"},
+		"not an error of the API server":   {err: errors.New("spec.selector: field is immutable"), kind: "Deployment"},
+		"no error":                         {kind: "Deployment"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			got, ok := kube.ImmutableField(tt.err, tt.kind)
-			if got != tt.field || ok != (tt.field != "") {
-				t.Errorf("got %q %v", got, ok)
+			if got != tt.wantField || ok != (tt.wantField != "") {
+				t.Errorf("ImmutableField = %q, %t, want %q", got, ok, tt.wantField)
 			}
 		})
 	}
 }
 
 func TestCacheOptions(t *testing.T) {
-	heavy := false
+	stripCalled := false
 	opts := kube.CacheOptions(kube.CacheConfig{
 		Namespaces: []string{"rook-ceph"},
 		OwnedOnly:  []client.Object{&corev1.Secret{}, &corev1.Pod{}},
 		Selected:   []kube.Selected{{Object: &corev1.Pod{}}},
-		Strip:      func(client.Object) { heavy = true },
+		Strip:      func(client.Object) { stripCalled = true },
 	})
+
 	if _, ok := opts.DefaultNamespaces["rook-ceph"]; !ok || len(opts.DefaultNamespaces) != 1 {
-		t.Errorf("namespaces are %v", opts.DefaultNamespaces)
+		t.Errorf("the namespaces are %v, want only rook-ceph", opts.DefaultNamespaces)
 	}
+
 	kinds := 0
 	for obj, by := range opts.ByObject {
 		kinds++
 		switch obj.(type) {
 		case *corev1.Secret:
 			if by.Label == nil || by.Label.String() != names.OwnedLabel+"=true" {
-				t.Errorf("Secrets are selected by %v", by.Label)
+				t.Errorf("Secrets are selected by %v, want the owned label", by.Label)
 			}
 		case *corev1.Pod:
 			if by.Label != nil {
-				t.Errorf("Pods are selected by %v: their own selection goes first", by.Label)
+				t.Errorf("Pods are selected by %v, want no selector, because Selected takes precedence over OwnedOnly", by.Label)
 			}
+
 			pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}}}
-			if _, err := opts.DefaultTransform(pod); err != nil || by.Transform != nil || pod.ManagedFields != nil || !heavy {
-				t.Errorf("the transformation did not work: %v %v", err, pod.ManagedFields)
+			if _, err := opts.DefaultTransform(pod); err != nil || by.Transform != nil || pod.ManagedFields != nil || !stripCalled {
+				t.Errorf("the transform gave error %v and managedFields %v, want the default transform to remove them and call Strip", err, pod.ManagedFields)
 			}
 		}
 	}
 	if kinds != 2 {
-		t.Errorf("%d kinds", kinds)
+		t.Errorf("ByObject has %d kinds, want 2", kinds)
 	}
+
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}}}
 	if _, err := opts.DefaultTransform(cm); err != nil || cm.ManagedFields != nil {
 		t.Errorf("managedFields are not stripped by default: %v", err)
@@ -316,20 +351,20 @@ func TestSpecChanged(t *testing.T) {
 		change func(*corev1.ConfigMap)
 		want   bool
 	}{
-		"status only": {func(c *corev1.ConfigMap) { c.ResourceVersion = "2" }, false},
-		"generation":  {func(c *corev1.ConfigMap) { c.Generation = 2 }, true},
-		"label":       {func(c *corev1.ConfigMap) { c.Labels["a"] = "c" }, true},
-		"annotation":  {func(c *corev1.ConfigMap) { c.Annotations = map[string]string{"x": ""} }, true},
-		"finalizer":   {func(c *corev1.ConfigMap) { c.Finalizers = []string{"x"} }, true},
-		"deletion":    {func(c *corev1.ConfigMap) { c.DeletionTimestamp = &now }, true},
-		"recreated":   {func(c *corev1.ConfigMap) { c.UID = "other" }, true},
+		"status only": {change: func(c *corev1.ConfigMap) { c.ResourceVersion = "2" }, want: false},
+		"generation":  {change: func(c *corev1.ConfigMap) { c.Generation = 2 }, want: true},
+		"label":       {change: func(c *corev1.ConfigMap) { c.Labels["a"] = "c" }, want: true},
+		"annotation":  {change: func(c *corev1.ConfigMap) { c.Annotations = map[string]string{"x": ""} }, want: true},
+		"finalizer":   {change: func(c *corev1.ConfigMap) { c.Finalizers = []string{"x"} }, want: true},
+		"deletion":    {change: func(c *corev1.ConfigMap) { c.DeletionTimestamp = &now }, want: true},
+		"recreated":   {change: func(c *corev1.ConfigMap) { c.UID = "other" }, want: true},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			after := base()
 			tt.change(after)
 			if got := kube.SpecChanged().Update(event.UpdateEvent{ObjectOld: base(), ObjectNew: after}); got != tt.want {
-				t.Errorf("got %v", got)
+				t.Errorf("the update is accepted: %t, want %t", got, tt.want)
 			}
 		})
 	}
@@ -340,22 +375,25 @@ func TestMaps(t *testing.T) {
 		Namespace: "ns", Name: "a", Labels: map[string]string{"cluster": "c"},
 		OwnerReferences: []metav1.OwnerReference{
 			{APIVersion: "ceph.rook.io/v1", Kind: "CephCluster", Name: "owner"},
-			{APIVersion: "v1", Kind: "CephCluster", Name: "not-this"},
+			{APIVersion: "v1", Kind: "CephCluster", Name: "of-another-group"},
 		},
 	}}
 	tests := map[string]struct {
-		m    kube.MapFunc
-		want []types.NamespacedName
+		mapFunc kube.MapFunc
+		want    []types.NamespacedName
 	}{
-		"self":        {kube.ToSelf(), []types.NamespacedName{{Namespace: "ns", Name: "a"}}},
-		"label":       {kube.ToLabel("cluster"), []types.NamespacedName{{Namespace: "ns", Name: "c"}}},
-		"no label":    {kube.ToLabel("none"), nil},
-		"owner":       {kube.ToOwner(schema.GroupKind{Group: "ceph.rook.io", Kind: "CephCluster"}), []types.NamespacedName{{Namespace: "ns", Name: "owner"}}},
-		"other owner": {kube.ToOwner(schema.GroupKind{Group: "ceph.rook.io", Kind: "CephFilesystem"}), nil},
+		"self":     {mapFunc: kube.ToSelf(), want: []types.NamespacedName{{Namespace: "ns", Name: "a"}}},
+		"label":    {mapFunc: kube.ToLabel("cluster"), want: []types.NamespacedName{{Namespace: "ns", Name: "c"}}},
+		"no label": {mapFunc: kube.ToLabel("none"), want: nil},
+		"owner": {
+			mapFunc: kube.ToOwner(schema.GroupKind{Group: "ceph.rook.io", Kind: "CephCluster"}),
+			want:    []types.NamespacedName{{Namespace: "ns", Name: "owner"}},
+		},
+		"other owner": {mapFunc: kube.ToOwner(schema.GroupKind{Group: "ceph.rook.io", Kind: "CephFilesystem"}), want: nil},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			if d := cmp.Diff(tt.want, tt.m(t.Context(), nil, obj)); d != "" {
+			if d := cmp.Diff(tt.want, tt.mapFunc(t.Context(), nil, obj)); d != "" {
 				t.Errorf("(-want +got):\n%s", d)
 			}
 		})
@@ -370,25 +408,17 @@ func TestSkipped(t *testing.T) {
 		names.LegacyDoNotReconcileLabel + "=false": false,
 		"other=": false,
 	} {
-		name, value, _ := cut(label)
+		name, value, _ := strings.Cut(label, "=")
 		u := &unstructured.Unstructured{}
 		u.SetLabels(map[string]string{name: value})
 		if got := kube.Skipped(u); got != want {
-			t.Errorf("%s: %v", label, got)
+			t.Errorf("with the label %s, Skipped = %t, want %t", label, got, want)
 		}
 	}
 }
 
-func cut(s string) (string, string, bool) {
-	for i := range s {
-		if s[i] == '=' {
-			return s[:i], s[i+1:], true
-		}
-	}
-	return s, "", false
-}
-
-// An error would block the deletion of an object whose immutable field has such a name.
+// A spec may refer to a name that no object can have. Get must report that as absent: an error would block the deletion of a
+// resource whose immutable field has such a name. The client's server is unreachable, so every request that is sent fails.
 func TestImpossibleNameIsAbsent(t *testing.T) {
 	mapper := meta.NewDefaultRESTMapper(nil)
 	mapper.Add(corev1.SchemeGroupVersion.WithKind("Secret"), meta.RESTScopeNamespace)
@@ -396,12 +426,14 @@ func TestImpossibleNameIsAbsent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	for _, key := range []types.NamespacedName{{Namespace: "a", Name: "b/c"}, {Namespace: "a", Name: ".."}, {Namespace: "a%", Name: "b"}} {
 		if found, err := kube.Get(t.Context(), live, key, &corev1.Secret{}); found || err != nil {
-			t.Errorf("%s: found %v, error %v", key, found, err)
+			t.Errorf("%s: found %v, error %v, want it absent without an error", key, found, err)
 		}
 	}
+
 	if _, err := kube.Get(t.Context(), live, types.NamespacedName{Namespace: "a", Name: "b"}, &corev1.Secret{}); err == nil {
-		t.Error("an unreachable server means that the object is absent")
+		t.Error("Get of a valid name returned no error, want that of the unreachable server")
 	}
 }

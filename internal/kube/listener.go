@@ -6,14 +6,19 @@ import (
 	toolscache "k8s.io/client-go/tools/cache"
 )
 
-// oneListener is an informer whose handlers are called in turn by one listener. By default each handler has a
-// listener with two goroutines and a buffer. The controllers add about 650, and each watched namespace has its
-// own informers. Handlers only fill queues, so none has to wait long. They cannot be removed.
+// oneListener is an informer that calls all its event handlers in turn, from one listener.
+//
+// By default, client-go gives each handler its own listener, with two goroutines and a buffer. That adds up: the
+// controllers add about 650 handlers, and each watched namespace has its own informers.
+//
+// Handlers only fill queues, so no handler has to wait long for the others. Handlers cannot be removed.
 type oneListener struct {
 	toolscache.SharedIndexInformer
 
-	mu           sync.Mutex
-	handlers     []toolscache.ResourceEventHandler
+	mu       sync.Mutex
+	handlers []toolscache.ResourceEventHandler
+	// registration is that of the oneListener itself, the only handler that the embedded informer knows.
+	// It is nil until the first handler is added.
 	registration toolscache.ResourceEventHandlerRegistration
 }
 
@@ -30,6 +35,7 @@ func (l *oneListener) AddEventHandlerWithOptions(
 			return nil, err
 		}
 	} else {
+		// A later handler has missed the events so far, so it gets an add event for each cached object.
 		// The store is ahead of the listener, so the handler may get an event twice, but misses none.
 		for _, obj := range l.GetStore().List() {
 			handler.OnAdd(obj, true)

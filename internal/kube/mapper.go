@@ -35,7 +35,7 @@ func NewCachingMapper(m meta.RESTMapper) meta.RESTMapper { return &cachingMapper
 
 type cachingMapper struct {
 	meta.RESTMapper
-	known sync.Map // of mappingKey: *meta.RESTMapping
+	known sync.Map // from mappingKey to *meta.RESTMapping
 }
 
 type mappingKey struct {

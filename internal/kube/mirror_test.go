@@ -38,7 +38,11 @@ func TestListsLeaveOutEndedPodsUnlessAsked(t *testing.T) {
 	}
 	c := builder.Build()
 
-	for want, opts := range map[int][]client.ListOption{2: nil, 4: {kube.WithEndedPods{}}} {
+	optionsByWantedCount := map[int][]client.ListOption{
+		2: nil, // the pending and the running pod
+		4: {kube.WithEndedPods{}},
+	}
+	for want, opts := range optionsByWantedCount {
 		list, listErr := kube.List(t.Context(), c, &corev1.PodList{}, opts...)
 		objects, objectsErr := kube.Objects(t.Context(), c, c.Scheme(), &corev1.Pod{}, opts...)
 		visited := 0

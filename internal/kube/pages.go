@@ -16,7 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// pageSize limits the objects that are in memory as the API server sent them.
+// pageSize is the number of objects per list request. It limits how many objects are in memory at their full size.
 const pageSize = 500
 
 // Each calls visit for every object of the kind of the empty list, reading one page at a time. Use it for kinds
@@ -39,10 +39,10 @@ func Each[T client.Object](ctx context.Context, live client.Reader, empty client
 	return err
 }
 
-// pages returns the page that a continue token names, or the first for "".
-type pages func(token string) (runtime.Object, error)
+// pageReader returns the page of a list that a continue token names, or the first page for "".
+type pageReader func(token string) (runtime.Object, error)
 
-func pagesOf(ctx context.Context, live client.Reader, empty client.ObjectList, opts []client.ListOption) pages {
+func pagesOf(ctx context.Context, live client.Reader, empty client.ObjectList, opts []client.ListOption) pageReader {
 	return func(token string) (runtime.Object, error) {
 		page := empty.DeepCopyObject().(client.ObjectList)
 		return page, live.List(ctx, page, append(slices.Clip(opts), client.Limit(pageSize), client.Continue(token))...)
@@ -50,9 +50,9 @@ func pagesOf(ctx context.Context, live client.Reader, empty client.ObjectList, o
 }
 
 // eachPage passes the items of all pages to visit, and returns the last page.
-func eachPage(read pages, visit func(runtime.Object) error) (runtime.Object, error) {
+func eachPage(readPage pageReader, visit func(runtime.Object) error) (runtime.Object, error) {
 	for token := ""; ; {
-		page, err := read(token)
+		page, err := readPage(token)
 		if err != nil {
 			return nil, err
 		}
@@ -71,10 +71,11 @@ func eachPage(read pages, visit func(runtime.Object) error) (runtime.Object, err
 	}
 }
 
-// collect returns one list with the compacted items of all pages, which have the same resourceVersion.
-func (c *compactor) collect(read pages) (runtime.Object, error) {
+// collect reads all pages, compacts their items, and returns them as one list. The list has the metadata of the last
+// page, which is correct because all pages have the same resourceVersion.
+func (c *compactor) collect(readPage pageReader) (runtime.Object, error) {
 	var all []runtime.Object
-	list, err := eachPage(read, func(item runtime.Object) error {
+	list, err := eachPage(readPage, func(item runtime.Object) error {
 		all = append(all, item)
 		_, err := c.transform(item)
 		return err
@@ -85,7 +86,7 @@ func (c *compactor) collect(read pages) (runtime.Object, error) {
 	return list, meta.SetList(list, all)
 }
 
-// transform is compact for an informer.
+// transform calls compact. It has the signature of an informer's transform function.
 func (c *compactor) transform(in any) (any, error) {
 	if obj, ok := in.(client.Object); ok {
 		c.compact(obj)
@@ -109,7 +110,8 @@ func (c *compactor) newInformer(lw toolscache.ListerWatcher, obj runtime.Object,
 	return &oneListener{SharedIndexInformer: toolscache.NewSharedIndexInformer(listWatch, obj, resync, by)}
 }
 
-// Paged returns a reader of the API server that reads and compacts the shared lists of List one page at a time.
+// Paged wraps a reader of the API server to save memory. It reads a shared list one page at a time, and compacts each page.
+// A shared list is one that is requested with client.UnsafeDisableDeepCopy, as List does for the kinds that grow with the cluster.
 func Paged(live client.Reader) client.Reader { return paged{live} }
 
 type paged struct{ client.Reader }
@@ -117,9 +119,9 @@ type paged struct{ client.Reader }
 // List implements client.Reader.
 func (p paged) List(ctx context.Context, list client.ObjectList, opts ...client.ListOption) error {
 	options := (&client.ListOptions{}).ApplyOptions(opts)
-	callerPages := options.Limit > 0
+	callerPaginates := options.Limit > 0
 	isSharedList := ptr.Deref(options.UnsafeDisableDeepCopy, false)
-	if callerPages || !isSharedList {
+	if callerPaginates || !isSharedList {
 		return p.Reader.List(ctx, list, opts...)
 	}
 

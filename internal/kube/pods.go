@@ -40,6 +40,7 @@ func FilterPods(list client.ObjectList, opts ...client.ListOption) {
 	}
 }
 
+// isFiltered reports whether FilterPods removes a pod.
 func isFiltered(p *corev1.Pod, opts []client.ListOption) bool {
 	// Kubernetes requires this annotation of a kubelet's pods, and does not let it change.
 	if _, isMirror := p.Annotations[corev1.MirrorPodAnnotationKey]; isMirror {

@@ -86,17 +86,16 @@ func dropManagedFields(list client.ObjectList) {
 	})
 }
 
+// listedKey is the context key of the function that OnSharedList sets.
 type listedKey struct{}
 
-// OnSharedList returns a context in which List passes every result that it shares with the cache to
-// notify.
+// OnSharedList returns a context in which List calls notify with each result whose items share memory with the cache.
 func OnSharedList(ctx context.Context, notify func(client.ObjectList)) context.Context {
 	return context.WithValue(ctx, listedKey{}, notify)
 }
 
-// NewLike returns an empty object to read obj's live state into: of obj's own type if
-// that is typed, of the type that the scheme knows for an unstructured one (so that
-// no second cache is filled), and otherwise unstructured.
+// NewLike returns an empty object to read obj's live state into. The result is typed whenever possible, even if obj is
+// unstructured, because an unstructured read would fill a second cache. It is unstructured only if the scheme lacks the kind.
 func NewLike(scheme *runtime.Scheme, obj client.Object) (client.Object, error) {
 	untyped, ok := obj.(*unstructured.Unstructured)
 	if !ok {
@@ -171,7 +170,8 @@ func (c cacheFirst) Get(ctx context.Context, key client.ObjectKey, obj client.Ob
 
 type bypassKey struct{}
 
-// BypassCache returns a context in which the readers from Bypassable skip the cache, or use it again.
+// BypassCache returns a context in which the readers from Bypassable read from the API server instead of the cache.
+// With bypass set to false, it undoes that for a part of the work.
 func BypassCache(ctx context.Context, bypass bool) context.Context {
 	return context.WithValue(ctx, bypassKey{}, bypass)
 }
@@ -179,7 +179,7 @@ func BypassCache(ctx context.Context, bypass bool) context.Context {
 // BypassesCache reports what BypassCache has set.
 func BypassesCache(ctx context.Context) bool { return ctx.Value(bypassKey{}) == true }
 
-// Bypassable returns a reader of cache that reads live instead if the context BypassesCache.
+// Bypassable returns a reader that reads from cache, or from live if BypassesCache is true for the request's context.
 func Bypassable(cache, live client.Reader) client.Reader { return bypassable{cache, live} }
 
 type bypassable struct{ cache, live client.Reader }

@@ -7,8 +7,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// maxSiblings limits the objects that a compactor refers to. Anyone can choose the label that groups them.
-const maxSiblings = 256
+// maxSiblingGroups limits the entries of compactor.previous. It needs a limit because anyone can choose an app label.
+const maxSiblingGroups = 256
 
 // compactor reduces the memory of objects that are only read from then on. Thousands of OSDs have nearly the
 // same Deployment and pod, so each object shares its equal parts with the previous one of its kind and app.
@@ -17,16 +17,18 @@ type compactor struct {
 	// strip, if set, removes more than managedFields.
 	strip func(client.Object)
 
-	mu       sync.Mutex
+	mu sync.Mutex
+	// previous holds the object of each group that was compacted last.
 	previous map[siblings]reflect.Value
 }
 
+// siblings identifies a group of objects that probably resemble each other: they have the same Go type and app label.
 type siblings struct {
 	kind reflect.Type
 	app  string
 }
 
-// compact modifies obj, which nothing else may be reading.
+// compact strips obj, and makes it share memory with the previous object of its group. Nothing else may be reading obj.
 func (c *compactor) compact(obj client.Object) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -48,7 +50,8 @@ func (c *compactor) compact(obj client.Object) {
 	key := siblings{value.Type(), obj.GetLabels()["app"]}
 	if like, ok := c.previous[key]; ok {
 		share(value, like)
-	} else if c.previous == nil || len(c.previous) >= maxSiblings {
+	} else if c.previous == nil || len(c.previous) >= maxSiblingGroups {
+		// This creates the map, or forgets all groups when there are too many.
 		c.previous = map[siblings]reflect.Value{}
 	}
 	c.previous[key] = value
@@ -89,6 +92,7 @@ func share(v, like reflect.Value) (equal bool) {
 	return equal
 }
 
+// shareSlice calls share for each pair of elements, and reports whether the slices are equal.
 func shareSlice(v, like reflect.Value) (equal bool) {
 	if v.Type().Elem().Kind() == reflect.Uint8 {
 		return reflect.DeepEqual(v.Bytes(), like.Bytes())
@@ -98,7 +102,8 @@ func shareSlice(v, like reflect.Value) (equal bool) {
 		equal = share(v.Index(i), like.Index(i)) && equal
 	}
 
-	if !equal && v.Cap() > v.Len() { // decoding leaves up to half of a slice unused
+	// A slice that differs keeps its own array. Decoding leaves up to half of that unused, so it is copied to one that fits.
+	if !equal && v.Cap() > v.Len() {
 		exact := reflect.MakeSlice(v.Type(), v.Len(), v.Len())
 		reflect.Copy(exact, v)
 		v.Set(exact)
@@ -106,6 +111,7 @@ func shareSlice(v, like reflect.Value) (equal bool) {
 	return equal
 }
 
+// shareMap reports whether two maps are equal. In a map of strings, it also shares the keys and values that are equal.
 func shareMap(v, like reflect.Value) (equal bool) {
 	mine, ok := reflect.TypeAssert[map[string]string](v)
 	if !ok {

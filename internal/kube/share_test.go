@@ -11,7 +11,8 @@ import (
 	"sigs.k8s.io/randfill"
 )
 
-// Each object differs from the previous one in a few random places.
+// The test compacts a series of random objects, and expects each to equal a copy that was not compacted. Each object differs
+// from the previous one in a few places, so that there is much to share, and every twentieth is entirely new.
 func TestCompactionChangesNoValue(t *testing.T) {
 	for _, obj := range []client.Object{&appsv1.Deployment{}, &corev1.Pod{}, &corev1.Secret{}} {
 		var c compactor
@@ -24,14 +25,16 @@ func TestCompactionChangesNoValue(t *testing.T) {
 			change(reflect.ValueOf(obj).Elem(), fill)
 			obj.SetManagedFields(nil)
 			want = append(want, obj.DeepCopyObject().(client.Object))
+
 			next := obj.DeepCopyObject().(client.Object)
-			next.SetManagedFields([]metav1.ManagedFieldsEntry{{}})
+			next.SetManagedFields([]metav1.ManagedFieldsEntry{{}}) // compact shares only objects that still have managedFields
 			c.compact(next)
 			got = append(got, next)
 		}
+
 		for i := range want {
 			if !reflect.DeepEqual(got[i], want[i]) {
-				t.Fatalf("%T %d has changed", obj, i)
+				t.Fatalf("%T %d has changed, want compaction to keep every value", obj, i)
 			}
 		}
 	}
@@ -62,22 +65,29 @@ func change(v reflect.Value, fill *randfill.Filler) {
 	}
 }
 
+// An informer passes each object to compact twice. By the second time, the object shares memory with one that readers may
+// have, so compact must not make it share with yet another.
 func TestCompactionLeavesSharedPartsAlone(t *testing.T) {
-	pod := func(second string) *corev1.Pod {
+	pod := func(secondContainer string) *corev1.Pod {
 		return &corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{ManagedFields: []metav1.ManagedFieldsEntry{{}}},
-			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"a"}}, {Name: second}}},
+			Spec:       corev1.PodSpec{Containers: []corev1.Container{{Args: []string{"a"}}, {Name: secondContainer}}},
 		}
 	}
+
 	var c compactor
-	published, again := pod("x"), pod("x")
+	published := pod("x")
+	twin := pod("x")
 	c.compact(published)
-	c.compact(again)
+	c.compact(twin)
 	args := &published.Spec.Containers[0].Args[0]
+
+	// The second time, the previous object is an unrelated pod whose first container is equal too.
 	c.previous = nil
 	c.compact(pod("y"))
-	c.compact(again)
-	if &again.Spec.Containers[0] != &published.Spec.Containers[0] || args != &published.Spec.Containers[0].Args[0] {
+	c.compact(twin)
+
+	if &twin.Spec.Containers[0] != &published.Spec.Containers[0] || args != &published.Spec.Containers[0].Args[0] {
 		t.Error("equal containers are not shared, or were written while a reader may have had them")
 	}
 }

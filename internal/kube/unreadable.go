@@ -13,16 +13,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Unreadable reports whether fields are missing from obj, because they do not decode or are too large.
-// Lists contain such objects, with their names and all other fields. Never plan from one, and never
-// conclude from it that something is unused.
+// Unreadable reports whether package lenient has removed fields from obj, because they do not decode or are too large.
+// Lists contain such objects, with their names and all remaining fields. Never plan from such an object, and never
+// conclude from it that something is unused: the reference may be in a removed field.
 func Unreadable(obj client.Object) bool {
 	return obj.GetAnnotations()[names.UnreadableAnnotation] != ""
 }
 
 type acceptKey struct{}
 
-// AcceptUnreadable returns a context in which CheckReadable, and so Get, accepts Unreadable objects.
+// AcceptUnreadable returns a context in which CheckReadable accepts Unreadable objects, and so does a GuardedReader.
 func AcceptUnreadable(ctx context.Context) context.Context {
 	return context.WithValue(ctx, acceptKey{}, true)
 }
@@ -39,12 +39,13 @@ func CheckReadable(ctx context.Context, obj client.Object) error {
 
 type requireKey struct{}
 
-// RequireReadable returns a context in which a guarded List fails if it has an Unreadable object of namespace.
+// RequireReadable returns a context in which the List of a GuardedReader fails if its result has an Unreadable object in namespace.
 func RequireReadable(ctx context.Context, namespace string) context.Context {
 	return context.WithValue(ctx, requireKey{}, namespace)
 }
 
-// GuardedReader returns a reader whose Get fails for an Unreadable object. For List, see RequireReadable.
+// GuardedReader returns a reader whose Get fails for an Unreadable object. Its List returns such objects, unless the
+// context comes from RequireReadable.
 func GuardedReader(r client.Reader) client.Reader { return guardedReader{r} }
 
 type guardedReader struct{ client.Reader }

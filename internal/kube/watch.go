@@ -54,8 +54,8 @@ func ToOwner(gk schema.GroupKind) MapFunc {
 	}
 }
 
-// ToAll maps an object to all objects of a kind: those of its namespace, or
-// everywhere if it has none (a Node). list is an empty list of the kind.
+// ToAll maps an object to all objects of a kind in its namespace. A cluster-scoped object, such as a Node, maps to those
+// of all namespaces. list is an empty list of the kind.
 func ToAll(list client.ObjectList) MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj client.Object) []types.NamespacedName {
 		return KeysIn(ctx, cache, list, obj.GetNamespace())
@@ -160,8 +160,8 @@ func NotCreated() predicate.Predicate {
 // Changed accepts all events except informer resyncs.
 func Changed() predicate.Predicate { return predicate.ResourceVersionChangedPredicate{} }
 
-// typeOf tells kinds apart by their Go type, or by their kind where one Go type
-// serves for many.
+// typeOf returns a key that tells kinds apart. It is the Go type, plus the kind if obj states one, because all
+// unstructured objects have the same Go type.
 func typeOf(obj client.Object) string {
 	if gvk := obj.GetObjectKind().GroupVersionKind(); gvk.Kind != "" {
 		return fmt.Sprintf("%T %s", obj, gvk.GroupKind())

@@ -14,7 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
-// Absent is the resourceVersion of an object to apply that must not exist yet.
+// Absent is a pseudo resourceVersion. An object that is applied with it is created, which fails if it exists already.
 const Absent = "absent"
 
 // ServerSideApply applies u (from ToApply) as FieldOwner, forcing conflicts. u is overwritten with
@@ -27,8 +27,8 @@ func ServerSideApply(ctx context.Context, c client.Client, u *unstructured.Unstr
 	return c.Apply(ctx, client.ApplyConfigurationFromUnstructured(u), client.FieldOwner(FieldOwner), client.ForceOwnership)
 }
 
-// Apply is ServerSideApply for a caller that does not need the response. That of a built-in kind then
-// comes as protobuf, which costs both sides a fraction of the JSON.
+// Apply is ServerSideApply for a caller that does not need the response. For a built-in kind, the response then
+// comes as protobuf, which is much cheaper than JSON for both the API server and the operator.
 func Apply(ctx context.Context, c client.Client, u *unstructured.Unstructured) error {
 	if u.GetResourceVersion() == Absent || !scheme.Scheme.Recognizes(u.GroupVersionKind()) {
 		return ServerSideApply(ctx, c, u)
