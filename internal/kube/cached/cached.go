@@ -23,7 +23,7 @@ import (
 // Options limits the cache of common kinds to the operator's objects. Pods lack the owned label, so
 // they are selected by their cluster label. No namespaces means all.
 func Options(namespaces ...string) cache.Options {
-	ofClusters, err := labels.Parse(names.ClusterLabel)
+	hasClusterLabel, err := labels.Parse(names.ClusterLabel)
 	if err != nil {
 		panic("selecting pods: " + err.Error()) // the selector is a constant
 	}
@@ -34,7 +34,7 @@ func Options(namespaces ...string) cache.Options {
 			&appsv1.Deployment{}, &appsv1.DaemonSet{}, &batchv1.Job{}, &batchv1.CronJob{},
 			&policyv1.PodDisruptionBudget{}, &discoveryv1.EndpointSlice{}, &networkingv1.NetworkPolicy{},
 		},
-		Selected: []kube.Selected{{Object: &corev1.Pod{}, Label: ofClusters}},
+		Selected: []kube.Selected{{Object: &corev1.Pod{}, Label: hasClusterLabel}},
 		Strip:    Strip,
 	})
 }
@@ -50,12 +50,14 @@ func Strip(obj client.Object) {
 		o.Status.VolumesAttached = nil
 	case *corev1.Pod:
 		o.Spec.Volumes = nil
+		// Ports matter only on the host network, where package diagnose names them if they are taken.
 		o.Spec.InitContainers = stripped(o.Spec.InitContainers, false)
 		o.Spec.Containers = stripped(o.Spec.Containers, o.Spec.HostNetwork)
 	}
 }
 
-// stripped returns containers itself if there is nothing to remove, because other pods may share it.
+// stripped returns containers with only their names, images, resources and, if keepPorts, ports. If there is nothing to
+// remove it returns the same slice, so that pods which share that slice go on sharing it.
 func stripped(containers []corev1.Container, keepPorts bool) []corev1.Container {
 	out := slices.Clone(containers)
 	for i, c := range containers {
