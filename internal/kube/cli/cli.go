@@ -72,7 +72,8 @@ func Resource(kind schema.GroupVersionKind) schema.GroupResource {
 	return plural.GroupResource()
 }
 
-// OneLine keeps a value from forging a row or column of its own.
+// OneLine replaces line breaks, tabs and other white space by spaces, so that an untrusted value cannot add a row or
+// column to the output.
 func OneLine(s string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) {
@@ -89,9 +90,9 @@ func PodReady(pod *corev1.Pod) bool {
 	})
 }
 
-// Edit reads obj again and patches it with optimistic locking.
+// Edit reads obj again, calls change, and patches obj with optimistic locking. After a conflict, it repeats all three steps.
 func Edit[T client.Object](ctx context.Context, c client.Client, obj T, change func(T) error) error {
-	// While a cluster recovers, the operator writes its status many times a second.
+	// While a cluster recovers, the operator writes its status many times a second, so conflicts need many retries.
 	backoff := wait.Backoff{Steps: 50, Duration: 10 * time.Millisecond, Factor: 1.1, Jitter: 1}
 	return retry.RetryOnConflict(backoff, func() error {
 		if err := c.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {

@@ -11,15 +11,19 @@ import (
 func TestEditOutlastsABurstOfWrites(t *testing.T) {
 	obj := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "busy"}}
 	c := fake.NewClientBuilder().WithObjects(obj).Build()
+
 	const burst = 10
 	tries := 0
 	err := Edit(t.Context(), c, obj, func(cm *corev1.ConfigMap) error {
-		if tries++; tries <= burst {
+		tries++
+		if tries <= burst {
+			// Another writer gets in between Edit's read and its patch, which causes a conflict.
 			return c.Update(t.Context(), cm.DeepCopy())
 		}
 		return nil
 	})
+
 	if err != nil || tries != burst+1 {
-		t.Errorf("%d tries: %v", tries, err)
+		t.Errorf("Edit = %v after %d tries, want success after %d", err, tries, burst+1)
 	}
 }
