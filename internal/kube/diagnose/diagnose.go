@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/mon/monmap"
 )
 
-// fields are the spec fields that configure a type of pod.
+// fields says where the user configures a type of pod. Each value is a phrase for a remedy, such as "spec.placement.mon".
 type fields struct{ placement, resources, metadata, probes, image string }
 
 const cephImage = "spec.cephVersion.image"
@@ -34,8 +34,9 @@ func fieldsOf(labels map[string]string) fields {
 	app := strings.TrimPrefix(labels["app"], "rook-ceph-")
 	daemon := names.DaemonOfApp(labels["app"])
 
+	// The first match wins: the pod of a device set also has the app label of an OSD or of a prepare Job.
 	switch {
-	case strings.Contains(app, ".csi.ceph.com-"):
+	case strings.Contains(app, ".csi.ceph.com-"): // a CSI driver
 		plugin := "spec.nodePlugin"
 		if strings.HasSuffix(app, "-ctrlplugin") {
 			plugin = "spec.controllerPlugin"
@@ -55,7 +56,7 @@ func fieldsOf(labels map[string]string) fields {
 			result.resources = "the resources" + of
 		}
 		return result
-	case daemon.OwnerKind != "":
+	case daemon.OwnerKind != "": // a daemon of another resource than the CephCluster, such as an MDS
 		return childFields(daemon, labels)
 	case app == "ceph-cosi-driver":
 		return fields{
@@ -136,7 +137,8 @@ type Diagnosis struct {
 	Problem, Remedy string
 	// Crashed names the container that has exited with an error of its own, if that is the problem.
 	Crashed string
-	// Explained means that Problem names the cause of that exit, so that a line of the log would say less.
+
+	// Explained is true if Problem names the known cause of that exit. A line of the log would then add nothing.
 	Explained bool
 }
 
@@ -148,7 +150,7 @@ func (d Diagnosis) String() string {
 	return cephv1.WithHint("pod "+d.Pod+" "+d.Problem, d.Remedy)
 }
 
-// Pod returns the message of Inspect.
+// Pod returns the result of Inspect as a message, or "" if nothing is known to be wrong.
 func Pod(p *corev1.Pod) string { return Inspect(p).String() }
 
 // Inspect explains why a pod is unschedulable, evicted, or has a container that does not run.
@@ -188,6 +190,9 @@ func explainUnschedulable(pod *corev1.Pod, message string) Diagnosis {
 	cause = strings.TrimSuffix(cause, " no new claims to deallocate,")
 	spec := fieldsOf(pod.Labels)
 
+	// A canary is the pod with which the operator finds a node for a new mon.
+	isMonCanary := pod.Labels[names.MonCanaryLabel] != ""
+
 	// The message has a reason for each group of nodes, so the order of the cases decides which one gets the remedy.
 	const uncordon = "uncordon the cordoned nodes when their maintenance is over"
 	remedy := "check the nodes and " + spec.placement
@@ -196,13 +201,13 @@ func explainUnschedulable(pod *corev1.Pod, message string) Diagnosis {
 		remedy = "free capacity or lower the requests in " + spec.resources
 	case strings.Contains(cause, "PersistentVolumeClaim"):
 		remedy = "check the volumeClaimTemplate and its StorageClass"
-	case strings.Contains(cause, "free ports") && pod.Labels[names.MonCanaryLabel] != "": // the pod in the way is usually another mon
+	case strings.Contains(cause, "free ports") && isMonCanary: // the pod in the way is usually another mon
 		remedy = "add a node, lower spec.mon.count or change " + spec.placement + ": each mon needs its own node with " + portsOf(pod.Spec.Containers...) + " free"
 	case strings.Contains(cause, "free ports"):
 		remedy = "stop the pod that has " + portsOf(pod.Spec.Containers...) + ", or " + portRemedy(pod.Labels)
 	case strings.Contains(cause, "were unschedulable"):
 		remedy = uncordon
-	case pod.Labels[names.MonCanaryLabel] != "": // its node affinity excludes the nodes of the other mons
+	case isMonCanary: // its node affinity excludes the nodes of the other mons
 		remedy = "add a node, lower spec.mon.count or change " + spec.placement + ": a new mon needs a node without one"
 	case strings.Contains(cause, "anti-affinity"):
 		remedy = "add a node, or check the daemon's count and " + spec.placement
@@ -232,13 +237,13 @@ func mainFirst(p *corev1.Pod) []corev1.ContainerStatus {
 	return slices.Concat(statuses[i:i+1], statuses[:i], statuses[i+1:])
 }
 
-// ReleaseVolumes returns the step that makes Kubernetes detach the volumes of an unreachable node.
+// ReleaseVolumes returns the instruction that tells the user how to make Kubernetes detach the volumes of an unreachable node.
 func ReleaseVolumes(node string) string {
 	return "make sure that the machine is off, then run kubectl taint node " + node + " " + corev1.TaintNodeOutOfService + "=nodeshutdown:NoExecute"
 }
 
-// LostSandbox reports whether a pod with restartPolicy Never lost its sandbox between two containers. The kubelet
-// creates no other, and since no container has failed, it leaves the pod pending.
+// LostSandbox reports whether a pod with restartPolicy Never lost its sandbox after one container had ended and before the
+// next began. The kubelet creates no new sandbox, and since no container has failed, it leaves the pod pending.
 func LostSandbox(p *corev1.Pod) bool {
 	noSandbox := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
@@ -276,7 +281,7 @@ const (
 	exitSIGTERM = 143
 )
 
-// containerFields is fieldsOf for one container of a pod.
+// containerFields is fieldsOf for one container of a pod. Some helper containers have their own image or resources.
 func containerFields(p *corev1.Pod, container string) fields {
 	f := fieldsOf(p.Labels)
 	switch container {
@@ -309,8 +314,8 @@ func inspectContainer(pod *corev1.Pod, status *corev1.ContainerStatus) Diagnosis
 	return explainEnd(pod, status.Name, end)
 }
 
-// LastRestart explains the latest end of a container of a pod that was then restarted, and returns when that was.
-// A restart of the whole node is not reported.
+// LastRestart explains the most recent restart of any container of a pod, and returns when that container ended.
+// It ignores restarts that were caused by a restart of the whole node.
 func LastRestart(p *corev1.Pod) (latest Diagnosis, at time.Time) {
 	for _, s := range p.Status.ContainerStatuses {
 		end := s.LastTerminationState.Terminated
@@ -359,7 +364,7 @@ func explainEnd(pod *corev1.Pod, container string, end *corev1.ContainerStateTer
 	return Diagnosis{Pod: pod.Name, Problem: problem, Remedy: remedy, Crashed: container}
 }
 
-// explainStartFailure is for a container that the kubelet cannot create. image is the field that sets its image.
+// explainStartFailure explains a container that the kubelet cannot create. image is the field that sets its image.
 func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.ContainerStateWaiting, image string) Diagnosis {
 	diagnosis := Diagnosis{Pod: p.Name}
 	diagnosis.Problem = strings.TrimSuffix("cannot start container "+container+": "+waiting.Reason+": "+clean(waiting.Message), ": ")
@@ -372,7 +377,7 @@ func explainStartFailure(p *corev1.Pod, container string, waiting *corev1.Contai
 	return diagnosis
 }
 
-// explainKnownCrash is for a container that has exited with an error of its own. It returns "" if the cause is unknown.
+// explainKnownCrash explains a container that has exited with an error of its own. It returns "" if the cause is unknown.
 func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated) (problem, remedy string) {
 	if monmap.Corrupt(end.Message) {
 		return "cannot open the mon's store, which is corrupt",
@@ -384,7 +389,7 @@ func explainKnownCrash(pod *corev1.Pod, container string, end *corev1.ContainerS
 		return problem, remedy
 	}
 
-	// Some programs exit before they have written their log.
+	// Some programs exit before they have written their log, so the exit code is matched like one more line of the log.
 	exitLine := fmt.Sprint("exit code ", end.ExitCode)
 	if cause, remedy := Exit(pod, container, end.Message+"\n"+exitLine); cause != "" {
 		return failedIn(container, end) + ", because " + strings.TrimSuffix(cause, ": "+exitLine), remedy
@@ -401,7 +406,7 @@ func failedIn(container string, end *corev1.ContainerStateTerminated) string {
 	return fmt.Sprintf("failed in container %s with exit code %d", container, end.ExitCode)
 }
 
-// describeCrash is for a crash whose cause is unknown. image is the field that sets the container's image.
+// describeCrash quotes the log of a crash whose cause is unknown. image is the field that sets the container's image.
 func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerStateTerminated, image string) (problem, remedy string) {
 	failed := failedIn(container, end)
 	problem = strings.TrimSuffix(failed+": "+errorLine(end.Message), ": ")
@@ -423,7 +428,8 @@ func describeCrash(pod *corev1.Pod, container string, end *corev1.ContainerState
 	return problem, remedy
 }
 
-// leastOSDMemory follows from Ceph's options. An OSD takes 80% of its limit as osd_memory_target, whose minimum is 896 MiB.
+// leastOSDMemory is the lowest memory limit with which an OSD starts. An OSD takes 80% of its limit as osd_memory_target,
+// whose minimum is 896 MiB.
 const leastOSDMemory = "1120Mi"
 
 func memoryLimitTooLow(p *corev1.Pod) bool {

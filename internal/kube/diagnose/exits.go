@@ -11,10 +11,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/health"
 )
 
-// exits are the reasons for which a container ends at its start. A pattern is matched against each line of the log,
-// after a word for the program and a colon: the type of a Ceph daemon, "activate", "driver", "application" or "other".
+// exits are the known reasons why a container ends at its start. Each row is when(pattern, cause, remedy), and expandForPod
+// fills in the names in braces.
 //
-// A cause comes before its consequences, because a daemon logs both. The texts are those of Ceph 20.2.4 and ceph-csi.
+// A pattern is matched against "program: line" for each line of the log. The program is the type of a Ceph daemon,
+// "activate", "driver", "application" or "other".
+//
+// The first row that matches wins. A daemon logs both a cause and its consequences, so the cause's row must come first.
+// The texts are those of Ceph 20.2.4 and ceph-csi.
 var exits = []failure{
 	// The image and the node
 	when(`exec format error|no match for platform`,
@@ -155,7 +159,7 @@ func Exit(pod *corev1.Pod, container, log string) (cause, remedy string) {
 	return "", ""
 }
 
-// programOf returns the word for a container in the patterns of exits.
+// programOf returns the word that stands for a container at the start of the lines that exits are matched against.
 func programOf(p *corev1.Pod, container string) string {
 	hasPVC := slices.ContainsFunc(p.Spec.Volumes, func(v corev1.Volume) bool { return v.PersistentVolumeClaim != nil || v.Ephemeral != nil })
 	app := p.Labels["app"]
@@ -182,7 +186,7 @@ func expandForPod(p *corev1.Pod, container, remedy string) string {
 // volatile matches the colors in a line of Ceph's log, and the addresses that differ with each start.
 var volatile = regexp.MustCompile("\x1b\\[[\\d;]*m|0x[0-9a-f]{12} ")
 
-// quote returns a line of a log as a message shows it.
+// quote prepares a log line for a status message. It removes cephx keys, and the parts that differ with each start.
 func quote(line string) string {
 	return clean(volatile.ReplaceAllString(logPrefix.ReplaceAllString(line, ""), ""))
 }

@@ -2,10 +2,13 @@ package diagnose
 
 import "github.com/castellan-storage/castellan/internal/names"
 
-// The explanation of the health checks for which AESKeyCheck is true.
+// The health checks for which AESKeyCheck is true are shown as one, with these texts.
 const (
-	AESKeysCode   = "AUTH_INSECURE_*"
-	AESKeys       = "the cluster allows aes keys, which CSI needs below Linux 7.0 or ceph-csi 3.17.1"
+	// AESKeysCode stands for the codes of all those checks.
+	AESKeysCode = "AUTH_INSECURE_*"
+	// AESKeys is their cause.
+	AESKeys = "the cluster allows aes keys, which CSI needs below Linux 7.0 or ceph-csi 3.17.1"
+	// AESKeysRemedy says how to end them.
 	AESKeysRemedy = "mute the AUTH_INSECURE checks in spec.healthCheck.muteHealthWarning, or move to aes256k: " + names.DocsURL + "operations/cephx-keys.md"
 )
 

@@ -16,11 +16,15 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/guide"
 )
 
+// The tests in this file run the examples in testdata through the tables of known failures. They also check that
+// docs/reference/failures.md shows the results, or rewrite it with -update.
+
 var update = flag.Bool("update", false, "write the generated sections of docs/reference/failures.md")
 
+// stage begins the kubelet's message about a volume that it cannot stage.
 const stage = `MountVolume.MountDevice failed for volume "pvc-1" : `
 
-// unabridged expands a message of testdata.
+// unabridged expands the abbreviations in a message of testdata, and removes the marks « and ».
 var unabridged = strings.NewReplacer(
 	"PROVISION ", `failed to provision volume with StorageClass "fast": `,
 	"ATTACH ", `AttachVolume.Attach failed for volume "pvc-1" : `,
@@ -46,7 +50,7 @@ func examples(t *testing.T, name string) []string {
 	return slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool { return line == "" || strings.HasPrefix(line, "# ") })
 }
 
-// marked returns the part of a message that the reference shows.
+// marked returns the part of a message between « and », which the reference shows, as Markdown code.
 func marked(message string) string {
 	if part := regexp.MustCompile(`«(.*)»`).FindStringSubmatch(message); part != nil {
 		return "`" + part[1] + "`"
@@ -153,7 +157,7 @@ func TestTimeoutOfAnotherDriverIsNotAboutCeph(t *testing.T) {
 func TestExits(t *testing.T) {
 	var table explanations
 	for _, line := range examples(t, "exits.txt") {
-		fields := strings.SplitN(line+" ", " | ", 3)
+		fields := strings.SplitN(line+" ", " | ", 3) // the space completes the last separator if the log is empty
 		program, code, log := fields[0], fields[1], strings.TrimSpace(fields[2])
 		exitCode, _ := strconv.Atoi(code)
 
@@ -191,17 +195,33 @@ func TestParameters(t *testing.T) {
 		imageFeatures=layering,fast-diff,object-map,deep-flatten,exclusive-lock objectSize=4194304 secTypes=sys,krb5i csi.storage.k8s.io/fstype=xfs
 		mapOptions=krbd:crush_location=zone:a;nbd:try-netlink unmapOptions=force csi.storage.k8s.io/node-stage-secret-namespace=n unknown=ignored`
 
-	// Each change is "name=value", or only a name to remove it. It makes one parameter bad.
+	// For each driver, the table maps a change of the valid parameters to the parameter that it makes bad, or to "" for none.
+	// A change consists of words: "name=value" sets a parameter, and a bare name removes it.
 	refused := map[string]bool{}
 	for driver, changes := range map[csiv1.DriverType]map[string]string{
 		csiv1.RBDDriver: {
-			"": "", "mounter=rbd-nbd imageFeatures=layering,exclusive-lock,journaling": "", `pool topologyConstrainedPools=[{"poolName":"a"}]`: "",
-			"clusterID": "clusterID", "pool": "pool", "dataPool=": "dataPool", "topologyConstrainedPools=a,b": "topologyConstrainedPools",
-			"imageFeatures=layering,fast-diff": "imageFeatures", "imageFeatures=striping": "imageFeatures", "imageFeatures=": "imageFeatures",
-			"imageFeatures=exclusive-lock,journaling": "imageFeatures", "stripeUnit=4096": "stripeCount", "stripeUnit=4k stripeCount=8": "stripeUnit",
-			"objectSize=3000": "objectSize", "mapOptions=crush_location=zone:a": "mapOptions", "unmapOptions=rbd:force": "unmapOptions",
-			"csi.storage.k8s.io/fstype=ntfs": "csi.storage.k8s.io/fstype", "encryptionType=luks": "encryptionType", "encrypted=yes": "encrypted",
-			"volumeNamePrefix=": "volumeNamePrefix", "csi.storage.k8s.io/fsType=ext4": "csi.storage.k8s.io/fsType",
+			"": "",
+			"mounter=rbd-nbd imageFeatures=layering,exclusive-lock,journaling": "",
+			`pool topologyConstrainedPools=[{"poolName":"a"}]`:                 "",
+
+			"clusterID":                        "clusterID",
+			"pool":                             "pool",
+			"dataPool=":                        "dataPool",
+			"topologyConstrainedPools=a,b":     "topologyConstrainedPools",
+			"imageFeatures=layering,fast-diff": "imageFeatures",
+			"imageFeatures=striping":           "imageFeatures",
+			"imageFeatures=":                   "imageFeatures",
+			"imageFeatures=exclusive-lock,journaling": "imageFeatures",
+			"stripeUnit=4096":                         "stripeCount",
+			"stripeUnit=4k stripeCount=8":             "stripeUnit",
+			"objectSize=3000":                         "objectSize",
+			"mapOptions=crush_location=zone:a":        "mapOptions",
+			"unmapOptions=rbd:force":                  "unmapOptions",
+			"csi.storage.k8s.io/fstype=ntfs":          "csi.storage.k8s.io/fstype",
+			"encryptionType=luks":                     "encryptionType",
+			"encrypted=yes":                           "encrypted",
+			"volumeNamePrefix=":                       "volumeNamePrefix",
+			"csi.storage.k8s.io/fsType=ext4":          "csi.storage.k8s.io/fsType",
 		},
 		csiv1.CephFSDriver: {"pool server": "", "fsName": "fsName", "mounter=rbd-nbd": "mounter", "backingSnapshot=no": "backingSnapshot"},
 		csiv1.NFSDriver:    {"pool": "", "nfsCluster": "nfsCluster", "server": "server", "secTypes=kerberos": "secTypes"},
@@ -227,6 +247,7 @@ func TestParameters(t *testing.T) {
 		}
 	}
 
+	// Every rule must have a case above, and a row in the reference.
 	var page strings.Builder
 	page.WriteString("\n| Parameter | Drivers | Must be |\n|---|---|---|\n")
 	for _, p := range classParameters {

@@ -13,18 +13,18 @@ import (
 	csiv1 "github.com/castellan-storage/castellan/api/csi/v1"
 )
 
-// parameters are those of a StorageClass.
+// parameters are the parameters of a StorageClass, by name.
 type parameters = map[string]string
 
 // parameter is a rule of ceph-csi or of the provisioner sidecar for one parameter of a StorageClass.
 type parameter struct {
 	name    string
 	drivers []csiv1.DriverType
-	// required, unless it is nil, reports whether the class must have the parameter.
+	// required reports whether the class must have the parameter. nil means that the parameter is optional.
 	required func(all parameters) bool
-	// valid is nil if any value but "" will do.
+	// valid checks a value that is set. nil accepts any value but "".
 	valid func(value string, all parameters) bool
-	// expected continues "set it to".
+	// expected describes the valid values. It continues the phrase "set it to".
 	expected string
 }
 
@@ -39,27 +39,29 @@ const mapOptions = "options that are separated by commas, with krbd: or nbd: bef
 
 // classParameters come from ceph-csi's documentation and its validation of requests.
 var classParameters = []parameter{
-	{"clusterID", allDrivers, always, nil, "the namespace of the CephCluster, or the status.info.clusterID of a RADOS namespace or subvolume group"},
-	{"pool", rbd, unless("topologyConstrainedPools"), nil, "the name of a replicated pool"},
-	{"dataPool", rbd, nil, nil, "the name of an erasure-coded pool"},
-	{"topologyConstrainedPools", rbd, nil, isPoolList, "a JSON list of objects with poolName and domainSegments"},
-	{"imageFeatures", rbd, nil, areFeatures, "a list of layering, exclusive-lock, object-map, fast-diff and deep-flatten, without spaces; " +
-		"fast-diff needs object-map, which needs exclusive-lock, and journaling needs exclusive-lock and the mounter rbd-nbd"},
-	{"stripeUnit", rbd, with("stripeCount"), matches(`\d+`), "a number of bytes, together with stripeCount"},
-	{"stripeCount", rbd, with("stripeUnit"), matches(`\d+`), "a number of objects, together with stripeUnit"},
-	{"objectSize", rbd, nil, isPowerOfTwo, "a number of bytes that is a power of two"},
-	{"mapOptions", rbd, nil, areMapOptions, mapOptions},
-	{"unmapOptions", rbd, nil, areMapOptions, mapOptions},
-	{"csi.storage.k8s.io/fstype", rbd, nil, matches(`ext[234]|xfs|btrfs|`), "ext4 or xfs"},
-	{"encryptionType", rbd, nil, matches(`block|file`), "block or file"},
-	{"encrypted", allDrivers, nil, isBool, `"true" or "false"`},
-	{"volumeNamePrefix", allDrivers, nil, nil, "the beginning of the names in Ceph"},
-	{"fsName", filesystems, always, nil, "the name of a CephFilesystem"},
-	{"mounter", filesystems, nil, matches(`kernel|fuse|`), "kernel or fuse"},
-	{"backingSnapshot", filesystems, nil, isBool, `"true" or "false"`},
-	{"nfsCluster", nfs, always, nil, "the name of a CephNFS"},
-	{"server", nfs, always, nil, "the name or address of the Service of one of the CephNFS's servers"},
-	{"secTypes", nfs, nil, matches(`((none|sys|krb5[ip]?)(,|$))*`), "a list of none, sys, krb5, krb5i and krb5p, without spaces"},
+	{name: "clusterID", drivers: allDrivers, required: always,
+		expected: "the namespace of the CephCluster, or the status.info.clusterID of a RADOS namespace or subvolume group"},
+	{name: "pool", drivers: rbd, required: unlessSet("topologyConstrainedPools"), expected: "the name of a replicated pool"},
+	{name: "dataPool", drivers: rbd, expected: "the name of an erasure-coded pool"},
+	{name: "topologyConstrainedPools", drivers: rbd, valid: isPoolList, expected: "a JSON list of objects with poolName and domainSegments"},
+	{name: "imageFeatures", drivers: rbd, valid: areFeatures,
+		expected: "a list of layering, exclusive-lock, object-map, fast-diff and deep-flatten, without spaces; " +
+			"fast-diff needs object-map, which needs exclusive-lock, and journaling needs exclusive-lock and the mounter rbd-nbd"},
+	{name: "stripeUnit", drivers: rbd, required: ifSet("stripeCount"), valid: matches(`\d+`), expected: "a number of bytes, together with stripeCount"},
+	{name: "stripeCount", drivers: rbd, required: ifSet("stripeUnit"), valid: matches(`\d+`), expected: "a number of objects, together with stripeUnit"},
+	{name: "objectSize", drivers: rbd, valid: isPowerOfTwo, expected: "a number of bytes that is a power of two"},
+	{name: "mapOptions", drivers: rbd, valid: areMapOptions, expected: mapOptions},
+	{name: "unmapOptions", drivers: rbd, valid: areMapOptions, expected: mapOptions},
+	{name: "csi.storage.k8s.io/fstype", drivers: rbd, valid: matches(`ext[234]|xfs|btrfs|`), expected: "ext4 or xfs"},
+	{name: "encryptionType", drivers: rbd, valid: matches(`block|file`), expected: "block or file"},
+	{name: "encrypted", drivers: allDrivers, valid: isBool, expected: `"true" or "false"`},
+	{name: "volumeNamePrefix", drivers: allDrivers, expected: "the beginning of the names in Ceph"},
+	{name: "fsName", drivers: filesystems, required: always, expected: "the name of a CephFilesystem"},
+	{name: "mounter", drivers: filesystems, valid: matches(`kernel|fuse|`), expected: "kernel or fuse"},
+	{name: "backingSnapshot", drivers: filesystems, valid: isBool, expected: `"true" or "false"`},
+	{name: "nfsCluster", drivers: nfs, required: always, expected: "the name of a CephNFS"},
+	{name: "server", drivers: nfs, required: always, expected: "the name or address of the Service of one of the CephNFS's servers"},
+	{name: "secTypes", drivers: nfs, valid: matches(`((none|sys|krb5[ip]?)(,|$))*`), expected: "a list of none, sys, krb5, krb5i and krb5p, without spaces"},
 }
 
 // reservedParameter matches the parameters with the prefix csi.storage.k8s.io/ that the provisioner accepts.
@@ -67,7 +69,7 @@ var reservedParameter = regexp.MustCompile(`/(fstype|((provisioner|controller-(p
 
 // BadParameter is a parameter of a StorageClass that its driver refuses.
 type BadParameter struct {
-	// Remedy is for Volume.Expand.
+	// Remedy has names in braces, so pass it to Volume.Expand.
 	Name, Problem, Remedy string
 }
 
@@ -112,11 +114,11 @@ func TopologyPools(value string) (names []string) {
 
 func always(parameters) bool { return true }
 
-func with(other string) func(parameters) bool {
+func ifSet(other string) func(parameters) bool {
 	return func(all parameters) bool { return all[other] != "" }
 }
 
-func unless(other string) func(parameters) bool {
+func unlessSet(other string) func(parameters) bool {
 	return func(all parameters) bool { return all[other] == "" }
 }
 
@@ -140,6 +142,7 @@ func isPoolList(value string, _ parameters) bool {
 	return len(pools) > 0 && !slices.Contains(pools, "")
 }
 
+// areMapOptions accepts values such as "krbd:a,b;nbd:c". Whatever precedes the first colon of a part must name a mounter.
 func areMapOptions(value string, _ parameters) bool {
 	for item := range strings.SplitSeq(value, ";") {
 		mounter, _, named := strings.Cut(item, ":")
@@ -150,17 +153,18 @@ func areMapOptions(value string, _ parameters) bool {
 	return true
 }
 
+// areFeatures accepts a list of known image features, in which each feature has the one that it depends on.
 func areFeatures(value string, all parameters) bool {
-	needs := map[string]string{
+	prerequisites := map[string]string{
 		"layering": "", "exclusive-lock": "", "deep-flatten": "",
 		"object-map": "exclusive-lock", "fast-diff": "object-map", "journaling": "exclusive-lock",
 	}
 
 	features := strings.Split(value, ",")
 	for _, feature := range features {
-		other, known := needs[feature]
-		lacksOther := other != "" && !slices.Contains(features, other)
-		if !known || lacksOther {
+		prerequisite, known := prerequisites[feature]
+		lacksPrerequisite := prerequisite != "" && !slices.Contains(features, prerequisite)
+		if !known || lacksPrerequisite {
 			return false
 		}
 	}

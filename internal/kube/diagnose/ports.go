@@ -22,17 +22,20 @@ var (
 
 // BindFailure explains a container that could not listen on its node's network, or returns "".
 func BindFailure(pod *corev1.Pod, container, log string) (problem, remedy string) {
-	i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
-	line := bindError.FindStringSubmatch(log)
-	if line == nil && ganeshaBindError.MatchString(log) {
-		line = []string{"", "already in use"}
+	containerIndex := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
+
+	// match[0] is the line with the error, and match[1] is the reason. Ganesha's last line has no reason, so a port that
+	// is in use is assumed.
+	match := bindError.FindStringSubmatch(log)
+	if match == nil && ganeshaBindError.MatchString(log) {
+		match = []string{"", "already in use"}
 	}
-	if !pod.Spec.HostNetwork || i < 0 || line == nil {
+	if !pod.Spec.HostNetwork || containerIndex < 0 || match == nil {
 		return "", ""
 	}
 
-	port := portsOf(pod.Spec.Containers[i])
-	address := socketAddress.FindStringSubmatch(line[0])
+	port := portsOf(pod.Spec.Containers[containerIndex])
+	address := socketAddress.FindStringSubmatch(match[0])
 	if address != nil {
 		port = "port " + address[2]
 	}
@@ -41,7 +44,7 @@ func BindFailure(pod *corev1.Pod, container, log string) (problem, remedy string
 		node += " at " + pod.Status.HostIP
 	}
 
-	reason := strings.ToLower(line[1])
+	reason := strings.ToLower(match[1])
 	switch {
 	case reason == "already in use":
 		return "cannot start: " + port + " is in use on " + node, "stop the program that listens there, or " + portRemedy(pod.Labels)
@@ -50,6 +53,7 @@ func BindFailure(pod *corev1.Pod, container, log string) (problem, remedy string
 	case reason == "permission denied":
 		return "may not listen on " + port + " of " + node, portRemedy(pod.Labels)
 	}
+	// The remaining reason is "cannot assign requested address".
 	return "cannot listen on " + address[0] + ", which is not an address of " + node, "give the node that address again"
 }
 

@@ -29,17 +29,17 @@ const backtraceLines = 30
 func OSDCrash(log string) (reason string, damaged bool) {
 	lines := strings.Split(log, "\n")
 	for i, line := range lines {
-		quote := clean(strings.TrimPrefix(strings.TrimSpace(logPrefix.ReplaceAllString(line, "")), "what():"))
+		message := clean(strings.TrimPrefix(strings.TrimSpace(logPrefix.ReplaceAllString(line, "")), "what():"))
 
-		// The first sign is the cause, and everything after it is a consequence.
+		// The first line that matches is the cause, and everything after it is a consequence.
 		switch {
 		case hardwareLine.MatchString(line):
-			return quote, false
+			return message, false
 		case damageLine.MatchString(line) && storeCode.MatchString(line):
-			return quote, true
+			return message, true
 		case fatalLine.MatchString(line):
 			backtrace := strings.Join(lines[max(i-1, 0):min(i+backtraceLines, len(lines))], "\n")
-			return quote, storeCode.MatchString(backtrace) && !resourceLine.MatchString(backtrace)
+			return message, storeCode.MatchString(backtrace) && !resourceLine.MatchString(backtrace)
 		}
 	}
 	return "", false

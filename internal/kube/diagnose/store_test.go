@@ -18,29 +18,43 @@ func TestOSDCrash(t *testing.T) {
 		wantDamaged     bool
 	}{
 		"a superblock that cannot be decoded": {
-			"terminate called after throwing an instance of 'ceph::buffer::v15_2_0::malformed_input'\n" +
+			log: "terminate called after throwing an instance of 'ceph::buffer::v15_2_0::malformed_input'\n" +
 				"  what():  Decoder at 'void bluefs_super_t::decode(const_iterator&)' v=3 cannot decode v=87 minimal_decoder=201: Malformed input\n" + abort,
-			"Decoder at 'void bluefs_super_t::decode(const_iterator&)' v=3 cannot decode v=87 minimal_decoder=201: Malformed input", true,
+			wantReason:  "Decoder at 'void bluefs_super_t::decode(const_iterator&)' v=3 cannot decode v=87 minimal_decoder=201: Malformed input",
+			wantDamaged: true,
 		},
 		"an exception that only its backtrace explains": {
-			"  what():  End of buffer\n" + abort + " 9: (BlueFS::_open_super()+0x4d1) [0x55]\n", "End of buffer", true,
+			log:         "  what():  End of buffer\n" + abort + " 9: (BlueFS::_open_super()+0x4d1) [0x55]\n",
+			wantReason:  "End of buffer",
+			wantDamaged: true,
 		},
 		"a bad checksum, which BlueStore reports as EIO": {
-			prefix + "-1 bluefs _open_super bad crc on superblock, expected 0x1 != actual 0x2\n" + prefix + "-1 ** ERROR: osd init failed: (5) Input/output error\n",
-			"bluefs _open_super bad crc on superblock, expected 0x1 != actual 0x2", true,
+			log:         prefix + "-1 bluefs _open_super bad crc on superblock, expected 0x1 != actual 0x2\n" + prefix + "-1 ** ERROR: osd init failed: (5) Input/output error\n",
+			wantReason:  "bluefs _open_super bad crc on superblock, expected 0x1 != actual 0x2",
+			wantDamaged: true,
 		},
 		"a corrupt database": {
-			prefix + "-1 rocksdb: Corruption: Bad table magic number in db/000042.sst\n", "rocksdb: Corruption: Bad table magic number in db/000042.sst", true,
+			log:         prefix + "-1 rocksdb: Corruption: Bad table magic number in db/000042.sst\n",
+			wantReason:  "rocksdb: Corruption: Bad table magic number in db/000042.sst",
+			wantDamaged: true,
 		},
 		"a disk that fails": {
-			prefix + "-1 bdev(0x55 /var/lib/ceph/osd/ceph-0/block) _aio_thread got r=-5 ((5) Input/output error)\n" +
+			log: prefix + "-1 bdev(0x55 /var/lib/ceph/osd/ceph-0/block) _aio_thread got r=-5 ((5) Input/output error)\n" +
 				"BlueFS.cc: 2100: FAILED ceph_assert(r == 0)\n" + abort,
-			"bdev(0x55 /var/lib/ceph/osd/ceph-0/block) _aio_thread got r=-5 ((5) Input/output error)", false,
+			wantReason: "bdev(0x55 /var/lib/ceph/osd/ceph-0/block) _aio_thread got r=-5 ((5) Input/output error)",
 		},
-		"a full store":       {`BlueFS.cc: 3380: ceph_abort_msg("bluefs enospc")` + "\n" + abort, `BlueFS.cc: 3380: ceph_abort_msg("bluefs enospc")`, false},
-		"a bug elsewhere":    {abort + "PeeringState.cc: 10: FAILED ceph_assert(ok)\n", "PeeringState.cc: 10: FAILED ceph_assert(ok)", false},
-		"a damaged message":  {prefix + " 0 bad crc in data 1 != exp 2 from v2:10.0.0.1:6800\n", "", false},
-		"no reason is given": {abort, "", false},
+		"a full store": {
+			log:         `BlueFS.cc: 3380: ceph_abort_msg("bluefs enospc")` + "\n" + abort,
+			wantReason:  `BlueFS.cc: 3380: ceph_abort_msg("bluefs enospc")`,
+			wantDamaged: false,
+		},
+		"a bug elsewhere": {
+			log:         abort + "PeeringState.cc: 10: FAILED ceph_assert(ok)\n",
+			wantReason:  "PeeringState.cc: 10: FAILED ceph_assert(ok)",
+			wantDamaged: false,
+		},
+		"a damaged network message": {log: prefix + " 0 bad crc in data 1 != exp 2 from v2:10.0.0.1:6800\n"},
+		"no reason is given":        {log: abort},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if reason, damaged := OSDCrash(start + c.log + dump); reason != c.wantReason || damaged != c.wantDamaged {

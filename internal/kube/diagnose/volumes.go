@@ -8,8 +8,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/health"
 )
 
-// Volume names what a message about a volume concerns, for the commands in a remedy. A field that is empty, or no
-// valid name, appears there as a word in capitals.
+// Volume holds the names that the causes and remedies for one volume refer to. A field that is empty, or not a valid
+// name, appears in them as a placeholder in capitals, such as NODE.
 type Volume struct {
 	Namespace, PVC, Pod, Node string
 	// PV is "" for a volume that is yet to be created.
@@ -63,7 +63,7 @@ func (v Volume) Explain(message string) (cause, remedy string) {
 	return v.Expand(row.cause), v.Expand(row.remedy)
 }
 
-// failure is a kind of message. docs/reference/failures.md has an example of each.
+// failure is a known kind of error message, with its explanation. docs/reference/failures.md has an example of each.
 type failure struct {
 	pattern       *regexp.Regexp
 	cause, remedy string
@@ -92,7 +92,7 @@ func firstMatch(table []failure, message string) *failure {
 	return nil
 }
 
-// Texts that also fit a state for which there is no message. Pass them to Volume.Expand.
+// Texts that callers also use when they find the problem in an object's state, without an error message. Pass them to Volume.Expand.
 const (
 	// ChangeVolume is the guide to replacing a PersistentVolume object without touching its data.
 	ChangeVolume = "docs/operations/troubleshooting.md#change-an-existing-volume"
@@ -108,7 +108,7 @@ const (
 	restartNodePlugin = "restart the node plugin, which breaks the node's ceph-fuse and rbd-nbd mounts, if it has any: {restart node plugin}"
 )
 
-// onNode begins the pattern of a failure that the kubelet reports.
+// onNode is the start of the patterns that match only the kubelet's messages, and not those of the driver's controller.
 const onNode = `(?:MountVolume|MapVolume|NodeExpand|Unable to attach or mount).*`
 
 // kubernetesFailures are the messages that mean the same for every driver. They come from the source of Kubernetes 1.36
