@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	// MaxSize is the limit for the JSON of a limited kind, in bytes, without managedFields and kubectl's
-	// copy of the manifest. S3 allows 20 KiB for a bucket policy.
+	// MaxSize is the limit in bytes for the JSON of the kinds that New was told to limit. It does not count managedFields and
+	// kubectl's copy of the manifest. For comparison, S3 allows 20 KiB for a bucket policy.
 	MaxSize = 128 << 10
-	// keptSize is the most that remains of a larger object.
+	// keptSize is the size to which an object above MaxSize is shrunk.
 	keptSize = 16 << 10
 )
 
@@ -57,7 +57,7 @@ func (d *Decoder) Repair(raw []byte) []byte {
 		return raw
 	}
 
-	delete(obj, "metadata") // the API server has decoded it
+	delete(obj, "metadata") // it needs no repair, because the API server has decoded it
 	var repairs repairer
 	repairs.repair(obj, goType)
 	obj["metadata"] = metadata
@@ -100,6 +100,7 @@ func shrink(obj, metadata object) (problem string) {
 		return ""
 	}
 
+	// A field is on the second level of the object, such as spec.quotas.
 	type field struct {
 		section, name string
 		size          int
@@ -130,16 +131,16 @@ func shrink(obj, metadata object) (problem string) {
 type repairer struct {
 	// path leads to the current value. It holds field names as strings and list indexes as ints.
 	path []any
-	// problem is the first in alphabetical order, so that a message does not change from read to read.
-	problem  string
-	problems int
+	// problem is the first of the problems in alphabetical order, so that a message does not change from read to read.
+	problem      string
+	problemCount int
 	// converted is true if a value was replaced, which does not count as a problem.
 	converted bool
 }
 
 func (r *repairer) summary() string {
-	if r.problems > 1 {
-		return fmt.Sprintf("%s (the first of %d invalid fields)", r.problem, r.problems)
+	if r.problemCount > 1 {
+		return fmt.Sprintf("%s (the first of %d invalid fields)", r.problem, r.problemCount)
 	}
 	return r.problem
 }
@@ -156,13 +157,13 @@ func (r *repairer) repair(value any, t reflect.Type) (keep bool) {
 	switch {
 	case value == nil:
 		return true // null fits every type
-	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()):
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[json.Unmarshaler]()): // a type that decodes itself, such as a quantity
 		return r.validateLeaf(value, t)
 	case t.Kind() == reflect.Struct && isObject:
 		fields := fieldsOf(t)
 		for name, member := range members {
-			if other := substitute(name, member, fields[name]); other != nil {
-				members[name] = other
+			if replacement := substitute(name, member, fields[name]); replacement != nil {
+				members[name] = replacement
 				r.converted = true
 			} else if fields[name] == nil || !r.repairAt(name, member, fields[name]) {
 				delete(members, name)
@@ -234,6 +235,8 @@ func (r *repairer) validateLeaf(value any, t reflect.Type) bool {
 	if _, ok := value.(string); ok && t == reflect.TypeFor[string]() {
 		return true
 	}
+
+	// A quantity with an extreme exponent is refused without parsing it.
 	raw := encode(value)
 	extreme := t == reflect.TypeFor[resource.Quantity]() && validate.ExtremeQuantity(string(raw))
 	if !extreme && json.Unmarshal(raw, reflect.New(t).Interface()) == nil {
@@ -254,10 +257,11 @@ func (r *repairer) validateLeaf(value any, t reflect.Type) bool {
 	if r.problem == "" || problem < r.problem {
 		r.problem = problem
 	}
-	r.problems++
+	r.problemCount++
 	return false
 }
 
+// expected describes the values of a type. It continues the phrase "must be".
 func expected(t reflect.Type) string {
 	switch t {
 	case reflect.TypeFor[resource.Quantity]():

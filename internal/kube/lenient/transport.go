@@ -25,8 +25,10 @@ import (
 
 // Decoder repairs the objects of some API groups.
 type Decoder struct {
-	types   map[schema.GroupVersionKind]reflect.Type
-	groups  sets.Set[string]
+	// types holds the Go type of each kind in groups.
+	types  map[schema.GroupVersionKind]reflect.Type
+	groups sets.Set[string]
+	// limited holds the types to which MaxSize applies.
 	limited sets.Set[reflect.Type]
 }
 
@@ -45,20 +47,21 @@ func New(scheme *runtime.Scheme, groups []string, limited ...runtime.Object) *De
 	return decoder
 }
 
-// Wrap is the argument of rest.Config.Wrap.
+// Wrap returns a transport that repairs the objects in the responses of next. Pass it to rest.Config.Wrap.
 func (d *Decoder) Wrap(next http.RoundTripper) http.RoundTripper {
 	return transport{decoder: d, next: next}
 }
 
-// WrapAsStored is Wrap for a client whose responses stay untouched, except for requests made with AsStored.
+// WrapAsStored is like Wrap, but handles only the requests that are made with AsStored. All other responses stay untouched.
 func (d *Decoder) WrapAsStored(next http.RoundTripper) http.RoundTripper {
 	return transport{decoder: d, next: next, onlyAsStored: true}
 }
 
 type asStoredKey struct{}
 
-// AsStored returns a context whose requests get objects as the API server stores them, for unstructured reads. Only an
-// object of a limited kind that could exhaust the memory or the JSON decoder is still repaired.
+// AsStored returns a context whose requests get objects unrepaired, as the API server stores them. It is for unstructured
+// reads, such as those of a backup. An object of a limited kind is still repaired if it is so large or so deeply nested
+// that it could exhaust the memory or the JSON decoder.
 func AsStored(ctx context.Context) context.Context {
 	return context.WithValue(ctx, asStoredKey{}, true)
 }
@@ -66,7 +69,7 @@ func AsStored(ctx context.Context) context.Context {
 // maxBrackets keeps the depth of an object far below the 10,000 levels that encoding/json accepts.
 const maxBrackets = 5000
 
-// repairIfOversized is Repair for AsStored.
+// repairIfOversized replaces Repair for the requests that are made with AsStored.
 func (d *Decoder) repairIfOversized(raw []byte) []byte {
 	brackets := bytes.Count(raw, []byte("{")) + bytes.Count(raw, []byte("["))
 	if len(raw) <= MaxSize && brackets <= maxBrackets {
@@ -80,8 +83,9 @@ func (d *Decoder) repairIfOversized(raw []byte) []byte {
 }
 
 type transport struct {
-	decoder      *Decoder
-	next         http.RoundTripper
+	decoder *Decoder
+	next    http.RoundTripper
+	// onlyAsStored leaves the response alone unless the request was made with AsStored.
 	onlyAsStored bool
 }
 
@@ -133,12 +137,15 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 // body rewrites a response one object at a time, so that the oversized ones are never in memory together.
 type body struct {
 	io.Closer
+	// repair is applied to each object.
 	repair func([]byte) []byte
-	in     *json.Decoder
-	out    bytes.Buffer
-	// next adds to out. It returns io.EOF at the end of the response.
+	// in reads the original response, and out holds the rewritten bytes that Read has not returned yet.
+	in  *json.Decoder
+	out bytes.Buffer
+	// next copies the next part of in to out: a watch event, a list or an object. It returns io.EOF at the end of the response.
 	next func() error
-	err  error
+	// err is the error of next, which every later Read returns.
+	err error
 }
 
 // Read implements io.Reader.
@@ -173,7 +180,7 @@ func (b *body) copyEvent() error {
 	return err
 }
 
-// copyList copies a JSON object, and repairs its members and those of its items.
+// copyList copies a JSON object member by member, and the member "items" item by item. It repairs each of these values.
 func (b *body) copyList() error {
 	return b.copyMembers('{', '}', func() error {
 		key, err := b.in.Token()
@@ -210,6 +217,7 @@ func (b *body) copyMembers(opening, closing byte, member func() error) error {
 	if err == nil {
 		_, err = b.in.Token()
 	}
+	// A response that ends inside a list must fail, or the missing objects would look deleted.
 	if err == io.EOF { //nolint:errorlint // only the bare value ends a Read without an error
 		return io.ErrUnexpectedEOF
 	}
