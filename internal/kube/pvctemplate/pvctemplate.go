@@ -11,13 +11,15 @@ import (
 	"k8s.io/utils/ptr"
 )
 
-// Resize reports whether the PVC's request is to be raised to the template's. Otherwise difference says why
-// the volume does not have that size, or is "". expandable holds the StorageClasses that allow expansion, and
-// replace is the advice for getting a new volume, such as "replace its OSD".
+// Resize reports whether the PVC's storage request should be raised to the template's. If not, difference explains why
+// the volume's size differs from the template's, or is "" if there is nothing to report.
+//
+// expandable holds the names of the StorageClasses that allow expansion. replace is the advice for getting a new volume,
+// such as "replace its OSD".
 func Resize(pvc, template *corev1.PersistentVolumeClaim, expandable map[string]bool, replace string) (grow bool, difference string) {
 	want := template.Spec.Resources.Requests.Storage()
 	requested := pvc.Spec.Resources.Requests.Storage()
-	have := pvc.Status.Capacity.Storage()
+	capacity := pvc.Status.Capacity.Storage()
 	class := ptr.Deref(pvc.Spec.StorageClassName, "")
 
 	switch {
@@ -25,10 +27,10 @@ func Resize(pvc, template *corev1.PersistentVolumeClaim, expandable map[string]b
 		return false, ""
 	case want.Cmp(*requested) < 0:
 		return false, fmt.Sprintf("PVC %s cannot shrink from %s to %s; restore the size, or %s", pvc.Name, requested, want, replace)
-	case want.Cmp(*have) <= 0:
+	case want.Cmp(*capacity) <= 0:
 		return false, "" // the volume is large enough
 	case want.Equal(*requested):
-		return false, fmt.Sprintf("PVC %s is being expanded from %s to %s by its storage driver", pvc.Name, have, want)
+		return false, fmt.Sprintf("PVC %s is being expanded from %s to %s by its storage driver", pvc.Name, capacity, want)
 	case !expandable[class]:
 		return false, fmt.Sprintf("PVC %s cannot grow to %s; set allowVolumeExpansion in StorageClass %q, or %s", pvc.Name, want, class, replace)
 	}
@@ -50,8 +52,9 @@ func Follows(pvc, template *corev1.PersistentVolumeClaim) bool {
 	return equality.Semantic.DeepDerivative(want, pvc.Spec) // ignores what want leaves unset
 }
 
-// Lacking names what a template sets, its PVC lacks, and the user can change in place. It leaves out the
-// labels and annotations for whose key ignored returns true.
+// Lacking lists the settings of a template that its PVC lacks and that the user can change in place: labels, annotations
+// and volumeAttributesClassName. It skips the labels and annotations for whose key ignored returns true.
+
 func Lacking(pvc, template *corev1.PersistentVolumeClaim, ignored func(key string) bool) (found []string) {
 	for key, value := range template.Labels {
 		if !ignored(key) && pvc.Labels[key] != value {
