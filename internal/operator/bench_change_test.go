@@ -15,11 +15,13 @@ import (
 
 var benchRacks = flag.Int("racks", 0, "number of racks in BenchmarkScale, which are then the failure domains of a rollout")
 
+// This file has the steps of BenchmarkScale that stop or restart OSDs: down, batch and roll.
+
 // measuredBatches is how many batches the step "batch" averages.
 const measuredBatches = 5
 
 // down keeps one OSD down. The step is as long as "idle", so that the difference is the cost of the failure.
-func (r *scaleRig) down(world *sim.LargeWorld) {
+func (r *benchRig) down(world *sim.LargeWorld) {
 	const outage = 30 * time.Second
 	id := r.osdWithData(world)
 	world.BreakOSD(id, true)
@@ -28,15 +30,15 @@ func (r *scaleRig) down(world *sim.LargeWorld) {
 	time.Sleep(time.Minute - outage - quietPeriod)
 }
 
-// osdWithData returns an OSD whose failure degrades a PG. That is true of every real OSD, and of few of the fake's.
-func (r *scaleRig) osdWithData(world *sim.LargeWorld) int {
+// osdWithData returns an OSD whose failure degrades a PG. Every OSD of a real cluster does, but only a few of the fake's do.
+func (r *benchRig) osdWithData(world *sim.LargeWorld) int {
 	pgs, err := pg.New(world.Ceph).Dump(r.Context())
 	r.must(err)
 	return pgs[0].ActingPrimary
 }
 
 // startRollout changes every OSD's pod template, and allows a whole failure domain to restart at once.
-func (r *scaleRig) startRollout(world *sim.LargeWorld, osds int) {
+func (r *benchRig) startRollout(world *sim.LargeWorld, osds int) {
 	if *benchRacks > 0 {
 		for _, change := range []ceph.Change{
 			crush.CreateReplicatedRule("racks", "default", "rack", ""), pool.Set(".mgr", "crush_rule", "racks"),
@@ -45,16 +47,17 @@ func (r *scaleRig) startRollout(world *sim.LargeWorld, osds int) {
 			r.must(change.Do(r.Context(), world.Ceph))
 		}
 	}
-	r.pause(false)
+	r.setRolloutPaused(false)
 	r.patch(`{"spec":{"resources":{"osd":{"requests":{"cpu":"123m"}}},"storage":{"osdMaxUpdatesInParallel":%d}}}`, osds)
 }
 
-func (r *scaleRig) pause(paused bool) {
+func (r *benchRig) setRolloutPaused(paused bool) {
 	r.patch(`{"metadata":{"annotations":{%q:"%t"}}}`, names.PauseRolloutAnnotation, paused)
 }
 
 // batch measures a few batches after the canary's failure domain, and leaves the rollout paused.
-func (r *scaleRig) batch(world *sim.LargeWorld, osds int) {
+func (r *benchRig) batch(world *sim.LargeWorld, osds int) {
+	// cpuAt waits until a batch begins, and returns the operator's CPU seconds so far.
 	cpuAt := func(batch int) float64 {
 		for deadline := time.Now().Add(10 * time.Minute); world.Batches() < batch; time.Sleep(20 * time.Millisecond) {
 			if time.Now().After(deadline) {
@@ -64,19 +67,21 @@ func (r *scaleRig) batch(world *sim.LargeWorld, osds int) {
 		used, _ := r.cpu()
 		return used
 	}
-	first := world.Batches() + 3
+
+	firstMeasured := world.Batches() + 3
 	r.startRollout(world, osds)
-	before := cpuAt(first)
+	cpuBefore := cpuAt(firstMeasured)
 	monBefore := r.monUsage()
-	each := (cpuAt(first+measuredBatches) - before) / measuredBatches
+	cpuPerBatch := (cpuAt(firstMeasured+measuredBatches) - cpuBefore) / measuredBatches
 	r.reportMon("batches", monBefore)
-	r.pause(true)
-	fmt.Printf("  one batch: operator %.2f CPU s, mean of %d\n", each, measuredBatches)
-	r.ReportMetric(each, "one-batch-cpu-s")
+	r.setRolloutPaused(true)
+
+	fmt.Printf("  one batch: operator %.2f CPU s, mean of %d\n", cpuPerBatch, measuredBatches)
+	r.ReportMetric(cpuPerBatch, "one-batch-cpu-s")
 }
 
 // roll runs the rollout to its end.
-func (r *scaleRig) roll(world *sim.LargeWorld, osds int) {
+func (r *benchRig) roll(world *sim.LargeWorld, osds int) {
 	r.startRollout(world, osds)
 	r.awaitReady(osds)
 	fmt.Printf("  %d batches, including the canary\n", world.Batches())

@@ -30,12 +30,16 @@ var benchClusters = flag.Int("clusters", 4, "number of CephClusters in Benchmark
 // never answers. Run it with make bench-clusters.
 func BenchmarkClusters(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
-	r := &scaleRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir(), allNamespaces: true}
+	r := &benchRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir(), allNamespaces: true}
 	r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: benchNamespace}}))
-	fakes, clusters := map[string]*cephtest.Cluster{}, make([]*cephv1.CephCluster, max(2, *benchClusters))
+
+	// Each cluster has its own namespace, node and fake Ceph.
+	fakes := map[string]*cephtest.Cluster{}
+	clusters := make([]*cephv1.CephCluster, max(2, *benchClusters))
 	for i := range clusters {
 		name := fmt.Sprint("ceph-", i)
-		fakes[name], clusters[i] = cephtest.New(b), smallCluster(name)
+		fakes[name] = cephtest.New(b)
+		clusters[i] = smallCluster(name)
 		r.watched = append(r.watched, name)
 		r.must(r.c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 		world := sim.Stepped(b, r.c, name, fakes[name], name)
@@ -44,18 +48,21 @@ func BenchmarkClusters(b *testing.B) {
 		}
 		sim.Watching(b, server.Config(b), r.c, world, 100*time.Millisecond)
 	}
+
+	// Once hanging is set, the first cluster's Ceph never answers.
 	hung, others := clusters[0], clusters[1:]
 	var hanging atomic.Bool
-	calls := &hangs{released: make(chan struct{})}
-	defer close(calls.released)
+	hungCalls := &hangingCalls{released: make(chan struct{})}
+	defer close(hungCalls.released)
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{byNamespace: fakes, before: func(call CephCall) error {
 		if !hanging.Load() || call.Namespace != hung.Namespace {
 			return nil
 		}
-		calls.wait()
+		hungCalls.wait()
 		return &ceph.UnreachableError{Err: errors.New("the benchmark has ended")}
 	}}))
+
 	r.start()
 	b.Cleanup(r.stop)
 	r.awaitQuiet()
@@ -74,10 +81,11 @@ func BenchmarkClusters(b *testing.B) {
 			r.awaitObserved(cl)
 		}
 	})
-	var usual, beside time.Duration
-	r.measure("edit", func() { usual = r.editTime(others) })
 
-	// More pools hang than their controller has workers.
+	var usualEdit, editBesideHung time.Duration
+	r.measure("edit", func() { usualEdit = r.editTime(others) })
+
+	// The hung cluster gets more pools than the pool controller has workers.
 	hanging.Store(true)
 	r.edit(hung)
 	for i := range 64 {
@@ -87,11 +95,11 @@ func BenchmarkClusters(b *testing.B) {
 	}
 	r.awaitQuiet()
 	r.measure("edit-beside-hung", func() {
-		beside = r.editTime(others)
+		editBesideHung = r.editTime(others)
 		pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: others[0].Namespace, Name: "pool"}}
 		pool.Spec.Replicated.Size, pool.Spec.FailureDomain = 3, "osd"
 		r.must(r.c.Create(b.Context(), pool))
-		// It does not become Ready, because the fake in another process cannot run rbd.
+		// The pool of a healthy cluster must still get its ID. It does not become Ready, because the fake in another process cannot run rbd.
 		sim.Eventually(b, time.Minute, "creating a pool", func() error {
 			if err := r.c.Get(b.Context(), client.ObjectKeyFromObject(pool), pool); err != nil || pool.Status.PoolID != 0 {
 				return err
@@ -99,10 +107,11 @@ func BenchmarkClusters(b *testing.B) {
 			return fmt.Errorf("its status is %v", pool.Status)
 		})
 	})
-	fmt.Printf("%d clusters: an edit takes %d ms, and %d ms while %d calls hang\n", len(clusters), usual.Milliseconds(), beside.Milliseconds(), calls.calls.Load())
-	b.ReportMetric(beside.Seconds()/usual.Seconds(), "slowdown")
-	if calls.calls.Load() == 0 || beside > 2*usual || r.peakMB() > memoryLimitMB {
-		b.Error("no call hangs, the other clusters are slowed, or the operator exceeds its memory limit")
+
+	fmt.Printf("%d clusters: an edit takes %d ms, and %d ms while %d calls hang\n", len(clusters), usualEdit.Milliseconds(), editBesideHung.Milliseconds(), hungCalls.calls.Load())
+	b.ReportMetric(editBesideHung.Seconds()/usualEdit.Seconds(), "slowdown")
+	if hungCalls.calls.Load() == 0 || editBesideHung > 2*usualEdit || r.peakMB() > memoryLimitMB {
+		b.Error("want calls that hang, edits at most twice as slow as usual, and the operator within its memory limit")
 	}
 }
 
@@ -115,12 +124,13 @@ func smallCluster(name string) *cephv1.CephCluster {
 	}}
 }
 
-func (r *scaleRig) edit(cl *cephv1.CephCluster) {
+// edit makes a small change to a cluster's spec, with a new value each time.
+func (r *benchRig) edit(cl *cephv1.CephCluster) {
 	r.must(r.c.Patch(r.Context(), cl, merge(`{"spec":{"cephConfig":{"osd":{"osd_max_backfills":"%d"}}}}`, cl.Generation+1)))
 }
 
 // awaitObserved waits until every controller of the cluster has reconciled its spec.
-func (r *scaleRig) awaitObserved(cl *cephv1.CephCluster) {
+func (r *benchRig) awaitObserved(cl *cephv1.CephCluster) {
 	sim.Eventually(r, 30*time.Minute, "reconciling "+cl.Name, func() error {
 		if err := r.c.Get(r.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 			return err
@@ -132,8 +142,9 @@ func (r *scaleRig) awaitObserved(cl *cephv1.CephCluster) {
 	})
 }
 
-// editTime edits every cluster, and at least nine times, and returns the median time until one is reconciled.
-func (r *scaleRig) editTime(clusters []*cephv1.CephCluster) time.Duration {
+// editTime edits the clusters in turn, each at least once and at least nine times in all. It returns the median time until
+// an edit is reconciled.
+func (r *benchRig) editTime(clusters []*cephv1.CephCluster) time.Duration {
 	times := make([]time.Duration, max(9, len(clusters)))
 	for i := range times {
 		cl, began := clusters[i%len(clusters)], time.Now()

@@ -43,28 +43,34 @@ var (
 	benchAllNamespaces = flag.Bool("all-namespaces", false, "in BenchmarkManyTenants, watch the tenant's namespace too, and so cache its Secrets")
 )
 
+// tenantRig is a benchRig with an object store.
 type tenantRig struct {
-	*scaleRig
-	c client.WithWatch
-	// gateway counts the requests to the gateway.
-	gateway atomic.Int64
-	store   *objectstore.Store
+	*benchRig
+	// c is benchRig.c, with the ability to watch.
+	c               client.WithWatch
+	gatewayRequests atomic.Int64
+	// store is the benchmark's own connection to the gateway, for the baseline.
+	store *objectstore.Store
 }
 
-// BenchmarkManyTenants measures the creation of users and claims against a baseline, and then an idle operator, a
-// restart and a slow API server. Run it with make bench-tenants.
+// BenchmarkManyTenants measures the creation of users and claims, and then an idle operator, a restart and a slow API server.
+// Run it with make bench-tenants.
+//
+// It compares the creation with a baseline, in which the benchmark sends the necessary requests itself, without the operator.
 func BenchmarkManyTenants(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
 	c := server.Client(b, scheme())
-	r := &tenantRig{scaleRig: &scaleRig{B: b, c: c, dir: b.TempDir(), allNamespaces: *benchAllNamespaces}, c: c}
+	r := &tenantRig{benchRig: &benchRig{B: b, c: c, dir: b.TempDir(), allNamespaces: *benchAllNamespaces}, c: c}
 	for _, name := range []string{benchNamespace, "tenant", "baseline"} {
 		r.must(c.Create(b.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 	}
-	count := func(*httputil.ProxyRequest) { r.gateway.Add(1) }
+
+	count := func(*httputil.ProxyRequest) { r.gatewayRequests.Add(1) }
 	gateway := httptest.NewServer(&httputil.ReverseProxy{Rewrite: count, Transport: rgwtest.NewGateway("admin", "a", "s")})
 	defer gateway.Close()
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: cephtest.New(b)}))
+
 	r.serveStore(benchNamespace, "healthy", gateway.URL)
 	store := &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "healthy"}}
 	store.Spec.AllowUsersInNamespaces = []string{"tenant"}
@@ -72,39 +78,44 @@ func BenchmarkManyTenants(b *testing.B) {
 	var err error
 	r.store, err = (&objectstore.Opener{}).Connect(store, objectstore.Connection{URL: gateway.URL, AccessKey: ceph.NewSecret("a"), SecretKey: ceph.NewSecret("s")})
 	r.must(err)
+
 	r.start()
 	b.Cleanup(r.stop)
 	r.awaitQuiet()
 
-	var users, claims time.Duration
+	var usersTook, claimsTook time.Duration
 	r.step("users", func() {
-		users = r.timeAll("tenant", benchUser("", 0), *benchUsers, func(i int) { r.check(c.Create(b.Context(), benchUser("tenant", i))) })
+		usersTook = r.timeAll("tenant", benchUser("", 0), *benchUsers, func(i int) { r.check(c.Create(b.Context(), benchUser("tenant", i))) })
 	})
 	r.step("claims", func() {
-		claims = r.timeAll("tenant", numberedClaim("", 0), *benchClaims, func(i int) { r.check(c.Create(b.Context(), numberedClaim("tenant", i))) })
+		claimsTook = r.timeAll("tenant", numberedClaim("", 0), *benchClaims, func(i int) { r.check(c.Create(b.Context(), numberedClaim("tenant", i))) })
 	})
+
 	for minute := range *benchIdle {
-		r.gateway.Store(0)
+		r.gatewayRequests.Store(0)
 		time.Sleep(time.Minute)
-		fmt.Printf("idle minute %d: %d gateway requests\n", minute+1, r.gateway.Load())
+		fmt.Printf("idle minute %d: %d gateway requests\n", minute+1, r.gatewayRequests.Load())
 	}
+
 	r.restartWithNewClaim()
 	r.step("slow", r.slowAPIServer)
 	r.checkMemory()
+
 	r.stop()
-	r.compare("users", users, benchUser("", 0), *benchUsers, r.bareUser)
-	r.compare("claims", claims, numberedClaim("", 0), *benchClaims, r.bareClaim)
+	r.compare("users", usersTook, benchUser("", 0), *benchUsers, r.baselineUser)
+	r.compare("claims", claimsTook, numberedClaim("", 0), *benchClaims, r.baselineClaim)
 }
 
+// step is measure, and also prints the number of requests to the gateway.
 func (r *tenantRig) step(name string, run func()) {
-	r.gateway.Store(0)
+	r.gatewayRequests.Store(0)
 	r.measure(name, run)
-	fmt.Printf("  %d gateway requests\n", r.gateway.Load())
+	fmt.Printf("  %d gateway requests\n", r.gatewayRequests.Load())
 }
 
 func (r *tenantRig) checkMemory() {
 	if memory := r.peakMB(); memory > memoryLimitMB {
-		r.Errorf("the peak RSS is %d MB", memory)
+		r.Errorf("the peak RSS is %d MB, want at most %d", memory, memoryLimitMB)
 	}
 }
 
@@ -124,10 +135,14 @@ func numberedClaim(namespace string, n int) client.Object {
 func (r *tenantRig) timeAll(namespace string, kind client.Object, n int, create func(int)) time.Duration {
 	gvk, err := r.c.GroupVersionKindFor(kind)
 	r.must(err)
-	list, ready, began := &unstructured.UnstructuredList{}, sets.New[string](), time.Now()
+	list := &unstructured.UnstructuredList{}
+	ready := sets.New[string]()
+	began := time.Now()
 	list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
 	go workqueue.ParallelizeUntil(r.Context(), rgwuser.Workers, n, create)
-	for ready.Len() < n && !r.Failed() { // the API server ends a watch that falls behind
+
+	// The API server ends a watch that falls behind, so this may take several.
+	for ready.Len() < n && !r.Failed() {
 		ctx, cancel := context.WithTimeout(r.Context(), 5*time.Minute)
 		watch, err := r.c.Watch(ctx, list, client.InNamespace(namespace))
 		r.must(err)
@@ -135,20 +150,24 @@ func (r *tenantRig) timeAll(namespace string, kind client.Object, n int, create 
 		for e := range watch.ResultChan() {
 			if u, ok := e.Object.(*unstructured.Unstructured); ok {
 				if phase, _, _ := unstructured.NestedString(u.Object, "status", "phase"); phase == "Ready" || phase == "Bound" {
-					if ready.Insert(u.GetName()); ready.Len() == n {
+					ready.Insert(u.GetName())
+					if ready.Len() == n {
 						break
 					}
 				}
 			}
 		}
 		watch.Stop()
-		if cancel(); ready.Len() == before && time.Since(began) > 30*time.Minute {
+		cancel()
+
+		if ready.Len() == before && time.Since(began) > 30*time.Minute {
 			r.Fatalf("%d of %d are ready", before, n)
 		}
 	}
 	return time.Since(began)
 }
 
+// check is must for other goroutines than the benchmark's, which may not call Fatal.
 func (r *tenantRig) check(err error) {
 	if err != nil {
 		r.Error(err)
@@ -164,7 +183,8 @@ func (r *tenantRig) awaitBound(obc *bucketv1alpha1.ObjectBucketClaim) {
 	})
 }
 
-// restartWithNewClaim creates a claim while the operator is down, so that its first list has it among all others.
+// restartWithNewClaim measures how soon a restarted operator binds a claim that was created while it was down. The operator
+// then finds that claim in its first list, among all the bound ones.
 func (r *tenantRig) restartWithNewClaim() {
 	r.checkMemory()
 	obc := benchClaim("tenant", "zzz", "healthy-bucket")
@@ -177,12 +197,12 @@ func (r *tenantRig) restartWithNewClaim() {
 		r.awaitBound(obc)
 		took := time.Since(began).Seconds()
 		used, _ := r.cpu()
-		fmt.Printf("a new claim is bound %.1f s after the start, and after %.2f CPU s of the operator and %d gateway requests\n", took, used, r.gateway.Load())
+		fmt.Printf("a new claim is bound %.1f s after the start, and after %.2f CPU s of the operator and %d gateway requests\n", took, used, r.gatewayRequests.Load())
 		r.ReportMetric(took, "restart-to-bound-s")
 	})
 }
 
-// slowAPIServer delays every request other than a watch. The same process must go on.
+// slowAPIServer delays every request other than a watch, and expects the operator to bind a claim without exiting.
 func (r *tenantRig) slowAPIServer() {
 	const latency = 2 * time.Second
 	r.must(r.probe.Call("Probe.SetLatency", latency, nil))
@@ -193,10 +213,11 @@ func (r *tenantRig) slowAPIServer() {
 	r.must(r.probe.Call("Probe.SetLatency", time.Duration(0), nil))
 }
 
-// compare runs a baseline with as many workers and gateway connections as the operator has.
-func (r *tenantRig) compare(name string, took time.Duration, kind client.Object, n int, bare func(n int)) {
+// compare creates n objects with create, which is baselineUser or baselineClaim, and reports the ratio of took to that time.
+// The baseline has as many workers and gateway connections as the operator.
+func (r *tenantRig) compare(name string, took time.Duration, kind client.Object, n int, create func(n int)) {
 	_, before := r.cpu()
-	baseline := r.timeAll("baseline", kind, n, bare)
+	baseline := r.timeAll("baseline", kind, n, create)
 	_, after := r.cpu()
 	fmt.Printf("%d %s: %.1f s, baseline %.1f s (API server and etcd %.1f CPU s), ratio %.2f\n",
 		n, name, took.Seconds(), baseline.Seconds(), after-before, took.Seconds()/baseline.Seconds())
@@ -215,32 +236,34 @@ func (r *tenantRig) send(accessKey string, requests ...string) {
 	}
 }
 
+// merge returns a merge patch.
 func merge(format string, args ...any) client.Patch {
 	return client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))
 }
 
-const bareConditions = `"observedGeneration":1,"conditions":[{"type":"Ready","status":"True","reason":"ReconcileSucceeded",` +
+const readyConditionsJSON = `"observedGeneration":1,"conditions":[{"type":"Ready","status":"True","reason":"ReconcileSucceeded",` +
 	`"message":"reconciled successfully","lastTransitionTime":"2026-01-01T00:00:00Z"}]`
 
+// ownedBy returns the metadata of an object that has owner's name and is controlled by it.
 func (r *tenantRig) ownedBy(owner client.Object) metav1.ObjectMeta {
 	gvk, err := r.c.GroupVersionKindFor(owner)
 	r.check(err)
 	return metav1.ObjectMeta{Namespace: owner.GetNamespace(), Name: owner.GetName(), OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(owner, gvk)}}
 }
 
-// bareUser sends the operator's gateway requests, and writes the user, its finalizer, its Secret and its status.
-func (r *tenantRig) bareUser(n int) {
+// baselineUser sends the operator's gateway requests, and writes the user, its finalizer, its Secret and its status.
+func (r *tenantRig) baselineUser(n int) {
 	ctx, u := r.Context(), benchUser("baseline", n)
 	user := "/admin/user?uid=" + u.GetName()
 	r.check(r.c.Create(ctx, u))
 	r.check(r.c.Patch(ctx, u, merge(`{"metadata":{"finalizers":["cephobjectstoreuser.ceph.rook.io"]}}`)))
 	r.send("a", "GET "+user, "PUT "+user+"&display-name=u", "GET "+user)
 	r.check(r.c.Create(ctx, &corev1.Secret{ObjectMeta: r.ownedBy(u), StringData: map[string]string{"AccessKey": "a", "SecretKey": "s", "Endpoint": r.store.URL}}))
-	r.check(r.c.Status().Patch(ctx, u, merge(`{"status":{"phase":"Ready","info":{"secretName":%q},%s}}`, u.GetName(), bareConditions)))
+	r.check(r.c.Status().Patch(ctx, u, merge(`{"status":{"phase":"Ready","info":{"secretName":%q},%s}}`, u.GetName(), readyConditionsJSON)))
 }
 
-// bareClaim is bareUser for a claim, which also has an ObjectBucket with a status, and a ConfigMap.
-func (r *tenantRig) bareClaim(n int) {
+// baselineClaim is baselineUser for a claim, which also has an ObjectBucket with a status, and a ConfigMap.
+func (r *tenantRig) baselineClaim(n int) {
 	ctx, obc := r.Context(), numberedClaim("baseline", n)
 	name := obc.GetName()
 	user, bucket := "/admin/user?uid="+name, "/admin/bucket?bucket="+name
@@ -259,5 +282,5 @@ func (r *tenantRig) bareClaim(n int) {
 	r.check(r.c.Status().Patch(ctx, ob, merge(`{"status":{"phase":"Bound"}}`)))
 	r.check(r.c.Create(ctx, &corev1.ConfigMap{ObjectMeta: r.ownedBy(obc), Data: map[string]string{"BUCKET_NAME": name, "BUCKET_HOST": "h", "BUCKET_PORT": "80"}}))
 	r.check(r.c.Create(ctx, &corev1.Secret{ObjectMeta: r.ownedBy(obc), StringData: map[string]string{"AWS_ACCESS_KEY_ID": name, "AWS_SECRET_ACCESS_KEY": "s"}}))
-	r.check(r.c.Status().Patch(ctx, obc, merge(`{"status":{"phase":"Bound",%s}}`, bareConditions)))
+	r.check(r.c.Status().Patch(ctx, obc, merge(`{"status":{"phase":"Bound",%s}}`, readyConditionsJSON)))
 }

@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// This file measures the operator's memory, and creates the objects of other applications that must not add to it.
+
 var (
 	benchPerNode = flag.Int("per-node", 3, "OSDs per node in BenchmarkScale, at most 25")
 	benchForeign = flag.Int("foreign", 0, "number of pods, of Secrets and of PersistentVolumes of other applications in BenchmarkScale")
@@ -20,10 +22,11 @@ var (
 )
 
 // addForeign creates the objects of another application, and makes the operator watch all namespaces.
-func (r *scaleRig) addForeign(n int) {
+func (r *benchRig) addForeign(n int) {
 	const namespace, workers = "application", 8
 	r.allNamespaces = true
 	r.must(r.c.Create(r.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: namespace}}))
+
 	var group sync.WaitGroup
 	errs := make([]error, workers)
 	for w := range workers {
@@ -41,13 +44,14 @@ func (r *scaleRig) addForeign(n int) {
 			}
 		})
 	}
+
 	group.Wait()
 	r.must(errors.Join(errs...))
 	fmt.Printf("%d foreign pods, Secrets and PersistentVolumes each\n", n)
 }
 
 // memoryMB returns a field of the operator's /proc/PID/status in MiB.
-func (r *scaleRig) memoryMB(field string) int {
+func (r *benchRig) memoryMB(field string) int {
 	var kb int
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", r.operator.Process.Pid))
 	r.must(err)
@@ -57,24 +61,26 @@ func (r *scaleRig) memoryMB(field string) int {
 	return kb >> 10
 }
 
-func (r *scaleRig) peakMB() int { return r.memoryMB("VmHWM") }
+func (r *benchRig) peakMB() int { return r.memoryMB("VmHWM") }
 
 // resetPeak makes peakMB start again from the present RSS; see proc_pid_clear_refs(5).
-func (r *scaleRig) resetPeak() {
+func (r *benchRig) resetPeak() {
 	r.must(os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", r.operator.Process.Pid), []byte("5"), 0o600))
 }
 
 // reportMemory prints the operator's memory at the end of a step, and adds the step to the results.
-func (r *scaleRig) reportMemory(step string, cpuSeconds float64) {
+func (r *benchRig) reportMemory(step string, cpuSeconds float64) {
 	var live uint64
 	r.must(r.probe.Call("Probe.LiveHeap", true, &live))
 	fmt.Printf("  at the end: %d MB anonymous, %d MB live heap\n", r.memoryMB("RssAnon"), live>>20)
 	if *benchResults == "" {
 		return
 	}
+
 	file, err := os.OpenFile(*benchResults, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	r.must(err)
 	nodes := *benchOSDs / *benchPerNode
-	_, err = fmt.Fprintf(file, "%d\t%d\t%s\t%.2f\t%d\t%d\n", nodes**benchPerNode, nodes, step, cpuSeconds, r.peakMB(), live>>20)
+	osds := nodes * *benchPerNode
+	_, err = fmt.Fprintf(file, "%d\t%d\t%s\t%.2f\t%d\t%d\n", osds, nodes, step, cpuSeconds, r.peakMB(), live>>20)
 	r.must(errors.Join(err, file.Close()))
 }

@@ -17,13 +17,13 @@ var benchPGs = flag.Int("pgs-per-osd", 32, "PGs of replicated pools per OSD in B
 // topCommands is how many commands reportMon names.
 const topCommands = 4
 
-// monUsage is what the operator has used of a mon's time, by command, until a moment.
+// monUsage is a snapshot of how much time a mon has spent on the operator's commands, by command prefix.
 type monUsage struct {
 	at       time.Time
 	commands map[string]cephtest.Usage
 }
 
-func (r *scaleRig) monUsage() monUsage {
+func (r *benchRig) monUsage() monUsage {
 	if r.mon == nil {
 		return monUsage{}
 	}
@@ -31,10 +31,11 @@ func (r *scaleRig) monUsage() monUsage {
 }
 
 // reportMon prints the share of a mon's time that the operator has used since before.
-func (r *scaleRig) reportMon(name string, before monUsage) {
+func (r *benchRig) reportMon(name string, before monUsage) {
 	if r.mon == nil {
 		return
 	}
+
 	now := r.monUsage()
 	used := map[string]cephtest.Usage{}
 	var total cephtest.Usage
@@ -44,11 +45,13 @@ func (r *scaleRig) reportMon(name string, before monUsage) {
 		total.Busy += used[prefix].Busy
 		total.Abandoned += u.Abandoned - earlier.Abandoned
 	}
-	prefixes := slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Compare(used[b].Busy, used[a].Busy) })
+
+	busiestFirst := slices.SortedFunc(maps.Keys(used), func(a, b string) int { return cmp.Compare(used[b].Busy, used[a].Busy) })
 	var top []string
-	for _, prefix := range prefixes[:min(topCommands, len(prefixes))] {
+	for _, prefix := range busiestFirst[:min(topCommands, len(busiestFirst))] {
 		top = append(top, fmt.Sprintf("%s %.2f s (%d)", prefix, used[prefix].Busy.Seconds(), used[prefix].Commands))
 	}
+
 	elapsed := now.at.Sub(before.at).Seconds()
 	percent := 100 * total.Busy.Seconds() / elapsed
 	fmt.Printf("  mon in %s: %.2f %% of %.1f s, %d timeouts; %s\n", name, percent, elapsed, total.Abandoned, strings.Join(top, ", "))

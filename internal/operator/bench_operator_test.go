@@ -27,6 +27,10 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
+// This file is the link between a benchmark and the operator that it runs as a child process. Over one socket, the operator
+// sends its Ceph commands to the benchmark's FakeCeph. Over another, the benchmark reads counters and profiles from the
+// operator's Probe. Both use net/rpc, which requires exported types and methods with an argument and a reply, even if unused.
+
 // benchDirEnv makes the test binary run as the operator of BenchmarkScale. The directory holds the
 // kubeconfig and the sockets between the two processes.
 const benchDirEnv = "CASTELLAN_BENCH_DIR"
@@ -45,12 +49,16 @@ func runBenchOperator(dir string) error {
 	if err != nil {
 		return err
 	}
+
 	remote, err := rpc.Dial("unix", filepath.Join(dir, "ceph"))
 	if err != nil {
 		return err
 	}
+
 	probe := &Probe{requests: map[string]int{}}
 	p.cfg.Wrap(func(next http.RoundTripper) http.RoundTripper { return countingTransport{next, probe} })
+
+	// As in the real connection pool, all controllers share one connection per cluster.
 	var clusters sync.Map
 	p.dial = func(namespace string, cfg conn.Config) ceph.Commander {
 		c, _ := clusters.LoadOrStore(cfg.FSID, ceph.NewSharing(ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
@@ -62,6 +70,7 @@ func runBenchOperator(dir string) error {
 		})))
 		return c.(ceph.Commander)
 	}
+
 	if err := serveRPC(filepath.Join(dir, "probe"), probe); err != nil {
 		return err
 	}
@@ -100,14 +109,16 @@ func callCeph(ctx context.Context, remote *rpc.Client, namespace, fsid string, t
 	ctx, cancel := cmd.Bound(ctx)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	var r CephResult
-	if err := remote.Call("FakeCeph.Do", CephCall{namespace, fsid, cmd.Prefix, to, wire, cmd.In, max(time.Until(deadline), 1)}, &r); err != nil {
+
+	call := CephCall{Namespace: namespace, FSID: fsid, Prefix: cmd.Prefix, To: to, Wire: wire, In: cmd.In, Timeout: max(time.Until(deadline), 1)}
+	var result CephResult
+	if err := remote.Call("FakeCeph.Do", call, &result); err != nil {
 		return ceph.Reply{}, &ceph.UnreachableError{Prefix: cmd.Prefix, Err: err}
 	}
-	if r.Errno != 0 {
-		return r.Reply, &ceph.Error{Prefix: cmd.Prefix, Errno: r.Errno, Status: r.Status}
+	if result.Errno != 0 {
+		return result.Reply, &ceph.Error{Prefix: cmd.Prefix, Errno: result.Errno, Status: result.Status}
 	}
-	return r.Reply, nil
+	return result.Reply, nil
 }
 
 // FakeCeph serves the fake from the benchmark's process, so that its cost is not the operator's.
@@ -121,26 +132,30 @@ type FakeCeph struct {
 	mon *cephtest.MonQueue
 }
 
-func (f FakeCeph) Do(call CephCall, r *CephResult) (err error) {
+// Do runs a command. An error of Ceph goes into the result as its errno, because net/rpc would keep only its text.
+func (f FakeCeph) Do(call CephCall, result *CephResult) (err error) {
 	if f.before != nil {
 		if err := f.before(call); err != nil {
 			return err
 		}
 	}
+
 	cmd := ceph.Command{Prefix: call.Prefix, In: call.In}
-	d := json.NewDecoder(bytes.NewReader(call.Wire))
-	d.UseNumber()
-	if err := d.Decode(&cmd.Args); err != nil {
+	decoder := json.NewDecoder(bytes.NewReader(call.Wire))
+	decoder.UseNumber()
+	if err := decoder.Decode(&cmd.Args); err != nil {
 		return err
 	}
 	cmd.Plain = cmd.Args["format"] == nil
 	cmd.Timeout = call.Timeout
+
 	var fake ceph.Commander = sim.Bootstrapped{Cluster: cmp.Or(f.cluster, f.byNamespace[call.Namespace]), As: call.FSID}
 	if f.mon != nil {
 		fake = f.mon.Before(fake)
 	}
-	r.Reply, err = ceph.Do(context.Background(), fake, call.To, cmd)
-	if r.Errno = ceph.Errno(err); r.Errno != 0 {
+	result.Reply, err = ceph.Do(context.Background(), fake, call.To, cmd)
+	result.Errno = ceph.Errno(err)
+	if result.Errno != 0 {
 		return nil
 	}
 	return err
@@ -151,7 +166,8 @@ type Probe struct {
 	mu       sync.Mutex
 	requests map[string]int
 	profile  bytes.Buffer
-	latency  atomic.Int64
+	// latency is the time.Duration by which countingTransport delays each request.
+	latency atomic.Int64
 	// endPeak ends watchPeak, and peak then receives its result.
 	endPeak chan struct{}
 	peak    chan []byte
@@ -210,6 +226,7 @@ func watchPeak(end <-chan struct{}) []byte {
 	}
 }
 
+// StartProfile starts the CPU profile, and the search for the heap's peak.
 func (p *Probe) StartProfile(bool, *bool) error {
 	p.endPeak, p.peak = make(chan struct{}), make(chan []byte)
 	go func() { p.peak <- watchPeak(p.endPeak) }()
@@ -217,6 +234,7 @@ func (p *Probe) StartProfile(bool, *bool) error {
 	return pprof.StartCPUProfile(&p.profile)
 }
 
+// WriteProfiles ends what StartProfile began, and writes the files prefix.peak, prefix.heap and prefix.cpu.
 func (p *Probe) WriteProfiles(prefix string, _ *bool) error {
 	pprof.StopCPUProfile()
 	close(p.endPeak)

@@ -23,7 +23,7 @@ import (
 )
 
 // plugin times the plugin's commands, in a healthy cluster and with the OSDs of one node down.
-func (r *scaleRig) plugin(world *sim.LargeWorld, osds int) {
+func (r *benchRig) plugin(world *sim.LargeWorld, osds int) {
 	p := r.connectPlugin()
 	r.diagnose(p, "healthy")
 	r.plan(p)
@@ -31,7 +31,8 @@ func (r *scaleRig) plugin(world *sim.LargeWorld, osds int) {
 	tree, err := osd.New(world.Ceph).Tree(r.Context())
 	r.must(err)
 	host := tree.Location(r.osdWithData(world))["host"]
-	failing := tree.Nodes[slices.IndexFunc(tree.Nodes, func(n osd.Node) bool { return n.Name == host })].Children
+	hostIndex := slices.IndexFunc(tree.Nodes, func(n osd.Node) bool { return n.Name == host })
+	failing := tree.Nodes[hostIndex].Children
 	for _, id := range failing {
 		world.BreakOSD(id, true)
 	}
@@ -57,7 +58,7 @@ func (r *scaleRig) plugin(world *sim.LargeWorld, osds int) {
 }
 
 // connectPlugin returns a plugin that connects to the operator's socket directly, because there is no kubelet.
-func (r *scaleRig) connectPlugin() *plugin.Plugin {
+func (r *benchRig) connectPlugin() *plugin.Plugin {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{GenerateName: "operator-", Namespace: benchNamespace, Labels: map[string]string{"app": plugin.OperatorName}},
 		Spec:       corev1.PodSpec{NodeName: "node-0001", Containers: []corev1.Container{{Name: plugin.OperatorName, Image: "castellan:test"}}},
@@ -72,8 +73,8 @@ func (r *scaleRig) connectPlugin() *plugin.Plugin {
 }
 
 // timePlugin prints how long a command takes, and returns how many dumps of the OSD map it has caused.
-func (r *scaleRig) timePlugin(name string, command func() any) (dumps int) {
-	before, _ := r.requests(false)
+func (r *benchRig) timePlugin(name string, command func() any) (dumps int) {
+	before, _ := r.requests(keepCounts)
 	cpuBefore := r.allCPU()
 	var took []time.Duration
 	var result any
@@ -83,17 +84,18 @@ func (r *scaleRig) timePlugin(name string, command func() any) (dumps int) {
 		took = append(took, time.Since(began))
 	}
 	cpu := (r.allCPU() - cpuBefore) / float64(len(took))
-	after, _ := r.requests(false)
+	after, _ := r.requests(keepCounts)
 
 	slices.Sort(took)
+	median, slowest := took[1], took[2]
 	dumps = after["plugin osd dump"] - before["plugin osd dump"]
 	fmt.Printf("  %s: %.2f s, median of 3, at most %.2f s, %.2f CPU s in all processes, %d dumps (%v)\n",
-		name, took[1].Seconds(), took[2].Seconds(), cpu, dumps, result)
+		name, median.Seconds(), slowest.Seconds(), cpu, dumps, result)
 	return dumps
 }
 
 // allCPU returns the CPU seconds of the operator, the API server, etcd and this process, which has the plugin and the fakes.
-func (r *scaleRig) allCPU() float64 {
+func (r *benchRig) allCPU() float64 {
 	var own syscall.Rusage
 	r.must(syscall.Getrusage(syscall.RUSAGE_SELF, &own))
 	operator, servers := r.cpu()
@@ -101,17 +103,17 @@ func (r *scaleRig) allCPU() float64 {
 }
 
 // diagnose times status and why, which must not dump the OSD map.
-func (r *scaleRig) diagnose(p *plugin.Plugin, situation string) {
-	w := plugin.Target{Namespace: benchNamespace}
+func (r *benchRig) diagnose(p *plugin.Plugin, situation string) {
+	target := plugin.Target{Namespace: benchNamespace}
 	dumps := r.timePlugin("status, "+situation, func() any {
-		view, err := statuscmd.Read(r.Context(), p, w)
+		view, err := statuscmd.Read(r.Context(), p, target)
 		r.must(err)
 		r.must(view.Render(p.Out))
 		return view.Problems
 	})
 	for _, subject := range []string{"cluster", "osd.1", "pool/.mgr"} {
 		dumps += r.timePlugin("why "+subject+", "+situation, func() any {
-			answer, err := why.Ask(r.Context(), p, w, subject)
+			answer, err := why.Ask(r.Context(), p, target, subject)
 			r.must(err)
 			return answer.State
 		})
@@ -123,19 +125,20 @@ func (r *scaleRig) diagnose(p *plugin.Plugin, situation string) {
 }
 
 // plan times the preview of a small edit, and of one that restarts all OSDs.
-func (r *scaleRig) plan(p *plugin.Plugin) {
-	ctx, w := r.Context(), plugin.Target{Namespace: benchNamespace}
+func (r *benchRig) plan(p *plugin.Plugin) {
+	ctx, target := r.Context(), plugin.Target{Namespace: benchNamespace}
 	for _, spec := range []string{`{cephConfig: {global: {osd_max_scrubs: "2"}}}`, `{resources: {osd: {requests: {cpu: 321m}}}}`} {
 		r.timePlugin("plan "+spec, func() any {
 			objects, err := plan.Read(strings.NewReader("apiVersion: ceph.rook.io/v1\nkind: CephCluster\nmetadata: {name: rook-ceph}\nspec: " + spec))
 			r.must(err)
-			result, err := plan.Run(ctx, p, w, objects, plan.Options{})
-			if r.must(err); len(result.Failed) > 0 {
+			result, err := plan.Run(ctx, p, target, objects, plan.Options{})
+			r.must(err)
+			if len(result.Failed) > 0 {
 				r.Fatal(result.Failed)
 			}
 			batches := 0
-			for _, g := range result.Restarts {
-				batches += len(g.Batches)
+			for _, restart := range result.Restarts {
+				batches += len(restart.Batches)
 			}
 			return fmt.Sprintf("%d actions, %d batches", len(result.Actions), batches)
 		})

@@ -18,29 +18,32 @@ import (
 )
 
 // replace replaces the disk of osd.0, which ten pools may use. The pools are empty, so the drain takes no time.
-func (r *scaleRig) replace(world *sim.LargeWorld, osds int) {
+func (r *benchRig) replace(world *sim.LargeWorld, osds int) {
 	r.addPools(world, 10)
 	r.awaitQuiet()
+
 	osdMap, err := osd.New(world.Ceph).Dump(r.Context())
 	r.must(err)
 	node, disk := world.DiskOfOSD(osdMap.OSDs[0].UUID)
-	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "rook-ceph-osd-0"}}
+	deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: benchNamespace, Name: "rook-ceph-osd-0"}}
 
+	const present, absent = true, false
 	monBefore := r.monUsage()
 	cpuBefore, _ := r.cpu()
 	began := time.Now()
-	r.must(r.c.Patch(r.Context(), d, merge(`{"metadata":{"annotations":{%q:%q}}}`, names.ReplaceAnnotation, spec.Confirmation(0))))
-	r.awaitAnnotation(d, names.ReplaceInProgressAnnotation, true, 20*time.Millisecond)
+	r.must(r.c.Patch(r.Context(), deployment, merge(`{"metadata":{"annotations":{%q:%q}}}`, names.ReplaceAnnotation, spec.Confirmation(0))))
+	r.awaitAnnotation(deployment, names.ReplaceInProgressAnnotation, present, 20*time.Millisecond)
 	took := time.Since(began).Seconds()
 	cpu, _ := r.cpu()
 	fmt.Printf("  validated and accepted: %.2f s, operator %.2f CPU s\n", took, cpu-cpuBefore)
 	r.ReportMetric(took, "accept-s")
 	r.reportMon("validation", monBefore)
 
-	r.awaitAnnotation(d, names.ReadyForSwapAnnotation, true, time.Second)
+	r.awaitAnnotation(deployment, names.ReadyForSwapAnnotation, present, time.Second)
 	fmt.Printf("  ready for the swap: %.0f s\n", time.Since(began).Seconds())
+
 	world.SwapDisk(node, disk.Name)
-	r.awaitAnnotation(d, names.ReplaceInProgressAnnotation, false, time.Second)
+	r.awaitAnnotation(deployment, names.ReplaceInProgressAnnotation, absent, time.Second)
 	sim.Eventually(r, 10*time.Minute, "starting the new OSD", func() error {
 		if running := len(world.Ceph.RunningOSDs()); running != osds {
 			return fmt.Errorf("%d OSDs run, want %d", running, osds)
@@ -50,7 +53,7 @@ func (r *scaleRig) replace(world *sim.LargeWorld, osds int) {
 }
 
 // addPools creates pools with a rule each. They have few PGs, because the fake places them all for each change.
-func (r *scaleRig) addPools(world *sim.LargeWorld, n int) {
+func (r *benchRig) addPools(world *sim.LargeWorld, n int) {
 	domain := "host"
 	if *benchRacks > 0 {
 		domain = "rack"
@@ -69,7 +72,7 @@ func (r *scaleRig) addPools(world *sim.LargeWorld, n int) {
 }
 
 // awaitAnnotation waits until the Deployment of an OSD that is being replaced has an annotation, or has lost it.
-func (r *scaleRig) awaitAnnotation(d *appsv1.Deployment, key string, present bool, interval time.Duration) {
+func (r *benchRig) awaitAnnotation(d *appsv1.Deployment, key string, present bool, interval time.Duration) {
 	for deadline := time.Now().Add(10 * time.Minute); ; time.Sleep(interval) {
 		var live appsv1.Deployment
 		r.must(r.c.Get(r.Context(), client.ObjectKeyFromObject(d), &live))

@@ -40,13 +40,13 @@ var benchFlood = flag.Int("flood", 0, "number of failing claims in a last step o
 // memoryLimitMB is that of deploy/operator.yaml.
 const memoryLimitMB = 512
 
-// hangs blocks calls until it is released, and counts them.
-type hangs struct {
+// hangingCalls blocks calls until it is released, and counts them.
+type hangingCalls struct {
 	released chan struct{}
 	calls    atomic.Int64
 }
 
-func (h *hangs) wait() {
+func (h *hangingCalls) wait() {
 	h.calls.Add(1)
 	<-h.released
 }
@@ -55,23 +55,24 @@ func (h *hangs) wait() {
 // one hanging object of every kind. Run it with make bench-flood.
 func BenchmarkTenants(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
-	loose, broken := looseServer(b, "broken")
-	c, ctx := loose.Client(b, scheme()), b.Context()
-	r := &scaleRig{B: b, c: c, dir: b.TempDir(), allNamespaces: true}
+	looseAPI, broken := looseServer(b, "broken")
+	c, ctx := looseAPI.Client(b, scheme()), b.Context()
+	r := &benchRig{B: b, c: c, dir: b.TempDir(), allNamespaces: true}
 	for _, name := range []string{benchNamespace, "healthy", "tenant", "broken", "flood"} {
 		r.must(c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 	}
+
 	released := make(chan struct{})
-	hungCeph, hungGateway := &hangs{released: released}, &hangs{released: released}
+	hungCeph, hungGateway := &hangingCalls{released: released}, &hangingCalls{released: released}
 	gateway := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(*httputil.ProxyRequest) {}, Transport: rgwtest.NewGateway("admin", "a", "s")})
-	silent := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { hungGateway.wait() }))
+	unresponsiveServer := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { hungGateway.wait() }))
 	defer gateway.Close()
-	defer silent.Close()
+	defer unresponsiveServer.Close()
 	defer close(released)
 
 	var hanging atomic.Bool
 	fake := cephtest.New(b)
-	r.must(os.Rename(envtestx.Kubeconfig(b, loose.Config(b)), filepath.Join(r.dir, "kubeconfig")))
+	r.must(os.Rename(envtestx.Kubeconfig(b, looseAPI.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake, before: func(CephCall) error {
 		if !hanging.Load() {
 			return nil
@@ -79,22 +80,26 @@ func BenchmarkTenants(b *testing.B) {
 		hungCeph.wait()
 		return &ceph.UnreachableError{Err: errors.New("the benchmark has ended")}
 	}}))
-	sim.Large(b, loose.Config(b), c, benchNamespace, fake, 3, 1, 0)
+	const nodes, disksPerNode, racks = 3, 1, 0
+	sim.Large(b, looseAPI.Config(b), c, benchNamespace, fake, nodes, disksPerNode, racks)
+
 	r.start()
 	b.Cleanup(r.stop)
-	r.create(3)
+	r.create(nodes * disksPerNode)
 	r.serveStore("healthy", "healthy", gateway.URL)
 	r.must(c.Create(ctx, &cephv1.CephObjectStore{ObjectMeta: metav1.ObjectMeta{Namespace: "healthy", Name: "healthy"}}))
 	r.awaitQuiet()
+
 	r.bindTime(c) // opens the connections
 	usual := r.bindTime(c)
 	b.ReportMetric(usual.Seconds()*1000, "usual-ms")
+
 	measure := func(step string) time.Duration {
 		took, memory := r.bindTime(c), r.peakMB()
 		b.ReportMetric(took.Seconds()*1000, step+"-ms")
 		b.ReportMetric(float64(memory), step+"-peak-MB")
 		if memory > memoryLimitMB {
-			b.Errorf("%s: the peak RSS is %d MB", step, memory)
+			b.Errorf("%s: the peak RSS is %d MB, want at most %d", step, memory, memoryLimitMB)
 		}
 		return took
 	}
@@ -102,7 +107,7 @@ func BenchmarkTenants(b *testing.B) {
 	// From now on the cluster's Ceph and the gateway of the examples' store never answer.
 	hanging.Store(true)
 	r.patch(`{"metadata":{"labels":{"bench":"hanging"}}}`)
-	r.serveStore(benchNamespace, "my-store", silent.URL)
+	r.serveStore(benchNamespace, "my-store", unresponsiveServer.URL)
 	for _, obj := range slices.Concat(broken, exampleOfEachKind(b)) {
 		r.must(c.Create(ctx, obj))
 	}
@@ -117,8 +122,9 @@ func BenchmarkTenants(b *testing.B) {
 		}
 		return nil
 	})
+
 	if took := measure("disturbed"); took > 2*usual {
-		b.Errorf("a claim binds in %s, and usually in %s", took, usual)
+		b.Errorf("a claim binds in %s, want at most twice the usual %s", took, usual)
 	}
 	b.ReportMetric(float64(hungCeph.calls.Load()+hungGateway.calls.Load()), "hung-calls")
 
@@ -130,7 +136,8 @@ func BenchmarkTenants(b *testing.B) {
 	}
 }
 
-// exampleOfEachKind returns objects for the benchmark's cluster. The hanging claim creates its ObjectBucket.
+// exampleOfEachKind returns one object of each custom kind from deploy/examples, for the benchmark's namespace. It leaves out
+// the CephCluster, which exists already, and the ObjectBucket, which the operator creates for the claim.
 func exampleOfEachKind(t testing.TB) (objs []*unstructured.Unstructured) {
 	seen := sets.New("CephCluster", "ObjectBucket")
 	preferred := manifests[unstructured.Unstructured](t, "examples/object-store.yaml")
@@ -148,7 +155,7 @@ func exampleOfEachKind(t testing.TB) (objs []*unstructured.Unstructured) {
 }
 
 // serveStore creates a store's connection Secret, and the StorageClass "<name>-bucket".
-func (r *scaleRig) serveStore(namespace, name, endpoint string) {
+func (r *benchRig) serveStore(namespace, name, endpoint string) {
 	r.must(r.c.Create(r.Context(), &corev1.Secret{
 		ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: objectstore.SecretName(name), Labels: map[string]string{names.OwnedLabel: "true"}},
 		StringData: map[string]string{"endpoint": endpoint, "accessKey": "a", "secretKey": "s"},
@@ -167,10 +174,11 @@ func benchClaim(namespace, prefix, class string) *bucketv1alpha1.ObjectBucketCla
 }
 
 // bindTime returns the median time from the creation of a claim until it is Bound.
-func (r *scaleRig) bindTime(c client.WithWatch) time.Duration {
+func (r *benchRig) bindTime(c client.WithWatch) time.Duration {
 	claims, err := c.Watch(r.Context(), &bucketv1alpha1.ObjectBucketClaimList{}, client.InNamespace("tenant"))
 	r.must(err)
 	defer claims.Stop()
+
 	times := make([]time.Duration, 51)
 	for i := range times {
 		obc, began := benchClaim("tenant", "app", "healthy-bucket"), time.Now()
@@ -186,6 +194,7 @@ func (r *scaleRig) bindTime(c client.WithWatch) time.Duration {
 			}
 		}
 	}
+
 	slices.Sort(times)
 	return times[len(times)/2]
 }

@@ -43,19 +43,23 @@ const (
 	quietPeriod = 8 * time.Second
 )
 
-type scaleRig struct {
+// benchRig is what all benchmarks share. It runs the operator as a child process and measures it. The child is this test
+// binary, which TestMain sends to runBenchOperator.
+type benchRig struct {
 	*testing.B
-	c        client.Client
+	c client.Client
+	// dir holds the kubeconfig and the sockets between the two processes.
 	dir      string
 	operator *exec.Cmd
-	probe    *rpc.Client
+	// probe calls the Probe in the operator's process.
+	probe *rpc.Client
 	// allNamespaces makes the operator watch more than its own.
 	allNamespaces bool
-	// watched, if set, limits those. The operator watches each separately, as it does with its default RBAC.
+	// watched, if set, limits allNamespaces to these. The operator watches each separately, as it does with its default RBAC.
 	watched []string
 	// whileDown, if set, runs in the step restart before the operator starts again.
 	whileDown func()
-	// mon, if set, accounts for the time that the operator's commands take a mon.
+	// mon, if set, adds up the time that a mon spends on the operator's commands.
 	mon *cephtest.MonQueue
 }
 
@@ -63,9 +67,10 @@ type scaleRig struct {
 // nodes and the fake Ceph. Run it with make bench.
 func BenchmarkScale(b *testing.B) {
 	ctrl.SetLogger(logr.Discard())
-	r := &scaleRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir()}
+	r := &benchRig{B: b, c: server.Client(b, scheme()), dir: b.TempDir()}
 	osdsPerNode := *benchPerNode
-	fake, nodes := cephtest.New(b, cephtest.PGsPerOSD(*benchPGs)), *benchOSDs/osdsPerNode
+	nodes := *benchOSDs / osdsPerNode
+	fake := cephtest.New(b, cephtest.PGsPerOSD(*benchPGs))
 	r.must(os.Rename(envtestx.Kubeconfig(b, server.Config(b)), filepath.Join(r.dir, "kubeconfig")))
 	r.mon = cephtest.NewMonQueue(fake, *benchPGs)
 	r.must(serveRPC(filepath.Join(r.dir, "ceph"), FakeCeph{cluster: fake, mon: r.mon}))
@@ -74,22 +79,25 @@ func BenchmarkScale(b *testing.B) {
 	if *benchForeign > 0 {
 		r.addForeign(*benchForeign)
 	}
+
 	r.start()
 	b.Cleanup(r.stop)
 	r.awaitQuiet()
+
 	steps := map[string]func(){
 		"create": func() { r.create(nodes * osdsPerNode) },
 		"noop": func() {
 			r.patch(`{"metadata":{"labels":{"bench":"%d"}}}`, time.Now().Unix()) // every controller reconciles
 		},
 		"idle":    func() { time.Sleep(time.Minute - quietPeriod) },
-		"restart": func() {}, // see measure
+		"restart": func() {}, // measure itself restarts the operator in the step of this name
 		"plugin":  func() { r.plugin(world, nodes*osdsPerNode) },
 		"down":    func() { r.down(world) },
 		"batch":   func() { r.batch(world, nodes*osdsPerNode) },
 		"replace": func() { r.replace(world, nodes*osdsPerNode) },
 		"roll":    func() { r.roll(world, nodes*osdsPerNode) },
 	}
+
 	fmt.Printf("%d OSDs on %d nodes\n", nodes*osdsPerNode, nodes)
 	for name := range strings.FieldsFuncSeq("create,"+*benchSteps, func(c rune) bool { return c == ',' }) {
 		if steps[name] == nil {
@@ -99,14 +107,15 @@ func BenchmarkScale(b *testing.B) {
 	}
 }
 
-func (r *scaleRig) must(err error) {
+func (r *benchRig) must(err error) {
 	r.Helper()
 	if err != nil {
 		r.Fatal(err)
 	}
 }
 
-func (r *scaleRig) start() {
+// start starts the operator's process, and waits until its Probe answers.
+func (r *benchRig) start() {
 	socket := filepath.Join(r.dir, "probe")
 	r.must(os.RemoveAll(socket))
 	output, err := os.OpenFile(filepath.Join(cmp.Or(*benchProfiles, r.dir), "operator.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
@@ -117,7 +126,8 @@ func (r *scaleRig) start() {
 		benchDirEnv + "=" + r.dir, fmt.Sprint(memory.LimitEnv, "=", 512<<20), "GOGC=" + os.Getenv("GOGC"),
 		"CASTELLAN_IMAGE=castellan:test", fmt.Sprint(envCurrentOnly, "=", !r.allNamespaces), envWatch + "=" + strings.Join(r.watched, ","),
 	}
-	r.operator.Stderr, r.operator.SysProcAttr = output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	r.operator.Stderr = output
+	r.operator.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	r.must(errors.Join(r.operator.Start(), output.Close()))
 	sim.Eventually(r, time.Minute, "starting the operator", func() (err error) {
 		r.probe, err = rpc.Dial("unix", socket)
@@ -125,7 +135,7 @@ func (r *scaleRig) start() {
 	})
 }
 
-func (r *scaleRig) stop() {
+func (r *benchRig) stop() {
 	_ = r.operator.Process.Kill()
 	_ = r.operator.Wait()
 }
@@ -134,7 +144,8 @@ func benchCluster() *cephv1.CephCluster {
 	return &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: benchNamespace}}
 }
 
-func (r *scaleRig) create(osds int) {
+// create creates the CephCluster, and waits until it is Ready with this many OSDs.
+func (r *benchRig) create(osds int) {
 	cl := benchCluster()
 	cl.Spec = cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook",
@@ -146,11 +157,13 @@ func (r *scaleRig) create(osds int) {
 	r.awaitReady(osds)
 }
 
-func (r *scaleRig) patch(format string, args ...any) {
+// patch sends a merge patch for the CephCluster.
+func (r *benchRig) patch(format string, args ...any) {
 	r.must(r.c.Patch(r.Context(), benchCluster(), client.RawPatch(types.MergePatchType, fmt.Appendf(nil, format, args...))))
 }
 
-func (r *scaleRig) awaitReady(osds int) {
+// awaitReady waits until the CephCluster is Ready with this many OSDs up. It fails after ten minutes without progress.
+func (r *benchRig) awaitReady(osds int) {
 	message, changed := "", time.Now()
 	for i := 1; ; i++ {
 		time.Sleep(time.Second)
@@ -174,8 +187,12 @@ func progressOf(st cephv1.ClusterStatus) string {
 	return fmt.Sprintf("%d OSDs up; %s", ptr.Deref(st.OSD, cephv1.OSDSummary{}).Up, st.Message)
 }
 
-// requests returns the operator's request counts, and their totals by first word.
-func (r *scaleRig) requests(reset bool) (each, total map[string]int) {
+// Arguments of requests.
+const resetCounts, keepCounts = true, false
+
+// requests returns the operator's request counts, as Probe.Requests names them, and their totals by first word:
+// "read", "write", "ceph" or "plugin".
+func (r *benchRig) requests(reset bool) (each, total map[string]int) {
 	r.must(r.probe.Call("Probe.Requests", reset, &each))
 	total = map[string]int{}
 	for request, n := range each {
@@ -185,12 +202,12 @@ func (r *scaleRig) requests(reset bool) (each, total map[string]int) {
 }
 
 // awaitQuiet waits for a period without writes in which the operator is mostly idle.
-func (r *scaleRig) awaitQuiet() {
+func (r *benchRig) awaitQuiet() {
 	for {
-		_, before := r.requests(false)
+		_, before := r.requests(keepCounts)
 		used, _ := r.cpu()
 		time.Sleep(quietPeriod)
-		_, after := r.requests(false)
+		_, after := r.requests(keepCounts)
 		if now, _ := r.cpu(); after["write"] == before["write"] && now-used < quietPeriod.Seconds()/8 {
 			return
 		}
@@ -198,7 +215,7 @@ func (r *scaleRig) awaitQuiet() {
 }
 
 // cpu returns the CPU seconds of the operator, and of the other child processes: etcd and the API server.
-func (r *scaleRig) cpu() (operator, servers float64) {
+func (r *benchRig) cpu() (operator, servers float64) {
 	files, err := filepath.Glob("/proc/[0-9]*/stat")
 	r.must(err)
 	for _, file := range files {
@@ -221,8 +238,8 @@ func (r *scaleRig) cpu() (operator, servers float64) {
 }
 
 // measure prints the cost of a step and of everything that follows from it.
-func (r *scaleRig) measure(name string, step func()) {
-	r.requests(true)
+func (r *benchRig) measure(name string, step func()) {
+	r.requests(resetCounts)
 	r.resetPeak()
 	began := time.Now()
 	monBefore := r.monUsage()
@@ -241,7 +258,7 @@ func (r *scaleRig) measure(name string, step func()) {
 	step()
 	r.awaitQuiet()
 	operator, servers := r.cpu()
-	each, total := r.requests(false)
+	each, total := r.requests(keepCounts)
 	fmt.Printf("%s: %.0f s, operator %.2f CPU s, API server and etcd %.1f CPU s, peak RSS %d MB, %d live reads, %d writes, %d Ceph commands\n  %v\n",
 		name, time.Since(began).Seconds(), operator-operatorBefore, servers-serversBefore, r.peakMB(), total["read"], total["write"], total["ceph"], each)
 	r.ReportMetric(operator-operatorBefore, name+"-cpu-s")

@@ -24,7 +24,8 @@ func scheme() *runtime.Scheme {
 	return kinds
 }
 
-// decoder keeps an invalid or oversized custom resource from failing the reads of all others.
+// decoder keeps an invalid or oversized custom resource from failing the reads of all others. It limits the size of the
+// kinds that tenants can create.
 func decoder() *lenient.Decoder {
 	var limited []runtime.Object
 	for _, kind := range tenantKinds() {
@@ -33,6 +34,7 @@ func decoder() *lenient.Decoder {
 	return lenient.New(scheme(), customGroups(), limited...)
 }
 
+// customGroups returns the API groups of the operator's CRDs.
 func customGroups() []string {
 	return []string{cephv1.SchemeGroupVersion.Group, csiv1.SchemeGroupVersion.Group, bucketv1alpha1.SchemeGroupVersion.Group}
 }

@@ -22,7 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// errConflict restarts the manager, with or without its controllers.
+// errConflict restarts the manager when a former operator starts or stops. A former operator is one that Castellan
+// replaces: Rook or ceph-csi-operator.
 var errConflict = errors.New("a former operator has started or stopped")
 
 // conflictPollInterval is how often to look for former operators.
@@ -40,7 +41,7 @@ func (p *process) conflict(ctx context.Context, watched scope, list []entry) (st
 		return "", err
 	}
 
-	// This operator has Rook's arguments if it runs from Rook's manifest.
+	// If Castellan was installed with Rook's manifest, it has Rook's arguments and finds itself. Only its image tells it apart.
 	found = slices.DeleteFunc(found, func(o former.Operator) bool { return o.Image == cmp.Or(p.operator.FullImage, p.operator.Image) })
 
 	var running []string
@@ -51,6 +52,8 @@ func (p *process) conflict(ctx context.Context, watched scope, list []entry) (st
 		}
 
 		i := slices.IndexFunc(found, func(o former.Operator) bool { return o.Product == product && o.Running && o.Watches(namespaces) })
+
+		// A former operator is in the way only if one of the listed controllers does the same work.
 		replacesProduct := func(e entry) bool { return isCSI(e) == (product == former.CSI) }
 		if i >= 0 && slices.ContainsFunc(list, replacesProduct) {
 			running = append(running, found[i].String())
@@ -68,9 +71,10 @@ func (p *process) conflict(ctx context.Context, watched scope, list []entry) (st
 type refusals struct {
 	// byNamespace holds the reason for each cluster.
 	byNamespace map[string]string
-	// standBy is a reason to run no controller. It is set if a cluster is refused while Castellan runs nothing yet. Castellan
-	// then adopts no other cluster either, nor the CSI drivers that they share, so that Rook can come back for all of them.
-	standBy string
+	// standByReason, if set, says why no controller may run at all. That happens if a cluster is refused before Castellan runs
+	// anything. Castellan then adopts no other cluster either, nor the CSI drivers that they share, so that Rook can come back
+	// for all of them.
+	standByReason string
 }
 
 // unadoptable finds the managed clusters that only Rook can run.
@@ -93,10 +97,10 @@ func (p *process) unadoptable(ctx context.Context, watched scope) (refused refus
 		}
 		if why != "" {
 			refused.byNamespace[namespace] = fmt.Sprintf("Castellan cannot adopt the mon Deployments in namespace %s. Go back to Rook: %s", namespace, why)
-			refused.standBy = refused.byNamespace[namespace]
+			refused.standByReason = refused.byNamespace[namespace]
 		}
 	}
-	if refused.standBy == "" {
+	if refused.standByReason == "" {
 		return refused, nil
 	}
 
@@ -107,7 +111,7 @@ func (p *process) unadoptable(ctx context.Context, watched scope) (refused refus
 			return refused, fmt.Errorf("listing the Deployments in namespace %s: %w", namespace, err)
 		}
 		if len(own.Items) > 0 {
-			refused.standBy = ""
+			refused.standByReason = ""
 			break
 		}
 	}
@@ -127,8 +131,8 @@ func (r refusals) gate(next func(kit.Object) *kit.Plan) func(kit.Object) *kit.Pl
 	}
 }
 
-// hasRights reports whether a former operator has the RBAC permissions to act in a managed namespace. Anyone can name a Deployment like a
-// former operator's.
+// hasRights reports whether a former operator has the RBAC permissions to act in a managed namespace. Without this check,
+// any tenant could stop Castellan by naming a Deployment like a former operator's.
 func (p *process) hasRights(ctx context.Context, watched scope, operator former.Operator) (_ bool, err error) {
 	if len(watched.namespaces) == 0 {
 		watched, err = namespacesInUse(ctx, p.live, p.operator.Namespace)
@@ -139,10 +143,15 @@ func (p *process) hasRights(ctx context.Context, watched scope, operator former.
 	return operator.HasRights(ctx, p.live, watched.withCSI())
 }
 
-// unlessConflict returns the controllers to run: those that report a conflict, and list if there is
-// none. Until ctx is done, it calls changed when that decision is out of date.
-func (p *process) unlessConflict(ctx context.Context, watched scope, list []entry, changed func()) ([]entry, error) {
-	message, err := p.conflict(ctx, watched, list)
+// controllersAllowedToRun returns the controllers to run, in one of three situations:
+//
+//   - If a former operator runs, or must come back, they are only the conflict controllers, which report that.
+//   - If a cluster cannot be adopted while Castellan already runs others, the controllers in list run too, but skip its namespace.
+//   - Otherwise, the conflict controllers and all of list run.
+//
+// It also starts a goroutine that polls until ctx is done, and calls changed once this decision is out of date.
+func (p *process) controllersAllowedToRun(ctx context.Context, watched scope, list []entry, changed func()) ([]entry, error) {
+	conflict, err := p.conflict(ctx, watched, list)
 	if err != nil {
 		return nil, err
 	}
@@ -154,8 +163,9 @@ func (p *process) unlessConflict(ctx context.Context, watched scope, list []entr
 			return nil, err
 		}
 	}
-	standBy := cmp.Or(refused.standBy, message)
-	// This is not a runnable of the manager, which would start only after the caches have synced.
+	standByReason := cmp.Or(refused.standByReason, conflict)
+
+	// The poll is not a runnable of the manager, which would start only after the caches have synced.
 	go func() {
 		err := wait.PollUntilContextCancel(ctx, conflictPollInterval, false, func(ctx context.Context) (bool, error) {
 			// Only existing refusals are checked again. A new one arises only if Rook runs, which restarts the manager anyway.
@@ -169,7 +179,7 @@ func (p *process) unlessConflict(ctx context.Context, watched scope, list []entr
 			if err != nil && ctx.Err() == nil {
 				p.log.Error(err, "looking for former operators")
 			}
-			return err == nil && now != message, nil
+			return err == nil && now != conflict, nil
 		})
 		if err == nil {
 			changed()
@@ -180,13 +190,13 @@ func (p *process) unlessConflict(ctx context.Context, watched scope, list []entr
 	var run []entry
 	for _, kind := range []string{"CephCluster", "Driver"} {
 		if i := slices.IndexFunc(list, func(e entry) bool { return kit.KindOf(e.Primary) == kind }); i >= 0 {
-			def := defineConflict(list[i].Primary, standBy)
+			def := defineConflict(list[i].Primary, standByReason)
 			run = append(run, entry{def.Options.Name, list[i].group, def})
 		}
 	}
 
-	if standBy != "" {
-		p.log.Error(errors.New(standBy), "standing by")
+	if standByReason != "" {
+		p.log.Error(errors.New(standByReason), "standing by")
 		return run, nil
 	}
 

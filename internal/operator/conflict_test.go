@@ -27,6 +27,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// While Rook's pod exists, the operator writes only the condition OperatorConflict. It takes over once the pod is gone, and
+// stands by again when ceph-csi-operator appears.
 func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 	testlevel.Integration(t)
 	ns, c, ctx := server.Namespace(t), server.Client(t, scheme()), t.Context()
@@ -41,6 +43,7 @@ func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 	named := func(name string) metav1.ObjectMeta {
 		return metav1.ObjectMeta{Namespace: ns, Name: name, Labels: map[string]string{"app": name}}
 	}
+
 	// Rook's pod has outlived its Deployment.
 	rook := &corev1.Pod{ObjectMeta: named("rook-ceph-operator"), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"ceph", "operator"}}}}}
 	cl := &cephv1.CephCluster{ObjectMeta: named("rook-ceph"), Spec: cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "ceph"}, DataDirHostPath: "/var/lib/" + ns}}
@@ -48,48 +51,65 @@ func TestNoWritesWhileAFormerOperatorRuns(t *testing.T) {
 	for _, obj := range []client.Object{rook, cl, driver} {
 		check(c.Create(ctx, obj))
 	}
-	reports := func(want string) {
+
+	// awaitConflict waits until the CephCluster and the Driver report a conflict with want. For "", it waits until they
+	// report none and the CephCluster is reconciled.
+	awaitConflict := func(want string) {
 		t.Helper()
 		eventually(t, "the conditions", func() error {
 			check(c.Get(ctx, client.ObjectKeyFromObject(cl), cl))
 			check(c.Get(ctx, client.ObjectKeyFromObject(driver), driver))
-			a, b := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOperatorConflict), meta.FindStatusCondition(driver.Status.Conditions, names.ConditionOperatorConflict)
-			if want == "" && a == nil && b == nil && len(cl.Finalizers) > 0 || want != "" && a != nil && b != nil && strings.Contains(a.Message, want) {
+			onCluster := cephv1.FindCondition(cl.Status.Conditions, names.ConditionOperatorConflict)
+			onDriver := meta.FindStatusCondition(driver.Status.Conditions, names.ConditionOperatorConflict)
+
+			if want == "" && onCluster == nil && onDriver == nil && len(cl.Finalizers) > 0 {
 				return nil
 			}
-			return fmt.Errorf("want %q, got %v and %v", want, a, b)
+			if want != "" && onCluster != nil && onDriver != nil && strings.Contains(onCluster.Message, want) {
+				return nil
+			}
+			return fmt.Errorf("want %q, got %v and %v", want, onCluster, onDriver)
 		})
 	}
+
 	f := testFlags(t, ns)
 	log := f.log.(*lockedBuffer)
 	start(t, f)
 	waitReady(t, f)
-	reports("Rook (Pod " + ns + "/rook-ceph-operator)")
-	check(c.Delete(ctx, rook))
-	reports("")
+	awaitConflict("Rook (Pod " + ns + "/rook-ceph-operator)")
 
-	standby, _, restarted := strings.Cut(log.String(), errConflict.Error())
-	if !restarted || !strings.Contains(standby, "standing by") || strings.Count(standby, `"effect":`) != 2 {
-		t.Errorf("want a log line and the two conditions as the only effects:\n%s", standby)
+	check(c.Delete(ctx, rook))
+	awaitConflict("")
+
+	logBeforeRestart, _, restarted := strings.Cut(log.String(), errConflict.Error())
+	if !restarted || !strings.Contains(logBeforeRestart, "standing by") || strings.Count(logBeforeRestart, `"effect":`) != 2 {
+		t.Errorf("want a log line and the two conditions as the only effects:\n%s", logBeforeRestart)
 	}
 
 	csi := &appsv1.Deployment{ObjectMeta: named("ceph-csi-controller-manager")}
-	csi.Spec.Selector, csi.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: csi.Labels}, csi.Labels
+	csi.Spec.Selector = &metav1.LabelSelector{MatchLabels: csi.Labels}
+	csi.Spec.Template.Labels = csi.Labels
 	csi.Spec.Template.Spec.Containers = []corev1.Container{{Name: "manager", Image: "i"}}
 	check(c.Create(ctx, csi))
 	defer func() { check(c.Delete(ctx, csi)) }() // it would stop the operators of other tests
-	reports("ceph-csi-operator (Deployment")
+	awaitConflict("ceph-csi-operator (Deployment")
 }
 
+// A Deployment that looks like Rook's runs in an unrelated namespace. It is a conflict only once its ServiceAccount has
+// permissions in a namespace that Castellan manages.
 func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
 	testlevel.Integration(t)
-	own, managed, elsewhere, c := server.Namespace(t), server.Namespace(t), server.Namespace(t), server.Client(t, scheme())
+	own, managed, elsewhere := server.Namespace(t), server.Namespace(t), server.Namespace(t)
+	c := server.Client(t, scheme())
+
 	rook := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: former.RookDeployment}}
 	labels := map[string]string{"app": rook.Name}
-	rook.Spec.Selector, rook.Spec.Template.Labels = &metav1.LabelSelector{MatchLabels: labels}, labels
+	rook.Spec.Selector = &metav1.LabelSelector{MatchLabels: labels}
+	rook.Spec.Template.Labels = labels
 	rook.Spec.Template.Spec = corev1.PodSpec{ServiceAccountName: "rook", Containers: []corev1.Container{{Name: "c", Image: "i", Args: []string{"ceph", "operator"}}}}
 	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: elsewhere, Name: "rook", Labels: labels}, Spec: rook.Spec.Template.Spec}
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: managed, Name: "a"}, Spec: cephv1.ClusterSpec{External: cephv1.ExternalSpec{Enable: true}}}
+
 	grant := func(namespace string) {
 		name := metav1.ObjectMeta{Namespace: namespace, Name: "rook"}
 		role := &rbacv1.Role{ObjectMeta: name, Rules: []rbacv1.PolicyRule{{APIGroups: []string{"ceph.rook.io"}, Resources: []string{"*"}, Verbs: []string{"*"}}}}
@@ -100,36 +120,44 @@ func TestOnlyAnOperatorWithRightsCounts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := errors.Join(createUntilEnd(t, c, rook), createUntilEnd(t, c, pod), createUntilEnd(t, c, cl)); err != nil {
 		t.Fatal(err)
 	}
-	find := func(live client.Client, s scope) (string, error) {
+
+	findConflict := func(live client.Client, s scope) (string, error) {
 		return (&process{live: live, operator: pods.Operator{Namespace: own}}).conflict(t.Context(), s, []entry{{group: groupCeph}})
 	}
-	scopes := []scope{{}, {namespaces: []string{own, managed}}}
+	allNamespaces := scope{}
+	twoNamespaces := scope{namespaces: []string{own, managed}}
+	scopes := []scope{allNamespaces, twoNamespaces}
+
 	grant(elsewhere)
 	for _, s := range scopes {
-		if message, err := find(c, s); message != "" || err != nil {
-			t.Errorf("in %s, rights in its own namespace give %q, %v", s, message, err)
+		if message, err := findConflict(c, s); message != "" || err != nil {
+			t.Errorf("in %s, rights in its own namespace give %q, %v, want no conflict", s, message, err)
 		}
 	}
+
 	unavailable := interceptor.NewClient(c, interceptor.Funcs{Create: func(context.Context, client.WithWatch, client.Object, ...client.CreateOption) error {
 		return errors.New("unavailable")
 	}})
-	if _, err := find(unavailable, scopes[1]); err == nil {
-		t.Error("a failed review counts as a denial")
+	if _, err := findConflict(unavailable, twoNamespaces); err == nil {
+		t.Error("a failed access review counts as a denial, want an error")
 	}
+
 	grant(managed)
 	for _, s := range scopes {
 		eventually(t, "the conflict in "+s.String(), func() error {
-			message, err := find(c, s)
+			message, err := findConflict(c, s)
 			return objectstoretest.Match(message, err, "Deployment "+elsewhere)
 		})
 	}
 }
 
+// If the only cluster's mon is from a Rook that is too old to adopt, only the controller that reports conflicts runs.
 func TestStandsByForARookThatIsTooOld(t *testing.T) {
-	for version, want := range map[string]int{"v1.13.10": 1, "v1.14.0": 2} {
+	for version, wantControllers := range map[string]int{"v1.13.10": 1, "v1.14.0": 2} {
 		store, err := kittest.NewStore(scheme())
 		if err != nil {
 			t.Fatal(err)
@@ -139,16 +167,19 @@ func TestStandsByForARookThatIsTooOld(t *testing.T) {
 		if err := store.Client().Create(t.Context(), mon); err != nil {
 			t.Fatal(err)
 		}
+
 		controller := entry{group: groupCeph}
 		controller.Primary = &cephv1.CephCluster{}
 		p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
-		run, err := p.unlessConflict(t.Context(), scope{namespaces: []string{"storage"}}, []entry{controller}, func() {})
-		if err != nil || len(run) != want {
-			t.Errorf("%s: %d controllers run (%v), want %d, including the one that reports conflicts", version, len(run), err, want)
+		run, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage"}}, []entry{controller}, func() {})
+		if err != nil || len(run) != wantControllers {
+			t.Errorf("%s: %d controllers run (%v), want %d, including the one that reports conflicts", version, len(run), err, wantControllers)
 		}
 	}
 }
 
+// Castellan already runs one cluster, and finds a mon of an old Rook in another namespace. Only that namespace is blocked,
+// and the manager restarts once that mon is gone.
 func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 	store, err := kittest.NewStore(scheme())
 	if err != nil {
@@ -163,22 +194,23 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 		return d
 	}
 	running := mon("storage", names.OwnedLabel, "true")
-	stale := mon("tenant", former.VersionLabel, "v1.9.0")
+	tooOld := mon("tenant", former.VersionLabel, "v1.9.0")
 	controller := entry{group: groupCeph}
 	controller.Primary = &cephv1.CephCluster{}
 	p := &process{live: store.Client(), operator: pods.Operator{Namespace: "storage"}}
 
 	synctest.Test(t, func(t *testing.T) {
 		restarted := make(chan struct{})
-		run, err := p.unlessConflict(t.Context(), scope{namespaces: []string{"storage", "tenant"}}, []entry{controller}, func() { close(restarted) })
+		run, err := p.controllersAllowedToRun(t.Context(), scope{namespaces: []string{"storage", "tenant"}}, []entry{controller}, func() { close(restarted) })
 		if err != nil || len(run) != 2 {
 			t.Fatalf("%d controllers run (%v), want 2, including the one that reports conflicts", len(run), err)
 		}
-		gate := run[1].Options.Gate
+
+		gate := run[1].Options.Gate // the conflict controller comes first
 		if plan := gate(running); plan != nil {
 			t.Errorf("the running cluster gets %+v, want it reconciled", plan)
 		}
-		if plan := gate(stale); plan == nil || !strings.Contains(plan.Wait.Message, "Rook 1.9 is too old") {
+		if plan := gate(tooOld); plan == nil || !strings.Contains(plan.Wait.Message, "Rook 1.9 is too old") {
 			t.Errorf("the old cluster gets %+v, want a wait that names its release", plan)
 		}
 		select {
@@ -186,7 +218,8 @@ func TestUnadoptableClusterStopsNoRunningOne(t *testing.T) {
 			t.Fatal("the manager restarted, want it to run while nothing changes")
 		case <-time.After(time.Minute):
 		}
-		if err := store.Client().Delete(t.Context(), stale); err != nil {
+
+		if err := store.Client().Delete(t.Context(), tooOld); err != nil {
 			t.Fatal(err)
 		}
 		select {

@@ -51,8 +51,9 @@ func controllers(deps controller.Deps, files *store.Store) []entry {
 	return list
 }
 
-// register adds controllers to a manager, without the watches of missing kinds.
-func register(ctx context.Context, mgr ctrl.Manager, env kit.Env, set *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
+// register adds controllers to a manager, without the watches of missing kinds. A change of the operator's settings
+// reconciles all objects of the Ceph controllers.
+func register(ctx context.Context, mgr ctrl.Manager, env kit.Env, settings *operatorSettings, list []entry, missing []schema.GroupVersionKind) error {
 	if slices.ContainsFunc(list, isCSI) {
 		if err := store.AddIndexes(ctx, mgr.GetFieldIndexer()); err != nil {
 			return err
@@ -61,7 +62,7 @@ func register(ctx context.Context, mgr ctrl.Manager, env kit.Env, set *operatorS
 
 	for _, e := range list {
 		if !isCSI(e) {
-			e.Options.Sources = append(slices.Clone(e.Options.Sources), set.Source(env.Client, e.Definition))
+			e.Options.Sources = append(slices.Clone(e.Options.Sources), settings.Source(env.Client, e.Definition))
 		}
 		if err := e.Register(mgr, env, missing...); err != nil {
 			return err
@@ -70,7 +71,8 @@ func register(ctx context.Context, mgr ctrl.Manager, env kit.Env, set *operatorS
 	return nil
 }
 
-// watchCeph adds a watcher of Ceph to the manager, and as a source to the controllers in list.
+// watchCeph adds a runnable that watches Ceph for changes. It modifies list, so that the controllers which those changes
+// concern are woken. It does nothing unless the status controller is in list.
 func watchCeph(mgr ctrl.Manager, reader access.Reader, list []entry) error {
 	if !slices.Contains(controllerNames(list), "status") {
 		return nil

@@ -27,13 +27,13 @@ type mapper interface {
 	RESTMapping(gk schema.GroupKind, versions ...string) (*meta.RESTMapping, error)
 }
 
-// runnable returns the controllers whose required kinds are installed, and all missing kinds.
+// runnable returns the controllers whose required kinds are installed, and all missing kinds, whether required or optional.
 // Watching a missing kind would terminate the process after two minutes.
 func runnable(installed mapper, scheme *runtime.Scheme, list []entry) (run []entry, missing []schema.GroupVersionKind, err error) {
-	withoutCSI := false
+	csiLacksAKind := false
 	for _, candidate := range list {
 		required, optional := candidate.Kinds()
-		complete := true
+		hasRequiredKinds := true
 		for i, obj := range slices.Concat(required, optional) {
 			gvk, err := apiutil.GVKForObject(obj, scheme)
 			if err != nil {
@@ -50,20 +50,22 @@ func runnable(installed mapper, scheme *runtime.Scheme, list []entry) (run []ent
 				}
 				missing = append(missing, gvk)
 			}
-			if i < len(required) {
-				complete = false
+
+			// The kind is missing.
+			if isRequired := i < len(required); isRequired {
+				hasRequiredKinds = false
 			}
 		}
 
-		if complete {
+		if hasRequiredKinds {
 			run = append(run, candidate)
 		}
-		if !complete && isCSI(candidate) {
-			withoutCSI = true
+		if !hasRequiredKinds && isCSI(candidate) {
+			csiLacksAKind = true
 		}
 	}
 
-	if withoutCSI {
+	if csiLacksAKind {
 		// The CSI controllers produce one configuration, so they run together or not at all.
 		run = slices.DeleteFunc(run, isCSI)
 	}

@@ -21,7 +21,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// fakeMapper answers for each kind with an error, or nil.
+// fakeMapper holds the error of the lookup of each kind. A kind without an entry is installed.
 type fakeMapper map[string]error
 
 func (f fakeMapper) RESTMapping(gk schema.GroupKind, _ ...string) (*meta.RESTMapping, error) {
@@ -38,11 +38,13 @@ func TestMissingKindsDisableOnlyTheirControllers(t *testing.T) {
 		got, missing, err := runnable(fakeMapper{kind: &meta.NoKindMatchError{}}, scheme(), all)
 		want := slices.DeleteFunc(slices.Clone(all), disabled)
 		if err != nil || len(missing) != 1 || missing[0].Kind != kind || !slices.Equal(controllerNames(got), controllerNames(want)) {
-			t.Errorf("without %s: running %v, missing %v, error %v", kind, controllerNames(got), missing, err)
+			t.Errorf("without %s: running %v, missing %v, error %v; want %v running and only that kind missing",
+				kind, controllerNames(got), missing, err, controllerNames(want))
 		}
 	}
+
 	if _, _, err := runnable(fakeMapper{"ClientProfile": errors.New("timeout")}, scheme(), all); err == nil {
-		t.Error("a failed lookup was ignored")
+		t.Error("a failed lookup was ignored, want its error")
 	}
 }
 
@@ -56,33 +58,38 @@ func TestWithoutCSIKinds(t *testing.T) {
 	if err := c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: ns}}); err != nil {
 		t.Fatal(err)
 	}
+
+	// Remove one CRD of CSI. The other tests share the API server, so it is reinstalled even if this test fails.
 	crd := &unstructured.Unstructured{}
 	crd.SetGroupVersionKind(schema.GroupVersionKind{Group: "apiextensions.k8s.io", Version: "v1", Kind: "CustomResourceDefinition"})
 	key := types.NamespacedName{Name: "clientprofilereplications.csi.ceph.io"}
 	if err := c.Get(ctx, key, crd); err != nil {
 		t.Fatal(err)
 	}
-	again := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+	crdCopy := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
 		"metadata": map[string]any{"name": key.Name}, "spec": crd.DeepCopy().Object["spec"]}}
 	if err := c.Delete(ctx, crd); err != nil {
 		t.Fatal(err)
 	}
-	restored := false
-	restore := func() {
-		if !restored {
-			restored = true
-			if err := c.Create(ctx, again); err != nil {
+
+	reinstalled := false
+	reinstallCRD := func() {
+		if !reinstalled {
+			reinstalled = true
+			if err := c.Create(ctx, crdCopy); err != nil {
 				t.Error(err)
 			}
 		}
 	}
-	defer restore()
+	defer reinstallCRD()
 	eventually(t, "the CRD is gone", func() error {
 		if err := c.Get(ctx, key, &unstructured.Unstructured{Object: map[string]any{"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition"}}); !apierrors.IsNotFound(err) {
 			return errors.New("still there")
 		}
 		return nil
 	})
+
+	// The operator becomes ready without it.
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	t.Setenv(envCurrentOnly, "true")
 	log := logOf(t)
@@ -91,14 +98,16 @@ func TestWithoutCSIKinds(t *testing.T) {
 	stop := start(t, f)
 	waitReady(t, f)
 	if !strings.Contains(log.String(), "some CRDs are not installed") || !strings.Contains(log.String(), "ClientProfileReplication") {
-		t.Fatalf("the expected log line is missing:\n%s", log.String())
+		t.Fatalf("want a log line that names the missing CRD, got:\n%s", log.String())
 	}
+
+	// This profile refers to a connection that does not exist, so its phase becomes Failed once the CSI controllers run.
 	profile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "p", Namespace: ns}}
 	profile.Spec.CephConnectionRef.Name = "none"
 	if err := c.Create(ctx, profile); err != nil {
 		t.Fatal(err)
 	}
-	restore()
+	reinstallCRD()
 	eventually(t, "the CSI controllers work", func() error {
 		if err := c.Get(ctx, client.ObjectKeyFromObject(profile), profile); err != nil {
 			return err
@@ -108,6 +117,7 @@ func TestWithoutCSIKinds(t *testing.T) {
 		}
 		return nil
 	})
+
 	profile.Finalizers = nil
 	if err := c.Update(ctx, profile); err != nil {
 		t.Error(err)

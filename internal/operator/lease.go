@@ -15,11 +15,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Leader election settings. Another replica takes the lease leaseDuration after the last renewal it
-// saw, and a leader that has not renewed it for renewDeadline has no effects until it does.
+// Leader election settings.
 const (
-	leaseName     = names.Domain
+	leaseName = names.Domain
+	// leaseDuration is how long another replica waits after the last renewal that it saw, before it takes the lease.
 	leaseDuration = 15 * time.Second
+	// renewDeadline is how long the leader may act after its last renewal. Then Fence blocks its effects until it renews again.
 	renewDeadline = 10 * time.Second
 	retryPeriod   = 2 * time.Second
 	// electorDeadline is the renew deadline that the manager is given. A manager that misses it ends the process,
@@ -61,7 +62,7 @@ func newLease(cfg *rest.Config, namespace, identity string) (*lease, error) {
 	}, nil
 }
 
-// Get implements resourcelock.Interface.
+// Get implements resourcelock.Interface. It also notices when another replica has taken the lease, and then calls lost.
 func (l *lease) Get(ctx context.Context) (*resourcelock.LeaderElectionRecord, []byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
@@ -90,6 +91,7 @@ func (l *lease) Update(ctx context.Context, r resourcelock.LeaderElectionRecord)
 	return l.write(ctx, r, l.Interface.Update)
 }
 
+// write sends a record with Create or Update, and updates renewedAt if that succeeds.
 func (l *lease) write(
 	ctx context.Context, record resourcelock.LeaderElectionRecord, send func(context.Context, resourcelock.LeaderElectionRecord) error,
 ) error {
@@ -104,7 +106,8 @@ func (l *lease) write(
 	ctx, cancel := context.WithTimeout(ctx, renewDeadline)
 	defer cancel()
 
-	// Other replicas go by the duration in the record, not by their own.
+	// The elector puts its own duration into the record, which is years because of electorDeadline. Other replicas
+	// wait for as long as the record says, so it must have the real duration.
 	record.LeaseDurationSeconds = min(record.LeaseDurationSeconds, int(leaseDuration.Seconds()))
 
 	began := l.now()

@@ -24,11 +24,14 @@ type storedLease struct {
 // replica is one operator's view of a storedLease. While it is slow, its requests hang.
 type replica struct {
 	resourcelock.Interface
-	stored        *storedLease
-	name          string
-	version       int
-	slow          atomic.Bool
-	lease         *lease
+	stored *storedLease
+	name   string
+	// version is that of stored when this replica last read or wrote it, like a resourceVersion.
+	version int
+	slow    atomic.Bool
+	// lease is the lock under test, which wraps this replica.
+	lease *lease
+	// stopped is set when the elector ends, and lost when the lease reports that another replica has taken it.
 	stopped, lost atomic.Bool
 }
 
@@ -69,10 +72,12 @@ func (r *replica) Update(ctx context.Context, record resourcelock.LeaderElection
 	})
 }
 
+// elect starts a replica that competes for the lease until the test ends.
 func elect(t *testing.T, stored *storedLease, name string) *replica {
 	return electUntil(t.Context(), stored, name)
 }
 
+// electUntil starts a replica that competes for the lease, with the manager's settings, until ctx is done.
 func electUntil(ctx context.Context, stored *storedLease, name string) *replica {
 	r := &replica{stored: stored, name: name}
 	r.lease = &lease{Interface: r, identity: name, now: time.Now, lost: func() { r.lost.Store(true) }}
@@ -86,47 +91,57 @@ func electUntil(ctx context.Context, stored *storedLease, name string) *replica 
 func TestSlowAPIServerPausesTheLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := &storedLease{}
-		a := elect(t, stored, "a")
+		first := elect(t, stored, "a")
 		acts := func(r *replica) bool { return r.lease.Fence(t.Context()) == nil }
+
+		// A lone leader pauses while the API server is slow, and then goes on.
 		for _, slow := range []bool{false, true, false} {
-			a.slow.Store(slow)
+			first.slow.Store(slow)
 			time.Sleep(5 * time.Minute)
-			if acts(a) == slow || a.stopped.Load() || a.lost.Load() {
-				t.Fatalf("slow: %t, acts: %t, stopped: %t, lost: %t", slow, acts(a), a.stopped.Load(), a.lost.Load())
+			if acts(first) == slow || first.stopped.Load() || first.lost.Load() {
+				t.Fatalf("slow: %t, acts: %t, stopped: %t, lost: %t; want it to act unless slow, and never to stop or lose the lease",
+					slow, acts(first), first.stopped.Load(), first.lost.Load())
 			}
 		}
 
-		b := elect(t, stored, "b")
+		// A second replica takes over while the first is paused, and the two never act at once.
+		second := elect(t, stored, "b")
 		for _, slow := range []bool{false, true, false} {
-			a.slow.Store(slow)
+			first.slow.Store(slow)
 			for range 300 {
-				if time.Sleep(100 * time.Millisecond); acts(a) && acts(b) {
+				time.Sleep(100 * time.Millisecond)
+				if acts(first) && acts(second) {
 					t.Fatal("both replicas act")
 				}
 			}
 		}
-		if !acts(b) || !a.lost.Load() || b.lost.Load() {
-			t.Errorf("b acts: %t, a knows that it has lost the lease: %t, b believes so: %t", acts(b), a.lost.Load(), b.lost.Load())
+		if !acts(second) || !first.lost.Load() || second.lost.Load() {
+			t.Errorf("the second acts: %t, the first has lost the lease: %t, the second has lost it: %t; want true, true, false",
+				acts(second), first.lost.Load(), second.lost.Load())
 		}
 	})
 }
 
-// The API server answers again just as the paused replica shuts down.
+// Leader "a" is cut off from the API server, and "b" takes the lease. The API server answers "a" again just as it shuts down,
+// still believing that it is the leader. It must not release the lease of "b".
 func TestPausedLeaderDoesNotReleaseTheLeaseOfAnother(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		stored := &storedLease{}
 		ctx, stop := context.WithCancel(t.Context())
-		a := electUntil(ctx, stored, "a")
+		oldLeader := electUntil(ctx, stored, "a")
 		synctest.Wait()
-		a.slow.Store(true)
+
+		oldLeader.slow.Store(true)
 		elect(t, stored, "b")
 		time.Sleep(time.Minute + time.Millisecond)
 		synctest.Wait()
-		a.slow.Store(false)
+
+		oldLeader.slow.Store(false)
 		stop()
 		synctest.Wait()
-		if got := stored.record.HolderIdentity; got != "b" || !a.stopped.Load() {
-			t.Errorf("the holder is %q, a has stopped: %t", got, a.stopped.Load())
+
+		if got := stored.record.HolderIdentity; got != "b" || !oldLeader.stopped.Load() {
+			t.Errorf("the holder is %q, a has stopped: %t; want b and true", got, oldLeader.stopped.Load())
 		}
 	})
 }

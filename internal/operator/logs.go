@@ -63,7 +63,7 @@ func levelName(v slog.Value) string {
 }
 
 // noisyMessages are the messages controller-runtime logs for each controller and watch at startup
-// and shutdown.
+// and shutdown. Each is between two "|".
 const noisyMessages = "|Starting EventSource|Starting Controller|Starting workers|Shutdown signal received, " +
 	"waiting for all workers to finish|All workers finished|" +
 	"Stopping and waiting for non leader election runnables|Stopping and waiting for leader election runnables|Stopping and waiting for warmup runnables|" +

@@ -39,6 +39,7 @@ func (o metricsOptions) server() metricsserver.Options {
 // exportStatus serves metrics about the primary resources of the running controllers.
 func exportStatus(mgr manager.Manager, env kit.Env, namespace string, running []entry, memoryWanted func() int64) error {
 	cache := env.Client
+
 	if slices.ContainsFunc(running, func(e entry) bool { return kit.KindOf(e.Primary) == "CephBlockPool" }) {
 		if err := mgr.Add(export(&statusmetrics.Volumes{Cache: cache, Live: env.Live, OperatorNamespace: namespace})); err != nil {
 			return err

@@ -127,20 +127,27 @@ func run(ctx context.Context, opts flags) error {
 
 // process holds the state that survives manager restarts.
 type process struct {
-	flags    flags
-	scheme   *runtime.Scheme
-	log      logr.Logger
-	level    *slog.LevelVar
-	cfg      *rest.Config
-	mapper   meta.RESTMapper
-	live     client.Client
+	flags  flags
+	scheme *runtime.Scheme
+	log    logr.Logger
+	// level is the level of log, which follows the settings.
+	level *slog.LevelVar
+
+	cfg    *rest.Config
+	mapper meta.RESTMapper
+	// live talks to the API server directly, without a cache.
+	live client.Client
+	// operator holds this operator's own namespace and images.
 	operator pods.Operator
-	pool     *conn.Pool
-	dial     access.Dial
-	lease    *lease
-	probes   *probes
-	memory   *memory.Monitor
-	// planner belongs to the current manager.
+
+	// pool holds the connections to Ceph, and dial returns the one for a cluster.
+	pool *conn.Pool
+	dial access.Dial
+
+	lease  *lease
+	probes *probes
+	memory *memory.Monitor
+	// planner answers "kubectl castellan plan". It belongs to the current manager, and is nil between two managers.
 	planner atomic.Pointer[dryrun.Planner]
 }
 
@@ -172,7 +179,7 @@ func newProcess(ctx context.Context, opts flags, health *probes) (*process, erro
 		return nil, err
 	}
 
-	// In a pod, the lease's holder is the pod and not the process. See newLease.
+	// In a pod, the lease's holder is the pod and not the process, so that a restarted container need not wait for the lease to expire.
 	host, err := os.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("reading the hostname: %w", err)
@@ -267,15 +274,15 @@ func (p *process) manage(ctx context.Context) error {
 	}
 
 	// Some features depend on optional roles.
-	watched.tenants, err = servesTenants(ctx, p.live)
+	watched.servesTenants, err = servesTenants(ctx, p.live)
 	if err != nil {
 		return err
 	}
-	watched.volumes, err = retainsVolumes(ctx, p.live)
+	watched.retainsVolumes, err = retainsVolumes(ctx, p.live)
 	if err != nil {
 		return err
 	}
-	watched.taints, err = taintsNodes(ctx, p.live)
+	watched.taintsNodes, err = taintsNodes(ctx, p.live)
 	if err != nil {
 		return err
 	}
@@ -298,7 +305,8 @@ func (p *process) manage(ctx context.Context) error {
 	defer p.planner.Store(nil)
 	p.lease.lost = func() { cancel(errLease) }
 
-	// latest is the desired scope. awaitScope polls it, because the permissions for a new setting may come later.
+	// latest is the scope that the settings ask for now. awaitScope polls it, because the operator may get its permissions
+	// for a new namespace only after the setting has changed.
 	var latest atomic.Pointer[scope]
 	latest.Store(&desired)
 	settingsChanged := func(data map[string]string) {
@@ -312,6 +320,8 @@ func (p *process) manage(ctx context.Context) error {
 	if err := p.setupManager(ctx, mgr, watched, settingsChanged, cancel); err != nil {
 		return err
 	}
+
+	// An operator that watches only some namespaces looks out for new ones, and tells the CephClusters elsewhere why it ignores them.
 	if len(watched.namespaces) > 0 {
 		awaitScope := p.awaitScope(watched, latest.Load, func() { cancel(errScope) })
 		reportUnserved := p.reportUnserved(watched, latest.Load)
@@ -335,8 +345,8 @@ func (p *process) manage(ctx context.Context) error {
 	return nil
 }
 
-// scopeChanged reports whether the desired scope resolves to other namespaces than the current
-// one. On error it leaves the decision to the next manager.
+// scopeChanged reports whether the desired scope resolves to other namespaces than the current one. On error it
+// returns true, so that a new manager starts and checks again.
 func (p *process) scopeChanged(ctx context.Context, current, desired scope) bool {
 	if desired.String() == current.String() {
 		return false
@@ -369,16 +379,18 @@ func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 		LeaderElection:                      p.flags.leaderElection,
 		LeaderElectionResourceLockInterface: p.lease,
 		LeaderElectionReleaseOnCancel:       true,
-		LeaseDuration:                       ptr.To(2 * electorDeadline),
-		RenewDeadline:                       ptr.To(electorDeadline),
-		RetryPeriod:                         ptr.To(retryPeriod),
+
+		// These durations are deliberately too long to be reached. The lease enforces the real ones, through Fence.
+		LeaseDuration: ptr.To(2 * electorDeadline),
+		RenewDeadline: ptr.To(electorDeadline),
+		RetryPeriod:   ptr.To(retryPeriod),
 
 		// Let running reconciles finish their current effect.
 		GracefulShutdownTimeout: ptr.To(20 * time.Second),
 		Controller: config.Controller{
 			// Sync caches while waiting for the lease, for fast failover.
 			EnableWarmup: ptr.To(true),
-			// Exceeding this ends the process, and the next one would list everything again.
+			// This is generous, because a timeout ends the process, and the next process would list everything again.
 			CacheSyncTimeout: 15 * time.Minute,
 			// Names are unique in the controller list, but a restarted manager reuses them.
 			SkipNameValidation: ptr.To(true),
@@ -397,14 +409,15 @@ func (p *process) newManager(watched scope) (ctrl.Manager, error) {
 	return mgr, nil
 }
 
-// setupManager adds the controllers and other runnables to mgr.
+// setupManager adds the controllers and other runnables to mgr. settingsChanged is called with the data of the settings
+// ConfigMap whenever that changes, and restart when a new manager is needed.
 func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched scope, settingsChanged func(map[string]string), restart func(cause error)) error {
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
 	}
 	env.BeforeWrite = pods.AddPullSecrets(p.operator, env.Live)
-	if watched.tenants && len(watched.namespaces) > 0 {
+	if watched.servesTenants && len(watched.namespaces) > 0 {
 		env.Client = tenantClient{env.Client, env.Live, watched}
 	}
 	if p.flags.leaderElection {
@@ -415,15 +428,15 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 	if err != nil {
 		return err
 	}
-	follow := func(value settings.Settings, data map[string]string) {
+	applySettings := func(value settings.Settings, data map[string]string) {
 		p.pool.SetTimeout(value.CommandTimeout)
 		settingsChanged(data)
 	}
-	if err := liveSettings.OnChange(ctx, p.level, follow); err != nil {
+	if err := liveSettings.OnChange(ctx, p.level, applySettings); err != nil {
 		return err
 	}
 
-	files, err := store.New(mgr, watched.withCSI()...)
+	csiStore, err := store.New(mgr, watched.withCSI()...)
 	if err != nil {
 		return err
 	}
@@ -437,17 +450,17 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 			Dial: p.dial, Inventory: &inventory.Parser{},
 		},
 		MemoryWarning:  p.memory.Warning,
-		RetainsVolumes: watched.volumes,
-		TaintsNodes:    watched.taints,
+		RetainsVolumes: watched.retainsVolumes,
+		TaintsNodes:    watched.taintsNodes,
 	}
-	if watched.volumes {
+	if watched.retainsVolumes {
 		deps.PVCs, err = cachePVCs(mgr)
 		if err != nil {
 			return err
 		}
 	}
 
-	selected, err := selectControllers(controllers(deps, files), p.flags.controllers)
+	selected, err := selectControllers(controllers(deps, csiStore), p.flags.controllers)
 	if err != nil {
 		return err
 	}
@@ -467,7 +480,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 		}
 	}
 
-	if !watched.tenants {
+	if !watched.servesTenants {
 		p.log.Info("bucket claims are off: the operator may not watch them in all namespaces",
 			"hint", "set enableBucketClaims in the chart rook-ceph or apply bucket-claims.yaml from the release's manifests")
 		list, missing = withoutClaims(list, missing)
@@ -476,7 +489,7 @@ func (p *process) setupManager(ctx context.Context, mgr ctrl.Manager, watched sc
 		return err
 	}
 
-	list, err = p.unlessConflict(ctx, watched, list, func() { restart(errConflict) })
+	list, err = p.controllersAllowedToRun(ctx, watched, list, func() { restart(errConflict) })
 	if err != nil {
 		return err
 	}

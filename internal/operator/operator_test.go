@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	authenticationv1 "k8s.io/api/authentication/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -30,6 +31,7 @@ import (
 
 var server envtestx.Server
 
+// TestMain runs the tests, or the operator if a benchmark has started this binary as its child process.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(benchDirEnv); dir != "" {
 		fmt.Fprintln(os.Stderr, runBenchOperator(dir))
@@ -52,10 +54,10 @@ func freeAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
+// addresses counts the calls of freeAddress, so that each gets another IP.
 var addresses atomic.Int32
 
-// start runs the operator and stops it at the end of the test, which it has to do
-// without an error.
+// start runs the operator until stop is called or the test ends. The test fails unless the operator then stops without an error.
 func start(t *testing.T, f flags) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
@@ -97,6 +99,7 @@ func eventually(t *testing.T, what string, ask func() error) {
 	}
 }
 
+// get sends a GET request, with a bearer token unless that is "". It returns the status code and the body.
 func get(ctx context.Context, c *http.Client, url, token string) (int, string, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -122,7 +125,7 @@ func testFlags(t *testing.T, ns string) flags {
 	}
 }
 
-// logOf keeps the log, and shows it when the test fails.
+// logOf returns a buffer for the operator's log, which is shown if the test fails.
 func logOf(t *testing.T) *lockedBuffer {
 	b := &lockedBuffer{}
 	t.Cleanup(func() {
@@ -133,6 +136,7 @@ func logOf(t *testing.T) *lockedBuffer {
 	return b
 }
 
+// waitReady waits until /readyz succeeds, and returns how long that took.
 func waitReady(t *testing.T, f flags) time.Duration {
 	t.Helper()
 	began := time.Now()
@@ -146,8 +150,8 @@ func waitReady(t *testing.T, f flags) time.Duration {
 	return time.Since(began)
 }
 
-// Covers the whole process: readiness, cluster status, settings changes, metrics authorization,
-// shutdown and lease release.
+// TestOperator covers the life of the process: it becomes ready, reconciles a CephCluster, serves metrics only to authorized
+// users, and releases the lease when it stops.
 func TestOperator(t *testing.T) {
 	testlevel.Integration(t)
 	ns := server.Namespace(t)
@@ -177,42 +181,44 @@ func TestOperator(t *testing.T) {
 		if cl.Status.Phase == "" || len(cl.Finalizers) == 0 {
 			return fmt.Errorf("phase %q, finalizers %v", cl.Status.Phase, cl.Finalizers)
 		}
-		return c.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "rook-ceph-detect-version"}, jobObject())
+		return c.Get(t.Context(), types.NamespacedName{Namespace: ns, Name: "rook-ceph-detect-version"}, &batchv1.Job{})
 	})
 
 	checkMetrics(t, c, ns, f.metrics.address)
 
-	var l coordinationv1.Lease
+	var leaseObject coordinationv1.Lease
 	key := types.NamespacedName{Namespace: ns, Name: leaseName}
-	if err := c.Get(t.Context(), key, &l); err != nil {
+	if err := c.Get(t.Context(), key, &leaseObject); err != nil {
 		t.Fatal(err)
 	}
-	if got := *l.Spec.HolderIdentity; got != "operator-0_uid-0" {
-		t.Errorf("the lease is held by %q", got)
+	if got := *leaseObject.Spec.HolderIdentity; got != "operator-0_uid-0" {
+		t.Errorf("the lease is held by %q, want the pod's name and UID", got)
 	}
+
 	stop()
-	if err := c.Get(t.Context(), key, &l); err != nil {
+	if err := c.Get(t.Context(), key, &leaseObject); err != nil {
 		t.Fatal(err)
 	}
-	if got := *l.Spec.HolderIdentity; got != "" {
-		t.Errorf("a stopped operator leaves the lease with %q", got)
+	if got := *leaseObject.Spec.HolderIdentity; got != "" {
+		t.Errorf("a stopped operator leaves the lease with %q, want it released", got)
 	}
+
 	// The next process becomes leader immediately.
 	f = testFlags(t, ns)
 	start(t, f)
 	waitReady(t, f)
 	began := time.Now()
 	eventually(t, "the lease is taken again", func() error {
-		if err := c.Get(t.Context(), key, &l); err != nil {
+		if err := c.Get(t.Context(), key, &leaseObject); err != nil {
 			return err
 		}
-		if *l.Spec.HolderIdentity == "" {
+		if *leaseObject.Spec.HolderIdentity == "" {
 			return fmt.Errorf("the lease has no holder")
 		}
 		return nil
 	})
 	if took := time.Since(began); took > 5*time.Second {
-		t.Errorf("taking the lease again took %s", took)
+		t.Errorf("taking the lease again took %s, want at most 5s", took)
 	}
 }
 
@@ -222,6 +228,8 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	tlsClient := &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
 	url := "https://" + address + "/metrics"
 	want := map[string]int{"nobody": http.StatusUnauthorized, "stranger": http.StatusForbidden, "scraper": http.StatusOK}
+
+	// Only the scraper may get /metrics. The stranger has a valid token, and "nobody" sends none.
 	if err := c.Create(t.Context(), &rbacv1.ClusterRole{
 		ObjectMeta: metav1.ObjectMeta{Name: ns + "-metrics"},
 		Rules:      []rbacv1.PolicyRule{{NonResourceURLs: []string{"/metrics"}, Verbs: []string{"get"}}},
@@ -235,6 +243,7 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	}); err != nil {
 		t.Fatal(err)
 	}
+
 	got := map[string]int{}
 	for who := range want {
 		token := ""
@@ -250,8 +259,9 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("metrics (-want +got):\n%s", diff)
 	}
+
 	if code, _, err := get(t.Context(), tlsClient, url, "forged"); err != nil || code < http.StatusBadRequest {
-		t.Errorf("metrics with an invalid token: status %d, %v", code, err)
+		t.Errorf("metrics with an invalid token: status %d, %v, want a refusal", code, err)
 	}
 	if _, _, err := get(t.Context(), http.DefaultClient, "http://"+address+"/metrics", ""); err == nil {
 		code, _, _ := get(t.Context(), http.DefaultClient, "http://"+address+"/metrics", "")
@@ -261,6 +271,7 @@ func checkMetrics(t *testing.T, c client.Client, ns, address string) {
 	}
 }
 
+// tokenOf returns a token of a ServiceAccount, which it creates if necessary.
 func tokenOf(t *testing.T, c client.Client, ns, name string) string {
 	t.Helper()
 	sa := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: ns}}
@@ -274,8 +285,8 @@ func tokenOf(t *testing.T, c client.Client, ns, name string) string {
 	return req.Status.Token
 }
 
-// A change of the namespaces starts a new manager in the same process; a change of
-// the log level starts nothing.
+// The settings first limit the operator to its own namespace. Once they no longer do, the same process also reconciles a
+// CephCluster in another namespace.
 func TestScopeChanges(t *testing.T) {
 	testlevel.Integration(t)
 	ns, other := server.Namespace(t), server.Namespace(t)
@@ -283,6 +294,7 @@ func TestScopeChanges(t *testing.T) {
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	t.Setenv(envWatch, other)
 	f := testFlags(t, ns)
+
 	cm := &corev1.ConfigMap{
 		ObjectMeta: metav1.ObjectMeta{Name: settings.ConfigMap, Namespace: ns},
 		Data:       map[string]string{envCurrentOnly: "true"},
@@ -292,42 +304,45 @@ func TestScopeChanges(t *testing.T) {
 	}
 	start(t, f)
 	waitReady(t, f)
-	cl := &cephv1.CephCluster{
+
+	outside := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "x", Namespace: other},
 		Spec:       cephv1.ClusterSpec{CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 1}},
 	}
-	if err := c.Create(t.Context(), cl); err != nil {
+	if err := c.Create(t.Context(), outside); err != nil {
 		t.Fatal(err)
 	}
-	mine := cl.DeepCopy()
-	mine.Namespace, mine.ResourceVersion, mine.UID = ns, "", ""
-	if err := c.Create(t.Context(), mine); err != nil {
+	inside := outside.DeepCopy()
+	inside.Namespace, inside.ResourceVersion, inside.UID = ns, "", ""
+	if err := c.Create(t.Context(), inside); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually(t, "the cluster in the operator's namespace is taken up", func() error {
-		if err := c.Get(t.Context(), client.ObjectKeyFromObject(mine), mine); err != nil {
+		if err := c.Get(t.Context(), client.ObjectKeyFromObject(inside), inside); err != nil {
 			return err
 		}
-		if len(mine.Finalizers) == 0 {
+		if len(inside.Finalizers) == 0 {
 			return fmt.Errorf("no finalizer")
 		}
 		return nil
 	})
-	if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
+	if err := c.Get(t.Context(), client.ObjectKeyFromObject(outside), outside); err != nil {
 		t.Fatal(err)
 	}
-	if len(cl.Finalizers) > 0 {
+	if len(outside.Finalizers) > 0 {
 		t.Error("the operator has touched a cluster outside of its namespaces")
 	}
+
 	cm.Data = map[string]string{envCurrentOnly: "false"}
 	if err := c.Update(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
 	eventually(t, "the other namespace is taken up", func() error {
-		if err := c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
+		if err := c.Get(t.Context(), client.ObjectKeyFromObject(outside), outside); err != nil {
 			return err
 		}
-		if len(cl.Finalizers) == 0 {
+		if len(outside.Finalizers) == 0 {
 			return fmt.Errorf("no finalizer")
 		}
 		return nil

@@ -11,34 +11,42 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	batchv1 "k8s.io/api/batch/v1"
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 
 	"github.com/castellan-storage/castellan/internal/controller"
 	"github.com/castellan-storage/castellan/internal/controller/csi/store"
 )
 
-func jobObject() *batchv1.Job { return &batchv1.Job{} }
-
 func TestScopeOf(t *testing.T) {
 	tests := []struct {
-		name      string
-		data, env map[string]string
-		want      []string
+		name           string
+		configMap, env map[string]string
+		// want is nil for all namespaces.
+		want []string
 	}{
-		{"unset", nil, nil, nil},
-		{"own by environment", nil, map[string]string{envCurrentOnly: "true"}, []string{"own"}},
-		{"own by ConfigMap", map[string]string{envCurrentOnly: "true"}, map[string]string{envCurrentOnly: "false"}, []string{"own"}},
-		{"all by ConfigMap", map[string]string{envCurrentOnly: "false"}, map[string]string{envCurrentOnly: "true"}, nil},
-		{"a word that is no bool", map[string]string{envCurrentOnly: "yes please"}, map[string]string{envCurrentOnly: "true"}, []string{"own"}},
-		{"a list", nil, map[string]string{envWatch: " b ,a,,own"}, []string{"a", "b", "own"}},
-		{"own before a list", map[string]string{envCurrentOnly: "1"}, map[string]string{envWatch: "a"}, []string{"own"}},
-		{"a list of nothing", nil, map[string]string{envWatch: " , "}, nil},
-		{"only the own in the list", nil, map[string]string{envWatch: "own"}, []string{"own"}},
+		{name: "unset"},
+		{name: "the environment limits it to its own namespace", env: map[string]string{envCurrentOnly: "true"}, want: []string{"own"}},
+		{
+			name:      "the ConfigMap limits it against the environment",
+			configMap: map[string]string{envCurrentOnly: "true"},
+			env:       map[string]string{envCurrentOnly: "false"},
+			want:      []string{"own"},
+		},
+		{name: "the ConfigMap widens it against the environment", configMap: map[string]string{envCurrentOnly: "false"}, env: map[string]string{envCurrentOnly: "true"}},
+		{
+			name:      "an invalid value in the ConfigMap is ignored",
+			configMap: map[string]string{envCurrentOnly: "yes please"},
+			env:       map[string]string{envCurrentOnly: "true"},
+			want:      []string{"own"},
+		},
+		{name: "a list", env: map[string]string{envWatch: " b ,a,,own"}, want: []string{"a", "b", "own"}},
+		{name: "the limit to its own namespace overrides a list", configMap: map[string]string{envCurrentOnly: "1"}, env: map[string]string{envWatch: "a"}, want: []string{"own"}},
+		{name: "an empty list", env: map[string]string{envWatch: " , "}},
+		{name: "a list with only its own namespace", env: map[string]string{envWatch: "own"}, want: []string{"own"}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := scopeOf("own", tt.data, func(k string) string { return tt.env[k] })
+			got := scopeOf("own", tt.configMap, func(k string) string { return tt.env[k] })
 			if diff := cmp.Diff(tt.want, got.namespaces); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
@@ -48,18 +56,19 @@ func TestScopeOf(t *testing.T) {
 
 func TestSelectControllers(t *testing.T) {
 	list := []entry{{name: "a", group: groupCeph}, {name: "b", group: groupCeph}, {name: "c", group: groupCSI}}
+	// The table maps a value of --controllers to the names of the selected controllers, or to "error".
 	tests := map[string]string{
 		"all": "a b c", "ceph": "a b", "csi": "c", "b,c": "b c", " a , csi ": "a c", "a,a": "a",
 		"": "error", "x": "error", "a,x": "error",
 	}
 	for words, want := range tests {
 		got, err := selectControllers(list, words)
-		s := strings.Join(controllerNames(got), " ")
+		result := strings.Join(controllerNames(got), " ")
 		if err != nil {
-			s = "error"
+			result = "error"
 		}
-		if s != want {
-			t.Errorf("selectControllers(%q) = %q (%v), want %q", words, s, err, want)
+		if result != want {
+			t.Errorf("selectControllers(%q) = %q (%v), want %q", words, result, err, want)
 		}
 	}
 }
@@ -78,6 +87,7 @@ func TestControllerNames(t *testing.T) {
 	}
 }
 
+// fakeLock is a lock whose writes return err.
 type fakeLock struct {
 	resourcelock.Interface
 	err error
@@ -89,65 +99,77 @@ func (f *fakeLock) Update(context.Context, resourcelock.LeaderElectionRecord) er
 func TestFence(t *testing.T) {
 	now := time.Now()
 	lock := &fakeLock{}
-	l := &lease{Interface: lock, identity: "me", now: func() time.Time { return now }}
+	underTest := &lease{Interface: lock, identity: "me", now: func() time.Time { return now }}
 	ctx := t.Context()
-	mine, none := resourcelock.LeaderElectionRecord{HolderIdentity: "me"}, resourcelock.LeaderElectionRecord{}
-	check := func(when string, open bool) {
+	mine, released := resourcelock.LeaderElectionRecord{HolderIdentity: "me"}, resourcelock.LeaderElectionRecord{}
+	const allowed, fenced = true, false
+	check := func(when string, wantAllowed bool) {
 		t.Helper()
-		if err := l.Fence(ctx); (err == nil) != open {
-			t.Errorf("%s: Fence() = %v, want open %v", when, err, open)
+		if err := underTest.Fence(ctx); (err == nil) != wantAllowed {
+			t.Errorf("%s: Fence() = %v, want effects allowed: %t", when, err, wantAllowed)
 		}
 	}
-	check("before the lease", false)
-	if err := l.Create(ctx, mine); err != nil {
+
+	check("before the lease", fenced)
+	if err := underTest.Create(ctx, mine); err != nil {
 		t.Fatal(err)
 	}
-	check("at once after taking it", true)
+	check("at once after taking it", allowed)
+
 	now = now.Add(renewDeadline)
-	check("at the deadline", true)
+	check("at the deadline", allowed)
 	now = now.Add(time.Second)
-	check("after the deadline", false)
+	check("after the deadline", fenced)
+
 	lock.err = errors.New("cut off")
-	if err := l.Update(ctx, mine); err == nil {
+	if err := underTest.Update(ctx, mine); err == nil {
 		t.Error("the lock's error is lost")
 	}
-	check("after a failed renewal", false)
+	check("after a failed renewal", fenced)
+
 	lock.err = nil
-	if err := l.Update(ctx, mine); err != nil {
+	if err := underTest.Update(ctx, mine); err != nil {
 		t.Fatal(err)
 	}
-	check("renewed", true)
-	if err := l.Update(ctx, none); err != nil {
+	check("renewed", allowed)
+
+	if err := underTest.Update(ctx, released); err != nil {
 		t.Fatal(err)
 	}
-	check("given up", false)
+	check("given up", fenced)
 }
 
+// Each log line is one JSON object, whatever its message holds, and a change of the level takes effect at once.
 func TestLogs(t *testing.T) {
 	var out bytes.Buffer
 	level := new(slog.LevelVar)
 	log := startLogging(&out, level)
-	log.V(1).Info("detail")
+
+	log.V(1).Info("detail") // dropped
 	log.Info("a name\n{\"level\":\"error\"}\x1b[31m", "cluster", "x\ny")
 	log.Error(errors.New("no"), "broken")
-	log.WithName("x").WithValues("controller", "mon").Info("Starting EventSource")
+	log.WithName("x").WithValues("controller", "mon").Info("Starting EventSource") // dropped, as one of noisyMessages
+
 	level.Set(levelOf("DEBUG"))
 	log.V(4).Info("debug")
-	log.V(5).Info("trace")
+	log.V(5).Info("trace") // dropped
+
 	level.Set(levelOf("ERROR"))
-	log.Info("quiet")
+	log.Info("quiet") // dropped
+
 	level.Set(levelOf("TRACE"))
 	log.V(10).Info("all")
+
 	var got []string
 	for _, line := range strings.Split(strings.TrimSpace(out.String()), "\n") {
-		var m map[string]any
-		if err := json.Unmarshal([]byte(line), &m); err != nil {
+		var record map[string]any
+		if err := json.Unmarshal([]byte(line), &record); err != nil {
 			t.Fatalf("%q is not one JSON object: %v", line, err)
 		}
 		if strings.Contains(line, "\x1b") {
 			t.Errorf("%q holds a control character", line)
 		}
-		got = append(got, m["level"].(string)+" "+strings.SplitN(m["msg"].(string), "\n", 2)[0])
+		got = append(got, record["level"].(string)+" "+strings.SplitN(record["msg"].(string), "\n", 2)[0])
 	}
 	want := []string{"info a name", "error broken", "debug debug", "trace all"}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -18,7 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
-// Login returns what the operator of this version would connect to the cluster in a namespace with.
+// Login returns the mon addresses and credentials with which the operator connects to the cluster in a namespace.
 func Login(ctx context.Context, version, namespace string) (login remote.Login, _ error) {
 	cfg, err := kubeConfig("", version)
 	if err != nil {
@@ -28,7 +28,8 @@ func Login(ctx context.Context, version, namespace string) (login remote.Login, 
 	if err != nil {
 		return login, err
 	}
-	// The configuration that the reader dials with is the result.
+
+	// The reader finds the login and passes it to Dial, so this Dial function records it.
 	record := func(_ string, c conn.Config) ceph.Commander {
 		login = remote.Login{FSID: c.FSID, MonHost: c.MonHost, User: c.User, Key: c.Key, Options: c.Options}
 		return conn.New().Cluster(namespace, c)

@@ -51,7 +51,8 @@ func (p *probes) ready(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// errRunning marks the error of a manager that has started. Its workers may not have ended, so the process must.
+// errRunning marks the error of a manager that had already started. Such an error is never retried in the same process,
+// because the manager's workers may still be running.
 var errRunning = errors.New("running")
 
 // unavailable reports whether the API server was too slow or too busy to answer, as opposed to refusing.

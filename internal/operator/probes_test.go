@@ -19,7 +19,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// The API server first hangs, then times out, and then recovers.
+// A proxy makes the API server first hang, then time out twice, and then recover. The operator must be alive but not ready
+// while it hangs, and become ready afterwards.
 func TestStartWithASlowAPIServer(t *testing.T) {
 	testlevel.Integration(t)
 	cfg := server.Config(t)
@@ -29,22 +30,26 @@ func TestStartWithASlowAPIServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	forward := &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }, Transport: transport, FlushInterval: -1}
+
 	hang, release := context.WithCancel(t.Context())
 	defer release()
 	var requests atomic.Int32
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		n := requests.Add(1)
-		if <-hang.Done(); n <= 2 {
+		<-hang.Done()
+		if n <= 2 {
 			http.Error(w, "timeout", http.StatusGatewayTimeout)
 			return
 		}
 		forward.ServeHTTP(w, r)
 	}))
 	t.Cleanup(func() { proxy.CloseClientConnections(); proxy.Close() })
+
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	t.Setenv(envCurrentOnly, "true")
 	f := testFlags(t, server.Namespace(t))
-	f.kubeconfig, f.controllers = envtestx.Kubeconfig(t, &rest.Config{Host: proxy.URL}), "cephclient"
+	f.kubeconfig = envtestx.Kubeconfig(t, &rest.Config{Host: proxy.URL})
+	f.controllers = "cephclient"
 	start(t, f)
 
 	eventually(t, "alive but not ready", func() error {
@@ -55,6 +60,7 @@ func TestStartWithASlowAPIServer(t *testing.T) {
 		}
 		return nil
 	})
+
 	release()
 	waitReady(t, f)
 }
@@ -70,7 +76,7 @@ func TestOnlyAnUnavailableAPIServerIsAwaited(t *testing.T) {
 		nil:      false,
 	} {
 		if got := unavailable(err); got != want {
-			t.Errorf("%v: got %t", err, got)
+			t.Errorf("unavailable(%v) = %t, want %t", err, got, want)
 		}
 	}
 }

@@ -81,6 +81,8 @@ func TestDeployedRBAC(t *testing.T) {
 	ctx := t.Context()
 	applyFile(t, c, "common.yaml")
 	applyFile(t, c, "operator.yaml")
+
+	// The settings also have an unknown key and an invalid value. Each must be logged once.
 	cm := &unstructured.Unstructured{Object: map[string]any{
 		"apiVersion": "v1", "kind": "ConfigMap", "metadata": map[string]any{"name": "rook-ceph-operator-config", "namespace": ns},
 		"data": map[string]any{envCurrentOnly: "false", "NO_SUCH_KEY": "x", "ROOK_ENFORCE_HOST_NETWORK": "maybe"},
@@ -88,6 +90,7 @@ func TestDeployedRBAC(t *testing.T) {
 	if err := c.Apply(ctx, client.ApplyConfigurationFromUnstructured(cm), client.FieldOwner("user"), client.ForceOwnership); err != nil {
 		t.Fatal(err)
 	}
+
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "node1", Labels: map[string]string{corev1.LabelHostname: "node1"}}}
 	if err := c.Create(ctx, node); err != nil {
 		t.Fatal(err)
@@ -99,10 +102,12 @@ func TestDeployedRBAC(t *testing.T) {
 	if err := c.Status().Update(ctx, node); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	log := logOf(t)
 	f := testFlags(t, ns)
-	f.kubeconfig, f.log = accountConfig(t, c, ns, "rook-ceph-system"), log
+	f.kubeconfig = serviceAccountKubeconfig(t, c, ns, "rook-ceph-system")
+	f.log = log
 	stop := start(t, f)
 	t.Logf("ready after %s", waitReady(t, f))
 
@@ -131,7 +136,9 @@ func TestDeployedRBAC(t *testing.T) {
 		}
 		return c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{})
 	})
-	// An equivalent namespace setting must not restart the manager; other changes are picked up.
+
+	// The new settings resolve to the same namespace, so the manager must not restart. The log line about OTHER_KEY shows
+	// that the operator has read them.
 	cm = cm.DeepCopy()
 	cm.SetManagedFields(nil)
 	cm.SetResourceVersion("")
@@ -148,20 +155,23 @@ func TestDeployedRBAC(t *testing.T) {
 		return nil
 	})
 	stop()
+
 	logged := log.String()
 	if strings.Contains(logged, "restarting the manager") {
 		t.Error("the operator restarted for the same namespaces")
 	}
 	for _, line := range strings.Split(logged, "\n") {
 		if strings.Contains(strings.ToLower(line), "forbidden") {
-			t.Errorf("not allowed: %s", line)
+			t.Errorf("the RBAC in deploy/ lacks a permission: %s", line)
 		}
 	}
 	for _, want := range []string{`"key":"NO_SUCH_KEY"`, `"key":"ROOK_ENFORCE_HOST_NETWORK"`, "Secrets cannot be read cluster-wide"} {
 		if n := strings.Count(logged, want); n != 1 {
-			t.Errorf("%s is in the log %d times", want, n)
+			t.Errorf("%s is in the log %d times, want once", want, n)
 		}
 	}
+
+	// The cluster's keys must not be in the log.
 	var secret corev1.Secret
 	if err := c.Get(ctx, types.NamespacedName{Namespace: ns, Name: "rook-ceph-mon"}, &secret); err != nil {
 		t.Fatal(err)
@@ -173,8 +183,8 @@ func TestDeployedRBAC(t *testing.T) {
 	}
 }
 
-// accountConfig is a kubeconfig with the token of a service account.
-func accountConfig(t *testing.T, c client.Client, ns, account string) string {
+// serviceAccountKubeconfig writes a kubeconfig with the token of a ServiceAccount, and returns its path.
+func serviceAccountKubeconfig(t *testing.T, c client.Client, ns, account string) string {
 	t.Helper()
 	cfg := server.Config(t)
 	api := clientcmdapi.NewConfig()
@@ -229,6 +239,7 @@ func completeStoreCheck(ctx context.Context, t *testing.T, c client.Client, ns s
 	})
 }
 
+// conditions reads a CephCluster, and returns its conditions and components as text for a failure message.
 func conditions(ctx context.Context, c client.Client, cl *cephv1.CephCluster) []string {
 	if err := c.Get(ctx, client.ObjectKeyFromObject(cl), cl); err != nil {
 		return []string{err.Error()}

@@ -14,7 +14,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// With Rook's operator.yaml, only the image tells this operator from Rook.
+// If Castellan is installed with Rook's operator.yaml, it has Rook's name and arguments. Only the image tells the two apart.
 func TestRooksArgumentsAreNoConflictWithItself(t *testing.T) {
 	store, err := kittest.NewStore(clientgoscheme.Scheme)
 	if err != nil {
@@ -26,12 +26,23 @@ func TestRooksArgumentsAreNoConflictWithItself(t *testing.T) {
 	}
 	p := &process{live: store.Client(), operator: pods.Operator{Namespace: "ns", Image: "node:v1", FullImage: "mirror/storage:v1"}}
 	own := &appsv1.Deployment{ObjectMeta: meta, Spec: appsv1.DeploymentSpec{Template: corev1.PodTemplateSpec{Spec: runs("mirror/storage:v1")}}}
-	for i, obj := range []client.Object{own, &corev1.Pod{ObjectMeta: meta, Spec: runs("mirror/rook:v1")}} {
-		if err := p.live.Create(t.Context(), obj); err != nil {
+	rookPod := &corev1.Pod{ObjectMeta: meta, Spec: runs("mirror/rook:v1")}
+
+	for _, step := range []struct {
+		create       client.Object
+		wantConflict bool
+	}{
+		{create: own, wantConflict: false},
+		{create: rookPod, wantConflict: true},
+	} {
+		if err := p.live.Create(t.Context(), step.create); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := p.conflict(t.Context(), scope{namespaces: []string{"ns"}}, []entry{{}}); err != nil || strings.Contains(got, "Deployment ns") || (got == "") != (i == 0) {
-			t.Errorf("with %T: %q, %v", obj, got, err)
+
+		got, err := p.conflict(t.Context(), scope{namespaces: []string{"ns"}}, []entry{{}})
+		blamesItself := strings.Contains(got, "Deployment ns")
+		if err != nil || blamesItself || (got != "") != step.wantConflict {
+			t.Errorf("with %T: conflict = %q, %v; want a conflict: %t, and never with its own Deployment", step.create, got, err, step.wantConflict)
 		}
 	}
 }

@@ -35,21 +35,24 @@ const (
 	envWatch       = "WATCH_NAMESPACE"
 )
 
-// scope lists the watched namespaces. Empty means all.
+// scope is what a manager watches, and which optional roles the operator has.
 type scope struct {
+	// namespaces are the watched namespaces. Empty means all.
 	namespaces []string
 	// csiOnly are further namespaces, in which only CSI drivers may be managed.
 	csiOnly []string
 	// denied are the namespaces that are configured but not watched, for lack of permissions.
 	denied []string
-	// tenants adds the tenantKinds of all other namespaces.
-	tenants bool
-	// volumes adds the PersistentVolumes of the Ceph CSI drivers.
-	volumes bool
-	// taints allows the out-of-service taint on Nodes.
-	taints bool
+
+	// servesTenants is true if the tenantKinds are watched in all namespaces.
+	servesTenants bool
+	// retainsVolumes is true if the operator may watch and patch PersistentVolumes and PVCs, to retain deleted volumes.
+	retainsVolumes bool
+	// taintsNodes is true if the operator may set the out-of-service taint on Nodes.
+	taintsNodes bool
 }
 
+// String lists the watched namespaces. Two scopes watch the same namespaces if their strings are equal.
 func (s scope) String() string {
 	if len(s.namespaces) == 0 {
 		return "all namespaces"
@@ -85,18 +88,20 @@ func scopeOf(own string, data map[string]string, env func(string) string) scope 
 			list = append(list, ns)
 		}
 	}
-	if len(list) == 1 {
+	if len(list) == 1 { // WATCH_NAMESPACE names nothing, which means all namespaces
 		return scope{}
 	}
 	slices.Sort(list)
 	return scope{namespaces: slices.Compact(list)}
 }
 
-// permittedScope reduces a scope to what the operator may watch, because a cache that cannot list would
-// never sync. An all-namespaces scope is narrowed to the namespaces in use unless the operator can
-// read Secrets cluster-wide.
+// permittedScope reduces a scope to what the operator may watch, because a cache that cannot list would never sync.
+// own is the operator's namespace.
+//
+// Watching all namespaces requires the permission to read Secrets cluster-wide. Without it, the scope is reduced to the
+// namespaces in use, and narrowed is true.
 func permittedScope(ctx context.Context, live client.Client, own string, want scope) (got scope, narrowed bool, err error) {
-	// may keeps the last failure in the result err.
+	// may returns false if the check itself fails. It then sets the result err, which the caller sees at the end.
 	may := func(namespace, group, resource string) bool {
 		ok, failure := mayWatch(ctx, live, namespace, group, resource)
 		if failure != nil {
@@ -105,7 +110,7 @@ func permittedScope(ctx context.Context, live client.Client, own string, want sc
 		return ok
 	}
 
-	narrowed = len(want.namespaces) == 0 && !may("", "", "secrets")
+	narrowed = len(want.namespaces) == 0 && !may(metav1.NamespaceAll, corev1.GroupName, "secrets")
 	if narrowed && err == nil {
 		want, err = namespacesInUse(ctx, live, own)
 	}
@@ -115,11 +120,12 @@ func permittedScope(ctx context.Context, live client.Client, own string, want sc
 		case ns == own:
 			got.namespaces = append(got.namespaces, ns)
 		case !may(ns, csiv1.SchemeGroupVersion.Group, "clientprofiles") || !may(ns, "apps", "daemonsets"):
-			// Drivers and CephClusters prove nothing: they may be listed cluster-wide.
+			// The operator has no Role here. Drivers and CephClusters would not show that, because it may list them cluster-wide.
 			got.denied = append(got.denied, ns)
-		case may(ns, "", "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephblockpools"):
+		case may(ns, corev1.GroupName, "secrets") && may(ns, cephv1.SchemeGroupVersion.Group, "cephblockpools"):
 			got.namespaces = append(got.namespaces, ns)
 		default:
+			// The operator has the permissions for CSI drivers, but not those for a Ceph cluster.
 			got.csiOnly = append(got.csiOnly, ns)
 		}
 	}
@@ -131,6 +137,7 @@ func mayWatch(ctx context.Context, c client.Client, namespace, group, resource s
 	return mayAll(ctx, c, namespace, group, resource, "list", "watch")
 }
 
+// mayAll reports whether the operator may use all of the verbs on a resource in a namespace, or in all namespaces for "".
 func mayAll(ctx context.Context, c client.Client, namespace, group, resource string, verbs ...string) (bool, error) {
 	for _, verb := range verbs {
 		review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
@@ -172,7 +179,7 @@ const scopePollInterval = 5 * time.Second
 // stays watched after its last cluster or driver is gone, since other objects may still have finalizers.
 func (p *process) awaitScope(watched scope, desired func() *scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
-		var logged []string
+		var loggedDenied []string
 		var lastChecked time.Time
 		err := wait.PollUntilContextCancel(ctx, scopePollInterval, true, func(ctx context.Context) (bool, error) {
 			next := *desired()
@@ -184,7 +191,7 @@ func (p *process) awaitScope(watched scope, desired func() *scope, changed func(
 				return false, nil //nolint:nilerr // retry on API errors
 			}
 
-			// Permissions that are in use rarely change.
+			// While no namespace is added or lacks permissions, check only once a minute: permissions that are in use rarely change.
 			sameCount := len(next.namespaces) == len(watched.withCSI())
 			if sameCount && time.Since(lastChecked) < time.Minute {
 				return false, nil
@@ -196,9 +203,9 @@ func (p *process) awaitScope(watched scope, desired func() *scope, changed func(
 				return false, nil //nolint:nilerr // retry on API errors
 			}
 
-			if len(next.denied) > 0 && !slices.Equal(next.denied, logged) {
-				logged = next.denied
-				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", logged, "hint", "see "+names.DocsURL+"guides/operator.md")
+			if len(next.denied) > 0 && !slices.Equal(next.denied, loggedDenied) {
+				loggedDenied = next.denied
+				p.log.Info("not watching namespaces in which the operator has no Role", "namespaces", loggedDenied, "hint", "see "+names.DocsURL+"guides/operator.md")
 			}
 			return next.String() != watched.String(), nil
 		})
@@ -216,7 +223,7 @@ func cacheCSIOnly(opts *cache.Options, watched scope, installed mapper) error {
 		return nil
 	}
 
-	kinds := []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}}
+	csiKinds := []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &corev1.ConfigMap{}, &networkingv1.NetworkPolicy{}}
 	for _, obj := range []client.Object{
 		&csiv1.Driver{}, &csiv1.OperatorConfig{}, &csiv1.CephConnection{}, &csiv1.ClientProfile{}, &csiv1.ClientProfileMapping{}, &csiv1.ClientProfileReplication{},
 	} {
@@ -227,12 +234,13 @@ func cacheCSIOnly(opts *cache.Options, watched scope, installed mapper) error {
 		if err != nil {
 			return fmt.Errorf("looking for the kind %s: %w", kit.KindOf(obj), err)
 		}
-		kinds = append(kinds, obj)
+		csiKinds = append(csiKinds, obj)
 		opts.ByObject[obj] = cache.ByObject{}
 	}
 
+	// The built-in kinds have an entry in ByObject already, with their label selector.
 	for obj, by := range opts.ByObject {
-		if slices.ContainsFunc(kinds, func(k client.Object) bool { return kit.KindOf(k) == kit.KindOf(obj) }) {
+		if slices.ContainsFunc(csiKinds, func(k client.Object) bool { return kit.KindOf(k) == kit.KindOf(obj) }) {
 			by.Namespaces = map[string]cache.Config{}
 			for _, ns := range watched.withCSI() {
 				by.Namespaces[ns] = cache.Config{}

@@ -20,7 +20,9 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// The new setting resolves to the same namespaces at first, so the manager keeps running.
+// The settings change from the operator's own namespace to all namespaces. The operator has no Role elsewhere, so it watches
+// the same namespace as before and the manager keeps running. It must still follow the new setting: it logs the namespace
+// that lacks a Role, and says so in the status of the CephCluster there.
 func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 	testlevel.Integration(t)
 	const own, later = "rook-ceph", "added-later"
@@ -30,17 +32,22 @@ func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 	if err := cmp.Or(client.IgnoreNotFound(c.Delete(ctx, cm)), c.Create(ctx, cm)); err != nil {
 		t.Fatal(err)
 	}
+
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
-	f, log := testFlags(t, own), logOf(t)
-	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
+	f := testFlags(t, own)
+	log := logOf(t)
+	f.kubeconfig = serviceAccountKubeconfig(t, c, own, "rook-ceph-system")
+	f.log = log
 	stop := start(t, f)
 	waitReady(t, f)
+
 	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "later.rbd.csi.ceph.com"}}
 	unserved := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: later, Name: "unserved"}}
 	cm.Data[envCurrentOnly] = "false"
 	if err := cmp.Or(c.Update(ctx, cm), c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: later}}), c.Create(ctx, driver), c.Create(ctx, unserved)); err != nil {
 		t.Fatal(err)
 	}
+
 	eventually(t, "the new namespace", func() error {
 		if !strings.Contains(log.String(), later) {
 			return errors.New("the log does not say that it has no Role")
@@ -54,6 +61,7 @@ func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 		}
 		return err
 	})
+
 	stop()
 	if err := cmp.Or(c.Delete(ctx, unserved), c.Delete(ctx, driver), c.Delete(ctx, cm)); err != nil {
 		t.Error(err)
@@ -61,8 +69,9 @@ func TestWiderScopeIsFollowedWithoutARestart(t *testing.T) {
 }
 
 func TestOnlyUnclaimedClustersAreToldWhy(t *testing.T) {
+	// Each change but the first is a reason to leave the cluster's status alone.
 	for name, change := range map[string]func(*cephv1.CephCluster){
-		"":          func(*cephv1.CephCluster) {},
+		"untouched": func(*cephv1.CephCluster) {},
 		"new":       func(cl *cephv1.CephCluster) { cl.CreationTimestamp = metav1.Now() },
 		"phase":     func(cl *cephv1.CephCluster) { cl.Status.Phase = cephv1.ConditionReady },
 		"finalizer": func(cl *cephv1.CephCluster) { cl.Finalizers = []string{"cephcluster.ceph.rook.io"} },
@@ -70,19 +79,21 @@ func TestOnlyUnclaimedClustersAreToldWhy(t *testing.T) {
 		"condition": func(cl *cephv1.CephCluster) { cl.Status.Conditions[0].Reason = "ClusterCreated" },
 	} {
 		cl := &cephv1.CephCluster{Status: cephv1.ClusterStatus{Conditions: []cephv1.Condition{{Reason: reasonNotServed}}}}
-		if change(cl); unclaimed(cl) != (name == "") {
-			t.Errorf("%q: unclaimed is %v", name, unclaimed(cl))
+		change(cl)
+		if got, want := unclaimed(cl), name == "untouched"; got != want {
+			t.Errorf("%s: unclaimed = %t, want %t", name, got, want)
 		}
 	}
+
+	// The message for a cluster in namespace "other" depends on the namespaces that the operator is configured to watch.
 	for want, namespaces := range map[string][]string{"no permissions": {"own", "other"}, envCurrentOnly: {"own"}, envWatch: {"own", "third"}} {
 		if got := whyUnserved("own", "other", scope{namespaces: namespaces}); !strings.Contains(got, want) {
-			t.Errorf("%v: %s", namespaces, got)
+			t.Errorf("configured for %v, the message is %q, want it to contain %q", namespaces, got, want)
 		}
 	}
 }
 
-// The operator starts although it has no Role in a namespace with a Driver, and runs that once it
-// gets the one in deploy/.
+// The operator starts although it has no Role in a namespace with a Driver. It runs that Driver once it gets the Role in deploy/.
 func TestDriversInSecondNamespace(t *testing.T) {
 	testlevel.Integration(t)
 	const own, second = "rook-ceph", "storage"
@@ -91,6 +102,7 @@ func TestDriversInSecondNamespace(t *testing.T) {
 	if err := c.Delete(ctx, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: own, Name: settings.ConfigMap}}); client.IgnoreNotFound(err) != nil {
 		t.Fatal(err)
 	}
+
 	named := func(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: second, Name: name} }
 	connection := &csiv1.CephConnection{ObjectMeta: named("former"), Spec: csiv1.CephConnectionSpec{Monitors: []string{"127.0.0.1:1"}}}
 	connection.OwnerReferences = []metav1.OwnerReference{{APIVersion: "csi.ceph.io/v1", Kind: "ClientProfile", Name: "former", UID: "1"}}
@@ -102,21 +114,26 @@ func TestDriversInSecondNamespace(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
-	f, log := testFlags(t, own), logOf(t)
-	f.kubeconfig, f.log = accountConfig(t, c, own, "rook-ceph-system"), log
+	f := testFlags(t, own)
+	log := logOf(t)
+	f.kubeconfig = serviceAccountKubeconfig(t, c, own, "rook-ceph-system")
+	f.log = log
 	stop := start(t, f)
 	waitReady(t, f)
+
 	applyFile(t, c, "csi/rbac/operator.yaml")
 	eventually(t, "the driver", func() error {
 		return cmp.Or(c.Get(ctx, client.ObjectKey{Namespace: second, Name: "second.rbd.csi.ceph.com-nodeplugin"}, &appsv1.DaemonSet{}),
 			c.Get(ctx, client.ObjectKey{Namespace: second, Name: clusterconfig.ConfigMapName}, &corev1.ConfigMap{}))
 	})
 	waitReady(t, f)
+
 	stop()
 	for line := range strings.Lines(log.String()) {
 		if strings.Contains(line, "forbidden") || strings.Contains(line, "unknown namespace") {
-			t.Error(line)
+			t.Errorf("the operator has accessed what it may not or does not cache: %s", line)
 		}
 	}
 }

@@ -41,6 +41,7 @@ type operatorSettings struct {
 
 // settingsMemo caches the last result, so that each change is parsed and logged once.
 type settingsMemo struct {
+	// version is the ConfigMap's UID and resourceVersion, or "" if it does not exist.
 	version  string
 	value    settings.Settings
 	problems []settings.Problem
@@ -133,8 +134,8 @@ func (s *operatorSettings) OnChange(ctx context.Context, level *slog.LevelVar, c
 	}
 
 	_, err = informer.AddEventHandler(toolscache.ResourceEventHandlerFuncs{
-		AddFunc:    func(obj any) { withMap(obj, notify) },
-		UpdateFunc: func(_, obj any) { withMap(obj, notify) },
+		AddFunc:    func(obj any) { ifConfigMap(obj, notify) },
+		UpdateFunc: func(_, obj any) { ifConfigMap(obj, notify) },
 		DeleteFunc: func(any) { notify(nil) },
 	})
 	if err != nil {
@@ -143,14 +144,13 @@ func (s *operatorSettings) OnChange(ctx context.Context, level *slog.LevelVar, c
 	return nil
 }
 
-func withMap(obj any, f func(*corev1.ConfigMap)) {
+func ifConfigMap(obj any, f func(*corev1.ConfigMap)) {
 	if cm, ok := obj.(*corev1.ConfigMap); ok {
 		f(cm)
 	}
 }
 
-// setLevel takes the level from the settings, or from the environment where they
-// leave it at its default.
+// setLevel sets level to word, the log level in the settings. If word is the default, ROOK_LOG_LEVEL in the environment takes precedence.
 func setLevel(level *slog.LevelVar, word string) {
 	if env := os.Getenv("ROOK_LOG_LEVEL"); env != "" && word == settings.Default().LogLevel {
 		word = env

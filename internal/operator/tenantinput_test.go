@@ -23,7 +23,7 @@ import (
 
 const (
 	operatorNamespace = "rook-ceph"
-	// reconcileTimeout is longer than the control cases need.
+	// reconcileTimeout is longer than a reconcile takes when no tenant disturbs the operator.
 	reconcileTimeout = 25 * time.Second
 )
 
@@ -33,13 +33,17 @@ func runDeployed(t *testing.T, c client.Client) *lockedBuffer {
 	applyFile(t, c, "common.yaml")
 	applyFile(t, c, "bucket-claims.yaml")
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
-	f, log := testFlags(t, operatorNamespace), logOf(t)
-	f.kubeconfig, f.log, f.leaderElection = accountConfig(t, c, operatorNamespace, "rook-ceph-system"), log, false
+	f := testFlags(t, operatorNamespace)
+	log := logOf(t)
+	f.kubeconfig = serviceAccountKubeconfig(t, c, operatorNamespace, "rook-ceph-system")
+	f.log = log
+	f.leaderElection = false
 	start(t, f)
 	waitReady(t, f)
 	return log
 }
 
+// createUntilEnd creates an object, and deletes it at the end of the test, whatever its finalizers.
 func createUntilEnd(t *testing.T, c client.Client, obj client.Object) error {
 	err := c.Create(t.Context(), obj)
 	if err == nil {
@@ -51,6 +55,7 @@ func createUntilEnd(t *testing.T, c client.Client, obj client.Object) error {
 	return err
 }
 
+// within reports whether done becomes true within reconcileTimeout.
 func within(t *testing.T, done func() bool) bool {
 	began := time.Now()
 	err := wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, reconcileTimeout, true, func(context.Context) (bool, error) { return done(), nil })
@@ -58,7 +63,8 @@ func within(t *testing.T, done func() bool) bool {
 	return err == nil
 }
 
-func firstError(log *lockedBuffer) string {
+// firstTellingLine returns the first log line about a decoding error or about standing by, for a failure message.
+func firstTellingLine(log *lockedBuffer) string {
 	for line := range strings.Lines(log.String()) {
 		if strings.Contains(line, "cannot unmarshal") || strings.Contains(line, "quantit") || strings.Contains(line, "standing by") {
 			return fmt.Sprintf("%.500s", line)
@@ -67,6 +73,7 @@ func firstError(log *lockedBuffer) string {
 	return ""
 }
 
+// newCluster creates a CephCluster in the operator's namespace, until the test ends.
 func newCluster(t *testing.T, c client.Client) *cephv1.CephCluster {
 	cl := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Namespace: operatorNamespace, Name: "rook-ceph"},
@@ -82,6 +89,7 @@ func newCluster(t *testing.T, c client.Client) *cephv1.CephCluster {
 	return cl
 }
 
+// reconciled returns a check of whether the operator has added its finalizer to cl.
 func reconciled(t *testing.T, c client.Client, cl *cephv1.CephCluster) func() bool {
 	return func() bool {
 		return c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl) == nil && len(cl.Finalizers) > 0
@@ -94,6 +102,7 @@ func tenantObject(namespace, apiVersion, kind string, spec map[string]any) *unst
 	}}
 }
 
+// claimWith returns a bucket claim. Its Go type can decode maxObjects only if that is a string.
 func claimWith(namespace string, maxObjects any) *unstructured.Unstructured {
 	return tenantObject(namespace, "objectbucket.io/v1alpha1", "ObjectBucketClaim", map[string]any{
 		"storageClassName": "none", "generateBucketName": "x", "additionalConfig": map[string]any{"maxObjects": maxObjects},
@@ -112,9 +121,9 @@ func TestTenantObjectCannotStopTheOperator(t *testing.T) {
 		name   string
 		object func(namespace string) *unstructured.Unstructured
 	}{
-		{"control", func(ns string) *unstructured.Unstructured { return claimWith(ns, "1000") }},
-		{"claim with an unquoted number", func(ns string) *unstructured.Unstructured { return claimWith(ns, int64(1000)) }},
-		{"user with a fractional exponent", func(ns string) *unstructured.Unstructured { return userWith(ns, "1e1.5") }},
+		{name: "valid claim", object: func(ns string) *unstructured.Unstructured { return claimWith(ns, "1000") }},
+		{name: "claim with an unquoted number", object: func(ns string) *unstructured.Unstructured { return claimWith(ns, int64(1000)) }},
+		{name: "user with a fractional exponent", object: func(ns string) *unstructured.Unstructured { return userWith(ns, "1e1.5") }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			if err := createUntilEnd(t, c, tc.object(server.Namespace(t))); err != nil {
@@ -123,7 +132,7 @@ func TestTenantObjectCannotStopTheOperator(t *testing.T) {
 			}
 			cl := newCluster(t, c)
 			if log := runDeployed(t, c); !within(t, reconciled(t, c, cl)) {
-				t.Errorf("the CephCluster is not reconciled: %s", firstError(log))
+				t.Errorf("the CephCluster is not reconciled: %s", firstTellingLine(log))
 			}
 		})
 	}
@@ -134,7 +143,7 @@ func TestTenantObjectCannotStopOtherClaims(t *testing.T) {
 	testlevel.Integration(t)
 	c := server.Client(t, scheme())
 	log := runDeployed(t, c)
-	served := func(name string) bool {
+	newClaimGetsPhase := func(name string) bool {
 		obc := &bucketv1alpha1.ObjectBucketClaim{
 			ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: name},
 			Spec:       bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: "none", GenerateBucketName: name},
@@ -146,11 +155,14 @@ func TestTenantObjectCannotStopOtherClaims(t *testing.T) {
 			return c.Get(t.Context(), client.ObjectKeyFromObject(obc), obc) == nil && obc.Status.Phase != ""
 		})
 	}
-	if !served("before") {
-		t.Fatal("the control claim has no phase")
+
+	if !newClaimGetsPhase("before") {
+		t.Fatal("a claim gets no phase even before the invalid claim exists")
 	}
-	if createUntilEnd(t, c, claimWith(server.Namespace(t), int64(1000))) == nil && !served("after") {
-		t.Errorf("another tenant's claim is ignored: %s", firstError(log))
+
+	invalidClaimStored := createUntilEnd(t, c, claimWith(server.Namespace(t), int64(1000))) == nil
+	if invalidClaimStored && !newClaimGetsPhase("after") {
+		t.Errorf("another tenant's claim is ignored: %s", firstTellingLine(log))
 	}
 }
 
@@ -163,6 +175,7 @@ func TestTenantDeploymentIsNoFormerOperator(t *testing.T) {
 	if !within(t, reconciled(t, c, cl)) {
 		t.Fatal("the CephCluster is not reconciled")
 	}
+
 	labels := map[string]string{"a": "b"}
 	decoy := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: server.Namespace(t), Name: "rook-ceph-operator"}, Spec: appsv1.DeploymentSpec{
 		Selector: &metav1.LabelSelector{MatchLabels: labels},
@@ -173,9 +186,11 @@ func TestTenantDeploymentIsNoFormerOperator(t *testing.T) {
 	if err := createUntilEnd(t, c, decoy); err != nil {
 		t.Fatal(err)
 	}
-	if within(t, func() bool {
+
+	reportsConflict := func() bool {
 		return c.Get(t.Context(), client.ObjectKeyFromObject(cl), cl) == nil && cephv1.FindCondition(cl.Status.Conditions, names.ConditionOperatorConflict) != nil
-	}) {
-		t.Errorf("all controllers have stopped: %s", firstError(log))
+	}
+	if within(t, reportsConflict) {
+		t.Errorf("all controllers have stopped: %s", firstTellingLine(log))
 	}
 }

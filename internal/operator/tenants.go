@@ -29,8 +29,8 @@ func tenantKinds() []client.Object {
 	return []client.Object{&bucketv1alpha1.ObjectBucketClaim{}, &cephv1.CephObjectStoreUser{}, &cephv1.CephBucketTopic{}, &cephv1.CephBucketNotification{}}
 }
 
-// tenantPollInterval is how often to check whether that role has been granted or revoked.
-const tenantPollInterval = 30 * time.Second
+// optionalRolePollInterval is how often to check whether an optional role has been granted or revoked.
+const optionalRolePollInterval = 30 * time.Second
 
 // servesTenants reports whether the operator may watch tenantKinds in all namespaces.
 func servesTenants(ctx context.Context, live client.Client) (bool, error) {
@@ -55,14 +55,14 @@ func taintsNodes(ctx context.Context, c client.Client) (bool, error) {
 	return mayAll(ctx, c, "", "", "nodes", "patch")
 }
 
-// awaitOptionalRoles calls changed once servesTenants, retainsVolumes or taintsNodes differs from the watched scope.
+// awaitOptionalRoles returns a runnable that calls changed once an optional role has been granted or revoked since watched was determined.
 func (p *process) awaitOptionalRoles(watched scope, changed func()) manager.RunnableFunc {
 	return func(ctx context.Context) error {
-		err := wait.PollUntilContextCancel(ctx, tenantPollInterval, false, func(ctx context.Context) (bool, error) {
+		err := wait.PollUntilContextCancel(ctx, optionalRolePollInterval, false, func(ctx context.Context) (bool, error) {
 			tenants, tenantErr := servesTenants(ctx, p.live)
 			volumes, volumeErr := retainsVolumes(ctx, p.live)
 			taints, taintErr := taintsNodes(ctx, p.live)
-			differs := tenants != watched.tenants || volumes != watched.volumes || taints != watched.taints
+			differs := tenants != watched.servesTenants || volumes != watched.retainsVolumes || taints != watched.taintsNodes
 			return differs && cmp.Or(tenantErr, volumeErr, taintErr) == nil, nil // retry on API errors
 		})
 		if err == nil {
@@ -74,7 +74,7 @@ func (p *process) awaitOptionalRoles(watched scope, changed func()) manager.Runn
 
 // cacheTenants extends a cache to the tenantKinds of all namespaces.
 func (p *process) cacheTenants(opts *cache.Options, s scope) error {
-	if !s.tenants {
+	if !s.servesTenants {
 		return nil
 	}
 
@@ -91,7 +91,8 @@ func (p *process) cacheTenants(opts *cache.Options, s scope) error {
 	return nil
 }
 
-// withoutClaims treats the kinds of objectbucket.io as missing, because their caches would never sync.
+// withoutClaims is for an operator that may not watch bucket claims, whose caches would then never sync. It adds the kinds
+// of objectbucket.io to missing, and removes the controllers that require them from list.
 func withoutClaims(list []entry, missing []schema.GroupVersionKind) ([]entry, []schema.GroupVersionKind) {
 	for _, kind := range []string{"ObjectBucketClaim", "ObjectBucket"} {
 		missing = append(slices.Clip(missing), bucketv1alpha1.SchemeGroupVersion.WithKind(kind))
@@ -121,6 +122,7 @@ func (c tenantClient) Get(ctx context.Context, key client.ObjectKey, obj client.
 	case *corev1.Secret:
 		return c.live.Get(ctx, key, obj, opts...)
 	case *corev1.ConfigMap:
+		// The ConfigMaps of a CSI-only namespace are in the cache.
 		if !slices.Contains(c.scope.csiOnly, key.Namespace) {
 			return c.live.Get(ctx, key, obj, opts...)
 		}

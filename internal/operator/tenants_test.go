@@ -46,21 +46,26 @@ func TestTenantsOutsideTheScope(t *testing.T) {
 	class := &storagev1.StorageClass{ObjectMeta: named("", tenant), Provisioner: own + ".ceph.rook.io/bucket", Parameters: map[string]string{"objectStoreName": "s"}}
 	claim := &bucketv1alpha1.ObjectBucketClaim{ObjectMeta: named(tenant, "app"), Spec: bucketv1alpha1.ObjectBucketClaimSpec{StorageClassName: tenant, GenerateBucketName: "app"}}
 	user := &cephv1.CephObjectStoreUser{ObjectMeta: named(tenant, "ann"), Spec: cephv1.ObjectStoreUserSpec{Store: "s", ClusterNamespace: own}}
-	foreign := &cephv1.CephObjectStoreUser{ObjectMeta: named(tenant, "bo"), Spec: cephv1.ObjectStoreUserSpec{Store: "s", ClusterNamespace: "elsewhere"}}
-	for _, obj := range []client.Object{store, connection, class, foreign, claim, user} {
+	userOfOtherOperator := &cephv1.CephObjectStoreUser{ObjectMeta: named(tenant, "bo"), Spec: cephv1.ObjectStoreUserSpec{Store: "s", ClusterNamespace: "elsewhere"}}
+	for _, obj := range []client.Object{store, connection, class, userOfOtherOperator, claim, user} {
 		if err := c.Create(ctx, obj); err != nil {
 			t.Fatal(err)
 		}
 		defer func() { _ = c.Delete(ctx, obj) }()
 	}
 
-	untouched := foreign.ResourceVersion
+	initialVersion := userOfOtherOperator.ResourceVersion
 
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
-	f, log := testFlags(t, own), logOf(t)
-	f.kubeconfig, f.log, f.controllers = accountConfig(t, c, own, "rook-ceph-system"), log, "objectbucketclaim,cephobjectstoreuser"
+	f := testFlags(t, own)
+	log := logOf(t)
+	f.kubeconfig = serviceAccountKubeconfig(t, c, own, "rook-ceph-system")
+	f.log = log
+	f.controllers = "objectbucketclaim,cephobjectstoreuser"
 	defer start(t, f)()
 	read := func(obj client.Object) error { return c.Get(ctx, client.ObjectKeyFromObject(obj), obj) }
+
+	// The claim and the user get their Secrets, and can be deleted again.
 	eventually(t, "the credentials", func() error {
 		return errors.Join(read(&corev1.Secret{ObjectMeta: named(tenant, "app")}), read(&corev1.Secret{ObjectMeta: named(tenant, user.SecretName())}))
 	})
@@ -69,9 +74,12 @@ func TestTenantsOutsideTheScope(t *testing.T) {
 			return client.IgnoreNotFound(cmp.Or(c.Delete(ctx, obj), errors.New(kit.Name(obj)+" still exists")))
 		})
 	}
-	if err := read(foreign); err != nil || foreign.ResourceVersion != untouched {
-		t.Errorf("the user of another operator is now %+v: %v", foreign, err)
+
+	// A user whose cluster is outside the scope may belong to another operator.
+	if err := read(userOfOtherOperator); err != nil || userOfOtherOperator.ResourceVersion != initialVersion {
+		t.Errorf("the user of another operator is now %+v (error %v), want it untouched", userOfOtherOperator, err)
 	}
+	// The log must have none of these words.
 	if err := objectstoretest.Match(log.String(), nil, "!forbidden", "!unknown namespace", "!canary"); err != nil {
 		t.Error(err)
 	}

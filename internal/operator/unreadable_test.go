@@ -63,6 +63,7 @@ func looseServer(t testing.TB, namespace string) (s *envtestx.Server, broken []*
 	return s, broken
 }
 
+// brokenField returns the name of the only field in the spec of one of looseServer's objects.
 func brokenField(obj *unstructured.Unstructured) string {
 	return slices.Collect(maps.Keys(obj.Object["spec"].(map[string]any)))[0]
 }
@@ -77,7 +78,8 @@ func conditionsOf(t testing.TB, c client.Client, obj *unstructured.Unstructured)
 	return now, fmt.Sprint(conditions)
 }
 
-// Objects of every kind that were stored under a looser CRD, before the operator started or while it runs.
+// An object may have been stored under a looser CRD, so that it does not decode. For every kind, the operator must name the
+// field in the object's status, write nothing else to it, and go on with the other objects.
 func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
 	testlevel.Integration(t)
 	const ns = "rook-ceph"
@@ -89,11 +91,12 @@ func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	shows := func(obj *unstructured.Unstructured, text string, want bool) {
+	const present, absent = true, false
+	awaitCondition := func(obj *unstructured.Unstructured, text string, want bool) {
 		t.Helper()
 		eventually(t, kit.Name(obj), func() error {
 			if _, got := conditionsOf(t, c, obj); strings.Contains(got, text) != want {
-				return fmt.Errorf("%q should be there: %v, in %s", text, want, got)
+				return fmt.Errorf("the conditions are %s, want them to contain %q: %t", got, text, want)
 			}
 			return nil
 		})
@@ -102,6 +105,8 @@ func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
 		t.Helper()
 		check(c.Patch(ctx, obj.DeepCopy(), client.RawPatch(types.MergePatchType, fmt.Appendf(nil, `{"spec":{%q:%s}}`, brokenField(obj), value))))
 	}
+
+	// The broken objects exist before the operator starts.
 	for _, name := range []string{ns, "tenant"} {
 		check(c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name}}))
 	}
@@ -113,33 +118,37 @@ func TestUnreadableObjectsAffectOnlyThemselves(t *testing.T) {
 		kubeconfig: envtestx.Kubeconfig(t, loose.Config(t)), namespace: ns, controllers: "all", log: logOf(t), health: "0", metrics: metricsOptions{address: "0"},
 	})
 	for _, obj := range broken {
-		shows(obj, "spec."+brokenField(obj), true)
+		awaitCondition(obj, "spec."+brokenField(obj), present)
 		if now, _ := conditionsOf(t, c, obj); now.GetGeneration() != 1 || len(now.GetFinalizers())+len(now.GetAnnotations()) > 0 {
 			t.Errorf("more than the status was written: %v", now)
 		}
 	}
 
-	unquoted, huge, child := claimWith("tenant", int64(1000)), claimWith("tenant", strings.Repeat("1", lenient.MaxSize)), userWith(ns, "1G")
+	// More objects arrive while it runs. The child is valid, but its CephCluster is not.
+	unquoted := claimWith("tenant", int64(1000))
+	huge := claimWith("tenant", strings.Repeat("1", lenient.MaxSize))
+	child := userWith(ns, "1G")
 	huge.SetName("huge")
 	child.SetName("child")
 	check(errors.Join(c.Create(ctx, huge), c.Create(ctx, unquoted), c.Create(ctx, child)))
-	shows(huge, "spec.additionalConfig: must be smaller", true)
-	shows(unquoted, "StorageClassNotFound", true)
-	shows(child, "CephCluster rook-ceph/x is invalid: spec.", true) // not ClusterNotFound, which would release it
+	awaitCondition(huge, "spec.additionalConfig: must be smaller", present)
+	awaitCondition(unquoted, "StorageClassNotFound", present)
+	awaitCondition(child, "CephCluster rook-ceph/x is invalid: spec.", present) // not ClusterNotFound, which would release it
 	check(c.Delete(ctx, huge))
 
+	// Removing the field ends the report.
 	for _, obj := range broken {
 		setField(obj, "null")
 	}
 	for _, obj := range broken {
-		shows(obj, "until this is corrected", false)
+		awaitCondition(obj, "until this is corrected", absent)
 	}
 
-	// The pool has a finalizer by now.
+	// The pool has a finalizer by now. If it breaks again, its deletion waits for the correction.
 	pool := broken[slices.IndexFunc(broken, func(obj *unstructured.Unstructured) bool { return obj.GetKind() == "CephBlockPool" })]
 	setField(pool, "[[]]")
 	check(c.Delete(ctx, pool))
-	shows(pool, "the deletion waits until this is corrected", true)
+	awaitCondition(pool, "the deletion waits until this is corrected", present)
 	setField(pool, "null")
 	eventually(t, "the deletion", func() error {
 		if err := c.Get(ctx, client.ObjectKeyFromObject(pool), pool); !apierrors.IsNotFound(err) {

@@ -25,9 +25,11 @@ const (
 	unservedAfter = 2 * scopePollInterval
 )
 
-// reportUnserved says in the status of the CephClusters outside the watched scope why nothing happens to them. They may
-// belong to another operator, so it never overwrites a status that another operator has written, and writes each
-// message only once.
+// reportUnserved returns a runnable for unserved CephClusters: those in namespaces that the operator does not watch.
+// It writes into their status why nothing happens to them.
+//
+// They may belong to another operator. So it never overwrites a status that another operator has written, and it writes
+// each message only once.
 func (p *process) reportUnserved(watched scope, desired func() *scope) manager.RunnableFunc {
 	return func(ctx context.Context) error {
 		reported := map[types.UID]string{}
@@ -55,7 +57,8 @@ func (p *process) reportUnserved(watched scope, desired func() *scope) manager.R
 	}
 }
 
-// unclaimed reports whether no operator has taken up a CephCluster, although it had the time.
+// unclaimed reports whether a CephCluster shows no trace of any operator, although it is old enough to have been reconciled.
+// A cluster with a do-not-reconcile label does not count.
 func unclaimed(cl *cephv1.CephCluster) bool {
 	hadTime := time.Since(cl.CreationTimestamp.Time) >= unservedAfter
 	hasOtherCondition := slices.ContainsFunc(cl.Status.Conditions, func(c cephv1.Condition) bool { return c.Reason != reasonNotServed })
@@ -63,6 +66,7 @@ func unclaimed(cl *cephv1.CephCluster) bool {
 	return hadTime && !takenUp && !kube.Skipped(cl)
 }
 
+// whyUnserved returns the status message for a CephCluster in namespace, which the operator in namespace own does not watch.
 func whyUnserved(own, namespace string, wanted scope) string {
 	operator := "the operator in namespace " + own
 	switch {
@@ -76,6 +80,7 @@ func whyUnserved(own, namespace string, wanted scope) string {
 	return cephv1.WithHint(operator+" does not watch namespace "+namespace, "add it to "+envWatch+" or the chart value watchNamespaces")
 }
 
+// setUnserved writes message into a CephCluster's status and Ready condition. It fails if the cluster has changed since it was read.
 func setUnserved(ctx context.Context, live client.Client, cl *cephv1.CephCluster, message string) error {
 	if cl.Status.Message == message {
 		return nil

@@ -52,10 +52,11 @@ func cachePVCs(mgr manager.Manager) (none retention.PVCs, _ error) {
 // earlyCache is a cache that the manager starts with its own, before any controller.
 type earlyCache struct{ cache.Cache }
 
-// GetCache is how the manager recognizes it.
+// GetCache makes the manager recognize this runnable as a cache.
 func (c earlyCache) GetCache() cache.Cache { return c.Cache }
 
-// cacheOwnVolumes keeps the PersistentVolumes of other drivers out of a cache. No selector can do that.
+// cacheOwnVolumes keeps the PersistentVolumes of other drivers out of a cache. It filters them in the informer, because no
+// label or field selector can select by driver.
 func cacheOwnVolumes(opts *cache.Options) {
 	newInformer := opts.NewInformer
 	opts.NewInformer = func(lw toolscache.ListerWatcher, obj runtime.Object, resync time.Duration, by toolscache.Indexers) toolscache.SharedIndexInformer {
@@ -66,7 +67,8 @@ func cacheOwnVolumes(opts *cache.Options) {
 	}
 }
 
-// ownVolumes lists and watches only the PersistentVolumes of the Ceph CSI drivers. A volume's driver never changes.
+// ownVolumes lists and watches only the PersistentVolumes of the Ceph CSI drivers, which retention.Cached also reduces to
+// the fields in use. Dropping the other events is safe, because a volume's driver never changes.
 func ownVolumes(all toolscache.ListerWatcherWithContext) toolscache.ListerWatcher {
 	return &toolscache.ListWatch{
 		ListWithContextFunc: func(ctx context.Context, opts metav1.ListOptions) (runtime.Object, error) {

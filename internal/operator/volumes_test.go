@@ -20,6 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
+// createVolume creates a PersistentVolume of the class "undelete", with an annotation that the operator must keep.
 func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.PersistentVolume {
 	t.Helper()
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: map[string]string{"other": "kept"}}, Spec: corev1.PersistentVolumeSpec{
@@ -34,6 +35,7 @@ func createVolume(t *testing.T, c client.Client, name, driver string) *corev1.Pe
 	return pv
 }
 
+// The cache holds only Ceph's volumes, without their unused fields, both from its first list and from its watch.
 func TestOnlyOwnVolumesAreCached(t *testing.T) {
 	testlevel.Integration(t)
 	c, opts := server.Client(t, scheme()), cached.Options()
@@ -44,16 +46,19 @@ func TestOnlyOwnVolumesAreCached(t *testing.T) {
 		t.Fatal(err)
 	}
 	go func() { _ = informers.Start(t.Context()) }() // a failure shows below
+
 	for _, when := range []string{"listed", "watched"} {
-		foreign, own := createVolume(t, c, when+"-foreign", "ebs.csi.aws.com"), createVolume(t, c, when+"-own", "x.rbd.csi.ceph.com")
+		foreign := createVolume(t, c, when+"-foreign", "ebs.csi.aws.com")
+		own := createVolume(t, c, when+"-own", "x.rbd.csi.ceph.com")
 		eventually(t, "the cache", func() error { return informers.Get(t.Context(), client.ObjectKeyFromObject(own), own) })
 		if informers.Get(t.Context(), client.ObjectKeyFromObject(foreign), foreign) == nil || len(own.Spec.Capacity) > 0 {
-			t.Errorf("%s: the cache has %s, or all of %s", when, foreign.Name, own.Name)
+			t.Errorf("%s: the cache has %s, or the capacity of %s; want neither", when, foreign.Name, own.Name)
 		}
 	}
 }
 
-// With the RBAC and the admission policies in deploy/, a volume is protected and expires, unless a user retains it.
+// The operator has the RBAC and the admission policies in deploy/. One volume is retained when its PVC is deleted, and expires
+// a second later. The other is handed over to a user who sets its reclaim policy to Retain.
 func TestRetention(t *testing.T) {
 	testlevel.Integration(t)
 	c, ctx := server.Client(t, scheme()), t.Context()
@@ -69,20 +74,27 @@ func TestRetention(t *testing.T) {
 		_ = c.Delete(ctx, class)
 		_ = c.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}})
 	}()
-	expiring, applied := createVolume(t, c, "expiring", class.Provisioner), createVolume(t, c, "applied", class.Provisioner)
+	expiring := createVolume(t, c, "expiring", class.Provisioner)
+	keptByUser := createVolume(t, c, "applied", class.Provisioner)
+
 	t.Setenv("CASTELLAN_IMAGE", "castellan:test")
 	f := testFlags(t, "rook-ceph")
-	f.kubeconfig, f.log, f.controllers = accountConfig(t, c, "rook-ceph", "rook-ceph-system"), logOf(t), "ceph"
+	f.kubeconfig = serviceAccountKubeconfig(t, c, "rook-ceph", "rook-ceph-system")
+	f.log = logOf(t)
+	f.controllers = "ceph"
 	defer start(t, f)()
-	enter := func(pv *corev1.PersistentVolume, phase corev1.PersistentVolumePhase) func() error {
+
+	// This API server has no controllers, so the steps act for them as well as for the user.
+	setPhase := func(pv *corev1.PersistentVolume, phase corev1.PersistentVolumePhase) func() error {
 		return func() error { pv.Status.Phase = phase; return c.Status().Update(ctx, pv) }
 	}
-	retain := func() error {
+	userSetsRetain := func() error {
 		spec := applycorev1.PersistentVolumeSpec().WithPersistentVolumeReclaimPolicy(corev1.PersistentVolumeReclaimRetain)
-		return c.Apply(ctx, applycorev1.PersistentVolume(applied.Name).WithSpec(spec), client.FieldOwner("user"), client.ForceOwnership)
+		return c.Apply(ctx, applycorev1.PersistentVolume(keptByUser.Name).WithSpec(spec), client.FieldOwner("user"), client.ForceOwnership)
 	}
+
 	pvcs := map[string]*corev1.PersistentVolumeClaim{}
-	for _, pv := range []*corev1.PersistentVolume{expiring, applied} {
+	for _, pv := range []*corev1.PersistentVolume{expiring, keptByUser} {
 		pvc := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: pv.Name}, Spec: corev1.PersistentVolumeClaimSpec{
 			VolumeName: pv.Name, AccessModes: pv.Spec.AccessModes, Resources: corev1.VolumeResourceRequirements{Requests: pv.Spec.Capacity},
 		}}
@@ -91,6 +103,7 @@ func TestRetention(t *testing.T) {
 		}
 		pvcs[pv.Name] = pvc
 	}
+
 	bind := func(pv *corev1.PersistentVolume) func() error {
 		return func() error {
 			pv.Spec.ClaimRef = &corev1.ObjectReference{Namespace: "default", Name: pv.Name, UID: pvcs[pv.Name].UID}
@@ -99,9 +112,11 @@ func TestRetention(t *testing.T) {
 	}
 	deletePVC := func() error {
 		pvc := pvcs[expiring.Name]
-		unused := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))
-		return cmp.Or(c.Delete(ctx, pvc), c.Patch(ctx, pvc, unused))
+		dropOtherFinalizers := client.RawPatch(types.MergePatchType, []byte(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))
+		return cmp.Or(c.Delete(ctx, pvc), c.Patch(ctx, pvc, dropOtherFinalizers))
 	}
+
+	// A step expects the volume's reclaim policy, labels and annotations, as fmt prints them.
 	const protected = "Delete map[castellan.ceph.io/retention:1s] map[other:kept]"
 	retained := fmt.Sprintf("Retain map[%s:%s castellan.ceph.io/retention:1s] map[other:kept]", names.DeletedPVCLabel, pvcs[expiring.Name].UID)
 	for _, step := range []struct {
@@ -109,9 +124,11 @@ func TestRetention(t *testing.T) {
 		do   func() error
 		want string
 	}{
-		{expiring, bind(expiring), protected}, {expiring, deletePVC, retained},
-		{expiring, enter(expiring, corev1.VolumeReleased), "Delete map[] map[other:kept]"},
-		{applied, bind(applied), protected}, {applied, retain, "Retain map[] map[other:kept]"},
+		{pv: expiring, do: bind(expiring), want: protected},
+		{pv: expiring, do: deletePVC, want: retained},
+		{pv: expiring, do: setPhase(expiring, corev1.VolumeReleased), want: "Delete map[] map[other:kept]"},
+		{pv: keptByUser, do: bind(keptByUser), want: protected},
+		{pv: keptByUser, do: userSetsRetain, want: "Retain map[] map[other:kept]"},
 	} {
 		pv := step.pv
 		if err := step.do(); err != nil {
