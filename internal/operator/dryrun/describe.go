@@ -28,24 +28,31 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
-// reconciliation is the dry run of one key of one controller. It implements kit.PlanHook.
+// reconciliation is the dry run of one key of one controller. First explain runs the controller, and then describe adds
+// its plan to the preview. It implements kit.Hook and kit.PlanHook.
 type reconciliation struct {
+	// run is shared by all reconciliations of a preview. It has the fields deps, edits and out.
 	*run
 	def kit.Definition
 	key kit.Key
 
+	// primary is the resource that was reconciled, or nil if the planner did not run. explain sets it and the fields below.
 	primary kit.Object
 	plan    kit.Plan
 	// effects holds the descriptions of the plan's steps that change something. It is nil if the
 	// primary resource is absent or skipped.
-	effects   map[string]bool
+	effects map[string]bool
+	// forecasts hold all remaining batches of the rollouts, of which the plan has only the next.
 	forecasts []rollout.Forecast
-	scans     []wire.Provision
+	// scans are the device scans that nodes would run, which may format disks.
+	scans []wire.Provision
 }
 
+// Before and After refuse every effect. A dry run executes none, so this is a second line of defense.
 func (*reconciliation) Before(context.Context, kit.Effect) error       { return errWrite }
 func (*reconciliation) After(context.Context, kit.Effect, error) error { return errWrite }
 
+// Planning records the planner's inputs.
 func (c *reconciliation) Planning(_ string, obj kit.Object, observed any) func() {
 	c.primary = obj
 	if o, ok := observed.(scan.Observed); ok {
@@ -54,6 +61,7 @@ func (c *reconciliation) Planning(_ string, obj kit.Object, observed any) func()
 	return func() {}
 }
 
+// owner returns the name of the resource to which the preview attributes this plan.
 func (c *reconciliation) owner() string {
 	if c.primary != nil {
 		return kit.Name(c.primary)
@@ -61,6 +69,8 @@ func (c *reconciliation) owner() string {
 	return kit.KindOf(c.def.Primary) + " " + c.key.String()
 }
 
+// explain runs the controller without executing its plan, and stores the result in c. The controller's own error goes into
+// c.plan.Err, so only a panic is returned as an error.
 func (c *reconciliation) explain(ctx context.Context) (err error) {
 	defer recovered(&err)
 
@@ -74,7 +84,8 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 		c.forecasts = append(slices.DeleteFunc(c.forecasts, superseded), f)
 	})
 
-	// Some kinds record a name in their status, and use it only in the next reconcile.
+	// The first reconcile of some new resources only records a name in their status, and the second uses that name.
+	// For such a resource, pretend that the status was written, and plan once more.
 	for range 2 {
 		var effects []kit.Effect
 		effects, c.plan, err = c.def.Reconciler(env).(*kit.Reconciler).Explain(ctx, c.key)
@@ -87,6 +98,7 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 		for _, e := range effects {
 			c.effects[e.What] = true
 		}
+
 		edited := c.edits.get(c.def.Primary, c.key)
 		isNew := edited != nil && edited.GetResourceVersion() == ""
 		writesOwnStatus := c.plan.Status != nil && !c.def.Options.Report.Shared
@@ -98,7 +110,7 @@ func (c *reconciliation) explain(ctx context.Context) (err error) {
 	return nil
 }
 
-// describe adds the result to the preview.
+// describe adds the result of explain to the preview: actions, restarts, waits, warnings and disks.
 func (c *reconciliation) describe(ctx context.Context) error {
 	ctx = kit.WithRequest(ctx, kit.Request{DryRunClient: c.deps.Env.Client})
 
@@ -112,7 +124,7 @@ func (c *reconciliation) describe(ctx context.Context) error {
 	for _, obj := range c.plan.Delete {
 		steps = append(steps, kit.Delete{Object: obj})
 	}
-	if err := c.step(ctx, append(steps, c.plan.Do...), nil); err != nil {
+	if err := c.addStep(ctx, append(steps, c.plan.Do...), nil); err != nil {
 		return err
 	}
 
@@ -122,9 +134,9 @@ func (c *reconciliation) describe(ctx context.Context) error {
 	}
 
 	// These waits are left out, because the preview shows their causes as restarts, disks or upgrades.
-	shown := []string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "SpecChanged"}
+	redundantWaits := []string{rollout.ReasonRestarting, rollout.ReasonOrder, "PreparingDisks", "SpecChanged"}
 	if len(c.out.Upgrades) > 0 {
-		shown = append(shown, rollout.ReasonHealth)
+		redundantWaits = append(redundantWaits, rollout.ReasonHealth)
 	}
 
 	for _, forecast := range c.forecasts {
@@ -133,22 +145,22 @@ func (c *reconciliation) describe(ctx context.Context) error {
 			restart := remote.Restart{Stage: forecast.Stage, Batches: forecast.Batches, Note: forecast.Note}
 			if forecast.Obstacle != nil {
 				restart.Obstacle = forecast.Obstacle.String()
-				shown = append(shown, forecast.Obstacle.Reason)
+				redundantWaits = append(redundantWaits, forecast.Obstacle.Reason)
 			}
 			c.out.Restarts = append(c.out.Restarts, restart)
 			if forecast.Type == names.OSD {
-				c.fastPeering()
+				c.addFastPeering()
 			}
 		}
 
 		for _, name := range slices.Sorted(maps.Keys(forecast.Deployments)) {
-			if forecast.Deployments[name] {
+			if writtenWithoutRestart := forecast.Deployments[name]; writtenWithoutRestart {
 				c.out.Writes = append(c.out.Writes, "update Deployment "+c.key.Namespace+"/"+name)
 			}
 		}
 	}
 
-	if w := c.plan.Wait; w != nil && !slices.Contains(shown, w.Reason) {
+	if w := c.plan.Wait; w != nil && !slices.Contains(redundantWaits, w.Reason) {
 		note(&c.out.Waits, "%s: %s", c.owner(), w)
 	}
 
@@ -166,11 +178,11 @@ func (c *reconciliation) describe(ctx context.Context) error {
 	if c.plan.Err != nil {
 		return c.plan.Err
 	}
-	return c.disks(ctx)
+	return c.addDisks(ctx)
 }
 
-// fastPeering adds the commands that precede and follow a rollout of OSDs.
-func (c *reconciliation) fastPeering() {
+// addFastPeering adds the two commands around a rollout of OSDs: one shortens the mons' propose interval, and the other restores it.
+func (c *reconciliation) addFastPeering() {
 	for _, change := range []ceph.Change{
 		config.Set("mon", rollout.ProposeInterval, rollout.FastProposeInterval, false), config.Remove("mon", rollout.ProposeInterval),
 	} {
@@ -180,39 +192,41 @@ func (c *reconciliation) fastPeering() {
 	}
 }
 
-// step adds an action, and those that it contains, to the preview. checks names the checks that must pass before it runs.
-func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []string) error {
+// addStep adds an action, and those that it contains, to the preview. checks names the checks that must pass before it runs.
+func (c *reconciliation) addStep(ctx context.Context, action kit.Action, checks []string) error {
 	described := remote.Action{Owner: c.owner(), Description: action.String(), If: strings.Join(checks, " and ")}
 
+	// Actions that wrap others are unwrapped, and writes to Kubernetes have their own list. Only a Ceph command, or an action
+	// of a type that is not named here, reaches the end of the function.
 	switch typed := action.(type) {
 	case kit.Confirmed:
-		return c.step(ctx, typed.Then, append(slices.Clip(checks), typed.Check.String()))
+		return c.addStep(ctx, typed.Then, append(slices.Clip(checks), typed.Check.String()))
 	case kit.WithEvent:
 		if change, ok := typed.Then.(ceph.Change); ok && typed.Event.Reason == pools.ReasonDataMovement {
-			if err := c.poolMoves(ctx, change); err != nil {
+			if err := c.addPoolMove(ctx, change); err != nil {
 				return err
 			}
 		}
-		return c.step(ctx, typed.Then, checks)
+		return c.addStep(ctx, typed.Then, checks)
 	case kit.Sequence:
-		return c.step(ctx, kit.Each(typed.Steps), checks)
+		return c.addStep(ctx, kit.Each(typed.Steps), checks)
 	case interface{ Steps() kit.Each }:
-		return c.step(ctx, typed.Steps(), checks)
+		return c.addStep(ctx, typed.Steps(), checks)
 	case kit.Each:
 		for _, each := range typed {
-			if err := c.step(ctx, each, checks); err != nil {
+			if err := c.addStep(ctx, each, checks); err != nil {
 				return err
 			}
 		}
 		return nil
 	case kit.Create:
-		return c.write(ctx, typed, "create", typed.Object)
+		return c.addWrite(ctx, typed, "create", typed.Object)
 	case kit.Apply:
-		return c.write(ctx, typed, "update", typed.Object)
+		return c.addWrite(ctx, typed, "update", typed.Object)
 	case kit.Delete:
-		return c.write(ctx, typed, "delete", typed.Object)
+		return c.addWrite(ctx, typed, "delete", typed.Object)
 	case pools.Create:
-		return c.step(ctx, typed.Change, checks)
+		return c.addStep(ctx, typed.Change, checks)
 	case ceph.Change:
 		described.Command = typed.Command.String()
 		movesData := []string{"osd crush reweight", "osd crush set-device-class", "osd crush move", "mon enable_stretch_mode"}
@@ -225,8 +239,8 @@ func (c *reconciliation) step(ctx context.Context, action kit.Action, checks []s
 	return nil
 }
 
-// poolMoves adds to the preview that a change moves the data of a pool, and how much the pool stores.
-func (c *reconciliation) poolMoves(ctx context.Context, change ceph.Change) error {
+// addPoolMove adds to the preview that a change moves the data of a pool, and how much the pool stores.
+func (c *reconciliation) addPoolMove(ctx context.Context, change ceph.Change) error {
 	df, err := status.RecentDF(ctx, ceph.Recently(c.deps.Access.Dial(c.key.Namespace, conn.Config{})))
 	move := remote.DataMove{Pool: fmt.Sprint(change.Command.Args["pool"]), Cause: change.What}
 	for _, p := range df.Pools {
@@ -238,8 +252,10 @@ func (c *reconciliation) poolMoves(ctx context.Context, change ceph.Change) erro
 	return err
 }
 
-// write describes a write to Kubernetes, unless it changes nothing or a forecast covers it.
-func (c *reconciliation) write(ctx context.Context, action kit.Action, verb string, obj kit.Object) error {
+// addWrite adds a write to Kubernetes to the preview, unless it changes nothing or a rollout's forecast covers it.
+// verb is "create", "update" or "delete". An update is shown as a creation if the object is absent, and as a restart if
+// it changes a pod template.
+func (c *reconciliation) addWrite(ctx context.Context, action kit.Action, verb string, obj kit.Object) error {
 	if !c.effects[action.String()] {
 		return nil
 	}
@@ -277,6 +293,8 @@ func (c *reconciliation) write(ctx context.Context, action kit.Action, verb stri
 	if verb == "create" && kit.KindOf(obj) == "PersistentVolumeClaim" {
 		note(&c.out.Unforeseen, "the volumes of new PVCs are formatted once they are bound, and data moves to those that become OSDs")
 	}
+
+	// A node's earlier Job is deleted to make way for that of its new scan.
 	if verb == "delete" && kit.KindOf(obj) == "Job" && len(c.scans) > 0 {
 		verb = "recreate"
 	}

@@ -14,8 +14,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/remote"
 )
 
-// disks applies the node's own selection to its latest device report.
-func (c *reconciliation) disks(ctx context.Context) error {
+// addDisks adds the disks that the outstanding scans may format to the preview. It predicts them by applying the
+// selection code of the nodes to each node's latest device report.
+func (c *reconciliation) addDisks(ctx context.Context) error {
 	if len(c.scans) == 0 {
 		return nil
 	}
@@ -39,7 +40,7 @@ func (c *reconciliation) disks(ctx context.Context) error {
 			}
 		}
 
-		disks, err := formatted(req, report, wipe)
+		disks, err := disksToFormat(req, report, wipe)
 		if err != nil {
 			return err
 		}
@@ -58,9 +59,9 @@ func (c *reconciliation) disks(ctx context.Context) error {
 	return nil
 }
 
-// formatted returns the devices that a request may format. A report does not say whether an unselected
-// device is blank, so each is taken to be.
-func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []remote.Disk, _ error) {
+// disksToFormat returns the devices that a request may format. wipe is spec.cleanupPolicy.wipeDevicesFromOtherClusters.
+// A report does not say whether an unselected device is blank, so each is assumed to be blank.
+func disksToFormat(req wire.Provision, report []wire.Device, wipe bool) (disks []remote.Disk, _ error) {
 	if len(report) == 0 {
 		use := "not scanned yet: every selected disk that is blank"
 		if wipe {
@@ -73,6 +74,8 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 	if err != nil {
 		return nil, err
 	}
+
+	// These entries of a report are about names in the spec, and not about devices.
 	report = slices.DeleteFunc(report, func(d wire.Device) bool { return d.Reason == wire.NoSuchDevice || d.Reason == wire.DuplicateEntry })
 	devices := make([]device.Device, len(report))
 	for i, reported := range report {
@@ -88,13 +91,15 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 		}
 	}
 
+	// The verdicts are in the order of devices, and so of report. After them come those for named devices that do not exist,
+	// which never reach report[i].
 	for i, verdict := range choice.Choose(devices, selection, choice.Facts{AllowLoop: req.AllowLoop, Reserved: req.Reserved}) {
 		if verdict.Reason == wire.NoSuchDevice {
 			const use = "OSD, if it exists and is blank: the last scan has no device of this name"
 			disks = append(disks, remote.Disk{Node: req.Node, Device: verdict.Ref, Use: use})
 		}
 
-		// NoMetadata may only mean that the report lacks the link by which that device is named.
+		// A disk with the verdict NoMetadata is listed too: its metadata device may exist, and only be named by a link that the report lacks.
 		use := map[wire.DeviceReason]string{
 			wire.Selected: "OSD", wire.NoMetadata: "OSD (needs its metadata device)", wire.MetadataOnly: "metadata device",
 		}[verdict.Reason]
@@ -102,10 +107,11 @@ func formatted(req wire.Provision, report []wire.Device, wipe bool) (disks []rem
 			continue
 		}
 
-		switch was := report[i].Reason; {
-		case was == wire.ForeignOSD && wipe:
+		// A device is listed if it will be wiped, or if it may be blank, judging by the last scan.
+		switch lastReason := report[i].Reason; {
+		case lastReason == wire.ForeignOSD && wipe:
 			use += ", after WIPING ANOTHER CLUSTER'S OSD"
-		case slices.Contains([]wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.NoMetadata, wire.MetadataOnly, wire.NotInspected}, was):
+		case slices.Contains([]wire.DeviceReason{wire.NotSelected, wire.NotSelectedByName, wire.NoMetadata, wire.MetadataOnly, wire.NotInspected}, lastReason):
 			use += ", if it is blank"
 		default:
 			continue

@@ -53,11 +53,13 @@ type Planner struct {
 	busy sync.Mutex
 }
 
-// run is one preview.
+// run is the state of one preview.
 type run struct {
+	// deps read as if edits had been applied, and cannot write.
 	deps  controller.Deps
 	edits edits
-	out   remote.Preview
+	// out is the result.
+	out remote.Preview
 }
 
 // Preview implements remote.Server.Preview.
@@ -76,7 +78,7 @@ func (p *Planner) Preview(ctx context.Context, objects []json.RawMessage) (_ rem
 	for _, raw := range objects {
 		obj, _, err := decoder.Decode(raw, nil, nil)
 		if err != nil {
-			return preview.out, errors.New("the operator cannot decode an object; use the plugin of its version") // the cause may quote a Secret
+			return preview.out, errors.New("the operator cannot decode an object; use the plugin of its version") // err may quote a Secret
 		}
 		if err := preview.add(ctx, obj.(client.Object), p.Environment); err != nil {
 			return preview.out, err
@@ -111,6 +113,7 @@ func (p *Planner) Preview(ctx context.Context, objects []json.RawMessage) (_ rem
 	}
 	slices.SortStableFunc(preview.out.Restarts, func(a, b remote.Restart) int { return a.Compare(b.Stage) })
 
+	// An edit that no controller has looked at would otherwise seem to have no effect.
 	for _, obj := range preview.edits.objects {
 		reconciled := slices.ContainsFunc(all, func(c *reconciliation) bool { return c.owner() == kit.Name(obj) && c.effects != nil })
 		if !isConfiguration(obj) && !reconciled {
@@ -149,9 +152,10 @@ func (p *Planner) guarded(ctx context.Context, edited *edits) controller.Deps {
 	deps.Access.Cache = deps.Env.Client
 	deps.Access.Live = deps.Env.Live
 
+	// Each cluster is connected once per preview, by namespace.
 	var clusters sync.Map
 	deps.Access.Dial = func(namespace string, _ conn.Config) ceph.Commander {
-		// The given config may come from an edit, and would replace the operator's own connection.
+		// The given config is ignored. It may come from an edit, and dialing with it would replace the operator's own connection.
 		open, _ := clusters.LoadOrStore(namespace, sync.OnceValue(func() ceph.Commander {
 			commander, err := p.Deps.Access.ChangingProviders().Ceph(ctx, namespace, "connecting")
 			if err != nil {
@@ -183,7 +187,8 @@ func (p *Planner) guarded(ctx context.Context, edited *edits) controller.Deps {
 	return deps
 }
 
-// add records an edited object, and what its planners will not show.
+// add lays an edited object over the cache, and notes the consequences that no controller's plan will show. It fails if the
+// object's cluster is not watched, or if its Ceph does not answer.
 func (r *run) add(ctx context.Context, obj client.Object, environment map[string]string) error {
 	namespace := child.ClusterNamespace(obj)
 	if obj.GetObjectKind().GroupVersionKind().Group == cephv1.SchemeGroupVersion.Group {
@@ -263,6 +268,7 @@ func (r *run) assumeNetwork(ctx context.Context, cl *cephv1.CephCluster) error {
 	return nil
 }
 
+// isConfiguration reports whether obj is only an input of controllers, as opposed to a resource that is itself reconciled.
 func isConfiguration(obj client.Object) bool {
 	return slices.Contains([]string{"ConfigMap", "Secret", "StorageClass"}, kit.KindOf(obj))
 }
@@ -271,7 +277,8 @@ func isConfiguration(obj client.Object) bool {
 func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key, _ error) {
 	cache := r.deps.Env.Client
 	primary := kit.KindOf(def.Primary)
-	// There may be thousands of objects of these kinds, each with requests to a gateway.
+	// There may be thousands of objects of these kinds, and planning each sends requests to a gateway. So an edit of a
+	// CephCluster, a CephObjectStore or a ConfigMap does not plan them all.
 	isTenantKind := slices.Contains([]string{"CephObjectStoreUser", "CephObjectStoreAccount", "CephBucketTopic", "ObjectBucketClaim"}, primary)
 
 	for _, obj := range r.edits.objects {
@@ -280,10 +287,12 @@ func (r *run) affected(ctx context.Context, def kit.Definition) (keys []kit.Key,
 			continue
 		}
 
+		// The edited object is the controller's own resource.
 		if kind == primary && !isConfiguration(obj) && (!def.Keyed || isTenantKind) {
 			keys = append(keys, client.ObjectKeyFromObject(obj))
 		}
 
+		// The controller watches the edited object's kind.
 		for _, w := range def.Options.Watches {
 			if kit.KindOf(w.Object) == kind {
 				keys = append(keys, w.Map(ctx, cache, obj)...)

@@ -26,7 +26,7 @@ var versionInTag = regexp.MustCompile(`:(?:v(\d\d)|v?(\d\d)\.([012])(?:\.(\d+))?
 // stableMinor is the minor version of Ceph's stable releases.
 const stableMinor = "2"
 
-// latestPatch stands for the patch version of a tag such as v20, which follows the latest one.
+// latestPatch is the patch version that is assumed for a floating tag such as v20, which always points to the latest patch release.
 const latestPatch = "999"
 
 // guessVersion returns the version that an image's tag suggests, or zero.
@@ -48,12 +48,13 @@ func maskLatestPatch(message string) string {
 	return strings.ReplaceAll(message, "."+latestPatch, ".x")
 }
 
-// assumeImage accepts a new Ceph image, as the operator would after running it in a Job.
-// It records the image and its guessed version in the status of cl.
+// assumeImage predicts the outcome of a new Ceph image. The operator would run the image in a Job to learn its version; a dry
+// run guesses the version from the tag. Unless that version is refused, assumeImage adds the upgrade to the preview, and
+// records the image and the version in the status of cl, so that the controllers plan with them.
 func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
-	accepted := cl.Status.CephVersion
+	current := cl.Status.CephVersion
 	image := pods.DesiredImage(cl)
-	if accepted == nil || accepted.Image == image {
+	if current == nil || current.Image == image {
 		for _, defect := range pods.KnownDefects(cl) {
 			note(&r.out.Warnings, "%s: %s", kit.Name(cl), defect)
 		}
@@ -61,9 +62,9 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	}
 
 	// If the tag names no version, the image is taken to have the present one.
-	from, _ := release.ParseLabel(accepted.Version)
-	guess := guessVersion(image)
-	to := cmp.Or(guess, from)
+	from, _ := release.ParseLabel(current.Version)
+	guessed := guessVersion(image)
+	to := cmp.Or(guessed, from)
 
 	ctx = kit.WithRequest(ctx, kit.Request{Now: cmp.Or[clock.PassiveClock](r.deps.Env.Clock, clock.RealClock{}).Now()})
 	outlook, err := controller.JudgeImage(ctx, r.deps, cl, to)
@@ -73,13 +74,13 @@ func (r *run) assumeImage(ctx context.Context, cl *cephv1.CephCluster) error {
 	if outlook.Unused {
 		return nil
 	}
-	if outlook.Refusal != nil && !guess.IsZero() {
+	if outlook.Refusal != nil && !guessed.IsZero() {
 		note(&r.out.Refused, "%s, judging by the image's tag: %s", kit.Name(cl), maskLatestPatch(outlook.Refusal.Error()))
 		return nil
 	}
 
 	upgrade := remote.Upgrade{Cluster: kit.Name(cl), From: from.String(), Health: outlook.Health, NoReturn: outlook.NoReturn}
-	if !guess.IsZero() {
+	if !guessed.IsZero() {
 		upgrade.To = maskLatestPatch(to.String())
 		for _, w := range outlook.Warnings {
 			note(&r.out.Warnings, "%s: %s", kit.Name(cl), maskLatestPatch(w))

@@ -24,7 +24,7 @@ func (r *run) warnOfTooFewNodes(ctx context.Context, cl *cephv1.CephCluster) err
 		return fmt.Errorf("listing nodes: %w", err)
 	}
 
-	check := func(key cephv1.KeyType, count int) {
+	warnIfTooFew := func(key cephv1.KeyType, count int) {
 		placements := []cephv1.Placement{podspec.UserOf(&cl.Spec, key, "").Placement}
 		if arbiter, ok := cl.Spec.Placement[cephv1.KeyMonArbiter]; ok && key == cephv1.KeyMon {
 			placements = append(placements, arbiter)
@@ -37,10 +37,10 @@ func (r *run) warnOfTooFewNodes(ctx context.Context, cl *cephv1.CephCluster) err
 
 	// Two mons on the host network would need the same ports.
 	if !cl.Spec.Mon.AllowMultiplePerNode || cl.Spec.Network.IsHost() {
-		check(cephv1.KeyMon, cl.Spec.Mon.EffectiveCount())
+		warnIfTooFew(cephv1.KeyMon, cl.Spec.Mon.EffectiveCount())
 	}
 	if !cl.Spec.Mgr.AllowMultiplePerNode {
-		check(cephv1.KeyMgr, cl.Spec.Mgr.EffectiveCount())
+		warnIfTooFew(cephv1.KeyMgr, cl.Spec.Mgr.EffectiveCount())
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ type edits struct {
 	objects []client.Object
 }
 
-// of returns the objects of a pointer type.
+// of returns the edited objects of one Go type, such as *cephv1.CephCluster.
 func (e *edits) of(t reflect.Type) []client.Object {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -37,6 +37,7 @@ func (e *edits) get(like client.Object, key kit.Key) client.Object {
 	return nil
 }
 
+// put adds an object, and replaces an earlier edit of it.
 func (e *edits) put(obj client.Object) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -81,7 +82,8 @@ func (o overlay) List(ctx context.Context, list client.ObjectList, opts ...clien
 		})
 		wasListed := len(items) < before
 
-		// The cache's indexes cannot be evaluated here, so a field selector keeps its result.
+		// A field selector refers to the cache's indexes, which cannot be evaluated here. The edited object is assumed to
+		// match it if the stored object did.
 		matchesFields := opt.FieldSelector == nil || wasListed
 		matchesNamespace := opt.Namespace == "" || opt.Namespace == obj.GetNamespace()
 		matchesLabels := opt.LabelSelector == nil || opt.LabelSelector.Matches(labels.Set(obj.GetLabels()))

@@ -32,12 +32,13 @@ var _ interface {
 	ceph.Filesystems
 } = readOnlyCeph{}
 
-// readOnly guards a connection. Its shared reads never expire, so all planners see the same state.
+// readOnly returns a connection that refuses writes. It remembers the replies to shared reads, and its clock stands still,
+// so they never expire and all planners see the same state.
 func readOnly(c ceph.Commander) ceph.Commander {
-	backend, ok := ceph.ObjectsOf(c).(rgw.Backend)
+	backend, hasObjectsAndTools := ceph.ObjectsOf(c).(rgw.Backend)
 	guard := readOnlyCeph{c, backend}
 	shared := ceph.NewSharing(guard)
-	if !ok {
+	if !hasObjectsAndTools {
 		shared = ceph.NewSharing(ceph.Func(guard.do))
 	}
 
@@ -53,7 +54,8 @@ func (r readOnlyCeph) do(ctx context.Context, to ceph.Target, cmd ceph.Command) 
 
 	// The operator's copy of the current epoch is as good as a dump, which can take a mon seconds.
 	if cmd.Prefix == "osd dump" {
-		held, err := ceph.HeldOSDMap(ctx, r.commander, cmd, false)
+		const mayLag = false
+		held, err := ceph.HeldOSDMap(ctx, r.commander, cmd, mayLag)
 		return ceph.Reply{Out: held.Out}, err
 	}
 	return ceph.Do(ctx, r.commander, to, cmd)
@@ -71,6 +73,7 @@ func (r readOnlyCeph) Tell(ctx context.Context, daemon string, cmd ceph.Command)
 	return r.do(ctx, ceph.Target(daemon), cmd)
 }
 
+// Run runs only the command-line tools that are known to read. The words before a call's first flag identify it.
 func (r readOnlyCeph) Run(ctx context.Context, call tool.Call) (tool.Output, error) {
 	verb, _, _ := strings.Cut(call.String(), " -")
 	reads := []string{

@@ -18,6 +18,7 @@ func TestDryRunsShareTheOperatorsCurrentOSDMap(t *testing.T) {
 		return ceph.Reply{Out: fmt.Appendf(nil, `{"epoch":%d}`, epoch)}, nil
 	}))
 
+	// Each iteration is a new dry run, and sets the epoch that the fake Ceph reports.
 	for _, epoch = range []int{1, 1, 2, 2} {
 		m, err := osd.Recent(t.Context(), ceph.Recently(readOnly(operator)))
 		if err != nil || m.Epoch != epoch || dumps != epoch {
