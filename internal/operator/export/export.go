@@ -29,15 +29,22 @@ import (
 
 // Options are the flags of `castellan external export`, which errors refer to.
 type Options struct {
-	// Consumer ends the names of the users. Namespace is that of the CephCluster.
-	Consumer, Namespace       string
+	// Consumer names the Kubernetes cluster that uses the storage. It is part of the name of each Ceph user.
+	// Namespace is that of the consumer's CephCluster.
+	Consumer, Namespace string
+	// DriverPrefix and ClassPrefix begin the names of the CSI drivers and of the StorageClasses.
 	DriverPrefix, ClassPrefix string
 
-	Pools                         []string
-	MetadataPool, RadosNamespace  string
+	// Pools are the RBD pools, each of which gets a StorageClass.
+	Pools []string
+	// MetadataPool is the replicated pool for the images whose data is in an erasure-coded pool.
+	// RadosNamespace, if set, confines the users to that namespace of the pools.
+	MetadataPool, RadosNamespace string
+	// TopologyPools[i] is the pool for the nodes whose TopologyLabel has the value TopologyValues[i].
 	TopologyPools, TopologyValues []string
 	TopologyLabel                 string
 
+	// FilesystemPool is a data pool of Filesystem, and Group is a subvolume group in it.
 	Filesystem, FilesystemPool, Group string
 
 	// Gateway is a URL or host:port. Certificate is in PEM format.
@@ -45,9 +52,12 @@ type Options struct {
 	// Transport replaces the network to the gateway if it is set.
 	Transport http.RoundTripper
 
-	// Generation 0 selects the consumer's newest users.
-	Generation             uint
-	KeyType                string
+	// Generation is the number that ends the users' names. Raising it rotates the keys, by creating new users.
+	// 0 selects the consumer's newest users.
+	Generation uint
+	// KeyType is the type of new cephx keys for CSI.
+	KeyType string
+	// V2 asks for the mons' messenger v2 addresses. UpdateCaps allows changing the capabilities of existing users.
 	V2, UpdateCaps, DryRun bool
 	// Args is the command line, which is recorded for the next run.
 	Args string
@@ -82,17 +92,20 @@ func (o Options) validate() error {
 	return nil
 }
 
-// export is the plan of one run.
+// export is the plan of one run. The methods whose names begin with "plan" read the provider and fill it in.
 type export struct {
+	// Options starts as the user's flags. Planning replaces V2 and Generation by the values that are really used.
 	Options
 	ceph   ceph.Commander
 	monmap mon.Map
 
+	// changes are the commands to run in the provider, and users are the cephx users that the consumer needs.
 	changes []access.Action
 	users   []user
 	// objects are the manifests that hold no key.
 	objects []object
-	notes   []string
+	// notes are printed for the user after the changes.
+	notes []string
 	// store and site are set if a gateway is exported.
 	store *cephv1.CephObjectStore
 	site  rgw.Site
@@ -137,6 +150,7 @@ func Run(ctx context.Context, commander ceph.Commander, opts Options, out, log i
 	return e.print(ctx, out)
 }
 
+// planMons reads the monmap, chooses the messenger protocol, and adds the ConfigMaps with the mons and the command line.
 func (e *export) planMons(ctx context.Context) (err error) {
 	e.monmap, err = mon.New(e.ceph).Dump(ctx)
 	if err != nil {
@@ -165,7 +179,7 @@ func (e *export) object(apiVersion, kind, name string, fields object) object {
 	return fields
 }
 
-// secret uses data, because applying stringData again would not remove a key.
+// secret returns the manifest of a Secret. It uses data, because applying stringData again would not remove a key.
 func (e *export) secret(name string, values map[string]string) object {
 	data := object{}
 	for key, value := range values {
@@ -178,6 +192,7 @@ func (e *export) addResource(kind, name string, spec object) {
 	e.objects = append(e.objects, e.object(cephv1.SchemeGroupVersion.String(), kind, objectName(name), object{"spec": spec}))
 }
 
+// addClass adds the manifest of a StorageClass, and returns it so that the caller can set more fields.
 func (e *export) addClass(name, provisioner string, parameters object) object {
 	class := object{"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": object{"name": objectName(e.ClassPrefix + name)},
 		"provisioner": provisioner, "reclaimPolicy": "Delete", "parameters": parameters}
@@ -190,6 +205,7 @@ func objectName(name string) string {
 	return strings.Trim(strings.NewReplacer("_", "-", ".", "-").Replace(strings.ToLower(name)), "-")
 }
 
+// print reads the keys and writes all manifests. It writes nothing unless it has them all.
 func (e *export) print(ctx context.Context, out io.Writer) error {
 	users, err := e.userSecrets(ctx)
 	if err != nil {

@@ -22,11 +22,13 @@ import (
 const (
 	storeName         = "external-store"
 	certificateSecret = "ceph-rgw-tls-cert"
-	// adminCaps are those of Rook's export. Accounts exist since Ceph 19.
-	adminCaps       = "buckets=*;users=*;usage=read;metadata=read;zone=read;info=read"
+	// adminCaps are the capabilities that Rook's export gives the gateway's admin user.
+	adminCaps = "buckets=*;users=*;usage=read;metadata=read;zone=read;info=read"
+	// accountsRelease is the first major version of Ceph that has accounts.
 	accountsRelease = 19
 )
 
+// planGateway adds a CephObjectStore and a bucket StorageClass, and plans to create the gateway's admin user if it is missing.
 func (e *export) planGateway(ctx context.Context) (err error) {
 	if e.Gateway == "" {
 		return nil
@@ -103,8 +105,8 @@ func (e *export) addStore() error {
 	return cmp.Or(err, json.Unmarshal(text, &e.store))
 }
 
-// findSite takes the zone from the running gateways. In a zone that no gateway serves, even reading a user would create
-// pools.
+// findSite returns the zone to export, which must be that of a running gateway. In a zone that no gateway serves, even reading
+// a user would create pools.
 func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
 	sites, err := rgw.ServedSites(ctx, e.ceph)
 	if err != nil {
@@ -123,7 +125,8 @@ func (e *export) findSite(ctx context.Context) (rgw.Site, error) {
 	return rgw.Site{}, fmt.Errorf("--rgw-zone-name: choose one of %s", kit.Few(slices.Sorted(maps.Keys(sites))))
 }
 
-// gatewaySecrets tries the keys at the endpoint, which proves that it belongs to this cluster's realm.
+// gatewaySecrets returns the Secret with the admin user's keys. It first tries the keys at the endpoint, which proves that the
+// endpoint belongs to this cluster's realm.
 func (e *export) gatewaySecrets(ctx context.Context) ([]object, error) {
 	if e.store == nil {
 		return nil, nil

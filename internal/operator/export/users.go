@@ -26,11 +26,12 @@ type user struct {
 	caps auth.Caps
 }
 
+// entity returns the name of one generation of a user, such as client.csi-rbd-node-east.2.
 func (e *export) entity(u user, generation uint) string {
 	return fmt.Sprintf("client.%s-%s.%d", u.role, e.Consumer, generation)
 }
 
-// generations returns the existing entities of a user. Those of other consumers never match.
+// generations returns the existing entities of a user, by generation. Those of other consumers never match.
 func (e *export) generations(u user, all []auth.Entity) map[uint]auth.Entity {
 	found := map[uint]auth.Entity{}
 	for _, entity := range all {
@@ -42,15 +43,17 @@ func (e *export) generations(u user, all []auth.Entity) map[uint]auth.Entity {
 	return found
 }
 
+// planUsers chooses the generation, and plans the operator's user and the users that the earlier steps have added.
 func (e *export) planUsers(ctx context.Context) error {
 	all, err := auth.New(e.ceph).List(ctx)
 	if err != nil {
 		return err
 	}
 
-	// This user is created first, so it has the generation of an interrupted rotation.
-	e.users = slices.Insert(e.users, 0, user{operatorRole, auth.Caps{"mon": "allow r"}})
-	e.Generation = cmp.Or(e.Generation, newest(e.generations(e.users[0], all)), 1)
+	// The operator's user is created first. If a rotation was interrupted, its newest generation is therefore the one to complete.
+	operatorUser := user{role: operatorRole, caps: auth.Caps{"mon": "allow r"}}
+	e.users = slices.Insert(e.users, 0, operatorUser)
+	e.Generation = cmp.Or(e.Generation, newest(e.generations(operatorUser, all)), 1)
 
 	var superseded []string
 	for _, u := range e.users {
@@ -72,12 +75,15 @@ func (e *export) planUsers(ctx context.Context) error {
 	return nil
 }
 
+// newest returns the highest generation, or 0 if there is none.
 func newest(generations map[uint]auth.Entity) uint {
 	return slices.Max(append(slices.Collect(maps.Keys(generations)), 0))
 }
 
+// planUser plans to create a user in e.Generation, or to update its capabilities. have holds the user's existing generations.
 func (e *export) planUser(wanted user, have map[uint]auth.Entity) error {
 	name := e.entity(wanted, e.Generation)
+	// A new generation is compared with the newest existing one, so that a rotation changes no capability or key type by accident.
 	current, exists := have[e.Generation]
 	if !exists {
 		current = have[newest(have)]
@@ -96,7 +102,7 @@ func (e *export) planUser(wanted user, have map[uint]auth.Entity) error {
 		create := auth.Create(name, wanted.caps, keyType)
 		create.What += fmt.Sprintf(" with %q", wanted.caps.Args())
 		e.changes = append(e.changes, create)
-	case e.KeyType != "" && keyType != "" && keyType != string(cephx.TypeOf(current.Key)):
+	case e.KeyType != "" && keyType != "" && keyType != string(cephx.TypeOf(current.Key)): // an existing key cannot change its type
 		return fmt.Errorf("--cephx-key-type: %s has a key of another type; add --key-generation=%d", name, newest(have)+1)
 	case capsDiffer:
 		e.changes = append(e.changes, auth.SetCaps(name, wanted.caps))
@@ -111,7 +117,9 @@ func (e *export) keyType(u user, previous auth.Entity) (string, error) {
 	want := cmp.Or(e.KeyType, string(cephx.TypeOf(previous.Key)), aes)
 	allowed := e.monmap.AllowedCiphers
 	switch {
-	case u.role == operatorRole, len(allowed) == 0 && want == aes: // older releases have only aes
+	case u.role == operatorRole: // no kernel uses this key
+		return "", nil
+	case len(allowed) == 0 && want == aes: // older releases list no ciphers, and have only aes
 		return "", nil
 	case !slices.Contains(allowed, mon.Cipher{Name: want}):
 		return "", fmt.Errorf("--cephx-key-type: the provider does not allow %s keys; "+
@@ -120,6 +128,7 @@ func (e *export) keyType(u user, previous auth.Entity) (string, error) {
 	return want, nil
 }
 
+// userSecrets reads the users' keys, and returns a Secret for each.
 func (e *export) userSecrets(ctx context.Context) (secrets []object, err error) {
 	for _, u := range e.users {
 		name := e.entity(u, e.Generation)

@@ -18,7 +18,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// The capabilities in this file follow ceph-csi's docs/capabilities.md. Provisioners also fence nodes.
+// mayFence is the mon capability with which the provisioners fence nodes. All capabilities in this file follow ceph-csi's
+// docs/capabilities.md.
 const mayFence = ", allow command 'osd blocklist'"
 
 // addVolumeClass adds a StorageClass of the driver "rbd" or "cephfs".
@@ -33,6 +34,7 @@ func (e *export) addVolumeClass(name, driver string, parameters object) object {
 	return class
 }
 
+// planBlock checks the RBD pools, and adds the two users of the RBD driver and a StorageClass for each pool.
 func (e *export) planBlock(ctx context.Context) error {
 	names := slices.Concat(e.Pools, e.TopologyPools, strings.Fields(e.MetadataPool))
 	if len(names) == 0 {
@@ -50,6 +52,7 @@ func (e *export) planBlock(ctx context.Context) error {
 		if err := e.planPool(ctx, name, all.Pools[name]); err != nil {
 			return err
 		}
+		// Without a RADOS namespace, the grant is for the whole pool.
 		grants = append(grants, strings.TrimSuffix("profile rbd pool="+name+" namespace="+e.RadosNamespace, " namespace="))
 	}
 
@@ -65,7 +68,7 @@ func (e *export) planBlock(ctx context.Context) error {
 			parameters = e.blockParameters(e.MetadataPool)
 			parameters["dataPool"] = name
 		}
-		if i > 0 {
+		if i > 0 { // the first pool's class has the plain name
 			class += "-" + name
 		}
 		e.addVolumeClass(class, "rbd", parameters)
@@ -73,6 +76,8 @@ func (e *export) planBlock(ctx context.Context) error {
 	return e.planTopology()
 }
 
+// planPool checks that a pool can hold RBD images. With a RADOS namespace, it also plans to initialize the pool and to create
+// the namespace. have is zero if the pool does not exist.
 func (e *export) planPool(ctx context.Context, name string, have pool.Detail) error {
 	erasure := have.Type == pool.TypeErasure
 	switch {
@@ -88,7 +93,8 @@ func (e *export) planPool(ctx context.Context, name string, have pool.Detail) er
 		return nil
 	}
 
-	// The first image of a pool writes this object, which a user confined to a namespace may not do.
+	// Creating the first image of a pool writes the object rbd_info, which a user confined to a namespace may not do.
+	// So the pool is initialized here, unless that has happened.
 	info, err := ceph.ObjectsOf(e.ceph).ReadObject(ctx, ceph.Object{Pool: name, Name: "rbd_info"}, 1024)
 	if err != nil && !ceph.NotFound(err) {
 		return fmt.Errorf("reading pool %s: %w", name, err)
@@ -97,7 +103,8 @@ func (e *export) planPool(ctx context.Context, name string, have pool.Detail) er
 		e.changes = append(e.changes, initPool(name))
 	}
 
-	if have.Type == pool.TypeErasure {
+	// The namespace of an erasure-coded pool's images is in the metadata pool.
+	if erasure {
 		return nil
 	}
 
@@ -109,6 +116,7 @@ func (e *export) planPool(ctx context.Context, name string, have pool.Detail) er
 	return err
 }
 
+// initPool is the action that initializes the named pool for RBD.
 type initPool string
 
 func (p initPool) String() string { return "initializing pool " + string(p) + " for RBD" }
@@ -117,6 +125,7 @@ func (p initPool) Do(ctx context.Context, c ceph.Commander) error {
 	return rbd.New(c).InitPool(ctx, string(p))
 }
 
+// blockParameters returns the parameters of an RBD StorageClass for a pool, except for its Secrets.
 func (e *export) blockParameters(poolName string) object {
 	parameters := object{"clusterID": e.Namespace, "pool": poolName, "imageFormat": "2", "imageFeatures": "layering", "csi.storage.k8s.io/fstype": "ext4"}
 	if e.RadosNamespace != "" {
@@ -132,6 +141,7 @@ func (e *export) blockParameters(poolName string) object {
 	return parameters
 }
 
+// planTopology adds the StorageClass that chooses among TopologyPools by a node's label.
 func (e *export) planTopology() error {
 	if len(e.TopologyPools) == 0 {
 		return nil
@@ -148,6 +158,7 @@ func (e *export) planTopology() error {
 	return err
 }
 
+// planFile checks the filesystem, plans to create its subvolume group, and adds the two users of the CephFS driver and a StorageClass.
 func (e *export) planFile(ctx context.Context) error {
 	if e.Filesystem == "" {
 		return nil
@@ -166,13 +177,13 @@ func (e *export) planFile(ctx context.Context) error {
 		e.changes = append(e.changes, group.Create(), group.Pin("distributed", "1"))
 	}
 
-	mons := "allow r fsname=" + group.FS
-	mds := fmt.Sprintf("allow r fsname=%s path=/volumes, allow rws fsname=%[1]s path=/volumes/%s", group.FS, group.Name)
+	monCaps := "allow r fsname=" + group.FS
+	mdsCaps := fmt.Sprintf("allow r fsname=%s path=/volumes, allow rws fsname=%[1]s path=/volumes/%s", group.FS, group.Name)
 	// The capability x is for the locks of encrypted volumes.
-	osds := fmt.Sprintf("allow rwx tag cephfs metadata=%s, allow rw tag cephfs data=%[1]s", group.FS)
+	nodeOSDCaps := fmt.Sprintf("allow rwx tag cephfs metadata=%s, allow rw tag cephfs data=%[1]s", group.FS)
 	e.users = append(e.users,
-		user{"csi-cephfs-provisioner", auth.Caps{"mon": mons + mayFence, "mgr": "allow rw", "mds": mds, "osd": "allow rw tag cephfs metadata=" + group.FS}},
-		user{"csi-cephfs-node", auth.Caps{"mon": mons, "mgr": "allow rw", "mds": mds, "osd": osds}})
+		user{"csi-cephfs-provisioner", auth.Caps{"mon": monCaps + mayFence, "mgr": "allow rw", "mds": mdsCaps, "osd": "allow rw tag cephfs metadata=" + group.FS}},
+		user{"csi-cephfs-node", auth.Caps{"mon": monCaps, "mgr": "allow rw", "mds": mdsCaps, "osd": nodeOSDCaps}})
 
 	parameters := object{"clusterID": e.Namespace, "fsName": group.FS}
 	if e.FilesystemPool != "" {
