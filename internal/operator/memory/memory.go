@@ -25,21 +25,23 @@ const (
 	garbagePercent = 50
 	// warnPercent of the limit in use leaves so little room for garbage that the collector runs most of the time.
 	warnPercent = 70
-	// hold is how long a peak counts, so that the warning does not come and go with each reconcile.
-	hold = 15 * time.Minute
-	// step is what a recommended limit is a multiple of.
-	step = 256 << 20
+	// peakHold is how long a peak counts, so that the warning does not come and go with each reconcile.
+	peakHold = 15 * time.Minute
+	// limitStep is 256 MiB. A recommended limit is a multiple of it.
+	limitStep = 256 << 20
 )
 
 // Monitor compares the memory that the process needs with its limit.
 type Monitor struct {
+	// limit is the container's memory limit in bytes, or 0 if it is unknown.
 	limit int64
 	inUse func() int64
 	now   func() time.Time
 
-	mu     sync.Mutex
-	wanted int64
-	until  time.Time
+	mu sync.Mutex
+	// peakWanted is the highest recent recommendation. It is kept until peakExpires.
+	peakWanted  int64
+	peakExpires time.Time
 }
 
 // Start configures the garbage collector, unless GOMEMLIMIT and GOGC do. Without LimitEnv it changes nothing, and
@@ -64,15 +66,15 @@ func (m *Monitor) Wanted() int64 {
 	used := m.inUse()
 	if m.limit > 0 && used > m.limit/100*warnPercent {
 		// The recommendation is twice the use, rounded up to a whole step.
-		wanted = (2*used + step - 1) / step * step
+		wanted = (2*used + limitStep - 1) / limitStep * limitStep
 	}
 
 	now := m.now()
-	if wanted >= m.wanted || now.After(m.until) {
-		m.wanted = wanted
-		m.until = now.Add(hold)
+	if wanted >= m.peakWanted || now.After(m.peakExpires) {
+		m.peakWanted = wanted
+		m.peakExpires = now.Add(peakHold)
 	}
-	return m.wanted
+	return m.peakWanted
 }
 
 // Warning returns the message of names.ConditionOperatorMemoryLow, or "".
@@ -94,11 +96,14 @@ func inUse() int64 {
 	}
 	metrics.Read(samples)
 
-	outside := anonymous()
-	for _, s := range samples[1:] {
-		outside -= int64(s.Value.Uint64())
+	liveHeap := samples[0]
+	wholeHeap := samples[1:]
+
+	outsideHeap := anonymous()
+	for _, s := range wholeHeap {
+		outsideHeap -= int64(s.Value.Uint64())
 	}
-	return int64(samples[0].Value.Uint64()) + max(outside, 0)
+	return int64(liveHeap.Value.Uint64()) + max(outsideHeap, 0)
 }
 
 // anonymous returns the resident anonymous memory of the process in bytes, or 0 if that is unknown.
