@@ -42,14 +42,14 @@ func (s *Status) collectDrains(ctx context.Context, out chan<- prometheus.Metric
 	}
 	for i := range budgets.Items {
 		pdb := &budgets.Items[i]
-		for node := range s.heldNodes(ctx, pdb).Intersection(cordoned) {
+		for node := range s.nodesBlockedBy(ctx, pdb).Intersection(cordoned) {
 			out <- gauge(drainMetric, 1, pdb.Namespace, node, pdb.Name, s.refusalOf(ctx, pdb))
 		}
 	}
 }
 
-// heldNodes returns the nodes with a pod that a PDB refuses to evict.
-func (s *Status) heldNodes(ctx context.Context, pdb *policyv1.PodDisruptionBudget) sets.Set[string] {
+// nodesBlockedBy returns the nodes with a pod that a PDB refuses to evict.
+func (s *Status) nodesBlockedBy(ctx context.Context, pdb *policyv1.PodDisruptionBudget) sets.Set[string] {
 	selector, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
 	if err != nil || pdb.Status.DisruptionsAllowed > 0 {
 		return nil
@@ -73,7 +73,8 @@ func (s *Status) heldNodes(ctx context.Context, pdb *policyv1.PodDisruptionBudge
 func (s *Status) refusalOf(ctx context.Context, pdb *policyv1.PodDisruptionBudget) string {
 	var clusters cephv1.CephClusterList
 	if pdb.Name == budget.OSDPDB {
-		_ = s.cache.List(ctx, &clusters, client.InNamespace(pdb.Namespace), client.UnsafeDisableDeepCopy) // the general reason will do
+		// For the OSDs, the CephCluster's status has the exact reason. If it cannot be read, the general reason will do.
+		_ = s.cache.List(ctx, &clusters, client.InNamespace(pdb.Namespace), client.UnsafeDisableDeepCopy)
 	}
 
 	for i := range clusters.Items {

@@ -50,7 +50,8 @@ var (
 // Status is a prometheus.Collector that reads the cache on each scrape. Healthy resources are only
 // counted, so the number of series does not grow with them.
 type Status struct {
-	cache        client.Reader
+	cache client.Reader
+	// lists holds an empty list of each kind to report on, by the kind's name.
 	lists        map[string]client.ObjectList
 	memoryWanted func() int64
 }
@@ -93,7 +94,7 @@ func (s *Status) Collect(out chan<- prometheus.Metric) {
 			continue
 		}
 
-		counts := map[string]map[string]int64{}
+		counts := map[string]map[string]int64{}                       // by namespace and state
 		_ = meta.EachListItem(list, func(item runtime.Object) error { // fails only if list is not a list
 			obj := item.(kit.Object)
 			if counts[obj.GetNamespace()] == nil {
@@ -229,7 +230,8 @@ const (
 	blocked     = "blocked"
 )
 
-// stateOf interprets the conditions described on kit.Report. Only a blocked resource has a reason.
+// stateOf derives the label "state" from a resource's conditions. blocked means that someone has to act, and only that state
+// has a reason.
 func stateOf(conditions []cephv1.Condition) (state, reason string) {
 	if deletion := cephv1.FindCondition(conditions, names.ConditionDeletionIsBlocked); deletion != nil && deletion.Status == corev1.ConditionTrue {
 		return blocked, string(deletion.Reason)
@@ -243,6 +245,7 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 	reason = string(readiness.Reason)
 	switch {
 	case readiness.Status == corev1.ConditionTrue:
+		// A resource that works still needs attention if its mirror has a problem, or its certificate expires soon.
 		if alarm := copies.Alarm(conditions, time.Now()); alarm != nil {
 			return blocked, string(alarm.Reason)
 		}
@@ -252,13 +255,15 @@ func stateOf(conditions []cephv1.Condition) (state, reason string) {
 		return ready, ""
 	case inRollout(reason), reason == rollout.ReasonOrder, reason == downtime.ReasonStopped: // these have their own metric
 		return progressing, ""
+		// A failure counts even while the condition Progressing is true.
 	case reason == kit.ReasonFailed, reason == kit.ReasonPanic, !cephv1.IsConditionTrue(conditions, names.ConditionProgressing):
 		return blocked, reason
 	}
 	return progressing, ""
 }
 
-// rolloutReasons omits ReasonOrder: later daemons may wait for hours while the OSDs make progress.
+// rolloutReasons are the reasons of a rollout that is under way. ReasonOrder is not among them: daemons that come later in the
+// order may wait for hours while the OSDs make progress.
 var rolloutReasons = []string{
 	rollout.ReasonRestarting, rollout.ReasonNotRecovered, rollout.ReasonDown, rollout.ReasonCordoned,
 	rollout.ReasonPaused, rollout.ReasonHealth, rollout.ReasonUnmanaged,
@@ -288,7 +293,8 @@ func rolloutProgress(results []cephv1.ComponentStatus) (last time.Time, reason s
 			continue
 		}
 
-		// While daemons restart, a new message is progress. A blocker's message also changes without any.
+		// While daemons restart, each new message means progress. The message of a blocked rollout can change without any
+		// progress, so there the time counts at which the wait began.
 		at := result.Since.Time
 		if result.Reason == rollout.ReasonRestarting {
 			at = result.Updated.Time
@@ -301,8 +307,8 @@ func rolloutProgress(results []cephv1.ComponentStatus) (last time.Time, reason s
 	return last, reason
 }
 
-// backupIsCurrent does not trust the condition of a cluster with a field that does not decode, because the backup controller
-// then neither writes a backup nor updates the condition.
+// backupIsCurrent reports whether the condition BackupCurrent is true. It distrusts the condition of a cluster with a field that
+// does not decode, because the backup controller then neither writes a backup nor updates the condition.
 func backupIsCurrent(cluster *cephv1.CephCluster) bool {
 	return cephv1.IsConditionTrue(cluster.Status.Conditions, names.ConditionBackupCurrent) && !kube.Unreadable(cluster)
 }

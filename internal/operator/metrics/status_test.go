@@ -39,25 +39,26 @@ func conditions(text string) (list []cephv1.Condition) {
 
 func TestStates(t *testing.T) {
 	for _, c := range []struct {
-		conditions, state string
-		progress          int64
+		conditions, wantState string
+		// wantProgress is the second in which a rollout last advanced, or 0 if none is under way.
+		wantProgress int64
 	}{
-		{"", progressing, 0},
-		{"Ready/True/x", ready, 0},
-		{"Ready/True/x DeletionIsBlocked/True/x", blocked, 0},
-		{"Ready/True/x MirroringReady/True/x", ready, 0},
-		{"Ready/True/x MirroringReady/False/SyncFailed", blocked, 0},
-		{"Ready/True/x CertificateExpiring/True/CertificateExpiresSoon", blocked, 0},
-		{"Ready/False/x Progressing/True/x", progressing, 0},
-		{"Ready/False/x Progressing/False/Stalled", blocked, 0},
-		{"Ready/False/ReconcileFailed Progressing/True/x", blocked, 0},
-		{"Ready/False/UpgradeOrder Progressing/False/Stalled", progressing, 0},
-		{"Ready/False/DaemonNotRecovered Progressing/False/x", progressing, 100},
+		{conditions: "", wantState: progressing},
+		{conditions: "Ready/True/x", wantState: ready},
+		{conditions: "Ready/True/x DeletionIsBlocked/True/x", wantState: blocked},
+		{conditions: "Ready/True/x MirroringReady/True/x", wantState: ready},
+		{conditions: "Ready/True/x MirroringReady/False/SyncFailed", wantState: blocked},
+		{conditions: "Ready/True/x CertificateExpiring/True/CertificateExpiresSoon", wantState: blocked},
+		{conditions: "Ready/False/x Progressing/True/x", wantState: progressing},
+		{conditions: "Ready/False/x Progressing/False/Stalled", wantState: blocked},
+		{conditions: "Ready/False/ReconcileFailed Progressing/True/x", wantState: blocked},
+		{conditions: "Ready/False/UpgradeOrder Progressing/False/Stalled", wantState: progressing},
+		{conditions: "Ready/False/DaemonNotRecovered Progressing/False/x", wantState: progressing, wantProgress: 100},
 	} {
 		state, _ := stateOf(conditions(c.conditions))
 		at, _ := rolloutProgress(resultsOf(&cephv1.CephFilesystem{}, conditions(c.conditions)))
-		if state != c.state || max(at.Unix(), 0) != c.progress {
-			t.Errorf("%+v: got %s, %v", c, state, at)
+		if state != c.wantState || max(at.Unix(), 0) != c.wantProgress {
+			t.Errorf("%q: the state is %s with progress at %v, want %s and second %d", c.conditions, state, at, c.wantState, c.wantProgress)
 		}
 	}
 }
@@ -83,14 +84,14 @@ func TestRolloutProgressOfACluster(t *testing.T) {
 
 func TestCephHealth(t *testing.T) {
 	for _, c := range []struct{ health, code, message, conditions, want string }{
-		{"HEALTH_OK", "", "", "", "ok"},
-		{"HEALTH_OK", "", "", "MgrUnresponsive/True/x", "unknown"},
-		{"HEALTH_UNKNOWN", "", "", "", "unknown"},
-		{"", "", "", "", "unknown"},
-		{"HEALTH_WARN", "OSDMAP_FLAGS", "noout flag(s) set", "", "warning"},
-		{"HEALTH_WARN", "OSDMAP_FLAGS", "pauserd,pausewr flag(s) set", "", "problem"},
-		{"HEALTH_WARN", "PG_AVAILABILITY", "", "", "problem"},
-		{"HEALTH_ERR", "NEW_IN_CEPH_99", "", "", "problem"},
+		{health: "HEALTH_OK", want: "ok"},
+		{health: "HEALTH_OK", conditions: "MgrUnresponsive/True/x", want: "unknown"},
+		{health: "HEALTH_UNKNOWN", want: "unknown"},
+		{health: "", want: "unknown"},
+		{health: "HEALTH_WARN", code: "OSDMAP_FLAGS", message: "noout flag(s) set", want: "warning"},
+		{health: "HEALTH_WARN", code: "OSDMAP_FLAGS", message: "pauserd,pausewr flag(s) set", want: "problem"},
+		{health: "HEALTH_WARN", code: "PG_AVAILABILITY", want: "problem"},
+		{health: "HEALTH_ERR", code: "NEW_IN_CEPH_99", want: "problem"},
 	} {
 		cluster := &cephv1.CephCluster{}
 		cluster.Status.Conditions = conditions(c.conditions)
@@ -99,7 +100,7 @@ func TestCephHealth(t *testing.T) {
 			cluster.Status.CephStatus.Details = map[string]cephv1.CephHealthMessage{c.code: {Severity: c.health, Message: c.message}}
 		}
 		if got := cephHealth(cluster); got != c.want {
-			t.Errorf("%+v: got %q", c, got)
+			t.Errorf("%+v: cephHealth = %q, want %q", c, got, c.want)
 		}
 	}
 }
@@ -114,22 +115,25 @@ func TestConditionsOfEveryKind(t *testing.T) {
 			before := conditionsOf(obj)
 			must(t, json.Unmarshal([]byte(`{"status":{"conditions":[{"type":"Ready"}]}}`), obj))
 			if after := conditionsOf(obj); len(before) != 0 || len(after) != 1 {
-				t.Errorf("%s: %v without a status, %v with one", gvk.Kind, before, after)
+				t.Errorf("%s: %v without a status, %v with one; want no condition and one", gvk.Kind, before, after)
 			}
 		}
 	}
 }
 
+// TestCollect scrapes a CephCluster with many problems at once, and two zones that are not in sync. Only the zone that is
+// behind needs attention, and not the one that is in its initial sync.
 func TestCollect(t *testing.T) {
 	scheme := runtime.NewScheme()
 	must(t, cephv1.AddToScheme(scheme))
 	must(t, corev1.AddToScheme(scheme))
 	store, err := kittest.NewStore(scheme)
 	must(t, err)
+
 	cluster := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	cluster.Spec.Backup = &cephv1.BackupSpec{SecretName: "s3"}
-	other := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
-	must(t, store.Client().Create(t.Context(), other))
+	notOfCeph := &corev1.ConfigMap{ObjectMeta: cluster.ObjectMeta}
+	must(t, store.Client().Create(t.Context(), notOfCeph))
 	must(t, store.Client().Create(t.Context(), cluster))
 	cluster.Status.Conditions = conditions("Ready/False/InvalidSpec Degraded/True/PodNotRunning")
 	cluster.Status.Components = components("osd/DaemonNotRecovered")
@@ -139,10 +143,13 @@ func TestCollect(t *testing.T) {
 	}}
 	cluster.Status.DiskHealth.Failing = []cephv1.FailingDisk{
 		{OSDs: []int{3, 4}, Node: "n", OSDDisk: cephv1.OSDDisk{Serial: "S", Slot: "ata-2"}},
-		{OSDs: []int{5}}, {OSDs: []int{5}, MetadataDevice: true},
+		// These two disks have the same labels, and must give one series.
+		{OSDs: []int{5}},
+		{OSDs: []int{5}, MetadataDevice: true},
 	}
 	cluster.Status.LostNodes = []cephv1.LostNode{{Name: "a", State: cephv1.NodeLost}, {Name: "b", State: cephv1.NodeFenced}}
 	must(t, store.Client().Status().Update(t.Context(), cluster))
+
 	for name, synced := range map[string]string{"new": "InitialSync", "slow": "Behind"} {
 		zone := &cephv1.CephObjectZone{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name}}
 		must(t, store.Client().Create(t.Context(), zone))
@@ -151,12 +158,14 @@ func TestCollect(t *testing.T) {
 		must(t, store.Client().Status().Update(t.Context(), zone))
 	}
 
-	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, other, &cephv1.CephObjectZone{}}, func() int64 { return 1024 })
+	// NewStatus must ignore the duplicate and the ConfigMap.
+	status, err := NewStatus(store.Client(), []kit.Object{cluster, cluster, notOfCeph, &cephv1.CephObjectZone{}}, func() int64 { return 1024 })
 	must(t, err)
 	registry := prometheus.NewPedanticRegistry()
 	must(t, registry.Register(status))
 	families, err := registry.Gather()
 	must(t, err)
+
 	var got string
 	for _, family := range families {
 		for _, m := range family.GetMetric() {
@@ -190,7 +199,7 @@ castellan_resources cluster_namespace=ns kind=CephObjectZone state=progressing 0
 castellan_resources cluster_namespace=ns kind=CephObjectZone state=ready 1
 castellan_rollout_last_progress_timestamp_seconds cluster_namespace=ns kind=CephCluster name=c reason=DaemonNotRecovered 100`
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Error(diff)
+		t.Errorf("series (-want +got):\n%s", diff)
 	}
 }
 

@@ -20,7 +20,7 @@ import (
 
 var volumeMetric = describe(names.MetricVolumeInfo)
 
-// volumesMaxAge is also how often the mgr looks for new images.
+// volumesMaxAge is how long a listing of the volumes is reused. The mgr looks for new images at the same interval.
 const volumesMaxAge = 5 * time.Minute
 
 // Volumes is the prometheus.Collector of names.MetricVolumeInfo. The operator may not watch PersistentVolumes, so it lists
@@ -29,7 +29,8 @@ type Volumes struct {
 	Cache, Live       client.Reader
 	OperatorNamespace string
 
-	mu     sync.Mutex
+	mu sync.Mutex
+	// series holds the label values of each volume, from the last successful listing.
 	series [][]string
 	// listed is when the last listing began.
 	listed time.Time
@@ -48,7 +49,7 @@ func (v *Volumes) Collect(out chan<- prometheus.Metric) {
 		return
 	}
 
-	pools := map[string]map[string]bool{} // by namespace and name
+	pools := map[string]map[string]bool{} // the pools with image statistics, by namespace and name in Ceph
 	for i := range list.Items {
 		if p := &list.Items[i]; p.Spec.EnableRBDStats {
 			if pools[p.Namespace] == nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// Of three volumes, only one is in this cluster's pool "p". It gets a series once that pool has image statistics.
 func TestVolumeInfo(t *testing.T) {
 	scheme := runtime.NewScheme()
 	must(t, errors.Join(corev1.AddToScheme(scheme), cephv1.AddToScheme(scheme), csiv1.AddToScheme(scheme)))
@@ -27,13 +28,17 @@ func TestVolumeInfo(t *testing.T) {
 		pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rbd.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, "pool": pool, "imageName": "i"}}
 		return pv
 	}
+
 	pool := &cephv1.CephBlockPool{ObjectMeta: metav1.ObjectMeta{Namespace: "ceph", Name: "p"}}
 	tenant := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Namespace: "operator", Name: "tenant"}}
-	tenant.Spec.CephConnectionRef.Name, tenant.Spec.Rbd = "ceph", &csiv1.RbdConfigSpec{RadosNamespace: new("t")}
+	tenant.Spec.CephConnectionRef.Name = "ceph"
+	tenant.Spec.Rbd = &csiv1.RbdConfigSpec{RadosNamespace: new("t")}
 	store, err := kittest.NewStore(scheme, pool, tenant, volume("pv", "tenant", "p"), volume("other-pool", "ceph", "q"), volume("other-cluster", "theirs", "p"))
 	must(t, err)
+
 	synctest.Test(t, func(t *testing.T) {
-		lists, failure := 0, error(nil)
+		lists := 0 // of PersistentVolumes
+		var failure error
 		registry := prometheus.NewPedanticRegistry()
 		registry.MustRegister(&Volumes{Cache: store.Client(), OperatorNamespace: "operator", Live: store.Failing(func(_, kind string, _ kit.Key) error {
 			if kind == "PersistentVolume" {
@@ -41,6 +46,8 @@ func TestVolumeInfo(t *testing.T) {
 			}
 			return failure
 		})})
+
+		// expect scrapes twice, because a scrape only starts a listing, whose result the next scrape gets.
 		expect := func(wantLists int, want string) {
 			t.Helper()
 			_, err := registry.Gather()
@@ -59,16 +66,25 @@ func TestVolumeInfo(t *testing.T) {
 				t.Errorf("got %q after %d lists, want %q after %d", got, lists, want, wantLists)
 			}
 		}
+
+		// Without image statistics, no volumes are listed.
 		expect(0, "")
+
 		pool.Spec.EnableRBDStats = true
 		must(t, store.Client().Update(t.Context(), pool))
 		const series = "cluster_namespace=ceph image=i persistentvolume=pv persistentvolumeclaim=data pool=p pvc_namespace=shop rados_namespace=t "
 		expect(1, series)
+
+		// The listing is reused for five minutes, so a deleted volume stays.
 		must(t, store.Client().Delete(t.Context(), volume("pv", "", "")))
 		expect(1, series)
+
+		// A failed listing keeps the previous series.
 		failure = errors.New("injected")
 		time.Sleep(6 * time.Minute)
 		expect(1, series)
+
+		// The next successful listing drops the deleted volume.
 		failure = nil
 		time.Sleep(6 * time.Minute)
 		expect(2, "")
