@@ -1,7 +1,7 @@
 // Package cephconf writes the small ceph.conf that tools on a node need, with
 // the user's override in it.
 //
-// It is pure, and it is not for daemons: they get fsid and mon_host by flag.
+// It does no I/O. Daemons do not use this file: they get fsid and mon_host as flags.
 package cephconf
 
 import (

@@ -8,6 +8,7 @@ import (
 
 // ceph-conf 20.2.4 accepts and rejects the same files.
 func TestCheck(t *testing.T) {
+	// want is a part of the error, or "<nil>" for a valid file.
 	for _, c := range []struct{ conf, want string }{
 		{"", "<nil>"},
 		{"# only a comment", "<nil>"},
