@@ -88,8 +88,8 @@ const HasFilesystem = "Has a FileSystem"
 // such check, and udev does not record that backup.
 const HasBackupGPT = "Has the backup of a GPT at its end"
 
-// The rejection reasons for a partition table, and for what it or LVM has put on a disk. The reason for a table other
-// than GPT ends with PartitionTableSuffix.
+// The rejection reasons for a device that has partitions, a partition table, or LVM. The reason for a table other than GPT
+// is "Has a <type>" followed by PartitionTableSuffix.
 const (
 	HasPartitions        = "Has partitions"
 	HasGPT               = "Has GPT headers"
@@ -129,7 +129,8 @@ type Device struct {
 	FSType string `json:"fsType,omitempty"`
 	// PartTable is the kind of partition table (gpt, dos), empty where none.
 	PartTable string `json:"partTable,omitempty"`
-	// Probed is what udev alone has recorded of FSType and PartTable. Package watch can read it without opening the device.
+	// Probed is the signature and the partition table in udev's record, joined by a space. Unlike FSType and PartTable, it
+	// owes nothing to lsblk, so package watch can compare it without starting a program or opening the device.
 	Probed string `json:"-"`
 	Serial string `json:"serial,omitempty"`
 	WWN    string `json:"wwn,omitempty"`
@@ -148,14 +149,16 @@ type Device struct {
 
 	// Inventory is nil if the device was not inspected.
 	Inventory *Inventory `json:"inventory,omitempty"`
-	OSDs      []OSD      `json:"osds,omitempty"`
+	// OSDs are the OSDs that have their data, DB or WAL on the device or on an LV on it. Merge sets them.
+	OSDs []OSD `json:"osds,omitempty"`
 	// RawLV is true for a logical volume whose OSD was found by its label and not by ceph-volume's tags.
 	RawLV bool `json:"rawLV,omitempty"`
 }
 
 // ByID returns the most readable /dev/disk/by-id link, or "". It prefers model and serial to a WWN.
-// It skips the links that one of the others has too, because such a link may lead to either device. With udev 252,
-// all namespaces of an NVMe controller share one.
+//
+// others are the node's devices. A link that another device has too is skipped, because it may lead to either device. With
+// udev 252, all namespaces of an NVMe controller share such a link.
 func (d Device) ByID(others ...Device) string {
 	best := ""
 	for _, link := range d.Links {
@@ -169,7 +172,7 @@ func (d Device) ByID(others ...Device) string {
 	return best
 }
 
-// SharesLink reports whether a device other than d has a link.
+// SharesLink reports whether a device in all, other than d, has the given link.
 func (d Device) SharesLink(link string, all []Device) bool {
 	return slices.ContainsFunc(all, func(o Device) bool { return o.Name != d.Name && slices.Contains(o.Links, link) })
 }

@@ -18,7 +18,8 @@ func Numbered(name string, kinds ...string) bool {
 // block forever in the kernel, and zram is memory.
 func NeverOpen(name string) bool { return Numbered(name, "rbd", "nbd", "drbd", "zram") }
 
-// NotPluggable reports whether a /sys/block entry is something other than a swappable disk.
+// NotPluggable reports whether a /sys/block entry is something other than a disk that can be swapped: a network device,
+// a RAM disk, an optical or floppy drive, a device mapper device or a software RAID.
 func NotPluggable(name string) bool {
 	return NeverOpen(name) || Numbered(name, "ram", "sr", "fd", "dm-", "md")
 }

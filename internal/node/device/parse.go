@@ -13,6 +13,7 @@ import (
 // --all --output`. All of them exist in util-linux 2.37 and newer.
 const LsblkColumns = "NAME,KNAME,PATH,TYPE,SIZE,RO,ROTA,PKNAME,MOUNTPOINTS,FSTYPE,PTTYPE,SERIAL,WWN,MODEL,VENDOR,MAJ:MIN"
 
+// lsblkDevice is one entry in the JSON output of lsblk.
 type lsblkDevice struct {
 	KName    string        `json:"kname"`
 	Path     string        `json:"path"`
@@ -150,23 +151,24 @@ func ApplyUdev(dev *Device, entry []byte) {
 	slices.Sort(dev.Links)
 	dev.Links = slices.Compact(dev.Links)
 
-	first := func(old string, keys ...string) string {
+	// propertyOr returns the value of the first of keys that udev has set, or else fallback.
+	propertyOr := func(fallback string, keys ...string) string {
 		for _, k := range keys {
 			if props[k] != "" {
 				return props[k]
 			}
 		}
-		return old
+		return fallback
 	}
 
 	// For a SCSI disk, ID_SERIAL_SHORT is the WWN or QEMU's name of the drive, and not the number on the disk's label.
-	dev.Serial = first(dev.Serial, "ID_SCSI_SERIAL", "SCSI_IDENT_SERIAL", "ID_SERIAL_SHORT", "ID_SERIAL")
-	dev.WWN = first(dev.WWN, "ID_WWN_WITH_EXTENSION", "ID_WWN")
-	dev.Model = first(dev.Model, "ID_MODEL")
-	dev.Vendor = first(dev.Vendor, "ID_VENDOR")
-	dev.Slot = first(dev.Slot, "ID_PATH")
-	dev.FSType = first(dev.FSType, "ID_FS_TYPE")
-	dev.PartTable = first(dev.PartTable, "ID_PART_TABLE_TYPE")
+	dev.Serial = propertyOr(dev.Serial, "ID_SCSI_SERIAL", "SCSI_IDENT_SERIAL", "ID_SERIAL_SHORT", "ID_SERIAL")
+	dev.WWN = propertyOr(dev.WWN, "ID_WWN_WITH_EXTENSION", "ID_WWN")
+	dev.Model = propertyOr(dev.Model, "ID_MODEL")
+	dev.Vendor = propertyOr(dev.Vendor, "ID_VENDOR")
+	dev.Slot = propertyOr(dev.Slot, "ID_PATH")
+	dev.FSType = propertyOr(dev.FSType, "ID_FS_TYPE")
+	dev.PartTable = propertyOr(dev.PartTable, "ID_PART_TABLE_TYPE")
 	dev.Probed = strings.TrimSpace(props["ID_FS_TYPE"] + " " + props["ID_PART_TABLE_TYPE"])
 }
 
@@ -208,6 +210,7 @@ func Merge(devices []Device, found []Found) []Device {
 
 	for _, part := range found {
 		for _, ref := range append([]string{part.Path}, part.Devices...) {
+			// An LV may be listed only under its device mapper name, and not as /dev/VG/LV.
 			i := Find(merged, ref)
 			if i < 0 {
 				i = findLV(merged, part)
@@ -221,7 +224,8 @@ func Merge(devices []Device, found []Found) []Device {
 	return merged
 }
 
-// findLV finds an LV by device mapper's name for it, in which dashes double.
+// findLV returns the index of f's LV, or -1. It looks for the LV's device mapper name, which is VG-LV with the dashes
+// within each name doubled.
 func findLV(devices []Device, f Found) int {
 	if f.VG == "" {
 		return -1

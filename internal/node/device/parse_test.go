@@ -18,15 +18,17 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
+// The captured node has three LVM OSDs, with their data on ubdb, ubdc and ubdd, and all their DBs on ubde.
 func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 	devices, err := ParseLsblk([]byte(withBytes(t)))
 	if err != nil {
 		t.Fatal(err)
 	}
+
 	// The LV tags captured at the same time.
 	var found []Found
-	const fast0 = "ceph-7e133891-e24d-4614-a5cf-c043da655574"
-	for id, o := range [][4]string{
+	const dbVG = "ceph-7e133891-e24d-4614-a5cf-c043da655574"
+	for id, o := range []struct{ uuid, dataVG, dataDisk, dbLV string }{
 		{"9b425751-00ef-4f4c-8865-f4b4ec77d516", "ceph-a1981f1a-549a-40f7-a191-5ffcffd63b4c", "/dev/ubdb", "osd-db-64f7488c-91b2-471d-b1e7-6d4a69b2f9d7"},
 		{"178f1b8b-9eca-4735-bc88-3e51a074eba4", "ceph-98790f45-c4cd-49ab-995d-45ec6b2a0d67", "/dev/ubdc", "osd-db-15a1ed60-97e8-4351-b567-7ff3944fa8dc"},
 		{"e5e98017-5573-4632-b727-64e8572bb95a", "ceph-2423da1b-3f50-4989-a567-79c0f8586e7f", "/dev/ubdd", "osd-db-7663524c-4729-4760-a65a-c6b94dbe9817"},
@@ -34,15 +36,15 @@ func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 		for _, p := range []struct {
 			role         Role
 			vg, lv, disk string
-		}{{RoleBlock, o[1], "osd-block-" + o[0], o[2]}, {RoleDB, fast0, o[3], "/dev/ubde"}} {
-			found = append(found, Found{OSD: OSD{ID: id, UUID: o[0], FSID: "f", Role: p.role}, Path: "/dev/" + p.vg + "/" + p.lv, Mode: "lvm", VG: p.vg, LV: p.lv, Devices: []string{p.disk}})
+		}{{RoleBlock, o.dataVG, "osd-block-" + o.uuid, o.dataDisk}, {RoleDB, dbVG, o.dbLV, "/dev/ubde"}} {
+			found = append(found, Found{OSD: OSD{ID: id, UUID: o.uuid, FSID: "f", Role: p.role}, Path: "/dev/" + p.vg + "/" + p.lv, Mode: "lvm", VG: p.vg, LV: p.lv, Devices: []string{p.disk}})
 		}
 	}
 	devices = Merge(devices, found)
 
-	fast := devices[Find(devices, "/dev/ubde")]
+	dbDisk := devices[Find(devices, "/dev/ubde")]
 	var ids []int
-	for _, o := range fast.OSDs {
+	for _, o := range dbDisk.OSDs {
 		if o.Role != RoleDB {
 			t.Errorf("ubde holds %s of osd.%d, want only DBs", o.Role, o.ID)
 		}
@@ -51,16 +53,18 @@ func TestSharedDBDeviceNamesEveryOSD(t *testing.T) {
 	if diff := cmp.Diff([]int{0, 1, 2}, ids); diff != "" {
 		t.Errorf("OSDs with a DB on ubde (-want +got):\n%s", diff)
 	}
-	if len(fast.Children) != 3 {
-		t.Errorf("ubde has %d children, want its 3 LVs", len(fast.Children))
+	if len(dbDisk.Children) != 3 {
+		t.Errorf("ubde has %d children, want its 3 LVs", len(dbDisk.Children))
 	}
+
 	data := devices[Find(devices, "ubdb")]
 	if len(data.OSDs) != 1 || data.OSDs[0].Role != RoleBlock {
 		t.Errorf("ubdb holds %+v, want the block of one OSD", data.OSDs)
 	}
 	if data.FSType != "LVM2_member" {
-		t.Errorf("ubdb: %+v", data)
+		t.Errorf("ubdb = %+v, want the signature LVM2_member", data)
 	}
+
 	lv := devices[Find(devices, "dm-0")]
 	if len(lv.OSDs) != 1 {
 		t.Errorf("the LV itself must carry its OSD too, got %+v", lv.OSDs)
@@ -142,19 +146,19 @@ func TestFindPartition(t *testing.T) {
 	const uuid = "0FC63DAF-8483-4772-8E79-3D69D8477DE4"
 	link := "/dev/disk/by-partuuid/0fc63daf-8483-4772-8e79-3d69d8477de4"
 	disk := Device{Name: "sda", Type: Disk, HasNode: true, Links: []string{link}}
-	one := Device{Name: "sda1", Path: "/dev/sda1", Type: Partition, HasNode: true, Links: []string{"/dev/disk/by-id/x", link}}
-	copied, foreign := one, one
-	copied.Name, foreign.HasNode = "sdb1", false
+	partition := Device{Name: "sda1", Path: "/dev/sda1", Type: Partition, HasNode: true, Links: []string{"/dev/disk/by-id/x", link}}
+	copied, withoutNode := partition, partition
+	copied.Name, withoutNode.HasNode = "sdb1", false
 	for name, c := range map[string]struct {
 		devices []Device
 		uuid    string
 		want    int
 	}{
-		"one":                       {[]Device{disk, foreign, one}, uuid, 2},
-		"none":                      {[]Device{disk, one}, "0fc63daf-0000-0000-0000-000000000000", -1},
-		"no uuid":                   {[]Device{one}, "", -1},
-		"on a copied disk too":      {[]Device{one, copied}, uuid, -1},
-		"of another machine's disk": {[]Device{foreign}, uuid, -1},
+		"one":                       {devices: []Device{disk, withoutNode, partition}, uuid: uuid, want: 2},
+		"none":                      {devices: []Device{disk, partition}, uuid: "0fc63daf-0000-0000-0000-000000000000", want: -1},
+		"no uuid":                   {devices: []Device{partition}, want: -1},
+		"on a copied disk too":      {devices: []Device{partition, copied}, uuid: uuid, want: -1},
+		"of another machine's disk": {devices: []Device{withoutNode}, uuid: uuid, want: -1},
 	} {
 		if got := FindPartition(c.devices, c.uuid); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
