@@ -21,7 +21,7 @@ import (
 
 // Mapping is an open dm-crypt mapping.
 type Mapping struct {
-	// Name in /dev/mapper, Kernel name (dm-7).
+	// Name is the mapping's name in /dev/mapper, and Kernel its kernel name, such as dm-7.
 	Name, Kernel string
 	// Of is the underlying volume, as vg/lv.
 	Of string
@@ -37,13 +37,18 @@ type Host struct {
 
 // dmDevice is one device mapper device.
 type dmDevice struct {
-	kernel, name, uuid string
-	slaves, holders    []string
+	// kernel is the kernel name, such as dm-7, and name is the name in /dev/mapper.
+	kernel, name string
+	// uuid begins with the subsystem that created the device, such as "LVM-" or "CRYPT-".
+	uuid string
+	// slaves are the kernel names of the devices directly below this one, and holders of those stacked on it.
+	slaves, holders []string
 }
 
-// Open lists the open mappings on lvs. An LV is matched by uuid, or by name if the uuid is
-// unknown. A mapping is also matched by its own name, because its disk may be gone. All non-LVM
-// mappings count: a manually created one has no dm-crypt uuid but still blocks luksFormat.
+// Open lists the mappings that are open on lvs. It opens nothing.
+//
+// Every device mapper device other than an LV counts as a mapping, because one that was created by hand has no dm-crypt
+// uuid but still blocks luksFormat.
 func (h Host) Open(lvs []wire.LV) ([]Mapping, error) {
 	all, err := h.listDMDevices()
 	if err != nil {
@@ -82,7 +87,8 @@ func mapsVolume(dm dmDevice, lv wire.LV, all []dmDevice) bool {
 		return true
 	}
 
-	// In the uuid of its device mapper device, an LV's uuid has no dashes.
+	// Otherwise the devices below dm are compared with the LV: by uuid, or by name if the LV's uuid is unknown. In the uuid of
+	// its device mapper device, an LV's uuid has no dashes.
 	undashedUUID := strings.ReplaceAll(lv.UUID, "-", "")
 	for _, below := range all {
 		if !slices.Contains(dm.slaves, below.kernel) {
@@ -126,6 +132,7 @@ func (h Host) listDMDevices() ([]dmDevice, error) {
 	return all, nil
 }
 
+// readDMDevice reads a device from its directory in /sys/block. It leaves the kernel name to the caller.
 func readDMDevice(dir string) (dmDevice, error) {
 	var dm dmDevice
 	for file, into := range map[string]*string{"dm/name": &dm.name, "dm/uuid": &dm.uuid} {
@@ -168,13 +175,13 @@ func (h Host) Close(ctx context.Context, lvs []wire.LV) ([]string, error) {
 	}
 
 	// Success is judged by what is still open, not by the failures above, which only explain why.
-	left, err := h.Open(lvs)
+	stillOpen, err := h.Open(lvs)
 	if err != nil {
 		return nil, errors.Join(append(failures, err)...)
 	}
-	if len(left) > 0 {
+	if len(stillOpen) > 0 {
 		var names []string
-		for _, mapping := range left {
+		for _, mapping := range stillOpen {
 			names = append(names, mapping.Name+" of "+mapping.Of)
 		}
 		return nil, errors.Join(append([]error{fmt.Errorf("closing dm-crypt mappings: still open: %s", strings.Join(names, ", "))}, failures...)...)

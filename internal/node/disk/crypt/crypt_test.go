@@ -23,12 +23,16 @@ const (
 type sysfs struct {
 	t    *testing.T
 	root string
-	ran  []string
+	// ran records the command lines.
+	ran []string
+	// busy has the names of the mappings that cryptsetup cannot close.
 	busy map[string]bool
 	// falseSuccess makes cryptsetup succeed without doing anything.
 	falseSuccess bool
 }
 
+// newSysfs returns a node with three LVs, each with an open mapping: the data (dm-0, dm-3) and the DB (dm-1, dm-4) of the
+// OSD in lvs, and the DB of another OSD (dm-2, dm-5).
 func newSysfs(t *testing.T) *sysfs {
 	s := &sysfs{t: t, root: t.TempDir(), busy: map[string]bool{}}
 	s.add("sda", "", "")
@@ -41,6 +45,7 @@ func newSysfs(t *testing.T) *sysfs {
 	return s
 }
 
+// add creates a block device that is stacked on slaves.
 func (s *sysfs) add(kernel, name, uuid string, slaves ...string) {
 	dir := filepath.Join(s.root, "sys/block", kernel)
 	for _, d := range []string{"dm", "slaves", "holders"} {
@@ -60,6 +65,7 @@ func (s *sysfs) add(kernel, name, uuid string, slaves ...string) {
 	}
 }
 
+// Run fakes "cryptsetup close NAME".
 func (s *sysfs) Run(_ context.Context, name string, args ...string) ([]byte, error) {
 	s.ran = append(s.ran, name+" "+strings.Join(args, " "))
 	if s.busy[args[1]] {
@@ -84,26 +90,27 @@ func (s *sysfs) Run(_ context.Context, name string, args ...string) ([]byte, err
 var lvs = []wire.LV{{VG: "ceph-a", Name: "osd-block-b", UUID: dataUUID}, {VG: "ceph-fast", Name: "osd-db-1", UUID: dbUUID}}
 
 func TestCloseOnlyOurs(t *testing.T) {
-	s := newSysfs(t)
-	closed, err := Host{s.root, s}.Close(t.Context(), lvs)
+	sys := newSysfs(t)
+	closed, err := Host{Root: sys.root, Run: sys}.Close(t.Context(), lvs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff([]string{dataUUID, dbUUID}, closed); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]string{"cryptsetup close " + dataUUID, "cryptsetup close " + dbUUID}, s.ran); diff != "" {
+	if diff := cmp.Diff([]string{"cryptsetup close " + dataUUID, "cryptsetup close " + dbUUID}, sys.ran); diff != "" {
 		t.Error(diff)
 	}
-	s.ran = nil
-	if closed, err := (Host{s.root, s}).Close(t.Context(), lvs); err != nil || len(closed) != 0 || len(s.ran) != 0 {
-		t.Errorf("closing again: %v, %v, ran %v", closed, err, s.ran)
+
+	sys.ran = nil
+	if closed, err := (Host{Root: sys.root, Run: sys}).Close(t.Context(), lvs); err != nil || len(closed) != 0 || len(sys.ran) != 0 {
+		t.Errorf("closing again = %v, %v after running %v; want nothing done", closed, err, sys.ran)
 	}
 }
 
 func TestByNamesWhereTheUUIDIsNotKnown(t *testing.T) {
-	s := newSysfs(t)
-	open, err := Host{s.root, s}.Open([]wire.LV{{VG: "ceph-fast", Name: "osd-db-1"}})
+	sys := newSysfs(t)
+	open, err := Host{Root: sys.root, Run: sys}.Open([]wire.LV{{VG: "ceph-fast", Name: "osd-db-1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,28 +120,28 @@ func TestByNamesWhereTheUUIDIsNotKnown(t *testing.T) {
 }
 
 func TestTheDiskBelowIsGone(t *testing.T) {
-	s := newSysfs(t)
-	if err := os.RemoveAll(filepath.Join(s.root, "sys/block/dm-0")); err != nil {
+	sys := newSysfs(t)
+	if err := os.RemoveAll(filepath.Join(sys.root, "sys/block/dm-0")); err != nil {
 		t.Fatal(err)
 	}
-	if open, err := (Host{s.root, s}).Open(lvs[:1]); err != nil || len(open) != 1 || open[0].Kernel != "dm-3" {
-		t.Errorf("%+v, %v", open, err)
+	if open, err := (Host{Root: sys.root, Run: sys}).Open(lvs[:1]); err != nil || len(open) != 1 || open[0].Kernel != "dm-3" {
+		t.Errorf("Open = %+v, %v; want dm-3, which is named after its LV", open, err)
 	}
 }
 
 func TestNotClosed(t *testing.T) {
 	for name, c := range map[string]struct {
-		change   func(s *sysfs)
+		change   func(sys *sysfs)
 		wantText string
 	}{
-		"busy":   {func(s *sysfs) { s.busy[dbUUID] = true }, "still in use"},
-		"a lie":  {func(s *sysfs) { s.falseSuccess = true }, "still open: " + dataUUID},
-		"a user": {func(s *sysfs) { s.add("dm-9", "snap", "LVM-x", "dm-4"); s.hold("dm-4", "dm-9") }, "dm-9 (snap)"},
+		"busy":                           {func(sys *sysfs) { sys.busy[dbUUID] = true }, "still in use"},
+		"cryptsetup only claims success": {func(sys *sysfs) { sys.falseSuccess = true }, "still open: " + dataUUID},
+		"a device is stacked on it":      {func(sys *sysfs) { sys.add("dm-9", "snap", "LVM-x", "dm-4"); sys.hold("dm-4", "dm-9") }, "dm-9 (snap)"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSysfs(t)
-			c.change(s)
-			if _, err := (Host{s.root, s}).Close(t.Context(), lvs); err == nil || !strings.Contains(err.Error(), c.wantText) {
+			sys := newSysfs(t)
+			c.change(sys)
+			if _, err := (Host{Root: sys.root, Run: sys}).Close(t.Context(), lvs); err == nil || !strings.Contains(err.Error(), c.wantText) {
 				t.Errorf("err = %v, want %q in it", err, c.wantText)
 			}
 		})
@@ -144,14 +151,14 @@ func TestNotClosed(t *testing.T) {
 // A manually created mapping has no dm-crypt uuid, but still makes luksFormat fail unnoticed.
 func TestManuallyCreatedMapping(t *testing.T) {
 	for name, below := range map[string]string{"by-hand": "dm-1", dbUUID: "sdz"} {
-		s := newSysfs(t)
-		if err := os.RemoveAll(filepath.Join(s.root, "sys/block/dm-4")); err != nil {
+		sys := newSysfs(t)
+		if err := os.RemoveAll(filepath.Join(sys.root, "sys/block/dm-4")); err != nil {
 			t.Fatal(err)
 		}
-		s.add("dm-8", name, "", below)
-		s.add("dm-9", "snapshot", "LVM-x", "dm-1")
-		if open, err := (Host{s.root, s}).Open(lvs); err != nil || len(open) != 2 || open[1].Kernel != "dm-8" {
-			t.Errorf("%s: %+v, %v", name, open, err)
+		sys.add("dm-8", name, "", below)
+		sys.add("dm-9", "snapshot", "LVM-x", "dm-1")
+		if open, err := (Host{Root: sys.root, Run: sys}).Open(lvs); err != nil || len(open) != 2 || open[1].Kernel != "dm-8" {
+			t.Errorf("%s: Open = %+v, %v; want two mappings, the second dm-8", name, open, err)
 		}
 	}
 }
@@ -159,16 +166,17 @@ func TestManuallyCreatedMapping(t *testing.T) {
 // A partly unreadable device is an error.
 func TestHalfReadable(t *testing.T) {
 	for _, part := range []string{"dm/uuid", "dm/name", "slaves", "holders"} {
-		s := newSysfs(t)
-		if err := os.RemoveAll(filepath.Join(s.root, "sys/block/dm-4", part)); err != nil {
+		sys := newSysfs(t)
+		if err := os.RemoveAll(filepath.Join(sys.root, "sys/block/dm-4", part)); err != nil {
 			t.Fatal(err)
 		}
-		if open, err := (Host{s.root, s}).Open(lvs); err == nil {
-			t.Errorf("without %s: %+v", part, open)
+		if open, err := (Host{Root: sys.root, Run: sys}).Open(lvs); err == nil {
+			t.Errorf("without %s: Open = %+v, want an error", part, open)
 		}
 	}
 }
 
+// hold records that the device holder is stacked on the device kernel.
 func (s *sysfs) hold(kernel, holder string) {
 	if err := os.MkdirAll(filepath.Join(s.root, "sys/block", kernel, "holders", holder), 0o755); err != nil {
 		s.t.Fatal(err)

@@ -22,6 +22,7 @@ func (h Host) RemoveDead(ctx context.Context) error {
 		return err
 	}
 
+	// The orphans are the LVs with ceph-volume's names that nothing is stacked on and that have no disk below them.
 	orphans := slices.DeleteFunc(all, func(dm dmDevice) bool {
 		cephVolume := strings.HasPrefix(dm.uuid, "LVM-") && strings.HasPrefix(dm.name, "ceph--") && strings.Contains(dm.name, "-osd--")
 		return !cephVolume || len(dm.holders) > 0 || h.hasDisk(dm)

@@ -28,17 +28,17 @@ type Volume struct {
 // Mapping returns the name of the volume's mapping.
 func (v Volume) Mapping() string { return wire.MappingName(v.PVC, v.Role) }
 
-// label is cut to the 47 bytes that a LUKS2 header has room for.
+// label returns the label for the volume's LUKS2 header, cut to the 47 bytes that the header has room for.
 func (v Volume) label() string { return fmt.Sprintf("%.47s", "pvc_name="+v.PVC) }
 
 // cheapKDF skips key stretching. It adds nothing to a random key, and the default needs seconds and
 // up to 1 GiB of the pod's memory limit.
 var cheapKDF = []string{"--pbkdf", "pbkdf2", "--pbkdf-force-iterations", "1000"}
 
-// Header is part of a LUKS header.
+// Header holds the fields of a LUKS header that identify a volume.
 type Header struct {
 	UUID string
-	// Label and FSID are empty in LUKS1.
+	// Label names the PVC and FSID the cluster, if Format wrote the header. Both are empty in LUKS1.
 	Label, FSID string
 	// Keyless means that there is no key slot, as after an interrupted luksFormat.
 	Keyless bool
@@ -70,11 +70,14 @@ func (h Host) Header(path string) (*Header, error) {
 	if version == 2 {
 		header.Label = text(24, 48)
 		header.FSID = strings.TrimPrefix(text(208, 48), "ceph_fsid=")
+
+		// The JSON metadata follows the binary header of 4096 bytes.
 		header.Keyless = bytes.HasPrefix(block[4096:], []byte(`{"keyslots":{},`))
 	}
 	return header, nil
 }
 
+// keyFile returns the path of a key, such as wire.CurrentKey or wire.NextKey.
 func (h Host) keyFile(name string) string { return filepath.Join(h.Root, wire.LUKSKeyDir, name) }
 
 func (h Host) cryptsetup(ctx context.Context, args ...string) error {
@@ -94,7 +97,7 @@ func (h Host) Format(ctx context.Context, v Volume, fsid string) error {
 // ErrWrongKey means that cryptsetup has read a volume's header, and that no key slot accepts the key.
 var ErrWrongKey = errors.New("the stored key does not open it")
 
-// acceptsKey reports whether a key exists and opens a device. flags are for cryptsetup open.
+// acceptsKey reports whether the key file with the name key exists and opens a device. flags are for cryptsetup open.
 func (h Host) acceptsKey(ctx context.Context, device, key string, flags ...string) (bool, error) {
 	if _, err := os.Stat(h.keyFile(key)); errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -141,7 +144,8 @@ func (h Host) Unlock(ctx context.Context, vol Volume) (string, error) {
 		return "", fmt.Errorf("unlocking PVC %s: %w", vol.PVC, err)
 	}
 
-	// The host's udev may still replace the node in /dev/mapper, and its owner with it.
+	// The kernel name is preferred, because the host's udev may still replace the node in /dev/mapper, and with it the node's
+	// owner.
 	mapping, err := h.findMapping(vol.Mapping())
 	if mapping != nil && unix.Access(filepath.Join(h.Root, "dev", mapping.kernel), unix.F_OK) == nil {
 		return "/dev/" + mapping.kernel, nil
@@ -149,8 +153,9 @@ func (h Host) Unlock(ctx context.Context, vol Volume) (string, error) {
 	return "/dev/mapper/" + vol.Mapping(), err
 }
 
+// unlock opens the volume's mapping, or resizes it if it is already open.
 func (h Host) unlock(ctx context.Context, vol Volume) error {
-	lease, err := h.lease(vol.Mapping())
+	lease, err := h.takeLease(vol.Mapping())
 	if err != nil {
 		return err
 	}
@@ -186,8 +191,8 @@ func (h Host) unlock(ctx context.Context, vol Volume) error {
 	return h.cryptsetup(ctx, "open", device, vol.Mapping(), "--disable-keyring", "--allow-discards", "--key-file", key)
 }
 
-// acceptedKey returns the file of the first key that opens the device. It also tries the keys of later
-// rotations, which the Secret of an old backup does not name.
+// acceptedKey returns the file of the first key that opens the device. It tries the current key, the next key, and then
+// the keys of later rotations. Those are needed after a restore from an old backup, whose Secret does not name them.
 func (h Host) acceptedKey(ctx context.Context, device string) (file string, err error) {
 	later, err := fs.Glob(os.DirFS(h.keyFile("")), wire.NextKey+"-*")
 	if err != nil {
@@ -215,8 +220,9 @@ func (h Host) Lock(ctx context.Context, name string) error {
 	return h.cryptsetup(ctx, "close", name)
 }
 
-// lease takes the shared lock that keeps other pods from closing a mapping.
-func (h Host) lease(name string) (*os.File, error) {
+// takeLease declares that this pod needs a mapping, until the returned file is closed. The lease is a shared lock on a
+// file of the host, and keeps LockWhenDone in other pods from closing the mapping.
+func (h Host) takeLease(name string) (*os.File, error) {
 	dir := filepath.Join(h.Root, wire.CryptLockDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
@@ -237,7 +243,7 @@ func (h Host) lease(name string) (*os.File, error) {
 func (h Host) LockWhenDone(ctx context.Context, names []string) error {
 	leases := map[string]*os.File{}
 	for _, name := range names {
-		lease, err := h.lease(name)
+		lease, err := h.takeLease(name)
 		if err != nil {
 			return err
 		}

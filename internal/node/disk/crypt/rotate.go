@@ -14,12 +14,16 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// This file rotates the LUKS key of an OSD's PVCs while they are open. A rotation adds the next key, and marks the key slot
+// of the current key as retired. That slot is removed only by the following rotation, so backups of the current key stay
+// usable until then.
+
 // retiredToken is the type of the LUKS2 token on the key slot of a replaced key. cryptsetup detaches a
 // token when its slot is removed, so it never applies to another key.
 const retiredToken = "castellan-retired"
 
-// Check returns ErrWrongKey unless the current key, which must have the given fingerprint, opens the
-// volumes under open mappings. It changes nothing.
+// Check returns ErrWrongKey unless the current key opens every volume. names are the volumes' open mappings. It returns
+// another error if the current key does not have the given fingerprint. It changes nothing.
 func (h Host) Check(ctx context.Context, fingerprint string, names []string) error {
 	current, err := os.ReadFile(h.keyFile(wire.CurrentKey))
 	if err != nil {
@@ -57,9 +61,11 @@ func (h Host) deviceUnder(name string) (string, error) {
 	return filepath.Join(h.Root, "dev", mapping.slaves[0]), nil
 }
 
-// Rotate makes the volumes under open mappings accept the next key, which must have the given
-// fingerprint. The current key is in backups, so it stays valid until the following rotation. Only
-// keys that an earlier rotation replaced are removed. Rotate can be interrupted and repeated.
+// Rotate makes the volumes accept the next key, which must have the given fingerprint. names are the volumes' open
+// mappings.
+//
+// The current key is in backups, so it stays valid until the following rotation. Only keys that an earlier rotation
+// replaced are removed. Rotate can be interrupted and repeated.
 func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) error {
 	current, currentErr := os.ReadFile(h.keyFile(wire.CurrentKey))
 	next, err := os.ReadFile(h.keyFile(wire.NextKey))
@@ -83,8 +89,10 @@ func (h Host) Rotate(ctx context.Context, fingerprint string, names []string) er
 		devices = append(devices, device)
 	}
 
+	// The keys are equal if this rotation is repeated after the operator has made the next key the current one. No key is
+	// being replaced then, so none is retired.
 	if bytes.Equal(current, next) {
-		return nil // the operator has already made it the current key
+		return nil
 	}
 	for _, device := range devices {
 		if err := h.retireKeySlots(ctx, device); err != nil {
@@ -131,6 +139,7 @@ type metadata struct {
 	}
 }
 
+// readMetadata returns the key slots and tokens in a device's LUKS2 header.
 func (h Host) readMetadata(ctx context.Context, device string) (m metadata, _ error) {
 	out, err := h.Run.Run(ctx, "cryptsetup", "luksDump", device, "--dump-json-metadata")
 	if err != nil {
@@ -139,6 +148,7 @@ func (h Host) readMetadata(ctx context.Context, device string) (m metadata, _ er
 	return m, json.Unmarshal(out, &m)
 }
 
+// isRetired reports whether a key slot has a retiredToken.
 func (m metadata) isRetired(slot string) bool {
 	for _, t := range m.Tokens {
 		if t.Type == retiredToken && slices.Contains(t.Keyslots, slot) {
@@ -176,6 +186,7 @@ func (h Host) retireKeySlots(ctx context.Context, device string) error {
 	return nil
 }
 
+// markRetired attaches a retiredToken to a key slot.
 func (h Host) markRetired(ctx context.Context, device, slot string) error {
 	file, err := os.CreateTemp("", "token")
 	if err != nil {
@@ -191,6 +202,7 @@ func (h Host) markRetired(ctx context.Context, device, slot string) error {
 	return h.cryptsetup(ctx, "token", "import", device, "--json-file", file.Name())
 }
 
+// removeUnlessNext removes a key slot, unless it holds the next key.
 func (h Host) removeUnlessNext(ctx context.Context, device, slot string) error {
 	holdsNextKey, err := h.acceptsKey(ctx, device, wire.NextKey, "--key-slot", slot)
 	if err != nil {
