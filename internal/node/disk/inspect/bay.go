@@ -13,10 +13,11 @@ import (
 // (drivers/misc/enclosure.c).
 const bayLink = "enclosure_device:"
 
-// bay returns a disk's enclosure id and slot, which most disks lack. To avoid a false match, both
-// are also empty if the disk is in several enclosures or the enclosure has no id.
+// bay returns the id of a disk's enclosure and the name of its slot (bay) there. Both are empty for most disks, which are
+// in no enclosure. They are also empty if the disk is in several enclosures or the enclosure has no id, because a wrong
+// slot could match the disk with another one.
 func (n Node) bay(name string) (enclosure, bay string, err error) {
-	slotDirs, err := n.bays(name)
+	slotDirs, err := n.slotDirsOf(name)
 	if err != nil || len(slotDirs) != 1 {
 		return "", "", err
 	}
@@ -38,8 +39,8 @@ func (n Node) bay(name string) (enclosure, bay string, err error) {
 	return enclosure, filepath.Base(slotDirs[0]), nil
 }
 
-// bays returns the sysfs directories of a disk's slots.
-func (n Node) bays(name string) ([]string, error) {
+// slotDirsOf returns the sysfs directories of a disk's slots.
+func (n Node) slotDirsOf(name string) ([]string, error) {
 	// Usually the disk's SCSI device has a link to its slot.
 	deviceDir := filepath.Join(n.Root, "sys/block", name, "device")
 	entries, err := os.ReadDir(deviceDir)
@@ -55,12 +56,13 @@ func (n Node) bays(name string) ([]string, error) {
 
 	// Without such a link, the slots of all enclosures are searched for a link to the disk.
 	if len(links) == 0 {
-		disks, err := filepath.Glob(filepath.Join(n.Root, "sys/class/enclosure/*/*/device/block", name))
+		matches, err := filepath.Glob(filepath.Join(n.Root, "sys/class/enclosure/*/*/device/block", name))
 		if err != nil {
 			return nil, err
 		}
-		for _, d := range disks {
-			links = append(links, filepath.Dir(filepath.Dir(filepath.Dir(d))))
+		for _, match := range matches {
+			// A match is SLOT/device/block/NAME, so the slot is three levels up.
+			links = append(links, filepath.Dir(filepath.Dir(filepath.Dir(match))))
 		}
 	}
 

@@ -38,8 +38,14 @@ func (s sysfs) link(path, to string) {
 	}
 }
 
-// disk in a slot of an enclosure; own is whether its device has the link to the slot.
-func (s sysfs) disk(name, enclosure, slot string, own bool) {
+// These say whether a disk's SCSI device has a link to its slot. The slot always has a link to the device.
+const (
+	withSlotLink    = true
+	withoutSlotLink = false
+)
+
+// disk adds a disk in a slot of an enclosure, or in none if enclosure is "".
+func (s sysfs) disk(name, enclosure, slot string, slotLink bool) {
 	scsi := "devices/pci0/host0/target0/" + name
 	s.file(scsi+"/block/"+name+"/size", "1")
 	s.link("block/"+name, scsi+"/block/"+name)
@@ -50,7 +56,7 @@ func (s sysfs) disk(name, enclosure, slot string, own bool) {
 	component := "devices/pci0/host0/ses/enclosure/" + enclosure + "/" + slot
 	s.file(component+"/status", "OK")
 	s.link(component+"/device", scsi)
-	if own {
+	if slotLink {
 		s.link(scsi+"/enclosure_device:"+slot, component)
 	}
 }
@@ -65,32 +71,34 @@ func (s sysfs) enclosure(name, id string) {
 }
 
 func TestBay(t *testing.T) {
-	s := sysfs{t, t.TempDir()}
-	s.enclosure("0:0:8:0", "0x500304801f0e4a3f")
-	s.enclosure("0:0:9:0", "")
-	s.enclosure("0:0:10:0", "0x0000000000000000")
-	s.disk("sda", "0:0:8:0", "Slot 05", true)
-	s.disk("sdb", "0:0:8:0", "Slot 06", false)
-	s.disk("sdc", "0:0:9:0", "Slot 01", true)
-	s.disk("sdd", "0:0:10:0", "Slot 01", true)
-	s.disk("sde", "", "", false)
-	s.disk("sdf", "0:0:8:0", "Slot 07", true)
-	s.link("devices/pci0/host0/target0/sdf/enclosure_device:Slot 01", "devices/pci0/host0/ses/enclosure/0:0:9:0/Slot 01")
-	s.disk("sdg", "", "", false)
-	s.link("devices/pci0/host0/target0/sdg/enclosure_device:Slot 09", "devices/gone")
-	for name, want := range map[string][2]string{
+	sys := sysfs{t, t.TempDir()}
+	sys.enclosure("0:0:8:0", "0x500304801f0e4a3f")
+	sys.enclosure("0:0:9:0", "")
+	sys.enclosure("0:0:10:0", "0x0000000000000000")
+
+	sys.disk("sda", "0:0:8:0", "Slot 05", withSlotLink)
+	sys.disk("sdb", "0:0:8:0", "Slot 06", withoutSlotLink)
+	sys.disk("sdc", "0:0:9:0", "Slot 01", withSlotLink)
+	sys.disk("sdd", "0:0:10:0", "Slot 01", withSlotLink)
+	sys.disk("sde", "", "", withoutSlotLink)
+	sys.disk("sdf", "0:0:8:0", "Slot 07", withSlotLink)
+	sys.link("devices/pci0/host0/target0/sdf/enclosure_device:Slot 01", "devices/pci0/host0/ses/enclosure/0:0:9:0/Slot 01")
+	sys.disk("sdg", "", "", withoutSlotLink)
+	sys.link("devices/pci0/host0/target0/sdg/enclosure_device:Slot 09", "devices/gone")
+
+	for name, want := range map[string]struct{ enclosure, bay string }{
 		"sda":     {"0x500304801f0e4a3f", "Slot 05"},
 		"sdb":     {"0x500304801f0e4a3f", "Slot 06"}, // only the slot has a link
 		"sdc":     {},                                // an enclosure without an id
-		"sdd":     {},                                // one whose id says nothing
+		"sdd":     {},                                // an enclosure whose id is all zeros
 		"sde":     {},                                // in no enclosure
-		"sdf":     {},                                // in two
+		"sdf":     {},                                // in two enclosures
 		"sdg":     {},                                // being pulled
-		"nvme0n1": {},                                // nothing of SCSI
+		"nvme0n1": {},                                // not a SCSI device
 	} {
-		enclosure, bay, err := (Node{Root: s.root}).bay(name)
-		if err != nil || enclosure != want[0] || bay != want[1] {
-			t.Errorf("%s: %q %q, %v", name, enclosure, bay, err)
+		enclosure, bay, err := (Node{Root: sys.root}).bay(name)
+		if err != nil || enclosure != want.enclosure || bay != want.bay {
+			t.Errorf("bay(%s) = %q, %q, %v; want %q", name, enclosure, bay, err, want)
 		}
 	}
 }

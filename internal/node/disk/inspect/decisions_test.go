@@ -30,7 +30,7 @@ type machine struct {
 		Children []map[string]string `json:"children"`
 	}
 	Blkid string
-	// Files are as for root. Readable is the length of /dev/sdb, which ends with LastSector.
+	// Files are further files of the node, as for newRoot. Readable is the length of /dev/sdb, which ends with LastSector.
 	Files      map[string]string
 	Readable   int64
 	LastSector string
@@ -50,7 +50,7 @@ func TestInventoryDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/inventory.txt", decisiontest.Table[machine]{
 		Names: map[string]any{"10G": int64(sizeOfSDB), "gptHeader": gptSignature, "osd": string(bluestore()), "zeros": string(make([]byte, label.Size))},
 		Decide: func(m *machine) string {
-			dir := root(t, nil, m.Files)
+			dir := newRoot(t, nil, m.Files)
 			f, err := os.OpenFile(filepath.Join(dir, "dev/sdb"), os.O_WRONLY, 0)
 			if err != nil {
 				t.Fatal(err)
@@ -69,9 +69,10 @@ func TestInventoryDecisions(t *testing.T) {
 	})
 }
 
+// These checks need a real block device: they notice an exclusive open, and a device number that has changed.
 func TestBlockDeviceIsCheckedAgain(t *testing.T) {
 	const size = 1 << 20
-	loop := attachLoop(t, filepath.Join(root(t, make([]byte, size), nil), "dev/sdb"))
+	loop := attachLoop(t, filepath.Join(newRoot(t, make([]byte, size), nil), "dev/sdb"))
 	node := Node{Root: "/"}
 
 	holder, err := os.OpenFile(loop, os.O_RDONLY|os.O_EXCL, 0)

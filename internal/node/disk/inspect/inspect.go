@@ -31,10 +31,10 @@ const readTimeout = 10 * time.Second
 type Node struct {
 	Root string
 	Run  run.Runner
-	// Only, if set, names the only devices that a scan reads. The scan returns those devices, and also lists all LVs,
-	// because an activation waits for their links.
+	// Only, if set, names the only devices that a scan reads. The result lists those devices, and also every LV without
+	// reading it, because the activation of an OSD waits for the links of its LVs.
 	Only []string
-	// Until, if set, is the uuid of a raw OSD. A scan ends at the disk that holds its data.
+	// Until, if set, is the uuid of a raw OSD. A scan stops reading labels once it has found that OSD's data device.
 	Until string
 	// SkipLVM limits the scan to raw OSDs. LVM opens every disk, so one hung disk would block it.
 	SkipLVM bool
@@ -46,6 +46,7 @@ type Node struct {
 
 // Result is the result of a device scan.
 type Result struct {
+	// Devices are the node's block devices, each with the OSDs that it holds.
 	Devices []device.Device
 	// Found lists the data, DB and WAL devices of OSDs of any cluster. Raw OSDs are identified by their labels, and LVM OSDs
 	// by the tags of their LVs.
@@ -70,6 +71,7 @@ func (r Result) Stalled() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(r.Unreadable)), func(err error) bool { return errors.Is(err, ErrStalled) })
 }
 
+// addStalled records the devices with these kernel names as unreadable because they hang.
 func (r Result) addStalled(names []string) {
 	for _, name := range names {
 		r.Unreadable[name] = ErrStalled
@@ -113,7 +115,7 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	// A device counts as blank only once udev has forgotten its signature, so a stale record would keep an erased disk from
 	// being used.
 	for i, dev := range result.Devices {
-		if n.Reprobe && unlabelled[dev.Name] && n.forgetErased(ctx, dev) {
+		if n.Reprobe && unlabelled[dev.Name] && n.clearStaleSignature(ctx, dev) {
 			result.Devices[i].FSType = ""
 			result.Devices[i].Probed = ""
 		}
@@ -130,22 +132,22 @@ func (n Node) Scan(ctx context.Context) (Result, error) {
 	}
 
 	// The labels of LVs are read last, because the tags from lvs decide which LVs can hold a raw OSD.
-	if !n.foundWanted(result) {
+	if !n.hasFoundUntil(result) {
 		n.addRawOSDsOnLVs(ctx, &result, lvs)
 	}
 
-	excluded := func(dev device.Device) bool { return !n.admits(dev) && dev.Type != device.LVM }
+	excluded := func(dev device.Device) bool { return !n.isInScope(dev) && dev.Type != device.LVM }
 	result.Devices = device.Merge(slices.DeleteFunc(result.Devices, excluded), result.Found)
 	return result, nil
 }
 
 // readLabels adds the raw OSDs and the unreadable devices to result, and sets each device's Network. It returns the kernel
-// names of the devices without a label, and whether any local device uses LVM. It visits only the devices that Only admits,
-// and stops once Until is found.
+// names of the devices without a label, and whether any local device uses LVM. It visits only the devices that n.Only allows,
+// and stops once the OSD n.Until is found.
 func (n Node) readLabels(ctx context.Context, result *Result) (unlabelled map[string]bool, hasLVM bool) {
 	unlabelled = map[string]bool{}
 	for _, dev := range n.readingOrder(result.Devices) {
-		if n.foundWanted(*result) {
+		if n.hasFoundUntil(*result) {
 			break
 		}
 
@@ -163,8 +165,8 @@ func (n Node) readLabels(ctx context.Context, result *Result) (unlabelled map[st
 			hasLVM = true
 		}
 
-		// LVs are left to their tags and to addRawOSDsOnLVs. A multipath disk is read only through its multipath device, or
-		// its OSD would be found once for each path.
+		// An LV is identified later, by its tags or by addRawOSDsOnLVs. A multipath disk is read only through its multipath
+		// device, or its OSD would be found once for each path.
 		mustNotRead := dev.Network || !dev.HasNode || result.Unreadable[dev.Name] != nil
 		if mustNotRead || dev.Type == device.ROM || dev.Type == device.LVM || isMultipathMember(*dev, result.Devices) {
 			continue
@@ -206,9 +208,9 @@ func (n Node) listLVs(ctx context.Context, result Result, devices []device.Devic
 // partition table. They are only slices of the OSD, but they would make its disk look partitioned. A partition that may have
 // content of its own stays in the result, and so keeps its disk from being overwritten.
 func (r *Result) dropPhantomPartitions() {
-	osdOn := map[string]string{}
+	osdUUIDByPath := map[string]string{}
 	for _, f := range r.Found {
-		osdOn[f.Path] = f.UUID
+		osdUUIDByPath[f.Path] = f.UUID
 	}
 
 	phantoms := map[string]bool{}
@@ -216,7 +218,7 @@ func (r *Result) dropPhantomPartitions() {
 		// Phantoms occur only on a disk that has an OSD's label, and for which blkid reports an Atari table or none.
 		disk := &r.Devices[i]
 		realTable := disk.PartTable != "" && disk.PartTable != "atari"
-		if osdOn[disk.Path] == "" || realTable {
+		if osdUUIDByPath[disk.Path] == "" || realTable {
 			continue
 		}
 
@@ -225,7 +227,7 @@ func (r *Result) dropPhantomPartitions() {
 			// Older udev rules copy the signature of a disk to its partitions, and a phantom at the start of the disk shows
 			// the disk's own label. A signature or label therefore counts as content only if it differs from the disk's.
 			ownSignature := dev.FSType != "" && dev.FSType != disk.FSType
-			otherOSD := osdOn[dev.Path] != "" && osdOn[dev.Path] != osdOn[disk.Path]
+			otherOSD := osdUUIDByPath[dev.Path] != "" && osdUUIDByPath[dev.Path] != osdUUIDByPath[disk.Path]
 			hasContent := ownSignature || otherOSD || len(dev.Mounts) > 0 || len(dev.Children) > 0 || r.Unreadable[dev.Name] != nil
 			if dev.Type == device.Partition && slices.Contains(disk.Children, dev.Name) && !hasContent {
 				phantoms[dev.Name] = true
@@ -238,14 +240,14 @@ func (r *Result) dropPhantomPartitions() {
 	r.Devices = slices.DeleteFunc(r.Devices, func(dev device.Device) bool { return phantoms[dev.Name] })
 }
 
-// readingOrder returns the devices that Only admits. If the scan ends at the OSD in Until, the devices that udev knows as
-// BlueStore come first, so that as few other disks as possible are read.
+// readingOrder returns the devices that n.Only allows. If the scan stops at the OSD n.Until, the devices that udev knows
+// as BlueStore come first, so that as few other disks as possible are read.
 func (n Node) readingOrder(devices []device.Device) []*device.Device {
 	var first, rest []*device.Device
 	for i := range devices {
 		dev := &devices[i]
 		switch {
-		case !n.admits(*dev):
+		case !n.isInScope(*dev):
 			continue
 		case n.Until != "" && dev.FSType == "ceph_bluestore":
 			first = append(first, dev)
@@ -257,13 +259,13 @@ func (n Node) readingOrder(devices []device.Device) []*device.Device {
 	return append(first, rest...)
 }
 
-// admits reports whether Only allows reading d.
-func (n Node) admits(d device.Device) bool {
+// isInScope reports whether n.Only allows reading d.
+func (n Node) isInScope(d device.Device) bool {
 	return len(n.Only) == 0 || slices.ContainsFunc(n.Only, d.Matches)
 }
 
-// foundWanted reports whether the scan has found the OSD that Until names.
-func (n Node) foundWanted(result Result) bool {
+// hasFoundUntil reports whether the scan has found the OSD that Until names.
+func (n Node) hasFoundUntil(result Result) bool {
 	return n.Until != "" && slices.ContainsFunc(result.Found, func(f device.Found) bool { return f.UUID == n.Until && f.Role == device.RoleBlock })
 }
 
@@ -280,8 +282,8 @@ func isMultipathMember(dev device.Device, all []device.Device) bool {
 	})
 }
 
-// addRawOSDsOnLVs adds the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags,
-// and without a DB. lvs is empty if LVM was not asked.
+// addRawOSDsOnLVs adds to result the raw OSDs on logical volumes, as Rook 1.10 to 1.19 created them: without tags, and
+// without a DB. lvs is the output of listLVs, and is empty if that was not run.
 func (n Node) addRawOSDsOnLVs(ctx context.Context, result *Result, lvs []volume.LV) {
 	for _, dev := range n.readingOrder(result.Devices) {
 		// An LV with children may be one leg of a mirror, or the origin behind a cache. It could show the label of the LV
@@ -292,8 +294,8 @@ func (n Node) addRawOSDsOnLVs(ctx context.Context, result *Result, lvs []volume.
 			continue
 		}
 
-		// A tagged LV is judged by its tags alone. An LV that lvs does not list is skipped too, unless LVM was not asked at
-		// all.
+		// An LV with ceph-volume's tags is identified by those tags, so its label is not read. An LV that lvs does not list is
+		// skipped too. With SkipLVM there is no list to consult, so every remaining LV is read.
 		lvIndex := slices.IndexFunc(lvs, func(lv volume.LV) bool {
 			return dev.Matches(lv.Path) || dev.Matches("mapper/"+volume.Mangled(lv.VG, lv.Name))
 		})
@@ -346,7 +348,7 @@ func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 
 	for i := range devices {
 		dev := &devices[i]
-		dev.HasNode = n.hasNode(dev)
+		dev.HasNode = n.resolveDeviceNode(dev)
 
 		// lsblk can miss the serial and the links in a container, so udev's database is read directly. A device that udev
 		// does not know has no entry, which is not an error.
@@ -367,10 +369,10 @@ func (n Node) listDevices(ctx context.Context) ([]device.Device, error) {
 	return devices, nil
 }
 
-// hasNode reports whether the device has a node with the right major:minor, which rules out a stale node that now leads to
-// another device. If the container has no device mapper links, hasNode tries the kernel name, and changes dev.Path to the
-// node that it found.
-func (n Node) hasNode(dev *device.Device) bool {
+// resolveDeviceNode looks for the device's node in /dev, sets dev.Path to it, and reports whether there is one. It tries
+// dev.Path and then the kernel name, because a container may have no device mapper links. The node must have the device's
+// major:minor, which rules out a stale node that now leads to another device.
+func (n Node) resolveDeviceNode(dev *device.Device) bool {
 	for _, path := range slices.Compact([]string{dev.Path, "/dev/" + dev.Name}) {
 		info, err := os.Stat(filepath.Join(n.Root, path))
 		if err != nil {

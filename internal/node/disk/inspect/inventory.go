@@ -49,9 +49,9 @@ type evidence struct {
 	busy bool
 	// usb is true if the device is attached by USB.
 	usb bool
-	// usedByPod is the result of UsedByPod.
+	// usedByPod is true if the device is a pod's block volume. See UsedByPod.
 	usedByPod bool
-	// usedPaths is the result of otherPathsInUse.
+	// usedPaths are the other paths to the same multipath disk that are in use. See otherPathsInUse.
 	usedPaths []string
 }
 
@@ -81,7 +81,7 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return facts, err
 	}
 
-	// lsblk also lists the device's children. The path may be the kernel name, if hasNode found no device mapper link.
+	// lsblk also lists the device's children. The path may be the kernel name, if resolveDeviceNode found no device mapper link.
 	i := slices.IndexFunc(devices, func(d device.Device) bool { return d.Path == path || "/dev/"+d.Name == path })
 	if i < 0 {
 		return facts, errors.New("lsblk did not list the requested device")
@@ -140,8 +140,9 @@ func (n Node) gatherEvidence(ctx context.Context, path string) (evidence, error)
 		return facts, err
 	}
 
-	// blkid ignores a GPT whose protective MBR is gone. The partitions of a disk whose start was zeroed still hold their data,
-	// and the backup of the table can restore them. A header at the end of a partition belongs to the partition's disk.
+	// If blkid found nothing, the end of the device is searched for the backup of a GPT. blkid ignores a GPT once the start of
+	// the disk has been zeroed, but the partitions still hold their data, and the backup can restore them. A partition is not
+	// searched, because a header at its end belongs to its disk.
 	looksBlank := facts.signatures["TYPE"] == "" && facts.signatures["PTTYPE"] == ""
 	if !looksBlank || facts.device.Type == device.Partition || facts.device.Size < EndSize {
 		return facts, nil
@@ -261,8 +262,8 @@ func (n Node) readAt(ctx context.Context, doing, path string, offset, length int
 
 // evaluate decides from the evidence whether a device is blank. It uses ceph-volume's reason strings where they exist.
 //
-// Every reason is collected, not only the first, because callers waive some of them: a DB may be small, and a PVC is always
-// a pod's volume. A waived reason must not hide another.
+// Every reason is collected, not only the first, because callers ignore some of them: a DB device may be small, and a PVC
+// is always a pod's volume. A reason that a caller ignores must not hide one that it does not.
 func evaluate(facts evidence) device.Inventory {
 	var reasons []string
 	rejectIf := func(condition bool, reason string) {
@@ -315,8 +316,8 @@ func evaluate(facts evidence) device.Inventory {
 	isLVM := probedType == "LVM2_member" || dev.FSType == "LVM2_member"
 	rejectIf(isLVM, device.HasLVM)
 
-	// udev's multipath mark replaces the signature in udev's record, but blkid still finds the signature. The mark is not on
-	// the disk, so it has a reason of its own, which is waived for a PVC.
+	// For a path of a multipath disk, udev records "mpath_member" in place of the real signature, which only blkid then finds.
+	// That mark is not data on the disk, so it has a reason of its own, which the caller ignores for a PVC.
 	markedForMultipath := dev.FSType == device.MultipathSignature
 	rejectIf(markedForMultipath, device.MultipathPath)
 	rejectIf(len(facts.usedPaths) > 0, "Is the same disk as "+strings.Join(facts.usedPaths, ", ")+", which is in use (give each disk one volume)")

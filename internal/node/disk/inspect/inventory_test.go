@@ -25,6 +25,7 @@ func bluestore() []byte {
 	return b
 }
 
+// Each case changes the evidence of a blank disk or partition, and lists the reasons for which it is then rejected.
 func TestEvaluate(t *testing.T) {
 	disk := func(change ...func(*evidence)) evidence {
 		e := evidence{device: device.Device{Name: "sdb", Path: "/dev/sdb", Type: device.Disk, Size: 10 << 30}, head: make([]byte, label.Size)}
@@ -41,7 +42,7 @@ func TestEvaluate(t *testing.T) {
 		}
 		return e
 	}
-	tag := func(kv ...string) func(*evidence) {
+	blkidFinds := func(kv ...string) func(*evidence) {
 		return func(e *evidence) {
 			e.signatures = map[string]string{}
 			for i := 0; i < len(kv); i += 2 {
@@ -54,7 +55,7 @@ func TestEvaluate(t *testing.T) {
 		want []string
 	}{
 		"blank disk":        {disk(), nil},
-		"blank partition":   {partition(tag("PART_ENTRY_NAME", "data", "PART_ENTRY_TYPE", "0fc63daf-8483-4772-8e79-3d69d8477de4", "PART_ENTRY_SIZE", "9")), nil},
+		"blank partition":   {partition(blkidFinds("PART_ENTRY_NAME", "data", "PART_ENTRY_TYPE", "0fc63daf-8483-4772-8e79-3d69d8477de4", "PART_ENTRY_SIZE", "9")), nil},
 		"volume":            {disk(func(e *evidence) { e.device.Type = device.LVM }), nil},
 		"loop":              {disk(func(e *evidence) { e.device.Type = device.Loop }), nil},
 		"multipath":         {disk(func(e *evidence) { e.device.Type = device.Multipath }), nil},
@@ -70,22 +71,22 @@ func TestEvaluate(t *testing.T) {
 		"OSD":               {disk(func(e *evidence) { e.head = bluestore() }), []string{"Has BlueStore device label"}},
 		"OSD below":         {partition(func(e *evidence) { e.parentHead = bluestore() }), []string{"Parent has BlueStore device label"}},
 		"being replaced":    {disk(func(e *evidence) { copy(e.head, replacedHeader) }), []string{"Is being replaced"}},
-		"GPT":               {disk(tag("PTTYPE", "gpt", "PTUUID", "x")), []string{"Has GPT headers"}},
+		"GPT":               {disk(blkidFinds("PTTYPE", "gpt", "PTUUID", "x")), []string{"Has GPT headers"}},
 		"GPT, by udev":      {disk(func(e *evidence) { e.device.PartTable = "gpt" }), []string{"Has GPT headers"}},
-		"DOS":               {disk(tag("PTTYPE", "dos")), []string{"Has a dos partition table"}},
+		"DOS":               {disk(blkidFinds("PTTYPE", "dos")), []string{"Has a dos partition table"}},
 		"DOS, by udev":      {disk(func(e *evidence) { e.device.PartTable = "dos" }), []string{"Has a dos partition table"}},
-		"DOS, by both":      {disk(tag("PTTYPE", "dos"), func(e *evidence) { e.device.PartTable = "dos" }), []string{"Has a dos partition table"}},
+		"DOS, by both":      {disk(blkidFinds("PTTYPE", "dos"), func(e *evidence) { e.device.PartTable = "dos" }), []string{"Has a dos partition table"}},
 		"LVM, by udev":      {disk(func(e *evidence) { e.device.FSType = "LVM2_member" }), []string{"LVM detected"}},
 		"ext4, by udev":     {disk(func(e *evidence) { e.device.FSType = "ext4" }), []string{"Has a FileSystem"}},
-		"nested table":      {partition(tag("PTTYPE", "dos")), []string{"Has a dos partition table"}},
-		"ext4":              {disk(tag("TYPE", "ext4", "USAGE", "filesystem")), []string{"Has a FileSystem"}},
+		"nested table":      {partition(blkidFinds("PTTYPE", "dos")), []string{"Has a dos partition table"}},
+		"ext4":              {disk(blkidFinds("TYPE", "ext4", "USAGE", "filesystem")), []string{"Has a FileSystem"}},
 		"multipath member":  {disk(func(e *evidence) { e.device.FSType = "mpath_member" }), []string{device.MultipathPath}},
-		"ext4 on a path":    {disk(tag("TYPE", "ext4"), func(e *evidence) { e.device.FSType = "mpath_member" }), []string{"Has a FileSystem", device.MultipathPath}},
-		"RAID member":       {disk(tag("TYPE", "linux_raid_member", "USAGE", "raid")), []string{"Has a FileSystem"}},
-		"only a usage":      {disk(tag("USAGE", "other")), []string{"Has a FileSystem"}},
-		"LVM":               {disk(tag("TYPE", "LVM2_member", "USAGE", "raid")), []string{"LVM detected"}},
-		"ceph-disk by name": {partition(tag("PART_ENTRY_NAME", "ceph data")), []string{"Used by ceph-disk"}},
-		"ceph-disk by type": {partition(tag("PART_ENTRY_TYPE", "4fbd7e29-9d25-41b8-afd0-062c0ceff05d")), []string{"Used by ceph-disk"}},
+		"ext4 on a path":    {disk(blkidFinds("TYPE", "ext4"), func(e *evidence) { e.device.FSType = "mpath_member" }), []string{"Has a FileSystem", device.MultipathPath}},
+		"RAID member":       {disk(blkidFinds("TYPE", "linux_raid_member", "USAGE", "raid")), []string{"Has a FileSystem"}},
+		"only a usage":      {disk(blkidFinds("USAGE", "other")), []string{"Has a FileSystem"}},
+		"LVM":               {disk(blkidFinds("TYPE", "LVM2_member", "USAGE", "raid")), []string{"LVM detected"}},
+		"ceph-disk by name": {partition(blkidFinds("PART_ENTRY_NAME", "ceph data")), []string{"Used by ceph-disk"}},
+		"ceph-disk by type": {partition(blkidFinds("PART_ENTRY_TYPE", "4fbd7e29-9d25-41b8-afd0-062c0ceff05d")), []string{"Used by ceph-disk"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := evaluate(tc.e)
@@ -93,10 +94,10 @@ func TestEvaluate(t *testing.T) {
 				t.Errorf("rejected (-want +got):\n%s", diff)
 			}
 			if got.Available != (len(tc.want) == 0) {
-				t.Errorf("available = %v", got.Available)
+				t.Errorf("Available = %t, want it true only without reasons", got.Available)
 			}
 			if got.BeingReplaced != (name == "being replaced") {
-				t.Errorf("being replaced = %v", got.BeingReplaced)
+				t.Errorf("BeingReplaced = %t, want it true only for ceph-volume's header", got.BeingReplaced)
 			}
 		})
 	}
@@ -124,15 +125,17 @@ func (a answers) Run(_ context.Context, name string, args ...string) ([]byte, er
 const lsblkSDB = `{"blockdevices":[{"name":"sdb","kname":"sdb","path":"/dev/sdb","type":"disk","size":10737418240,"ro":false,"rota":true,
 	"pkname":null,"mountpoints":[null],"fstype":null,"pttype":null,"serial":null,"wwn":null,"model":null,"vendor":null,"maj:min":"8:16"}]}`
 
-// root returns a file system with one device of this content.
-func root(t *testing.T, content []byte, more map[string]string) string {
+// newRoot returns the root of a fake node whose /dev/sdb has the given content. files are further files, by path. A path
+// that ends with "/." is a directory.
+func newRoot(t *testing.T, content []byte, files map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
-	files := map[string]string{"dev/sdb": string(content), "sys/class/block/sdb/holders/.": ""}
-	for k, v := range more {
-		files[k] = v
+	all := map[string]string{"dev/sdb": string(content), "sys/class/block/sdb/holders/.": ""}
+	for k, v := range files {
+		all[k] = v
 	}
-	for name, data := range files {
+
+	for name, data := range all {
 		p := filepath.Join(dir, name)
 		if strings.HasSuffix(name, "/.") {
 			if err := os.MkdirAll(p, 0o755); err != nil {
@@ -164,45 +167,45 @@ func growSDB(t *testing.T, dir string, size int64) {
 func TestInventory(t *testing.T) {
 	nothing := answer{code: blkidNothing}
 	for name, tc := range map[string]struct {
-		run   answers
-		head  []byte
-		more  map[string]string
-		want  device.Inventory
-		fails string
+		run     answers
+		head    []byte
+		files   map[string]string
+		want    device.Inventory
+		wantErr string
 		// onlyHead makes everything after head unreadable.
 		onlyHead bool
 	}{
-		"blank":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), want: device.Inventory{Available: true}},
-		"ext4":     {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "DEVNAME=/dev/sdb\nTYPE=ext4\nUSAGE=filesystem\n"}}, head: make([]byte, label.Size), want: device.Inventory{Rejected: []string{"Has a FileSystem"}}},
-		"OSD":      {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: bluestore(), want: device.Inventory{Rejected: []string{"Has BlueStore device label"}}},
-		"USB":      {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), more: map[string]string{"run/udev/data/b8:16": "E:ID_BUS=usb\n"}, want: device.Inventory{Rejected: []string{"id_bus"}}},
-		"holder":   {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), more: map[string]string{"sys/class/block/sdb/holders/dm-0": ""}, want: device.Inventory{Rejected: []string{"Has holders: dm-0"}}},
-		"several":  {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 8}}, head: make([]byte, label.Size), fails: "looking for signatures"},
-		"bad args": {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 4}}, head: make([]byte, label.Size), fails: "looking for signatures"},
-		"no blkid": {run: answers{"lsblk": {out: lsblkSDB}}, head: make([]byte, label.Size), fails: "blkid"},
-		"no lsblk": {run: answers{"blkid": nothing}, head: make([]byte, label.Size), fails: "lsblk"},
-		"other":    {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), fails: "did not list the requested device"},
-		"short":    {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), onlyHead: true, fails: "reading the head"},
+		"blank":                      {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), want: device.Inventory{Available: true}},
+		"ext4":                       {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "DEVNAME=/dev/sdb\nTYPE=ext4\nUSAGE=filesystem\n"}}, head: make([]byte, label.Size), want: device.Inventory{Rejected: []string{"Has a FileSystem"}}},
+		"OSD":                        {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: bluestore(), want: device.Inventory{Rejected: []string{"Has BlueStore device label"}}},
+		"USB":                        {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), files: map[string]string{"run/udev/data/b8:16": "E:ID_BUS=usb\n"}, want: device.Inventory{Rejected: []string{"id_bus"}}},
+		"holder":                     {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), files: map[string]string{"sys/class/block/sdb/holders/dm-0": ""}, want: device.Inventory{Rejected: []string{"Has holders: dm-0"}}},
+		"conflicting signatures":     {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 8}}, head: make([]byte, label.Size), wantErr: "looking for signatures"},
+		"bad args":                   {run: answers{"lsblk": {out: lsblkSDB}, "blkid": {code: 4}}, head: make([]byte, label.Size), wantErr: "looking for signatures"},
+		"no blkid":                   {run: answers{"lsblk": {out: lsblkSDB}}, head: make([]byte, label.Size), wantErr: "blkid"},
+		"no lsblk":                   {run: answers{"blkid": nothing}, head: make([]byte, label.Size), wantErr: "lsblk"},
+		"lsblk lists another device": {run: answers{"lsblk": {out: strings.ReplaceAll(lsblkSDB, "sdb", "sdc")}, "blkid": nothing}, head: make([]byte, label.Size), wantErr: "did not list the requested device"},
+		"shorter than a label":       {run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, 100), onlyHead: true, wantErr: "reading the head"},
 		"a disk with an unreadable end is not blank": {
-			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, signatureArea), onlyHead: true, fails: "reading the end of /dev/sdb",
+			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, signatureArea), onlyHead: true, wantErr: "reading the end of /dev/sdb",
 		},
 		"a disk with an unreadable start is not blank": {
-			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), onlyHead: true, fails: "reading the start of /dev/sdb",
+			run: answers{"lsblk": {out: lsblkSDB}, "blkid": nothing}, head: make([]byte, label.Size), onlyHead: true, wantErr: "reading the start of /dev/sdb",
 		},
-		"two exits": {
-			run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "TYPE=ext4\n", code: blkidNothing}}, head: make([]byte, label.Size), fails: "looking for signatures",
+		"blkid prints a signature but exits as if it found none": {
+			run: answers{"lsblk": {out: lsblkSDB}, "blkid": {out: "TYPE=ext4\n", code: blkidNothing}}, head: make([]byte, label.Size), wantErr: "looking for signatures",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir := root(t, tc.head, tc.more)
+			dir := newRoot(t, tc.head, tc.files)
 			if !tc.onlyHead {
 				growSDB(t, dir, sizeOfSDB)
 			}
 
 			got, err := Node{Root: dir, Run: tc.run}.Inventory(t.Context(), "/dev/sdb")
-			if tc.fails != "" {
-				if err == nil || !strings.Contains(err.Error(), tc.fails) || got.Available {
-					t.Errorf("got %+v, %v; want an error with %q", got, err, tc.fails)
+			if tc.wantErr != "" {
+				if err == nil || !strings.Contains(err.Error(), tc.wantErr) || got.Available {
+					t.Errorf("got %+v, %v; want an error with %q", got, err, tc.wantErr)
 				}
 				return
 			}
@@ -219,11 +222,11 @@ func TestInventory(t *testing.T) {
 // An unrelated VG on an unreadable disk does not block raw OSDs.
 func TestScanWithoutLVM(t *testing.T) {
 	devices := `{"blockdevices":[{"name":"sda","kname":"sda","path":"/dev/sda","maj:min":"8:0","type":"disk","size":1,"fstype":"LVM2_member"}]}`
-	for _, plain := range []bool{false, true} {
-		n := Node{Root: root(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, SkipLVM: plain}
-		observed, err := n.Scan(t.Context())
-		if (err == nil) != plain || plain && len(observed.Devices) != 1 {
-			t.Errorf("plain %v: %+v, %v", plain, observed, err)
+	for _, skipLVM := range []bool{false, true} {
+		node := Node{Root: newRoot(t, bluestore(), nil), Run: answers{"lsblk": {out: devices}, "lvs": {code: 5}}, SkipLVM: skipLVM}
+		observed, err := node.Scan(t.Context())
+		if (err == nil) != skipLVM || skipLVM && len(observed.Devices) != 1 {
+			t.Errorf("SkipLVM %t: Scan = %+v, %v; want one device with SkipLVM, and the failure of lvs without", skipLVM, observed, err)
 		}
 	}
 }
@@ -233,28 +236,36 @@ func TestCheckUnused(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
 	for name, c := range map[string]struct {
-		head  []byte
-		more  map[string]string
-		d     func(d *device.Device)
-		fails string
+		head         []byte
+		files        map[string]string
+		changeChosen func(d *device.Device)
+		wantErr      string
 	}{
-		"the same":          {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=A1\n"}, nil, ""},
-		"no udev data":      {make([]byte, label.Size), nil, nil, ""},
-		"no serial known":   {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, func(d *device.Device) { d.Serial = "" }, ""},
-		"another serial":    {make([]byte, label.Size), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, nil, "not the same disk"},
-		"another size":      {make([]byte, 2*label.Size), nil, nil, "not the same disk"},
-		"now holds an OSD":  {bluestore(), nil, nil, "BlueStore label"},
-		"udev's is no file": {make([]byte, label.Size), map[string]string{udev + "/.": ""}, nil, "reading udev's data"},
-		"gone":              {make([]byte, label.Size), nil, func(d *device.Device) { d.Path = "/dev/sdz" }, "opening /dev/sdz"},
+		"the same":     {head: make([]byte, label.Size), files: map[string]string{udev: "E:ID_SERIAL_SHORT=A1\n"}},
+		"no udev data": {head: make([]byte, label.Size)},
+		"no serial known": {
+			head:         make([]byte, label.Size),
+			files:        map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"},
+			changeChosen: func(d *device.Device) { d.Serial = "" },
+		},
+		"another serial": {
+			head:    make([]byte, label.Size),
+			files:   map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"},
+			wantErr: "not the same disk",
+		},
+		"another size":                {head: make([]byte, 2*label.Size), wantErr: "not the same disk"},
+		"now holds an OSD":            {head: bluestore(), wantErr: "BlueStore label"},
+		"udev's record is unreadable": {head: make([]byte, label.Size), files: map[string]string{udev + "/.": ""}, wantErr: "reading udev's data"},
+		"gone":                        {head: make([]byte, label.Size), changeChosen: func(d *device.Device) { d.Path = "/dev/sdz" }, wantErr: "opening /dev/sdz"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := chosen
-			if c.d != nil {
-				c.d(&d)
+			if c.changeChosen != nil {
+				c.changeChosen(&d)
 			}
-			err := Node{Root: root(t, c.head, c.more)}.CheckUnused(t.Context(), d)
-			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
-				t.Errorf("%v, want %q", err, c.fails)
+			err := Node{Root: newRoot(t, c.head, c.files)}.CheckUnused(t.Context(), d)
+			if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+				t.Errorf("error = %v, want %q", err, c.wantErr)
 			}
 		})
 	}
@@ -265,19 +276,19 @@ func TestHold(t *testing.T) {
 	chosen := device.Device{Name: "sdb", Path: "/dev/sdb", MajMin: "8:16", Serial: "A1", Size: label.Size}
 	const udev = "run/udev/data/b8:16"
 	for name, c := range map[string]struct {
-		head  []byte
-		more  map[string]string
-		path  string
-		fails string
+		head    []byte
+		files   map[string]string
+		path    string
+		wantErr string
 	}{
-		"the same":            {bluestore(), map[string]string{udev: "E:ID_SERIAL_SHORT=A1\n"}, "", ""},
-		"another serial":      {bluestore(), map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, "", "not the same disk"},
-		"another size":        {make([]byte, 2*label.Size), nil, "", "not the same disk"},
-		"gone":                {bluestore(), nil, "/dev/sdz", "no such file"},
-		"another in its name": {bluestore(), nil, "/dev/null", "not the same disk"},
+		"the same":                    {head: bluestore(), files: map[string]string{udev: "E:ID_SERIAL_SHORT=A1\n"}},
+		"another serial":              {head: bluestore(), files: map[string]string{udev: "E:ID_SERIAL_SHORT=B2\n"}, wantErr: "not the same disk"},
+		"another size":                {head: make([]byte, 2*label.Size), wantErr: "not the same disk"},
+		"gone":                        {head: bluestore(), path: "/dev/sdz", wantErr: "no such file"},
+		"another device has its path": {head: bluestore(), path: "/dev/null", wantErr: "not the same disk"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			d, n := chosen, Node{Root: root(t, c.head, c.more)}
+			d, n := chosen, Node{Root: newRoot(t, c.head, c.files)}
 			if c.path != "" {
 				d.Path = c.path
 			}
@@ -287,15 +298,15 @@ func TestHold(t *testing.T) {
 				}
 			}
 			release, err := n.Hold(t.Context(), d)
-			if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
-				t.Fatalf("%v, want %q", err, c.fails)
+			if (err == nil) != (c.wantErr == "") || err != nil && !strings.Contains(err.Error(), c.wantErr) {
+				t.Fatalf("error = %v, want %q", err, c.wantErr)
 			}
-			if open := opened(t, filepath.Join(n.Root, d.Path)); open != (err == nil) {
-				t.Errorf("open: %v, with %v", open, err)
+			if open := isOpen(t, filepath.Join(n.Root, d.Path)); open != (err == nil) {
+				t.Errorf("the device is open: %t after the error %v, want it open only after a success", open, err)
 			}
 			if err == nil {
 				release()
-				if opened(t, filepath.Join(n.Root, d.Path)) {
+				if isOpen(t, filepath.Join(n.Root, d.Path)) {
 					t.Error("it is open after it was released")
 				}
 			}
@@ -303,8 +314,8 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// opened reports whether this process has a file open.
-func opened(t *testing.T, path string) bool {
+// isOpen reports whether this process has a file open.
+func isOpen(t *testing.T, path string) bool {
 	t.Helper()
 	fds, err := filepath.Glob("/proc/self/fd/*")
 	if err != nil || len(fds) == 0 {
@@ -321,27 +332,29 @@ func TestWithTimeout(t *testing.T) {
 		return 7, nil
 	}, func(n int) { late <- n })
 	if err == nil || err.Error() != "reading it: no answer within 1ms" {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a timeout", err)
 	}
 	close(hangs)
 	if n := <-late; n != 7 {
-		t.Errorf("%d came late", n)
+		t.Errorf("the late result is %d, want 7", n)
 	}
-	gone, cancel := context.WithCancel(t.Context())
+
+	canceled, cancel := context.WithCancel(t.Context())
 	cancel()
 	stuck := make(chan struct{})
 	defer close(stuck)
-	if _, err := WithTimeout(gone, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+	if _, err := WithTimeout(canceled, "reading it", time.Minute, func() (int, error) { <-stuck; return 0, nil }, nil); !errors.Is(err, context.Canceled) {
+		t.Errorf("with a canceled context: error = %v, want context.Canceled", err)
 	}
+
 	if n, err := WithTimeout(t.Context(), "reading it", time.Minute, func() (int, error) { return 3, nil }, nil); n != 3 || err != nil {
-		t.Errorf("%d, %v", n, err)
+		t.Errorf("a call that returns at once gives %d, %v; want 3", n, err)
 	}
 }
 
 func TestGPTDiskWithAZeroedStartIsNotBlank(t *testing.T) {
 	for _, sector := range []int64{smallSector, largeSector} {
-		dir := root(t, make([]byte, label.Size), nil)
+		dir := newRoot(t, make([]byte, label.Size), nil)
 		growSDB(t, dir, sizeOfSDB-sector)
 		f, err := os.OpenFile(filepath.Join(dir, "dev/sdb"), os.O_WRONLY|os.O_APPEND, 0)
 		if err != nil {
@@ -361,7 +374,7 @@ func TestGPTDiskWithAZeroedStartIsNotBlank(t *testing.T) {
 }
 
 func TestDiskWhoseEndCannotBeReadIsNotBlank(t *testing.T) {
-	dir := root(t, make([]byte, label.Size), nil)
+	dir := newRoot(t, make([]byte, label.Size), nil)
 	if err := os.Truncate(filepath.Join(dir, "dev/sdb"), sizeOfSDB-EndSize); err != nil {
 		t.Fatal(err)
 	}

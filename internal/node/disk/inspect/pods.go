@@ -48,6 +48,7 @@ func (n Node) UsedByPod(ctx context.Context, dev device.Device) (bool, error) {
 			continue // The loop device was detached meanwhile, or is not exposed to this node.
 		case err != nil:
 			return false, fmt.Errorf("finding the device below %s: %w", name, err)
+			// Either dev is the loop device over a block device, or dev or its disk is the device below that loop device.
 		case below != "" && (name == dev.Name || slices.Contains(deviceNumbers, below)):
 			return true, nil
 		}
@@ -70,7 +71,8 @@ func (n Node) otherPathsInUse(ctx context.Context, dev device.Device) (paths []s
 	}
 
 	for _, other := range devices {
-		// A partition has the WWN of its disk, so the type and size must match too.
+		// Two paths to a disk have the same WWN or, if they have none, the same serial. A partition has the WWN of its disk, so
+		// the type and size must match too.
 		sameID := other.WWN == dev.WWN && (dev.WWN != "" || other.Serial == dev.Serial)
 		if other.Name == dev.Name || !sameID || other.Type != dev.Type || other.Size != dev.Size {
 			continue

@@ -12,30 +12,32 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
+// The kubelet keeps a loop device on a pod's block volume. The volume, that loop device and a partition of the volume all
+// count as used. A loop device over a file does not.
 func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
-	image := filepath.Join(root(t, nil, nil), "dev/sdb")
+	image := filepath.Join(newRoot(t, nil, nil), "dev/sdb")
 	if err := os.Truncate(image, device.MinSize); err != nil {
 		t.Fatal(err)
 	}
-	expect := func(path string, want ...string) {
+	expectRejectedFor := func(path string, want ...string) {
 		t.Helper()
 		if got, err := (Node{Root: "/", Run: run.Exec{}}).Inventory(t.Context(), path); err != nil || !slices.Equal(got.Rejected, want) {
 			t.Errorf("%s: %+v, %v; want %q", path, got, err, want)
 		}
 	}
-	volume, other := attachLoop(t, image), attachLoop(t, image)
-	kubelet := attachLoop(t, volume)
-	expect(volume, device.PodVolume)
-	expect(kubelet, device.PodVolume)
-	expect(other)
+	volume, loopOverFile := attachLoop(t, image), attachLoop(t, image)
+	kubeletLoop := attachLoop(t, volume)
+	expectRejectedFor(volume, device.PodVolume)
+	expectRejectedFor(kubeletLoop, device.PodVolume)
+	expectRejectedFor(loopOverFile)
 
 	// Loop devices may have no partitions, so this one is in a copy of sysfs.
-	number, err := blockDeviceBelowLoop(kubelet)
+	number, err := blockDeviceBelowLoop(kubeletLoop)
 	if err != nil {
 		t.Fatal(err)
 	}
-	dir := root(t, nil, map[string]string{"sys/sdb/dev": number + "\n", "sys/sdb/sdb1/.": "", "sys/class/block/loop0/loop/.": ""})
-	for link, target := range map[string]string{"dev/loop0": kubelet, "sys/class/block/sdb1": "../../sdb/sdb1"} {
+	dir := newRoot(t, nil, map[string]string{"sys/sdb/dev": number + "\n", "sys/sdb/sdb1/.": "", "sys/class/block/loop0/loop/.": ""})
+	for link, target := range map[string]string{"dev/loop0": kubeletLoop, "sys/class/block/sdb1": "../../sdb/sdb1"} {
 		if err := os.Symlink(target, filepath.Join(dir, link)); err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +49,7 @@ func TestBlockVolumeOfAPodIsNotBlank(t *testing.T) {
 
 // Without a multipath device, two PersistentVolumes can be on two paths of one disk.
 func TestPathOfADiskInUseIsNotBlank(t *testing.T) {
-	image := filepath.Join(root(t, make([]byte, 1<<20), nil), "dev/sdb")
+	image := filepath.Join(newRoot(t, make([]byte, 1<<20), nil), "dev/sdb")
 	kubelet := attachLoop(t, attachLoop(t, image))
 	podVolume, err := blockDeviceBelowLoop(kubelet)
 	if err != nil {
@@ -64,7 +66,7 @@ func TestPathOfADiskInUseIsNotBlank(t *testing.T) {
 		"the other path has a holder":      {wwn: "0x5", number: "8:32", holder: `{"kname":"dm-0","type":"mpath"}`, want: true},
 		"another disk is a pod's volume":   {wwn: "0x6", number: podVolume},
 	} {
-		dir := root(t, nil, map[string]string{"sys/class/block/loop0/loop/.": ""})
+		dir := newRoot(t, nil, map[string]string{"sys/class/block/loop0/loop/.": ""})
 		growSDB(t, dir, sizeOfSDB)
 		if err := os.Symlink(kubelet, filepath.Join(dir, "dev/loop0")); err != nil {
 			t.Fatal(err)

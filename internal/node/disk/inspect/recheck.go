@@ -15,6 +15,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/disk/label"
 )
 
+// This file checks, just before a device is written to, that it is still the disk that was selected from an earlier scan.
+// In each function, dev is the device as that scan saw it.
+
 // Hold verifies that a device is the selected one and keeps it open until release is called. The
 // kernel does not reuse the name or number of a removed disk while it is open, so the path cannot
 // come to refer to another disk.

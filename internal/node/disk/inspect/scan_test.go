@@ -46,7 +46,8 @@ func (h *host) link(name, target string) {
 	}
 }
 
-// add creates a device and returns its entry for lsblk. A loop device is attached to below.
+// add creates a device with an OSD's label, and returns its JSON entry for lsblk. kind is its lsblk type, and fields are
+// further JSON fields, each with a leading comma. below names the devices that it is stacked on.
 func (h *host) add(name, kind, fields string, below ...string) string {
 	h.t.Helper()
 	body := append(binary.LittleEndian.AppendUint32(make([]byte, 32), 4), "main\x00\x00\x00\x00"...)
@@ -75,6 +76,7 @@ func (h *host) add(name, kind, fields string, below ...string) string {
 	return fmt.Sprintf(`{"kname":%q,"type":%q,"maj:min":%q%s}`, name, kind, number, fields)
 }
 
+// node returns a Node on which lvs prints the given JSON rows, and lsblk the given results of add.
 func (h *host) node(lvs string, devices ...string) Node {
 	return Node{Root: h.root, Run: answers{
 		"lsblk": {out: `{"blockdevices":[` + strings.Join(devices, ",") + `]}`},
@@ -82,7 +84,8 @@ func (h *host) node(lvs string, devices ...string) Node {
 	}}
 }
 
-func (h *host) expect(n Node, want ...string) {
+// expectFound scans n, and checks that exactly the devices in want were read and found to hold an OSD.
+func (h *host) expectFound(n Node, want ...string) {
 	h.t.Helper()
 	observed, err := n.Scan(h.t.Context())
 	var got []string
@@ -101,26 +104,28 @@ func TestDevicesStackedOnRBDAreNotRead(t *testing.T) {
 	n := h.node("",
 		h.add("rbd0", "disk", ""), h.add("loop0", "loop", "", "rbd0"), h.add("dm-0", "crypt", "", "loop0"), h.add("dm-1", "lvm", "", "dm-0"),
 		h.add("sda", "disk", ""))
-	h.expect(n, "sda")
+	h.expectFound(n, "sda")
 	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"dm-0", "dm-1", "loop0", "rbd0"}) {
-		t.Errorf("hidden from LVM: %q, %v", got, err)
+		t.Errorf("Hidden = %q, %v; want every device that the scan must not read", got, err)
 	}
 	if _, err := n.Inventory(t.Context(), "/dev/loop0"); err == nil || !strings.Contains(err.Error(), "network block device") {
-		t.Errorf("inventory of loop0: %v", err)
+		t.Errorf("Inventory of loop0 = %v, want it refused as a network block device", err)
 	}
 	n.SkipLVM = true
-	h.expect(n, "sda")
+	h.expectFound(n, "sda")
 }
 
+// With Until, the scan reads the BlueStore disk first and stops there. With Only, it reads only the named disk.
 func TestScanForOneOSD(t *testing.T) {
 	h := newHost(t)
 	n := h.node("", h.add("sda", "disk", ""), h.add("sdb", "disk", `,"fstype":"ceph_bluestore"`), h.add("sdc", "disk", ""))
-	n.Until = fmt.Sprintf("%-36s", "sdb")
-	h.expect(n, "sdb")
+	n.Until = fmt.Sprintf("%-36s", "sdb") // The fake uuid is the name, padded to the length of a uuid.
+	h.expectFound(n, "sdb")
+
 	n.Until, n.Only = "", []string{"/dev/sdc"}
-	h.expect(n, "sdc")
+	h.expectFound(n, "sdc")
 	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
-		t.Errorf("hidden from LVM: %q, %v", got, err)
+		t.Errorf("Hidden = %q, %v; want every device that the scan must not read", got, err)
 	}
 }
 
@@ -128,17 +133,25 @@ func TestMultipathDiskIsFoundOnce(t *testing.T) {
 	h := newHost(t)
 	multipath := `,"children":[` + h.add("dm-0", "mpath", "", "sda", "sdb") + `]`
 	n := h.node("", h.add("sda", "disk", multipath), h.add("sdb", "disk", multipath))
-	h.expect(n, "dm-0")
+	h.expectFound(n, "dm-0")
 	if got, err := n.Hidden(t.Context()); err != nil || !slices.Equal(got, []string{"sda", "sdb"}) {
-		t.Errorf("hidden from LVM: %q, %v", got, err)
+		t.Errorf("Hidden = %q, %v; want every device that the scan must not read", got, err)
 	}
 }
 
+// The disk sda has the partition sda1. The scan drops the partition as a phantom only if the disk holds an OSD and the
+// partition shows no content of its own.
 func TestPhantomPartitions(t *testing.T) {
 	const blank, sameLabel, otherLabel, unreadable = "blank", "same label", "other label", "unreadable"
 	for name, tc := range map[string]struct {
-		disk, partition, content string
-		diskBlank, phantom       bool
+		// disk and partition are further lsblk fields of sda and sda1.
+		disk, partition string
+		// content is what the first block of sda1 holds.
+		content string
+		// diskBlank removes the OSD's label from sda.
+		diskBlank bool
+		// phantom is true if sda1 must be dropped.
+		phantom bool
 	}{
 		"phantom":                  {content: blank, phantom: true},
 		"with udev's copy":         {disk: `,"fstype":"ceph_bluestore"`, partition: `,"fstype":"ceph_bluestore"`, content: blank, phantom: true},
@@ -176,12 +189,13 @@ func TestPhantomPartitions(t *testing.T) {
 			if tc.diskBlank {
 				write("sda", make([]byte, label.Size))
 			}
+
 			got, err := h.node("", disk, h.add("sdb1", "part", "")).Scan(t.Context())
 			if err != nil {
 				t.Fatal(err)
 			}
 			if dropped := device.Find(got.Devices, "sda1") < 0; dropped != tc.phantom {
-				t.Fatalf("devices: %+v", got.Devices)
+				t.Fatalf("sda1 is dropped: %t, want %t; devices: %+v", dropped, tc.phantom, got.Devices)
 			}
 			sda := got.Devices[device.Find(got.Devices, "sda")]
 			if tc.phantom && (len(sda.Children) > 0 || sda.PartTable != "" || len(got.Found) != 2) {
@@ -211,14 +225,17 @@ func TestErasingRefusesAnOpenPartition(t *testing.T) {
 	erased := false
 	erase := func() error { erased = true; return nil }
 	if err := EraseUnlessPartitionInUse(disk, erase); err == nil || erased {
-		t.Errorf("with an open partition: erased %v, %v", erased, err)
+		t.Errorf("with an open partition: erased %t, error %v; want a refusal", erased, err)
 	}
+
 	_ = partition.Close()
 	if err := EraseUnlessPartitionInUse(disk, erase); err != nil || !erased {
-		t.Errorf("with a closed partition: erased %v, %v", erased, err)
+		t.Errorf("with a closed partition: erased %t, error %v; want it erased", erased, err)
 	}
 }
 
+// dm-0 is an untagged LV, dm-1 is a leg of its mirror, and dm-2 has ceph-volume's tags. Only the label of dm-0 is read.
+// With SkipLVM the tags are unknown, so dm-2 is read too.
 func TestRawOSDOnALogicalVolume(t *testing.T) {
 	h := newHost(t)
 	h.link("dev/mapper/vg-raw", "../dm-0")
@@ -226,17 +243,17 @@ func TestRawOSDOnALogicalVolume(t *testing.T) {
 	mirror := `,"children":[` + h.add("dm-0", "lvm", `,"path":"/dev/mapper/vg-raw"`) + `]`
 	n := h.node(`{"vg_name":"vg","lv_name":"raw","lv_size":"1"},{"vg_name":"vg","lv_name":"tagged","lv_size":"1","lv_tags":"ceph.osd_id=null"}`,
 		h.add("dm-1", "lvm", mirror), h.add("dm-2", "lvm", `,"path":"/dev/mapper/vg-tagged"`))
-	h.expect(n, "dm-0")
+	h.expectFound(n, "dm-0")
 	n.SkipLVM = true
-	h.expect(n, "dm-0", "dm-2")
+	h.expectFound(n, "dm-0", "dm-2")
 }
 
 func TestLimitedScanListsVolumesWithoutReadingThem(t *testing.T) {
 	h := newHost(t)
 	n := h.node("", h.add("dm-0", "lvm", ""), h.add("sda", "disk", ""), h.add("sdb", "disk", ""))
 	n.Only, n.SkipLVM = []string{"/dev/sda"}, true
-	h.expect(n, "sda")
+	h.expectFound(n, "sda")
 	if observed, _ := n.Scan(t.Context()); len(observed.Devices) != 2 || observed.Devices[0].Name != "dm-0" {
-		t.Errorf("devices: %+v", observed.Devices)
+		t.Errorf("devices = %+v, want dm-0 and sda", observed.Devices)
 	}
 }

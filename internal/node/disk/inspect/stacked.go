@@ -13,8 +13,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// onNetwork reports whether a device is one that must never be opened, or is stacked on one. A read
-// of an RBD image waits for its OSDs, which may include the one that is being started.
+// onNetwork reports whether a device is a network block device such as an RBD image (see device.NeverOpen), or is stacked
+// on one. Such a device must not be read: a read of an RBD image waits for its OSDs, which may include the OSD that is
+// being started.
 func (n Node) onNetwork(ctx context.Context, name string) (bool, error) {
 	// The search goes down through every layer, such as dm-crypt on an LV on an RBD image. The queue keeps the devices that
 	// were visited, so that none is visited twice.
@@ -77,13 +78,15 @@ func (n Node) devicesBelow(ctx context.Context, name string) ([]string, error) {
 
 // Hidden returns the kernel names of the devices that other programs, such as LVM, must not open.
 //
-// Stalled devices and devices on the network could hang the program, and so could a device whose lower layers are unknown.
-// LVM may take the paths of a multipath device for duplicates. The devices that Only excludes are hidden too.
+// These are:
+//   - stalled devices, devices on the network, and devices whose lower layers are unknown, which could hang the program
+//   - the paths of a multipath device, which LVM may take for duplicates
+//   - the devices that n.Only excludes
 func (n Node) Hidden(ctx context.Context) ([]string, error) {
 	devices, err := n.listDevices(ctx)
 	names := slices.Clone(n.Stalled)
 	for _, dev := range devices {
-		if !n.admits(dev) || isMultipathMember(dev, devices) {
+		if !n.isInScope(dev) || isMultipathMember(dev, devices) {
 			names = append(names, dev.Name)
 		} else if network, err := n.onNetwork(ctx, dev.Name); network || err != nil {
 			names = append(names, dev.Name)

@@ -78,6 +78,7 @@ func deviceHoldingLoopData(path string) (string, error) {
 	return majMin(cmp.Or(info.Rdevice, info.Device)), nil
 }
 
+// loopStatus asks the kernel what is below the loop device at path.
 func loopStatus(path string) (*unix.LoopInfo64, error) {
 	f, err := os.Open(path) //nolint:gosec // a device that the kernel lists
 	if err != nil {

@@ -13,8 +13,10 @@ import (
 )
 
 const (
+	// reprobeInterval is the pause between two attempts to make udev or the kernel look at a device again.
 	reprobeInterval = 250 * time.Millisecond
-	reprobeTimeout  = 30 * time.Second
+	// reprobeTimeout limits the wait for udev to forget a signature.
+	reprobeTimeout = 30 * time.Second
 )
 
 // Changed triggers a change uevent, which makes udev probe the device again.
@@ -30,10 +32,10 @@ func (n Node) Changed(dev device.Device) error {
 	return nil
 }
 
-// forgetErased corrects udev's record of an unused device if the record has a signature that blkid no longer finds. That
-// happens because udev misses a write that is made while it probes. forgetErased reports whether udev and blkid now agree
-// that there is no signature.
-func (n Node) forgetErased(ctx context.Context, dev device.Device) bool {
+// clearStaleSignature corrects udev's record of an unused device if the record has a signature that blkid no longer finds.
+// That happens because udev misses a write that is made while it probes. It reports whether it has made that correction,
+// so that udev and blkid now agree that there is no signature.
+func (n Node) clearStaleSignature(ctx context.Context, dev device.Device) bool {
 	// The multipath mark is not on the disk, so blkid never finds it, and it would always look erased.
 	inUse := len(dev.Children) > 0 || len(dev.Mounts) > 0
 	if dev.FSType == "" || dev.FSType == device.MultipathSignature || inUse {
