@@ -8,11 +8,13 @@ import (
 	"strings"
 )
 
-// WriteDir populates an OSD's directory from its data device's label, if own accepts the label. It
-// writes the same files as `ceph-bluestore-tool prime-osd-dir`, which takes a second to start on a
-// busy node and writes before ownership can be checked.
-func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
-	block, err := head(dev)
+// WriteDir populates an OSD's directory from its data device's label. It writes nothing if checkOwner returns an error for
+// the label.
+//
+// It writes the same files as `ceph-bluestore-tool prime-osd-dir`, which takes a second to start on a busy node and writes
+// before ownership can be checked.
+func WriteDir(dev io.ReaderAt, dir string, checkOwner func(Label) error) error {
+	block, err := readHead(dev)
 	if err != nil {
 		return err
 	}
@@ -21,7 +23,7 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 		return err
 	}
 
-	if err := own(osdLabel); err != nil {
+	if err := checkOwner(osdLabel); err != nil {
 		return err
 	}
 	key := strings.TrimSpace(meta["osd_key"])
@@ -32,7 +34,7 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 	meta["type"] = "bluestore"
 	meta["fsid"] = osdLabel.UUID
 	for _, name := range []string{"type", "fsid", "ceph_fsid", "whoami", "ready"} {
-		if err := write(dir, name, strings.TrimSpace(meta[name])); err != nil {
+		if err := writeFile(dir, name, strings.TrimSpace(meta[name])); err != nil {
 			return err
 		}
 	}
@@ -41,11 +43,11 @@ func WriteDir(dev io.ReaderAt, dir string, own func(Label) error) error {
 
 // WriteKeyring writes the keyring in an OSD's directory.
 func WriteKeyring(dir string, id int, key string) error {
-	return write(dir, "keyring", fmt.Sprintf("[osd.%d]\nkey = %s", id, key))
+	return writeFile(dir, "keyring", fmt.Sprintf("[osd.%d]\nkey = %s", id, key))
 }
 
-// write replaces a file atomically, without following a symlink at its path.
-func write(dir, name, content string) error {
+// writeFile replaces a file atomically, without following a symlink at its path.
+func writeFile(dir, name, content string) error {
 	tmp, err := os.CreateTemp(dir, name+".new-*") // only its owner may read it
 	if err != nil {
 		return fmt.Errorf("writing the OSD's directory: %w", err)

@@ -12,9 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// real returns the label that ceph-osd --mkfs of 20.2.4 has written to a disk of 4 GiB, with the
+// realLabel returns the label that ceph-osd --mkfs of 20.2.4 has written to a disk of 4 GiB, with the
 // key of an OSD that never was in a cluster.
-func real(t *testing.T) []byte {
+func realLabel(t *testing.T) []byte {
 	t.Helper()
 	f, err := os.Open("testdata/label.bin.gz")
 	if err != nil {
@@ -52,12 +52,14 @@ func dirFiles(t *testing.T, dir string) map[string]string {
 // testdata/primed is the output of ceph-bluestore-tool prime-osd-dir 20.2.4 for the label.
 func TestWriteDirMatchesBlueStoreTool(t *testing.T) {
 	dir := t.TempDir()
+
+	// A link in the place of one file must be replaced, not followed.
 	outside := filepath.Join(t.TempDir(), "outside")
 	if err := os.Symlink(outside, filepath.Join(dir, "whoami")); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 { // also over what an earlier start has left
-		if err := WriteDir(bytes.NewReader(real(t)), dir, func(Label) error { return nil }); err != nil {
+		if err := WriteDir(bytes.NewReader(realLabel(t)), dir, func(Label) error { return nil }); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(dirFiles(t, "testdata/primed"), dirFiles(t, dir)); diff != "" {
@@ -69,26 +71,26 @@ func TestWriteDirMatchesBlueStoreTool(t *testing.T) {
 	}
 	st, err := os.Stat(filepath.Join(dir, "keyring"))
 	if err != nil || st.Mode().Perm() != 0o600 {
-		t.Errorf("the key's file: %v, %v", st.Mode(), err)
+		t.Errorf("the keyring has the mode %v (%v), want 0600", st.Mode(), err)
 	}
 }
 
 func TestWriteDirLeavesTheDirectoryAlone(t *testing.T) {
 	refuse := errors.New("it is another's")
 	for name, tc := range map[string]struct {
-		block []byte
-		own   error
+		block    []byte
+		ownerErr error
 	}{
-		"another's":     {real(t), refuse},
-		"a database's":  {encode(uuid, "bluefs db", 1<<30, [][2]string{{"osd_key", "canary"}, {"whoami", "1"}}), nil},
-		"without a key": {encode(uuid, "main", 1<<30, [][2]string{{"whoami", "1"}}), nil},
-		"no label":      {make([]byte, Size), nil},
-		"cut off":       {real(t)[:200], nil},
+		"another owner's label": {block: realLabel(t), ownerErr: refuse},
+		"the label of a DB":     {block: encode(uuid, "bluefs db", 1<<30, [][2]string{{"osd_key", "canary"}, {"whoami", "1"}})},
+		"without a key":         {block: encode(uuid, "main", 1<<30, [][2]string{{"whoami", "1"}})},
+		"no label":              {block: make([]byte, Size)},
+		"cut off":               {block: realLabel(t)[:200]},
 	} {
 		dir := t.TempDir()
-		err := WriteDir(bytes.NewReader(tc.block), dir, func(Label) error { return tc.own })
-		if err == nil || tc.own != nil && !errors.Is(err, tc.own) || bytes.Contains([]byte(err.Error()), []byte("canary")) {
-			t.Errorf("%s: %v", name, err)
+		err := WriteDir(bytes.NewReader(tc.block), dir, func(Label) error { return tc.ownerErr })
+		if err == nil || tc.ownerErr != nil && !errors.Is(err, tc.ownerErr) || bytes.Contains([]byte(err.Error()), []byte("canary")) {
+			t.Errorf("%s: WriteDir = %v, want a refusal that does not show the key", name, err)
 		}
 		if got := dirFiles(t, dir); len(got) > 0 {
 			t.Errorf("%s: wrote %v", name, got)

@@ -41,6 +41,7 @@ type Label struct {
 	// Size in bytes when the label was written: smaller than the device after
 	// the device has grown.
 	Size uint64
+	// Made is when the OSD was created on the device.
 	Made time.Time
 	// Description is "main" for data, "bluefs db", "bluefs wal".
 	Description string
@@ -68,6 +69,8 @@ func parse(block []byte) (Label, map[string]string, error) {
 	}
 
 	parsed := Label{UUID: string(block[len(magic) : len(magic)+uuidLength]), ID: -1}
+
+	// The text is followed by a structure in Ceph's encoding. Its header gives its length, and nothing beyond that is read.
 	r := reader{b: block[textLength:]}
 	r.u8() // version of the structure
 	r.u8() // oldest version that can read it
@@ -104,25 +107,26 @@ func parse(block []byte) (Label, map[string]string, error) {
 	return parsed, meta, nil
 }
 
-// LUKS2 header layout (LUKS2 On-Disk Format, 2.1). ceph-volume's raw mode stores the OSD uuid in
-// the "subsystem" field.
+// The layout of a LUKS2 header (LUKS2 On-Disk Format, 2.1), with offsets and sizes in bytes. ceph-volume's raw mode stores
+// the OSD uuid in the "subsystem" field, after luksOwnerPrefix.
 const (
-	luksMagic     = "LUKS\xba\xbe"
-	luksVersion   = 6 // two bytes, big endian
-	luksSubsystem = 208
-	luksField     = 48
-	luksOwner     = "osd_fsid="
+	luksMagic           = "LUKS\xba\xbe"
+	luksVersionOffset   = 6 // two bytes, big endian
+	luksSubsystemOffset = 208
+	luksSubsystemSize   = 48
+	luksOwnerPrefix     = "osd_fsid="
 )
 
-// Owner returns the OSD uuid in the first Size bytes of a device, or "" if there is none.
-// Encrypted LVM OSDs are identified only by LV tags. A corrupt label is an error.
+// Owner returns the uuid of the OSD that owns a device, or "" if none is named. block is the first Size bytes of the
+// device, with a BlueStore label or the LUKS2 header of an encrypted raw OSD. An encrypted LVM OSD is not recognized,
+// because only its LV tags name it. A corrupt label is an error.
 func Owner(block []byte) (string, error) {
-	if len(block) >= luksSubsystem+luksField && string(block[:len(luksMagic)]) == luksMagic {
-		if binary.BigEndian.Uint16(block[luksVersion:]) != 2 {
+	if len(block) >= luksSubsystemOffset+luksSubsystemSize && string(block[:len(luksMagic)]) == luksMagic {
+		if binary.BigEndian.Uint16(block[luksVersionOffset:]) != 2 {
 			return "", nil
 		}
-		field, _, _ := strings.Cut(string(block[luksSubsystem:luksSubsystem+luksField]), "\x00")
-		owner, named := strings.CutPrefix(field, luksOwner)
+		field, _, _ := strings.Cut(string(block[luksSubsystemOffset:luksSubsystemOffset+luksSubsystemSize]), "\x00")
+		owner, named := strings.CutPrefix(field, luksOwnerPrefix)
 		if !named {
 			return "", nil
 		}
@@ -138,14 +142,15 @@ func Owner(block []byte) (string, error) {
 
 // Read reads the label of an open device.
 func Read(dev io.ReaderAt) (Label, error) {
-	block, err := head(dev)
+	block, err := readHead(dev)
 	if err != nil {
 		return Label{}, err
 	}
 	return Parse(block)
 }
 
-func head(dev io.ReaderAt) ([]byte, error) {
+// readHead returns the first Size bytes of a device, or fewer if the device is shorter.
+func readHead(dev io.ReaderAt) ([]byte, error) {
 	block := make([]byte, Size)
 	n, err := dev.ReadAt(block, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -154,7 +159,8 @@ func head(dev io.ReaderAt) ([]byte, error) {
 	return block[:n], nil
 }
 
-// reader decodes Ceph's encoding: little endian, with length-prefixed strings.
+// reader decodes Ceph's encoding: little endian, with length-prefixed strings. b is the unread input. After a read past
+// its end, err is set and every read returns a zero value.
 type reader struct {
 	b   []byte
 	err error

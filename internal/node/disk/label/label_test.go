@@ -47,9 +47,10 @@ func TestParse(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	db, err := Parse(encode(uuid, "bluefs db", 1<<30, nil))
 	if err != nil || db.Data() || db.ID != -1 || db.FSID != "" {
-		t.Errorf("db label: %+v, %v", db, err)
+		t.Errorf("the label of a DB = %+v, %v; want no data role, id or fsid", db, err)
 	}
 }
 
@@ -95,23 +96,23 @@ func TestOwner(t *testing.T) {
 		return b
 	}
 	for name, c := range map[string]struct {
-		block []byte
-		want  string
-		bad   bool
+		block   []byte
+		want    string
+		wantErr bool
 	}{
-		"blank":              {make([]byte, Size), "", false},
-		"short":              {nil, "", false},
-		"data":               {encode(uuid, "main", 6<<30, nil), uuid, false},
-		"database":           {encode(uuid, "bluefs db", 6<<30, nil), uuid, false},
-		"damaged":            {encode(uuid, "main", 6<<30, nil)[:80], "", true},
-		"LUKS2":              {luks(2, ""), "", false},
-		"LUKS2 of an OSD":    {luks(2, "osd_fsid="+uuid), uuid, false},
-		"LUKS2 of something": {luks(2, "swap"), "", false},
-		"LUKS1":              {luks(1, "osd_fsid="+uuid), "", false},
+		"blank":              {block: make([]byte, Size), want: ""},
+		"short":              {want: ""},
+		"data":               {block: encode(uuid, "main", 6<<30, nil), want: uuid},
+		"database":           {block: encode(uuid, "bluefs db", 6<<30, nil), want: uuid},
+		"damaged":            {block: encode(uuid, "main", 6<<30, nil)[:80], want: "", wantErr: true},
+		"LUKS2":              {block: luks(2, ""), want: ""},
+		"LUKS2 of an OSD":    {block: luks(2, "osd_fsid="+uuid), want: uuid},
+		"LUKS2 of something": {block: luks(2, "swap"), want: ""},
+		"LUKS1":              {block: luks(1, "osd_fsid="+uuid), want: ""},
 	} {
 		got, err := Owner(c.block)
-		if (err != nil) != c.bad || !c.bad && got != c.want {
-			t.Errorf("%s: %q, %v", name, got, err)
+		if (err != nil) != c.wantErr || !c.wantErr && got != c.want {
+			t.Errorf("%s: Owner = %q, %v; want %q, and an error: %t", name, got, err, c.want, c.wantErr)
 		}
 	}
 }
