@@ -27,7 +27,7 @@ func VGsArgs() []string {
 	return []string{"--reportformat", "json", "--units", "b", "--nosuffix", "--options", "vg_name,vg_uuid,vg_free,vg_size,vg_extent_size,pv_name"}
 }
 
-// secretTag holds the lockbox key of an encrypted OSD.
+// secretTag holds the lockbox key of an encrypted OSD: the cephx key with which it fetches its dm-crypt key from the mons.
 const secretTag = "ceph.cephx_lockbox_secret"
 
 // RemadeTag marks a DB or WAL volume that a replacement has recreated, so that its LV uuid is not the recorded
@@ -41,7 +41,7 @@ type LV struct {
 	Path string
 	// Size in bytes.
 	Size uint64
-	// Tags of Ceph by name (without the lockbox key), and the others with an empty value.
+	// Tags maps each tag's name to its value, which is empty for a tag without "=". The lockbox key is left out.
 	Tags map[string]string
 	// Devices are the disks below it.
 	Devices []string
@@ -98,7 +98,7 @@ func Found(lvs []LV) []device.Found {
 
 		var partitions map[device.Role]string
 		if role == device.RoleBlock {
-			partitions = onPartitions(lv.Tags)
+			partitions = metadataPartitions(lv.Tags)
 		}
 		class := lv.Tags["ceph.crush_device_class"]
 		if class == "None" {
@@ -119,9 +119,9 @@ func Found(lvs []LV) []device.Found {
 	return found
 }
 
-// onPartitions returns the DB and WAL PARTUUIDs in a data volume's tags. LV uuids, which have
-// seven groups, are skipped.
-func onPartitions(tags map[string]string) map[device.Role]string {
+// metadataPartitions returns the PARTUUIDs of an OSD's DB and WAL, from the tags of its data volume. The same tags hold an
+// LV's uuid if the DB or WAL is an LV. Such a uuid has seven groups, and is skipped.
+func metadataPartitions(tags map[string]string) map[device.Role]string {
 	var partitions map[device.Role]string
 	for _, role := range []device.Role{device.RoleDB, device.RoleWAL} {
 		uuid := tags["ceph."+string(role)+"_uuid"]
@@ -142,7 +142,7 @@ func onPartitions(tags map[string]string) map[device.Role]string {
 type VG struct {
 	Name, UUID         string
 	Size, Free, Extent uint64 // bytes
-	// PVs are the disks that it is on; a missing one is "[unknown]".
+	// PVs are the disks of the group. A missing disk is listed as "[unknown]".
 	PVs []string
 }
 
@@ -211,7 +211,7 @@ func parseBytes(s string) (uint64, error) {
 	return strconv.ParseUint(strings.TrimSuffix(s, "B"), 10, 64)
 }
 
-// ParseVGs reads vgs with one line for each PV.
+// ParseVGs parses the output of vgs with VGsArgs. That has one row for each PV, and the rows of a group are merged.
 func ParseVGs(out []byte) ([]VG, error) {
 	var doc struct {
 		Report []struct {
@@ -268,17 +268,20 @@ func FindVG(vgs []VG, name string) *VG {
 // volumes after a crash.
 func Named(words ...string) string {
 	sum := sha256.Sum256([]byte(strings.Join(words, "\x00")))
+
+	// The version and variant bits make it a custom uuid of version 8 (RFC 9562).
 	sum[6] = sum[6]&0x0f | 0x80
-	sum[8] = sum[8]&0x3f | 0x80 // with the line above, a custom uuid of version 8 (RFC 9562)
+	sum[8] = sum[8]&0x3f | 0x80
 	return fmt.Sprintf("%x-%x-%x-%x-%x", sum[:4], sum[4:6], sum[6:8], sum[8:10], sum[10:16])
 }
 
 // BlockName returns the name of the data volume that replaces the one of a destroyed OSD.
 func BlockName(fsid, oldUUID string) string { return "osd-block-" + Named("block", fsid, oldUUID) }
 
-// AttemptUUID returns a uuid for a raw replacement OSD. The first half is random, since each
-// attempt is a new OSD. The second half encodes the replaced OSD, which distinguishes crash
-// leftovers from OSDs that may hold data.
+// AttemptUUID returns the uuid for one attempt to create a raw OSD in place of the destroyed OSD oldUUID.
+//
+// The first half is random, since each attempt is a new OSD. The second half is a hash of the first half, fsid and
+// oldUUID. By that hash, IsAttempt tells what a crashed attempt has left on a disk from an OSD that may hold data.
 func AttemptUUID(random [8]byte, fsid, oldUUID string) string {
 	random[6] = random[6]&0x0f | 0x80 // version 8, as in Named
 	head := fmt.Sprintf("%x-%x-%x", random[:4], random[4:6], random[6:])
@@ -294,7 +297,7 @@ func IsAttempt(uuid, fsid, oldUUID string) bool {
 	return uuid[head:] == Named("attempt", uuid[:head], fsid, oldUUID)[head:]
 }
 
-// Mangled returns device mapper's name of a volume: dashes double.
+// Mangled returns device mapper's name of a volume: vg and lv joined by a dash, with the dashes within them doubled.
 func Mangled(vg, lv string) string { return mangle(vg) + "-" + mangle(lv) }
 
 func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }
@@ -302,9 +305,11 @@ func mangle(s string) string { return strings.ReplaceAll(s, "-", "--") }
 // MangledIs reports whether a device-mapper name refers to the volume lv, in any group.
 func MangledIs(dm, lv string) bool { return strings.HasSuffix(dm, "-"+mangle(lv)) }
 
-// LockboxScript returns an lvm script that replaces the lockbox key of a volume ("vg/lv"). Unlike
-// arguments, a script does not show the keys in the process list. Its lines are limited to 255 bytes,
-// so it takes two commands; removing first never leaves two keys.
+// LockboxScript returns an lvm script that replaces the lockbox key old with key in the tags of a volume ("vg/lv"). Unlike
+// arguments, a script does not show the keys in the process list.
+//
+// A script's lines are limited to 255 bytes, so it takes two commands. The old key is removed first, so that an
+// interruption never leaves two keys.
 func LockboxScript(lv, old, key string) []byte {
 	return fmt.Appendf(nil, "#!lvm\nlvchange --deltag %[1]s=%[3]s %[4]s\nlvchange --addtag %[1]s=%[2]s %[4]s\n", secretTag, key, old, lv)
 }

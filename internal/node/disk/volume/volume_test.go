@@ -50,8 +50,9 @@ func TestParse(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if got[0].OSD() != 2 || got[0].OSDUUID() != "f0796fd5" || got[1].OSD() != -1 || strings.Contains(got[0].TagText(), "AgCOw") {
-		t.Errorf("%+v", got)
+		t.Errorf("got %+v, want osd.2 without its lockbox key, and an LV without an OSD", got)
 	}
+
 	groups, err := ParseVGs([]byte(vgs))
 	if err != nil {
 		t.Fatal(err)
@@ -76,6 +77,8 @@ func TestFoundLikeCephVolume(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The expected result is built from ceph-volume's listing, which is keyed by OSD id.
 	var listing map[string][]struct {
 		Devices []string          `json:"devices"`
 		LV      string            `json:"lv_name"`
@@ -111,7 +114,7 @@ func TestFoundLikeCephVolume(t *testing.T) {
 		return stdcmp.Or(a.ID-b.ID, strings.Compare(string(a.Role), string(b.Role)))
 	})
 	if len(want) != 4 {
-		t.Fatalf("%d parts", len(want))
+		t.Fatalf("ceph-volume's listing has %d parts, want 4", len(want))
 	}
 	if diff := cmp.Diff(want, Found(lvs)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -155,19 +158,19 @@ func TestBrokenOutputIsAnError(t *testing.T) {
 }
 
 func TestAttempts(t *testing.T) {
-	a, b := AttemptUUID([8]byte{1, 2, 3, 4, 5, 6, 0xff, 8}, "fsid", "old"), AttemptUUID([8]byte{9}, "fsid", "old")
-	if a == b || !regexp.MustCompile(`^01020304-0506-8f08-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(a) {
-		t.Errorf("%s, %s", a, b)
+	first, second := AttemptUUID([8]byte{1, 2, 3, 4, 5, 6, 0xff, 8}, "fsid", "old"), AttemptUUID([8]byte{9}, "fsid", "old")
+	if first == second || !regexp.MustCompile(`^01020304-0506-8f08-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(first) {
+		t.Errorf("AttemptUUID = %s and %s, want different version 8 uuids that begin with the random bytes", first, second)
 	}
-	if !IsAttempt(a, "fsid", "old") || !IsAttempt(b, "fsid", "old") {
-		t.Error("an attempt is not known again")
+	if !IsAttempt(first, "fsid", "old") || !IsAttempt(second, "fsid", "old") {
+		t.Error("IsAttempt does not recognize the results of AttemptUUID")
 	}
-	for name, mine := range map[string]bool{
-		"another OSD's": IsAttempt(a, "fsid", "other"), "another cluster's": IsAttempt(a, "other", "old"), "no OSD": IsAttempt(a, "fsid", ""),
-		"itself": IsAttempt(a, "fsid", a), "half": IsAttempt(a[:18], "fsid", "old"), "empty": IsAttempt("", "fsid", "old"),
-		"of two": IsAttempt(a[:18]+b[18:], "fsid", "old"), "by ceph-volume": IsAttempt("188e0c48-bae0-4809-b067-6841e22c92ca", "fsid", "old"),
+	for name, recognized := range map[string]bool{
+		"another OSD's": IsAttempt(first, "fsid", "other"), "another cluster's": IsAttempt(first, "other", "old"), "no OSD": IsAttempt(first, "fsid", ""),
+		"itself": IsAttempt(first, "fsid", first), "half": IsAttempt(first[:18], "fsid", "old"), "empty": IsAttempt("", "fsid", "old"),
+		"halves of two attempts": IsAttempt(first[:18]+second[18:], "fsid", "old"), "by ceph-volume": IsAttempt("188e0c48-bae0-4809-b067-6841e22c92ca", "fsid", "old"),
 	} {
-		if mine {
+		if recognized {
 			t.Errorf("%s is taken for an attempt", name)
 		}
 	}
@@ -176,6 +179,6 @@ func TestAttempts(t *testing.T) {
 func TestNamed(t *testing.T) {
 	a, b := Named("x", "y"), Named("xy", "")
 	if a == b || a != Named("x", "y") || !regexp.MustCompile(`^[0-9a-f]{8}-[0-9a-f]{4}-8[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$`).MatchString(a) {
-		t.Errorf("%s, %s", a, b)
+		t.Errorf("Named = %s and %s, want different, repeatable version 8 uuids", a, b)
 	}
 }
