@@ -49,14 +49,15 @@ func Events(ctx context.Context) (<-chan struct{}, error) {
 			length, _, err := unix.Recvfrom(fd, buf, 0)
 			switch {
 			case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EINTR):
-				continue
+				continue // No event came within wakeInterval, or a signal interrupted the wait.
 			case err != nil && !errors.Is(err, unix.ENOBUFS):
-				return
+				return // The socket has failed.
 			case err == nil && !aboutDisks(buf[:length]):
 				continue
 			}
 
-			// After ENOBUFS events were lost, so rescan too.
+			// Either the event concerns a disk, or ENOBUFS says that events were lost, which may have. One pending signal is
+			// enough, because a scan covers all disks.
 			select {
 			case events <- struct{}{}:
 			default:

@@ -21,9 +21,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// settleDelay is the delay between a uevent and the scan, because the disks of a shelf appear one by
-// one. It need not wait for udev to record serial and slot: a new disk is a change without them,
-// and the full scan that follows must start a pod first.
+// settleDelay is the delay between a uevent and the scan, because the disks of a shelf appear one by one.
+//
+// The delay need not be long enough for udev to record a new disk's serial and slot. The new disk counts as a change
+// without them, and udev has more time while the pod for the full device scan starts.
 const settleDelay = 300 * time.Millisecond
 
 // Host is the machine to scan. Root is "/" except in tests.
@@ -33,7 +34,7 @@ type Host struct{ Root string }
 type disk struct {
 	serial string
 	size   uint64
-	// probed is as in device.Device.
+	// probed is the signature and the partition table in udev's record, such as "xfs" or "gpt", or "".
 	probed string
 	// serialFromSysfs is true if udev has no serial for the disk.
 	serialFromSysfs bool
@@ -41,28 +42,28 @@ type disk struct {
 
 // Difference describes the first change between two results of wire.Known, as Wait would, or returns "".
 func Difference(known, now []string) (string, error) {
-	want, err := parseKnownDisks(known)
+	before, err := parseKnownDisks(known)
 	if err != nil {
 		return "", err
 	}
-	have, err := parseKnownDisks(now)
-	return firstDifference(want, have), err
+	after, err := parseKnownDisks(now)
+	return firstDifference(before, after), err
 }
 
 // Wait returns a description of the first difference from known, or "" when ctx ends. It rescans
 // on every event and tick. events is nil if uevents are unavailable.
 func (h Host) Wait(ctx context.Context, known []string, events <-chan struct{}, tick <-chan time.Time) (string, error) {
-	want, err := parseKnownDisks(known)
+	reported, err := parseKnownDisks(known)
 	if err != nil {
 		return "", err
 	}
 
 	for {
-		have, err := h.scan()
+		current, err := h.scan()
 		if err != nil {
 			return "", err
 		}
-		if difference := firstDifference(want, have); difference != "" {
+		if difference := firstDifference(reported, current); difference != "" {
 			return difference, nil
 		}
 
@@ -130,24 +131,26 @@ func parseKnownDisks(known []string) (map[string]disk, error) {
 }
 
 // firstDifference describes the first change in path order, for stable messages.
-func firstDifference(want, have map[string]disk) string {
+func firstDifference(known, current map[string]disk) string {
 	var first string
 	record := func(path, text string) {
+		// first begins with its path, up to the first space.
 		if first == "" || path < first[:strings.IndexByte(first, ' ')] {
 			first = path + " " + text
 		}
 	}
 
-	for path, before := range want {
-		now, ok := have[path]
+	for path, before := range known {
+		now, ok := current[path]
 		switch {
 		case !ok:
 			record(path, fmt.Sprintf("(serial %s) is gone", before.serial))
 		case now.size != before.size:
 			record(path, fmt.Sprintf("has %d bytes, it had %d", now.size, before.size))
 
-		// A scan that came before udev's record had neither the serial nor the slot. But a scan may also lack a serial that only
-		// sysfs has, and repeating it would not change that.
+			// The serial has changed or appeared. A serial that appears in udev's record counts as a change, because the last report
+			// was then made too early, and has neither the serial nor the slot. A serial that only sysfs has does not count if the
+			// report had none, because a new report may lack it again.
 		case now.serial != "" && now.serial != before.serial && (before.serial != "" || !now.serialFromSysfs):
 			record(path, fmt.Sprintf("has serial %s, it had %s", now.serial, before.serial))
 
@@ -158,8 +161,8 @@ func firstDifference(want, have map[string]disk) string {
 		}
 	}
 
-	for path, now := range have {
-		if _, ok := want[path]; !ok {
+	for path, now := range current {
+		if _, ok := known[path]; !ok {
 			record(path, fmt.Sprintf("(serial %s) is new", now.serial))
 		}
 	}
@@ -190,8 +193,8 @@ func (h Host) scan() (map[string]disk, error) {
 	return disks, nil
 }
 
-// readDisk reads one disk. It returns false if the disk has size 0, has no matching device node or was
-// just removed.
+// readDisk reads one disk from its directory in /sys/block. It returns false if the disk has size 0, has no matching
+// device node or was just removed.
 func (h Host) readDisk(dir, name string) (disk, bool, error) {
 	text := map[string]string{}
 	for _, file := range []string{"size", "dev"} {

@@ -12,35 +12,36 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// fake is a /sys, /run and /dev in a directory.
-type fake struct {
+// fakeNode is a /sys, /run and /dev in a directory.
+type fakeNode struct {
 	t    *testing.T
 	root string
 }
 
-func newFake(t *testing.T) fake {
-	f := fake{t, t.TempDir()}
+func newFakeNode(t *testing.T) fakeNode {
+	f := fakeNode{t, t.TempDir()}
 	for _, d := range []string{"sys/block", "run/udev/data", "dev"} {
 		f.must(os.MkdirAll(filepath.Join(f.root, d), 0o755))
 	}
 	return f
 }
 
-func (f fake) must(err error) {
+func (f fakeNode) must(err error) {
 	f.t.Helper()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-func (f fake) write(path, text string) {
+func (f fakeNode) write(path, text string) {
 	p := filepath.Join(f.root, path)
 	f.must(os.MkdirAll(filepath.Dir(p), 0o755))
 	f.must(os.WriteFile(p, []byte(text), 0o644))
 }
 
-// plug puts a disk in. The device node needs root, and so does this test.
-func (f fake) plug(name string, minor int, serial string, sectors uint64) {
+// plug adds or replaces the disk with the number 8:minor. A sector has 512 bytes. Creating the device node needs root, so
+// the test is skipped without.
+func (f fakeNode) plug(name string, minor int, serial string, sectors uint64) {
 	f.write("sys/block/"+name+"/size", fmt.Sprintf("%d\n", sectors))
 	f.write("sys/block/"+name+"/dev", fmt.Sprintf("8:%d\n", minor))
 	f.write(fmt.Sprintf("run/udev/data/b8:%d", minor), "E:ID_SERIAL_SHORT="+serial+"\n")
@@ -51,28 +52,34 @@ func (f fake) plug(name string, minor int, serial string, sectors uint64) {
 	}
 }
 
-func (f fake) pull(name string) { f.must(os.RemoveAll(filepath.Join(f.root, "sys/block", name))) }
+func (f fakeNode) pull(name string) { f.must(os.RemoveAll(filepath.Join(f.root, "sys/block", name))) }
 
+// The last report had sda and sdb, of 2048 sectors each. Each case changes the node, and wants Wait's description of that,
+// or "" if it is no change.
 func TestDifferences(t *testing.T) {
 	known := []string{"/dev/sda SA 1048576", "/dev/sdb SB 1048576"}
 	for name, c := range map[string]struct {
-		change func(f fake)
+		change func(f fakeNode)
 		want   string
 	}{
-		"nothing":                {func(fake) {}, ""},
-		"pulled":                 {func(f fake) { f.pull("sdb") }, "/dev/sdb (serial SB) is gone"},
-		"plugged":                {func(f fake) { f.plug("sdc", 32, "SC", 4096) }, "/dev/sdc (serial SC) is new"},
-		"swapped in place":       {func(f fake) { f.plug("sdb", 16, "NEW", 2048) }, "/dev/sdb has serial NEW, it had SB"},
-		"another size":           {func(f fake) { f.plug("sdb", 16, "SB", 4096) }, "/dev/sdb has 2097152 bytes, it had 1048576"},
-		"udev knows no serial":   {func(f fake) { f.plug("sdb", 16, "", 2048) }, ""},
-		"the kernel's serial":    {func(f fake) { f.plug("sdb", 16, "", 2048); f.write("sys/block/sdb/serial", "NVME1\n") }, "/dev/sdb has serial NVME1, it had SB"},
-		"of another machine":     {func(f fake) { f.plug("sdc", 32, "SC", 4096); f.must(os.Remove(filepath.Join(f.root, "dev/sdc"))) }, ""},
-		"a stale device node":    {func(f fake) { f.plug("sdc", 32, "SC", 4096); f.write("sys/block/sdc/dev", "8:33\n") }, ""},
-		"a mapping, a CD, a nbd": {func(f fake) { f.plug("dm-0", 32, "", 4096); f.plug("sr0", 33, "", 4096); f.plug("nbd3", 34, "", 4096) }, ""},
-		"an empty loop device":   {func(f fake) { f.plug("loop0", 32, "", 0) }, ""},
+		"nothing":                              {func(fakeNode) {}, ""},
+		"pulled":                               {func(f fakeNode) { f.pull("sdb") }, "/dev/sdb (serial SB) is gone"},
+		"plugged":                              {func(f fakeNode) { f.plug("sdc", 32, "SC", 4096) }, "/dev/sdc (serial SC) is new"},
+		"swapped in place":                     {func(f fakeNode) { f.plug("sdb", 16, "NEW", 2048) }, "/dev/sdb has serial NEW, it had SB"},
+		"another size":                         {func(f fakeNode) { f.plug("sdb", 16, "SB", 4096) }, "/dev/sdb has 2097152 bytes, it had 1048576"},
+		"udev knows no serial":                 {func(f fakeNode) { f.plug("sdb", 16, "", 2048) }, ""},
+		"the kernel's serial":                  {func(f fakeNode) { f.plug("sdb", 16, "", 2048); f.write("sys/block/sdb/serial", "NVME1\n") }, "/dev/sdb has serial NVME1, it had SB"},
+		"listed in /sys without a device node": {func(f fakeNode) { f.plug("sdc", 32, "SC", 4096); f.must(os.Remove(filepath.Join(f.root, "dev/sdc"))) }, ""},
+		"a stale device node":                  {func(f fakeNode) { f.plug("sdc", 32, "SC", 4096); f.write("sys/block/sdc/dev", "8:33\n") }, ""},
+		"a mapping, a CD, a nbd": {func(f fakeNode) {
+			f.plug("dm-0", 32, "", 4096)
+			f.plug("sr0", 33, "", 4096)
+			f.plug("nbd3", 34, "", 4096)
+		}, ""},
+		"an empty loop device": {func(f fakeNode) { f.plug("loop0", 32, "", 0) }, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFake(t)
+			f := newFakeNode(t)
 			f.plug("sda", 0, "SA", 2048)
 			f.plug("sdb", 16, "SB", 2048)
 			c.change(f)
@@ -80,7 +87,7 @@ func TestDifferences(t *testing.T) {
 			defer cancel()
 			got, err := Host{f.root}.Wait(ctx, known, nil, nil)
 			if err != nil || got != c.want {
-				t.Errorf("%q, %v, want %q", got, err, c.want)
+				t.Errorf("Wait = %q, %v, want %q", got, err, c.want)
 			}
 		})
 	}
@@ -95,7 +102,7 @@ func TestWipeIsNoticed(t *testing.T) {
 		"the disk is being prepared": {"", "E:ID_FS_TYPE=ceph_bluestore\n", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFake(t)
+			f := newFakeNode(t)
 			f.plug("sdb", 16, "SB", 2048)
 			f.write("run/udev/data/b8:16", "E:ID_SERIAL_SHORT=SB\n"+c.udev)
 			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
@@ -111,7 +118,7 @@ func TestWipeIsNoticed(t *testing.T) {
 
 // Wait scans on each tick and returns the difference.
 func TestWaitScansOnTick(t *testing.T) {
-	f := newFake(t)
+	f := newFakeNode(t)
 	f.plug("sda", 0, "SA", 2048)
 	tick := make(chan time.Time)
 	done := make(chan string, 1)
@@ -122,24 +129,24 @@ func TestWaitScansOnTick(t *testing.T) {
 	tick <- time.Time{} // the first scan is over, and found nothing
 	f.pull("sda")
 	select {
-	case tick <- time.Time{}: // the second came before the pull
+	case tick <- time.Time{}: // The second scan came before the pull, so a third is needed.
 	case got := <-done:
 		done <- got
 	}
 	if got := <-done; got != "/dev/sda (serial SA) is gone<nil>" {
-		t.Error(got)
+		t.Errorf("Wait = %s, want that sda is gone", got)
 	}
 }
 
 // Polling continues after the uevent channel closes.
 func TestEventsEnd(t *testing.T) {
-	f := newFake(t)
+	f := newFakeNode(t)
 	events := make(chan struct{})
 	close(events)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Millisecond)
 	defer cancel()
 	if got, err := (Host{f.root}).Wait(ctx, nil, events, nil); got != "" || err != nil {
-		t.Errorf("%q, %v", got, err)
+		t.Errorf("Wait = %q, %v; want no difference and no error", got, err)
 	}
 }
 
@@ -149,7 +156,7 @@ func TestErrors(t *testing.T) {
 	}
 	for _, k := range []string{"/dev/sda", "/dev/sda S", "/dev/sda S x"} {
 		if _, err := (Host{t.TempDir()}).Wait(t.Context(), []string{k}, nil, nil); err == nil || !strings.Contains(err.Error(), "known") {
-			t.Errorf("%q: %v", k, err)
+			t.Errorf("the known disk %q gives %v, want a parse error", k, err)
 		}
 	}
 }
@@ -161,14 +168,14 @@ func TestAboutDisks(t *testing.T) {
 		"": false,
 	} {
 		if got := aboutDisks([]byte(event)); got != want {
-			t.Errorf("%q: %v", event, got)
+			t.Errorf("aboutDisks(%q) = %t, want %t", event, got, want)
 		}
 	}
 }
 
 // A uevent triggers a scan without waiting for the next tick.
 func TestEventTriggersScan(t *testing.T) {
-	f := newFake(t)
+	f := newFakeNode(t)
 	f.plug("sda", 0, "SA", 2048)
 	events, done := make(chan struct{}), make(chan string, 1)
 	go func() {
@@ -181,9 +188,9 @@ func TestEventTriggersScan(t *testing.T) {
 	select {
 	case got := <-done:
 		if took := time.Since(begun); got != "/dev/sda (serial SA) is gone<nil>" || took > 900*time.Millisecond {
-			t.Errorf("%s after %v", got, took)
+			t.Errorf("Wait = %s after %v, want that sda is gone within 900ms", got, took)
 		}
 	case <-time.After(10 * time.Second):
-		t.Error("it was not noticed")
+		t.Error("Wait has not noticed the pulled disk")
 	}
 }
