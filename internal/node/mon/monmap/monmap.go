@@ -6,7 +6,10 @@
 // Without a shared monmap, mons know each other only by address. A quorum that forms early then
 // has no address for the last mon, and mons have been seen to fail an assertion when it joins.
 //
-// The package is pure and does not decide which mons exist.
+// Several functions take joined, the operator's list of the mons that have been in quorum. It is nil if there is no such
+// list, and empty if the list says that no mon has joined yet.
+//
+// The package does no I/O, and does not decide which mons exist.
 package monmap
 
 import (
@@ -41,8 +44,8 @@ func (StoreGone) ExitCode() int { return ExitStoreGone }
 
 // CheckMkfs returns StoreGone if mon id has no store but is in joined, the operator's list of mons
 // that have been in quorum.
-func CheckMkfs(id string, exists bool, joined []string) error {
-	if !exists && slices.Contains(joined, id) {
+func CheckMkfs(id string, storeExists bool, joined []string) error {
+	if !storeExists && slices.Contains(joined, id) {
 		return StoreGone{ID: id}
 	}
 	return nil
@@ -54,8 +57,8 @@ func Corrupt(log string) bool {
 	return strings.Contains(log, "Corruption: ") && strings.Contains(log, "error opening mon data directory")
 }
 
-// MayRebuild reports whether mon id may copy its store from the other mons. The operator allows that by
-// listing other mons in joined, but not id.
+// MayRebuild reports whether mon id may start with an empty store and copy its content from the other mons. The operator
+// allows that by listing other mons in joined, but not id.
 func MayRebuild(id string, joined []string) bool {
 	return len(joined) > 0 && !slices.Contains(joined, id)
 }
@@ -101,9 +104,11 @@ func OtherKey(stored, given string) bool {
 	return storedKey != "" && givenKey != "" && storedKey != givenKey
 }
 
-// Foreign reports whether a store with a different key belongs to another cluster. fsid is the
-// store's, or "" if unreadable. In that case only a mon known to be new is refused: a mon that has
-// joined normally has its own store, and with no record (joined is nil) it may have joined.
+// Foreign reports whether the store of mon id, which has a different key, belongs to another cluster. fsid is the store's,
+// or "" if it cannot be read, and ours is this cluster's.
+//
+// Without the store's fsid, the store counts as foreign only if the mon is known to be new. A mon that has joined normally
+// has its own store, and if joined is nil, the mon may have joined.
 func Foreign(id string, joined []string, fsid, ours string) bool {
 	if fsid == "" {
 		return joined != nil && !slices.Contains(joined, id)
@@ -128,12 +133,11 @@ type Mon struct {
 	Addrs string
 }
 
-// InitialMons parses mon_initial_members and mon_host, which must list the same mons in the same
-// order. It returns nil if they do not, if id is not listed, or if the names are not the bootstrap
-// sequence a, b, c, ... Later mons get the monmap from the running ones.
+// InitialMons returns the mons with which a new cluster is bootstrapped, if mon id is one of them. It returns nil for a
+// mon that is added later, which gets the monmap from the running mons.
 //
-// Beside the stores of an earlier cluster, that sequence begins with a later letter. It then counts only while no mon
-// has joined, because failovers lead to such sequences too.
+// members is mon_initial_members and hosts is mon_host. They must list the same mons in the same order, and the names must
+// be the unbroken sequence a, b, c, ...
 func InitialMons(id, members, hosts string, joined []string) []Mon {
 	names := monhost.Split(members)
 	addrs := monhost.Split(hosts)
@@ -141,14 +145,16 @@ func InitialMons(id, members, hosts string, joined []string) []Mon {
 		return nil
 	}
 
-	first := 0
+	// If an earlier cluster has left its stores on the nodes, the new cluster's names begin with a later letter: d, e, f.
+	// Failovers lead to such sequences too, so a later start is accepted only while it is known that no mon has joined.
+	firstIndex := 0
 	if joined != nil && len(joined) == 0 {
-		first, _ = endpoints.Index(names[0]) // an invalid name is refused below
+		firstIndex, _ = endpoints.Index(names[0]) // an invalid name is refused below
 	}
 
 	var mons []Mon
 	for i, name := range names {
-		if name != endpoints.ID(first+i) || !monhost.Vector(addrs[i]) {
+		if name != endpoints.ID(firstIndex+i) || !monhost.Vector(addrs[i]) {
 			return nil
 		}
 		mons = append(mons, Mon{Name: name, Addrs: addrs[i]})

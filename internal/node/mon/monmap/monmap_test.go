@@ -10,8 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/endpoints"
 )
 
-// list returns mon_initial_members and mon_host for these mons.
-func list(t *testing.T, mons map[string]string) (members, hosts string) {
+// monSettings returns mon_initial_members and mon_host for these mons.
+func monSettings(t *testing.T, mons map[string]string) (members, hosts string) {
 	t.Helper()
 	l := endpoints.Empty()
 	for id, addr := range mons {
@@ -46,7 +46,7 @@ func TestInitialMons(t *testing.T) {
 		{name: "not listed", id: "c", mons: map[string]string{"a": "10.0.0.1:6789", "b": "10.0.0.2:6789"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			members, hosts := list(t, tc.mons)
+			members, hosts := monSettings(t, tc.mons)
 			if diff := cmp.Diff(tc.want, InitialMons(tc.id, members, hosts, nil)); diff != "" {
 				t.Errorf("of %s at %s (-want +got):\n%s", members, hosts, diff)
 			}
@@ -56,7 +56,7 @@ func TestInitialMons(t *testing.T) {
 
 // Mons that start from a monmap of their own could form a second cluster once any mon has joined.
 func TestInitialMonsBesideAnEarlierCluster(t *testing.T) {
-	members, hosts := list(t, map[string]string{"d": "10.0.0.1:6789", "e": "10.0.0.2:6789", "f": "10.0.0.3:6789"})
+	members, hosts := monSettings(t, map[string]string{"d": "10.0.0.1:6789", "e": "10.0.0.2:6789", "f": "10.0.0.3:6789"})
 	if got := InitialMons("e", members, hosts, []string{}); len(got) != 3 {
 		t.Errorf("before any mon has joined: got %v, want three mons", got)
 	}
@@ -66,12 +66,12 @@ func TestInitialMonsBesideAnEarlierCluster(t *testing.T) {
 }
 
 func TestNoMonmapForMismatchedLists(t *testing.T) {
-	for _, tc := range [][2]string{
+	for _, tc := range []struct{ members, hosts string }{
 		{"", ""}, {"a", ""}, {"a,b", "[v2:10.0.0.1:3300]"}, {"a", "[v2:10.0.0.1:3300],[v2:10.0.0.2:3300]"},
 		{"a", "10.0.0.1"}, {"a", "10.0.0.1:6789"}, {"a", "[v2:10.0.0.1:3300"}, {"a", "mon.example.com"},
 	} {
-		if got := InitialMons("a", tc[0], tc[1], nil); got != nil {
-			t.Errorf("%q at %q: %v", tc[0], tc[1], got)
+		if got := InitialMons("a", tc.members, tc.hosts, nil); got != nil {
+			t.Errorf("InitialMons of %q at %q = %v, want none", tc.members, tc.hosts, got)
 		}
 	}
 }
@@ -87,7 +87,7 @@ func TestArgs(t *testing.T) {
 }
 
 func TestLast(t *testing.T) {
-	ports := func(s ...string) (out []netip.AddrPort) {
+	addrPorts := func(s ...string) (out []netip.AddrPort) {
 		for _, s := range s {
 			out = append(out, netip.MustParseAddrPort(s))
 		}
@@ -100,17 +100,40 @@ func TestLast(t *testing.T) {
 		others []netip.AddrPort
 		last   bool
 	}{
-		// Ranks as mons of 20.2.4 have given them to themselves: b 0, a 1, c 2.
-		{"the lowest address, not the first name", "b", map[string]string{"a": "10.96.15.59:3300", "b": "10.96.5.46:3300", "c": "10.96.187.111:3300"}, ports("10.96.15.59:3300", "10.96.187.111:3300"), true},
-		{"another", "a", map[string]string{"a": "10.96.15.59:3300", "b": "10.96.5.46:3300", "c": "10.96.187.111:3300"}, ports("10.96.5.46:3300", "10.96.187.111:3300"), false},
-		{"both protocols", "a", map[string]string{"a": "10.0.0.1:6789", "b": "10.0.0.2:6789"}, ports("10.0.0.2:3300"), true},
-		{"IPv6", "b", map[string]string{"a": "[fd00::2]:6789", "b": "[fd00::1]:6789"}, ports("[fd00::2]:3300"), true},
-		{"alone", "a", map[string]string{"a": "10.0.0.1:3300"}, nil, false},
+		// Real mons of 20.2.4 with these addresses ranked themselves b, a, c.
+		{
+			name:   "the lowest address, not the first name",
+			id:     "b",
+			mons:   map[string]string{"a": "10.96.15.59:3300", "b": "10.96.5.46:3300", "c": "10.96.187.111:3300"},
+			others: addrPorts("10.96.15.59:3300", "10.96.187.111:3300"),
+			last:   true,
+		},
+		{
+			name:   "another",
+			id:     "a",
+			mons:   map[string]string{"a": "10.96.15.59:3300", "b": "10.96.5.46:3300", "c": "10.96.187.111:3300"},
+			others: addrPorts("10.96.5.46:3300", "10.96.187.111:3300"),
+		},
+		{
+			name:   "both protocols",
+			id:     "a",
+			mons:   map[string]string{"a": "10.0.0.1:6789", "b": "10.0.0.2:6789"},
+			others: addrPorts("10.0.0.2:3300"),
+			last:   true,
+		},
+		{
+			name:   "IPv6",
+			id:     "b",
+			mons:   map[string]string{"a": "[fd00::2]:6789", "b": "[fd00::1]:6789"},
+			others: addrPorts("[fd00::2]:3300"),
+			last:   true,
+		},
+		{name: "alone", id: "a", mons: map[string]string{"a": "10.0.0.1:3300"}},
 	} {
-		members, hosts := list(t, tc.mons)
+		members, hosts := monSettings(t, tc.mons)
 		others, last := Last(tc.id, InitialMons(tc.id, members, hosts, nil))
 		if diff := cmp.Diff(tc.others, others, cmpopts.EquateComparable(netip.AddrPort{})); diff != "" || last != tc.last {
-			t.Errorf("%s: last %v, others (-want +got):\n%s", tc.name, last, diff)
+			t.Errorf("%s: last = %t, want %t; others (-want +got):\n%s", tc.name, last, tc.last, diff)
 		}
 	}
 }
