@@ -38,10 +38,11 @@ func Find(root string) (wire.DataDir, error) {
 	return found, nil
 }
 
+// dataDir returns the directory of mon id in the dataDirHostPath root.
 func dataDir(root, id string) string { return filepath.Join(root, "mon-"+id, "data") }
 
-// storeIDs returns the mons that have a store in a dataDirHostPath. A store that cannot be listed counts, and an empty one
-// does not.
+// storeIDs returns the IDs of the mons that have a store in a dataDirHostPath. A store.db that cannot be listed counts as
+// a store, because it may hold data. An empty store.db does not.
 func storeIDs(root string) (ids []string, _ error) {
 	entries, err := os.ReadDir(root)
 	for _, entry := range entries {
@@ -80,17 +81,22 @@ func searchFSID(db string) string {
 }
 
 const (
-	// keyEnd is the end of the key cluster_uuid. A table omits the bytes that a key shares with the previous one.
+	// keyEnd is the end of the key cluster_uuid. Only the end is searched for, because a RocksDB table file omits the leading
+	// bytes that a key shares with the previous key.
 	keyEnd = "uuid"
-	// Between the key and its value, RocksDB's log has the value's length, and a table has a sequence number.
+	// The gap is the number of bytes between the key and its value. RocksDB's write-ahead log has the value's length there,
+	// and a table file has a sequence number.
 	gapInLog   = 1
 	gapInTable = 8
 
+	// The value is the fsid and a newline. entryLength is the longest span from keyEnd to the end of the value, and
+	// searchChunk is how many bytes are read at a time.
 	fsidLength  = 36
 	entryLength = len(keyEnd) + gapInTable + fsidLength + 1
 	searchChunk = 1 << 20
 )
 
+// searchFile returns the first fsid that is stored under cluster_uuid in a file of the database, or "".
 func searchFile(r io.Reader) string {
 	buffer := make([]byte, entryLength+searchChunk)
 	kept := 0
@@ -104,6 +110,7 @@ func searchFile(r io.Reader) string {
 	}
 }
 
+// searchBytes is searchFile for a part of a file.
 func searchBytes(data []byte) string {
 	for {
 		var found bool
@@ -112,7 +119,8 @@ func searchBytes(data []byte) string {
 			return ""
 		}
 
-		// The gap is binary, which tells the entry from a line of text in the cluster's log.
+		// The store also holds the cluster's log, whose text can have "uuid" followed by some uuid. The real entry is recognized
+		// by its binary gap: the value's length in the write-ahead log, or a sequence number whose highest byte is 0 in a table.
 		var value []byte
 		switch {
 		case len(data) > gapInLog && data[0] == fsidLength+1:

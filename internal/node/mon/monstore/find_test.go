@@ -11,6 +11,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// mon-a has its fsid in the write-ahead log, and mon-b in a table, across the end of the first read. mon-c has it only in
+// a line of the cluster's log, which does not count. mon-d and mon-e have no store, and mon-a.saved is no mon's directory.
 func TestFind(t *testing.T) {
 	const (
 		fsid    = "11111111-2222-4333-8444-555555555555"

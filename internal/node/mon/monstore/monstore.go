@@ -41,10 +41,13 @@ func lockDir(dir string) (unlock func(), _ error) {
 	return func() { _ = file.Close() }, nil
 }
 
-// Mon is the directory of a stopped mon.
+// Mon is a stopped mon whose store is to be replaced.
 type Mon struct {
+	// Dir is the mon's data directory, which contains store.db.
 	Dir string
+	// MonStore is the request. It supplies m.ID, m.FSID, m.Stamp, m.Addrs, and the keyrings, ciphers and ranks of a rebuild.
 	wire.MonStore
+	// Runner supplies m.Run, which runs Ceph's tools.
 	run.Runner
 }
 
@@ -85,7 +88,8 @@ func (m Mon) stage(build func(dir, tmp string) error) error {
 	return m.rename(dir, m.stampedDir("staged"))
 }
 
-// Version returns the last Paxos version that the store has committed.
+// Version returns the last Paxos version that the store has committed. It reads a staged copy, because opening a store
+// changes it, and then discards the copy.
 func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
 	err := m.stage(func(dir, tmp string) (err error) {
 		db := filepath.Join(dir, storeDB)
@@ -99,60 +103,64 @@ func (m Mon) Version(ctx context.Context) (version uint64, _ error) {
 	return version, errors.Join(err, os.RemoveAll(m.stampedDir("staged")))
 }
 
-// Isolate stages a copy of the store whose monmap has no other mon, and this one at Addrs.
+// Isolate stages a copy of the store in which this mon is the only member of the monmap, at the address m.Addrs. The mon
+// can then form a quorum alone.
 func (m Mon) Isolate(ctx context.Context) error {
 	return m.stage(func(dir, tmp string) error {
 		if err := cloneDatabase(filepath.Join(m.Dir, storeDB), filepath.Join(dir, storeDB), os.Link); err != nil {
 			return fmt.Errorf("copying the store of mon %s: %w", m.ID, err)
 		}
 
-		file := filepath.Join(tmp, "monmap")
-		mon := []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
-		if _, err := m.Run(ctx, "ceph-mon", append(mon, "--extract-monmap", file)...); err != nil {
+		monmapFile := filepath.Join(tmp, "monmap")
+		monArgs := []string{"--id", m.ID, "--mon-data", dir, "--foreground", "--log-to-file=false"}
+		if _, err := m.Run(ctx, "ceph-mon", append(monArgs, "--extract-monmap", monmapFile)...); err != nil {
 			return err
 		}
-		out, err := m.Run(ctx, "monmaptool", "--print", file)
+		out, err := m.Run(ctx, "monmaptool", "--print", monmapFile)
 		if err != nil {
 			return err
 		}
 
-		want, err := monhost.Parse(m.Addrs)
+		wantAddrs, err := monhost.Parse(m.Addrs)
 		if err != nil {
 			return err
 		}
 
 		// Every other mon is removed from the monmap. If this mon's address changes, it is removed and added again.
 		printed := string(out)
-		remove := []string{"monmaptool", "--print", file}
-		member := false
+		removeMons := []string{"monmaptool", "--print", monmapFile}
+		isMember := false
 		moved := false // the monmap has this mon at another address than Addrs
 		for _, entry := range parseMonmapEntries(printed) {
 			if entry.name == m.ID {
-				member = true
-				moved = len(want) > 0 && !strings.Contains(entry.line, ":"+want[0][0].String()+"/")
+				isMember = true
+				moved = len(wantAddrs) > 0 && !strings.Contains(entry.line, ":"+wantAddrs[0][0].String()+"/")
 			}
 			if entry.name != m.ID || moved {
-				remove = append(remove, "--rm", entry.name)
+				removeMons = append(removeMons, "--rm", entry.name)
 			}
 		}
 
+		// Nothing has been changed so far. A monmap at epoch 0 is still the one from mkfs, so its mon has never been in a quorum.
 		switch {
 		case monmap.FSID(printed) != m.FSID:
 			return fmt.Errorf("the store of mon %s belongs to cluster %s, not %s", m.ID, monmap.FSID(printed), m.FSID)
-		case !member || strings.Contains(printed, "\nepoch 0\n"):
+		case !isMember || strings.Contains(printed, "\nepoch 0\n"):
 			return fmt.Errorf("the store of mon %s is not that of a quorum member", m.ID)
 		}
 
 		// Reading the OSD map rejects the store of a mon that was synchronizing, which has only a monmap.
-		commands := [][]string{{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")}, remove}
+		commands := [][]string{{"ceph-monstore-tool", dir, "get", "osdmap", "--", "--out", filepath.Join(tmp, "osdmap")}, removeMons}
 		electsByConnectivity := strings.Contains(printed, "\nelection_strategy: 3\n")
-		if electsByConnectivity { // scores for ranks that are gone can crash the leader
+		if electsByConnectivity {
+			// The stored connection scores of the removed mons can crash the leader.
 			commands = append(commands, []string{"ceph-kvstore-tool", "rocksdb", filepath.Join(dir, storeDB), "rm", "monitor", "connectivity_scores"})
 		}
-		if moved { // in one run, monmaptool would add before it removes
-			commands = append(commands, []string{"monmaptool", "--addv", m.ID, m.Addrs, file})
+		if moved {
+			// The mon is added in a run of its own, because within one run monmaptool adds before it removes.
+			commands = append(commands, []string{"monmaptool", "--addv", m.ID, m.Addrs, monmapFile})
 		}
-		return m.runAll(ctx, append(commands, slices.Concat([]string{"ceph-mon"}, mon, []string{"--inject-monmap", file}))...)
+		return m.runAll(ctx, append(commands, slices.Concat([]string{"ceph-mon"}, monArgs, []string{"--inject-monmap", monmapFile}))...)
 	})
 }
 
@@ -169,15 +177,17 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 
 	return m.stage(func(dir, tmp string) error {
 		db := filepath.Join(dir, storeDB)
-		file := filepath.Join(tmp, "monmap")
-		keys := filepath.Join(tmp, "keyring")
-		ids := filepath.Join(tmp, "ids")
-		if err := errors.Join(cloneDatabase(received, db, os.Link), os.WriteFile(keys, []byte(m.Keyring), 0o600), os.WriteFile(ids, firstClientID(m.Stamp), 0o600),
+		monmapFile := filepath.Join(tmp, "monmap")
+		keyringFile := filepath.Join(tmp, "keyring")
+		clientIDFile := filepath.Join(tmp, "ids")
+		if err := errors.Join(cloneDatabase(received, db, os.Link),
+			os.WriteFile(keyringFile, []byte(m.Keyring), 0o600),
+			os.WriteFile(clientIDFile, firstClientID(m.Stamp), 0o600),
 			writeNewFile(filepath.Join(dir, "keyring"), strings.NewReader(m.MonKeyring))); err != nil {
 			return err
 		}
 
-		create := monmap.Args(m.FSID, []monmap.Mon{{Name: m.ID, Addrs: m.Addrs}}, file)
+		create := monmap.Args(m.FSID, []monmap.Mon{{Name: m.ID, Addrs: m.Addrs}}, monmapFile)
 		out, err := m.Run(ctx, "monmaptool", append(create, "--print")...)
 		if err != nil {
 			return err
@@ -185,20 +195,24 @@ func (m Mon) Rebuild(ctx context.Context, archive io.Reader) error {
 
 		// Only a monmaptool that prints the ciphers has the flags to set them.
 		if strings.Contains(string(out), "auth_allowed_ciphers") {
-			if _, err := m.Run(ctx, "monmaptool", append([]string{"--print", file}, m.Ciphers...)...); err != nil {
+			if _, err := m.Run(ctx, "monmaptool", append([]string{"--print", monmapFile}, m.Ciphers...)...); err != nil {
 				return err
 			}
 		}
 
+		// The first command stores the first client ID as version 1 of the auth service. That overwrites the exporting OSD's
+		// key, which the second command imports again from the keyring.
 		return m.runAll(ctx,
-			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", ids}, // overwrites the OSD's key, which is also in keys
-			[]string{"ceph-monstore-tool", dir, "rebuild", "--", "--keyring", keys, "--monmap", file})
+			[]string{"ceph-kvstore-tool", "rocksdb", db, "set", "auth", "1", "in", clientIDFile},
+			[]string{"ceph-monstore-tool", dir, "rebuild", "--", "--keyring", keyringFile, "--monmap", monmapFile})
 	})
 }
 
-// firstClientID encodes an AuthMonitor::Incremental of type GLOBAL_ID. A new store would reuse the old
-// cluster's client IDs, and an OSD acknowledges a write without applying it if its PG log already has
-// that client ID and sequence number.
+// firstClientID encodes the record that makes a mon hand out client IDs above id: an AuthMonitor::Incremental of type
+// GLOBAL_ID.
+//
+// Without it, a new store would reuse the old cluster's client IDs. Writes would then be lost, because an OSD acknowledges
+// a write without applying it if its PG log already has that client ID and sequence number.
 func firstClientID(id int64) []byte {
 	// Format 1; struct version 2, compatible with 2, 12 bytes; type 0.
 	return binary.LittleEndian.AppendUint64([]byte{1, 2, 2, 12, 0, 0, 0, 0, 0, 0, 0}, uint64(id))
@@ -254,8 +268,8 @@ func (m Mon) Commit() (string, error) {
 	return filepath.Base(backup), err
 }
 
-// Recreate installs an empty store as Commit does. mkfs is the command line of ceph-mon --mkfs, which
-// does nothing in a directory that is not empty.
+// Recreate replaces the store with an empty one, and returns the backup directory as Commit does. mkfs is the command line
+// of ceph-mon --mkfs. It runs on the staged directory, because it does nothing in a directory that is not empty.
 func (m Mon) Recreate(ctx context.Context, mkfs []string) (backup string, _ error) {
 	staged := m.stampedDir("staged")
 	if _, err := m.Run(ctx, mkfs[0], append([]string{"--mon-data=" + staged}, mkfs[1:]...)...); err != nil {
@@ -281,7 +295,8 @@ func (m Mon) rename(from, to string) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// cloneDatabase copies a database. RocksDB never modifies a table file, so those are linked and need no space.
+// cloneDatabase copies a database. RocksDB never modifies a table file, so those are linked and need no space. link is
+// os.Link or os.Symlink.
 func cloneDatabase(from, to string, link func(source, target string) error) error {
 	entries, err := os.ReadDir(from)
 	for _, entry := range entries {
@@ -309,6 +324,7 @@ func cloneDatabase(from, to string, link func(source, target string) error) erro
 	return err
 }
 
+// writeNewFile durably writes a file that must not exist yet.
 func writeNewFile(path string, content io.Reader) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600) //nolint:gosec // in the staging directory
 	if err != nil {

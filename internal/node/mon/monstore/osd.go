@@ -62,7 +62,8 @@ func (o OSD) Map(ctx context.Context) (json.RawMessage, error) {
 	return ceph.StandardJSON(dump), err
 }
 
-// endMark is the last file of an archive. A tar reader cannot tell that whole files are missing.
+// endMark names the empty file that ends an archive. It shows that the archive is complete, because a tar reader does not
+// notice if the stream ends between two files.
 const endMark = "complete"
 
 // Export writes a tar archive of a mon database with the OSD's maps.
@@ -73,7 +74,8 @@ func (o OSD) Export(ctx context.Context, out io.Writer) error {
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
 
-	// The first run claims that the maps begin at epoch 1. The second corrects that.
+	// The tool runs twice. After the first run, the database claims that its OSD maps begin at epoch 1. The second run
+	// corrects that.
 	for range 2 {
 		if _, err := o.objectstoreTool(ctx, "update-mon-db", "--mon-store-path", dir); err != nil {
 			return err

@@ -65,24 +65,25 @@ func describeStore(ctx context.Context, runner run.Runner, db string, store *wir
 	defer func() { _ = os.RemoveAll(dir) }()
 
 	copied := filepath.Join(dir, storeDB)
-	file := filepath.Join(dir, "value")
+	scratchFile := filepath.Join(dir, "value")
 	if err := errors.Join(os.Mkdir(copied, 0o700), cloneDatabase(db, copied, os.Symlink)); err != nil {
 		return err
 	}
 
+	// The newest version of three Paxos services is read. This fails for a mon that was still synchronizing, which has no
+	// OSD map.
 	var monmapEpoch uint64
-	// A mon that was synchronizing has no OSD map.
 	for service, into := range map[string]*uint64{"paxos": &store.Version, "osdmap": &store.Epoch, "monmap": &monmapEpoch} {
-		*into, err = lastCommitted(ctx, runner, copied, service, file)
+		*into, err = lastCommitted(ctx, runner, copied, service, scratchFile)
 		if err != nil {
 			return fmt.Errorf("reading its %s: %w", service, err)
 		}
 	}
 
-	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", copied, "get", "monmap", strconv.FormatUint(monmapEpoch, 10), "out", file); err != nil {
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", copied, "get", "monmap", strconv.FormatUint(monmapEpoch, 10), "out", scratchFile); err != nil {
 		return err
 	}
-	out, err := runner.Run(ctx, "monmaptool", "--print", file)
+	out, err := runner.Run(ctx, "monmaptool", "--print", scratchFile)
 	if err != nil {
 		return err
 	}
@@ -98,16 +99,17 @@ func describeStore(ctx context.Context, runner run.Runner, db string, store *wir
 		store.Release, _ = strconv.Atoi(string(match[1])) // digits
 	}
 
-	store.OSDs, err = bootedOSDs(ctx, runner, copied, store.Epoch, file)
+	store.OSDs, err = bootedOSDs(ctx, runner, copied, store.Epoch, scratchFile)
 	return err
 }
 
-// bootedOSDs returns the OSDs that may hold data according to an OSD map. It overwrites file.
-func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64, file string) (ids []int, _ error) {
-	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", "osdmap", fmt.Sprint("full_", epoch), "out", file); err != nil {
+// bootedOSDs returns the OSDs that may hold data according to the OSD map of an epoch: those that have booted and are
+// not destroyed. It overwrites scratchFile.
+func bootedOSDs(ctx context.Context, runner run.Runner, db string, epoch uint64, scratchFile string) (ids []int, _ error) {
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", "osdmap", fmt.Sprint("full_", epoch), "out", scratchFile); err != nil {
 		return nil, err
 	}
-	out, err := runner.Run(ctx, "osdmaptool", file, "--dump", "json")
+	out, err := runner.Run(ctx, "osdmaptool", scratchFile, "--dump", "json")
 	if err != nil {
 		return nil, err
 	}
@@ -149,12 +151,12 @@ func parseMonmapEntries(printed string) []monmapEntry {
 	return entries
 }
 
-// lastCommitted returns the newest version of a Paxos service. It overwrites file.
-func lastCommitted(ctx context.Context, runner run.Runner, db, service, file string) (version uint64, _ error) {
-	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", service, "last_committed", "out", file); err != nil {
+// lastCommitted returns the newest version of a Paxos service. It overwrites scratchFile.
+func lastCommitted(ctx context.Context, runner run.Runner, db, service, scratchFile string) (version uint64, _ error) {
+	if _, err := runner.Run(ctx, "ceph-kvstore-tool", "rocksdb", db, "get", service, "last_committed", "out", scratchFile); err != nil {
 		return 0, err
 	}
-	value, err := os.ReadFile(file) //nolint:gosec // in our own temporary directory
+	value, err := os.ReadFile(scratchFile) //nolint:gosec // in our own temporary directory
 	if err != nil {
 		return 0, err
 	}
