@@ -28,7 +28,9 @@ func Path(daemonType, id string) string {
 }
 
 // Query sends one command to the socket at path and returns the JSON reply, or fails after
-// timeout. The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
+// timeout. prefix is the command, such as "status".
+//
+// The request is NUL-terminated JSON; the reply has a four-byte big-endian length prefix.
 func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
 	conn, err := dial(path, time.Now().Add(timeout))
 	if err != nil {
@@ -60,7 +62,7 @@ func Query(path, prefix string, timeout time.Duration) ([]byte, error) {
 	return reply, nil
 }
 
-// Probe returns a liveness check: the daemon answers its status command within timeout.
+// Probe is a liveness check. It returns an error unless the daemon answers its status command within timeout.
 func Probe(daemonType, id string, timeout time.Duration) error {
 	prefix := "status"
 	switch daemonType {
@@ -106,8 +108,9 @@ func dial(path string, deadline time.Time) (socket, error) {
 
 func (s socket) close() { _ = unix.Close(s.fd) }
 
-// do retries a system call interrupted by a signal. Socket timeouts apply per call, so each try
-// gets the remaining time.
+// do makes a system call, and repeats it after a signal or a socket timeout until the deadline has passed. name is the
+// call's name in errors. timeoutOption is SO_SNDTIMEO or SO_RCVTIMEO, which applies per call, so each try gets the
+// remaining time.
 func (s socket) do(name string, timeoutOption int, call func() error) error {
 	for {
 		left := time.Until(s.deadline)

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// serve answers one connection as a daemon does.
+// serve answers each connection with the result of reply, and returns the path of the socket.
 func serve(t *testing.T, reply func(cmd string) []byte) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "d.asok")
@@ -37,6 +37,7 @@ func serve(t *testing.T, reply func(cmd string) []byte) string {
 	return path
 }
 
+// framed prefixes a reply with its length, as a daemon does.
 func framed(body string) []byte {
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
@@ -46,7 +47,7 @@ func TestQuery(t *testing.T) {
 	path := serve(t, func(cmd string) []byte { got = cmd; return framed(`{"state":"leader"}`) })
 	out, err := Query(path, "mon_status", time.Minute)
 	if err != nil || string(out) != `{"state":"leader"}` {
-		t.Fatalf("Ask = %s, %v", out, err)
+		t.Fatalf("Query = %s, %v", out, err)
 	}
 	if want := `{"format":"json","prefix":"mon_status"}` + "\x00"; got != want {
 		t.Errorf("sent %q, want %q", got, want)
@@ -74,11 +75,17 @@ func TestChunkedReply(t *testing.T) {
 	body := `["` + strings.Repeat("x", 1<<20) + `"]`
 	out, err := Query(serve(t, func(string) []byte { return framed(body) }), "status", time.Minute)
 	if err != nil || string(out) != body {
-		t.Fatalf("Ask = %d bytes, %v", len(out), err)
+		t.Fatalf("Query = %d bytes, %v", len(out), err)
 	}
 }
 
-// hang fakes a daemon that either accepts no connections or sends at most an occasional byte.
+// These say whether a hung daemon accepts a connection and then sends a byte now and then.
+const (
+	dripping = true
+	mute     = false
+)
+
+// hang fakes a daemon that never completes a reply. backlog is the length of its queue of connections.
 func hang(t *testing.T, backlog int, drip bool) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "d.asok")
@@ -110,7 +117,8 @@ func hang(t *testing.T, backlog int, drip bool) string {
 }
 
 func TestHungDaemonTimesOut(t *testing.T) {
-	full := hang(t, 0, false)
+	// This daemon's queue of connections is filled, so that connect itself blocks.
+	full := hang(t, 0, mute)
 	for range 2 { // what the kernel queues for a backlog of 0, and one more
 		fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 		if err != nil {
@@ -122,12 +130,12 @@ func TestHungDaemonTimesOut(t *testing.T) {
 		}
 	}
 	for name, path := range map[string]string{
-		"says nothing": hang(t, 5, false), "says a byte now and then": hang(t, 5, true), "takes no connection": full,
+		"says nothing": hang(t, 5, mute), "says a byte now and then": hang(t, 5, dripping), "takes no connection": full,
 	} {
 		start := time.Now()
 		_, err := Query(path, "status", 100*time.Millisecond)
 		if took := time.Since(start); !errors.Is(err, os.ErrDeadlineExceeded) || took < 100*time.Millisecond || took > 3*time.Second {
-			t.Errorf("%s: err = %v after %v", name, err, took)
+			t.Errorf("%s: error = %v after %v, want a timeout after 100ms", name, err, took)
 		}
 		if err != nil && !strings.Contains(err.Error(), path) {
 			t.Errorf("%s: error %q does not name the daemon", name, err)
