@@ -41,14 +41,14 @@ type Dir struct {
 // Run calls RunOnce at each tick until ctx ends. It backs off after failures, because each attempt
 // starts a process.
 func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) {
-	var next time.Time
+	var retryAt time.Time
 	var delay time.Duration
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case now := <-ticks:
-			if now.Before(next) {
+			if now.Before(retryAt) {
 				continue
 			}
 
@@ -63,7 +63,7 @@ func (d Dir) Run(ctx context.Context, ticks <-chan time.Time, log func(string)) 
 
 			log(err.Error())
 			delay = min(max(2*delay, 10*time.Second), maxBackoff)
-			next = now.Add(delay)
+			retryAt = now.Add(delay)
 		}
 	}
 }
@@ -84,7 +84,7 @@ func (d Dir) RunOnce(ctx context.Context, now time.Time) (posted []string, err e
 			continue
 		}
 
-		ready, err := d.complete(entry.Name(), now)
+		ready, err := d.isComplete(entry.Name(), now)
 		if err == nil && ready {
 			err = d.post(ctx, entry.Name())
 		}
@@ -98,8 +98,8 @@ func (d Dir) RunOnce(ctx context.Context, now time.Time) (posted []string, err e
 	return posted, errors.Join(failed...)
 }
 
-// complete reports whether nothing more will be written to a dump.
-func (d Dir) complete(name string, now time.Time) (bool, error) {
+// isComplete reports whether nothing more will be written to a dump.
+func (d Dir) isComplete(name string, now time.Time) (bool, error) {
 	meta := filepath.Join(d.Path, name, "meta")
 	info, err := os.Lstat(meta)
 	if errors.Is(err, fs.ErrNotExist) {

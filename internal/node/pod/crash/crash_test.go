@@ -12,7 +12,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// dump writes a dump as a dying daemon does; without done it has died too early.
+// These say whether the dying daemon has lived long enough to write the file "done".
+const (
+	withDone    = true
+	withoutDone = false
+)
+
+// dump writes a crash dump as a dying daemon does.
 func dump(t *testing.T, dir, name, meta string, done bool) {
 	t.Helper()
 	d := filepath.Join(dir, name)
@@ -44,12 +50,13 @@ func names(t *testing.T, dir string) []string {
 
 func TestPostsCompleteReportsOnce(t *testing.T) {
 	dir := t.TempDir()
-	dump(t, dir, "2026-01-01_a", `{"crash_id":"a"}`, true)
-	dump(t, dir, "2026-01-01_b", `{"crash_id":"b"}`, false)
-	dump(t, dir, "2026-01-01_half", `{"crash_id":`, false)
+	dump(t, dir, "2026-01-01_a", `{"crash_id":"a"}`, withDone)
+	dump(t, dir, "2026-01-01_b", `{"crash_id":"b"}`, withoutDone)
+	dump(t, dir, "2026-01-01_half", `{"crash_id":`, withoutDone)
 	if err := os.MkdirAll(filepath.Join(dir, "2026-01-01_empty"), 0o700); err != nil {
 		t.Fatal(err)
 	}
+
 	var got []string
 	d := Dir{Path: dir, Post: func(_ context.Context, file string) error {
 		b, err := os.ReadFile(file)
@@ -63,6 +70,7 @@ func TestPostsCompleteReportsOnce(t *testing.T) {
 	if diff := cmp.Diff([]string{"2026-01-01_a"}, posted); diff != "" {
 		t.Errorf("at once (-want +got):\n%s", diff)
 	}
+
 	// Old dumps without a done file are posted too, unless truncated.
 	if posted, err = d.RunOnce(t.Context(), time.Now().Add(time.Hour)); err != nil {
 		t.Fatal(err)
@@ -70,6 +78,7 @@ func TestPostsCompleteReportsOnce(t *testing.T) {
 	if diff := cmp.Diff([]string{"2026-01-01_b"}, posted); diff != "" {
 		t.Errorf("later (-want +got):\n%s", diff)
 	}
+
 	if posted, err = d.RunOnce(t.Context(), time.Now().Add(2*time.Hour)); err != nil || len(posted) > 0 {
 		t.Errorf("posted again: %v, %v", posted, err)
 	}
@@ -86,8 +95,8 @@ func TestPostsCompleteReportsOnce(t *testing.T) {
 
 func TestFailureDoesNotBlockOtherDumps(t *testing.T) {
 	dir := t.TempDir()
-	dump(t, dir, "a", `{}`, true)
-	dump(t, dir, "b", `{}`, true)
+	dump(t, dir, "a", `{}`, withDone)
+	dump(t, dir, "b", `{}`, withDone)
 	d := Dir{Path: dir, Post: func(_ context.Context, file string) error {
 		if strings.Contains(file, "/a/") {
 			return errors.New("refused")
@@ -96,7 +105,7 @@ func TestFailureDoesNotBlockOtherDumps(t *testing.T) {
 	}}
 	posted, err := d.RunOnce(t.Context(), time.Now())
 	if err == nil || !strings.Contains(err.Error(), "crash dump a: refused") {
-		t.Errorf("error %v", err)
+		t.Errorf("error = %v, want the refusal of dump a", err)
 	}
 	if diff := cmp.Diff([]string{"b"}, posted); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -112,7 +121,7 @@ func TestALinkIsNotFollowed(t *testing.T) {
 	if err := os.WriteFile(secret, []byte("{}"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	dump(t, dir, "a", `{}`, true)
+	dump(t, dir, "a", `{}`, withDone)
 	meta := filepath.Join(dir, "a", "meta")
 	if err := os.Remove(meta); err != nil {
 		t.Fatal(err)
@@ -122,13 +131,13 @@ func TestALinkIsNotFollowed(t *testing.T) {
 	}
 	d := Dir{Path: dir, Post: func(context.Context, string) error { t.Error("posted"); return nil }}
 	if _, err := d.RunOnce(t.Context(), time.Now()); err == nil {
-		t.Error("no error")
+		t.Error("RunOnce succeeded, want an error for the meta file that is a link")
 	}
 }
 
 func TestBackoff(t *testing.T) {
 	dir := t.TempDir()
-	dump(t, dir, "a", `{}`, true)
+	dump(t, dir, "a", `{}`, withDone)
 	tries := 0
 	d := Dir{Path: dir, Post: func(context.Context, string) error { tries++; return errors.New("no quorum") }}
 	ticks := make(chan time.Time)
@@ -143,13 +152,13 @@ func TestBackoff(t *testing.T) {
 	<-done
 	// 10, 20, 40, 80, 160, 300, 300, ... seconds apart
 	if tries < 14 || tries > 18 {
-		t.Errorf("%d tries in an hour", tries)
+		t.Errorf("%d tries in an hour, want 14 to 18", tries)
 	}
 }
 
 func TestNoDirectoryIsNoCrash(t *testing.T) {
 	d := Dir{Path: filepath.Join(t.TempDir(), "none")}
 	if posted, err := d.RunOnce(t.Context(), time.Now()); err != nil || len(posted) > 0 {
-		t.Errorf("%v, %v", posted, err)
+		t.Errorf("RunOnce = %v, %v; want nothing posted and no error", posted, err)
 	}
 }
