@@ -45,14 +45,15 @@ type Disk struct {
 
 // Filter leaves devices out by their kernel names.
 type Filter struct {
-	patterns []*regexp.Regexp
-	loop     bool
+	// patterns match the devices to leave out.
+	patterns    []*regexp.Regexp
+	includeLoop bool
 }
 
 // NewFilter parses comma-separated regular expressions of devices to ignore. Loop devices are
-// ignored unless loop is set.
-func NewFilter(patterns string, loop bool) (Filter, error) {
-	filter := Filter{loop: loop}
+// ignored unless includeLoop is set.
+func NewFilter(patterns string, includeLoop bool) (Filter, error) {
+	filter := Filter{includeLoop: includeLoop}
 	for _, pattern := range strings.Split(patterns, ",") {
 		pattern = strings.TrimSpace(pattern)
 		if pattern == "" {
@@ -70,7 +71,7 @@ func NewFilter(patterns string, loop bool) (Filter, error) {
 // Includes reports whether the device with this kernel name passes the filter.
 func (f Filter) Includes(name string) bool {
 	notLocalDisk := device.NeverOpen(name) || device.Numbered(name, "ram", "fd", "sr")
-	ignoredLoop := !f.loop && strings.HasPrefix(name, "loop")
+	ignoredLoop := !f.includeLoop && strings.HasPrefix(name, "loop")
 	if notLocalDisk || ignoredLoop {
 		return false
 	}
@@ -102,7 +103,8 @@ func List(root string, filter Filter) ([]Disk, error) {
 			continue // a drive without a medium, or a loop device without a file
 		}
 
-		// A partition of a BlueStore disk is a phantom: a slice of that OSD.
+		// The kernel can mistake a BlueStore label for a partition table. Such a partition looks empty, but is a slice of the OSD.
+		// The disk is already in the list, because its name sorts before those of its partitions.
 		if slices.ContainsFunc(disks, func(o Disk) bool { return o.Name == disk.Parent && o.Filesystem == "ceph_bluestore" }) {
 			disk.Empty = false
 		}
@@ -131,7 +133,7 @@ func readDisk(root, name string, filter Filter) (Disk, error) {
 		return Disk{}, fmt.Errorf("its size %q is not a number", blocks)
 	}
 
-	// Unknown attributes are empty: kinds of devices differ in what they have.
+	// An attribute that cannot be read counts as empty, because not every kind of device has every attribute.
 	attribute := func(of, file string) string {
 		value, _ := readAttribute(of, file)
 		return value
@@ -202,8 +204,8 @@ func deviceType(dir, name string) string {
 	return "disk"
 }
 
-// hasChildren reports whether a device has partitions or holders. Filtered holders are ignored: a
-// mapped volume is part of the disk's contents, and comes and goes with a mount.
+// hasChildren reports whether a device has partitions or holders. A holder that the filter leaves out does not count: such
+// a mapped volume is part of the disk's contents, and comes and goes with a mount.
 func hasChildren(dir string, filter Filter) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -229,11 +231,13 @@ func hasChildren(dir string, filter Filter) (bool, error) {
 // read: udev adds its links after the event, and a disk comes with its partitions.
 const Debounce = 5 * time.Second
 
-// Daemon keeps the ConfigMap of a node.
+// Daemon keeps the ConfigMap of a node up to date.
 type Daemon struct {
-	List  func() ([]Disk, error)
+	// List reads the node's devices.
+	List func() ([]Disk, error)
+	// Store writes the devices, as JSON, to the ConfigMap.
 	Store func(ctx context.Context, devices []byte) error
-	// Interval after which the devices are read without an event.
+	// Interval is the time between periodic scans, which need no event.
 	Interval time.Duration
 	// Log receives log lines.
 	Log func(string)
@@ -244,8 +248,8 @@ type Daemon struct {
 func (d Daemon) Run(ctx context.Context, events <-chan string) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	due := time.Now() // when the next reading is due in any case
-	var last []byte
+	nextPeriodicScan := time.Now()
+	var lastStored []byte
 
 	for {
 		select {
@@ -261,26 +265,26 @@ func (d Daemon) Run(ctx context.Context, events <-chan string) {
 			timer.Reset(Debounce)
 
 		case now := <-timer.C:
-			forced := !now.Before(due)
-			stored, err := d.publish(ctx, last, forced)
+			periodic := !now.Before(nextPeriodicScan)
+			stored, err := d.publish(ctx, lastStored, periodic)
 			wait := d.Interval
 			if err != nil {
 				d.Log(err.Error())
 				wait = min(wait, time.Minute)
 			} else {
-				last = stored
+				lastStored = stored
 			}
 
 			// A scan after an event does not put off the periodic scan. A failed scan is repeated within a minute.
-			if forced || err != nil {
-				due = now.Add(wait)
+			if periodic || err != nil {
+				nextPeriodicScan = now.Add(wait)
 			}
-			timer.Reset(time.Until(due))
+			timer.Reset(time.Until(nextPeriodicScan))
 		}
 	}
 }
 
-// publish lists the devices and stores them if they differ from last, or if forced.
+// publish lists the devices and stores them if their JSON differs from last, or if forced. It returns the JSON.
 func (d Daemon) publish(ctx context.Context, last []byte, forced bool) ([]byte, error) {
 	disks, err := d.List()
 	if err != nil {

@@ -41,6 +41,12 @@ func tree(t *testing.T, files map[string]string) string {
 	return root
 }
 
+// These are the values of NewFilter's includeLoop.
+const (
+	withLoop    = true
+	withoutLoop = false
+)
+
 const blacklist = "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"
 
 func filter(t *testing.T, loop bool) Filter {
@@ -52,7 +58,9 @@ func filter(t *testing.T, loop bool) Filter {
 	return f
 }
 
-func sys(t *testing.T) string {
+// sampleNode returns the root of a node with a partitioned disk (sda), a blank read-only disk (sdb), an LVM disk (sdc),
+// and devices that are usually left out.
+func sampleNode(t *testing.T) string {
 	return tree(t, map[string]string{
 		"sys/class/block/sda":     "-> ../../devices/pci/sda",
 		"sys/class/block/sda1":    "-> ../../devices/pci/sda/sda1",
@@ -78,17 +86,17 @@ func sys(t *testing.T) string {
 }
 
 func TestPhantomPartitionIsNotEmpty(t *testing.T) {
-	root := sys(t)
+	root := sampleNode(t)
 	if err := os.WriteFile(filepath.Join(root, "run/udev/data/b8:0"), []byte("E:ID_FS_TYPE=ceph_bluestore\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := List(root, filter(t, false)); err != nil || got[1].Name != "sda1" || got[1].Empty {
-		t.Errorf("got %+v, %v", got, err)
+	if got, err := List(root, filter(t, withoutLoop)); err != nil || got[1].Name != "sda1" || got[1].Empty {
+		t.Errorf("List = %+v, %v; want sda1 second and not empty", got, err)
 	}
 }
 
 func TestList(t *testing.T) {
-	got, err := List(sys(t), filter(t, false))
+	got, err := List(sampleNode(t), filter(t, withoutLoop))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,17 +109,17 @@ func TestList(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if got, err = List(sys(t), filter(t, true)); err != nil || len(got) != 5 || got[0].Name != "loop0" || got[0].Type != "loop" {
-		t.Errorf("with loop devices: %v, %v", got, err)
+	if got, err = List(sampleNode(t), filter(t, withLoop)); err != nil || len(got) != 5 || got[0].Name != "loop0" || got[0].Type != "loop" {
+		t.Errorf("with loop devices: List = %v, %v; want five devices, loop0 first", got, err)
 	}
-	if _, err := List(t.TempDir(), filter(t, false)); err == nil {
-		t.Error("no /sys is no error")
+	if _, err := List(t.TempDir(), filter(t, withoutLoop)); err == nil {
+		t.Error("List succeeded without /sys, want an error")
 	}
 }
 
 func TestABadPatternIsAnError(t *testing.T) {
-	if _, err := NewFilter("a,(", false); err == nil || !strings.Contains(err.Error(), `"("`) {
-		t.Errorf("error %v", err)
+	if _, err := NewFilter("a,(", withoutLoop); err == nil || !strings.Contains(err.Error(), `"("`) {
+		t.Errorf("error = %v, want it to name the bad pattern", err)
 	}
 }
 
@@ -122,27 +130,35 @@ func TestParseEvent(t *testing.T) {
 		want Event
 		ok   bool
 	}{
-		"a disk":      {msg("add@/devices/pci/block/sdb", "ACTION=add", "DEVPATH=/devices/pci/block/sdb", "SUBSYSTEM=block", "DEVNAME=sdb"), Event{"add", "sdb"}, true},
-		"a full path": {msg("change@/x", "ACTION=change", "SUBSYSTEM=block", "DEVNAME=/dev/loop3"), Event{"change", "loop3"}, true},
-		"a network":   {msg("add@/x", "ACTION=add", "SUBSYSTEM=net", "INTERFACE=eth0"), Event{}, false},
-		"no device":   {msg("add@/x", "ACTION=add", "SUBSYSTEM=block"), Event{}, false},
-		"udev":        {msg("libudev", "ACTION=add", "SUBSYSTEM=block", "DEVNAME=sdb"), Event{}, false},
-		"nothing":     {nil, Event{}, false},
+		"a disk": {
+			msg:  msg("add@/devices/pci/block/sdb", "ACTION=add", "DEVPATH=/devices/pci/block/sdb", "SUBSYSTEM=block", "DEVNAME=sdb"),
+			want: Event{"add", "sdb"},
+			ok:   true,
+		},
+		"a full path": {
+			msg:  msg("change@/x", "ACTION=change", "SUBSYSTEM=block", "DEVNAME=/dev/loop3"),
+			want: Event{"change", "loop3"},
+			ok:   true,
+		},
+		"a network": {msg: msg("add@/x", "ACTION=add", "SUBSYSTEM=net", "INTERFACE=eth0"), want: Event{}},
+		"no device": {msg: msg("add@/x", "ACTION=add", "SUBSYSTEM=block"), want: Event{}},
+		"udev":      {msg: msg("libudev", "ACTION=add", "SUBSYSTEM=block", "DEVNAME=sdb"), want: Event{}},
+		"nothing":   {want: Event{}},
 	} {
 		if got, ok := ParseEvent(c.msg); ok != c.ok || ok && got != c.want {
-			t.Errorf("%s: %+v, %v", name, got, ok)
+			t.Errorf("%s: ParseEvent = %+v, %t; want %+v, %t", name, got, ok, c.want, c.ok)
 		}
 	}
 }
 
-// stored collects what a daemon stores, and when.
-type stored struct {
+// storeRecorder records when a daemon stores its devices, and their names. Its first fails calls fail.
+type storeRecorder struct {
 	at    []time.Duration
 	what  []string
 	fails int
 }
 
-func (s *stored) daemon(start time.Time, list func() ([]Disk, error)) Daemon {
+func (s *storeRecorder) daemon(start time.Time, list func() ([]Disk, error)) Daemon {
 	return Daemon{List: list, Interval: time.Hour, Log: func(string) {}, Store: func(_ context.Context, b []byte) error {
 		if s.fails > 0 {
 			s.fails--
@@ -161,11 +177,12 @@ func (s *stored) daemon(start time.Time, list func() ([]Disk, error)) Daemon {
 	}}
 }
 
+// The devices are stored at the start, once after a burst of events, and again when the interval of an hour has passed.
 func TestDaemon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		disks := []Disk{{Name: "sda"}}
-		var s stored
+		var s storeRecorder
 		events := make(chan string)
 		go s.daemon(time.Now(), func() ([]Disk, error) { return disks, nil }).Run(ctx, events)
 		time.Sleep(10 * time.Minute)
@@ -182,7 +199,7 @@ func TestDaemon(t *testing.T) {
 		time.Sleep(45 * time.Minute)
 		cancel()
 		synctest.Wait()
-		want := stored{
+		want := storeRecorder{
 			at:   []time.Duration{0, 10*time.Minute + 8*time.Second, time.Hour},
 			what: []string{"sda", "sda sdb sdb1", "sda sdb sdb1"},
 		}
@@ -195,10 +212,11 @@ func TestDaemon(t *testing.T) {
 	})
 }
 
+// The first two writes fail, and each is repeated after a minute. The uevent channel is closed, which must not stop that.
 func TestDaemonTriesAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		s := stored{fails: 2}
+		s := storeRecorder{fails: 2}
 		events := make(chan string)
 		close(events)
 		go s.daemon(time.Now(), func() ([]Disk, error) { return nil, nil }).Run(ctx, events)
@@ -220,7 +238,7 @@ func TestStore(t *testing.T) {
 	status := http.StatusOK
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPatch || r.URL.Path != "/api/v1/namespaces/ns/configmaps/local-device-n1.example.com" || r.Header.Get("Authorization") != "Bearer canary" {
-			t.Errorf("%s %s", r.Method, r.URL)
+			t.Errorf("got %s %s, want an authorized PATCH of the node's ConfigMap", r.Method, r.URL)
 		}
 		if err := json.NewDecoder(r.Body).Decode(&got); err != nil {
 			t.Error(err)
@@ -228,6 +246,7 @@ func TestStore(t *testing.T) {
 		w.WriteHeader(status)
 	}))
 	defer srv.Close()
+
 	client, err := statusmap.New(rest.Config{Host: srv.URL, BearerTokenFile: token})
 	if err != nil {
 		t.Fatal(err)
@@ -243,16 +262,17 @@ func TestStore(t *testing.T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
+
 	status = http.StatusForbidden
 	if err := s.Store(t.Context(), []byte("[]")); err == nil || strings.Contains(err.Error(), "canary") {
-		t.Errorf("refused: %v", err)
+		t.Errorf("Store = %v, want an error that does not show the token", err)
 	}
 }
 
 // The kernel lets anybody listen, and the channel ends with the context.
 func TestListenEnds(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
-	names, err := Listen(ctx, filter(t, false))
+	names, err := Listen(ctx, filter(t, withoutLoop))
 	if err != nil {
 		t.Skipf("this machine has no events of the kernel: %v", err)
 	}

@@ -7,10 +7,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/osd/statusmap"
 )
 
-// App is the label app of the daemon's pods and of the ConfigMaps that it writes.
+// App is the value of the label "app" on the daemon's pods and on the ConfigMaps that it writes.
 const App = "rook-discover"
 
-// NodeLabel on a ConfigMap is the name of its node, where it fits.
+// NodeLabel on a ConfigMap holds the name of its node. It is omitted if the name is too long for a label.
 const NodeLabel = "rook.io/node"
 
 // maxLabel is the length that Kubernetes allows for a label's value.

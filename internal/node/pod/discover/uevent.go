@@ -83,7 +83,7 @@ func forwardEvents(ctx context.Context, fd int, filter Filter, names chan<- stri
 			return
 		default:
 			if sender, ok := from.(*unix.SockaddrNetlink); ok && sender.Pid != 0 {
-				continue // of a process, not of the kernel
+				continue // A process sent this message, not the kernel.
 			}
 			event, ok := ParseEvent(buf[:length])
 			if !ok || !filter.Includes(event.Name) {
