@@ -20,16 +20,17 @@ import (
 
 // Reporter publishes the progress of one daemon.
 type Reporter struct {
-	// Sockets is a pattern for the daemon's admin sockets. It has one for each connection.
+	// Sockets is a glob pattern for the daemon's admin sockets. The daemon has one socket for each connection.
 	Sockets string
 	// Query sends a command to an admin socket.
 	Query func(socket, command string) ([]byte, error)
 	// Run runs ceph or rados as the daemon's user.
 	Run func(ctx context.Context, stdin []byte, program string, args ...string) ([]byte, error)
 
-	// published and pools are keyed by "<filesystem>@<ID>".
+	// published holds the JSON that was last written to RADOS, and pools the name of the metadata pool. Both are keyed by
+	// the daemon's name for a filesystem, "<filesystem>@<ID>".
 	published, pools map[string]string
-	// synced holds the last synced snapshot by filesystem, peer and directory.
+	// synced holds the last synced snapshot, and when it was first seen, by filesystem, peer and directory.
 	synced map[[3]string]fs.SyncedSnapshot
 }
 
@@ -43,14 +44,15 @@ func (r *Reporter) Report(ctx context.Context, now time.Time) error {
 
 	all, err := r.read()
 	for filesystem, progress := range all {
-		r.stamp(filesystem, progress, now)
+		r.addSeenTimes(filesystem, progress, now)
 		err = errors.Join(err, r.publish(ctx, filesystem, progress))
 	}
 	return err
 }
 
-// stamp adds to each last synced snapshot the time at which it was first seen. The daemon has only a monotonic clock.
-func (r *Reporter) stamp(filesystem string, progress fs.Progress, now time.Time) {
+// addSeenTimes adds to each last synced snapshot in progress the time at which this Reporter first saw it. The daemon
+// cannot say when it synced a snapshot, because it reports only a monotonic clock.
+func (r *Reporter) addSeenTimes(filesystem string, progress fs.Progress, now time.Time) {
 	for peer, directories := range progress {
 		for path, directory := range directories {
 			if directory.LastSynced.Name == "" {
@@ -103,6 +105,7 @@ func (r *Reporter) query(socket, command string, into any) error {
 	return cmp.Or(err, json.Unmarshal(ceph.StandardJSON(out), into))
 }
 
+// publish writes a filesystem's progress to an object in its metadata pool, unless it is unchanged.
 func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.Progress) error {
 	raw, err := json.Marshal(progress)
 	if err != nil || r.published[filesystem] == string(raw) {
@@ -125,7 +128,8 @@ func (r *Reporter) publish(ctx context.Context, filesystem string, progress fs.P
 	return err
 }
 
-// metadataPool reads the pools' tags, because the daemon's user may not list filesystems.
+// metadataPool returns the name of a filesystem's metadata pool. It reads the pools' application tags, because the
+// daemon's user may not list filesystems.
 func (r *Reporter) metadataPool(ctx context.Context, name string) (string, error) {
 	var pools []pool.Detail
 	out, err := r.Run(ctx, nil, "ceph", "osd", "pool", "ls", "detail", "--format=json")

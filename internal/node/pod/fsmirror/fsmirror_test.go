@@ -11,6 +11,8 @@ import (
 	"time"
 )
 
+// The daemon has a live socket and a dead one. Its progress is written to RADOS only when it has changed, and a failed
+// write is repeated.
 func TestReportPublishesChanges(t *testing.T) {
 	dir := t.TempDir()
 	for _, name := range []string{"dead", "live"} {
@@ -23,7 +25,7 @@ func TestReportPublishesChanges(t *testing.T) {
 		failure  error
 		calls    []string
 	)
-	r := Reporter{
+	reporter := Reporter{
 		Sockets: dir + "/*",
 		Query: func(socket, command string) ([]byte, error) {
 			switch {
@@ -42,13 +44,21 @@ func TestReportPublishesChanges(t *testing.T) {
 	for i, step := range []struct {
 		snapshot string
 		failure  error
-		calls    int
-	}{{"s1", nil, 2}, {"s1", nil, 2}, {"s2", syscall.EIO, 3}, {"s2", nil, 4}} {
+		// calls is the total number of ceph and rados commands so far.
+		calls int
+	}{
+		{snapshot: "s1", calls: 2}, // The pool is looked up, and the progress is written.
+		{snapshot: "s1", calls: 2},
+		{snapshot: "s2", failure: syscall.EIO, calls: 3},
+		{snapshot: "s2", calls: 4},
+	} {
 		snapshot, failure = step.snapshot, step.failure
-		if err := r.Report(t.Context(), time.Unix(int64(i), 0)); !errors.Is(err, failure) || len(calls) != step.calls {
-			t.Fatalf("%+v: %v after %q", step, err, calls)
+		if err := reporter.Report(t.Context(), time.Unix(int64(i), 0)); !errors.Is(err, failure) || len(calls) != step.calls {
+			t.Fatalf("want %+v, got the error %v after %q", step, err, calls)
 		}
 	}
+
+	// The snapshot keeps the time of the step in which it was first seen, although that write failed.
 	if want := `rados --pool=m {"uuid":{"/a":{"state":"idle","last_synced_snap":{"name":"s2","seen":"1970-01-01T00:00:02Z"}}}}`; calls[3] != want {
 		t.Errorf("got %s, want %s", calls[3], want)
 	}
