@@ -38,7 +38,7 @@ func Install(from, to string, uid, gid int, systemBundles ...string) error {
 	}
 
 	for _, entry := range entries {
-		if strings.HasPrefix(entry.Name(), "..") { // the kubelet's own
+		if strings.HasPrefix(entry.Name(), "..") { // The kubelet keeps its own entries, such as "..data", in the volume.
 			continue
 		}
 
@@ -58,6 +58,7 @@ func Install(from, to string, uid, gid int, systemBundles ...string) error {
 	return nil
 }
 
+// firstOf returns the content of the first file that can be read, or nil.
 func firstOf(files []string) []byte {
 	for _, file := range files {
 		if data, err := os.ReadFile(filepath.Clean(file)); err == nil {
@@ -93,11 +94,11 @@ func Probe(ctx context.Context, url string) error {
 // before 20 aborts all requests. Later releases finish them, but abort those that arrive on open
 // connections meanwhile.
 //
-// dir has the admin sockets of all the store's gateways on the node. bound is the content of
-// /proc/net/unix, which lists only those of this pod's network.
-func AwaitIdle(ctx context.Context, dir, bound string) error {
+// dir has the admin sockets of all the store's gateways on the node. procNetUnix is the content of
+// /proc/net/unix. It identifies this pod's socket, because it lists only the sockets of this pod's network namespace.
+func AwaitIdle(ctx context.Context, dir, procNetUnix string) error {
 	sockets, err := filepath.Glob(filepath.Join(dir, "*.asok"))
-	own := slices.IndexFunc(sockets, func(s string) bool { return strings.Contains(bound, "/"+filepath.Base(s)) })
+	own := slices.IndexFunc(sockets, func(s string) bool { return strings.Contains(procNetUnix, "/"+filepath.Base(s)) })
 	if own < 0 {
 		return err
 	}
@@ -117,8 +118,10 @@ func AwaitIdle(ctx context.Context, dir, bound string) error {
 	return nil
 }
 
-// Drain copies what was appended to a log since the last call, and frees its disk space. It punches
-// a hole, because truncating would lose a concurrent write. A missing file is not an error.
+// Drain copies what was appended to a log since the last call, and frees its disk space. A missing file is not an error.
+//
+// It punches a hole over what it has copied, because truncating the file would lose a concurrent write. The hole also
+// marks where the next call continues.
 func Drain(log string, out io.Writer) error {
 	file, err := os.OpenFile(filepath.Clean(log), os.O_RDWR|unix.O_NOFOLLOW, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -129,16 +132,17 @@ func Drain(log string, out io.Writer) error {
 	}
 	defer func() { _ = file.Close() }()
 
-	// The seek skips the hole that earlier calls have punched. The rest of the hole, within a block, reads as zeros.
-	end, err := file.Seek(0, unix.SEEK_DATA)
+	// The seek skips the hole that earlier calls have punched, but only in whole blocks. The rest of the hole reads as zeros,
+	// which are trimmed.
+	copiedUpTo, err := file.Seek(0, unix.SEEK_DATA)
 	for buffer := make([]byte, 64<<10); err == nil; {
 		var n int
 		n, err = file.Read(buffer)
-		end += int64(n)
+		copiedUpTo += int64(n)
 		if fresh := bytes.TrimLeft(buffer[:n], "\x00"); len(fresh) > 0 {
 			_, err = out.Write(fresh)
 			if err == nil {
-				err = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, end)
+				err = unix.Fallocate(int(file.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, 0, copiedUpTo)
 			}
 		}
 	}

@@ -32,27 +32,29 @@ func TestDrainPrintsEachLineOnce(t *testing.T) {
 			t.Fatalf("got %d of %d bytes: %v", out.Len(), len(text), err)
 		}
 	}
+
 	var stat unix.Stat_t
 	if err := unix.Stat(log.Name(), &stat); err != nil || stat.Blocks > 256 {
-		t.Errorf("the log still has %d blocks: %v", stat.Blocks, err)
+		t.Errorf("the log still has %d blocks (%v), want its space freed", stat.Blocks, err)
 	}
 }
 
-// busyGateway reports requests in flight in its first replies, and returns the number of its replies.
-func busyGateway(t *testing.T, socket string, replies int64) *atomic.Int64 {
+// busyGateway serves an admin socket that reports requests in flight in its first busyReplies replies, and none in the
+// next. It returns the counter of the queries that it has received.
+func busyGateway(t *testing.T, socket string, busyReplies int64) *atomic.Int64 {
 	t.Helper()
-	l, err := net.Listen("unix", socket)
+	listener, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() })
+	t.Cleanup(func() { _ = listener.Close() })
 	var asked atomic.Int64
 	go func() {
-		for c, err := l.Accept(); err == nil; c, err = l.Accept() {
-			_, _ = c.Read(make([]byte, 4096))
-			body := fmt.Sprintf(`{"rgw":{"req":7,"qactive":%d}}`, replies+1-asked.Add(1))
-			_, _ = c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
-			_ = c.Close()
+		for conn, err := listener.Accept(); err == nil; conn, err = listener.Accept() {
+			_, _ = conn.Read(make([]byte, 4096))
+			body := fmt.Sprintf(`{"rgw":{"req":7,"qactive":%d}}`, busyReplies+1-asked.Add(1))
+			_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+			_ = conn.Close()
 		}
 	}()
 	return &asked
@@ -62,11 +64,13 @@ func TestAwaitIdle(t *testing.T) {
 	dir := t.TempDir()
 	other, own := busyGateway(t, dir+"/rgw.7.1.asok", 1e6), busyGateway(t, dir+"/rgw.7.2.asok", 2)
 	if err := AwaitIdle(t.Context(), dir, "01 4242 /var/run/ceph/rgw.7.2.asok\n"); err != nil || own.Load() != 3 || other.Load() != 0 {
-		t.Errorf("asked its gateway %d times and the other %d times: %v", own.Load(), other.Load(), err)
+		t.Errorf("asked its own gateway %d times and the other %d times (%v), want 3 and 0", own.Load(), other.Load(), err)
 	}
+
 	if err := AwaitIdle(t.Context(), dir, ""); err != nil || other.Load() != 0 {
 		t.Errorf("without a gateway, it asked the other %d times: %v", other.Load(), err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := AwaitIdle(ctx, dir, "/rgw.7.1.asok"); err != nil || ctx.Err() == nil {
@@ -78,7 +82,7 @@ func TestProbe(t *testing.T) {
 	for code, passes := range map[int]bool{200: true, 301: true, 500: true, 503: true, 404: false, 502: false} {
 		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(code) }))
 		if err := Probe(t.Context(), server.URL); (err == nil) != passes {
-			t.Errorf("%d: %v", code, err)
+			t.Errorf("status %d: Probe = %v, want it to pass: %t", code, err, passes)
 		}
 		server.Close()
 	}
@@ -90,6 +94,6 @@ func TestInstallKeepsSystemCAs(t *testing.T) {
 	err := errors.Join(os.WriteFile(system, []byte("system"), 0o644), os.WriteFile(filepath.Join(from, CABundle), []byte("own"), 0o644),
 		Install(from, to, os.Getuid(), os.Getgid(), filepath.Join(from, "none"), system))
 	if got, _ := os.ReadFile(filepath.Join(to, CABundle)); err != nil || string(got) != "own\nsystem" {
-		t.Errorf("got %q, %v", got, err)
+		t.Errorf("the bundle is %q, %v; want the Secret's CAs and then the system's", got, err)
 	}
 }
