@@ -65,7 +65,7 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 		case <-ctx.Done():
 			return
 		case now := <-ticks:
-			for _, file := range f.all() {
+			for _, file := range f.matchingFiles() {
 				if err := file.RunOnce(ctx, now, started); err != nil {
 					report(err)
 				}
@@ -74,17 +74,17 @@ func (f File) Run(ctx context.Context, ticks <-chan time.Time, started time.Time
 	}
 }
 
-// all returns f and the files that match Also. That includes a file which exists only under its rotated
-// name, because the daemon keeps writing to it until it is told to reopen.
-func (f File) all() []File {
+// matchingFiles returns f, and a copy of f for each file that matches f.Also. That includes a file which exists only under
+// its rotated name, because the daemon keeps writing to it until it is told to reopen.
+func (f File) matchingFiles() []File {
 	files := []File{f}
 	if f.Also == "" {
 		return files
 	}
 
 	pattern := filepath.Join(filepath.Dir(f.Path), f.Also)
-	paths, _ := filepath.Glob(pattern) // only a malformed pattern is an error
-	moved, _ := filepath.Glob(pattern + "-*Z")
+	paths, _ := filepath.Glob(pattern)         // only a malformed pattern is an error
+	moved, _ := filepath.Glob(pattern + "-*Z") // A rotated name ends with stampLayout.
 	for _, name := range moved {
 		paths = append(paths, name[:strings.LastIndex(name, "-")])
 	}
@@ -173,7 +173,7 @@ func (f File) copyAndTruncate(name string, compressed []string) error {
 	return errors.Join(copyErr, file.Close())
 }
 
-// isDue reports whether the file is to be rotated. One that does not exist or holds nothing is not.
+// isDue reports whether the file is old or large enough to be rotated. A missing or empty file is never due.
 func (f File) isDue(now, lastRotation time.Time) (bool, error) {
 	info, err := os.Lstat(f.Path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -194,8 +194,8 @@ func (f File) isDue(now, lastRotation time.Time) (bool, error) {
 	return old || large, nil
 }
 
-// listRotated lists the rotated files, oldest first: those only moved, and those
-// compressed.
+// listRotated lists the rotated files, oldest first. moved are those that have been renamed but not compressed yet, to
+// which the daemon may still write.
 func (f File) listRotated() (moved, compressed []string, err error) {
 	dir := filepath.Dir(f.Path)
 	entries, err := os.ReadDir(dir) // sorted by name
@@ -230,9 +230,9 @@ func (f File) rotationTime(name string) (time.Time, bool) {
 	return t, err == nil
 }
 
-// prune deletes the oldest compressed files, leaving room for fresh ones.
-func (f File) prune(compressed []string, fresh int) error {
-	for excess := len(compressed) + fresh - max(f.Keep, 0); excess > 0 && len(compressed) > 0; excess-- {
+// prune deletes the oldest compressed files, so that at most f.Keep remain once incoming more have been added.
+func (f File) prune(compressed []string, incoming int) error {
+	for excess := len(compressed) + incoming - max(f.Keep, 0); excess > 0 && len(compressed) > 0; excess-- {
 		if err := os.Remove(compressed[0]); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("deleting an old log: %w", err)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// t0 is when the container started.
 var t0 = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
 // daemon is a writer that holds its file open, as a Ceph daemon does.
@@ -21,11 +22,13 @@ type daemon struct {
 	t    *testing.T
 	path string
 	out  *os.File
-	err  error // what reopening gives
-	n    int
+	// err, if set, makes reopening fail. reopens counts the attempts.
+	err     error
+	reopens int
 }
 
-func start(t *testing.T) (*daemon, File) {
+// startDaemon returns a daemon with an empty log, and a File that rotates the log daily and keeps three files.
+func startDaemon(t *testing.T) (*daemon, File) {
 	t.Helper()
 	d := &daemon{t: t, path: filepath.Join(t.TempDir(), "ceph-osd.1.log")}
 	d.open()
@@ -43,7 +46,7 @@ func (d *daemon) open() {
 }
 
 func (d *daemon) reopen(context.Context) error {
-	d.n++
+	d.reopens++
 	if d.err != nil {
 		return d.err
 	}
@@ -88,6 +91,7 @@ func (d *daemon) contents() map[string]string {
 	return out
 }
 
+// want compares the files of the log directory, by name, with want.
 func (d *daemon) want(step string, want map[string]string) {
 	d.t.Helper()
 	if diff := cmp.Diff(want, d.contents()); diff != "" {
@@ -103,63 +107,63 @@ func runOnce(t *testing.T, f File, now time.Time) {
 }
 
 func TestRotatesByAge(t *testing.T) {
-	d, f := start(t)
-	d.log("one")
-	runOnce(t, f, t0.Add(23*time.Hour))
-	d.want("too young", map[string]string{"ceph-osd.1.log": "one"})
+	osd, file := startDaemon(t)
+	osd.log("one")
+	runOnce(t, file, t0.Add(23*time.Hour))
+	osd.want("too young", map[string]string{"ceph-osd.1.log": "one"})
 
-	runOnce(t, f, t0.Add(24*time.Hour))
-	d.want("old enough", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
+	runOnce(t, file, t0.Add(24*time.Hour))
+	osd.want("old enough", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
 
-	d.log("two")
+	osd.log("two")
 	// The age counts from the last rotation, also in a container that started
 	// since.
-	if err := f.RunOnce(context.Background(), t0.Add(47*time.Hour), t0.Add(46*time.Hour)); err != nil {
+	if err := file.RunOnce(context.Background(), t0.Add(47*time.Hour), t0.Add(46*time.Hour)); err != nil {
 		t.Error(err)
 	}
-	runOnce(t, f, t0.Add(47*time.Hour))
-	d.want("a day is not over", map[string]string{"ceph-osd.1.log": "two", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
-	runOnce(t, f, t0.Add(48*time.Hour))
-	d.want("a day is over", map[string]string{
+	runOnce(t, file, t0.Add(47*time.Hour))
+	osd.want("a day is not over", map[string]string{"ceph-osd.1.log": "two", "ceph-osd.1.log-20260103T030405Z.gz": "one"})
+	runOnce(t, file, t0.Add(48*time.Hour))
+	osd.want("a day is over", map[string]string{
 		"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one", "ceph-osd.1.log-20260104T030405Z.gz": "two",
 	})
 }
 
 func TestRotatesBySize(t *testing.T) {
-	d, f := start(t)
-	f.MaxSize = 5
-	d.log("1234")
-	runOnce(t, f, t0.Add(time.Minute))
-	d.want("small", map[string]string{"ceph-osd.1.log": "1234"})
-	d.log("5")
-	runOnce(t, f, t0.Add(2*time.Minute))
-	d.want("large", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260102T030605Z.gz": "12345"})
+	osd, file := startDaemon(t)
+	file.MaxSize = 5
+	osd.log("1234")
+	runOnce(t, file, t0.Add(time.Minute))
+	osd.want("small", map[string]string{"ceph-osd.1.log": "1234"})
+	osd.log("5")
+	runOnce(t, file, t0.Add(2*time.Minute))
+	osd.want("large", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260102T030605Z.gz": "12345"})
 }
 
 func TestLeavesNothingToRotate(t *testing.T) {
-	d, f := start(t)
-	runOnce(t, f, t0.Add(100*time.Hour))
-	d.want("an empty log", map[string]string{"ceph-osd.1.log": ""})
-	if err := os.Remove(d.path); err != nil {
+	osd, file := startDaemon(t)
+	runOnce(t, file, t0.Add(100*time.Hour))
+	osd.want("an empty log", map[string]string{"ceph-osd.1.log": ""})
+	if err := os.Remove(osd.path); err != nil {
 		t.Fatal(err)
 	}
-	runOnce(t, f, t0.Add(100*time.Hour))
-	d.want("no log", map[string]string{})
-	f.Path = filepath.Join(filepath.Dir(d.path), "no", "such", "directory.log")
-	runOnce(t, f, t0.Add(100*time.Hour))
-	if d.n != 0 {
-		t.Errorf("the daemon was asked to reopen %d times for nothing", d.n)
+	runOnce(t, file, t0.Add(100*time.Hour))
+	osd.want("no log", map[string]string{})
+	file.Path = filepath.Join(filepath.Dir(osd.path), "no", "such", "directory.log")
+	runOnce(t, file, t0.Add(100*time.Hour))
+	if osd.reopens != 0 {
+		t.Errorf("the daemon was asked to reopen %d times for nothing", osd.reopens)
 	}
 }
 
 func TestRetention(t *testing.T) {
-	d, f := start(t)
-	f.Keep = 2
+	osd, file := startDaemon(t)
+	file.Keep = 2
 	for day := 1; day <= 4; day++ {
-		d.log("day")
-		runOnce(t, f, t0.Add(time.Duration(day)*24*time.Hour))
+		osd.log("day")
+		runOnce(t, file, t0.Add(time.Duration(day)*24*time.Hour))
 	}
-	d.want("the newest two", map[string]string{
+	osd.want("the newest two", map[string]string{
 		"ceph-osd.1.log": "", "ceph-osd.1.log-20260105T030405Z.gz": "day", "ceph-osd.1.log-20260106T030405Z.gz": "day",
 	})
 }
@@ -167,38 +171,38 @@ func TestRetention(t *testing.T) {
 // A daemon that did not reopen goes on writing to the moved file: not a byte of
 // it may be lost.
 func TestLosesNothingWhileTheDaemonIsAway(t *testing.T) {
-	d, f := start(t)
-	d.err = errors.New("no answer")
-	d.log("one ")
-	if err := f.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); !errors.Is(err, d.err) {
+	osd, file := startDaemon(t)
+	osd.err = errors.New("no answer")
+	osd.log("one ")
+	if err := file.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); !errors.Is(err, osd.err) {
 		t.Fatalf("err = %v, want the daemon's error", err)
 	}
-	d.log("two")
-	d.want("moved, not compressed", map[string]string{"ceph-osd.1.log-20260103T030405Z": "one two"})
-	d.err = nil
-	runOnce(t, f, t0.Add(25*time.Hour))
-	d.want("compressed as a whole", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one two"})
+	osd.log("two")
+	osd.want("moved, not compressed", map[string]string{"ceph-osd.1.log-20260103T030405Z": "one two"})
+	osd.err = nil
+	runOnce(t, file, t0.Add(25*time.Hour))
+	osd.want("compressed as a whole", map[string]string{"ceph-osd.1.log": "", "ceph-osd.1.log-20260103T030405Z.gz": "one two"})
 }
 
 // A crash in the middle of compressing leaves the moved file and part of a new
 // one.
 func TestResumesAfterCrash(t *testing.T) {
-	d, f := start(t)
+	osd, file := startDaemon(t)
 	for name, s := range map[string]string{"-20260102T040000Z": "moved", "-20260102T040000Z.tmp": "part of a comp"} {
-		if err := os.WriteFile(d.path+name, []byte(s), 0o600); err != nil {
+		if err := os.WriteFile(osd.path+name, []byte(s), 0o600); err != nil {
 			t.Fatal(err)
 		}
 	}
-	d.log("now")
-	runOnce(t, f, t0.Add(time.Hour))
-	d.want("finished", map[string]string{"ceph-osd.1.log": "now", "ceph-osd.1.log-20260102T040000Z.gz": "moved"})
+	osd.log("now")
+	runOnce(t, file, t0.Add(time.Hour))
+	osd.want("finished", map[string]string{"ceph-osd.1.log": "now", "ceph-osd.1.log-20260102T040000Z.gz": "moved"})
 }
 
 // The directory is shared by all daemons of the cluster on the node.
 func TestTouchesNoOtherFile(t *testing.T) {
-	d, f := start(t)
-	f.Keep = 0
-	dir := filepath.Dir(d.path)
+	osd, file := startDaemon(t)
+	file.Keep = 0
+	dir := filepath.Dir(osd.path)
 	others := map[string]string{
 		"ceph-osd.10.log": "ten", "ceph-osd.10.log-20200101T000000Z": "ten", "ceph-osd.1.log-notes": "mine",
 	}
@@ -207,59 +211,61 @@ func TestTouchesNoOtherFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	d.log("one")
-	runOnce(t, f, t0.Add(24*time.Hour))
+	osd.log("one")
+	runOnce(t, file, t0.Add(24*time.Hour))
 	others["ceph-osd.1.log"] = ""
 	others["ceph-osd.1.log-20260103T030405Z.gz"] = "one"
-	d.want("others untouched", others)
+	osd.want("others untouched", others)
 }
 
+// A link to a secret takes the place first of the log, and then of a rotated file. The secret must be neither changed nor
+// copied.
 func TestFollowsNoLink(t *testing.T) {
-	d, f := start(t)
+	osd, file := startDaemon(t)
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("key"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Remove(d.path); err != nil {
+	if err := os.Remove(osd.path); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(secret, d.path); err != nil {
+	if err := os.Symlink(secret, osd.path); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); err == nil {
+	if err := file.RunOnce(context.Background(), t0.Add(24*time.Hour), t0); err == nil {
 		t.Error("a link in place of the log was rotated")
 	}
-	if err := os.Remove(d.path); err != nil {
+	if err := os.Remove(osd.path); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Symlink(secret, d.path+"-20260102T040000Z"); err != nil {
+	if err := os.Symlink(secret, osd.path+"-20260102T040000Z"); err != nil {
 		t.Fatal(err)
 	}
-	runOnce(t, f, t0.Add(time.Hour))
+	runOnce(t, file, t0.Add(time.Hour))
 	if b, err := os.ReadFile(secret); err != nil || string(b) != "key" {
 		t.Errorf("the link's target is now %q, %v", b, err)
 	}
-	if matches, _ := filepath.Glob(d.path + "*.gz"); len(matches) > 0 {
+	if matches, _ := filepath.Glob(osd.path + "*.gz"); len(matches) > 0 {
 		t.Errorf("the link's target was compressed: %v", matches)
 	}
 }
 
 func TestRun(t *testing.T) {
-	d, f := start(t)
-	d.log("one")
-	d.err = errors.New("no answer")
+	osd, file := startDaemon(t)
+	osd.log("one")
+	osd.err = errors.New("no answer")
 	ctx, cancel := context.WithCancel(context.Background())
 	ticks, reported, ended := make(chan time.Time), make(chan error, 1), make(chan struct{})
 	go func() {
 		defer close(ended)
-		f.Run(ctx, ticks, t0, func(err error) { reported <- err })
+		file.Run(ctx, ticks, t0, func(err error) { reported <- err })
 	}()
 	ticks <- t0.Add(24 * time.Hour)
-	if err := <-reported; !errors.Is(err, d.err) {
-		t.Errorf("reported %v", err)
+	if err := <-reported; !errors.Is(err, osd.err) {
+		t.Errorf("reported %v, want the daemon's error", err)
 	}
 	ticks <- t0.Add(25 * time.Hour) // it goes on after a failure
-	if err := <-reported; !errors.Is(err, d.err) {
+	if err := <-reported; !errors.Is(err, osd.err) {
 		t.Errorf("reported %v the second time", err)
 	}
 	cancel()
@@ -283,7 +289,7 @@ func TestPeriod(t *testing.T) {
 }
 
 func TestFurtherFilesAreRotated(t *testing.T) {
-	_, f := start(t)
+	_, f := startDaemon(t)
 	f.Also, f.MaxSize = "*-client.peer.log", 1
 	dir := filepath.Dir(f.Path)
 	for _, name := range []string{"east-client.peer.log", "west-client.peer.log-20260101T000000Z", "ceph-osd.2.log"} {
