@@ -62,7 +62,8 @@ type Addresses struct {
 // Result is the termination message of a check, as JSON.
 type Result struct {
 	Addresses
-	// Problem is empty if the check passed. It continues a sentence that begins with the node.
+	// Problem is empty if the check passed. It continues a sentence whose subject is the node, as in "node1 gives pods no IPv6
+	// address".
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -106,7 +107,8 @@ func (r Request) Select(podIPs string, locals []Local) (addrs Addresses, err err
 		}
 	}
 
-	// Only on the host network does a range alone select the address.
+	// The pod needs an IP of the requested family, unless ranges without an interface select the public address. That is the
+	// case only on the host network.
 	byRange := r.Public.Interface == "" && len(r.Public.Ranges) > 0
 	if !addrs.Pod.IsValid() && !byRange {
 		return Addresses{}, fmt.Errorf("gives pods no %s address (spec.network.ipFamily)", r.family())
@@ -192,7 +194,7 @@ func Reach(ctx context.Context, targets []Target) string {
 			if err == nil {
 				_ = conn.Close() // nothing was sent
 			} else if !errors.Is(err, syscall.ECONNREFUSED) {
-				problems[i] = fmt.Sprintf("cannot reach %s at %s: %s", target.Name, target.Addr.Addr(), cause(ctx, target.Addr))
+				problems[i] = fmt.Sprintf("cannot reach %s at %s: %s", target.Name, target.Addr.Addr(), describeRoute(ctx, target.Addr))
 			}
 		})
 	}
@@ -204,9 +206,9 @@ func Reach(ctx context.Context, targets []Target) string {
 	return ""
 }
 
-// cause names the interface that the route to an address uses. A missing route usually shows as the
-// interface of the default route.
-func cause(ctx context.Context, to netip.AddrPort) string {
+// describeRoute explains why an address does not answer: there is no route, or the route uses a certain interface. The
+// interface helps because a missing route to a Ceph network usually shows as the interface of the default route.
+func describeRoute(ctx context.Context, to netip.AddrPort) string {
 	conn, err := new(net.Dialer).DialContext(context.WithoutCancel(ctx), "udp", to.String()) // sends no packet
 	if err != nil {
 		return "no route"
