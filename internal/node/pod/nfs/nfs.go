@@ -27,26 +27,28 @@ import (
 var (
 	// exportDropped matches the message about an export that could not be created, and captures its pseudo path.
 	exportDropped = regexp.MustCompile(`:CRIT :Could not create export for \((.*)\) to \(`)
-	// cephNotReady matches the messages that come before it if the cause is likely to be an MDS or a mon. The handle also
-	// fails for an export whose Ceph user is gone, but does not time out then.
+	// cephNotReady matches the messages that precede exportDropped if the likely cause is an MDS or a mon that is not ready.
+	// "Unable to init Ceph handle" is also logged for an export whose Ceph user is gone, but without "timed out".
 	cephNotReady = regexp.MustCompile(`:CRIT :Unable to (do reclaim_reset|init Ceph handle.*timed out)`)
 	// reloadFailed matches the message about a reload that has tried no export, because it could not read them.
 	reloadFailed = regexp.MustCompile(`:CRIT :Error while parsing new configuration file`)
 )
 
-// Server is one Ganesha.
+// Server supervises one Ganesha process.
 type Server struct {
-	// Command starts it in the foreground, with its log on standard error.
+	// Command starts Ganesha in the foreground, with its log on standard error.
 	Command []string
-	// Address is where it listens, once it has tried all exports.
+	// Address is where Ganesha listens, which it does only once it has tried all exports.
 	Address string
-	// MissingFile lists the exports that it lacks. The file exists only while there are any.
+	// MissingFile lists the exports that Ganesha lacks, for CheckExports. The file exists only while there are any.
 	MissingFile string
-	// Log gets its output.
+	// Log receives a copy of Ganesha's log.
 	Log io.Writer
-	// RestartDelay is the pause before it starts over. ReloadInterval is how often it tries the missing exports again.
-	RestartDelay, ReloadInterval time.Duration
-	// RestartLimit is for how long it starts over, from the first time on.
+	// RestartDelay is the pause before Ganesha is restarted because Ceph was not ready.
+	RestartDelay time.Duration
+	// ReloadInterval is how often a running Ganesha is told to try the missing exports again.
+	ReloadInterval time.Duration
+	// RestartLimit is how long after the first restart further restarts are allowed.
 	RestartLimit time.Duration
 }
 
@@ -54,9 +56,9 @@ var errCephNotReady = errors.New("an MDS or the mons are not ready")
 
 // Run runs the server until it exits. When ctx ends it sends SIGTERM, after which a clean exit is no error.
 //
-// While Ceph is not ready, the server starts over before it listens. Its clients then keep waiting, whereas a server
-// without their export would tell them that their file handles are stale. If that lasts, the cause may be one export
-// after all, so the server goes on to serve the others.
+// If an export fails because Ceph is not ready, the server is restarted before it listens. Its clients then keep waiting,
+// whereas a server without their export would tell them that their file handles are stale. If the failure lasts longer
+// than RestartLimit, the cause may be a single export after all, so the server is left running to serve the others.
 func (s Server) Run(ctx context.Context) error {
 	var firstRestart time.Time
 	for {
@@ -78,8 +80,10 @@ func (s Server) Run(ctx context.Context) error {
 	}
 }
 
+// runOnce runs Ganesha until it exits. If mayRestart is set and Ceph is not ready, it kills Ganesha and returns
+// errCephNotReady.
 func (s Server) runOnce(ctx context.Context, mayRestart bool) error {
-	if err := s.publish(nil); err != nil {
+	if err := s.writeMissingFile(nil); err != nil {
 		return err
 	}
 
@@ -116,7 +120,8 @@ func (s Server) follow(lines <-chan string, server *os.Process, mayRestart bool)
 	reload := time.NewTicker(s.ReloadInterval)
 	defer reload.Stop()
 
-	// No message of success is logged at every level. So an export counts as back if a reload has not dropped it again.
+	// Ganesha has no message of success that it logs at every log level. So an export counts as restored if a reload has not
+	// dropped it again by the next tick. Both sets hold pseudo paths.
 	missing := map[string]bool{}
 	droppedSinceReload := map[string]bool{}
 	for {
@@ -130,6 +135,7 @@ func (s Server) follow(lines <-chan string, server *os.Process, mayRestart bool)
 			if mayRestart && cephNotReady.MatchString(line) && !s.listens() {
 				return errCephNotReady
 			}
+			// A reload that tried no export has dropped none, but has restored none either.
 			if reloadFailed.MatchString(line) {
 				maps.Copy(droppedSinceReload, missing)
 			}
@@ -152,7 +158,7 @@ func (s Server) follow(lines <-chan string, server *os.Process, mayRestart bool)
 			}
 		}
 
-		if err := s.publish(missing); err != nil {
+		if err := s.writeMissingFile(missing); err != nil {
 			return err
 		}
 	}
@@ -174,6 +180,7 @@ func linesOf(log io.Reader) <-chan string {
 	return lines
 }
 
+// listens reports whether Ganesha accepts connections.
 func (s Server) listens() bool {
 	connection, err := net.DialTimeout("tcp", s.Address, time.Second)
 	if err != nil {
@@ -183,7 +190,8 @@ func (s Server) listens() bool {
 	return true
 }
 
-func (s Server) publish(missing map[string]bool) error {
+// writeMissingFile lists the missing exports in s.MissingFile, or removes the file if there are none.
+func (s Server) writeMissingFile(missing map[string]bool) error {
 	if len(missing) > 0 {
 		return os.WriteFile(s.MissingFile, []byte(strings.Join(slices.Sorted(maps.Keys(missing)), ", ")), 0o600)
 	}

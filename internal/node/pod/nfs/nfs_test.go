@@ -16,6 +16,8 @@ import (
 )
 
 const (
+	// These are lines of Ganesha's log: reclaimLine if the MDS is not ready, mountLine and noUserLine if the export itself is
+	// broken, unreadLine if a reload cannot read the exports, and droppedLine for an export that is given up.
 	logPrefix    = "01/01/2027 10:00:00 : epoch 6a : host : nfs-ganesha-1[main] "
 	reclaimLine  = logPrefix + "create_export :FSAL :CRIT :Unable to do reclaim_reset for / : Operation not permitted"
 	mountLine    = logPrefix + "create_export :FSAL :CRIT :Unable to mount Ceph cluster for /gone : No such file or directory"
@@ -25,6 +27,7 @@ const (
 	fakeArgument = "fake-ganesha"
 )
 
+// TestMain lets the test binary act as Ganesha when a test starts it with fakeArgument.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == fakeArgument {
 		fakeGanesha(os.Args[2], os.Args[3])
@@ -109,6 +112,7 @@ func start(t *testing.T, cause string, restartLimit time.Duration) fixture {
 	return f
 }
 
+// count returns how often fakeGanesha has recorded a word.
 func (f fixture) count(word string) int {
 	history, _ := os.ReadFile(filepath.Join(f.dir, "history"))
 	return strings.Count(string(history), word)
@@ -123,6 +127,7 @@ func (f fixture) await(what string, holds func() bool) {
 	}
 }
 
+// repair makes the export succeed from now on.
 func (f fixture) repair() {
 	if err := os.Remove(filepath.Join(f.dir, "cause")); err != nil {
 		f.Fatal(err)
