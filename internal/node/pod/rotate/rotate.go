@@ -1,5 +1,5 @@
-// Package rotate rotates the log files in the pods of a CSI driver. It runs in the driver's image, and needs no
-// program from there: ceph-csi promises none but its own, and its image has no logrotate since v3.18.
+// Package rotate rotates the log files in the pods of a CSI driver. It runs in the driver's image, and needs no program
+// from there, because ceph-csi guarantees only its own binary. Its image has had no logrotate since v3.18.
 package rotate
 
 import (
@@ -32,7 +32,8 @@ type Policy struct {
 func (p Policy) Apply(ctx context.Context, dir string, now, started time.Time) error {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.log"))
 	for _, path := range paths {
-		// The drivers and their sidecars cannot be told to reopen a log.
+		// Reopen is not set, because the drivers and their sidecars cannot be told to reopen a log. The file is copied and
+		// truncated instead.
 		file := logs.File{Path: path, Period: p.Period, MaxSize: p.MaxBytes, Keep: p.MaxFiles}
 		err = errors.Join(err, file.RunOnce(ctx, now, started))
 	}

@@ -20,17 +20,22 @@ func must[T any](value T, err error) T {
 	return value
 }
 
-// TestApply writes one line an hour through a file that stays open, as a driver does.
+// TestApply writes one of the letters a to e each hour through a file that stays open, as a driver does. It then compares
+// the contents of the rotated files, oldest first, and of the current log.
 func TestApply(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy  rotate.Policy
 		rotated []string
 		current string
 	}{
-		"by age":                {rotate.Policy{MaxFiles: 7, Period: 2 * time.Hour}, []string{"ab", "cd"}, "e"},
-		"by size alone":         {rotate.Policy{MaxFiles: 7, MaxBytes: 3}, []string{"abc"}, "de"},
-		"by size before by age": {rotate.Policy{MaxFiles: 7, Period: 4 * time.Hour, MaxBytes: 2}, []string{"ab", "cd"}, "e"},
-		"the oldest go":         {rotate.Policy{MaxFiles: 2, Period: time.Hour}, []string{"d", "e"}, ""},
+		"by age":        {policy: rotate.Policy{MaxFiles: 7, Period: 2 * time.Hour}, rotated: []string{"ab", "cd"}, current: "e"},
+		"by size alone": {policy: rotate.Policy{MaxFiles: 7, MaxBytes: 3}, rotated: []string{"abc"}, current: "de"},
+		"by size before by age": {
+			policy:  rotate.Policy{MaxFiles: 7, Period: 4 * time.Hour, MaxBytes: 2},
+			rotated: []string{"ab", "cd"},
+			current: "e",
+		},
+		"the oldest go": {policy: rotate.Policy{MaxFiles: 2, Period: time.Hour}, rotated: []string{"d", "e"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
