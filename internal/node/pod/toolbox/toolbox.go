@@ -93,7 +93,7 @@ func (f Files) Sync() (changed bool, err error) {
 
 // desired returns the contents of ceph.conf and of the keyring, which is a secret.
 func (f Files) desired() (conf, keyring string, err error) {
-	data, err := read(f.Endpoints, true)
+	data, err := read(f.Endpoints, required)
 	if err != nil {
 		return "", "", err
 	}
@@ -102,23 +102,23 @@ func (f Files) desired() (conf, keyring string, err error) {
 		return "", "", fmt.Errorf("reading the mon endpoints from %s: %w", f.Endpoints, err)
 	}
 
-	user, err := read(filepath.Join(f.Secret, "ceph-username"), false)
+	user, err := read(filepath.Join(f.Secret, "ceph-username"), optional)
 	if err != nil {
 		return "", "", err
 	}
-	key, err := read(filepath.Join(f.Secret, "ceph-secret"), false)
+	key, err := read(filepath.Join(f.Secret, "ceph-secret"), optional)
 	if err == nil && key == "" {
-		key, err = read(filepath.Join(f.Secret, "secret.keyring"), true)
+		key, err = read(filepath.Join(f.Secret, "secret.keyring"), required)
 	}
 	if err != nil {
 		return "", "", err
 	}
 
-	fsid, err := read(filepath.Join(f.Secret, "fsid"), false)
+	fsid, err := read(filepath.Join(f.Secret, "fsid"), optional)
 	if err != nil {
 		return "", "", err
 	}
-	override, err := read(f.Override, false)
+	override, err := read(f.Override, optional)
 	if err != nil {
 		return "", "", err
 	}
@@ -133,16 +133,25 @@ func (f Files) desired() (conf, keyring string, err error) {
 	}
 
 	conf = cephconf.Compose(override, fsid, list.MonHost()) + fmt.Sprintf("[%s]\nkeyring = %s\n", user, filepath.Join(f.Out, "keyring"))
+	// Older manifests mount only the key, so the fsid may be unknown.
 	if fsid == "" {
 		conf = strings.Replace(conf, "fsid = \n", "", 1)
 	}
 	return conf, cephconf.Keyring(user, key), nil
 }
 
-// read returns the content of a file. One that is missing is empty, unless it is needed.
-func read(path string, needed bool) (string, error) {
+// need says whether a mounted file must exist and have content.
+type need bool
+
+const (
+	required need = true
+	optional need = false
+)
+
+// read returns the trimmed content of a file. A missing optional file reads as "".
+func read(path string, needed need) (string, error) {
 	content, err := os.ReadFile(path) //nolint:gosec // mounted by the pod's spec
-	if errors.Is(err, fs.ErrNotExist) && !needed {
+	if errors.Is(err, fs.ErrNotExist) && needed == optional {
 		return "", nil
 	}
 	if err != nil {
@@ -150,13 +159,13 @@ func read(path string, needed bool) (string, error) {
 	}
 
 	text := strings.TrimSpace(string(content))
-	if text == "" && needed {
+	if text == "" && needed == required {
 		return "", fmt.Errorf("reading the cluster's connection settings: %s is empty", path)
 	}
 	return text, nil
 }
 
-// replace writes a file atomically if its content differs.
+// replace writes a file atomically if its content differs, and reports whether it did.
 func replace(path string, data []byte, mode fs.FileMode) (bool, error) {
 	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, data) { //nolint:gosec // as above
 		return false, nil

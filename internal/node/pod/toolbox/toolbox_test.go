@@ -11,7 +11,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func start(t *testing.T) Files {
+// newFiles returns the mounts of a toolbox pod whose cluster has three mons, and an empty output directory.
+func newFiles(t *testing.T) Files {
 	t.Helper()
 	d := t.TempDir()
 	f := Files{Secret: filepath.Join(d, "secret"), Endpoints: filepath.Join(d, "mon-endpoints"), Override: filepath.Join(d, "override"), Out: filepath.Join(d, "out")}
@@ -34,6 +35,7 @@ func put(t *testing.T, path, data string) {
 	}
 }
 
+// content returns the output files by "name mode", with the path of the output directory replaced by OUT.
 func content(t *testing.T, f Files) map[string]string {
 	t.Helper()
 	entries, err := os.ReadDir(f.Out)
@@ -56,7 +58,8 @@ func content(t *testing.T, f Files) map[string]string {
 }
 
 func TestSync(t *testing.T) {
-	f := start(t)
+	f := newFiles(t)
+	const wantChange, wantNoChange = true, false
 	sync := func(want bool) {
 		t.Helper()
 		changed, err := f.Sync()
@@ -64,7 +67,8 @@ func TestSync(t *testing.T) {
 			t.Fatalf("Sync() = %v, %v, want %v", changed, err, want)
 		}
 	}
-	sync(true)
+
+	sync(wantChange)
 	conf := "[global]\nfsid = e9e2a1c4-0000-4000-8000-000000000001\n" +
 		"mon_host = [v2:10.0.0.1:3300],[v2:10.0.0.2:3300,v1:10.0.0.2:6789],[v2:[fd00::3]:3300]\n[client.admin]\nkeyring = OUT/keyring\n"
 	want := map[string]string{
@@ -74,12 +78,14 @@ func TestSync(t *testing.T) {
 	if diff := cmp.Diff(want, content(t, f)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	sync(false)
+	sync(wantNoChange)
+
 	// A mon moves, the key is rotated, the user adds an override.
 	put(t, f.Endpoints, "a=10.0.0.9:3300\n")
 	put(t, filepath.Join(f.Secret, "ceph-secret"), "AQ-two==")
 	put(t, f.Override, "[global]\nlog_to_stderr = false")
-	sync(true)
+
+	sync(wantChange)
 	want = map[string]string{
 		"ceph.conf -rw-r--r--": "[global]\nlog_to_stderr = false\n[global]\nfsid = e9e2a1c4-0000-4000-8000-000000000001\nmon_host = [v2:10.0.0.9:3300]\n[client.admin]\nkeyring = OUT/keyring\n",
 		"keyring -rw-------":   "[client.admin]\n\tkey = AQ-two==\n",
@@ -91,7 +97,7 @@ func TestSync(t *testing.T) {
 
 // The Secret as older manifests mount it: the key alone.
 func TestSyncKeyOnly(t *testing.T) {
-	f := start(t)
+	f := newFiles(t)
 	for _, name := range []string{"fsid", "ceph-username", "ceph-secret"} {
 		if err := os.Remove(filepath.Join(f.Secret, name)); err != nil {
 			t.Fatal(err)
@@ -126,7 +132,7 @@ func TestSyncRefuses(t *testing.T) {
 	}
 	for name, breakIt := range tests {
 		t.Run(name, func(t *testing.T) {
-			f := start(t)
+			f := newFiles(t)
 			if _, err := f.Sync(); err != nil {
 				t.Fatal(err)
 			}
@@ -134,7 +140,7 @@ func TestSyncRefuses(t *testing.T) {
 			breakIt(t, f)
 			_, err := f.Sync()
 			if err == nil {
-				t.Error("no error")
+				t.Error("Sync succeeded, want an error")
 			} else if strings.Contains(err.Error(), "AQ-") {
 				t.Errorf("the error holds a key: %v", err)
 			}
@@ -145,8 +151,9 @@ func TestSyncRefuses(t *testing.T) {
 	}
 }
 
+// Run logs a missing file once, however many ticks it lasts, and logs once more when the file is back.
 func TestRun(t *testing.T) {
-	f := start(t)
+	f := newFiles(t)
 	if err := os.Rename(f.Endpoints, f.Endpoints+".away"); err != nil {
 		t.Fatal(err)
 	}
@@ -163,7 +170,7 @@ func TestRun(t *testing.T) {
 	}
 	ticks <- time.Time{}
 	if s := <-output; !strings.Contains(s, "up to date") {
-		t.Errorf("then: %q", s)
+		t.Errorf("after the file is back, Run logs %q, want that the configuration is up to date", s)
 	}
 	cancel()
 	<-done
@@ -174,13 +181,13 @@ func TestRun(t *testing.T) {
 
 // Rook's manifests mount only the key, and pass the user in a variable.
 func TestMountsOfRooksManifests(t *testing.T) {
-	f := start(t)
+	f := newFiles(t)
 	f.Secret, f.User = t.TempDir(), "client.healthchecker"
 	put(t, filepath.Join(f.Secret, "secret.keyring"), "AQ-one==")
 	if _, err := f.Sync(); err != nil {
 		t.Fatal(err)
 	}
 	if got := content(t, f)["keyring -rw-------"]; got != "[client.healthchecker]\n\tkey = AQ-one==\n" {
-		t.Error(got)
+		t.Errorf("keyring = %q, want the key of client.healthchecker", got)
 	}
 }
