@@ -34,8 +34,8 @@ type Bucket struct {
 	credentials aws.Credentials
 }
 
-// OpenBucket reads the keys of a claim's ConfigMap and Secret from files in dir. A claim does not say whether its
-// port has TLS, so OpenBucket tries a handshake.
+// OpenBucket reads the keys of a claim's ConfigMap and Secret from files in dir. The bucket claim does not say
+// whether its port has TLS, so OpenBucket tries a handshake.
 func OpenBucket(ctx context.Context, dir string) (*Bucket, error) {
 	values := map[string]string{}
 	for _, key := range []string{"BUCKET_HOST", "BUCKET_PORT", "BUCKET_NAME", "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
@@ -84,7 +84,11 @@ func (b *Bucket) Get(ctx context.Context) ([]byte, error) {
 	return b.request(ctx, http.MethodGet, nil, nil)
 }
 
-// request uses only the SDK's signer. Its S3 client would double the size of castellan-node, which every pod copies.
+// request sends a signed request for the test object and returns the reply. The headers in unsigned are added after
+// signing.
+//
+// It uses only the SDK's signer, because the SDK's S3 client would double the size of castellan-node, which every pod
+// copies.
 func (b *Bucket) request(ctx context.Context, method string, body []byte, unsigned http.Header) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, b.url, bytes.NewReader(body))
 	if err != nil {

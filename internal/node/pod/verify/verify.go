@@ -33,12 +33,12 @@ func data(seed string) []byte {
 	return b
 }
 
-// Write stores the data of a seed.
+// Write stores the test data that is generated from seed.
 func Write(ctx context.Context, s Store, seed string) error {
 	return s.Put(ctx, data(seed))
 }
 
-// Read returns an error unless the store holds exactly the data of a seed.
+// Read returns an error unless the store holds exactly the test data that is generated from seed.
 func Read(ctx context.Context, s Store, seed string) error {
 	got, err := s.Get(ctx)
 	if err != nil {
@@ -68,7 +68,7 @@ func (v Volume) Get(context.Context) ([]byte, error) {
 	return os.ReadFile(filepath.Join(string(v), dataName))
 }
 
-// CheckSize returns an error unless the file system is larger than a number of bytes.
+// CheckSize returns an error unless the file system is larger than exceeds, in bytes.
 func (v Volume) CheckSize(exceeds uint64) error {
 	var stat syscall.Statfs_t
 	if err := syscall.Statfs(string(v), &stat); err != nil {

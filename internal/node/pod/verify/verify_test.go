@@ -12,6 +12,7 @@ import (
 	"testing"
 )
 
+// wantError checks that err contains want, or is nil if want is "".
 func wantError(t *testing.T, what string, err error, want string) {
 	t.Helper()
 	if (err == nil) != (want == "") || (err != nil && !strings.Contains(err.Error(), want)) {
@@ -20,21 +21,22 @@ func wantError(t *testing.T, what string, err error, want string) {
 }
 
 func TestVolume(t *testing.T) {
-	v := Volume(t.TempDir())
-	wantError(t, "reading an empty volume", Read(t.Context(), v, "a"), "no such file")
-	wantError(t, "writing", Write(t.Context(), v, "a"), "")
-	wantError(t, "reading", Read(t.Context(), v, "a"), "")
-	wantError(t, "reading the data of another volume", Read(t.Context(), v, "b"), "differ")
-	wantError(t, "truncating", os.Truncate(filepath.Join(string(v), dataName), dataSize-1), "")
-	wantError(t, "reading truncated data", Read(t.Context(), v, "a"), "differ")
-	wantError(t, "a size that is exceeded", v.CheckSize(1), "")
-	wantError(t, "a size that is not", v.CheckSize(1<<62), "has not grown")
+	volume := Volume(t.TempDir())
+	wantError(t, "reading an empty volume", Read(t.Context(), volume, "a"), "no such file")
+	wantError(t, "writing", Write(t.Context(), volume, "a"), "")
+	wantError(t, "reading", Read(t.Context(), volume, "a"), "")
+	wantError(t, "reading the data of another volume", Read(t.Context(), volume, "b"), "differ")
+	wantError(t, "truncating", os.Truncate(filepath.Join(string(volume), dataName), dataSize-1), "")
+	wantError(t, "reading truncated data", Read(t.Context(), volume, "a"), "differ")
+	wantError(t, "a size that is exceeded", volume.CheckSize(1), "")
+	wantError(t, "a size that is not", volume.CheckSize(1<<62), "has not grown")
 }
 
 func TestBucket(t *testing.T) {
 	for name, start := range map[string]func(http.Handler) *httptest.Server{"http": httptest.NewServer, "https": httptest.NewTLSServer} {
 		t.Run(name, func(t *testing.T) {
 			objects := map[string][]byte{}
+			// A defective gateway refuses a request whose Content-Type is not signed, as Ceph 20.2.4 does.
 			var defective atomic.Bool
 			server := start(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				object, exists := objects[r.URL.Path]
@@ -59,17 +61,17 @@ func TestBucket(t *testing.T) {
 			for key, value := range claim {
 				wantError(t, "writing "+key, os.WriteFile(filepath.Join(dir, key), []byte(value), 0o600), "")
 			}
-			b, err := OpenBucket(t.Context(), dir)
+			bucket, err := OpenBucket(t.Context(), dir)
 			if err != nil {
 				t.Fatal(err)
 			}
-			wantError(t, "reading an empty bucket", Read(t.Context(), b, "a"), "404 Not Found NoSuchKey")
-			wantError(t, "writing", Write(t.Context(), b, "a"), "")
-			wantError(t, "reading", Read(t.Context(), b, "a"), "")
-			wantError(t, "reading other data", Read(t.Context(), b, "b"), "differ")
+			wantError(t, "reading an empty bucket", Read(t.Context(), bucket, "a"), "404 Not Found NoSuchKey")
+			wantError(t, "writing", Write(t.Context(), bucket, "a"), "")
+			wantError(t, "reading", Read(t.Context(), bucket, "a"), "")
+			wantError(t, "reading other data", Read(t.Context(), bucket, "b"), "differ")
 
 			defective.Store(true)
-			wantError(t, "writing to Ceph 20.2.4", Write(t.Context(), b, "a"), "unsigned Content-Type")
+			wantError(t, "writing to Ceph 20.2.4", Write(t.Context(), bucket, "a"), "unsigned Content-Type")
 		})
 	}
 }
