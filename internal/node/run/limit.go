@@ -95,6 +95,8 @@ func batchSize(args []string) int {
 // A hung command is probably blocked on one of them.
 func openDevices(root string, pid int) []string {
 	devices := []string{}
+
+	// pids grows during the loop, as the children of each process are found. At most 64 processes are examined.
 	pids := []string{strconv.Itoa(pid)}
 	for i := 0; i < len(pids) && i < 64; i++ {
 		dir := filepath.Join(root, "proc", pids[i])

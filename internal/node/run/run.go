@@ -53,17 +53,17 @@ func (e *Error) Error() string {
 // all of it.
 const maxSummary = 400
 
-// summarize returns the stderr lines that mention an error, or else the last line. It skips stack
+// summarize returns the last two stderr lines that mention an error, or else the last line. It skips stack
 // frames and NOTE lines.
 func summarize(stderr string) string {
 	var errorLines []string
 	last := ""
 	for line := range strings.Lines(stderr) {
 		if strings.HasPrefix(line, "    ") || strings.HasPrefix(line, "  File \"") {
-			continue // of a Python traceback
+			continue // This line belongs to a Python traceback.
 		}
 		line = strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(line), "stderr:"))
-		if line == "" || frame(line) || strings.HasPrefix(line, "NOTE:") {
+		if line == "" || isStackFrame(line) || strings.HasPrefix(line, "NOTE:") {
 			continue
 		}
 
@@ -84,9 +84,9 @@ func summarize(stderr string) string {
 	return summary
 }
 
-// frame reports whether a line belongs to a stack trace ("7: ...") or the log before it ("-7>
-// ...").
-func frame(line string) bool {
+// isStackFrame reports whether a line of a Ceph program's crash dump is a frame of the stack trace ("7: ..."), or one of
+// the recent log entries before it ("-7> ...").
+func isStackFrame(line string) bool {
 	number, _, ok := strings.Cut(line, " ")
 	digits := strings.TrimPrefix(strings.TrimRight(number, ":>"), "-")
 	numeric := digits != "" && strings.Trim(digits, "0123456789") == ""
@@ -130,14 +130,15 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	if limit == 0 {
 		limit = Limit(name, args...)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, limit, errLimit)
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, errOwnTimeout)
 	defer cancel()
 
 	cmd := exec.CommandContext(ctx, name, args...) //nolint:gosec // fixed names and arguments, made by pure code; no shell
 	cmd.Env = append(os.Environ(), x.Env...)
 	cmd.WaitDelay = 2 * time.Second
 
-	// Kill the whole process group, so that no child keeps writing to a disk.
+	// Kill the whole process group, so that no child keeps writing to a disk. The devices that it has open are recorded first,
+	// as a []string, so that the error can name them.
 	cmd.SysProcAttr = newGroup()
 	var openAtKill atomic.Value
 	cmd.Cancel = func() error {
@@ -149,7 +150,7 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 		cmd.Stdin = bytes.NewReader(in)
 	}
 	var stdout, stderrTail bytes.Buffer
-	cmd.Stdout = &limited{w: &stdout, left: maxOutput}
+	cmd.Stdout = &limitedWriter{w: &stdout, left: maxOutput}
 	cmd.Stderr = &lastBytes{buf: &stderrTail}
 	if x.Log != nil {
 		cmd.Stderr = io.MultiWriter(cmd.Stderr, x.Log)
@@ -160,9 +161,9 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 		ended := make(chan error, 1)
 		go func() { ended <- cmd.Wait() }()
 		var hangs bool
-		hangs, err = await(ctx, ended, killGrace)
+		hangs, err = awaitExit(ctx, ended, killGrace)
 		if hangs {
-			// Its output is not read: it may still be written.
+			// The output is left out, because the program may still be writing to the buffers.
 			return nil, &Error{Name: name, Args: args, Code: -1, Err: killedError(ctx, limit, openAtKill.Load(), args, err)}
 		}
 	}
@@ -176,13 +177,13 @@ func (x Exec) Feed(ctx context.Context, in []byte, name string, args ...string) 
 	return stdout.Bytes(), nil
 }
 
-// errLimit distinguishes the program's own timeout from the caller's deadline.
-var errLimit = errors.New("out of time")
+// errOwnTimeout distinguishes the program's own timeout from the caller's deadline.
+var errOwnTimeout = errors.New("out of time")
 
-// killedError explains why a program was killed, and lists the disks that it had open or in its
-// arguments.
+// killedError explains why a program was killed. If it exceeded its own timeout, the error lists the disks that it had
+// open or in its arguments. open is the []string of open devices, or nil if they were not recorded.
 func killedError(ctx context.Context, limit time.Duration, open any, args []string, err error) error {
-	if !errors.Is(context.Cause(ctx), errLimit) {
+	if !errors.Is(context.Cause(ctx), errOwnTimeout) {
 		return fmt.Errorf("%w (%w)", ctx.Err(), err)
 	}
 
@@ -203,9 +204,9 @@ func killedError(ctx context.Context, limit time.Duration, open any, args []stri
 // killGrace is how long a program may take to end after it was killed.
 const killGrace = 10 * time.Second
 
-// await returns the result from ended. A process blocked on a dead disk ignores SIGKILL, so it is
-// abandoned grace after ctx ends.
-func await(ctx context.Context, ended <-chan error, grace time.Duration) (hangs bool, err error) {
+// awaitExit returns the program's result from ended. A process that is blocked on a dead disk ignores SIGKILL, so once ctx
+// has ended, awaitExit waits only for grace longer, and then reports that the program hangs.
+func awaitExit(ctx context.Context, ended <-chan error, grace time.Duration) (hangs bool, err error) {
 	select {
 	case err := <-ended:
 		return false, err
@@ -222,13 +223,13 @@ func await(ctx context.Context, ended <-chan error, grace time.Duration) (hangs 
 	}
 }
 
-// limited is a writer that fails past a size limit, which fails the program.
-type limited struct {
+// limitedWriter is a writer that fails past a size limit, which fails the program.
+type limitedWriter struct {
 	w    io.Writer
 	left int
 }
 
-func (l *limited) Write(p []byte) (int, error) {
+func (l *limitedWriter) Write(p []byte) (int, error) {
 	if len(p) > l.left {
 		return 0, errors.New("output is larger than 16 MiB")
 	}
@@ -236,7 +237,7 @@ func (l *limited) Write(p []byte) (int, error) {
 	return l.w.Write(p)
 }
 
-// lastBytes keeps the last 4 KiB.
+// lastBytes is a writer that keeps only the last 4 KiB.
 type lastBytes struct{ buf *bytes.Buffer }
 
 func (t *lastBytes) Write(p []byte) (int, error) {

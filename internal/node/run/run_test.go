@@ -27,8 +27,9 @@ func TestErrorsAreShortAndNameTheCause(t *testing.T) {
 		}
 	}
 	if len(got) > 600 || strings.Contains(got, "libstdc++") {
-		t.Errorf("too much: %q", got)
+		t.Errorf("error = %q, want at most 600 bytes and no stack frames", got)
 	}
+
 	traceback := `(prepare.py)
     self.osd_mkfs()
     ~~~~~~~~~~~~~^^
@@ -39,26 +40,27 @@ RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0`
 	if got, want := summarize(traceback), "RuntimeError: Command failed with exit code 1: /usr/bin/ceph-osd --mkfs -i 0"; got != want {
 		t.Errorf("of a traceback: %q, want %q", got, want)
 	}
+
 	if got := summarize("first\nlast words"); got != "last words" {
 		t.Errorf("without an error the last line is %q", got)
 	}
 }
 
 func TestRun(t *testing.T) {
-	x := Exec{Timeout: 5 * time.Second}
-	out, err := x.Run(t.Context(), "echo", "a b")
+	runner := Exec{Timeout: 5 * time.Second}
+	out, err := runner.Run(t.Context(), "echo", "a b")
 	if err != nil || string(out) != "a b\n" {
-		t.Errorf("%q, %v", out, err)
+		t.Errorf("echo = %q, %v; want its argument", out, err)
 	}
-	if _, err := x.Run(t.Context(), "false"); Exit(err) != 1 {
-		t.Errorf("exit code of false: %v", err)
+	if _, err := runner.Run(t.Context(), "false"); Exit(err) != 1 {
+		t.Errorf("false = %v, want exit code 1", err)
 	}
-	if _, err := x.Run(t.Context(), "no-such-program"); err == nil || Exit(err) != -1 {
-		t.Errorf("a missing program: %v", err)
+	if _, err := runner.Run(t.Context(), "no-such-program"); err == nil || Exit(err) != -1 {
+		t.Errorf("a missing program = %v, want an error with exit code -1", err)
 	}
 	begun := time.Now()
 	if _, err := (Exec{Timeout: 100 * time.Millisecond}).Run(t.Context(), "sleep", "30"); err == nil || time.Since(begun) > 5*time.Second {
-		t.Errorf("a program that hangs: %v after %v", err, time.Since(begun))
+		t.Errorf("a program that hangs = %v after %v, want a prompt error", err, time.Since(begun))
 	}
 }
 
@@ -67,18 +69,20 @@ func TestAwait(t *testing.T) {
 	killed, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
 	begun := time.Now()
-	hangs, err := await(killed, make(chan error), 20*time.Millisecond)
+	hangs, err := awaitExit(killed, make(chan error), 20*time.Millisecond)
 	if !hangs || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "hangs in the kernel") || time.Since(begun) > 5*time.Second {
-		t.Errorf("%v, %v after %v", hangs, err, time.Since(begun))
+		t.Errorf("a program that never exits: hangs = %t, %v after %v; want it promptly reported as hanging", hangs, err, time.Since(begun))
 	}
+
 	ended := make(chan error, 1)
 	ended <- errors.New("signal: killed")
-	if hangs, err := await(killed, ended, time.Minute); hangs || err == nil {
-		t.Errorf("one that was killed: %v, %v", hangs, err)
+	if hangs, err := awaitExit(killed, ended, time.Minute); hangs || err == nil {
+		t.Errorf("a program that was killed: hangs = %t, %v; want only its error", hangs, err)
 	}
+
 	ended <- nil
-	if hangs, err := await(t.Context(), ended, time.Minute); hangs || err != nil {
-		t.Errorf("one that ended: %v, %v", hangs, err)
+	if hangs, err := awaitExit(t.Context(), ended, time.Minute); hangs || err != nil {
+		t.Errorf("a program that succeeded: hangs = %t, %v; want neither", hangs, err)
 	}
 }
 
@@ -86,16 +90,18 @@ func TestAwait(t *testing.T) {
 func TestAProgramThatIsTooSlowNamesItsDisk(t *testing.T) {
 	_, err := Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "tail", "-f", "/dev/null", "/dev/sdz-that-is-not")
 	if err == nil || !errors.Is(err, context.DeadlineExceeded) || !strings.Contains(err.Error(), "had not exited after 100ms") || !strings.Contains(err.Error(), "busy with") || !strings.Contains(err.Error(), "/dev/sdz-that-is-not") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a timeout that names the disk", err)
 	}
+
 	_, err = Exec{Timeout: 100 * time.Millisecond}.Run(t.Context(), "sleep", "30")
 	if err == nil || !strings.Contains(err.Error(), "running sleep 30: it had not exited after 100ms and was killed; a disk of this node may be unresponsive") {
-		t.Errorf("%v", err)
+		t.Errorf("error = %v, want a timeout that suspects some disk of the node", err)
 	}
+
 	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if _, err = (Exec{}).Run(ctx, "sleep", "30"); err == nil || strings.Contains(err.Error(), "had not exited") || !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("its caller was out of time: %v", err)
+		t.Errorf("error = %v, want the caller's deadline and not the program's timeout", err)
 	}
 }
 
@@ -114,6 +120,8 @@ func TestChildrenEndToo(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+
+	// The child must be gone, or a zombie, within two seconds.
 	for range 100 {
 		stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil || strings.Contains(string(stat), ") Z ") {
@@ -154,7 +162,7 @@ func TestLimits(t *testing.T) {
 	}
 }
 
-// The devices are those of the program and of what it has started.
+// openDevices lists the disks that process 10 and its children have open, but not those of the unrelated process 13.
 func TestOpened(t *testing.T) {
 	root := t.TempDir()
 	process := func(pid, children string, open ...string) {
@@ -173,12 +181,13 @@ func TestOpened(t *testing.T) {
 			}
 		}
 	}
+
 	process("10", "11 12 ", "/dev/null", "/etc/lvm/lvm.conf")
 	process("11", "", "/dev/sdb", "/dev/urandom")
 	process("12", "99 ", "/dev/sda", "/dev/sdb", "/dev/mapper/control", "/dev/mapper/x")
 	process("13", "", "/dev/sdc")
 	if got := strings.Join(openDevices(root, 10), " "); got != "/dev/mapper/x /dev/sda /dev/sdb" {
-		t.Errorf("%q", got)
+		t.Errorf("openDevices = %q, want /dev/mapper/x, /dev/sda and /dev/sdb", got)
 	}
 	if got := openDevices(root, 77); len(got) > 0 {
 		t.Errorf("of a process that is gone: %q", got)
@@ -190,8 +199,8 @@ func TestFrames(t *testing.T) {
 		"7: (ceph::x()+0x1)": true, "-7> 2026": true, "0> 2026": true, "12: ": true,
 		"": false, "7:": false, "7 x": false, ": x": false, "-: x": false, "7:: x": false, "--7: x": false, "a7: x": false, "error: x": false, "7-: x": false,
 	} {
-		if got := frame(line); got != want {
-			t.Errorf("frame(%q) = %v", line, got)
+		if got := isStackFrame(line); got != want {
+			t.Errorf("isStackFrame(%q) = %t, want %t", line, got, want)
 		}
 	}
 }
