@@ -21,8 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// cleanDirectories removes the cluster's mon stores, its directory and stale sockets from the host's dataDir. Everything is
-// removed through an os.Root, so that a symbolic link cannot lead a removal out of the dataDir.
+// cleanDirectories removes the cluster's mon stores, its directory and stale sockets from the host's dataDir, which is
+// dataDirHostPath. Everything is removed through an os.Root, so that a symbolic link cannot lead a removal out of the
+// dataDir.
 func (h Host) cleanDirectories(ctx context.Context, req task.Request) []task.Item {
 	root, err := os.OpenRoot(h.Root)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -68,9 +69,11 @@ func (h Host) cleanDirectories(ctx context.Context, req task.Request) []task.Ite
 // lockTimeout limits the wait for another cleanup's lock, which is normally held for seconds.
 const lockTimeout = 2 * time.Minute
 
-// lockDataDir locks the dataDir until unlock is called. The lock excludes the pod of a replaced Job that is still running,
-// and the Jobs of other clusters with the same dataDir. They all share scratchDir, so one could otherwise read the fsid from
-// another's copy, and remove a store that is not its cluster's.
+// lockDataDir locks the dataDir until unlock is called, so that only one cleanup works in it at a time. A second cleanup
+// can be the pod of a replaced Job that is still running, or the Job of another cluster with the same dataDir.
+//
+// All cleanups copy a mon's store to the same scratchDir to read its fsid. Without the lock, a cleanup could read the fsid
+// from the other cleanup's copy, and remove a store that belongs to another cluster.
 func lockDataDir(ctx context.Context, root *os.Root) (unlock func(), err error) {
 	dir, err := root.Open(".")
 	if err != nil {
@@ -379,7 +382,8 @@ func cleanNamespaceDir(root *os.Root, req task.Request) []task.Item {
 	return append(foreign, item)
 }
 
-// cleanSockets removes the admin sockets of daemons that have stopped.
+// cleanSockets removes the admin sockets of daemons that have stopped. The daemons put their sockets in the directory
+// "exporter". rootPath is the path of root, which is needed to connect to a socket.
 func cleanSockets(root *os.Root, rootPath string, req task.Request) []task.Item {
 	const dir = "exporter"
 	entries, err := fs.ReadDir(root.FS(), dir)

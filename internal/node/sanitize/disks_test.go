@@ -13,6 +13,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
+// The request expects osd.1. Each case gives what the scan has found, and wants the parts that findParts chooses, followed
+// by the expected OSDs that reportMissing reports.
 func TestChoose(t *testing.T) {
 	on := func(name, mode, uuid, fsid string, id int, role device.Role) device.Found {
 		return device.Found{OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Path: "/dev/" + name, Mode: mode}
@@ -26,22 +28,38 @@ func TestChoose(t *testing.T) {
 		found []device.Found
 		want  string
 	}{
-		"without a uuid":              {[]device.Found{on("sdb", "raw", "", ours, 1, data)}, "osd.1: absent"},
-		"data of an unknown cluster":  {[]device.Found{on("sdb", "raw", osd1, "", 1, data)}, "osd.1: absent"},
-		"a volume of no cluster":      {[]device.Found{on("lv", "lvm", osd1, "", 1, db)}, "osd.1: absent"},
-		"only its database":           {[]device.Found{on("sdb", "raw", osd1, "", -1, db)}, "db of osd.1 on /dev/sdb; osd.1: absent"},
-		"another OSD, without an id":  {[]device.Found{on("sdb", "raw", osd2, ours, -1, data)}, "OSD " + osd2 + " on /dev/sdb; osd.1: absent"},
-		"the inside of a volume":      {[]device.Found{on("lv", "lvm", osd1, ours, 1, data), on("sdb", "raw", osd1, ours, 1, data)}, "osd.1 on /dev/lv"},
-		"volumes with different ids":  {[]device.Found{on("lv", "lvm", osd1, ours, 1, data), on("db", "lvm", osd1, ours, 2, db)}, "osd.1 on /dev/lv; db of osd.2 on /dev/db"},
-		"a disk with other children":  {[]device.Found{on("sdp", "raw", osd1, ours, 1, data)}, "osd.1 on /dev/sdp"},
-		"in a mapping of the user":    {[]device.Found{on("crypt", "raw", osd1, ours, 1, data)}, "osd.1 on /dev/crypt, refused"},
-		"in a mapping of ceph-volume": {[]device.Found{on("crypt", "lvm", osd1, ours, 1, data)}, "osd.1 on /dev/crypt"},
+		"without a uuid":             {found: []device.Found{on("sdb", "raw", "", ourFSID, 1, data)}, want: "osd.1: absent"},
+		"data of an unknown cluster": {found: []device.Found{on("sdb", "raw", osd1, "", 1, data)}, want: "osd.1: absent"},
+		"a volume of no cluster":     {found: []device.Found{on("lv", "lvm", osd1, "", 1, db)}, want: "osd.1: absent"},
+		"only its database": {
+			found: []device.Found{on("sdb", "raw", osd1, "", -1, db)},
+			want:  "db of osd.1 on /dev/sdb; osd.1: absent",
+		},
+		"another OSD, without an id": {
+			found: []device.Found{on("sdb", "raw", osd2, ourFSID, -1, data)},
+			want:  "OSD " + osd2 + " on /dev/sdb; osd.1: absent",
+		},
+		"the inside of a volume": {
+			found: []device.Found{on("lv", "lvm", osd1, ourFSID, 1, data), on("sdb", "raw", osd1, ourFSID, 1, data)},
+			want:  "osd.1 on /dev/lv",
+		},
+		"volumes with different ids": {
+			found: []device.Found{on("lv", "lvm", osd1, ourFSID, 1, data), on("db", "lvm", osd1, ourFSID, 2, db)},
+			want:  "osd.1 on /dev/lv; db of osd.2 on /dev/db",
+		},
+		"a disk with other children": {found: []device.Found{on("sdp", "raw", osd1, ourFSID, 1, data)}, want: "osd.1 on /dev/sdp"},
+		"in a mapping of the user": {
+			found: []device.Found{on("crypt", "raw", osd1, ourFSID, 1, data)},
+			want:  "osd.1 on /dev/crypt, refused",
+		},
+		"in a mapping of ceph-volume": {found: []device.Found{on("crypt", "lvm", osd1, ourFSID, 1, data)}, want: "osd.1 on /dev/crypt"},
 	} {
 		observed, req := inspect.Result{Devices: devices, Found: c.found}, request(task.OSD{ID: 1, UUID: osd1})
 		parts := findParts(observed, req)
 		var got []string
 		for _, p := range parts {
-			if got = append(got, p.item("", "").What+" on "+p.Path); p.problem != "" {
+			got = append(got, p.item("", "").What+" on "+p.Path)
+			if p.problem != "" {
 				got[len(got)-1] += ", refused"
 			}
 		}
@@ -54,21 +72,21 @@ func TestChoose(t *testing.T) {
 	}
 }
 
-// volume gives an OSD a small logical volume.
+// volume gives an OSD a small logical volume, which the scan reports as a part of osd.1.
 func (h *host) volume(name, uuid, fsid string, role device.Role) *device.Found {
-	h.disk("mapper/vg-"+name, label.Size, map[int64][]byte{0: block(uuid, "main", fsid, 1)})
+	h.disk("mapper/vg-"+name, label.Size, map[int64][]byte{0: dataLabel(uuid, fsid, 1)})
 	f := h.finds("mapper/vg-"+name, "lvm", uuid, fsid, 1, role)
 	f.VG, f.LV, f.LVUUID = "vg", name, "uuid-"+name
 	return f
 }
 
-// rawDisk gives an OSD a small disk.
+// rawDisk gives an OSD a small raw disk, which the scan reports as osd.2. It returns the path of the disk's file.
 func (h *host) rawDisk(name, uuid, fsid string) string {
-	h.finds(name, "raw", uuid, fsid, 2, device.RoleBlock)
-	return h.disk(name, label.Size, map[int64][]byte{0: block(uuid, "main", fsid, 2)})
+	h.findsRawData(name, uuid, fsid, 2)
+	return h.disk(name, label.Size, map[int64][]byte{0: dataLabel(uuid, fsid, 2)})
 }
 
-// Each case starts with osd.1 on one volume.
+// Each case starts with osd.1 on one LV, changes something, and checks which programs the cleanup runs and how it ends.
 func TestStepsOfAVolume(t *testing.T) {
 	encrypted := func(h *host) { h.found[0].Encrypted = true }
 	mapped := func(h *host) { encrypted(h); h.disk("mapper/uuid-lv", label.Size, nil) }
@@ -76,99 +94,134 @@ func TestStepsOfAVolume(t *testing.T) {
 	const zapped = "lvchange ceph-volume"
 	for name, c := range map[string]struct {
 		before func(*host)
-		// ran are the programs, and failures the starts of the messages of the items, "-" for a success.
-		ran, failures string
+		// wantPrograms are the programs that run, in order.
+		wantPrograms string
+		// wantMessages has the start of each item's message, separated by "|". "-" stands for a success.
+		wantMessages string
 	}{
-		"plain, without a uuid":       {func(h *host) { h.found[0].LVUUID = "" }, zapped, "-"},
-		"encrypted and closed":        {encrypted, zapped, "-"},
-		"encrypted, without a uuid":   {func(h *host) { encrypted(h); h.found[0].LVUUID = "" }, "", "ceph-volume does not report"},
-		"its mapping stays open":      {func(h *host) { mapped(h); h.fails = "cryptsetup" }, "cryptsetup", "closing its mapping"},
-		"the scan fails":              {failing("scan 1"), "", "scan 1 has failed"},
-		"lvs fails":                   {failing("lvs"), "", "verifying its owner"},
-		"it cannot be activated":      {failing("lvchange"), "lvchange", "activating it"},
-		"ceph-volume fails":           {failing("ceph-volume"), zapped, "ceph-volume has failed"},
-		"the second scan fails":       {failing("scan 2"), zapped, "checking whether"},
-		"only volumes are looked for": {func(h *host) { h.rawDisk("sdb", osd2, ours); h.fails = "scan 2" }, zapped, "checking whether|-"},
-		"a raw disk stays listed":     {func(h *host) { h.rawDisk("sdb", osd2, ours) }, zapped, "-|-"},
-		"a clone in another cluster":  {func(h *host) { h.rawDisk("sdb", osd1, theirs) }, zapped, "-"},
-		"a raw disk in a mapping": {func(h *host) {
-			h.rawDisk("sdb", osd2, ours)
-			h.devs[1].Type = device.Crypt
-		}, zapped, "-|is in an encrypted mapping"},
-		"one of two parts fails": {func(h *host) {
-			encrypted(h)
-			h.found[0].LVUUID = ""
-			h.volume("db", osd1, ours, device.RoleDB)
-		}, "lvchange", "ceph-volume does not report|another part"},
+		"plain, without a uuid": {before: func(h *host) { h.found[0].LVUUID = "" }, wantPrograms: zapped, wantMessages: "-"},
+		"encrypted and closed":  {before: encrypted, wantPrograms: zapped, wantMessages: "-"},
+		"encrypted, without a uuid": {
+			before:       func(h *host) { encrypted(h); h.found[0].LVUUID = "" },
+			wantMessages: "ceph-volume does not report",
+		},
+		"its mapping stays open": {
+			before:       func(h *host) { mapped(h); h.fails = "cryptsetup" },
+			wantPrograms: "cryptsetup",
+			wantMessages: "closing its mapping",
+		},
+		"the scan fails":         {before: failing("scan 1"), wantMessages: "scan 1 has failed"},
+		"lvs fails":              {before: failing("lvs"), wantMessages: "verifying its owner"},
+		"it cannot be activated": {before: failing("lvchange"), wantPrograms: "lvchange", wantMessages: "activating it"},
+		"ceph-volume fails":      {before: failing("ceph-volume"), wantPrograms: zapped, wantMessages: "ceph-volume has failed"},
+		"the second scan fails":  {before: failing("scan 2"), wantPrograms: zapped, wantMessages: "checking whether"},
+		"only volumes are looked for": {
+			before:       func(h *host) { h.rawDisk("sdb", osd2, ourFSID); h.fails = "scan 2" },
+			wantPrograms: zapped,
+			wantMessages: "checking whether|-",
+		},
+		"a raw disk stays listed":    {before: func(h *host) { h.rawDisk("sdb", osd2, ourFSID) }, wantPrograms: zapped, wantMessages: "-|-"},
+		"a clone in another cluster": {before: func(h *host) { h.rawDisk("sdb", osd1, otherFSID) }, wantPrograms: zapped, wantMessages: "-"},
+		"a raw disk in a mapping": {
+			before: func(h *host) {
+				h.rawDisk("sdb", osd2, ourFSID)
+				h.devices[1].Type = device.Crypt
+			},
+			wantPrograms: zapped,
+			wantMessages: "-|is in an encrypted mapping",
+		},
+		"one of two parts fails": {
+			before: func(h *host) {
+				encrypted(h)
+				h.found[0].LVUUID = ""
+				h.volume("db", osd1, ourFSID, device.RoleDB)
+			},
+			wantPrograms: "lvchange",
+			wantMessages: "ceph-volume does not report|another part",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHost(t)
-			h.volume("lv", osd1, ours, device.RoleBlock)
+			h.volume("lv", osd1, ourFSID, device.RoleBlock)
 			c.before(h)
 			var ran []string
-			h.then = func(name string, _ []string) error {
-				if ran = append(ran, name); name == "ceph-volume" {
+			h.onRun = func(name string, _ []string) error {
+				ran = append(ran, name)
+				if name == "ceph-volume" {
 					h.found = h.found[1:]
 				}
 				return nil
 			}
+
 			items := h.clean(request()).Items
-			if strings.Join(ran, " ") != c.ran || !slices.EqualFunc(items, strings.Split(c.failures, "|"), func(item task.Item, want string) bool {
+
+			matches := func(item task.Item, want string) bool {
 				return (item.Outcome == task.Cleaned) == (want == "-") && strings.HasPrefix(item.Message+"-", want)
-			}) {
-				t.Errorf("ran %v: %v", ran, items)
+			}
+			if strings.Join(ran, " ") != c.wantPrograms || !slices.EqualFunc(items, strings.Split(c.wantMessages, "|"), matches) {
+				t.Errorf("ran %v and reported %v, want %q and %q", ran, items, c.wantPrograms, c.wantMessages)
 			}
 		})
 	}
 }
 
-// A round writes a small volume in one chunk, and the last round of a kind is read back.
+// The volume is so small that each pass writes one chunk, and so does each verification read. The number of chunks
+// therefore shows the passes: the requested passes are verified once, and so is a final pass of zeros.
 func TestRoundsOnAVolume(t *testing.T) {
 	for name, c := range map[string]struct {
-		method, source     string
-		iterations, chunks int
+		method, source         string
+		iterations, wantChunks int
 	}{
-		"quick is left to ceph-volume": {task.Quick, task.Zero, 1, 0},
-		"complete":                     {task.Complete, task.Zero, 1, 2},
-		"random, then zeros":           {task.Quick, task.Random, 1, 4},
-		"twice, then zeros":            {task.Quick, task.Zero, 2, 5},
+		"quick is left to ceph-volume": {method: task.Quick, source: task.Zero, iterations: 1, wantChunks: 0},
+		"complete":                     {method: task.Complete, source: task.Zero, iterations: 1, wantChunks: 2},
+		"random, then zeros":           {method: task.Quick, source: task.Random, iterations: 1, wantChunks: 4},
+		"twice, then zeros":            {method: task.Quick, source: task.Zero, iterations: 2, wantChunks: 5},
 	} {
-		h, req, ctx := newHost(t), request(), &chunks{Context: t.Context()}
+		h, req, ctx := newHost(t), request(), &chunkCounter{Context: t.Context()}
 		req.Method, req.Source, req.Iterations = c.method, c.source, c.iterations
 		m, err := methodOf(req)
 		h.must(err)
-		item := h.host().overwritePart(ctx, req, part{Found: *h.volume("lv", osd1, ours, device.RoleBlock)}, m)
-		if item.Outcome != task.Cleaned || ctx.n != c.chunks {
-			t.Errorf("%s: %v after %d chunks, want %d", name, item, ctx.n, c.chunks)
+		item := h.host().overwritePart(ctx, req, part{Found: *h.volume("lv", osd1, ourFSID, device.RoleBlock)}, m)
+		if item.Outcome != task.Cleaned || ctx.n != c.wantChunks {
+			t.Errorf("%s: %v after %d chunks, want %d", name, item, ctx.n, c.wantChunks)
 		}
 	}
 }
 
-// Foreign is asked to wipe osd1 of the other cluster, on sdb.
+// The other cluster has OSDs on sdb and sdc, and Foreign may wipe only the one on sdb. It must wipe nothing if that
+// cluster may still be running.
 func TestForeign(t *testing.T) {
+	const encryptedOSD, plainOSD = true, false
+	// unopenable adds an OSD on a device that cannot be opened, which counts as being in use.
 	unopenable := func(fsid string, encrypted bool) func(*host) {
-		return func(h *host) { h.finds("sdz", "raw", osd2, fsid, 2, device.RoleBlock).Encrypted = encrypted }
+		return func(h *host) { h.findsRawData("sdz", osd2, fsid, 2).Encrypted = encrypted }
 	}
 	for name, c := range map[string]struct {
 		before  func(*host)
-		failure string
+		wantErr string
 	}{
-		"another of its disks may be in use": {unopenable(theirs, false), "dev/sdz: no such file"},
-		"a disk cannot be read":              {func(h *host) { h.bad = map[string]error{"sdz": inspect.ErrStalled} }, "a disk that cannot be read (sdz"},
-		"a card reader is empty":             {func(h *host) { h.bad = map[string]error{"sdy": syscall.ENOMEDIUM} }, ""},
-		"an encrypted volume is held":        {unopenable(theirs, true), ""},
-		"a disk of ours is in use":           {unopenable(ours, false), ""},
-		"the disk has changed":               {func(h *host) { h.disk("sdb", label.Size, map[int64][]byte{0: block(osd2, "main", ours, 2)}) }, "something else"},
+		"another of its disks may be in use": {before: unopenable(otherFSID, plainOSD), wantErr: "dev/sdz: no such file"},
+		"a disk cannot be read": {
+			before:  func(h *host) { h.unreadable = map[string]error{"sdz": inspect.ErrStalled} },
+			wantErr: "a disk that cannot be read (sdz",
+		},
+		"a card reader is empty":      {before: func(h *host) { h.unreadable = map[string]error{"sdy": syscall.ENOMEDIUM} }},
+		"an encrypted volume is held": {before: unopenable(otherFSID, encryptedOSD)},
+		"a disk of ours is in use":    {before: unopenable(ourFSID, plainOSD)},
+		"the disk has changed": {
+			before:  func(h *host) { h.disk("sdb", label.Size, map[int64][]byte{0: dataLabel(osd2, ourFSID, 2)}) },
+			wantErr: "something else",
+		},
 	} {
 		h := newHost(t)
-		wanted, other := h.rawDisk("sdb", osd1, theirs), h.rawDisk("sdc", osd2, theirs)
+		selected, unselected := h.rawDisk("sdb", osd1, otherFSID), h.rawDisk("sdc", osd2, otherFSID)
 		c.before(h)
 		devices := []device.Device{{Name: "sdy"}, {Name: "sdz", Size: 1 << 40}}
-		err := h.host().Foreign(t.Context(), inspect.Result{Devices: devices, Found: h.found, Unreadable: h.bad}, theirs, map[string]string{osd1: theirs})
-		if (err == nil) != (c.failure == "") || !strings.Contains(fmt.Sprint(err), c.failure) {
-			t.Errorf("%s: %v", name, err)
+		err := h.host().Foreign(t.Context(), inspect.Result{Devices: devices, Found: h.found, Unreadable: h.unreadable}, otherFSID, map[string]string{osd1: otherFSID})
+		if (err == nil) != (c.wantErr == "") || !strings.Contains(fmt.Sprint(err), c.wantErr) {
+			t.Errorf("%s: error = %v, want %q", name, err, c.wantErr)
 		}
-		if zero(h.read(wanted, 0, 64)) != (c.failure == "") || zero(h.read(other, 0, 64)) || h.scans > 0 {
+		if h.isWiped(selected) != (c.wantErr == "") || h.isWiped(unselected) || h.scans > 0 {
 			t.Errorf("%s: the wrong disks were wiped, or scanned again", name)
 		}
 	}

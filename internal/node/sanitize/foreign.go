@@ -12,15 +12,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/sanitize/task"
 )
 
-// Foreign wipes OSDs of another cluster, for spec.cleanupPolicy.wipeDevicesFromOtherClusters. clusterByUUID maps the uuid of
-// each OSD that may be wiped to its cluster, and only the OSDs of cluster fsid are wiped. Nothing is wiped if any OSD of
-// that cluster is in use on the host, because the cluster is then still running.
+// Foreign wipes OSDs of another cluster, for spec.cleanupPolicy.wipeDevicesFromOtherClusters. observed is a scan of the
+// host, and fsid identifies the other cluster. clusterByUUID maps the uuid of each OSD that may be wiped to the fsid of
+// its cluster; entries for further clusters are ignored.
+//
+// Nothing is wiped if any OSD of the other cluster is in use on the host, because that cluster is then still running.
 func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string, clusterByUUID map[string]string) error {
 	if err := h.checkNotRunning(observed, fsid); err != nil {
 		return err
 	}
 
 	// findParts returns all OSDs of that cluster, including those on disks that the spec does not select.
+	// Only the OSDs in clusterByUUID may be wiped.
 	req := task.Request{FSID: fsid}
 	parts := slices.DeleteFunc(findParts(observed, req), func(p part) bool { return clusterByUUID[p.UUID] != fsid })
 
@@ -35,8 +38,9 @@ func (h Host) Foreign(ctx context.Context, observed inspect.Result, fsid string,
 
 // checkNotRunning fails unless every OSD of a cluster on the host can be opened exclusively.
 func (h Host) checkNotRunning(observed inspect.Result, fsid string) error {
-	// The scan cannot list an OSD on a disk that it could not read, and that OSD may be the one that still runs.
-	// An empty card reader or floppy drive can never be read, but is too small for an OSD.
+	// The scan cannot list an OSD on a disk that it could not read, and that OSD may be the one that still runs. So an
+	// unreadable disk refuses the wipe, unless it is too small for an OSD, as an empty card reader or floppy drive is. The map
+	// is cloned, because it belongs to the caller.
 	observed.Unreadable = maps.Clone(observed.Unreadable)
 	for _, dev := range observed.Devices {
 		if dev.Size < edgeSize {

@@ -22,33 +22,35 @@ type ForeignVolume struct {
 	FSID, UUID string
 }
 
-// FindForeignVolumes returns the volumes that hold OSDs of clusters that are not in keep, in the order in which to wipe
-// them. It returns none unless all other volumes are blank: the new OSD needs every volume, so a partial wipe would destroy
-// data and gain nothing.
+// FindForeignVolumes returns the pod's volumes that hold OSDs of former clusters, in the order in which to wipe them. keep
+// lists the fsids of the clusters that still exist.
+//
+// It returns no volumes unless all remaining volumes are blank. The new OSD needs every volume, so a partial wipe would
+// destroy data and gain nothing.
 func (h Host) FindForeignVolumes(keep []string, isBlank func(pvc.Volume) bool) ([]ForeignVolume, error) {
 	// The label of a DB or WAL has only its OSD's uuid. Its cluster is learned from the OSD's data volume, so all volumes
 	// are read before any is judged.
 	var all []ForeignVolume
-	clusterOf := map[string]string{}
+	fsidByOSDUUID := map[string]string{}
 	for _, vol := range h.Volumes {
-		owned, err := h.ownerOf(vol)
+		identified, err := h.ownerOf(vol)
 		if err != nil {
 			return nil, err
 		}
-		if owned.UUID != "" && owned.FSID != "" {
-			clusterOf[owned.UUID] = owned.FSID
+		if identified.UUID != "" && identified.FSID != "" {
+			fsidByOSDUUID[identified.UUID] = identified.FSID
 		}
-		all = append(all, owned)
+		all = append(all, identified)
 	}
 
 	var metadata, data []ForeignVolume
 	for _, vol := range all {
 		if vol.UUID != "" {
-			vol.FSID = clusterOf[vol.UUID]
+			vol.FSID = fsidByOSDUUID[vol.UUID]
 		}
 
-		// The order matters. A blank volume has no fsid either, so it must be recognized before the second case, and the
-		// role counts only for a volume that may be wiped.
+		// The order matters. A blank volume has no fsid, just like a volume with unknown content, so it is recognized first. The
+		// last two cases sort the volumes that may be wiped.
 		switch {
 		case vol.FSID == "" && vol.UUID == "" && isBlank(vol.Volume):
 			continue
@@ -75,7 +77,8 @@ func (h Host) ownerOf(vol pvc.Volume) (ForeignVolume, error) {
 	}
 
 	if osdLabel != nil {
-		// The volume may have had another role in the other cluster, and the wipe verifies the role against the label.
+		// The role is taken from the label, because the volume may have had another role in the other cluster. verifyLabel would
+		// refuse the wipe if the role and the label disagreed.
 		vol.Role = device.RoleDB
 		if osdLabel.Data() {
 			vol.Role = device.RoleBlock
@@ -89,8 +92,8 @@ func (h Host) ownerOf(vol pvc.Volume) (ForeignVolume, error) {
 	}
 
 	// The header of an OSD's PVC has this label. Any other header was written by someone else, and names no owner.
-	pvcName, belongsToOSD := strings.CutPrefix(header.Label, "pvc_name=")
-	if !belongsToOSD {
+	pvcName, writtenForOSD := strings.CutPrefix(header.Label, "pvc_name=")
+	if !writtenForOSD {
 		return ForeignVolume{Volume: vol}, nil
 	}
 

@@ -42,10 +42,12 @@ type Host struct {
 	// Root is where the host's dataDir is mounted.
 	Root string
 	// Dev is a prefix for device paths. It is empty except in tests.
-	Dev  string
+	Dev string
+	// Node scans the host's disks, and Run runs its programs.
 	Node Scanner
 	Run  run.Runner
-	// Volumes, if set, are cleaned instead of the host's disks and directories.
+	// Volumes are the block volumes (PVCs) of the pod. If there are any, they are cleaned instead of the host's disks and
+	// directories.
 	Volumes []pvc.Volume
 	// Unconfirmed means that no operator has stopped the cluster, as when a user runs the cleanup by hand. Nothing is then
 	// cleaned while a mon or OSD of the cluster runs on this host.
@@ -60,8 +62,8 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 		return task.Report{}, err
 	}
 
-	// Ownership is decided by the fsid, and the namespace names a directory that will be removed, so neither may be empty,
-	// and the namespace must neither be the dataDir nor lead out of it.
+	// Ownership is decided by the fsid, so it must not be empty. The namespace names a directory that will be removed, so it
+	// must be the name of a single entry in the dataDir.
 	unsafeNamespace := req.Namespace == "." || !filepath.IsLocal(req.Namespace) || strings.ContainsRune(req.Namespace, '/')
 	if req.FSID == "" || unsafeNamespace {
 		return task.Report{}, fmt.Errorf("reading the request: fsid %q, namespace %q", req.FSID, req.Namespace)
@@ -72,8 +74,8 @@ func (h Host) Clean(ctx context.Context, req task.Request) (task.Report, error) 
 		return task.Report{Items: h.cleanVolumes(ctx, req, how)}, nil
 	}
 
-	// Of the cluster's own disks and stores, the later checks spare only those that are open. Without this check, the
-	// stopped OSDs of a running cluster would be wiped, and the directories of its running OSDs removed.
+	// The later checks only notice that a single disk or store is in use, not that its cluster is still running. Without this
+	// check, the stopped OSDs of a running cluster would be wiped, and the directories of its running OSDs removed.
 	if h.Unconfirmed {
 		if err := h.checkStopped(ctx, req); err != nil {
 			return task.Report{}, fmt.Errorf("nothing was cleaned: %w. To keep that cluster, list this host in the annotation %s; "+
@@ -122,13 +124,14 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 	items := make([]task.Item, len(parts))
 	slots := make(chan struct{}, maxParallel)
 
-	// The DBs and WALs are wiped first. Their labels name no cluster, so after an interruption the next run may be able to
-	// identify them only by the label of their OSD's data device. For the same reason, that device is kept if their wipe fails.
+	// There are two rounds: first the DBs and WALs, then the data devices. The label of a DB or WAL names no cluster, so after
+	// an interruption the next run may be able to identify it only by the label of its OSD's data device. For the same reason,
+	// a data device is kept if the wipe of its DB or WAL fails.
 	failedMetadata := map[string]string{} // the path of a DB or WAL, by the OSD's uuid
-	for _, wipeData := range []bool{false, true} {
+	for _, dataRound := range []bool{false, true} {
 		var wg sync.WaitGroup
 		for i, target := range parts {
-			if isData := target.Role == device.RoleBlock; isData != wipeData {
+			if isData := target.Role == device.RoleBlock; isData != dataRound {
 				continue
 			}
 			if path := failedMetadata[target.UUID]; path != "" {
@@ -143,7 +146,8 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 		}
 		wg.Wait()
 
-		// The tags of an LV name its cluster, so only a raw part depends on the data device.
+		// The failures of the first round are recorded for the second. A failed LV does not count, because its own tags name its
+		// cluster.
 		for i, target := range parts {
 			if target.Mode == "raw" && items[i].Outcome == task.Failed {
 				failedMetadata[target.UUID] = target.Path
@@ -156,8 +160,8 @@ func (h Host) wipeParts(ctx context.Context, req task.Request, parts []part, how
 
 // findParts returns the devices and LVs that hold the cluster's OSDs.
 func findParts(observed inspect.Result, req task.Request) []part {
-	// The label of a raw DB or WAL has no fsid, so it can be matched only by its OSD's uuid. The uuids are therefore
-	// collected first. Those in the request identify a DB even if its data disk is gone or already wiped.
+	// The label of a raw DB or WAL has no fsid, so it can be matched only by its OSD's uuid. The uuids of the cluster's OSDs
+	// are therefore collected first. The uuids in the request identify a DB even if its data disk is gone or already wiped.
 	idByUUID := map[string]int{}
 	onLVM := map[string]bool{}
 	for _, osd := range req.OSDs {
@@ -321,9 +325,10 @@ func (h Host) overwriteLV(ctx context.Context, req task.Request, target part, ho
 		labelUUID = ""
 	}
 
-	// The default method, one quick pass of zeros, is left to ceph-volume, which erases the start of the LV. Only the copies
-	// of the label further in are overwritten here.
-	if how.complete || how.random || how.iterations > 1 {
+	// With the default method, one quick pass of zeros, `ceph-volume lvm zap` later erases the start of the LV, so only the
+	// copies of the label further in are overwritten here. Every other method is carried out here in full.
+	defaultMethod := !how.complete && !how.random && how.iterations <= 1
+	if !defaultMethod {
 		err = opened.wipe(ctx, labelUUID, how)
 	} else if labelUUID != "" {
 		err = opened.wipeLabelCopies(ctx, labelUUID, min(int64(edgeSize), opened.size), opened.size)
@@ -394,8 +399,8 @@ func (h Host) closeMapping(ctx context.Context, target part) error {
 		return fmt.Errorf("looking for its open mapping: %w", err)
 	}
 
-	// The exclusive open fails while an OSD runs on the mapping. The descriptor is closed at once, because it would itself
-	// keep cryptsetup from closing the mapping.
+	// The exclusive open tests whether the mapping is in use: it fails while an OSD runs on it. The descriptor is closed at
+	// once, because it would itself keep cryptsetup from closing the mapping.
 	mapping, err := openExclusive(path)
 	if err != nil {
 		return fmt.Errorf("its open mapping %s: %w", target.LVUUID, err)

@@ -25,14 +25,21 @@ import (
 )
 
 const (
-	ours   = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
-	theirs = "aaaaaaaa-5c80-4051-8f99-2b3d36e8fb05"
-	osd1   = "5d358cd6-fd92-46c1-b670-f3fcd440f5b6"
-	osd2   = "6e358cd6-fd92-46c1-b670-f3fcd440f5b6"
+	// ourFSID is the cluster that is being cleaned up. osd1 and osd2 are the uuids of two OSDs.
+	ourFSID   = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
+	otherFSID = "aaaaaaaa-5c80-4051-8f99-2b3d36e8fb05"
+	osd1      = "5d358cd6-fd92-46c1-b670-f3fcd440f5b6"
+	osd2      = "6e358cd6-fd92-46c1-b670-f3fcd440f5b6"
 )
 
-// block writes a label as BlueStore does.
-func block(uuid, description, fsid string, id int) []byte {
+// dataLabel returns the BlueStore label of an OSD's data device.
+func dataLabel(uuid, fsid string, id int) []byte { return encodeLabel(uuid, "main", fsid, id) }
+
+// dbLabel returns the BlueStore label of an OSD's DB, which has neither an fsid nor an id.
+func dbLabel(uuid string) []byte { return encodeLabel(uuid, "bluefs db", "", -1) }
+
+// encodeLabel encodes a label as BlueStore does.
+func encodeLabel(uuid, description, fsid string, id int) []byte {
 	str := func(b []byte, s string) []byte {
 		return append(binary.LittleEndian.AppendUint32(b, uint32(len(s))), s...)
 	}
@@ -54,20 +61,25 @@ func block(uuid, description, fsid string, id int) []byte {
 	return append(b, make([]byte, label.Size-len(b))...)
 }
 
-// host is a directory that stands for a machine.
+// host is a fake machine in a temporary directory. Its disks are sparse files in dev, and its dataDir is data. It is both
+// the Scanner and the Runner of the Host under test.
 type host struct {
-	t     *testing.T
-	dir   string
-	found []device.Found
-	devs  []device.Device
-	bad   map[string]error
-	runs  []string
-	// later overrides the result of lvs after the initial scan.
-	later []device.Found
-	// then is called for each program.
-	then func(name string, args []string) error
+	t   *testing.T
+	dir string
+
+	// found, devices and unreadable are the result of every scan. They need not agree with what is on the disks.
+	found      []device.Found
+	devices    []device.Device
+	unreadable map[string]error
+	// lvsAfterScan, if set, is what lvs reports instead of found, as if the LVs had changed since the scan.
+	lvsAfterScan []device.Found
+	// onRun, if set, is called for each program other than lvs.
+	onRun func(name string, args []string) error
 	// fails is a program that fails although it prints its output, or "scan 1" or "scan 2".
 	fails string
+
+	// runs records the command lines of all programs other than lvs, and scans counts the scans.
+	runs  []string
 	scans int
 }
 
@@ -83,7 +95,7 @@ func newHost(t *testing.T) *host {
 
 func (h *host) Scan(context.Context) (inspect.Result, error) {
 	h.scans++
-	return inspect.Result{Devices: h.devs, Found: h.found, Unreadable: h.bad}, h.failure(fmt.Sprint("scan ", h.scans))
+	return inspect.Result{Devices: h.devices, Found: h.found, Unreadable: h.unreadable}, h.failure(fmt.Sprint("scan ", h.scans))
 }
 
 func (h *host) failure(of string) error {
@@ -98,13 +110,15 @@ func (h *host) Run(_ context.Context, name string, args ...string) ([]byte, erro
 	return out, errors.Join(err, h.failure(name))
 }
 
+// run fakes a program. A fake mon store has its cluster's fsid as the only content of its table file. ceph-mon copies that
+// to the monmap, and monmaptool prints it.
 func (h *host) run(name string, args []string) ([]byte, error) {
 	if name == "lvs" {
 		return h.lvs(), nil
 	}
 	h.runs = append(h.runs, strings.Join(append([]string{name}, args...), " "))
-	if h.then != nil {
-		if err := h.then(name, args); err != nil {
+	if h.onRun != nil {
+		if err := h.onRun(name, args); err != nil {
 			return nil, err
 		}
 	}
@@ -123,7 +137,7 @@ func (h *host) run(name string, args []string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		// As the real one: what is opened is written to.
+		// Like the real ceph-mon, the fake writes to the store that it opens.
 		if err := os.WriteFile(filepath.Join(filepath.Dir(store), "CURRENT"), []byte("changed"), 0o600); err != nil {
 			return nil, err
 		}
@@ -135,11 +149,11 @@ func (h *host) run(name string, args []string) ([]byte, error) {
 	return nil, nil
 }
 
-// lvs lists the volumes that were found, or what they are by now.
+// lvs returns the output of lvs for the LVs in found, or in lvsAfterScan if that is set.
 func (h *host) lvs() []byte {
 	found := h.found
-	if h.later != nil {
-		found = h.later
+	if h.lvsAfterScan != nil {
+		found = h.lvsAfterScan
 	}
 	var lines []string
 	for _, f := range found {
@@ -151,6 +165,7 @@ func (h *host) lvs() []byte {
 	return []byte(`{"report":[{"lv":[` + strings.Join(lines, ",") + `]}]}`)
 }
 
+// clean runs Clean, and fails the test if the request is refused.
 func (h *host) clean(req task.Request) task.Report {
 	h.t.Helper()
 	r, err := h.host().Clean(h.t.Context(), req)
@@ -164,11 +179,12 @@ func (h *host) host() Host {
 	return Host{Root: filepath.Join(h.dir, "data"), Dev: h.dir, Node: h, Run: h}
 }
 
+// request returns a request for a quick wipe of our cluster, which expects the given OSDs on the host.
 func request(osds ...task.OSD) task.Request {
-	return task.Request{FSID: ours, Namespace: "rook-ceph", DataDir: "/var/lib/rook", OSDs: osds, Method: task.Quick, Source: task.Zero, Iterations: 1}
+	return task.Request{FSID: ourFSID, Namespace: "rook-ceph", DataDir: "/var/lib/rook", OSDs: osds, Method: task.Quick, Source: task.Zero, Iterations: 1}
 }
 
-// disk plugs a sparse disk in and puts blocks at offsets.
+// disk adds a sparse disk with the given bytes at the given offsets, and returns the path of its file.
 func (h *host) disk(name string, size int64, blocks map[int64][]byte) string {
 	h.t.Helper()
 	p := filepath.Join(h.dir, "dev", name)
@@ -185,14 +201,26 @@ func (h *host) disk(name string, size int64, blocks map[int64][]byte) string {
 			h.t.Fatal(err)
 		}
 	}
-	h.devs = append(h.devs, device.Device{Name: name, Path: "/dev/" + name, Type: device.Disk, Size: uint64(size), HasNode: true})
+	h.devices = append(h.devices, device.Device{Name: name, Path: "/dev/" + name, Type: device.Disk, Size: uint64(size), HasNode: true})
 	return p
 }
 
+// finds makes the scan report a part of an OSD on /dev/name. It returns the entry, for further changes.
 func (h *host) finds(name, mode, uuid, fsid string, id int, role device.Role) *device.Found {
 	h.found = append(h.found, device.Found{OSD: device.OSD{ID: id, UUID: uuid, FSID: fsid, Role: role}, Path: "/dev/" + name, Mode: mode})
 	return &h.found[len(h.found)-1]
 }
+
+// findsRawData makes the scan report the data of a raw OSD on /dev/name.
+func (h *host) findsRawData(name, uuid, fsid string, id int) *device.Found {
+	return h.finds(name, "raw", uuid, fsid, id, device.RoleBlock)
+}
+
+// findsRawDB makes the scan report the DB of a raw OSD on /dev/name, without an fsid or an id.
+func (h *host) findsRawDB(name, uuid string) { h.finds(name, "raw", uuid, "", -1, device.RoleDB) }
+
+// isWiped reports whether the start of a disk, where its label was, is zeros.
+func (h *host) isWiped(path string) bool { return allZero(h.read(path, 0, 64)) }
 
 func (h *host) read(p string, at int64, n int) []byte {
 	h.t.Helper()
@@ -208,6 +236,7 @@ func (h *host) read(p string, at int64, n int) []byte {
 	return b
 }
 
+// outcomes maps "What Where" of each item to its outcome.
 func outcomes(r task.Report) map[string]task.Outcome {
 	m := map[string]task.Outcome{}
 	for _, i := range r.Items {
@@ -216,58 +245,63 @@ func outcomes(r task.Report) map[string]task.Outcome {
 	return m
 }
 
-func zero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
+func allZero(b []byte) bool { return !slices.ContainsFunc(b, func(c byte) bool { return c != 0 }) }
 
 func TestQuickWipesLabelsWithAllTheirCopiesAndBothEnds(t *testing.T) {
 	h := newHost(t)
-	l, data := block(osd1, "main", ours, 1), []byte("somebody's data")
+	ownLabel, data := dataLabel(osd1, ourFSID, 1), []byte("somebody's data")
 	const size = 1001 << 30
-	p := h.disk("sdb", size, map[int64][]byte{
-		0: l, 1 << 30: l, 10 << 30: block(osd2, "main", ours, 1), 100 << 30: data, 1000 << 30: l,
+	path := h.disk("sdb", size, map[int64][]byte{
+		0: ownLabel, 1 << 30: ownLabel, 10 << 30: dataLabel(osd2, ourFSID, 1), 100 << 30: data, 1000 << 30: ownLabel,
 		8 << 20: data, size - 512: data, 500 << 30: data,
 	})
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
-	if diff := cmp.Diff(map[string]task.Outcome{"osd.1 /dev/sdb": task.Cleaned}, outcomes(r)); diff != "" {
-		t.Fatalf("(-want +got):\n%s\n%v", diff, r)
+	h.findsRawData("sdb", osd1, ourFSID, 1)
+
+	report := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
+	if diff := cmp.Diff(map[string]task.Outcome{"osd.1 /dev/sdb": task.Cleaned}, outcomes(report)); diff != "" {
+		t.Fatalf("(-want +got):\n%s\n%v", diff, report)
 	}
-	for at, gone := range map[int64]bool{
+
+	for at, wantZero := range map[int64]bool{
 		0: true, 8 << 20: true, size - 512: true, 1 << 30: true, 1000 << 30: true,
 		10 << 30: false, 100 << 30: false, 500 << 30: false, // not this OSD's label: quick leaves data
 	} {
-		if got := zero(h.read(p, at, 15)); got != gone {
-			t.Errorf("byte %d: zero %v", at, got)
+		if got := allZero(h.read(path, at, 15)); got != wantZero {
+			t.Errorf("byte %d is zero: %t, want %t", at, got, wantZero)
 		}
 	}
 }
 
+// The disk is filled with 0xAA. After a complete wipe none of that is left: both ends are zeros, and the middle has the
+// data of the source.
 func TestCompleteOverwritesEverything(t *testing.T) {
 	for _, src := range []string{task.Zero, task.Random} {
 		h := newHost(t)
 		const size = 41<<20 + 512
-		p := h.disk("sdb", size, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-		h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-		fill := make([]byte, size-label.Size)
-		for i := range fill {
-			fill[i] = 0xAA
+		path := h.disk("sdb", size, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+		h.findsRawData("sdb", osd1, ourFSID, 1)
+		oldData := make([]byte, size-label.Size)
+		for i := range oldData {
+			oldData[i] = 0xAA
 		}
-		f, err := os.OpenFile(p, os.O_WRONLY, 0)
+		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := f.WriteAt(fill, label.Size); err != nil {
+		if _, err := f.WriteAt(oldData, label.Size); err != nil {
 			t.Fatal(err)
 		}
 		_ = f.Close()
+
 		req := request(task.OSD{ID: 1, UUID: osd1})
 		req.Method, req.Source, req.Iterations = task.Complete, src, 2
 		if r := h.clean(req); len(r.Failures()) > 0 {
 			t.Fatal(r)
 		}
-		b := h.read(p, 0, size)
-		middle := b[edgeSize : size-edgeSize]
-		if !zero(b[:edgeSize]) || !zero(b[size-edgeSize:]) || zero(middle) != (src == task.Zero) {
-			t.Errorf("%s: the ends or the middle are not as they should be", src)
+		content := h.read(path, 0, size)
+		middle := content[edgeSize : size-edgeSize]
+		if !allZero(content[:edgeSize]) || !allZero(content[size-edgeSize:]) || allZero(middle) != (src == task.Zero) {
+			t.Errorf("%s: want zeros at both ends, and in the middle only for the source zero", src)
 		}
 		for i := 0; i+8 <= len(middle); i += 4096 {
 			if string(middle[i:i+8]) == strings.Repeat("\xAA", 8) {
@@ -277,47 +311,49 @@ func TestCompleteOverwritesEverything(t *testing.T) {
 	}
 }
 
-// The disk was reused between the scan and the open.
+// The request expects osd1, but the disk holds something else. In the cases that fail, the disk was reused between the
+// scan and the open.
 func TestForeignDiskIsNotTouched(t *testing.T) {
 	for name, c := range map[string]struct {
-		on         []byte
-		mode, fsid string
-		want       task.Outcome
+		content           []byte
+		mode, scannedFSID string
+		want              task.Outcome
 	}{
-		"another cluster's":      {block(osd1, "main", theirs, 1), "raw", theirs, task.Absent},
-		"another cluster by now": {block(osd1, "main", theirs, 1), "raw", ours, task.Failed},
-		"another OSD by now":     {block(osd2, "main", ours, 2), "raw", ours, task.Failed},
-		"no label any more":      {[]byte("a file system"), "raw", ours, task.Failed},
-		"a database by now":      {block(osd1, "bluefs db", "", -1), "raw", ours, task.Failed},
+		"another cluster's":      {content: dataLabel(osd1, otherFSID, 1), mode: "raw", scannedFSID: otherFSID, want: task.Absent},
+		"another cluster by now": {content: dataLabel(osd1, otherFSID, 1), mode: "raw", scannedFSID: ourFSID, want: task.Failed},
+		"another OSD by now":     {content: dataLabel(osd2, ourFSID, 2), mode: "raw", scannedFSID: ourFSID, want: task.Failed},
+		"no label any more":      {content: []byte("a file system"), mode: "raw", scannedFSID: ourFSID, want: task.Failed},
+		"a database by now":      {content: dbLabel(osd1), mode: "raw", scannedFSID: ourFSID, want: task.Failed},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := newHost(t)
-			p := h.disk("sdb", 64<<20, map[int64][]byte{0: c.on})
-			h.finds("sdb", c.mode, osd1, c.fsid, 1, device.RoleBlock)
-			r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
-			if r.Items[0].Outcome != c.want {
-				t.Errorf("%v", r)
+			path := h.disk("sdb", 64<<20, map[int64][]byte{0: c.content})
+			h.finds("sdb", c.mode, osd1, c.scannedFSID, 1, device.RoleBlock)
+			report := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
+			if report.Items[0].Outcome != c.want {
+				t.Errorf("report = %v, want the outcome %s", report, c.want)
 			}
-			if string(h.read(p, 0, len(c.on))) != string(c.on) {
+			if string(h.read(path, 0, len(c.content))) != string(c.content) {
 				t.Error("the disk was written to")
 			}
 		})
 	}
 }
 
+// Two DBs name no cluster. Only the one whose OSD has its data in our cluster is wiped.
 func TestADatabaseIsKnownByItsOSD(t *testing.T) {
 	h := newHost(t)
-	h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-	mine := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})
-	other := h.disk("nvme0n1p2", 64<<20, map[int64][]byte{0: block(osd2, "bluefs db", "", -1)})
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-	h.finds("nvme0n1p1", "raw", osd1, "", -1, device.RoleDB)
-	h.finds("nvme0n1p2", "raw", osd2, "", -1, device.RoleDB)
+	h.disk("sdb", 64<<20, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+	mine := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: dbLabel(osd1)})
+	other := h.disk("nvme0n1p2", 64<<20, map[int64][]byte{0: dbLabel(osd2)})
+	h.findsRawData("sdb", osd1, ourFSID, 1)
+	h.findsRawDB("nvme0n1p1", osd1)
+	h.findsRawDB("nvme0n1p2", osd2)
 	r := h.clean(request())
 	if diff := cmp.Diff(map[string]task.Outcome{"osd.1 /dev/sdb": task.Cleaned, "db of osd.1 /dev/nvme0n1p1": task.Cleaned}, outcomes(r)); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if !zero(h.read(mine, 0, 64)) || zero(h.read(other, 0, 64)) {
+	if !h.isWiped(mine) || h.isWiped(other) {
 		t.Error("the wrong database was wiped")
 	}
 }
@@ -335,14 +371,14 @@ func (w watching) Err() error {
 
 func TestDataOutlivesItsDatabase(t *testing.T) {
 	h := newHost(t)
-	data := h.disk("sdb", label.Size, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-	h.finds("nvme0n1p1", "raw", osd1, "", -1, device.RoleDB)
+	data := h.disk("sdb", label.Size, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: dbLabel(osd1)})
+	h.findsRawData("sdb", osd1, ourFSID, 1)
+	h.findsRawDB("nvme0n1p1", osd1)
 
 	var orphaned atomic.Bool
 	ctx := watching{t.Context(), func() {
-		if zero(h.read(data, 0, 64)) && !zero(h.read(database, 0, 64)) {
+		if h.isWiped(data) && !h.isWiped(database) {
 			orphaned.Store(true)
 		}
 	}}
@@ -358,67 +394,73 @@ func TestDataOutlivesItsDatabase(t *testing.T) {
 
 func TestDataIsKeptIfItsDatabaseCannotBeWiped(t *testing.T) {
 	h := newHost(t)
-	kept := h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-	h.disk("sdc", 64<<20, map[int64][]byte{0: block(osd2, "main", ours, 2)})
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-	h.finds("sdc", "raw", osd2, ours, 2, device.RoleBlock)
-	h.finds("nvme0n1p1", "raw", osd1, "", -1, device.RoleDB) // it cannot be opened
+	kept := h.disk("sdb", 64<<20, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+	h.disk("sdc", 64<<20, map[int64][]byte{0: dataLabel(osd2, ourFSID, 2)})
+	h.findsRawData("sdb", osd1, ourFSID, 1)
+	h.findsRawData("sdc", osd2, ourFSID, 2)
+	h.findsRawDB("nvme0n1p1", osd1) // it cannot be opened
 
 	want := map[string]task.Outcome{"osd.1 /dev/sdb": task.Failed, "db of osd.1 /dev/nvme0n1p1": task.Failed, "osd.2 /dev/sdc": task.Cleaned}
 	if diff := cmp.Diff(want, outcomes(h.clean(request()))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if zero(h.read(kept, 0, 64)) {
+	if h.isWiped(kept) {
 		t.Fatal("the data device was wiped, so the next run cannot identify its DB")
 	}
 
-	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: block(osd1, "bluefs db", "", -1)})
+	database := h.disk("nvme0n1p1", 64<<20, map[int64][]byte{0: dbLabel(osd1)})
 	h.clean(request())
-	if !zero(h.read(kept, 0, 64)) || !zero(h.read(database, 0, 64)) {
+	if !h.isWiped(kept) || !h.isWiped(database) {
 		t.Error("the next run has not wiped both devices")
 	}
 }
 
+// An expected OSD that is not found counts as absent only if every disk could be read.
 func TestMissingOSDs(t *testing.T) {
 	h := newHost(t)
 	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
 	if r.Items[0].Outcome != task.Absent {
-		t.Errorf("%v", r)
+		t.Errorf("report = %v, want the OSD absent", r)
 	}
-	h.bad = map[string]error{"sdc": errors.New("no answer within 10s")}
+
+	h.unreadable = map[string]error{"sdc": errors.New("no answer within 10s")}
 	r = h.clean(request(task.OSD{ID: 1, UUID: osd1}))
 	if r.Items[0].Outcome != task.Failed || !strings.Contains(r.Items[0].Message, "sdc: no answer") {
-		t.Errorf("%v", r)
+		t.Errorf("report = %v, want a failure that names the unreadable disk", r)
 	}
 }
 
+// An inactive LV is activated, loses the copy of its label, and is then zapped by ceph-volume.
 func TestVolumes(t *testing.T) {
-	const lv = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
+	const lvUUID = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
 	h := newHost(t)
-	h.disk("mapper/vg-lv", 2<<30, map[int64][]byte{0: block(osd1, "main", ours, 1), 1 << 30: block(osd1, "main", ours, 1)})
-	p := filepath.Join(h.dir, "dev/mapper/vg-lv")
-	f := h.finds("vg/lv", "lvm", osd1, ours, 1, device.RoleBlock)
-	f.VG, f.LV, f.LVUUID = "vg", "lv", lv
+	h.disk("mapper/vg-lv", 2<<30, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1), 1 << 30: dataLabel(osd1, ourFSID, 1)})
+	path := filepath.Join(h.dir, "dev/mapper/vg-lv")
+	found := h.finds("vg/lv", "lvm", osd1, ourFSID, 1, device.RoleBlock)
+	found.VG, found.LV, found.LVUUID = "vg", "lv", lvUUID
+
 	// The volume is inactive, as after the reboot of a host without LVM.
-	if err := os.Rename(p, p+".inactive"); err != nil {
+	if err := os.Rename(path, path+".inactive"); err != nil {
 		t.Fatal(err)
 	}
-	h.then = func(name string, args []string) error {
+
+	h.onRun = func(name string, args []string) error {
 		if name == "lvchange" {
-			return os.Rename(p+".inactive", p)
+			return os.Rename(path+".inactive", path)
 		}
 		if name == "ceph-volume" && slices.Contains(args, osd1) {
 			h.found = nil
 		}
 		return nil
 	}
+
 	if r := h.clean(request(task.OSD{ID: 1, UUID: osd1})); len(r.Failures()) > 0 {
-		t.Errorf("%v", r)
+		t.Errorf("report = %v, want no failure", r)
 	}
 	if diff := cmp.Diff([]string{"lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if !zero(h.read(p, 1<<30, 64)) {
+	if !allZero(h.read(path, 1<<30, 64)) {
 		t.Error("the copy of the label is still there")
 	}
 }
@@ -426,42 +468,43 @@ func TestVolumes(t *testing.T) {
 // An encrypted volume's mapping is closed first; its inside, which is listed as a
 // raw OSD, is not a disk of its own.
 func TestEncryptedVolumes(t *testing.T) {
-	const lv = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
+	const lvUUID = "TGhIGb-7saw-2ZSa-vETE-07lr-1jhE-tejScT"
 	h := newHost(t)
 	h.disk("mapper/vg-lv", 64<<20, map[int64][]byte{0: []byte("LUKS")})
-	h.disk("mapper/"+lv, 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-	f := h.finds("mapper/vg-lv", "lvm", osd1, ours, 1, device.RoleBlock)
-	f.VG, f.LV, f.LVUUID, f.Encrypted = "vg", "lv", lv, true
-	h.finds("mapper/"+lv, "raw", osd1, ours, 1, device.RoleBlock)
+	h.disk("mapper/"+lvUUID, 64<<20, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+	found := h.finds("mapper/vg-lv", "lvm", osd1, ourFSID, 1, device.RoleBlock)
+	found.VG, found.LV, found.LVUUID, found.Encrypted = "vg", "lv", lvUUID, true
+	h.findsRawData("mapper/"+lvUUID, osd1, ourFSID, 1)
 	r := h.clean(request(task.OSD{ID: 1, UUID: osd1}))
-	want := []string{"cryptsetup close " + lv, "lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}
+	want := []string{"cryptsetup close " + lvUUID, "lvchange --activate y vg/lv", "ceph-volume lvm zap --destroy --osd-fsid " + osd1}
 	if diff := cmp.Diff(want, h.runs); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	// The listing still has it: success is not believed.
+	// The fake's second scan still lists the LV, so the success of ceph-volume is not believed.
 	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "still there") {
-		t.Errorf("%v", r)
+		t.Errorf("report = %v, want one failure that says that the OSD is still there", r)
 	}
 }
 
 func TestAVolumeThatIsNotOursIsNotZapped(t *testing.T) {
 	h := newHost(t)
 	h.disk("mapper/vg-lv", 64<<20, nil)
-	h.finds("mapper/vg-lv", "lvm", osd1, theirs, 1, device.RoleBlock)
+	h.finds("mapper/vg-lv", "lvm", osd1, otherFSID, 1, device.RoleBlock)
 	h.clean(request(task.OSD{ID: 1, UUID: osd1}))
 	if len(h.runs) > 0 {
-		t.Errorf("ran %v", h.runs)
+		t.Errorf("ran %v, want no program", h.runs)
 	}
 }
 
+// The scan finds the OSD on a path (sdb) and on its multipath device (dm-0). It is wiped once, through dm-0.
 func TestOnePathOfAMultipathDisk(t *testing.T) {
 	h := newHost(t)
-	l := block(osd1, "main", ours, 1)
-	h.disk("sdb", 64<<20, map[int64][]byte{0: l})
-	h.disk("dm-0", 64<<20, map[int64][]byte{0: l})
-	h.devs[0].Children, h.devs[1].Type = []string{"dm-0"}, device.Multipath
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
-	h.finds("dm-0", "raw", osd1, ours, 1, device.RoleBlock)
+	osdLabel := dataLabel(osd1, ourFSID, 1)
+	h.disk("sdb", 64<<20, map[int64][]byte{0: osdLabel})
+	h.disk("dm-0", 64<<20, map[int64][]byte{0: osdLabel})
+	h.devices[0].Children, h.devices[1].Type = []string{"dm-0"}, device.Multipath
+	h.findsRawData("sdb", osd1, ourFSID, 1)
+	h.findsRawData("dm-0", osd1, ourFSID, 1)
 	if diff := cmp.Diff(map[string]task.Outcome{"osd.1 /dev/dm-0": task.Cleaned}, outcomes(h.clean(request()))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -469,19 +512,20 @@ func TestOnePathOfAMultipathDisk(t *testing.T) {
 
 func TestInterruptedWipeIsDetected(t *testing.T) {
 	h := newHost(t)
-	p := h.disk("sdb", 64<<20, map[int64][]byte{0: block(osd1, "main", ours, 1)})
-	h.finds("sdb", "raw", osd1, ours, 1, device.RoleBlock)
+	p := h.disk("sdb", 64<<20, map[int64][]byte{0: dataLabel(osd1, ourFSID, 1)})
+	h.findsRawData("sdb", osd1, ourFSID, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	r, err := h.host().Clean(ctx, request(task.OSD{ID: 1, UUID: osd1}))
 	if err != nil || len(r.Failures()) != 1 {
-		t.Fatalf("%v, %v", r, err)
+		t.Fatalf("Clean = %v, %v; want a report with one failure", r, err)
 	}
-	if zero(h.read(p, 0, 64)) {
+	if h.isWiped(p) {
 		t.Error("the label went before the rest was done")
 	}
 }
 
+// mkdir creates a directory in the dataDir and returns its path.
 func (h *host) mkdir(p string) string {
 	h.t.Helper()
 	d := filepath.Join(h.dir, "data", p)
@@ -491,6 +535,7 @@ func (h *host) mkdir(p string) string {
 	return d
 }
 
+// touch creates a file with the content "x" in the dataDir and returns its path.
 func (h *host) touch(p string) string {
 	h.t.Helper()
 	h.mkdir(filepath.Dir(p))
@@ -501,8 +546,9 @@ func (h *host) touch(p string) string {
 	return f
 }
 
-func there(p string) bool { _, err := os.Lstat(p); return err == nil }
+func exists(p string) bool { _, err := os.Lstat(p); return err == nil }
 
+// One dataDir has every kind of entry. Only what is known to be ours and unused is removed, and no link is followed.
 func TestDirectories(t *testing.T) {
 	h := newHost(t)
 	mon := func(id, fsid string) string {
@@ -513,25 +559,31 @@ func TestDirectories(t *testing.T) {
 		}
 		return filepath.Join(h.dir, "data", "mon-"+id)
 	}
-	a, b := mon("a", ours), mon("b", theirs)
-	half := h.mkdir("mon-c/data")
-	odd := h.touch("mon-d/data/keyring")
-	used := mon("e", ours)
+
+	// The mons' directories. mon-f is a link that leads out of the dataDir.
+	ourMon, otherMon := mon("a", ourFSID), mon("b", otherFSID)
+	emptyMon := h.mkdir("mon-c/data")
+	fileWithoutStore := h.touch("mon-d/data/keyring")
+	runningMon := mon("e", ourFSID)
 	outside := filepath.Join(h.dir, "outside")
 	if err := os.MkdirAll(outside, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	for _, l := range []string{"data/mon-f", "data/mon-a/data/link"} {
-		if err := os.Symlink(outside, filepath.Join(h.dir, l)); err != nil {
+	for _, link := range []string{"data/mon-f", "data/mon-a/data/link"} {
+		if err := os.Symlink(outside, filepath.Join(h.dir, link)); err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// The namespace's directory, which also has the OSD directory of an earlier cluster.
 	h.touch("rook-ceph/log/ceph-osd.1.log")
-	h.touch("rook-ceph/" + ours + "_" + osd1 + "/whoami")
-	foreign := h.touch("rook-ceph/" + theirs + "_" + osd2 + "/whoami")
-	user := h.touch("other/file")
-	lock := holdLock(t, filepath.Join(used, "data/store.db/LOCK"))
-	live := listen(t, filepath.Join(h.mkdir("exporter"), "ceph-mon.z.asok"))
+	h.touch("rook-ceph/" + ourFSID + "_" + osd1 + "/whoami")
+	otherOSDFile := h.touch("rook-ceph/" + otherFSID + "_" + osd2 + "/whoami")
+	unrelatedFile := h.touch("other/file")
+
+	// mon.e runs, and another cluster's daemon listens on a socket.
+	stopMon := holdLock(t, filepath.Join(runningMon, "data/store.db/LOCK"))
+	closeSocket := listen(t, filepath.Join(h.mkdir("exporter"), "ceph-mon.z.asok"))
 	h.touch("exporter/old.asok")
 
 	req := request()
@@ -539,33 +591,34 @@ func TestDirectories(t *testing.T) {
 	want := map[string]task.Outcome{
 		"mon.a /var/lib/rook/mon-a": task.Cleaned, "mon.b /var/lib/rook/mon-b": task.Left, "mon.c /var/lib/rook/mon-c": task.Cleaned,
 		"mon.d /var/lib/rook/mon-d": task.Failed, "mon.e /var/lib/rook/mon-e": task.Failed, "mon.g ": task.Absent,
-		"directory /var/lib/rook/rook-ceph/" + theirs + "_" + osd2: task.Left, "directory /var/lib/rook/rook-ceph": task.Cleaned,
+		"directory /var/lib/rook/rook-ceph/" + otherFSID + "_" + osd2: task.Left, "directory /var/lib/rook/rook-ceph": task.Cleaned,
 		"directory /var/lib/rook/exporter": task.Left,
 	}
-	r := h.clean(req)
-	if diff := cmp.Diff(want, outcomes(r)); diff != "" {
-		t.Errorf("(-want +got):\n%s\n%v", diff, r)
+	report := h.clean(req)
+	if diff := cmp.Diff(want, outcomes(report)); diff != "" {
+		t.Errorf("(-want +got):\n%s\n%v", diff, report)
 	}
-	for p, stays := range map[string]bool{a: false, half: false, b: true, odd: true, used: true, foreign: true, user: true, outside: true,
+	for path, stays := range map[string]bool{ourMon: false, emptyMon: false, otherMon: true, fileWithoutStore: true, runningMon: true, otherOSDFile: true, unrelatedFile: true, outside: true,
 		filepath.Join(h.dir, "data/rook-ceph/log"): false, filepath.Join(h.dir, "data/exporter/old.asok"): false, filepath.Join(h.dir, "data/mon-f"): true} {
-		if there(p) != stays {
-			t.Errorf("%s: there %v", p, there(p))
+		if exists(path) != stays {
+			t.Errorf("%s exists: %t, want %t", path, exists(path), stays)
 		}
 	}
-	if b, err := os.ReadFile(filepath.Join(b, "data/store.db/CURRENT")); err != nil || string(b) != "x" {
-		t.Errorf("another cluster's store was written to: %s, %v", b, err)
+	if current, err := os.ReadFile(filepath.Join(otherMon, "data/store.db/CURRENT")); err != nil || string(current) != "x" {
+		t.Errorf("another cluster's store was written to: %s, %v", current, err)
 	}
-	if there(filepath.Join(h.dir, "data", scratchDir)) {
+	if exists(filepath.Join(h.dir, "data", scratchDir)) {
 		t.Error("the copy of a store is left")
 	}
+
 	// Once unlocked, the store is removed by the next run.
-	lock()
-	live()
-	if err := os.Remove(odd); err != nil {
+	stopMon()
+	closeSocket()
+	if err := os.Remove(fileWithoutStore); err != nil {
 		t.Fatal(err)
 	}
-	if r := h.clean(req); len(r.Failures()) > 0 || there(used) || there(filepath.Join(h.dir, "data/exporter")) {
-		t.Errorf("%v", r)
+	if report := h.clean(req); len(report.Failures()) > 0 || exists(runningMon) || exists(filepath.Join(h.dir, "data/exporter")) {
+		t.Errorf("second report = %v, want no failure, and mon-e and the sockets removed", report)
 	}
 	for _, line := range h.runs {
 		if strings.HasPrefix(line, "ceph-mon ") && !strings.Contains(line, " --setuser-match-path=") {
@@ -648,8 +701,8 @@ func TestInvalidRequestDoesNothing(t *testing.T) {
 			keep := h.touch("rook-ceph/log/x")
 			req := request()
 			change(&req)
-			if _, err := h.host().Clean(t.Context(), req); err == nil || !there(keep) {
-				t.Errorf("%v, there %v", err, there(keep))
+			if _, err := h.host().Clean(t.Context(), req); err == nil || !exists(keep) {
+				t.Errorf("error = %v, and the log exists: %t; want an error and the log kept", err, exists(keep))
 			}
 		})
 	}
@@ -662,7 +715,7 @@ func heldDevice(t *testing.T) (holder *os.File, img string) {
 		t.Skip("loop devices need root")
 	}
 	img = filepath.Join(t.TempDir(), "disk")
-	if err := os.WriteFile(img, append(block(osd1, "main", ours, 1), make([]byte, 64<<20)...), 0o600); err != nil {
+	if err := os.WriteFile(img, append(dataLabel(osd1, ourFSID, 1), make([]byte, 64<<20)...), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	out, err := exec.Command("losetup", "--find", "--show", img).Output()
@@ -683,7 +736,7 @@ func heldDevice(t *testing.T) (holder *os.File, img string) {
 func TestADeviceInUseIsNotTouched(t *testing.T) {
 	holder, img := heldDevice(t)
 	h := newHost(t)
-	h.finds(strings.TrimPrefix(holder.Name(), "/dev/"), "raw", osd1, ours, 1, device.RoleBlock)
+	h.findsRawData(strings.TrimPrefix(holder.Name(), "/dev/"), osd1, ourFSID, 1)
 	clean := func() task.Report {
 		host := h.host()
 		host.Dev = ""
@@ -695,7 +748,7 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 	}
 	r := clean()
 	if len(r.Failures()) != 1 || !strings.Contains(r.Failures()[0].Message, "already in use") {
-		t.Fatalf("%v", r)
+		t.Fatalf("report = %v, want one failure that says that the device is in use", r)
 	}
 	if _, err := label.Read(holder); err != nil {
 		t.Fatalf("the label of a disk in use is gone: %v", err)
@@ -703,14 +756,16 @@ func TestADeviceInUseIsNotTouched(t *testing.T) {
 	if err := (Host{Root: h.dir, Node: h}).checkStopped(t.Context(), request()); !errors.Is(err, errHeld) {
 		t.Errorf("a disk in use does not show that its cluster runs: %v", err)
 	}
+
+	// Once the device is free, it is wiped.
 	if err := holder.Close(); err != nil {
 		t.Fatal(err)
 	}
 	if r := clean(); len(r.Failures()) > 0 {
-		t.Fatalf("%v", r)
+		t.Fatalf("report = %v, want no failure", r)
 	}
 	b, err := os.ReadFile(img)
-	if err != nil || !zero(b[:edgeSize]) {
+	if err != nil || !allZero(b[:edgeSize]) {
 		t.Errorf("the label is still in the image: %v", err)
 	}
 }

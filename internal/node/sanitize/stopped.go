@@ -16,8 +16,8 @@ import (
 func (h Host) checkStopped(ctx context.Context, req task.Request) error {
 	// The admin sockets are shared by all clusters with this dataDir, so each daemon is asked for a status that contains its
 	// fsid. A daemon that listens but does not answer may belong to the cluster. A socket without a listener is stale.
-	for daemon, command := range map[string]string{"mon": "mon_status", "osd": "status"} {
-		sockets, err := filepath.Glob(filepath.Join(h.Root, "exporter", "ceph-"+daemon+".*.asok"))
+	for daemonType, command := range map[string]string{"mon": "mon_status", "osd": "status"} {
+		sockets, err := filepath.Glob(filepath.Join(h.Root, "exporter", "ceph-"+daemonType+".*.asok"))
 		if err != nil {
 			return err
 		}

@@ -43,16 +43,18 @@ func (h Host) cleanVolume(ctx context.Context, req task.Request, vol pvc.Volume,
 		return result(outcome, "")
 	}
 
-	// Another OSD's volume is reported as Failed rather than Left, because the PVC is deleted after a success.
+	// Another OSD's volume is reported as Failed rather than Left. Left counts as a success, after which the PVC would be
+	// deleted with that OSD's data.
 	if !slices.ContainsFunc(req.OSDs, func(o task.OSD) bool { return o.UUID == osdLabel.UUID }) {
 		return result(task.Failed, "it holds another OSD, "+osdLabel.UUID)
 	}
 
-	return h.overwritePart(ctx, req, part{Found: device.Found{OSD: device.OSD{ID: osdLabel.ID, UUID: osdLabel.UUID, Role: vol.Role}, Path: vol.Path}}, how)
+	osd := device.OSD{ID: osdLabel.ID, UUID: osdLabel.UUID, Role: vol.Role}
+	return h.overwritePart(ctx, req, part{Found: device.Found{OSD: osd, Path: vol.Path}}, how)
 }
 
 // wipeEncryptedVolume wipes a volume whose LUKS header names the cluster. The header is not encrypted, so no key is needed.
-// The outcome is valid only if the error is nil.
+// The outcome is Absent if the volume has no LUKS header. It is valid only if the error is nil.
 func (h Host) wipeEncryptedVolume(ctx context.Context, req task.Request, vol crypt.Volume, how method) (task.Outcome, error) {
 	luks := crypt.Host{Root: h.Dev + "/", Run: h.Run}
 	header, err := luks.Header(vol.Path)
@@ -63,7 +65,8 @@ func (h Host) wipeEncryptedVolume(ctx context.Context, req task.Request, vol cry
 		return task.Failed, errors.New("its LUKS header does not name this cluster")
 	}
 
-	// A mapping that was left open holds the volume. The kernel refuses to close the mapping while an OSD uses it.
+	// A dm-crypt mapping that was left open would make the exclusive open fail, so Lock closes it. The kernel refuses that
+	// while an OSD uses the mapping.
 	if err := luks.Lock(ctx, vol.Mapping()); err != nil {
 		return task.Failed, err
 	}

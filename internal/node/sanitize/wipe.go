@@ -30,8 +30,12 @@ const (
 
 // method is how a disk is overwritten.
 type method struct {
-	complete, random bool
-	iterations       int
+	// complete overwrites the whole disk. Otherwise the wipe is quick: it overwrites only both ends and the copies of the label.
+	complete bool
+	// random writes random data instead of zeros.
+	random bool
+	// iterations is the number of passes, at least 1.
+	iterations int
 }
 
 // zeroOnce is a quick wipe with a single pass of zeros.
@@ -185,7 +189,7 @@ func (d disk) hasLabelAt(offset int64, uuid string) (bool, error) {
 	return found.UUID == uuid, nil
 }
 
-// fill overwrites [from, to) as many times as the method asks for, and reads the last pass back.
+// fill overwrites [from, to) as many times as the method asks for, and verifies the last pass by reading it back.
 func (d disk) fill(ctx context.Context, from, to int64, how method) error {
 	for pass := range how.iterations {
 		source, replay, err := newStreams(how.random)
@@ -234,6 +238,7 @@ func newStreams(random bool) (write, replay stream, err error) {
 	return begin(), begin(), nil
 }
 
+// write writes the bytes of source to [from, to) and flushes them to the disk.
 func (d disk) write(ctx context.Context, source stream, from, to int64) error {
 	buf := make([]byte, min(int64(chunkSize), to-from))
 	for offset := from; offset < to; offset += int64(len(buf)) {
