@@ -23,9 +23,9 @@ const (
 // Request asks a host to remove one cluster's data. The host verifies the owner of each store and
 // disk.
 type Request struct {
-	// FSID is the cluster's; nothing that carries another one is touched.
+	// FSID identifies the cluster. Nothing that carries another fsid is touched.
 	FSID string `json:"fsid"`
-	// Namespace of the CephCluster; its directory below DataDir is named so.
+	// Namespace is the CephCluster's namespace, which is also the name of its directory below DataDir.
 	Namespace string `json:"namespace"`
 	// DataDir is dataDirHostPath as the user wrote it, for messages.
 	DataDir string `json:"dataDir"`
@@ -42,14 +42,14 @@ type Request struct {
 	Iterations int `json:"iterations"`
 }
 
-// OSD is one that is known to be on the host.
+// OSD is an OSD that is expected on the host.
 type OSD struct {
-	// ID is the OSD's number, for messages; it identifies nothing.
+	// ID is the OSD's number. It is used only in messages: a disk is matched by UUID.
 	ID   int    `json:"id"`
 	UUID string `json:"uuid"`
 }
 
-// Outcome of one item.
+// Outcome is what the cleanup did with one Item.
 type Outcome string
 
 // Cleaned and Absent are successes. Left means that the item has another owner and was kept.
@@ -65,7 +65,7 @@ const (
 type Item struct {
 	// What names the item: "osd.3", "mon.a", "directory".
 	What string `json:"what"`
-	// Where it is: a device or a path on the host.
+	// Where is the item's device, or its path on the host.
 	Where   string  `json:"where,omitempty"`
 	Outcome Outcome `json:"outcome"`
 	Message string  `json:"message,omitempty"`
@@ -100,7 +100,8 @@ func (r Report) Failures() []Item {
 	return failures
 }
 
-// Summary returns the report in at most limit bytes, failures first.
+// Summary returns the report as one line of at most limit bytes, failures first. The items that do not fit are only
+// counted.
 func (r Report) Summary(limit int) string {
 	items := slices.Clone(r.Items)
 	rank := map[Outcome]int{Failed: 0, Left: 1, Absent: 2, Cleaned: 3}
@@ -109,23 +110,24 @@ func (r Report) Summary(limit int) string {
 		return "nothing of the cluster was found"
 	}
 
-	var b strings.Builder
-	for n, item := range items {
+	var summary strings.Builder
+	for listed, item := range items {
 		line := item.String()
-		if n > 0 {
+		if listed > 0 {
 			line = "; " + line
 		}
 
 		// Each item must leave room for the count of those that do not fit.
-		more := fmt.Sprintf("; and %d more", len(items)-n)
-		if b.Len()+len(line)+len(more) > limit {
-			if b.Len() == 0 {
+		more := fmt.Sprintf("; and %d more", len(items)-listed)
+		if summary.Len()+len(line)+len(more) > limit {
+			// Not even the first item fits, so it is cut off.
+			if summary.Len() == 0 {
 				return strings.ToValidUTF8(line[:min(len(line), limit)], "")
 			}
-			b.WriteString(more)
+			summary.WriteString(more)
 			break
 		}
-		b.WriteString(line)
+		summary.WriteString(line)
 	}
-	return b.String()
+	return summary.String()
 }
