@@ -6,17 +6,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
-// Adopted describes a node at the time when its cluster was adopted.
+// Adopted describes a node at the time when its cluster was adopted from Rook. A device that was unused then is not
+// formatted or wiped without the user's consent.
 type Adopted struct {
-	// Selection is that of the spec at that time.
+	// Selection is the spec's device selection at that time.
 	Selection Selection `json:"selection"`
-	// Scanned is false until Unused is known. Until then, every device counts as one of them.
+	// Scanned is true once the node's first scan has filled in Unused. Until then, every device counts as unused at adoption.
 	Scanned bool `json:"scanned,omitempty"`
-	// Unused are the devices that held no OSD of the cluster, without those that the user has since agreed to.
+	// Unused are the devices that held no OSD of the cluster. A device is removed from the list when the user consents to its
+	// use.
 	Unused []UnusedDisk `json:"unused,omitempty"`
 }
 
-// Had reports whether d may have been there and unused. a may be nil.
+// Had reports whether d may be a device that the node had, unused, at adoption. It is false if a is nil.
 func (a *Adopted) Had(d device.Device) bool {
 	if a == nil {
 		return false
@@ -43,6 +45,7 @@ func (u UnusedDisk) MayBe(dev device.Device) bool {
 	haveSerials := u.Serial != "" && dev.Serial != ""
 	haveWWNs := u.WWN != "" && dev.WWN != ""
 
+	// The order matters: the first two cases rule a device out even if its serial number or WWN matches.
 	switch {
 	case u.Foreign != "" && !slices.ContainsFunc(dev.OSDs, func(o device.OSD) bool { return o.FSID == u.Foreign }):
 		return false

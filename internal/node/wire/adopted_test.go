@@ -12,13 +12,17 @@ func TestUnusedDiskIsRecognized(t *testing.T) {
 		now  device.Device
 		want bool
 	}{
-		"enlarged":                   {UnusedDisk{Serial: "a", Size: 1}, device.Device{Serial: "a", Size: 2}, true},
-		"another serial":             {UnusedDisk{Serial: "a", Size: 1}, device.Device{Serial: "b", Size: 1}, false},
-		"another WWN":                {UnusedDisk{WWN: "a", Size: 1}, device.Device{WWN: "b", Size: 1}, false},
-		"serial spelled differently": {UnusedDisk{Serial: "a", WWN: "w"}, device.Device{Serial: "b", WWN: "w"}, true},
-		"udev lacks the serial":      {UnusedDisk{Serial: "a", Size: 1}, device.Device{Size: 1}, true},
-		"no serial, another size":    {UnusedDisk{Size: 1}, device.Device{Size: 2}, false},
-		"another partition":          {UnusedDisk{Serial: "a", Size: 1, Partition: true}, device.Device{Serial: "a", Size: 2}, false},
+		"enlarged":                   {was: UnusedDisk{Serial: "a", Size: 1}, now: device.Device{Serial: "a", Size: 2}, want: true},
+		"another serial":             {was: UnusedDisk{Serial: "a", Size: 1}, now: device.Device{Serial: "b", Size: 1}, want: false},
+		"another WWN":                {was: UnusedDisk{WWN: "a", Size: 1}, now: device.Device{WWN: "b", Size: 1}, want: false},
+		"serial spelled differently": {was: UnusedDisk{Serial: "a", WWN: "w"}, now: device.Device{Serial: "b", WWN: "w"}, want: true},
+		"udev lacks the serial":      {was: UnusedDisk{Serial: "a", Size: 1}, now: device.Device{Size: 1}, want: true},
+		"no serial, another size":    {was: UnusedDisk{Size: 1}, now: device.Device{Size: 2}, want: false},
+		"another partition": {
+			was:  UnusedDisk{Serial: "a", Size: 1, Partition: true},
+			now:  device.Device{Serial: "a", Size: 2},
+			want: false,
+		},
 	} {
 		if got := c.was.MayBe(c.now); got != c.want {
 			t.Errorf("%s: MayBe = %t, want %t", name, got, c.want)

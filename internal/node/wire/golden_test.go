@@ -41,6 +41,7 @@ func fill(v reflect.Value) {
 	}
 }
 
+// Reports and records outlive a release, so no JSON field may be renamed by accident.
 func TestFieldNamesAreStable(t *testing.T) {
 	var all struct {
 		Provision  Provision

@@ -13,7 +13,7 @@ const (
 	NextKey    = "next"
 )
 
-// WrongKeyExitCode is that of castellan-node if a stored key does not open its volume.
+// WrongKeyExitCode is the exit code of castellan-node if a stored key does not open its volume.
 const WrongKeyExitCode = 89
 
 // CryptLockDir is cryptsetup's lock directory. Pods share the host's.

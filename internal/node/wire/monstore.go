@@ -7,17 +7,21 @@ type MonStore struct {
 	Stamp int64
 	// Addrs is the address vector that the mon is to have.
 	Addrs string
-	// The remaining fields are for a rebuild. Keyring holds all users and MonKeyring only "mon."; both are
-	// secret. Ciphers are flags for a monmaptool that has them.
+
+	// The remaining fields are for a rebuild of the store from the OSDs.
+
+	// Keyring holds the keys of all Ceph users, and MonKeyring only the key of "mon.". Both are secret.
 	Keyring, MonKeyring string
-	Ciphers             []string
-	// Ranks are those of the recovered filesystems, by fscid.
+	// Ciphers are the monmaptool flags that set the cephx ciphers. They are ignored if monmaptool has no such flags.
+	Ciphers []string
+	// Ranks are the MDS ranks of the recovered filesystems, by fscid.
 	Ranks map[int64]Ranks
 	// Unlock is set if the OSD to inspect must first be activated without the mons.
 	Unlock *Unlock
 }
 
-// Ranks counts a filesystem's MDS ranks. Stopped ones follow the active ones, and keep their tables.
+// Ranks counts a filesystem's MDS ranks. The active ranks are numbered from 0. The stopped ranks have the following
+// numbers, and keep their tables.
 type Ranks struct {
 	Active  int `json:"active"`
 	Stopped int `json:"stopped,omitempty"`
@@ -32,7 +36,7 @@ type Unlock struct {
 // StoppedOSD is what a rebuild needs from each OSD. The names are those of the OSD's superblock.
 type StoppedOSD struct {
 	FSID string `json:"cluster_fsid"`
-	// Epoch is that of its newest OSD map.
+	// Epoch is the epoch of the OSD's newest OSD map.
 	Epoch int `json:"current_epoch"`
 	// Keyring is a secret. After an Unlock, it also has the key of the lockbox.
 	Keyring string `json:"keyring"`

@@ -2,11 +2,16 @@ package wire
 
 import "regexp"
 
+// This file decides from recorded identifiers whether two parts of OSDs are on the same disk. A record may be stale: a
+// reboot can change kernel names, and a slot can hold another disk by now.
+
 // SameDisk reports whether two parts are on the same disk, using the strongest identifier both
 // have. Some disks share a serial number, and even a WWN; their slots distinguish them.
 func SameDisk(a, b Part) bool {
+	// The cases go from the strongest identifier to the weakest. The first is the exception for two disks with one serial
+	// number.
 	switch {
-	case a.Serial != "" && a.Serial == b.Serial && elsewhere(a, b):
+	case a.Serial != "" && a.Serial == b.Serial && differInSlotAndName(a, b):
 		return false
 	case a.Serial != "" && b.Serial != "":
 		return a.Serial == b.Serial && a.WWN == b.WWN
@@ -36,43 +41,45 @@ func sameByLocation(a, b Part) bool {
 	return sameName && sameSlot
 }
 
-// diskName returns the kernel name of a part's whole disk. Only the link shows that sdb1 is a partition, unlike loop1.
+// diskName returns the kernel name of a part's whole disk. The name alone does not show that sdb1 is a partition and loop1
+// is not, so the by-path link decides.
 func diskName(p Part) string {
-	if !partition.MatchString(p.ByPath) {
+	if !partitionLinkSuffix.MatchString(p.ByPath) {
 		return p.Disk
 	}
-	return ofPartition.ReplaceAllString(p.Disk, "$1$2")
+	return partitionKernelName.ReplaceAllString(p.Disk, "$1$2")
 }
 
 // slot returns the by-path name of a part's whole disk, or "".
-func slot(p Part) string { return partition.ReplaceAllString(p.ByPath, "") }
+func slot(p Part) string { return partitionLinkSuffix.ReplaceAllString(p.ByPath, "") }
 
-// elsewhere reports whether both the slot and the kernel name of two disks differ. A difference in
+// differInSlotAndName reports whether both the slot and the kernel name of two disks differ. A difference in
 // only one may be due to a stale record.
-func elsewhere(a, b Part) bool {
-	name := func(p Part) string { return ofPartition.ReplaceAllString(p.Disk, "$1$2") }
+func differInSlotAndName(a, b Part) bool {
+	name := func(p Part) string { return partitionKernelName.ReplaceAllString(p.Disk, "$1$2") }
 	otherSlot := a.ByPath != "" && b.ByPath != "" && slot(a) != slot(b)
 	otherName := a.Disk != "" && b.Disk != "" && name(a) != name(b)
 	return otherSlot && otherName
 }
 
 var (
-	// partition matches the suffix of a partition symlink: -part3, or -part/by-partnum/3 with a recent udev.
-	partition = regexp.MustCompile(`-part([0-9]+|/.+)$`)
-	// ofPartition is the kernel's name of a partition: sda3, nvme0n1p3.
-	ofPartition = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
+	// partitionLinkSuffix matches the suffix of a partition symlink: -part3, or -part/by-partnum/3 with a recent udev.
+	partitionLinkSuffix = regexp.MustCompile(`-part([0-9]+|/.+)$`)
+	// partitionKernelName matches the kernel name of a partition, such as sda3 or nvme0n1p3. One of its two groups captures
+	// the name of the disk.
+	partitionKernelName = regexp.MustCompile(`^(?:([a-z]+)[0-9]+|(.*[0-9])p[0-9]+)$`)
 )
 
-// SameDevice compares disks, or volume groups if either disk is unknown. A volume group that spans
-// devices is refused separately.
+// SameDevice is like SameDisk, but if the disk of either part is unknown, parts in the same volume group count as being on
+// one device too. A volume group that spans devices is refused separately.
 func SameDevice(a, b Part) bool {
-	if identified(a) && identified(b) {
+	if hasKnownDisk(a) && hasKnownDisk(b) {
 		return SameDisk(a, b)
 	}
 	return (a.VG != "" && a.VG == b.VG) || SameDisk(a, b)
 }
 
-func identified(p Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
+func hasKnownDisk(p Part) bool { return p.Serial != "" || p.WWN != "" || p.Disk != "" }
 
 // MetadataPart returns the OSD's database, or else its WAL, if that is on a different device than its
 // data; otherwise nil.

@@ -29,6 +29,7 @@ func (p PVCs) All() iter.Seq2[device.Role, string] {
 // Volumes describes an OSD of a storageClassDeviceSet as it was created. The operator records it.
 type Volumes struct {
 	PVCs
+	// Set is the name of the storageClassDeviceSet, and Index the OSD's number within it.
 	Set      string `json:"set"`
 	Index    int    `json:"index"`
 	Portable bool   `json:"portable,omitempty"`
@@ -45,7 +46,7 @@ type Volumes struct {
 type PreparePVC struct {
 	PVCs PVCs   `json:"pvcs"`
 	FSID string `json:"fsid"`
-	// UUID is that of the new OSD. ID is the id of a destroyed OSD, or -1 for any.
+	// UUID is the new OSD's uuid. ID is the id of a destroyed OSD to reuse, or -1 to let Ceph choose one.
 	UUID        string `json:"uuid"`
 	ID          int    `json:"id"`
 	DeviceClass string `json:"deviceClass,omitempty"`
@@ -67,6 +68,7 @@ const (
 	// KeyDir has the new OSD's cephx key in KeyFile.
 	KeyDir  = "/etc/castellan/osd"
 	KeyFile = "key"
-	// ReportFile becomes the termination message. The default is in /dev, which is the host's.
+	// ReportFile becomes the termination message. The default, /dev/termination-log, is not used because the container mounts
+	// the host's /dev.
 	ReportFile = "/castellan-report"
 )

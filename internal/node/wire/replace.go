@@ -13,8 +13,8 @@ type LV struct {
 	Device string `json:"device,omitempty"`
 }
 
-// Sibling is another OSD whose database or WAL shares a volume group with that of the
-// OSD that is replaced; its volumes must be the same before and after.
+// Sibling is another OSD whose DB or WAL is in the same volume group as the DB or WAL of the OSD that is replaced. The
+// replacement must leave the sibling's volumes unchanged.
 type Sibling struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`
@@ -28,16 +28,16 @@ type Watch struct {
 	ConfigMap string    `json:"configMap"`
 	FSID      string    `json:"fsid"`
 	Pending   []Pending `json:"pending,omitempty"`
-	// Known are the disks of the last report: Known(data.devices). Each is a DiskKey, followed by a tab and
-	// Device.Probed if there is that.
+	// Known are the disks of the last report, as the function Known formats them. Each is a DiskKey, followed by a tab and
+	// Device.Probed unless that is empty.
 	Known []string `json:"known,omitempty"`
 	// TimeoutSeconds, if not 0, ends the wait although nothing has changed.
 	TimeoutSeconds int `json:"timeoutSeconds,omitempty"`
 }
 
 // Replace asks a node to recreate an OSD id on a new disk. The node stores a Replaced in the
-// status ConfigMap under ReplacedKeyOf(OSD) and ReplacedKey. On success it writes data.osds first.
-// Other keys are unchanged.
+// status ConfigMap under ReplacedKeyOf(OSD) and ReplacedKey. On success it first updates the node's list of OSDs
+// (data.osds) there. Other keys are unchanged.
 type Replace struct {
 	Namespace string            `json:"namespace"`
 	Node      string            `json:"node"`
@@ -85,7 +85,8 @@ type Replace struct {
 	Volumes []PersistentVolume `json:"volumes,omitempty"`
 }
 
-// Close asks a node to close the dm-crypt mappings of an OSD's volumes, and for the last checks before the OSD is destroyed.
+// Close asks a node to close the dm-crypt mappings of an OSD's volumes, and to make the last checks before the OSD is
+// destroyed.
 type Close struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`

@@ -2,8 +2,8 @@ package wire
 
 import "strconv"
 
-// ReplacedKey of the status ConfigMap holds the Replaced of the last replacement on
-// the node, as JSON.
+// ReplacedKey is the key in the status ConfigMap that holds the result (a Replaced) of the node's last replacement, as
+// JSON.
 const ReplacedKey = "replace"
 
 // ReplacedKeyOf returns the ConfigMap key for one OSD's last result. Separate keys keep concurrent
@@ -32,7 +32,7 @@ const (
 	DiskMissing    Reason = "DiskMissing"    // no such device
 	WrongDisk      Reason = "WrongDisk"      // another serial than the one asked for, or not a whole disk
 	DiskInUse      Reason = "DiskInUse"      // holds something: OSD, file system, partitions, volumes, a holder
-	DiskTooSmall   Reason = "DiskTooSmall"   //
+	DiskTooSmall   Reason = "DiskTooSmall"   // smaller than the request's MinSize, or than Ceph's minimum
 	DiskIOError    Reason = "DiskIOError"    // cannot be read or written at its head, middle or tail
 	MappingOpen    Reason = "MappingOpen"    // a dm-crypt mapping of the old volumes is open and cannot be closed
 	DBMissing      Reason = "DBMissing"      // the database's volume group is not on this node
@@ -41,12 +41,12 @@ const (
 	OSDIDInUse     Reason = "OSDIDInUse"     // Ceph has a live OSD under this id
 	OSDIDClaimed   Reason = "OSDIDClaimed"   // claimed by an incomplete attempt: destroy the id again
 	SiblingChanged Reason = "SiblingChanged" // a sibling's volume is missing or not as it was
-	PrepareFailed  Reason = "PrepareFailed"  // ceph-volume
+	PrepareFailed  Reason = "PrepareFailed"  // the command that creates the OSD has failed
 	NotVerified    Reason = "NotVerified"    // ceph-volume succeeded, and the disks do not show it
 	NodeUnreadable Reason = "NodeUnreadable" // the node or Ceph could not be read
 )
 
-// Slot is the state of an OSD id in the OSD map.
+// Slot is the state of an OSD id in the OSD map. It is unrelated to the slot that a disk is plugged into.
 type Slot string
 
 // The states of a slot.

@@ -22,11 +22,12 @@ type OSD struct {
 	WAL  *Part `json:"wal,omitempty"`
 	// Volumes is set for an OSD on PVCs.
 	Volumes *Volumes `json:"volumes,omitempty"`
-	// Neighbors are the node's disks that held no OSD of the cluster when this OSD was found. None of them is a swap.
+	// Neighbors are the node's disks that held no OSD of the cluster when this OSD was found. They were there beside the OSD's
+	// disk, so none of them is later mistaken for a disk that was swapped in for it.
 	Neighbors []UnusedDisk `json:"neighbors,omitempty"`
 }
 
-// Part is a device or volume and the disk below it.
+// Part says where an OSD's data, DB or WAL is. It describes the device or LV, and the disk below it.
 type Part struct {
 	Path   string `json:"path"`
 	ByID   string `json:"byID,omitempty"`
@@ -64,11 +65,12 @@ type Device struct {
 	ByID   string      `json:"byID,omitempty"`
 	Slot   string      `json:"slot,omitempty"`
 	// Enclosure and Bay are where in an enclosure it is plugged in, if the kernel knows it.
-	Enclosure string       `json:"enclosure,omitempty"`
-	Bay       string       `json:"bay,omitempty"`
-	Use       bool         `json:"use"`
-	Reason    DeviceReason `json:"reason"`
-	Message   string       `json:"message"`
+	Enclosure string `json:"enclosure,omitempty"`
+	Bay       string `json:"bay,omitempty"`
+	// Use is true if the device is to become an OSD. Reason and Message explain the verdict either way.
+	Use     bool         `json:"use"`
+	Reason  DeviceReason `json:"reason"`
+	Message string       `json:"message"`
 	// Probed is the signature and the partition table in udev's record, or "".
 	Probed string `json:"probed,omitempty"`
 	// Foreign is the fsid of the other cluster whose OSDs keep a selected device from being used.
@@ -92,11 +94,11 @@ const (
 	UnsupportedDeviceType DeviceReason = "UnsupportedDeviceType" // rbd, nbd, drbd, zram
 	NoDeviceNode          DeviceReason = "NoDeviceNode"          // the kernel lists it, the node has no /dev entry
 	NotADisk              DeviceReason = "NotADisk"              // ROM, or a type that holds no data of its own
-	ReadOnly              DeviceReason = "ReadOnly"              //
-	Mounted               DeviceReason = "Mounted"               //
+	ReadOnly              DeviceReason = "ReadOnly"              // the device is write-protected
+	Mounted               DeviceReason = "Mounted"               // it, or a device on it, is mounted
 	HasData               DeviceReason = "HasData"               // signature or partition table
 	HasHolders            DeviceReason = "HasHolders"            // partitions, LVs or mappings on it
-	TooSmall              DeviceReason = "TooSmall"              //
+	TooSmall              DeviceReason = "TooSmall"              // too small for an OSD
 	MetadataOnly          DeviceReason = "MetadataOnly"          // named as metadataDevice
 	Held                  DeviceReason = "Held"                  // kept for a pending replacement
 	AwaitsConsent         DeviceReason = "AwaitsConsent"         // it was unused when the cluster was adopted
@@ -110,22 +112,22 @@ const (
 	NoMetadata            DeviceReason = "NoMetadata"            // its metadataDevice is missing or cannot be used
 )
 
-// whole reports whether a line of the report is a disk that can be plugged in.
-func (d Device) whole() bool {
+// isWholeDisk reports whether a line of the report is a disk that can be plugged in.
+func (d Device) isWholeDisk() bool {
 	isDisk := d.Type == device.Disk || d.Type == device.Loop
 	return isDisk && d.Size > 0 && d.Reason != NoDeviceNode && d.Reason != UnsupportedDeviceType
 }
 
 // Spare reports whether the device is a disk that the spec does not select, and that shows no sign of any use.
 func (d Device) Spare() bool {
-	return d.whole() && d.Reason == NotSelected && d.Probed == "" && d.Size >= device.MinSize
+	return d.isWholeDisk() && d.Reason == NotSelected && d.Probed == "" && d.Size >= device.MinSize
 }
 
 // Known returns a report's disks in the format of Watch.Known.
 func Known(devices []Device) []string {
 	var known []string
 	for _, d := range devices {
-		if d.whole() {
+		if d.isWholeDisk() {
 			known = append(known, strings.TrimSuffix(DiskKey(d.Path, d.Serial, d.Size)+"\t"+d.Probed, "\t"))
 		}
 	}
@@ -137,7 +139,7 @@ func Known(devices []Device) []string {
 func Identities(devices []Device) []string {
 	var ids []string
 	for _, d := range devices {
-		if d.whole() {
+		if d.isWholeDisk() {
 			ids = append(ids, Identity(d.Serial, d.WWN, d.Path, d.Size))
 		}
 	}

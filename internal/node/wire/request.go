@@ -18,7 +18,7 @@ const Env = "CASTELLAN_REQUEST"
 // Provision asks a node to create OSDs on the selected devices and report all its OSDs.
 type Provision struct {
 	Namespace string `json:"namespace"`
-	// Node is the Kubernetes node's name, ConfigMap where the report goes.
+	// Node is the Kubernetes node's name, and ConfigMap names the status ConfigMap that receives the report.
 	Node      string            `json:"node"`
 	ConfigMap string            `json:"configMap"`
 	Labels    map[string]string `json:"labels,omitempty"`
@@ -28,7 +28,7 @@ type Provision struct {
 	AllowLoop bool              `json:"allowLoop,omitempty"`
 	// Wipe lists the fsids of clusters that no longer exist. Their selected disks are wiped first.
 	Wipe []string `json:"wipe,omitempty"`
-	// Reserved are device paths held for a pending replacement.
+	// Reserved maps the path of each device that is kept for a pending replacement to the OSDs that it is kept for.
 	Reserved map[string]string `json:"reserved,omitempty"`
 	// Pending are OSDs of this node that wait for another disk.
 	Pending []Pending `json:"pending,omitempty"`
@@ -49,7 +49,7 @@ type PersistentVolume struct {
 	IDs []string `json:"ids,omitempty"`
 }
 
-// Selection is choice.Selection with its patterns as text.
+// Selection is the spec's choice of devices for a node. It is choice.Selection with the patterns as text.
 type Selection struct {
 	UseAll     bool    `json:"useAll,omitempty"`
 	Filter     string  `json:"filter,omitempty"`
@@ -80,7 +80,7 @@ type Config struct {
 // rewrite one volume group at the same time.
 const LVMLockDir = "/run/lock/lvm"
 
-// Activate asks for one OSD's directory.
+// Activate asks a node to find an OSD's devices and populate its directory, so that the OSD can start.
 type Activate struct {
 	ID   int    `json:"id"`
 	UUID string `json:"uuid"`

@@ -6,6 +6,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/device"
 )
 
+// This file has the types with which a node finds the disk that was swapped in for an OSD's old disk. The operator sends each
+// OSD of the node as a Pending, if it waits for a disk, or else as an Occupant. The node answers with an Outcome. A slot is
+// the place where a disk is plugged in.
+
 // Disk is the record of an OSD's old disk.
 type Disk struct {
 	Serial     string `json:"serial,omitempty"`
@@ -28,8 +32,8 @@ type Pending struct {
 	Class string `json:"class,omitempty"`
 	// With is the device that the user has named in names.ReplaceWithAnnotation, or "".
 	With string `json:"with,omitempty"`
-	// Swapped is true if the swap itself is the request. The OSD's data had then left its slot before, so a blank disk there
-	// is meant even if it has the old serial number.
+	// Swapped is true if the user has only swapped the disk, without requesting a replacement. The OSD's data is then known to
+	// have left its slot, so a blank disk there is the replacement even if it has the old serial number.
 	Swapped bool `json:"swapped,omitempty"`
 	// DBLV is true if the OSD has a database or WAL volume on another device.
 	DBLV bool `json:"dbLV,omitempty"`
@@ -37,7 +41,7 @@ type Pending struct {
 	// distinguish existing spares from new disks. If it is empty, a disk in another slot is used
 	// only when named.
 	Before []string `json:"before,omitempty"`
-	// Neighbors is as in OSD.
+	// Neighbors are the unused disks that the node had beside the old disk. See OSD.Neighbors.
 	Neighbors []UnusedDisk `json:"neighbors,omitempty"`
 	// Metadata is true if Old is the OSD's DB disk and only that disk is replaced.
 	Metadata bool `json:"metadata,omitempty"`
@@ -50,8 +54,8 @@ type Pending struct {
 	MetadataBytes uint64 `json:"metadataBytes,omitempty"`
 }
 
-// Occupant is an OSD that awaits no disk. If its disk has been swapped all the same, the new one must
-// not become another OSD.
+// Occupant is an OSD of the node that is not waiting for a disk. If the user has swapped its disk without requesting a
+// replacement, the new disk must not become an additional OSD.
 type Occupant struct {
 	OSD  int    `json:"osd"`
 	UUID string `json:"uuid"`
@@ -60,9 +64,9 @@ type Occupant struct {
 	// Data is where its data was last found, and Metadata its DB or WAL if that is another disk.
 	Data     Disk `json:"data"`
 	Metadata Disk `json:"metadata,omitzero"`
-	// Neighbors is as in OSD.
+	// Neighbors are the unused disks that the node had beside the OSD's disk. See OSD.Neighbors.
 	Neighbors []UnusedDisk `json:"neighbors,omitempty"`
-	// With is the device that the user has named for a replacement that does not await it yet, or "".
+	// With is the device that the user has named for this OSD's replacement, while that is not yet waiting for a disk, or "".
 	With string `json:"with,omitempty"`
 }
 
@@ -73,13 +77,13 @@ type Swapped struct {
 	UpFrom int    `json:"upFrom,omitempty"`
 	// Metadata is true if the missing disk is the metadata device, and the data disk is still there.
 	Metadata bool `json:"metadata,omitempty"`
-	// Device is as in Match. It is "" if there are several candidates.
+	// Device is a stable path of the disk, as in Match. It is "" if there are several candidates.
 	Device string `json:"device,omitempty"`
-	// NeedsName is true if the user's request takes the disk only when it is named.
+	// NeedsName is true if a request for replacement uses the disk only if the user names the disk in it.
 	NeedsName bool `json:"needsName,omitempty"`
 	// Elsewhere is true if the slot is empty or unknown, so that the disk may also be meant as another OSD.
 	Elsewhere bool `json:"elsewhere,omitempty"`
-	// Doubt is why only the user can decide to rebuild the OSD on the disk, or "".
+	// Doubt, if not "", explains why the OSD must not be rebuilt on the disk unless the user decides so.
 	Doubt string `json:"doubt,omitempty"`
 }
 
@@ -104,15 +108,16 @@ type Match struct {
 // Outcome is the result of swap.Find. A pending OSD in none of the maps is still waiting for a disk
 // swap.
 type Outcome struct {
+	// Matches has the replacement disk of each pending OSD for which one was found, by OSD id.
 	Matches map[int]Match `json:"matches,omitempty"`
 	// Reserved are device paths that nothing else may use, with the OSDs they are
 	// kept for.
 	Reserved map[string]string `json:"reserved,omitempty"`
-	// Questions are for the user, by OSD.
+	// Questions has, by OSD id, what the user must decide before a disk can be matched.
 	Questions map[int]string `json:"questions,omitempty"`
-	// Swapped is about the occupants, by OSD.
+	// Swapped has, by OSD id, the new disk of each Occupant whose own disk is missing.
 	Swapped map[int]Swapped `json:"swapped,omitempty"`
-	// Wipes has, by OSD, the candidate of a question or doubt that could be used after a wipe.
+	// Wipes has, by OSD id, the disk that a question or doubt is about, if that disk could be used after a wipe.
 	Wipes map[int]*Wipe `json:"wipes,omitempty"`
 	// Refused is true if a candidate cannot be written, or the disk in a slot cannot be read.
 	// The user may correct that without a change that the watch can see.
@@ -140,5 +145,5 @@ func (p Part) Location() Disk {
 	return Disk{Serial: p.Serial, WWN: p.WWN, ByPath: p.ByPath, Enclosure: p.Enclosure, Bay: p.Bay, ByID: p.ByID}
 }
 
-// Place returns where in an enclosure a disk was, or is; "" where that is not known.
+// Place describes the disk's enclosure and bay for messages. It returns "" if they are not known.
 func (o Disk) Place() string { return device.Place(o.Enclosure, o.Bay) }

@@ -14,9 +14,13 @@ const (
 	virtioSerial = 20
 )
 
-// VolumeOn returns the name of the PersistentVolume that a device is, or is a partition or map of, or "".
+// VolumeOn returns the name of the PersistentVolume that dev belongs to, or "". dev may be the volume itself, or a
+// partition or device mapper device on it.
 func VolumeOn(dev device.Device, volumes []PersistentVolume) string {
 	names := append([]string{dev.Serial, dev.WWN}, dev.Links...)
+
+	// A storage system's ID of a volume shows in the device's serial number, WWN or links, but may be spelled differently or
+	// cut off.
 	identifies := func(id string) bool {
 		truncatedInSerial := len(dev.Serial) >= virtioSerial && strings.HasPrefix(id, dev.Serial)
 		id = normalizeID(id)

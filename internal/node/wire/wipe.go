@@ -13,10 +13,10 @@ type Wipe struct {
 	ByID string `json:"byID,omitempty"`
 }
 
-// Advice is the only source of a command that destroys the data on a disk. It returns "" for nil. instead says what to
-// do in order to keep the data, which comes first.
+// Advice tells the user how to wipe the disk on a node. It is the only source of a command that destroys the data on a
+// disk, and returns "" if w is nil. instead says what to do in order to keep the data, and is printed first.
 //
-// The command needs an ID, because a reboot can give a kernel name or a by-path link to another disk. If the disk has come
+// A command is given only for a by-id link, because a reboot can give a kernel name or a by-path link to another disk. If the disk has come
 // into use since the scan, wipefs refuses it.
 func (w *Wipe) Advice(node string, instead advice.Text) advice.Text {
 	if w == nil {
