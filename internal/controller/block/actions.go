@@ -15,6 +15,7 @@ import (
 // ReasonInactive is the reason of the wait for a new pool that does not accept writes.
 const ReasonInactive = "PoolInactive"
 
+// initPool is the action that runs `rbd pool init`. That writes to the pool, so it times out while the pool accepts no writes.
 type initPool struct{ Pool string }
 
 func (a initPool) String() string { return "initializing pool " + a.Pool + " for RBD" }
@@ -28,6 +29,7 @@ func (a initPool) Do(ctx context.Context, commander ceph.Commander) error {
 	return err
 }
 
+// removeNamespace is the action that removes a RADOS namespace from its pool.
 type removeNamespace struct{ At images.Location }
 
 func (a removeNamespace) String() string { return "removing RADOS namespace " + a.At.String() }
@@ -50,6 +52,7 @@ func (a purge) String() string {
 func (a purge) Do(ctx context.Context, commander ceph.Commander) error {
 	client := rbd.New(commander)
 
+	// An image is open if it has watchers. Open images are spared, and reported at the end.
 	var closed []images.Image
 	var open []string
 	for _, image := range a.Images {

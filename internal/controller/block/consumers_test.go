@@ -18,30 +18,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
-// After a failover, a volume keeps the clusterID of the other site, which a ClientProfileMapping leads
-// to this one. It blocks the forced deletion of a pool, and must block that of a RADOS namespace.
+// After a failover, a volume keeps the clusterID of the other site, and a ClientProfileMapping maps that ID to this site's.
+// Such a volume must block the forced deletion of a RADOS namespace, as it does that of a pool.
 func TestMappedVolumeBlocksForcedNamespaceDeletion(t *testing.T) {
-	n := parse[radosNamespace]("a", "blockPoolName: p, clusterID: here")
+	namespace := parse[radosNamespace]("a", "blockPoolName: p, clusterID: here")
 	mapping := &csiv1.ClientProfileMapping{ObjectMeta: metav1.ObjectMeta{Name: "dr"}, Spec: csiv1.ClientProfileMappingSpec{
 		Mappings: []csiv1.MappingsSpec{{LocalClientProfile: "here", RemoteClientProfile: "there"}},
 	}}
 
 	play(t,
 		childtest.Create(blockPool("p", size3)),
-		childtest.Create(n),
-		ready(n),
+		childtest.Create(namespace),
+		ready(namespace),
 		runRBD("create --pool=p --namespace=a --image=i"),
 		childtest.Create(mapping),
 		childtest.Create(volume("there", "pool", "p")),
 
-		force(n),
-		childtest.Delete(n),
+		force(namespace),
+		childtest.Delete(namespace),
 		imagesIn("p", "a", 1),
-		blocked(n, kit.ReasonHasDependents, "pv-there"),
+		blocked(namespace, kit.ReasonHasDependents, "pv-there"),
 	)
 }
 
-// A pool that an object store names in spec.sharedPools has a dependent, as one with volumes has.
+// An object store that names a pool in spec.sharedPools blocks the pool's deletion, as a volume does.
 func TestObjectStoreBlocksTheDeletionOfItsSharedPool(t *testing.T) {
 	for name, forced := range map[string]bool{"empty": false, "forced": true} {
 		t.Run(name, func(t *testing.T) {
@@ -90,19 +90,20 @@ func TestAllBlockersOfAPoolAreInOneMessage(t *testing.T) {
 	)
 }
 
-// The consumer appears after PersistentVolumes are first listed, which is the last read of Observe.
+// An object store that starts to use the pool between Observe and the deletion keeps the pool. The test creates the store
+// at the first Ceph command after PersistentVolumes are listed, which is the last read of Observe.
 func TestConsumersAreConfirmedLive(t *testing.T) {
 	f := newFixture(t)
 	p := blockPool("p", size3)
 	f.Play(t, childtest.Create(p))
 
-	observed := false
+	volumesListed := false
 	f.Store.Fail(func(_, kind string, _ kit.Key) error {
-		observed = observed || strings.HasPrefix(kind, "PersistentVolume")
+		volumesListed = volumesListed || strings.HasPrefix(kind, "PersistentVolume")
 		return nil
 	})
 	f.Ceph.OnCommand(func(ceph.Target, ceph.Command) {
-		if observed {
+		if volumesListed {
 			_ = f.Client.Create(t.Context(), parse[cephv1.CephObjectStore]("late", "sharedPools: {dataPoolName: p}")) // it may exist
 		}
 	})

@@ -11,7 +11,8 @@ import (
 )
 
 func TestTeardownDecisions(t *testing.T) {
-	// facts is a pool, or a RADOS namespace if there is one.
+	// facts is one row of the table. It describes the deletion of Namespace if that is set, and otherwise that of Pool.
+	// Other is a second CephBlockPoolRadosNamespace.
 	type facts struct {
 		decisiontest.Storage
 		Pool cephv1.CephBlockPool

@@ -18,12 +18,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// writeObject stores a RADOS object in the pool p.
 func writeObject(namespace, name string) kittest.Act {
 	return inCeph("write "+name, func(ctx context.Context, c *cephtest.Cluster) error {
 		return c.SetOmap(ctx, ceph.Object{Pool: "p", Namespace: namespace, Name: name}, map[string][]byte{"k": nil})
 	})
 }
 
+// Each case stores one kind of data, and is named after the text by which the messages describe that data.
 func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
 	for want, store := range map[string]kittest.Act{
 		"2 images (p/a, p/b)":          runRBD("create --pool=p --image=a", "create --pool=p --image=b"),
@@ -51,6 +53,7 @@ func TestStoredDataBlocksDeletionUnlessForced(t *testing.T) {
 	}
 }
 
+// The pool p has the image a, and setup adds a blocker. A forced deletion must keep the pool, with wantImages images.
 func TestForceDoesNotOverride(t *testing.T) {
 	for _, c := range []struct {
 		wantReason, wantText string
@@ -142,6 +145,7 @@ func TestMirroredImageIsKeptByFailingOver(t *testing.T) {
 	}
 }
 
+// Neither the bookkeeping objects of RBD and the CSI driver nor a volume of another cluster count as a use of the pool.
 func TestLeftoversDoNotBlockDeletion(t *testing.T) {
 	p := blockPool("p", size3)
 	play(t,
@@ -155,6 +159,7 @@ func TestLeftoversDoNotBlockDeletion(t *testing.T) {
 	)
 }
 
+// A failed query must not be taken for an empty pool. Prefix names either a Ceph command or a Kubernetes kind whose reads fail.
 func TestFailedQueryIsNotEmpty(t *testing.T) {
 	for _, fault := range []cephtest.Fault{
 		{Prefix: "rados list", Errno: syscall.EIO},
@@ -191,7 +196,8 @@ func TestFailedQueryIsNotEmpty(t *testing.T) {
 	}
 }
 
-// An image appears when PersistentVolumes are first listed, which is the last read of Observe.
+// An image that is created between Observe and the deletion keeps the pool. The test creates the image when
+// PersistentVolumes are first listed, which is the last read of Observe.
 func TestDeletionIsConfirmedLive(t *testing.T) {
 	f := newFixture(t)
 	p := blockPool("p", size3)
@@ -230,6 +236,7 @@ func TestPoolOfAnotherApplicationIsLeftAlone(t *testing.T) {
 	)
 }
 
+// A forced deletion removes a chain of clones, a protected snapshot, a trashed image and a group, wherever the operator crashes.
 func TestForcedDeletion(t *testing.T) {
 	p := blockPool("p", size3)
 	fill := runRBD(

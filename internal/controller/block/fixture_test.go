@@ -49,11 +49,13 @@ func withCrashes(t *testing.T, all ...kittest.Act) {
 	kittest.Run(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: all, Settle: 12 * time.Second})
 }
 
+// play runs acts once on a new fixture. After each act, the controllers run until they are idle.
 func play(t *testing.T, all ...kittest.Act) {
 	t.Helper()
 	playFor(t, newFixture(t), 12*time.Second, all...)
 }
 
+// playFor is like play, with the given fixture and the given time for the controllers to settle.
 func playFor(t *testing.T, f *childtest.Fixture, settle time.Duration, all ...kittest.Act) {
 	t.Helper()
 	s := kittest.Scenario{World: func(testing.TB) *kittest.World { return f.World }, Acts: all, Settle: settle}
@@ -62,7 +64,8 @@ func playFor(t *testing.T, f *childtest.Fixture, settle time.Duration, all ...ki
 	}
 }
 
-// reconcilePool reconciles the pool p a few times, for cases in which it keeps failing.
+// reconcilePool runs the acts before, reconciles the pool p four times, and then runs the acts after. It is for cases
+// in which the reconcile keeps failing, which play would report as an error.
 func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
 	t.Helper()
 	do := func(all acts) {
@@ -82,10 +85,12 @@ func reconcilePool(t *testing.T, f *childtest.Fixture, before, after acts) {
 }
 
 const (
+	// Common specs of pools, for blockPool and setSpec.
 	size3 = "replicated: {size: 3}"
 	ec21  = "erasureCoded: {dataChunks: 2, codingChunks: 1}"
 )
 
+// parse builds an object of any kind from its name and the inside of its spec, in YAML's flow style.
 func parse[T any](name, spec string) *T {
 	obj := new(T)
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{metadata: {name: %q, namespace: %s}, spec: {%s}}", name, childtest.Namespace, spec), obj); err != nil {
@@ -102,16 +107,19 @@ func setSpec(p *cephv1.CephBlockPool, spec string) kittest.Act {
 	return childtest.Edit(p, func(p *cephv1.CephBlockPool) { p.Spec = blockPool("", spec).Spec })
 }
 
+// force sets the annotation that lets a deletion destroy data.
 func force(obj kit.Object) kittest.Act {
 	return childtest.Edit(obj, func(obj kit.Object) { obj.SetAnnotations(map[string]string{names.ForceDeletionAnnotation: "True"}) })
 }
 
 func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", kit.ReasonSucceeded) }
 
+// blocked expects the deletion of obj to be blocked for reason, with all words in the message.
 func blocked(obj kit.Object, reason string, words ...string) kittest.Act {
 	return childtest.Expect(obj, "DeletionIsBlocked", reason, words...)
 }
 
+// volume returns the RBD PersistentVolume pv-<clusterID>. attribute is the one that names the pool: pool or dataPool.
 func volume(clusterID, attribute, poolName string) *corev1.PersistentVolume {
 	pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{
@@ -125,16 +133,19 @@ func inCeph(name string, do func(context.Context, *cephtest.Cluster) error) kitt
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, childtest.Of(w).Ceph) }}
 }
 
+// command sends a command to the mons, as an administrator would.
 func command(prefix string, args ...any) kittest.Act {
 	return inCeph(prefix, func(ctx context.Context, c *cephtest.Cluster) error {
 		return ceph.Discard(c.Mon(ctx, ceph.Cmd(prefix, args...)))
 	})
 }
 
+// setByHand changes a setting of the pool p in Ceph, bypassing its spec.
 func setByHand(key, value string) kittest.Act {
 	return command("osd pool set", "pool", "p", "var", key, "val", value)
 }
 
+// runRBD runs the rbd tool once for each line of arguments.
 func runRBD(lines ...string) kittest.Act {
 	return inCeph("rbd", func(ctx context.Context, c *cephtest.Cluster) error {
 		for _, line := range lines {
@@ -181,13 +192,14 @@ func poolHas(name, want string) kittest.Act {
 	})
 }
 
-// pristine checks that Ceph has only its own pool, rule and profile.
+// pristine checks that Ceph has only its own pool, CRUSH rule and erasure code profile, and no record of a pool.
 func pristine() kittest.Act {
-	return cephHas("1 1 1 0", func(s pools.State) string {
-		return fmt.Sprint(len(s.Pools), len(s.Crush.Rules), len(s.Profiles), len(s.Records))
+	return cephHas("pools=1 rules=1 profiles=1 records=0", func(s pools.State) string {
+		return fmt.Sprintf("pools=%d rules=%d profiles=%d records=%d", len(s.Pools), len(s.Crush.Rules), len(s.Profiles), len(s.Records))
 	})
 }
 
+// imagesIn checks the number of images in a RADOS namespace. "" is the pool's default namespace.
 func imagesIn(poolName, namespace string, want int) kittest.Act {
 	a := inCeph("count images", func(ctx context.Context, c *cephtest.Cluster) error {
 		list, err := images.New(c).List(ctx, images.Location{Pool: poolName, Namespace: namespace})
@@ -200,6 +212,7 @@ func imagesIn(poolName, namespace string, want int) kittest.Act {
 	return a
 }
 
+// event expects text in one of the events since the last call.
 func event(text string) kittest.Act {
 	return kittest.Act{Name: "expect the event " + text, ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
 		if got := strings.Join(childtest.Of(w).Events.Take(), "\n"); !strings.Contains(got, text) {

@@ -24,12 +24,13 @@ import (
 )
 
 const (
+	// statsOption lists the pools for whose RBD images the mgr exports I/O statistics.
 	statsOption = "mgr/prometheus/rbd_stats_pools"
 	// sweepInterval is the time between two searches for unused CRUSH rules. A rule is removed when
 	// two in a row find it, which leaves an administrator time to assign a new rule to a pool.
 	sweepInterval = 10 * time.Minute
-	// adoptedRules names the rules that an adopted cluster came with. They are never removed, because their
-	// author may not have known an operator that does so.
+	// adoptedRules records the CRUSH rules that a cluster had when it was adopted from another operator. They are never
+	// removed, because whoever created them may not expect an operator to remove unused rules.
 	adoptedRules = record.InCeph[[]string]("castellan/adopted-crush-rules")
 )
 
@@ -51,17 +52,20 @@ type housekeeping struct {
 	sweeps sync.Map
 }
 
+// sweep is the result of one search for unused CRUSH rules: its time, and the names of the rules that it found.
 type sweep struct {
 	at     time.Time
 	unused sets.Set[string]
 }
 
 type housekeepingState struct {
+	// Unreachable means that Ceph did not answer. The other fields are then empty.
 	Unreachable bool
 	BlockPools  []cephv1.CephBlockPool
-	// StatsPools are the entries of statsOption. Pools is read only if there are any.
-	StatsPools  sets.Set[string]
-	Pools       pool.Map
+	// StatsPools are the entries of statsOption. Pools is read only if the option is set.
+	StatsPools sets.Set[string]
+	Pools      pool.Map
+	// UnusedRules are the rules that two sweeps in a row have found unused.
 	UnusedRules []crush.Rule
 	// AdoptedRules is the value of adoptedRules if that is yet to be saved.
 	AdoptedRules []string
@@ -103,8 +107,9 @@ func (h *housekeeping) Observe(ctx context.Context, cl *cephv1.CephCluster) (obs
 	return observed, err
 }
 
-// sweep returns the rules that are unused now and were so at the previous sweep. The first sweep of an
-// adopted cluster returns the names of all rules instead.
+// sweep returns the rules that are unused now and were so at the previous sweep, and remembers the result in h.sweeps.
+// It returns nothing until sweepInterval has passed. The first sweep of an adopted cluster returns the names of
+// all rules instead, which Plan saves as adoptedRules.
 func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unused []crush.Rule, adopted []string, err error) {
 	stored, _ := h.sweeps.LoadOrStore(cluster.Object.Namespace, sweep{at: kit.Now(ctx)})
 	last := stored.(sweep)
@@ -133,12 +138,12 @@ func (h *housekeeping) sweep(ctx context.Context, cluster access.Cluster) (unuse
 		return nil, adopted, nil
 	}
 
-	kept, err := adoptedRules.Read(records)
+	neverRemoved, err := adoptedRules.Read(records)
 	if err != nil {
 		return nil, nil, err
 	}
 	for _, rule := range state.UnusedRules() {
-		if slices.Contains(kept, rule.Name) {
+		if slices.Contains(neverRemoved, rule.Name) {
 			continue
 		}
 		next.unused.Insert(rule.Name)
@@ -174,8 +179,9 @@ func (*housekeeping) Plan(cl *cephv1.CephCluster, observed housekeepingState) ki
 	return plan
 }
 
-// planStatsOption updates statsOption, unless the CephCluster's spec sets it.
+// planStatsOption makes statsOption follow spec.enableRBDStats of the CephBlockPools, unless the CephCluster's spec sets the option.
 func (s housekeepingState) planStatsOption(cl *cephv1.CephCluster) []kit.Action {
+	// An administrator may have added entries. They stay, unless they name a pool that does not exist.
 	want := sets.New[string]()
 	for entry := range s.StatsPools {
 		_, poolExists := s.Pools.Pools[entry]
@@ -197,6 +203,7 @@ func (s housekeepingState) planStatsOption(cl *cephv1.CephCluster) []kit.Action 
 		}
 	}
 
+	// A value in the CephCluster's spec wins over the pools' settings.
 	_, inSpec := cl.Spec.CephConfig["mgr"][statsOption]
 	_, inSecret := cl.Spec.CephConfigFromSecret["mgr"][statsOption]
 	if inSpec || inSecret || want.Equal(s.StatsPools) {

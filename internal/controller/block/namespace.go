@@ -61,6 +61,7 @@ func DefineNamespace(reader access.Reader) kit.Definition {
 	})
 }
 
+// toNamespaces maps a watched object to the CephBlockPoolRadosNamespaces that it affects.
 func toNamespaces(affected func(*radosNamespace, kit.Object) bool) kube.MapFunc {
 	return func(ctx context.Context, cache client.Reader, obj kit.Object) (keys []kit.Key) {
 		// The cache fails only before its first sync, which enqueues every object anyway.
@@ -76,13 +77,19 @@ func toNamespaces(affected func(*radosNamespace, kit.Object) bool) kube.MapFunc 
 
 type namespaceController struct{ reader access.Reader }
 
+// namespaceState is what Observe has read for one CephBlockPoolRadosNamespace.
 type namespaceState struct {
-	At     images.Location
+	// At is the pool and the RADOS namespace in Ceph. At.Namespace is "" for the pool's default namespace.
+	At images.Location
+	// Exists means that Ceph has the namespace. It is false, without asking Ceph, until the status has the clusterID.
 	Exists bool
-	// Pool and Profile are nil, and Detail is zero, if absent.
-	Pool    *cephv1.CephBlockPool
-	Detail  pool.Detail
+	// Pool is the CephBlockPool of spec.blockPoolName, or nil.
+	Pool *cephv1.CephBlockPool
+	// Detail is the pool in Ceph. It is zero if the pool does not exist, or the cluster is external.
+	Detail pool.Detail
+	// Profile is the ClientProfile that is named after the object's clusterID, or nil.
 	Profile *csiv1.ClientProfile
+	// Secrets are the Secrets that the profile may refer to. They are not read during a deletion.
 	Secrets clientprofile.Secrets
 
 	// These are set during a deletion. A namespace or profile that another object also refers to is not removed.
@@ -90,7 +97,8 @@ type namespaceState struct {
 	Usage                          usage
 }
 
-// profileServes reports whether a profile leads to the object's RADOS namespace.
+// profileServes reports whether a ClientProfile points the CSI driver to the object's RADOS namespace. The cluster's
+// default profile, which is named after the Kubernetes namespace, never counts. profile may be nil.
 func profileServes(profile *csiv1.ClientProfile, obj *radosNamespace) bool {
 	if profile == nil || profile.Spec.Rbd == nil {
 		return false
@@ -116,21 +124,21 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 		observed.At.Pool = blocknames.Pool(observed.Pool)
 	}
 
-	profile := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
-	observed.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profile)
+	profileKey := kit.Key{Namespace: c.reader.Operator.Namespace, Name: blocknames.ClusterID(obj)}
+	observed.Profile, err = kube.Lookup[csiv1.ClientProfile](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), profileKey)
 	if err != nil && !meta.IsNoMatchError(err) {
 		return observed, err
 	}
 
-	var all pool.Map
+	var poolMap pool.Map
 	if !cluster.External() {
-		if all, err = pool.Recent(ctx, cluster.Recent()); err != nil {
+		if poolMap, err = pool.Recent(ctx, cluster.Recent()); err != nil {
 			return observed, err
 		}
 	}
 
 	// Until the status has the clusterID, the pool may be inactive and a read would hang.
-	observed.Detail = all.Pools[observed.At.Pool]
+	observed.Detail = poolMap.Pools[observed.At.Pool]
 	if observed.Detail.Type == pool.TypeReplicated && obj.Status.Info[blocknames.InfoClusterID] != "" {
 		names, err := ceph.Shared(ctx, cluster.Recent(), "rbd namespaces "+observed.At.Pool, func(ctx context.Context, _ ceph.Commander) ([]string, error) {
 			return images.New(cluster.Objects).Namespaces(ctx, observed.At.Pool)
@@ -149,12 +157,15 @@ func (c namespaceController) Observe(ctx context.Context, obj *radosNamespace, c
 	return observed, err
 }
 
-// observeDeletion decides whether the RADOS namespace and the ClientProfile go with the object, and reads what uses
-// them.
+// observeDeletion decides whether the RADOS namespace and the ClientProfile are removed with the object, and reads
+// what uses them. It sets RemoveNamespace, RemoveProfile and Usage.
 func (c namespaceController) observeDeletion(ctx context.Context, obj *radosNamespace, cluster access.Cluster, observed *namespaceState) error {
+	// The default namespace is part of the pool, and is never removed. A profile can be this object's only if the
+	// status has the clusterID, because Plan records that first.
 	observed.RemoveNamespace = observed.Exists && observed.At.Namespace != ""
 	observed.RemoveProfile = obj.Status.Info[blocknames.InfoClusterID] != "" && profileServes(observed.Profile, obj)
 
+	// Several objects may name one RADOS namespace or one profile. These stay while any such object does.
 	list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolRadosNamespaceList{}, client.InNamespace(obj.Namespace))
 	if err != nil {
 		return err
@@ -172,6 +183,7 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 		}
 	}
 
+	// Only what is to be removed can block the deletion.
 	var places []consumers.Place
 	if observed.RemoveProfile {
 		places = append(places, consumers.Profile(blocknames.ClusterID(obj)))
@@ -191,19 +203,20 @@ func (c namespaceController) observeDeletion(ctx context.Context, obj *radosName
 }
 
 func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, observed namespaceState) kit.Plan {
-	id := blocknames.ClusterID(obj)
+	clusterID := blocknames.ClusterID(obj)
 	poolField := "spec.blockPoolName: CephBlockPool " + obj.Spec.BlockPoolName
-	clusterIDTaken := id == obj.Namespace || (observed.Profile != nil && !profileServes(observed.Profile, obj))
+	clusterIDTaken := clusterID == obj.Namespace || (observed.Profile != nil && !profileServes(observed.Profile, obj))
 	switch {
 	case observed.At.Namespace != obj.RadosNamespace():
 		return kit.Plan{Err: kit.Terminal("spec.name", "this object manages %s and cannot be renamed; restore the value", observed.At)}
-	case id != obj.ClusterID():
-		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", id)}
+	case clusterID != obj.ClusterID():
+		return kit.Plan{Err: kit.Terminal("spec.clusterID", "volumes refer to clusterID %s, which cannot change; restore the value", clusterID)}
 	case clusterIDTaken:
-		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", id)
+		return child.Conflict("spec.clusterID", "ClientProfile %s already leads to other storage", clusterID)
 	}
 
-	if !cluster.External() { // otherwise the pool and the namespace are the provider's
+	// In an external cluster, the provider manages the pool and the namespace, and only the ClientProfile is created.
+	if !cluster.External() {
 		switch {
 		case observed.Detail.Type == pool.TypeErasure:
 			return kit.Plan{Err: kit.Terminal("spec.blockPoolName",
@@ -218,7 +231,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, o
 
 	// The status has the clusterID before anything is created, so that a deletion finds what to remove.
 	updated := obj.DeepCopy()
-	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: id, blocknames.InfoNamespace: obj.NameOrImplicit()})
+	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{blocknames.InfoClusterID: clusterID, blocknames.InfoNamespace: obj.NameOrImplicit()})
 	if obj.Status.Info[blocknames.InfoClusterID] == "" {
 		return child.Record(updated, rbd.NewNamespace{At: observed.At}.String())
 	}
@@ -234,7 +247,7 @@ func (c namespaceController) Plan(obj *radosNamespace, cluster access.Cluster, o
 	provisionerSecret := observed.Secrets.Annotated(clientprofile.RBDProvisionerAnnotation, observed.At.Namespace)
 	nodeSecret := observed.Secrets.Annotated(clientprofile.RBDNodeAnnotation, observed.At.Namespace)
 	profiles := clientprofile.Of(cluster.Object, cluster.List, c.reader.Operator.Namespace)
-	plan.Do = append(plan.Do, kit.Apply{Object: profiles.RadosNamespace(id, observed.At.Namespace, provisionerSecret, nodeSecret)})
+	plan.Do = append(plan.Do, kit.Apply{Object: profiles.RadosNamespace(clusterID, observed.At.Namespace, provisionerSecret, nodeSecret)})
 	return plan
 }
 
@@ -244,7 +257,7 @@ func (s namespaceState) poolReady() bool {
 }
 
 func (namespaceController) Teardown(obj *radosNamespace, _ access.Cluster, observed namespaceState) kit.Plan {
-	// The ClientProfile goes only in a later reconcile, once the namespace is gone.
+	// The ClientProfile is deleted only in a later reconcile, once the namespace is gone.
 	var remove []kit.Action
 	if observed.RemoveNamespace {
 		remove = append(remove, removeNamespace{observed.At})

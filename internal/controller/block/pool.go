@@ -43,9 +43,11 @@ func DefinePool(reader access.Reader) kit.Definition {
 
 type poolController struct{ reader access.Reader }
 
+// poolState is what Observe has read for one CephBlockPool. The embedded State has all pools of the cluster,
+// and provides the methods Pool, Plan, Placement and Delete.
 type poolState struct {
 	pools.State
-	// OtherOwner describes what else manages the pool, or is "".
+	// OtherOwner names the filesystem, application or other CephBlockPool that manages the pool, or is "".
 	OtherOwner string
 	// KeepPool means that a deletion releases the object without touching Ceph.
 	KeepPool bool
@@ -56,6 +58,7 @@ type poolState struct {
 // builtInApplications maps the names of Ceph's own pools to their applications.
 var builtInApplications = map[string]string{".mgr": "mgr", ".nfs": "nfs", ".rgw.root": "rgw", ".nvmeof": "nvmeof-meta"}
 
+// desiredPool returns the RADOS pool that obj asks for. Its application is rbd by default, and fixed for Ceph's own pools.
 func desiredPool(obj *cephv1.CephBlockPool) pools.Desired {
 	desired := pools.Desired{Name: blocknames.Pool(obj), Field: "spec", Application: "rbd", Spec: obj.Spec.PoolSpec}
 	if app, builtIn := builtInApplications[desired.Name]; builtIn {
@@ -72,12 +75,13 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	if observed.State, err = pools.Observe(ctx, cluster.Ceph, &cluster.Object.Spec, desired); err != nil {
 		return observed, err
 	}
-	have, exists := observed.Pool(desired.Name)
-	if observed.OtherOwner, err = c.otherUser(ctx, obj, have); err != nil {
+	current, exists := observed.Pool(desired.Name)
+	if observed.OtherOwner, err = c.otherUser(ctx, obj, current); err != nil {
 		return observed, err
 	}
 
-	// Only spec.name lets two objects name one pool.
+	// Only spec.name lets two objects name one pool. One of them manages the pool, and the pool stays for as long as
+	// another object that is not being deleted names it.
 	if desired.Name != obj.Name {
 		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(obj.Namespace))
 		if err != nil {
@@ -102,6 +106,8 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 
 	// The mgr needs .mgr for as long as the cluster exists.
 	observed.KeepPool = observed.KeepPool || observed.OtherOwner != "" || desired.Name == ".mgr"
+
+	// What the pool holds, and who uses it, matters only if the pool is about to be deleted.
 	if !deleting || observed.KeepPool || !exists {
 		return observed, nil
 	}
@@ -113,20 +119,24 @@ func (c poolController) Observe(ctx context.Context, obj *cephv1.CephBlockPool, 
 	if err != nil {
 		return observed, err
 	}
-	if len(observed.Usage.Consumers) == 0 && have.HasApplication("rgw") {
+	if len(observed.Usage.Consumers) == 0 && current.HasApplication("rgw") {
 		err = observed.Usage.readZones(ctx, cluster.Ceph, observed.State, desired.Name)
 	}
 	return observed, err
 }
 
 // otherUser describes the filesystem or application that manages the object's pool, or returns "".
-func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool, have pool.Detail) (string, error) {
+func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool, current pool.Detail) (string, error) {
+	// A pool that Ceph has tagged for CephFS or RGW is not this object's, unless the spec asks for the pool's
+	// application, or status.poolID shows that the object manages the pool already.
 	for _, app := range []string{"cephfs", "rgw"} {
-		if have.HasApplication(app) && !have.HasApplication(desiredPool(obj).Tag()) && have.ID != obj.Status.PoolID {
+		if current.HasApplication(app) && !current.HasApplication(desiredPool(obj).Tag()) && current.ID != obj.Status.PoolID {
 			return "application " + app, nil
 		}
 	}
-	if !have.HasApplication("cephfs") {
+
+	// If a CephFilesystem defines the pool too, the filesystem wins.
+	if !current.HasApplication("cephfs") {
 		return "", nil
 	}
 
@@ -137,7 +147,7 @@ func (c poolController) otherUser(ctx context.Context, obj *cephv1.CephBlockPool
 		if !filesystem.HasPools() {
 			continue
 		}
-		if filesystem.MetadataPoolName() == have.Name || slices.Contains(filesystem.DataPoolNames(), have.Name) {
+		if filesystem.MetadataPoolName() == current.Name || slices.Contains(filesystem.DataPoolNames(), current.Name) {
 			return kit.Name(filesystem), nil
 		}
 	}
@@ -158,7 +168,7 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, observed
 	}
 
 	plan := observed.Plan(desired)
-	have, exists := observed.Pool(desired.Name)
+	current, exists := observed.Pool(desired.Name)
 	if plan.Err != nil || plan.Wait != nil {
 		return plan
 	}
@@ -168,27 +178,29 @@ func (poolController) Plan(obj *cephv1.CephBlockPool, _ access.Cluster, observed
 	}
 
 	// Ceph does not allow RBD's self-managed snapshots in a pool that has had pool snapshots.
-	needsInit := desired.Tag() == "rbd" && !have.HasFlag(flagInitialized) && !have.HasFlag("pool_snaps")
+	needsInit := desired.Tag() == "rbd" && !current.HasFlag(flagInitialized) && !current.HasFlag("pool_snaps")
+	// The pool is initialized last, once its settings need no more changes.
 	if needsInit && len(plan.Do) == 0 {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: access.NoHealthCodes{"OSD_FULL"}, Then: initPool{desired.Name}})
 	}
-	if was := obj.Status.PoolID; was != 0 && was != have.ID {
+
+	if previousID := obj.Status.PoolID; previousID != 0 && previousID != current.ID {
 		plan.Events = append(plan.Events, kit.Event{Warning: true, Reason: ReasonRecreated,
 			Message: fmt.Sprintf("pool %s (ID %d) was deleted or renamed in Ceph; the new pool (ID %d) does not hold its volumes",
-				desired.Name, was, have.ID)})
+				desired.Name, previousID, current.ID)})
 	}
 
-	rule, domain := observed.Placement(have)
+	rule, domain := observed.Placement(current)
 	updated := obj.DeepCopy()
-	updated.Status.PoolID = have.ID
+	updated.Status.PoolID = current.ID
 	updated.Status.Info = labels.Merge(obj.Status.Info, labels.Set{
 		blocknames.InfoPool: desired.Name,
 		"type":              "Replicated",
 		"failureDomain":     domain,
 		"crushRule":         rule,
-		"size":              strconv.Itoa(have.Size),
+		"size":              strconv.Itoa(current.Size),
 	})
-	if have.Type == pool.TypeErasure {
+	if current.Type == pool.TypeErasure {
 		updated.Status.Info["type"] = "Erasure Coded"
 	}
 	plan.Status = updated
@@ -200,6 +212,7 @@ func (poolController) Teardown(obj *cephv1.CephBlockPool, _ access.Cluster, obse
 	if observed.KeepPool {
 		return kit.Plan{}
 	}
+	// Even without the pool, Delete removes what was created for it, such as its CRUSH rule.
 	if _, exists := observed.Pool(name); !exists {
 		return kit.Plan{Do: observed.Delete(name)}
 	}

@@ -84,6 +84,7 @@ func TestErasureCodedLifecycle(t *testing.T) {
 	)
 }
 
+// Each edit of an erasure coded pool is refused with the name of its field. Restoring the spec makes the pool Ready again.
 func TestImmutableFields(t *testing.T) {
 	p := blockPool("p", ec21)
 	all := acts{childtest.Create(p)}
@@ -107,6 +108,7 @@ func TestImmutableFields(t *testing.T) {
 	)...)
 }
 
+// Each pool has a spec that is invalid or cannot be placed. It reports why, and leaves nothing in Ceph.
 func TestBadInputCreatesNothing(t *testing.T) {
 	var all, expected acts
 	const noOSDs = "WaitingForOSDs"
@@ -191,7 +193,8 @@ func TestTooManyPGsNamesARemedyThatWorks(t *testing.T) {
 	)
 }
 
-// Rook's Go types cannot send requireSafeReplicaSize false, and its examples omit it.
+// A new pool may have one replica without requireSafeReplicaSize: false, because Rook's Go types cannot send that value
+// and its examples omit it. Reducing an existing pool to one replica requires it.
 func TestOneReplica(t *testing.T) {
 	const size1 = "replicated: {size: 1}"
 	p := blockPool("p", size3)
@@ -248,7 +251,7 @@ func TestTwoReplicasAreReportedUntilAccepted(t *testing.T) {
 	)
 }
 
-// These pools are Ready with Rook.
+// These specs are Ready with Rook, so they must be Ready here too. A condition says what is wrong with them.
 func TestQuestionableInputIsReported(t *testing.T) {
 	var all, expected acts
 	for i, c := range []struct {
@@ -317,6 +320,7 @@ func TestTypoDoesNotResetParameter(t *testing.T) {
 	)
 }
 
+// The fixture has three hdd hosts, so only three of the four replicas exist, and a min_size of 4 would stop I/O.
 func TestMinSizeCannotStopIO(t *testing.T) {
 	const spec = "replicated: {size: 4}, deviceClass: hdd"
 	p := blockPool("p", spec)
@@ -348,6 +352,7 @@ func TestFilesystemWinsAPoolThatBothDefine(t *testing.T) {
 	)
 }
 
+// wantSteps is the pool's CRUSH rule, with each step as "op item-or-type num".
 func TestCustomRules(t *testing.T) {
 	for _, c := range []struct{ spec, wantSteps string }{
 		{
@@ -375,7 +380,7 @@ func TestCustomRules(t *testing.T) {
 	}
 }
 
-// existingPool creates pool p with 5 GiB of data and a rule named old.
+// existingPool creates pool p with 5 GiB of data and a rule named old, which has the steps choices between take and emit.
 func existingPool(size int, choices ...crush.Step) kittest.Act {
 	return inCeph("create the pool", func(ctx context.Context, c *cephtest.Cluster) error {
 		steps := slices.Concat([]crush.Step{{Op: "take", ItemName: "default"}}, choices, []crush.Step{{Op: "emit"}})
@@ -385,6 +390,7 @@ func existingPool(size int, choices ...crush.Step) kittest.Act {
 	})
 }
 
+// A pool gets another CRUSH rule, which moves its data, only after an edit of its spec, and only with enableCrushUpdates.
 func TestDataMovesOnlyOnRequest(t *testing.T) {
 	const updates = ", enableCrushUpdates: true"
 	t.Run("equivalent rule", func(t *testing.T) {
@@ -473,6 +479,7 @@ func TestDataMovesOnlyOnRequest(t *testing.T) {
 	})
 }
 
+// Objects name Ceph's own pools with spec.name. The pool .mgr outlives its object, and two objects compete for .nfs.
 func TestBuiltInPools(t *testing.T) {
 	mgr := blockPool("builtin-mgr", size3+", name: .mgr, deviceClass: ssd, enableCrushUpdates: true")
 	first := blockPool("z", size3+", name: .nfs")
@@ -495,6 +502,7 @@ func TestBuiltInPools(t *testing.T) {
 		childtest.Gone(second),
 		poolHas(".nfs", "size=3 app=nfs"),
 
+		// The second object inherits the pool, which keeps its ID, 2.
 		childtest.Create(second),
 		childtest.Delete(first),
 		ready(second),
@@ -503,6 +511,7 @@ func TestBuiltInPools(t *testing.T) {
 	)
 }
 
+// A pool stays Ready, but warns, if it has too few hosts for its replicas, and if it was deleted in Ceph and created again.
 func TestAdvisories(t *testing.T) {
 	p := blockPool("p", "replicated: {size: 4}, deviceClass: hdd")
 	play(t,
@@ -516,6 +525,7 @@ func TestAdvisories(t *testing.T) {
 	)
 }
 
+// The mgr's list of pools follows spec.enableRBDStats, and keeps the entry that an administrator has added.
 func TestRBDStats(t *testing.T) {
 	stats := func(want string) kittest.Act {
 		return cephHas(want, func(s pools.State) string {
@@ -537,8 +547,10 @@ func TestRBDStats(t *testing.T) {
 	)
 }
 
+// Ceph has three CRUSH rules: its default rule, "used" and "unused". wantRules is how many are left after the given time.
 func TestUnusedRules(t *testing.T) {
 	for _, c := range []struct {
+		// enabled is the operator setting DeleteUnusedCrushRules.
 		enabled   bool
 		after     time.Duration
 		wantRules string

@@ -33,16 +33,16 @@ func populate(t testing.TB, f *childtest.Fixture, n int) {
 	f.Ceph.AddRBDPools(names...)
 
 	for _, name := range names {
-		c := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
+		cephClient := parse[cephv1.CephClient](name, "caps: {mon: profile rbd}")
 		record := []byte(fmt.Sprintf(`{"poolID":%d,"settledPlacement":"from *, by host"}`, f.Ceph.PoolID(name)))
 		err := errors.Join(
 			f.Client.Create(ctx, blockPool(name, size3)),
 			config.SetKey("castellan/pools/"+name, record).Do(ctx, f.Ceph),
-			f.Client.Create(ctx, c),
-			auth.Create(c.EntityName(), c.Spec.Caps, "").Do(ctx, f.Ceph),
+			f.Client.Create(ctx, cephClient),
+			auth.Create(cephClient.EntityName(), cephClient.Spec.Caps, "").Do(ctx, f.Ceph),
 		)
-		c.Status.ObservedGeneration = 1
-		if err = errors.Join(err, f.Client.Status().Update(ctx, c)); err != nil {
+		cephClient.Status.ObservedGeneration = 1
+		if err = errors.Join(err, f.Client.Status().Update(ctx, cephClient)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -65,20 +65,21 @@ func reconcileAll(t testing.TB, f *childtest.Fixture) (state []reconcile.Reconci
 	shared.Now = kittest.Epoch
 	reader := childtest.Reader(f.Client, shared, f.Reader().Operator)
 
-	for _, d := range []kit.Definition{DefinePool(reader), DefineHousekeeping(reader), cephclient.Define(reader)} {
-		r := d.Reconciler(f.World.Env)
-		keys, err := d.Keys(ctx, f.Client, f.Client.Scheme())
+	for _, definition := range []kit.Definition{DefinePool(reader), DefineHousekeeping(reader), cephclient.Define(reader)} {
+		reconciler := definition.Reconciler(f.World.Env)
+		keys, err := definition.Keys(ctx, f.Client, f.Client.Scheme())
 		for i := 0; err == nil && i < len(keys); i++ {
-			_, err = r.Reconcile(ctx, reconcile.Request{NamespacedName: keys[i]})
+			_, err = reconciler.Reconcile(ctx, reconcile.Request{NamespacedName: keys[i]})
 		}
 		if err != nil {
 			t.Fatal(err)
 		}
-		state = append(state, r)
+		state = append(state, reconciler)
 	}
 	return state
 }
 
+// Reconciling unchanged pools and clients costs eight Ceph reads and no write, however many of them there are.
 func TestSteadyStateIsIndependentOfTheCount(t *testing.T) {
 	for _, n := range []int{1, 30, 1000} {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {

@@ -23,6 +23,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/pools"
 )
 
+// This file finds out what a pool or RADOS namespace holds and who uses it, and decides from that whether it may be deleted.
+
 // Reasons of deletion waits and events.
 const (
 	ReasonInUse     = "InUse"
@@ -33,9 +35,11 @@ const (
 const (
 	// flagInitialized is set on a pool by `rbd pool init` and by the first image with data in it.
 	flagInitialized = "selfmanaged_snaps"
-	sampleObjects   = 5
+	// sampleObjects is the number of RADOS objects that a message names as examples.
+	sampleObjects = 5
 	// purgeBatch is the number of images that one reconcile destroys.
 	purgeBatch = 50
+	// blockedFor is the time after which a blocked reconcile is retried.
 	blockedFor = 10 * time.Second
 )
 
@@ -48,18 +52,19 @@ type usage struct {
 	// ObjectEstimate describes, for messages, how many objects such a pool holds according to Ceph.
 	ObjectEstimate string
 	PoolSnapshots  []string
-	// ImagesWithoutClones are the Images that can be destroyed first. Like OutsideDependents, they are read
-	// only if the deletion is forced or no data was found.
+	// ImagesWithoutClones are the Images that are no clone's parent, and so can be destroyed now. Like OutsideDependents,
+	// they are read only if the deletion is forced or no data was found.
 	ImagesWithoutClones []images.Image
-	// LeftByStore means that the pool is for object stores, and none uses it.
+	// LeftByStore means that the pool has the application rgw, but no resource or zone uses it any longer.
 	LeftByStore bool
 
 	// The remaining fields block even a forced deletion.
 
+	// Consumers are the PersistentVolumes and Ceph resources that refer to the pool or namespace.
 	Consumers consumers.List
-	// OutsideDependents names the images elsewhere whose data or parent is here.
+	// OutsideDependents names the images of other pools or namespaces that keep their data here, or are clones of an image here.
 	OutsideDependents []string
-	// Primaries and Copies name the Images that are mirrored to a peer and from a peer.
+	// Primaries names the Images that are mirrored to a peer site, and Copies those that are mirrored from a peer site.
 	Primaries, Copies []string
 	// Protection is why Ceph would refuse to delete the pool, or "".
 	Protection string
@@ -67,6 +72,7 @@ type usage struct {
 	InZone bool
 }
 
+// group is an RBD image group.
 type group struct {
 	images.Location
 	Name string
@@ -98,15 +104,14 @@ func readUsage(ctx context.Context, cluster access.Cluster, state pools.State, t
 	detail := state.Pools[target.Pool]
 	wholePool := target.Namespace == ""
 
-	all := []images.Location{target}
-
+	locations := []images.Location{target}
 	if wholePool {
-		if all, err = imageLocations(ctx, reader, detail); err != nil {
+		if locations, err = imageLocations(ctx, reader, detail); err != nil {
 			return found, err
 		}
 	}
-	for _, at := range all {
-		if err := found.readImages(ctx, reader, at); err != nil {
+	for _, location := range locations {
+		if err := found.readImages(ctx, reader, location); err != nil {
 			return found, err
 		}
 	}
@@ -116,7 +121,8 @@ func readUsage(ctx context.Context, cluster access.Cluster, state pools.State, t
 		}
 	}
 
-	// The search for links is expensive. It is skipped while the data blocks the deletion anyway.
+	// A link is an image's reference to its data pool or its parent. The search for links is expensive, so it is skipped
+	// while the data blocks the deletion anyway.
 	mayBeLinked := len(found.Images) > 0 || (wholePool && detail.HasFlag(flagInitialized))
 	blockedByData := !force && len(found.contents()) > 0
 	if mayBeLinked && !blockedByData {
@@ -162,7 +168,8 @@ func (u *usage) readImages(ctx context.Context, reader images.Reader, location i
 	return nil
 }
 
-// readPool sets what only a whole pool has. It runs after readImages, because objects are sampled only if there is no image.
+// readPool sets the fields that only a whole pool has: Protection, PoolSnapshots, Objects and ObjectEstimate.
+// It runs after readImages, because objects are sampled only if there is no image.
 func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.State, detail pool.Detail) error {
 	switch {
 	case detail.HasFlag("nodelete"):
@@ -189,8 +196,8 @@ func (u *usage) readPool(ctx context.Context, objects ceph.Objects, state pools.
 	return nil
 }
 
-// readZones asks Ceph whether a zone uses the pool. A zone keeps using it while an edit of its
-// store's spec.sharedPools is refused.
+// readZones asks Ceph whether an RGW zone uses the pool, and sets InZone and LeftByStore. The resources do not always show
+// that: if an edit of a store's spec.sharedPools is refused, the zone keeps using a pool that the spec no longer names.
 func (u *usage) readZones(ctx context.Context, commander ceph.Commander, state pools.State, name string) (err error) {
 	var used []string
 	if _, exists := state.Pool(rgw.RootPool); exists {
@@ -207,7 +214,7 @@ func (u *usage) readZones(ctx context.Context, commander ceph.Commander, state p
 // because nothing in a pool shows that it is the data pool of an image that is unwritten, or whose data
 // survives only in snapshots.
 func (u *usage) readLinks(ctx context.Context, reader images.Reader, state pools.State, target images.Location) error {
-	inside := func(pool int, namespace string) bool {
+	inTarget := func(pool int, namespace string) bool {
 		return pool == state.Pools[target.Pool].ID && (target.Namespace == "" || namespace == target.Namespace)
 	}
 
@@ -223,8 +230,8 @@ func (u *usage) readLinks(ctx context.Context, reader images.Reader, state pools
 			return err
 		}
 		parents[links.ParentID] = true
-		isElsewhere := !inside(state.Pools[image.Pool].ID, image.Namespace)
-		dependsOnTarget := inside(links.ParentPool, links.ParentNamespace) || inside(links.DataPool, "")
+		isElsewhere := !inTarget(state.Pools[image.Pool].ID, image.Namespace)
+		dependsOnTarget := inTarget(links.ParentPool, links.ParentNamespace) || inTarget(links.DataPool, "")
 		if isElsewhere && dependsOnTarget {
 			u.OutsideDependents = append(u.OutsideDependents, image.String())
 		}
@@ -296,9 +303,12 @@ func (u usage) contents() []string {
 	return parts
 }
 
-// teardown plans the deletion of subject. It runs remove once nothing blocks it and no image is
-// left. Images are destroyed one by one even if their pool follows, so that their data and clone
-// references in other pools are released.
+// teardown plans the deletion of subject, such as "pool p". It runs the actions in remove once nothing blocks the deletion
+// and no image is left. Images are destroyed one by one even if their pool is deleted next, so that their data and
+// clone references in other pools are released.
+//
+// The plan sets the condition of type condition: True with the reason notEmpty while subject holds data, and otherwise
+// False with the reason empty.
 func (u usage) teardown(subject string, force bool, remove []kit.Action, condition string, notEmpty, empty cephv1.ConditionReason) (plan kit.Plan) {
 	contents := strings.Join(u.contents(), " and ")
 	plan.Conditions = []kit.Condition{{Type: condition, Status: metav1.ConditionFalse, Reason: string(empty), Message: subject + " has no data to delete"}}
@@ -311,9 +321,12 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 		return plan
 	}
 
+	// Data blocks every deletion that is not forced, so any data at this point is destroyed on request.
 	if contents != "" {
 		plan.Events = []kit.Event{{Warning: true, Reason: ReasonForced, Message: "destroying " + contents + " of " + subject}}
 	}
+
+	// While images or groups are left, this reconcile destroys a batch of them instead of running remove.
 	if len(u.Images)+len(u.Groups) > 0 {
 		batch := u.ImagesWithoutClones[:min(len(u.ImagesWithoutClones), purgeBatch)]
 		remove = []kit.Action{purge{Groups: u.Groups, Images: batch}}
@@ -326,13 +339,15 @@ func (u usage) teardown(subject string, force bool, remove []kit.Action, conditi
 	return plan
 }
 
-// teardownBlocker returns all that blocks the deletion of subject, or nil. contents describes its data, and is "" if it has none.
+// teardownBlocker returns one wait that lists everything that blocks the deletion of subject, or nil. contents describes
+// its data, and is "" if it has none.
 func (u usage) teardownBlocker(subject, contents string, force bool, notEmpty cephv1.ConditionReason) *kit.Wait {
 	// Mirrored images are reported alone. The remedies of the other blockers delete volumes, and with them the peer's copies.
 	if wait := u.mirroringBlocker(subject); wait != nil {
 		return wait
 	}
 
+	// The plan serves only to merge the waits into one.
 	var report kit.Plan
 	block := func(reason, problem, hint string) {
 		report.Await(&kit.Wait{Reason: reason, Message: subject + " " + problem, Hint: hint, Blocked: true, For: blockedFor})
