@@ -2,7 +2,8 @@
 // publishes the key.
 //
 // The user's name is written to the status before the user is created, so that a rename or
-// deletion always knows which key to revoke.
+// deletion always knows which key to revoke. The code calls the user in the status the held user, and the
+// one in the spec the desired user. They differ for a new object, and after an edit of spec.name.
 package cephclient
 
 import (
@@ -56,27 +57,32 @@ func Define(reader access.Reader) kit.Definition {
 
 type controller struct{ reader access.Reader }
 
+// state is what Observe has read for one CephClient.
 type state struct {
-	// Entities is shared and must not be modified.
+	// Entities are all cephx users of the cluster. The slice is shared between reconciles, and must not be modified.
 	Entities []auth.Entity
-	// Secret is the Secret with the desired name. Previous is the one in the status, if that has another name. Either is nil if absent.
-	Secret, Previous *corev1.Secret
-	// Rival names the CephClient that has a better right to the desired user.
+	// Secret is the Secret that the spec names, or nil.
+	Secret *corev1.Secret
+	// Previous is the Secret that the status still names after an edit of spec.secretName, or nil.
+	Previous *corev1.Secret
+	// Rival names another CephClient that wants the desired user and wins it, because it holds the user or is older.
 	Rival string
-	// Shared is true if another CephClient holds this object's user, or waits for it.
+	// Shared is true if the spec of another CephClient names this object's held user, which must then not be removed.
 	Shared bool
-	// Heir names a CephClient that waits for this object's user, if no other holds that user yet.
+	// Heir names that other CephClient until one has recorded the user in its own status.
 	Heir string
-	// CreatedHere is true if another CephClient holds the desired user, and that user is not the provider's.
+	// CreatedHere is true if another CephClient holds the desired user, and that user is not the provider's. In an external
+	// cluster, that tells a user which this operator has created from one which the provider has.
 	CreatedHere bool
-	// SecretInUse holds the volumes that need the Secret in the status. It is read only if that Secret is to go.
+	// SecretInUse lists the volumes that need a Secret which a deletion or an edit of the object would remove.
 	SecretInUse consumers.List
-	// SecretIsFree is true if Secret publishes the desired user's key, and belongs to nothing that stays.
+	// SecretIsFree is true if the object does not own Secret, but may take it over: see isFree.
 	SecretIsFree bool
-	// Mounted is why volumes may depend on the held key. It is read only if the key is to be revoked.
+	// Mounted explains which mounted volumes may depend on the held user's key, or is "". It is read only if the key is to be revoked.
 	Mounted string
 }
 
+// user looks up a cephx user by its name without the prefix "client.".
 func (s state) user(name string) (auth.Entity, bool) {
 	name = "client." + name
 	if i := slices.IndexFunc(s.Entities, func(e auth.Entity) bool { return e.Name == name }); i >= 0 {
@@ -85,8 +91,8 @@ func (s state) user(name string) (auth.Entity, bool) {
 	return auth.Entity{}, false
 }
 
-// heldUser returns the user that an object manages, or "". Rook does not record the name, so for its
-// objects it is known only while the spec is the one that Rook reconciled.
+// heldUser returns the user that an object manages, or "". Rook does not record the name in the status. For an object from
+// Rook, the name is therefore taken from the spec, but only if the spec has not changed since Rook reconciled it.
 func heldUser(obj *cephv1.CephClient) string {
 	generation := obj.Generation
 	if obj.DeletionTimestamp != nil {
@@ -98,9 +104,10 @@ func heldUser(obj *cephv1.CephClient) string {
 	return obj.Status.Info[infoUser]
 }
 
-// holdsProvidersUser reports whether the user that an object holds was not created for it, in an external cluster.
+// holdsProvidersUser reports whether the held user belongs to the provider, that is, to whoever runs the external cluster.
 func holdsProvidersUser(obj *cephv1.CephClient) bool { return obj.Status.Info[infoOwner] != "" }
 
+// reserved reports whether Ceph or the operator needs the user, so that no CephClient may remove it.
 func reserved(name string, cluster access.Cluster) bool {
 	return refusal.ReservedClient(name, &cluster.Object.Spec) || "client."+name == cluster.Identity.User
 }
@@ -138,6 +145,8 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 
 	name := obj.ClientName()
 	user, _ := observed.user(name)
+
+	// A change of the user, a deletion and a rotation each invalidate the held key, which mounted volumes may be using.
 	revokesKey := heldUser(obj) != name || obj.DeletionTimestamp != nil || rotationWanted(obj, cluster, user)
 	if revokesKey {
 		if observed.Mounted, err = c.findMounts(ctx, obj, cluster); err != nil {
@@ -157,25 +166,28 @@ func (c controller) Observe(ctx context.Context, obj *cephv1.CephClient, cluster
 
 // observeOthers sets the fields that depend on the other CephClients of the namespace. all may include obj.
 func (s *state) observeOthers(obj *cephv1.CephClient, all []cephv1.CephClient) {
-	name := obj.ClientName()
+	desired := obj.ClientName()
 	handedOver := false
 	for i := range all {
 		other := &all[i]
 		if other.Name == obj.Name {
 			continue
 		}
-		otherHolds := heldUser(other) == name
-		s.CreatedHere = s.CreatedHere || (otherHolds && !holdsProvidersUser(other))
+		otherHoldsDesired := heldUser(other) == desired
+		s.CreatedHere = s.CreatedHere || (otherHoldsDesired && !holdsProvidersUser(other))
 
 		// A deleted CephClient gives way, so that a renamed one takes over the user with its key.
 		if other.DeletionTimestamp != nil {
 			continue
 		}
 
-		competes := otherHolds || other.ClientName() == name
-		if competes && child.Precedes(other, obj, otherHolds, heldUser(obj) == name) {
+		// The other object wants this object's desired user.
+		competes := otherHoldsDesired || other.ClientName() == desired
+		if competes && child.Precedes(other, obj, otherHoldsDesired, heldUser(obj) == desired) {
 			s.Rival = kit.Name(other)
 		}
+
+		// The other object wants this object's held user, and may have recorded it already.
 		if other.ClientName() == heldUser(obj) {
 			s.Shared = true
 			s.Heir = kit.Name(other)
@@ -188,8 +200,8 @@ func (s *state) observeOthers(obj *cephv1.CephClient, all []cephv1.CephClient) {
 	}
 }
 
-// isFree reports whether obj may take over a Secret that it does not own. That is so after a rename, and after a restore by
-// a tool that drops owner references. secret may be nil.
+// isFree reports whether obj may take over a Secret that it does not own. That is so if obj replaces a deleted CephClient for
+// the same user, and after a restore by a tool that drops owner references. secret may be nil.
 func (c controller) isFree(ctx context.Context, obj *cephv1.CephClient, secret *corev1.Secret) (bool, error) {
 	if secret == nil || ownsSecret(obj, secret) {
 		return false, nil
@@ -197,16 +209,18 @@ func (c controller) isFree(ctx context.Context, obj *cephv1.CephClient, secret *
 
 	// Only the Secret of a CephClient has the key under the user's name.
 	name := obj.ClientName()
+	// The Secret must publish the desired user's key as a CephClient does: only such a Secret has an entry named after the user.
 	if string(secret.Data["userID"]) != name || len(secret.Data[name]) == 0 || secret.Type != secretType {
 		return false, nil
 	}
 
+	// The Secret is free if it has no controller, or if that is a CephClient that is being deleted.
 	owner := metav1.GetControllerOf(secret)
 	if owner == nil {
 		return true, nil
 	}
-	earlier, err := kube.Lookup[cephv1.CephClient](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: owner.Name})
-	return owner.Kind == "CephClient" && earlier != nil && earlier.DeletionTimestamp != nil, err
+	previousOwner, err := kube.Lookup[cephv1.CephClient](ctx, c.reader.Cache, kit.Key{Namespace: obj.Namespace, Name: owner.Name})
+	return owner.Kind == "CephClient" && previousOwner != nil && previousOwner.DeletionTimestamp != nil, err
 }
 
 // findSecretUsers returns the volumes that need a Secret which a deletion or an edit of obj would remove.
@@ -245,7 +259,7 @@ func (c controller) findMounts(ctx context.Context, obj *cephv1.CephClient, clus
 	return volumes.KeysInUse(ctx, c.reader.Live, cluster.Ceph, key)[key.Entity], nil
 }
 
-// revoke plans a change that invalidates the held key.
+// revoke plans a change that invalidates the held key, or waits while mounted volumes may depend on that key.
 func (s state) revoke(change ceph.Change) kit.Plan {
 	if s.Mounted != "" {
 		return kit.Plan{Wait: child.Blocked("KeyInUse", change.What+" would hang mounted volumes: "+s.Mounted, "stop the pods that use them")}
@@ -282,6 +296,7 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed 
 		return kit.Plan{Err: err}
 	}
 
+	// Nothing changes while the user or the Secret belongs to something else, or volumes need a Secret that an edit would remove.
 	switch {
 	case observed.Rival != "":
 		return child.Conflict(nameField, "%s already belongs to %s", obj.EntityName(), observed.Rival)
@@ -298,6 +313,7 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed 
 	next := obj.DeepCopy()
 	next.Status.Info = labels.Merge(obj.Status.Info, labels.Set{infoUser: name})
 	user, exists := observed.user(name)
+
 	// The object is new, or names another user now. The previous user is released before the new one is recorded.
 	if heldUser(obj) != name {
 		released := observed.planRelease(obj, cluster)
@@ -307,6 +323,8 @@ func (controller) Plan(obj *cephv1.CephClient, cluster access.Cluster, observed 
 
 		delete(next.Status.Info, infoRotating)
 		delete(next.Status.Info, infoOwner)
+
+		// A user that already exists in an external cluster is the provider's, unless another CephClient has created it.
 		if exists && cluster.External() && !observed.CreatedHere {
 			next.Status.Info[infoOwner] = "provider"
 		}
@@ -354,29 +372,31 @@ func newKeyStatus(obj *cephv1.CephClient, cluster access.Cluster) cephv1.CephxSt
 	return status
 }
 
-// keyType returns the cipher of a new key, or "" for Ceph's default. A rotation keeps the cipher,
-// since the application may support no other.
+// keyType returns the cipher of a new key, or "" for Ceph's default. It is the first of these that is set: the one in the spec;
+// for a user of the CSI driver, the cluster's cipher for CSI; the cipher of the current key, if the cluster still allows it.
+// A rotation thus keeps the cipher, since the application may support no other.
 func keyType(obj *cephv1.CephClient, cluster access.Cluster, observed state) string {
 	if !cephx.Selectable(cluster.Object) {
 		return ""
 	}
 
-	allowed := cluster.Object.Spec.Security.CephX
+	clusterCephX := cluster.Object.Spec.Security.CephX
 	user, _ := observed.user(obj.ClientName())
 	fallback := cephx.TypeOf(user.Key)
-	if !cephx.Permitted(allowed, fallback) {
+	if !cephx.Permitted(clusterCephX, fallback) {
 		fallback = ""
 	}
 	if refusal.IsCSIUser(obj.ClientName()) || refusal.IsCSIUser(strings.TrimPrefix(obj.SecretName(), "rook-")) {
-		fallback = cmp.Or(allowed.CSI.KeyType, fallback)
+		fallback = cmp.Or(clusterCephX.CSI.KeyType, fallback)
 	}
 	return string(cmp.Or(obj.Spec.Security.CephX.KeyType, fallback))
 }
 
-// planKey plans the next step of a key rotation and updates the status of next.
+// planKey plans the next step of a key rotation and updates the status of next. A rotation takes three reconciles: the first
+// records a hash of the current key, the second replaces the key, and the third sees the new key and raises the generation.
 func planKey(next *cephv1.CephClient, cluster access.Cluster, observed state, user auth.Entity) (plan kit.Plan) {
 	status := &next.Status
-	hash := names.Hash(user.Key.Reveal())[:12]
+	keyHash := names.Hash(user.Key.Reveal())[:12]
 	rotate := auth.Rotate(user.Name, keyType(next, cluster, observed))
 	rotate.What += " (spec.security.cephx)"
 
@@ -385,10 +405,10 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, observed state, us
 		plan.Wait = kit.NeedsCeph("spec.security.cephx.keyType: aes256k", "19.2.6, 20.2.4")
 	}
 
-	from := status.Info[infoRotating]
-	keyReplaced := from != "" && from != hash
+	oldKeyHash := status.Info[infoRotating]
+	keyReplaced := oldKeyHash != "" && oldKeyHash != keyHash
 	switch {
-	case keyReplaced:
+	case keyReplaced: // the third step; it comes first, because the rotation is still wanted until the generation is raised
 		delete(status.Info, infoRotating)
 		previous := status.Cephx.KeyGeneration
 		status.Cephx = newKeyStatus(next, cluster)
@@ -397,10 +417,10 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, observed state, us
 		delete(status.Info, infoRotating)
 	case !version.Has(release.AuthRotate):
 		plan.Wait = kit.NeedsCeph("spec.security.cephx: key rotation", "19.2.3")
-	case from == "":
-		status.Info[infoRotating] = hash
+	case oldKeyHash == "": // the first step
+		status.Info[infoRotating] = keyHash
 		plan = child.Record(next, rotate.What)
-	default:
+	default: // the second step
 		plan = observed.revoke(rotate)
 	}
 
@@ -408,7 +428,7 @@ func planKey(next *cephv1.CephClient, cluster access.Cluster, observed state, us
 	return plan
 }
 
-// planSecret publishes or withdraws the key and updates the status of next.
+// planSecret writes the key to the Secret, or deletes the Secret if spec.removeSecret is set. It updates the status of next.
 func planSecret(next *cephv1.CephClient, observed state, user auth.Entity) (plan kit.Plan) {
 	// The status names the previous Secret until that is gone, so that its deletion is not forgotten.
 	if ownsSecret(next, observed.Previous) {
@@ -469,7 +489,7 @@ func (controller) Teardown(obj *cephv1.CephClient, cluster access.Cluster, obser
 	return observed.planRelease(obj, cluster)
 }
 
-// planRelease revokes the user that obj holds, unless something else needs it.
+// planRelease removes the user that obj holds from Ceph, unless the user is the provider's or something else needs it.
 func (s state) planRelease(obj *cephv1.CephClient, cluster access.Cluster) kit.Plan {
 	name := heldUser(obj)
 	user, exists := s.user(name)

@@ -11,6 +11,7 @@ import (
 func TestTeardownDecisions(t *testing.T) {
 	type facts struct {
 		state
+		// Held is the user in the status of the CephClient that is being deleted.
 		Held string
 	}
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
