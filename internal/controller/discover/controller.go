@@ -40,8 +40,10 @@ func Key(namespace string) kit.Key { return kit.Key{Namespace: namespace, Name: 
 
 // Options returns the controller's options for kit.Register.
 func Options(namespace string) kit.Options {
-	ours := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
-		if obj.GetNamespace() != "" && (obj.GetNamespace() != namespace || obj.GetLabels()["app"] != App) {
+	toKey := func(_ context.Context, _ client.Reader, obj client.Object) []kit.Key {
+		isNode := obj.GetNamespace() == ""
+		isOurDaemonSet := obj.GetNamespace() == namespace && obj.GetLabels()["app"] == App
+		if !isNode && !isOurDaemonSet {
 			return nil
 		}
 		return []kit.Key{Key(namespace)}
@@ -58,8 +60,8 @@ func Options(namespace string) kit.Options {
 			return nil
 		})},
 		Watches: []kit.Watch{
-			{Object: &appsv1.DaemonSet{}, Map: ours, When: predicate.Or(kube.SpecChanged(), kube.Gone())},
-			{Object: &corev1.Node{}, Map: ours, When: kube.Gone()},
+			{Object: &appsv1.DaemonSet{}, Map: toKey, When: predicate.Or(kube.SpecChanged(), kube.Gone())},
+			{Object: &corev1.Node{}, Map: toKey, When: kube.Gone()},
 		},
 	}
 }
@@ -74,7 +76,7 @@ func (c *Controller) Fetch(_ context.Context, key kit.Key) (*corev1.ConfigMap, e
 type Observed struct {
 	Settings settings.Settings
 	Operator Operator
-	// Nodes is the set of existing nodes, keyed by the name of their device ConfigMap.
+	// Nodes has the name that each existing node's device ConfigMap would have. It is empty while discovery is off.
 	Nodes map[string]bool
 	// Maps are the names of the existing device ConfigMaps.
 	Maps []string
@@ -143,7 +145,7 @@ func (c *Controller) Plan(_ *corev1.ConfigMap, observed Observed) kit.Plan {
 		plan.Apply = append(plan.Apply, daemonSet)
 	}
 
-	// A report is deleted with its node. While discovery is off, Nodes is empty, so all reports are deleted.
+	// A device ConfigMap is deleted once its node is gone. While discovery is off, Nodes is empty, so all of them are deleted.
 	for _, name := range observed.Maps {
 		if !observed.Nodes[name] {
 			plan.Delete = append(plan.Delete, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: namespace}})

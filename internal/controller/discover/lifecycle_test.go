@@ -22,6 +22,8 @@ import (
 
 const ns = "rook-ceph"
 
+// world has the nodes n1 and n2, device ConfigMaps for n1 and for a deleted node, and an unrelated ConfigMap, users-own.
+// The controller reads the operator settings from data in each reconcile.
 func world(t testing.TB, data map[string]string) *kittest.World {
 	t.Helper()
 	store, err := kittest.NewStore(clientgoscheme.Scheme)
@@ -57,20 +59,21 @@ func world(t testing.TB, data map[string]string) *kittest.World {
 	}
 }
 
+// names lists the DaemonSets and ConfigMaps that exist.
 func names(t *testing.T, w *kittest.World) []string {
 	t.Helper()
-	var ds appsv1.DaemonSetList
-	var cms corev1.ConfigMapList
-	for _, l := range []client.ObjectList{&ds, &cms} {
+	var daemonSets appsv1.DaemonSetList
+	var configMaps corev1.ConfigMapList
+	for _, l := range []client.ObjectList{&daemonSets, &configMaps} {
 		if err := w.Env.Client.List(t.Context(), l, client.InNamespace(ns)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var out []string
-	for _, d := range ds.Items {
+	for _, d := range daemonSets.Items {
 		out = append(out, "DaemonSet "+d.Name)
 	}
-	for _, m := range cms.Items {
+	for _, m := range configMaps.Items {
 		out = append(out, m.Name)
 	}
 	return out
@@ -79,42 +82,47 @@ func names(t *testing.T, w *kittest.World) []string {
 // Enable, change and disable discovery, with a crash at every effect.
 func TestLifecycle(t *testing.T) {
 	on, off := map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true"}, map[string]string{}
-	play := func(t testing.TB) (kittest.Scenario, map[string]string) {
-		data := map[string]string{}
-		set := func(to map[string]string) func(context.Context, *kittest.World) error {
-			return func(context.Context, *kittest.World) error {
-				clear(data)
-				for k, v := range to {
-					data[k] = v
-				}
-				return nil
+
+	// data holds the operator settings, and each act replaces its content.
+	data := map[string]string{}
+	set := func(to map[string]string) func(context.Context, *kittest.World) error {
+		return func(context.Context, *kittest.World) error {
+			clear(data)
+			for k, v := range to {
+				data[k] = v
 			}
+			return nil
 		}
-		return kittest.Scenario{
-			World: func(t testing.TB) *kittest.World { clear(data); return world(t, data) },
-			Acts: []kittest.Act{
-				{Name: "on", Do: set(on)},
-				{Name: "another interval", Do: set(map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true", "ROOK_DISCOVER_DEVICES_INTERVAL": "1m"})},
-				{Name: "off", Do: set(off)},
-			},
-		}, data
 	}
-	s, _ := play(t)
-	if res := kittest.Run(t, s); len(res.Effects) < 4 {
-		t.Errorf("effects: %v", res.Effects)
+
+	scenario := kittest.Scenario{
+		World: func(t testing.TB) *kittest.World { clear(data); return world(t, data) },
+		Acts: []kittest.Act{
+			{Name: "on", Do: set(on)},
+			{Name: "another interval", Do: set(map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true", "ROOK_DISCOVER_DEVICES_INTERVAL": "1m"})},
+			{Name: "off", Do: set(off)},
+		},
+	}
+	if res := kittest.Run(t, scenario); len(res.Effects) < 4 {
+		t.Errorf("effects = %v, want at least 4", res.Effects)
 	}
 }
 
+// With discovery on, only the deleted node's ConfigMap is removed. With it off, all device ConfigMaps are.
 func TestOnAndOff(t *testing.T) {
 	for _, c := range []struct {
 		data map[string]string
 		want []string
 	}{
-		{map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true"}, []string{"DaemonSet rook-discover", "local-device-n1", "users-own"}},
-		{map[string]string{}, []string{"users-own"}},
+		{data: map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true"}, want: []string{"DaemonSet rook-discover", "local-device-n1", "users-own"}},
+		{data: map[string]string{}, want: []string{"users-own"}},
 	} {
 		var w *kittest.World
-		if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { w = world(t, c.data); return w }, Acts: []kittest.Act{{Name: "start", Do: func(context.Context, *kittest.World) error { return nil }}}}, 0, kittest.Before); err != nil {
+		scenario := kittest.Scenario{
+			World: func(t testing.TB) *kittest.World { w = world(t, c.data); return w },
+			Acts:  []kittest.Act{{Name: "start", Do: func(context.Context, *kittest.World) error { return nil }}},
+		}
+		if _, err := kittest.Play(t, scenario, 0, kittest.Before); err != nil {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(c.want, names(t, w)); diff != "" {
@@ -126,9 +134,9 @@ func TestOnAndOff(t *testing.T) {
 // An invalid setting leaves the DaemonSet unchanged, and the error names the key.
 func TestBadSetting(t *testing.T) {
 	s, _ := settings.Parse(map[string]string{"ROOK_ENABLE_DISCOVERY_DAEMON": "true", "DISCOVER_TOLERATION": "Sometimes"})
-	p := (&Controller{}).Plan(nil, Observed{Settings: s, Maps: []string{"local-device-gone"}})
-	bad, ok := kit.AsTerminal(p.Err)
-	if !ok || bad.Field != "data.DISCOVER_TOLERATION" || !strings.Contains(bad.Message, "Sometimes") || len(p.Apply)+len(p.Delete) > 0 {
-		t.Errorf("%s", p)
+	plan := (&Controller{}).Plan(nil, Observed{Settings: s, Maps: []string{"local-device-gone"}})
+	bad, ok := kit.AsTerminal(plan.Err)
+	if !ok || bad.Field != "data.DISCOVER_TOLERATION" || !strings.Contains(bad.Message, "Sometimes") || len(plan.Apply)+len(plan.Delete) > 0 {
+		t.Errorf("plan = %s, want only a terminal error that names data.DISCOVER_TOLERATION and its value", plan)
 	}
 }

@@ -45,7 +45,7 @@ func (e *KeyError) Unwrap() error { return e.Err }
 
 // Operator holds the operator properties that the DaemonSet needs.
 type Operator struct {
-	// Image holds castellan-node.
+	// Image is the operator's image, which holds the program castellan-node.
 	Image, Namespace, Version string
 	PullPolicy                corev1.PullPolicy
 	// Owner is the operator's Deployment, or nil if unknown.
@@ -96,7 +96,7 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 	}
 
 	labels := map[string]string{"app": App}
-	if err := place(&pod, labels, config.Discover); err != nil {
+	if err := applyPodSettings(&pod, labels, config.Discover); err != nil {
 		return nil, err
 	}
 
@@ -127,8 +127,8 @@ func DaemonSet(operator Operator, config settings.Settings) (*appsv1.DaemonSet, 
 	return daemonSet, nil
 }
 
-// place applies the placement, label and resource settings.
-func place(pod *corev1.PodSpec, labels map[string]string, config settings.Discover) error {
+// applyPodSettings applies the placement and resource settings to pod, and adds the user's pod labels to labels.
+func applyPodSettings(pod *corev1.PodSpec, labels map[string]string, config settings.Discover) error {
 	switch {
 	case config.Toleration != "":
 		effect := corev1.TaintEffect(config.Toleration)
@@ -149,31 +149,32 @@ func place(pod *corev1.PodSpec, labels map[string]string, config settings.Discov
 	}
 
 	if config.NodeAffinity != "" {
-		nodeAffinity, err := affinity(config.NodeAffinity)
+		nodeAffinity, err := parseAffinity(config.NodeAffinity)
 		if err != nil {
 			return &KeyError{"DISCOVER_AGENT_NODE_AFFINITY", err}
 		}
 		pod.Affinity = &corev1.Affinity{NodeAffinity: nodeAffinity}
 	}
 
-	extra, err := podLabels(config.PodLabels)
+	extra, err := parsePodLabels(config.PodLabels)
 	if err != nil {
 		return &KeyError{"DISCOVER_AGENT_POD_LABELS", err}
 	}
+	// The user's labels cannot replace ours, which the DaemonSet's selector needs.
 	maps.DeleteFunc(extra, func(key, _ string) bool {
 		_, ours := labels[key]
 		return ours
 	})
 	maps.Copy(labels, extra)
 
-	if pod.Containers[0].Resources, err = resources(config.Resources); err != nil {
+	if pod.Containers[0].Resources, err = parseResources(config.Resources); err != nil {
 		return &KeyError{"DISCOVER_DAEMON_RESOURCES", err}
 	}
 	return nil
 }
 
-// affinity parses a NodeAffinity in YAML, or "key=a,b; other", where all terms must match.
-func affinity(text string) (*corev1.NodeAffinity, error) {
+// parseAffinity parses a NodeAffinity in YAML, or "key=a,b; other", where all terms must match.
+func parseAffinity(text string) (*corev1.NodeAffinity, error) {
 	if strings.Contains(text, ":") {
 		var parsed corev1.NodeAffinity
 		if err := yaml.UnmarshalStrict([]byte(text), &parsed); err != nil {
@@ -209,8 +210,8 @@ func affinity(text string) (*corev1.NodeAffinity, error) {
 	return &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{term}}}, nil
 }
 
-// podLabels reads "key=value,key=value".
-func podLabels(text string) (map[string]string, error) {
+// parsePodLabels reads "key=value,key=value".
+func parsePodLabels(text string) (map[string]string, error) {
 	labels := map[string]string{}
 	for _, part := range strings.Split(text, ",") {
 		part = strings.TrimSpace(part)
@@ -229,13 +230,14 @@ func podLabels(text string) (map[string]string, error) {
 	return labels, nil
 }
 
-// resources parses ResourceRequirements in YAML, or the per-container list used by Helm charts.
-func resources(text string) (corev1.ResourceRequirements, error) {
+// parseResources parses ResourceRequirements in YAML, or the per-container list used by Helm charts.
+func parseResources(text string) (corev1.ResourceRequirements, error) {
 	var requirements corev1.ResourceRequirements
 	if strings.TrimSpace(text) == "" {
 		return requirements, nil
 	}
 
+	// The pod has one container, so the first entry of a list that sets anything applies, whatever its name.
 	var list []struct {
 		Name     string                      `json:"name"`
 		Resource corev1.ResourceRequirements `json:"resource"`

@@ -41,7 +41,7 @@ func operator() Operator {
 	return Operator{Image: "example.com/castellan:v1", Namespace: "rook-ceph", Version: "v1", Owner: &metav1.OwnerReference{APIVersion: "apps/v1", Kind: "Deployment", Name: "rook-ceph-operator", UID: "1"}}
 }
 
-// Settings as users write them.
+// Each case is a set of operator settings as users write them. The DaemonSet must equal testdata/<case>.yaml.
 func TestGolden(t *testing.T) {
 	for name, data := range map[string]map[string]string{
 		"defaults": {},
@@ -95,7 +95,7 @@ func TestBadSettings(t *testing.T) {
 		}
 		_, err := DaemonSet(operator(), s)
 		if bad := (*KeyError)(nil); !errors.As(err, &bad) || bad.Key != key {
-			t.Errorf("%s: %v", key, err)
+			t.Errorf("%s=%q: error = %v, want a KeyError for that key", key, value, err)
 		}
 	}
 }
