@@ -2,7 +2,10 @@
 // PodDisruptionBudget (PDB) as package budget decides, sets noout on the draining failure domain, and
 // reports who holds the budget and who waits for it.
 //
-// It never evicts or stops a pod. The flag is recorded in the rook-ceph-pdbstatemap ConfigMap before it is set.
+// The disruption budget is the permission to stop daemons, which rollouts, replacements and drains share. The PDB is called
+// open while it allows the eviction of any one OSD, and closed otherwise.
+//
+// The package never evicts or stops a pod. A noout flag is recorded in the rook-ceph-pdbstatemap ConfigMap before it is set.
 package disruption
 
 import (
@@ -34,6 +37,7 @@ const (
 	App      = "rook-ceph-osd"
 	StateMap = "rook-ceph-pdbstatemap"
 
+	// The keys of StateMap hold the fields of type drain. Despite its name, keySince holds a point in time.
 	keyDomain = "draining-failure-domain"
 	keySince  = "draining-failure-domain-duration"
 	keyNoOut  = "set-no-out"
@@ -48,7 +52,7 @@ type Controller struct{ access.Reader }
 // Options returns the controller's options for kit.Register.
 func Options() kit.Options {
 	toAll := kube.ToAll(&cephv1.CephClusterList{})
-	isKey := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[names.KeyStateLabel] != "" })
+	hasKeyState := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[names.KeyStateLabel] != "" })
 	return kit.Options{
 		Name:      "disruption",
 		Gate:      gate,
@@ -58,11 +62,12 @@ func Options() kit.Options {
 		Watches: []kit.Watch{
 			{Object: &appsv1.Deployment{}, When: readyChanged(), Map: kube.OnlyApp(App, toAll)},
 			{Object: &corev1.Node{}, When: cordonChanged(), Map: toAll},
-			{Object: &corev1.Secret{}, When: isKey, Map: toAll},
+			{Object: &corev1.Secret{}, When: hasKeyState, Map: toAll},
 		},
 	}
 }
 
+// gate skips a cluster that has not been bootstrapped, without reporting a wait. Otherwise access.WhileRunning decides.
 func gate(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {
 		return &kit.Plan{}
@@ -70,6 +75,7 @@ func gate(obj kit.Object) *kit.Plan {
 	return access.WhileRunning(obj)
 }
 
+// readyChanged ignores the updates of a Deployment that do not change whether it is rolled out.
 func readyChanged() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, okBefore := e.ObjectOld.(*appsv1.Deployment)
@@ -78,6 +84,7 @@ func readyChanged() predicate.Predicate {
 	}}
 }
 
+// cordonChanged matches a node that is cordoned, uncordoned or deleted.
 func cordonChanged() predicate.Predicate {
 	return predicate.Funcs{
 		CreateFunc: func(event.CreateEvent) bool { return false },
@@ -92,14 +99,15 @@ func cordonChanged() predicate.Predicate {
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// Holders describes who holds the disruption budget. Ledger is the write, if any, that drops the grants that have ended.
+	// Holders describes the operations that hold a grant, that is, the budget's permission to stop daemons.
 	Holders []string
-	Ledger  []kit.Object
-	// Evictions is zero if the cluster has no OSDs, or if it has neither a PDB to manage nor a drain.
+	// Ledger is the stored list of grants, without those that have ended. It is empty if that list needs no write.
+	Ledger []kit.Object
+	// Evictions is what a drain may do now. It is zero if the cluster has no OSDs, or has neither a PDB to manage nor a drain.
 	Evictions budget.Evictions
 	// PDBs identifies the existing PDBs of OSDs that the cluster owns.
 	PDBs []metav1.ObjectMeta
-	// PDBUnwritable means that an apply of budget.OSDPDB would be skipped, because of its label or its deletion.
+	// PDBUnwritable means that an apply of budget.OSDPDB would be skipped: it has the do-not-reconcile label, or is being deleted.
 	PDBUnwritable bool
 	// Drain is the content of StateMap, which exists if HasStateMap is set.
 	Drain       drain
@@ -146,10 +154,10 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()
 
-	// The shortcut does not read the noout flags, which a recorded drain needs.
-	var open bool
-	observed.Evictions.Plan, open = clusterBudget.StaysOpen(ctx)
-	if !open || draining {
+	// StaysOpen is a cheap check for a healthy cluster. It does not read the noout flags, which a recorded drain needs.
+	var staysOpen bool
+	observed.Evictions.Plan, staysOpen = clusterBudget.StaysOpen(ctx)
+	if !staysOpen || draining {
 		observed.Evictions = clusterBudget.Evictions(ctx)
 	}
 	return observed, nil

@@ -54,6 +54,7 @@ type world struct {
 	tree cephosd.Tree
 }
 
+// host returns the CRUSH host of an OSD. OSDs 0 and 1 share a host, as do 2 and 3, and 4 and 5.
 func (w *world) host(id int) string { return w.tree.Location(id)["host"] }
 
 func newWorld(t testing.TB) *world {
@@ -66,7 +67,8 @@ func newWorld(t testing.TB) *world {
 	if w.tree, err = cephosd.New(w.ceph).Tree(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	// A user's PDB that is unrelated to OSDs.
+
+	// A user's PDB that is unrelated to OSDs, although its name begins like theirs.
 	objs := append(childtest.Bootstrapped(t, ns), &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-osd-users-own", Namespace: ns}})
 	for osd := range 6 {
 		if osd%2 == 0 {
@@ -78,6 +80,8 @@ func newWorld(t testing.TB) *world {
 		d.Status = appsv1.DeploymentStatus{ReadyReplicas: 1, ObservedGeneration: 1}
 		objs = append(objs, d)
 	}
+
+	// Create drops the status, so that of the Deployments is written separately.
 	for _, o := range objs {
 		made := o.DeepCopyObject().(client.Object)
 		if err := w.c.Create(t.Context(), made); err != nil {
@@ -105,6 +109,7 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
+// flags returns the flags, such as noout, of each CRUSH bucket.
 func (w *world) flags(ctx context.Context) map[string][]string {
 	m, err := cephosd.New(w.ceph).Dump(ctx)
 	if err != nil {
@@ -121,37 +126,39 @@ func (w *world) check(ctx context.Context, _ kit.Effect) error {
 		return err
 	}
 	if len(list.Items) < 2 {
-		return nil // before the first, and after the last
+		return nil // only the user's PDB exists: the operator has not created its own yet, or has removed it
 	}
-	free := map[string]bool{}
+	unprotected := map[string]bool{}
 	for osd := range 6 {
 		covered := false
-		for _, b := range list.Items {
-			if b.Spec.Selector == nil {
+		for _, pdb := range list.Items {
+			if pdb.Spec.Selector == nil {
 				continue
 			}
-			sel, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
+			sel, err := metav1.LabelSelectorAsSelector(pdb.Spec.Selector)
 			if err != nil {
 				return err
 			}
 			covered = covered || sel.Matches(labelSet{"app": App, "rook_cluster": ns, "ceph-osd-id": strconv.Itoa(osd)})
 		}
 		if !covered {
-			free[w.host(osd)] = true
+			unprotected[w.host(osd)] = true
 		}
 	}
-	if len(free) > 1 {
-		return fmt.Errorf("OSDs of %v are without a budget", free)
+	if len(unprotected) > 1 {
+		return fmt.Errorf("OSDs of %v are without a budget", unprotected)
 	}
 	return nil
 }
 
+// labelSet implements labels.Labels for the labels of an OSD's pod.
 type labelSet map[string]string
 
 func (l labelSet) Has(k string) bool              { _, ok := l[k]; return ok }
 func (l labelSet) Get(k string) string            { return l[k] }
 func (l labelSet) Lookup(k string) (string, bool) { v, ok := l[k]; return v, ok }
 
+// create creates the CephCluster. managed is its spec.disruptionManagement.managePodBudgets.
 func create(managed bool) kittest.Act {
 	return kittest.Act{Name: "create", Do: func(ctx context.Context, w *kittest.World) error {
 		cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns}, Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: managed}}}
@@ -196,6 +203,7 @@ func (w *world) run(ctx context.Context, id int, on bool) error {
 	return w.c.Status().Update(ctx, &d)
 }
 
+// budgets describes each PDB, by name, as its maxUnavailable and its selector's expressions, such as "0 NotIn [0 1]".
 func (w *world) budgets(t testing.TB) map[string]string {
 	t.Helper()
 	var list policyv1.PodDisruptionBudgetList
@@ -203,18 +211,27 @@ func (w *world) budgets(t testing.TB) map[string]string {
 		t.Fatal(err)
 	}
 	out := map[string]string{}
-	for _, b := range list.Items {
-		if b.Spec.MaxUnavailable != nil {
-			out[b.Name] = b.Spec.MaxUnavailable.String()
-			for _, e := range b.Spec.Selector.MatchExpressions {
-				out[b.Name] += fmt.Sprint(" ", e.Operator, " ", e.Values)
+	for _, pdb := range list.Items {
+		if pdb.Spec.MaxUnavailable != nil {
+			out[pdb.Name] = pdb.Spec.MaxUnavailable.String()
+			for _, e := range pdb.Spec.Selector.MatchExpressions {
+				out[pdb.Name] += fmt.Sprint(" ", e.Operator, " ", e.Values)
 			}
 		}
 	}
 	return out
 }
 
-// script returns a drain scenario. worlds maps each run's kittest.World to its fixture.
+// The number of acts of script up to and including a stage of the drain.
+const (
+	untilCreated   = 1
+	untilEvicted   = 4
+	untilUpAgain   = 6
+	untilRecovered = 7
+)
+
+// script returns the world and the acts of a scenario that drains the host of OSDs 0 and 1, and brings it back.
+// worlds maps each run's kittest.World to its fixture.
 func script(worlds map[*kittest.World]*world) (func(t testing.TB) *kittest.World, []kittest.Act) {
 	act := func(name string, f func(ctx context.Context, w *world) error) kittest.Act {
 		return kittest.Act{Name: name, Do: func(ctx context.Context, k *kittest.World) error { return f(ctx, worlds[k]) }}
@@ -241,32 +258,40 @@ func script(worlds map[*kittest.World]*world) (func(t testing.TB) *kittest.World
 
 // A drain with a crash at every effect never leaves two domains unprotected and leaks nothing.
 func TestDrain(t *testing.T) {
-	make, acts := script(map[*kittest.World]*world{})
-	res := kittest.Run(t, kittest.Scenario{World: make, Acts: acts, Settle: 90 * time.Second})
+	setUp, acts := script(map[*kittest.World]*world{})
+	res := kittest.Run(t, kittest.Scenario{World: setUp, Acts: acts, Settle: 90 * time.Second})
 	if len(res.Effects) < 8 {
-		t.Errorf("effects: %v", res.Effects)
+		t.Errorf("effects = %v, want at least 8", res.Effects)
 	}
 }
 
+// Each case plays the drain up to one stage, and checks the PDBs and the noout flags.
 func TestBudgets(t *testing.T) {
 	for _, c := range []struct {
-		acts  int
-		want  map[string]string
-		flags map[string][]string
+		acts int
+		want map[string]string
+		// wantNoOut means that the drained host has the flag. No other bucket may ever have one.
+		wantNoOut bool
 	}{
-		{1, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
-		{4, map[string]string{"rook-ceph-osd": "0 NotIn [0 1]"}, map[string][]string{"A": {"noout"}}},
-		{6, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
-		{7, map[string]string{"rook-ceph-osd": "1"}, map[string][]string{}},
+		{acts: untilCreated, want: map[string]string{"rook-ceph-osd": "1"}},
+		{acts: untilEvicted, want: map[string]string{"rook-ceph-osd": "0 NotIn [0 1]"}, wantNoOut: true},
+		{acts: untilUpAgain, want: map[string]string{"rook-ceph-osd": "1"}},
+		{acts: untilRecovered, want: map[string]string{"rook-ceph-osd": "1"}},
 	} {
 		worlds := map[*kittest.World]*world{}
 		var w *world
-		mk, acts := script(worlds)
-		if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := mk(t); w = worlds[k]; return k }, Acts: acts[:c.acts], Settle: 90 * time.Second}, 0, kittest.Before); err != nil {
+		setUp, acts := script(worlds)
+		scenario := kittest.Scenario{
+			World:  func(t testing.TB) *kittest.World { k := setUp(t); w = worlds[k]; return k },
+			Acts:   acts[:c.acts],
+			Settle: 90 * time.Second,
+		}
+		if _, err := kittest.Play(t, scenario, 0, kittest.Before); err != nil {
 			t.Fatal(err)
 		}
+
 		want, flags := c.want, map[string][]string{}
-		for range c.flags {
+		if c.wantNoOut {
 			flags[w.host(0)] = []string{"noout"}
 		}
 		if diff := cmp.Diff(want, w.budgets(t)); diff != "" {
@@ -282,8 +307,8 @@ func TestBudgets(t *testing.T) {
 func TestOff(t *testing.T) {
 	worlds := map[*kittest.World]*world{}
 	var w *world
-	mk, acts := script(worlds)
-	acts = append(acts[:4:4], kittest.Act{Name: "off", Do: func(ctx context.Context, k *kittest.World) error {
+	setUp, acts := script(worlds)
+	acts = append(acts[:untilEvicted:untilEvicted], kittest.Act{Name: "off", Do: func(ctx context.Context, k *kittest.World) error {
 		var cl cephv1.CephCluster
 		if err := k.Env.Client.Get(ctx, client.ObjectKey{Namespace: ns, Name: "my"}, &cl); err != nil {
 			return err
@@ -291,21 +316,23 @@ func TestOff(t *testing.T) {
 		cl.Spec.DisruptionManagement.ManagePodBudgets = false
 		return k.Env.Client.Update(ctx, &cl)
 	}})
-	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := mk(t); w = worlds[k]; k.Check = nil; return k }, Acts: acts}, 0, kittest.Before); err != nil {
+	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := setUp(t); w = worlds[k]; k.Check = nil; return k }, Acts: acts}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
+
 	if got := w.budgets(t); len(got) > 0 || len(w.flags(t.Context())) > 0 {
-		t.Errorf("left: %v, flags %v", got, w.flags(t.Context()))
+		t.Errorf("PDBs = %v and flags = %v, want none", got, w.flags(t.Context()))
 	}
 	if err := w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: StateMap}, &corev1.ConfigMap{}); err == nil {
-		t.Error("the note stays")
+		t.Errorf("ConfigMap %s exists, want it deleted", StateMap)
 	}
 	if err := w.c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "rook-ceph-osd-users-own"}, &policyv1.PodDisruptionBudget{}); err != nil {
-		t.Errorf("the user's own budget: %v", err)
+		t.Errorf("reading the user's own PDB: %v, want it kept", err)
 	}
 }
 
 // Rook has one PDB for each other failure domain during a drain, and an earlier build had a second one for some OSDs.
+// The operator replaces such PDBs with its single one, and no OSD that had a PDB is ever without one.
 func TestOtherPDBsGoWithoutAGap(t *testing.T) {
 	type selection struct {
 		name     string
@@ -319,8 +346,10 @@ func TestOtherPDBsGoWithoutAGap(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		before []selection
+		// labels are those of the PDB named App.
 		labels map[string]string
-		left   int
+		// left is the number of PDBs expected at the end.
+		left int
 	}{
 		"one for each failure domain": {before: perDomain, left: 1},
 		"a second one":                {before: []selection{main, second}, left: 1},
@@ -392,18 +421,19 @@ func TestSteadyStateOnlyReadsThePGSummary(t *testing.T) {
 	reset := kittest.Act{Name: "reset", Do: func(context.Context, *kittest.World) error { w.ceph.Reset(); return nil }}
 	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World {
 		w = newWorld(t)
-		w.Digest = func(context.Context) (string, error) { return "", nil } // it asks, too
+		w.Digest = func(context.Context) (string, error) { return "", nil } // the usual digest would query Ceph too
 		return w.World
 	}, Acts: []kittest.Act{create(true), reset}}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range w.ceph.Commands() {
 		if c.Prefix != "pg stat" {
-			t.Errorf("asked %v", c)
+			t.Errorf("sent %v, want only pg stat", c)
 		}
 	}
 }
 
+// The cluster's failure domain is the smallest one among the CRUSH rules of its pools.
 func TestFailureDomain(t *testing.T) {
 	tree := cephosd.Tree{Nodes: []cephosd.Node{{Type: "root", TypeID: 11}, {Type: "zone", TypeID: 9}, {Type: "rack", TypeID: 3}, {Type: "host", TypeID: 1}, {Type: "osd", TypeID: 0}}}
 	step := func(op, kind string) crush.Step { return crush.Step{Op: op, Type: kind} }
@@ -413,17 +443,17 @@ func TestFailureDomain(t *testing.T) {
 		{ID: 2, Steps: []crush.Step{{Op: "set_chooseleaf_tries"}, {Op: "take"}, step("choose_indep", "osd"), {Op: "emit"}}},
 		{ID: 3, Steps: []crush.Step{{Op: "take"}, step("choose_indep", "rack"), step("choose_indep", "osd"), {Op: "emit"}}},
 	}
-	for want, ids := range map[string][]int{"host": {0, 1}, "zone": {1}, "osd": {2, 1}, "rack": {3, 1}} {
+	for want, ruleIDs := range map[string][]int{"host": {0, 1}, "zone": {1}, "osd": {2, 1}, "rack": {3, 1}} {
 		var pools []cephosd.Pool
-		for _, id := range ids {
+		for _, id := range ruleIDs {
 			pools = append(pools, cephosd.Pool{CrushRule: id})
 		}
 		if got := cephosd.FailureDomain(pools, rules, tree); got != want {
-			t.Errorf("rules %v: %s, want %s", ids, got, want)
+			t.Errorf("rules %v: %s, want %s", ruleIDs, got, want)
 		}
 	}
 	if got := cephosd.FailureDomain(nil, rules, tree); got != "host" {
-		t.Errorf("without pools: %s", got)
+		t.Errorf("without pools: %s, want host", got)
 	}
 }
 
@@ -431,17 +461,17 @@ func TestFailureDomain(t *testing.T) {
 func TestCephUnreachableDuringDrain(t *testing.T) {
 	worlds := map[*kittest.World]*world{}
 	var w *world
-	mk, acts := script(worlds)
-	acts = append(acts[:4:4], kittest.Act{Name: "lose quorum", Do: func(context.Context, *kittest.World) error {
+	setUp, acts := script(worlds)
+	acts = append(acts[:untilEvicted:untilEvicted], kittest.Act{Name: "lose quorum", Do: func(context.Context, *kittest.World) error {
 		w.ceph.StopMon("a")
 		w.ceph.StopMon("b")
 		return nil
 	}})
-	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := mk(t); w = worlds[k]; return k }, Acts: acts}, 0, kittest.Before); err != nil {
+	if _, err := kittest.Play(t, kittest.Scenario{World: func(t testing.TB) *kittest.World { k := setUp(t); w = worlds[k]; return k }, Acts: acts}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]string{App: "0"}, w.budgets(t)); diff != "" {
-		t.Error(diff)
+		t.Errorf("PDBs (-want +got):\n%s", diff)
 	}
 }
 
@@ -449,11 +479,12 @@ func TestBadPattern(t *testing.T) {
 	cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true, PGHealthyRegex: "("}}}
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Version: "20.2.4-0"}
 	if w := (&Controller{}).Plan(cl, Observed{}).Wait; w == nil || !w.Blocked || !strings.Contains(w.Message, "spec.disruptionManagement.pgHealthyRegex") {
-		t.Errorf("%v", w)
+		t.Errorf("wait = %v, want a blocked one that names spec.disruptionManagement.pgHealthyRegex", w)
 	}
 }
 
-// Ceph still reports clean PGs when a rollout or a crash has just stopped an OSD's pod.
+// Ceph still reports clean PGs when a crash (1 replica) or a rollout (0 replicas) has just stopped an OSD's pod.
+// The PDB must close nevertheless.
 func TestStoppedOSDUsesUpTheBudget(t *testing.T) {
 	for replicas, want := range map[int32]string{1: "0", 0: "0"} {
 		var w *world
@@ -478,58 +509,78 @@ func TestStoppedOSDUsesUpTheBudget(t *testing.T) {
 	}
 }
 
+// Each case is one reconcile for the failure domain a. It takes the recorded drain from before to after, and do says
+// whether it sets or unsets noout.
 func TestNoOutFlag(t *testing.T) {
-	now, flagged, unflagged := kittest.Epoch(), map[string]bool{"a": true}, map[string]bool{}
-	a, ours, late := []string{"a"}, drain{"a", now, true}, drain{"a", now.Add(-time.Hour), true}
+	now := kittest.Epoch()
+	a := []string{"a"}
+	flagged, unflagged := map[string]bool{"a": true}, map[string]bool{}
+
+	ours := drain{Domain: "a", Since: now, OwnsNoOut: true}
+	theirs := drain{Domain: "a", Since: now} // the user has set the flag
+	timedOut := drain{Domain: "a", Since: now.Add(-time.Hour), OwnsNoOut: true}
+
 	for name, c := range map[string]struct {
 		before    drain
 		evictions budget.Evictions
 		after     drain
 		do        string
 	}{
-		"an OSD is down without a cordon": {drain{}, budget.Evictions{Down: a, NoOut: unflagged}, drain{}, ""},
-		"a drain begins":                  {drain{}, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, ours, "set"},
-		"the user has set the flag":       {drain{}, budget.Evictions{Down: a, Draining: a, NoOut: flagged}, drain{"a", now, false}, ""},
-		"setting it was interrupted":      {ours, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, ours, "set"},
-		"uncordoned, OSDs are starting":   {ours, budget.Evictions{Down: a, NoOut: flagged}, ours, ""},
-		"the timeout has passed":          {late, budget.Evictions{Down: a, Draining: a, NoOut: flagged}, late, "unset"},
-		"it is not set again":             {late, budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, drain{"a", late.Since, false}, ""},
-		"the OSDs are back":               {ours, budget.Evictions{NoOut: flagged}, ours, "unset"},
-		"the flag is cleared":             {ours, budget.Evictions{NoOut: unflagged}, drain{}, ""},
-		"the user's flag stays":           {drain{"a", now, false}, budget.Evictions{NoOut: flagged}, drain{}, ""},
-		"Ceph is unreachable":             {ours, budget.Evictions{}, ours, ""},
+		"an OSD is down without a cordon": {evictions: budget.Evictions{Down: a, NoOut: unflagged}},
+		"a drain begins":                  {evictions: budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, after: ours, do: "set"},
+		"the user has set the flag":       {evictions: budget.Evictions{Down: a, Draining: a, NoOut: flagged}, after: theirs},
+		"setting it was interrupted":      {before: ours, evictions: budget.Evictions{Down: a, Draining: a, NoOut: unflagged}, after: ours, do: "set"},
+		"uncordoned, OSDs are starting":   {before: ours, evictions: budget.Evictions{Down: a, NoOut: flagged}, after: ours},
+		"the timeout has passed":          {before: timedOut, evictions: budget.Evictions{Down: a, Draining: a, NoOut: flagged}, after: timedOut, do: "unset"},
+		"it is not set again": {
+			before:    timedOut,
+			evictions: budget.Evictions{Down: a, Draining: a, NoOut: unflagged},
+			after:     drain{Domain: "a", Since: timedOut.Since},
+		},
+		"the OSDs are back":     {before: ours, evictions: budget.Evictions{NoOut: flagged}, after: ours, do: "unset"},
+		"the flag is cleared":   {before: ours, evictions: budget.Evictions{NoOut: unflagged}},
+		"the user's flag stays": {before: theirs, evictions: budget.Evictions{NoOut: flagged}},
+		"Ceph is unreachable":   {before: ours, evictions: budget.Evictions{}, after: ours},
 	} {
 		cl := &cephv1.CephCluster{Spec: cephv1.ClusterSpec{DisruptionManagement: cephv1.DisruptionManagementSpec{ManagePodBudgets: true}}}
 		p := planDrain(cl, Observed{Now: now, Drain: c.before, HasStateMap: true}, c.evictions)
 		want := map[string][]kit.Action{"set": {cephosd.SetGroup("noout", "a")}, "unset": {cephosd.UnsetGroup("noout", "a")}}[c.do]
 		if diff := cmp.Diff(c.after, parseDrain(p.Apply[0].(*corev1.ConfigMap).Data, now)); diff != "" || fmt.Sprint(p.Do) != fmt.Sprint(want) {
-			t.Errorf("%s: %v; state (-want +got): %s", name, p.Do, diff)
+			t.Errorf("%s: actions = %v, want %v; state (-want +got): %s", name, p.Do, want, diff)
 		}
 	}
 }
 
+// A node has OSDs in three failure domains, and the user has set noout on the one named "users". The first reconcile sets
+// the other two flags. The second, with all OSDs back, clears only those two.
 func TestNoOutCoversTheWholeNode(t *testing.T) {
-	e := budget.Evictions{Down: []string{"b"}, Draining: []string{"b", "a", "users"}, NoOut: map[string]bool{"users": true}}
+	evictions := budget.Evictions{Down: []string{"b"}, Draining: []string{"b", "a", "users"}, NoOut: map[string]bool{"users": true}}
 	observed := Observed{Now: kittest.Epoch()}
 	for _, want := range []string{"[setting noout of b, a]", "[clearing noout of b, a]"} {
-		p := planDrain(&cephv1.CephCluster{}, observed, e)
+		p := planDrain(&cephv1.CephCluster{}, observed, evictions)
 		if fmt.Sprint(p.Do) != want {
 			t.Errorf("actions = %v, want %s", p.Do, want)
 		}
 		observed.Drain = parseDrain(p.Apply[0].(*corev1.ConfigMap).Data, observed.Now)
-		e = budget.Evictions{NoOut: map[string]bool{"a": true, "b": true, "users": true}}
+		evictions = budget.Evictions{NoOut: map[string]bool{"a": true, "b": true, "users": true}}
 	}
 }
 
+// The drain of domain a has timed out. A drain of b replaces it, but only once the flag of a has been cleared.
 func TestExpiredDrainYieldsToTheNext(t *testing.T) {
 	for _, c := range []struct {
 		draining string
-		flagged  bool
-		want     string
-	}{{"a", false, "[]"}, {"b", false, "[setting noout of b]"}, {"b", true, "[clearing noout of a]"}} {
+		// flagged means that domain a still has the operator's flag.
+		flagged bool
+		want    string
+	}{
+		{draining: "a", want: "[]"},
+		{draining: "b", want: "[setting noout of b]"},
+		{draining: "b", flagged: true, want: "[clearing noout of a]"},
+	} {
 		observed := Observed{Now: kittest.Epoch().Add(time.Hour), Drain: drain{Domain: "a", Since: kittest.Epoch(), OwnsNoOut: c.flagged}}
-		e := budget.Evictions{Down: []string{"a", "b"}, Draining: []string{c.draining}, NoOut: map[string]bool{"a": c.flagged}}
-		if p := planDrain(&cephv1.CephCluster{}, observed, e); fmt.Sprint(p.Do) != c.want {
+		evictions := budget.Evictions{Down: []string{"a", "b"}, Draining: []string{c.draining}, NoOut: map[string]bool{"a": c.flagged}}
+		if p := planDrain(&cephv1.CephCluster{}, observed, evictions); fmt.Sprint(p.Do) != c.want {
 			t.Errorf("draining %s: actions = %v, want %s", c.draining, p.Do, c.want)
 		}
 	}
@@ -539,10 +590,10 @@ func TestReportNamesHoldersAndWaiters(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Status.Components = map[string]cephv1.ComponentStatus{"osd": {Reason: budget.ReasonHeld}, "mon": {Reason: "RollingOut"}}
 	cl.Status.CephStorage = &cephv1.CephStorage{Replacements: []cephv1.OSDReplacement{{ID: 4, Reason: budget.ReasonNotClean}, {ID: 5, Reason: "Draining"}}}
-	e := budget.Evictions{Closed: &kit.Wait{Message: "PGs lack copies"}, Draining: []string{"a"}, Waiting: []string{"c"}}
+	evictions := budget.Evictions{Closed: &kit.Wait{Message: "PGs lack copies"}, Draining: []string{"a"}, Waiting: []string{"c"}}
 	const want = "the disruption budget is held by the maintenance of mon.a (mon.a), the drain of a; " +
 		"waiting: the drain of node c, the update of the osd daemons, the replacement of osd.4; only OSDs of a may be evicted"
-	if w := budgetWait(cl, []string{"the maintenance of mon.a (mon.a)"}, e); w.Message != want {
-		t.Error(w)
+	if w := budgetWait(cl, []string{"the maintenance of mon.a (mon.a)"}, evictions); w.Message != want {
+		t.Errorf("message = %q, want %q", w.Message, want)
 	}
 }

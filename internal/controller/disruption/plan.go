@@ -24,7 +24,8 @@ import (
 	osdspec "github.com/castellan-storage/castellan/internal/osd/spec"
 )
 
-// pollIdle is how long an open PDB can miss an OSD that Ceph loses while its pod stays ready.
+// pollIdle is the time between reconciles while nobody waits. If Ceph loses an OSD whose pod stays ready, no event reports
+// that, so the PDB may stay open for this long.
 const pollIdle = 10 * time.Second
 
 // drain is the state of an ongoing drain. It only serves the noout flag: the PDB does not depend on it.
@@ -32,7 +33,7 @@ type drain struct {
 	// Domain holds the failure domains of the drained node, separated by spaces. It is "" without a drain.
 	Domain string
 	Since  time.Time
-	// OwnsNoOut reports whether the operator owns their noout flags.
+	// OwnsNoOut is true if the operator set the noout flags of these domains, and must remove them. Other flags are left alone.
 	OwnsNoOut bool
 }
 
@@ -56,7 +57,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	settings := cl.Spec.DisruptionManagement
 	evictions := observed.Evictions
 
-	// If the PDBs are not managed, only what is needed to end a recorded drain is kept of the evictions.
+	// If the PDBs are not managed, evictions is reduced to the noout flags and a failure to read them. With no domain listed
+	// as down, planDrain then ends a recorded drain.
 	var plan kit.Plan
 	if settings.ManagePodBudgets {
 		plan = kit.Join(evictions.Plan, kit.Plan{Next: pollIdle})
@@ -101,8 +103,9 @@ func readFailure(evictions budget.Evictions) *kit.Wait {
 	return evictions.Closed
 }
 
-// planDrain keeps Ceph from moving the data of a drained failure domain, until its OSDs are back or
-// osdMaintenanceTimeout has passed.
+// planDrain sets noout on a drained failure domain, which keeps Ceph from moving its data, until its OSDs are back or
+// osdMaintenanceTimeout has passed. It either records a new drain or continues the recorded one. While Ceph cannot be
+// read, the record stays as it is.
 func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evictions) (plan kit.Plan) {
 	state := observed.Drain
 	domains := strings.Fields(state.Domain)
@@ -117,42 +120,44 @@ func planDrain(cl *cephv1.CephCluster, observed Observed, evictions budget.Evict
 	flagsAreKnown := evictions.NoOut != nil
 
 	if mayRecordNew && len(evictions.Draining) > 0 {
+		// A drain begins.
 		var flags []noout.Flag
 		for _, domain := range evictions.Draining {
 			flags = append(flags, noout.Flag{Who: domain, Set: evictions.NoOut[domain], Desired: true})
 		}
-		next := noout.Plan(flags)
+		changes := noout.Plan(flags)
 
-		// The record says of all its domains together whether their flags are the operator's, and the first domain decides.
+		// The record has one OwnsNoOut for all its domains. If the first domain's flag is the operator's, the record lists
+		// the domains whose flags the operator sets. Otherwise it lists only the first domain, and no flag is set.
 		// kit writes the record before it runs the command.
-		state = drain{Domain: evictions.Draining[0], Since: observed.Now, OwnsNoOut: slices.Contains(next.Record, evictions.Draining[0])}
+		state = drain{Domain: evictions.Draining[0], Since: observed.Now, OwnsNoOut: slices.Contains(changes.Record, evictions.Draining[0])}
 		if state.OwnsNoOut {
-			state.Domain = strings.Join(next.Record, " ")
-			plan.Do = []kit.Action{cephosd.SetGroup("noout", next.Set...)}
+			state.Domain = strings.Join(changes.Record, " ")
+			plan.Do = []kit.Action{cephosd.SetGroup("noout", changes.Set...)}
 		}
 		message := "OSDs of " + state.Domain + " are being evicted; other failure domains wait until Ceph has recovered"
 		plan.Events = []kit.Event{{Reason: "DrainStarted", Message: message}}
 	} else if state.Domain != "" && flagsAreKnown {
-		// The flags of a node's domains are cleared together, once all its OSDs are back.
+		// The recorded drain continues or ends. The flags of a node's domains are cleared together, once all its OSDs are back.
 		var flags []noout.Flag
 		for _, domain := range domains {
 			desired := state.OwnsNoOut && !timedOut && slices.Contains(evictions.Down, domain)
 			flags = append(flags, noout.Flag{Who: domain, Set: evictions.NoOut[domain], Recorded: state.OwnsNoOut, Desired: desired, Down: !allBack, TimedOut: timedOut})
 		}
-		next := noout.Plan(flags)
+		changes := noout.Plan(flags)
 
 		// The order matters: the flags are removed first, and the record changes only when a later reconcile finds them gone.
 		switch {
-		case len(next.Unset) > 0:
-			plan.Do = []kit.Action{cephosd.UnsetGroup("noout", next.Unset...)}
+		case len(changes.Unset) > 0:
+			plan.Do = []kit.Action{cephosd.UnsetGroup("noout", changes.Unset...)}
 		case allBack:
 			plan.Events = []kit.Event{{Reason: "DrainFinished", Message: "the drain of " + state.Domain + " is over"}}
 			state = drain{}
 		case timedOut:
 			state.OwnsNoOut = false // the flag has been cleared, so one that is set later is somebody else's
-		case len(next.Set) > 0:
+		case len(changes.Set) > 0:
 			// The flag is missing, as after a crash between the record and the command.
-			plan.Do = []kit.Action{cephosd.SetGroup("noout", next.Set...)}
+			plan.Do = []kit.Action{cephosd.SetGroup("noout", changes.Set...)}
 		}
 	}
 
@@ -180,7 +185,8 @@ func saveDrain(cl *cephv1.CephCluster, state drain, hasStateMap bool) (toApply, 
 	return nil, nil
 }
 
-// budgetWait says who holds the budget and who waits for it. It returns nil at rest.
+// budgetWait returns the wait that reports who holds the disruption budget, who waits for it, and which OSDs may be evicted.
+// It returns nil if nobody holds or waits, and any OSD may be evicted.
 func budgetWait(cl *cephv1.CephCluster, holders []string, evictions budget.Evictions) *kit.Wait {
 	wait := kit.Wait{Reason: budget.ReasonHeld, For: budget.Poll}
 	waiting := waiters(cl, evictions)
@@ -204,21 +210,22 @@ func budgetWait(cl *cephv1.CephCluster, holders []string, evictions budget.Evict
 		parts = append(parts, "waiting: "+kit.Few(waiting))
 	}
 
+	// A drain that has begun and may go on needs no explanation. Every other limit on evictions is reported with its cause.
 	cause := cmp.Or(evictions.Blocked, evictions.Closed)
 	switch {
 	case len(evictions.Draining) > 0 && evictions.Blocked == nil:
 		parts = append(parts, "only OSDs of "+kit.Few(evictions.Draining)+" may be evicted")
 	case cause != nil:
-		held := "no OSD may be evicted: "
+		restriction := "no OSD may be evicted: "
 		if evictions.Offered != "" {
-			held = "only OSDs of node " + evictions.Offered + " may be evicted: "
+			restriction = "only OSDs of node " + evictions.Offered + " may be evicted: "
 		}
-		parts = append(parts, held+cause.Message)
+		parts = append(parts, restriction+cause.Message)
 		wait.Hint = cause.Hint
 		wait.Object = cause.Object
 		wait.Blocked = cause.Blocked
 
-		// While someone holds the budget, that is the reason, unless a drain is refused for a cause of its own.
+		// The wait takes the cause's reason if nobody holds the budget, or if a cordoned node is refused for a cause of its own.
 		drainWaits := evictions.Blocked != nil && len(evictions.Waiting) > 0
 		if len(holders) == 0 || drainWaits {
 			wait.Reason = cause.Reason
