@@ -31,7 +31,7 @@ const lastRSAOnlyMajor = 20
 // keyPair is a certificate chain and its private key, both in PEM.
 type keyPair struct{ chain, key ceph.Secret }
 
-// equal ignores the white space at the ends, which is not worth a restart.
+// equal ignores leading and trailing white space, because such a difference is not worth a restart of the dashboard.
 func (p keyPair) equal(other keyPair) bool {
 	same := func(a, b ceph.Secret) bool { return strings.TrimSpace(a.Reveal()) == strings.TrimSpace(b.Reveal()) }
 	return same(p.chain, other.chain) && same(p.key, other.key)
@@ -39,16 +39,17 @@ func (p keyPair) equal(other keyPair) bool {
 
 // SuppliedCertificate is the observed state of spec.dashboard.sslCertificateRef. It is empty unless the dashboard uses TLS.
 type SuppliedCertificate struct {
-	// source is the value of certificateSourceKey, or "".
+	// source names the Secret from which Ceph's stored certificate came: it is the value of certificateSourceKey, or "".
 	source string
-	// desired is the Secret's pair, and stored is Ceph's. Both are read only if the Secret is usable.
+	// desired is the Secret's pair, and stored is Ceph's. Both are read only if the Secret is usable and has not expired.
 	desired, stored keyPair
 	// problem says why the Secret is not usable, or is "".
 	problem string
-	// dates has the Secret's certificate unless there is a problem.
+	// dates is the input to the check for expiry. It has the Secret's certificate unless there is a problem.
 	dates certificate.Source
 }
 
+// usable reports whether the spec names a Secret whose certificate the dashboard can serve.
 func (s SuppliedCertificate) usable() bool { return !s.desired.chain.IsZero() }
 
 // observeCertificate reads the Secret and what the mons have stored. The Secret is the user's and is not

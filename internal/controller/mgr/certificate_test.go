@@ -45,6 +45,7 @@ func newTLSSecret(t *testing.T) *corev1.Secret {
 	}
 }
 
+// putSecret returns an act, called name, that creates or replaces the Secret.
 func putSecret(name string, s *corev1.Secret) kittest.Act {
 	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error {
 		if err := w.Env.Client.Delete(ctx, s.DeepCopy()); client.IgnoreNotFound(err) != nil {
@@ -60,6 +61,7 @@ func useCertificate(name string) kittest.Act {
 
 func cephOf(w *kittest.World) *cephtest.Cluster { return w.Data.(*cephtest.Cluster) }
 
+// serves expects the dashboard to serve the certificate chain.
 func serves(chain []byte) kittest.Act {
 	return kittest.Act{Name: "check the served certificate", ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
 		if got := cephOf(w).DashboardCertificate(); strings.TrimSpace(got) != string(bytes.TrimSpace(chain)) {
@@ -79,11 +81,20 @@ func TestCertificateLifecycle(t *testing.T) {
 		World: func(t testing.TB) *kittest.World { return newDashboardFixture(t).World },
 		Acts: []kittest.Act{
 			{Name: "off", Do: change(func(*cephv1.CephCluster) {}), Setup: true},
-			useCertificate("tls"), serves(selfSigned),
-			putSecret("issue", first), serves(first.Data[corev1.TLSCertKey]),
-			putSecret("renew", renewed), serves(renewed.Data[corev1.TLSCertKey]),
-			putSecret("the key of another certificate", broken), serves(renewed.Data[corev1.TLSCertKey]),
-			useCertificate(""), serves(selfSigned),
+			useCertificate("tls"),
+			serves(selfSigned),
+
+			putSecret("issue", first),
+			serves(first.Data[corev1.TLSCertKey]),
+
+			putSecret("renew", renewed),
+			serves(renewed.Data[corev1.TLSCertKey]),
+
+			putSecret("the key of another certificate", broken),
+			serves(renewed.Data[corev1.TLSCertKey]),
+
+			useCertificate(""),
+			serves(selfSigned),
 		},
 		Settle: time.Minute,
 	})
@@ -105,14 +116,24 @@ func TestStoredCertificateIsKept(t *testing.T) {
 		return nil
 	}}
 
-	l := play(t, store, putSecret("issue", secret), useCertificate(""), serves(chain), useCertificate("tls"), serves(chain))
-	if slices.ContainsFunc(l.ceph.Commands(), func(s cephtest.Sent) bool { return s.Prefix == "mgr module disable" }) {
+	f := play(t,
+		store,
+		putSecret("issue", secret),
+		useCertificate(""),
+		serves(chain),
+
+		useCertificate("tls"),
+		serves(chain),
+	)
+	if slices.ContainsFunc(f.ceph.Commands(), func(s cephtest.Sent) bool { return s.Prefix == "mgr module disable" }) {
 		t.Error("the dashboard was restarted, want it to keep running")
 	}
 }
 
 func TestExpiredCertificateIsReportedAndNotServed(t *testing.T) {
 	valid, expired := newTLSSecret(t), newTLSSecret(t)
+
+	// Give the second Secret a certificate for the same key that expired in 2020.
 	pair, err := tls.X509KeyPair(expired.Data[corev1.TLSCertKey], expired.Data[corev1.TLSPrivateKeyKey])
 	if err != nil {
 		t.Fatal(err)
@@ -125,7 +146,7 @@ func TestExpiredCertificateIsReportedAndNotServed(t *testing.T) {
 	}
 	expired.Data[corev1.TLSCertKey] = pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 
-	reports := func(want bool) kittest.Act {
+	reportsExpiry := func(want bool) kittest.Act {
 		return kittest.Act{Name: "check the condition", ReadOnly: true, Do: func(ctx context.Context, w *kittest.World) error {
 			var clusters cephv1.CephClusterList
 			if err := w.Env.Client.List(ctx, &clusters); err != nil {
@@ -138,9 +159,18 @@ func TestExpiredCertificateIsReportedAndNotServed(t *testing.T) {
 			return nil
 		}}
 	}
-	play(t, putSecret("issue", valid), useCertificate("tls"), reports(false),
-		putSecret("go back to an old one", expired), reports(true), serves(valid.Data[corev1.TLSCertKey]),
-		useCertificate(""), reports(false))
+	play(t,
+		putSecret("issue", valid),
+		useCertificate("tls"),
+		reportsExpiry(false),
+
+		putSecret("go back to an old one", expired),
+		reportsExpiry(true),
+		serves(valid.Data[corev1.TLSCertKey]),
+
+		useCertificate(""),
+		reportsExpiry(false),
+	)
 }
 
 func TestUnusableCertificateIsReported(t *testing.T) {
@@ -151,9 +181,9 @@ func TestUnusableCertificateIsReported(t *testing.T) {
 		secret *corev1.Secret
 		want   string
 	}{
-		"missing":             {nil, "does not exist"},
-		"empty":               {&corev1.Secret{}, "no valid pair"},
-		"too large for a mon": {huge, "64 KiB"},
+		"missing":             {secret: nil, want: "does not exist"},
+		"empty":               {secret: &corev1.Secret{}, want: "no valid pair"},
+		"too large for a mon": {secret: huge, want: "64 KiB"},
 	} {
 		cl := &cephv1.CephCluster{}
 		cl.Spec.Dashboard = cephv1.DashboardSpec{Enabled: true, SSL: true, SSLCertificateRef: "tls"}

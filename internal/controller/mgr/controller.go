@@ -60,17 +60,23 @@ func Options() kit.Options {
 
 // Observed is the input to Plan.
 type Observed struct {
-	Now         time.Time
-	Cluster     podspec.Cluster
-	Ready       bool // Ceph has answered
+	Now     time.Time
+	Cluster podspec.Cluster
+	// Ready means that Ceph has answered. Otherwise Unreachable is the error, and nothing was read from Ceph.
+	Ready       bool
 	Unreachable string
-	Stat        cephmgr.Stat
-	Modules     cephmgr.Modules
-	Config      []config.Option
-	Dashboard   Dashboard
-	Supplied    SuppliedCertificate
-	Mgrs        daemons.State
-	LostPods    daemons.LostPods
+
+	// Stat names the active mgr. Its field Available is also false if that mgr has stopped unnoticed by the mons.
+	Stat    cephmgr.Stat
+	Modules cephmgr.Modules
+	// Config is Ceph's configuration database.
+	Config    []config.Option
+	Dashboard Dashboard
+	// Supplied is the dashboard certificate that the user supplies.
+	Supplied SuppliedCertificate
+	// Mgrs has the mgrs' Deployments and pods. LostPods are those pods that are stuck on an unreachable node.
+	Mgrs     daemons.State
+	LostPods daemons.LostPods
 	// OldestClient is Ceph's require_min_compat_client. It is read only for the read balancer.
 	OldestClient string
 }
@@ -129,8 +135,10 @@ func (c *Controller) readCephAndMgrs(ctx context.Context, cl *cephv1.CephCluster
 	if err := c.observeMgrs(ctx, cl, cluster, keys, observed); err != nil {
 		return err
 	}
+
+	// The mons may still list a stopped mgr as active. Treat it as unavailable, because a command to it would block until the timeout.
 	if mustHandOver(*observed) {
-		observed.Stat.Available = false // a command to the stopped mgr would block until the timeout
+		observed.Stat.Available = false
 	}
 	if err := c.observeDashboard(ctx, cl, mgrClient, observed); err != nil {
 		return err
@@ -147,11 +155,11 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	plan := kit.Join(kit.Plan{Next: 15 * time.Second}, planMgrs(cl, observed), certificate.Plan(observed.Now, observed.Supplied.dates))
 
 	dash := spec.DashboardOf(cl.Spec.Dashboard)
-	port := spec.MetricsPort(cl.Spec.Monitoring)
-	for _, service := range spec.Services(observed.Cluster, port, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
+	metricsPort := spec.MetricsPort(cl.Spec.Monitoring)
+	for _, service := range spec.Services(observed.Cluster, metricsPort, dash, podspec.UserOf(&cl.Spec, cephv1.KeyDashboard, "")) {
 		plan.Apply = append(plan.Apply, service)
 	}
-	if port == 0 {
+	if metricsPort == 0 {
 		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App, Namespace: cl.Namespace}})
 	}
 	if dash == nil {
@@ -180,7 +188,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-// planRoleLabels labels each mgr pod as active or standby.
+// planRoleLabels labels each mgr pod as active or standby. The Services select the active one by that label.
 func planRoleLabels(observed Observed, plan *kit.Plan) {
 	for _, pod := range observed.Mgrs.AllPods() {
 		if pod.DeletionTimestamp != nil {

@@ -21,17 +21,17 @@ func deployment(id string, ready int32) *appsv1.Deployment {
 
 func TestActiveMgrRestartsLast(t *testing.T) {
 	for _, active := range []string{"a", "b"} {
-		if d := restartOrder(2, active); len(d) != 2 || d[1] != active || d[0] == active {
-			t.Errorf("active %s: %v", active, d)
+		if order := restartOrder(2, active); len(order) != 2 || order[1] != active || order[0] == active {
+			t.Errorf("active %s: order = %v, want the standby and then the active mgr", active, order)
 		}
 	}
 }
 
 // A standby starts when a new cluster is ready, or after a timeout.
 func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
-	made := time.Unix(1000, 0)
+	created := time.Unix(1000, 0)
 	first := deployment("a", 1)
-	first.CreationTimestamp = metav1.NewTime(made)
+	first.CreationTimestamp = metav1.NewTime(created)
 	ready := &cephv1.CephCluster{}
 	ready.Status.Phase, ready.Status.ObservedGeneration = cephv1.ConditionReady, 1
 	live := daemons.State{Deployments: map[string]*appsv1.Deployment{"a": first}}
@@ -41,13 +41,28 @@ func TestStandbyWaitsForTheClusterToBeReady(t *testing.T) {
 		observed Observed
 		want     bool
 	}{
-		{"nothing is there", &cephv1.CephCluster{}, Observed{Now: made}, true},
-		{"the first has just started", &cephv1.CephCluster{}, Observed{Now: made.Add(time.Second), Mgrs: live}, true},
-		{"the cluster is ready", ready, Observed{Now: made.Add(time.Second), Mgrs: live}, false},
-		{"the first is there for long", &cephv1.CephCluster{}, Observed{Now: made.Add(standbyAfter), Mgrs: live}, false},
+		{name: "no mgr exists yet", cl: &cephv1.CephCluster{}, observed: Observed{Now: created}, want: true},
+		{
+			name:     "the first mgr has just started",
+			cl:       &cephv1.CephCluster{},
+			observed: Observed{Now: created.Add(time.Second), Mgrs: live},
+			want:     true,
+		},
+		{
+			name:     "the cluster is ready",
+			cl:       ready,
+			observed: Observed{Now: created.Add(time.Second), Mgrs: live},
+			want:     false,
+		},
+		{
+			name:     "the first mgr is as old as standbyAfter",
+			cl:       &cephv1.CephCluster{},
+			observed: Observed{Now: created.Add(standbyAfter), Mgrs: live},
+			want:     false,
+		},
 	} {
 		if got := deferStandby(tc.cl, tc.observed); got != tc.want {
-			t.Errorf("%s: early = %v", tc.name, got)
+			t.Errorf("%s: deferStandby = %v, want %v", tc.name, got, tc.want)
 		}
 	}
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// namePrefix turns a mgr's ID into its name in Ceph, such as mgr.a.
 const namePrefix = "mgr."
 
 // restartOrder lists the standbys first, so that the active mgr fails over once, to an updated one.
@@ -36,6 +37,8 @@ func restartOrder(count int, active string) []string {
 	return ids
 }
 
+// observeMgrs describes the desired mgrs to package daemons, which creates, updates and removes them. It sets
+// observed.Mgrs and observed.LostPods.
 func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cluster access.Cluster, keys cephx.Keys, observed *Observed) (err error) {
 	observed.Mgrs = daemons.New(cluster, daemons.Set{
 		Type:    names.Mgr,
@@ -65,15 +68,19 @@ func (c *Controller) observeMgrs(ctx context.Context, cl *cephv1.CephCluster, cl
 		return err
 	}
 
-	// Mgrs keep no local state, and Ceph uses the newer of two with the same name.
+	// A pod on an unreachable node may still run. Deleting it by force is safe, because mgrs keep no local state, and Ceph
+	// uses the newer of two mgrs with the same name.
 	observed.LostPods, err = daemons.ObserveLostPods(ctx, c.Reader, observed.Mgrs.AllPods(), daemons.ForceDeleteAfter)
 	return err
 }
 
-// planMgrs waits only for the rollout: the cluster is ready without a standby, and while one is removed.
+// planMgrs creates, updates and removes mgrs, and fails over a stopped one. Of these, only the update can keep the cluster from
+// being ready: it is ready without a standby, and while a mgr is removed.
 func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	mgrs := observed.Mgrs
 	plan := kit.Join(mgrs.PlanRemoval(mgrs.Excess()), observed.LostPods.Plan())
+
+	// A wait for a removal becomes a plain requeue.
 	if plan.Wait != nil {
 		plan.Next = plan.Wait.For
 		plan.Wait = nil
@@ -89,12 +96,12 @@ func planMgrs(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-// mustHandOver reports whether a standby can replace an active mgr whose pod is stopping or has yet to start, as in
-// a rollout or a drain. A mgr exits without telling the mons, which would wait for its next pod, or for 30 seconds.
+// mustHandOver reports whether the operator must fail over to a standby, because the active mgr's pod is stopping or has yet to
+// start, as in a rollout or a drain. A mgr exits without telling the mons, which would wait for its next pod, or for 30 seconds.
 func mustHandOver(observed Observed) bool {
 	runs := func(p corev1.Pod) bool { return p.DeletionTimestamp == nil && p.Status.Phase == corev1.PodRunning }
-	active := observed.Mgrs.Pods[observed.Stat.Active]
-	stopped := len(active) > 0 && !slices.ContainsFunc(active, runs) // a mgr without pods may not be the operator's
+	activePods := observed.Mgrs.Pods[observed.Stat.Active]
+	stopped := len(activePods) > 0 && !slices.ContainsFunc(activePods, runs) // a mgr without pods may not be the operator's
 	return stopped && observed.Stat.NumStandby > 0 && slices.ContainsFunc(observed.Mgrs.AllPods(), runs)
 }
 
@@ -102,8 +109,8 @@ func mustHandOver(observed Observed) bool {
 // small machine, yet short if the first mgr cannot start.
 const standbyAfter = 90 * time.Second
 
-// deferStandby reports whether standbys should wait. A cluster that has never been ready needs no
-// failover, and loading mgr Python modules takes several CPU seconds from the starting OSDs.
+// deferStandby reports whether the creation of the standbys should wait. A new cluster needs no failover before it is
+// ready, and loading a mgr's Python modules takes several CPU seconds from the starting OSDs.
 func deferStandby(cl *cephv1.CephCluster, observed Observed) bool {
 	if cl.Status.ObservedGeneration > 0 && cl.Status.Phase == cephv1.ConditionReady {
 		return false
@@ -128,7 +135,8 @@ func desiredDeployment(cl *cephv1.CephCluster, cluster podspec.Cluster, id, keyV
 	return spec.Deployment(cluster, mgr, podspec.UserOf(&cl.Spec, cephv1.KeyMgr, cephv1.ResourcesKeyMgr))
 }
 
-// expectedMgrs returns the IDs of the mgrs, except those that may never start.
+// expectedMgrs returns the IDs of the mgrs that the disruption budget expects to run. It omits those that may never
+// start: a mgr whose Deployment the operator is told to skip, or whose pod cannot be scheduled.
 func expectedMgrs(observed Observed) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(observed.Mgrs.Deployments)), func(id string) bool {
 		return kube.Skipped(observed.Mgrs.Deployments[id]) || unschedulableReason(observed, id) != ""

@@ -22,6 +22,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// podOf returns the pod of a mgr. With the node "", the pod is unschedulable.
 func podOf(id, node string) corev1.Pod {
 	p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "mgr-" + id, UID: "u", Labels: map[string]string{"mgr": id}}, Spec: corev1.PodSpec{NodeName: node}}
 	if node == "" {
@@ -32,20 +33,21 @@ func podOf(id, node string) corev1.Pod {
 
 // An unschedulable standby is reported and blocks nothing.
 func TestUnschedulableStandbyDoesNotBlock(t *testing.T) {
-	for node, want := range map[string]bool{"": true, "n2": false} {
+	for node, unschedulable := range map[string]bool{"": true, "n2": false} {
 		observed := Observed{Stat: mgr.Stat{Active: "a"}, Mgrs: daemons.State{
 			Deployments: map[string]*appsv1.Deployment{"a": deployment("a", 1), "b": deployment("b", 0)},
 			Pods:        map[string][]corev1.Pod{"a": {podOf("a", "n1")}, "b": {podOf("b", node)}},
 		}}
-		if ids := expectedMgrs(observed); slices.Contains(ids, "b") == want {
-			t.Errorf("mgr b on node %q: the budget waits for %v", node, ids)
+		if ids := expectedMgrs(observed); slices.Contains(ids, "b") == unschedulable {
+			t.Errorf("mgr b on node %q: expectedMgrs = %v, want b among them only if it has a node", node, ids)
 		}
 		if c := unschedulableCondition(observed, 2); (c.Status == metav1.ConditionTrue) != (node == "") || node == "" && !strings.Contains(c.Message, "mgr b: 0/1 nodes") {
-			t.Errorf("mgr b on node %q: %+v", node, c)
+			t.Errorf("mgr b on node %q: condition = %+v, want True with the scheduler's message only without a node", node, c)
 		}
 	}
 }
 
+// In the names of the cases, "it" is the active mgr. active are its pods, and other are those of the second mgr.
 func TestAStoppedMgrHandsOver(t *testing.T) {
 	running, pending := corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodRunning}}, corev1.Pod{Status: corev1.PodStatus{Phase: corev1.PodPending}}
 	stopping := running
@@ -55,19 +57,19 @@ func TestAStoppedMgrHandsOver(t *testing.T) {
 		standbys      int
 		want          bool
 	}{
-		"its pod is stopping":           {[]corev1.Pod{stopping}, []corev1.Pod{running}, 1, true},
-		"its next pod has yet to start": {[]corev1.Pod{pending}, []corev1.Pod{running}, 1, true},
-		"it runs":                       {[]corev1.Pod{running}, []corev1.Pod{running}, 1, false},
-		"its next pod runs":             {[]corev1.Pod{stopping, running}, []corev1.Pod{running}, 1, false},
-		"it has no known pod":           {nil, []corev1.Pod{running}, 1, false},
-		"Ceph has no standby":           {[]corev1.Pod{stopping}, []corev1.Pod{running}, 0, false},
-		"the standby is stopping too":   {[]corev1.Pod{stopping}, []corev1.Pod{stopping}, 1, false},
+		"its pod is stopping":           {active: []corev1.Pod{stopping}, other: []corev1.Pod{running}, standbys: 1, want: true},
+		"its next pod has yet to start": {active: []corev1.Pod{pending}, other: []corev1.Pod{running}, standbys: 1, want: true},
+		"it runs":                       {active: []corev1.Pod{running}, other: []corev1.Pod{running}, standbys: 1, want: false},
+		"its next pod runs":             {active: []corev1.Pod{stopping, running}, other: []corev1.Pod{running}, standbys: 1, want: false},
+		"it has no known pod":           {other: []corev1.Pod{running}, standbys: 1, want: false},
+		"Ceph has no standby":           {active: []corev1.Pod{stopping}, other: []corev1.Pod{running}, standbys: 0, want: false},
+		"the standby is stopping too":   {active: []corev1.Pod{stopping}, other: []corev1.Pod{stopping}, standbys: 1, want: false},
 	} {
 		got := mustHandOver(Observed{
 			Stat: mgr.Stat{Active: "a", NumStandby: tc.standbys}, Mgrs: daemons.State{Pods: map[string][]corev1.Pod{"a": tc.active, "b": tc.other}},
 		})
 		if got != tc.want {
-			t.Errorf("%s: %v", name, got)
+			t.Errorf("%s: mustHandOver = %v, want %v", name, got, tc.want)
 		}
 	}
 }
@@ -82,6 +84,8 @@ func TestHandOverSurvivesCrashes(t *testing.T) {
 	}
 	evict := kittest.Act{Name: "evict mgr.a", Do: func(ctx context.Context, _ *kittest.World) error {
 		f.ceph.StopMgr("a")
+
+		// Until "mgr fail", any command for the active mgr is an error.
 		f.ceph.OnCommand(func(to ceph.Target, cmd ceph.Command) {
 			if cmd.Prefix == "mgr fail" {
 				f.ceph.OnCommand(nil)
@@ -89,6 +93,8 @@ func TestHandOverSurvivesCrashes(t *testing.T) {
 				t.Errorf("%q waits for the stopped mgr", cmd.Prefix)
 			}
 		})
+
+		// The replacement pod of mgr.a is pending, and the pod of mgr.b runs.
 		var errs []error
 		for id, phase := range map[string]corev1.PodPhase{"a": corev1.PodPending, "b": corev1.PodRunning} {
 			p := podOf(id, "n1")
@@ -103,7 +109,7 @@ func TestHandOverSurvivesCrashes(t *testing.T) {
 		var pod corev1.Pod
 		err := f.c.Get(ctx, kit.Key{Namespace: ns, Name: "mgr-b"}, &pod)
 		if stat, _ := mgr.New(f.ceph).Stat(ctx); stat.Active != "b" || pod.Labels[names.MgrRoleLabel] != "active" {
-			return fmt.Errorf("the mgrs are %+v, and the pod of mgr.b the labels %v", stat, pod.Labels)
+			return fmt.Errorf("the mgrs are %+v, and the pod of mgr.b has the labels %v, want b to be active in both", stat, pod.Labels)
 		}
 		return err
 	}}
@@ -120,7 +126,7 @@ func TestScalingDownRemovesTheUser(t *testing.T) {
 		return kittest.Act{Name: fmt.Sprint("mgr.b exists: ", want), ReadOnly: true, Do: func(ctx context.Context, _ *kittest.World) error {
 			secret, err := kube.Get(ctx, f.c, kit.Key{Namespace: ns, Name: "rook-ceph-mgr-b-keyring"}, &corev1.Secret{})
 			if user := f.ceph.Key("mgr.b") != ""; user != want || secret != want || f.ceph.Key("mgr.a") == "" {
-				return fmt.Errorf("it has a user: %v, and a Secret: %v", user, secret)
+				return fmt.Errorf("mgr.b has a user: %v, and a Secret: %v, want %v for both, and mgr.a to keep its user", user, secret, want)
 			}
 			return err
 		}}
@@ -139,8 +145,8 @@ func TestScalingDownRemovesTheUser(t *testing.T) {
 func TestAReservedModuleIsRefusedAlone(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "dashboard", Enabled: true}, {Name: "stats", Enabled: true}, {Name: "rook", Enabled: true}}
-	want := desiredModules(cl)
-	if !want["stats"] || want["rook"] || want["dashboard"] {
-		t.Error(want)
+	modules := desiredModules(cl)
+	if !modules["stats"] || modules["rook"] || modules["dashboard"] {
+		t.Errorf("desiredModules = %v, want stats on, and rook and dashboard off", modules)
 	}
 }

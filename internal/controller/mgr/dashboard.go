@@ -35,6 +35,7 @@ const PasswordSecret = "rook-ceph-dashboard-password"
 // dashboardUser is the dashboard account that PasswordSecret belongs to.
 const dashboardUser = "admin"
 
+// dashboard is the name of the mgr module.
 const dashboard = "dashboard"
 
 // Dashboard options derived from the spec.
@@ -49,10 +50,11 @@ const (
 	optCertificate = "mgr/dashboard/crt_file"
 )
 
-// readAtStart reports whether the running dashboard uses an option, and reads it only when it starts.
-func readAtStart(have []config.Option, option string) bool {
+// readAtStart reports whether a change of option needs a restart of the dashboard, which reads the option only when it starts.
+// Of the two port options, only the one in use counts.
+func readAtStart(stored []config.Option, option string) bool {
 	port := optPort
-	if options.Equal(effectiveValue(have, optSSL), "true") {
+	if options.Equal(effectiveValue(stored, optSSL), "true") {
 		port = optSSLPort
 	}
 	return slices.Contains([]string{optSSL, port, optPrefix}, option)
@@ -85,7 +87,7 @@ func (a AdminUser) String() string {
 
 // dashboardSettings returns the options derived from the spec. All are unset if the dashboard is
 // disabled.
-func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
+func dashboardSettings(cl *cephv1.CephCluster, stored []config.Option) []Setting {
 	settings := cl.Spec.Dashboard
 	port := strconv.Itoa(spec.ListenPort(settings))
 	sslPort := ""
@@ -96,10 +98,11 @@ func dashboardSettings(cl *cephv1.CephCluster, have []config.Option) []Setting {
 	// As with Rook, server_port has the port even while TLS makes the dashboard ignore it.
 	opts := []Setting{{optSSL, strconv.FormatBool(settings.SSL)}, {optPort, port}, {optSSLPort, sslPort}, {optPrefix, settings.URLPrefix}}
 
-	// Verification is set and removed with the spec's endpoint. It may otherwise serve one that the user has set.
+	// optAPIVerify is set together with the spec's endpoint, and removed when that endpoint leaves the spec. Otherwise it is
+	// left alone, because it may belong to an endpoint that the user has set in spec.cephConfig.
 	if settings.PrometheusEndpoint != "" {
 		opts = append(opts, Setting{optAPIVerify, strconv.FormatBool(settings.PrometheusEndpointSSLVerify)})
-	} else if mgrValue(have, optAPIHost) != "" && !setByUser(&cl.Spec, optAPIHost) {
+	} else if mgrValue(stored, optAPIHost) != "" && !setByUser(&cl.Spec, optAPIHost) {
 		opts = append(opts, Setting{Name: optAPIVerify})
 	}
 	opts = append(opts, Setting{optAPIHost, settings.PrometheusEndpoint})
@@ -127,6 +130,7 @@ func planDashboard(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) (p
 		plan.Create = append(plan.Create, cephx.Opaque(observed.Cluster, PasswordSecret, map[string][]byte{"password": []byte(state.NewPassword.Reveal())}))
 	}
 
+	// The remaining commands need the module to run in an active mgr.
 	if !observed.Modules.On(dashboard) || !observed.Stat.Available {
 		return problem
 	}
@@ -191,6 +195,8 @@ func (c *Controller) readOrGeneratePassword(ctx context.Context, cl *cephv1.Ceph
 	if random == nil {
 		random = rand.Reader
 	}
+
+	// The password is 24 random characters. Its suffix adds a symbol, an uppercase letter and a digit.
 	entropy := make([]byte, 15)
 	if _, err := io.ReadFull(random, entropy); err != nil {
 		return fmt.Errorf("generating the dashboard password: %w", err)
@@ -236,12 +242,14 @@ type passwords struct {
 	known map[string]comparison
 }
 
+// comparison is a cached result. inputHash identifies the bcrypt hash and the password that were compared.
 type comparison struct {
 	inputHash [sha256.Size]byte
 	same      bool
 }
 
-// matches reports whether hash matches password. An empty or unrecognized hash counts as a match.
+// matches reports whether the bcrypt hash matches password. An empty password, or an empty or unrecognized hash, counts as
+// a match, so that the operator changes nothing.
 func (p *passwords) matches(namespace string, hash, password ceph.Secret) bool {
 	if hash.IsZero() || password.IsZero() {
 		return true

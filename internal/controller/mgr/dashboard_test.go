@@ -60,42 +60,43 @@ func newDashboardFixture(t testing.TB) *dashboardFixture {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &dashboardFixture{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1)}
+	f := &dashboardFixture{c: store.Client(), ceph: cephtest.Healthy(t, 2, 1)}
 	for _, o := range childtest.Bootstrapped(t, ns) {
-		if err := l.c.Create(t.Context(), o); err != nil {
+		if err := f.c.Create(t.Context(), o); err != nil {
 			t.Fatal(err)
 		}
 	}
-	l.World = &kittest.World{
-		Env:  kit.Env{Client: l.c},
-		Data: l.ceph,
+	f.World = &kittest.World{
+		Env:  kit.Env{Client: f.c},
+		Data: f.ceph,
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			operator := pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"}
-			return &Controller{Reader: childtest.Reader(env.Client, l.ceph, operator), Random: constantReader{}}
+			return &Controller{Reader: childtest.Reader(env.Client, f.ceph, operator), Random: constantReader{}}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
 		Digest: func(ctx context.Context) (string, error) {
-			s, err := kittest.Digest(ctx, l.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})
-			return s + l.cephState(ctx), err
+			s, err := kittest.Digest(ctx, f.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ServiceList{})
+			return s + f.cephState(ctx), err
 		},
 	}
-	return l
+	return f
 }
 
-// cephState summarizes the dashboard's state in Ceph.
-func (l *dashboardFixture) cephState(ctx context.Context) string {
+// cephState summarizes the dashboard's state in Ceph. The first line says whether the module is on, each further line is
+// a mgr option, and the last line has the admin's password and whether that user and a certificate exist.
+func (f *dashboardFixture) cephState(ctx context.Context) string {
 	var out []string
-	mods, err := cephmgr.New(l.ceph).Modules(ctx)
-	out = append(out, fmt.Sprint(mods.On("dashboard"), err))
-	opts, err := config.New(l.ceph).Dump(ctx)
+	mods, err := cephmgr.New(f.ceph).Modules(ctx)
+	out = append(out, fmt.Sprintf("on=%v err=%v", mods.On("dashboard"), err))
+	opts, err := config.New(f.ceph).Dump(ctx)
 	for _, o := range opts {
 		if strings.HasPrefix(o.Name, "mgr/") {
 			out = append(out, o.Who()+" "+o.Name+"="+o.Value)
 		}
 	}
 	slices.Sort(out[1:])
-	password, made := l.ceph.DashboardPassword("admin")
-	crt, _ := cephmgr.New(l.ceph).HasDashboardCertificate(ctx)
-	return strings.Join(append(out, fmt.Sprintf("%v %s %v %v", err, password, made, crt)), "\n")
+	password, hasUser := f.ceph.DashboardPassword("admin")
+	hasCertificate, _ := cephmgr.New(f.ceph).HasDashboardCertificate(ctx)
+	return strings.Join(append(out, fmt.Sprintf("err=%v password=%s user=%v certificate=%v", err, password, hasUser, hasCertificate)), "\n")
 }
 
 func withDashboard(d cephv1.DashboardSpec) func(context.Context, *kittest.World) error {
@@ -103,7 +104,7 @@ func withDashboard(d cephv1.DashboardSpec) func(context.Context, *kittest.World)
 }
 
 // change creates or updates the CephCluster.
-func change(f func(*cephv1.CephCluster)) func(context.Context, *kittest.World) error {
+func change(edit func(*cephv1.CephCluster)) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		cl := &cephv1.CephCluster{
 			ObjectMeta: metav1.ObjectMeta{Name: "my", Namespace: ns},
@@ -113,7 +114,7 @@ func change(f func(*cephv1.CephCluster)) func(context.Context, *kittest.World) e
 		if client.IgnoreNotFound(err) != nil {
 			return err
 		}
-		f(cl)
+		edit(cl)
 		if err == nil {
 			st := cl.Status
 			if err := w.Env.Client.Update(ctx, cl); err != nil {
@@ -130,7 +131,7 @@ func change(f func(*cephv1.CephCluster)) func(context.Context, *kittest.World) e
 	}
 }
 
-// secret puts a password into the Secret, or deletes it.
+// secret puts a password into the Secret. With "", it deletes the Secret.
 func secret(password string) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		var s corev1.Secret
@@ -145,15 +146,16 @@ func secret(password string) func(context.Context, *kittest.World) error {
 	}
 }
 
+// play runs acts once on a new fixture, and returns that fixture.
 func play(t *testing.T, acts ...kittest.Act) *dashboardFixture {
 	t.Helper()
-	var l *dashboardFixture
+	var f *dashboardFixture
 	if _, err := kittest.Play(t, kittest.Scenario{
-		World: func(t testing.TB) *kittest.World { l = newDashboardFixture(t); return l.World }, Acts: acts, Settle: time.Minute,
+		World: func(t testing.TB) *kittest.World { f = newDashboardFixture(t); return f.World }, Acts: acts, Settle: time.Minute,
 	}, 0, kittest.Before); err != nil {
 		t.Fatal(err)
 	}
-	return l
+	return f
 }
 
 // The dashboard lifecycle, with a crash at every effect.
@@ -175,45 +177,61 @@ func TestDashboardLifecycle(t *testing.T) {
 	}
 }
 
+// Each case runs its acts, and compares the result with cephState.
 func TestDashboard(t *testing.T) {
-	const made = "obyha4dqobyha4dqobyha4dq-A1" // of always
+	const generated = "obyha4dqobyha4dqobyha4dq-A1" // the password that constantReader leads to
 	on := kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true})}
+
+	// setOwnOptions sets two options in spec.cephConfig, and in Ceph as the controller of that field would.
+	setOwnOptions := kittest.Act{Name: "own", Do: func(ctx context.Context, w *kittest.World) error {
+		cephOf(w).SetOption("mgr", "mgr/dashboard/url_prefix", "/own")
+		cephOf(w).SetOption("mgr", "mgr/prometheus/server_port", "9999")
+		return change(func(cl *cephv1.CephCluster) {
+			cl.Spec.CephConfig = map[string]map[string]string{"mgr": {"mgr/dashboard/url_prefix": "/own", "mgr/prometheus/server_port": "9999"}}
+		})(ctx, w)
+	}}
+
 	for _, tc := range []struct {
 		name string
 		acts []kittest.Act
 		want string
 	}{
-		{"on", []kittest.Act{on}, "true <nil>\nmgr mgr/dashboard/server_port=8443\n<nil> " + made + " true true"},
-		{"the password is changed", []kittest.Act{on, {Name: "edit", Do: secret("correct horse\n")}},
-			"true <nil>\nmgr mgr/dashboard/server_port=8443\n<nil> correct horse true true"},
-		{"the password is lost", []kittest.Act{on, {Name: "edit", Do: secret("correct horse")}, {Name: "lost", Do: secret("")}},
-			"true <nil>\nmgr mgr/dashboard/server_port=8443\n<nil> " + made + " true true"},
-		{"no TLS", []kittest.Act{{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, URLPrefix: "/c"})}},
-			"true <nil>\nmgr mgr/dashboard/server_port=7000\nmgr mgr/dashboard/ssl=false\nmgr mgr/dashboard/url_prefix=/c\n<nil> " + made + " true false"},
-		{"off again", []kittest.Act{on, {Name: "off", Do: withDashboard(cephv1.DashboardSpec{})}}, "false <nil>\n<nil> " + made + " true true"},
-		{"the user's own options stay", []kittest.Act{{Name: "own", Do: func(ctx context.Context, w *kittest.World) error {
-			return change(func(cl *cephv1.CephCluster) {
-				cl.Spec.CephConfig = map[string]map[string]string{"mgr": {"mgr/dashboard/url_prefix": "/own", "mgr/prometheus/server_port": "9999"}}
-			})(ctx, w)
-		}}}, "false <nil>\nmgr mgr/dashboard/url_prefix=/own\nmgr mgr/prometheus/server_port=9999\n<nil>  false false"},
+		{
+			name: "on",
+			acts: []kittest.Act{on},
+			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=8443\nerr=<nil> password=" + generated + " user=true certificate=true",
+		},
+		{
+			name: "the password is changed",
+			acts: []kittest.Act{on, {Name: "edit", Do: secret("correct horse\n")}},
+			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=8443\nerr=<nil> password=correct horse user=true certificate=true",
+		},
+		{
+			name: "the password is lost",
+			acts: []kittest.Act{on, {Name: "edit", Do: secret("correct horse")}, {Name: "lost", Do: secret("")}},
+			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=8443\nerr=<nil> password=" + generated + " user=true certificate=true",
+		},
+		{
+			name: "no TLS",
+			acts: []kittest.Act{{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, URLPrefix: "/c"})}},
+			want: "on=true err=<nil>\nmgr mgr/dashboard/server_port=7000\nmgr mgr/dashboard/ssl=false\nmgr mgr/dashboard/url_prefix=/c\n" +
+				"err=<nil> password=" + generated + " user=true certificate=false",
+		},
+		{
+			name: "off again",
+			acts: []kittest.Act{on, {Name: "off", Do: withDashboard(cephv1.DashboardSpec{})}},
+			want: "on=false err=<nil>\nerr=<nil> password=" + generated + " user=true certificate=true",
+		},
+		{
+			name: "the user's own options stay",
+			acts: []kittest.Act{setOwnOptions},
+			want: "on=false err=<nil>\nmgr mgr/dashboard/url_prefix=/own\nmgr mgr/prometheus/server_port=9999\n" +
+				"err=<nil> password= user=false certificate=false",
+		},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			var l *dashboardFixture
-			acts := tc.acts
-			if tc.acts[0].Name == "own" {
-				first := acts[0].Do
-				acts = []kittest.Act{{Name: "own", Do: func(ctx context.Context, w *kittest.World) error {
-					l.ceph.SetOption("mgr", "mgr/dashboard/url_prefix", "/own")
-					l.ceph.SetOption("mgr", "mgr/prometheus/server_port", "9999")
-					return first(ctx, w)
-				}}}
-			}
-			if _, err := kittest.Play(t, kittest.Scenario{
-				World: func(t testing.TB) *kittest.World { l = newDashboardFixture(t); return l.World }, Acts: acts, Settle: time.Minute,
-			}, 0, kittest.Before); err != nil {
-				t.Fatal(err)
-			}
-			if diff := cmp.Diff(tc.want, l.cephState(t.Context())); diff != "" {
+			f := play(t, tc.acts...)
+			if diff := cmp.Diff(tc.want, f.cephState(t.Context())); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
@@ -222,14 +240,14 @@ func TestDashboard(t *testing.T) {
 
 // Startup options are set while the dashboard is disabled.
 func TestTheDashboardStartsAfterItsOptionsAreSet(t *testing.T) {
-	l := play(t,
+	f := play(t,
 		kittest.Act{Name: "on", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000})},
 		kittest.Act{Name: "prefix", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000, URLPrefix: "/x"})},
 		kittest.Act{Name: "a Prometheus", Do: withDashboard(cephv1.DashboardSpec{Enabled: true, SSL: true, Port: 9000, URLPrefix: "/x", PrometheusEndpoint: "http://p"})},
 	)
 	re := regexp.MustCompile(`\bmgr/dashboard/\w+|\bdashboard\b`)
 	var got []string
-	for _, s := range l.ceph.Commands() {
+	for _, s := range f.ceph.Commands() {
 		if m := re.FindString(s.Command); s.Mutating && m != "" {
 			got = append(got, s.Prefix+" "+m)
 		}
@@ -254,13 +272,17 @@ func TestSamePassword(t *testing.T) {
 		hash, password string
 		want           bool
 	}{
-		{string(hash), "right", true}, {string(hash), "wrong", false}, {string(hash), "right", true},
-		{"a hash of another kind", "right", true}, {"", "right", true}, {string(hash), "", true},
+		{hash: string(hash), password: "right", want: true},
+		{hash: string(hash), password: "wrong", want: false},
+		{hash: string(hash), password: "right", want: true},
+		{hash: "a hash of another kind", password: "right", want: true},
+		{hash: "", password: "right", want: true},
+		{hash: string(hash), password: "", want: true},
 	} {
 		var p passwords
 		for range 2 { // the second answer is the remembered one
 			if got := p.matches(ns, ceph.NewSecret(tc.hash), ceph.NewSecret(tc.password)); got != tc.want {
-				t.Errorf("%q, %q: %v", tc.hash, tc.password, got)
+				t.Errorf("matches(%q, %q) = %v, want %v", tc.hash, tc.password, got, tc.want)
 			}
 		}
 	}
@@ -273,11 +295,11 @@ func TestEmptyPasswordIsReported(t *testing.T) {
 	var p kit.Plan
 	planModules(cl, Observed{Dashboard: Dashboard{SecretEmpty: true}, Modules: cephmgr.Modules{Enabled: []string{"dashboard"}}, Stat: cephmgr.Stat{Available: true}}, &p)
 	if c := p.Conditions[0]; c.Status != metav1.ConditionFalse || !strings.Contains(c.Message, PasswordSecret) || len(p.Create) > 0 {
-		t.Errorf("%s", p)
+		t.Errorf("plan = %s, want a condition that names the Secret, and no new Secret", p)
 	}
 	for _, a := range p.Do {
 		if _, ok := a.(AdminUser); ok {
-			t.Errorf("%s", p)
+			t.Errorf("plan = %s, want no change of the admin user", p)
 		}
 	}
 }

@@ -25,6 +25,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file decides which mgr modules are on, and which options the spec sets for them.
+
 // setRoleLabel sets the role label on a mgr pod.
 func setRoleLabel(pod *corev1.Pod, role string) kit.Patch {
 	patch := kit.Edit("labelling pod "+pod.Name+" "+role, pod, func(pod *corev1.Pod) {
@@ -45,6 +47,7 @@ func (s Setting) change() ceph.Change {
 	return config.Set("mgr", s.Name, s.Value, false)
 }
 
+// module returns the module of the option, whose name has the form mgr/<module>/<option>.
 func (s Setting) module() string { return strings.Split(s.Name, "/")[1] }
 
 // field returns the part of the spec that determines the option.
@@ -52,13 +55,15 @@ func (s Setting) field() string {
 	return map[string]string{dashboard: "spec.dashboard", "prometheus": "spec.monitoring", balancer: "spec.mgr.modules"}[s.module()]
 }
 
-// Optional is a change to a module whose failure leaves the cluster ready.
+// Optional wraps a change to a module. If Ceph refuses the change, Controller.Do reports spec.ReasonModuleFailed,
+// which leaves the cluster ready.
 type Optional struct{ kit.Action }
 
-// reservedModules are controlled by other spec fields or must stay disabled. Package unhandled reports them.
+// reservedModules cannot be switched in spec.mgr.modules: other fields control them, or they must stay disabled.
+// Package unhandled reports such entries.
 var reservedModules = [...]string{"dashboard", "prometheus", "crash", "rook"}
 
-// orchestrator selects a backend. While it names a disabled module, "ceph nfs" fails.
+// orchestrator is the option that selects the mgr's orchestrator module. While it names a disabled module, "ceph nfs" fails.
 const orchestrator = "mgr/orchestrator/orchestrator"
 
 // The balancer's module is always on. balancerActive is the option behind "ceph balancer on" and "off", which
@@ -82,6 +87,7 @@ func balancerOf(cl *cephv1.CephCluster) (entry cephv1.Module, listed bool) {
 	return cephv1.Module{}, false
 }
 
+// balancesReads reports whether the spec turns the balancer on in a mode that also balances reads.
 func balancesReads(cl *cephv1.CephCluster) bool {
 	m, _ := balancerOf(cl)
 	return m.Enabled && slices.Contains([]string{"read", "upmap-read"}, m.Settings.BalancerMode)
@@ -102,8 +108,9 @@ func desiredModules(cl *cephv1.CephCluster) map[string]bool {
 	return want
 }
 
-// removedModules returns the modules that the mgrs have lost in an upgrade, once all daemons are upgraded. Disabling
-// one respawns the mgr. If it has just become active, that leaves CephFS sessions that delay an MDS failover by 45 seconds.
+// removedModules returns the modules that Ceph 20 no longer has, so that they are disabled. It returns them only once all
+// daemons are upgraded: disabling a module respawns the mgr, and if that mgr has just become active, it leaves CephFS
+// sessions behind that delay an MDS failover by 45 seconds.
 func removedModules(cl *cephv1.CephCluster) []string {
 	status := cl.Status.CephStatus
 	if status == nil || status.Versions == nil {
@@ -117,8 +124,9 @@ func removedModules(cl *cephv1.CephCluster) []string {
 	return []string{"restful", "zabbix"}
 }
 
-// planModules plans module and option changes. An unavailable module sets a condition but blocks
-// nothing.
+// planModules adds the changes to modules and their options to plan. An unavailable module sets a condition but blocks nothing.
+//
+// The actions form two groups. Those of planModuleOptions run in order and stop at a failure. The rest are independent.
 func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	var problems []string
 	want := desiredModules(cl)
@@ -132,16 +140,16 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 	}
 
 	version := pods.ServedVersion(cl, observed.Cluster.CephVersion)
-	noReadBalancer := balancesReads(cl) && !version.Has(release.ReadBalancer)
-	if noReadBalancer {
+	readBalancerUnsupported := balancesReads(cl) && !version.Has(release.ReadBalancer)
+	if readBalancerUnsupported {
 		problems = append(problems, cephv1.WithHint("spec.mgr.modules: the balancerMode read or upmap-read needs Ceph 19 or later", "upgrade Ceph, or use upmap"))
 	}
-	planModuleOptions(cl, observed, want[dashboard], noReadBalancer, plan)
+	planModuleOptions(cl, observed, want[dashboard], readBalancerUnsupported, plan)
 
-	// The actions from here on run even if one of them fails.
+	// The actions from here on are wrapped in kit.Each below, so that the others run even if one of them fails.
 	firstIndependent := len(plan.Do)
 	allowsOlderClients := observed.OldestClient != "" && observed.OldestClient < readBalancerClient // releases are named alphabetically
-	if balancesReads(cl) && !noReadBalancer && allowsOlderClients {
+	if balancesReads(cl) && !readBalancerUnsupported && allowsOlderClients {
 		plan.Do = append(plan.Do, cephosd.RequireClient(readBalancerClient))
 	}
 
@@ -155,15 +163,18 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 		problems = append(problems, problem)
 	}
 
-	if plan.Wait == nil && observed.Stat.Available { // otherwise a failure would hide the wait
+	// Optional turns a refusal into a wait that leaves the cluster ready. While the mgrs themselves are not ready, that
+	// would hide the wait for them.
+	if plan.Wait == nil && observed.Stat.Available {
 		for i := firstModuleAction; i < len(plan.Do); i++ {
 			plan.Do[i] = Optional{plan.Do[i]}
 		}
 	}
-	if rest := slices.Clone(plan.Do[firstIndependent:]); len(rest) > 1 {
-		plan.Do = append(plan.Do[:firstIndependent], kit.Each(rest))
+	if independent := slices.Clone(plan.Do[firstIndependent:]); len(independent) > 1 {
+		plan.Do = append(plan.Do[:firstIndependent], kit.Each(independent))
 	}
 
+	// A condition without a status is removed, so the condition exists only while there are problems.
 	condition := kit.Condition{Type: names.ConditionMgrModulesConfigured}
 	if len(problems) > 0 {
 		condition.Status = metav1.ConditionFalse
@@ -175,11 +186,11 @@ func planModules(cl *cephv1.CephCluster, observed Observed, plan *kit.Plan) {
 }
 
 // planModuleOptions plans the changes to the modules' options and the dashboard's certificate, which run in order.
-func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, noReadBalancer bool, plan *kit.Plan) {
+func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard, readBalancerUnsupported bool, plan *kit.Plan) {
 	changes := slices.DeleteFunc(changedSettings(cl, observed.Config), func(setting Setting) bool {
 		// Ceph rejects the options of a module that no mgr has loaded.
 		wouldBeRejected := setting.Value != "" && !moduleLoaded(observed.Modules, setting.module())
-		unsupportedMode := noReadBalancer && setting.Name == balancerMode
+		unsupportedMode := readBalancerUnsupported && setting.Name == balancerMode
 		return wouldBeRejected || unsupportedMode
 	})
 
@@ -199,6 +210,7 @@ func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard,
 		}
 	}
 
+	// The module rook stays disabled, so it must not remain the selected orchestrator.
 	if mgrValue(observed.Config, orchestrator) == "rook" && !setByUser(&cl.Spec, orchestrator) {
 		plan.Do = append(plan.Do, Setting{Name: orchestrator}.change())
 	}
@@ -206,6 +218,7 @@ func planModuleOptions(cl *cephv1.CephCluster, observed Observed, wantDashboard,
 
 // switchModules returns the actions that enable and disable modules, and why others cannot be switched.
 func switchModules(observed Observed, want map[string]bool) (do []kit.Action, problems []string) {
+	// Until a mgr has reported its modules, Ceph lists none as disabled, and every module would look missing.
 	modulesListed := observed.Stat.Available || len(observed.Modules.Disabled) > 0
 	for _, name := range slices.Sorted(maps.Keys(want)) {
 		if want[name] == observed.Modules.On(name) {
@@ -227,6 +240,7 @@ func switchModules(observed Observed, want map[string]bool) (do []kit.Action, pr
 	return do, problems
 }
 
+// fieldOf returns the field of the spec that enables a module.
 func fieldOf(module string) string {
 	switch module {
 	case dashboard:
@@ -274,26 +288,26 @@ func defaultOf(name string) string {
 }
 
 // inheritedValue returns the value that an option has unless the mgr section sets it.
-func inheritedValue(have []config.Option, name string) string {
-	return cmp.Or(valueIn(have, "global", name), defaultOf(name))
+func inheritedValue(stored []config.Option, name string) string {
+	return cmp.Or(valueIn(stored, "global", name), defaultOf(name))
 }
 
 // effectiveValue returns the value that the mgrs use.
-func effectiveValue(have []config.Option, name string) string {
-	return cmp.Or(mgrValue(have, name), inheritedValue(have, name))
+func effectiveValue(stored []config.Option, name string) string {
+	return cmp.Or(mgrValue(stored, name), inheritedValue(stored, name))
 }
 
-// changedSettings returns the changes that give the mgrs the values of the spec. How a value is stored
-// does not matter: Rook stores other options for the same spec, and a change can restart the mgr.
-func changedSettings(cl *cephv1.CephCluster, have []config.Option) (changes []Setting) {
-	for _, setting := range settingsOf(cl, have) {
-		unset := inheritedValue(have, setting.Name)
-		want := cmp.Or(setting.Value, unset)
+// changedSettings returns the changes that give the mgrs the values of the spec. stored is Ceph's configuration database.
+// Only effective values are compared, because Rook stores other options for the same spec, and a change can restart the dashboard.
+func changedSettings(cl *cephv1.CephCluster, stored []config.Option) (changes []Setting) {
+	for _, setting := range settingsOf(cl, stored) {
+		inherited := inheritedValue(stored, setting.Name)
+		want := cmp.Or(setting.Value, inherited)
 		switch {
-		case options.Equal(want, effectiveValue(have, setting.Name)):
+		case options.Equal(want, effectiveValue(stored, setting.Name)):
 			continue
-		case options.Equal(want, unset):
-			changes = append(changes, Setting{Name: setting.Name})
+		case options.Equal(want, inherited):
+			changes = append(changes, Setting{Name: setting.Name}) // removing the option gives the desired value
 		default:
 			changes = append(changes, setting)
 		}
@@ -302,7 +316,7 @@ func changedSettings(cl *cephv1.CephCluster, have []config.Option) (changes []Se
 }
 
 // settingsOf returns the mgr options derived from the spec. An empty value means unset.
-func settingsOf(cl *cephv1.CephCluster, have []config.Option) []Setting {
+func settingsOf(cl *cephv1.CephCluster, stored []config.Option) []Setting {
 	opts := []Setting{{Name: optMetricsPort}}
 	if port := spec.MetricsPort(cl.Spec.Monitoring); port > 0 {
 		opts[0].Value = strconv.Itoa(int(port))
@@ -318,11 +332,11 @@ func settingsOf(cl *cephv1.CephCluster, have []config.Option) []Setting {
 		}
 	}
 
-	opts = append(opts, dashboardSettings(cl, have)...)
+	opts = append(opts, dashboardSettings(cl, stored)...)
 	return slices.DeleteFunc(opts, func(o Setting) bool { return setByUser(&cl.Spec, o.Name) })
 }
 
-// setByUser reports whether the user sets a mgr option explicitly. That value wins; otherwise two
+// setByUser reports whether spec.cephConfig or spec.cephConfigFromSecret sets a mgr option. That value wins; otherwise two
 // controllers would keep overwriting each other.
 func setByUser(spec *cephv1.ClusterSpec, option string) bool {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(spec.CephConfig["mgr"])), maps.Keys(spec.CephConfigFromSecret["mgr"]))
@@ -330,10 +344,10 @@ func setByUser(spec *cephv1.ClusterSpec, option string) bool {
 }
 
 // mgrValue returns an option from the mgr section, or "" if unset.
-func mgrValue(have []config.Option, name string) string { return valueIn(have, "mgr", name) }
+func mgrValue(stored []config.Option, name string) string { return valueIn(stored, "mgr", name) }
 
-func valueIn(have []config.Option, who, name string) string {
-	for _, o := range have {
+func valueIn(stored []config.Option, who, name string) string {
+	for _, o := range stored {
 		if o.Name == name && o.Who() == who {
 			return o.Value
 		}
@@ -341,7 +355,7 @@ func valueIn(have []config.Option, who, name string) string {
 	return ""
 }
 
-// Do implements kit.Doer.
+// Do implements kit.Doer. It carries out this package's two actions, Optional and AdminUser, and passes on all others.
 func (c *Controller) Do(ctx context.Context, cl *cephv1.CephCluster, action kit.Action) error {
 	if optional, ok := action.(Optional); ok {
 		err := c.Do(ctx, cl, optional.Action)

@@ -12,6 +12,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
+// The image lacks the dashboard, and progress cannot be disabled. Both are reported, and prometheus is still enabled.
 func TestMissingModuleBlocksNothing(t *testing.T) {
 	cl := &cephv1.CephCluster{}
 	cl.Spec.Dashboard.Enabled = true
@@ -21,18 +22,19 @@ func TestMissingModuleBlocksNothing(t *testing.T) {
 	if err := json.Unmarshal([]byte(`{"always_on_modules":["progress"],"disabled_modules":[{"name":"prometheus","can_run":true}]}`), &observed.Modules); err != nil {
 		t.Fatal(err)
 	}
-	var p kit.Plan
-	planModules(cl, observed, &p)
-	if got := fmt.Sprint(p.Do); got != "[enabling mgr module prometheus]" {
-		t.Errorf("actions: %s", got)
+	var plan kit.Plan
+	planModules(cl, observed, &plan)
+	if got := fmt.Sprint(plan.Do); got != "[enabling mgr module prometheus]" {
+		t.Errorf("actions = %s, want only the enabling of prometheus", got)
 	}
-	if m := p.Conditions[0].Message; !strings.Contains(m, "spec.dashboard.enabled") || !strings.Contains(m, "progress is always on") || strings.Contains(m, "rook") {
-		t.Errorf("condition: %s", m)
+	if m := plan.Conditions[0].Message; !strings.Contains(m, "spec.dashboard.enabled") || !strings.Contains(m, "progress is always on") || strings.Contains(m, "rook") {
+		t.Errorf("condition = %s, want it to name the dashboard and progress, but not rook", m)
 	}
+
 	// Once every module of the image is on, Ceph lists none as disabled.
-	observed.Modules.Enabled, observed.Modules.Disabled, p = []string{"prometheus"}, nil, kit.Plan{}
-	if planModules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "spec.dashboard.enabled") {
-		t.Errorf("%s", p)
+	observed.Modules.Enabled, observed.Modules.Disabled, plan = []string{"prometheus"}, nil, kit.Plan{}
+	if planModules(cl, observed, &plan); len(plan.Do) > 0 || !strings.Contains(plan.Conditions[0].Message, "spec.dashboard.enabled") {
+		t.Errorf("plan = %s, want no action, and the dashboard still reported", plan)
 	}
 }
 
@@ -42,12 +44,14 @@ func TestRooksDefaultModulesAreNoProblem(t *testing.T) {
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "pg_autoscaler", Enabled: true}, {Name: "rook", Enabled: true}}
 	var observed Observed
 	observed.Stat.Available, observed.Modules.AlwaysOn, observed.Modules.Enabled = true, []string{"pg_autoscaler"}, []string{"prometheus"}
-	var p kit.Plan
-	if planModules(cl, observed, &p); len(p.Do) > 0 || p.Conditions[0].Status != "" {
-		t.Errorf("%s: %+v", p, p.Conditions)
+	var plan kit.Plan
+	if planModules(cl, observed, &plan); len(plan.Do) > 0 || plan.Conditions[0].Status != "" {
+		t.Errorf("plan = %s with the conditions %+v, want no action and no problem", plan, plan.Conditions)
 	}
 }
 
+// backend is the stored orchestrator, mode is the balancer's, and oldest is require_min_compat_client.
+// want is a part of the planned actions, or "" if there must be none.
 func TestOptionsThatOtherFeaturesDependOn(t *testing.T) {
 	for name, c := range map[string]struct{ backend, mode, oldest, want string }{
 		"Rook's orchestrator":  {backend: "rook", want: orchestrator},
@@ -60,21 +64,24 @@ func TestOptionsThatOtherFeaturesDependOn(t *testing.T) {
 		cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "balancer", Enabled: true, Settings: cephv1.ModuleSettings{BalancerMode: c.mode}}}
 		observed := Observed{OldestClient: c.oldest, Config: []config.Option{{Section: "mgr", Name: orchestrator, Value: c.backend}}}
 		observed.Cluster.CephVersion = "20.2.4-0"
-		var p kit.Plan
-		planModules(cl, observed, &p)
-		if (len(p.Do) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(p.Do), c.want) {
-			t.Errorf("%s: %s", name, p)
+		var plan kit.Plan
+		planModules(cl, observed, &plan)
+		if (len(plan.Do) > 0) != (c.want != "") || !strings.Contains(fmt.Sprint(plan.Do), c.want) {
+			t.Errorf("%s: plan = %s, want actions with %q, or none if that is empty", name, plan, c.want)
 		}
 	}
 }
 
 // Only a change of the effective value is written, and only one that the dashboard uses restarts it.
 func TestEffectiveDashboardSettings(t *testing.T) {
+	// rook is what Rook stores for a dashboard with TLS.
 	const rook = "server_port=8443 PROMETHEUS_API_SSL_VERIFY=false"
 	for name, c := range map[string]struct {
-		spec         cephv1.DashboardSpec
-		global       string
-		stored, want string
+		spec cephv1.DashboardSpec
+		// global and stored are the dashboard's options in the sections global and mgr.
+		global, stored string
+		// want lists the planned commands, each as its last word and its option.
+		want string
 	}{
 		"Rook with TLS":           {spec: cephv1.DashboardSpec{SSL: true}, stored: rook},
 		"Rook without TLS":        {stored: "ssl=False server_port=7000 PROMETHEUS_API_SSL_VERIFY=false"},
@@ -98,10 +105,12 @@ func TestEffectiveDashboardSettings(t *testing.T) {
 				observed.Config = append(observed.Config, config.Option{Section: section, Name: "mgr/dashboard/" + option, Value: value})
 			}
 		}
-		var p kit.Plan
-		planModules(cl, observed, &p)
+		var plan kit.Plan
+		planModules(cl, observed, &plan)
+
+		// Shorten "config set mgr/dashboard/ssl" to "set ssl", and "mgr module disable" to "disable".
 		var got []string
-		for _, action := range p.Do {
+		for _, action := range plan.Do {
 			command := action.(ceph.Change).Command
 			option, _ := command.Args["name"].(string)
 			got = append(got, strings.TrimSpace(command.Prefix[strings.LastIndex(command.Prefix, " "):]+" "+strings.TrimPrefix(option, "mgr/dashboard/")))
@@ -112,19 +121,19 @@ func TestEffectiveDashboardSettings(t *testing.T) {
 	}
 }
 
-// Ceph 18 enables restful by default.
+// Ceph 18 enables restful by default, and Ceph 20 no longer has it. It is disabled and reported only once no daemon runs Ceph 18.
 func TestModulesThatAnUpgradeRemoves(t *testing.T) {
 	const reef, tentacle = "ceph version 18.2.7", "ceph version 20.2.4"
-	for want, all := range map[string]map[string]int{"[]": {reef: 1, tentacle: 1}, "[disabling mgr module restful]": {tentacle: 2}} {
+	for want, versions := range map[string]map[string]int{"[]": {reef: 1, tentacle: 1}, "[disabling mgr module restful]": {tentacle: 2}} {
 		cl := &cephv1.CephCluster{}
 		cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "restful", Enabled: true}}
-		cl.Status.CephStatus = &cephv1.CephStatus{Versions: &cephv1.CephDaemonsVersions{Mgr: map[string]int{tentacle: 2}, Overall: all}}
+		cl.Status.CephStatus = &cephv1.CephStatus{Versions: &cephv1.CephDaemonsVersions{Mgr: map[string]int{tentacle: 2}, Overall: versions}}
 		var observed Observed
 		observed.Stat.Available, observed.Modules.Enabled = true, []string{"prometheus", "restful"}
-		var p kit.Plan
-		planModules(cl, observed, &p)
-		if fmt.Sprint(p.Do) != want || strings.Contains(p.Conditions[0].Message, "has removed the module restful") != (len(p.Do) > 0) {
-			t.Errorf("%v: %s: %+v", all, p, p.Conditions)
+		var plan kit.Plan
+		planModules(cl, observed, &plan)
+		if fmt.Sprint(plan.Do) != want || strings.Contains(plan.Conditions[0].Message, "has removed the module restful") != (len(plan.Do) > 0) {
+			t.Errorf("with %v: plan = %s with the conditions %+v, want the actions %s, and a report only with an action", versions, plan, plan.Conditions, want)
 		}
 	}
 }
@@ -134,8 +143,8 @@ func TestReadBalancerOnCeph18(t *testing.T) {
 	cl.Spec.Mgr.Modules = []cephv1.Module{{Name: "balancer", Enabled: true, Settings: cephv1.ModuleSettings{BalancerMode: "read"}}}
 	observed := Observed{OldestClient: "luminous"}
 	observed.Cluster.CephVersion, observed.Modules.AlwaysOn = "18.2.7-0", []string{"balancer"}
-	var p kit.Plan
-	if planModules(cl, observed, &p); len(p.Do) > 0 || !strings.Contains(p.Conditions[0].Message, "needs Ceph 19") {
-		t.Errorf("%s: %+v", p, p.Conditions)
+	var plan kit.Plan
+	if planModules(cl, observed, &plan); len(plan.Do) > 0 || !strings.Contains(plan.Conditions[0].Message, "needs Ceph 19") {
+		t.Errorf("plan = %s with the conditions %+v, want no action, and Ceph 19 named", plan, plan.Conditions)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
+// Each row gives a rule, a CephCluster's spec, one of the functions below that extracts an effect of the spec, and the expected effect.
 func TestRookSemantics(t *testing.T) {
 	pod := func(o *cephv1.CephCluster) corev1.PodTemplateSpec {
 		return desiredDeployment(o, pods.Cluster(o, pods.Operator{}, settings.Default(), "", ""), "a", "").Spec.Template
@@ -28,7 +29,7 @@ func TestRookSemantics(t *testing.T) {
 	hasPDB := func(o *cephv1.CephCluster) any {
 		return spec.Budget(podspec.Cluster{}, o.Spec.Mgr.EffectiveCount()) != nil
 	}
-	apart := func(o *cephv1.CephCluster) any {
+	requiredAntiAffinity := func(o *cephv1.CephCluster) any {
 		var keys []string
 		for _, term := range pod(o).Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
 			keys = append(keys, term.TopologyKey)
@@ -39,7 +40,8 @@ func TestRookSemantics(t *testing.T) {
 		u := podspec.UserOf(&o.Spec, cephv1.KeyDashboard, "")
 		return spec.Services(podspec.Cluster{Namespace: "ns"}, spec.MetricsPort(o.Spec.Monitoring), spec.DashboardOf(o.Spec.Dashboard), u)
 	}
-	metadata := func(o *cephv1.CephCluster) any { return fmt.Sprint(services(o)[1].Labels, services(o)[1].Annotations) }
+	dashboardServiceMetadata := func(o *cephv1.CephCluster) any { return fmt.Sprint(services(o)[1].Labels, services(o)[1].Annotations) }
+	// ports maps each Service's port to its target port.
 	ports := func(o *cephv1.CephCluster) any {
 		targets := map[int32]int32{}
 		for _, s := range services(o) {
@@ -50,6 +52,7 @@ func TestRookSemantics(t *testing.T) {
 	enabled := func(o *cephv1.CephCluster) any { return desiredModules(o) }
 	changes := func(o *cephv1.CephCluster) any { return changedSettings(o, nil) }
 	reads := func(o *cephv1.CephCluster) any { return balancesReads(o) }
+	// afterBalancerOff describes the plan for a cluster in which somebody has run "ceph balancer off".
 	afterBalancerOff := func(o *cephv1.CephCluster) any {
 		observed := Observed{Config: []config.Option{{Section: "mgr", Name: balancerActive, Value: "false"}}}
 		observed.Modules.AlwaysOn = []string{balancer}
@@ -69,7 +72,7 @@ func TestRookSemantics(t *testing.T) {
 	}
 
 	spectest.Row(t, "the dashboard's Service gets the labels and annotations of dashboard and all, but keeps its app label",
-		`dashboard: {enabled: true}, labels: {all: {a: b}, dashboard: {app: x}}, annotations: {dashboard: {c: d}}`, metadata, "map[a:b app:rook-ceph-mgr rook_cluster:ns] map[c:d]")
+		`dashboard: {enabled: true}, labels: {all: {a: b}, dashboard: {app: x}}, annotations: {dashboard: {c: d}}`, dashboardServiceMetadata, "map[a:b app:rook-ceph-mgr rook_cluster:ns] map[c:d]")
 	spectest.Row(t, "a mgr is annotated for Prometheus by default",
 		``, scraped, "true")
 	spectest.Row(t, "any annotation for the mgr replaces the default ones for Prometheus",
@@ -83,15 +86,15 @@ func TestRookSemantics(t *testing.T) {
 	spectest.Row(t, "there is one mgr by default",
 		``, count, "1")
 	spectest.Row(t, "two mgrs must be on separate nodes",
-		`mgr: {count: 2}`, apart, "[kubernetes.io/hostname]")
+		`mgr: {count: 2}`, requiredAntiAffinity, "[kubernetes.io/hostname]")
 	spectest.Row(t, "allowMultiplePerNode lets mgrs share a node and a zone",
-		`mgr: {count: 2, allowMultiplePerNode: true}, mon: {zones: [{name: a}]}`, apart, "[]")
+		`mgr: {count: 2, allowMultiplePerNode: true}, mon: {zones: [{name: a}]}`, requiredAntiAffinity, "[]")
 	spectest.Row(t, "two mgrs must be in separate zones if the mons have zones",
-		`mgr: {count: 2}, mon: {zones: [{name: a}], failureDomainLabel: rack}`, apart, "[kubernetes.io/hostname rack]")
+		`mgr: {count: 2}, mon: {zones: [{name: a}], failureDomainLabel: rack}`, requiredAntiAffinity, "[kubernetes.io/hostname rack]")
 	spectest.Row(t, "two mgrs of a stretch cluster must be in separate zones",
-		`mgr: {count: 2}, mon: {stretchCluster: {zones: [{name: a}]}}`, apart, "[kubernetes.io/hostname topology.kubernetes.io/zone]")
+		`mgr: {count: 2}, mon: {stretchCluster: {zones: [{name: a}]}}`, requiredAntiAffinity, "[kubernetes.io/hostname topology.kubernetes.io/zone]")
 	spectest.Row(t, "a single mgr has no rule about zones",
-		`mon: {zones: [{name: a}]}`, apart, "[kubernetes.io/hostname]")
+		`mon: {zones: [{name: a}]}`, requiredAntiAffinity, "[kubernetes.io/hostname]")
 	spectest.Row(t, "a listed module is disabled unless it says enabled",
 		`mgr: {modules: [{name: stats}]}`, enabled, "map[dashboard:false prometheus:true rook:false stats:false]")
 	spectest.Row(t, "a balancer that was turned off by hand stays off if it is not listed",

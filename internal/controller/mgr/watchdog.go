@@ -26,18 +26,21 @@ const (
 	probePeriod = 30 * time.Second
 	// failOverAfter is how long the active mgr may answer no probe.
 	failOverAfter = 5 * time.Minute
-	// failOverInterval limits the harm if the fault is in the operator's network, or in every mgr.
+	// failOverInterval is the least time between two failovers. It limits the harm if a failover cannot help, because the
+	// fault is in the operator's network, or in every mgr.
 	failOverInterval = 30 * time.Minute
-	// sameMgrInterval keeps such a fault from passing the role back and forth once each mgr has been tried.
+	// sameMgrInterval is the least time between two failovers of one mgr. It keeps such a fault from passing the active
+	// role back and forth.
 	sameMgrInterval = 24 * time.Hour
 )
 
-// Watchdog fails over an active mgr that sends beacons to the mons but answers no command. It is apart from
-// Controller, which must not wait for such a mgr.
+// Watchdog fails over an active mgr that sends beacons to the mons but answers no command. It is a controller of
+// its own, so that probing such a mgr does not delay Controller.
 type Watchdog struct{ access.Reader }
 
 // WatchdogOptions returns the controller's options for kit.Register.
 func WatchdogOptions() kit.Options {
+	// While the cluster is not probed, an earlier report is withdrawn.
 	gate := func(obj kit.Object) *kit.Plan {
 		if cl, ok := obj.(*cephv1.CephCluster); ok && access.IfBootstrapped(obj) != nil {
 			return new(clearUnresponsive(cl))
@@ -61,7 +64,8 @@ type Probe struct {
 // New implements kit.Controller.
 func (*Watchdog) New() *cephv1.CephCluster { return &cephv1.CephCluster{} }
 
-// Observe implements kit.Controller. Other conditions report mons that do not answer, and the lack of an active mgr.
+// Observe implements kit.Controller. It probes the active mgr. If the mons do not answer or no mgr is active, it reports
+// nothing, because other conditions do.
 func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, error) {
 	probe := Probe{Now: kit.Now(ctx)}
 	cluster, err := w.Open(ctx, cl)
@@ -85,6 +89,7 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	probe.Unresponsive = mgrs.Active
 	probe.HasStandby = len(mgrs.Standbys) > 0
 
+	// A failover needs a standby, failOverAfter without an answer, no recent failover, and the disruption budget's consent.
 	since := cl.Status.MgrUnresponsiveSince
 	if !probe.HasStandby || since == nil || probe.Now.Sub(since.Time).Abs() < failOverAfter {
 		return probe, nil
@@ -111,7 +116,8 @@ func (w *Watchdog) Observe(ctx context.Context, cl *cephv1.CephCluster) (Probe, 
 	return probe, nil
 }
 
-// podToFailOver returns the pod of a mgr, or nil if it is to be left alone or any mgr was failed over recently.
+// podToFailOver returns the running pod of mgr id. It returns nil if the operator does not manage that mgr's Deployment,
+// or if an annotation on any mgr's pod shows that the last failover is too recent.
 func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod *corev1.Pod, _ error) {
 	deployment, err := kube.Lookup[appsv1.Deployment](ctx, w.Live, kit.Key{Namespace: namespace, Name: spec.App + "-" + id})
 	if err != nil {
@@ -127,12 +133,12 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 	}
 	for i := range list.Items {
 		candidate := &list.Items[i]
-		last, _ := time.Parse(time.RFC3339, candidate.Annotations[names.FailedOverAnnotation])
+		lastFailover, _ := time.Parse(time.RFC3339, candidate.Annotations[names.FailedOverAnnotation])
 		interval := failOverInterval
 		if candidate.Labels["mgr"] == id {
 			interval = sameMgrInterval
 		}
-		if kit.Now(ctx).Sub(last).Abs() < interval {
+		if kit.Now(ctx).Sub(lastFailover).Abs() < interval {
 			return nil, nil
 		}
 		if candidate.Labels["mgr"] == id && candidate.Status.Phase == corev1.PodRunning {
@@ -144,6 +150,7 @@ func (w *Watchdog) podToFailOver(ctx context.Context, namespace, id string) (pod
 
 // Plan implements kit.Controller.
 func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
+	// The plan starts by withdrawing the report, which is right if the mgr answers or is failed over now.
 	plan := clearUnresponsive(cl)
 	plan.Next = probePeriod
 	if probe.Unresponsive == "" {
@@ -161,6 +168,7 @@ func (*Watchdog) Plan(cl *cephv1.CephCluster, probe Probe) kit.Plan {
 		return plan
 	}
 
+	// No failover takes place now, so the report replaces its withdrawal.
 	outlook := "there is no standby"
 	if probe.HasStandby {
 		outlook = fmt.Sprintf("a failover is due after %v, at most every %v, and once a day for each mgr", failOverAfter, failOverInterval)

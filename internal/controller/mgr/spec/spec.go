@@ -1,7 +1,7 @@
 // Package spec builds the Kubernetes objects of mgrs: Deployment, Services and
 // disruption budget.
 //
-// It is pure.
+// It is pure: it makes no API or Ceph calls.
 package spec
 
 import (
@@ -67,14 +67,15 @@ type Mgr struct {
 // Dashboard is the dashboard's listener configuration.
 type Dashboard struct {
 	SSL bool
-	// Port is the mgr's, and ServicePort the Service's.
+	// Port is where the mgr listens, and ServicePort is where its Service does.
 	Port, ServicePort int32
 }
 
 // firstUnprivilegedPort is the lowest port that Ceph's user can bind everywhere.
 const firstUnprivilegedPort = 1024
 
-// ListenPort returns the port that the mgr serves the dashboard on.
+// ListenPort returns the port that the mgr serves the dashboard on. For a privileged port in the spec, that is the
+// default port, to which the Service forwards.
 func ListenPort(d cephv1.DashboardSpec) int {
 	if d.Port < firstUnprivilegedPort {
 		d.Port = 0
@@ -132,6 +133,8 @@ func Deployment(cluster podspec.Cluster, mgr Mgr, user podspec.User) *appsv1.Dep
 	daemon.Labels = map[string]string{"instance": mgr.ID}
 	deployment := podspec.Deployment(cluster, daemon, pod, user)
 	deployment.Spec.Selector.MatchLabels["instance"] = mgr.ID // Rook can update only its own selector
+
+	// As with Rook, any annotation from the user replaces the default annotations for Prometheus.
 	if mgr.MetricsPort > 0 && len(user.Annotations) == 0 {
 		deployment.Spec.Template.Annotations["prometheus.io/scrape"] = "true"
 		deployment.Spec.Template.Annotations["prometheus.io/port"] = strconv.Itoa(int(mgr.MetricsPort))
@@ -177,8 +180,8 @@ func container(cluster podspec.Cluster, daemon podspec.Daemon, mgr Mgr, user pod
 	}
 }
 
-// Services builds the active mgr's metrics and dashboard Services, if enabled. The latter gets the labels and
-// annotations of user.
+// Services builds the Services that lead to the active mgr: one for metrics unless metricsPort is 0, and one for the dashboard
+// unless dash is nil. The dashboard's Service gets the labels and annotations of user.
 func Services(cluster podspec.Cluster, metricsPort int32, dash *Dashboard, user podspec.User) []*corev1.Service {
 	selector := map[string]string{"app": App, names.ClusterLabel: cluster.Namespace, names.MgrRoleLabel: "active"}
 	service := func(name, port string, number int32) *corev1.Service {
