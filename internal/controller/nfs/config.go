@@ -11,11 +11,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/ganesha"
 )
 
-// ganeshaConf turns Ganesha's caches off, because libcephfs has coherent ones. See ganesha-config(8).
+// ganeshaConf is the template of ganesha.conf; see ganesha-config(8). It turns Ganesha's caches off, because libcephfs has
+// coherent ones.
 //
-// Server_Scope and Server_Owner would follow the host name. A client reclaims its locks only if the scope
-// is unchanged, also after a move on the host network; the value is the default of Rook's pods. The owners
-// differ, or a client could take two servers for two addresses of one.
+// Server_Scope and Server_Owner are set because their defaults follow the host name. A client reclaims its locks only if
+// the scope is unchanged, even when a pod on the host network moves to another node; the value is the one that Rook's pods
+// have by default. Each server has its own owner, or a client could take two servers for two addresses of one.
 const ganeshaConf = `NFS_CORE_PARAM {
 	Protocols = 4;
 	NFS_Port = {port};
@@ -113,7 +114,8 @@ func (b Builder) ConfigMap(id string) *corev1.ConfigMap {
 		files["config"] += b.KerberosBlock()
 	}
 	if b.KerberosBlock() != "" && slices.Contains([]string{"NIV_WARN", "NIV_EVENT", "NIV_INFO"}, logLevel(&b.NFS.Spec.Server)) {
-		files["config"] += quietKerberos // not worth a restart
+		// This is not part of b.files, whose hash restarts the servers, because it is not worth a restart.
+		files["config"] += quietKerberos
 	}
 
 	return &corev1.ConfigMap{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}, ObjectMeta: metav1.ObjectMeta{Name: b.Name(id)}, Data: files}

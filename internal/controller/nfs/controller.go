@@ -1,5 +1,9 @@
 // Package nfs reconciles CephNFSes: their NFS-Ganesha servers, the grace database that these share, and
 // the exports declared in the spec.
+//
+// Ganesha keeps its shared state in RADOS objects of the pool .nfs. The index is the object that includes the configuration
+// of each export. The grace database lists the servers, its members, so that they can agree on a grace period in which
+// clients reclaim their locks after a restart.
 package nfs
 
 import (
@@ -39,22 +43,31 @@ func Define(reader access.Reader) kit.Definition {
 
 // state is the observed state of a CephNFS.
 type state struct {
+	// Builder has the CephNFS, as the field NFS, and builds the servers' objects.
 	Builder
-	// invalid is why the servers are left as they are.
+	// invalid is an error in the spec, or a missing Secret or ConfigMap. While it is set, the servers are left as they are.
 	invalid error
 	// pool is nil if it does not exist. poolOwner is then the CephBlockPool that will create it, if any.
 	pool      *pool.Detail
 	poolOwner string
-	// index and members are nil if their objects do not exist.
-	index, kerberos []byte
-	members         map[string][]byte
+	// index is the content of the index object, or nil if that does not exist.
+	index []byte
+	// kerberos is the content of kerberosObject. It is read only if the index includes that object.
+	kerberos []byte
+	// members is the grace database, by node ID, or nil if it does not exist.
+	members map[string][]byte
+
 	// services are keyed by server ID.
 	services map[string]*corev1.Service
-	// mounted are the servers that have left the spec, but that volumes still name. serverInUse reports that.
+	// mounted are the IDs of the servers that have left the spec, but keep running because volumes still name them.
+	// serverInUse is the wait that reports this.
 	mounted     []string
 	serverInUse *kit.Wait
-	lost        daemons.LostPods
-	servers     daemons.State
+	// lost are the server pods that are stuck on an unreachable node.
+	lost    daemons.LostPods
+	servers daemons.State
+
+	// The fields of these two are declared in exports.go and teardown.go.
 	exports
 	deletion
 }
@@ -63,7 +76,7 @@ func (*controller) New() *cephv1.CephNFS { return &cephv1.CephNFS{} }
 
 func (c *controller) Observe(ctx context.Context, nfs *cephv1.CephNFS, cluster access.Cluster) (observed state, err error) {
 	if CheckName(nfs) != nil {
-		return observed, nil
+		return observed, nil // no server can exist, and Plan reports the name
 	}
 
 	observed.Builder = Builder{NFS: nfs, Cluster: cluster.Pods, MonHost: cluster.List.MonHost()}
@@ -89,6 +102,7 @@ func (c *controller) Observe(ctx context.Context, nfs *cephv1.CephNFS, cluster a
 	return observed, nil
 }
 
+// checkServers extends CheckServers by the limits that the operator's settings put on pods.
 func checkServers(n *cephv1.CephNFS, limits settings.Children) error {
 	return cmp.Or(CheckServers(n), child.CheckPods(limits, &n.Spec))
 }

@@ -21,8 +21,11 @@ func TestTeardownDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
 		Names: map[string]any{"ourObjects": "allow rw pool=.nfs namespace=my", "otherObjects": "allow rw pool=.nfs namespace=my2"},
 		Decide: func(f *facts) string {
-			conn := f.Connect(map[string]any{"auth ls": map[string]any{"auth_dump": []any{map[string]any{"entity": f.User, "caps": map[string]string{"osd": f.Caps}}}}})
-			cluster, c := access.Cluster{Object: &cephv1.CephCluster{}, Ceph: conn, Objects: conn}, &controller{reader: access.Reader{Live: f.Reader(f.Volume)}}
+			user := map[string]any{"entity": f.User, "caps": map[string]string{"osd": f.Caps}}
+			conn := f.Connect(map[string]any{"auth ls": map[string]any{"auth_dump": []any{user}}})
+			cluster := access.Cluster{Object: &cephv1.CephCluster{}, Ceph: conn, Objects: conn}
+			c := &controller{reader: access.Reader{Live: f.Reader(f.Volume)}}
+
 			if err := c.observeDeletion(t.Context(), &f.state, cluster); err != nil {
 				return decisiontest.Wait(nil, err)
 			}

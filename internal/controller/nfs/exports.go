@@ -24,10 +24,10 @@ import (
 )
 
 const (
-	// exportsRecord holds exports.owned. It is written before an export is created.
+	// exportsRecord is the RADOS object that stores exports.owned. It is written before an export is created.
 	exportsRecord = record.InOmap[map[string]int]("castellan-exports")
-	// firstID is far above the IDs that the mgr assigns, which count from 1. The mgr refuses to change an
-	// export's ID, so an export that someone creates at the same moment is not overwritten either.
+	// firstID is the lowest ID of an export from the spec. It is far above the IDs that the mgr assigns, which count from 1.
+	// The mgr refuses to change an export's ID, so an export that someone creates at the same moment is not overwritten either.
 	firstID = 50000
 )
 
@@ -36,18 +36,21 @@ type exports struct {
 	// owned is the content of exportsRecord: the IDs, by pseudo path, of the exports that came from the spec.
 	owned   map[string]int
 	modules mgr.Modules
-	// have is what the mgr lists, unless listErr is set. It is read only if the spec has or had exports.
-	have    []ganesha.Export
-	listErr error
-	fsmap   fs.Map
-	// volumes are those of the servers. They are read only if an export has left the spec.
+	// existing are the exports that the mgr lists, unless listErr is set. They are read only if the spec has or had exports.
+	existing []ganesha.Export
+	listErr  error
+	fsmap    fs.Map
+	// volumes are those that mount from the servers. They are read only if an export has left the spec.
 	volumes consumers.List
 }
 
+// owns reports whether an export came from the spec. One that was created by hand at the same pseudo path has another ID.
 func (x *exports) owns(e ganesha.Export) bool { return e.ID != 0 && x.owned[e.Pseudo] == e.ID }
 
+// hasExports reports whether the spec has exports, or the record shows that it had some.
 func (s *state) hasExports() bool { return len(s.owned)+len(s.NFS.Spec.Exports) > 0 }
 
+// ownedExports returns the entry of exportsRecord for this CephNFS.
 func (s *state) ownedExports() record.OmapEntry[map[string]int] {
 	return exportsRecord.At(ganesha.Pool, string(s.Ganesha()), "exports")
 }
@@ -75,12 +78,12 @@ func observeExports(ctx context.Context, observed *state, cluster access.Cluster
 	}
 
 	// A failure to list blocks only the exports: the servers do not depend on the mgr.
-	observed.have, observed.listErr = observed.Ganesha().Exports(ctx, cluster.Ceph)
+	observed.existing, observed.listErr = observed.Ganesha().Exports(ctx, cluster.Ceph)
 	observed.fsmap, err = fs.New(cluster.Ceph).Dump(ctx)
 	return err
 }
 
-// observeMountedExports reads the volumes that an edit of spec.exports might take an export from.
+// observeMountedExports reads the volumes of the servers if an export has left the spec, because one of them may still mount it.
 func (c *controller) observeMountedExports(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	desired, invalid := Exports(observed.NFS)
 	if invalid == nil && len(observed.droppedExports(desired)) > 0 {
@@ -91,12 +94,14 @@ func (c *controller) observeMountedExports(ctx context.Context, observed *state,
 
 // droppedExports returns the exports that came from the spec and are no longer desired.
 func (s *state) droppedExports(desired []ganesha.Export) []ganesha.Export {
-	return slices.DeleteFunc(slices.Clone(s.have), func(e ganesha.Export) bool {
+	return slices.DeleteFunc(slices.Clone(s.existing), func(e ganesha.Export) bool {
 		stillDesired := slices.ContainsFunc(desired, func(d ganesha.Export) bool { return d.Pseudo == e.Pseudo })
 		return stillDesired || !s.owns(e)
 	})
 }
 
+// planExports makes Ceph's exports match spec.exports. Dropped exports are removed first, in a reconcile of their own.
+// Then the IDs of new exports are recorded, and the exports are applied.
 func (s *state) planExports(cluster access.Cluster) kit.Plan {
 	modules := child.RequireModules(cluster.Object, s.modules, ganesha.Module)
 	if !s.hasExports() {
@@ -145,8 +150,10 @@ func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
 			plan.Await(wait)
 			continue
 		}
+
+		// The mgr truncates a long index when it removes an export. That does not matter if the whole CephNFS is being deleted.
 		if len(s.index) > ganesha.MaxIndexForRemoval && !s.removing() {
-			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", export.Pseudo, len(s.have)-1)
+			message := fmt.Sprintf("spec.exports: cannot remove %s: the mgr would drop some of the other %d exports", export.Pseudo, len(s.existing)-1)
 			plan.Await(child.Blocked(child.ReasonRefused, message, "put the entry back and restrict its clients"))
 			continue
 		}
@@ -160,7 +167,7 @@ func (s *state) planExportRemoval(desired []ganesha.Export) kit.Plan {
 func (s *state) assignIDs(desired []ganesha.Export) map[string]int {
 	ids := map[string]int{}
 	inUse := sets.New[int]()
-	for _, export := range s.have {
+	for _, export := range s.existing {
 		inUse.Insert(export.ID)
 		if s.owns(export) {
 			ids[export.Pseudo] = export.ID
@@ -194,11 +201,11 @@ func freeID(previous int, inUse, reserved sets.Set[int]) int {
 
 // findExport returns the first existing export that matches.
 func (x *exports) findExport(match func(ganesha.Export) bool) (ganesha.Export, bool) {
-	i := slices.IndexFunc(x.have, match)
+	i := slices.IndexFunc(x.existing, match)
 	if i < 0 {
 		return ganesha.Export{}, false
 	}
-	return x.have[i], true
+	return x.existing[i], true
 }
 
 // planExport creates or updates one export. mgrChecksPath is true if the mgr refuses a missing directory.
@@ -237,14 +244,16 @@ func (s *state) planExport(field string, desired ganesha.Export, mgrChecksPath b
 	hint := "set " + field + ".path to a directory that exists; that of a PVC is in the attribute subvolumePath of its PersistentVolume"
 	apply := child.Refusable{Change: desired.Apply(), Hint: hint}
 	firstAttempt := s.owned[desired.Pseudo] == 0
-	if firstAttempt && mgrChecksPath { // this saves the time of a mount
+
+	// ifDirectory has to mount the filesystem, which takes time. The first attempt skips that if the mgr checks the path itself.
+	if firstAttempt && mgrChecksPath {
 		return kit.Plan{Do: []kit.Action{apply}}
 	}
 	return kit.Plan{Do: []kit.Action{ifDirectory{Refusable: apply, filesystem: desired.FSAL.Filesystem, path: desired.Path}}}
 }
 
-// ifDirectory applies an export only if its directory exists. The mgr of Ceph 20.2.4 leaks two threads
-// for each attempt, so it must not be polled.
+// ifDirectory applies an export only if its directory exists. The mgr of Ceph 20.2.4 leaks two threads for each attempt
+// to apply, so the operator must not wait for the directory by retrying that command.
 type ifDirectory struct {
 	child.Refusable
 	filesystem, path string

@@ -27,10 +27,10 @@ import (
 )
 
 const (
-	ns      = childtest.Namespace
-	g       = ganesha.Cluster("my")
-	serverA = "rook-ceph-nfs-my-a"
-	nothing = "members=[] users=[] objects=[] exports=[]"
+	ns            = childtest.Namespace
+	myCluster     = ganesha.Cluster("my")
+	serverA       = "rook-ceph-nfs-my-a"
+	nothingInCeph = "members=[] users=[] objects=[] exports=[]"
 )
 
 type (
@@ -40,6 +40,7 @@ type (
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Namespace: ns, Name: name} }
 
+// myNFS returns the CephNFS "my" with one server, after applying edits such as active and exporting.
 func myNFS(edits ...func(*nfs)) *nfs {
 	n := &nfs{ObjectMeta: named("my"), Spec: cephv1.NFSGaneshaSpec{Server: cephv1.GaneshaServerSpec{Active: 1}}}
 	for _, edit := range edits {
@@ -50,6 +51,7 @@ func myNFS(edits ...func(*nfs)) *nfs {
 
 func active(count int) func(*nfs) { return func(n *nfs) { n.Spec.Server.Active = count } }
 
+// exporting replaces spec.exports with one export of the root of myfs for each pseudo path.
 func exporting(pseudoPaths ...string) func(*nfs) {
 	return func(n *nfs) {
 		n.Spec.Exports = nil
@@ -67,8 +69,9 @@ func fromSecret(name string) *cephv1.ConfigFileVolumeSource {
 	return &cephv1.ConfigFileVolumeSource{Secret: &corev1.SecretVolumeSource{SecretName: name}}
 }
 
-func manual(id int, pseudo string) ganesha.Export {
-	return ganesha.Export{ID: id, Cluster: g, Pseudo: pseudo, Path: "/", Access: "manual", FSAL: ganesha.FSAL{Name: "CEPH", Filesystem: "myfs"}}
+// manualExport returns an export as an administrator might create it. Its access type, "manual", marks it in layout.
+func manualExport(id int, pseudo string) ganesha.Export {
+	return ganesha.Export{ID: id, Cluster: myCluster, Pseudo: pseudo, Path: "/", Access: "manual", FSAL: ganesha.FSAL{Name: "CEPH", Filesystem: "myfs"}}
 }
 
 func createPool(name string) ceph.Change {
@@ -79,6 +82,7 @@ func createPool(name string) ceph.Change {
 // its user or its entry in the grace database.
 func newWorld(t testing.TB) *kittest.World { return worldOf(t, childtest.New(t, Define)) }
 
+// worldOf sets up the fixture f as newWorld describes.
 func worldOf(t testing.TB, f *fixture) *kittest.World {
 	f.World.Step = func(context.Context) (bool, error) { return false, nil } // keys contain Ceph's time
 	f.RunDeployments()
@@ -88,17 +92,21 @@ func worldOf(t testing.TB, f *fixture) *kittest.World {
 		}
 	}
 	f.Ceph.BootMDS("myfs-a", "myfs")
+
 	f.World.Check = func(ctx context.Context, _ kit.Effect) error {
-		members, err := g.Members(ctx, f.Ceph)
+		members, err := myCluster.Members(ctx, f.Ceph)
 		for _, obj := range f.Store.All() {
-			if node, kind := "my."+obj.GetLabels()[IDLabel], kit.KindOf(obj); obj.GetLabels()["app"] != names.MDS.App() && (kind == "Pod" || kind == "Deployment") {
+			node, kind := "my."+obj.GetLabels()[IDLabel], kit.KindOf(obj)
+			isServer := obj.GetLabels()["app"] != names.MDS.App() && (kind == "Pod" || kind == "Deployment")
+			if isServer {
 				if _, err := auth.New(f.Ceph).Get(ctx, "client.nfs-ganesha."+node); err != nil || members[node] == nil {
-					return errors.Join(fmt.Errorf("%s exists with the members %v", kit.Name(obj), members), err)
+					return errors.Join(fmt.Errorf("%s exists with the members %v, want its server to be a member and to have a user", kit.Name(obj), members), err)
 				}
 			}
 		}
 		return err
 	}
+
 	digest := f.World.Digest
 	f.World.Digest = func(ctx context.Context) (string, error) {
 		objects, err := digest(ctx)
@@ -107,11 +115,13 @@ func worldOf(t testing.TB, f *fixture) *kittest.World {
 	return f.World
 }
 
+// layout describes the NFS cluster in Ceph: the members of the grace database, the users without their prefix "client.nfs",
+// the RADOS objects, and each export as pseudoPath:ID:access[clients].
 func layout(ctx context.Context, f *fixture) string {
-	members, err1 := g.Members(ctx, f.Ceph)
+	members, err1 := myCluster.Members(ctx, f.Ceph)
 	entities, err2 := auth.New(f.Ceph).List(ctx)
-	objects, err3 := g.List(ctx, f.Ceph)
-	exports, err4 := g.Exports(ctx, f.Ceph)
+	objects, err3 := myCluster.List(ctx, f.Ceph)
+	exports, err4 := myCluster.Exports(ctx, f.Ceph)
 	if err := cmp.Or(err1, err2, err3, err4); err != nil && !ceph.NotFound(err) {
 		return err.Error()
 	}
@@ -128,6 +138,7 @@ func layout(ctx context.Context, f *fixture) string {
 	return fmt.Sprintf("members=%v users=%v objects=%v exports=%v", slices.Sorted(maps.Keys(members)), users, objects, shown)
 }
 
+// cephHas expects all words in the layout.
 func cephHas(words ...string) kittest.Act { return childtest.Shows(layout, words...) }
 
 func ready(n *nfs) kittest.Act { return childtest.Expect(n, "Ready", kit.ReasonSucceeded) }
@@ -144,6 +155,7 @@ func scenario(list ...kittest.Act) kittest.Scenario {
 	return kittest.Scenario{World: newWorld, Acts: list, Settle: 200 * time.Millisecond}
 }
 
+// play runs the acts once, without crashes.
 func play(t *testing.T, list ...kittest.Act) {
 	t.Helper()
 	if _, err := kittest.Play(t, scenario(list...), 0, kittest.Before); err != nil {

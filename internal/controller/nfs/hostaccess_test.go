@@ -20,8 +20,9 @@ func TestNFSEditorIsNoNodeAdministrator(t *testing.T) {
 		VolumeSource: &cephv1.ConfigFileVolumeSource{HostPath: &corev1.HostPathVolumeSource{Path: "/"}},
 	}}))
 	if checkServers(n, settings.Children{Restricted: true}) != nil {
-		return
+		return // the spec is refused, so no such pod can run
 	}
+
 	pod := Builder{NFS: n}.Deployment("a", "1").Spec.Template.Spec
 	for _, v := range pod.Volumes {
 		if c := pod.Containers[0]; v.HostPath != nil && v.HostPath.Path == "/" && *c.SecurityContext.RunAsUser == 0 {
@@ -32,8 +33,16 @@ func TestNFSEditorIsNoNodeAdministrator(t *testing.T) {
 
 func TestRefusedImageLeavesServersRunning(t *testing.T) {
 	n := myNFS()
-	play(t, childtest.Create(n), ready(n), childtest.Restrict(""),
-		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "other:1" }), childtest.Expect(n, "Ready", "InvalidSpec", "spec.server.image"),
+	play(t,
+		childtest.Create(n),
+		ready(n),
+
+		childtest.Restrict(""),
+		childtest.Edit(n, func(n *nfs) { n.Spec.Server.Image = "other:1" }),
+		childtest.Expect(n, "Ready", "InvalidSpec", "spec.server.image"),
 		childtest.Runs(Builder{NFS: n}.Name("a"), childtest.Cluster().Spec.CephVersion.Image),
-		childtest.Delete(n), childtest.Gone(n))
+
+		childtest.Delete(n),
+		childtest.Gone(n),
+	)
 }

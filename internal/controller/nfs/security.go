@@ -19,28 +19,31 @@ const (
 	keytabPath  = "/etc/krb5.keytab"
 )
 
+// security returns spec.security, which is empty instead of nil if it is unset.
 func security(n *cephv1.CephNFS) *cephv1.NFSSecuritySpec {
 	return cmp.Or(n.Spec.Security, &cephv1.NFSSecuritySpec{})
 }
 
 // Source is a volume that the user supplies.
 type Source struct {
+	// Field is the volume's path in the spec, for messages.
 	Field  string
 	Volume *cephv1.ConfigFileVolumeSource
 	// Mount.SubPath is the file that the volume must have, if any.
-	Mount    corev1.VolumeMount
+	Mount corev1.VolumeMount
+	// sssdOnly means that only the SSSD sidecar mounts the volume, and not Ganesha.
 	sssdOnly bool
 }
 
 // Sources returns the volumes of spec.security.
 func Sources(nfs *cephv1.CephNFS) (all []Source) {
-	add := func(field string, volume *cephv1.ConfigFileVolumeSource, name, path, file string) {
+	add := func(field string, volume *cephv1.ConfigFileVolumeSource, volumeName, mountPath, file string) {
 		if volume != nil {
 			all = append(all, Source{
 				Field:    "spec.security." + field + ".volumeSource",
 				Volume:   volume,
 				sssdOnly: strings.HasPrefix(field, "sssd"),
-				Mount:    corev1.VolumeMount{Name: name, MountPath: path, SubPath: file, ReadOnly: true},
+				Mount:    corev1.VolumeMount{Name: volumeName, MountPath: mountPath, SubPath: file, ReadOnly: true},
 			})
 		}
 	}
@@ -64,6 +67,7 @@ func Sources(nfs *cephv1.CephNFS) (all []Source) {
 
 // addSecurity adds the Kerberos files, which SSSD needs too, and the SSSD sidecar.
 func (b Builder) addSecurity(pod *corev1.PodSpec) {
+	// The shared mounts are for both Ganesha and the sidecar.
 	var shared, sssdOnly []corev1.VolumeMount
 	for _, source := range Sources(b.NFS) {
 		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: source.Mount.Name, VolumeSource: source.Volume.ToVolumeSource()})
@@ -73,6 +77,8 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 			shared = append(shared, source.Mount)
 		}
 	}
+
+	// The generated files belong in /etc, except "config", which is Ganesha's own. Their names do not depend on the server.
 	for _, name := range slices.Sorted(maps.Keys(b.files(""))) {
 		if name != "config" {
 			shared = append(shared, configFile(name, "/etc/"+name))
@@ -97,7 +103,7 @@ func (b Builder) addSecurity(pod *corev1.PodSpec) {
 			}
 		}
 
-		// The volume would hide the directories that SSSD expects there.
+		// The empty volume would hide the directories that SSSD expects at that path, so they are copied into it first.
 		pod.InitContainers = append(pod.InitContainers,
 			container("copy-sssd-sockets", []corev1.VolumeMount{{Name: "sssd-sockets", MountPath: "/shared"}}, "cp", "-a", sockets+"/.", "/shared"))
 

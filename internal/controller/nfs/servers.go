@@ -39,6 +39,7 @@ const kerberosObject = "kerberos"
 
 var principalName = regexp.MustCompile(`PrincipalName\s*=\s*"?([^";\s]+)`)
 
+// principalOf returns the PrincipalName in Ganesha's Kerberos settings, or "".
 func principalOf(block string) string {
 	if m := principalName.FindStringSubmatch(block); m != nil {
 		return m[1]
@@ -51,7 +52,8 @@ func (s *state) ids() []string {
 	return append(daemons.Letters(min(s.NFS.Spec.Server.Active, refusal.MaxNFSServers)), s.mounted...)
 }
 
-// observeMountedServers finds the servers that a lower spec.server.active would take from their volumes.
+// observeMountedServers finds the servers that have left the spec, because spec.server.active was lowered, but that volumes
+// still mount from. It sets mounted and serverInUse.
 func (c *controller) observeMountedServers(ctx context.Context, observed *state, cluster access.Cluster) error {
 	for _, id := range daemons.Letters(refusal.MaxNFSServers) {
 		_, isMember := observed.members[observed.NodeID(id)]
@@ -75,15 +77,15 @@ func (c *controller) observeMountedServers(ctx context.Context, observed *state,
 	return nil
 }
 
-// observePool reads the servers' pool and their objects in it or, if it does not exist, which CephBlockPool will create
-// it.
+// observePool reads the pool .nfs and the servers' objects in it. If the pool does not exist, it looks for a CephBlockPool
+// that will create it.
 func (c *controller) observePool(ctx context.Context, observed *state, cluster access.Cluster) error {
-	all, err := pool.Recent(ctx, cluster.Recent())
+	poolMap, err := pool.Recent(ctx, cluster.Recent())
 	if err != nil {
 		return err
 	}
 
-	have, exists := all.Pools[ganesha.Pool]
+	detail, exists := poolMap.Pools[ganesha.Pool]
 	if !exists {
 		list, err := kube.List(ctx, c.reader.Live, &cephv1.CephBlockPoolList{}, client.InNamespace(observed.NFS.Namespace))
 		for i := range list.Items {
@@ -94,7 +96,7 @@ func (c *controller) observePool(ctx context.Context, observed *state, cluster a
 		return err
 	}
 
-	observed.pool = &have
+	observed.pool = &detail
 	nfsCluster := observed.Ganesha()
 	if observed.index, err = nfsCluster.Read(ctx, cluster.Objects, nfsCluster.Index()); err != nil {
 		return err
@@ -138,8 +140,9 @@ func (s *state) planPrerequisites() (plan kit.Plan) {
 	case s.KerberosInRADOS && principalOf(string(s.kerberos)) != principalOf(s.KerberosBlock()):
 		step(nfsCluster.Write(kerberosObject, []byte(s.KerberosBlock())))
 	default:
+		// A server that leaves the host network needs a cluster IP. That field is immutable, so its headless Service is replaced.
 		for _, id := range s.ids() {
-			if svc := s.services[id]; headless(svc) && !s.HostNetwork() { // clusterIP is immutable
+			if svc := s.services[id]; headless(svc) && !s.HostNetwork() {
 				step(kit.Delete{Object: svc})
 			}
 		}
@@ -162,12 +165,15 @@ func (c *controller) observeServices(ctx context.Context, observed *state, _ acc
 	return nil
 }
 
+// observeServers describes the desired servers to package daemons, which creates, updates and removes them.
+// It does nothing while a prerequisite is missing, unless the servers are being removed.
 func (c *controller) observeServers(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	if !observed.removing() && observed.planPrerequisites().Wait != nil {
 		return nil
 	}
 
-	// A member without a server keeps all others from starting, and `ganesha-rados-grace remove` can leave one.
+	// Package daemons gets all members of the grace database, so that it removes those that have no server. Such a member
+	// keeps all servers from starting, and `ganesha-rados-grace remove` can leave one.
 	var registered []string
 	for node := range observed.members {
 		if id, ok := strings.CutPrefix(node, observed.NodeID("")); ok {
@@ -238,9 +244,9 @@ func (c *controller) mayStop(ctx context.Context, observed *state, stopping []st
 	return c.awaitMDSs(ctx, observed)
 }
 
-// awaitMDSs keeps the servers running until the MDSs are updated. If a rank fails over while a server is down,
-// the MDS waits for that server's session, which stalls all clients of the filesystem. The MDS of 20.2.4 may
-// then also deny the successor that session, and Ganesha starts without the export.
+// awaitMDSs keeps the servers from restarting until the MDSs are updated. If an MDS rank fails over while a server is down,
+// the new MDS waits for that server's CephFS session, which stalls all clients of the filesystem. The MDS of 20.2.4 may
+// then also deny that session to the restarted server, and Ganesha starts without the export.
 func (c *controller) awaitMDSs(ctx context.Context, observed *state) (*kit.Wait, error) {
 	list, err := kube.List(ctx, c.reader.Live, &appsv1.DeploymentList{},
 		client.InNamespace(observed.NFS.Namespace), client.MatchingLabels{"app": names.MDS.App()})
@@ -261,11 +267,12 @@ func (c *controller) awaitMDSs(ctx context.Context, observed *state) (*kit.Wait,
 	return nil, nil
 }
 
-// observeSessionIDs finds the servers that need oldSessionIDs: those that are upgraded to Ceph 20, or once were.
-// The image's Ganesha is unknown. Debian pairs Ceph 20 with Ganesha 9; version 5.9 logs the option as unknown, and starts.
+// observeSessionIDs finds the servers that need the setting oldSessionIDs: those that are being upgraded to Ceph 20, and those
+// that have the setting from such an upgrade. The Ceph version stands in for Ganesha's, which is unknown: Debian pairs
+// Ceph 20 with Ganesha 9. A wrong guess does no harm to Ganesha 5.9, which logs the option as unknown and starts.
 func (c *controller) observeSessionIDs(ctx context.Context, observed *state, _ access.Cluster) error {
 	observed.OldSessionIDs = map[string]bool{}
-	accepted, _ := release.ParseLabel(observed.Cluster.CephVersion)
+	target, _ := release.ParseLabel(observed.Cluster.CephVersion)
 	for _, id := range observed.ids() {
 		key := kit.Key{Namespace: observed.NFS.Namespace, Name: observed.Name(id)}
 		server, err := kube.Lookup[appsv1.Deployment](ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), key)
@@ -273,16 +280,16 @@ func (c *controller) observeSessionIDs(ctx context.Context, observed *state, _ a
 			return err
 		}
 		if server != nil {
-			version := rollout.VersionOf(server)
-			upgraded := !version.IsZero() && version.Major < 20 && accepted.Major >= 20 && observed.NFS.Spec.Server.Image == ""
+			running := rollout.VersionOf(server)
+			upgraded := !running.IsZero() && running.Major < 20 && target.Major >= 20 && observed.NFS.Spec.Server.Image == ""
 			observed.OldSessionIDs[id] = upgraded || server.Spec.Template.Annotations[oldSessionIDsAnnotation] != ""
 		}
 	}
 	return nil
 }
 
-// observeLostPods finds the pods to force-delete. It adds no delay to a pod's termination grace period, because clients
-// hang until the successor runs. Should a lost pod still run, the successor ends its CephFS sessions.
+// observeLostPods finds the pods on unreachable nodes, which are deleted by force. It adds no delay to a pod's termination grace
+// period, because clients hang until the replacement runs. Should a lost pod still run, the replacement ends its CephFS sessions.
 func (c *controller) observeLostPods(ctx context.Context, observed *state, _ access.Cluster) error {
 	list, err := kube.List(ctx, c.reader.Cache, &corev1.PodList{}, client.InNamespace(observed.NFS.Namespace), client.MatchingLabels(observed.Labels()))
 	if err != nil {
@@ -292,8 +299,8 @@ func (c *controller) observeLostPods(ctx context.Context, observed *state, _ acc
 	return err
 }
 
-// observeSources checks the user's Secrets and ConfigMaps, so that no server is stopped for a successor
-// that cannot start.
+// observeSources checks the Secrets and ConfigMaps of spec.security, and sets invalid if a pod could not mount one.
+// No server is thus stopped for a replacement that cannot start.
 func (c *controller) observeSources(ctx context.Context, observed *state, _ access.Cluster) error {
 	for _, source := range Sources(observed.NFS) {
 		problem, err := c.sourceProblem(ctx, observed.NFS.Namespace, source)
@@ -331,6 +338,7 @@ func (c *controller) sourceProblem(ctx context.Context, namespace string, source
 		return "", nil
 	}
 
+	// No object can have an invalid name, so that is reported as missing without a query.
 	if len(validation.IsDNS1123Subdomain(name)) == 0 {
 		found, err = kube.Get(ctx, c.reader.Live, kit.Key{Namespace: namespace, Name: name}, obj)
 	}
@@ -338,6 +346,8 @@ func (c *controller) sourceProblem(ctx context.Context, namespace string, source
 		return fmt.Sprintf("%s %q does not exist", kit.KindOf(obj), name), err
 	}
 
+	// The volume must have every key that its items name, and the file that the pod mounts from it, if any. Without items,
+	// each key is a file. With items, only their paths are.
 	keys := sets.KeySet(secret.Data).Union(sets.KeySet(configMap.Data)).Union(sets.KeySet(configMap.BinaryData))
 	file := source.Mount.SubPath
 	hasFile := file == "" || (len(items) == 0 && keys.Has(file))

@@ -20,7 +20,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
-// This file validates a CephNFS and builds the Kubernetes objects of its servers. It is pure.
+// This file builds the Kubernetes objects of a CephNFS's servers. It makes no API or Ceph calls.
 
 const (
 	// App is the app label of NFS servers.
@@ -116,22 +116,22 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	cluster.HostNetwork = b.HostNetwork()
 	cluster.LogCollector = nil // Ganesha writes no log file
 	user := podspec.UserOfChild(b.NFS)
-	config := func(name string, items ...corev1.KeyToPath) corev1.Volume {
+	configMapVolume := func(name string, items ...corev1.KeyToPath) corev1.Volume {
 		return corev1.Volume{Name: name, VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
 			LocalObjectReference: corev1.LocalObjectReference{Name: b.Name(id)}, Items: items,
 		}}}
 	}
 
-	// The files are mounted one by one, which fails if the kubelet rewrites their volume at that moment. So the volume leaves
-	// out ceph.conf, which changes with the mons.
+	// The files are mounted one by one with subPath, which fails if the kubelet rewrites their volume at that moment.
+	// So ceph.conf, which changes with the mons, has a volume of its own.
 	var files []corev1.KeyToPath
 	for _, name := range slices.Sorted(maps.Keys(b.files(id))) {
 		files = append(files, corev1.KeyToPath{Key: name, Path: name})
 	}
 
 	pod := corev1.PodSpec{Hostname: hostname(b.NFS), Containers: []corev1.Container{b.container(user)}, Volumes: []corev1.Volume{
-		config(configVolume, files...),
-		config("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
+		configMapVolume(configVolume, files...),
+		configMapVolume("ceph-config", corev1.KeyToPath{Key: "ceph.conf", Path: "ceph.conf"}),
 		podspec.KeyringVolume(b.User(id).Secret),
 		emptyDir("run"),
 		emptyDir(podspec.VolumeBin),
@@ -140,9 +140,11 @@ func (b Builder) Deployment(id, keyVersion string) *appsv1.Deployment {
 	b.addSecurity(&pod)
 
 	podspec.Place(&pod, user.Placement)
+	// The servers prefer different nodes.
 	podspec.AddAntiAffinity(&pod, b.Labels(), corev1.LabelHostname, false)
-	// The strategy Recreate does not apply to a pod that is deleted or evicted. This keeps its successor
-	// off all nodes until it has stopped, because both have the same node ID.
+	// Two pods of one server must never run at once, because both have the same ID in the grace database. The strategy Recreate
+	// does not ensure that for a pod that is deleted or evicted. A required anti-affinity on the OS label, which all nodes
+	// share, keeps the new pod off every node until the old one has stopped.
 	podspec.AddAntiAffinity(&pod, b.selector(id), corev1.LabelOSStable, true)
 	podspec.AddUnreachableToleration(&pod, cluster)
 
@@ -167,9 +169,10 @@ func (b Builder) container(user podspec.User) corev1.Container {
 	server := &b.NFS.Spec.Server
 	port := server.EffectivePort()
 
-	// The NULL procedure of NFS, which is RPC program 100003, at a universal address (RFC 5665).
-	answers := []string{"rpcinfo", "-a", fmt.Sprintf("127.0.0.1.%d.%d", port>>8, port&0xff), "-T", "tcp", "100003", "4"}
-	hasAllExports := append([]string{podspec.Bin, "nfs", "ready"}, answers...)
+	// pingCommand calls the NULL procedure of NFS 4, which is RPC program 100003. The address is a universal address (RFC 5665),
+	// which ends with the two bytes of the port. readyCommand also checks that the server has all its exports.
+	pingCommand := []string{"rpcinfo", "-a", fmt.Sprintf("127.0.0.1.%d.%d", port>>8, port&0xff), "-T", "tcp", "100003", "4"}
+	readyCommand := append([]string{podspec.Bin, "nfs", "ready"}, pingCommand...)
 	probe := func(command []string, period, failures int32) *corev1.Probe {
 		handler := corev1.ProbeHandler{Exec: &corev1.ExecAction{Command: command}}
 		return &corev1.Probe{PeriodSeconds: period, FailureThreshold: failures, TimeoutSeconds: 5, ProbeHandler: handler}
@@ -190,9 +193,9 @@ func (b Builder) container(user podspec.User) corev1.Container {
 			{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
 		},
 		// A server listens only once it has mounted all exports, which may wait for an MDS.
-		StartupProbe:    probe(answers, 1, 600),
-		ReadinessProbe:  probe(hasAllExports, 10, 3),
-		LivenessProbe:   podspec.Override(probe(answers, 10, 10), user.Liveness),
+		StartupProbe:    probe(pingCommand, 1, 600),
+		ReadinessProbe:  probe(readyCommand, 10, 3),
+		LivenessProbe:   podspec.Override(probe(pingCommand, 10, 10), user.Liveness),
 		Resources:       user.Resources,
 		SecurityContext: podspec.ChownSecurityContext(b.Cluster),
 	}

@@ -19,8 +19,10 @@ import (
 
 // deletion is the state that is read only during a deletion.
 type deletion struct {
+	// blockers are the volumes that use the servers, and the exports that did not come from the spec.
 	blockers kit.Blockers
-	objects  []ceph.Object
+	// objects are all RADOS objects of this NFS cluster.
+	objects []ceph.Object
 	// users are those of servers and exports, including any that a former operator left behind.
 	users []string
 }
@@ -28,6 +30,7 @@ type deletion struct {
 // removing reports whether the CephNFS is being deleted and nothing blocks that.
 func (s *state) removing() bool { return s.NFS.DeletionTimestamp != nil && len(s.blockers) == 0 }
 
+// observeDeletion reads what blocks the deletion of the CephNFS, and what it has to remove from Ceph.
 func (c *controller) observeDeletion(ctx context.Context, observed *state, cluster access.Cluster) (err error) {
 	if observed.NFS.DeletionTimestamp == nil {
 		return nil
@@ -45,6 +48,8 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, clust
 		return err
 	}
 
+	// The name alone does not identify a user: those of a CephNFS "my.x" begin like those of "my". The OSD caps do,
+	// because they begin with access to this cluster's RADOS namespace.
 	entities, authErr := auth.New(cluster.Ceph).List(ctx)
 	for _, e := range entities {
 		named := strings.HasPrefix(e.Name, observed.User("").Entity) || strings.HasPrefix(e.Name, "client.nfs."+observed.NFS.Name+".")
@@ -54,6 +59,7 @@ func (c *controller) observeDeletion(ctx context.Context, observed *state, clust
 		}
 	}
 
+	// An export that did not come from the spec blocks the deletion.
 	stored, storedErr := ganesha.StoredExports(ctx, cluster.Objects)
 	var foreign []string
 	for _, e := range stored {
@@ -104,8 +110,8 @@ func (*controller) Teardown(nfs *cephv1.CephNFS, cluster access.Cluster, observe
 		return kit.Plan{Wait: observed.blockers.Wait("delete the volumes, and remove other exports with `ceph nfs export rm " + nfs.Name + " PATH`")}
 	}
 
-	// A server unmounts an export that is removed. One that is stopped keeps its CephFS sessions for a successor instead,
-	// and other clients would wait five minutes for the files that it had open.
+	// The exports are removed while the servers still run, because a running server unmounts a removed export. A server that is
+	// stopped keeps its CephFS sessions instead, and other clients would wait five minutes for the files that it had open.
 	if observed.listErr != nil {
 		return kit.Plan{Wait: child.ModuleFailed(observed.listErr)}
 	}
@@ -123,7 +129,8 @@ func (*controller) Teardown(nfs *cephv1.CephNFS, cluster access.Cluster, observe
 	}
 	for _, object := range observed.objects {
 		if object.Name == string(exportsRecord) && len(observed.objects) > 1 {
-			continue // the record goes last: without it, declared exports would block
+			// The record is removed last. Without it, exports from the spec would look foreign, and block the deletion.
+			continue
 		}
 		plan.Do = append(plan.Do, kit.IfStillPlanned(observed.Ganesha().Remove(object.Name)))
 	}

@@ -22,7 +22,7 @@ import (
 
 var logLevels = []string{"NIV_NULL", "NIV_FATAL", "NIV_MAJ", "NIV_CRIT", "NIV_WARN", "NIV_EVENT", "NIV_INFO", "NIV_DEBUG", "NIV_MID_DEBUG", "NIV_FULL_DEBUG"}
 
-// CheckName returns a terminal error if no server can be named after n.
+// CheckName returns a terminal error if the name of n would give its servers an invalid host name or Service name.
 func CheckName(n *cephv1.CephNFS) error {
 	for _, name := range []string{hostname(n), Builder{NFS: n}.Name("a")} {
 		if problems := validation.IsDNS1123Label(name); len(problems) > 0 {
