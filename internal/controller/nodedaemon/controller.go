@@ -3,6 +3,9 @@
 //
 // A cluster works without them, so failures get their own condition and never keep the cluster
 // from being Ready.
+//
+// The node daemons run as the image's ceph user, and not every image has ceph-exporter. A Job therefore inspects each new
+// image first. Its result is called the image's facts.
 package nodedaemon
 
 import (
@@ -65,7 +68,7 @@ func Options() kit.Options {
 	}
 }
 
-// podMoved matches a pod that is scheduled or has ended, and any change to a facts pod.
+// podMoved matches a pod that has just been scheduled or has ended, and any change to a pod of the facts Job.
 func podMoved() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, okBefore := e.ObjectOld.(*corev1.Pod)
@@ -91,7 +94,7 @@ func firstReady() predicate.Predicate {
 	}}
 }
 
-// acceptedImage returns the accepted Ceph image, or "".
+// acceptedImage returns the Ceph image in the cluster's status, which is the one that the daemons are to run, or "".
 func acceptedImage(cl *cephv1.CephCluster) string {
 	if v := cl.Status.CephVersion; v != nil {
 		return v.Image
@@ -105,29 +108,31 @@ func isDaemon(app string) bool { return names.DaemonOfApp(app).Monitored }
 // Observed is the input to Plan.
 type Observed struct {
 	Now time.Time
-	// Cluster holds the accepted image and, once known, the ceph user's UID.
+	// Cluster holds the pod settings, with the accepted image. The method inspected adjusts them to the facts.
 	Cluster podspec.Cluster
-	// Facts describes FactsImage. It is nil until an image has been inspected.
+	// Facts describes FactsImage, the image that was inspected last. It is nil until an image has been inspected.
 	Facts      *wire.ImageFacts
 	FactsImage string
-	// Job inspects the accepted image.
+	// Job is the Job that inspects an image, or nil, and JobPods are its pods.
 	Job     *batchv1.Job
 	JobPods []corev1.Pod
-	// Daemons are the cluster's pods by node, Nodes the nodes that exist, by name.
+	// Daemons are the pods of the cluster's Ceph daemons, by node name. Nodes are all nodes, by name.
 	Daemons map[string][]*corev1.Pod
 	Nodes   map[string]*corev1.Node
-	// Crash and Exporters are the Deployments by name.
+	// Crash and Exporters are the existing Deployments of crash collectors and exporters, by name.
 	Crash, Exporters map[string]*appsv1.Deployment
 	// KeyVersions maps keyring Secret names to versions. Users holds the existing Ceph users that have no
 	// Secret.
 	KeyVersions map[string]string
 	Users       []auth.Entity
+	// Unreachable is the error if Users could not be read from Ceph, or "".
 	Unreachable string
-	// HasMonitorCRD reports whether the ServiceMonitor CRD is installed. OurMonitors are those the
-	// operator created.
+	// HasMonitorCRD reports whether the ServiceMonitor CRD is installed.
 	HasMonitorCRD bool
-	OurMonitors   map[string]bool
-	Sets          []Set
+	// OurMonitors says, by name, which ServiceMonitors the operator created.
+	OurMonitors map[string]bool
+	// Sets are the desired crash collectors and exporters, in that order, with the state of their rollouts.
+	Sets []Set
 }
 
 // New implements kit.Controller.
@@ -166,10 +171,11 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 	return observed, c.readCephUsers(ctx, cl, cluster.Ceph, &observed)
 }
 
-// rolloutBatch is how many node daemons restart together after the canary. They serve no data, so
-// all count as one failure domain.
+// rolloutBatch is how many node daemons restart together, once the first one has shown that the update works.
+// They serve no data, so all count as one failure domain.
 const rolloutBatch = 20
 
+// observeRollouts computes the desired Deployments, and reads how far each type's rollout has come. It sets observed.Sets.
 func (c *Controller) observeRollouts(ctx context.Context, cl *cephv1.CephCluster, observed *Observed) (err error) {
 	observed.Sets = desiredSets(cl, *observed)
 	for i, set := range observed.Sets {
@@ -200,7 +206,8 @@ func (c *Controller) observeRollouts(ctx context.Context, cl *cephv1.CephCluster
 // daemons may be the reason it does not.
 const startupGrace = 3 * time.Minute
 
-// shouldRun reports whether node daemons should run yet.
+// shouldRun reports whether node daemons should run yet: the cluster has been ready, which is when status.observedGeneration
+// is first set, or startupGrace has passed.
 func shouldRun(cl *cephv1.CephCluster, now time.Time) bool {
 	return cl.Status.ObservedGeneration > 0 || now.Sub(cl.CreationTimestamp.Time) >= startupGrace
 }
@@ -235,27 +242,31 @@ func (c *Controller) readDeployments(ctx context.Context, cl *cephv1.CephCluster
 		app     string
 		enabled bool
 		name    func(string) string
-		to      map[string]*appsv1.Deployment
-	}{{spec.CrashApp, crash, spec.CrashName, observed.Crash}, {spec.ExporterApp, exporters, spec.ExporterName, observed.Exporters}} {
-		if err := c.listDeployments(ctx, cl.Namespace, kind.app, kind.to); err != nil {
+		// deployments is the map of observed to fill.
+		deployments map[string]*appsv1.Deployment
+	}{
+		{app: spec.CrashApp, enabled: crash, name: spec.CrashName, deployments: observed.Crash},
+		{app: spec.ExporterApp, enabled: exporters, name: spec.ExporterName, deployments: observed.Exporters},
+	} {
+		if err := c.listDeployments(ctx, cl.Namespace, kind.app, kind.deployments); err != nil {
 			return fmt.Errorf("listing the Deployments of %s: %w", kind.app, err)
 		}
 
-		missing := func(node string) bool {
+		lacksDeployment := func(node string) bool {
 			object := observed.Nodes[node]
-			return object != nil && object.Labels[corev1.LabelHostname] != "" && kind.to[deploymentName(node, kind.name(node), kind.to)] == nil
+			return object != nil && object.Labels[corev1.LabelHostname] != "" && kind.deployments[deploymentName(node, kind.name(node), kind.deployments)] == nil
 		}
-		if !kind.enabled || observed.Facts == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(observed.Daemons)), missing) {
+		if !kind.enabled || observed.Facts == nil || !slices.ContainsFunc(slices.Collect(maps.Keys(observed.Daemons)), lacksDeployment) {
 			continue
 		}
 
-		// The cache may not have seen a creation yet.
+		// A Deployment is about to be created. Read live first, because the cache may not have seen an earlier creation yet.
 		live, err := kube.List(ctx, c.Live, &appsv1.DeploymentList{}, client.InNamespace(cl.Namespace), client.MatchingLabels{"app": kind.app})
 		if err != nil {
 			return err
 		}
 		for i := range live.Items {
-			kind.to[live.Items[i].Name] = &live.Items[i]
+			kind.deployments[live.Items[i].Name] = &live.Items[i]
 		}
 	}
 	return nil
@@ -329,7 +340,8 @@ func (c *Controller) readCephUsers(ctx context.Context, cl *cephv1.CephCluster, 
 // Teardown implements kit.Controller. All objects are garbage-collected with the CephCluster.
 func (*Controller) Teardown(*cephv1.CephCluster, Observed) kit.Plan { return kit.Plan{} }
 
-// tolerations returns the union of the pods' tolerations, except built-in and time-limited ones.
+// tolerations returns the union of the pods' tolerations, in a stable order, except built-in and time-limited ones.
+// A node daemon gets them, so that it can run wherever these pods do.
 func tolerations(list []*corev1.Pod) []corev1.Toleration {
 	byText := map[string]corev1.Toleration{}
 	for _, pod := range list {

@@ -46,15 +46,15 @@ func scheme(t testing.TB) *runtime.Scheme {
 	return s
 }
 
-// world is a running cluster: its identity, two nodes with a mon, a mgr and an OSD each, and a
-// minimal fake kubelet.
+// world is a running cluster with a minimal fake kubelet. Node n1 has a mon and an OSD, n2 has a mgr, and bystander has no daemon.
 type world struct {
 	*kittest.World
 	c    client.Client
 	ceph *cephtest.Cluster
 	// exporter is the set of images that contain ceph-exporter.
 	exporter map[string]bool
-	jobsHang bool // images do not answer
+	// jobsHang keeps the facts Job from ever getting a pod.
+	jobsHang bool
 }
 
 func newWorld(t testing.TB) *world {
@@ -74,7 +74,7 @@ func newWorld(t testing.TB) *world {
 		Drivers: []kittest.Driver{kittest.Drive(func(env kit.Env) kit.Controller[*cephv1.CephCluster, Observed] {
 			return &Controller{Reader: childtest.Reader(env.Client, w.ceph, pods.Operator{Image: "castellan:1", Namespace: ns, Version: "1"})}
 		}, Options(), kittest.KeysOf(&cephv1.CephClusterList{}, ns))},
-		Step: w.answer,
+		Step: w.runFactsJob,
 		Digest: func(ctx context.Context) (string, error) {
 			s, err := kittest.Digest(ctx, w.c, ns, &appsv1.DeploymentList{}, &corev1.SecretList{}, &corev1.ConfigMapList{}, &batchv1.CronJobList{}, &batchv1.JobList{}, &corev1.ServiceList{})
 			return s + strings.Join(w.users(ctx), "\n"), err
@@ -96,6 +96,7 @@ func node(name string) *corev1.Node {
 	return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: "host-" + name}}}
 }
 
+// daemon returns the pod of a Ceph daemon. It tolerates a taint that is named after its kind, and a built-in one.
 func daemon(node, kind, id string) *corev1.Pod {
 	return &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-" + kind + "-" + id, Namespace: ns, Labels: map[string]string{"app": "rook-ceph-" + kind, "rook_cluster": ns, "ceph_daemon_type": kind}},
@@ -130,6 +131,7 @@ func create(cl *cephv1.CephCluster) func(context.Context, *kittest.World) error 
 	}
 }
 
+// edit changes the CephCluster, including its status.
 func edit(change func(*cephv1.CephCluster)) func(context.Context, *kittest.World) error {
 	return func(ctx context.Context, w *kittest.World) error {
 		var cl cephv1.CephCluster
@@ -146,8 +148,8 @@ func edit(change func(*cephv1.CephCluster)) func(context.Context, *kittest.World
 	}
 }
 
-// answer simulates the facts Job's pod and its termination message.
-func (w *world) answer(ctx context.Context) (bool, error) {
+// runFactsJob simulates the facts Job's pod and its termination message. It reports whether it has changed anything.
+func (w *world) runFactsJob(ctx context.Context) (bool, error) {
 	var jobs batchv1.JobList
 	if err := w.c.List(ctx, &jobs, client.InNamespace(ns)); err != nil {
 		return false, err
@@ -164,19 +166,20 @@ func (w *world) answer(ctx context.Context) (bool, error) {
 	if w.jobsHang || len(jobs.Items) == 0 || len(list.Items) > 0 {
 		return false, nil
 	}
-	j := jobs.Items[0]
-	f := wire.ImageFacts{UID: 167, GID: 167, Exporter: w.exporter[j.Annotations[names.ImageAnnotation]]}
-	p := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: j.Name + "-" + string(j.UID), Namespace: ns, Labels: j.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: j.Name, UID: j.UID}}},
-		Spec:       j.Spec.Template.Spec,
+	job := jobs.Items[0]
+	facts := wire.ImageFacts{UID: 167, GID: 167, Exporter: w.exporter[job.Annotations[names.ImageAnnotation]]}
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: job.Name + "-" + string(job.UID), Namespace: ns, Labels: job.Spec.Template.Labels, OwnerReferences: []metav1.OwnerReference{{APIVersion: "batch/v1", Kind: "Job", Name: job.Name, UID: job.UID}}},
+		Spec:       job.Spec.Template.Spec,
 	}
-	if err := w.c.Create(ctx, p); err != nil {
+	if err := w.c.Create(ctx, pod); err != nil {
 		return false, err
 	}
-	p.Status = corev1.PodStatus{Phase: corev1.PodSucceeded, ContainerStatuses: []corev1.ContainerStatus{{Name: spec.FactsContainer, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: f.String()}}}}}
-	return true, w.c.Status().Update(ctx, p)
+	pod.Status = corev1.PodStatus{Phase: corev1.PodSucceeded, ContainerStatuses: []corev1.ContainerStatus{{Name: spec.FactsContainer, State: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{Message: facts.String()}}}}}
+	return true, w.c.Status().Update(ctx, pod)
 }
 
+// users describes the Ceph users of the node daemons, each as its name followed by its caps.
 func (w *world) users(ctx context.Context) []string {
 	var out []string
 	for _, name := range []string{"client.crash", "client.ceph-exporter"} {
@@ -201,7 +204,7 @@ func (w *world) deployments(t testing.TB) map[string]string {
 	return out
 }
 
-// after runs acts and returns the world once it reaches a steady state.
+// after runs acts and returns the world once it reaches a steady state. change, if not nil, adjusts the new world first.
 func after(t *testing.T, change func(*world), acts ...kittest.Act) *world {
 	t.Helper()
 	var w *world
@@ -239,7 +242,7 @@ func TestLifecycle(t *testing.T) {
 		Settle: 10 * time.Minute,
 	})
 	if len(res.Effects) < 10 {
-		t.Errorf("only %d effects", len(res.Effects))
+		t.Errorf("got %d effects, want at least 10", len(res.Effects))
 	}
 }
 
@@ -261,7 +264,7 @@ func TestOneOnEachNodeWithDaemons(t *testing.T) {
 		t.Errorf("tolerations (-want +got):\n%s", diff)
 	}
 	if pod.NodeSelector[corev1.LabelHostname] != "host-n1" || *pod.Containers[0].SecurityContext.RunAsUser != 167 {
-		t.Errorf("runs on %v as %v", pod.NodeSelector, *pod.Containers[0].SecurityContext.RunAsUser)
+		t.Errorf("runs on %v as %v, want host-n1 and the image's UID, 167", pod.NodeSelector, *pod.Containers[0].SecurityContext.RunAsUser)
 	}
 	if diff := cmp.Diff([]string{
 		`client.crashmap[mgr:allow profile crash, allow command "crash prune" mon:allow profile crash]`,
@@ -279,7 +282,7 @@ func TestAnImageWithoutExporterHasNone(t *testing.T) {
 	}
 	var svc corev1.ServiceList
 	if err := w.c.List(t.Context(), &svc); err != nil || len(svc.Items) > 0 {
-		t.Errorf("%d Services, %v", len(svc.Items), err)
+		t.Errorf("got %d Services and the error %v, want neither", len(svc.Items), err)
 	}
 }
 
@@ -293,11 +296,11 @@ func TestUninspectedImageChangesNothing(t *testing.T) {
 		}})
 	for name, image := range w.deployments(t) {
 		if image != oldImage {
-			t.Errorf("%s runs %s", name, image)
+			t.Errorf("%s runs %s, want %s", name, image, oldImage)
 		}
 	}
 	if n := len(w.deployments(t)); n != 4 {
-		t.Errorf("%d Deployments", n)
+		t.Errorf("got %d Deployments, want 4", n)
 	}
 }
 
@@ -311,10 +314,10 @@ func TestWaitsForTheCluster(t *testing.T) {
 	c := &Controller{}
 	p := c.Plan(cl, Observed{Now: now.Add(time.Minute)})
 	if p.Wait == nil || p.Wait.Reason != "ClusterStarting" || p.Wait.For != 2*time.Minute || len(p.Create) > 0 {
-		t.Errorf("after a minute: %s", p)
+		t.Errorf("after a minute: %s, want only a wait of two more minutes", p)
 	}
 	if p = c.Plan(cl, Observed{Now: now.Add(3 * time.Minute)}); len(p.Create) != 1 {
-		t.Errorf("after three: %s", p)
+		t.Errorf("after three minutes: %s, want the facts Job to be created", p)
 	}
 }
 
@@ -329,7 +332,9 @@ func TestIdle(t *testing.T) {
 		return s
 	}
 	live := spec.CrashCollector(base().Cluster, spec.Place{Node: "n1", Host: "host-n1"}, "1", podUser())
-	with := func(change func(*Observed, *appsv1.Deployment)) kit.Plan {
+
+	// planWith plans the crash collector of n1, which has no Ceph daemon, after a change to the observed state or its Deployment.
+	planWith := func(change func(*Observed, *appsv1.Deployment)) kit.Plan {
 		s, d := base(), live.DeepCopy()
 		change(&s, d)
 		s.Crash = map[string]*appsv1.Deployment{d.Name: d}
@@ -339,26 +344,28 @@ func TestIdle(t *testing.T) {
 		}
 		return set.Plan
 	}
-	p := with(func(*Observed, *appsv1.Deployment) {})
+	p := planWith(func(*Observed, *appsv1.Deployment) {})
 	if len(p.Apply) != 1 || p.Apply[0].GetAnnotations()[names.IdleSinceAnnotation] != now.UTC().Format(time.RFC3339) || p.Next != idleGrace {
-		t.Errorf("at first: %s, next %v", p, p.Next)
+		t.Errorf("at first: %s, next %v, want the idle time recorded, and a reconcile after idleGrace", p, p.Next)
 	}
-	p = with(func(_ *Observed, d *appsv1.Deployment) {
+	p = planWith(func(_ *Observed, d *appsv1.Deployment) {
 		d.Annotations[names.IdleSinceAnnotation] = now.Add(-idleGrace).UTC().Format(time.RFC3339)
 	})
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
-		t.Errorf("after the grace: %s", p)
+		t.Errorf("after idleGrace: %s, want the Deployment deleted", p)
 	}
-	p = with(func(s *Observed, _ *appsv1.Deployment) { s.Nodes = nil })
+
+	p = planWith(func(s *Observed, _ *appsv1.Deployment) { s.Nodes = nil })
 	if !strings.Contains(p.String(), "delete Deployment rook-ceph/rook-ceph-crashcollector-n1") {
-		t.Errorf("without the node: %s", p)
+		t.Errorf("without the node: %s, want the Deployment deleted", p)
 	}
-	p = with(func(s *Observed, d *appsv1.Deployment) {
+
+	p = planWith(func(s *Observed, d *appsv1.Deployment) {
 		s.Nodes = nil
 		d.Labels["ceph.rook.io/do-not-reconcile"] = "x"
 	})
 	if strings.Contains(p.String(), "delete Deployment") {
-		t.Errorf("left alone: %s", p)
+		t.Errorf("with the do-not-reconcile label: %s, want no deletion", p)
 	}
 }
 
@@ -368,16 +375,18 @@ func TestMonitors(t *testing.T) {
 	observed.Cluster.Namespace = ns
 	c := &Controller{}
 	if p := c.Plan(cl, observed); p.Wait == nil || p.Wait.Reason != "NoServiceMonitors" || !p.Wait.Blocked {
-		t.Errorf("without the kind: %s", p)
+		t.Errorf("without the CRD: %s, want the blocked wait NoServiceMonitors", p)
 	}
+
 	observed.HasMonitorCRD = true
 	if p := c.Plan(cl, observed); p.Wait != nil || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-mgr") || !strings.Contains(p.String(), "apply ServiceMonitor rook-ceph/rook-ceph-exporter") {
-		t.Errorf("with the kind: %s", p)
+		t.Errorf("with the CRD: %s, want both ServiceMonitors applied", p)
 	}
+
 	cl.Spec.Monitoring.Enabled = false
 	observed.OurMonitors = map[string]bool{spec.MgrMonitor: true}
 	if p := c.Plan(cl, observed); !strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-mgr") || strings.Contains(p.String(), "rook-ceph/rook-ceph-exporter\n") && strings.Contains(p.String(), "delete ServiceMonitor rook-ceph/rook-ceph-exporter") {
-		t.Errorf("switched off: %s", p)
+		t.Errorf("switched off: %s, want only the operator's own ServiceMonitor deleted", p)
 	}
 }
 

@@ -59,7 +59,8 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	return plan
 }
 
-// inspected returns the pod settings for the latest image whose facts are known.
+// inspected returns the pod settings with the image that was inspected last, and its ceph user. During an upgrade, the node
+// daemons thus keep the old image until the facts of the new one are known.
 func (s *Observed) inspected() podspec.Cluster {
 	cluster := s.Cluster
 	if s.Facts != nil {
@@ -78,6 +79,7 @@ type Set struct {
 	Rollout rollout.State
 }
 
+// desiredSets returns the desired crash collectors and exporters, in that order.
 func desiredSets(cl *cephv1.CephCluster, observed Observed) []Set {
 	observed.Cluster = observed.inspected()
 	crash, metrics, exporters := enabledDaemons(cl, observed)
@@ -88,6 +90,8 @@ func desiredSets(cl *cephv1.CephCluster, observed Observed) []Set {
 func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 	var plan kit.Plan
 	want := acceptedImage(cl)
+
+	// Once the facts are stored, the Job is no longer needed.
 	if observed.Facts != nil && observed.FactsImage == want {
 		if observed.Job != nil {
 			plan.Delete = append(plan.Delete, jobs.Ref(observed.Job))
@@ -97,6 +101,8 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 
 	job := spec.FactsJob(observed.Cluster, want, podspec.UserOf(&cl.Spec, cephv1.KeyCmdReporter, cephv1.ResourcesKeyCmdReporter))
 	live := observed.Job
+
+	// A usable result is stored below. With NoResult, a Job that ends without one counts as failed, and is retried.
 	policy := jobs.Policy{Access: jobs.ReadOnly, Retry: retryAfter, NoResult: true}
 	if live != nil {
 		policy.OtherRequest = live.Annotations[names.ImageAnnotation] != want
@@ -130,8 +136,8 @@ func inspectImage(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 // retryAfter is how long a Job that ended without a result is kept.
 const retryAfter = 10 * time.Minute
 
-// enabledDaemons returns which daemons the spec enables; exporters also requires ceph-exporter in
-// the image.
+// enabledDaemons reports whether the spec enables crash collectors and metrics. exporters is true if it enables metrics and
+// the inspected image has ceph-exporter.
 func enabledDaemons(cl *cephv1.CephCluster, observed Observed) (crash, metrics, exporters bool) {
 	crash = !cl.Spec.CrashCollector.Disable
 	metrics = !cl.Spec.Monitoring.MetricsDisabled
@@ -187,14 +193,15 @@ func crashCollectors(cl *cephv1.CephCluster, observed Observed, enabled bool) Se
 }
 
 // exporterPods plans an exporter for each node with Ceph daemons, and their Service.
-func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, enabled bool) Set {
+func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, exportersEnabled bool) Set {
 	set := Set{Type: names.Exporter}
 	exporter := spec.ExporterOf(&cl.Spec.Monitoring, observed.Cluster.HostNetwork)
 	user := podspec.UserOf(&cl.Spec, cephv1.KeyCephExporter, cephv1.ResourcesKeyCephExporter)
 
 	// Keep existing exporters until the image has been inspected.
-	wanted := enabled || (metrics && observed.Facts == nil)
-	syncDeployments(observed, wanted, enabled && observed.KeyVersions[spec.ExporterSecret] != "", observed.Exporters, &set, builder{
+	keepExisting := exportersEnabled || (metrics && observed.Facts == nil)
+	ready := exportersEnabled && observed.KeyVersions[spec.ExporterSecret] != ""
+	syncDeployments(observed, keepExisting, ready, observed.Exporters, &set, builder{
 		name:   spec.ExporterName,
 		inputs: []any{observed.Cluster, exporter, observed.KeyVersions[spec.ExporterSecret], user},
 		build: func(place spec.Place) *appsv1.Deployment {
@@ -203,16 +210,17 @@ func exporterPods(cl *cephv1.CephCluster, observed Observed, metrics, enabled bo
 	})
 
 	switch {
-	case enabled:
+	case exportersEnabled:
 		set.Apply = append(set.Apply, spec.ExporterService(observed.Cluster, exporter))
-	case !wanted:
+	case !keepExisting:
 		set.Delete = append(set.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.ExporterApp, Namespace: observed.Cluster.Namespace}})
 	}
 	return set
 }
 
-// syncDeployments plans one Deployment per node with Ceph daemons. enabled means that this node daemon
-// is enabled; ready, that its inputs are available.
+// syncDeployments adds to set one Deployment for each node with Ceph daemons, and decides about the other Deployments in live.
+// Without enabled, those are deleted. ready means that the image facts and the key exist, which building a Deployment needs.
+// While the node daemon is enabled but not ready, nothing changes.
 func syncDeployments(observed Observed, enabled, ready bool, live map[string]*appsv1.Deployment, set *Set, kind builder) {
 	wanted := map[string]bool{}
 	if ready {
@@ -228,6 +236,8 @@ func syncDeployments(observed Observed, enabled, ready bool, live map[string]*ap
 		}
 	}
 
+	// A Deployment that no node needs is deleted at once if its type is disabled or its node is gone. If the node has only
+	// lost its Ceph daemons, the Deployment stays for idleGrace.
 	for _, name := range slices.Sorted(maps.Keys(live)) {
 		deployment := live[name]
 		node := deployment.Annotations[names.NodeAnnotation]
@@ -248,12 +258,13 @@ func syncDeployments(observed Observed, enabled, ready bool, live map[string]*ap
 
 // builder builds the Deployments of one type of node daemon from inputs.
 type builder struct {
-	name   func(node string) string
+	name func(node string) string
+	// inputs holds everything but the place that build depends on. It becomes part of the rollout.Recipe.
 	inputs any
 	build  func(spec.Place) *appsv1.Deployment
 }
 
-// addDesired adds a desired Deployment.
+// addDesired adds the Deployment for place to set. If it exists, as live, it keeps its name.
 func (b builder) addDesired(place spec.Place, live *appsv1.Deployment, set *Set) {
 	name := b.name(place.Node)
 	if live != nil {
@@ -269,8 +280,8 @@ func (b builder) addDesired(place spec.Place, live *appsv1.Deployment, set *Set)
 	set.Daemons = append(set.Daemons, rollout.Daemon{Name: name, Live: live, Recipe: recipe})
 }
 
-// deploymentName returns the name of a node's Deployment: usual, unless the node only has one that Rook has
-// named after the hostname label or shortened.
+// deploymentName returns the name of a node's Deployment. That is usual, unless the node only has a Deployment from Rook
+// with another name: Rook may name it after the hostname label, or shorten the name.
 func deploymentName(node, usual string, live map[string]*appsv1.Deployment) string {
 	if live[usual] != nil {
 		return usual

@@ -11,6 +11,6 @@ func TestRetentionOutOfRangePrunesNothing(t *testing.T) {
 	var cl cephv1.CephCluster
 	cl.Spec.CrashCollector.DaysToRetain = math.MaxInt32 // as a negative value is decoded
 	if p := planPruner(&cl, Observed{}, true); len(p.Delete) != 1 || len(p.Apply) > 0 {
-		t.Errorf("the CronJob is not deleted: %+v", p)
+		t.Errorf("plan = %+v, want only the deletion of the CronJob", p)
 	}
 }

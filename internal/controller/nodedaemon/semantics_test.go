@@ -15,6 +15,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/spectest"
 )
 
+// Each row gives a rule, a CephCluster's spec, one of the functions below that extracts an effect of the spec, and the expected effect.
 func TestRookSemantics(t *testing.T) {
 	node := func(name string) *corev1.Node {
 		return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{corev1.LabelHostname: name}}}
@@ -26,10 +27,13 @@ func TestRookSemantics(t *testing.T) {
 		Nodes:         map[string]*corev1.Node{"busy": node("busy"), "idle": node("idle")},
 		Daemons:       map[string][]*corev1.Pod{"busy": {{Spec: corev1.PodSpec{Tolerations: []corev1.Toleration{{Key: "storage"}}}}}},
 	}
+
+	// monitor returns the ServiceMonitor's label a, and whether it gives the metrics the label managedBy=east.
 	monitor := func(o *cephv1.CephCluster) any {
 		m := planServiceMonitors(o, observed, true, false).Apply[0]
 		return fmt.Sprint(m.GetLabels()["a"], " ", strings.Contains(fmt.Sprint(m), "replacement:east targetLabel:managedBy"))
 	}
+	// collectors maps the node of each crash collector to its first toleration.
 	collectors := func(o *cephv1.CephCluster) any {
 		tolerated := map[string]string{}
 		for _, d := range desiredSets(o, observed)[0].Daemons {

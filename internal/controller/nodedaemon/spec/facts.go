@@ -12,6 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// This file builds the objects that find and store an image's facts: the UID and GID of its ceph user, and whether it has ceph-exporter.
+
 // FactsApp is the name and app label of the Job that inspects an image and of the ConfigMap that
 // stores the result.
 const FactsApp = "rook-ceph-image-facts"

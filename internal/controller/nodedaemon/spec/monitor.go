@@ -37,8 +37,8 @@ func ServiceMonitor(cluster podspec.Cluster, app, port string, interval *metav1.
 		return map[string]any{"action": "replace", "targetLabel": name, "replacement": value}
 	}
 
-	// Ceph's labels are honored because they name a daemon's node in "instance". RBD metrics also
-	// replace "namespace" with the RADOS namespace, so only "cluster" identifies their cluster.
+	// Ceph's own labels win over Prometheus's (honorLabels), because they name a daemon's node in "instance". In RBD metrics,
+	// "namespace" is then the RADOS namespace, so the label "cluster" is added to identify the cluster.
 	relabelings := []any{setLabel("cluster", cluster.Namespace)}
 	if by := labels[managedByLabel]; by != "" {
 		relabelings = append(relabelings, setLabel("managedBy", by))

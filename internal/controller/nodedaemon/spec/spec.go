@@ -63,7 +63,7 @@ type Place struct {
 	Node, Host string
 	// Tolerations are inherited from the Ceph pods on the node.
 	Tolerations []corev1.Toleration
-	// IdleSince is set when no daemon of the cluster is on the node any more.
+	// IdleSince is the time, in RFC 3339, since which no Ceph daemon of the cluster is on the node, or "".
 	IdleSince string
 }
 
@@ -92,7 +92,8 @@ func ExporterOf(monitoring *cephv1.MonitoringSpec, hostNetwork bool) Exporter {
 const (
 	crashKeyDir    = "/etc/ceph/crash-collector-keyring-store"
 	exporterKeyDir = "/etc/ceph/exporter-keyring-store"
-	// ceph-exporter reads only one directory, so castellan-node links all sockets into linksDir.
+	// The admin sockets of gateways are mounted at gatewaysDir, apart from the other daemons' sockets. ceph-exporter reads
+	// only one directory, so castellan-node links all sockets into linksDir.
 	gatewaysDir = "/run/gateways"
 	linksDir    = "/run/sockets"
 )
@@ -119,7 +120,7 @@ func CrashCollector(cluster podspec.Cluster, place Place, keyVersion string, use
 			Args:            []string{"collect-crashes", "/var/lib/ceph/crash"},
 			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
 			Resources:       user.Resources,
-			SecurityContext: confined(cluster),
+			SecurityContext: confinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeBin, MountPath: "/castellan", ReadOnly: true},
@@ -148,6 +149,7 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 	}
 	cluster.HostNetwork = exporter.HostNetwork
 
+	// The arguments before "--" are for castellan-node, and those after it are the command that it runs.
 	args := []string{
 		"exporter", "/run/ceph", gatewaysDir, linksDir, "--", "ceph-exporter", "--sock-dir", linksDir, "--port", strconv.Itoa(int(exporter.Port)),
 		"--prio-limit", strconv.FormatInt(exporter.PrioLimit, 10), "--stats-period", strconv.FormatInt(exporter.PeriodSeconds, 10),
@@ -170,7 +172,7 @@ func CephExporter(cluster podspec.Cluster, exporter Exporter, place Place, keyVe
 				{Name: "http-metrics", ContainerPort: exporter.Port, Protocol: corev1.ProtocolTCP},
 			},
 			Resources:       user.Resources,
-			SecurityContext: confined(cluster),
+			SecurityContext: confinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				// A read-only mount protects the directory but still allows connecting to sockets.
@@ -198,7 +200,7 @@ func deployment(cluster podspec.Cluster, daemon podspec.Daemon, place Place, pod
 	cluster.LogCollector = nil // they write no log files
 	pod.NodeSelector = map[string]string{corev1.LabelHostname: place.Host}
 	// The node is fixed, so only the tolerations of the user's placement apply.
-	pod.Tolerations = join(place.Tolerations, user.Placement.Tolerations)
+	pod.Tolerations = mergeTolerations(place.Tolerations, user.Placement.Tolerations)
 
 	node := names.LabelValue(place.Node)
 	daemon.Labels = map[string]string{NodeLabel: node, corev1.LabelHostname: place.Host}
@@ -215,8 +217,8 @@ func deployment(cluster podspec.Cluster, daemon podspec.Daemon, place Place, pod
 	return result
 }
 
-// confined returns a restricted security context for the ceph user, who owns the directories.
-func confined(c podspec.Cluster) *corev1.SecurityContext {
+// confinedSecurityContext returns a restricted security context for the ceph user, who owns the directories.
+func confinedSecurityContext(c podspec.Cluster) *corev1.SecurityContext {
 	security := podspec.DaemonSecurityContext(c)
 	if security.Privileged == nil || !*security.Privileged {
 		security.ReadOnlyRootFilesystem = ptr.To(true)
@@ -224,6 +226,7 @@ func confined(c podspec.Cluster) *corev1.SecurityContext {
 	return security
 }
 
+// env returns the environment of a node daemon. args becomes CEPH_ARGS, which Ceph's tools add to their command line.
 func env(c podspec.Cluster, args string) []corev1.EnvVar {
 	return append([]corev1.EnvVar{
 		{Name: "CONTAINER_IMAGE", Value: c.CephImage},
@@ -243,12 +246,12 @@ func hostVolume(name, path string) corev1.Volume {
 	}
 }
 
-// join merges tolerations without duplicates.
-func join(first, second []corev1.Toleration) []corev1.Toleration {
+// mergeTolerations merges tolerations without duplicates.
+func mergeTolerations(first, second []corev1.Toleration) []corev1.Toleration {
 	var merged []corev1.Toleration
 	for _, list := range [][]corev1.Toleration{first, second} {
 		for _, toleration := range list {
-			if !has(merged, toleration) {
+			if !hasToleration(merged, toleration) {
 				merged = append(merged, toleration)
 			}
 		}
@@ -256,7 +259,7 @@ func join(first, second []corev1.Toleration) []corev1.Toleration {
 	return merged
 }
 
-func has(list []corev1.Toleration, t corev1.Toleration) bool {
+func hasToleration(list []corev1.Toleration, t corev1.Toleration) bool {
 	for _, x := range list {
 		if x.MatchToleration(&t) {
 			return true
@@ -279,7 +282,7 @@ func CrashPruner(cluster podspec.Cluster, days uint, user podspec.User) *batchv1
 			Args:            []string{"-n", CrashUser().Entity, "crash", "prune", strconv.FormatUint(uint64(days), 10)},
 			Env:             env(cluster, "-m $(ROOK_CEPH_MON_HOST) -k "+crashKeyDir+"/keyring"),
 			Resources:       user.Resources,
-			SecurityContext: confined(cluster),
+			SecurityContext: confinedSecurityContext(cluster),
 			VolumeMounts: []corev1.VolumeMount{
 				{Name: podspec.VolumeConfig, MountPath: "/etc/ceph", ReadOnly: true},
 				{Name: podspec.VolumeKeyring, MountPath: crashKeyDir, ReadOnly: true},

@@ -67,6 +67,7 @@ func user() podspec.User {
 	}
 }
 
+// Each object must equal testdata/<name>.yaml.
 func TestGolden(t *testing.T) {
 	c := cluster()
 	ipv6 := cluster()
@@ -98,12 +99,12 @@ func TestConfined(t *testing.T) {
 		"facts":    FactsJob(c, "x", user()).Spec.Template.Spec,
 	} {
 		if pod.AutomountServiceAccountToken == nil || *pod.AutomountServiceAccountToken {
-			t.Errorf("%s has a token", name)
+			t.Errorf("%s has a service account token, want none", name)
 		}
 		for _, ctr := range append(pod.InitContainers, pod.Containers...) {
 			s := ctr.SecurityContext
 			if s == nil || !*s.RunAsNonRoot || *s.RunAsUser == 0 || !*s.ReadOnlyRootFilesystem || *s.AllowPrivilegeEscalation || len(s.Capabilities.Add) > 0 {
-				t.Errorf("%s/%s: %+v", name, ctr.Name, s)
+				t.Errorf("%s/%s: security context = %+v, want non-root, read-only, and without escalation or capabilities", name, ctr.Name, s)
 			}
 			for _, word := range append(ctr.Command, ctr.Args...) {
 				if word == "sh" || strings.HasSuffix(word, "/sh") || strings.Contains(word, "bash") {
@@ -123,7 +124,7 @@ func TestSelector(t *testing.T) {
 	}
 	for k, v := range want {
 		if d.Spec.Template.Labels[k] != v {
-			t.Errorf("pods have %s=%s", k, d.Spec.Template.Labels[k])
+			t.Errorf("pods have %s=%s, want %s", k, d.Spec.Template.Labels[k], v)
 		}
 	}
 }
