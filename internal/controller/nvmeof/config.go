@@ -18,7 +18,7 @@ import (
 // placeholderIP stands for the pod's address, which the pod puts into nvmeof.conf.
 const placeholderIP = "@@POD_IP@@"
 
-// options is nvmeof.conf.
+// options is the content of nvmeof.conf, by section and key.
 type options nvmeofconfig.Options
 
 // render returns the file of one gateway.
@@ -70,6 +70,7 @@ func configure(spec *cephv1.NVMeOFGatewaySpec, custom string) (options, error) {
 		return nil, child.Refuse(err)
 	}
 
+	// The user's own file replaces the defaults. Without one, the spec's options are laid over them.
 	merged := nvmeofconfig.Options{}
 	if spec.ConfigMapRef == "" {
 		merged = nvmeofconfig.Options(defaults())
@@ -80,7 +81,8 @@ func configure(spec *cephv1.NVMeOFGatewaySpec, custom string) (options, error) {
 		}
 	}
 
-	merged.Set("ceph", "id", userPrefix+nvmeofconfig.PlaceholderName) // files written for Rook name the administrator
+	// Each gateway connects as its own user, whatever the file says: files that were written for Rook name the administrator.
+	merged.Set("ceph", "id", userPrefix+nvmeofconfig.PlaceholderName)
 	return options(merged), nil
 }
 

@@ -60,28 +60,39 @@ func Define(reader access.Reader) kit.Definition {
 
 type controller struct{ reader access.Reader }
 
+// state is what Observe has read and decided for one CephNVMeOFGateway.
 type state struct {
 	gw *cephv1.CephNVMeOFGateway
-	// refusal replaces the plan, and leaves running gateways as they are.
+	// refusal is the first problem that Observe has found, or nil. Plan returns it, which leaves running gateways as they are.
 	refusal *kit.Plan
-	// inUse blocks the deletion. remove means that the resource is being deleted and nothing blocks that.
-	inUse  *kit.Wait
+	// inUse is the wait for the volumes and NVMe namespaces that block the deletion, or nil.
+	inUse *kit.Wait
+	// remove means that the resource is being deleted and nothing blocks that.
 	remove bool
 
-	pods               podspec.Cluster
-	settings           podspec.User
+	// clusterPods are the pod settings of the whole cluster, and userSettings those from the resource's spec.
+	clusterPods  podspec.Cluster
+	userSettings podspec.User
+	// enforceHostNetwork is the operator setting of that name.
 	enforceHostNetwork bool
 	// adoptedImage is the image of gateways that were adopted without spec.image.
-	adoptedImage      string
-	keyType, cephConf string
-	options           options
+	adoptedImage string
+	// keyType is the cipher of new keys, or "" for Ceph's default.
+	keyType string
+	// cephConf is the gateways' ceph.conf, and options is their nvmeof.conf.
+	cephConf string
+	options  options
 
+	// group is what the mons know of the gateway group.
 	group nvmegw.Map
-	// ids are the gateways of the spec. held are surplus gateways that stay, and holding says why.
-	ids, held []string
-	holding   *kit.Wait
-	services  map[string]*corev1.Service
-	daemons   daemons.State
+	// ids are the gateways that spec.instances asks for.
+	ids []string
+	// kept are the IDs of gateways beyond spec.instances that cannot be removed yet, and keptWait reports why.
+	kept     []string
+	keptWait *kit.Wait
+	// services are the gateways' Services, by name.
+	services map[string]*corev1.Service
+	daemons  daemons.State
 	// managers may reach the management ports.
 	managers []networkingv1.NetworkPolicyPeer
 }
@@ -89,6 +100,7 @@ type state struct {
 // refuse sets the refusal, unless there is an earlier one.
 func (s *state) refuse(p kit.Plan) { s.refusal = cmp.Or(s.refusal, &p) }
 
+// block refuses with a wait for something that the user has to repair.
 func (s *state) block(reason, message, hint string) {
 	s.refuse(kit.Plan{Wait: &kit.Wait{Reason: reason, Message: message, Hint: hint, Blocked: true, For: poll}})
 }
@@ -102,10 +114,10 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 	observed = &state{
 		gw:                 gw,
 		ids:                idsOf(gw, min(spec.Instances, nvmegw.MaxGateways)),
-		pods:               cluster.Pods,
+		clusterPods:        cluster.Pods,
 		enforceHostNetwork: cluster.Settings.EnforceHostNetwork,
 	}
-	observed.settings = podspec.UserOfChild(gw)
+	observed.userSettings = podspec.UserOfChild(gw)
 
 	if version, _ := release.ParseLabel(cluster.Pods.CephVersion); version.Major < 20 {
 		observed.block(kit.ReasonCephTooOld, "NVMe-oF gateways need Ceph 20 or later", "upgrade spec.cephVersion of the CephCluster")
@@ -120,7 +132,7 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 		return observed, err
 	}
 	for _, observe := range []func(context.Context, *state, access.Cluster) error{
-		c.observeConfig, c.observeGroup, c.observeAdoptedImage, observeCeph, c.observeUse, c.observeDaemons,
+		c.observeConfig, c.observeGroupConflict, c.observeAdoptedImage, observeCeph, c.observeDeletion, c.observeDaemons,
 	} {
 		if err := observe(ctx, observed, cluster); err != nil {
 			return observed, err
@@ -129,6 +141,7 @@ func (c controller) Observe(ctx context.Context, gw *cephv1.CephNVMeOFGateway, c
 	return observed, nil
 }
 
+// observeConfig sets cephConf and options from the spec and the user's ConfigMaps.
 func (c controller) observeConfig(ctx context.Context, observed *state, cluster access.Cluster) error {
 	var override, custom corev1.ConfigMap
 	from := kube.CacheFirst(c.reader.Cache, c.reader.Live)
@@ -170,8 +183,8 @@ func (s *state) resolveOptions(cluster access.Cluster, custom string) {
 	}
 }
 
-// observeGroup refuses a second resource for a group, since the two would restart gateways independently.
-func (c controller) observeGroup(ctx context.Context, observed *state, _ access.Cluster) error {
+// observeGroupConflict refuses a second resource for a group, since the two would restart gateways independently.
+func (c controller) observeGroupConflict(ctx context.Context, observed *state, _ access.Cluster) error {
 	list, err := kube.List(ctx, c.reader.Cache, &cephv1.CephNVMeOFGatewayList{}, client.InNamespace(observed.gw.Namespace))
 	for i := range list.Items {
 		other := &list.Items[i]
@@ -200,6 +213,7 @@ func (c controller) observeAdoptedImage(ctx context.Context, observed *state, _ 
 	return nil
 }
 
+// observeCeph sets a refusal if the gateways' pool is missing, and chooses keyType.
 func observeCeph(ctx context.Context, observed *state, cluster access.Cluster) error {
 	pools, err := pool.Recent(ctx, cluster.Recent())
 	if err != nil {
@@ -218,17 +232,19 @@ func observeCeph(ctx context.Context, observed *state, cluster access.Cluster) e
 	return err
 }
 
+// observeDaemons describes the desired gateways to package daemons, which creates, updates and removes them.
+// A refusal skips that, unless the gateways are being removed.
 func (c controller) observeDaemons(ctx context.Context, observed *state, cluster access.Cluster) error {
 	if observed.refusal != nil && !observed.remove {
 		return nil
 	}
 	if !observed.remove {
-		if err := c.observeHeld(ctx, observed, cluster); err != nil {
+		if err := c.observeKept(ctx, observed, cluster); err != nil {
 			return err
 		}
 	}
 
-	ids := slices.Concat(observed.ids, observed.held)
+	ids := slices.Concat(observed.ids, observed.kept)
 	err := cmp.Or(c.observeServices(ctx, observed), c.observeManagers(ctx, observed))
 	if err != nil {
 		return err
@@ -306,6 +322,7 @@ func (c controller) observeServices(ctx context.Context, observed *state) error 
 // allIDs returns every ID that a gateway of the resource can have.
 func (s *state) allIDs() []string { return idsOf(s.gw, nvmegw.MaxGateways) }
 
+// register returns the action that tells the mons of a gateway, unless they know it. deregister is its opposite.
 func (s *state) register(id string) []kit.Action {
 	if s.group.Registered(nameOf(id)) {
 		return nil
@@ -339,7 +356,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, observed 
 	updated.Status.Cephx.Daemon = observed.daemons.KeyStatus(gw.Status.Cephx.Daemon)
 
 	var down []string
-	for _, id := range slices.Concat(observed.ids, observed.held) {
+	for _, id := range slices.Concat(observed.ids, observed.kept) {
 		name := nameOf(id)
 		updated.Status.Gateways = append(updated.Status.Gateways, cephv1.NVMeOFInstanceStatus{
 			Name:    name,
@@ -351,7 +368,7 @@ func (controller) Plan(gw *cephv1.CephNVMeOFGateway, _ access.Cluster, observed 
 		}
 	}
 
-	plan.Await(observed.holding)
+	plan.Await(observed.keptWait)
 	if plan.Wait == nil && len(down) > 0 {
 		plan.Wait = &kit.Wait{Reason: ReasonUnavailable, Message: "the mons get no beacons from " + strings.Join(down, ", "),
 			Hint: "check the route from the gateway's pod to the mons in ConfigMap rook-ceph-mon-endpoints", For: poll}
@@ -371,9 +388,10 @@ func (s *state) planGateways() kit.Plan {
 			plan.Delete = append(plan.Delete, external)
 		}
 
-		// Rook leaves the gateways that it removes registered.
+		// Rook leaves the gateways that it removes registered. Such a registration is removed once nothing else is to be
+		// done, and never while its gateway serves I/O.
 		name := nameOf(id)
-		surplus := i >= len(s.ids) && !slices.Contains(s.held, id)
+		surplus := i >= len(s.ids) && !slices.Contains(s.kept, id)
 		if idle && surplus && s.group.Registered(name) && s.group.State(name) != nvmegw.Available {
 			plan.Do = append(plan.Do, s.deregister(id)...)
 			plan.IfUnchanged = []kit.Object{s.gw}

@@ -30,7 +30,12 @@ import (
 
 type gateway = cephv1.CephNVMeOFGateway
 
-const a, b, c = "rook-ceph-nvmeof-gw-a", "rook-ceph-nvmeof-gw-b", "rook-ceph-nvmeof-gw-c"
+// The names of the gateways of newGateway, which has the first two.
+const (
+	gatewayA = "rook-ceph-nvmeof-gw-a"
+	gatewayB = "rook-ceph-nvmeof-gw-b"
+	gatewayC = "rook-ceph-nvmeof-gw-c"
+)
 
 func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name} }
 
@@ -38,6 +43,7 @@ func newGateway() *gateway {
 	return &gateway{ObjectMeta: named("gw"), Spec: cephv1.NVMeOFGatewaySpec{Group: "g", Instances: 2}}
 }
 
+// newFixture is a cluster that has the gateways' pool, and runs the pods of Deployments.
 func newFixture(t testing.TB) *ct.Fixture {
 	f := ct.New(t, Define).RunDeployments()
 	if err := errors.Join(
@@ -64,6 +70,7 @@ func expect(reason string, words ...string) kittest.Act {
 
 func ready() kittest.Act { return expect(kit.ReasonSucceeded) }
 
+// beacon makes the named gateways report g to the mons.
 func beacon(g cephtest.NVMeGateway, names ...string) kittest.Act {
 	return kittest.Act{Name: fmt.Sprint("beacon ", names, g), Do: func(_ context.Context, w *kittest.World) error {
 		for _, name := range names {
@@ -73,6 +80,7 @@ func beacon(g cephtest.NVMeGateway, names ...string) kittest.Act {
 	}}
 }
 
+// become makes the named gateways report a state to the mons.
 func become(state string, names ...string) kittest.Act {
 	return beacon(cephtest.NVMeGateway{State: state}, names...)
 }
@@ -82,15 +90,16 @@ func only(names ...string) kittest.Act {
 	return kittest.Act{Name: fmt.Sprint("only ", names), ReadOnly: true, Do: func(ctx context.Context, w *kittest.World) error {
 		group, err := groupOf(newGateway()).Show(ctx, ct.Of(w).Ceph)
 		everything, digestErr := w.Digest(ctx)
-		for _, name := range []string{a, b, c} {
+		for _, name := range []string{gatewayA, gatewayB, gatewayC} {
 			if want := slices.Contains(names, name); group.Registered(name) != want || strings.Contains(everything, name) != want {
-				return fmt.Errorf("%s is %q in Ceph, and mentioned %d times", name, group.State(name), strings.Count(everything, name))
+				return fmt.Errorf("%s is %q in Ceph, and mentioned %d times, want it to exist: %t", name, group.State(name), strings.Count(everything, name), want)
 			}
 		}
 		return cmp.Or(err, digestErr)
 	}}
 }
 
+// configured expects all words in one key of a gateway's ConfigMap.
 func configured(name, key string, words ...string) kittest.Act {
 	return ct.Verify(&corev1.ConfigMap{ObjectMeta: named(name + "-config")}, func(cm *corev1.ConfigMap) error {
 		for _, word := range words {
@@ -102,16 +111,17 @@ func configured(name, key string, words ...string) kittest.Act {
 	})
 }
 
+// exposes expects a Service to have exactly these ports, each forwarded to the same number.
 func exposes(name string, want ...int32) kittest.Act {
 	return ct.Verify(&corev1.Service{ObjectMeta: named(name)}, func(s *corev1.Service) error {
 		if !slices.EqualFunc(s.Spec.Ports, want, func(p corev1.ServicePort, n int32) bool { return p.Port == n && p.TargetPort.IntVal == n }) {
-			return fmt.Errorf("ports: %v", s.Spec.Ports)
+			return fmt.Errorf("ports = %v, want %v", s.Spec.Ports, want)
 		}
 		return nil
 	})
 }
 
-// invariants: every pod is registered and has a user, and at most one gateway restarts.
+// invariants checks that every pod's gateway is registered and has a user, and that at most one gateway restarts.
 func invariants(ctx context.Context, f *ct.Fixture) error {
 	pods, deployments := &corev1.PodList{}, &appsv1.DeploymentList{}
 	group, err := groupOf(newGateway()).Show(ctx, f.Ceph)
@@ -121,14 +131,17 @@ func invariants(ctx context.Context, f *ct.Fixture) error {
 			return fmt.Errorf("%s runs without a registration or user", name)
 		}
 	}
-	if n := len(slices.DeleteFunc(deployments.Items, func(d appsv1.Deployment) bool {
+
+	notRestarting := func(d appsv1.Deployment) bool {
 		return d.Generation == 1 || kube.RolledOut(&d) || d.Annotations["castellan.ceph.io/rollout-stopped-at"] == ""
-	})); n > 1 {
-		return fmt.Errorf("%d gateways restart at once", n)
+	}
+	if n := len(slices.DeleteFunc(deployments.Items, notRestarting)); n > 1 {
+		return fmt.Errorf("%d gateways restart at once, want at most one", n)
 	}
 	return err
 }
 
+// Gateways are created, get other ports and external Services, are scaled down and up, and are deleted, with a crash at every effect.
 func TestLifecycle(t *testing.T) {
 	res := kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World {
@@ -137,24 +150,43 @@ func TestLifecycle(t *testing.T) {
 			return f.World
 		},
 		Acts: []kittest.Act{
-			ct.Create(newGateway()), ready(), only(a, b), ct.Runs(b, "nvmeof:1.7"),
-			configured(b, configKey, "\nname = "+b+"\n", "\ngroup = g\n", "\nid = nvmeof."+b+"\n", "\npool = .nvmeof\n"),
+			ct.Create(newGateway()),
+			ready(),
+			only(gatewayA, gatewayB),
+			ct.Runs(gatewayB, "nvmeof:1.7"),
+			configured(gatewayB, configKey, "\nname = "+gatewayB+"\n", "\ngroup = g\n", "\nid = nvmeof."+gatewayB+"\n", "\npool = .nvmeof\n"),
+
 			edit(func(s *cephv1.NVMeOFGatewaySpec) {
 				s.Ports, s.ExternalServiceType = &cephv1.NVMeOFGatewayPorts{IOPort: 4421, GatewayPort: 5600, DiscoveryPort: 8010}, corev1.ServiceTypeLoadBalancer
 			}),
-			ready(), configured(b, configKey, "port = 5600", "port = 8010"), ct.Runs(b, "5600"), exposes(b, 4421, 8010, 5600, 5599), exposes(b+"-external", 4421, 8010),
+			ready(),
+			configured(gatewayB, configKey, "port = 5600", "port = 8010"),
+			ct.Runs(gatewayB, "5600"),
+			exposes(gatewayB, 4421, 8010, 5600, 5599),
+			exposes(gatewayB+"-external", 4421, 8010),
+
 			edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances, s.ExternalServiceType = 1, "" }),
-			ready(), only(a), ct.Gone(&corev1.Service{ObjectMeta: named(a + "-external")}),
-			edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 2 }), ready(), only(a, b),
-			ct.Delete(newGateway()), ct.Gone(newGateway()), only(),
+			ready(),
+			only(gatewayA),
+			ct.Gone(&corev1.Service{ObjectMeta: named(gatewayA + "-external")}),
+
+			edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 2 }),
+			ready(),
+			only(gatewayA, gatewayB),
+
+			ct.Delete(newGateway()),
+			ct.Gone(newGateway()),
+			only(),
 		},
 	})
 	t.Logf("%d effects, %d runs", len(res.Effects), res.Runs)
 }
 
+// A gateway restarts only while the other one serves I/O. The image "broken" never becomes ready.
 func TestUpdateKeepsAPath(t *testing.T) {
 	f := newFixture(t)
-	f.Play(t, ct.Create(newGateway()), become(nvmegw.Available, a, b))
+	f.Play(t, ct.Create(newGateway()), become(nvmegw.Available, gatewayA, gatewayB))
+
 	// As in Ceph, a restarted gateway is not Available until it has restored its listeners.
 	step := f.World.Step
 	f.World.Step = func(ctx context.Context) (bool, error) {
@@ -169,33 +201,77 @@ func TestUpdateKeepsAPath(t *testing.T) {
 		return changed, err
 	}
 	f.Play(t,
-		setImage("broken"), ct.Runs(a, "broken"), ct.Runs(b, "nvmeof:1.7"),
-		setImage("gateway:2"), ct.Runs(a, "gateway:2"), ct.Runs(b, "nvmeof:1.7"),
-		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, a), expect(budget.ReasonSwitching, a), ct.Runs(b, "nvmeof:1.7"),
-		become(nvmegw.Available, a), ct.Runs(b, "gateway:2"), become(nvmegw.Available, b), ready(),
-		become(nvmegw.Unavailable, b), expect(ReasonUnavailable, b),
-		setImage("gateway:3"), ct.Runs(a, "gateway:2"),
-		become(nvmegw.Available, b), become(nvmegw.Available, a), become(nvmegw.Available, b), ct.Runs(a, "gateway:3"), ready(),
+		setImage("broken"),
+		ct.Runs(gatewayA, "broken"),
+		ct.Runs(gatewayB, "nvmeof:1.7"),
+
+		setImage("gateway:2"),
+		ct.Runs(gatewayA, "gateway:2"),
+		ct.Runs(gatewayB, "nvmeof:1.7"),
+
+		// Gateway a is Available, but is still taking its paths back, so b must wait.
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Paths: " 1: OWNER_WAIT_FAILBACK_PREPARED "}, gatewayA),
+		expect(budget.ReasonSwitching, gatewayA),
+		ct.Runs(gatewayB, "nvmeof:1.7"),
+
+		become(nvmegw.Available, gatewayA),
+		ct.Runs(gatewayB, "gateway:2"),
+
+		become(nvmegw.Available, gatewayB),
+		ready(),
+
+		become(nvmegw.Unavailable, gatewayB),
+		expect(ReasonUnavailable, gatewayB),
+
+		// While b is down, a is the last path, and keeps its image.
+		setImage("gateway:3"),
+		ct.Runs(gatewayA, "gateway:2"),
+
+		become(nvmegw.Available, gatewayB),
+		become(nvmegw.Available, gatewayA),
+		become(nvmegw.Available, gatewayB),
+		ct.Runs(gatewayA, "gateway:3"),
+		ready(),
 	)
 }
 
+// Only the surplus gateway b serves I/O, so it stays until a does.
 func TestScalingDownKeepsAPath(t *testing.T) {
-	newFixture(t).Play(t, ct.Create(newGateway()), become(nvmegw.Available, b),
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }), expect(budget.ReasonLastPath, "cannot remove gateway gw-b"), only(a, b),
-		become(nvmegw.Available, a), ready(), only(a))
+	newFixture(t).Play(t,
+		ct.Create(newGateway()),
+		become(nvmegw.Available, gatewayB),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }),
+		expect(budget.ReasonLastPath, "cannot remove gateway gw-b"),
+		only(gatewayA, gatewayB),
+
+		become(nvmegw.Available, gatewayA),
+		ready(),
+		only(gatewayA),
+	)
 }
 
 func TestScalingDownWaitsForVolumes(t *testing.T) {
 	pv := &corev1.PersistentVolume{ObjectMeta: named("database")}
 	pv.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "x.nvmeof.csi.ceph.com", VolumeAttributes: map[string]string{
-		"clusterID": ct.Namespace, "listeners": `[{"hostname":"` + b + `"}]`,
+		"clusterID": ct.Namespace, "listeners": `[{"hostname":"` + gatewayB + `"}]`,
 	}}
 
-	newFixture(t).Play(t, ct.Create(newGateway()), become(nvmegw.Available, a, b), ct.Create(pv),
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }), expect("InUse", "spec.instances", "PersistentVolume database"), ct.Runs(b, ""),
-		ct.Delete(pv), ready(), only(a))
+	newFixture(t).Play(t,
+		ct.Create(newGateway()),
+		become(nvmegw.Available, gatewayA, gatewayB),
+		ct.Create(pv),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Instances = 1 }),
+		expect("InUse", "spec.instances", "PersistentVolume database"),
+		ct.Runs(gatewayB, ""),
+
+		ct.Delete(pv),
+		ready(),
+		only(gatewayA),
+	)
 }
 
+// The deletion is blocked by a volume that names a gateway, and by NVMe namespaces, whether the mons count them or only RADOS
+// has them. Force overrides only the namespaces. The volume "theirs" names a gateway of another resource, and never blocks.
 func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 	volume := func(name, host string) *corev1.PersistentVolume {
 		pv := &corev1.PersistentVolume{ObjectMeta: named(name)}
@@ -207,18 +283,38 @@ func TestDeletionIsBlockedWhileInUse(t *testing.T) {
 	blocked := func(words string) kittest.Act {
 		return ct.Expect(newGateway(), "DeletionIsBlocked", kit.ReasonHasDependents, words)
 	}
-	newFixture(t).Play(t, ct.Create(newGateway()), ct.Create(volume("ours", b)), ct.Create(volume("theirs", a+"-a")),
-		ct.Delete(newGateway()), blocked("PersistentVolume ours ("),
-		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, a), ct.Delete(volume("ours", "")), blocked("3 NVMe namespaces"),
-		ct.Delete(volume("theirs", "")), ct.Delete(&appsv1.Deployment{ObjectMeta: named(b)}), ct.Runs(b, "nvmeof:1.7"),
+	newFixture(t).Play(t,
+		ct.Create(newGateway()),
+		ct.Create(volume("ours", gatewayB)),
+		ct.Create(volume("theirs", gatewayA+"-a")),
+		ct.Delete(newGateway()),
+		blocked("PersistentVolume ours ("),
+
+		beacon(cephtest.NVMeGateway{State: nvmegw.Available, Namespaces: 3}, gatewayA),
+		ct.Delete(volume("ours", "")),
+		blocked("3 NVMe namespaces"),
+
+		ct.Delete(volume("theirs", "")),
+		ct.Delete(&appsv1.Deployment{ObjectMeta: named(gatewayB)}),
+		ct.Runs(gatewayB, "nvmeof:1.7"),
+
 		ct.Step("store", func(ctx context.Context, f *ct.Fixture) error {
 			state := ceph.Object{Pool: ".nvmeof", Name: "nvmeof.g.state"}
 			return errors.Join(f.Ceph.WriteObject(ctx, state, nil), f.Ceph.SetOmap(ctx, state, map[string][]byte{"subsystem_n": {1}, "namespace_n_1": {1}, "namespace_n_2": {1}}))
 		}),
-		become(nvmegw.Unavailable, a), blocked("2 NVMe namespaces"),
-		ct.Create(volume("ours", b)), blocked("PersistentVolume ours; 2 NVMe namespaces"),
+		become(nvmegw.Unavailable, gatewayA),
+		blocked("2 NVMe namespaces"),
+
+		ct.Create(volume("ours", gatewayB)),
+		blocked("PersistentVolume ours; 2 NVMe namespaces"),
+
 		ct.Edit(newGateway(), func(gw *gateway) { gw.Annotations = map[string]string{names.ForceDeletionAnnotation: "true"} }),
-		blocked("PersistentVolume ours ("), ct.Delete(volume("ours", "")), ct.Gone(newGateway()), only())
+		blocked("PersistentVolume ours ("),
+
+		ct.Delete(volume("ours", "")),
+		ct.Gone(newGateway()),
+		only(),
+	)
 }
 
 // untouched fails if acts change Ceph or a Deployment.
@@ -232,6 +328,7 @@ func untouched(t *testing.T, f *ct.Fixture, acts ...kittest.Act) {
 	}
 }
 
+// Each edit is refused with a message that contains the key of its case, and changes neither Ceph nor a Deployment.
 func TestBadInputLeavesGatewaysRunning(t *testing.T) {
 	type spec = cephv1.NVMeOFGatewaySpec
 	option := func(section, key, value string) func(*spec) {
@@ -243,7 +340,7 @@ func TestBadInputLeavesGatewaysRunning(t *testing.T) {
 		"spec.pool: cannot change":                   func(s *spec) { s.Pool = ".mgr" },
 		"spec.instances":                             func(s *spec) { s.Instances = 17 },
 		"spec.ports: ports.ioPort":                   func(s *spec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 4421} },
-		"spec.configMapRef: the operator overwrites": func(s *spec) { s.ConfigMapRef = a + "-config" },
+		"spec.configMapRef: the operator overwrites": func(s *spec) { s.ConfigMapRef = gatewayA + "-config" },
 		"spec.nvmeofConfig: spdk.x contains":         option("spdk", "x", "1\n[ceph]"),
 		"spec.nvmeofConfig: spdk.y contains":         option("spdk", "y", "100%"),
 		`spec.nvmeofConfig: section "a]"`:            option("a]", "x", "1"),
@@ -253,26 +350,42 @@ func TestBadInputLeavesGatewaysRunning(t *testing.T) {
 		untouched(t, f, edit(func(s *spec) { *s = newGateway().Spec; change(s) }), expect("InvalidSpec", want))
 	}
 	untouched(t, f, edit(func(s *spec) { s.Group = "other" }), expect("InvalidSpec", "spec.group"))
-	for name, want := range map[string][2]string{
-		strings.Repeat("x", 70): {"InvalidSpec", "44 characters"}, "a.b": {"InvalidSpec", "metadata.name"}, "another": {child.ReasonConflict, "spec.group"},
+
+	// A second resource is refused for an invalid name, or for using the same group.
+	for name, want := range map[string]struct{ reason, text string }{
+		strings.Repeat("x", 70): {reason: "InvalidSpec", text: "44 characters"},
+		"a.b":                   {reason: "InvalidSpec", text: "metadata.name"},
+		"another":               {reason: child.ReasonConflict, text: "spec.group"},
 	} {
 		gw := newGateway()
 		gw.Name = name
-		untouched(t, f, ct.Create(gw), ct.Expect(gw, "Ready", want[0], want[1]), ct.Delete(gw), ct.Gone(gw))
+		untouched(t, f,
+			ct.Create(gw),
+			ct.Expect(gw, "Ready", want.reason, want.text),
+
+			ct.Delete(gw),
+			ct.Gone(gw),
+		)
 	}
 	f.Play(t, ct.Delete(newGateway()), only())
 }
 
-// Rook ignores both settings.
+// spec.ports.monitorPort has no effect, and neither has spec.nvmeofConfig beside spec.configMapRef. Rook ignores both too.
 func TestSettingsWithoutEffect(t *testing.T) {
 	gw := newGateway()
 	gw.Spec.Ports, gw.Spec.ConfigMapRef, gw.Spec.NVMeOFConfig = &cephv1.NVMeOFGatewayPorts{MonitorPort: 7}, "own", options{"spdk": {"x": "1"}}
-	newFixture(t).Play(t, ct.Create(&corev1.ConfigMap{ObjectMeta: named("own"), Data: map[string]string{configKey: "[spdk]\nx = 2"}}),
-		ct.Create(gw), ready(), configured(a, configKey, "x = 2"), ct.Expect(gw, "SettingsIgnored", "NoEffect", "spec.ports.monitorPort", "spec.nvmeofConfig"))
+	newFixture(t).Play(t,
+		ct.Create(&corev1.ConfigMap{ObjectMeta: named("own"), Data: map[string]string{configKey: "[spdk]\nx = 2"}}),
+		ct.Create(gw),
+		ready(),
+		configured(gatewayA, configKey, "x = 2"),
+		ct.Expect(gw, "SettingsIgnored", "NoEffect", "spec.ports.monitorPort", "spec.nvmeofConfig"),
+	)
 }
 
+// Each case breaks one prerequisite. The resource reports that reason, creates nothing, and can be deleted.
 func TestPrerequisites(t *testing.T) {
-	for reason, remove := range map[string]func(*ct.Fixture){
+	for reason, breakPrerequisite := range map[string]func(*ct.Fixture){
 		ReasonPoolNotFound: func(f *ct.Fixture) {
 			f.Ceph.SetOption("global", "mon_allow_pool_delete", "true")
 			if err := pool.Delete(cephv1.NVMeOFPoolName).Do(t.Context(), f.Ceph); err != nil {
@@ -285,11 +398,19 @@ func TestPrerequisites(t *testing.T) {
 				return f.Client.Status().Update(t.Context(), cl)
 			}))
 		},
-		child.ReasonConflict: func(f *ct.Fixture) { f.Play(t, ct.Create(ct.FormerDeployment(a, "x", map[string]string{"app": "x"}))) },
+		child.ReasonConflict: func(f *ct.Fixture) {
+			f.Play(t, ct.Create(ct.FormerDeployment(gatewayA, "x", map[string]string{"app": "x"})))
+		},
 	} {
 		f := newFixture(t)
-		remove(f)
-		untouched(t, f, ct.Create(newGateway()), expect(reason), ct.Delete(newGateway()), ct.Gone(newGateway()))
+		breakPrerequisite(f)
+		untouched(t, f,
+			ct.Create(newGateway()),
+			expect(reason),
+
+			ct.Delete(newGateway()),
+			ct.Gone(newGateway()),
+		)
 	}
 }
 
@@ -299,11 +420,21 @@ func TestCustomConfigMap(t *testing.T) {
 	write := func(text string) kittest.Act {
 		return ct.Edit(cm, func(cm *corev1.ConfigMap) { cm.Data = map[string]string{configKey: text} })
 	}
-	f.Play(t, ct.Create(gw), expect(ReasonConfigUnusable, "spec.configMapRef"), ct.Create(cm),
-		write("# comment\n[gateway]\nname = @@POD_NAME@@\ngroup = @@ANA_GROUP@@\n[ceph]\nid = admin\n[spdk]\nx = {\"a\": 1,\n  \"b\": \"#\"}\n"), ready(),
-		configured(a, configKey, "\nid = nvmeof."+a+"\n", "\ngroup = g\n", `x = {"a": 1, "b": "#"}`))
+	f.Play(t,
+		ct.Create(gw),
+		expect(ReasonConfigUnusable, "spec.configMapRef"),
+
+		ct.Create(cm),
+		write("# comment\n[gateway]\nname = @@POD_NAME@@\ngroup = @@ANA_GROUP@@\n[ceph]\nid = admin\n[spdk]\nx = {\"a\": 1,\n  \"b\": \"#\"}\n"),
+		ready(),
+		configured(gatewayA, configKey, "\nid = nvmeof."+gatewayA+"\n", "\ngroup = g\n", `x = {"a": 1, "b": "#"}`),
+	)
 	untouched(t, f, write("nonsense"), expect(ReasonConfigUnusable, "spec.configMapRef", "INI"))
-	f.Play(t, write("[spdk]\nx = 2"), ready(), configured(b, configKey, "x = 2"))
+	f.Play(t,
+		write("[spdk]\nx = 2"),
+		ready(),
+		configured(gatewayB, configKey, "x = 2"),
+	)
 	if !strings.Contains(strings.Join(f.Store.Writes(), "\n"), "Deployment") {
 		t.Error("the gateways were not restarted")
 	}
@@ -312,25 +443,33 @@ func TestCustomConfigMap(t *testing.T) {
 func TestMonChangeRestartsNothing(t *testing.T) {
 	f, gw := newFixture(t), newGateway()
 	gw.Spec.NVMeOFConfig = options{"spdk": {"z3": "3", "z1": "1", "z2": "2", "MEM_SIZE": "8192"}}
-	f.Play(t, ct.Create(gw), configured(a, configKey, "z1 = 1\nz2 = 2\nz3 = 3\n", "mem_size = 8192"))
+	f.Play(t, ct.Create(gw), configured(gatewayA, configKey, "z1 = 1\nz2 = 2\nz3 = 3\n", "mem_size = 8192"))
 	untouched(t, f, ct.Edit(&corev1.ConfigMap{ObjectMeta: named(endpoints.ConfigMap)}, func(cm *corev1.ConfigMap) { cm.Data["data"] = "a=192.0.2.9:3300" }),
-		configured(a, "ceph.conf", "192.0.2.9"))
+		configured(gatewayA, "ceph.conf", "192.0.2.9"))
 }
 
 func TestPodSettings(t *testing.T) {
 	gw := newGateway()
 	gw.Spec.HostNetwork, gw.Spec.LivenessProbe, gw.Spec.PriorityClassName = new(true), &cephv1.ProbeSpec{}, "high"
 	gw.Spec.Labels, gw.Spec.Annotations, gw.Spec.Placement.Tolerations = cephv1.Labels{"l": "label"}, cephv1.Annotations{"a": "note"}, []corev1.Toleration{{Key: "taint"}}
-	headless := ct.Verify(&corev1.Service{ObjectMeta: named(a)}, func(s *corev1.Service) error {
+	headless := ct.Verify(&corev1.Service{ObjectMeta: named(gatewayA)}, func(s *corev1.Service) error {
 		if s.Spec.ClusterIP != corev1.ClusterIPNone {
-			return errors.New("not headless")
+			return errors.New("the Service has a cluster IP, want it headless")
 		}
 		return nil
 	})
-	newFixture(t).Play(t, ct.Create(gw), ct.Runs(a, "HostNetwork:true", "LivenessProbe:&Probe", "PriorityClassName:high", "l:label", "a:note", "Key:taint"), headless,
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.HostNetwork, s.LivenessProbe = nil, nil }), ct.Runs(a, "HostNetwork:false", "LivenessProbe:nil"), headless)
+	newFixture(t).Play(t,
+		ct.Create(gw),
+		ct.Runs(gatewayA, "HostNetwork:true", "LivenessProbe:&Probe", "PriorityClassName:high", "l:label", "a:note", "Key:taint"),
+		headless,
+
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.HostNetwork, s.LivenessProbe = nil, nil }),
+		ct.Runs(gatewayA, "HostNetwork:false", "LivenessProbe:nil"),
+		headless,
+	)
 }
 
+// Rook runs the gateways a and b, and has left c registered. Each gateway keeps Rook's pod and configuration until its own update.
 func TestAdoptGateways(t *testing.T) {
 	f := newFixture(t)
 	for _, id := range idsOf(newGateway(), 3) {
@@ -338,17 +477,37 @@ func TestAdoptGateways(t *testing.T) {
 			t.Fatal(err)
 		}
 		d := ct.FormerDeployment(nameOf(id), container, map[string]string{"app": app, ownerLabel: "gw", "ceph_daemon_id": id})
-		if d.Spec.Template.Spec.Containers[0].Image = "gateway:1"; d.Name != c { // Rook has removed c
+		d.Spec.Template.Spec.Containers[0].Image = "gateway:1"
+		if d.Name != gatewayC { // Rook has removed c
 			f.Play(t, ct.Create(d), ct.Create(&corev1.ConfigMap{ObjectMeta: named(configName(id)), Data: map[string]string{configKey: "id = admin"}}))
 		}
 	}
-	f.Play(t, become(nvmegw.Available, a, b), ct.Create(newGateway()), ready(), only(a, b), ct.Runs(a, "former"), ct.Runs(b, "former"), configured(a, configKey, "id = admin"),
-		setImage("broken"), configured(a, configKey, "id = nvmeof."), configured(b, configKey, "id = admin"),
-		setImage("gateway:2"), ready(), ct.Runs(b, b+"-keyring"), configured(b, configKey, "id = nvmeof."))
+	f.Play(t,
+		become(nvmegw.Available, gatewayA, gatewayB),
+		ct.Create(newGateway()),
+		ready(),
+		only(gatewayA, gatewayB),
+		ct.Runs(gatewayA, "former"),
+		ct.Runs(gatewayB, "former"),
+		configured(gatewayA, configKey, "id = admin"),
+
+		setImage("broken"),
+		configured(gatewayA, configKey, "id = nvmeof."),
+		configured(gatewayB, configKey, "id = admin"),
+
+		setImage("gateway:2"),
+		ready(),
+		ct.Runs(gatewayB, gatewayB+"-keyring"),
+		configured(gatewayB, configKey, "id = nvmeof."),
+	)
 }
 
 func TestOwnPool(t *testing.T) {
 	gw := newGateway()
 	gw.Spec.Pool = ".mgr"
-	newFixture(t).Play(t, ct.Create(gw), ready(), configured(a, configKey, "pool = .mgr"))
+	newFixture(t).Play(t,
+		ct.Create(gw),
+		ready(),
+		configured(gatewayA, configKey, "pool = .mgr"),
+	)
 }

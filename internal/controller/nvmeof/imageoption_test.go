@@ -26,23 +26,46 @@ func TestCephOptionCannotChooseThePrivilegedImage(t *testing.T) {
 			return nil
 		}
 	}
-	newFixture(t).Play(t, ct.Create(newGateway()), ready(),
+	newFixture(t).Play(t,
+		ct.Create(newGateway()),
+		ready(),
+
 		ct.Step("config set", func(_ context.Context, f *ct.Fixture) error {
 			f.Ceph.SetOption("mgr", imageOption, other)
 			return nil
 		}),
-		ct.Verify(&appsv1.Deployment{ObjectMeta: named(a)}, harmless(a)), ct.Verify(&appsv1.Deployment{ObjectMeta: named(b)}, harmless(b)))
+		ct.Verify(&appsv1.Deployment{ObjectMeta: named(gatewayA)}, harmless(gatewayA)),
+		ct.Verify(&appsv1.Deployment{ObjectMeta: named(gatewayB)}, harmless(gatewayB)),
+	)
 }
 
+// Without spec.image, the image of a former operator's gateway is used for new gateways too, and survives an update.
 func TestAdoptedGatewaysKeepTheirImage(t *testing.T) {
-	former := ct.FormerDeployment(a, container, map[string]string{"app": app, ownerLabel: "gw", "ceph_daemon_id": "gw-a"})
+	former := ct.FormerDeployment(gatewayA, container, map[string]string{"app": app, ownerLabel: "gw", "ceph_daemon_id": "gw-a"})
 	former.Spec.Template.Spec.Containers[0].Image = "mirror/nvmeof:1"
-	newFixture(t).Play(t, ct.Create(former), ct.Create(newGateway()), ct.Runs(b, "mirror/nvmeof:1"), become(nvmegw.Available, a, b),
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.PriorityClassName = "high" }), ct.Runs(a, "high", "mirror/nvmeof:1"))
+	newFixture(t).Play(t,
+		ct.Create(former),
+		ct.Create(newGateway()),
+		ct.Runs(gatewayB, "mirror/nvmeof:1"),
+
+		become(nvmegw.Available, gatewayA, gatewayB),
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.PriorityClassName = "high" }),
+		ct.Runs(gatewayA, "high", "mirror/nvmeof:1"),
+	)
 }
 
 func TestRefusedImageLeavesGatewaysRunning(t *testing.T) {
-	newFixture(t).Play(t, ct.Restrict(""), ct.Create(newGateway()), ready(),
-		setImage("other:1"), expect("InvalidSpec", "spec.image"), ct.Runs(a, "nvmeof:1.7"), ct.Runs(b, "nvmeof:1.7"),
-		ct.Delete(newGateway()), only())
+	newFixture(t).Play(t,
+		ct.Restrict(""),
+		ct.Create(newGateway()),
+		ready(),
+
+		setImage("other:1"),
+		expect("InvalidSpec", "spec.image"),
+		ct.Runs(gatewayA, "nvmeof:1.7"),
+		ct.Runs(gatewayB, "nvmeof:1.7"),
+
+		ct.Delete(newGateway()),
+		only(),
+	)
 }

@@ -34,8 +34,8 @@ const (
 	configFile = configDir + "/nvmeof.conf"
 )
 
-// defaultImage returns cephadm's default in Ceph 20.2.4 or 20.2.0. It is not read from Ceph, where every key
-// with "mon allow rw" could choose the image of a privileged container.
+// defaultImage returns the gateway image that cephadm uses by default in Ceph 20.2.4, or for an older Ceph, in 20.2.0. It is not
+// read from Ceph's configuration, because every key with "mon allow rw" could then choose the image of a privileged container.
 func defaultImage(cephVersion string) string {
 	if v, _ := release.ParseLabel(cephVersion); v.AtLeast(release.V(20, 2, 4)) {
 		return "quay.io/ceph/nvmeof:1.7"
@@ -43,7 +43,8 @@ func defaultImage(cephVersion string) string {
 	return "quay.io/ceph/nvmeof:1.5"
 }
 
-// inheritedImage returns the image that a former operator chose for deployment, or "".
+// inheritedImage returns the image that a former operator chose for deployment, or "". Once this operator has rewritten
+// the Deployment, an annotation keeps that image.
 func inheritedImage(deployment *appsv1.Deployment) string {
 	for _, c := range deployment.Spec.Template.Spec.Containers {
 		if c.Name == container && rollout.Foreign(deployment) {
@@ -75,7 +76,7 @@ func (s *state) labels() map[string]string {
 	return map[string]string{"app": app, ownerLabel: s.gw.Name}
 }
 
-// user has the caps that cephadm gives a gateway.
+// user returns a gateway's Ceph user, with the caps that cephadm gives a gateway.
 func (s *state) user(id string) cephx.User {
 	return cephx.User{
 		Entity: "client." + userPrefix + nameOf(id), Secret: nameOf(id) + "-keyring", KeyType: s.keyType,
@@ -83,10 +84,11 @@ func (s *state) user(id string) cephx.User {
 	}
 }
 
+// config returns a gateway's nvmeof.conf.
 func (s *state) config(id string) string { return s.options.render(nameOf(id), s.gw.Spec.Group) }
 
 func (s *state) hostNetwork() bool {
-	return s.enforceHostNetwork || s.gw.Spec.UsesHostNetwork(s.pods.HostNetwork)
+	return s.enforceHostNetwork || s.gw.Spec.UsesHostNetwork(s.clusterPods.HostNetwork)
 }
 
 // servicePorts returns the two ports for initiators, then the two for management.
@@ -106,10 +108,10 @@ func (s *state) gatewayContainer() corev1.Container {
 
 	gateway := corev1.Container{
 		Name:            container,
-		Image:           cmp.Or(spec.Image, s.adoptedImage, defaultImage(s.pods.CephVersion)),
-		ImagePullPolicy: s.pods.PullPolicy,
+		Image:           cmp.Or(spec.Image, s.adoptedImage, defaultImage(s.clusterPods.CephVersion)),
+		ImagePullPolicy: s.clusterPods.PullPolicy,
 		Args:            []string{"-c", configFile},
-		Resources:       s.settings.Resources,
+		Resources:       s.userSettings.Resources,
 		VolumeMounts:    []corev1.VolumeMount{{Name: "ceph", MountPath: cephDir, ReadOnly: true}, {Name: "config", MountPath: configDir}},
 		SecurityContext: &corev1.SecurityContext{Privileged: new(true)}, // for SPDK
 		// The management port opens once the mons know of the new process and the subsystems are loaded.
@@ -117,7 +119,7 @@ func (s *state) gatewayContainer() corev1.Container {
 		ReadinessProbe: &corev1.Probe{ProbeHandler: tcp(ports(spec).GatewayPort), PeriodSeconds: 2, TimeoutSeconds: 2, FailureThreshold: 15},
 	}
 
-	if own := s.settings.Liveness; own != nil {
+	if own := s.userSettings.Liveness; own != nil {
 		// A gateway has no liveness probe by default, so the user may choose the check.
 		check := cmp.Or(ptr.Deref(own.Probe, corev1.Probe{}).ProbeHandler, tcp(ports(spec).IOPort))
 		gateway.LivenessProbe = podspec.Override(&corev1.Probe{ProbeHandler: check, InitialDelaySeconds: 60, FailureThreshold: 10}, own)
@@ -134,7 +136,7 @@ func (s *state) daemon(id string) podspec.Daemon {
 }
 
 func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
-	cluster := s.pods
+	cluster := s.clusterPods
 	daemon := s.daemon(id)
 	gateway := s.gatewayContainer()
 	cluster.HostNetwork = s.hostNetwork()
@@ -163,11 +165,11 @@ func (s *state) deployment(id, keyVersion string) *appsv1.Deployment {
 			{Name: "config", VolumeSource: corev1.VolumeSource{EmptyDir: &corev1.EmptyDirVolumeSource{}}},
 		},
 	}
-	podspec.Place(&pod, s.settings.Placement)
+	podspec.Place(&pod, s.userSettings.Placement)
 	podspec.AddAntiAffinity(&pod, s.labels(), corev1.LabelHostname, false)
 	podspec.AddUnreachableToleration(&pod, cluster)
 
-	deployment := podspec.Deployment(cluster, daemon, pod, s.settings)
+	deployment := podspec.Deployment(cluster, daemon, pod, s.userSettings)
 	deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] = names.Hash(s.config(id))
 	if s.adoptedImage != "" {
 		metav1.SetMetaDataAnnotation(&deployment.ObjectMeta, names.InheritedImageAnnotation, s.adoptedImage)
@@ -196,16 +198,20 @@ func (s *state) objects(id string) []kit.Object {
 		list = append(list, s.externalService(id))
 	}
 
+	// A gateway that still runs Rook's pod keeps Rook's ConfigMap and Service until it is due to be updated. That pod has
+	// another key, and could not restart with our configuration.
 	deployment := s.daemons.Deployments[id]
 	fromRook := deployment != nil && deployment.Spec.Template.Annotations[names.ConfigHashAnnotation] == ""
 	if fromRook && !s.daemons.Outdated(id) {
-		return list // a pod of Rook has another key, and could not start with our configuration
+		return list
 	}
 
 	service := s.service(id, "", s.servicePorts())
+	// A new Service is headless on the host network. An existing one stays as it is, because clusterIP is immutable,
+	// and initiators have stored the address.
 	headless := s.hostNetwork()
 	if live := s.services[service.Name]; live != nil {
-		headless = live.Spec.ClusterIP == corev1.ClusterIPNone // immutable, and initiators hold the address
+		headless = live.Spec.ClusterIP == corev1.ClusterIPNone
 	}
 	if headless {
 		service.Spec.ClusterIP = corev1.ClusterIPNone

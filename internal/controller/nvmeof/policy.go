@@ -22,8 +22,8 @@ import (
 // driverSuffix ends the name of the Deployment of a CSI driver's controller plugin.
 const driverSuffix = "nvmeof.csi.ceph.com-ctrlplugin"
 
-// observeManagers finds who may manage the gateways: the namespaces of the cluster, the operator and the
-// CSI drivers, and the nodes if a driver uses their network.
+// observeManagers sets observed.managers to those who may manage the gateways: the namespaces of the cluster, the operator and
+// the CSI drivers. If a driver uses the host network, the nodes' addresses are added.
 func (c controller) observeManagers(ctx context.Context, observed *state) error {
 	deployments, err := kube.List(ctx, c.reader.Cache, &appsv1.DeploymentList{})
 	if err != nil {
@@ -31,7 +31,7 @@ func (c controller) observeManagers(ctx context.Context, observed *state) error 
 	}
 
 	namespaces := sets.New(observed.gw.Namespace, c.reader.Operator.Namespace).Delete("")
-	onHost := false
+	driverOnHostNetwork := false
 	for i := range deployments.Items {
 		deployment := &deployments.Items[i]
 		isDriver, err := c.belongsToDriver(ctx, deployment)
@@ -40,13 +40,13 @@ func (c controller) observeManagers(ctx context.Context, observed *state) error 
 		}
 		if isDriver {
 			namespaces.Insert(deployment.Namespace)
-			onHost = onHost || deployment.Spec.Template.Spec.HostNetwork
+			driverOnHostNetwork = driverOnHostNetwork || deployment.Spec.Template.Spec.HostNetwork
 		}
 	}
 	observed.managers = []networkingv1.NetworkPolicyPeer{{NamespaceSelector: &metav1.LabelSelector{MatchExpressions: []metav1.LabelSelectorRequirement{
 		{Key: corev1.LabelMetadataName, Operator: metav1.LabelSelectorOpIn, Values: sets.List(namespaces)},
 	}}}}
-	if !onHost {
+	if !driverOnHostNetwork {
 		return nil
 	}
 

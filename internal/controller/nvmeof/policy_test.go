@@ -20,15 +20,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
-// admits checks who may connect to each of the ports of gateway a.
+// admits checks whom the NetworkPolicy of gateway a lets connect to each of the ports. want is the printed list of namespaces
+// and CIDRs, or "[all]".
 func admits(want string, ports ...int32) kittest.Act {
-	return ct.Verify(&networkingv1.NetworkPolicy{ObjectMeta: named(a)}, func(p *networkingv1.NetworkPolicy) error {
+	return ct.Verify(&networkingv1.NetworkPolicy{ObjectMeta: named(gatewayA)}, func(p *networkingv1.NetworkPolicy) error {
 		for _, port := range ports {
 			var from []string
 			for _, rule := range p.Spec.Ingress {
-				if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, func(p networkingv1.NetworkPolicyPort) bool {
+				coversPort := func(p networkingv1.NetworkPolicyPort) bool {
 					return p.Port.IntVal <= port && port <= ptr.Deref(p.EndPort, p.Port.IntVal)
-				}) {
+				}
+				if len(rule.Ports) > 0 && !slices.ContainsFunc(rule.Ports, coversPort) {
 					continue
 				}
 				if len(rule.From) == 0 {
@@ -51,6 +53,8 @@ func admits(want string, ports ...int32) kittest.Act {
 	})
 }
 
+// The management ports are gatewayPort, 5500 by default, and the port below it. They admit the cluster's namespace and,
+// once there is a driver on the host network, its namespace and the nodes' internal addresses.
 func TestManagementPortsAreClosedToTenants(t *testing.T) {
 	driver := &csiv1.Driver{ObjectMeta: metav1.ObjectMeta{Namespace: "drivers", Name: "nvmeof.csi.ceph.com", UID: "driver"}}
 	plugin := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{
@@ -61,8 +65,12 @@ func TestManagementPortsAreClosedToTenants(t *testing.T) {
 	node := &corev1.Node{ObjectMeta: named("n"), Status: corev1.NodeStatus{Addresses: []corev1.NodeAddress{
 		{Type: corev1.NodeInternalIP, Address: "10.1.0.1"}, {Type: corev1.NodeExternalIP, Address: "192.0.2.1"},
 	}}}
-	newFixture(t).Play(t, ct.Create(newGateway()), ready(),
-		admits("[rook-ceph]", 5499, 5500), admits("[all]", 4420, 5498, 5501, 8009, 10008),
+	newFixture(t).Play(t,
+		ct.Create(newGateway()),
+		ready(),
+		admits("[rook-ceph]", 5499, 5500),
+		admits("[all]", 4420, 5498, 5501, 8009, 10008),
+
 		ct.Step("a driver on the host network", func(ctx context.Context, f *ct.Fixture) error {
 			err := f.Client.Create(ctx, driver)
 			plugin.OwnerReferences[0].UID = driver.UID
@@ -71,8 +79,11 @@ func TestManagementPortsAreClosedToTenants(t *testing.T) {
 			node.Status = status
 			return errors.Join(err, f.Client.Status().Update(ctx, node))
 		}),
-		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 5600} }), ready(),
-		admits("[drivers rook-ceph 10.1.0.1/32]", 5599, 5600), admits("[all]", 5500))
+		edit(func(s *cephv1.NVMeOFGatewaySpec) { s.Ports = &cephv1.NVMeOFGatewayPorts{GatewayPort: 5600} }),
+		ready(),
+		admits("[drivers rook-ceph 10.1.0.1/32]", 5599, 5600),
+		admits("[all]", 5500),
+	)
 }
 
 func TestTenantCannotPoseAsADriver(t *testing.T) {
@@ -90,5 +101,10 @@ func TestTenantCannotPoseAsADriver(t *testing.T) {
 		}
 		return errors.Join(err, f.Client.Create(ctx, forged))
 	})
-	newFixture(t).Play(t, forge, ct.Create(newGateway()), ready(), admits("[rook-ceph]", 5499, 5500))
+	newFixture(t).Play(t,
+		forge,
+		ct.Create(newGateway()),
+		ready(),
+		admits("[rook-ceph]", 5499, 5500),
+	)
 }

@@ -17,13 +17,15 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
+// This file decides when a gateway counts as up, and when it may be removed without cutting off initiators (NVMe-oF clients).
+
 // serving returns the gateways among ids that serve I/O.
 func serving(group nvmegw.Map, ids []string) []string {
 	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return group.State(nameOf(id)) != nvmegw.Available })
 }
 
-// up returns the gateways that are in service. None becomes Available before the group has listeners,
-// so until then a ready pod has to do.
+// up reports, by ID, whether each gateway is in service, which normally means Available to the mons. No gateway becomes
+// Available before the group has listeners. So while none is, a gateway in the state Created counts if its pod is ready.
 func (c controller) up(ctx context.Context, observed *state, ids []string) (map[string]bool, error) {
 	up := map[string]bool{}
 	available := serving(observed.group, ids)
@@ -40,19 +42,20 @@ func (c controller) up(ctx context.Context, observed *state, ids []string) (map[
 	return up, nil
 }
 
-// observeHeld finds the gateways that must stay although spec.instances was lowered.
-func (c controller) observeHeld(ctx context.Context, observed *state, cluster access.Cluster) error {
-	// The last path of the initiators stays until a gateway of the spec serves I/O.
+// observeKept finds the gateways that must stay although spec.instances was lowered.
+func (c controller) observeKept(ctx context.Context, observed *state, cluster access.Cluster) error {
+	// While no gateway of the spec serves I/O, the surplus ones that do are the initiators' last path, and stay.
 	if len(serving(observed.group, observed.ids)) == 0 {
-		observed.held = serving(observed.group, observed.allIDs())
-		if len(observed.held) > 0 {
-			observed.holding = budget.LastPath("cannot remove gateway " + kit.Few(observed.held) + ": ")
+		observed.kept = serving(observed.group, observed.allIDs())
+		if len(observed.kept) > 0 {
+			observed.keptWait = budget.LastPath("cannot remove gateway " + kit.Few(observed.kept) + ": ")
 		}
 	}
 
-	// Rook leaves the gateways that it removes registered, so only a Deployment shows that one still runs.
+	// A surplus gateway also stays while it runs and a volume names it. Rook leaves the gateways that it removes registered,
+	// so only a Deployment shows that one still runs.
 	for _, id := range observed.allIDs()[len(observed.ids):] {
-		if !observed.group.Registered(nameOf(id)) || slices.Contains(observed.held, id) {
+		if !observed.group.Registered(nameOf(id)) || slices.Contains(observed.kept, id) {
 			continue
 		}
 		runs, err := kube.Get(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), observed.key(nameOf(id)), &appsv1.Deployment{})
@@ -68,16 +71,16 @@ func (c controller) observeHeld(ctx context.Context, observed *state, cluster ac
 			return err
 		}
 		if len(volumes) > 0 {
-			observed.held = append(observed.held, id)
-			observed.holding = volumes.WaitToEdit("spec.instances", "remove gateway "+id)
+			observed.kept = append(observed.kept, id)
+			observed.keptWait = volumes.WaitToEdit("spec.instances", "remove gateway "+id)
 		}
 	}
 	return nil
 }
 
-// observeUse decides, from live state, whether a deletion may proceed. The mons count namespaces only
-// while a gateway serves them, and a restart must not let a blocked deletion through.
-func (c controller) observeUse(ctx context.Context, observed *state, cluster access.Cluster) error {
+// observeDeletion decides, from live state, whether a deletion may proceed, and sets inUse and remove. Volumes always block it.
+// NVMe namespaces block it unless it is forced.
+func (c controller) observeDeletion(ctx context.Context, observed *state, cluster access.Cluster) error {
 	if observed.gw.DeletionTimestamp == nil {
 		return nil
 	}
@@ -91,6 +94,8 @@ func (c controller) observeUse(ctx context.Context, observed *state, cluster acc
 		return err
 	}
 
+	// The mons count namespaces only while a gateway serves them. If they count none, the group's state in RADOS is read,
+	// so that a restart of the gateways cannot let a blocked deletion through.
 	var namespaces int
 	registered := slices.ContainsFunc(observed.allIDs(), func(id string) bool { return observed.group.Registered(nameOf(id)) })
 	if registered && !child.Forced(observed.gw) {
