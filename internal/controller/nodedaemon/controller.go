@@ -168,7 +168,8 @@ func (c *Controller) Observe(ctx context.Context, cl *cephv1.CephCluster) (Obser
 			return Observed{}, err
 		}
 	}
-	return observed, c.readCephUsers(ctx, cl, cluster.Ceph, &observed)
+	err = c.readCephUsers(ctx, cl, cluster.Ceph, &observed)
+	return observed, err
 }
 
 // rolloutBatch is how many node daemons restart together, once the first one has shown that the update works.

@@ -694,7 +694,8 @@ func jsonPatch(old map[string]any, data []byte) (map[string]any, error) {
 		return nil, err
 	}
 	m := map[string]any{}
-	return m, utiljson.Unmarshal(after, &m)
+	err = utiljson.Unmarshal(after, &m)
+	return m, err
 }
 
 // mergePatch is RFC 7386. What is not patched is shared with old.

@@ -176,7 +176,8 @@ func (c *Controller) observeSettings(ctx context.Context, cl *cephv1.CephCluster
 	}
 
 	observed.Ready = true
-	return observed, c.readOSDState(ctx, cl, cluster.Ceph, &observed)
+	err = c.readOSDState(ctx, cl, cluster.Ceph, &observed)
+	return observed, err
 }
 
 // readSecretOptions resolves cephConfigFromSecret. A missing Secret or key is returned as a problem; a

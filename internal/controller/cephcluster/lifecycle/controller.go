@@ -216,7 +216,8 @@ func (c *Controller) observeRunning(ctx context.Context, cl *cephv1.CephCluster)
 	// The cipher of a new identity's keys depends on the Ceph version, so the identity is generated only once that is known.
 	if ok, _ := observed.Traces.CanBootstrap(); ok {
 		if version, err := release.Parse(observed.JobOutput); err == nil {
-			return observed, c.generateIdentity(&observed, version)
+			err = c.generateIdentity(&observed, version)
+			return observed, err
 		}
 	}
 	return observed, nil

@@ -172,7 +172,8 @@ func (c *Controller) Observe(ctx context.Context, replication *csiv1.ClientProfi
 	if err != nil {
 		return state, err
 	}
-	return state, c.observePools(ctx, replication, &state)
+	err = c.observePools(ctx, replication, &state)
+	return state, err
 }
 
 // observePools asks the local cluster for its pools, if it is one of ours and a pool is

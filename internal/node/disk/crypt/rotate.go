@@ -145,7 +145,8 @@ func (h Host) readMetadata(ctx context.Context, device string) (m metadata, _ er
 	if err != nil {
 		return m, fmt.Errorf("a rotation needs a LUKS2 header (see cryptsetup-convert): %w", err)
 	}
-	return m, json.Unmarshal(out, &m)
+	err = json.Unmarshal(out, &m)
+	return m, err
 }
 
 // isRetired reports whether a key slot has a retiredToken.
