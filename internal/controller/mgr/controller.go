@@ -166,13 +166,7 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		plan.Delete = append(plan.Delete, &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-dashboard", Namespace: cl.Namespace}})
 	}
 
-	pdb := spec.Budget(observed.Cluster, cl.Spec.Mgr.EffectiveCount())
-	if pdb != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
-		plan.Apply = append(plan.Apply, pdb)
-	} else {
-		plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
-	}
-
+	planBudget(cl, observed.Cluster, &plan)
 	plan.Conditions = append(plan.Conditions, unschedulableCondition(observed, cl.Spec.Mgr.EffectiveCount()))
 	planRoleLabels(observed, &plan)
 	planModules(cl, observed, &plan)
@@ -186,6 +180,16 @@ func (c *Controller) Plan(cl *cephv1.CephCluster, observed Observed) kit.Plan {
 		})
 	}
 	return plan
+}
+
+// planBudget applies the PodDisruptionBudget that keeps one of several mgrs running during a drain, or deletes it.
+func planBudget(cl *cephv1.CephCluster, cluster podspec.Cluster, plan *kit.Plan) {
+	pdb := spec.Budget(cluster, cl.Spec.Mgr.EffectiveCount())
+	if pdb != nil && cl.Spec.DisruptionManagement.ManagePodBudgets {
+		plan.Apply = append(plan.Apply, pdb)
+		return
+	}
+	plan.Delete = append(plan.Delete, &policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: spec.App + "-pdb", Namespace: cl.Namespace}})
 }
 
 // planRoleLabels labels each mgr pod as active or standby. The Services select the active one by that label.

@@ -298,6 +298,9 @@ func TestEmptyPasswordIsReported(t *testing.T) {
 		t.Errorf("plan = %s, want a condition that names the Secret, and no new Secret", p)
 	}
 	for _, a := range p.Do {
+		if optional, ok := a.(Optional); ok {
+			a = optional.Action
+		}
 		if _, ok := a.(AdminUser); ok {
 			t.Errorf("plan = %s, want no change of the admin user", p)
 		}

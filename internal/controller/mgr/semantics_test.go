@@ -27,7 +27,9 @@ func TestRookSemantics(t *testing.T) {
 	onHost := func(o *cephv1.CephCluster) any { return pod(o).Spec.HostNetwork }
 	count := func(o *cephv1.CephCluster) any { return o.Spec.Mgr.EffectiveCount() }
 	hasPDB := func(o *cephv1.CephCluster) any {
-		return spec.Budget(podspec.Cluster{}, o.Spec.Mgr.EffectiveCount()) != nil
+		var plan kit.Plan
+		planBudget(o, podspec.Cluster{}, &plan)
+		return len(plan.Apply) > 0
 	}
 	requiredAntiAffinity := func(o *cephv1.CephCluster) any {
 		var keys []string
@@ -121,8 +123,10 @@ func TestRookSemantics(t *testing.T) {
 		`dashboard: {enabled: true, ssl: true, urlPrefix: /a}`, changes, "[{mgr/dashboard/server_port 8443} {mgr/dashboard/url_prefix /a}]")
 	spectest.Row(t, "a disabled dashboard has no Service",
 		``, ports, "map[9283:9283]")
-	spectest.Row(t, "two mgrs get a PodDisruptionBudget without managePodBudgets",
-		`mgr: {count: 2}`, hasPDB, "true")
+	spectest.Row(t, "two mgrs get a PodDisruptionBudget with managePodBudgets",
+		`mgr: {count: 2}, disruptionManagement: {managePodBudgets: true}`, hasPDB, "true")
+	spectest.Row(t, "unlike in Rook, they get none without it",
+		`mgr: {count: 2}`, hasPDB, "false")
 	spectest.Row(t, "the Service forwards a privileged dashboard port to the default one",
 		`dashboard: {enabled: true, ssl: true, port: 443}`, ports, "map[443:8443 9283:9283]")
 	spectest.Row(t, "the dashboard listens on its default port instead of a privileged one",
