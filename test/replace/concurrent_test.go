@@ -12,24 +12,22 @@ import (
 
 func TestTwoAtOnceOnOneNode(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.play(t, two,
-		bs.replace(2, 3),
-		bs.swap(2, 3),
-		bs.done(2, 3),
+	play(t, fourHostsTwoDisks,
+		step.requestReplacement(2, 3),
+		step.swapDisk(2, 3),
+		step.wantReplaced(2, 3),
 	)
 }
 
 func TestTwoAtOnceOnTwoNodes(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.play(t, two,
-		bs.replace(1, 6),
-		bs.swap(6),
-		bs.done(6),
-		bs.is(1, cephv1.OSDReplacementReadyForSwap, ""),
-		bs.swap(1),
-		bs.done(1),
+	play(t, fourHostsTwoDisks,
+		step.requestReplacement(1, 6),
+		step.swapDisk(6),
+		step.wantReplaced(6),
+		step.wantPhase(1, cephv1.OSDReplacementReadyForSwap, anyText),
+		step.swapDisk(1),
+		step.wantReplaced(1),
 	)
 }
 
@@ -37,45 +35,45 @@ func TestTwoAtOnceOnTwoNodes(t *testing.T) {
 // and names the first.
 func TestQueuedByFailureDomain(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	one := options{nodes: 4, disks: 1}
-	bs.play(t, one,
-		bs.replace(0, 1),
-		bs.is(0, cephv1.OSDReplacementReadyForSwap, "pull"),
-		bs.is(1, cephv1.OSDReplacementAccepted, "without it only 2 are left"),
-		bs.swap(0),
-		bs.done(0),
-		bs.is(1, cephv1.OSDReplacementReadyForSwap, "pull"),
-		bs.swap(1),
-		bs.done(1),
+	fourHostsOneDisk := clusterOptions{nodes: 4, disks: 1}
+	play(t, fourHostsOneDisk,
+		step.requestReplacement(0, 1),
+		step.wantPhase(0, cephv1.OSDReplacementReadyForSwap, "pull"),
+		step.wantPhase(1, cephv1.OSDReplacementAccepted, "without it only 2 are left"),
+		step.swapDisk(0),
+		step.wantReplaced(0),
+		step.wantPhase(1, cephv1.OSDReplacementReadyForSwap, "pull"),
+		step.swapDisk(1),
+		step.wantReplaced(1),
 	)
 }
 
-// swapBoth swaps the data disks of all tracked OSDs at once.
-func (bs fixtures) swapBoth() kittest.Act {
-	return bs.each("swap the data disks", func(_ context.Context, b *fixture, id int) error {
-		node, old := b.pull(id)
-		b.plug(node, old.Name, int(old.Name[2]-'b'))
+// swapAllDataDisks swaps the data disks of all tracked OSDs at once.
+func (stepBuilder) swapAllDataDisks() kittest.Act {
+	return step.forEachTracked("swap the data disks", func(_ context.Context, env *testEnv, id int) error {
+		node, old := env.pull(id)
+		env.plug(node, old.Name, slotOf(old.Name))
 		return nil
 	})
 }
 
 // Each Job compares the other's database volume before and after, so they must not overlap. The
-// fixture checks that after every effect.
+// testEnv checks that after every effect.
 func TestTwoSwapsOnOneMetadataDevice(t *testing.T) {
-	bs := fixtures{}
 	acts := []kittest.Act{
-		bs.trackSet(isDB),
-		bs.askAll(),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.swapBoth(),
-		bs.allDone(),
+		step.trackOSDsSharing(metadataDevice),
+		step.requestReplacementOfAll(),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.swapAllDataDisks(),
+		step.wantAllReplaced(),
 	}
 
-	t.Run("crashes", func(t *testing.T) { bs.crash(t, sealed, append([]kittest.Act{bs.guard(true)}, acts...)...) })
+	t.Run("crashes", func(t *testing.T) {
+		playWithCrashes(t, encryptedWithMetadataDevice, append([]kittest.Act{step.enforceInvariants()}, acts...)...)
+	})
 	for _, seed := range kittest.Seeds(t, 2) {
 		t.Run(fmt.Sprint("stale caches ", seed), func(t *testing.T) {
-			if _, err := bs.behind(t, sealed, uint64(seed+1), acts...); err != nil {
+			if _, err := playWithStaleCaches(t, encryptedWithMetadataDevice, uint64(seed+1), acts...); err != nil {
 				t.Fatal(err)
 			}
 		})

@@ -22,23 +22,27 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// consentLasts4Minutes sets osdMaintenanceTimeout.
-func (bs fixtures) consentLasts4Minutes() kittest.Act {
-	return bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.OSDMaintenanceTimeout = 4 })
+// A consent is a suffix of the confirmation with which the user accepts a risk. The consent OneCopyFewer lets the
+// operator stop a working OSD that cannot be drained. It lapses after osdMaintenanceTimeout.
+
+// limitConsentTo4Minutes sets osdMaintenanceTimeout, after which a consent lapses.
+func (stepBuilder) limitConsentTo4Minutes() kittest.Act {
+	return step.editCluster(func(cl *cephv1.CephCluster) { cl.Spec.DisruptionManagement.OSDMaintenanceTimeout = 4 })
 }
 
-// cephWaits lets minutes pass for Ceph too, which marks an OSD out after ten.
-func (bs fixtures) cephWaits(minutes int) kittest.Act {
-	return bs.act(fmt.Sprintf("%d minutes pass for Ceph", minutes), func(_ context.Context, b *fixture) error {
-		b.ceph.Tick(12 * minutes)
+// waitMinutesInCeph lets minutes pass for Ceph too, which marks an OSD out after ten.
+func (stepBuilder) waitMinutesInCeph(minutes int) kittest.Act {
+	return step.act(fmt.Sprintf("%d minutes pass for Ceph", minutes), func(_ context.Context, env *testEnv) error {
+		const ticksPerMinute = 12
+		env.ceph.Tick(ticksPerMinute * minutes)
 		return nil
 	})
 }
 
-// keptIn asserts that exactly these OSDs have the flag noout, and that they are in.
-func (bs fixtures) keptIn(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v have noout", ids), func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
+// wantNoout asserts that exactly these OSDs have the flag noout, and that they are in.
+func (stepBuilder) wantNoout(ids ...int) kittest.Act {
+	return step.expect(fmt.Sprintf("%v have noout", ids), func(ctx context.Context, env *testEnv) error {
+		m, err := cephosd.New(env.ceph).Dump(ctx)
 		for _, o := range m.OSDs {
 			if want := slices.Contains(ids, o.ID); o.Is("noout") != want || want && !bool(o.In) {
 				return fmt.Errorf("osd.%d is %v and in: %v, want noout on exactly %v", o.ID, o.State, o.In, ids)
@@ -48,9 +52,12 @@ func (bs fixtures) keptIn(ids ...int) kittest.Act {
 	})
 }
 
-func (bs fixtures) belowNearfull() kittest.Act {
-	return bs.expect("no OSD is nearfull", func(ctx context.Context, b *fixture) error {
-		usage, err := cephosd.New(b.ceph).DF(ctx)
+// wantNoNoout asserts that no OSD has the flag noout.
+func (stepBuilder) wantNoNoout() kittest.Act { return step.wantNoout() }
+
+func (stepBuilder) wantNoneNearfull() kittest.Act {
+	return step.expect("no OSD is nearfull", func(ctx context.Context, env *testEnv) error {
+		usage, err := cephosd.New(env.ceph).DF(ctx)
 		for _, o := range usage.Nodes {
 			if o.Utilization > 85 {
 				return fmt.Errorf("osd.%d is %.0f %% full, want at most 85", o.ID, o.Utilization)
@@ -60,86 +67,86 @@ func (bs fixtures) belowNearfull() kittest.Act {
 	})
 }
 
-// inService asserts that an OSD runs and gets updates, and that its request is refused and has no consent.
-func (bs fixtures) inService(id int) []kittest.Act {
-	released := bs.expect(fmt.Sprintf("osd.%d is in service", id), func(ctx context.Context, b *fixture) error {
+// wantRefusedAndRunning asserts that an OSD runs and gets updates, and that its request is refused and has no consent.
+func (stepBuilder) wantRefusedAndRunning(id int) []kittest.Act {
+	released := step.expect(fmt.Sprintf("osd.%d is in service", id), func(ctx context.Context, env *testEnv) error {
 		var d appsv1.Deployment
-		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d)
-		if !slices.Contains(b.ceph.RunningOSDs(), id) || spec.Replacing(d.Annotations) || spec.ConsentOf(d.Annotations, id) != spec.NoConsent {
+		err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d)
+		if !slices.Contains(env.ceph.RunningOSDs(), id) || spec.Replacing(d.Annotations) || spec.ConsentOf(d.Annotations, id) != spec.NoConsent {
 			return errors.Join(err, fmt.Errorf("osd.%d is in %q with the request %q, want it to run without a consent",
-				id, b.phase(ctx, id), d.Annotations[names.ReplaceAnnotation]))
+				id, env.replacementStatus(ctx, id), d.Annotations[names.ReplaceAnnotation]))
 		}
 		return err
 	})
 
 	return steps(
 		released,
-		bs.is(id, refused, "cannot be drained"),
+		step.wantPhase(id, refused, "cannot be drained"),
 	)
 }
 
-// Each story runs with crashes of the operator, and with stale caches.
+// If the disk is not swapped before the consent lapses, the stopped OSDs run again.
 func TestConsentEnds(t *testing.T) {
-	bs := fixtures{}
-	bs.stories(t, "the swap never comes", map[string]story{
+	playAllWithFaults(t, "the swap never comes", map[string]story{
 		"the swap never comes": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.consentLasts4Minutes(),
-					bs.consent(spec.OneCopyFewer, 0),
-					bs.is(0, readyForSwap, "starts again"),
-					bs.keptIn(0),
+					step.limitConsentTo4Minutes(),
+					step.requestWithConsent(spec.OneCopyFewer, 0),
+					step.wantPhase(0, readyForSwap, "starts again"),
+					step.wantNoout(0),
 				),
-				bs.minutes(5),
-				bs.inService(0),
+				step.waitMinutes(5),
+				step.wantRefusedAndRunning(0),
 				steps(
-					bs.intact(),
-					bs.allCopies(),
-					bs.keptIn(),
+					step.wantNoneDestroyed(),
+					step.wantAllPGsClean(),
+					step.wantNoNoout(),
 				),
 			),
 		},
 		"a disk with two OSDs": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: slices.Concat(
 				steps(
-					bs.consentLasts4Minutes(),
-					bs.consent(spec.OneCopyFewer, 0, 1),
-					bs.keptIn(0, 1),
+					step.limitConsentTo4Minutes(),
+					step.requestWithConsent(spec.OneCopyFewer, 0, 1),
+					step.wantNoout(0, 1),
 				),
-				bs.minutes(6),
-				bs.inService(0),
-				bs.inService(1),
+				step.waitMinutes(6),
+				step.wantRefusedAndRunning(0),
+				step.wantRefusedAndRunning(1),
 				steps(
-					bs.consent(spec.OneCopyFewer, 0, 1),
-					bs.swapShared(isBlock),
-					bs.allDone(),
-					bs.keptIn(),
+					step.requestWithConsent(spec.OneCopyFewer, 0, 1),
+					step.swapShared(dataDisk),
+					step.wantAllReplaced(),
+					step.wantNoNoout(),
 				),
 			),
 		},
 	})
 }
 
+// A consent stops one disk at a time, and only soon after it is given. It must not take effect later, when nobody is
+// there to swap the disk.
 func TestConsentIsForOneDisk(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
 	larger := func(d *sim.Disk) { d.Size *= 2 }
-	out := bs.act("the user marks two OSDs out", func(ctx context.Context, b *fixture) error {
-		b.asked[0], b.asked[1] = true, true
-		return errors.Join(cephosd.Out(0).Do(ctx, b.ceph), cephosd.Out(1).Do(ctx, b.ceph))
+	markTwoOut := step.act("the user marks two OSDs out", func(ctx context.Context, env *testEnv) error {
+		env.requested[0], env.requested[1] = true, true
+		return errors.Join(cephosd.Out(0).Do(ctx, env.ceph), cephosd.Out(1).Do(ctx, env.ceph))
 	})
-	fewer := func(ids ...int) kittest.Act { return bs.consent(spec.OneCopyFewer, ids...) }
-	stopped := steps(
-		bs.consentLasts4Minutes(),
-		bs.fill(55),
-		fewer(0),
-		bs.is(0, readyForSwap, "pull the disk"),
+	acceptOneCopyFewer := func(ids ...int) kittest.Act { return step.requestWithConsent(spec.OneCopyFewer, ids...) }
+	stopOSD0ForSwap := steps(
+		step.limitConsentTo4Minutes(),
+		step.fillSixDisksToPercent(55),
+		acceptOneCopyFewer(0),
+		step.wantPhase(0, readyForSwap, "pull the disk"),
 	)
-	label := func(on bool) kittest.Act {
-		return bs.act(fmt.Sprintf("osd.0 has do-not-reconcile: %t", on), func(ctx context.Context, b *fixture) error {
-			return b.change(ctx, 0, func(d *appsv1.Deployment) {
+	setDoNotReconcile := func(on bool) kittest.Act {
+		return step.act(fmt.Sprintf("osd.0 has do-not-reconcile: %t", on), func(ctx context.Context, env *testEnv) error {
+			return env.editDeployment(ctx, 0, func(d *appsv1.Deployment) {
 				delete(d.Labels, names.DoNotReconcileLabel)
 				if on {
 					d.Labels[names.DoNotReconcileLabel] = "true"
@@ -148,204 +155,204 @@ func TestConsentIsForOneDisk(t *testing.T) {
 		})
 	}
 
-	bs.playAll(t, map[string]story{
-		"the label is removed at night": {
-			cluster: single,
+	playAll(t, map[string]story{
+		"the consent does not outlast a do-not-reconcile label": {
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					label(true),
-					fewer(0),
-					label(false),
+					setDoNotReconcile(true),
+					acceptOneCopyFewer(0),
+					setDoNotReconcile(false),
 				),
-				bs.inService(0),
+				step.wantRefusedAndRunning(0),
 			),
 		},
 		"only one OSD of a disk": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: slices.Concat(
 				steps(
-					bs.consentLasts4Minutes(),
-					bs.replace(1),
-					fewer(0),
-					bs.is(0, refused, "need the same consent"),
+					step.limitConsentTo4Minutes(),
+					step.requestReplacement(1),
+					acceptOneCopyFewer(0),
+					step.wantPhase(0, refused, "need the same consent"),
 				),
-				bs.minutes(5),
-				bs.inService(0),
+				step.waitMinutes(5),
+				step.wantRefusedAndRunning(0),
 			),
 		},
 		"the OSDs of a disk one after the other": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: steps(
-				fewer(0),
-				bs.minute(),
-				fewer(1),
-				bs.is(0, readyForSwap, "pull the disk"),
+				acceptOneCopyFewer(0),
+				step.waitAMinute(),
+				acceptOneCopyFewer(1),
+				step.wantPhase(0, readyForSwap, "pull the disk"),
 			),
 		},
 
 		"three larger disks at once": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					fewer(0, 1, 2),
-					bs.is(0, readyForSwap, ""),
+					acceptOneCopyFewer(0, 1, 2),
+					step.wantPhase(0, readyForSwap, anyText),
 				),
-				bs.inService(1),
-				bs.inService(2),
+				step.wantRefusedAndRunning(1),
+				step.wantRefusedAndRunning(2),
 				steps(
-					bs.holdData(),
-					bs.insert("n1", larger),
-					fewer(1),
-					bs.replicas(1, 1),
-					bs.moveData(),
-					bs.replicas(1, 1),
-					fewer(1),
-					bs.is(1, readyForSwap, ""),
-					bs.insert("n2", larger),
+					step.pauseRecovery(),
+					step.insertNewDisk("n1", larger),
+					acceptOneCopyFewer(1),
+					step.wantNotScaledDown(1),
+					step.resumeRecovery(),
+					step.wantNotScaledDown(1),
+					acceptOneCopyFewer(1),
+					step.wantPhase(1, readyForSwap, anyText),
+					step.insertNewDisk("n2", larger),
 				),
-				bs.inService(2),
+				step.wantRefusedAndRunning(2),
 				steps(
-					fewer(2),
-					bs.insert("n3", larger),
-					bs.osds(3, 3),
-					bs.allCopies(),
-					bs.keptIn(),
+					acceptOneCopyFewer(2),
+					step.insertNewDisk("n3", larger),
+					step.wantOSDs(osdCount{total: 3, in: 3}),
+					step.wantAllPGsClean(),
+					step.wantNoNoout(),
 				),
 			),
 		},
 		"a second disk of the same host": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.fill(55),
-					fewer(1),
-					fewer(0),
-					bs.is(1, readyForSwap, ""),
+					step.fillSixDisksToPercent(55),
+					acceptOneCopyFewer(1),
+					acceptOneCopyFewer(0),
+					step.wantPhase(1, readyForSwap, anyText),
 				),
-				bs.inService(0),
-				steps(bs.is(0, refused, "wait until osd.1 runs again")),
+				step.wantRefusedAndRunning(0),
+				steps(step.wantPhase(0, refused, "wait until osd.1 runs again")),
 			),
 		},
 		"two OSDs that are out": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				out,
-				fewer(0, 1),
-				bs.is(0, readyForSwap, "pull the disk"),
-				bs.replicas(1, 1),
+				markTwoOut,
+				acceptOneCopyFewer(0, 1),
+				step.wantPhase(0, readyForSwap, "pull the disk"),
+				step.wantNotScaledDown(1),
 			),
 		},
-		"the PGs become clean at night": {
-			cluster: single,
+		"the consent lapses before the PGs are clean": {
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.consentLasts4Minutes(),
-					fewer(0),
-					bs.holdData(),
-					bs.swap(0),
-					fewer(1),
+					step.limitConsentTo4Minutes(),
+					acceptOneCopyFewer(0),
+					step.pauseRecovery(),
+					step.swapDisk(0),
+					acceptOneCopyFewer(1),
 				),
-				bs.minutes(5),
+				step.waitMinutes(5),
 				steps(
-					bs.moveData(),
-					bs.allCopies(),
+					step.resumeRecovery(),
+					step.wantAllPGsClean(),
 				),
-				bs.inService(1),
+				step.wantRefusedAndRunning(1),
 			),
 		},
-		"a refused request becomes valid at night": {
-			cluster: single,
+		"the consent of a refused request is not used later": {
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.broken(1, true),
-					fewer(0),
-					bs.is(0, refused, "start any other OSD"),
-					bs.broken(1, false),
-					bs.allCopies(),
+					step.breakOSD(1),
+					acceptOneCopyFewer(0),
+					step.wantPhase(0, refused, "start any other OSD"),
+					step.repairOSD(1),
+					step.wantAllPGsClean(),
 				),
-				bs.inService(0),
+				step.wantRefusedAndRunning(0),
 			),
 		},
 		"with room, the consent changes nothing": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				bs.holdData(),
-				fewer(0),
-				bs.is(0, cephv1.OSDReplacementDraining, ""),
-				bs.replicas(0, 1),
-				bs.keptIn(),
-				bs.moveData(),
-				bs.swap(0),
-				bs.done(0),
+				step.pauseRecovery(),
+				acceptOneCopyFewer(0),
+				step.wantPhase(0, cephv1.OSDReplacementDraining, anyText),
+				step.wantNotScaledDown(0),
+				step.wantNoNoout(),
+				step.resumeRecovery(),
+				step.swapDisk(0),
+				step.wantReplaced(0),
 			),
 		},
 
 		"the swap comes late": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
-				stopped,
-				bs.minutes(5),
-				bs.inService(0),
+				stopOSD0ForSwap,
+				step.waitMinutes(5),
+				step.wantRefusedAndRunning(0),
 				steps(
-					bs.swap(0),
-					bs.done(0),
-					bs.allCopies(),
+					step.swapDisk(0),
+					step.wantReplaced(0),
+					step.wantAllPGsClean(),
 				),
 			),
 		},
 		"the new disk never comes": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
-				stopped,
-				steps(bs.unplug(0)),
-				bs.minutes(12),
+				stopOSD0ForSwap,
+				steps(step.pullDisk(0)),
+				step.waitMinutes(12),
 				steps(
-					bs.cephWaits(30),
-					bs.keptIn(0),
-					bs.belowNearfull(),
-					bs.insert("n1"),
-					bs.done(0),
-					bs.keptIn(),
+					step.waitMinutesInCeph(30),
+					step.wantNoout(0),
+					step.wantNoneNearfull(),
+					step.insertNewDisk("n1"),
+					step.wantReplaced(0),
+					step.wantNoNoout(),
 				),
 			),
 		},
 		"the new disk cannot be prepared": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
-				stopped,
+				stopOSD0ForSwap,
 				steps(
-					bs.failing(1),
-					bs.swap(0),
+					step.failNextPrepares(1),
+					step.swapDisk(0),
 				),
-				bs.minutes(12),
+				step.waitMinutes(12),
 				steps(
-					bs.cephWaits(30),
-					bs.keptIn(0),
-					bs.belowNearfull(),
-					bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(0), 0),
-					bs.is(0, cephv1.OSDReplacementAbandoning, "above the nearfull ratio"),
-					bs.unannotate(names.ReplaceAbandonAnnotation, 0),
-					bs.minute(),
-					bs.done(0),
-					bs.keptIn(),
+					step.waitMinutesInCeph(30),
+					step.wantNoout(0),
+					step.wantNoneNearfull(),
+					step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(0), 0),
+					step.wantPhase(0, cephv1.OSDReplacementAbandoning, "above the nearfull ratio"),
+					step.unannotate(names.ReplaceAbandonAnnotation, 0),
+					step.waitAMinute(),
+					step.wantReplaced(0),
+					step.wantNoNoout(),
 				),
 			),
 		},
 		"a failed attempt leaves the id claimed": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
-				stopped,
+				stopOSD0ForSwap,
 				steps(
-					bs.act("the first attempt dies", func(_ context.Context, b *fixture) error {
-						b.sim.Replacing(func(r *sim.Replacements) { r.FailMake = []sim.Failure{{Message: "killed", Claimed: true}} })
+					step.act("the first attempt dies", func(_ context.Context, env *testEnv) error {
+						env.sim.Replacing(func(r *sim.Replacements) { r.FailMake = []sim.Failure{{Message: "killed", Claimed: true}} })
 						return nil
 					}),
-					bs.swap(0),
-					bs.keptIn(0),
-					bs.deleteJob(spec.MakeName(0)),
-					bs.done(0),
-					bs.belowNearfull(),
-					bs.keptIn(),
+					step.swapDisk(0),
+					step.wantNoout(0),
+					step.deleteJob(spec.MakeName(0)),
+					step.wantReplaced(0),
+					step.wantNoneNearfull(),
+					step.wantNoNoout(),
 				),
 			),
 		},
@@ -355,197 +362,197 @@ func TestConsentIsForOneDisk(t *testing.T) {
 // A request without a consent never costs a disk whose OSD is down for another reason.
 func TestOnlyADeadDiskNeedsNoConsent(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	spare := bs.act("a spare disk is named", func(ctx context.Context, b *fixture) error {
-		disk := b.plug("n3", "sdc", 1)
-		return b.change(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
+	nameSpareDisk := step.act("a spare disk is named", func(ctx context.Context, env *testEnv) error {
+		disk := env.plug("n3", "sdc", 1)
+		return env.editDeployment(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
 	})
-	cordon := func(on bool) kittest.Act {
-		return bs.act(fmt.Sprintf("n3 is cordoned: %t", on), func(ctx context.Context, b *fixture) error {
+	setCordoned := func(on bool) kittest.Act {
+		return step.act(fmt.Sprintf("n3 is cordoned: %t", on), func(ctx context.Context, env *testEnv) error {
 			var node corev1.Node
-			err := b.c.Get(ctx, client.ObjectKey{Name: "n3"}, &node)
+			err := env.client.Get(ctx, client.ObjectKey{Name: "n3"}, &node)
 			node.Spec.Unschedulable = on
-			return errors.Join(err, b.c.Update(ctx, &node))
+			return errors.Join(err, env.client.Update(ctx, &node))
 		})
 	}
-	maintenance := func(node string) kittest.Act {
-		return bs.edit(func(cl *cephv1.CephCluster) {
+	setMaintenanceNode := func(node string) kittest.Act {
+		return step.editCluster(func(cl *cephv1.CephCluster) {
 			cl.Annotations = map[string]string{names.NodeMaintenanceAnnotation: node}
 		})
 	}
-	noUp := bs.send("osd set-group", "flags", "noup", "who", []string{ceph.OSDName(2)})
-	scaleDown := bs.act("scale osd.2 to 0", func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, 2, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+	setNoup := step.runCephCommand("osd set-group", "flags", "noup", "who", []string{ceph.OSDName(2)})
+	scaleDown := step.act("scale osd.2 to 0", func(ctx context.Context, env *testEnv) error {
+		return env.editDeployment(ctx, 2, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
 	})
 
-	newDisk := bs.expect("osd.2 has a new disk", func(ctx context.Context, b *fixture) error {
-		if m, err := cephosd.New(b.ceph).Dump(ctx); err != nil || m.OSDs[2].UUID == b.uuid[2] {
-			return errors.Join(err, fmt.Errorf("osd.2 is in %q, want it to have a new UUID", b.phase(ctx, 2)))
+	wantNewUUID := step.expect("osd.2 has a new disk", func(ctx context.Context, env *testEnv) error {
+		if m, err := cephosd.New(env.ceph).Dump(ctx); err != nil || m.OSDs[2].UUID == env.oldUUID[2] {
+			return errors.Join(err, fmt.Errorf("osd.2 is in %q, want it to have a new UUID", env.replacementStatus(ctx, 2)))
 		}
 		return nil
 	})
 
-	// The remedy that the status gives ends each wait.
-
+	// downBecause has osd.2 go down for a cause other than its disk. Its replacement must wait, with the given phase and
+	// text, and go on after the remedy that the status gives.
 	downBecause := func(cause kittest.Act, phase cephv1.OSDReplacementPhase, text string, remedy ...kittest.Act) story {
 		return story{
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
 					cause,
-					bs.broken(2, true),
-					bs.replace(2),
+					step.breakOSD(2),
+					step.requestReplacement(2),
 				),
-				bs.minutes(7),
+				step.waitMinutes(7),
 				steps(
-					bs.intact(),
-					bs.is(2, phase, text),
+					step.wantNoneDestroyed(),
+					step.wantPhase(2, phase, text),
 				),
 				remedy,
-				steps(spare),
-				bs.minutes(5),
-				steps(newDisk),
+				steps(nameSpareDisk),
+				step.waitMinutes(5),
+				steps(wantNewUUID),
 			),
 		}
 	}
 
-	consent := steps(
-		bs.is(2, refused, "osd replace 2 --one-copy-fewer"),
-		bs.consent(spec.OneCopyFewer, 2),
+	giveConsent := steps(
+		step.wantPhase(2, refused, "osd replace 2 --one-copy-fewer"),
+		step.requestWithConsent(spec.OneCopyFewer, 2),
 	)
-	bs.playAll(t, map[string]story{
-		"a cordon":    downBecause(cordon(true), accepted, "return the node to service", cordon(false)),
-		"maintenance": downBecause(maintenance("n3"), accepted, "return the node to service", maintenance("")),
-		"noup":        downBecause(noUp, refused, "noup", consent...),
-		"scaled to 0": downBecause(scaleDown, refused, "scaled to 0", consent...),
+	playAll(t, map[string]story{
+		"a cordon":    downBecause(setCordoned(true), accepted, "return the node to service", setCordoned(false)),
+		"maintenance": downBecause(setMaintenanceNode("n3"), accepted, "return the node to service", setMaintenanceNode("")),
+		"noup":        downBecause(setNoup, refused, "noup", giveConsent...),
+		"scaled to 0": downBecause(scaleDown, refused, "scaled to 0", giveConsent...),
 		"a consent on a cordoned node": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				cordon(true),
-				bs.consent(spec.OneCopyFewer, 2),
-				bs.is(2, readyForSwap, "uncordon it"),
-				bs.swap(2),
-				cordon(false),
-				bs.done(2),
+				setCordoned(true),
+				step.requestWithConsent(spec.OneCopyFewer, 2),
+				step.wantPhase(2, readyForSwap, "uncordon it"),
+				step.swapDisk(2),
+				setCordoned(false),
+				step.wantReplaced(2),
 			),
 		},
 		"a restart": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.broken(2, true),
-					bs.replace(2),
-					bs.is(2, accepted, "counts as dead if"),
-					bs.broken(2, false),
+					step.breakOSD(2),
+					step.requestReplacement(2),
+					step.wantPhase(2, accepted, "counts as dead if"),
+					step.repairOSD(2),
 				),
-				bs.inService(2),
+				step.wantRefusedAndRunning(2),
 			),
 		},
 		"dead for long": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
-				steps(bs.broken(2, true)),
-				bs.minutes(5),
+				steps(step.breakOSD(2)),
+				step.waitMinutes(5),
 				steps(
-					bs.replace(2),
-					bs.is(2, readyForSwap, "pull the disk"),
-					bs.keptIn(),
+					step.requestReplacement(2),
+					step.wantPhase(2, readyForSwap, "pull the disk"),
+					step.wantNoNoout(),
 				),
 			),
 		},
 	})
 }
 
+// No drain may push another OSD above the nearfull ratio, even if the data grows after the request was accepted.
 func TestNoDrainOverfills(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	fourHosts := options{nodes: 4, disks: 1}
-	fill := func(percent int64) kittest.Act {
-		return bs.act(fmt.Sprintf("four disks are %d %% full", percent), func(_ context.Context, b *fixture) error {
-			b.ceph.PutData("data", 100000, int64(b.sim.Disks("n1")[0].Size)*4/3*percent/100)
+	fourHosts := clusterOptions{nodes: 4, disks: 1}
+	fillToPercent := func(percent int64) kittest.Act {
+		return step.act(fmt.Sprintf("four disks are %d %% full", percent), func(_ context.Context, env *testEnv) error {
+			env.ceph.PutData("data", 100000, int64(env.sim.Disks("n1")[0].Size)*4/3*percent/100)
 			return nil
 		})
 	}
 
-	growsDuring := func(op spec.Operation, then ...kittest.Act) story {
+	// dataGrowsDuring starts op on osd.0 while there is room, and then adds so much data that the drain would overfill
+	// the other disks. The OSD must be in again before the further steps.
+	dataGrowsDuring := func(op spec.Operation, then ...kittest.Act) story {
 		return story{
 			cluster: fourHosts,
 			acts: append(steps(
-				fill(40),
-				bs.holdData(),
-				bs.request(op, "", 0),
-				fill(66),
-				bs.moveData(),
-				bs.minute(),
-				bs.is(0, accepted, "above the nearfull ratio"),
-				bs.osds(4, 4),
-				bs.allCopies(),
-				bs.belowNearfull(),
+				fillToPercent(40),
+				step.pauseRecovery(),
+				step.request(op, 0),
+				fillToPercent(66),
+				step.resumeRecovery(),
+				step.waitAMinute(),
+				step.wantPhase(0, accepted, "above the nearfull ratio"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantAllPGsClean(),
+				step.wantNoneNearfull(),
 			), then...),
 		}
 	}
 
-	bs.playAll(t, map[string]story{
+	playAll(t, map[string]story{
 		"a replacement": {
 			cluster: fourHosts,
 			acts: steps(
-				fill(66),
-				bs.replace(0),
-				bs.is(0, refused, "nearfull"),
-				bs.osds(4, 4),
+				fillToPercent(66),
+				step.requestReplacement(0),
+				step.wantPhase(0, refused, "nearfull"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
 			),
 		},
-		"data grows during a replacement": growsDuring(spec.Replace,
-			bs.consent(spec.OneCopyFewer, 0),
-			bs.swap(0),
-			bs.done(0),
-			bs.belowNearfull(),
+		"data grows during a replacement": dataGrowsDuring(spec.Replace,
+			step.requestWithConsent(spec.OneCopyFewer, 0),
+			step.swapDisk(0),
+			step.wantReplaced(0),
+			step.wantNoneNearfull(),
 		),
-		"data grows during a removal": growsDuring(spec.Remove,
-			fill(40),
-			bs.unannotate(names.RemoveAnnotation, 0),
-			bs.asBefore(0),
-			bs.request(spec.Remove, "", 0),
-			bs.osds(3, 3),
+		"data grows during a removal": dataGrowsDuring(spec.Remove,
+			fillToPercent(40),
+			step.unannotate(names.RemoveAnnotation, 0),
+			step.wantAsBefore(0),
+			step.request(spec.Remove, 0),
+			step.wantOSDs(osdCount{total: 3, in: 3}),
 		),
-		"data grows during a migration": growsDuring(spec.Migrate),
+		"data grows during a migration": dataGrowsDuring(spec.Migrate),
 
-		"the user marks the OSD out after all": growsDuring(spec.Remove,
-			bs.holdData(),
-			bs.send("osd out", "ids", []string{"0"}),
-			bs.minute(),
-			bs.is(0, accepted, "marked out manually"),
-			bs.osds(4, 3),
+		"the user marks the OSD out after all": dataGrowsDuring(spec.Remove,
+			step.pauseRecovery(),
+			step.runCephCommand("osd out", "ids", []string{"0"}),
+			step.waitAMinute(),
+			step.wantPhase(0, accepted, "marked out manually"),
+			step.wantOSDs(osdCount{total: 4, in: 3}),
 		),
 		"data grows before an OSD that is out is abandoned": {
 			cluster: fourHosts,
 			acts: steps(
-				fill(40),
-				bs.replace(0),
-				bs.is(0, readyForSwap, ""),
-				fill(66),
-				bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(0), 0),
-				bs.minute(),
-				bs.is(0, cephv1.OSDReplacementAbandoning, "above the nearfull ratio"),
-				fill(40),
-				bs.minute(),
-				bs.osds(3, 3),
+				fillToPercent(40),
+				step.requestReplacement(0),
+				step.wantPhase(0, readyForSwap, anyText),
+				fillToPercent(66),
+				step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(0), 0),
+				step.waitAMinute(),
+				step.wantPhase(0, cephv1.OSDReplacementAbandoning, "above the nearfull ratio"),
+				fillToPercent(40),
+				step.waitAMinute(),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
 			),
 		},
 	})
 }
 
-// All PGs together have 200 MB of statistics at 3,000 OSDs.
+// The operator lists only the PGs that lack a copy, because all PGs together have 200 MB of statistics at 3,000 OSDs.
 func TestInPlaceReadsOnlyItsOwnPGs(t *testing.T) {
-	bs := fixtures{}
-	b, _ := bs.play(t, single,
-		bs.consent(spec.OneCopyFewer, 0),
-		bs.swap(0),
-		bs.done(0),
+	env, _ := play(t, threeHostsOneDisk,
+		step.requestWithConsent(spec.OneCopyFewer, 0),
+		step.swapDisk(0),
+		step.wantReplaced(0),
 	)
 
 	lists := 0
-	for _, sent := range b.ceph.Commands() {
+	for _, sent := range env.ceph.Commands() {
 		if sent.Prefix != "pg ls" {
 			continue
 		}

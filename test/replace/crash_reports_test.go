@@ -9,46 +9,46 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
+// osd.1 and osd.2 have crash reports. When osd.2 is removed or replaced, only its reports are archived.
 func TestCrashReportsOfAnOldDiskAreArchived(t *testing.T) {
-	bs := fixtures{}
-	crash := bs.act("two OSDs crash", func(ctx context.Context, b *fixture) error {
-		return errors.Join(cephtest.PostCrash(ctx, b.ceph, "osd.1", b.sim.Clock()), cephtest.PostCrash(ctx, b.ceph, "osd.2", b.sim.Clock()))
+	postCrashReports := step.act("two OSDs crash", func(ctx context.Context, env *testEnv) error {
+		return errors.Join(cephtest.PostCrash(ctx, env.ceph, "osd.1", env.sim.Clock()), cephtest.PostCrash(ctx, env.ceph, "osd.2", env.sim.Clock()))
 	})
 
 	for name, s := range map[string]story{
 		"removed": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				crash,
-				bs.guard(true, 2),
-				bs.remove(2),
-				bs.removed(2),
+				postCrashReports,
+				step.enforceInvariantsExcept(exceptions{mayPurge: []int{2}}),
+				step.requestRemoval(2),
+				step.wantRemoved(2),
 			),
 		},
 		"replaced": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				crash,
-				bs.replace(2),
-				bs.swap(2),
-				bs.done(2),
+				postCrashReports,
+				step.requestReplacement(2),
+				step.swapDisk(2),
+				step.wantReplaced(2),
 			),
 		},
 		"replaced in place": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				crash,
-				bs.unplug(2),
-				bs.replace(2),
-				bs.insert("n3"),
-				bs.done(2),
+				postCrashReports,
+				step.pullDisk(2),
+				step.requestReplacement(2),
+				step.insertNewDisk("n3"),
+				step.wantReplaced(2),
 			),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, _ := bs.play(t, s.cluster, s.acts...)
+			env, _ := play(t, s.cluster, s.acts...)
 
-			left, err := ceph.MgrJSON[[]map[string]any](t.Context(), b.ceph, ceph.Query("crash ls-new"))
+			left, err := ceph.MgrJSON[[]map[string]any](t.Context(), env.ceph, ceph.Query("crash ls-new"))
 			if err != nil || len(left) != 1 || left[0]["entity_name"] != "osd.1" {
 				t.Errorf("new crash reports: %v, %v; want only that of osd.1", left, err)
 			}

@@ -18,48 +18,46 @@ import (
 
 // A spare inserted meanwhile becomes a new OSD, not the replacement.
 func TestASpareDiskIsNotTaken(t *testing.T) {
-	bs := fixtures{}
-	b, _ := bs.play(t, two,
-		bs.replace(3),
-		bs.act("a spare", func(_ context.Context, b *fixture) error {
-			node, _ := b.sim.DiskOfOSD(b.uuid[3])
-			b.protected[b.plug(node, "sdx", 7).Serial] = true
+	env, _ := play(t, fourHostsTwoDisks,
+		step.requestReplacement(3),
+		step.act("a spare", func(_ context.Context, env *testEnv) error {
+			node, _ := env.sim.DiskOfOSD(env.oldUUID[3])
+			env.protected[env.plug(node, "sdx", 7).Serial] = true
 			return nil
 		}),
-		bs.act("still waiting", func(ctx context.Context, b *fixture) error {
-			if p := b.phase(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
+		step.act("still waiting", func(ctx context.Context, env *testEnv) error {
+			if p := env.replacementStatus(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
 				return fmt.Errorf("osd.3 is in %q, want ReadyForSwap", p)
 			}
 			return nil
 		}),
-		bs.swap(3),
-		bs.done(3),
+		step.swapDisk(3),
+		step.wantReplaced(3),
 	)
 
-	if err := b.check(t.Context(), kitEffect()); err != nil {
+	if err := env.check(t.Context(), kit.Effect{}); err != nil {
 		t.Error(err)
 	}
 }
 
 // The old disk, wiped and never pulled, is not the new one.
 func TestTheOldDiskWipedIsNotTaken(t *testing.T) {
-	bs := fixtures{}
-	bs.play(t, two,
-		bs.replace(3),
-		bs.act("wipe it in place", func(_ context.Context, b *fixture) error {
-			node, old := b.pull(3)
-			b.sim.Replacing(func(*sim.Replacements) { old.OSD = nil })
-			b.protected[old.Serial] = true
-			b.sim.Put(node, old)
+	play(t, fourHostsTwoDisks,
+		step.requestReplacement(3),
+		step.act("wipe it in place", func(_ context.Context, env *testEnv) error {
+			node, old := env.pull(3)
+			env.sim.Replacing(func(*sim.Replacements) { old.OSD = nil })
+			env.protected[old.Serial] = true
+			env.sim.Put(node, old)
 			return nil
 		}),
-		bs.act("still waiting", func(ctx context.Context, b *fixture) error {
-			if p := b.phase(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
+		step.act("still waiting", func(ctx context.Context, env *testEnv) error {
+			if p := env.replacementStatus(ctx, 3); !strings.HasPrefix(p, string(cephv1.OSDReplacementReadyForSwap)) {
 				return fmt.Errorf("osd.3 is in %q, want ReadyForSwap", p)
 			}
 
 			var made int
-			b.sim.Replacing(func(r *sim.Replacements) { made = len(r.Made) })
+			env.sim.Replacing(func(r *sim.Replacements) { made = len(r.Made) })
 			if made > 0 {
 				return fmt.Errorf("%d OSDs were made, want none", made)
 			}
@@ -68,56 +66,52 @@ func TestTheOldDiskWipedIsNotTaken(t *testing.T) {
 	)
 }
 
-// A disk in another slot that the user has named.
+// A disk in another slot is used if the user names it.
 func TestANamedDisk(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.play(t, two,
-		bs.replace(3),
-		bs.act("another slot", func(ctx context.Context, b *fixture) error {
-			node, _ := b.pull(3)
-			d := b.plug(node, "sdy", 9)
-			return b.change(ctx, 3, func(dep *appsv1.Deployment) {
+	play(t, fourHostsTwoDisks,
+		step.requestReplacement(3),
+		step.act("another slot", func(ctx context.Context, env *testEnv) error {
+			node, _ := env.pull(3)
+			d := env.plug(node, "sdy", 9)
+			return env.editDeployment(ctx, 3, func(dep *appsv1.Deployment) {
 				dep.Annotations[names.ReplaceWithAnnotation] = "/dev/disk/by-id/ata-SIM_" + d.Serial
 			})
 		}),
-		bs.done(3),
+		step.wantReplaced(3),
 	)
 }
-
-func kitEffect() kit.Effect { return kit.Effect{} }
 
 // The new disk is good, so no status may ask for it to be pulled: neither during a slow scan nor
 // around a failed attempt.
 func TestNewDiskIsNeverToBePulled(t *testing.T) {
-	bs := fixtures{}
-	noPull := func(ctx context.Context, b *fixture) {
-		if status := b.phase(ctx, 3); strings.Contains(status, "pull ") || strings.Contains(status, "swap it") {
-			b.violation("the slot holds a good disk, and the status is %q", status)
+	forbidAdviceToPull := func(ctx context.Context, env *testEnv) {
+		if status := env.replacementStatus(ctx, 3); strings.Contains(status, "pull ") || strings.Contains(status, "swap it") {
+			env.violation("the slot holds a good disk, and the status is %q", status)
 		}
 	}
-	holdScans := func(b *fixture, hold bool) {
-		for i := range small.nodes {
-			b.sim.Hold(b.node(i+1), hold)
+	holdScans := func(env *testEnv, hold bool) {
+		for i := range threeHostsTwoDisks.nodes {
+			env.sim.Hold(env.node(i+1), hold)
 		}
 	}
 
-	bs.play(t, small,
-		bs.replace(3),
-		swapAnd(bs, func(_ context.Context, b *fixture) error {
-			holdScans(b, true)
+	play(t, threeHostsTwoDisks,
+		step.requestReplacement(3),
+		swapOSD3And(func(_ context.Context, env *testEnv) error {
+			holdScans(env, true)
 			return nil
 		}),
-		bs.is(3, cephv1.OSDReplacementReadyForSwap, "being scanned"),
-		bs.act("the scan ends, and the first attempt fails", func(_ context.Context, b *fixture) error {
-			b.tamper = func(ctx context.Context) { noPull(ctx, b) }
-			b.sim.Replacing(func(r *sim.Replacements) {
+		step.wantPhase(3, cephv1.OSDReplacementReadyForSwap, "being scanned"),
+		step.act("the scan ends, and the first attempt fails", func(_ context.Context, env *testEnv) error {
+			env.tamper = func(ctx context.Context) { forbidAdviceToPull(ctx, env) }
+			env.sim.Replacing(func(r *sim.Replacements) {
 				r.FailMake = []sim.Failure{{Message: "the mons do not answer", Claimed: true}}
 			})
-			holdScans(b, false)
+			holdScans(env, false)
 			return nil
 		}),
-		bs.deleteJob(spec.MakeName(3)),
-		bs.done(3),
+		step.deleteJob(spec.MakeName(3)),
+		step.wantReplaced(3),
 	)
 }

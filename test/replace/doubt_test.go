@@ -22,146 +22,145 @@ import (
 
 // A swap destroys an OSD because its disk is gone. It is not gone while any node reports it.
 func TestSwapSparesAnOSDThatAnotherNodeReports(t *testing.T) {
-	bs := fixtures{}
 	rescan := func(n int) kittest.Act {
-		return bs.edit(func(cl *cephv1.CephCluster) {
+		return step.editCluster(func(cl *cephv1.CephCluster) {
 			metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, fmt.Sprint(n))
 		})
 	}
 
 	// While a loose cable hides the disk of osd.2 from n3, root on n2 writes that OSD's uuid into the label of a spare disk.
-	claim := bs.act("n2 claims osd.2", func(_ context.Context, b *fixture) error {
-		b.sim.Break(ceph.OSDName(2), true)
-		b.plug("n2", "sdc", 1).OSD = new(*b.pulled["n3"].OSD)
+	forgeLabelOnN2 := step.act("n2 claims osd.2", func(_ context.Context, env *testEnv) error {
+		env.sim.Break(ceph.OSDName(2), true)
+		env.plug("n2", "sdc", 1).OSD = new(*env.pulled["n3"].OSD)
 		return nil
 	})
 
 	// n2 writes its own report, so it can keep the claim there whatever its scans find.
-	insist := bs.act("n2 keeps osd.2 in its report", func(ctx context.Context, b *fixture) error {
-		key := client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap("n2")}
+	keepClaimInReport := step.act("n2 keeps osd.2 in its report", func(ctx context.Context, env *testEnv) error {
+		key := client.ObjectKey{Namespace: env.ns, Name: spec.StatusMap("n2")}
 		var claimed corev1.ConfigMap
-		b.tamper = func(ctx context.Context) {
+		env.tamper = func(ctx context.Context) {
 			var report corev1.ConfigMap
-			if b.c.Get(ctx, key, &report) == nil && report.Data[reports.OSDsKey] != claimed.Data[reports.OSDsKey] {
+			if env.client.Get(ctx, key, &report) == nil && report.Data[reports.OSDsKey] != claimed.Data[reports.OSDsKey] {
 				report.Data[reports.OSDsKey] = claimed.Data[reports.OSDsKey]
-				_ = b.c.Update(ctx, &report)
+				_ = env.client.Update(ctx, &report)
 			}
 		}
-		return b.c.Get(ctx, key, &claimed)
+		return env.client.Get(ctx, key, &claimed)
 	})
 
-	with := func(field bool) story {
+	storyWith := func(replaceSwappedDisks bool) story {
 		return story{
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.replaceSwapped(field),
-				bs.mayGo(2),
-				bs.unplug(2),
-				claim,
+				step.setReplaceSwappedDisks(replaceSwappedDisks),
+				step.allowReplacementOf(2),
+				step.pullDisk(2),
+				forgeLabelOnN2,
 				rescan(1),
-				insist,
-				bs.putBack("n3"),
+				keepClaimInReport,
+				step.putDiskBack("n3"),
 				rescan(2),
-				bs.reports("is reported by nodes n2 and n3"),
-				bs.exchange("n2", "sdc"),
-				bs.minute(),
-				bs.intact(),
+				step.wantInStatus("is reported by nodes n2 and n3"),
+				step.swapDisksOfNode("n2", "sdc"),
+				step.waitAMinute(),
+				step.wantNoneDestroyed(),
 			),
 		}
 	}
-	bs.playAll(t, map[string]story{"control without the field": with(false), "with the field": with(true)})
+	playAll(t, map[string]story{"control without replaceSwappedDisks": storyWith(false), "with replaceSwappedDisks": storyWith(true)})
 }
 
 // The usual mistake is the neighbouring bay of the right machine. The guide says to put that disk back.
 func TestWrongDiskOfTheSameHostCanBePutBack(t *testing.T) {
-	bs := fixtures{}
-	wrongBay := bs.act("the user pulls the working disk of n1, and inserts the new one there", func(_ context.Context, b *fixture) error {
-		b.pulled["n1"] = *b.sim.Pull("n1", "sdc")
-		b.plug("n1", "sdc", 1)
+	swapWrongBay := step.act("the user pulls the working disk of n1, and inserts the new one there", func(_ context.Context, env *testEnv) error {
+		env.pulled["n1"] = *env.sim.Pull("n1", "sdc")
+		env.plug("n1", "sdc", 1)
 		return nil
 	})
-	with := func(field bool) story {
+	storyWith := func(replaceSwappedDisks bool) story {
 		return story{
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.replaceSwapped(field),
-					bs.fill(55),
-					bs.broken(0, true),
+					step.setReplaceSwappedDisks(replaceSwappedDisks),
+					step.fillSixDisksToPercent(55),
+					step.breakOSD(0),
 				),
-				bs.minutes(6),
+				step.waitMinutes(6),
 				steps(
-					bs.mayGo(1),
-					wrongBay,
-					bs.putBack("n1"),
-					bs.intact(),
-					bs.asBefore(1),
+					step.allowReplacementOf(1),
+					swapWrongBay,
+					step.putDiskBack("n1"),
+					step.wantNoneDestroyed(),
+					step.wantAsBefore(1),
 				),
 			),
 		}
 	}
-	bs.playAll(t, map[string]story{"control without the field": with(false), "with the field": with(true)})
+	playAll(t, map[string]story{"control without replaceSwappedDisks": storyWith(false), "with replaceSwappedDisks": storyWith(true)})
 }
 
+// While another disk is dead or stopped, a swap may have hit the wrong disk. If that is plausible, the swap does not
+// count as a request.
 func TestSwapInDoubt(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
 	deadForLong := func(id int) []kittest.Act {
 		return append(steps(
-			bs.replaceSwapped(true),
-			bs.broken(id, true),
-		), bs.minutes(5)...)
+			step.setReplaceSwappedDisks(true),
+			step.breakOSD(id),
+		), step.waitMinutes(5)...)
 	}
 	const advice = "if you have pulled the wrong disk, put it back"
 
-	bs.playAll(t, map[string]story{
+	playAll(t, map[string]story{
 		"the right slot of the wrong machine": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: append(deadForLong(0),
-				bs.unplug(2),
-				bs.insert("n2"),
-				bs.unrequested(2),
-				bs.reports(advice),
-				bs.putBack("n2"),
-				bs.asBefore(2),
+				step.pullDisk(2),
+				step.insertNewDisk("n2"),
+				step.wantNoRequest(2),
+				step.wantInStatus(advice),
+				step.putDiskBack("n2"),
+				step.wantAsBefore(2),
 			),
 		},
 		"the wrong slot after a request": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: append(deadForLong(1),
-				bs.fill(55),
-				bs.replace(1),
-				bs.unplug(0),
-				bs.insert("n1"),
-				bs.unrequested(0),
-				bs.reports(advice),
-				bs.putBack("n1"),
-				bs.asBefore(0),
-				bs.intact(),
+				step.fillSixDisksToPercent(55),
+				step.requestReplacement(1),
+				step.pullDisk(0),
+				step.insertNewDisk("n1"),
+				step.wantNoRequest(0),
+				step.wantInStatus(advice),
+				step.putDiskBack("n1"),
+				step.wantAsBefore(0),
+				step.wantNoneDestroyed(),
 			),
 		},
 		"the wrong slot while a working disk is stopped": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				bs.replaceSwapped(true),
-				bs.fill(55),
-				bs.consent(spec.OneCopyFewer, 1),
-				bs.unplug(0),
-				bs.insert("n1"),
-				bs.unrequested(0),
-				bs.putBack("n1"),
-				bs.asBefore(0),
-				bs.intact(),
+				step.setReplaceSwappedDisks(true),
+				step.fillSixDisksToPercent(55),
+				step.requestWithConsent(spec.OneCopyFewer, 1),
+				step.pullDisk(0),
+				step.insertNewDisk("n1"),
+				step.wantNoRequest(0),
+				step.putDiskBack("n1"),
+				step.wantAsBefore(0),
+				step.wantNoneDestroyed(),
 			),
 		},
 		"a dead disk in another slot of another machine": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: append(deadForLong(1),
-				bs.mayGo(2),
-				bs.unplug(2),
-				bs.insert("n2"),
-				bs.expect("the swap is the request", func(ctx context.Context, b *fixture) error {
-					if text := b.conditions(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
+				step.allowReplacementOf(2),
+				step.pullDisk(2),
+				step.insertNewDisk("n2"),
+				step.expect("the swap is the request", func(ctx context.Context, env *testEnv) error {
+					if text := env.statusText(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
 						return fmt.Errorf("want no condition %s:\n%s", names.ConditionDiskSwapped, text)
 					}
 					return nil
@@ -169,15 +168,15 @@ func TestSwapInDoubt(t *testing.T) {
 			),
 		},
 		"two dead disks, one after the other": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: append(deadForLong(1),
-				bs.mayGo(0, 1),
-				bs.exchange("n1", "sdb"),
-				bs.reports("osd replace 0`"),
-				bs.exchange("n1", "sdc"),
-				bs.broken(1, false),
-				bs.done(0, 1),
-				bs.nothingLeft(),
+				step.allowReplacementOf(0, 1),
+				step.swapDisksOfNode("n1", "sdb"),
+				step.wantInStatus("osd replace 0`"),
+				step.swapDisksOfNode("n1", "sdc"),
+				step.repairOSD(1),
+				step.wantReplaced(0, 1),
+				step.wantNoTraceOfSwap(),
 			),
 		},
 	})

@@ -18,33 +18,31 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-func onEncryptedPVCs() options {
-	return options{nodes: 4, ownedOnly: true, name: "encrypted PVCs", change: func(cl *cephv1.CephCluster) {
-		onPVCs(false).change(cl)
+func onEncryptedPVCs() clusterOptions {
+	return clusterOptions{nodes: 4, ownedOnly: true, name: "encrypted PVCs", change: func(cl *cephv1.CephCluster) {
+		onPinnedPVCs().change(cl)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Encrypted = true
 	}}
 }
 
-// luksKeys asserts the number of keys, that each has its PVC, and that it has a finalizer exactly if
-// the CephCluster exists.
-func (bs fixtures) luksKeys(n, clusters int) kittest.Act {
-	return bs.luksKeysWith(n, clusters, clusters)
-}
+// luksState is the number of Secrets with a LUKS key, of CephClusters, and of the finalizers on each such Secret.
+type luksState struct{ keys, clusters, finalizers int }
 
-func (bs fixtures) luksKeysWith(n, clusters, finalizers int) kittest.Act {
-	return bs.expect(fmt.Sprint(n, " keys"), func(ctx context.Context, b *fixture) error {
+// wantLUKSKeys asserts those numbers, and that each key is in place and has its PVC.
+func (stepBuilder) wantLUKSKeys(want luksState) kittest.Act {
+	return step.expect(fmt.Sprint(want.keys, " keys"), func(ctx context.Context, env *testEnv) error {
 		keys := corev1.SecretList{}
 		all := cephv1.CephClusterList{}
-		err := errors.Join(b.c.List(ctx, &keys, client.HasLabels{osdkey.PVCLabel}), b.c.List(ctx, &all))
-		if len(keys.Items) != n || len(all.Items) != clusters {
-			return fmt.Errorf("there are %d keys and the CephClusters %+v, want %d keys and %d CephClusters", len(keys.Items), all.Items, n, clusters)
+		err := errors.Join(env.client.List(ctx, &keys, client.HasLabels{osdkey.PVCLabel}), env.client.List(ctx, &all))
+		if len(keys.Items) != want.keys || len(all.Items) != want.clusters {
+			return fmt.Errorf("there are %d keys and the CephClusters %+v, want %d keys and %d CephClusters", len(keys.Items), all.Items, want.keys, want.clusters)
 		}
 
 		for _, key := range keys.Items {
-			if len(key.Data[osdkey.KeyField]) == 0 || len(key.Finalizers) != finalizers || osdkey.Discarded(&key) {
-				return fmt.Errorf("the Secret is %+v, want it to hold a key, to have %d finalizers and not to be discarded", key.ObjectMeta, finalizers)
+			if len(key.Data[osdkey.KeyField]) == 0 || len(key.Finalizers) != want.finalizers || osdkey.Discarded(&key) {
+				return fmt.Errorf("the Secret is %+v, want it to hold a key, to have %d finalizers and not to be discarded", key.ObjectMeta, want.finalizers)
 			}
-			err = errors.Join(err, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: key.Labels[osdkey.PVCLabel]}, &corev1.PersistentVolumeClaim{}))
+			err = errors.Join(err, env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: key.Labels[osdkey.PVCLabel]}, &corev1.PersistentVolumeClaim{}))
 		}
 		return err
 	})
@@ -52,23 +50,22 @@ func (bs fixtures) luksKeysWith(n, clusters, finalizers int) kittest.Act {
 
 func TestEncryptedPVCLifecycle(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.stories(t, "replace", map[string]story{
+	playAllWithFaults(t, "replace", map[string]story{
 		"shrink": {
 			cluster: onEncryptedPVCs(),
 			acts: []kittest.Act{
-				bs.setCount(3, 3),
-				bs.removed(3),
-				bs.luksKeys(3, 1),
+				step.setDeviceSetCount(3, leavingOSD(3)),
+				step.wantRemoved(3),
+				step.wantLUKSKeys(luksState{keys: 3, clusters: 1, finalizers: 1}),
 			},
 		},
 		"replace": {
 			cluster: onEncryptedPVCs(),
 			acts: []kittest.Act{
-				bs.replace(1),
-				bs.done(1),
-				bs.podHas(1, "-db-dmcrypt"),
-				bs.luksKeys(4, 1),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantReadyPodWith(1, "-db-dmcrypt"),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
 			},
 		},
 	})
@@ -76,119 +73,118 @@ func TestEncryptedPVCLifecycle(t *testing.T) {
 
 func TestEncryptedPVCCases(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	encrypted := onEncryptedPVCs()
-	class := func(name string) kittest.Act {
-		return bs.editSet(func(s *deviceSet) {
-			s.VolumeClaimTemplates[0] = template("data", name, "10Gi")
-			s.VolumeClaimTemplates[1] = template("metadata", name, "1Gi")
+	encryptedPVCs := onEncryptedPVCs()
+	useStorageClass := func(name string) kittest.Act {
+		return step.editDeviceSet(func(s *deviceSet) {
+			s.VolumeClaimTemplates[0] = claimTemplate("data", name, "10Gi")
+			s.VolumeClaimTemplates[1] = claimTemplate("metadata", name, "1Gi")
 		})
 	}
-	confirm := bs.edit(func(cl *cephv1.CephCluster) {
+	confirmDataDeletion := step.editCluster(func(cl *cephv1.CephCluster) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
-	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
-	badKMS := bs.edit(func(cl *cephv1.CephCluster) {
+	deleteCluster := step.act("delete the CephCluster", func(ctx context.Context, env *testEnv) error { return env.client.Delete(ctx, env.cluster(ctx)) })
+	configureVaultWithoutAddress := step.editCluster(func(cl *cephv1.CephCluster) {
 		cl.Spec.Security.KeyManagementService.ConnectionDetails = map[string]string{"KMS_PROVIDER": "vault"}
 	})
-	loseKey := bs.member(1, "lose its key", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+	loseKey := step.withPVCsOf(1, "lose its key", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
 		var key corev1.Secret
-		err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: osdkey.SecretName(m.PVC.Name)}, &key)
+		err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: osdkey.SecretName(m.PVC.Name)}, &key)
 		delete(key.Data, osdkey.KeyField)
-		return errors.Join(err, b.c.Update(ctx, &key))
+		return errors.Join(err, env.client.Update(ctx, &key))
 	})
-	retune := bs.editSet(func(s *deviceSet) { s.TuneSlowDeviceClass = true })
-	migrate := bs.act("encrypt the set", func(ctx context.Context, b *fixture) error {
+	tuneForSlowDevices := step.editDeviceSet(func(s *deviceSet) { s.TuneSlowDeviceClass = true })
+	encryptDeviceSet := step.act("encrypt the set", func(ctx context.Context, env *testEnv) error {
 		for id := range 4 {
-			b.asked[id] = true
-			b.track(ctx, id)
+			env.requested[id] = true
+			env.track(ctx, id)
 		}
-		return bs.edit(func(cl *cephv1.CephCluster) {
+		return step.editCluster(func(cl *cephv1.CephCluster) {
 			cl.Spec.Storage.StorageClassDeviceSets[0].Encrypted = true
 			cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
-		}).Do(ctx, &kittest.World{Data: b})
+		}).Do(ctx, &kittest.World{Data: env})
 	})
 
 	for name, s := range map[string]story{
-		"retained": {
-			cluster: encrypted,
+		"a deleted cluster leaves its keys": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
 				deleteCluster,
-				bs.luksKeysWith(4, 0, 1),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 0, finalizers: 1}),
 			},
 		},
-		"destroyed": {
-			cluster: encrypted,
+		"a cluster that is deleted with its data leaves no keys": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
-				confirm,
+				confirmDataDeletion,
 				deleteCluster,
-				bs.luksKeys(0, 0),
+				step.wantLUKSKeys(luksState{keys: 0, clusters: 0, finalizers: 0}),
 			},
 		},
-		"preserved": {
-			cluster: encrypted,
+		"a preserved PVC keeps its key": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
-				bs.annotate(names.PreservePVCAnnotation, "true", 3),
-				bs.setCount(3, 3),
-				bs.removed(3),
-				confirm,
+				step.annotate(names.PreservePVCAnnotation, "true", 3),
+				step.setDeviceSetCount(3, leavingOSD(3)),
+				step.wantRemoved(3),
+				confirmDataDeletion,
 				deleteCluster,
-				bs.luksKeys(1, 0),
+				step.wantLUKSKeys(luksState{keys: 1, clusters: 0, finalizers: 0}),
 			},
 		},
-		"never bound": {
-			cluster: encrypted,
+		"the key of a PVC that was never bound is deleted with it": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
-				class(sim.ExhaustedClass),
-				bs.setCount(5),
-				bs.luksKeys(5, 1),
-				bs.setCount(4),
-				bs.luksKeys(4, 1),
+				useStorageClass(sim.ExhaustedClass),
+				step.setDeviceSetCount(5),
+				step.wantLUKSKeys(luksState{keys: 5, clusters: 1, finalizers: 1}),
+				step.setDeviceSetCount(4),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
 			},
 		},
-		"bad KMS": {
-			cluster: encrypted,
+		"no OSD is added while the KMS settings are invalid": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
-				badKMS,
-				bs.setCount(5),
-				bs.reports("VAULT_ADDR: is required"),
-				bs.osds(4, 4),
-				bs.luksKeys(4, 1),
+				configureVaultWithoutAddress,
+				step.setDeviceSetCount(5),
+				step.wantInStatus("VAULT_ADDR: is required"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
 			},
 		},
-		"no KMS yet": {
-			cluster: onPVCs(false),
+		"no OSD is migrated while the KMS settings are invalid": {
+			cluster: onPinnedPVCs(),
 			acts: []kittest.Act{
-				badKMS,
-				migrate,
-				bs.reports("VAULT_ADDR: is required"),
-				bs.osds(4, 4),
-				bs.pvcs(8, 0),
+				configureVaultWithoutAddress,
+				encryptDeviceSet,
+				step.wantInStatus("VAULT_ADDR: is required"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantPVCs(8),
 			},
 		},
-		"key lost": {
-			cluster: encrypted,
+		"an OSD whose key is lost is not restarted, and can be replaced": {
+			cluster: encryptedPVCs,
 			acts: []kittest.Act{
 				loseKey,
-				retune,
-				bs.podHas(2, "--osd-delete-sleep=2"),
-				bs.podHas(1, "--osd-delete-sleep=0"),
-				bs.replace(1),
-				bs.done(1),
-				bs.luksKeys(4, 1),
+				tuneForSlowDevices,
+				step.wantReadyPodWith(2, "--osd-delete-sleep=2"),
+				step.wantReadyPodWith(1, "--osd-delete-sleep=0"),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
 			},
 		},
-		"migration": {
-			cluster: onPVCs(false),
+		"a migration encrypts all OSDs": {
+			cluster: onPinnedPVCs(),
 			acts: []kittest.Act{
-				migrate,
-				bs.reports("4 of 4 OSDs are known to be encrypted"),
-				bs.podHas(3, "fetch-key"),
-				bs.luksKeys(4, 1),
-				bs.pvcs(8, 0),
+				encryptDeviceSet,
+				step.wantInStatus("4 of 4 OSDs are known to be encrypted"),
+				step.wantReadyPodWith(3, "fetch-key"),
+				step.wantLUKSKeys(luksState{keys: 4, clusters: 1, finalizers: 1}),
+				step.wantPVCs(8),
 			},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
+		t.Run(name, func(t *testing.T) { play(t, s.cluster, s.acts...) })
 	}
 }

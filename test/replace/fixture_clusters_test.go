@@ -11,102 +11,116 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
+	"github.com/castellan-storage/castellan/internal/node/device"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
+// Clusters whose OSDs can be drained, because each host has a second disk to take the data.
 var (
-	// small keeps crash tests cheap, since they create hundreds of worlds.
-	small     = options{nodes: 3, disks: 2}
-	two       = options{nodes: 4, disks: 2}
-	encrypted = options{
-		nodes:  3,
-		disks:  2,
-		name:   "encrypted",
-		change: func(cl *cephv1.CephCluster) { cl.Spec.Storage.Config = map[string]string{"encryptedDevice": "true"} },
-	}
+	// threeHostsTwoDisks keeps crash tests cheap, since they create hundreds of worlds.
+	threeHostsTwoDisks = clusterOptions{nodes: 3, disks: 2}
+	fourHostsTwoDisks  = clusterOptions{nodes: 4, disks: 2}
+	encryptedDisks     = clusterOptions{nodes: 3, disks: 2, name: "encrypted", change: storageConfig("encryptedDevice", "true")}
+
+	twoOSDsPerDisk          = clusterOptions{nodes: 3, disks: 2, name: "shared", change: storageConfig("osdsPerDevice", "2")}
+	twoEncryptedOSDsPerDisk = clusterOptions{nodes: 3, disks: 2, name: "sealed and shared", change: storageConfig("osdsPerDevice", "2", "encryptedDevice", "true")}
 )
 
-// shared has two OSDs per disk, sealedShared is its encrypted variant, and fast has databases on a
-// third disk of each node.
+// Clusters in which each host has two data disks, and the databases of both OSDs on a third disk, sdd.
 var (
-	shared       = options{nodes: 3, disks: 2, name: "shared", change: storage("osdsPerDevice", "2")}
-	fast         = options{nodes: 4, disks: 3, name: "fast", change: storage("metadataDevice", "sdd")}
-	sealedShared = options{nodes: 3, disks: 2, name: "sealed and shared", change: storage("osdsPerDevice", "2", "encryptedDevice", "true")}
-	sealed       = options{nodes: 4, disks: 3, name: "sealed", change: storage("metadataDevice", "sdd", "encryptedDevice", "true")}
+	withMetadataDevice                    = clusterOptions{nodes: 4, disks: 3, name: "fast", change: storageConfig("metadataDevice", "sdd")}
+	encryptedWithMetadataDevice           = clusterOptions{nodes: 4, disks: 3, name: "sealed", change: storageConfig("metadataDevice", "sdd", "encryptedDevice", "true")}
+	threeEncryptedHostsWithMetadataDevice = clusterOptions{nodes: 3, disks: 3, name: "databases", change: storageConfig("metadataDevice", "sdd", "encryptedDevice", "true")}
 )
 
-func storage(kv ...string) func(*cephv1.CephCluster) {
+// Clusters with three copies on three disks, so that no disk can be drained. With one OSD per disk, osd.N is on node N+1.
+var (
+	threeHostsOneDisk          = clusterOptions{nodes: 3, disks: 1}
+	threeHostsOneEncryptedDisk = clusterOptions{nodes: 3, disks: 1, name: "encrypted", change: storageConfig("encryptedDevice", "true")}
+	threeHostsOneSharedDisk    = clusterOptions{nodes: 3, disks: 1, name: "shared", change: storageConfig("osdsPerDevice", "2")}
+)
+
+// The two kinds of device that OSDs can share, identified by the role of the volumes on them.
+const (
+	dataDisk       device.Role = "block"
+	metadataDevice device.Role = "db"
+)
+
+// slotOf returns the slot in which a disk starts out: 0 for sdb, 1 for sdc and so on.
+func slotOf(disk string) int { return int(disk[2] - 'b') }
+
+// storageConfig returns a change that sets spec.storage.config.
+func storageConfig(keysAndValues ...string) func(*cephv1.CephCluster) {
 	return func(cl *cephv1.CephCluster) {
 		cl.Spec.Storage.Config = map[string]string{}
-		for i := 0; i+1 < len(kv); i += 2 {
-			cl.Spec.Storage.Config[kv[i]] = kv[i+1]
+		for i := 0; i+1 < len(keysAndValues); i += 2 {
+			cl.Spec.Storage.Config[keysAndValues[i]] = keysAndValues[i+1]
 		}
 	}
 }
 
-// sharing finds the OSDs that share the disk, or the metadata device, of an OSD.
-func (b *fixture) sharing(ctx context.Context, id int, on func(sim.Volume) bool) ([]int, *sim.Disk, string) {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+// findOSDsSharing finds the device that holds an OSD's volume of that role. It returns the sorted IDs of all OSDs with
+// such a volume on the device, the device, and its node.
+func (env *testEnv) findOSDsSharing(ctx context.Context, id int, role device.Role) ([]int, *sim.Disk, string) {
+	osdMap, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
-		b.t.Fatal(err)
+		env.t.Fatal(err)
 	}
-	o, _ := m.Find(id)
+	osd, _ := osdMap.Find(id)
 
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
-		for _, d := range b.sim.Disks(node) {
+		for _, disk := range env.sim.Disks(node) {
 			var ids []int
-			mine := false
-			for _, v := range d.Volumes {
-				if on(v) {
+			holdsOSD := false
+			for _, v := range disk.Volumes {
+				if v.OSD.Role == role {
 					ids = append(ids, v.OSD.ID)
-					mine = mine || v.OSD.UUID == o.UUID
+					holdsOSD = holdsOSD || v.OSD.UUID == osd.UUID
 				}
 			}
-			if mine {
+			if holdsOSD {
 				slices.Sort(ids)
-				return ids, d, node
+				return ids, disk, node
 			}
 		}
 	}
-	b.t.Fatalf("osd.%d is on no volume", id)
+	env.t.Fatalf("osd.%d is on no volume", id)
 	return nil, nil, ""
 }
 
-func isBlock(v sim.Volume) bool { return v.OSD.Role == "block" }
-func isDB(v sim.Volume) bool    { return v.OSD.Role == "db" }
-
-// trackSet records all OSDs of the requested set.
-func (bs fixtures) trackSet(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("note the set", func(ctx context.Context, b *fixture) error {
-		ids, _, _ := b.sharing(ctx, 0, on)
+// trackOSDsSharing tracks osd.0 and the other OSDs on its data disk or metadata device, and marks them as requested.
+// Steps with "All" in their names act on the tracked OSDs.
+func (stepBuilder) trackOSDsSharing(role device.Role) kittest.Act {
+	return step.act("track the OSDs that share a device with osd.0", func(ctx context.Context, env *testEnv) error {
+		ids, _, _ := env.findOSDsSharing(ctx, 0, role)
 		if len(ids) < 2 {
 			return fmt.Errorf("osd.0 has no siblings: %v", ids)
 		}
 		for _, id := range ids {
-			b.track(ctx, id)
-			b.asked[id] = true
+			env.track(ctx, id)
+			env.requested[id] = true
 		}
 		return nil
 	})
 }
 
-// set returns the tracked ids.
-func (b *fixture) set() []int {
+// trackedIDs returns the IDs of the tracked OSDs in ascending order.
+func (env *testEnv) trackedIDs() []int {
 	var ids []int
-	for id := range b.uuid {
+	for id := range env.oldUUID {
 		ids = append(ids, id)
 	}
 	slices.Sort(ids)
 	return ids
 }
 
-// each runs f for each OSD of the set.
-func (bs fixtures) each(name string, f func(ctx context.Context, b *fixture, id int) error) kittest.Act {
-	return bs.act(name, func(ctx context.Context, b *fixture) error {
-		for _, id := range b.set() {
-			if err := f(ctx, b, id); err != nil {
+// forEachTracked returns a step that runs f for each tracked OSD.
+func (stepBuilder) forEachTracked(name string, f func(ctx context.Context, env *testEnv, id int) error) kittest.Act {
+	return step.act(name, func(ctx context.Context, env *testEnv) error {
+		for _, id := range env.trackedIDs() {
+			if err := f(ctx, env, id); err != nil {
 				return err
 			}
 		}
@@ -114,53 +128,57 @@ func (bs fixtures) each(name string, f func(ctx context.Context, b *fixture, id 
 	})
 }
 
-func (bs fixtures) allAre(phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
-	return bs.each("all are "+string(phase), func(ctx context.Context, b *fixture, id int) error {
-		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
-			return fmt.Errorf("osd.%d is in %q, not in %s because of %q", id, got, phase, wantText)
+// wantAllInPhase asserts that the replacement of each tracked OSD is in the phase, and that its message contains
+// wantText.
+func (stepBuilder) wantAllInPhase(phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
+	return step.forEachTracked("all are "+string(phase), func(ctx context.Context, env *testEnv, id int) error {
+		if got := env.replacementStatus(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
+			return fmt.Errorf("osd.%d is in %q, want %s with the text %q", id, got, phase, wantText)
 		}
 		return nil
 	})
 }
 
-func (bs fixtures) allDone() kittest.Act {
-	return bs.each("all are replaced", func(ctx context.Context, b *fixture, id int) error { return b.isDone(ctx, id) })
+// wantAllReplaced is wantReplaced for all tracked OSDs.
+func (stepBuilder) wantAllReplaced() kittest.Act {
+	return step.forEachTracked("all are replaced", func(ctx context.Context, env *testEnv, id int) error { return env.checkReplaced(ctx, id) })
 }
 
-func (bs fixtures) askAll() kittest.Act {
-	return bs.each("ask for all", func(ctx context.Context, b *fixture, id int) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(id) })
+// requestReplacementOfAll sets the replace annotation on each tracked OSD.
+func (stepBuilder) requestReplacementOfAll() kittest.Act {
+	return step.forEachTracked("ask for all", func(ctx context.Context, env *testEnv, id int) error {
+		return env.editDeployment(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(id) })
 	})
 }
 
-// swapShared pulls the disk that the set shares and puts another into its slot.
-func (bs fixtures) swapShared(on func(sim.Volume) bool) kittest.Act {
-	return bs.act("swap the shared disk", func(_ context.Context, b *fixture) error {
-		node, old := b.sharedDisk(on)
-		b.sim.Pull(node, old.Name)
-		b.plug(node, old.Name, int(old.Name[2]-'b'))
+// swapShared pulls the data disk or metadata device that the tracked OSDs share, and puts a blank disk into its slot.
+func (stepBuilder) swapShared(role device.Role) kittest.Act {
+	return step.act("swap the shared disk", func(_ context.Context, env *testEnv) error {
+		node, old := env.sharedDisk(role)
+		env.sim.Pull(node, old.Name)
+		env.plug(node, old.Name, slotOf(old.Name))
 		return nil
 	})
 }
 
-// sharedDisk finds the set's disk by the tracked uuids.
-func (b *fixture) sharedDisk(on func(sim.Volume) bool) (string, *sim.Disk) {
+// sharedDisk returns the node and the device that holds the old volumes of that role of the tracked OSDs.
+func (env *testEnv) sharedDisk(role device.Role) (string, *sim.Disk) {
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
-		for _, d := range b.sim.Disks(node) {
+		for _, d := range env.sim.Disks(node) {
 			for _, v := range d.Volumes {
-				if on(v) && slices.Contains(b.uuids(), v.OSD.UUID) {
+				if v.OSD.Role == role && slices.Contains(env.trackedUUIDs(), v.OSD.UUID) {
 					return node, d
 				}
 			}
 		}
 	}
-	b.t.Fatal("no disk carries the set")
+	env.t.Fatal("no disk carries the tracked OSDs")
 	return "", nil
 }
 
-func (b *fixture) uuids() []string {
+func (env *testEnv) trackedUUIDs() []string {
 	var all []string
-	for _, u := range b.uuid {
+	for _, u := range env.oldUUID {
 		all = append(all, u)
 	}
 	return all

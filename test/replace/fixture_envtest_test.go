@@ -47,43 +47,47 @@ func TestMain(m *testing.M) {
 	os.Exit(envtestx.Main(m, &api))
 }
 
-// rig is a cluster of OSDs with data on them, and an operator that can be killed.
+// rig is a cluster with data on a real API server, and an operator that runs in real time and can be killed.
 type rig struct {
 	t      *testing.T
 	ns     string
-	c      client.Client
+	client client.Client
 	ceph   *cephtest.Cluster
 	world  *sim.World
 	cfg    *rest.Config
-	writes *envtestx.Writes
-	stop   func()
+	writes *envtestx.Writes // the operator's API writes
+	stop   func()           // stops the operator; nil while none runs
 	guard  *guard
 	hook   kit.Hook // of operators that are started from now on; may be nil
 }
 
-func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster)) *rig {
+// rigSize is the number of nodes, and that of the disks in each.
+type rigSize struct{ nodes, disks int }
+
+// newRig starts an operator, and waits until it has made a cluster with an OSD on each disk and a pool with data.
+func newRig(t *testing.T, size rigSize, change ...func(*cephv1.CephCluster)) *rig {
 	t.Helper()
 	cfg, writes := envtestx.CountWrites(api.Config(t))
-	r := &rig{t: t, ns: api.Namespace(t), c: api.Client(t, operator.Scheme(t)), cfg: cfg, writes: writes, ceph: cephtest.New(t, cephtest.Recovery(4))}
+	r := &rig{t: t, ns: api.Namespace(t), client: api.Client(t, operator.Scheme(t)), cfg: cfg, writes: writes, ceph: cephtest.New(t, cephtest.Recovery(4))}
 
-	names := make([]string, nodes)
+	names := make([]string, size.nodes)
 	for i := range names {
 		names[i] = r.node(i + 1)
 	}
-	r.world = sim.New(t, r.c, r.ns, r.ceph, names...)
+	r.world = sim.New(t, r.client, r.ns, r.ceph, names...)
 	for _, n := range names {
-		for d := range disks {
+		for d := range size.disks {
 			r.plug(n, "sd"+string(rune('b'+d)), d)
 		}
 	}
 
 	r.guard = watchOver(r)
-	r.start()
-	t.Cleanup(func() { r.kill() })
+	r.startOperator()
+	t.Cleanup(func() { r.killOperator() })
 
-	r.create(change...)
-	r.ready(nodes * disks)
-	r.pool()
+	r.createCluster(change...)
+	r.waitForReady(size.nodes * size.disks)
+	r.createPoolWithData()
 	r.awaitBootstrap()
 	return r
 }
@@ -92,9 +96,9 @@ func newRig(t *testing.T, nodes, disks int, change ...func(*cephv1.CephCluster))
 // reverted.
 func (r *rig) awaitBootstrap() {
 	r.t.Helper()
-	r.until(30*time.Second, "the end of bootstrap", func() bool {
+	r.waitUntil(30*time.Second, "the end of bootstrap", func() bool {
 		var record corev1.Secret
-		err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: config.OptionsRecord.Name()}, &record)
+		err := r.client.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: config.OptionsRecord.Name()}, &record)
 		return err == nil && !bytes.Contains(record.Data["record"], []byte("mgr_stats_period"))
 	})
 }
@@ -110,8 +114,8 @@ func (r *rig) plug(node, name string, slot int) *sim.Disk {
 	return d
 }
 
-// pool puts data on all OSDs.
-func (r *rig) pool() {
+// createPoolWithData puts data on all OSDs.
+func (r *rig) createPoolWithData() {
 	r.t.Helper()
 	ctx := r.t.Context()
 	for _, cmd := range []ceph.Command{
@@ -123,10 +127,10 @@ func (r *rig) pool() {
 		}
 	}
 	r.ceph.PutData("data", 1000, 1<<30)
-	sim.Eventually(r.t, 20*time.Second, "all PGs clean", func() error { return r.clean() })
+	sim.Eventually(r.t, 20*time.Second, "all PGs clean", func() error { return r.checkPGsClean() })
 }
 
-func (r *rig) clean() error {
+func (r *rig) checkPGsClean() error {
 	reply, err := r.ceph.Mgr(r.t.Context(), ceph.Cmd("pg stat"))
 	if err != nil {
 		return err
@@ -139,8 +143,8 @@ func (r *rig) clean() error {
 	return nil
 }
 
-// start runs an operator with empty memory.
-func (r *rig) start() {
+// startOperator runs an operator with empty memory.
+func (r *rig) startOperator() {
 	r.t.Helper()
 	m, err := ctrl.NewManager(r.cfg, operator.ManagerOptions(r.t, operator.Cache(r.t, r.ns)))
 	if err != nil {
@@ -161,14 +165,14 @@ func (r *rig) start() {
 	r.stop = operator.Start(r.t, m)
 }
 
-func (r *rig) kill() {
+func (r *rig) killOperator() {
 	if r.stop != nil {
 		r.stop()
 		r.stop = nil
 	}
 }
 
-func (r *rig) create(change ...func(*cephv1.CephCluster)) {
+func (r *rig) createCluster(change ...func(*cephv1.CephCluster)) {
 	r.t.Helper()
 	cl := &cephv1.CephCluster{
 		ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: r.ns},
@@ -183,7 +187,7 @@ func (r *rig) create(change ...func(*cephv1.CephCluster)) {
 
 	for i := range 9 {
 		n := r.node(i + 1)
-		if r.c.Get(r.t.Context(), client.ObjectKey{Name: n}, &corev1.Node{}) == nil {
+		if r.client.Get(r.t.Context(), client.ObjectKey{Name: n}, &corev1.Node{}) == nil {
 			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: n})
 		}
 	}
@@ -191,24 +195,24 @@ func (r *rig) create(change ...func(*cephv1.CephCluster)) {
 		c(cl)
 	}
 
-	if err := r.c.Create(r.t.Context(), cl); err != nil {
+	if err := r.client.Create(r.t.Context(), cl); err != nil {
 		r.t.Fatalf("creating the CephCluster: %v", err)
 	}
 }
 
-func (r *rig) get() *cephv1.CephCluster {
+func (r *rig) cluster() *cephv1.CephCluster {
 	r.t.Helper()
 	var cl cephv1.CephCluster
-	if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: "rook-ceph"}, &cl); err != nil {
+	if err := r.client.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: "rook-ceph"}, &cl); err != nil {
 		r.t.Fatalf("reading the CephCluster: %v", err)
 	}
 	return &cl
 }
 
-func (r *rig) ready(osds int) {
+func (r *rig) waitForReady(osds int) {
 	r.t.Helper()
 	sim.Eventually(r.t, 60*time.Second, "cluster ready", func() error {
-		cl := r.get()
+		cl := r.cluster()
 		if cl.Status.Phase != cephv1.ConditionReady || cl.Status.OSD == nil || cl.Status.OSD.Up != osds {
 			return fmt.Errorf("want Ready with %d OSDs up, got phase %s: %s; blocked by %+v; osd %+v",
 				osds, cl.Status.Phase, cl.Status.Message, cl.Status.BlockedBy, cl.Status.OSD)
@@ -220,7 +224,7 @@ func (r *rig) ready(osds int) {
 // deployment returns an OSD's Deployment, or nil if there is none.
 func (r *rig) deployment(id int) *appsv1.Deployment {
 	var d appsv1.Deployment
-	if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: spec.Name(id)}, &d); err != nil {
+	if err := r.client.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: spec.Name(id)}, &d); err != nil {
 		if client.IgnoreNotFound(err) != nil {
 			r.t.Fatal(err)
 		}
@@ -229,8 +233,8 @@ func (r *rig) deployment(id int) *appsv1.Deployment {
 	return &d
 }
 
-// change edits an OSD's Deployment.
-func (r *rig) change(id int, f func(*appsv1.Deployment)) {
+// editDeployment edits an OSD's Deployment.
+func (r *rig) editDeployment(id int, f func(*appsv1.Deployment)) {
 	r.t.Helper()
 	sim.Eventually(r.t, 5*time.Second, "editing a Deployment", func() error {
 		d := r.deployment(id)
@@ -241,13 +245,13 @@ func (r *rig) change(id int, f func(*appsv1.Deployment)) {
 			d.Annotations = map[string]string{}
 		}
 		f(d)
-		return r.c.Update(r.t.Context(), d)
+		return r.client.Update(r.t.Context(), d)
 	})
 }
 
 func (r *rig) annotate(id int, key, value string) {
 	r.t.Helper()
-	r.change(id, func(d *appsv1.Deployment) {
+	r.editDeployment(id, func(d *appsv1.Deployment) {
 		d.Annotations[key] = value
 		if value == "" {
 			delete(d.Annotations, key)
@@ -255,7 +259,9 @@ func (r *rig) annotate(id int, key, value string) {
 	})
 }
 
-func (r *rig) replace(id int) { r.annotate(id, names.ReplaceAnnotation, spec.Confirmation(id)) }
+func (r *rig) requestReplacement(id int) {
+	r.annotate(id, names.ReplaceAnnotation, spec.Confirmation(id))
+}
 
 // osd returns the OSD map entry.
 func (r *rig) osd(id int) (cephosd.OSD, bool) {
@@ -266,9 +272,9 @@ func (r *rig) osd(id int) (cephosd.OSD, bool) {
 	return m.Find(id)
 }
 
-// entry returns the OSD's replacement in the status, or nil if there is none.
-func (r *rig) entry(id int) *cephv1.OSDReplacement {
-	s := r.get().Status.CephStorage
+// replacementEntry returns the OSD's replacement in the status, or nil if there is none.
+func (r *rig) replacementEntry(id int) *cephv1.OSDReplacement {
+	s := r.cluster().Status.CephStorage
 	if s == nil {
 		return nil
 	}
@@ -280,8 +286,8 @@ func (r *rig) entry(id int) *cephv1.OSDReplacement {
 	return nil
 }
 
-// until waits for ok.
-func (r *rig) until(limit time.Duration, what string, ok func() bool) {
+// waitUntil waits for ok.
+func (r *rig) waitUntil(limit time.Duration, what string, ok func() bool) {
 	r.t.Helper()
 	sim.Eventually(r.t, limit, what, func() error {
 		if ok() {
@@ -291,8 +297,9 @@ func (r *rig) until(limit time.Duration, what string, ok func() bool) {
 	})
 }
 
+// describe returns the replacements, Jobs and notable conditions as an error, to explain a wait that timed out.
 func (r *rig) describe() error {
-	cl := r.get()
+	cl := r.cluster()
 	var lines []string
 	if s := cl.Status.CephStorage; s != nil {
 		for _, e := range s.Replacements {
@@ -300,7 +307,7 @@ func (r *rig) describe() error {
 		}
 	}
 	var jobs batchv1.JobList
-	if err := r.c.List(r.t.Context(), &jobs, client.InNamespace(r.ns)); err == nil {
+	if err := r.client.List(r.t.Context(), &jobs, client.InNamespace(r.ns)); err == nil {
 		for _, j := range jobs.Items {
 			lines = append(lines, fmt.Sprintf("job %s succeeded %d failed %d labels %v", j.Name, j.Status.Succeeded, j.Status.Failed, j.Labels))
 		}
@@ -313,7 +320,7 @@ func (r *rig) describe() error {
 	return fmt.Errorf("\n%s", strings.Join(lines, "\n"))
 }
 
-func (r *rig) marked(id int, annotation string) bool {
+func (r *rig) hasAnnotation(id int, annotation string) bool {
 	d := r.deployment(id)
 	if d == nil {
 		return false
@@ -329,7 +336,7 @@ func (r *rig) swapDisk(id int, uuid string) (node string, old, fresh *sim.Disk) 
 	if old == nil {
 		r.t.Fatalf("no disk carries osd.%d", id)
 	}
-	slot := int(old.Name[2] - 'b')
+	slot := slotOf(old.Name)
 	r.world.Pull(node, old.Name)
 	return node, old, r.plug(node, old.Name, slot)
 }
@@ -337,7 +344,7 @@ func (r *rig) swapDisk(id int, uuid string) (node string, old, fresh *sim.Disk) 
 // events returns the notes of the Events that have the reason and regard the named object.
 func (r *rig) events(reason, on string) []string {
 	var list eventsv1.EventList
-	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns)); err != nil {
+	if err := r.client.List(r.t.Context(), &list, client.InNamespace(r.ns)); err != nil {
 		r.t.Fatal(err)
 	}
 	var notes []string
@@ -352,7 +359,7 @@ func (r *rig) events(reason, on string) []string {
 // job returns the named Job, or nil if there is none.
 func (r *rig) job(name string) *batchv1.Job {
 	var j batchv1.Job
-	if err := r.c.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: name}, &j); err != nil {
+	if err := r.client.Get(r.t.Context(), client.ObjectKey{Namespace: r.ns, Name: name}, &j); err != nil {
 		if client.IgnoreNotFound(err) != nil {
 			r.t.Fatal(err)
 		}
@@ -372,8 +379,8 @@ func (r *rig) nodeOfID(id int) string {
 	return r.nodeOf(o.UUID)
 }
 
-// uuids returns the UUIDs of all OSDs but one.
-func (r *rig) uuids(but int) map[int]string {
+// uuidsExcept returns the UUIDs of all OSDs but one.
+func (r *rig) uuidsExcept(but int) map[int]string {
 	r.t.Helper()
 	m, err := cephosd.New(r.ceph).Dump(r.t.Context())
 	if err != nil {

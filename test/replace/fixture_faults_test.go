@@ -27,109 +27,110 @@ type cephFault int
 const (
 	// noFault runs the command normally.
 	noFault cephFault = iota
-	// hangs times out without running the command.
-	hangs
-	// lost runs the command and drops the reply.
-	lost
-	// again returns EAGAIN without JSON, like a mgr that has just started.
-	again
-	// garbled runs the command and truncates the reply.
-	garbled
-	// safe and unsafe override the result of safe-to-destroy.
-	safe
-	unsafe
+	// timesOut times out without running the command.
+	timesOut
+	// replyLost runs the command and drops the reply.
+	replyLost
+	// returnsEAGAIN returns EAGAIN without JSON, like a mgr that has just started.
+	returnsEAGAIN
+	// replyTruncated runs the command and truncates the reply.
+	replyTruncated
+	// claimsSafe and claimsUnsafe override the result of safe-to-destroy.
+	claimsSafe
+	claimsUnsafe
 )
 
 // String returns the subtest name.
-func (l cephFault) String() string {
-	return [...]string{"honest", "hangs", "answer lost", "EAGAIN", "garbled", "safe", "unsafe"}[l]
+func (fault cephFault) String() string {
+	return [...]string{"honest", "hangs", "answer lost", "EAGAIN", "garbled", "safe", "unsafe"}[fault]
 }
 
 // faultyCeph is the operator's Ceph client, with fault injection.
 type faultyCeph struct {
 	*cephtest.Cluster
-	b *fixture
+	env *testEnv
 }
 
 // Mon implements ceph.Commander.
-func (l faultyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
-	return l.send(ctx, cmd, l.Cluster.Mon)
+func (faulty faultyCeph) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return faulty.send(ctx, cmd, faulty.Cluster.Mon)
 }
 
 // Mgr implements ceph.Commander.
-func (l faultyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
-	return l.send(ctx, cmd, l.Cluster.Mgr)
+func (faulty faultyCeph) Mgr(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+	return faulty.send(ctx, cmd, faulty.Cluster.Mgr)
 }
 
-func (l faultyCeph) send(ctx context.Context, cmd ceph.Command, to func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
-	if l.b.lie == nil {
-		return to(ctx, cmd)
+func (faulty faultyCeph) send(ctx context.Context, cmd ceph.Command, run func(context.Context, ceph.Command) (ceph.Reply, error)) (ceph.Reply, error) {
+	if faulty.env.injectCephFault == nil {
+		return run(ctx, cmd)
 	}
 
-	late := &ceph.UnreachableError{Prefix: cmd.Prefix, Err: context.DeadlineExceeded}
-	switch l.b.lie(cmd) {
-	case hangs:
-		return ceph.Reply{}, late
-	case lost:
-		_, _ = to(ctx, cmd)
-		return ceph.Reply{}, late
-	case again:
+	timeout := &ceph.UnreachableError{Prefix: cmd.Prefix, Err: context.DeadlineExceeded}
+	switch faulty.env.injectCephFault(cmd) {
+	case timesOut:
+		return ceph.Reply{}, timeout
+	case replyLost:
+		_, _ = run(ctx, cmd)
+		return ceph.Reply{}, timeout
+	case returnsEAGAIN:
 		return ceph.Reply{}, &ceph.Error{Prefix: cmd.Prefix, Errno: syscall.EAGAIN}
-	case garbled:
-		r, err := to(ctx, cmd)
+	case replyTruncated:
+		r, err := run(ctx, cmd)
 		r.Out = r.Out[:len(r.Out)/2]
 		return r, err
-	case safe:
-		return verdict(cmd, "safe_to_destroy")
-	case unsafe:
-		return verdict(cmd, "active")
+	case claimsSafe:
+		return safeToDestroyReply(cmd, "safe_to_destroy")
+	case claimsUnsafe:
+		return safeToDestroyReply(cmd, "active")
 	}
-	return to(ctx, cmd)
+	return run(ctx, cmd)
 }
 
-// verdict builds a safe-to-destroy reply with the same result for every OSD.
-func verdict(cmd ceph.Command, as string) (ceph.Reply, error) {
+// safeToDestroyReply builds a safe-to-destroy reply with the same result for every OSD.
+func safeToDestroyReply(cmd ceph.Command, list string) (ceph.Reply, error) {
 	lists := map[string]string{"safe_to_destroy": "", "active": "", "missing_stats": "", "stored_pgs": ""}
 	var ids []string
 	for _, id := range idsOf(cmd) {
 		ids = append(ids, fmt.Sprint(id))
 	}
-	lists[as] = strings.Join(ids, ",")
+	lists[list] = strings.Join(ids, ",")
 
 	return ceph.Reply{Out: []byte(fmt.Sprintf(`{"safe_to_destroy":[%s],"active":[%s],"missing_stats":[%s],"stored_pgs":[%s]}`,
 		lists["safe_to_destroy"], lists["active"], lists["missing_stats"], lists["stored_pgs"]))}, nil
 }
 
-// spread calls f with each sampled remainder modulo step. A run fails every request whose index
+// forSampledRemainders calls f with each sampled remainder modulo stride. A run fails every request whose index
 // has that remainder, so all remainders cover all requests.
-func spread(t *testing.T, step, usual int, f func(t *testing.T, r int)) {
+func forSampledRemainders(t *testing.T, stride, usualRuns int, f func(t *testing.T, remainder int)) {
 	t.Helper()
-	every, pick := kittest.Sample(t, max(step/usual, 1), step)
-	for r := 0; r < step; r += every {
-		if pick == nil || pick(r) {
-			t.Run(fmt.Sprintf("%02d", r), func(t *testing.T) {
+	every, pick := kittest.Sample(t, max(stride/usualRuns, 1), stride)
+	for remainder := 0; remainder < stride; remainder += every {
+		if pick == nil || pick(remainder) {
+			t.Run(fmt.Sprintf("%02d", remainder), func(t *testing.T) {
 				t.Parallel()
-				f(t, r)
+				f(t, remainder)
 			})
 		}
 	}
 }
 
-// replaced replaces osd.3 with the faults that begin installs and returns the final state.
-func (bs fixtures) replaced(t *testing.T, o options, begin func(b *fixture)) string {
+// playReplacementOfOSD3 replaces osd.3 with the faults that installFaults sets up, and returns the digest of the final
+// state.
+func playReplacementOfOSD3(t *testing.T, o clusterOptions, installFaults func(env *testEnv)) string {
 	t.Helper()
-	ask := bs.replace(3)
-	res, err := kittest.Play(t, bs.scenario(o,
-		bs.act("replace", func(ctx context.Context, b *fixture) error {
-			begin(b)
-			return ask.Do(ctx, &kittest.World{Data: b})
+	request := step.requestReplacement(3)
+	res, err := kittest.Play(t, newScenario(o,
+		step.act("replace", func(ctx context.Context, env *testEnv) error {
+			installFaults(env)
+			return request.Do(ctx, &kittest.World{Data: env})
 		}),
-		bs.swap(3),
-		bs.act("all goes well again", func(_ context.Context, b *fixture) error {
-			b.fail, b.lie = nil, nil
+		step.swapDisk(3),
+		step.act("all goes well again", func(_ context.Context, env *testEnv) error {
+			env.injectAPIError, env.injectCephFault = nil, nil
 			return nil
 		}),
-		bs.done(3),
+		step.wantReplaced(3),
 	), 0, kittest.Before)
 	if err != nil {
 		t.Fatal(err)
@@ -137,8 +138,8 @@ func (bs fixtures) replaced(t *testing.T, o options, begin func(b *fixture)) str
 	return res.Digest
 }
 
-// same compares a run's final state with that of a fault-free run.
-func same(t *testing.T, want, got string) {
+// expectSameEnd compares a run's final state with that of a fault-free run.
+func expectSameEnd(t *testing.T, want, got string) {
 	t.Helper()
 	// Disk serials share a counter with pods, whose number varies.
 	serial := regexp.MustCompile(`SERIAL\d+`)
@@ -150,27 +151,27 @@ func same(t *testing.T, want, got string) {
 	}
 }
 
-// behind runs acts with caches that lag by up to 40 writes, independently per kind and seed.
-func (bs fixtures) behind(t *testing.T, o options, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
+// playWithStaleCaches runs acts with caches that lag by up to 40 writes, independently per kind and seed.
+func playWithStaleCaches(t *testing.T, o clusterOptions, seed uint64, acts ...kittest.Act) (kittest.Result, error) {
 	t.Helper()
 	lagging := func(t testing.TB) *kittest.World {
-		begun, now := kittest.Begin(t, bs.scenario(o))
+		begun, now := kittest.Begin(t, newScenario(o))
 
 		withLag := o
 		withLag.lag = 40
 		withLag.seed = seed
 
-		w := begun.Data.(*fixture).live(withLag)
+		w := begun.Data.(*testEnv).asWorld(withLag)
 		w.Start = now
 		return w
 	}
 	return kittest.Play(t, kittest.Scenario{World: lagging, Acts: acts, Settle: settle, Rounds: 3000}, 0, kittest.Before)
 }
 
-// conditions describes the CephCluster's status, for the message of a failure.
-func (b *fixture) conditions(ctx context.Context) string {
+// statusText describes the CephCluster's status, for the message of a failure.
+func (env *testEnv) statusText(ctx context.Context) string {
 	var cl cephv1.CephCluster
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
 		return err.Error()
 	}
 
@@ -187,16 +188,26 @@ func (b *fixture) conditions(ctx context.Context) string {
 // killer crashes the operator after a random number of effects: before the effect, after it, or
 // with the reply lost. All later effects are blocked.
 type killer struct {
-	mu    sync.Mutex
-	rng   *rand.Rand
-	most  int
-	left  int
-	mode  int
+	mu  sync.Mutex
+	rng *rand.Rand
+	// kills counts the crashes, up to maxKills.
+	kills, maxKills int
+	// effectsLeft counts down to the effect at which the current process crashes.
+	effectsLeft int
+	// mode is one of the crash... constants.
+	mode int
+	// dying is true from a crash until the next call of arm.
 	dying bool
-	kills int
 	// at are the effects at which it died.
 	at []string
 }
+
+// When killer crashes the operator, relative to an effect.
+const (
+	crashBefore = iota
+	crashAfter
+	crashWithoutReply
+)
 
 var errDied = errors.New("the operator has died")
 
@@ -206,7 +217,7 @@ func (k *killer) arm() bool {
 	defer k.mu.Unlock()
 	died := k.dying
 	k.dying = false
-	k.left = 1 + k.rng.IntN(3)
+	k.effectsLeft = 1 + k.rng.IntN(3)
 	k.mode = k.rng.IntN(3)
 	return died
 }
@@ -225,11 +236,11 @@ func (k *killer) Before(_ context.Context, e kit.Effect) error {
 		return errDied
 	}
 
-	if k.kills >= k.most {
+	if k.kills >= k.maxKills {
 		return nil
 	}
-	k.left--
-	if k.left == 0 && k.mode == 0 {
+	k.effectsLeft--
+	if k.effectsLeft == 0 && k.mode == crashBefore {
 		k.die(e)
 		return errDied
 	}
@@ -243,11 +254,11 @@ func (k *killer) After(_ context.Context, e kit.Effect, err error) error {
 	switch {
 	case k.dying:
 		return errDied
-	case k.left > 0 || k.kills >= k.most:
+	case k.effectsLeft > 0 || k.kills >= k.maxKills:
 		return nil
 	}
 	k.die(e)
-	if k.mode == 2 && err == nil {
+	if k.mode == crashWithoutReply && err == nil {
 		return &kit.ReplyLostError{Effect: e}
 	}
 	return errDied

@@ -28,22 +28,29 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-func (fixtures) act(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
-	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*fixture)) }}
+// act returns a step that does something to the cluster. Afterwards the operator runs until it is idle.
+func (stepBuilder) act(name string, do func(ctx context.Context, env *testEnv) error) kittest.Act {
+	return kittest.Act{Name: name, Do: func(ctx context.Context, w *kittest.World) error { return do(ctx, w.Data.(*testEnv)) }}
 }
 
-// expect returns a read-only step.
-func (bs fixtures) expect(name string, do func(ctx context.Context, b *fixture) error) kittest.Act {
-	a := bs.act(name, do)
+// expect returns a step that changes nothing in the cluster, so the operator does not run after it.
+func (stepBuilder) expect(name string, do func(ctx context.Context, env *testEnv) error) kittest.Act {
+	a := step.act(name, do)
 	a.ReadOnly = true
 	return a
 }
 
-// begin returns the steps that create a cluster with data.
-func (bs fixtures) begin(o options) []kittest.Act {
-	create := bs.act("create", func(ctx context.Context, b *fixture) error {
+// setUp returns the steps that create a cluster with data. No crash is injected during them.
+func (stepBuilder) setUp(o clusterOptions) []kittest.Act {
+	create, data := step.createCluster(o), step.createPoolWithData(o)
+	create.Setup, data.Setup = true, true
+	return []kittest.Act{create, data}
+}
+
+func (stepBuilder) createCluster(o clusterOptions) kittest.Act {
+	return step.act("create", func(ctx context.Context, env *testEnv) error {
 		cl := &cephv1.CephCluster{
-			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: b.ns},
+			ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph", Namespace: env.ns},
 			Spec: cephv1.ClusterSpec{
 				CephVersion:     cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"},
 				DataDirHostPath: "/var/lib/rook",
@@ -55,53 +62,52 @@ func (bs fixtures) begin(o options) []kittest.Act {
 		}
 
 		for i := range o.nodes {
-			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: b.node(i + 1)})
+			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: env.node(i + 1)})
 		}
 		if o.change != nil {
 			o.change(cl)
 		}
-		return b.c.Create(ctx, cl)
+		return env.client.Create(ctx, cl)
 	})
+}
 
-	data := bs.act("data", func(ctx context.Context, b *fixture) error {
-		size := o.size
+func (stepBuilder) createPoolWithData(o clusterOptions) kittest.Act {
+	return step.act("data", func(ctx context.Context, env *testEnv) error {
+		size := o.poolSize
 		if size == 0 {
 			size = 3
 		}
 		createPool := ceph.Cmd("osd pool create", "pool", "data", "pg_num", 16, "pgp_num", 16, "pool_type", "replicated", "size", size, "autoscale_mode", "off")
-		if _, err := b.ceph.Mon(ctx, createPool); err != nil {
+		if _, err := env.ceph.Mon(ctx, createPool); err != nil {
 			return err
 		}
 
-		b.ceph.Settle()
-		b.ceph.PutData("data", 1000, 1<<30)
+		env.ceph.Settle()
+		env.ceph.PutData("data", 1000, 1<<30)
 		return nil
 	})
-
-	create.Setup, data.Setup = true, true
-	return []kittest.Act{
-		create,
-		data,
-	}
 }
 
 // play runs acts once, without faults.
-func (bs fixtures) play(t *testing.T, o options, acts ...kittest.Act) (*fixture, kittest.Result) {
+func play(t *testing.T, o clusterOptions, acts ...kittest.Act) (*testEnv, kittest.Result) {
 	t.Helper()
-	res, err := kittest.Play(t, bs.scenario(o, acts...), 0, kittest.Before)
+	res, err := kittest.Play(t, newScenario(o, acts...), 0, kittest.Before)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return res.End.Data.(*fixture), res
+	return res.End.Data.(*testEnv), res
 }
 
-// crash runs acts with a crash at every effect, in every mode.
-func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
+// playWithCrashes runs acts many times, each with a crash of the operator at another effect. All runs must end in the
+// same state.
+func playWithCrashes(t *testing.T, o clusterOptions, acts ...kittest.Act) {
 	t.Helper()
 	begun := time.Now()
+
+	// By default every 41st effect gets a crash, and every 97th with -short.
 	every, pick := kittest.Sample(t, 41, 97)
 
-	s := bs.scenario(o, acts...)
+	s := newScenario(o, acts...)
 	s.Extra = 60
 	s.Every = every
 	s.Pick = pick
@@ -119,17 +125,33 @@ func (bs fixtures) crash(t *testing.T, o options, acts ...kittest.Act) {
 		t.Name(), len(res.Effects)-res.Setup, res.Runs, res.Same, res.Twice, time.Since(begun).Round(time.Millisecond))
 }
 
-// User actions.
+// validConfirmation makes annotate set the replace annotation to each OSD's own confirmation.
+const validConfirmation = "yes"
 
-func (bs fixtures) annotate(key, value string, ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("%s=%s on %v", key, value, ids), func(ctx context.Context, b *fixture) error {
+// Short names for the arguments of wantPhase.
+const (
+	accepted     = cephv1.OSDReplacementAccepted
+	refused      = cephv1.OSDReplacementRefused
+	readyForSwap = cephv1.OSDReplacementReadyForSwap
+	destroying   = cephv1.OSDReplacementDestroying
+
+	anyPhase = ""
+	anyText  = ""
+)
+
+// steps returns its arguments as a list, for slices.Concat.
+func steps(acts ...kittest.Act) []kittest.Act { return acts }
+
+// annotate sets an annotation on the Deployments of OSDs, and marks them as requested.
+func (stepBuilder) annotate(key, value string, ids ...int) kittest.Act {
+	return step.act(fmt.Sprintf("%s=%s on %v", key, value, ids), func(ctx context.Context, env *testEnv) error {
 		for _, id := range ids {
-			b.asked[id] = true
+			env.requested[id] = true
 			v := value
-			if key == names.ReplaceAnnotation && value == "yes" {
+			if key == names.ReplaceAnnotation && value == validConfirmation {
 				v = spec.Confirmation(id)
 			}
-			if err := b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[key] = v }); err != nil {
+			if err := env.editDeployment(ctx, id, func(d *appsv1.Deployment) { d.Annotations[key] = v }); err != nil {
 				return err
 			}
 		}
@@ -137,36 +159,38 @@ func (bs fixtures) annotate(key, value string, ids ...int) kittest.Act {
 	})
 }
 
-func (bs fixtures) replace(ids ...int) kittest.Act {
-	annotate := bs.annotate(names.ReplaceAnnotation, "yes", ids...)
-	return bs.act(fmt.Sprintf("replace %v", ids), func(ctx context.Context, b *fixture) error {
+// requestReplacement tracks OSDs and sets their replace annotation.
+func (stepBuilder) requestReplacement(ids ...int) kittest.Act {
+	annotate := step.annotate(names.ReplaceAnnotation, validConfirmation, ids...)
+	return step.act(fmt.Sprintf("replace %v", ids), func(ctx context.Context, env *testEnv) error {
 		for _, id := range ids {
-			b.track(ctx, id)
+			env.track(ctx, id)
 		}
-		return annotate.Do(ctx, &kittest.World{Data: b})
+		return annotate.Do(ctx, &kittest.World{Data: env})
 	})
 }
 
-// track records an OSD's placement.
-func (b *fixture) track(ctx context.Context, id int) {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+// track records an OSD's UUID and its place in CRUSH, so that later steps can find its old disk and compare the new
+// OSD with the old one.
+func (env *testEnv) track(ctx context.Context, id int) {
+	m, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
-		b.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	o, _ := m.Find(id)
-	b.uuid[id] = o.UUID
+	env.oldUUID[id] = o.UUID
 
-	tree, err := cephosd.New(b.ceph).Tree(ctx)
+	tree, err := cephosd.New(env.ceph).Tree(ctx)
 	if err != nil {
-		b.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	n, _ := tree.OSD(id)
-	b.before[id] = place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(id)}
+	env.oldPlace[id] = place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(id)}
 }
 
-func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)) error {
+func (env *testEnv) editDeployment(ctx context.Context, id int, f func(*appsv1.Deployment)) error {
 	var d appsv1.Deployment
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d); err != nil {
 		return err
 	}
 
@@ -178,13 +202,14 @@ func (b *fixture) change(ctx context.Context, id int, f func(*appsv1.Deployment)
 	}
 
 	f(&d)
-	return b.c.Update(ctx, &d)
+	return env.client.Update(ctx, &d)
 }
 
-func (bs fixtures) withdraw(ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("take back %v", ids), func(ctx context.Context, b *fixture) error {
+// cancelReplacement removes the replace annotation.
+func (stepBuilder) cancelReplacement(ids ...int) kittest.Act {
+	return step.act(fmt.Sprintf("take back %v", ids), func(ctx context.Context, env *testEnv) error {
 		for _, id := range ids {
-			if err := b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
+			if err := env.editDeployment(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, names.ReplaceAnnotation) }); err != nil {
 				return err
 			}
 		}
@@ -192,38 +217,39 @@ func (bs fixtures) withdraw(ids ...int) kittest.Act {
 	})
 }
 
-func (bs fixtures) deleteJob(name string) kittest.Act {
-	return bs.act("delete Job "+name, func(ctx context.Context, b *fixture) error {
-		return b.c.Delete(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: name}})
+func (stepBuilder) deleteJob(name string) kittest.Act {
+	return step.act("delete Job "+name, func(ctx context.Context, env *testEnv) error {
+		return env.client.Delete(ctx, &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: name}})
 	})
 }
 
-// swap pulls the disks of OSDs and puts new ones into their slots.
-func (bs fixtures) swap(ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("swap the disks of %v", ids), func(_ context.Context, b *fixture) error {
+// swapDisk pulls the disks of OSDs and puts new ones into their slots.
+func (stepBuilder) swapDisk(ids ...int) kittest.Act {
+	return step.act(fmt.Sprintf("swap the disks of %v", ids), func(_ context.Context, env *testEnv) error {
 		for _, id := range ids {
-			node, old := b.pull(id)
-			b.plug(node, old.Name, int(old.Name[2]-'b'))
+			node, old := env.pull(id)
+			env.plug(node, old.Name, slotOf(old.Name))
 		}
 		return nil
 	})
 }
 
-func (b *fixture) pull(id int) (string, *sim.Disk) {
-	node, old := b.sim.DiskOfOSD(b.uuid[id])
+// pull takes the old disk of a tracked OSD out of its node, and returns both.
+func (env *testEnv) pull(id int) (string, *sim.Disk) {
+	node, old := env.sim.DiskOfOSD(env.oldUUID[id])
 	if old == nil {
-		b.t.Fatalf("no disk carries osd.%d", id)
+		env.t.Fatalf("no disk carries osd.%d", id)
 		return "", nil
 	}
-	return node, b.sim.Pull(node, old.Name)
+	return node, env.sim.Pull(node, old.Name)
 }
 
-// done asserts that OSDs are on new disks, with their old placement and no replacement
+// wantReplaced asserts that OSDs are on new disks, with their old placement and no replacement
 // annotations.
-func (bs fixtures) done(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v are replaced", ids), func(ctx context.Context, b *fixture) error {
+func (stepBuilder) wantReplaced(ids ...int) kittest.Act {
+	return step.expect(fmt.Sprintf("%v are replaced", ids), func(ctx context.Context, env *testEnv) error {
 		for _, id := range ids {
-			if err := b.isDone(ctx, id); err != nil {
+			if err := env.checkReplaced(ctx, id); err != nil {
 				return err
 			}
 		}
@@ -231,38 +257,38 @@ func (bs fixtures) done(ids ...int) kittest.Act {
 	})
 }
 
-func (b *fixture) isDone(ctx context.Context, id int) error {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+func (env *testEnv) checkReplaced(ctx context.Context, id int) error {
+	osdMap, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
 		return err
 	}
-	tree, err := cephosd.New(b.ceph).Tree(ctx)
+	tree, err := cephosd.New(env.ceph).Tree(ctx)
 	if err != nil {
 		return err
 	}
 
-	o, _ := m.Find(id)
-	n, _ := tree.OSD(id)
+	osd, _ := osdMap.Find(id)
+	crushNode, _ := tree.OSD(id)
 	var d appsv1.Deployment
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d); err != nil {
 		return err
 	}
 
-	if now := (place{Weight: n.CrushWeight, Class: n.DeviceClass, Location: tree.Location(id)}); fmt.Sprint(now) != fmt.Sprint(b.before[id]) {
-		return fmt.Errorf("rule same-crush-place: osd.%d was %v and is %v", id, b.before[id], now)
+	if now := (place{Weight: crushNode.CrushWeight, Class: crushNode.DeviceClass, Location: tree.Location(id)}); fmt.Sprint(now) != fmt.Sprint(env.oldPlace[id]) {
+		return fmt.Errorf("rule same-crush-place: osd.%d was %v and is %v", id, env.oldPlace[id], now)
 	}
 
-	if !bool(o.Up) || !bool(o.In) || o.UUID == b.uuid[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
+	if !bool(osd.Up) || !bool(osd.In) || osd.UUID == env.oldUUID[id] || view.Involved(&d) || d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
 		return fmt.Errorf("osd.%d is %+v in %q, want it up and in with a new UUID, and no request; its Deployment: %d replicas, labels %v, %v",
-			id, o, b.phase(ctx, id), ptr.Deref(d.Spec.Replicas, 1), d.Labels, d.Annotations)
+			id, osd, env.replacementStatus(ctx, id), ptr.Deref(d.Spec.Replicas, 1), d.Labels, d.Annotations)
 	}
 	return nil
 }
 
-// phase returns the OSD's status entry.
-func (b *fixture) phase(ctx context.Context, id int) string {
+// replacementStatus returns the OSD's entry in the status as "phase: what it waits for", or "" if there is none.
+func (env *testEnv) replacementStatus(ctx context.Context, id int) string {
 	var cl cephv1.CephCluster
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
 		return err.Error()
 	}
 	if s := cl.Status.CephStorage; s != nil {
@@ -275,20 +301,20 @@ func (b *fixture) phase(ctx context.Context, id int) string {
 	return ""
 }
 
-// is asserts a replacement's phase and message.
-func (bs fixtures) is(id int, phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
-	return bs.expect(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, b *fixture) error {
-		if got := b.phase(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
+// wantPhase asserts that the replacement of an OSD is in the phase, and that its message contains wantText.
+func (stepBuilder) wantPhase(id int, phase cephv1.OSDReplacementPhase, wantText string) kittest.Act {
+	return step.expect(fmt.Sprintf("osd.%d is %s", id, phase), func(ctx context.Context, env *testEnv) error {
+		if got := env.replacementStatus(ctx, id); !strings.HasPrefix(got, string(phase)) || !strings.Contains(got, wantText) {
 			return fmt.Errorf("osd.%d is in %q, want %s with the text %q", id, got, phase, wantText)
 		}
 		return nil
 	})
 }
 
-// asBefore asserts that OSDs are up and in on their old disks, with no replacement annotations.
-func (bs fixtures) asBefore(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v are as before", ids), func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
+// wantAsBefore asserts that OSDs are up and in on their old disks, with no replacement annotations.
+func (stepBuilder) wantAsBefore(ids ...int) kittest.Act {
+	return step.expect(fmt.Sprintf("%v are as before", ids), func(ctx context.Context, env *testEnv) error {
+		m, err := cephosd.New(env.ceph).Dump(ctx)
 		if err != nil {
 			return err
 		}
@@ -296,128 +322,154 @@ func (bs fixtures) asBefore(ids ...int) kittest.Act {
 		for _, id := range ids {
 			o, _ := m.Find(id)
 			var d appsv1.Deployment
-			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
+			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d); err != nil {
 				return err
 			}
 			if !bool(o.Up) ||
 				!bool(o.In) ||
-				o.UUID != b.uuid[id] ||
+				o.UUID != env.oldUUID[id] ||
 				view.Involved(&d) ||
 				d.Labels["ceph.rook.io/do-not-reconcile"] != "" ||
 				*d.Spec.Replicas != 1 {
-				return fmt.Errorf("osd.%d is not as before: %+v, %s, %v", id, o, b.phase(ctx, id), slices.Sorted(maps.Keys(d.Annotations)))
+				return fmt.Errorf("osd.%d is not as before: %+v, %s, %v", id, o, env.replacementStatus(ctx, id), slices.Sorted(maps.Keys(d.Annotations)))
 			}
 		}
 		return nil
 	})
 }
 
-// minute advances the clock by a minute. A device counts as dead after five.
-func (bs fixtures) minute() kittest.Act {
-	return bs.act("a minute passes", func(context.Context, *fixture) error { return nil })
+// waitAMinute does nothing, but each action is followed by an idle time of about a minute (see settle). A device
+// counts as dead after five minutes.
+func (stepBuilder) waitAMinute() kittest.Act {
+	return step.act("a minute passes", func(context.Context, *testEnv) error { return nil })
 }
 
-// request annotates OSDs with their confirmation for op, or with value if it is set.
-func (bs fixtures) request(op spec.Operation, value string, ids ...int) kittest.Act {
-	return bs.act(fmt.Sprint(op, ids), func(ctx context.Context, b *fixture) (err error) {
+// request asks for an operation on OSDs, with the confirmation that each OSD needs.
+func (stepBuilder) request(op spec.Operation, ids ...int) kittest.Act {
+	return step.requestWithValue(op, "", ids...)
+}
+
+// requestWithValue tracks OSDs and sets their annotation for op to value. An empty value stands for the OSD's confirmation.
+func (stepBuilder) requestWithValue(op spec.Operation, value string, ids ...int) kittest.Act {
+	return step.act(fmt.Sprint(op, ids), func(ctx context.Context, env *testEnv) (err error) {
 		for _, id := range ids {
-			b.asked[id] = true
-			b.track(ctx, id)
-			err = errors.Join(err, b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[op.Annotation()] = cmp.Or(value, op.Confirmation(id)) }))
+			env.requested[id] = true
+			env.track(ctx, id)
+			err = errors.Join(err, env.editDeployment(ctx, id, func(d *appsv1.Deployment) { d.Annotations[op.Annotation()] = cmp.Or(value, op.Confirmation(id)) }))
 		}
 		return err
 	})
 }
 
-func (bs fixtures) unannotate(annotation string, id int) kittest.Act {
-	return bs.act("remove "+annotation, func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, annotation) })
+func (stepBuilder) unannotate(annotation string, id int) kittest.Act {
+	return step.act("remove "+annotation, func(ctx context.Context, env *testEnv) error {
+		return env.editDeployment(ctx, id, func(d *appsv1.Deployment) { delete(d.Annotations, annotation) })
 	})
 }
 
-func (b *fixture) cluster(ctx context.Context) *cephv1.CephCluster {
+func (env *testEnv) cluster(ctx context.Context) *cephv1.CephCluster {
 	var cl cephv1.CephCluster
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
-		b.t.Fatal(err)
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
+		env.t.Fatal(err)
 	}
 	return &cl
 }
 
-func (bs fixtures) edit(change func(*cephv1.CephCluster)) kittest.Act {
-	return bs.act("edit the CephCluster", func(ctx context.Context, b *fixture) error {
-		cl := b.cluster(ctx)
+func (stepBuilder) editCluster(change func(*cephv1.CephCluster)) kittest.Act {
+	return step.act("edit the CephCluster", func(ctx context.Context, env *testEnv) error {
+		cl := env.cluster(ctx)
 		change(cl)
-		return b.c.Update(ctx, cl)
+		return env.client.Update(ctx, cl)
 	})
 }
 
-func (bs fixtures) rescan() kittest.Act {
-	return bs.edit(func(cl *cephv1.CephCluster) {
+// rescan has the nodes scan their disks. It works once per test, because it always sets the same annotation value.
+func (stepBuilder) rescan() kittest.Act {
+	return step.editCluster(func(cl *cephv1.CephCluster) {
 		metav1.SetMetaDataAnnotation(&cl.ObjectMeta, names.RescanAnnotation, "again")
 	})
 }
 
-func (bs fixtures) send(prefix string, args ...any) kittest.Act {
-	return bs.act(prefix, func(ctx context.Context, b *fixture) error {
-		return ceph.Discard(b.ceph.Mon(ctx, ceph.Cmd(prefix, args...)))
+func (stepBuilder) runCephCommand(prefix string, args ...any) kittest.Act {
+	return step.act(prefix, func(ctx context.Context, env *testEnv) error {
+		return ceph.Discard(env.ceph.Mon(ctx, ceph.Cmd(prefix, args...)))
 	})
 }
 
-func (bs fixtures) holdData() kittest.Act { return bs.send("osd set", "key", "norecover") }
-func (bs fixtures) moveData() kittest.Act { return bs.send("osd unset", "key", "norecover") }
+// pauseRecovery sets the flag norecover, so that a drain cannot finish until resumeRecovery.
+func (stepBuilder) pauseRecovery() kittest.Act {
+	return step.runCephCommand("osd set", "key", "norecover")
+}
+func (stepBuilder) resumeRecovery() kittest.Act {
+	return step.runCephCommand("osd unset", "key", "norecover")
+}
 
-func (bs fixtures) reports(text string) kittest.Act {
-	return bs.expect("a condition has "+text, func(ctx context.Context, b *fixture) error {
-		if got := b.conditions(ctx); !strings.Contains(got, text) {
+// wantInStatus asserts that the CephCluster's status, as statusText prints it, contains text.
+func (stepBuilder) wantInStatus(text string) kittest.Act {
+	return step.expect("a condition has "+text, func(ctx context.Context, env *testEnv) error {
+		if got := env.statusText(ctx); !strings.Contains(got, text) {
 			return fmt.Errorf("want %q in the status:\n%s", text, got)
 		}
 		return nil
 	})
 }
 
-// osds asserts how many OSDs exist, and how many of them are in.
-func (bs fixtures) osds(total, in int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%d OSDs, %d in", total, in), func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
+// osdCount is how many OSDs exist, and how many of them are in.
+type osdCount struct{ total, in int }
+
+func (stepBuilder) wantOSDs(want osdCount) kittest.Act {
+	return step.expect(fmt.Sprintf("%d OSDs, %d in", want.total, want.in), func(ctx context.Context, env *testEnv) error {
+		m, err := cephosd.New(env.ceph).Dump(ctx)
 		found := len(m.OSDs)
 		foundIn := len(slices.DeleteFunc(m.OSDs, func(o cephosd.OSD) bool { return !bool(o.In) }))
-		if found != total || foundIn != in {
-			return fmt.Errorf("%d OSDs exist and %d are in, want %d and %d:\n%s\n%s", found, foundIn, total, in, b.ceph, b.conditions(ctx))
+		if found != want.total || foundIn != want.in {
+			return fmt.Errorf("%d OSDs exist and %d are in, want %d and %d:\n%s\n%s", found, foundIn, want.total, want.in, env.ceph, env.statusText(ctx))
 		}
 		return err
 	})
 }
 
-// fail stops an OSD's daemon and marks it out, as the mons would.
-func (bs fixtures) fail(id int) kittest.Act {
-	return bs.act("an OSD fails", func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		b.asked[id] = true
-		b.sim.Break(ceph.OSDName(id), true)
-		return cephosd.Out(id).Do(ctx, b.ceph)
+// breakAndMarkOut stops an OSD's daemon and marks it out, as the mons would.
+func (stepBuilder) breakAndMarkOut(id int) kittest.Act {
+	return step.act("an OSD fails", func(ctx context.Context, env *testEnv) error {
+		env.track(ctx, id)
+		env.requested[id] = true
+		env.sim.Break(ceph.OSDName(id), true)
+		return cephosd.Out(id).Do(ctx, env.ceph)
 	})
 }
 
-// story is a scenario that is run with crashes, and with stale caches.
+// story is a cluster and the steps to play in it.
 type story struct {
-	cluster options
+	cluster clusterOptions
 	acts    []kittest.Act
 }
 
-// stories runs only the story named quick in the quick suite.
-func (bs fixtures) stories(t *testing.T, quick string, all map[string]story) {
+// noQuickStory makes playAllWithFaults treat all stories as slow.
+const noQuickStory = ""
+
+// playAllWithFaults plays each story with crashes of the operator, and again with stale caches. The quick suite runs
+// only quickStory, and only with crashes.
+func playAllWithFaults(t *testing.T, quickStory string, all map[string]story) {
 	for name, s := range all {
 		t.Run(name, func(t *testing.T) {
-			if name != quick {
+			if name != quickStory {
 				testlevel.Slow(t)
 			}
-			bs.crash(t, s.cluster, s.acts...)
+			playWithCrashes(t, s.cluster, s.acts...)
 			if testlevel.Quick() {
 				return
 			}
-			if _, err := bs.behind(t, s.cluster, 1, s.acts...); err != nil {
+			if _, err := playWithStaleCaches(t, s.cluster, 1, s.acts...); err != nil {
 				t.Errorf("with stale caches: %v", err)
 			}
 		})
+	}
+}
+
+// playAll plays each story once, without faults, as a subtest.
+func playAll(t *testing.T, all map[string]story) {
+	for name, s := range all {
+		t.Run(name, func(t *testing.T) { play(t, s.cluster, s.acts...) })
 	}
 }

@@ -1,5 +1,19 @@
-// Package replace tests the replacement of OSDs' disks with all controllers of a
-// CephCluster on a real API server, simulated nodes and an in-memory Ceph.
+// Package replace tests the replacement, removal and migration of OSDs with all controllers of a CephCluster, simulated
+// nodes and an in-memory Ceph. Most tests use an in-memory API server too (testEnv); a few use a real one (rig).
+//
+// A test names a cluster and lists steps:
+//
+//	play(t, fourHostsTwoDisks,
+//		step.requestReplacement(3),
+//		step.swapDisk(3),
+//		step.wantReplaced(3),
+//	)
+//
+// After each action, the operator runs until it has nothing left to do. Steps that are named want... only assert.
+// A number in a step is an OSD ID, unless the name of the step says otherwise. Nodes are named n1, n2 and so on, and
+// their disks sdb, sdc and so on. With two OSDs per node, osd.0 and osd.1 are on n1, and osd.2 and osd.3 on n2.
+//
+// An effect is one change that a controller makes, such as an API write or a Ceph command.
 package replace
 
 import (
@@ -34,49 +48,55 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// fixture is an in-memory cluster with a fake clock.
-type fixture struct {
-	t     testing.TB
-	ns    string
-	c     client.Client
+// testEnv is an in-memory cluster with a fake clock, and what the steps of a test have recorded about it.
+type testEnv struct {
+	t  testing.TB
+	ns string
+	// client is the test's API client. operatorClient is the operator's, which injectAPIError can make fail.
+	client, operatorClient client.Client
+	// store is the in-memory API server.
 	store *kittest.Store
 	ceph  *cephtest.Cluster
-	sim   *sim.World
-	op    pods.Operator
-	// asked marks OSDs with a user request; others must not be touched.
-	asked map[int]bool
-	// disk is where an OSD was, by serial; meta the name of a lost metadata device, and its
-	// node.
-	disk           map[int]string
-	meta, metaNode string
-	// lost are OSDs whose loss the user has accepted.
-	lost map[int]bool
+	// sim simulates the nodes, with their disks, pods and Jobs.
+	sim      *sim.World
+	operator pods.Operator
+
+	// oldUUID and oldPlace hold what each tracked OSD had when track was called for it.
+	oldUUID  map[int]string
+	oldPlace map[int]place
+	// dataDiskSerial holds the serial number of each OSD's disk, as recordDataDisks found it.
+	dataDiskSerial map[int]string
+	// metadataDisk and metadataNode name the metadata device that the test has pulled, and its node.
+	metadataDisk, metadataNode string
 	// pulled holds the disk that was taken out of a node, by node.
 	pulled map[string]sim.Disk
-	// protected holds the serials of disks that must not change.
+
+	// requested marks the OSDs that the user has made a request for. A command that changes another OSD is a violation.
+	requested map[int]bool
+	// lossAccepted marks the OSDs whose data the user has given up.
+	lossAccepted map[int]bool
+	// protected holds the serial numbers of disks on which no OSD may be made.
 	protected map[string]bool
-	broken    []string
-	// before holds each tracked OSD's original placement.
-	before map[int]place
-	uuid   map[int]string
-	// fail injects errors into the operator's API requests, lie into its Ceph commands. Both may
-	// be nil.
-	fail func(verb, kind string, key types.NamespacedName) error
-	lie  func(cmd ceph.Command) cephFault
-	// operatorClient is the operator's API client.
-	operatorClient client.Client
-	// tamper runs between simulation steps.
+	// invariants is nil until the step enforceInvariants.
+	invariants *invariantChecker
+	// violations are the broken rules that check has not returned yet.
+	violations []string
+
+	// injectAPIError and injectCephFault decide whether a request or command of the operator fails. Both may be nil.
+	injectAPIError  func(verb, kind string, key types.NamespacedName) error
+	injectCephFault func(cmd ceph.Command) cephFault
+	// tamper lets a test interfere while the operator works. It runs after each effect and simulation step, and may be nil.
 	tamper func(ctx context.Context)
-	// keeper checks the invariants; it may be nil.
-	keeper *invariantChecker
-	// The emitted events with their times, and the executed effects.
-	events  []string
-	when    []time.Time
+
+	// events are the emitted Events as "object reason: note", and eventTimes their times.
+	events     []string
+	eventTimes []time.Time
+	// effects counts the operator's effects so far.
 	effects int
 }
 
 // recorder keeps the events.
-type recorder struct{ b *fixture }
+type recorder struct{ env *testEnv }
 
 // Eventf implements kit.Recorder.
 func (r recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string, args ...any) {
@@ -84,14 +104,14 @@ func (r recorder) Eventf(regarding, _ runtime.Object, _, reason, _, note string,
 	if o, ok := regarding.(client.Object); ok {
 		name = o.GetName()
 	}
-	r.b.when = append(r.b.when, r.b.sim.Clock())
-	r.b.events = append(r.b.events, name+" "+reason+": "+fmt.Sprintf(note, args...))
+	r.env.eventTimes = append(r.env.eventTimes, r.env.sim.Clock())
+	r.env.events = append(r.env.events, name+" "+reason+": "+fmt.Sprintf(note, args...))
 }
 
 // countEvents counts an object's events that have the reason and contain text.
-func (b *fixture) countEvents(on, reason, text string) int {
+func (env *testEnv) countEvents(on, reason, text string) int {
 	n := 0
-	for _, e := range b.events {
+	for _, e := range env.events {
 		if strings.HasPrefix(e, on+" "+reason+": ") && strings.Contains(e, text) {
 			n++
 		}
@@ -99,15 +119,22 @@ func (b *fixture) countEvents(on, reason, text string) int {
 	return n
 }
 
-// fixtures builds worlds, each with its fixture in World.Data.
-type fixtures struct{}
+// stepBuilder has no state. Its methods return the steps of which tests consist.
+type stepBuilder struct{}
 
-type options struct {
+// step is what tests call to build a step.
+var step stepBuilder
+
+// clusterOptions describes the cluster that a test starts with.
+type clusterOptions struct {
+	// nodes is the number of nodes, and disks that of the disks in each.
 	nodes, disks int
-	// name identifies change.
-	name   string
+	// change edits the CephCluster before it is created. It may be nil.
 	change func(*cephv1.CephCluster)
-	size   int
+	// name stands for change in the key under which the finished cluster is cached. A change without a name is not cached.
+	name string
+	// poolSize is the number of replicas of the pool "data"; 3 if zero.
+	poolSize int
 	// lag is the maximum cache lag in writes, randomized by seed.
 	lag  int
 	seed uint64
@@ -115,202 +142,207 @@ type options struct {
 	ownedOnly bool
 }
 
-// settle exceeds the longest periodic requeue of any controller (one minute).
+// settle is how long nothing must happen before the operator counts as idle. It exceeds the longest periodic requeue
+// of any controller (one minute).
 const settle = 65 * time.Second
 
-// setups are clusters with data on them, which most tests begin with.
+// setups caches the clusters with data on them that most tests begin with.
 var setups kittest.Setups
 
-// scenario returns a scenario that starts from a cluster with data.
-func (bs fixtures) scenario(o options, acts ...kittest.Act) kittest.Scenario {
+// newScenario returns a scenario that starts from a cluster with data.
+func newScenario(o clusterOptions, acts ...kittest.Act) kittest.Scenario {
 	s := kittest.Scenario{
-		World:  func(t testing.TB) *kittest.World { return bs.world(t, o) },
-		Acts:   append(bs.begin(o), acts...),
+		World:  func(t testing.TB) *kittest.World { return newWorld(t, o) },
+		Acts:   append(step.setUp(o), acts...),
 		Settle: settle,
 	}
 	if o.change == nil || o.name != "" {
 		s.Setups = &setups
-		s.Begin = fmt.Sprint(o.nodes, o.disks, o.size, o.name)
+		s.Begin = fmt.Sprint(o.nodes, o.disks, o.poolSize, o.name)
 	}
 	return s
 }
 
-func (fixtures) world(t testing.TB, o options) *kittest.World {
+// newWorld creates the nodes and their blank disks, without a CephCluster. The World has its testEnv in Data.
+func newWorld(t testing.TB, o clusterOptions) *kittest.World {
 	t.Helper()
-	b := &fixture{
-		t:         t,
-		ns:        "rook-ceph",
-		op:        pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
-		asked:     map[int]bool{},
-		lost:      map[int]bool{},
-		pulled:    map[string]sim.Disk{},
-		disk:      map[int]string{},
-		protected: map[string]bool{},
-		before:    map[int]place{},
-		uuid:      map[int]string{},
+	env := &testEnv{
+		t:              t,
+		ns:             "rook-ceph",
+		operator:       pods.Operator{Image: "castellan:one", Version: "one", Namespace: "rook-ceph"},
+		requested:      map[int]bool{},
+		lossAccepted:   map[int]bool{},
+		pulled:         map[string]sim.Disk{},
+		dataDiskSerial: map[int]string{},
+		protected:      map[string]bool{},
+		oldPlace:       map[int]place{},
+		oldUUID:        map[int]string{},
 	}
 
-	b.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Recovery(8))
+	env.ceph = cephtest.New(t, cephtest.FSID(operator.FSID), cephtest.Recovery(8))
 	store, err := kittest.NewStore(operator.Scheme(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 
-	b.store = store
-	b.c = store.Client()
-	b.sim = sim.InMemory(t, b.c, b.ns, b.ceph)
+	env.store = store
+	env.client = store.Client()
+	env.sim = sim.InMemory(t, env.client, env.ns, env.ceph)
 	for i := range o.nodes {
-		b.sim.AddNode(b.node(i + 1))
+		env.sim.AddNode(env.node(i + 1))
 		for d := range o.disks {
-			b.plug(b.node(i+1), "sd"+string(rune('b'+d)), d)
+			env.plug(env.node(i+1), "sd"+string(rune('b'+d)), d)
 		}
 	}
 
-	return b.live(o)
+	return env.asWorld(o)
 }
 
-// live wraps the fixture in a World.
-func (b *fixture) live(o options) *kittest.World {
-	b.ceph.OnCommand(b.command)
+// asWorld wraps the testEnv in a World.
+func (env *testEnv) asWorld(o clusterOptions) *kittest.World {
+	env.ceph.OnCommand(env.checkCommand)
 	w := &kittest.World{
 		Time: func(now func() time.Time) {
-			b.store.Clock(now)
-			b.sim.Clock = now
+			env.store.Clock(now)
+			env.sim.Clock = now
 		},
-		Drivers:     operator.Drivers(b.parts),
-		Step:        b.step,
-		Check:       b.check,
-		Digest:      b.digest,
-		Data:        b,
+		Drivers:     operator.Drivers(env.parts),
+		Step:        env.simulate,
+		Check:       env.check,
+		Digest:      env.digest,
+		Data:        env,
 		TrustInputs: testlevel.Quick(),
 	}
 
-	b.operatorClient = b.store.Failing(func(verb, kind string, key types.NamespacedName) error {
-		if b.fail == nil {
+	env.operatorClient = env.store.Failing(func(verb, kind string, key types.NamespacedName) error {
+		if env.injectAPIError == nil {
 			return nil
 		}
-		return b.fail(verb, kind, key)
+		return env.injectAPIError(verb, kind, key)
 	})
 
-	w.Env.Client = b.operatorClient
-	w.Env.Recorder = recorder{b: b}
-	w.KeyReader = b.c
+	w.Env.Client = env.operatorClient
+	w.Env.Recorder = recorder{env: env}
+	w.KeyReader = env.client
 
 	if o.lag > 0 {
-		w.Cache = b.store.Cache(o.seed, o.lag)
+		w.Cache = env.store.Cache(o.seed, o.lag)
 		w.Env.Client = w.Cache.Client()
-		w.Env.Live = b.operatorClient
+		w.Env.Live = env.operatorClient
 		w.KeyReader = nil
 	}
 	if o.ownedOnly {
-		w.Env.Client = operator.AsCached(w.Env.Client, operator.Cache(b.t, b.ns))
-		w.Env.Live = b.operatorClient
+		w.Env.Client = operator.AsCached(w.Env.Client, operator.Cache(env.t, env.ns))
+		w.Env.Live = env.operatorClient
 	}
 
-	w.Fork = func(t testing.TB) *kittest.World { return b.fork(t).live(o) }
-	w.State = b.state
+	w.Fork = func(t testing.TB) *kittest.World { return env.fork(t).asWorld(o) }
+	w.State = env.state
 	return w
 }
 
 // state fingerprints a point in a run. Every change is an API write, a Ceph command or a
 // simulation step.
-func (b *fixture) state() string {
-	return fmt.Sprint(b.store.Revision(), b.ceph.Counters().Mutations, b.ceph.Now().UnixNano())
+func (env *testEnv) state() string {
+	return fmt.Sprint(env.store.Revision(), env.ceph.Counters().Mutations, env.ceph.Now().UnixNano())
 }
 
 // fork returns a deep copy.
-func (b *fixture) fork(t testing.TB) *fixture {
+func (env *testEnv) fork(t testing.TB) *testEnv {
+	forked := *env
+	forked.t = t
+	forked.store = env.store.Fork()
+	forked.ceph = env.ceph.Fork(t)
+	forked.tamper = nil
+	forked.injectAPIError = nil
+	forked.injectCephFault = nil
+	forked.invariants = env.invariants.fork()
+	forked.client = forked.store.Client()
+	forked.sim = env.sim.Fork(t, forked.client, forked.ceph)
 
-	f := *b
-	f.t = t
-	f.store = b.store.Fork()
-	f.ceph = b.ceph.Fork(t)
-	f.tamper = nil
-	f.fail = nil
-	f.lie = nil
-	f.keeper = b.keeper.fork()
-	f.c = f.store.Client()
-	f.sim = b.sim.Fork(t, f.c, f.ceph)
+	forked.lossAccepted = maps.Clone(env.lossAccepted)
+	forked.dataDiskSerial = maps.Clone(env.dataDiskSerial)
+	forked.pulled = maps.Clone(env.pulled)
+	forked.requested = maps.Clone(env.requested)
+	forked.protected = maps.Clone(env.protected)
+	forked.oldPlace = maps.Clone(env.oldPlace)
+	forked.oldUUID = maps.Clone(env.oldUUID)
 
-	f.lost = maps.Clone(b.lost)
-	f.disk = maps.Clone(b.disk)
-	f.pulled = maps.Clone(b.pulled)
-	f.asked = maps.Clone(b.asked)
-	f.protected = maps.Clone(b.protected)
-	f.before = maps.Clone(b.before)
-	f.uuid = maps.Clone(b.uuid)
-
-	f.broken = slices.Clone(b.broken)
-	f.events = slices.Clone(b.events)
-	f.when = slices.Clone(b.when)
-	return &f
+	forked.violations = slices.Clone(env.violations)
+	forked.events = slices.Clone(env.events)
+	forked.eventTimes = slices.Clone(env.eventTimes)
+	return &forked
 }
 
-func (b *fixture) node(i int) string { return fmt.Sprintf("n%d", i) }
+// node returns the name of the ith node, counting from 1.
+func (env *testEnv) node(i int) string { return fmt.Sprintf("n%d", i) }
 
-func (b *fixture) plug(node, name string, slot int) *sim.Disk {
-	d := b.sim.AddDisk(node, name)
-	b.sim.Replacing(func(*sim.Replacements) { d.Attach(sim.SATA, slot+1) })
+// plug puts a blank disk into a slot of a node.
+func (env *testEnv) plug(node, name string, slot int) *sim.Disk {
+	d := env.sim.AddDisk(node, name)
+	env.sim.Replacing(func(*sim.Replacements) { d.Attach(sim.SATA, slot+1) })
 	return d
 }
 
 // parts returns the operator's current dependencies.
-func (b *fixture) parts() operator.Parts {
+func (env *testEnv) parts() operator.Parts {
 	return operator.Parts{
-		Access:   access.Reader{Live: b.operatorClient, Dial: func(string, conn.Config) ceph.Commander { return faultyCeph{b.ceph, b} }},
-		Operator: b.op,
+		Access:   access.Reader{Live: env.operatorClient, Dial: func(string, conn.Config) ceph.Commander { return faultyCeph{Cluster: env.ceph, env: env} }},
+		Operator: env.operator,
 		Settings: operator.DefaultSettings,
 		Random:   operator.FixedRandom{},
 	}
 }
 
-func (b *fixture) step(ctx context.Context) (bool, error) {
-	changed, err := b.sim.Step(ctx)
+// simulate advances the nodes by one step, runs the tamper hook and checks the invariants. It reports whether anything
+// changed.
+func (env *testEnv) simulate(ctx context.Context) (bool, error) {
+	changed, err := env.sim.Step(ctx)
 	if err != nil {
 		return changed, err
 	}
 
-	before := b.store.Revision()
-	b.runTamper(ctx)
-	b.pods(ctx)
-	if b.keeper != nil {
-		b.keeper.watch(ctx, b)
+	before := env.store.Revision()
+	env.runTamper(ctx)
+	env.checkOnePodPerOSD(ctx)
+	if env.invariants != nil {
+		env.invariants.checkAll(ctx, env)
 	}
-	return changed || b.store.Revision() != before, nil
+	return changed || env.store.Revision() != before, nil
 }
 
 // runTamper runs the tamper hook after each simulation step and operator effect.
-func (b *fixture) runTamper(ctx context.Context) {
-	if b.tamper != nil {
-		b.tamper(ctx)
+func (env *testEnv) runTamper(ctx context.Context) {
+	if env.tamper != nil {
+		env.tamper(ctx)
 	}
 }
 
 // digest summarizes the state that must not depend on interruptions.
-func (b *fixture) digest(ctx context.Context) (string, error) {
-	if err := b.check(ctx, kit.Effect{}); err != nil {
+func (env *testEnv) digest(ctx context.Context) (string, error) {
+	if err := env.check(ctx, kit.Effect{}); err != nil {
 		return "", err
 	}
 
 	var out strings.Builder
 	var cl cephv1.CephCluster
-	if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); apierrors.IsNotFound(err) {
+	if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); apierrors.IsNotFound(err) {
 		return "the CephCluster is gone\n", nil
 	} else if err != nil {
 		return "", err
 	}
 
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+	osdMap, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
 		return "", err
 	}
-	tree, err := cephosd.New(b.ceph).Tree(ctx)
+	tree, err := cephosd.New(env.ceph).Tree(ctx)
 	if err != nil {
 		return "", err
 	}
 
-	for _, o := range m.OSDs {
-		node, disk := b.sim.DiskOfOSD(o.UUID)
+	for _, o := range osdMap.OSDs {
+		node, disk := env.sim.DiskOfOSD(o.UUID)
 		where := "nowhere"
 		if disk != nil {
 			where = node + "/" + disk.Name + " " + disk.Serial
@@ -320,30 +352,30 @@ func (b *fixture) digest(ctx context.Context) (string, error) {
 			n.CrushWeight, n.DeviceClass, tree.Location(o.ID))
 	}
 
-	var deps appsv1.DeploymentList
-	if err := b.c.List(ctx, &deps, client.InNamespace(b.ns), client.MatchingLabels{"app": spec.App}); err != nil {
+	var deployments appsv1.DeploymentList
+	if err := env.client.List(ctx, &deployments, client.InNamespace(env.ns), client.MatchingLabels{"app": spec.App}); err != nil {
 		return "", err
 	}
 	ownRequests := []string{
 		names.ReplaceMetadataDeviceAnnotation, names.ReplaceWithAnnotation, names.ReplaceAbandonAnnotation,
 		names.RemoveAnnotation, names.MigrateAnnotation, names.PreservePVCAnnotation,
 	}
-	for _, d := range deps.Items {
-		var marks []string
+	for _, d := range deployments.Items {
+		var annotations []string
 		for k, v := range d.Annotations {
 			if strings.HasPrefix(k, "osd.rook.io/") || slices.Contains(ownRequests, k) {
-				marks = append(marks, k+"="+v)
+				annotations = append(annotations, k+"="+v)
 			} else if strings.Contains(k, "replace") {
-				marks = append(marks, k)
+				annotations = append(annotations, k)
 			}
 		}
-		slices.Sort(marks)
+		slices.Sort(annotations)
 		fmt.Fprintf(&out, "%s replicas %d ready %d fence %q %v\n", d.Name, *d.Spec.Replicas, d.Status.ReadyReplicas,
-			d.Labels["ceph.rook.io/do-not-reconcile"], marks)
+			d.Labels["ceph.rook.io/do-not-reconcile"], annotations)
 	}
 
 	var jobs batchv1.JobList
-	if err := b.c.List(ctx, &jobs, client.InNamespace(b.ns)); err != nil {
+	if err := env.client.List(ctx, &jobs, client.InNamespace(env.ns)); err != nil {
 		return "", err
 	}
 	for _, j := range jobs.Items {

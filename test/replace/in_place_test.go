@@ -2,7 +2,6 @@ package replace
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"testing"
@@ -13,7 +12,6 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
-	"github.com/castellan-storage/castellan/internal/ceph/pg"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
@@ -21,263 +19,116 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// single has three hosts with one disk each, so that no OSD can be drained. osd.N is on disk sdb of node N+1.
-var (
-	single          = options{nodes: 3, disks: 1}
-	singleEncrypted = options{nodes: 3, disks: 1, name: "encrypted", change: storage("encryptedDevice", "true")}
-	singleShared    = options{nodes: 3, disks: 1, name: "shared", change: storage("osdsPerDevice", "2")}
-)
+// A replacement is "in place" if the OSD cannot be drained first, because its data has nowhere else to go.
 
-const (
-	accepted     = cephv1.OSDReplacementAccepted
-	refused      = cephv1.OSDReplacementRefused
-	readyForSwap = cephv1.OSDReplacementReadyForSwap
-	destroying   = cephv1.OSDReplacementDestroying
-)
-
-// consent requests the replacement of OSDs with a consent.
-func (bs fixtures) consent(c spec.Consent, ids ...int) kittest.Act {
-	return bs.act(fmt.Sprintf("replace %v%s", ids, c), func(ctx context.Context, b *fixture) (err error) {
-		for _, id := range ids {
-			b.track(ctx, id)
-			b.asked[id] = true
-			b.lost[id] = c == spec.AcceptLoss
-			err = errors.Join(err, b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceAnnotation] = c.Added(spec.Confirmation(id)) }))
-		}
-		return err
-	})
-}
-
-// unplug pulls the disk of an OSD, and keeps it for putBack.
-func (bs fixtures) unplug(id int) kittest.Act {
-	return bs.act(fmt.Sprintf("pull the disk of osd.%d", id), func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		node, disk := b.pull(id)
-		b.pulled[node] = *disk
-		return nil
-	})
-}
-
-// putBack returns the pulled disk of a node to its slot, in place of any other.
-func (bs fixtures) putBack(node string) kittest.Act {
-	return bs.act("put back the disk of "+node, func(_ context.Context, b *fixture) error {
-		disk := b.pulled[node]
-		b.emptySlot(node, disk.Name)
-		b.sim.Put(node, &disk)
-		return nil
-	})
-}
-
-// insert puts a new disk into the first slot of a node, in place of any other.
-func (bs fixtures) insert(node string, changes ...func(*sim.Disk)) kittest.Act {
-	return bs.act("insert a disk into "+node, func(_ context.Context, b *fixture) error {
-		b.emptySlot(node, "sdb")
-		disk := b.plug(node, "sdb", 0)
-		for _, change := range changes {
-			b.sim.Replacing(func(*sim.Replacements) { change(disk) })
-		}
-		return nil
-	})
-}
-
-// emptySlot empties the slot of the disk with that name.
-func (b *fixture) emptySlot(node, name string) {
-	if slices.ContainsFunc(b.sim.Disks(node), func(d *sim.Disk) bool { return d.Name == name }) {
-		b.sim.Pull(node, name)
-	}
-}
-
-func (bs fixtures) broken(id int, broken bool) kittest.Act {
-	return bs.act(fmt.Sprintf("osd.%d is broken: %t", id, broken), func(_ context.Context, b *fixture) error {
-		b.sim.Break(ceph.OSDName(id), broken)
-		return nil
-	})
-}
-
-func (bs fixtures) freezeStats(frozen bool) kittest.Act {
-	return bs.act(fmt.Sprintf("PG statistics are frozen: %t", frozen), func(_ context.Context, b *fixture) error {
-		b.ceph.FreezePGStats(frozen)
-		return nil
-	})
-}
-
-// pool adds a pool with data.
-func (bs fixtures) pool(name string, args ...any) kittest.Act {
-	return bs.act("add pool "+name, func(ctx context.Context, b *fixture) error {
-		_, err := b.ceph.Mon(ctx, ceph.Cmd("osd pool create", append([]any{"pool", name, "pg_num", 8, "pgp_num", 8, "autoscale_mode", "off"}, args...)...))
-		if err != nil {
-			return err
-		}
-		b.ceph.Settle()
-		b.ceph.PutData(name, 8000, 1<<28)
-		return nil
-	})
-}
-
-func (bs fixtures) minutes(n int) []kittest.Act { return slices.Repeat([]kittest.Act{bs.minute()}, n) }
-
-// intact asserts that no tracked OSD has been destroyed.
-func (bs fixtures) intact() kittest.Act {
-	return bs.expect("nothing is destroyed", func(ctx context.Context, b *fixture) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
-		for id, uuid := range b.uuid {
-			if o, _ := m.Find(id); o.UUID != uuid {
-				return fmt.Errorf("osd.%d is %+v in %q, want it to keep the uuid %s", id, o, b.phase(ctx, id), uuid)
-			}
-		}
-		return err
-	})
-}
-
-func (bs fixtures) allCopies() kittest.Act {
-	return bs.expect("all copies are back", func(ctx context.Context, b *fixture) error {
-		stat, err := pg.New(b.ceph).Stat(ctx)
-		if !stat.AllClean() {
-			return fmt.Errorf("the PGs are %v, want all to be clean: %w", stat.ByState, err)
-		}
-		return nil
-	})
-}
-
-func (bs fixtures) replicas(id int, want int32) kittest.Act {
-	return bs.expect(fmt.Sprintf("osd.%d has %d replicas", id, want), func(ctx context.Context, b *fixture) error {
-		var d appsv1.Deployment
-		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
-			return err
-		}
-		if got := *d.Spec.Replicas; got != want {
-			return fmt.Errorf("osd.%d has %d replicas in %q, want %d", id, got, b.phase(ctx, id), want)
-		}
-		return nil
-	})
-}
-
-func steps(acts ...kittest.Act) []kittest.Act { return acts }
-
-// Each story runs with crashes of the operator, and with stale caches.
+// A dead disk is replaced in place on request. A working disk also needs the consent to run with one copy fewer.
 func TestInPlace(t *testing.T) {
-	bs := fixtures{}
 	deadDisk := steps(
-		bs.guard(true),
-		bs.unplug(2),
-		bs.insert("n3"),
-		bs.replace(2),
-		bs.done(2),
-		bs.osds(3, 3),
-		bs.allCopies(),
+		step.enforceInvariants(),
+		step.pullDisk(2),
+		step.insertNewDisk("n3"),
+		step.requestReplacement(2),
+		step.wantReplaced(2),
+		step.wantOSDs(osdCount{total: 3, in: 3}),
+		step.wantAllPGsClean(),
 	)
 
-	bs.stories(t, "a dead disk", map[string]story{
-		"a dead disk":           {cluster: single, acts: deadDisk},
-		"a dead encrypted disk": {cluster: singleEncrypted, acts: deadDisk},
+	playAllWithFaults(t, "a dead disk", map[string]story{
+		"a dead disk":           {cluster: threeHostsOneDisk, acts: deadDisk},
+		"a dead encrypted disk": {cluster: threeHostsOneEncryptedDisk, acts: deadDisk},
 		"the request comes first": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.guard(true),
-				bs.unplug(2),
-				bs.replace(2),
-				bs.is(2, readyForSwap, "keep the old disk"),
-				bs.intact(),
-				bs.replicas(2, 1),
-				bs.insert("n3"),
-				bs.rescan(),
-				bs.done(2),
-				bs.allCopies(),
+				step.enforceInvariants(),
+				step.pullDisk(2),
+				step.requestReplacement(2),
+				step.wantPhase(2, readyForSwap, "keep the old disk"),
+				step.wantNoneDestroyed(),
+				step.wantNotScaledDown(2),
+				step.insertNewDisk("n3"),
+				step.rescan(),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		},
 		"a working disk": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.guard(true),
-				bs.replace(0),
-				bs.is(0, refused, "kubectl castellan osd replace 0 --one-copy-fewer"),
-				bs.consent(spec.OneCopyFewer, 0),
-				bs.is(0, readyForSwap, "pull the disk"),
-				bs.intact(),
-				bs.swap(0),
-				bs.done(0),
-				bs.allCopies(),
+				step.enforceInvariants(),
+				step.requestReplacement(0),
+				step.wantPhase(0, refused, "kubectl castellan osd replace 0 --one-copy-fewer"),
+				step.requestWithConsent(spec.OneCopyFewer, 0),
+				step.wantPhase(0, readyForSwap, "pull the disk"),
+				step.wantNoneDestroyed(),
+				step.swapDisk(0),
+				step.wantReplaced(0),
+				step.wantAllPGsClean(),
 			),
 		},
 		"a working disk with two OSDs": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: steps(
-				bs.guard(true),
-				bs.consent(spec.OneCopyFewer, 0, 1),
-				bs.allAre(readyForSwap, "pull the disk"),
-				bs.intact(),
-				bs.swapShared(isBlock),
-				bs.allDone(),
-				bs.allCopies(),
+				step.enforceInvariants(),
+				step.requestWithConsent(spec.OneCopyFewer, 0, 1),
+				step.wantAllInPhase(readyForSwap, "pull the disk"),
+				step.wantNoneDestroyed(),
+				step.swapShared(dataDisk),
+				step.wantAllReplaced(),
+				step.wantAllPGsClean(),
 			),
 		},
 		"cancelled": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.guard(true),
-				bs.consent(spec.OneCopyFewer, 0),
-				bs.is(0, readyForSwap, ""),
-				bs.withdraw(0),
-				bs.asBefore(0),
-				bs.allCopies(),
+				step.enforceInvariants(),
+				step.requestWithConsent(spec.OneCopyFewer, 0),
+				step.wantPhase(0, readyForSwap, anyText),
+				step.cancelReplacement(0),
+				step.wantAsBefore(0),
+				step.wantAllPGsClean(),
 			),
 		},
-	})
-}
-
-func (bs fixtures) playAll(t *testing.T, all map[string]story) {
-	for name, s := range all {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
-	}
-}
-
-// fill stores data until the six disks of the cluster small are full to that percentage.
-func (bs fixtures) fill(percent int64) kittest.Act {
-	return bs.act(fmt.Sprintf("the disks are %d %% full", percent), func(_ context.Context, b *fixture) error {
-		b.ceph.PutData("data", 100000, int64(b.sim.Disks("n1")[0].Size)*2*percent/100)
-		return nil
 	})
 }
 
 // With two disks per host, the other disk cannot take all the data once they are about 45 % full.
 func TestInPlaceOnFullDisks(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	markedOut := bs.act("the mons mark osd.0 out", func(ctx context.Context, b *fixture) error {
-		b.asked[0] = true
-		return cephosd.Out(0).Do(ctx, b.ceph)
+	markOut := step.act("the mons mark osd.0 out", func(ctx context.Context, env *testEnv) error {
+		env.requested[0] = true
+		return cephosd.Out(0).Do(ctx, env.ceph)
 	})
-	swapped := steps(
-		bs.minute(),
-		bs.is(0, readyForSwap, "pull the disk"),
-		bs.insert("n1"),
-		bs.done(0),
-		bs.osds(6, 6),
-		bs.allCopies(),
+	finishSwap := steps(
+		step.waitAMinute(),
+		step.wantPhase(0, readyForSwap, "pull the disk"),
+		step.insertNewDisk("n1"),
+		step.wantReplaced(0),
+		step.wantOSDs(osdCount{total: 6, in: 6}),
+		step.wantAllPGsClean(),
 	)
 
 	all := map[string]story{
 		"a drain that runs out of room": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.holdData(),
-					bs.replace(0),
-					bs.fill(70),
-					bs.moveData(),
-					bs.minute(),
-					bs.is(0, accepted, "osd replace 0 --one-copy-fewer"),
-					bs.consent(spec.OneCopyFewer, 0),
+					step.pauseRecovery(),
+					step.requestReplacement(0),
+					step.fillSixDisksToPercent(70),
+					step.resumeRecovery(),
+					step.waitAMinute(),
+					step.wantPhase(0, accepted, "osd replace 0 --one-copy-fewer"),
+					step.requestWithConsent(spec.OneCopyFewer, 0),
 				),
-				swapped,
+				finishSwap,
 			),
 		},
 		"a working disk is refused": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				bs.fill(70),
-				bs.replace(0),
-				bs.is(0, refused, "osd replace 0 --one-copy-fewer"),
+				step.fillSixDisksToPercent(70),
+				step.requestReplacement(0),
+				step.wantPhase(0, refused, "osd replace 0 --one-copy-fewer"),
 			),
 		},
 	}
@@ -285,449 +136,451 @@ func TestInPlaceOnFullDisks(t *testing.T) {
 	for _, percent := range []int64{45, 55, 70} {
 		for name, request := range map[string][]kittest.Act{
 			"a dead disk": steps(
-				bs.unplug(0),
-				bs.replace(0),
+				step.pullDisk(0),
+				step.requestReplacement(0),
 			),
 			"a dead disk that is out": steps(
-				bs.unplug(0),
-				markedOut,
-				bs.replace(0),
+				step.pullDisk(0),
+				markOut,
+				step.requestReplacement(0),
 			),
-			"a working disk": steps(bs.consent(spec.OneCopyFewer, 0)),
+			"a working disk": steps(step.requestWithConsent(spec.OneCopyFewer, 0)),
 		} {
 			all[fmt.Sprintf("%s at %d percent", name, percent)] = story{
-				cluster: small,
+				cluster: threeHostsTwoDisks,
 				acts: slices.Concat(
-					steps(bs.fill(percent)),
+					steps(step.fillSixDisksToPercent(percent)),
 					request,
-					swapped,
+					finishSwap,
 				),
 			}
 		}
 	}
 
-	bs.playAll(t, all)
+	playAll(t, all)
 }
 
+// Mistakes and further failures during a replacement in place destroy nothing that Ceph still needs.
 func TestInPlaceBadInput(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	awaitsSwap := steps(
-		bs.unplug(2),
-		bs.replace(2),
-		bs.is(2, readyForSwap, "pull the disk"),
+	osd2AwaitsSwap := steps(
+		step.pullDisk(2),
+		step.requestReplacement(2),
+		step.wantPhase(2, readyForSwap, "pull the disk"),
 	)
-	sizeOne := steps(bs.pool("scratch", "pool_type", "replicated", "size", 1))
-	erasure := steps(
-		bs.send("osd erasure-code-profile set", "name", "ec", "profile", []string{"k=2", "m=1", "crush-failure-domain=host"}),
-		bs.pool("ec", "pool_type", "erasure", "erasure_code_profile", "ec"),
+	addPoolOfSize1 := steps(step.addPool("scratch", "pool_type", "replicated", "size", 1))
+	addErasureCodedPool := steps(
+		step.runCephCommand("osd erasure-code-profile set", "name", "ec", "profile", []string{"k=2", "m=1", "crush-failure-domain=host"}),
+		step.addPool("ec", "pool_type", "erasure", "erasure_code_profile", "ec"),
 	)
-	scaleDown := bs.act("scale osd.0 to 0", func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, 0, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+	scaleDown := step.act("scale osd.0 to 0", func(ctx context.Context, env *testEnv) error {
+		return env.editDeployment(ctx, 0, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
 	})
 
-	spare := bs.act("a spare disk is named", func(ctx context.Context, b *fixture) error {
-		disk := b.plug("n3", "sdc", 1)
-		return b.change(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
+	nameSpareDisk := step.act("a spare disk is named", func(ctx context.Context, env *testEnv) error {
+		disk := env.plug("n3", "sdc", 1)
+		return env.editDeployment(ctx, 2, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disk.Links[0] })
 	})
 
-	oldDiskBeside := bs.act("the old disk is put into another slot", func(_ context.Context, b *fixture) error {
-		disk := b.pulled["n3"]
+	oldDiskBeside := step.act("the old disk is put into another slot", func(_ context.Context, env *testEnv) error {
+		disk := env.pulled["n3"]
 		disk.Name = "sdc"
 		disk.Attach(sim.SATA, 2)
-		b.sim.Put("n3", &disk)
-		b.protected[disk.Serial] = true
+		env.sim.Put("n3", &disk)
+		env.protected[disk.Serial] = true
 		return nil
 	})
 
-	failAtTheStop := bs.act("osd.1 fails when osd.2 is scaled down", func(_ context.Context, b *fixture) error {
-		b.tamper = func(ctx context.Context) {
+	failAtTheStop := step.act("osd.1 fails when osd.2 is scaled down", func(_ context.Context, env *testEnv) error {
+		env.tamper = func(ctx context.Context) {
 			var d appsv1.Deployment
-			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(2)}, &d); err == nil && *d.Spec.Replicas == 0 {
-				b.sim.Break(ceph.OSDName(1), true)
-				b.tamper = nil
+			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(2)}, &d); err == nil && *d.Spec.Replicas == 0 {
+				env.sim.Break(ceph.OSDName(1), true)
+				env.tamper = nil
 			}
 		}
 		return nil
 	})
 
-	addDisk := bs.act("a disk is added in another slot", func(_ context.Context, b *fixture) error {
-		b.plug("n3", "sdc", 1)
+	addDisk := step.act("a disk is added in another slot", func(_ context.Context, env *testEnv) error {
+		env.plug("n3", "sdc", 1)
 		return nil
 	})
-	moveToOldSlot := bs.act("that disk is moved to the old slot", func(_ context.Context, b *fixture) error {
-		disk := b.sim.Pull("n3", "sdc")
-		old := b.pulled["n3"]
+	moveToOldSlot := step.act("that disk is moved to the old slot", func(_ context.Context, env *testEnv) error {
+		disk := env.sim.Pull("n3", "sdc")
+		old := env.pulled["n3"]
 		disk.Attach(sim.SATA, old.Port)
-		b.sim.Put("n3", disk)
+		env.sim.Put("n3", disk)
 		return nil
 	})
 
 	var hidden []*sim.Disk
-	hide := bs.act("a controller hides both disks of n1", func(_ context.Context, b *fixture) error {
-		hidden = []*sim.Disk{b.sim.Pull("n1", "sdb"), b.sim.Pull("n1", "sdc")}
+	hideDisksOfN1 := step.act("a controller hides both disks of n1", func(_ context.Context, env *testEnv) error {
+		hidden = []*sim.Disk{env.sim.Pull("n1", "sdb"), env.sim.Pull("n1", "sdc")}
 		return nil
 	})
-	reveal := bs.act("the controller works again", func(_ context.Context, b *fixture) error {
+	revealDisksOfN1 := step.act("the controller works again", func(_ context.Context, env *testEnv) error {
 		for _, disk := range hidden {
-			b.sim.Put("n1", disk)
+			env.sim.Put("n1", disk)
 		}
 		return nil
 	})
 
-	minSize := func(pool, n string) kittest.Act {
-		return bs.send("osd pool set", "pool", pool, "var", "min_size", "val", n)
+	setMinSize := func(pool, n string) kittest.Act {
+		return step.runCephCommand("osd pool set", "pool", pool, "var", "min_size", "val", n)
 	}
-	of := func(parts ...[]kittest.Act) story { return story{cluster: single, acts: slices.Concat(parts...)} }
+	onThreeDisks := func(parts ...[]kittest.Act) story {
+		return story{cluster: threeHostsOneDisk, acts: slices.Concat(parts...)}
+	}
 
-	bs.playAll(t, map[string]story{
-		"the wrong disk is pulled and put back": of(steps(
-			bs.consent(spec.OneCopyFewer, 0),
-			bs.unplug(1),
-			bs.insert("n2"),
-			bs.is(0, accepted, "not all PGs are active and clean"),
-			bs.replicas(0, 1),
-			bs.intact(),
-			bs.putBack("n2"),
-			bs.is(0, readyForSwap, "pull the disk"),
-			bs.swap(0),
-			bs.done(0),
-			bs.osds(3, 3),
-			bs.allCopies(),
+	playAll(t, map[string]story{
+		"the wrong disk is pulled and put back": onThreeDisks(steps(
+			step.requestWithConsent(spec.OneCopyFewer, 0),
+			step.pullDisk(1),
+			step.insertNewDisk("n2"),
+			step.wantPhase(0, accepted, "not all PGs are active and clean"),
+			step.wantNotScaledDown(0),
+			step.wantNoneDestroyed(),
+			step.putDiskBack("n2"),
+			step.wantPhase(0, readyForSwap, "pull the disk"),
+			step.swapDisk(0),
+			step.wantReplaced(0),
+			step.wantOSDs(osdCount{total: 3, in: 3}),
+			step.wantAllPGsClean(),
 		)),
-		"the old disk returns": of(
-			awaitsSwap,
+		"the old disk returns": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
-				bs.putBack("n3"),
-				bs.is(2, refused, "--one-copy-fewer"),
-				bs.allCopies(),
-				bs.withdraw(2),
-				bs.asBefore(2),
+				step.putDiskBack("n3"),
+				step.wantPhase(2, refused, "--one-copy-fewer"),
+				step.wantAllPGsClean(),
+				step.cancelReplacement(2),
+				step.wantAsBefore(2),
 			),
 		),
-		"the wrong disk is pulled in place of the dead one": of(
+		"the wrong disk is pulled in place of the dead one": onThreeDisks(
 			steps(
-				bs.broken(2, true),
-				bs.replace(2),
+				step.breakOSD(2),
+				step.requestReplacement(2),
 			),
-			bs.minutes(4),
+			step.waitMinutes(4),
 			steps(
-				bs.is(2, readyForSwap, "pull the disk"),
-				bs.unplug(1),
-				bs.insert("n2"),
-				bs.is(2, accepted, "start any other OSD that is down"),
-				bs.intact(),
-				bs.putBack("n2"),
-				bs.is(2, readyForSwap, "pull the disk"),
-				bs.swap(2),
-				bs.broken(2, false),
-				bs.done(2),
-				bs.osds(3, 3),
-				bs.allCopies(),
+				step.wantPhase(2, readyForSwap, "pull the disk"),
+				step.pullDisk(1),
+				step.insertNewDisk("n2"),
+				step.wantPhase(2, accepted, "start any other OSD that is down"),
+				step.wantNoneDestroyed(),
+				step.putDiskBack("n2"),
+				step.wantPhase(2, readyForSwap, "pull the disk"),
+				step.swapDisk(2),
+				step.repairOSD(2),
+				step.wantReplaced(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantAllPGsClean(),
 			),
 		),
-		"the old disk returns after the destroy": of(
-			awaitsSwap,
+		"the old disk returns after the destroy": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
-				bs.failing(1),
-				bs.insert("n3"),
-				bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
+				step.failNextPrepares(1),
+				step.insertNewDisk("n3"),
+				step.wantPhase(2, cephv1.OSDReplacementProvisioning, "mkfs"),
 				oldDiskBeside,
-				bs.deleteJob(spec.MakeName(2)),
-				bs.done(2),
-				bs.osds(3, 3),
-				bs.allCopies(),
+				step.deleteJob(spec.MakeName(2)),
+				step.wantReplaced(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantAllPGsClean(),
 			),
 		),
-		"a second OSD fails between the stop and the destroy": of(
-			awaitsSwap,
+		"a second OSD fails between the stop and the destroy": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
 				failAtTheStop,
-				bs.insert("n3"),
-				bs.is(2, accepted, "Ceph needs the old disk"),
-				bs.intact(),
-				bs.replicas(2, 1),
-				bs.broken(1, false),
-				bs.done(2),
-				bs.allCopies(),
+				step.insertNewDisk("n3"),
+				step.wantPhase(2, accepted, "Ceph needs the old disk"),
+				step.wantNoneDestroyed(),
+				step.wantNotScaledDown(2),
+				step.repairOSD(1),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		),
-		"a second OSD fails while a working one is stopped": of(steps(
-			bs.consent(spec.OneCopyFewer, 2),
-			bs.is(2, readyForSwap, "pull the disk"),
-			bs.broken(1, true),
-			bs.replicas(2, 1),
-			bs.intact(),
-			bs.broken(1, false),
-			bs.is(2, readyForSwap, "pull the disk"),
-			bs.swap(2),
-			bs.done(2),
-			bs.allCopies(),
+		"a second OSD fails while a working one is stopped": onThreeDisks(steps(
+			step.requestWithConsent(spec.OneCopyFewer, 2),
+			step.wantPhase(2, readyForSwap, "pull the disk"),
+			step.breakOSD(1),
+			step.wantNotScaledDown(2),
+			step.wantNoneDestroyed(),
+			step.repairOSD(1),
+			step.wantPhase(2, readyForSwap, "pull the disk"),
+			step.swapDisk(2),
+			step.wantReplaced(2),
+			step.wantAllPGsClean(),
 		)),
-		"two of three disks are dead": of(steps(
-			bs.unplug(1),
-			bs.unplug(2),
-			bs.insert("n3"),
-			bs.replace(2),
-			bs.is(2, refused, "lower the min_size"),
-			bs.intact(),
-			minSize("data", "1"),
-			minSize(".mgr", "1"),
-			bs.done(2),
-			minSize("data", "2"),
-			minSize(".mgr", "2"),
-			bs.replace(1),
-			bs.insert("n2"),
-			bs.done(1),
-			bs.allCopies(),
+		"two of three disks are dead": onThreeDisks(steps(
+			step.pullDisk(1),
+			step.pullDisk(2),
+			step.insertNewDisk("n3"),
+			step.requestReplacement(2),
+			step.wantPhase(2, refused, "lower the min_size"),
+			step.wantNoneDestroyed(),
+			setMinSize("data", "1"),
+			setMinSize(".mgr", "1"),
+			step.wantReplaced(2),
+			setMinSize("data", "2"),
+			setMinSize(".mgr", "2"),
+			step.requestReplacement(1),
+			step.insertNewDisk("n2"),
+			step.wantReplaced(1),
+			step.wantAllPGsClean(),
 		)),
-		"a second OSD fails before the destroy": of(
-			awaitsSwap,
+		"a second OSD fails before the destroy": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
-				bs.broken(1, true),
-				bs.insert("n3"),
-				bs.is(2, accepted, `PGs of pool "data"`),
-				bs.intact(),
-				bs.broken(1, false),
-				bs.done(2),
-				bs.allCopies(),
+				step.breakOSD(1),
+				step.insertNewDisk("n3"),
+				step.wantPhase(2, accepted, `PGs of pool "data"`),
+				step.wantNoneDestroyed(),
+				step.repairOSD(1),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		),
-		"the statistics miss the failure": of(steps(
-			bs.freezeStats(true),
-			bs.unplug(2),
-			bs.insert("n3"),
-			bs.replace(2),
-			bs.is(2, accepted, "ceph mgr fail"),
-			bs.intact(),
-			bs.freezeStats(false),
-			bs.done(2),
+		"the statistics miss the failure": onThreeDisks(steps(
+			step.setPGStatsFrozen(true),
+			step.pullDisk(2),
+			step.insertNewDisk("n3"),
+			step.requestReplacement(2),
+			step.wantPhase(2, accepted, "ceph mgr fail"),
+			step.wantNoneDestroyed(),
+			step.setPGStatsFrozen(false),
+			step.wantReplaced(2),
 		)),
-		"the statistics miss a restart of another OSD": of(
-			awaitsSwap,
+		"the statistics miss a restart of another OSD": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
-				bs.freezeStats(true),
-				bs.broken(1, true),
-				bs.broken(1, false),
-				bs.insert("n3"),
-				bs.is(2, accepted, "ceph mgr fail"),
-				bs.intact(),
-				bs.freezeStats(false),
-				bs.done(2),
+				step.setPGStatsFrozen(true),
+				step.breakOSD(1),
+				step.repairOSD(1),
+				step.insertNewDisk("n3"),
+				step.wantPhase(2, accepted, "ceph mgr fail"),
+				step.wantNoneDestroyed(),
+				step.setPGStatsFrozen(false),
+				step.wantReplaced(2),
 			),
 		),
-		"a pool of size 1 on a working disk": of(
-			sizeOne,
+		"a pool of size 1 on a working disk": onThreeDisks(
+			addPoolOfSize1,
 			steps(
-				bs.consent(spec.OneCopyFewer, 2),
-				bs.is(2, refused, `PGs of pool "scratch"`),
-				bs.consent(spec.AcceptLoss, 2),
-				bs.is(2, refused, `PGs of pool "scratch"`),
-				bs.replicas(2, 1),
+				step.requestWithConsent(spec.OneCopyFewer, 2),
+				step.wantPhase(2, refused, `PGs of pool "scratch"`),
+				step.requestWithConsent(spec.AcceptLoss, 2),
+				step.wantPhase(2, refused, `PGs of pool "scratch"`),
+				step.wantNotScaledDown(2),
 			),
 		),
-		"a pool of size 1 on a dead disk": of(
-			sizeOne,
+		"a pool of size 1 on a dead disk": onThreeDisks(
+			addPoolOfSize1,
 			steps(
-				bs.unplug(2),
-				bs.insert("n3"),
-				bs.replace(2),
-				bs.is(2, refused, `PGs of pool "scratch"`),
-				bs.is(2, refused, "MiB)"),
-				bs.is(2, refused, "osd replace 2 --accept-loss"),
-				bs.intact(),
-				bs.consent(spec.AcceptLoss, 2),
-				bs.done(2),
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
+				step.requestReplacement(2),
+				step.wantPhase(2, refused, `PGs of pool "scratch"`),
+				step.wantPhase(2, refused, "MiB)"),
+				step.wantPhase(2, refused, "osd replace 2 --accept-loss"),
+				step.wantNoneDestroyed(),
+				step.requestWithConsent(spec.AcceptLoss, 2),
+				step.wantReplaced(2),
 			),
 		),
-		"a loss is not accepted for a readable disk": of(
-			sizeOne,
+		"a loss is not accepted for a readable disk": onThreeDisks(
+			addPoolOfSize1,
 			steps(
-				bs.broken(2, true),
-				bs.consent(spec.AcceptLoss, 2),
-				spare,
+				step.breakOSD(2),
+				step.requestWithConsent(spec.AcceptLoss, 2),
+				nameSpareDisk,
 			),
-			bs.minutes(5),
+			step.waitMinutes(5),
 			steps(
-				bs.is(2, destroying, "has not confirmed that its device is lost"),
-				bs.intact(),
-				bs.broken(2, false),
-				bs.withdraw(2),
-				bs.asBefore(2),
-			),
-		),
-		"erasure coding with one disk dead": of(
-			erasure,
-			awaitsSwap,
-			steps(
-				bs.insert("n3"),
-				bs.done(2),
-				bs.allCopies(),
+				step.wantPhase(2, destroying, "has not confirmed that its device is lost"),
+				step.wantNoneDestroyed(),
+				step.repairOSD(2),
+				step.cancelReplacement(2),
+				step.wantAsBefore(2),
 			),
 		),
-		"erasure coding with a working disk": of(
-			erasure,
+		"erasure coding with one disk dead": onThreeDisks(
+			addErasureCodedPool,
+			osd2AwaitsSwap,
 			steps(
-				bs.consent(spec.OneCopyFewer, 2),
-				bs.is(2, readyForSwap, "pull the disk"),
-				bs.swap(2),
-				bs.done(2),
-				bs.allCopies(),
+				step.insertNewDisk("n3"),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		),
-		"erasure coding with two disks down": of(
-			erasure,
+		"erasure coding with a working disk": onThreeDisks(
+			addErasureCodedPool,
 			steps(
-				bs.unplug(2),
-				bs.broken(1, true),
-				bs.insert("n3"),
-				bs.replace(2),
-				bs.is(2, refused, `PGs of pool "ec"`),
-				bs.intact(),
-				bs.broken(1, false),
-				bs.done(2),
-				bs.allCopies(),
+				step.requestWithConsent(spec.OneCopyFewer, 2),
+				step.wantPhase(2, readyForSwap, "pull the disk"),
+				step.swapDisk(2),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		),
-		"erasure coding with an outdated shard": of(
-			erasure,
+		"erasure coding with two disks down": onThreeDisks(
+			addErasureCodedPool,
 			steps(
-				bs.broken(1, true),
-				bs.unplug(2),
-				bs.broken(1, false),
-				bs.insert("n3"),
-				bs.replace(2),
-				bs.is(2, refused, `PGs of pool "ec"`),
-				bs.intact(),
-				bs.putBack("n3"),
-				bs.withdraw(2),
-				bs.asBefore(2),
-				bs.allCopies(),
+				step.pullDisk(2),
+				step.breakOSD(1),
+				step.insertNewDisk("n3"),
+				step.requestReplacement(2),
+				step.wantPhase(2, refused, `PGs of pool "ec"`),
+				step.wantNoneDestroyed(),
+				step.repairOSD(1),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
 			),
 		),
-		"a controller hides the disks": of(
-			awaitsSwap,
-			bs.minutes(10),
+		"erasure coding with an outdated shard": onThreeDisks(
+			addErasureCodedPool,
 			steps(
-				bs.intact(),
-				bs.putBack("n3"),
-				bs.withdraw(2),
-				bs.asBefore(2),
-				bs.allCopies(),
+				step.breakOSD(1),
+				step.pullDisk(2),
+				step.repairOSD(1),
+				step.insertNewDisk("n3"),
+				step.requestReplacement(2),
+				step.wantPhase(2, refused, `PGs of pool "ec"`),
+				step.wantNoneDestroyed(),
+				step.putDiskBack("n3"),
+				step.cancelReplacement(2),
+				step.wantAsBefore(2),
+				step.wantAllPGsClean(),
+			),
+		),
+		"a controller hides the disks": onThreeDisks(
+			osd2AwaitsSwap,
+			step.waitMinutes(10),
+			steps(
+				step.wantNoneDestroyed(),
+				step.putDiskBack("n3"),
+				step.cancelReplacement(2),
+				step.wantAsBefore(2),
+				step.wantAllPGsClean(),
 			),
 		),
 		"a controller hides both disks of a node": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.guard(true),
-					hide,
-					bs.replace(0, 1),
+					step.enforceInvariants(),
+					hideDisksOfN1,
+					step.requestReplacement(0, 1),
 				),
-				bs.minutes(10),
+				step.waitMinutes(10),
 				steps(
-					bs.is(0, readyForSwap, "you can cancel"),
-					bs.intact(),
-					bs.withdraw(0, 1),
-					reveal,
-					bs.asBefore(0, 1),
-					bs.allCopies(),
+					step.wantPhase(0, readyForSwap, "you can cancel"),
+					step.wantNoneDestroyed(),
+					step.cancelReplacement(0, 1),
+					revealDisksOfN1,
+					step.wantAsBefore(0, 1),
+					step.wantAllPGsClean(),
 				),
 			),
 		},
-		"the new disk is too small": of(
-			steps(bs.fillSingle(70)),
-			awaitsSwap,
+		"the new disk is too small": onThreeDisks(
+			steps(step.fillThreeDisksToPercent(70)),
+			osd2AwaitsSwap,
 			steps(
-				bs.insert("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
-				bs.is(2, readyForSwap, "insert a larger disk"),
-				bs.intact(),
-				bs.insert("n3"),
-				bs.done(2),
+				step.insertNewDisk("n3", func(d *sim.Disk) { d.Size = d.Size * 3 / 4 }),
+				step.wantPhase(2, readyForSwap, "insert a larger disk"),
+				step.wantNoneDestroyed(),
+				step.insertNewDisk("n3"),
+				step.wantReplaced(2),
 			),
 		),
-		"the new disk holds data": of(
-			awaitsSwap,
+		"the new disk holds data": onThreeDisks(
+			osd2AwaitsSwap,
 			steps(
-				bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
-				bs.is(2, readyForSwap, "holds a ext4 signature"),
-				bs.intact(),
-				bs.insert("n3"),
-				bs.done(2),
+				step.insertNewDisk("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
+				step.wantPhase(2, readyForSwap, "holds a ext4 signature"),
+				step.wantNoneDestroyed(),
+				step.insertNewDisk("n3"),
+				step.wantReplaced(2),
 			),
 		),
-		"an OSD that only restarts is not dead": of(
+		"an OSD that only restarts is not dead": onThreeDisks(
 			steps(
-				bs.broken(2, true),
-				bs.replace(2),
-				bs.is(2, accepted, "counts as dead if"),
-				bs.broken(2, false),
+				step.breakOSD(2),
+				step.requestReplacement(2),
+				step.wantPhase(2, accepted, "counts as dead if"),
+				step.repairOSD(2),
 			),
-			bs.minutes(5),
+			step.waitMinutes(5),
 			steps(
-				bs.intact(),
-				bs.osds(3, 3),
-				bs.broken(2, true),
-				spare,
-				bs.intact(),
+				step.wantNoneDestroyed(),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.breakOSD(2),
+				nameSpareDisk,
+				step.wantNoneDestroyed(),
 			),
-			bs.minutes(5),
+			step.waitMinutes(5),
 			steps(
-				bs.broken(2, false),
-				bs.done(2),
-			),
-		),
-		"the first attempt on the new disk fails": of(
-			awaitsSwap,
-			steps(
-				bs.failing(1),
-				bs.insert("n3"),
-				bs.is(2, cephv1.OSDReplacementProvisioning, "mkfs"),
-				bs.deleteJob(spec.MakeName(2)),
-				bs.done(2),
-				bs.allCopies(),
+				step.repairOSD(2),
+				step.wantReplaced(2),
 			),
 		),
-		"the OSD was scaled down first": of(steps(
+		"the first attempt on the new disk fails": onThreeDisks(
+			osd2AwaitsSwap,
+			steps(
+				step.failNextPrepares(1),
+				step.insertNewDisk("n3"),
+				step.wantPhase(2, cephv1.OSDReplacementProvisioning, "mkfs"),
+				step.deleteJob(spec.MakeName(2)),
+				step.wantReplaced(2),
+				step.wantAllPGsClean(),
+			),
+		),
+		"the OSD was scaled down first": onThreeDisks(steps(
 			scaleDown,
-			bs.consent(spec.OneCopyFewer, 0),
-			bs.is(0, readyForSwap, ""),
-			bs.swap(0),
-			bs.done(0),
-			bs.allCopies(),
+			step.requestWithConsent(spec.OneCopyFewer, 0),
+			step.wantPhase(0, readyForSwap, anyText),
+			step.swapDisk(0),
+			step.wantReplaced(0),
+			step.wantAllPGsClean(),
 		)),
-		"a scan comes before the request": of(steps(
-			bs.unplug(2),
-			bs.insert("n3"),
-			bs.rescan(),
-			bs.replace(2),
-			bs.done(2),
-			bs.osds(3, 3),
-			bs.allCopies(),
+		"a scan comes before the request": onThreeDisks(steps(
+			step.pullDisk(2),
+			step.insertNewDisk("n3"),
+			step.rescan(),
+			step.requestReplacement(2),
+			step.wantReplaced(2),
+			step.wantOSDs(osdCount{total: 3, in: 3}),
+			step.wantAllPGsClean(),
 		)),
-		"the disk in the slot is another OSD already": of(steps(
-			bs.unplug(2),
+		"the disk in the slot is another OSD already": onThreeDisks(steps(
+			step.pullDisk(2),
 			addDisk,
-			bs.rescan(),
-			bs.osds(4, 4),
+			step.rescan(),
+			step.wantOSDs(osdCount{total: 4, in: 4}),
 			moveToOldSlot,
-			bs.replace(2),
-			bs.is(2, readyForSwap, "kubectl castellan osd replace abandon 2"),
-			bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
-			bs.osds(3, 3),
-			bs.allCopies(),
+			step.requestReplacement(2),
+			step.wantPhase(2, readyForSwap, "kubectl castellan osd replace abandon 2"),
+			step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(2), 2),
+			step.wantOSDs(osdCount{total: 3, in: 3}),
+			step.wantAllPGsClean(),
 		)),
 	})
 }
 
-// threeOnPVCs has three hosts with one OSD on PVCs each.
-func threeOnPVCs() options {
-	o := onPVCs(false)
-	four := o.change
+// threeHostsOnPVCs has three hosts with one OSD on PVCs each.
+func threeHostsOnPVCs() clusterOptions {
+	o := onPinnedPVCs()
+	withFourOSDs := o.change
 	o.nodes = 3
 	o.name = "three on PVCs"
 	o.change = func(cl *cephv1.CephCluster) {
-		four(cl)
+		withFourOSDs(cl)
 		cl.Spec.Storage.StorageClassDeviceSets[0].Count = 3
 	}
 	return o
@@ -735,61 +588,60 @@ func threeOnPVCs() options {
 
 func TestInPlaceOnPVCs(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	o := threeOnPVCs()
-	class := func(name string) kittest.Act {
-		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", name, "10Gi") })
+	threePVCHosts := threeHostsOnPVCs()
+	useStorageClass := func(name string) kittest.Act {
+		return step.editDeviceSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = claimTemplate("data", name, "10Gi") })
 	}
 
-	// The two old PVCs are kept.
-	bs.stories(t, "", map[string]story{
+	// The cluster starts with six PVCs. A replacement in place adds two, and keeps the two old ones.
+	playAllWithFaults(t, noQuickStory, map[string]story{
 		"a working volume": {
-			cluster: o,
+			cluster: threePVCHosts,
 			acts: steps(
-				bs.consent(spec.OneCopyFewer, 1),
-				bs.done(1),
-				bs.allCopies(),
-				bs.pvcs(8, 0),
+				step.requestWithConsent(spec.OneCopyFewer, 1),
+				step.wantReplaced(1),
+				step.wantAllPGsClean(),
+				step.wantPVCs(8),
 			),
 		},
 		"no volume, and cancelled": {
-			cluster: o,
+			cluster: threePVCHosts,
 			acts: steps(
-				class(sim.ExhaustedClass),
-				bs.consent(spec.OneCopyFewer, 1),
-				bs.is(1, destroying, "has a blank volume"),
-				bs.intact(),
-				bs.withdraw(1),
-				bs.asBefore(1),
-				bs.pvcs(6, 0),
+				useStorageClass(sim.ExhaustedClass),
+				step.requestWithConsent(spec.OneCopyFewer, 1),
+				step.wantPhase(1, destroying, "has a blank volume"),
+				step.wantNoneDestroyed(),
+				step.cancelReplacement(1),
+				step.wantAsBefore(1),
+				step.wantPVCs(6),
 			),
 		},
 	})
 
-	bs.playAll(t, map[string]story{
+	playAll(t, map[string]story{
 		"a dead volume": {
-			cluster: o,
+			cluster: threePVCHosts,
 			acts: slices.Concat(
 				steps(
-					bs.broken(1, true),
-					bs.replace(1),
-					bs.intact(),
+					step.breakOSD(1),
+					step.requestReplacement(1),
+					step.wantNoneDestroyed(),
 				),
-				bs.minutes(5),
+				step.waitMinutes(5),
 				steps(
-					bs.broken(1, false),
-					bs.done(1),
-					bs.allCopies(),
+					step.repairOSD(1),
+					step.wantReplaced(1),
+					step.wantAllPGsClean(),
 				),
 			),
 		},
 		"the new volume holds data": {
-			cluster: o,
+			cluster: threePVCHosts,
 			acts: steps(
-				class(sim.UsedClass),
-				bs.consent(spec.OneCopyFewer, 1),
-				bs.is(1, destroying, "has a blank volume"),
-				bs.intact(),
+				useStorageClass(sim.UsedClass),
+				step.requestWithConsent(spec.OneCopyFewer, 1),
+				step.wantPhase(1, destroying, "has a blank volume"),
+				step.wantNoneDestroyed(),
 			),
 		},
 	})

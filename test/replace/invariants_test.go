@@ -28,57 +28,67 @@ import (
 // invariantChecker verifies after every effect and simulation step that a replacement preserves
 // CRUSH placement, the content of remaining disks, and all unrelated OSDs.
 type invariantChecker struct {
+	// places and uuids are those of each OSD when the checks began.
 	places map[int]string
 	uuids  map[int]string
-	// fresh holds the new uuids. If once is set, each OSD may get only one.
-	fresh map[int]string
-	once  bool
-	// free are OSDs whose ids may be removed and recreated in the same location.
-	free []int
-	// held is what was on each disk, by serial.
-	held map[string][]held
+	// contents is what was on each disk then, by serial number.
+	contents map[string][]diskContent
+	// newUUIDs holds the latest UUID of each OSD that has been rebuilt since.
+	newUUIDs map[int]string
+	except   exceptions
 }
 
-// held is an OSD, or its volume, on a disk.
-type held struct {
-	id               int
-	uuid, vol, where string
-	role             device.Role
+// exceptions relaxes the rules of invariantChecker for one test.
+type exceptions struct {
+	// mayPurge are OSDs that may leave Ceph's maps: by a removal, an abandoned replacement or ceph-volume's rollback.
+	mayPurge []int
+	// mayRebuildTwice lets an OSD get more than one new UUID, as it does after a failed attempt.
+	mayRebuildTwice bool
 }
 
-func (h held) String() string {
+// diskContent is an OSD, or its volume, on a disk.
+type diskContent struct {
+	id   int
+	uuid string
+	// vol is the UUID of the logical volume, and where is "VG/LV". For a raw OSD, they are "" and "raw".
+	vol, where string
+	role       device.Role
+}
+
+func (h diskContent) String() string {
 	return fmt.Sprintf("%s of osd.%d (%s, %s %s)", h.role, h.id, h.uuid, h.where, h.vol)
 }
 
-// guard starts the invariant checks. once also detects an OSD that is recreated twice, for runs
-// without failed attempts. The ids in free may leave the maps, through an abandon or a rollback.
-func (bs fixtures) guard(once bool, free ...int) kittest.Act {
-	return bs.expect("guard", func(ctx context.Context, b *fixture) error {
-		g := &invariantChecker{places: map[int]string{}, uuids: map[int]string{}, fresh: map[int]string{}, once: once, free: free, held: b.held()}
-		m, places, err := b.places(ctx)
+// enforceInvariants starts an invariantChecker, which compares all later states with the current one.
+func (stepBuilder) enforceInvariants() kittest.Act { return step.enforceInvariantsExcept(exceptions{}) }
+
+func (stepBuilder) enforceInvariantsExcept(except exceptions) kittest.Act {
+	return step.expect("guard", func(ctx context.Context, env *testEnv) error {
+		checker := &invariantChecker{places: map[int]string{}, uuids: map[int]string{}, newUUIDs: map[int]string{}, except: except, contents: env.diskContents()}
+		m, places, err := env.crushPlaces(ctx)
 		if err != nil {
 			return err
 		}
 		for _, o := range m.OSDs {
-			g.places[o.ID] = places[o.ID]
-			g.uuids[o.ID] = o.UUID
+			checker.places[o.ID] = places[o.ID]
+			checker.uuids[o.ID] = o.UUID
 		}
 
-		if len(g.places) == 0 || len(g.held) == 0 {
-			return fmt.Errorf("nothing to guard: %d OSDs on %d disks", len(g.places), len(g.held))
+		if len(checker.places) == 0 || len(checker.contents) == 0 {
+			return fmt.Errorf("nothing to guard: %d OSDs on %d disks", len(checker.places), len(checker.contents))
 		}
-		b.keeper = g
+		env.invariants = checker
 		return nil
 	})
 }
 
-// places returns each OSD's CRUSH weight, class and bucket.
-func (b *fixture) places(ctx context.Context) (cephosd.Map, map[int]string, error) {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+// crushPlaces returns each OSD's CRUSH weight, class and bucket.
+func (env *testEnv) crushPlaces(ctx context.Context) (cephosd.Map, map[int]string, error) {
+	m, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
 		return m, nil, err
 	}
-	tree, err := cephosd.New(b.ceph).Tree(ctx)
+	tree, err := cephosd.New(env.ceph).Tree(ctx)
 	if err != nil {
 		return m, nil, err
 	}
@@ -91,108 +101,110 @@ func (b *fixture) places(ctx context.Context) (cephosd.Map, map[int]string, erro
 	return m, all, nil
 }
 
-// held returns the content of every disk.
-func (b *fixture) held() map[string][]held {
-	all := map[string][]held{}
+// diskContents returns the content of every disk.
+func (env *testEnv) diskContents() map[string][]diskContent {
+	all := map[string][]diskContent{}
 	for _, node := range []string{"n1", "n2", "n3", "n4"} {
-		for _, d := range b.sim.Disks(node) {
+		for _, d := range env.sim.Disks(node) {
 			if d.OSD != nil {
-				all[d.Serial] = append(all[d.Serial], held{id: d.OSD.ID, uuid: d.OSD.UUID, role: d.OSD.Role, where: "raw"})
+				all[d.Serial] = append(all[d.Serial], diskContent{id: d.OSD.ID, uuid: d.OSD.UUID, role: d.OSD.Role, where: "raw"})
 			}
 			for _, v := range d.Volumes {
-				all[d.Serial] = append(all[d.Serial], held{id: v.OSD.ID, uuid: v.OSD.UUID, vol: v.UUID, where: v.VG + "/" + v.Name, role: v.OSD.Role})
+				all[d.Serial] = append(all[d.Serial], diskContent{id: v.OSD.ID, uuid: v.OSD.UUID, vol: v.UUID, where: v.VG + "/" + v.Name, role: v.OSD.Role})
 			}
 		}
 	}
 	return all
 }
 
-// watch checks the invariants.
-func (g *invariantChecker) watch(ctx context.Context, b *fixture) {
-	m, places, err := b.places(ctx)
+// checkAll records a violation for each OSD and disk that has changed in a way that no request allows.
+func (checker *invariantChecker) checkAll(ctx context.Context, env *testEnv) {
+	m, places, err := env.crushPlaces(ctx)
 	if err != nil {
-		b.violation("looking at the OSDs: %v", err)
+		env.violation("looking at the OSDs: %v", err)
 		return
 	}
 
 	for _, o := range m.OSDs {
-		if _, known := g.places[o.ID]; !known {
-			b.violation("rule disks-keep-osds: osd.%d (%s) was created although no OSD is missing", o.ID, o.UUID)
+		if _, known := checker.places[o.ID]; !known {
+			env.violation("rule disks-keep-osds: osd.%d (%s) was created although no OSD is missing", o.ID, o.UUID)
 		}
 	}
 
-	for _, id := range slices.Sorted(maps.Keys(g.places)) {
+	for _, id := range slices.Sorted(maps.Keys(checker.places)) {
 		o, exists := m.Find(id)
 		switch {
-		case !exists && slices.Contains(g.free, id):
+		case !exists && slices.Contains(checker.except.mayPurge, id):
 			continue
-		case slices.Contains(g.free, id):
+		case slices.Contains(checker.except.mayPurge, id):
 			// Its location is checked at the end.
 		case !exists:
-			b.violation("rule same-crush-place: osd.%d is not in the OSD map", id)
+			env.violation("rule same-crush-place: osd.%d is not in the OSD map", id)
 			continue
-		case places[id] != g.places[id]:
-			b.violation("rule same-crush-place: osd.%d was %s in CRUSH and is %s", id, g.places[id], places[id])
+		case places[id] != checker.places[id]:
+			env.violation("rule same-crush-place: osd.%d was %s in CRUSH and is %s", id, checker.places[id], places[id])
 		}
 
-		if o.UUID == g.uuids[id] || o.Destroyed() && b.asked[id] {
+		// Only an OSD with a request may be destroyed or get a new UUID.
+		if o.UUID == checker.uuids[id] || o.Destroyed() && env.requested[id] {
 			continue
 		}
-		if !b.asked[id] {
-			b.violation("rule disks-keep-osds: osd.%d had the uuid %s and has %s, state %v without a request", id, g.uuids[id], o.UUID, o.State)
+		if !env.requested[id] {
+			env.violation("rule disks-keep-osds: osd.%d had the uuid %s and has %s, state %v without a request", id, checker.uuids[id], o.UUID, o.State)
 		}
-		if was := g.fresh[id]; g.once && was != "" && was != o.UUID {
-			b.violation("osd.%d was made twice: %s and %s", id, was, o.UUID)
+		if was := checker.newUUIDs[id]; !checker.except.mayRebuildTwice && was != "" && was != o.UUID {
+			env.violation("osd.%d was made twice: %s and %s", id, was, o.UUID)
 		}
-		g.fresh[id] = o.UUID
+		checker.newUUIDs[id] = o.UUID
 	}
 
-	g.disks(b)
+	checker.checkDisks(env)
 }
 
-// disks checks that other OSDs' volumes are unchanged and that only replaced OSDs are added to a
+// checkDisks checks that other OSDs' volumes are unchanged and that only replaced OSDs are added to a
 // disk.
-func (g *invariantChecker) disks(b *fixture) {
-	for serial, now := range b.held() {
-		was := g.held[serial]
+func (checker *invariantChecker) checkDisks(env *testEnv) {
+	for serial, now := range env.diskContents() {
+		was := checker.contents[serial]
 		for _, h := range was {
-			if !b.asked[h.id] && !slices.Contains(now, h) {
-				b.violation("rule disks-keep-osds: disk %s has %v no more", serial, h)
+			if !env.requested[h.id] && !slices.Contains(now, h) {
+				env.violation("rule disks-keep-osds: disk %s has %v no more", serial, h)
 			}
 		}
 		for _, h := range now {
 			switch {
 			case slices.Contains(was, h):
-			case !b.asked[h.id]:
-				b.violation("rule disks-keep-osds: disk %s was given %v without a request", serial, h)
-			case len(was) > 0 && !slices.ContainsFunc(was, func(o held) bool { return o.id == h.id && o.role == h.role }):
-				b.violation("rule disks-keep-osds: disk %s, which is others', was given %v: %v", serial, h, was)
+				// It was there from the start.
+			case !env.requested[h.id]:
+				env.violation("rule disks-keep-osds: disk %s was given %v without a request", serial, h)
+			case len(was) > 0 && !slices.ContainsFunc(was, func(o diskContent) bool { return o.id == h.id && o.role == h.role }):
+				env.violation("rule disks-keep-osds: disk %s, which belongs to other OSDs, was given %v; it held %v", serial, h, was)
 			}
 		}
 	}
 }
 
 // fork returns a copy.
-func (g *invariantChecker) fork() *invariantChecker {
-	if g == nil {
+func (checker *invariantChecker) fork() *invariantChecker {
+	if checker == nil {
 		return nil
 	}
-	f := *g
-	f.fresh = maps.Clone(g.fresh)
+	f := *checker
+	f.newUUIDs = maps.Clone(checker.newUUIDs)
 	return &f
 }
 
 // violation records a broken invariant.
-func (b *fixture) violation(format string, args ...any) {
-	b.broken = append(b.broken, fmt.Sprintf(format, args...))
+func (env *testEnv) violation(format string, args ...any) {
+	env.violations = append(env.violations, fmt.Sprintf(format, args...))
 }
 
-// command checks each Ceph command against two rules as it is sent.
+// checkCommand checks each Ceph command against two rules as it is sent.
 //
 //	safe-destroy   An OSD is destroyed or purged only when it is down, has no pod and is safe to destroy. The exception is a
 //	               replacement in place: the new disk is there, and Ceph has all data without the OSD or the user accepts the loss.
 //	requested-out  No OSD is marked out without a request.
-func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
+func (env *testEnv) checkCommand(_ ceph.Target, cmd ceph.Command) {
 	switch cmd.Prefix {
 	case "osd out", "osd in", "osd down", "osd destroy", "osd purge", "osd reweight":
 	default:
@@ -201,54 +213,54 @@ func (b *fixture) command(_ ceph.Target, cmd ceph.Command) {
 
 	ctx := context.Background()
 	for _, id := range idsOf(cmd) {
-		if !b.asked[id] {
-			b.violation("rule requested-out: %s: there is no request for osd.%d", cmd, id)
+		if !env.requested[id] {
+			env.violation("rule requested-out: %s: there is no request for osd.%d", cmd, id)
 		}
 		if cmd.Prefix != "osd destroy" && cmd.Prefix != "osd purge" {
 			continue
 		}
 		if _, forced := cmd.Args["yes_i_really_mean_it"]; forced {
 			if cmd.Prefix == "osd destroy" { // the simulated rollback purges
-				b.checkForcedDestroy(ctx, id)
+				env.checkForcedDestroy(ctx, id)
 			}
 			continue
 		}
 
-		m, err := cephosd.New(b.ceph).Dump(ctx)
+		m, err := cephosd.New(env.ceph).Dump(ctx)
 		if err != nil {
 			continue
 		}
 		if o, ok := m.Find(id); ok && !o.Destroyed() {
-			safety, err := cephosd.New(b.ceph).Safety(ctx, id)
+			safety, err := cephosd.New(env.ceph).Safety(ctx, id)
 			if err != nil || !safety.Safe || safety.Up {
-				b.violation("rule safe-destroy: %s: up %v, %s, %v", cmd, safety.Up, safety.Why, err)
+				env.violation("rule safe-destroy: %s: up %v, %s, %v", cmd, safety.Up, safety.Why, err)
 			}
 		}
 
 		var list corev1.PodList
-		err = b.c.List(ctx, &list, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
+		err = env.client.List(ctx, &list, client.InNamespace(env.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
 		kube.FilterPods(&list)
 		switch {
 		case err != nil:
-			b.violation("rule safe-destroy: %s: listing pods: %v", cmd, err)
+			env.violation("rule safe-destroy: %s: listing pods: %v", cmd, err)
 		case len(list.Items) > 0:
-			b.violation("rule safe-destroy: %s: pod %s is there", cmd, list.Items[0].Name)
+			env.violation("rule safe-destroy: %s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}
 }
 
 // checkForcedDestroy checks a destroy that skips Ceph's own check: the OSD has no pod, and its node has a usable disk for it.
-// check finds out whether data was lost.
-func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
+// Whether data was lost is left to testEnv.check.
+func (env *testEnv) checkForcedDestroy(ctx context.Context, id int) {
 	var d appsv1.Deployment
 	var pods corev1.PodList
 	err := errors.Join(
-		b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d),
-		b.c.List(ctx, &pods, client.InNamespace(b.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}),
+		env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d),
+		env.client.List(ctx, &pods, client.InNamespace(env.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)}),
 	)
 	kube.FilterPods(&pods)
 	if err != nil || len(pods.Items) > 0 {
-		b.violation("rule safe-destroy: osd.%d is destroyed by force with %d pods, want none (%v)", id, len(pods.Items), err)
+		env.violation("rule safe-destroy: osd.%d is destroyed by force with %d pods, want none (%v)", id, len(pods.Items), err)
 	}
 
 	usable := func(disk *sim.Disk) bool {
@@ -256,16 +268,16 @@ func (b *fixture) checkForcedDestroy(ctx context.Context, id int) {
 		blank := disk.OSD == nil && len(disk.Volumes) == 0 && disk.FSType+disk.PartTable == ""
 		return (own || blank) && disk.ReadError+disk.WriteError == ""
 	}
-	if d.Labels[names.PVCLabel] == "" && !slices.ContainsFunc(b.sim.Disks(spec.HostOf(&d)), usable) {
-		b.violation("rule safe-destroy: osd.%d is destroyed by force before its new disk is there", id)
+	if d.Labels[names.PVCLabel] == "" && !slices.ContainsFunc(env.sim.Disks(spec.HostOf(&d)), usable) {
+		env.violation("rule safe-destroy: osd.%d is destroyed by force before its new disk is there", id)
 	}
 }
 
-// pods checks that no OSD has two pods.
-func (b *fixture) pods(ctx context.Context) {
+// checkOnePodPerOSD checks that no OSD has two pods.
+func (env *testEnv) checkOnePodPerOSD(ctx context.Context) {
 	var list corev1.PodList
-	if err := b.c.List(ctx, &list, client.InNamespace(b.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
-		b.violation("listing pods: %v", err)
+	if err := env.client.List(ctx, &list, client.InNamespace(env.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
+		env.violation("listing pods: %v", err)
 		return
 	}
 
@@ -275,48 +287,48 @@ func (b *fixture) pods(ctx context.Context) {
 			continue
 		}
 		if other := seen[p.Labels[names.OSDIDLabel]]; other != "" {
-			b.violation("rule one-pod-per-osd: pods %s and %s run one OSD", p.Name, other)
+			env.violation("rule one-pod-per-osd: pods %s and %s run one OSD", p.Name, other)
 		}
 		seen[p.Labels[names.OSDIDLabel]] = p.Name
 	}
 }
 
 // check returns recorded violations and checks the state after an effect.
-func (b *fixture) check(ctx context.Context, e kit.Effect) error {
+func (env *testEnv) check(ctx context.Context, e kit.Effect) error {
 	if e.What != "" {
-		b.effects++
-		b.oneJobPerNode(ctx)
-		b.runTamper(ctx)
+		env.effects++
+		env.checkOneJobPerNode(ctx)
+		env.runTamper(ctx)
 	}
 
-	if b.keeper != nil {
-		b.keeper.watch(ctx, b)
+	if env.invariants != nil {
+		env.invariants.checkAll(ctx, env)
 	}
-	b.sim.Replacing(func(r *sim.Replacements) {
+	env.sim.Replacing(func(r *sim.Replacements) {
 		for _, serial := range r.Made {
-			if b.protected[serial] {
-				b.violation("rule blank-disks-only: an OSD was made on disk %s", serial)
+			if env.protected[serial] {
+				env.violation("rule blank-disks-only: an OSD was made on disk %s", serial)
 			}
 		}
 	})
 
-	if lost := b.ceph.DataLost(); len(lost) > 0 && !slices.Contains(slices.Collect(maps.Values(b.lost)), true) {
-		b.violation("data lost: %v", lost)
+	if lost := env.ceph.DataLost(); len(lost) > 0 && !slices.Contains(slices.Collect(maps.Values(env.lossAccepted)), true) {
+		env.violation("data lost: %v", lost)
 	}
 
-	if len(b.broken) == 0 {
+	if len(env.violations) == 0 {
 		return nil
 	}
-	err := fmt.Errorf("%s", strings.Join(b.broken, "; "))
-	b.broken = nil
+	err := fmt.Errorf("%s", strings.Join(env.violations, "; "))
+	env.violations = nil
 	return err
 }
 
-// oneJobPerNode checks that no two unfinished Jobs write to the disks of one node.
-func (b *fixture) oneJobPerNode(ctx context.Context) {
+// checkOneJobPerNode checks that no two unfinished Jobs write to the disks of one node.
+func (env *testEnv) checkOneJobPerNode(ctx context.Context) {
 	var list batchv1.JobList
-	if err := b.c.List(ctx, &list, client.InNamespace(b.ns)); err != nil {
-		b.violation("listing Jobs: %v", err)
+	if err := env.client.List(ctx, &list, client.InNamespace(env.ns)); err != nil {
+		env.violation("listing Jobs: %v", err)
 	}
 
 	writer := map[string]string{}
@@ -327,28 +339,29 @@ func (b *fixture) oneJobPerNode(ctx context.Context) {
 			continue
 		}
 		if other := writer[host]; other != "" {
-			b.violation("Jobs %s and %s write to the disks of node %s together", other, j.Name, host)
+			env.violation("Jobs %s and %s write to the disks of node %s together", other, j.Name, host)
 		}
 		writer[host] = j.Name
 	}
 }
 
-// guard checks every Ceph command against the rules safe-destroy and requested-out.
+// guard checks every Ceph command of a rig against the rules safe-destroy and requested-out.
 type guard struct {
-	mu    sync.Mutex
-	r     *rig
-	wrong []string
-	// asked marks OSDs with a user request; others must not be touched.
-	asked map[int]bool
+	mu         sync.Mutex
+	r          *rig
+	violations []string
+	// requested marks OSDs with a user request; others must not be touched.
+	requested map[int]bool
 }
 
+// watchOver returns a guard that fails the test, when it ends, for each violation and for lost data.
 func watchOver(r *rig) *guard {
-	g := &guard{r: r, asked: map[int]bool{}}
+	g := &guard{r: r, requested: map[int]bool{}}
 	r.ceph.OnCommand(g.command)
 	r.t.Cleanup(func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		for _, w := range g.wrong {
+		for _, w := range g.violations {
 			r.t.Error(w)
 		}
 		if lost := r.ceph.DataLost(); len(lost) > 0 {
@@ -358,18 +371,18 @@ func watchOver(r *rig) *guard {
 	return g
 }
 
-func (g *guard) ask(ids ...int) {
+func (g *guard) allowCommandsFor(ids ...int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for _, id := range ids {
-		g.asked[id] = true
+		g.requested[id] = true
 	}
 }
 
 func (g *guard) violation(format string, args ...any) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.wrong = append(g.wrong, fmt.Sprintf(format, args...))
+	g.violations = append(g.violations, fmt.Sprintf(format, args...))
 }
 
 func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
@@ -381,7 +394,7 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 
 	for _, id := range idsOf(cmd) {
 		g.mu.Lock()
-		asked := g.asked[id]
+		asked := g.requested[id]
 		g.mu.Unlock()
 		if !asked {
 			g.violation("%s: there is no request for osd.%d", cmd, id)
@@ -400,13 +413,14 @@ func (g *guard) command(_ ceph.Target, cmd ceph.Command) {
 		}
 
 		var list corev1.PodList
-		err = g.r.c.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
+		err = g.r.client.List(context.Background(), &list, client.InNamespace(g.r.ns), client.MatchingLabels{names.OSDIDLabel: fmt.Sprint(id)})
 		if err == nil && len(list.Items) > 0 {
 			g.violation("%s: pod %s is there", cmd, list.Items[0].Name)
 		}
 	}
 }
 
+// idsOf returns the IDs of the OSDs that a command names.
 func idsOf(cmd ceph.Command) []int {
 	var ids []int
 	add := func(v any) {
@@ -426,11 +440,11 @@ func idsOf(cmd ceph.Command) []int {
 	return ids
 }
 
-// onePodEach checks that no two pods run one OSD.
-func (r *rig) onePodEach() {
+// checkOnePodPerOSD checks that no two pods run one OSD.
+func (r *rig) checkOnePodPerOSD() {
 	r.t.Helper()
 	var list corev1.PodList
-	if err := r.c.List(r.t.Context(), &list, client.InNamespace(r.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
+	if err := r.client.List(r.t.Context(), &list, client.InNamespace(r.ns), client.HasLabels{names.OSDIDLabel}); err != nil {
 		r.t.Fatal(err)
 	}
 

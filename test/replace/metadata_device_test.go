@@ -17,14 +17,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/spec"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
-	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// askMetadata requests a metadata device replacement on each OSD of the set, or withdraws it if
+// requestMetadataReplacement requests a metadata device replacement on each tracked OSD, or withdraws it if
 // confirmation is nil.
-func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
-	return bs.each("change the request for the metadata device", func(ctx context.Context, b *fixture, id int) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) {
+func (stepBuilder) requestMetadataReplacement(confirmation func(id int) string) kittest.Act {
+	return step.forEachTracked("change the request for the metadata device", func(ctx context.Context, env *testEnv, id int) error {
+		return env.editDeployment(ctx, id, func(d *appsv1.Deployment) {
 			delete(d.Annotations, names.ReplaceMetadataDeviceAnnotation)
 			if confirmation != nil {
 				d.Annotations[names.ReplaceMetadataDeviceAnnotation] = confirmation(id)
@@ -33,22 +32,27 @@ func (bs fixtures) askMetadata(confirmation func(id int) string) kittest.Act {
 	})
 }
 
-// dataOn records the set's data disks, or asserts that they are unchanged.
-func (bs fixtures) dataOn(note bool) kittest.Act {
-	return bs.each(fmt.Sprintf("where the data is, noted %v", note), func(ctx context.Context, b *fixture, id int) error {
-		m, err := cephosd.New(b.ceph).Dump(ctx)
+// recordDataDisks records which disk holds the data of each tracked OSD.
+func (stepBuilder) recordDataDisks() kittest.Act { return step.recordOrCompareDataDisks(true) }
+
+// wantSameDataDisks asserts that each tracked OSD is on the disk that recordDataDisks found.
+func (stepBuilder) wantSameDataDisks() kittest.Act { return step.recordOrCompareDataDisks(false) }
+
+func (stepBuilder) recordOrCompareDataDisks(record bool) kittest.Act {
+	return step.forEachTracked(fmt.Sprintf("where the data is, noted %v", record), func(ctx context.Context, env *testEnv, id int) error {
+		m, err := cephosd.New(env.ceph).Dump(ctx)
 		if err != nil {
 			return err
 		}
 		o, _ := m.Find(id)
-		_, d := b.sim.DiskOfOSD(o.UUID)
+		_, d := env.sim.DiskOfOSD(o.UUID)
 		switch {
 		case d == nil:
 			return fmt.Errorf("osd.%d is on no disk", id)
-		case note:
-			b.disk[id] = d.Serial
-		case b.disk[id] != d.Serial:
-			return fmt.Errorf("osd.%d was on disk %s and is on %s", id, b.disk[id], d.Serial)
+		case record:
+			env.dataDiskSerial[id] = d.Serial
+		case env.dataDiskSerial[id] != d.Serial:
+			return fmt.Errorf("osd.%d was on disk %s and is on %s", id, env.dataDiskSerial[id], d.Serial)
 		}
 		return nil
 	})
@@ -57,93 +61,92 @@ func (bs fixtures) dataOn(note bool) kittest.Act {
 // Replacing a healthy metadata device drains, destroys and rebuilds all its OSDs on their existing
 // data disks.
 func TestMetadataDevice(t *testing.T) {
-	bs := fixtures{}
-	b, _ := bs.play(t, fast,
-		bs.trackSet(isDB),
-		bs.dataOn(true),
-		bs.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
-		bs.is(0, cephv1.OSDReplacementRefused, "castellan.ceph.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.swapShared(isDB),
-		bs.allDone(),
-		bs.dataOn(false),
-		bs.act("their databases are on the new device", func(ctx context.Context, b *fixture) error {
-			if ids, _, _ := b.sharing(ctx, 0, isDB); !slices.Equal(ids, b.set()) {
-				return fmt.Errorf("the new device has the databases of %v, want %v", ids, b.set())
+	env, _ := play(t, withMetadataDevice,
+		step.trackOSDsSharing(metadataDevice),
+		step.recordDataDisks(),
+		step.annotate(names.ReplaceMetadataDeviceAnnotation, spec.MetadataConfirmation(0), 0),
+		step.wantPhase(0, cephv1.OSDReplacementRefused, "castellan.ceph.io/replace-metadata-device=yes-really-replace-metadata-of-osd-"),
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.swapShared(metadataDevice),
+		step.wantAllReplaced(),
+		step.wantSameDataDisks(),
+		step.act("their databases are on the new device", func(ctx context.Context, env *testEnv) error {
+			if ids, _, _ := env.findOSDsSharing(ctx, 0, metadataDevice); !slices.Equal(ids, env.trackedIDs()) {
+				return fmt.Errorf("the new device has the databases of %v, want %v", ids, env.trackedIDs())
 			}
 			return nil
 		}),
 	)
 
-	if n := b.countEvents(spec.Name(b.set()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
-		t.Errorf("the other OSD got %d events OSDReplaceAccepted, want 1: %v", n, b.events)
+	if n := env.countEvents(spec.Name(env.trackedIDs()[1]), "OSDReplaceAccepted", "osd.0"); n != 1 {
+		t.Errorf("the other OSD got %d events OSDReplaceAccepted, want 1: %v", n, env.events)
 	}
 }
 
 func TestCrashMetadataDevice(t *testing.T) {
 	testlevel.Slow(t)
-	for name, o := range map[string]options{"plain": fast, "encrypted": sealed} {
+	for name, o := range map[string]clusterOptions{"plain": withMetadataDevice, "encrypted": encryptedWithMetadataDevice} {
 		t.Run(name, func(t *testing.T) {
-			bs := fixtures{}
-			bs.crash(t, o,
-				bs.guard(true),
-				bs.trackSet(isDB),
-				bs.dataOn(true),
-				bs.askMetadata(spec.MetadataConfirmation),
-				bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-				bs.swapShared(isDB),
-				bs.allDone(),
-				bs.dataOn(false),
+			playWithCrashes(t, o,
+				step.enforceInvariants(),
+				step.trackOSDsSharing(metadataDevice),
+				step.recordDataDisks(),
+				step.requestMetadataReplacement(spec.MetadataConfirmation),
+				step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+				step.swapShared(metadataDevice),
+				step.wantAllReplaced(),
+				step.wantSameDataDisks(),
 			)
 		})
 	}
 }
 
-// A cancel during the drain restores the whole set.
+// A cancel during the drain restores all OSDs of the device.
 func TestMetadataCancel(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
-	bs.play(t, fast,
-		bs.trackSet(isDB),
-		hold,
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementDraining, ""),
-		bs.askMetadata(nil),
-		bs.each("as before", func(ctx context.Context, b *fixture, id int) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
+	pauseRecovery := step.act("hold the recovery", func(ctx context.Context, env *testEnv) error {
+		return cephosd.SetFlag("norecover").Do(ctx, env.ceph)
+	})
+	play(t, withMetadataDevice,
+		step.trackOSDsSharing(metadataDevice),
+		pauseRecovery,
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantAllInPhase(cephv1.OSDReplacementDraining, anyText),
+		step.requestMetadataReplacement(nil), // removes the request
+		step.forEachTracked("as before", func(ctx context.Context, env *testEnv, id int) error {
+			m, err := cephosd.New(env.ceph).Dump(ctx)
 			o, _ := m.Find(id)
 			var d appsv1.Deployment
-			if err := errors.Join(err, b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d)); err != nil {
+			if err := errors.Join(err, env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(id)}, &d)); err != nil {
 				return err
 			}
 			if !bool(o.Up) ||
 				!bool(o.In) ||
-				o.UUID != b.uuid[id] ||
+				o.UUID != env.oldUUID[id] ||
 				spec.Replacing(d.Annotations) ||
 				*d.Spec.Replicas != 1 ||
 				d.Labels["ceph.rook.io/do-not-reconcile"] != "" {
-				return fmt.Errorf("osd.%d is not as before: %+v, %s", id, o, b.phase(ctx, id))
+				return fmt.Errorf("osd.%d is not as before: %+v, %s", id, o, env.replacementStatus(ctx, id))
 			}
 			return nil
 		}),
 	)
 }
 
-// lose removes the set's metadata device without a request.
-func (bs fixtures) lose() kittest.Act {
-	return bs.act("the metadata device dies", func(_ context.Context, b *fixture) error {
-		node, d := b.sharedDisk(isDB)
-		b.meta, b.metaNode = d.Name, node
-		b.sim.Pull(node, d.Name)
+// pullMetadataDevice removes the metadata device of the tracked OSDs without a request.
+func (stepBuilder) pullMetadataDevice() kittest.Act {
+	return step.act("the metadata device dies", func(_ context.Context, env *testEnv) error {
+		node, d := env.sharedDisk(metadataDevice)
+		env.metadataDisk, env.metadataNode = d.Name, node
+		env.sim.Pull(node, d.Name)
 		return nil
 	})
 }
 
-func (bs fixtures) newMeta() kittest.Act {
-	return bs.act("a new metadata device", func(_ context.Context, b *fixture) error {
-		b.plug(b.metaNode, b.meta, int(b.meta[2]-'b'))
+func (stepBuilder) insertMetadataDevice() kittest.Act {
+	return step.act("a new metadata device", func(_ context.Context, env *testEnv) error {
+		env.plug(env.metadataNode, env.metadataDisk, slotOf(env.metadataDisk))
 		return nil
 	})
 }
@@ -151,21 +154,20 @@ func (bs fixtures) newMeta() kittest.Act {
 // If the cluster can recover all data, a dead metadata device needs no loss confirmation.
 func TestMetadataDeviceDeadAndRecovered(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.play(t, fast,
-		bs.trackSet(isDB),
-		bs.dataOn(true),
-		bs.lose(),
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.newMeta(),
-		bs.allDone(),
-		bs.dataOn(false),
+	play(t, withMetadataDevice,
+		step.trackOSDsSharing(metadataDevice),
+		step.recordDataDisks(),
+		step.pullMetadataDevice(),
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.insertMetadataDevice(),
+		step.wantAllReplaced(),
+		step.wantSameDataDisks(),
 	)
 }
 
-// three uses three hosts for three copies, leaving nowhere to recover to.
-func three(o options) options {
+// onThreeHosts uses three hosts for three copies, leaving nowhere to recover to.
+func onThreeHosts(o clusterOptions) clusterOptions {
 	o.nodes = 3
 	return o
 }
@@ -174,53 +176,51 @@ func three(o options) options {
 // the new device is there.
 func TestMetadataDeviceDead(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.crash(t, three(fast),
-		bs.guard(true),
-		bs.trackSet(isDB),
-		bs.dataOn(true),
-		bs.lose(),
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.intact(),
-		bs.newMeta(),
-		bs.allDone(),
-		bs.dataOn(false),
-		bs.allCopies(),
+	playWithCrashes(t, onThreeHosts(withMetadataDevice),
+		step.enforceInvariants(),
+		step.trackOSDsSharing(metadataDevice),
+		step.recordDataDisks(),
+		step.pullMetadataDevice(),
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.wantNoneDestroyed(),
+		step.insertMetadataDevice(),
+		step.wantAllReplaced(),
+		step.wantSameDataDisks(),
+		step.wantAllPGsClean(),
 	)
 }
 
+// A working metadata device whose OSDs cannot be drained needs the consent to run with one copy fewer.
 func TestMetadataDeviceInPlace(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	confirmed := func(id int) string { return spec.OneCopyFewer.Added(spec.MetadataConfirmation(id)) }
-	bs.play(t, three(sealed),
-		bs.guard(true),
-		bs.trackSet(isDB),
-		bs.dataOn(true),
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.is(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata --one-copy-fewer"),
-		bs.askMetadata(confirmed),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.intact(),
-		bs.swapShared(isDB),
-		bs.allDone(),
-		bs.dataOn(false),
-		bs.allCopies(),
+	withOneCopyFewer := func(id int) string { return spec.OneCopyFewer.Added(spec.MetadataConfirmation(id)) }
+	play(t, onThreeHosts(encryptedWithMetadataDevice),
+		step.enforceInvariants(),
+		step.trackOSDsSharing(metadataDevice),
+		step.recordDataDisks(),
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantPhase(0, cephv1.OSDReplacementRefused, "osd replace 0 --metadata --one-copy-fewer"),
+		step.requestMetadataReplacement(withOneCopyFewer),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.wantNoneDestroyed(),
+		step.swapShared(metadataDevice),
+		step.wantAllReplaced(),
+		step.wantSameDataDisks(),
+		step.wantAllPGsClean(),
 	)
 }
 
 // The loss confirmation has no effect while the device works, regardless of capacity.
 func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	loss := func(id int) string { return spec.AcceptLoss.Added(spec.MetadataConfirmation(id)) }
-	bs.play(t, three(fast),
-		bs.trackSet(isDB),
-		bs.askMetadata(loss),
-		bs.is(0, cephv1.OSDReplacementRefused, "only 2 are left"),
-		bs.each("all run", func(ctx context.Context, b *fixture, id int) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
+	withAcceptedLoss := func(id int) string { return spec.AcceptLoss.Added(spec.MetadataConfirmation(id)) }
+	play(t, onThreeHosts(withMetadataDevice),
+		step.trackOSDsSharing(metadataDevice),
+		step.requestMetadataReplacement(withAcceptedLoss),
+		step.wantPhase(0, cephv1.OSDReplacementRefused, "only 2 are left"),
+		step.forEachTracked("all run", func(ctx context.Context, env *testEnv, id int) error {
+			m, err := cephosd.New(env.ceph).Dump(ctx)
 			if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 				return fmt.Errorf("osd.%d is %+v, want it up and in: %w", id, o, err)
 			}
@@ -229,50 +229,37 @@ func TestAcceptLossRejectsWorkingDevice(t *testing.T) {
 	)
 }
 
-// swapMeta puts another device into the slot of the metadata device, whatever is there.
-func (bs fixtures) swapMeta() kittest.Act {
-	return bs.act("another metadata device", func(_ context.Context, b *fixture) error {
-		if b.meta == "" {
-			node, d := b.sharedDisk(isDB)
-			b.meta, b.metaNode = d.Name, node
+// swapMetadataDevice puts another device into the slot of the metadata device, whatever is there.
+func (stepBuilder) swapMetadataDevice() kittest.Act {
+	return step.act("another metadata device", func(_ context.Context, env *testEnv) error {
+		if env.metadataDisk == "" {
+			node, d := env.sharedDisk(metadataDevice)
+			env.metadataDisk, env.metadataNode = d.Name, node
 		}
-		b.sim.Pull(b.metaNode, b.meta)
-		b.plug(b.metaNode, b.meta, int(b.meta[2]-'b'))
+		env.sim.Pull(env.metadataNode, env.metadataDisk)
+		env.plug(env.metadataNode, env.metadataDisk, slotOf(env.metadataDisk))
 		return nil
 	})
 }
 
-// failing makes the next attempts fail after claiming the id; 0 turns that off.
-func (bs fixtures) failing(times int) kittest.Act {
-	return bs.act(fmt.Sprintf("%d attempts fail", times), func(_ context.Context, b *fixture) error {
-		b.sim.Replacing(func(r *sim.Replacements) {
-			r.FailMake = nil
-			for range times {
-				r.FailMake = append(r.FailMake, sim.Failure{Message: "mkfs: input/output error", Claimed: true})
-			}
-		})
-		return nil
-	})
-}
-
-// givesUp returns steps in which every attempt on the new metadata device fails, until another
+// replaceMetadataDeviceTwice returns steps in which every attempt on the new metadata device fails, until another
 // device is inserted.
-func (bs fixtures) givesUp() []kittest.Act {
+func (stepBuilder) replaceMetadataDeviceTwice() []kittest.Act {
 	acts := []kittest.Act{
-		bs.trackSet(isDB),
-		bs.dataOn(true),
-		bs.askMetadata(spec.MetadataConfirmation),
-		bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		bs.failing(1000),
-		bs.swapMeta(),
+		step.trackOSDsSharing(metadataDevice),
+		step.recordDataDisks(),
+		step.requestMetadataReplacement(spec.MetadataConfirmation),
+		step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		step.failNextPrepares(1000),
+		step.swapMetadataDevice(),
 	}
 	return append(acts,
-		bs.minute(),
-		bs.minute(),
-		bs.allAre(cephv1.OSDReplacementProvisioning, "then delete Job"),
-		bs.expect("the condition reports it", func(ctx context.Context, b *fixture) error {
+		step.waitAMinute(),
+		step.waitAMinute(),
+		step.wantAllInPhase(cephv1.OSDReplacementProvisioning, "then delete Job"),
+		step.expect("the condition reports it", func(ctx context.Context, env *testEnv) error {
 			var cl cephv1.CephCluster
-			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
 				return err
 			}
 			for _, c := range cl.Status.Conditions {
@@ -282,10 +269,10 @@ func (bs fixtures) givesUp() []kittest.Act {
 			}
 			return fmt.Errorf("want the condition OSDReplacement=False PrepareFailed with the error of mkfs, got %+v", cl.Status.Conditions)
 		}),
-		bs.failing(0),
-		bs.swapMeta(),
-		bs.allDone(),
-		bs.dataOn(false),
+		step.failNextPrepares(0),
+		step.swapMetadataDevice(),
+		step.wantAllReplaced(),
+		step.wantSameDataDisks(),
 	)
 }
 
@@ -293,13 +280,12 @@ func (bs fixtures) givesUp() []kittest.Act {
 // reports share one ConfigMap.
 func TestANewMetadataDeviceThatDies(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	b, _ := bs.play(t, fast, bs.givesUp()...)
+	env, _ := play(t, withMetadataDevice, step.replaceMetadataDeviceTwice()...)
 
-	for _, id := range b.set() {
+	for _, id := range env.trackedIDs() {
 		for _, reason := range []string{"OSDReplaceFailed", "OSDReplaceBlocked"} {
-			if n := b.countEvents(spec.Name(id), reason, "mkfs: input/output error"); n != 1 {
-				t.Errorf("osd.%d got %d events %s, want 1: %v", id, n, reason, b.events)
+			if n := env.countEvents(spec.Name(id), reason, "mkfs: input/output error"); n != 1 {
+				t.Errorf("osd.%d got %d events %s, want 1: %v", id, n, reason, env.events)
 			}
 		}
 	}
@@ -307,6 +293,5 @@ func TestANewMetadataDeviceThatDies(t *testing.T) {
 
 func TestCrashANewMetadataDeviceThatDies(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.crash(t, fast, append([]kittest.Act{bs.guard(false)}, bs.givesUp()...)...)
+	playWithCrashes(t, withMetadataDevice, append([]kittest.Act{step.enforceInvariantsExcept(exceptions{mayRebuildTwice: true})}, step.replaceMetadataDeviceTwice()...)...)
 }

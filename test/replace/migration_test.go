@@ -15,41 +15,43 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// encrypt asks for encrypted OSDs on node n2, which has osd.2 and osd.3.
-func (bs fixtures) encrypt(confirmation string) kittest.Act {
-	return bs.act("encrypt n2", func(ctx context.Context, b *fixture) error {
+const noConfirmation = ""
+
+// encryptN2 asks for encrypted OSDs on node n2, which has osd.2 and osd.3.
+func (stepBuilder) encryptN2(confirmation string) kittest.Act {
+	return step.act("encrypt n2", func(ctx context.Context, env *testEnv) error {
 		for _, id := range []int{2, 3} {
-			b.track(ctx, id)
-			b.asked[id] = b.asked[id] || confirmation != ""
+			env.track(ctx, id)
+			env.requested[id] = env.requested[id] || confirmation != ""
 		}
 
-		cl := b.cluster(ctx)
+		cl := env.cluster(ctx)
 		cl.Spec.Storage.Nodes[1].Config = map[string]string{"encryptedDevice": "true"}
 		cl.Spec.Storage.Migration.Confirmation = confirmation
-		return b.c.Update(ctx, cl)
+		return env.client.Update(ctx, cl)
 	})
 }
 
+// Turning on encryption for n2, with the confirmation, rebuilds both of its OSDs.
 func TestMigration(t *testing.T) {
-	bs := fixtures{}
-	confirmed := bs.encrypt(cephv1.MigrationConfirmation)
-	bs.stories(t, "raw", map[string]story{
+	confirmEncryption := step.encryptN2(cephv1.MigrationConfirmation)
+	playAllWithFaults(t, "raw", map[string]story{
 		"raw": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.guard(true),
-				confirmed,
-				bs.done(2, 3),
-				bs.reports("2 of 6 OSDs are known to be encrypted"),
+				step.enforceInvariants(),
+				confirmEncryption,
+				step.wantReplaced(2, 3),
+				step.wantInStatus("2 of 6 OSDs are known to be encrypted"),
 			},
 		},
 		"with a database": {
-			cluster: fast,
+			cluster: withMetadataDevice,
 			acts: []kittest.Act{
-				bs.guard(true),
-				confirmed,
-				bs.done(2, 3),
-				bs.reports("2 of 8 OSDs are known to be encrypted"),
+				step.enforceInvariants(),
+				confirmEncryption,
+				step.wantReplaced(2, 3),
+				step.wantInStatus("2 of 8 OSDs are known to be encrypted"),
 			},
 		},
 	})
@@ -57,38 +59,37 @@ func TestMigration(t *testing.T) {
 
 func TestMigrationCases(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	confirmed := bs.encrypt(cephv1.MigrationConfirmation)
-	migrate := func(ids ...int) kittest.Act { return bs.request(spec.Migrate, "", ids...) }
+	confirmEncryption := step.encryptN2(cephv1.MigrationConfirmation)
+	migrate := func(ids ...int) kittest.Act { return step.request(spec.Migrate, ids...) }
 
-	failing := func(n int, f sim.Failure) kittest.Act {
-		return bs.act("preparing fails", func(_ context.Context, b *fixture) error {
+	failPrepares := func(n int, f sim.Failure) kittest.Act {
+		return step.act("preparing fails", func(_ context.Context, env *testEnv) error {
 			f.Message = "mkfs"
-			b.sim.Replacing(func(r *sim.Replacements) { r.FailMake = slices.Repeat([]sim.Failure{f}, n) })
+			env.sim.Replacing(func(r *sim.Replacements) { r.FailMake = slices.Repeat([]sim.Failure{f}, n) })
 			return nil
 		})
 	}
-	disk := func(change func(*sim.Disk)) kittest.Act {
-		return bs.act("the disk of osd.2 is unsuitable", func(_ context.Context, b *fixture) error {
-			change(b.sim.Disks("n2")[0])
+	changeDiskOfOSD2 := func(change func(*sim.Disk)) kittest.Act {
+		return step.act("the disk of osd.2 is unsuitable", func(_ context.Context, env *testEnv) error {
+			change(env.sim.Disks("n2")[0])
 			return nil
 		})
 	}
 
 	// Rook leaves the confirmation, and none of this operator's conditions.
-	adopted := bs.act("adopt with a confirmation", func(ctx context.Context, b *fixture) error {
-		cl := b.cluster(ctx)
+	adoptFromRook := step.act("adopt with a confirmation", func(ctx context.Context, env *testEnv) error {
+		cl := env.cluster(ctx)
 		cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
-		if err := b.c.Update(ctx, cl); err != nil {
+		if err := env.client.Update(ctx, cl); err != nil {
 			return err
 		}
 		cl.Status.Conditions = nil
 		cl.Status.SeenUnset = cephv1.SeenUnset{}
-		return b.c.Status().Update(ctx, cl)
+		return env.client.Status().Update(ctx, cl)
 	})
 
-	pending := bs.expect("two are pending", func(ctx context.Context, b *fixture) error {
-		if n := b.cluster(ctx).Status.CephStorage.OSD.MigrationStatus.Pending; n != 2 {
+	wantTwoPending := step.expect("two are pending", func(ctx context.Context, env *testEnv) error {
+		if n := env.cluster(ctx).Status.CephStorage.OSD.MigrationStatus.Pending; n != 2 {
 			return fmt.Errorf("%d migrations are pending, want 2", n)
 		}
 		return nil
@@ -96,123 +97,123 @@ func TestMigrationCases(t *testing.T) {
 
 	for name, s := range map[string]story{
 		"not confirmed": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.encrypt(""),
-				bs.asBefore(2, 3),
+				step.encryptN2(noConfirmation),
+				step.wantAsBefore(2, 3),
 			},
 		},
-		"left from Rook": {
-			cluster: small,
+		"a confirmation left from Rook must be given again": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.encrypt(""),
-				adopted,
-				bs.minute(),
-				bs.asBefore(2, 3),
-				bs.reports("OSDMigration=False ConfirmationInherited"),
-				bs.encrypt(""),
-				confirmed,
-				bs.done(2, 3),
+				step.encryptN2(noConfirmation),
+				adoptFromRook,
+				step.waitAMinute(),
+				step.wantAsBefore(2, 3),
+				step.wantInStatus("OSDMigration=False ConfirmationInherited"),
+				step.encryptN2(noConfirmation),
+				confirmEncryption,
+				step.wantReplaced(2, 3),
 			},
 		},
 		"cancelled": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.holdData(),
-				confirmed,
-				bs.osds(8, 7),
-				pending,
-				bs.encrypt(""),
-				bs.asBefore(2, 3),
+				step.pauseRecovery(),
+				confirmEncryption,
+				step.wantOSDs(osdCount{total: 8, in: 7}),
+				wantTwoPending,
+				step.encryptN2(noConfirmation),
+				step.wantAsBefore(2, 3),
 			},
 		},
 		"one at a time": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.guard(true),
-				bs.holdData(),
+				step.enforceInvariants(),
+				step.pauseRecovery(),
 				migrate(1, 3),
-				bs.is(3, cephv1.OSDReplacementAccepted, "one at a time"),
-				bs.moveData(),
-				bs.done(1, 3),
+				step.wantPhase(3, cephv1.OSDReplacementAccepted, "one at a time"),
+				step.resumeRecovery(),
+				step.wantReplaced(1, 3),
 			},
 		},
 		"never decrypts": {
-			cluster: encrypted,
+			cluster: encryptedDisks,
 			acts: []kittest.Act{
-				bs.edit(func(cl *cephv1.CephCluster) {
+				step.editCluster(func(cl *cephv1.CephCluster) {
 					cl.Spec.Storage.Config = nil
 					cl.Spec.Storage.Migration.Confirmation = cephv1.MigrationConfirmation
 				}),
-				bs.reports("6 of 6 OSDs"),
+				step.wantInStatus("6 of 6 OSDs"),
 			},
 		},
-		"no room": {
-			cluster: options{nodes: 3, disks: 1},
+		"refused without room to drain": {
+			cluster: threeHostsOneDisk,
 			acts: []kittest.Act{
 				migrate(2),
-				bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"),
+				step.wantPhase(2, cephv1.OSDReplacementRefused, "only 2 are left"),
 			},
 		},
-		"no serial": {
-			cluster: small,
+		"a disk without a serial number is skipped": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				disk(func(d *sim.Disk) { d.Serial = "" }),
-				bs.rescan(),
-				confirmed,
-				bs.asBefore(2),
-				bs.done(3),
-				bs.reports("OSDMigration=False NotMigratable"),
+				changeDiskOfOSD2(func(d *sim.Disk) { d.Serial = "" }),
+				step.rescan(),
+				confirmEncryption,
+				step.wantAsBefore(2),
+				step.wantReplaced(3),
+				step.wantInStatus("OSDMigration=False NotMigratable"),
 			},
 		},
-		"a partition": {
-			cluster: small,
+		"a partition is refused": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				disk(func(d *sim.Disk) { d.Type = device.Partition }),
-				bs.rescan(),
+				changeDiskOfOSD2(func(d *sim.Disk) { d.Type = device.Partition }),
+				step.rescan(),
 				migrate(2),
-				bs.is(2, cephv1.OSDReplacementRefused, "whole disk"),
+				step.wantPhase(2, cephv1.OSDReplacementRefused, "whole disk"),
 			},
 		},
 		"the erased disk is not provisioned": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.guard(true),
-				failing(100, sim.Failure{}),
+				step.enforceInvariants(),
+				failPrepares(100, sim.Failure{}),
 				migrate(3, 5),
-				bs.rescan(),
-				bs.is(3, cephv1.OSDReplacementProvisioning, "mkfs"),
-				bs.osds(8, 7),
+				step.rescan(),
+				step.wantPhase(3, cephv1.OSDReplacementProvisioning, "mkfs"),
+				step.wantOSDs(osdCount{total: 8, in: 7}),
 			},
 		},
-		"the id is claimed": {
-			cluster: small,
+		"a failed attempt leaves the id claimed": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				failing(1, sim.Failure{Claimed: true}),
-				confirmed,
-				bs.deleteJob(spec.MakeName(2)),
-				bs.done(2, 3),
+				failPrepares(1, sim.Failure{Claimed: true}),
+				confirmEncryption,
+				step.deleteJob(spec.MakeName(2)),
+				step.wantReplaced(2, 3),
 			},
 		},
-		"the id is lost": {
-			cluster: small,
+		"a failed attempt purges the id": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				failing(1, sim.Failure{Gone: true}),
-				confirmed,
-				bs.deleteJob(spec.MakeName(2)),
-				bs.done(2, 3),
+				failPrepares(1, sim.Failure{Gone: true}),
+				confirmEncryption,
+				step.deleteJob(spec.MakeName(2)),
+				step.wantReplaced(2, 3),
 			},
 		},
 		"abandoned": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				failing(100, sim.Failure{}),
+				failPrepares(100, sim.Failure{}),
 				migrate(3),
-				bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
-				bs.removed(3),
+				step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
+				step.wantRemoved(3),
 			},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
+		t.Run(name, func(t *testing.T) { play(t, s.cluster, s.acts...) })
 	}
 }

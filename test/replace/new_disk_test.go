@@ -25,90 +25,84 @@ import (
 func unreadable(d *sim.Disk) { d.ReadError = "input/output error" }
 func unwritable(d *sim.Disk) { d.WriteError = "input/output error" }
 
-// alter changes the first disk of a node.
-func (bs fixtures) alter(node string, change func(*sim.Disk)) kittest.Act {
-	return bs.act("the disk of "+node+" changes", func(_ context.Context, b *fixture) error {
-		disk := b.sim.Disks(node)[0]
-		b.sim.Replacing(func(*sim.Replacements) { change(disk) })
+// changeFirstDisk changes the first disk of a node.
+func (stepBuilder) changeFirstDisk(node string, change func(*sim.Disk)) kittest.Act {
+	return step.act("the disk of "+node+" changes", func(_ context.Context, env *testEnv) error {
+		disk := env.sim.Disks(node)[0]
+		env.sim.Replacing(func(*sim.Replacements) { change(disk) })
 		return nil
 	})
 }
 
-// nameNewDisk names the disk that was inserted last into a node.
-func (bs fixtures) nameNewDisk(id int, node string) kittest.Act {
-	return bs.act("the user names the new disk", func(ctx context.Context, b *fixture) error {
-		disks := b.sim.Disks(node)
-		return b.change(ctx, id, func(d *appsv1.Deployment) { d.Annotations[names.ReplaceWithAnnotation] = disks[len(disks)-1].Links[0] })
-	})
-}
-
-// volumeOnDisk makes a local block volume of the first disk of a node.
-func (bs fixtures) volumeOnDisk(node string) kittest.Act {
-	return bs.act("a PersistentVolume is made of the disk of "+node, func(ctx context.Context, b *fixture) error {
+// createPVOnFirstDisk makes a local block volume of the first disk of a node.
+func (stepBuilder) createPVOnFirstDisk(node string) kittest.Act {
+	return step.act("a PersistentVolume is made of the disk of "+node, func(ctx context.Context, env *testEnv) error {
 		pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vm-disk"}}
 		pv.Spec.VolumeMode = new(corev1.PersistentVolumeBlock)
-		pv.Spec.Local = &corev1.LocalVolumeSource{Path: b.sim.Disks(node)[0].Links[0]}
+		pv.Spec.Local = &corev1.LocalVolumeSource{Path: env.sim.Disks(node)[0].Links[0]}
 		pv.Spec.NodeAffinity = &corev1.VolumeNodeAffinity{Required: &corev1.NodeSelector{NodeSelectorTerms: []corev1.NodeSelectorTerm{{
 			MatchExpressions: []corev1.NodeSelectorRequirement{{Key: corev1.LabelHostname, Operator: corev1.NodeSelectorOpIn, Values: []string{node}}},
 		}}}}
-		return b.c.Create(ctx, pv)
+		return env.client.Create(ctx, pv)
 	})
 }
 
 // wipeAsAdvised runs the wipefs command in an OSD's status.
-func (bs fixtures) wipeAsAdvised(id int, node string) kittest.Act {
-	return bs.act("the user wipes the disk as advised", func(ctx context.Context, b *fixture) error {
-		command := regexp.MustCompile("`wipefs --all (\\S+)`").FindStringSubmatch(b.phase(ctx, id))
+func (stepBuilder) wipeAsAdvised(id int, node string) kittest.Act {
+	return step.act("the user wipes the disk as advised", func(ctx context.Context, env *testEnv) error {
+		command := regexp.MustCompile("`wipefs --all (\\S+)`").FindStringSubmatch(env.replacementStatus(ctx, id))
 		if command == nil {
-			return fmt.Errorf("osd.%d is in %q, want a wipefs command", id, b.phase(ctx, id))
+			return fmt.Errorf("osd.%d is in %q, want a wipefs command", id, env.replacementStatus(ctx, id))
 		}
-		return b.sim.Wipe(node, command[1])
+		return env.sim.Wipe(node, command[1])
 	})
 }
 
 // A disk that would be refused after the destroy must be refused before it, whether it is named or not.
 func TestNewDiskIsCheckedBeforeTheDestroy(t *testing.T) {
-	bs := fixtures{}
 	onUSB := func(d *sim.Disk) { d.Inventory = &device.Inventory{Rejected: []string{device.OnUSB}} }
 	locked := func(d *sim.Disk) { d.Inventory = &device.Inventory{Rejected: []string{device.Locked}} }
-	deleteVolume := bs.act("the PersistentVolume is deleted", func(ctx context.Context, b *fixture) error {
-		return b.c.Delete(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vm-disk"}})
+	deleteVolume := step.act("the PersistentVolume is deleted", func(ctx context.Context, env *testEnv) error {
+		return env.client.Delete(ctx, &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "vm-disk"}})
 	})
 
 	for name, c := range map[string]struct {
-		// insert happens while the statistics are frozen, so the disk is matched before its later steps.
+		// insert runs while frozen PG statistics hold the replacement back, so its steps after the first change a
+		// disk that the operator has already found.
 		insert []kittest.Act
-		phase  cephv1.OSDReplacementPhase
-		text   string
+		// phase and text are the status with which the replacement must wait. An empty phase matches any.
+		phase cephv1.OSDReplacementPhase
+		text  string
+		// remedy lets the replacement finish.
 		remedy kittest.Act
 	}{
-		"unreadable":      {insert: steps(bs.insert("n3", unreadable)), phase: readyForSwap, text: "cannot be read", remedy: bs.insert("n3")},
-		"unwritable":      {insert: steps(bs.insert("n3", unwritable)), phase: destroying, text: "could not be recreated on", remedy: bs.insert("n3")},
-		"attached by USB": {insert: steps(bs.insert("n3", onUSB)), phase: readyForSwap, text: "is attached by USB", remedy: bs.insert("n3")},
+		"unreadable":      {insert: steps(step.insertNewDisk("n3", unreadable)), phase: readyForSwap, text: "cannot be read", remedy: step.insertNewDisk("n3")},
+		"unwritable":      {insert: steps(step.insertNewDisk("n3", unwritable)), phase: destroying, text: "could not be recreated on", remedy: step.insertNewDisk("n3")},
+		"attached by USB": {insert: steps(step.insertNewDisk("n3", onUSB)), phase: readyForSwap, text: "is attached by USB", remedy: step.insertNewDisk("n3")},
 		"held open": {
-			insert: steps(bs.insert("n3", locked)),
+			insert: steps(step.insertNewDisk("n3", locked)),
 			phase:  readyForSwap,
 			text:   "leave it alone",
-			remedy: bs.alter("n3", func(d *sim.Disk) { d.Inventory = nil }),
+			remedy: step.changeFirstDisk("n3", func(d *sim.Disk) { d.Inventory = nil }),
 		},
 		"used": {
-			insert: steps(bs.insert("n3", func(d *sim.Disk) { d.FSType = "xfs" })),
+			insert: steps(step.insertNewDisk("n3", func(d *sim.Disk) { d.FSType = "xfs" })),
 			phase:  readyForSwap,
 			text:   "wipe it",
-			remedy: bs.wipeAsAdvised(2, "n3"),
+			remedy: step.wipeAsAdvised(2, "n3"),
 		},
 		"unreadable since the scan": {
 			insert: steps(
-				bs.insert("n3"),
-				bs.alter("n3", unreadable),
+				step.insertNewDisk("n3"),
+				step.changeFirstDisk("n3", unreadable),
 			),
 			text:   "input/output error",
-			remedy: bs.alter("n3", func(d *sim.Disk) { d.ReadError = "" }),
+			remedy: step.changeFirstDisk("n3", func(d *sim.Disk) { d.ReadError = "" }),
 		},
 		"a PersistentVolume since the scan": {
 			insert: steps(
-				bs.insert("n3"),
-				bs.volumeOnDisk("n3"),
+				step.insertNewDisk("n3"),
+				step.createPVOnFirstDisk("n3"),
 			),
 			text:   "PersistentVolume vm-disk",
 			remedy: deleteVolume,
@@ -116,38 +110,39 @@ func TestNewDiskIsCheckedBeforeTheDestroy(t *testing.T) {
 	} {
 		for _, named := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, named %t", name, named), func(t *testing.T) {
+				// The quick suite runs only the unwritable disk that is named.
 				if name != "unwritable" || !named {
 					testlevel.Slow(t)
 				}
 
 				acts := slices.Concat(
 					steps(
-						bs.unplug(2),
-						bs.replace(2),
-						bs.freezeStats(true),
-						bs.broken(1, true),
-						bs.broken(1, false),
+						step.pullDisk(2),
+						step.requestReplacement(2),
+						step.setPGStatsFrozen(true),
+						step.breakOSD(1),
+						step.repairOSD(1),
 					),
 					c.insert,
 				)
 				if named {
-					acts = append(acts, bs.nameNewDisk(2, "n3"))
+					acts = append(acts, step.nameNewDisk(2, "n3"))
 				}
 
 				acts = append(acts,
-					bs.freezeStats(false),
-					bs.is(2, c.phase, c.text),
-					bs.intact(),
+					step.setPGStatsFrozen(false),
+					step.wantPhase(2, c.phase, c.text),
+					step.wantNoneDestroyed(),
 					c.remedy,
 				)
 				if named {
-					acts = append(acts, bs.nameNewDisk(2, "n3"))
+					acts = append(acts, step.nameNewDisk(2, "n3"))
 				}
 
-				bs.play(t, single, slices.Concat(
+				play(t, threeHostsOneDisk, slices.Concat(
 					acts,
-					bs.minutes(11),
-					bs.restored(2),
+					step.waitMinutes(11),
+					step.wantRebuiltAndClean(2),
 				)...)
 			})
 		}
@@ -157,374 +152,360 @@ func TestNewDiskIsCheckedBeforeTheDestroy(t *testing.T) {
 // The one size check serves a drain, OSDs that share a disk, metadata devices and PVCs too.
 func TestSizeOfEveryNewDisk(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
 	const tooSmall = "for its share of the data to fit"
-	deleteData := bs.fillSingle(20)
-	metadataDevice := func(percent uint64) kittest.Act {
-		return bs.act("a new metadata device is inserted", func(_ context.Context, b *fixture) error {
-			b.emptySlot("n1", "sdd")
-			disk := b.plug("n1", "sdd", 2)
-			b.sim.Replacing(func(*sim.Replacements) { sized(percent)(disk) })
+	deleteData := step.fillThreeDisksToPercent(20)
+	insertMetadataDeviceOfPercent := func(percent uint64) kittest.Act {
+		return step.act("a new metadata device is inserted", func(_ context.Context, env *testEnv) error {
+			env.emptySlot("n1", "sdd")
+			disk := env.plug("n1", "sdd", 2)
+			env.sim.Replacing(func(*sim.Replacements) { scaledToPercent(percent)(disk) })
 			return nil
 		})
 	}
-	fillMetadataDevice := bs.act("the databases take the whole device, as ceph-volume makes them", func(_ context.Context, b *fixture) error {
-		_, disk := b.sharedDisk(isDB)
-		b.sim.Replacing(func(*sim.Replacements) {
+	fillMetadataDevice := step.act("the databases take the whole device, as ceph-volume makes them", func(_ context.Context, env *testEnv) error {
+		_, disk := env.sharedDisk(metadataDevice)
+		env.sim.Replacing(func(*sim.Replacements) {
 			for i := range disk.Volumes {
 				disk.Volumes[i].Size = disk.Size/2 - 4<<20
 			}
 		})
 		return nil
 	})
-	replaceMetadata := bs.each("replace the metadata device", func(ctx context.Context, b *fixture, id int) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) {
+	replaceMetadata := step.forEachTracked("replace the metadata device", func(ctx context.Context, env *testEnv, id int) error {
+		return env.editDeployment(ctx, id, func(d *appsv1.Deployment) {
 			d.Annotations[names.ReplaceMetadataDeviceAnnotation] = spec.MetadataConfirmation(id)
 		})
 	})
-	request := func(size string) kittest.Act {
-		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", "fast", size) })
+	requestVolumeSize := func(size string) kittest.Act {
+		return step.editDeviceSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = claimTemplate("data", "fast", size) })
 	}
 
-	bs.playAll(t, map[string]story{
+	playAll(t, map[string]story{
 		"deleting data is enough": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.fillSingle(70),
-					bs.unplug(2),
-					bs.replace(2),
-					bs.insert("n3", sized(60)),
-					bs.is(2, readyForSwap, tooSmall),
-					bs.intact(),
+					step.fillThreeDisksToPercent(70),
+					step.pullDisk(2),
+					step.requestReplacement(2),
+					step.insertNewDisk("n3", scaledToPercent(60)),
+					step.wantPhase(2, readyForSwap, tooSmall),
+					step.wantNoneDestroyed(),
 					deleteData,
 				),
-				bs.minutes(6),
-				bs.restored(2),
+				step.waitMinutes(6),
+				step.wantRebuiltAndClean(2),
 			),
 		},
 		"a slightly smaller disk that would be nearfull": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.fillSingle(83),
-				bs.unplug(2),
-				bs.replace(2),
-				bs.insert("n3", sized(96)),
-				bs.is(2, readyForSwap, tooSmall),
-				bs.intact(),
+				step.fillThreeDisksToPercent(83),
+				step.pullDisk(2),
+				step.requestReplacement(2),
+				step.insertNewDisk("n3", scaledToPercent(96)),
+				step.wantPhase(2, readyForSwap, tooSmall),
+				step.wantNoneDestroyed(),
 			),
 		},
 		"the same size in a cluster that is nearfull": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: slices.Concat(
 				steps(
-					bs.fillSingle(87),
-					bs.unplug(2),
-					bs.replace(2),
-					bs.insert("n3"),
+					step.fillThreeDisksToPercent(87),
+					step.pullDisk(2),
+					step.requestReplacement(2),
+					step.insertNewDisk("n3"),
 				),
-				bs.restored(2),
+				step.wantRebuiltAndClean(2),
 			),
 		},
 		"a small disk that would overfill its neighbour": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				bs.fill(70),
-				bs.unplug(0),
-				bs.replace(0),
-				bs.insert("n1", sized(55)),
-				bs.is(0, readyForSwap, tooSmall),
-				bs.intact(),
+				step.fillSixDisksToPercent(70),
+				step.pullDisk(0),
+				step.requestReplacement(0),
+				step.insertNewDisk("n1", scaledToPercent(55)),
+				step.wantPhase(0, readyForSwap, tooSmall),
+				step.wantNoneDestroyed(),
 			),
 		},
 		"a smaller disk after a drain": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.fill(20),
-					bs.replace(0),
-					bs.is(0, readyForSwap, ""),
-					bs.insert("n1", sized(60)),
+					step.fillSixDisksToPercent(20),
+					step.requestReplacement(0),
+					step.wantPhase(0, readyForSwap, anyText),
+					step.insertNewDisk("n1", scaledToPercent(60)),
 				),
-				bs.restored(0),
+				step.wantRebuiltAndClean(0),
 			),
 		},
 		"two OSDs on a disk": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: steps(
-				bs.fillSingle(60),
-				bs.consent(spec.OneCopyFewer, 0, 1),
-				bs.insert("n1", sized(60)),
-				bs.is(0, readyForSwap, tooSmall),
-				bs.intact(),
-				bs.insert("n1", sized(96)),
-				bs.osds(6, 6),
-				bs.allCopies(),
+				step.fillThreeDisksToPercent(60),
+				step.requestWithConsent(spec.OneCopyFewer, 0, 1),
+				step.insertNewDisk("n1", scaledToPercent(60)),
+				step.wantPhase(0, readyForSwap, tooSmall),
+				step.wantNoneDestroyed(),
+				step.insertNewDisk("n1", scaledToPercent(96)),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
+				step.wantAllPGsClean(),
 			),
 		},
 		"a metadata device": {
-			cluster: fast,
+			cluster: withMetadataDevice,
 			acts: steps(
-				bs.trackSet(isDB),
+				step.trackOSDsSharing(metadataDevice),
 				fillMetadataDevice,
-				bs.rescan(),
+				step.rescan(),
 				replaceMetadata,
-				metadataDevice(60),
-				bs.is(0, readyForSwap, "insert a larger disk"),
-				metadataDevice(96),
-				bs.allDone(),
+				insertMetadataDeviceOfPercent(60),
+				step.wantPhase(0, readyForSwap, "insert a larger disk"),
+				insertMetadataDeviceOfPercent(96),
+				step.wantAllReplaced(),
 			),
 		},
 		"a PVC": {
-			cluster: threeOnPVCs(),
+			cluster: threeHostsOnPVCs(),
 			acts: slices.Concat(
 				steps(
-					bs.act("the volumes are 70 % full", func(_ context.Context, b *fixture) error {
-						b.ceph.PutData("data", 100000, 7<<30)
+					step.act("the volumes are 70 % full", func(_ context.Context, env *testEnv) error {
+						env.ceph.PutData("data", 100000, 7<<30)
 						return nil
 					}),
-					request("6Gi"),
-					bs.consent(spec.OneCopyFewer, 1),
-					bs.is(1, "", tooSmall),
-					bs.intact(),
-					bs.replicas(1, 1),
-					request("9728Mi"),
-					bs.minute(),
+					requestVolumeSize("6Gi"),
+					step.requestWithConsent(spec.OneCopyFewer, 1),
+					step.wantPhase(1, anyPhase, tooSmall),
+					step.wantNoneDestroyed(),
+					step.wantNotScaledDown(1),
+					requestVolumeSize("9728Mi"),
+					step.waitAMinute(),
 				),
-				bs.restored(1),
+				step.wantRebuiltAndClean(1),
 			),
 		},
 	})
 }
 
-// sameDisk requests the rebuild of an OSD on its own disk.
-func (bs fixtures) sameDisk(id int) kittest.Act {
-	return bs.act(fmt.Sprintf("replace %d on the same disk", id), func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		b.asked[id] = true
-		return b.change(ctx, id, func(d *appsv1.Deployment) {
-			d.Annotations[names.ReplaceAnnotation] = spec.Confirmation(id)
-			d.Annotations[names.ReplaceWithAnnotation] = spec.SameDisk
-		})
-	})
-}
-
-// damage makes an OSD crash at every start. Its disk stays readable.
-func (bs fixtures) damage(id int) kittest.Act {
-	return bs.act(fmt.Sprintf("the store of osd.%d is damaged", id), func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		b.sim.Break(b.uuid[id], true)
-		return nil
-	})
-}
-
+// An OSD whose store is damaged is made again on its own disk.
 func TestRebuildOnTheSameDisk(t *testing.T) {
-	bs := fixtures{}
-	rebuild := func(o options, id, osds int) story {
+	type rebuildCase struct {
+		cluster clusterOptions
+		// id is the damaged OSD, and osds the number of OSDs in the cluster.
+		id, osds int
+	}
+	rebuild := func(c rebuildCase) story {
+		id, osds := c.id, c.osds
 		return story{
-			cluster: o,
+			cluster: c.cluster,
 			acts: slices.Concat(
 				steps(
-					bs.guard(true),
-					bs.damage(id),
-					bs.sameDisk(id),
+					step.enforceInvariants(),
+					step.damageStore(id),
+					step.requestRebuildOnSameDisk(id),
 				),
-				bs.minutes(6),
+				step.waitMinutes(6),
 				steps(
-					bs.done(id),
-					bs.osds(osds, osds),
-					bs.allCopies(),
-					bs.nothingLeft(),
+					step.wantReplaced(id),
+					step.wantOSDs(osdCount{total: osds, in: osds}),
+					step.wantAllPGsClean(),
+					step.wantNoTraceOfSwap(),
 				),
 			),
 		}
 	}
 
-	bs.stories(t, "in place", map[string]story{
-		"in place":               rebuild(single, 2, 3),
-		"encrypted":              rebuild(singleEncrypted, 2, 3),
-		"after a drain":          rebuild(small, 0, 6),
-		"with a metadata device": rebuild(withDatabases, 0, 6),
-		"one of two on a disk":   rebuild(singleShared, 0, 6),
+	playAllWithFaults(t, "in place", map[string]story{
+		"in place":               rebuild(rebuildCase{cluster: threeHostsOneDisk, id: 2, osds: 3}),
+		"encrypted":              rebuild(rebuildCase{cluster: threeHostsOneEncryptedDisk, id: 2, osds: 3}),
+		"after a drain":          rebuild(rebuildCase{cluster: threeHostsTwoDisks, id: 0, osds: 6}),
+		"with a metadata device": rebuild(rebuildCase{cluster: threeEncryptedHostsWithMetadataDevice, id: 0, osds: 6}),
+		"one of two on a disk":   rebuild(rebuildCase{cluster: threeHostsOneSharedDisk, id: 0, osds: 6}),
 	})
 }
 
+// A rebuild erases the OSD's own disk, so it must wait or be refused whenever that is unsafe or cannot work.
 func TestRebuildBadInput(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	requested := steps(
-		bs.damage(2),
-		bs.sameDisk(2),
+	damageAndRequestRebuild := steps(
+		step.damageStore(2),
+		step.requestRebuildOnSameDisk(2),
 	)
-	swapInstead := func(id int) kittest.Act { return bs.unannotate(names.ReplaceWithAnnotation, id) }
-	repair := bs.act("the OSD starts again", func(_ context.Context, b *fixture) error {
-		b.sim.Break(b.uuid[2], false)
+	swapInstead := func(id int) kittest.Act { return step.unannotate(names.ReplaceWithAnnotation, id) }
+	repair := step.act("the OSD starts again", func(_ context.Context, env *testEnv) error {
+		env.sim.Break(env.oldUUID[2], false)
 		return nil
 	})
-	ownPath := bs.nameNewDisk(2, "n3")
-	rescanAgain := bs.edit(func(cl *cephv1.CephCluster) { cl.Annotations[names.RescanAnnotation] = "once more" })
-	purgeAndWipe := bs.act("the user purges osd.2, deletes its Deployment and wipes its device", func(ctx context.Context, b *fixture) error {
-		disk := b.sim.Disks("n3")[0]
-		b.sim.Replacing(func(*sim.Replacements) { disk.OSD = nil })
-		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(2)}}
-		return errors.Join(cephosd.PurgeUnchecked(2).Do(ctx, b.ceph), b.c.Delete(ctx, deployment))
+	nameItsOwnDisk := step.nameNewDisk(2, "n3")
+	rescanAgain := step.editCluster(func(cl *cephv1.CephCluster) { cl.Annotations[names.RescanAnnotation] = "once more" })
+	purgeAndWipe := step.act("the user purges osd.2, deletes its Deployment and wipes its device", func(ctx context.Context, env *testEnv) error {
+		disk := env.sim.Disks("n3")[0]
+		env.sim.Replacing(func(*sim.Replacements) { disk.OSD = nil })
+		deployment := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(2)}}
+		return errors.Join(cephosd.PurgeUnchecked(2).Do(ctx, env.ceph), env.client.Delete(ctx, deployment))
 	})
-	refusedLongAgo := bs.annotate(names.ReplaceRefusedSinceAnnotation, "2001-01-01T00:00:00Z", 2)
-	of := func(parts ...[]kittest.Act) story { return story{cluster: single, acts: slices.Concat(parts...)} }
+	refusedLongAgo := step.annotate(names.ReplaceRefusedSinceAnnotation, "2001-01-01T00:00:00Z", 2)
+	onThreeDisks := func(parts ...[]kittest.Act) story {
+		return story{cluster: threeHostsOneDisk, acts: slices.Concat(parts...)}
+	}
 
-	bs.playAll(t, map[string]story{
-		"an OSD that works": of(steps(
-			bs.sameDisk(2),
-			bs.is(2, refused, "--one-copy-fewer"),
-			bs.intact(),
+	playAll(t, map[string]story{
+		"an OSD that works": onThreeDisks(steps(
+			step.requestRebuildOnSameDisk(2),
+			step.wantPhase(2, refused, "--one-copy-fewer"),
+			step.wantNoneDestroyed(),
 		)),
-		"an OSD that only restarts": of(
-			requested,
+		"an OSD that only restarts": onThreeDisks(
+			damageAndRequestRebuild,
 			steps(repair),
-			bs.minutes(6),
+			step.waitMinutes(6),
 			steps(
-				bs.intact(),
-				bs.withdraw(2),
-				bs.asBefore(2),
-				bs.nothingLeft(),
+				step.wantNoneDestroyed(),
+				step.cancelReplacement(2),
+				step.wantAsBefore(2),
+				step.wantNoTraceOfSwap(),
 			),
 		),
-		"another copy is down": of(
-			steps(bs.broken(1, true)),
-			requested,
-			bs.minutes(6),
+		"another copy is down": onThreeDisks(
+			steps(step.breakOSD(1)),
+			damageAndRequestRebuild,
+			step.waitMinutes(6),
 			steps(
-				bs.intact(),
-				bs.broken(1, false),
+				step.wantNoneDestroyed(),
+				step.repairOSD(1),
 			),
-			bs.minutes(6),
-			bs.restored(2),
+			step.waitMinutes(6),
+			step.wantRebuiltAndClean(2),
 		),
-		"its path does not erase it": of(
+		"its path does not erase it": onThreeDisks(
 			steps(
-				bs.damage(2),
-				bs.replace(2),
-				ownPath,
+				step.damageStore(2),
+				step.requestReplacement(2),
+				nameItsOwnDisk,
 			),
-			bs.minutes(6),
+			step.waitMinutes(6),
 			steps(
-				bs.is(2, readyForSwap, "--same-disk"),
-				bs.intact(),
+				step.wantPhase(2, readyForSwap, "--same-disk"),
+				step.wantNoneDestroyed(),
 			),
 		),
-		"the disk has failed after all": of(
-			steps(bs.alter("n3", unwritable)),
-			requested,
-			bs.minutes(6),
+		"the disk has failed after all": onThreeDisks(
+			steps(step.changeFirstDisk("n3", unwritable)),
+			damageAndRequestRebuild,
+			step.waitMinutes(6),
 			steps(
-				bs.is(2, destroying, "run kubectl castellan osd replace 2 to swap it"),
-				bs.intact(),
+				step.wantPhase(2, destroying, "run kubectl castellan osd replace 2 to swap it"),
+				step.wantNoneDestroyed(),
 				swapInstead(2),
 			),
-			bs.minutes(5),
+			step.waitMinutes(5),
 			steps(
-				bs.is(2, readyForSwap, "pull the disk"),
-				bs.insert("n3"),
+				step.wantPhase(2, readyForSwap, "pull the disk"),
+				step.insertNewDisk("n3"),
 			),
-			bs.restored(2),
+			step.wantRebuiltAndClean(2),
 		),
 		"the disk has failed after a drain": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: slices.Concat(
 				steps(
-					bs.alter("n1", unwritable),
-					bs.damage(0),
-					bs.sameDisk(0),
+					step.changeFirstDisk("n1", unwritable),
+					step.damageStore(0),
+					step.requestRebuildOnSameDisk(0),
 				),
-				bs.minutes(6),
+				step.waitMinutes(6),
 				steps(
-					bs.is(0, destroying, "run kubectl castellan osd replace 0 to swap it"),
-					bs.intact(),
+					step.wantPhase(0, destroying, "run kubectl castellan osd replace 0 to swap it"),
+					step.wantNoneDestroyed(),
 					swapInstead(0),
-					bs.is(0, readyForSwap, "pull the disk"),
-					bs.insert("n1"),
+					step.wantPhase(0, readyForSwap, "pull the disk"),
+					step.insertNewDisk("n1"),
 				),
-				bs.restored(0),
+				step.wantRebuiltAndClean(0),
 			),
 		},
-		"a forgotten request": of(
+		"a forgotten request": onThreeDisks(
 			steps(
-				bs.sameDisk(2),
-				bs.is(2, refused, ""),
+				step.requestRebuildOnSameDisk(2),
+				step.wantPhase(2, refused, anyText),
 				refusedLongAgo,
-				bs.damage(2),
+				step.damageStore(2),
 			),
-			bs.minutes(7),
+			step.waitMinutes(7),
 			steps(
-				bs.intact(),
-				bs.is(2, refused, "may be stale"),
+				step.wantNoneDestroyed(),
+				step.wantPhase(2, refused, "may be stale"),
 			),
 		),
-		"the last scan has missed the disk": of(
+		"the last scan has missed the disk": onThreeDisks(
 			steps(
-				bs.unplug(2),
-				bs.rescan(),
-				bs.putBack("n3"),
+				step.pullDisk(2),
+				step.rescan(),
+				step.putDiskBack("n3"),
 			),
-			requested,
+			damageAndRequestRebuild,
 			steps(
-				bs.is(2, refused, "if its disk is there, rescan"),
+				step.wantPhase(2, refused, "if its disk is there, rescan"),
 				rescanAgain,
 			),
-			bs.minutes(6),
-			bs.restored(2),
+			step.waitMinutes(6),
+			step.wantRebuiltAndClean(2),
 		),
-		"on a partition": of(
+		"on a partition": onThreeDisks(
 			steps(
-				bs.alter("n3", func(d *sim.Disk) { d.Type = device.Partition }),
-				bs.rescan(),
+				step.changeFirstDisk("n3", func(d *sim.Disk) { d.Type = device.Partition }),
+				step.rescan(),
 			),
-			requested,
+			damageAndRequestRebuild,
 			steps(
-				bs.is(2, refused, "ceph osd purge 2"),
-				bs.withdraw(2),
+				step.wantPhase(2, refused, "ceph osd purge 2"),
+				step.cancelReplacement(2),
 				purgeAndWipe,
 				rescanAgain,
 			),
-			bs.minutes(2),
+			step.waitMinutes(2),
 			steps(
-				bs.osds(3, 3),
-				bs.allCopies(),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantAllPGsClean(),
 			),
 		),
-		"the disk fails after the destroy": of(
-			steps(bs.failing(1)),
-			requested,
-			bs.minutes(6),
+		"the disk fails after the destroy": onThreeDisks(
+			steps(step.failNextPrepares(1)),
+			damageAndRequestRebuild,
+			step.waitMinutes(6),
 			steps(
-				bs.is(2, cephv1.OSDReplacementProvisioning, "to swap it"),
+				step.wantPhase(2, cephv1.OSDReplacementProvisioning, "to swap it"),
 				swapInstead(2),
-				bs.insert("n3"),
+				step.insertNewDisk("n3"),
 			),
-			bs.restored(2),
+			step.wantRebuiltAndClean(2),
 		),
 		"the disk is shared and is to be swapped after all": {
-			cluster: singleShared,
+			cluster: threeHostsOneSharedDisk,
 			acts: steps(
-				bs.damage(0),
-				bs.holdData(),
-				bs.sameDisk(0),
+				step.damageStore(0),
+				step.pauseRecovery(),
+				step.requestRebuildOnSameDisk(0),
 				swapInstead(0),
-				bs.is(0, "", "cannot be pulled, because it holds osd.1"),
-				bs.intact(),
+				step.wantPhase(0, anyPhase, "cannot be pulled, because it holds osd.1"),
+				step.wantNoneDestroyed(),
 			),
 		},
 		"on PVCs": {
-			cluster: threeOnPVCs(),
+			cluster: threeHostsOnPVCs(),
 			acts: slices.Concat(
 				steps(
-					bs.damage(1),
-					bs.sameDisk(1),
-					bs.is(1, refused, "run kubectl castellan osd replace 1"),
+					step.damageStore(1),
+					step.requestRebuildOnSameDisk(1),
+					step.wantPhase(1, refused, "run kubectl castellan osd replace 1"),
 					swapInstead(1),
 				),
-				bs.minutes(6),
-				bs.restored(1),
+				step.waitMinutes(6),
+				step.wantRebuiltAndClean(1),
 			),
 		},
 	})

@@ -28,8 +28,7 @@ import (
 // hold throughout.
 func TestErrorsOfTheAPIServer(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	want := bs.replaced(t, small, func(*fixture) {})
+	want := playReplacementOfOSD3(t, threeHostsTwoDisks, func(*testEnv) {})
 
 	for name, fault := range map[string]func(kind string) error{
 		"conflict": func(kind string) error {
@@ -42,13 +41,13 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			const step = 41
-			spread(t, step, 1, func(t *testing.T, r int) {
-				n, failed := 0, 0
-				same(t, want, bs.replaced(t, small, func(b *fixture) {
-					b.fail = func(_, kind string, _ types.NamespacedName) error {
-						n++
-						if n%step != r || n > 4000 {
+			const stride = 41
+			forSampledRemainders(t, stride, 1, func(t *testing.T, remainder int) {
+				requests, failed := 0, 0
+				expectSameEnd(t, want, playReplacementOfOSD3(t, threeHostsTwoDisks, func(env *testEnv) {
+					env.injectAPIError = func(_, kind string, _ types.NamespacedName) error {
+						requests++
+						if requests%stride != remainder || requests > 4000 {
 							return nil
 						}
 						failed++
@@ -59,7 +58,7 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 				if failed == 0 {
 					t.Error("no request failed, want at least one")
 				}
-				t.Logf("FAULTS %s: %d of %d requests", t.Name(), failed, n)
+				t.Logf("FAULTS %s: %d of %d requests", t.Name(), failed, requests)
 			})
 		})
 	}
@@ -68,30 +67,29 @@ func TestErrorsOfTheAPIServer(t *testing.T) {
 // Each Ceph command fails once in each mode.
 func TestErrorsOfCeph(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	for name, o := range map[string]options{"raw": small, "encrypted": encrypted} {
+	for name, o := range map[string]clusterOptions{"raw": threeHostsTwoDisks, "encrypted": encryptedDisks} {
 		t.Run(name, func(t *testing.T) {
-			want := bs.replaced(t, o, func(*fixture) {})
-			for _, l := range []cephFault{hangs, lost, again, garbled} {
-				t.Run(l.String(), func(t *testing.T) {
-					const step = 23
-					spread(t, step, 1, func(t *testing.T, r int) {
-						n, wrong := 0, 0
-						same(t, want, bs.replaced(t, o, func(b *fixture) {
-							b.lie = func(ceph.Command) cephFault {
-								n++
-								if n%step != r || n > 2000 {
+			want := playReplacementOfOSD3(t, o, func(*testEnv) {})
+			for _, fault := range []cephFault{timesOut, replyLost, returnsEAGAIN, replyTruncated} {
+				t.Run(fault.String(), func(t *testing.T) {
+					const stride = 23
+					forSampledRemainders(t, stride, 1, func(t *testing.T, remainder int) {
+						commands, failed := 0, 0
+						expectSameEnd(t, want, playReplacementOfOSD3(t, o, func(env *testEnv) {
+							env.injectCephFault = func(ceph.Command) cephFault {
+								commands++
+								if commands%stride != remainder || commands > 2000 {
 									return noFault
 								}
-								wrong++
-								return l
+								failed++
+								return fault
 							}
 						}))
 
-						if wrong == 0 {
+						if failed == 0 {
 							t.Error("no command went wrong, want at least one")
 						}
-						t.Logf("FAULTS %s: %d of %d commands", t.Name(), wrong, n)
+						t.Logf("FAULTS %s: %d of %d commands", t.Name(), failed, commands)
 					})
 				})
 			}
@@ -102,18 +100,19 @@ func TestErrorsOfCeph(t *testing.T) {
 // Intermittent API read and write errors do no harm.
 func TestAPIErrors(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	n := 0
-	faults := func(b *fixture) {
-		b.fail = func(verb, kind string, _ types.NamespacedName) error {
+	requests := 0
+	installFaults := func(env *testEnv) {
+		env.injectAPIError = func(verb, kind string, _ types.NamespacedName) error {
 			if kind != "Deployment" && kind != "Job" && kind != "Pod" && kind != "ConfigMap" {
 				return nil
 			}
-			n++
-			if n%13 != 0 || n > 13*120 {
+			requests++
+
+			// Every 13th request fails, 120 times, with three errors in turn.
+			if requests%13 != 0 || requests > 13*120 {
 				return nil
 			}
-			switch (n / 13) % 3 {
+			switch (requests / 13) % 3 {
 			case 0:
 				return apierrors.NewInternalError(fmt.Errorf("etcd"))
 			case 1:
@@ -123,31 +122,31 @@ func TestAPIErrors(t *testing.T) {
 		}
 	}
 
-	ask := bs.replace(3)
-	bs.play(t, two,
+	request := step.requestReplacement(3)
+	play(t, fourHostsTwoDisks,
 		kittest.Act{Name: "replace, with errors", Do: func(ctx context.Context, w *kittest.World) error {
-			if err := ask.Do(ctx, w); err != nil {
+			if err := request.Do(ctx, w); err != nil {
 				return err
 			}
-			faults(w.Data.(*fixture))
+			installFaults(w.Data.(*testEnv))
 			return nil
 		}},
-		bs.is(3, cephv1.OSDReplacementReadyForSwap, ""),
-		bs.act("swap, with errors", func(_ context.Context, b *fixture) error {
-			n = 0
-			node, old := b.pull(3)
-			b.plug(node, old.Name, int(old.Name[2]-'b'))
+		step.wantPhase(3, cephv1.OSDReplacementReadyForSwap, anyText),
+		step.act("swap, with errors", func(_ context.Context, env *testEnv) error {
+			requests = 0
+			node, old := env.pull(3)
+			env.plug(node, old.Name, slotOf(old.Name))
 			return nil
 		}),
-		bs.act("no errors", func(_ context.Context, b *fixture) error {
-			b.fail = nil
+		step.act("no errors", func(_ context.Context, env *testEnv) error {
+			env.injectAPIError = nil
 			return nil
 		}),
-		bs.done(3),
+		step.wantReplaced(3),
 	)
 
-	if n < 100 {
-		t.Errorf("%d requests were made after the swap, want at least 100", n)
+	if requests < 100 {
+		t.Errorf("%d requests were made after the swap, want at least 100", requests)
 	}
 }
 
@@ -158,49 +157,48 @@ var prepareJob = regexp.MustCompile(`job rook-ceph-osd-prepare-.*\n`)
 // unchanged. The simulation in test/crash covers single disks.
 func TestReplacementWithStaleCaches(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
 	for name, c := range map[string]struct {
-		cluster options
+		cluster clusterOptions
 		acts    []kittest.Act
 	}{
 		"two on a disk": {
-			cluster: shared,
+			cluster: twoOSDsPerDisk,
 			acts: []kittest.Act{
-				bs.trackSet(isBlock),
-				bs.askAll(),
-				bs.swapShared(isBlock),
-				bs.allDone(),
+				step.trackOSDsSharing(dataDisk),
+				step.requestReplacementOfAll(),
+				step.swapShared(dataDisk),
+				step.wantAllReplaced(),
 			},
 		},
 		"metadata device": {
-			cluster: fast,
+			cluster: withMetadataDevice,
 			acts: []kittest.Act{
-				bs.trackSet(isDB),
-				bs.askMetadata(spec.MetadataConfirmation),
-				bs.swapShared(isDB),
-				bs.allDone(),
+				step.trackOSDsSharing(metadataDevice),
+				step.requestMetadataReplacement(spec.MetadataConfirmation),
+				step.swapShared(metadataDevice),
+				step.wantAllReplaced(),
 			},
 		},
 		"abandoned": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.replace(3),
-				bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
+				step.requestReplacement(3),
+				step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(3), 3),
 			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, want := bs.play(t, c.cluster, c.acts...)
+			_, want := play(t, c.cluster, c.acts...)
 			for _, seed := range kittest.Seeds(t, 1) {
 				t.Run(fmt.Sprint(seed), func(t *testing.T) {
 					t.Parallel()
-					got, err := bs.behind(t, c.cluster, uint64(seed+1), c.acts...)
+					got, err := playWithStaleCaches(t, c.cluster, uint64(seed+1), c.acts...)
 					if err != nil {
 						t.Fatal(err)
 					}
 					if d := cmp.Diff(prepareJob.ReplaceAllString(want.Digest, ""), prepareJob.ReplaceAllString(got.Digest, "")); d != "" {
 						t.Errorf("the end differs from that without lag (-without +with):\n%s\n%s",
-							d, got.End.Data.(*fixture).conditions(t.Context())+got.Trace())
+							d, got.End.Data.(*testEnv).statusText(t.Context())+got.Trace())
 					}
 				})
 			}
@@ -212,63 +210,63 @@ func TestReplacementWithStaleCaches(t *testing.T) {
 // and the invariants hold throughout.
 func TestKilledAgainAndAgain(t *testing.T) {
 	testlevel.Integration(t)
-	r := newRig(t, 4, 2)
+	r := newRig(t, rigSize{nodes: 4, disks: 2})
 	const id = 3
-	k := &killer{rng: rand.New(rand.NewPCG(7, 20)), most: 6}
+	crasher := &killer{rng: rand.New(rand.NewPCG(7, 20)), maxKills: 6}
 	if testlevel.Full() {
-		k.most = 20
+		crasher.maxKills = 20
 	}
 
-	before, _ := r.osd(id)
-	kept := r.place(id)
-	others := r.uuids(id)
-	r.guard.ask(id)
+	oldOSD, _ := r.osd(id)
+	oldPlace := r.place(id)
+	otherUUIDs := r.uuidsExcept(id)
+	r.guard.allowCommandsFor(id)
 
-	spare := r.plug(r.nodeOf(before.UUID), "sdz", 9) // becomes a new OSD at the next device scan
-	r.kill()
-	k.arm()
-	r.hook = k
-	r.start()
-	r.replace(id)
+	spare := r.plug(r.nodeOf(oldOSD.UUID), "sdz", 9) // becomes a new OSD at the next device scan
+	r.killOperator()
+	crasher.arm()
+	r.hook = crasher
+	r.startOperator()
+	r.requestReplacement(id)
 
 	swapped := false
 	begun := time.Now()
 	sim.Eventually(t, 5*time.Minute, "replaced", func() error {
-		if k.dead() {
-			r.kill()
-			k.arm()
-			r.start()
+		if crasher.dead() {
+			r.killOperator()
+			crasher.arm()
+			r.startOperator()
 		}
-		r.onePodEach()
-		if !swapped && r.marked(id, names.ReadyForSwapAnnotation) {
-			r.swapDisk(id, before.UUID)
+		r.checkOnePodPerOSD()
+		if !swapped && r.hasAnnotation(id, names.ReadyForSwapAnnotation) {
+			r.swapDisk(id, oldOSD.UUID)
 			swapped = true
 		}
 		o, _ := r.osd(id)
-		if d := r.deployment(id); !swapped || !bool(o.Up) || !bool(o.In) || o.UUID == before.UUID || d == nil || view.Involved(d) {
+		if d := r.deployment(id); !swapped || !bool(o.Up) || !bool(o.In) || o.UUID == oldOSD.UUID || d == nil || view.Involved(d) {
 			return r.describe()
 		}
 		return nil
 	})
 
-	t.Logf("KILLED %d times over one replacement in %v: %q", k.kills, time.Since(begun).Round(time.Second), k.at)
-	if k.kills < k.most {
-		t.Errorf("the operator was killed %d times, want %d", k.kills, k.most)
+	t.Logf("KILLED %d times over one replacement in %v: %q", crasher.kills, time.Since(begun).Round(time.Second), crasher.at)
+	if crasher.kills < crasher.maxKills {
+		t.Errorf("the operator was killed %d times, want %d", crasher.kills, crasher.maxKills)
 	}
 
-	if k.dead() {
-		r.kill()
-		k.arm()
-		r.start()
+	if crasher.dead() {
+		r.killOperator()
+		crasher.arm()
+		r.startOperator()
 	}
 
-	if diff := cmp.Diff(kept, r.place(id)); diff != "" {
+	if diff := cmp.Diff(oldPlace, r.place(id)); diff != "" {
 		t.Errorf("rule same-crush-place: place, weight or class (-before +after):\n%s", diff)
 	}
 
-	now := r.uuids(id)
-	maps.DeleteFunc(now, func(id int, _ string) bool { return others[id] == "" }) // the spare's
-	if diff := cmp.Diff(others, now); diff != "" {
+	now := r.uuidsExcept(id)
+	maps.DeleteFunc(now, func(id int, _ string) bool { return otherUUIDs[id] == "" }) // leaves out the OSD on the spare disk
+	if diff := cmp.Diff(otherUUIDs, now); diff != "" {
 		t.Errorf("rule disks-keep-osds: other OSDs (-before +after):\n%s", diff)
 	}
 
@@ -283,5 +281,5 @@ func TestKilledAgainAndAgain(t *testing.T) {
 		}
 	})
 
-	r.ready(9)
+	r.waitForReady(9) // the first eight OSDs, and the one on the spare disk
 }

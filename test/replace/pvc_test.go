@@ -26,7 +26,7 @@ import (
 
 type deviceSet = cephv1.StorageClassDeviceSet
 
-func template(name, class, size string) cephv1.VolumeClaimTemplate {
+func claimTemplate(name, class, size string) cephv1.VolumeClaimTemplate {
 	return cephv1.VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeClaimSpec{
 		StorageClassName: &class,
 		VolumeMode:       new(corev1.PersistentVolumeBlock),
@@ -35,62 +35,76 @@ func template(name, class, size string) cephv1.VolumeClaimTemplate {
 	}}
 }
 
+// onPinnedPVCs is onPVCs with OSDs that stay on their nodes.
+func onPinnedPVCs() clusterOptions { return onPVCs(false) }
+
+// onPortablePVCs is onPVCs with OSDs that can move between nodes.
+func onPortablePVCs() clusterOptions { return onPVCs(true) }
+
 // onPVCs is a cluster of four nodes and four OSDs, each with a data and a metadata PVC.
-func onPVCs(portable bool) options {
-	return options{nodes: 4, ownedOnly: true, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
+func onPVCs(portable bool) clusterOptions {
+	return clusterOptions{nodes: 4, ownedOnly: true, name: fmt.Sprint("PVCs ", portable), change: func(cl *cephv1.CephCluster) {
 		cl.Spec.DisruptionManagement.ManagePodBudgets = true
 		cl.Spec.Storage = cephv1.StorageScopeSpec{StorageClassDeviceSets: []deviceSet{{
 			Name: "set", Count: 4, Portable: portable, TuneFastDeviceClass: true,
-			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{template("data", "fast", "10Gi"), template("metadata", "fast", "1Gi")},
+			VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{claimTemplate("data", "fast", "10Gi"), claimTemplate("metadata", "fast", "1Gi")},
 		}}}
 	}}
 }
 
-func (bs fixtures) editSet(change func(*deviceSet)) kittest.Act {
-	return bs.edit(func(cl *cephv1.CephCluster) { change(&cl.Spec.Storage.StorageClassDeviceSets[0]) })
+func (stepBuilder) editDeviceSet(change func(*deviceSet)) kittest.Act {
+	return step.editCluster(func(cl *cephv1.CephCluster) { change(&cl.Spec.Storage.StorageClassDeviceSets[0]) })
 }
 
-// setCount changes the count, and allows the given OSDs to leave.
-func (bs fixtures) setCount(n int, leaving ...int) kittest.Act {
-	return bs.act(fmt.Sprint("count ", n), func(ctx context.Context, b *fixture) error {
+// leavingOSD is the ID of an OSD that a lower count is expected to remove.
+type leavingOSD int
+
+// setDeviceSetCount changes the count of the first device set, and allows the operator to remove the given OSDs.
+func (stepBuilder) setDeviceSetCount(n int, leaving ...leavingOSD) kittest.Act {
+	return step.act(fmt.Sprint("count ", n), func(ctx context.Context, env *testEnv) error {
 		for _, id := range leaving {
-			b.asked[id] = true
-			b.track(ctx, id)
+			env.requested[int(id)] = true
+			env.track(ctx, int(id))
 		}
-		return bs.editSet(func(s *deviceSet) { s.Count = n }).Do(ctx, &kittest.World{Data: b})
+		return step.editDeviceSet(func(s *deviceSet) { s.Count = n }).Do(ctx, &kittest.World{Data: env})
 	})
 }
 
-// pvcs asserts the numbers of PVCs and of prepare Jobs, each with its key.
-func (bs fixtures) pvcs(total, preparing int) kittest.Act {
-	return bs.expect(fmt.Sprint(total, " PVCs"), func(ctx context.Context, b *fixture) error {
+// wantPVCs asserts the number of PVCs, and that no prepare Job is left.
+func (stepBuilder) wantPVCs(total int) kittest.Act { return step.wantPVCsAndPrepareJobs(total, 0) }
+
+// wantPVCsAndPrepareJobs asserts the numbers of PVCs and of prepare Jobs, and that there is one Secret per Job.
+func (stepBuilder) wantPVCsAndPrepareJobs(total, preparing int) kittest.Act {
+	return step.expect(fmt.Sprint(total, " PVCs"), func(ctx context.Context, env *testEnv) error {
 		pvcs := corev1.PersistentVolumeClaimList{}
 		jobs := batchv1.JobList{}
 		keys := corev1.SecretList{}
 		prepare := client.MatchingLabels{"app": spec.PrepareApp}
-		err := errors.Join(b.c.List(ctx, &pvcs), b.c.List(ctx, &jobs, prepare), b.c.List(ctx, &keys, prepare))
+		err := errors.Join(env.client.List(ctx, &pvcs), env.client.List(ctx, &jobs, prepare), env.client.List(ctx, &keys, prepare))
 		if len(pvcs.Items) != total || len(jobs.Items) != preparing || len(keys.Items) != preparing {
 			return fmt.Errorf("there are %d PVCs, %d Jobs and %d keys, want %d, %d and %d\n%s",
-				len(pvcs.Items), len(jobs.Items), len(keys.Items), total, preparing, preparing, b.conditions(ctx))
+				len(pvcs.Items), len(jobs.Items), len(keys.Items), total, preparing, preparing, env.statusText(ctx))
 		}
 		return err
 	})
 }
 
-func (bs fixtures) member(id int, name string, do func(context.Context, *fixture, deviceset.Member) error) kittest.Act {
-	return bs.act(name, func(ctx context.Context, b *fixture) error {
-		in, err := deviceset.Read(ctx, b.c, b.ns)
+// withPVCsOf returns a step that calls do with the member of a device set that is that OSD.
+func (stepBuilder) withPVCsOf(id int, name string, do func(context.Context, *testEnv, deviceset.Member) error) kittest.Act {
+	return step.act(name, func(ctx context.Context, env *testEnv) error {
+		in, err := deviceset.Read(ctx, env.client, env.ns)
 		for _, m := range in.Members {
 			if m.ID == id && m.UUID != "" {
-				return do(ctx, b, m)
+				return do(ctx, env, m)
 			}
 		}
 		return errors.Join(err, fmt.Errorf("osd.%d has no PVC", id))
 	})
 }
 
-func (bs fixtures) podHas(id int, text string) kittest.Act {
-	return bs.member(id, "its pod has "+text, func(_ context.Context, _ *fixture, m deviceset.Member) error {
+// wantReadyPodWith asserts that an OSD on PVCs has a ready pod, and that its pod template contains text.
+func (stepBuilder) wantReadyPodWith(id int, text string) kittest.Act {
+	return step.withPVCsOf(id, "its pod has "+text, func(_ context.Context, _ *testEnv, m deviceset.Member) error {
 		if pod := m.Deployment.Spec.Template.String(); !strings.Contains(pod, text) || m.Deployment.Status.ReadyReplicas != 1 {
 			return fmt.Errorf("osd.%d has %d ready pods, want one with %q:\n%s", id, m.Deployment.Status.ReadyReplicas, text, pod)
 		}
@@ -99,31 +113,30 @@ func (bs fixtures) podHas(id int, text string) kittest.Act {
 }
 
 func TestPVCLifecycle(t *testing.T) {
-	bs := fixtures{}
-	bs.stories(t, "replace", map[string]story{
+	playAllWithFaults(t, "replace", map[string]story{
 		"grow": {
-			cluster: onPVCs(false),
+			cluster: onPinnedPVCs(),
 			acts: []kittest.Act{
-				bs.setCount(5),
-				bs.osds(5, 5),
-				bs.pvcs(10, 0),
+				step.setDeviceSetCount(5),
+				step.wantOSDs(osdCount{total: 5, in: 5}),
+				step.wantPVCs(10),
 			},
 		},
 		"shrink": {
-			cluster: onPVCs(true),
+			cluster: onPortablePVCs(),
 			acts: []kittest.Act{
-				bs.setCount(3, 3),
-				bs.removed(3),
-				bs.pvcs(6, 0),
+				step.setDeviceSetCount(3, leavingOSD(3)),
+				step.wantRemoved(3),
+				step.wantPVCs(6),
 			},
 		},
 		"replace": {
-			cluster: onPVCs(false),
+			cluster: onPinnedPVCs(),
 			acts: []kittest.Act{
-				bs.replace(1),
-				bs.done(1),
-				bs.osds(4, 4),
-				bs.pvcs(8, 0),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantPVCs(8),
 			},
 		},
 	})
@@ -131,123 +144,121 @@ func TestPVCLifecycle(t *testing.T) {
 
 // Kubernetes keeps a PVC for as long as any pod refers to it, even a pod that has ended.
 func TestEvictedPodKeepsNoOldPVC(t *testing.T) {
-	bs := fixtures{}
-	var old string
-	evicted := bs.member(1, "an eviction has left a pod", func(ctx context.Context, b *fixture, m deviceset.Member) error {
-		old = m.PVC.Name
+	var oldPVC string
+	leaveEvictedPod := step.withPVCsOf(1, "an eviction has left a pod", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
+		oldPVC = m.PVC.Name
 		var pods corev1.PodList
-		if err := b.c.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}); err != nil {
+		if err := env.client.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}); err != nil {
 			return err
 		}
-		return b.sim.AddEvictedPod(ctx, &pods.Items[0], pods.Items[0].Spec.NodeName, corev1.PodFailed)
+		return env.sim.AddEvictedPod(ctx, &pods.Items[0], pods.Items[0].Spec.NodeName, corev1.PodFailed)
 	})
-	released := bs.expect("no pod refers to the old PVC", func(ctx context.Context, b *fixture) error {
+	wantOldPVCUnused := step.expect("no pod refers to the old PVC", func(ctx context.Context, env *testEnv) error {
 		var pods corev1.PodList
-		if err := b.c.List(ctx, &pods, client.MatchingLabels{names.PVCLabel: old}); err != nil || len(pods.Items) == 0 {
+		if err := env.client.List(ctx, &pods, client.MatchingLabels{names.PVCLabel: oldPVC}); err != nil || len(pods.Items) == 0 {
 			return err
 		}
-		return fmt.Errorf("pod %s keeps PVC %s from being deleted", pods.Items[0].Name, old)
+		return fmt.Errorf("pod %s keeps PVC %s from being deleted", pods.Items[0].Name, oldPVC)
 	})
 
-	bs.play(t, onPVCs(false),
-		evicted,
-		bs.replace(1),
-		bs.done(1),
-		released,
+	play(t, onPinnedPVCs(),
+		leaveEvictedPod,
+		step.requestReplacement(1),
+		step.wantReplaced(1),
+		wantOldPVCUnused,
 	)
 }
 
 func TestPVCCases(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	pinned := onPVCs(false)
-	portable := onPVCs(true)
-	data := func(class, size string) kittest.Act {
-		return bs.editSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = template("data", class, size) })
+	pinned := onPinnedPVCs()
+	portable := onPortablePVCs()
+	setDataTemplate := func(class, size string) kittest.Act {
+		return step.editDeviceSet(func(s *deviceSet) { s.VolumeClaimTemplates[0] = claimTemplate("data", class, size) })
 	}
-	second := func(class string) kittest.Act {
-		return bs.edit(func(cl *cephv1.CephCluster) {
+	setSecondDeviceSet := func(class string) kittest.Act {
+		return step.editCluster(func(cl *cephv1.CephCluster) {
 			s := &cl.Spec.Storage
 			s.StorageClassDeviceSets = append(s.StorageClassDeviceSets[:1], deviceSet{
 				Name:                 "other",
 				Count:                1,
-				VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{template("", class, "10Gi")},
+				VolumeClaimTemplates: []cephv1.VolumeClaimTemplate{claimTemplate("", class, "10Gi")},
 			})
 		})
 	}
 
-	reshape := bs.editSet(func(s *deviceSet) {
+	makePortableWithWAL := step.editDeviceSet(func(s *deviceSet) {
 		s.Portable = true
-		s.VolumeClaimTemplates = append(s.VolumeClaimTemplates, template("wal", "fast", "1Gi"))
+		s.VolumeClaimTemplates = append(s.VolumeClaimTemplates, claimTemplate("wal", "fast", "1Gi"))
 	})
-	dropSet := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.StorageClassDeviceSets = nil })
-	notRestarted := bs.member(1, "its Deployment is unchanged", func(_ context.Context, _ *fixture, m deviceset.Member) error {
+	dropDeviceSets := step.editCluster(func(cl *cephv1.CephCluster) { cl.Spec.Storage.StorageClassDeviceSets = nil })
+	wantOSD1NotRestarted := step.withPVCsOf(1, "its Deployment is unchanged", func(_ context.Context, _ *testEnv, m deviceset.Member) error {
 		if m.Deployment.Generation != 1 {
 			return fmt.Errorf("it has generation %d, want 1", m.Deployment.Generation)
 		}
 		return nil
 	})
 
-	expandable := bs.act("allow expansion", func(ctx context.Context, b *fixture) error {
-		return b.c.Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
+	allowExpansion := step.act("allow expansion", func(ctx context.Context, env *testEnv) error {
+		return env.client.Create(ctx, &storagev1.StorageClass{ObjectMeta: metav1.ObjectMeta{Name: "fast"}, AllowVolumeExpansion: new(true)})
 	})
 
-	mark := bs.member(1, "mark its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+	markOSD1RemoveFirst := step.withPVCsOf(1, "mark its PVC", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
 		m.PVC.Annotations[names.RemoveFirstAnnotation] = "true"
-		return b.c.Update(ctx, m.PVC)
+		return env.client.Update(ctx, m.PVC)
 	})
-	lose := bs.member(1, "lose its PVC", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+	losePVCOfOSD1 := step.withPVCsOf(1, "lose its PVC", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
 		m.PVC.Finalizers = nil
-		return errors.Join(b.c.Update(ctx, m.PVC), b.c.Delete(ctx, m.PVC))
+		return errors.Join(env.client.Update(ctx, m.PVC), env.client.Delete(ctx, m.PVC))
 	})
-	deletePVCs := bs.member(1, "delete its PVCs", func(ctx context.Context, b *fixture, m deviceset.Member) error {
+	deletePVCsOfOSD1 := step.withPVCsOf(1, "delete its PVCs", func(ctx context.Context, env *testEnv, m deviceset.Member) error {
 		return errors.Join(
-			b.c.Delete(ctx, m.PVC),
-			b.c.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: m.Volumes.DB}}),
+			env.client.Delete(ctx, m.PVC),
+			env.client.Delete(ctx, &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: m.Volumes.DB}}),
 		)
 	})
 
-	hold := bs.act("preparing hangs", func(_ context.Context, b *fixture) error {
-		b.sim.Hold("n2", true)
+	hangPrepareJobs := step.act("preparing hangs", func(_ context.Context, env *testEnv) error {
+		env.sim.Hold("n2", true)
 		return nil
 	})
-	kill := bs.act("kill the prepare Job", func(ctx context.Context, b *fixture) error {
-		b.sim.Hold("n2", false)
+	killPrepareJob := step.act("kill the prepare Job", func(ctx context.Context, env *testEnv) error {
+		env.sim.Hold("n2", false)
 		var jobs batchv1.JobList
-		return errors.Join(b.c.List(ctx, &jobs, client.HasLabels{names.PVCLabel}), b.c.Delete(ctx, &jobs.Items[0]))
+		return errors.Join(env.client.List(ctx, &jobs, client.HasLabels{names.PVCLabel}), env.client.Delete(ctx, &jobs.Items[0]))
 	})
 
-	loseNode := bs.act("lose n2", func(_ context.Context, b *fixture) error {
-		b.sim.DeleteNode("n2")
+	loseNode := step.act("lose n2", func(_ context.Context, env *testEnv) error {
+		env.sim.DeleteNode("n2")
 		return nil
 	})
-	evict := bs.act("evict osd.1, with nowhere to go", func(ctx context.Context, b *fixture) error {
+	evictOSD1 := step.act("evict osd.1, with nowhere to go", func(ctx context.Context, env *testEnv) error {
 		nodes := corev1.NodeList{}
 		pods := corev1.PodList{}
-		err := errors.Join(b.c.List(ctx, &nodes), b.c.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}))
+		err := errors.Join(env.client.List(ctx, &nodes), env.client.List(ctx, &pods, client.MatchingLabels{names.OSDIDLabel: "1"}))
 		for _, n := range nodes.Items {
 			n.Spec.Unschedulable = true
-			err = errors.Join(err, b.c.Update(ctx, &n))
+			err = errors.Join(err, env.client.Update(ctx, &n))
 		}
-		return errors.Join(err, b.c.Delete(ctx, &pods.Items[0]))
+		return errors.Join(err, env.client.Delete(ctx, &pods.Items[0]))
 	})
 
-	confirm := bs.edit(func(cl *cephv1.CephCluster) {
+	confirmDataDeletion := step.editCluster(func(cl *cephv1.CephCluster) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
-	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
-	restore := bs.act("restore it with a lower count", func(ctx context.Context, b *fixture) error {
-		lower := options{change: func(cl *cephv1.CephCluster) {
+	deleteCluster := step.act("delete the CephCluster", func(ctx context.Context, env *testEnv) error { return env.client.Delete(ctx, env.cluster(ctx)) })
+	recreateWithCount3 := step.act("restore it with a lower count", func(ctx context.Context, env *testEnv) error {
+		lower := clusterOptions{change: func(cl *cephv1.CephCluster) {
 			pinned.change(cl)
 			cl.Spec.Storage.StorageClassDeviceSets[0].Count = 3
 		}}
-		return bs.begin(lower)[0].Do(ctx, &kittest.World{Data: b})
+		return step.createCluster(lower).Do(ctx, &kittest.World{Data: env})
 	})
-	left := func(n int) kittest.Act {
-		return bs.expect("the cluster is gone", func(ctx context.Context, b *fixture) error {
+	wantOnlyPVCsLeft := func(n int) kittest.Act {
+		return step.expect("the cluster is gone", func(ctx context.Context, env *testEnv) error {
 			pvcs := corev1.PersistentVolumeClaimList{}
 			clusters := cephv1.CephClusterList{}
-			err := errors.Join(b.c.List(ctx, &pvcs), b.c.List(ctx, &clusters))
+			err := errors.Join(env.client.List(ctx, &pvcs), env.client.List(ctx, &clusters))
 			if len(pvcs.Items) != n || len(clusters.Items) > 0 || len(pvcs.Items[0].OwnerReferences) > 0 {
 				return fmt.Errorf("%d PVCs and the CephClusters %+v are left, want %d PVCs without an owner and no CephCluster",
 					len(pvcs.Items), clusters.Items, n)
@@ -257,273 +268,272 @@ func TestPVCCases(t *testing.T) {
 	}
 
 	for name, s := range map[string]story{
-		"expand": {
+		"larger PVCs need an expandable StorageClass": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				data("fast", "20Gi"),
-				bs.reports("allowVolumeExpansion"),
-				notRestarted,
-				expandable,
-				bs.minute(),
-				bs.podHas(3, "block=20Gi"),
+				setDataTemplate("fast", "20Gi"),
+				step.wantInStatus("allowVolumeExpansion"),
+				wantOSD1NotRestarted,
+				allowExpansion,
+				step.waitAMinute(),
+				step.wantReadyPodWith(3, "block=20Gi"),
 			},
 		},
-		"smaller": {
+		"PVCs cannot shrink": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				expandable,
-				data("fast", "6Gi"),
-				bs.reports("cannot shrink from 10Gi to 6Gi"),
-				notRestarted,
+				allowExpansion,
+				setDataTemplate("fast", "6Gi"),
+				step.wantInStatus("cannot shrink from 10Gi to 6Gi"),
+				wantOSD1NotRestarted,
 			},
 		},
-		"pending": {
+		"a pending PVC holds up no other OSD": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				second(sim.ExhaustedClass),
-				bs.setCount(5),
-				bs.osds(5, 5),
-				bs.reports("PVC other-data-0"),
-				bs.pvcs(11, 1),
-				second("fast"),
-				bs.osds(6, 6),
-				bs.pvcs(11, 0),
+				setSecondDeviceSet(sim.ExhaustedClass),
+				step.setDeviceSetCount(5),
+				step.wantOSDs(osdCount{total: 5, in: 5}),
+				step.wantInStatus("PVC other-data-0"),
+				step.wantPVCsAndPrepareJobs(11, 1),
+				setSecondDeviceSet("fast"),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
+				step.wantPVCs(11),
 			},
 		},
-		"never bound": {
+		"a PVC that was never bound is deleted with its set": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				second(sim.ExhaustedClass),
-				dropSet,
-				bs.pvcs(8, 0),
+				setSecondDeviceSet(sim.ExhaustedClass),
+				dropDeviceSets,
+				step.wantPVCs(8),
 			},
 		},
-		"foreign data": {
+		"a PVC with foreign data is neither used nor deleted": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				second(sim.UsedClass),
-				bs.reports("Has a FileSystem"),
-				bs.osds(4, 4),
-				confirm,
+				setSecondDeviceSet(sim.UsedClass),
+				step.wantInStatus("Has a FileSystem"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				confirmDataDeletion,
 				deleteCluster,
-				left(1),
+				wantOnlyPVCsLeft(1),
 			},
 		},
-		"retained": {
+		"a recreated cluster adopts all PVCs despite a lower count": {
 			cluster: pinned,
 			acts: []kittest.Act{
 				deleteCluster,
-				left(8),
-				restore,
-				bs.osds(4, 4),
-				bs.podHas(3, "set-data-3"),
-				bs.reports("when it was adopted"),
-				bs.pvcs(8, 0),
+				wantOnlyPVCsLeft(8),
+				recreateWithCount3,
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantReadyPodWith(3, "set-data-3"),
+				step.wantInStatus("when it was adopted"),
+				step.wantPVCs(8),
 			},
 		},
-		"migrate": {
+		"changed templates reach an OSD only by a migration": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				reshape,
-				bs.reports("osd.1 keeps its earlier portable and volumeClaimTemplates"),
-				notRestarted,
-				bs.pvcs(8, 0),
-				bs.request(spec.Migrate, "", 1),
-				bs.podHas(1, "osd-wal"),
-				bs.osds(4, 4),
-				bs.pvcs(9, 0),
+				makePortableWithWAL,
+				step.wantInStatus("osd.1 keeps its earlier portable and volumeClaimTemplates"),
+				wantOSD1NotRestarted,
+				step.wantPVCs(8),
+				step.request(spec.Migrate, 1),
+				step.wantReadyPodWith(1, "osd-wal"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantPVCs(9),
 			},
 		},
-		"set removed": {
+		"OSDs without a set can be removed but not replaced": {
 			cluster: portable,
 			acts: []kittest.Act{
-				dropSet,
-				bs.reports("not in the spec"),
-				notRestarted,
-				bs.replace(2),
-				bs.is(2, cephv1.OSDReplacementRefused, "no set"),
-				bs.remove(1),
-				bs.removed(1),
-				bs.pvcs(6, 0),
+				dropDeviceSets,
+				step.wantInStatus("not in the spec"),
+				wantOSD1NotRestarted,
+				step.requestReplacement(2),
+				step.wantPhase(2, cephv1.OSDReplacementRefused, "no set"),
+				step.requestRemoval(1),
+				step.wantRemoved(1),
+				step.wantPVCs(6),
 			},
 		},
-		"too few": {
+		"a count below the number of copies is refused": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				bs.setCount(2),
-				bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"),
-				bs.osds(4, 4),
-				bs.setCount(3, 3),
-				bs.removed(3),
-				bs.osds(3, 3),
+				step.setDeviceSetCount(2),
+				step.wantPhase(2, cephv1.OSDReplacementRefused, "only 2 are left"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.setDeviceSetCount(3, leavingOSD(3)),
+				step.wantRemoved(3),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
 			},
 		},
-		"cancelled": {
+		"restoring the count cancels a removal": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				bs.holdData(),
-				bs.setCount(3, 3),
-				bs.osds(4, 3),
-				bs.setCount(4),
-				bs.asBefore(3),
-				bs.pvcs(8, 0),
+				step.pauseRecovery(),
+				step.setDeviceSetCount(3, leavingOSD(3)),
+				step.wantOSDs(osdCount{total: 4, in: 3}),
+				step.setDeviceSetCount(4),
+				step.wantAsBefore(3),
+				step.wantPVCs(8),
 			},
 		},
-		"marked": {
+		"the marked OSD is removed first, and its PVCs are preserved": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				mark,
-				bs.annotate(names.PreservePVCAnnotation, "true", 1),
-				bs.setCount(3, 1),
-				bs.removed(1),
-				bs.osds(3, 3),
-				bs.pvcs(8, 0),
+				markOSD1RemoveFirst,
+				step.annotate(names.PreservePVCAnnotation, "true", 1),
+				step.setDeviceSetCount(3, leavingOSD(1)),
+				step.wantRemoved(1),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantPVCs(8),
 			},
 		},
-		"count is kept": {
+		"a removed OSD is made again while the count stays": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				bs.remove(1),
-				bs.osds(4, 4),
-				bs.podHas(1, "set-data-4"),
-				bs.pvcs(8, 0),
+				step.requestRemoval(1),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantReadyPodWith(1, "set-data-4"),
+				step.wantPVCs(8),
 			},
 		},
 		"node removed": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				bs.holdData(),
-				bs.request(spec.Remove, spec.NodeConfirmation("n2"), 1),
-				bs.setCount(3),
-				bs.moveData(),
-				bs.removed(1),
-				bs.osds(3, 3),
-				bs.pvcs(6, 0),
+				step.pauseRecovery(),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n2"), 1),
+				step.setDeviceSetCount(3),
+				step.resumeRecovery(),
+				step.wantRemoved(1),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantPVCs(6),
 			},
 		},
-		"failed": {
+		"a failed OSD is removed automatically": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }),
-				bs.fail(1),
-				bs.minute(),
-				data(sim.ExhaustedClass, "10Gi"),
-				bs.outForAnHour(1),
-				bs.minute(),
-				bs.removed(1),
+				step.editCluster(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true }),
+				step.breakAndMarkOut(1),
+				step.waitAMinute(),
+				setDataTemplate(sim.ExhaustedClass, "10Gi"),
+				step.pretendOutForAnHour(1),
+				step.waitAMinute(),
+				step.wantRemoved(1),
 			},
 		},
-		"portable": {
+		"a portable OSD is replaced": {
 			cluster: portable,
 			acts: []kittest.Act{
-				bs.replace(1),
-				bs.done(1),
-				bs.pvcs(8, 0),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantPVCs(8),
 			},
 		},
 		"PVC lost": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				lose,
-				bs.reports("is missing"),
-				bs.pvcs(7, 0),
-				bs.replace(1),
-				bs.done(1),
-				bs.pvcs(8, 0),
+				losePVCOfOSD1,
+				step.wantInStatus("is missing"),
+				step.wantPVCs(7),
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantPVCs(8),
 			},
 		},
 		"PVC deleted": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				deletePVCs,
-				bs.reports("keeps the deleted PVC set-data-1"),
-				bs.pvcs(8, 0),
-				notRestarted,
-				bs.replace(1),
-				bs.done(1),
-				bs.pvcs(8, 0),
+				deletePVCsOfOSD1,
+				step.wantInStatus("keeps the deleted PVC set-data-1"),
+				step.wantPVCs(8),
+				wantOSD1NotRestarted,
+				step.requestReplacement(1),
+				step.wantReplaced(1),
+				step.wantPVCs(8),
 			},
 		},
-		"both deleted": {
+		"deleted PVCs outlast the deletion of the cluster": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				deletePVCs,
+				deletePVCsOfOSD1,
 				deleteCluster,
-				left(8),
+				wantOnlyPVCsLeft(8),
 			},
 		},
 		"node lost": {
 			cluster: pinned,
 			acts: []kittest.Act{
 				loseNode,
-				bs.replace(1),
-				bs.osds(4, 4),
-				bs.podHas(1, "host=n1"),
-				bs.pvcs(8, 0),
+				step.requestReplacement(1),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
+				step.wantReadyPodWith(1, "host=n1"),
+				step.wantPVCs(8),
 			},
 		},
 		"prepare killed": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				hold,
-				bs.replace(1),
-				bs.is(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"),
-				kill,
-				bs.done(1),
-				bs.pvcs(8, 0),
+				hangPrepareJobs,
+				step.requestReplacement(1),
+				step.wantPhase(1, cephv1.OSDReplacementProvisioning, "waiting for the new OSD"),
+				killPrepareJob,
+				step.wantReplaced(1),
+				step.wantPVCs(8),
 			},
 		},
 		"abandoned": {
 			cluster: pinned,
 			acts: []kittest.Act{
-				data(sim.ExhaustedClass, "10Gi"),
-				bs.replace(1),
-				bs.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(1), 1),
-				bs.removed(1),
+				setDataTemplate(sim.ExhaustedClass, "10Gi"),
+				step.requestReplacement(1),
+				step.annotate(names.ReplaceAbandonAnnotation, spec.AbandonConfirmation(1), 1),
+				step.wantRemoved(1),
 			},
 		},
-		"drain": {
+		"an evicted OSD is reported as a drain": {
 			cluster: portable,
 			acts: []kittest.Act{
-				evict,
-				bs.reports("held by the drain of"),
+				evictOSD1,
+				step.wantInStatus("held by the drain of"),
 			},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
+		t.Run(name, func(t *testing.T) { play(t, s.cluster, s.acts...) })
 	}
 }
 
 // The steps are those of "Recover a deleted namespace" in docs/guides/osds-on-pvcs.md.
 func TestPVCRecoverNamespace(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	o := onPVCs(false)
-	sets := o.change
+	o := onPinnedPVCs()
+	addDeviceSets := o.change
 	o.name = "mons on PVCs"
 	o.change = func(cl *cephv1.CephCluster) {
-		sets(cl)
+		addDeviceSets(cl)
 		cl.Spec.Mon.Count = 3
 		cl.Spec.Mon.VolumeClaimTemplate = &cephv1.VolumeClaimTemplate{}
 	}
 
-	deleteCluster := bs.act("delete the CephCluster", func(ctx context.Context, b *fixture) error { return b.c.Delete(ctx, b.cluster(ctx)) })
-	restore := bs.act("recreate only what has the finalizer", func(ctx context.Context, b *fixture) (err error) {
+	deleteCluster := step.act("delete the CephCluster", func(ctx context.Context, env *testEnv) error { return env.client.Delete(ctx, env.cluster(ctx)) })
+	restore := step.act("recreate only what has the finalizer", func(ctx context.Context, env *testEnv) (err error) {
 		var saved []string
 		for _, kind := range []string{"PersistentVolumeClaim", "Secret", "ConfigMap", "Service"} {
 			list := &unstructured.UnstructuredList{}
 			list.SetGroupVersionKind(corev1.SchemeGroupVersion.WithKind(kind + "List"))
-			err = errors.Join(err, b.c.List(ctx, list, client.InNamespace(b.ns)))
+			err = errors.Join(err, env.client.List(ctx, list, client.InNamespace(env.ns)))
 			for _, obj := range list.Items {
-				held := len(obj.GetFinalizers()) > 0
+				hadFinalizer := len(obj.GetFinalizers()) > 0
 				obj.SetFinalizers(nil)
-				err = errors.Join(err, b.c.Update(ctx, &obj), b.c.Delete(ctx, &obj))
-				if held {
+				err = errors.Join(err, env.client.Update(ctx, &obj), env.client.Delete(ctx, &obj))
+				if hadFinalizer {
 					obj.SetUID("")
 					obj.SetResourceVersion("")
 					obj.SetManagedFields(nil)
 					saved = append(saved, obj.GetName())
-					err = errors.Join(err, b.c.Create(ctx, &obj))
+					err = errors.Join(err, env.client.Create(ctx, &obj))
 				}
 			}
 		}
@@ -531,14 +541,14 @@ func TestPVCRecoverNamespace(t *testing.T) {
 		if len(saved) != 8+3+2 {
 			return errors.Join(err, fmt.Errorf("want the PVCs of OSDs and mons, the identity and the endpoints; got %v", saved))
 		}
-		return errors.Join(err, bs.begin(o)[0].Do(ctx, &kittest.World{Data: b}))
+		return errors.Join(err, step.createCluster(o).Do(ctx, &kittest.World{Data: env}))
 	})
 
-	bs.play(t, o,
+	play(t, o,
 		deleteCluster,
 		restore,
-		bs.osds(4, 4),
-		bs.podHas(3, "set-data-3"),
-		bs.pvcs(11, 0),
+		step.wantOSDs(osdCount{total: 4, in: 4}),
+		step.wantReadyPodWith(3, "set-data-3"),
+		step.wantPVCs(11),
 	)
 }

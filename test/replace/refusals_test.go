@@ -28,8 +28,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// refusedRequests returns invalid requests by refusal reason.
+// refusedRequests returns, for each reason of a refusal, changes that make validRequest fail with that reason.
 func refusedRequests() map[string][]func(*check.Request) {
+	// metadata turns the request into one for the metadata device, and then applies more.
 	metadata := func(more func(*check.Request)) func(*check.Request) {
 		return func(r *check.Request) {
 			r.Metadata = true
@@ -95,7 +96,8 @@ func refusedRequests() map[string][]func(*check.Request) {
 	}
 }
 
-func refusable() check.Request {
+// validRequest returns a request to replace osd.5 that passes all checks. osd.5 shares its metadata device with osd.6.
+func validRequest() check.Request {
 	osd := func(id int, uuid, data string) wire.OSD {
 		return wire.OSD{
 			ID:   id,
@@ -121,18 +123,19 @@ func refusable() check.Request {
 // Every refusal emits one Warning each on the CephCluster and the Deployment, and stays in the
 // condition while it applies.
 func TestEveryRefusalIsReported(t *testing.T) {
-	if refusal := check.Check(refusable()); refusal != nil {
+	if refusal := check.Check(validRequest()); refusal != nil {
 		t.Fatalf("the valid request is refused with %+v, want no refusal", refusal)
 	}
 
-	all := refusedRequests()
+	// Each reason in the source of the checks needs a row in refusedRequests.
+	byReason := refusedRequests()
 	source := ""
 	for _, file := range []string{"check.go", "set.go"} {
-		b, err := os.ReadFile(filepath.Join("..", "..", "internal", "controller", "osd", "replace", "check", file))
+		text, err := os.ReadFile(filepath.Join("..", "..", "internal", "controller", "osd", "replace", "check", file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		source += string(b)
+		source += string(text)
 	}
 
 	reasons := regexp.MustCompile(`refuse\("([A-Za-z]+)"`).FindAllStringSubmatch(source, -1)
@@ -140,15 +143,15 @@ func TestEveryRefusalIsReported(t *testing.T) {
 		t.Errorf("only %d refusals are in the source, want at least 15", len(reasons))
 	}
 	for _, r := range reasons {
-		if len(all[r[1]]) == 0 {
+		if len(byReason[r[1]]) == 0 {
 			t.Errorf("no row of refusedRequests is refused by %s, want one for each reason", r[1])
 		}
 	}
 
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
-	for reason, changes := range all {
+	for reason, changes := range byReason {
 		for i, change := range changes {
-			req := refusable()
+			req := validRequest()
 			change(&req)
 			refusal := check.Check(req)
 			if refusal == nil || refusal.Reason != reason {
@@ -156,21 +159,23 @@ func TestEveryRefusalIsReported(t *testing.T) {
 				continue
 			}
 
+			// The first reconcile emits the Warnings, and records the refusal on the Deployment.
 			d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-			s := plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: refusal}
-			p := replace.Effect(cl, observe.Observed{Deployment: d, State: s}, plan.Next(s))
-			expectWarnings(t, reason, d, p.Events, refusal.Message)
+			state := plan.State{ID: 5, Requested: true, CephAnswered: true, Refusal: refusal}
+			firstPlan := replace.Effect(cl, observe.Observed{Deployment: d, State: state}, plan.Next(state))
+			expectWarnings(t, reason, d, firstPlan.Events, refusal.Message)
 
-			s.RefusedText = p.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
-			a := plan.Next(s)
-			if a.Kind != plan.Wait || a.Phase != cephv1.OSDReplacementRefused || a.Reason != reason {
-				t.Errorf("%s: after the report, the action is %+v, want a wait in the phase Refused with that reason", reason, a)
+			// Later reconciles find that record. They keep the condition, and emit nothing.
+			state.RefusedText = firstPlan.Do[0].(kit.Patch).To.GetAnnotations()[names.ReplaceRefusedAnnotation]
+			action := plan.Next(state)
+			if action.Kind != plan.Wait || action.Phase != cephv1.OSDReplacementRefused || action.Reason != reason {
+				t.Errorf("%s: after the report, the action is %+v, want a wait in the phase Refused with that reason", reason, action)
 			}
 
-			later := (&replace.Overview{}).Plan(cl, replace.OverviewState{Entries: []replace.Entry{{State: s, Action: a, Deployment: d}}})
-			expectCondition(t, reason, later, refusal.Message)
-			if len(later.Events) > 0 {
-				t.Errorf("%s: reported again: %+v, want no more events", reason, later.Events)
+			laterPlan := (&replace.Overview{}).Plan(cl, replace.OverviewState{Entries: []replace.Entry{{State: state, Action: action, Deployment: d}}})
+			expectCondition(t, reason, laterPlan, refusal.Message)
+			if len(laterPlan.Events) > 0 {
+				t.Errorf("%s: reported again: %+v, want no more events", reason, laterPlan.Events)
 			}
 		}
 	}
@@ -181,11 +186,11 @@ func TestEveryRefusalIsReported(t *testing.T) {
 func TestFencedRequestIsReported(t *testing.T) {
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "c"}}
 	d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: spec.Name(5)}}
-	s := plan.State{ID: 5, Requested: true, CephAnswered: true, DoNotReconcile: true}
-	observed := replace.OverviewState{Entries: []replace.Entry{{State: s, Action: plan.Next(s), Deployment: d}}}
+	state := plan.State{ID: 5, Requested: true, CephAnswered: true, DoNotReconcile: true}
+	observed := replace.OverviewState{Entries: []replace.Entry{{State: state, Action: plan.Next(state), Deployment: d}}}
 
-	ctl := &replace.Overview{}
-	p := ctl.Plan(cl, observed)
+	overview := &replace.Overview{}
+	p := overview.Plan(cl, observed)
 	expectWarnings(t, "Fenced", d, p.Events, "do-not-reconcile")
 	expectCondition(t, "Fenced", p, "do-not-reconcile")
 	if len(p.Do)+len(p.Apply)+len(p.Create)+len(p.Delete) > 0 {
@@ -193,32 +198,37 @@ func TestFencedRequestIsReported(t *testing.T) {
 	}
 
 	cl.Status = p.Status.(*cephv1.CephCluster).Status
-	if again := ctl.Plan(cl, observed); len(again.Events) > 0 {
+	if again := overview.Plan(cl, observed); len(again.Events) > 0 {
 		t.Errorf("reported again: %+v, want no more events", again.Events)
 	}
 
-	s.DoNotReconcile = false
-	s.Unchecked = "Ceph is asked"
-	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
-	cl.Status = ctl.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
+	// The user removes the label, and sets it again.
+	state.DoNotReconcile = false
+	state.Unchecked = "Ceph is asked"
+	observed.Entries[0] = replace.Entry{State: state, Action: plan.Next(state), Deployment: d}
+	cl.Status = overview.Plan(cl, observed).Status.(*cephv1.CephCluster).Status
 
-	s.DoNotReconcile = true
-	observed.Entries[0] = replace.Entry{State: s, Action: plan.Next(s), Deployment: d}
-	expectWarnings(t, "Fenced again", d, ctl.Plan(cl, observed).Events, "do-not-reconcile")
+	state.DoNotReconcile = true
+	observed.Entries[0] = replace.Entry{State: state, Action: plan.Next(state), Deployment: d}
+	expectWarnings(t, "Fenced again", d, overview.Plan(cl, observed).Events, "do-not-reconcile")
 }
 
 // expectWarnings asserts one Warning each on the CephCluster and the Deployment.
 func expectWarnings(t *testing.T, reason string, d *appsv1.Deployment, events []kit.Event, wantText string) {
 	t.Helper()
-	on := map[bool]int{}
+	onCluster, onDeployment := 0, 0
 	for _, e := range events {
 		if !e.Warning || e.Reason != "OSDReplaceRefused" || !strings.Contains(e.Message, wantText) || e.Object != nil && e.Object != kit.Object(d) {
 			t.Errorf("%s: the event is %+v, want the Warning OSDReplaceRefused with %q on the CephCluster or the Deployment", reason, e, wantText)
 		}
-		on[e.Object != nil]++
+		if e.Object == nil {
+			onCluster++
+		} else {
+			onDeployment++
+		}
 	}
-	if on[true] != 1 || on[false] != 1 {
-		t.Errorf("%s: %d events on the CephCluster, %d on the Deployment, want one on each", reason, on[false], on[true])
+	if onDeployment != 1 || onCluster != 1 {
+		t.Errorf("%s: %d events on the CephCluster, %d on the Deployment, want one on each", reason, onCluster, onDeployment)
 	}
 }
 
@@ -232,104 +242,98 @@ func expectCondition(t *testing.T, reason string, p kit.Plan, wantText string) {
 	t.Errorf("%s: no condition says %q: %+v", reason, wantText, p.Conditions)
 }
 
+// An invalid request leaves the OSD up and in. The refusal appears in the status, and once as an Event on both the
+// CephCluster and the Deployment.
 func TestRefused(t *testing.T) {
 	testlevel.Slow(t)
-	set := func(change func(*cephv1.CephCluster)) func(bs fixtures) kittest.Act {
-		return func(bs fixtures) kittest.Act {
-			return bs.act("spec", func(ctx context.Context, b *fixture) error {
-				var cl cephv1.CephCluster
-				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
-					return err
-				}
-				change(&cl)
-				return b.c.Update(ctx, &cl)
-			})
-		}
+	editSpec := func(change func(*cephv1.CephCluster)) kittest.Act {
+		return step.act("spec", func(ctx context.Context, env *testEnv) error {
+			var cl cephv1.CephCluster
+			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
+				return err
+			}
+			change(&cl)
+			return env.client.Update(ctx, &cl)
+		})
 	}
-	none := func(bs fixtures) kittest.Act {
-		return bs.act("nothing", func(context.Context, *fixture) error { return nil })
-	}
-	dep := func(change func(*appsv1.Deployment)) func(bs fixtures) kittest.Act {
-		return func(bs fixtures) kittest.Act {
-			return bs.act("Deployment", func(ctx context.Context, b *fixture) error { return b.change(ctx, 3, change) })
-		}
+	nothing := step.act("nothing", func(context.Context, *testEnv) error { return nil })
+	editOSD3 := func(change func(*appsv1.Deployment)) kittest.Act {
+		return step.act("Deployment", func(ctx context.Context, env *testEnv) error { return env.editDeployment(ctx, 3, change) })
 	}
 
 	for _, c := range []struct {
-		name     string
-		cluster  options
-		prepare  func(bs fixtures) kittest.Act
+		name    string
+		cluster clusterOptions
+		prepare kittest.Act
+		// value is that of the replace annotation.
 		value    string
 		wantText string
 	}{
-		{name: "wrong confirmation", cluster: two, prepare: none, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
+		{name: "wrong confirmation", cluster: fourHostsTwoDisks, prepare: nothing, value: "yes-really-replace-osd-5", wantText: "yes-really-replace-osd-3"},
 		{
 			name:     "on a claim",
-			cluster:  two,
-			prepare:  dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }),
-			value:    "yes",
+			cluster:  fourHostsTwoDisks,
+			prepare:  editOSD3(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/pvc"] = "data-0" }),
+			value:    validConfirmation,
 			wantText: "data-0",
 		},
 		{
 			name:     "health check is off",
-			cluster:  two,
-			prepare:  set(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }),
-			value:    "yes",
+			cluster:  fourHostsTwoDisks,
+			prepare:  editSpec(func(cl *cephv1.CephCluster) { cl.Spec.HealthCheck.DaemonHealth.ObjectStorageDaemon.Disabled = true }),
+			value:    validConfirmation,
 			wantText: "daemonHealth.osd.disabled",
 		},
-		{name: "as many hosts as copies", cluster: options{nodes: 3, disks: 1}, prepare: none, value: "yes", wantText: "only 2 are left"},
+		{name: "as many hosts as copies", cluster: threeHostsOneDisk, prepare: nothing, value: validConfirmation, wantText: "only 2 are left"},
 		{
 			name:     "fenced by the user",
-			cluster:  two,
-			prepare:  dep(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }),
-			value:    "yes",
+			cluster:  fourHostsTwoDisks,
+			prepare:  editOSD3(func(d *appsv1.Deployment) { d.Labels["ceph.rook.io/do-not-reconcile"] = "true" }),
+			value:    validConfirmation,
 			wantText: "do-not-reconcile",
 		},
 		{
 			name:    "under maintenance",
-			cluster: two,
-			prepare: func(bs fixtures) kittest.Act {
-				return bs.act("clone", func(ctx context.Context, b *fixture) error {
-					var d appsv1.Deployment
-					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(3)}, &d); err != nil {
-						return err
-					}
-					zero := int32(0)
-					clone := &appsv1.Deployment{
-						ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels},
-						Spec:       d.Spec,
-					}
-					clone.Spec.Replicas = &zero
-					return b.c.Create(ctx, clone)
-				})
-			},
-			value:    "yes",
+			cluster: fourHostsTwoDisks,
+			prepare: step.act("clone", func(ctx context.Context, env *testEnv) error {
+				var d appsv1.Deployment
+				if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.Name(3)}, &d); err != nil {
+					return err
+				}
+				zero := int32(0)
+				clone := &appsv1.Deployment{
+					ObjectMeta: metav1.ObjectMeta{Name: d.Name + "-maintenance", Namespace: d.Namespace, Labels: d.Labels},
+					Spec:       d.Spec,
+				}
+				clone.Spec.Replicas = &zero
+				return env.client.Create(ctx, clone)
+			}),
+			value:    validConfirmation,
 			wantText: "rook-ceph-osd-3-maintenance",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			bs := fixtures{}
 			id := 3
 			if c.cluster.disks == 1 {
-				id = 2
+				id = 2 // this cluster has no osd.3
 			}
 
-			b, _ := bs.play(t, c.cluster,
-				bs.act("note", func(ctx context.Context, b *fixture) error {
-					b.track(ctx, id)
+			env, _ := play(t, c.cluster,
+				step.act("note", func(ctx context.Context, env *testEnv) error {
+					env.track(ctx, id)
 					return nil
 				}),
-				c.prepare(bs),
-				bs.annotate(names.ReplaceAnnotation, c.value, id),
-				bs.is(id, cephv1.OSDReplacementRefused, c.wantText),
-				bs.act("untouched", func(ctx context.Context, b *fixture) error {
-					m, err := cephosd.New(b.ceph).Dump(ctx)
+				c.prepare,
+				step.annotate(names.ReplaceAnnotation, c.value, id),
+				step.wantPhase(id, cephv1.OSDReplacementRefused, c.wantText),
+				step.act("untouched", func(ctx context.Context, env *testEnv) error {
+					m, err := cephosd.New(env.ceph).Dump(ctx)
 					if o, _ := m.Find(id); err != nil || !bool(o.Up) || !bool(o.In) {
 						return fmt.Errorf("osd.%d is %+v: %w", id, o, errors.Join(err, errors.New("want it up and in")))
 					}
 
 					var cl cephv1.CephCluster
-					if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+					if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
 						return err
 					}
 					for _, cond := range cl.Status.Conditions {
@@ -342,8 +346,8 @@ func TestRefused(t *testing.T) {
 			)
 
 			for _, on := range []string{"rook-ceph", spec.Name(id)} {
-				if n := b.countEvents(on, "OSDReplaceRefused", c.wantText); n != 1 {
-					t.Errorf("%s got %d events OSDReplaceRefused, want 1: %v", on, n, b.events)
+				if n := env.countEvents(on, "OSDReplaceRefused", c.wantText); n != 1 {
+					t.Errorf("%s got %d events OSDReplaceRefused, want 1: %v", on, n, env.events)
 				}
 			}
 		})
@@ -353,23 +357,22 @@ func TestRefused(t *testing.T) {
 // A refused request proceeds once it becomes valid.
 func TestRefusedUntilValid(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	bs.play(t, options{nodes: 3, disks: 1},
-		bs.replace(2),
-		bs.is(2, cephv1.OSDReplacementRefused, "only 2 are left"),
-		bs.act("a fourth host", func(ctx context.Context, b *fixture) error {
-			b.sim.AddNode("n4")
-			b.plug("n4", "sdb", 0)
+	play(t, threeHostsOneDisk,
+		step.requestReplacement(2),
+		step.wantPhase(2, cephv1.OSDReplacementRefused, "only 2 are left"),
+		step.act("a fourth host", func(ctx context.Context, env *testEnv) error {
+			env.sim.AddNode("n4")
+			env.plug("n4", "sdb", 0)
 
 			var cl cephv1.CephCluster
-			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: "rook-ceph"}, &cl); err != nil {
+			if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: "rook-ceph"}, &cl); err != nil {
 				return err
 			}
 			cl.Spec.Storage.Nodes = append(cl.Spec.Storage.Nodes, cephv1.Node{Name: "n4"})
-			return b.c.Update(ctx, &cl)
+			return env.client.Update(ctx, &cl)
 		}),
-		bs.is(2, cephv1.OSDReplacementReadyForSwap, ""),
-		bs.swap(2),
-		bs.done(2),
+		step.wantPhase(2, cephv1.OSDReplacementReadyForSwap, anyText),
+		step.swapDisk(2),
+		step.wantReplaced(2),
 	)
 }

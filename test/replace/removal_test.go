@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	batchv1 "k8s.io/api/batch/v1"
@@ -17,8 +16,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/ceph"
-	"github.com/castellan-storage/castellan/internal/ceph/auth"
 	"github.com/castellan-storage/castellan/internal/ceph/config"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/names"
@@ -28,112 +25,66 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-func (bs fixtures) remove(ids ...int) kittest.Act { return bs.request(spec.Remove, "", ids...) }
-
-// removed asserts that nothing is left of OSDs in Ceph and Kubernetes.
-func (bs fixtures) removed(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v are removed", ids), func(ctx context.Context, b *fixture) error {
-		state, err := b.digest(ctx)
-		if err != nil {
-			return err
-		}
-
-		tree, err := cephosd.New(b.ceph).Tree(ctx)
-		for _, n := range tree.Nodes {
-			if slices.Contains(ids, n.ID) || n.Type != "osd" && len(n.Children) == 0 {
-				return fmt.Errorf("%s is left in CRUSH:\n%s", n.Name, state)
-			}
-		}
-
-		for _, id := range ids {
-			if _, err := auth.New(b.ceph).Get(ctx, ceph.OSDName(id)); !ceph.NotFound(err) {
-				return errors.Join(err, fmt.Errorf("osd.%d still has a key, want none", id))
-			}
-			for _, name := range []string{
-				ceph.OSDName(id) + " ",
-				spec.Name(id) + " ",
-				spec.CloseName(id),
-				spec.ZapName(id),
-				fmt.Sprintf("replacement %d ", id),
-			} {
-				if strings.Contains("\n"+strings.ReplaceAll(state, "job ", ""), "\n"+name) {
-					return fmt.Errorf("%s is left:\n%s", name, state)
-				}
-			}
-		}
-		return err
-	})
-}
-
-// outForAnHour moves the recorded time back.
-func (bs fixtures) outForAnHour(id int) kittest.Act {
-	return bs.act("an hour passes", func(ctx context.Context, b *fixture) error {
-		return b.change(ctx, id, func(d *appsv1.Deployment) {
-			_, epoch, _ := strings.Cut(d.Annotations[names.OSDOutSinceAnnotation], " ")
-			d.Annotations[names.OSDOutSinceAnnotation] = b.sim.Clock().Add(-time.Hour).Format(time.RFC3339) + " " + epoch
-		})
-	})
-}
-
+// A removal leaves nothing of the OSD in Ceph or Kubernetes, and a cancel restores its CRUSH weight.
 func TestRemoval(t *testing.T) {
-	bs := fixtures{}
-	placed := func(zero bool) kittest.Act {
-		return bs.expect("CRUSH weight", func(ctx context.Context, b *fixture) error {
-			want := b.before[3]
+	const zeroWeight, oldWeight = true, false
+	wantCRUSHPlace := func(zero bool) kittest.Act {
+		return step.expect("CRUSH weight", func(ctx context.Context, env *testEnv) error {
+			want := env.oldPlace[3]
 			if zero {
 				want.Weight = 0
 			}
-			_, places, err := b.places(ctx)
+			_, places, err := env.crushPlaces(ctx)
 			if places[3] != fmt.Sprint(want) {
 				return fmt.Errorf("the place of osd.3 is %s, want %v", places[3], want)
 			}
 			return err
 		})
 	}
-	onlyData := bs.expect("only its data volume is left", func(_ context.Context, b *fixture) error {
-		if got := fmt.Sprint(b.held()); strings.Contains(got, "db of osd.3") || !strings.Contains(got, "block of osd.3") {
+	wantOnlyDataVolumeLeft := step.expect("only its data volume is left", func(_ context.Context, env *testEnv) error {
+		if got := fmt.Sprint(env.diskContents()); strings.Contains(got, "db of osd.3") || !strings.Contains(got, "block of osd.3") {
 			return fmt.Errorf("the disks hold %s, want the block volume of osd.3 without its database", got)
 		}
 		return nil
 	})
 
-	bs.stories(t, "raw", map[string]story{
+	playAllWithFaults(t, "raw", map[string]story{
 		"raw": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.guard(true, 3),
-				bs.remove(3),
-				bs.removed(3),
-				bs.rescan(),
-				bs.removed(3),
+				step.enforceInvariantsExcept(exceptions{mayPurge: []int{3}}),
+				step.requestRemoval(3),
+				step.wantRemoved(3),
+				step.rescan(),
+				step.wantRemoved(3),
 			},
 		},
 		"encrypted with a database": {
-			cluster: sealed,
+			cluster: encryptedWithMetadataDevice,
 			acts: []kittest.Act{
-				bs.guard(true, 3),
-				bs.remove(3),
-				bs.removed(3),
-				onlyData,
+				step.enforceInvariantsExcept(exceptions{mayPurge: []int{3}}),
+				step.requestRemoval(3),
+				step.wantRemoved(3),
+				wantOnlyDataVolumeLeft,
 			},
 		},
 		"cancelled": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.holdData(),
-				bs.remove(3),
-				placed(true),
-				bs.unannotate(names.RemoveAnnotation, 3),
-				bs.asBefore(3),
-				placed(false),
+				step.pauseRecovery(),
+				step.requestRemoval(3),
+				wantCRUSHPlace(zeroWeight),
+				step.unannotate(names.RemoveAnnotation, 3),
+				step.wantAsBefore(3),
+				wantCRUSHPlace(oldWeight),
 			},
 		},
 		"a node": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.guard(true, 2, 3),
-				bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2, 3),
-				bs.removed(2, 3),
+				step.enforceInvariantsExcept(exceptions{mayPurge: []int{2, 3}}),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n2"), 2, 3),
+				step.wantRemoved(2, 3),
 			},
 		},
 	})
@@ -141,41 +92,42 @@ func TestRemoval(t *testing.T) {
 
 func TestRemovalCases(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	refused := func(id int, text string) kittest.Act { return bs.is(id, cephv1.OSDReplacementRefused, text) }
-	policy := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
-	do := func(f func(*fixture)) kittest.Act {
-		return bs.act("a change outside", func(_ context.Context, b *fixture) error {
-			f(b)
+	wantRefused := func(id int, text string) kittest.Act { return step.wantPhase(id, cephv1.OSDReplacementRefused, text) }
+	enableAutoRemoval := step.editCluster(func(cl *cephv1.CephCluster) { cl.Spec.RemoveOSDsIfOutAndSafeToRemove = true })
+	changeEnv := func(f func(*testEnv)) kittest.Act {
+		return step.act("a change outside", func(_ context.Context, env *testEnv) error {
+			f(env)
 			return nil
 		})
 	}
 
-	purge := bs.act("purge manually", func(ctx context.Context, b *fixture) error { return cephosd.PurgeUnchecked(2).Do(ctx, b.ceph) })
-	stuckClose := do(func(b *fixture) { b.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 100 }) })
-	forecastFirst := do(func(b *fixture) {
-		b.tamper = func(ctx context.Context) {
-			if m, _, _ := b.places(ctx); !bool(m.OSDs[3].In) {
-				if list := b.cluster(ctx).Status.CephStorage.Replacements; len(list) != 1 || list[0].Forecast == nil || list[0].Forecast.BytesToMove == 0 {
-					b.violation("data moves while the status has %+v, want one entry with a forecast", list)
+	purgeOSD2 := step.act("purge manually", func(ctx context.Context, env *testEnv) error { return cephosd.PurgeUnchecked(2).Do(ctx, env.ceph) })
+	failClosingDmCrypt := changeEnv(func(env *testEnv) { env.sim.Replacing(func(r *sim.Replacements) { r.FailClose = 100 }) })
+	requireForecastBeforeOut := changeEnv(func(env *testEnv) {
+		env.tamper = func(ctx context.Context) {
+			if m, _, _ := env.crushPlaces(ctx); !bool(m.OSDs[3].In) {
+				if list := env.cluster(ctx).Status.CephStorage.Replacements; len(list) != 1 || list[0].Forecast == nil || list[0].Forecast.BytesToMove == 0 {
+					env.violation("data moves while the status has %+v, want one entry with a forecast", list)
 				}
-				b.tamper = nil
+				env.tamper = nil
 			}
 		}
 	})
-	offline := do(func(b *fixture) { b.sim.Kill("n2") })
-	cordon := bs.act("cordon n2", func(ctx context.Context, b *fixture) error {
-		return b.c.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}},
+	killN2 := changeEnv(func(env *testEnv) { env.sim.Kill("n2") })
+	cordonN2 := step.act("cordon n2", func(ctx context.Context, env *testEnv) error {
+		return env.client.Patch(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n2"}},
 			client.RawPatch(types.MergePatchType, []byte(`{"spec":{"unschedulable":true}}`)))
 	})
 
 	const iops = "osd_mclock_max_capacity_iops_hdd"
-	measured := func(who string) kittest.Act { return bs.send("config set", "who", who, "name", iops, "value", "123") }
-	inSpec := bs.edit(func(cl *cephv1.CephCluster) {
+	setIOPS := func(who string) kittest.Act {
+		return step.runCephCommand("config set", "who", who, "name", iops, "value", "123")
+	}
+	setIOPSOfOSD5InSpec := step.editCluster(func(cl *cephv1.CephCluster) {
 		cl.Spec.CephConfig = map[string]map[string]string{"osd.5": {iops: "123"}}
 	})
-	optionsLeft := bs.expect("only osd.3 has lost its option", func(ctx context.Context, b *fixture) error {
-		all, err := config.New(b.ceph).Dump(ctx)
+	wantOnlyOSD3WithoutIOPS := step.expect("only osd.3 has lost its option", func(ctx context.Context, env *testEnv) error {
+		all, err := config.New(env.ceph).Dump(ctx)
 		for who, want := range map[string]bool{"osd.2": true, "osd.3": false, "osd.5": true} {
 			if slices.ContainsFunc(all, func(o config.Option) bool { return o.Section == who && o.Name == iops }) != want {
 				return fmt.Errorf("the options are %+v, want %s for %s: %t", all, iops, who, want)
@@ -184,276 +136,276 @@ func TestRemovalCases(t *testing.T) {
 		return err
 	})
 
-	deselect := bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] })
-	scanKept := func(want bool) kittest.Act {
-		return bs.expect(fmt.Sprint("the report and Job of n4 exist: ", want), func(ctx context.Context, b *fixture) error {
+	dropN4FromSpec := step.editCluster(func(cl *cephv1.CephCluster) { cl.Spec.Storage.Nodes = cl.Spec.Storage.Nodes[:3] })
+	wantScanOfN4Exists := func(want bool) kittest.Act {
+		return step.expect(fmt.Sprint("the report and Job of n4 exist: ", want), func(ctx context.Context, env *testEnv) error {
 			for name, obj := range map[string]client.Object{spec.StatusMap("n4"): &corev1.ConfigMap{}, spec.JobName("n4"): &batchv1.Job{}} {
-				if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: name}, obj); (err == nil) != want {
+				if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: name}, obj); (err == nil) != want {
 					return errors.Join(fmt.Errorf("want %s to exist: %t", name, want), err)
 				}
 			}
 			return nil
 		})
 	}
-	undeploy := bs.act("delete the Deployments of n4", func(ctx context.Context, b *fixture) (err error) {
+	deleteDeploymentsOfN4 := step.act("delete the Deployments of n4", func(ctx context.Context, env *testEnv) (err error) {
 		for _, id := range []int{6, 7} {
-			b.asked[id] = true
-			err = errors.Join(err, b.c.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(id)}}))
+			env.requested[id] = true
+			err = errors.Join(err, env.client.Delete(ctx, &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(id)}}))
 		}
 		return err
 	})
 
-	reuseID := do(func(b *fixture) {
-		b.tamper = func(ctx context.Context) {
-			if m, _, _ := b.places(ctx); len(m.OSDs) == 5 {
-				b.plug("n1", "sdz", 9)
-				if id, _, err := b.sim.Prepare(ctx, "n1", "sdz", m.FSID); id != 3 || err != nil {
-					b.violation("the new OSD is osd.%d, want osd.3: %v", id, err)
+	reuseID3AfterPurge := changeEnv(func(env *testEnv) {
+		env.tamper = func(ctx context.Context) {
+			if m, _, _ := env.crushPlaces(ctx); len(m.OSDs) == 5 {
+				env.plug("n1", "sdz", 9)
+				if id, _, err := env.sim.Prepare(ctx, "n1", "sdz", m.FSID); id != 3 || err != nil {
+					env.violation("the new OSD is osd.%d, want osd.3: %v", id, err)
 				}
-				b.tamper = nil
-				b.asked[3] = false
+				env.tamper = nil
+				env.requested[3] = false
 			}
 		}
 	})
 
 	for name, s := range map[string]story{
-		"forecast first": {
-			cluster: small,
+		"the status has a forecast before data moves": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				forecastFirst,
-				bs.remove(3),
-				bs.removed(3),
+				requireForecastBeforeOut,
+				step.requestRemoval(3),
+				step.wantRemoved(3),
 			},
 		},
-		"options": {
-			cluster: small,
+		"the Ceph options of a removed OSD are deleted unless the spec sets them": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				measured("osd.2"),
-				measured("osd.3"),
-				measured("osd.5"),
-				inSpec,
-				bs.remove(3, 5),
-				bs.removed(3, 5),
-				optionsLeft,
+				setIOPS("osd.2"),
+				setIOPS("osd.3"),
+				setIOPS("osd.5"),
+				setIOPSOfOSD5InSpec,
+				step.requestRemoval(3, 5),
+				step.wantRemoved(3, 5),
+				wantOnlyOSD3WithoutIOPS,
 			},
 		},
-		"another id": {
-			cluster: small,
+		"the confirmation of another OSD is refused": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.request(spec.Remove, "yes-really-remove-osd-4", 3),
-				bs.reports("OSDRemoval=False Refused: osd.3: the annotation castellan.ceph.io/remove-osd"),
-				bs.osds(6, 6),
+				step.requestWithValue(spec.Remove, "yes-really-remove-osd-4", 3),
+				step.wantInStatus("OSDRemoval=False Refused: osd.3: the annotation castellan.ceph.io/remove-osd"),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
 			},
 		},
-		"another node": {
-			cluster: two,
+		"the confirmation of another node is refused": {
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.request(spec.Remove, spec.NodeConfirmation("n1"), 3),
-				refused(3, "yes-really-remove-osd-3"),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n1"), 3),
+				wantRefused(3, "yes-really-remove-osd-3"),
 			},
 		},
-		"a needed node": {
-			cluster: small,
+		"a node that the cluster cannot lose is not drained": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.request(spec.Remove, spec.NodeConfirmation("n2"), 2),
-				bs.is(2, cephv1.OSDReplacementAccepted, "waits until the cluster can lose osd.2, osd.3"),
-				bs.osds(6, 6),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n2"), 2),
+				step.wantPhase(2, cephv1.OSDReplacementAccepted, "waits until the cluster can lose osd.2, osd.3"),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
 			},
 		},
-		"one too many": {
-			cluster: small,
+		"the last OSD of a needed host is refused": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.remove(2, 3),
-				bs.removed(2),
-				refused(3, "only 2 are left"),
-				bs.osds(5, 5),
+				step.requestRemoval(2, 3),
+				step.wantRemoved(2),
+				wantRefused(3, "only 2 are left"),
+				step.wantOSDs(osdCount{total: 5, in: 5}),
 			},
 		},
-		"two requests": {
-			cluster: small,
+		"a removal beside a migration is refused": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.request(spec.Migrate, "no", 3),
-				bs.remove(3),
-				refused(3, "both a removal and a migration"),
+				step.requestWithValue(spec.Migrate, "no", 3),
+				step.requestRemoval(3),
+				wantRefused(3, "both a removal and a migration"),
 			},
 		},
 		"one of a shared disk": {
-			cluster: shared,
+			cluster: twoOSDsPerDisk,
 			acts: []kittest.Act{
-				bs.guard(true, 3),
-				bs.remove(3),
-				bs.rescan(),
-				bs.removed(3),
-				bs.osds(11, 11),
+				step.enforceInvariantsExcept(exceptions{mayPurge: []int{3}}),
+				step.requestRemoval(3),
+				step.rescan(),
+				step.wantRemoved(3),
+				step.wantOSDs(osdCount{total: 11, in: 11}),
 			},
 		},
 		"no disk record": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.fail(3),
-				do(func(b *fixture) { b.pull(3) }),
-				bs.rescan(),
-				bs.unannotate(names.OSDRecordAnnotation, 3),
-				bs.remove(3),
-				bs.removed(3),
+				step.breakAndMarkOut(3),
+				changeEnv(func(env *testEnv) { env.pull(3) }),
+				step.rescan(),
+				step.unannotate(names.OSDRecordAnnotation, 3),
+				step.requestRemoval(3),
+				step.wantRemoved(3),
 			},
 		},
 		"saved state lost": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.holdData(),
-				bs.remove(3),
-				bs.unannotate(names.ReplacementStateAnnotation, 3),
-				bs.moveData(),
-				bs.is(3, "", "restore its CRUSH weight"),
-				bs.osds(6, 5),
+				step.pauseRecovery(),
+				step.requestRemoval(3),
+				step.unannotate(names.ReplacementStateAnnotation, 3),
+				step.resumeRecovery(),
+				step.wantPhase(3, anyPhase, "restore its CRUSH weight"),
+				step.wantOSDs(osdCount{total: 6, in: 5}),
 			},
 		},
 		"cancelled when stopped": {
-			cluster: encrypted,
+			cluster: encryptedDisks,
 			acts: []kittest.Act{
-				stuckClose,
-				bs.remove(3),
-				bs.is(3, cephv1.OSDReplacementDestroying, ""),
-				bs.unannotate(names.RemoveAnnotation, 3),
-				bs.asBefore(3),
+				failClosingDmCrypt,
+				step.requestRemoval(3),
+				step.wantPhase(3, cephv1.OSDReplacementDestroying, anyText),
+				step.unannotate(names.RemoveAnnotation, 3),
+				step.wantAsBefore(3),
 			},
 		},
 		"id reused at once": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				reuseID,
-				bs.remove(3),
-				bs.rescan(),
-				bs.osds(6, 6),
-				bs.reports("phase Ready"),
+				reuseID3AfterPurge,
+				step.requestRemoval(3),
+				step.rescan(),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
+				step.wantInStatus("phase Ready"),
 			},
 		},
 		"refused, then id reused": {
-			cluster: options{nodes: 3, disks: 1},
+			cluster: threeHostsOneDisk,
 			acts: []kittest.Act{
-				bs.fail(2),
-				bs.remove(2),
-				purge,
-				refused(2, "Ceph has no osd.2"),
-				do(func(b *fixture) {
-					b.plug("n3", "sdy", 8)
-					b.plug("n3", "sdz", 9)
-					b.sim.Break("osd.2", false)
-					b.asked[2] = false
+				step.breakAndMarkOut(2),
+				step.requestRemoval(2),
+				purgeOSD2,
+				wantRefused(2, "Ceph has no osd.2"),
+				changeEnv(func(env *testEnv) {
+					env.plug("n3", "sdy", 8)
+					env.plug("n3", "sdz", 9)
+					env.sim.Break("osd.2", false)
+					env.requested[2] = false
 				}),
-				bs.rescan(),
-				refused(2, "earlier osd.2"),
-				bs.osds(4, 4),
+				step.rescan(),
+				wantRefused(2, "earlier osd.2"),
+				step.wantOSDs(osdCount{total: 4, in: 4}),
 			},
 		},
 		"a deleted node": {
-			cluster: sealed,
+			cluster: encryptedWithMetadataDevice,
 			acts: []kittest.Act{
-				do(func(b *fixture) {
-					b.sim.Kill("n4")
-					b.sim.DeleteNode("n4")
+				changeEnv(func(env *testEnv) {
+					env.sim.Kill("n4")
+					env.sim.DeleteNode("n4")
 				}),
-				bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7),
-				bs.minute(),
-				bs.removed(6, 7),
-				scanKept(false),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n4"), 6, 7),
+				step.waitAMinute(),
+				step.wantRemoved(6, 7),
+				wantScanOfN4Exists(false),
 			},
 		},
 		"a removed node": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.request(spec.Remove, spec.NodeConfirmation("n4"), 6, 7),
-				bs.removed(6, 7),
-				scanKept(true),
-				deselect,
-				scanKept(false),
+				step.requestWithValue(spec.Remove, spec.NodeConfirmation("n4"), 6, 7),
+				step.wantRemoved(6, 7),
+				wantScanOfN4Exists(true),
+				dropN4FromSpec,
+				wantScanOfN4Exists(false),
 			},
 		},
 		"a node that may return": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				do(func(b *fixture) { b.sim.DeleteNode("n4") }),
-				undeploy,
-				deselect,
-				scanKept(true),
+				changeEnv(func(env *testEnv) { env.sim.DeleteNode("n4") }),
+				deleteDeploymentsOfN4,
+				dropN4FromSpec,
+				wantScanOfN4Exists(true),
 			},
 		},
 		"a deselected node stays": {
-			cluster: two,
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				policy,
-				deselect,
-				bs.osds(8, 8),
-				scanKept(true),
+				enableAutoRemoval,
+				dropN4FromSpec,
+				step.wantOSDs(osdCount{total: 8, in: 8}),
+				wantScanOfN4Exists(true),
 			},
 		},
-		"policy": {
-			cluster: small,
+		"automatic removal after an hour": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.fail(3),
-				policy,
-				bs.osds(6, 5),
-				bs.outForAnHour(3),
-				bs.removed(3),
+				step.breakAndMarkOut(3),
+				enableAutoRemoval,
+				step.wantOSDs(osdCount{total: 6, in: 5}),
+				step.pretendOutForAnHour(3),
+				step.wantRemoved(3),
 			},
 		},
-		"policy, not safe": {
-			cluster: small,
+		"no automatic removal while the data has not moved": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.holdData(),
-				bs.fail(3),
-				policy,
-				bs.outForAnHour(3),
-				bs.osds(6, 5),
+				step.pauseRecovery(),
+				step.breakAndMarkOut(3),
+				enableAutoRemoval,
+				step.pretendOutForAnHour(3),
+				step.wantOSDs(osdCount{total: 6, in: 5}),
 			},
 		},
-		"policy, node offline": {
-			cluster: two,
+		"no automatic removal on a node that was offline": {
+			cluster: fourHostsTwoDisks,
 			acts: []kittest.Act{
-				offline,
-				bs.fail(2),
-				bs.fail(3),
-				policy,
-				bs.outForAnHour(3),
-				do(func(b *fixture) { b.sim.Revive("n2") }),
-				bs.minute(),
-				bs.osds(8, 6),
+				killN2,
+				step.breakAndMarkOut(2),
+				step.breakAndMarkOut(3),
+				enableAutoRemoval,
+				step.pretendOutForAnHour(3),
+				changeEnv(func(env *testEnv) { env.sim.Revive("n2") }),
+				step.waitAMinute(),
+				step.wantOSDs(osdCount{total: 8, in: 6}),
 			},
 		},
-		"policy, node cordoned": {
-			cluster: small,
+		"no automatic removal on a cordoned node": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.fail(3),
-				policy,
-				cordon,
-				bs.outForAnHour(3),
-				bs.osds(6, 5),
+				step.breakAndMarkOut(3),
+				enableAutoRemoval,
+				cordonN2,
+				step.pretendOutForAnHour(3),
+				step.wantOSDs(osdCount{total: 6, in: 5}),
 			},
 		},
-		"policy off": {
-			cluster: small,
+		"the annotation of an automatic removal does nothing without the setting": {
+			cluster: threeHostsTwoDisks,
 			acts: []kittest.Act{
-				bs.fail(3),
-				bs.request(spec.Remove, spec.AutoRemove, 3),
-				bs.osds(6, 5),
+				step.breakAndMarkOut(3),
+				step.requestWithValue(spec.Remove, spec.AutoRemove, 3),
+				step.wantOSDs(osdCount{total: 6, in: 5}),
 			},
 		},
-		"policy, the OSD returns": {
-			cluster: encrypted,
+		"an automatic removal ends when the OSD returns": {
+			cluster: encryptedDisks,
 			acts: []kittest.Act{
-				stuckClose,
-				bs.fail(3),
-				policy,
-				bs.outForAnHour(3),
-				bs.is(3, cephv1.OSDReplacementDestroying, ""),
-				do(func(b *fixture) { b.sim.Break("osd.3", false) }),
-				bs.send("osd in", "ids", []string{"3"}),
-				bs.minute(),
-				bs.asBefore(3),
+				failClosingDmCrypt,
+				step.breakAndMarkOut(3),
+				enableAutoRemoval,
+				step.pretendOutForAnHour(3),
+				step.wantPhase(3, cephv1.OSDReplacementDestroying, anyText),
+				changeEnv(func(env *testEnv) { env.sim.Break("osd.3", false) }),
+				step.runCephCommand("osd in", "ids", []string{"3"}),
+				step.waitAMinute(),
+				step.wantAsBefore(3),
 			},
 		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, s.cluster, s.acts...) })
+		t.Run(name, func(t *testing.T) { play(t, s.cluster, s.acts...) })
 	}
 }

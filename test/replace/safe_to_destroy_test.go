@@ -18,12 +18,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
 
-// pairs has a pool of size 2, one of whose PGs is on osd.0 and osd.4.
-var pairs = options{nodes: 3, disks: 2, size: 2}
+// twoReplicas has a pool of size 2, one of whose PGs is on osd.0 and osd.4.
+var twoReplicas = clusterOptions{nodes: 3, disks: 2, poolSize: 2}
 
-func (bs fixtures) sharePG(ids ...int) kittest.Act {
-	return bs.expect("they hold all copies of a PG", func(ctx context.Context, b *fixture) error {
-		pgs, err := pg.New(b.ceph).Dump(ctx)
+// wantPGOnlyOn asserts that some PG has all its copies on these OSDs.
+func (stepBuilder) wantPGOnlyOn(ids ...int) kittest.Act {
+	return step.expect("they hold all copies of a PG", func(ctx context.Context, env *testEnv) error {
+		pgs, err := pg.New(env.ceph).Dump(ctx)
 		if !slices.ContainsFunc(pgs, func(p pg.PG) bool { return slices.Equal(slices.Sorted(slices.Values(p.Acting)), ids) }) {
 			return fmt.Errorf("the PGs are %v, want one on exactly the OSDs %v: %w", pgs, ids, err)
 		}
@@ -31,76 +32,74 @@ func (bs fixtures) sharePG(ids ...int) kittest.Act {
 	})
 }
 
-func (bs fixtures) nothingUnfound() kittest.Act {
-	return bs.expect("no object is unfound", func(ctx context.Context, b *fixture) error {
-		if stat, err := pg.New(b.ceph).Stat(ctx); err != nil || stat.LacksData() {
+func (stepBuilder) wantNothingUnfound() kittest.Act {
+	return step.expect("no object is unfound", func(ctx context.Context, env *testEnv) error {
+		if stat, err := pg.New(env.ceph).Stat(ctx); err != nil || stat.LacksData() {
 			return fmt.Errorf("the PGs are %+v, want none that lacks data: %w", stat, err)
 		}
 		return nil
 	})
 }
 
-// Ceph calls both OSDs safe to destroy while they still hold the only copies.
+// Ceph calls both OSDs safe to destroy while they still hold the only copies of a PG. They must keep running until the
+// data has moved.
 func TestOSDsRunUntilTheirPGsHaveRecovered(t *testing.T) {
-	bs := fixtures{}
-	bs.crash(t, pairs,
-		bs.sharePG(0, 4),
-		bs.holdData(),
-		bs.replace(0, 4),
-		bs.nothingUnfound(),
-		bs.is(0, cephv1.OSDReplacementDraining, "not all PGs are active and clean"),
-		bs.reports("waiting: the replacement of osd.0, the replacement of osd.4"),
-		bs.moveData(),
-		bs.swap(0, 4),
-		bs.done(0, 4),
+	playWithCrashes(t, twoReplicas,
+		step.wantPGOnlyOn(0, 4),
+		step.pauseRecovery(),
+		step.requestReplacement(0, 4),
+		step.wantNothingUnfound(),
+		step.wantPhase(0, cephv1.OSDReplacementDraining, "not all PGs are active and clean"),
+		step.wantInStatus("waiting: the replacement of osd.0, the replacement of osd.4"),
+		step.resumeRecovery(),
+		step.swapDisk(0, 4),
+		step.wantReplaced(0, 4),
 	)
 }
 
-// The state that an earlier version of the operator could leave.
+// An earlier version of the operator could stop both OSDs of a PG too early. They must be started again.
 func TestStoppedOSDsRestartForUnfoundObjects(t *testing.T) {
-	bs := fixtures{}
-	stop := bs.act("both are stopped too early", func(ctx context.Context, b *fixture) (err error) {
+	scaleBothDown := step.act("both are stopped too early", func(ctx context.Context, env *testEnv) (err error) {
 		for _, id := range []int{0, 4} {
 			if err == nil {
-				err = b.change(ctx, id, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
+				err = env.editDeployment(ctx, id, func(d *appsv1.Deployment) { d.Spec.Replicas = new(int32(0)) })
 			}
 		}
 		return err
 	})
 
-	bs.crash(t, pairs,
-		bs.sharePG(0, 4),
-		bs.holdData(),
-		bs.replace(0, 4),
-		stop,
-		bs.nothingUnfound(),
-		bs.moveData(),
-		bs.swap(0, 4),
-		bs.done(0, 4),
+	playWithCrashes(t, twoReplicas,
+		step.wantPGOnlyOn(0, 4),
+		step.pauseRecovery(),
+		step.requestReplacement(0, 4),
+		scaleBothDown,
+		step.wantNothingUnfound(),
+		step.resumeRecovery(),
+		step.swapDisk(0, 4),
+		step.wantReplaced(0, 4),
 	)
 }
 
 // A single safe-to-destroy success, contradicted by the next call, destroys nothing.
 func TestALyingCeph(t *testing.T) {
-	bs := fixtures{}
 	lies := 0
-	bs.play(t, two,
-		bs.act("hold the recovery, and lie twice", func(ctx context.Context, b *fixture) error {
-			b.ceph.Inject(cephtestLie(3))
+	play(t, fourHostsTwoDisks,
+		step.act("hold the recovery, and lie once", func(ctx context.Context, env *testEnv) error {
+			env.ceph.Inject(falseSafeToDestroy(3))
 			lies++
-			return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
+			return cephosd.SetFlag("norecover").Do(ctx, env.ceph)
 		}),
-		bs.replace(3),
-		bs.is(3, cephv1.OSDReplacementDraining, ""),
-		bs.act("still there", func(ctx context.Context, b *fixture) error {
-			m, err := cephosd.New(b.ceph).Dump(ctx)
-			if o, _ := m.Find(3); err != nil || o.UUID != b.uuid[3] || !bool(o.Up) {
+		step.requestReplacement(3),
+		step.wantPhase(3, cephv1.OSDReplacementDraining, anyText),
+		step.act("still there", func(ctx context.Context, env *testEnv) error {
+			m, err := cephosd.New(env.ceph).Dump(ctx)
+			if o, _ := m.Find(3); err != nil || o.UUID != env.oldUUID[3] || !bool(o.Up) {
 				return fmt.Errorf("osd.3 is %+v: %w", o, errors.Join(err, errors.New("want it up with its old UUID")))
 			}
-			return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
+			return cephosd.UnsetFlag("norecover").Do(ctx, env.ceph)
 		}),
-		bs.swap(3),
-		bs.done(3),
+		step.swapDisk(3),
+		step.wantReplaced(3),
 	)
 
 	if lies == 0 {
@@ -108,8 +107,8 @@ func TestALyingCeph(t *testing.T) {
 	}
 }
 
-// cephtestLie injects a one-off reply that an OSD is safe to destroy, regardless of its data.
-func cephtestLie(id int) cephtest.Fault {
+// falseSafeToDestroy injects a one-off reply that an OSD is safe to destroy, regardless of its data.
+func falseSafeToDestroy(id int) cephtest.Fault {
 	return cephtest.Fault{
 		Prefix: "osd safe-to-destroy",
 		Times:  1,
@@ -121,51 +120,49 @@ func cephtestLie(id int) cephtest.Fault {
 // destroyed.
 func TestSafeNowAndNotSafeNext(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
 	for _, c := range []struct {
 		name string
 		// lies reports whether the nth call wrongly succeeds.
 		lies func(n int) bool
 	}{
-		{name: "the first", lies: func(n int) bool { return n == 1 }},
-		{name: "the second", lies: func(n int) bool { return n == 2 }},
-		{name: "the fifth", lies: func(n int) bool { return n == 5 }},
-		{name: "every second", lies: func(n int) bool { return n%2 == 0 }},
-		{name: "every third", lies: func(n int) bool { return n%3 == 0 }},
+		{name: "the first", lies: func(call int) bool { return call == 1 }},
+		{name: "the second", lies: func(call int) bool { return call == 2 }},
+		{name: "the fifth", lies: func(call int) bool { return call == 5 }},
+		{name: "every second", lies: func(call int) bool { return call%2 == 0 }},
+		{name: "every third", lies: func(call int) bool { return call%3 == 0 }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-
-			n, lies := 0, 0
-			bs.play(t, two,
-				bs.act("hold the recovery", func(ctx context.Context, b *fixture) error {
-					b.lie = func(cmd ceph.Command) cephFault {
+			calls, lies := 0, 0
+			play(t, fourHostsTwoDisks,
+				step.act("hold the recovery", func(ctx context.Context, env *testEnv) error {
+					env.injectCephFault = func(cmd ceph.Command) cephFault {
 						if cmd.Prefix != "osd safe-to-destroy" {
 							return noFault
 						}
-						n++
-						if !c.lies(n) || lies == 40 { // the status shows Ceph's reply, so it only settles once the faults stop
+						calls++
+						if !c.lies(calls) || lies == 40 { // the status shows Ceph's reply, so it only settles once the faults stop
 							return noFault
 						}
 						lies++
-						return safe
+						return claimsSafe
 					}
-					return cephosd.SetFlag("norecover").Do(ctx, b.ceph)
+					return cephosd.SetFlag("norecover").Do(ctx, env.ceph)
 				}),
-				bs.replace(3),
-				bs.is(3, cephv1.OSDReplacementDraining, ""),
-				bs.act("still there", func(ctx context.Context, b *fixture) error {
-					m, err := cephosd.New(b.ceph).Dump(ctx)
+				step.requestReplacement(3),
+				step.wantPhase(3, cephv1.OSDReplacementDraining, anyText),
+				step.act("still there", func(ctx context.Context, env *testEnv) error {
+					m, err := cephosd.New(env.ceph).Dump(ctx)
 					if err != nil {
 						return err
 					}
-					if o, _ := m.Find(3); o.UUID != b.uuid[3] || o.Destroyed() {
+					if o, _ := m.Find(3); o.UUID != env.oldUUID[3] || o.Destroyed() {
 						return fmt.Errorf("osd.3 is destroyed: %+v", o)
 					}
-					b.lie = nil
-					return cephosd.UnsetFlag("norecover").Do(ctx, b.ceph)
+					env.injectCephFault = nil
+					return cephosd.UnsetFlag("norecover").Do(ctx, env.ceph)
 				}),
-				bs.swap(3),
-				bs.done(3),
+				step.swapDisk(3),
+				step.wantReplaced(3),
 			)
 
 			if lies == 0 {
@@ -178,23 +175,22 @@ func TestSafeNowAndNotSafeNext(t *testing.T) {
 // Spurious safe-to-destroy failures only cause delay.
 func TestNotSafeNowAndThen(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	want := bs.replaced(t, small, func(*fixture) {})
+	want := playReplacementOfOSD3(t, threeHostsTwoDisks, func(*testEnv) {})
 	for _, every := range []int{2, 3} {
-		n, lies := 0, 0
-		same(t, want, bs.replaced(t, small, func(b *fixture) {
-			b.lie = func(cmd ceph.Command) cephFault {
+		calls, lies := 0, 0
+		expectSameEnd(t, want, playReplacementOfOSD3(t, threeHostsTwoDisks, func(env *testEnv) {
+			env.injectCephFault = func(cmd ceph.Command) cephFault {
 				if cmd.Prefix != "osd safe-to-destroy" {
 					return noFault
 				}
 				// The faults end: every second call can be the live check before the destruction,
 				// and then the operator must not proceed.
-				n++
-				if n%every != 0 || lies == 40 {
+				calls++
+				if calls%every != 0 || lies == 40 {
 					return noFault
 				}
 				lies++
-				return unsafe
+				return claimsUnsafe
 			}
 		}))
 		if lies == 0 {

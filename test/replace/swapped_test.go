@@ -3,19 +3,15 @@ package replace
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
-	appsv1 "k8s.io/api/apps/v1"
-	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
-	"github.com/castellan-storage/castellan/internal/controller/osd/replace/view"
 	"github.com/castellan-storage/castellan/internal/names"
 	"github.com/castellan-storage/castellan/internal/node/wire"
 	"github.com/castellan-storage/castellan/internal/osd/reports"
@@ -25,400 +21,334 @@ import (
 	"github.com/castellan-storage/castellan/test/lib/sim"
 )
 
-// withDatabases has two data disks and a metadata device on each of three nodes. osd.0 and osd.1 are on n1.
-var withDatabases = options{nodes: 3, disks: 3, name: "databases", change: storage("metadataDevice", "sdd", "encryptedDevice", "true")}
+// With spec.storage.replaceSwappedDisks, a blank disk in the slot of an OSD's missing disk counts as the request to
+// replace that OSD. The tests call that setting "the field".
 
-func (bs fixtures) replaceSwapped(on bool) kittest.Act {
-	return bs.edit(func(cl *cephv1.CephCluster) { cl.Spec.Storage.ReplaceSwappedDisks = on })
-}
-
-// mayGo lets the operator replace OSDs without a request of the user.
-func (bs fixtures) mayGo(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v may be replaced", ids), func(ctx context.Context, b *fixture) error {
-		for _, id := range ids {
-			b.track(ctx, id)
-			b.asked[id] = true
+// wipeDisksOfNode wipes all disks of a node.
+func (stepBuilder) wipeDisksOfNode(node string) kittest.Act {
+	return step.act("wipe the disks of "+node, func(_ context.Context, env *testEnv) error {
+		for _, d := range slices.Clone(env.sim.Disks(node)) {
+			env.sim.Put(node, &sim.Disk{Device: env.sim.Pull(node, d.Name).Device})
 		}
 		return nil
 	})
 }
 
-// exchange swaps disks of a node for blank ones, all at once.
-func (bs fixtures) exchange(node string, disks ...string) kittest.Act {
-	return bs.act(fmt.Sprintf("swap %v of %s", disks, node), func(_ context.Context, b *fixture) error {
-		for _, name := range disks {
-			b.sim.Pull(node, name)
-			b.plug(node, name, int(name[2]-'b'))
-		}
-		return nil
-	})
-}
-
-// reinstall wipes all disks of a node.
-func (bs fixtures) reinstall(node string) kittest.Act {
-	return bs.act("wipe the disks of "+node, func(_ context.Context, b *fixture) error {
-		for _, d := range slices.Clone(b.sim.Disks(node)) {
-			b.sim.Put(node, &sim.Disk{Device: b.sim.Pull(node, d.Name).Device})
-		}
-		return nil
-	})
-}
-
-func (bs fixtures) unrequested(ids ...int) kittest.Act {
-	return bs.expect(fmt.Sprintf("%v have no request", ids), func(ctx context.Context, b *fixture) error {
-		for _, id := range ids {
-			var d appsv1.Deployment
-			if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.Name(id)}, &d); err != nil {
-				return err
-			}
-			if view.Involved(&d) {
-				return fmt.Errorf("osd.%d is in %q with the request %q, want none", id, b.phase(ctx, id), d.Annotations[names.ReplaceAnnotation])
-			}
-		}
-		return nil
-	})
-}
-
-// nothingLeft asserts that no pod watches a node, and that nothing records or reports a swap.
-func (bs fixtures) nothingLeft() kittest.Act {
-	return bs.expect("nothing is left of the swap", func(ctx context.Context, b *fixture) error {
-		var watches batchv1.JobList
-		if err := b.c.List(ctx, &watches, client.MatchingLabels{"app": spec.WatchApp}); err != nil || len(watches.Items) > 0 {
-			return errors.Join(err, fmt.Errorf("there are %d watch Jobs, want none", len(watches.Items)))
-		}
-		if text := b.conditions(ctx); strings.Contains(text, names.ConditionDiskSwapped) {
-			return fmt.Errorf("want no condition %s:\n%s", names.ConditionDiskSwapped, text)
-		}
-
-		var deployments appsv1.DeploymentList
-		err := b.c.List(ctx, &deployments)
-		for _, d := range deployments.Items {
-			if record := d.Annotations[names.SwappedDiskAnnotation] + d.Annotations[names.ReplaceWithAnnotation]; record != "" {
-				return fmt.Errorf("%s still records %q, want nothing", d.Name, record)
-			}
-		}
-		return err
-	})
-}
-
-// forge makes a node report that the disk of an OSD has been swapped.
-func (bs fixtures) forge(node string, id int, found wire.Swapped) kittest.Act {
-	return bs.act(fmt.Sprintf("%s lies about osd.%d", node, id), func(ctx context.Context, b *fixture) error {
-		b.track(ctx, id)
-		found.UUID = b.uuid[id]
+// forgeSwapReport makes a node report that the disk of an OSD has been swapped.
+func (stepBuilder) forgeSwapReport(node string, id int, found wire.Swapped) kittest.Act {
+	return step.act(fmt.Sprintf("%s lies about osd.%d", node, id), func(ctx context.Context, env *testEnv) error {
+		env.track(ctx, id)
+		found.UUID = env.oldUUID[id]
 		text, _ := json.Marshal(wire.Outcome{Swapped: map[int]wire.Swapped{id: found}})
 
 		var report corev1.ConfigMap
-		if err := b.c.Get(ctx, client.ObjectKey{Namespace: b.ns, Name: spec.StatusMap(node)}, &report); err != nil {
+		if err := env.client.Get(ctx, client.ObjectKey{Namespace: env.ns, Name: spec.StatusMap(node)}, &report); err != nil {
 			return err
 		}
 		report.Data[reports.SwapsKey] = string(text)
-		return b.c.Update(ctx, &report)
+		return env.client.Update(ctx, &report)
 	})
 }
 
-// Each story runs with crashes of the operator, and with stale caches.
+// With the field, swapping a disk is enough to replace its OSDs.
 func TestSwapIsTheRequest(t *testing.T) {
-	bs := fixtures{}
-	swapped := func(ids []int, swap ...kittest.Act) []kittest.Act {
+	// replacedBySwap expects the steps in swap alone to get the OSDs replaced, without a request.
+	replacedBySwap := func(ids []int, swap ...kittest.Act) []kittest.Act {
 		return slices.Concat(
 			steps(
-				bs.replaceSwapped(true),
-				bs.guard(true),
-				bs.mayGo(ids...),
+				step.setReplaceSwappedDisks(true),
+				step.enforceInvariants(),
+				step.allowReplacementOf(ids...),
 			),
 			swap,
 			steps(
-				bs.done(ids...),
-				bs.allCopies(),
-				bs.nothingLeft(),
+				step.wantReplaced(ids...),
+				step.wantAllPGsClean(),
+				step.wantNoTraceOfSwap(),
 			),
 		)
 	}
 
-	bs.stories(t, "the only disk of a node", map[string]story{
-		"the only disk of a node":      {cluster: single, acts: swapped([]int{2}, bs.unplug(2), bs.unrequested(2), bs.insert("n3"))},
-		"an encrypted disk":            {cluster: singleEncrypted, acts: swapped([]int{2}, bs.exchange("n3", "sdb"))},
-		"a disk with two OSDs":         {cluster: singleShared, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb"))},
-		"a disk beside its database":   {cluster: withDatabases, acts: swapped([]int{0}, bs.exchange("n1", "sdb"))},
-		"a metadata device":            {cluster: withDatabases, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdd"))},
-		"all disks":                    {cluster: small, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc"))},
-		"all disks and their metadata": {cluster: withDatabases, acts: swapped([]int{0, 1}, bs.exchange("n1", "sdb", "sdc", "sdd"))},
+	playAllWithFaults(t, "the only disk of a node", map[string]story{
+		"the only disk of a node":      {cluster: threeHostsOneDisk, acts: replacedBySwap([]int{2}, step.pullDisk(2), step.wantNoRequest(2), step.insertNewDisk("n3"))},
+		"an encrypted disk":            {cluster: threeHostsOneEncryptedDisk, acts: replacedBySwap([]int{2}, step.swapDisksOfNode("n3", "sdb"))},
+		"a disk with two OSDs":         {cluster: threeHostsOneSharedDisk, acts: replacedBySwap([]int{0, 1}, step.swapDisksOfNode("n1", "sdb"))},
+		"a disk beside its database":   {cluster: threeEncryptedHostsWithMetadataDevice, acts: replacedBySwap([]int{0}, step.swapDisksOfNode("n1", "sdb"))},
+		"a metadata device":            {cluster: threeEncryptedHostsWithMetadataDevice, acts: replacedBySwap([]int{0, 1}, step.swapDisksOfNode("n1", "sdd"))},
+		"all disks":                    {cluster: threeHostsTwoDisks, acts: replacedBySwap([]int{0, 1}, step.swapDisksOfNode("n1", "sdb", "sdc"))},
+		"all disks and their metadata": {cluster: threeEncryptedHostsWithMetadataDevice, acts: replacedBySwap([]int{0, 1}, step.swapDisksOfNode("n1", "sdb", "sdc", "sdd"))},
 	})
 }
 
+// With the field, the OSDs of a node whose disks were wiped are made again.
 func TestReinstalledNode(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-
 	// The old disks are still there, so the OSDs count as dead only after five minutes.
 	acts := slices.Concat(
 		steps(
-			bs.replaceSwapped(true),
-			bs.mayGo(0, 1),
-			bs.reinstall("n1"),
-			bs.rescan(),
+			step.setReplaceSwappedDisks(true),
+			step.allowReplacementOf(0, 1),
+			step.wipeDisksOfNode("n1"),
+			step.rescan(),
 		),
-		bs.minutes(6),
+		step.waitMinutes(6),
 		steps(
-			bs.done(0, 1),
-			bs.osds(6, 6),
-			bs.allCopies(),
-			bs.nothingLeft(),
+			step.wantReplaced(0, 1),
+			step.wantOSDs(osdCount{total: 6, in: 6}),
+			step.wantAllPGsClean(),
+			step.wantNoTraceOfSwap(),
 		),
 	)
-	bs.playAll(t, map[string]story{
-		"raw":                    {cluster: small, acts: acts},
-		"with a metadata device": {cluster: withDatabases, acts: acts},
+	playAll(t, map[string]story{
+		"raw":                    {cluster: threeHostsTwoDisks, acts: acts},
+		"with a metadata device": {cluster: threeEncryptedHostsWithMetadataDevice, acts: acts},
 	})
 }
 
+// Without the field, a swapped disk stays blank, and the status says what to do.
 func TestSwapWithoutTheField(t *testing.T) {
-	bs := fixtures{}
-	byID := bs.act("the spec names the disk of n3 by its ID", func(ctx context.Context, b *fixture) error {
-		cl := b.cluster(ctx)
-		cl.Spec.Storage.Nodes[2].Devices = []cephv1.Device{{Name: b.sim.Disks("n3")[0].Links[0]}}
-		return b.c.Update(ctx, cl)
+	selectDiskOfN3ByID := step.act("the spec names the disk of n3 by its ID", func(ctx context.Context, env *testEnv) error {
+		cl := env.cluster(ctx)
+		cl.Spec.Storage.Nodes[2].Devices = []cephv1.Device{{Name: env.sim.Disks("n3")[0].Links[0]}}
+		return env.client.Update(ctx, cl)
 	})
 	const advice = "change spec.storage.nodes[2].devices[0].name to "
 
-	bs.playAll(t, map[string]story{
+	playAll(t, map[string]story{
 		"a scan leaves the disk alone": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.unplug(2),
-				bs.insert("n3"),
-				bs.rescan(),
-				bs.osds(3, 3),
-				bs.unrequested(2),
-				bs.reports("run `kubectl castellan osd replace 2`"),
-				bs.replace(2),
-				bs.done(2),
-				bs.osds(3, 3),
-				bs.nothingLeft(),
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
+				step.rescan(),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantNoRequest(2),
+				step.wantInStatus("run `kubectl castellan osd replace 2`"),
+				step.requestReplacement(2),
+				step.wantReplaced(2),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantNoTraceOfSwap(),
 			),
 		},
 		"all disks are blank": {
-			cluster: small,
+			cluster: threeHostsTwoDisks,
 			acts: steps(
-				bs.exchange("n1", "sdb", "sdc"),
-				bs.rescan(),
-				bs.osds(6, 6),
-				bs.reports("osd replace 0`"),
-				bs.reports("osd replace 1`"),
-				bs.replace(0, 1),
-				bs.done(0, 1),
-				bs.osds(6, 6),
+				step.swapDisksOfNode("n1", "sdb", "sdc"),
+				step.rescan(),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
+				step.wantInStatus("osd replace 0`"),
+				step.wantInStatus("osd replace 1`"),
+				step.requestReplacement(0, 1),
+				step.wantReplaced(0, 1),
+				step.wantOSDs(osdCount{total: 6, in: 6}),
 			),
 		},
 		"a removal frees the slot": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				bs.unplug(2),
-				bs.insert("n3"),
-				bs.request(spec.Remove, "", 2),
-				bs.rescan(),
-				bs.osds(3, 3),
-				bs.allCopies(),
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
+				step.request(spec.Remove, 2),
+				step.rescan(),
+				step.wantOSDs(osdCount{total: 3, in: 3}),
+				step.wantAllPGsClean(),
 			),
 		},
 		"the spec names the old disk": {
-			cluster: single,
+			cluster: threeHostsOneDisk,
 			acts: steps(
-				byID,
-				bs.unplug(2),
-				bs.replace(2),
-				bs.is(2, readyForSwap, advice+"the ID of the new disk"),
-				bs.withdraw(2),
-				bs.insert("n3"),
-				bs.rescan(),
-				bs.reports(advice+"/dev/disk/by-id/ata-SIM_"),
+				selectDiskOfN3ByID,
+				step.pullDisk(2),
+				step.requestReplacement(2),
+				step.wantPhase(2, readyForSwap, advice+"the ID of the new disk"),
+				step.cancelReplacement(2),
+				step.insertNewDisk("n3"),
+				step.rescan(),
+				step.wantInStatus(advice+"/dev/disk/by-id/ata-SIM_"),
 			),
 		},
 	})
 }
 
+// With the field, a swap can still be cancelled, accepts no loss of data, and cannot be forged by a node.
 func TestSwapBadInput(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	on := func(o options, parts ...[]kittest.Act) story {
-		return story{cluster: o, acts: append(steps(bs.replaceSwapped(true)), slices.Concat(parts...)...)}
+	withTheField := func(o clusterOptions, parts ...[]kittest.Act) story {
+		return story{cluster: o, acts: append(steps(step.setReplaceSwappedDisks(true)), slices.Concat(parts...)...)}
 	}
 
 	// The frozen statistics keep the replacement from destroying the OSD.
-	held := steps(
-		bs.mayGo(2),
-		bs.freezeStats(true),
-		bs.unplug(2),
-		bs.insert("n3"),
-		bs.is(2, accepted, "ceph mgr fail"),
+	swapButHoldBack := steps(
+		step.allowReplacementOf(2),
+		step.setPGStatsFrozen(true),
+		step.pullDisk(2),
+		step.insertNewDisk("n3"),
+		step.wantPhase(2, accepted, "ceph mgr fail"),
 	)
 	const command = "run `kubectl castellan osd replace 2`"
-	blank := wire.Swapped{Device: "/dev/disk/by-id/x"}
+	blankDisk := wire.Swapped{Device: "/dev/disk/by-id/x"}
 
-	bs.playAll(t, map[string]story{
-		"a cancellation lasts until the next disk": on(single,
-			held,
+	playAll(t, map[string]story{
+		"a cancellation lasts until the next disk": withTheField(threeHostsOneDisk,
+			swapButHoldBack,
 			steps(
-				bs.withdraw(2),
-				bs.freezeStats(false),
+				step.cancelReplacement(2),
+				step.setPGStatsFrozen(false),
 			),
-			bs.minutes(2),
+			step.waitMinutes(2),
 			steps(
-				bs.unrequested(2),
-				bs.intact(),
-				bs.reports(command),
-				bs.insert("n3"),
-				bs.done(2),
-				bs.nothingLeft(),
+				step.wantNoRequest(2),
+				step.wantNoneDestroyed(),
+				step.wantInStatus(command),
+				step.insertNewDisk("n3"),
+				step.wantReplaced(2),
+				step.wantNoTraceOfSwap(),
 			),
 		),
-		"a cancellation of the user's request lasts too": on(single, steps(
-			bs.freezeStats(true),
-			bs.unplug(2),
-			bs.replace(2),
-			bs.insert("n3"),
-			bs.withdraw(2),
-			bs.freezeStats(false),
-			bs.minute(),
-			bs.unrequested(2),
-			bs.reports(command),
+		"a cancellation of the user's request lasts too": withTheField(threeHostsOneDisk, steps(
+			step.setPGStatsFrozen(true),
+			step.pullDisk(2),
+			step.requestReplacement(2),
+			step.insertNewDisk("n3"),
+			step.cancelReplacement(2),
+			step.setPGStatsFrozen(false),
+			step.waitAMinute(),
+			step.wantNoRequest(2),
+			step.wantInStatus(command),
 		)),
-		"the field is turned off": on(single,
-			held,
+		"the field is turned off": withTheField(threeHostsOneDisk,
+			swapButHoldBack,
 			steps(
-				bs.replaceSwapped(false),
-				bs.freezeStats(false),
-				bs.unrequested(2),
-				bs.intact(),
-				bs.replaceSwapped(true),
-				bs.done(2),
+				step.setReplaceSwappedDisks(false),
+				step.setPGStatsFrozen(false),
+				step.wantNoRequest(2),
+				step.wantNoneDestroyed(),
+				step.setReplaceSwappedDisks(true),
+				step.wantReplaced(2),
 			),
 		),
-		"the old disk returns": on(single,
-			held,
+		"the old disk returns": withTheField(threeHostsOneDisk,
+			swapButHoldBack,
 			steps(
-				bs.putBack("n3"),
-				bs.freezeStats(false),
-				bs.asBefore(2),
-				bs.nothingLeft(),
+				step.putDiskBack("n3"),
+				step.setPGStatsFrozen(false),
+				step.wantAsBefore(2),
+				step.wantNoTraceOfSwap(),
 			),
 		),
-		"the old disk returns during the drain": on(small, steps(
-			bs.mayGo(0),
-			bs.holdData(),
-			bs.unplug(0),
-			bs.insert("n1"),
-			bs.is(0, cephv1.OSDReplacementDraining, ""),
-			bs.putBack("n1"),
-			bs.moveData(),
-			bs.asBefore(0),
-			bs.nothingLeft(),
+		"the old disk returns during the drain": withTheField(threeHostsTwoDisks, steps(
+			step.allowReplacementOf(0),
+			step.pauseRecovery(),
+			step.pullDisk(0),
+			step.insertNewDisk("n1"),
+			step.wantPhase(0, cephv1.OSDReplacementDraining, anyText),
+			step.putDiskBack("n1"),
+			step.resumeRecovery(),
+			step.wantAsBefore(0),
+			step.wantNoTraceOfSwap(),
 		)),
-		"a loss is not accepted": on(single,
+		"a loss is not accepted": withTheField(threeHostsOneDisk,
 			steps(
-				bs.pool("scratch", "pool_type", "replicated", "size", 1),
-				bs.unplug(2),
-				bs.insert("n3"),
+				step.addPool("scratch", "pool_type", "replicated", "size", 1),
+				step.pullDisk(2),
+				step.insertNewDisk("n3"),
 			),
-			bs.minutes(6),
+			step.waitMinutes(6),
 			steps(
-				bs.is(2, refused, "osd replace 2 --accept-loss"),
-				bs.intact(),
+				step.wantPhase(2, refused, "osd replace 2 --accept-loss"),
+				step.wantNoneDestroyed(),
 			),
 		),
-		"the new disk holds data": on(single, steps(
-			bs.unplug(2),
-			bs.insert("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
-			bs.unrequested(2),
-			bs.reports("holds a ext4 signature"),
+		"the new disk holds data": withTheField(threeHostsOneDisk, steps(
+			step.pullDisk(2),
+			step.insertNewDisk("n3", func(d *sim.Disk) { d.FSType = "ext4" }),
+			step.wantNoRequest(2),
+			step.wantInStatus("holds a ext4 signature"),
 		)),
-		"a controller hides the disk": on(single,
-			steps(bs.unplug(2)),
-			bs.minutes(6),
+		"a controller hides the disk": withTheField(threeHostsOneDisk,
+			steps(step.pullDisk(2)),
+			step.waitMinutes(6),
 			steps(
-				bs.unrequested(2),
-				bs.putBack("n3"),
-				bs.asBefore(2),
-				bs.nothingLeft(),
+				step.wantNoRequest(2),
+				step.putDiskBack("n3"),
+				step.wantAsBefore(2),
+				step.wantNoTraceOfSwap(),
 			),
 		),
 
-		// These OSDs are not marked as asked for, so any command for them fails the test.
-		"a node lies about its running OSD": on(small, steps(
-			bs.forge("n1", 0, blank),
-			bs.minute(),
-			bs.asBefore(0),
+		// These OSDs are not marked as requested, so any command for them fails the test.
+		"a node lies about its running OSD": withTheField(threeHostsTwoDisks, steps(
+			step.forgeSwapReport("n1", 0, blankDisk),
+			step.waitAMinute(),
+			step.wantAsBefore(0),
 		)),
-		"a node lies about another node's OSD": on(small, steps(
-			bs.broken(0, true),
-			bs.forge("n2", 0, blank),
-			bs.minute(),
-			bs.unrequested(0),
+		"a node lies about another node's OSD": withTheField(threeHostsTwoDisks, steps(
+			step.breakOSD(0),
+			step.forgeSwapReport("n2", 0, blankDisk),
+			step.waitAMinute(),
+			step.wantNoRequest(0),
 		)),
-		"a report is from before the OSD's boot": on(small, steps(
-			bs.broken(0, true),
-			bs.forge("n1", 0, wire.Swapped{Device: blank.Device, UpFrom: 1}),
-			bs.unrequested(0),
+		"a report is from before the OSD's boot": withTheField(threeHostsTwoDisks, steps(
+			step.breakOSD(0),
+			step.forgeSwapReport("n1", 0, wire.Swapped{Device: blankDisk.Device, UpFrom: 1}),
+			step.wantNoRequest(0),
 		)),
-		"a node reports a command as its disk": on(small, steps(
-			bs.broken(0, true),
-			bs.forge("n1", 0, wire.Swapped{Device: "/dev/x; id"}),
-			bs.unrequested(0),
+		"a node reports a command as its disk": withTheField(threeHostsTwoDisks, steps(
+			step.breakOSD(0),
+			step.forgeSwapReport("n1", 0, wire.Swapped{Device: "/dev/x; id"}),
+			step.wantNoRequest(0),
 		)),
 	})
 }
 
+// A disk that a request names does not become a new OSD, even while the request is refused.
 func TestNamedDiskIsKeptForARefusedRequest(t *testing.T) {
-	bs := fixtures{}
-	bs.play(t, single,
-		bs.replace(2),
-		bs.is(2, refused, ""),
-		bs.arrives("sdc", 1),
-		bs.nameNewDisk(2, "n3"),
-		bs.rescan(),
-		bs.unformatted("sdc"),
-		bs.osds(3, 3),
+	play(t, threeHostsOneDisk,
+		step.requestReplacement(2),
+		step.wantPhase(2, refused, anyText),
+		step.addDiskToN3("sdc", 1),
+		step.nameNewDisk(2, "n3"),
+		step.rescan(),
+		step.wantUnformattedOnN3("sdc"),
+		step.wantOSDs(osdCount{total: 3, in: 3}),
 	)
 }
 
 // The spec goes on naming the old disk, so the cluster says what to put there instead.
 func TestSpecNamesTheOldDiskAfterItsSwap(t *testing.T) {
-	bs := fixtures{}
-	byID := bs.act("the spec names the disk of n3 by its ID", func(ctx context.Context, b *fixture) error {
-		cl := b.cluster(ctx)
-		cl.Spec.Storage.Nodes[2].Devices = []cephv1.Device{{Name: b.sim.Disks("n3")[0].Links[0]}}
-		return b.c.Update(ctx, cl)
+	selectDiskOfN3ByID := step.act("the spec names the disk of n3 by its ID", func(ctx context.Context, env *testEnv) error {
+		cl := env.cluster(ctx)
+		cl.Spec.Storage.Nodes[2].Devices = []cephv1.Device{{Name: env.sim.Disks("n3")[0].Links[0]}}
+		return env.client.Update(ctx, cl)
 	})
-	named := bs.expect("the remedy has the new ID", func(ctx context.Context, b *fixture) error {
-		if hint := b.cluster(ctx).Status.Components[names.ComponentProvisioning].Hint; !strings.Contains(hint, b.sim.Disks("n3")[0].Links[0]) {
+	wantNewIDInRemedy := step.expect("the remedy has the new ID", func(ctx context.Context, env *testEnv) error {
+		if hint := env.cluster(ctx).Status.Components[names.ComponentProvisioning].Hint; !strings.Contains(hint, env.sim.Disks("n3")[0].Links[0]) {
 			return fmt.Errorf("the remedy is %q, want it to name the new disk", hint)
 		}
 		return nil
 	})
 
-	bs.play(t, single,
-		byID,
-		bs.replaceSwapped(true),
-		bs.mayGo(2),
-		bs.unplug(2),
-		bs.insert("n3"),
-		bs.done(2),
-		named,
+	play(t, threeHostsOneDisk,
+		selectDiskOfN3ByID,
+		step.setReplaceSwappedDisks(true),
+		step.allowReplacementOf(2),
+		step.pullDisk(2),
+		step.insertNewDisk("n3"),
+		step.wantReplaced(2),
+		wantNewIDInRemedy,
 	)
 }
 
 // Until the OSD counts as dead, a blank disk with the old serial number needs time, and no command.
 func TestSwapWithTheOldSerialNeedsNoCommand(t *testing.T) {
-	bs := fixtures{}
-	bs.play(t, single, slices.Concat(
+	play(t, threeHostsOneDisk, slices.Concat(
 		steps(
-			bs.replaceSwapped(true),
-			bs.mayGo(2),
-			bs.reinstall("n3"),
-			bs.reports("starts by itself"),
+			step.setReplaceSwappedDisks(true),
+			step.allowReplacementOf(2),
+			step.wipeDisksOfNode("n3"),
+			step.wantInStatus("starts by itself"),
 		),
-		bs.minutes(6),
-		steps(bs.done(2)),
+		step.waitMinutes(6),
+		steps(step.wantReplaced(2)),
 	)...)
 }

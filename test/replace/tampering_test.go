@@ -25,145 +25,139 @@ func TestTampering(t *testing.T) {
 	testlevel.Slow(t)
 	for _, c := range []struct {
 		name    string
-		cluster options
-		// usual is the default number of seeds for each of the two starting points.
-		usual [2]int
-		// set is nil for osd.3 alone.
-		set func(bs fixtures) tamperSet
+		cluster clusterOptions
+		// seedsFromSwap and seedsFromRequest are the default numbers of runs for the two starting points.
+		seedsFromSwap, seedsFromRequest int
+		replacement                     func() replacementSteps
 	}{
-		{name: "raw", cluster: two, usual: [2]int{6, 4}},
-		{name: "encrypted", cluster: encrypted, usual: [2]int{1, 1}},
-		{name: "on one disk", cluster: shared, usual: [2]int{1, 1}, set: onOneDisk},
-		{name: "on one disk, encrypted", cluster: sealedShared, usual: [2]int{0, 1}, set: onOneDisk},
-		{name: "on one metadata device", cluster: fast, usual: [2]int{1, 1}, set: onOneDevice},
-		{name: "on one metadata device, encrypted", cluster: sealed, usual: [2]int{1, 0}, set: onOneDevice},
+		{name: "raw", cluster: fourHostsTwoDisks, seedsFromSwap: 6, seedsFromRequest: 4, replacement: osd3Alone},
+		{name: "encrypted", cluster: encryptedDisks, seedsFromSwap: 1, seedsFromRequest: 1, replacement: osd3Alone},
+		{name: "on one disk", cluster: twoOSDsPerDisk, seedsFromSwap: 1, seedsFromRequest: 1, replacement: onOneDisk},
+		{name: "on one disk, encrypted", cluster: twoEncryptedOSDsPerDisk, seedsFromSwap: 0, seedsFromRequest: 1, replacement: onOneDisk},
+		{name: "on one metadata device", cluster: withMetadataDevice, seedsFromSwap: 1, seedsFromRequest: 1, replacement: onOneMetadataDevice},
+		{name: "on one metadata device, encrypted", cluster: encryptedWithMetadataDevice, seedsFromSwap: 1, seedsFromRequest: 0, replacement: onOneMetadataDevice},
 	} {
-
-		one := func(bs fixtures) tamperSet {
-			return tamperSet{
-				note: bs.expect("note", func(ctx context.Context, b *fixture) error {
-					b.track(ctx, 3)
-					return nil
-				}),
-				ask:   bs.replace(3),
-				ready: bs.is(3, cephv1.OSDReplacementReadyForSwap, ""),
-				swap:  bs.swap(3),
-				done:  bs.done(3),
-			}
-		}
-		if c.set == nil {
-			c.set = one
-		}
-
-		for _, seed := range kittest.Seeds(t, c.usual[0]) {
+		for _, seed := range kittest.Seeds(t, c.seedsFromSwap) {
 			t.Run(fmt.Sprintf("%s/%d", c.name, seed), func(t *testing.T) {
 				t.Parallel()
-				bs := fixtures{}
-				in, out := bs.tamper(seed)
-				s := c.set(bs)
-				bs.play(t, c.cluster,
-					bs.guard(true),
-					s.note,
-					s.ask,
-					s.ready,
-					in,
-					s.swap,
-					out,
-					s.done,
+				startTampering, stopTampering := step.tamperRandomly(seed)
+				replacement := c.replacement()
+				play(t, c.cluster,
+					step.enforceInvariants(),
+					replacement.track,
+					replacement.request,
+					replacement.wantReadyForSwap,
+					startTampering,
+					replacement.swap,
+					stopTampering,
+					replacement.wantReplaced,
 				)
 			})
 		}
 
-		for _, seed := range kittest.Seeds(t, c.usual[1]) {
+		for _, seed := range kittest.Seeds(t, c.seedsFromRequest) {
 			t.Run(fmt.Sprintf("%s/%d from the request on", c.name, seed), func(t *testing.T) {
 				t.Parallel()
-				bs := fixtures{}
-				in, out := bs.tamper(seed)
-				in.ReadOnly = true
-				s := c.set(bs)
-				bs.play(t, c.cluster,
-					bs.guard(true),
-					s.note,
-					in,
-					s.ask,
-					out,
-					s.ready,
-					s.swap,
-					s.done,
+				startTampering, stopTampering := step.tamperRandomly(seed)
+				startTampering.ReadOnly = true
+				replacement := c.replacement()
+				play(t, c.cluster,
+					step.enforceInvariants(),
+					replacement.track,
+					startTampering,
+					replacement.request,
+					stopTampering,
+					replacement.wantReadyForSwap,
+					replacement.swap,
+					replacement.wantReplaced,
 				)
 			})
 		}
 	}
 }
 
-// tamperSet holds the steps of the replacement that is tampered with.
-type tamperSet struct{ note, ask, ready, swap, done kittest.Act }
+// replacementSteps holds the steps of the replacement that is tampered with.
+type replacementSteps struct{ track, request, wantReadyForSwap, swap, wantReplaced kittest.Act }
 
-func onOneDisk(bs fixtures) tamperSet {
-	return tamperSet{
-		note:  bs.trackSet(isBlock),
-		ask:   bs.askAll(),
-		ready: bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		swap:  bs.swapShared(isBlock),
-		done:  bs.allDone(),
+func osd3Alone() replacementSteps {
+	return replacementSteps{
+		track: step.expect("note", func(ctx context.Context, env *testEnv) error {
+			env.track(ctx, 3)
+			return nil
+		}),
+		request:          step.requestReplacement(3),
+		wantReadyForSwap: step.wantPhase(3, cephv1.OSDReplacementReadyForSwap, anyText),
+		swap:             step.swapDisk(3),
+		wantReplaced:     step.wantReplaced(3),
 	}
 }
 
-func onOneDevice(bs fixtures) tamperSet {
-	return tamperSet{
-		note:  bs.trackSet(isDB),
-		ask:   bs.askMetadata(spec.MetadataConfirmation),
-		ready: bs.allAre(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
-		swap:  bs.swapShared(isDB),
-		done:  bs.allDone(),
+func onOneDisk() replacementSteps {
+	return replacementSteps{
+		track:            step.trackOSDsSharing(dataDisk),
+		request:          step.requestReplacementOfAll(),
+		wantReadyForSwap: step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		swap:             step.swapShared(dataDisk),
+		wantReplaced:     step.wantAllReplaced(),
 	}
 }
 
-// tamper returns steps that start and stop tampering with all tracked OSDs. Removed annotations
+func onOneMetadataDevice() replacementSteps {
+	return replacementSteps{
+		track:            step.trackOSDsSharing(metadataDevice),
+		request:          step.requestMetadataReplacement(spec.MetadataConfirmation),
+		wantReadyForSwap: step.wantAllInPhase(cephv1.OSDReplacementReadyForSwap, "pull the disk"),
+		swap:             step.swapShared(metadataDevice),
+		wantReplaced:     step.wantAllReplaced(),
+	}
+}
+
+// tamperRandomly returns steps that start and stop tampering with all tracked OSDs. Removed annotations
 // are restored on the next visit or at the end.
-func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
-	left, n := 25, seed
-	took := map[int]map[string]string{}
-	in = bs.act("start tampering", func(_ context.Context, b *fixture) error {
-		ids := b.set()
-		b.tamper = func(ctx context.Context) {
-			n = (n*1103515245 + 12345) & 0x7fffffff
-			if left == 0 || n%3 != 0 {
+func (stepBuilder) tamperRandomly(seed int) (startTampering, stopTampering kittest.Act) {
+	editsLeft, random := 25, seed
+	removed := map[int]map[string]string{}
+	startTampering = step.act("start tampering", func(_ context.Context, env *testEnv) error {
+		ids := env.trackedIDs()
+		env.tamper = func(ctx context.Context) {
+			// A linear congruential generator decides whether to edit (one time in three), which OSD, and how.
+			random = (random*1103515245 + 12345) & 0x7fffffff
+			if editsLeft == 0 || random%3 != 0 {
 				return
 			}
-			left--
-			id := ids[(n/63)%len(ids)]
-			if b.made(ctx, id) {
-				delete(took, id) // to ask for it now is to ask for another replacement
+			editsLeft--
+			id := ids[(random/63)%len(ids)]
+			if env.isRebuilt(ctx, id) {
+				delete(removed, id) // restoring the request now would start another replacement
 			}
-			_ = b.change(ctx, id, func(d *appsv1.Deployment) {
-				if gave := restoreAnnotations(d, took[id]); gave {
-					delete(took, id)
+			_ = env.editDeployment(ctx, id, func(d *appsv1.Deployment) {
+				if restored := restoreAnnotations(d, removed[id]); restored {
+					delete(removed, id)
 					return
 				}
-				took[id] = tamperOnce(d, (n/7)%9)
+				removed[id] = tamperOnce(d, (random/7)%9)
 			})
 		}
 		return nil
 	})
 
-	out = bs.act("it goes", func(ctx context.Context, b *fixture) error {
-		b.tamper = nil
-		for _, id := range b.set() {
-			if b.made(ctx, id) {
-				delete(took, id)
+	stopTampering = step.act("stop tampering", func(ctx context.Context, env *testEnv) error {
+		env.tamper = nil
+		for _, id := range env.trackedIDs() {
+			if env.isRebuilt(ctx, id) {
+				delete(removed, id)
 			}
-			err := b.change(ctx, id, func(d *appsv1.Deployment) {
-				restoreAnnotations(d, took[id])
-				if b.made(ctx, id) && !spec.Replacing(d.Annotations) && *d.Spec.Replicas == 0 {
-					b.t.Logf("osd.%d was scaled down after its Deployment was rebuilt", id)
+			err := env.editDeployment(ctx, id, func(d *appsv1.Deployment) {
+				restoreAnnotations(d, removed[id])
+				if env.isRebuilt(ctx, id) && !spec.Replacing(d.Annotations) && *d.Spec.Replicas == 0 {
+					env.t.Logf("osd.%d was scaled down after its Deployment was rebuilt", id)
 					d.Spec.Replicas = new(int32(1)) // the operator leaves that to the user
 				}
 				if d.Annotations[names.ReplacedAnnotation] == "" && d.Annotations[names.ReplacementStateAnnotation] == "" {
 					one := int32(1)
-					d.Spec.Replicas = &one // what it left behind outside of the replacement is the user's
+					d.Spec.Replicas = &one // outside of a replacement, the user must undo a scale-down
 					if !spec.Replacing(d.Annotations) {
-						delete(d.Labels, "ceph.rook.io/do-not-reconcile") // and so is the last of the marks, alone
+						delete(d.Labels, "ceph.rook.io/do-not-reconcile") // and remove a label that is left on its own
 					}
 				}
 			})
@@ -173,31 +167,31 @@ func (bs fixtures) tamper(seed int) (in, out kittest.Act) {
 		}
 		return nil
 	})
-	return in, out
+	return startTampering, stopTampering
 }
 
-// made reports whether the new OSD exists.
-func (b *fixture) made(ctx context.Context, id int) bool {
-	m, err := cephosd.New(b.ceph).Dump(ctx)
+// isRebuilt reports whether the new OSD exists.
+func (env *testEnv) isRebuilt(ctx context.Context, id int) bool {
+	m, err := cephosd.New(env.ceph).Dump(ctx)
 	if err != nil {
-		b.t.Fatal(err)
+		env.t.Fatal(err)
 	}
 	o, exists := m.Find(id)
-	return exists && !o.Destroyed() && o.UUID != b.uuid[id]
+	return exists && !o.Destroyed() && o.UUID != env.oldUUID[id]
 }
 
 // restoreAnnotations restores removed annotations that are still missing, unless the replacement
 // has finished.
-func restoreAnnotations(d *appsv1.Deployment, took map[string]string) (gave bool) {
-	for k, v := range took {
+func restoreAnnotations(d *appsv1.Deployment, removed map[string]string) (restored bool) {
+	for k, v := range removed {
 		if d.Annotations[k] == "" && d.Annotations[names.ReplacedAnnotation] == "" {
-			d.Annotations[k], gave = v, true
+			d.Annotations[k], restored = v, true
 		}
 	}
-	return gave
+	return restored
 }
 
-// tamperOnce makes one edit and returns the annotations to restore later.
+// tamperOnce makes one of nine kinds of edit, and returns the annotations to restore later.
 func tamperOnce(d *appsv1.Deployment, kind int) map[string]string {
 	switch kind {
 	case 0:
@@ -219,32 +213,33 @@ func tamperOnce(d *appsv1.Deployment, kind int) map[string]string {
 	case 6:
 		d.Annotations["example.com/mine"] = "kept"
 	case 7:
-		return take(d, names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation)
+		return removeAnnotations(d, names.ReplaceAnnotation, names.ReplaceMetadataDeviceAnnotation)
 	case 8:
-		return take(d, names.ReplacementStateAnnotation)
+		return removeAnnotations(d, names.ReplacementStateAnnotation)
 	}
 	return nil
 }
 
-func take(d *appsv1.Deployment, keys ...string) map[string]string {
-	took := map[string]string{}
+// removeAnnotations removes annotations and returns the values that they had.
+func removeAnnotations(d *appsv1.Deployment, keys ...string) map[string]string {
+	removed := map[string]string{}
 	for _, k := range keys {
 		if v := d.Annotations[k]; v != "" {
-			took[k] = v
+			removed[k] = v
 		}
 	}
-	maps.DeleteFunc(d.Annotations, func(k, _ string) bool { return took[k] != "" })
-	return took
+	maps.DeleteFunc(d.Annotations, func(k, _ string) bool { return removed[k] != "" })
+	return removed
 }
 
-// swapAnd swaps the disk of osd.3 and calls f before the next reconcile.
-func swapAnd(bs fixtures, f func(ctx context.Context, b *fixture) error) kittest.Act {
-	swap := bs.swap(3)
-	return bs.act("swap the disk of 3, and take", func(ctx context.Context, b *fixture) error {
-		if err := swap.Do(ctx, &kittest.World{Data: b}); err != nil {
+// swapOSD3And swaps the disk of osd.3 and calls f before the next reconcile.
+func swapOSD3And(f func(ctx context.Context, env *testEnv) error) kittest.Act {
+	swap := step.swapDisk(3)
+	return step.act("swap the disk of osd.3, and interfere at once", func(ctx context.Context, env *testEnv) error {
+		if err := swap.Do(ctx, &kittest.World{Data: env}); err != nil {
 			return err
 		}
-		return f(ctx, b)
+		return f(ctx, env)
 	})
 }
 
@@ -252,63 +247,66 @@ func swapAnd(bs fixtures, f func(ctx context.Context, b *fixture) error) kittest
 // not provisioned meanwhile, so a new disk stays blank.
 func TestSavedStateRemoved(t *testing.T) {
 	testlevel.Slow(t)
-	bs := fixtures{}
-	var took map[string]string
-	remove := func(keys ...string) func(context.Context, *fixture) error {
-		return func(ctx context.Context, b *fixture) error {
-			return b.change(ctx, 3, func(d *appsv1.Deployment) { took = take(d, keys...) })
+	var removed map[string]string
+	remove := func(keys ...string) func(context.Context, *testEnv) error {
+		return func(ctx context.Context, env *testEnv) error {
+			return env.editDeployment(ctx, 3, func(d *appsv1.Deployment) { removed = removeAnnotations(d, keys...) })
 		}
 	}
 
-	restore := bs.act("restore it", func(ctx context.Context, b *fixture) error {
-		if b.made(ctx, 3) {
-			return fmt.Errorf("osd.3 was made again without its saved state: %s", b.phase(ctx, 3))
+	restore := step.act("restore it", func(ctx context.Context, env *testEnv) error {
+		if env.isRebuilt(ctx, 3) {
+			return fmt.Errorf("osd.3 was made again without its saved state: %s", env.replacementStatus(ctx, 3))
 		}
-		return b.change(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, took) })
+		return env.editDeployment(ctx, 3, func(d *appsv1.Deployment) { restoreAnnotations(d, removed) })
 	})
-	hold := bs.act("hold the recovery", func(ctx context.Context, b *fixture) error { return cephosd.SetFlag("norecover").Do(ctx, b.ceph) })
-	reset := bs.act("reset the OSD by hand", func(ctx context.Context, b *fixture) error {
-		return errors.Join(cephosd.In(3).Do(ctx, b.ceph), b.change(ctx, 3, func(d *appsv1.Deployment) {
-			take(d, names.ReplaceAnnotation, names.ReplaceInProgressAnnotation)
+	pauseRecovery := step.act("hold the recovery", func(ctx context.Context, env *testEnv) error {
+		return cephosd.SetFlag("norecover").Do(ctx, env.ceph)
+	})
+	reset := step.act("reset the OSD by hand", func(ctx context.Context, env *testEnv) error {
+		return errors.Join(cephosd.In(3).Do(ctx, env.ceph), env.editDeployment(ctx, 3, func(d *appsv1.Deployment) {
+			removeAnnotations(d, names.ReplaceAnnotation, names.ReplaceInProgressAnnotation)
 			delete(d.Labels, "ceph.rook.io/do-not-reconcile")
 		}))
 	})
-	purge := bs.act("purge the OSD by hand", func(ctx context.Context, b *fixture) error {
-		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: b.ns, Name: spec.Name(3)}}
-		return errors.Join(cephosd.PurgeUnchecked(3).Do(ctx, b.ceph), b.c.Delete(ctx, d))
+	purge := step.act("purge the OSD by hand", func(ctx context.Context, env *testEnv) error {
+		d := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: env.ns, Name: spec.Name(3)}}
+		return errors.Join(cephosd.PurgeUnchecked(3).Do(ctx, env.ceph), env.client.Delete(ctx, d))
 	})
-	swapAndRemove := swapAnd(bs, remove(names.ReplacementStateAnnotation))
+	swapAndRemove := swapOSD3And(remove(names.ReplacementStateAnnotation))
 
 	for name, acts := range map[string][]kittest.Act{
 		"restored": {
-			bs.replace(3),
+			step.requestReplacement(3),
 			swapAndRemove,
-			bs.is(3, "", "has lost the annotation"),
+			step.wantPhase(3, anyPhase, "has lost the annotation"),
 			restore,
-			bs.done(3),
+			step.wantReplaced(3),
 		},
 		"restored with all annotations": {
-			bs.replace(3),
-			swapAnd(bs, remove(names.ReplacementStateAnnotation, names.ReadyForSwapAnnotation, names.ReplaceInProgressAnnotation)),
+			step.requestReplacement(3),
+			swapOSD3And(remove(names.ReplacementStateAnnotation, names.ReadyForSwapAnnotation, names.ReplaceInProgressAnnotation)),
 			restore,
-			bs.done(3),
+			step.wantReplaced(3),
 		},
 		"reset while it drains": {
-			hold,
-			bs.replace(3),
-			bs.act("remove it", remove(names.ReplacementStateAnnotation)),
-			bs.is(3, "", "ceph osd in 3"),
+			pauseRecovery,
+			step.requestReplacement(3),
+			step.act("remove it", remove(names.ReplacementStateAnnotation)),
+			step.wantPhase(3, anyPhase, "ceph osd in 3"),
 			reset,
-			bs.asBefore(3),
+			step.wantAsBefore(3),
 		},
 		"purged": {
-			bs.replace(3),
+			step.requestReplacement(3),
 			swapAndRemove,
-			bs.is(3, "", "ceph osd purge 3"),
+			step.wantPhase(3, anyPhase, "ceph osd purge 3"),
 			purge,
-			bs.done(3),
+			step.wantReplaced(3),
 		},
 	} {
-		t.Run(name, func(t *testing.T) { bs.play(t, small, append([]kittest.Act{bs.guard(true, 3)}, acts...)...) })
+		t.Run(name, func(t *testing.T) {
+			play(t, threeHostsTwoDisks, append([]kittest.Act{step.enforceInvariantsExcept(exceptions{mayPurge: []int{3}})}, acts...)...)
+		})
 	}
 }
