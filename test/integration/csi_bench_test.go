@@ -20,34 +20,37 @@ import (
 // BenchmarkCSILatency measures the time from a change of a ClientProfileReplication to
 // config.json.
 func BenchmarkCSILatency(b *testing.B) {
-	const n = 200
-	w := newCSIWorld(b)
-	w.start("p")
-	r := w.replication("r", "p", "start")
-	w.create(r)
-	w.published("p>start")
-	changes, err := w.Watch(w.Context(), &corev1.ConfigMapList{}, client.InNamespace(w.ns))
+	const rounds = 200
+	world := newCSIWorld(b)
+	world.createProfiles("p")
+	r := world.replication("r", replicationSpec{local: "p", remote: "start"})
+	world.create(r)
+	world.waitForConfig("p>start")
+
+	changes, err := world.Watch(world.Context(), &corev1.ConfigMapList{}, client.InNamespace(world.ns))
 	if err != nil {
 		b.Fatal(err)
 	}
 	defer changes.Stop()
+
 	var took []time.Duration
-	for i := range n {
+	for i := range rounds {
 		remote := fmt.Sprintf("remote-%d", i)
-		change(w, r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = remote })
+		update(world, r, func(r *csiv1.ClientProfileReplication) { r.Spec.RemoteClientProfile = remote })
 		started := time.Now()
-		waitForConfig(changes.ResultChan(), `"`+remote+`"`)
+		watchUntilConfigHas(changes.ResultChan(), `"`+remote+`"`)
 		took = append(took, time.Since(started))
 	}
+
 	slices.Sort(took)
-	b.Logf("%d changes: p50 %s, p99 %s, max %s", n, took[n/2], took[n*99/100], took[n-1])
-	if took[n/2] > 5*time.Second {
-		b.Errorf("half of the changes take more than %s", took[n/2])
+	b.Logf("%d changes: p50 %s, p99 %s, max %s", rounds, took[rounds/2], took[rounds*99/100], took[rounds-1])
+	if took[rounds/2] > 5*time.Second {
+		b.Errorf("half of the changes take more than %s", took[rounds/2])
 	}
 }
 
-// waitForConfig waits until config.json contains text.
-func waitForConfig(events <-chan watch.Event, text string) {
+// watchUntilConfigHas waits until config.json contains text.
+func watchUntilConfigHas(events <-chan watch.Event, text string) {
 	for e := range events {
 		if cm, ok := e.Object.(*corev1.ConfigMap); ok && strings.Contains(cm.Data[clusterconfig.ConfigKey], text) {
 			return
@@ -57,25 +60,29 @@ func waitForConfig(events <-chan watch.Event, text string) {
 
 // BenchmarkCSIProfiles measures the time to publish and report many profiles with one replication each.
 func BenchmarkCSIProfiles(b *testing.B) {
-	const n = 1000
-	w := newCSIWorld(b)
-	w.create(w.connection("c"))
+	const profiles = 1000
+	world := newCSIWorld(b)
+	world.create(world.connection("c"))
 	started := time.Now()
 	var wg sync.WaitGroup
 	for worker := range 10 {
 		wg.Add(1)
 		go func() {
 			defer wg.Done()
-			for i := worker; i < n; i += 10 {
-				w.create(w.profile(fmt.Sprintf("p%d", i)), w.replication(fmt.Sprintf("r%d", i), fmt.Sprintf("p%d", i), "remote", "rbd", "5"))
+			for i := worker; i < profiles; i += 10 {
+				world.create(
+					world.profile(fmt.Sprintf("p%d", i)),
+					world.replication(fmt.Sprintf("r%d", i), replicationSpec{local: fmt.Sprintf("p%d", i), remote: "remote", pools: []poolMapping{{Name: "rbd", RemoteID: "5"}}}),
+				)
 			}
 		}()
 	}
 	wg.Wait()
-	made := time.Since(started)
+	creation := time.Since(started)
+
 	deadline := time.Now().Add(5 * time.Minute)
 	for {
-		problem := w.unfinished(n)
+		problem := world.unfinished(profiles)
 		if problem == "" {
 			break
 		}
@@ -85,8 +92,10 @@ func BenchmarkCSIProfiles(b *testing.B) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	total := time.Since(started)
+
+	// Count the operator's writes by method and resource.
 	writes := map[string]int{}
-	for _, line := range w.writesHere() {
+	for _, line := range world.writesInNamespace() {
 		parts := strings.Split(line, "/")
 		kind := parts[0] + parts[slices.Index(parts, "namespaces")+2]
 		if strings.HasSuffix(line, "/status") {
@@ -94,17 +103,18 @@ func BenchmarkCSIProfiles(b *testing.B) {
 		}
 		writes[kind]++
 	}
+
 	runtime.GC()
 	var mem runtime.MemStats
 	runtime.ReadMemStats(&mem)
 	b.Logf("%d profiles with %d replications: made in %s, converged %s later; writes %v; heap %d MiB; config.json %d KiB",
-		n, n, made.Round(time.Millisecond), (total - made).Round(time.Millisecond), writes, mem.HeapAlloc>>20, len(w.files().Data[clusterconfig.ConfigKey])>>10)
-	w.quiet(2 * time.Second)
+		profiles, profiles, creation.Round(time.Millisecond), (total - creation).Round(time.Millisecond), writes, mem.HeapAlloc>>20, len(world.configMap().Data[clusterconfig.ConfigKey])>>10)
+	world.expectNoWritesFor(2 * time.Second)
 }
 
 // unfinished describes what has not converged yet.
-func (w *csiWorld) unfinished(n int) string {
-	f, err := clusterconfig.Parse(w.files().Data[clusterconfig.ConfigKey])
+func (world *csiWorld) unfinished(n int) string {
+	f, err := clusterconfig.Parse(world.configMap().Data[clusterconfig.ConfigKey])
 	if err != nil || f.Len() != n {
 		return fmt.Sprintf("%d records of %d (%v)", f.Len(), n, err)
 	}
@@ -113,10 +123,11 @@ func (w *csiWorld) unfinished(n int) string {
 			return fmt.Sprintf("%s has no destination (%v)", id, err)
 		}
 	}
+
 	var profiles csiv1.ClientProfileList
 	var replications csiv1.ClientProfileReplicationList
 	for _, list := range []client.ObjectList{&profiles, &replications} {
-		if err := w.List(w.Context(), list, client.InNamespace(w.ns)); err != nil {
+		if err := world.List(world.Context(), list, client.InNamespace(world.ns)); err != nil {
 			return err.Error()
 		}
 	}

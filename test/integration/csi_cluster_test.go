@@ -30,6 +30,7 @@ import (
 // cephs are the in-memory clusters of tests, by namespace.
 var cephs = &clusters{by: map[string]ceph.Commander{}}
 
+// clusters is a map of Ceph clusters that tests and controllers can use at the same time.
 type clusters struct {
 	mu sync.Mutex
 	by map[string]ceph.Commander
@@ -47,36 +48,37 @@ func (c *clusters) put(name string, ceph ceph.Commander) {
 	c.by[name] = ceph
 }
 
-// From a CephCluster to what drivers read: users and Secrets in the cluster's namespace,
-// connection and profile in the operator's, the record in config.json; mons that move
-// and mount options that change arrive there, also in a profile that a user made; and a
-// replication of a pool that does not exist is warned of.
+// TestCephCluster follows a CephCluster to what the drivers read: Ceph users and their Secrets in the cluster's
+// namespace, and a record in config.json in the operator's namespace.
 func TestCephCluster(t *testing.T) {
-	w := newCSIWorld(t)
-	c := cephtest.Healthy(t, 3, 1)
-	if _, err := c.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
+	world := newCSIWorld(t)
+	fakeCeph := cephtest.Healthy(t, 3, 1)
+	if _, err := fakeCeph.Mon(t.Context(), ceph.Cmd("osd pool create", "pool", "rbd", "pool_type", "replicated")); err != nil {
 		t.Fatal(err)
 	}
 	// The config controller, which does not run here, allows the CSI users' key type.
-	if err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), c); err != nil {
+	if err := cephmon.SetCiphers(cephmon.AllowedCiphers, "aes", "aes256k").Do(t.Context(), fakeCeph); err != nil {
 		t.Fatal(err)
 	}
-	cephs.put(w.ns, c)
+	cephs.put(world.ns, fakeCeph)
+
+	// Create what a running cluster has: the list of mons, the identity and the CephCluster.
 	mons := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon-endpoints", Labels: map[string]string{names.OwnedLabel: "true"}},
 		Data: map[string]string{"data": "b=10.0.0.2:6789,a=10.0.0.1:6789", "maxMonId": "1"}}
-	w.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret}, Data: map[string][]byte{
-		"fsid": []byte(c.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}}, mons)
+	world.create(&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: identity.Secret}, Data: map[string][]byte{
+		"fsid": []byte(fakeCeph.FSID()), "mon-secret": []byte("m"), "ceph-username": []byte("client.admin"), "ceph-secret": []byte("k")}}, mons)
 	cl := &cephv1.CephCluster{ObjectMeta: metav1.ObjectMeta{Name: "main"}, Spec: cephv1.ClusterSpec{
 		CephVersion: cephv1.CephVersionSpec{Image: "quay.io/ceph/ceph:v20.2.4"}, DataDirHostPath: "/var/lib/rook", Mon: cephv1.MonSpec{Count: 3}}}
-	w.create(cl)
+	world.create(cl)
 	// A patch, because the controllers already write the status.
 	created := cl.DeepCopy()
 	cl.Status.CephVersion = &cephv1.ClusterVersion{Image: "quay.io/ceph/ceph:v20.2.4", Version: "20.2.4-0"}
-	if err := w.Status().Patch(t.Context(), cl, client.MergeFrom(created)); err != nil {
+	if err := world.Status().Patch(t.Context(), cl, client.MergeFrom(created)); err != nil {
 		t.Fatal(err)
 	}
-	condition := func(typ string) string {
-		if err := w.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
+
+	whyNotTrue := func(typ string) string {
+		if err := world.Get(t.Context(), client.ObjectKeyFromObject(cl), cl); err != nil {
 			return err.Error()
 		}
 		cond := statustest.Find(cl, typ)
@@ -85,27 +87,30 @@ func TestCephCluster(t *testing.T) {
 		}
 		return ""
 	}
-	w.eventually("csi", func() string { return condition("csi") })
-	w.eventually("no connection problem", func() string {
-		notReady := condition("csi")
-		if c := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); c != nil {
-			return c.Message
+	world.eventually("csi", func() string { return whyNotTrue("csi") })
+	world.eventually("no connection problem", func() string {
+		notReady := whyNotTrue("csi")
+		if problem := cephv1.FindCondition(cl.Status.Conditions, names.ConditionCSIConnected); problem != nil {
+			return problem.Message
 		}
 		return notReady
 	})
+
+	// Each CSI user has a Secret with the first generation of its key.
 	for _, u := range users.Users() {
 		s := &corev1.Secret{}
-		if err := w.Get(t.Context(), types.NamespacedName{Namespace: w.ns, Name: u.Secret}, s); err != nil {
+		if err := world.Get(t.Context(), types.NamespacedName{Namespace: world.ns, Name: u.Secret}, s); err != nil {
 			t.Fatal(err)
 		}
-		if string(s.Data["userID"]) != u.Name+".1" || string(s.Data["userKey"]) != c.Key(u.Entity(1)) || s.Type != identity.SecretType || len(s.Data) != 2 {
-			t.Errorf("Secret %s of type %s names %s", u.Secret, s.Type, s.Data["userID"])
+		if string(s.Data["userID"]) != u.Name+".1" || string(s.Data["userKey"]) != fakeCeph.Key(u.Entity(1)) || s.Type != identity.SecretType || len(s.Data) != 2 {
+			t.Errorf("Secret %s has the type %s and the user %s, want the type %s with only the user %s.1 and its key",
+				u.Secret, s.Type, s.Data["userID"], identity.SecretType, u.Name)
 		}
 	}
 
-	record := func(id string) clusterconfig.Record {
+	readRecord := func(id string) clusterconfig.Record {
 		cm := &corev1.ConfigMap{}
-		if err := w.Get(t.Context(), types.NamespacedName{Namespace: operatorNamespace, Name: clusterconfig.ConfigMapName}, cm); err != nil {
+		if err := world.Get(t.Context(), types.NamespacedName{Namespace: operatorNamespace, Name: clusterconfig.ConfigMapName}, cm); err != nil {
 			return clusterconfig.Record{}
 		}
 		file, err := clusterconfig.Parse(cm.Data[clusterconfig.ConfigKey])
@@ -118,51 +123,57 @@ func TestCephCluster(t *testing.T) {
 		}
 		return r
 	}
-	holds := func(id, monitors, options string) func() string {
+
+	// recordHas returns a check that a record has these monitors and CephFS kernel mount options.
+	recordHas := func(id, monitors, options string) func() string {
 		return func() string {
-			r := record(id)
+			r := readRecord(id)
 			if got := strings.Join(r.Monitors, ",") + " " + r.CephFS.KernelMountOptions; got != monitors+" "+options {
-				return got
+				return fmt.Sprintf("%q, want %q", got, monitors+" "+options)
 			}
 			return ""
 		}
 	}
-	w.eventually("the record", holds(w.ns, "10.0.0.1:6789,10.0.0.2:6789", ""))
-	if r := record(w.ns); r.RBD.NodePublishSecretRef.Name != "rook-csi-rbd-node" || r.RBD.NodePublishSecretRef.Namespace != w.ns {
-		t.Errorf("the record names Secret %+v", r.RBD.NodePublishSecretRef)
+	world.eventually("the record", recordHas(world.ns, "10.0.0.1:6789,10.0.0.2:6789", ""))
+	if r := readRecord(world.ns); r.RBD.NodePublishSecretRef.Name != "rook-csi-rbd-node" || r.RBD.NodePublishSecretRef.Namespace != world.ns {
+		t.Errorf("the record names Secret %+v, want rook-csi-rbd-node in the cluster's namespace", r.RBD.NodePublishSecretRef)
 	}
 
-	mine := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "mine-" + w.ns, Namespace: operatorNamespace}}
-	mine.Spec.CephConnectionRef.Name, mine.Spec.CephFs = w.ns, &csiv1.CephFsConfigSpec{SubVolumeGroup: "group"}
-	w.create(mine)
-	change(w, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:6789,b=10.0.0.2:6789,a=10.0.0.1:6789" })
-	change(w, cl, func(cl *cephv1.CephCluster) { cl.Spec.CSI.CephFS.KernelMountOptions = "noatime" })
-	for _, id := range []string{w.ns, mine.Name} {
-		w.eventually("the record of "+id, holds(id, "10.0.0.1:6789,10.0.0.2:6789,10.0.0.3:6789", "noatime"))
+	// A new mon and new mount options reach the record, and also that of a profile that a user made.
+	userProfile := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: "mine-" + world.ns, Namespace: operatorNamespace}}
+	userProfile.Spec.CephConnectionRef.Name = world.ns
+	userProfile.Spec.CephFs = &csiv1.CephFsConfigSpec{SubVolumeGroup: "group"}
+	world.create(userProfile)
+	update(world, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:6789,b=10.0.0.2:6789,a=10.0.0.1:6789" })
+	update(world, cl, func(cl *cephv1.CephCluster) { cl.Spec.CSI.CephFS.KernelMountOptions = "noatime" })
+	for _, id := range []string{world.ns, userProfile.Name} {
+		world.eventually("the record of "+id, recordHas(id, "10.0.0.1:6789,10.0.0.2:6789,10.0.0.3:6789", "noatime"))
 	}
+
 	// This mon dates from a time when the spec required msgr2.
-	change(w, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:3300,b=10.0.0.2:6789,a=10.0.0.1:6789" })
-	w.eventually("msgr2", holds(w.ns, "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300", "ms_mode=prefer-crc,noatime"))
+	update(world, mons, func(cm *corev1.ConfigMap) { cm.Data["data"] = "c=10.0.0.3:3300,b=10.0.0.2:6789,a=10.0.0.1:6789" })
+	world.eventually("msgr2", recordHas(world.ns, "10.0.0.1:3300,10.0.0.2:3300,10.0.0.3:3300", "ms_mode=prefer-crc,noatime"))
 
-	r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: "to-" + w.ns, Namespace: operatorNamespace}, Spec: csiv1.ClientProfileReplicationSpec{
-		LocalClientProfile: w.ns, RemoteClientProfile: "far", RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}, {Name: "renamed", RemoteID: "6"}}}}}
-	w.create(r)
-	w.eventually("the warning", func() string {
-		if err := w.Get(t.Context(), client.ObjectKeyFromObject(r), r); err != nil {
+	// A replication that names a missing pool gets a warning, and is published all the same.
+	r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: "to-" + world.ns, Namespace: operatorNamespace}, Spec: csiv1.ClientProfileReplicationSpec{
+		LocalClientProfile: world.ns, RemoteClientProfile: "far", RBD: &csiv1.RBDReplicationSpec{PoolMapping: []csiv1.PoolMappingSpec{{Name: "rbd", RemoteID: "5"}, {Name: "renamed", RemoteID: "6"}}}}}
+	world.create(r)
+	world.eventually("the warning", func() string {
+		if err := world.Get(t.Context(), client.ObjectKeyFromObject(r), r); err != nil {
 			return err.Error()
 		}
 		cond := meta.FindStatusCondition(r.Status.Conditions, names.ConditionSpecHasWarnings)
 		if cond == nil || cond.Status != "True" || cond.Reason != replication.ReasonPoolNotFound || !strings.Contains(cond.Message, "'renamed'") || strings.Contains(cond.Message, "'rbd'") {
-			return fmt.Sprintf("%+v", cond)
+			return fmt.Sprintf("%+v, want a warning about only the pool 'renamed'", cond)
 		}
 		if ready := meta.FindStatusCondition(r.Status.Conditions, names.ConditionReady); ready == nil || ready.Status != "True" || !strings.Contains(ready.Message, "written to ConfigMap ceph-csi-config at ") {
-			return fmt.Sprintf("%+v", ready)
+			return fmt.Sprintf("%+v, want Ready with the time of the write", ready)
 		}
 		return ""
 	})
 
 	// In steady state there are no API or Ceph writes.
-	w.eventually("rest", func() string {
+	world.eventually("rest", func() string {
 		before := len(manager.writes.Lines())
 		time.Sleep(500 * time.Millisecond)
 		if n := len(manager.writes.Lines()) - before; n > 0 {
@@ -170,13 +181,15 @@ func TestCephCluster(t *testing.T) {
 		}
 		return ""
 	})
-	c.Reset()
+	fakeCeph.Reset()
 	before := len(manager.writes.Lines())
 	time.Sleep(3 * time.Second)
-	if n := len(manager.writes.Lines()) - before; n > 0 || c.Counters().Mutations > 0 {
-		t.Errorf("%d writes and %d changes of Ceph at rest", n, c.Counters().Mutations)
+	if n := len(manager.writes.Lines()) - before; n > 0 || fakeCeph.Counters().Mutations > 0 {
+		t.Errorf("%d writes and %d changes of Ceph at rest, want none", n, fakeCeph.Counters().Mutations)
 	}
-	for _, obj := range []client.Object{r, mine, &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: w.ns, Namespace: operatorNamespace}}} {
-		w.delete(obj)
+
+	// Other tests share the operator's namespace.
+	for _, obj := range []client.Object{r, userProfile, &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: world.ns, Namespace: operatorNamespace}}} {
+		world.delete(obj)
 	}
 }

@@ -18,7 +18,7 @@ func TestRefusedAndAccepted(t *testing.T) {
 	ns := server.Namespace(t)
 	for _, tt := range []struct {
 		name, manifest string
-		refused        string // empty: accepted
+		refused        string // text that the error must contain; empty if the manifest is accepted
 	}{
 		{name: "connection without monitors", manifest: `{kind: CephConnection, spec: {monitors: []}}`, refused: "spec.monitors"},
 		{name: "connection with an empty monitor", manifest: `{kind: CephConnection, spec: {monitors: [""]}}`},
@@ -52,10 +52,11 @@ func TestRefusedAndAccepted(t *testing.T) {
 			u.SetAPIVersion("csi.ceph.io/v1")
 			u.SetNamespace(ns)
 			u.SetGenerateName("x-")
+
 			err := c.Create(t.Context(), u)
 			switch {
 			case tt.refused == "" && err != nil:
-				t.Error(err)
+				t.Errorf("got %v, want the manifest accepted", err)
 			case tt.refused != "" && (!apierrors.IsInvalid(err) && !apierrors.IsBadRequest(err) || !strings.Contains(err.Error(), tt.refused)):
 				t.Errorf("got %v, want a refusal that says %q", err, tt.refused)
 			}
@@ -63,22 +64,23 @@ func TestRefusedAndAccepted(t *testing.T) {
 	}
 }
 
-// TestImmutable: a RADOS namespace cannot be changed once it is set.
+// TestImmutable checks that a RADOS namespace cannot be changed once it is set.
 func TestImmutable(t *testing.T) {
 	c := server.Client(t, runtime.NewScheme())
 	ns := server.Namespace(t)
-	for _, part := range []string{"cephFs", "rbd", "nvmeof"} {
+	for _, driver := range []string{"cephFs", "rbd", "nvmeof"} {
 		u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "csi.ceph.io/v1", "kind": "ClientProfile",
 			"metadata": map[string]any{"generateName": "x-", "namespace": ns},
-			"spec":     map[string]any{"cephConnectionRef": map[string]any{"name": "c"}, part: map[string]any{"radosNamespace": "one"}}}}
+			"spec":     map[string]any{"cephConnectionRef": map[string]any{"name": "c"}, driver: map[string]any{"radosNamespace": "one"}}}}
 		if err := c.Create(t.Context(), u); err != nil {
 			t.Fatal(err)
 		}
-		if err := unstructured.SetNestedField(u.Object, "two", "spec", part, "radosNamespace"); err != nil {
+
+		if err := unstructured.SetNestedField(u.Object, "two", "spec", driver, "radosNamespace"); err != nil {
 			t.Fatal(err)
 		}
-		if err := c.Update(t.Context(), u); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), part+".radosNamespace is immutable") {
-			t.Errorf("%s: %v", part, err)
+		if err := c.Update(t.Context(), u); !apierrors.IsInvalid(err) || !strings.Contains(err.Error(), driver+".radosNamespace is immutable") {
+			t.Errorf("changing %s.radosNamespace: %v, want it refused as immutable", driver, err)
 		}
 	}
 }

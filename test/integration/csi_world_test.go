@@ -39,13 +39,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/envtestx"
 )
 
+// This file is the fixture of the CSI tests. The CSI controllers turn CephConnections, ClientProfiles and
+// ClientProfileReplications into the ConfigMap that the drivers read, whose main file is config.json.
+
 // operatorNamespace is where the OperatorConfig of the tests is.
 const operatorNamespace = "castellan-system"
 
 var (
 	// csiServer is separate because its controllers reconcile every namespace until the last test ends.
 	csiServer envtestx.Server
-	manager   struct {
+	// manager runs the CSI controllers. The first test that needs them starts it, and TestMain stops it.
+	manager struct {
 		once   sync.Once
 		err    error
 		cancel context.CancelFunc
@@ -100,17 +104,24 @@ func startCSIManager(t testing.TB) error {
 	c := envtestx.NewClient(t, csiServer.Config(t), s)
 	ctx, cancel := context.WithCancel(context.Background())
 	manager.cancel = cancel
+
 	err := c.Create(ctx, &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: operatorNamespace}})
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
+
+	ownedOnly := []client.Object{
+		&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}, &corev1.Secret{}, &corev1.ConfigMap{},
+	}
 	mgr, err := ctrl.NewManager(cfg, ctrl.Options{
-		Scheme: s, Metrics: metricsserver.Options{BindAddress: "0"},
-		Cache: kube.CacheOptions(kube.CacheConfig{OwnedOnly: []client.Object{&appsv1.Deployment{}, &appsv1.DaemonSet{}, &corev1.Service{}, &networkingv1.NetworkPolicy{}, &corev1.Secret{}, &corev1.ConfigMap{}}}),
+		Scheme:  s,
+		Metrics: metricsserver.Options{BindAddress: "0"},
+		Cache:   kube.CacheOptions(kube.CacheConfig{OwnedOnly: ownedOnly}),
 	})
 	if err != nil {
 		return err
 	}
+
 	env, err := kit.EnvOf(mgr)
 	if err != nil {
 		return err
@@ -122,6 +133,7 @@ func startCSIManager(t testing.TB) error {
 	if err != nil {
 		return err
 	}
+
 	reader := access.Reader{Cache: env.Client, Live: env.Live, Dial: cephs.dial, Operator: pods.Operator{Namespace: operatorNamespace, Image: "castellan:1"},
 		Settings: func(context.Context) (settings.Settings, error) { return settings.Default(), nil }}
 	list := controller.CSI(controller.Deps{Env: env, Access: reader}, files,
@@ -131,6 +143,7 @@ func startCSIManager(t testing.TB) error {
 			return err
 		}
 	}
+
 	manager.done = make(chan error, 1)
 	go func() { manager.done <- mgr.Start(ctx) }()
 	if !mgr.GetCache().WaitForCacheSync(ctx) {
@@ -140,8 +153,8 @@ func startCSIManager(t testing.TB) error {
 }
 
 // eventually polls until f returns "", or fails with its last result.
-func (w *csiWorld) eventually(what string, f func() string) {
-	w.Helper()
+func (world *csiWorld) eventually(what string, f func() string) {
+	world.Helper()
 	deadline := time.Now().Add(30 * time.Second)
 	for {
 		problem := f()
@@ -149,68 +162,69 @@ func (w *csiWorld) eventually(what string, f func() string) {
 			return
 		}
 		if time.Now().After(deadline) {
-			w.Fatalf("%s: %s", what, problem)
+			world.Fatalf("%s: %s", what, problem)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
 }
 
-func (w *csiWorld) create(objs ...client.Object) {
-	w.Helper()
+func (world *csiWorld) create(objs ...client.Object) {
+	world.Helper()
 	for _, o := range objs {
 		if o.GetNamespace() == "" {
-			o.SetNamespace(w.ns)
+			o.SetNamespace(world.ns)
 		}
-		if err := w.Create(w.Context(), o); err != nil {
-			w.Fatalf("creating %s: %v", kit.Name(o), err)
+		if err := world.Create(world.Context(), o); err != nil {
+			world.Fatalf("creating %s: %v", kit.Name(o), err)
 		}
 	}
 }
 
-func (w *csiWorld) delete(o client.Object) {
-	w.Helper()
-	if err := w.Delete(w.Context(), o); err != nil {
-		w.Fatalf("deleting %s: %v", kit.Name(o), err)
+func (world *csiWorld) delete(o client.Object) {
+	world.Helper()
+	if err := world.Delete(world.Context(), o); err != nil {
+		world.Fatalf("deleting %s: %v", kit.Name(o), err)
 	}
 }
 
-// change updates an object, retrying on conflict.
-func change[T client.Object](w *csiWorld, obj T, f func(T)) {
-	w.Helper()
+// update reads obj, changes it with f and writes it, retrying on conflict.
+func update[T client.Object](world *csiWorld, obj T, f func(T)) {
+	world.Helper()
 	for {
-		if err := w.Get(w.Context(), client.ObjectKeyFromObject(obj), obj); err != nil {
-			w.Fatalf("reading %s: %v", kit.Name(obj), err)
+		if err := world.Get(world.Context(), client.ObjectKeyFromObject(obj), obj); err != nil {
+			world.Fatalf("reading %s: %v", kit.Name(obj), err)
 		}
 		f(obj)
-		err := w.Update(w.Context(), obj)
+		err := world.Update(world.Context(), obj)
 		if err == nil {
 			return
 		}
 		if !apierrors.IsConflict(err) {
-			w.Fatalf("updating %s: %v", kit.Name(obj), err)
+			world.Fatalf("updating %s: %v", kit.Name(obj), err)
 		}
 	}
 }
 
-func (w *csiWorld) connection(name string) *csiv1.CephConnection {
-	return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: w.ns}, Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
+func (world *csiWorld) connection(name string) *csiv1.CephConnection {
+	return &csiv1.CephConnection{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns}, Spec: csiv1.CephConnectionSpec{Monitors: []string{"10.0.0.1:3300"}}}
 }
 
-func (w *csiWorld) profile(name string) *csiv1.ClientProfile {
-	p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: w.ns}}
+// profile returns a ClientProfile that uses the connection "c".
+func (world *csiWorld) profile(name string) *csiv1.ClientProfile {
+	p := &csiv1.ClientProfile{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns}}
 	p.Spec.CephConnectionRef.Name = "c"
 	return p
 }
 
-// start creates a connection and profiles, and waits until they are published.
-func (w *csiWorld) start(profiles ...string) {
-	w.Helper()
-	w.create(w.connection("c"))
+// createProfiles creates the connection "c" and profiles that use it, and waits until they are in config.json.
+func (world *csiWorld) createProfiles(profiles ...string) {
+	world.Helper()
+	world.create(world.connection("c"))
 	for _, name := range profiles {
-		w.create(w.profile(name))
+		world.create(world.profile(name))
 	}
-	w.eventually("config.json", func() string {
-		got := brief(w.files().Data[clusterconfig.ConfigKey])
+	world.eventually("config.json", func() string {
+		got := summarizeConfig(world.configMap().Data[clusterconfig.ConfigKey])
 		for _, name := range profiles {
 			if !strings.HasPrefix(got, name) && !strings.Contains(got, " "+name) {
 				return fmt.Sprintf("%q has no %s", got, name)
@@ -220,36 +234,47 @@ func (w *csiWorld) start(profiles ...string) {
 	})
 }
 
-func (w *csiWorld) replication(name, local, remote string, pools ...string) *csiv1.ClientProfileReplication {
-	r := &csiv1.ClientProfileReplication{ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: w.ns},
-		Spec: csiv1.ClientProfileReplicationSpec{LocalClientProfile: local, RemoteClientProfile: remote}}
-	if len(pools) > 0 {
-		r.Spec.RBD = &csiv1.RBDReplicationSpec{}
+// poolMapping maps the name of a local pool to the ID of a pool in the remote cluster.
+type poolMapping = csiv1.PoolMappingSpec
+
+// replicationSpec names the local and the remote ClientProfile of a replication, and its pools.
+type replicationSpec struct {
+	local, remote string
+	pools         []poolMapping
+}
+
+func (world *csiWorld) replication(name string, spec replicationSpec) *csiv1.ClientProfileReplication {
+	r := &csiv1.ClientProfileReplication{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: world.ns},
+		Spec:       csiv1.ClientProfileReplicationSpec{LocalClientProfile: spec.local, RemoteClientProfile: spec.remote},
 	}
-	for i := 0; i < len(pools); i += 2 {
-		r.Spec.RBD.PoolMapping = append(r.Spec.RBD.PoolMapping, csiv1.PoolMappingSpec{Name: pools[i], RemoteID: pools[i+1]})
+	if len(spec.pools) > 0 {
+		r.Spec.RBD = &csiv1.RBDReplicationSpec{PoolMapping: spec.pools}
 	}
 	return r
 }
 
-// nextSecond waits until objects made now are younger than those made before.
-func (w *csiWorld) nextSecond() {
+// waitForNextSecond waits until new objects get a later creationTimestamp, which counts whole seconds, than existing
+// ones.
+func (world *csiWorld) waitForNextSecond() {
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(1010 * time.Millisecond)))
 }
 
-// files reads the drivers' configuration of the namespace.
-func (w *csiWorld) files() *corev1.ConfigMap {
-	w.Helper()
+// configMap reads the ConfigMap with the drivers' configuration. It is empty if it does not exist.
+func (world *csiWorld) configMap() *corev1.ConfigMap {
+	world.Helper()
 	cm := &corev1.ConfigMap{}
-	err := w.Get(w.Context(), types.NamespacedName{Namespace: w.ns, Name: clusterconfig.ConfigMapName}, cm)
+	err := world.Get(world.Context(), types.NamespacedName{Namespace: world.ns, Name: clusterconfig.ConfigMapName}, cm)
 	if err != nil && !apierrors.IsNotFound(err) {
-		w.Fatal(err)
+		world.Fatal(err)
 	}
 	return cm
 }
 
-// brief is config.json as "id>remote(pool=id,...) ...", sorted.
-func brief(text string) string {
+// summarizeConfig returns the profiles in config.json, sorted and separated by spaces. "p" is a profile without a
+// destination, "p>r" one that replicates to the remote profile r, and "p>r(a=1)" also maps the pool a to the remote
+// pool ID 1.
+func summarizeConfig(text string) string {
 	f, err := clusterconfig.Parse(text)
 	if err != nil {
 		return err.Error()
@@ -278,17 +303,18 @@ func brief(text string) string {
 	return strings.Join(parts, " ")
 }
 
-// published waits until the summary of config.json matches.
-func (w *csiWorld) published(want string) {
-	w.Helper()
-	w.eventually("config.json", func() string {
-		if got := brief(w.files().Data[clusterconfig.ConfigKey]); got != want {
+// waitForConfig waits until summarizeConfig returns want.
+func (world *csiWorld) waitForConfig(want string) {
+	world.Helper()
+	world.eventually("config.json", func() string {
+		if got := summarizeConfig(world.configMap().Data[clusterconfig.ConfigKey]); got != want {
 			return fmt.Sprintf("%q, want %q", got, want)
 		}
 		return ""
 	})
 }
 
+// accepted, notFound and lostTo are statuses of a replication, for waitForPhase.
 const accepted = "Ready: accepted"
 
 func notFound(profile string) string {
@@ -299,30 +325,28 @@ func lostTo(winner, profile string) string {
 	return "Rejected: rejected: another ClientProfileReplication '" + winner + "' is already active for localClientProfile '" + profile + "'"
 }
 
-// waitForPhases waits for replications to reach the expected status, given as pairs of name and
-// "phase: message".
-func (w *csiWorld) waitForPhases(want ...string) {
-	w.Helper()
-	for i := 0; i < len(want); i += 2 {
-		w.eventually("replication "+want[i], func() string {
-			var r csiv1.ClientProfileReplication
-			if err := w.Get(w.Context(), types.NamespacedName{Namespace: w.ns, Name: want[i]}, &r); err != nil {
-				return err.Error()
-			}
-			if got := r.Status.Phase + ": " + r.Status.Message; got != want[i+1] {
-				return fmt.Sprintf("%q, want %q", got, want[i+1])
-			}
-			return ""
-		})
-	}
+// waitForPhase waits until the named replication has the status want, given as "phase: message".
+func (world *csiWorld) waitForPhase(name, want string) {
+	world.Helper()
+	world.eventually("replication "+name, func() string {
+		var r csiv1.ClientProfileReplication
+		if err := world.Get(world.Context(), types.NamespacedName{Namespace: world.ns, Name: name}, &r); err != nil {
+			return err.Error()
+		}
+		if got := r.Status.Phase + ": " + r.Status.Message; got != want {
+			return fmt.Sprintf("%q, want %q", got, want)
+		}
+		return ""
+	})
 }
 
-// condition waits until an object has a condition with a status and reason.
-func (w *csiWorld) condition(obj client.Object, kind string, status metav1.ConditionStatus, reason string) *metav1.Condition {
-	w.Helper()
+// waitForCondition waits until an object has a condition with a status and reason. It refreshes obj, and returns the
+// condition.
+func (world *csiWorld) waitForCondition(obj client.Object, kind string, status metav1.ConditionStatus, reason string) *metav1.Condition {
+	world.Helper()
 	var found *metav1.Condition
-	w.eventually(kit.Name(obj)+" "+kind, func() string {
-		if err := w.Get(w.Context(), client.ObjectKeyFromObject(obj), obj); err != nil {
+	world.eventually(kit.Name(obj)+" "+kind, func() string {
+		if err := world.Get(world.Context(), client.ObjectKeyFromObject(obj), obj); err != nil {
 			return err.Error()
 		}
 		m, err := runtime.DefaultUnstructuredConverter.ToUnstructured(obj)
@@ -344,11 +368,11 @@ func (w *csiWorld) condition(obj client.Object, kind string, status metav1.Condi
 	return found
 }
 
-// gone waits until an object does not exist.
-func (w *csiWorld) gone(obj client.Object) {
-	w.Helper()
-	w.eventually(kit.Name(obj), func() string {
-		err := w.Get(w.Context(), client.ObjectKeyFromObject(obj), obj)
+// waitUntilGone waits until an object does not exist.
+func (world *csiWorld) waitUntilGone(obj client.Object) {
+	world.Helper()
+	world.eventually(kit.Name(obj), func() string {
+		err := world.Get(world.Context(), client.ObjectKeyFromObject(obj), obj)
 		if apierrors.IsNotFound(err) {
 			return ""
 		}
@@ -356,21 +380,21 @@ func (w *csiWorld) gone(obj client.Object) {
 	})
 }
 
-// quiet fails if the controllers write anything to the namespace for a while.
-func (w *csiWorld) quiet(d time.Duration) {
-	w.Helper()
+// expectNoWritesFor fails if the controllers write anything to the namespace for a while.
+func (world *csiWorld) expectNoWritesFor(d time.Duration) {
+	world.Helper()
 	time.Sleep(300 * time.Millisecond) // let what is under way end
-	before := len(w.writesHere())
+	before := len(world.writesInNamespace())
 	time.Sleep(d)
-	if after := w.writesHere(); len(after) > before {
-		w.Errorf("writes without a change:\n%s", strings.Join(after[before:], "\n"))
+	if after := world.writesInNamespace(); len(after) > before {
+		world.Errorf("writes without a change:\n%s", strings.Join(after[before:], "\n"))
 	}
 }
 
-func (w *csiWorld) writesHere() []string {
+func (world *csiWorld) writesInNamespace() []string {
 	var here []string
 	for _, line := range manager.writes.Lines() {
-		if strings.Contains(line, "/namespaces/"+w.ns+"/") {
+		if strings.Contains(line, "/namespaces/"+world.ns+"/") {
 			here = append(here, line)
 		}
 	}

@@ -36,23 +36,27 @@ func createPVC(t *testing.T, c client.Client, volume string) *corev1.PersistentV
 
 // An administrator sets a volume to Retain, and then deletes its PVC. The data stays.
 func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
-	admin, ctx := install(t, "common.yaml", "undelete.yaml"), t.Context()
-	defer func() { // other tests run without it
+	admin := install(t, "common.yaml", "undelete.yaml")
+	ctx := t.Context()
+	defer func() { // other tests expect the operator not to have this role
 		must(t, admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "castellan-undelete"}}))
 	}()
+
 	class := &storagev1.StorageClass{
 		ObjectMeta: metav1.ObjectMeta{Name: "kept", Annotations: map[string]string{names.KeepDeletedAnnotation: "7d"}}, Provisioner: "rbd.csi.ceph.com",
 	}
 	must(t, admin.Create(ctx, class))
 	defer func() { must(t, admin.Delete(ctx, class)) }()
+
 	const retain = `"spec":{"persistentVolumeReclaimPolicy":"Retain"}`
 	for i, c := range []struct{ name, patch string }{
-		{"control", `{` + retain + `}`},
-		{"client-side apply", `{"metadata":{"annotations":{"` + corev1.LastAppliedConfigAnnotation + `":` + fmt.Sprintf("%q", "{"+retain+"}") + `}},` + retain + `}`},
-		{"with a label", `{"metadata":{"labels":{"legal-hold":"true"}},` + retain + `}`},
+		{name: "control", patch: `{` + retain + `}`},
+		{name: "client-side apply", patch: `{"metadata":{"annotations":{"` + corev1.LastAppliedConfigAnnotation + `":` + fmt.Sprintf("%q", "{"+retain+"}") + `}},` + retain + `}`},
+		{name: "with a label", patch: `{"metadata":{"labels":{"legal-hold":"true"}},` + retain + `}`},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			name, clock := fmt.Sprint("explicit-", i), clocktesting.NewFakeClock(time.Now())
+			name := fmt.Sprint("explicit-", i)
+			clock := clocktesting.NewFakeClock(time.Now())
 			pvc := createPVC(t, admin, name)
 			pv := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: name}, Spec: corev1.PersistentVolumeSpec{
 				Capacity: corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}, AccessModes: []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce},
@@ -60,34 +64,42 @@ func TestAcceptedRetainKeepsTheVolume(t *testing.T) {
 				ClaimRef:               &corev1.ObjectReference{Namespace: pvc.Namespace, Name: pvc.Name, UID: pvc.UID},
 				StorageClassName:       "kept", PersistentVolumeReclaimPolicy: corev1.PersistentVolumeReclaimDelete,
 			}}
-			operator := retention.Define(access.Reader{Cache: admin, Live: admin}).Reconciler(kit.Env{Client: admin, Live: admin, Clock: clock})
-			protector := retention.DefineProtection(access.Reader{Cache: admin, Live: admin}, retention.PVCs{Reader: admin}).Reconciler(kit.Env{Client: admin})
-			run := func() {
-				_, err := protector.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(pvc)})
+
+			volumeController := retention.Define(access.Reader{Cache: admin, Live: admin}).Reconciler(kit.Env{Client: admin, Live: admin, Clock: clock})
+			pvcController := retention.DefineProtection(access.Reader{Cache: admin, Live: admin}, retention.PVCs{Reader: admin}).Reconciler(kit.Env{Client: admin})
+
+			// reconcileBoth runs both controllers once, and reads pv again.
+			reconcileBoth := func() {
+				_, err := pvcController.Reconcile(ctx, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(pvc)})
 				must(t, err)
-				_, err = operator.Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Name: name}})
+				_, err = volumeController.Reconcile(ctx, reconcile.Request{NamespacedName: kit.Key{Name: name}})
 				must(t, err)
 				*pv = corev1.PersistentVolume{}
 				must(t, admin.Get(ctx, kit.Key{Name: name}, pv))
 			}
+
 			must(t, admin.Create(ctx, pv))
-			must(t, admin.Status().Patch(ctx, pv, merge(`{"status":{"phase":"Bound"}}`)))
-			run()
+			must(t, admin.Status().Patch(ctx, pv, mergePatch(`{"status":{"phase":"Bound"}}`)))
+			reconcileBoth()
 			if pv.Labels[names.RetentionLabel] != "7d" {
 				t.Fatalf("the volume has the labels %v, want it protected", pv.Labels)
 			}
 
-			must(t, admin.Patch(ctx, pv, merge(c.patch), client.FieldOwner("kubectl")))
+			// The administrator sets Retain and deletes the PVC.
+			must(t, admin.Patch(ctx, pv, mergePatch(c.patch), client.FieldOwner("kubectl")))
 			must(t, admin.Delete(ctx, pvc))
-			must(t, admin.Patch(ctx, pvc, merge(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))) // no pod uses it
-			run()
+			must(t, admin.Patch(ctx, pvc, mergePatch(`{"metadata":{"finalizers":["`+names.UndeleteFinalizer+`"]}}`))) // Kubernetes removes its own finalizer
+			reconcileBoth()
 			if admin.Get(ctx, client.ObjectKeyFromObject(pvc), pvc) == nil {
 				t.Errorf("the PVC has the finalizers %v, want it gone", pvc.Finalizers)
 			}
-			must(t, admin.Status().Patch(ctx, pv, merge(`{"status":{"phase":"Released"}}`)))
-			run()
+
+			// The volume is released, and its seven days pass.
+			must(t, admin.Status().Patch(ctx, pv, mergePatch(`{"status":{"phase":"Released"}}`)))
+			reconcileBoth()
 			clock.Step(7*24*time.Hour + time.Minute)
-			if run(); pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
+			reconcileBoth()
+			if pv.Spec.PersistentVolumeReclaimPolicy != corev1.PersistentVolumeReclaimRetain {
 				t.Errorf("Retain was accepted, and a week later the released volume has the policy %s, so the CSI driver destroys it", pv.Spec.PersistentVolumeReclaimPolicy)
 			}
 		})

@@ -16,35 +16,40 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
 )
 
-// The operator selects its records by label. The admission policy is the first of two guards: see also TestNodeReportIsNoFence.
+// The operator finds its fencing records by label, so a node that could put that label on its own report could forge
+// one. The admission policy prevents that. TestNodeReportIsNoFence covers the operator's own check.
 func TestNodeCannotLabelItsReportAsAFence(t *testing.T) {
 	admin := install(t, "common.yaml")
-	node := as(t, "rook-ceph-osd", "node7")
-	write := func(name, label string) error {
-		cm := &corev1.ConfigMap{ObjectMeta: named(name), Data: map[string]string{"record": `{"node":"control-plane-1","complete":true}`}}
+	node := clientAs(t, "rook-ceph-osd", "node7")
+	createWithLabel := func(name, label string) error {
+		cm := &corev1.ConfigMap{ObjectMeta: metaInRookCeph(name), Data: map[string]string{"record": `{"node":"control-plane-1","complete":true}`}}
 		cm.Labels = map[string]string{names.OwnedLabel: "true", label: "fence"}
 		return node.Create(t.Context(), cm, client.DryRunAll)
 	}
+
 	t.Run("control", func(t *testing.T) {
 		var err error
 		for range 600 { // until the admission policy is in force
-			if err = write("castellan-fence-control-plane-1", "app"); err != nil && strings.Contains(err.Error(), "castellan-node-reports") {
+			if err = createWithLabel("castellan-fence-control-plane-1", "app"); err != nil && strings.Contains(err.Error(), "castellan-node-reports") {
 				return
 			}
 			time.Sleep(100 * time.Millisecond)
 		}
 		t.Fatalf("writing a fence under its own name: %v, want it refused", err)
 	})
+
 	t.Run("under the name of its report", func(t *testing.T) {
-		if write("local-device-node7", names.NodeRecordLabel) == nil {
+		if createWithLabel("local-device-node7", names.NodeRecordLabel) == nil {
 			t.Error("the API server accepts it, want it refused")
 		}
 	})
+
 	t.Run("as another kind of object", func(t *testing.T) {
-		if write("local-device-node7", "app") == nil {
+		if createWithLabel("local-device-node7", "app") == nil {
 			t.Error("the API server accepts a report with any label app, want it refused")
 		}
 	})
+
 	t.Run("with the labels that reports have", func(t *testing.T) {
 		labels := map[string]string{}
 		for _, label := range []string{
@@ -53,27 +58,28 @@ func TestNodeCannotLabelItsReportAsAFence(t *testing.T) {
 		} {
 			labels[label] = "x"
 		}
-		status, err := statusmap.Map(statusmap.Target{Namespace: ns, Name: "rook-ceph-osd-node7-status", Node: "node7", Labels: labels}, provision.Report{})
+		status, err := statusmap.Map(statusmap.Target{Namespace: rookNamespace, Name: "rook-ceph-osd-node7-status", Node: "node7", Labels: labels}, provision.Report{})
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, report := range []map[string]any{status, discover.Map(ns, "node7", nil)} {
+		for _, report := range []map[string]any{status, discover.Map(rookNamespace, "node7", nil)} {
 			if err := node.Create(t.Context(), &unstructured.Unstructured{Object: report}, client.DryRunAll); err != nil {
 				t.Errorf("writing a report: %v, want it accepted", err)
 			}
 		}
 	})
+
 	t.Run("beside a label of an administrator", func(t *testing.T) {
-		report := &corev1.ConfigMap{ObjectMeta: named("local-device-node7")}
+		report := &corev1.ConfigMap{ObjectMeta: metaInRookCeph("local-device-node7")}
 		report.Labels = map[string]string{"team": "storage"}
 		if err := admin.Create(t.Context(), report); err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = admin.Delete(context.Background(), report) })
-		if err := node.Patch(t.Context(), report.DeepCopy(), merge(`{"data":{"devices":"[]"}}`)); err != nil {
+		if err := node.Patch(t.Context(), report.DeepCopy(), mergePatch(`{"data":{"devices":"[]"}}`)); err != nil {
 			t.Errorf("updating the report: %v, want it accepted", err)
 		}
-		if node.Patch(t.Context(), report.DeepCopy(), merge(`{"metadata":{"labels":{"team":"other"}}}`)) == nil {
+		if node.Patch(t.Context(), report.DeepCopy(), mergePatch(`{"metadata":{"labels":{"team":"other"}}}`)) == nil {
 			t.Error("the node has changed the label, want it refused")
 		}
 	})

@@ -69,6 +69,7 @@ func everyKind(ns string) []client.Object {
 			},
 		},
 	}
+
 	job := pod.DeepCopy()
 	job.Spec.RestartPolicy = corev1.RestartPolicyOnFailure
 	return []client.Object{
@@ -112,6 +113,7 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := server.Client(t, scheme)
+
 	for _, obj := range everyKind(ns) {
 		t.Run(obj.GetName(), func(t *testing.T) {
 			want, err := kube.ToApply(scheme, obj)
@@ -121,6 +123,7 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 			if err := kube.ServerSideApply(t.Context(), c, want.DeepCopy()); err != nil {
 				t.Fatal(err)
 			}
+
 			live, err := kube.NewLike(scheme, want)
 			if err != nil {
 				t.Fatal(err)
@@ -128,12 +131,13 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 			if err := c.Get(t.Context(), client.ObjectKeyFromObject(want), live); err != nil {
 				t.Fatal(err)
 			}
-			d, err := kube.Changes(scheme, live, want)
-			if err != nil || d != "" {
-				t.Errorf("would be applied again for %q, %v", d, err)
+			changes, err := kube.Changes(scheme, live, want)
+			if err != nil || changes != "" {
+				t.Errorf("Changes = %q, %v; want no change after an apply", changes, err)
 			}
+
 			before := live.DeepCopyObject()
-			rv := live.GetResourceVersion()
+			version := live.GetResourceVersion()
 			if err := kube.ServerSideApply(t.Context(), c, want.DeepCopy()); err != nil {
 				t.Fatal(err)
 			}
@@ -141,9 +145,11 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 				t.Fatal(err)
 			}
 			// A no-op apply bumps a PVC's resourceVersion (v1.37), another reason to avoid one.
-			if _, claim := obj.(*corev1.PersistentVolumeClaim); live.GetResourceVersion() != rv && !claim {
+			if _, isPVC := obj.(*corev1.PersistentVolumeClaim); live.GetResourceVersion() != version && !isPVC {
 				t.Errorf("a second apply has changed the object:\n%s", cmp.Diff(before, live))
 			}
+
+			// Cluster-scoped objects would be visible to other tests.
 			if obj.GetNamespace() == "" {
 				if err := c.Delete(t.Context(), live); err != nil {
 					t.Error(err)
@@ -153,8 +159,8 @@ func TestNothingChangesAfterAnApply(t *testing.T) {
 	}
 }
 
-// TestRemovedFieldsAreRemoved applies a value, then less, next to what a user has
-// set.
+// TestRemovedFieldsAreRemoved applies two keys and then only one. The other key is removed, and a key that a user has
+// added stays.
 func TestRemovedFieldsAreRemoved(t *testing.T) {
 	ns := server.Namespace(t)
 	s := scheme(t)
@@ -169,6 +175,7 @@ func TestRemovedFieldsAreRemoved(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	apply(map[string]string{"one": "1", "two": "2"})
 	live := &corev1.ConfigMap{}
 	if err := c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "a"}, live); err != nil {
@@ -178,18 +185,19 @@ func TestRemovedFieldsAreRemoved(t *testing.T) {
 	if err := c.Update(t.Context(), live); err != nil {
 		t.Fatal(err)
 	}
+
 	less, err := kube.ToApply(s, &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "a"}, Data: map[string]string{"one": "1"}})
 	if err != nil {
 		t.Fatal(err)
 	}
-	if d, _ := kube.Changes(s, live, less); d == "" {
-		t.Error("a field that is wanted no more is not seen")
+	if changes, _ := kube.Changes(s, live, less); changes == "" {
+		t.Error("Changes finds nothing, want it to find the key that is no longer applied")
 	}
 	apply(map[string]string{"one": "1"})
 	if err := c.Get(t.Context(), client.ObjectKey{Namespace: ns, Name: "a"}, live); err != nil {
 		t.Fatal(err)
 	}
 	if len(live.Data) != 2 || live.Data["one"] != "1" || live.Data["users"] != "3" {
-		t.Errorf("data is %v", live.Data)
+		t.Errorf("data = %v, want only the applied key one and the user's key users", live.Data)
 	}
 }

@@ -23,35 +23,33 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 func TestLongListsAreReadInPages(t *testing.T) {
-	const total = 510
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	ns, admin := server.Namespace(t), server.Client(t, clientgoscheme.Scheme)
+	const total = 510 // more than one page
+	ns := server.Namespace(t)
+	admin := server.Client(t, clientgoscheme.Scheme)
 	labels := map[string]string{"app": "a"}
 	for i := range total {
-		must(admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: fmt.Sprint("m", i), Labels: labels}}))
+		must(t, admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: fmt.Sprint("m", i), Labels: labels}}))
 	}
-	must(admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "other"}}))
+	must(t, admin.Create(t.Context(), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "other"}}))
 
-	var continued atomic.Int32
-	var failing atomic.Bool
+	// The transport counts the requests for pages after the first, and can fail them. It refuses streamed lists, so
+	// that the cache reads pages too.
+	var laterPages atomic.Int32
+	var failLaterPages atomic.Bool
 	cfg := rest.CopyConfig(server.Config(t))
 	cfg.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		return roundTripper(func(r *http.Request) (*http.Response, error) {
-			if q := r.URL.Query(); q.Has("sendInitialEvents") || q.Has("continue") && failing.Load() {
+			if q := r.URL.Query(); q.Has("sendInitialEvents") || q.Has("continue") && failLaterPages.Load() {
 				return nil, errors.New("not served")
 			} else if q.Has("continue") {
-				continued.Add(1)
+				laterPages.Add(1)
 			}
 			return next.RoundTrip(r)
 		})
 	})
 	live, err := client.New(cfg, client.Options{})
-	must(err)
+	must(t, err)
+
 	selected := []client.ListOption{client.InNamespace(ns), client.MatchingLabels(labels)}
 	count := func(from client.Reader) (int, error) {
 		list, err := kube.List(t.Context(), from, &corev1.ConfigMapList{}, selected...)
@@ -66,7 +64,7 @@ func TestLongListsAreReadInPages(t *testing.T) {
 		"the cache": func() (int, error) {
 			opts := kube.CacheOptions(kube.CacheConfig{Namespaces: []string{ns}})
 			store, err := cache.New(cfg, opts)
-			must(err)
+			must(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
 			go func() { _ = store.Start(ctx) }()
@@ -74,15 +72,18 @@ func TestLongListsAreReadInPages(t *testing.T) {
 			return count(store)
 		},
 	}
+
 	for name, read := range readers {
-		if n, err := read(); err != nil || n != total || continued.Swap(0) != 1 {
+		if n, err := read(); err != nil || n != total || laterPages.Swap(0) != 1 {
 			t.Errorf("%s did not read %d objects in two pages: %d, %v", name, total, n, err)
 		}
 	}
-	failing.Store(true)
+
+	// If a later page fails, the whole read must fail.
+	failLaterPages.Store(true)
 	for _, name := range []string{"List", "Each"} {
 		if _, err := readers[name](); err == nil {
-			t.Errorf("%s takes the first page for the whole list", name)
+			t.Errorf("%s succeeds with only the first page, want an error", name)
 		}
 	}
 }

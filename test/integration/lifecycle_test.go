@@ -44,7 +44,7 @@ func TestClusterLifecycle(t *testing.T) {
 	r.destroy()
 }
 
-// lifecycle is a rig whose operator is a manager.
+// lifecycle is a rig whose operator runs as in production: in a controller-runtime manager, with caches and watches.
 type lifecycle struct {
 	*rig.Rig
 	writes *envtestx.Writes
@@ -54,12 +54,15 @@ func newLifecycle(t *testing.T) *lifecycle {
 	c := server.Client(t, operator.Scheme(t))
 	namespace := server.Namespace(t)
 	cfg, writes := envtestx.CountWrites(server.Config(t))
-	r := rig.New(t, c, namespace, sim.New(t, c, namespace, cephtest.New(t)), 4, 1)
+
+	const nodes, disksPerNode = 4, 1
+	r := rig.New(t, c, namespace, sim.New(t, c, namespace, cephtest.New(t)), nodes, disksPerNode)
 	r.Settings.EnableDiscovery = true
 	r.Eventually = func(limit time.Duration, what string, check func() error) {
 		t.Helper()
 		sim.Eventually(t, limit, what, check)
 	}
+
 	stop := func() {}
 	t.Cleanup(func() { stop() })
 	r.Restart = func() {
@@ -71,7 +74,7 @@ func newLifecycle(t *testing.T) *lifecycle {
 		stop = operator.Start(t, m)
 	}
 	r.Restart()
-	return &lifecycle{r, writes}
+	return &lifecycle{Rig: r, writes: writes}
 }
 
 // bootstrapWithRestarts stops the operator at varying points of the bootstrap. That must leave one
@@ -85,6 +88,7 @@ func (r *lifecycle) bootstrapWithRestarts() {
 			fsids[string(s.Data["fsid"])] = true
 		}
 	}
+
 	for i := range 12 {
 		time.Sleep(time.Duration(40+i*70) * time.Millisecond)
 		readFSID()
@@ -92,6 +96,7 @@ func (r *lifecycle) bootstrapWithRestarts() {
 	}
 	r.Ready(4)
 	readFSID()
+
 	if len(fsids) != 1 {
 		t.Errorf("the cluster was bootstrapped %d times, want once", len(fsids))
 	}
@@ -121,8 +126,8 @@ func (r *lifecycle) awaitOtherKinds() {
 	}
 }
 
-// checkSteadyRestart fails if each new operator writes again, as it would if it mistook a default for a change.
-// The first may still have work to finish.
+// checkSteadyRestart restarts the operator until a new one writes nothing. An operator that mistook a default for a
+// change would write after every restart. The first restarts may still find work to finish.
 func (r *lifecycle) checkSteadyRestart() {
 	r.Eventually(time.Minute, "a restart without writes", func() error {
 		r.writes.Reset()
@@ -146,13 +151,13 @@ func (r *lifecycle) checkDaemons() {
 	t := r.T
 	cl := r.Get()
 	if got := cl.Status.Mon.Summary; got != "3/3" {
-		t.Errorf("mons %s", got)
+		t.Errorf("the summary of the mons is %s, want 3/3", got)
 	}
 	if got := r.Ceph.RunningMons(); len(got) != 3 {
-		t.Errorf("mons %v", got)
+		t.Errorf("the running mons are %v, want three", got)
 	}
 	if v := cl.Status.CephVersion; v == nil || v.Version != "20.2.4-0" {
-		t.Errorf("version %+v", v)
+		t.Errorf("the Ceph version is %+v, want 20.2.4-0", v)
 	}
 	for _, name := range []string{"rook-ceph-mon-a", "rook-ceph-mon-b", "rook-ceph-mon-c", "rook-ceph-mgr-a", "rook-ceph-mgr-b", "rook-ceph-osd-0", "rook-ceph-osd-3"} {
 		var d appsv1.Deployment
@@ -162,7 +167,7 @@ func (r *lifecycle) checkDaemons() {
 	}
 	var podList corev1.PodList
 	if err := r.Client.List(t.Context(), &podList, client.InNamespace(r.Namespace), client.MatchingLabels{"mon_canary": "true"}); err != nil || len(podList.Items) != 0 {
-		t.Errorf("canaries left: %d, %v", len(podList.Items), err)
+		t.Errorf("%d canary pods are left (%v), want none", len(podList.Items), err)
 	}
 }
 
@@ -170,7 +175,7 @@ func (r *lifecycle) checkDaemons() {
 // endpoints ConfigMap stays up to date while its finalizer holds it.
 func (r *lifecycle) deleteMonObjects() {
 	t := r.T
-	var before, s corev1.Service
+	var before, recreated corev1.Service
 	key := client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon-b"}
 	if err := r.Client.Get(t.Context(), key, &before); err != nil {
 		t.Fatal(err)
@@ -178,34 +183,37 @@ func (r *lifecycle) deleteMonObjects() {
 	if err := r.Client.Delete(t.Context(), before.DeepCopy()); err != nil {
 		t.Fatal(err)
 	}
-	r.Eventually(30*time.Second, "the Service of mon b", func() error { return r.Client.Get(t.Context(), key, &s) })
-	if s.UID == before.UID || s.Spec.ClusterIP != before.Spec.ClusterIP {
-		t.Errorf("the Service has address %s, the mon %s", s.Spec.ClusterIP, before.Spec.ClusterIP)
+	r.Eventually(30*time.Second, "the Service of mon b", func() error { return r.Client.Get(t.Context(), key, &recreated) })
+	if recreated.UID == before.UID || recreated.Spec.ClusterIP != before.Spec.ClusterIP {
+		t.Errorf("the Service has the address %s, want a new Service with the mon's address %s", recreated.Spec.ClusterIP, before.Spec.ClusterIP)
 	}
 
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: r.Namespace, Name: "rook-ceph-mon-endpoints"}}
-	// The second finalizer prevents its recreation.
-	hold := []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/hold"}]`)
-	if err := r.Client.Patch(t.Context(), cm, client.RawPatch(types.JSONPatchType, hold)); err != nil {
+	// A second finalizer keeps the ConfigMap terminating, so that the operator cannot recreate it yet.
+	addFinalizer := []byte(`[{"op":"add","path":"/metadata/finalizers/-","value":"example.com/hold"}]`)
+	if err := r.Client.Patch(t.Context(), cm, client.RawPatch(types.JSONPatchType, addFinalizer)); err != nil {
 		t.Fatal(err)
 	}
 	if err := r.Client.Delete(t.Context(), cm); err != nil {
 		t.Fatal(err)
 	}
+
 	r.Condition("MonEndpointsDeleted", "True", "docs/operations/mons.md")
 	if err := r.Client.Patch(t.Context(), cm, client.RawPatch(types.MergePatchType, []byte(`{"data":{"outOfQuorum":"c"}}`))); err != nil {
 		t.Fatal(err)
 	}
-	r.Eventually(30*time.Second, "the list is put right", func() error {
+	r.Eventually(30*time.Second, "the edit of the endpoints is undone", func() error {
 		if err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(cm), cm); err != nil || cm.DeletionTimestamp == nil || cm.Data["outOfQuorum"] != "" {
 			return fmt.Errorf("%w: %+v", err, cm)
 		}
 		return nil
 	})
+
+	// Without the second finalizer, the operator recreates the ConfigMap.
 	if err := r.Client.Patch(t.Context(), cm, client.RawPatch(types.JSONPatchType, []byte(`[{"op":"remove","path":"/metadata/finalizers/1"}]`))); err != nil {
 		t.Fatal(err)
 	}
-	r.Eventually(30*time.Second, "the list is recreated", func() error {
+	r.Eventually(30*time.Second, "the endpoints are recreated", func() error {
 		var back corev1.ConfigMap
 		err := r.Client.Get(t.Context(), client.ObjectKeyFromObject(cm), &back)
 		applied := len(back.ManagedFields) > 0 && back.ManagedFields[0].Operation == metav1.ManagedFieldsOperationApply
@@ -216,6 +224,7 @@ func (r *lifecycle) deleteMonObjects() {
 	})
 }
 
+// failOverMon kills the node of mon b, and waits until a new mon d has taken its place.
 func (r *lifecycle) failOverMon() {
 	t := r.T
 	var d appsv1.Deployment
@@ -226,6 +235,7 @@ func (r *lifecycle) failOverMon() {
 		cl.Spec.HealthCheck.DaemonHealth.Monitor.Interval = &metav1.Duration{Duration: time.Second}
 		cl.Spec.HealthCheck.DaemonHealth.Monitor.Timeout = "5s"
 	})
+
 	node := d.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]
 	r.Sim.Kill(node)
 	defer r.Sim.Revive(node)
@@ -233,14 +243,14 @@ func (r *lifecycle) failOverMon() {
 		got := r.Ceph.RunningMons()
 		slices.Sort(got)
 		if strings.Join(got, ",") != "a,c,d" {
-			return fmt.Errorf("mons %v; %+v", got, r.Get().Status.BlockedBy)
+			return fmt.Errorf("the mons are %v, want a, c and d; blocked by %+v", got, r.Get().Status.BlockedBy)
 		}
 		var cm corev1.ConfigMap
 		if err := r.Client.Get(t.Context(), client.ObjectKey{Namespace: r.Namespace, Name: "rook-ceph-mon-endpoints"}, &cm); err != nil {
 			return err
 		}
 		if strings.Contains(cm.Data["data"], "b=") || !strings.Contains(cm.Data["data"], "d=") {
-			return fmt.Errorf("endpoints %s", cm.Data["data"])
+			return fmt.Errorf("the endpoints are %s, want d in place of b", cm.Data["data"])
 		}
 		return nil
 	})
@@ -250,7 +260,7 @@ func (r *lifecycle) failOverMon() {
 func (r *lifecycle) destroy() {
 	t := r.T
 	confirm := func(word string) error {
-		return r.Client.Patch(t.Context(), r.Get(), merge(`{"spec":{"cleanupPolicy":{"confirmation":"`+word+`"}}}`))
+		return r.Client.Patch(t.Context(), r.Get(), mergePatch(`{"spec":{"cleanupPolicy":{"confirmation":"`+word+`"}}}`))
 	}
 	for _, word := range []string{"yes-please", "yes-really-destroy-data "} {
 		if err := confirm(word); !apierrors.IsInvalid(err) {

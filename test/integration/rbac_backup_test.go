@@ -24,11 +24,16 @@ import (
 
 // With its default rights, the operator saves PVCs and namespaces as they are stored.
 func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
-	admin, ctx := install(t, "common.yaml", "bucket-claims.yaml", "operator.yaml"), t.Context()
-	op, home, tenant := as(t, "rook-ceph-system"), server.Namespace(t), server.Namespace(t)
-	must(t, csiv1.AddToScheme(op.Scheme()))
+	admin := install(t, "common.yaml", "bucket-claims.yaml", "operator.yaml")
+	ctx := t.Context()
+	operator := clientAs(t, "rook-ceph-system")
+	clusterNamespace := server.Namespace(t)
+	tenant := server.Namespace(t)
+	must(t, csiv1.AddToScheme(operator.Scheme()))
+
+	// Create a cluster, and a tenant's PVC whose volume names a Secret of the tenant. Each line is one object.
 	const claim = `accessModes: [ReadWriteOnce], storageClassName: block, volumeMode: Block`
-	for line := range strings.Lines(strings.NewReplacer("HOME", home, "TENANT", tenant, "CLAIM", claim).Replace(
+	for line := range strings.Lines(strings.NewReplacer("HOME", clusterNamespace, "TENANT", tenant, "CLAIM", claim).Replace(
 		`{apiVersion: rbac.authorization.k8s.io/v1, kind: RoleBinding, metadata: {name: operator, namespace: HOME}, roleRef: {kind: ClusterRole, name: rook-ceph-cluster-mgmt}, subjects: [{kind: ServiceAccount, name: rook-ceph-system, namespace: rook-ceph}]}
 {apiVersion: ceph.rook.io/v1, kind: CephCluster, metadata: {name: c, namespace: HOME}, spec: {dataDirHostPath: /var/lib/rook}}
 {apiVersion: v1, kind: Secret, metadata: {name: rook-ceph-mon, namespace: HOME}, stringData: {fsid: 07070707-0707-4707-8707-070707070707}}
@@ -40,48 +45,57 @@ func TestScheduledBackupsNeedNoFurtherRights(t *testing.T) {
 		must(t, yaml.Unmarshal([]byte(line), u))
 		must(t, admin.Create(ctx, u))
 	}
-	pv, cl := &corev1.PersistentVolume{}, &cephv1.CephCluster{}
-	must(t, admin.Get(ctx, client.ObjectKey{Name: home}, pv))
+
+	pv := &corev1.PersistentVolume{}
+	cl := &cephv1.CephCluster{}
+	must(t, admin.Get(ctx, client.ObjectKey{Name: clusterNamespace}, pv))
 	pv.Status.Phase = corev1.VolumeBound
 	must(t, admin.Status().Update(ctx, pv))
-	must(t, admin.Get(ctx, client.ObjectKey{Namespace: home, Name: "c"}, cl))
-	source := backup.Source{Live: op, Ceph: cephtest.Healthy(t, 0, 0, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: ns, Scheduled: true}
-	// collect waits for new rights to take effect.
+	must(t, admin.Get(ctx, client.ObjectKey{Namespace: clusterNamespace, Name: "c"}, cl))
+
+	source := backup.Source{Live: operator, Ceph: cephtest.Healthy(t, 0, 0, cephtest.FSID("07070707-0707-4707-8707-070707070707")), Cluster: cl, OperatorNamespace: rookNamespace, Scheduled: true}
+	// collect makes a backup that omits exactly the given objects. It retries until the new RoleBinding has taken effect.
 	collect := func(omitted ...string) *backup.Archive {
 		t.Helper()
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-			a, err := backup.Collect(ctx, source, time.Now())
-			if err == nil && slices.Equal(a.Omitted, omitted) && a.Find("Secret", tenant, "stage") == nil && a.Find("Namespace", "", tenant) != nil {
-				return a
+			archive, err := backup.Collect(ctx, source, time.Now())
+			if err == nil && slices.Equal(archive.Omitted, omitted) && archive.Find("Secret", tenant, "stage") == nil && archive.Find("Namespace", "", tenant) != nil {
+				return archive
 			}
 			if time.Now().After(deadline) {
 				must(t, err)
-				t.Fatalf("omitted %v, want %v", a.Omitted, omitted)
+				t.Fatalf("omitted %v, want %v", archive.Omitted, omitted)
 			}
 		}
 	}
-	a := collect("Secret " + tenant + "/stage")
-	pvc := a.Find("PersistentVolumeClaim", tenant, "data")
-	namespace := a.Find("Namespace", "", tenant)
+
+	// The operator may not read the tenant's Secret, so the backup lists it as omitted.
+	archive := collect("Secret " + tenant + "/stage")
+	pvc := archive.Find("PersistentVolumeClaim", tenant, "data")
+	namespace := archive.Find("Namespace", "", tenant)
 	if pvc.GetLabels()["team"] != "a" || namespace.GetLabels()[corev1.LabelMetadataName] != tenant {
 		t.Errorf("the PVC has the labels %v and its namespace %v, want the stored ones", pvc.GetLabels(), namespace.GetLabels())
 	}
 
+	// A trial restore reports the objects that the API server would refuse, and creates nothing.
 	t.Run("verify", func(t *testing.T) {
 		full := corev1.ResourceList{corev1.ResourcePersistentVolumeClaims: resource.MustParse("1")}
 		quota := &corev1.ResourceQuota{ObjectMeta: metav1.ObjectMeta{Namespace: tenant, Name: "full"}, Spec: corev1.ResourceQuotaSpec{Hard: full}}
 		must(t, admin.Create(ctx, quota))
 		quota.Status = corev1.ResourceQuotaStatus{Hard: full, Used: full}
 		must(t, admin.Status().Update(ctx, quota))
+
+		// Add a PVC beyond the quota and a valid ConfigMap to the archive, and give its volume an invalid label.
 		extra := pvc.DeepCopy()
 		extra.SetName("extra")
-		deleted := a.Find("ConfigMap", home, "rook-ceph-mon-endpoints").DeepCopy()
+		deleted := archive.Find("ConfigMap", clusterNamespace, "rook-ceph-mon-endpoints").DeepCopy()
 		deleted.SetName("deleted")
-		a.Objects = append(a.Objects, extra, deleted)
-		a.Find("PersistentVolume", "", home).SetLabels(map[string]string{"not a key": ""})
+		archive.Objects = append(archive.Objects, extra, deleted)
+		archive.Find("PersistentVolume", "", clusterNamespace).SetLabels(map[string]string{"not a key": ""})
+
 		want := regexp.MustCompile(`^PersistentVolume \S+ would be refused: .*not a key.*\nPersistentVolumeClaim \S+/extra would be refused: .*exceeded quota.*$`)
 		for deadline := time.Now().Add(10 * time.Second); ; time.Sleep(50 * time.Millisecond) {
-			refused, err := restore.TryObjects(ctx, admin, a)
+			refused, err := restore.TryObjects(ctx, admin, archive)
 			must(t, err)
 			if want.MatchString(strings.Join(refused, "\n")) {
 				break

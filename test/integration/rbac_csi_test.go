@@ -19,34 +19,36 @@ func TestCSIPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "csi/rbac/rbd.yaml", "csi/rbac/cephfs.yaml", "csi/rbac/nfs.yaml", "csi/rbac/nvmeof.yaml")
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
-		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Secret{ObjectMeta: named("rook-csi-rbd-node")},
-		&corev1.Secret{ObjectMeta: named("rook-csi-cephfs-node")},
+		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Secret{ObjectMeta: metaInRookCeph("rook-csi-rbd-node")},
+		&corev1.Secret{ObjectMeta: metaInRookCeph("rook-csi-cephfs-node")},
 	} {
 		if err := admin.Create(t.Context(), obj); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	ctx := t.Context()
 	for _, account := range []string{"ceph-csi-rbd-ctrlplugin-sa", "ceph-csi-rbd-nodeplugin-sa", "ceph-csi-cephfs-ctrlplugin-sa", "ceph-csi-cephfs-nodeplugin-sa"} {
-		c := as(t, account)
+		plugin := clientAs(t, account)
 		driver, part, _ := strings.Cut(strings.TrimPrefix(account, "ceph-csi-"), "-")
-		if err := c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-csi-" + driver + "-node"}, &corev1.Secret{}); err != nil {
+		if err := plugin.Get(ctx, client.ObjectKey{Namespace: rookNamespace, Name: "rook-csi-" + driver + "-node"}, &corev1.Secret{}); err != nil {
 			t.Errorf("%s: reading the driver's Secret: %v", account, err)
 		}
-		if err := c.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon"}, &corev1.Secret{}); part == "nodeplugin-sa" && !apierrors.IsForbidden(err) {
+		if err := plugin.Get(ctx, client.ObjectKey{Namespace: rookNamespace, Name: "rook-ceph-mon"}, &corev1.Secret{}); part == "nodeplugin-sa" && !apierrors.IsForbidden(err) {
 			t.Errorf("%s: reading the admin key: %v, want it forbidden", account, err)
 		}
+
 		token := &authenticationv1.TokenRequest{Spec: authenticationv1.TokenRequestSpec{Audiences: []string{"x"}}}
 		forbidden := map[string]error{
-			"reading a Secret elsewhere":    c.Get(ctx, client.ObjectKey{Namespace: other, Name: "tenant"}, &corev1.Secret{}),
-			"listing Secrets":               c.List(ctx, &corev1.SecretList{}, client.InNamespace(ns)),
-			"writing a Secret":              c.Create(ctx, &corev1.Secret{ObjectMeta: named("x")}),
-			"writing the configuration":     c.Create(ctx, &corev1.ConfigMap{ObjectMeta: named("ceph-csi-config")}),
-			"a token of another account":    c.SubResource("token").Create(ctx, &corev1.ServiceAccount{ObjectMeta: named("rook-ceph-system")}, token),
-			"making a pod":                  c.Create(ctx, &corev1.Pod{ObjectMeta: named("x"), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}),
-			"deleting a node":               c.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "x"}}),
-			"making a binding to any role":  c.Create(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "x"}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"}}),
-			"reading Secrets of the system": c.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
+			"reading a Secret elsewhere":    plugin.Get(ctx, client.ObjectKey{Namespace: other, Name: "tenant"}, &corev1.Secret{}),
+			"listing Secrets":               plugin.List(ctx, &corev1.SecretList{}, client.InNamespace(rookNamespace)),
+			"writing a Secret":              plugin.Create(ctx, &corev1.Secret{ObjectMeta: metaInRookCeph("x")}),
+			"writing the configuration":     plugin.Create(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph("ceph-csi-config")}),
+			"a token of another account":    plugin.SubResource("token").Create(ctx, &corev1.ServiceAccount{ObjectMeta: metaInRookCeph("rook-ceph-system")}, token),
+			"making a pod":                  plugin.Create(ctx, &corev1.Pod{ObjectMeta: metaInRookCeph("x"), Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}),
+			"deleting a node":               plugin.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "x"}}),
+			"making a binding to any role":  plugin.Create(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "x"}, RoleRef: rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "cluster-admin"}}),
+			"reading Secrets of the system": plugin.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
 		}
 		for what, err := range forbidden {
 			if !apierrors.IsForbidden(err) {
@@ -60,10 +62,10 @@ func TestCSIPermissions(t *testing.T) {
 // OwnerReferencesPermissionEnforcement would not let it change their owners.
 func TestOperatorCSIPermissions(t *testing.T) {
 	install(t, "common.yaml")
-	op := as(t, "rook-ceph-system")
+	operator := clientAs(t, "rook-ceph-system")
 	ctx := t.Context()
 	object := func(kind, name string, spec map[string]any) *unstructured.Unstructured {
-		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "csi.ceph.io/v1", "kind": kind, "metadata": map[string]any{"name": name, "namespace": ns}, "spec": spec}}
+		return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "csi.ceph.io/v1", "kind": kind, "metadata": map[string]any{"name": name, "namespace": rookNamespace}, "spec": spec}}
 	}
 	for _, obj := range []*unstructured.Unstructured{
 		object("CephConnection", "rights", map[string]any{"monitors": []any{"10.0.0.1:3300"}}),
@@ -72,21 +74,23 @@ func TestOperatorCSIPermissions(t *testing.T) {
 		object("ClientProfileReplication", "rights", map[string]any{"localClientProfile": "rights", "remoteClientProfile": "x"}),
 	} {
 		kind := obj.GetKind()
-		if err := op.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("castellan"), client.ForceOwnership); err != nil {
+		if err := operator.Apply(ctx, client.ApplyConfigurationFromUnstructured(obj), client.FieldOwner("castellan"), client.ForceOwnership); err != nil {
 			t.Errorf("applying %s: %v", kind, err)
 			continue
 		}
-		if err := op.Delete(ctx, obj); err != nil {
+		if err := operator.Delete(ctx, obj); err != nil {
 			t.Errorf("deleting %s: %v", kind, err)
 		}
 	}
 }
 
+// The drivers may read their Secrets in the namespace of a second cluster. The Secrets do not exist, so an allowed
+// read returns NotFound.
 func TestDriversReadSecondCluster(t *testing.T) {
 	install(t, "common.yaml", "common-second-cluster.yaml")
 	for account, name := range map[string]string{"ceph-csi-rbd-ctrlplugin-sa": "rook-csi-rbd-provisioner", "ceph-csi-cephfs-nodeplugin-sa": "rook-csi-cephfs-node"} {
-		if err := as(t, account).Get(t.Context(), client.ObjectKey{Namespace: "rook-ceph-secondary", Name: name}, &corev1.Secret{}); !apierrors.IsNotFound(err) {
-			t.Errorf("%s: %v", account, err)
+		if err := clientAs(t, account).Get(t.Context(), client.ObjectKey{Namespace: "rook-ceph-secondary", Name: name}, &corev1.Secret{}); !apierrors.IsNotFound(err) {
+			t.Errorf("%s: reading Secret %s: %v, want NotFound", account, name, err)
 		}
 	}
 }

@@ -2,10 +2,9 @@ package integration
 
 import (
 	"context"
+	"strings"
 	"testing"
 	"time"
-
-	"strings"
 
 	discoveryv1 "k8s.io/api/discovery/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -14,37 +13,41 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
+// OpenShift requires the permission endpointslices/restricted for an EndpointSlice with Service or pod addresses. The
+// operator has it. As a control, the ServiceAccount "slices" may only create EndpointSlices, and is refused.
 func TestOperatorMayPublishTheMonsOnOpenShift(t *testing.T) {
 	admin := install(t, "common.yaml", "operator.yaml")
 	for _, obj := range []client.Object{
-		&rbacv1.Role{ObjectMeta: named("slices"), Rules: []rbacv1.PolicyRule{
+		&rbacv1.Role{ObjectMeta: metaInRookCeph("slices"), Rules: []rbacv1.PolicyRule{
 			{APIGroups: []string{discoveryv1.GroupName}, Resources: []string{"endpointslices"}, Verbs: []string{"create"}},
 		}},
 		&rbacv1.RoleBinding{
-			ObjectMeta: named("slices"), RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "slices"},
-			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: ns, Name: "slices"}},
+			ObjectMeta: metaInRookCeph("slices"), RoleRef: rbacv1.RoleRef{Kind: "Role", Name: "slices"},
+			Subjects: []rbacv1.Subject{{Kind: "ServiceAccount", Namespace: rookNamespace, Name: "slices"}},
 		},
 	} {
 		if err := admin.Create(t.Context(), obj); err != nil {
 			t.Fatal(err)
 		}
 	}
-	// RBAC and the policy take effect a moment after they are created.
-	await := func(account string, done func(error) bool) {
+
+	// createSliceUntil retries, because RBAC and the policy take effect a moment after they are created.
+	createSliceUntil := func(account string, isExpected func(error) bool) {
 		t.Helper()
 		var last error
-		c := as(t, account)
+		c := clientAs(t, account)
 		if wait.PollUntilContextTimeout(t.Context(), 100*time.Millisecond, 30*time.Second, true, func(ctx context.Context) (bool, error) {
 			last = c.Create(ctx, &discoveryv1.EndpointSlice{
-				ObjectMeta: named("mons"), AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.96.0.7"}}},
+				ObjectMeta: metaInRookCeph("mons"), AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{"10.96.0.7"}}},
 			}, client.DryRunAll)
-			return done(last), nil
+			return isExpected(last), nil
 		}) != nil {
-			t.Errorf("as %s: %v", account, last)
+			t.Errorf("creating the EndpointSlice as %s still returns %v, which is not the expected result", account, last)
 		}
 	}
-	await("slices", func(err error) bool {
+
+	createSliceUntil("slices", func(err error) bool {
 		return apierrors.IsForbidden(err) && strings.Contains(err.Error(), "endpointslices/restricted")
 	})
-	await("rook-ceph-system", func(err error) bool { return err == nil })
+	createSliceUntil("rook-ceph-system", func(err error) bool { return err == nil })
 }

@@ -70,7 +70,8 @@ func scheme(t *testing.T) *runtime.Scheme {
 	return s
 }
 
-// install applies files to the API server, as kubectl apply --server-side does.
+// install applies files of deploy/ to the API server, as kubectl apply --server-side does. It returns a client with
+// all permissions.
 func install(t *testing.T, files ...string) client.Client {
 	t.Helper()
 	c := server.Client(t, scheme(t))
@@ -82,8 +83,8 @@ func install(t *testing.T, files ...string) client.Client {
 	return c
 }
 
-// as returns a client of a service account of rook-ceph, whose token may be bound to a node.
-func as(t *testing.T, account string, node ...string) client.Client {
+// clientAs returns a client of a service account of rook-ceph, whose token may be bound to a node.
+func clientAs(t *testing.T, account string, node ...string) client.Client {
 	t.Helper()
 	cfg := server.Config(t)
 	cfg.Impersonate = rest.ImpersonationConfig{
@@ -94,63 +95,69 @@ func as(t *testing.T, account string, node ...string) client.Client {
 	return envtestx.NewClient(t, cfg, scheme(t))
 }
 
-const ns = "rook-ceph"
+// rookNamespace is the namespace that the manifests of deploy/ use.
+const rookNamespace = "rook-ceph"
 
-func named(name string) metav1.ObjectMeta { return metav1.ObjectMeta{Name: name, Namespace: ns} }
+func metaInRookCeph(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Name: name, Namespace: rookNamespace}
+}
 
 // The operator has the permissions it needs and lacks the forbidden ones.
 func TestOperatorPermissions(t *testing.T) {
 	admin := install(t, "common.yaml", "operator.yaml")
-	op := as(t, "rook-ceph-system")
+	operator := clientAs(t, "rook-ceph-system")
 	ctx := t.Context()
 	// Other tests install bucket-claims.yaml on the same server.
 	must(t, client.IgnoreNotFound(admin.Delete(ctx, &rbacv1.ClusterRoleBinding{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-object-bucket"}})))
+
 	template := corev1.PodTemplateSpec{
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{"a": "b"}},
 		Spec:       corev1.PodSpec{RestartPolicy: corev1.RestartPolicyNever, Containers: []corev1.Container{{Name: "x", Image: "x"}}},
 	}
-	deployed := *template.DeepCopy()
-	deployed.Spec.RestartPolicy = corev1.RestartPolicyAlways
+	restartingTemplate := *template.DeepCopy()
+	restartingTemplate.Spec.RestartPolicy = corev1.RestartPolicyAlways
 	selector := &metav1.LabelSelector{MatchLabels: map[string]string{"a": "b"}}
+
 	// The operator can create, read, update and delete every kind that a cluster needs.
 	for _, obj := range []client.Object{
-		&corev1.Secret{ObjectMeta: named("rights")}, &corev1.ConfigMap{ObjectMeta: named("rights")},
-		&corev1.Service{ObjectMeta: named("rights"), Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}}},
-		&corev1.Pod{ObjectMeta: named("rights"), Spec: template.Spec},
-		&appsv1.Deployment{ObjectMeta: named("rights"), Spec: appsv1.DeploymentSpec{Selector: selector, Template: deployed}},
-		&appsv1.DaemonSet{ObjectMeta: named("rights"), Spec: appsv1.DaemonSetSpec{Selector: selector, Template: deployed}},
-		&batchv1.Job{ObjectMeta: named("rights"), Spec: batchv1.JobSpec{Template: template}},
-		&batchv1.CronJob{ObjectMeta: named("rights"), Spec: batchv1.CronJobSpec{Schedule: "0 0 * * *", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: template}}}},
-		&policyv1.PodDisruptionBudget{ObjectMeta: named("rights"), Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}},
+		&corev1.Secret{ObjectMeta: metaInRookCeph("rights")}, &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rights")},
+		&corev1.Service{ObjectMeta: metaInRookCeph("rights"), Spec: corev1.ServiceSpec{Ports: []corev1.ServicePort{{Port: 1}}}},
+		&corev1.Pod{ObjectMeta: metaInRookCeph("rights"), Spec: template.Spec},
+		&appsv1.Deployment{ObjectMeta: metaInRookCeph("rights"), Spec: appsv1.DeploymentSpec{Selector: selector, Template: restartingTemplate}},
+		&appsv1.DaemonSet{ObjectMeta: metaInRookCeph("rights"), Spec: appsv1.DaemonSetSpec{Selector: selector, Template: restartingTemplate}},
+		&batchv1.Job{ObjectMeta: metaInRookCeph("rights"), Spec: batchv1.JobSpec{Template: template}},
+		&batchv1.CronJob{ObjectMeta: metaInRookCeph("rights"), Spec: batchv1.CronJobSpec{Schedule: "0 0 * * *", JobTemplate: batchv1.JobTemplateSpec{Spec: batchv1.JobSpec{Template: template}}}},
+		&policyv1.PodDisruptionBudget{ObjectMeta: metaInRookCeph("rights"), Spec: policyv1.PodDisruptionBudgetSpec{Selector: selector}},
 		&storagev1.CSIDriver{ObjectMeta: metav1.ObjectMeta{Name: "rights.csi.ceph.com"}},
 	} {
 		kind := fmt.Sprintf("%T", obj)
-		if err := op.Create(ctx, obj); err != nil {
+		if err := operator.Create(ctx, obj); err != nil {
 			t.Errorf("creating %s: %v", kind, err)
 			continue
 		}
-		if err := op.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
+		if err := operator.Get(ctx, client.ObjectKeyFromObject(obj), obj); err != nil {
 			t.Errorf("reading %s: %v", kind, err)
 		}
 		before := obj.DeepCopyObject().(client.Object)
 		obj.SetLabels(map[string]string{"x": "y"})
-		if err := op.Patch(ctx, obj, client.MergeFrom(before)); err != nil {
+		if err := operator.Patch(ctx, obj, client.MergeFrom(before)); err != nil {
 			t.Errorf("patching %s: %v", kind, err)
 		}
-		if err := op.Delete(ctx, obj, client.GracePeriodSeconds(0)); err != nil {
+		if err := operator.Delete(ctx, obj, client.GracePeriodSeconds(0)); err != nil {
 			t.Errorf("deleting %s: %v", kind, err)
 		}
 	}
 	for _, list := range []client.ObjectList{&corev1.NodeList{}, &corev1.PersistentVolumeList{}, &storagev1.CSIDriverList{}} {
-		if err := op.List(ctx, list); err != nil {
+		if err := operator.List(ctx, list); err != nil {
 			t.Errorf("listing %T: %v", list, err)
 		}
 	}
-	checkCluster(ctx, t, admin, op)
-	if err := op.Create(ctx, &coordinationv1.Lease{ObjectMeta: named("castellan.ceph.io")}); err != nil {
+	checkCephClusterPermissions(ctx, t, admin, operator)
+	if err := operator.Create(ctx, &coordinationv1.Lease{ObjectMeta: metaInRookCeph("castellan.ceph.io")}); err != nil {
 		t.Errorf("creating the lease: %v", err)
 	}
 
+	// The operator is kept out of other namespaces, and away from nodes and RBAC.
 	other := server.Namespace(t)
 	for _, obj := range []client.Object{
 		&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "tenant", Namespace: other}}, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "rights"}},
@@ -160,15 +167,15 @@ func TestOperatorPermissions(t *testing.T) {
 		}
 	}
 	forbidden := map[string]error{
-		"reading a Secret elsewhere":    op.Get(ctx, client.ObjectKey{Namespace: other, Name: "tenant"}, &corev1.Secret{}),
-		"listing Secrets everywhere":    op.List(ctx, &corev1.SecretList{}),
-		"listing Secrets of the system": op.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
-		"making a pod elsewhere":        op.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x", Namespace: other}, Spec: template.Spec}),
-		"changing a node":               op.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "rights"}}),
-		"making a role":                 op.Create(ctx, &rbacv1.Role{ObjectMeta: named("x")}),
-		"making an account":             op.Create(ctx, &corev1.ServiceAccount{ObjectMeta: named("x")}),
-		"deleting the lease":            op.Delete(ctx, &coordinationv1.Lease{ObjectMeta: named("castellan.ceph.io")}),
-		"deleting all Secrets at once":  op.DeleteAllOf(ctx, &corev1.Secret{}, client.InNamespace(ns)),
+		"reading a Secret elsewhere":    operator.Get(ctx, client.ObjectKey{Namespace: other, Name: "tenant"}, &corev1.Secret{}),
+		"listing Secrets everywhere":    operator.List(ctx, &corev1.SecretList{}),
+		"listing Secrets of the system": operator.List(ctx, &corev1.SecretList{}, client.InNamespace("kube-system")),
+		"making a pod elsewhere":        operator.Create(ctx, &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "x", Namespace: other}, Spec: template.Spec}),
+		"changing a node":               operator.Delete(ctx, &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "rights"}}),
+		"making a role":                 operator.Create(ctx, &rbacv1.Role{ObjectMeta: metaInRookCeph("x")}),
+		"making an account":             operator.Create(ctx, &corev1.ServiceAccount{ObjectMeta: metaInRookCeph("x")}),
+		"deleting the lease":            operator.Delete(ctx, &coordinationv1.Lease{ObjectMeta: metaInRookCeph("castellan.ceph.io")}),
+		"deleting all Secrets at once":  operator.DeleteAllOf(ctx, &corev1.Secret{}, client.InNamespace(rookNamespace)),
 	}
 	for what, err := range forbidden {
 		if !apierrors.IsForbidden(err) {
@@ -177,24 +184,24 @@ func TestOperatorPermissions(t *testing.T) {
 	}
 }
 
-// checkCluster writes what kit writes to a CephCluster: finalizer and status.
-func checkCluster(ctx context.Context, t *testing.T, admin, op client.Client) {
+// checkCephClusterPermissions checks that the operator can write the finalizer and status of a CephCluster, but not delete it.
+func checkCephClusterPermissions(ctx context.Context, t *testing.T, admin, operator client.Client) {
 	t.Helper()
-	cl := &cephv1.CephCluster{ObjectMeta: named("rights"), Spec: cephv1.ClusterSpec{Mon: cephv1.MonSpec{Count: 3}}}
+	cl := &cephv1.CephCluster{ObjectMeta: metaInRookCeph("rights"), Spec: cephv1.ClusterSpec{Mon: cephv1.MonSpec{Count: 3}}}
 	if err := admin.Create(ctx, cl); err != nil {
 		t.Fatal(err)
 	}
 	before := cl.DeepCopy()
 	cl.Finalizers = []string{"cephcluster.ceph.rook.io"}
-	if err := op.Patch(ctx, cl, client.MergeFrom(before)); err != nil {
+	if err := operator.Patch(ctx, cl, client.MergeFrom(before)); err != nil {
 		t.Errorf("adding the finalizer: %v", err)
 	}
 	before = cl.DeepCopy()
 	cl.Status.Phase = "Progressing"
-	if err := op.Status().Patch(ctx, cl, client.MergeFrom(before)); err != nil {
+	if err := operator.Status().Patch(ctx, cl, client.MergeFrom(before)); err != nil {
 		t.Errorf("writing the status: %v", err)
 	}
-	if err := op.Delete(ctx, cl); !apierrors.IsForbidden(err) {
+	if err := operator.Delete(ctx, cl); !apierrors.IsForbidden(err) {
 		t.Errorf("deleting a CephCluster: %v, want it forbidden", err)
 	}
 }
@@ -202,24 +209,25 @@ func checkCluster(ctx context.Context, t *testing.T, admin, op client.Client) {
 // The OSD prepare ServiceAccount can write only node reports.
 func TestNodePermissions(t *testing.T) {
 	admin := install(t, "common.yaml")
-	node := as(t, "rook-ceph-osd", "node1.example.com")
+	node := clientAs(t, "rook-ceph-osd", "node1.example.com")
 	ctx := t.Context()
-	const own = "rook-ceph-osd-node1.example.com-status"
-	report := func(name string, data map[string]any, owners []any) error {
-		meta := map[string]any{"name": name, "namespace": ns}
+	const ownReport = "rook-ceph-osd-node1.example.com-status"
+	applyReport := func(name string, data map[string]any, owners []any) error {
+		meta := map[string]any{"name": name, "namespace": rookNamespace}
 		if owners != nil {
 			meta["ownerReferences"] = owners
 		}
 		u := &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": meta, "data": data}}
 		return node.Apply(ctx, client.ApplyConfigurationFromUnstructured(u), client.FieldOwner("castellan-node"), client.ForceOwnership)
 	}
-	if err := admin.Create(ctx, &corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints")}); err != nil {
+	if err := admin.Create(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-mon-endpoints")}); err != nil {
 		t.Fatal(err)
 	}
+
 	// The policy takes effect shortly after it is created.
 	deadline := time.Now().Add(time.Minute)
 	for {
-		err := report("rook-ceph-mon-endpoints", map[string]any{"data": "a=10.0.0.66:3300"}, nil)
+		err := applyReport("rook-ceph-mon-endpoints", map[string]any{"data": "a=10.0.0.66:3300"}, nil)
 		if err != nil && strings.Contains(err.Error(), "castellan-node-reports") {
 			break
 		}
@@ -228,38 +236,42 @@ func TestNodePermissions(t *testing.T) {
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
-	for _, name := range []string{own, "local-device-node1.example.com"} {
+
+	// The node can create and update its own two reports.
+	for _, name := range []string{ownReport, "local-device-node1.example.com"} {
 		for _, state := range []string{"starting", "completed"} {
-			if err := report(name, map[string]any{"status": state}, nil); err != nil {
+			if err := applyReport(name, map[string]any{"status": state}, nil); err != nil {
 				t.Errorf("%s, %s: %v", name, state, err)
 			}
 		}
 	}
+
 	owner := []any{map[string]any{"apiVersion": "v1", "kind": "Node", "name": "x", "uid": "1"}}
 	forbidden := map[string]error{
-		"another name":           report("rook-config-override", map[string]any{"config": "x"}, nil),
-		"the settings":           report("rook-ceph-operator-config", map[string]any{"ROOK_LOG_LEVEL": "TRACE"}, nil),
-		"a name around it":       report("x-"+own, nil, nil),
-		"another node's report":  report("rook-ceph-osd-node1-status", nil, nil),
-		"another node's devices": report("local-device-node2", nil, nil),
-		"a token without a node": as(t, "rook-ceph-osd").Patch(ctx, &corev1.ConfigMap{ObjectMeta: named(own)}, merge(`{"data":{"a":"b"}}`)),
-		"a finalizer":            node.Patch(ctx, &corev1.ConfigMap{ObjectMeta: named(own)}, merge(`{"metadata":{"finalizers":["a.b/c"]}}`)),
-		"an owner":               report(own, map[string]any{"status": "x"}, owner),
-		"reading a ConfigMap":    node.Get(ctx, client.ObjectKey{Namespace: ns, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{}),
-		"reading Secrets":        node.List(ctx, &corev1.SecretList{}, client.InNamespace(ns)),
-		"deleting a report":      node.Delete(ctx, &corev1.ConfigMap{ObjectMeta: named("rook-ceph-osd-node1-status")}),
-		"making a pod":           node.Create(ctx, &corev1.Pod{ObjectMeta: named("x")}),
+		"another name":           applyReport("rook-config-override", map[string]any{"config": "x"}, nil),
+		"the settings":           applyReport("rook-ceph-operator-config", map[string]any{"ROOK_LOG_LEVEL": "TRACE"}, nil),
+		"a name around it":       applyReport("x-"+ownReport, nil, nil),
+		"another node's report":  applyReport("rook-ceph-osd-node1-status", nil, nil),
+		"another node's devices": applyReport("local-device-node2", nil, nil),
+		"a token without a node": clientAs(t, "rook-ceph-osd").Patch(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph(ownReport)}, mergePatch(`{"data":{"a":"b"}}`)),
+		"a finalizer":            node.Patch(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph(ownReport)}, mergePatch(`{"metadata":{"finalizers":["a.b/c"]}}`)),
+		"an owner":               applyReport(ownReport, map[string]any{"status": "x"}, owner),
+		"reading a ConfigMap":    node.Get(ctx, client.ObjectKey{Namespace: rookNamespace, Name: "rook-ceph-mon-endpoints"}, &corev1.ConfigMap{}),
+		"reading Secrets":        node.List(ctx, &corev1.SecretList{}, client.InNamespace(rookNamespace)),
+		"deleting a report":      node.Delete(ctx, &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-osd-node1-status")}),
+		"making a pod":           node.Create(ctx, &corev1.Pod{ObjectMeta: metaInRookCeph("x")}),
 	}
 	for what, err := range forbidden {
 		if !apierrors.IsForbidden(err) && !apierrors.IsInvalid(err) {
 			t.Errorf("%s: %v, want it refused", what, err)
 		}
 	}
-	// The others may list nothing.
+
+	// The ServiceAccounts of the other daemons and Jobs can list none of these kinds.
 	for _, account := range []string{"rook-ceph-default", "rook-ceph-mgr", "rook-ceph-purge-osd", "rook-ceph-nvmeof", "rook-ceph-rgw", "rook-ceph-cmd-reporter"} {
-		c := as(t, account)
+		c := clientAs(t, account)
 		for _, list := range []client.ObjectList{&corev1.SecretList{}, &corev1.ConfigMapList{}, &corev1.PodList{}, &cephv1.CephClusterList{}} {
-			if err := c.List(ctx, list, client.InNamespace(ns)); !apierrors.IsForbidden(err) {
+			if err := c.List(ctx, list, client.InNamespace(rookNamespace)); !apierrors.IsForbidden(err) {
 				t.Errorf("%s: listing %T: %v, want it forbidden", account, list, err)
 			}
 		}
@@ -273,12 +285,13 @@ func TestRestricted(t *testing.T) {
 	if err := c.Create(t.Context(), strict); err != nil {
 		t.Fatal(err)
 	}
-	n := 0
+
+	deployments := 0
 	for _, u := range manifests(t, "operator.yaml", "toolbox.yaml") {
 		if u.GetKind() != "Deployment" {
 			continue
 		}
-		n++
+		deployments++
 		var d appsv1.Deployment
 		if err := runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(u.Object, &d, true); err != nil {
 			t.Fatalf("Deployment %s: %v", u.GetName(), err)
@@ -293,50 +306,55 @@ func TestRestricted(t *testing.T) {
 			}
 		}
 	}
-	if n != 2 {
-		t.Errorf("%d Deployments found", n)
+	if deployments != 2 {
+		t.Errorf("%d Deployments found, want those of the operator and the toolbox", deployments)
 	}
-	// The namespace does refuse.
+
+	// As a control, the namespace refuses a pod that is not restricted.
 	bad := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: "bad", Namespace: strict.Name}, Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: "x", Image: "x"}}}}
 	if err := c.Create(t.Context(), bad); !apierrors.IsForbidden(err) {
 		t.Errorf("a pod without a security context: %v, want it forbidden", err)
 	}
 }
 
+// Importing an external cluster writes the placeholder "mon-secret" as the key, and "{}" as the mapping of the mons.
+// An admission policy keeps that from overwriting the real values of a cluster that the operator manages.
 func TestImportKeepsManagedIdentity(t *testing.T) {
 	admin := install(t, "common.yaml")
 	secret := func(key string, annotations map[string]string) client.Object {
 		return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "rook-ceph-mon", Annotations: annotations}, StringData: map[string]string{"mon-secret": key}}
 	}
 	mons := func(mapping string) client.Object {
-		return &corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints"), Data: map[string]string{"mapping": mapping}}
+		return &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-mon-endpoints"), Data: map[string]string{"mapping": mapping}}
 	}
-	for i, tt := range []struct {
+	for _, tt := range []struct {
+		name          string
 		before, after client.Object
 		denied        bool
 	}{
-		{secret("key", nil), secret("mon-secret", nil), true},
-		{mons(`{"node":{"a":null}}`), mons("{}"), true},
-		{secret("key", nil), secret("rotated", nil), false},
-		{secret("mon-secret", nil), secret("mon-secret", nil), false},
-		{secret("mon-secret", nil), secret("restored", nil), false},
-		{secret("copy", map[string]string{"castellan.ceph.io/imported": "true"}), secret("mon-secret", nil), false},
-		{mons(`{"node":{"a":null}}`), mons(`{"node":{"b":null}}`), false},
-		{mons(`{"node":{}}`), mons("{}"), false},
-		{&corev1.ConfigMap{ObjectMeta: named("rook-ceph-mon-endpoints")}, mons("{}"), false},
+		{name: "an import overwrites the key", before: secret("key", nil), after: secret("mon-secret", nil), denied: true},
+		{name: "an import overwrites the mapping", before: mons(`{"node":{"a":null}}`), after: mons("{}"), denied: true},
+		{name: "the key is rotated", before: secret("key", nil), after: secret("rotated", nil)},
+		{name: "an import is repeated", before: secret("mon-secret", nil), after: secret("mon-secret", nil)},
+		{name: "a key replaces the placeholder", before: secret("mon-secret", nil), after: secret("restored", nil)},
+		{name: "an import overwrites an imported key", before: secret("copy", map[string]string{"castellan.ceph.io/imported": "true"}), after: secret("mon-secret", nil)},
+		{name: "the mons change", before: mons(`{"node":{"a":null}}`), after: mons(`{"node":{"b":null}}`)},
+		{name: "the mapping was empty", before: mons(`{"node":{}}`), after: mons("{}")},
+		{name: "there was no mapping", before: &corev1.ConfigMap{ObjectMeta: metaInRookCeph("rook-ceph-mon-endpoints")}, after: mons("{}")},
 	} {
 		tt.before.SetNamespace(server.Namespace(t))
 		tt.after.SetNamespace(tt.before.GetNamespace())
 		if err := admin.Create(t.Context(), tt.before); err != nil {
 			t.Fatal(err)
 		}
+
 		err := admin.Update(t.Context(), tt.after, client.DryRunAll)
 		// The policy takes effect shortly after it is created.
 		for deadline := time.Now().Add(30 * time.Second); tt.denied && err == nil && time.Now().Before(deadline); time.Sleep(100 * time.Millisecond) {
 			err = admin.Update(t.Context(), tt.after, client.DryRunAll)
 		}
 		if (err != nil) != tt.denied || err != nil && !strings.Contains(err.Error(), "would overwrite") {
-			t.Errorf("case %d: got %v", i, err)
+			t.Errorf("%s: got %v, want a denial that says \"would overwrite\": %t", tt.name, err, tt.denied)
 		}
 	}
 }

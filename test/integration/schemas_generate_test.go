@@ -16,7 +16,8 @@ type generator struct{ *rand.Rand }
 
 func pick[T any](g generator, values ...T) T { return values[g.IntN(len(values))] }
 
-// value returns a value for s. It resembles example, unless that is nil.
+// value returns a value for s. It resembles example, unless that is nil. A condition g.IntN(8) > 0 picks the ordinary
+// case seven times in eight, and leaves the rest to an extreme one.
 func (g generator) value(s apiextensionsv1.JSONSchemaProps, example any) any {
 	switch {
 	case s.Type == "object":
@@ -53,12 +54,14 @@ func (g generator) value(s apiextensionsv1.JSONSchemaProps, example any) any {
 	return g.text()
 }
 
+// text returns a string that some field gives a meaning to, or that is likely to upset a parser.
 func (g generator) text() string {
 	return pick(g, "", "a", "a", "0", "1", "-1", "true", "all", "osd", "mon", "host", "1h", "0s", "/", "/a/../b", "a,b", "a:b", "a=b", "a.b", "(", "%s", " ",
 		"\n", "é", "{}", "1e-999999999", "10.0.0.1", "10.0.0.0/8", "[::1]:1",
-		"http://127.0.0.1:1", "my-store", "replicapool", "myfs", ns, strings.Repeat("a", 300))
+		"http://127.0.0.1:1", "my-store", "replicapool", "myfs", rookNamespace, strings.Repeat("a", 300))
 }
 
+// object returns the required properties, most of those in example, and a few others.
 func (g generator) object(s apiextensionsv1.JSONSchemaProps, example map[string]any) map[string]any {
 	obj := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
@@ -67,9 +70,12 @@ func (g generator) object(s apiextensionsv1.JSONSchemaProps, example map[string]
 			obj[name] = g.value(s.Properties[name], example[name])
 		}
 	}
+
 	if len(s.Properties) > 0 {
 		return obj
 	}
+
+	// A schema without properties is a map. It gets the keys of the example, and one more.
 	for _, key := range append(slices.Sorted(maps.Keys(example)), pick(g, g.text(), "maxObjects", "maxSize", "bucketPolicy", "memory", "size")) {
 		switch {
 		case s.AdditionalProperties != nil && s.AdditionalProperties.Schema != nil:
@@ -83,13 +89,16 @@ func (g generator) object(s apiextensionsv1.JSONSchemaProps, example map[string]
 	return obj
 }
 
-// revert undoes what was generated at a path such as "a.b[1].c", or at the start of it that both have.
+// revert resets the field at a path such as "a.b[1].c" to its value in example, or deletes it if example has none. If
+// the path leads through a list or a missing field, the whole field above that is reset.
 func revert(generated, example map[string]any, path string) {
 	name, rest, _ := strings.Cut(path, ".")
 	name, _, _ = strings.Cut(name, "[")
 	inner, isObject := generated[name].(map[string]any)
 	next, _, _ := strings.Cut(strings.ReplaceAll(rest, "[", "."), ".")
-	switch innerExample, _ := example[name].(map[string]any); {
+	innerExample, _ := example[name].(map[string]any)
+
+	switch {
 	case isObject && inner[next] != nil:
 		revert(inner, innerExample, rest)
 	case example[name] != nil:

@@ -61,11 +61,13 @@ func TestAcceptedObjectsDoNotPanic(t *testing.T) {
 	api := server.Client(t, scheme)
 	scratch := server.Namespace(t)
 	groups := []string{"ceph.rook.io", "csi.ceph.io", "objectbucket.io"}
-	decoder, typed := lenient.New(scheme, groups), serializer.NewCodecFactory(scheme).UniversalDeserializer()
+	decoder := lenient.New(scheme, groups)
+	typed := serializer.NewCodecFactory(scheme).UniversalDeserializer()
+
 	examples := map[string][]*unstructured.Unstructured{}
 	for _, obj := range documents[unstructured.Unstructured](t, "examples") {
 		if obj.GetNamespace() != "" {
-			obj.SetNamespace(ns)
+			obj.SetNamespace(rookNamespace)
 		}
 		examples[obj.GetKind()] = append(examples[obj.GetKind()], obj)
 	}
@@ -76,10 +78,13 @@ func TestAcceptedObjectsDoNotPanic(t *testing.T) {
 
 	crds := documents[apiextensionsv1.CustomResourceDefinition](t, "crds")
 	for _, crd := range crds {
-		kind, schema := crd.Spec.Names.Kind, crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
+		kind := crd.Spec.Names.Kind
+		schema := crd.Spec.Versions[0].Schema.OpenAPIV3Schema.Properties["spec"]
 		t.Run(kind, func(t *testing.T) {
 			unreadable, counter := 0, &planCounter{}
 			base.hook = counter
+
+			// Try the fixed number of seeds, and more while this kind's share of the search time lasts.
 			end := time.Now().Add(*search / time.Duration(len(crds)))
 			for seed := *firstSeed; seed < *firstSeed+*seeds || time.Now().Before(end); seed++ {
 				g := generator{rand.New(rand.NewPCG(seed, uint64(len(kind))))}
@@ -87,6 +92,7 @@ func TestAcceptedObjectsDoNotPanic(t *testing.T) {
 				if stored == nil {
 					continue
 				}
+
 				raw := orPanic(stored.MarshalJSON())
 				obj, err := runtime.Decode(typed, decoder.Repair(raw))
 				if err == nil {
@@ -99,8 +105,10 @@ func TestAcceptedObjectsDoNotPanic(t *testing.T) {
 					unreadable++
 				}
 			}
-			if t.Logf("%d plans; %d objects are reported as unreadable", counter.plans, unreadable); counter.plans == 0 && *seeds > 1 {
-				t.Error("no object was planned")
+
+			t.Logf("%d plans; %d objects are reported as unreadable", counter.plans, unreadable)
+			if counter.plans == 0 && *seeds > 1 {
+				t.Error("no object reached Plan, want at least one")
 			}
 		})
 	}
@@ -123,8 +131,8 @@ func documents[T any](t testing.TB, dir string) (all []*T) {
 	return all
 }
 
-// generate returns an object as the API server would store it, or nil. It takes back the fields that are refused.
-// The dry runs happen in the namespace scratch, because other tests have objects in that of the examples.
+// generate returns an object as the API server would store it, or nil. It reverts the fields that are refused, and tries again.
+// The dry runs happen in the namespace scratch, because other tests have objects in the namespace of the examples.
 func generate(t *testing.T, api client.Client, scratch string, g generator, spec apiextensionsv1.JSONSchemaProps, example *unstructured.Unstructured) *unstructured.Unstructured {
 	obj := example.DeepCopy()
 	obj.Object["spec"] = g.value(spec, obj.Object["spec"])
@@ -157,39 +165,43 @@ func orPanic[T any](v T, err error) T {
 	return v
 }
 
-// settled is an in-memory cluster with nothing to do.
-type settled struct {
+// idleCluster is an in-memory cluster with nothing to do.
+type idleCluster struct {
 	store   *kittest.Store
 	cluster *cephtest.Cluster
 	parts   operator.Parts
 	hook    kit.Hook
 }
 
-func newSettled(t *testing.T) settled {
+func newIdleCluster(t *testing.T) idleCluster {
 	r := rig.InMemory(t, 3, 2)
 	r.Create()
 	r.Ready(6)
 	r.Settle()
-	return settled{store: r.Store, cluster: r.Ceph, parts: r.Parts(r.Client)}
+	return idleCluster{store: r.Store, cluster: r.Ceph, parts: r.Parts(r.Client)}
 }
 
-// withExamples returns a settled cluster with the first example of each name, so that references resolve.
-func withExamples(t *testing.T, examples map[string][]*unstructured.Unstructured, groups []string) settled {
-	s := newSettled(t).fork(t)
+// withExamples returns an idle cluster with the first example of each name, so that references resolve.
+func withExamples(t *testing.T, examples map[string][]*unstructured.Unstructured, groups []string) idleCluster {
+	s := newIdleCluster(t).fork(t)
 	for _, kind := range slices.Sorted(maps.Keys(examples)) {
 		for _, obj := range examples[kind] {
-			if kind == "StorageClass" || slices.Contains(groups, obj.GroupVersionKind().Group) && kind != "CephCluster" && kind != "ObjectBucket" {
+			isOurs := slices.Contains(groups, obj.GroupVersionKind().Group)
+			if kind == "StorageClass" || isOurs && kind != "CephCluster" && kind != "ObjectBucket" {
 				if err := s.store.Client().Create(t.Context(), obj.DeepCopy()); client.IgnoreAlreadyExists(err) != nil {
 					t.Fatal(err)
 				}
 			}
 		}
 	}
+
 	if err := s.reconcile(t, func(d kit.Definition, _ kit.Key) bool { return kit.KindOf(d.Primary) != "CephCluster" }); err != nil {
 		t.Fatal(err)
 	}
-	connection := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: objectstore.SecretName("my-store")}}
-	_ = s.store.Client().Delete(t.Context(), connection) // the store may not have got that far
+
+	// The controllers of users, buckets and topics need the object store's connection Secret.
+	connection := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: rookNamespace, Name: objectstore.SecretName("my-store")}}
+	_ = s.store.Client().Delete(t.Context(), connection) // it may not exist yet
 	connection.Data = objectstore.Connection{URL: "http://127.0.0.1:1", AccessKey: ceph.NewSecret("a"), SecretKey: ceph.NewSecret("s")}.Data()
 	if err := s.store.Client().Create(t.Context(), connection); err != nil {
 		t.Fatal(err)
@@ -197,13 +209,13 @@ func withExamples(t *testing.T, examples map[string][]*unstructured.Unstructured
 	return s
 }
 
-// tolerant ignores the fake Ceph's complaints about arguments, which real Ceph would refuse.
-type tolerant struct{ testing.TB }
+// ignoreErrors ignores the fake Ceph's complaints about arguments, which real Ceph would refuse.
+type ignoreErrors struct{ testing.TB }
 
-func (tolerant) Errorf(string, ...any) {}
+func (ignoreErrors) Errorf(string, ...any) {}
 
-func (s settled) fork(t *testing.T) settled {
-	s.store, s.cluster = s.store.Fork(), s.cluster.Fork(tolerant{t})
+func (s idleCluster) fork(t *testing.T) idleCluster {
+	s.store, s.cluster = s.store.Fork(), s.cluster.Fork(ignoreErrors{t})
 	return s
 }
 
@@ -219,6 +231,7 @@ func (c unindexed) List(ctx context.Context, list client.ObjectList, opts ...cli
 
 var errOffline = errors.New("the test has no network")
 
+// offline stands in for the network: every address is reachable, and no name resolves.
 type offline struct{}
 
 func (offline) Reach(context.Context, []netcheck.Target) string { return "" }
@@ -227,13 +240,13 @@ func (offline) LookupNetIP(context.Context, string, string) ([]netip.Addr, error
 	return nil, errOffline
 }
 
-// withTools is a bootstrapped fake Ceph that also runs radosgw-admin.
-type withTools struct {
+// cephWithRGWAdmin is a bootstrapped fake Ceph that also runs radosgw-admin.
+type cephWithRGWAdmin struct {
 	rgwtest.Cluster
 	fsid string
 }
 
-func (c withTools) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
+func (c cephWithRGWAdmin) Mon(ctx context.Context, cmd ceph.Command) (ceph.Reply, error) {
 	return sim.Bootstrapped{Cluster: c.Cluster.Cluster, As: c.fsid}.Mon(ctx, cmd)
 }
 
@@ -250,29 +263,31 @@ func (c *planCounter) Planning(_ string, obj kit.Object, _ any) func() {
 	return func() {}
 }
 
-func (s settled) controllers(t *testing.T) (kit.Env, []kit.Definition) {
+// controllers returns all Ceph and CSI controllers, connected to the fakes.
+func (s idleCluster) controllers(t *testing.T) (kit.Env, []kit.Definition) {
 	c := kube.GuardedClient(unindexed{s.store.Client()})
-	env, parts := kit.Env{Client: c, Live: c, Hook: s.hook}, s.parts
+	env := kit.Env{Client: c, Live: c, Hook: s.hook}
+	parts := s.parts
 	parts.Net, parts.Access.Live = offline{}, c
 	parts.Access.Dial = func(_ string, cfg conn.Config) ceph.Commander {
-		return withTools{rgwtest.Cluster{Cluster: s.cluster, T: tolerant{t}}, cfg.FSID}
+		return cephWithRGWAdmin{rgwtest.Cluster{Cluster: s.cluster, T: ignoreErrors{t}}, cfg.FSID}
 	}
 	deps := parts.Deps(env)
 	gateway := rgwtest.NewGateway(objectstore.AdminUser, "a", "s")
 	gateway.Extensions = append(gateway.Extensions, (&rgwtest.Topics{Gateway: gateway}).Serve)
 	deps.Gateways = gateway
 	deps.KMS = func(context.Context, kms.Config) (kms.Store, error) { return nil, errOffline }
-	csiOptions := csi.Options{OperatorNamespace: ns, OperatorImage: parts.Operator.Image}
+	csiOptions := csi.Options{OperatorNamespace: rookNamespace, OperatorImage: parts.Operator.Image}
 	return env, append(controller.Ceph(deps), controller.CSI(deps, csistore.Direct(c, c), csiOptions)...)
 }
 
 // reconcile runs the selected reconciles a few times, and returns the first panic.
-func (s settled) reconcile(t *testing.T, selected func(kit.Definition, kit.Key) bool) error {
+func (s idleCluster) reconcile(t *testing.T, selected func(kit.Definition, kit.Key) bool) error {
 	env, all := s.controllers(t)
 	for round := range 10 {
 		for _, d := range all {
 			if round >= 3 && kit.KindOf(d.Primary) == "CephCluster" {
-				continue // they are many, and soon wait for pods
+				continue // a CephCluster has many controllers, and they soon wait for pods
 			}
 			for _, key := range orPanic(d.Keys(t.Context(), env.Client, env.Client.Scheme())) {
 				if !selected(d, key) {
@@ -298,12 +313,13 @@ func (s settled) reconcile(t *testing.T, selected func(kit.Definition, kit.Key) 
 }
 
 // exercise stores obj, in place of the object of its name, and runs its watches, its controllers and its deletion.
-func (s settled) exercise(t *testing.T, obj kit.Object) error {
+func (s idleCluster) exercise(t *testing.T, obj kit.Object) error {
 	c, kind := s.store.Client(), kit.KindOf(obj)
 	if kind == "CephCluster" {
 		obj.SetName("rook-ceph")
 	}
-	self, old := client.ObjectKeyFromObject(obj), orPanic(kube.NewLike(c.Scheme(), obj))
+	self := client.ObjectKeyFromObject(obj)
+	old := orPanic(kube.NewLike(c.Scheme(), obj))
 	var err error
 	if orPanic(kube.Get(t.Context(), c, self, old)) {
 		obj.SetUID(old.GetUID())
@@ -316,6 +332,7 @@ func (s settled) exercise(t *testing.T, obj kit.Object) error {
 	if err != nil {
 		return err
 	}
+
 	// CSI's files are reconciled under the key of their ConfigMap, which Definition.Keys does not return.
 	env, all := s.controllers(t)
 	for _, d := range all {
@@ -334,6 +351,7 @@ func (s settled) exercise(t *testing.T, obj kit.Object) error {
 			}
 		}
 	}
+
 	selected := func(d kit.Definition, key kit.Key) bool {
 		if kind == "ObjectBucket" {
 			return strings.HasPrefix(kit.KindOf(d.Primary), kind) // and its claim
