@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -131,10 +130,11 @@ func TestBrokenTemplateIsNotAFailedDisk(t *testing.T) {
 				}
 			}
 
-			result := fmt.Sprintf("%d of %d healthy OSDs purged, %d LUKS keys deleted; down now: %s", purged, len(oldUUIDs), lostKeys, strings.Join(down, " "))
-			t.Log(result)
-			if purged > 0 {
-				t.Errorf("one bad edit: %s; want none purged\n%s", result, env.ceph)
+			if purged > 0 || lostKeys > 0 {
+				t.Errorf("%d of %d healthy OSDs were purged and %d LUKS keys deleted, want none", purged, len(oldUUIDs), lostKeys)
+			}
+			if len(down) != 1 {
+				t.Errorf("these OSDs are down: %v, want the bad template to have reached one", down)
 			}
 		})
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 	cephosd "github.com/castellan-storage/castellan/internal/ceph/osd"
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
-	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 	"github.com/castellan-storage/castellan/internal/testing/testlevel"
 )
@@ -85,8 +84,13 @@ func TestALyingCeph(t *testing.T) {
 	lies := 0
 	play(t, fourHostsTwoDisks,
 		step.act("hold the recovery, and lie once", func(ctx context.Context, env *testEnv) error {
-			env.ceph.Inject(falseSafeToDestroy(3))
-			lies++
+			env.injectCephFault = func(cmd ceph.Command) cephFault {
+				if cmd.Prefix != "osd safe-to-destroy" || lies > 0 {
+					return noFault
+				}
+				lies++
+				return claimsSafe
+			}
 			return cephosd.SetFlag("norecover").Do(ctx, env.ceph)
 		}),
 		step.requestReplacement(3),
@@ -104,15 +108,6 @@ func TestALyingCeph(t *testing.T) {
 
 	if lies == 0 {
 		t.Error("no false reply was injected")
-	}
-}
-
-// falseSafeToDestroy injects a one-off reply that an OSD is safe to destroy, regardless of its data.
-func falseSafeToDestroy(id int) cephtest.Fault {
-	return cephtest.Fault{
-		Prefix: "osd safe-to-destroy",
-		Times:  1,
-		Answer: []byte(fmt.Sprintf(`{"safe_to_destroy":[%d],"active":[],"missing_stats":[],"stored_pgs":[]}`, id)),
 	}
 }
 
