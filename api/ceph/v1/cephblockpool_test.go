@@ -12,18 +12,19 @@ func named(namespace, name string) metav1.ObjectMeta {
 
 func TestBlockPoolName(t *testing.T) {
 	for _, tc := range []struct {
-		object, spec, want string
+		object, specName, want string
 	}{
-		{"replicapool", "", "replicapool"},
-		{"builtin-mgr", ".mgr", ".mgr"},
+		{object: "replicapool", want: "replicapool"},
+		{object: "builtin-mgr", specName: ".mgr", want: ".mgr"},
 	} {
-		p := CephBlockPool{ObjectMeta: named("rook-ceph", tc.object), Spec: NamedBlockPoolSpec{Name: tc.spec}}
+		p := CephBlockPool{ObjectMeta: named("rook-ceph", tc.object), Spec: NamedBlockPoolSpec{Name: tc.specName}}
 		if got := p.PoolName(); got != tc.want {
-			t.Errorf("PoolName of object %q with spec.name %q = %q, want %q", tc.object, tc.spec, got, tc.want)
+			t.Errorf("PoolName of object %q with spec.name %q = %q, want %q", tc.object, tc.specName, got, tc.want)
 		}
 	}
 }
 
+// The hashed cluster ID is spelled out, because the handles of existing volumes contain it.
 func TestRadosNamespaceNames(t *testing.T) {
 	for _, tc := range []struct {
 		title     string
@@ -33,19 +34,19 @@ func TestRadosNamespaceNames(t *testing.T) {
 		clusterID string
 	}{
 		{
-			title:     "name of the object; the id as existing volumes hold it",
+			title:     "the name defaults to metadata.name",
 			in:        CephBlockPoolRadosNamespace{ObjectMeta: named("rook-ceph", "ns1"), Spec: CephBlockPoolRadosNamespaceSpec{BlockPoolName: "replicapool"}},
 			want:      "ns1",
 			clusterID: "a45299a0ead7dbd859f26283051fe9d6",
 		},
 		{
-			title:     "name of the spec: the object's own name does not matter",
+			title:     "spec.name overrides metadata.name, also in the cluster ID",
 			in:        CephBlockPoolRadosNamespace{ObjectMeta: named("rook-ceph", "whatever"), Spec: CephBlockPoolRadosNamespaceSpec{BlockPoolName: "replicapool", Name: "ns1"}},
 			want:      "ns1",
 			clusterID: "a45299a0ead7dbd859f26283051fe9d6",
 		},
 		{
-			title:     "id of the spec",
+			title:     "spec.clusterID overrides the hash",
 			in:        CephBlockPoolRadosNamespace{ObjectMeta: named("rook-ceph", "ns1"), Spec: CephBlockPoolRadosNamespaceSpec{BlockPoolName: "replicapool", ClusterID: "mine"}},
 			want:      "ns1",
 			clusterID: "mine",
@@ -72,7 +73,7 @@ func TestRadosNamespaceNames(t *testing.T) {
 	}
 }
 
-// Different places must never share an id: CSI would mix their volumes up.
+// Two different RADOS namespaces must never share a cluster ID, or CSI would mix up their volumes.
 func TestRadosNamespaceClusterIDsDiffer(t *testing.T) {
 	seen := map[string]string{}
 	for _, ns := range []string{"rook-ceph", "second"} {

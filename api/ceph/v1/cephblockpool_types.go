@@ -50,7 +50,8 @@ type NamedBlockPoolSpec struct {
 	// +kubebuilder:validation:Enum=.rgw.root;.nfs;.mgr;.nvmeof
 	// +optional
 	Name string `json:"name,omitempty"`
-	// PeerClientProfile is the clusterID of the mirrored counterpart at the peer. Default: what the peer reports.
+	// PeerClientProfile is the clusterID that the peer cluster uses for its copy of this pool. Default: the one that
+	// the peer reports.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
@@ -119,8 +120,8 @@ type PeerTokenCephxStatus struct {
 type MirroringStatusSpec struct {
 	PoolMirroringStatus `json:",inline"`
 
-	// LastSyncedSnapshot is the recovery point, in RFC 3339: the time of the newest mirror snapshot
-	// that was copied completely, for the image where that is oldest. It leaves out UnsyncedImages.
+	// LastSyncedSnapshot is the recovery point, in RFC 3339. Each image has a newest mirror snapshot that was copied
+	// completely, and this is the oldest of their times. UnsyncedImages do not count.
 	// +optional
 	LastSyncedSnapshot string `json:"lastSyncedSnapshot,omitempty"`
 
@@ -184,14 +185,12 @@ type PoolMirroringStatusSummary struct {
 	// +nullable
 	GroupHealth string `json:"group_health,omitempty"`
 
-	// States counts mirrored images by state, under the name that Ceph uses
-	// up to Tentacle.
+	// States counts mirrored images by state. Ceph uses this key up to Tentacle.
 	// +optional
 	// +nullable
 	States *MirroringStates `json:"states,omitempty"`
 
-	// ImageStates counts mirrored images by state, under the name of Ceph
-	// releases that mirror groups too.
+	// ImageStates counts mirrored images by state. Ceph releases that also mirror groups use this key.
 	// +optional
 	// +nullable
 	ImageStates *MirroringStates `json:"image_states,omitempty"`
@@ -238,7 +237,7 @@ type MirroringStates struct {
 type MirroringInfoSpec struct {
 	PoolMirroringInfo `json:",inline"`
 
-	// Remote is the counterpart in the peer cluster. It keeps its value while the peer is unreachable.
+	// Remote says where the peer cluster keeps its copies. It keeps its value while the peer is unreachable.
 	// +optional
 	Remote *MirroringRemote `json:"remote,omitempty"`
 
@@ -300,7 +299,7 @@ type PeersSpec struct {
 	// +optional
 	SiteName string `json:"site_name,omitempty"`
 
-	// MirrorUUID identifies the other cluster's mirroring.
+	// MirrorUUID is the mirror UUID that Ceph reports for the other cluster.
 	// +optional
 	MirrorUUID string `json:"mirror_uuid,omitempty"`
 
@@ -331,8 +330,7 @@ type SnapshotScheduleStatusSpec struct {
 	Details string `json:"details,omitempty"`
 }
 
-// SnapshotSchedulesSpec is the schedules of one level: a pool, a RADOS namespace of it, or one
-// image.
+// SnapshotSchedulesSpec holds the schedules of a pool, of one of its RADOS namespaces, or of one image.
 type SnapshotSchedulesSpec struct {
 	// Pool is the pool's name.
 	// +optional
@@ -346,7 +344,7 @@ type SnapshotSchedulesSpec struct {
 	// +optional
 	Image string `json:"image,omitempty"`
 
-	// Items are the schedules of this level.
+	// Items are the schedules.
 	// +optional
 	Items []SnapshotSchedule `json:"items,omitempty"`
 }

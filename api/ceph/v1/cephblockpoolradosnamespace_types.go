@@ -72,7 +72,8 @@ type CephBlockPoolRadosNamespaceSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9_-]+$`
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="clusterID cannot change after creation: volumes hold it in their handles"
 	ClusterID string `json:"clusterID,omitempty"`
-	// PeerClientProfile is the clusterID of the mirrored counterpart at the peer. Default: what the peer reports.
+	// PeerClientProfile is the clusterID that the peer cluster uses for its copy of this namespace. Default: the one
+	// that the peer reports.
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._-]+$`
@@ -86,14 +87,13 @@ type RadosNamespaceMirroring struct {
 	// +kubebuilder:validation:Enum="";pool;image
 	Mode RadosNamespaceMirroringMode `json:"mode"`
 
-	// RemoteNamespace is the namespace on the other cluster; the same name as
-	// here when unset. Changing it needs mirroring to be turned off first.
+	// RemoteNamespace is the namespace in the other cluster. It defaults to the local name. Turn mirroring off before
+	// you change it.
 	// +optional
 	RemoteNamespace *string `json:"remoteNamespace,omitempty"`
 
-	// SnapshotSchedules are when mirror snapshots of all images here are
-	// taken; they matter for mode "image". A schedule that is removed here is
-	// removed from Ceph.
+	// SnapshotSchedules say when mirror snapshots of the namespace's images are taken, for mode "image". A schedule
+	// that is removed here is removed from Ceph.
 	// +optional
 	SnapshotSchedules []SnapshotScheduleSpec `json:"snapshotSchedules,omitempty"`
 }
@@ -141,8 +141,8 @@ type CephBlockPoolRadosNamespaceStatus struct {
 	Conditions []Condition `json:"conditions,omitempty"`
 }
 
-// NameOrImplicit returns the name as the user gave it: spec.name, or the object's name; possibly
-// ImplicitRadosNamespace.
+// NameOrImplicit returns spec.name, or metadata.name if that is unset. Unlike RadosNamespace, it returns
+// ImplicitRadosNamespace for the default namespace.
 func (n *CephBlockPoolRadosNamespace) NameOrImplicit() string {
 	if n.Spec.Name != "" {
 		return n.Spec.Name

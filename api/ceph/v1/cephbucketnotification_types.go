@@ -55,7 +55,7 @@ type BucketNotificationEvent string
 
 // NotificationFilterSpec filters objects. All filters that are given must match.
 type NotificationFilterSpec struct {
-	// KeyFilters match the object's key. Each kind can be there once.
+	// KeyFilters match the object's key. Each of prefix, suffix and regex may appear once.
 	KeyFilters []NotificationKeyFilterRule `json:"keyFilters,omitempty"`
 	// MetadataFilters match the object's metadata (x-amz-meta-...).
 	MetadataFilters []NotificationFilterRule `json:"metadataFilters,omitempty"`
@@ -65,11 +65,11 @@ type NotificationFilterSpec struct {
 
 // NotificationFilterRule is a name and the value that it must have.
 type NotificationFilterRule struct {
-	// Name of the tag or the metadata.
+	// Name is the name of the tag or the metadata.
 	//
 	// +kubebuilder:validation:MinLength=1
 	Name string `json:"name"`
-	// Value that it must have.
+	// Value is the value that it must have.
 	Value string `json:"value"`
 }
 

@@ -47,10 +47,10 @@ type BucketTopicSpec struct {
 	//
 	// +kubebuilder:validation:MinLength=1
 	ObjectStoreNamespace string `json:"objectStoreNamespace"`
-	// OpaqueData is sent along with each notification, as it is.
+	// OpaqueData is sent unchanged with each notification.
 	OpaqueData string `json:"opaqueData,omitempty"`
-	// Persistent queues notifications until they are delivered, so client requests do not wait.
-	// Default: false; requests wait for delivery.
+	// Persistent queues notifications until they are delivered, so client requests do not wait. By default, requests
+	// wait for the delivery.
 	Persistent bool `json:"persistent,omitempty"`
 	// Endpoint is where notifications go: one of http, amqp and kafka.
 	Endpoint TopicEndpointSpec `json:"endpoint"`
@@ -74,7 +74,7 @@ type HTTPEndpointSpec struct {
 	URI string `json:"uri"`
 	// DisableVerifySSL does not check the server's certificate. Default: false.
 	DisableVerifySSL bool `json:"disableVerifySSL,omitempty"`
-	// SendCloudEvents sends in the form of CloudEvents. Default: false.
+	// SendCloudEvents sends notifications in the CloudEvents format. Default: false.
 	SendCloudEvents bool `json:"sendCloudEvents,omitempty"`
 }
 
@@ -101,8 +101,8 @@ type AMQPEndpointSpec struct {
 
 // KafkaEndpointSpec is a Kafka cluster.
 type KafkaEndpointSpec struct {
-	// URI is the address of a Kafka broker. User and password can be in it, but belong in the
-	// Secrets below.
+	// URI is the address of a Kafka broker. It may contain the user and password, but prefer userSecretRef and
+	// passwordSecretRef.
 	//
 	// +kubebuilder:validation:MinLength=1
 	URI string `json:"uri"`

@@ -4,24 +4,24 @@ import "testing"
 
 func TestClientNames(t *testing.T) {
 	for _, tc := range []struct {
-		title                 string
-		in                    CephClient
-		name, entity, secrets string
+		title                string
+		in                   CephClient
+		name, entity, secret string
 	}{
 		{
-			title: "all of the object's name",
+			title: "all names default to metadata.name",
 			in:    CephClient{ObjectMeta: named("rook-ceph", "glance")},
-			name:  "glance", entity: "client.glance", secrets: "rook-ceph-client-glance",
+			name:  "glance", entity: "client.glance", secret: "rook-ceph-client-glance",
 		},
 		{
-			title: "a user's name that no object can have",
+			title: "spec.name changes the user but not the Secret",
 			in:    CephClient{ObjectMeta: named("rook-ceph", "glance"), Spec: ClientSpec{Name: "Glance_images"}},
-			name:  "Glance_images", entity: "client.Glance_images", secrets: "rook-ceph-client-glance",
+			name:  "Glance_images", entity: "client.Glance_images", secret: "rook-ceph-client-glance",
 		},
 		{
-			title: "a Secret of the user's choice",
+			title: "spec.secretName changes only the Secret",
 			in:    CephClient{ObjectMeta: named("rook-ceph", "glance"), Spec: ClientSpec{SecretName: "images-key"}},
-			name:  "glance", entity: "client.glance", secrets: "images-key",
+			name:  "glance", entity: "client.glance", secret: "images-key",
 		},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
@@ -31,8 +31,8 @@ func TestClientNames(t *testing.T) {
 			if got := tc.in.EntityName(); got != tc.entity {
 				t.Errorf("EntityName = %q, want %q", got, tc.entity)
 			}
-			if got := tc.in.SecretName(); got != tc.secrets {
-				t.Errorf("SecretName = %q, want %q", got, tc.secrets)
+			if got := tc.in.SecretName(); got != tc.secret {
+				t.Errorf("SecretName = %q, want %q", got, tc.secret)
 			}
 		})
 	}

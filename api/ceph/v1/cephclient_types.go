@@ -46,22 +46,19 @@ type ClientSpec struct {
 	// +optional
 	Name string `json:"name,omitempty"`
 
-	// SecretName is the Secret that the key is written to, in the same namespace;
-	// "rook-ceph-client-<metadata.name>" when unset. It must not be a Secret with a different
-	// owner.
+	// SecretName is the Secret in this namespace that the key is written to. It must not have another owner. Default:
+	// "rook-ceph-client-<metadata.name>".
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="secretName cannot change after creation: create another CephClient instead"
 	SecretName string `json:"secretName,omitempty"`
 
-	// RemoveSecret true writes no Secret, and deletes the one that was
-	// written; the user stays in Ceph. Set it back to false to have the key
-	// written again.
+	// RemoveSecret deletes the Secret with the key and writes no new one. The user stays in Ceph. Set it back to false
+	// to have the key written again.
 	// +optional
 	RemoveSecret bool `json:"removeSecret,omitempty"`
 
-	// Caps are the user's capabilities: for "mon", "mgr", "osd" and "mds" each
-	// a capability string such as "profile rbd pool=volumes". They are
-	// replaced as a whole when they change, and the key stays the same.
+	// Caps are the user's capabilities. They map "mon", "mgr", "osd" and "mds" to strings such as "profile rbd
+	// pool=volumes". A change replaces all of them and keeps the key.
 	// +kubebuilder:pruning:PreserveUnknownFields
 	Caps map[string]string `json:"caps"`
 
@@ -137,7 +134,7 @@ func ReservedClientName(name string) bool {
 	return reservedClientName.MatchString(name)
 }
 
-// reservedClientName is compiled once; see ReservedClientName.
+// reservedClientName matches the names for which ReservedClientName is true.
 var reservedClientName = regexp.MustCompile(`^(` +
 	`admin|admin-rotator|operator|` + // used by the operator
 	`crash|ceph-exporter|fs-mirror|rbd-mirror|` + // daemons with one user for all

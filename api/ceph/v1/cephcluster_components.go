@@ -28,7 +28,8 @@ type ComponentStatus struct {
 	//
 	// +nullable
 	Since metav1.Time `json:"since,omitzero"`
-	// Reason is one CamelCase word, for example OSDNotOkToStop. It and the fields below are empty while the component is Ready.
+	// Reason is one CamelCase word, for example OSDNotOkToStop. While the component is Ready, it is empty, like object,
+	// message, hint and also.
 	Reason string `json:"reason,omitempty"`
 	// Object names what the component waits for, for example osd.5.
 	Object string `json:"object,omitempty"`
@@ -36,7 +37,7 @@ type ComponentStatus struct {
 	Message string `json:"message,omitempty"`
 	// Hint is what a user can do about it.
 	Hint string `json:"hint,omitempty"`
-	// Also describes the component's other waits.
+	// Also describes what else the component is waiting for.
 	Also string `json:"also,omitempty"`
 	// Updated is when any of these fields last changed. A long time without a change means that there is no progress.
 	//
@@ -49,7 +50,7 @@ func (c ComponentStatus) Unfinished() bool {
 	return c.State == ComponentWaiting || c.State == ComponentBlocked
 }
 
-// Problem returns the message, preceded by the object unless it names that.
+// Problem returns the message. It puts the name of the object in front, unless the message already contains it.
 func (c ComponentStatus) Problem() string {
 	if strings.Contains(c.Message, c.Object) {
 		return c.Message
@@ -66,11 +67,13 @@ func (c ComponentStatus) Text() string {
 	return text
 }
 
-// SeenUnset records the destructive settings that the operator has seen a cluster without. Rook neither purges nor
-// encrypts OSDs for them, so a setting that has been there since Rook was given for something else, and is ignored.
+// SeenUnset records which destructive settings the operator has observed unset at least once.
+//
+// Castellan purges or recreates OSDs for these settings, and Rook does not. A value inherited from Rook is
+// therefore no consent to that, and is ignored until the user has unset it and set it again.
 type SeenUnset struct {
-	// RemoveOSDsIfOutAndSafeToRemove is about the spec field of that name.
+	// RemoveOSDsIfOutAndSafeToRemove is true once the spec field of that name was observed false.
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
-	// Migration is about spec.storage.migration.confirmation.
+	// Migration is true once spec.storage.migration.confirmation was observed empty.
 	Migration bool `json:"migration,omitempty"`
 }

@@ -35,7 +35,8 @@ type FailingDisk struct {
 	DeviceID string `json:"deviceID,omitempty"`
 	// SMARTFailed is true if the disk itself reports that it is failing.
 	SMARTFailed bool `json:"smartFailed,omitempty"`
-	// WearPercent is how much of its rated life the disk has used. From 100, the disk is worn out. It is set with DeviceID.
+	// WearPercent is how much of its rated life the disk has used. At 100 or more, the disk is worn out. It is set
+	// together with DeviceID.
 	WearPercent int `json:"wearPercent,omitempty"`
 	// IOErrorCrashes counts the crashes from I/O errors whose reports are not archived.
 	IOErrorCrashes int `json:"ioErrorCrashes,omitempty"`

@@ -2,12 +2,12 @@ package v1
 
 import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-// NodeFencingSpec moves the volumes of a lost node without a request. Rook lacks it.
+// NodeFencingSpec fences a lost node automatically, so that its volumes can move. Rook does not have it.
 type NodeFencingSpec struct {
-	// Timeout is how long Kubernetes must have lost a node before it is fenced, for example 2m. Ceph must
-	// not hear from the node either. While it is set, a node that someone else taints out-of-service is
-	// fenced at once, and a deleted Node with volumes once Ceph shows it to be silent, or after five minutes.
-	// Unset, nodes are fenced only on request. Zero is refused.
+	// Timeout is how long a node must be unreachable for Kubernetes before it is fenced, for example 2m. Ceph must not
+	// hear from the node either. Zero is refused. Without a timeout, nodes are fenced only on request. With one, a node
+	// that someone else taints out-of-service is fenced at once. A deleted Node with volumes is fenced once Ceph no
+	// longer hears from it, or after five minutes.
 	//
 	// +optional
 	// +kubebuilder:validation:Type=string
@@ -28,7 +28,7 @@ const (
 	NodeBlocklisted LostNodeState = "Blocklisted"
 )
 
-// LostNode is a node that has volumes or daemons of the cluster and is lost, or one that Ceph blocklists.
+// LostNode is a node that is lost while it has volumes or daemons of the cluster, or a node that Ceph blocklists.
 type LostNode struct {
 	// Name is the name of the Node, which may have been deleted.
 	Name string `json:"name"`

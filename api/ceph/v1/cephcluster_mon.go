@@ -19,9 +19,8 @@ const (
 // +kubebuilder:validation:XValidation:rule="!has(self.zones) || (has(self.zones) && (size(self.zones) <= self.count))",message="mon.zones cannot be more than mon.count: raise the count or remove zones"
 // +kubebuilder:validation:XValidation:rule="!has(self.stretchCluster) || (has(self.stretchCluster) && (size(self.stretchCluster.zones) > 0) && (size(self.stretchCluster.zones) == 3))",message="mon.stretchCluster needs exactly three zones: two for data and one arbiter"
 type MonSpec struct {
-	// Count is the number of mons. Use an odd number of at least 3 to survive a node failure; 1 is
-	// for testing. 0 means 3. Mons are added and removed one at a time, and never reduced from 2
-	// to 1.
+	// Count is the number of mons, 3 if unset or 0. Use an odd number of at least 3 to survive a node failure; 1 is for
+	// testing. Mons are added and removed one at a time, and never reduced from 2 to 1.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=9
@@ -32,13 +31,13 @@ type MonSpec struct {
 	// FailureDomainLabel is the node label by which mons are spread over
 	// `zones`. Default: topology.kubernetes.io/zone.
 	FailureDomainLabel string `json:"failureDomainLabel,omitempty"`
-	// Zones are values of failureDomainLabel: mons are spread over these.
+	// Zones are the values of failureDomainLabel over which mons are spread.
 	Zones []MonZoneSpec `json:"zones,omitempty"`
 	// StretchCluster spreads mons and data over two zones with a tie-breaker in a third. It must
 	// be set when the cluster is created.
 	StretchCluster *StretchClusterSpec `json:"stretchCluster,omitempty"`
-	// VolumeClaimTemplate keeps mon data on a PVC each, instead of dataDirHostPath. Existing mons
-	// are replaced one at a time when it is added or removed, or names another StorageClass.
+	// VolumeClaimTemplate gives each mon a PVC for its data, instead of dataDirHostPath. Existing mons are replaced one
+	// at a time when it is added or removed, or names another StorageClass.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
@@ -56,7 +55,7 @@ type MonZoneSpec struct {
 	Name string `json:"name,omitempty"`
 	// Arbiter marks the zone of a stretch cluster that holds only a mon.
 	Arbiter bool `json:"arbiter,omitempty"`
-	// VolumeClaimTemplate is for the mons of this zone, instead of mon.volumeClaimTemplate.
+	// VolumeClaimTemplate replaces mon.volumeClaimTemplate for the mons of this zone.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	VolumeClaimTemplate *VolumeClaimTemplate `json:"volumeClaimTemplate,omitempty"`
@@ -119,8 +118,8 @@ func (m *MonSpec) EffectiveCount() int {
 	return m.Count
 }
 
-// EffectiveZones returns the zones over which mons are spread: those of the stretch cluster, or
-// the plain ones, or none.
+// EffectiveZones returns the zones over which mons are spread: stretchCluster.zones if there are any, and otherwise
+// zones, which may be empty.
 func (m *MonSpec) EffectiveZones() []MonZoneSpec {
 	if m.StretchCluster != nil && len(m.StretchCluster.Zones) > 0 {
 		return m.StretchCluster.Zones
@@ -167,7 +166,7 @@ func (m *MonSpec) ClaimFor(zone string) *VolumeClaimTemplate {
 // MgrSpec describes the managers, which serve metrics, the dashboard and other
 // modules. One is active, the others stand by.
 type MgrSpec struct {
-	// Count is the number of mgrs. 0 means 1; 2 is the usual choice.
+	// Count is the number of mgrs, 1 if unset or 0. The usual choice is 2.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=5
@@ -196,18 +195,18 @@ func (m *MgrSpec) EffectiveCount() int {
 
 // Module is a mgr module.
 type Module struct {
-	// Name of the module as `ceph mgr module ls` shows it.
+	// Name is the module's name in `ceph mgr module ls`.
 	Name string `json:"name,omitempty"`
 	// Enabled switches the module on, or off when false.
 	Enabled bool `json:"enabled,omitempty"`
-	// Settings of the module.
+	// Settings configures the module.
 	Settings ModuleSettings `json:"settings,omitzero"`
 }
 
 // ModuleSettings configures a mgr module.
 type ModuleSettings struct {
-	// BalancerMode is for the module balancer. Default: upmap. The read modes
-	// need Ceph 19 or newer on all clients.
+	// BalancerMode is the mode of the balancer module. Default: upmap. The read modes need Ceph 19 or newer on all
+	// clients.
 	//
 	// +kubebuilder:validation:Enum="";"crush-compat";"upmap";"read";"upmap-read"
 	BalancerMode string `json:"balancerMode,omitempty"`

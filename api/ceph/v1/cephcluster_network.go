@@ -23,7 +23,7 @@ const (
 	CephNetworkCluster CephNetworkType = "cluster"
 )
 
-// IPFamilyType is a IP family.
+// IPFamilyType is an IP family.
 type IPFamilyType string
 
 const (
@@ -38,20 +38,19 @@ const (
 // +kubebuilder:validation:XValidation:rule="!has(self.provider) || (self.provider != 'multus' || (self.provider == 'multus' && size(self.selectors) > 0))",message="network.selectors is required with the provider multus: name a NetworkAttachmentDefinition for public, cluster or both"
 // +kubebuilder:validation:XValidation:rule=`!has(self.hostNetwork) || self.hostNetwork == false || !has(self.provider) || self.provider == ""`,message="network.hostNetwork and network.provider are mutually exclusive: remove hostNetwork and set provider to host"
 type NetworkSpec struct {
-	// Provider is empty (pod network, the default), host or multus. It can only change from or to
-	// empty. A change restarts the daemons, and one from or to host replaces the mons.
+	// Provider is empty (the pod network, the default), host or multus. To switch between host and multus, set it to
+	// empty first. A change restarts the daemons, and one from or to host replaces the mons.
 	//
 	// +kubebuilder:validation:Enum="";host;multus
 	// +kubebuilder:validation:XValidation:rule="self == '' || oldSelf == '' || self == oldSelf",message="network.provider cannot change from one provider to another: set it to the empty string first"
 	// +nullable
 	Provider NetworkProviderType `json:"provider,omitempty"`
-	// Selectors name the NetworkAttachmentDefinition, as name or
-	// namespace/name, for the keys public and cluster.
+	// Selectors map the keys public and cluster to a NetworkAttachmentDefinition, given as name or namespace/name.
 	//
 	// +nullable
 	Selectors map[CephNetworkType]string `json:"selectors,omitempty"`
-	// AddressRanges are the networks, as CIDRs, in which daemons have their addresses. Needed for
-	// host networking on nodes with several networks; with multus they are optional.
+	// AddressRanges are the networks, as CIDRs, in which daemons have their addresses. They are needed for host
+	// networking on nodes with several networks, and optional with multus.
 	//
 	// +nullable
 	AddressRanges *AddressRangesSpec `json:"addressRanges,omitempty"`
@@ -77,7 +76,7 @@ type NetworkSpec struct {
 
 // NetworkStatus holds the network settings in use.
 type NetworkStatus struct {
-	// Accepted is the last spec.network that was accepted. Daemons keep it while a change is being
+	// Accepted is the last spec.network that the operator put into effect. Daemons keep it while a change is being
 	// checked or has been refused.
 	Accepted AcceptedNetwork `json:"accepted,omitzero"`
 	// Inherited means that the settings were not checked, because the cluster already ran with them.
@@ -99,7 +98,7 @@ type AcceptedNetwork struct {
 	AddressRanges *AddressRangesSpec `json:"addressRanges,omitempty"`
 	// Connections are as in spec.network.
 	Connections *ConnectionsSpec `json:"connections,omitempty"`
-	// HostNetwork is recorded as provider host instead.
+	// HostNetwork is not used: spec.network.hostNetwork is recorded as the provider host.
 	HostNetwork bool `json:"hostNetwork,omitempty"`
 	// IPFamily is IPv4 or IPv6.
 	IPFamily IPFamilyType `json:"ipFamily,omitempty"`
@@ -114,7 +113,7 @@ type MultiClusterServiceSpec struct {
 	// Enabled creates a ServiceExport for each Service and announces the exported address instead
 	// of the cluster IP.
 	Enabled bool `json:"enabled,omitempty"`
-	// ClusterID is the name of this Kubernetes cluster among the connected ones.
+	// ClusterID is the name of this Kubernetes cluster in the cluster set.
 	ClusterID string `json:"clusterID,omitempty"`
 }
 
@@ -128,21 +127,20 @@ type CIDRList []CIDR
 
 // AddressRangesSpec are the networks of the daemons.
 type AddressRangesSpec struct {
-	// Public are the networks for clients and daemons (Ceph's public_network).
+	// Public lists the networks for clients and daemons (Ceph's public_network).
 	Public CIDRList `json:"public,omitempty"`
-	// Cluster are the networks between OSDs (Ceph's cluster_network). Default:
-	// the public ones.
+	// Cluster lists the networks between OSDs (Ceph's cluster_network). Default: the public ones.
 	Cluster CIDRList `json:"cluster,omitempty"`
 }
 
 // ConnectionsSpec configures the Ceph messenger. A change restarts daemons; clients pick it up
 // when they remount.
 type ConnectionsSpec struct {
-	// Encryption of network traffic.
+	// Encryption encrypts network traffic.
 	//
 	// +nullable
 	Encryption *EncryptionSpec `json:"encryption,omitempty"`
-	// Compression of network traffic.
+	// Compression compresses network traffic.
 	//
 	// +nullable
 	Compression *CompressionSpec `json:"compression,omitempty"`
@@ -224,9 +222,8 @@ type ClusterSecuritySpec struct {
 
 // ClusterCephxConfig configures cephx keys, by group of users.
 type ClusterCephxConfig struct {
-	// AllowedCiphers are the ciphers that mons accept. Removing one locks out
-	// every user whose key has it: rotate all keys first. Default: what the
-	// Ceph release accepts.
+	// AllowedCiphers are the ciphers that mons accept. Removing one locks out every user whose key uses it, so rotate
+	// all keys first. Default: all that the Ceph release accepts.
 	//
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=2

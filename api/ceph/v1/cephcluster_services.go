@@ -28,9 +28,9 @@ const (
 type DashboardSpec struct {
 	// Enabled turns on the dashboard.
 	Enabled bool `json:"enabled,omitempty"`
-	// URLPrefix is the path under which it is served, for a proxy in front.
+	// URLPrefix is the path under which the dashboard is served behind a proxy.
 	URLPrefix string `json:"urlPrefix,omitempty"`
-	// Port of the dashboard. 0: 8443 with ssl, 7000 without.
+	// Port is the dashboard's port. If unset or 0, it is 8443 with ssl and 7000 without.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
@@ -38,8 +38,8 @@ type DashboardSpec struct {
 	// SSL serves HTTPS, with a self-signed certificate unless sslCertificateRef is set. Default: false; set it to true explicitly.
 	SSL bool `json:"ssl,omitempty"`
 	// SSLCertificateRef is a Secret of type kubernetes.io/tls in the cluster's namespace, whose certificate the
-	// dashboard serves if ssl is true. A renewed certificate is applied by itself. If the field is removed, a
-	// self-signed certificate replaces the Secret's.
+	// dashboard serves if ssl is true. A renewed certificate is applied automatically. If the field is removed, the
+	// dashboard gets a self-signed certificate.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=253
@@ -52,7 +52,7 @@ type DashboardSpec struct {
 	PrometheusEndpointSSLVerify bool `json:"prometheusEndpointSSLVerify,omitempty"`
 }
 
-// EffectivePort returns the port of the dashboard, or its default by ssl.
+// EffectivePort returns the port of the dashboard, or the default for HTTP or HTTPS.
 func (d DashboardSpec) EffectivePort() int {
 	switch {
 	case d.Port > 0:
@@ -71,22 +71,21 @@ type MonitoringSpec struct {
 	Enabled bool `json:"enabled,omitempty"`
 	// MetricsDisabled turns off the metrics themselves: the prometheus module and the exporters.
 	MetricsDisabled bool `json:"metricsDisabled,omitempty"`
-	// ExternalMgrEndpoints are the mgrs of an external cluster, as addresses.
+	// ExternalMgrEndpoints are the addresses of an external cluster's mgrs.
 	//
 	// +nullable
 	ExternalMgrEndpoints []corev1.EndpointAddress `json:"externalMgrEndpoints,omitempty"`
-	// ExternalMgrPrometheusPort is the port of those mgrs. 0: 9283.
+	// ExternalMgrPrometheusPort is the metrics port of the external mgrs, 9283 if unset or 0.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	ExternalMgrPrometheusPort uint16 `json:"externalMgrPrometheusPort,omitempty"`
-	// Port of the prometheus module, its Service and its container port. 0:
-	// 9283.
+	// Port is the port of the prometheus module, its Service and its container, 9283 if unset or 0.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
 	Port int `json:"port,omitempty"`
-	// Interval between two scrapes. The default is 10s.
+	// Interval is the time between two scrapes. Default: 10s.
 	Interval *metav1.Duration `json:"interval,omitempty"`
 	// Exporter configures ceph-exporter, which serves the performance counters of the daemons of
 	// each node.
@@ -95,8 +94,8 @@ type MonitoringSpec struct {
 
 // CephExporterSpec configures ceph-exporter.
 type CephExporterSpec struct {
-	// PerfCountersPrioLimit is the lowest priority of the counters to serve: 10
-	// few, 0 all.
+	// PerfCountersPrioLimit is the lowest priority that a counter needs to be served. 0 serves all counters, and 10
+	// only a few.
 	//
 	// +kubebuilder:default=5
 	PerfCountersPrioLimit int64 `json:"perfCountersPrioLimit,omitempty"`
@@ -108,7 +107,7 @@ type CephExporterSpec struct {
 	//
 	// +nullable
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
-	// Port of the exporters. Default: 9926.
+	// Port is the port of the exporters. Default: 9926.
 	//
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -144,8 +143,7 @@ type LogCollectorSpec struct {
 	// Enabled writes log files and rotates them. When off, logs go to the
 	// container's output only.
 	Enabled bool `json:"enabled,omitempty"`
-	// Periodicity of rotation: hourly, daily, weekly, monthly, 1h, 24h or 1d.
-	// Default: daily.
+	// Periodicity is how often logs are rotated: hourly, daily, weekly, monthly, 1h, 24h or 1d. Default: daily.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^(hourly|daily|weekly|monthly|1h|24h|1d)$`
 	Periodicity string `json:"periodicity,omitempty"`
@@ -196,9 +194,9 @@ type CephClusterHealthCheckSpec struct {
 type HealthWarningMutePolicy string
 
 const (
-	// HealthWarningMute keeps the code out of the cluster's health.
+	// HealthWarningMute keeps the health check from affecting the cluster's health.
 	HealthWarningMute HealthWarningMutePolicy = "mute"
-	// HealthWarningUnmute counts the code again.
+	// HealthWarningUnmute lets the health check affect the cluster's health again.
 	HealthWarningUnmute HealthWarningMutePolicy = "unmute"
 )
 
@@ -229,8 +227,8 @@ type DaemonHealthSpec struct {
 	//
 	// +nullable
 	Status HealthCheckSpec `json:"status,omitzero"`
-	// Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout`
-	// (default 600s; 0 disables failover) is failed over.
+	// Monitor checks mon quorum, every 45s by default. A mon that is out of quorum for `timeout` is failed over. The
+	// timeout defaults to 600s, and 0 disables failover.
 	//
 	// +nullable
 	Monitor HealthCheckSpec `json:"mon,omitzero"`
@@ -266,14 +264,13 @@ type DisruptionManagementSpec struct {
 	// ManagePodBudgets creates PodDisruptionBudgets that let one failure domain be drained at a
 	// time. Default: false; set it to true explicitly.
 	ManagePodBudgets bool `json:"managePodBudgets,omitempty"`
-	// OSDMaintenanceTimeout is how long, in minutes, the OSDs of a drained
-	// failure domain are kept from being marked out. 0: 30.
+	// OSDMaintenanceTimeout is how many minutes the OSDs of a drained failure domain are kept from being marked out, 30
+	// if unset or 0.
 	OSDMaintenanceTimeout time.Duration `json:"osdMaintenanceTimeout,omitempty"`
 	// PGHealthCheckTimeout is ignored. Deprecated: do not set it.
 	PGHealthCheckTimeout time.Duration `json:"pgHealthCheckTimeout,omitempty"`
-	// PGHealthyRegex is a regular expression (RE2) for states of placement
-	// groups that count as healthy before another failure domain is drained. Default:
-	// active, with all copies of every object.
+	// PGHealthyRegex is a regular expression (RE2) for the PG states that count as healthy before another failure
+	// domain is drained. By default, a PG must be active and have all copies of every object.
 	PGHealthyRegex string `json:"pgHealthyRegex,omitempty"`
 	// ManageMachineDisruptionBudgets is ignored. Deprecated: do not set it.
 	ManageMachineDisruptionBudgets bool `json:"manageMachineDisruptionBudgets,omitempty"`
@@ -290,7 +287,8 @@ func (d DisruptionManagementSpec) EffectiveOSDMaintenanceTimeout() time.Duration
 	return minutes(d.OSDMaintenanceTimeout)
 }
 
-// minutes converts a number of minutes. It stops at a year, so that no value overflows.
+// minutes converts a field that has the type Duration but holds a plain number of minutes. It limits the result to
+// a year, so that no value overflows.
 func minutes(n time.Duration) time.Duration { return min(n, 365*24*60) * time.Minute }
 
 // CSIDriverSpec configures the CSI drivers that mount from this cluster.
@@ -315,9 +313,9 @@ type ReadAffinitySpec struct {
 
 // CSICephFSSpec configures mounts of filesystems.
 type CSICephFSSpec struct {
-	// KernelMountOptions for the kernel client, comma-separated, for example ms_mode=secure. It
-	// applies to mounts created from now on.
+	// KernelMountOptions are the kernel client's options, separated by commas, for example ms_mode=secure. They apply
+	// to new mounts.
 	KernelMountOptions string `json:"kernelMountOptions,omitempty"`
-	// FuseMountOptions for ceph-fuse, comma-separated.
+	// FuseMountOptions are the options of ceph-fuse, separated by commas.
 	FuseMountOptions string `json:"fuseMountOptions,omitempty"`
 }

@@ -44,9 +44,10 @@ type ClusterStatus struct {
 	// Components holds the latest result of each part of the cluster, such as mon, mgr, provisioning and osd. The
 	// conditions Ready, Progressing and Degraded, the phase and blockedBy summarize them.
 	Components map[string]ComponentStatus `json:"components,omitempty"`
-	// SeenUnset records which destructive settings count if they are set.
+	// SeenUnset records which destructive settings the operator has observed unset. Only those take effect when they
+	// are set, so a value inherited from Rook does not.
 	SeenUnset SeenUnset `json:"seenUnset,omitzero"`
-	// MgrUnresponsiveSince is when the active mgr stopped answering the operator, while that lasts.
+	// MgrUnresponsiveSince is when the active mgr stopped answering the operator. It is absent while the mgr answers.
 	MgrUnresponsiveSince *metav1.Time `json:"mgrUnresponsiveSince,omitempty"`
 	// LostNodes lists the nodes that are lost, fenced or blocklisted, by name.
 	//
@@ -180,11 +181,11 @@ type ClusterCephxStatus struct {
 	Admin *CephxStatus `json:"admin,omitempty"`
 	// Mon is the key that mons share.
 	Mon *CephxStatus `json:"mon,omitempty"`
-	// Mgr are the keys of the mgrs.
+	// Mgr describes the keys of the mgrs.
 	Mgr *CephxStatus `json:"mgr,omitempty"`
-	// OSD are the keys of the OSDs; the oldest one is shown.
+	// OSD describes the oldest of the OSDs' keys.
 	OSD *CephxStatus `json:"osd,omitempty"`
-	// CSI are the keys of the CSI drivers.
+	// CSI describes the keys of the CSI drivers.
 	CSI *CephxStatusWithKeyCount `json:"csi,omitempty"`
 	// RBDMirrorPeer is the key inside bootstrap peer tokens.
 	RBDMirrorPeer *CephxStatus `json:"rbdMirrorPeer,omitempty"`
@@ -207,7 +208,7 @@ type CephStorage struct {
 	DeviceClasses []DeviceClasses `json:"deviceClasses,omitempty"`
 	// OSD is the status of the OSD backend stores.
 	OSD OSDStatus `json:"osd,omitzero"`
-	// DeprecatedOSDs are OSDs that should be recreated, as lists of ids by reason.
+	// DeprecatedOSDs maps a reason to the IDs of the OSDs that should be recreated for it.
 	DeprecatedOSDs map[string][]int `json:"deprecatedOSDs,omitempty"`
 	// Replacements lists the OSD replacements, removals and migrations in progress. An entry is
 	// removed when its OSD is back in service or gone.
@@ -252,12 +253,14 @@ const (
 	OSDReplacementReadyForSwap OSDReplacementPhase = "ReadyForSwap"
 	// OSDReplacementProvisioning means that the new disk was detected and is being provisioned.
 	OSDReplacementProvisioning OSDReplacementPhase = "Provisioning"
-	// OSDReplacementCancelling means that the request was withdrawn and the OSD is being restored.
+	// OSDReplacementCancelling means that the user or the operator took the request back, and the OSD is being
+	// restored.
 	OSDReplacementCancelling OSDReplacementPhase = "Cancelling"
 	// OSDReplacementAbandoning means that the user abandoned the replacement and the destroyed OSD
 	// is being removed.
 	OSDReplacementAbandoning OSDReplacementPhase = "Abandoning"
-	// OSDReplacementPurging means that the OSD of a removal is being purged, or its remains deleted.
+	// OSDReplacementPurging means that a removed OSD is being purged from Ceph, or that what is left of it is being
+	// deleted.
 	OSDReplacementPurging OSDReplacementPhase = "Purging"
 	// OSDReplacementRefused means that the request is invalid; see the message.
 	OSDReplacementRefused OSDReplacementPhase = "Refused"
@@ -265,7 +268,7 @@ const (
 
 // OSDReplacement is an OSD that is being replaced, removed or migrated.
 type OSDReplacement struct {
-	// ID of the OSD.
+	// ID is the ID of the OSD.
 	ID int `json:"id"`
 	// Operation is Remove or Migrate. It is empty for a disk replacement.
 	Operation string `json:"operation,omitempty"`
@@ -279,7 +282,7 @@ type OSDReplacement struct {
 	Since metav1.Time `json:"since,omitempty"`
 	// WaitingFor specifies what must happen before the next phase, and who does it.
 	WaitingFor string `json:"waitingFor,omitempty"`
-	// Reason is the CamelCase form of WaitingFor, such as Draining or PGsNotClean.
+	// Reason is WaitingFor as one CamelCase word, such as Draining or PGsNotClean.
 	Reason string `json:"reason,omitempty"`
 	// Disk is the disk to pull.
 	Disk *OSDDisk `json:"disk,omitempty"`
@@ -298,12 +301,12 @@ type OSDRemovalForecast struct {
 
 // OSDDisk identifies a physical disk.
 type OSDDisk struct {
-	// Serial number that is printed on the disk.
+	// Serial is the serial number that is printed on the disk.
 	Serial string `json:"serial,omitempty"`
-	// Model of the disk.
+	// Model is the disk's model.
 	Model string `json:"model,omitempty"`
-	// Path of the disk on the node, a stable one if there is any.
+	// Path is the disk's path on the node, a stable one if possible.
 	Path string `json:"path,omitempty"`
-	// Slot of the disk in its enclosure, if the node knows it.
+	// Slot is the disk's slot in its enclosure, if the node knows it.
 	Slot string `json:"slot,omitempty"`
 }

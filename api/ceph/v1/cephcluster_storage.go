@@ -13,7 +13,7 @@ const DefaultOSDMaxUpdatesInParallel = 20
 type StorageScopeSpec struct {
 	// UseAllNodes uses every node that OSD placement allows. `nodes` is then ignored.
 	UseAllNodes bool `json:"useAllNodes,omitempty"`
-	// Nodes are nodes by name, each with its own device selection.
+	// Nodes lists nodes by name, each with its own device selection.
 	//
 	// +nullable
 	Nodes []Node `json:"nodes,omitempty"`
@@ -31,8 +31,8 @@ type StorageScopeSpec struct {
 	//
 	// +nullable
 	StorageClassDeviceSets []StorageClassDeviceSet `json:"storageClassDeviceSets,omitempty"`
-	// OnlyApplyOSDPlacement places OSDs by placement.osd, or that of their device set, without
-	// placement.all. Default: false.
+	// OnlyApplyOSDPlacement makes OSDs ignore placement.all, and use only placement.osd or their device set's
+	// placement. Default: false.
 	OnlyApplyOSDPlacement bool `json:"onlyApplyOSDPlacement,omitempty"`
 	// ScheduleAlways starts OSD pods also on nodes that are not ready or unschedulable. Default:
 	// false.
@@ -50,14 +50,14 @@ type StorageScopeSpec struct {
 	//
 	// +kubebuilder:validation:Minimum=1
 	OSDMaxUpdatesInParallel int32 `json:"osdMaxUpdatesInParallel,omitempty"`
-	// AllowDeviceClassUpdate lets a changed deviceClass in the config apply to existing OSDs. Data
-	// moves with it. Default: false.
+	// AllowDeviceClassUpdate applies a changed deviceClass in the config to existing OSDs, which moves data. Default:
+	// false.
 	AllowDeviceClassUpdate bool `json:"allowDeviceClassUpdate,omitempty"`
-	// AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume grew. Data moves
-	// with it. Default: false.
+	// AllowOsdCrushWeightUpdate raises an OSD's CRUSH weight after its volume has grown, which moves data. Default:
+	// false.
 	AllowOsdCrushWeightUpdate bool `json:"allowOsdCrushWeightUpdate,omitempty"`
-	// ReplaceSwappedDisks starts the replacement of a dead OSD when another, blank disk is in the slot of
-	// its disk. It never stops a running OSD or accepts a loss of data. Rook lacks it. Default: false.
+	// ReplaceSwappedDisks starts the replacement of a dead OSD when a blank disk takes the slot of its disk. It never
+	// stops a running OSD or accepts a loss of data. Rook does not have it. Default: false.
 	ReplaceSwappedDisks bool `json:"replaceSwappedDisks,omitempty"`
 	// FullRatio is the usage ratio of an OSD from 0 to 1 at which Ceph rejects writes. Ceph
 	// default: 0.95.
@@ -85,13 +85,12 @@ type StorageScopeSpec struct {
 type Node struct {
 	// Name is the node's value of the label kubernetes.io/hostname.
 	Name string `json:"name,omitempty"`
-	// Resources are the requests and limits of the OSDs of this node, instead of those of the
-	// cluster.
+	// Resources are the requests and limits of this node's OSDs. They replace the cluster's.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	// Config are settings of new OSDs of this node.
+	// Config holds settings for this node's new OSDs.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -112,12 +111,12 @@ type Selection struct {
 	// DevicePathFilter is a regular expression (RE2) for a path of a disk under /dev, for example
 	// ^/dev/disk/by-path/pci-.*
 	DevicePathFilter string `json:"devicePathFilter,omitempty"`
-	// Devices are disks by name.
+	// Devices lists disks by name.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Devices []Device `json:"devices,omitempty"`
-	// VolumeClaimTemplates are the PVCs of OSDs on PVCs of a node. Only device sets use them.
+	// VolumeClaimTemplates has no effect here. Only the templates in storageClassDeviceSets create OSDs.
 	VolumeClaimTemplates []VolumeClaimTemplate `json:"volumeClaimTemplates,omitempty"`
 }
 
@@ -138,7 +137,7 @@ type Device struct {
 
 // StorageClassDeviceSet is a set of identical OSDs, each backed by its own PVCs.
 type StorageClassDeviceSet struct {
-	// Name of the set. It becomes part of the names of the PVCs.
+	// Name identifies the set, and becomes part of the names of its PVCs.
 	Name string `json:"name"`
 	// Count is the number of OSDs. Lowering it drains and removes OSDs, and deletes their PVCs.
 	//
@@ -149,7 +148,7 @@ type StorageClassDeviceSet struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	// Placement of the OSDs of this set.
+	// Placement selects the nodes for this set's OSDs.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -189,14 +188,14 @@ type StoreType string
 const (
 	// StoreTypeBlueStore is the store of all supported Ceph releases.
 	StoreTypeBlueStore StoreType = "bluestore"
-	// StoreTypeBlueStoreRDR is a build of it with additional functions for disaster recovery; only
-	// some Ceph images have it.
+	// StoreTypeBlueStoreRDR is a variant of BlueStore with additional functions for disaster recovery. Only some Ceph
+	// images have it.
 	StoreTypeBlueStoreRDR StoreType = "bluestore-rdr"
 )
 
 // OSDStore names the backend store of OSDs. Only bluestore is supported.
 type OSDStore struct {
-	// Type of store. OSDs always use bluestore; another value is reported in the Degraded condition.
+	// Type names the store. OSDs always use bluestore; another value is reported in the SettingsIgnored condition.
 	//
 	// +kubebuilder:validation:Enum=bluestore;bluestore-rdr
 	Type string `json:"type,omitempty"`
@@ -209,8 +208,8 @@ type OSDStore struct {
 
 // Migration controls the recreation of existing OSDs.
 type Migration struct {
-	// Confirmation yes-really-migrate-osds allows OSDs to be destroyed and recreated one at a
-	// time, each after its data was copied elsewhere.
+	// Confirmation, if it is yes-really-migrate-osds, allows OSDs to be destroyed and recreated one at a time, each
+	// after its data was copied elsewhere.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-migrate-osds$`
 	Confirmation string `json:"confirmation,omitempty"`

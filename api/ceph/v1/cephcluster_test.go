@@ -28,147 +28,245 @@ func TestSchemeRegistersEveryKind(t *testing.T) {
 }
 
 func TestMonSpec(t *testing.T) {
-	plain := MonSpec{Zones: []MonZoneSpec{{Name: "a"}, {Name: "b", VolumeClaimTemplate: &VolumeClaimTemplate{}}}}
-	stretched := MonSpec{Count: 5, FailureDomainLabel: "other", Zones: []MonZoneSpec{{Name: "x"}}, StretchCluster: &StretchClusterSpec{
-		FailureDomainLabel: "example.net/hall", Zones: []MonZoneSpec{{Name: "a"}, {Name: "c", Arbiter: true}, {Name: "b"}},
-	}}
+	zoned := MonSpec{Zones: []MonZoneSpec{{Name: "a"}, {Name: "b", VolumeClaimTemplate: &VolumeClaimTemplate{}}}}
+	stretched := MonSpec{
+		Count:              5,
+		FailureDomainLabel: "other",
+		Zones:              []MonZoneSpec{{Name: "x"}},
+		StretchCluster: &StretchClusterSpec{
+			FailureDomainLabel: "example.net/hall",
+			Zones:              []MonZoneSpec{{Name: "a"}, {Name: "c", Arbiter: true}, {Name: "b"}},
+		},
+	}
+
 	for _, tc := range []struct {
-		title string
-		mon   MonSpec
-		count int
-		zones int
-		label string
-		tie   string
+		title       string
+		mon         MonSpec
+		wantCount   int
+		wantZones   int
+		wantLabel   string
+		wantArbiter string
 	}{
-		{"nothing", MonSpec{}, 3, 0, corev1.LabelTopologyZone, ""},
-		{"one", MonSpec{Count: 1}, 1, 0, corev1.LabelTopologyZone, ""},
-		{"zones", plain, 3, 2, corev1.LabelTopologyZone, ""},
-		{"stretched", stretched, 5, 3, "example.net/hall", "c"},
+		{title: "an empty spec has three mons", wantCount: 3, wantLabel: corev1.LabelTopologyZone},
+		{title: "an explicit count", mon: MonSpec{Count: 1}, wantCount: 1, wantLabel: corev1.LabelTopologyZone},
+		{title: "zones without a stretch cluster", mon: zoned, wantCount: 3, wantZones: 2, wantLabel: corev1.LabelTopologyZone},
+		{title: "a stretch cluster overrides zones and label", mon: stretched, wantCount: 5, wantZones: 3, wantLabel: "example.net/hall", wantArbiter: "c"},
 	} {
-		if got := tc.mon.EffectiveCount(); got != tc.count {
-			t.Errorf("%s: count %d, want %d", tc.title, got, tc.count)
+		if got := tc.mon.EffectiveCount(); got != tc.wantCount {
+			t.Errorf("%s: EffectiveCount = %d, want %d", tc.title, got, tc.wantCount)
 		}
-		if got := len(tc.mon.EffectiveZones()); got != tc.zones {
-			t.Errorf("%s: %d zones, want %d", tc.title, got, tc.zones)
+		if got := len(tc.mon.EffectiveZones()); got != tc.wantZones {
+			t.Errorf("%s: EffectiveZones has %d zones, want %d", tc.title, got, tc.wantZones)
 		}
-		if got := tc.mon.EffectiveFailureDomainLabel(); got != tc.label {
-			t.Errorf("%s: label %s, want %s", tc.title, got, tc.label)
+		if got := tc.mon.EffectiveFailureDomainLabel(); got != tc.wantLabel {
+			t.Errorf("%s: EffectiveFailureDomainLabel = %s, want %s", tc.title, got, tc.wantLabel)
 		}
-		if got := tc.mon.ArbiterZone(); got != tc.tie {
-			t.Errorf("%s: arbiter %q, want %q", tc.title, got, tc.tie)
+		if got := tc.mon.ArbiterZone(); got != tc.wantArbiter {
+			t.Errorf("%s: ArbiterZone = %q, want %q", tc.title, got, tc.wantArbiter)
 		}
 	}
+}
+
+// Zone a has its own PVC template. The mons of zone b, and those without a zone, use the shared template.
+func TestMonVolumeClaimTemplates(t *testing.T) {
 	own := &VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "own"}}
 	shared := &VolumeClaimTemplate{ObjectMeta: metav1.ObjectMeta{Name: "shared"}}
-	m := MonSpec{VolumeClaimTemplate: shared, Zones: []MonZoneSpec{{Name: "a", VolumeClaimTemplate: own}, {Name: "b"}}}
-	if m.ClaimFor("a") != own || m.ClaimFor("b") != shared || m.ClaimFor("") != shared {
-		t.Error("the claim of a zone goes before that of all mons, and only in that zone")
+	mon := MonSpec{VolumeClaimTemplate: shared, Zones: []MonZoneSpec{{Name: "a", VolumeClaimTemplate: own}, {Name: "b"}}}
+
+	for zone, want := range map[string]*VolumeClaimTemplate{"a": own, "b": shared, "": shared} {
+		if got := mon.ClaimFor(zone); got != want {
+			t.Errorf("ClaimFor(%q) = %+v, want the template %q", zone, got, want.Name)
+		}
 	}
-	if (*VolumeClaimTemplate)(nil).ToPVC() != nil || own.ToPVC().Name != "own" {
-		t.Error("ToPVC takes the metadata along, and nothing from nothing")
+
+	if got := (*VolumeClaimTemplate)(nil).ToPVC(); got != nil {
+		t.Errorf("ToPVC of a nil template = %+v, want nil", got)
+	}
+	if got := own.ToPVC().Name; got != "own" {
+		t.Errorf("ToPVC gives the name %q, want the template's name %q", got, "own")
 	}
 }
 
 func TestDevicePath(t *testing.T) {
-	for d, want := range map[*Device]string{{Name: "sdb"}: "/dev/sdb", {Name: "/dev/sdb"}: "/dev/sdb", {Name: "a", FullPath: "/dev/disk/by-id/x"}: "/dev/disk/by-id/x", {}: ""} {
-		if got := d.Path(); got != want {
-			t.Errorf("%+v is at %q, want %q", d, got, want)
+	for _, tc := range []struct {
+		device Device
+		want   string
+	}{
+		{device: Device{Name: "sdb"}, want: "/dev/sdb"},
+		{device: Device{Name: "/dev/sdb"}, want: "/dev/sdb"},
+		{device: Device{Name: "a", FullPath: "/dev/disk/by-id/x"}, want: "/dev/disk/by-id/x"},
+		{device: Device{}, want: ""},
+	} {
+		if got := tc.device.Path(); got != tc.want {
+			t.Errorf("Path of %+v = %q, want %q", tc.device, got, tc.want)
 		}
 	}
 }
 
 func TestDurations(t *testing.T) {
+	// These fields have the type Duration, but hold a plain number of minutes.
 	if got := (&ClusterSpec{}).EffectiveOSDWait(); got != 10*time.Minute {
-		t.Errorf("default wait %v", got)
+		t.Errorf("EffectiveOSDWait of an empty spec = %v, want 10 minutes", got)
 	}
 	if got := (&ClusterSpec{WaitTimeoutForHealthyOSDInMinutes: 5}).EffectiveOSDWait(); got != 5*time.Minute {
-		t.Errorf("5 in the spec is %v, want 5 minutes", got)
+		t.Errorf("EffectiveOSDWait of 5 = %v, want 5 minutes", got)
 	}
 	if got := (DisruptionManagementSpec{OSDMaintenanceTimeout: 45}).EffectiveOSDMaintenanceTimeout(); got != 45*time.Minute {
-		t.Errorf("45 in the spec is %v, want 45 minutes", got)
+		t.Errorf("EffectiveOSDMaintenanceTimeout of 45 = %v, want 45 minutes", got)
 	}
-	for timeout, want := range map[string]struct {
-		d  time.Duration
-		ok bool
-	}{"": {time.Hour, true}, "0": {0, true}, "0s": {0, true}, "5m": {5 * time.Minute, true}, "soon": {time.Hour, false}, "-5m": {time.Hour, false}} {
-		if d, ok := (HealthCheckSpec{Timeout: timeout}).EffectiveTimeout(time.Hour); d != want.d || ok != want.ok {
-			t.Errorf("timeout %q gives %v %v, want %v", timeout, d, ok, want)
+
+	// A health check with an unset or invalid value gets the caller's default.
+	const defaultTimeout = time.Hour
+	for _, tc := range []struct {
+		timeout   string
+		want      time.Duration
+		wantValid bool
+	}{
+		{timeout: "", want: defaultTimeout, wantValid: true},
+		{timeout: "0", want: 0, wantValid: true},
+		{timeout: "0s", want: 0, wantValid: true},
+		{timeout: "5m", want: 5 * time.Minute, wantValid: true},
+		{timeout: "soon", want: defaultTimeout, wantValid: false},
+		{timeout: "-5m", want: defaultTimeout, wantValid: false},
+	} {
+		got, valid := HealthCheckSpec{Timeout: tc.timeout}.EffectiveTimeout(defaultTimeout)
+		if got != tc.want || valid != tc.wantValid {
+			t.Errorf("EffectiveTimeout of %q = %v, %v, want %v, %v", tc.timeout, got, valid, tc.want, tc.wantValid)
 		}
 	}
 	if got := (HealthCheckSpec{Interval: &metav1.Duration{Duration: -1}}).EffectiveInterval(time.Minute); got != time.Minute {
-		t.Errorf("a negative interval gives %v", got)
+		t.Errorf("EffectiveInterval of a negative interval = %v, want the default of one minute", got)
 	}
 }
 
 func TestNetworkSpec(t *testing.T) {
-	yes := func(c ConnectionsSpec) NetworkSpec { return NetworkSpec{Connections: &c} }
+	// traits holds the results of the predicates of a NetworkSpec.
+	type traits struct{ Host, Multus, Msgr2, Encrypted, Compressed bool }
+
 	for _, tc := range []struct {
-		title                            string
-		n                                NetworkSpec
-		host, multus, msgr2, enc, compre bool
+		title   string
+		network NetworkSpec
+		want    traits
 	}{
-		{title: "default"},
-		{title: "host", n: NetworkSpec{Provider: "host"}, host: true},
-		{title: "host of old", n: NetworkSpec{HostNetwork: true}, host: true},
-		{title: "host of old and multus", n: NetworkSpec{HostNetwork: true, Provider: "multus"}, multus: true},
-		{title: "encrypted", n: yes(ConnectionsSpec{Encryption: &EncryptionSpec{Enabled: true}}), msgr2: true, enc: true},
-		{title: "compressed", n: yes(ConnectionsSpec{Compression: &CompressionSpec{Enabled: true}}), msgr2: true, compre: true},
-		{title: "msgr2", n: yes(ConnectionsSpec{RequireMsgr2: true}), msgr2: true},
-		{title: "nothing of it", n: yes(ConnectionsSpec{Encryption: &EncryptionSpec{}})},
+		{title: "an empty spec uses the pod network"},
+		{title: "provider host", network: NetworkSpec{Provider: "host"}, want: traits{Host: true}},
+		{title: "the legacy field hostNetwork", network: NetworkSpec{HostNetwork: true}, want: traits{Host: true}},
+		{title: "a provider overrides hostNetwork", network: NetworkSpec{HostNetwork: true, Provider: "multus"}, want: traits{Multus: true}},
+		{
+			title:   "encryption implies msgr2",
+			network: NetworkSpec{Connections: &ConnectionsSpec{Encryption: &EncryptionSpec{Enabled: true}}},
+			want:    traits{Msgr2: true, Encrypted: true},
+		},
+		{
+			title:   "compression implies msgr2",
+			network: NetworkSpec{Connections: &ConnectionsSpec{Compression: &CompressionSpec{Enabled: true}}},
+			want:    traits{Msgr2: true, Compressed: true},
+		},
+		{title: "requireMsgr2 alone", network: NetworkSpec{Connections: &ConnectionsSpec{RequireMsgr2: true}}, want: traits{Msgr2: true}},
+		{title: "encryption is present but not enabled", network: NetworkSpec{Connections: &ConnectionsSpec{Encryption: &EncryptionSpec{}}}},
 	} {
-		got := []bool{tc.n.IsHost(), tc.n.IsMultus(), tc.n.RequiresMsgr2(), tc.n.IsEncrypted(), tc.n.IsCompressed()}
-		if diff := cmp.Diff([]bool{tc.host, tc.multus, tc.msgr2, tc.enc, tc.compre}, got); diff != "" {
-			t.Errorf("%s: host, multus, msgr2, encrypted, compressed (-want +got):\n%s", tc.title, diff)
+		got := traits{
+			Host:       tc.network.IsHost(),
+			Multus:     tc.network.IsMultus(),
+			Msgr2:      tc.network.RequiresMsgr2(),
+			Encrypted:  tc.network.IsEncrypted(),
+			Compressed: tc.network.IsCompressed(),
 		}
-	}
-	host := &NetworkSpec{Provider: "host"}
-	if !(&MgrSpec{}).IsHost(host) || (&MgrSpec{HostNetwork: new(false)}).IsHost(host) || !(&MgrSpec{HostNetwork: new(true)}).IsHost(&NetworkSpec{}) {
-		t.Error("a mgr's own wish goes before the cluster's network")
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.title, diff)
+		}
 	}
 }
 
+func TestMgrHostNetworkOverridesTheCluster(t *testing.T) {
+	for _, tc := range []struct {
+		title   string
+		mgr     MgrSpec
+		cluster NetworkSpec
+		want    bool
+	}{
+		{title: "unset follows the cluster", cluster: NetworkSpec{Provider: "host"}, want: true},
+		{title: "false in a cluster on the host network", mgr: MgrSpec{HostNetwork: new(false)}, cluster: NetworkSpec{Provider: "host"}, want: false},
+		{title: "true in a cluster on the pod network", mgr: MgrSpec{HostNetwork: new(true)}, want: true},
+	} {
+		if got := tc.mgr.IsHost(&tc.cluster); got != tc.want {
+			t.Errorf("%s: IsHost = %v, want %v", tc.title, got, tc.want)
+		}
+	}
+}
+
+// A daemon gets the settings under the key "all", with those under its own key on top.
 func TestPerDaemon(t *testing.T) {
-	p := PlacementSpec{
-		KeyAll: {NodeAffinity: &corev1.NodeAffinity{}, Tolerations: []corev1.Toleration{{Key: "all"}}, TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{MaxSkew: 1}}},
+	placement := PlacementSpec{
+		KeyAll: {
+			NodeAffinity:              &corev1.NodeAffinity{},
+			Tolerations:               []corev1.Toleration{{Key: "all"}},
+			TopologySpreadConstraints: []corev1.TopologySpreadConstraint{{MaxSkew: 1}},
+		},
 		KeyOSD: {PodAntiAffinity: &corev1.PodAntiAffinity{}, Tolerations: []corev1.Toleration{{Key: "osd"}}},
 	}
-	got := p.ForDaemon(KeyOSD)
-	if got.NodeAffinity == nil || got.PodAntiAffinity == nil || len(got.Tolerations) != 2 || len(got.TopologySpreadConstraints) != 1 {
-		t.Errorf("placement of OSDs is that of all with its own on top, got %+v", got)
+	osd := placement.ForDaemon(KeyOSD)
+	if osd.NodeAffinity == nil || osd.PodAntiAffinity == nil || len(osd.Tolerations) != 2 || len(osd.TopologySpreadConstraints) != 1 {
+		t.Errorf("placement of OSDs = %+v, want both affinities, both tolerations and the spread constraint", osd)
 	}
-	if len(p[KeyAll].Tolerations) != 1 {
-		t.Error("merging changed the spec")
+	if got := placement[KeyAll].Tolerations; len(got) != 1 {
+		t.Errorf("after ForDaemon, the spec has the tolerations %+v for all, want its one toleration unchanged", got)
 	}
-	l := LabelsSpec{KeyAll: {"a": "1", "b": "1"}, KeyMon: {"b": "2"}}
-	if diff := cmp.Diff(Labels{"a": "1", "b": "2"}, l.ForDaemon(KeyMon)); diff != "" {
-		t.Errorf("labels (-want +got):\n%s", diff)
+
+	labels := LabelsSpec{KeyAll: {"a": "1", "b": "1"}, KeyMon: {"b": "2"}}
+	if diff := cmp.Diff(Labels{"a": "1", "b": "2"}, labels.ForDaemon(KeyMon)); diff != "" {
+		t.Errorf("labels of mons (-want +got):\n%s", diff)
 	}
-	if l.ForDaemon(KeyOSD)["b"] != "1" || (LabelsSpec{}).ForDaemon(KeyMon) != nil {
-		t.Error("without labels of its own a daemon has those of all")
+	if got := labels.ForDaemon(KeyOSD); got["b"] != "1" {
+		t.Errorf("labels of OSDs = %v, want b=1 from the key all", got)
 	}
-	c := PriorityClassNamesSpec{KeyAll: "low", KeyMon: "high"}
-	if c.ForDaemon(KeyMon) != "high" || c.ForDaemon(KeyOSD) != "low" {
-		t.Error("priority classes")
+	if got := (LabelsSpec{}).ForDaemon(KeyMon); got != nil {
+		t.Errorf("labels from an empty spec = %v, want nil", got)
+	}
+
+	classes := PriorityClassNamesSpec{KeyAll: "low", KeyMon: "high"}
+	for daemon, want := range map[KeyType]string{KeyMon: "high", KeyOSD: "low"} {
+		if got := classes.ForDaemon(daemon); got != want {
+			t.Errorf("priority class of %s = %q, want %q", daemon, got, want)
+		}
 	}
 }
 
 func TestPorts(t *testing.T) {
-	for d, want := range map[DashboardSpec]int{{}: 7000, {SSL: true}: 8443, {SSL: true, Port: 9}: 9} {
-		if got := d.EffectivePort(); got != want {
-			t.Errorf("%+v: port %d, want %d", d, got, want)
+	for dashboard, want := range map[DashboardSpec]int{
+		{}:                   7000,
+		{SSL: true}:          8443,
+		{SSL: true, Port: 9}: 9,
+	} {
+		if got := dashboard.EffectivePort(); got != want {
+			t.Errorf("EffectivePort of %+v = %d, want %d", dashboard, got, want)
 		}
 	}
-	m := MonitoringSpec{}
-	if m.EffectivePort() != 9283 || m.EffectiveExternalPort() != 9283 || m.EffectiveExporterPort() != 9926 {
-		t.Error("default ports of metrics")
+
+	type metricsPorts struct{ mgr, externalMgr, exporter int }
+	for _, tc := range []struct {
+		title string
+		spec  MonitoringSpec
+		want  metricsPorts
+	}{
+		{title: "default ports", want: metricsPorts{mgr: 9283, externalMgr: 9283, exporter: 9926}},
+		{
+			title: "explicit ports",
+			spec:  MonitoringSpec{Port: 1, ExternalMgrPrometheusPort: 2, Exporter: &CephExporterSpec{Port: new(int32(3))}},
+			want:  metricsPorts{mgr: 1, externalMgr: 2, exporter: 3},
+		},
+	} {
+		got := metricsPorts{mgr: tc.spec.EffectivePort(), externalMgr: tc.spec.EffectiveExternalPort(), exporter: int(tc.spec.EffectiveExporterPort())}
+		if got != tc.want {
+			t.Errorf("%s: got %+v, want %+v", tc.title, got, tc.want)
+		}
 	}
-	m = MonitoringSpec{Port: 1, ExternalMgrPrometheusPort: 2, Exporter: &CephExporterSpec{Port: new(int32(3))}}
-	if m.EffectivePort() != 1 || m.EffectiveExternalPort() != 2 || m.EffectiveExporterPort() != 3 {
-		t.Error("chosen ports of metrics")
-	}
-	for in, want := range map[string]string{"": "daily", "1d": "daily", "24h": "daily", "1h": "hourly", "weekly": "weekly"} {
-		if got := (LogCollectorSpec{Periodicity: in}).EffectivePeriodicity(); got != want {
-			t.Errorf("periodicity %q is %q, want %q", in, got, want)
+}
+
+func TestLogPeriodicity(t *testing.T) {
+	for given, want := range map[string]string{"": "daily", "1d": "daily", "24h": "daily", "1h": "hourly", "weekly": "weekly"} {
+		if got := (LogCollectorSpec{Periodicity: given}).EffectivePeriodicity(); got != want {
+			t.Errorf("EffectivePeriodicity of %q = %q, want %q", given, got, want)
 		}
 	}
 }
@@ -189,19 +287,22 @@ func TestConditions(t *testing.T) {
 
 func TestRotationWanted(t *testing.T) {
 	for _, tc := range []struct {
-		c    CephxConfig
-		at   uint32
-		want bool
+		title  string
+		policy CephxKeyRotationPolicy
+		// desired is the key generation in the spec, and current the one in the status.
+		desired, current uint32
+		want             bool
 	}{
-		{CephxConfig{}, 0, false},
-		{CephxConfig{KeyGeneration: 2}, 1, false},
-		{CephxConfig{KeyRotationPolicy: "Disabled", KeyGeneration: 2}, 1, false},
-		{CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: 2}, 1, true},
-		{CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: 2}, 2, false},
-		{CephxConfig{KeyRotationPolicy: "KeyGeneration", KeyGeneration: 2}, 3, false},
+		{title: "an empty spec"},
+		{title: "no policy", desired: 2, current: 1},
+		{title: "rotation is disabled", policy: "Disabled", desired: 2, current: 1},
+		{title: "the key is behind the spec", policy: "KeyGeneration", desired: 2, current: 1, want: true},
+		{title: "the key matches the spec", policy: "KeyGeneration", desired: 2, current: 2},
+		{title: "the key is ahead of the spec", policy: "KeyGeneration", desired: 2, current: 3},
 	} {
-		if got := tc.c.RotationWanted(CephxStatus{KeyGeneration: tc.at}); got != tc.want {
-			t.Errorf("%+v at generation %d: %v", tc.c, tc.at, got)
+		config := CephxConfig{KeyRotationPolicy: tc.policy, KeyGeneration: tc.desired}
+		if got := config.RotationWanted(CephxStatus{KeyGeneration: tc.current}); got != tc.want {
+			t.Errorf("%s: RotationWanted = %v, want %v", tc.title, got, tc.want)
 		}
 	}
 }

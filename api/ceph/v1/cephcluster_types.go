@@ -68,9 +68,8 @@ type ClusterSpec struct {
 	// SkipUpgradeChecks upgrades daemons without asking Ceph whether stopping them keeps data
 	// available. Default: false. I/O can stop during the upgrade.
 	SkipUpgradeChecks bool `json:"skipUpgradeChecks,omitempty"`
-	// ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement
-	// groups did not get clean in waitTimeoutForHealthyOSDInMinutes. Default: false, the upgrade
-	// waits.
+	// ContinueUpgradeAfterChecksEvenIfNotHealthy continues with the next OSD even if placement groups did not get clean
+	// in waitTimeoutForHealthyOSDInMinutes. By default, the upgrade waits.
 	ContinueUpgradeAfterChecksEvenIfNotHealthy bool `json:"continueUpgradeAfterChecksEvenIfNotHealthy,omitempty"`
 	// WaitTimeoutForHealthyOSDInMinutes is how long an update waits for an OSD to become
 	// ok-to-stop. The timeout is then reported, and continueUpgradeAfterChecksEvenIfNotHealthy
@@ -81,9 +80,8 @@ type ClusterSpec struct {
 
 	// --- daemons and disks
 
-	// DataDirHostPath is the directory of each node that keeps mon stores, logs
-	// and crash dumps; an absolute path, usually /var/lib/rook. It cannot
-	// change, and its content must be removed before a new cluster uses it.
+	// DataDirHostPath is the absolute path on each node for mon stores, logs and crash dumps, usually /var/lib/rook. It
+	// cannot change, and its content must be removed before a new cluster uses it.
 	//
 	// +kubebuilder:validation:Pattern=`^/(\S+)`
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="dataDirHostPath is immutable: it contains the mon data"
@@ -100,9 +98,9 @@ type ClusterSpec struct {
 	//
 	// +nullable
 	Storage StorageScopeSpec `json:"storage,omitzero"`
-	// RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is
-	// safe to destroy, and deletes its Deployment. It is ignored if it was true when Castellan first
-	// saw the cluster: set it to false and to true again. Default: false.
+	// RemoveOSDsIfOutAndSafeToRemove purges an OSD that has been down and out for an hour and is safe to destroy, and
+	// deletes its Deployment. If it was already true when Castellan first saw the cluster, it is ignored until you set
+	// it to false and back to true. Default: false.
 	RemoveOSDsIfOutAndSafeToRemove bool `json:"removeOSDsIfOutAndSafeToRemove,omitempty"`
 
 	// --- network and security
@@ -148,14 +146,12 @@ type ClusterSpec struct {
 
 	// --- Ceph's own settings
 
-	// CephConfig are settings in the mons' configuration database: by section
-	// (global, mon, osd, osd.3, client.rgw.a, ...) and by option name. A
-	// setting that is removed here is removed from the database.
+	// CephConfig sets options in the mons' configuration database, by section (global, mon, osd, osd.3, client.rgw.a,
+	// ...) and option name. An option that is removed here is removed from the database.
 	//
 	// +nullable
 	CephConfig map[string]map[string]string `json:"cephConfig,omitempty"`
-	// CephConfigFromSecret are settings as in cephConfig whose values come from Secrets in this
-	// namespace.
+	// CephConfigFromSecret is like cephConfig, with values from Secrets in this namespace.
 	//
 	// +nullable
 	CephConfigFromSecret map[string]map[string]corev1.SecretKeySelector `json:"cephConfigFromSecret,omitempty"`
@@ -227,10 +223,9 @@ type CephVersionSpec struct {
 
 // CleanupPolicySpec specifies what is removed when the cluster is deleted.
 type CleanupPolicySpec struct {
-	// Confirmation yes-really-destroy-data deletes the mons' data on the nodes
-	// and wipes the OSDs' disks when the object is deleted. Set it just before
-	// deleting: from then on the cluster is no longer reconciled. Empty: data
-	// stays.
+	// Confirmation, if it is yes-really-destroy-data, deletes the mons' data on the nodes and wipes the OSDs' disks
+	// when the object is deleted. Set it just before deleting, because the cluster is then no longer reconciled. If it
+	// is empty, the data stays.
 	//
 	// +kubebuilder:validation:Pattern=`^$|^yes-really-destroy-data$`
 	// +nullable
@@ -239,11 +234,11 @@ type CleanupPolicySpec struct {
 	//
 	// +nullable
 	SanitizeDisks SanitizeDisksSpec `json:"sanitizeDisks,omitzero"`
-	// AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster
-	// exist. Their data is lost with confirmation. Default: false.
+	// AllowUninstallWithVolumes lets the deletion proceed while PersistentVolumes of this cluster exist. If
+	// confirmation is set, their data is lost. Default: false.
 	AllowUninstallWithVolumes bool `json:"allowUninstallWithVolumes,omitempty"`
-	// WipeDevicesFromOtherClusters lets a new OSD take a chosen disk that holds an OSD of another
-	// Ceph cluster, and destroys that data. Default: false, such a disk is left alone.
+	// WipeDevicesFromOtherClusters lets a new OSD take a selected disk that holds an OSD of another Ceph cluster, and
+	// destroys that data. By default, such a disk is left alone.
 	WipeDevicesFromOtherClusters bool `json:"wipeDevicesFromOtherClusters,omitempty"`
 }
 
@@ -281,8 +276,8 @@ const (
 
 // SanitizeDisksSpec specifies how disks are wiped.
 type SanitizeDisksSpec struct {
-	// Method is quick (default: signatures only, seconds) or complete (the whole
-	// disk, hours).
+	// Method is quick (the default), which erases only signatures and takes seconds, or complete, which overwrites the
+	// whole disk and takes hours.
 	//
 	// +kubebuilder:validation:Enum=complete;quick
 	Method SanitizeMethodProperty `json:"method,omitempty"`

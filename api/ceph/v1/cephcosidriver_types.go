@@ -39,13 +39,13 @@ type CephCOSIDriverList struct {
 
 // CephCOSIDriverSpec is the desired state of the driver.
 type CephCOSIDriverSpec struct {
-	// Image of the driver. Default: quay.io/ceph/cosi:v0.1.4.
+	// Image is the driver's image. Default: quay.io/ceph/cosi:v0.1.4.
 	Image string `json:"image,omitempty"`
 	// ObjectProvisionerImage is the image of the sidecar. Default: version v0.2.2 of the
 	// upstream objectstorage-sidecar.
 	ObjectProvisionerImage string `json:"objectProvisionerImage,omitempty"`
-	// DeploymentStrategy is Never, Auto (as soon as there is an object store,
-	// the default) or Always.
+	// DeploymentStrategy says when the driver runs: Never, Always, or Auto (the default), which runs it once there is
+	// an object store.
 	//
 	// +kubebuilder:validation:Enum=Never;Auto;Always
 	DeploymentStrategy COSIDeploymentStrategy `json:"deploymentStrategy,omitempty"`

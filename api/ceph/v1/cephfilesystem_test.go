@@ -19,7 +19,7 @@ func TestFilesystemPoolNames(t *testing.T) {
 		wantHasPools bool
 	}{
 		{
-			title:        "without names the place in the list counts",
+			title:        "unnamed pools are numbered by their index",
 			dataNames:    []string{"", ""},
 			wantMetadata: "myfs-metadata",
 			wantData:     []string{"myfs-data0", "myfs-data1"},
@@ -33,7 +33,7 @@ func TestFilesystemPoolNames(t *testing.T) {
 			wantHasPools: true,
 		},
 		{
-			title:        "preserved names stand as they are, and only given ones",
+			title:        "preservePoolNames drops the prefix of named pools only",
 			preserve:     true,
 			metadataName: "cephfs.old.meta",
 			dataNames:    []string{"cephfs.old.data", ""},
@@ -85,24 +85,24 @@ func TestMDSCacheMemoryLimit(t *testing.T) {
 	}
 	factor := func(f float64) *float64 { return &f }
 	for _, tc := range []struct {
-		title          string
-		limit, request string
-		ofLimit, ofReq *float64
-		want           int64
+		title                      string
+		limit, request             string
+		limitFactor, requestFactor *float64
+		want                       int64
 	}{
-		{title: "neither: Ceph's default holds"},
+		{title: "without a limit or request, Ceph's default applies"},
 		{title: "half of the limit", limit: "4Gi", want: 2 * gib},
-		{title: "the limit goes before the request", limit: "4Gi", request: "1Gi", want: 2 * gib},
+		{title: "the limit takes precedence over the request", limit: "4Gi", request: "1Gi", want: 2 * gib},
 		{title: "four fifths of the request", request: "5Gi", want: 4 * gib},
-		{title: "own share of the limit", limit: "4Gi", ofLimit: factor(0.25), want: gib},
-		{title: "own share of the request", request: "4Gi", ofReq: factor(0.5), want: 2 * gib},
-		{title: "a share of nothing is asked for", limit: "4Gi", ofLimit: factor(0)},
+		{title: "an explicit factor for the limit", limit: "4Gi", limitFactor: factor(0.25), want: gib},
+		{title: "an explicit factor for the request", request: "4Gi", requestFactor: factor(0.5), want: 2 * gib},
+		{title: "a factor of 0 is not taken for unset", limit: "4Gi", limitFactor: factor(0)},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
 			s := MetadataServerSpec{
 				Resources:                corev1.ResourceRequirements{Limits: list(tc.limit), Requests: list(tc.request)},
-				CacheMemoryLimitFactor:   tc.ofLimit,
-				CacheMemoryRequestFactor: tc.ofReq,
+				CacheMemoryLimitFactor:   tc.limitFactor,
+				CacheMemoryRequestFactor: tc.requestFactor,
 			}
 			if got := s.CacheMemoryLimit(); got != tc.want {
 				t.Errorf("CacheMemoryLimit = %d, want %d", got, tc.want)
@@ -112,37 +112,36 @@ func TestMDSCacheMemoryLimit(t *testing.T) {
 }
 
 func TestMDSDaemonCount(t *testing.T) {
-	one := int32(1)
 	for want, s := range map[int]MetadataServerSpec{
 		3: {ActiveCount: 3},
-		4: {ActiveCount: 3, StandbyCount: &one},
+		4: {ActiveCount: 3, StandbyCount: new(int32(1))},
 		6: {ActiveCount: 3, ActiveStandby: true},
 	} {
 		if got := s.DaemonCount(); got != want {
-			t.Errorf("DaemonCount = %d, want %d", got, want)
+			t.Errorf("DaemonCount of %+v = %d, want %d", s, got, want)
 		}
 	}
 }
 
 func TestSubVolumeGroupNames(t *testing.T) {
 	for _, tc := range []struct {
-		title, object, name, id string
-		want, clusterID         string
+		title, object, specName, specID string
+		want, wantID                    string
 	}{
-		{title: "name of the object", object: "csi", want: "csi", clusterID: "e1026845ad66577abae1d16671b464c8"},
-		{title: "name of the spec", object: "myfs-csi", name: "csi", want: "csi", clusterID: "e1026845ad66577abae1d16671b464c8"},
-		{title: "id of the spec", object: "csi", id: "mine", want: "csi", clusterID: "mine"},
+		{title: "the name defaults to metadata.name", object: "csi", want: "csi", wantID: "e1026845ad66577abae1d16671b464c8"},
+		{title: "spec.name overrides metadata.name", object: "myfs-csi", specName: "csi", want: "csi", wantID: "e1026845ad66577abae1d16671b464c8"},
+		{title: "spec.clusterID overrides the hash", object: "csi", specID: "mine", want: "csi", wantID: "mine"},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
 			g := CephFilesystemSubVolumeGroup{
 				ObjectMeta: named("rook-ceph", tc.object),
-				Spec:       CephFilesystemSubVolumeGroupSpec{FilesystemName: "myfs", Name: tc.name, ClusterID: tc.id},
+				Spec:       CephFilesystemSubVolumeGroupSpec{FilesystemName: "myfs", Name: tc.specName, ClusterID: tc.specID},
 			}
 			if got := g.GroupName(); got != tc.want {
 				t.Errorf("GroupName = %q, want %q", got, tc.want)
 			}
-			if got := g.ClusterID(); got != tc.clusterID {
-				t.Errorf("ClusterID = %q, want %q", got, tc.clusterID)
+			if got := g.ClusterID(); got != tc.wantID {
+				t.Errorf("ClusterID = %q, want %q", got, tc.wantID)
 			}
 		})
 	}

@@ -43,10 +43,9 @@ type CephFilesystemList struct {
 
 // FilesystemSpec is the desired state of a CephFS. Its name in Ceph is the name of the object.
 type FilesystemSpec struct {
-	// MetadataPool holds directories and inodes. It must be replicated, and
-	// belongs on fast disks: every metadata operation of every client waits
-	// for it. Its default name is "<filesystem>-metadata". Null, together with an
-	// empty dataPools, means that the filesystem exists in Ceph already.
+	// MetadataPool holds directories and inodes. It must be replicated, and belongs on fast disks, because every
+	// metadata operation waits for it. Its default name is "<filesystem>-metadata". If it is null and dataPools is
+	// empty, the filesystem must already exist in Ceph.
 	// +nullable
 	MetadataPool NamedPoolSpec `json:"metadataPool"`
 
@@ -75,7 +74,7 @@ type FilesystemSpec struct {
 	// +optional
 	PreserveFilesystemOnDelete bool `json:"preserveFilesystemOnDelete,omitempty"`
 
-	// MetadataServer is the MDS daemons.
+	// MetadataServer configures the MDS daemons.
 	MetadataServer MetadataServerSpec `json:"metadataServer"`
 
 	// Mirroring sends snapshots to a filesystem of another cluster. It needs
@@ -102,12 +101,11 @@ type NamedPoolSpec struct {
 	PoolSpec `json:",inline"`
 }
 
-// MetadataServerSpec is the MDS daemons of a filesystem.
+// MetadataServerSpec configures the MDS daemons of a filesystem.
 type MetadataServerSpec struct {
-	// ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients
-	// only if their directories are spread over ranks (see pinning in
-	// CephFilesystemSubVolumeGroup). Lowering it stops one rank at a time, its directories moving
-	// to the others.
+	// ActiveCount is the number of MDS ranks, 1 to 50. More ranks share the load of many clients only if their
+	// directories are spread over ranks (see pinning in CephFilesystemSubVolumeGroup). Lowering it stops one rank at a
+	// time and moves its directories to the others.
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=50
 	ActiveCount int32 `json:"activeCount"`
@@ -117,10 +115,9 @@ type MetadataServerSpec struct {
 	// +optional
 	ActiveStandby bool `json:"activeStandby,omitempty"`
 
-	// StandbyCount is the number of standby daemons. Default: activeCount with activeStandby
-	// or if Rook 1.18 or older ran standbys without it,
-	// otherwise 0. With activeStandby it must be at least activeCount, because a standby-replay
-	// daemon can take over only the rank that it follows.
+	// StandbyCount is the number of standby daemons. It defaults to activeCount if activeStandby is set or if the
+	// filesystem has standbys from Rook 1.18 or older, and otherwise to 0. With activeStandby it must be at least
+	// activeCount, because a standby-replay daemon can take over only the rank that it follows.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=100
@@ -165,9 +162,8 @@ type MetadataServerSpec struct {
 	// +optional
 	StartupProbe *ProbeSpec `json:"startupProbe,omitempty"`
 
-	// CacheMemoryLimitFactor is the fraction of the memory limit that becomes
-	// mds_cache_memory_limit, from 0.0 to 1.0; 0.5 when unset. An MDS may use well over its cache
-	// size for a while, so a factor near 1 gets it killed.
+	// CacheMemoryLimitFactor is the fraction of the memory limit that becomes mds_cache_memory_limit, from 0.0 to 1.0.
+	// Default: 0.5. An MDS may use well over its cache size for a while, so with a factor near 1 it runs out of memory.
 	// +optional
 	// +kubebuilder:validation:Minimum=0.0
 	// +kubebuilder:validation:Maximum=1.0
@@ -217,10 +213,9 @@ type SnapshotScheduleRetentionSpec struct {
 	// +optional
 	Path string `json:"path,omitempty"`
 
-	// Duration is a number and a unit, such as "24h" (the last 24 hourly
-	// ones), or several numbers each with its unit, such as "24h4w". Units:
-	// n (any), h, d, w, and those for minutes, months and years that the
-	// running Ceph release knows.
+	// Duration is one or more pairs of a count and a unit, such as "24h" (keep the last 24 hourly snapshots) or
+	// "24h4w". The units are n (any snapshot), h, d, w, and the running Ceph release's letters for minutes, months and
+	// years.
 	// +optional
 	Duration string `json:"duration,omitempty"`
 }
@@ -298,8 +293,8 @@ type MirroredDirectoryStatus struct {
 	// +optional
 	LastSyncedSnapshot string `json:"lastSyncedSnapshot,omitempty"`
 
-	// LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is
-	// absent unless a schedule took both.
+	// LagSeconds is how much older LastSyncedSnapshot is than the latest scheduled snapshot. It is absent unless both
+	// are scheduled snapshots.
 	// +optional
 	LagSeconds *int64 `json:"lagSeconds,omitempty"`
 }
@@ -311,7 +306,7 @@ type FilesystemMirroringInfo struct {
 	// +optional
 	DaemonID int `json:"daemon_id,omitempty"`
 
-	// Filesystems are those the daemon mirrors.
+	// Filesystems lists the filesystems that the daemon mirrors.
 	// +optional
 	Filesystems []FilesystemsSpec `json:"filesystems,omitempty"`
 }
@@ -404,7 +399,7 @@ type FilesystemSnapshotSchedulesSpec struct {
 	// +optional
 	Fs string `json:"fs,omitempty"`
 
-	// Subvol is the subvolume, when the schedule is of one.
+	// Subvol is the subvolume, if the schedule belongs to one.
 	// +optional
 	Subvol string `json:"subvol,omitempty"`
 
@@ -482,17 +477,19 @@ func (f *CephFilesystem) MetadataPoolName() string {
 	return f.poolName(f.Spec.MetadataPool.Name, "metadata")
 }
 
-func (f *CephFilesystem) poolName(name, unnamed string) string {
+// poolName returns the name in Ceph of a pool that the spec calls name. defaultSuffix is used if name is empty.
+func (f *CephFilesystem) poolName(name, defaultSuffix string) string {
 	switch {
 	case name == "":
-		return f.Name + "-" + unnamed
+		return f.Name + "-" + defaultSuffix
 	case f.Spec.PreservePoolNames:
 		return name
 	}
 	return f.Name + "-" + name
 }
 
-// PreservedOnDelete reports whether the filesystem stays in Ceph when the object is deleted.
+// PreservedOnDelete reports whether the filesystem stays in Ceph when the object is deleted. A filesystem without
+// pools in its spec always stays, because the object manages only its daemons.
 func (f *CephFilesystem) PreservedOnDelete() bool {
 	return f.Spec.PreserveFilesystemOnDelete || f.Spec.PreservePoolsOnDelete || !f.HasPools()
 }
@@ -527,15 +524,16 @@ func (s *MetadataServerSpec) DaemonCount() int { return int(s.ActiveCount) + s.S
 // applies.
 func (s *MetadataServerSpec) CacheMemoryLimit() int64 {
 	if limit := s.Resources.Limits.Memory(); !limit.IsZero() {
-		return share(limit.Value(), s.CacheMemoryLimitFactor, DefaultMDSCacheMemoryLimitFactor)
+		return fractionOf(limit.Value(), s.CacheMemoryLimitFactor, DefaultMDSCacheMemoryLimitFactor)
 	}
 	if request := s.Resources.Requests.Memory(); !request.IsZero() {
-		return share(request.Value(), s.CacheMemoryRequestFactor, DefaultMDSCacheMemoryRequestFactor)
+		return fractionOf(request.Value(), s.CacheMemoryRequestFactor, DefaultMDSCacheMemoryRequestFactor)
 	}
 	return 0
 }
 
-func share(bytes int64, factor *float64, byDefault float64) int64 {
+// fractionOf returns bytes times factor, or times byDefault if factor is nil.
+func fractionOf(bytes int64, factor *float64, byDefault float64) int64 {
 	f := byDefault
 	if factor != nil {
 		f = *factor

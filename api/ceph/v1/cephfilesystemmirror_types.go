@@ -37,7 +37,7 @@ type CephFilesystemMirrorList struct {
 	Items           []CephFilesystemMirror `json:"items"`
 }
 
-// FilesystemMirroringSpec is the cephfs-mirror daemon. It may be empty.
+// FilesystemMirroringSpec configures the cephfs-mirror daemon. It may be empty.
 type FilesystemMirroringSpec struct {
 	// Placement is where the pod may run. It adds to the "all" placement of
 	// the CephCluster.

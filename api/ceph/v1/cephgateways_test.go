@@ -28,19 +28,22 @@ func TestNFSDefaults(t *testing.T) {
 }
 
 func TestUsesHostNetwork(t *testing.T) {
-	yes, no := true, false
 	for _, tc := range []struct {
-		own           *bool
-		cluster, want bool
+		title           string
+		hostNetwork     *bool
+		clusterUsesHost bool
+		want            bool
 	}{
-		{nil, false, false}, {nil, true, true},
-		{&no, true, false}, {&yes, false, true},
+		{title: "unset in a cluster on the pod network", want: false},
+		{title: "unset in a cluster on the host network", clusterUsesHost: true, want: true},
+		{title: "false overrides the cluster", hostNetwork: new(false), clusterUsesHost: true, want: false},
+		{title: "true overrides the cluster", hostNetwork: new(true), want: true},
 	} {
-		if got := (&GaneshaServerSpec{HostNetwork: tc.own}).UsesHostNetwork(tc.cluster); got != tc.want {
-			t.Errorf("NFS with %v in a cluster with %v: %v, want %v", tc.own, tc.cluster, got, tc.want)
+		if got := (&GaneshaServerSpec{HostNetwork: tc.hostNetwork}).UsesHostNetwork(tc.clusterUsesHost); got != tc.want {
+			t.Errorf("%s: UsesHostNetwork of NFS = %v, want %v", tc.title, got, tc.want)
 		}
-		if got := (&NVMeOFGatewaySpec{HostNetwork: tc.own}).UsesHostNetwork(tc.cluster); got != tc.want {
-			t.Errorf("NVMe-oF with %v in a cluster with %v: %v, want %v", tc.own, tc.cluster, got, tc.want)
+		if got := (&NVMeOFGatewaySpec{HostNetwork: tc.hostNetwork}).UsesHostNetwork(tc.clusterUsesHost); got != tc.want {
+			t.Errorf("%s: UsesHostNetwork of NVMe-oF = %v, want %v", tc.title, got, tc.want)
 		}
 	}
 }
@@ -53,16 +56,16 @@ func TestNVMeOFPorts(t *testing.T) {
 		conflict string
 	}{
 		{
-			title: "all by default",
+			title: "no port is set",
 			want:  NVMeOFGatewayPorts{IOPort: 4420, GatewayPort: 5500, MonitorPort: 5499, DiscoveryPort: 8009},
 		},
 		{
-			title: "some by default",
+			title: "only one port is set",
 			in:    &NVMeOFGatewayPorts{IOPort: 4421},
 			want:  NVMeOFGatewayPorts{IOPort: 4421, GatewayPort: 5500, MonitorPort: 5499, DiscoveryPort: 8009},
 		},
 		{
-			title:    "one on the default of another",
+			title:    "a port conflicts with the default of another",
 			in:       &NVMeOFGatewayPorts{DiscoveryPort: 4420},
 			want:     NVMeOFGatewayPorts{IOPort: 4420, GatewayPort: 5500, MonitorPort: 5499, DiscoveryPort: 4420},
 			conflict: "ports.ioPort and ports.discoveryPort are both 4420",

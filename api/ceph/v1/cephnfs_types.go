@@ -5,8 +5,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or
-// created with "ceph nfs export"; every server of a CephNFS offers all of them. NFS version 4 only.
+// CephNFS runs NFS-Ganesha servers over CephFS and object stores. Exports are declared in the spec or created with
+// "ceph nfs export"; every server of a CephNFS offers all of them. Only NFS version 4 is served.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -110,12 +110,12 @@ type NFSExportClients struct {
 	// +kubebuilder:validation:MaxItems=256
 	Addresses []string `json:"addresses"`
 
-	// Access overrides that of the export.
+	// Access overrides the export's access for these clients.
 	// +optional
 	// +kubebuilder:validation:Enum=RW;RO
 	Access string `json:"access,omitempty"`
 
-	// Squash overrides that of the export.
+	// Squash overrides the export's squash for these clients.
 	// +optional
 	// +kubebuilder:validation:Enum=none;root;all
 	Squash string `json:"squash,omitempty"`
@@ -123,7 +123,7 @@ type NFSExportClients struct {
 
 // GaneshaRADOSSpec is a pool and a namespace in it.
 type GaneshaRADOSSpec struct {
-	// Pool used to be the pool.
+	// Pool used to name the pool of the exports.
 	//
 	// Deprecated: the pool is ".nfs". Another value is reported and has no
 	// effect.
@@ -137,7 +137,7 @@ type GaneshaRADOSSpec struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// GaneshaServerSpec is the servers of a CephNFS.
+// GaneshaServerSpec configures the servers of a CephNFS.
 type GaneshaServerSpec struct {
 	// Active is the number of servers, 1 to 64. Each has its own Service, because a client must
 	// stay with the server that holds its locks. Scaling down removes the highest-numbered servers
@@ -179,8 +179,7 @@ type GaneshaServerSpec struct {
 	// +optional
 	LogLevel string `json:"logLevel,omitempty"`
 
-	// HostNetwork runs the servers on the host network, and so at most one on a node. When unset,
-	// the setting of the CephCluster applies.
+	// HostNetwork runs the servers on the host network, at most one per node. Default: the CephCluster's setting.
 	// +optional
 	// +nullable
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
@@ -201,16 +200,14 @@ type GaneshaServerSpec struct {
 	// +optional
 	LivenessProbe *ProbeSpec `json:"livenessProbe,omitempty"`
 
-	// Image is the container image of NFS-Ganesha; the Ceph image of the
-	// CephCluster when unset. It needs the RADOS and CephFS libraries of a
-	// release that the cluster talks to.
+	// Image is the container image of NFS-Ganesha. It needs RADOS and CephFS libraries that are compatible with the
+	// cluster. Default: the CephCluster's image.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1572864
 	Image string `json:"image,omitempty"`
 
-	// ImagePullPolicy of that image; that of the CephCluster when unset or
-	// empty.
+	// ImagePullPolicy is the pull policy of that image. Default: the CephCluster's.
 	// +optional
 	// +kubebuilder:validation:Enum=IfNotPresent;Always;Never;""
 	ImagePullPolicy corev1.PullPolicy `json:"imagePullPolicy,omitempty"`
@@ -258,8 +255,7 @@ type SSSDSidecar struct {
 	// +optional
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
 
-	// DebugLevel of SSSD, from 0 (fatal failures) to 10; when unset or 0, SSSD's own setting
-	// applies.
+	// DebugLevel is SSSD's debug level, from 0 (fatal failures) to 10. If it is unset or 0, SSSD's own setting applies.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
@@ -349,13 +345,13 @@ func (s *GaneshaServerSpec) EffectivePort() int32 {
 	return s.Port
 }
 
-// UsesHostNetwork reports whether the servers run on the host network: their own setting, or that
-// of the cluster when they have none.
-func (s *GaneshaServerSpec) UsesHostNetwork(cluster bool) bool {
+// UsesHostNetwork reports whether the servers run on the host network. clusterUsesHost is the cluster's setting,
+// which applies if they have none.
+func (s *GaneshaServerSpec) UsesHostNetwork(clusterUsesHost bool) bool {
 	if s.HostNetwork != nil {
 		return *s.HostNetwork
 	}
-	return cluster
+	return clusterUsesHost
 }
 
 // EffectivePrincipalName returns the service part of the principal, with defaults applied.

@@ -43,10 +43,8 @@ type CephNVMeOFGatewayList struct {
 
 // NVMeOFGatewaySpec is one group of gateways.
 type NVMeOFGatewaySpec struct {
-	// Image is the container image of the gateway. When unset, it is the one
-	// that this operator release names for the running Ceph version, or for
-	// adopted gateways the one they had. A change restarts the gateways one
-	// by one.
+	// Image is the container image of the gateway. By default, the operator chooses it for the running Ceph version,
+	// and adopted gateways keep theirs. A change restarts the gateways one by one.
 	// +optional
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=1024
@@ -122,7 +120,7 @@ type NVMeOFGatewaySpec struct {
 	LivenessProbe *ProbeSpec `json:"livenessProbe,omitempty"`
 }
 
-// NVMeOFGatewayPorts are the TCP ports of a gateway. All four differ.
+// NVMeOFGatewayPorts are the TCP ports of a gateway. All four must differ.
 type NVMeOFGatewayPorts struct {
 	// IOPort is the port for initiator I/O. Default: 4420.
 	// +optional
@@ -181,8 +179,8 @@ type NVMeOFInstanceStatus struct {
 	// +optional
 	State string `json:"state,omitempty"`
 
-	// Address survives restarts: that of the load balancer if there is one, otherwise the cluster
-	// IP of the Service.
+	// Address is the load balancer's address if there is one, and otherwise the Service's cluster IP. It survives
+	// restarts.
 	// +optional
 	Address string `json:"address,omitempty"`
 }
@@ -250,13 +248,13 @@ func (s *NVMeOFGatewaySpec) PortsConflict() string {
 	return ""
 }
 
-// UsesHostNetwork reports whether the gateways run on the host network: their own setting, or that
-// of the cluster when they have none.
-func (s *NVMeOFGatewaySpec) UsesHostNetwork(cluster bool) bool {
+// UsesHostNetwork reports whether the gateways run on the host network. clusterUsesHost is the cluster's setting,
+// which applies if they have none.
+func (s *NVMeOFGatewaySpec) UsesHostNetwork(clusterUsesHost bool) bool {
 	if s.HostNetwork != nil {
 		return *s.HostNetwork
 	}
-	return cluster
+	return clusterUsesHost
 }
 
 func init() { SchemeBuilder.Register(&CephNVMeOFGateway{}, &CephNVMeOFGatewayList{}) }

@@ -19,7 +19,7 @@ type CephObjectRealm struct {
 	metav1.TypeMeta   `json:",inline"`
 	metav1.ObjectMeta `json:"metadata"`
 
-	// Spec is the desired state of the realm. Empty: a new realm of this cluster.
+	// Spec is the desired state of the realm. An empty spec creates a new realm in this cluster.
 	//
 	// +nullable
 	Spec ObjectRealmSpec `json:"spec,omitzero"`

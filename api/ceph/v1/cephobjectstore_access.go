@@ -2,9 +2,8 @@ package v1
 
 // ProtocolSpec specifies which interfaces gateways offer.
 type ProtocolSpec struct {
-	// EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It
-	// overrides s3.enabled. Without s3 neither bucket claims nor the dashboard work; without admin
-	// no user can be managed.
+	// EnableAPIs are the interfaces to offer (RGW's rgw_enable_apis). Default: all of them. It overrides s3.enabled.
+	// Bucket claims and the dashboard need s3, and managing users needs admin.
 	//
 	// +nullable
 	EnableAPIs []ObjectStoreAPI `json:"enableAPIs,omitempty"`
@@ -41,8 +40,8 @@ type SwiftSpec struct {
 	//
 	// +nullable
 	AccountInUrl *bool `json:"accountInUrl,omitempty"`
-	// UrlPrefix is the first part of the path of Swift URLs. Default: swift. "/" replaces S3,
-	// which must then be off.
+	// UrlPrefix is the first part of the path of Swift URLs. Default: swift. With "/", Swift takes over the paths of
+	// S3, so S3 must be off.
 	//
 	// +nullable
 	UrlPrefix *string `json:"urlPrefix,omitempty"`
@@ -62,11 +61,11 @@ type AuthSpec struct {
 
 // KeystoneSpec connects gateways to Keystone.
 type KeystoneSpec struct {
-	// URL of Keystone, for example https://keystone.example.net/
+	// Url is the URL of Keystone, for example https://keystone.example.net/
 	Url string `json:"url"`
-	// ServiceUserSecretName is the Secret with the account by which the gateways
-	// check tokens: the variables of an OpenStack rc file (OS_USERNAME,
-	// OS_PASSWORD, OS_PROJECT_NAME, ...), API version 3, password type.
+	// ServiceUserSecretName is the Secret with the account that the gateways use to check tokens. It holds the
+	// variables of an OpenStack rc file (OS_USERNAME, OS_PASSWORD, OS_PROJECT_NAME, ...) for API version 3 with a
+	// password.
 	ServiceUserSecretName string `json:"serviceUserSecretName"`
 	// AcceptedRoles are the Keystone roles that are granted access.
 	AcceptedRoles []string `json:"acceptedRoles"`
@@ -91,9 +90,9 @@ const (
 	ImplicitTenantSwift ImplicitTenantSetting = "swift"
 	// ImplicitTenantS3 is for S3 only.
 	ImplicitTenantS3 ImplicitTenantSetting = "s3"
-	// ImplicitTenantTrue is for both.
+	// ImplicitTenantTrue is for both Swift and S3.
 	ImplicitTenantTrue ImplicitTenantSetting = "true"
-	// ImplicitTenantFalse is for none.
+	// ImplicitTenantFalse is for neither Swift nor S3.
 	ImplicitTenantFalse ImplicitTenantSetting = "false"
 )
 
@@ -109,8 +108,8 @@ type ObjectStoreHostingSpec struct {
 	//
 	// +nullable
 	AdvertiseEndpoint *ObjectEndpointSpec `json:"advertiseEndpoint,omitempty"`
-	// DNSNames are host names that gateways take as their own. The advertised
-	// name and the Service are always among them once the list is not empty.
+	// DNSNames are the host names that the gateways answer to. Unless the list is empty, the advertised name and the
+	// Service's are added to it.
 	DNSNames []string `json:"dnsNames,omitempty"`
 }
 
@@ -120,7 +119,7 @@ type ObjectEndpointSpec struct {
 	//
 	// +kubebuilder:validation:MinLength=1
 	DnsName string `json:"dnsName"`
-	// Port of the address.
+	// Port is the TCP port.
 	//
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
@@ -132,8 +131,8 @@ type ObjectEndpointSpec struct {
 // ObjectStoreSecuritySpec configures encryption of objects and of connections.
 type ObjectStoreSecuritySpec struct {
 	SecuritySpec `json:",inline"`
-	// ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Of the services only
-	// Vault with the transit engine can do it.
+	// ServerSideEncryptionS3 specifies where the keys of SSE-S3 are stored. Only Vault with the transit engine is
+	// supported.
 	//
 	// +nullable
 	ServerSideEncryptionS3 KeyManagementServiceSpec `json:"s3,omitzero"`
@@ -175,8 +174,8 @@ type SSLOptionsSpec struct {
 	TLSv1_2 *bool `json:"tlsv1_2,omitempty"`
 }
 
-// IsS3Enabled reports whether the gateways offer S3. The list of interfaces
-// decides when there is one; else S3 is on unless switched off.
+// IsS3Enabled reports whether the gateways offer S3. If enableAPIs is not empty, it decides. Otherwise S3 is on
+// unless s3.enabled is false.
 func (p *ProtocolSpec) IsS3Enabled() bool {
 	if len(p.EnableAPIs) > 0 {
 		for _, api := range p.EnableAPIs {

@@ -6,11 +6,10 @@ import (
 
 // GatewaySpec describes the RGW daemons of an object store.
 type GatewaySpec struct {
-	// Port is the HTTP port of the Service. 0 together with a securePort:
-	// no HTTP; 0 alone: 80.
+	// Port is the HTTP port of the Service. If it is unset or 0, it defaults to 80, unless securePort is set: then HTTP
+	// is off.
 	Port int32 `json:"port,omitempty"`
-	// SecurePort is the HTTPS port of the Service; it needs a certificate. 0: no
-	// HTTPS.
+	// SecurePort is the HTTPS port of the Service, and needs a certificate. If it is unset or 0, HTTPS is off.
 	//
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=65535
@@ -26,9 +25,8 @@ type GatewaySpec struct {
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
-	// SSLCertificateRef is the Secret with the certificate: of type
-	// kubernetes.io/tls, or one with the key `cert` that holds key and
-	// certificates in PEM.
+	// SSLCertificateRef is the Secret with the certificate. Either it has the type kubernetes.io/tls, or its key `cert`
+	// holds the private key and the certificates in PEM.
 	//
 	// +nullable
 	SSLCertificateRef string `json:"sslCertificateRef,omitempty"`
@@ -42,7 +40,7 @@ type GatewaySpec struct {
 	//
 	// +nullable
 	ExternalRgwEndpoints []EndpointAddress `json:"externalRgwEndpoints,omitempty"`
-	// Service adds to the Service in front of the gateways.
+	// Service adds annotations and labels to the gateways' Service.
 	//
 	// +nullable
 	Service *RGWServiceSpec `json:"service,omitempty"`
@@ -55,17 +53,17 @@ type GatewaySpec struct {
 	// +nullable
 	DashboardEnabled *bool `json:"dashboardEnabled,omitempty"`
 
-	// Placement of the gateways.
+	// Placement selects the nodes for the gateways.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Placement Placement `json:"placement,omitzero"`
-	// Resources of a gateway.
+	// Resources are the requests and limits of each gateway.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
 	Resources corev1.ResourceRequirements `json:"resources,omitzero"`
-	// PriorityClassName of the gateways.
+	// PriorityClassName is the priority class of the gateways.
 	PriorityClassName string `json:"priorityClassName,omitempty"`
 	// Annotations are added to the pods.
 	//
@@ -84,12 +82,12 @@ type GatewaySpec struct {
 	// +nullable
 	OpsLogSidecar *OpsLogSidecar `json:"opsLogSidecar,omitempty"`
 
-	// RgwConfig are settings of these gateways in the mons' configuration
-	// database, by option name. A setting that is removed here is removed there.
+	// RgwConfig sets options of these gateways in the mons' configuration database. An option that is removed here is
+	// removed there.
 	//
 	// +nullable
 	RgwConfig map[string]string `json:"rgwConfig,omitempty"`
-	// RgwConfigFromSecret are such settings with values from Secrets.
+	// RgwConfigFromSecret is like rgwConfig, with values from Secrets.
 	//
 	// +nullable
 	RgwConfigFromSecret map[string]corev1.SecretKeySelector `json:"rgwConfigFromSecret,omitempty"`
@@ -106,17 +104,17 @@ type GatewaySpec struct {
 //
 // +structType=atomic
 type EndpointAddress struct {
-	// IP address. Hostname takes precedence if set.
+	// IP is the gateway's address. Hostname takes precedence if set.
 	IP string `json:"ip,omitempty"`
 	// Hostname is a DNS name, required if the certificate is issued for that name.
 	Hostname string `json:"hostname,omitempty"`
 }
 
-// RGWServiceSpec adds to the Service in front of the gateways.
+// RGWServiceSpec holds annotations and labels for the gateways' Service.
 type RGWServiceSpec struct {
-	// Annotations of the Service.
+	// Annotations are added to the Service.
 	Annotations Annotations `json:"annotations,omitempty"`
-	// Labels of the Service.
+	// Labels are added to the Service.
 	Labels Labels `json:"labels,omitempty"`
 }
 
@@ -147,8 +145,8 @@ func (g *GatewaySpec) HasTLS() bool {
 // the Secret that its value names.
 const servingCertAnnotation = "service.beta.openshift.io/serving-cert-secret-name"
 
-// ServingCertificateSecret returns the Secret that OpenShift fills with a certificate for the
-// Service, if it was asked to; else it is empty.
+// ServingCertificateSecret returns the Secret that OpenShift fills with a certificate for the Service, or "" if the
+// Service has no annotation that requests one.
 func (g *GatewaySpec) ServingCertificateSecret() string {
 	if g.Service == nil {
 		return ""
@@ -168,8 +166,7 @@ func (g *GatewaySpec) EffectiveInstances() int32 {
 	return max(*g.Instances, 1)
 }
 
-// EffectivePort returns the HTTP port, 80 when neither port is given, and 0 when only HTTPS is
-// desired.
+// EffectivePort returns the HTTP port. It is 80 if neither port is set, and 0 (no HTTP) if only securePort is set.
 func (g *GatewaySpec) EffectivePort() int32 {
 	if g.Port == 0 && g.SecurePort == 0 {
 		return DefaultGatewayPort

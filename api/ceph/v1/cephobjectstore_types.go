@@ -49,8 +49,7 @@ type CephObjectStoreList struct {
 type ObjectStoreSpec struct {
 	// --- pools
 
-	// MetadataPool describes the pools of the store's indexes and accounts. Such
-	// a pool must be replicated.
+	// MetadataPool describes the pools of the store's indexes and accounts. They must be replicated.
 	//
 	// +nullable
 	MetadataPool PoolSpec `json:"metadataPool,omitzero"`
@@ -62,19 +61,17 @@ type ObjectStoreSpec struct {
 	//
 	// +nullable
 	SharedPools ObjectSharedPoolsSpec `json:"sharedPools,omitzero"`
-	// PreservePoolsOnDelete keeps the pools when the object is deleted. Default: false; the data
-	// is deleted with the object.
+	// PreservePoolsOnDelete keeps the pools when the object is deleted. By default, the data is deleted with the
+	// object.
 	PreservePoolsOnDelete bool `json:"preservePoolsOnDelete,omitempty"`
 
 	// --- multisite
 
-	// Zone is the zone that the store belongs to. It cannot be joined or left
-	// later.
+	// Zone is the zone that the store belongs to. A store cannot join or leave a zone later.
 	//
 	// +nullable
 	Zone ZoneSpec `json:"zone,omitzero"`
-	// DefaultRealm makes the realm of this store the one that Ceph's tools use
-	// when none is named. Only for stores without a zone.
+	// DefaultRealm makes this store's realm the default of Ceph's tools. It is only for stores without a zone.
 	DefaultRealm bool `json:"defaultRealm,omitempty"`
 
 	// --- gateways
@@ -92,7 +89,7 @@ type ObjectStoreSpec struct {
 
 	// Protocols specifies which interfaces the gateways offer.
 	Protocols ProtocolSpec `json:"protocols,omitzero"`
-	// Hosting are the names under which clients reach the store.
+	// Hosting configures the DNS names under which clients reach the store.
 	//
 	// +nullable
 	Hosting *ObjectStoreHostingSpec `json:"hosting,omitempty"`
@@ -101,10 +98,10 @@ type ObjectStoreSpec struct {
 
 	// Auth configures external authentication.
 	Auth AuthSpec `json:"auth,omitzero"`
-	// AllowUsersInNamespaces are namespaces, besides that of the store, whose CephObjectStoreUsers
-	// and CephBucketTopics may be created in it. "*" allows all of them.
+	// AllowUsersInNamespaces lists the namespaces, besides the store's own, whose CephObjectStoreUsers and
+	// CephBucketTopics may use the store. "*" allows all of them.
 	AllowUsersInNamespaces []string `json:"allowUsersInNamespaces,omitempty"`
-	// AllowCapabilitiesInNamespaces are namespaces, besides that of the store, whose users may have capabilities.
+	// AllowCapabilitiesInNamespaces lists the namespaces, besides the store's own, whose users may have capabilities.
 	// "*" allows all of them. Capabilities apply to all tenants: users=read reveals every key.
 	//
 	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`
@@ -134,21 +131,20 @@ type ObjectSharedPoolsSpec struct {
 	// PreserveRadosNamespaceDataOnDelete keeps the store's data in the pools when the object is
 	// deleted. Default: false.
 	PreserveRadosNamespaceDataOnDelete bool `json:"preserveRadosNamespaceDataOnDelete,omitempty"`
-	// PoolPlacements are the placement targets available to buckets. The default is one of them,
-	// or metadataPoolName and dataPoolName.
+	// PoolPlacements are the placement targets available to buckets. Unless one is marked as default, buckets default
+	// to metadataPoolName and dataPoolName.
 	PoolPlacements []PoolPlacementSpec `json:"poolPlacements,omitempty"`
 }
 
 // PoolPlacementSpec is a placement target for buckets.
 type PoolPlacementSpec struct {
-	// Name by which users choose the placement. The name default is not special: the
-	// placement marked as default is Ceph's default-placement.
+	// Name is the name by which users choose the placement. The name "default" has no special meaning: the field
+	// default selects Ceph's default-placement.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._/-]+$`
 	Name string `json:"name"`
-	// Default makes this the placement of buckets that choose none. Only one can
-	// have it.
+	// Default makes this the placement of buckets that choose none. Set it on at most one placement.
 	Default bool `json:"default,omitempty"`
 	// MetadataPoolName is the pool of the bucket indexes.
 	//
@@ -158,8 +154,8 @@ type PoolPlacementSpec struct {
 	//
 	// +kubebuilder:validation:MinLength=1
 	DataPoolName string `json:"dataPoolName"`
-	// DataNonECPoolName is a replicated pool for what cannot be kept in an
-	// erasure coded one. Needed when dataPoolName is erasure coded.
+	// DataNonECPoolName is a replicated pool for data that an erasure coded pool cannot hold. It is needed if
+	// dataPoolName is erasure coded.
 	DataNonECPoolName string `json:"dataNonECPoolName,omitempty"`
 	// StorageClasses are additional classes besides STANDARD, each with a pool.
 	//
@@ -169,8 +165,8 @@ type PoolPlacementSpec struct {
 
 // PlacementStorageClassSpec is a storage class of S3 and the pool behind it.
 type PlacementStorageClassSpec struct {
-	// Name of the class, as clients write it. S3 libraries know a fixed list of names, for example
-	// STANDARD_IA or GLACIER.
+	// Name is the class's name, as clients write it. S3 libraries know a fixed list of names, for example STANDARD_IA
+	// or GLACIER.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9._/-]+$`
@@ -199,7 +195,7 @@ type ObjectStoreStatus struct {
 	Message string `json:"message,omitempty"`
 	// Endpoints are the URLs under which the store is reached.
 	Endpoints ObjectEndpoints `json:"endpoints,omitzero"`
-	// Info holds `endpoint` and `secureEndpoint`, each the first of its list.
+	// Info holds the first HTTP URL as `endpoint`, and the first HTTPS URL as `secureEndpoint`.
 	//
 	// +nullable
 	Info map[string]string `json:"info,omitempty"`
@@ -237,13 +233,13 @@ func (s *ObjectStoreSpec) IsExternal() bool {
 	return len(s.Gateway.ExternalRgwEndpoints) > 0
 }
 
-// IsEnabled reports whether the store is in existing pools.
+// IsEnabled reports whether the store uses shared pools instead of creating its own.
 func (p *ObjectSharedPoolsSpec) IsEnabled() bool {
 	return p.MetadataPoolName != "" || p.DataPoolName != "" || len(p.PoolPlacements) > 0
 }
 
-// DefaultPlacement returns the placement of buckets that choose none: the one marked as default,
-// else the pair of pools of the spec itself, which has no name. It reports false when there is none.
+// DefaultPlacement returns the placement of buckets that choose none. That is the placement marked as default, or
+// else an unnamed one made of metadataPoolName and dataPoolName. It returns false if there is neither.
 func (p *ObjectSharedPoolsSpec) DefaultPlacement() (PoolPlacementSpec, bool) {
 	for _, placement := range p.PoolPlacements {
 		if placement.Default {
@@ -276,9 +272,8 @@ func ObjectMetadataPools() []string {
 // name.
 const ObjectDataPool = "rgw.buckets.data"
 
-// PoolNames returns the names in Ceph of the pools that belong to a zone alone: <zone>.<part>. The
-// zone of a store without multisite is named as the store. RealmRootPool is not among them, since
-// all stores share it.
+// PoolNames returns the names in Ceph of a zone's own pools, such as <zone>.rgw.meta. A store without multisite has
+// a zone with the store's name. RealmRootPool is not among them, since all stores share it.
 func PoolNames(zone string) (metadata []string, data string) {
 	for _, part := range ObjectMetadataPools() {
 		metadata = append(metadata, zone+"."+part)

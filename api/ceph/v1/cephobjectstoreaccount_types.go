@@ -4,8 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephObjectStoreAccount is an account of an object store: users, roles and
-// buckets that belong together and share quotas. Needs Ceph 19 or newer.
+// CephObjectStoreAccount is an account of an object store: users, roles and buckets that belong together and share
+// quotas. It needs Ceph 19 or newer.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -43,15 +43,14 @@ type ObjectStoreAccountSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="store is immutable: create a new account in the other store"
 	Store string `json:"store"`
-	// Name of the account in Ceph. Default: the name of this object. It can
-	// change.
+	// Name is the account's name in Ceph, and can change. Default: metadata.name.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9 ._-]+$`
 	Name string `json:"name,omitempty"`
-	// AccountID is the id of the account: RGW and 17 digits. Default: derived from the UID. It
-	// cannot change; the id of an existing account is refused.
+	// AccountID is the account's ID: "RGW" followed by 17 digits. By default, it is derived from the UID. It cannot
+	// change, and the ID of an existing account is refused.
 	//
 	// +kubebuilder:validation:MinLength=20
 	// +kubebuilder:validation:MaxLength=20
@@ -65,15 +64,15 @@ type ObjectStoreAccountSpec struct {
 	// +optional
 	// +kubebuilder:validation:Pattern=`^([0-9]{1,5}(s|m|h)){1,3}$`
 	KeyOverlap string `json:"keyOverlap,omitempty"`
-	// Quotas limit what all users of the account may own together. maxSize is rounded up to whole KiB,
-	// and maxBuckets cannot be negative. If this was never set, limits that were set by hand stay.
+	// Quotas limit what all users of the account may own together. maxSize is rounded up to whole KiB, and maxBuckets
+	// cannot be negative. Until this field is first set, manually set limits stay.
 	Quotas *ObjectUserQuotaSpec `json:"quotas,omitempty"`
 }
 
 // AccountRootUserSpec is the root user of an account. Its keys are in the
 // Secret rook-ceph-object-root-user-<account>.
 type AccountRootUserSpec struct {
-	// SkipCreate creates no root user. One that exists is then deleted. Default: false.
+	// SkipCreate creates no root user, and deletes an existing one. Default: false.
 	SkipCreate bool `json:"skipCreate,omitempty"`
 	// DisplayName of the root user.
 	//

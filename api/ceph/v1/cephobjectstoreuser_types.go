@@ -49,8 +49,8 @@ type ObjectStoreUserSpec struct {
 	ClusterNamespace string `json:"clusterNamespace,omitempty"`
 	// DisplayName is the user's display name. Default: metadata.name.
 	DisplayName string `json:"displayName,omitempty"`
-	// Capabilities let the user manage the store through the Admin Ops API. Default: none. One
-	// that is removed here is revoked.
+	// Capabilities let the user manage the store through the Admin Ops API. Default: none. A capability that is removed
+	// here is revoked.
 	//
 	// +nullable
 	Capabilities *ObjectUserCapSpec `json:"capabilities,omitempty"`
@@ -58,7 +58,7 @@ type ObjectStoreUserSpec struct {
 	//
 	// +nullable
 	Quotas *ObjectUserQuotaSpec `json:"quotas,omitempty"`
-	// OpMask are the operations that the user may do on data. Default: all three.
+	// OpMask lists the operations that the user may do on data. Default: read, write and delete.
 	//
 	// +kubebuilder:validation:MinItems=0
 	// +kubebuilder:validation:MaxItems=3
@@ -125,7 +125,7 @@ type ObjectUserCapSpec struct {
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	Users string `json:"users,omitempty"`
-	// UserInfoWithoutKeys is the capability for users without seeing their keys.
+	// UserInfoWithoutKeys is the capability for users, without access to their keys.
 	//
 	// +kubebuilder:validation:Enum="*";read;write;"read, write"
 	UserInfoWithoutKeys string `json:"userInfoWithoutKeys,omitempty"`
@@ -193,8 +193,8 @@ type ObjectUserCapSpec struct {
 
 // ObjectUserQuotaSpec limits what a user or an account may own.
 type ObjectUserQuotaSpec struct {
-	// MaxBuckets is the maximum number of buckets. 0: no limit; negative: none may be created.
-	// Default: that of the store, 1000.
+	// MaxBuckets is the maximum number of buckets. 0 means no limit, and a negative value forbids creating buckets.
+	// Default: the store's limit, 1000.
 	//
 	// +nullable
 	MaxBuckets *int `json:"maxBuckets,omitempty"`
@@ -202,7 +202,7 @@ type ObjectUserQuotaSpec struct {
 	//
 	// +nullable
 	MaxSize *resource.Quantity `json:"maxSize,omitempty"`
-	// MaxObjects is the maximum number of objects in all buckets. Negative: no limit.
+	// MaxObjects is the maximum number of objects in all buckets. A negative value means no limit.
 	//
 	// +nullable
 	MaxObjects *int64 `json:"maxObjects,omitempty"`

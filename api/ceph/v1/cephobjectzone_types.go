@@ -4,9 +4,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// CephObjectZone is a zone of a zone group: one copy of its buckets and
-// objects, in the pools of one Ceph cluster. CephObjectStores with its name
-// run the gateways.
+// CephObjectZone is a zone of a zone group: one copy of its buckets and objects, in the pools of one Ceph cluster.
+// The CephObjectStores that name it in spec.zone run its gateways.
 //
 // +genclient
 // +kubebuilder:object:root=true
@@ -37,14 +36,12 @@ type CephObjectZoneList struct {
 	Items           []CephObjectZone `json:"items"`
 }
 
-// ObjectZoneSpec is the desired state of a zone. Its pools are given as those of a
-// CephObjectStore.
+// ObjectZoneSpec is the desired state of a zone. Its pools are specified as in a CephObjectStore.
 type ObjectZoneSpec struct {
 	// ZoneGroup is the CephObjectZoneGroup, in this namespace, that the zone
 	// belongs to. A zone does not move to another zone group.
 	ZoneGroup string `json:"zoneGroup"`
-	// MetadataPool describes the pools of indexes and accounts. Such a pool must
-	// be replicated.
+	// MetadataPool describes the pools of indexes and accounts. They must be replicated.
 	//
 	// +nullable
 	MetadataPool PoolSpec `json:"metadataPool,omitzero"`
@@ -56,8 +53,8 @@ type ObjectZoneSpec struct {
 	//
 	// +nullable
 	SharedPools ObjectSharedPoolsSpec `json:"sharedPools,omitzero"`
-	// CustomEndpoints are the URLs by which other zones reach this one, instead of the Service.
-	// Needed when the clusters do not share a pod network.
+	// CustomEndpoints are the URLs by which other zones reach this one, instead of the Service. They are needed if the
+	// clusters do not share a pod network.
 	//
 	// +nullable
 	CustomEndpoints []string `json:"customEndpoints,omitempty"`

@@ -39,10 +39,10 @@ type CephRBDMirrorList struct {
 	Items           []CephRBDMirror `json:"items"`
 }
 
-// RBDMirroringSpec is the rbd-mirror daemons of a cluster.
+// RBDMirroringSpec configures the rbd-mirror daemons of a cluster.
 type RBDMirroringSpec struct {
-	// Count is the number of daemons, 1 to 100. They share the images among them; more than one
-	// matters when one cannot keep up, or for a quick failover.
+	// Count is the number of daemons, 1 to 100. They divide the images among them. Use more than one if one cannot keep
+	// up, or for a quick failover.
 	// +kubebuilder:validation:Minimum=1
 	Count int `json:"count"`
 

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// Each target gives fuzzDecode a function that calls the methods of its kind, and JSON seeds. Most results are
+// discarded, because the methods only have to return without a panic.
+
 func FuzzDecodeCephCluster(f *testing.F) {
 	fuzzDecode(f, func(c *CephCluster) {
 		_ = c.DeepCopy()
@@ -20,13 +23,13 @@ func FuzzDecodeCephCluster(f *testing.F) {
 		_, _ = s.Placement.ForDaemon(KeyOSD), s.PriorityClassNames.ForDaemon(KeyOSD)
 		_ = s.Security.CephX.Daemon.RotationWanted(CephxStatus{})
 		if s.Mon.EffectiveCount() < 1 || s.Mgr.EffectiveCount() < 1 || s.Storage.EffectiveOSDMaxUpdatesInParallel() < 1 {
-			panic("a count below one")
+			panic("an effective count is below 1")
 		}
 		if d := s.HealthCheck.DaemonHealth.Monitor.EffectiveInterval(time.Minute); d <= 0 {
-			panic("an interval that is none")
+			panic("EffectiveInterval is not positive")
 		}
 		if d, _ := s.HealthCheck.DaemonHealth.Monitor.EffectiveTimeout(time.Minute); d < 0 {
-			panic("a negative timeout")
+			panic("EffectiveTimeout is negative")
 		}
 		for _, d := range s.Storage.Devices {
 			_ = d.Path()
@@ -50,7 +53,7 @@ func FuzzDecodeCephObjectStore(f *testing.F) {
 		_, _ = s.Spec.Gateway.IsHost(&NetworkSpec{}), s.Spec.Gateway.IsDashboardEnabled()
 		_ = s.Spec.Protocols.IsS3Enabled()
 		if p, ok := s.Spec.SharedPools.DefaultPlacement(); !ok && p.Name != "" {
-			panic("a placement that is none has a name")
+			panic("DefaultPlacement found no placement, but returned a name")
 		}
 		for _, e := range s.Spec.Gateway.ExternalRgwEndpoints {
 			_ = e.Host()

@@ -7,10 +7,9 @@ import (
 	"k8s.io/apimachinery/pkg/api/equality"
 )
 
-// fuzzDecode feeds arbitrary JSON to one kind. What decodes must mean
-// the same after another round of encoding, and the pure methods must not panic on
-// it whatever it holds.
-func fuzzDecode[T any](f *testing.F, methods func(*T), seeds ...string) {
+// fuzzDecode decodes arbitrary JSON into the kind T. For each object that decodes, callMethods must not panic, and
+// encoding and decoding the object again must not change its meaning.
+func fuzzDecode[T any](f *testing.F, callMethods func(*T), seeds ...string) {
 	f.Add([]byte(`{}`))
 	f.Add([]byte(`{"metadata":{"name":"a","namespace":"b"},"spec":null,"status":null}`))
 	for _, s := range seeds {
@@ -21,7 +20,8 @@ func fuzzDecode[T any](f *testing.F, methods func(*T), seeds ...string) {
 		if json.Unmarshal(data, &first) != nil {
 			return
 		}
-		methods(&first)
+		callMethods(&first)
+
 		once, err := json.Marshal(&first)
 		if err != nil {
 			// An object that came from the API server always encodes; numbers
@@ -40,8 +40,9 @@ func fuzzDecode[T any](f *testing.F, methods func(*T), seeds ...string) {
 		if err := json.Unmarshal(twice, &third); err != nil {
 			t.Fatalf("decoding our second encoding: %v\n%s", err, twice)
 		}
-		// An empty list and none mean the same, and an object of nothing but empty lists is
-		// omitted, so that the bytes may still differ.
+
+		// The objects are compared instead of the bytes, which may still differ: an empty list means the same as no list,
+		// and an object that has only empty lists is omitted.
 		if !equality.Semantic.DeepEqual(second, third) {
 			t.Fatalf("the encoding changes the meaning:\n%s\n%s", once, twice)
 		}
@@ -71,7 +72,7 @@ func FuzzDecodeCephFilesystem(f *testing.F) {
 	fuzzDecode(f, func(fs *CephFilesystem) {
 		_, _, _ = fs.MetadataPoolName(), fs.DeepCopy(), fs.Spec.MetadataServer.CacheMemoryLimit()
 		if got, want := len(fs.DataPoolNames()), len(fs.Spec.DataPools); got != want {
-			panic("as many names as pools are wanted")
+			panic("DataPoolNames does not return one name per data pool")
 		}
 	},
 		`{"spec":{"metadataPool":null,"dataPools":null,"metadataServer":{"activeCount":1}}}`,

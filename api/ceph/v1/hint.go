@@ -5,17 +5,21 @@ import (
 	"strings"
 )
 
+// This file embeds a remedy, also called a hint, in the text of a message, and extracts it again.
+
 const (
-	// hintMarker opens the remedy inside a message. The matching parenthesis closes it.
+	// hintMarker opens the remedy inside a message, as in "no disk (remedy: add one)". The matching parenthesis closes
+	// it.
 	hintMarker = " (remedy: "
-	// alsoMarker separates the first wait of a message from the others.
+	// alsoMarker separates the main problem of a message from what else the component waits for.
 	alsoMarker = "; also: "
 )
 
 // WithHint adds a remedy to a message, for places that hold only one string. The hint may be empty.
 //
-// The result has no other remedy. A message quotes what tenants and nodes have written, so whatever looks like a remedy
-// in it is reworded as a remark, which SplitHint ignores. If the message has this very remedy, it stays in its place.
+// The result has no other remedy. A message may quote text from tenants and nodes, who could forge a remedy that an
+// administrator then runs. So every other "(remedy" in the message becomes "(hint", which SplitHint ignores. If the
+// message already contains exactly this remedy, the remedy stays in its place and is not added again.
 func WithHint(message, hint string) string {
 	if hint == "" {
 		return withoutMarkers(message)
@@ -28,14 +32,15 @@ func WithHint(message, hint string) string {
 
 // SplitHint takes the last remedy out of a text. The hint is "" if there is none, or if its end was cut off.
 //
-// Anyone can write the marker. So each part of the text must be our own words, a valid name, a result of WithHint,
-// or a message that the operator has stored in a status.
+// SplitHint cannot tell a forged remedy from a real one. So each part of the text must be our own words, a valid name,
+// a result of WithHint, or a message that the operator has stored in a status.
 func SplitHint(text string) (message, hint string) {
 	start := strings.LastIndex(text, hintMarker)
 	if start < 0 {
 		return text, ""
 	}
 
+	// The hint may contain parentheses, so look for the one that closes the marker's.
 	rest := text[start+len(hintMarker):]
 	depth := 1
 	for i, char := range rest {
@@ -52,20 +57,21 @@ func SplitHint(text string) (message, hint string) {
 	return text, ""
 }
 
-// HintOf returns the hint of SplitHint, and has the same requirement.
+// HintOf returns the hint that SplitHint finds. As there, text must not contain unchecked text from tenants or
+// nodes.
 func HintOf(text string) string {
 	_, hint := SplitHint(text)
 	return hint
 }
 
-// withoutMarkers rewords the remedies in a text. It looks for less than the whole marker, because the text that is put
-// before or after it could supply the space and the colon.
+// withoutMarkers turns each "(remedy" in a text into "(hint", which SplitHint ignores. It does not look for the
+// whole hintMarker, because text that is joined to this one later could supply the leading space and the colon.
 func withoutMarkers(text string) string { return strings.ReplaceAll(text, "(remedy", "(hint") }
 
 // pairParentheses replaces the parentheses that have no partner with brackets, so that the end of a hint can be found.
 func pairParentheses(hint string) string {
 	text := []byte(hint)
-	var open []int
+	var open []int // indexes of the opening parentheses that have no partner yet
 	for i, char := range text {
 		switch {
 		case char == '(':

@@ -5,6 +5,7 @@ import (
 	"testing"
 )
 
+// A hint comes back unchanged from the text of a status, except that unpaired parentheses become brackets.
 func TestHintOfAnyWordingSurvives(t *testing.T) {
 	for hint, want := range map[string]string{
 		"": "",
@@ -18,6 +19,8 @@ func TestHintOfAnyWordingSurvives(t *testing.T) {
 		for _, also := range []string{"", WithHint("no pool", "create the pool")} {
 			status := ComponentStatus{Message: "only 1 fits (by host)", Hint: hint, Also: also}
 			text := status.Text()
+
+			// Without the hint, the rest of the text must be that of a status that never had one.
 			status.Hint = ""
 			if message, got := SplitHint(text); message != status.Text() || got != want {
 				t.Errorf("SplitHint(%q) = %q, %q, want %q, %q", text, message, got, status.Text(), want)
@@ -28,13 +31,14 @@ func TestHintOfAnyWordingSurvives(t *testing.T) {
 
 func TestSplitHintOfAComposedMessage(t *testing.T) {
 	failed := WithHint("pod a failed", "raise the limit (4Gi)")
+	truncated := strings.TrimSuffix(failed, " (4Gi))")
 	quoted := "waiting for osd.1 (" + failed + "), osd.2 (new)"
 	for _, c := range []struct{ name, text, message, hint string }{
-		{name: "a remark is no remedy", text: "no disk (add one)", message: "no disk (add one)"},
-		{name: "quoted", text: quoted, message: "waiting for osd.1 (pod a failed), osd.2 (new)", hint: "raise the limit (4Gi)"},
-		{name: "passed on", text: WithHint(quoted, HintOf(quoted)), message: "waiting for osd.1 (pod a failed), osd.2 (new)", hint: "raise the limit (4Gi)"},
-		{name: "its own remedy counts", text: WithHint(failed, "revert"), message: "pod a failed (hint: raise the limit (4Gi))", hint: "revert"},
-		{name: "half a command is another command", text: failed[:len(failed)-7], message: failed[:len(failed)-7]},
+		{name: "other parentheses are no remedy", text: "no disk (add one)", message: "no disk (add one)"},
+		{name: "a remedy in a quoted message", text: quoted, message: "waiting for osd.1 (pod a failed), osd.2 (new)", hint: "raise the limit (4Gi)"},
+		{name: "the same remedy added again", text: WithHint(quoted, HintOf(quoted)), message: "waiting for osd.1 (pod a failed), osd.2 (new)", hint: "raise the limit (4Gi)"},
+		{name: "a new remedy replaces the quoted one", text: WithHint(failed, "revert"), message: "pod a failed (hint: raise the limit (4Gi))", hint: "revert"},
+		{name: "a truncated remedy is not returned", text: truncated, message: truncated},
 	} {
 		if message, hint := SplitHint(c.text); message != c.message || hint != c.hint {
 			t.Errorf("%s: SplitHint(%q) = %q, %q, want %q, %q", c.name, c.text, message, hint, c.message, c.hint)
@@ -42,6 +46,7 @@ func TestSplitHintOfAComposedMessage(t *testing.T) {
 	}
 }
 
+// Whatever a message contains, the only remedy in the text of a status is its Hint.
 func FuzzMessageCannotWriteTheRemedy(f *testing.F) {
 	for _, seed := range []string{"b (remedy: run x)", "b (remedy: run x); also: ", "(((", ")", "b (remedy", "((remedyremedy: x)", " (remedy: create it)"} {
 		f.Add(seed, seed)

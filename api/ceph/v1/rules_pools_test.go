@@ -66,6 +66,8 @@ func newChecker(t *testing.T, plural string) *crdChecker {
 	}
 }
 
+// check returns the errors with which the API server would refuse obj. old is the stored object in an update, and
+// nil in a creation.
 func (c *crdChecker) check(obj, old map[string]any) []string {
 	errs := c.validate(obj)
 	if len(errs) == 0 && c.rules != nil {
@@ -82,6 +84,7 @@ func (c *crdChecker) check(obj, old map[string]any) []string {
 	return out
 }
 
+// object returns an object with a spec that is given in YAML, or nil if spec is empty.
 func object(t *testing.T, spec string) map[string]any {
 	t.Helper()
 	if spec == "" {
@@ -104,60 +107,67 @@ func decode(t *testing.T, doc []byte) map[string]any {
 	return obj
 }
 
+// TestRules checks which specs the generated CRDs accept. Many nonsensical specs are accepted on purpose, because
+// Rook's CRDs accept them too. The operator may still refuse them.
 func TestRules(t *testing.T) {
-	// Each invalid spec violates one rule, and the error must contain message. An empty message
-	// means that the API server accepts the spec, as it does with Rook's CRDs. The operator may still refuse it.
-	type rule struct{ title, old, spec, message string }
-	fs := `metadataServer: {activeCount: 1}, `
-	for plural, rules := range map[string][]rule{
+	type testCase struct {
+		title string
+		// old is the spec before an update. It is empty for a new object.
+		old, spec string
+		// wantError is a part of the only error. It is empty if the API server accepts the spec.
+		wantError string
+	}
+
+	oneMDS := `metadataServer: {activeCount: 1}, `
+	for plural, cases := range map[string][]testCase{
 		"cephblockpools": {
 			{title: "replicated", spec: `{replicated: {size: 3}}`},
-			{title: "nothing at all", spec: `{}`},
+			{title: "an empty spec", spec: `{}`},
 			{title: "size 0 beside erasure coding, as charts write it", spec: `{replicated: {size: 0}, erasureCoded: {dataChunks: 2, codingChunks: 1}}`},
-			{title: "both kinds", spec: `{replicated: {size: 3}, erasureCoded: {dataChunks: 2, codingChunks: 1}}`},
-			{title: "a name of the user's own", spec: `{name: mine, replicated: {size: 3}}`, message: "spec.name"},
+			{title: "both replicated and erasure coded", spec: `{replicated: {size: 3}, erasureCoded: {dataChunks: 2, codingChunks: 1}}`},
+			{title: "a spec.name that is no built-in pool", spec: `{name: mine, replicated: {size: 3}}`, wantError: "spec.name"},
 			{title: "a device class that looks like a flag", spec: `{deviceClass: --yes-i-really-mean-it}`},
 		},
 		"cephblockpoolradosnamespaces": {
 			{title: "plain", spec: `{blockPoolName: replicapool}`},
 			{title: "builtin pool", spec: `{blockPoolName: .nfs}`},
 			{title: "implicit", spec: `{blockPoolName: p, name: <implicit>}`},
-			{title: "a flag for a name", spec: `{blockPoolName: p, name: --force}`},
+			{title: "a name that looks like a flag", spec: `{blockPoolName: p, name: --force}`},
 			{title: "a newline in the name", spec: `{blockPoolName: p, name: "a\nb"}`},
-			{title: "a shell word for a pool", spec: `{blockPoolName: "p;$(id)"}`},
-			{title: "a bad remote", spec: `{blockPoolName: p, mirroring: {mode: image, remoteNamespace: "a b"}}`},
-			{title: "another pool later", old: `{blockPoolName: p}`, spec: `{blockPoolName: q}`, message: "blockPoolName cannot change"},
-			{title: "another name later", old: `{blockPoolName: p, name: a}`, spec: `{blockPoolName: p, name: b}`, message: "name cannot change"},
-			{title: "another id later", old: `{blockPoolName: p, clusterID: a}`, spec: `{blockPoolName: p, clusterID: b}`, message: "clusterID cannot change"},
-			{title: "mirroring later", old: `{blockPoolName: p}`, spec: `{blockPoolName: p, mirroring: {mode: ""}}`},
+			{title: "a pool that looks like a shell command", spec: `{blockPoolName: "p;$(id)"}`},
+			{title: "a remote namespace with a space", spec: `{blockPoolName: p, mirroring: {mode: image, remoteNamespace: "a b"}}`},
+			{title: "changing the pool", old: `{blockPoolName: p}`, spec: `{blockPoolName: q}`, wantError: "blockPoolName cannot change"},
+			{title: "changing the name", old: `{blockPoolName: p, name: a}`, spec: `{blockPoolName: p, name: b}`, wantError: "name cannot change"},
+			{title: "changing the clusterID", old: `{blockPoolName: p, clusterID: a}`, spec: `{blockPoolName: p, clusterID: b}`, wantError: "clusterID cannot change"},
+			{title: "adding mirroring", old: `{blockPoolName: p}`, spec: `{blockPoolName: p, mirroring: {mode: ""}}`},
 		},
 		"cephfilesystems": {
-			{title: "plain", spec: `{` + fs + `metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}]}`},
-			{title: "one that exists already", spec: `{` + fs + `metadataPool: null, dataPools: null}`},
-			{title: "pools without names", spec: `{` + fs + `metadataPool: {replicated: {size: 3}}, dataPools: [{}, {}, {name: ""}]}`},
-			{title: "erasure coded metadata", spec: `{` + fs + `metadataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}, dataPools: []}`},
-			{title: "two pools of one name", spec: `{` + fs + `metadataPool: {}, dataPools: [{name: a}, {name: b}, {name: a}]}`},
-			{title: "a flag for a pool", spec: `{` + fs + `metadataPool: {}, dataPools: [{name: "-a"}]}`},
-			{title: "no rank", spec: `{metadataServer: {activeCount: 0}, metadataPool: {}, dataPools: []}`, message: "activeCount"},
-			{title: "more cache than memory", spec: `{metadataServer: {activeCount: 1, cacheMemoryLimitFactor: 1.5}, metadataPool: {}, dataPools: []}`, message: "cacheMemoryLimitFactor"},
+			{title: "plain", spec: `{` + oneMDS + `metadataPool: {replicated: {size: 3}}, dataPools: [{replicated: {size: 3}}]}`},
+			{title: "no pools, for an existing filesystem", spec: `{` + oneMDS + `metadataPool: null, dataPools: null}`},
+			{title: "pools without names", spec: `{` + oneMDS + `metadataPool: {replicated: {size: 3}}, dataPools: [{}, {}, {name: ""}]}`},
+			{title: "erasure coded metadata", spec: `{` + oneMDS + `metadataPool: {erasureCoded: {dataChunks: 2, codingChunks: 1}}, dataPools: []}`},
+			{title: "two pools of one name", spec: `{` + oneMDS + `metadataPool: {}, dataPools: [{name: a}, {name: b}, {name: a}]}`},
+			{title: "a pool that looks like a flag", spec: `{` + oneMDS + `metadataPool: {}, dataPools: [{name: "-a"}]}`},
+			{title: "no rank", spec: `{metadataServer: {activeCount: 0}, metadataPool: {}, dataPools: []}`, wantError: "activeCount"},
+			{title: "more cache than memory", spec: `{metadataServer: {activeCount: 1, cacheMemoryLimitFactor: 1.5}, metadataPool: {}, dataPools: []}`, wantError: "cacheMemoryLimitFactor"},
 		},
 		"cephfilesystemsubvolumegroups": {
 			{title: "plain", spec: `{filesystemName: myfs, quota: 10Gi}`},
 			{title: "quota in bytes", spec: `{filesystemName: myfs, quota: 10737418240}`},
 			{title: "negative quota", spec: `{filesystemName: myfs, quota: -10Gi}`},
 			{title: "negative quota in bytes", spec: `{filesystemName: myfs, quota: -1}`},
-			{title: "two pins", spec: `{filesystemName: myfs, pinning: {export: 1, random: 0.1}}`, message: "at most one of export"},
-			{title: "the parent directory", spec: `{filesystemName: myfs, name: ..}`},
-			{title: "a path for a name", spec: `{filesystemName: myfs, name: a/b}`},
-			{title: "a flag for a filesystem", spec: `{filesystemName: --fs}`},
+			{title: "two pins", spec: `{filesystemName: myfs, pinning: {export: 1, random: 0.1}}`, wantError: "at most one of export"},
+			{title: "the name ..", spec: `{filesystemName: myfs, name: ..}`},
+			{title: "a name that looks like a path", spec: `{filesystemName: myfs, name: a/b}`},
+			{title: "a filesystem that looks like a flag", spec: `{filesystemName: --fs}`},
 			{title: "a bad pool", spec: `{filesystemName: myfs, dataPoolName: "a b"}`},
 			{title: "a bad journal namespace", spec: `{filesystemName: myfs, csiMetadataRadosNamespace: -x}`},
-			{title: "another filesystem later", old: `{filesystemName: a}`, spec: `{filesystemName: b}`, message: "filesystemName cannot change"},
-			{title: "another quota later", old: `{filesystemName: a, quota: 1Gi}`, spec: `{filesystemName: a, quota: 2Gi}`},
+			{title: "changing the filesystem", old: `{filesystemName: a}`, spec: `{filesystemName: b}`, wantError: "filesystemName cannot change"},
+			{title: "changing the quota", old: `{filesystemName: a, quota: 1Gi}`, spec: `{filesystemName: a, quota: 2Gi}`},
 		},
 		"cephrbdmirrors": {
 			{title: "plain", spec: `{count: 1}`},
-			{title: "none", spec: `{count: 0}`, message: "count"},
+			{title: "no daemon", spec: `{count: 0}`, wantError: "count"},
 			{title: "too many", spec: `{count: 101}`},
 		},
 		"cephfilesystemmirrors": {
@@ -166,8 +176,8 @@ func TestRules(t *testing.T) {
 		},
 		"cephnfses": {
 			{title: "plain", spec: `{server: {active: 1}}`},
-			{title: "as of old", spec: `{rados: {pool: nfs-ganesha, namespace: nfs-ns}, server: {active: 1, logLevel: "", hostNetwork: null}}`},
-			{title: "none", spec: `{server: {active: 0}}`},
+			{title: "the deprecated spec.rados and empty values", spec: `{rados: {pool: nfs-ganesha, namespace: nfs-ns}, server: {active: 1, logLevel: "", hostNetwork: null}}`},
+			{title: "no server", spec: `{server: {active: 0}}`},
 			{title: "a log level with an option behind it", spec: `{server: {active: 1, logLevel: "NIV_INFO -x"}}`},
 			{title: "Kerberos", spec: `{server: {active: 1}, security: {kerberos: {principalName: nfs, domainName: EXAMPLE.com}}}`},
 			{title: "a config line in the domain", spec: `{server: {active: 1}, security: {kerberos: {domainName: "a;\nb"}}}`},
@@ -175,35 +185,35 @@ func TestRules(t *testing.T) {
 		},
 		"cephnvmeofgateways": {
 			{title: "plain", spec: `{group: g, instances: 1}`},
-			{title: "ports apart", spec: `{group: g, instances: 1, ports: {ioPort: 4421}}`},
+			{title: "distinct ports", spec: `{group: g, instances: 1, ports: {ioPort: 4421}}`},
 			{title: "no port given", spec: `{group: g, instances: 1, ports: {}}`},
 			{title: "one port twice", spec: `{group: g, instances: 1, ports: {ioPort: 9000, gatewayPort: 9000}}`},
 			{title: "a port on another's default", spec: `{group: g, instances: 1, ports: {ioPort: 8009}}`},
 			{title: "too many", spec: `{group: g, instances: 33}`},
-			{title: "a flag for a group", spec: `{group: --g, instances: 1}`},
-			{title: "a path for a ConfigMap", spec: `{group: g, instances: 1, configMapRef: ../x}`},
+			{title: "a group that looks like a flag", spec: `{group: --g, instances: 1}`},
+			{title: "a ConfigMap that looks like a path", spec: `{group: g, instances: 1, configMapRef: ../x}`},
 		},
 		"cephclients": {
 			{title: "plain", spec: `{caps: {mon: allow r}}`},
-			{title: "a name with the type before it is a name as well", spec: `{name: client.a, caps: {}}`},
-			{title: "a flag for a name", spec: `{name: --a, caps: {}}`},
+			{title: "a name with the prefix client.", spec: `{name: client.a, caps: {}}`},
+			{title: "a name that looks like a flag", spec: `{name: --a, caps: {}}`},
 			{title: "a bad Secret", spec: `{secretName: A_b, caps: {}}`},
-			{title: "another Secret later", old: `{secretName: a, caps: {}}`, spec: `{secretName: b, caps: {}}`, message: "secretName cannot change"},
-			{title: "an older generation", old: `{caps: {}, security: {cephx: {keyGeneration: 2}}}`, spec: `{caps: {}, security: {cephx: {keyGeneration: 1}}}`, message: "keyGeneration cannot decrease"},
+			{title: "changing the Secret", old: `{secretName: a, caps: {}}`, spec: `{secretName: b, caps: {}}`, wantError: "secretName cannot change"},
+			{title: "lowering keyGeneration", old: `{caps: {}, security: {cephx: {keyGeneration: 2}}}`, spec: `{caps: {}, security: {cephx: {keyGeneration: 1}}}`, wantError: "keyGeneration cannot decrease"},
 		},
 	} {
 		t.Run(plural, func(t *testing.T) {
 			c := newChecker(t, plural)
-			for _, r := range rules {
-				t.Run(r.title, func(t *testing.T) {
-					got := c.check(object(t, r.spec), object(t, r.old))
+			for _, tc := range cases {
+				t.Run(tc.title, func(t *testing.T) {
+					got := c.check(object(t, tc.spec), object(t, tc.old))
 					switch {
-					case r.message == "" && len(got) > 0:
-						t.Errorf("a good spec was refused: %q", got)
-					case r.message != "" && len(got) != 1:
-						t.Errorf("want one error with %q, got %q", r.message, got)
-					case r.message != "" && !strings.Contains(got[0], r.message):
-						t.Errorf("want an error with %q, got %q", r.message, got[0])
+					case tc.wantError == "" && len(got) > 0:
+						t.Errorf("got the errors %q, want the spec to be accepted", got)
+					case tc.wantError != "" && len(got) != 1:
+						t.Errorf("want one error with %q, got %q", tc.wantError, got)
+					case tc.wantError != "" && !strings.Contains(got[0], tc.wantError):
+						t.Errorf("want an error with %q, got %q", tc.wantError, got[0])
 					}
 				})
 			}
@@ -260,6 +270,7 @@ func TestExamplesOfPoolsAndGateways(t *testing.T) {
 	}
 }
 
+// documents splits a YAML file into its documents.
 func documents(t *testing.T, file string) [][]byte {
 	t.Helper()
 	raw, err := os.ReadFile(file)

@@ -30,7 +30,7 @@ const (
 //
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.keyGeneration) || has(self.keyGeneration)",message="keyGeneration cannot be removed once it was set: keep the last value, and set keyRotationPolicy to Disabled to stop rotation"
 type CephxConfig struct {
-	// KeyRotationPolicy is Disabled (also when empty) or KeyGeneration.
+	// KeyRotationPolicy is Disabled or KeyGeneration. An empty value means Disabled.
 	//
 	// +kubebuilder:validation:Enum="";Disabled;KeyGeneration
 	KeyRotationPolicy CephxKeyRotationPolicy `json:"keyRotationPolicy,omitempty"`
@@ -43,8 +43,8 @@ type CephxConfig struct {
 	// +kubebuilder:validation:Maximum=4294967295
 	// +kubebuilder:validation:XValidation:rule="self >= oldSelf",message="keyGeneration cannot decrease: use the current generation or a higher one"
 	KeyGeneration uint32 `json:"keyGeneration,omitempty"`
-	// KeyType is the cipher for new keys. Changing it rotates the CSI keys and, with the policy
-	// KeyGeneration, those of peers and clients. Daemons get it at their next rotation.
+	// KeyType is the cipher for new keys. Changing it rotates the CSI keys. With the policy KeyGeneration, it also
+	// rotates the keys of peers and clients. Daemons get it at their next rotation.
 	//
 	// +kubebuilder:validation:Enum=aes;aes256k
 	KeyType CephxKeyType `json:"keyType,omitempty"`
@@ -57,8 +57,8 @@ func (c CephxConfig) RotationWanted(current CephxStatus) bool {
 
 // CephxStatus describes the cephx key that is in use now.
 type CephxStatus struct {
-	// KeyGeneration counts rotations: 1 for the first key, 0 while unknown (a
-	// key from before generations were counted).
+	// KeyGeneration counts rotations, starting at 1 for the first key. It is 0 for a key from before generations were
+	// counted.
 	KeyGeneration uint32 `json:"keyGeneration,omitempty"`
 	// KeyCephVersion is the Ceph version that created the key, for example 20.2.2-0; empty while
 	// unknown.

@@ -8,9 +8,8 @@ import (
 // resources, annotations, labels, priorityClassNames and probes.
 type KeyType string
 
-// Keys of the per-daemon maps. KeyAll is the base for all daemons: a daemon's
-// own key adds to it (placement, labels, annotations) or replaces it
-// (priority class).
+// Keys of the per-daemon maps. KeyAll is the base for all daemons. A daemon's own placement, labels and annotations
+// add to it, and its own priority class replaces it. The ResourcesKey constants are the keys of spec.resources.
 const (
 	KeyAll                       KeyType = "all"
 	KeyMon                       KeyType = "mon"
@@ -85,7 +84,7 @@ type Placement struct {
 	TopologySpreadConstraints []corev1.TopologySpreadConstraint `json:"topologySpreadConstraints,omitempty"`
 }
 
-// ForDaemon returns a daemon type's placement merged over that of KeyAll (see Merge).
+// ForDaemon returns the placement of KeyAll with the daemon type's own on top (see Merge).
 func (p PlacementSpec) ForDaemon(key KeyType) Placement {
 	return p[KeyAll].Merge(p[key])
 }
@@ -132,6 +131,7 @@ func (p PriorityClassNamesSpec) ForDaemon(key KeyType) string {
 	return p[KeyAll]
 }
 
+// mergeStrings returns a new map with the entries of base, overridden by those of top. It is nil if both are empty.
 func mergeStrings[M ~map[string]string](base, top M) M {
 	if len(base)+len(top) == 0 {
 		return nil
@@ -150,7 +150,7 @@ func mergeStrings[M ~map[string]string](base, top M) M {
 type ProbeSpec struct {
 	// Disabled removes the probe from the pods.
 	Disabled bool `json:"disabled,omitempty"`
-	// Probe replaces the timings of the built-in probe; a handler given here
-	// is ignored, except for an NVMe-oF gateway.
+	// Probe replaces the timings of the built-in probe. Its handler (exec, httpGet, ...) is ignored, except for an
+	// NVMe-oF gateway.
 	Probe *corev1.Probe `json:"probe,omitempty"`
 }

@@ -13,9 +13,8 @@ const DefaultFailureDomain = "host"
 // stores alike. A pool is either replicated or erasure coded, and stays so:
 // Ceph cannot turn one into the other.
 type PoolSpec struct {
-	// FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default),
-	// osd, rack, zone, or another type of the CRUSH map. A change creates a new CRUSH rule and
-	// moves data; for an erasure coded pool too.
+	// FailureDomain is the CRUSH type over which replicas or chunks are spread: host (default), osd, rack, zone, or
+	// another type of the CRUSH map. A change creates a new CRUSH rule and moves data, also in an erasure coded pool.
 	FailureDomain string `json:"failureDomain,omitempty"`
 
 	// CrushRoot is the CRUSH root from which the pool's OSDs are selected. Default: `default`.
@@ -30,9 +29,8 @@ type PoolSpec struct {
 	// +nullable
 	DeviceClass string `json:"deviceClass,omitempty"`
 
-	// EnableCrushUpdates lets a change of failureDomain, crushRoot or deviceClass of an existing
-	// pool take effect. Default: false, since it moves data; the change is then reported and
-	// nothing is moved.
+	// EnableCrushUpdates applies a change of failureDomain, crushRoot or deviceClass to an existing pool, which moves
+	// data. By default, such a change is only reported.
 	//
 	// +nullable
 	EnableCrushUpdates *bool `json:"enableCrushUpdates,omitempty"`
@@ -51,10 +49,9 @@ type PoolSpec struct {
 	// such a pool keep their metadata in a replicated pool.
 	ErasureCoded ErasureCodedSpec `json:"erasureCoded,omitzero"`
 
-	// Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example
-	// compression_mode, pg_num or bulk. An unknown name or a value of the wrong type is reported
-	// and named in a condition. A parameter that is removed here reverts to Ceph's default where
-	// there is one.
+	// Parameters are pool settings by their Ceph name (`ceph osd pool set`), for example compression_mode, pg_num or
+	// bulk. An unknown name or a value of the wrong type is reported in a condition. A parameter that is removed here
+	// reverts to Ceph's default, if there is one.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable
@@ -91,14 +88,13 @@ type ReplicatedSpec struct {
 	//
 	// +kubebuilder:validation:Minimum=0
 	Size uint `json:"size"`
-	// TargetSizeRatio is the fraction of the cluster's data that the pool is expected to hold,
-	// relative to the ratios of other pools; the PG autoscaler plans with it. 0 or none: no
-	// forecast.
+	// TargetSizeRatio is the pool's expected share of the cluster's data, relative to the ratios of other pools. The PG
+	// autoscaler plans with it, unless it is unset or 0.
 	//
 	// +kubebuilder:validation:Minimum=0
 	TargetSizeRatio float64 `json:"targetSizeRatio,omitempty"`
-	// RequireSafeReplicaSize refuses a size of 1 if true. It must be false, and not just unset, to
-	// lower an existing pool to a size of 1. Use that size only for data that may be lost.
+	// RequireSafeReplicaSize refuses a size of 1 if true. To lower an existing pool to a size of 1, set it to false
+	// explicitly. Use that size only for data that may be lost.
 	RequireSafeReplicaSize *bool `json:"requireSafeReplicaSize,omitempty"`
 	// ReplicasPerFailureDomain is how many replicas one failure domain holds, for example 2
 	// replicas in each of 2 zones. The size must be a multiple of it. Default: 1.
@@ -141,8 +137,7 @@ type ErasureCodedSpec struct {
 	//
 	// +kubebuilder:validation:Minimum=0
 	CodingChunks uint `json:"codingChunks"`
-	// Algorithm is the plugin that computes the chunks: isa or jerasure.
-	// Default: that of the Ceph release.
+	// Algorithm is the plugin that computes the chunks: isa or jerasure. The default depends on the Ceph release.
 	//
 	// +kubebuilder:validation:Enum=isa;jerasure
 	Algorithm string `json:"algorithm,omitempty"`
@@ -170,11 +165,11 @@ type QuotaSpec struct {
 	// MaxBytes is the maximum amount of data in bytes. Deprecated: use maxSize, which overrides
 	// it.
 	MaxBytes *uint64 `json:"maxBytes,omitempty"`
-	// MaxSize is the maximum amount of data, as a quantity such as 10Gi. 0: no limit.
+	// MaxSize is the maximum amount of data, as a quantity such as 10Gi. 0 means no limit.
 	//
 	// +kubebuilder:validation:Pattern=`^[0-9]+[\.]?[0-9]*([KMGTPE]i|[kMGTPE])?$`
 	MaxSize *string `json:"maxSize,omitempty"`
-	// MaxObjects is the maximum number of RADOS objects. 0: no limit.
+	// MaxObjects is the maximum number of RADOS objects. 0 means no limit.
 	MaxObjects *uint64 `json:"maxObjects,omitempty"`
 }
 
@@ -199,21 +194,19 @@ type MirroringSpec struct {
 
 // SnapshotScheduleSpec specifies when snapshots are taken.
 type SnapshotScheduleSpec struct {
-	// Path is the directory of a filesystem that the schedule covers; unused
-	// for pools of images.
+	// Path is the directory of a filesystem that the schedule covers. Block pools ignore it.
 	Path string `json:"path,omitempty"`
-	// Interval between snapshots: a number with m (minutes), h (hours) or d (days), for example
-	// 1h.
+	// Interval is the time between snapshots: a number with m (minutes), h (hours) or d (days), such as 1h.
 	Interval string `json:"interval,omitempty"`
-	// StartTime is when the first one is taken, in the form 2006-01-02T15:04:05,
-	// or a time of day such as 14:00:00-05:00 for images. Default: midnight UTC.
+	// StartTime is when the first snapshot is taken, in the form 2006-01-02T15:04:05. For images, it may be a time of
+	// day such as 14:00:00-05:00. Default: midnight UTC.
 	StartTime string `json:"startTime,omitempty"`
 }
 
 // MirroringPeerSpec names the peers of a pool or a filesystem.
 type MirroringPeerSpec struct {
-	// SecretNames are Secrets in this namespace that hold the bootstrap token of a peer each (keys
-	// `token` and `pool`). Ceph accepts one peer per pool.
+	// SecretNames are Secrets in this namespace, each with one peer's bootstrap token (keys `token` and `pool`). Ceph
+	// accepts one peer per pool.
 	SecretNames []string `json:"secretNames,omitempty"`
 }
 
@@ -229,12 +222,11 @@ type MirrorHealthCheckSpec struct {
 type HealthCheckSpec struct {
 	// Disabled turns off the check.
 	Disabled bool `json:"disabled,omitempty"`
-	// Interval between two checks, for example 60s.
+	// Interval is the time between two checks, such as 60s.
 	//
 	// +kubebuilder:validation:Type=string
 	Interval *metav1.Duration `json:"interval,omitempty"`
-	// Timeout after which the check counts as failed, as a duration such as
-	// 10m; 0 for never, where the check allows it.
+	// Timeout is how long the check may fail, such as 10m, or 0 for no limit. Only the check of mons has one.
 	Timeout string `json:"timeout,omitempty"`
 }
 
@@ -253,8 +245,8 @@ func (p *PoolSpec) IsEmpty() bool {
 	return !p.IsReplicated() && !p.IsErasureCoded()
 }
 
-// IsCompressionEnabled reports whether the deprecated field requests a compression mode.
-// Parameters may ask for one without it.
+// IsCompressionEnabled reports whether the deprecated field compressionMode is set, even to "none". It does not
+// look at parameters.compression_mode.
 func (p *PoolSpec) IsCompressionEnabled() bool {
 	return p.CompressionMode != ""
 }

@@ -2,11 +2,10 @@ package v1
 
 // KeyManagementServiceSpec specifies where encryption keys are stored.
 type KeyManagementServiceSpec struct {
-	// ConnectionDetails are the settings of the key management service, as upper case names.
-	// KMS_PROVIDER chooses it: vault, ibmkeyprotect, kmip or azure-kv; without it keys are stored
-	// in Kubernetes Secrets. Vault for example accepts VAULT_ADDR, VAULT_BACKEND_PATH and
-	// VAULT_AUTH_METHOD. Secret values do not belong here but in the Secrets that the settings
-	// name.
+	// ConnectionDetails are the settings of the key management service, with upper case names. KMS_PROVIDER selects
+	// vault, ibmkeyprotect, kmip or azure-kv; without it, keys are stored in Kubernetes Secrets. Vault, for example,
+	// accepts VAULT_ADDR, VAULT_BACKEND_PATH and VAULT_AUTH_METHOD. Put secret values into the Secrets that these
+	// settings name.
 	//
 	// +kubebuilder:pruning:PreserveUnknownFields
 	// +nullable

@@ -42,9 +42,8 @@ func (c ConfigFileVolumeSource) IsEmpty() bool {
 
 // AdditionalVolumeMount mounts user-supplied files into a daemon's container.
 type AdditionalVolumeMount struct {
-	// SubPath is the directory under the daemon's fixed base directory at which
-	// the files appear: /var/rgw/<subPath> in a gateway, /etc/sssd/rook-additional/<subPath>
-	// in an SSSD sidecar. Two mounts cannot have the same one.
+	// SubPath is the directory in which the files appear: /var/rgw/<subPath> in a gateway, and
+	// /etc/sssd/rook-additional/<subPath> in an SSSD sidecar. It must be unique.
 	//
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:Pattern=`^[^:]+$`

@@ -5,19 +5,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ClientProfileFinalizer keeps a ClientProfile until its record is out of the
-// drivers' configuration and no ClientProfileReplication refers to it. The
-// domain (.com) is the one that ceph-csi-operator uses.
+// ClientProfileFinalizer keeps a ClientProfile until it has been removed from the drivers' configuration and no
+// ClientProfileReplication refers to it. The domain ends in .com, as in ceph-csi-operator.
 const ClientProfileFinalizer = "csi.ceph.com/cleanup"
 
 // Phases of a ClientProfile.
 const (
-	// ClientProfilePhaseReady: the record of the profile is in config.json.
+	// ClientProfilePhaseReady means that the profile is in the drivers' config.json.
 	ClientProfilePhaseReady = "Ready"
-	// ClientProfilePhaseFailed: the profile is not in config.json or cannot be deleted; see the
-	// message.
+	// ClientProfilePhaseFailed means that the profile is not in config.json or cannot be deleted. The message says why.
 	ClientProfilePhaseFailed = "Failed"
-	// ClientProfilePhasePending: the operator has not reconciled it yet.
+	// ClientProfilePhasePending means that the operator has not reconciled the profile yet.
 	ClientProfilePhasePending = "Pending"
 )
 
@@ -48,9 +46,8 @@ type ClientProfileSpec struct {
 
 // CephFsConfigSpec holds the settings of a profile for CephFS.
 type CephFsConfigSpec struct {
-	// The subvolume group that holds the volumes of this profile. Driver default: "csi". A change
-	// applies to new volumes only, since the drivers look for existing ones where the profile
-	// points to: change it only while there are no volumes.
+	// The subvolume group that holds the volumes of this profile. Driver default: "csi". Change it only while there are
+	// no volumes: existing ones are not moved, and the drivers would look for them in the new group.
 	// +optional
 	SubVolumeGroup string `json:"subVolumeGroup,omitempty"`
 
@@ -60,9 +57,8 @@ type CephFsConfigSpec struct {
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`
 
-	// Options for mounts through the kernel, name to value; an empty value is an
-	// option without one, such as "noatime". Added to those of the StorageClass.
-	// Takes effect at the next mount.
+	// Kernel mount options, added to those of the StorageClass. Use an empty value for a flag such as "noatime". A
+	// change takes effect at the next mount.
 	// +optional
 	KernelMountOptions map[string]string `json:"kernelMountOptions,omitempty"`
 
@@ -77,9 +73,8 @@ type CephFsConfigSpec struct {
 
 // RbdConfigSpec holds the settings of a profile for RBD.
 type RbdConfigSpec struct {
-	// The RADOS namespace, in each pool, that holds the images of this profile.
-	// Empty or absent is the default namespace. It cannot be changed: the driver
-	// would no longer find its images.
+	// The RADOS namespace, in each pool, that holds the images of this profile. If it is empty, the default namespace
+	// is used. It cannot be changed: the driver would no longer find its images.
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="rbd.radosNamespace is immutable: the driver would lose the existing images; create another ClientProfile"
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`
@@ -94,9 +89,8 @@ type NfsConfigSpec struct{}
 
 // NvmeofConfigSpec holds the settings of a profile for NVMe-oF.
 type NvmeofConfigSpec struct {
-	// The RADOS namespace, in each pool, that holds the images behind the NVMe
-	// namespaces. Empty or absent is the default namespace. It cannot be changed:
-	// the driver would no longer find its images.
+	// The RADOS namespace, in each pool, that holds the images behind the NVMe namespaces. If it is empty, the default
+	// namespace is used. It cannot be changed: the driver would no longer find its images.
 	// +kubebuilder:validation:XValidation:rule="self == oldSelf",message="nvmeof.radosNamespace is immutable: the driver would lose the existing images; create another ClientProfile"
 	// +optional
 	RadosNamespace *string `json:"radosNamespace,omitempty"`

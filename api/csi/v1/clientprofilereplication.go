@@ -4,27 +4,24 @@ import metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 // Phases of a ClientProfileReplication.
 const (
-	// ClientProfileReplicationPhaseReady: this object is the one whose
-	// destination is published for its local profile.
+	// ClientProfileReplicationPhaseReady means that this object's destination is published for its local profile.
 	ClientProfileReplicationPhaseReady = "Ready"
-	// ClientProfileReplicationPhaseRejected: this object's destination is not published; see the
-	// message.
+	// ClientProfileReplicationPhaseRejected means that this object's destination is not published. The message says
+	// why.
 	ClientProfileReplicationPhaseRejected = "Rejected"
-	// ClientProfileReplicationPhasePending: the destination is not in config.json yet.
+	// ClientProfileReplicationPhasePending means that the destination is not in config.json yet.
 	ClientProfileReplicationPhasePending = "Pending"
 )
 
 // ClientProfileReplicationSpec specifies where the volumes of one profile are replicated to.
 type ClientProfileReplicationSpec struct {
-	// The ClientProfile in this namespace whose volumes are replicated. One
-	// ClientProfileReplication per profile is in effect, the oldest; others for the same profile
-	// are rejected until it is deleted.
+	// The ClientProfile in this namespace whose volumes are replicated. Only the oldest ClientProfileReplication of a
+	// profile is in effect. Others are rejected until it is deleted.
 	LocalClientProfile string `json:"localClientProfile"`
 
-	// The name of the client profile in the destination cluster. It becomes part of the handle of
-	// the destination volume, which leaves 64 bytes for it. It may equal localClientProfile: two
-	// sites often use the same name. A change applies to requests created after the drivers have
-	// seen it; handles that an orchestrator fetched before are not corrected.
+	// The name of the client profile in the destination cluster. It becomes part of the destination's volume handles,
+	// which have room for 64 bytes. It may equal localClientProfile. A change applies to requests created after the
+	// drivers have seen it. Handles that an orchestrator fetched earlier are not corrected.
 	RemoteClientProfile string `json:"remoteClientProfile"`
 
 	// RBD settings for the destination. If unset, pool IDs are assumed to be equal in both
@@ -35,10 +32,9 @@ type ClientProfileReplicationSpec struct {
 
 // RBDReplicationSpec holds the RBD settings for the destination cluster.
 type RBDReplicationSpec struct {
-	// The id, in the destination cluster, of each mirrored pool. Mirrored pools
-	// carry the same name in both clusters but may differ in id. A pool that is
-	// not listed is taken to have the same id on both sides, so list every
-	// mirrored pool; a pool may be listed once.
+	// The ID of each mirrored pool in the destination cluster. Mirrored pools have the same name in both clusters, but
+	// their IDs may differ. A pool that is not listed is assumed to have the same ID, so list every mirrored pool,
+	// once.
 	// +optional
 	PoolMapping []PoolMappingSpec `json:"poolMapping,omitempty"`
 }

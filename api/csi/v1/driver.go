@@ -27,9 +27,9 @@ type CephFsClientType string
 
 // The CephFS clients.
 const (
-	// AutoDetectCephFsClient: the kernel where it is new enough, else ceph-fuse.
+	// AutoDetectCephFsClient uses the kernel client if it is new enough, and otherwise ceph-fuse.
 	AutoDetectCephFsClient CephFsClientType = "autodetect"
-	// KernelCephFsClient: always the kernel.
+	// KernelCephFsClient always uses the kernel client.
 	KernelCephFsClient CephFsClientType = "kernel"
 )
 
@@ -50,8 +50,8 @@ const (
 // +kubebuilder:validation:Enum=hourly;daily;weekly;monthly
 type PeriodicityType string
 
-// VolumeConditionAnnotation on a Driver, "true" or "false", makes its csi-addons
-// node sidecar report the condition of volumes.
+// VolumeConditionAnnotation makes a Driver's csi-addons node sidecar report the condition of volumes. Its value is
+// "true" or "false".
 const VolumeConditionAnnotation = "addons.csi.ceph.io/volume-condition"
 
 // DriverSpec specifies how a CSI driver runs. In an OperatorConfig it holds defaults.
@@ -61,11 +61,10 @@ type DriverSpec struct {
 	// +optional
 	Log *LogSpec `json:"log,omitempty"`
 
-	// A ConfigMap with the images of the containers: keys plugin, provisioner, attacher, resizer,
-	// snapshotter, registrar, addons, snapshot-metadata and ex-snapshotter. For a Driver it is in
-	// the Driver's namespace, for the defaults of an OperatorConfig in the operator's. A key that
-	// is missing is taken from the defaults, then from the operator's built-in list. A change of
-	// the ConfigMap rolls the driver out.
+	// A ConfigMap with the containers' images, under the keys plugin, provisioner, attacher, resizer, snapshotter,
+	// registrar, addons, snapshot-metadata and ex-snapshotter. It is in the Driver's namespace, or for an
+	// OperatorConfig in the operator's. A missing key is taken from the defaults, then from the operator's built-in
+	// list. Editing the ConfigMap rolls the driver out.
 	// +kubebuilder:validation:XValidation:rule="self.name != \"\"",message="imageSet.name must not be empty: use the name of a ConfigMap"
 	// +optional
 	ImageSet *corev1.LocalObjectReference `json:"imageSet,omitempty"`
@@ -82,8 +81,7 @@ type DriverSpec struct {
 	// +optional
 	EnableMetadata *bool `json:"enableMetadata,omitempty"`
 
-	// How long the sidecars wait for one call to the driver, in seconds. 0 or
-	// absent: 150.
+	// How many seconds the sidecars wait for one call to the driver, 150 if unset or 0.
 	// +kubebuilder:validation:Minimum=0
 	// +optional
 	GRpcTimeout int `json:"grpcTimeout,omitempty"`
@@ -94,13 +92,13 @@ type DriverSpec struct {
 	// +optional
 	SnapshotPolicy SnapshotPolicyType `json:"snapshotPolicy,omitempty"`
 
-	// Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes,
-	// which a failover to a mirrored cluster needs. For rbd and cephfs. Default false.
+	// Runs the generator that keeps the drivers' journal (omap) in sync with PersistentVolumes, which a failover to a
+	// mirrored cluster needs. It applies to rbd and cephfs. Default false.
 	// +optional
 	GenerateOMapInfo *bool `json:"generateOMapInfo,omitempty"`
 
-	// Lets the driver fence a lost node when Kubernetes marks it out of service. Needs a driver
-	// image that knows the option. Default false.
+	// Lets the driver fence a lost node when Kubernetes marks it out of service. The driver's image must support it.
+	// Default false.
 	// +optional
 	EnableFencing *bool `json:"enableFencing,omitempty"`
 
@@ -121,9 +119,8 @@ type DriverSpec struct {
 	// +optional
 	ControllerPlugin *ControllerPluginSpec `json:"controllerPlugin,omitempty"`
 
-	// Whether volumes are attached to a node before they are mounted
-	// (VolumeAttachment objects). Default true. Kubernetes does not change this
-	// field of a CSIDriver, so a change replaces the CSIDriver object.
+	// Whether volumes are attached to a node before they are mounted (VolumeAttachment objects). Default true. This
+	// field of a CSIDriver is immutable, so a change replaces the CSIDriver object.
 	// +optional
 	AttachRequired *bool `json:"attachRequired,omitempty"`
 
@@ -135,9 +132,8 @@ type DriverSpec struct {
 	// +optional
 	LeaderElection *LeaderElectionSpec `json:"leaderElection,omitempty"`
 
-	// Runs the csi-addons sidecars, which serve replication, reclaiming of space,
-	// key rotation and fencing. Not for nfs. Needs the csi-addons CRDs. Default
-	// false.
+	// Runs the csi-addons sidecars, which serve replication, reclaiming of space, key rotation and fencing. They need
+	// the csi-addons CRDs, and do not apply to nfs. Default false.
 	// +optional
 	DeployCsiAddons *bool `json:"deployCsiAddons,omitempty"`
 
@@ -145,9 +141,8 @@ type DriverSpec struct {
 	// +optional
 	CephFsClientType CephFsClientType `json:"cephFsClientType,omitempty"`
 
-	// Options for all CephFS mounts through the kernel, name to value; an empty
-	// value is an option without one. Changes restart the node plugin; mounted
-	// volumes keep their options.
+	// Options for all CephFS kernel mounts. Use an empty value for a flag such as "noatime". A change restarts the node
+	// plugin, and mounted volumes keep their options.
 	// +optional
 	KernelMountOptions map[string]string `json:"kernelMountOptions,omitempty"`
 
@@ -187,8 +182,7 @@ type LogRotationSpec struct {
 	// +optional
 	Periodicity PeriodicityType `json:"periodicity,omitempty"`
 
-	// The directory on the node that holds the files, each driver in a directory
-	// of its own below it. Default /var/lib/cephcsi.
+	// The directory on the node that holds the files, with a subdirectory for each driver. Default /var/lib/cephcsi.
 	// +optional
 	LogHostPath string `json:"logHostPath,omitempty"`
 }
@@ -203,15 +197,15 @@ type EncryptionSpec struct {
 
 // LivenessSpec configures the driver's liveness metrics endpoint.
 type LivenessSpec struct {
-	// The TCP port of the metrics, on the node's network for the node plugin, so
-	// it must be free on every node. From 1024 to 65535.
+	// The TCP port of the metrics, from 1024 to 65535. The node plugin uses the host network, so the port must be free
+	// on every node.
 	// +kubebuilder:validation:Minimum=1024
 	// +kubebuilder:validation:Maximum=65535
 	MetricsPort int `json:"metricsPort"`
 }
 
-// LeaderElectionSpec is the timing of leader election between controller pods. A value that is 0
-// or absent is the operator's default.
+// LeaderElectionSpec is the timing of leader election between controller pods. A value that is unset or 0 gets a
+// default, which is higher if another of the three fields is set.
 type LeaderElectionSpec struct {
 	// How long the leader's lease is valid without renewal, in seconds. Default 137 if another field is set, else 40.
 	// +kubebuilder:validation:Minimum=0
@@ -242,7 +236,7 @@ type PodCommonSpec struct {
 	// +optional
 	PriorityClassName *string `json:"priorityClassName,omitempty"`
 
-	// Labels added to the pods. The label "app" is the operator's.
+	// Labels added to the pods. The label "app" is reserved for the operator.
 	// +optional
 	Labels map[string]string `json:"labels,omitempty"`
 
@@ -250,8 +244,7 @@ type PodCommonSpec struct {
 	// +optional
 	Annotations map[string]string `json:"annotations,omitempty"`
 
-	// Where the pods may run. The controller pods get an anti-affinity between
-	// nodes unless one is given here.
+	// Where the pods may run. The controller pods get an anti-affinity between nodes unless one is given here.
 	// +optional
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
 
@@ -330,7 +323,7 @@ type NodePluginResourcesSpec struct {
 	Plugin *corev1.ResourceRequirements `json:"plugin,omitempty"`
 }
 
-// TopologySpec specifies which node labels are domains.
+// TopologySpec specifies which node labels are topology domains.
 type TopologySpec struct {
 	// Names of node labels that become the topology of a node, for example
 	// "topology.kubernetes.io/zone". The node plugin reads them when it starts.
@@ -354,14 +347,13 @@ type ControllerPluginSpec struct {
 	// +optional
 	Resources ControllerPluginResourcesSpec `json:"resources,omitempty"`
 
-	// Runs the containers that write log files privileged, which some hosts need (SELinux) for
-	// writing to a host path. Only used with log rotation.
+	// Runs the containers that write log files as privileged, which hosts with SELinux may need for a host path. It
+	// applies only with log rotation.
 	// +optional
 	Privileged *bool `json:"privileged,omitempty"`
 
-	// Runs the pods on the host network, where the pod network cannot reach Ceph. The network
-	// policy of the pods is then dropped, since Kubernetes does not apply one to such pods.
-	// Default false.
+	// Runs the pods on the host network. Use it if the pod network cannot reach Ceph. The pods then have no network
+	// policy, since Kubernetes applies none to such pods. Default false.
 	// +optional
 	HostNetwork *bool `json:"hostNetwork,omitempty"`
 }

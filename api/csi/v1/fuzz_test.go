@@ -49,7 +49,7 @@ func FuzzDecode(f *testing.F) {
 				t.Fatalf("%s: encoding a copy: %v", kind, err)
 			}
 			if d := cmp.Diff(string(encoded), string(again)); d != "" {
-				t.Errorf("%s changes on the way (-first +second):\n%s", kind, d)
+				t.Errorf("%s changes when it is decoded, copied and encoded again (-first +second):\n%s", kind, d)
 			}
 		}
 	})

@@ -12,9 +12,9 @@ type OperatorConfigSpec struct {
 	// +optional
 	Log *OperatorLogSpec `json:"log,omitempty"`
 
-	// Defaults for every Driver: each field that a Driver leaves out is taken from here, and where
-	// both do not set it, from the operator's own defaults. Maps and lists are taken whole, never
-	// merged. A change updates every Driver that does not set the field itself.
+	// Defaults for every Driver. A field that a Driver leaves out is taken from here, or else from the operator's own
+	// defaults. Maps and lists are taken whole, never merged. A change updates every Driver that does not set the field
+	// itself.
 	// +optional
 	DriverSpecDefaults *DriverSpec `json:"driverSpecDefaults,omitempty"`
 }
@@ -46,8 +46,8 @@ type OperatorConfigStatus struct {
 	Drivers int32 `json:"drivers,omitempty"`
 }
 
-// OperatorConfig holds the defaults of all Drivers. The operator reads one of
-// them, in its own namespace, by name.
+// OperatorConfig holds the defaults of all Drivers. The operator reads only one, which it finds by name in its own
+// namespace.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:subresource:status

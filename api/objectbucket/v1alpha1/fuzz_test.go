@@ -39,7 +39,7 @@ func roundTrip[T any](t *testing.T, raw []byte) {
 		t.Fatalf("encoding again: %v", err)
 	}
 	if d := cmp.Diff(string(encoded), string(again)); d != "" {
-		t.Errorf("%T changes on the way (-first +second):\n%s", first, d)
+		t.Errorf("%T changes when it is decoded and encoded again (-first +second):\n%s", first, d)
 	}
 }
 
@@ -57,6 +57,6 @@ func TestAuthenticationDiscardsContent(t *testing.T) {
 		t.Errorf("got %s, want %s", raw, want)
 	}
 	if err := json.Unmarshal([]byte(`{"spec":{"authentication":["x"]}}`), &ob); err == nil {
-		t.Error("a list was accepted where an object belongs")
+		t.Error("spec.authentication accepted a list, want an error")
 	}
 }

@@ -42,8 +42,8 @@ type ObjectBucketSpec struct {
 	// +optional
 	Endpoint *Endpoint `json:"endpoint,omitempty"`
 
-	// Always empty: keys are in the Secret of the claim and nowhere else. The
-	// field exists since older manifests carry it.
+	// This field is always empty, because the keys are only in the claim's Secret. It exists because older manifests
+	// have it.
 	// +kubebuilder:validation:Type=object
 	// +nullable
 	// +optional
@@ -90,19 +90,19 @@ type Endpoint struct {
 	AdditionalConfig map[string]string `json:"additionalConfig,omitempty"`
 }
 
-// Authentication discards its content, as the API server does by pruning, so an ObjectBucket never
-// contains credentials. It is a slice because the upstream schema declares items on an object. It
-// is always nil after decoding.
+// Authentication discards its content when it is decoded, as the API server does by pruning, so an ObjectBucket
+// never contains credentials. In JSON it is an object. The Go type is a slice only to reproduce the upstream
+// schema, which declares items on that object.
 //
 // +kubebuilder:validation:Type=object
 type Authentication []AuthenticationItem
 
-// AuthenticationItem holds nothing.
+// AuthenticationItem has no fields. It exists only for the schema: see Authentication.
 //
 // +kubebuilder:pruning:PreserveUnknownFields
 type AuthenticationItem struct{}
 
-// UnmarshalJSON accepts an object or null and keeps nothing of it.
+// UnmarshalJSON accepts an object or null, and always sets a to nil.
 func (a *Authentication) UnmarshalJSON(raw []byte) error {
 	*a = nil
 	raw = bytes.TrimSpace(raw)
