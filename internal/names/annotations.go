@@ -16,13 +16,13 @@ const (
 	// +on=CephCluster +setBy=user
 	PauseRolloutAnnotation = Prefix + "pause-rollout"
 
-	// StopAnnotation stops all daemons while it is "true", once no volume is attached. With "force" it waits for
-	// nothing but the pods. Removing it starts them.
+	// StopAnnotation stops all daemons while it is "true", once no volume is attached. With "force", the operator waits
+	// only for the pods to end. Removing the annotation starts the daemons.
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md
 	StopAnnotation = Prefix + "stop"
 
-	// NodeMaintenanceAnnotation lists nodes, separated by commas, whose OSDs stay in and whose mons are not replaced,
-	// however long they are down.
+	// NodeMaintenanceAnnotation lists nodes, separated by commas, whose OSDs are not marked out and whose mons are not
+	// replaced, however long they are down.
 	// +on=CephCluster +setBy=user, plugin +see=operations/stop-and-start.md#keep-a-node-down-for-longer
 	NodeMaintenanceAnnotation = Prefix + "node-maintenance"
 
@@ -46,8 +46,8 @@ const (
 	// +on=CephCluster +setBy=user
 	RescanAnnotation = Prefix + "rescan"
 
-	// UseDisksAnnotation agrees to the use of the disks that the condition DisksAwaitConsent lists. Its value is in
-	// that condition, and covers no other disks.
+	// UseDisksAnnotation lets the operator use the disks that the condition DisksAwaitConsent lists. Copy the value
+	// from that condition. It covers no other disks.
 	// +on=CephCluster +setBy=user +see=getting-started/migrate-from-rook.md#unused-disks
 	UseDisksAnnotation = Prefix + "use-disks"
 
@@ -61,7 +61,8 @@ const (
 	// +on=CephCluster +setBy=user
 	SkipCleanupAnnotation = Prefix + "skip-cleanup-hosts"
 
-	// DiscardKeyAnnotation deletes the Secret of a key whose PVC and OSD are gone. Its value must be "yes-really-destroy-data".
+	// DiscardKeyAnnotation deletes the Secret of an encryption key whose PVC and OSD are gone. Its value must be
+	// "yes-really-destroy-data".
 	// +on=Secret of an OSD's encryption key +setBy=user, operator
 	DiscardKeyAnnotation = Prefix + "discard-key"
 
@@ -73,7 +74,7 @@ const (
 // Annotations that request the replacement, removal or migration of an OSD. ReplaceAnnotation is Rook's.
 const (
 	// ReplaceMetadataDeviceAnnotation requests the replacement of the OSD's metadata (DB) device. Every OSD that uses
-	// the device needs one.
+	// the device needs the annotation.
 	// +on=OSD Deployment +setBy=user
 	ReplaceMetadataDeviceAnnotation = Prefix + "replace-metadata-device"
 
@@ -99,14 +100,15 @@ const (
 	// +on=OSD Deployment +setBy=user
 	PreservePVCAnnotation = Prefix + "preserve-pvc"
 
-	// RemoveFirstAnnotation makes the OSD the first to go when the device set's count is lowered, if it is "true".
+	// RemoveFirstAnnotation makes this OSD the first to be removed when the device set's count is lowered, if it is
+	// "true".
 	// +on=data PVC of an OSD +setBy=user
 	RemoveFirstAnnotation = Prefix + "remove-osd-first"
 )
 
 // Annotations that hold the state of a cluster and its mons.
 const (
-	// TeardownAnnotation holds the cluster's UID from the moment when nothing blocks its deletion.
+	// TeardownAnnotation is set to the cluster's UID as soon as nothing blocks its deletion.
 	// +on=CephCluster +setBy=operator
 	TeardownAnnotation = Prefix + "teardown"
 
@@ -115,26 +117,27 @@ const (
 	// +on=CephCluster +setBy=chart
 	DefaultImageAnnotation = Prefix + "default-image"
 
-	// MigrationAnnotation is on the operator's settings while the chart's values have the temporary part "migration", or
-	// the chart holds Rook's images. It tells "migrate check" that a step is left.
+	// MigrationAnnotation marks the operator's settings while the chart's values still have the temporary section
+	// "migration", or the chart still pins Rook's images. It tells "migrate check" that a step is left.
 	// +on=ConfigMap +setBy=chart +see=getting-started/migrate-from-rook.md#remove-the-pins
 	MigrationAnnotation = Prefix + "migration"
 
-	// DiffersFromValuesAnnotation lists the immutable fields that the chart kept although its values differ.
+	// DiffersFromValuesAnnotation lists the immutable fields that the chart left unchanged, although the chart's values
+	// ask for something else.
 	// +on=StorageClass +setBy=chart +public
 	DiffersFromValuesAnnotation = Prefix + "differs-from-values"
 
-	// BootstrappedForAnnotation holds the UID of the CephCluster that the identity was created for. A different UID
-	// means that the identity is from an earlier cluster.
+	// BootstrappedForAnnotation holds the UID of the CephCluster for which the Secret's fsid and keys were created. A
+	// different UID means that they are from an earlier cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator
 	BootstrappedForAnnotation = Prefix + "bootstrapped-for"
 
-	// ImportedAnnotation is set once a CephCluster has used the Secret as that of an external cluster.
+	// ImportedAnnotation is set once a CephCluster has used the Secret to connect to an external cluster.
 	// +on=Secret rook-ceph-mon +setBy=operator
 	ImportedAnnotation = Prefix + "imported"
 
-	// MonRepairAnnotation holds the unfinished subcommand of "kubectl castellan mons", and pauses all controllers of
-	// the cluster.
+	// MonRepairAnnotation names the subcommand of "kubectl castellan mons" that has not finished yet. It pauses all
+	// controllers of the cluster.
 	// +on=CephCluster +setBy=plugin
 	MonRepairAnnotation = Prefix + "mon-repair"
 
@@ -142,17 +145,18 @@ const (
 	// +on=CephCluster +setBy=plugin
 	MonRepairProgressAnnotation = Prefix + "mon-repair-progress"
 
-	// RestoringCephAnnotation keeps a new CephCluster from starting a cluster whose mons a restore has not brought back yet.
+	// RestoringCephAnnotation keeps a new CephCluster from starting the cluster until a restore has brought its mons
+	// back.
 	// +on=Secret rook-ceph-mon +setBy=plugin +see=operations/restore-without-backup.md
 	RestoringCephAnnotation = Prefix + "restoring-ceph"
 
-	// RestoringVolumesAnnotation keeps the cluster from the CSI drivers and from new bucket claims, until each volume and
-	// bucket that a restore has found is attached or skipped.
+	// RestoringVolumesAnnotation keeps the CSI drivers and new bucket claims from using the cluster, until each volume
+	// and bucket that a restore has found is attached or skipped.
 	// +on=Secret rook-ceph-mon +setBy=plugin +see=operations/restore-without-backup.md
 	RestoringVolumesAnnotation = Prefix + "restoring-volumes"
 
-	// StopStateAnnotation is "stopping" or "starting", a space, and the time at which that began. It pauses all other
-	// controllers of the cluster.
+	// StopStateAnnotation holds "stopping" or "starting", a space, and the time at which that began. It pauses all
+	// other controllers of the cluster.
 	// +on=CephCluster +setBy=operator
 	StopStateAnnotation = Prefix + "stop-state"
 
@@ -176,8 +180,8 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonStoppedForFailoverAnnotation = Prefix + "mon-stopped-for-failover"
 
-	// MoveMonAnnotation asks for a successor of the mon on another node, if it is "true". The operator removes it
-	// if the move fails.
+	// MoveMonAnnotation requests that the mon is replaced by one on another node, if it is "true". The operator removes
+	// the annotation if the move fails.
 	// +on=mon Deployment +setBy=user, plugin +see=operations/mons.md#move-a-mon
 	MoveMonAnnotation = Prefix + "move-mon"
 
@@ -185,13 +189,13 @@ const (
 	// +on=mon Deployment +setBy=operator
 	MonAdoptedAnnotation = Prefix + "mon-adopted"
 
-	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. It lists whether the daemon was already
-	// stopped or labelled do-not-reconcile.
+	// StoppedForRepairAnnotation marks a daemon that a repair has stopped. Its value records whether the daemon was
+	// already stopped or labeled do-not-reconcile before the repair.
 	// +on=Deployment +setBy=plugin
 	StoppedForRepairAnnotation = Prefix + "stopped-for-repair"
 
-	// DisruptionGrantAnnotation names the grant of the disruption budget for which evictions have just been
-	// disallowed.
+	// DisruptionGrantAnnotation names who has just been allowed to stop which daemons, and when. Writing it makes a
+	// concurrent eviction cause a conflict.
 	// +on=PodDisruptionBudget +setBy=operator
 	DisruptionGrantAnnotation = Prefix + "disruption-grant"
 
@@ -200,8 +204,8 @@ const (
 	// +on=PodDisruptionBudget +setBy=operator
 	RecoveredOSDsAnnotation = Prefix + "recovered-osds"
 
-	// DrainTurnAnnotation is the time at which cordoned nodes last had a turn to be drained, and the node if only
-	// one could be.
+	// DrainTurnAnnotation holds the time at which cordoned nodes were last given a turn to be drained. If only one node
+	// could be drained, its name follows.
 	// +on=PodDisruptionBudget +setBy=operator
 	DrainTurnAnnotation = Prefix + "drain-turn"
 
@@ -216,12 +220,12 @@ const (
 
 // Annotations that hold the state of rollouts, Jobs and other owned objects.
 const (
-	// AppliedHashAnnotation is the hash of the last applied configuration. It detects removed fields, which comparing
-	// desired fields with live ones cannot.
+	// AppliedHashAnnotation is the hash of the last applied configuration. It reveals that a field was removed, which a
+	// comparison of the desired fields with the live ones would miss.
 	// +on=every applied object +setBy=operator
 	AppliedHashAnnotation = Prefix + "applied-hash"
 
-	// UnreadableAnnotation gives a field that could not be decoded, and its problem.
+	// UnreadableAnnotation names a field that could not be decoded, and says why.
 	// +on=any object, in the operator's memory only +setBy=operator
 	UnreadableAnnotation = Prefix + "unreadable"
 
@@ -237,12 +241,12 @@ const (
 	// +on=Deployment, Job +setBy=operator
 	ImageAnnotation = Prefix + "image"
 
-	// AdmittedGenerationAnnotation is a generation written by the operator. In that generation, whatever differs from
-	// the applied object is the work of admission, and writing again is futile.
+	// AdmittedGenerationAnnotation is a generation that the operator wrote. While the Deployment has that generation,
+	// any difference from the applied object comes from admission, so the operator does not write again.
 	// +on=Deployment +setBy=operator
 	AdmittedGenerationAnnotation = Prefix + "admitted-generation"
 
-	// AdoptedAnnotation marks a Deployment whose pods are still those of a former operator.
+	// AdoptedAnnotation marks a Deployment whose pods still run as the previous operator created them.
 	// +on=Deployment +setBy=operator +public
 	AdoptedAnnotation = Prefix + "adopted"
 
@@ -254,7 +258,8 @@ const (
 	// +on=Deployment +setBy=operator
 	RolloutRepairedAnnotation = Prefix + "rollout-repaired-at"
 
-	// RolloutProvenAnnotation records that the OSD's new pod template has passed its soak, on this OSD or on another.
+	// RolloutProvenAnnotation records that the OSD's new pod template has run for the soak time, on this OSD or on
+	// another.
 	// +on=OSD Deployment +setBy=operator
 	RolloutProvenAnnotation = Prefix + "rollout-proven"
 
@@ -271,7 +276,7 @@ const (
 	// +on=RGW pod +setBy=operator
 	SyncRestartAnnotation = Prefix + "sync-restarted-at"
 
-	// InheritedImageAnnotation holds the image that the gateway group had under a former operator.
+	// InheritedImageAnnotation holds the image that the gateway group ran before Castellan adopted it.
 	// +on=NVMe-oF gateway Deployment +setBy=operator
 	InheritedImageAnnotation = Prefix + "inherited-image"
 
@@ -291,14 +296,14 @@ const (
 	// +on=cleanup Job +setBy=operator
 	RequestAnnotation = Prefix + "request"
 
-	// CheckTargetsAnnotation is the number of addresses that the pod tries.
+	// CheckTargetsAnnotation is the number of addresses that the pod tries to reach.
 	// +on=network check pod +setBy=operator
 	CheckTargetsAnnotation = Prefix + "targets"
 )
 
 // Annotations that hold the state of OSDs.
 const (
-	// OSDRecordAnnotation is the node's record of the OSD's disks, as JSON.
+	// OSDRecordAnnotation holds what the node has reported about the OSD's disks, as JSON.
 	// +on=OSD Deployment +setBy=operator
 	OSDRecordAnnotation = Prefix + "osd-record"
 
@@ -320,8 +325,8 @@ const (
 	// +on=OSD Deployment +setBy=operator
 	OSDOutSinceAnnotation = Prefix + "osd-out-since"
 
-	// SwappedDiskAnnotation holds the uuid of a dead OSD, a space, and the new disk for which its replacement has been
-	// requested. The operator does not request it again for that disk, so that a cancellation lasts.
+	// SwappedDiskAnnotation holds the UUID of a dead OSD, a space, and the new disk for which the operator has
+	// requested its replacement. The operator does not repeat the request for that disk, so that a user can cancel it.
 	// +on=OSD Deployment +setBy=operator
 	SwappedDiskAnnotation = Prefix + "swapped-disk"
 
@@ -329,8 +334,8 @@ const (
 	// +on=OSD Deployment +setBy=operator
 	ReplacementStateAnnotation = Prefix + "osd-replacement"
 
-	// ReplacedAnnotation holds the state of a replacement from when the Deployment is released to run on the new disk
-	// until the OSD is up.
+	// ReplacedAnnotation holds the state of a replacement in its last step: the Deployment may run on the new disk, but
+	// the OSD is not up yet.
 	// +on=OSD Deployment +setBy=operator
 	ReplacedAnnotation = Prefix + "osd-replaced"
 
@@ -346,16 +351,17 @@ const (
 	// +on=OSD Deployment +setBy=operator
 	ReplaceRefusedUUIDAnnotation = Prefix + "osd-replace-refused-uuid"
 
-	// DeploymentGenerationAnnotation is the generation of the OSD's Deployment. A later change of replicas may have
-	// reopened the mappings.
+	// DeploymentGenerationAnnotation is the generation of the OSD's Deployment when the Job was created. With another
+	// generation, the OSD may have run and reopened the mappings, so the Job's result is discarded.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	DeploymentGenerationAnnotation = Prefix + "deployment-generation"
 
-	// DeviceLostAnnotation identifies a Job that succeeds only if the old device is lost.
+	// DeviceLostAnnotation marks a Job that also checks that the old device is lost, and fails otherwise.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	DeviceLostAnnotation = Prefix + "device-lost"
 
-	// CheckedAttemptAnnotation identifies a Job that succeeds only if the new disk of the attempt with this number is usable.
+	// CheckedAttemptAnnotation holds the number of a replacement attempt. The Job also checks that this attempt's new
+	// disk is usable, and fails otherwise.
 	// +on=Job that closes an OSD's dm-crypt mappings +setBy=operator
 	CheckedAttemptAnnotation = Prefix + "checked-attempt"
 
@@ -375,7 +381,7 @@ const (
 	// +on=OSD pod +setBy=operator
 	PVCSizesAnnotation = Prefix + "pvc-sizes"
 
-	// KeyFingerprintAnnotation identifies the current key. Remove it to accept whatever key is stored.
+	// KeyFingerprintAnnotation identifies the current key. Remove the annotation to accept whatever key is stored.
 	// +on=Secret of an OSD's encryption key +setBy=operator +public
 	KeyFingerprintAnnotation = Prefix + "key-fingerprint"
 
@@ -388,14 +394,14 @@ const (
 	// +on=Secret of an OSD's encryption key +setBy=operator
 	KeyRejectedAnnotation = Prefix + "key-rejected"
 
-	// KeyOwnerAnnotation is the UID of the Secret that may rotate the key in its KMS. A copy of the Secret
-	// has another UID, and a Secret made for an existing key has no known owner. Remove it to make this Secret the
-	// owner.
+	// KeyOwnerAnnotation is the UID of the Secret that may rotate the key in its KMS. A copy of the Secret has another
+	// UID, and a Secret made for an existing key has no known owner, so neither rotates it. Remove the annotation to
+	// make this Secret the owner.
 	// +on=Secret of an OSD's encryption key +setBy=operator +public
 	KeyOwnerAnnotation = Prefix + "key-owner"
 
-	// DiscardPVCVersionAnnotation is the resourceVersion at which the PVC is about to be deleted. If the PVC remains
-	// with another, it may hold data again, and the request to discard the key is removed.
+	// DiscardPVCVersionAnnotation is the resourceVersion that the PVC had when the operator was about to delete it. If
+	// the PVC still exists with another version, it may hold data again, so the request to discard the key is removed.
 	// +on=Secret of an OSD's encryption key +setBy=operator
 	DiscardPVCVersionAnnotation = Prefix + "discard-pvc-version"
 )
@@ -407,8 +413,8 @@ const (
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
 	KeepDeletedAnnotation = Prefix + "keep-deleted-for"
 
-	// KeepDeletedLimitAnnotation limits the capacity of the class's deleted volumes that one namespace has. From
-	// there on, its new volumes are not protected. The default is "100Gi".
+	// KeepDeletedLimitAnnotation limits the total capacity of the class's deleted volumes per namespace. Once a
+	// namespace reaches the limit, its new volumes are not protected. The default is "100Gi".
 	// +on=StorageClass +setBy=user +see=guides/undelete.md
 	KeepDeletedLimitAnnotation = Prefix + "keep-deleted-limit"
 
@@ -421,7 +427,7 @@ const (
 	// +on=PersistentVolume +setBy=plugin
 	UndeletingAnnotation = Prefix + "undeleting"
 
-	// UndeletedFromAnnotation names the deleted PVC whose volume this one received, as namespace/name.
+	// UndeletedFromAnnotation names the deleted PVC whose volume this PVC received, as namespace/name.
 	// +on=PersistentVolumeClaim +setBy=plugin
 	UndeletedFromAnnotation = Prefix + "undeleted-from"
 )
@@ -438,8 +444,8 @@ const (
 	ClientProfilesAnnotation = Prefix + "client-profiles"
 
 	// BucketsAnnotation lists the buckets that may have the notification, as "namespace/store/bucket" separated by
-	// spaces. It outlasts a bucket claim and its label. Since users can edit it, it only leads to the removal of
-	// entries that point at their own topics.
+	// spaces. A bucket stays listed after its claim or the claim's label is gone. Users can edit the list, so the
+	// operator uses it only to remove notifications that point at their own topics.
 	// +on=CephBucketNotification +setBy=operator
 	BucketsAnnotation = Prefix + "buckets"
 
@@ -447,7 +453,8 @@ const (
 	// +on=Secret with S3 keys +setBy=operator
 	KeyRotatedAtAnnotation = Prefix + "key-rotated-at"
 
-	// StepDownAnnotation holds the ID of a period. The zone's gateways are stopped while it is the master in that period.
+	// StepDownAnnotation holds the ID of a period. While that period is current and the zone is its master, the zone's
+	// gateways are stopped.
 	// +on=CephObjectZone +setBy=plugin, operator, user
 	StepDownAnnotation = Prefix + "step-down"
 
@@ -460,7 +467,8 @@ const (
 	// +on=CephObjectZone +setBy=plugin
 	SuccessorAnnotation = Prefix + "successor"
 
-	// BucketForAnnotation is followed by the UID of a bucket claim. It names a retained bucket that this claim may take over.
+	// BucketForAnnotation is a prefix, to which the UID of a bucket claim is appended. The value names a retained
+	// bucket that this claim may take over.
 	// +on=StorageClass +setBy=user +see=guides/object-users.md
 	BucketForAnnotation = Prefix + "bucket-for-"
 )

@@ -18,7 +18,7 @@ const (
 	ComponentCephx        = "cephx"
 )
 
-// Components returns all components. Later ones usually wait for earlier ones.
+// Components returns all components. A component usually depends on those before it.
 func Components() []string {
 	return []string{
 		ComponentLifecycle, ComponentMon, ComponentMgr, ComponentProvisioning, ComponentOSD, ComponentCSI, ComponentConfig, ComponentNetwork,

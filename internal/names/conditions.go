@@ -10,7 +10,8 @@ const (
 	// +on=every kind but ObjectBucket +polarity=info
 	ConditionProgressing = "Progressing"
 
-	// ConditionDegraded is True while a cluster needs attention, only some of a store's gateways are ready, or its Vault fails.
+	// ConditionDegraded is True while a cluster needs attention. On a store, it is True while only some gateways are
+	// ready or its Vault fails.
 	// +on=CephCluster, CephObjectStore +polarity=problem
 	ConditionDegraded = "Degraded"
 
@@ -28,7 +29,7 @@ const (
 	ConditionSettingsIgnored = "SettingsIgnored"
 
 	// ConditionOperatorConflict is present while Rook or ceph-csi-operator still runs, or the release of Rook or Ceph
-	// cannot be adopted, so that Castellan changes nothing.
+	// cannot be adopted. Castellan changes nothing meanwhile.
 	// +on=CephCluster, Driver +polarity=problem +see=getting-started/migrate-from-rook.md#3-verify
 	ConditionOperatorConflict = "OperatorConflict"
 
@@ -57,11 +58,11 @@ const (
 	// +on=CephCluster +polarity=healthy +cluster=degrades
 	ConditionMgrModulesConfigured = "MgrModulesConfigured"
 
-	// ConditionMgrUnschedulable is present while a mgr has no node.
+	// ConditionMgrUnschedulable is present while a mgr cannot be scheduled on any node.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMgrUnschedulable = "MgrUnschedulable"
 
-	// ConditionMgrUnresponsive is present while the mons call a mgr active that does not answer the operator.
+	// ConditionMgrUnresponsive is present while the mgr that the mons list as active does not answer the operator.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=operations/troubleshooting.md#a-mgr-or-mds-hangs
 	ConditionMgrUnresponsive = "MgrUnresponsive"
 
@@ -78,25 +79,28 @@ const (
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=guides/undelete.md
 	ConditionVolumeRetentionFailing = "VolumeRetentionFailing"
 
-	// ConditionVolumeRetentionLimited names the namespaces that have so many deleted volumes that their new ones are
-	// not protected.
+	// ConditionVolumeRetentionLimited names the namespaces that have reached their limit of deleted volumes, so that
+	// their new volumes are not protected.
 	// +on=CephCluster +polarity=problem +see=guides/undelete.md
 	ConditionVolumeRetentionLimited = "VolumeRetentionLimited"
 
-	// ConditionMonEndpointsDeleted is present while only a finalizer keeps the ConfigMap with the mon endpoints.
+	// ConditionMonEndpointsDeleted is present while the ConfigMap with the mon endpoints has been deleted and only a
+	// finalizer keeps it.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionMonEndpointsDeleted = "MonEndpointsDeleted"
 
-	// ConditionIdentityDeleted is present while only a finalizer keeps the Secret with the cluster's identity.
+	// ConditionIdentityDeleted is present while the Secret with the cluster's identity has been deleted and only a
+	// finalizer keeps it.
 	// +on=CephCluster +polarity=problem +cluster=degrades
 	ConditionIdentityDeleted = "IdentityDeleted"
 
-	// ConditionMonMoveHeld is present while a mon that should move stays, because a move has failed, it was
-	// adopted like this, or rollouts are paused.
+	// ConditionMonMoveHeld is present while a mon should move to satisfy the spec but stays where it is. Either a move
+	// has failed, the mon was adopted in that place, or rollouts are paused.
 	// +on=CephCluster +polarity=problem +see=operations/mons.md#move-a-mon
 	ConditionMonMoveHeld = "MonMoveHeld"
 
-	// ConditionMonVolumeRefused is present while a volumeClaimTemplate of the mons has a StorageClass of their own cluster.
+	// ConditionMonVolumeRefused is present while the mons' volumeClaimTemplate names a StorageClass that this same
+	// cluster backs.
 	// +on=CephCluster +polarity=problem +cluster=degrades +see=reference/mons.md#volumes
 	ConditionMonVolumeRefused = "MonVolumeRefused"
 
@@ -109,7 +113,7 @@ const (
 	ConditionMonMessengerV1 = "MonMessengerV1"
 
 	// ConditionCSIConnected is False while the CSI CRDs are missing, the driver of a StorageClass is missing or has
-	// failed, or read affinity is withheld.
+	// failed, or the operator leaves the requested read affinity off.
 	// +on=CephCluster +polarity=healthy +cluster=degrades
 	ConditionCSIConnected = "CSIConnected"
 
@@ -169,7 +173,8 @@ const (
 	// +on=CephCluster +polarity=healthy +see=guides/osds-on-pvcs.md#troubleshooting
 	ConditionDeviceSetsApplied = "DeviceSetsApplied"
 
-	// ConditionOSDSettingsPending lists the parts of spec.storage that existing OSDs do not get, and what would apply each.
+	// ConditionOSDSettingsPending lists the settings in spec.storage that are not applied to existing OSDs, and how to
+	// apply each.
 	// +on=CephCluster +polarity=info +see=guides/osd-provisioning.md#edits-and-existing-osds
 	ConditionOSDSettingsPending = "OSDSettingsPending"
 
@@ -187,7 +192,7 @@ const (
 	// +on=CephCluster +polarity=info
 	ConditionCSIDriversInstalled = "CSIDriversInstalled"
 
-	// ConditionCSIPriorKeysInUse is present while mounts keep more old CSI keys than keepPriorKeyCountMax.
+	// ConditionCSIPriorKeysInUse is present while mounts still use more old CSI keys than keepPriorKeyCountMax allows.
 	// +on=CephCluster +polarity=info +see=operations/key-rotation.md#csi
 	ConditionCSIPriorKeysInUse = "CSIPriorKeysInUse"
 
@@ -196,21 +201,23 @@ const (
 	// +on=CephCluster +polarity=info +see=operations/stop-and-start.md
 	ConditionStopped = "Stopped"
 
-	// ConditionNodeMaintenance is True once the OSDs of the nodes in maintenance have the flag noout. It is False until
-	// then and while the flag is yet to be cleared, and otherwise absent.
+	// ConditionNodeMaintenance is True once the OSDs of the nodes in maintenance have the flag noout. It is False while
+	// the flag has yet to be set or cleared, and otherwise absent.
 	// +on=CephCluster +polarity=info +see=operations/stop-and-start.md#keep-a-node-down-for-longer
 	ConditionNodeMaintenance = "NodeMaintenance"
 
-	// ConditionCephReleaseOld is present while the cluster, or its provider, runs a Ceph release that gets no more fixes.
+	// ConditionCephReleaseOld is present while the cluster, even an external one, runs a Ceph release that gets no more
+	// fixes.
 	// +on=CephCluster +polarity=problem +see=reference/ceph-versions.md
 	ConditionCephReleaseOld = "CephReleaseOld"
 
-	// ConditionCephImagePinned is present while the image in the spec is only the Helm chart's default, so that the
-	// cluster keeps its own.
+	// ConditionCephImagePinned is present while the cluster keeps its current image, because the image in the spec is
+	// only the Helm chart's default.
 	// +on=CephCluster +polarity=info +see=reference/charts.md#the-ceph-version
 	ConditionCephImagePinned = "CephImagePinned"
 
-	// ConditionConnected is True while an external cluster is reachable. Its only components are lifecycle and csi.
+	// ConditionConnected is True while an external cluster is reachable. Such a cluster has only the components
+	// lifecycle and csi.
 	// +on=CephCluster +polarity=healthy +see=guides/external-cluster.md
 	ConditionConnected = "Connected"
 
@@ -225,8 +232,8 @@ const (
 	// +on=kinds with pools +polarity=problem
 	ConditionPlacementPending = "PlacementPending"
 
-	// ConditionRedundancyReduced is present while the CRUSH map cannot separate all replicas, or a pool has size 1
-	// without requireSafeReplicaSize set to false, or has min_size 1 without asking for it in its parameters.
+	// ConditionRedundancyReduced is present while the CRUSH map cannot separate all replicas. It is also present while
+	// a pool has size 1 without requireSafeReplicaSize set to false, or min_size 1 without that in its parameters.
 	// +on=kinds with pools +polarity=problem
 	ConditionRedundancyReduced = "RedundancyReduced"
 
@@ -234,13 +241,13 @@ const (
 	// +on=kinds with pools +polarity=problem
 	ConditionAutoscalerBlocked = "AutoscalerBlocked"
 
-	// ConditionPoolDeletionIsBlocked is True while a deleted pool still holds data. DeletionIsBlocked reports the
-	// problem.
+	// ConditionPoolDeletionIsBlocked is True while a deleted pool still holds data. It is only informational, because
+	// DeletionIsBlocked reports the problem.
 	// +on=CephBlockPool +polarity=info
 	ConditionPoolDeletionIsBlocked = "PoolDeletionIsBlocked"
 
-	// ConditionRadosNamespaceDeletionIsBlocked is True while a deleted RADOS namespace still holds data.
-	// DeletionIsBlocked reports the problem.
+	// ConditionRadosNamespaceDeletionIsBlocked is True while a deleted RADOS namespace still holds data. It is only
+	// informational, because DeletionIsBlocked reports the problem.
 	// +on=CephBlockPoolRadosNamespace +polarity=info
 	ConditionRadosNamespaceDeletionIsBlocked = "RadosNamespaceDeletionIsBlocked"
 
@@ -256,12 +263,12 @@ const (
 
 // Conditions of object storage and CSI.
 const (
-	// ConditionSynced is True while the zone and the other zones of its group lag under a minute behind each other. It is
-	// absent if there are none, and does not affect Ready.
+	// ConditionSynced is True while the zone and the other zones of its group are less than a minute behind each other.
+	// It is absent if there are no other zones, and does not affect Ready.
 	// +on=CephObjectZone +polarity=healthy
 	ConditionSynced = "Synced"
 
-	// ConditionRotatingKeys says what the rotation of the realm's keys waits for. It is absent otherwise.
+	// ConditionRotatingKeys is present while a rotation of the realm's keys is waiting, and says for what.
 	// +on=CephObjectZone +polarity=info
 	ConditionRotatingKeys = "RotatingKeys"
 
@@ -269,7 +276,8 @@ const (
 	// +on=ObjectBucket +polarity=healthy +see=reference/invalid-objects.md
 	ConditionReadable = "Readable"
 
-	// ConditionAvailable is True while the driver runs. Ready is also True if it is not meant to run.
+	// ConditionAvailable is True while the driver runs. Unlike Ready, it is not True for a driver that is not meant to
+	// run.
 	// +on=CephCOSIDriver +polarity=healthy
 	ConditionAvailable = "Available"
 
@@ -277,8 +285,8 @@ const (
 	// +on=ClientProfileMapping +polarity=healthy
 	ConditionConsistent = "Consistent"
 
-	// ConditionDriverSupported is False if an RBD driver of the namespace is too old to use the destination, and
-	// Unknown if there is none or its image tags do not tell.
+	// ConditionDriverSupported is False if an RBD driver of the namespace is too old to use the destination. It is
+	// Unknown if there is no RBD driver, or its image tags do not show the version.
 	// +on=ClientProfileReplication +polarity=info +see=guides/csi-replication.md#driver-versions
 	ConditionDriverSupported = "DriverSupported"
 

@@ -29,19 +29,20 @@ type Daemon struct {
 	Type DaemonType
 	// Container names the first container of the pod, which runs the daemon.
 	Container string
-	// Core types are upgraded before all others, in the order of Daemons.
+	// Core marks the types that are upgraded before all others, in the order of Daemons.
 	Core bool
-	// Monitored types get a crash collector and an exporter on their nodes.
+	// Monitored marks the types whose nodes get a crash collector and an exporter.
 	Monitored bool
 
-	// OwnerKind and OwnerResource identify the child resource that runs the daemon. They and the fields below
-	// are empty for the CephCluster's own daemons, whose Type is their key in spec.placement and spec.resources.
+	// OwnerKind and OwnerResource are the kind and the plural of the resource that runs the daemon, such as
+	// CephFilesystem for an MDS. They and the exported fields below are empty for the CephCluster's own daemons, whose
+	// Type is their key in spec.placement and spec.resources.
 	OwnerKind, OwnerResource string
 	// OwnerLabel is the pod label with the owner's name. It is empty if a cluster has only one owner.
 	OwnerLabel string
 	// Spec is the path of the owner's field that holds placement and resources.
 	Spec string
-	// OwnImage means that this field also has an image, which replaces the cluster's.
+	// OwnImage means that the field at Spec also has an image, which replaces the cluster's.
 	OwnImage bool
 	// Probes names the owner's fields that configure the probes, for messages.
 	Probes string
@@ -52,6 +53,7 @@ type Daemon struct {
 
 const appPrefix = "rook-ceph-"
 
+// daemons is the table of daemon types. The order of the Core rows is the upgrade order.
 var daemons = []Daemon{
 	{Type: Mon, Container: "mon", Core: true, Monitored: true},
 	{Type: Mgr, Container: "mgr", Core: true, Monitored: true},
@@ -107,7 +109,7 @@ func DaemonOfApp(app string) Daemon {
 	return findDaemon(func(d Daemon) bool { return ok && cmp.Or(d.label, string(d.Type)) == label })
 }
 
-// DaemonOfOwner returns the row of the daemons that a kind of child resource runs, or the zero Daemon.
+// DaemonOfOwner returns the row of the daemons that a kind such as CephFilesystem runs, or the zero Daemon.
 func DaemonOfOwner(kind string) Daemon {
 	return findDaemon(func(d Daemon) bool { return kind != "" && d.OwnerKind == kind })
 }

@@ -16,6 +16,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// Most tests here scan the repository, to check that keys, metrics and condition types are declared only in this package.
+
 var (
 	repository = os.DirFS("../..")
 	ownKey     = regexp.MustCompile(`([a-z]+\.)?` + regexp.QuoteMeta(Prefix) + `[a-z-]*[a-z]`)
@@ -44,6 +46,7 @@ func eachFile(t *testing.T, visit func(name string, content []byte), dirs ...str
 	}
 }
 
+// isString reports whether e is a string literal that is not empty.
 func isString(e ast.Expr) bool {
 	literal, ok := e.(*ast.BasicLit)
 	return ok && literal.Kind == token.STRING && literal.Value != `""`
@@ -72,6 +75,7 @@ func conditionTypes(node ast.Node) (types []ast.Expr) {
 			}
 		}
 	case *ast.CallExpr:
+		// The last argument of these functions is a condition type.
 		takesType := []string{"FindCondition", "IsConditionTrue", "FindStatusCondition", "IsStatusConditionTrue", "SharedReport"}
 		if slices.Contains(takesType, lastName(n.Fun)) {
 			types = append(types, n.Args[len(n.Args)-1])
@@ -133,6 +137,7 @@ func TestNamesAreDeclaredOnlyHere(t *testing.T) {
 	}, "cmd", "internal")
 }
 
+// This checks the scanner itself, so that TestNamesAreDeclaredOnlyHere cannot pass by finding nothing.
 func TestStrayNamesAreFound(t *testing.T) {
 	for _, declaration := range []string{
 		`const key = "castellan.ceph.io/new"`,
@@ -147,7 +152,7 @@ func TestStrayNamesAreFound(t *testing.T) {
 		`var r = kit.SharedReport("NewReady")`,
 	} {
 		if found := strayNames(t, "p.go", []byte("package p\n"+declaration)); len(found) != 1 {
-			t.Errorf("%s: found %q", declaration, found)
+			t.Errorf("%s: strayNames = %q, want one finding", declaration, found)
 		}
 	}
 }
@@ -196,12 +201,16 @@ func TestDocsAndChartsUseDeclaredKeys(t *testing.T) {
 }
 
 func TestIsProblem(t *testing.T) {
-	for conditionType, want := range map[string]metav1.ConditionStatus{
-		ConditionReady: metav1.ConditionFalse, ConditionSettingsIgnored: metav1.ConditionTrue, ConditionProgressing: "", "Foreign": metav1.ConditionFalse,
+	for conditionType, problemStatus := range map[string]metav1.ConditionStatus{
+		ConditionReady:           metav1.ConditionFalse,
+		ConditionSettingsIgnored: metav1.ConditionTrue,
+		ConditionProgressing:     "",                    // never a problem
+		"Foreign":                metav1.ConditionFalse, // not declared in this package
 	} {
 		for _, status := range []metav1.ConditionStatus{metav1.ConditionTrue, metav1.ConditionFalse, metav1.ConditionUnknown} {
-			if got := IsProblem(conditionType, status); got != (status == want) {
-				t.Errorf("IsProblem(%s, %s) = %v", conditionType, status, got)
+			want := status == problemStatus
+			if got := IsProblem(conditionType, status); got != want {
+				t.Errorf("IsProblem(%s, %s) = %v, want %v", conditionType, status, got, want)
 			}
 		}
 	}

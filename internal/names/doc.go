@@ -7,7 +7,7 @@
 //
 //	+on=        the objects that carry it
 //	+setBy=     for a key: user, operator, plugin or chart, or several of them
-//	+public     for a key that users do not set, but read or remove: it is in their reference too
+//	+public     for a key that users do not set, but read or remove; it puts the key into the users' reference
 //	+polarity=  for a condition: healthy if False is a problem, problem if True is one, info if neither is
 //	+cluster=   optionally, for a condition of a CephCluster: degrades; see Degrading
 //	+see=       optionally, a page below docs/

@@ -8,10 +8,11 @@ import (
 )
 
 // PluginFieldManager is the field manager of the kubectl plugin, and of the kubectl commands that the guides and
-// remedies give. At each sync, a Flux Kustomization removes the fields of all managers whose names begin with "kubectl".
+// remedies give. kubectl's default would not do: at each sync, a Flux Kustomization removes the fields of all
+// managers whose names begin with "kubectl".
 const PluginFieldManager = "castellan-plugin"
 
-// FieldManagerFlag is the flag with which the change of a kubectl command survives a sync. See PluginFieldManager.
+// FieldManagerFlag makes the change of a kubectl command survive a sync by Flux. See PluginFieldManager.
 const FieldManagerFlag = "--field-manager=" + PluginFieldManager
 
 // HelmRelease returns the HelmRelease of Flux that has applied obj, and false if there is none.

@@ -2,12 +2,13 @@ package names
 
 // Labels.
 const (
-	// OwnedLabel is "true". Caches of Secrets, ConfigMaps and other common kinds select by it. It is never part of a
-	// pod template, so it restarts nothing.
+	// OwnedLabel is "true" on the operator's objects. Its caches of Secrets, ConfigMaps and other common kinds select
+	// by the label. It is never part of a pod template, so it restarts nothing.
 	// +on=every applied or created object +setBy=operator
 	OwnedLabel = Prefix + "owned"
 
-	// AnchorLabel holds the kind of the resource whose owned objects the anchor keeps until its teardown has finished.
+	// AnchorLabel holds the kind of the resource that the anchor belongs to. An anchor co-owns a resource's objects, so
+	// that they are kept until its teardown has finished.
 	// +on=anchor ConfigMap +setBy=operator
 	AnchorLabel = Prefix + "anchor"
 
@@ -15,13 +16,13 @@ const (
 	// +on=CephCluster +setBy=chart
 	ChartLabel = Prefix + "chart"
 
-	// RolloutStepLabel numbers the batch that restarted the daemon. It and the rollout's annotations are removed once
-	// no daemon is outdated and this one is back.
+	// RolloutStepLabel numbers the batch that restarted the daemon. The label and the rollout's annotations are removed
+	// once no daemon is outdated and this one is back.
 	// +on=Deployment +setBy=operator
 	RolloutStepLabel = Prefix + "rollout-step"
 
-	// WritesDisksLabel is the node's hostname label. Such a Job is created only while its namespace has no other for
-	// that node.
+	// WritesDisksLabel holds the value of the node's hostname label. Such a Job is created only while its namespace has
+	// no other such Job for that node.
 	// +on=Job that writes to a node's disks, and its pods +setBy=operator
 	WritesDisksLabel = Prefix + "writes-disks"
 
@@ -61,21 +62,22 @@ const (
 	// +on=CSI driver pod that serves liveness metrics +setBy=operator
 	CSIMetricsLabel = Prefix + "csi-metrics"
 
-	// NodeRecordLabel is "clients" on the record of a node's Ceph clients, and "fence" on that of its fence.
+	// NodeRecordLabel is "clients" on the ConfigMap that records a node's Ceph clients, and "fence" on the one that
+	// records its fence.
 	// +on=ConfigMap +setBy=operator +see=operations/lost-node.md
 	NodeRecordLabel = Prefix + "node-record"
 
-	// RetentionLabel is how long the volume is kept after its PVC is deleted. Remove it from the volume of a deleted PVC
-	// to keep that for good.
+	// RetentionLabel is how long the volume is kept after its PVC is deleted. To keep the volume of a deleted PVC for
+	// good, remove the label.
 	// +on=PersistentVolume +setBy=operator +public +see=guides/undelete.md
 	RetentionLabel = Prefix + "retention"
 
-	// DeletedPVCLabel is the UID of the PVC at whose deletion the operator changed the reclaim policy from Delete to
-	// Retain. No other volume expires.
+	// DeletedPVCLabel is the UID of the deleted PVC for which the operator changed the reclaim policy from Delete to
+	// Retain. Only volumes with this label expire.
 	// +on=PersistentVolume +setBy=operator +see=guides/undelete.md
 	DeletedPVCLabel = Prefix + "deleted-pvc"
 
-	// RecreatingLabel names the controller that creates the object again from this copy.
+	// RecreatingLabel names the controller that will recreate the deleted object from this copy.
 	// +on=Secret with the copy of a deleted Secret or ConfigMap +setBy=operator
 	RecreatingLabel = Prefix + "recreating"
 

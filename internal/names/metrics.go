@@ -8,19 +8,21 @@ type Metric struct {
 	Labels []string
 }
 
+// metrics collects every metric while the package's variables are initialized.
 var metrics []Metric
 
 // Metrics returns all metrics, in the order of their declaration.
 func Metrics() []Metric { return metrics }
 
+// metric declares a metric and adds it to metrics. kind is its Type.
 func metric(kind, name, help string, labels ...string) Metric {
 	m := Metric{Name: "castellan_" + name, Help: help, Type: kind, Labels: labels}
 	metrics = append(metrics, m)
 	return m
 }
 
-// statusMetric declares a gauge about the resources of a namespace. The label is not "namespace", which
-// Prometheus sets to the operator's.
+// statusMetric declares a gauge about the resources of a namespace. Its first label is cluster_namespace, because
+// Prometheus sets the label "namespace" to the operator's own namespace.
 func statusMetric(name, help string, labels ...string) Metric {
 	return metric("gauge", name, help, append([]string{"cluster_namespace"}, labels...)...)
 }
@@ -44,7 +46,7 @@ var (
 	MetricDiskFailing = statusMetric("disk_failing",
 		"1 for each OSD on a disk in a CephCluster's status.diskHealth.failing.", "name", "ceph_daemon", "hostname", "serial", "slot")
 	MetricBackupStale = statusMetric("backup_stale",
-		"1 if the latest scheduled backup is missing or stale, and 0 if it is current. It is absent while they are off.", "name")
+		"1 if the latest scheduled backup is missing or stale, and 0 if it is current. It is absent while backups are off.", "name")
 	MetricMirrorUnprotected = statusMetric("mirror_unprotected",
 		"1 for each mirrored pool, RADOS namespace, filesystem or zone that lacks a recent copy, unless a first copy is making progress.",
 		"kind", "name", "reason")

@@ -15,8 +15,9 @@ import (
 
 // This file builds owner references, and names and label values that fit Kubernetes limits.
 
-// CopySecretType is the type of a Secret that holds a deleted object until it is recreated. The COSI driver may create
-// Opaque Secrets with any label, and must not get the operator to create a ServiceAccount token from one.
+// CopySecretType is the type of a Secret that holds the copy of a deleted object until the object is recreated. A
+// label would not be enough to mark such a copy: the COSI driver may create Opaque Secrets with any label, and
+// could forge a copy from which the operator creates a ServiceAccount token.
 const CopySecretType = Prefix + "copy"
 
 // BucketProvisioner is the provisioner of a StorageClass for bucket claims. A namespace or another prefix may precede it, with a dot.
@@ -36,9 +37,8 @@ func Hash(s string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// Fit formats name into format ("rook-ceph-osd-prepare-%s"). If the result is longer
-// than max, the hash of name takes its place. It is stable: the same name always
-// gives the same result.
+// Fit puts name into a format such as "rook-ceph-osd-prepare-%s". If the result is longer than max, it uses the
+// hash of name instead. The same name always gives the same result.
 func Fit(format, name string, max int) string {
 	if s := fmt.Sprintf(format, name); len(s) <= max {
 		return s
@@ -83,8 +83,8 @@ func CoOwner(obj metav1.Object, gvk schema.GroupVersionKind) metav1.OwnerReferen
 	return ref
 }
 
-// Anchor returns the name of the ConfigMap that co-owns a resource's objects until its teardown is
-// complete. It does not depend on the UID, so that a recreated resource adopts them.
+// Anchor returns the name of the ConfigMap that co-owns a resource's objects until its teardown is complete. The
+// name does not depend on the resource's UID, so that a recreated resource adopts the objects.
 func Anchor(kind, name string) string {
 	return Fit("castellan-anchor-"+strings.ToLower(kind)+"-%s", name, validation.DNS1123SubdomainMaxLength)
 }
@@ -100,7 +100,8 @@ func OwnedBy(obj metav1.Object, kind string, owner metav1.Object) bool {
 	})
 }
 
-// ValidKey reports whether a PVC, or an object of another kind with the usual rules, can have this namespace and name.
+// ValidKey reports whether key is a valid namespace and name for a PVC, or for another kind whose names are DNS
+// subdomains.
 func ValidKey(key types.NamespacedName) bool {
 	return len(validation.IsDNS1123Label(key.Namespace)) == 0 && len(validation.IsDNS1123Subdomain(key.Name)) == 0
 }

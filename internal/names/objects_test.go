@@ -14,8 +14,9 @@ import (
 
 func TestHash(t *testing.T) {
 	// printf "" | sha256sum | cut -c1-32
-	if got := names.Hash(""); got != "e3b0c44298fc1c149afbf4c8996fb924" {
-		t.Errorf("got %s", got)
+	const want = "e3b0c44298fc1c149afbf4c8996fb924"
+	if got := names.Hash(""); got != want {
+		t.Errorf("Hash of the empty string = %s, want %s", got, want)
 	}
 }
 
@@ -42,14 +43,16 @@ func TestLabelValue(t *testing.T) {
 			t.Errorf("%q: got %q, want %q", in, got, want)
 		}
 	}
+
+	// Values that are too long are shortened, and must stay valid and distinct.
 	seen := map[string]string{}
 	for _, in := range []string{strings.Repeat("a", 64), strings.Repeat("a", 65), strings.Repeat("a", 54) + "-" + strings.Repeat("b", 30), strings.Repeat("ü", 70)} {
 		got := names.LabelValue(in)
 		if errs := validation.IsValidLabelValue(got); len(errs) > 0 {
-			t.Errorf("%q: %v", got, errs)
+			t.Errorf("%q is no valid label value: %v", got, errs)
 		}
 		if other, ok := seen[got]; ok {
-			t.Errorf("%q and %q give the same", in, other)
+			t.Errorf("%q and %q both give %q, want different values", in, other, got)
 		}
 		seen[got] = in
 	}

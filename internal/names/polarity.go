@@ -6,15 +6,19 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// polarity says which status of a condition is a problem.
+// polarity says which status of a condition is a problem. A condition with the marker "healthy" has a problem when
+// it is False. That is the default in IsProblem, so it needs no constant.
 type polarity string
 
 const (
+	// polarityProblem means that True is the problem.
 	polarityProblem polarity = "problem"
-	polarityInfo    polarity = "info"
+	// polarityInfo means that no status is a problem.
+	polarityInfo polarity = "info"
 )
 
-// condition holds the markers of a condition type.
+// condition holds the markers of a condition type. The table conditions in zz_generated.go has one for each
+// constant in conditions.go.
 type condition struct {
 	name     string
 	polarity polarity

@@ -42,8 +42,8 @@ const (
 	// +on=PVC, prepare Job, Deployment and pod of an OSD +setBy=operator
 	DeviceSetLabel = "ceph.rook.io/DeviceSet"
 
-	// DeviceSetPVCIDLabel is the device set, the template and the index, joined by dashes. A PVC without it is not the
-	// operator's.
+	// DeviceSetPVCIDLabel is the device set, the template and the index, joined by dashes. The operator does not manage
+	// a PVC without it.
 	// +on=PVC of an OSD +setBy=operator
 	DeviceSetPVCIDLabel = "ceph.rook.io/DeviceSetPVCId"
 
@@ -63,8 +63,8 @@ const (
 	// +on=Secret rook-ceph-mon, ConfigMap rook-ceph-mon-endpoints +setBy=operator
 	DisasterProtectionFinalizer = "ceph.rook.io/disaster-protection"
 
-	// CephClusterFinalizer keeps the cluster until its teardown has finished. The other kinds of the group that need
-	// one have a finalizer of the same form.
+	// CephClusterFinalizer keeps the cluster until its teardown has finished. Other kinds of the group that need a
+	// finalizer have one of the same form.
 	// +on=CephCluster +setBy=operator
 	CephClusterFinalizer = "cephcluster.ceph.rook.io"
 )
