@@ -75,7 +75,7 @@ func nearest(key string, known []string) string {
 	fold := func(s string) string { return strings.ToLower(plain.Replace(s)) }
 
 	best := ""
-	bestDistance := 3
+	bestDistance := 3 // one more than the two edits that are allowed
 	for _, k := range known {
 		if d := distance(fold(key), fold(k)); d < bestDistance {
 			best = k
@@ -85,8 +85,8 @@ func nearest(key string, known []string) string {
 	return best
 }
 
-// distance returns the number of letters to insert, delete or replace between two words
-// (Levenshtein).
+// distance returns the Levenshtein distance: the number of letters to insert, delete or replace to turn a into b.
+// It keeps only one row of the usual table.
 func distance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
@@ -127,12 +127,14 @@ const maxQuantity = 40
 
 var hugeExponent = regexp.MustCompile(`[eE][+-]?\d{3}`)
 
-// ExtremeQuantity reports whether text must not be parsed as a quantity: 1e-999999999 would take hours.
+// ExtremeQuantity reports whether text is too long, or has too large an exponent, to be parsed as a quantity.
+// Parsing 1e-999999999 would take hours.
 func ExtremeQuantity(text string) bool {
 	return len(text) > maxQuantity || hugeExponent.MatchString(text)
 }
 
-// Whole returns a quantity's value if it is a whole number that fits, as 1.5Gi is and 100m is not.
+// Whole returns a quantity's value if it is a whole number that fits an int64. For example, 1.5Gi is whole and 100m
+// is not.
 func Whole(q resource.Quantity) (n int64, ok bool) {
 	if math.Abs(q.AsApproximateFloat64()) >= math.MaxInt64 { // exact arithmetic on 1e999999999 would not end
 		return 0, false
@@ -153,9 +155,9 @@ func Float(value string, lo, hi float64) (f float64, problem string) {
 	return f, ""
 }
 
-// IsCrushName reports whether Ceph accepts s as the name of a CRUSH bucket, type or device class:
-// letters, digits, '_', '.' and '-' (and '~' for the part of a root with one device class), not
-// starting with '-'.
+// IsCrushName reports whether Ceph accepts s as the name of a CRUSH bucket, type or device class. Such a name
+// consists of letters, digits, '_', '.' and '-', and does not start with '-'. '~' is allowed too, for a shadow root
+// such as default~ssd.
 func IsCrushName(s string) bool {
 	if s == "" || s[0] == '-' {
 		return false

@@ -22,22 +22,31 @@ func TestUnknownKey(t *testing.T) {
 }
 
 func TestIntAndFloat(t *testing.T) {
-	for value, good := range map[string]bool{"1": true, "10": true, "0": false, "11": false, "": false, "1.5": false, "0x5": false, " 5": false, "99999999999999999999": false} {
-		if _, problem := Int(value, 1, 10); (problem == "") != good {
-			t.Errorf("Int(%q): %q", value, problem)
+	for value, valid := range map[string]bool{
+		"1": true, "10": true,
+		"0": false, "11": false, "": false, "1.5": false, "0x5": false, " 5": false, "99999999999999999999": false,
+	} {
+		if _, problem := Int(value, 1, 10); (problem == "") != valid {
+			t.Errorf("Int(%q) has the problem %q, want valid = %v", value, problem, valid)
 		}
 	}
-	for value, good := range map[string]bool{"0": true, "1": true, ".5": true, "1e-3": true, "1.01": false, "-0.1": false, "nan": false, "inf": false, "": false, "a": false} {
-		if f, problem := Float(value, 0, 1); (problem == "") != good || math.IsNaN(f) && good {
-			t.Errorf("Float(%q): %q", value, problem)
+	for value, valid := range map[string]bool{
+		"0": true, "1": true, ".5": true, "1e-3": true,
+		"1.01": false, "-0.1": false, "nan": false, "inf": false, "": false, "a": false,
+	} {
+		if f, problem := Float(value, 0, 1); (problem == "") != valid || math.IsNaN(f) && valid {
+			t.Errorf("Float(%q) = %v with the problem %q, want valid = %v", value, f, problem, valid)
 		}
 	}
 }
 
 func TestIsCrushName(t *testing.T) {
-	for name, want := range map[string]bool{"default": true, "default~ssd": true, "a.b-c_d": true, "": false, "-a": false, "a b": false, "a/b": false, "ä": false, "a\n": false} {
+	for name, want := range map[string]bool{
+		"default": true, "default~ssd": true, "a.b-c_d": true,
+		"": false, "-a": false, "a b": false, "a/b": false, "ä": false, "a\n": false,
+	} {
 		if got := IsCrushName(name); got != want {
-			t.Errorf("IsCrushName(%q) = %v", name, got)
+			t.Errorf("IsCrushName(%q) = %v, want %v", name, got, want)
 		}
 	}
 }

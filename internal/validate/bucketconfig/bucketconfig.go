@@ -43,10 +43,9 @@ const (
 
 // Config is a parsed bucket configuration. A zero value means unset.
 type Config struct {
-	// MaxObjects and MaxSize (bytes) limit everything that the user of the claim owns. nil: no
-	// limit.
+	// MaxObjects and MaxSize (bytes) limit everything that the user of the claim owns. Nil means no limit.
 	MaxObjects, MaxSize *int64
-	// BucketMaxObjects and BucketMaxSize (bytes) limit the bucket. nil: no limit.
+	// BucketMaxObjects and BucketMaxSize (bytes) limit the bucket. Nil means no limit.
 	BucketMaxObjects, BucketMaxSize *int64
 	// BucketPolicy is the policy of the bucket, JSON as S3 accepts it.
 	BucketPolicy string
@@ -100,8 +99,9 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 			continue
 		}
 
+		// A policy is not trimmed, because the gateway stores its text as it is, including the final line break of a YAML block.
 		if key == BucketPolicy {
-			value = config[key] // the gateway stores the text as it is, with the line break of a YAML block
+			value = config[key]
 		}
 		problem, hint, known := parsed.set(key, value)
 		switch {
@@ -115,38 +115,41 @@ func Parse(config map[string]string, allowed []string) (Config, []validate.Probl
 	return parsed, problems
 }
 
+// set parses a value into the field for key. problem is empty if the value is valid. hint describes a valid value,
+// and is returned in either case. known is false for an unknown key.
 func (c *Config) set(key, value string) (problem, hint string, known bool) {
-	const number = "use a whole number, for example 1000"
-	const size = "use a quantity, for example 10Gi"
+	const numberHint = "use a whole number, for example 1000"
+	const sizeHint = "use a quantity, for example 10Gi"
 
 	switch key {
 	case MaxObjects:
-		c.MaxObjects, problem = quantity(value)
-		return problem, number, true
+		c.MaxObjects, problem = parseQuantity(value)
+		return problem, numberHint, true
 	case MaxSize:
-		c.MaxSize, problem = quantity(value)
-		return problem, size, true
+		c.MaxSize, problem = parseQuantity(value)
+		return problem, sizeHint, true
 	case BucketMaxObjects:
-		c.BucketMaxObjects, problem = quantity(value)
-		return problem, number, true
+		c.BucketMaxObjects, problem = parseQuantity(value)
+		return problem, numberHint, true
 	case BucketMaxSize:
-		c.BucketMaxSize, problem = quantity(value)
-		return problem, size, true
+		c.BucketMaxSize, problem = parseQuantity(value)
+		return problem, sizeHint, true
 	case BucketPolicy:
-		c.BucketPolicy, problem = policy(value)
+		c.BucketPolicy, problem = parsePolicy(value)
 		return problem, "use an S3 bucket policy as JSON, with a Statement that has Effect, Action and Resource", true
 	case BucketLifecycle:
-		c.BucketLifecycle, problem = lifecycle(value)
+		c.BucketLifecycle, problem = parseLifecycle(value)
 		return problem, "use an S3 lifecycle configuration as JSON, with Rules that each have a Status", true
 	case BucketOwner:
-		c.BucketOwner, problem = owner(value)
+		c.BucketOwner, problem = parseOwner(value)
 		return problem, "use the name of a store user, such as a CephObjectStoreUser", true
 	}
 	return "", "", false
 }
 
-// quantity reads a number with or without a unit.
-func quantity(value string) (*int64, string) {
+// parseQuantity reads a whole, non-negative number with or without a unit. Like the other parse functions, it
+// returns the value, or else a description of the problem.
+func parseQuantity(value string) (*int64, string) {
 	if validate.ExtremeQuantity(value) {
 		return nil, fmt.Sprintf("%.40q is out of range", value)
 	}
@@ -166,19 +169,18 @@ func quantity(value string) (*int64, string) {
 	return &n, ""
 }
 
-// policy reads a bucket policy: it must have statements, and each of them an effect. RGW validates
-// the rest.
-func policy(value string) (string, string) {
+// parsePolicy checks that a bucket policy has statements, each with an effect. RGW validates the rest.
+func parsePolicy(value string) (string, string) {
 	if len(value) > maxPolicy {
 		return "", fmt.Sprintf("it has %d bytes, more than the %d that S3 allows", len(value), maxPolicy)
 	}
 
 	var document struct{ Statement json.RawMessage }
-	if problem := object(value, &document); problem != "" {
+	if problem := decodeObject(value, &document); problem != "" {
 		return "", problem
 	}
 
-	statements, problem := list(document.Statement, "Statement")
+	statements, problem := decodeList(document.Statement, "Statement")
 	if problem != "" {
 		return "", problem
 	}
@@ -196,15 +198,14 @@ func policy(value string) (string, string) {
 	return value, ""
 }
 
-// lifecycle reads a lifecycle configuration: it must have rules, and each of them a status. RGW
-// validates the rest.
-func lifecycle(value string) (string, string) {
+// parseLifecycle checks that a lifecycle configuration has rules, each with a status. RGW validates the rest.
+func parseLifecycle(value string) (string, string) {
 	var document struct{ Rules json.RawMessage }
-	if problem := object(value, &document); problem != "" {
+	if problem := decodeObject(value, &document); problem != "" {
 		return "", problem
 	}
 
-	rules, problem := list(document.Rules, "Rules")
+	rules, problem := decodeList(document.Rules, "Rules")
 	if problem != "" {
 		return "", problem
 	}
@@ -225,8 +226,8 @@ func lifecycle(value string) (string, string) {
 	return value, ""
 }
 
-// object decodes one JSON object.
-func object(value string, into any) string {
+// decodeObject decodes exactly one JSON object. It returns the problem, or "".
+func decodeObject(value string, into any) string {
 	decoder := json.NewDecoder(strings.NewReader(value))
 	if err := decoder.Decode(into); err != nil {
 		return fmt.Sprintf("it is not a JSON object: %v", err)
@@ -237,8 +238,9 @@ func object(value string, into any) string {
 	return ""
 }
 
-// list returns the items of a JSON list; S3 accepts one item for a list of one.
-func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
+// decodeList returns the items of a JSON list, or else the problem. As in S3, a single item counts as a list of
+// one.
+func decodeList(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	trimmed := bytes.TrimSpace(raw)
 	if len(trimmed) == 0 || bytes.Equal(trimmed, []byte("null")) {
 		return nil, "it has no " + name
@@ -258,8 +260,8 @@ func list(raw json.RawMessage, name string) ([]json.RawMessage, string) {
 	return items, ""
 }
 
-// owner validates a user name: a single line that does not look like a flag.
-func owner(value string) (string, string) {
+// parseOwner checks that a user name is a single line and does not look like a flag.
+func parseOwner(value string) (string, string) {
 	switch {
 	case strings.HasPrefix(value, "-"):
 		return "", fmt.Sprintf("%q starts with '-'", value)

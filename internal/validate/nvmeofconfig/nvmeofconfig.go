@@ -18,7 +18,7 @@ import (
 const (
 	// Key is the key of nvmeof.conf in the ConfigMap of spec.configMapRef.
 	Key = "config"
-	// PlaceholderName stands for the name of a gateway.
+	// PlaceholderName stands for the name of a gateway in nvmeof.conf.
 	PlaceholderName = "@@POD_NAME@@"
 	// PlaceholderGroup stands for spec.group.
 	PlaceholderGroup = "@@ANA_GROUP@@"
@@ -33,7 +33,7 @@ var (
 	interpolation = regexp.MustCompile(`%%|%\(\w+\)s`)
 )
 
-// Options is nvmeof.conf: section, option, value.
+// Options is the content of nvmeof.conf: values by section and option name.
 type Options map[string]map[string]string
 
 // Set sets one option.
@@ -44,20 +44,22 @@ func (o Options) Set(section, key, value string) {
 	o[section][strings.ToLower(key)] = value // the gateway ignores case, and exits on a duplicate
 }
 
-// Parse returns the user's options together with those that the spec determines. custom is the file of
-// spec.configMapRef, which overrides spec.nvmeofConfig. Errors are of package refusal.
-func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
+// Parse returns the user's options together with those that the operator derives from the spec. If
+// spec.configMapRef is set, configMapFile is that ConfigMap's file, and replaces spec.nvmeofConfig. Errors are of
+// type *refusal.Error.
+func Parse(spec *cephv1.NVMeOFGatewaySpec, configMapFile string) (Options, error) {
 	options := Options{}
 	user := Options(spec.NVMeOFConfig)
 	field := "spec.nvmeofConfig"
 	refuse := func(format string, args ...any) error { return refusal.New("NVMeOFOption", field, format, args...) }
 
+	// The load options make the parser read the file as the gateway does, which uses Python's configparser.
 	if spec.ConfigMapRef != "" {
 		user = Options{}
 		field = "spec.configMapRef"
 		file, err := ini.LoadSources(ini.LoadOptions{
 			IgnoreInlineComment: true, IgnoreContinuation: true, PreserveSurroundedQuote: true, AllowPythonMultilineValues: true,
-		}, []byte(custom))
+		}, []byte(configMapFile))
 		if err != nil {
 			return nil, refuse("ConfigMap %s is not an INI file: %q", spec.ConfigMapRef, err)
 		}
@@ -76,19 +78,24 @@ func Parse(spec *cephv1.NVMeOFGatewaySpec, custom string) (Options, error) {
 		"ceph":      {"pool": spec.EffectivePool(), "config_file": "/etc/ceph/ceph.conf"},
 	}
 
+	// The fixed options come last, so that they replace an empty value or a placeholder that the user gave for them.
 	for _, from := range []Options{user, fixed} {
 		for _, section := range validate.Keys(from) {
 			for _, key := range validate.Keys(from[section]) {
 				value := from[section][key]
-				want := fixed[section][strings.ToLower(key)]
+				required := fixed[section][strings.ToLower(key)]
+				hasStrayPercent := strings.Contains(interpolation.ReplaceAllString(value, ""), "%")
+				contradictsFixed := required != "" && value != "" && strings.ReplaceAll(value, PlaceholderGroup, spec.Group) != required
+				isLogLevel := section == "gateway-logs" && strings.EqualFold(key, "log_level")
+
 				switch {
 				case !optionName.MatchString(section) || !optionName.MatchString(key):
 					return nil, refuse("section %q, option %q: names may contain only letters, digits, '_', '.' and '-'", section, key)
-				case strings.ContainsFunc(value, unicode.IsControl) || strings.Contains(interpolation.ReplaceAllString(value, ""), "%"):
+				case strings.ContainsFunc(value, unicode.IsControl) || hasStrayPercent:
 					return nil, refuse("%s.%s contains a line break, a control character or a %% that is not written as %%%%", section, key)
-				case want != "" && value != "" && strings.ReplaceAll(value, PlaceholderGroup, spec.Group) != want:
-					return nil, refuse("%s.%s must be %s or omitted: the operator sets it, from spec.pool, spec.group and spec.ports", section, key, want)
-				case section == "gateway-logs" && strings.EqualFold(key, "log_level") && !slices.Contains(strings.Fields(logLevels), strings.ToLower(value)):
+				case contradictsFixed:
+					return nil, refuse("%s.%s must be %s or omitted: the operator sets it, from spec.pool, spec.group and spec.ports", section, key, required)
+				case isLogLevel && !slices.Contains(strings.Fields(logLevels), strings.ToLower(value)):
 					return nil, refuse("%s.%s is %q; the levels are: %s", section, key, value, logLevels)
 				}
 

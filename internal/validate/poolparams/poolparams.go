@@ -105,7 +105,7 @@ func parameterFor(key string) (parameter, bool) {
 	return parameter{}, false
 }
 
-// Known returns the commonly used parameter names.
+// Known returns the commonly used parameter names, which hints suggest. Check accepts some more.
 func Known() []string {
 	return []string{
 		"allow_ec_optimizations", "allow_ec_overwrites", "bulk", "compression_algorithm", "compression_max_blob_size",
@@ -124,7 +124,8 @@ func Check(parameters map[string]string) []validate.Problem {
 	for _, key := range validate.Keys(parameters) {
 		param, known := parameterFor(key)
 		if !known {
-			if key == "" || strings.ContainsFunc(key, notInKey) || key[0] == '-' {
+			// An unknown key may still be passed to Ceph, unless it is malformed or looks like an option.
+			if key == "" || strings.ContainsFunc(key, invalidInKey) || key[0] == '-' {
 				problems = append(problems, validate.Problem{Key: key, Problem: "is not a valid parameter name",
 					Hint: "use a name that `ceph osd pool set` accepts, for example compression_mode"})
 				continue
@@ -132,7 +133,7 @@ func Check(parameters map[string]string) []validate.Problem {
 
 			problems = append(problems, validate.UnknownKey(key, Known()))
 			// Values of unknown keys must still be safe to use in a command.
-			if problem := control(parameters[key]); problem != "" {
+			if problem := controlCharacterProblem(parameters[key]); problem != "" {
 				problems = append(problems, validate.Problem{Key: key, Problem: problem, Hint: "put the value on one line"})
 			}
 			continue
@@ -163,9 +164,10 @@ func ConflictsWith(parameters map[string]string, size uint) []validate.Problem {
 // checkCombinations returns problems for values that are valid individually but conflict with each
 // other.
 func checkCombinations(parameters map[string]string) []validate.Problem {
-	lo, badLo := validate.Int(parameters["pg_num_min"], 0, maxPGs)
-	hi, badHi := validate.Int(parameters["pg_num_max"], 0, maxPGs)
-	if badLo != "" || badHi != "" || hi == 0 || lo <= hi {
+	lo, loProblem := validate.Int(parameters["pg_num_min"], 0, maxPGs)
+	hi, hiProblem := validate.Int(parameters["pg_num_max"], 0, maxPGs)
+	// Check reports a bound that is invalid by itself. A pg_num_max of 0 means that there is no maximum.
+	if loProblem != "" || hiProblem != "" || hi == 0 || lo <= hi {
 		return nil
 	}
 	return []validate.Problem{{
@@ -175,6 +177,8 @@ func checkCombinations(parameters map[string]string) []validate.Problem {
 	}}
 }
 
+// check returns what is wrong with a value, or "" if it is valid. hint describes a valid value, and has no meaning
+// without a problem.
 func (p parameter) check(value string) (problem, hint string) {
 	switch p.kind {
 	case integer:
@@ -211,7 +215,7 @@ func (p parameter) check(value string) (problem, hint string) {
 	return "", ""
 }
 
-func notInKey(r rune) bool {
+func invalidInKey(r rune) bool {
 	switch {
 	case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '_', r == '-', r == '.':
 		return false
@@ -219,7 +223,8 @@ func notInKey(r rune) bool {
 	return true
 }
 
-func control(value string) string {
+// controlCharacterProblem returns a problem if value has a control character, and otherwise "".
+func controlCharacterProblem(value string) string {
 	if strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
 		return "its value contains a control character or a line break"
 	}

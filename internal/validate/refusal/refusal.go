@@ -2,8 +2,8 @@
 // enforce them, and `kubectl castellan migrate check` applies them to a Rook installation. Each has a row
 // in docs/reference/differences.md.
 //
-// Add a rule only if the input would lose data or give away rights, and otherwise report it in package
-// unhandled. What cannot work with Rook either needs no rule here.
+// Add a rule only if the input would lose data or give away access, and otherwise report it in package
+// unhandled. A spec that does not work with Rook either needs no rule here.
 //
 // The package is pure. Its functions return nil or an *Error.
 package refusal
@@ -56,6 +56,7 @@ func DataDirectory(spec *cephv1.ClusterSpec) error {
 
 // Pool checks the pool whose spec is at field.
 func Pool(field string, spec *cephv1.PoolSpec) error {
+	// The size of a pool in Ceph is its number of replicas, or of chunks if it is erasure coded.
 	size := spec.Replicated.Size + spec.ErasureCoded.DataChunks + spec.ErasureCoded.CodingChunks
 	if conflicts := poolparams.ConflictsWith(spec.Parameters, size); len(conflicts) > 0 {
 		return New("PoolSizeParameter", field+".parameters.size", "%s; %s", conflicts[0].Problem, conflicts[0].Hint)
@@ -81,40 +82,45 @@ func MirrorPeers(secretNames []string) error {
 func Names(obj any) error {
 	switch o := obj.(type) {
 	case *cephv1.CephBlockPoolRadosNamespace:
-		return cmp.Or(name("spec.blockPoolName", o.Spec.BlockPoolName), optionalName("spec.name", o.Spec.Name))
+		return cmp.Or(checkName("spec.blockPoolName", o.Spec.BlockPoolName), checkOptionalName("spec.name", o.Spec.Name))
 	case *cephv1.CephFilesystemSubVolumeGroup:
-		return cmp.Or(name("spec.filesystemName", o.Spec.FilesystemName), optionalName("spec.name", o.Spec.Name))
+		return cmp.Or(checkName("spec.filesystemName", o.Spec.FilesystemName), checkOptionalName("spec.name", o.Spec.Name))
 	}
 	return nil
 }
 
 // RemoteNamespace checks the name of a RADOS namespace at a mirroring peer.
 func RemoteNamespace(value string) error {
-	return optionalName("spec.mirroring.remoteNamespace", value)
+	return checkOptionalName("spec.mirroring.remoteNamespace", value)
 }
 
-// SameGroupSettings reports whether two resources for one subvolume group agree.
+// SameGroupSettings reports whether two resources for one subvolume group ask for the same quota, pinning and data
+// pool.
 func SameGroupSettings(a, b *cephv1.CephFilesystemSubVolumeGroup) bool {
 	settings := func(g *cephv1.CephFilesystemSubVolumeGroup) string {
 		pinning := g.Spec.Pinning
 		quota := ptr.Deref(g.Spec.Quota, resource.Quantity{})
+		// Without any pin, a group is pinned "distributed: 1".
 		if pinning == (cephv1.CephFilesystemSubVolumeGroupSpecPinning{}) {
 			pinning.Distributed = new(1)
 		}
+
+		// An unset pin gets a number outside its valid range. That is -2 for export, where -1 is valid.
 		return fmt.Sprint(quota.Value(), ptr.Deref(pinning.Export, -2), ptr.Deref(pinning.Distributed, -1), ptr.Deref(pinning.Random, -1), g.Spec.DataPoolName)
 	}
 
 	return settings(a) == settings(b)
 }
 
-func optionalName(field, value string) error {
+func checkOptionalName(field, value string) error {
 	if value == "" {
 		return nil
 	}
-	return name(field, value)
+	return checkName(field, value)
 }
 
-func name(field, value string) error {
+// checkName refuses a name that Ceph would take for a path or an option.
+func checkName(field, value string) error {
 	unsafe := func(r rune) bool { return r == '/' || r == '@' || unicode.IsSpace(r) || unicode.IsControl(r) }
 	if value == "" || value == "." || value == ".." || value[0] == '-' || strings.ContainsFunc(value, unsafe) {
 		return New("Name", field, "Ceph would take %q for a path or an option; use a name without '/', '@' and spaces that does not start with '-'", value)
@@ -143,13 +149,14 @@ func Client(c *cephv1.CephClient, cluster *cephv1.ClusterSpec) error {
 		field = "spec.name"
 	}
 
-	user, isRook := strings.CutPrefix(c.SecretName(), "rook-")
+	// The Secret of a CSI user is named "rook-<user>", so a CephClient could overwrite it through spec.secretName.
+	secretUser, hasRookPrefix := strings.CutPrefix(c.SecretName(), "rook-")
 	switch {
 	case !clientName.MatchString(c.ClientName()):
 		return New("Name", field, "%q cannot be written to a keyring; use letters, digits, '.', '_' and '-', and do not start with '-'", c.ClientName())
 	case ReservedClient(c.ClientName(), cluster):
 		return New("ReservedClient", field, "%s belongs to Ceph or the operator; choose another name", c.EntityName())
-	case isRook && IsCSIUser(user) && ReservedClient(user, cluster):
+	case hasRookPrefix && IsCSIUser(secretUser) && ReservedClient(secretUser, cluster):
 		return New("ReservedClient", "spec.secretName", "Secret %s belongs to the operator unless the CephCluster sets spec.csi.skipUserCreation", c.SecretName())
 	}
 	return nil
@@ -191,10 +198,11 @@ func IsInternalUser(id string) bool {
 	return slices.Contains([]string{"rgw-admin-ops-user", "dashboard-admin", "anonymous"}, id)
 }
 
+// generatedUser matches the IDs of the RGW users that are generated: see UserName.
 var generatedUser = regexp.MustCompile(`^(obc-.*|ceph-user-\w{8}|.*-system-user|dashboard|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 
-// UserName refuses the ID of an internal RGW user, and those that are generated for bucket claims, realms,
-// the dashboard and the root users of accounts. Whoever got it would get that user's keys.
+// UserName refuses the IDs of internal RGW users, and the IDs that are generated for bucket claims, realms, the
+// dashboard and the root users of accounts. A CephObjectStoreUser with such a name would get that user's keys.
 func UserName(id string) error {
 	if IsInternalUser(id) || generatedUser.MatchString(id) {
 		return New("ReservedUser", "metadata.name", "the name is reserved for users that the operator or Ceph creates; choose another one")
@@ -207,7 +215,8 @@ func allows(list []string, storeNamespace, namespace string) bool {
 	return namespace == storeNamespace || slices.Contains(list, "*") || slices.Contains(list, namespace)
 }
 
-// Namespace checks that a store allows the users and topics of namespace. field names the store's namespace.
+// Namespace checks that a store allows users and topics from namespace. field is the path of the spec field that
+// names the store's namespace, for the error.
 func Namespace(store *cephv1.CephObjectStore, namespace, field string) error {
 	if allows(store.Spec.AllowUsersInNamespaces, store.Namespace, namespace) {
 		return nil

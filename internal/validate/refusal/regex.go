@@ -23,21 +23,26 @@ func Notification(n *cephv1.CephBucketNotification) error {
 	return nil
 }
 
-// The tokens that mean the same to Go and to the C++ library of RGW.
+// These expressions match the regex tokens that mean the same to Go and to RGW's C++ library.
 const (
 	escape     = `\\[dDsSwW[:punct:]]`
 	class      = `\[\^?-?(\w-\w|[^\\\[\]^-]|` + escape + `)+-?\]`
 	count      = `(0|[1-9]\d{0,2})`
 	quantifier = `([*+?]|\{` + count + `(,` + count + `?)?\})\??`
-	// maxProgram stays far below that library's limit of 100,000 states.
+)
+
+const (
+	// maxProgram limits the instructions of a compiled pattern, far below the C++ library's limit of 100,000 states.
 	maxProgram = 2000
+	// maxPattern limits the length of a pattern, in bytes.
 	maxPattern = 256
 )
 
+// portable matches the patterns that consist only of the tokens above, groups, alternatives and anchors.
 var portable = regexp.MustCompile(`^(([^\\\[\]{}(*+?|^$]|` + escape + `|` + class + `)(` + quantifier + `)?|[(|^$]|\(\?:|\\[bB])*$`)
 
-// safeRegex reports whether RGW can compile a pattern. Ceph 20.2.4 stores any, and the gateway then
-// aborts at each upload to the bucket.
+// safeRegex reports whether RGW is sure to compile a pattern. Ceph 20.2.4 stores any pattern without checking it,
+// and with an invalid one the gateway aborts at each upload to the bucket.
 func safeRegex(pattern string) bool {
 	parsed, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil || len(pattern) > maxPattern || !portable.MatchString(pattern) || strings.ContainsRune(pattern, 0) {

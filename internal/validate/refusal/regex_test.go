@@ -3,14 +3,29 @@ package refusal
 import "testing"
 
 func TestSafeRegex(t *testing.T) {
-	for want, patterns := range map[bool][]string{
-		true:  {`[a-z]*\.*`, `^(?:in|out)/[\w-]{1,20}?\.(jpe?g|png)$`, `[^/]+/\d{4}-.*`, `([0-9a-zA-Z\._-]+)`},
-		false: {`a(`, `*.jpg`, `(?i)a`, `(?P<n>a)`, `a{`, `a{,2}`, `a{02,1}`, `^*`, `[\w-.]`, `[z-a]`, `\x{41}`, `[[:word:]]`, `(abcdefgh){999}`},
+	for _, pattern := range []string{`[a-z]*\.*`, `^(?:in|out)/[\w-]{1,20}?\.(jpe?g|png)$`, `[^/]+/\d{4}-.*`, `([0-9a-zA-Z\._-]+)`} {
+		if !safeRegex(pattern) {
+			t.Errorf("safeRegex(%q) = false, want true", pattern)
+		}
+	}
+
+	for pattern, fault := range map[string]string{
+		`a(`:              "an unclosed group",
+		`*.jpg`:           "a quantifier without an operand",
+		`(?i)a`:           "a flag",
+		`(?P<n>a)`:        "a named group",
+		`a{`:              "an unclosed count",
+		`a{,2}`:           "a count without a minimum",
+		`a{02,1}`:         "a count with a leading zero",
+		`^*`:              "a repeated anchor",
+		`[\w-.]`:          "a range that starts with a class",
+		`[z-a]`:           "a reversed range",
+		`\x{41}`:          "a hexadecimal escape",
+		`[[:word:]]`:      "a named class",
+		`(abcdefgh){999}`: "too large a program",
 	} {
-		for _, pattern := range patterns {
-			if safeRegex(pattern) != want {
-				t.Errorf("safeRegex(%q) is not %v", pattern, want)
-			}
+		if safeRegex(pattern) {
+			t.Errorf("safeRegex(%q) = true, want false because it has %s", pattern, fault)
 		}
 	}
 }

@@ -45,27 +45,27 @@ const (
 
 // Settings are parsed OSD settings. A zero value means unset.
 type Settings struct {
-	// DatabaseSizeMB is the size of the database in MiB. 0: the whole metadata
-	// device divided by the OSDs that share it.
+	// DatabaseSizeMB is the size of the database in MiB. If it is 0, the OSDs that share the metadata device divide all
+	// of it.
 	DatabaseSizeMB int64
-	// WalSizeMB is the size of the write-ahead log in MiB. 0: within the database.
+	// WalSizeMB is the size of the write-ahead log in MiB. If it is 0, the log is kept within the database.
 	WalSizeMB int64
-	// OSDsPerDevice is how many OSDs share one disk. 0: one.
+	// OSDsPerDevice is how many OSDs share one disk. 0 means one.
 	OSDsPerDevice int
 	// EncryptedDevice encrypts the disk.
 	EncryptedDevice bool
 	// MetadataDevice holds the databases of the node's OSDs.
 	MetadataDevice string
-	// DeviceClass is the CRUSH device class. Empty: what Ceph finds.
+	// DeviceClass is the CRUSH device class. If it is empty, Ceph detects the class.
 	DeviceClass string
-	// InitialWeight is the CRUSH weight of a new OSD. nil: its size in TiB.
+	// InitialWeight is the CRUSH weight of a new OSD. Nil means the OSD's size in TiB.
 	InitialWeight *float64
 	// PrimaryAffinity is the OSD's likelihood of being chosen as a PG's primary, from 0 to 1. nil
 	// means 1.
 	PrimaryAffinity *float64
-	// CrushRoot is the CRUSH root of the OSDs. Empty: default.
+	// CrushRoot is the CRUSH root of the OSDs. Empty means "default".
 	CrushRoot string
-	// StoreType is bluestore or bluestore-rdr. Empty: that of the cluster.
+	// StoreType is bluestore or bluestore-rdr. Empty means the cluster's store type.
 	StoreType string
 }
 
@@ -106,13 +106,15 @@ func Check(config map[string]string) []validate.Problem {
 	return problems
 }
 
+// set parses a value into the field for key. problem is empty if the value is valid. hint describes a valid value,
+// and is returned in either case. known is false for an unknown key.
 func (s *Settings) set(key, value string) (problem, hint string, known bool) {
 	switch key {
 	case DatabaseSizeMB:
-		s.DatabaseSizeMB, problem = size(value, MinDatabaseSizeMB)
+		s.DatabaseSizeMB, problem = parseSizeMB(value, MinDatabaseSizeMB)
 		return problem, "use a size in MiB of 1024 or more, for example 65536", true
 	case WalSizeMB:
-		s.WalSizeMB, problem = size(value, 1)
+		s.WalSizeMB, problem = parseSizeMB(value, 1)
 		return problem, "use a size in MiB, for example 1024", true
 	case OSDsPerDevice:
 		var n int64
@@ -120,22 +122,22 @@ func (s *Settings) set(key, value string) (problem, hint string, known bool) {
 		s.OSDsPerDevice = int(n)
 		return problem, "use the number of OSDs per disk, for example 2", true
 	case EncryptedDevice:
-		s.EncryptedDevice, problem = boolean(value)
+		s.EncryptedDevice, problem = parseBool(value)
 		return problem, "use true or false", true
 	case MetadataDevice:
-		s.MetadataDevice, problem = device(value)
+		s.MetadataDevice, problem = parseDevice(value)
 		return problem, "use a kernel name such as nvme0n1, or better a path such as /dev/disk/by-id/...", true
 	case DeviceClass:
-		s.DeviceClass, problem = crushName(value)
+		s.DeviceClass, problem = parseCrushName(value)
 		return problem, "use letters, digits, '_', '.' and '-', for example ssd", true
 	case InitialWeight:
-		s.InitialWeight, problem = number(value, maxWeight)
+		s.InitialWeight, problem = parseFloat(value, maxWeight)
 		return problem, "use a weight in TiB, for example 1.0", true
 	case PrimaryAffinity:
-		s.PrimaryAffinity, problem = number(value, 1)
+		s.PrimaryAffinity, problem = parseFloat(value, 1)
 		return problem, "use a number from 0 to 1, for example 0.5", true
 	case CrushRoot:
-		s.CrushRoot, problem = crushName(value)
+		s.CrushRoot, problem = parseCrushName(value)
 		return problem, "use letters, digits, '_', '.' and '-', for example default", true
 	case StoreType:
 		switch value {
@@ -149,15 +151,16 @@ func (s *Settings) set(key, value string) (problem, hint string, known bool) {
 	return "", "", false
 }
 
-// size reads a size in MiB; 0 means unset.
-func size(value string, lo int64) (int64, string) {
+// parseSizeMB reads a size in MiB that is at least lo, or "0" for unset. Like the other parse functions, it returns
+// the value, or else a description of the problem.
+func parseSizeMB(value string, lo int64) (int64, string) {
 	if value == "0" {
 		return 0, ""
 	}
 	return validate.Int(value, lo, maxSizeMB)
 }
 
-func boolean(value string) (bool, string) {
+func parseBool(value string) (bool, string) {
 	switch value {
 	case "true":
 		return true, ""
@@ -167,7 +170,7 @@ func boolean(value string) (bool, string) {
 	return false, fmt.Sprintf("%q is neither true nor false", value)
 }
 
-func number(value string, hi float64) (*float64, string) {
+func parseFloat(value string, hi float64) (*float64, string) {
 	f, problem := validate.Float(value, 0, hi)
 	if problem != "" {
 		return nil, problem
@@ -175,16 +178,15 @@ func number(value string, hi float64) (*float64, string) {
 	return &f, ""
 }
 
-func crushName(value string) (string, string) {
+func parseCrushName(value string) (string, string) {
 	if !validate.IsCrushName(value) {
 		return "", fmt.Sprintf("%q is not a valid CRUSH name", value)
 	}
 	return value, ""
 }
 
-// device reads a kernel name or a path under /dev. A name with a slash and
-// without /dev is below /dev, too.
-func device(value string) (string, string) {
+// parseDevice reads a kernel name or a path under /dev. A relative path, such as mapper/db, is relative to /dev.
+func parseDevice(value string) (string, string) {
 	path := value
 	if strings.HasPrefix(path, "/") {
 		rest, ok := strings.CutPrefix(path, "/dev/")
@@ -200,13 +202,13 @@ func device(value string) (string, string) {
 			return "", fmt.Sprintf("%q has an empty part", value)
 		case strings.HasPrefix(part, "."), strings.HasPrefix(part, "-"):
 			return "", fmt.Sprintf("a part of %q starts with '.' or '-'", value)
-		case strings.ContainsFunc(part, forbidden):
+		case strings.ContainsFunc(part, isUnsafeInShell):
 			return "", fmt.Sprintf("%q contains a space or a shell metacharacter", value)
 		}
 	}
 	return value, ""
 }
 
-func forbidden(r rune) bool {
+func isUnsafeInShell(r rune) bool {
 	return r <= ' ' || r == 0x7f || strings.ContainsRune(";&|<>$\"'`(){}*?!", r)
 }

@@ -11,11 +11,11 @@ import (
 
 func TestParse(t *testing.T) {
 	for _, tc := range []struct {
-		title  string
-		config map[string]string
-		want   Settings
-		keys   []string // of the problems
-		words  string   // in the first problem
+		title       string
+		config      map[string]string
+		want        Settings
+		problemKeys []string
+		problemText string // a part of the joined problems
 	}{
 		{title: "nothing"},
 		{
@@ -34,34 +34,78 @@ func TestParse(t *testing.T) {
 		{title: "empty values are unset", config: map[string]string{"deviceClass": "", "databaseSizeMB": " ", "encryptedDevice": ""}},
 		{title: "blanks around a value", config: map[string]string{"osdsPerDevice": " 3\n"}, want: Settings{OSDsPerDevice: 3}},
 		{title: "zero sizes are unset", config: map[string]string{"databaseSizeMB": "0", "walSizeMB": "0"}},
-		{title: "a database too small", config: map[string]string{"databaseSizeMB": "1023"}, keys: []string{"databaseSizeMB"}, words: "1023 is not between 1024"},
-		{title: "the smallest database", config: map[string]string{"databaseSizeMB": "1024"}, want: Settings{DatabaseSizeMB: 1024}},
-		{title: "a size with a unit", config: map[string]string{"databaseSizeMB": "64Gi"}, keys: []string{"databaseSizeMB"}, words: "not a whole number"},
-		{title: "a size beyond any disk", config: map[string]string{"walSizeMB": "99999999999"}, keys: []string{"walSizeMB"}, words: "is not between"},
-		{title: "a negative size", config: map[string]string{"walSizeMB": "-1"}, keys: []string{"walSizeMB"}},
-		{title: "no OSD per device", config: map[string]string{"osdsPerDevice": "0"}, keys: []string{"osdsPerDevice"}},
-		{title: "half an OSD", config: map[string]string{"osdsPerDevice": "1.5"}, keys: []string{"osdsPerDevice"}},
-		{title: "yes is not true", config: map[string]string{"encryptedDevice": "yes"}, keys: []string{"encryptedDevice"}, words: "use true or false"},
-		{title: "True is not true", config: map[string]string{"encryptedDevice": "True"}, keys: []string{"encryptedDevice"}},
-		{title: "a class like a flag", config: map[string]string{"deviceClass": "--force"}, keys: []string{"deviceClass"}},
-		{title: "a class with a command", config: map[string]string{"deviceClass": "ssd;reboot"}, keys: []string{"deviceClass"}},
-		{title: "a weight that is none", config: map[string]string{"initialWeight": "NaN"}, keys: []string{"initialWeight"}, words: "not a number"},
-		{title: "a negative weight", config: map[string]string{"initialWeight": "-1"}, keys: []string{"initialWeight"}},
-		{title: "too much affinity", config: map[string]string{"primaryAffinity": "1.01"}, keys: []string{"primaryAffinity"}},
-		{title: "filestore is gone", config: map[string]string{"storeType": "filestore"}, keys: []string{"storeType"}, words: "use bluestore"},
-		{title: "a metadata device by name", config: map[string]string{"metadataDevice": "nvme0n1"}, want: Settings{MetadataDevice: "nvme0n1"}},
-		{title: "a metadata device on a volume", config: map[string]string{"metadataDevice": "/dev/vg-1/lv.1"}, want: Settings{MetadataDevice: "/dev/vg-1/lv.1"}},
-		{title: "a metadata device elsewhere", config: map[string]string{"metadataDevice": "/etc/passwd"}, keys: []string{"metadataDevice"}, words: "not under /dev"},
-		{title: "a metadata device upwards", config: map[string]string{"metadataDevice": "/dev/../etc/passwd"}, keys: []string{"metadataDevice"}},
-		{title: "a metadata device without name", config: map[string]string{"metadataDevice": "/dev/"}, keys: []string{"metadataDevice"}, words: "empty part"},
-		{title: "a metadata device with a command", config: map[string]string{"metadataDevice": "/dev/sdb$(id)"}, keys: []string{"metadataDevice"}},
-		{title: "a key in the wrong case", config: map[string]string{"databaseSizeMb": "2048"}, keys: []string{"databaseSizeMb"}, words: "did you mean databaseSizeMB?"},
-		{title: "a key of another world", config: map[string]string{"journalSize": "2048"}, keys: []string{"journalSize"}, words: "known keys are crushRoot, databaseSizeMB"},
 		{
-			title:  "one wrong value spoils no other",
-			config: map[string]string{"osdsPerDevice": "many", "deviceClass": "ssd", "colour": "red"},
-			want:   Settings{DeviceClass: "ssd"},
-			keys:   []string{"colour", "osdsPerDevice"},
+			title:       "a database too small",
+			config:      map[string]string{"databaseSizeMB": "1023"},
+			problemKeys: []string{"databaseSizeMB"}, problemText: "1023 is not between 1024",
+		},
+		{title: "the smallest database", config: map[string]string{"databaseSizeMB": "1024"}, want: Settings{DatabaseSizeMB: 1024}},
+		{
+			title:       "a size with a unit",
+			config:      map[string]string{"databaseSizeMB": "64Gi"},
+			problemKeys: []string{"databaseSizeMB"}, problemText: "not a whole number",
+		},
+		{
+			title:       "a size beyond any disk",
+			config:      map[string]string{"walSizeMB": "99999999999"},
+			problemKeys: []string{"walSizeMB"}, problemText: "is not between",
+		},
+		{title: "a negative size", config: map[string]string{"walSizeMB": "-1"}, problemKeys: []string{"walSizeMB"}},
+		{title: "no OSD per device", config: map[string]string{"osdsPerDevice": "0"}, problemKeys: []string{"osdsPerDevice"}},
+		{title: "a fractional number of OSDs", config: map[string]string{"osdsPerDevice": "1.5"}, problemKeys: []string{"osdsPerDevice"}},
+		{
+			title:       "yes is not true",
+			config:      map[string]string{"encryptedDevice": "yes"},
+			problemKeys: []string{"encryptedDevice"}, problemText: "use true or false",
+		},
+		{title: "True is not true", config: map[string]string{"encryptedDevice": "True"}, problemKeys: []string{"encryptedDevice"}},
+		{title: "a class like a flag", config: map[string]string{"deviceClass": "--force"}, problemKeys: []string{"deviceClass"}},
+		{title: "a class with a command", config: map[string]string{"deviceClass": "ssd;reboot"}, problemKeys: []string{"deviceClass"}},
+		{
+			title:       "a weight that is not a number",
+			config:      map[string]string{"initialWeight": "NaN"},
+			problemKeys: []string{"initialWeight"}, problemText: "not a number",
+		},
+		{title: "a negative weight", config: map[string]string{"initialWeight": "-1"}, problemKeys: []string{"initialWeight"}},
+		{title: "an affinity above 1", config: map[string]string{"primaryAffinity": "1.01"}, problemKeys: []string{"primaryAffinity"}},
+		{title: "filestore is gone", config: map[string]string{"storeType": "filestore"}, problemKeys: []string{"storeType"}, problemText: "use bluestore"},
+		{title: "a metadata device by name", config: map[string]string{"metadataDevice": "nvme0n1"}, want: Settings{MetadataDevice: "nvme0n1"}},
+		{
+			title:  "a metadata device on a volume",
+			config: map[string]string{"metadataDevice": "/dev/vg-1/lv.1"},
+			want:   Settings{MetadataDevice: "/dev/vg-1/lv.1"},
+		},
+		{
+			title:       "a metadata device outside /dev",
+			config:      map[string]string{"metadataDevice": "/etc/passwd"},
+			problemKeys: []string{"metadataDevice"}, problemText: "not under /dev",
+		},
+		{
+			title:       "a metadata device that leaves /dev through ..",
+			config:      map[string]string{"metadataDevice": "/dev/../etc/passwd"},
+			problemKeys: []string{"metadataDevice"},
+		},
+		{
+			title:       "a metadata device without name",
+			config:      map[string]string{"metadataDevice": "/dev/"},
+			problemKeys: []string{"metadataDevice"}, problemText: "empty part",
+		},
+		{title: "a metadata device with a command", config: map[string]string{"metadataDevice": "/dev/sdb$(id)"}, problemKeys: []string{"metadataDevice"}},
+		{
+			title:       "a key in the wrong case",
+			config:      map[string]string{"databaseSizeMb": "2048"},
+			problemKeys: []string{"databaseSizeMb"}, problemText: "did you mean databaseSizeMB?",
+		},
+		{
+			title:       "an unknown key that resembles no known key",
+			config:      map[string]string{"journalSize": "2048"},
+			problemKeys: []string{"journalSize"}, problemText: "known keys are crushRoot, databaseSizeMB",
+		},
+		{
+			title:       "valid values are kept beside invalid ones",
+			config:      map[string]string{"osdsPerDevice": "many", "deviceClass": "ssd", "colour": "red"},
+			want:        Settings{DeviceClass: "ssd"},
+			problemKeys: []string{"colour", "osdsPerDevice"},
 		},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
@@ -73,14 +117,14 @@ func TestParse(t *testing.T) {
 			for _, p := range problems {
 				keys = append(keys, p.Key)
 				if p.Problem == "" || p.Hint == "" {
-					t.Errorf("%s: a problem without words: %+v", p.Key, p)
+					t.Errorf("%s: problem %+v lacks a description or a hint", p.Key, p)
 				}
 			}
-			if diff := cmp.Diff(tc.keys, keys); diff != "" {
+			if diff := cmp.Diff(tc.problemKeys, keys); diff != "" {
 				t.Errorf("problems (-want +got):\n%s", diff)
 			}
-			if tc.words != "" && !strings.Contains(validate.Join(problems), tc.words) {
-				t.Errorf("want %q in %q", tc.words, validate.Join(problems))
+			if tc.problemText != "" && !strings.Contains(validate.Join(problems), tc.problemText) {
+				t.Errorf("want %q in %q", tc.problemText, validate.Join(problems))
 			}
 			if diff := cmp.Diff(problems, Check(tc.config)); diff != "" {
 				t.Errorf("Check differs from Parse:\n%s", diff)

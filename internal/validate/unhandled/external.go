@@ -9,9 +9,14 @@ import (
 
 // External returns the paths of the fields that are set but do not apply to an external cluster.
 func External(spec *cephv1.ClusterSpec) (paths []string) {
+	// A field counts as set if its value in this map is not the zero value.
 	for path, value := range map[string]any{
-		"mon": spec.Mon, "mgr": spec.Mgr, "storage": spec.Storage, "dashboard": spec.Dashboard.Enabled,
-		"cephConfig": len(spec.CephConfig), "cephConfigFromSecret": len(spec.CephConfigFromSecret),
+		"mon":                             spec.Mon,
+		"mgr":                             spec.Mgr,
+		"storage":                         spec.Storage,
+		"dashboard":                       spec.Dashboard.Enabled,
+		"cephConfig":                      len(spec.CephConfig),
+		"cephConfigFromSecret":            len(spec.CephConfigFromSecret),
 		"backup":                          spec.Backup != nil,
 		"cleanupPolicy.confirmation":      spec.CleanupPolicy.Confirmation,
 		"crashCollector.daysToRetain":     spec.CrashCollector.DaysToRetain,
@@ -29,7 +34,7 @@ func External(spec *cephv1.ClusterSpec) (paths []string) {
 		}
 	}
 
-	intervals(spec, func(invalid bool, path, _ string) {
+	checkHealthChecks(spec, func(invalid bool, path, _ string) {
 		if invalid {
 			paths = append(paths, path)
 		}

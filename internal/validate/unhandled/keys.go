@@ -12,7 +12,7 @@ import (
 	cephv1 "github.com/castellan-storage/castellan/api/ceph/v1"
 )
 
-// podKeys select a type of pod in placement, labels, annotations and priorityClassNames.
+// podKeys lists the keys that select a type of pod in placement, labels, annotations and priorityClassNames.
 const podKeys = "all mon mgr osd prepareosd cleanup crashcollector exporter cmdreporter keyrotation"
 
 var healthCode = regexp.MustCompile(`^[A-Z][A-Z0-9_]*$`)
@@ -20,21 +20,22 @@ var healthCode = regexp.MustCompile(`^[A-Z][A-Z0-9_]*$`)
 // unknownKeys returns the map keys that select nothing, which the CRD schema cannot reject. Ceph
 // validates the keys of cephConfig, and package storageconfig those of storage.config.
 func unknownKeys(spec *cephv1.ClusterSpec) []Field {
+	// Any device class may follow "osd-", so those keys are always valid.
 	resources := maps.Clone(spec.Resources)
 	maps.DeleteFunc(resources, func(key string, _ corev1.ResourceRequirements) bool {
 		return strings.HasPrefix(key, cephv1.ResourcesKeyOSDPrefix)
 	})
 
 	out := slices.Concat(
-		keys("spec.placement", spec.Placement, podKeys+" arbiter"),
-		keys("spec.annotations", spec.Annotations, podKeys+" dashboard clusterMetadata"),
-		keys("spec.labels", spec.Labels, podKeys+" dashboard monitoring"),
-		keys("spec.priorityClassNames", spec.PriorityClassNames, podKeys),
+		keysOutside("spec.placement", spec.Placement, podKeys+" arbiter"),
+		keysOutside("spec.annotations", spec.Annotations, podKeys+" dashboard clusterMetadata"),
+		keysOutside("spec.labels", spec.Labels, podKeys+" dashboard monitoring"),
+		keysOutside("spec.priorityClassNames", spec.PriorityClassNames, podKeys),
 		// mgr-sidecar is in the default Helm values; mgr pods need no such container.
-		keys("spec.resources", resources, "mon mgr mgr-sidecar osd osd-<class> prepareosd cleanup crashcollector logcollector exporter cmd-reporter"),
-		keys("spec.healthCheck.livenessProbe", spec.HealthCheck.LivenessProbe, "mon mgr osd"),
-		keys("spec.healthCheck.startupProbe", spec.HealthCheck.StartupProbe, "mon mgr osd"),
-		keys("spec.network.selectors", spec.Network.Selectors, "public cluster"),
+		keysOutside("spec.resources", resources, "mon mgr mgr-sidecar osd osd-<class> prepareosd cleanup crashcollector logcollector exporter cmd-reporter"),
+		keysOutside("spec.healthCheck.livenessProbe", spec.HealthCheck.LivenessProbe, "mon mgr osd"),
+		keysOutside("spec.healthCheck.startupProbe", spec.HealthCheck.StartupProbe, "mon mgr osd"),
+		keysOutside("spec.network.selectors", spec.Network.Selectors, "public cluster"),
 	)
 
 	for _, code := range slices.Sorted(maps.Keys(spec.HealthCheck.MuteHealthWarning)) {
@@ -48,7 +49,8 @@ func unknownKeys(spec *cephv1.ClusterSpec) []Field {
 	return out
 }
 
-func keys[K ~string, V any](path string, m map[K]V, known string) []Field {
+// keysOutside returns a Field for each key of m that is not in known, a list separated by spaces.
+func keysOutside[K ~string, V any](path string, m map[K]V, known string) []Field {
 	var out []Field
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		if names := strings.Fields(known); !slices.Contains(names, string(key)) {

@@ -14,6 +14,8 @@ func TestUnknownKeys(t *testing.T) {
 	var spec cephv1.ClusterSpec
 	// These are validated elsewhere or have free-form keys.
 	exempt := []string{"spec.cephConfig", "spec.cephConfigFromSecret", "spec.security.kms.connectionDetails"}
+
+	// walk puts the misspelled key "osds" into each map below v, and expects Fields to report it.
 	var walk func(v reflect.Value, path string)
 	walk = func(v reflect.Value, path string) {
 		switch {
@@ -35,7 +37,8 @@ func TestUnknownKeys(t *testing.T) {
 		}
 	}
 	walk(reflect.ValueOf(&spec).Elem(), "spec")
+
 	if got := Fields(&cephv1.ClusterSpec{Resources: cephv1.ResourceSpec{"osd-nvme": {}, "mon": {}}}); len(got) > 0 {
-		t.Errorf("valid keys are reported: %v", got)
+		t.Errorf("Fields = %v for valid keys, want none", got)
 	}
 }
