@@ -22,23 +22,25 @@ const ConfigMap = "rook-ceph-operator-config"
 // a mon's lease and an election, 26 s for an OSD's heartbeats. A new pod is ready much sooner.
 const DefaultRolloutSoak = 30 * time.Second
 
-// Settings of the operator.
+// Settings holds the operator's settings. The method setter shows which key sets each field.
 type Settings struct {
 	LogLevel string
 	// CommandTimeout is the default timeout for Ceph commands. It is at most the librados timeout
 	// (conn.DefaultOpTimeout).
 	CommandTimeout time.Duration
-	// CurrentNamespaceOnly limits the operator to its own namespace; nil leaves it to the
-	// environment.
+	// CurrentNamespaceOnly limits the operator to its own namespace. If it is nil, the environment decides.
 	CurrentNamespaceOnly *bool
 	EnforceHostNetwork   bool
 	// HostPathRequiresPrivileged makes containers with host paths privileged.
 	HostPathRequiresPrivileged bool
 	AllowLoopDevices           bool
-	EnableDiscovery            bool
-	DiscoverInterval           time.Duration
-	DisableHotplug             bool
-	RevisionHistoryLimit       *int32
+	// EnableDiscovery runs the discovery daemon, which lists each node's devices.
+	EnableDiscovery bool
+	// DiscoverInterval is how often the discovery daemon lists the devices without an event.
+	DiscoverInterval time.Duration
+	// DisableHotplug keeps a change of the discovered devices from triggering a scan for new OSDs.
+	DisableHotplug       bool
+	RevisionHistoryLimit *int32
 	// HostnameLabel replaces kubernetes.io/hostname where set.
 	HostnameLabel string
 	// UnreachableSeconds is how long a pod tolerates an unreachable node.
@@ -47,8 +49,8 @@ type Settings struct {
 	SkipTopologyCheck bool
 	// DeleteUnusedCrushRules removes the CRUSH rules that no pool uses.
 	DeleteUnusedCrushRules bool
-	// MonOutTimeout and MonCheckInterval override the CephCluster's, as they did
-	// before it had fields for them; nil where unset.
+	// MonOutTimeout, MonCheckInterval and StatusInterval override the CephCluster's spec.healthCheck.daemonHealth. They
+	// are older than those fields, and nil if unset.
 	MonOutTimeout, MonCheckInterval, StatusInterval *time.Duration
 	// RolloutSoak is how long each updated mon and the first updated OSD must run before the next restart.
 	RolloutSoak time.Duration
@@ -73,9 +75,10 @@ type Children struct {
 // Claims holds the settings of bucket claims.
 type Claims struct {
 	Disabled bool
-	// Prefix precedes ".ceph.rook.io/bucket" in the provisioner name. If it is empty, the store's
-	// namespace does if Namespaced is set, and otherwise the name is "ceph.rook.io/bucket".
-	Prefix     string
+	// Prefix precedes ".ceph.rook.io/bucket" in the provisioner name.
+	Prefix string
+	// Namespaced applies if Prefix is empty, and makes the store's namespace the prefix. With neither, the provisioner
+	// name is "ceph.rook.io/bucket".
 	Namespaced bool
 	// AllowedConfig lists the keys that spec.additionalConfig may have, separated by commas.
 	AllowedConfig string
@@ -90,12 +93,17 @@ type Discover struct {
 // Problem describes a setting that is unknown, invalid or has no effect.
 type Problem struct{ Key, Message string }
 
-// Default settings.
+// Default returns the settings of an empty ConfigMap.
 func Default() Settings {
 	return Settings{
-		LogLevel: "INFO", CommandTimeout: 15 * time.Second, DiscoverInterval: time.Hour, RolloutSoak: DefaultRolloutSoak,
-		UnreachableSeconds: 5, DeleteUnusedCrushRules: true, Claims: Claims{Namespaced: true},
-		Discover: Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
+		LogLevel:               "INFO",
+		CommandTimeout:         15 * time.Second,
+		DiscoverInterval:       time.Hour,
+		RolloutSoak:            DefaultRolloutSoak,
+		UnreachableSeconds:     5,
+		DeleteUnusedCrushRules: true,
+		Claims:                 Claims{Namespaced: true},
+		Discover:               Discover{UdevBlacklist: "(?i)dm-[0-9]+,(?i)rbd[0-9]+,(?i)nbd[0-9]+"},
 	}
 }
 
@@ -110,7 +118,8 @@ var ignoredKeys = map[string]string{
 	"ROOK_OBC_PROVISIONER_ALLOW_UNTRUSTED_STORE": "the key has no effect",
 }
 
-// rookDefaults has the values of ignoredKeys that Rook's chart and manifests write. They ask for nothing.
+// rookDefaults has the values that Rook's chart and manifests write for ignoredKeys. The user did not choose such a
+// value, so it is not reported.
 var rookDefaults = map[string]string{
 	"ROOK_RECONCILE_CONCURRENT_CLUSTERS": "1",
 	"ROOK_CEPH_MON_RUN_AS_ROOT":          "false",
@@ -141,6 +150,7 @@ func Parse(data map[string]string) (Settings, []Problem) {
 			continue
 		}
 
+		// A number that is too large is lowered to its maximum. After any other error, the default stays.
 		err := set(value)
 		if limit, ok := errors.AsType[aboveLimit](err); ok {
 			_ = set(strconv.FormatInt(int64(limit), 10)) // the limit is valid
@@ -152,8 +162,8 @@ func Parse(data map[string]string) (Settings, []Problem) {
 	return result, problems
 }
 
-// Merge returns data, the ConfigMap's, completed with the settings among env, the operator's
-// environment. As in Rook, the ConfigMap takes precedence.
+// Merge returns the ConfigMap's data together with the known settings in env, the operator's environment. As in
+// Rook, the ConfigMap takes precedence.
 func Merge(data, env map[string]string) map[string]string {
 	all := map[string]string{}
 	for key, value := range env {
@@ -219,6 +229,8 @@ func (s *Settings) setter(key string) (func(string) error, bool) {
 	return set, ok
 }
 
+// boolean, like each function below, returns a setter: a function that parses a value and stores it in *to. After
+// an error, *to is unchanged.
 func boolean(to *bool) func(string) error {
 	return func(v string) error {
 		b, err := strconv.ParseBool(v)
@@ -255,7 +267,7 @@ func oneOf(to *string, words ...string) func(string) error {
 	}
 }
 
-// aboveLimit is the error of a number that exceeds it.
+// aboveLimit is the error for a number that is too large. Its value is the maximum, which Parse then uses.
 type aboveLimit int64
 
 func (l aboveLimit) Error() string { return fmt.Sprintf("the maximum is %d", int64(l)) }
@@ -285,7 +297,7 @@ func seconds(to *time.Duration, low, high int64) func(string) error {
 	}
 }
 
-// duration reads 90s, 10m, 1h; a plain number is seconds.
+// duration accepts values such as 90s, 10m and 1h. A plain number means seconds.
 func duration(to *time.Duration) func(string) error {
 	return func(v string) error {
 		if n, err := strconv.ParseInt(v, 10, 32); err == nil {

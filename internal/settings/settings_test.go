@@ -18,25 +18,37 @@ func TestDefaultsAndEmptyValues(t *testing.T) {
 	for _, data := range []map[string]string{nil, {}, {"ROOK_LOG_LEVEL": "", "ROOK_REVISION_HISTORY_LIMIT": " "}} {
 		s, problems := Parse(data)
 		if diff := cmp.Diff(Default(), s); diff != "" || len(problems) != 0 {
-			t.Errorf("%v: %s %v", data, diff, problems)
+			t.Errorf("Parse(%v) has the problems %v, want none and the defaults (-want +got):\n%s", data, problems, diff)
 		}
 	}
 }
 
 func TestValues(t *testing.T) {
 	s, problems := Parse(map[string]string{
-		"ROOK_LOG_LEVEL": "debug", "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "30", "ROOK_CEPH_ALLOW_LOOP_DEVICES": "true",
-		"ROOK_DISCOVER_DEVICES_INTERVAL": "90m", "ROOK_MON_OUT_TIMEOUT": "600", "ROOK_REVISION_HISTORY_LIMIT": "3",
-		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "20", "ROOK_SKIP_OSD_TOPOLOGY_CHECK": "true", "CASTELLAN_ROLLOUT_SOAK_SECONDS": "10",
+		"ROOK_LOG_LEVEL":                           "debug",
+		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       "30",
+		"ROOK_CEPH_ALLOW_LOOP_DEVICES":             "true",
+		"ROOK_DISCOVER_DEVICES_INTERVAL":           "90m",
+		"ROOK_MON_OUT_TIMEOUT":                     "600",
+		"ROOK_REVISION_HISTORY_LIMIT":              "3",
+		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "20",
+		"ROOK_SKIP_OSD_TOPOLOGY_CHECK":             "true",
+		"CASTELLAN_ROLLOUT_SOAK_SECONDS":           "10",
 	})
 	if len(problems) != 0 {
-		t.Fatal(problems)
+		t.Fatalf("problems = %v, want none", problems)
 	}
+
 	want := Default()
 	want.RolloutSoak = 10 * time.Second
-	limit, out := int32(3), 600*time.Second
-	want.LogLevel, want.CommandTimeout, want.AllowLoopDevices, want.DiscoverInterval = "DEBUG", 30*time.Second, true, 90*time.Minute
-	want.MonOutTimeout, want.RevisionHistoryLimit, want.UnreachableSeconds, want.SkipTopologyCheck = &out, &limit, 20, true
+	want.LogLevel = "DEBUG"
+	want.CommandTimeout = 30 * time.Second
+	want.AllowLoopDevices = true
+	want.DiscoverInterval = 90 * time.Minute
+	want.MonOutTimeout = new(600 * time.Second)
+	want.RevisionHistoryLimit = new(int32(3))
+	want.UnreachableSeconds = 20
+	want.SkipTopologyCheck = true
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -44,18 +56,26 @@ func TestValues(t *testing.T) {
 
 func TestProblemsNameTheKeyAndKeepTheDefault(t *testing.T) {
 	for key, value := range map[string]string{
-		"ROOK_LOG_LEVEL": "loud", "ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "soon", "ROOK_CEPH_ALLOW_LOOP_DEVICES": "perhaps",
-		"ROOK_MON_OUT_TIMEOUT": "-5m", "ROOK_REVISION_HISTORY_LIMIT": "-1", "ROOK_NO_SUCH_KEY": "x", "ROOK_RECONCILE_CONCURRENT_CLUSTERS": "4",
-		"ROOK_DELETE_UNUSED_CRUSH_RULES": "sometimes", "CASTELLAN_ROLLOUT_SOAK_SECONDS": "0",
+		"ROOK_LOG_LEVEL":                     "loud",
+		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "soon",
+		"ROOK_CEPH_ALLOW_LOOP_DEVICES":       "perhaps",
+		"ROOK_MON_OUT_TIMEOUT":               "-5m",
+		"ROOK_REVISION_HISTORY_LIMIT":        "-1",
+		"ROOK_NO_SUCH_KEY":                   "x",
+		"ROOK_RECONCILE_CONCURRENT_CLUSTERS": "4",
+		"ROOK_DELETE_UNUSED_CRUSH_RULES":     "sometimes",
+		"CASTELLAN_ROLLOUT_SOAK_SECONDS":     "0",
 	} {
 		s, problems := Parse(map[string]string{key: value})
 		if len(problems) != 1 || problems[0].Key != key || problems[0].Message == "" {
-			t.Errorf("%s=%s: %v", key, value, problems)
+			t.Errorf("%s=%s: problems = %v, want one with that key and a message", key, value, problems)
 		}
 		if diff := cmp.Diff(Default(), s); diff != "" {
-			t.Errorf("%s=%s changes something: %s", key, value, diff)
+			t.Errorf("%s=%s: want the defaults (-want +got):\n%s", key, value, diff)
 		}
 	}
+
+	// The value of an unknown key may be a secret.
 	_, problems := Parse(map[string]string{"B": "canary-secret", "A": "canary-secret"})
 	if len(problems) != 2 || problems[0].Key != "A" || strings.Contains(problems[0].Message+problems[1].Message, "canary") {
 		t.Errorf("problems must be sorted and must not repeat the value of a key that is not known: %v", problems)
@@ -64,29 +84,37 @@ func TestProblemsNameTheKeyAndKeepTheDefault(t *testing.T) {
 
 func TestRookDefaultsAreNoProblem(t *testing.T) {
 	data := map[string]string{
-		"ROOK_CEPH_MON_RUN_AS_ROOT": "false", "ROOK_OPERATOR_METRICS_BIND_ADDRESS": "0", "ROOK_RECONCILE_CONCURRENT_CLUSTERS": "1",
-		"ROOK_USE_CSI_OPERATOR": "true", "CSI_CEPHFS_KERNEL_MOUNT_OPTIONS": "",
+		"ROOK_CEPH_MON_RUN_AS_ROOT":          "false",
+		"ROOK_OPERATOR_METRICS_BIND_ADDRESS": "0",
+		"ROOK_RECONCILE_CONCURRENT_CLUSTERS": "1",
+		"ROOK_USE_CSI_OPERATOR":              "true",
+		"CSI_CEPHFS_KERNEL_MOUNT_OPTIONS":    "",
 	}
 	if _, problems := Parse(data); len(problems) != 0 {
-		t.Error(problems)
+		t.Errorf("with Rook's defaults, problems = %v, want none", problems)
 	}
+
 	data["ROOK_CEPH_MON_RUN_AS_ROOT"] = "true"
 	if _, problems := Parse(data); len(problems) != 1 {
-		t.Errorf("mons as root: %v", problems)
+		t.Errorf("with a value other than Rook's default, problems = %v, want one", problems)
 	}
 }
 
 func TestNumbersAboveTheLimitGetTheLimit(t *testing.T) {
 	s, problems := Parse(map[string]string{
-		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS": "120", "ROOK_REVISION_HISTORY_LIMIT": "5000", "ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "604800",
+		"ROOK_CEPH_COMMANDS_TIMEOUT_SECONDS":       "120",
+		"ROOK_REVISION_HISTORY_LIMIT":              "5000",
+		"ROOK_UNREACHABLE_NODE_TOLERATION_SECONDS": "604800",
 	})
 	want := Default()
-	want.CommandTimeout, want.RevisionHistoryLimit, want.UnreachableSeconds = time.Minute, new(int32(1000)), 86400
+	want.CommandTimeout = time.Minute
+	want.RevisionHistoryLimit = new(int32(1000))
+	want.UnreachableSeconds = 86400
 	if diff := cmp.Diff(want, s); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 	if len(problems) != 3 || problems[0].Message != "the maximum is 60, which is used instead" {
-		t.Error(problems)
+		t.Errorf("problems = %v, want three, the first of which says that the maximum of 60 is used", problems)
 	}
 }
 
@@ -122,6 +150,7 @@ func TestEverySettingIsUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for _, typ := range []reflect.Type{reflect.TypeFor[Settings](), reflect.TypeFor[Discover]()} {
 		for i := range typ.NumField() {
 			if name := typ.Field(i).Name; !used[name] {
@@ -132,8 +161,11 @@ func TestEverySettingIsUsed(t *testing.T) {
 }
 
 func TestMerge(t *testing.T) {
-	s, problems := Parse(Merge(map[string]string{"ROOK_LOG_LEVEL": "DEBUG"}, map[string]string{"ROOK_LOG_LEVEL": "ERROR", "ROOK_ENFORCE_HOST_NETWORK": "true", "PATH": "/bin"}))
+	configMap := map[string]string{"ROOK_LOG_LEVEL": "DEBUG"}
+	env := map[string]string{"ROOK_LOG_LEVEL": "ERROR", "ROOK_ENFORCE_HOST_NETWORK": "true", "PATH": "/bin"}
+
+	s, problems := Parse(Merge(configMap, env))
 	if s.LogLevel != "DEBUG" || !s.EnforceHostNetwork || len(problems) > 0 {
-		t.Errorf("%+v, %v", s, problems)
+		t.Errorf("got %+v and %v, want the ConfigMap's log level, the environment's host network, and no problem with PATH", s, problems)
 	}
 }
