@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Advised names the releases to which messages may send a user: the oldest of each major release that has no known
-// defect. A message that needs an older release as a fact still advises these.
+// Advised names the releases that messages recommend: for each major release, the oldest one without a known
+// defect. A message recommends these even where an older release would solve the problem at hand.
 const Advised = "19.2.7, " + advisedFrom20
 
 // advisedFrom20 is the part of Advised that a cluster on Ceph 20 can use, because it cannot go back to Ceph 19.
@@ -24,6 +24,7 @@ const (
 
 // defect is a known fault of some releases of Ceph.
 type defect struct {
+	// in lists the affected releases.
 	in   []span
 	area Area
 	// problem completes the sentence "Ceph 19.2.1 ...".
@@ -77,6 +78,8 @@ func (d defect) affects(v Version) bool {
 	return slices.ContainsFunc(d.in, func(s span) bool { return s.contains(v) })
 }
 
+// describe returns the warning for an affected version. It never advises a cluster on Ceph 20 to go back to Ceph
+// 19.
 func (d defect) describe(v Version) string {
 	remedy := d.remedy
 	if v.Major >= 20 {
@@ -85,7 +88,8 @@ func (d defect) describe(v Version) string {
 	return fmt.Sprintf("Ceph %s %s: %s", v, d.problem, remedy)
 }
 
-// KnownDefects returns a warning for each defect that one of the versions has. It names the first such version.
+// KnownDefects returns one warning for each defect that any of the versions has. The warning names the first
+// version that has the defect.
 func KnownDefects(versions ...Version) []string { return describeAll(defects(), versions) }
 
 // DefectsOf is like KnownDefects, for the defects of one area.
@@ -93,6 +97,7 @@ func DefectsOf(area Area, versions ...Version) []string {
 	return describeAll(slices.DeleteFunc(defects(), func(d defect) bool { return d.area != area }), versions)
 }
 
+// describeAll is KnownDefects for the defects in list.
 func describeAll(list []defect, versions []Version) (warnings []string) {
 	for _, d := range list {
 		if i := slices.IndexFunc(versions, d.affects); i >= 0 {
@@ -102,8 +107,9 @@ func describeAll(list []defect, versions []Version) (warnings []string) {
 	return warnings
 }
 
-// NewDamage returns a refusal if to has a defect that damages data, and none of the versions in use has it. Otherwise
-// it returns "". So a cluster may always stay on its release, finish an upgrade to it, or revert one from it.
+// NewDamage returns a refusal if moving to the version to would expose the cluster to a defect that damages data,
+// and otherwise "". A defect that a version in inUse already has does not count, so a cluster may always stay on an
+// affected release, finish an upgrade to it, or return to it from an unfinished upgrade.
 func NewDamage(to Version, inUse ...Version) string {
 	for _, d := range defects() {
 		if d.damagesData && d.affects(to) && !slices.ContainsFunc(inUse, d.affects) {

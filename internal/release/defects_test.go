@@ -10,8 +10,16 @@ import (
 )
 
 func TestKnownDefects(t *testing.T) {
-	const blueStore, copied, blobs, affinity, cves = "regression in BlueStore", "copied onto itself", "elastic_shared_blobs", "read affinity", "CVEs"
-	const uploads = "403 to S3 uploads"
+	// Each constant is a phrase from the warning about one defect.
+	const (
+		blueStore = "regression in BlueStore"
+		copied    = "copied onto itself"
+		blobs     = "elastic_shared_blobs"
+		affinity  = "read affinity"
+		cves      = "CVEs"
+		uploads   = "403 to S3 uploads"
+	)
+
 	for v, want := range map[Version][]string{
 		{}:          nil,
 		V(18, 2, 4): {cves},
@@ -42,6 +50,7 @@ func TestKnownDefects(t *testing.T) {
 			}
 		}
 	}
+
 	if got := KnownDefects(V(20, 2, 5), V(19, 2, 5), V(19, 2, 4)); len(got) != 1 {
 		t.Errorf("KnownDefects of several versions = %q, want their one defect once", got)
 	}

@@ -20,10 +20,10 @@ const (
 	StretchWeightTolerance Feature = "stretch-weight-tolerance"
 	// RestfulAndZabbixModules are two mgr modules that Tentacle removed.
 	RestfulAndZabbixModules Feature = "restful-and-zabbix-modules"
-	// ReadBalancer is the balancer's modes read and upmap-read.
+	// ReadBalancer stands for the balancer's modes read and upmap-read.
 	ReadBalancer Feature = "read-balancer"
-	// ScheduleUnits is the meaning of m (minutes), M (months) and y in snapshot schedules and their
-	// retention. M once meant minutes, so the same spec would prune other snapshots.
+	// ScheduleUnits means that m is minutes, M months and y years in snapshot schedules and their retention. In older
+	// releases M meant minutes, so the same spec would prune other snapshots there.
 	ScheduleUnits Feature = "schedule-units"
 	// MirrorDirectoryList is the command "fs snapshot mirror ls".
 	MirrorDirectoryList Feature = "mirror-directory-list"
@@ -31,9 +31,10 @@ const (
 	UnsafeElasticSharedBlobs Feature = "unsafe-elastic-shared-blobs"
 )
 
-// span is the half-open version range [first, end).
+// span is the half-open version range [first, end). A zero first or end leaves that side open.
 type span struct{ first, end Version }
 
+// contains reports whether v is in the range. An unknown version is in no range.
 func (s span) contains(v Version) bool {
 	return !v.IsZero() && v.AtLeast(s.first) && (s.end.IsZero() || v.Compare(s.end) < 0)
 }

@@ -19,7 +19,8 @@ func order(t names.DaemonType) int {
 	return len(core)
 }
 
-// Gate reports whether daemons of a type may move to a version.
+// Gate is the result of MayStart: whether daemons of a type may move to a version, and otherwise what they wait
+// for.
 type Gate struct {
 	// Open is true if the daemons may be updated.
 	Open bool
@@ -30,9 +31,9 @@ type Gate struct {
 // Blocker is a number of daemons of one type that are not at the desired version.
 type Blocker struct {
 	Type names.DaemonType
-	// Version they run; zero when Ceph does not know it, or when none runs.
+	// Version is the version that they run. It is zero if Ceph does not know it, or if none runs.
 	Version Version
-	// Count of them; 0 when there should be some and none runs.
+	// Count is their number. 0 means that a daemon of this type is required and none runs.
 	Count int
 }
 
@@ -85,6 +86,7 @@ func MayStart(t names.DaemonType, target Version, running Running) Gate {
 	return Gate{Open: len(blockers) == 0, Blockers: blockers}
 }
 
+// byOrder sorts daemon types by upgrade rank, and then by name.
 func byOrder(a, b names.DaemonType) int {
 	if d := order(a) - order(b); d != 0 {
 		return d

@@ -42,8 +42,8 @@ func (r Running) Count(t names.DaemonType) int {
 	return n
 }
 
-// Versions returns the versions that daemons of these types run, oldest first, all types when none
-// is named. An unknown version comes first.
+// Versions returns the distinct versions that daemons of these types run, oldest first. Without types, it covers
+// all daemons. An unknown version comes first.
 func (r Running) Versions(types ...names.DaemonType) []Version {
 	if len(types) == 0 {
 		types = slices.Collect(maps.Keys(r))
@@ -53,7 +53,7 @@ func (r Running) Versions(types ...names.DaemonType) []Version {
 	for _, t := range types {
 		for v, n := range r[t] {
 			if n > 0 && !slices.ContainsFunc(versions, v.Same) {
-				v.Commit = "" // several may have built it
+				v.Commit = "" // one version may have been built from several commits
 				versions = append(versions, v)
 			}
 		}
@@ -87,10 +87,9 @@ func (r Running) AllAt(t names.DaemonType, v Version) bool {
 	return len(all) == 1 && all[0].Same(v)
 }
 
-// RequireOSDRelease returns the codename for "osd require-osd-release", once every OSD runs one
-// major; empty as long as they do not, when there is no OSD, or when the release has no name here.
-// OSDs that do not run are not counted: Ceph itself rejects the command for as long as an OSD that
-// is up is older.
+// RequireOSDRelease returns the codename for "osd require-osd-release" once all running OSDs are on one major
+// release. It returns "" before that, if no OSD runs, or if Codename does not know the release. OSDs that are down
+// are not counted: Ceph itself rejects the command while an OSD that is up is older.
 func (r Running) RequireOSDRelease() string {
 	all := r.Versions(names.OSD)
 	if len(all) == 0 || all[0].Major != all[len(all)-1].Major {

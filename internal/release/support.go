@@ -4,9 +4,9 @@ import "fmt"
 
 // The newest majors that are supported, as in Rook v1.21.
 const (
-	// NewestMajor is the newest one without cephVersion.allowUnsupported.
+	// NewestMajor is the newest major release that may run without cephVersion.allowUnsupported.
 	NewestMajor = 20
-	// AllowedNewestMajor is the newest one with it.
+	// AllowedNewestMajor is the newest major release that may run with cephVersion.allowUnsupported.
 	AllowedNewestMajor = 21
 )
 
@@ -17,8 +17,8 @@ const oldestMaintainedMajor = 20
 // "Ceph Releases (general)").
 const maxMajorsPerUpgrade = 2
 
-// Minimum returns the oldest supported release. Rook v1.21 needs 19.2.0, but Ceph upgrades from 18
-// straight to 20, so such a cluster can be adopted first.
+// Minimum returns the oldest supported release. It is older than Rook v1.21's minimum of 19.2.0: Ceph upgrades from
+// 18 straight to 20, so a cluster on Ceph 18 can be adopted first and upgraded afterwards.
 func Minimum() Version { return V(18, 2, 0) }
 
 // Verdict is the result of a version check. A refusal stands until the spec changes; warnings are
@@ -59,6 +59,7 @@ func Supported(v Version, allowUnsupported bool) Verdict {
 		verdict.warn("%s", old)
 	}
 
+	// Only minor 2 is a stable release.
 	switch v.Minor {
 	case 0:
 		verdict.warn("Ceph %s is a development build: data written by it may not be readable by a release", v)
@@ -92,6 +93,8 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 		return verdict
 	}
 
+	// The order matters. CanFollow is false for a downgrade of the major release and for the loss of AES256K. The first
+	// case lets allowUnsupported override both, and the next two refuse them, each with its own message.
 	switch {
 	case !to.CanFollow(from) && allowUnsupported:
 		verdict.warn("Ceph is being changed from %s to %s because of cephVersion.allowUnsupported: daemons may not start", from, to)
@@ -110,9 +113,12 @@ func Change(from, to Version, allowUnsupported bool) Verdict {
 	return verdict
 }
 
-// CanFollow reports whether a mon of version v starts on a store after all mons have run earlier. The
-// complete quorum then records the features of earlier in each store, and a mon that lacks one exits with
-// "on disk data includes unsupported features". Each major release adds such a feature, and so did AES256K.
-func (v Version) CanFollow(earlier Version) bool {
-	return v.Major >= earlier.Major && (v.Has(AES256K) || !earlier.Has(AES256K))
+// CanFollow reports whether mons of version v can start after all mons have run the version previous.
+//
+// Once the complete quorum runs a version, it records that version's features in each mon store. A mon that lacks
+// one of them exits with "on disk data includes unsupported features". Each major release adds such a feature, and
+// so did AES256K.
+func (v Version) CanFollow(previous Version) bool {
+	losesAES256K := previous.Has(AES256K) && !v.Has(AES256K)
+	return v.Major >= previous.Major && !losesAES256K
 }

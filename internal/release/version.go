@@ -64,7 +64,8 @@ func ParseLabel(s string) (Version, error) {
 	return fromGroups(m[1:5], ""), nil
 }
 
-// fromGroups needs groups of digits short enough for an int.
+// fromGroups builds a Version from the four numeric groups of versionLine or label. Both patterns limit the number
+// of digits, so each group fits an int.
 func fromGroups(digits []string, commit string) Version {
 	n := make([]int, len(digits))
 	for i, d := range digits {
@@ -73,10 +74,11 @@ func fromGroups(digits []string, commit string) Version {
 	return Version{Major: n[0], Minor: n[1], Patch: n[2], Build: n[3], Commit: strings.ToLower(commit)}
 }
 
+// clip shortens input that an error message quotes.
 func clip(s string) string {
-	const most = 100
-	if len(s) > most {
-		return s[:most] + "..."
+	const maxLength = 100
+	if len(s) > maxLength {
+		return s[:maxLength] + "..."
 	}
 	return s
 }

@@ -17,27 +17,32 @@ func TestParse(t *testing.T) {
 		{
 			title: "upstream",
 			line:  "ceph version 20.2.4 (" + hash + ") tentacle (stable)",
-			want:  Version{20, 2, 4, 0, hash}, label: "20.2.4-0", text: "20.2.4",
+			want:  Version{Major: 20, Minor: 2, Patch: 4, Commit: hash},
+			label: "20.2.4-0", text: "20.2.4",
 		},
 		{
 			title: "as daemons report it",
 			line:  "ceph version 20.2.4 (" + hash + ") tentacle (stable - RelWithDebInfo)",
-			want:  Version{20, 2, 4, 0, hash}, label: "20.2.4-0", text: "20.2.4",
+			want:  Version{Major: 20, Minor: 2, Patch: 4, Commit: hash},
+			label: "20.2.4-0", text: "20.2.4",
 		},
 		{
 			title: "Debian",
 			line:  "ceph version 16.2.15+ds-0+deb12u1 (618f440892089921c3e944a991122ddc44e60516) pacific (stable)",
-			want:  Version{16, 2, 15, 0, "618f440892089921c3e944a991122ddc44e60516"}, label: "16.2.15-0", text: "16.2.15",
+			want:  Version{Major: 16, Minor: 2, Patch: 15, Commit: "618f440892089921c3e944a991122ddc44e60516"},
+			label: "16.2.15-0", text: "16.2.15",
 		},
 		{
 			title: "between releases",
 			line:  "ceph version 19.2.3-45-g1A2B3C4 (1A2B3C4d) squid (stable)\n",
-			want:  Version{19, 2, 3, 45, "1a2b3c4d"}, label: "19.2.3-45", text: "19.2.3-45",
+			want:  Version{Major: 19, Minor: 2, Patch: 3, Build: 45, Commit: "1a2b3c4d"},
+			label: "19.2.3-45", text: "19.2.3-45",
 		},
 		{
 			title: "enterprise build",
 			line:  "ceph version 19.2.1-222.el9cp (" + hash + ") squid (stable)",
-			want:  Version{19, 2, 1, 222, hash}, label: "19.2.1-222", text: "19.2.1-222",
+			want:  Version{Major: 19, Minor: 2, Patch: 1, Build: 222, Commit: hash},
+			label: "19.2.1-222", text: "19.2.1-222",
 		},
 		{
 			title: "without a commit",
@@ -47,7 +52,8 @@ func TestParse(t *testing.T) {
 		{
 			title: "after other output",
 			line:  "warning: something\nceph version 20.2.2 (" + hash + ") tentacle (stable)\n",
-			want:  Version{20, 2, 2, 0, hash}, label: "20.2.2-0", text: "20.2.2",
+			want:  Version{Major: 20, Minor: 2, Patch: 2, Commit: hash},
+			label: "20.2.2-0", text: "20.2.2",
 		},
 	} {
 		t.Run(tc.title, func(t *testing.T) {
@@ -77,7 +83,7 @@ func TestParseRefuses(t *testing.T) {
 		if v, err := Parse(line); err == nil {
 			t.Errorf("Parse(%q) = %v, want an error", clip(line), v)
 		} else if len(err.Error()) > 200 {
-			t.Errorf("the error repeats %d bytes of its input", len(err.Error()))
+			t.Errorf("the error has %d bytes, want at most 200: it must not quote all of its input", len(err.Error()))
 		}
 	}
 	for _, s := range []string{"", "20.2.4", "20.2.4-", "20.2-0", "v20.2.4-0", "20.2.4-0-g1", "20.2.4-0\n"} {
@@ -88,18 +94,19 @@ func TestParseRefuses(t *testing.T) {
 }
 
 func TestCompare(t *testing.T) {
-	ascending := []Version{{}, V(18, 2, 7), V(19, 2, 0), V(19, 2, 3), {19, 2, 3, 45, ""}, V(19, 2, 10), V(20, 0, 0), V(20, 2, 0), V(21, 1, 0)}
+	ascending := []Version{{}, V(18, 2, 7), V(19, 2, 0), V(19, 2, 3), {Major: 19, Minor: 2, Patch: 3, Build: 45}, V(19, 2, 10), V(20, 0, 0), V(20, 2, 0), V(21, 1, 0)}
 	for i, a := range ascending {
 		for j, b := range ascending {
 			if got := sign(a.Compare(b)); got != sign(i-j) {
 				t.Errorf("Compare(%v, %v) = %d, want %d", a, b, got, sign(i-j))
 			}
 			if got := a.AtLeast(b); got != (i >= j) {
-				t.Errorf("AtLeast(%v, %v) = %v", a, b, got)
+				t.Errorf("AtLeast(%v, %v) = %v, want %v", a, b, got, i >= j)
 			}
 		}
 	}
-	a, b := Version{20, 2, 4, 0, "aaaaaaa"}, Version{20, 2, 4, 0, "bbbbbbb"}
+
+	a, b := Version{Major: 20, Minor: 2, Patch: 4, Commit: "aaaaaaa"}, Version{Major: 20, Minor: 2, Patch: 4, Commit: "bbbbbbb"}
 	if !a.Same(b) {
 		t.Error("two builds of one release must count as the same")
 	}
