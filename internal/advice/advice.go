@@ -9,14 +9,15 @@ import (
 	"strings"
 )
 
-// Text is a remedy, or a part of one. A constant converts to it by itself, and any other string needs Format.
+// Text is a remedy, or a part of one. A string constant is assignable to Text, so our own words need no conversion.
+// Any other string must go through Format, which checks it.
 type Text string
 
 // Placeholder stands in a remedy for a value that is no valid name or path.
 const Placeholder = "NAME"
 
-// valid matches a name, with a prefix as in the key of a label, and an absolute path. None of them has a character that
-// a shell interprets, none is an option or a URL, and none can be a sentence.
+// valid matches a name, optionally with a prefix as in a label key, or an absolute path. Such a value has no
+// character that a shell interprets, and cannot be an option, a URL or a sentence.
 var valid = regexp.MustCompile(`^(?:(?:[\w.][\w.-]*/)?[\w.][\w.-]*|/[\w/:.+@=,-]*)$`)
 
 // maxLength limits a name or path, in bytes. It is enough for a namespace with the longest name of an object.
@@ -38,8 +39,9 @@ func NameOr(value string, placeholder Text) Text {
 	return Text(value)
 }
 
-// Format is like fmt.Sprintf. An argument goes in unchanged only if it is a Text or a number. Any other is taken for
-// a name. Without arguments, the format is the result, so that it may have a percent sign.
+// Format is like fmt.Sprintf, but only a Text or a number goes in unchanged. Any other argument goes through Name,
+// and so becomes Placeholder unless it is a valid name or path. Without arguments, format is returned as it is, so
+// that it may contain a percent sign.
 func Format(format Text, args ...any) Text {
 	if len(args) == 0 {
 		return format
@@ -58,7 +60,7 @@ func Format(format Text, args ...any) Text {
 	return Text(fmt.Sprintf(string(format), checked...))
 }
 
-// List joins names or numbers.
+// List joins names or numbers. It checks each item as Format does.
 func List[T any](items []T, separator Text) Text {
 	var list Text
 	for i, item := range items {
