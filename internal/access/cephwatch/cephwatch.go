@@ -1,8 +1,8 @@
-// Package cephwatch stands in for the watch that Ceph lacks. It asks each cluster for its status, and wakes the
-// controllers that a change concerns, which would otherwise notice it only with their next poll.
+// Package cephwatch polls `ceph status` of each cluster, because Ceph has no watch as Kubernetes does. When the status
+// changes, it enqueues the cluster in the controllers that subscribe to that change. They would otherwise notice the
+// change only with their own, slower poll.
 //
-// It only saves time: no decision depends on it. The maps themselves are fetched by their first reader, once per
-// epoch; see ceph.ReadOSDMap.
+// It only saves time: no decision depends on it, and it passes on no data. Each controller reads Ceph itself.
 package cephwatch
 
 import (
@@ -33,18 +33,21 @@ const (
 	Mons Change = 1 << iota
 	// Mgr means that a mgr has become available, or that none is.
 	Mgr
-	// OSDs means that the number of OSDs, or of those that are up or in, has changed. The epoch of the OSD map would
-	// also change with every step of a backfill.
+	// OSDs means that the number of OSDs, or of those that are up or in, has changed. The counts are compared instead of
+	// the epoch of the OSD map, because the epoch also changes with every step of a backfill.
 	OSDs
 	// Health means that Ceph's overall health has changed.
 	Health
 )
 
-// A cluster is asked at intervals of a hundredth of its age, within these limits, because a new one changes quickly.
 const (
+	// The interval between two polls is 1% of the cluster's age, within these limits, because a new cluster changes
+	// quickly. A cluster that is 100 s old is polled every second.
 	shortestInterval = 200 * time.Millisecond
 	longestInterval  = 5 * time.Second
-	// slowFactor is how many times the duration of an answer passes before the next question, up to slowInterval.
+
+	// Slow mons are polled less often. The interval is at least slowFactor times as long as the last reply took, but not
+	// longer than slowInterval. After a reply that took 2 s, the next poll follows in 20 s.
 	slowFactor   = 10
 	slowInterval = time.Minute
 )
@@ -53,25 +56,28 @@ const (
 type Watcher struct {
 	reader access.Reader
 	clock  clock.PassiveClock
-	// seen maps the key of each cluster to its last summary.
-	seen sync.Map
+	// lastSummaries maps the reconcile.Request of each polled cluster to the summary of its last poll.
+	lastSummaries sync.Map
 
 	mu          sync.Mutex
 	subscribers []subscriber
 }
 
+// subscriber is the work queue of a controller, with the changes that the controller wants to be woken for.
 type subscriber struct {
 	changes Change
 	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
 }
 
-// summary is what Change is about. It is zero while the mons do not answer.
+// summary holds the parts of `ceph status` that are compared between polls. It is zero while the mons do not answer.
 type summary struct {
 	inQuorum     int
 	mgrAvailable bool
-	osds         [3]int
+	osds         osdCounts
 	health       string
 }
+
+type osdCounts struct{ total, up, in int }
 
 func (s summary) answered() bool { return s != summary{} }
 
@@ -110,21 +116,24 @@ func (w *Watcher) Register(mgr ctrl.Manager) error {
 	return nil
 }
 
-// Source enqueues a CephCluster whenever it has one of the changes.
+// Source returns a source for a controller. It enqueues a CephCluster whenever a poll finds any of the changes in it.
 func (w *Watcher) Source(changes Change) source.Source {
 	return source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.subscribers = append(w.subscribers, subscriber{changes, queue})
+		w.subscribers = append(w.subscribers, subscriber{changes: changes, queue: queue})
 		return nil
 	})
 }
 
-// Reconcile implements reconcile.Reconciler. It ignores errors, which the controllers report.
+// Reconcile implements reconcile.Reconciler. It polls one cluster once, and requeues it for the next poll. It returns no
+// errors, because the other controllers meet the same errors and report them.
 func (w *Watcher) Reconcile(ctx context.Context, req reconcile.Request) (reconcile.Result, error) {
+	// cl is nil if the cluster is gone, and also if the lookup fails. Without a requeue, the polling stops until the next
+	// change of the CephCluster that access.When accepts.
 	cl, _ := kube.Lookup[cephv1.CephCluster](ctx, w.reader.Cache, req.NamespacedName)
-	if cl == nil || cl.Spec.IsExternal() || kube.Skipped(cl) || access.IfBootstrapped(cl) != nil {
-		w.seen.Delete(req)
+	if cl == nil || !shouldPoll(cl) {
+		w.lastSummaries.Delete(req)
 		return reconcile.Result{}, nil
 	}
 
@@ -134,34 +143,48 @@ func (w *Watcher) Reconcile(ctx context.Context, req reconcile.Request) (reconci
 		return reconcile.Result{RequeueAfter: interval}, nil
 	}
 
-	var now summary
-	asked := w.clock.Now()
+	var current summary
+	pollStart := w.clock.Now()
 	reply, err := status.New(cluster.Ceph).Status(ctx)
 	if err == nil {
-		now = summary{
+		current = summary{
 			inQuorum:     len(reply.Quorum),
 			mgrAvailable: reply.MgrMap.Available,
-			osds:         [3]int{reply.OSDMap.NumOSDs, reply.OSDMap.NumUp, reply.OSDMap.NumIn},
+			osds:         osdCounts{total: reply.OSDMap.NumOSDs, up: reply.OSDMap.NumUp, in: reply.OSDMap.NumIn},
 			health:       reply.Health.Status,
 		}
 	}
 
-	stored, known := w.seen.Swap(req, now)
-	old, _ := stored.(summary)
-	// A slow cluster is asked less often. The first answer after an outage does not count: it includes the time to connect.
-	if old.answered() && now.answered() {
-		interval = max(interval, min(slowFactor*w.clock.Since(asked), slowInterval))
+	stored, polledBefore := w.lastSummaries.Swap(req, current)
+	previous, _ := stored.(summary)
+
+	// Slow mons are polled less often. The first reply after an outage is not measured, because it includes the time to connect.
+	if previous.answered() && current.answered() {
+		interval = max(interval, min(slowFactor*w.clock.Since(pollStart), slowInterval))
 	}
 
-	// The first answer is news only in a new cluster. Otherwise the operator has just started, and with it all controllers.
+	// The first poll of a cluster has nothing to compare with. It wakes the controllers only if the cluster is new. For an
+	// older cluster it usually means that the operator has just started, and then all controllers reconcile anyway.
 	isNew := cl.Status.ObservedGeneration == 0
-	if now != old && (known || isNew) {
-		cluster.Recent().Expire()
-		w.wake(req, now.changesSince(old))
+	if current != previous && (polledBefore || isNew) {
+		cluster.Recent().Expire() // the woken controllers must not reuse reads from before the change
+		w.wake(req, current.changesSince(previous))
 	}
 	return reconcile.Result{RequeueAfter: interval}, nil
 }
 
+// shouldPoll reports whether the operator runs this cluster, and has bootstrapped it.
+func shouldPoll(cl *cephv1.CephCluster) bool {
+	if cl.Spec.IsExternal() || kube.Skipped(cl) {
+		return false
+	}
+
+	// IfBootstrapped is a gate: it returns nil to let a cluster through, and a plan to skip it.
+	skip := access.IfBootstrapped(cl)
+	return skip == nil
+}
+
+// wake enqueues the cluster in every controller that subscribes to any of the changes.
 func (w *Watcher) wake(req reconcile.Request, changes Change) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -23,43 +23,50 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/childtest"
 )
 
+// The test takes one cluster through a series of events, and polls it once after each. It checks which subscribers are
+// woken, and when the next poll is due.
 func TestWatcher(t *testing.T) {
 	scheme := runtime.NewScheme()
 	if err := errors.Join(clientgoscheme.AddToScheme(scheme), cephv1.AddToScheme(scheme)); err != nil {
 		t.Fatal(err)
 	}
 	clock := clocktesting.NewFakeClock(time.Unix(1790000000, 0))
-	cluster := cephtest.Healthy(t, 3, 1)
+	fakeCeph := cephtest.Healthy(t, 3, 1)
 	cl := childtest.Cluster()
 	cl.CreationTimestamp = metav1.NewTime(clock.Now())
-	cl.Status.ObservedGeneration = 1
+	cl.Status.ObservedGeneration = 1 // not a new cluster, so the first poll wakes nobody
 	api := fake.NewClientBuilder().WithScheme(scheme).WithObjects(append(childtest.Bootstrapped(t, cl.Namespace), cl)...).Build()
 
+	// The connection counts the commands. Each takes latency, and fails with failure if that is set.
 	var commands int
-	var cost time.Duration
+	var latency time.Duration
 	var failure error
 	sharing := ceph.NewSharing(ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		commands++
-		clock.Step(cost)
+		clock.Step(latency)
 		if failure != nil {
 			return ceph.Reply{}, failure
 		}
-		return ceph.Do(ctx, cluster, to, cmd)
+		return ceph.Do(ctx, fakeCeph, to, cmd)
 	}))
-	sharing.Now = func() time.Time { return time.Unix(1, 0) }
+	sharing.Now = func() time.Time { return time.Unix(1, 0) } // shared reads never expire by age
+
 	reader := childtest.Reader(api, nil, pods.Operator{})
 	reader.Dial = func(string, conn.Config) ceph.Commander { return sharing }
-	w := New(reader)
-	w.clock = clock
+	watcher := New(reader)
+	watcher.clock = clock
 
+	// Each kind of change has a subscriber of its own.
 	queues := map[Change]workqueue.TypedRateLimitingInterface[reconcile.Request]{}
 	for _, change := range []Change{Mons, Mgr, OSDs} {
 		queues[change] = workqueue.NewTypedRateLimitingQueue(workqueue.DefaultTypedControllerRateLimiter[reconcile.Request]())
 		defer queues[change].ShutDown()
-		if err := w.Source(change).Start(t.Context(), queues[change]); err != nil {
+		if err := watcher.Source(change).Start(t.Context(), queues[change]); err != nil {
 			t.Fatal(err)
 		}
 	}
+
+	// sharedReadRepeats reports whether the shared reads have been expired since its last call.
 	sharedReadRepeats := func() (repeated bool) {
 		_, _ = ceph.Shared(t.Context(), ceph.Recently(sharing), "x", func(context.Context, ceph.Commander) (int, error) {
 			repeated = true
@@ -71,28 +78,30 @@ func TestWatcher(t *testing.T) {
 
 	timeout := &ceph.UnreachableError{Prefix: "status", Err: context.DeadlineExceeded}
 	for _, step := range []struct {
-		name   string
-		change func()
-		woken  Change
-		next   time.Duration
+		name      string
+		event     func()
+		wantWoken Change
+		wantNext  time.Duration
 	}{
-		{"the first answer", func() {}, 0, shortestInterval},
-		{"nothing changes", func() {}, 0, shortestInterval},
-		{"a mon leaves", func() { cluster.StopMon("c") }, Mons, shortestInterval},
-		{"an OSD stops", func() { cluster.StopOSD(1) }, OSDs, shortestInterval},
-		{"the cluster is old", func() { clock.Step(time.Hour) }, 0, longestInterval},
-		{"the mons are slow", func() { cost = 2 * time.Second }, 0, 20 * time.Second},
-		{"the mons do not answer", func() { failure = timeout }, Mons | Mgr | OSDs, longestInterval},
-		{"they still do not", func() {}, 0, longestInterval},
-		{"they return", func() { failure = nil }, Mons | Mgr | OSDs, longestInterval},
-		{"the cluster is deleted", func() { _ = api.Delete(t.Context(), cl) }, 0, 0},
+		{name: "the first answer", event: func() {}, wantWoken: 0, wantNext: shortestInterval},
+		{name: "nothing changes", event: func() {}, wantWoken: 0, wantNext: shortestInterval},
+		{name: "a mon leaves", event: func() { fakeCeph.StopMon("c") }, wantWoken: Mons, wantNext: shortestInterval},
+		{name: "an OSD stops", event: func() { fakeCeph.StopOSD(1) }, wantWoken: OSDs, wantNext: shortestInterval},
+		{name: "the cluster is old", event: func() { clock.Step(time.Hour) }, wantWoken: 0, wantNext: longestInterval},
+		{name: "the mons are slow", event: func() { latency = 2 * time.Second }, wantWoken: 0, wantNext: 20 * time.Second},
+		{name: "the mons do not answer", event: func() { failure = timeout }, wantWoken: Mons | Mgr | OSDs, wantNext: longestInterval},
+		{name: "the mons still do not answer", event: func() {}, wantWoken: 0, wantNext: longestInterval},
+		{name: "the mons answer again", event: func() { failure = nil }, wantWoken: Mons | Mgr | OSDs, wantNext: longestInterval},
+		{name: "the cluster is deleted", event: func() { _ = api.Delete(t.Context(), cl) }, wantWoken: 0, wantNext: 0},
 	} {
-		step.change()
+		step.event()
 		commands = 0
-		result, err := w.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cl)})
-		if err != nil || result.RequeueAfter != step.next || commands > 1 {
-			t.Errorf("%s: %d commands, next after %v, error %v; want at most one, and the next after %v", step.name, commands, result.RequeueAfter, err, step.next)
+
+		result, err := watcher.Reconcile(t.Context(), reconcile.Request{NamespacedName: client.ObjectKeyFromObject(cl)})
+		if err != nil || result.RequeueAfter != step.wantNext || commands > 1 {
+			t.Errorf("%s: %d commands, next after %v, error %v; want at most one, and the next after %v", step.name, commands, result.RequeueAfter, err, step.wantNext)
 		}
+
 		var woken Change
 		for change, queue := range queues {
 			if queue.Len() > 0 {
@@ -101,9 +110,10 @@ func TestWatcher(t *testing.T) {
 				queue.Done(req)
 			}
 		}
-		if woken != step.woken {
-			t.Errorf("%s: woke %04b, want %04b", step.name, woken, step.woken)
+		if woken != step.wantWoken {
+			t.Errorf("%s: woke %04b, want %04b", step.name, woken, step.wantWoken)
 		}
+
 		if repeated := sharedReadRepeats(); repeated != (woken != 0) {
 			t.Errorf("%s: a shared read was repeated: %v; want that exactly if a controller is woken", step.name, repeated)
 		}
