@@ -31,8 +31,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/unhandled"
 )
 
-// Controller is kit.Controller with the opened cluster as an additional argument. Its methods are
-// called only while the cluster exists and its mons respond.
+// Controller is kit.Controller with the opened cluster as an additional argument. T is the kind, and S what Observe returns.
+// Its methods are called only while the cluster exists and its mons respond, except as Standalone and ProfileOnly describe.
 type Controller[T kit.Object, S any] interface {
 	New() T
 	Observe(ctx context.Context, obj T, cluster access.Cluster) (S, error)
@@ -83,7 +83,9 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 	opt.Name = cmp.Or(opt.Name, kind)
 	opt.Phases = cmp.Or(opt.Phases, kit.RookPhases(ctl.New()))
 	opt.Report = cmp.Or(opt.Report, kit.DefaultReport())
-	if !opt.Report.Shared { // a second controller of the kind leaves the deletion to the first
+
+	// Report.Shared marks a secondary controller of a kind. Only the primary one has the finalizer and reports the deletion.
+	if !opt.Report.Shared {
 		opt.Finalizer = cmp.Or(opt.Finalizer, kind+"."+cephv1.SchemeGroupVersion.Group)
 		opt.Report.Teardown = true
 		opt.When = predicate.Or(cmp.Or(opt.When, kube.SpecChanged()), mirroringChanged())
@@ -91,6 +93,7 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 
 	opt.AdoptFrom = pods.FormerOperators().Union(opt.AdoptFrom)
 
+	// A change to the cluster, to its identity or to its mons reconciles all objects of the kind in that cluster.
 	children := toChildren(ctl.New())
 	opt.Watches = append(slices.Clone(opt.Watches),
 		kit.Watch{Object: &cephv1.CephCluster{}, Map: children, When: predicate.Or(access.When(), becameReady(), peerKeyRotated())},
@@ -109,6 +112,7 @@ func Define[T kit.Object, S any](reader access.Reader, ctl Controller[T, S], opt
 	return kit.Define(base[T, S]{reader: reader, ctl: ctl, secondary: opt.Report.Shared}, opt)
 }
 
+// peerKeyRotated accepts the updates of a CephCluster that change the status of the rbd-mirror peer's key.
 func peerKeyRotated() predicate.Predicate {
 	return predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
@@ -125,7 +129,8 @@ func becameReady() predicate.Predicate {
 	}}
 }
 
-// base adapts a Controller to kit.
+// base is the kit.Controller around a Controller. It handles the cases in which the Controller is not called: the cluster
+// is absent or unreachable, the object has a refused name, or a deletion must leave Ceph alone.
 type base[T kit.Object, S any] struct {
 	reader access.Reader
 	ctl    Controller[T, S]
@@ -133,6 +138,7 @@ type base[T kit.Object, S any] struct {
 	secondary bool
 }
 
+// state is the result of base.Observe. observed is zero if the Controller's Observe was not called.
 type state[S any] struct {
 	cluster  access.Cluster
 	observed S
@@ -144,7 +150,7 @@ func (b base[T, S]) New() T { return b.ctl.New() }
 // Observe implements kit.Controller.
 func (b base[T, S]) Observe(ctx context.Context, obj T) (result state[S], err error) {
 	if hasRefusedName(obj) {
-		return result, nil
+		return result, nil // Plan reports the name
 	}
 
 	result.cluster, err = b.open(ctx, obj)
@@ -171,7 +177,8 @@ func (b base[T, S]) Observe(ctx context.Context, obj T) (result state[S], err er
 	return result, awaitCeph(result.cluster, err)
 }
 
-// hasRefusedName reports whether obj refers to its storage by a name that Ceph might take for other storage.
+// hasRefusedName reports whether obj refers to its storage by a name that Ceph might take for other storage, such as the
+// subvolume group "..".
 func hasRefusedName(obj kit.Object) bool { return refusal.Names(obj) != nil }
 
 // skipsTeardown reports whether a deletion of obj goes ahead without the controller's Observe, Plan and Teardown.
@@ -187,13 +194,15 @@ func (b base[T, S]) skipsTeardown(obj T, cluster access.Cluster) bool {
 // standalone reports whether obj is reconciled without waiting for the cluster or probing Ceph.
 func (b base[T, S]) standalone(obj T, cluster access.Cluster) bool {
 	if _, ok := b.ctl.(ProfileOnly); ok && cluster.External() {
+		// Such an object does not change the provider. It needs a usable import, and its deletion needs nothing.
 		return deleting(obj) || cluster.StartupWait() == nil
 	}
 	ctl, ok := b.ctl.(Standalone[T])
 	return ok && ctl.Standalone(obj)
 }
 
-// open reads live during a deletion, where a stale "no cluster" would drop the finalizer.
+// open opens obj's cluster. During a deletion it bypasses the cache: if a stale cache lacked the cluster, the finalizer would
+// be removed without a teardown.
 func (b base[T, S]) open(ctx context.Context, obj T) (access.Cluster, error) {
 	if deleting(obj) {
 		return b.reader.Uncached().OpenFor(ctx, ClusterNamespace(obj))
@@ -203,8 +212,10 @@ func (b base[T, S]) open(ctx context.Context, obj T) (access.Cluster, error) {
 
 func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
-// awaitCluster returns a wait if obj cannot be reconciled in the cluster. Teardown continues in a cluster
-// that is being deleted, because that deletion waits for it.
+// awaitCluster returns a wait, as an error, if obj cannot be reconciled in the cluster now.
+//
+// A teardown waits only for the cluster's startup. It must go on in a cluster that is being deleted, because the deletion
+// of the cluster waits for obj to be gone.
 func awaitCluster(obj kit.Object, cluster access.Cluster) error {
 	wait := cluster.Blocked()
 	if deleting(obj) && !nothingToTearDown(cluster) {
@@ -216,8 +227,11 @@ func awaitCluster(obj kit.Object, cluster access.Cluster) error {
 	return nil
 }
 
-// nothingToTearDown reports whether a deletion leaves Ceph alone: the cluster is absent, being
-// destroyed, has never run, or is external and is being deleted or may not be changed.
+// nothingToTearDown reports whether the deletion of an object leaves Ceph alone. That is so if the cluster
+//   - does not exist,
+//   - is external, and is being deleted or may not be changed,
+//   - is being deleted, and has never run or is destroyed with all its data, or
+//   - has never run and has no mons.
 func nothingToTearDown(cluster access.Cluster) bool {
 	cl := cluster.Object
 	if cl == nil {
@@ -234,8 +248,8 @@ func nothingToTearDown(cluster access.Cluster) bool {
 	return neverRan && !cluster.HasMons()
 }
 
-// probe checks that the mons respond. A failure is shared like a value, so that a thousand objects
-// do not each wait for their own timeout.
+// probe checks that the mons respond. Concurrent and recent reconciles share the outcome, also a failure, so that a thousand
+// objects do not each wait for their own timeout.
 func probe(ctx context.Context, cluster access.Cluster) error {
 	timeout := probeTimeout
 	if cluster.External() {
@@ -251,7 +265,8 @@ func probe(ctx context.Context, cluster access.Cluster) error {
 	return cmp.Or(err, outcome.err)
 }
 
-// awaitCeph turns a missing reply, or a provider's denial, into a wait.
+// awaitCeph turns err into a wait if Ceph did not reply, or if an external cluster denied the request. It returns any other
+// error, and nil, as it is.
 func awaitCeph(cluster access.Cluster, err error) error {
 	if cluster.External() && ceph.Errno(err) == syscall.EACCES {
 		return kit.Waiting(*cluster.ProviderFailed(err))
@@ -269,7 +284,8 @@ func (b base[T, S]) Plan(obj T, current state[S]) kit.Plan {
 		return kit.Plan{Err: Refuse(err)}
 	}
 	if deleting(obj) && b.skipsTeardown(obj, current.cluster) {
-		return kit.Plan{} // only a controller with PlanWhileBlocked plans during a deletion
+		// With PlanWhileBlocked, kit calls Plan during a deletion. Observe was skipped, so there is nothing to plan from.
+		return kit.Plan{}
 	}
 
 	plan := b.ctl.Plan(obj, current.cluster, current.observed)
@@ -308,7 +324,7 @@ func joinIgnoredSettings(conditions []kit.Condition) []kit.Condition {
 		switch {
 		case c.Type != names.ConditionSettingsIgnored:
 			others = append(others, c)
-		case joined.Status == "":
+		case joined.Status == "": // nothing is ignored so far: an empty status stands for an absent condition
 			joined = c
 		case c.Status != "":
 			joined.Message = strings.TrimSuffix(joined.Message, ".") + "; " + c.Message
@@ -324,6 +340,7 @@ func (b base[T, S]) Teardown(obj T, current state[S]) kit.Plan {
 		return plan
 	}
 
+	// In an external cluster, an event tells the user what the deletion leaves behind.
 	if storage := storageOf(obj); storage != "" {
 		plan.FinalEvents = append(plan.FinalEvents, KeptByProvider(storage))
 	} else if b.skipsTeardown(obj, current.cluster) {
@@ -332,7 +349,7 @@ func (b base[T, S]) Teardown(obj T, current state[S]) kit.Plan {
 	return plan
 }
 
-// teardown returns the controller's Teardown, or what replaces it.
+// teardown returns the plan of the controller's Teardown or, if the deletion leaves Ceph alone, the plan that only releases obj.
 func (b base[T, S]) teardown(obj T, current state[S]) kit.Plan {
 	if hasRefusedName(obj) {
 		return kit.Plan{} // whatever Ceph has under that name stays
@@ -360,6 +377,7 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 		return err
 	}
 
+	// A standalone object's own actions do not wait for the cluster, which may be absent.
 	_, needsCeph := action.(access.Action)
 	if doer, ok := b.ctl.(Doer[T]); ok && !needsCeph && b.standalone(obj, cluster) {
 		return doer.Do(ctx, obj, cluster, action)
@@ -369,7 +387,7 @@ func (b base[T, S]) Do(ctx context.Context, obj T, action kit.Action) error {
 		return err
 	}
 
-	// The action may change Ceph through RADOS or a tool, which the Commander does not see.
+	// The shared reads are dropped after any action, because it may change Ceph through RADOS or a tool, unseen by the Commander.
 	defer cluster.Recent().Invalidate()
 	if cephAction, ok := action.(access.Action); ok {
 		return awaitCeph(cluster, cephAction.Do(ctx, cluster.Ceph))

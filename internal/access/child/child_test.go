@@ -24,6 +24,7 @@ import (
 // users is a minimal child controller: one Ceph user per CephClient.
 type users struct{}
 
+// define defines the controller users. A CephNFS of the same name stands in for a dependent that blocks the deletion.
 func define(r access.Reader) kit.Definition {
 	return child.Define(r, users{}, kit.Options{
 		Dependents: []kit.Dependent{{Object: &cephv1.CephNFS{}, Parents: kube.ToSelf()}}, PlanWhileBlocked: true,
@@ -51,6 +52,7 @@ func (users) Teardown(c *cephv1.CephClient, _ access.Cluster, exists bool) kit.P
 	return kit.Plan{Do: []kit.Action{kit.Confirmed{Check: access.NoHealthCodes{"MON_DISK_CRIT"}, Then: auth.Remove("client." + c.Name)}}}
 }
 
+// app is the object under test. Its Ceph user is client.app.
 var app = &cephv1.CephClient{ObjectMeta: metav1.ObjectMeta{Namespace: childtest.Namespace, Name: "app"}}
 
 func inCeph(change func(*cephtest.Cluster)) kittest.Act {
@@ -63,25 +65,31 @@ func inCeph(change func(*cephtest.Cluster)) kittest.Act {
 func userExists(want bool) kittest.Act {
 	return kittest.Act{Name: "check the user", ReadOnly: true, Do: func(_ context.Context, w *kittest.World) error {
 		if got := childtest.Of(w).Ceph.Key("client.app") != ""; got != want {
-			return fmt.Errorf("exists: %v", got)
+			return fmt.Errorf("client.app exists: %t, want %t", got, want)
 		}
 		return nil
 	}}
 }
 
+// An object gets its user. Its deletion then waits for a dependent and for a health check, and at last removes the user.
 func TestLifecycle(t *testing.T) {
 	dependent := &cephv1.CephNFS{ObjectMeta: app.ObjectMeta}
 	kittest.Run(t, kittest.Scenario{
 		World: func(t testing.TB) *kittest.World { return childtest.New(t, define).World },
 		Acts: []kittest.Act{
-			childtest.Create(app), childtest.Expect(app, "Ready", kit.ReasonSucceeded), userExists(true),
+			childtest.Create(app),
+			childtest.Expect(app, "Ready", kit.ReasonSucceeded),
+			userExists(true),
 			childtest.Verify(app, func(c *cephv1.CephClient) error {
 				if c.Status.Phase != "Ready" || c.Status.ObservedGeneration != c.Generation || !slices.Contains(c.Finalizers, "cephclient.ceph.rook.io") {
-					return fmt.Errorf("status %+v, finalizers %v", c.Status, c.Finalizers)
+					return fmt.Errorf("status %+v, finalizers %v; want Ready for this generation, and the kind's finalizer", c.Status, c.Finalizers)
 				}
 				return nil
 			}),
-			childtest.Create(dependent), childtest.Delete(app),
+
+			// While a dependent blocks the deletion, Plan still runs, and recreates a user that was removed by hand.
+			childtest.Create(dependent),
+			childtest.Delete(app),
 			childtest.Expect(app, "DeletionIsBlocked", kit.ReasonHasDependents, "CephNFS rook-ceph/app"),
 			inCeph(func(c *cephtest.Cluster) {
 				c.SetHealth("MON_DISK_CRIT", "HEALTH_ERR", "mon a is out of space")
@@ -90,71 +98,123 @@ func TestLifecycle(t *testing.T) {
 					t.Error(err)
 				}
 			}),
-			userExists(true), childtest.Delete(dependent),
+			userExists(true),
+
+			// The teardown then waits only for the health code that it names, and not for MDS_ALL_DOWN.
+			childtest.Delete(dependent),
 			childtest.Expect(app, "DeletionIsBlocked", access.ReasonUnhealthy, "MON_DISK_CRIT"),
 			inCeph(func(c *cephtest.Cluster) { c.ClearHealth("MON_DISK_CRIT") }),
-			childtest.Gone(app), userExists(false),
+			childtest.Gone(app),
+			userExists(false),
 		},
 	})
 }
 
+// The state of the cluster decides whether a deleted object goes away, and whether its Ceph user is removed with it.
 func TestDeletionFollowsTheCluster(t *testing.T) {
 	cl := childtest.Cluster()
-	hold := childtest.Edit(cl, func(cl *cephv1.CephCluster) { cl.Finalizers = []string{"test/hold"} })
-	destroy := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
+	addFinalizer := childtest.Edit(cl, func(cl *cephv1.CephCluster) { cl.Finalizers = []string{"test/hold"} })
+	confirmDestruction := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
 		cl.Spec.CleanupPolicy.Confirmation = cephv1.DeleteDataDirOnHostsConfirmation
 	})
-	teardown := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
+	startTeardown := childtest.Edit(cl, func(cl *cephv1.CephCluster) {
 		cl.Annotations = map[string]string{names.TeardownAnnotation: string(cl.UID)}
 	})
+	identitySecret := childtest.Bootstrapped(t, childtest.Namespace)[0]
+	loseProbeReplies := inCeph(func(c *cephtest.Cluster) { c.Inject(cephtest.Fault{Prefix: "fsid", ReplyLost: true}) })
+
 	for name, c := range map[string]struct {
-		acts               []kittest.Act
-		reason             string
+		// acts bring the cluster into the state. reason is then that of the object's Ready condition.
+		acts   []kittest.Act
+		reason string
+		// After the deletion of the object, released says whether it is gone, and userKept whether Ceph still has its user.
 		released, userKept bool
 	}{
-		"absent":          {[]kittest.Act{childtest.Delete(cl)}, access.ReasonNoCluster, true, true},
-		"being deleted":   {[]kittest.Act{hold, childtest.Delete(cl)}, kit.ReasonSucceeded, true, false},
-		"being torn down": {[]kittest.Act{hold, childtest.Delete(cl), teardown}, access.ReasonDeleting, true, false},
-		"only confirmed":  {[]kittest.Act{destroy}, access.ReasonDeleting, true, false},
-		"being destroyed": {[]kittest.Act{hold, destroy, childtest.Delete(cl)}, access.ReasonDeleting, true, true},
-		"identity lost":   {[]kittest.Act{childtest.Delete(childtest.Bootstrapped(t, childtest.Namespace)[0])}, "NotBootstrapped", false, true},
-		"unreachable":     {[]kittest.Act{inCeph(func(c *cephtest.Cluster) { c.Inject(cephtest.Fault{Prefix: "fsid", ReplyLost: true}) })}, child.ReasonUnreachable, false, true},
+		"absent": {
+			acts:     []kittest.Act{childtest.Delete(cl)},
+			reason:   access.ReasonNoCluster,
+			released: true,
+			userKept: true,
+		},
+		"being deleted": {
+			acts:     []kittest.Act{addFinalizer, childtest.Delete(cl)},
+			reason:   kit.ReasonSucceeded,
+			released: true,
+			userKept: false,
+		},
+		"being torn down": {
+			acts:     []kittest.Act{addFinalizer, childtest.Delete(cl), startTeardown},
+			reason:   access.ReasonDeleting,
+			released: true,
+			userKept: false,
+		},
+		"only confirmed": {
+			acts:     []kittest.Act{confirmDestruction},
+			reason:   access.ReasonDeleting,
+			released: true,
+			userKept: false,
+		},
+		"being destroyed": {
+			acts:     []kittest.Act{addFinalizer, confirmDestruction, childtest.Delete(cl)},
+			reason:   access.ReasonDeleting,
+			released: true,
+			userKept: true,
+		},
+		"identity lost": {
+			acts:     []kittest.Act{childtest.Delete(identitySecret)},
+			reason:   "NotBootstrapped",
+			released: false,
+			userKept: true,
+		},
+		"unreachable": {
+			acts:     []kittest.Act{loseProbeReplies},
+			reason:   child.ReasonUnreachable,
+			released: false,
+			userKept: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			end := childtest.Expect(app, "DeletionIsBlocked", c.reason)
 			if c.released {
 				end = childtest.Gone(app)
 			}
-			childtest.New(t, define).Play(t, slices.Concat([]kittest.Act{childtest.Create(app)}, c.acts,
-				[]kittest.Act{childtest.Expect(app, "Ready", c.reason), childtest.Delete(app), end, userExists(c.userKept)})...)
+
+			acts := []kittest.Act{childtest.Create(app)}
+			acts = append(acts, c.acts...)
+			acts = append(acts, childtest.Expect(app, "Ready", c.reason), childtest.Delete(app), end, userExists(c.userKept))
+			childtest.New(t, define).Play(t, acts...)
 		})
 	}
 }
 
+// Reconciling 50 objects that need no change takes two commands to Ceph in all, and no read from the API server.
 func TestSteadyStateReadsAreConstant(t *testing.T) {
-	f := childtest.New(t, define)
-	f.Play(t, kittest.Act{Do: func(ctx context.Context, _ *kittest.World) (err error) {
+	fixture := childtest.New(t, define)
+	fixture.Play(t, kittest.Act{Do: func(ctx context.Context, _ *kittest.World) (err error) {
 		for i := range 50 {
 			c := app.DeepCopy()
 			c.Name += fmt.Sprint(i)
-			err = errors.Join(err, f.Client.Create(ctx, c))
+			err = errors.Join(err, fixture.Client.Create(ctx, c))
 		}
 		return err
 	}})
-	f.Ceph.Reset()
-	f.World.Digest = nil // it reads Ceph
-	f.World.Env.Live = f.Store.Failing(func(verb, kind string, _ kit.Key) error { return fmt.Errorf("live %s of %s", verb, kind) })
-	f.Play(t) // one round of a new process
-	if sent := f.Ceph.Commands(); len(sent) != 2 {
+
+	// From here on, commands are counted and every live read fails.
+	fixture.Ceph.Reset()
+	fixture.World.Digest = nil // the digest would send commands of its own
+	fixture.World.Env.Live = fixture.Store.Failing(func(verb, kind string, _ kit.Key) error { return fmt.Errorf("live %s of %s", verb, kind) })
+	fixture.Play(t) // one round of a new process
+	if sent := fixture.Ceph.Commands(); len(sent) != 2 {
 		t.Errorf("want one probe and one read for 50 objects, got %v", sent)
 	}
-	d := define(f.Reader())
-	if keys := d.Options.Watches[0].Map(t.Context(), f.Client, childtest.Cluster()); len(keys) != 50 {
-		t.Errorf("a change of the cluster enqueues %d objects", len(keys))
+
+	clusterWatch := define(fixture.Reader()).Options.Watches[0]
+	if keys := clusterWatch.Map(t.Context(), fixture.Client, childtest.Cluster()); len(keys) != 50 {
+		t.Errorf("a change of the cluster enqueues %d objects, want all 50", len(keys))
 	}
 }
 
-// untouchable fails if it is asked about an object.
+// untouchable is a controller that fails the test if Observe, Plan or Teardown is called.
 type untouchable[T kit.Object] struct {
 	t   *testing.T
 	new func() T
@@ -177,15 +237,22 @@ func (u untouchable[T]) Teardown(T, access.Cluster, bool) kit.Plan {
 	return kit.Plan{}
 }
 
-// A forced deletion of the group ".." would otherwise reach whatever Ceph takes that for.
+// An object with a dangerous name is reported as invalid and can be deleted, all without a call of its controller.
+// A forced deletion of the subvolume group ".." would otherwise delete whatever Ceph takes that name for.
 func TestRefusedNameNeverReachesTheController(t *testing.T) {
 	type group = cephv1.CephFilesystemSubVolumeGroup
-	f := childtest.New(t, func(r access.Reader) kit.Definition {
-		return child.Define(r, untouchable[*group]{t, func() *group { return &group{} }}, kit.Options{})
+	fixture := childtest.New(t, func(r access.Reader) kit.Definition {
+		return child.Define(r, untouchable[*group]{t: t, new: func() *group { return &group{} }}, kit.Options{})
 	})
 	for _, name := range []string{"..", "a/b", "a@b", "--force", "a\nb"} {
-		g := &group{ObjectMeta: app.ObjectMeta}
-		g.Spec.FilesystemName, g.Spec.Name = "fs", name
-		f.Play(t, childtest.Create(g), childtest.Expect(g, "Ready", kit.ReasonInvalidSpec, "spec.name"), childtest.Delete(g), childtest.Gone(g))
+		refused := &group{ObjectMeta: app.ObjectMeta}
+		refused.Spec.FilesystemName = "fs"
+		refused.Spec.Name = name
+		fixture.Play(t,
+			childtest.Create(refused),
+			childtest.Expect(refused, "Ready", kit.ReasonInvalidSpec, "spec.name"),
+			childtest.Delete(refused),
+			childtest.Gone(refused),
+		)
 	}
 }

@@ -13,11 +13,13 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
+// This file settles which object gets a name in Ceph when several objects ask for it.
+
 // ReasonConflict is the reason of the wait for a name that something else uses.
 const ReasonConflict = "NameConflict"
 
-// Precedes reports whether a wins a name that b also wants. An object that already holds the name
-// wins, then the older one.
+// Precedes reports whether a wins a name that b also wants. aHolds and bHolds say whether each already has the name in Ceph.
+// An object that has the name wins, and otherwise the older one.
 func Precedes(a, b kit.Object, aHolds, bHolds bool) bool {
 	if aHolds != bHolds {
 		return aHolds
@@ -30,9 +32,11 @@ func Precedes(a, b kit.Object, aHolds, bHolds bool) bool {
 // It is for kinds of which a cluster can have only one.
 func Rival(ctx context.Context, from client.Reader, obj kit.Object) (name string, err error) {
 	all, err := kube.Objects(ctx, from, scheme(), obj, client.InNamespace(obj.GetNamespace()))
+
+	oldest := obj
 	for _, other := range all {
-		if Precedes(other, obj, false, false) {
-			obj = other
+		if Precedes(other, oldest, false, false) { // neither holds a name, so age decides
+			oldest = other
 			name = other.GetName()
 		}
 	}
@@ -47,8 +51,8 @@ func Conflict(field, format string, args ...any) kit.Plan {
 	}}
 }
 
-// Record returns a plan that only writes status, for an intent that must be stored before Ceph is
-// changed. next describes what follows.
+// Record returns a plan that only writes status, and reconciles again at once. It is for an intent that must be stored before
+// Ceph is changed. next is the message that tells the user what follows.
 func Record(status kit.Object, next string) kit.Plan {
 	return kit.Plan{Status: status, Wait: &kit.Wait{Reason: string(cephv1.ReconcileStarted), Message: next, For: 20 * time.Millisecond}}
 }

@@ -5,8 +5,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit"
 )
 
-// The storage and the users of an external cluster belong to its provider, even if the admin key was imported. A deletion
-// there removes only the daemons that run here and the users that the operator has created.
+// The storage and the users of an external cluster belong to whoever runs it, the provider, even if the admin key was
+// imported. A deletion there removes only the daemons that run in this Kubernetes cluster, and the users that the
+// operator has created.
 
 // ProfileOnly marks a kind that, in an external cluster, only tells CSI about storage that the provider
 // has created. It is reconciled there with any credentials, and cannot change Ceph.
@@ -27,7 +28,8 @@ func KeptByProvider(what string) kit.Event {
 	}
 }
 
-// ProvidersUser returns the wait of a resource that needs a user of an external cluster which the operator has not created.
+// ProvidersUser returns the wait of a resource whose user exists in the external cluster already, but belongs to the provider
+// because the operator has not created it.
 func ProvidersUser(field, user string) *kit.Wait {
 	w := Conflict(field, "the external cluster already has the user %s, which was not created for this resource", user).Wait
 	w.Hint = "use another name if the kind allows that; if an earlier installation has left the user, ask the provider's administrator to remove it"

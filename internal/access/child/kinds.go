@@ -62,12 +62,13 @@ func ClusterNamespace(obj kit.Object) string {
 func Dependents() []kit.Dependent {
 	var all []kit.Dependent
 	for _, kind := range Kinds() {
-		_, anywhere := clusterReference(kind)
-		all = append(all, kit.Dependent{Object: kind, Parents: toCluster, AnyNamespace: anywhere})
+		_, namesItsCluster := clusterReference(kind)
+		all = append(all, kit.Dependent{Object: kind, Parents: toCluster, AnyNamespace: namesItsCluster})
 	}
 	return all
 }
 
+// toCluster maps an object to the CephCluster whose deletion it blocks, if there is one.
 func toCluster(ctx context.Context, cache client.Reader, obj kit.Object) []kit.Key {
 	parent, blocks := Blocks(obj)
 	if !blocks {

@@ -12,6 +12,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// Mirroring is set up by a second controller, which reports in the condition MirroringReady. This file makes the Ready
+// condition of a pool, RADOS namespace or filesystem depend on that condition.
+
 // Reasons of names.ConditionMirroringReady with which a change to spec.mirroring is refused.
 const (
 	ReasonMirroringInUse       = "MirroringInUse"
@@ -20,7 +23,7 @@ const (
 	ReasonPeersRemain          = "PeersRemain"
 )
 
-// mirroringOf returns whether obj asks for mirroring, and the condition of the controller that sets it up.
+// mirroringOf returns whether obj asks for mirroring, and its condition MirroringReady or nil.
 func mirroringOf(obj kit.Object) (enabled bool, c *cephv1.Condition) {
 	var conditions []cephv1.Condition
 	switch o := obj.(type) {

@@ -12,28 +12,30 @@ import (
 	"github.com/castellan-storage/castellan/internal/settings"
 )
 
-// CheckPods returns a terminal error for the first field of a spec that the settings refuse because it
-// gives access to nodes: an image, a host path or a probe's command. It finds them by name and type, so a
-// new field is covered.
+// CheckPods enforces the setting CASTELLAN_RESTRICT_CHILD_PODS. It returns a terminal error for the first field of spec that
+// would give access to nodes: an image that is not allowed, a host path or a probe's command. It finds these fields by
+// reflection, by their names and types, so a field that is added to the API is covered too.
 func CheckPods(s settings.Children, spec any) error {
 	if !s.Restricted {
 		return nil
 	}
-	return checkField(strings.Fields(strings.ReplaceAll(s.AllowedImages, ",", " ")), "spec", reflect.ValueOf(spec))
+	allowedImages := strings.Fields(strings.ReplaceAll(s.AllowedImages, ",", " "))
+	return checkField(allowedImages, "spec", reflect.ValueOf(spec))
 }
 
-func checkField(allowed []string, path string, value reflect.Value) error {
+// checkField checks value and everything below it. path is its JSON path, for the error.
+func checkField(allowedImages []string, path string, value reflect.Value) error {
 	const refused = "is refused by the operator setting CASTELLAN_RESTRICT_CHILD_PODS; remove it"
 	value = reflect.Indirect(value)
 	switch value.Kind() {
 	case reflect.String:
 		isImage := strings.HasSuffix(strings.ToLower(path), "image")
-		if isImage && value.String() != "" && !slices.Contains(allowed, value.String()) {
+		if isImage && value.String() != "" && !slices.Contains(allowedImages, value.String()) {
 			return kit.Terminal(path, "%q %s, or add it to CASTELLAN_ALLOWED_CHILD_IMAGES", value.String(), refused)
 		}
 	case reflect.Slice:
 		for i := range value.Len() {
-			if err := checkField(allowed, fmt.Sprintf("%s[%d]", path, i), value.Index(i)); err != nil {
+			if err := checkField(allowedImages, fmt.Sprintf("%s[%d]", path, i), value.Index(i)); err != nil {
 				return err
 			}
 		}
@@ -46,8 +48,9 @@ func checkField(allowed []string, path string, value reflect.Value) error {
 		}
 
 		for i := range value.NumField() {
+			// An inlined struct has no JSON name, and adds nothing to the path.
 			name, _, _ := strings.Cut(value.Type().Field(i).Tag.Get("json"), ",")
-			if err := checkField(allowed, strings.TrimSuffix(path+"."+name, "."), value.Field(i)); err != nil {
+			if err := checkField(allowedImages, strings.TrimSuffix(path+"."+name, "."), value.Field(i)); err != nil {
 				return err
 			}
 		}

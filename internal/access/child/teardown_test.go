@@ -26,6 +26,8 @@ func (outcomes) Teardown(*group, access.Cluster, struct{}) kit.Plan {
 	return kit.Plan{Phase: "torn down"}
 }
 
+// Each row of the table sets the fields of facts. The outcome says whether base.Teardown called the controller's Teardown
+// ("torn down"), its Release ("released") or neither ("left alone").
 func TestTeardownDecisions(t *testing.T) {
 	type facts struct {
 		outcomes
@@ -35,11 +37,14 @@ func TestTeardownDecisions(t *testing.T) {
 	decisiontest.Run(t, "testdata/teardown.txt", decisiontest.Table[facts]{
 		Decide: func(f *facts) string {
 			f.Group.Spec.FilesystemName = "fs"
-			p := base[*group, struct{}]{ctl: f.outcomes}.Teardown(&f.Group, state[struct{}]{cluster: access.Cluster{Object: f.Cluster}})
-			if p.Heir != nil {
-				return p.Phase + ", the cluster inherits"
+			controller := base[*group, struct{}]{ctl: f.outcomes}
+			observed := state[struct{}]{cluster: access.Cluster{Object: f.Cluster}}
+
+			plan := controller.Teardown(&f.Group, observed)
+			if plan.Heir != nil {
+				return plan.Phase + ", the cluster inherits"
 			}
-			return cmp.Or(p.Phase, "left alone")
+			return cmp.Or(plan.Phase, "left alone")
 		},
 	})
 }

@@ -15,9 +15,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
+// This file has the waits and errors that the controllers of several kinds share.
+
 // ReasonModule is the reason of the wait for a mgr module.
 const ReasonModule = "MgrModuleNotReady"
 
+// pollBlocked is how often a wait that needs the user's attention is checked again.
 const pollBlocked = 15 * time.Second
 
 // Blocked returns a wait that needs the user's attention.
@@ -53,7 +56,8 @@ func Refuse(err error) error {
 	return err
 }
 
-// RequireModules returns the plan that enables mgr modules. It has a wait until all are enabled.
+// RequireModules returns the plan that enables the named mgr modules. have is Ceph's list of modules. The plan has a wait until
+// all are enabled. A module that the CephCluster's spec disables is not enabled against it.
 func RequireModules(cl *cephv1.CephCluster, have mgr.Modules, names ...string) (plan kit.Plan) {
 	for _, name := range names {
 		if have.On(name) {
@@ -84,12 +88,13 @@ func ModuleFailed(err error) *kit.Wait {
 // ReasonRefused is the reason of the wait for a Refusable.
 const ReasonRefused = "RefusedByCeph"
 
-// Refusable is a change that Ceph may refuse with Errno, or with any errno if that is 0, until the user
-// acts on Hint. Without a hint, the refusal means that there is nothing to do.
+// Refusable is a change that Ceph is expected to refuse at times. Such a refusal becomes a wait instead of an error.
 type Refusable struct {
 	ceph.Change
+	// Errno is the errno of the expected refusal. With 0, every errno counts as one.
 	Errno syscall.Errno
-	Hint  string
+	// Hint tells the user how to end the refusal. With "", the refusal means that there is nothing to do, and Do succeeds.
+	Hint string
 }
 
 // Do implements access.Action.
@@ -98,7 +103,7 @@ func (r Refusable) Do(ctx context.Context, c ceph.Commander) error {
 	errno := ceph.Errno(err)
 	expected := r.Errno == 0 || errno == r.Errno
 	if errno == 0 || !expected {
-		return err
+		return err // a success, a failure without a reply from Ceph, or another refusal
 	}
 
 	if r.Hint == "" {
