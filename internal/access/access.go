@@ -1,7 +1,10 @@
 // Package access opens a CephCluster for a controller: its identity, mon endpoints, Ceph connection,
 // pod settings and the operator settings. Every controller that needs a cluster starts here.
 //
-// It never writes to Kubernetes. Only the API server's NotFound means that an object is absent; any
+// A Ceph image, version or network is "accepted" once the lifecycle controller has recorded it in the CephCluster's status.
+// The other controllers work with the accepted values, which may lag behind the spec.
+//
+// The package never writes to Kubernetes. Only the API server's NotFound means that an object is absent; any
 // other failure is an error.
 package access
 
@@ -40,8 +43,8 @@ import (
 // Dial returns a cluster's Commander: from conn.Pool in production, or a fake in tests.
 type Dial func(name string, cfg conn.Config) ceph.Commander
 
-// When accepts changes to a CephCluster's spec and to its accepted Ceph version and network, which
-// all controllers except the lifecycle controller wait for.
+// When returns the predicate for a watch of CephClusters. It lets through changes to the spec, and to the accepted Ceph
+// version and network in the status, which all controllers except the lifecycle controller wait for.
 func When() predicate.Predicate {
 	return predicate.Or(kube.SpecChanged(), predicate.Funcs{UpdateFunc: func(e event.UpdateEvent) bool {
 		before, okBefore := e.ObjectOld.(*cephv1.CephCluster)
@@ -53,8 +56,8 @@ func When() predicate.Predicate {
 	}})
 }
 
-// Named is kube.Named plus the identity Secret, for controllers that connect to Ceph and own
-// Secrets. Nothing else would trigger them when the identity is restored manually.
+// Named returns a filter for the given Secret names, like kube.Named, that also matches the identity Secret. It is for
+// controllers that connect to Ceph and own Secrets. Nothing else would trigger them when a user restores the identity Secret.
 func Named(names ...string) func(name string) bool {
 	return kube.Named(append([]string{identity.Secret}, names...)...)
 }
@@ -70,14 +73,16 @@ type Reader struct {
 	Operator    pods.Operator
 	// Settings returns the current operator settings.
 	Settings func(ctx context.Context) (settings.Settings, error)
-	// Inventory joins the rows of OSDs. With nil, every reconcile parses all records again.
+	// Inventory keeps the parsed records of the OSDs between reconciles. If it is nil, every reconcile parses them all again.
 	Inventory *inventory.Parser
 
-	providers   providerAccess
+	// providers says what the Reader may do with an external cluster. The default is to refuse it.
+	providers providerAccess
+	// ignorePause is set by IgnoringPause.
 	ignorePause bool
 }
 
-// Cluster is an opened cluster.
+// Cluster is an opened cluster: what Kubernetes has stored about it, and a connection to its Ceph.
 type Cluster struct {
 	// Object is nil if the namespace has no CephCluster.
 	Object *cephv1.CephCluster
@@ -89,8 +94,9 @@ type Cluster struct {
 	Bootstrapped bool
 	Identity     identity.Identity
 	// Owners are the UIDs of the CephClusters that own the Secret; there are none unless another
-	// operator created it. Protected is true if it has the finalizer.
-	Owners    []types.UID
+	// operator created it.
+	Owners []types.UID
+	// Protected is true if the Secret has names.DisasterProtectionFinalizer.
 	Protected bool
 	// Deleted is true if the Secret is terminating and only a finalizer keeps it.
 	Deleted bool
@@ -99,6 +105,7 @@ type Cluster struct {
 	BootstrappedFor types.UID
 	// Restore is what an unfinished restore has recorded on the Secret.
 	Restore identity.Restore
+
 	// HasEndpoints is true if the mon endpoints ConfigMap exists, in which case List is valid.
 	HasEndpoints bool
 	List         endpoints.List
@@ -107,9 +114,11 @@ type Cluster struct {
 	ListVersion string
 	// CSI is the ConfigMap's legacy CSI configuration, which is preserved.
 	CSI string
+
 	// Sources identifies the versions of the Secret and the ConfigMap that were read. A controller
 	// that writes either must set it as Plan.IfUnchanged.
 	Sources []kit.Object
+
 	// Ceph is never nil. Without mons, every command fails with a *ceph.UnreachableError.
 	Ceph ceph.Commander
 	// Objects reads and writes RADOS objects. It is nil without mons.
@@ -117,8 +126,9 @@ type Cluster struct {
 	// Import is set only for an external cluster.
 	Import Import
 
-	// store is the ConfigMap's names.MonStoreAnnotation, for conn.Config.Store.
-	store string
+	// monStore changes whenever the mons' store is replaced, which requires a new connection. It is the ConfigMap's
+	// names.MonStoreAnnotation.
+	monStore string
 }
 
 // HasMons reports whether the identity and at least one mon endpoint exist.
@@ -129,6 +139,7 @@ func (c Cluster) Recent() ceph.Recent { return ceph.Recently(c.Ceph) }
 
 var errNoMons = errors.New("the cluster has no mons yet")
 
+// noMons is the Commander of a cluster that has no mons: it fails every command.
 func noMons(context.Context, ceph.Target, ceph.Command) (ceph.Reply, error) {
 	return ceph.Reply{}, &ceph.UnreachableError{Err: errNoMons}
 }
@@ -169,6 +180,7 @@ func (r Reader) IgnoringPause() Reader {
 	return r
 }
 
+// open reads a cluster through from. While the cluster is stopped or its mons are being repaired, it returns a wait as its error.
 func (r Reader) open(ctx context.Context, from client.Reader, cl *cephv1.CephCluster) (Cluster, error) {
 	if wait := cmp.Or(UnderRepair(cl), downtime.Paused(cl)); wait != nil && !r.ignorePause {
 		return Cluster{}, kit.Waiting(*wait)
@@ -195,7 +207,7 @@ func (r Reader) Budget(ctx context.Context, cl *cephv1.CephCluster, c ceph.Comma
 	return budget.Budget{Cluster: cl, Cache: r.Cache, Live: r.Live, Ceph: c, Now: kit.Now(ctx)}
 }
 
-// Active returns the CephCluster that owns a namespace, or nil if there is none.
+// Active returns the CephCluster that the operator runs in a namespace, or nil if there is none. Of several, Precedes chooses one.
 func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.CephCluster, error) {
 	list, err := kube.List(ctx, from, &cephv1.CephClusterList{}, client.InNamespace(namespace))
 	if err != nil {
@@ -217,8 +229,10 @@ func Active(ctx context.Context, from client.Reader, namespace string) (*cephv1.
 	return active, nil
 }
 
-// Precedes reports whether a takes precedence over b. A cluster that runs wins, because undoing its deletion makes it
-// the newest object. Otherwise the older wins, with ties broken by name.
+// Precedes reports whether a, rather than b, is the active CephCluster of their namespace.
+//
+// A bootstrapped cluster wins whatever its age: undoing its deletion recreates the object, which is then the newest.
+// Otherwise the older wins, with ties broken by name.
 func Precedes(a, b *cephv1.CephCluster) bool {
 	if pods.Bootstrapped(a) != pods.Bootstrapped(b) {
 		return pods.Bootstrapped(a)
@@ -265,7 +279,8 @@ func (r Reader) Read(ctx context.Context, namespace string) (Cluster, error) {
 	return r.read(ctx, r.Live, namespace, nil)
 }
 
-// read is the only way to a Ceph connection. cl is nil if the caller does not have it.
+// read reads the identity Secret and the mon endpoints, and connects to Ceph. Every connection is made through it, so no
+// caller can miss the check for an external cluster. cl is nil if the caller does not have the CephCluster.
 func (r Reader) read(ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster) (Cluster, error) {
 	cluster := Cluster{List: endpoints.Empty(), Ceph: ceph.Func(noMons)}
 	secret, err := kube.Lookup[corev1.Secret](ctx, from, types.NamespacedName{Namespace: namespace, Name: identity.Secret})
@@ -273,15 +288,15 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		return Cluster{}, fmt.Errorf("reading the cluster's identity: %w", err)
 	}
 
-	found := secret != nil
+	hasSecret := secret != nil
 	externalBySpec := cl != nil && cl.Spec.IsExternal()
-	externalBySecret := found && identity.Imported(secret.Annotations, secret.Data)
+	externalBySecret := hasSecret && identity.Imported(secret.Annotations, secret.Data)
 	if externalBySpec || externalBySecret {
 		return r.readProvider(ctx, from, namespace, cl, secret)
 	}
 
-	cluster.Bootstrapped = found
-	if found {
+	cluster.Bootstrapped = hasSecret
+	if hasSecret {
 		cluster.Sources = append(cluster.Sources, &corev1.Secret{ObjectMeta: secret.ObjectMeta})
 		for _, owner := range secret.OwnerReferences {
 			if IsCluster(owner) {
@@ -299,12 +314,12 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 	}
 
 	var configMap corev1.ConfigMap
-	found, err = kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &configMap)
+	hasConfigMap, err := kube.Get(ctx, from, types.NamespacedName{Namespace: namespace, Name: endpoints.ConfigMap}, &configMap)
 	if err != nil {
 		return Cluster{}, fmt.Errorf("reading the mon endpoints: %w", err)
 	}
-	cluster.HasEndpoints = found
-	if found {
+	cluster.HasEndpoints = hasConfigMap
+	if hasConfigMap {
 		cluster.List, err = endpoints.Parse(configMap.Data)
 		if err != nil {
 			return Cluster{}, fmt.Errorf("reading the mon endpoints from ConfigMap %s: %w", endpoints.ConfigMap, err)
@@ -312,7 +327,7 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 		cluster.Sources = append(cluster.Sources, &corev1.ConfigMap{ObjectMeta: configMap.ObjectMeta})
 		cluster.CSI = configMap.Data["csi-cluster-config-json"]
 		cluster.ListVersion = configMap.ResourceVersion
-		cluster.store = configMap.Annotations[names.MonStoreAnnotation]
+		cluster.monStore = configMap.Annotations[names.MonStoreAnnotation]
 	}
 
 	r.connect(namespace, &cluster)
@@ -323,8 +338,8 @@ func (r Reader) read(ctx context.Context, from client.Reader, namespace string, 
 func (r Reader) connect(namespace string, cluster *Cluster) {
 	if cluster.HasMons() {
 		cluster.Ceph = r.Dial(namespace, conn.Config{
-			FSID: cluster.Identity.FSID, MonHost: cluster.monHost(), User: cluster.Identity.User, Key: cluster.Identity.Key, Store: cluster.store,
-			Isolated: cluster.Import.Secret != nil,
+			FSID: cluster.Identity.FSID, MonHost: cluster.monHost(), User: cluster.Identity.User, Key: cluster.Identity.Key, Store: cluster.monStore,
+			Isolated: cluster.Import.Secret != nil, // someone else controls an external cluster
 		})
 		cluster.Objects = ceph.ObjectsOf(cluster.Ceph)
 	}

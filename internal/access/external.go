@@ -23,9 +23,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// An external cluster, the provider, belongs to someone else. A Reader therefore refuses to open one
-// unless its user opts in with ReadingProviders or ChangingProviders. A provider is recognized by the
-// spec and also by its Secret, so that removing or forgetting spec.external.enable opens nothing.
+// providerAccess says what a Reader may do with a provider, which is the Ceph cluster behind an external CephCluster.
+//
+// A provider belongs to someone else, so a Reader refuses to open one unless its caller opts in with ReadingProviders or
+// ChangingProviders. A provider is recognized by its imported Secret as well as by the spec. A user who removes or forgets
+// spec.external.enable therefore cannot make the operator treat the provider as its own cluster.
 type providerAccess int
 
 const (
@@ -43,7 +45,7 @@ const (
 )
 
 const (
-	// ProviderTimeout bounds a reconcile's queries to a provider. With a new connection they take up to 12 s across 300 ms.
+	// ProviderTimeout bounds a reconcile's queries to a provider. With a new connection and 300 ms of latency, they take up to 12 s.
 	ProviderTimeout = 15 * time.Second
 	// ProviderRetry is the time between attempts to reach a provider.
 	ProviderRetry = 5 * time.Second
@@ -85,8 +87,9 @@ func ManagedOnly(def kit.Definition) kit.Definition {
 // External reports whether the CephCluster exists and is external.
 func (c Cluster) External() bool { return c.Object != nil && c.Object.Spec.IsExternal() }
 
-// ProviderRecord holds the provider's mons as the operator last read them from the monmap. The imported ConfigMap cannot,
-// because a GitOps tool puts the addresses of the export back. The record's label tells the plugin where the operator runs.
+// ProviderRecord is the ConfigMap that holds the provider's mons as the operator last read them from the monmap. They cannot
+// be kept in the imported ConfigMap, because a GitOps tool would revert that to the addresses of the export. The record's label
+// tells the plugin where the operator runs.
 const ProviderRecord = record.InConfigMap[ProviderMons]("castellan-provider")
 
 // ProviderMons is the content of ProviderRecord.
@@ -96,20 +99,21 @@ type ProviderMons struct {
 	Pairs string `json:"mons,omitempty"`
 }
 
-// Import is what the namespace of an external cluster says about it.
+// Import holds the objects that the user has applied, from the provider's export, to connect to an external cluster.
 type Import struct {
-	// Secret and Endpoints are nil if they do not exist.
+	// Secret is the identity Secret and Endpoints the mon endpoints ConfigMap. Each is nil if it does not exist.
 	Secret    *corev1.Secret
 	Endpoints *corev1.ConfigMap
 	// Mons are those in Endpoints. Cluster.List has those of ProviderRecord instead, if there are any.
 	Mons endpoints.List
 	// Recorded is true if ProviderRecord exists.
 	Recorded bool
-	// Problem is set if they cannot be used. The Cluster then has neither identity nor mons.
+	// Problem is set if Secret or Endpoints is missing or invalid. The Cluster then has neither identity nor mons.
 	Problem *kit.Wait
 }
 
-// readProvider is read for an external cluster. cl and secret may be nil.
+// readProvider is the part of read for an external cluster. cl and secret may be nil. An import that cannot be used is no
+// error: it is returned in Cluster.Import.Problem.
 func (r Reader) readProvider(
 	ctx context.Context, from client.Reader, namespace string, cl *cephv1.CephCluster, secret *corev1.Secret,
 ) (cluster Cluster, err error) {
@@ -128,6 +132,7 @@ func (r Reader) readProvider(
 		return Cluster{}, err
 	}
 
+	// Some imports keep the operator's user and key in a second Secret.
 	var credentials corev1.Secret
 	if secret != nil && identity.NeedsCredentials(secret.Data) {
 		if _, err := kube.Get(ctx, from, kit.Key{Namespace: namespace, Name: identity.OperatorCredentials}, &credentials); err != nil {
@@ -135,11 +140,11 @@ func (r Reader) readProvider(
 		}
 	}
 
-	followed, stored, err := ProviderRecord.Read(ctx, from, namespace)
+	recorded, recordObject, err := ProviderRecord.Read(ctx, from, namespace)
 	if err != nil {
 		return Cluster{}, err
 	}
-	cluster.Import.Recorded = stored != nil
+	cluster.Import.Recorded = recordObject != nil
 
 	imported, problem := parseImport(cluster.Import, cl, credentials.Data)
 	if problem != nil {
@@ -154,9 +159,9 @@ func (r Reader) readProvider(
 	cluster.List = imported.mons
 
 	// The recorded mons take precedence over the imported ones, unless the record is of another cluster.
-	list, err := endpoints.ParseImported(followed.Pairs)
-	if err == nil && followed.FSID == cluster.Identity.FSID {
-		cluster.List = list
+	recordedMons, err := endpoints.ParseImported(recorded.Pairs)
+	if err == nil && recorded.FSID == cluster.Identity.FSID {
+		cluster.List = recordedMons
 	}
 
 	r.connect(namespace, &cluster)
@@ -168,8 +173,8 @@ func (r Reader) readProvider(
 	return cluster, nil
 }
 
-// monHost returns the addresses to connect to. Those of an import are tried too, because the import is newer than
-// ProviderRecord after all mons have moved at once.
+// monHost returns the addresses to connect to. For an external cluster, the imported addresses are tried after the recorded
+// ones: if all mons have moved at once, the record is outdated, and only a new import has their addresses.
 func (c Cluster) monHost() string {
 	if c.importDiffers() {
 		return c.List.MonHost() + "," + c.Import.Mons.MonHost()
@@ -177,6 +182,7 @@ func (c Cluster) monHost() string {
 	return c.List.MonHost()
 }
 
+// importDiffers reports whether the cluster has imported mons that differ from the mons in List.
 func (c Cluster) importDiffers() bool {
 	return len(c.Import.Mons.Mons) > 0 && c.Import.Mons.Pairs() != c.List.Pairs()
 }
@@ -189,7 +195,7 @@ type parsedImport struct {
 
 // parseImport returns the content of the imported objects, or why they cannot be used. cl may be nil.
 func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byte) (parsedImport, *kit.Wait) {
-	// Until the operator has labelled them, imported objects are not in the cache and trigger no watch.
+	// The wait is short, because imported objects trigger no watch until the operator has labeled them.
 	problem := func(reason, format string, args ...any) *kit.Wait {
 		return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), Hint: importHint, Blocked: true, For: time.Second}
 	}
@@ -212,6 +218,7 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 		return parsedImport{}, problem(ReasonImportInvalid, "ConfigMap %s: %v", endpoints.ConfigMap, err)
 	}
 
+	// Once the CephCluster has connected to a provider, an import from any other Ceph cluster is refused.
 	hasConnected := cl != nil && !NeverRan(cl)
 	if hasConnected && cl.Status.CephStatus.FSID != id.FSID {
 		return parsedImport{}, problem(ReasonImportInvalid, "fsid in Secret %s is %s, but this CephCluster and its volumes belong to %s",
@@ -220,6 +227,7 @@ func parseImport(in Import, cl *cephv1.CephCluster, credentials map[string][]byt
 	return parsedImport{identity: id, mons: list}, nil
 }
 
+// queriesOnly returns a Commander that refuses every command that is not read-only.
 func queriesOnly(c ceph.Commander) ceph.Commander {
 	return ceph.Func(func(ctx context.Context, to ceph.Target, cmd ceph.Command) (ceph.Reply, error) {
 		if !cmd.ReadOnly {
@@ -259,7 +267,7 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 	case errors.Is(unreachable.Err, conn.ErrWrongCluster):
 		wait.Message = fmt.Sprintf("fsid in Secret %s: %v", identity.Secret, unreachable.Err)
 	default:
-		// The cause alternates between timeouts and refused connections, which would rewrite the status.
+		// The message leaves out err, which alternates between timeouts and refused connections and would keep rewriting the status.
 		wait.Reason = ReasonNoProvider
 		wait.Message = fmt.Sprintf("the mons in ConfigMap %s do not answer: %s", endpoints.ConfigMap, c.Import.Mons.Pairs())
 		if c.importDiffers() {
@@ -275,6 +283,8 @@ func (c Cluster) ProviderFailed(err error) *kit.Wait {
 func (c Cluster) ProviderChangeBlocker() *kit.Wait {
 	wait := &kit.Wait{Message: "CephCluster " + c.Object.Name, Blocked: true, For: time.Minute}
 	starting := c.StartupWait()
+
+	// The order matters: the identity and the accepted Ceph version can be read only once the startup is over.
 	switch {
 	case Stopping(c.Object):
 		wait.Reason = ReasonDeleting

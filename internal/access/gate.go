@@ -19,6 +19,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file decides whether a controller may work on a cluster now.
+//
+// IfManaged, WhileRunning, IfBootstrapped and AwaitBootstrap are gates for kit.Options.Gate. A gate returns nil to let
+// the reconcile go ahead. Otherwise it returns the plan to use instead, and an empty plan skips the cluster.
+
 // Reasons of the waits in this package.
 const (
 	ReasonNoCluster = "ClusterNotFound"
@@ -31,8 +36,9 @@ const (
 	ReasonLockedOut = "AdminKeyRejected"
 )
 
-// Stopping reports whether the teardown of a cluster has started. Until then a deletion changes
-// nothing, because it may stay blocked for weeks. A cluster that has never run is not started any more.
+// Stopping reports whether a deleted cluster is being torn down. The deletion alone does not count, because it may stay
+// blocked for weeks, and the cluster must keep working meanwhile. The teardown starts once nothing blocks the deletion, which
+// names.TeardownAnnotation records. A deleted cluster that has never run counts at once, so that it is not started any more.
 func Stopping(cl *cephv1.CephCluster) bool {
 	if cl.DeletionTimestamp.IsZero() {
 		return false
@@ -47,14 +53,15 @@ func NeverRan(cl *cephv1.CephCluster) bool {
 	return cl.Status.CephStatus == nil || cl.Status.CephStatus.FSID == ""
 }
 
-// Serving is the kit.Options.Serving of the components of a CephCluster.
+// Serving is the kit.Options.Serving of the components of a CephCluster: they keep reconciling a deleted cluster until its
+// teardown starts.
 func Serving(obj kit.Object) bool {
 	cl, ok := obj.(*cephv1.CephCluster)
 	return ok && !Stopping(cl)
 }
 
-// IfManaged is a kit.Options.Gate for the components of a CephCluster. It skips a cluster that is
-// external, being torn down, or confirmed for destruction.
+// IfManaged is the gate for the components of a CephCluster. It skips a cluster that is external, being torn down, or
+// confirmed for destruction by spec.cleanupPolicy.confirmation. It returns nil for any other cluster.
 func IfManaged(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); !ok || unmanaged(cl) != nil {
 		return &kit.Plan{}
@@ -62,8 +69,8 @@ func IfManaged(obj kit.Object) *kit.Plan {
 	return nil
 }
 
-// WhileRunning is IfManaged for the components that only protect a cluster. They keep running after a cluster that
-// has run is confirmed for destruction, because its deletion may be blocked for weeks, or never come.
+// WhileRunning is the gate for the components that only protect a cluster. Unlike IfManaged, it lets a cluster that has run
+// through even if it is confirmed for destruction, because its deletion may be blocked for weeks, or never come.
 func WhileRunning(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); ok && !cl.Spec.External.Enable && !Stopping(cl) && !NeverRan(cl) {
 		return nil
@@ -71,7 +78,7 @@ func WhileRunning(obj kit.Object) *kit.Plan {
 	return IfManaged(obj)
 }
 
-// IfBootstrapped is IfManaged, and also skips a cluster that has no accepted Ceph version.
+// IfBootstrapped is a gate that returns nil only for a cluster that passes IfManaged and has an accepted Ceph version.
 func IfBootstrapped(obj kit.Object) *kit.Plan {
 	if cl, ok := obj.(*cephv1.CephCluster); ok && !pods.Bootstrapped(cl) {
 		return &kit.Plan{}
@@ -79,13 +86,13 @@ func IfBootstrapped(obj kit.Object) *kit.Plan {
 	return IfManaged(obj)
 }
 
-// AwaitBootstrap is IfBootstrapped, but reports the missing version as a wait.
+// AwaitBootstrap is the gate IfBootstrapped, except that its plan has a wait if only the accepted Ceph version is missing.
 func AwaitBootstrap(obj kit.Object) *kit.Plan {
-	p := IfBootstrapped(obj)
-	if p != nil && IfManaged(obj) == nil {
-		p.Await(pods.NotBootstrapped())
+	skip := IfBootstrapped(obj)
+	if skip != nil && IfManaged(obj) == nil {
+		skip.Await(pods.NotBootstrapped())
 	}
-	return p
+	return skip
 }
 
 // unmanaged returns why the operator does not manage a cluster, or nil.
@@ -106,8 +113,8 @@ func unmanaged(cl *cephv1.CephCluster) *kit.Wait {
 	return wait
 }
 
-// UnderRepair pauses a cluster whose mons are being recovered. Until that is done, Ceph may deny the
-// existence of users and filesystems.
+// UnderRepair returns the wait that pauses a cluster while the plugin repairs its mons, or nil. Until the repair is done, Ceph
+// may deny the existence of users and filesystems, and a controller must not act on that.
 func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 	command := downtime.RepairCommand(cl)
 	if command == "" {
@@ -117,7 +124,8 @@ func UnderRepair(cl *cephv1.CephCluster) *kit.Wait {
 		Hint: "if the repair was interrupted, run kubectl castellan -n " + cl.Namespace + " " + command}
 }
 
-// RestoringVolumes returns the wait of whatever would create a volume or bucket while old ones may lack their claims, or nil.
+// RestoringVolumes returns a wait while a restore is giving the old volumes and buckets back to their claims, or nil.
+// Whatever creates a volume or bucket must wait, or a claim could get empty storage instead of its old data.
 func (c Cluster) RestoringVolumes() *kit.Wait {
 	if !c.Restore.Volumes {
 		return nil
@@ -151,7 +159,8 @@ func (c Cluster) Blocked() *kit.Wait {
 	return cmp.Or(unmanaged(c.Object), c.StartupWait())
 }
 
-// StartupWait returns the wait for an existing cluster's identity, Ceph version and first mon, or nil.
+// StartupWait returns a wait until the cluster has its identity, an accepted Ceph version and a mon, and then nil.
+// c.Object must not be nil.
 func (c Cluster) StartupWait() *kit.Wait {
 	switch {
 	case c.Import.Problem != nil:

@@ -16,7 +16,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube"
 )
 
-// DaemonKeys replaces auth.Recent in controllers of daemons, which also need WatchKeys.
+// DaemonKeys returns Ceph's users with the keys that daemons must start with, and the state of the key rotation. A
+// controller of daemons calls it instead of auth.Recent, and also needs the watch WatchKeys.
 func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent ceph.Recent) (keys cephx.Keys, err error) {
 	if s := cl.Status.Cephx; s != nil && s.Mgr != nil {
 		keys.First = s.Mgr.KeyGeneration
@@ -26,12 +27,14 @@ func (r Reader) DaemonKeys(ctx context.Context, cl *cephv1.CephCluster, recent c
 		return keys, err
 	}
 
-	// Only the export has the pending keys, which matter once one of them is verified.
+	// During a rotation, a user has a second, pending key. A daemon starts with that key once the rotation has verified it.
+	// Only `auth export` shows pending keys, so the usual list is enough until a key is verified.
 	if len(keys.Rotation.Verified) == 0 {
 		keys.Entities, err = auth.Recent(ctx, recent)
 		return keys, err
 	}
 
+	// The reply is shared with other reconciles, so the keys are replaced in a copy.
 	shared, err := auth.RecentExport(ctx, recent)
 	keys.Entities = slices.Clone(shared)
 	for i, e := range shared {
