@@ -14,6 +14,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file has the entry points for each type of daemon. Each reads Kubernetes, adds Ceph's view of the daemons, and calls State.Ask.
+
 // AskMons decides a request about the mons in the monmap.
 func (b Budget) AskMons(ctx context.Context, request Request) (Answer, error) {
 	state, err := b.readKubernetes(ctx, names.Mon, b.Live)
@@ -50,7 +52,8 @@ func (b Budget) AskMgrs(ctx context.Context, ids []string, request Request) (Ans
 	return state.Ask(ctx, request)
 }
 
-// AskGateways decides a request about the NVMe-oF gateways with these Deployments. Nil means the whole group.
+// AskGateways decides a request about NVMe-oF gateways. Only the gateways with these Deployments count as paths to the
+// storage. If deployments is nil, all registered gateways of the group count.
 func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments []string, request Request) (Answer, error) {
 	state, err := b.readKubernetes(ctx, names.NVMeOF, b.Live)
 	if err != nil {
@@ -74,7 +77,7 @@ func (b Budget) AskGateways(ctx context.Context, group nvmegw.Group, deployments
 	return state.Ask(ctx, request)
 }
 
-// AskOSDs decides a request about OSDs. To ask about several, use OSDs.
+// AskOSDs decides one request about OSDs. For several requests, read the State once with OSDs, and call its Ask for each.
 func (b Budget) AskOSDs(ctx context.Context, request Request) (Answer, error) {
 	state, err := b.OSDs(ctx)
 	if err != nil {
@@ -98,7 +101,7 @@ func (s *State) okToStop(ctx context.Context, request Request) (cephosd.StopAnsw
 		return d.stopping() || d.statsOutdated || !d.up || evictable
 	}
 	var ids []int
-	for _, d := range slices.Concat(q.asked, where(q.domain, mayBeGone)) {
+	for _, d := range slices.Concat(q.asked, where(q.sameDomain, mayBeGone)) {
 		id, _ := strconv.Atoi(idOf(d.name))
 		ids = append(ids, id)
 	}

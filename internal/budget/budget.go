@@ -4,10 +4,17 @@
 // A caller passes a Request to one of the Ask methods of Budget. The decision, in decide.go, is a
 // pure function of Ceph's state and of the stops in flight. An unready pod only ever makes it stricter.
 //
-// A positive Answer holds objects that the caller applies before it stops anything: a grant in the
-// ConfigMap Ledger, and the closed PodDisruptionBudget (PDB). Each has the resourceVersion that the
-// decision was based on, and Kubernetes records an eviction in the PDB before it carries it out. Of two
-// callers, or of a caller and an eviction, one therefore fails with a conflict and decides again.
+// The package uses these terms:
+//   - A grant is the permission to stop one daemon, and its holder is the caller that got it. The grants
+//     are stored in a ConfigMap, the Ledger.
+//   - A PodDisruptionBudget (PDB) is open if its maxUnavailable allows an eviction, and closed if that is 0.
+//   - A daemon is exempt if the PDB's selector leaves its pod out. It can be evicted even while the PDB is closed.
+//   - An offer exempts the OSDs of one cordoned node for a minute, so that a drain can begin (turns.go).
+//
+// A positive Answer holds objects that the caller applies before it stops anything: the Ledger with the
+// grant, and the closed PDB. Each has the resourceVersion that the decision was based on, and Kubernetes
+// records an eviction in the PDB before it carries it out. If two callers race, or a caller and an
+// eviction, one of them therefore fails with a conflict and decides again.
 package budget
 
 import (
@@ -26,7 +33,7 @@ import (
 
 // Reasons of a refusal.
 const (
-	ReasonHeld        = "DisruptionBudgetHeld"
+	ReasonHeld        = "DisruptionBudgetHeld" // another stop, eviction or drain goes first
 	ReasonOSD         = "OSDNotOkToStop"
 	ReasonMon         = "MonNotOkToStop"
 	ReasonMgr         = "MgrNotOkToStop"
@@ -64,16 +71,16 @@ type Budget struct {
 type Request struct {
 	// Holder names the caller in messages: "the rollout".
 	Holder string
-	// Daemons are named as in Ceph: "osd.3", "mon.a", "mgr.a". See Gateway for the others.
+	// Daemons are named as in Ceph: "osd.3", "mon.a", "mgr.a". The function Gateway gives the name of an NVMe-oF gateway.
 	Daemons []string
 	// Permanent means that the daemons will not return: an OSD that is out, or a mon that leaves the monmap.
 	Permanent bool
 	// ScaleDown means that the caller stops the daemons by scaling their Deployments to zero.
 	ScaleDown bool
-	// AcceptOutage allows an outage that waiting cannot avoid: that of fewer than three mons, or of a pool whose min_size
-	// equals its size. It is for a caller that starts the daemons again at once.
+	// AcceptOutage allows a stop that causes an outage, if no waiting could avoid that outage: the cluster has fewer than
+	// three mons, or a pool's min_size equals its size. It is for a caller that starts the daemons again at once.
 	AcceptOutage bool
-	// RequireClean also waits for PGs that have all their copies, but not where they belong.
+	// RequireClean also waits for misplaced PGs, which have all their copies but are still moving them.
 	RequireClean bool
 	// IgnorePGs skips the checks of the PGs. Stops in other failure domains still block.
 	IgnorePGs bool
@@ -88,8 +95,8 @@ type Request struct {
 type Answer struct {
 	// Refusal is the blocker, or nil if the daemons may stop.
 	Refusal *kit.Wait
-	// Claim must be applied, in this order and in the same reconcile, before the daemons are stopped.
-	// Plan.Apply orders it before Deployments.
+	// Claim records the grant: it holds the Ledger and, if there is one, the closed PDB. It must be applied, in this order
+	// and in the same reconcile, before the daemons are stopped. Plan.Apply orders it before Deployments.
 	Claim []kit.Object
 }
 
@@ -108,6 +115,7 @@ func (s *State) Ask(ctx context.Context, request Request) (Answer, error) {
 // refusal returns why the daemons must not stop, or nil. For OSDs it decides in stages, each with more input from Ceph, so
 // that it asks ok-to-stop only if every other check passes.
 func (s *State) refusal(ctx context.Context, request Request) (*kit.Wait, error) {
+	// These requests are decided without the PGs and without ok-to-stop.
 	if s.kind != names.OSD || request.IgnorePGs || s.question(request).servesNothing() {
 		return s.decide(request, nil), nil
 	}
@@ -147,10 +155,12 @@ func Gateway(deployment string) string {
 	return string(names.NVMeOF) + "." + strings.TrimPrefix(deployment, names.NVMeOF.App()+"-")
 }
 
+// deploymentOf returns the name of a daemon's Deployment: "rook-ceph-osd-3" for "osd.3".
 func deploymentOf(daemon string) string {
 	return deploymentPrefix + strings.Replace(daemon, ".", "-", 1)
 }
 
+// idOf returns the ID in a daemon's name: "3" for "osd.3".
 func idOf(daemon string) string {
 	_, id, _ := strings.Cut(daemon, ".")
 	return id

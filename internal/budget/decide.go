@@ -14,13 +14,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
+// This file holds the decision: a list of checks for each type of daemon, of which any one can refuse. Nothing here reads
+// Kubernetes or Ceph.
+
 // question is a Request together with the State, and with the daemons sorted by their relation to the request.
 type question struct {
+	// State supplies what was read, such as q.daemons (all daemons of the type), q.pdb, q.pgs and q.osdMap.
 	*State
+	// Request supplies what the caller wants, such as q.Daemons (the requested names), q.Permanent and q.eviction.
 	Request
-	// asked holds the daemons of the request, domain every daemon of their failure domains, including the asked
-	// ones, and elsewhere the daemons of all other domains.
-	asked, domain, elsewhere []daemon
+
+	// asked holds the daemons that the request names.
+	asked []daemon
+	// sameDomain holds every daemon in the failure domains of the asked daemons, including those.
+	sameDomain []daemon
+	// elsewhere holds the daemons of all other failure domains. For a request that names no daemon, that is every daemon.
+	elsewhere []daemon
+
 	// okToStop is Ceph's answer about the OSDs. It is nil until Ceph has been asked, and the checks that need it pass until then.
 	okToStop *cephosd.StopAnswer
 }
@@ -68,6 +78,7 @@ func (s *State) decide(request Request, okToStop *cephosd.StopAnswer) *kit.Wait 
 	return nil
 }
 
+// question sorts the daemons by their relation to a request.
 func (s *State) question(request Request) question {
 	asked := map[string]bool{}
 	for _, name := range request.Daemons {
@@ -83,7 +94,7 @@ func (s *State) question(request Request) question {
 
 	for _, d := range s.daemons {
 		if domains.Has(d.domain) {
-			q.domain = append(q.domain, d)
+			q.sameDomain = append(q.sameDomain, d)
 		} else {
 			q.elsewhere = append(q.elsewhere, d)
 		}
@@ -120,13 +131,15 @@ func (q question) servesNothing() bool {
 // still count on that daemon, so they cannot be trusted.
 func noStopElsewhere(q question) *kit.Wait {
 	stopping := where(q.elsewhere, daemon.stopping)
-	switch {
-	case len(stopping) == 0:
+	if len(stopping) == 0 {
 		return nil
-	case stopping[0].stopPending:
-		return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: stopping[0].holder + " is about to stop " + stopping[0].name}
 	}
-	return &kit.Wait{Reason: ReasonHeld, Object: stopping[0].name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
+
+	first := stopping[0]
+	if first.stopPending {
+		return &kit.Wait{Reason: ReasonHeld, Object: first.name, Message: first.holder + " is about to stop " + first.name}
+	}
+	return &kit.Wait{Reason: ReasonHeld, Object: first.name, Message: "Ceph still counts on " + describe(stopping) + ", whose pod is not ready"}
 }
 
 // noEvictionElsewhere refuses while Kubernetes could evict a daemon of another failure domain, or may just have done so.
@@ -137,9 +150,10 @@ func noEvictionElsewhere(q question) *kit.Wait {
 
 	wait := &kit.Wait{Reason: ReasonHeld, Object: "PodDisruptionBudget " + q.pdb.Name}
 	exempt := where(q.elsewhere, func(d daemon) bool {
-		// A request without daemons asks whether to open the PDB. That ends the offer, so the offer is no reason to refuse.
-		endsNow := len(q.Daemons) == 0 && q.offered(d)
-		return d.outsidePDB && d.up && !endsNow
+		// An OSD that is exempt only because its node has the offer (turns.go) does not keep the PDB from being opened, which is
+		// what a request without daemons asks. Opening the PDB ends that exemption in the same write.
+		exemptionEnds := len(q.Daemons) == 0 && q.offered(d)
+		return d.outsidePDB && d.up && !exemptionEnds
 	})
 
 	switch {
@@ -157,7 +171,8 @@ func noEvictionElsewhere(q question) *kit.Wait {
 	return wait
 }
 
-// keysOpenVolumes refuses to stop an encrypted OSD that might not start again.
+// keysOpenVolumes refuses to stop an encrypted OSD whose key is missing or untested, because it might not start again.
+// That does not matter for a permanent stop.
 func keysOpenVolumes(q question) *kit.Wait {
 	inDoubt := where(q.candidates(), func(d daemon) bool { return d.keyInDoubt })
 	if len(inDoubt) == 0 || q.Permanent {
@@ -166,7 +181,8 @@ func keysOpenVolumes(q question) *kit.Wait {
 	return &kit.Wait{Reason: ReasonKey, Object: inDoubt[0].name, Blocked: true, Message: describe(inDoubt) + " could not start again: " + osdkey.Unavailable}
 }
 
-// noDrainElsewhere refuses while a drain keeps OSDs of another failure domain down, even if the request ignores the PGs.
+// noDrainElsewhere refuses while a drain keeps OSDs of another failure domain down. It makes an exception only if the PGs
+// were read, and show that those which lack copies do not depend on the requested OSDs.
 func noDrainElsewhere(q question) *kit.Wait {
 	drained := where(q.elsewhere, func(d daemon) bool { return d.missing() && d.cordonedNode != "" })
 	harmless := !q.IgnorePGs && q.degradedPGsUnaffected()
@@ -225,21 +241,23 @@ func noRecoveryFromOutage(q question) *kit.Wait {
 // more of its OSDs may stop, because Ceph keeps the other copies of their PGs in other domains.
 func redundancyRestored(q question) *kit.Wait {
 	down := where(q.elsewhere, daemon.missing)
-	alreadyOpen := len(down) == 0 && slices.ContainsFunc(q.domain, daemon.missing)
+	onlyThisDomainDown := len(down) == 0 && slices.ContainsFunc(q.sameDomain, daemon.missing)
 
-	// The first eviction of a drain does not ask ok-to-stop, so pgHealthyRegex must not excuse a missing OSD for it.
-	unguarded := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
-	restored := q.pgsHealthy() && !unguarded
-	if restored || alreadyOpen || q.degradedPGsUnaffected() {
+	// An open PDB, which a request without daemons asks for, allows an eviction without ok-to-stop. So the PDB stays closed
+	// while an OSD is missing and PGs lack copies, even if the user's pgHealthyRegex calls those PGs healthy.
+	unsafeToOpenPDB := len(q.Daemons) == 0 && len(down) > 0 && q.pgs.Except(pg.Redundant) != ""
+	restored := q.pgsHealthy() && !unsafeToOpenPDB
+	if restored || onlyThisDomainDown || q.degradedPGsUnaffected() {
 		return nil
 	}
 
+	// The stop is refused. The rest only chooses the explanation: OSDs that are down, too few failure domains, or a recovery.
 	states := cmp.Or(q.pgs.Except(pg.Redundant), q.pgs.Except(q.isHealthy))
 	wait := &kit.Wait{Reason: ReasonOSD, Message: "PGs are not healthy (" + states + ")"}
 	if len(down) > 0 {
 		return q.awaitOSDs(wait, down)
 	}
-	if short := q.holdingShortages(); len(short) > 0 {
+	if short := q.blockingShortages(); len(short) > 0 {
 		return q.neverClean(ReasonOSD, short)
 	}
 
@@ -258,7 +276,8 @@ func (q question) anyPGState(match func(pg.PG) bool) bool {
 	return slices.ContainsFunc(q.pgs.ByState, func(c pg.Count) bool { return match(pg.PG{State: c.Name}) })
 }
 
-// awaitOSDs completes the refusal wait for PGs that lack the copies of OSDs that are down.
+// awaitOSDs adds to wait, a refusal for unhealthy PGs, which OSDs are down and what the user can do about that.
+// down must not be empty.
 func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 	first := down[0]
 	wait.Object = first.name
@@ -272,7 +291,8 @@ func (q question) awaitOSDs(wait *kit.Wait, down []daemon) *kit.Wait {
 	plugin := "kubectl castellan -n " + q.budget.Cluster.Namespace
 	wait.Hint = fmt.Sprintf("if %s does not start, run %s why %[1]s", first.name, plugin)
 
-	// Ceph would mark the OSD out and restore its copies, which ends the wait. The user must learn what prevents that.
+	// Normally Ceph marks a down OSD out after a while and restores its copies, which ends the wait. The cases name what
+	// keeps the OSD down or in. The first that applies is reported.
 	switch node := first.maintainedNode; {
 	case first.cordonedNode != "":
 		wait.Hint = "uncordon " + first.cordonedNode + " when its maintenance is over"
@@ -313,7 +333,8 @@ func statisticsCurrent(q question) *kit.Wait {
 	}
 }
 
-// pgsStayActive passes on a refusal of ok-to-stop, except where waiting cannot help.
+// pgsStayActive refuses if ok-to-stop does. The exception is a drain or rollout that only affects pools whose min_size
+// equals their size, for which no waiting would help.
 func pgsStayActive(q question) *kit.Wait {
 	if q.okToStop == nil || q.okToStop.OK {
 		return nil
@@ -394,7 +415,8 @@ func lastInZone(tree cephosd.Tree, zoneType int, pgs []pg.PG, ids []int) []strin
 	return inactive
 }
 
-// monReturnLimit is longer than a default failover takes, so a mon that is still missing has found no node.
+// monReturnLimit is how long other stops wait for a mon that is out of quorum. It is longer than a default failover takes,
+// so a mon that is still missing then has found no node to run on.
 const monReturnLimit = 30 * time.Minute
 
 // otherMonsInQuorum waits for the other mons to be in quorum, except for those that the operator cannot bring back. The

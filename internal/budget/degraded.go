@@ -12,8 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
-// This file finds the OSDs on which PGs that lack copies depend. A recovery in another device class, or a
-// pool that is undersized for good, then keeps only those OSDs from stopping.
+// This file finds the OSDs that degraded PGs depend on, so that only those OSDs are kept from stopping. Otherwise a
+// recovery on the HDDs would block a restart of the SSDs, and a pool that is undersized for good would block every OSD.
 
 // locateDegraded sets daemon.neededByDegraded for the OSDs that are up, and statsOutdated and recovered for the others.
 // If it cannot tell which OSDs are needed, it leaves degradedLocated false, and every OSD counts as needed.
@@ -30,9 +30,9 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 		return err
 	}
 
-	mapped := sets.New[int]()
-	needed := sets.New[int]()
-	recoveringRules := sets.New[int]()
+	mapped := sets.New[int]()          // the OSDs in the acting set of a PG that is not stale
+	needed := sets.New[int]()          // the OSDs that a PG which lacks copies depends on
+	recoveringRules := sets.New[int]() // the CRUSH rules of the pools that peer or recover
 	degraded := false
 	for _, placementGroup := range allPGs {
 		if !placementGroup.Has("stale") {
@@ -52,6 +52,7 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 			recoveringRules.Insert(pool.CrushRule)
 			needed.Insert(placementGroup.Acting...)
 		case !hasSpareCopy(placementGroup, pool):
+			// The PG stays undersized, and cannot afford to lose another copy.
 			needed.Insert(placementGroup.Acting...)
 		}
 	}
@@ -65,17 +66,17 @@ func (s *State) locateDegraded(ctx context.Context, stat pg.Stat) error {
 	}
 
 	for i, osd := range s.osdMap.OSDs {
-		state := &s.daemons[i]
-		if state.up {
-			state.neededByDegraded = needed.Has(osd.ID)
+		osdDaemon := &s.daemons[i]
+		if osdDaemon.up {
+			osdDaemon.neededByDegraded = needed.Has(osd.ID)
 			continue
 		}
 
 		// A PG that still maps to a down OSD has not been reported since that OSD stopped. An OSD that is out counts as
 		// recovered if no PG maps to it, and no PG that lacks a copy needs any OSD.
-		state.statsOutdated = mapped.Has(osd.ID)
-		if state.out && !state.statsOutdated && len(needed) == 0 {
-			state.recovered = true
+		osdDaemon.statsOutdated = mapped.Has(osd.ID)
+		if osdDaemon.out && !osdDaemon.statsOutdated && len(needed) == 0 {
+			osdDaemon.recovered = true
 		}
 	}
 
@@ -104,7 +105,7 @@ func (s *State) recoveryNeedsAllOSDs(stat pg.Stat) bool {
 var restingStates = sets.New("active", "clean", "peered", "stale", "undersized", "degraded", "remapped", "backfill_toofull",
 	"scrubbing", "deep", "snaptrim", "snaptrim_wait")
 
-// atRest reports whether a PG lacks an OSD, and Ceph can do nothing about it.
+// atRest reports whether a PG lacks an OSD and is not recovering, because Ceph has nowhere to put the missing copy.
 func atRest(p pg.PG) bool {
 	lacksOSD := p.Has("undersized") || p.Has("stale")
 	return lacksOSD && restingStates.HasAll(strings.Split(p.State, "+")...)

@@ -17,19 +17,23 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file plans the PDBs, which decide what a node drain may evict. The package comment defines open, closed and exempt.
+
 // Evictions is what a node drain may do to the OSDs.
 type Evictions struct {
 	// Plan updates the PDB.
 	Plan kit.Plan
-	// Closed is why not every OSD may be evicted, or nil.
+	// Closed is why the PDB is closed. It is nil if the PDB is open, so that any one OSD may be evicted.
 	Closed *kit.Wait
 	// Offered names the cordoned node whose drain may begin despite Closed, or is "".
 	Offered string
-	// Down lists the failure domains that lack an OSD. Draining lists the failure domains of the node whose drain has begun,
-	// starting with a domain that is in Down. Both are empty if Closed is nil.
-	Draining, Down []string
-	// Blocked is why the rest of that node may not be evicted or, before a drain has begun, why a cordoned node
-	// gets no offer. It may be nil.
+	// Draining lists the failure domains of the node whose drain has begun, starting with a domain that is in Down.
+	// It is empty if Closed is nil.
+	Draining []string
+	// Down lists the failure domains that lack an OSD. It is empty if Closed is nil.
+	Down []string
+	// Blocked is why the remaining OSDs of the draining node may not be evicted. Before a drain has begun, it is why a
+	// cordoned node gets no offer. It may be nil.
 	Blocked *kit.Wait
 	// Waiting lists the cordoned nodes with OSDs that may not be evicted.
 	Waiting []string
@@ -40,9 +44,13 @@ type Evictions struct {
 // openTimeout limits each command while the PDB allows an eviction, so that a hung Ceph closes it soon.
 const openTimeout = 5 * time.Second
 
-// Evictions allows one eviction if any OSD may stop. The first eviction then chooses the node, because some
-// tools cordon all nodes before they drain any. The rest of that node follows once Ceph can spare it. If only
-// some OSDs may stop, the cordoned nodes take turns: see turns.go. A failed read is returned as a refusal.
+// Evictions plans the OSDs' PDB. There are three situations:
+//   - Any OSD may stop. The PDB is open for one eviction, which shows the node that is being drained. A cordon does not
+//     show that, because some tools cordon all nodes before they drain any.
+//   - A drain has begun. The PDB is closed, and exempts the other OSDs of that node once Ceph can spare them.
+//   - Only some OSDs may stop. The PDB is closed, and the cordoned nodes take turns at being exempt (turns.go).
+//
+// A failed read closes the PDB, and is returned in Closed.
 func (b Budget) Evictions(ctx context.Context) Evictions {
 	state, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
@@ -86,20 +94,20 @@ func (s *State) planEvictions(ctx context.Context) Evictions {
 
 	// The PDB is closed, and leaves out the OSDs that may be evicted all the same. A drain that has begun is continued
 	// before any other node gets an offer.
-	var granted []daemon
+	var evictable []daemon
 	switch {
 	case pgErr != nil:
 		evictions.Blocked = evictions.Closed
 	case len(drained) > 0:
-		granted, evictions.Blocked = s.askForDrain(ctx, drained)
+		evictable, evictions.Blocked = s.askForDrain(ctx, drained)
 	default:
-		granted, evictions.Blocked = s.offer(ctx)
-		if len(granted) > 0 {
+		evictable, evictions.Blocked = s.offer(ctx)
+		if len(evictable) > 0 {
 			evictions.Offered = s.turn.node
 		}
 	}
 
-	exempt := sets.New(namesOf(slices.Concat(granted, where(s.daemons, daemon.needsNoPDB)))...)
+	exempt := sets.New(namesOf(slices.Concat(evictable, where(s.daemons, daemon.needsNoPDB)))...)
 	evictions.Plan = s.planPDB(0, where(s.daemons, func(d daemon) bool { return exempt.Has(d.name) }))
 	evictions.Waiting = waitingNodes(where(s.daemons, func(d daemon) bool { return !exempt.Has(d.name) }))
 	return evictions
@@ -174,10 +182,10 @@ func (s *State) osdsOfDrainedNode(down sets.Set[string]) []daemon {
 	return where(s.daemons, func(d daemon) bool { return d.cordonedNode == node })
 }
 
-// askForDrain returns the OSDs that may be evicted: the whole failure domains of a node's OSDs, so that the
-// nodes of a zone can be drained together, or else those OSDs alone.
+// askForDrain returns the OSDs that may be evicted for the drain of a node, or the refusal. It first asks for all OSDs in the
+// node's failure domains, so that the nodes of a zone can be drained together, and then only for the node's own OSDs.
 func (s *State) askForDrain(ctx context.Context, onNode []daemon) (granted []daemon, refusal *kit.Wait) {
-	wholeDomains := s.question(Request{Daemons: namesOf(onNode), eviction: true}).domain
+	wholeDomains := s.question(Request{Daemons: namesOf(onNode), eviction: true}).sameDomain
 	choices := [][]daemon{wholeDomains}
 	if len(wholeDomains) > len(onNode) {
 		choices = append(choices, onNode)
@@ -197,9 +205,9 @@ func (s *State) askForDrain(ctx context.Context, onNode []daemon) (granted []dae
 }
 
 // waitingNodes returns the cordoned nodes on which any of these OSDs runs.
-func waitingNodes(held []daemon) []string {
+func waitingNodes(osds []daemon) []string {
 	nodes := sets.New[string]()
-	for _, d := range held {
+	for _, d := range osds {
 		if d.cordonedNode != "" && !d.unready {
 			nodes.Insert(d.cordonedNode)
 		}
@@ -249,7 +257,7 @@ func (b Budget) StaysOpen(ctx context.Context) (kit.Plan, bool) {
 	return state.planPDB(1, nil), redundant && healthy
 }
 
-// NoEvictions closes the PDBs of the mons and OSDs, for as long as no controller keeps them current.
+// NoEvictions returns the plan that closes the PDBs of the mons and OSDs. It is for times when no controller keeps them current.
 func (b Budget) NoEvictions(ctx context.Context) (kit.Plan, error) {
 	var plan kit.Plan
 	if !b.Cluster.Spec.DisruptionManagement.ManagePodBudgets {
@@ -283,8 +291,10 @@ func (s *State) noOut() map[string]bool {
 	return flagged
 }
 
-// MonEvictions plans the mons' PDB. inQuorum has an entry for each mon by its ID; none is true without a
-// quorum. The new mons in unjoined are not in the monmap, so the PDB leaves them out. In steady state it reads only the cache.
+// MonEvictions plans the mons' PDB. In steady state it reads only the cache.
+//
+// inQuorum says for each mon, by its ID, whether it is in quorum. Without a quorum, all entries are false. stretched is true
+// for a stretch cluster. unjoined has the IDs of new mons that are not in the monmap yet, which the PDB exempts.
 func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stretched bool, unjoined ...string) (kit.Plan, error) {
 	// With fewer than three mons, every eviction breaks the quorum. If the spec asks for no more, a PDB would block drains
 	// for good, so there is none. If it asks for more, drains wait for the third mon.
@@ -295,12 +305,12 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	}
 
 	// Five mons can spare two, except in a stretch cluster, where those two could be all the mons of a zone.
-	tolerated := 1
+	maxDown := 1
 	if len(inQuorum) >= 5 && !stretched {
-		tolerated = 2
+		maxDown = 2
 	}
 	if noneToSpare {
-		tolerated = 0
+		maxDown = 0
 	}
 
 	// The cache is good enough to keep or close the PDB. Opening it needs the latest grants, so they are then read live.
@@ -310,7 +320,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	if err != nil {
 		return kit.Plan{}, err
 	}
-	if state.maxUnavailable() < state.spareMons(tolerated) {
+	if state.maxUnavailable() < state.spareMons(maxDown) {
 		state, err = b.readMons(ctx, inQuorum)
 		if err != nil {
 			return kit.Plan{}, err
@@ -325,7 +335,7 @@ func (b Budget) MonEvictions(ctx context.Context, inQuorum map[string]bool, stre
 	for _, id := range unjoined {
 		exempt = append(exempt, daemon{name: string(names.Mon) + "." + id})
 	}
-	return state.planPDB(state.spareMons(tolerated), exempt), nil
+	return state.planPDB(state.spareMons(maxDown), exempt), nil
 }
 
 // readMons reads the state of the mons in inQuorum, without asking Ceph.
@@ -341,8 +351,8 @@ func (b Budget) readMons(ctx context.Context, inQuorum map[string]bool) (*State,
 	return state, nil
 }
 
-// spareMons returns how many more mons may stop, if tolerated mons may be unavailable in all.
-func (s *State) spareMons(tolerated int) int {
+// spareMons returns how many more mons may stop, if at most maxDown may be unavailable at a time.
+func (s *State) spareMons(maxDown int) int {
 	unavailable := where(s.daemons, func(d daemon) bool { return d.missing() || d.stopping() })
-	return max(tolerated-len(unavailable), 0)
+	return max(maxDown-len(unavailable), 0)
 }

@@ -94,8 +94,8 @@ func MissingHostKeys(ctx context.Context, commander ceph.Commander, deployments 
 	return missing, nil
 }
 
-// KeysInDoubt names the OSDs that Ceph needs, and that might not open their volumes again after a stop. It is for the
-// stops that need no share of the budget, such as that of the whole cluster.
+// KeysInDoubt names the OSDs that Ceph needs, and that might not open their volumes again after a stop. It is for stops
+// that make no Request, such as the stop of the whole cluster.
 func (b Budget) KeysInDoubt(ctx context.Context) ([]string, error) {
 	state, err := b.readKubernetes(ctx, names.OSD, b.Cache)
 	if err != nil {
@@ -147,6 +147,7 @@ func KeysLost(inDoubt []string) *kit.Wait {
 
 // readKeys fills keyMissing and keyUntested.
 func (s *State) readKeys(ctx context.Context) error {
+	// An OSD on a host has its key in the mons.
 	missing, err := MissingHostKeys(ctx, s.budget.Ceph, slices.Collect(maps.Values(s.deployments)))
 	if err != nil {
 		return fmt.Errorf("reading the encryption keys in the mons: %w", err)
@@ -155,6 +156,7 @@ func (s *State) readKeys(ctx context.Context) error {
 		s.keyMissing.Insert(osdspec.Name(key.ID))
 	}
 
+	// An OSD on a PVC has a Secret that records the state of its key.
 	var available, untested sets.Set[string]
 	for name, deployment := range s.deployments {
 		pvc := osdkey.Needed(deployment.Labels)

@@ -20,7 +20,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
-// Ledger is the ConfigMap with the grants. It is never deleted, so that its resourceVersion orders them.
+// Ledger names the ConfigMap that holds the grants. It is never deleted, so that its resourceVersion always makes one of two
+// concurrent grants fail.
 const Ledger = "rook-ceph-disruption-budget"
 
 const ledgerKey = "grants"
@@ -35,14 +36,15 @@ type grant struct {
 	Since     time.Time `json:"since"`
 	Permanent bool      `json:"permanent,omitempty"`
 	ScaleDown bool      `json:"scaleDown,omitempty"`
-	// Instance is instanceOf the daemon's Deployment at the time of the grant, and Generation its generation.
+	// Instance and Generation describe the daemon's Deployment at the time of the grant. Once instanceOf returns another
+	// value than Instance, the holder has carried out the stop.
 	Instance   string `json:"instance"`
 	Generation int64  `json:"generation,omitempty"`
 }
 
 // pending reports whether the holder may still stop the daemon. d is the daemon's Deployment, or nil.
 func (g grant) pending(d *appsv1.Deployment, now time.Time) bool {
-	// A stop that was reverted leaves the same instance, two generations later.
+	// If the Deployment was changed and changed back, instanceOf is as before, but the generation has grown by two.
 	reverted := d != nil && d.Generation >= g.Generation+2
 	return instanceOf(d) == g.Instance && !reverted && now.Sub(g.Since).Abs() < grantTimeout
 }
@@ -98,8 +100,8 @@ func (b Budget) Grants(ctx context.Context) (Grants, error) {
 		if err != nil {
 			return Grants{}, err
 		}
-		awaited := !grant.Permanent && deployment != nil && !kube.RolledOut(deployment)
-		if !awaited && !grant.pending(deployment, b.Now) {
+		notBackYet := !grant.Permanent && deployment != nil && !kube.RolledOut(deployment)
+		if !notBackYet && !grant.pending(deployment, b.Now) {
 			delete(grants.byDaemon, name)
 		}
 	}

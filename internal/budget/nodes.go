@@ -17,6 +17,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/kube/diagnose"
 )
 
+// This file finds out which OSDs are affected by a cordoned node or by a node in maintenance.
+
 // readNodes sets daemon.cordonedNode and maintainedNode. podsOf is keyed by the name of the OSD.
 func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) error {
 	nodes, err := kube.List(ctx, s.budget.Cache, &corev1.NodeList{})
@@ -47,6 +49,7 @@ func (s *State) readNodes(ctx context.Context, podsOf map[string][]*corev1.Pod) 
 			continue
 		}
 
+		// An OSD that is pinned to a host names its node. A portable OSD, on a PVC, can run on any node that fits.
 		if hostname := deployment.Spec.Template.Spec.NodeSelector[corev1.LabelHostname]; hostname != "" {
 			osd.cordonedNode = cordonedByHostname[hostname]
 			osd.maintainedNode = maintainedByHostname[hostname]
@@ -80,6 +83,7 @@ func sortByLikelyDrain(cordoned []*corev1.Node, podsOf map[string][]*corev1.Pod)
 // cordonOfPortable returns the cordoned node that a portable OSD is on or may have been evicted from,
 // or "". An OSD whose pod fails on another node is not waiting for a drain.
 func cordonOfPortable(deployment *appsv1.Deployment, pods []*corev1.Pod, cordoned []*corev1.Node) string {
+	// The OSD may have been evicted if it should run and does not, and nothing else explains that.
 	evicted := !kube.RolledOut(deployment) && diagnose.Deployment(deployment, nil) == "" && ptr.Deref(deployment.Spec.Replicas, 1) > 0
 	for _, pod := range pods {
 		if slices.ContainsFunc(cordoned, func(n *corev1.Node) bool { return n.Name == pod.Spec.NodeName }) {

@@ -49,7 +49,7 @@ func (s *State) desiredRecoveredRecord() string {
 	return strings.Join(boots, " ")
 }
 
-// Labels of pods, which must stay compatible with Rook.
+// monLabel holds a mon's ID on its pod. It must stay compatible with Rook.
 const monLabel = "mon"
 
 func (s *State) podLabels() map[string]string {
@@ -75,30 +75,32 @@ func (s *State) desiredPDB(maxUnavailable int, exempt []daemon) *policyv1.PodDis
 		metav1.SetMetaDataAnnotation(&pdb.ObjectMeta, names.DrainTurnAnnotation, turn)
 	}
 
-	ids := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
+	notExempt := metav1.LabelSelectorRequirement{Key: names.OSDIDLabel, Operator: metav1.LabelSelectorOpNotIn}
 	if s.kind == names.OSD {
 		pdb.Labels = s.podLabels()
 	} else {
 		// The mons' canary pods are left out. A canary has no scalable controller, so Kubernetes could not count the
 		// expected pods, and would deny every eviction.
-		ids.Key = monLabel
+		notExempt.Key = monLabel
 		selector.MatchExpressions = []metav1.LabelSelectorRequirement{{Key: names.MonCanaryLabel, Operator: metav1.LabelSelectorOpDoesNotExist}}
 	}
 
 	for _, d := range exempt {
-		ids.Values = append(ids.Values, idOf(d.name))
+		notExempt.Values = append(notExempt.Values, idOf(d.name))
 	}
-	if len(ids.Values) > 0 {
-		selector.MatchExpressions = append(selector.MatchExpressions, ids)
+	if len(notExempt.Values) > 0 {
+		selector.MatchExpressions = append(selector.MatchExpressions, notExempt)
 	}
 	return pdb
 }
 
+// pdbOf returns the name of the PDB for a type of daemon, or "" if the type has none.
 func pdbOf(kind names.DaemonType) string {
 	return map[names.DaemonType]string{names.OSD: OSDPDB, names.Mon: MonPDB}[kind]
 }
 
-// foreignEdit names the change to a PDB that applying cannot undo, or returns "".
+// foreignEdit names what someone else has added to a PDB that keeps the operator from controlling it with an apply, or
+// returns "".
 func foreignEdit(pdb *policyv1.PodDisruptionBudget) string {
 	switch {
 	case kube.Skipped(pdb):

@@ -11,11 +11,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/pg"
 )
 
+// This file reads the state of the PGs. The mgr's statistics lag behind the OSD map by seconds, so right after an OSD has
+// stopped or started they can call PGs healthy that are not. A stop or start that they do not show yet is "unreported".
+
 // checkedBoots is how many of the latest OSD starts are looked for in the PG statistics. The PGs of these OSDs
 // have primaries all over the cluster, so statistics that show their starts show the earlier starts too.
 const checkedBoots = 3
 
-// readPGs sets s.pgs, once per State. See readPGStat.
+// readPGs sets s.pgs, and what the PGs say about each daemon. Once it has succeeded, further calls do nothing.
 func (s *State) readPGs(ctx context.Context) error {
 	if s.pgs != nil {
 		return nil

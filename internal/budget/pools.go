@@ -67,10 +67,11 @@ func (s *State) describePools(pgIDs []string) string {
 // shortage is a pool with more copies than there are failure domains for them.
 type shortage struct {
 	pool cephosd.Pool
-	// domains counts the CRUSH buckets of domainType that have one of the pool's osds.
+	// domainType is the pool's type of failure domain, such as "host". domains counts those that have any of osds.
 	domains    int
 	domainType string
-	osds       sets.Set[string]
+	// osds names the OSDs that the pool's CRUSH rule can use.
+	osds sets.Set[string]
 }
 
 // shortages returns the pools that cannot become clean without the absent OSDs, or with all OSDs if absent is empty.
@@ -95,14 +96,14 @@ func (s *State) shortages(absent []daemon) []shortage {
 	return found
 }
 
-// countDomains returns the shortage of a rule, without a pool.
+// countDomains counts the failure domains that a CRUSH rule can use without the OSDs in leftOut. The caller sets the pool.
 func (s *State) countDomains(rule int, domainType string, leftOut sets.Set[string]) shortage {
 	bucketOf := s.tree.Buckets(domainType)
 	osds := sets.New[string]()
 	domains := sets.New[string]()
 	for _, id := range s.osdsOfRule(rule) {
 		name := ceph.OSDName(id)
-		if id < 0 || leftOut.Has(name) {
+		if id < 0 || leftOut.Has(name) { // a negative ID is a bucket
 			continue
 		}
 
@@ -134,8 +135,9 @@ func leafDomain(rule crush.Rule) string {
 	return domainType
 }
 
-// holdingShortages returns the pools that stay undersized, and have no copy to spare on the requested OSDs. See hasSpareCopy.
-func (q question) holdingShortages() []shortage {
+// blockingShortages returns the shortages that keep the requested OSDs from stopping: the pool uses one of these OSDs, and
+// would be left with fewer copies than its min_size, or with a single one.
+func (q question) blockingShortages() []shortage {
 	return slices.DeleteFunc(q.shortages(nil), func(short shortage) bool {
 		hasSpare := short.domains > max(short.pool.MinSize, 2)
 		usesCandidate := short.osds.HasAny(namesOf(q.candidates())...)
@@ -148,7 +150,7 @@ func (q question) neverClean(reason string, list []shortage) *kit.Wait {
 	// Pools usually share their size and rule, so the first one stands for all that are like it.
 	first := list[0]
 	var pools []string
-	resizable := first.domains >= 3 // with two copies, Ceph accepts writes to a single one
+	resizable := first.domains >= 3 // size 2 is never advised, because Ceph then accepts writes to a single copy
 	for _, short := range list {
 		if short.pool.Size == first.pool.Size && short.domains == first.domains && short.domainType == first.domainType {
 			pools = append(pools, strconv.Quote(short.pool.Name))
@@ -167,7 +169,8 @@ func (q question) neverClean(reason string, list []shortage) *kit.Wait {
 		Reason: reason, Hint: hint,
 		Message: fmt.Sprintf("pool %s needs %d failure domains of type %s and has %d, so its PGs never become clean and waiting does not help",
 			kit.Few(pools), first.pool.Size, first.domainType, first.domains),
-		// Without daemons, nobody waits yet. That is also how a new cluster looks while its OSDs appear one by one.
+		// A request without daemons only plans the PDB, so no stop is blocked yet. A new cluster, whose OSDs appear one by one,
+		// has such a shortage for a while, and must not be reported as blocked.
 		Blocked: len(q.Daemons) > 0,
 	}
 }

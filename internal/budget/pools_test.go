@@ -21,12 +21,11 @@ func TestOnlyPoolsWithoutASpareCopyPause(t *testing.T) {
 	}
 }
 
+// The remedy names the pools that are short in the same way as the first. It advises a smaller size only for replicated pools
+// that would keep three copies.
 func TestRemedyForPoolsThatNeverGetClean(t *testing.T) {
-	short := func(name string, size, domains int, domainType string) shortage {
-		return shortage{pool: cephosd.Pool{Name: name, Size: size}, domains: domains, domainType: domainType}
-	}
-	first := short("a", 4, 3, "host")
-	erasure := short("b", 4, 3, "host")
+	first := shortage{pool: cephosd.Pool{Name: "a", Size: 4}, domains: 3, domainType: "host"}
+	erasure := shortage{pool: cephosd.Pool{Name: "b", Size: 4}, domains: 3, domainType: "host"}
 	erasure.pool.Type = erasureCoded
 
 	const onlyFirst = `add OSDs in another host, or set replicated.size of pool "a" to 3`
@@ -34,12 +33,30 @@ func TestRemedyForPoolsThatNeverGetClean(t *testing.T) {
 		list []shortage
 		want string
 	}{
-		"two alike":           {[]shortage{first, short("b", 4, 3, "host")}, `add OSDs in another host, or set replicated.size of pool "a", "b" to 3`},
-		"another size":        {[]shortage{first, short("b", 5, 3, "host")}, onlyFirst},
-		"fewer domains":       {[]shortage{first, short("b", 4, 2, "host")}, onlyFirst},
-		"another domain type": {[]shortage{first, short("b", 4, 3, "rack")}, onlyFirst},
-		"erasure coded":       {[]shortage{first, erasure}, "add OSDs in another host"},
-		"two OSDs":            {[]shortage{short("a", 3, 2, "osd")}, "add OSDs"},
+		"two alike": {
+			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 4}, domains: 3, domainType: "host"}},
+			want: `add OSDs in another host, or set replicated.size of pool "a", "b" to 3`,
+		},
+		"another size": {
+			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 5}, domains: 3, domainType: "host"}},
+			want: onlyFirst,
+		},
+		"fewer domains": {
+			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 4}, domains: 2, domainType: "host"}},
+			want: onlyFirst,
+		},
+		"another domain type": {
+			list: []shortage{first, {pool: cephosd.Pool{Name: "b", Size: 4}, domains: 3, domainType: "rack"}},
+			want: onlyFirst,
+		},
+		"erasure coded": {
+			list: []shortage{first, erasure},
+			want: "add OSDs in another host",
+		},
+		"two OSDs": {
+			list: []shortage{{pool: cephosd.Pool{Name: "a", Size: 3}, domains: 2, domainType: "osd"}},
+			want: "add OSDs",
+		},
 	} {
 		if got := (question{}).neverClean(ReasonOSD, c.list).Hint; got != c.want {
 			t.Errorf("%s: the remedy is %q, want %q", name, got, c.want)
@@ -53,9 +70,18 @@ func TestRemedyForAnOSDThatIsDown(t *testing.T) {
 		osd  daemon
 		want string
 	}{
-		"cordoned":       {daemon{cordonedNode: "n0", maintainedNode: "n0"}, "uncordon n0 when its maintenance is over"},
-		"in maintenance": {daemon{maintainedNode: "n0"}, "when the maintenance is over, run kubectl castellan -n ns node maintenance stop n0; " + why},
-		"out already":    {daemon{maintainedNode: "n0", out: true}, why},
+		"cordoned": {
+			osd:  daemon{cordonedNode: "n0", maintainedNode: "n0"},
+			want: "uncordon n0 when its maintenance is over",
+		},
+		"in maintenance": {
+			osd:  daemon{maintainedNode: "n0"},
+			want: "when the maintenance is over, run kubectl castellan -n ns node maintenance stop n0; " + why,
+		},
+		"out already": {
+			osd:  daemon{maintainedNode: "n0", out: true},
+			want: why,
+		},
 	} {
 		cluster := &cephv1.CephCluster{}
 		cluster.Namespace = "ns"

@@ -26,12 +26,14 @@ import (
 	"github.com/castellan-storage/castellan/internal/names"
 )
 
+// This file builds the State from Kubernetes and from the OSD map.
+
 // readKubernetes returns a State without daemons. The caller then reads Ceph, and adds them with addDaemon.
 //
 // The order of the reads matters. A stop is first recorded in the PDB or the Ledger, then shows in the
 // daemon's Deployment, and last in Ceph. An earlier source drops the stop only once a later one shows it.
 // Reading the sources in that same order therefore finds every stop in at least one of them.
-func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deployments client.Reader) (*State, error) {
+func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deploymentReader client.Reader) (*State, error) {
 	state := &State{
 		budget:      b,
 		kind:        kind,
@@ -54,7 +56,7 @@ func (b Budget) readKubernetes(ctx context.Context, kind names.DaemonType, deplo
 		return nil, err
 	}
 
-	list, err := kube.List(ctx, deployments, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": kind.App()})
+	list, err := kube.List(ctx, deploymentReader, &appsv1.DeploymentList{}, client.InNamespace(b.Cluster.Namespace), client.MatchingLabels{"app": kind.App()})
 	if err != nil {
 		return nil, fmt.Errorf("listing the Deployments of %s daemons: %w", kind, err)
 	}
@@ -117,6 +119,7 @@ func (s *State) addDaemon(added daemon) {
 		added.unready = !kube.RolledOut(deployment) && !runsAnyway
 		added.scalingDown = ptr.Deref(deployment.Spec.Replicas, 1) == 0 && deployment.Status.ReadyReplicas > 0
 
+		// A missing key matters as long as Ceph needs the data of the OSD. An untested key matters only while the OSD is up.
 		neededWithoutKey := s.keyMissing.Has(deployment.Name) && !added.recovered
 		upWithUntestedKey := s.keyUntested.Has(deployment.Name) && added.up
 		added.keyInDoubt = neededWithoutKey || upWithUntestedKey

@@ -40,7 +40,8 @@ type State struct {
 	osdMap cephosd.Map
 	tree   cephosd.Tree
 	rules  []crush.Rule
-	// turn is read from pdb, and is written to the desired PDB. Planning the evictions updates it.
+	// turn records when cordoned nodes last had their chance to be drained (turns.go). It is read from pdb and written to the
+	// desired PDB. Planning the evictions updates it.
 	turn turn
 	// pgs is nil until readPGs has run.
 	pgs *pg.Stat
@@ -123,6 +124,7 @@ func (d daemon) fullyStopped() bool { return !d.up && d.unready && !d.keyInDoubt
 // count that pod as a spare one, and allow another eviction for it.
 func (d daemon) needsNoPDB() bool { return d.fullyStopped() || d.scalingDown }
 
+// String returns the name of the daemon, with the cause of its stop if that is known.
 func (d daemon) String() string {
 	switch {
 	case d.holder != "":

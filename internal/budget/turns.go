@@ -25,8 +25,8 @@ const (
 	// offerPause separates two offers. The PDB does not record the eviction of a pod that it leaves out, so the Deployments
 	// need time to show such an eviction. The pause also gives the other callers of the budget a chance.
 	offerPause = 15 * time.Second
-	// turnInterval is how long a rollout may keep the budget from cordoned nodes. It limits what a node that nobody
-	// drains costs a rollout.
+	// turnInterval is how long a rollout may go on before the cordoned nodes are due for another turn. A cordoned node that
+	// nobody drains thus delays a rollout by one minute in five.
 	turnInterval = 5 * time.Minute
 )
 
@@ -65,7 +65,8 @@ func (s *State) nodesToDrain() []string {
 	return waitingNodes(where(s.daemons, func(d daemon) bool { return !d.needsNoPDB() }))
 }
 
-// planOpen allows any one eviction. If cordoned nodes have had to wait for that, it begins their turn.
+// planOpen returns the plan of the open PDB. If the PDB was closed while cordoned nodes waited, and a turn is due, it
+// records the start of their turn in s.turn.
 func (s *State) planOpen() kit.Plan {
 	if s.turnAge() >= turnInterval {
 		s.turn = turn{}
@@ -91,12 +92,13 @@ func (s *State) offer(ctx context.Context) (offered []daemon, refusal *kit.Wait)
 		return offered, refusal
 	}
 
-	// An eviction that nothing shows yet may have used up what Ceph can spare.
+	// No new offer is made while an eviction may be under way that the Deployments do not show yet. It may have used up
+	// what Ceph can spare.
 	if s.pdb == nil || s.evictionInFlight || s.turnAge() < offerPause {
 		return nil, nil
 	}
 
-	// The nodes take turns in the order of their names.
+	// The nodes take turns in the order of their names, beginning after the node that had the last offer.
 	nodes := s.nodesToDrain()
 	next, hadLastOffer := slices.BinarySearch(nodes, s.turn.node)
 	if hadLastOffer {
