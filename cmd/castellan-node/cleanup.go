@@ -23,7 +23,7 @@ const maxTermination = 4096
 
 // cleanupCmd removes a deleted cluster from this host.
 func cleanupCmd() *cobra.Command {
-	var dataDir, report string
+	var dataDir, reportFile string
 	var unconfirmed bool
 	cmd := &cobra.Command{
 		Use: "cleanup", Short: "Remove a deleted cluster's stores and OSDs from this host", Args: cobra.NoArgs,
@@ -32,15 +32,18 @@ func cleanupCmd() *cobra.Command {
 			if err := wire.Decode(os.Getenv(wire.Env), &req); err != nil {
 				return err
 			}
-			return cleanHost(cmd.Context(), req, dataDir, report, unconfirmed)
+			return cleanHost(cmd.Context(), req, dataDir, reportFile, unconfirmed)
 		},
 	}
 	cmd.Flags().StringVar(&dataDir, "data-dir", "", "where the host's dataDir is mounted")
-	cmd.Flags().StringVar(&report, "report", terminationLog, "the file that becomes the termination message")
+	cmd.Flags().StringVar(&reportFile, "report", terminationLog, "the file that becomes the termination message")
 	cmd.Flags().BoolVar(&unconfirmed, "unconfirmed", false, "clean nothing while a mon or OSD of the cluster runs on this host")
 	return cmd
 }
 
+// cleanHost removes the cluster's data from the host or, if the request names PVCs, from the pod's volumes. It prints the
+// result, and writes a summary to reportFile. unconfirmed means that no operator has stopped the cluster, as when a user runs
+// the Job by hand. Nothing is then cleaned while a mon or OSD of the cluster runs here.
 func cleanHost(ctx context.Context, req task.Request, dataDir, reportFile string, unconfirmed bool) error {
 	if dataDir == "" {
 		return errors.New("--data-dir: the mount point of the host's dataDir is required")
@@ -49,7 +52,7 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, reportFile string
 		return err
 	}
 
-	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices)}
 	host := sanitize.Host{Root: dataDir, Node: inspect.Node{Root: "/", Run: runner, Reprobe: true}, Run: runner, Unconfirmed: unconfirmed}
 	if req.PVCs != nil {
 		var err error
@@ -66,7 +69,7 @@ func cleanHost(ctx context.Context, req task.Request, dataDir, reportFile string
 
 	if req.PVCs == nil {
 		if err := cryptHost().RemoveDead(ctx); err != nil {
-			report(err) // it holds no data, so it does not block the deletion
+			report(err) // a leftover dm-crypt mapping holds no data, so it does not block the deletion
 		}
 	}
 

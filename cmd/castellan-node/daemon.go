@@ -16,7 +16,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/pod/toolbox"
 )
 
-// pauseCmd blocks until terminated. It is the command of mon canary pods, which are never started.
+// This file has the commands of the canary pods, the log rotation sidecar and the toolbox.
+
+// pauseCmd blocks until terminated. It is the command of a mon's canary pod, which exists only to be scheduled to a node.
 func pauseCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "pause", Short: "Block until terminated", Args: cobra.NoArgs,
@@ -34,8 +36,9 @@ const (
 	// logsKept is the number of rotated files to keep, as in Rook. rbd-mirror writes little but
 	// often, and keeps more.
 	logsKept, logsKeptMirror = 7, 28
-	// reopenTimeout limits the daemon's answer; it closes and opens one file.
-	reopenTimeout   = 10 * time.Second
+	// reopenTimeout limits the wait for a daemon to reopen its log file.
+	reopenTimeout = 10 * time.Second
+	// toolboxInterval is how often the toolbox brings its ceph.conf and keyring up to date.
 	toolboxInterval = 5 * time.Second
 )
 
@@ -64,6 +67,7 @@ func rotateLogsCmd() *cobra.Command {
 	return cmd
 }
 
+// report logs an error that does not end the command.
 func report(err error) { fmt.Fprintln(os.Stderr, "castellan-node:", err) }
 
 // logFile returns the rotation settings for a daemon's log, which is reopened through the admin
@@ -87,10 +91,10 @@ func logFile(daemonType, id, file, period string, maxSize int64) (logs.File, err
 		// and may log to a file: the daemon's, or one that is named after the peer.
 		log.Keep = logsKeptMirror
 		log.Also = "*-client.rbd-mirror-peer*.log"
-		log.Reopen = func(context.Context) error { return reopenGateways("/run/ceph/*client.rbd-mirror*") }
-	case "rgw", "fs-mirror": // their sockets are named by process
+		log.Reopen = func(context.Context) error { return reopenAll("/run/ceph/*client.rbd-mirror*") }
+	case "rgw", "fs-mirror": // the names of their sockets contain the pid, so they are found by prefix
 		log.Reopen = func(context.Context) error {
-			return reopenGateways("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
+			return reopenAll("/run/ceph/" + strings.TrimSuffix(filepath.Base(file), ".log"))
 		}
 	default:
 		log.Reopen = func(context.Context) error { return reopen(asok.Path(daemonType, id)) }

@@ -11,11 +11,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/pod/discover"
 )
 
-// discoverCmd keeps the ConfigMap with the node's devices.
+// discoverCmd keeps a ConfigMap up to date with the node's block devices.
 func discoverCmd() *cobra.Command {
 	var interval time.Duration
 	var skip string
-	var loop bool
+	var includeLoop bool
 	cmd := &cobra.Command{
 		Use: "discover", Short: "Publish this node's block devices in the ConfigMap local-device-<node>", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -27,7 +27,7 @@ func discoverCmd() *cobra.Command {
 			if interval < time.Second {
 				return fmt.Errorf("--interval: %v is less than a second", interval)
 			}
-			filter, err := discover.NewFilter(skip, loop)
+			filter, err := discover.NewFilter(skip, includeLoop)
 			if err != nil {
 				return fmt.Errorf("--skip: %w", err)
 			}
@@ -54,6 +54,6 @@ func discoverCmd() *cobra.Command {
 
 	cmd.Flags().DurationVar(&interval, "interval", time.Hour, "interval between periodic device scans")
 	cmd.Flags().StringVar(&skip, "skip", "", "comma-separated regular expressions of devices to ignore")
-	cmd.Flags().BoolVar(&loop, "loop", false, "include loop devices")
+	cmd.Flags().BoolVar(&includeLoop, "loop", false, "include loop devices")
 	return cmd
 }

@@ -14,10 +14,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// ceph-exporter reads the admin sockets in a single directory. The sockets of the RGW gateways, however, are in one directory
+// per object store, apart from those of the other daemons. This file links them all into one directory.
+
 const (
-	// linksInterval is the exporter's default period.
+	// linksInterval is how often the links are updated. It equals the default period at which ceph-exporter reads the sockets.
 	linksInterval = 5 * time.Second
-	// maxSockets limits what is read of a directory. A gateway can fill its own.
+	// maxSockets limits how many entries of a directory are read, because a gateway could fill its directory with files.
 	maxSockets = 4096
 	// gatewayPrefix begins the name of a gateway's socket.
 	gatewayPrefix = "ceph-client.rgw."
@@ -28,9 +31,13 @@ func exporterCmd() *cobra.Command {
 		Use: "exporter DAEMONS GATEWAYS LINKS -- COMMAND...", Short: "Run ceph-exporter, and link the node's admin sockets into one directory",
 		Args: cobra.MinimumNArgs(4),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			daemonsDir := args[0]
+			gatewaysDir := args[1]
+			linksDir := args[2]
+
 			go func() {
 				for tick := time.Tick(linksInterval); ; <-tick {
-					if err := linkSockets(args[0], args[1], args[2]); err != nil {
+					if err := linkSockets(daemonsDir, gatewaysDir, linksDir); err != nil {
 						report(err)
 					}
 				}
@@ -40,32 +47,32 @@ func exporterCmd() *cobra.Command {
 	}
 }
 
-// linkSockets makes links hold a link to each socket in daemons and in the subdirectories of gateways.
-// A gateway's socket cannot take the name of another daemon.
-func linkSockets(daemons, gateways, links string) error {
+// linkSockets updates linksDir to hold one link to each socket in daemonsDir and in the subdirectories of gatewaysDir. It names
+// the links to gateways itself, so that a gateway cannot pose as another daemon. It goes on after errors, and returns them all.
+func linkSockets(daemonsDir, gatewaysDir, linksDir string) error {
 	want := map[string]string{}
-	stores, err := os.ReadDir(gateways)
+	stores, err := os.ReadDir(gatewaysDir)
 	for _, store := range stores {
-		found, storeErr := socketsIn(filepath.Join(gateways, store.Name()), gatewayPrefix)
+		found, storeErr := socketsIn(filepath.Join(gatewaysDir, store.Name()), gatewayPrefix)
 		for name, path := range found {
 			want[gatewayLink(store.Name(), name)] = path
 		}
 		err = errors.Join(err, storeErr)
 	}
 
-	found, daemonsErr := socketsIn(daemons, "")
+	found, daemonsErr := socketsIn(daemonsDir, "")
 	for name, path := range found {
-		if strings.HasPrefix(name, gatewayPrefix) { // a pod of Rook's
+		if strings.HasPrefix(name, gatewayPrefix) { // a gateway that Rook has started has its socket in daemonsDir
 			name = gatewayLink("adopted", name)
 		}
 		want[name] = path
 	}
 
 	// Correct links are kept and all others removed, which leaves in want only the links to create.
-	have, linksErr := os.ReadDir(links)
+	have, linksErr := os.ReadDir(linksDir)
 	err = errors.Join(err, daemonsErr, linksErr)
 	for _, entry := range have {
-		link := filepath.Join(links, entry.Name())
+		link := filepath.Join(linksDir, entry.Name())
 		if target, readErr := os.Readlink(link); readErr == nil && target == want[entry.Name()] {
 			delete(want, entry.Name())
 		} else {
@@ -74,19 +81,21 @@ func linkSockets(daemons, gateways, links string) error {
 	}
 
 	for name, target := range want {
-		err = errors.Join(err, os.Symlink(target, filepath.Join(links, name)))
+		err = errors.Join(err, os.Symlink(target, filepath.Join(linksDir, name)))
 	}
 	return err
 }
 
-// gatewayLink names the link to a gateway's socket. ceph-exporter takes a gateway's only label, instance_id,
-// from the fourth part of the name. The store is shortened, because a socket's path has at most 107 bytes.
+// gatewayLink names the link to a gateway's socket: ceph-client.rgw.store.gateway.<store>-<hash>.asok.
+//
+// ceph-exporter takes a gateway's only label, instance_id, from the fourth dot-separated part after "ceph-client.", so that part
+// must be unique. The store's name is cut to 40 characters, because a socket's path has at most 107 bytes.
 func gatewayLink(store, socket string) string {
 	id := sha256.Sum256([]byte(store + "/" + socket))
 	return fmt.Sprintf("%sstore.gateway.%.40s-%x.asok", gatewayPrefix, strings.ReplaceAll(store, ".", "-"), id[:4])
 }
 
-// socketsIn returns the paths of a directory's sockets by name.
+// socketsIn maps the names of the sockets in dir that begin with prefix to their paths.
 func socketsIn(dir, prefix string) (map[string]string, error) {
 	file, err := os.Open(dir) //nolint:gosec // a directory that the pod mounts
 	if err != nil {

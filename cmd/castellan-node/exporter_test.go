@@ -11,20 +11,25 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
+// The sockets of an OSD and of a gateway get links. What else a gateway puts into its directory gets none: a socket with the
+// name of an OSD, or a symlink to another daemon's socket.
 func TestLinkSockets(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var err error
 	for _, dir := range []string{"daemons", "gateways/a", "gateways/empty", "links"} {
 		err = errors.Join(err, os.MkdirAll(dir, 0o700))
 	}
-	const osd, gateway = "daemons/ceph-osd.0.asok", "gateways/a/ceph-client.rgw.a.a.1.2.asok"
+	const osd = "daemons/ceph-osd.0.asok"
+	const gateway = "gateways/a/ceph-client.rgw.a.a.1.2.asok"
 	for _, socket := range []string{osd, gateway, "gateways/a/ceph-osd.1.asok"} {
 		err = errors.Join(err, syscall.Mknod(socket, syscall.S_IFSOCK|0o600, 0))
 	}
 	if err = errors.Join(err, os.Symlink("../../"+osd, "gateways/a/ceph-client.rgw.link.asok")); err != nil {
 		t.Fatal(err)
 	}
-	expect := func(want ...string) {
+
+	// syncAndExpect updates the links and compares their targets. Only the link to a gateway may differ from its target in name.
+	syncAndExpect := func(want ...string) {
 		t.Helper()
 		if err := linkSockets("daemons", "gateways", "links"); err != nil {
 			t.Fatal(err)
@@ -37,20 +42,22 @@ func TestLinkSockets(t *testing.T) {
 			}
 		}
 		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
+			t.Errorf("targets of the links (-want +got):\n%s", diff)
 		}
 	}
-	expect(gateway, osd)
-	expect(gateway, osd)
+
+	syncAndExpect(gateway, osd)
+	syncAndExpect(gateway, osd) // a second run changes nothing
+
 	if err := os.Remove(gateway); err != nil {
 		t.Fatal(err)
 	}
-	expect(osd)
+	syncAndExpect(osd)
 }
 
 func TestGatewaysGetDistinctInstanceIDs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	sockets := map[string]string{ // by the beginning of their label
+	sockets := map[string]string{ // from the path of a socket to the prefix that its instance_id must have
 		"gateways/my-store/ceph-client.rgw.my.store.a.7.100.asok":       "my-store-",
 		"gateways/my-store/ceph-client.rgw.my.store.a.7.200.asok":       "my-store-",
 		"gateways/other.store/ceph-client.rgw.other.store.a.7.100.asok": "other-store-",
@@ -63,6 +70,7 @@ func TestGatewaysGetDistinctInstanceIDs(t *testing.T) {
 	if err = errors.Join(err, linkSockets("daemons", "gateways", "links")); err != nil {
 		t.Fatal(err)
 	}
+
 	ids := map[string]bool{}
 	links, _ := filepath.Glob("links/*")
 	for _, link := range links {

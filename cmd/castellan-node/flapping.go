@@ -28,8 +28,10 @@ func holdFlappingCmd() *cobra.Command {
 	}
 }
 
-// holdFlapping runs an OSD. One that was marked down too often exits with 0 without being asked to.
+// holdFlapping runs an OSD, and delays its restart if it is flapping. An OSD that the mons have marked down too often shuts
+// itself down with exit code 0. The container then stays alive for delay, so that the kubelet does not restart the OSD at once.
 func holdFlapping(ctx context.Context, delay time.Duration, marker string, argv []string) error {
+	// A crash, or the deletion of the pod, ends the container at once.
 	if err := runChild(ctx, argv); err != nil || ctx.Err() != nil {
 		return err
 	}

@@ -15,15 +15,17 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
-// wipeForeign wipes the selected disks that hold OSDs of the given clusters.
-func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, facts choice.Facts, clusters []string) error {
+// This file wipes disks and volumes that hold the OSDs of another, foreign Ceph cluster, so that they can be used for new OSDs.
+
+// wipeForeign wipes the selected disks that hold OSDs of the clusters with these fsids.
+func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, facts choice.Facts, fsids []string) error {
 	var errs []error
-	for _, fsid := range clusters {
+	for _, fsid := range fsids {
 		observed, err := node.Scan(ctx)
 		if err != nil {
 			return err
 		}
-		wipeable := choice.Wipeable(observed.Devices, sel, facts)
+		wipeable := choice.Wipeable(observed.Devices, sel, facts) // from an OSD's uuid to its cluster's fsid
 
 		err = checkNoPodVolume(ctx, node, observed.Devices, fsid)
 		if err == nil {
@@ -44,8 +46,8 @@ func wipeForeign(ctx context.Context, node inspect.Node, sel choice.Selection, f
 	return errors.Join(errs...)
 }
 
-// checkNoPodVolume fails if a pod has an OSD of the cluster. A virtual machine can run one without
-// opening its volume exclusively.
+// checkNoPodVolume fails if a device with an OSD of the cluster fsid is the volume of a pod. That pod may be a virtual machine
+// that runs the OSD without opening the device exclusively, so the device would not look busy.
 func checkNoPodVolume(ctx context.Context, node inspect.Node, devices []device.Device, fsid string) error {
 	for _, dev := range devices {
 		if !slices.ContainsFunc(dev.OSDs, func(o device.OSD) bool { return o.FSID == fsid }) {
@@ -59,16 +61,19 @@ func checkNoPodVolume(ctx context.Context, node inspect.Node, devices []device.D
 	return nil
 }
 
-// wipeForeignVolumes wipes the pod's volumes if the request asks for that and they hold OSDs of a cluster that is gone.
+// wipeForeignVolumes wipes the pod's volumes if they hold OSDs of a cluster other than this one and those in req.WipeExcept.
+// An empty WipeExcept means that the request allows no wiping.
 func wipeForeignVolumes(ctx context.Context, node inspect.Node, osdPreparer pvc.Preparer, req wire.PreparePVC) error {
 	if len(req.WipeExcept) == 0 {
 		return nil
 	}
 
 	host := sanitize.Host{Run: node.Run, Volumes: osdPreparer.Volumes}
-	foreign, err := host.FindForeignVolumes(append([]string{req.FSID}, req.WipeExcept...), func(vol pvc.Volume) bool {
+	clustersToKeep := append([]string{req.FSID}, req.WipeExcept...)
+	isBlank := func(vol pvc.Volume) bool {
 		return osdPreparer.CheckBlank(ctx, device.Device{Name: vol.PVC, Path: vol.Path}) == nil
-	})
+	}
+	foreign, err := host.FindForeignVolumes(clustersToKeep, isBlank)
 	if len(foreign) == 0 {
 		return err
 	}

@@ -33,8 +33,11 @@ func gatewayCmd() *cobra.Command {
 	}, &cobra.Command{
 		Use: "localize NODE -- COMMAND...", Short: "Run radosgw with the node's CRUSH location", Args: cobra.MinimumNArgs(2),
 		RunE: func(_ *cobra.Command, args []string) error {
-			// First, so that the user's flags override it.
-			return execProgram(slices.Insert(args[1:], 1, "--crush-location=host="+strings.ReplaceAll(args[0], ".", "-")))
+			command := args[1:]
+			location := "--crush-location=host=" + strings.ReplaceAll(args[0], ".", "-")
+
+			// The location becomes the first flag, so that a flag of the user's overrides it.
+			return execProgram(slices.Insert(command, 1, location))
 		},
 	}, &cobra.Command{
 		Use: "ops-log FILE", Short: "Print the operations log", Args: cobra.ExactArgs(1),
@@ -60,15 +63,16 @@ func awaitIdleCmd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "await-idle", Short: "Wait until the gateway has no request in flight", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			// New connections may still arrive for a while, so the hook first sleeps.
 			waitWhile(cmd.Context(), after, func() bool { return true })
 
-			bound, err := os.ReadFile("/proc/net/unix")
+			boundSockets, err := os.ReadFile("/proc/net/unix")
 			if err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 			defer cancel()
-			return gateway.AwaitIdle(ctx, "/run/ceph", string(bound))
+			return gateway.AwaitIdle(ctx, "/run/ceph", string(boundSockets))
 		},
 	}
 
@@ -77,9 +81,9 @@ func awaitIdleCmd() *cobra.Command {
 	return cmd
 }
 
-// reopenGateways reopens the log that a store's gateways on one node share. Their sockets are named
-// <prefix>.<pid>.<nonce>.asok, and those of killed gateways remain.
-func reopenGateways(prefix string) error {
+// reopenAll makes every process with an admin socket <prefix>.<pid>.<nonce>.asok reopen its log. Several can share a log
+// file, such as a store's gateways on one node. The socket of a killed process remains and refuses connections, which is no error.
+func reopenAll(prefix string) error {
 	sockets, err := filepath.Glob(prefix + ".*.asok")
 	for _, socket := range sockets {
 		if reopenErr := reopen(socket); !errors.Is(reopenErr, syscall.ECONNREFUSED) {

@@ -24,7 +24,7 @@ func execCmd() *cobra.Command {
 	}
 }
 
-// setDaemonLimits sets the limits that the programs of this process inherit.
+// setDaemonLimits sets the limit of open files and the size of tcmalloc's thread caches, for the programs that this process starts.
 func setDaemonLimits() error {
 	var files syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files); err != nil {

@@ -9,8 +9,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
+// luksHost returns the dm-crypt tools for the volumes of OSDs on PVCs.
 func luksHost() crypt.Host {
-	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(false)}}
+	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(withoutLoopDevices)}}
 }
 
 func luksCmd() *cobra.Command {

@@ -18,13 +18,15 @@ func accepts(t *testing.T, conf, setting string, names ...string) bool {
 	if len(patterns) != strings.Count(line[1], ",")+1 {
 		t.Fatalf("%s: a pattern of %q is not read", setting, line[1])
 	}
+
 	rejected := false
 	for _, name := range names {
-		for _, p := range patterns {
-			if !regexp.MustCompile(p[2]).MatchString(name) {
+		for _, match := range patterns {
+			action, expression := match[1], match[2]
+			if !regexp.MustCompile(expression).MatchString(name) {
 				continue
 			}
-			if p[1] == "a" {
+			if action == "a" {
 				return true
 			}
 			rejected = true
@@ -35,27 +37,28 @@ func accepts(t *testing.T, conf, setting string, names ...string) bool {
 }
 
 // LVM must not open an rbd or network device under any name: it could hang or find a guest's
-// volumes.
+// volumes. The same holds for a device that the caller rejects, here /dev/sdx.
 func TestLVMFilter(t *testing.T) {
 	for _, c := range []struct {
-		names []string
-		want  bool
+		// names are all the paths of one device.
+		names    []string
+		accepted bool
 	}{
-		{[]string{"/dev/sda", "/dev/disk/by-id/ata-X", "/dev/disk/by-path/pci-1"}, true},
-		{[]string{"/dev/nvme0n1"}, true},
-		{[]string{"/dev/sdx", "/dev/disk/by-id/ata-Y"}, false},
-		{[]string{"/dev/sdxa", "/dev/disk/by-id/ata-Z"}, true},
-		{[]string{"/dev/mapper/vg-lv", "/dev/dm-3", "/dev/vg/lv"}, true},
-		{[]string{"/dev/rbd0", "/dev/rbd/pool/image"}, false},
-		{[]string{"/dev/disk/by-id/lvm-pv-uuid-x", "/dev/rbd0"}, false},
-		{[]string{"/dev/rbd0p1", "/dev/disk/by-uuid/u", "/dev/disk/by-partuuid/v"}, false},
-		{[]string{"/dev/disk/by-path/virtual-nbd", "/dev/nbd3"}, false},
-		{[]string{"/dev/drbd1", "/dev/disk/by-path/x"}, false},
-		{[]string{"/dev/zram0", "/dev/disk/by-label/swap"}, false},
+		{names: []string{"/dev/sda", "/dev/disk/by-id/ata-X", "/dev/disk/by-path/pci-1"}, accepted: true},
+		{names: []string{"/dev/nvme0n1"}, accepted: true},
+		{names: []string{"/dev/sdx", "/dev/disk/by-id/ata-Y"}, accepted: false},
+		{names: []string{"/dev/sdxa", "/dev/disk/by-id/ata-Z"}, accepted: true},
+		{names: []string{"/dev/mapper/vg-lv", "/dev/dm-3", "/dev/vg/lv"}, accepted: true},
+		{names: []string{"/dev/rbd0", "/dev/rbd/pool/image"}, accepted: false},
+		{names: []string{"/dev/disk/by-id/lvm-pv-uuid-x", "/dev/rbd0"}, accepted: false},
+		{names: []string{"/dev/rbd0p1", "/dev/disk/by-uuid/u", "/dev/disk/by-partuuid/v"}, accepted: false},
+		{names: []string{"/dev/disk/by-path/virtual-nbd", "/dev/nbd3"}, accepted: false},
+		{names: []string{"/dev/drbd1", "/dev/disk/by-path/x"}, accepted: false},
+		{names: []string{"/dev/zram0", "/dev/disk/by-label/swap"}, accepted: false},
 	} {
 		for _, setting := range []string{"filter", "global_filter"} {
-			if got := accepts(t, lvmConf("^/dev/sdx$"), setting, c.names...); got != c.want {
-				t.Errorf("%s: %v: %v", setting, c.names, got)
+			if got := accepts(t, lvmConf("^/dev/sdx$"), setting, c.names...); got != c.accepted {
+				t.Errorf("%s accepts %v: %t, want %t", setting, c.names, got, c.accepted)
 			}
 		}
 	}

@@ -20,6 +20,7 @@ import (
 )
 
 func main() {
+	// A plain probe is answered without building the command tree, because it runs every few seconds.
 	wasProbe, err := probe(os.Args[1:])
 	if !wasProbe {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)

@@ -11,25 +11,28 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/pod/asok"
 )
 
-// handoverTimeout outlasts the mons' election, which takes up to 18 s, and leaves an MDS time to
-// notify the mons within the pod's grace period of 30 s.
+// handoverTimeout limits how long a terminating MDS waits for its successor. It outlasts an election of the mons, which takes
+// up to 18 s, and leaves the MDS time to notify the mons within the pod's grace period of 30 s.
 const handoverTimeout = 24 * time.Second
 
 // mdsCmd groups the commands of MDS pods.
 func mdsCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "mds", Short: "Commands for MDS pods"}
 	cmd.AddCommand(&cobra.Command{
-		// The preStop hook. A drain also stops a mon, and the others commit nothing until they have held an
-		// election. The MDS serves meanwhile. The mons move its rank when the next pod registers under its name.
+		// This is the preStop hook. It keeps the active MDS serving until the mons have moved its rank, which they do when the
+		// next pod registers under the same name. That can take a while: a drain may also stop a mon, and the other mons commit
+		// nothing until they have held an election.
 		Use: "await-handover ID", Short: "Wait until an active MDS has lost its rank", Args: cobra.ExactArgs(1),
 		Run: func(cmd *cobra.Command, args []string) {
 			waitWhile(cmd.Context(), handoverTimeout, func() bool { return mdsActive(asok.Path("mds", args[0])) })
 		},
 	}, &cobra.Command{
-		// On one node, both pods use the same admin socket, and the earlier daemon removes it when it exits.
+		// If the old and the new pod are on one node, they use the same path for the admin socket. The old daemon removes
+		// the socket when it exits, so the new daemon must not create it before then.
 		Use: "start ID -- COMMAND...", Short: "Run an MDS once its predecessor has left the node", Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			waitWhile(cmd.Context(), handoverTimeout+6*time.Second, func() bool { return asok.Probe("mds", args[0], time.Second) == nil })
+			predecessorRuns := func() bool { return asok.Probe("mds", args[0], time.Second) == nil }
+			waitWhile(cmd.Context(), handoverTimeout+6*time.Second, predecessorRuns) // the predecessor's whole grace period
 			if err := cmd.Context().Err(); err != nil {
 				return err
 			}
@@ -39,7 +42,7 @@ func mdsCmd() *cobra.Command {
 	return cmd
 }
 
-// mdsActive is false for a daemon that does not answer, because it serves nobody.
+// mdsActive reports whether the MDS at this admin socket is active. A daemon that does not answer is not: it serves nobody.
 func mdsActive(socket string) bool {
 	var status struct {
 		State string `json:"state"`
@@ -48,7 +51,10 @@ func mdsActive(socket string) bool {
 	return err == nil && json.Unmarshal(ceph.StandardJSON(reply), &status) == nil && status.State == "up:active"
 }
 
-// waitWhile polls often: an MDS that has lost its rank restarts itself, and would then displace its successor.
+// waitWhile returns once condition is false, timeout has passed or ctx has ended.
+//
+// It polls often for the sake of await-handover. An MDS that has lost its rank restarts itself, and would displace its
+// successor unless it is terminated first.
 func waitWhile(ctx context.Context, timeout time.Duration, condition func() bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

@@ -23,6 +23,11 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
+// This file has make-mon, which creates or checks a mon's store before the mon starts.
+//
+// Throughout, command is the command line of `ceph-mon --mkfs`, and joinedFile is the mounted file in which the operator lists
+// the mons that have joined, that is, that have been in quorum and so have had a store.
+
 const (
 	// peerTimeout limits the wait for the other initial mons. They start at the same time, unless
 	// a node must pull the image first, which is not worth waiting for.
@@ -31,9 +36,10 @@ const (
 	dialInterval = 100 * time.Millisecond
 )
 
-// makeMonCmd execs ceph-mon --mkfs, which leaves an existing store unchanged. The initial mons get
-// a monmap that lists all of them, and the future leader lets the others start first. A mon that
-// lost its store, or has a corrupt one, gets a new one only if the operator allows it.
+// makeMonCmd runs ceph-mon --mkfs, which leaves an existing store unchanged. Before that it
+//   - refuses to give an empty store to a mon that has joined and lost its store,
+//   - refuses a store that belongs to another cluster, and
+//   - replaces a corrupt or partly lost store, if the operator allows that.
 func makeMonCmd() *cobra.Command {
 	var id, fsid, joinedFile string
 	cmd := &cobra.Command{
@@ -44,20 +50,20 @@ func makeMonCmd() *cobra.Command {
 			}
 
 			dir := filepath.Join("/var/lib/ceph/mon", "ceph-"+id)
-			exists, err := checkMkfs(id, dir, joinedFile)
-			if err == nil && exists {
+			storeExists, err := checkMkfs(id, dir, joinedFile)
+			if err == nil && storeExists {
 				err = checkStoreOwner(cmd.Context(), run.Exec{Log: os.Stderr}, id, fsid, dir, joinedFile, command)
 			}
 			if err != nil {
 				return writeTermination(err)
 			}
 
-			rebuilt, err := rebuildStore(cmd.Context(), run.Exec{Log: os.Stderr}, id, dir, joinedFile, exists, command)
+			rebuilt, err := rebuildStore(cmd.Context(), run.Exec{Log: os.Stderr}, id, dir, joinedFile, storeExists, command)
 			if rebuilt || err != nil {
 				return writeTermination(err)
 			}
 
-			return makeMon(cmd.Context(), id, fsid, joinedFile, exists, command)
+			return makeMon(cmd.Context(), id, fsid, joinedFile, storeExists, command)
 		},
 	}
 
@@ -67,8 +73,9 @@ func makeMonCmd() *cobra.Command {
 	return cmd
 }
 
-// makeMon creates the store, with the initial monmap if mon id is an initial mon.
-func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, command []string) error {
+// makeMon runs mkfs. The initial mons of a new cluster get a monmap that lists them all. The future leader among them then
+// waits for the others to start, which avoids a second election.
+func makeMon(ctx context.Context, id, fsid, joinedFile string, storeExists bool, command []string) error {
 	joined, err := readJoined(joinedFile)
 	if err != nil {
 		return err
@@ -94,8 +101,8 @@ func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, comm
 	command = append(command, "--monmap", path)
 
 	// Only the future leader of a new cluster waits for the other mons.
-	others, last := monmap.Last(id, mons)
-	if !last || exists {
+	others, startsLast := monmap.Last(id, mons)
+	if !startsLast || storeExists {
 		return execProgram(command)
 	}
 
@@ -111,7 +118,7 @@ func makeMon(ctx context.Context, id, fsid, joinedFile string, exists bool, comm
 
 // rebuildStore gives a mon an empty store in place of one that is corrupt or partly gone, if the operator allows it.
 // What was there moves to a backup directory. command is the mkfs command line.
-func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile string, exists bool, command []string) (rebuilt bool, _ error) {
+func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile string, storeExists bool, command []string) (rebuilt bool, _ error) {
 	joined, err := readJoined(joinedFile)
 	if err != nil || !monmap.MayRebuild(id, joined) {
 		return false, err
@@ -122,7 +129,7 @@ func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile st
 	if err != nil || len(entries) == 0 {
 		return false, err
 	}
-	if exists && !isCorrupt(ctx, runner, command) {
+	if storeExists && !isCorrupt(ctx, runner, command) {
 		return false, nil
 	}
 
@@ -138,7 +145,8 @@ func rebuildStore(ctx context.Context, runner run.Runner, id, dir, joinedFile st
 	return true, nil
 }
 
-// isCorrupt opens the store, because it may have been repaired since the operator saw the mon fail.
+// isCorrupt reports whether ceph-mon fails to open the store because it is damaged. The operator has seen the mon fail, but
+// the store may have been repaired since.
 func isCorrupt(ctx context.Context, runner run.Runner, command []string) bool {
 	err := extractMonmap(ctx, runner, command, os.DevNull)
 	var failure *run.Error
@@ -152,8 +160,8 @@ func extractMonmap(ctx context.Context, runner run.Runner, command []string, pat
 	return err
 }
 
-// checkMkfs reports whether dir contains a store, and fails if it is missing and must not be
-// created. It writes nothing.
+// checkMkfs reports whether dir contains a store. It fails if the store is missing although the mon has joined, because such a
+// mon must not start with an empty store. It writes nothing.
 func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
 	exists, err = hasStore(dir)
 	if err != nil {
@@ -166,16 +174,17 @@ func checkMkfs(id, dir, joinedFile string) (exists bool, err error) {
 	return exists, monmap.CheckMkfs(id, exists, joined)
 }
 
-// checkStoreOwner fails if the store in dir belongs to another cluster. Mons that have joined are
-// checked too: another cluster may have reused the wiped directory before this one was adopted. A store
-// of this cluster gets the current key.
+// checkStoreOwner fails if the store in dir belongs to another cluster. If the store is this cluster's, but has an older mon
+// key, it writes the current key to the store's keyring.
+//
+// A mon that has joined is checked too, because another cluster may have reused its wiped directory before this cluster was adopted.
 func checkStoreOwner(ctx context.Context, runner run.Runner, id, fsid, dir, joinedFile string, command []string) error {
 	joined, err := readJoined(joinedFile)
 	if err != nil {
 		return err
 	}
 
-	stored, err := os.ReadFile(filepath.Join(dir, "keyring")) //nolint:gosec // the mon's own directory
+	storedKeyring, err := os.ReadFile(filepath.Join(dir, "keyring")) //nolint:gosec // the mon's own directory
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // without a key the owner is unknown
 	}
@@ -183,24 +192,24 @@ func checkStoreOwner(ctx context.Context, runner run.Runner, id, fsid, dir, join
 		return fmt.Errorf("checking the mon store's owner: %w", err)
 	}
 
-	var given []byte
+	var currentKeyring []byte
 	for _, arg := range command {
 		if path, ok := strings.CutPrefix(arg, "--keyring="); ok {
-			given, err = os.ReadFile(path) //nolint:gosec // a path of the pod's spec
+			currentKeyring, err = os.ReadFile(path) //nolint:gosec // a path of the pod's spec
 			if err != nil {
 				return fmt.Errorf("checking the mon store's owner: %w", err)
 			}
 		}
 	}
 
-	if !monmap.OtherKey(string(stored), string(given)) {
+	if !monmap.OtherKey(string(storedKeyring), string(currentKeyring)) {
 		return nil
 	}
 
 	// The stored key may just be an older key of this cluster, so the fsid in the store decides.
 	storeFSID := fsidOf(ctx, runner, command)
 	if storeFSID == fsid {
-		return updateMonKey(dir, cephconf.Keys(string(given))["mon."])
+		return updateMonKey(dir, cephconf.Keys(string(currentKeyring))["mon."])
 	}
 	if !monmap.Foreign(id, joined, storeFSID, fsid) {
 		return nil
@@ -265,8 +274,8 @@ func hasStore(dir string) (bool, error) {
 	return len(entries) > 0, nil
 }
 
-// readJoined reads the mon endpoints that have been in quorum. The file is missing if nothing was
-// recorded, but its mount directory must exist.
+// readJoined returns the IDs of the mons that have joined. A missing file means that the operator has recorded none. If its
+// directory is missing too, the volume is not mounted, which is an error.
 func readJoined(file string) ([]string, error) {
 	if file == "" {
 		return nil, nil

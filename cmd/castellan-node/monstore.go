@@ -27,11 +27,12 @@ func monStoreCmd() *cobra.Command {
 			ctx := cmd.Context()
 			out := cmd.OutOrStdout()
 			runner := run.Exec{Timeout: time.Hour}
+			// DIR is an OSD's directory for the steps inspect, osdmap and export, and a mon's for the others.
 			osd := monstore.OSD{Dir: args[1], Runner: runner}
 			mon := monstore.Mon{Dir: args[1], Runner: runner}
 
-			in := json.NewDecoder(cmd.InOrStdin())
-			if err := in.Decode(&mon.MonStore); err != nil {
+			request := json.NewDecoder(cmd.InOrStdin())
+			if err := request.Decode(&mon.MonStore); err != nil {
 				return fmt.Errorf("reading the request: %w", err)
 			}
 
@@ -44,7 +45,7 @@ func monStoreCmd() *cobra.Command {
 			case "isolate":
 				return mon.Isolate(ctx)
 			case "rebuild":
-				return mon.Rebuild(ctx, io.MultiReader(in.Buffered(), cmd.InOrStdin()))
+				return mon.Rebuild(ctx, io.MultiReader(request.Buffered(), cmd.InOrStdin()))
 			case "inspect":
 				result, err = inspectOSD(ctx, osd, mon.Unlock)
 			case "osdmap":
@@ -67,7 +68,8 @@ func monStoreCmd() *cobra.Command {
 	}
 }
 
-// inspectOSD first activates the OSD if unlock is set.
+// inspectOSD describes a stopped OSD. If unlock is set, it first activates the OSD with the key in unlock, and adds the key of
+// its lockbox user to the result.
 func inspectOSD(ctx context.Context, osd monstore.OSD, unlock *wire.Unlock) (found wire.StoppedOSD, _ error) {
 	if unlock == nil {
 		return osd.Inspect(ctx)
@@ -77,13 +79,13 @@ func inspectOSD(ctx context.Context, osd monstore.OSD, unlock *wire.Unlock) (fou
 	if err != nil {
 		return found, err
 	}
-	runner := run.Exec{Env: volumeEnv(true)}
+	runner := run.Exec{Env: volumeEnv(withLoopDevices)}
 	node := activate.Host{Node: inspect.Node{Root: "/", Run: runner}, Host: crypt.Host{Root: "/", Run: runner}}
 	req := activate.Request{
 		ID: unlock.ID, UUID: unlock.UUID, FSID: unlock.FSID, Mode: unlock.Mode, Keys: cephconf.Keys(unlock.Keyring),
 		Dir: osd.Dir, UID: uid, GID: gid,
 	}
-	lockbox, err := activate.WithKey(ctx, recordedFirst(node, runner, req), runner, req, unlock.Key)
+	lockbox, err := activate.WithKey(ctx, recordedDisksFirst(node, runner, req), runner, req, unlock.Key)
 	if err != nil {
 		return found, err
 	}

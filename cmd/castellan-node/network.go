@@ -14,6 +14,7 @@ import (
 func networkCmd() *cobra.Command {
 	var req netcheck.Request
 	var locals []netcheck.Local
+	// load runs before each subcommand. It sets req from the first argument, and locals from the network interfaces.
 	load := func(_ *cobra.Command, args []string) (err error) {
 		if err := json.Unmarshal([]byte(args[0]), &req); err != nil {
 			return fmt.Errorf("reading the request: %w", err)
@@ -35,6 +36,7 @@ func networkCmd() *cobra.Command {
 	}, &cobra.Command{
 		Use: "check REQUEST", Short: "Report this pod's addresses or routes as the termination message", Args: cobra.ExactArgs(1), PreRunE: load,
 		RunE: func(cmd *cobra.Command, _ []string) (err error) {
+			// A request with targets asks whether they can be reached. Any other asks which addresses this pod would use.
 			var result netcheck.Result
 			if len(req.Targets) > 0 {
 				result.Problem = netcheck.Reach(cmd.Context(), req.Targets)

@@ -10,7 +10,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/pod/nfs"
 )
 
-// missingExportsFile is in the directory that the pod has for Ganesha's pid file.
+// missingExportsFile is how "nfs run" tells "nfs ready" which exports Ganesha has dropped. It is in the directory that the pod
+// has for Ganesha's pid file.
 const missingExportsFile = "/run/ganesha/missing-exports"
 
 // nfsCmd groups the commands of NFS pods.

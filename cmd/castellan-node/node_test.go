@@ -35,23 +35,23 @@ func TestPauseExitsOnCancel(t *testing.T) {
 	}
 	cancel()
 	if err := <-done; err != nil {
-		t.Errorf("pause: %v", err)
+		t.Errorf("pause returned %v after the cancellation, want no error", err)
 	}
 }
 
-// An init container must end, and fail if it has written nothing.
+// With --skip-watch the toolbox runs as an init container. It must then end, and fail if it could not write its files.
 func TestToolboxWithoutWatching(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	cmd := root()
 	cmd.SetArgs([]string{"toolbox", "--override=/absent", "--skip-watch"})
 	if err := cmd.ExecuteContext(ctx); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("without mounts: %v", err)
+		t.Errorf("without mounts: got %v, want os.ErrNotExist", err)
 	}
 }
 
 func TestRotateLogsArguments(t *testing.T) {
-	tests := map[string][]string{
+	invalidArgs := map[string][]string{
 		"no file":     {"osd", "1", "--period", "daily"},
 		"no period":   {"osd", "1", "--file", "/x", "--period", "sometimes"},
 		"no daemon":   {"--file", "/x"},
@@ -59,32 +59,34 @@ func TestRotateLogsArguments(t *testing.T) {
 		"not a size":  {"osd", "1", "--file", "/x", "--max-size", "10M"},
 		"three words": {"osd", "1", "2", "--file", "/x"},
 	}
-	for name, args := range tests {
+	for name, args := range invalidArgs {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 			defer cancel()
 			cmd := root()
 			cmd.SetArgs(append([]string{"rotate-logs"}, args...))
 			if err := cmd.ExecuteContext(ctx); err == nil {
-				t.Error("no error")
+				t.Errorf("rotate-logs %q succeeded, want an error", args)
 			}
 		})
 	}
+
+	// Valid arguments become the settings of the rotation.
 	for daemon, keep := range map[string]int{"osd": 7, "rbd-mirror": 28} {
-		f, err := logFile(daemon, "1", "/var/log/ceph/x.log", "weekly", 1<<20)
+		log, err := logFile(daemon, "1", "/var/log/ceph/x.log", "weekly", 1<<20)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if f.Keep != keep || f.Period != 7*24*time.Hour || f.MaxSize != 1<<20 || f.Path != "/var/log/ceph/x.log" {
-			t.Errorf("%s: %+v", daemon, f)
+		if log.Keep != keep || log.Period != 7*24*time.Hour || log.MaxSize != 1<<20 || log.Path != "/var/log/ceph/x.log" {
+			t.Errorf("%s: got %+v, want the given file, period and size, and %d files kept", daemon, log, keep)
 		}
-		if got, _ := filepath.Match(f.Also, "9e67de2a-client.rbd-mirror-peer.log"); got != (daemon == "rbd-mirror") {
+		if got, _ := filepath.Match(log.Also, "9e67de2a-client.rbd-mirror-peer.log"); got != (daemon == "rbd-mirror") {
 			t.Errorf("%s rotates the log of a mirroring peer: %t, want only rbd-mirror to", daemon, got)
 		}
 	}
 }
 
-// daemonSocket serves an admin socket whose replies come from the callback.
+// daemonSocket serves an admin socket whose replies come from the callback. asked returns the commands received so far.
 func daemonSocket(t *testing.T, reply func(cmd string) string) (path string, asked func() []string) {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "asok") // t.TempDir is too long for a socket's path
@@ -93,29 +95,30 @@ func daemonSocket(t *testing.T, reply func(cmd string) string) (path string, ask
 	}
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	path = filepath.Join(dir, "x.asok")
-	l, err := net.Listen("unix", path)
+	listener, err := net.Listen("unix", path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() })
+	t.Cleanup(func() { _ = listener.Close() })
+
 	var mu sync.Mutex
 	var got []string
 	go func() {
 		for {
-			c, err := l.Accept()
+			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
 			buf := make([]byte, 4096)
-			n, _ := c.Read(buf)
+			n, _ := conn.Read(buf)
 			cmd := strings.TrimRight(string(buf[:n]), "\x00")
 			mu.Lock()
 			got = append(got, cmd)
 			mu.Unlock()
 			answer := reply(cmd)
-			_ = binary.Write(c, binary.BigEndian, uint32(len(answer)))
-			_, _ = c.Write([]byte(answer))
-			_ = c.Close()
+			_ = binary.Write(conn, binary.BigEndian, uint32(len(answer)))
+			_, _ = conn.Write([]byte(answer))
+			_ = conn.Close()
 		}
 	}()
 	return path, func() []string { mu.Lock(); defer mu.Unlock(); return got }
@@ -123,19 +126,29 @@ func daemonSocket(t *testing.T, reply func(cmd string) string) (path string, ask
 
 // Only the standard probe command line takes the fast path.
 func TestProbe(t *testing.T) {
-	for _, args := range [][]string{nil, {"probe"}, {"probe", "osd"}, {"probe", "osd", "1", "2"}, {"probe", "--help", "1"}, {"probe", "--timeout", "1s", "osd", "1"}, {"pause", "osd", "1"}} {
-		if ok, err := probe(args); ok || err != nil {
-			t.Errorf("%q: %v, %v", args, ok, err)
+	for _, args := range [][]string{
+		nil,
+		{"probe"},
+		{"probe", "osd"},
+		{"probe", "osd", "1", "2"},
+		{"probe", "--help", "1"},
+		{"probe", "--timeout", "1s", "osd", "1"},
+		{"pause", "osd", "1"},
+	} {
+		if handled, err := probe(args); handled || err != nil {
+			t.Errorf("probe(%q) = %v, %v; want it left to the command tree", args, handled, err)
 		}
 	}
-	ok, err := probe([]string{"probe", "osd", "none"})
-	if !ok || err == nil || !strings.Contains(err.Error(), "/run/ceph/ceph-osd.none.asok") {
-		t.Errorf("a daemon that is away: %v, %v", ok, err)
+
+	// There is no daemon osd.none. Both the fast path and the command with --timeout must fail, and name its socket.
+	handled, err := probe([]string{"probe", "osd", "none"})
+	if !handled || err == nil || !strings.Contains(err.Error(), "/run/ceph/ceph-osd.none.asok") {
+		t.Errorf("probe = %v, %v; want true and an error that names the socket", handled, err)
 	}
 	cmd := root()
 	cmd.SetArgs([]string{"probe", "osd", "none", "--timeout", "1s"})
 	if err := cmd.ExecuteContext(t.Context()); err == nil || !strings.Contains(err.Error(), "/run/ceph/ceph-osd.none.asok") {
-		t.Errorf("with a bound of one's own: %v", err)
+		t.Errorf("with --timeout: got %v, want an error that names the socket", err)
 	}
 }
 
@@ -148,16 +161,18 @@ func TestReopen(t *testing.T) {
 	if diff := cmp.Diff([]string{`{"format":"json","prefix":"log reopen"}`}, asked()); diff != "" {
 		t.Errorf("asked (-want +got):\n%s", diff)
 	}
+
 	answer = "ERROR: (22) Invalid argument\n"
 	if err := reopen(path); err == nil || !strings.Contains(err.Error(), "Invalid argument") {
-		t.Errorf("a refusal gives %v", err)
+		t.Errorf("after a refusal: got %v, want the daemon's message", err)
 	}
+
 	if err := reopen(path + ".gone"); err == nil {
-		t.Error("a daemon that is away gives no error")
+		t.Error("got no error for a missing socket, want one")
 	}
 }
 
-// tree makes a directory with files of other owners and a link that leads out.
+// tree makes dir, which resembles a mon's directory, and outside, to which a symlink in dir leads.
 func tree(t *testing.T) (dir, outside string) {
 	t.Helper()
 	base := t.TempDir()
@@ -178,6 +193,7 @@ func tree(t *testing.T) (dir, outside string) {
 	return dir, outside
 }
 
+// owners returns the uid and gid of everything in dir, by relative path.
 func owners(t *testing.T, dir string) map[string][2]int {
 	t.Helper()
 	got := map[string][2]int{}
@@ -198,6 +214,7 @@ func owners(t *testing.T, dir string) map[string][2]int {
 	return got
 }
 
+// chownTree changes everything in the directory, including a symlink, but nothing that the symlink leads to.
 func TestChownTree(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("changing owners needs root")
@@ -206,6 +223,7 @@ func TestChownTree(t *testing.T) {
 	if err := chownTree(dir, 167, 168); err != nil {
 		t.Fatal(err)
 	}
+
 	ceph := [2]int{167, 168}
 	want := map[string][2]int{".": ceph, "keyring": ceph, "store.db": ceph, "store.db/1.sst": ceph, "store.db/out": ceph}
 	if diff := cmp.Diff(want, owners(t, dir)); diff != "" {
@@ -214,18 +232,20 @@ func TestChownTree(t *testing.T) {
 	if diff := cmp.Diff(map[string][2]int{".": {0, 0}, "shadow": {0, 0}}, owners(t, outside)); diff != "" {
 		t.Errorf("outside (-want +got):\n%s", diff)
 	}
+
 	if err := chownTree(filepath.Join(dir, "missing"), 167, 168); !errors.Is(err, fs.ErrNotExist) {
-		t.Errorf("a missing directory gives %v", err)
+		t.Errorf("for a missing directory: got %v, want fs.ErrNotExist", err)
 	}
 }
 
-// reduced names the directory for the process that TestChownReduced starts.
-const reduced = "CASTELLAN_TEST_REDUCED"
+// chownDirEnv passes the directory to the second process of TestChownReduced.
+const chownDirEnv = "CASTELLAN_TEST_REDUCED"
 
-// chown and the following command work with only the capabilities that podspec grants init
-// containers.
+// chown and the command after it work with only the capabilities that podspec grants init containers. The test drops all other
+// capabilities, and starts itself as a second process, which does the work.
 func TestChownReduced(t *testing.T) {
-	if dir := os.Getenv(reduced); dir != "" {
+	// This is the second process.
+	if dir := os.Getenv(chownDirEnv); dir != "" {
 		if err := chownTree(dir, 167, 167); err != nil {
 			t.Fatal(err)
 		}
@@ -238,44 +258,47 @@ func TestChownReduced(t *testing.T) {
 		}
 		return
 	}
+
 	if os.Getuid() != 0 {
 		t.Skip("changing owners needs root")
 	}
 	dir, _ := tree(t)
-	for p, uid := range map[string]int{".": 64045, "store.db": 64045, "store.db/1.sst": 167, "keyring": 1000} {
-		if err := os.Lchown(filepath.Join(dir, p), uid, uid); err != nil {
+	for path, uid := range map[string]int{".": 64045, "store.db": 64045, "store.db/1.sst": 167, "keyring": 1000} {
+		if err := os.Lchown(filepath.Join(dir, path), uid, uid); err != nil {
 			t.Fatal(err)
 		}
 	}
+
 	type result struct {
 		out []byte
 		err error
 	}
 	done := make(chan result)
 	go func() {
-		// The thread has lost its capabilities: it is not unlocked, and ends with this
-		// goroutine.
+		// Capabilities belong to a thread. This thread is never unlocked, so it ends with the goroutine and runs no other test.
 		runtime.LockOSThread()
 		if err := dropCapabilities(unix.CAP_CHOWN, unix.CAP_DAC_OVERRIDE, unix.CAP_FOWNER, unix.CAP_SETGID, unix.CAP_SETUID); err != nil {
-			done <- result{nil, err}
+			done <- result{err: err}
 			return
 		}
 		cmd := exec.Command("/proc/self/exe", "-test.run=^TestChownReduced$", "-test.v")
-		cmd.Env = append(os.Environ(), reduced+"="+dir)
+		cmd.Env = append(os.Environ(), chownDirEnv+"="+dir)
 		out, err := cmd.CombinedOutput()
-		done <- result{out, err}
+		done <- result{out: out, err: err}
 	}()
-	r := <-done
-	if r.err != nil {
-		t.Fatalf("%v\n%s", r.err, r.out)
+
+	child := <-done
+	if child.err != nil {
+		t.Fatalf("%v\n%s", child.err, child.out)
 	}
-	for p, got := range owners(t, dir) {
+	for path, got := range owners(t, dir) {
 		if got != [2]int{167, 167} {
-			t.Errorf("%s belongs to %v", p, got)
+			t.Errorf("%s belongs to %v, want 167:167", path, got)
 		}
 	}
 }
 
+// TestNothing gives TestChownReduced a program to start as the ceph user.
 func TestNothing(*testing.T) {}
 
 // dropCapabilities leaves the thread no capability beyond keep, for good.

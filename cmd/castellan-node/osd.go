@@ -28,14 +28,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/release"
 )
 
+// This file has the commands that create OSDs on a node and activate an OSD, and the ceph.conf and lvm.conf that they need.
+
 const (
 	// overrideFile is where the pod mounts the user's ceph.conf override.
 	overrideFile = "/etc/castellan/override/ceph.conf"
 	confFile     = "/etc/ceph/ceph.conf"
 )
 
-// volumeEnv keeps ceph-volume and LVM from waiting for a udev daemon that cannot
-// be reached from a pod.
+// Arguments of volumeEnv.
+const (
+	withLoopDevices    = true
+	withoutLoopDevices = false
+)
+
+// volumeEnv returns the environment for ceph-volume and LVM. It keeps them from waiting for a udev daemon that cannot
+// be reached from a pod. allowLoop lets ceph-volume use loop devices.
 func volumeEnv(allowLoop bool) []string {
 	env := []string{"DM_DISABLE_UDEV=1", "CEPH_VOLUME_SKIP_RESTORECON=1", "CEPH_VOLUME_DEBUG=1"}
 	if allowLoop {
@@ -87,6 +95,7 @@ func mkfsOptions(ctx context.Context, runner run.Runner) (string, error) {
 	return "", nil
 }
 
+// provisionNode creates OSDs on the selected devices, and reports its progress and result in the request's ConfigMap.
 func provisionNode(ctx context.Context, req wire.Provision) error {
 	sel, err := choice.Compile(req.Selection)
 	if err != nil {
@@ -121,12 +130,13 @@ func provisionNode(ctx context.Context, req wire.Provision) error {
 		report(wipeErr)
 	}
 
-	final, err := provision.Run(ctx, node, osdPreparer, sel, facts, func(ctx context.Context, current provision.Report) error {
+	storeReport := func(ctx context.Context, current provision.Report) error {
 		if wipeErr != nil {
 			current.Problems = append(current.Problems, wipeErr.Error())
 		}
 		return client.Store(ctx, target, current)
-	})
+	}
+	final, err := provision.Run(ctx, node, osdPreparer, sel, facts, storeReport)
 	printReport(final)
 	if err != nil {
 		return err
@@ -162,7 +172,7 @@ func activateCmd() *cobra.Command {
 				return err
 			}
 
-			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
+			runner := run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices)}
 			if req.Mode == "lvm" {
 				env, err := activationConf("/", req.FSID)
 				if err != nil {
@@ -172,17 +182,19 @@ func activateCmd() *cobra.Command {
 			}
 			node := activate.Host{Node: inspect.Node{Root: "/", Run: runner, SkipLVM: req.Mode != "lvm"}, Host: crypt.Host{Root: "/", Run: runner}}
 
-			rotated, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
+			// The mounted keyring, if there is one, has the keys that apply after a rotation.
+			currentKeyring, err := os.ReadFile(filepath.Join(cephconf.OSDKeyDir, "keyring"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return err
 			}
 			osd := activate.Request{
-				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(rotated)),
+				ID: req.ID, UUID: req.UUID, FSID: req.FSID, Mode: req.Mode, Keys: cephconf.Keys(string(currentKeyring)),
 				Dir: filepath.Join("/var/lib/ceph/osd", "ceph-"+strconv.Itoa(req.ID)), UID: uid, GID: gid,
 			}
 
+			// An OSD on a host has to be found among the node's disks. An OSD on PVCs has its volumes in the pod.
 			if req.PVCs == nil {
-				return activate.Run(cmd.Context(), recordedFirst(node, runner, osd), runner, osd)
+				return activate.Run(cmd.Context(), recordedDisksFirst(node, runner, osd), runner, osd)
 			}
 
 			volumes, err := pvc.Find(sharedDir, *req.PVCs)
@@ -246,10 +258,10 @@ func composeConf(overridePath, fsid, monHost string) ([]byte, error) {
 	return []byte(cephconf.Compose(string(override), fsid, monHost)), nil
 }
 
-// lvmConf returns lvm.conf; reject lists extra device patterns that LVM must not open. There is no
-// accept pattern: LVM uses a device if any of its names is accepted, so a catch-all would admit an
-// rbd device through its /dev/disk link. Unmatched devices are accepted by default (lvm.conf(5),
-// devices/filter).
+// lvmConf returns the text of lvm.conf. reject lists further patterns of devices that LVM must not open.
+//
+// The filter has no pattern that accepts. LVM uses a device if any of its names is accepted, so a catch-all would admit an
+// rbd device through its /dev/disk link. A device that matches no pattern is accepted anyway (lvm.conf(5), devices/filter).
 func lvmConf(reject ...string) string {
 	var patterns []string
 	for _, pattern := range append([]string{"^/dev/rbd", "^/dev/nbd", "^/dev/drbd", "^/dev/zram"}, reject...) {
@@ -272,8 +284,8 @@ global {
 `, strings.Join(patterns, ", "), wire.LVMLockDir)
 }
 
-// writeLVMConf keeps LVM from waiting for udev and from opening devices that can
-// hang, or any but the named ones. It does nothing where the image has no LVM.
+// writeLVMConf writes an lvm.conf that keeps LVM from waiting for udev, and from opening the devices that node hides: those
+// that can hang and, if node.Only is set, all that it does not name. It does nothing if the image has no LVM.
 func writeLVMConf(node inspect.Node) error {
 	if !inPath("lvm") {
 		return nil

@@ -5,11 +5,12 @@ import (
 	"testing"
 )
 
-// prints is a run.Runner whose programs all print it.
+// prints is a run.Runner for which every program prints this text.
 type prints string
 
 func (p prints) Run(context.Context, string, ...string) ([]byte, error) { return []byte(p), nil }
 
+// New OSDs get elastic shared blobs turned off only with the Ceph releases in which they are unsafe.
 func TestMkfsOptions(t *testing.T) {
 	const off = "[osd]\nbluestore_elastic_shared_blobs = false\n"
 	for version, want := range map[string]string{"18.2.7": "", "19.2.0": off, "19.2.3": off, "19.2.4": "", "20.2.4": ""} {

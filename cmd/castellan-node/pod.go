@@ -22,6 +22,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// This file has the commands that most Ceph pods need (copy, ceph-version, probe and chown), and the helpers that start a daemon.
+
 // terminationLog is where Kubernetes reads a container's termination message.
 const terminationLog = "/dev/termination-log"
 
@@ -42,6 +44,7 @@ func copyCmd() *cobra.Command {
 	}
 }
 
+// copyFile copies an executable. It writes a temporary file and renames it, so that to is never incomplete.
 func copyFile(from, to string) error {
 	in, err := os.Open(from) //nolint:gosec // this program itself
 	if err != nil {
@@ -93,9 +96,9 @@ func versionCmd() *cobra.Command {
 // probeTimeout limits the wait for the daemon's reply. It is shorter than the kubelet's timeout.
 const probeTimeout = 4 * time.Second
 
-// probe returns the fast path for "probe TYPE ID". It runs every few seconds per daemon, and
-// building the command tree would double its cost. ok is false for any other command line.
-func probe(args []string) (ok bool, err error) {
+// probe handles the command line "probe TYPE ID" without cobra. It runs every few seconds per daemon, and building the
+// command tree would double its cost. For any other command line, it does nothing and handled is false.
+func probe(args []string) (handled bool, err error) {
 	if len(args) != 3 || args[0] != "probe" || strings.HasPrefix(args[1], "-") || strings.HasPrefix(args[2], "-") {
 		return false, nil
 	}
@@ -231,9 +234,9 @@ func inPath(name string) bool {
 	return err == nil
 }
 
-// daemonEnv passes a mgr's mon addresses on to the tools that its modules run, such as
-// radosgw-admin for the dashboard's list of buckets. It passes a gateway's CA bundle on to its AMQP and
-// Kafka clients, which use OpenSSL without curl.
+// daemonEnv returns env with what two daemons need in addition:
+//   - radosgw gets its CA bundle as SSL_CERT_FILE too, because its AMQP and Kafka clients use OpenSSL without curl.
+//   - ceph-mgr gets its mon addresses in CEPH_ARGS, for the tools that its modules run, such as radosgw-admin for the dashboard.
 func daemonEnv(command, env []string) []string {
 	for _, variable := range env {
 		if bundle, ok := strings.CutPrefix(variable, "CURL_CA_BUNDLE="); ok && command[0] == "radosgw" {

@@ -54,9 +54,10 @@ func (p *preparer) Prepare(ctx context.Context, command prepare.Command, devices
 		return p.raw.Make(ctx, devices[0], command.DeviceClass)
 	}
 
-	used := slices.Clone(command.Devices)
+	// Anything else is left to ceph-volume. The shield hides the LVs of other clusters from it, and refuses a device that has one.
+	targets := slices.Clone(command.Devices)
 	if command.MetadataDevice != "" {
-		used = append(used, command.MetadataDevice)
+		targets = append(targets, command.MetadataDevice)
 	}
 
 	hidden, err := hiddenFromLVM(p.node)
@@ -70,5 +71,5 @@ func (p *preparer) Prepare(ctx context.Context, command prepare.Command, devices
 		return runner
 	}}
 
-	return p.raw.WithGroupCleanup(ctx, command.NewGroups, func() error { return shielded.Run(ctx, used, command.Args...) })
+	return p.raw.WithGroupCleanup(ctx, command.NewGroups, func() error { return shielded.Run(ctx, targets, command.Args...) })
 }

@@ -35,8 +35,11 @@ func preparePVCCmd() *cobra.Command {
 	}
 }
 
+// preparePVC creates an OSD on the volumes of the pod, and returns its encoded description. With req.CheckOnly it creates
+// nothing and returns "", but still wipes the volumes of other clusters if the request allows that.
 func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err error) {
-	// The pod may have waited long for its volumes, so the request has no mon addresses.
+	// The mon addresses come from the environment and not from the request. The pod may have waited long for its volumes,
+	// and addresses in the request could be outdated by then.
 	if err := setUpCephTools(ctx, wholeNode(), req.FSID, os.Getenv("ROOK_CEPH_MON_HOST")); err != nil {
 		return "", err
 	}
@@ -54,7 +57,7 @@ func preparePVC(ctx context.Context, req wire.PreparePVC) (report string, err er
 		return "", err
 	}
 
-	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(true)}
+	runner := run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices)}
 	node := inspect.Node{Root: "/", Run: runner}
 	osdPreparer := pvc.Preparer{Inventory: node.Inventory, Volumes: volumes, Key: string(key), Crypt: luksHost()}
 	osdPreparer.Make = (&rawosd.Maker{Run: runner, Root: "/", FSID: req.FSID, UID: uid, GID: gid, CheckBlank: osdPreparer.CheckBlank}).MakeStore

@@ -9,16 +9,19 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/run"
 )
 
-// recordedFirst returns a node that reads as few devices as it can to find an OSD.
-func recordedFirst(host activate.Host, runner activate.Runner, osd activate.Request) activate.Node {
+// recordedDisksFirst returns an activate.Node that looks for an OSD on the disks recorded for it, and on other disks only if it
+// is not there. Reading fewer disks keeps a hung disk from blocking the OSDs on the others.
+func recordedDisksFirst(host activate.Host, runner activate.Runner, osd activate.Request) activate.Node {
 	scan := func(ctx context.Context, only []string) (inspect.Result, error) {
 		node := host.Node
 		node.Only = only
+		// A raw OSD needs no LVM, and the scan can end at its disk.
 		if osd.Mode != "lvm" {
 			node.Until = osd.UUID
 			return node.Scan(ctx)
 		}
 
+		// LVM opens every disk that lvm.conf does not hide, so the file is rewritten for this scan.
 		node, err := node.AvoidStalled(ctx)
 		if err == nil {
 			err = writeLVMConf(node)
@@ -31,7 +34,7 @@ func recordedFirst(host activate.Host, runner activate.Runner, osd activate.Requ
 	return activate.Recorded{Node: host, Runner: runner, Request: osd, Path: os.Getenv("ROOK_BLOCK_PATH"), ScanOnly: scan}
 }
 
-// hiddenFromLVM returns patterns for the devices that LVM must not open; see inspect.Node.Hidden.
+// hiddenFromLVM returns lvm.conf patterns for the devices that LVM must not open, such as stalled or network devices.
 func hiddenFromLVM(node inspect.Node) ([]string, error) {
 	names, err := node.Hidden(context.Background())
 	for i, name := range names {
@@ -40,5 +43,6 @@ func hiddenFromLVM(node inspect.Node) ([]string, error) {
 	return names, err
 }
 
-// wholeNode returns the node from which only the devices that must never be opened are hidden.
+// wholeNode returns an inspect.Node that is not limited to some devices. With it, writeLVMConf hides only the devices that
+// must never be opened, such as network devices.
 func wholeNode() inspect.Node { return inspect.Node{Root: "/", Run: run.Exec{}} }

@@ -24,6 +24,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/node/wire"
 )
 
+// This file has the commands of the Jobs that replace and remove OSDs: close, replace, zap and watch.
+
 const (
 	// pollInterval is how often disks are polled. Polling reads a few small files per disk, and
 	// detects swaps when uevents do not reach the pod.
@@ -62,6 +64,8 @@ func closeCmd() *cobra.Command {
 	}
 }
 
+// closeMappings closes the OSD's dm-crypt mappings, and then makes the checks that the request asks for: that a device which
+// is reported as lost really is, and that the new disk would be accepted.
 func closeMappings(ctx context.Context, req wire.Close) error {
 	closed, err := cryptHost().Close(ctx, req.LVs)
 	if err != nil {
@@ -99,8 +103,9 @@ func checkNewDisk(ctx context.Context, req wire.Replace) error {
 	return renew.Check(ctx, node, runner, req)
 }
 
+// cryptHost returns the dm-crypt tools for a node's own disks. Unlike luksHost it has a timeout, because a disk may be dead.
 func cryptHost() crypt.Host {
-	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(true), Timeout: toolTimeout}}
+	return crypt.Host{Root: "/", Run: run.Exec{Log: os.Stderr, Env: volumeEnv(withLoopDevices), Timeout: toolTimeout}}
 }
 
 // replaceCmd recreates a destroyed OSD on another disk.
@@ -137,6 +142,7 @@ func renewHost(ctx context.Context, req wire.Replace) (renew.Host, run.Exec, err
 	return node, runner, err
 }
 
+// replaceOSD recreates the OSD, and stores the result in the request's ConfigMap, also after a failure.
 func replaceOSD(ctx context.Context, req wire.Replace) error {
 	node, runner, err := renewHost(ctx, req)
 	if err != nil {
@@ -148,7 +154,7 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 	}
 
 	req.Volumes = resolve(req.Volumes)
-	out, err := renew.Run(ctx, node, runner, req, time.Now)
+	out, runErr := renew.Run(ctx, node, runner, req, time.Now)
 	if err := cryptHost().RemoveDead(ctx); err != nil {
 		out.Warnings = append(out.Warnings, err.Error())
 	}
@@ -162,7 +168,7 @@ func replaceOSD(ctx context.Context, req wire.Replace) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), toolTimeout)
 	defer cancel()
 	target := statusmap.Target{Namespace: req.Namespace, Name: req.ConfigMap, Node: req.Node, Labels: req.Labels}
-	return errors.Join(err, client.StoreReplaced(ctx, target, out.Replaced, out.OSDs))
+	return errors.Join(runErr, client.StoreReplaced(ctx, target, out.Replaced, out.OSDs))
 }
 
 // zapCmd removes the volumes of a purged OSD.
@@ -185,6 +191,8 @@ func zapVolumes(ctx context.Context, req wire.Zap) error {
 	}
 
 	host := cryptHost()
+
+	// If the request names the cluster, zap can ask Ceph which OSDs still exist. Otherwise live stays nil.
 	var live zap.Live
 	if req.FSID != "" {
 		if err := writeConf(req.FSID, req.MonHost, ""); err != nil {

@@ -21,14 +21,17 @@ func surveyCmd() *cobra.Command {
 		Use: "survey DIR [FSID|all]", Short: "List the mon stores in DIR, and the OSDs of a cluster on this node's disks", Args: cobra.RangeArgs(1, 2),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
 			ctx := cmd.Context()
-			runner := run.Exec{Env: volumeEnv(true)}
+			runner := run.Exec{Env: volumeEnv(withLoopDevices)}
+			dataDir := args[0]
+			scanDisks := len(args) > 1
+
 			var found wire.Survey
-			found.Stores, err = monstore.Survey(ctx, runner, args[0])
+			found.Stores, err = monstore.Survey(ctx, runner, dataDir)
 			if err != nil {
 				return err
 			}
 
-			if len(args) > 1 {
+			if scanDisks {
 				node, err := inspect.Node{Root: "/", Run: runner}.AvoidStalled(ctx)
 				if err == nil {
 					err = writeLVMConf(node)
@@ -44,10 +47,10 @@ func surveyCmd() *cobra.Command {
 				found.OSDs = prepare.Survey(scanned.Found, scanned.Devices, args[1])
 			}
 
-			if len(args) > 1 && args[1] == wire.AllClusters {
+			if scanDisks && args[1] == wire.AllClusters {
 				found.MonKeys = map[string]string{}
 				for _, store := range found.Stores {
-					found.MonKeys[store.ID] = monstore.MonKey(args[0], store.ID)
+					found.MonKeys[store.ID] = monstore.MonKey(dataDir, store.ID)
 				}
 			}
 
@@ -56,7 +59,8 @@ func surveyCmd() *cobra.Command {
 	}
 }
 
-// findStoresCmd runs on each node before a cluster is bootstrapped. It fails if it finds a store, so that the kubelet repeats it.
+// findStoresCmd runs on each node before a cluster is bootstrapped, and looks for the mon stores of earlier clusters. It fails
+// if it finds one, so that the kubelet runs it again and the operator learns when the store is gone.
 func findStoresCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "find-stores DIR", Short: "Report the mon stores in DIR as the termination message", Args: cobra.ExactArgs(1),

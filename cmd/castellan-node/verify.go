@@ -11,7 +11,7 @@ func verifyCmd() *cobra.Command {
 	cmd := &cobra.Command{Use: "verify DIR SEED", Short: "Check that a volume or bucket holds the test data of SEED", Args: cobra.ExactArgs(2)}
 	bucket := cmd.Flags().Bool("bucket", false, "DIR is not a volume, but has the ConfigMap and Secret of a bucket claim")
 	write := cmd.Flags().Bool("write", false, "write the data first")
-	exceeds := cmd.Flags().Uint64("larger-than", 0, "also check that the volume has more than this many bytes")
+	largerThan := cmd.Flags().Uint64("larger-than", 0, "also check that the volume has more than this many bytes")
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
@@ -32,8 +32,8 @@ func verifyCmd() *cobra.Command {
 				return err
 			}
 		}
-		if *exceeds > 0 {
-			if err := volume.CheckSize(*exceeds); err != nil {
+		if *largerThan > 0 {
+			if err := volume.CheckSize(*largerThan); err != nil {
 				return err
 			}
 		}

@@ -36,7 +36,8 @@ const persistentVolumes = `
 - {metadata: {name: san}, spec: {iscsi: {iqn: "iqn.2001-04.com.example:disk1"}}}
 `
 
-// From the objects in Kubernetes, through the Job that the operator renders, to the node's choice.
+// useAllDevices must not take a disk that backs a PersistentVolume. The test goes from the objects in Kubernetes, through the Job
+// that the operator renders, to the node's choice. Only xa may be used: the volume with that path is on another node.
 func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 	var pvs []corev1.PersistentVolume
 	if err := yaml.Unmarshal([]byte(persistentVolumes), &pvs); err != nil {
@@ -49,8 +50,11 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 			Status: storagev1.VolumeAttachmentStatus{AttachmentMetadata: map[string]string{"password": "hunter2"}},
 		})
 	}
+
+	// Render the Job for node n1. Its request must not contain the attachments' secrets.
 	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "n1", Labels: map[string]string{corev1.LabelHostname: "n1"}}}
-	cl, observed := &cephv1.CephCluster{}, scan.Observed{HasBootstrapKey: true, Volumes: map[string][]wire.PersistentVolume{}}
+	cl := &cephv1.CephCluster{}
+	observed := scan.Observed{HasBootstrapKey: true, Volumes: map[string][]wire.PersistentVolume{}}
 	observed.Resolved.Nodes = []selection.Node{{Name: "n1", Host: "n1", Index: -1, Selection: wire.Selection{UseAll: true}}}
 	for _, name := range scan.Due(cl, observed) {
 		observed.Volumes[name] = reserved.VolumesOn(node, pvs, attached)
@@ -58,9 +62,10 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 	pod := scan.Plan(cl, observed).Create[0].(*batchv1.Job).Spec.Template.Spec
 	var req wire.Provision
 	if value := pod.Containers[0].Env[0].Value; wire.Decode(value, &req) != nil || strings.Contains(value, "hunter2") {
-		t.Fatalf("request: %s", value)
+		t.Fatalf("the request is %s, want it to be valid and without the password", value)
 	}
 
+	// A temporary directory stands in for the pod's mount of the host's /mnt/disks.
 	disks := t.TempDir()
 	for name, target := range map[string]string{"a": "/dev/xc", "b": "../../dev/xd"} {
 		if err := os.Symlink(target, filepath.Join(disks, name)); err != nil {
@@ -75,19 +80,30 @@ func TestUseAllDevicesLeavesPersistentVolumesAlone(t *testing.T) {
 			}
 		}
 	}
+
 	devices := []device.Device{
-		{Name: "xa"}, {Name: "xb"}, {Name: "xb1", Parents: []string{"xb"}}, {Name: "xc"}, {Name: "xd"},
-		{Name: "xe", Serial: "vol0a1b2c3d4e5f60718"}, {Name: "xf", Serial: "6f1c0c0e-51a7-4b0e-9"},
+		{Name: "xa"},
+		{Name: "xb"},                           // the volume "direct"
+		{Name: "xb1", Parents: []string{"xb"}}, // a partition of it
+		{Name: "xc"},                           // "linked"
+		{Name: "xd"},                           // "relative"
+		{Name: "xe", Serial: "vol0a1b2c3d4e5f60718"}, // "ebs"
+		{Name: "xf", Serial: "6f1c0c0e-51a7-4b0e-9"}, // "cinder"
 		{Name: "xg", Links: []string{"/dev/disk/by-id/google-database-1"}},
 		{Name: "xh", Links: []string{"/dev/disk/by-path/ip-10.0.0.1:3260-iscsi-iqn.2001-04.com.example:disk1-lun-0"}},
 	}
 	for i := range devices {
 		d := &devices[i]
-		d.Path, d.Type, d.Size, d.HasNode, d.Inventory = "/dev/"+d.Name, device.Disk, device.MinSize, true, &device.Inventory{Available: true}
+		d.Path = "/dev/" + d.Name
+		d.Type = device.Disk
+		d.Size = device.MinSize
+		d.HasNode = true
+		d.Inventory = &device.Inventory{Available: true}
 	}
-	for _, v := range choice.Choose(devices, choice.Selection{UseAll: true}, choice.Facts{Volumes: resolve(req.Volumes)}) {
-		if v.Use != (v.Device.Name == "xa") {
-			t.Errorf("%s: %s", v.Device.Name, v.Message)
+
+	for _, verdict := range choice.Choose(devices, choice.Selection{UseAll: true}, choice.Facts{Volumes: resolve(req.Volumes)}) {
+		if verdict.Use != (verdict.Device.Name == "xa") {
+			t.Errorf("%s is used: %t (%s), want only xa to be used", verdict.Device.Name, verdict.Use, verdict.Message)
 		}
 	}
 }
