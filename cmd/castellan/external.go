@@ -78,13 +78,14 @@ func externalCmd() *cobra.Command {
 	return cmd
 }
 
-// localCluster asks the ceph command for the mons and the key, because it knows every place that they
-// can be configured in.
+// localCluster returns the settings to connect to the Ceph cluster that this machine is set up for. It asks the ceph command for
+// the mons and the key, because that command knows every place in which they can be configured.
 func localCluster(ctx context.Context, confPath, keyringPath, user string) (conn.Config, error) {
-	common := slices.DeleteFunc([]string{"--conf=" + confPath, "--keyring=" + keyringPath, "--name=" + user, "--connect-timeout=15"},
+	// A flag without a value is left out, so that the ceph command uses its default.
+	commonFlags := slices.DeleteFunc([]string{"--conf=" + confPath, "--keyring=" + keyringPath, "--name=" + user, "--connect-timeout=15"},
 		func(arg string) bool { return strings.HasSuffix(arg, "=") })
 	runCeph := func(args ...string) (tool.Output, error) {
-		return tool.OS{Env: os.Environ()}.Run(ctx, tool.Call{Program: "ceph", Args: slices.Concat(common, args)})
+		return tool.OS{Env: os.Environ()}.Run(ctx, tool.Call{Program: "ceph", Args: slices.Concat(commonFlags, args)})
 	}
 
 	dump, err := runCeph("mon", "dump", "--format=json")

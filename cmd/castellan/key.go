@@ -7,8 +7,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/osd/osdkey"
 )
 
-// fetchKeyCmd is here and not in castellan-node, which every probe starts, because the KMS clients
-// are large.
+// fetchKeyCmd returns "fetch-key", which runs in the pod of an encrypted OSD. It is not part of castellan-node, because the KMS
+// clients are large, and every probe starts that binary.
 func fetchKeyCmd() *cobra.Command {
 	return &cobra.Command{
 		Use: "fetch-key SECRET_DIR KEY_DIR", Short: "Write the keys of an encrypted OSD to a directory of its pod", Args: cobra.ExactArgs(2),

@@ -18,6 +18,7 @@ import (
 )
 
 func main() {
+	// The operator starts this binary again for some connections to Ceph. In such a child process, this call does not return.
 	conn.ServeChild()
 
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, os.Interrupt)
@@ -32,14 +33,14 @@ func main() {
 
 // root returns the root command, which runs the operator when given no arguments.
 func root() *cobra.Command {
-	run := operator.Command(ownVersion())
+	operatorCmd := operator.Command(ownVersion())
 	cmd := &cobra.Command{
 		Use: "castellan", Short: "Run Ceph on Kubernetes",
-		Args: cobra.NoArgs, RunE: run.RunE, SilenceUsage: true, SilenceErrors: true,
+		Args: cobra.NoArgs, RunE: operatorCmd.RunE, SilenceUsage: true, SilenceErrors: true,
 	}
 
-	cmd.Flags().AddFlagSet(run.Flags())
-	cmd.AddCommand(run, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
+	cmd.Flags().AddFlagSet(operatorCmd.Flags())
+	cmd.AddCommand(operatorCmd, versionCmd(), rookCmd(), fetchKeyCmd(), externalCmd(), pluginCmd())
 	return cmd
 }
 

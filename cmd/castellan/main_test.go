@@ -15,6 +15,6 @@ func TestVersion(t *testing.T) {
 		t.Fatal(err)
 	}
 	if strings.TrimSpace(out.String()) == "" {
-		t.Error("no version")
+		t.Error("version printed nothing, want a version")
 	}
 }

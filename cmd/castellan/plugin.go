@@ -11,11 +11,13 @@ import (
 
 // pluginCmd returns the commands that kubectl castellan runs in the operator's pod.
 func pluginCmd() *cobra.Command {
+	// connect relays standard input and output to the socket on which the operator serves the plugin.
 	connect := &cobra.Command{
 		Use: "connect", Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return remote.Relay(remote.Socket, os.Stdin, os.Stdout) },
 	}
 
+	// run runs one of Ceph's tools for the cluster in NAMESPACE.
 	run := &cobra.Command{
 		Use: "run NAMESPACE PROGRAM [ARG...]", Args: cobra.MinimumNArgs(2), DisableFlagParsing: true,
 		RunE: func(cmd *cobra.Command, args []string) error {

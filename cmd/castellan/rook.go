@@ -21,9 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/osd"
 )
 
-// rookCmd returns "ceph", which has the command lines of Rook's manifests.
+// rookCmd returns "ceph", whose subcommands accept the command lines in Rook's manifests, so that those keep working with this image.
 func rookCmd() *cobra.Command {
-	// With RunE, unknown arguments are an error.
+	// Without RunE, cobra would print the help for an unknown subcommand, and succeed.
 	cmd := &cobra.Command{
 		Use: "ceph", Short: "Commands for Rook's manifests", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
@@ -106,6 +106,7 @@ func purgeCmd() *cobra.Command {
 				return err
 			}
 
+			// Any value other than "true" and "false" has the safe meaning: the PVCs are kept, and nothing is forced.
 			removal := osd.Removal{IDs: ids, PreservePVCs: preserve != "false", Force: force == "true"}
 			return osd.Purge(cmd.Context(), &plugin.Plugin{Client: kubeClient, Out: cmd.OutOrStdout()}, namespace, removal)
 		},
@@ -116,7 +117,7 @@ func purgeCmd() *cobra.Command {
 	remove.Flags().StringVar(&force, "force-osd-removal", "false", "replace an OSD in place if its data has nowhere to go")
 	remove.Flags().StringVar(&preserve, "preserve-pvc", "false", "keep the PVCs of the OSDs")
 
-	osd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
-	osd.AddCommand(remove)
-	return osd
+	cmd := &cobra.Command{Use: "osd", Short: "Manage OSDs"}
+	cmd.AddCommand(remove)
+	return cmd
 }

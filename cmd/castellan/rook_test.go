@@ -7,6 +7,7 @@ import (
 	"testing"
 )
 
+// Each command line of Rook's manifests must reach its command. All are made to fail early, and the error shows how far they got.
 func TestCommandLinesOfRooksManifests(t *testing.T) {
 	t.Setenv("POD_NAMESPACE", "")
 	t.Setenv("ROOK_CLUSTER_FSID", "")
@@ -22,25 +23,35 @@ func TestCommandLinesOfRooksManifests(t *testing.T) {
 		cmd := root()
 		cmd.SetArgs(strings.Fields(args))
 		if err := cmd.ExecuteContext(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
-			t.Errorf("%s: %v, want %s", args, err, want)
+			t.Errorf("%s: got %v, want an error with %q", args, err, want)
 		}
 	}
 }
 
+// Each case changes a valid environment of Rook's cleanup Job.
 func TestCleanRequest(t *testing.T) {
 	const fsid = "f2b79749-5c80-4051-8f99-2b3d36e8fb05"
-	for want, change := range map[string]map[string]string{
-		"{" + fsid + " ns /var/lib/rook [] [] <nil> quick zero 1} <nil>": nil,
-		"complete random 2} <nil>":                                       {"ROOK_SANITIZE_METHOD": "complete", "ROOK_SANITIZE_DATA_SOURCE": "random", "ROOK_SANITIZE_ITERATION": "2"},
-		"is not the fsid":                                                {"ROOK_CLUSTER_FSID": "<fsid>"},
-		"ROOK_NAMESPACE_DIR":                                             {"ROOK_NAMESPACE_DIR": ""},
-		"ROOK_DATA_DIR_HOST_PATH":                                        {"ROOK_DATA_DIR_HOST_PATH": "<path>"},
-		"ROOK_SANITIZE_ITERATION":                                        {"ROOK_SANITIZE_ITERATION": "twice"},
+	for _, c := range []struct {
+		change map[string]string
+		// want is a part of the request and the error, as fmt.Sprint prints them.
+		want string
+	}{
+		{want: "{" + fsid + " ns /var/lib/rook [] [] <nil> quick zero 1} <nil>"},
+		{
+			change: map[string]string{"ROOK_SANITIZE_METHOD": "complete", "ROOK_SANITIZE_DATA_SOURCE": "random", "ROOK_SANITIZE_ITERATION": "2"},
+			want:   "complete random 2} <nil>",
+		},
+		{change: map[string]string{"ROOK_CLUSTER_FSID": "<fsid>"}, want: "is not the fsid"},
+		{change: map[string]string{"ROOK_NAMESPACE_DIR": ""}, want: "ROOK_NAMESPACE_DIR"},
+		{change: map[string]string{"ROOK_DATA_DIR_HOST_PATH": "<path>"}, want: "ROOK_DATA_DIR_HOST_PATH"},
+		{change: map[string]string{"ROOK_SANITIZE_ITERATION": "twice"}, want: "ROOK_SANITIZE_ITERATION"},
 	} {
 		env := map[string]string{"ROOK_CLUSTER_FSID": fsid, "ROOK_NAMESPACE_DIR": "ns", "ROOK_DATA_DIR_HOST_PATH": "/var/lib/rook"}
-		maps.Copy(env, change)
-		if got := fmt.Sprint(cleanRequest(func(name string) string { return env[name] })); !strings.Contains(got, want) {
-			t.Errorf("got %s, want %s", got, want)
+		maps.Copy(env, c.change)
+
+		got := fmt.Sprint(cleanRequest(func(name string) string { return env[name] }))
+		if !strings.Contains(got, c.want) {
+			t.Errorf("with %v: got %s, want it to contain %s", c.change, got, c.want)
 		}
 	}
 }
