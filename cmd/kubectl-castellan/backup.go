@@ -21,8 +21,8 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 	}
 
 	recipients := cmd.Flags().StringArrayP("recipient", "r", nil, "public key (age1...) whose owner can read the backup; may be repeated")
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return backup.Write(ctx, p, w, args[0], *recipients)
+	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		return backup.Write(ctx, p, target, args[0], *recipients)
 	})
 
 	verify := &cobra.Command{
@@ -31,8 +31,8 @@ with age. With the disks, it brings the cluster back after Kubernetes was lost. 
 	}
 	var keyFile string
 	withIdentityFlag(&keyFile, verify)
-	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (backup.Verification, error) {
-		return backup.Verify(ctx, p, w, args[0], keyFile)
+	cmd.AddCommand(verb(c, verify, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (backup.Verification, error) {
+		return backup.Verify(ctx, p, target, args[0], keyFile)
 	}))
 	return cmd
 }

@@ -41,7 +41,8 @@ func onlySubcommands(cmd *cobra.Command, args []string) error {
 	return fmt.Errorf("%s; --help lists the commands", unknown)
 }
 
-// osdOperands requires at least one OSD. Any other word that resembles a subcommand is reported as a mistyped one.
+// osdOperands checks that the arguments are one or more OSDs. If they are not, and the first resembles a subcommand, as in
+// "osd replace stauts", the error suggests that subcommand.
 func osdOperands(cmd *cobra.Command, args []string) error {
 	_, err := osdIDs(args)
 	if err != nil && len(cmd.SuggestionsFor(args[0])) > 0 {

@@ -14,8 +14,8 @@ func csiCmd(c *connection) *cobra.Command {
 	cmd.AddCommand(&cobra.Command{
 		Use: "destination HANDLE", Short: "Show where a replicated volume is found in the other cluster, and why", Args: cobra.ExactArgs(1),
 		Example: "  kubectl castellan csi destination $(kubectl get pv NAME -o jsonpath='{.spec.csi.volumeHandle}')",
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			return csi.Destination(ctx, p, w, args[0])
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
+			return csi.Destination(ctx, p, target, args[0])
 		}),
 	})
 	return cmd

@@ -35,7 +35,7 @@ func peerCmd(c *connection) *cobra.Command {
 	}
 
 	openPeer := c.peerFlags(cmd)
-	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, pools []string) error {
+	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, pools []string) error {
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return err
@@ -43,7 +43,7 @@ func peerCmd(c *connection) *cobra.Command {
 
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
-		return dr.Peer(ctx, p, w, other, otherTarget, pools)
+		return dr.Peer(ctx, p, target, other, otherTarget, pools)
 	})
 
 	cmd.Flags().DurationVar(&timeout, "timeout", 2*time.Minute, "how long to wait for the operators")
@@ -58,7 +58,7 @@ func (c *connection) peerFlags(cmd *cobra.Command) func() (*plugin.Plugin, plugi
 	return func() (*plugin.Plugin, plugin.Target, error) {
 		peer := connection{rules: c.rules, overrides: c.overrides, operatorNamespace: c.operatorNamespace}
 		if *kubeContext != "" {
-			// Flags such as --token must not go to another server.
+			// The other context gets none of this cluster's flags, because a flag such as --token must not go to another server.
 			peer.overrides = clientcmd.ConfigOverrides{CurrentContext: *kubeContext}
 			peer.operatorNamespace = ""
 		}

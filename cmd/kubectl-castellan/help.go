@@ -18,7 +18,7 @@ func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
 	}
 }
 
-// examples maps each command that has no Example of its own to its arguments in one.
+// examples holds the example of each command that has no Example of its own. It maps the command to the arguments that follow it.
 func examples() map[string]string {
 	return map[string]string{
 		"status":                    "--watch",
@@ -80,7 +80,8 @@ func examples() map[string]string {
 	}
 }
 
-// addExamples gives each command below cmd its example. One that only groups others shows the first example of each.
+// addExamples sets the Example of cmd and of the commands below it, where they have none. Such a command shows its entry in
+// all, if it has one, and then the first example of each of its subcommands.
 func addExamples(cmd *cobra.Command, all map[string]string) {
 	var ofSubcommands []string
 	for _, sub := range cmd.Commands() {

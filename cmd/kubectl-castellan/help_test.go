@@ -9,9 +9,12 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// Every command is in a group of the help and has an example, and every example is a command line that the plugin accepts.
 func TestEveryCommandHasAValidExample(t *testing.T) {
+	// A call ends at a pipe, a redirection or the end of the line. It also ends at a $(...), which counts as one argument.
 	calls := regexp.MustCompile(`kubectl castellan ([^|$\n>]*)(\$)?`)
 	known := map[string]bool{}
+
 	var check func(cmd *cobra.Command)
 	check = func(cmd *cobra.Command) {
 		known[strings.TrimPrefix(cmd.CommandPath(), "kubectl castellan ")] = true
@@ -29,12 +32,14 @@ func TestEveryCommandHasAValidExample(t *testing.T) {
 			check(sub)
 		}
 	}
+
 	for _, cmd := range root().Commands() {
 		if cmd.GroupID == "" {
 			t.Errorf("%s is in no group", cmd.Name())
 		}
 		check(cmd)
 	}
+
 	for name := range examples() {
 		if !known[name] {
 			t.Errorf("there is an example for %q, but no such command", name)

@@ -52,6 +52,7 @@ func main() {
 	err := cmd.ExecuteContext(ctx)
 	stop()
 
+	// A bare ExitCode means that the command has printed all there is to say.
 	if code, ok := err.(plugin.ExitCode); ok { //nolint:errorlint // a wrapped one has a message to print
 		os.Exit(int(code))
 	}
@@ -63,11 +64,13 @@ func main() {
 
 // connection holds the flags that select the Kubernetes cluster and the CephCluster.
 type connection struct {
-	rules             *clientcmd.ClientConfigLoadingRules
-	overrides         clientcmd.ConfigOverrides
-	cluster           string
-	operatorNamespace string
-	consumers         []string
+	// rules and overrides hold kubectl's own flags, such as --kubeconfig, --context and -n.
+	rules     *clientcmd.ClientConfigLoadingRules
+	overrides clientcmd.ConfigOverrides
+
+	cluster           string   // --ceph-cluster
+	operatorNamespace string   // --operator-namespace
+	consumers         []string // --consumer-context
 }
 
 func root() *cobra.Command {
@@ -102,7 +105,8 @@ func root() *cobra.Command {
 	return cmd
 }
 
-// open creates the client without contacting the API server.
+// open returns the Plugin, which holds the clients and streams of a command, and the CephCluster that the flags select.
+// It does not contact the API server.
 func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, error) {
 	config := clientcmd.NewNonInteractiveDeferredLoadingClientConfig(c.rules, &c.overrides)
 	cfg, err := config.ClientConfig()
@@ -137,7 +141,7 @@ func (c *connection) open(cmd *cobra.Command) (*plugin.Plugin, plugin.Target, er
 		return nil, plugin.Target{}, fmt.Errorf("connecting to %s: %w", cfg.Host, err)
 	}
 
-	pods := podClient{cfg, core}
+	pods := podClient{cfg: cfg, core: core}
 	p.Exec = pods.exec
 	p.Logs = pods.logs
 	p.Err = display.Open(cmd.ErrOrStderr())
@@ -153,14 +157,16 @@ func isTerminal(v any) bool {
 }
 
 // run is the body of a command that needs a client.
-type run func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error
+type run func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error
 
+// runE returns a cobra RunE that opens the connection and calls do. It is for commands that print their own output; verb is for
+// those that return a result.
 func (c *connection) runE(do run) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
-		p, w, err := c.open(cmd)
+		p, target, err := c.open(cmd)
 		if err != nil {
 			return err
 		}
-		return do(cmd.Context(), p, w, args)
+		return do(cmd.Context(), p, target, args)
 	}
 }

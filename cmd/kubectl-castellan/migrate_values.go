@@ -13,10 +13,10 @@ import (
 // withValues adds the flag --values to the verb "migrate check". With it, the cluster is optional.
 func withValues(c *connection, check *cobra.Command) *cobra.Command {
 	files := check.Flags().StringArrayP("values", "f", nil, "also check Helm values, HelmReleases or Applications, as FILE or CHART=FILE; needs no cluster")
-	clusterOnly := check.RunE
+	checkClusterOnly := check.RunE
 	check.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(*files) == 0 {
-			return clusterOnly(cmd, args)
+			return checkClusterOnly(cmd, args)
 		}
 
 		values, err := migrate.ReadValues(*files)
@@ -25,18 +25,18 @@ func withValues(c *connection, check *cobra.Command) *cobra.Command {
 		}
 
 		var installation *migrate.Installation
-		p, w, noCluster := c.open(cmd)
-		if noCluster == nil {
-			installation, noCluster = migrate.Read(cmd.Context(), p.Client, w.Namespace, w.Explicit)
+		p, target, clusterErr := c.open(cmd)
+		if clusterErr == nil {
+			installation, clusterErr = migrate.Read(cmd.Context(), p.Client, target.Namespace, target.Explicit)
 		}
 
 		// Without a reachable cluster, the values are checked on their own, and the report says why.
 		var report migrate.ValuesReport
-		if noCluster == nil {
+		if clusterErr == nil {
 			report, err = values.CheckWith(cmd.Context(), p.Client, installation)
 		} else {
 			report, err = values.Check(cmd.Context(), cmp.Or(c.overrides.Context.Namespace, "rook-ceph"))
-			report.NoCluster = noCluster.Error()
+			report.NoCluster = clusterErr.Error()
 		}
 		if err != nil {
 			return err

@@ -14,26 +14,27 @@ import (
 	"github.com/castellan-storage/castellan/internal/recovery/monrepair"
 )
 
+// repairTimeout is the default of --timeout for the commands that repair or restore something.
 const repairTimeout = 10 * time.Minute
 
 func monsCmd(c *connection) *cobra.Command {
 	cmd := verb(c, &cobra.Command{Use: "mons", Short: "Print the mons' addresses, or move or repair the mons", Args: onlySubcommands},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (monrepair.Mons, error) {
-			return monrepair.ListMons(ctx, p.RecoveryEnv(w))
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (monrepair.Mons, error) {
+			return monrepair.ListMons(ctx, p.RecoveryEnv(target))
 		})
 
 	cancel := verb(c, &cobra.Command{
 		Use: "cancel", Short: "Give up an unfinished restore-quorum or rebuild, and resume the operator", Args: cobra.NoArgs,
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-		return monrepair.Abort(ctx, p.RecoveryEnv(w))
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
+		return monrepair.Abort(ctx, p.RecoveryEnv(target))
 	})
 
-	keys := verb(c, &cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plugin.Outcome, error) {
-			return monrepair.RecoverKeys(ctx, p.RecoveryEnv(w))
+	recoverKeys := verb(c, &cobra.Command{Use: "recover-keys", Short: "Read the admin key from the mons after an old Secret was restored", Args: cobra.NoArgs},
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plugin.Outcome, error) {
+			return monrepair.RecoverKeys(ctx, p.RecoveryEnv(target))
 		})
 
-	for _, sub := range []*cobra.Command{moveMonCmd(c), restoreQuorumCmd(c), rebuildMonsCmd(c), cancel, keys} {
+	for _, sub := range []*cobra.Command{moveMonCmd(c), restoreQuorumCmd(c), rebuildMonsCmd(c), cancel, recoverKeys} {
 		cmd.AddCommand(withTimeoutFlag(repairTimeout, sub))
 	}
 	return cmd
@@ -42,14 +43,14 @@ func monsCmd(c *connection) *cobra.Command {
 func moveMonCmd(c *connection) *cobra.Command {
 	cmd := verb(c, &cobra.Command{
 		Use: "move MON", Short: "Replace a mon with a new one on another node", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return mons.Move(ctx, p, w, monID(args[0]))
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		return mons.Move(ctx, p, target, monID(args[0]))
 	})
 
 	cmd.AddCommand(verb(c, &cobra.Command{
 		Use: "cancel MON", Short: "Withdraw the request to move a mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return mons.CancelMove(ctx, p, w, monID(args[0]))
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		return mons.CancelMove(ctx, p, target, monID(args[0]))
 	}))
 	return cmd
 }
@@ -58,9 +59,9 @@ func restoreQuorumCmd(c *connection) *cobra.Command {
 	var confirm string
 	cmd := verb(c, &cobra.Command{
 		Use: "restore-quorum MON", Short: "Regain quorum from one surviving mon", Args: cobra.ExactArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		opt := monrepair.Options{Mon: monID(args[0]), Confirm: orSkipped(confirm, monrepair.ConfirmRestore)}
-		return monrepair.Run(ctx, p.RecoveryEnv(w), opt)
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		opt := monrepair.Options{Mon: monID(args[0]), Confirm: confirmationOrAuto(confirm, monrepair.ConfirmRestore)}
+		return monrepair.Run(ctx, p.RecoveryEnv(target), opt)
 	})
 	return withConfirmFlag(&confirm, cmd)
 }
@@ -73,7 +74,7 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 	cmd := verb(c, &cobra.Command{
 		Use: "rebuild [MON]", Short: "Rebuild the mons from the OSDs when all their stores are lost",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: c.completeFirst(monNames),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, err error) {
 		if len(args) > 0 {
 			opt.Mon = monID(args[0])
 		}
@@ -89,7 +90,7 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 				return none, err
 			}
 		}
-		return monrepair.Run(ctx, p.RecoveryEnv(w), opt)
+		return monrepair.Run(ctx, p.RecoveryEnv(target), opt)
 	})
 
 	cmd.Flags().StringVar(&opt.Node, "node", "", "hostname label of the node to move the mon to")
@@ -103,8 +104,9 @@ func rebuildMonsCmd(c *connection) *cobra.Command {
 // monID accepts both "a" and "mon.a".
 func monID(arg string) string { return strings.TrimPrefix(arg, "mon.") }
 
-func monNames(ctx context.Context, p *plugin.Plugin, w plugin.Target) ([]string, error) {
-	all, err := monrepair.ListMons(ctx, p.RecoveryEnv(w))
+// monNames returns the names of the cluster's mons, for completion.
+func monNames(ctx context.Context, p *plugin.Plugin, target plugin.Target) ([]string, error) {
+	all, err := monrepair.ListMons(ctx, p.RecoveryEnv(target))
 
 	var names []string
 	for _, mon := range all {

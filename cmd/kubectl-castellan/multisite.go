@@ -29,16 +29,16 @@ func failoverCmd(c *connection) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("force", "peer-context")
 	cmd.MarkFlagsMutuallyExclusive("force", "peer-namespace")
 
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		if *force {
-			return multisite.ForceFailover(ctx, p, w, args[0], confirmation)
+			return multisite.ForceFailover(ctx, p, target, args[0], confirmation)
 		}
 
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
-		return multisite.Failover(ctx, p, w, args[0], other, otherTarget)
+		return multisite.Failover(ctx, p, target, args[0], other, otherTarget)
 	})
 
 	return withTimeoutFlag(10*time.Minute, withConfirmFlag(&confirmation, cmd))
@@ -51,13 +51,13 @@ func rotateKeysCmd(c *connection) *cobra.Command {
 	}
 
 	openPeer := c.peerFlags(cmd)
-	return withTimeoutFlag(10*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	return withTimeoutFlag(10*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		other, otherTarget, err := openPeer()
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
 
 		p.PollInterval = 5 * time.Second // a poll may run radosgw-admin
-		return multisite.RotateRealmKeys(ctx, p, w, args[0], other, otherTarget)
+		return multisite.RotateRealmKeys(ctx, p, target, args[0], other, otherTarget)
 	}))
 }

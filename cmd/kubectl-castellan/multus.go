@@ -13,10 +13,10 @@ import (
 func multusCmd(c *connection) *cobra.Command {
 	run := &cobra.Command{Use: "run", Short: "Check that all nodes reach the public network; exit with 2 if one does not", Args: cobra.NoArgs}
 	timeout := run.Flags().Duration("timeout", 3*time.Minute, "how long to wait for the results")
-	check := func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (multus.NetworkReport, error) {
+	check := func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (multus.NetworkReport, error) {
 		ctx, cancel := context.WithTimeout(ctx, *timeout)
 		defer cancel()
-		return multus.Run(ctx, p, w)
+		return multus.Run(ctx, p, target)
 	}
 
 	config := &cobra.Command{Use: "config", Short: "Print the networks that run checks; they are set in the CephCluster", Args: cobra.NoArgs}

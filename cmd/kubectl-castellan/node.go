@@ -14,13 +14,13 @@ import (
 func fencingCmds(c *connection) []*cobra.Command {
 	var confirmation string
 	fence := verb(c, &cobra.Command{Use: "fence NODE", Short: "Cut a lost node off from Ceph, and let its volumes move", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return node.Fence(ctx, p, w, args[0], confirmation)
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+			return node.Fence(ctx, p, target, args[0], confirmation)
 		})
 
 	unfence := verb(c, &cobra.Command{Use: "unfence NODE", Short: "Remove the blocklist entries of a machine that is gone for good", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return node.Unfence(ctx, p, w, args[0], confirmation)
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+			return node.Unfence(ctx, p, target, args[0], confirmation)
 		})
 
 	cmds := []*cobra.Command{fence, unfence}
@@ -32,20 +32,20 @@ func fencingCmds(c *connection) []*cobra.Command {
 
 func nodeCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "node", Short: "Remove or fence a node, or take it down for maintenance"}
-	cmd.AddCommand(removeCmd(c, true), nodeMaintenanceCmd(c))
+	cmd.AddCommand(removeCmd(c, removeNode), nodeMaintenanceCmd(c))
 	cmd.AddCommand(fencingCmds(c)...)
 	return cmd
 }
 
 func nodeMaintenanceCmd(c *connection) *cobra.Command {
 	start := verb(c, &cobra.Command{Use: "start NODE", Short: "Keep a node's OSDs in and its mon in place, however long it is down", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return node.StartMaintenance(ctx, p, w, args[0])
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+			return node.StartMaintenance(ctx, p, target, args[0])
 		})
 
 	stop := verb(c, &cobra.Command{Use: "stop NODE", Short: "End that, so that the usual timeouts apply", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return node.StopMaintenance(ctx, p, w, args[0])
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+			return node.StopMaintenance(ctx, p, target, args[0])
 		})
 
 	cmd := &cobra.Command{Use: "maintenance", Short: "Take a node down without rebalancing or mon failover"}

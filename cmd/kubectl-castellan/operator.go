@@ -17,8 +17,8 @@ func operatorCmd(c *connection) *cobra.Command {
 	restart := verb(c, &cobra.Command{Use: "restart", Short: "Restart the operator", Args: cobra.NoArgs}, noArgs(operator.Restart))
 	set := &cobra.Command{Use: "set KEY VALUE", Short: "Change a setting, such as ROOK_LOG_LEVEL", Args: cobra.ExactArgs(2)}
 	cmd.AddCommand(logsCmd(c), restart, verb(c, set,
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-			return operator.Set(ctx, p, w, args[0], args[1])
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+			return operator.Set(ctx, p, target, args[0], args[1])
 		}))
 	return cmd
 }
@@ -29,14 +29,14 @@ func logsCmd(c *connection) *cobra.Command {
 	var since time.Duration
 
 	cmd := &cobra.Command{Use: "logs", Short: "Print the operator's log", Args: cobra.NoArgs}
-	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) error {
+	cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) error {
 		if tail != -1 {
 			opt.TailLines = &tail
 		}
 		if since != 0 {
 			opt.SinceSeconds = new(int64(math.Ceil(since.Seconds())))
 		}
-		return operator.Logs(ctx, p, w, opt, cmd.OutOrStdout())
+		return operator.Logs(ctx, p, target, opt, cmd.OutOrStdout())
 	})
 
 	flags := cmd.Flags()

@@ -18,7 +18,7 @@ import (
 func osdCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "osd", Short: "List, replace and remove OSDs"}
 	list := &cobra.Command{Use: "ls", Short: "List the OSDs with their nodes, disks, use and state", Args: cobra.NoArgs}
-	cmd.AddCommand(verb(c, list, noArgs(osd.List)), replaceCmd(c), removeCmd(c, false))
+	cmd.AddCommand(verb(c, list, noArgs(osd.List)), replaceCmd(c), removeCmd(c, removeOSDs))
 	return cmd
 }
 
@@ -49,7 +49,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
   kubectl castellan osd replace 5 --metadata
   kubectl castellan osd replace status`,
 		Args: osdOperands,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
 			switch {
 			case acceptLoss && oneCopyFewer:
 				return errors.New("--one-copy-fewer is for a working disk and --accept-loss for a dead one: choose one")
@@ -72,7 +72,7 @@ have their database on it are rebuilt, with their ids, on their existing data di
 			if acceptLoss {
 				opt.Consent = spec.AcceptLoss
 			}
-			return osd.Replace(ctx, p, w, ids, opt)
+			return osd.Replace(ctx, p, target, ids, opt)
 		}),
 	}
 
@@ -92,12 +92,12 @@ func cancelCmd(c *connection) *cobra.Command {
 	var watch bool
 	cmd := &cobra.Command{
 		Use: "cancel ID", Short: "Cancel a replacement before the OSD is destroyed", Args: cobra.ExactArgs(1),
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
 			id, err := osdID(args[0])
 			if err != nil {
 				return err
 			}
-			return osd.CancelReplacement(ctx, p, w, id, watch)
+			return osd.CancelReplacement(ctx, p, target, id, watch)
 		}),
 	}
 	withWatchFlag(cmd, &watch)
@@ -112,20 +112,30 @@ func abandonCmd(c *connection) *cobra.Command {
 		Long: `Abandon the replacement of a destroyed OSD that will not get a new disk. The id is
 purged, and the OSD's volumes on a shared metadata device are wiped. It cannot be
 undone, so it has to be confirmed.`,
-		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+		RunE: c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
 			id, err := osdID(args[0])
 			if err != nil {
 				return err
 			}
-			return osd.Abandon(ctx, p, w, id, confirm, watch)
+			return osd.Abandon(ctx, p, target, id, confirm, watch)
 		}),
 	}
 	withWatchFlag(withConfirmFlag(&confirm, cmd), &watch)
 	return cmd
 }
 
-// removeCmd returns "osd remove" or, if wholeNode is true, "node remove".
-func removeCmd(c *connection, wholeNode bool) *cobra.Command {
+// removalScope is what a remove command takes out of the cluster.
+type removalScope int
+
+const (
+	removeOSDs removalScope = iota
+	removeNode
+)
+
+// removeCmd returns "osd remove" or "node remove", with its subcommand "cancel".
+func removeCmd(c *connection, scope removalScope) *cobra.Command {
+	wholeNode := scope == removeNode
+
 	var removal osd.Removal
 	operand := "ID..."
 	what := "OSDs"
@@ -139,11 +149,11 @@ func removeCmd(c *connection, wholeNode bool) *cobra.Command {
 	}
 
 	run := func(cancel bool) func(*cobra.Command, []string) error {
-		return c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
+		return c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
 			removal.Cancel = cancel
 			if wholeNode {
 				removal.Host = args[0]
-				return node.Remove(ctx, p, w, removal)
+				return node.Remove(ctx, p, target, removal)
 			}
 
 			ids, err := osdIDs(args)
@@ -151,13 +161,14 @@ func removeCmd(c *connection, wholeNode bool) *cobra.Command {
 				return err
 			}
 			removal.IDs = ids
-			return osd.Remove(ctx, p, w, removal)
+			return osd.Remove(ctx, p, target, removal)
 		})
 	}
 
-	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(false)}
+	const start, cancel = false, true
+	cmd := &cobra.Command{Use: "remove " + operand, Short: short, Args: args, RunE: run(start)}
 	withWatchFlag(withConfirmFlag(&removal.Confirm, cmd), &removal.Watch)
-	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(true)})
+	cmd.AddCommand(&cobra.Command{Use: "cancel " + operand, Short: "Cancel the removal of " + what + " before the purge", Args: args, RunE: run(cancel)})
 	return cmd
 }
 

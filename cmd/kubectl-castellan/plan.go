@@ -26,7 +26,7 @@ func planCmd(c *connection) *cobra.Command {
 	cmd.Flags().BoolVar(&opt.ServerSide, "server-side", false, "merge as kubectl apply --server-side --force-conflicts does")
 	_ = cmd.MarkFlagRequired("filename") // the flag exists
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (plan.Result, error) {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (plan.Result, error) {
 		var objects []*unstructured.Unstructured
 		for _, file := range *files {
 			more, err := readManifests(file, p.In)
@@ -37,7 +37,7 @@ func planCmd(c *connection) *cobra.Command {
 		}
 
 		defer whileSlow(p, "Waiting for the operator's planners")()
-		return plan.Run(ctx, p, w, objects, opt)
+		return plan.Run(ctx, p, target, objects, opt)
 	})
 }
 

@@ -28,7 +28,7 @@ func restoreCmd(c *connection) *cobra.Command {
 		Args:              cobra.MaximumNArgs(1),
 		Example:           "  kubectl castellan restore ceph.age --identity backup.key\n  kubectl castellan restore",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, err error) {
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, err error) {
 		archive, err := openOptionalBackup(args, keyFile)
 		if err != nil {
 			return none, err
@@ -38,7 +38,7 @@ func restoreCmd(c *connection) *cobra.Command {
 		if err != nil {
 			return none, err
 		}
-		return restore.Run(ctx, p.RecoveryEnv(w), archive, opt)
+		return restore.Run(ctx, p.RecoveryEnv(target), archive, opt)
 	})
 
 	flags := withIdentityFlag(&keyFile, cmd).Flags()
@@ -56,12 +56,12 @@ func restoreCmd(c *connection) *cobra.Command {
 	cancel := verb(c, &cobra.Command{
 		Use: "cancel [FILE]", Short: "Give up an unfinished restore; name the backup if it began with one",
 		Args: cobra.MaximumNArgs(1), ValidArgsFunction: cmd.ValidArgsFunction,
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 		archive, err := openOptionalBackup(args, keyFile)
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
-		return restore.Abort(ctx, p.RecoveryEnv(w), archive)
+		return restore.Abort(ctx, p.RecoveryEnv(target), archive)
 	})
 	cmd.AddCommand(withTimeoutFlag(repairTimeout, withIdentityFlag(&keyFile, cancel)))
 
@@ -79,7 +79,7 @@ func openOptionalBackup(args []string, keyFile string) (*backup.Archive, error) 
 	return nil, nil
 }
 
-// parseAttach checks the values of --attach.
+// parseAttach parses the values of --attach. It returns the claim for each volume or bucket, keyed by the last path element of STORED_AS.
 func parseAttach(flags map[string]string) (map[string]types.NamespacedName, error) {
 	claims := map[string]types.NamespacedName{}
 	for stored, claim := range flags {

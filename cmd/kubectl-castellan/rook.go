@@ -16,11 +16,18 @@ func rookCmd(c *connection) *cobra.Command {
 	status := verb(c, &cobra.Command{
 		Use: "status [all|RESOURCE]", Short: "Print the status of resources (default: cephclusters)", Args: cobra.MaximumNArgs(1),
 		ValidArgsFunction: c.completeFirst(cephResources),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (rook.Statuses, error) {
-		return rook.Status(ctx, p, w, append(args, "cephclusters")[0])
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (rook.Statuses, error) {
+		resource := "cephclusters"
+		if len(args) > 0 {
+			resource = args[0]
+		}
+		return rook.Status(ctx, p, target, resource)
 	})
 
-	status.Flags().VarPF(status.Flags().Lookup("output").Value, "json", "", "the same as -o json").NoOptDefVal = "json"
+	// --json shares the value of -o, and sets it to "json".
+	format := status.Flags().Lookup("output").Value
+	jsonFlag := status.Flags().VarPF(format, "json", "", "the same as -o json")
+	jsonFlag.NoOptDefVal = "json"
 
 	cmd := &cobra.Command{Use: "rook", Short: "Commands with the names of Rook's plugin"}
 	cmd.AddCommand(status, purgeCmd(c), versionCmd(c))
@@ -30,15 +37,15 @@ func rookCmd(c *connection) *cobra.Command {
 func purgeCmd(c *connection) *cobra.Command {
 	removal := osd.Removal{}
 	cmd := verb(c, &cobra.Command{Use: "purge-osd ID[,ID...]", Short: "Remove OSDs that are down, as osd remove --watch does", Args: cobra.ExactArgs(1)},
-		func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
+		func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
 			ids, err := osdIDs(strings.Split(args[0], ","))
 			if err != nil {
 				return plugin.Outcome{}, err
 			}
 
 			removal.IDs = ids
-			removal.Confirm = orSkipped(removal.Confirm, removal.Confirmation())
-			return osd.RemoveStopped(ctx, p, w, removal)
+			removal.Confirm = confirmationOrAuto(removal.Confirm, removal.Confirmation())
+			return osd.RemoveStopped(ctx, p, target, removal)
 		})
 
 	cmd.Flags().BoolVar(&removal.Force, "force", false, "replace an OSD in place if its data has nowhere to go")

@@ -15,15 +15,15 @@ func statusCmd(c *connection) *cobra.Command {
 	pools := cmd.Flags().Bool("pools", false, "list every pool, its usable capacity, and whether it could recover from losing its largest failure domain")
 	watch := cmd.Flags().BoolP("watch", "w", false, "first show progress and time left until all rollouts have ended")
 
-	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (status.View, error) {
+	verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (status.View, error) {
 		if *watch {
-			if err := status.Watch(ctx, p, w); err != nil {
+			if err := status.Watch(ctx, p, target); err != nil {
 				return status.View{}, err
 			}
 		}
 
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		view, err := status.Read(ctx, p, w)
+		view, err := status.Read(ctx, p, target)
 		view.AllDevices = *devices
 		view.AllPools = *pools
 		return view, err

@@ -19,12 +19,13 @@ func toolCmds(c *connection) (cmds []*cobra.Command) {
 				"Put the plugin's own flags, such as -n, before " + name + ". Use - in place of a local file.",
 		}
 
-		cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) error {
-			if handled, err := listAllImages(ctx, p, w, append([]string{name}, args...)); handled {
+		cmd.RunE = c.runE(func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) error {
+			// The plugin answers a bare "rbd ls" itself. Every other command line goes to the tool.
+			if handled, err := listAllImages(ctx, p, target, append([]string{name}, args...)); handled {
 				return err
 			}
 
-			cluster, err := p.Cluster(ctx, w)
+			cluster, err := p.Cluster(ctx, target)
 			if err != nil {
 				return err
 			}

@@ -23,7 +23,7 @@ Everything that is created is deleted at the end, also after Ctrl-C.`,
 	}
 	allNodes := cmd.Flags().Bool("all-nodes", false, "also use each class on every node")
 	cmd.Flags().Duration("timeout", 3*time.Minute, "how long each wait may take, 0 for no limit")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, classes []string) (verify.Report, error) {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, classes []string) (verify.Report, error) {
 		// The cleanup must also run after the terminal, or the other end of a pipe, has gone.
 		signal.Ignore(syscall.SIGPIPE)
 		if !signal.Ignored(syscall.SIGHUP) {
@@ -31,6 +31,6 @@ Everything that is created is deleted at the end, also after Ctrl-C.`,
 			ctx, stop = signal.NotifyContext(ctx, syscall.SIGHUP)
 			defer stop()
 		}
-		return verify.Run(ctx, p, w, verify.Options{Classes: classes, AllNodes: *allNodes})
+		return verify.Run(ctx, p, target, verify.Options{Classes: classes, AllNodes: *allNodes})
 	})
 }

@@ -19,9 +19,9 @@ func versionCmd(c *connection) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		versions := operator.Versions{Plugin: version}
 
-		p, w, err := c.open(cmd)
+		p, target, err := c.open(cmd)
 		if err == nil {
-			versions.Operator, err = operator.Version(cmd.Context(), p, w)
+			versions.Operator, err = operator.Version(cmd.Context(), p, target)
 		}
 		return cmp.Or(format.Print(display.Open(cmd.OutOrStdout()), versions), err)
 	}

@@ -19,8 +19,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/plugin/volume"
 )
 
-// listAllImages handles "rbd ls" with no argument other than -o.
-func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, command []string) (handled bool, _ error) {
+// listAllImages lists the RBD images if command is "rbd ls" or "rbd list" with no other argument than -o. For any other command
+// it does nothing, and handled is false.
+func listAllImages(ctx context.Context, p *plugin.Plugin, target plugin.Target, command []string) (handled bool, _ error) {
 	var format plugin.Format
 	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -31,7 +32,7 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, comma
 	}
 
 	defer whileSlow(p, "Waiting for Ceph")()
-	images, err := volume.ListImages(ctx, p, w)
+	images, err := volume.ListImages(ctx, p, target)
 	if err != nil {
 		return true, err
 	}
@@ -39,25 +40,25 @@ func listAllImages(ctx context.Context, p *plugin.Plugin, w plugin.Target, comma
 }
 
 func flattenCmd(c *connection) *cobra.Command {
-	var inUse bool
+	var allowInUse bool
 	cmd := verb(c, &cobra.Command{
 		Use: "flatten-rbd-pvc PVC", Short: "Make a cloned or restored RBD volume independent; -n is the PVC's namespace", Args: cobra.ExactArgs(1),
-		ValidArgsFunction: c.completeFirst(func(ctx context.Context, p *plugin.Plugin, w plugin.Target) (names []string, _ error) {
-			pvcs, err := p.Objects(ctx, w.Namespace, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
+		ValidArgsFunction: c.completeFirst(func(ctx context.Context, p *plugin.Plugin, target plugin.Target) (names []string, _ error) {
+			pvcs, err := p.Objects(ctx, target.Namespace, corev1.SchemeGroupVersion.WithKind("PersistentVolumeClaim"))
 			for _, pvc := range pvcs {
 				names = append(names, pvc.GetName())
 			}
 			return names, err
 		}),
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		return volume.Flatten(ctx, p, client.ObjectKey{Namespace: w.Namespace, Name: args[0]}, inUse)
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		return volume.Flatten(ctx, p, client.ObjectKey{Namespace: target.Namespace, Name: args[0]}, allowInUse)
 	})
 
-	cmd.Flags().BoolVarP(&inUse, "allow-in-use", "a", false, "also flatten a volume that is attached")
-	return withTimeoutFlag(0, cmd)
+	cmd.Flags().BoolVarP(&allowInUse, "allow-in-use", "a", false, "also flatten a volume that is attached")
+	return withTimeoutFlag(noTimeout, cmd)
 }
 
-// openConsumers returns the Kubernetes clusters of --consumer-context.
+// openConsumers opens the other Kubernetes clusters that use the storage, as named by --consumer-context.
 func (c *connection) openConsumers(cmd *cobra.Command) (consumers []*plugin.Plugin, _ error) {
 	for _, name := range c.consumers {
 		if name == "" {
@@ -74,53 +75,55 @@ func (c *connection) openConsumers(cmd *cobra.Command) (consumers []*plugin.Plug
 
 func volumeCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "volume", Short: "Show who uses the storage, and undelete PVCs; -n is the PVCs' namespace"}
-	var all volume.Query
-	list := listVolumesCmd(c, &all, &cobra.Command{Use: "ls", Short: "List the size and use of all volumes, also deleted and orphaned ones"})
-	list.Flags().BoolVar(&all.OnlyDeleted, "deleted", false, "list only the volumes that no PVC uses, which can be undeleted or purged")
+	var listQuery volume.Query
+	list := listVolumesCmd(c, &listQuery, &cobra.Command{Use: "ls", Short: "List the size and use of all volumes, also deleted and orphaned ones"})
+	list.Flags().BoolVar(&listQuery.OnlyDeleted, "deleted", false, "list only the volumes that no PVC uses, which can be undeleted or purged")
 	top := listVolumesCmd(c, &volume.Query{Top: true}, &cobra.Command{Use: "top", Short: "List the RBD volumes with the most I/O"})
 	cmd.AddCommand(list, top, undeleteCmd(c), purgeVolumeCmd(c))
 	return cmd
 }
 
-func listVolumesCmd(c *connection, q *volume.Query, cmd *cobra.Command) *cobra.Command {
+// listVolumesCmd completes cmd as a command that lists the volumes of query, and adds the flags that "ls" and "top" share.
+func listVolumesCmd(c *connection, query *volume.Query, cmd *cobra.Command) *cobra.Command {
 	cmd.Args = cobra.NoArgs
-	cmd.Flags().BoolVarP(&q.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
-	cmd.Flags().BoolVar(&q.ByNamespace, "by-namespace", false, "show the sum of each namespace")
+	cmd.Flags().BoolVarP(&query.AllNamespaces, "all-namespaces", "A", false, "list the PVCs of all namespaces, which is the default without -n")
+	cmd.Flags().BoolVar(&query.ByNamespace, "by-namespace", false, "show the sum of each namespace")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (none volume.Listing, err error) {
-		q.Consumers, err = c.openConsumers(cmd)
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (none volume.Listing, err error) {
+		query.Consumers, err = c.openConsumers(cmd)
 		if err != nil {
 			return none, err
 		}
-		q.Target = w
+		query.Target = target
 
 		// The command top reports its own progress.
-		if !q.Top {
+		if !query.Top {
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
-		return volume.List(ctx, p, *q)
+		return volume.List(ctx, p, *query)
 	})
 }
 
 const volumeFlagHelp = "the PersistentVolume or STORED_AS, if several volumes have had the PVC"
 
-// deletion selects the volume of undelete or purge.
-func (c *connection) deletion(cmd *cobra.Command, w plugin.Target, name, chosen string) (volume.Deletion, error) {
+// deletion describes the volume that undelete or purge acts on. name is the argument of the command, and volumeFlag the value
+// of --volume.
+func (c *connection) deletion(cmd *cobra.Command, target plugin.Target, name, volumeFlag string) (volume.Deletion, error) {
 	consumers, err := c.openConsumers(cmd)
-	return volume.Deletion{PVC: client.ObjectKey{Namespace: w.Namespace, Name: name}, Volume: chosen, Cluster: w.Name, Consumers: consumers}, err
+	return volume.Deletion{PVC: client.ObjectKey{Namespace: target.Namespace, Name: name}, Volume: volumeFlag, Cluster: target.Name, Consumers: consumers}, err
 }
 
 func undeleteCmd(c *connection) *cobra.Command {
 	cmd := &cobra.Command{Use: "undelete PVC|STORED_AS", Short: "Attach the volume of a deleted PVC, or an orphan, to a PVC", Args: cobra.ExactArgs(1)}
-	name := cmd.Flags().String("volume", "", volumeFlagHelp)
+	volumeFlag := cmd.Flags().String("volume", "", volumeFlagHelp)
 	to := cmd.Flags().String("to", "", "NAME or NAMESPACE/NAME of a new or pending PVC (default: the former PVC)")
 
-	return withTimeoutFlag(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (plugin.Outcome, error) {
-		d, err := c.deletion(cmd, w, args[0], *name)
+	return withTimeoutFlag(2*time.Minute, verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (plugin.Outcome, error) {
+		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
 		if err != nil {
 			return plugin.Outcome{}, err
 		}
-		return volume.Undelete(ctx, p, d, *to)
+		return volume.Undelete(ctx, p, deletion, *to)
 	}))
 }
 
@@ -128,26 +131,26 @@ func purgeVolumeCmd(c *connection) *cobra.Command {
 	var confirm string
 	cmd := &cobra.Command{Use: "purge PVC|STORED_AS|--all", Short: "Remove the volume of a deleted PVC, or an orphan", Args: cobra.MaximumNArgs(1)}
 	withConfirmFlag(&confirm, cmd)
-	name := cmd.Flags().String("volume", "", volumeFlagHelp)
+	volumeFlag := cmd.Flags().String("volume", "", volumeFlagHelp)
 	all := cmd.Flags().Bool("all", false, "purge the deleted PVCs of all namespaces and Ceph clusters, and end the protection of all others")
 	cmd.MarkFlagsMutuallyExclusive("all", "volume")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none plugin.Outcome, _ error) {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none plugin.Outcome, _ error) {
 		named := len(args) == 1
 		switch {
 		case *all && named, !*all && !named:
 			return none, errors.New("name a deleted PVC, or pass --all")
-		case *all && w.Explicit:
+		case *all && target.Explicit:
 			return none, errors.New("--all covers all namespaces: leave out -n")
 		case *all:
 			return volume.PurgeAll(ctx, p, confirm)
 		}
 
-		d, err := c.deletion(cmd, w, args[0], *name)
+		deletion, err := c.deletion(cmd, target, args[0], *volumeFlag)
 		if err != nil {
 			return none, err
 		}
-		return volume.Purge(ctx, p, d, confirm)
+		return volume.Purge(ctx, p, deletion, confirm)
 	})
 }
 
@@ -160,7 +163,7 @@ func cephfsVerb[R plugin.Result](
 	flags.StringVar(&scope.Group, "svg", "csi", "name of the subvolume group")
 	flags.StringVar(&scope.RadosNamespace, "rados-namespace", "csi", "RADOS namespace of CSI's journal")
 
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (none R, err error) {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (none R, err error) {
 		if slices.Contains(args, "") {
 			return none, errors.New("an argument is empty")
 		}
@@ -175,7 +178,7 @@ func cephfsVerb[R plugin.Result](
 			defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
 		}
 
-		fs, err := volume.OpenCephFS(ctx, p, w, *scope)
+		fs, err := volume.OpenCephFS(ctx, p, target, *scope)
 		if err != nil {
 			return none, err
 		}
@@ -204,7 +207,8 @@ func subvolumeCmd(c *connection) *cobra.Command {
 			}
 		},
 	}, func(ctx context.Context, fs *volume.CephFS, args []string) (plugin.Outcome, error) {
-		return fs.Delete(ctx, args[1], "", confirm)
+		const noSnapshot = ""
+		return fs.Delete(ctx, args[1], noSnapshot, confirm)
 	})
 
 	cmd := &cobra.Command{Use: "subvolume", Short: "Find and delete stale CephFS subvolumes"}

@@ -18,15 +18,15 @@ func whyCmd(c *connection) *cobra.Command {
   kubectl castellan why cephobjectstore/my-store
   kubectl castellan why osd.5`,
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
-			p, w, err := c.open(cmd)
+			p, target, err := c.open(cmd)
 			if err != nil || len(args) > 0 {
 				return nil, cobra.ShellCompDirectiveNoFileComp
 			}
-			return why.Complete(cmd.Context(), p, w, prefix), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
+			return why.Complete(cmd.Context(), p, target, prefix), cobra.ShellCompDirectiveNoFileComp | cobra.ShellCompDirectiveNoSpace
 		},
-	}, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, args []string) (why.Answer, error) {
+	}, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, args []string) (why.Answer, error) {
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		return why.Ask(ctx, p, w, strings.Join(args, "/"))
+		return why.Ask(ctx, p, target, strings.Join(args, "/"))
 	})
 }
 
@@ -35,8 +35,8 @@ func healthCmd(c *connection) *cobra.Command {
 		Use: "health", Short: "Run \"why cluster\"; exit with 2 if there is a problem or something cannot be checked", Args: cobra.NoArgs,
 	}
 	cmd.Flags().Bool("verbose", false, "has no effect; for scripts written for Rook's plugin")
-	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, w plugin.Target, _ []string) (why.Health, error) {
+	return verb(c, cmd, func(ctx context.Context, p *plugin.Plugin, target plugin.Target, _ []string) (why.Health, error) {
 		defer whileSlow(p, "Waiting for Kubernetes and Ceph")()
-		return why.CheckHealth(ctx, p, w)
+		return why.CheckHealth(ctx, p, target)
 	})
 }
