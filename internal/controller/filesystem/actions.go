@@ -15,18 +15,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/kit/record"
 )
 
+// This file has what the package's controllers share: waits, checks that precede an action, and the records in Ceph.
+
 func deleting(obj kit.Object) bool { return !obj.GetDeletionTimestamp().IsZero() }
 
+// waiting returns a wait for something that is expected to happen without the user's help.
 func waiting(reason, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: fmt.Sprintf(format, args...), For: pollWaiting}
 }
 
+// checkFailed returns the blocking wait for a failed query about what.
 func checkFailed(what string, err error) *kit.Wait {
 	return child.Blocked(ReasonCheckFailed, fmt.Sprintf("cannot check %s: %v", what, err), "")
 }
 
-// confirmUnchanged returns a wait if the plan was made from a stale copy of obj. The newer one may ask to
-// keep the data.
+// confirmUnchanged returns a wait if the spec or the annotations of obj have changed since the plan was made: the user may
+// just have asked to keep the data. into is an empty object that receives the live one.
 func confirmUnchanged(ctx context.Context, live client.Reader, obj, into kit.Object) (*kit.Wait, error) {
 	if err := live.Get(ctx, client.ObjectKeyFromObject(obj), into); err != nil {
 		return nil, err
@@ -57,15 +61,18 @@ func (epoch sameMap) Confirm(ctx context.Context, commander ceph.Commander) (*ki
 
 // The records are kept in Ceph so that they outlive the object of a preserved filesystem.
 const (
+	// filesystemRecord and groupRecord describe a filesystem and one of its subvolume groups.
 	filesystemRecord = record.InCeph[filesystemChanges]("castellan/filesystems/<filesystem>")
 	groupRecord      = record.InCeph[groupSettings]("castellan/filesystems/<filesystem>/groups/<group>")
-	standbysRecord   = record.InCeph[bool]("castellan/filesystems/<filesystem>/standbys")
-	mirrorRecord     = record.InCeph[mirrorSettings]("castellan/filesystems/<filesystem>/mirroring")
+	// standbysRecord exists if the filesystem was adopted with Rook's default of one standby per rank.
+	standbysRecord = record.InCeph[bool]("castellan/filesystems/<filesystem>/standbys")
+	// mirrorRecord exists once the operator has enabled or adopted mirroring.
+	mirrorRecord = record.InCeph[mirrorSettings]("castellan/filesystems/<filesystem>/mirroring")
 )
 
 // filesystemChanges is what the operator has done to a filesystem.
 type filesystemChanges struct {
-	// ID is the filesystem's ID.
+	// ID is the filesystem's ID in Ceph. It tells the filesystem from an earlier one of the same name.
 	ID int `json:"id"`
 	// DataPools maps the ID of each data pool that came from the spec to a hash of its settings.
 	DataPools map[int]string `json:"dataPools,omitempty"`

@@ -3,6 +3,10 @@
 //
 // No workflow keeps a step counter. The number of ranks during an upgrade, the temporary standby
 // and the next failover all follow from the spec, the Deployments and Ceph's FS map.
+//
+// A rank is one of a filesystem's active MDS roles; max_mds sets their number. A daemon either holds a rank
+// or is a spare (a standby or a standby-replay daemon). A filesystem is serving if all its ranks are active.
+// A record is a config key in Ceph in which the operator stores what it has done: see actions.go.
 package filesystem
 
 import (
@@ -65,6 +69,7 @@ func Define(reader access.Reader) kit.Definition {
 	return child.Define(reader, &controller{reader}, kit.Options{Watches: watches, PlanWhileBlocked: true})
 }
 
+// toFilesystem maps a subvolume group to its CephFilesystem, whose deletion may be waiting for the group to go.
 func toFilesystem(_ context.Context, _ client.Reader, obj kit.Object) []kit.Key {
 	if g, ok := obj.(*cephv1.CephFilesystemSubVolumeGroup); ok {
 		return []kit.Key{{Namespace: g.Namespace, Name: g.Spec.FilesystemName}}
@@ -79,16 +84,20 @@ type state struct {
 	now   time.Time
 	fsmap fs.Map
 	// fs is nil if Ceph has no such filesystem.
-	fs      *fs.Filesystem
-	pools   pools.State
+	fs    *fs.Filesystem
+	pools pools.State
+	// records holds the operator's records of the whole cluster, and record is the decoded one of this filesystem.
 	records record.Keys
 	record  filesystemChanges
+
+	// mdsState adds the daemons: IDs, Deployments, Pods, Rollout and their entries in the FS map.
 	mdsState
 	// restartingNFS names the Deployment of an NFS server that is being restarted, or is "".
 	restartingNFS string
 	// health lists the health checks that may explain an inactive rank.
 	health []string
-	// noDefaultGroup is true if the group is known to be missing. groupErr is why that is unknown.
+	// noDefaultGroup is true if the default subvolume group is known to be missing. groupErr is set if the query for it
+	// failed.
 	noDefaultGroup bool
 	groupErr       error
 
@@ -127,6 +136,7 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	if err := c.observeDaemons(ctx, filesystem, cluster, &observed); err != nil {
 		return observed, err
 	}
+	// A deletion that can proceed needs nothing more. A blocked one keeps the daemons updated, so it needs the rest.
 	if deleting(filesystem) {
 		c.observeDeletion(ctx, filesystem, cluster, &observed)
 		if observed.blocker == nil {
@@ -146,7 +156,8 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 		return observed, err
 	}
 
-	// A slow mgr must not come between the approval of a restart and the restart.
+	// The query for the default group goes to the mgr, which can be slow. It is skipped while a daemon is due for a restart,
+	// so that the restart follows its safety check without delay.
 	if observed.fs.MDSMap.Serving() && !deleting(filesystem) && len(observed.dueForRestart) == 0 {
 		info, err := fs.Group{FS: filesystem.Name, Name: defaultGroup}.Info(ctx, cluster.Ceph)
 		observed.noDefaultGroup = info == nil && err == nil
@@ -155,7 +166,8 @@ func (c *controller) Observe(ctx context.Context, filesystem *cephv1.CephFilesys
 	return observed, nil
 }
 
-// withImpliedStandbys returns filesystem with Rook's default for standbyCount, one per rank, if the filesystem was adopted with that default.
+// withImpliedStandbys returns filesystem with standbyCount set to one per rank if the field is unset and the filesystem was
+// adopted from Rook with that many standbys. Otherwise it returns filesystem unchanged.
 func (s *state) withImpliedStandbys(filesystem *cephv1.CephFilesystem) *cephv1.CephFilesystem {
 	if filesystem.Spec.MetadataServer.StandbyCount != nil || !standbysRecord.Of(filesystem.Name).In(s.records) {
 		return filesystem
@@ -204,7 +216,8 @@ func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluste
 	case !validName(filesystem.Name):
 		return kit.Plan{Err: kit.Terminal("metadata.name",
 			"must begin with a letter and have at most %d characters, because it is part of the MDS names", maxName)}
-	case former.HasImpliedStandbys(&filesystem.Spec.MetadataServer, observed.Deployments): // adoption removes the evidence
+	case former.HasImpliedStandbys(&filesystem.Spec.MetadataServer, observed.Deployments):
+		// Only Rook's Deployments show that there was one standby per rank, so that is recorded before they are adopted.
 		return kit.Plan{
 			Do:   []kit.Action{standbysRecord.Of(filesystem.Name).Save(true)},
 			Wait: waiting(ReasonMDSNotReady, "adopting the standbys of filesystem %s", filesystem.Name),
@@ -229,7 +242,8 @@ func (*controller) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluste
 		plan.Await(checkFailed("subvolume group "+defaultGroup, observed.groupErr))
 	}
 
-	// A refused change to the daemons must not keep the pools from advancing, and vice versa.
+	// Actions normally stop at the first failure. A refused change to the daemons must not keep the pools from advancing, and
+	// vice versa, so the first action for the pools joins those for the daemons in a kit.Each, which runs them all.
 	if len(plan.Do) > 0 {
 		taken := min(1, len(storage.Do))
 		plan.Do = []kit.Action{kit.Each(append(plan.Do, storage.Do[:taken]...))}
@@ -246,16 +260,19 @@ func (s *state) planStatus(filesystem *cephv1.CephFilesystem) kit.Plan {
 	return plan
 }
 
-// mustRejoin reports whether the filesystem was stopped by a deletion, ours or a former operator's.
-// One that an administrator stopped may be under repair and stays offline. In an external cluster, a filesystem
-// without a record or daemons here is simply the provider's.
+// mustRejoin reports whether the filesystem is offline because a deletion stopped it, ours or a former operator's, and must
+// therefore be made joinable again. A filesystem that an administrator stopped may be under repair and stays offline.
 func (s *state) mustRejoin(cluster access.Cluster) bool {
 	mdsMap := s.fs.MDSMap
+
+	// A filesystem that a former operator preserved has neither a record nor daemons. In an external cluster, that describes
+	// any filesystem of the provider, which must be left alone.
 	stoppedByFormerOperator := s.record.ID == 0 && len(s.Deployments) == 0 && !cluster.External()
 	stoppedByDeletion := s.record.Stopped || stoppedByFormerOperator
 	return mdsMap.Offline() && mdsMap.MaxMDS > 0 && stoppedByDeletion
 }
 
+// rejoin plans to bring an offline filesystem back online.
 func rejoin(f *cephv1.CephFilesystem) kit.Plan {
 	return kit.Plan{
 		Do:   []kit.Action{fs.Set(f.Name, "joinable", true)},
@@ -270,6 +287,7 @@ const maxName = 60
 // digit.
 func validName(name string) bool { return len(name) <= maxName && name[0] >= 'a' }
 
+// Confirm repeats a check on live state just before a data pool is detached or a pool is deleted.
 func (c *controller) Confirm(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, check kit.Check) (*kit.Wait, error) {
 	if wait, err := confirmUnchanged(ctx, c.reader.Live, filesystem, c.New()); wait != nil || err != nil {
 		return wait, err

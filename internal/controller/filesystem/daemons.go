@@ -26,19 +26,23 @@ import (
 
 // mdsState is the observed state of a filesystem's MDS daemons. Maps are keyed by daemon ID.
 type mdsState struct {
-	// State's IDs are the daemons that exist or are to be created. Their letters can have gaps, because
-	// scaling down removes standbys, whatever their names.
+	// State provides IDs, Deployments, Pods and Rollout. IDs lists the daemons that exist or are to be created. Their letters
+	// can have gaps, because scaling down removes standbys, whatever their names.
 	daemons.State
+	// hasBudget is true if the daemons' PodDisruptionBudget exists.
 	hasBudget bool
-	mds       map[string]fs.MDS
+	// mds holds every daemon in the FS map, including those of other filesystems.
+	mds map[string]fs.MDS
 
-	// dueForRestart holds the daemons that the rollout is ready to restart.
+	// dueForRestart holds the daemons that the rollout has asked to stop in this reconcile, whether or not they may.
 	dueForRestart []string
-	// hasOtherVersion means that a Deployment or a running daemon has another Ceph version than the cluster's
-	// accepted one, and runsAcceptedVersion that a daemon runs the accepted one. Both are read only during a rollout.
+	// The accepted version is the Ceph version that the cluster's pods are to run. hasOtherVersion means that a Deployment or
+	// a running daemon has another one, and runsAcceptedVersion that at least one daemon runs it. Both are set only during a
+	// rollout.
 	hasOtherVersion, runsAcceptedVersion bool
 }
 
+// observeDaemons sets observed.State and observed.hasBudget.
 func (c *controller) observeDaemons(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) error {
 	keys, err := c.reader.DaemonKeys(ctx, cluster.Object, cluster.Recent())
 	if err != nil {
@@ -50,21 +54,23 @@ func (c *controller) observeDaemons(ctx context.Context, filesystem *cephv1.Ceph
 		return err
 	}
 
-	// The cache lags, and lacks the objects of a former operator.
-	complete := len(observed.Deployments) == filesystem.Spec.MetadataServer.DaemonCount() && len(observed.Excess()) == 0
+	// The cache lags, and lacks the objects of a former operator. It is trusted only if it has exactly the desired number of
+	// Deployments, nothing to remove, and a Deployment for each of the filesystem's daemons in the FS map.
+	cacheIsComplete := len(observed.Deployments) == filesystem.Spec.MetadataServer.DaemonCount() && len(observed.Excess()) == 0
 	for id := range observed.mds {
 		ofThisFilesystem := mdsIndex(filesystem.Name, id) >= 0
 		if ofThisFilesystem && observed.Deployments[id] == nil {
-			complete = false
+			cacheIsComplete = false
 		}
 	}
-	if !complete || deleting(filesystem) {
+	if !cacheIsComplete || deleting(filesystem) {
 		return observed.readObjects(ctx, c.reader.Live, filesystem)
 	}
 	return nil
 }
 
-// describeDaemons describes the daemons, except for their IDs, which depend on the Deployments.
+// describeDaemons describes the daemons to package daemons, except for their IDs, which depend on the Deployments. The
+// callbacks Up and MayStop run while the rollout is observed, and also store the versions and dueForRestart in s.
 func (s *state) describeDaemons(filesystem *cephv1.CephFilesystem, cluster access.Cluster) daemons.Set {
 	return daemons.Set{
 		Type:    names.MDS,
@@ -77,7 +83,7 @@ func (s *state) describeDaemons(filesystem *cephv1.CephFilesystem, cluster acces
 			return MDSDeployment(cluster.Pods, filesystem, id, keyVersion)
 		},
 		DeleteLostPods: true, // the mons blocklist an MDS before another takes its rank
-		// A pod may linger on a lost node.
+		// Ceph decides whether a daemon runs, because a pod may linger on a lost node.
 		Running: func(id string) bool { return s.mds[id].Up() },
 		Unregister: func(id string) []kit.Action {
 			if s.mdsOption(id, "mds_join_fs") == "" {
@@ -92,7 +98,7 @@ func (s *state) describeDaemons(filesystem *cephv1.CephFilesystem, cluster acces
 			}
 			return up, s.readVersions(ctx, cluster)
 		},
-		// Only daemons without a rank stop, so they need no share of the budget.
+		// Only daemons without a rank are stopped, so they do not count against the cluster's disruption budget.
 		MayStop: func(ctx context.Context, request budget.Request) (answer budget.Answer, err error) {
 			id := strings.TrimPrefix(request.Daemons[0], "mds.")
 			s.dueForRestart = append(s.dueForRestart, id)
@@ -105,6 +111,8 @@ func (s *state) describeDaemons(filesystem *cephv1.CephFilesystem, cluster acces
 	}
 }
 
+// readObjects reads the daemons' Kubernetes objects. It sets IDs to the existing daemons, plus new ones up to the desired
+// number.
 func (d *mdsState) readObjects(ctx context.Context, from client.Reader, filesystem *cephv1.CephFilesystem) (err error) {
 	if err := d.ReadFrom(ctx, from); err != nil {
 		return err
@@ -138,6 +146,7 @@ func (d *mdsState) byRole() (spares, holders []string) {
 	return spares, holders
 }
 
+// validateServer checks spec.metadataServer.
 func validateServer(filesystem *cephv1.CephFilesystem) error {
 	server := &filesystem.Spec.MetadataServer
 	for _, name := range slices.Sorted(maps.Keys(server.Resources.Limits)) {
@@ -173,23 +182,25 @@ func (s *state) planDaemons(filesystem *cephv1.CephFilesystem, cluster access.Cl
 
 // nextSurplusDaemon returns the next daemon to remove, or "". It is never one that holds a rank.
 func (s *state) nextSurplusDaemon(filesystem *cephv1.CephFilesystem) string {
-	mds := &filesystem.Spec.MetadataServer
+	server := &filesystem.Spec.MetadataServer
 	mdsMap := s.fs.MDSMap
 	spares, holders := s.byRole()
-	if len(s.IDs) <= mds.DaemonCount() {
+	if len(s.IDs) <= server.DaemonCount() {
 		return ""
 	}
 	if len(spares) == 1 && slices.ContainsFunc(holders, s.Outdated) {
-		return "" // the only standby has yet to take over a rank
+		return "" // the only spare is still needed to take over the rank of an outdated daemon
 	}
 
-	settled := mdsMap.Serving() && len(mdsMap.In) <= int(mds.ActiveCount)
-	// The least useful daemon goes first. An up-to-date standby-replay daemon goes last.
+	// Until all ranks are active and the surplus ranks have stopped, a spare may be needed, so only a broken one is removed.
+	ranksSettled := mdsMap.Serving() && len(mdsMap.In) <= int(server.ActiveCount)
+	// The least useful spare goes first: one that is down, then an outdated one, then a plain standby, and last an up-to-date
+	// standby-replay daemon.
 	removalOrder := []func(id string) bool{
-		func(id string) bool { return !s.mds[id].Up() && (settled || s.Problem(id) != "") },
-		func(id string) bool { return settled && s.Outdated(id) },
-		func(id string) bool { return settled && s.mds[id].State == fs.Standby },
-		func(string) bool { return settled },
+		func(id string) bool { return !s.mds[id].Up() && (ranksSettled || s.Problem(id) != "") },
+		func(id string) bool { return ranksSettled && s.Outdated(id) },
+		func(id string) bool { return ranksSettled && s.mds[id].State == fs.Standby },
+		func(string) bool { return ranksSettled },
 	}
 	for _, expendable := range removalOrder {
 		for _, id := range slices.Backward(spares) {
@@ -212,6 +223,7 @@ func (s *state) planLeftovers() kit.Plan {
 	return plan
 }
 
+// mdsOption returns the value that Ceph's configuration database has for exactly this daemon, or "".
 func (s *state) mdsOption(id, name string) string {
 	for _, o := range s.pools.Config {
 		if o.Name == name && o.Who() == "mds."+id {
@@ -241,7 +253,8 @@ func (s *state) dropAdoptedCacheLimit(filesystem *cephv1.CephFilesystem, id stri
 	return nil
 }
 
-// notReady returns nil if exactly the given number of ranks is active and all other daemons stand by.
+// notReady returns what keeps the filesystem from being ready. It returns nil if exactly the given number of ranks is active
+// and all other daemons stand by.
 func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait {
 	mdsMap := s.fs.MDSMap
 	if mdsMap.Offline() {
@@ -251,30 +264,31 @@ func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait
 	}
 
 	wait := &kit.Wait{Reason: ReasonMDSNotReady, For: pollWaiting, Blocked: len(mdsMap.Damaged) > 0}
-	var missing []string
+	var daemonProblems []string
 	for _, id := range s.IDs {
 		deployment := s.Deployments[id]
 		daemon := s.mds[id]
 		if deployment != nil && s.now.Sub(deployment.CreationTimestamp.Time) < pollBlocked {
-			wait.For = pollStarting
+			wait.For = pollStarting // a new daemon is expected to be up soon
 		}
 
 		// A daemon with a known cause is listed first, because the message shows only a few.
 		problem := s.Problem(id)
 		switch {
 		case problem != "":
-			missing = slices.Insert(missing, 0, "mds."+id+": "+problem)
+			daemonProblems = slices.Insert(daemonProblems, 0, "mds."+id+": "+problem)
 			wait.Hint = cephv1.HintOf(problem)
 			wait.Blocked = true
 		case !daemon.Up():
-			missing = append(missing, "mds."+id+" is not up")
+			daemonProblems = append(daemonProblems, "mds."+id+" is not up")
 		case daemon.FS != "" && daemon.FS != filesystem.Name:
-			missing = append(missing, "mds."+id+" stands in for filesystem "+daemon.FS)
+			daemonProblems = append(daemonProblems, "mds."+id+" stands in for filesystem "+daemon.FS)
 		}
 	}
 
+	// The message names the problems of the ranks, then those of the daemons, and then Ceph's health checks.
 	var parts []string
-	for _, list := range [][]string{rankProblems(mdsMap, ranks), missing} {
+	for _, list := range [][]string{rankProblems(mdsMap, ranks), daemonProblems} {
 		if len(list) > 0 {
 			parts = append(parts, kit.Few(list))
 		}
@@ -293,6 +307,7 @@ func (s *state) notReady(filesystem *cephv1.CephFilesystem, ranks int) *kit.Wait
 	return wait
 }
 
+// rankProblems describes each of the desired ranks that is not active, and each further rank that has not stopped.
 func rankProblems(mdsMap fs.MDSMap, ranks int) (problems []string) {
 	for rank := range max(ranks, len(mdsMap.In)) {
 		var problem string

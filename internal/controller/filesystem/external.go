@@ -14,8 +14,9 @@ import (
 // TeardownSparesProvider implements child.SparesProvider.
 func (*controller) TeardownSparesProvider() {}
 
-// externalBlocker returns what blocks the deletion in an external cluster, or nil. The filesystem stays there, so its users
-// matter only if it would go offline without the daemons that run here.
+// externalBlocker returns what blocks the deletion of a CephFilesystem in an external cluster, or nil. The deletion removes
+// only the daemons that run here, and the filesystem stays with the provider, who runs that Ceph cluster. Its users therefore
+// matter only if it would go offline without those daemons.
 func (c *controller) externalBlocker(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) *kit.Wait {
 	if observed.fs == nil || len(observed.Deployments) == 0 || observed.providerCanTakeOver(filesystem) {
 		return nil
@@ -38,8 +39,8 @@ func (c *controller) externalBlocker(ctx context.Context, filesystem *cephv1.Cep
 	return report.Wait
 }
 
-// providerCanTakeOver reports whether the provider has a daemon for each rank. A rank that is vacant counts too, because a
-// daemon here may only be restarting.
+// providerCanTakeOver reports whether the provider's own daemons, which have no Deployment here, are enough for all ranks. A
+// vacant rank needs one too, because a daemon here may only be restarting.
 func (s *state) providerCanTakeOver(filesystem *cephv1.CephFilesystem) bool {
 	available := 0
 	for id, daemon := range s.mds {

@@ -31,8 +31,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// The tests of this package are scenarios: lists of acts, each of which changes or verifies a fake cluster. The
+// controllers run between the acts. This file has the fake MDS pods and the acts that several files use.
+
 const (
-	ns          = childtest.Namespace
+	ns = childtest.Namespace
+	// brokenImage is an image whose pods never start.
 	brokenImage = "ceph:broken"
 )
 
@@ -51,10 +55,12 @@ var (
 	reconcileFor = childtest.ReconcileFor
 )
 
+// replicated returns a replicated pool. A data pool without a name is named after its position.
 func replicated(name string, size uint) cephv1.NamedPoolSpec {
 	return cephv1.NamedPoolSpec{Name: name, PoolSpec: cephv1.PoolSpec{Replicated: cephv1.ReplicatedSpec{Size: size}}}
 }
 
+// myfs returns a CephFilesystem with one data pool, one rank and a standby-replay daemon, changed by edits.
 func myfs(edits ...func(*filesystem)) *filesystem {
 	f := &filesystem{ObjectMeta: metav1.ObjectMeta{Namespace: ns, Name: "myfs"}, Spec: cephv1.FilesystemSpec{
 		MetadataPool: replicated("", 3), DataPools: []cephv1.NamedPoolSpec{replicated("", 3)},
@@ -66,12 +72,23 @@ func myfs(edits ...func(*filesystem)) *filesystem {
 	return f
 }
 
-func servers(active, standbys int32, replay bool) func(*filesystem) {
+// mdsCounts is the part of spec.metadataServer that decides which daemons run.
+type mdsCounts struct {
+	ranks, standbys int32
+	replay          bool
+}
+
+func servers(counts mdsCounts) func(*filesystem) {
 	return func(f *filesystem) {
-		m := &f.Spec.MetadataServer
-		m.ActiveCount, m.StandbyCount, m.ActiveStandby = active, &standbys, replay
+		server := &f.Spec.MetadataServer
+		server.ActiveCount = counts.ranks
+		server.StandbyCount = &counts.standbys
+		server.ActiveStandby = counts.replay
 	}
 }
+
+// singleMDS leaves the filesystem one rank and no standby.
+var singleMDS = servers(mdsCounts{ranks: 1})
 
 func memory(limit string) func(*filesystem) {
 	return func(f *filesystem) {
@@ -85,6 +102,7 @@ func dataPools(list ...cephv1.NamedPoolSpec) func(*filesystem) {
 
 func preserve(f *filesystem) { f.Spec.PreserveFilesystemOnDelete = true }
 
+// pv returns the PersistentVolume "pv-CLUSTERID" of a CSI volume in myfs.
 func pv(clusterID string) *corev1.PersistentVolume {
 	v := &corev1.PersistentVolume{ObjectMeta: metav1.ObjectMeta{Name: "pv-" + clusterID}}
 	v.Spec.CSI = &corev1.CSIPersistentVolumeSource{Driver: "rook-ceph.cephfs.csi.ceph.com", VolumeAttributes: map[string]string{"clusterID": clusterID, "fsName": "myfs"}}
@@ -102,13 +120,17 @@ func newFixtureOn(t testing.TB, version string) *fixture {
 	return runMDSs(t, childtest.New(t, Define, DefineGroups, DefineMirroring).RunRelease(t, version))
 }
 
+// runMDSs adds the fake MDS pods and their checks to a fixture.
 func runMDSs(t testing.TB, f *fixture) *fixture {
 	if err := config.Set("mon", "mon_allow_pool_delete", "true", false).Do(t.Context(), f.Ceph); err != nil {
 		t.Fatal(err)
 	}
+
 	running := map[string]corev1.PodTemplateSpec{}
 	f.World.Step = func(ctx context.Context) (bool, error) { return runPods(ctx, f, running) }
 	f.World.Check = func(ctx context.Context, _ kit.Effect) error { return checkVersions(ctx, f) }
+
+	// A run with crashes must end with the same daemons and pools in Ceph, not only with the same objects.
 	digest := f.World.Digest
 	f.World.Digest = func(ctx context.Context) (string, error) {
 		objects, err := digest(ctx)
@@ -117,13 +139,16 @@ func runMDSs(t testing.TB, f *fixture) *fixture {
 	return f
 }
 
-// runPods stops outdated pods in one step and starts their successors in the next.
+// runPods plays the kubelet: it stops outdated pods in one step and starts their successors in the next. running holds the
+// template of each running pod by daemon ID.
 func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTemplateSpec) (changed bool, err error) {
 	list, listErr := kube.List(ctx, f.Client, &appsv1.DeploymentList{})
 	fsmap, err := fs.New(f.Ceph).Dump(ctx)
 	if err = cmp.Or(err, listErr); err != nil {
 		return false, err
 	}
+
+	// Stop each pod whose template no Deployment has any more.
 	for _, id := range slices.Sorted(maps.Keys(running)) {
 		if !slices.ContainsFunc(list.Items, func(d appsv1.Deployment) bool { return reflect.DeepEqual(d.Spec.Template, running[id]) }) {
 			if fsmap.Daemons()[id].HoldsRank() {
@@ -134,15 +159,20 @@ func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTempl
 			changed = true
 		}
 	}
+
+	// Start the missing pods, unless one has just stopped, and update the status of the Deployments.
 	stopped := changed
 	for i := range list.Items {
 		d := list.Items[i].DeepCopy()
-		id, want := d.Labels[mdsIDLabel], appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, UpdatedReplicas: 1}
+		id := d.Labels[mdsIDLabel]
+		want := appsv1.DeploymentStatus{ObservedGeneration: d.Generation, Replicas: 1, UpdatedReplicas: 1}
 		if _, ok := running[id]; ok {
 			want.ReadyReplicas = 1
 		} else if !stopped && d.Spec.Template.Spec.Containers[0].Image != brokenImage {
 			f.Ceph.BootMDS(id, d.Labels[names.FilesystemLabel], cephtest.Version(strings.TrimSuffix(d.Labels["ceph-version"], "-0")))
-			running[id], want.ReadyReplicas, changed = *d.Spec.Template.DeepCopy(), 1, true
+			running[id] = *d.Spec.Template.DeepCopy()
+			want.ReadyReplicas = 1
+			changed = true
 		}
 		if !reflect.DeepEqual(d.Status, want) {
 			d.Status, changed = want, true
@@ -152,12 +182,14 @@ func runPods(ctx context.Context, f *fixture, running map[string]corev1.PodTempl
 	return changed, cmp.Or(err, checkVersions(ctx, f))
 }
 
+// checkVersions fails if the ranks and standby-replay daemons of a filesystem run different Ceph versions.
 func checkVersions(ctx context.Context, f *fixture) error {
 	fsmap, err := fs.New(f.Ceph).Dump(ctx)
 	versions, versionsErr := fs.New(f.Ceph).Versions(ctx)
-	seen := map[string]string{}
+	versionOfFS := map[string]string{}
 	for id, d := range fsmap.Daemons() {
-		if seen[d.FS] = cmp.Or(seen[d.FS], versions[id]); d.FS != "" && seen[d.FS] != versions[id] {
+		versionOfFS[d.FS] = cmp.Or(versionOfFS[d.FS], versions[id])
+		if d.FS != "" && versionOfFS[d.FS] != versions[id] {
 			return fmt.Errorf("filesystem %s runs mixed versions: %v", d.FS, versions)
 		}
 	}
@@ -173,6 +205,7 @@ func layout(ctx context.Context, f *fixture) string {
 	if err := cmp.Or(err1, err2, err3, err4); err != nil {
 		return err.Error()
 	}
+
 	states, attached := map[string]int{}, []string{}
 	for _, d := range fsmap.Daemons() {
 		states[d.State]++
@@ -181,9 +214,11 @@ func layout(ctx context.Context, f *fixture) string {
 		attached = append(attached, l.DataPools...)
 	}
 	slices.Sort(names)
-	return fmt.Sprintf("filesystems=%d attached=%v pools=%v users=%d active=%d replay=%d standby=%d", len(list), attached,
-		slices.DeleteFunc(names, func(n string) bool { return n[0] == '.' }),
-		len(slices.DeleteFunc(entities, func(e auth.Entity) bool { return !strings.HasPrefix(e.Name, "mds.") })),
+	userPools := slices.DeleteFunc(names, func(n string) bool { return n[0] == '.' })
+	mdsUsers := slices.DeleteFunc(entities, func(e auth.Entity) bool { return !strings.HasPrefix(e.Name, "mds.") })
+
+	return fmt.Sprintf("filesystems=%d attached=%v pools=%v users=%d active=%d replay=%d standby=%d",
+		len(list), attached, userPools, len(mdsUsers),
 		states[fs.Active], states[fs.StandbyReplay], states[fs.Standby])
 }
 
@@ -194,6 +229,7 @@ func scenario(list acts) kittest.Scenario {
 	return kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: list, Settle: settle}
 }
 
+// play runs a scenario once, without crashes.
 func play(t *testing.T, list ...kittest.Act) {
 	t.Helper()
 	if _, err := kittest.Play(t, scenario(list), 0, kittest.Before); err != nil {
@@ -201,11 +237,13 @@ func play(t *testing.T, list ...kittest.Act) {
 	}
 }
 
+// withCrashes runs a scenario, and repeats it with crashes of the operator at its writes.
 func withCrashes(t *testing.T, list ...kittest.Act) {
 	t.Helper()
 	kittest.Run(t, scenario(list))
 }
 
+// setup marks an act as preparation: no crash is injected up to and including it.
 func setup(a kittest.Act) kittest.Act {
 	a.Setup = true
 	return a
@@ -226,6 +264,7 @@ func putObject(at ceph.Object, content string) kittest.Act {
 	return step("write "+at.Name, func(ctx context.Context, f *fixture) error { return f.Ceph.WriteObject(ctx, at, []byte(content)) })
 }
 
+// write creates a file of 4 MiB in myfs.
 func write(path string) kittest.Act {
 	return inCeph(func(c *cephtest.Cluster) { c.WriteFile("myfs", path, 4<<20) })
 }
@@ -234,6 +273,7 @@ func remove(path string) kittest.Act {
 	return inCeph(func(c *cephtest.Cluster) { c.RemoveFiles("myfs", path) })
 }
 
+// cephHas expects all words in the summary that layout returns.
 func cephHas(words ...string) kittest.Act { return shows(layout, words...) }
 
 func ready(obj kit.Object) kittest.Act { return childtest.Expect(obj, "Ready", "ReconcileSucceeded") }
@@ -242,10 +282,12 @@ func refused(obj kit.Object, words ...string) kittest.Act {
 	return childtest.Expect(obj, "Ready", kit.ReasonInvalidSpec, words...)
 }
 
-func held(obj kit.Object, words ...string) kittest.Act {
+// deletionBlocked expects that the deletion of obj is blocked by dependents, with all words in the message.
+func deletionBlocked(obj kit.Object, words ...string) kittest.Act {
 	return childtest.Expect(obj, "DeletionIsBlocked", kit.ReasonHasDependents, words...)
 }
 
+// accept changes the cluster's Ceph image, and brings the cluster to the point at which it is the turn of the MDSs.
 func accept(image, version string) kittest.Act {
 	cl := childtest.Cluster()
 	return together(childtest.Edit(cl, func(cl *cephv1.CephCluster) { cl.Spec.CephVersion.Image = image }),

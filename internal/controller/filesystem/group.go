@@ -28,6 +28,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
+// This file has the controller of CephFilesystemSubVolumeGroups. For each, it creates a subvolume group in Ceph, and the
+// ClientProfile through which the CSI driver finds that group. The profile's name is the object's clusterID.
+
 type group = cephv1.CephFilesystemSubVolumeGroup
 
 // Keys of a group's status.info.
@@ -53,6 +56,7 @@ func DefineGroups(reader access.Reader) kit.Definition {
 	})
 }
 
+// profileToGroups maps a ClientProfile to the groups whose clusterID is its name.
 func profileToGroups(ctx context.Context, cache client.Reader, profile kit.Object) (keys []kit.Key) {
 	// An unsynced cache yields nothing, and its initial list enqueues every group.
 	groups, _ := kube.List(ctx, cache, &cephv1.CephFilesystemSubVolumeGroupList{}, client.UnsafeDisableDeepCopy)
@@ -66,31 +70,41 @@ func profileToGroups(ctx context.Context, cache client.Reader, profile kit.Objec
 
 type groupController struct{ reader access.Reader }
 
-// groupSettings holds the settings that came from the spec, so that removing one resets it while one
-// that was set by hand stays. The mgr cannot read pins back at all.
+// groupSettings is the record of the settings that came from the spec. A setting that is removed from the spec is reset, while
+// one that was made by hand stays. The record is also the only source of the current pin, which the mgr cannot read back.
 type groupSettings struct {
-	// Created distinguishes the group from an earlier one of the same name.
-	Created  string `json:"createdAt"`
+	// Created is the group's creation time in Ceph. It distinguishes the group from an earlier one of the same name.
+	Created string `json:"createdAt"`
+	// Pin is the pin that was set last, as "type=value". Quota and DataPool are true if the spec had the field.
 	Pin      string `json:"pin,omitempty"`
 	Quota    bool   `json:"quota,omitempty"`
 	DataPool bool   `json:"dataPool,omitempty"`
 }
 
+// groupState is the observed state of a subvolume group.
 type groupState struct {
-	// parent, fs, info and profile are nil if they do not exist. info is read only while fs is serving.
-	parent    *cephv1.CephFilesystem
-	fs        *fs.Filesystem
-	info      *fs.GroupInfo
-	profile   *csiv1.ClientProfile
+	// parent is the group's CephFilesystem, and fs that filesystem in Ceph. Each is nil if it does not exist.
+	parent *cephv1.CephFilesystem
+	fs     *fs.Filesystem
+	// info is the group in Ceph. It is nil if the group does not exist, and also while fs is not serving.
+	info *fs.GroupInfo
+	// profile is the ClientProfile that is named after the group's clusterID, or nil.
+	profile *csiv1.ClientProfile
+	// poolNames has the names of the pools of fs.
 	poolNames fs.FS
-	records   record.Keys
-	record    groupSettings
+
+	// records holds the operator's records of the whole cluster, and record is the decoded one of this group.
+	records record.Keys
+	record  groupSettings
+
 	// twin is the oldest other object for the same group, and sharesClusterID is true if another object has
 	// the same clusterID. Objects that are being deleted do not count.
 	twin            *group
 	sharesClusterID bool
-	// imported is read only in an external cluster.
+
+	// imported holds the names of the CSI Secrets of an external cluster. It is not read in other clusters.
 	imported clientprofile.Secrets
+
 	groupContents
 }
 
@@ -100,7 +114,11 @@ func recordOf(g *group) record.InCeph[groupSettings] {
 	return groupRecord.Of(g.Spec.FilesystemName, g.GroupName())
 }
 
-func older(a, b *group) bool { return child.Precedes(a, b, false, false) }
+// older reports whether a takes precedence over b by age.
+func older(a, b *group) bool {
+	const holdsName = false // neither object has a claim to the group other than its age
+	return child.Precedes(a, b, holdsName, holdsName)
+}
 
 func (*groupController) New() *group { return &group{} }
 
@@ -159,6 +177,7 @@ func (c *groupController) Observe(ctx context.Context, obj *group, cluster acces
 // readObjects reads the group's CephFilesystem and ClientProfile, and the other objects that share its group or its
 // clusterID.
 func (c *groupController) readObjects(ctx context.Context, obj *group, observed *groupState) (err error) {
+	// A deletion must not be decided from a stale cache.
 	from := c.reader.Cache
 	if deleting(obj) {
 		from = c.reader.Live
@@ -200,7 +219,7 @@ func hasReservedName(g *group) bool {
 	return slices.Contains([]string{"_nogroup", "_index", "_legacy", "_deleting"}, g.GroupName())
 }
 
-// pins returns the pins in the spec, as "type=value".
+// pins returns the pins in the spec, as "type=value". Without any, it returns the default, distributed=1.
 func pins(obj *group) (all []string) {
 	pinning := obj.Spec.Pinning
 	if pinning.Export != nil {
@@ -215,6 +234,7 @@ func pins(obj *group) (all []string) {
 	return all
 }
 
+// quota returns the quota in the spec. 0 means no limit.
 func quota(g *group) fs.Quota {
 	if g.Spec.Quota == nil {
 		return 0
@@ -222,7 +242,8 @@ func quota(g *group) fs.Quota {
 	return fs.Quota(g.Spec.Quota.Value())
 }
 
-// validateIdentity catches the edits that CEL transition rules miss: setting or unsetting a field.
+// validateIdentity refuses a change of the group's name or clusterID, whose earlier values are in the status. The CRD's CEL
+// transition rules refuse most such edits, but miss setting or unsetting a field.
 func validateIdentity(obj *group) error {
 	if was := obj.Status.Info[infoName]; was != "" && was != obj.GroupName() {
 		return kit.Terminal("spec.name", "the group is named %s and cannot be renamed; undo the edit", was)
@@ -246,10 +267,14 @@ func (s *groupState) clusterIDTaken(obj *group) bool {
 	return !leadsToGroup
 }
 
+// journalNamespace returns the RADOS namespace of the metadata pool in which the CSI driver keeps the journal of the group's
+// volumes.
 func journalNamespace(g *group) string {
 	return cmp.Or(g.Spec.CSIMetadataRadosNamespace, journal.DefaultCephFSNamespace)
 }
 
+// validate returns the first invalid field. The order of the cases matters: a profile that passes clusterIDTaken has
+// Spec.CephFs.
 func (s *groupState) validate(obj *group) error {
 	switch {
 	case hasReservedName(obj):
@@ -279,7 +304,7 @@ func notServing(g *group) *kit.Wait {
 
 func (c *groupController) Plan(obj *group, cluster access.Cluster, observed groupState) kit.Plan {
 	withDefaults := clientprofile.WithDefaults(cluster.Object, cluster.Settings.KernelMountOptions)
-	ref := clientprofile.Of(withDefaults, cluster.List, c.reader.Operator.Namespace)
+	profiles := clientprofile.Of(withDefaults, cluster.List, c.reader.Operator.Namespace)
 	if err := validateIdentity(obj); err != nil {
 		return child.Invalid(err)
 	}
@@ -291,7 +316,7 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 	case cluster.External():
 		updated := obj.DeepCopy()
 		updated.Status.Info = map[string]string{infoClusterID: obj.ClusterID(), infoName: obj.GroupName()}
-		return kit.Plan{Apply: observed.desiredProfile(obj, cluster, ref.Imported(cluster.List, observed.imported)), Status: updated}
+		return kit.Plan{Apply: observed.desiredProfile(obj, cluster, profiles.Imported(cluster.List, observed.imported)), Status: updated}
 	case observed.parent == nil:
 		message := fmt.Sprintf("spec.filesystemName: there is no CephFilesystem %s in namespace %s", obj.Spec.FilesystemName, obj.Namespace)
 		return kit.Plan{Wait: child.Blocked(ReasonNotFound, message, "create it, or correct the field")}
@@ -301,6 +326,7 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 		return child.Invalid(child.NotFound("spec.dataPoolName", "%s is not a data pool of the filesystem, which has %s",
 			obj.Spec.DataPoolName, kit.Few(observed.poolNames.DataPools)))
 	case observed.info == nil:
+		// Any record is left from an earlier group of this name.
 		return kit.Plan{
 			Do:   append(recordOf(obj).RemoveAll(observed.records), groupOf(obj).Create()),
 			Wait: waiting(ReasonCreating, "creating group %s", obj.GroupName()),
@@ -317,7 +343,7 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 		plan = observed.planSettings(obj)
 	}
 	if len(plan.Do) == 0 {
-		plan.Apply = append(plan.Apply, observed.desiredProfile(obj, cluster, ref)...)
+		plan.Apply = append(plan.Apply, observed.desiredProfile(obj, cluster, profiles)...)
 	}
 
 	updated := obj.DeepCopy()
@@ -334,15 +360,18 @@ func (c *groupController) Plan(obj *group, cluster access.Cluster, observed grou
 	return plan
 }
 
-// desiredProfile returns the group's profile, unless the operator writes none, or it also serves RBD and so has another author.
-func (s *groupState) desiredProfile(obj *group, cluster access.Cluster, ref clientprofile.Cluster) []kit.Object {
+// desiredProfile returns the group's ClientProfile. It returns nothing if the operator is configured to write no CSI
+// resources, or if the existing profile also serves RBD and is therefore written by someone else.
+func (s *groupState) desiredProfile(obj *group, cluster access.Cluster, profiles clientprofile.Cluster) []kit.Object {
 	servesRBD := s.profile != nil && s.profile.Spec.Rbd != nil
 	if cluster.Settings.SkipCSIResources || servesRBD {
 		return nil
 	}
 
 	secret := s.imported.Annotated(clientprofile.CephFSProvisionerAnnotation, obj.Spec.FilesystemName)
-	profile := ref.SubVolumeGroup(obj.ClusterID(), obj.GroupName(), obj.Spec.CSIMetadataRadosNamespace, secret)
+	profile := profiles.SubVolumeGroup(obj.ClusterID(), obj.GroupName(), obj.Spec.CSIMetadataRadosNamespace, secret)
+
+	// An existing profile keeps its RADOS namespace and, unless a Secret was imported for this filesystem, its Secrets.
 	if s.profile != nil {
 		have := s.profile.Spec.CephFs
 		profile.Spec.CephFs.RadosNamespace = have.RadosNamespace // immutable, and "" if Rook wrote it
@@ -359,11 +388,12 @@ func (s *groupState) planSettings(obj *group) (plan kit.Plan) {
 	have := *s.info
 	next := groupSettings{Created: have.Created, Pin: pins(obj)[0], Quota: obj.Spec.Quota != nil, DataPool: obj.Spec.DataPoolName != ""}
 
+	// A setting is managed if the spec has it now or had it before. Otherwise its value was set by hand, and stays.
 	managesQuota := next.Quota || s.record.Quota
 	if want := quota(obj); managesQuota && want != have.Quota {
 		if want > 0 && int64(want) < have.Used {
 			plan = child.Invalid(kit.Terminal("spec.quota", "%d bytes is less than the %s in use", want, pools.Size(have.Used)))
-			next.Quota = s.record.Quota
+			next.Quota = s.record.Quota // the refused quota is not recorded
 		} else {
 			plan.Do = append(plan.Do, child.Refusable{Change: cephGroup.SetQuota(want), Errno: syscall.EINVAL, Hint: "check spec.quota"})
 		}
@@ -382,7 +412,7 @@ func (s *groupState) planSettings(obj *group) (plan kit.Plan) {
 			Hint:   "check spec.pinning." + pinType + "; mds_export_ephemeral_random_max limits random pins",
 		})
 
-		// Setting a pin leaves those of other types, so the previous one is reset.
+		// Setting a pin leaves those of other types, so the previous pin is reset to the value that means "not pinned".
 		unpinned := map[string]string{"export": "-1", "distributed": "0", "random": "0"}
 		oldPin := cmp.Or(s.record.Pin, obj.Status.Info[infoPinning])
 		oldType, _, _ := strings.Cut(oldPin, "=")

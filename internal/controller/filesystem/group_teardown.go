@@ -18,11 +18,12 @@ import (
 // purgeBatch limits the subvolumes that one reconcile of a forced deletion works on.
 const purgeBatch = 100
 
-// groupContents is observed only during a deletion.
+// groupContents is what uses a group and what it holds. It is observed only during a deletion.
 type groupContents struct {
 	consumers  consumers.List
 	subvolumes []string
-	// snapshots and incomplete (clones) describe the next subvolumes of a forced deletion.
+	// snapshots and incomplete are keyed by subvolume, and cover the next purgeBatch subvolumes of a forced deletion.
+	// snapshots has the names of a subvolume's snapshots, and incomplete is true for a clone that has not finished.
 	snapshots  map[string][]string
 	incomplete map[string]bool
 }
@@ -59,12 +60,13 @@ func (c *groupController) readContents(ctx context.Context, obj *group, cluster 
 	return nil
 }
 
-// removesProfile reports whether the ClientProfile belongs to this object alone.
+// removesProfile reports whether the ClientProfile is deleted with this object, which is so if nothing else shares it.
 func (s *groupState) removesProfile() bool {
 	return s.profile != nil && s.profile.Spec.Rbd == nil && !s.sharesClusterID
 }
 
-// exclusivePlaces returns the group and the profile, unless another object provides them too.
+// exclusivePlaces returns the places whose consumers block the deletion: the group and its ClientProfile, each only if no
+// other object provides it too.
 func (s *groupState) exclusivePlaces(obj *group) (places []consumers.Place) {
 	if s.twin == nil {
 		places = append(places, consumers.Group(obj.Spec.FilesystemName, obj.GroupName()))
@@ -138,8 +140,8 @@ func (*groupController) Teardown(obj *group, _ access.Cluster, observed groupSta
 	return plan
 }
 
-// removesGroup reports whether Ceph has a group to remove. The filesystem recreates the default group, so
-// only the one with this object's settings is removed.
+// removesGroup reports whether Ceph has a group to remove. The filesystem's controller creates the default group again as soon
+// as it is gone. To avoid an endless loop, that group is removed only if it is still the one in this object's record.
 func (s *groupState) removesGroup(g *group) bool {
 	if s.info == nil {
 		return false
@@ -147,7 +149,8 @@ func (s *groupState) removesGroup(g *group) bool {
 	return g.GroupName() != defaultGroup || s.record.Created == s.info.Created
 }
 
-// purge deletes snapshots first and their subvolumes in a later reconcile.
+// purge returns the actions that delete the next batch of subvolumes. A subvolume with snapshots loses those first, and is
+// deleted in a later reconcile.
 func (s *groupState) purge(obj *group) kit.Each {
 	var each kit.Each
 	add := func(a kit.Action) { each = append(each, a) }

@@ -15,8 +15,9 @@ import (
 // hungAfter is how long a running MDS may be missing from the FS map, and how old its pod must be before that counts.
 const hungAfter = 5 * time.Minute
 
-// planHung restarts the daemons that the mons have dropped and that do not register again. They hold no rank, and
-// their liveness probe passes because it avoids the MDS lock.
+// planHung restarts hung daemons: those whose pod runs, but that the mons have dropped from the FS map and that do not
+// register again. They hold no rank. Kubernetes does not restart them, because their liveness probe does not take the MDS lock
+// and passes.
 func (s *state) planHung() (plan kit.Plan) {
 	for _, id := range s.IDs {
 		deployment := s.Deployments[id]
@@ -31,6 +32,7 @@ func (s *state) planHung() (plan kit.Plan) {
 			if runs && !registered && s.now.Sub(pod.CreationTimestamp.Time) >= hungAfter {
 				plan = kit.Join(plan, s.planRestart(id, pod))
 			} else if pod.Annotations[names.MDSMissingSinceAnnotation] != "" {
+				// The daemon no longer counts as hung, so its time starts anew if it goes missing again.
 				clearTime := kit.Edit("", pod, func(pod *corev1.Pod) { delete(pod.Annotations, names.MDSMissingSinceAnnotation) })
 				clearTime.IfExists = true
 				plan.Do = append(plan.Do, clearTime)
@@ -48,7 +50,7 @@ func (s *state) planRestart(id string, pod *corev1.Pod) kit.Plan {
 
 	since, err := time.Parse(time.RFC3339, pod.Annotations[names.MDSMissingSinceAnnotation])
 	switch {
-	case err != nil:
+	case err != nil: // no time is recorded yet
 		plan.Do = []kit.Action{kit.Edit("recording that "+problem, pod, func(pod *corev1.Pod) {
 			metav1.SetMetaDataAnnotation(&pod.ObjectMeta, names.MDSMissingSinceAnnotation, s.now.UTC().Format(time.RFC3339))
 		})}

@@ -54,8 +54,11 @@ func DefineMirroring(reader access.Reader) kit.Definition {
 	})
 }
 
-// gateMirroring skips a filesystem that has neither spec.mirroring nor the condition MirroringReady. The
-// condition is stored before the first change in Ceph, and removed only after the last.
+// gateMirroring decides from the object alone whether to look at Ceph. It returns nil to reconcile, or else the plan to use
+// instead.
+//
+// The condition MirroringReady marks a filesystem whose mirroring the operator manages: it is stored before the first change
+// in Ceph, and removed only after the last. A filesystem with neither the condition nor spec.mirroring is skipped.
 func gateMirroring(obj kit.Object) *kit.Plan {
 	filesystem := obj.(*cephv1.CephFilesystem)
 	if cephv1.FindCondition(filesystem.Status.Conditions, names.ConditionMirroringReady) != nil {
@@ -77,23 +80,34 @@ type mirroring struct{ reader access.Reader }
 type mirrorState struct {
 	now time.Time
 	// fs is nil if Ceph has no such filesystem.
-	fs      *fs.Filesystem
-	mirror  fs.Mirror
+	fs *fs.Filesystem
+	// mirror is the filesystem's name, as the type that builds the mirroring commands.
+	mirror fs.Mirror
+
+	// records holds the operator's records of the whole cluster.
 	records record.Keys
-	// record.ID is 0 if the operator has not enabled or adopted mirroring.
-	record, desired mirrorSettings
-	invalid         error
-	modules         mgr.Modules
-	options         []config.Option
-	entities        []auth.Entity
+	// record is what the operator has configured so far. Its ID is 0 if the operator has not enabled or adopted mirroring.
+	record mirrorSettings
+	// desired comes from the spec, and lacks the peers. invalid is the error of a spec that cannot be parsed.
+	desired mirrorSettings
+	invalid error
+
+	// These are the cluster's mgr modules, configuration options and users.
+	modules  mgr.Modules
+	options  []config.Option
+	entities []auth.Entity
 
 	peerState
-	// moduleErr is why the remaining fields are unknown.
-	moduleErr   error
+
+	// The remaining fields come from readModules, and are incomplete if moduleErr is set.
+	moduleErr error
+	// directories and schedules are those that Ceph has, whoever added them.
 	directories []string
 	schedules   []fs.ScheduleStatus
-	daemons     []cephv1.FilesystemMirroringInfo
-	progress    fs.Progress
+	// daemons are the mirror daemons that serve this filesystem.
+	daemons []cephv1.FilesystemMirroringInfo
+	// progress is keyed by peer UUID and then by directory.
+	progress fs.Progress
 }
 
 func (*mirroring) New() *cephv1.CephFilesystem { return &cephv1.CephFilesystem{} }
@@ -159,8 +173,10 @@ func (s *mirrorState) readModules(ctx context.Context, filesystem *cephv1.CephFi
 	if !s.modules.On(fs.ScheduleModule) {
 		return nil
 	}
+
+	// Schedules are queried by directory: for the directories in the status, and for the schedules in the spec or the record.
 	dirs := sets.New(s.shownDirectories()...)
-	for _, schedule := range s.desired.with(s.record).Schedules {
+	for _, schedule := range s.desired.union(s.record).Schedules {
 		dirs.Insert(schedule.Path)
 	}
 	for _, dir := range sets.List(dirs) {
@@ -211,14 +227,14 @@ func (*mirroring) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluster
 		return kit.Plan{Err: observed.invalid}
 	case hasSchedulesOrRetention && !version.Has(release.ScheduleUnits):
 		return kit.Plan{Wait: kit.NeedsCeph("spec.mirroring: a snapshot schedule or retention", "18.2.5")}
-	case !mirrored(filesystem) && observed.record.ID == 0:
+	case !mirrored(filesystem) && observed.record.ID == 0: // disabling is complete, or nothing was ever enabled
 		return clearMirrorStatus(filesystem)
 	case observed.fs == nil || observed.fs.MDSMap.NeverServed():
 		return kit.Plan{Wait: waiting(ReasonNotFound, "filesystem %s is not running yet", filesystem.Name)}
 	}
 
 	needed := []string{fs.MirrorModule}
-	if len(observed.desired.with(observed.record).Schedules) > 0 {
+	if len(observed.desired.union(observed.record).Schedules) > 0 {
 		needed = append(needed, fs.ScheduleModule)
 	}
 	if modules := child.RequireModules(cluster.Object, observed.modules, needed...); modules.Wait != nil {
@@ -229,6 +245,7 @@ func (*mirroring) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluster
 	case observed.moduleErr != nil:
 		return kit.Plan{Wait: child.ModuleFailed(observed.moduleErr)}
 	case mirrored(filesystem) && observed.fs.Mirror == nil:
+		// The record is saved first, so that removing spec.mirroring after a crash still disables mirroring.
 		observed.record.ID = observed.fs.ID
 		save := mirrorRecord.Of(filesystem.Name).Update(observed.records, observed.record)
 		return kit.Plan{Do: append(save, observed.mirror.Enable()), Wait: waiting(ReasonConfiguring, "enabling mirroring")}
@@ -236,7 +253,8 @@ func (*mirroring) Plan(filesystem *cephv1.CephFilesystem, cluster access.Cluster
 		return kit.Join(observed.planToken(filesystem, cluster), observed.planChanges(filesystem), observed.planMirrorStatus(filesystem))
 	}
 
-	// The copies are no longer updated, however long the rest takes.
+	// Mirroring was turned off in the spec. MirroringHealthy is removed at once, because the copies are no longer updated,
+	// however long the disabling takes.
 	return kit.Join(observed.planDisable(filesystem), kit.Plan{Conditions: []kit.Condition{{Type: names.ConditionMirroringHealthy}}})
 }
 
@@ -252,18 +270,20 @@ func (c *mirroring) Teardown(filesystem *cephv1.CephFilesystem, cluster access.C
 	return c.Plan(filesystem, cluster, observed)
 }
 
-// planChanges applies the difference between the spec and Ceph. A setting is recorded before it is added
-// and until it is removed.
+// planChanges applies the difference between the spec and Ceph.
 func (s *mirrorState) planChanges(filesystem *cephv1.CephFilesystem) kit.Plan {
+	// next is the record after the changes. planRetention and planPeers adjust its retention and its peers.
 	next := s.desired
 	retention := s.planRetention(&next)
 	peers := s.planPeers(filesystem, &next)
 	plan := kit.Join(retention, s.planSchedules(), s.planDirectories(), peers)
 
+	// Only a recorded setting is ever removed. While the changes run, the record therefore has both the old and the new
+	// settings, so that a crash in between loses track of none.
 	if len(plan.Do) == 0 {
 		plan.Do = mirrorRecord.Of(filesystem.Name).Update(s.records, next)
 	} else {
-		plan.Do = append(mirrorRecord.Of(filesystem.Name).Update(s.records, next.with(s.record)), kit.Each(plan.Do))
+		plan.Do = append(mirrorRecord.Of(filesystem.Name).Update(s.records, next.union(s.record)), kit.Each(plan.Do))
 		plan.Do = append(plan.Do, mirrorRecord.Of(filesystem.Name).Save(next))
 	}
 
@@ -296,6 +316,8 @@ func (s *mirrorState) planDisable(filesystem *cephv1.CephFilesystem) kit.Plan {
 	return plan
 }
 
+// planDirectories stops mirroring the recorded directories that the spec has dropped, and adds the missing ones. A directory
+// inside or above a mirrored one is a conflict.
 func (s *mirrorState) planDirectories() (plan kit.Plan) {
 	for _, dir := range s.record.Directories {
 		if slices.Contains(s.directories, dir) && !slices.Contains(s.desired.Directories, dir) {
@@ -304,16 +326,17 @@ func (s *mirrorState) planDirectories() (plan kit.Plan) {
 	}
 
 	for i, dir := range s.desired.Directories {
-		j := slices.IndexFunc(s.directories, func(have string) bool { return fs.Nested(have, dir) })
-		if j < 0 {
+		overlapping := slices.IndexFunc(s.directories, func(have string) bool { return fs.Nested(have, dir) })
+		if overlapping < 0 {
 			plan.Do = append(plan.Do, s.mirror.AddDirectory(dir))
 		} else if !slices.Contains(s.directories, dir) {
-			plan.Await(child.Conflict(fmt.Sprintf("spec.mirroring.directories[%d]", i), "%s overlaps the mirrored directory %s", dir, s.directories[j]).Wait)
+			plan.Await(child.Conflict(fmt.Sprintf("spec.mirroring.directories[%d]", i), "%s overlaps the mirrored directory %s", dir, s.directories[overlapping]).Wait)
 		}
 	}
 	return plan
 }
 
+// planSchedules removes the recorded snapshot schedules that the spec has dropped, and adds the missing ones.
 func (s *mirrorState) planSchedules() (plan kit.Plan) {
 	for _, have := range s.schedules {
 		matches := func(schedule fs.Schedule) bool { return schedule.Matches(have.Schedule) }
@@ -322,6 +345,7 @@ func (s *mirrorState) planSchedules() (plan kit.Plan) {
 		}
 	}
 
+	// Ceph accepts an interval in minutes only after an option has been set.
 	minutesAllowed := slices.ContainsFunc(s.options, func(o config.Option) bool { return o.Name == fs.MinutesOption })
 	for i, want := range s.desired.Schedules {
 		field := fmt.Sprintf("spec.mirroring.snapshotSchedules[%d]", i)
@@ -339,9 +363,11 @@ func (s *mirrorState) planSchedules() (plan kit.Plan) {
 	return plan
 }
 
-// planRetention replaces a directory's retention as a whole: between the two commands Ceph then keeps
-// every snapshot, whereas with a part of the retention it would prune too many. It leaves in next only
-// the directories whose retention the operator manages.
+// planRetention plans the snapshot retention of each directory. It leaves in next.Retention only the directories whose
+// retention the operator manages.
+//
+// A retention is replaced as a whole: one reconcile removes the old one, and the next adds the new one. In between, Ceph keeps
+// every snapshot, whereas with a part of the retention it would prune too many.
 func (s *mirrorState) planRetention(next *mirrorSettings) (plan kit.Plan) {
 	if s.desired.invalidRetention != nil { // reported in SettingsIgnored
 		next.Retention = s.record.Retention
@@ -354,20 +380,20 @@ func (s *mirrorState) planRetention(next *mirrorSettings) (plan kit.Plan) {
 	}
 
 	next.Retention = maps.Clone(next.Retention)
-	for _, dir := range slices.Sorted(maps.Keys(s.desired.with(s.record).Retention)) {
+	for _, dir := range slices.Sorted(maps.Keys(s.desired.union(s.record).Retention)) {
 		have, scheduled := current[dir]
 		want := s.desired.Retention[dir]
-		ours := s.record.Retention[dir] != nil
+		recorded := s.record.Retention[dir] != nil
 		switch {
-		case !scheduled && !ours:
+		case !scheduled && !recorded: // Ceph keeps a retention only with a schedule, so there is nothing to manage yet
 			delete(next.Retention, dir)
 		case !scheduled || maps.Equal(have, want):
 			continue
-		case len(have) == 0:
+		case len(have) == 0: // there is none yet, or the old one has just been removed
 			plan.Do = append(plan.Do, want.Add(string(s.mirror), dir))
-		case ours:
+		case recorded: // the spec has changed or dropped it
 			plan.Do = append(plan.Do, have.Remove(string(s.mirror), dir))
-		default:
+		default: // another retention was set by hand
 			delete(next.Retention, dir)
 			plan.Await(child.Conflict("spec.mirroring.snapshotRetention",
 				"%s has the retention %s, which was set by hand; put that in the spec before changing it",

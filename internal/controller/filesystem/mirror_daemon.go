@@ -33,7 +33,7 @@ func DefineMirrorDaemon(r access.Reader) kit.Definition {
 type mirrorDaemon struct{ reader access.Reader }
 
 type mirrorDaemonState struct {
-	// rival is the CephFilesystemMirror that runs the daemon instead.
+	// rival names an older CephFilesystemMirror, if there is one. A cluster has only one daemon, which the oldest object runs.
 	rival  string
 	daemon daemons.State
 }
@@ -69,6 +69,7 @@ func mirrorUser(id string) cephx.User {
 	}}
 }
 
+// mirrorDeployment builds the Deployment of cephfs-mirror, with a sidecar that stores the daemon's progress for the status.
 func mirrorDeployment(mirror *cephv1.CephFilesystemMirror, cluster access.Cluster, id, keyVersion string) *appsv1.Deployment {
 	deployment := daemons.Mirror(cluster,
 		podspec.Daemon{Type: names.CephFSMirror, ID: id, Name: "rook-ceph-" + id, KeyringVersion: keyVersion, PartOf: names.LabelValue(mirror.Name)},
@@ -81,7 +82,7 @@ func mirrorDeployment(mirror *cephv1.CephFilesystemMirror, cluster access.Cluste
 	sidecar.Name = "progress"
 	sidecar.Env = podspec.MonEnv()
 	sidecar.Args = []string{"mirror-progress", id, "--", "--mon-host=$(ROOK_CEPH_MON_HOST)", "--keyring=/etc/ceph/keyring-store/keyring"}
-	// It keeps the daemon's limits, which a ResourceQuota may require, and reserves little.
+	// The sidecar keeps the daemon's limits, which a ResourceQuota may require, but requests little.
 	sidecar.Resources.Requests = corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("5m"), corev1.ResourceMemory: resource.MustParse("32Mi")}
 	pod.Containers = append(pod.Containers, *sidecar)
 	return deployment

@@ -12,7 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
-// checkDaemonHint warns before it repairs. A peer revokes its token on purpose when it takes over from this site.
+// checkDaemonHint is the remedy for a copy that does not advance. It warns against simply renewing a revoked token, because a
+// peer revokes its token on purpose when it takes over from this site.
 const checkDaemonHint = "read the log of Deployment " + mirrorApp + "; if the peer has revoked its token, first make sure that it has not taken over, " +
 	"because mirroring overwrites the peer's directories with this site's: docs/guides/file-mirroring.md#what-can-go-wrong"
 
@@ -21,10 +22,12 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 	peers := peersOf(s.fs)
 	switch {
 	case len(peers) == 0 && len(s.directories) == 0:
-		return kit.Condition{Type: names.ConditionMirroringHealthy} // it only receives, and only the sender knows the age of the copies
+		// The filesystem only receives, and only the sender knows the age of the copies. The condition is removed.
+		return kit.Condition{Type: names.ConditionMirroringHealthy}
 	case checkDisabled:
 		return copies.CheckDisabled()
 	case s.syncBlocker() != nil, len(peers) == 0 && len(s.declared) > 0:
+		// Nothing can be sent, or the declared peer has not been added yet. MirroringReady says why.
 		return copies.NotChecked(kit.SeeCondition(names.ConditionMirroringReady))
 	}
 
@@ -55,20 +58,22 @@ func (s *mirrorState) healthCondition(checkDisabled bool) kit.Condition {
 
 // directoryProblem returns why a peer does not protect a directory, or nil. schedules are the directory's active ones.
 func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.DirectoryProgress, schedules []fs.ScheduleStatus) *copies.Problem {
+	// The age of the copy is judged against the shortest interval among the schedules.
 	replica := copies.Copy{AsOf: progress.LastSynced.Time(), Advancing: progress.State == "syncing"}
-	var newest time.Time
+	var newestSnapshot time.Time
 	for _, schedule := range schedules {
 		if replica.Interval == 0 || schedule.Period() < replica.Interval {
 			replica.Interval = schedule.Period()
 		}
-		if taken, err := time.Parse(fs.ScheduleTime, schedule.Last); err == nil && taken.After(newest) {
-			newest = taken
+		if taken, err := time.Parse(fs.ScheduleTime, schedule.Last); err == nil && taken.After(newestSnapshot) {
+			newestSnapshot = taken
 		}
 	}
 
 	// If a copy of the newest snapshot would be too old as well, the fault is the schedule's and not the daemon's.
-	scheduleWorks := copies.Copy{Interval: replica.Interval, AsOf: newest}.Judge(s.now) == copies.ReasonCurrent
+	scheduleWorks := copies.Copy{Interval: replica.Interval, AsOf: newestSnapshot}.Judge(s.now) == copies.ReasonCurrent
 
+	// Each message is followed by the names of the directories that have the problem, so some end in "for" or "of".
 	problem := &copies.Problem{Name: dir, Reason: replica.Judge(s.now), Hint: checkDaemonHint}
 	switch {
 	case problem.Reason == copies.ReasonCurrent:
@@ -82,14 +87,14 @@ func (s *mirrorState) directoryProblem(dir string, peer fs.Peer, progress fs.Dir
 		problem.Message = "not protected until the first copy at peer " + peer.String() + " is complete"
 		problem.Hint = ""
 
-	case problem.Reason == copies.ReasonNeverCopied && newest.IsZero():
+	case problem.Reason == copies.ReasonNeverCopied && newestSnapshot.IsZero():
 		problem.Message = "nothing is copied before the first snapshot of"
 		problem.Hint = "wait for the schedule, or take a snapshot now with mkdir DIRECTORY/.snap/first in a mount of the filesystem"
 
 	case problem.Reason == copies.ReasonNeverCopied:
 		problem.Message = "the mirror daemon reports no complete copy at peer " + peer.String() + " of"
 
-	default:
+	default: // copies.ReasonBehind
 		problem.Message = "the copy at peer " + peer.String() + " is older than its schedule promises"
 		problem.Name += " (of " + replica.AsOf.UTC().Format(time.RFC3339) + ")"
 		if !scheduleWorks {

@@ -15,9 +15,14 @@ import (
 
 func TestDirectoriesAreJudgedByAge(t *testing.T) {
 	now := kittest.Epoch()
+
+	// hourly returns an hourly schedule that took its last snapshot lastAgo.
 	hourly := func(lastAgo time.Duration) []fs.ScheduleStatus {
 		return []fs.ScheduleStatus{{Schedule: fs.Schedule{Interval: "1h"}, Last: now.Add(-lastAgo).Format(fs.ScheduleTime)}}
 	}
+
+	// scheduled and manual return the progress after the copy of a snapshot. Only a scheduled snapshot has its time in its
+	// name.
 	scheduled := func(ago time.Duration) fs.DirectoryProgress {
 		return fs.DirectoryProgress{State: "idle", LastSynced: fs.SyncedSnapshot{Name: now.Add(-ago).Format(fs.ScheduledName), Seen: now}}
 	}
@@ -27,8 +32,10 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 	const day = 24 * time.Hour
 
 	for name, c := range map[string]struct {
-		progress     fs.DirectoryProgress
-		schedules    []fs.ScheduleStatus
+		progress  fs.DirectoryProgress
+		schedules []fs.ScheduleStatus
+
+		// reason is that of the expected problem, or "" for none. hint is a part of its remedy.
 		reason, hint string
 	}{
 		"a recent copy":            {progress: scheduled(time.Hour), schedules: hourly(0)},
@@ -56,19 +63,34 @@ func TestDirectoriesAreJudgedByAge(t *testing.T) {
 	}
 }
 
+// A copy that is too old shows in MirroringHealthy alone: MirroringReady and Ready stay true.
 func TestOldCopyLeavesTheFilesystemReady(t *testing.T) {
-	f := myfs(mirrors("/a", "1h", "24h"))
+	cephFS := myfs(mirrors("/a", "1h", "24h"))
 	copied := func(ago time.Duration) kittest.Act {
 		name := kittest.Epoch().Add(-ago).Format(fs.ScheduledName)
 		return putObject(fs.ProgressObject("myfs-metadata"), `{"uuid-b":{"/a":{"state":"idle","last_synced_snap":{"name":"`+name+`"}}}}`)
 	}
 	healthIs := func(reason string, words ...string) kittest.Act {
-		return childtest.Expect(f, names.ConditionMirroringHealthy, reason, words...)
+		return childtest.Expect(cephFS, names.ConditionMirroringHealthy, reason, words...)
 	}
 
-	play(t, childtest.Create(secretOf("b", token("b", listen(t, true)))), childtest.Create(f), daemonRuns(), healthIs(ReasonNoPeer, "/a"),
-		childtest.Edit(f, mirrors("/a", "1h", "24h", "b")), copied(0), healthIs(copies.ReasonCurrent),
-		copied(3*time.Hour), healthIs(copies.ReasonBehind, "backup@b", "/a"), mirroringIs(kit.ReasonSucceeded), ready(f), childtest.Steady(),
-		childtest.Edit(f, func(f *filesystem) { f.Spec.StatusCheck.Mirror.Disabled = true }), healthIs(copies.ReasonNotChecked),
+	play(t,
+		childtest.Create(secretOf("b", token("b", reachableMon(t)))),
+		childtest.Create(cephFS),
+		daemonRuns(),
+		healthIs(ReasonNoPeer, "/a"),
+
+		childtest.Edit(cephFS, mirrors("/a", "1h", "24h", "b")),
+		copied(0),
+		healthIs(copies.ReasonCurrent),
+
+		copied(3*time.Hour),
+		healthIs(copies.ReasonBehind, "backup@b", "/a"),
+		mirroringIs(kit.ReasonSucceeded),
+		ready(cephFS),
+		childtest.Steady(),
+
+		childtest.Edit(cephFS, func(f *filesystem) { f.Spec.StatusCheck.Mirror.Disabled = true }),
+		healthIs(copies.ReasonNotChecked),
 	)
 }

@@ -25,12 +25,18 @@ import (
 	"github.com/castellan-storage/castellan/internal/podspec"
 )
 
+// A peer is a filesystem in another cluster that receives this one's snapshots. A token holds the mon addresses and the key
+// with which one cluster connects to another. This file publishes this filesystem's token, and adds and removes the peers
+// whose tokens are listed in the spec.
+
+// tokenApp is the app label of the Secret with a filesystem's own token, and the prefix of its name.
 const tokenApp = "fs-peer-token"
 
-// repairingHint explains Ceph's refusal to give a filesystem a second source, which may protect the last copy.
-const repairingHint = "the attribute ceph.mirror.info on the peer's root directory keeps another source from deleting the peer's snapshots, " +
+// secondSourceHint explains Ceph's refusal to give a filesystem a second source, which may protect the last copy.
+const secondSourceHint = "the attribute ceph.mirror.info on the peer's root directory keeps another source from deleting the peer's snapshots, " +
 	"which may be the last copy; copy them out of the mirrored directories before you remove it"
 
+// tokenSecret returns an empty Secret with the name of the one that publishes the filesystem's own token.
 func tokenSecret(f *cephv1.CephFilesystem) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: f.Namespace, Name: tokenApp + "-" + f.Name}}
 }
@@ -44,12 +50,15 @@ func tokenUser(f *cephv1.CephFilesystem) cephx.User {
 
 // peerState is the observed state of the peers and of the filesystem's own token.
 type peerState struct {
+	// fsid is that of this cluster.
 	fsid string
-	// published is the token in the filesystem's Secret, if any.
+	// published is the token in the filesystem's own Secret, if any.
 	published fs.Token
-	declared  []declaredPeer
-	// connections are keyed by peer UUID, and unreachable by mon addresses.
+	// declared are the peers in the spec.
+	declared []declaredPeer
+	// connections holds the credentials that Ceph stores for each peer, by peer UUID.
 	connections map[string]fs.Token
+	// unreachable is keyed by a token's MonHost, and true if none of those mons accepts connections.
 	unreachable map[string]bool
 }
 
@@ -81,11 +90,12 @@ func peerNames(f *fs.Filesystem) (names []string) {
 	return names
 }
 
+// readToken reads the token in a Secret. A missing or malformed token is no error, but the result's problem.
 func readToken(ctx context.Context, from client.Reader, namespace, name string) (declaredPeer, error) {
 	var peer declaredPeer
 	peer.secret = name
 	if len(validation.IsDNS1123Subdomain(name)) > 0 {
-		peer.problem = "is not the name of a Secret" // it may be the token itself
+		peer.problem = "is not the name of a Secret" // the name is not quoted, because the user may have pasted the token itself
 		return peer, nil
 	}
 
@@ -106,6 +116,7 @@ func readToken(ctx context.Context, from client.Reader, namespace, name string) 
 	return peer, nil
 }
 
+// observePeers fills observed.peerState.
 func (c *mirroring) observePeers(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *mirrorState) error {
 	own, err := readToken(ctx, kube.CacheFirst(c.reader.Cache, c.reader.Live), filesystem.Namespace, tokenSecret(filesystem).Name)
 	if err != nil {
@@ -140,8 +151,9 @@ func (c *mirroring) observePeers(ctx context.Context, filesystem *cephv1.CephFil
 	return nil
 }
 
-// planToken publishes the filesystem's token. The mgr's own would list the mons of the time at which the
-// mgr started. A token of Rook keeps its user, which all filesystems share.
+// planToken publishes the filesystem's token in a Secret. The operator builds the token, because the mgr's would list the mons
+// as they were when the mgr started. If the Secret has a token from Rook, it keeps Rook's user client.mirror, which all
+// filesystems share.
 func (s *mirrorState) planToken(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
 	user := tokenUser(filesystem)
 	i := slices.IndexFunc(s.entities, func(entity auth.Entity) bool {
@@ -171,8 +183,7 @@ func (s *mirrorState) planToken(filesystem *cephv1.CephFilesystem, cluster acces
 	return kit.Plan{Apply: []kit.Object{secret}}
 }
 
-// planPeers plans the peers, and sets those of next. No peer is removed while a declared one is unusable,
-// so that a mistake never ends the mirroring.
+// planPeers adds, updates and removes peers, and sets next.Peers to those that the record is to have.
 func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorSettings) (plan kit.Plan) {
 	uuids := map[fs.Peer]string{}
 	for uuid, peer := range peersOf(s.fs) {
@@ -181,11 +192,11 @@ func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorS
 
 	for i, declared := range s.declared {
 		field := fmt.Sprintf("spec.mirroring.peers.secretNames[%d]", i)
-		uuid := uuids[declared.token.Peer()]
+		uuid := uuids[declared.token.Peer()] // "" if Ceph does not have the peer yet
 		switch {
 		case declared.token.FSID == s.fsid && uuid == "":
 			declared.problem = "Secret " + declared.secret + " holds a token of this cluster"
-		case slices.Contains(next.Peers, declared.token.Peer()):
+		case slices.Contains(next.Peers, declared.token.Peer()): // the spec lists the peer twice
 			continue
 		}
 
@@ -202,6 +213,7 @@ func (s *mirrorState) planPeers(filesystem *cephv1.CephFilesystem, next *mirrorS
 		plan = kit.Join(plan, s.planPeer(field, uuid, declared.token))
 	}
 
+	// No peer is removed while a declared one is unusable, so that a mistake in the spec never ends the mirroring.
 	if plan.Wait != nil {
 		next.Peers = mergeLists(next.Peers, s.record.Peers)
 	}
@@ -219,11 +231,12 @@ func (s *mirrorState) planPeerRemovals(filesystem *cephv1.CephFilesystem, keep [
 			continue
 		}
 
+		// The regular removal connects to the peer. If that is impossible, the peer is removed only from this cluster.
 		connection := s.connections[uuid]
 		if s.unreachable[connection.MonHost] || connection.Key.IsZero() {
 			removals = append(removals, s.mirror.RemoveConnection(uuid),
 				kit.WithEvent{Then: s.mirror.ForgetPeer(uuid), Event: kit.Event{Warning: true, Reason: ReasonPeerUnreachable,
-					Message: fmt.Sprintf("removed the unreachable peer %s, which keeps its copies; %s", peer, repairingHint)}})
+					Message: fmt.Sprintf("removed the unreachable peer %s, which keeps its copies; %s", peer, secondSourceHint)}})
 		} else {
 			removals = append(removals, child.Refusable{
 				Change: s.mirror.RemovePeer(uuid),
@@ -244,7 +257,7 @@ func (s *mirrorState) planPeer(field, uuid string, token fs.Token) (plan kit.Pla
 	case uuid == "" && !s.fs.MDSMap.Serving():
 		plan.Wait = waiting(ReasonMDSNotReady, "%s: the peer is added once all ranks are active", field)
 	case uuid == "":
-		plan.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(token), Hint: "check " + field + "; " + repairingHint}}
+		plan.Do = []kit.Action{child.Refusable{Change: s.mirror.AddPeer(token), Hint: "check " + field + "; " + secondSourceHint}}
 	case stored.MonHost != token.MonHost || !stored.Key.Equal(token.Key):
 		plan.Do = []kit.Action{s.mirror.SetConnection(uuid, token)}
 	}

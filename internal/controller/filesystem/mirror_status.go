@@ -32,6 +32,7 @@ func (s *mirrorState) shownDirectories() []string {
 	return sorted[:min(len(sorted), maxShown)]
 }
 
+// readProgress sets s.daemons and s.progress, unless the spec disables the status check.
 func (s *mirrorState) readProgress(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster) error {
 	if filesystem.Spec.StatusCheck.Mirror.Disabled {
 		return nil
@@ -88,7 +89,7 @@ func (s *mirrorState) planMirrorStatus(filesystem *cephv1.CephFilesystem) kit.Pl
 	return plan
 }
 
-// mirroringStatus returns status.mirroringStatus, which is old if nothing has changed.
+// mirroringStatus returns status.mirroringStatus. If nothing has changed, it returns old, with its timestamps.
 func (s *mirrorState) mirroringStatus(old *cephv1.FilesystemMirroringInfoSpec, now string) *cephv1.FilesystemMirroringInfoSpec {
 	directories := s.directoryStatus()
 	equal := equality.Semantic.DeepEqual
@@ -98,7 +99,7 @@ func (s *mirrorState) mirroringStatus(old *cephv1.FilesystemMirroringInfoSpec, n
 	return &cephv1.FilesystemMirroringInfoSpec{FilesystemMirroringAllInfo: s.daemons, Directories: directories, LastChecked: now, LastChanged: now}
 }
 
-// snapshotScheduleStatus returns status.snapshotScheduleStatus, which is old if nothing has changed.
+// snapshotScheduleStatus returns status.snapshotScheduleStatus. If nothing has changed, it returns old, with its timestamps.
 func (s *mirrorState) snapshotScheduleStatus(old *cephv1.FilesystemSnapshotScheduleStatusSpec, now string) *cephv1.FilesystemSnapshotScheduleStatusSpec {
 	schedules := s.scheduleStatus()
 	if old != nil && equality.Semantic.DeepEqual(old.SnapshotSchedules, schedules) {

@@ -45,6 +45,7 @@ func desiredPools(filesystem *cephv1.CephFilesystem) []pools.Desired {
 	return all
 }
 
+// poolName returns the name of the pool with an ID, or "".
 func (s *state) poolName(id int) string {
 	for name := range s.pools.Pools {
 		if s.pools.Pools[name].ID == id {
@@ -54,6 +55,7 @@ func (s *state) poolName(id int) string {
 	return ""
 }
 
+// attached reports whether p is the filesystem's metadata pool or one of its data pools in Ceph.
 func (s *state) attached(p pool.Detail) bool {
 	return s.fs != nil && (p.ID == s.fs.MDSMap.MetadataPool || slices.Contains(s.fs.MDSMap.DataPools, p.ID))
 }
@@ -64,6 +66,8 @@ func otherUser(filesystem *cephv1.CephFilesystem, detail pool.Detail) string {
 		if app != fs.Application {
 			return "application " + app
 		}
+
+		// Ceph tags a CephFS pool with data=FILESYSTEM or metadata=FILESYSTEM. A pool with neither tag has no other user.
 		if name := cmp.Or(detail.Applications[app]["data"], detail.Applications[app]["metadata"], filesystem.Name); name != filesystem.Name {
 			return "filesystem " + name
 		}
@@ -73,22 +77,22 @@ func otherUser(filesystem *cephv1.CephFilesystem, detail pool.Detail) string {
 
 // validatePools checks what CephFS requires beyond a valid pool.
 func (s *state) validatePools(filesystem *cephv1.CephFilesystem, desired []pools.Desired) error {
-	fields := map[string]string{}
+	definedBy := map[string]string{} // the spec field of each pool name so far
 	for i, want := range desired {
 		have, exists := s.pools.Pool(want.Name)
 		objects, _ := s.pools.Stored(have.ID)
 		mustBeReplicated := i < 2 && s.fs == nil // the metadata pool and the first data pool of a new filesystem
 		taggedForCephFS := len(have.Applications[fs.Application]) > 0
-		mayBeReattached := s.fs != nil && taggedForCephFS
+		mayBeReattached := s.fs != nil && taggedForCephFS // a detached data pool keeps its tag
 
-		if fields[want.Name] != "" {
-			return kit.Terminal(want.Field+".name", "pool %s is already defined by %s", want.Name, fields[want.Name])
+		if definedBy[want.Name] != "" {
+			return kit.Terminal(want.Field+".name", "pool %s is already defined by %s", want.Name, definedBy[want.Name])
 		}
-		fields[want.Name] = want.Field
+		definedBy[want.Name] = want.Field
 
 		switch {
 		case exists && s.attached(have):
-			continue // Ceph has accepted it
+			continue // the remaining cases apply only to a pool that has yet to be attached
 		case mustBeReplicated && want.Spec.IsErasureCoded():
 			return kit.Terminal(want.Field+".erasureCoded",
 				"the metadata pool and the first data pool must be replicated; add an erasure coded pool as a further data pool")
@@ -102,8 +106,8 @@ func (s *state) validatePools(filesystem *cephv1.CephFilesystem, desired []pools
 	return nil
 }
 
-// validateEdit refuses edits that would replace a permanent pool or apply one pool's settings to
-// another.
+// validateEdit refuses edits that would replace the metadata pool or the default (first) data pool, or apply one pool's
+// settings to another. desired is the result of desiredPools.
 func (s *state) validateEdit(filesystem *cephv1.CephFilesystem, desired []pools.Desired) error {
 	if name := s.poolName(s.fs.MDSMap.MetadataPool); name != desired[0].Name {
 		return kit.Terminal("spec.metadataPool.name", "the metadata pool is %s and cannot become %s; check the name and spec.preservePoolNames",
@@ -118,7 +122,9 @@ func (s *state) validateEdit(filesystem *cephv1.CephFilesystem, desired []pools.
 		return kit.Terminal("spec.dataPools", "the default data pool %s cannot be removed or renamed; check the names and spec.preservePoolNames", name)
 	}
 
-	// An entry without a name is named after its position, so moving it would apply its settings to another pool.
+	// An entry without a name is named after its position (data0, data1, ...), so moving it would apply its settings to
+	// another pool. An entry has moved if its settings are those recorded for an attached pool that no longer has them in the
+	// spec.
 	for i, want := range desired[1:] {
 		hasName := filesystem.Spec.DataPools[i].Name != ""
 		settingsUnchanged := s.record.DataPools[s.pools.Pools[want.Name].ID] == hashes[want.Name]
@@ -127,19 +133,20 @@ func (s *state) validateEdit(filesystem *cephv1.CephFilesystem, desired []pools.
 		}
 
 		for _, id := range s.fs.MDSMap.DataPools {
-			was := s.poolName(id)
+			attachedName := s.poolName(id)
 			hadTheseSettings := s.record.DataPools[id] == hashes[want.Name]
-			keepsTheseSettings := hashes[was] == hashes[want.Name]
+			keepsTheseSettings := hashes[attachedName] == hashes[want.Name]
 			if hadTheseSettings && !keepsTheseSettings {
 				return kit.Terminal(want.Field+".name",
 					"this entry described pool %s, but its position now makes it %s; name the pools before reordering or removing them",
-					was, want.Name)
+					attachedName, want.Name)
 			}
 		}
 	}
 	return nil
 }
 
+// settingsHash returns a short hash of a pool's settings, without its name.
 func settingsHash(d pools.Desired) string {
 	raw, _ := json.Marshal(d.Spec) // it was decoded from JSON
 	return fmt.Sprintf("%.8x", sha256.Sum256(raw))
@@ -174,9 +181,10 @@ func (s *state) planCreation(filesystem *cephv1.CephFilesystem) kit.Plan {
 	return plan
 }
 
-// planPools updates the pools of an existing filesystem. Pools that were attached by hand are left
-// alone. settled is true if the daemons need no attention.
-func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.Plan {
+// planPools updates the pools of an existing filesystem, attaches the data pools that were added to the spec, and detaches
+// those that were removed from it. Pools that were attached by hand are left alone. Nothing is detached unless daemonsSettled,
+// which means that the daemons need no attention.
+func (s *state) planPools(filesystem *cephv1.CephFilesystem, daemonsSettled bool) kit.Plan {
 	desired := desiredPools(filesystem)
 	if desired == nil {
 		return kit.Plan{Do: s.saveRunning(filesystem, nil)}
@@ -186,11 +194,14 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.P
 	if err := cmp.Or(s.validatePools(filesystem, desired), s.validateEdit(filesystem, desired), plan.Err); err != nil {
 		plan = child.Invalid(err)
 	}
+
+	// Pools are attached and detached only once all of them exist and match the spec.
 	if len(plan.Do) > 0 || plan.Wait != nil {
 		plan.Do = append(s.saveRunning(filesystem, s.record.DataPools), plan.Do...)
 		return plan
 	}
 
+	// managed becomes the record's DataPools.
 	managed := map[int]string{}
 	for _, want := range desired[1:] {
 		have := s.pools.Pools[want.Name]
@@ -199,6 +210,7 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.P
 			continue
 		}
 
+		// A pool that was detached earlier still has its tag, which would make attaching it fail.
 		if have.Applications[fs.Application]["data"] != "" {
 			plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: fs.UntagDataPool(want.Name)})
 		}
@@ -212,7 +224,7 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.P
 		}
 
 		managed[id] = s.record.DataPools[id] // it stays in the record until it is detached
-		if settled {
+		if daemonsSettled {
 			name := s.poolName(id)
 			plan.Do = append(plan.Do, kit.Confirmed{Check: dataPoolUnused(name), Then: kit.WithEvent{
 				Then:  fs.RemoveDataPool(filesystem.Name, name),
@@ -225,7 +237,8 @@ func (s *state) planPools(filesystem *cephv1.CephFilesystem, settled bool) kit.P
 	return plan
 }
 
-// saveRunning records the managed data pools and clears the traces of a deletion.
+// saveRunning writes the record of a filesystem that is in service: it has dataPools, and none of the fields that a deletion
+// sets.
 func (s *state) saveRunning(f *cephv1.CephFilesystem, dataPools map[int]string) []kit.Action {
 	return filesystemRecord.Of(f.Name).Update(s.records, filesystemChanges{ID: s.fs.ID, DataPools: dataPools})
 }
@@ -235,6 +248,7 @@ type dataPoolUnused string
 
 func (p dataPoolUnused) String() string { return "no file uses pool " + string(p) }
 
+// confirmDetach is the check dataPoolUnused. It returns a wait if the pool has consumers or objects, or if a layout names it.
 func (c *controller) confirmDetach(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, name string) (*kit.Wait, error) {
 	users, err := child.Consumers(c.reader, cluster).Find(ctx, consumers.Pool(name))
 	if err != nil {

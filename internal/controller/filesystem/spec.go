@@ -74,7 +74,7 @@ func MDSDeployment(cluster podspec.Cluster, filesystem *cephv1.CephFilesystem, i
 
 	pod := corev1.PodSpec{
 		InitContainers: []corev1.Container{podspec.CopyBin(cluster)},
-		Containers:     []corev1.Container{container(cluster, daemon, filesystem, user)},
+		Containers:     []corev1.Container{mdsContainer(cluster, daemon, filesystem, user)},
 		Volumes:        podspec.Volumes(cluster, daemon),
 	}
 	podspec.Place(&pod, user.Placement)
@@ -86,14 +86,16 @@ func MDSDeployment(cluster podspec.Cluster, filesystem *cephv1.CephFilesystem, i
 	return deployment
 }
 
-func container(cluster podspec.Cluster, daemon podspec.Daemon, filesystem *cephv1.CephFilesystem, user podspec.User) corev1.Container {
+func mdsContainer(cluster podspec.Cluster, daemon podspec.Daemon, filesystem *cephv1.CephFilesystem, user podspec.User) corev1.Container {
 	mds := &filesystem.Spec.MetadataServer
 	argv := append([]string{podspec.Bin, "mds", "start", daemon.ID, "--", "ceph-mds"}, podspec.Flags(cluster, daemon)...)
-	// An fsync that a failover interrupted returns only at the successor's next tick, by default after up to 5 s.
+	// The tick interval is shortened because an fsync that a failover interrupted returns only at the new MDS's next tick, by
+	// default after up to 5 s.
 	argv = append(argv, "--foreground", joinFlag(filesystem), "--default-mds-tick-interval=0.5")
 	argv = append(argv, podspec.AddressFlags(cluster, daemon)...)
 	if limit := mds.CacheMemoryLimit(); limit > 0 {
-		// A default yields to any value set in Ceph, and changes together with the pod's limit.
+		// As a default, the cache limit yields to any value set in Ceph. As an argument, it changes together with the pod's
+		// memory.
 		argv = append(argv, fmt.Sprintf("--default-mds-cache-memory-limit=%d", limit))
 	}
 	command, args := podspec.ChownCommand(daemon, argv...)

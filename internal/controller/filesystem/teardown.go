@@ -21,6 +21,9 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/consumers"
 )
 
+// This file deletes a CephFilesystem. The steps are: find what blocks the deletion, stop the filesystem, remove it from Ceph,
+// and delete its daemons, its pools and its records. A preserved filesystem keeps its data and its pools.
+
 const hintPreserve = "set spec.preserveFilesystemOnDelete to keep the data in Ceph"
 
 // fileObject matches the names of the RADOS objects of files: "<inode>.<block>".
@@ -121,7 +124,7 @@ func (c *controller) deletionBlocker(ctx context.Context, filesystem *cephv1.Cep
 	return report.Wait
 }
 
-// deletionHint says what to do about the blockers of a deletion, among which are users.
+// deletionHint returns the remedy for a blocked deletion. users are the consumers among the blockers.
 func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
 	// The CSI driver deletes the files of a deleted PVC, whether or not the filesystem is preserved.
 	hasPVCs := slices.ContainsFunc(users, func(c consumers.Consumer) bool { return c.Kind == "PVC" })
@@ -138,7 +141,7 @@ func deletionHint(f *cephv1.CephFilesystem, users consumers.List) string {
 	return hintPreserve + ", or delete them"
 }
 
-// findClients finds the mounts that would hang without the daemons.
+// findClients adds to found the clients that have the filesystem mounted, which would hang without the daemons.
 func findClients(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, mdsMap fs.MDSMap, found *kit.Blockers) error {
 	stopped := mdsMap.Offline() && len(mdsMap.Up) == 0
 	switch {
@@ -155,8 +158,8 @@ func findClients(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster
 	return err
 }
 
-// subvolumeBlockers returns subvolumes as blockers of a deletion. Those of volumes are named by UUIDs, so they are only
-// counted while the message has PVCs to name.
+// subvolumeBlockers returns subvolumes as blockers of a deletion. The subvolumes of PVCs have UUIDs for names, which tell the
+// user nothing, so they are only counted if the message names PVCs as well.
 func subvolumeBlockers(subvolumes []string, users consumers.List) (blockers kit.Blockers) {
 	if len(subvolumes) > 0 && users.HasPVC() {
 		return kit.Blockers{fmt.Sprintf("%d subvolume(s)", len(subvolumes))}
@@ -195,7 +198,8 @@ func findData(
 	return findObjects(ctx, filesystem, cluster, found, fileObject.MatchString)
 }
 
-// findObjects finds what was stored in the data pools directly.
+// findObjects adds to found each data pool that holds a RADOS object whose name skip does not match. Such an object was stored
+// in the pool directly, for example by RBD.
 func findObjects(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, found *kit.Blockers, skip func(string) bool) error {
 	for _, name := range filesystem.DataPoolNames() {
 		objects, err := cluster.Objects.ListObjects(ctx, name, 1, skip)
@@ -256,7 +260,7 @@ func (s *state) planWhileBlocked(filesystem *cephv1.CephFilesystem, cluster acce
 	plan := s.planDaemons(filesystem, cluster)
 	if plan.Wait != nil {
 		plan.Wait = new(*plan.Wait)
-		plan.Wait.For = max(plan.Wait.For, pollWaiting) // every reconcile mounts the filesystem
+		plan.Wait.For = max(plan.Wait.For, pollWaiting) // poll no faster, because every check for blockers mounts the filesystem
 	}
 
 	// A filesystem that is online can get new files, so the record must no longer say that it is stopped or was found empty.
@@ -317,8 +321,9 @@ func (s *state) deletePools(filesystem *cephv1.CephFilesystem) (do []kit.Action)
 // poolDisposable is the check that a pool is still the same one, has no consumers and, unless its
 // filesystem was found empty, no objects. Ceph itself refuses to delete a pool of an existing filesystem.
 type poolDisposable struct {
-	Name    string
-	ID      int
+	Name string
+	ID   int
+	// Emptied means that the filesystem was found empty before its removal, so the pool's remaining objects may be deleted.
 	Emptied bool
 }
 

@@ -28,7 +28,10 @@ import (
 // An update never restarts a daemon that holds a rank. The rollout restarts the standbys; each rank
 // then fails over once to an updated standby, which turns its old holder into a standby.
 
+// observeRollout observes the progress of an update. If a rank must move and there is no standby to take it, it adds a
+// temporary daemon to observed.IDs.
 func (c *controller) observeRollout(ctx context.Context, filesystem *cephv1.CephFilesystem, cluster access.Cluster, observed *state) error {
+	// The daemons are ordered so that the spares are updated first.
 	spares, holders := observed.byRole()
 	observed.IDs = slices.Concat(spares, holders)
 	observed.Note = observed.describeUpdate
@@ -51,8 +54,8 @@ func (c *controller) observeRollout(ctx context.Context, filesystem *cephv1.Ceph
 	return observed.ObserveRollout(ctx, c.reader, cluster)
 }
 
-// observeNFS looks for an NFS server that a rollout is restarting. A rank that failed over now would wait for
-// that server's session: see awaitMDSs in package nfs.
+// observeNFS sets observed.restartingNFS if a rollout is restarting an NFS server. A rank that failed over now would stay
+// inactive while it waits for that server, a CephFS client, to reconnect. awaitMDSs in package nfs covers the opposite order.
 func (c *controller) observeNFS(ctx context.Context, filesystem *cephv1.CephFilesystem, observed *state) error {
 	if len(observed.dueForRestart) == 0 {
 		return nil
@@ -65,7 +68,7 @@ func (c *controller) observeNFS(ctx context.Context, filesystem *cephv1.CephFile
 
 	for i := range list.Items {
 		server := &list.Items[i]
-		// A server that stays down loses its session after five minutes.
+		// A server that stays down loses its session after five minutes, and no longer delays a failover then.
 		stopped, _ := time.Parse(time.RFC3339, server.Annotations[names.RolloutStoppedAnnotation])
 		if !kube.RolledOut(server) && observed.now.Sub(stopped).Abs() < rollout.StuckAfter {
 			observed.restartingNFS = server.Name
@@ -82,10 +85,10 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 		return err
 	}
 
-	lines, err := fs.New(cluster.Ceph).Versions(ctx)
+	versionOfDaemon, err := fs.New(cluster.Ceph).Versions(ctx)
 	for id, deployment := range s.Deployments {
 		s.hasOtherVersion = s.hasOtherVersion || !rollout.VersionOf(deployment).Same(accepted)
-		running, parseErr := release.Parse(lines[id])
+		running, parseErr := release.Parse(versionOfDaemon[id])
 		if parseErr == nil && s.mds[id].Up() {
 			s.hasOtherVersion = s.hasOtherVersion || !running.Same(accepted)
 			s.runsAcceptedVersion = s.runsAcceptedVersion || running.Same(accepted)
@@ -94,8 +97,9 @@ func (s *state) readVersions(ctx context.Context, cluster access.Cluster) error 
 	return err
 }
 
-// mayReplaceDaemons reports whether the ranks allow an update. Ranks and their standby-replay daemons must not run
-// different Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/).
+// mayReplaceDaemons reports whether daemons may be restarted with the ranks as they are. Ranks and their standby-replay
+// daemons must not run different Ceph versions (https://docs.ceph.com/en/latest/cephfs/upgrading/), so a change of the version
+// needs a filesystem that is offline, or has one rank and no standby-replay.
 func (s *state) mayReplaceDaemons() bool {
 	m := s.fs.MDSMap
 	singleRankWithoutReplay := m.MaxMDS == 1 && len(m.In) <= 1 && !m.StandbyReplay()
@@ -110,6 +114,7 @@ func (s *state) describeUpdate() string {
 	return "each rank fails over once, to an updated standby"
 }
 
+// mayStop returns nil if the daemon may be restarted now, and otherwise the reason to wait.
 func (s *state) mayStop(id string) *kit.Wait {
 	mdsMap := s.fs.MDSMap
 	daemon := s.mds[id]
@@ -126,41 +131,46 @@ func (s *state) mayStop(id string) *kit.Wait {
 
 // planUpdate plans the ranks and the next removal, restart or failover.
 func (s *state) planUpdate(filesystem *cephv1.CephFilesystem, cluster access.Cluster) kit.Plan {
-	step := s.Rollout.Plan()
-	mds := &filesystem.Spec.MetadataServer
-	ranks := int(mds.ActiveCount)
-	replay := mds.ActiveStandby
+	rolloutStep := s.Rollout.Plan()
+	server := &filesystem.Spec.MetadataServer
+	ranks := int(server.ActiveCount)
+	replay := server.ActiveStandby
 
-	// While the Ceph version changes, the filesystem has one rank and no standby-replay: see mayReplaceDaemons.
-	rolloutActive := step.Upgrading || step.InFlight || len(s.dueForRestart) > 0
-	waitingHalfway := s.runsAcceptedVersion && step.Wait != nil
-	changingVersion := s.hasOtherVersion && (rolloutActive || waitingHalfway)
+	// While the Ceph version changes, the filesystem has one rank and no standby-replay, so that no two versions work
+	// together. A rollout that waits before any daemon has the new version, for example a paused one, leaves the ranks alone.
+	rolloutActive := rolloutStep.Upgrading || rolloutStep.InFlight || len(s.dueForRestart) > 0
+	stalledMidUpgrade := s.runsAcceptedVersion && rolloutStep.Wait != nil
+	changingVersion := s.hasOtherVersion && (rolloutActive || stalledMidUpgrade)
 	if changingVersion {
 		ranks = 1
 		replay = false
 	}
 
 	force := cluster.Object.Spec.SkipUpgradeChecks || cluster.Object.Spec.ContinueUpgradeAfterChecksEvenIfNotHealthy
-	plan := kit.Plan{Wait: step.Wait}
+	plan := kit.Plan{Wait: rolloutStep.Wait}
 	plan.Await(s.notReady(filesystem, ranks))
 
+	// retiring is the daemon whose pod stops next, if any.
 	var retiring string
-	if len(step.Restart) > 0 {
-		retiring = strings.TrimPrefix(step.Restart[0], "mds.")
+	if len(rolloutStep.Restart) > 0 {
+		retiring = strings.TrimPrefix(rolloutStep.Restart[0], "mds.")
 	}
 
-	// A standby may be about to receive a rank, so none stops while ranks are being added.
+	// While ranks are being added, the retiring daemon may be about to receive one, so its restart is dropped from this step.
 	mdsMap := s.fs.MDSMap
 	standbyHasFreeRank := mdsMap.Serving() && len(mdsMap.In) < mdsMap.MaxMDS && s.mds[retiring].State == fs.Standby
 	ranksAreGrowing := ranks > mdsMap.MaxMDS || standbyHasFreeRank
 	if s.mds[retiring].Up() && !mdsMap.Offline() && ranksAreGrowing {
-		step.Apply = slices.DeleteFunc(step.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
+		rolloutStep.Apply = slices.DeleteFunc(rolloutStep.Apply, func(o kit.Object) bool { return o.GetName() == mdsName(retiring) })
 	}
 
-	if len(s.Deployments)+len(step.Apply) > 0 { // each setting takes a second, in which the first pods can start
+	if len(s.Deployments)+len(rolloutStep.Apply) > 0 {
+		// The settings wait for the first Deployments: each takes a second, in which the pods can start.
 		plan.Do = s.planRanks(filesystem, ranks, replay, force)
 	}
 
+	// Removing a surplus daemon takes precedence over a restart. Before either, Rook's cache limit for that daemon is removed
+	// in a reconcile of its own, because only the old Deployment shows that the limit is Rook's.
 	surplus := s.nextSurplusDaemon(filesystem)
 	retiring = cmp.Or(surplus, retiring)
 	if retiring != "" {
@@ -175,15 +185,16 @@ func (s *state) planUpdate(filesystem *cephv1.CephFilesystem, cluster access.Clu
 		plan.Await(waiting(ReasonMDSNotReady, "removing mds.%s", surplus))
 		return plan
 	}
-	plan.Apply = step.Apply
+	plan.Apply = rolloutStep.Apply
 
+	// A failover comes last: only when no other change is planned and no daemon is restarting.
 	holder, canFailOver := s.nextFailover(filesystem)
 	if !canFailOver {
 		return plan
 	}
 	if s.restartingNFS != "" {
 		plan.Wait = waiting(rollout.ReasonOrder, "rank %d fails over once the NFS server %s is back", holder.Rank, s.restartingNFS)
-	} else if len(plan.Do) == 0 && !step.InFlight {
+	} else if len(plan.Do) == 0 && !rolloutStep.InFlight {
 		plan.Do = append(plan.Do, kit.Confirmed{Check: sameMap(s.fsmap.Epoch), Then: kit.WithEvent{
 			Then:  withHealthWarningHint(fs.FailMDS(holder, force)),
 			Event: kit.Event{Reason: ReasonFailover, Message: fmt.Sprintf("rank %d moves from mds.%s to an updated standby", holder.Rank, holder.Name)},
@@ -192,6 +203,8 @@ func (s *state) planUpdate(filesystem *cephv1.CephFilesystem, cluster access.Clu
 	return plan
 }
 
+// planRanks sets the filesystem's number of ranks, standby-replay and desired number of standbys in Ceph. ranks and replay
+// differ from the spec during an upgrade. force changes the ranks in spite of health warnings.
 func (s *state) planRanks(filesystem *cephv1.CephFilesystem, ranks int, replay, force bool) (do []kit.Action) {
 	mdsMap := s.fs.MDSMap
 	if mdsMap.Offline() {
@@ -199,8 +212,9 @@ func (s *state) planRanks(filesystem *cephv1.CephFilesystem, ranks int, replay, 
 	}
 
 	if len(s.Deployments) == 0 {
-		// Only with the first daemons, so that users can undo it. The standbys of others may run
-		// another version, and are missed there. Ceph before 18.2.4 lacks the setting.
+		// A standby that is lent to another filesystem may run the wrong version for it, and is missing from its own. The
+		// setting is made only before the first daemons exist, so that users can undo it. Ceph before 18.2.4 lacks it and
+		// answers EINVAL.
 		do = append(do, child.Refusable{Change: fs.Set(filesystem.Name, "refuse_standby_for_another_fs", true), Errno: syscall.EINVAL})
 	}
 
@@ -247,14 +261,16 @@ func (s *state) nextFailover(filesystem *cephv1.CephFilesystem) (fs.MDS, bool) {
 	mdsMap := s.fs.MDSMap
 	spares, _ := s.byRole()
 	spares = slices.DeleteFunc(spares, func(id string) bool { return !s.mds[id].Up() })
-	unfit := func(id string) bool {
+	notUpdated := func(id string) bool {
 		return s.Outdated(id) || s.Deployments[id] == nil || !kube.RolledOut(s.Deployments[id])
 	}
 	ranksSettled := mdsMap.Serving() && !mdsMap.Offline() && len(mdsMap.In) <= mdsMap.MaxMDS
-	if !s.mayReplaceDaemons() || !ranksSettled || slices.ContainsFunc(spares, unfit) {
+	if !s.mayReplaceDaemons() || !ranksSettled || slices.ContainsFunc(spares, notUpdated) {
 		return fs.MDS{}, false
 	}
 
+	// The rank of a daemon moves only if a spare is ready for it. With standby-replay, that is the daemon that follows the
+	// rank.
 	for _, id := range s.dueForRestart {
 		holder := s.mds[id]
 		if !holder.HoldsRank() || holder.FS != filesystem.Name {
