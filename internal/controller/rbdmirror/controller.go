@@ -2,9 +2,13 @@
 // CephBlockPoolRadosNamespaces.
 //
 // Mirroring has its own workers and conditions, so a peer's outage does not affect a pool's readiness.
-// A refused spec.mirroring does affect it: see package child.
+// Only a spec.mirroring that is refused makes the pool not Ready, which package child takes care of.
 // State is read from RADOS objects; the rbd program runs only for changes. The package configures pools,
 // peers and schedules. It never enables, disables, promotes, demotes or resyncs an image.
+//
+// A location is a pool or one of its RADOS namespaces. A site is one of the two Ceph clusters, and the peer is the
+// other site. A location's counterpart is the location at the peer with which it is mirrored, or paired. A token
+// holds the mon addresses and the key with which one site connects to the other.
 package rbdmirror
 
 import (
@@ -92,29 +96,47 @@ func mirroredNamespaces(ctx context.Context, from client.Reader, namespace, pool
 
 // fields gives access to the mirroring fields of both CephBlockPools and CephBlockPoolRadosNamespaces.
 type fields struct {
+	// enabled is true if the spec asks for mirroring.
 	enabled    bool
 	conditions []cephv1.Condition
-	info       **cephv1.MirroringInfoSpec
-	status     **cephv1.MirroringStatusSpec
-	schedules  **cephv1.SnapshotScheduleStatusSpec
+
+	// These point to the fields of the object's status, which are pointers themselves, so that they can be set.
+	info      **cephv1.MirroringInfoSpec
+	status    **cephv1.MirroringStatusSpec
+	schedules **cephv1.SnapshotScheduleStatusSpec
 }
 
 func fieldsOf(obj kit.Object) fields {
 	if p, ok := obj.(*cephv1.CephBlockPool); ok {
-		return fields{p.Spec.Mirroring.Enabled, p.Status.Conditions, &p.Status.MirroringInfo, &p.Status.MirroringStatus, &p.Status.SnapshotScheduleStatus}
+		return fields{
+			enabled:    p.Spec.Mirroring.Enabled,
+			conditions: p.Status.Conditions,
+			info:       &p.Status.MirroringInfo,
+			status:     &p.Status.MirroringStatus,
+			schedules:  &p.Status.SnapshotScheduleStatus,
+		}
 	}
+
 	n := obj.(*radosNamespace)
-	return fields{n.Spec.Mirroring != nil, n.Status.Conditions, &n.Status.MirroringInfo, &n.Status.MirroringStatus, &n.Status.SnapshotScheduleStatus}
+	return fields{
+		enabled:    n.Spec.Mirroring != nil,
+		conditions: n.Status.Conditions,
+		info:       &n.Status.MirroringInfo,
+		status:     &n.Status.MirroringStatus,
+		schedules:  &n.Status.SnapshotScheduleStatus,
+	}
 }
 
+// lastInfo returns status.mirroringInfo as it was last written, or the zero value.
 func (f fields) lastInfo() cephv1.MirroringInfoSpec {
 	return ptr.Deref(*f.info, cephv1.MirroringInfoSpec{})
 }
 
-// managed reports whether an operator has begun to configure mirroring.
+// managed reports whether an operator has begun to configure mirroring, which status.mirroringInfo shows.
 func (f fields) managed() bool { return f.lastInfo().Mode != "" }
 
-// ifMirrored skips objects that never asked for mirroring, so what was set up by hand stays.
+// ifMirrored is the controllers' gate: it returns nil for an object to reconcile. It skips objects that never asked for
+// mirroring, so that mirroring that was set up by hand stays.
 func ifMirrored(obj kit.Object) *kit.Plan {
 	if f := fieldsOf(obj); f.enabled || f.managed() {
 		return nil
@@ -124,26 +146,31 @@ func ifMirrored(obj kit.Object) *kit.Plan {
 
 // target is the desired mirroring of a pool or namespace.
 type target struct {
+	// At is the location, and Level is its scope in Ceph's snapshot schedules. Level.WholePool is true for a CephBlockPool.
 	At    images.Location
 	Level rbd.Level
 	// Pool is the object itself or its pool, and nil if that does not exist.
 	Pool *cephv1.CephBlockPool
-	// Ready is true once the other controller of the object has created it in Ceph.
-	Ready                 bool
+	// Ready is true once the object's main controller, in package block, has created the location in Ceph.
+	Ready bool
+	// Mode is the desired mirroring mode, and RemoteNamespace the RADOS namespace of the counterpart at the peer.
 	Mode, RemoteNamespace string
-	// DesiredRecord lacks the peer, which planPeer decides.
+	// DesiredRecord is the record that follows from the spec. It lacks the peer, which planPeer decides.
 	DesiredRecord managed
 	// Rival is the object that mirrors the same namespace instead, if any.
 	Rival string
 }
 
-// ownsMode is false for an object of the default namespace, whose mode is the pool's.
+// ownsMode reports whether this object sets the location's mirroring mode in Ceph. A CephBlockPoolRadosNamespace for the
+// default namespace does not: that mode is the pool's, so the pool's reconcile sets it.
 func (t target) ownsMode() bool { return t.Level.WholePool || t.At.Namespace != "" }
 
+// secretNames returns the names of the pool's peer Secrets.
 func (t target) secretNames() []string {
 	return ptr.Deref(t.Pool.Spec.Mirroring.Peers, cephv1.MirroringPeerSpec{}).SecretNames
 }
 
+// setMode sets Mode and RemoteNamespace from the spec of n. The defaults are the mode image and the location's own namespace.
 func (t *target) setMode(n *radosNamespace) {
 	t.Mode = cmp.Or(string(n.Spec.Mirroring.Mode), images.ModeImage)
 	t.RemoteNamespace = ptr.Deref(n.Spec.Mirroring.RemoteNamespace, t.At.Namespace)
@@ -166,18 +193,20 @@ func ownerOf(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool
 		return nil, err
 	}
 
+	const holdsName = false // no object has a claim to the namespace other than its age
 	for i := range list {
 		candidate := &list[i]
 		if blocknames.Namespace(candidate) != name {
 			continue
 		}
-		if owner == nil || child.Precedes(candidate, owner, false, false) {
+		if owner == nil || child.Precedes(candidate, owner, holdsName, holdsName) {
 			owner = candidate
 		}
 	}
 	return owner, nil
 }
 
+// poolTarget returns the desired mirroring of a CephBlockPool.
 func poolTarget(ctx context.Context, from client.Reader, pool *cephv1.CephBlockPool) (target, error) {
 	desired := target{
 		At:    images.Location{Pool: blocknames.Pool(pool)},
@@ -205,6 +234,7 @@ func poolTarget(ctx context.Context, from client.Reader, pool *cephv1.CephBlockP
 	return desired, nil
 }
 
+// namespaceTarget returns the desired mirroring of a CephBlockPoolRadosNamespace.
 func namespaceTarget(ctx context.Context, from client.Reader, obj *radosNamespace) (desired target, err error) {
 	name := blocknames.Namespace(obj)
 	desired = target{
@@ -237,6 +267,7 @@ func namespaceTarget(ctx context.Context, from client.Reader, obj *radosNamespac
 	return desired, nil
 }
 
+// controller reconciles the mirroring of T, which is a CephBlockPool or a CephBlockPoolRadosNamespace.
 type controller[T kit.Object] struct {
 	reader access.Reader
 	peers  *Peers

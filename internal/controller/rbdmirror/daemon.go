@@ -43,8 +43,9 @@ func (c daemonController) Observe(ctx context.Context, obj *cephv1.CephRBDMirror
 	}
 
 	observed.State, err = daemons.Observe(ctx, c.reader, cluster, daemons.Set{
-		Type:           names.RBDMirror,
-		Owner:          obj,
+		Type:  names.RBDMirror,
+		Owner: obj,
+		// There is one Deployment, "a", with spec.count replicas.
 		IDs:            daemons.Letters(1),
 		Remove:         obj.DeletionTimestamp != nil,
 		DeleteLostPods: true,
@@ -67,7 +68,7 @@ func deployment(obj *cephv1.CephRBDMirror, cluster access.Cluster, id, keyVersio
 		"rbd-mirror")
 	mirror.Spec.Replicas = new(int32(spec.Count))
 
-	// No surge: ceph-csi takes an image for in use if it has more watchers than spec.count.
+	// An update must not start an extra pod: ceph-csi considers an image to be in use if it has more watchers than spec.count.
 	mirror.Spec.Strategy = appsv1.DeploymentStrategy{Type: appsv1.RollingUpdateDeploymentStrategyType, RollingUpdate: &appsv1.RollingUpdateDeployment{
 		MaxSurge: new(intstr.FromInt32(0)), MaxUnavailable: new(intstr.FromInt32(1)),
 	}}

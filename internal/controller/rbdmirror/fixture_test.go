@@ -30,16 +30,22 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// The tests of this package are scenarios: lists of acts, each of which changes or verifies one of two fake
+// clusters. The controllers run between the acts, in the local cluster only. The peer is called west.
+
 const (
 	peerKey = "very-secret"
-	paired  = "enabled: true, mode: image, peers: {secretNames: [west]}"
+	// paired is the spec.mirroring of a pool whose peer is in the Secret west.
+	paired = "enabled: true, mode: image, peers: {secretNames: [west]}"
 )
 
-var top = images.Location{Pool: "p"}
+// poolP is the default namespace of the pool p.
+var poolP = images.Location{Pool: "p"}
 
 // remotes holds the peer cluster of each fixture.
 var remotes sync.Map
 
+// west returns the peer cluster of a fixture.
 func west(f *childtest.Fixture) *cephtest.Cluster {
 	c, _ := remotes.Load(f)
 	return c.(*cephtest.Cluster)
@@ -50,9 +56,10 @@ func west(f *childtest.Fixture) *cephtest.Cluster {
 func newFixture(t testing.TB) *childtest.Fixture {
 	peer := cephtest.Healthy(t, 3, 1, cephtest.FSID("west"), cephtest.Seed(2))
 	peer.AddRBDPools("other", "p")
-	if err := rbd.SetMirroring(top, images.ModeImage, "").Do(t.Context(), peer); err != nil {
+	if err := rbd.SetMirroring(poolP, images.ModeImage, "").Do(t.Context(), peer); err != nil {
 		t.Fatal(err)
 	}
+
 	dial := func(cfg conn.Config) (ceph.Commander, func()) {
 		if !cfg.Isolated {
 			t.Error("the peer is not read in a child process")
@@ -61,16 +68,20 @@ func newFixture(t testing.TB) *childtest.Fixture {
 			t.Error("the connection never logs in again, so a revoked key would go unnoticed")
 		}
 		if !strings.HasPrefix(cfg.Key.Reveal(), peerKey) {
-			return cephtest.New(t), func() {}
+			return cephtest.New(t), func() {} // a cluster without mons, which never answers
 		}
 		return peer, func() {}
 	}
+
 	f := childtest.New(t, block.DefinePool, block.DefineNamespace, poolmapping.Define,
 		func(r access.Reader) kit.Definition { return DefinePools(r, &Peers{Dial: dial}) },
 		func(r access.Reader) kit.Definition { return DefineNamespaces(r, &Peers{Dial: dial}) })
 	f.Ceph.AddRBDPools("p")
+
 	remotes.Store(f, peer)
-	// Keys contain their creation time, and two controllers add conditions in either order.
+
+	// The digest compares a run with crashes with one without. It leaves out times and tokens, whose keys contain
+	// their creation time, and sorts its lines, because two controllers add conditions in either order.
 	digest, times := f.World.Digest, regexp.MustCompile(`(lastChecked|lastChanged|token): .*`)
 	f.World.Digest = func(ctx context.Context) (string, error) {
 		text, err := digest(ctx)
@@ -86,11 +97,13 @@ func scenario(acts []kittest.Act) kittest.Scenario {
 	return kittest.Scenario{World: func(t testing.TB) *kittest.World { return newFixture(t).World }, Acts: acts, Settle: 25 * time.Second}
 }
 
+// withCrashes runs a scenario, and repeats it with crashes of the operator at its writes.
 func withCrashes(t *testing.T, acts ...kittest.Act) {
 	t.Helper()
 	kittest.Run(t, scenario(acts))
 }
 
+// play runs a scenario once, without crashes.
 func play(t *testing.T, acts ...kittest.Act) {
 	t.Helper()
 	if _, err := kittest.Play(t, scenario(acts), 0, kittest.Before); err != nil {
@@ -98,6 +111,7 @@ func play(t *testing.T, acts ...kittest.Act) {
 	}
 }
 
+// parse returns an object with a name and a spec, which is YAML in flow style without the outer braces.
 func parse[T any](name, spec string) *T {
 	obj := new(T)
 	if err := yaml.UnmarshalStrict(fmt.Appendf(nil, "{metadata: {name: %q, namespace: %s}, spec: {%s}}", name, childtest.Namespace, spec), obj); err != nil {
@@ -106,6 +120,7 @@ func parse[T any](name, spec string) *T {
 	return obj
 }
 
+// pool returns the CephBlockPool p with a spec.mirroring.
 func pool(mirroring string) *cephv1.CephBlockPool {
 	return parse[cephv1.CephBlockPool]("p", "replicated: {size: 3}, statusCheck: {mirror: {interval: 10s}}, mirroring: {"+mirroring+"}")
 }
@@ -114,6 +129,7 @@ func setPool(mirroring string) kittest.Act {
 	return childtest.Edit(pool(""), func(p *cephv1.CephBlockPool) { p.Spec = pool(mirroring).Spec })
 }
 
+// namespace returns the CephBlockPoolRadosNamespace ns of pool p, with further fields in its spec.
 func namespace(spec string) *radosNamespace {
 	return parse[radosNamespace]("ns", "blockPoolName: p, clusterID: tenant, "+spec)
 }
@@ -122,6 +138,8 @@ func setNamespace(spec string) kittest.Act {
 	return childtest.Edit(namespace(""), func(n *radosNamespace) { n.Spec.Mirroring = namespace(spec).Spec.Mirroring })
 }
 
+// token returns a token of the cluster fsid. The port of its mon is the length of the key, so that describe shows which token
+// Ceph has without showing the key.
 func token(fsid, key string) rbd.Token {
 	return rbd.Token{FSID: fsid, ClientID: peerClient, Key: ceph.NewSecret(key), MonHost: fmt.Sprintf("[v2:127.0.0.1:%d]", len(key)), Namespace: "west-ceph"}
 }
@@ -130,6 +148,7 @@ func secret(name string) *corev1.Secret {
 	return &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: name}}
 }
 
+// setSecret sets one key of the Secret west.
 func setSecret(key, value string) kittest.Act {
 	return childtest.Edit(secret("west"), func(s *corev1.Secret) { s.Data[key] = []byte(value) })
 }
@@ -138,14 +157,17 @@ func setToken(fsid, key string) kittest.Act {
 	return setSecret("token", token(fsid, key).Encode().Reveal())
 }
 
+// addSecret creates the Secret west, with a working token of the peer.
 func addSecret() kittest.Act {
 	s := secret("west")
 	s.Data = map[string][]byte{"token": []byte(token("west", peerKey).Encode().Reveal())}
 	return childtest.Create(s)
 }
 
+// pair creates the Secret west and the pool that is mirrored with that peer.
 func pair() kittest.Act { return childtest.Together(addSecret(), childtest.Create(pool(paired))) }
 
+// atPeer changes the peer cluster as its administrator would.
 func atPeer(actions ...access.Action) kittest.Act {
 	return childtest.Step("change the peer", func(ctx context.Context, f *childtest.Fixture) (err error) {
 		for _, a := range actions {
@@ -155,7 +177,7 @@ func atPeer(actions ...access.Action) kittest.Act {
 	})
 }
 
-// image is the action that adds a mirrored image.
+// image is the action that adds the mirrored image "vol" to a namespace of pool p. It is primary unless copy is set.
 type image struct {
 	namespace string
 	copy      bool
@@ -173,7 +195,8 @@ func (i image) Do(ctx context.Context, c ceph.Commander) error {
 	return fake.SetOmap(ctx, ceph.Object{Pool: "p", Namespace: i.namespace, Name: "rbd_header." + id}, map[string][]byte{"features": features})
 }
 
-// journaled is the action that adds a journal-mirrored image whose tags have these owners.
+// journaled is the action that adds a journal-mirrored image whose tags have these owners, oldest first. The last tag names
+// the site that has the primary image; "" is the image's own site.
 type journaled []string
 
 func (journaled) String() string { return "adding an image with a journal" }
@@ -191,10 +214,10 @@ func (owners journaled) Do(ctx context.Context, c ceph.Commander) error {
 // describe summarizes the mirroring in Ceph and the generated CSI objects.
 func describe(ctx context.Context, f *childtest.Fixture) (text string) {
 	schedules, _ := rbd.Schedules(ctx, f.Ceph, "p")
-	for _, at := range []images.Location{top, {Pool: "p", Namespace: "ns"}} {
+	for _, at := range []images.Location{poolP, {Pool: "p", Namespace: "ns"}} {
 		m, _ := images.New(f.Ceph).Mirroring(ctx, at)
 		text += fmt.Sprintf("%s: %s to %q %v, %d images, %d peers", at, m.Mode, m.RemoteNamespace,
-			schedules[rbd.Level{WholePool: at == top, Namespace: at.Namespace}], len(m.Images), len(m.Peers))
+			schedules[rbd.Level{WholePool: at == poolP, Namespace: at.Namespace}], len(m.Images), len(m.Peers))
 		for _, p := range m.Peers {
 			stored, _ := rbd.PeerCredentials(ctx, ceph.Recently(f.Ceph), 2, p)
 			text += fmt.Sprintf(" %s %s %s %s", p.SiteName, p.Direction, p.ClientName, stored.MonHost)
@@ -209,13 +232,17 @@ func describe(ctx context.Context, f *childtest.Fixture) (text string) {
 	return text
 }
 
+// has expects all words in the summary that describe returns. A location's line there is "LOCATION: MODE to REMOTE-NAMESPACE
+// SCHEDULES, N images, N peers", followed by each peer.
 func has(words ...string) kittest.Act { return childtest.Shows(describe, words...) }
 
+// replicates expects a ClientProfileReplication that maps the local CSI profile from to the peer's profile to.
 func replicates(from, to string) kittest.Act {
 	return has("localClientProfile:" + from + " rbd:map[poolMapping:[map[name:p remoteID:3]]] remoteClientProfile:" + to + "]")
 }
 
-// expect also checks that a refusal, and nothing else, keeps the object from being Ready.
+// expect checks the reason and the message of MirroringReady. It also checks Ready, which must have the same reason if that is
+// a refusal of the spec, and must be true otherwise.
 func expect(obj kit.Object, reason string, words ...string) kittest.Act {
 	ready := childtest.Expect(obj, names.ConditionReady, kit.ReasonSucceeded)
 	if slices.Contains([]string{kit.ReasonInvalidSpec, "NameConflict", ReasonInUse, ReasonOrphans, ReasonPeerConflict}, reason) {
@@ -226,10 +253,11 @@ func expect(obj kit.Object, reason string, words ...string) kittest.Act {
 	return both
 }
 
+// unmirrored expects that the status of obj has no trace of mirroring.
 func unmirrored(obj kit.Object) kittest.Act {
 	return childtest.Verify(obj, func(obj kit.Object) error {
 		if text, _ := yaml.Marshal(obj); regexp.MustCompile(`mirroring(Info|Status)|Mirroring|rbdMirror`).Match(text) {
-			return fmt.Errorf("got %s", text)
+			return fmt.Errorf("want no mirroring in the status, got %s", text)
 		}
 		return nil
 	})

@@ -20,6 +20,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/storage/copies"
 )
 
+// This file judges whether each mirrored image has a recent copy at the other site. The evidence is the reports
+// that the rbd-mirror daemons of both sites store in the pool. An image's Reports are keyed by the peer's mirror
+// UUID, or by "" for the report of the site's own daemon.
+
 // Reasons of names.ConditionMirroringHealthy, besides those of package copies.
 const (
 	ReasonSplitBrain = "SplitBrain"
@@ -53,13 +57,14 @@ const (
 	thePeer  = "the peer"
 )
 
-// progress is the JSON in the report of a copy.
+// progress is the JSON that ends the description in a daemon's report on a copy.
 type progress struct {
-	// Copied and Newest are the times of snapshots, in Unix seconds. Copied is 0 until a snapshot is complete.
+	// Copied is the time of the last snapshot that was copied completely, or 0, and Newest that of the primary's newest
+	// snapshot. Both are in Unix seconds.
 	Copied int64 `json:"local_snapshot_timestamp"`
 	Newest int64 `json:"remote_snapshot_timestamp"`
-	// State is "syncing" while a snapshot is being copied.
-	State          string  `json:"replay_state"`
+	// Activity is "syncing" while a snapshot is being copied.
+	Activity       string  `json:"replay_state"`
 	Percent        int     `json:"syncing_percent"`
 	BytesPerSecond float64 `json:"bytes_per_second"`
 
@@ -70,9 +75,10 @@ type progress struct {
 
 // replica is what the two sites know of one mirrored image.
 type replica struct {
-	name        string
+	name string
+	// bySnapshots is false for journal-based mirroring.
 	bySnapshots bool
-	// primaryHere means that the copy is at the peer.
+	// primaryHere means that this site has the primary image, and the peer has the copy.
 	primaryHere bool
 	// missing means that the site that should have the copy has no such image.
 	missing    bool
@@ -83,6 +89,7 @@ type replica struct {
 	interval time.Duration
 	// receiverBusy means that the site of the copy is transferring the first copy of this or another image.
 	receiverBusy bool
+	// progress is the most advanced one that a daemon reports.
 	progress
 }
 
@@ -121,18 +128,20 @@ func (s state) replicas() []replica {
 		all = append(all, entry)
 	}
 
-	// A daemon copies five images at a time. Those that wait for their turn report "syncing" too, but no speed.
-	busy := map[bool]bool{} // by primaryHere
+	// A daemon copies five images at a time. Those that wait for their turn report "syncing" too, but no speed. They count as
+	// advancing only if their site is transferring some first copy.
+	receiverBusy := map[bool]bool{} // keyed by primaryHere: true is the peer, and false is this site
 	for _, entry := range all {
-		if entry.State == "syncing" && entry.Copied == 0 && entry.BytesPerSecond > 0 && entry.state == images.Replaying {
-			busy[entry.primaryHere] = true
+		if entry.Activity == "syncing" && entry.Copied == 0 && entry.BytesPerSecond > 0 && entry.state == images.Replaying {
+			receiverBusy[entry.primaryHere] = true
 		}
 	}
 	for i := range all {
-		all[i].receiverBusy = busy[all[i].primaryHere]
+		all[i].receiverBusy = receiverBusy[all[i].primaryHere]
 	}
 
-	// A resync deletes the copy before it creates a new one, and a daemon that does not work creates none.
+	// The peer may have images without a copy here: a resync deletes the copy before it creates a new one, and a broken daemon
+	// creates none.
 	for _, image := range s.onlyAtPeer() {
 		all = append(all, replica{
 			name:        clip(cmp.Or(s.Remote.ImageNames[image.ID], image.ID)),
@@ -155,7 +164,7 @@ func (s state) onlyAtPeer() []images.MirroredImage {
 		here[image.GlobalID] = true
 	}
 	return slices.DeleteFunc(slices.Clone(s.Remote.Mirroring.Images), func(image images.MirroredImage) bool {
-		// The peer keeps the copy of an image that was deleted here for a moment.
+		// A copy is no primary image. The peer keeps the copy of an image that was deleted here for a moment.
 		isCopy := image.Reports[""].State == images.Replaying
 		return here[image.GlobalID] || isCopy || !image.Enabled
 	})
@@ -163,6 +172,7 @@ func (s state) onlyAtPeer() []images.MirroredImage {
 
 // readReports combines the reports of the sites that may receive an image.
 func (s state) readReports(image images.MirroredImage) replica {
+	// This site's daemon reports on what it receives, and a peer's daemon on what this site sends.
 	var reports []images.Report
 	for _, peer := range s.Local.PoolMirroring.Peers {
 		if peer.Direction != images.SendOnly {
@@ -175,11 +185,12 @@ func (s state) readReports(image images.MirroredImage) replica {
 
 	combined := replica{name: s.imageName(image.ID), bySnapshots: image.BySnapshots, state: images.Stopped}
 	for _, report := range reports {
-		combined.state = min(combined.state, report.State)
+		combined.state = min(combined.state, report.State) // a lower state is worse
 		if s.Now.Sub(report.Time) > reportLifetime {
 			combined.state = images.Unknown
 		}
 
+		// A description looks like `replaying, {"local_snapshot_timestamp":...}`.
 		var reported progress
 		_, details, _ := strings.Cut(report.Description, ", ")
 		hasProgress := json.Unmarshal(ceph.StandardJSON([]byte(details)), &reported) == nil
@@ -194,19 +205,20 @@ func (s state) readReports(image images.MirroredImage) replica {
 		!slices.ContainsFunc(reports, func(report images.Report) bool { return report.Description != primaryReport })
 	combined.splitBrain = combined.splitBrain || bothPrimary
 
-	// A site that only sends has no daemon that could say so.
+	// This site's daemon says whether the image is primary. A site that only sends has no daemon, so its images count as
+	// primary.
 	combined.primaryHere = image.Reports[""].Description == primaryReport || s.Local.PoolMirroring.Source() == nil
 	return combined
 }
 
-// copy describes the image's copy for the rule of package copies.
+// copy returns the age and the schedule of the image's copy, which package copies judges.
 func (r replica) copy(now time.Time) copies.Copy {
 	// Ceph has the state Syncing only while it creates a copy, which for a journal-mirrored image includes the data.
 	described := copies.Copy{Advancing: r.state == images.Syncing}
 
 	if r.bySnapshots {
 		described.Interval = r.interval
-		described.Advancing = described.Advancing || (r.State == "syncing" && r.receiverBusy)
+		described.Advancing = described.Advancing || (r.Activity == "syncing" && r.receiverBusy)
 		if r.Copied > 0 {
 			described.AsOf = time.Unix(r.Copied, 0)
 		}
@@ -231,7 +243,8 @@ func (s state) problem(image replica) *copies.Problem {
 	takeSnapshot := "at " + primary + ", run kubectl castellan rbd mirror image snapshot " + string(advice.Name(s.locationAt(primary).String())) + "/IMAGE"
 	problem := &copies.Problem{Name: image.name, Reason: image.copy(s.Now).Judge(s.Now)}
 
-	// The first two cases come before the judgement, because they make the reported times meaningless.
+	// Each message is followed by the names of the images that have the problem, so some end in "for" or "of". The first two
+	// cases ignore the judgement of the copy's age, because they make the reported times meaningless.
 	switch {
 	case image.missing:
 		problem.Reason = copies.ReasonNeverCopied
@@ -260,7 +273,7 @@ func (s state) problem(image replica) *copies.Problem {
 		problem.Message = "not protected until the first copy at " + secondary + " is complete"
 		problem.Name += fmt.Sprintf(" (%d%%)", image.Percent)
 
-	case problem.Reason == copies.ReasonNeverCopied && image.State == "syncing":
+	case problem.Reason == copies.ReasonNeverCopied && image.Activity == "syncing":
 		problem.Message = "the first copy at " + secondary + " is not advancing"
 		problem.Hint = checkDaemon
 
@@ -269,6 +282,7 @@ func (s state) problem(image replica) *copies.Problem {
 		problem.Message = secondary + " has never had a complete copy of"
 		problem.Hint = takeSnapshot
 
+		// In the remaining cases the copy is behind.
 	case !image.bySnapshots:
 		problem.Message = "the copy at " + secondary + " does not keep up with the journal of"
 		problem.Hint = checkDaemon
@@ -277,7 +291,7 @@ func (s state) problem(image replica) *copies.Problem {
 		problem.Message = "the copy at " + secondary + " is older than its schedule promises"
 		problem.Name += " (of " + time.Unix(image.Copied, 0).UTC().Format(time.RFC3339) + ")"
 		problem.Hint = checkDaemon
-		if image.Newest == image.Copied {
+		if image.Newest == image.Copied { // everything is copied, so the schedule takes no snapshots
 			problem.Hint = takeSnapshot + "; if that arrives, restart the schedules there with kubectl castellan ceph mgr fail; if not, " + checkDaemon
 		}
 	}
@@ -307,6 +321,7 @@ func summarize(replicas []replica) (status cephv1.MirroringStatusSpec, worst hea
 			status.SplitBrain = append(status.SplitBrain, image.name)
 		}
 
+		// The recovery point is that of the oldest copy. Only snapshot-based mirroring has the times for it.
 		switch {
 		case !image.bySnapshots:
 			continue
@@ -368,7 +383,7 @@ func (s state) daemonHealth() (worst health, problem, hint string) {
 const splitBrainHint = "a resync here erases this site's copy and keeps the peer's, so if the application has last run here, " +
 	"change nothing here and resync at the peer; first save the copy to be erased with rbd export: docs/guides/disaster-recovery.md#fail-back"
 
-// health returns status.mirroringStatus and the condition MirroringHealthy. last is the status as it is now.
+// health returns status.mirroringStatus and the condition MirroringHealthy. last is the status that the object has now.
 func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSpec, kit.Condition) {
 	replicas := s.replicas()
 	status, ofImages := summarize(replicas)
@@ -378,11 +393,12 @@ func (s state) health(last cephv1.MirroringStatusSpec) (cephv1.MirroringStatusSp
 
 	condition := kit.Condition{Type: names.ConditionMirroringHealthy}
 	if len(s.Local.PoolMirroring.Peers) == 0 {
-		return status, condition
+		return status, condition // a condition whose Status is empty is removed
 	}
 
-	// A daemon that loses its peer may drop the time from its reports, just when it matters. The time is kept only then: a
-	// copy that is missing or is being made again no longer has it.
+	// A daemon that loses its peer may drop the time of the last copy from its reports, just when the user needs it to decide
+	// on a failover, so the last known time stays in the status. It does not stay for a copy that is missing or is being made
+	// again, because the data of that time is gone.
 	unreported := func(image replica) bool {
 		return image.bySnapshots && !image.missing && image.state != images.Replaying && image.state != images.Syncing
 	}

@@ -28,7 +28,7 @@ func pairedSites(now time.Time, primaryHere bool, copyReport string) state {
 	}
 
 	s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, ImageNames: map[string]string{"here": "vol"}}
-	s.At = top
+	s.At = poolP
 	s.Schedules = every("5m", rbd.Level{WholePool: true})
 	s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "peer"}}
 	s.Local.Mirroring = site("here", local, remote)
@@ -36,17 +36,21 @@ func pairedSites(now time.Time, primaryHere bool, copyReport string) state {
 	return s
 }
 
+// every returns one snapshot schedule at a level.
 func every(interval string, level rbd.Level) map[rbd.Level][]rbd.Schedule {
 	return map[rbd.Level][]rbd.Schedule{level: {{Interval: interval}}}
 }
 
 func TestCopiesAreJudgedByAge(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
+
+	// snapshots returns a report with the ages of the last copied snapshot and of the primary's newest one.
 	snapshots := func(copied, newest time.Duration) string {
 		return fmt.Sprintf(`{"local_snapshot_timestamp":%d,"remote_snapshot_timestamp":%d}`, now.Add(-copied).Unix(), now.Add(-newest).Unix())
 	}
 	recent := snapshots(time.Minute, time.Minute)
 	hourOld := snapshots(time.Hour, time.Hour)
+
 	journal := func(s *state) {
 		s.Schedules = nil
 		s.Local.Mirroring.Images[0].BySnapshots = false
@@ -56,6 +60,10 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 		waiting   = `{"replay_state":"syncing","syncing_percent":0,"bytes_per_second":0.0}`
 		advancing = `{"replay_state":"syncing","syncing_percent":37,"bytes_per_second":1e6}`
 	)
+
+	const primaryAtThisSite, primaryAtPeer = true, false
+
+	// anotherImage adds a second image, "other", with its own report.
 	anotherImage := func(primaryHere bool, report string) func(*state) {
 		return func(s *state) {
 			image := pairedSites(now, primaryHere, report).Local.Mirroring.Images[0]
@@ -69,8 +77,9 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 		report      string
 		change      func(*state)
 
+		// reason and message are those expected of MirroringHealthy.
 		reason, message string
-		// unsynced also requires that the recovery point of an earlier poll is dropped.
+		// unsynced expects one image without a complete copy, and that the recovery point of an earlier poll is dropped.
 		unsynced bool
 	}{
 		"a recent copy at the peer": {primaryHere: true, report: recent, reason: copies.ReasonCurrent},
@@ -126,16 +135,16 @@ func TestCopiesAreJudgedByAge(t *testing.T) {
 			reason: copies.ReasonNeverCopied, message: "not advancing", unsynced: true,
 		},
 		"a first copy waits for another": {
-			report: waiting, change: anotherImage(false, advancing),
+			report: waiting, change: anotherImage(primaryAtPeer, advancing),
 			reason: copies.ReasonInitialSync, message: "other (37%), vol (0%)",
 		},
 		"a first copy hangs while the other site makes one": {
-			report: waiting, change: anotherImage(true, advancing),
+			report: waiting, change: anotherImage(primaryAtThisSite, advancing),
 			reason: copies.ReasonNeverCopied, message: "at this site is not advancing: vol",
 		},
 		"a first copy hangs while other images are updated": {
 			report: waiting,
-			change: anotherImage(false, fmt.Sprintf(`{"replay_state":"syncing","bytes_per_second":1e6,"local_snapshot_timestamp":%d}`, now.Unix())),
+			change: anotherImage(primaryAtPeer, fmt.Sprintf(`{"replay_state":"syncing","bytes_per_second":1e6,"local_snapshot_timestamp":%d}`, now.Unix())),
 			reason: copies.ReasonNeverCopied, message: "not advancing: vol",
 		},
 		"a resync has deleted the copy here": {
@@ -190,12 +199,16 @@ func TestPeerIsReadOnceForAllImages(t *testing.T) {
 		for i := range imageCount {
 			west(f).PutImage(cephtest.Image{Pool: "p", Name: fmt.Sprint("vol", i), Mirrored: true})
 		}
-		f.Play(t, pair(), ct.ReconcileFor(30), ct.Verify(pool(""), func(p *cephv1.CephBlockPool) error {
-			if got := p.Status.MirroringStatus.UnsyncedImages; got != imageCount {
-				return fmt.Errorf("%d images are unsynced, want the peer's %d", got, imageCount)
-			}
-			return nil
-		}))
+		f.Play(t,
+			pair(),
+			ct.ReconcileFor(30),
+			ct.Verify(pool(""), func(p *cephv1.CephBlockPool) error {
+				if got := p.Status.MirroringStatus.UnsyncedImages; got != imageCount {
+					return fmt.Errorf("%d images are unsynced, want the peer's %d", got, imageCount)
+				}
+				return nil
+			}),
+		)
 
 		west(f).Reset()
 		if err := ct.Steady().Do(t.Context(), f.World); err != nil {

@@ -53,6 +53,7 @@ func (m Metrics) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
+// collect sends the metrics of one pool or namespace, if its mirroring has a status.
 func collect(out chan<- prometheus.Metric, obj kit.Object) {
 	mirroring := fieldsOf(obj)
 	status := *mirroring.status

@@ -24,7 +24,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/validate/refusal"
 )
 
-// side is the state of a pool or namespace in one of the two clusters.
+// side is the state of a location at one of the two sites.
 type side struct {
 	Site   rbd.Site
 	PoolID int
@@ -32,7 +32,8 @@ type side struct {
 	PoolMirroring images.Mirroring
 	// Mirroring is the mirroring of the pool or namespace itself.
 	Mirroring images.Mirroring
-	Record    managed
+	// Record is what that site's operator has recorded for the location.
+	Record managed
 	// Schedules and ImageNames are set only for the peer. The names are read only if it has images that this site lacks.
 	Schedules  map[rbd.Level][]rbd.Schedule
 	ImageNames map[string]string
@@ -40,16 +41,18 @@ type side struct {
 
 // state is the observed state of one mirrored pool or RADOS namespace, which comments call the location.
 type state struct {
+	// target is the desired state. It provides At, Level, Pool, Mode and RemoteNamespace.
 	target
 	Now time.Time
-	// Local has no PoolID if the location is not ready. Nothing else is read then.
-	Local     side
+	// Local is the location at this site. Its PoolID is 0 if the location is not ready, and nothing else is read then.
+	Local side
+	// Schedules holds this site's snapshot schedules of the pool, its namespaces and its images.
 	Schedules map[rbd.Level][]rbd.Schedule
 	// ImageNames holds the names of the location's images by ID, if any is mirrored.
 	ImageNames map[string]string
 	// HadMirroredImages is true if a location of this name had images when it was last seen mirrored.
 	HadMirroredImages bool
-	// Services is nil if the mgr did not answer.
+	// Services holds the mgr's reports on the rbd-mirror daemons by pool ID. It is nil if the mgr did not answer.
 	Services map[int]rbd.PoolService
 	// Entities are Ceph's users. They are read only for a pool.
 	Entities []auth.Entity
@@ -61,13 +64,16 @@ type state struct {
 	Direction   string
 	// DaemonToken holds the peer's credentials that Ceph stores for the rbd-mirror daemons.
 	DaemonToken rbd.Token
-	// Remote is nil if the peer was not read. PeerProblem is why, unless there is no peer to read.
+	// Remote is the counterpart at the peer. It is nil if the peer was not read; PeerProblem then says why, unless there is no
+	// peer.
 	Remote      *side
 	PeerProblem *kit.Wait
-	// Orphans are the images that pairing would delete. They are read only while pairing is pending.
+	// Orphans are the non-primary images, at either site, that the other site lacks. Once the sites are paired, rbd-mirror
+	// would assume that their primaries were deleted, and delete them too. They are read only while a pairing is pending.
 	Orphans []string
 }
 
+// observer reads the state of one location.
 type observer struct {
 	reader  access.Reader
 	peers   *Peers
@@ -132,7 +138,8 @@ func readSide(ctx context.Context, objects ceph.Objects, site rbd.Site, at image
 		}
 	}
 
-	// The record is written before the mode, so it is read after it.
+	// The operator writes the record before it sets the mode. Reading in the opposite order ensures that a mirrored location
+	// is never seen without its record.
 	found.Record, err = recordOf(at.Pool, level).Read(ctx, objects)
 	return found, err
 }
@@ -215,7 +222,8 @@ func (o observer) readMirroredNamespaces(ctx context.Context, pool target) ([]st
 	return mirrored, nil
 }
 
-// peerWait polls quickly, since neither the user's Secrets nor the peer can be watched.
+// peerWait returns a blocking wait for a problem with the peer. It polls quickly, since neither the user's Secrets nor the
+// peer can be watched.
 func peerWait(reason, hint, format string, args ...any) *kit.Wait {
 	return &kit.Wait{Reason: reason, Message: peersField + ": " + fmt.Sprintf(format, args...), Hint: hint, Blocked: true, For: 5 * time.Second}
 }
@@ -286,13 +294,14 @@ func (o observer) observePeer(ctx context.Context, observed *state) (err error) 
 	}
 	observed.Remote = &remote
 
-	// The names serve only a message, which has the images' IDs without them.
+	// The names of the peer's images are needed only for a message, which falls back to their IDs, so an error is ignored.
 	if len(observed.onlyAtPeer()) > 0 {
 		withinTimeout, cancel := context.WithTimeout(ctx, loginTimeout)
 		defer cancel()
 		remote.ImageNames, _ = peerImages.Names(withinTimeout, observed.locationAt(thePeer))
 	}
 
+	// The search for orphans is needed only before a change that lets a daemon see the other site's images.
 	pairingPending := observed.startsMirroring() || len(observed.peerChanges()) > 0
 	if !pairingPending {
 		return nil
@@ -378,8 +387,8 @@ func peerFailure(err error, failed peerStep, monHost, pool string) *kit.Wait {
 	}
 }
 
-// findOrphans returns the target's non-primary images in the cluster of reader that the cluster of other lacks.
-// Each name is followed by where.
+// findOrphans returns the target's non-primary images at one site that the other site lacks. reader reads the first site,
+// where the target has the RADOS namespace namespace. Each name is followed by the text where, such as "at the peer".
 func (t target) findOrphans(ctx context.Context, reader, other images.Reader, namespace, where string) ([]string, error) {
 	all, err := t.locations(ctx, reader, namespace)
 	if err != nil {

@@ -15,15 +15,17 @@ import (
 )
 
 const (
-	// loginTimeout is how long a peer that is down holds a reconcile, and peerRetry is the time between attempts to reach it.
+	// loginTimeout is how long a reconcile waits for a peer that is down, and peerRetry is the time between attempts to reach
+	// it.
 	loginTimeout = 8 * time.Second
 	peerRetry    = 20 * time.Second
-	// peerTimeout limits all reads from a peer. The first ones take up to 27 s across 300 ms, because they
-	// connect twice to the mons and then to the OSDs.
+	// peerTimeout limits the reads of one reconcile from a peer. With a latency of 300 ms the first ones take up to 27 s,
+	// because they connect twice to the mons and then to the OSDs.
 	peerTimeout = 40 * time.Second
 	// peerRelogin is the longest time for which a key that the peer has revoked goes unnoticed.
 	peerRelogin = 3 * time.Minute
-	// peerIdle closes a connection whose users are deleted or no longer mirrored. It exceeds the longest poll.
+	// peerIdle is the time after which an unused connection is closed, for example because its pools were deleted or are no
+	// longer mirrored. It exceeds the longest poll interval.
 	peerIdle = 2 * slowPoll
 )
 
@@ -45,7 +47,7 @@ type Peers struct {
 	// links is keyed by the whole token, so that nobody reads a peer with another tenant's key.
 	links map[string]*link
 
-	// stalled holds the error of each pool whose last read failed.
+	// stalled maps [2]string{fsid, pool} to the error of that pool's last read, if the read failed.
 	stalled sync.Map
 	// retrying holds the fsid of each peer while one of its stalled pools is read.
 	retrying sync.Map
@@ -58,12 +60,15 @@ type linkUser struct {
 	at      images.Location
 }
 
+// link is the connection to a peer with one token, and the result of the last attempt to use it.
 type link struct {
 	// users are those whose latest read used this link.
 	users map[linkUser]bool
 	// ceph is nil after a failure, because librados spins while mons refuse connections.
 	ceph ceph.Commander
+	// done closes ceph.
 	done func()
+	// idle removes the link once it has been unused for peerIdle.
 	idle *time.Timer
 	// failed is the time of the last attempt, unless that has succeeded, and err is how it failed.
 	failed time.Time
@@ -80,13 +85,15 @@ func (l *link) close() {
 // open returns a connection to the cluster of a token after checking that its mons answer.
 func (p *Peers) open(ctx context.Context, user linkUser, token rbd.Token) (ceph.Commander, rbd.Site, error) {
 	peer, commander := p.acquire(user, token, kit.Now(ctx))
-	if commander == nil {
+	if commander == nil { // the last attempt failed, and the next is not due
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		return nil, rbd.Site{}, peer.err
 	}
 
 	site, err := rbd.RecentSite(ctx, ceph.Recently(commander))
+
+	// The peer is untrusted, and its name and fsid end up in the status.
 	if err == nil && max(len(site.Name), len(site.FSID)) > maxText {
 		site = rbd.Site{}
 		err = fmt.Errorf("the peer's site name or fsid has more than %d bytes", maxText)
@@ -103,8 +110,9 @@ func (p *Peers) open(ctx context.Context, user linkUser, token rbd.Token) (ceph.
 	return commander, site, err
 }
 
-// readPool runs read. Reads hang while a peer's mons answer and its OSDs do not, so a peer's pools that have
-// failed share one worker until they succeed.
+// readPool runs read, which reads a pool at the peer with this fsid. Such reads hang while the peer's mons answer and its OSDs
+// do not. So that they cannot occupy all workers, only one of a peer's pools whose last read failed is read at a time, and the
+// others get their last error at once.
 func (p *Peers) readPool(fsid, pool string, read func() error) error {
 	key := [2]string{fsid, pool}
 	if last, stalled := p.stalled.Load(key); stalled {
@@ -145,6 +153,7 @@ func (p *Peers) acquire(user linkUser, token rbd.Token, now time.Time) (*link, c
 		p.links[id] = peer
 	}
 
+	// A user has one link at a time, so it leaves the link of its previous token.
 	if !peer.users[user] {
 		p.release(user)
 		peer.users[user] = true
@@ -155,7 +164,7 @@ func (p *Peers) acquire(user linkUser, token rbd.Token, now time.Time) (*link, c
 		if now.Sub(peer.failed) < peerRetry {
 			return peer, nil
 		}
-		peer.failed = now // the other reconciles do not wait for this attempt
+		peer.failed = now // this reconcile makes the attempt, and the others keep getting the last error meanwhile
 	}
 
 	if peer.ceph == nil {

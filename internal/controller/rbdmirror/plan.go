@@ -27,21 +27,25 @@ import (
 const (
 	// peerClient is the user in this cluster's token. rbd uses the same one.
 	peerClient = "rbd-mirror-peer"
-	slowPoll   = 5 * time.Minute
+	// slowPoll is the longest time between two reconciles of a mirrored location.
+	slowPoll = 5 * time.Minute
 )
 
+// plan returns the status of a location and the next changes to its mirroring.
 func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	mirroring := fieldsOf(obj)
+
+	// These cases need nothing from Ceph. A PoolID of 0 means that the location was not read.
 	switch {
 	case !mirroring.enabled && s.Local.PoolID == 0:
 		return clearStatus(obj)
 	case s.Rival != "":
 		return child.Conflict("spec.mirroring", "%s already mirrors %s", s.Rival, s.At)
-	case s.Level.WholePool && s.Pool.Spec.IsErasureCoded(): // unhandled.OfChild reports it
+	case s.Level.WholePool && s.Pool.Spec.IsErasureCoded(): // the field has no effect, which the condition SettingsIgnored reports
 		return clearStatus(obj)
 	case s.Pool != nil && s.Pool.Spec.IsErasureCoded():
 		return child.Invalid(kit.Terminal("spec.mirroring", "pool %s is erasure coded; mirror the replicated pool that holds the images' metadata", s.At.Pool))
-	case s.Local.PoolID == 0 && s.Pool != nil && s.validate(cluster) != nil: // before the object becomes Ready
+	case s.Local.PoolID == 0 && s.Pool != nil && s.validate(cluster) != nil: // an invalid spec is reported without waiting for the location
 		return child.Invalid(s.validate(cluster))
 	case s.Local.PoolID == 0:
 		return kit.Plan{Wait: &kit.Wait{Reason: ReasonNotReady, Message: s.At.String() + " is not Ready", For: 2 * time.Second}}
@@ -61,26 +65,28 @@ func (s state) plan(obj kit.Object, cluster access.Cluster) kit.Plan {
 	}
 
 	wasPaired := s.HadMirroredImages || mirroring.lastInfo().Remote != nil
-	mode := s.planMode(wasPaired)
-	peer := kit.Plan{}
-	site := s.Local.Record.Peer
+	modePlan := s.planMode(wasPaired)
+
+	// Ceph takes peers only once the pool is mirrored. Until then, the record keeps the peer that it has.
+	peerPlan := kit.Plan{}
+	peerSite := s.Local.Record.Peer
 	if s.Local.PoolMirroring.Mode != images.ModeDisabled {
-		peer, site = s.planPeer()
+		peerPlan, peerSite = s.planPeer()
 	}
 
-	save, schedules := s.planSchedules(site)
+	saveRecords, scheduleChanges := s.planSchedules(peerSite)
 	if s.Local.Mirroring.MirrorsImages() {
-		save = append(save, s.planImagesRecord()...)
+		saveRecords = append(saveRecords, s.planImagesRecord()...)
 	}
 
-	plan := kit.Join(report, s.planToken(cluster), kit.Plan{Do: save, Wait: cmp.Or(mode.Wait, peer.Wait)})
+	plan := kit.Join(report, s.planToken(cluster), kit.Plan{Do: saveRecords, Wait: cmp.Or(modePlan.Wait, peerPlan.Wait)})
 	// The peer comes before the schedules, so that it does not wait for the mgr.
-	plan.Do = append(plan.Do, peer.Do...)
+	plan.Do = append(plan.Do, peerPlan.Do...)
 	if s.Level.WholePool {
-		plan.Do = slices.Concat(plan.Do, mode.Do, schedules)
+		plan.Do = slices.Concat(plan.Do, modePlan.Do, scheduleChanges)
 	} else {
 		// A namespace must lose its schedules before it leaves mode image.
-		plan.Do = slices.Concat(plan.Do, schedules, mode.Do)
+		plan.Do = slices.Concat(plan.Do, scheduleChanges, modePlan.Do)
 	}
 	return plan
 }
@@ -148,10 +154,13 @@ func (s state) mirroredImagesBlocker(field string) *kit.Wait {
 			"which deletes the other site's copies: docs/guides/disaster-recovery.md#retire-a-site")
 }
 
-// planMode plans the next step to the desired mode. wasPaired means that a peer may hold copies.
+// planMode plans the next step to the desired mode and remote namespace. wasPaired means that a peer may hold copies.
+//
+// Two kinds of steps can destroy data, and wait while they would. Starting to mirror lets the daemons delete copies whose
+// primary image is missing, as after the loss of a pool. Ceasing to mirror deletes the copies of the mirrored images.
 func (s state) planMode(wasPaired bool) (plan kit.Plan) {
 	have := s.Local.Mirroring
-	set := rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
+	setMode := rbd.SetMirroring(s.At, s.Mode, s.RemoteNamespace)
 	remoteNamespaceChanges := have.MirrorsImages() && have.RemoteNamespace != s.RemoteNamespace
 	poolNotMirrored := !s.Level.WholePool && s.Local.PoolMirroring.Mode == images.ModeDisabled
 
@@ -167,37 +176,41 @@ func (s state) planMode(wasPaired bool) (plan kit.Plan) {
 		}
 	case s.startsMirroring() && s.PeerProblem != nil: // the peer may still be paired with a pool that was lost
 		plan.Wait = s.PeerProblem
-	case s.startsMirroring() && wasPaired && s.Remote == nil:
+	case s.startsMirroring() && wasPaired && s.Remote == nil: // mirroring was lost, and the peer cannot be searched for orphans
 		plan.Wait = child.Blocked(ReasonOrphans, "spec.mirroring: "+s.At.String()+" has lost its mirroring, and the peer, which cannot be read, "+
 			"may delete the last copies of its images if that resumes",
 			"keep them with `rbd mirror image promote --force` at the peer, then "+pairHint+
 				"; turning spec.mirroring off and on skips this check, and the peer then deletes the copies that are not promoted")
 	case s.startsMirroring():
 		plan.Wait = s.orphansBlocker()
-	case s.Mode == images.ModeInitOnly:
+	case s.Mode == images.ModeInitOnly: // this mode mirrors no images of the default namespace
 		plan.Wait = s.mirroredImagesBlocker("spec.mirroring.mode")
-	case remoteNamespaceChanges: // Ceph changes the remote namespace only while no image can be mirrored
+	case remoteNamespaceChanges:
+		// Ceph changes the remote namespace only while no image can be mirrored. This step turns mirroring off,
+		// and the next reconcile turns it on with the new namespace.
 		off := images.ModeDisabled
 		if s.Level.WholePool {
 			off = images.ModeInitOnly
 		}
 		plan.Wait = s.mirroredImagesBlocker("spec.mirroring.remoteNamespace")
-		set = rbd.SetMirroring(s.At, off, "")
+		setMode = rbd.SetMirroring(s.At, off, "")
 	}
 
 	if plan.Wait == nil {
-		plan.Do = []kit.Action{kit.IfStillPlanned(set)}
+		plan.Do = []kit.Action{kit.IfStillPlanned(setMode)}
 	}
 	return plan
 }
 
-// peerEntry returns the pool's entry for the peer that was read, or nil.
+// peerEntry returns the entry, in the local pool's list of peers, of the peer that was read as s.Remote, or nil.
 func (s state) peerEntry() *images.Peer {
 	source := s.Local.PoolMirroring.Source()
 	if s.Remote == nil {
 		return nil
 	}
 
+	// If the peer accepted the key that the daemons use, it is the daemons' source, whatever its name. Otherwise the name
+	// decides.
 	readWithDaemonKey := s.SecretToken.Key.IsZero() || s.SecretToken.Key.Equal(s.DaemonToken.Key)
 	if source != nil && readWithDaemonKey {
 		return source
@@ -211,7 +224,7 @@ func (s state) peerEntry() *images.Peer {
 	return nil
 }
 
-// peerChanges returns what makes the pool's entry match the Secret. Remote must be set.
+// peerChanges returns the actions that add the peer in the Secret to the pool, or update its entry. s.Remote must be set.
 func (s state) peerChanges() (do []kit.Action) {
 	peer := s.peerEntry()
 	switch {
@@ -228,9 +241,11 @@ func (s state) peerChanges() (do []kit.Action) {
 		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "client", s.SecretToken.User()))
 	}
 
+	// If the peer copies from this site too, its daemon sets the direction to rx-tx whenever it connects. That value is then
+	// accepted as well as the Secret's, so that the two do not keep overwriting each other.
 	direction := s.Direction
 	if s.Remote.PoolMirroring.Source() != nil {
-		direction = images.BothWays // the peer's daemon sets this whenever it connects
+		direction = images.BothWays
 	}
 	if peer.Direction != direction && peer.Direction != s.Direction {
 		do = append(do, rbd.SetPeer(s.At.Pool, *peer, "direction", direction))
@@ -241,18 +256,19 @@ func (s state) peerChanges() (do []kit.Action) {
 // planPeer plans the pool's peer and returns the site name to record.
 // A peer is added, changed or replaced only after the Secret's token has proved to work.
 func (s state) planPeer() (plan kit.Plan, site string) {
-	site = s.Local.Record.Peer
+	site = s.Local.Record.Peer               // the peer that came from the spec earlier, if any
 	source := s.Local.PoolMirroring.Source() // the peer that the local daemons copy from
 	entry := s.peerEntry()
 	specHasPeer := len(s.secretNames()) > 0
 	sourceCameFromSpec := source != nil && source.SiteName == site
 	sourceIsAnotherPeer := source != nil && (entry == nil || entry.UUID != source.UUID)
 	if !specHasPeer && !sourceCameFromSpec {
-		site = ""
+		site = "" // the recorded peer is gone, and so leaves the record
 	}
 
+	// The order matters: the cases that add or replace a peer come after all those in which the peer is unusable or unsafe.
 	switch {
-	case !specHasPeer && sourceCameFromSpec:
+	case !specHasPeer && sourceCameFromSpec: // the Secret was removed from the spec
 		plan.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
 	case s.PeerProblem != nil:
 		plan.Wait = s.PeerProblem
@@ -265,19 +281,23 @@ func (s state) planPeer() (plan kit.Plan, site string) {
 			"mirroring of pool %s is not enabled at peer %s", s.At.Pool, s.Remote.Site.Name)
 	case len(s.Orphans) > 0:
 		plan.Wait = s.orphansBlocker()
-	case sourceIsAnotherPeer && sourceCameFromSpec:
+	case sourceIsAnotherPeer && sourceCameFromSpec: // the Secret has a new peer; the old one goes first, as Ceph supports only one
 		plan.Do = []kit.Action{kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, *source))}
-	case sourceIsAnotherPeer:
+	case sourceIsAnotherPeer: // a peer that was added by hand is never removed
 		plan.Wait = peerWait(ReasonPeerConflict, s.removalHint(source), "pool %s already has the peer %s, which did not come from this field",
 			s.At.Pool, source.SiteName)
 	default:
 		plan.Do = s.peerChanges()
+
+		// The peer from the Secret is recorded under the name that the pool's entry has, or is about to get.
 		if !s.SecretToken.Key.IsZero() {
 			site = s.Remote.Site.Name
 			if entry != nil {
 				site = entry.SiteName
 			}
 		}
+
+		// The message is replaced, because peerWait would attribute this problem to the field of the Secrets.
 		if s.Mode != images.ModeInitOnly && !s.mirroredBack() {
 			plan.Wait = peerWait(ReasonPeerDisabled, "check spec.mirroring there, and remoteNamespace on both sides", "")
 			plan.Wait.Message = fmt.Sprintf("spec.mirroring: peer %s does not mirror its %s with %s",
@@ -287,6 +307,7 @@ func (s state) planPeer() (plan kit.Plan, site string) {
 	return plan, site
 }
 
+// removalHint tells the user how to remove a peer that was added by hand.
 func (s state) removalHint(peer *images.Peer) string {
 	return "remove it with `rbd mirror pool peer remove " + s.At.Pool + " " + string(advice.NameOr(peer.UUID, "UUID")) +
 		"`; both sites keep their images, but no longer copy them"
@@ -297,8 +318,8 @@ func (s state) mirroredBack() bool {
 	return s.Remote != nil && s.Remote.Mirroring.MirrorsImages() && s.Remote.Mirroring.RemoteNamespace == s.At.Namespace
 }
 
-// planSchedules returns the update of the record, which must come first, and the changes of the
-// schedules. New schedules are added before old ones are removed, so that there is no gap.
+// planSchedules returns two lists of actions. save updates the location's record, with peerSite as its peer, and do changes
+// the snapshot schedules. New schedules are added before old ones are removed, so that there is no gap.
 func (s state) planSchedules(peerSite string) (save, do []kit.Action) {
 	have := s.Schedules[s.Level]
 	next := s.DesiredRecord
@@ -321,11 +342,12 @@ func (s state) planSchedules(peerSite string) (save, do []kit.Action) {
 		save = []kit.Action{recordOf(s.At.Pool, s.Level).Save(next)}
 	}
 	if s.At.Namespace != "" && s.Local.Mirroring.Mode != images.ModeImage {
-		return save, nil // the mgr would refuse
+		return save, nil // the mgr accepts a namespace's schedules only in mode image
 	}
 	return save, do
 }
 
+// tokenSecret returns the name of the Secret that publishes this cluster's token for the pool.
 func (s state) tokenSecret() string { return "pool-peer-token-" + s.Pool.Name }
 
 // peerKey returns the key in this cluster's token, which is empty until the user exists.
@@ -336,7 +358,8 @@ func (s state) peerKey() ceph.Secret {
 	return ceph.Secret{}
 }
 
-// planToken publishes the token, which is the same for all pools, under the pool's and the cluster's name.
+// planToken creates the Ceph user for peers and publishes this cluster's token in two Secrets: one named after the pool, and
+// one after the cluster. The token is the same for all pools.
 func (s state) planToken(cluster access.Cluster) (plan kit.Plan) {
 	if !s.Level.WholePool {
 		return plan
@@ -361,13 +384,14 @@ func (s state) planToken(cluster access.Cluster) (plan kit.Plan) {
 	secret := func(name, key, value string) *corev1.Secret {
 		return cephx.Opaque(cluster.Pods, name, map[string][]byte{"token": []byte(token.Encode().Reveal()), key: []byte(value)})
 	}
-	own := secret(s.tokenSecret(), "pool", s.Pool.Name)
-	own.OwnerReferences = podspec.ChildOwners("CephBlockPool", s.Pool)
-	plan.Apply = []kit.Object{own, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
+	poolSecret := secret(s.tokenSecret(), "pool", s.Pool.Name)
+	poolSecret.OwnerReferences = podspec.ChildOwners("CephBlockPool", s.Pool)
+	plan.Apply = []kit.Object{poolSecret, secret("cluster-peer-token-"+cluster.Object.Name, "cluster", cluster.Object.Name)}
 	return plan
 }
 
-// planDisabling changes nothing while images, or a peer that was added by hand, depend on the mirroring.
+// planDisabling turns off the mirroring of a location, and then clears its status. It changes nothing while images, RADOS
+// namespaces or a peer that was added by hand depend on the mirroring. report is the plan that writes the current status.
 func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 	field := "spec.mirroring"
 	if s.Level.WholePool {
@@ -396,7 +420,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 
 	save, do := s.planSchedules("")
 	if s.ownsMode() && s.Local.Mirroring.Mode != images.ModeDisabled {
-		for _, peer := range s.Local.Mirroring.Peers { // Ceph requires that all of them go
+		for _, peer := range s.Local.Mirroring.Peers { // Ceph refuses to disable mirroring while there are peers
 			do = append(do, kit.IfStillPlanned(rbd.RemovePeer(s.At.Pool, peer)))
 		}
 		do = append(do, kit.IfStillPlanned(rbd.SetMirroring(s.At, images.ModeDisabled, "")))
@@ -406,6 +430,7 @@ func (s state) planDisabling(obj kit.Object, report kit.Plan) kit.Plan {
 		return report
 	}
 
+	// Nothing is left to undo in Ceph.
 	cleared := clearStatus(obj)
 	if s.Level.WholePool {
 		cleared.Delete = []kit.Object{&corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: s.Pool.Namespace, Name: s.tokenSecret()}}}

@@ -19,9 +19,10 @@ const (
 	imagesRecord = record.InCeph[bool]("castellan/mirrored-pools/<pool-and-namespace>")
 )
 
-// managed is what the operator manages in a pool or namespace.
+// managed is the record of a pool or namespace: what the operator has configured there.
 type managed struct {
-	// Profile is the CSI client profile. ImplicitProfile is that of a pool's "<implicit>" namespace.
+	// Profile is the name of the location's CSI ClientProfile, which the peer's operator needs to map volumes. ImplicitProfile
+	// is that of the object for a pool's default ("<implicit>") namespace, if there is one.
 	Profile         string `json:"profile,omitempty"`
 	ImplicitProfile string `json:"implicitProfile,omitempty"`
 	// Peer, a site name, and Schedules came from the spec. Peers and schedules that are not recorded here are never removed,
@@ -30,6 +31,7 @@ type managed struct {
 	Schedules []rbd.Schedule `json:"schedules,omitempty"`
 }
 
+// recordOf returns the record of a pool or of one of its namespaces. All are stored in the pool's default namespace.
 func recordOf(pool string, l rbd.Level) record.OmapEntry[managed] {
 	if l.WholePool {
 		return mirroringRecord.At(pool, "", "pool")

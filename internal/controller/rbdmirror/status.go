@@ -42,18 +42,20 @@ func clearStatus(obj kit.Object) kit.Plan {
 	return kit.Plan{Status: next, Conditions: []kit.Condition{{Type: names.ConditionMirroringReady}, {Type: names.ConditionMirroringHealthy}}}
 }
 
-// report returns the status. Its timestamps move only with the results, so polling writes nothing.
+// report returns the plan that writes the status. Timestamps change only with the results, so polling writes nothing.
 func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	next := obj.DeepCopyObject().(kit.Object)
 	mirroring := fieldsOf(next)
 	check := s.Pool.Spec.StatusCheck.Mirror
 
+	// Once a pool's token is published, the status names its Secret and describes its key. All pools share the key, so they
+	// follow the generation in the cluster's status.
 	if pool, ok := next.(*cephv1.CephBlockPool); ok && !s.peerKey().IsZero() && mirroring.managed() {
 		pool.Status.Info = labels.Merge(pool.Status.Info, labels.Set{blocknames.InfoToken: s.tokenSecret()})
-		shared := access.PeerKeyStatus(cluster.Object)
-		if shared.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
-			shared.KeyType = cephx.TypeOf(s.peerKey())
-			pool.Status.Cephx.PeerToken = shared
+		clusterKey := access.PeerKeyStatus(cluster.Object)
+		if clusterKey.KeyGeneration > pool.Status.Cephx.PeerToken.KeyGeneration {
+			clusterKey.KeyType = cephx.TypeOf(s.peerKey())
+			pool.Status.Cephx.PeerToken = clusterKey
 		}
 		pool.Status.Cephx.PeerToken = cephx.FirstStatus(pool.Status.Cephx.PeerToken, s.peerKey(), cluster.Pods.CephVersion)
 	}
@@ -82,7 +84,7 @@ func (s state) report(obj kit.Object, cluster access.Cluster) kit.Plan {
 	return kit.Plan{Status: next, Conditions: []kit.Condition{condition}, Next: min(max(interval, time.Second), slowPoll)}
 }
 
-// updateIfChanged replaces *field if value differs from it in more than the timestamps.
+// updateIfChanged replaces *field if value differs from it in more than the timestamps. stamp sets the timestamps of a T.
 func updateIfChanged[T any](field **T, value T, now time.Time, stamp func(*T, string)) {
 	if *field != nil {
 		old := **field
@@ -95,8 +97,10 @@ func updateIfChanged[T any](field **T, value T, now time.Time, stamp func(*T, st
 	*field = &value
 }
 
+// clip shortens a text from an untrusted source to maxText bytes.
 func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), maxText)], "") }
 
+// imageName returns the name of a local image, or its ID if the name is unknown.
 func (s state) imageName(imageID string) string { return clip(cmp.Or(s.ImageNames[imageID], imageID)) }
 
 // info returns status.mirroringInfo. last is the counterpart that the status has now, which is kept while the peer cannot be read.
@@ -120,11 +124,11 @@ func (s state) info(last *cephv1.MirroringRemote) (info cephv1.MirroringInfoSpec
 	return info
 }
 
-// remoteStatus returns the location's counterpart at the peer, or nil.
+// remoteStatus returns the location's counterpart at the peer, or nil. last is the counterpart that the status has now.
 func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemote {
 	local := s.Local.Mirroring
 	if local.Mode == images.ModeDisabled {
-		return last // it tells planMode that the location was paired
+		return last // the pool may have been lost, and planMode must know that it was paired
 	}
 	if len(s.Local.PoolMirroring.Peers) == 0 || !local.MirrorsImages() {
 		return nil
@@ -139,14 +143,16 @@ func (s state) remoteStatus(last *cephv1.MirroringRemote) *cephv1.MirroringRemot
 		return remote
 	}
 
+	// While the pairing cannot be verified, the last counterpart stays, unless the remote namespace has changed.
 	if last != nil && last.RadosNamespace == local.RemoteNamespace {
 		return last
 	}
 	return nil
 }
 
-// remoteProfile returns the profile that the peer's operator has recorded. Other operators give only
-// that of the default namespace, in their token. Any other name would be a guess.
+// remoteProfile returns the name of the counterpart's CSI ClientProfile, or "" if it is unknown. A peer that runs Castellan
+// has it in its record. Other operators reveal only the profile of the default namespace, as the Kubernetes namespace in their
+// token.
 func (s state) remoteProfile() string {
 	recorded := s.Remote.Record
 	switch {
@@ -159,6 +165,7 @@ func (s state) remoteProfile() string {
 	}
 }
 
+// scheduleStatus returns the snapshot schedules that apply to the location. "-" stands for all namespaces or all images.
 func (s state) scheduleStatus() (status cephv1.SnapshotScheduleStatusSpec) {
 	var list []cephv1.SnapshotSchedulesSpec
 	for level, schedules := range s.Schedules {

@@ -23,6 +23,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/cephtest"
 )
 
+// captured decodes a JSON file of testdata.
 func captured[T any](t *testing.T, name string) (v T) {
 	t.Helper()
 	raw, err := os.ReadFile("testdata/" + name + ".json")
@@ -32,6 +33,7 @@ func captured[T any](t *testing.T, name string) (v T) {
 	return v
 }
 
+// The status that is computed from RADOS objects must agree with what rbd printed for them, and the metrics with that status.
 // The testdata comes from Ceph 20.2.4, with images i (snapshots), jour (journal) and split (split-brain).
 func TestCapturedStatus(t *testing.T) {
 	f, ctx, p := newFixture(t), t.Context(), pool(paired)
@@ -41,22 +43,31 @@ func TestCapturedStatus(t *testing.T) {
 		}
 	}
 	f.Ceph.Inject(cephtest.Fault{Prefix: "service status", Answer: captured[json.RawMessage](t, "service-status")})
-	s, err := state{target: target{At: top, Pool: p}, Now: time.Unix(1798172194, 0)}, f.Client.Create(ctx, p)
-	local, readErr := readSide(ctx, f.Ceph, rbd.Site{Pools: map[string]int{"p": 2}}, top, rbd.Level{})
+
+	capturedAt := time.Unix(1798172194, 0)
+	s := state{target: target{At: poolP, Pool: p}, Now: capturedAt}
+	err := f.Client.Create(ctx, p)
+	local, readErr := readSide(ctx, f.Ceph, rbd.Site{Pools: map[string]int{"p": 2}}, poolP, rbd.Level{})
 	s.Local = local
 	cluster := access.Cluster{Ceph: f.Ceph, Objects: f.Ceph}
 	if err = errors.Join(err, readErr, observer{cluster: cluster}.observeLocal(ctx, &s)); err != nil {
 		t.Fatal(err)
 	}
+
 	want := captured[cephv1.MirroringStatusSpec](t, "pool-status") // the summary that rbd printed
-	want.LastSyncedSnapshot, want.OldestImage, want.UnsyncedImages, want.SplitBrain = "2026-12-25T04:16:00Z", "i", 1, []string{"split"}
+	want.LastSyncedSnapshot = "2026-12-25T04:16:00Z"
+	want.OldestImage = "i"
+	want.UnsyncedImages = 1
+	want.SplitBrain = []string{"split"}
 	if got, c := s.health(cephv1.MirroringStatusSpec{}); !cmp.Equal(want, got) || c.Reason != ReasonSplitBrain {
-		t.Errorf("%+v\n%s", c, cmp.Diff(want, got))
+		t.Errorf("the condition is %+v, want the reason %s; status (-want +got):\n%s", c, ReasonSplitBrain, cmp.Diff(want, got))
 	}
 
 	registry := prometheus.NewPedanticRegistry()
 	err = errors.Join(registry.Register(Metrics{f.Client}), f.Client.Status().Update(ctx, s.report(p, cluster).Status))
 	families, gatherErr := registry.Gather()
+
+	// Each metric is shown with its second label: the kind of the object, or the name of an image.
 	var got []string
 	for _, family := range families {
 		m := family.GetMetric()[0]
@@ -64,7 +75,7 @@ func TestCapturedStatus(t *testing.T) {
 	}
 	if d := cmp.Diff([]string{"lag_seconds{CephBlockPool}=0", "last_synced_snapshot_timestamp_seconds{CephBlockPool}=1798172160",
 		"split_brain{split}=1", "unsynced_images{CephBlockPool}=1"}, got); d != "" || errors.Join(err, gatherErr) != nil {
-		t.Error(d, err, gatherErr)
+		t.Errorf("errors %v, %v; metrics (-want +got):\n%s", err, gatherErr, d)
 	}
 }
 
@@ -76,12 +87,14 @@ func TestImageHealth(t *testing.T) {
 	dead.Time = now.Add(-time.Hour)
 	for name, tt := range map[string]struct {
 		local, remote images.Report
-		want          string
+
+		// want has the condition's reason, the summary's health, the lag in seconds and the time of the last synced snapshot.
+		want string
 	}{
-		"behind":             {behind, primary, "Replicating OK 300 1970-01-01T00:10:00Z"},
-		"the daemon is down": {primary, dead, "ImagesUnhealthy WARNING 300 1970-01-01T00:10:00Z"},
-		"no report":          {primary, images.Report{}, "ImagesUnhealthy WARNING 0 earlier"},
-		"two primaries":      {primary, primary, "SplitBrain ERROR 0 earlier"},
+		"behind":             {local: behind, remote: primary, want: "Replicating OK 300 1970-01-01T00:10:00Z"},
+		"the daemon is down": {local: primary, remote: dead, want: "ImagesUnhealthy WARNING 300 1970-01-01T00:10:00Z"},
+		"no report":          {local: primary, remote: images.Report{}, want: "ImagesUnhealthy WARNING 0 earlier"},
+		"two primaries":      {local: primary, remote: primary, want: "SplitBrain ERROR 0 earlier"},
 	} {
 		s := state{Now: now, Services: map[int]rbd.PoolService{0: {Leader: true}}, Schedules: every("5m", rbd.Level{WholePool: true})}
 		s.Local.PoolMirroring.Peers = []images.Peer{{Direction: images.BothWays, MirrorUUID: "m"}}
@@ -93,6 +106,7 @@ func TestImageHealth(t *testing.T) {
 	}
 }
 
+// A hostile peer chooses long names and many entries. The status stays small, and a peer with an overlong fsid is refused.
 func TestPeerCannotFillTheStatus(t *testing.T) {
 	long := strings.Repeat("x", 10_000)
 	peer := images.Peer{UUID: long, Direction: images.BothWays, SiteName: long, MirrorUUID: long, ClientName: long}
@@ -100,7 +114,7 @@ func TestPeerCannotFillTheStatus(t *testing.T) {
 	s := state{Local: side{PoolMirroring: mirrored, Mirroring: mirrored}, Remote: &side{PoolID: 3, Mirroring: mirrored, Record: managed{Profile: long}}}
 	info := s.info(nil)
 	if raw, _ := json.Marshal(info); len(raw) > 128<<10 || info.Remote == nil || info.Remote.ClusterID != "" {
-		t.Errorf("the status has %d bytes, and the peer %.200v", len(raw), info.Remote)
+		t.Errorf("the status has %d bytes, and the peer %.200v; want at most 128 KiB, and a peer without a clusterID", len(raw), info.Remote)
 	}
 
 	west := cephtest.Healthy(t, 1, 1, cephtest.FSID(long))
