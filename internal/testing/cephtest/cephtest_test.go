@@ -26,7 +26,7 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/status"
 )
 
-// recorder is a testing.TB whose errors are the thing tested.
+// recorder is a testing.TB that collects errors instead of failing, for tests that expect the fake to report one.
 type recorder struct {
 	testing.TB
 	errors []string
@@ -36,58 +36,63 @@ func (r *recorder) Errorf(format string, a ...any) {
 	r.errors = append(r.errors, fmt.Sprintf(format, a...))
 }
 
+// cluster returns a healthy cluster with one OSD on each host: osd.0 on n0, osd.1 on n1, and so on.
 func cluster(t *testing.T, hosts int) *Cluster {
 	t.Helper()
 	return Healthy(t, hosts, 1)
 }
 
+// Each command of the fake must match one of the signatures that Ceph 20.2.4 has for it. A line of the recording has the
+// command's prefix, its target, its permission and its parameters.
 func TestSignaturesAreThoseOfRealCeph(t *testing.T) {
 	f, err := os.Open("testdata/commands-20.2.4.tsv")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	type sig struct {
+
+	type signature struct {
 		target, perm string
 		params       map[string]param
 	}
-	real := map[string][]sig{}
-	for sc := bufio.NewScanner(f); sc.Scan(); {
-		col := strings.Split(sc.Text(), "\t")
-		real[col[0]] = append(real[col[0]], sig{col[1], col[2], params(col[3])})
+	recorded := map[string][]signature{}
+	for scanner := bufio.NewScanner(f); scanner.Scan(); {
+		col := strings.Split(scanner.Text(), "\t")
+		recorded[col[0]] = append(recorded[col[0]], signature{target: col[1], perm: col[2], params: params(col[3])})
 	}
+
 	// Not in the recording: the dashboard, which is a package of its own, and the commands of OSDs.
-	for name, sp := range commands {
-		if strings.HasPrefix(name, "dashboard ") || sp.tell == "osd." {
+	for name, fake := range commands {
+		if strings.HasPrefix(name, "dashboard ") || fake.tell == "osd." {
 			continue
 		}
-		var close []string
-		ok := false
-		for _, s := range real[name] {
-			mutates := strings.Contains(s.perm, "w")
-			d := ""
-			if s.target == "mgr" != sp.mgr {
-				d += fmt.Sprintf("it goes to the %s; ", s.target)
+		var mismatches []string
+		matches := false
+		for _, candidate := range recorded[name] {
+			mutates := strings.Contains(candidate.perm, "w")
+			diff := ""
+			if candidate.target == "mgr" != fake.mgr {
+				diff += fmt.Sprintf("it goes to the %s; ", candidate.target)
 			}
-			if mutates != sp.mutates {
-				d += fmt.Sprintf("its permission is %s; ", s.perm)
+			if mutates != fake.mutates {
+				diff += fmt.Sprintf("its permission is %s; ", candidate.perm)
 			}
-			for p, have := range sp.params {
-				want, there := s.params[p]
+			for p, have := range fake.params {
+				want, there := candidate.params[p]
 				if !there || want.kind != have.kind || want.optional && !have.optional {
-					d += fmt.Sprintf("%s is %+v, not %+v; ", p, want, have)
+					diff += fmt.Sprintf("%s is %+v, not %+v; ", p, want, have)
 				}
 			}
-			for p, want := range s.params {
-				if _, there := sp.params[p]; !there && !want.optional {
-					d += fmt.Sprintf("%s is missing; ", p)
+			for p, want := range candidate.params {
+				if _, there := fake.params[p]; !there && !want.optional {
+					diff += fmt.Sprintf("%s is missing; ", p)
 				}
 			}
-			ok = ok || d == ""
-			close = append(close, d)
+			matches = matches || diff == ""
+			mismatches = append(mismatches, diff)
 		}
-		if !ok {
-			t.Errorf("%s: %v", name, close)
+		if !matches {
+			t.Errorf("%s matches no signature of real Ceph: %v", name, mismatches)
 		}
 	}
 }
@@ -95,58 +100,63 @@ func TestSignaturesAreThoseOfRealCeph(t *testing.T) {
 func TestUnknownCommandsAndBadArgumentsFailTheTest(t *testing.T) {
 	for _, cmd := range []ceph.Command{
 		ceph.Cmd("no such command"),
-		ceph.Cmd("osd out", "ids", "3"),
-		ceph.Cmd("osd out", "id", []string{"3"}),
-		ceph.Cmd("osd out"),
-		ceph.Cmd("osd reweight", "id", "3", "weight", ceph.Float(1)),
-		ceph.Cmd("osd reweight", "id", 3, "weight", 1),
-		ceph.Cmd("pg stat"), // a mgr command, sent to the mons
+		ceph.Cmd("osd out", "ids", "3"),                              // not a list
+		ceph.Cmd("osd out", "id", []string{"3"}),                     // the parameter is named ids
+		ceph.Cmd("osd out"),                                          // ids is missing
+		ceph.Cmd("osd reweight", "id", "3", "weight", ceph.Float(1)), // the ID is not a number
+		ceph.Cmd("osd reweight", "id", 3, "weight", 1),               // the weight is not a float
+		ceph.Cmd("pg stat"),                                          // a mgr command, sent to the mons
 	} {
 		r := &recorder{TB: t}
 		c := New(r)
 		c.BootMon("a", MonAddrs("10.0.0.1", false))
 		c.BootMgr("x")
 		if _, err := c.Mon(t.Context(), cmd); !errors.Is(err, syscall.EINVAL) || len(r.errors) != 1 {
-			t.Errorf("%v: %v %v", cmd, err, r.errors)
+			t.Errorf("%v: got %v and the test errors %v, want EINVAL and one test error", cmd, err, r.errors)
 		}
 	}
 }
 
 func TestQuorum(t *testing.T) {
 	c := New(t)
-	m := mon.New(c)
-	if _, err := m.QuorumStatus(t.Context()); !ceph.Unreachable(err) {
-		t.Fatalf("no mon at all: %v", err)
+	mons := mon.New(c)
+	if _, err := mons.QuorumStatus(t.Context()); !ceph.Unreachable(err) {
+		t.Fatalf("without mons: got %v, want them to be unreachable", err)
 	}
+
 	for i, n := range []string{"a", "b", "c"} {
 		c.BootMon(n, MonAddrs(fmt.Sprintf("10.0.0.%d", i+1), true))
 	}
-	q, err := m.QuorumStatus(t.Context())
+	q, err := mons.QuorumStatus(t.Context())
 	if err != nil || !slices.Equal(q.Names, []string{"a", "b", "c"}) || q.Leader != "a" {
-		t.Fatalf("%+v %v", q, err)
+		t.Fatalf("quorum = %+v, %v, want a, b and c, led by a", q, err)
 	}
+
 	c.StopMon("a")
-	if q, err = m.QuorumStatus(t.Context()); err != nil || q.Leader != "b" || q.In("a") {
-		t.Fatalf("%+v %v", q, err)
+	if q, err = mons.QuorumStatus(t.Context()); err != nil || q.Leader != "b" || q.In("a") {
+		t.Fatalf("quorum = %+v, %v, want it without a, led by b", q, err)
 	}
+
 	// A fourth mon makes the majority three of four.
 	c.BootMon("d", MonAddrs("10.0.0.4", true))
-	if q, err = m.QuorumStatus(t.Context()); err != nil || !q.In("d") || len(q.Monmap.Mons) != 4 {
-		t.Fatalf("%+v %v", q, err)
+	if q, err = mons.QuorumStatus(t.Context()); err != nil || !q.In("d") || len(q.Monmap.Mons) != 4 {
+		t.Fatalf("quorum = %+v, %v, want d in it, and four mons", q, err)
 	}
+
 	if err := mon.Remove("a").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.StopMon("b")
 	c.StopMon("c")
-	if _, err := m.QuorumStatus(t.Context()); !ceph.Unreachable(err) || !errors.Is(err, syscall.ETIMEDOUT) {
-		t.Errorf("one of three: %v", err)
+	if _, err := mons.QuorumStatus(t.Context()); !ceph.Unreachable(err) || !errors.Is(err, syscall.ETIMEDOUT) {
+		t.Errorf("with one of three mons: got %v, want a timeout", err)
 	}
+
 	// A mon that starts meanwhile waits until there is a quorum to join.
 	c.BootMon("e", MonAddrs("10.0.0.5", true))
 	c.BootMon("c", MonAddrs("10.0.0.3", true))
-	if q, err = m.QuorumStatus(t.Context()); err != nil || !slices.Equal(q.Names, []string{"c", "d", "e"}) {
-		t.Errorf("%+v %v", q, err)
+	if q, err = mons.QuorumStatus(t.Context()); err != nil || !slices.Equal(q.Names, []string{"c", "d", "e"}) {
+		t.Errorf("quorum = %+v, %v, want c, d and e", q, err)
 	}
 }
 
@@ -155,14 +165,15 @@ func TestMgrFailover(t *testing.T) {
 	m := mgr.New(c)
 	c.StopMgr("a")
 	if _, err := pg.New(c).Stat(t.Context()); !ceph.Unreachable(err) {
-		t.Errorf("the active mgr is dead: %v", err)
+		t.Errorf("with the active mgr stopped: got %v, want it to be unreachable", err)
 	}
 	if s, err := m.Stat(t.Context()); err != nil || s.Active != "a" {
-		t.Errorf("the mons know already: %+v %v", s, err)
+		t.Errorf("before the next tick: mgr stat = %+v, %v, want a to be still active", s, err)
 	}
+
 	c.Tick(1)
 	if s, err := m.Stat(t.Context()); err != nil || s.Active != "b" || !s.Available || s.NumStandby != 0 {
-		t.Errorf("%+v %v", s, err)
+		t.Errorf("after a tick: mgr stat = %+v, %v, want b to be active and available, and no standby", s, err)
 	}
 }
 
@@ -170,21 +181,21 @@ func TestNewClusterBecomesHealthy(t *testing.T) {
 	c := cluster(t, 3)
 	s, err := status.New(c).Status(t.Context())
 	if err != nil || s.Health.Status != status.HealthOK || !s.PGMap.AllClean() || s.PGMap.NumPGs != 1 {
-		t.Errorf("%+v %v", s, err)
+		t.Errorf("status = %+v, %v, want HEALTH_OK and one clean PG", s, err)
 	}
 	if d := cmp.Diff([]string{".mgr"}, c.Pools()); d != "" {
-		t.Error(d)
+		t.Errorf("pools (-want +got):\n%s", d)
 	}
 }
 
-// drained marks an OSD out and ticks until it is safe to destroy.
-func drained(t *testing.T, c *Cluster, id, ticks int) bool {
+// drain marks an OSD out and reports whether it becomes safe to destroy within 300 ticks.
+func drain(t *testing.T, c *Cluster, id int) bool {
 	t.Helper()
 	o := osd.New(c)
 	if err := osd.Out(id).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	for range ticks {
+	for range 300 {
 		a, err := o.SafeToDestroy(t.Context(), id)
 		if err != nil {
 			t.Fatal(err)
@@ -197,6 +208,7 @@ func drained(t *testing.T, c *Cluster, id, ticks int) bool {
 	return false
 }
 
+// withData adds the pool "data", with three replicas and 1 GiB in 1000 objects.
 func withData(t *testing.T, c *Cluster) {
 	t.Helper()
 	if err := pool.Create(pool.Spec{Name: "data", PGNum: 32, Size: 3}).Do(t.Context(), c); err != nil {
@@ -212,68 +224,75 @@ func withData(t *testing.T, c *Cluster) {
 func TestOutWithTooFewHostsNeverBecomesSafe(t *testing.T) {
 	c := cluster(t, 3)
 	withData(t, c)
-	if drained(t, c, 1, 300) {
+	if drain(t, c, 1) {
 		t.Fatal("drained with nowhere to go")
 	}
 	s, err := status.New(c).Status(t.Context())
 	if err != nil || s.Health.Status != status.HealthOK || s.PGMap.MisplacedRatio < 0.3 || s.PGMap.ByState[0].State != "active+clean+remapped" {
-		t.Errorf("%+v %v", s, err)
+		t.Errorf("status = %+v, %v, want HEALTH_OK with remapped PGs and at least 30%% misplaced", s, err)
 	}
+
 	c.AddOSD(OSDSpec{Host: "n3"})
-	if !drained(t, c, 1, 300) {
+	if !drain(t, c, 1) {
 		t.Errorf("a fourth host does not help: %v", c)
 	}
 }
 
+// osd.1 is drained, destroyed and created again on a larger disk. It keeps its ID, its CRUSH weight and its class.
 func TestReplacement(t *testing.T) {
 	c := cluster(t, 4)
 	withData(t, c)
 	ctx := t.Context()
-	o := osd.New(c)
-	before, _ := mustTree(t, o).OSD(1)
+	osds := osd.New(c)
+	before, _ := mustTree(t, osds).OSD(1)
+
+	// The OSD can be destroyed only once it is both empty and down.
 	if err := osd.Destroy(1).Do(ctx, c); ceph.Errno(err) != syscall.EBUSY {
-		t.Fatalf("destroying an OSD in use: %v", err)
+		t.Fatalf("destroying an OSD in use: got %v, want EBUSY", err)
 	}
-	if !drained(t, c, 1, 300) {
+	if !drain(t, c, 1) {
 		t.Fatalf("never drained: %v", c)
 	}
 	if err := osd.DestroyUnchecked(1).Do(ctx, c); ceph.Errno(err) != syscall.EBUSY {
-		t.Fatalf("destroying an OSD that is up: %v", err)
+		t.Fatalf("destroying an OSD that is up: got %v, want EBUSY", err)
 	}
 	c.Settle()
 	c.StopOSD(1)
 	if err := osd.Destroy(1).Do(ctx, c); err != nil {
 		t.Fatal(err)
 	}
-	m, err := o.Dump(ctx)
-	if x, ok := m.Find(1); err != nil || !ok || !x.Destroyed() || x.UUID != "00000000-0000-0000-0000-000000000000" {
-		t.Fatalf("%+v %v", x, err)
+	osdmap, err := osds.Dump(ctx)
+	if entry, ok := osdmap.Find(1); err != nil || !ok || !entry.Destroyed() || entry.UUID != "00000000-0000-0000-0000-000000000000" {
+		t.Fatalf("osd.1 = %+v, %v, want it destroyed, with a zero UUID", entry, err)
 	}
 	if err := c.BootOSD(1, before.Name, OSDSpec{Host: "n1"}); err == nil {
 		t.Error("a destroyed OSD booted")
 	}
-	u := c.NewUUID()
-	id, err := NewOSD(ctx, c, u, 1, ceph.NewSecret("key"))
+
+	// Only the OSD with the new UUID can boot under the old ID.
+	newUUID := c.NewUUID()
+	id, err := NewOSD(ctx, c, newUUID, 1, ceph.NewSecret("key"))
 	if err != nil || id != 1 {
-		t.Fatalf("%d %v", id, err)
+		t.Fatalf("NewOSD = %d, %v, want the ID 1", id, err)
 	}
 	if err := c.BootOSD(1, c.NewUUID(), OSDSpec{Host: "n1"}); err == nil {
 		t.Error("an OSD with another uuid booted")
 	}
-	if err := c.BootOSD(1, u, OSDSpec{Host: "n1", Bytes: 20 << 30}); err != nil {
+	if err := c.BootOSD(1, newUUID, OSDSpec{Host: "n1", Bytes: 20 << 30}); err != nil {
 		t.Fatal(err)
 	}
 	c.Settle()
-	m, err = o.Dump(ctx)
-	if x, _ := m.Find(1); err != nil || x.UUID != u || !bool(x.Up) || !bool(x.In) || x.New() {
-		t.Errorf("%+v %v", x, err)
+
+	osdmap, err = osds.Dump(ctx)
+	if entry, _ := osdmap.Find(1); err != nil || entry.UUID != newUUID || !bool(entry.Up) || !bool(entry.In) || entry.New() {
+		t.Errorf("osd.1 = %+v, %v, want it up and in, with the new UUID, and no longer new", entry, err)
 	}
-	after, _ := mustTree(t, o).OSD(1)
+	after, _ := mustTree(t, osds).OSD(1)
 	if after.CrushWeight != before.CrushWeight || after.DeviceClass != before.DeviceClass {
 		t.Errorf("weight or class changed: %+v %+v", before, after)
 	}
 	if lost := c.DataLost(); len(lost) > 0 {
-		t.Errorf("lost %v", lost)
+		t.Errorf("lost %v, want no loss", lost)
 	}
 }
 
@@ -286,7 +305,8 @@ func mustTree(t *testing.T, o osd.Client) osd.Tree {
 	return tr
 }
 
-// As on Ceph 20.2.4: see TestDisruptionBudget in lab/e2e.
+// If all OSDs of a PG are marked out at once, each is reported safe to destroy while it still has the only copies, and
+// stopping them loses objects. Ceph 20.2.4 does the same: see TestDisruptionBudget in lab/e2e.
 func TestRunningOSDIsSafeToDestroyBeforeItsDataHasMoved(t *testing.T) {
 	c, ctx := Healthy(t, 6, 1), t.Context()
 	withData(t, c)
@@ -300,7 +320,7 @@ func TestRunningOSDIsSafeToDestroyBeforeItsDataHasMoved(t *testing.T) {
 	}
 	for _, id := range holders {
 		if s, err := osd.New(c).Safety(ctx, id); err != nil || !s.Safe {
-			t.Fatalf("osd.%d: %+v, %v", id, s, err)
+			t.Fatalf("osd.%d: Safety = %+v, %v, want it to be safe", id, s, err)
 		}
 	}
 	for _, id := range holders {
@@ -316,35 +336,40 @@ func TestSafety(t *testing.T) {
 	c := Healthy(t, 4, 1)
 	withData(t, c)
 	o := osd.New(c)
-	ask := func(id int, want osd.Safety) {
+	expect := func(id int, want osd.Safety) {
 		t.Helper()
 		got, err := o.Safety(t.Context(), id)
 		if d := cmp.Diff(want, got); err != nil || d != "" {
-			t.Error(err, d)
+			t.Errorf("osd.%d: error %v, Safety (-want +got):\n%s", id, err, d)
 		}
 	}
-	ask(77, osd.Safety{Why: "osd.77 does not exist"})
-	ask(1, osd.Safety{Exists: true, Up: true, Why: "PGs are mapped to it"})
-	if !drained(t, c, 1, 300) {
+
+	expect(77, osd.Safety{Why: "osd.77 does not exist"})
+
+	// osd.1 is drained, stopped and destroyed.
+	expect(1, osd.Safety{Exists: true, Up: true, Why: "PGs are mapped to it"})
+	if !drain(t, c, 1) {
 		t.Fatal("never drained")
 	}
-	ask(1, osd.Safety{Exists: true, Up: true, Safe: true})
+	expect(1, osd.Safety{Exists: true, Up: true, Safe: true})
 	c.Settle()
 	c.StopOSD(1)
-	ask(1, osd.Safety{Exists: true, Safe: true})
+	expect(1, osd.Safety{Exists: true, Safe: true})
 	if err := osd.Destroy(1).Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
-	ask(1, osd.Safety{Exists: true, Destroyed: true, Safe: true})
+	expect(1, osd.Safety{Exists: true, Destroyed: true, Safe: true})
+
+	// osd.2 stops with its data. No answer of Ceph, however odd, makes it safe.
 	c.StopOSD(2)
-	ask(2, osd.Safety{Exists: true, Unreported: true, Why: "it is down, and not all PGs are active+clean"})
+	expect(2, osd.Safety{Exists: true, Unreported: true, Why: "it is down, and not all PGs are active+clean"})
 	c.Inject(Fault{Prefix: "osd safe-to-destroy", Answer: []byte("{}"), Times: 1})
-	ask(2, osd.Safety{Exists: true, Why: "Ceph's answer does not mention it"})
+	expect(2, osd.Safety{Exists: true, Why: "Ceph's answer does not mention it"})
 	c.Inject(Fault{Prefix: "osd safe-to-destroy", Errno: syscall.EAGAIN, Times: 1})
-	ask(2, osd.Safety{Exists: true, Unreported: true, Why: "injected"})
+	expect(2, osd.Safety{Exists: true, Unreported: true, Why: "injected"})
 	c.Inject(Fault{Prefix: "osd safe-to-destroy", ReplyLost: true, Times: 1})
 	if got, err := o.Safety(t.Context(), 2); !ceph.Unreachable(err) || got.Safe {
-		t.Errorf("%+v %v", got, err)
+		t.Errorf("after a lost reply: Safety = %+v, %v, want it unsafe, and Ceph unreachable", got, err)
 	}
 }
 
@@ -354,10 +379,10 @@ func TestStoppedBeforePeeringReturnsEAGAIN(t *testing.T) {
 	c.StopOSD(2)
 	a, err := osd.New(c).SafeToDestroy(t.Context(), 2)
 	if err != nil || !slices.Contains(a.MissingStats, 2) {
-		t.Errorf("%+v %v", a, err)
+		t.Errorf("SafeToDestroy = %+v, %v, want missing stats for osd.2", a, err)
 	}
 	if err := osd.Destroy(2).Do(t.Context(), c); !ceph.Again(err) {
-		t.Errorf("%v", err)
+		t.Errorf("Destroy = %v, want EAGAIN", err)
 	}
 }
 
@@ -382,25 +407,31 @@ func TestOkToStopChecksTheWholeSet(t *testing.T) {
 	for _, tc := range []struct {
 		ids []int
 		ok  bool
-	}{{[]int{0}, true}, {[]int{0, 1}, false}, {[]int{77}, true}} {
+	}{
+		{ids: []int{0}, ok: true},
+		{ids: []int{0, 1}, ok: false},
+		{ids: []int{77}, ok: true}, // it does not exist
+	} {
 		a, err := o.OkToStop(t.Context(), 0, tc.ids...)
 		if err != nil || a.OK != tc.ok {
-			t.Errorf("%v: %+v %v", tc.ids, a, err)
+			t.Errorf("OkToStop(%v) = %+v, %v, want OK = %v", tc.ids, a, err, tc.ok)
 		}
 	}
+
 	// With a second OSD on the host, both may stop together.
 	c.AddOSD(OSDSpec{Host: "n0"})
 	c.Settle()
-	a, err := o.OkToStop(t.Context(), 4, 0)
+	const maxOSDs = 4
+	a, err := o.OkToStop(t.Context(), maxOSDs, 0)
 	if err != nil || !a.OK || !slices.Equal(a.OSDs, []int{0, 3}) {
-		t.Errorf("%+v %v", a, err)
+		t.Errorf("OkToStop(0) = %+v, %v, want osd.0 and osd.3 to be allowed to stop", a, err)
 	}
 }
 
 func TestDownForLongIsMarkedOut(t *testing.T) {
 	c := cluster(t, 4)
 	c.StopOSD(3)
-	c.Tick(int(600*time.Second/TickLength) - 1)
+	c.Tick(int(600*time.Second/TickLength) - 1) // just short of mon_osd_down_out_interval
 	in := func() bool {
 		m, err := osd.New(c).Dump(t.Context())
 		if err != nil {
@@ -412,6 +443,7 @@ func TestDownForLongIsMarkedOut(t *testing.T) {
 	if !in() {
 		t.Fatal("out too early")
 	}
+
 	if err := osd.SetGroup("noout", "n3").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
@@ -419,12 +451,13 @@ func TestDownForLongIsMarkedOut(t *testing.T) {
 	if !in() {
 		t.Fatal("out in spite of noout")
 	}
+
 	if err := osd.UnsetGroup("noout", "n3").Do(t.Context(), c); err != nil {
 		t.Fatal(err)
 	}
 	c.Tick(1)
 	if in() {
-		t.Fatal("still in")
+		t.Fatal("still in after noout was unset")
 	}
 }
 
@@ -432,35 +465,41 @@ func TestFaults(t *testing.T) {
 	c := cluster(t, 3)
 	o := osd.New(c)
 	ctx := t.Context()
+
 	c.Inject(Fault{Prefix: "osd out", Errno: syscall.EAGAIN, Times: 1})
 	if err := osd.Out(1).Do(ctx, c); !ceph.Again(err) {
-		t.Errorf("%v", err)
+		t.Errorf("with an injected errno: got %v, want EAGAIN", err)
 	}
+
 	c.Inject(Fault{Prefix: "osd out", ReplyLost: true, Times: 1})
 	if err := osd.Out(1).Do(ctx, c); !ceph.Unreachable(err) {
-		t.Errorf("%v", err)
+		t.Errorf("with a lost reply: got %v, want Ceph to be unreachable", err)
 	}
 	if m, err := o.Dump(ctx); err != nil || bool(m.OSDs[1].In) {
 		t.Errorf("a lost reply must not undo the command: %v", err)
 	}
+
 	c.Inject(Fault{Prefix: "osd dump", Truncate: 20, Times: 1})
-	var de *ceph.DecodeError
-	if _, err := o.Dump(ctx); !errors.As(err, &de) {
-		t.Errorf("%v", err)
+	var decodeErr *ceph.DecodeError
+	if _, err := o.Dump(ctx); !errors.As(err, &decodeErr) {
+		t.Errorf("with a truncated reply: got %v, want a DecodeError", err)
 	}
+
 	remove := c.Inject(Fault{Prefix: "osd safe-to-destroy", Answer: []byte(`{"safe_to_destroy":[1],"active":[],"missing_stats":[],"stored_pgs":[]}`)})
 	if a, err := o.SafeToDestroy(ctx, 1); err != nil || !a.IsSafe(1) {
-		t.Errorf("%+v %v", a, err)
+		t.Errorf("with an injected answer: got %+v, %v, want osd.1 to be safe", a, err)
 	}
 	remove()
 	if a, err := o.SafeToDestroy(ctx, 1); err != nil || a.IsSafe(1) {
-		t.Errorf("%+v %v", a, err)
+		t.Errorf("after the fault was removed: got %+v, %v, want osd.1 to be unsafe", a, err)
 	}
+
 	c.Inject(Fault{Prefix: "status", Hang: true, Times: 1})
 	start := time.Now()
 	if _, err := c.Mon(ctx, ceph.Cmd("status").WithTimeout(20*time.Millisecond)); !ceph.Unreachable(err) || time.Since(start) < 20*time.Millisecond {
-		t.Errorf("%v", err)
+		t.Errorf("with a hanging command: got %v, want Ceph to be unreachable after the timeout", err)
 	}
+
 	c.Inject(Fault{Prefix: "osd in", Errno: syscall.EPERM, Skip: 1, Times: 1})
 	for _, want := range []syscall.Errno{0, syscall.EPERM, 0} {
 		if err := osd.In(1).Do(ctx, c); ceph.Errno(err) != want {
@@ -475,15 +514,17 @@ func TestCounters(t *testing.T) {
 	_, _ = status.New(c).Status(t.Context())
 	_, _ = osd.New(c).Dump(t.Context())
 	if d := cmp.Diff(Counters{Reads: 2}, c.Counters()); d != "" {
-		t.Error(d)
+		t.Errorf("(-want +got):\n%s", d)
 	}
+
 	_ = osd.Out(1).Do(t.Context(), c)
 	if d := cmp.Diff(Counters{Reads: 2, Mutations: 1}, c.Counters()); d != "" {
-		t.Error(d)
+		t.Errorf("(-want +got):\n%s", d)
 	}
-	l := c.Commands()
-	if d := cmp.Diff(Sent{To: ceph.ToMon, Command: "osd out ids=[1]", Prefix: "osd out", Mutating: true}, l[len(l)-1]); d != "" {
-		t.Error(d)
+
+	sent := c.Commands()
+	if d := cmp.Diff(Sent{To: ceph.ToMon, Command: "osd out ids=[1]", Prefix: "osd out", Mutating: true}, sent[len(sent)-1]); d != "" {
+		t.Errorf("(-want +got):\n%s", d)
 	}
 }
 
@@ -497,7 +538,7 @@ func TestSecretsAreNotInTheTrace(t *testing.T) {
 		t.Fatal(err)
 	}
 	if s := fmt.Sprintf("%+v", c.Commands()); strings.Contains(s, "canary") {
-		t.Error(s)
+		t.Errorf("the secret is in the list of commands: %s", s)
 	}
 	if c.Key("client.x") != "canary" {
 		t.Error("the key did not arrive")
@@ -516,15 +557,16 @@ func TestSameSeedSameCluster(t *testing.T) {
 
 func TestHook(t *testing.T) {
 	c := cluster(t, 3)
-	n := 0
+	calls := 0
 	c.OnCommand(func(to ceph.Target, cmd ceph.Command) {
-		if n++; n == 1 {
+		calls++
+		if calls == 1 {
 			c.StopOSD(2) // the hook may change the cluster
 		}
 	})
 	m, err := osd.New(c).Dump(t.Context())
 	if x, _ := m.Find(2); err != nil || bool(x.Up) {
-		t.Errorf("%+v %v", x, err)
+		t.Errorf("osd.2 = %+v, %v, want the command to see that the hook stopped it", x, err)
 	}
 }
 
@@ -549,31 +591,34 @@ func TestObjects(t *testing.T) {
 	at := ceph.Object{Pool: ".mgr", Namespace: "n", Name: "o"}
 	var store ceph.Objects = c
 	if _, err := store.ReadObject(t.Context(), at, 10); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("reading a missing object: got %v, want ENOENT", err)
 	}
 	if err := store.WriteObject(t.Context(), ceph.Object{Pool: "none", Name: "o"}, nil); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("writing to a missing pool: got %v, want ENOENT", err)
 	}
+
 	if err := store.WriteObject(t.Context(), at, []byte("data")); err != nil {
 		t.Fatal(err)
 	}
 	if b, err := store.ReadObject(t.Context(), at, 10); err != nil || string(b) != "data" {
-		t.Errorf("%q %v", b, err)
+		t.Errorf("ReadObject = %q, %v, want what was written", b, err)
 	}
 	if _, err := store.ReadObject(t.Context(), at, 3); !errors.Is(err, syscall.EFBIG) {
-		t.Errorf("%v", err)
+		t.Errorf("reading with a limit below the size: got %v, want EFBIG", err)
 	}
+
 	if err := store.SetOmap(t.Context(), at, map[string][]byte{"k": []byte("v")}); err != nil {
 		t.Fatal(err)
 	}
 	if m, err := store.Omap(t.Context(), at); err != nil || string(m["k"]) != "v" {
-		t.Errorf("%v %v", m, err)
+		t.Errorf("Omap = %v, %v, want k=v", m, err)
 	}
+
 	if err := store.RemoveObject(t.Context(), at); err != nil {
 		t.Fatal(err)
 	}
 	if err := store.RemoveObject(t.Context(), at); !ceph.NotFound(err) {
-		t.Errorf("%v", err)
+		t.Errorf("removing the object again: got %v, want ENOENT", err)
 	}
 }
 
@@ -589,15 +634,17 @@ func TestFilesystem(t *testing.T) {
 	if err := fs.Create("myfs", "meta", "data").Do(ctx, c); err != nil {
 		t.Fatal(err)
 	}
+
 	c.BootMDS("myfs-a", "myfs")
 	c.BootMDS("myfs-b", "myfs")
 	c.StopMDS("myfs-a")
 	g, err := f.Get(ctx, "myfs")
 	if m, ok := g.MDSMap.Rank(0); err != nil || !ok || m.Name != "myfs-b" {
-		t.Errorf("%+v %v", g, err)
+		t.Errorf("filesystem = %+v, %v, want the standby myfs-b to have taken rank 0", g, err)
 	}
+
 	if err := fs.Remove("myfs").Do(ctx, c); !errors.Is(err, syscall.EINVAL) {
-		t.Errorf("%v", err)
+		t.Errorf("removing a filesystem that is online: got %v, want EINVAL", err)
 	}
 	if err := fs.Fail("myfs").Do(ctx, c); err != nil {
 		t.Fatal(err)
@@ -612,10 +659,11 @@ func TestCancelledContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if err := status.New(c).Ping(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("%v", err)
+		t.Errorf("Ping = %v, want context.Canceled", err)
 	}
 }
 
+// A release can be required of the OSDs only once they run it. The mons raise their minimum release by themselves.
 func TestUpgradeGates(t *testing.T) {
 	c := New(t, Release("19.2.3"))
 	for i, n := range []string{"a", "b", "c"} {
@@ -626,10 +674,13 @@ func TestUpgradeGates(t *testing.T) {
 		c.AddOSD(OSDSpec{Host: fmt.Sprintf("n%d", i)})
 	}
 	c.Settle()
+
 	o := osd.New(c)
 	if err := osd.RequireRelease("tentacle").Do(t.Context(), c); !errors.Is(err, syscall.EPERM) {
-		t.Errorf("with old OSDs: %v", err)
+		t.Errorf("with old OSDs: got %v, want EPERM", err)
 	}
+
+	// The mons and the OSDs are upgraded, but not the mgr.
 	m, err := o.Dump(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -646,13 +697,14 @@ func TestUpgradeGates(t *testing.T) {
 	if err := osd.RequireRelease("tentacle").Do(t.Context(), c); err != nil {
 		t.Error(err)
 	}
+
 	v, err := status.New(c).Versions(t.Context())
 	if err != nil || len(v["osd"]) != 1 || len(v["overall"]) != 2 {
-		t.Errorf("%v %v", v, err)
+		t.Errorf("versions = %v, %v, want one among the OSDs and two overall", v, err)
 	}
 	q, err := mon.New(c).QuorumStatus(t.Context())
 	if err != nil || q.Monmap.MinMonReleaseName != "tentacle" {
-		t.Errorf("%+v %v", q.Monmap, err)
+		t.Errorf("monmap = %+v, %v, want the minimum release tentacle", q.Monmap, err)
 	}
 }
 

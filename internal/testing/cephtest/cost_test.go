@@ -12,7 +12,8 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph"
 )
 
-// withMap returns a cluster like that of hack/calibrate-mon. Its OSDs do not boot, which would take quadratic time.
+// withMap returns a cluster like that of hack/calibrate-mon: ten OSDs on each host, and the hosts spread over racks, if any.
+// The OSDs are put into the maps directly, because booting them would take quadratic time.
 func withMap(t *testing.T, osds, racks int) *Cluster {
 	c := Healthy(t, 0, 0)
 	for id := range osds {
@@ -43,7 +44,7 @@ func TestRepliesHaveTheirRealSize(t *testing.T) {
 	}
 }
 
-// A real mgr listed 201 PGs briefly in 20,629 bytes.
+// A real mgr's brief list of 201 PGs had 20,629 bytes. The fake has as many PGs with three OSDs of 67 each.
 func TestListsOfPGsGrowWithTheOSDs(t *testing.T) {
 	c := Healthy(t, 3, 1, PGsPerOSD(67))
 	for _, tt := range []struct {
@@ -61,8 +62,13 @@ func TestListsOfPGsGrowWithTheOSDs(t *testing.T) {
 	}
 }
 
+// wantMS is the time in milliseconds that a real mon needed for the command.
 func TestCostsAreThoseOfARealMon(t *testing.T) {
-	flat, large, racks := withMap(t, 1000, 0), withMap(t, 3000, 0), withMap(t, 3000, 30)
+	const pgsPerOSD = 32
+	flat := withMap(t, 1000, 0)
+	large := withMap(t, 3000, 0)
+	racks := withMap(t, 3000, 30)
+
 	for _, tt := range []struct {
 		c      *Cluster
 		cmd    ceph.Command
@@ -76,19 +82,22 @@ func TestCostsAreThoseOfARealMon(t *testing.T) {
 		{flat, ceph.Query("osd metadata"), 21},
 		{flat, ceph.Query("osd metadata", "id", 0), 0.35},
 	} {
-		if got := tt.c.cost(tt.cmd, 32).Seconds() * 1000; math.Abs(got/tt.wantMS-1) > 0.3 {
+		if got := tt.c.cost(tt.cmd, pgsPerOSD).Seconds() * 1000; math.Abs(got/tt.wantMS-1) > 0.3 {
 			t.Errorf("%s with %d OSDs: %.2f ms, want within 30%% of %.2f", tt.cmd, len(tt.c.osd.byID), got, tt.wantMS)
 		}
 	}
 }
 
+// The mon keeps working on a command whose caller has timed out. The next command waits for it, but one to the mgr does not.
 func TestAbandonedCommandDelaysTheNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		const pgsPerOSD = 3200 // enough to make a dump take more than its timeout
 		c := withMap(t, 100, 0)
-		q := NewMonQueue(c, 3200)
-		mon := q.Before(c)
+		queue := NewMonQueue(c, pgsPerOSD)
+		mon := queue.Before(c)
 		dump := ceph.Query("osd dump").WithTimeout(time.Second)
 		began := time.Now()
+
 		var gaveUp *ceph.UnreachableError
 		if _, err := mon.Mon(t.Context(), dump); !errors.As(err, &gaveUp) {
 			t.Fatalf("a slow dump returned %v, want a timeout", err)
@@ -96,12 +105,13 @@ func TestAbandonedCommandDelaysTheNext(t *testing.T) {
 		if _, err := mon.Mgr(t.Context(), ceph.Query("pg stat")); err != nil || time.Since(began) != time.Second {
 			t.Errorf("the mgr answered after %v with %v, want it not to wait for the mon", time.Since(began), err)
 		}
+
 		_, err := mon.Mon(t.Context(), ceph.Query("fsid"))
-		cost := c.cost(dump, 3200)
+		cost := c.cost(dump, pgsPerOSD)
 		if got, want := time.Since(began), cost+costPerCommand; err != nil || got != want {
 			t.Errorf("the next command ended after %v with %v, want %v", got, err, want)
 		}
-		if got, want := q.Usage()["osd dump"], (Usage{Commands: 1, Abandoned: 1, Busy: cost}); got != want {
+		if got, want := queue.Usage()["osd dump"], (Usage{Commands: 1, Abandoned: 1, Busy: cost}); got != want {
 			t.Errorf("Usage = %+v, want %+v", got, want)
 		}
 	})

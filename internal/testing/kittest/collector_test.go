@@ -12,8 +12,12 @@ import (
 	"github.com/castellan-storage/castellan/internal/testing/kittest"
 )
 
+// The test deletes "parent" with each propagation policy. Its dependents are "child", which owns "grandchild"; "loose", which
+// does not block its owner's deletion; and "shared", which has the second owner "other". Parent, grandchild and loose have the
+// finalizer "hold".
 func TestPropagation(t *testing.T) {
-	// Each result lists name(finalizers)<owners, with a dagger for an object that is being deleted.
+	// The three results are the objects after each step below, written as name(finalizers)<owners. A dagger marks an object
+	// that is being deleted.
 	for policy, want := range map[metav1.DeletionPropagation][3]string{
 		metav1.DeletePropagationBackground: {
 			"child<parent grandchild(hold)<child loose(hold)<parent other parent†(hold) shared<parent,other",
@@ -37,6 +41,7 @@ func TestPropagation(t *testing.T) {
 				t.Fatal(err)
 			}
 			c, ctx, objects := store.Client(), t.Context(), map[string]*corev1.ConfigMap{}
+
 			create := func(name string, finalizers []string, owners ...string) error {
 				cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: name, Finalizers: finalizers}}
 				for _, o := range owners {
@@ -46,21 +51,32 @@ func TestPropagation(t *testing.T) {
 				objects[name] = cm
 				return c.Create(ctx, cm)
 			}
+
+			// release removes the finalizer "hold".
 			release := func(name string) error {
 				var cm corev1.ConfigMap
 				err := c.Get(ctx, client.ObjectKeyFromObject(objects[name]), &cm)
 				cm.Finalizers = cm.Finalizers[1:]
 				return errors.Join(err, c.Update(ctx, &cm))
 			}
+
 			expect := func(step int, errs ...error) {
 				t.Helper()
 				if got, err := describe(store), errors.Join(errs...); got != want[step] || err != nil {
 					t.Fatalf("step %d: %v\n got %s\nwant %s", step, err, got, want[step])
 				}
 			}
+
 			hold := []string{"hold"}
-			expect(0, create("parent", hold), create("other", nil), create("child", nil, "parent"), create("grandchild", hold, "child"),
-				create("loose", hold, "parent"), create("shared", nil, "parent", "other"), c.Delete(ctx, objects["parent"], client.PropagationPolicy(policy)))
+			expect(0,
+				create("parent", hold),
+				create("other", nil),
+				create("child", nil, "parent"),
+				create("grandchild", hold, "child"),
+				create("loose", hold, "parent"),
+				create("shared", nil, "parent", "other"),
+				c.Delete(ctx, objects["parent"], client.PropagationPolicy(policy)),
+			)
 			expect(1, create("late", nil, "parent"), release("grandchild"))
 			expect(2, release("parent"))
 		})

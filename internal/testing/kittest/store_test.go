@@ -28,6 +28,7 @@ func scheme(t testing.TB) *runtime.Scheme {
 	return s
 }
 
+// Deleting an owner deletes its dependents, except for those that have another owner.
 func TestTheStoreCollectsGarbage(t *testing.T) {
 	store, err := kittest.NewStore(scheme(t))
 	if err != nil {
@@ -41,6 +42,7 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	ref := func(o client.Object) metav1.OwnerReference {
 		return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: o.GetName(), UID: o.GetUID()}
 	}
@@ -50,6 +52,7 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	if err := c.Delete(t.Context(), parent); err != nil {
 		t.Fatal(err)
 	}
@@ -62,6 +65,7 @@ func TestTheStoreCollectsGarbage(t *testing.T) {
 	}
 }
 
+// A ConfigMap is created and updated three times. A client that lags by n writes reads it as it was n writes ago.
 func TestALaggingClientReadsThePast(t *testing.T) {
 	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}})
 	if err != nil {
@@ -78,17 +82,18 @@ func TestALaggingClientReadsThePast(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
 	for lag, want := range map[int]string{0: "2", 1: "1", 2: "0", 3: ""} {
 		cm := &corev1.ConfigMap{}
 		if err := store.Lagging(lag).Get(t.Context(), types.NamespacedName{Namespace: "ns", Name: "a"}, cm); err != nil {
 			t.Fatal(err)
 		}
 		if cm.Data["n"] != want {
-			t.Errorf("%d writes behind: %q, not %q", lag, cm.Data["n"], want)
+			t.Errorf("%d writes behind: got %q, want %q", lag, cm.Data["n"], want)
 		}
 	}
 	if err := store.Lagging(4).Get(t.Context(), types.NamespacedName{Namespace: "ns", Name: "a"}, &corev1.ConfigMap{}); !apierrors.IsNotFound(err) {
-		t.Errorf("before it was made: %v", err)
+		t.Errorf("before it was created: got %v, want NotFound", err)
 	}
 }
 
@@ -104,13 +109,15 @@ func TestFaultsOfTheStore(t *testing.T) {
 		}
 		return nil
 	})
+
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: "ns", Name: "a"}}
 	if err := store.Client().Create(t.Context(), secret); !errors.Is(err, injected) {
-		t.Errorf("got %v", err)
+		t.Errorf("Create = %v, want the injected error", err)
 	}
 	if len(store.Writes()) > 0 || len(store.All()) > 0 {
 		t.Error("the failed request did something")
 	}
+
 	store.Fail(nil)
 	if err := store.Client().Create(t.Context(), secret); err != nil {
 		t.Fatal(err)
@@ -120,7 +127,7 @@ func TestFaultsOfTheStore(t *testing.T) {
 	}
 }
 
-// A client that fails is one of several: the others are not concerned.
+// The faults of a client from Failing affect no other client of the store.
 func TestAFailingClient(t *testing.T) {
 	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "ns"}})
 	if err != nil {
@@ -133,25 +140,28 @@ func TestAFailingClient(t *testing.T) {
 	})
 	cm := &corev1.ConfigMap{}
 	if err := failing.Get(t.Context(), types.NamespacedName{Namespace: "ns", Name: "a"}, cm); !apierrors.IsInternalError(err) {
-		t.Errorf("get: %v", err)
+		t.Errorf("Get = %v, want the injected error", err)
 	}
 	if err := store.Client().Get(t.Context(), types.NamespacedName{Namespace: "ns", Name: "a"}, cm); err != nil {
-		t.Errorf("another client: %v", err)
+		t.Errorf("Get of another client = %v, want no error", err)
 	}
 	if err := failing.Delete(t.Context(), cm); !apierrors.IsInternalError(err) {
-		t.Errorf("delete: %v", err)
+		t.Errorf("Delete = %v, want the injected error", err)
 	}
 	if d := cmp.Diff([]string{"get ConfigMap a", "delete ConfigMap a"}, asked); d != "" {
 		t.Errorf("asked about (-want +got):\n%s", d)
 	}
 	if err := store.Client().Get(t.Context(), types.NamespacedName{Namespace: "ns", Name: "a"}, cm); err != nil {
-		t.Errorf("deleted all the same: %v", err)
+		t.Errorf("Get after the failed Delete = %v, want the object to exist", err)
 	}
 }
 
-// Writes share what they do not change with the past; the past stays as it was.
+// The store's versions of an object share memory. Neither a patch nor a change to its result may alter an earlier version.
 func TestWritesDoNotChangeThePast(t *testing.T) {
-	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "ns", Labels: map[string]string{"l": "1"}}, Data: map[string]string{"k": "1", "gone": "x"}})
+	store, err := kittest.NewStore(scheme(t), &corev1.ConfigMap{
+		ObjectMeta: metav1.ObjectMeta{Name: "a", Namespace: "ns", Labels: map[string]string{"l": "1"}},
+		Data:       map[string]string{"k": "1", "gone": "x"},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -169,7 +179,8 @@ func TestWritesDoNotChangeThePast(t *testing.T) {
 		if err := c.Patch(t.Context(), after, patch); err != nil {
 			t.Fatal(err)
 		}
-		after.Data["k"], after.Labels["l"] = "mine", "mine" // the answer is the caller's
+		after.Data["k"], after.Labels["l"] = "mine", "mine" // the caller may change the result
+
 		observed := &corev1.ConfigMap{}
 		if err := past.Get(t.Context(), key, observed); err != nil {
 			t.Fatal(err)
@@ -178,6 +189,7 @@ func TestWritesDoNotChangeThePast(t *testing.T) {
 			t.Errorf("the past has changed (-before +after):\n%s", d)
 		}
 	}
+
 	now := &corev1.ConfigMap{}
 	if err := c.Get(t.Context(), key, now); err != nil {
 		t.Fatal(err)

@@ -29,23 +29,26 @@ func TestMissingPrograms(t *testing.T) {
 	notDownloaded := func(t testing.TB) { Download(t, "Helm", "false") }
 
 	for _, c := range []struct {
-		name             string
-		need             func(testing.TB)
+		name string
+		need func(testing.TB)
+
+		// require is the value of the variable envRequire, which CI sets.
 		require          string
 		outcome, summary string
 	}{
-		{"an installed program lets the test run", installed, "1", "ran", ""},
-		{"a downloaded program lets the test run", downloaded, "1", "ran", ""},
-		{"a missing program is skipped and reported", notInstalled, "", "skipped", "no-such-program, which is not installed\n"},
-		{"a failed download is skipped and reported", notDownloaded, "", "skipped", "Helm, which could not be downloaded\n"},
-		{"a missing program fails CI", notInstalled, "1", "failed", ""},
-		{"a failed download fails CI", notDownloaded, "1", "failed", ""},
+		{name: "an installed program lets the test run", need: installed, require: "1", outcome: "ran"},
+		{name: "a downloaded program lets the test run", need: downloaded, require: "1", outcome: "ran"},
+		{name: "a missing program is skipped and reported", need: notInstalled, outcome: "skipped", summary: "no-such-program, which is not installed\n"},
+		{name: "a failed download is skipped and reported", need: notDownloaded, outcome: "skipped", summary: "Helm, which could not be downloaded\n"},
+		{name: "a missing program fails CI", need: notInstalled, require: "1", outcome: "failed"},
+		{name: "a failed download fails CI", need: notDownloaded, require: "1", outcome: "failed"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "skipped")
 			t.Setenv(envSkipped, path)
 			t.Setenv(envRequire, c.require)
 
+			// The recorder ends its goroutine as a real test does, so the need runs in one of its own.
 			test := &recorder{TB: t, outcome: "ran"}
 			var running sync.WaitGroup
 			running.Go(func() { c.need(test) })

@@ -34,6 +34,8 @@ func method(name string, argument any, words ...string) kittest.Act {
 		for _, a := range arguments {
 			in = append(in, reflect.ValueOf(a))
 		}
+
+		// The package of the first argument selects the client.
 		var client any = f.RGW.Admin
 		switch kind, _, _ := strings.Cut(in[1].Type().String(), "."); kind {
 		case "*s3":
@@ -43,6 +45,7 @@ func method(name string, argument any, words ...string) kittest.Act {
 		case "*sns":
 			client = f.RGW.SNS(f.RGW.AdminKey())
 		}
+
 		out := reflect.ValueOf(client).MethodByName(name).Call(in)
 		err, _ := out[len(out)-1].Interface().(error)
 		reply, _ := json.Marshal(out[0].Interface()) // the clients' types always encode
@@ -52,9 +55,15 @@ func method(name string, argument any, words ...string) kittest.Act {
 
 // clientCases has each call that the product makes with a client library.
 func clientCases(reef bool) []kittest.Act {
-	const account, topic, policy = "RGW00000000000000007", "arn:aws:sns:default::events",
-		`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["arn:aws:iam:::user/ann"]},"Action":"s3:GetObject","Resource":"arn:aws:s3:::one/*"}]}`
-	ann, one, bucket := admin.User{ID: "ann"}, admin.Bucket{Bucket: "one"}, new("one")
+	const (
+		account = "RGW00000000000000007"
+		topic   = "arn:aws:sns:default::events"
+		policy  = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Principal":{"AWS":["arn:aws:iam:::user/ann"]},` +
+			`"Action":"s3:GetObject","Resource":"arn:aws:s3:::one/*"}]}`
+	)
+	ann := admin.User{ID: "ann"}
+	one := admin.Bucket{Bucket: "one"} // the bucket for the Admin Ops client
+	bucket := new("one")               // the same for the S3 client
 	key := admin.UserKeySpec{UID: "ann", KeyType: "s3", AccessKey: "SECOND", SecretKey: "s"}
 	rules := []s3types.LifecycleRule{{ID: new("old"), Status: "Enabled", Filter: &s3types.LifecycleRuleFilter{Prefix: new("p")},
 		Expiration: &s3types.LifecycleExpiration{Days: new(int32(7))}}}
@@ -62,6 +71,7 @@ func clientCases(reef bool) []kittest.Act {
 	if reef {
 		noTopic = "NoSuchKey"
 	}
+
 	cases := []kittest.Act{
 		method("CreateUser", admin.User{ID: "ann", DisplayName: "A"}, `"access_key":"`),
 		method("ModifyUser", admin.User{ID: "ann", DisplayName: "B", MaxBuckets: new(3)}, `"display_name":"B"`, `"max_buckets":3`),
@@ -83,10 +93,13 @@ func clientCases(reef bool) []kittest.Act {
 			LifecycleConfiguration: &s3types.BucketLifecycleConfiguration{Rules: rules}}),
 		method("GetBucketLifecycleConfiguration", &s3.GetBucketLifecycleConfigurationInput{Bucket: bucket}, `"Days":7`, `"ID":"old"`),
 		method("DeleteBucketLifecycle", &s3.DeleteBucketLifecycleInput{Bucket: bucket}),
-		Call("", "GET /one?lifecycle", "NoSuchLifecycleConfiguration"),
-		method("PutObject", &s3.PutObjectInput{Bucket: bucket, Key: new("a b"), Body: strings.NewReader("data")}), Call("", "PUT /one/c data"),
+		Call(asAdmin, "GET /one?lifecycle", "NoSuchLifecycleConfiguration"),
+		method("PutObject", &s3.PutObjectInput{Bucket: bucket, Key: new("a b"), Body: strings.NewReader("data")}),
+		Call(asAdmin, "PUT /one/c data"),
 		method("DeleteBucket", &s3.DeleteBucketInput{Bucket: bucket}, "BucketNotEmpty"),
-		Call("", "PUT /two"), method("DeleteBucket", &s3.DeleteBucketInput{Bucket: new("two")}), Call("", "GET /admin/bucket?bucket=two", "NoSuchBucket"),
+		Call(asAdmin, "PUT /two"),
+		method("DeleteBucket", &s3.DeleteBucketInput{Bucket: new("two")}),
+		Call(asAdmin, "GET /admin/bucket?bucket=two", "NoSuchBucket"),
 		method("ListObjectVersions", &s3.ListObjectVersionsInput{Bucket: bucket, MaxKeys: new(int32(1)), EncodingType: s3types.EncodingTypeUrl},
 			`"Key":"a%20b"`, `"VersionId":"null"`, `"IsTruncated":true`),
 		method("DeleteObject", &s3.DeleteObjectInput{Bucket: bucket, Key: new("a b"), VersionId: new("null")}),
@@ -95,19 +108,22 @@ func clientCases(reef bool) []kittest.Act {
 
 		method("CreateTopic", &sns.CreateTopicInput{Name: new("events"), Attributes: map[string]string{"push-endpoint": "http://127.0.0.1:1", "OpaqueData": "a b+c"}}, topic),
 		method("GetTopicAttributes", &sns.GetTopicAttributesInput{TopicArn: new(topic)}, "127.0.0.1:1", "a b+c"),
-		Call("", "PUT /one?notification <NotificationConfiguration><TopicConfiguration><Id>n</Id><Topic>"+topic+
+		Call(asAdmin, "PUT /one?notification <NotificationConfiguration><TopicConfiguration><Id>n</Id><Topic>"+topic+
 			"</Topic><Event>s3:ObjectCreated:*</Event></TopicConfiguration></NotificationConfiguration>"),
-		Call("", "GET /one?notification", "<Id>n</Id>", topic),
-		Call("", "DELETE /one?notification=n"), Call("", "GET /one?notification", "!<Id>"),
+		Call(asAdmin, "GET /one?notification", "<Id>n</Id>", topic),
+		Call(asAdmin, "DELETE /one?notification=n"),
+		Call(asAdmin, "GET /one?notification", "!<Id>"),
 		method("DeleteTopic", &sns.DeleteTopicInput{TopicArn: new(topic)}),
 		method("GetTopicAttributes", &sns.GetTopicAttributesInput{TopicArn: new(topic)}, noTopic),
 
 		method("LinkBucket", admin.BucketLinkInput{Bucket: "one", UID: "ann"}),
 		method("ListUsersBuckets", "ann", `["one"]`),
-		method("RemoveBucket", one), method("GetBucketInfo", one, "NoSuchBucket"),
-		method("RemoveUser", ann), Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
+		method("RemoveBucket", one),
+		method("GetBucketInfo", one, "NoSuchBucket"),
+		method("RemoveUser", ann),
+		Call(asAdmin, "GET /admin/user?uid=ann", "NoSuchUser"),
 
-		Call("", "GET /admin/config?type=zone&format=json", `"placement_pools":[{"key":"default-placement","val":{`, `"storage_classes":{"STANDARD":{`, "!zone_params"),
+		Call(asAdmin, "GET /admin/config?type=zone&format=json", `"placement_pools":[{"key":"default-placement","val":{`, `"storage_classes":{"STANDARD":{`, "!zone_params"),
 	}
 	if reef {
 		return cases
@@ -115,8 +131,9 @@ func clientCases(reef bool) []kittest.Act {
 	return append(cases,
 		method("CreateAccount", admin.Account{ID: account, Name: "team"}, account),
 		method("ModifyAccount", admin.Account{ID: account, Name: "renamed"}, "renamed"),
-		Call("", "GET /admin/account?name=renamed", account),
-		method("DeleteAccount", account), method("GetAccount", account, "NoSuchKey"),
+		Call(asAdmin, "GET /admin/account?name=renamed", account),
+		method("DeleteAccount", account),
+		method("GetAccount", account, "NoSuchKey"),
 	)
 }
 
@@ -130,6 +147,7 @@ func TestClientContract(t *testing.T) {
 	})
 }
 
+// rawTarget matches the path or query of a request that the product sends without a client library.
 var rawTarget = regexp.MustCompile(`^(/admin/|\?[a-z])\S*$`)
 
 // gatewayCalls finds the methods of admin.API, the input types of the AWS SDK, and the targets of raw requests.
@@ -152,15 +170,18 @@ func gatewayCalls(_ string, n ast.Node) []string {
 	return nil
 }
 
+// Each request that the product's source sends to a gateway must appear in clientCases.
 func TestEveryRequestHasACase(t *testing.T) {
 	const multisite = "needs a gateway of a realm with two zones; TestMultisite in lab/e2e sends it"
-	cases := clientCases(false)
+	const reef = false // newer releases have all cases
+	cases := clientCases(reef)
 	hasCase := func(name string) bool {
 		return slices.ContainsFunc(cases, func(a kittest.Act) bool {
 			return a.Name == name || rawTarget.MatchString(name) && strings.Contains(a.Name, name)
 		})
 	}
-	contract.FindUses(t, "../../..", gatewayCalls).RequireCases(t, hasCase,
-		map[string]string{"/admin/log": multisite, "/admin/realm": multisite, "/admin/realm/period": multisite},
-		"GetUser", "AddUserCap", "CreateBucket", "CreateTopic", "?notification")
+
+	exceptions := map[string]string{"/admin/log": multisite, "/admin/realm": multisite, "/admin/realm/period": multisite}
+	mustBeFound := []string{"GetUser", "AddUserCap", "CreateBucket", "CreateTopic", "?notification"}
+	contract.FindUses(t, "../../..", gatewayCalls).RequireCases(t, hasCase, exceptions, mustBeFound...)
 }

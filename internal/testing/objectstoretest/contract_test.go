@@ -8,6 +8,10 @@ import (
 	"github.com/castellan-storage/castellan/internal/ceph/tool"
 )
 
+// asAdmin is the user of a Call that the admin user sends. After the request, a Call lists words that the reply must
+// have, or lack if they begin with "!". An error code among them means that the request must fail with it.
+const asAdmin = ""
+
 // TestGatewayContract pins the behaviour that the controllers rely on. It passes on the fake gateway
 // and, with CASTELLAN_CONTRACT_RGW, on the real one.
 func TestGatewayContract(t *testing.T) { onEachRelease(t, gatewayContract) }
@@ -15,7 +19,10 @@ func TestGatewayContract(t *testing.T) { onEachRelease(t, gatewayContract) }
 // onEachRelease runs a contract on the real gateway, or on the fakes of Ceph 20 and 18.
 func onEachRelease(t *testing.T, contract func(*testing.T, *Fixture)) {
 	f := New(t)
-	if contract(t, f); f.Gateway != nil {
+	contract(t, f)
+
+	isFake := f.Gateway != nil
+	if isFake {
 		t.Run("reef", func(t *testing.T) { contract(t, New(t).OnReef(t)) })
 	}
 }
@@ -30,29 +37,30 @@ func placementContract(t *testing.T, f *Fixture) {
 		withClass = `"default_storage_class":"STANDARD"`
 	)
 	f.Play(t,
-		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=missing", "InvalidArgument"),
-		Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
-		Call("", "PUT /admin/user?uid=ann&display-name=A&default-placement=default-placement", placed),
-		Call("", "POST /admin/user?uid=ann&default-placement=missing", "InvalidArgument"),
-		Call("", modify+"%2FMISSING", "InvalidArgument"),
-		Call("", "POST /admin/user?uid=ann&display-name=B", placed),
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=A&default-placement=missing", "InvalidArgument"),
+		Call(asAdmin, "GET /admin/user?uid=ann", "NoSuchUser"),
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=A&default-placement=default-placement", placed),
+		Call(asAdmin, "POST /admin/user?uid=ann&default-placement=missing", "InvalidArgument"),
+		Call(asAdmin, modify+"%2FMISSING", "InvalidArgument"),
+		Call(asAdmin, "POST /admin/user?uid=ann&display-name=B", placed),
 	)
 
-	// Ceph 19 has accounts, but takes the class as Ceph 18 does.
-	_, err := f.Call(t.Context(), "", modify+"%2FSTANDARD")
+	// Ceph 18 and 19 take the storage class as part of the placement rule, "placement/CLASS". Later releases have a parameter
+	// for it. f.Reef does not tell Ceph 19 from 20, so the gateway is asked.
+	_, err := f.Call(t.Context(), asAdmin, modify+"%2FSTANDARD")
 	classInRule := err == nil
 	if f.Reef && !classInRule {
 		t.Errorf("a rule with a class: %v, want Ceph 18 to take it", err)
 	}
 	if classInRule {
 		const noClass = `"default_storage_class":""` // these releases drop STANDARD
-		f.Play(t, Call("", "GET /admin/user?uid=ann", placed, noClass), Call("", modify+"&default-storage-class=MISSING", placed, "!MISSING"))
+		f.Play(t, Call(asAdmin, "GET /admin/user?uid=ann", placed, noClass), Call(asAdmin, modify+"&default-storage-class=MISSING", placed, "!MISSING"))
 		return
 	}
 	f.Play(t,
-		Call("", modify+"%2FSTANDARD", "InvalidArgument"),
-		Call("", modify+"&default-storage-class=MISSING", "InvalidArgument"),
-		Call("", modify+"&default-storage-class=STANDARD", placed, withClass),
+		Call(asAdmin, modify+"%2FSTANDARD", "InvalidArgument"),
+		Call(asAdmin, modify+"&default-storage-class=MISSING", "InvalidArgument"),
+		Call(asAdmin, modify+"&default-storage-class=STANDARD", placed, withClass),
 	)
 }
 
@@ -64,10 +72,10 @@ func TestQuotaContract(t *testing.T) {
 		t.Skip("needs a real gateway: CASTELLAN_CONTRACT_RGW")
 	}
 	f.Play(t,
-		Call("", "PUT /admin/user?uid=ann&display-name=A"),
-		Call("", "PUT /admin/user?quota&quota-type=user&uid=ann&enabled=true&max-size=2097152&max-objects=-1"),
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=A"),
+		Call(asAdmin, "PUT /admin/user?quota&quota-type=user&uid=ann&enabled=true&max-size=2097152&max-objects=-1"),
 		Call("ann", "PUT /one"),
-		Call("", "PUT /admin/bucket?quota&uid=ann&bucket=one&enabled=true&max-size=1048576&max-objects=10"),
+		Call(asAdmin, "PUT /admin/bucket?quota&uid=ann&bucket=one&enabled=true&max-size=1048576&max-objects=10"),
 		Call("ann", "PUT /one/file data"),
 	)
 	site := rgw.Site{Group: "default", Zone: "default"}
@@ -97,63 +105,68 @@ func TestQuotaContract(t *testing.T) {
 
 func gatewayContract(t *testing.T, f *Fixture) {
 	const account = "RGW00000000000000007"
-	decoded := `"a b+c"` // twice
+	decoded := `"a b+c"` // the gateway decodes a query parameter twice, and Ceph 18 only once
 	if f.Reef {
 		decoded = `"a+b%2Bc"`
 	}
 	f.Play(t,
-		Call("", "GET /admin/user?uid=ann", "NoSuchUser"),
-		Call("", "PUT /admin/user?uid=ann&display-name=A&access-key=ANN&secret-key=s&max-buckets=1", `"op_mask":"read, write, delete"`),
-		Call("", "PUT /admin/user?uid=ann&display-name=A", "UserAlreadyExists"),
-		Call("", "PUT /admin/user?uid=bo&display-name=B&access-key=ANN&secret-key=s", "KeyExists"),
-		Call("", "PUT /admin/user?uid=bo&display-name=B&max-buckets=-5&user-caps=usage%3D*", `"max_buckets":-1`),
-		Call("", "DELETE /admin/user?caps&uid=bo&user-caps=usage%3Dwrite", `[{"type":"usage","perm":"read"}]`),
-		Call("", "POST /admin/user?uid=bo&display-name=a%2Bb%252Bc", decoded),
-		Call("", "GET /admin/user?access-key=ANN", `"user_id":"ann"`),
-		Call("", "GET /admin/user?access-key=NONE", "InvalidArgument"),
-		Call("", "PUT /admin/user?key&uid=bo&access-key=ANN&secret-key=x", "KeyExists"),
-		Call("", "PUT /admin/user?key&uid=nobody&access-key=ANN&secret-key=overwritten", `"user":"ann"`, "overwritten"),
-		Call("", "DELETE /admin/user?key&uid=ann&access-key=NONE", "InvalidAccessKeyId"),
-		Call("", "PUT /admin/user?quota&quota-type=user&uid=bo&enabled=true&max-size=1001&max-objects=0"),
-		Call("", "GET /admin/user?uid=bo", `"max_size":1001`, `"max_objects":0`),
 
-		Call("", "GET /admin/bucket?bucket=one", "NoSuchBucket"),
+		// Users, keys and quotas.
+		Call(asAdmin, "GET /admin/user?uid=ann", "NoSuchUser"),
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=A&access-key=ANN&secret-key=s&max-buckets=1", `"op_mask":"read, write, delete"`),
+		Call(asAdmin, "PUT /admin/user?uid=ann&display-name=A", "UserAlreadyExists"),
+		Call(asAdmin, "PUT /admin/user?uid=bo&display-name=B&access-key=ANN&secret-key=s", "KeyExists"),
+		Call(asAdmin, "PUT /admin/user?uid=bo&display-name=B&max-buckets=-5&user-caps=usage%3D*", `"max_buckets":-1`),
+		Call(asAdmin, "DELETE /admin/user?caps&uid=bo&user-caps=usage%3Dwrite", `[{"type":"usage","perm":"read"}]`),
+		Call(asAdmin, "POST /admin/user?uid=bo&display-name=a%2Bb%252Bc", decoded),
+		Call(asAdmin, "GET /admin/user?access-key=ANN", `"user_id":"ann"`),
+		Call(asAdmin, "GET /admin/user?access-key=NONE", "InvalidArgument"),
+		Call(asAdmin, "PUT /admin/user?key&uid=bo&access-key=ANN&secret-key=x", "KeyExists"),
+		Call(asAdmin, "PUT /admin/user?key&uid=nobody&access-key=ANN&secret-key=overwritten", `"user":"ann"`, "overwritten"),
+		Call(asAdmin, "DELETE /admin/user?key&uid=ann&access-key=NONE", "InvalidAccessKeyId"),
+		Call(asAdmin, "PUT /admin/user?quota&quota-type=user&uid=bo&enabled=true&max-size=1001&max-objects=0"),
+		Call(asAdmin, "GET /admin/user?uid=bo", `"max_size":1001`, `"max_objects":0`),
+
+		// Buckets and their owners.
+		Call(asAdmin, "GET /admin/bucket?bucket=one", "NoSuchBucket"),
 		Call("ann", "PUT /Not_Valid", "InvalidBucketName"),
 		Call("ann", "PUT /one"),
 		Call("ann", "PUT /two", "TooManyBuckets"),
 		Call("bo", "PUT /two", "AccessDenied"),
-		Call("", "PUT /one", "BucketAlreadyExists"),
+		Call(asAdmin, "PUT /one", "BucketAlreadyExists"),
 		Call("ann", "GET /one?policy", "NoSuchBucketPolicy"),
 		Call("ann", "GET /one?lifecycle", "NoSuchLifecycleConfiguration"),
 		Call("ann", `PUT /one?policy {"Statement":[{"Effect":"Allow","Action":"s3:Nope"}]}`, "InvalidArgument", "`s3:Nope` is not a valid action"),
 		Call("ann", "PUT /one/file data"),
 		Call("bo", "GET /one/file", "AccessDenied"),
-		Call("", "GET /one?policy", "AccessDenied"),
-		Call("", "GET /admin/bucket?bucket=one", `"owner":"ann"`, `"num_objects":1`),
-		Call("", "DELETE /admin/bucket?bucket=one", "BucketNotEmpty"),
-		Call("", "DELETE /admin/user?uid=ann", "BucketAlreadyExists"),
-		Call("", "PUT /admin/bucket?bucket=one&uid=bo"),
-		Call("", "GET /admin/bucket?uid=bo", `["one"]`),
-		Call("", "DELETE /admin/user?uid=ann"),
+		Call(asAdmin, "GET /one?policy", "AccessDenied"),
+		Call(asAdmin, "GET /admin/bucket?bucket=one", `"owner":"ann"`, `"num_objects":1`),
+		Call(asAdmin, "DELETE /admin/bucket?bucket=one", "BucketNotEmpty"),
+		Call(asAdmin, "DELETE /admin/user?uid=ann", "BucketAlreadyExists"),
+		Call(asAdmin, "PUT /admin/bucket?bucket=one&uid=bo"),
+		Call(asAdmin, "GET /admin/bucket?uid=bo", `["one"]`),
+		Call(asAdmin, "DELETE /admin/user?uid=ann"),
 	)
+
+	// Accounts, which Ceph 18 lacks.
 	if f.Reef {
-		f.Play(t, Call("", "GET /admin/account?id="+account, "MethodNotAllowed"),
-			Call("", "PUT /admin/user?caps&uid=bo&user-caps=accounts%3Dread", "InvalidCapability"),
-			Call("", "PUT /admin/user?uid=cy&display-name=C&user-caps=user-info-without-keys%3Dread", "InvalidCapability"))
+		f.Play(t, Call(asAdmin, "GET /admin/account?id="+account, "MethodNotAllowed"),
+			Call(asAdmin, "PUT /admin/user?caps&uid=bo&user-caps=accounts%3Dread", "InvalidCapability"),
+			Call(asAdmin, "PUT /admin/user?uid=cy&display-name=C&user-caps=user-info-without-keys%3Dread", "InvalidCapability"))
 		return
 	}
 	f.Play(t,
-		Call("", "GET /admin/account?id="+account, "NoSuchKey"),
-		Call("", "POST /admin/account?name=team&id="+account),
-		Call("", "POST /admin/account?name=team&id=RGW00000000000000008", "AccountAlreadyExists"),
-		Call("", "GET /admin/account?name=team", account),
-		Call("", "PUT /admin/user?uid=root&display-name=root&account-root=true&account-id="+account, `"type":"root"`),
+		Call(asAdmin, "GET /admin/account?id="+account, "NoSuchKey"),
+		Call(asAdmin, "POST /admin/account?name=team&id="+account),
+		Call(asAdmin, "POST /admin/account?name=team&id=RGW00000000000000008", "AccountAlreadyExists"),
+		Call(asAdmin, "GET /admin/account?name=team", account),
+		Call(asAdmin, "PUT /admin/user?uid=root&display-name=root&account-root=true&account-id="+account, `"type":"root"`),
 		Call("root", "PUT /three"),
-		Call("", "GET /admin/bucket?bucket=three", `"owner":"`+account),
-		Call("", "GET /admin/bucket?uid=root", `["three"]`),
-		Call("", "PUT /admin/bucket?bucket=one&uid=root", "InvalidArgument"),
-		Call("", "DELETE /admin/account?id="+account, "BucketNotEmpty", "all users"),
-		Call("", "DELETE /admin/user?uid=root"),
-		Call("", "DELETE /admin/account?id="+account, "BucketAlreadyExists", "all buckets"),
+		Call(asAdmin, "GET /admin/bucket?bucket=three", `"owner":"`+account),
+		Call(asAdmin, "GET /admin/bucket?uid=root", `["three"]`),
+		Call(asAdmin, "PUT /admin/bucket?bucket=one&uid=root", "InvalidArgument"),
+		Call(asAdmin, "DELETE /admin/account?id="+account, "BucketNotEmpty", "all users"),
+		Call(asAdmin, "DELETE /admin/user?uid=root"),
+		Call(asAdmin, "DELETE /admin/account?id="+account, "BucketAlreadyExists", "all buckets"),
 	)
 }

@@ -43,6 +43,7 @@ func runOnFake(t *testing.T, version string) *recorder {
 	}
 	c.Tick(3)
 	c.Connect("client.admin", "mon.a")
+
 	Run(t, c, Options{Step: func() { c.Tick(1) }, Steps: 200, StartMDS: func(t *testing.T, name, filesystem string) {
 		c.BootMDS(name, filesystem)
 		t.Cleanup(func() { c.StopMDS(name) })
@@ -60,15 +61,19 @@ func TestCephtest(t *testing.T) {
 		uses := FindUses(t, repository, func(file string, n ast.Node) []string {
 			return slices.Concat(cephCommands(n), radosgwAdminCommands(n), rbdCommands(file, n))
 		})
-		// These cover the commands whose names the product computes: the fake fails the test on any other.
+		// The search misses commands whose names the product computes. The fakes fail a test on any command that they do not
+		// implement, so their lists cover those.
 		for _, name := range cephtest.Prefixes() {
 			uses[name] = "package cephtest"
 		}
 		for _, name := range []string{"realm get", "period get", "zonegroup get", "zone get", "zonegroup set", "zone set", "zonegroup add"} {
 			uses["radosgw-admin "+name] = "package rgwtest"
 		}
-		uses.RequireCases(t, c.sent, nil, "radosgw-admin realm pull", "radosgw-admin zone modify",
-			"rbd snap purge", "rbd trash remove", "rbd mirror pool peer bootstrap import")
+
+		mustBeFound := []string{
+			"radosgw-admin realm pull", "radosgw-admin zone modify", "rbd snap purge", "rbd trash remove", "rbd mirror pool peer bootstrap import",
+		}
+		uses.RequireCases(t, c.sent, nil, mustBeFound...)
 	})
 }
 
@@ -116,6 +121,8 @@ func rbdCommands(file string, n ast.Node) []string {
 	if !strings.HasPrefix(file, "internal/ceph/rbd/") {
 		return nil
 	}
+
+	// The words follow the fixed parameters in a call of run or peerChange, or begin a slice literal.
 	var words []string
 	name, args := callee(n)
 	switch list, isList := n.(*ast.CompositeLit); {
@@ -128,6 +135,7 @@ func rbdCommands(file string, n ast.Node) []string {
 	default:
 		return nil
 	}
+
 	for _, arg := range args {
 		if !word.MatchString(Literal(arg)) {
 			break

@@ -15,7 +15,8 @@ import (
 
 const (
 	repository = "../../../.."
-	typedAPI   = "internal/ceph/"
+	// typedAPI is the directory of the packages that wrap Ceph's commands in functions.
+	typedAPI = "internal/ceph/"
 )
 
 func TestCommandsAreSpelledOutOnlyInPackageCeph(t *testing.T) {
@@ -49,7 +50,8 @@ func spellsCommand(n ast.Node) bool {
 	return false
 }
 
-// Names are compared without types: "osd.Out" for a function, and ".Enable" for a method.
+// Each exported function of the typed API that returns a ceph.Change must be used by the product, and by a case of the
+// contract. Names are compared without types: "osd.Out" for a function, and ".Enable" for a method.
 func TestEveryChangeIsSentByTheProductAndByACase(t *testing.T) {
 	changes := FindUses(t, repository, func(file string, n ast.Node) []string {
 		f, ok := n.(*ast.FuncDecl)
@@ -61,23 +63,26 @@ func TestEveryChangeIsSentByTheProductAndByACase(t *testing.T) {
 		}
 		return []string{path.Base(path.Dir(file)) + "." + f.Name.Name}
 	})
+
 	inProduct := FindUses(t, repository, func(_ string, n ast.Node) []string { return selected(n) })
 	for _, name := range slices.Sorted(maps.Keys(changes)) {
 		if inProduct[name] == "" {
 			t.Errorf("%s has %s, which the product never sends", changes[name], name)
 		}
 	}
+
 	inCases := selectedByCases(t)
-	changes.RequireCases(t, func(name string) bool { return inCases[name] }, map[string]string{
-		"fs.Recover": "it needs a lost mon store",
-	}, "osd.Out", ".Enable")
+	exceptions := map[string]string{"fs.Recover": "it needs a lost mon store"}
+	mustBeFound := []string{"osd.Out", ".Enable"}
+	changes.RequireCases(t, func(name string) bool { return inCases[name] }, exceptions, mustBeFound...)
 }
 
 func returnsChange(f *ast.FuncDecl) bool {
 	return f.Type.Results.NumFields() == 1 && types.ExprString(f.Type.Results.List[0].Type) == "ceph.Change"
 }
 
-// selected returns the names that a selector can stand for. Package osd may be imported as cephosd.
+// selected returns the two names that a selector x.F can stand for: the function "x.F" and the method ".F". The prefix "ceph"
+// is dropped, because package osd may be imported as cephosd.
 func selected(n ast.Node) []string {
 	s, ok := n.(*ast.SelectorExpr)
 	if !ok {
@@ -86,6 +91,7 @@ func selected(n ast.Node) []string {
 	return []string{strings.TrimPrefix(types.ExprString(s), "ceph"), "." + s.Sel.Name}
 }
 
+// selectedByCases returns the names of all selectors in this package, which holds the contract's cases.
 func selectedByCases(t *testing.T) map[string]bool {
 	files, err := filepath.Glob("*.go")
 	succeeds(t, err)

@@ -20,24 +20,28 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
+// TestReal runs the contract on a real cluster, as client.admin. It starts the MDS daemons that it needs itself.
 func TestReal(t *testing.T) {
-	host, ring := os.Getenv("CASTELLAN_CONTRACT_MON_HOST"), os.Getenv("CASTELLAN_CONTRACT_KEYRING")
-	if host == "" || ring == "" {
+	host, keyringPath := os.Getenv("CASTELLAN_CONTRACT_MON_HOST"), os.Getenv("CASTELLAN_CONTRACT_KEYRING")
+	if host == "" || keyringPath == "" {
 		t.Skip("needs a real cluster: CASTELLAN_CONTRACT_MON_HOST and CASTELLAN_CONTRACT_KEYRING")
 	}
-	b, err := os.ReadFile(ring)
+
+	keyring, err := os.ReadFile(keyringPath)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var key string
-	for _, l := range strings.Split(string(b), "\n") {
-		if k, v, ok := strings.Cut(l, "="); ok && strings.TrimSpace(k) == "key" {
+	for _, line := range strings.Split(string(keyring), "\n") {
+		if k, v, ok := strings.Cut(line, "="); ok && strings.TrimSpace(k) == "key" {
 			key = strings.TrimSpace(v)
 		}
 	}
-	p := conn.New()
-	defer p.Close()
-	c := p.Cluster("contract", conn.Config{MonHost: host, User: "client.admin", Key: ceph.NewSecret(key)})
+
+	connections := conn.New()
+	defer connections.Close()
+	c := connections.Cluster("contract", conn.Config{MonHost: host, User: "client.admin", Key: ceph.NewSecret(key)})
+
 	startMDS := func(t *testing.T, name, filesystem string) {
 		user, err := cephtest.NewUser(t.Context(), c, "mds."+name, auth.Caps{"mon": "allow profile mds", "mds": "allow", "osd": "allow *"})
 		succeeds(t, err)
@@ -47,5 +51,6 @@ func TestReal(t *testing.T) {
 		succeeds(t, mds.Start())
 		t.Cleanup(func() { _ = mds.Wait() })
 	}
+
 	Run(t, c, Options{MonHost: host, StartMDS: startMDS, Real: true, Steps: 600, Step: func() { time.Sleep(200 * time.Millisecond) }})
 }

@@ -17,6 +17,7 @@ type node struct {
 	tags     map[string][]string
 }
 
+// world has one field of each kind that Of treats differently.
 type world struct {
 	mu    sync.Mutex
 	root  *node
@@ -35,30 +36,35 @@ func TestOf(t *testing.T) {
 	root := &node{name: "root", children: []*node{leaf}}
 	leaf.parent = root
 	var out strings.Builder
-	w := &world{root: root, byKey: map[string]*node{"leaf": leaf}, rng: rand.New(rand.NewPCG(1, 1)), at: time.Now(),
+	original := &world{root: root, byKey: map[string]*node{"leaf": leaf}, rng: rand.New(rand.NewPCG(1, 1)), at: time.Now(),
 		any: []any{"x", 1}, array: [2][]int{{1}, nil}, out: &out, done: make(chan struct{})}
-	w.rng.IntN(5)
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	c := Of(w, reflect.TypeFor[io.Writer](), reflect.TypeFor[chan struct{}]())
-	if !c.mu.TryLock() {
+	original.rng.IntN(5)
+	original.mu.Lock()
+	defer original.mu.Unlock()
+
+	// The writer and the channel are to be shared instead of copied.
+	copied := Of(original, reflect.TypeFor[io.Writer](), reflect.TypeFor[chan struct{}]())
+	if !copied.mu.TryLock() {
 		t.Error("the copy is locked")
 	}
-	if c.root == w.root || c.root.children[0] != c.byKey["leaf"] || c.byKey["leaf"].parent != c.root {
-		t.Error("what is shared in the original must be shared in the copy, and with it nothing")
+	if copied.root == original.root || copied.root.children[0] != copied.byKey["leaf"] || copied.byKey["leaf"].parent != copied.root {
+		t.Error("the copy must have nodes of its own, linked as those of the original are")
 	}
-	if c.out != w.out || c.done != w.done || !c.at.Equal(w.at) || c.at.Location() != w.at.Location() {
-		t.Error("what was named is not as it was")
+	if copied.out != original.out || copied.done != original.done || !copied.at.Equal(original.at) || copied.at.Location() != original.at.Location() {
+		t.Error("the copy must have the original's writer, channel, time and time zone")
 	}
-	w.byKey["leaf"].tags["a"][0] = "2"
-	w.byKey["new"] = root
-	w.array[0][0] = 5
-	w.any.([]any)[0] = "y"
-	if got := c.byKey["leaf"].tags["a"][0]; got != "1" || len(c.byKey) != 1 || c.array[0][0] != 1 || c.array[1] != nil || c.any.([]any)[0] != "x" {
-		t.Errorf("the copy has changed with the original: %+v", c)
+
+	// Changes to the original do not reach the copy.
+	original.byKey["leaf"].tags["a"][0] = "2"
+	original.byKey["new"] = root
+	original.array[0][0] = 5
+	original.any.([]any)[0] = "y"
+	if got := copied.byKey["leaf"].tags["a"][0]; got != "1" || len(copied.byKey) != 1 || copied.array[0][0] != 1 || copied.array[1] != nil || copied.any.([]any)[0] != "x" {
+		t.Errorf("the copy has changed with the original: %+v", copied)
 	}
-	if a, b := w.rng.Uint64(), c.rng.Uint64(); a != b {
-		t.Error("the copy's randomness goes another way")
+
+	if a, b := original.rng.Uint64(), copied.rng.Uint64(); a != b {
+		t.Error("the copy's next random number differs from the original's")
 	}
 }
 
