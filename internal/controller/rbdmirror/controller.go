@@ -97,8 +97,7 @@ func mirroredNamespaces(ctx context.Context, from client.Reader, namespace, pool
 // fields gives access to the mirroring fields of both CephBlockPools and CephBlockPoolRadosNamespaces.
 type fields struct {
 	// enabled is true if the spec asks for mirroring.
-	enabled    bool
-	conditions []cephv1.Condition
+	enabled bool
 
 	// These point to the fields of the object's status, which are pointers themselves, so that they can be set.
 	info      **cephv1.MirroringInfoSpec
@@ -109,21 +108,19 @@ type fields struct {
 func fieldsOf(obj kit.Object) fields {
 	if p, ok := obj.(*cephv1.CephBlockPool); ok {
 		return fields{
-			enabled:    p.Spec.Mirroring.Enabled,
-			conditions: p.Status.Conditions,
-			info:       &p.Status.MirroringInfo,
-			status:     &p.Status.MirroringStatus,
-			schedules:  &p.Status.SnapshotScheduleStatus,
+			enabled:   p.Spec.Mirroring.Enabled,
+			info:      &p.Status.MirroringInfo,
+			status:    &p.Status.MirroringStatus,
+			schedules: &p.Status.SnapshotScheduleStatus,
 		}
 	}
 
 	n := obj.(*radosNamespace)
 	return fields{
-		enabled:    n.Spec.Mirroring != nil,
-		conditions: n.Status.Conditions,
-		info:       &n.Status.MirroringInfo,
-		status:     &n.Status.MirroringStatus,
-		schedules:  &n.Status.SnapshotScheduleStatus,
+		enabled:   n.Spec.Mirroring != nil,
+		info:      &n.Status.MirroringInfo,
+		status:    &n.Status.MirroringStatus,
+		schedules: &n.Status.SnapshotScheduleStatus,
 	}
 }
 
